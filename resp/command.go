@@ -26,7 +26,7 @@ type Command struct {
 	//	Simple, Text                 the other kinds of strings
 	//	[]any, []string, []Simple    an array, as is [][]byte
 	//	Map, Set                     a map, a set; in RESP2 arrays
-	//	NullArray, Encoded, HangUp   see there
+	//	NullArray, Encoded           see there, and HangUp and HangUpLast too
 	//
 	// args begin with the command's name. A container has no Run.
 	Run func(c *Caller, args [][]byte) any
@@ -47,6 +47,8 @@ type (
 	Encoded string
 	// HangUp is no reply: the connection ends.
 	HangUp struct{}
+	// HangUpLast is HangUp, but the client notices it only when [Server.Ended] is called.
+	HangUpLast struct{}
 	// done is what handlers of this package return that have appended the reply themselves, or
 	// have none.
 	done struct{}
@@ -147,6 +149,8 @@ func (b *batch) value(v any) {
 		b.raw([]byte(v))
 	case HangUp:
 		b.ss.closed = true
+	case HangUpLast:
+		b.ss.closed, b.ss.stays = true, true
 	default:
 		b.str(fmt.Sprint(v))
 	}

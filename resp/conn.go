@@ -138,10 +138,13 @@ func (c *conn) setIdleDeadline() {
 func (c *conn) Close() error {
 	o := c.session.out
 	o.finish()
-	if _, draining := c.draining(); draining {
+	var err error
+	if c.session.stays {
+		c.s.staying.add(c.Conn)
+	} else {
 		c.linger()
+		err = c.Conn.Close()
 	}
-	err := c.Conn.Close()
 	o.writer.Wait()
 	c.s.clients.remove(c.session.client)
 	c.s.silence(o)

@@ -3,6 +3,7 @@ package resp
 import (
 	"io"
 	"net"
+	"sync"
 	"time"
 )
 
@@ -65,12 +66,12 @@ func (c *conn) last(b *batch) bool {
 	return draining && !greeting && !c.session.subscribed && !c.session.monitor && c.silent()
 }
 
-// linger closes the connection for writing, then reads and drops what the client still
+// linger, if the server stops, closes the connection for writing, then reads and drops what the client still
 // sends. If a socket is closed before everything is read, the connection is reset, and
 // replies on their way to the client are lost.
 func (c *conn) linger() {
 	tcp, ok := c.Conn.(*net.TCPConn)
-	if !ok || tcp.CloseWrite() != nil {
+	if _, draining := c.draining(); !draining || !ok || tcp.CloseWrite() != nil {
 		return
 	}
 	tcp.SetReadDeadline(time.Now().Add(lingers))
@@ -79,3 +80,34 @@ func (c *conn) linger() {
 
 // silent reports whether the server has served everything that the client has sent.
 func (c *conn) silent() bool { return c.framer.unread()>>32 == 0 && !arrived(c.Conn) }
+
+// staying are the sockets of clients that have asked for the stop. They take the end of their connection for the end of the
+// node, and may start another one in its place at once.
+type staying struct {
+	mu      sync.Mutex
+	sockets []net.Conn
+	ended   bool
+}
+
+func (s *staying) add(socket net.Conn) {
+	s.mu.Lock()
+	ended := s.ended
+	if !ended {
+		s.sockets = append(s.sockets, socket)
+	}
+	s.mu.Unlock()
+	if ended {
+		socket.Close()
+	}
+}
+
+// Ended closes the connections that [HangUpLast] has left open. Call it when the node has let go of its directory and its ports.
+func (s *Server) Ended() {
+	s.staying.mu.Lock()
+	sockets := s.staying.sockets
+	s.staying.sockets, s.staying.ended = nil, true
+	s.staying.mu.Unlock()
+	for _, socket := range sockets {
+		socket.Close()
+	}
+}

@@ -25,6 +25,7 @@ type Server struct {
 	started  time.Time
 	lastID   atomic.Int64 // of clients
 	clients  clients
+	staying  staying
 	hub      hub
 	monitors monitors
 	pause    pause

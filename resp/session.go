@@ -15,6 +15,7 @@ type Session struct {
 	authed bool
 	r, w   int  // set by DQUORUM; 0: the node's own
 	closed bool // the connection ends, as after QUIT: later commands are not served
+	stays  bool // closed, but the socket stays open: see HangUpLast
 
 	window int // how many commands may run together; 0: firstOps
 

@@ -97,5 +97,5 @@ func (a *Admin) shutdown(c *resp.Caller, args [][]byte) any {
 	}
 	a.opts.Logger.Info(fmt.Sprintf("stopping, as asked by %s with SHUTDOWN", c.Addr))
 	stop()
-	return resp.HangUp{}
+	return resp.HangUpLast{}
 }

@@ -234,6 +234,7 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 // flight, says goodbye, and leaves a data directory that needs no recovery. It returns nil after a
 // clean stop. A node that has left the cluster stops too, with a *gossip.RemovedError.
 func (n *Node) Run(ctx context.Context) error {
+	defer n.resp.Ended()
 	s := newStack()
 	s.start("storage", n.store.Run)
 	s.start("place", n.keepPlace)

@@ -13,13 +13,20 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // runAlone runs a node that founds a cluster, on any ports, until the test
 // ends. password is clients' password.
 func runAlone(t *testing.T, password string) *Node {
 	cfg := DefaultConfig()
-	cfg.Name, cfg.DataDir, cfg.RequirePass = "n1", "data", password
+	cfg.Name, cfg.RequirePass = "n1", password
+	return runWith(t, cfg)
+}
+
+// runWith runs a node on any ports, and on a disk in memory, until the test ends.
+func runWith(t *testing.T, cfg Config) *Node {
+	cfg.DataDir = "data"
 	for _, addr := range []*string{&cfg.Addr, &cfg.ClusterAddr, &cfg.PeerAddr, &cfg.GossipAddr, &cfg.HTTPAddr} {
 		*addr = "127.0.0.1:0"
 	}
@@ -42,6 +49,37 @@ func runAlone(t *testing.T, password string) *Node {
 		}
 	})
 	return n
+}
+
+// When the connection of a client that has said SHUTDOWN ends, another node can have the directory.
+func TestShutdownEndsLast(t *testing.T) {
+	t.Parallel()
+	n, dial := runServing(t)
+	var conns [2]net.Conn
+	for i := range conns {
+		c, err := dial()
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		c.SetDeadline(time.Now().Add(time.Minute))
+		io.WriteString(c, "PING\r\n")
+		if _, err := io.ReadFull(c, make([]byte, len("+PONG\r\n"))); err != nil {
+			t.Fatal(err)
+		}
+		conns[i] = c
+	}
+	io.WriteString(conns[0], "SHUTDOWN\r\n") // the other one is busy, and so holds the stop up for a moment
+	if rest, err := io.ReadAll(conns[0]); len(rest) > 0 || err != nil {
+		t.Fatalf("SHUTDOWN answers %q, %v", rest, err)
+	}
+	next, err := storage.Open(storage.Options{Dir: n.cfg.DataDir, FS: n.deps.FS})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := next.Close(); err != nil {
+		t.Error(err)
+	}
 }
 
 // Both ports for clients answer.
