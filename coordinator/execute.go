@@ -14,7 +14,8 @@ const errNotOneKey = command.Fault("ERR the node that runs this command does not
 // nothing of it can be asked for again.
 const maxTogetherReply = 64 << 20
 
-const errLargeReply = command.Fault("ERR the replies of this transaction are too large to be sent together: read the value outside of it")
+// ErrLargeReply answers the reads beyond that.
+const ErrLargeReply = command.Fault("ERR the replies of this transaction are too large to be sent together: read the value outside of it")
 
 // Runner runs commands that other nodes pass on. Its methods may be called from any
 // goroutine.
@@ -87,7 +88,7 @@ func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []by
 			out = c.Reply.Append(out, p.Proto)
 		}
 		if p.Together && c.Class == Reading && len(out) > maxTogetherReply {
-			out = command.AppendError(out[:from], errLargeReply.Error())
+			out = command.AppendError(out[:from], ErrLargeReply.Error())
 		}
 		cmd.Reply = out[from:]
 	}

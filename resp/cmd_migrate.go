@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -13,7 +14,7 @@ import (
 // This file is MIGRATE, which moves keys to another server (target.go). It is a transaction, so most others wait that want to
 // change a key which is under way. A key is deleted here only once the other server has said that it has it, and if
 // nobody has changed it meanwhile: a SET does not wait where another owner takes it. If the answer is lost, both servers have
-// the key.
+// the key. Keys that are too large to be read in a transaction are sent without one: then nobody waits for them.
 
 const (
 	// maxTransfer is how long keys may be under way together: others wait for them.
@@ -29,9 +30,9 @@ const (
 	errMigrateNodes   = fault("ERR MIGRATE needs all nodes of the cluster to run this release: nothing was done")
 	errMigrateChanges = fault("ERR others change a key again and again while it is under way: it is still here, and the target instance has an older value")
 	errMigrateWithin  = fault("ERR the target is a node of this cluster, which has the keys already: nothing was done")
-	errMigrateScripts = fault("ERR MIGRATE is not possible in scripts: nothing was done")
+	errMigrateScripts = fault("ERR in a script MIGRATE needs REPLACE, as a script may run several times: nothing was done")
 
-	partlyMigrate = "not in scripts; the other server is asked without TLS"
+	partlyMigrate = "in scripts only with REPLACE, as a script may run several times"
 )
 
 // migration is one MIGRATE.
@@ -42,6 +43,7 @@ type migration struct {
 	timeout  time.Duration
 	copies   bool // the keys stay here
 	replaces bool
+	inScript bool
 	auth     [][]byte // the words of AUTH; none: it is not needed
 
 	to      *target
@@ -68,7 +70,7 @@ func migrateKeys(args [][]byte) (first, last int) {
 }
 
 func (b *batch) parseMigrate(args [][]byte) (*migration, error) {
-	m := &migration{b: b, keys: args[3:4], has: map[string]bool{}}
+	m := &migration{b: b, keys: args[3:4], has: map[string]bool{}, inScript: b.work.IsTrial()}
 	for i := 6; i < len(args); i++ {
 		left := len(args) - 1 - i
 		switch {
@@ -105,7 +107,7 @@ func migrate(b *batch, args [][]byte) any {
 	switch {
 	case err != nil:
 		return err
-	case b.work.IsTrial():
+	case m.inScript && !m.replaces:
 		return errMigrateScripts
 	case !b.s.opts.Cluster.Upgraded():
 		return errMigrateNodes
@@ -160,7 +162,7 @@ func (m *migration) greet() error {
 		m.to.add(append([][]byte{[]byte("AUTH")}, m.auth...)...)
 	}
 	m.to.add([]byte("SELECT"), strconv.AppendInt(nil, m.db, 10))
-	refused, err := m.to.send()
+	refused, err := m.to.send(true)
 	for _, r := range refused {
 		if err == nil {
 			err = r
@@ -191,16 +193,22 @@ func (m *migration) move(keys [][]byte) (size int, err error) {
 	slots = slices.Compact(slots)
 	var values []command.Reply
 	m.b.quorums()
-	err = m.b.work.Whole(m.b.ctx, slots, func() error {
-		values, err = m.b.ask(ask...)
-		if err != nil || m.copies {
-			return err
-		}
-		if gone := m.send(keys, values); len(gone) > 0 {
-			_, err = m.b.ask(gone...)
+	whole := func(do func() error) error { return m.b.work.Whole(m.b.ctx, slots, do) }
+	err = whole(func() error {
+		if values, err = m.b.ask(ask...); err == nil && !m.copies {
+			_, err = m.b.ask(m.send(keys, values)...)
 		}
 		return err
 	})
+	if err == coordinator.ErrLargeReply && !m.inScript {
+		if values, err = m.b.ask(ask...); err == nil && !m.copies {
+			gone := m.send(keys, values)
+			err = whole(func() error {
+				_, err := m.b.ask(gone...)
+				return err
+			})
+		}
+	}
 	if err == nil && m.copies {
 		m.send(keys, values)
 	}
@@ -228,13 +236,16 @@ func (m *migration) send(keys [][]byte, values []command.Reply) (gone [][][]byte
 		m.to.add(words...)
 		sent, states = append(sent, k), append(states, state)
 	}
-	refused, err := m.to.send()
+	refused, err := m.to.send(m.b.work.IsTrial())
 	m.broken = err
 	for i, r := range refused {
 		switch {
 		case r == nil:
 			m.has[string(sent[i])] = true
-			gone = append(gone, [][]byte{[]byte(command.Unchanged), sent[i], states[i]}, [][]byte{[]byte("del"), sent[i]})
+			if !m.inScript { // a script cannot send it again, but a SET that it has not seen comes after it
+				gone = append(gone, [][]byte{[]byte(command.Unchanged), sent[i], states[i]})
+			}
+			gone = append(gone, [][]byte{[]byte("del"), sent[i]})
 		case m.refused == nil:
 			m.refused = r
 		}

@@ -24,6 +24,7 @@ type Settings struct {
 	TrackedKeys int64         // most keys that clients may cache; 0: no limit
 	Busy        time.Duration // a script is busy from then on: see running.go; 0: nobody is told
 	Events      wire.Events   // what notify-keyspace-events says
+	MigrateTLS  *TLSFiles     // nil: MIGRATE uses no TLS
 
 	SlowerThan time.Duration // the slow log takes commands from this duration on; negative: none
 	SlowMost   int64         // most entries of the slow log

@@ -4,9 +4,12 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"strconv"
 	"syscall"
 	"time"
@@ -30,6 +33,7 @@ const (
 	errConnecting = fault("IOERR error or timeout connecting to the client")
 	errWriting    = fault("IOERR error or timeout writing to target instance")
 	errReading    = fault("IOERR error or timeout reading to target instance")
+	errTLSFiles   = fault("ERR tls-cluster is set, but the files of the certificates are of no use: see the log of this node")
 )
 
 // connect connects to another server.
@@ -37,6 +41,11 @@ func (s *Server) connect(ctx context.Context, host, port []byte, timeout time.Du
 	n, _ := strconv.ParseUint(string(port), 10, 16)
 	if len(host) == 0 || bytes.IndexByte(host, 0) >= 0 {
 		return nil, errConnecting // without a host, it would be this machine
+	}
+	secure, err := s.settings().MigrateTLS.config(string(host))
+	if err != nil {
+		s.log.Warn("MIGRATE cannot use the files of tls-ca-cert-file, tls-cert-file and tls-key-file", "err", err)
+		return nil, errTLSFiles
 	}
 	within, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -47,9 +56,49 @@ func (s *Server) connect(ctx context.Context, host, port []byte, timeout time.Du
 	case err != nil:
 		return nil, errConnecting
 	}
+	socket := conn
+	if secure != nil {
+		over := tls.Client(socket, secure)
+		if err := over.HandshakeContext(within); err != nil {
+			socket.Close()
+			return nil, errConnecting + fault(" with TLS: "+quoteAll([]byte(err.Error())))
+		}
+		conn = over
+	}
 	t := &target{conn: conn, r: bufio.NewReaderSize(conn, targetLine), timeout: timeout}
-	t.stop = context.AfterFunc(ctx, func() { conn.Close() })
+	t.stop = context.AfterFunc(ctx, func() { socket.Close() })
 	return t, nil
+}
+
+// TLSFiles are the PEM files with which MIGRATE talks TLS.
+type TLSFiles struct {
+	CA        string // authorities that may vouch for the other server; "": those of the system
+	Cert, Key string // what this node shows; "": nothing
+}
+
+// config reads the files, so a new certificate needs no restart. If f is nil, there is no TLS.
+func (f *TLSFiles) config(host string) (*tls.Config, error) {
+	if f == nil {
+		return nil, nil
+	}
+	c := &tls.Config{ServerName: host}
+	if f.CA != "" {
+		text, err := os.ReadFile(f.CA)
+		if err != nil {
+			return nil, err
+		}
+		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%s holds no PEM certificate", f.CA)
+		}
+	}
+	if f.Cert != "" {
+		own, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+		if err != nil {
+			return nil, err
+		}
+		c.Certificates = []tls.Certificate{own}
+	}
+	return c, nil
 }
 
 func (t *target) close() {
@@ -108,11 +157,12 @@ func (t *target) write(until func() time.Time) error {
 	return nil
 }
 
-// send sends what was added, and returns the replies: nil is OK. If some are missing, err says why.
-func (t *target) send() (replies []error, err error) {
+// send sends what was added, and returns the replies: nil is OK. If some are missing, err says why. If others wait, it
+// takes no longer than maxTransfer.
+func (t *target) send(othersWait bool) (replies []error, err error) {
 	last := time.Now().Add(maxTransfer)
 	until := func() time.Time {
-		if next := time.Now().Add(t.timeout); next.Before(last) {
+		if next := time.Now().Add(t.timeout); next.Before(last) || !othersWait {
 			return next
 		}
 		return last

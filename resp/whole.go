@@ -67,7 +67,7 @@ func (b *batch) tryAll(t *transaction, keys []watched) (steps []step, err error)
 		case c.row.name == "select": // at once: the commands after it are planned for that database
 			selected := selectDB(b, c.args)
 			b.steps = append(b.steps, step{row: c.row, args: c.args, later: func(b *batch) { b.value(selected) }})
-		case c.row.on == nil && !c.row.isScript():
+		case c.row.on == nil && !c.row.isScript() && c.row.name != "migrate":
 			b.steps = append(b.steps, step{row: c.row, args: c.args, later: func(b *batch) { c.row.carryOut(b, c.args) }})
 		case c.row.needsOwnTurn(c.args):
 			if steps, err = b.tried(steps); err != nil {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"math"
@@ -54,6 +55,12 @@ func newSettings(value func(name string) string) (*resp.Settings, error) {
 		Spike:      atMost(number("latency-monitor-threshold"), time.Millisecond),
 		Histograms: value("latency-tracking") == yes,
 		Unread:     clientMemory(value("maxmemory-clients"), value("maxmemory")),
+	}
+	if value("tls-cluster") == yes {
+		s.MigrateTLS = &resp.TLSFiles{
+			CA:   value("tls-ca-cert-file"),
+			Cert: cmp.Or(value("tls-client-cert-file"), value("tls-cert-file")), Key: cmp.Or(value("tls-client-key-file"), value("tls-key-file")),
+		}
 	}
 	if err == nil {
 		s.PushLimit, err = outputLimit(value("client-output-buffer-limit"), "pubsub")

@@ -2,20 +2,25 @@ package node
 
 import (
 	"bufio"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
-// portTo returns a TCP port behind which a server is.
-func portTo(t *testing.T, dial fidelity.Dial) string {
+// portTo returns a TCP port behind which a server is; with secure, it talks TLS.
+func portTo(t *testing.T, dial fidelity.Dial, secure *tls.Config) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
+	}
+	if secure != nil {
+		l = tls.NewListener(l, secure)
 	}
 	t.Cleanup(func() { l.Close() })
 	go func() {
@@ -41,38 +46,56 @@ func portTo(t *testing.T, dial fidelity.Dial) string {
 	return port
 }
 
+// say returns the reply to an inline command. Other than ask, it leaves the keys.
+func say(t *testing.T, dial fidelity.Dial, line string) string {
+	t.Helper()
+	c, err := dial()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	fmt.Fprintf(c, "%s\r\n", line)
+	reply, err := fidelity.ReadReply(bufio.NewReader(c))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return strings.TrimSpace(string(reply))
+}
+
+// exchange is a command for a server, and how its reply begins.
+type exchange struct {
+	at         fidelity.Dial
+	line, want string
+}
+
+func converse(t *testing.T, all ...exchange) {
+	t.Helper()
+	for _, e := range all {
+		if got := say(t, e.at, e.line); !strings.HasPrefix(got, e.want) {
+			t.Fatalf("%s: %q, and not %q", e.line, got, e.want)
+		}
+	}
+}
+
 // TestMigrate moves keys of all kinds from a node to a redis-server, and back.
 func TestMigrate(t *testing.T) {
 	t.Parallel()
 	_, ours := runServing(t)
 	real := startRedis(t)
-	say := func(dial fidelity.Dial, line string) string { // other than ask, it leaves the keys
-		c, err := dial()
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer c.Close()
-		fmt.Fprintf(c, "%s\r\n", line)
-		reply, err := fidelity.ReadReply(bufio.NewReader(c))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return strings.TrimSpace(string(reply))
-	}
 	for _, c := range []struct{ from, to fidelity.Dial }{{ours, real}, {real, ours}} {
 		for _, line := range []string{"FLUSHALL", "SET s x EX 1000", "RPUSH l a b a", "HSET h f v", "ZADD z 1.5 a", "SADD m a", "XADD x 1-1 n v"} {
-			say(c.from, line)
+			say(t, c.from, line)
 		}
-		say(c.to, "FLUSHALL")
-		port := portTo(t, c.to)
+		say(t, c.to, "FLUSHALL")
+		port := portTo(t, c.to, nil)
 		for _, step := range []struct{ options, want, left string }{
 			{"COPY", "+OK", ":6"},
 			{"", "-ERR Target instance replied with error: BUSYKEY Target key name already exists.", ":6"},
 			{"REPLACE", "+OK", ":0"},
 			{"", "+NOKEY", ":0"},
 		} {
-			got := say(c.from, `MIGRATE 127.0.0.1 `+port+` "" 0 5000 `+step.options+` KEYS s l h z m x none`)
-			if left := say(c.from, "DBSIZE"); got != step.want || left != step.left {
+			got := say(t, c.from, `MIGRATE 127.0.0.1 `+port+` "" 0 5000 `+step.options+` KEYS s l h z m x none`)
+			if left := say(t, c.from, "DBSIZE"); got != step.want || left != step.left {
 				t.Errorf("%q: %s, %s keys are left", step.options, got, left)
 			}
 		}
@@ -80,7 +103,7 @@ func TestMigrate(t *testing.T) {
 			"GET s": "x", "LRANGE l 0 -1": "a b a", "HGETALL h": "f v", "ZRANGE z 0 -1 WITHSCORES": "a 1.5", "SMEMBERS m": "a", "XRANGE x - +": "1-1 n v", "EXPIRETIME l": ":-1",
 		} {
 			var words []string
-			for _, w := range strings.Split(say(c.to, line), "\r\n") {
+			for _, w := range strings.Split(say(t, c.to, line), "\r\n") {
 				if w[0] != '*' && w[0] != '$' {
 					words = append(words, w)
 				}
@@ -89,8 +112,76 @@ func TestMigrate(t *testing.T) {
 				t.Errorf("%s: %s", line, got)
 			}
 		}
-		if ttl := say(c.to, "TTL s"); ttl != ":1000" && ttl != ":999" {
+		if ttl := say(t, c.to, "TTL s"); ttl != ":1000" && ttl != ":999" {
 			t.Errorf("s lives for %s", ttl)
 		}
 	}
+}
+
+// A script moves what it has written itself, and no longer has it.
+func TestMigrateInScript(t *testing.T) {
+	t.Parallel()
+	_, ours := runServing(t)
+	real := startRedis(t)
+	script := `EVAL "redis.call('APPEND', 'a', 'y') local r = redis.call('MIGRATE', '127.0.0.1', ` + portTo(t, real, nil) +
+		`, '', 0, 5000, ARGV[1], 'KEYS', 'a', 'b') return r.ok .. redis.call('EXISTS', 'a', 'b')" 0 `
+	converse(t,
+		exchange{ours, "MSET a x b x", "+OK"},
+		exchange{ours, script + "COPY", "-ERR in a script MIGRATE needs REPLACE"},
+		exchange{real, "DBSIZE", ":0"},
+		exchange{ours, script + "REPLACE", "$3\r\nOK0"},
+		exchange{real, "MGET a b", "*2\r\n$3\r\nxyy\r\n$1\r\nx"},
+		exchange{ours, "DBSIZE", ":0"},
+	)
+}
+
+// Keys move that are too large to be read in a transaction.
+func TestMigrateLarge(t *testing.T) {
+	if testing.Short() {
+		t.Skip("it moves 70 MB")
+	}
+	t.Parallel()
+	_, ours := runServing(t)
+	real := startRedis(t)
+	for range 7 {
+		converse(t, exchange{ours, `EVAL "for i = 1, 10 do redis.call('RPUSH', 'l', string.rep('x', 1e6)) end return 1" 0`, ":1"})
+	}
+	migrate := "MIGRATE 127.0.0.1 " + portTo(t, real, nil) + " l 0 60000 "
+	converse(t,
+		exchange{ours, migrate + "COPY", "+OK"},
+		exchange{real, "LPUSH l other", ":71"},
+		exchange{ours, migrate, "-ERR Target instance replied with error: BUSYKEY"},
+		exchange{ours, migrate + "REPLACE", "+OK"},
+		exchange{real, "LLEN l", ":70"},
+		exchange{ours, "EXISTS l", ":0"},
+	)
+}
+
+// With tls-cluster a key goes only to a server that the authority vouches for, and never without TLS.
+func TestMigrateWithTLS(t *testing.T) {
+	t.Parallel()
+	_, ours := runServing(t)
+	real := startRedis(t)
+	f, other := someFiles(t), someFiles(t)
+	for _, f := range []tlsFiles{f, other} {
+		writeCertificate(t, f, time.Now().Add(-time.Hour), time.Now().Add(time.Hour))
+	}
+	trusted, err := f.load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	migrate := "MIGRATE 127.0.0.1 " + portTo(t, real, trusted.tls) + " a 0 10000"
+	converse(t,
+		exchange{ours, "SET a x", "+OK"},
+		exchange{ours, "CONFIG SET tls-cluster yes tls-ca-cert-file " + other.ca, "+OK"},
+		exchange{ours, migrate, "-IOERR error or timeout connecting to the client with TLS"},
+		exchange{ours, "CONFIG SET tls-ca-cert-file " + f.key, "+OK"},
+		exchange{ours, migrate, "-ERR tls-cluster is set, but"},
+		exchange{ours, "CONFIG SET tls-ca-cert-file " + f.ca, "+OK"},
+		exchange{ours, migrate, "-IOERR"}, // the server wants a certificate
+		exchange{real, "DBSIZE", ":0"},
+		exchange{ours, "CONFIG SET tls-cert-file " + f.cert + " tls-key-file " + f.key, "+OK"},
+		exchange{ours, migrate, "+OK"},
+		exchange{real, "GET a", "$1\r\nx"},
+	)
 }
