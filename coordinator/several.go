@@ -38,6 +38,9 @@ func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words comm
 		return c.Reply, c.Err
 	}
 	if p.trial != nil {
+		if _, err := p.Ask(ctx, command.ReadChecks(words)...); err != nil { // the transaction goes on, and would keep a part
+			return command.Reply{}, err
+		}
 		return p.onSlots(ctx, cmd, words)
 	}
 	changesOne := cmd.Name == "lmpop" || cmd.Name == "zmpop"

@@ -116,7 +116,7 @@ func (w *work) events(n *wire.News) {
 		all = w.update.Ops
 	}
 	for i := 0; i < w.ops && all != nil; i++ {
-		if u := &all[w.at(i)]; u.Err == nil {
+		if u := &all[w.at(i)]; u.Err == nil && u.By != wire.Wiped { // FLUSHALL causes no events
 			n.Events = append(n.Events, u.Events...)
 		}
 	}

@@ -181,7 +181,7 @@ func execMulti(b *batch, _ [][]byte) any {
 	for _, k := range keys {
 		slots[ring.Slot(k.key)] = true
 	}
-	if (len(slots) > 1 || t.hasScripts()) && b.s.opts.Cluster.Upgraded() && !t.readsAll() {
+	if (len(slots) > 1 || t.hasScripts() || t.readsTwice()) && b.s.opts.Cluster.Upgraded() && !t.readsAll() {
 		if reply, ok := b.transactWhole(t, keys, slots); ok {
 			return reply
 		}
@@ -240,6 +240,11 @@ func (t *transaction) hasScripts() bool {
 
 func (r *row) isScript() bool { return contains(r.cats, "@scripting") && len(r.at) > 0 }
 
+// readsTwice reports whether some commands change a key twice, which one turn of its slot does not allow.
+func (t *transaction) readsTwice() bool {
+	return slices.ContainsFunc(t.commands, func(c queuedCommand) bool { return command.ReadsTwice(c.args) })
+}
+
 // readsAll reports whether some commands are on all keys.
 func (t *transaction) readsAll() bool {
 	return slices.ContainsFunc(t.commands, func(c queuedCommand) bool { return c.row.on == nil && !c.row.isScript() && c.row.needsOwnTurn(c.args) })
@@ -249,7 +254,7 @@ func (t *transaction) readsAll() bool {
 // has to if it needs to see what they did to keys, but is not on the keys of one slot.
 func (r *row) needsOwnTurn(args [][]byte) bool {
 	if r.on != nil {
-		return r.on.IsSeveral() && !r.on.InOneSlot(args)
+		return r.on.IsSeveral() && (!r.on.InOneSlot(args) || command.ReadsTwice(args))
 	}
 	return len(r.at) > 0 || contains(r.cats, "@keyspace") || contains(r.flags, "write")
 }

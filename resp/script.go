@@ -184,10 +184,10 @@ func (r *scriptRun) find(args [][]byte) (*row, error) {
 		return nil, fault("ERR Unknown Redis command called from script")
 	case err != nil && !row.takes(len(args)):
 		return nil, fault("ERR Wrong number of args calling Redis command from script")
-	case err != nil:
-		return nil, err
 	case contains(row.flags, "noscript") || row.exec == nil && row.start == nil && row.on == nil || row.subscriber && row.name != "ping":
 		return nil, fault("ERR This Redis command is not allowed from script")
+	case err != nil:
+		return nil, err
 	case r.readOnly && row.writes:
 		return nil, fault("ERR Write commands are not allowed from read-only scripts.")
 	}

@@ -60,6 +60,9 @@ var kindEvents = map[version.Kind]wire.Events{
 // generic are the events that do not belong to the type of a key, whatever command causes them.
 var generic = []string{"del", "expire", "persist", "rename_from", "rename_to", "copy_to", "move_from", "move_to", "restore"}
 
+// renewing are the events of commands that make a key new also where they replace another one.
+var renewing = []string{"rename_to", "copy_to", "restore"}
+
 // eventNames are the events of commands that have another name than the command. One that is named by a function depends on the
 // command's words, or on which of its keys it is, from 0.
 var eventNames = map[string]any{
@@ -83,7 +86,7 @@ var eventNames = map[string]any{
 	"zmpop": poppedFrom("MIN", "zpopmin", "zpopmax"), "bzmpop": poppedFrom("MIN", "zpopmin", "zpopmax"),
 	"georadius": "georadiusstore", "georadiusbymember": "georadiusstore",
 
-	TrimSome: "xtrim", "xreadgroup": consumerMade, "xclaim": consumerMade, "xautoclaim": consumerMade, "xack": "",
+	TrimSome: "xtrim", "xreadgroup": consumerMade, "xclaim": "", "xautoclaim": "", "xack": "",
 }
 
 func either(is bool, yes, no string) string {
@@ -104,7 +107,7 @@ func poppedFrom(end, yes, no string) func(*Call, int) string {
 	return func(c *Call, _ int) string { return either(c.has(end), yes, no) }
 }
 
-// consumerMade is for commands that cause an event only if they name a new consumer.
+// consumerMade is for XREADGROUP, which causes an event only if it names a new consumer.
 func consumerMade(c *Call, key int) string {
 	tx := &c.tx
 	if c.several != nil {
@@ -203,7 +206,7 @@ func (c *Call) tellEvents(tx *Tx, to outcome, key wire.Key, n int) {
 	}
 	before, after := tx.Exists(), turn.Next().End() > tx.Now
 	switch {
-	case after && !before:
+	case after && (!before || slices.Contains(renewing, name)):
 		tell(eventNew, "new")
 	case !after && tx.deleted && name != "ltrim" && !strings.HasSuffix(name, "_from"):
 		tell(eventGeneric, "del")

@@ -31,6 +31,7 @@ const (
 	TrimSome = "dynaring.trimsome"
 
 	// Of transactions.
+	MayRead   = "dynaring.mayread"
 	Watch     = "dynaring.watch"
 	Unchanged = "dynaring.unchanged"
 	Part      = "dynaring.part"

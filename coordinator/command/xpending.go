@@ -222,29 +222,36 @@ func (w *claiming) run(s entries, c *Call) (list []Reply, changes []version.Fiel
 	if known == nil {
 		return nil, nil
 	}
-	seen, done := s.seen(c.Args[2], c.Args[3], c.now), map[stream.ID]bool{}
+	seen := s.seen(c.Args[2], c.Args[3], c.now)
+	changed := map[stream.ID]int{} // where in changes: an id may be named twice
 	for _, id := range w.ids {
 		key := stream.PendingKey(c.Args[2], id)
 		v, e := s.Look(key), s.get(id)
-		switch {
-		case done[id]:
-			if e.Shown != nil && w.idle <= 0 {
-				list = append(list, w.reply(e)) // it is claimed again
-			}
-			continue
-		case e.Shown == nil && v != nil:
-			changes = append(changes, version.FieldChange{Name: key})
-		}
-		if done[id] = true; e.Shown == nil || v == nil && !w.force {
-			continue
-		}
+		at, again := changed[id]
 		p := stream.Pending{Count: 1}
-		if v != nil {
+		switch {
+		case e.Shown == nil && v != nil && !again:
+			changed[id] = len(changes)
+			changes = append(changes, version.FieldChange{Name: key})
+			continue
+		case e.Shown == nil, v == nil && !w.force:
+			continue
+		case again:
+			p = stream.DecodePending(changes[at].Value)
+		case v != nil:
 			p = stream.DecodePending(v.Value())
 		}
-		if change, ok := w.claim(c, id, p); ok {
-			list, changes = append(list, w.reply(e)), append(changes, change)
+		change, ok := w.claim(c, id, p)
+		switch {
+		case !ok:
+			continue
+		case again:
+			changes[at] = change
+		default:
+			changed[id] = len(changes)
+			changes = append(changes, change)
 		}
+		list = append(list, w.reply(e))
 	}
 	if len(list) > 0 {
 		changes = append(changes, seen)
@@ -270,9 +277,7 @@ func xClaim(tx *Tx, c *Call) Reply {
 		return tx.Fail(err)
 	}
 	list, changes := w.run(s, c)
-	if len(changes) > 0 {
-		tx.Edit(version.Edit{Kind: version.Stream, Changes: changes})
-	}
+	tx.claimed(s, c, changes)
 	return Array(list...)
 }
 
@@ -358,8 +363,18 @@ func xAutoClaim(tx *Tx, c *Call) Reply {
 		return tx.Fail(errNoKeyGroup(c.Args))
 	}
 	reply, changes := w.auto(s, c)
-	if len(changes) > 0 {
-		tx.Edit(version.Edit{Kind: version.Stream, Changes: changes})
-	}
+	tx.claimed(s, c, changes)
 	return reply
+}
+
+// claimed stores what XCLAIM or XAUTOCLAIM changes. There is an event only if that makes the consumer.
+func (tx *Tx) claimed(s entries, c *Call, changes []version.FieldChange) {
+	if len(changes) == 0 {
+		return
+	}
+	key := stream.ConsumerKey(c.Args[2], c.Args[3])
+	if slices.ContainsFunc(changes, func(f version.FieldChange) bool { return bytes.Equal(f.Name, key) }) && s.Look(key) == nil {
+		tx.also = "xgroup-createconsumer"
+	}
+	tx.Edit(version.Edit{Kind: version.Stream, Changes: changes})
 }

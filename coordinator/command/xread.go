@@ -18,7 +18,7 @@ const (
 	errLacksGroup  = Fault("ERR Missing GROUP option for XREADGROUP")
 	errDollar      = Fault("ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.")
 	errGreater     = Fault("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
-	errTwice       = Fault("ERR XREADGROUP in a transaction or script can read a stream only once: name each key once")
+	errTwice       = Fault("ERR XREADGROUP can read a stream only once here: name each key once")
 	errMillis      = Fault("ERR timeout is not an integer or out of range")
 )
 
@@ -154,7 +154,7 @@ func xRead(s *Several, c *Call) (Reply, error) {
 		if r.group != nil && v.group(r.group) == nil {
 			return Reply{}, r.noGroup(key)
 		}
-		if r.group != nil && slices.Contains(s.of[:n], s.of[n]) {
+		if r.group != nil && slices.Contains(s.of[:n], s.of[n]) { // see ReadsTwice
 			return Reply{}, errTwice
 		}
 		list, made, err := r.read(v, r.ids[n], c)
@@ -319,6 +319,35 @@ func ReadWords(words Words) (all []Words) {
 		all = append(all, Words{words.DB, r.one(words.Args, i)})
 	}
 	return all
+}
+
+// ReadChecks returns commands that change nothing, and fail as an XREADGROUP would. Of other commands it returns none.
+func ReadChecks(words Words) (all []Words) {
+	if !Is(words.Args[0], "XREADGROUP") {
+		return nil
+	}
+	r, _ := readingOf(words.Args)
+	for i := range r.keys {
+		all = append(all, Words{words.DB, [][]byte{[]byte(MayRead), r.keys[i], r.group, r.ids[i]}})
+	}
+	return all
+}
+
+func mayReadPart(c *Call) version.Part { return looking(func(s entries) { s.group(c.Args[2]) }) }
+
+// mayRead is one of ReadChecks: its words are a key, a group and an id.
+func mayRead(tx *Tx, c *Call) Reply {
+	r, s, id := reading{group: c.Args[2]}, tx.stream(), c.Args[3]
+	switch _, err := parseID(id); {
+	case tx.err != nil:
+	case s.group(r.group) == nil:
+		tx.Fail(r.noGroup(c.Args[1]))
+	case string(id) == "$":
+		tx.Fail(errDollar)
+	case string(id) != ">" && err != nil:
+		tx.Fail(err)
+	}
+	return Reply{}
 }
 
 // ReadsTwice reports whether a command is an XREADGROUP that names a key twice. Then it has to read its keys one by one: the second

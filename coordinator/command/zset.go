@@ -154,6 +154,7 @@ func (tx *Tx) incrScore(c *Call, pair [][]byte) Reply {
 		return tx.Fail(err)
 	}
 	tx.Edit(e)
+	tx.same = known && sum == old
 	return Score(sum)
 }
 

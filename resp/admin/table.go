@@ -12,16 +12,19 @@ import (
 // errReplicaOf refuses to make the node a replica of another: every node takes writes.
 const errReplicaOf = fault("ERR REPLICAOF not allowed in cluster mode.")
 
+// errReplConf answers the first words of a redis-server, or a tool, that wants a copy of all keys.
+const errReplConf = fault("ERR a redis-server cannot be a replica of this node: copy keys with DUMP and RESTORE, or with MIGRATE")
+
 // Commands returns the commands of this package, for resp.Options.
 func (a *Admin) Commands() []resp.Command {
-	const noModules = "refused, as Redis does by default"
+	const noModules = "refused, as Redis does by default: a module is a C library that works on the memory of one redis-server"
 	return []resp.Command{
 		{Name: "info", Run: a.info, Partly: "Redis's fields, 0 where what they count does not exist here, and a section of its own, dynaring; Keyspace is the whole cluster's and, unless asked for by name, counted at most once a second and for at most a twentieth of the time; expired_keys are those collected on this node's initiative"},
 		{Name: "lastsave", Run: a.lastSave},
 		{Name: "save", Run: a.saveNow, Partly: "everything is on disk already, or within a second with --durability interval: SAVE syncs what is not"},
 		{Name: "bgsave", Run: a.bgSave, Partly: "as SAVE; done when it answers"},
 		{Name: "bgrewriteaof", Run: a.bgRewriteAOF, Partly: "as SAVE; done when it answers"},
-		{Name: "shutdown", Run: a.shutdown, Partly: "stops this node; there is nothing to abort and nothing to save first"},
+		{Name: "shutdown", Run: a.shutdown, Partly: "stops this node, and ends the connection when it can be started again; there is nothing to abort and nothing to save first"},
 		{Name: "memory|doctor", Run: a.memoryDoctor, Partly: "words of its own"},
 		{Name: "memory|help", Run: always(memoryHelp)},
 		{Name: "memory|malloc-stats", Run: memoryMallocStats, Partly: "of Go's runtime"},
@@ -75,6 +78,7 @@ func (a *Admin) Commands() []resp.Command {
 		{Name: "role", Run: always([]any{"master", 0, []any{}})}, // without replicas, since every node takes writes
 		{Name: "replicaof", Run: always(errReplicaOf), Partly: "refused as a member of a Redis Cluster refuses it: every node takes writes"},
 		{Name: "slaveof", Run: always(errReplicaOf), Partly: "as REPLICAOF"},
+		{Name: "replconf", Run: always(errReplConf), Partly: "an error that says how keys are copied: no redis-server can be a replica"},
 		{Name: "module"},
 		{Name: "module|help", Run: always(moduleHelp)},
 		{Name: "module|list", Run: always([]any{})},

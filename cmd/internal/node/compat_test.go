@@ -31,6 +31,15 @@ var elsewhere = map[string]string{
 	"client|setinfo":  "TestTranscripts: Redis has it since 7.2",
 }
 
+// notYet are the commands of Redis that a node does not know, each with its reason. There may be no others.
+var notYet = map[string]string{
+	"failover":   "there is no master whose place a replica could take: every node takes writes",
+	"sync":       "no node has one sequence of all writes that a replica could follow: [copy the keys](moving-from-redis.md#your-keys)",
+	"psync":      "as SYNC",
+	"pfdebug":    "it is for Redis's own tests, and shows and changes how one server keeps a value",
+	"pfselftest": "it tests Redis's own code",
+}
+
 // TestCompatibilityPage makes docs/COMPATIBILITY.md from the command table, the
 // scripts and a real redis-server's list of commands, and compares it with the
 // present file. With -rewrite it replaces the file.
@@ -40,7 +49,14 @@ func TestCompatibilityPage(t *testing.T) {
 		t.Fatal(err)
 	}
 	n, _ := runServing(t)
-	page := compatibility(n.resp.Commands(), redisCommands(t), scripts)
+	theirs := redisCommands(t)
+	for _, c := range theirs {
+		known := slices.ContainsFunc(n.resp.Commands(), func(own resp.Known) bool { return own.Name == c.name })
+		if why := notYet[c.name]; known == (why != "") {
+			t.Errorf("%s: known: %v, why not: %q", c.name, known, why)
+		}
+	}
+	page := compatibility(n.resp.Commands(), theirs, scripts)
 	if *rewrite {
 		if err := os.WriteFile(compatPage, page, 0o644); err != nil {
 			t.Fatal(err)
@@ -136,7 +152,7 @@ and to dynaring, in RESP2 and RESP3, and compares the replies byte for byte.
 
 **yes**: as in Redis, to the letter of replies and errors, except that fields of a hash and
 members of a set come in another order. **partly**: what is missing or differs is said.
-**not yet**: it answers as an unknown command does.
+**not yet**: it answers as an unknown command does, for the reason that is given.
 
 A command on several keys takes effect as a whole, whichever hash slots they are in
 ([with limits](transactions.md#limits)). A value has at most `+"`--max-value`"+` bytes, 64 MiB unless set otherwise: beyond
@@ -148,7 +164,7 @@ as many bytes as a key: `+"`--max-key`"+`, 64 KiB.
 	lines := map[string][]string{} // by group
 	counts := map[string]int{}
 	for _, c := range commands {
-		state, note := "not yet", ""
+		state, note := "not yet", notYet[c.name]
 		if own, ok := byName[c.name]; ok {
 			if state = "yes"; own.Partly != "" {
 				state, note = "partly", own.Partly

@@ -3,6 +3,7 @@ package node
 import (
 	"flag"
 	"fmt"
+	"iter"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -16,8 +17,8 @@ import (
 )
 
 var (
-	likeSeed = flag.Uint64("like.seed", 0, "TestCommandsLikeRedis: repeat this seed alone")
-	likeFor  = flag.Duration("like.for", 0, "TestCommandsLikeRedis: new seeds for so long, instead of the fixed ones")
+	likeSeed = flag.Uint64("like.seed", 0, "comparisons of random commands with Redis: repeat this seed alone")
+	likeFor  = flag.Duration("like.for", 0, "comparisons of random commands with Redis: new seeds for so long, instead of the fixed ones")
 )
 
 // likeScripts is how many scripts are made from fixed seeds, likeSteps how many steps each has.
@@ -30,7 +31,7 @@ client|list client|no-touch client|pause client|reply client|setinfo client|trac
 command|docs command|info command|list config|get config|rewrite config|set dbsize debug dump eval eval_ro info keys lastsave
 latency|doctor latency|histogram lolwut memory|doctor memory|malloc-stats memory|stats memory|usage migrate
 module|load module|loadex monitor object|encoding object|idletime
-object|freq object|refcount randomkey readonly readwrite replicaof save scan script|debug script|load
+object|freq object|refcount randomkey readonly readwrite replconf replicaof save scan script|debug script|load
 shutdown slaveof slowlog|get slowlog|len swapdb time wait waitaof`
 
 // waiting are the commands that may wait for ever.
@@ -49,16 +50,13 @@ func TestCommandsLikeRedis(t *testing.T) {
 	n, ours := runServing(t)
 	real := startRedis(t)
 	g := newGrammar(n.resp)
-	until := time.Now().Add(*likeFor)
-	for i := range uint64(1 << 32) {
-		seed := i + 1
-		switch {
-		case *likeSeed > 0:
-			seed = *likeSeed
-		case *likeFor > 0:
-			seed = rand.Uint64()
-		}
-		script := g.script(seed)
+	compareRandom(t, real, ours, likeScripts, g.script)
+}
+
+// compareRandom compares the replies to so many scripts, which are made from seeds.
+func compareRandom(t *testing.T, real, ours fidelity.Dial, scripts uint64, from func(seed uint64) *fidelity.Script) {
+	for seed := range seeds(scripts) {
+		script := from(seed)
 		for _, proto := range []int{2, 3} {
 			diffs, err := fidelity.Compare(real, ours, script, proto)
 			if err != nil {
@@ -76,9 +74,21 @@ func TestCommandsLikeRedis(t *testing.T) {
 				t.Errorf("-like.seed %d: %s", seed, diffs[0])
 			}
 		}
-		if *likeSeed > 0 || *likeFor == 0 && i+1 == likeScripts || *likeFor > 0 && time.Now().After(until) {
-			t.Logf("%d scripts", i+1)
-			return
+	}
+}
+
+// seeds yields so many fixed seeds, or those that the flags ask for.
+func seeds(fixed uint64) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		switch until := time.Now().Add(*likeFor); {
+		case *likeSeed > 0:
+			yield(*likeSeed)
+		case *likeFor > 0:
+			for time.Now().Before(until) && yield(rand.Uint64()) {
+			}
+		default:
+			for seed := uint64(1); seed <= fixed && yield(seed); seed++ {
+			}
 		}
 	}
 }

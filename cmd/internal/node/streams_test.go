@@ -197,7 +197,7 @@ func (s *streamCommands) read(key, group, consumer string) []string {
 		args = append(args, "noack")
 	}
 	if s.IntN(4) == 0 {
-		return append(args, "streams", "{x}1", "{x}2", id, id)
+		return append(args, "streams", "{x}1", s.of("{x}2", "{x}2", "{x}1", "other"), id, id)
 	}
 	return append(args, "streams", key, id)
 }

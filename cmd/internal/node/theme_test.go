@@ -37,7 +37,7 @@ func (g *grammar) themeOf(group string) (all []*command.Info) {
 	var own []*command.Info
 	for _, c := range g.server.Commands() {
 		switch {
-		case c.Group == group:
+		case c.Group == group && c.Since != sinceOurs:
 			own = append(own, c.Info)
 		case among(themesHave, c.Name) && (group != "set" || c.Name != "object|encoding"):
 			all = append(all, c.Info)

@@ -1,0 +1,157 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/resp/fidelity"
+)
+
+// eventThemes are the groups of commands whose events are compared.
+var eventThemes = append([]string{"string", "bitmap", "hyperloglog"}, likeThemes...)
+
+// TestEventsLikeRedis sends random commands, some of them in scripts, to a real redis-server and to three nodes in turn. After
+// each, a subscriber at every node has heard the same events of each key as one of Redis.
+func TestEventsLikeRedis(t *testing.T) {
+	t.Parallel()
+	n, nodes := runThree(t)
+	real := listenTo(t, startRedis(t))
+	var ours []*listening
+	for _, dial := range nodes {
+		ours = append(ours, listenTo(t, dial))
+	}
+	g := newGrammar(n.resp)
+	for seed := range seeds(uint64(len(eventThemes))) {
+		g.Rand = rand.New(rand.NewPCG(seed, seed))
+		theme := eventThemes[seed%uint64(len(eventThemes))]
+		g.theme = g.themeOf(theme)
+		steps := []fidelity.Step{stepOf("flushall"), loadCallsAll}
+		for range likeThemeSteps {
+			if words, _ := g.command(); !eventsDiffer(words) {
+				steps = append(steps, stepOf(words...))
+			}
+		}
+		if theme == "stream" {
+			steps = append(steps[:2], streamSteps(g.Rand, 2*likeThemeSteps)...)
+		}
+		for i, step := range steps {
+			if i > 1 && g.one(5) {
+				step = g.inScript(steps[i : i+1])
+			}
+			if *likeSeed > 0 {
+				t.Log(step.Text)
+			}
+			real.send(step)
+			want := real.untilNow()
+			ours[i%len(ours)].send(step)
+			for at, l := range ours {
+				if got := l.next(len(want)); !slices.Equal(got, want) {
+					t.Fatalf("-like.seed %d: %s\n redis: %q\n n%d:    %q", seed, step.Text, want, at+1, got)
+				}
+			}
+		}
+	}
+	for at, l := range ours {
+		if got := l.untilNow(); len(got) > 0 {
+			t.Errorf("in the end n%d tells of %q", at+1, got)
+		}
+	}
+}
+
+// eventsDiffer reports whether a command may be a SET of a value whose time is over (see CLIENTS.md), or an MSETNX that names
+// a key twice: here that is one change.
+func eventsDiffer(words []string) bool {
+	name := strings.ToLower(words[0])
+	return name == "msetnx" && len(words) > 3 && slices.Contains(words[2:], words[1]) ||
+		name == "set" && slices.ContainsFunc(words, func(w string) bool { return among("exat pxat", strings.ToLower(w)) })
+}
+
+// runThree runs a cluster until the test ends. It returns the first node, and the plain views of all.
+func runThree(t *testing.T) (first *Node, all []fidelity.Dial) {
+	first, dial := runServing(t)
+	all = append(all, dial)
+	for _, name := range []string{"n2", "n3"} {
+		cfg := DefaultConfig()
+		cfg.Name, cfg.Join = name, []string{first.gossip.View().Members["n1"].GossipAddr}
+		n := runWith(t, cfg)
+		if !await(t.Context(), n.ready) {
+			t.Fatal("it does not serve")
+		}
+		all = append(all, func() (net.Conn, error) { return net.Dial("tcp", n.listeners.plain[0].Addr().String()) })
+	}
+	for began := time.Now(); !strings.Contains(say(t, dial, "DCLUSTER SETTLED"), ":1"); time.Sleep(50 * time.Millisecond) {
+		if time.Since(began) > time.Minute {
+			t.Fatal(say(t, dial, "DCLUSTER SETTLED"))
+		}
+	}
+	return first, all
+}
+
+// listening is a client of a server, and a subscriber to its events.
+type listening struct {
+	t      *testing.T
+	client *redis.Client
+	sub    *redis.PubSub
+}
+
+// eventPatience is how long an event may take.
+const eventPatience = 10 * time.Second
+
+func listenTo(t *testing.T, dial fidelity.Dial) *listening {
+	l := &listening{t: t, client: redis.NewClient(&redis.Options{
+		Dialer: func(context.Context, string, string) (net.Conn, error) { return dial() }, Protocol: 2, MaxRetries: -1, ReadTimeout: time.Minute,
+	})}
+	t.Cleanup(func() { l.client.Close() })
+	if err := l.client.ConfigSet(t.Context(), "notify-keyspace-events", "EAn").Err(); err != nil {
+		t.Fatal(err)
+	}
+	l.sub = l.client.PSubscribe(t.Context(), "__keyevent@*")
+	t.Cleanup(func() { l.sub.Close() })
+	if _, err := l.sub.Receive(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	return l
+}
+
+// send has a command carried out. Other tests compare the replies.
+func (l *listening) send(step fidelity.Step) {
+	var words []any
+	for _, w := range step.Args {
+		words = append(words, w)
+	}
+	l.client.Do(l.t.Context(), words...)
+}
+
+// untilNow returns the events that the server has sent.
+func (l *listening) untilNow() []string {
+	if err := l.sub.Ping(l.t.Context()); err != nil {
+		l.t.Fatal(err)
+	}
+	return l.next(-1)
+}
+
+// next returns so many events, or those before the answer to a PING. They are sorted by their keys, and those of one key as they came.
+func (l *listening) next(n int) (events []string) {
+	var heard []*redis.Message
+	for len(heard) != n {
+		got, _ := l.sub.ReceiveTimeout(l.t.Context(), eventPatience)
+		m, ok := got.(*redis.Message)
+		if !ok {
+			break
+		}
+		heard = append(heard, m)
+	}
+	slices.SortStableFunc(heard, func(a, b *redis.Message) int { return strings.Compare(a.Payload, b.Payload) })
+	for _, m := range heard {
+		events = append(events, fmt.Sprint(strings.TrimPrefix(m.Channel, "__keyevent@"), " ", m.Payload))
+	}
+	return events
+}
