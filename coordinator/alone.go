@@ -31,6 +31,7 @@ type leading struct {
 	alone.Table
 	ring   atomic.Pointer[ring.Ring] // that the leads belong to
 	absent atomic.Pointer[[]absence] // nodes that could not be asked for the lead of some slot; nil: none
+	second atomic.Int64              // when it last got a lead that another node may have had just before, Unix ms
 	met    atomic.Int64              // how often this node has met others
 
 	mu     sync.Mutex
@@ -130,32 +131,37 @@ func (c *Coordinator) lead(r *ring.Ring, slots []uint16, most time.Duration) (si
 			return 0, false
 		}
 		w := l.Want(who, slots, now.UnixMilli())
-		given := c.askForLead(r, &step{what: stepLead, slots: slices.Clone(slots), n: uint64(who.Since)})
+		given, first := c.askForLead(r, &step{what: stepLead, slots: slices.Clone(slots), n: uint64(who.Since)})
 		if absent := l.absent.Load(); absent != nil {
+			first = false
 			for _, a := range *absent {
 				a.left.settle(c)
 			}
 		}
-		if now = time.Now(); l.Take(w, given, now.UnixMilli()) {
+		if now = time.Now(); !first {
+			l.second.Store(now.UnixMilli())
+		}
+		if l.Take(w, given, now.UnixMilli()) {
 			return now.UnixMilli(), true
 		}
 	}
 }
 
-// askForLead asks all other owners for the lead of slots, and reports whether all have given it. Those that cannot be
-// reached do not count.
-func (c *Coordinator) askForLead(r *ring.Ring, s *step) bool {
+// askForLead asks all other owners for the lead of slots, and reports whether all have given it, and whether none
+// has had it. Those that cannot be reached do not count.
+func (c *Coordinator) askForLead(r *ring.Ring, s *step) (all, first bool) {
 	type answer struct {
-		node  string
-		given bool
+		node         string
+		given, never bool
 	}
 	open := c.leading.others(c.opts.Self, r, s.slots)
-	answers, all := make(chan answer, len(open)), true
+	answers := make(chan answer, len(open))
+	all, first = true, true
 	for _, node := range open {
 		own := *s
 		go func() {
 			a, err := c.step(node, &own)
-			answers <- answer{node, c.gives(node, a, err)}
+			answers <- answer{node, c.gives(node, a, err), err == nil && a.state == stepNeverLed}
 		}()
 	}
 	tick := time.NewTicker(lookAgain)
@@ -164,25 +170,25 @@ func (c *Coordinator) askForLead(r *ring.Ring, s *step) bool {
 		select {
 		case a := <-answers:
 			open = slices.DeleteFunc(open, func(o string) bool { return o == a.node })
-			all = all && a.given
+			all, first = all && a.given, first && a.never
 		case <-tick.C:
 			open = slices.DeleteFunc(open, func(o string) bool {
 				gone := !c.peers.Up(o)
-				if gone {
+				if first = first && !gone; gone {
 					c.leading.miss(o, 0)
 				}
 				return gone
 			})
 		}
 	}
-	return all
+	return all, first
 }
 
 // gives reports whether a node's answer lets this one lead.
 func (c *Coordinator) gives(node string, a stepAnswer, err error) bool {
 	switch code := codeOf(err); {
 	case err == nil:
-		return a.state == lend.Lent
+		return a.state == lend.Lent || a.state == stepNeverLed
 	case code == wire.CodeUnknownKind: // it is of the previous release
 	case code != 0:
 		time.Sleep(lookAgain)
@@ -214,7 +220,13 @@ func (l *leading) miss(node string, pause time.Duration) {
 // giveLead answers another node that asks for the lead of slots: once it has it, or after a while that it has to wait.
 func (c *Coordinator) giveLead(node string, s *step, from answerer) {
 	say := func(state lend.State) { from.Reply((&stepAnswer{state: state}).append(nil, &s.exec)) }
-	drop := c.leading.Ask(alone.Who{Node: node, Since: int64(s.n)}, s.slots, time.Now().UnixMilli(), func() { say(lend.Lent) })
+	drop := c.leading.Ask(alone.Who{Node: node, Since: int64(s.n)}, s.slots, time.Now().UnixMilli(), func() {
+		if c.leading.HasLed(s.slots) || c.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
+			say(lend.Lent)
+		} else {
+			say(stepNeverLed)
+		}
+	})
 	time.AfterFunc(leadPoll, func() {
 		if drop() {
 			say(lend.Waits)
@@ -225,7 +237,10 @@ func (c *Coordinator) giveLead(node string, s *step, from answerer) {
 // alone has this node lead the slots of those writes that must run alone, and reports whether it does.
 func (d *writeDriver) alone(writes []Write) bool {
 	r := d.c.views.View().Ring
-	if d.turn != nil || r == nil { // the turn leads them
+	if d.turn != nil { // it leads them
+		d.c.leading.doubt(d.turn.since, writes)
+	}
+	if d.turn != nil || r == nil {
 		return true
 	}
 	for i := range writes {
@@ -245,12 +260,18 @@ func (d *writeDriver) alone(writes []Write) bool {
 		d.led = d.led[:0]
 		return false
 	}
-	if time.Now().UnixMilli()-since < wire.MaxMessageAge.Milliseconds() {
-		for i := range writes { // what the other node held then says nothing of what was written since
+	d.c.leading.doubt(since, writes)
+	return true
+}
+
+// doubt drops what the senders of writes have said that they hold, if another node may have led their slots since they said
+// it. since is when this node got the lead.
+func (l *leading) doubt(since int64, writes []Write) {
+	if time.Now().UnixMilli()-min(since, l.second.Load()) < wire.MaxMessageAge.Milliseconds() {
+		for i := range writes {
 			writes[i].Held = command.Held{}
 		}
 	}
-	return true
 }
 
 // leadTurn has this node lead the slots of a transaction's turn alone, until the turn ends, and reports whether it does.
@@ -265,9 +286,9 @@ func (c *Coordinator) leadTurn(l *lent, slots []uint16) bool {
 	if len(slots) == 0 {
 		return true
 	}
-	_, ok := c.lead(r, slots, leadPoll)
+	since, ok := c.lead(r, slots, leadPoll)
 	if ok {
-		l.led = append(l.led, slots...)
+		l.led, l.since = append(l.led, slots...), max(l.since, since)
 	}
 	return ok
 }

@@ -36,7 +36,7 @@ func (t *transaction) begin(ctx context.Context) error {
 		}
 		queue.Store(now.UnixNano())
 		t.Drop()
-		t.size, t.leases = 0, newLeases(t.c, t.holds)
+		t.size, t.leases = 0, newLeases(t.c, t.terms.Holds)
 		for _, l := range t.leaders {
 			l.lends, l.done, l.n, l.made, l.counted = false, 0, 0, nil, 0
 		}
@@ -65,16 +65,7 @@ func (t *transaction) wait(ctx context.Context, l *leader) error {
 // more borrows the turns of slots that were not foreseen: now or never. To wait for them now might hold up those that
 // wait for this transaction.
 func (t *transaction) more() error {
-	var some []*leader
-	for _, l := range t.leaders {
-		if l.isNew {
-			some = append(some, l)
-		}
-	}
-	if len(some) == 0 {
-		return nil
-	}
-	err := each(some, func(l *leader) error {
+	err := each(t.those(func(l *leader) bool { return l.isNew }), func(l *leader) error {
 		if l.lends {
 			return t.ask(l, stepOn)
 		}
@@ -136,6 +127,17 @@ func (c *Coordinator) step(node string, s *step) (a stepAnswer, err error) {
 	if node == "" {
 		return c.takeStep("", s), nil
 	}
+	done := make(chan error, 1)
+	c.sendStep(node, s, func(answer stepAnswer, err error) {
+		a = answer
+		done <- err
+	})
+	err = <-done
+	return a, err
+}
+
+// sendStep has another node carry out a step. done must not block.
+func (c *Coordinator) sendStep(node string, s *step, done func(stepAnswer, error)) {
 	all, size := make([]int32, len(s.exec.Commands)), 0
 	for i := range all {
 		all[i] = int32(i)
@@ -144,16 +146,13 @@ func (c *Coordinator) step(node string, s *step) (a stepAnswer, err error) {
 	c.tell(node, &s.exec, all)
 	s.exec.Cut = c.cutOff(nil, &s.exec, all, node)
 	s.left += allowance(size)
-	done := make(chan error, 1)
-	c.peers.Call(node, peer.Foreground, wire.KindTurn, s.append(nil), time.Now().Add(turnPoll+s.left+allowance(size)), func(r peer.Reply) {
-		err := r.Err
-		if err == nil {
-			a, err = decodeAnswer(r.Body, &s.exec)
+	c.peers.Call(node, peer.Foreground, wire.KindTurn, s.append(make([]byte, 0, 64+2*len(s.slots)+size)), time.Now().Add(turnPoll+s.left+allowance(size)), func(r peer.Reply) {
+		if r.Err != nil {
+			done(stepAnswer{}, r.Err)
+		} else {
+			done(decodeAnswer(r.Body, &s.exec))
 		}
-		done <- err
 	})
-	err = <-done
-	return a, err
 }
 
 // end ends a leader's turn, in which nothing was written. Nobody waits for the answer, unless the leader refuses others

@@ -51,7 +51,7 @@ func TestJobsOfOneQueue(t *testing.T) {
 		for i := range workers {
 			wg.Go(func() {
 				for p, more := pipeline(i), true; more; {
-					err := p.Whole(context.Background(), []uint16{ring.Slot([]byte("queue"))}, func() error {
+					err := p.Whole(context.Background(), Terms{Slots: []uint16{ring.Slot([]byte("queue"))}}, func() error {
 						job, err := call(p, "lpop", "queue")
 						if more = !job.IsNull(); err != nil || !more {
 							return err

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
@@ -98,6 +99,38 @@ func (c *Coordinator) renew(ctx context.Context, writes []Write, outdone []outdo
 	}
 }
 
+// Use is a call's key, and whether the call writes it without a look at what was there.
+type Use struct {
+	Key   wire.Key
+	Blind bool
+}
+
+// renew is the same for a transaction over several slots that is stored, and reports whether it is done. If the transaction
+// has read a key first, the other write was made while it ran, and comes after it.
+func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone []wire.Outdone) bool {
+	if len(outdone) == 0 {
+		return true
+	}
+	blind, last := map[readKey]bool{}, map[readKey]*wire.KeyedCell{}
+	for _, u := range slices.Backward(t.uses) {
+		blind[readKeyOf(u.Key)] = u.Blind
+	}
+	for i := range cells {
+		last[readKeyOf(cells[i].Key)] = &cells[i]
+	}
+	for _, o := range outdone {
+		t.c.replica.After(o.Time)
+	}
+	var again []command.Words
+	at := t.c.replica.Moment()
+	for _, o := range outdone {
+		if k := readKeyOf(o.Key); blind[k] && last[k] != nil {
+			again, blind[k] = append(again, command.RenewWords(last[k], at)), false
+		}
+	}
+	return t.c.send(ctx, again, Command{Class: RMW}, t.w) // at the leaders, which have it
+}
+
 // renewal replaces a value by itself, at a later time.
 type renewal struct {
 	dot  version.Dot
@@ -106,16 +139,10 @@ type renewal struct {
 
 // Run does nothing if the value was replaced meanwhile.
 func (r *renewal) Run(tx *replica.Tx) error {
-	if tx.Cell() == nil {
+	change, ok := command.Renewal(tx.Cell(), r.dot)
+	if !ok {
 		return nil
 	}
-	all := tx.Cell().Versions
-	i := slices.IndexFunc(all, func(v version.Version) bool { return v.Dot == r.dot })
-	if i < 0 {
-		return nil
-	}
-	v := &all[i]
-	change := replica.Change{Kind: replica.Put, Value: v.Value, Expiry: v.Expiry, Context: &version.Context{Past: v.Clock(), Totals: v.Seen}}
 	if r.time != nil {
 		change.Time = *r.time
 	}

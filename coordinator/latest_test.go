@@ -175,3 +175,34 @@ func TestLastTransactionWins(t *testing.T) {
 		time.Sleep(time.Minute)
 	})
 }
+
+// The same holds for SETs in a transaction over several slots, whichever node misses the SET before.
+func TestLastSetWinsOverSlots(t *testing.T) {
+	clocksApart(t, func(r *rig) {
+		run := r.transactions()
+		for round := range 27 {
+			a, b := fmt.Sprint("a", round), fmt.Sprint("b", round)
+			away, by := r.names[round%3], r.nodes[r.names[round/3%3]]
+			before := r.nodes["n2"] // its clock is ahead
+			if away == "n2" {
+				before = r.nodes["n1"]
+			}
+			r.missing(away)
+			before.write(put(a, "old"), put(b, "old"))
+			r.setFate(nil)
+			for _, c := range run(by, "SET "+a+" new", "SET "+b+" new") {
+				if err := c.Failed(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for _, n := range r.nodes {
+				for _, k := range []string{a, b} {
+					if got, err := n.get(k); got != "new" {
+						t.Errorf("%s has missed the first SET, %s has run the second one, %s reads %q of %s: %v", away, by.name, n.name, got, k, err)
+					}
+				}
+			}
+		}
+		time.Sleep(time.Minute)
+	})
+}

@@ -2,8 +2,6 @@ package coordinator
 
 import (
 	"bytes"
-	"context"
-	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -27,6 +25,8 @@ const (
 	turnLease = 2 * time.Second
 	// turnPoll is how long a leader lets a transaction wait before it says that others come first.
 	turnPoll = 500 * time.Millisecond
+	// turnLook is how often it looks for turns whose time is over.
+	turnLook = 100 * time.Millisecond
 	// maxSteps bounds the steps of transactions that a leader works at, or lets wait.
 	maxSteps = 4096
 )
@@ -43,6 +43,7 @@ type lending struct {
 	mu     sync.Mutex
 	ending bool // no further transaction gets a turn
 	closed bool
+	looks  bool // endOld will be called
 	desk   lend.Desk
 	lent   map[wire.RecordID]*lent
 	// ended are the transactions that had a turn here, and before those that had one earlier. If an old message comes
@@ -60,36 +61,13 @@ type lent struct {
 	drops bool // it ends when its step is over
 
 	led     []uint16 // slots that this node leads alone for it
+	since   int64    // when it got the last of these leads
 	refuses string   // what others are told who want its slots; "": they wait. lending.mu guards it
 
+	read   map[readKey]int       // at which R keys were read in this turn: it goes on with what it has seen of them
 	tried  *step                 // the last one whose commands were tried, with their replies
 	said   stepAnswer            // to it
 	failed atomic.Pointer[error] // why the transaction cannot go on
-}
-
-// turnOf returns the turn in which a request is carried out; nil: it is in none.
-func turnOf(ctx context.Context) *lent {
-	u, _ := ctx.(until)
-	return u.turn
-}
-
-// fail notes that the transaction cannot go on, unless the error is a command's own: that is a reply like others.
-func (l *lent) fail(err error) {
-	if none := (*NoQuorumError)(nil); err != nil && (NotStarted(err) || errors.As(err, &none)) {
-		l.failed.CompareAndSwap(nil, &err)
-	}
-}
-
-// whyFailed is what the client of a transaction is told that cannot go on. It may only have wanted to read.
-func whyFailed(err error) string {
-	none := (*NoQuorumError)(nil)
-	switch {
-	case !errors.As(err, &none):
-		return "no node can run it now: " + err.Error()
-	case none.Op == "write":
-		none = &NoQuorumError{Op: "turn", Need: none.Need, Got: none.Got}
-	}
-	return none.Error()
 }
 
 // enter has a transaction wait for its turn on its slots, for at most turnPoll. If it has it, its caller calls leave.
@@ -106,6 +84,10 @@ func (c *Coordinator) enter(s *step) (*lent, lend.State) {
 		t.mu.Unlock()
 		return nil, state
 	}
+	if !t.looks {
+		t.looks = true
+		time.AfterFunc(turnLook, c.endOld)
+	}
 	t.mu.Unlock()
 	if state == lend.Waits {
 		timer := time.NewTimer(turnPoll)
@@ -117,7 +99,6 @@ func (c *Coordinator) enter(s *step) (*lent, lend.State) {
 		}
 	}
 	if state != lend.Lent {
-		time.AfterFunc(turnLease, c.endOld)
 		return nil, state
 	}
 	t.mu.Lock()
@@ -129,7 +110,7 @@ func (c *Coordinator) enter(s *step) (*lent, lend.State) {
 	case l != nil && l.works:
 		return nil, lend.Waits // the message came twice
 	case l == nil:
-		l = &lent{Turn: c.replica.NewTurn()}
+		l = &lent{Turn: c.replica.NewTurn(), read: map[readKey]int{}}
 		if t.lent == nil {
 			t.lent = map[wire.RecordID]*lent{}
 		}
@@ -160,7 +141,6 @@ func (c *Coordinator) keepTurn(id wire.RecordID, why string) lend.State {
 		l.refuses = why
 		c.lending.jobs.Go(func() { l.Refuse(command.Fault(why)) })
 	}
-	time.AfterFunc(turnLease, c.endOld)
 	return c.lending.desk.Ask(id, nil, true, time.Now().Add(turnLease), nil)
 }
 
@@ -173,8 +153,6 @@ func (c *Coordinator) leave(id wire.RecordID, l *lent) {
 	c.lending.mu.Unlock()
 	if drops {
 		c.endTurn(id, false)
-	} else {
-		time.AfterFunc(turnLease, c.endOld)
 	}
 }
 
@@ -183,18 +161,18 @@ func (c *Coordinator) endOld() {
 	t := &c.lending
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed {
+	if t.looks = !t.closed && t.desk.Len() > 0; !t.looks {
 		return
 	}
+	time.AfterFunc(turnLook, c.endOld)
 	for _, id := range t.desk.Over(time.Now()) {
 		l := t.lent[id]
-		if l != nil && (l.works || l.seeks || l.ends) {
-			continue
-		}
-		if l != nil {
+		if l == nil {
+			t.desk.End(id)
+		} else if !l.works && !l.seeks && !l.ends {
 			l.seeks = true
+			t.jobs.Go(func() { c.resolve(id) })
 		}
-		t.jobs.Go(func() { c.resolve(id) })
 	}
 }
 
@@ -379,18 +357,5 @@ func (c *Coordinator) takeStep(node string, s *step) (a stepAnswer) {
 	if len(s.exec.Commands) == 0 {
 		return a
 	}
-	if l.tried != nil && l.tried.n == s.n { // the answer was lost
-		copy(s.exec.Commands, l.tried.exec.Commands)
-		return l.said
-	}
-	now := time.Now()
-	c.runLocal(until{Context: context.Background(), begin: now.Add(startWithin), end: now.Add(s.left), last: now.Add(endWithin), from: node, turn: l}, &s.exec)
-	for i := range s.exec.Commands {
-		l.fail(s.exec.Commands[i].Err)
-	}
-	l.tried, l.said = s, stepAnswer{made: c.withOwed(l.Made())}
-	if failed := l.failed.Load(); failed != nil {
-		l.said = stepAnswer{state: stepFailed, why: whyFailed(*failed)}
-	}
-	return l.said
+	return c.try(l, node, s)
 }

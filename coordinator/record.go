@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // This file keeps the records of transactions that were decided, at W nodes, until all parts are stored. If the node
@@ -20,6 +21,8 @@ const (
 	recordAge = 3 * time.Second
 	// settleWithin bounds how long that node waits.
 	settleWithin = 3 * time.Second
+	// forgetEvery is how often a node has the records of its transactions forgotten: their messages travel together.
+	forgetEvery = 20 * time.Millisecond
 	// recordTick is how often a node looks for such records.
 	recordTick = time.Second
 )
@@ -60,37 +63,51 @@ func (c *Coordinator) keep(r *wire.Record, others []string, need int, until time
 	k := &keeping{c: c, record: r, need: need, news: make(chan struct{}, 1)}
 	k.open++
 	c.replica.Record(&replica.RecordBatch{Record: *r, Own: true, Done: func(err error) { k.answered("", err) }})
-	if need > 1 && len(others) > 0 {
-		body := wire.AppendRecord(nil, r)
-		for n, want := 0, need; !k.enough() && time.Now().Before(until); want++ { // one more than are needed, and another one each time that it takes long
-			for ; n < min(want, len(others)); n++ {
-				k.mu.Lock()
-				k.open++
-				k.mu.Unlock()
-				node := others[n]
-				c.peers.Call(node, peer.Foreground, wire.KindRecord, body, until, func(r peer.Reply) { k.answered(node, r.Err) })
-			}
-			if !k.wait(until) {
-				break
-			}
+	body, more := wire.AppendRecord(nil, r), 0
+	for !k.enough() && time.Now().Before(until) {
+		for len(others) > 0 && k.asks(need+more) {
+			node := others[0]
+			others = others[1:]
+			c.peers.Call(node, peer.Foreground, wire.KindRecord, body, until, func(r peer.Reply) { k.answered(node, r.Err) })
 		}
-	}
-	for !k.enough() && k.wait(until) {
+		if k.isHopeless(len(others)) {
+			break
+		}
+		if !k.wait(min(maxLate, time.Until(until))) { // one more each time that it takes long
+			more++
+		}
 	}
 	return k
 }
 
-// wait waits for an answer, but not for long. It returns false if there will be none.
-func (k *keeping) wait(until time.Time) bool {
-	timer := time.NewTimer(min(maxLate, time.Until(until)))
+// asks reports whether another node has to be asked, so that n may keep the record.
+func (k *keeping) asks(n int) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if len(k.nodes)+k.open >= n {
+		return false
+	}
+	k.open++
+	return true
+}
+
+// isHopeless reports whether too few will keep the record, even if so many more are asked.
+func (k *keeping) isHopeless(more int) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return len(k.nodes)+k.open+more < k.need
+}
+
+// wait reports whether an answer comes within some time.
+func (k *keeping) wait(most time.Duration) bool {
+	timer := time.NewTimer(most)
 	defer timer.Stop()
 	select {
 	case <-k.news:
+		return true
 	case <-timer.C:
+		return false
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.open > 0 && time.Now().Before(until)
 }
 
 func (k *keeping) answered(node string, err error) {
@@ -118,9 +135,6 @@ func (k *keeping) enough() bool {
 
 // forget has all nodes forget the record: its parts are stored. Nobody waits for that.
 func (k *keeping) forget() {
-	if k == nil { // there is none
-		return
-	}
 	k.mu.Lock()
 	k.over = true
 	nodes := slices.Clone(k.nodes)
@@ -138,16 +152,6 @@ func (k *keeping) forgetAt(node string) {
 	k.c.peers.Call(node, peer.Foreground, wire.KindRecord, wire.AppendRecord(nil, &nothing), time.Now().Add(k.c.opts.Timeout), func(peer.Reply) {})
 }
 
-// partsOf returns the commands that store cells.
-func partsOf(cells []wire.KeyedCell, w int) Exec {
-	x := Exec{Proto: command.RESP2, W: w}
-	for i := range cells {
-		words := command.PartWords(&cells[i])
-		x.Commands = append(x.Commands, Command{Slot: cells[i].Key.Slot, DB: words.DB, Class: Blind, Args: words.Args, Together: true, Key: cells[i].Key})
-	}
-	return x
-}
-
 // allOK reports whether all commands were answered with OK.
 func (x *Exec) allOK() bool {
 	return !slices.ContainsFunc(x.Commands, func(cmd Command) bool { return cmd.Err != nil || string(cmd.Reply) != "+OK\r\n" })
@@ -155,16 +159,27 @@ func (x *Exec) allOK() bool {
 
 // store stores cells that a transaction has written, each at W of its owners, and reports whether they are.
 func (c *Coordinator) store(ctx context.Context, cells []wire.KeyedCell, w int) bool {
-	groups := map[string][]wire.KeyedCell{}
-	for _, kc := range cells {
-		node, err := c.Route(kc.Key.Slot, Blind)
+	parts := make([]command.Words, len(cells))
+	for i := range cells {
+		parts[i] = command.PartWords(&cells[i])
+	}
+	return c.send(ctx, parts, Command{Class: Blind, Together: true}, w)
+}
+
+// send has commands carried out that are all like one, but for their words, and reports whether all have answered OK.
+func (c *Coordinator) send(ctx context.Context, commands []command.Words, like Command, w int) bool {
+	groups := map[string][]Command{}
+	for _, words := range commands {
+		like.Key = wire.Key{Slot: ring.Slot(words.Args[1]), DB: words.DB, Key: words.Args[1]}
+		like.Slot, like.DB, like.Args = like.Key.Slot, words.DB, words.Args
+		node, err := c.Route(like.Slot, like.Class)
 		if err != nil {
 			return false
 		}
-		groups[node] = append(groups[node], kc)
+		groups[node] = append(groups[node], like)
 	}
 	for node, some := range groups {
-		x := partsOf(some, w)
+		x := Exec{Proto: command.RESP2, W: w, Commands: some}
 		if node == "" {
 			now := time.Now()
 			c.runLocal(until{Context: ctx, begin: now.Add(startWithin), end: now.Add(c.opts.Timeout), last: now.Add(endWithin)}, &x)

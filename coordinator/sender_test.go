@@ -28,9 +28,13 @@ func TestAnOwnerSaysWhatItHolds(t *testing.T) {
 			}
 			time.Sleep(time.Second)
 		}
-		incr("1", 1) // while the first owner does not lead the slot for long, what another one says may be too old
 		time.Sleep(wire.MaxMessageAge)
-		incr("2", 0)
+		incr("1", 0) // nobody has led the slot before
+		if err := other.write(Write{CheckFirst: true, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Incr, By: 0}}})[0].Err; err != nil {
+			t.Fatal(err)
+		}
+		incr("2", 1) // another node has just led it: what was said may be too old
+		time.Sleep(wire.MaxMessageAge)
 		incr("3", 0)
 
 		// set writes a value by way of one owner, while another does not get its copy.

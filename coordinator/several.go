@@ -46,7 +46,7 @@ func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words comm
 	changesOne := cmd.Name == "lmpop" || cmd.Name == "zmpop"
 	if !cmd.OnlyReads(words.Args) && !changesOne {
 		var reply command.Reply
-		err := p.Whole(ctx, nil, func() (err error) {
+		err := p.Whole(ctx, Terms{}, func() (err error) {
 			reply, err = p.onSlots(ctx, cmd, words)
 			return err
 		})

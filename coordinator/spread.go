@@ -25,6 +25,7 @@ type spread struct {
 	answers  chan heard
 	open     map[string]int // messages without an answer, by node
 	failed   bool           // some owner may lack its part
+	outdone  []wire.Outdone // what the answers have said
 	most     time.Duration  // that one may take
 }
 
@@ -39,12 +40,13 @@ type message struct {
 	node  string // "" is this one
 	slots []uint16
 	leads bool
-	send  func(done func(error))
+	send  func(done func(error, []wire.Outdone))
 }
 
 type heard struct {
-	of  *message
-	err error
+	of      *message
+	err     error
+	outdone []wire.Outdone
 }
 
 // store has everything stored that was decided, and reports whether it is: at the leader of each slot, and at as many owners
@@ -67,10 +69,10 @@ func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *k
 	for i := range s.messages {
 		m := &s.messages[i]
 		s.open[m.node]++
-		m.send(func(err error) { s.answers <- heard{m, err} })
+		m.send(func(err error, outdone []wire.Outdone) { s.answers <- heard{m, err, outdone} })
 	}
 	s.await()
-	stored := s.short == 0
+	stored, outdone := s.short == 0, s.outdone
 	if !stored {
 		if !t.c.store(ctx, cells, t.w) {
 			return false
@@ -81,11 +83,12 @@ func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *k
 		for len(s.open) > 0 {
 			s.take(<-s.answers)
 		}
-		if !stored || !s.failed || t.c.store(context.Background(), cells, t.w) {
+		if (!stored || !s.failed || t.c.store(context.Background(), cells, t.w)) && kept != nil {
+			time.Sleep(forgetEvery - time.Duration(time.Now().UnixNano())%forgetEvery)
 			kept.forget()
 		}
 	})
-	return true
+	return t.renew(ctx, cells, outdone)
 }
 
 // lead has the leaders store what they have tried.
@@ -95,14 +98,19 @@ func (s *spread) lead(t *transaction) {
 			t.end(l)
 			continue
 		}
-		s.messages = append(s.messages, message{l.node, slotsOf(l.made), true, func(done func(error)) {
-			go func() {
-				a, err := s.c.step(l.node, &step{id: t.leases.id, what: stepStore, left: s.most})
+		s.messages = append(s.messages, message{l.node, slotsOf(l.made), true, func(done func(error, []wire.Outdone)) {
+			store := &step{id: t.leases.id, what: stepStore, left: s.most}
+			stored := func(a stepAnswer, err error) {
 				if err == nil && a.state != lend.Lent {
 					err = ErrAgain // its turn is over
 				}
-				done(err)
-			}()
+				done(err, nil)
+			}
+			if l.node == "" {
+				go func() { stored(s.c.step("", store)) }()
+			} else {
+				s.c.sendStep(l.node, store, stored)
+			}
 		}})
 	}
 }
@@ -131,12 +139,17 @@ func (s *spread) copy(t *transaction, cells []wire.KeyedCell) {
 			}
 			some := all[:n]
 			all = all[n:]
-			s.messages = append(s.messages, message{node, slotsOf(some), false, func(done func(error)) {
+			s.messages = append(s.messages, message{node, slotsOf(some), false, func(done func(error, []wire.Outdone)) {
 				if node == "" {
-					s.c.replica.Apply(&replica.ApplyBatch{Cells: some, Done: done})
+					b := &replica.ApplyBatch{Cells: some}
+					b.Done = func(err error) { done(err, b.Outdone) }
+					s.c.replica.Apply(b)
 					return
 				}
-				s.c.peers.Call(node, peer.Foreground, wire.KindApply, wire.AppendApply(nil, some), until, func(r peer.Reply) { done(r.Err) })
+				s.c.peers.Call(node, peer.Foreground, wire.KindApply, wire.AppendApply(nil, some), until, func(r peer.Reply) {
+					outdone, _ := wire.DecodeOutdone(r.Body)
+					done(r.Err, outdone)
+				})
 			}})
 		}
 	}
@@ -186,6 +199,7 @@ func (s *spread) take(a heard) {
 		return
 	}
 	s.c.storing(a.of.node).note(time.Now())
+	s.outdone = append(s.outdone, a.outdone...)
 	for _, slot := range a.of.slots {
 		p := s.parts[slot]
 		was := p.need <= 0 && p.led

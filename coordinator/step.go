@@ -44,6 +44,9 @@ const stepFailed = lend.Lost + 1
 // stepRefused says that another transaction has had the turn for too long to wait for it.
 const stepRefused = stepFailed + 1
 
+// stepNeverLed gives the lead of slots, as Lent does, and says that this node has not led them.
+const stepNeverLed = stepRefused + 1
+
 // stepAnswer is the leader's answer.
 type stepAnswer struct {
 	state lend.State

@@ -34,7 +34,8 @@ const (
 	// MaxWhole bounds it: a record travels in one message.
 	MaxWhole = 64 << 20
 
-	errUnsure = command.Fault("UNCERTAIN too few nodes answered in time: the transaction takes effect as a whole, now or in a moment, or not at all")
+	// ErrUnsure is the only error after which a transaction may take effect.
+	ErrUnsure = command.Fault("UNCERTAIN too few nodes answered in time: the transaction takes effect as a whole, now or in a moment, or not at all")
 )
 
 // Trial is a transaction over several slots that is not decided yet.
@@ -43,8 +44,8 @@ type Trial interface {
 	// fails, the transaction cannot be decided any more.
 	Try(ctx context.Context, x *Exec) error
 	// Decide makes everything take effect that was tried. If it fails, nothing was done, unless the
-	// error is UNCERTAIN.
-	Decide(ctx context.Context) error
+	// error is UNCERTAIN. bySlot lets each slot's part take effect by itself.
+	Decide(ctx context.Context, bySlot bool) error
 	// Drop ends the transaction: nothing was done. It may be called at any time.
 	Drop()
 	// Slots returns all slots that it has asked for.
@@ -53,17 +54,24 @@ type Trial interface {
 
 // transaction is a Trial.
 type transaction struct {
+	terms   Terms
 	c       *Coordinator
 	w       int
 	began   time.Time
-	slots   []uint16 // to be had from the first Try on, although no command needs them yet
 	of      map[uint16]*leader
 	leaders []*leader // in the order of their names, in which all transactions ask them
 	size    int       // bytes that it has written
 	grows   bool      // it needs more space than it frees
-	holds   Holding
+	uses    []Use
 	leases  *leases
 	met     int64 // leading.met when it began
+}
+
+// Terms is what is known of a transaction before it begins.
+type Terms struct {
+	Slots  []uint16 // to be had from the first Try on, although no command needs them yet
+	Holds  Holding
+	Others int // how many more scripts than one share it; each counts as a transaction
 }
 
 // Holding is what others are told who want to write to the slots of a transaction, once it has had its turn for so long.
@@ -90,11 +98,10 @@ type leader struct {
 	isNew bool // some of slots are
 }
 
-// Begin begins a transaction, whose writes are to be stored at w nodes (0: the node's own W). slots are those that it
-// needs beside those of its first commands.
-func (c *Coordinator) Begin(w int, slots []uint16, holds Holding) Trial {
-	c.counters.tried.Add(1)
-	return &transaction{c: c, holds: holds, leases: newLeases(c, holds), w: w, began: time.Now(), slots: slots, of: map[uint16]*leader{}, met: c.leading.met.Load()}
+// Begin begins a transaction, whose writes are to be stored at w nodes (0: the node's own W).
+func (c *Coordinator) Begin(w int, terms Terms) Trial {
+	c.counters.tried.Add(uint64(1 + terms.Others))
+	return &transaction{c: c, terms: terms, leases: newLeases(c, terms.Holds), w: w, began: time.Now(), of: make(map[uint16]*leader, len(terms.Slots)), met: c.leading.met.Load()}
 }
 
 func (t *transaction) Slots() (all []uint16) {
@@ -105,7 +112,7 @@ func (t *transaction) Slots() (all []uint16) {
 }
 
 func (t *transaction) Try(ctx context.Context, x *Exec) error {
-	t.grows = t.grows || x.Grows
+	t.grows, t.uses = t.grows || x.Grows, append(t.uses, x.Uses...)
 	if err := t.divide(x); err != nil {
 		return err
 	}
@@ -117,7 +124,7 @@ func (t *transaction) Try(ctx context.Context, x *Exec) error {
 		err = t.more()
 	}
 	if err == nil {
-		err = each(t.leaders, t.goOn)
+		err = each(t.those(func(l *leader) bool { return l.done < len(l.exec.Commands) }), t.goOn)
 	}
 	for _, l := range t.leaders {
 		for n, i := range l.of {
@@ -126,7 +133,7 @@ func (t *transaction) Try(ctx context.Context, x *Exec) error {
 		for ; l.counted < len(l.made); l.counted++ {
 			t.size += len(l.made[l.counted].Cell.Bytes())
 		}
-		l.of, l.exec, l.done, l.isNew = nil, Exec{}, 0, false
+		l.of, l.exec, l.done, l.isNew = l.of[:0], Exec{Commands: l.exec.Commands[:0]}, 0, false
 	}
 	if err == nil && t.size > t.c.opts.Whole {
 		return ErrNotWhole
@@ -134,16 +141,28 @@ func (t *transaction) Try(ctx context.Context, x *Exec) error {
 	return err
 }
 
+// those returns some of the leaders.
+func (t *transaction) those(are func(*leader) bool) []*leader {
+	return slices.DeleteFunc(slices.Clone(t.leaders), func(l *leader) bool { return !are(l) })
+}
+
 // each calls do for all leaders at the same time, and returns the first error.
 func each(leaders []*leader, do func(*leader) error) (err error) {
-	if len(leaders) == 1 {
+	switch len(leaders) {
+	case 0:
+		return nil
+	case 1:
 		return do(leaders[0])
 	}
 	failed := make([]error, len(leaders))
 	var wg sync.WaitGroup
+	own := max(0, slices.IndexFunc(leaders, func(l *leader) bool { return l.node == "" })) // its work needs a large stack
 	for i, l := range leaders {
-		wg.Go(func() { failed[i] = do(l) })
+		if i != own {
+			wg.Go(func() { failed[i] = do(l) })
+		}
 	}
+	failed[own] = do(leaders[own])
 	wg.Wait()
 	for _, f := range failed {
 		err = cmp.Or(err, f)
@@ -154,12 +173,12 @@ func each(leaders []*leader, do func(*leader) error) (err error) {
 // divide finds out who leads the commands' slots.
 func (t *transaction) divide(x *Exec) error {
 	v := t.c.views.View()
-	for _, slot := range t.slots {
+	for _, slot := range t.terms.Slots {
 		if _, err := t.leaderOf(slot); err != nil {
 			return err
 		}
 	}
-	t.slots = nil
+	t.terms.Slots = nil
 	size := 0
 	for i := range x.Commands {
 		cmd := x.Commands[i]
@@ -170,6 +189,9 @@ func (t *transaction) divide(x *Exec) error {
 		size += execSize(&cmd)
 		cmd.StandIn = t.c.sendsStandIn(&v, cmd.Slot, cmp.Or(l.node, t.c.opts.Self))
 		l.exec.Proto, l.exec.R, l.exec.W, l.exec.By = x.Proto, x.R, x.W, x.By
+		if cap(l.of) == 0 { // about its share
+			l.of, l.exec.Commands = make([]int, 0, 1+len(x.Commands)/2), make([]Command, 0, 1+len(x.Commands)/2)
+		}
 		l.of, l.exec.Commands = append(l.of, i), append(l.exec.Commands, cmd)
 	}
 	if t.size+size > 2*t.c.opts.Whole { // most of that would be written
@@ -208,10 +230,10 @@ func (t *transaction) Drop() {
 	}
 }
 
-func (t *transaction) Decide(ctx context.Context) (err error) {
+func (t *transaction) Decide(ctx context.Context, bySlot bool) (err error) {
 	defer func() {
 		if err == nil {
-			t.c.counters.transactions.Add(1)
+			t.c.counters.transactions.Add(uint64(1 + t.terms.Others))
 		}
 	}()
 	r := wire.Record{ID: t.leases.id, Frees: !t.grows}
@@ -230,11 +252,11 @@ func (t *transaction) Decide(ctx context.Context) (err error) {
 			return ErrAgain
 		}
 	}
-	return t.finish(ctx, &r)
+	return t.finish(ctx, &r, bySlot)
 }
 
 // finish stores what was decided.
-func (t *transaction) finish(ctx context.Context, r *wire.Record) error {
+func (t *transaction) finish(ctx context.Context, r *wire.Record, bySlot bool) error {
 	first := make([]string, 0, len(t.leaders)) // they are known to answer
 	for _, l := range t.leaders {
 		if l.node != "" {
@@ -248,14 +270,14 @@ func (t *transaction) finish(ctx context.Context, r *wire.Record) error {
 	}
 	defer t.leases.end()
 	var kept *keeping
-	if slots := slotsOf(r.Cells); len(slots) > 1 || t.size > softFrame { // else each owner gets all of it in one message
+	if !bySlot && len(slotsOf(r.Cells)) > 1 || t.size > softFrame { // else each owner gets all of a slot's part in one message
 		kept = t.c.keep(r, others, need, time.Now().Add(t.most(len(r.Cells))))
 		if !kept.enough() {
-			return errUnsure // whoever keeps it brings it to its end
+			return ErrUnsure // whoever keeps it brings it to its end
 		}
 	}
 	if !t.store(ctx, r.Cells, kept) {
-		return errUnsure
+		return ErrUnsure
 	}
 	return nil
 }

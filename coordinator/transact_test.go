@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -104,9 +105,9 @@ type counted struct {
 	runs *atomic.Int32
 }
 
-func (c counted) Begin(w int, slots []uint16, h Holding) Trial {
+func (c counted) Begin(w int, terms Terms) Trial {
 	c.runs.Add(1)
-	return c.Coordinator.Begin(w, slots, h)
+	return c.Coordinator.Begin(w, terms)
 }
 
 // Clients that all use one hot key, and one key of their own, wait for their turns: hardly any of them begins anew.
@@ -180,7 +181,7 @@ func TestSetDuringATransaction(t *testing.T) {
 			do := r.client()
 			for _, n := range r.names {
 				do(r.nodes[n], "SET k old")
-				tx := r.nodes["n1"].Begin(0, nil, Holding{})
+				tx := r.nodes["n1"].Begin(0, Terms{})
 				try := func(line string) string {
 					x := Exec{Proto: command.RESP2, Commands: []Command{{Slot: key("k").Slot, Class: RMW, Args: bytes.Fields([]byte(line)), Together: true, Key: key("k")}}}
 					if err := tx.Try(context.Background(), &x); err != nil {
@@ -197,7 +198,7 @@ func TestSetDuringATransaction(t *testing.T) {
 					t.Errorf("a transaction reads %q, and then %q", read, again)
 				}
 				try(last)
-				if err := tx.Decide(context.Background()); err != nil {
+				if err := tx.Decide(context.Background(), false); err != nil {
 					t.Fatal(err)
 				}
 				set.Wait()
@@ -218,7 +219,7 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 		run := r.transactions()
 		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindRecord} })
 		for _, c := range run(r.nodes["n1"], "SET a 1", "SET b 1", "SET c 1") {
-			if c.Failed() != errUnsure {
+			if c.Failed() != ErrUnsure {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Failed())
 			}
 		}
@@ -302,4 +303,20 @@ func TestTransactionsAmongFaults(t *testing.T) {
 			t.Logf("kind %d, 1 of %d: %d of %d were acknowledged", only, rate, done, len(acked))
 		})
 	}
+}
+
+// A transaction that only reads, and finds too few nodes, is not told of a write.
+func TestReadingWithoutQuorum(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		run := r.transactions()
+		r.setDown("n2", true)
+		r.setDown("n3", true)
+		for _, other := range []string{"GET {a}b", "GET b"} {
+			for _, c := range run(r.nodes["n1"], "GET a", other) {
+				if text, _ := Fault(c.Err, nil); !strings.HasPrefix(text, "NOQUORUM") || strings.Contains(text, "write") {
+					t.Errorf("with %s: %s", other, text)
+				}
+			}
+		}
+	})
 }

@@ -11,9 +11,8 @@ import (
 // This file is how a pipeline uses transactions over several slots (transact.go).
 
 // Whole carries out do as a transaction over several slots: what the calls in it do, in as many runs as it likes, takes
-// effect together when it returns, or not at all if it fails. do may be carried out several times. slots are those of
-// all its calls, as far as they are known.
-func (p *Pipeline) Whole(ctx context.Context, slots []uint16, do func() error) error {
+// effect together when it returns, or not at all if it fails. do may be carried out several times.
+func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) error {
 	if known := p.World.Upgraded; known != nil && !known() {
 		return ErrNotWhole
 	}
@@ -22,14 +21,14 @@ func (p *Pipeline) Whole(ctx context.Context, slots []uint16, do func() error) e
 		return p.Undone
 	}
 	for began := time.Now(); ; {
-		p.trial = p.Quorums.Begin(p.W, slots, p.Holds)
+		p.trial, p.BySlot = p.Quorums.Begin(p.W, terms), false
 		err := do()
 		if err == nil {
-			err = p.trial.Decide(ctx)
+			err = p.trial.Decide(ctx, p.BySlot)
 		}
 		t := p.trial
 		p.trial = nil
-		if err == nil || err == errUnsure {
+		if err == nil || err == ErrUnsure {
 			return err
 		}
 		t.Drop()
@@ -39,7 +38,7 @@ func (p *Pipeline) Whole(ctx context.Context, slots []uint16, do func() error) e
 		case time.Since(began) >= maxWait || ctx.Err() != nil:
 			return ErrBusy
 		}
-		slots = t.Slots()
+		terms.Slots = t.Slots()
 		time.Sleep(time.Millisecond)
 	}
 }
@@ -49,10 +48,12 @@ func (p *Pipeline) IsTrial() bool { return p.trial != nil }
 
 // try has the calls tried out, as a part of a transaction.
 func (p *Pipeline) try(ctx context.Context) {
-	x, of := Exec{Proto: p.Proto, R: p.R, W: p.W, By: p.By}, []int(nil)
+	x, of := Exec{Proto: p.Proto, R: p.R, W: p.W, By: p.By, Commands: make([]Command, 0, len(p.Calls))}, make([]int, 0, len(p.Calls))
 	x.Grows = slices.ContainsFunc(p.Calls, func(c command.Call) bool { return c.Grows() })
+	x.Uses = make([]Use, len(p.Calls))
 	for i := range p.Calls {
-		if c := &p.Calls[i]; c.More == 0 { // the last call of a command stands for all of them
+		c := &p.Calls[i]
+		if x.Uses[i] = (Use{c.Key, c.Class == Blind && c.Seen() == nil}); c.More == 0 { // the last call of a command stands for all of them
 			x.Commands = append(x.Commands, Command{Slot: c.Key.Slot, DB: c.DB, Class: RMW, Args: c.Args, Together: true, Key: c.Key})
 			of = append(of, i)
 		}
@@ -87,7 +88,7 @@ func (p *Pipeline) inOneSlot() bool {
 // runWhole carries out the calls as one transaction. It returns false, and has done nothing, where that cannot be: then
 // each slot has a turn of its own.
 func (p *Pipeline) runWhole(ctx context.Context) bool {
-	err := p.Whole(ctx, nil, func() error {
+	err := p.Whole(ctx, Terms{}, func() error {
 		p.try(ctx)
 		for i := range p.Calls {
 			if err := p.Calls[i].Err; err != nil {

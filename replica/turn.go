@@ -28,16 +28,18 @@ type Turn struct {
 
 // tried is what a transaction has written on a lane's slots.
 type tried struct {
-	all  []Update
+	all  []*Update
 	of   map[string]*touched // by row
 	told int                 // how many Made has returned
 }
 
 // touched is a key that a transaction has looked at, or written.
 type touched struct {
-	first *version.Cell // as it was then
-	at    version.Timestamp
-	made  []Update // what was written, with the small ones merged, as each operation begins with all of them
+	first  *version.Cell // as it was then
+	at     version.Timestamp
+	made   []*Update      // what was written
+	last   *version.Cell  // as the transaction has left it
+	minted storage.Minted // likewise
 }
 
 // NewTurn returns a turn that has no slots yet. Its batches must not overlap.
@@ -48,8 +50,8 @@ func (r *Replica) NewTurn() *Turn { return &Turn{r: r, tried: make([]tried, len(
 func (t *Turn) Made() (cells []wire.KeyedCell) {
 	for i := range t.tried {
 		some := &t.tried[i]
-		for ; some.told < len(some.all); some.told++ {
-			u := &some.all[some.told]
+		for cells = slices.Grow(cells, len(some.all)-some.told); some.told < len(some.all); some.told++ {
+			u := some.all[some.told]
 			cells = append(cells, wire.KeyedCell{Key: u.Key, Cell: u.Delta})
 		}
 	}
@@ -62,7 +64,10 @@ func (t *Turn) Store(applied func(), durable func(error)) {
 	b := &turnBatch{applied: applied, durable: durable}
 	w := work{task: b}
 	for i := range t.tried {
-		b.tried = append(b.tried, t.tried[i].all...)
+		b.tried = slices.Grow(b.tried, len(t.tried[i].all))
+		for _, u := range t.tried[i].all {
+			b.tried = append(b.tried, *u)
+		}
 	}
 	for i := range b.tried {
 		w.bytes += opBytes + len(b.tried[i].Delta.Bytes())
@@ -254,7 +259,14 @@ func (l *lane) try(w *work) {
 	g.since = 0
 	for n := range w.ops { // only now: an operation may also change the cells of those before it
 		if u := &w.update.Ops[w.at(n)]; u.Err == nil && u.Delta != nil {
-			turn.add(Update{Key: cloneOf(u.Key), Delta: u.Delta, By: u.By, Events: u.Events, row: cache.Key{Row: bytes.Clone(u.row.Row), Hash: u.row.Hash}})
+			turn.add(&Update{Key: cloneOf(u.Key), Delta: u.Delta, By: u.By, Events: u.Events, row: cache.Key{Row: bytes.Clone(u.row.Row), Hash: u.row.Hash}})
+		}
+	}
+	for n := range w.ops {
+		row := w.update.Ops[w.at(n)].row
+		if _, p := g.seek(row); p != nil && failed == nil {
+			k := turn.of[string(row.Row)]
+			k.last, k.minted = p.cell, p.minted
 		}
 	}
 	g.shut(false)
@@ -263,21 +275,32 @@ func (l *lane) try(w *work) {
 	w.settled(nil)
 }
 
-func (t *tried) add(u Update) {
+func (t *tried) add(u *Update) {
 	t.all = append(t.all, u)
 	k := t.of[string(u.row.Row)]
-	if last := len(k.made) - 1; last >= 0 && !k.made[last].Delta.IsLarge() && !u.Delta.IsLarge() {
-		k.made[last].Delta = version.Merge(k.made[last].Delta, u.Delta)
-	} else {
-		k.made = append(k.made, u)
+	k.made = append(k.made, u)
+}
+
+// merged returns what was written, with the small ones merged, as each operation begins with all of them.
+func (k *touched) merged() []*Update {
+	all := k.made[:0]
+	for _, u := range k.made {
+		if last := len(all) - 1; last >= 0 && !all[last].Delta.IsLarge() && !u.Delta.IsLarge() {
+			both := *all[last]
+			both.Delta, all[last] = version.Merge(both.Delta, u.Delta), &both
+		} else {
+			all = append(all, u)
+		}
 	}
+	k.made = all
+	return all
 }
 
 // takeTried has the group begin with the keys of w as the transaction has seen them, and with what it has written to them
 // since.
 func (g *group) takeTried(t *tried, w *work) error {
 	if t.of == nil {
-		t.of = map[string]*touched{}
+		t.of = make(map[string]*touched, w.ops)
 	}
 	taken := len(t.of) == 0 // nothing was tried before
 	var seen map[*touched]bool
@@ -289,14 +312,14 @@ func (g *group) takeTried(t *tried, w *work) error {
 			if err != nil {
 				return err
 			}
-			t.of[string(u.row.Row)] = &touched{first: p.cell, at: g.r.clock.Now()}
+			t.of[string(u.row.Row)] = &touched{first: p.cell, last: p.cell, minted: p.minted, at: g.r.clock.Now()}
 			continue
 		}
 		if taken || seen[k] {
 			continue
 		}
 		if seen == nil {
-			seen = map[*touched]bool{}
+			seen = make(map[*touched]bool, w.ops)
 		}
 		seen[k] = true
 		if err := g.resume(u, k); err != nil {
@@ -314,10 +337,13 @@ func (g *group) resume(u *Update, k *touched) error {
 		return err
 	}
 	if !p.cell.IsLarge() && !k.first.IsLarge() {
-		p.cell = k.first
+		if p.cell = k.first; !k.last.IsLarge() {
+			p.cell, p.minted = k.last, k.minted
+			return nil
+		}
 	}
-	for i := range k.made {
-		if err := g.take(&k.made[i], k.made[i].Delta); err != nil {
+	for _, made := range k.merged() {
+		if err := g.take(made, made.Delta); err != nil {
 			return err
 		}
 	}

@@ -27,6 +27,7 @@ type batch struct {
 	wipes   bool // it deletes all keys
 	last    *row // the latest command
 
+	jobs  []*job // scripts that come before all steps, and have not run yet (script_line.go)
 	steps []step
 	work  coordinator.Pipeline
 
@@ -47,6 +48,7 @@ type step struct {
 	rejected bool         // refused before it was begun
 	failed   bool         // answered with an error
 	later    func(*batch) // appends the reply of a command that has no calls
+	said     []byte       // or this is its reply
 }
 
 // run carries out commands and appends their replies. It stops after a command that
@@ -68,6 +70,7 @@ func (b *batch) run(reqs []Request) (n int) {
 // add plans a command on keys, or carries out any other command at once.
 func (b *batch) add(req *Request) {
 	if req.Refused != "" {
+		b.runJobs()
 		if b.ss.multi != nil {
 			b.ss.multi.broken = true
 		}
@@ -85,6 +88,9 @@ func (b *batch) add(req *Request) {
 			b.runNow(row, req.Args, hangUp)
 			return
 		}
+	}
+	if len(b.jobs) > 0 && (err != nil || row.finds == nil) {
+		b.runJobs()
 	}
 	if b.ss.tracks {
 		b.nextCaching(row)
@@ -119,6 +125,8 @@ func (b *batch) add(req *Request) {
 		b.start(row, req.Args)
 	case row.exec == nil:
 		b.plan(row, req.Args)
+	case row.finds != nil && !b.special:
+		b.gather(row, req.Args)
 	default:
 		b.runNow(row, req.Args, row.exec)
 	}
@@ -169,7 +177,7 @@ func (b *batch) plan(r *row, args [][]byte) {
 
 // flush runs the planned calls and answers their commands.
 func (b *batch) flush() {
-	if len(b.steps) == 0 {
+	if b.runJobs(); len(b.steps) == 0 {
 		return
 	}
 	b.runCalls()
@@ -263,6 +271,8 @@ func (b *batch) answer(st *step) {
 	switch {
 	case st.err != nil:
 		b.fail(st.err)
+	case st.said != nil:
+		b.raw(st.said)
 	case st.later != nil:
 		st.later(b)
 	case st.row.on.Merge == command.MergeNone:

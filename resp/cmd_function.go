@@ -25,8 +25,8 @@ const (
 
 func functionCommands() []*row {
 	return []*row{
-		{name: "fcall", exec: func(b *batch, args [][]byte) any { return b.callFunction(args, false) }, partly: partlyLong},
-		{name: "fcall_ro", exec: func(b *batch, args [][]byte) any { return b.callFunction(args, true) }},
+		scriptRow("fcall", callFunction, partlyLong),
+		scriptRow("fcall_ro", callFunction, ""),
 		{name: "function"},
 		{name: "function|load", exec: loadFunctions, partly: partlySyntax},
 		{name: "function|delete", exec: deleteFunctions},
@@ -40,16 +40,16 @@ func functionCommands() []*row {
 	}
 }
 
-func (b *batch) callFunction(args [][]byte, readOnly bool) any {
+func callFunction(b *batch, args [][]byte) (*job, error) {
 	f := b.s.functions().byName[strings.ToLower(string(args[1]))]
 	if f == nil {
-		return errNoFunction
+		return nil, errNoFunction
 	}
 	keys, rest, err := scriptKeys(args, errFunctionKeys)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return b.runScript(&program{name: f.Name, Flags: f.Flags, function: f}, args, keys, rest, readOnly)
+	return &job{program: program{name: f.Name, Flags: f.Flags, function: f}, keys: keys, rest: rest}, nil
 }
 
 func loadFunctions(b *batch, args [][]byte) any {

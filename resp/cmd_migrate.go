@@ -193,7 +193,7 @@ func (m *migration) move(keys [][]byte) (size int, err error) {
 	slots = slices.Compact(slots)
 	var values []command.Reply
 	m.b.quorums()
-	whole := func(do func() error) error { return m.b.work.Whole(m.b.ctx, slots, do) }
+	whole := func(do func() error) error { return m.b.work.Whole(m.b.ctx, coordinator.Terms{Slots: slots}, do) }
 	err = whole(func() error {
 		if values, err = m.b.ask(ask...); err == nil && !m.copies {
 			_, err = m.b.ask(m.send(keys, values)...)

@@ -238,7 +238,7 @@ func (t *transaction) hasScripts() bool {
 	return slices.ContainsFunc(t.commands, func(c queuedCommand) bool { return c.row.isScript() })
 }
 
-func (r *row) isScript() bool { return contains(r.cats, "@scripting") && len(r.at) > 0 }
+func (r *row) isScript() bool { return r.finds != nil }
 
 // readsTwice reports whether some commands change a key twice, which one turn of its slot does not allow.
 func (t *transaction) readsTwice() bool {

@@ -24,10 +24,10 @@ const (
 
 func scriptCommands() []*row {
 	return []*row{
-		{name: "eval", exec: func(b *batch, args [][]byte) any { return b.eval(args, false) }, partly: partlyScripts},
-		{name: "eval_ro", exec: func(b *batch, args [][]byte) any { return b.eval(args, true) }, partly: partlySyntax},
-		{name: "evalsha", exec: func(b *batch, args [][]byte) any { return b.evalSHA(args, false) }, partly: partlyScripts},
-		{name: "evalsha_ro", exec: func(b *batch, args [][]byte) any { return b.evalSHA(args, true) }},
+		scriptRow("eval", eval, partlyScripts),
+		scriptRow("eval_ro", eval, partlySyntax),
+		scriptRow("evalsha", evalSHA, partlyScripts),
+		scriptRow("evalsha_ro", evalSHA, ""),
 		{name: "script"},
 		{name: "script|load", exec: loadScript, partly: partlySyntax},
 		{name: "script|exists", exec: scriptsExist},
@@ -38,15 +38,15 @@ func scriptCommands() []*row {
 	}
 }
 
-func (b *batch) eval(args [][]byte, readOnly bool) any {
-	return b.evaluate(args, readOnly, b.s.scripts.compile)
+func eval(b *batch, args [][]byte) (*job, error) {
+	return evaluate(args, b.s.scripts.compile)
 }
 
-func (b *batch) evalSHA(args [][]byte, readOnly bool) any {
+func evalSHA(b *batch, args [][]byte) (*job, error) {
 	if len(args[1]) != shaLength {
-		return errNoScript
+		return nil, errNoScript
 	}
-	return b.evaluate(args, readOnly, func(sha string) (*lua.Script, error) {
+	return evaluate(args, func(sha string) (*lua.Script, error) {
 		if s := b.s.scripts.find(strings.ToLower(sha)); s != nil {
 			return s, nil
 		}
@@ -54,16 +54,16 @@ func (b *batch) evalSHA(args [][]byte, readOnly bool) any {
 	})
 }
 
-func (b *batch) evaluate(args [][]byte, readOnly bool, find func(string) (*lua.Script, error)) any {
+func evaluate(args [][]byte, find func(string) (*lua.Script, error)) (*job, error) {
 	keys, rest, err := scriptKeys(args, errScriptKeys)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	s, err := find(string(args[1]))
 	if err != nil {
-		return scriptFault(err)
+		return nil, scriptFault(err)
 	}
-	return b.runScript(&program{name: s.SHA, Flags: s.Flags, script: s}, args, keys, rest, readOnly)
+	return &job{program: program{name: s.SHA, Flags: s.Flags, script: s}, keys: keys, rest: rest}, nil
 }
 
 // scriptFault returns the reply to an error of the engine.

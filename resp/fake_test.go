@@ -239,7 +239,7 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *coordinator.Exec
 }
 
 // Begin returns a transaction that carries everything out at once: nobody disturbs it, and nothing fails.
-func (n *fakeNode) Begin(int, []uint16, coordinator.Holding) coordinator.Trial {
+func (n *fakeNode) Begin(int, coordinator.Terms) coordinator.Trial {
 	return fakeTrial{n: n}
 }
 
@@ -264,8 +264,8 @@ func (t fakeTrial) Try(ctx context.Context, x *coordinator.Exec) error {
 	return nil
 }
 
-func (fakeTrial) Decide(context.Context) error { return nil }
-func (fakeTrial) Drop()                        {}
+func (fakeTrial) Decide(context.Context, bool) error { return nil }
+func (fakeTrial) Drop()                              {}
 
 func (n *fakeNode) Local(key wire.Key) (*version.Cell, error) {
 	n.mu.Lock()

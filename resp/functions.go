@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/shelf"
 )
@@ -111,7 +112,7 @@ func (b *batch) changeFunctions(with func(*libraries) ([]shelf.Item, error)) err
 		return errFunctionNodes
 	}
 	b.quorums()
-	return b.work.Whole(b.ctx, nil, func() error {
+	return b.work.Whole(b.ctx, coordinator.Terms{}, func() error {
 		if _, err := b.ask([][]byte{[]byte("exists"), []byte(functionsTurn)}); err != nil {
 			return err
 		}

@@ -24,7 +24,8 @@ type row struct {
 	refused fault // the reply of a command that is always refused; "": it is carried out
 	exec    handler
 	start   func(b *batch, args [][]byte) func(*batch)
-	on      *command.Command // carries it out on each of its keys
+	on      *command.Command                            // carries it out on each of its keys
+	finds   func(b *batch, args [][]byte) (*job, error) // what exec runs, if that is a script or a function
 
 	partly string // how the command differs from Redis's, and why, for people
 

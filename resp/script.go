@@ -1,9 +1,11 @@
 package resp
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"log/slog"
-	"maps"
+	"strings"
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/resp/lua"
@@ -20,17 +22,8 @@ const (
 	errScriptSize  = fault("ERR the script writes more than --whole-limit allows: nothing was done")
 )
 
-// scriptRun is one run of a script: the lua.Caller of its commands.
-type scriptRun struct {
-	s        *Server
-	b        *batch // nil while a library is loaded, which calls no commands
-	ctx      context.Context
-	end      context.CancelCauseFunc // of ctx
-	running  *running
-	readOnly bool
-	slots    map[uint16]bool // of its declared keys
-	failed   error           // why it cannot go on
-}
+// noFurther answers the call of a script that does not go on.
+var noFurther = []byte("-ERR \r\n")
 
 // program is a script or a function.
 type program struct {
@@ -40,11 +33,79 @@ type program struct {
 	function *lua.Function // one of both
 }
 
-func (p *program) run(r *scriptRun, keys, args [][]byte, proto int) ([]byte, error) {
-	if p.function != nil {
-		return r.s.scripts.engine.Call(r.ctx, p.function, keys, args, proto, r)
+// job is a client's command that runs a program, and its outcome.
+type job struct {
+	program
+	row        *row
+	args       [][]byte
+	keys, rest [][]byte // among args
+	slots      []uint16 // of keys
+	readOnly   bool
+	proto      int
+
+	reply []byte
+	after [][][]byte // commands that it leaves for when it has taken effect
+	err   error
+}
+
+// scriptRun is one run of a job: the lua.Caller of its commands.
+type scriptRun struct {
+	*job
+	s       *Server
+	b       *batch // nil while a library is loaded, which calls no commands
+	ctx     context.Context
+	end     context.CancelCauseFunc // of ctx
+	running *running
+	failed  error    // why it cannot go on
+	reached []uint16 // on the cluster view: the slot of the last key that it has declared or used, if any
+}
+
+// scriptRow returns the row of a command that runs the program that find returns.
+func scriptRow(name string, find func(*batch, [][]byte) (*job, error), partly string) *row {
+	r := &row{name: name, finds: find, partly: partly}
+	r.exec = func(b *batch, args [][]byte) any {
+		j, err := b.jobOf(r, args)
+		if err != nil {
+			return err
+		}
+		return b.runScript(j)
 	}
-	return r.s.scripts.engine.Run(r.ctx, p.script, keys, args, proto, r)
+	return r
+}
+
+// jobOf returns what a command is to run, or why it must not.
+func (b *batch) jobOf(r *row, args [][]byte) (*job, error) {
+	j, err := r.finds(b, args)
+	if err != nil {
+		return nil, err
+	}
+	readOnly := strings.HasSuffix(r.name, "_ro")
+	if err := j.mayRun(b.ss.view, readOnly); err != nil {
+		return nil, err
+	}
+	if !b.s.opts.Cluster.Upgraded() {
+		return nil, errScriptNodes
+	}
+	j.row, j.args, j.proto, j.readOnly = r, args, b.proto, readOnly || j.Has("no-writes")
+	for _, k := range j.keys {
+		j.slots = append(j.slots, ring.Slot(k))
+	}
+	return j, nil
+}
+
+func (j *job) run(ctx context.Context, e *lua.Engine, c lua.Caller) ([]byte, error) {
+	if j.after = nil; j.function != nil {
+		return e.Call(ctx, j.function, j.keys, j.rest, j.proto, c)
+	}
+	return e.Run(ctx, j.script, j.keys, j.rest, j.proto, c)
+}
+
+// answer appends the reply of a job that has taken effect, unless it is a part of a MULTI.
+func (j *job) answer(b *batch) {
+	if b.after = append(b.after, j.after...); !b.work.IsTrial() {
+		b.runAfter()
+	}
+	b.raw(j.reply)
 }
 
 // mayRun returns why a program must not run, by what it says of itself. One without flags may do everything.
@@ -60,49 +121,25 @@ func (p *program) mayRun(view View, readOnly bool) error {
 	return nil
 }
 
-// runScript carries out a client's command that runs a program.
-func (b *batch) runScript(p *program, args, keys, rest [][]byte, readOnly bool) any {
-	if err := p.mayRun(b.ss.view, readOnly); err != nil {
-		return err
-	}
-	slots, declared := []uint16(nil), map[uint16]bool{}
-	for _, k := range keys {
-		if slot := ring.Slot(k); !declared[slot] {
-			declared[slot], slots = true, append(slots, slot)
-		}
-	}
-	if !b.s.opts.Cluster.Upgraded() {
-		return errScriptNodes
-	}
+// runScript carries out a job by itself.
+func (b *batch) runScript(j *job) any {
 	if b.out != nil {
 		b.ss.last.Store(b.last) // CLIENT LIST shows who runs a script that takes long
 	}
-	ctx, now, stop := b.s.scripts.begin(b.ctx, p, args)
+	ctx, now, stop := b.s.scripts.begin(b.ctx, &j.program, j.args)
 	defer stop()
-	var run *scriptRun
-	var reply []byte
-	db, proto, alone := b.ss.db, b.proto, !b.work.IsTrial() // else it is a part of a MULTI
+	db := b.ss.db
 	b.quorums()
-	defer b.holds(p.function != nil)()
-	err := b.work.Whole(b.ctx, slots, func() error {
+	err := b.work.Whole(b.ctx, coordinator.Terms{Slots: j.slots, Holds: b.holding(j.function != nil)}, func() (err error) {
 		b.forget()
 		now.wrote.Store(false)
-		if alone {
-			b.after = nil
-		}
-		run = &scriptRun{s: b.s, b: b, running: now, readOnly: readOnly || p.Has("no-writes"), slots: maps.Clone(declared)}
+		run := &scriptRun{job: j, s: b.s, b: b, running: now}
 		run.ctx, run.end = context.WithCancelCause(ctx)
 		defer run.end(nil)
-		defer func() {
-			b.ss.use(db)
-			b.proto = proto
-		}()
-		var err error
-		reply, err = p.run(run, keys, rest, b.proto)
-		if run.failed != nil {
-			return run.failed
-		}
-		return err
+		j.reply, err = j.run(run.ctx, b.s.scripts.engine, run)
+		b.ss.use(db)
+		b.proto = j.proto
+		return cmp.Or(run.failed, err)
 	})
 	b.forget()
 	if err == coordinator.ErrNotWhole {
@@ -111,23 +148,18 @@ func (b *batch) runScript(p *program, args, keys, rest [][]byte, readOnly bool) 
 	if err != nil {
 		return scriptFault(err)
 	}
-	if alone {
-		b.runAfter()
-	}
-	b.raw(reply)
+	j.answer(b)
 	return done{}
 }
 
-// holds says what others are told who want to write to the keys of a script or function that takes long. It returns a
-// function that ends this.
-func (b *batch) holds(function bool) (end func()) {
-	h := &b.work.Holds
+// holding says what others are told who want to write to the keys of a script or function that takes long.
+func (b *batch) holding(function bool) (h coordinator.Holding) {
 	if h.After = b.s.settings().Busy; h.After > 0 { // 0 turns it off, as in Redis
 		if h.Tell = errBusyScript; function {
 			h.Tell = errBusyFunction
 		}
 	}
-	return func() { *h = coordinator.Holding{} }
+	return h
 }
 
 // runAfter carries out what scripts have left for when they have taken effect.
@@ -143,23 +175,14 @@ func (b *batch) runAfter() {
 
 // Do is redis.call.
 func (r *scriptRun) Do(proto int, args [][]byte) []byte {
-	row, err := r.find(args)
-	if err == nil {
-		err = r.mayReach(row, args)
-	}
-	if err != nil {
-		return []byte("-" + err.Error() + "\r\n")
+	b := r.b
+	b.proto = proto
+	row, reply := r.call(args)
+	if reply != nil {
+		return reply
 	}
 	if row.writes && contains(row.flags, "write") {
 		r.running.wrote.Store(true)
-	}
-	b := r.b
-	b.proto = proto
-	start := len(b.buf)
-	if row.name == "publish" || row.name == "spublish" {
-		b.after = append(b.after, args)
-		b.int(b.subscribers(row.name, args[1]))
-		return b.takeBack(start)
 	}
 	if b.ss.tracks {
 		b.noteReads(row, args)
@@ -168,12 +191,25 @@ func (r *scriptRun) Do(proto int, args [][]byte) []byte {
 	if err != nil {
 		r.failed = err
 		r.end(err)
-		return []byte("-ERR \r\n") // the script does not go on
+		return noFurther
 	}
-	for i := range steps {
-		steps[i].later(b)
+	return b.replyTo(&steps[0])
+}
+
+// call returns the command that a script calls, or else its reply, if nothing has to be tried for that.
+func (r *scriptRun) call(args [][]byte) (*row, []byte) {
+	row, err := r.find(args)
+	if err == nil {
+		err = r.mayReach(row, args)
 	}
-	return b.takeBack(start)
+	switch {
+	case err != nil:
+		return nil, []byte("-" + err.Error() + "\r\n")
+	case row.name == "publish" || row.name == "spublish":
+		r.after = append(r.after, args)
+		return nil, fmt.Appendf(nil, ":%d\r\n", r.b.subscribers(row.name, args[1]))
+	}
+	return row, nil
 }
 
 // find returns the command that a script calls, or why it may not.
@@ -203,16 +239,19 @@ func (r *scriptRun) mayReach(row *row, args [][]byte) error {
 	if r.b.ss.view != ClusterView {
 		return nil
 	}
-	oneSlot := r.running.Declared && !r.running.Has("allow-cross-slot-keys")
+	oneSlot := r.Declared && !r.Has("allow-cross-slot-keys")
+	if r.reached == nil && len(r.slots) > 0 { // this view lets only keys of one slot be declared
+		r.reached = []uint16{r.slots[0]}
+	}
 	for at := range row.each(args) {
 		slot := ring.Slot(args[at])
 		switch {
 		case !r.s.opts.Cluster.Owns(slot):
 			return fault("ERR Script attempted to access a non local key in a cluster node")
-		case oneSlot && len(r.slots) > 0 && !r.slots[slot]:
+		case oneSlot && len(r.reached) > 0 && r.reached[0] != slot:
 			return fault("ERR Script attempted to access keys that do not hash to the same slot")
 		}
-		r.slots[slot] = true
+		r.reached = append(r.reached[:0], slot)
 	}
 	return nil
 }

@@ -13,6 +13,8 @@ import (
 // know asks the others. So EVALSHA works at every node.
 type scripts struct {
 	engine    *lua.Engine
+	sharing   *lua.Engine // runs those that share a transaction, with less memory each
+	lines     scriptLines
 	cluster   Cluster
 	functions functions
 	audiences audiences
@@ -24,7 +26,10 @@ type scripts struct {
 }
 
 func newScripts(c Cluster) *scripts {
-	return &scripts{engine: lua.New(lua.DefaultMemory), cluster: c, most: maxScript, running: map[*running]bool{}}
+	return &scripts{
+		engine: lua.New(lua.DefaultMemory), sharing: lua.New(lua.DefaultMemory / maxShared), lines: scriptLines{of: map[lineKey]*scriptLine{}},
+		cluster: c, most: maxScript, running: map[*running]bool{},
+	}
 }
 
 // current has the engine forget what SCRIPT FLUSH has deleted, and returns what all nodes keep.

@@ -18,10 +18,11 @@ func (b *batch) transactWhole(t *transaction, keys []watched, slots map[uint16]b
 	db := b.ss.db
 	var steps []step // with the replies of commands on keys
 	b.quorums()
+	terms := coordinator.Terms{Slots: slices.Collect(maps.Keys(slots))}
 	if t.hasScripts() {
-		defer b.holds(false)()
+		terms.Holds = b.holding(false)
 	}
-	err := b.work.Whole(b.ctx, slices.Collect(maps.Keys(slots)), func() (err error) {
+	err := b.work.Whole(b.ctx, terms, func() (err error) {
 		b.ss.use(db)
 		b.forget()
 		b.after = nil
@@ -31,6 +32,7 @@ func (b *batch) transactWhole(t *transaction, keys []watched, slots map[uint16]b
 	if err != nil {
 		b.forget()
 		b.ss.use(db)
+		b.after = nil
 	}
 	switch err {
 	case nil:
@@ -94,6 +96,7 @@ func (b *batch) tried(steps []step) ([]step, error) {
 	if b.runCalls(); b.work.Undone != nil {
 		return nil, b.work.Undone
 	}
+	steps = slices.Grow(steps, len(b.steps))
 	for _, st := range b.steps {
 		if st.later == nil {
 			start := len(b.buf)
@@ -107,8 +110,17 @@ func (b *batch) tried(steps []step) ([]step, error) {
 
 // cut takes back the reply that begins at start, and returns a step that gives it later.
 func (b *batch) cut(start int, r *row, args [][]byte) step {
-	said := b.takeBack(start)
-	return step{row: r, args: args, later: func(b *batch) { b.raw(said) }}
+	return step{row: r, args: args, said: b.takeBack(start)}
+}
+
+// replyTo returns the reply to a command that has been tried.
+func (b *batch) replyTo(st *step) []byte {
+	if st.said != nil {
+		return st.said
+	}
+	start := len(b.buf)
+	b.answer(st)
+	return b.takeBack(start)
 }
 
 // takeBack takes the replies that begin at start out of the buffer, and returns them.

@@ -11,8 +11,8 @@ import (
 
 // Table is the leads that one node has. The zero value has none. Its methods may be called from any goroutine.
 type Table struct {
-	// slots say of each slot, from the lowest bit on: how many updates are under way, whether the node has the lead, and
-	// the time when that last changed.
+	// slots say of each slot, from the lowest bit on: how many updates are under way, whether the node has the lead,
+	// whether it has ever had it, and the time when that last changed.
 	slots  [ring.Slots]atomic.Uint64
 	open   atomic.Int32 // len(asks)
 	forgot atomic.Int64 // leads count only if they are newer
@@ -26,7 +26,8 @@ type Table struct {
 const (
 	usesBits = 20
 	hasLead  = 1 << usesBits
-	timeAt   = usesBits + 1
+	hadLead  = hasLead << 1
+	timeAt   = usesBits + 2
 )
 
 // Who is a node that wants the lead of some slots, and since when, in Unix ms.
@@ -117,7 +118,7 @@ func (t *Table) Take(w *Want, given bool, now int64) (ok bool) {
 	at := t.tick(now)
 	for _, slot := range w.slots {
 		if _, has := t.use(slot); !has {
-			t.change(slot, at, hasLead)
+			t.change(slot, at, hasLead|hadLead)
 			t.slots[slot].Add(1)
 		}
 	}
@@ -141,6 +142,11 @@ func (t *Table) Ask(who Who, slots []uint16, now int64, give func()) (drop func(
 	}
 }
 
+// HasLed reports whether the node has ever led one of the slots.
+func (t *Table) HasLed(slots []uint16) bool {
+	return slices.ContainsFunc(slots, func(slot uint16) bool { return t.slots[slot].Load()&hadLead != 0 })
+}
+
 // Forget has the node lead nothing any more: others may have got its leads without asking it.
 func (t *Table) Forget(now int64) {
 	t.mu.Lock()
@@ -157,7 +163,7 @@ func (t *Table) tick(now int64) int64 {
 func (t *Table) change(slot uint16, at int64, has uint64) {
 	for s := &t.slots[slot]; ; {
 		was := s.Load()
-		if s.CompareAndSwap(was, uint64(at)<<timeAt|has|was&(hasLead-1)) {
+		if s.CompareAndSwap(was, uint64(at)<<timeAt|has|was&(hadLead|(hasLead-1))) {
 			return
 		}
 	}

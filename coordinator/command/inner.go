@@ -35,6 +35,7 @@ const (
 	Watch     = "dynaring.watch"
 	Unchanged = "dynaring.unchanged"
 	Part      = "dynaring.part"
+	Renew     = "dynaring.renew"
 )
 
 // fetch answers null, or what GET shows, when it expires (Unix ms; 0: never), and the context of
@@ -65,6 +66,42 @@ func storePart(tx *Tx, c *Call) Reply {
 	}
 	tx.change(replica.Change{Kind: replica.Merge, Cell: made})
 	return OK()
+}
+
+// RenewWords returns the command that gives a later time to what a transaction has written to a key.
+func RenewWords(kc *wire.KeyedCell, at version.Timestamp) Words {
+	return Words{kc.Key.DB, [][]byte{[]byte(Renew), kc.Key.Key, kc.Cell.Bytes(), strconv.AppendInt(nil, int64(at), 10)}}
+}
+
+func renew(tx *Tx, c *Call) Reply {
+	made, err := version.DecodeCell(bytes.Clone(c.Args[2]))
+	at, bad := ParseInt(c.Args[3])
+	if err != nil || bad != nil {
+		return tx.Fail(ErrSyntax)
+	}
+	if len(made.Versions) == 0 {
+		return OK()
+	}
+	if change, ok := Renewal(tx.cell, made.Versions[0].Dot); ok {
+		change.Time = version.Timestamp(at)
+		tx.change(change)
+		tx.wrote = false // subscribers have heard of it
+	}
+	return OK()
+}
+
+// Renewal returns the change that replaces a value, or a deletion, by itself. ok is false if it was replaced meanwhile.
+func Renewal(cell *version.Cell, dot version.Dot) (c replica.Change, ok bool) {
+	for i := 0; cell != nil && i < len(cell.Versions); i++ {
+		if v := &cell.Versions[i]; v.Dot == dot && v.Kind() == version.String {
+			c = replica.Change{Kind: replica.Put, Value: v.Value, Expiry: v.Expiry, Context: &version.Context{Past: v.Clock(), Totals: v.Seen}}
+			if v.Flags&version.Tombstone != 0 {
+				c.Kind = replica.Delete
+			}
+			return c, true
+		}
+	}
+	return c, false
 }
 
 func parseSeen(c *Call) error {

@@ -75,7 +75,7 @@ func (s *Several) onlyReplaces(c *Call) bool {
 // InOneSlot reports whether all keys of a command are in one slot.
 func (c *Command) InOneSlot(args [][]byte) bool {
 	at := c.positions(args)
-	return !c.looksUp(args) && !slices.ContainsFunc(at, func(i int) bool { return ring.Slot(args[i]) != ring.Slot(args[at[0]]) })
+	return !c.LooksUp(args) && !slices.ContainsFunc(at, func(i int) bool { return ring.Slot(args[i]) != ring.Slot(args[at[0]]) })
 }
 
 // OnlyReads reports whether a command with these words changes nothing.
@@ -83,8 +83,8 @@ func (c *Command) OnlyReads(args [][]byte) bool {
 	return c.Class == Reading || c.replaces == lastKey && len(c.positions(args)) == 1 // SORT or GEORADIUS without STORE
 }
 
-// looksUp reports whether a command may read keys that it does not name.
-func (c *Command) looksUp(args [][]byte) bool {
+// LooksUp reports whether a command may read keys that it does not name.
+func (c *Command) LooksUp(args [][]byte) bool {
 	if !c.looks {
 		return false
 	}

@@ -21,12 +21,12 @@ const (
 
 // Desk is the turns on the slots that one node leads. The zero value has none. It is used by one goroutine at a time.
 type Desk struct {
-	all []*entry // in the order in which they came
+	all   map[ID]*entry
+	lines map[uint16][]*entry // who has or wants a slot, in the order in which they came
 }
 
 type entry struct {
-	id    ID
-	slots []uint16 // sorted
+	slots []uint16 // each once
 	lent  bool
 	until time.Time // when its time is over, unless it asks again
 	wake  func()    // called once it has its turn, if it waits
@@ -36,21 +36,22 @@ type entry struct {
 // if it gets its turn later, by whichever method lets it have it. goesOn says that it has asked before: if
 // it is not known any more, it does not begin anew.
 func (d *Desk) Ask(id ID, slots []uint16, goesOn bool, until time.Time, wake func()) State {
-	e := d.find(id)
+	e := d.all[id]
 	switch {
 	case e == nil && goesOn:
 		return Lost
 	case e == nil:
-		e = &entry{id: id}
-		e.add(slots)
-		d.all = append(d.all, e)
+		if e = new(entry); d.all == nil {
+			d.all, d.lines = map[ID]*entry{}, map[uint16][]*entry{}
+		}
+		d.all[id] = e
+		d.add(e, slots)
 		e.lent = d.isNext(e)
 	case e.lent:
-		more := slices.DeleteFunc(slices.Clone(slots), func(s uint16) bool { return e.has(s) })
-		if slices.ContainsFunc(d.all, func(o *entry) bool { return o.wants(more) }) {
+		if slices.ContainsFunc(slots, func(s uint16) bool { return len(d.lines[s]) > 0 && d.lines[s][0] != e }) {
 			return Taken
 		}
-		e.add(more)
+		d.add(e, slots)
 	}
 	if e.until, e.wake = until, wake; !e.lent {
 		return Waits
@@ -60,13 +61,15 @@ func (d *Desk) Ask(id ID, slots []uint16, goesOn bool, until time.Time, wake fun
 
 // End forgets a transaction, and reports whether it had the turn.
 func (d *Desk) End(id ID) (had bool) {
-	e := d.find(id)
+	e := d.all[id]
 	if e == nil {
 		return false
 	}
-	d.all = slices.DeleteFunc(d.all, func(o *entry) bool { return o == e })
-	for _, o := range d.all {
-		if !o.lent && d.isNext(o) {
+	delete(d.all, id)
+	for _, s := range e.slots {
+		if d.lines[s] = slices.DeleteFunc(d.lines[s], func(o *entry) bool { return o == e }); len(d.lines[s]) == 0 {
+			delete(d.lines, s)
+		} else if o := d.lines[s][0]; !o.lent && d.isNext(o) {
 			o.lent = true
 			o.wake()
 		}
@@ -76,51 +79,32 @@ func (d *Desk) End(id ID) (had bool) {
 
 // Holds reports whether a transaction has the turn on one of the slots.
 func (d *Desk) Holds(id ID, slots []uint16) bool {
-	e := d.find(id)
-	return e != nil && e.lent && e.wants(slots)
+	e := d.all[id]
+	return e != nil && e.lent && slices.ContainsFunc(slots, func(s uint16) bool { return len(d.lines[s]) > 0 && d.lines[s][0] == e })
 }
 
 // Over returns the transactions whose time is over.
 func (d *Desk) Over(now time.Time) (over []ID) {
-	for _, e := range d.all {
+	for id, e := range d.all {
 		if !now.Before(e.until) {
-			over = append(over, e.id)
+			over = append(over, id)
 		}
 	}
 	return over
 }
 
-func (d *Desk) find(id ID) *entry {
-	for _, e := range d.all {
-		if e.id == id {
-			return e
-		}
-	}
-	return nil
-}
+// Len returns how many transactions have a turn, or wait for one.
+func (d *Desk) Len() int { return len(d.all) }
 
 // isNext reports whether nobody who came before has, or waits for, one of its slots.
 func (d *Desk) isNext(e *entry) bool {
-	for _, o := range d.all {
-		if o == e {
-			return true
-		}
-		if o.wants(e.slots) {
-			return false
+	return !slices.ContainsFunc(e.slots, func(s uint16) bool { return d.lines[s][0] != e })
+}
+
+func (d *Desk) add(e *entry, slots []uint16) {
+	for _, s := range slots {
+		if !slices.Contains(d.lines[s], e) {
+			e.slots, d.lines[s] = append(e.slots, s), append(d.lines[s], e)
 		}
 	}
-	return false
 }
-
-func (e *entry) add(slots []uint16) {
-	e.slots = append(e.slots, slots...)
-	slices.Sort(e.slots)
-	e.slots = slices.Compact(e.slots)
-}
-
-func (e *entry) has(slot uint16) bool {
-	_, ok := slices.BinarySearch(e.slots, slot)
-	return ok
-}
-
-func (e *entry) wants(slots []uint16) bool { return slices.ContainsFunc(slots, e.has) }

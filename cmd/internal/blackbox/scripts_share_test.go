@@ -1,0 +1,101 @@
+package blackbox
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// Scripts of a pipeline, which may share a transaction, answer and write as they do when they are sent one by one: also
+// where they use each other's keys, declared or not, or fail.
+func TestScriptsInPipelines(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	texts := []string{
+		"redis.call('INCR', KEYS[1]) return redis.call('GET', KEYS[1])",
+		"local n = redis.call('GET', KEYS[1]) or 0 redis.call('SET', ARGV[1], (n * 3 + 1) % 1000) return n",
+		"redis.call('GET', KEYS[1]) redis.call('EXISTS', KEYS[1]) return redis.call('INCRBY', ARGV[1], 7)",
+		"return redis.call('COPY', KEYS[1], ARGV[1] .. 'x', 'REPLACE') + redis.call('DEL', ARGV[1])",
+		"redis.call('INCR', ARGV[1]) return redis.call('GET', KEYS[1] .. 'x')",
+		"redis.call('INCR', KEYS[1]) error('after a write')",
+		// These are not plain. As that is remembered, each has a text of its own.
+		"redis.call('INCR', KEYS[1]) return redis.call('LLEN', KEYS[1]) --",
+		"redis.call('SELECT', 0) redis.setresp(3) return redis.call('GET', KEYS[1]) --",
+		"return #string.rep('x', 5000000) + redis.call('INCR', KEYS[1]) --",
+	}
+	client := redis.NewClient(c.n(1).options())
+	defer client.Close()
+	for round := range 30 {
+		seed, keys, kinds := rand.Uint64(), []int{2, 10, 1000}[round%3], 6+round%4
+		var said [2][]string
+		for way, prefix := range []string{"alone", "piped"} {
+			random, p := rand.New(rand.NewPCG(seed, 0)), client.Pipeline()
+			key := func(n int) string { return fmt.Sprint(prefix, round, ":", n) }
+			var all []*redis.Cmd
+			var used []string
+			for range 12 {
+				text, a, b := texts[random.IntN(kinds)], key(random.IntN(keys)), key(random.IntN(keys))
+				if strings.HasSuffix(text, "--") {
+					text += fmt.Sprint(round)
+				}
+				if all, used = append(all, p.Eval(t.Context(), text, []string{a}, b)), append(used, a, b, b+"x"); way == 0 {
+					_, _ = p.Exec(t.Context()) // errors are compared
+				}
+			}
+			left := p.MGet(t.Context(), used...)
+			_, _ = p.Exec(t.Context())
+			for _, cmd := range all {
+				said[way] = append(said[way], fmt.Sprint(cmd.Result()))
+			}
+			said[way] = append(said[way], fmt.Sprint(left.Result()))
+		}
+		if !slices.Equal(said[0], said[1]) {
+			t.Fatalf("seed %d, one by one:\n%q\nin a pipeline:\n%q", seed, said[0], said[1])
+		}
+	}
+}
+
+// Clients whose scripts wait for one key, and so may share a transaction, each get their own reply, and lose no update.
+// Each script publishes once.
+func TestScriptsOnOneKey(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	const clients, rounds = 12, 20
+	const text = "local n = (redis.call('GET', KEYS[1]) or 0) + 1 redis.call('SET', KEYS[1], n) redis.call('PUBLISH', 'news', n) return {ARGV[1], n}"
+	listener := redis.NewClient(c.n(3).options())
+	defer listener.Close()
+	sub := listener.Subscribe(t.Context(), "news")
+	defer sub.Close()
+	if _, err := sub.Receive(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	var done sync.WaitGroup
+	for i := range clients {
+		done.Go(func() {
+			client := redis.NewClient(c.n(i%2 + 1).options())
+			defer client.Close()
+			for range rounds {
+				if got, err := client.Eval(t.Context(), text, []string{"n"}, i).Slice(); err != nil || got[0] != fmt.Sprint(i) {
+					t.Errorf("client %d gets %v, %v", i, got, err)
+				}
+			}
+		})
+	}
+	done.Wait()
+	heard := map[string]bool{}
+	for range clients * rounds {
+		got, err := sub.ReceiveTimeout(t.Context(), patience)
+		if err != nil {
+			t.Fatal(err)
+		}
+		heard[got.(*redis.Message).Payload] = true
+	}
+	if n := c.number("n"); n != clients*rounds || len(heard) != n {
+		t.Errorf("%d of %d updates are there, and %d were published", n, clients*rounds, len(heard))
+	}
+}
