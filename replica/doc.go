@@ -44,8 +44,8 @@
 //	watch.go         says which slots have changed, for clients that wait; and which keys, for those that cache them
 //	serve.go         answers other nodes; pool.go and paced.go do what takes longer
 //
-// The packages below this one are rooms of their own: cache, filter, follow, hint, rank and tree; wire is what
-// replicas say to each other, and peer how it travels.
+// The packages below this one are rooms of their own: cache, filter, follow, hint, rank, recent and tree; wire is
+// what replicas say to each other, and peer how it travels.
 //
 // # What is kept for other nodes
 //

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/replica/tree"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -32,7 +33,7 @@ type group struct {
 	by      uint64            // Update.By of the present operation
 	since   version.Timestamp // when its transaction has first seen the key; 0: there is none
 	records []*RecordBatch    // that come or go
-	made    []madeWrite       // to large collections
+	made    []recent.Change   // to large collections
 	heads   bool              // heads have changed
 	orders  []order           // of large sorted sets that have changed
 	moves   []move            // in the order of one, by the present operation
@@ -47,6 +48,7 @@ type pending struct {
 	slot   uint16
 	stored *version.Cell // as the store has it
 	cell   *version.Cell
+	noted  *version.Cell // the last head that came of a write: see group.made
 	minted storage.Minted
 	owner  *hint.Owner // whose hint it is; nil: the replica's own
 	dirty  bool        // the store has to be told
@@ -417,7 +419,7 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 // cells.
 func (g *group) shut(stored bool) {
 	if stored {
-		g.r.recent.publish(g)
+		g.remember()
 		g.rank()
 	}
 	for _, record := range g.records {

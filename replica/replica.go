@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/replica/filter"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/rank"
+	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/replica/tree"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -89,7 +90,7 @@ type Replica struct {
 	intakes intakes
 	rows    rowNumbers
 	records records
-	recent  recentWrites
+	recent  recent.Log
 	pages   pages
 	ranks   rank.Index // of the elements of large lists
 	watched atomic.Pointer[watcher]
@@ -120,7 +121,6 @@ func New(o Options) *Replica {
 		cache:       cache.New(cmp.Or(o.CacheBytes, cache.DefaultBytes)),
 		intakes:     intakes{turn: make(chan struct{}, 1)},
 		pages:       pages{turn: make(chan struct{}, 1)},
-		recent:      recentWrites{least: minRecentBytes, keys: map[string]*recentLog{}},
 		minTable:    cmp.Or(o.MinTableBytes, DefaultMinTableBytes),
 		alone:       o.Alone,
 		settling:    make(chan struct{}, 1),
