@@ -84,14 +84,19 @@ func (g *group) reorder(p *pending, next *version.Cell) *version.Cell {
 		o.anew, o.moves = true, nil
 	}
 	o.moves, o.sorted = append(o.moves, moves...), false
-	first := next.FirstPlace()
-	if stays && len(next.Versions) > 0 && next.Versions[0].Dot.Counter%lookedFor == 0 {
+	first, prefix := next.FirstPlace(), storage.FieldRowPrefix(o.cell)
+	switch {
+	case (!stays || ends) && len(moves) > 0:
+		first = allTo // all members come now
+	case stays && isBefore(first) && len(next.Versions) > 0 && next.Versions[0].Dot.Counter%lookedFor == 0:
 		first, moves = g.firstPlace(o, first), o.moves
 	}
-	prefix := len(listName(o.cell, o.rows))
 	for _, m := range moves {
-		if place := m.row[prefix:]; m.comes && bytes.Compare(place, first) < 0 {
+		switch place := m.row[prefix:]; {
+		case m.comes && bytes.Compare(place, first) < 0:
 			first = place
+		case !m.comes && bytes.Equal(place, first):
+			first = append(slices.Clip(place), 0)
 		}
 	}
 	if !bytes.Equal(first, next.FirstPlace()) {
@@ -100,7 +105,11 @@ func (g *group) reorder(p *pending, next *version.Cell) *version.Cell {
 	return next
 }
 
-// lookedFor: at each write with such a number, the first member of a set is looked for.
+// isBefore reports whether the first place of a set may be an earlier one than that of its first member: once that member goes,
+// the place is the next one that can be.
+func isBefore(first []byte) bool { return len(first) == 1 || first[len(first)-1] == 0 }
+
+// lookedFor: at each write with such a number, the first member of a set is looked for, if it is not known.
 const lookedFor = 64
 
 // firstPlace returns the place of the first member that the store has of a set; first is where it was before.
@@ -171,7 +180,7 @@ func (o *order) change() (added, removed [][]byte) {
 	if o == nil {
 		return nil, nil
 	}
-	prefix := len(listName(o.cell, o.rows))
+	prefix := storage.FieldRowPrefix(o.cell)
 	for _, m := range o.sort() {
 		if place := m.row[prefix:]; m.comes {
 			added = append(added, place)

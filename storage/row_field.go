@@ -26,6 +26,9 @@ func AppendFieldRow(dst, cell []byte, rows uint32, place []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(dst, rows), place...)
 }
 
+// FieldRowPrefix returns how many bytes the rows beside a collection's cell have before their places.
+func FieldRowPrefix(cell []byte) int { return len(cell) + 4 }
+
 // FieldRows returns the rows of all fields of a collection: [from, to).
 func FieldRows(cell []byte, rows uint32) (from, to []byte) {
 	return AppendFieldRow(nil, cell, rows, nil), AppendFieldRow(nil, cell, rows, []byte{version.FirstOrder})

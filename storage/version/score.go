@@ -145,8 +145,11 @@ func (c *Cell) FirstPlace() []byte {
 	return []byte{inOrder}
 }
 
-// WithFirstPlace returns the head with another such place.
+// WithFirstPlace returns the head with another such place. If the key has lately been a list or a stream, too, the ends are theirs.
 func (c *Cell) WithFirstPlace(place []byte) *Cell {
+	if c.of(List).fields+c.of(Stream).fields > 0 {
+		return c
+	}
 	next, about := *c, c.forChange()
 	about.ends = &ends{{beyond: place}, {beyond: []byte{inOrder + 1}}}
 	next.Collection = &about
