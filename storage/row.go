@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 )
 
 // Rows are told apart by their first byte:
@@ -44,6 +45,7 @@ var ErrBadRow = errors.New("not a cell's row")
 
 // AppendRow appends the row of a key's cell to dst.
 func AppendRow(dst []byte, slot uint16, db uint8, key []byte) []byte {
+	dst = slices.Grow(dst, rowHeader+len(key)+2) // else one that is nil grows three times
 	return appendKey(append(dst, kindCell, byte(slot>>8), byte(slot)), db, key)
 }
 

@@ -215,7 +215,7 @@ func appendPast(dst []byte, p version.Past) []byte {
 	if p == nil {
 		return append(dst, 0)
 	}
-	return codec.AppendBytes(dst, p.Encode())
+	return p.Append(dst)
 }
 
 // past reads what appendPast has appended.

@@ -18,18 +18,18 @@ func (c *Cell) Mark() uint64 {
 	if c == nil {
 		return 0
 	}
-	b := codec.AppendBytes(nil, c.clock().Encode())
+	b := c.clock().Append(nil)
 	for _, t := range c.Totals {
 		b = binary.BigEndian.AppendUint64(b, t.Actor.ID)
 		b = binary.BigEndian.AppendUint32(b, t.Actor.Inc)
 		b = binary.BigEndian.AppendUint64(b, t.Count)
 	}
 	if c.Collection != nil && len(c.Missing) > 0 {
-		b = codec.AppendBytes(b, c.Missing.Encode())
+		b = c.Missing.Append(b)
 	}
 	for _, f := range c.fields() {
 		if len(f.Past) > 0 {
-			b = codec.AppendBytes(codec.AppendBytes(b, f.Name), f.Past.Encode())
+			b = f.Past.Append(codec.AppendBytes(b, f.Name))
 		}
 	}
 	return xxhash.Sum64(b)

@@ -132,7 +132,7 @@ func (g *Group) Value() []byte {
 	for i := range g.Marks {
 		m := &g.Marks[i]
 		b = appendDot(appendDot(appendID(b, m.ID), m.By), m.Top)
-		b = codec.AppendBytes(b, m.Known.Encode())
+		b = m.Known.Append(b)
 	}
 	return b
 }
