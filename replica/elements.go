@@ -20,10 +20,8 @@ import (
 
 // elements returns a large list with the elements that a reader wants.
 func (r *Replica) elements(k wire.Key, head *version.Cell, part version.Part) (*version.Cell, error) {
-	if part.Find == nil {
-		if found := head.AtEnds(head.Elements(part)); found != nil {
-			return found, nil
-		}
+	if head.HasRanks(part) {
+		return head, nil
 	}
 	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
 	for again := 0; ; again++ {
@@ -239,6 +237,38 @@ func (g *group) elements(row cache.Key, slot uint16, head *version.Cell, part ve
 		return head, err
 	}
 	return g.elements(row, slot, head, part)
+}
+
+// manyElements: so many take less time to be walked over than to be read one by one, if they are neighbours.
+const manyElements = 8
+
+// neighbours returns what is stored of the first n of some elements, which are sorted: as far as they lie close together, as
+// those of a trim do. What cannot be read is left to those who read them one by one.
+func (g *group) neighbours(row cache.Key, head *version.Cell, wanted []version.Field) (known []version.Field, n int) {
+	last := len(wanted) - 1
+	for !wanted[last].IsElement() || wanted[last].Name[0] != wanted[0].Name[0] {
+		last--
+	}
+	wanted = wanted[:last+1]
+	from, to := storage.AppendFieldRow(nil, row.Row, head.Rows, wanted[0].Name), storage.AppendFieldRow(nil, row.Row, head.Rows, wanted[last].Name)
+	to = append(to, 0)
+	others := 0
+	_ = g.walk(from, to, false, func(at, value []byte, damaged error) (bool, error) {
+		place := at[storage.FieldRowPrefix(row.Row):]
+		for n < len(wanted) && bytes.Compare(wanted[n].Name, place) < 0 {
+			n++ // it is not there
+		}
+		if n == len(wanted) || !bytes.Equal(wanted[n].Name, place) {
+			others++
+			return n < len(wanted) && others < manyElements, nil
+		}
+		f, err := storedField(at, value, damaged)
+		if err == nil {
+			known, n, others = append(known, f), n+1, 0
+		}
+		return n < len(wanted), err
+	})
+	return known, n
 }
 
 // meet gives a head of a large list or stream some elements that are hidden because they expired with an earlier life. They are

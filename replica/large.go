@@ -25,6 +25,9 @@ const (
 	wideBytes = 64 << 10
 	// sortedBytes is cutBytes for sorted sets: whoever reads a few members in their order has to sort a whole cell first.
 	sortedBytes = 4 << 10
+	// orderedBytes and orderedFields are the same for lists and streams, whose heads have the ends at hand.
+	orderedBytes  = 2 << 10
+	orderedFields = version.AtEnd
 	// maxHintBytes bounds the hints of a collection that are kept as one cell. What comes beyond
 	// it is merged into this replica's own cell, which can be cut. The owners get that, too.
 	maxHintBytes = 32 << 10
@@ -60,7 +63,13 @@ func (r *Replica) fieldKey(cell []byte, rows uint32, f *version.Field) cache.Key
 // give returns a head with those of the fields that are stored. row is the collection's.
 func (g *group) give(row cache.Key, slot uint16, head *version.Cell, fields []version.Field) (*version.Cell, error) {
 	var known []version.Field
-	for i := range fields {
+	walked := false
+	for i := 0; i < len(fields); i++ {
+		if !walked && len(fields)-i >= manyElements && fields[i].IsElement() && !head.IsAtEnd(&fields[i]) {
+			some, n := g.neighbours(row, head, fields[i:])
+			known, i, walked = append(known, some...), i+n-1, true
+			continue
+		}
 		cell, err := g.field(row, slot, head, &fields[i])
 		if err != nil {
 			if head, err = g.forgo(row, slot, err); err != nil || !head.IsLarge() {
@@ -80,10 +89,8 @@ func (g *group) give(row cache.Key, slot uint16, head *version.Cell, fields []ve
 
 // field returns the cell of a field's row as it is in the group.
 func (g *group) field(row cache.Key, slot uint16, head *version.Cell, f *version.Field) (*version.Cell, error) {
-	if f.IsElement() {
-		if known, sure := head.AtEnd(f); sure {
-			return g.rows.Known(known), nil
-		}
+	if head.IsAtEnd(f) {
+		return g.rows.Known(head.AtEnd(f)), nil
 	}
 	key := g.r.fieldKey(row.Row, head.Rows, f)
 	if key.Once {
@@ -160,14 +167,14 @@ func all([]byte) bool { return true }
 
 // storedField returns the field that a row holds.
 func storedField(row, value []byte, damaged error) (version.Field, error) {
-	c, err := storage.DecodeCell(row, slices.Clone(value), damaged)
-	if err == nil && (!c.IsCollection() || len(c.Fields) != 1) {
-		err = storage.DamagedRow(row, len(value), "it holds no field")
+	if damaged != nil {
+		return version.Field{}, damaged
 	}
+	f, err := version.DecodeField(slices.Clone(value))
 	if err != nil {
-		return version.Field{}, err
+		return f, storage.DamagedRow(row, len(value), err.Error())
 	}
-	return c.Fields[0], nil
+	return f, nil
 }
 
 // giveNear returns a head with fields of a part with a Count, as they are in the group.
@@ -240,24 +247,26 @@ func (g *group) ready(key cache.Key, slot uint16, head, c *version.Cell) (*versi
 	return g.give(key, slot, head, fields)
 }
 
-// leastBytes is how long the encoding of a cell is at least when it is cut.
-func leastBytes(c *version.Cell) int {
-	if c.Kind() == version.SortedSet {
-		return sortedBytes
+// least returns how long the encoding of a cell is at least when it is cut, and how many fields it has if they are short.
+func least(c *version.Cell) (bytes, fields int) {
+	switch c.Kind() {
+	case version.SortedSet:
+		return sortedBytes, cutFields
+	case version.List, version.Stream:
+		return orderedBytes, orderedFields
 	}
-	return cutBytes
+	return cutBytes, cutFields
 }
 
 // isLarge reports whether the fields of a whole cell are to be stored in rows of their own.
 func isLarge(c *version.Cell) bool {
 	n := len(c.Bytes())
-	return n >= leastBytes(c) && c.CanCut() && (len(c.Fields) >= cutFields || n >= wideBytes && len(c.Fields) > 1)
+	bytes, fields := least(c)
+	return n >= bytes && c.CanCut() && (len(c.Fields) >= fields || n >= wideBytes && len(c.Fields) > 1)
 }
 
-// isLong reports whether the fields of a cell may have to be stored in rows of their own.
-func isLong(c *version.Cell) bool {
-	return c.IsCollection() && (c.IsLarge() || len(c.Bytes()) >= leastBytes(c))
-}
+// isLong reports whether the fields of a cell, which may be a head, have rows of their own from now on.
+func isLong(c *version.Cell) bool { return c.IsCollection() && (c.IsLarge() || isLarge(c)) }
 
 // keep makes next the pending cell of a key that is a collection, or was one: with its fields in rows
 // of their own if it is large.

@@ -39,10 +39,8 @@ func (l *looker) Has(f *version.Field) *version.Field {
 	if l.err != nil {
 		return nil
 	}
-	if f.IsElement() {
-		if known, sure := l.head.AtEnd(f); sure {
-			return l.take(known)
-		}
+	if l.head.IsAtEnd(f) {
+		return l.take(l.head.AtEnd(f))
 	}
 	c, err := l.get(f)
 	if l.err = err; c == nil || err != nil {

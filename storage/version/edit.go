@@ -90,7 +90,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 		next, quick = c.afterEdit(&v, changes)
 	}
 	switch {
-	case quick && len(next.enc) <= wholeBytes:
+	case quick && len(next.enc) <= wholeBytes && next.numbers == 0:
 		delta = next
 	case partly:
 		// It has settled only its own dot in the other fields.

@@ -11,10 +11,10 @@ import (
 // as long as it is in memory: to push, to pop, and to read a few at an end takes no other row.
 
 const (
-	// AtEnd is how many elements a head has of each end.
+	// AtEnd is how many elements a head has of each end, at least.
 	AtEnd = 16
 	// Refill is how many it is given when pops have taken these.
-	Refill = 4 * AtEnd
+	Refill = 8 * AtEnd
 	// longAtEnd is from how many bytes on an element is left out, and those behind it.
 	longAtEnd = 1 << 10
 )
@@ -24,112 +24,89 @@ type end struct {
 	// No element lies beyond this place; nil: that is not known. It is stored, so that nobody has to look for the first
 	// element behind a million that were popped.
 	beyond []byte
-	near   []*Field // the elements there, the outermost first, without a gap; not stored
+	near   near // not stored
 }
 
 // ends are the left one and the right one.
 type ends [2]end
 
-// isBehind reports whether f lies behind all elements that are known of this end, seen from there.
-func (e *end) isBehind(f *Field, side int) bool {
-	if len(e.near) == 0 {
-		return false
-	}
-	order := compareFields(f, e.near[len(e.near)-1])
-	return side == 0 && order > 0 || side == 1 && order < 0
+// tells reports whether it is known what is in the place of a name.
+func (e *end) tells(name []byte, side int) bool {
+	return e.beyond != nil && (outside(name[1:], e.beyond, side) || e.near.n > 0 && !outside(e.near.name(e.near.n-1), name, side))
 }
 
-// set notes that f has changed, where the list showed n elements before. side is the end's: 0 or 1.
-func (e *end) set(f *Field, shown bool, n, side int) {
-	at, order := 0, -1
-	for ; at < len(e.near); at++ {
-		if order = compareFields(e.near[at], f); side == 1 {
-			order = -order
+// reaches reports whether a change in the place of a name concerns this end.
+func (e *end) reaches(name []byte, side int) bool {
+	return e.tells(name, side) || bytes.Equal(name[1:], e.beyond)
+}
+
+// after returns the end after some elements have changed, which are sorted. The collection showed n before, and its life
+// begins at begin.
+func (e end) after(changed []Field, side, n int, begin Timestamp) end {
+	nth := func(i int) *Field { return &changed[side*(len(changed)-1)+(1-2*side)*i] } // from the outside
+	reached := 0
+	for reached < len(changed) && (e.near.n == n || e.reaches(nth(reached).Name, side)) {
+		reached++
+	}
+	if reached == 0 {
+		return e // as nearly always for one of the two
+	}
+	// The elements up to the innermost change are taken off, and then put back, with the changes between them.
+	was := e.near
+	off, found := was.search(nth(reached-1).Name, side)
+	if found {
+		off++
+	}
+	e.near = was.drop(off)
+	var outermost []byte // of those that are put there
+	for off+reached > 0 {
+		var f *Field
+		if reached == 0 || off > 0 && outside(nth(reached-1).Name, was.name(off-1), side) {
+			f, off = was.field(off-1), off-1
+		} else if f, reached = nth(reached-1), reached-1; off > 0 && bytes.Equal(f.Name, was.name(off-1)) {
+			off--
 		}
-		if order >= 0 {
-			break
+		if len(f.Live) > 0 && f.Alive() && (begin == 0 || f.shownIn(begin)) {
+			e.near, outermost = e.near.push(f), f.Name
 		}
 	}
-	found, whole := at < len(e.near) && order == 0, len(e.near) == n
-	outermost := at == 0 && (len(e.near) > 0 || whole || e.beyond != nil && (bytes.Compare(f.Name[1:], e.beyond) <= 0) == (side == 0))
 	switch {
-	case !shown && !found:
-		return
-	case !shown && at == 0:
-		e.near = e.near[1:]
-	case !shown:
-		e.near = slices.Concat(e.near[:at], e.near[at+1:])
-	case f.size() > longAtEnd:
-		e.near = e.near[:at:at]
-	case found:
-		e.near = slices.Clone(e.near)
-		e.near[at] = f.own()
-	case outermost || at > 0 && (at < len(e.near) || whole):
-		e.near = slices.Insert(slices.Clip(e.near), at, f.own())
-		e.near = e.near[:min(len(e.near), AtEnd)]
+	case e.near.n > 0:
+		e.beyond = e.near.name(0)[1:]
+	case outermost != nil:
+		e.beyond = bytes.Clone(outermost[1:])
+	case was.n > 0:
+		e.beyond = bytes.Clone(was.name(was.n - 1)[1:])
 	}
-	if outermost && len(e.near) > 0 {
-		e.beyond = e.near[0].Name[1:]
-	} else if outermost {
-		e.beyond = bytes.Clone(f.Name[1:])
-	}
+	return e
 }
 
-// setEnds notes that an element has changed, where the list or stream showed n before. No other cell may have the same ends.
-func (c *Collection) setEnds(f *Field, begin Timestamp, n int32) {
-	k := Kind(f.Name[0])
+// follow has the ends follow some fields that have changed, which are sorted and counted already. was is the collection before.
+func (c *Collection) follow(changed []Field, was *Collection, begin Timestamp) {
+	k, some := List, ofKind(changed, List)
+	entries := ofKind(changed, Stream)
+	if len(some) == 0 {
+		k, some = Stream, entries
+	}
+	if len(some) == 0 {
+		return
+	}
+	n, other := int(was.of(k).elements()), List+Stream-k
+	if c.ends == nil && n > 0 || was.of(other).fields+c.of(other).fields > 0 || k == List && len(entries) > 0 {
+		c.ends = nil // they are not known, or it has been both lately
+		return
+	}
+	for len(some) > 0 && !some[len(some)-1].IsElement() {
+		some = some[:len(some)-1] // a stream's other fields come behind its entries
+	}
+	var now ends
 	switch {
-	case !k.isOrdered():
+	case n > 0 && len(some) == 0:
 		return
-	case c.of(List+Stream-k).fields > 0: // it has been both lately
-		c.ends = nil
-		return
-	case !f.IsElement() || c.ends == nil && n > 0:
-		return
+	case n > 0:
+		now = *c.ends
 	}
-	if c.ends == nil {
-		c.ends = new(ends)
-	}
-	shown := len(f.Live) > 0 && f.Alive() && (begin == 0 || f.shownIn(begin))
-	outermost := c.ends.outermost(f)
-	for side := range c.ends {
-		e := &c.ends[side]
-		if len(e.near) < int(n) && (outermost == 1-side || outermost < 0 && e.isBehind(f, side)) {
-			continue // it is too far from this end, as nearly always from one of the two
-		}
-		e.set(f, shown, int(n), side)
-	}
-}
-
-// outermost returns the side on which no element lies beyond f; -1: that is not known of either.
-func (e *ends) outermost(f *Field) int {
-	switch {
-	case e[0].beyond != nil && bytes.Compare(f.Name[1:], e[0].beyond) <= 0:
-		return 0
-	case e[1].beyond != nil && bytes.Compare(f.Name[1:], e[1].beyond) >= 0:
-		return 1
-	}
-	return -1
-}
-
-// own returns a copy of what is live of a field that shares no memory with it.
-func (f *Field) own() *Field {
-	size := len(f.Name)
-	for i := range f.Live {
-		size += len(f.Live[i].Value)
-	}
-	buf := append(make([]byte, 0, size), f.Name...)
-	c := new(lone)
-	g := &c.fields[0]
-	*g = Field{Name: buf[:len(buf):len(buf)], hash: f.hash, Live: append(c.live[:0], f.Live...), Tallies: f.Tallies}
-	for i := range g.Live {
-		if v := &g.Live[i]; v.Value != nil {
-			from := len(buf)
-			buf = append(buf, v.Value...)
-			v.Value = buf[from:len(buf):len(buf)]
-		}
-	}
-	return g
+	c.ends = &ends{now[0].after(some, 0, n, begin), now[1].after(some, 1, n, begin)}
 }
 
 // HasEnds reports whether the cell is the head of a large list or stream.
@@ -137,31 +114,46 @@ func (c *Cell) HasEnds() bool {
 	return c.IsLarge() && c.Kind().isOrdered() && (c.of(List).fields == 0 || c.of(Stream).fields == 0)
 }
 
-// AtEnd returns an element of a large list or stream, if it is at one of the ends that the head has, or nil if there is none in its
-// place. sure is false if only its row tells.
-func (c *Cell) AtEnd(f *Field) (known *Field, sure bool) {
-	if c.ends == nil || c.Hides() || !f.IsElement() {
-		return nil, false
-	}
+// IsAtEnd reports whether the head of a large list or stream tells what is in the place of an element, so that its row need not
+// be read.
+func (c *Cell) IsAtEnd(f *Field) bool {
+	return c.ends != nil && f.IsElement() && (c.ends[0].tells(f.Name, 0) || c.ends[1].tells(f.Name, 1)) && !c.Hides()
+}
+
+// AtEnd returns such an element; nil: there is none in its place.
+func (c *Cell) AtEnd(f *Field) *Field {
 	for side := range c.ends {
-		e := &c.ends[side]
-		for i, g := range e.near {
-			order := compareFields(f, g)
-			if side == 1 {
-				order = -order
-			}
-			if order == 0 {
-				return g, true
-			}
-			if order < 0 { // it would lie between two neighbours, or beyond the first
-				return nil, true
-			}
-			if i == 0 && e.isBehind(f, side) {
-				break
+		if e := &c.ends[side]; e.near.n > 0 && !outside(f.Name[1:], e.beyond, side) && e.tells(f.Name, side) {
+			if i, found := e.near.search(f.Name, side); found {
+				return e.near.field(i)
 			}
 		}
 	}
-	return nil, false
+	return nil
+}
+
+// HasRanks reports whether all elements of a part are at the ends that the head of a large list has. Then it needs no others
+// to be looked at.
+func (c *Cell) HasRanks(p Part) bool {
+	if c.ends == nil || p.Find != nil || p.Others || c.Kind() != List {
+		return false
+	}
+	n := c.NumElements()
+	return !slices.ContainsFunc(p.Ranks, func(r Ranks) bool { return !c.ends.have(r.of(n), n) })
+}
+
+// have reports whether some of n elements are all at the ends.
+func (e *ends) have(s Stretch, n int) bool {
+	from, to := e[0].near.n, n-e[1].near.n // those between the two
+	return max(from, s.At) >= min(to, s.At+s.N)
+}
+
+// nearest returns the end that has the i-th of n elements, and which one it is there.
+func (e *ends) nearest(i, n int) (near, int) {
+	if i < e[0].near.n {
+		return e[0].near, i
+	}
+	return e[1].near, n - 1 - i
 }
 
 // LacksEnd reports whether the head of a large list or stream should be given an end: the left one, 0, or the right one, 1.
@@ -169,7 +161,7 @@ func (c *Cell) LacksEnd(side int) bool {
 	if !c.HasEnds() || c.NumElements() == 0 {
 		return false
 	}
-	return c.ends == nil || c.ends[side].beyond == nil || len(c.ends[side].near) == 0 && c.bytes/int(c.of(c.Kind()).fields) < longAtEnd/2
+	return c.ends == nil || c.ends[side].beyond == nil || c.ends[side].near.n == 0 && c.bytes/int(c.of(c.Kind()).fields) < longAtEnd/2
 }
 
 // Beyond returns the places between which all elements lie that a large list or stream shows; nil: that is not known.
@@ -199,26 +191,18 @@ func (c *Cell) ShownPlaces() (from, to []byte) {
 	return from, to
 }
 
-// WithEnd returns the head with one of its ends: the elements that it shows there, the outermost first. It takes ownership
-// of fields, which should keep nothing large in memory.
+// WithEnd returns the head with one of its ends: the elements that it shows there, the outermost first.
 func (c *Cell) WithEnd(side int, fields []Field) *Cell {
-	next, about := *c, c.forChange()
-	if about.ends == nil {
-		about.ends = new(ends)
+	var now ends
+	if c.ends != nil {
+		now = *c.ends
 	}
-	e := end{near: make([]*Field, 0, len(fields))}
-	for i := range fields {
-		if i == 0 {
-			e.beyond = bytes.Clone(fields[i].Name[1:])
-		}
-		if fields[i].size() > longAtEnd {
-			break
-		}
-		e.near = append(e.near, &fields[i])
+	if now[side] = (end{near: nearOf(fields)}); len(fields) > 0 {
+		now[side].beyond = bytes.Clone(fields[0].Name[1:])
 	}
-	about.ends[side] = e
-	next.Collection = &about
-	return &next
+	next := c.copied()
+	next.ends = &now
+	return next
 }
 
 // endsIn returns the head with its ends, if these are all of its fields.
@@ -229,11 +213,9 @@ func (c *Cell) endsIn(fields []Field) *Cell {
 	fields = ofKind(fields, c.Kind())
 	fields = fields[:min(len(fields), c.NumElements())] // a stream's other fields come behind them
 	n := min(len(fields), AtEnd)
-	var left, right []Field
-	for i := range n {
-		left, right = append(left, *fields[i].own()), append(right, *fields[len(fields)-1-i].own())
-	}
-	return c.WithEnd(0, left).WithEnd(1, right)
+	right := slices.Clone(fields[len(fields)-n:])
+	slices.Reverse(right)
+	return c.WithEnd(0, fields[:n]).WithEnd(1, right)
 }
 
 // EndBytes is about how much memory the ends take.
@@ -241,7 +223,7 @@ func (c *Collection) EndBytes() int {
 	if c.ends == nil {
 		return 0
 	}
-	return (len(c.ends[0].near) + len(c.ends[1].near)) * (256 + longAtEnd/8)
+	return 128 + len(c.ends[0].near.buf) + len(c.ends[1].near.buf)
 }
 
 // ends appends where the ends are.

@@ -1,6 +1,8 @@
 package version
 
 import (
+	"bytes"
+	"reflect"
 	"slices"
 	"strconv"
 	"strings"
@@ -75,37 +77,56 @@ func TestEndsOfLists(t *testing.T) {
 		l := &cutList{}
 		l.take(whole)
 		other := whole // on another replica
+		var before [][2]*Cell
+		defer func() { // later heads use the same memory
+			for _, was := range before {
+				checkEnds(t, was[0], was[1])
+			}
+		}()
 		for i := range rapid.IntRange(1, 60).Draw(t, "steps") {
 			m := Mint{Actor: actorOf(0), Time: Timestamp(i + 2), Now: 1}
 			v, _ := whole.View(1)
+			before = append(before, [2]*Cell{l.head, whole})
 			e := Edit{Kind: List}
-			value := []byte(strings.Repeat("x", rapid.SampledFrom([]int{1, 1, 1, longAtEnd}).Draw(t, "long")) + strconv.Itoa(i))
+			value := []byte(strings.Repeat("x", rapid.SampledFrom([]int{1, 1, 1, longAtEnd / 2, longAtEnd / 2, longAtEnd}).Draw(t, "long")) + strconv.Itoa(i))
 			step := rapid.IntRange(0, 9).Draw(t, "step")
 			switch {
 			case step == 0: // something comes from the other side
 				n := Mint{Actor: actorOf(1), Time: m.Time, Now: 1}
-				next, delta, _, err := other.Edit(n, Edit{Kind: List, Push: &Push{Values: [][]byte{value}, Left: i%2 == 0}})
+				e.Push = &Push{Values: [][]byte{value}, Left: i%2 == 0}
+				if v, _ := other.View(1); i%3 == 0 { // it may become a sibling
+					name, _ := v.At(0)
+					e.Push, e.Changes = nil, []FieldChange{{Name: name, Value: value}}
+				}
+				next, delta, _, err := other.Edit(n, e)
 				if err != nil {
 					t.Fatal(err)
 				}
 				l.take(Merge(l.give(delta), delta).State())
 				whole, other = Merge(whole, delta), next
-				check(t, l, whole)
 				continue
 			case step == 1 && v.Len() > 0:
 				name, _ := v.At(rapid.IntRange(0, v.Len()-1).Draw(t, "at"))
 				e.Changes = []FieldChange{{Name: name, Value: value}}
 			case step < 6 && v.Len() > 1:
-				name, _ := v.At(rapid.SampledFrom([]int{0, 0, v.Len() / 2, v.Len() - 1}).Draw(t, "at"))
-				e.Changes = []FieldChange{{Name: name}}
+				n := min(rapid.SampledFrom([]int{1, 1, 2, 9}).Draw(t, "n"), v.Len()-1)
+				from := rapid.SampledFrom([]int{0, 0, (v.Len() - n) / 2, v.Len() - n}).Draw(t, "at")
+				for at := from; at < from+n; at++ {
+					name, _ := v.At(at)
+					e.Changes = append(e.Changes, FieldChange{Name: name})
+				}
+			case step == 6 && v.Len() > 0:
+				name, _ := v.At(rapid.IntRange(0, v.Len()-1).Draw(t, "at"))
+				e.Push = &Push{Values: [][]byte{value}, Pivot: name}
 			default:
-				e.Push = &Push{Values: [][]byte{value, value}, Left: rapid.Bool().Draw(t, "left")}
+				n := rapid.SampledFrom([]int{1, 1, 2, 9}).Draw(t, "n")
+				e.Push = &Push{Values: slices.Repeat([][]byte{value}, n), Left: rapid.Bool().Draw(t, "left")}
 			}
 			next, delta, _, err := whole.Edit(m, e)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if e.Push != nil { // the head alone makes the same of it
+			if e.Push != nil && e.Push.Pivot == nil { // the head alone makes the same of it
 				_, its, _, err := l.give(nil).Edit(m, e)
 				if again := elements(Merge(whole, its)); err != nil || !slices.Equal(again, elements(next)) {
 					t.Fatalf("step %d: after a push to the head it is %q, %v, and should be %q", i, again, err, elements(next))
@@ -113,36 +134,50 @@ func TestEndsOfLists(t *testing.T) {
 			}
 			l.take(Merge(l.give(delta), delta).State())
 			whole = next
-			check(t, l, whole)
 		}
+		checkEnds(t, l.head, whole)
 	})
 }
 
-func check(t *rapid.T, l *cutList, whole *Cell) {
-	if l.head.Digest() != whole.Digest() {
+// checkEnds compares all that a head says of its ends with the whole list.
+func checkEnds(t *rapid.T, head, whole *Cell) {
+	if head.Digest() != whole.Digest() {
 		t.Fatal("the digests differ")
 	}
-	want, _ := whole.View(1)
-	if !l.head.IsLarge() {
+	if !head.IsLarge() {
 		return
 	}
-	for n := 1; n <= want.Len(); n++ {
-		for _, r := range []Ranks{{0, n - 1}, {-n, -1}} {
-			head := l.head.AtEnds(l.head.Elements(Part{Ranks: []Ranks{r}}))
-			if head == nil {
-				continue
-			}
-			v, _ := head.View(1)
-			for i := range n {
-				at := i
-				if r.From < 0 {
-					at += want.Len() - n
-				}
-				a, x := want.At(at)
-				if b, y := v.At(at); string(a) != string(b) || string(x) != string(y) {
-					t.Fatalf("element %d of %d is %x at the end, and should be %x", at, want.Len(), b, a)
-				}
+	want, _ := whole.View(1)
+	from, to := head.ShownPlaces()
+	for at, f := range whole.Fields {
+		if bytes.Compare(f.Name, from) < 0 || bytes.Compare(f.Name, to) >= 0 {
+			t.Fatalf("element %d of %d lies beyond the ends", at, want.Len())
+		}
+		if head.IsAtEnd(&f) && !reflect.DeepEqual(head.AtEnd(&f), &f) {
+			t.Fatalf("element %d of %d is %+v at the end, and should be %+v", at, want.Len(), head.AtEnd(&f), f)
+		}
+		part := Part{Ranks: []Ranks{{at, at}}}
+		if !head.HasRanks(part) {
+			continue
+		}
+		for _, c := range []*Cell{head, head.AtEnds(head.Elements(part))} { // as readers and writers get it
+			v, _ := c.View(1)
+			a, x := want.At(at)
+			if b, y := v.At(at); string(a) != string(b) || string(x) != string(y) {
+				t.Fatalf("element %d of %d is %x at the end, and should be %x", at, want.Len(), b, a)
 			}
 		}
+	}
+}
+
+// A key that two sides have made a sorted set and a list has the list's ends, whatever is said of the first member.
+func TestEndsOfListThatIsSortedSet(t *testing.T) {
+	t.Parallel()
+	set, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(0), Time: 1}, Edit{Kind: SortedSet, Changes: []FieldChange{{Name: []byte("m"), Value: []byte("1")}}})
+	list, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(1), Time: 2}, Edit{Kind: List, Push: &Push{Values: make([][]byte, 3)}})
+	head, fields := Merge(set, list).Cut(2)
+	from, to := head.WithFirstPlace(head.Order(nil, &fields[3])).ShownPlaces()
+	if first := fields[0].Name; bytes.Compare(first, from) < 0 || bytes.Compare(first, to) >= 0 {
+		t.Errorf("the element %x lies outside of %x to %x", first, from, to)
 	}
 }

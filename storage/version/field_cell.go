@@ -1,5 +1,12 @@
 package version
 
+import (
+	"encoding/binary"
+	"fmt"
+
+	"github.com/dynaring/dynaring/storage/codec"
+)
+
 // A field of a large collection is stored as a cell that has nothing else.
 
 // fieldCell is such a cell in one allocation.
@@ -18,6 +25,29 @@ func FieldCell(f Field) *Cell {
 	c.hold(f)
 	c.encode()
 	return &c.Cell
+}
+
+// fieldMeta is how long the meta of such a cell is: five times "none", and the sum.
+const fieldMeta = 5 + 8
+
+// DecodeField returns the field of such a cell, which aliases b. Whoever walks many rows needs no more of them, and this takes
+// a third of the time of DecodeCell. It fails with [ErrCorrupt].
+func DecodeField(b []byte) (Field, error) {
+	if len(b) < offsetMeta+fieldMeta || b[0] != formatCollection || binary.LittleEndian.Uint32(b[offsetLength:]) != fieldMeta {
+		return Field{}, fmt.Errorf("%w: it holds no field", ErrCorrupt)
+	}
+	room := actorRooms.Get().(*[actorRoom]Actor)
+	defer actorRooms.Put(room)
+	d := decoder{Reader: codec.Read(b[offsetMeta+fieldMeta:]), actors: room[:0], compact: true}
+	d.Check(d.Uint() == 0) // rows
+	d.actorTable()
+	d.Check(d.Uint() == 1)
+	f := d.name()
+	f.Live = d.versions(&f, nil)
+	if !d.Whole() || f.sum() != binary.LittleEndian.Uint64(b[offsetMeta+fieldMeta-8:]) {
+		return Field{}, fmt.Errorf("%w: a malformed field", ErrCorrupt)
+	}
+	return f, nil
 }
 
 func (c *fieldCell) hold(f Field) {

@@ -3,6 +3,7 @@ package version
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"testing"
 )
 
@@ -52,6 +53,26 @@ func FuzzDecodeCell(f *testing.F) {
 		}
 		if _, _, _, err := c.Edit(Mint{Actor: actorOf(2), Time: 5}, Edit{Kind: Set, Changes: changes[1:]}); err != nil && !errors.Is(err, ErrOverflow) {
 			t.Fatal(err)
+		}
+	})
+}
+
+// DecodeField reads what DecodeCell does of the row of a field.
+func FuzzDecodeField(f *testing.F) {
+	changes := []FieldChange{{Name: []byte("n"), Add: true, By: 5}, {Name: []byte("s"), Value: []byte("v")}}
+	c, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(1), Time: 3}, Edit{Kind: Hash, Changes: changes})
+	for _, field := range c.Fields {
+		f.Add(FieldCell(field).Bytes())
+	}
+	f.Add(c.Bytes())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		field, err := DecodeField(b)
+		c, _ := DecodeCell(b)
+		if c.NumFields() != 1 || !bytes.Equal(FieldCell(c.Fields[0]).Bytes(), b) {
+			return
+		}
+		if err != nil || !reflect.DeepEqual(field, c.Fields[0]) {
+			t.Fatalf("it is read as %+v, %v, and is %+v", field, err, c.Fields[0])
 		}
 	})
 }

@@ -72,9 +72,6 @@ func (c *Cell) touched(d *Cell, theirs Past) []Field {
 func (c *Collection) forChange() Collection {
 	about := *c
 	about.loaded, about.stretches, about.found, about.kinds = nil, nil, nil, slices.Clone(c.kinds)
-	if c.ends != nil {
-		about.ends = &ends{c.ends[0], c.ends[1]}
-	}
 	return about
 }
 
@@ -140,21 +137,20 @@ func (c *Cell) known(fields []Field) []Field {
 // replace notes that some fields were merged, which the head had as had: sorted, and with an empty one for each that it did
 // not have. It returns what they are now. Those of which nothing is left are empty.
 func (c *Collection) replace(had, merged []Field, begin Timestamp) []Field {
-	now := make([]Field, len(had))
+	now, was := make([]Field, len(had)), Collection{kinds: slices.Clone(c.kinds)}
 	for i := range had {
 		f := &now[i]
 		if *f = had[i].blank(); len(merged) > 0 && compareFields(&merged[0], f) == 0 {
 			*f, merged = merged[0], merged[1:]
 		}
-		n := c.of(Kind(f.Name[0])).elements()
 		c.change(&had[i], -1, begin)
-		c.setEnds(f, begin, n)
 		if c.change(f, 1, begin); len(f.Past) > 0 {
 			said := f.blank()
 			said.Past = f.Past
 			c.Fields = append(c.Fields, said)
 		}
 	}
+	c.follow(now, &was, begin)
 	return now
 }
 

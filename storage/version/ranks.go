@@ -20,12 +20,20 @@ func fromStart(rank, n int) int {
 	return rank
 }
 
+// of returns which of n elements the ranks are.
+func (r Ranks) of(n int) Stretch {
+	from, to := max(fromStart(r.From, n), 0), min(fromStart(r.To, n), n-1)
+	if from > to {
+		return Stretch{}
+	}
+	return Stretch{from, to - from + 1}
+}
+
 // Stretches returns which elements of a list with n of them the ranks are: in order, each once.
 func Stretches(ranks []Ranks, n int) (out []Stretch) {
 	for _, r := range ranks {
-		from, to := max(fromStart(r.From, n), 0), min(fromStart(r.To, n), n-1)
-		if from <= to {
-			out = append(out, Stretch{from, to - from + 1})
+		if s := r.of(n); s.N > 0 {
+			out = append(out, s)
 		}
 	}
 	slices.SortFunc(out, func(a, b Stretch) int { return a.At - b.At })
@@ -98,23 +106,15 @@ func between(all []Stretch, n int) (out []Stretch) {
 
 // AtEnds returns the head of a list with the elements in some stretches, if they are all at its ends; nil: they are not.
 func (c *Cell) AtEnds(wanted []Stretch) *Cell {
-	if c.ends == nil {
+	n := c.NumElements()
+	if c.ends == nil || slices.ContainsFunc(wanted, func(s Stretch) bool { return !c.ends.have(s, n) }) {
 		return nil
 	}
-	n, fields := c.NumElements(), make([]Field, 0, min(count(wanted), 2*Refill))
+	fields := make([]Field, 0, count(wanted))
 	for _, s := range wanted {
-		left, right := c.ends[0].near, c.ends[1].near
-		switch {
-		case s.At+s.N <= len(left):
-			for _, f := range left[s.At : s.At+s.N] {
-				fields = append(fields, *f)
-			}
-		case s.At >= n-len(right):
-			for at := s.At; at < s.At+s.N; at++ {
-				fields = append(fields, *right[n-1-at])
-			}
-		default:
-			return nil
+		for at := s.At; at < s.At+s.N; at++ {
+			e, i := c.ends.nearest(at, n)
+			fields = append(fields, *e.field(i))
 		}
 	}
 	return c.WithElements(wanted, fields)

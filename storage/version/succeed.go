@@ -22,8 +22,8 @@ func (c *Cell) succeed(d *Cell) (next *Cell, ok bool) {
 	return c.afterEdit(&d.Versions[0], d.Fields)
 }
 
-// isEdit reports whether the cell is such a write, and adds nothing to numbers.
-func (c *Cell) isEdit() bool { return c.isOneWrite() && c.numbers == 0 && len(c.Totals) == 0 }
+// isEdit reports whether the cell is such a write.
+func (c *Cell) isEdit() bool { return c.isOneWrite() && len(c.Totals) == 0 }
 
 // isOneWrite reports whether the cell is an edit that has settled nothing but itself in other fields than its own.
 func (c *Cell) isOneWrite() bool {
@@ -40,29 +40,50 @@ func (c *Cell) succeedHead(d *Cell) (next *Cell, ok bool) {
 		return nil, false
 	}
 	begin, ok := c.begin()
-	about := c.forChange()
-	loaded := make([]Field, 0, len(d.Fields))
-	for i := range d.Fields {
-		f := d.Fields[i]
-		known := c.field(&f)
-		if !ok || f.Name[0] == 0 || !samePast(f.Past, v.Past) || len(f.Live) == 1 && f.Live[0].Dot != v.Dot || known != nil && known.counts() {
-			return nil, false
-		}
-		n := about.of(Kind(f.Name[0])).elements()
-		if known != nil {
-			about.change(known, -1, begin)
-		}
-		f.Past = nil
-		about.setEnds(&f, begin, n)
-		about.change(&f, 1, begin)
-		loaded = append(loaded, f)
-	}
-	if about.isEmpty() {
+	if !ok {
 		return nil, false
 	}
-	next = newEdited(*v, about)
-	next.loaded = loaded
-	return next, true
+	e := editedOf(v, c.Collection)
+	loaded := make([]Field, len(d.Fields))
+	for i := range d.Fields {
+		known := c.field(&d.Fields[i])
+		if loaded[i], ok = known.after(&d.Fields[i], v); !ok || loaded[i].Name[0] == 0 {
+			return nil, false
+		}
+		if known != nil {
+			e.about.change(known, -1, begin)
+		}
+		e.about.change(&loaded[i], 1, begin)
+	}
+	if e.about.isEmpty() {
+		return nil, false
+	}
+	e.about.follow(loaded, c.Collection, begin)
+	e.about.loaded, e.about.stretches, e.about.found = loaded, nil, nil
+	e.encode()
+	return &e.Cell, true
+}
+
+// after returns what becomes of a field, which may be nil, if v changes it. ok is false unless the writer of v had seen all
+// versions of the field, and either replaces them or only adds to their number.
+func (f *Field) after(change *Field, v *Version) (next Field, ok bool) {
+	next, replaces := *change, samePast(change.Past, v.Past)
+	next.Past = nil
+	if len(next.Live) > 1 || len(next.Live) == 1 && next.Live[0].Dot != v.Dot || !replaces && len(change.Past)+len(next.Live) > 0 {
+		return next, false
+	}
+	if f == nil {
+		return next, true
+	}
+	for i := range f.Live {
+		if !v.Past.Contains(f.Live[i].Dot) { // it has come with another replica's fields (pages.go)
+			return next, false
+		}
+	}
+	if next.Tallies = mergeTallies(f.Tallies, next.Tallies); !replaces {
+		next.Live = f.Live
+	}
+	return next, len(f.Past) == 0
 }
 
 // afterEdit is succeed for the edit v, which has settled nothing but itself in other fields than those that
@@ -79,21 +100,16 @@ func (c *Cell) afterEdit(v *Version, changes []Field) (next *Cell, ok bool) {
 	}
 	fields, left := make([]Field, 0, room), c.Fields
 	for i := range changes {
-		f := changes[i]
-		if !samePast(f.Past, v.Past) || len(f.Live) > 1 || len(f.Live) == 1 && f.Live[0].Dot != v.Dot || f.counts() {
+		var known *Field
+		at, found := search(left, &changes[i])
+		if fields, left = append(fields, left[:at]...), left[at:]; found {
+			known, left = &left[0], left[1:]
+		}
+		f, ok := known.after(&changes[i], v)
+		if !ok {
 			return nil, false
 		}
-		order := -1
-		for len(left) > 0 {
-			if order = compareFields(&left[0], &f); order >= 0 {
-				break
-			}
-			fields, left = append(fields, left[0]), left[1:]
-		}
-		if order == 0 {
-			left = left[1:] // it is replaced, or removed
-		}
-		if f.Past = nil; len(f.Live) > 0 {
+		if !f.empty() {
 			fields = append(fields, f)
 		}
 	}
@@ -103,7 +119,7 @@ func (c *Cell) afterEdit(v *Version, changes []Field) (next *Cell, ok bool) {
 // afterSet is afterEdit for the edit v of somebody who had seen just what c is, if it does nothing but give
 // another value to its only field, known. nil: it does more, or is not to be sent as the whole cell.
 func (c *Cell) afterSet(v *Version, known *Field, change *FieldChange) *Cell {
-	if known == nil || len(c.Fields) > 1 || !c.isSimple() || change.Value == nil || change.Context != nil ||
+	if known == nil || len(c.Fields) > 1 || !c.isSimple() || c.numbers > 0 || change.Value == nil || change.Context != nil ||
 		len(c.enc)-len(known.Live[0].Value)+len(change.Value) > wholeBytes {
 		return nil
 	}
@@ -116,7 +132,7 @@ func (c *Cell) afterSet(v *Version, known *Field, change *FieldChange) *Cell {
 // isWithinWrite reports whether the merge of c with d is d: the writer of d had seen all that c is, and
 // d is the whole cell after that write.
 func (c *Cell) isWithinWrite(d *Cell) bool {
-	if !d.isSimple() || !c.isSeenBy(&d.Versions[0]) {
+	if !d.isSimple() || !c.isSeenBy(&d.Versions[0]) || c.numbers+d.numbers > 0 {
 		return false
 	}
 	left := c.Fields
@@ -148,10 +164,10 @@ func (c *Cell) isSeenBy(v *Version) bool {
 
 func (c *Cell) isSimple() bool { return c.Collection != nil && c.simple }
 
-// looksSimple reports whether the cell is one version of a collection, whose fields are all here, without
-// a number among them, and the version's clock says all that is settled.
+// looksSimple reports whether the cell is one version of a collection, whose fields are all here,
+// and the version's clock says all that is settled.
 func (c *Cell) looksSimple() bool {
-	if c.Rows > 0 || c.Writes || c.numbers > 0 || len(c.Versions) != 1 || len(c.Totals)+len(c.Missing) > 0 {
+	if c.Rows > 0 || c.Writes || len(c.Versions) != 1 || len(c.Totals)+len(c.Missing) > 0 {
 		return false
 	}
 	v := &c.Versions[0]

@@ -193,3 +193,32 @@ func TestQuickMergesOfAnything(t *testing.T) {
 		t.Error("nothing was tried")
 	}
 }
+
+// A replica that is taking in another one's fields has versions that its clock does not name yet. A write whose writer had seen
+// just that clock does not replace them.
+func TestNextWriteKeepsWhatIsTakenIn(t *testing.T) {
+	t.Parallel()
+	set := func(c *Cell, actor int, value string) (next, delta *Cell) {
+		changes := []FieldChange{{Name: []byte("f"), Value: []byte(value)}}
+		if c == nil {
+			changes = append(changes, FieldChange{Name: []byte("long"), Value: make([]byte, wholeBytes)})
+		}
+		next, delta, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: Timestamp(1 + actor), Now: 1}, Edit{Kind: Hash, Changes: changes})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return next, delta
+	}
+	old, _ := set(nil, 0, "old")
+	other, _ := set(old, 1, "taken in")
+	_, write := set(old, 2, "written")
+	var mine, theirs cut
+	mine.store(old)
+	theirs.store(other)
+	mine.store(mine.head.TakeIn(theirs.head, Span{}, mine.some(old.Fields), theirs.some(old.Fields)))
+	mine.merge(write)
+	mine.store(mine.head.Bare().CaughtUp(theirs.head))
+	if v, _ := mine.whole().View(1); len(v.Siblings([]byte("f"))) != 2 {
+		t.Errorf("of two concurrent writes, it has %d", len(v.Siblings([]byte("f"))))
+	}
+}

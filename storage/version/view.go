@@ -148,6 +148,11 @@ func (v View) At(i int) (name, value []byte) {
 		value, _ = f.value(v.life)
 		return f.Name[1:], value
 	}
+	if v.ends != nil && len(v.fields) == 0 { // see Cell.HasRanks
+		e, at := v.ends.nearest(i, v.n)
+		name, value = e.at(at)
+		return name[1:], value
+	}
 	if v.n == len(v.fields) {
 		value, _ = v.fields[i].value(v.life)
 		return v.fields[i].Name[1:], value

@@ -133,31 +133,33 @@ func (c *Cell) WalkEnds(from, to []byte, back bool, fn func(f *Field) bool) (res
 	if bytes.Compare(to, behind) > 0 {
 		to = behind
 	}
-	begin, end := c.ends[0].near, c.ends[1].near // where the walk begins, and where it ends
+	side := 0 // where the walk begins
 	if back {
-		begin, end = end, begin
+		side = 1
 	}
-	in := func(f *Field) bool { return bytes.Compare(f.Name, from) >= 0 && bytes.Compare(f.Name, to) < 0 }
-	if n := len(end); n > 0 && (!back && bytes.Compare(from, end[n-1].Name) >= 0 || back && bytes.Compare(to, end[n-1].Name) <= 0) {
-		for i := range end {
-			if f := end[n-1-i]; in(f) && !fn(f) {
-				break
-			}
+	begin, end := c.ends[side].near, c.ends[1-side].near
+	visit := func(e near, i int) bool {
+		name := e.name(i)
+		return bytes.Compare(name, from) < 0 || bytes.Compare(name, to) >= 0 || fn(e.field(i))
+	}
+	if n := end.n; n > 0 && (!back && bytes.Compare(from, end.name(n-1)) >= 0 || back && bytes.Compare(to, end.name(n-1)) <= 0) {
+		for n > 0 && visit(end, n-1) {
+			n--
 		}
 		return from, to, true
 	}
-	for _, f := range begin {
-		if in(f) && !fn(f) {
+	for i := range begin.n {
+		if !visit(begin, i) {
 			return from, to, true
 		}
 	}
-	switch n := len(begin); {
+	switch n := begin.n; {
 	case n == c.NumElements():
 		return from, to, true
-	case n > 0 && back && bytes.Compare(to, begin[n-1].Name) > 0:
-		to = begin[n-1].Name
-	case n > 0 && !back && bytes.Compare(from, begin[n-1].Name) <= 0:
-		from = append(begin[n-1].Name[:len(begin[n-1].Name):len(begin[n-1].Name)], 0)
+	case n > 0 && back && bytes.Compare(to, begin.name(n-1)) > 0:
+		to = begin.name(n - 1)
+	case n > 0 && !back && bytes.Compare(from, begin.name(n-1)) <= 0:
+		from = append(begin.name(n-1), 0) // a copy
 	}
 	return from, to, false
 }
