@@ -7,6 +7,7 @@ VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo deve
 FUZZTIME ?= 10s
 ROUNDS ?= 5
 FILL ?= 1000000
+PASSED ?= 10000000
 JOIN ?= 10000
 FIGURES ?= 10m
 VERSIONTIME ?= 10m
@@ -114,7 +115,7 @@ peers: ## Build etcd, for bench to compare with; bench leaves it out if it canno
 	@$(ETCD)/etcdload . && $(ETCD)/etcd go.etcd.io/etcd/server/v3 || echo "etcd cannot be built: bench will leave it out" >&2
 
 .PHONY: bench
-bench: deps peers build ## Compare with Redis and etcd, and all else in docs/BENCHMARKS.md (FILL keys, JOIN MB, FIGURES 10m): two hours
+bench: deps peers build ## Compare with Redis and etcd, and all else in docs/BENCHMARKS.md (FILL keys, PASSED elements, JOIN MB, FIGURES 10m): three hours
 	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS)
 	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -refill
 	go run ./cmd/internal/bench -binary bin/dynaring -fill $(FILL)
@@ -123,6 +124,8 @@ bench: deps peers build ## Compare with Redis and etcd, and all else in docs/BEN
 	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -collections
 	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -lists
 	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -scores
+	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -streams
+	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -passed $(PASSED)
 	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -scripts
 	go run ./cmd/internal/bench -binary bin/dynaring -figures $(FIGURES) -charts docs/images
 	go test ./antientropy -run '^$$' -bench Million

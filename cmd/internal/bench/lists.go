@@ -5,18 +5,17 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 )
 
 // The settings for lists.
 const (
-	listsPort   = 7700
-	listsMany   = 1_000     // lists, with 1 to as many elements
-	listsLong   = 1_000_000 // elements of the long list
-	listsPassed = 10_000_000
-	listsBatch  = 1_000 // elements that one command pushes or pops
+	listsPort  = 7700
+	listsMany  = 1_000     // lists, with 1 to as many elements
+	listsLogs  = 200       // of a thousand elements
+	listsLong  = 1_000_000 // elements of the long list
+	listsBatch = 1_000     // elements that one command pushes
 )
 
 func init() {
@@ -24,14 +23,10 @@ func init() {
 	requests["RPOP"] = request{"RPOP list:#", listsMany}
 	requests["LINDEX 0"] = request{"LINDEX list:# 0", listsMany}
 	requests["LRANGE 0 9"] = request{"LRANGE list:# 0 9", listsMany}
-	requests["LPUSH, LTRIM 0 999"] = request{"LPUSH log:# @ ; LTRIM log:# 0 999", listsMany}
-	for _, queue := range []string{"new", "old"} {
-		requests["LPUSH, RPOP: "+queue] = request{"LPUSH queue:" + queue + " @ ; RPOP queue:" + queue, 1}
-	}
+	requests["LPUSH, LTRIM 0 999"] = request{"LPUSH log:# @ ; LTRIM log:# 0 999", listsLogs}
 }
 
-// compareLists compares lists with strings, the middle of a long list with GET, and a queue that millions of elements
-// have passed with a new one.
+// compareLists compares lists with strings, and the middle of a long list with GET.
 func compareLists(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: listsPort}
 	defer c.stop()
@@ -49,29 +44,24 @@ func compareLists(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
-	space := spaceOf(c.dir)
-	if err := passQueue(ctx, s, "queue:old"); err != nil {
-		return err
-	}
-	if rows, err = s.comparePairs(ctx, o, [][2]string{{"LPUSH, RPOP: old", "LPUSH, RPOP: new"}}, rows); err != nil {
-		return err
-	}
 	printTable(os.Stdout, rows, o.markdown)
-	fmt.Printf("\nAfter %d elements have passed a queue, the disks have %d MB more.\n", listsPassed, (spaceOf(c.dir)-space)>>20)
 	return compareMiddle(ctx, c.addr(0))
 }
 
-// fillLists writes the lists, all but the queues.
+// fillLists writes the lists.
 func fillLists(ctx context.Context, addr string) error {
 	var clients errgroup.Group
 	clients.SetLimit(8)
-	for i := range listsMany + listsLong/listsBatch {
+	for i := range listsMany + listsLong/listsBatch + listsLogs {
 		clients.Go(func() error {
 			client := patient(addr)
 			defer client.Close()
 			name, n := fmt.Sprintf("list:%0*d", keyDigits, i), i+1
 			if i >= listsMany {
 				name, n = "long", listsBatch
+			}
+			if i >= listsMany+listsLong/listsBatch { // a log that is full already, so that each LTRIM removes something
+				name = fmt.Sprintf("log:%0*d", keyDigits, i%listsLogs)
 			}
 			return client.RPush(ctx, name, noisy(n)...).Err()
 		})
@@ -87,30 +77,6 @@ func noisy(n int) []any {
 		values[i] = noise[at : at+loadValue]
 	}
 	return values
-}
-
-// passQueue has elements go through a queue, many at a time.
-func passQueue(ctx context.Context, s respServers, name string) error {
-	var clients errgroup.Group
-	began := time.Now()
-	for i := range s.addrs {
-		clients.Go(func() error {
-			client := patient(s.addrs[i])
-			defer client.Close()
-			for range listsPassed / listsBatch / len(s.addrs) {
-				if err := client.LPush(ctx, name, noisy(listsBatch)...).Err(); err != nil {
-					return err
-				}
-				if err := client.RPopCount(ctx, name, listsBatch).Err(); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-	}
-	err := clients.Wait()
-	fmt.Fprintf(os.Stderr, "%d elements have passed %s within %v\n", listsPassed, name, time.Since(began).Round(time.Second))
-	return err
 }
 
 // compareMiddle shows how long one client waits for ten elements of a long list, and for a string, by turns.

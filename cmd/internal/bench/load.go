@@ -92,6 +92,21 @@ func (s respServers) writeAll(command string) (answers, error) {
 	return s.run(load{command, 16}, func(int) keys { return all })
 }
 
+// repeat sends a request at least n times, for one number after the other. None may fail.
+func (s respServers) repeat(l load, n int) error {
+	var sent, next atomic.Int64
+	a, err := s.run(l, func(int) keys {
+		return keys{
+			next: func() int { return int(next.Add(1)) % requests[l.command].numbers },
+			more: func() bool { return sent.Add(int64(l.pipeline)) < int64(n+l.pipeline) },
+		}
+	})
+	if err == nil && a.Failed > 0 {
+		err = fmt.Errorf("%v: %d requests failed: %s", l, a.Failed, a.Error)
+	}
+	return err
+}
+
 func (s respServers) measure(_ context.Context, l load, length time.Duration) (answers, error) {
 	end := time.Now().Add(length)
 	return s.run(l, func(client int) keys {

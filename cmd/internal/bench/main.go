@@ -30,6 +30,8 @@ type options struct {
 	collections bool
 	lists       bool
 	scores      bool
+	streams     bool
+	passed      int
 	scripts     bool
 	figures     time.Duration
 	charts      string
@@ -45,12 +47,14 @@ func main() {
 	flag.IntVar(&o.clients, "clients", defaultClients, "connections of the load")
 	flag.Float64Var(&o.seconds, "seconds", defaultSeconds, "length of one measurement")
 	flag.BoolVar(&o.markdown, "markdown", false, "print the tables as Markdown")
-	flag.StringVar(&o.only, "only", "", "measure only the systems whose name contains this ("+referenceName+" always runs); with -collections: only such requests")
+	flag.StringVar(&o.only, "only", "", "measure only the systems whose name contains this ("+referenceName+" always runs); with -collections and -passed: only such requests")
 	flag.BoolVar(&o.refill, "refill", false, "measure instead what clients feel while a wiped node is refilled")
 	flag.BoolVar(&o.routes, "routes", false, "measure instead requests through a random node, and through clients that know the owners")
 	flag.BoolVar(&o.collections, "collections", false, "measure instead hashes and sets, compared with strings, and large ones compared with small ones")
-	flag.BoolVar(&o.lists, "lists", false, "measure instead lists, compared with strings, and a queue that millions of elements have passed")
-	flag.BoolVar(&o.scores, "scores", false, "measure instead sorted sets, compared with strings, and a queue of delayed jobs that millions have passed")
+	flag.BoolVar(&o.lists, "lists", false, "measure instead lists, compared with strings")
+	flag.BoolVar(&o.scores, "scores", false, "measure instead sorted sets, compared with strings")
+	flag.BoolVar(&o.streams, "streams", false, "measure instead streams, compared with strings")
+	flag.IntVar(&o.passed, "passed", 0, "measure instead queues and a stream that so many elements have passed, compared with new ones")
 	flag.BoolVar(&o.scripts, "scripts", false, "measure instead scripts, compared with the same commands alone, and workers that take jobs from a queue by a script")
 	flag.DurationVar(&o.figures, "figures", 0, "draw instead how long requests take over such a time, with durability always and one")
 	flag.StringVar(&o.charts, "charts", ".", "with -figures: the folder that gets the charts")
@@ -85,6 +89,10 @@ func run(ctx context.Context, o options) error {
 		return compareLists(ctx, o)
 	case o.scores:
 		return compareScores(ctx, o)
+	case o.streams:
+		return compareStreams(ctx, o)
+	case o.passed > 0:
+		return compareWorn(ctx, o)
 	case o.scripts:
 		return compareScripts(ctx, o)
 	case o.figures > 0:

@@ -18,21 +18,19 @@ const (
 	scoresPort   = 7750
 	scoresMany   = 1_000     // sets, with 1 to as many members
 	scoresBoard  = 1_000_000 // members of the leaderboard
-	scoresPassed = 10_000_000
-	scoresBatch  = 1_000 // members that one command adds or removes
-	scoresWindow = 100   // requests that a rate limiter counts of each user
+	scoresBatch  = 1_000     // members that one command adds or removes
+	scoresWindow = 100       // requests that a rate limiter counts of each user
 	scoresGain   = 20 * time.Millisecond
 	scoresAsked  = 3_000
 )
 
 func init() {
-	requests["ZADD"] = request{"ZADD scores:# 5 member:#", scoresMany}
+	requests["ZADD"] = request{"ZADD scores:# # member:#", scoresMany}
 	requests["ZINCRBY"] = request{"ZINCRBY scores:# 3 member:#", scoresMany}
 	requests["ZSCORE"] = request{"ZSCORE scores:# " + player(0), scoresMany}
 }
 
-// compareScores compares sorted sets with strings, a place anywhere in a leaderboard with GET, a rate limiter with ZADD,
-// and a queue of delayed jobs that millions have passed with a new one.
+// compareScores compares sorted sets with strings, a place anywhere in a leaderboard with GET, and a rate limiter with ZADD.
 func compareScores(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: scoresPort}
 	defer c.stop()
@@ -52,10 +50,7 @@ func compareScores(ctx context.Context, o options) error {
 	if err := compareBoard(ctx, c.addr(0)); err != nil {
 		return err
 	}
-	if err := passJobs(ctx, s, "jobs:old"); err != nil {
-		return err
-	}
-	return compareUses(ctx, c.addr(0))
+	return compareWindow(ctx, c.addr(0))
 }
 
 // fillScores writes the sets and the leaderboard.
@@ -125,14 +120,13 @@ func compareBoard(ctx context.Context, addr string) error {
 	return err
 }
 
-// compareUses compares what a rate limiter does for each request with one ZADD, and a queue that many jobs have passed with
-// a new one.
-func compareUses(ctx context.Context, addr string) error {
+// compareWindow compares what a rate limiter does for each request with one ZADD.
+func compareWindow(ctx context.Context, addr string) error {
 	client := patient(addr)
 	defer client.Close()
 	fmt.Printf("\nOne client, medians:\n")
 	user := func(i int) string { return "user:" + strconv.Itoa(i/(2*scoresWindow)) }
-	err := compareAsked(ctx, "ZADD", []asked{
+	return compareAsked(ctx, "ZADD", []asked{
 		{"ZADD", func(i int) error {
 			return client.ZAdd(ctx, "plain:"+user(i), redis.Z{Score: float64(i), Member: i}).Err()
 		}},
@@ -146,50 +140,6 @@ func compareUses(ctx context.Context, addr string) error {
 			return err
 		}},
 	})
-	if err != nil {
-		return err
-	}
-	return compareAsked(ctx, "a new queue of delayed jobs", []asked{
-		{"a new queue of delayed jobs", func(i int) error { return passJob(ctx, client, "jobs:new", i) }},
-		{fmt.Sprintf("one that %d have passed", scoresPassed), func(i int) error { return passJob(ctx, client, "jobs:old", i) }},
-	})
-}
-
-// passJob has a job go through a queue.
-func passJob(ctx context.Context, client *redis.Client, queue string, i int) error {
-	if err := client.ZAdd(ctx, queue, redis.Z{Score: float64(i), Member: i}).Err(); err != nil {
-		return err
-	}
-	due, err := client.ZRangeArgs(ctx, redis.ZRangeArgs{Key: queue, Start: "-inf", Stop: i, ByScore: true, Count: 1}).Result()
-	if err == nil && len(due) != 1 {
-		err = fmt.Errorf("%s has %d jobs, and should have one", queue, len(due))
-	}
-	if err != nil {
-		return err
-	}
-	return client.ZRem(ctx, queue, due[0]).Err()
-}
-
-// passJobs has jobs go through a queue, many at a time.
-func passJobs(ctx context.Context, s respServers, queue string) error {
-	client := patient(s.addrs[0])
-	defer client.Close()
-	began := time.Now()
-	for from := 0; from < scoresPassed; from += scoresBatch {
-		jobs, names := make([]redis.Z, scoresBatch), make([]any, scoresBatch)
-		for i := range jobs {
-			jobs[i] = redis.Z{Score: float64(from + i), Member: from + i}
-			names[i] = from + i
-		}
-		if err := client.ZAdd(ctx, queue, jobs...).Err(); err != nil {
-			return err
-		}
-		if err := client.ZRem(ctx, queue, names...).Err(); err != nil {
-			return err
-		}
-	}
-	fmt.Fprintf(os.Stderr, "%d jobs have passed %s within %v\n", scoresPassed, queue, time.Since(began).Round(time.Second))
-	return nil
 }
 
 // asked is a request of one client.

@@ -1,0 +1,155 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// This file compares queues that many elements have passed with new ones. Each always has a backlog: one that becomes empty is
+// deleted, and leaves nothing behind that could slow it down.
+
+const (
+	wornPort    = 7900
+	wornBacklog = 1_000
+	wornBatch   = 100     // elements that one command pushes or pops
+	wornStep    = 100_000 // elements that pass on the same connections, well within loadLimit
+)
+
+// The kinds of queues.
+const (
+	wornQueue  = "queue"
+	wornAway   = "queue, a node away"
+	wornStream = "stream"
+	wornJobs   = "delayed jobs"
+)
+
+func init() {
+	for _, age := range []string{"new", "old"} {
+		requests[age+" queue"] = request{"LPUSH queue:" + age + " @ ; RPOP queue:" + age, 1}
+		requests[age+" queue, many"] = request{fmt.Sprintf("LPUSH queue:%s%s ; RPOP queue:%[1]s %[3]d", age, strings.Repeat(" @", wornBatch), wornBatch), 1}
+		requests[age+" stream"] = request{"XADD stream:" + age + " MAXLEN ~ " + strconv.Itoa(wornBacklog) + " * field @", 1}
+	}
+}
+
+// compareWorn compares each kind on a cluster of its own.
+func compareWorn(ctx context.Context, o options) error {
+	for _, kind := range []string{wornQueue, wornAway, wornJobs, wornStream} {
+		if o.only != "" && o.only != kind {
+			continue
+		}
+		fmt.Printf("\n%s:\n", kind)
+		if err := wear(ctx, &cluster{options: o, port: wornPort}, kind); err != nil {
+			return fmt.Errorf("%s: %w", kind, err)
+		}
+	}
+	return nil
+}
+
+func wear(ctx context.Context, c *cluster, kind string) error {
+	defer c.stop()
+	if err := c.found(ctx); err != nil {
+		return err
+	}
+	s := respServers{addrs: []string{c.addr(0), c.addr(1), c.addr(2)}, clients: c.clients}
+	client := patient(c.addr(0))
+	defer client.Close()
+	for _, age := range []string{"new", "old"} {
+		if err := client.RPush(ctx, "queue:"+age, noisy(wornBacklog)...).Err(); err != nil {
+			return err
+		}
+		if err := client.ZAdd(ctx, "jobs:"+age, jobs(2*c.passed+scoresAsked, wornBacklog)...).Err(); err != nil {
+			return err
+		}
+		if err := s.repeat(load{age + " stream", 1}, wornBacklog); err != nil {
+			return err
+		}
+	}
+	space, began := spaceOf(c.dir), time.Now()
+	if err := pass(ctx, c, s, kind); err != nil {
+		return err
+	}
+	took := time.Since(began).Round(time.Second)
+	if err := waitFor(ctx, startLimit, func() bool { return settledAt(ctx, c.addr(0), founders) }); err != nil {
+		return err
+	}
+	fmt.Printf("%d elements have passed within %v. The three disks have %d MB more.\n", c.passed, took, (spaceOf(c.dir)-space)>>20)
+	if kind == wornJobs {
+		return compareAsked(ctx, "a new one", []asked{
+			{"a new one", func(i int) error { return passJob(ctx, client, "jobs:new", c.passed+i) }},
+			{"the old one", func(i int) error { return passJob(ctx, client, "jobs:old", c.passed+i) }},
+		})
+	}
+	name, _, _ := strings.Cut(kind, ",")
+	fmt.Printf("MEMORY USAGE is %d, and %d for a new one.\n", client.MemoryUsage(ctx, name+":old").Val(), client.MemoryUsage(ctx, name+":new").Val())
+	rows := [][]string{{"", "compared with", "one at a time", "ratio", "16 at a time", "ratio"}}
+	rows, err := s.comparePairs(ctx, c.options, [][2]string{{"old " + name, "new " + name}}, rows)
+	printTable(os.Stdout, rows, c.markdown)
+	return err
+}
+
+// pass has the elements go through the old queue of a kind: through a list or a stream from all clients at once.
+func pass(ctx context.Context, c *cluster, s respServers, kind string) (err error) {
+	if kind == wornAway {
+		end(c.nodes[2])
+		c.nodes[2], s.addrs = nil, s.addrs[:2]
+	}
+	for from := 0; from < c.passed && err == nil && ctx.Err() == nil; from += wornStep {
+		switch n := min(wornStep, c.passed-from); kind {
+		case wornJobs:
+			err = passJobs(ctx, s.addrs[0], from, n)
+		case wornStream:
+			err = s.repeat(load{"old stream", 16}, n)
+		default:
+			err = s.repeat(load{"old queue, many", 1}, n/wornBatch)
+		}
+	}
+	if kind == wornAway && err == nil {
+		err = c.start(2)
+	}
+	return err
+}
+
+// jobs returns n jobs, which are due one after the other from a time on.
+func jobs(from, n int) []redis.Z {
+	all := make([]redis.Z, n)
+	for i := range all {
+		all[i] = redis.Z{Score: float64(from + i), Member: from + i}
+	}
+	return all
+}
+
+// passJobs has n jobs go through the old queue, many at a time.
+func passJobs(ctx context.Context, addr string, from, n int) error {
+	client := patient(addr)
+	defer client.Close()
+	for end := from + n; from < end; from += scoresBatch {
+		if err := client.ZAdd(ctx, "jobs:old", jobs(from, scoresBatch)...).Err(); err != nil {
+			return err
+		}
+		if err := client.ZRemRangeByScore(ctx, "jobs:old", "-inf", strconv.Itoa(from+scoresBatch)).Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// passJob has a job go through a queue.
+func passJob(ctx context.Context, client *redis.Client, queue string, i int) error {
+	if err := client.ZAdd(ctx, queue, jobs(i, 1)...).Err(); err != nil {
+		return err
+	}
+	due, err := client.ZRangeArgs(ctx, redis.ZRangeArgs{Key: queue, Start: "-inf", Stop: i, ByScore: true, Count: 1}).Result()
+	if err == nil && len(due) != 1 {
+		err = fmt.Errorf("%s has %d jobs that are due, and should have one", queue, len(due))
+	}
+	if err != nil {
+		return err
+	}
+	return client.ZRem(ctx, queue, due[0]).Err()
+}
