@@ -8,8 +8,8 @@
 //	pipeline.go runs commands together, in waves (waves.go); execute.go does that for
 //	            commands that other nodes pass on; faults.go turns errors into replies.
 //	            together.go is transactions in one slot, whole.go those over several;
-//	            several.go commands on several keys together, lists.go those that take elements
-//	            from lists, where some nodes are of the previous release
+//	            several.go commands on several keys together; old_apart.go what is left of
+//	            them where some nodes are of the previous release
 //	route.go    chooses the node that runs a command
 //	forward.go  passes commands on to that node, whole; reroute.go tries other nodes
 //	            where nothing was started, exec.go is the wire format, serve.go runs

@@ -48,8 +48,7 @@ func TestWorkersShareJobs(t *testing.T) {
 	})
 }
 
-// While many clients move elements between lists, none is lost. If all lists are in one slot, each element stays in
-// exactly one.
+// While many clients move elements between lists, each stays in exactly one.
 func TestElementsAreNotLost(t *testing.T) {
 	t.Parallel()
 	for _, tag := range []string{"{l}", "l"} {
@@ -71,10 +70,7 @@ func TestElementsAreNotLost(t *testing.T) {
 			for i := range lists {
 				found = append(found, elementsOf(do(r.nodes["n1"], fmt.Sprintf("LRANGE %s%d 0 -1", tag, i)))...)
 			}
-			if slices.Sort(found); tag == "l" {
-				found = slices.Compact(found)
-			}
-			if !slices.Equal(found, want) {
+			if slices.Sort(found); !slices.Equal(found, want) {
 				t.Error(tag, found)
 			}
 		})

@@ -5,12 +5,11 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/wire"
 )
 
 // This file is commands that treat several keys together, such as RENAME. They are a transaction: of one turn
-// where their keys are in one slot (together.go), else over several slots (whole.go). Where some nodes are too
-// old for that, they are several commands, which other clients may see half done.
+// where their keys are in one slot (together.go), else over several slots (whole.go), in which they are made of commands on
+// one key each. If they write too much for a transaction, the same commands run without one.
 
 // maxAgain is how often such a command begins again because another client has created a key
 // that it did not find.
@@ -22,11 +21,8 @@ const (
 )
 
 // Several carries out a command on several keys together, by itself: no calls may be planned.
-func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words command.Words) (command.Reply, error) {
+func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words command.Words) (reply command.Reply, err error) {
 	defer p.Reset()
-	if cmd.Name == "xread" && p.trial == nil {
-		return p.readStreams(ctx, cmd, words)
-	}
 	if !cmd.OnlyReads(words.Args) && cmd.InOneSlot(words.Args) && !command.ReadsTwice(words.Args) {
 		if _, err := p.Add(cmd, words, p.World.Now().UnixMilli()); err != nil {
 			return command.Reply{}, err
@@ -37,17 +33,14 @@ func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words comm
 		c := command.Whole(p.Calls)
 		return c.Reply, c.Err
 	}
-	if p.trial != nil {
-		if _, err := p.Ask(ctx, command.ReadChecks(words)...); err != nil { // the transaction goes on, and would keep a part
-			return command.Reply{}, err
-		}
-		return p.onSlots(ctx, cmd, words)
+	a, err := p.World.Across(cmd, words, p.World.Now().UnixMilli()) // it checks the words
+	if err != nil {
+		return reply, err
 	}
 	changesOne := cmd.Name == "lmpop" || cmd.Name == "zmpop"
-	if !cmd.OnlyReads(words.Args) && !changesOne {
-		var reply command.Reply
-		err := p.Whole(ctx, Terms{}, func() (err error) {
-			reply, err = p.onSlots(ctx, cmd, words)
+	if p.trial == nil && !cmd.OnlyReads(words.Args) && !changesOne {
+		err = p.Whole(ctx, Terms{}, func() (err error) {
+			reply, err = p.Several(ctx, cmd, words)
 			return err
 		})
 		if err != ErrNotWhole {
@@ -55,88 +48,38 @@ func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words comm
 		}
 	}
 	switch cmd.Name {
-	case "georadius", "georadiusbymember":
-		if cmd.OnlyReads(words.Args) {
-			return p.readOnly(ctx, cmd, words)
-		}
+	case "xread", "xreadgroup":
+		return p.readStreams(ctx, words)
 	case "smove":
-		return p.moveMember(ctx, words)
+		return p.passMember(ctx, words)
 	case "lmove", "rpoplpush", "blmove", "brpoplpush":
-		return p.moveElement(ctx, cmd, words)
+		return p.passElement(ctx, cmd, words)
 	case "lmpop", "zmpop":
-		return p.popFirst(ctx, cmd, words)
+		return p.popFirst(ctx, cmd, words, a.Keys())
+	case "georadius", "georadiusbymember":
+		if cmd.OnlyReads(words.Args) { // it needs one key
+			return p.askOne(ctx, on(words, cmd.Name+"_ro", words.Args[1:]...))
+		}
 	}
 	for range maxAgain {
-		reply, done, err := p.apart(ctx, cmd, words)
-		if done || err != nil {
+		if reply, done, err := p.across(ctx, a); done || err != nil {
 			return reply, err
 		}
-	}
-	return command.Reply{}, errCreated
-}
-
-// readOnly carries out a command that needs one key, as it stores nothing, by its variant that never does.
-func (p *Pipeline) readOnly(ctx context.Context, cmd *command.Command, words command.Words) (command.Reply, error) {
-	name := cmd.Name + "_ro"
-	words.Args = append([][]byte{[]byte(name)}, words.Args[1:]...)
-	if _, err := p.Add(p.World.Commands.Named(name), words, p.World.Now().UnixMilli()); err != nil {
-		return command.Reply{}, err
-	}
-	p.Run(ctx)
-	return p.Calls[0].Reply, p.Calls[0].Err
-}
-
-// moveMember is SMOVE between sets in several slots. Of clients that move one member to different sets, only
-// that one succeeds that removes it: the others take it back where they have added it.
-func (p *Pipeline) moveMember(ctx context.Context, words command.Words) (reply command.Reply, err error) {
-	src, dst, member := words.Args[1], words.Args[2], words.Args[3]
-	answer := func(name string, args ...[]byte) command.Reply {
-		var answers []command.Reply
-		if err == nil {
-			answers, err = p.Ask(ctx, command.Words{DB: words.DB, Args: append([][]byte{[]byte(name)}, args...)})
+		if p.trial != nil {
+			p.Undone = ErrAgain
+			return reply, ErrAgain
 		}
-		if err != nil {
-			return command.Reply{}
-		}
-		return answers[0]
+		a, _ = p.World.Across(cmd, words, p.World.Now().UnixMilli())
 	}
-	ask := func(name string, args ...[]byte) int64 {
-		a := answer(name, args...)
-		return a.Int()
-	}
-	if ask("scard", src) == 0 {
-		return command.Bool(false), err // whatever the other key is
-	}
-	there := ask("sismember", dst, member) // fails if it is no set, even if nothing moves
-	if ask("sismember", src, member) == 0 {
-		return command.Bool(false), err
-	}
-	// A version of its own, even if the member is there: whoever takes another one back leaves it.
-	nothing := command.MemberToken(wire.Key{DB: words.DB, Key: dst}, member)
-	own := answer("dput", dst, []byte{}, []byte("CONTEXT"), []byte(nothing), []byte("FIELD"), member)
-	if err != nil {
-		return reply, err
-	}
-	moved := ask("srem", src, member)
-	switch {
-	case moved == 0:
-		answer("ddel", dst, []byte("CONTEXT"), own.Bytes(), []byte("FIELD"), member)
-	case there == 1:
-		ask("sadd", dst, member) // both versions become one
-	}
-	if err != nil {
-		err = errPartly
-	}
-	return command.Bool(moved == 1), err
+	return reply, errCreated
 }
 
-// apart reads the keys, carries the command out on what they hold, and writes what it changes.
-func (p *Pipeline) apart(ctx context.Context, cmd *command.Command, words command.Words) (reply command.Reply, done bool, err error) {
-	a, err := p.World.Apart(cmd, words, p.World.Now().UnixMilli())
-	if err != nil {
-		return reply, false, err
-	}
+// across reads the keys, carries the command out on what they hold, and writes what it changes.
+func (p *Pipeline) across(ctx context.Context, a *command.Across) (reply command.Reply, done bool, err error) {
 	read, err := p.Ask(ctx, a.Reads()...)
+	if err == ErrLargeReply && p.trial != nil {
+		err, p.Undone = ErrNotWhole, ErrNotWhole
+	}
 	if err != nil {
 		return reply, false, err
 	}
@@ -146,21 +89,140 @@ func (p *Pipeline) apart(ctx context.Context, cmd *command.Command, words comman
 			reply, err = a.RunAgain(read)
 		}
 	}
-	if err != nil {
-		return reply, false, err
+	writes, n := a.Writes(), 1
+	if err != nil || len(writes) == 0 {
+		return reply, true, err
 	}
-	writes := a.Writes()
-	if len(writes) == 0 {
-		return reply, true, nil
+	if p.trial != nil {
+		n = len(writes)
 	}
-	first, err := p.Ask(ctx, writes[0])
+	first, err := p.askAll(ctx, writes[:n]...)
 	if err != nil || first[0].IsNull() {
 		return reply, false, err
 	}
-	if _, err = p.Ask(ctx, writes[1:]...); err != nil {
-		return reply, false, errPartly
+	if _, err = p.Ask(ctx, writes[n:]...); err != nil {
+		err = errPartly
 	}
-	return reply, true, nil
+	return reply, true, err
+}
+
+// on returns a command on a key of the same database.
+func on(words command.Words, name string, args ...[]byte) command.Words {
+	return command.Words{DB: words.DB, Args: append([][]byte{[]byte(name)}, args...)}
+}
+
+// passMember is SMOVE. It does not read all members.
+func (p *Pipeline) passMember(ctx context.Context, words command.Words) (reply command.Reply, err error) {
+	src, dst, member := words.Args[1], words.Args[2], words.Args[3]
+	found, err := p.ask(ctx, true, []command.Words{on(words, "scard", src), on(words, "sismember", src, member), on(words, "scard", dst)})
+	if moves, err := mayMove(found, err); !moves || found[1].Int() == 0 {
+		return command.Bool(false), err
+	}
+	if p.trial == nil {
+		return p.moveMember(ctx, words)
+	}
+	_, err = p.askAll(ctx, on(words, "srem", src, member), on(words, "sadd", dst, member))
+	return command.Bool(true), err
+}
+
+// mayMove reports whether there is something to move, from the sizes of two collections, which are the first and the last that
+// were found.
+func mayMove(found []command.Reply, err error) (bool, error) {
+	switch {
+	case err != nil:
+		return false, err
+	case !found[0].IsNull() && found[0].Int() == 0:
+		return false, nil // whatever the other key is
+	case found[0].IsNull() || found[len(found)-1].IsNull():
+		return false, command.ErrWrongType
+	}
+	return true, nil
+}
+
+// passElement is LMOVE and its like.
+func (p *Pipeline) passElement(ctx context.Context, cmd *command.Command, words command.Words) (value command.Reply, err error) {
+	src, dst, ticket := words.Args[1], words.Args[2], words.Args[len(words.Args)-1]
+	from, to := command.EndsOf(words.Args)
+	pop, push, index := "rpop", "rpush", "-1"
+	if command.Is(from, "LEFT") {
+		pop, index = "lpop", "0"
+	}
+	if command.Is(to, "LEFT") {
+		push = "lpush"
+	}
+	found, err := p.ask(ctx, true, []command.Words{on(words, "llen", src), on(words, "lindex", src, []byte(index)), on(words, "llen", dst)})
+	if moves, err := mayMove(found, err); !moves {
+		return value, err
+	}
+	switch {
+	case cmd.Waits() && len(ticket) > 0: // the first elements may be for clients that came earlier
+		if value, err = p.askOne(ctx, on(words, "b"+pop, src, ticket)); len(value.List()) == 0 {
+			return command.Reply{}, err
+		}
+		value = value.List()[0].List()[1]
+	case p.trial == nil:
+		if value, err = p.askOne(ctx, on(words, pop, src)); value.IsNull() {
+			return value, err
+		}
+	default:
+		_, err = p.askAll(ctx, on(words, pop, src), on(words, push, dst, found[1].Bytes()))
+		return found[1], err
+	}
+	if _, err = p.askAll(ctx, on(words, push, dst, value.Bytes())); err != nil && p.trial == nil {
+		err = errPartly
+	}
+	return value, err
+}
+
+// popFirst is LMPOP and ZMPOP: one key after the other, until one has elements.
+func (p *Pipeline) popFirst(ctx context.Context, cmd *command.Command, words command.Words, keys int) (command.Reply, error) {
+	for _, key := range words.Args[2 : 2+keys] {
+		reply, err := p.askOne(ctx, on(words, cmd.Name, append([][]byte{[]byte("1"), key}, words.Args[2+keys:]...)...))
+		if err != nil || len(reply.List()) > 0 {
+			return reply, err
+		}
+	}
+	return command.NullArray(), nil
+}
+
+// readStreams is XREAD and XREADGROUP, each key by itself.
+func (p *Pipeline) readStreams(ctx context.Context, words command.Words) (reply command.Reply, err error) {
+	if p.trial != nil { // it may go on after an error, and would keep a part
+		if _, err := p.Ask(ctx, command.ReadChecks(words)...); err != nil {
+			return reply, err
+		}
+	}
+	answers, err := p.Ask(ctx, command.ReadWords(words)...)
+	if err != nil {
+		return reply, err
+	}
+	var found []command.Reply
+	for i := range answers {
+		found = append(found, answers[i].StreamsOf()...)
+	}
+	if len(found) == 0 {
+		return command.NullArray(), nil
+	}
+	return command.Keyed(found...), nil
+}
+
+// askAll is Ask for the writes of one command. If one fails in a transaction, nothing of that takes effect: else it would
+// keep the others.
+func (p *Pipeline) askAll(ctx context.Context, commands ...command.Words) ([]command.Reply, error) {
+	answers, err := p.Ask(ctx, commands...)
+	if err != nil && p.trial != nil {
+		p.Undone = err
+	}
+	return answers, err
+}
+
+// askOne is Ask for one command.
+func (p *Pipeline) askOne(ctx context.Context, words command.Words) (command.Reply, error) {
+	answers, err := p.Ask(ctx, words)
+	if err != nil {
+		return command.Reply{}, err
+	}
+	return answers[0], nil
 }
 
 // Ask runs commands on keys, and returns their replies. Those on different keys run at the

@@ -104,7 +104,7 @@ func TestSeveralExclude(t *testing.T) {
 		{"one slot", "MSETNX {s}a CLIENT {s}b CLIENT"},
 		{"several slots", "RENAMENX CLIENT dst"},
 	} {
-		bubble(t, 5, Options{}, func(r *rig) {
+		bubbleBoth(t, 5, func(r *rig) {
 			do := r.client()
 			var mu sync.Mutex
 			var won []string
@@ -141,7 +141,7 @@ func TestSeveralExclude(t *testing.T) {
 
 // Of several clients that move a member to different sets, one succeeds, and only its set has it.
 func TestMoveMemberOnce(t *testing.T) {
-	bubble(t, 5, Options{}, func(r *rig) {
+	bubbleBoth(t, 5, func(r *rig) {
 		do := r.client()
 		const members = 20
 		for i := range members {
@@ -177,7 +177,7 @@ func TestMoveMemberOnce(t *testing.T) {
 
 // What is written to a key while it is renamed to another slot is there or here afterwards.
 func TestRenameUnderWrites(t *testing.T) {
-	bubble(t, 5, Options{}, func(r *rig) {
+	bubbleBoth(t, 5, func(r *rig) {
 		do := r.client()
 		const renames = 20
 		var added, last atomic.Int64
@@ -274,4 +274,19 @@ func TestSeveralIsHonest(t *testing.T) {
 			t.Errorf("%v: only %v were answered: the test shows nothing", keys, told)
 		}
 	}
+}
+
+// What is too large for a transaction is moved without one.
+func TestSeveralBeyondTheLimit(t *testing.T) {
+	bubble(t, 3, Options{Whole: 500}, func(r *rig) {
+		do, long := r.client(), strings.Repeat("x", 1000)
+		for _, step := range [][2]string{
+			{"RPUSH a " + long + " y", ":2"}, {"LMOVE a b LEFT LEFT", "$1000 " + long}, {"RENAME b c", "+OK"}, {"LINDEX c 0", "$1000 " + long},
+			{"SADD s " + long, ":1"}, {"SMOVE s b " + long, ":1"}, {"SCARD b", ":1"}, {"EXISTS s", ":0"}, {"LLEN a", ":1"},
+		} {
+			if got := do(r.nodes["n1"], step[0]); got != step[1] {
+				t.Errorf("%.20s: %.50s", step[0], got)
+			}
+		}
+	})
 }

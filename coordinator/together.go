@@ -21,9 +21,7 @@ type turns struct {
 	of    map[uint16]*turn
 	order []int32 // of the calls, by slot
 	room  [2]byte
-	// extra is 1 where the first call checks a watched key: its slot runs before all others.
-	extra int32
-	first uint16
+	watchWave
 	grows bool // one of the calls does, so a full disk refuses all of them
 }
 
@@ -48,9 +46,7 @@ func (t *turns) reset() { t.of, t.order, t.extra, t.grows = nil, t.order[:0], 0,
 // gather finds the calls that share a turn.
 func (t *turns) gather(calls []command.Call, passedOn bool) {
 	t.of = make(map[uint16]*turn)
-	if c := &calls[0]; c.Err == nil && c.Name == command.Unchanged && !passedOn {
-		t.extra, t.first = 1, c.Key.Slot
-	}
+	t.watchWave = watchWaveOf(&calls[0], passedOn)
 	for i := range calls {
 		t.order = append(t.order, int32(i))
 		c := &calls[i]
@@ -67,24 +63,6 @@ func (t *turns) gather(calls []command.Call, passedOn bool) {
 		c.Together = &one.Together
 	}
 	slices.SortStableFunc(t.order, func(a, b int32) int { return cmp.Compare(calls[a].Key.Slot, calls[b].Key.Slot) })
-}
-
-// after returns by how many waves a call comes later than it otherwise would.
-func (t *turns) after(c *command.Call) int32 {
-	if c.Key.Slot == t.first {
-		return 0
-	}
-	return t.extra
-}
-
-// stop ends a transaction whose first slot was not changed, as a watched key has changed or
-// could not be checked. Nothing is done to the other slots.
-func (p *Pipeline) stop() {
-	for i := range p.Calls {
-		if at := &p.spots[i]; !at.done {
-			at.done, p.Calls[i].Err = true, command.ErrChanged
-		}
-	}
 }
 
 // inOrder returns the call that is the i-th to be carried out.

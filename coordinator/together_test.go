@@ -55,8 +55,9 @@ func (r *rig) world(n *node, table *command.Table) *command.World {
 	return &command.World{
 		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), Held: n.replica.Held,
 		MaxKey: 1 << 10, MaxValue: func() int { return 1 << 20 }, Owners: func() int { return 3 }, Take: n.Take, Side: n.Side,
-		Name: func(version.Actor) string { return "" },
-		Seen: func(_ wire.Key, c *version.Cell) version.Context { return c.Context() },
+		Upgraded: func() bool { return !r.mixed },
+		Name:     func(version.Actor) string { return "" },
+		Seen:     func(_ wire.Key, c *version.Cell) version.Context { return c.Context() },
 	}
 }
 
@@ -130,7 +131,7 @@ func TestTransactionWithoutQuorum(t *testing.T) {
 
 // A transaction whose watched key has changed changes nothing, on no slot.
 func TestTransactionOnChangedKey(t *testing.T) {
-	bubble(t, 5, Options{}, func(r *rig) {
+	bubbleBoth(t, 5, func(r *rig) {
 		run := r.transactions()
 		out, _ := r.outsider("{t}")
 		for _, n := range []*node{out, r.nodes[r.list("{t}").Owners[0]]} {

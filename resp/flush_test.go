@@ -71,7 +71,7 @@ func TestFlushThatFails(t *testing.T) {
 	if got := string(n.do(ss, words("GET b"))); got != "$1\r\nv\r\n" {
 		t.Error(got)
 	}
-	for _, name := range []string{command.Wipe, command.Drop, command.Fetch} {
+	for _, name := range []string{command.Wipe, command.Drop, command.Cell} {
 		if got := string(n.do(ss, words(name+" b x"))); !strings.HasPrefix(got, "-ERR unknown command") {
 			t.Errorf("%s is for clients: %s", name, got)
 		}

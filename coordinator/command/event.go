@@ -67,8 +67,8 @@ var renewing = []string{"rename_to", "copy_to", "restore"}
 // command's words, or on which of its keys it is, from 0.
 var eventNames = map[string]any{
 	"setnx": "set", "getset": "set", "setex": "set", "psetex": "set", "mset": "set", "msetnx": "set", "bitop": "set", "dput": "set",
-	"incr": "incrby", "decr": "incrby", "decrby": "incrby", "bitfield": "setbit", "pfmerge": "pfadd", PFRaise: "pfadd",
-	"unlink": "del", "getdel": "del", "ddel": "del", Drop: eventOfDrop, Become: eventOfBecome,
+	"incr": "incrby", "decr": "incrby", "decrby": "incrby", "bitfield": "setbit", "pfmerge": "pfadd", oldPFRaise: "pfadd",
+	"unlink": "del", "getdel": "del", "ddel": "del", Drop: "del", Change: eventOfChange, oldBecome: eventOfChange,
 	"getex":    func(c *Call, _ int) string { return either(c.flags == getExPersist, "persist", "expire") },
 	"expireat": "expire", "pexpire": "expire", "pexpireat": "expire",
 	"rename": renamed, "renamenx": renamed, "copy": "copy_to", "sort": "sortstore",
@@ -77,7 +77,7 @@ var eventNames = map[string]any{
 	"hmset": "hset", "hsetnx": "hset",
 	"smove": func(_ *Call, key int) string { return either(key == 0, "srem", "sadd") },
 
-	"lpushx": "lpush", "rpushx": "rpush", "blpop": "lpop", "brpop": "rpop", Pluck: func(c *Call, _ int) string { return either(Is(c.Args[len(c.Args)-1], "LEFT"), "lpop", "rpop") },
+	"lpushx": "lpush", "rpushx": "rpush", "blpop": "lpop", "brpop": "rpop",
 	"lmove": elementMoved, "blmove": elementMoved, "rpoplpush": elementMoved, "brpoplpush": elementMoved,
 	"lmpop": poppedFrom("LEFT", "lpop", "rpop"), "blmpop": poppedFrom("LEFT", "lpop", "rpop"),
 
@@ -130,16 +130,6 @@ func (w *World) events() wire.Events {
 		return 0
 	}
 	return w.Events()
-}
-
-// eventOfBecome returns the event of the client's command that makes a key another one.
-func eventOfBecome(c *Call, _ int) string { return string(c.Args[2][2:]) }
-
-func eventOfDrop(c *Call, _ int) string {
-	if len(c.Args) > 4 {
-		return string(c.Args[4])
-	}
-	return "del"
 }
 
 // eventName returns the event of what the command does to its n-th key.

@@ -142,8 +142,6 @@ func moving(c *Call) []version.Ranks {
 	return fromEnd(Is(side, "LEFT"), 1)
 }
 
-func atNamedEnd(c *Call) []version.Ranks { return fromEnd(Is(c.Args[2], "LEFT"), 1) }
-
 func popping(c *Call) []version.Ranks { return fromEnd(c.popsFrom("LEFT"), c.by) }
 
 // Which elements commands look for ([Command.finds]).

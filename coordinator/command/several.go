@@ -1,15 +1,11 @@
 package command
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
-	"strconv"
 
-	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Several is how a command on several keys together sees and changes them: by a Tx for each.
@@ -17,8 +13,8 @@ import (
 //
 // If all keys are in one slot, the command has a call for each key, and these calls have one
 // turn (Together). The last one carries the command out, with the turns of all of them: so
-// nobody sees it half done. If the keys are in several slots, the command works on what was
-// read of them before ([Apart]), and what it writes is carried out after it.
+// nobody sees it half done. If the keys are in several slots, the command works on copies
+// of their cells ([Across]).
 type Several struct {
 	txs  []Tx // of the different keys
 	keys []wire.Key
@@ -203,145 +199,4 @@ func (s *Several) failed() error {
 		}
 	}
 	return nil
-}
-
-// Apart is a command on keys of several slots, or one that only reads. First carry out the
-// commands that Reads returns, then call Run with their replies. As long as Wanted returns commands, carry
-// them out and call RunAgain with their replies. Then carry out Writes.
-type Apart struct {
-	*Several
-	call    Call
-	seen    [][]byte // the contexts of what was read, by key
-	changes []later
-}
-
-// Apart plans a command.
-func (w *World) Apart(cmd *Command, words Words, now int64) (*Apart, error) {
-	c, err := w.several(cmd, words, now)
-	return &Apart{Several: c.several, call: c}, err
-}
-
-// Reads returns the commands that read the keys.
-func (a *Apart) Reads() (commands []Words) {
-	name := []byte(Fetch)
-	if a.call.Class == Reading && a.call.Of == version.String && !a.call.all && a.call.Name != "lcs" { // it has an error of its own
-		name = []byte("get")
-	}
-	for _, k := range a.keys {
-		commands = append(commands, Words{k.DB, [][]byte{name, k.Key}})
-	}
-	return commands
-}
-
-// later is a turn that notes its change.
-type later struct {
-	a      *Apart
-	key    int
-	change replica.Change
-}
-
-func (l *later) Now() int64                { return l.a.call.now }
-func (l *later) Cell() *version.Cell       { return l.a.txs[l.key].cell }
-func (l *later) Number() int64             { return 0 }
-func (l *later) Written() *version.Version { return nil }
-
-func (l *later) Change(c replica.Change) error {
-	l.change = c
-	l.a.changes = append(l.a.changes, *l)
-	return nil
-}
-
-// wholeCell is how many words the reply to Fetch has if the first is a whole cell.
-const wholeCell = 4
-
-// Run carries the command out on what was read of the keys.
-func (a *Apart) Run(read []Reply) (Reply, error) {
-	for i := range read {
-		tx := Tx{Now: a.call.now, turn: &later{a: a, key: i}, several: a.Several, world: a.call.world}
-		value, expiry, seen := read[i].Bytes(), int64(0), []byte(nil)
-		if l := read[i].List(); l != nil {
-			value, expiry, seen = l[0].Bytes(), l[1].Int(), l[2].Bytes()
-		}
-		if l := read[i].List(); len(l) == wholeCell {
-			var err error
-			if tx.cell, err = version.DecodeCell(bytes.Clone(value)); err != nil {
-				return Reply{}, err
-			}
-		} else if !read[i].IsNull() {
-			m := version.Mint{Actor: version.Actor{ID: 1}, Time: version.TimestampAt(tx.Now), Now: tx.Now}
-			var err error
-			if tx.cell, _, _, err = (*version.Cell)(nil).Put(m, version.Write{Value: value, Expiry: expiry}); err != nil {
-				return Reply{}, err
-			}
-		}
-		a.txs, a.seen = append(a.txs, tx), append(a.seen, seen)
-	}
-	a.looked = map[lookup]Reply{}
-	return a.RunAgain(nil)
-}
-
-// RunAgain carries the command out when what it has looked for is known, too.
-func (a *Apart) RunAgain(found []Reply) (Reply, error) {
-	for i := range found {
-		a.looked[a.wanted[i]] = found[i]
-	}
-	a.wanted = nil
-	err := a.run(&a.call)
-	return a.call.Reply, err
-}
-
-// Wanted returns the commands that read what Run has looked for in vain. If there are any, it has done
-// nothing.
-func (a *Apart) Wanted() (commands []Words) {
-	for _, at := range a.wanted {
-		words := [][]byte{[]byte("get"), []byte(at.key)}
-		if at.field != "" {
-			words = [][]byte{[]byte("hget"), []byte(at.key), []byte(at.field)}
-		}
-		commands = append(commands, Words{a.call.DB, words})
-	}
-	return commands
-}
-
-// Writes returns the commands that write what the command has changed. The first one has to
-// be carried out before the others. If it answers null, another client has meanwhile created a
-// key that the command did not find: then nothing was written, and the command has to begin
-// again.
-func (a *Apart) Writes() (commands []Words) {
-	for i := range a.changes {
-		c, to := &a.changes[i].change, a.keys[a.changes[i].key]
-		key := to.Key
-		tx := &a.txs[a.changes[i].key]
-		looked, found := tx.asked, tx.found
-		var words [][]byte
-		missed := i == 0 && looked && !found
-		event := ""
-		if a.call.world.events() != 0 {
-			event = a.call.eventName(slices.Index(a.of, int32(a.changes[i].key)))
-		}
-		switch {
-		case c.Kind == replica.Edit: // it replaces the key: SMOVE is not carried out this way
-			words = becomeWords(key, c.Edit, missed, event)
-		case c.Kind == replica.Delete: // but not what was written there since
-			words = DropWords(key, a.seen[a.changes[i].key], tx.cell)
-			if event == "rename_from" {
-				words = append(words[:len(words):len(words)], make([][]byte, 4-len(words))...)
-				words = append(words, []byte(event))
-			}
-		case a.call.Name == "pfmerge" && found: // elements that were added since stay
-			words = [][]byte{[]byte(PFRaise), key, c.Value}
-		case event != "" && event != "set":
-			words = becomeWords(key, &version.Edit{Expiry: c.Expiry, Push: &version.Push{Values: [][]byte{c.Value}}}, missed, event)
-		default:
-			words = [][]byte{[]byte("set"), key, c.Value}
-			if c.Expiry != 0 {
-				words = append(words, []byte("PXAT"), strconv.AppendInt(nil, c.Expiry, 10))
-			}
-			if missed {
-				words = append(words, []byte("NX"))
-			}
-		}
-		commands = append(commands, Words{to.DB, words})
-	}
-	return commands
 }

@@ -98,23 +98,6 @@ func pfMerge(s *Several, _ *Call) (Reply, error) {
 	return OK(), err
 }
 
-// pfRaise merges the sketches that are its arguments into a key's.
-func pfRaise(tx *Tx, c *Call) Reply {
-	sketch, err := Sketch(tx.Get())
-	all := []*hyperloglog.Sketch{sketch}
-	for i := 2; err == nil && i < len(c.Args); i++ {
-		sketch, err = Sketch(c.Args[i], true)
-		all = append(all, sketch)
-	}
-	if err == nil {
-		err = tx.merge(all)
-	}
-	if err != nil {
-		return tx.Fail(err)
-	}
-	return OK()
-}
-
 // merge merges HyperLogLogs into the first one, and writes that.
 func (tx *Tx) merge(all []*hyperloglog.Sketch) error {
 	err := all[0].Merge(all[1:]...)

@@ -177,22 +177,6 @@ var moveOne = &waits{want: func(args [][]byte) line.Want {
 	return line.Want{Kind: version.List, Last: !Is(from, "LEFT"), Most: 1}
 }}
 
-// takeNext is how clients wait for BLMOVE and BRPOPLPUSH between lists in several slots.
-var takeNext = &waits{want: func(args [][]byte) line.Want {
-	return line.Want{Kind: version.List, Last: !Is(args[2], "LEFT"), Most: 1}
-}}
-
-// next answers the place and the value of the element that a client may take from one end of a list; null if there is none.
-func next(tx *Tx, c *Call) Reply {
-	v := tx.Collection(version.List)
-	skip, most := c.share(&c.Key, v.Len())
-	if most == 0 {
-		return Reply{}
-	}
-	place, value := end(v, Is(c.Args[2], "LEFT"), skip)
-	return Array(Bulk(place), Bulk(value))
-}
-
 // behindTimeout is the parse of a command whose words, but for the timeout before them, are those of another one.
 func behindTimeout(parse func(*Call) error) func(*Call) error {
 	return func(c *Call) error {

@@ -111,6 +111,7 @@ func (u *upgrade) together() {
 		u.databases()
 		u.collections()
 		u.lists()
+		u.several()
 		u.audit(u.load.h.sorted())
 	})
 }

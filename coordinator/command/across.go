@@ -1,0 +1,196 @@
+package command
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Across is a command on keys of several slots, or one that only reads. It runs on copies of their cells, and its changes
+// are sent to where the keys are. First carry out the commands that Reads returns, then call Run with their replies. As long
+// as Wanted returns commands, carry them out and call RunAgain with their replies. Then carry out Writes.
+type Across struct {
+	*Several
+	call    Call
+	changes []later
+	old     *oldReads // nil: all nodes are of this release
+}
+
+// Across plans a command.
+func (w *World) Across(cmd *Command, words Words, now int64) (*Across, error) {
+	c, err := w.several(cmd, words, now)
+	return &Across{Several: c.several, call: c, old: w.oldReads()}, err
+}
+
+// Reads returns the commands that read the keys.
+func (a *Across) Reads() (commands []Words) {
+	name := []byte(Cell)
+	if a.old != nil {
+		name = []byte(oldFetch)
+	}
+	for _, k := range a.keys {
+		commands = append(commands, Words{k.DB, [][]byte{name, k.Key}})
+	}
+	return commands
+}
+
+// cellOf answers a key's cell; null if there is no key.
+func cellOf(tx *Tx, _ *Call) Reply {
+	if !tx.Exists() {
+		return Reply{}
+	}
+	return Bulk(tx.cell.Whole().Bytes())
+}
+
+// later is a turn that notes its change.
+type later struct {
+	a      *Across
+	key    int
+	change replica.Change
+}
+
+func (l *later) Now() int64                { return l.a.call.now }
+func (l *later) Cell() *version.Cell       { return l.a.txs[l.key].cell }
+func (l *later) Number() int64             { return 0 }
+func (l *later) Written() *version.Version { return nil }
+
+func (l *later) Change(c replica.Change) error {
+	l.change = c
+	l.a.changes = append(l.a.changes, *l)
+	return nil
+}
+
+// Run carries the command out on what was read of the keys.
+func (a *Across) Run(read []Reply) (_ Reply, err error) {
+	for i := range read {
+		tx := Tx{Now: a.call.now, turn: &later{a: a, key: i}, several: a.Several, world: a.call.world}
+		switch {
+		case read[i].IsNull():
+		case a.old != nil:
+			tx.cell, err = a.old.cell(i, read[i].List(), tx.Now)
+		default:
+			tx.cell, err = version.DecodeCell(bytes.Clone(read[i].Bytes()))
+		}
+		if err != nil {
+			return Reply{}, err
+		}
+		a.txs = append(a.txs, tx)
+	}
+	a.looked = map[lookup]Reply{}
+	return a.RunAgain(nil)
+}
+
+// RunAgain carries the command out when what it has looked for is known, too.
+func (a *Across) RunAgain(found []Reply) (Reply, error) {
+	for i := range found {
+		a.looked[a.wanted[i]] = found[i]
+	}
+	a.wanted = nil
+	err := a.run(&a.call)
+	return a.call.Reply, err
+}
+
+// Wanted returns the commands that read what Run has looked for in vain. If there are any, it has done
+// nothing.
+func (a *Across) Wanted() (commands []Words) {
+	for _, at := range a.wanted {
+		words := [][]byte{[]byte("get"), []byte(at.key)}
+		if at.field != "" {
+			words = [][]byte{[]byte("hget"), []byte(at.key), []byte(at.field)}
+		}
+		commands = append(commands, Words{a.call.DB, words})
+	}
+	return commands
+}
+
+// Writes returns the commands that write what the command has changed. Outside of a transaction the first one has to be
+// carried out before the others. If it answers null, a key has appeared that the command did not find: then nothing was
+// written, and the command has to begin again.
+func (a *Across) Writes() (commands []Words) {
+	for i, l := range a.changes {
+		tx, to, event := &a.txs[l.key], a.keys[l.key], ""
+		if a.call.world.events() != 0 {
+			event = a.call.eventName(slices.Index(a.of, int32(l.key)))
+		}
+		missed := i == 0 && tx.asked && !tx.found
+		if a.old != nil {
+			commands = append(commands, Words{to.DB, a.oldWords(&l, missed)})
+			continue
+		}
+		kind, expiry, content := version.String, l.change.Expiry, [][]byte{l.change.Value}
+		switch l.change.Kind {
+		case replica.Edit: // it replaces the key: SMOVE and LMOVE are not carried out this way
+			kind, expiry, content = l.change.Edit.Kind, l.change.Edit.Expiry, elementsOf(l.change.Edit)
+		case replica.Delete:
+			seen := tx.cell.Context()
+			kind, content = noKind, seenWords([]byte(Token(&seen, to)), tx.cell)
+		}
+		commands = append(commands, Words{to.DB, append(changeWords(Change, to.Key, kind, missed, event, expiry), content...)})
+	}
+	return commands
+}
+
+// noKind is what a change makes of a key that it deletes.
+const noKind version.Kind = 0xff
+
+// changeWords returns the first words of the command that makes a key one of a kind. Its content follows: a string's value,
+// a collection's elements, or what was seen of a key that is deleted. With nx, it answers null where a key exists. event is
+// what subscribers hear of it.
+func changeWords(name string, key []byte, kind version.Kind, nx bool, event string, expiry int64) [][]byte {
+	how := append([]byte{byte(kind), 0}, event...)
+	if nx {
+		how[1] = 1
+	}
+	return [][]byte{[]byte(name), key, how, strconv.AppendInt(nil, expiry, 10)}
+}
+
+func elementsOf(e *version.Edit) (words [][]byte) {
+	if e.Push != nil {
+		return e.Push.Values
+	}
+	for _, c := range e.Changes {
+		words = append(words, c.Name, c.Value)
+	}
+	return words
+}
+
+func parseChange(c *Call) (err error) {
+	if len(c.Args[2]) < 2 {
+		return ErrSyntax
+	}
+	switch k, n := version.Kind(c.Args[2][0]), len(c.Args)-4; {
+	case k == noKind && n > 0:
+		return c.parseSeenAt(4)
+	case k == noKind, k == version.String && n != 1, k != version.String && k != version.List && n%2 != 0:
+		return ErrSyntax
+	}
+	c.expiry, err = ParseInt(c.Args[3])
+	return err
+}
+
+func change(tx *Tx, c *Call) Reply {
+	kind, content := version.Kind(c.Args[2][0]), c.Args[4:]
+	e := replacement(kind, c.expiry)
+	switch {
+	case kind == noKind:
+		return tx.deleteSeen(c.seen, content[1:])
+	case c.Args[2][1] == 1 && tx.Exists():
+		return Reply{}
+	case kind == version.String:
+		tx.Put(content[0], c.expiry)
+		return OK()
+	case kind == version.List:
+		e.Push, content = &version.Push{Values: content}, nil
+	}
+	for ; len(content) > 0; content = content[2:] {
+		e.Changes = append(e.Changes, version.FieldChange{Name: content[0], Value: content[1]})
+	}
+	tx.Edit(e)
+	return OK()
+}
+
+// eventOfChange returns the event of the client's command.
+func eventOfChange(c *Call, _ int) string { return string(c.Args[2][2:]) }
