@@ -1,12 +1,13 @@
 package coordinator
 
 import (
-	"bytes"
 	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/lend"
@@ -67,6 +68,7 @@ type lent struct {
 	read   map[readKey]int       // at which R keys were read in this turn: it goes on with what it has seen of them
 	tried  *step                 // the last one whose commands were tried, with their replies
 	said   stepAnswer            // to it
+	made   []wire.KeyedCell      // by all steps
 	failed atomic.Pointer[error] // why the transaction cannot go on
 }
 
@@ -180,35 +182,41 @@ func (c *Coordinator) endOld() {
 // anybody else has the turn.
 func (c *Coordinator) resolve(id wire.RecordID) {
 	if c.isDecided(id) {
-		c.storeTurn(id)
+		c.storeTurn(id, 0)
 	}
 	c.endTurn(id, true) // it may still be decided somewhere
 }
 
-// isDecided reports whether what was tried in a turn is in its transaction's record.
+// isDecided reports whether what was tried in a turn is in its transaction's record, and W nodes keep that. Before, nobody
+// may see a part of it.
 func (c *Coordinator) isDecided(id wire.RecordID) bool {
 	t := &c.lending
 	t.mu.Lock()
 	l := t.lent[id]
 	t.mu.Unlock()
-	if l == nil || l.tried == nil {
+	if l == nil || len(l.made) == 0 {
 		return false
 	}
-	cells := c.seek(id)
-	return slices.ContainsFunc(l.said.made, func(kc wire.KeyedCell) bool {
-		return slices.ContainsFunc(cells, func(in wire.KeyedCell) bool {
-			return bytes.Equal(in.Key.Key, kc.Key.Key) && bytes.Equal(in.Cell.Bytes(), kc.Cell.Bytes())
-		})
-	})
+	r, in := &wire.Record{ID: id, Cells: c.seek(id)}, map[string]bool{}
+	for i := range r.Cells {
+		in[string(wire.AppendApply(nil, r.Cells[i:i+1]))] = true
+	}
+	for i := range l.made {
+		if !in[string(wire.AppendApply(nil, l.made[i:i+1]))] {
+			return false
+		}
+	}
+	return c.keepAgain(r).enough()
 }
 
 // storeTurn stores what was tried in a transaction's turn, as it was decided. Others have their turns as soon as they see
-// it. It returns when it is durable.
-func (c *Coordinator) storeTurn(id wire.RecordID) stepAnswer {
+// it. It returns when it is durable. sum is that of what was decided, unless it is 0: if this node has started anew, an old
+// message may have had the commands tried once more.
+func (c *Coordinator) storeTurn(id wire.RecordID, sum uint64) stepAnswer {
 	t := &c.lending
 	t.mu.Lock()
 	l := t.lent[id]
-	if l == nil || l.works || l.ends {
+	if l == nil || l.works || l.ends || sum != 0 && sum != sumOf(l.made) {
 		t.mu.Unlock()
 		return stepAnswer{state: lend.Lost}
 	}
@@ -223,6 +231,14 @@ func (c *Coordinator) storeTurn(id wire.RecordID) stepAnswer {
 		return stepAnswer{state: stepFailed, why: err.Error()}
 	}
 	return stepAnswer{}
+}
+
+// sumOf returns a checksum of cells, never 0.
+func sumOf(cells []wire.KeyedCell) (sum uint64) {
+	for i := range cells {
+		sum += xxhash.Sum64(cells[i].Cell.Bytes())
+	}
+	return sum | 1
 }
 
 // endTurn ends a transaction's turn, or its waiting. lost is as in [replica.Turn.End].
@@ -336,7 +352,7 @@ func (c *Coordinator) takeStep(node string, s *step) (a stepAnswer) {
 	case stepKeep:
 		return stepAnswer{state: c.keepTurn(s.id, s.why)}
 	case stepStore:
-		return c.storeTurn(s.id)
+		return c.storeTurn(s.id, s.n)
 	case stepSeek:
 		return stepAnswer{made: c.recordOf(s.id)}
 	case stepSettle:

@@ -80,6 +80,12 @@ func (c *Coordinator) keep(r *wire.Record, others []string, need int, until time
 	return k
 }
 
+// keepAgain is keep for a record that was left behind: too few nodes may have it.
+func (c *Coordinator) keepAgain(r *wire.Record) *keeping {
+	need := quorum(0, c.opts.W, len(c.views.View().Ring.Members()))
+	return c.keep(r, c.keepers(nil, need), need, time.Now().Add(c.opts.Timeout))
+}
+
 // asks reports whether another node has to be asked, so that n may keep the record.
 func (k *keeping) asks(n int) bool {
 	k.mu.Lock()
@@ -222,8 +228,7 @@ func (c *Coordinator) finish(ctx context.Context, age time.Duration) {
 			(&keeping{c: c, record: &r}).forget()
 			continue
 		}
-		need := quorum(0, c.opts.W, len(c.views.View().Ring.Members()))
-		if k := c.keep(&r, c.keepers(nil, need), need, time.Now().Add(c.opts.Timeout)); k.enough() && c.store(ctx, r.Cells, 0) {
+		if k := c.keepAgain(&r); k.enough() && c.store(ctx, r.Cells, 0) {
 			k.forget()
 		}
 	}

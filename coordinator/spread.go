@@ -99,7 +99,7 @@ func (s *spread) lead(t *transaction) {
 			continue
 		}
 		s.messages = append(s.messages, message{l.node, slotsOf(l.made), true, func(done func(error, []wire.Outdone)) {
-			store := &step{id: t.leases.id, what: stepStore, left: s.most}
+			store := &step{id: t.leases.id, what: stepStore, n: sumOf(l.made), left: s.most}
 			stored := func(a stepAnswer, err error) {
 				if err == nil && a.state != lend.Lent {
 					err = ErrAgain // its turn is over

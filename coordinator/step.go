@@ -15,7 +15,7 @@ import (
 type step struct {
 	id    wire.RecordID
 	what  stepKind
-	n     uint64   // of the step, from 1 on: its commands are carried out once, however often it comes; or since when a node wants the lead
+	n     uint64   // of the step, from 1 on: its commands are carried out once, however often it comes; or since when a node wants the lead; or the sum of what is to be stored
 	slots []uint16 // that the transaction needs of this leader; none: those that it has
 	exec  Exec     // of commands on these slots; empty: there are none
 	left  time.Duration
@@ -30,7 +30,7 @@ const (
 	stepNow                    // the same, if nobody has it or waits for it: else it is not begun
 	stepOn                     // keep the turn, or go on waiting for it; and try the commands
 	stepKeep                   // keep the turn
-	stepStore                  // carry out the commands, which store what was decided
+	stepStore                  // store what was tried: it was decided
 	stepEnd                    // the turn ends: nothing was decided here
 	stepSeek                   // answer what the transaction has written, if you have its record
 	stepSettle                 // bring all old records to their end

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/lend"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -223,6 +224,7 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Failed())
 			}
 		}
+		time.Sleep(2 * turnLease) // the leaders have found the only record
 		for _, want := range []bool{false, true} {
 			for name, n := range r.nodes {
 				for _, k := range []string{"a", "b", "c"} {
@@ -317,6 +319,25 @@ func TestReadingWithoutQuorum(t *testing.T) {
 					t.Errorf("with %s: %s", other, text)
 				}
 			}
+		}
+	})
+}
+
+// A step that comes once more, after the next one, is not tried again.
+func TestOldStepComesAgain(t *testing.T) {
+	bubble(t, 1, Options{}, func(r *rig) {
+		r.transactions()
+		n := r.nodes["n1"]
+		for _, number := range []uint64{1, 2, 2, 1} {
+			x := Exec{Commands: []Command{{Slot: key("k").Slot, Class: RMW, Args: bytes.Fields([]byte("incr k")), Together: true}}}
+			n.takeStep("", &step{what: stepBegin, n: number, slots: []uint16{key("k").Slot}, exec: x, left: time.Second})
+		}
+		if a := n.takeStep("", &step{what: stepStore, n: sumOf(nil)}); a.state != lend.Lost {
+			t.Error("it stores other cells than were decided")
+		}
+		n.takeStep("", &step{what: stepStore})
+		if got := r.number(n, "k"); got != 2 {
+			t.Errorf("two steps have counted to %d", got)
 		}
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/lend"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -13,6 +14,9 @@ import (
 
 // try tries the commands of a step that a node has sent.
 func (c *Coordinator) try(l *lent, node string, s *step) stepAnswer {
+	if l.tried != nil && l.tried.n > s.n { // an old message has come once more
+		return stepAnswer{state: lend.Lost}
+	}
 	if l.tried != nil && l.tried.n == s.n { // the answer was lost
 		copy(s.exec.Commands, l.tried.exec.Commands)
 		return l.said
@@ -23,6 +27,7 @@ func (c *Coordinator) try(l *lent, node string, s *step) stepAnswer {
 		l.fail(s.exec.Commands[i].Err)
 	}
 	l.tried, l.said = s, stepAnswer{made: c.withOwed(l.Made())}
+	l.made = append(l.made, l.said.made...)
 	if failed := l.failed.Load(); failed != nil {
 		l.said = stepAnswer{state: stepFailed, why: whyFailed(*failed)}
 	}

@@ -33,7 +33,7 @@ type entry struct {
 }
 
 // Ask has a transaction wait for its turn on slots, or go on with the turn that it has, until some time. wake is called
-// if it gets its turn later, by whichever method lets it have it. goesOn says that it has asked before: if
+// if it gets its turn later, by whichever method lets it have it; nil keeps the one before. goesOn says that it has asked before: if
 // it is not known any more, it does not begin anew.
 func (d *Desk) Ask(id ID, slots []uint16, goesOn bool, until time.Time, wake func()) State {
 	e := d.all[id]
@@ -53,7 +53,10 @@ func (d *Desk) Ask(id ID, slots []uint16, goesOn bool, until time.Time, wake fun
 		}
 		d.add(e, slots)
 	}
-	if e.until, e.wake = until, wake; !e.lent {
+	if e.until = until; wake != nil {
+		e.wake = wake
+	}
+	if !e.lent {
 		return Waits
 	}
 	return Lent
