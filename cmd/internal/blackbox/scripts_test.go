@@ -69,7 +69,7 @@ func TestScriptsAmongKills(t *testing.T) {
 	}
 }
 
-// EVALSHA finds a script at every node, also after all were killed.
+// EVALSHA finds a script at every node, also after all were killed, and one has lost its disk.
 func TestScriptsAreKnown(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -86,6 +86,7 @@ func TestScriptsAreKnown(t *testing.T) {
 	for _, n := range c.nodes {
 		n.kill()
 	}
+	c.wipe(c.n(1))
 	for _, n := range c.nodes {
 		n.start()
 	}

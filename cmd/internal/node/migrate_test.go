@@ -77,12 +77,13 @@ func converse(t *testing.T, all ...exchange) {
 	}
 }
 
-// TestMigrate moves keys of all kinds from a node to a redis-server, and back.
+// TestMigrate moves keys of all kinds from a node to a redis-server, back, and to a node of another cluster.
 func TestMigrate(t *testing.T) {
 	t.Parallel()
 	_, ours := runServing(t)
 	real := startRedis(t)
-	for _, c := range []struct{ from, to fidelity.Dial }{{ours, real}, {real, ours}} {
+	_, other := runServing(t)
+	for _, c := range []struct{ from, to fidelity.Dial }{{ours, real}, {real, ours}, {ours, other}} {
 		for _, line := range []string{"FLUSHALL", "SET s x EX 1000", "RPUSH l a b a", "HSET h f v", "ZADD z 1.5 a", "SADD m a", "XADD x 1-1 n v"} {
 			say(t, c.from, line)
 		}

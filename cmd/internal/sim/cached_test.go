@@ -180,7 +180,13 @@ func TestCachedValuesAreForgotten(t *testing.T) {
 				key := keys[random.IntN(len(keys))]
 				next := acked[key] + 1 + random.IntN(3)
 				node := at[random.IntN(len(at))]
-				if _, err := ask(node, "SET", key, strconv.Itoa(next)); err != nil {
+				value, beside := strconv.Itoa(next), "beside"+key // in another slot
+				words := [][]string{
+					{"SET", key, value}, {"SET", key, value}, {"MSET", key, value, beside, value},
+					{"EVAL", "redis.call('SET', KEYS[1], ARGV[1])", "1", key, value},
+					{"EVAL", "redis.call('INCR', KEYS[1]) redis.call('SET', ARGV[2], ARGV[1])", "1", "count", value, key},
+				}[random.IntN(5)]
+				if _, err := ask(node, words...); err != nil {
 					continue // it may be there or not: the next one is newer
 				}
 				acked[key] = next
@@ -191,7 +197,7 @@ func TestCachedValuesAreForgotten(t *testing.T) {
 							continue
 						}
 						if n < acked[key] {
-							t.Fatalf("%s: a client of %s holds %s = %d after %d was acknowledged by %s", when, names[i], key, n, acked[key], node)
+							t.Fatalf("%s: a client of %s holds %s = %d after %d was acknowledged by %s: %q", when, names[i], key, n, acked[key], node, words)
 						}
 					}
 				}
