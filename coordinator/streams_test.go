@@ -38,22 +38,14 @@ func TestGroupInTwoHalves(t *testing.T) {
 				add(r.nodes[r.names[i]])
 			}
 			read(r.nodes["n2"], 25)
-			halves := func(apart bool) {
-				for _, a := range r.names[:2] {
-					for _, b := range r.names[2:] {
-						r.cut(a, b, apart)
-						r.cut(b, a, apart)
-					}
-				}
-			}
-			halves(true)
+			r.halves(true)
 			for range 4 {
 				for _, name := range []string{"n1", "n4"} {
 					add(r.nodes[name])
 					read(r.nodes[name], 15)
 				}
 			}
-			halves(false)
+			r.halves(false)
 			r.calm()
 			r.converge("s")
 			for read(r.nodes["n3"], 7) > 0 {
@@ -109,4 +101,46 @@ func TestStreamBeginsAnew(t *testing.T) {
 			time.Sleep(100 * time.Millisecond)
 		}
 	})
+}
+
+// Entries to which clients in both halves of a cluster have given one id are siblings: also where the stream is large.
+func TestOneIDInTwoHalves(t *testing.T) {
+	t.Parallel()
+	for _, length := range []int{1, 300} {
+		bubble(t, 5, Options{}, func(r *rig) {
+			do := r.client()
+			for i := range 70 {
+				do(r.nodes["n1"], fmt.Sprintf("XADD s 1-%d e %s", i, strings.Repeat("x", length)))
+			}
+			r.calm()
+			r.halves(true)
+			for _, name := range []string{"n1", "n4"} {
+				if got := do(r.nodes[name], "XADD s 2-1 by "+name); !strings.Contains(got, "2-1") {
+					t.Fatalf("%s answers %q", name, got)
+				}
+				time.Sleep(time.Second)
+			}
+			r.halves(false)
+			r.calm()
+			r.converge("s")
+			for _, n := range r.nodes {
+				if got := do(n, "XRANGE s 2 +"); strings.Contains(got, "n1") || !strings.Contains(got, "n4") {
+					t.Errorf("XRANGE at %s: %s", n.name, got)
+				}
+				if got := do(n, "DGET s ID 2-1"); !strings.Contains(got, "by $2 n1") || !strings.Contains(got, "by $2 n4") {
+					t.Errorf("DGET at %s: %s", n.name, got)
+				}
+			}
+		})
+	}
+}
+
+// halves cuts n1 and n2 off from the others, or joins them again.
+func (r *rig) halves(apart bool) {
+	for _, a := range r.names[:2] {
+		for _, b := range r.names[2:] {
+			r.cut(a, b, apart)
+			r.cut(b, a, apart)
+		}
+	}
 }

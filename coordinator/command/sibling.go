@@ -10,8 +10,11 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// dgetClocks is DGET's WITHCLOCKS.
-const dgetClocks uint16 = 1
+// Flags of DGET.
+const (
+	dgetClocks uint16 = 1 << iota // WITHCLOCKS
+	dgetID                        // Call.field is that of ID, not of FIELD
+)
 
 const (
 	errFieldExpiry = Fault("ERR a field has no expiry of its own: use EXPIRE on the key")
@@ -39,7 +42,13 @@ func parseDGet(c *Call) (err error) {
 			c.Local = true
 		case Is(c.Args[i], "FIELD") && i+1 < len(c.Args):
 			i++
-			c.field = i
+			c.field, c.flags = i, c.flags&^dgetID
+		case Is(c.Args[i], "ID") && i+1 < len(c.Args):
+			i++
+			c.field, c.flags = i, c.flags|dgetID
+			if _, err := parseID(c.Args[i]); err != nil {
+				return err
+			}
 		case Is(c.Args[i], "R") && i+1 < len(c.Args):
 			i++
 			if c.Quorum, err = c.world.Quorum("R", c.Args[i]); err != nil {
@@ -57,6 +66,8 @@ func dget(tx *Tx, c *Call) Reply {
 	switch {
 	case tx.cell == nil:
 		return Array(Reply{}, Array())
+	case c.flags&dgetID != 0:
+		return dgetEntry(tx, c)
 	case c.field > 0:
 		return dgetField(tx, c)
 	case tx.isCollection():
@@ -65,7 +76,7 @@ func dget(tx *Tx, c *Call) Reply {
 	var values []Reply
 	for _, s := range tx.cell.Siblings(tx.Now) {
 		if s.Version.Kind() == version.String { // others are hidden by the newest one
-			values = append(values, c.sibling(s.Value, s.Version, expiryOf(s, tx.Now)))
+			values = append(values, c.sibling(Bulk(s.Value), s.Version, expiryOf(s, tx.Now)))
 		}
 	}
 	seen := c.world.Seen(c.Key, tx.cell)
@@ -73,15 +84,15 @@ func dget(tx *Tx, c *Call) Reply {
 }
 
 // sibling answers a value, with its version's clock, time and ttl if the client wants them.
-func (c *Call) sibling(value []byte, v *version.Version, expiry int64) Reply {
+func (c *Call) sibling(value Reply, v *version.Version, expiry int64) Reply {
 	if c.flags&dgetClocks == 0 {
-		return Bulk(value)
+		return value
 	}
 	left := int64(-1)
 	if expiry != 0 {
 		left = expiry - c.tx.Now
 	}
-	return Array(Bulk(value), clockOf(v, c.world.Name), Int(v.Time.Millis()), Int(left))
+	return Array(value, clockOf(v, c.world.Name), Int(v.Time.Millis()), Int(left))
 }
 
 // token answers a context.

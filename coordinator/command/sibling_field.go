@@ -5,12 +5,13 @@ import (
 	"encoding/binary"
 	"fmt"
 
+	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file is DGET, DPUT and DDEL with FIELD: on the siblings of one field of a hash, or of one
-// member of a set, which has an empty value, or of a sorted set, which has its score.
+// member of a set, which has an empty value, or of a sorted set, which has its score. With ID, DGET reads those of a stream's entry.
 
 const errMemberValue = Fault("ERR a member of a set has no value: write an empty one")
 
@@ -26,8 +27,11 @@ func (tx *Tx) isCollection() bool {
 // wantsField returns the error of a command that has no FIELD, but needs one.
 func wantsField(tx *Tx, do, form string) Fault {
 	k, _ := tx.Kind()
-	if k == version.List || k == version.Stream {
-		return Fault(fmt.Sprintf("WRONGTYPE the key is a %s: the versions of its elements cannot be read or written one by one", k))
+	switch k {
+	case version.Stream:
+		return "WRONGTYPE the key is a stream: the versions of an entry can only be read, with DGET key ID id"
+	case version.List:
+		return "WRONGTYPE the key is a list: the versions of its elements cannot be read or written one by one"
 	}
 	element := elementOf(k)
 	return Fault(fmt.Sprintf("WRONGTYPE the key is a %s: %s one %s of it, with %s %s", k, do, element, form, element))
@@ -43,12 +47,32 @@ func dgetField(tx *Tx, c *Call) Reply {
 	name := c.Args[c.field]
 	if ok {
 		for _, s := range tx.view().Siblings(name) {
-			values = append(values, c.sibling(s.Value, &version.Version{Dot: s.Dot, Time: s.Time}, tx.Expiry()))
+			values = append(values, c.sibling(Bulk(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, tx.Expiry()))
 		}
 	}
 	k = tx.cell.NewestKind()
 	seen := tx.cell.FieldContext(k, name)
 	return Array(c.fieldToken(&seen, k), Array(values...))
+}
+
+// dgetEntry answers all entries of a stream that have one id, as clients on both sides of a partition may have chosen it. There
+// is no context: nobody can write to an entry.
+func dgetEntry(tx *Tx, c *Call) Reply {
+	id, _ := parseID(c.Args[c.field]) // checked before
+	var values []Reply
+	for _, s := range tx.stream().get(id).Shown {
+		values = append(values, c.sibling(pairsOf(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, tx.Expiry()))
+	}
+	return Array(Reply{}, Array(values...))
+}
+
+// fieldPart is what a command with FIELD or ID needs of a collection.
+func (c *Call) fieldPart() version.Part {
+	if c.Class == Reading && c.flags&dgetID != 0 {
+		id, _ := parseID(c.Args[c.field])
+		return looking(func(s entries) { s.get(id) })
+	}
+	return version.Part{Names: c.Args[c.field : c.field+1]}
 }
 
 // dputField writes a field, or removes it if value is nil, with what the client has seen as its past.
@@ -114,4 +138,13 @@ func boundToField(k wire.Key, kind version.Kind, name []byte) []byte {
 // MemberToken returns the context of someone who has seen nothing of a member of a set.
 func MemberToken(k wire.Key, member []byte) string {
 	return (version.Context{}).Token(boundToField(k, version.Set, member))
+}
+
+// pairsOf answers the names and values in the field of a stream's entry.
+func pairsOf(value []byte) Reply {
+	var words []Reply
+	for _, word := range stream.DecodeEntry(value).Pairs() {
+		words = append(words, Bulk(word))
+	}
+	return Array(words...)
 }
