@@ -33,7 +33,8 @@
 //	                 has written, in whatever slots, until all owners have their parts
 //	minted.go        how far this node's counters have come
 //	get.go           reads a cell; held.go with the hints of it, scan.go many, count.go counts keys
-//	large.go         collections with a row for each field; part.go reads a few of them, elements.go and
+//	large.go         collections with a row for each field; large_keep.go writes them, walk.go goes over
+//	                 their rows. part.go reads a few of them, look.go those of streams, elements.go and
 //	                 find.go those of lists, members.go those of sorted sets, by their order (order.go), in
 //	                 memory or in the store (members_find.go)
 //	recent.go        what replicas that differ in a few writes send each other; pages.go takes in a

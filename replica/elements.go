@@ -2,7 +2,6 @@ package replica
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"runtime"
 	"slices"
@@ -52,24 +51,6 @@ func (r *Replica) elementsNow(k wire.Key, row []byte, part version.Part, far boo
 	}
 	l := listRows{walk: walkIn(moment), row: row, head: head, index: &r.ranks, state: head.Digest(), far: far}
 	return l.withElements(part)
-}
-
-// rowWalk calls fn with the rows from from up to to, or back, as they are at one moment.
-type rowWalk func(from, to []byte, back bool, fn storage.Visit) error
-
-// bothWays is a store, or one of its moments.
-type bothWays interface {
-	Scan(ctx context.Context, from, to []byte, limit int, fn storage.Visit) error
-	ScanBack(ctx context.Context, from, to []byte, limit int, fn storage.Visit) error
-}
-
-func walkIn(rows bothWays) rowWalk {
-	return func(from, to []byte, back bool, fn storage.Visit) error {
-		if back {
-			return rows.ScanBack(context.Background(), from, to, 0, fn)
-		}
-		return rows.Scan(context.Background(), from, to, 0, fn)
-	}
 }
 
 // listRows are the rows of a large list at one moment.
@@ -340,62 +321,4 @@ func (g *group) rankIn(name []byte, p *pending, stays bool, added, removed [][]b
 		return
 	}
 	g.r.ranks.Change(name, rank.Change{Was: p.stored.Digest(), Now: p.cell.Digest(), Added: added, Removed: removed})
-}
-
-// walk is a rowWalk over the rows as the group has left them.
-func (g *group) walk(from, to []byte, back bool, fn storage.Visit) error {
-	var moves []move
-	for row, cell := range g.changed(from, to) {
-		moves = append(moves, move{[]byte(row), cell != nil, cell.Bytes()})
-	}
-	slices.SortFunc(moves, func(a, b move) int { return bytes.Compare(a.row, b.row) })
-	return walkOver(walkIn(g.r.store), moves)(from, to, back, fn)
-}
-
-// walkOver returns a walk over the same rows as another one, some of which have changed since. These are sorted.
-func walkOver(rows rowWalk, moves []move) rowWalk {
-	return func(from, to []byte, back bool, fn storage.Visit) error {
-		first, _ := findMove(moves, from)
-		end, _ := findMove(moves, to)
-		if moves := moves[first:max(first, end)]; len(moves) > 0 {
-			return rows.over(moves, from, to, back, fn)
-		}
-		return rows(from, to, back, fn)
-	}
-}
-
-func findMove(moves []move, row []byte) (at int, found bool) {
-	return slices.BinarySearchFunc(moves, row, func(m move, row []byte) int { return bytes.Compare(m.row, row) })
-}
-
-// over is a walk over rows of which some have changed: left are those that it has not come to yet.
-func (w rowWalk) over(left []move, from, to []byte, back bool, fn storage.Visit) error {
-	if back {
-		left = slices.Clone(left)
-		slices.Reverse(left)
-	}
-	more := true
-	upTo := func(row []byte) (err error) { // nil: to the end
-		for more && err == nil && len(left) > 0 {
-			m := left[0]
-			if order := bytes.Compare(m.row, row); row != nil && (order == 0 || order > 0 != back) {
-				return nil
-			}
-			if left = left[1:]; m.comes {
-				more, err = fn(m.row, m.value, nil)
-			}
-		}
-		return err
-	}
-	err := w(from, to, back, func(row, value []byte, damaged error) (bool, error) {
-		err := upTo(row)
-		if err == nil && more && !(len(left) > 0 && bytes.Equal(left[0].row, row)) {
-			more, err = fn(row, value, damaged)
-		}
-		return more, err
-	})
-	if err == nil && more {
-		err = upTo(nil)
-	}
-	return err
 }

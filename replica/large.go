@@ -1,11 +1,9 @@
 package replica
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"slices"
-	"sync/atomic"
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -17,40 +15,6 @@ import (
 // the key's row keeps the head (package version). So a write costs the same however large the
 // collection is. Heads do not leave the replica: whoever reads a cell gets a whole one, or one that
 // has the fields that were asked for.
-
-const (
-	// cutBytes and cutFields are the least that a cell has when it is cut; or wideBytes, with more than one field.
-	cutBytes  = 8 << 10
-	cutFields = 64
-	wideBytes = 64 << 10
-	// sortedBytes is cutBytes for sorted sets: whoever reads a few members in their order has to sort a whole cell first.
-	sortedBytes = 4 << 10
-	// orderedBytes and orderedFields are the same for lists and streams, whose heads have the ends at hand.
-	orderedBytes  = 2 << 10
-	orderedFields = version.AtEnd
-	// maxHintBytes bounds the hints of a collection that are kept as one cell. What comes beyond
-	// it is merged into this replica's own cell, which can be cut. The owners get that, too.
-	maxHintBytes = 32 << 10
-)
-
-// rowNumbers are the numbers of heads. None is used twice for a key in the life of a replica, as the
-// cache may still know rows that were deleted.
-type rowNumbers struct{ last atomic.Uint32 }
-
-// pass notes that a head goes, which may have its number from before this start.
-func (n *rowNumbers) pass(rows uint32) {
-	for last := n.last.Load(); last < rows && !n.last.CompareAndSwap(last, rows); last = n.last.Load() {
-	}
-}
-
-// next returns a number other than that of the key's present head.
-func (n *rowNumbers) next(now *version.Cell) uint32 {
-	for {
-		if rows := n.last.Add(1) + 1; rows > 1 && rows+1 > rows && (!now.IsLarge() || now.Rows != rows) {
-			return rows
-		}
-	}
-}
 
 // fieldKey returns the key of a field's row; cell is the row of its collection.
 func (r *Replica) fieldKey(cell []byte, rows uint32, f *version.Field) cache.Key {
@@ -70,15 +34,15 @@ func (g *group) give(row cache.Key, slot uint16, head *version.Cell, fields []ve
 			known, i, walked = append(known, some...), i+n-1, true
 			continue
 		}
-		cell, err := g.field(row, slot, head, &fields[i])
+		f, err := g.field(row, slot, head, &fields[i])
 		if err != nil {
 			if head, err = g.forgo(row, slot, err); err != nil || !head.IsLarge() {
 				return head, err
 			}
 			return g.give(row, slot, head, fields)
 		}
-		if cell != nil {
-			known = append(known, cell.Fields[0])
+		if f != nil {
+			known = append(known, *f)
 		}
 	}
 	if len(known) == 0 { // as for each push: no copy is needed
@@ -87,33 +51,42 @@ func (g *group) give(row cache.Key, slot uint16, head *version.Cell, fields []ve
 	return head.With(known), nil
 }
 
-// field returns the cell of a field's row as it is in the group.
-func (g *group) field(row cache.Key, slot uint16, head *version.Cell, f *version.Field) (*version.Cell, error) {
+// field returns a field of a head as it is in the group; nil: it has no row.
+func (g *group) field(row cache.Key, slot uint16, head *version.Cell, f *version.Field) (*version.Field, error) {
 	if head.IsAtEnd(f) {
-		return g.rows.Known(head.AtEnd(f)), nil
+		return head.AtEnd(f), nil
 	}
 	key := g.r.fieldKey(row.Row, head.Rows, f)
 	if key.Once {
 		if _, p := g.seek(key); p != nil {
-			return p.cell, nil
+			return fieldOf(p.cell, nil)
 		}
 		row, err := g.r.read(key)
-		return row.Cell, err
+		return fieldOf(row.Cell, err)
 	}
 	p, err := g.load(key, slot)
 	if err != nil {
 		return nil, err
 	}
-	return p.cell, nil
+	return fieldOf(p.cell, nil)
+}
+
+// fieldOf returns the field in the cell of its row, which has just been read; nil: there is no such row.
+func fieldOf(c *version.Cell, err error) (*version.Field, error) {
+	if c == nil || err != nil {
+		return nil, err
+	}
+	return &c.Fields[0], nil
 }
 
 // join returns the whole cell of a head.
 func (g *group) join(row cache.Key, head *version.Cell) (*version.Cell, error) {
 	from, to := storage.FieldRows(row.Row, head.Rows)
-	changed := g.changed(from, to)
-	fields, err := fieldsIn(g.r.store.Scan, from, to, 0, func(row []byte) bool {
-		_, ok := changed[string(row)]
-		return !ok
+	var fields []version.Field
+	err := g.walk(from, to, false, func(at, value []byte, damaged error) (bool, error) {
+		f, err := storedField(at, value, damaged)
+		fields = append(fields, f)
+		return true, err
 	})
 	if err != nil {
 		slot, _ := storage.RowSlot(row.Row)
@@ -122,48 +95,18 @@ func (g *group) join(row cache.Key, head *version.Cell) (*version.Cell, error) {
 		}
 		return g.join(row, head)
 	}
-	return head.Join(withChanged(fields, changed)), nil
+	return head.Join(fields), nil
 }
 
-// changed returns the cells of those rows that the group has changed. The store does not have them yet.
-func (g *group) changed(from, to []byte) map[string]*version.Cell {
-	changed := map[string]*version.Cell{}
-	for i := range g.pending {
-		p := &g.pending[i]
-		if p.dirty && bytes.Compare(p.key.Row, from) >= 0 && bytes.Compare(p.key.Row, to) < 0 {
-			changed[string(p.key.Row)] = p.cell
-		}
-	}
-	return changed
-}
-
-// withChanged adds the fields that the group has changed to the others, sorted.
-func withChanged(fields []version.Field, changed map[string]*version.Cell) []version.Field {
-	for _, cell := range changed {
-		if cell != nil {
-			fields = append(fields, cell.Fields[0])
-		}
-	}
-	if len(changed) > 0 {
-		fields = version.Sorted(fields)
-	}
-	return fields
-}
-
-// fieldsIn returns the fields in rows that pass, limit at most (0: all).
-func fieldsIn(scan storage.Scanner, from, to []byte, limit int, pass func(row []byte) bool) (fields []version.Field, err error) {
+// fieldsIn returns the fields in some rows, limit at most (0: all).
+func fieldsIn(scan storage.Scanner, from, to []byte, limit int) (fields []version.Field, err error) {
 	err = scan(context.Background(), from, to, limit, func(row, value []byte, damaged error) (bool, error) {
-		if !pass(row) {
-			return true, nil
-		}
 		f, err := storedField(row, value, damaged)
 		fields = append(fields, f)
 		return true, err
 	})
 	return fields, err
 }
-
-func all([]byte) bool { return true }
 
 // storedField returns the field that a row holds.
 func storedField(row, value []byte, damaged error) (version.Field, error) {
@@ -202,20 +145,17 @@ func (g *group) restore(row cache.Key, slot uint16, other *version.Cell) error {
 	}
 	head := p.cell
 	from, to := storage.FieldRows(row.Row, head.Rows)
-	changed := g.changed(from, to)
 	var left []version.Field
-	err = g.r.store.Scan(context.Background(), from, to, 0, func(at, value []byte, damaged error) (bool, error) {
-		if _, ok := changed[string(at)]; !ok {
-			if f, err := storedField(at, value, damaged); err == nil {
-				left = append(left, f)
-			}
+	err = g.walk(from, to, false, func(at, value []byte, damaged error) (bool, error) {
+		if f, err := storedField(at, value, damaged); err == nil {
+			left = append(left, f)
 		}
 		return true, nil
 	})
 	if err != nil {
 		return err
 	}
-	if left = withChanged(left, changed); other == nil {
+	if other == nil {
 		return g.keep(row, slot, head.Join(left))
 	}
 	return g.keep(row, slot, version.Merge(other, head.With(left).Given(nil)))
@@ -247,118 +187,6 @@ func (g *group) ready(key cache.Key, slot uint16, head, c *version.Cell) (*versi
 	return g.give(key, slot, head, fields)
 }
 
-// least returns how long the encoding of a cell is at least when it is cut, and how many fields it has if they are short.
-func least(c *version.Cell) (bytes, fields int) {
-	switch c.Kind() {
-	case version.SortedSet:
-		return sortedBytes, cutFields
-	case version.List, version.Stream:
-		return orderedBytes, orderedFields
-	}
-	return cutBytes, cutFields
-}
-
-// isLarge reports whether the fields of a whole cell are to be stored in rows of their own.
-func isLarge(c *version.Cell) bool {
-	n := len(c.Bytes())
-	bytes, fields := least(c)
-	return n >= bytes && c.CanCut() && (len(c.Fields) >= fields || n >= wideBytes && len(c.Fields) > 1)
-}
-
-// isLong reports whether the fields of a cell, which may be a head, have rows of their own from now on.
-func isLong(c *version.Cell) bool { return c.IsCollection() && (c.IsLarge() || isLarge(c)) }
-
-// keep makes next the pending cell of a key that is a collection, or was one: with its fields in rows
-// of their own if it is large.
-func (g *group) keep(key cache.Key, slot uint16, next *version.Cell) error {
-	return g.keepFrom(key, slot, nil, next)
-}
-
-// keepFrom is keep where next was made of the cell was. If that is a head, it has those fields that have changed.
-func (g *group) keepFrom(key cache.Key, slot uint16, was, next *version.Cell) error {
-	var fields []version.Field
-	load := g.load
-	switch {
-	case next.IsLarge():
-		fields = next.Unload()
-	case isLarge(next):
-		p, err := g.load(key, slot)
-		if err != nil {
-			return err
-		}
-		next, fields = next.Cut(g.r.rows.next(p.stored))
-		load, was = g.create, nil
-	}
-	g.pending = slices.Grow(g.pending, len(fields)+1)
-	for i := range fields {
-		f, at := &fields[i], g.r.fieldKey(key.Row, next.Rows, &fields[i])
-		if at.Once {
-			g.setElement(at, slot, was, f)
-			continue
-		}
-		p, err := load(at, slot)
-		if err != nil {
-			return err
-		}
-		if cell := version.FieldCell(*f); cell.Digest() != p.cell.Digest() {
-			g.move(key.Row, next, p.cell, cell)
-			g.set(p, cell)
-		}
-	}
-	p, err := g.load(key, slot)
-	if err != nil {
-		return err
-	}
-	if next.HasEnds() {
-		next = g.r.withEnds(g.walk, key.Row, next, version.Refill)
-	}
-	g.write(p, g.reorder(p, next))
-	return nil
-}
-
-// setElement makes f the pending content of a list's element. was is the head from which that comes; nil: there is no
-// such row yet. Nobody keeps elements in the cache: they are found by where they are, in the store or with the head.
-func (g *group) setElement(key cache.Key, slot uint16, was *version.Cell, f *version.Field) {
-	at, p := g.seek(key)
-	if p == nil {
-		var known *version.Field
-		if was.IsLarge() {
-			known = was.Has(f)
-		}
-		if known.SameLive(f) {
-			return
-		}
-		stored := g.rows.Known(known)
-		p = g.add(at, pending{key: key, slot: slot, stored: stored, cell: stored})
-	}
-	g.set(p, g.rows.Cell(*f))
-}
-
-// leave notes that the fields of a head are to be deleted, as the key's row has no use for them any
-// more.
-func (g *group) leave(p *pending, next *version.Cell) {
-	g.heads = g.heads || p.cell.IsLarge()
-	if p.lost && !p.dirty && storage.IsCellRow(p.key.Row) { // its fields may still be there
-		from, to := storage.AllFieldRows(p.key.Row)
-		g.orphans = append(g.orphans, [2][]byte{from, to})
-	}
-	if p.owner == nil && p.cell.IsLarge() && !(next.IsLarge() && next.Rows == p.cell.Rows) {
-		from, to := storage.RowsBeside(p.key.Row, p.cell.Rows)
-		g.left = append(g.left, [2][]byte{from, to})
-		g.r.rows.pass(p.cell.Rows)
-		if g.r.damage.inFields(p.key.Row) {
-			g.r.damage.forget(string(p.key.Row))
-		}
-	}
-}
-
-// sweep deletes these fields. It comes last in a batch, after what the group has written to them.
-func (g *group) sweep(b *storage.Batch) {
-	for _, rows := range g.left {
-		b.DeleteRange(rows[0], rows[1])
-	}
-}
-
 // wholeCell returns the cell of a key with all of its fields.
 func (r *Replica) wholeCell(k wire.Key) (*version.Cell, error) {
 	head, fields, err := r.cut(k)
@@ -388,7 +216,7 @@ func (r *Replica) cut(k wire.Key) (head *version.Cell, fields []version.Field, e
 	head, err = headIn(moment, row)
 	if err == nil && head.IsLarge() {
 		from, to := storage.FieldRows(row, head.Rows)
-		fields, err = fieldsIn(moment.Scan, from, to, 0, all)
+		fields, err = fieldsIn(moment.Scan, from, to, 0)
 	}
 	return head, fields, err
 }

@@ -17,8 +17,8 @@ import (
 type looker struct {
 	row  []byte // of the head
 	head *version.Cell
-	get  func(*version.Field) (*version.Cell, error) // the row of a field
-	walk rowWalk                                     // nil: only what the head has is at hand
+	get  func(*version.Field) (*version.Field, error) // what is stored of a field
+	walk rowWalk                                      // nil: only what the head has is at hand
 	seen []version.Field
 	err  error
 }
@@ -42,11 +42,8 @@ func (l *looker) Has(f *version.Field) *version.Field {
 	if l.head.IsAtEnd(f) {
 		return l.take(l.head.AtEnd(f))
 	}
-	c, err := l.get(f)
-	if l.err = err; c == nil || err != nil {
-		return nil
-	}
-	return l.take(&c.Fields[0])
+	f, l.err = l.get(f)
+	return l.take(f)
 }
 
 func (l *looker) take(f *version.Field) *version.Field {
@@ -83,7 +80,7 @@ func (l *looker) at(place []byte) []byte {
 // looked returns a large collection with what a reader looks at.
 func (r *Replica) looked(k wire.Key, head *version.Cell, part version.Part) (found *version.Cell, err error) {
 	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
-	near := looker{row: row, head: head, get: func(*version.Field) (*version.Cell, error) { return nil, errNotHeld }}
+	near := looker{row: row, head: head, get: func(*version.Field) (*version.Field, error) { return nil, errNotHeld }}
 	if found, err = near.look(part, r.now()); err == nil {
 		return found, nil
 	}
@@ -100,7 +97,9 @@ func (r *Replica) looked(k wire.Key, head *version.Cell, part version.Part) (fou
 		return r.wholeCell(k)
 	}
 	l := looker{row: row, head: head, walk: walkIn(moment)}
-	l.get = func(f *version.Field) (*version.Cell, error) { return headIn(moment, l.at(f.AppendPlace(nil))) }
+	l.get = func(f *version.Field) (*version.Field, error) {
+		return fieldOf(headIn(moment, l.at(f.AppendPlace(nil))))
+	}
 	found, err = l.look(part, r.now())
 	r.damage.note(err)
 	return found, err
@@ -109,7 +108,7 @@ func (r *Replica) looked(k wire.Key, head *version.Cell, part version.Part) (fou
 // looked gives a pending head what a command looks at.
 func (g *group) looked(row cache.Key, slot uint16, head *version.Cell, part version.Part) (*version.Cell, error) {
 	l := looker{row: row.Row, head: head, walk: g.walk}
-	l.get = func(f *version.Field) (*version.Cell, error) { return g.field(row, slot, head, f) }
+	l.get = func(f *version.Field) (*version.Field, error) { return g.field(row, slot, head, f) }
 	found, err := l.look(part, g.now)
 	if err == nil {
 		return found, nil

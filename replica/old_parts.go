@@ -28,7 +28,7 @@ func (r *Replica) between(k wire.Key, head *version.Cell, p wire.OldPart) (field
 		ranges = [][2][]byte{{at(p.From), at(version.LastCursor + 1)}, {at(0), at(p.To + 1)}}
 	}
 	for _, rows := range ranges {
-		some, err := fieldsIn(r.store.Scan, rows[0], rows[1], 0, all)
+		some, err := fieldsIn(r.store.Scan, rows[0], rows[1], 0)
 		if err != nil {
 			return nil, err
 		}

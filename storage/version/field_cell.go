@@ -87,14 +87,6 @@ func (r *Rows) Cell(f Field) *Cell {
 	return c
 }
 
-// Known returns the cell of a field that is stored already, without its encoding; nil: there is none.
-func (r *Rows) Known(f *Field) *Cell {
-	if f == nil {
-		return nil
-	}
-	return r.hold(*f)
-}
-
 func (r *Rows) hold(f Field) *Cell {
 	if f.Past = nil; f.empty() {
 		return nil
