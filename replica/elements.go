@@ -151,6 +151,7 @@ func countBefore(places [][]byte, place []byte) (n int) {
 // end. It calls mark with some of those that it passes, which are counted from 1.
 func (l *listRows) shown(from, to []byte, back bool, skip, n int, mark func(row []byte, passed int)) (fields []version.Field, err error) {
 	allShown, passed := !l.head.Buries(), 0
+	fields = make([]version.Field, 0, min(n, l.head.NumElements()))
 	err = l.walk(from, to, back, func(at, value []byte, damaged error) (bool, error) {
 		if passed < skip && allShown {
 			if passed++; passed%rank.Apart == 0 {
@@ -234,6 +235,7 @@ func (g *group) neighbours(row cache.Key, head *version.Cell, wanted []version.F
 	from, to := storage.AppendFieldRow(nil, row.Row, head.Rows, wanted[0].Name), storage.AppendFieldRow(nil, row.Row, head.Rows, wanted[last].Name)
 	to = append(to, 0)
 	others := 0
+	known = make([]version.Field, 0, len(wanted))
 	_ = g.walk(from, to, false, func(at, value []byte, damaged error) (bool, error) {
 		place := at[storage.FieldRowPrefix(row.Row):]
 		for n < len(wanted) && bytes.Compare(wanted[n].Name, place) < 0 {

@@ -64,8 +64,11 @@ func (g *group) begin() {
 	g.actor, g.now, g.uptime, g.full = g.r.store.Actor(), g.r.now(), g.r.Uptime(), g.r.full()
 }
 
+// maxKeptRows is how many rows an ordinary group has at most: a write to a large collection has several.
+const maxKeptRows = 4 * maxGroupOps
+
 func (g *group) reset() {
-	if len(g.pending) > 2*maxGroupOps {
+	if len(g.pending) > maxKeptRows {
 		// One enormous batch: clearing its table for every group after it
 		// would cost more than a new one.
 		g.pending, g.index, g.moves = nil, make(map[uint64]int32), nil

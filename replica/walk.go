@@ -33,6 +33,9 @@ func (g *group) walk(from, to []byte, back bool, fn storage.Visit) error {
 	var moves []move
 	for i := range g.pending {
 		if p := &g.pending[i]; p.dirty && bytes.Compare(p.key.Row, from) >= 0 && bytes.Compare(p.key.Row, to) < 0 {
+			if len(moves) == manyElements { // then most of the group is likely to be here
+				moves = slices.Grow(moves, len(g.pending)-i)
+			}
 			moves = append(moves, move{p.key.Row, p.cell != nil, p.cell.Bytes()})
 		}
 	}
