@@ -182,7 +182,7 @@ func (c *Coordinator) endOld() {
 // anybody else has the turn.
 func (c *Coordinator) resolve(id wire.RecordID) {
 	if c.isDecided(id) {
-		c.storeTurn(id, 0)
+		c.storeTurn(id, 0, func(stepAnswer) {})
 	}
 	c.endTurn(id, true) // it may still be decided somewhere
 }
@@ -210,27 +210,42 @@ func (c *Coordinator) isDecided(id wire.RecordID) bool {
 }
 
 // storeTurn stores what was tried in a transaction's turn, as it was decided. Others have their turns as soon as they see
-// it. It returns when it is durable. sum is that of what was decided, unless it is 0: if this node has started anew, an old
-// message may have had the commands tried once more.
-func (c *Coordinator) storeTurn(id wire.RecordID, sum uint64) stepAnswer {
+// it. done is called when it is durable, and must not block. sum is that of what was decided, unless it is 0: if this node has
+// started anew, an old message may have had the commands tried once more.
+func (c *Coordinator) storeTurn(id wire.RecordID, sum uint64, done func(stepAnswer)) {
 	t := &c.lending
 	t.mu.Lock()
 	l := t.lent[id]
 	if l == nil || l.works || l.ends || sum != 0 && sum != sumOf(l.made) {
 		t.mu.Unlock()
-		return stepAnswer{state: lend.Lost}
+		done(stepAnswer{state: lend.Lost})
+		return
 	}
 	l.ends, l.refuses = true, ""
+	t.jobs.Add(1)
 	t.mu.Unlock()
-	defer c.leading.End(l.led) // only now, as the other owners may get their parts a moment later
-	l.Refuse(nil)              // it is about to end
-	done := make(chan error, 1)
-	l.Store(func() { t.jobs.Go(func() { c.endLent(id, l, false) }) }, func(err error) { done <- err })
-	if err := <-done; err != nil {
-		c.endLent(id, l, true)
-		return stepAnswer{state: stepFailed, why: err.Error()}
+	over := func(a stepAnswer) {
+		c.leading.End(l.led) // only now, as the other owners may get their parts a moment later
+		done(a)
+		t.jobs.Done()
 	}
-	return stepAnswer{}
+	l.Refuse(nil) // it is about to end
+	l.Store(func() {
+		if l.Holds() {
+			t.jobs.Go(func() { c.endLent(id, l, false) })
+		} else {
+			c.endLent(id, l, false)
+		}
+	}, func(err error) {
+		if err == nil {
+			over(stepAnswer{})
+			return
+		}
+		t.jobs.Go(func() {
+			c.endLent(id, l, true)
+			over(stepAnswer{state: stepFailed, why: err.Error()})
+		})
+	})
 }
 
 // sumOf returns a checksum of cells, never 0.
@@ -321,6 +336,10 @@ func (c *Coordinator) serveStep(node string, body []byte, stale bool, from answe
 		c.giveLead(node, s, from)
 		return
 	}
+	if err == nil && !stale && s.what == stepStore { // at once: the parts of other slots come with it, and may share its batch
+		c.storeTurn(s.id, s.n, func(a stepAnswer) { from.Reply(a.append(nil, &s.exec)) })
+		return
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
@@ -351,8 +370,6 @@ func (c *Coordinator) takeStep(node string, s *step) (a stepAnswer) {
 		return a
 	case stepKeep:
 		return stepAnswer{state: c.keepTurn(s.id, s.why)}
-	case stepStore:
-		return c.storeTurn(s.id, s.n)
 	case stepSeek:
 		return stepAnswer{made: c.recordOf(s.id)}
 	case stepSettle:

@@ -107,7 +107,7 @@ func (s *spread) lead(t *transaction) {
 				done(err, nil)
 			}
 			if l.node == "" {
-				go func() { stored(s.c.step("", store)) }()
+				s.c.storeTurn(store.id, store.n, func(a stepAnswer) { stored(a, nil) })
 			} else {
 				s.c.sendStep(l.node, store, stored)
 			}

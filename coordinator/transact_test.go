@@ -332,10 +332,13 @@ func TestOldStepComesAgain(t *testing.T) {
 			x := Exec{Commands: []Command{{Slot: key("k").Slot, Class: RMW, Args: bytes.Fields([]byte("incr k")), Together: true}}}
 			n.takeStep("", &step{what: stepBegin, n: number, slots: []uint16{key("k").Slot}, exec: x, left: time.Second})
 		}
-		if a := n.takeStep("", &step{what: stepStore, n: sumOf(nil)}); a.state != lend.Lost {
-			t.Error("it stores other cells than were decided")
+		stored := make(chan stepAnswer, 1)
+		for _, sum := range []uint64{sumOf(nil), 0} {
+			n.storeTurn(wire.RecordID{}, sum, func(a stepAnswer) { stored <- a })
+			if a := <-stored; (a.state == lend.Lost) != (sum != 0) {
+				t.Errorf("it is told that the sum of the cells is %d, and answers %v", sum, a.state)
+			}
 		}
-		n.takeStep("", &step{what: stepStore})
 		if got := r.number(n, "k"); got != 2 {
 			t.Errorf("two steps have counted to %d", got)
 		}

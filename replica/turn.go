@@ -3,6 +3,7 @@ package replica
 import (
 	"bytes"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/replica/cache"
@@ -28,9 +29,10 @@ type Turn struct {
 
 // tried is what a transaction has written on a lane's slots.
 type tried struct {
-	all  []*Update
-	of   map[string]*touched // by row
-	told int                 // how many Made has returned
+	holds atomic.Bool // the lane keeps others back
+	all   []*Update
+	of    map[string]*touched // by row
+	told  int                 // how many Made has returned
 }
 
 // touched is a key that a transaction has looked at, or written.
@@ -58,10 +60,10 @@ func (t *Turn) Made() (cells []wire.KeyedCell) {
 	return cells
 }
 
-// Store stores what was tried. Its two functions are as Applied and Durable of an [UpdateBatch]. No batch of the turn may
-// be under way.
+// Store stores what was tried, and lets others go on in the lanes that have done so. Its two functions are as Applied and
+// Durable of an [UpdateBatch]. No batch of the turn may be under way.
 func (t *Turn) Store(applied func(), durable func(error)) {
-	b := &turnBatch{applied: applied, durable: durable}
+	b := &turnBatch{turn: t, applied: applied, durable: durable}
 	w := work{task: b}
 	for i := range t.tried {
 		b.tried = slices.Grow(b.tried, len(t.tried[i].all))
@@ -83,6 +85,7 @@ func (t *Turn) Store(applied func(), durable func(error)) {
 
 // turnBatch is what a transaction has written on this node's slots, on its way to the store.
 type turnBatch struct {
+	turn    *Turn
 	tried   []Update
 	left    atomic.Int32 // that are not visible yet
 	applied func()
@@ -98,9 +101,11 @@ func (b *turnBatch) run(g *group, n int) error {
 
 func (b *turnBatch) end(err error) { b.durable(err) }
 
-// shown notes that n more are visible.
-func (b *turnBatch) shown(n int) {
-	if b.left.Add(int32(-n)) == 0 {
+// shown notes, on its lane, that a share of the batch is visible.
+func (b *turnBatch) shown(w *work) {
+	r := b.turn.r
+	r.lanes[r.laneOf(w, w.at(0))].endTurn(b.turn)
+	if b.left.Add(int32(-w.ops)) == 0 {
 		b.applied()
 	}
 }
@@ -122,6 +127,16 @@ func (t *Turn) Refuse(err error) {
 	}
 }
 
+// Holds reports whether the turn still keeps others back. If not, End does not wait, unless the turn is lost.
+func (t *Turn) Holds() bool {
+	for i := range t.tried {
+		if t.tried[i].holds.Load() {
+			return true
+		}
+	}
+	return false
+}
+
 // End ends the turn: the updates that wait are carried out. lost says that what was tried may still be
 // stored somewhere, though not by a batch of this turn. Then this node goes on under its next incarnation,
 // as it must not mint these dots again (law 3).
@@ -129,18 +144,20 @@ func (t *Turn) End(lost bool) (err error) {
 	if lost {
 		_, err = t.r.store.NextIncarnation() // if it fails, the store has failed, and refuses those that wait
 	}
-	done := make(chan struct{}, len(t.r.lanes))
+	var lanes sync.WaitGroup
 	for at := range t.r.lanes {
+		if !t.tried[at].holds.Load() {
+			continue
+		}
+		lanes.Add(1)
 		t.r.push(at, work{ops: 1, visit: func(l *lane, err error) {
 			if err == nil {
-				l.turns.end(t)
+				l.endTurn(t)
 			}
-			done <- struct{}{}
+			lanes.Done()
 		}})
 	}
-	for range t.r.lanes {
-		<-done
-	}
+	lanes.Wait()
 	return err
 }
 
@@ -170,6 +187,7 @@ func (s *laneTurns) keeps(w *work) bool {
 			}
 			s.of[slot] = b.Turn
 		}
+		b.Turn.tried[b.Turn.r.laneOf(w, w.at(0))].holds.Store(true)
 		s.trials = append(s.trials, *w)
 	case s.taken(w) != nil:
 		s.waits = append(s.waits, *w)
@@ -194,7 +212,9 @@ func (s *laneTurns) taken(w *work) (by *Turn) {
 	return by
 }
 
-func (s *laneTurns) end(t *Turn) {
+func (l *lane) endTurn(t *Turn) {
+	s := &l.turns
+	t.tried[slices.Index(l.r.lanes, l)].holds.Store(false)
 	for slot, of := range s.of {
 		if of == t {
 			delete(s.of, slot)
