@@ -17,27 +17,28 @@ const (
 )
 
 type options struct {
-	binary      string
-	rounds      int
-	clients     int
-	seconds     float64
-	markdown    bool
-	only        string
-	refill      bool
-	fill        int
-	log         string
-	routes      bool
-	collections bool
-	lists       bool
-	scores      bool
-	streams     bool
-	passed      int
-	scripts     bool
-	figures     time.Duration
-	charts      string
-	join        int
-	port        int
-	dir         string // for data and logs; it is gone in the end
+	binary       string
+	rounds       int
+	clients      int
+	seconds      float64
+	markdown     bool
+	only         string
+	refill       bool
+	fill         int
+	log          string
+	routes       bool
+	collections  bool
+	lists        bool
+	scores       bool
+	streams      bool
+	passed       int
+	scripts      bool
+	transactions bool
+	figures      time.Duration
+	charts       string
+	join         int
+	port         int
+	dir          string // for data and logs; it is gone in the end
 }
 
 func main() {
@@ -56,11 +57,12 @@ func main() {
 	flag.BoolVar(&o.streams, "streams", false, "measure instead streams, compared with strings")
 	flag.IntVar(&o.passed, "passed", 0, "measure instead queues and a stream that so many elements have passed, compared with new ones")
 	flag.BoolVar(&o.scripts, "scripts", false, "measure instead scripts, compared with the same commands alone, and workers that take jobs from a queue by a script")
+	flag.BoolVar(&o.transactions, "transactions", false, "measure instead how long transactions take, compared with INCR, among three nodes and among five")
 	flag.DurationVar(&o.figures, "figures", 0, "draw instead how long requests take over such a time, with durability always and one")
 	flag.StringVar(&o.charts, "charts", ".", "with -figures: the folder that gets the charts")
 	flag.IntVar(&o.fill, "fill", 0, "measure instead how steadily empty clusters take so many new keys")
 	flag.IntVar(&o.join, "join", 0, "measure instead how fast a node joins three that hold so many MB (less where the disk has no room for it)")
-	flag.IntVar(&o.port, "port", joinPort, "with -join and -scripts: the first of 50 ports to use")
+	flag.IntVar(&o.port, "port", joinPort, "with -join, -scripts and -transactions: the first of 50 ports to use")
 	flag.StringVar(&o.log, "log", "", "with -fill: write the nodes' logs to this file")
 	flag.Parse()
 
@@ -95,6 +97,8 @@ func run(ctx context.Context, o options) error {
 		return compareWorn(ctx, o)
 	case o.scripts:
 		return compareScripts(ctx, o)
+	case o.transactions:
+		return compareTransactions(ctx, o)
 	case o.figures > 0:
 		return drawFigures(ctx, o)
 	case o.fill > 0:
