@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -84,6 +85,7 @@ func TestMigrate(t *testing.T) {
 	real := startRedis(t)
 	_, other := runServing(t)
 	for _, c := range []struct{ from, to fidelity.Dial }{{ours, real}, {real, ours}, {ours, other}} {
+		began := time.Now()
 		for _, line := range []string{"FLUSHALL", "SET s x EX 1000", "RPUSH l a b a", "HSET h f v", "ZADD z 1.5 a", "SADD m a", "XADD x 1-1 n v"} {
 			say(t, c.from, line)
 		}
@@ -113,8 +115,9 @@ func TestMigrate(t *testing.T) {
 				t.Errorf("%s: %s", line, got)
 			}
 		}
-		if ttl := say(t, c.to, "TTL s"); ttl != ":1000" && ttl != ":999" {
-			t.Errorf("s lives for %s", ttl)
+		ttl, _ := strconv.Atoi(say(t, c.to, "TTL s")[1:])
+		if ttl > 1000 || ttl < 999-int(time.Since(began).Seconds()) {
+			t.Errorf("s lives for %d s", ttl)
 		}
 	}
 }
