@@ -14,13 +14,15 @@ import (
 // This file is MIGRATE, which moves keys to another server (target.go). It is a transaction, so most others wait that want to
 // change a key which is under way. A key is deleted here only once the other server has said that it has it, and if
 // nobody has changed it meanwhile: a SET does not wait where another owner takes it. If the answer is lost, both servers have
-// the key. Keys that are too large to be read in a transaction are sent without one: then nobody waits for them.
+// the key. A large key is sent without a transaction: then nobody waits for it.
 
 const (
 	// maxTransfer is how long keys may be under way together: others wait for them.
 	maxTransfer = 20 * time.Second
 	// maxMigrated is how many keys may be under way together.
 	maxMigrated = 256
+	// maxHeld is how many bytes they may have: more may take longer to read than a turn lasts.
+	maxHeld = 8 << 20
 	// migrateTimeout is what Redis takes for a timeout of 0 or less.
 	migrateTimeout = time.Second
 	// maxResent is how often keys are sent again that others have changed meanwhile.
@@ -29,6 +31,7 @@ const (
 	errMigrateKeys    = fault("ERR When using MIGRATE KEYS option, the key argument must be set to the empty string")
 	errMigrateNodes   = fault("ERR MIGRATE needs all nodes of the cluster to run this release: nothing was done")
 	errMigrateChanges = fault("ERR others change a key again and again while it is under way: it is still here, and the target instance has an older value")
+	errMigrateGone    = fault("ERR a key was deleted here while it was under way: the target instance still has it")
 	errMigrateWithin  = fault("ERR the target is a node of this cluster, which has the keys already: nothing was done")
 	errMigrateScripts = fault("ERR in a script MIGRATE needs REPLACE, as a script may run several times: nothing was done")
 
@@ -47,7 +50,7 @@ type migration struct {
 	auth     [][]byte // the words of AUTH; none: it is not needed
 
 	to      *target
-	has     map[string]bool // keys that the other server has got from here
+	has     map[string]bool // keys under way that the other server has
 	refused error           // the first error that it has answered to a key
 	broken  error           // why it cannot be asked any more
 }
@@ -112,15 +115,15 @@ func migrate(b *batch, args [][]byte) any {
 	case !b.s.opts.Cluster.Upgraded():
 		return errMigrateNodes
 	}
-	exist := make([][][]byte, len(m.keys))
+	usage := make([][][]byte, len(m.keys))
 	for i, k := range m.keys {
-		exist[i] = [][]byte{[]byte("exists"), k}
+		usage[i] = [][]byte{[]byte("memory"), []byte("usage"), k}
 	}
-	found, err := b.ask(exist...)
+	sizes, err := b.ask(usage...)
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(found, func(r command.Reply) bool { return r.Int() > 0 }) {
+	if !slices.ContainsFunc(sizes, func(r command.Reply) bool { return !r.IsNull() }) {
 		return Simple("NOKEY")
 	}
 	if m.to, err = b.s.connect(b.ctx, args[1], args[2], m.timeout); err != nil {
@@ -130,21 +133,25 @@ func migrate(b *batch, args [][]byte) any {
 	if err := m.greet(); err != nil {
 		return err
 	}
-	for n, again := 1, 0; len(m.keys) > 0 && m.broken == nil; {
-		n = min(n, len(m.keys))
-		size, err := m.move(m.keys[:n])
-		switch {
+	for most, again := 1, 0; len(m.keys) > 0 && m.broken == nil; {
+		n, size := 1, sizes[0].Int()
+		for ; n < min(most, len(m.keys)) && size+sizes[n].Int() <= maxHeld; n++ {
+			size += sizes[n].Int()
+		}
+		switch err := m.move(m.keys[:n], size <= maxHeld || m.inScript); {
 		case err == command.ErrChanged && again < maxResent:
 			again++
-			n = (n + 1) / 2
+			most = (n + 1) / 2
 			continue
 		case err == command.ErrChanged:
 			return errMigrateChanges
 		case err != nil:
 			return err
 		}
-		m.keys, again = m.keys[n:], 0
-		n = min(max(1, maxReadSize*n/max(size, 1)), 4*n, maxMigrated)
+		for _, k := range m.keys[:n] {
+			delete(m.has, string(k))
+		}
+		m.keys, sizes, again, most = m.keys[n:], sizes[n:], 0, min(4*n, maxMigrated)
 	}
 	switch {
 	case m.refused != nil:
@@ -178,9 +185,8 @@ func (m *migration) greet() error {
 	return err
 }
 
-// move moves some keys together. It returns how many bytes they take on their way. An error says that no key has been
-// deleted.
-func (m *migration) move(keys [][]byte) (size int, err error) {
+// move moves some keys together; if they are held, others wait for them. An error says that no key has been deleted.
+func (m *migration) move(keys [][]byte, held bool) (err error) {
 	var ask [][][]byte
 	var slots []uint16
 	for _, k := range keys {
@@ -194,28 +200,24 @@ func (m *migration) move(keys [][]byte) (size int, err error) {
 	var values []command.Reply
 	m.b.quorums()
 	whole := func(do func() error) error { return m.b.work.Whole(m.b.ctx, coordinator.Terms{Slots: slots}, do) }
-	err = whole(func() error {
-		if values, err = m.b.ask(ask...); err == nil && !m.copies {
-			_, err = m.b.ask(m.send(keys, values)...)
-		}
-		return err
-	})
-	if err == coordinator.ErrLargeReply && !m.inScript {
-		if values, err = m.b.ask(ask...); err == nil && !m.copies {
-			gone := m.send(keys, values)
-			err = whole(func() error {
-				_, err := m.b.ask(gone...)
-				return err
-			})
-		}
+	if held {
+		err = whole(func() error {
+			if values, err = m.b.ask(ask...); err == nil && !m.copies {
+				_, err = m.b.ask(m.send(keys, values)...)
+			}
+			return err
+		})
+	} else if values, err = m.b.ask(ask...); err == nil && !m.copies {
+		gone := m.send(keys, values)
+		err = whole(func() error {
+			_, err := m.b.ask(gone...)
+			return err
+		})
 	}
 	if err == nil && m.copies {
 		m.send(keys, values)
 	}
-	for i := range values {
-		size += len(values[i].Bytes())
-	}
-	return size, err
+	return err
 }
 
 // send sends keys to the other server. It returns commands that delete those which that server has from now on.
@@ -227,6 +229,9 @@ func (m *migration) send(keys [][]byte, values []command.Reply) (gone [][][]byte
 	for i, k := range keys {
 		state, value, ttl := values[3*i].Bytes(), &values[3*i+1], values[3*i+2].Int()
 		if value.IsNull() || ttl == -2 { // it has expired
+			if m.has[string(k)] && m.refused == nil { // it is not deleted there: another MIGRATE may have moved it
+				m.refused = errMigrateGone
+			}
 			continue
 		}
 		words := [][]byte{[]byte("RESTORE"), k, strconv.AppendInt(nil, max(ttl, 0), 10), value.Bytes()}

@@ -176,6 +176,30 @@ func TestMigrateWhileOthersWrite(t *testing.T) {
 	}
 }
 
+// Nobody waits for a large key. What they do to it meanwhile reaches the other server, or the client is told that it has not.
+func TestMigrateLargeWhileOthersWrite(t *testing.T) {
+	t.Parallel()
+	for meanwhile, want := range map[string]string{"set a y": "+OK", "del a": "-" + errMigrateGone.Error()} {
+		var n *fakeNode
+		var once sync.Once
+		other := &otherServer{answer: func(asked string) string {
+			if strings.HasPrefix(asked, "RESTORE") {
+				once.Do(func() { n.do(&Session{authed: true}, words(meanwhile)) })
+			}
+			return "+OK"
+		}}
+		n = newFake(t, 1, Options{Dial: other.dial}).nodes[0]
+		ss := &Session{authed: true}
+		n.do(ss, words(fmt.Sprintf("setrange a %d x", maxHeld)))
+		if got := n.do(ss, words("migrate h 1 a 0 60000"), words("exists a")); string(got) != want+"\r\n:0\r\n" {
+			t.Errorf("%s: %q", meanwhile, got)
+		}
+		if last := other.asked[len(other.asked)-1]; want == "+OK" && last != `RESTORE a 0 "\x00\x01y" REPLACE` {
+			t.Errorf("%s: %.50s", meanwhile, last)
+		}
+	}
+}
+
 // A server that cannot be reached, or that says nothing, keeps a client for no longer than it has said.
 func TestMigrateTimeout(t *testing.T) {
 	t.Parallel()
