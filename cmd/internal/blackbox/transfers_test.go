@@ -13,7 +13,7 @@ import (
 )
 
 // Each client moves amounts between two accounts in different hash slots, as clients do that read, add up and write.
-// One node is killed again and again, and once all are. No transfer stays half done.
+// One node is killed again and again, and once all are. No transfer stays half done, nor any move of an element.
 func TestTransfersAmongKills(t *testing.T) {
 	t.Parallel()
 	bears(t, few)
@@ -36,6 +36,9 @@ func TestTransfersAmongKills(t *testing.T) {
 			}
 		})
 	}
+	var made []int
+	done.Go(func() { made = c.moveElements(ctx) })
+	c.readSums(clients)
 	for range 3 {
 		time.Sleep(time.Second)
 		n := c.n(rand.IntN(3) + 1)
@@ -64,6 +67,54 @@ func TestTransfersAmongKills(t *testing.T) {
 			t.Errorf("after %d transfers the accounts have %d and %d", moved[i], a, b)
 		}
 	}
+	for _, n := range made {
+		eventually(t, "an element is in one list, and in one set", func() error {
+			lists, sets := c.n(1).do("EXISTS", fmt.Sprint("l", n), fmt.Sprint("m", n)), c.n(1).do("EXISTS", fmt.Sprint("s", n), fmt.Sprint("t", n))
+			if lists != int64(1) || sets != int64(1) {
+				return fmt.Errorf("element %d is in %d lists and %d sets", n, lists, sets)
+			}
+			return nil
+		})
+	}
+	if len(made) == 0 {
+		t.Error("no element was made")
+	}
+}
+
+// readSums checks that transactions which read all accounts see their sum.
+func (c *cluster) readSums(pairs int) {
+	client := redis.NewClient(c.n(2).options())
+	defer client.Close()
+	for range 50 {
+		p, sum := client.TxPipeline(), 0
+		for i := range pairs {
+			p.Get(c.t.Context(), fmt.Sprint("a", i))
+			p.Get(c.t.Context(), fmt.Sprint("b", i))
+		}
+		all, err := p.Exec(c.t.Context())
+		for _, got := range all {
+			n, _ := got.(*redis.StringCmd).Int()
+			sum += n
+		}
+		if err != nil || sum != 0 {
+			c.t.Errorf("a transaction reads the sum %d: %v", sum, err)
+		}
+	}
+}
+
+// moveElements makes lists and sets of one element, and moves each to another slot, until ctx ends. It returns the numbers of
+// those that it has certainly made.
+func (c *cluster) moveElements(ctx context.Context) (made []int) {
+	for n := 0; ctx.Err() == nil; n++ {
+		client := redis.NewClient(c.n(n%3 + 1).options())
+		if client.RPush(ctx, fmt.Sprint("l", n), "e").Err() == nil && client.SAdd(ctx, fmt.Sprint("s", n), "e").Err() == nil {
+			made = append(made, n)
+			client.RPopLPush(ctx, fmt.Sprint("l", n), fmt.Sprint("m", n))
+			client.SMove(ctx, fmt.Sprint("s", n), fmt.Sprint("t", n), "e")
+		}
+		client.Close()
+	}
+	return made
 }
 
 // number returns what a key holds.
