@@ -19,7 +19,8 @@ import (
 // This file is how a transaction over several slots asks their leaders for their turns, and to try its commands.
 // lend.go is the leaders' part.
 
-// crowdedFor is how long transactions ask one leader after the other, once one has met others that came first.
+// crowdedFor is how long transactions ask one leader after the other, once one has met others that came first. Those of
+// several scripts do so for longer: they meet others more often, and have more to lose.
 const crowdedFor = 50 * time.Millisecond
 
 // maxWait is how long a transaction waits for its turns. Others before it may be large.
@@ -29,7 +30,7 @@ const maxWait = 20 * time.Second
 // asks all leaders at once, and only if one has to let it wait, one after the other.
 func (t *transaction) begin(ctx context.Context) error {
 	queue, now := &t.c.lending.queue, time.Now()
-	if len(t.leaders) > 1 && now.UnixNano()-queue.Load() > int64(crowdedFor) {
+	if len(t.leaders) > 1 && now.UnixNano()-queue.Load() > int64(crowdedFor)*int64(1+t.terms.Others) {
 		err := each(t.leaders, func(l *leader) error { return t.ask(l, stepNow) })
 		if err != errWaits {
 			return err
