@@ -96,6 +96,9 @@ func (r *reading) noGroup(key []byte) Fault {
 func readPart(c *Call) version.Part {
 	r, _ := readingOf(c.Args) // checked before
 	return looking(func(s entries) {
+		if r.group != nil {
+			s.group(r.group) // also if the id is wrong
+		}
 		for i, key := range r.keys {
 			if bytes.Equal(key, c.Key.Key) {
 				_, _, _ = r.read(s, r.ids[i], c)
