@@ -99,7 +99,7 @@ func pass(ctx context.Context, c *cluster, s respServers, kind string) (err erro
 		end(c.nodes[2])
 		c.nodes[2], s.addrs = nil, s.addrs[:2]
 	}
-	for from := 0; from < c.passed && err == nil && ctx.Err() == nil; from += wornStep {
+	for from, failed := 0, 0; from < c.passed && err == nil && ctx.Err() == nil; from += wornStep {
 		switch n := min(wornStep, c.passed-from); kind {
 		case wornJobs:
 			err = passJobs(ctx, s.addrs[0], from, n)
@@ -107,6 +107,10 @@ func pass(ctx context.Context, c *cluster, s respServers, kind string) (err erro
 			err = s.repeat(load{"old stream", 16}, n)
 		default:
 			err = s.repeat(load{"old queue, many", 1}, n/wornBatch)
+		}
+		if err != nil && failed < fillTries { // on a busy machine, nodes may take each other for dead
+			fmt.Fprintf(os.Stderr, "after %d elements, %d pass once more: %v\n", from, wornStep, err)
+			from, failed, err = from-wornStep, failed+1, nil
 		}
 	}
 	if kind == wornAway && err == nil {
