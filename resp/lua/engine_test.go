@@ -32,6 +32,19 @@ func eval(t testing.TB, ctx context.Context, e *Engine, text string) (string, er
 	return string(reply), err
 }
 
+// The first script of a Lua state gets random numbers, too.
+func TestFirstRandomNumber(t *testing.T) {
+	t.Parallel()
+	seen := map[string]bool{}
+	for range 3 {
+		reply, _ := eval(t, t.Context(), New(8<<20), "return math.random(1e9)")
+		seen[reply] = true
+	}
+	if len(seen) == 1 {
+		t.Errorf("each new state answers %v", seen)
+	}
+}
+
 // TestMemory: a script that holds too much ends with an error, whatever it holds, and also if it
 // catches the error. What it does not hold any more does not count.
 func TestMemory(t *testing.T) {

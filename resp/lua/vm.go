@@ -81,6 +81,7 @@ func newVM(limit int) *vm {
 	v.openLibraries()
 	v.openTypes()
 	v.globals.Metatable = v.missing
+	v.reset() // the first script finds what every later one does
 	return v
 }
 
