@@ -23,6 +23,10 @@ const (
 	maxShared = 64
 	// shareFor is how long they wait for their slots together, and how long they may run then.
 	shareFor = 500 * time.Millisecond
+	// quickFor is how long one of them may take for itself, where each call counts as callTime. The later ones do not wait for
+	// it, so what they see of the clock may be so much too early.
+	quickFor = 25 * time.Millisecond
+	callTime = 250 * time.Microsecond
 )
 
 var errNotPlain = errors.New("this script cannot share a transaction")
@@ -53,7 +57,8 @@ type sharedRun struct {
 	next  func() (queuedCommand, bool)
 	stop  func()
 	yield func(queuedCommand) bool
-	got   []byte // the reply to its last call
+	got   []byte        // the reply to its last call
+	took  time.Duration // see quickFor
 	over  bool
 	slot  uint16 // of its last key, plus 1
 	spans bool   // it has used several slots
@@ -139,8 +144,12 @@ func (s *sharing) nextCall(i int) (call queuedCommand, ok bool) {
 	if r.next == nil {
 		r.next, r.stop = iter.Pull(r.calls)
 	}
+	began := time.Now()
 	call, ok = r.next()
-	r.over = !ok
+	if r.over, r.took = !ok, r.took+time.Since(began)+callTime; r.took > quickFor {
+		r.s.scripts.lines.keepApart(r.name)
+		r.end(errNotPlain)
+	}
 	return call, ok
 }
 

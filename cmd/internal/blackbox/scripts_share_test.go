@@ -99,3 +99,17 @@ func TestScriptsOnOneKey(t *testing.T) {
 		t.Errorf("%d of %d updates are there, and %d were published", n, clients*rounds, len(heard))
 	}
 }
+
+// A script that follows a slow one in a pipeline finds the clock as that has left it.
+func TestScriptAfterSlowOne(t *testing.T) {
+	t.Parallel()
+	client := redis.NewClient(startCluster(t, 1).n(1).options())
+	defer client.Close()
+	const now = "local function now() local t = redis.call('TIME') return t[1] * 1e6 + t[2] end "
+	p := client.Pipeline()
+	slow := p.Eval(t.Context(), now+"local began = now() repeat for i = 1, 1e4 do end until now() > began + 2e5 return now()", []string{"k"})
+	next := p.Eval(t.Context(), now+"return now()", []string{"k"})
+	if _, err := p.Exec(t.Context()); err != nil || next.Val().(int64) < slow.Val().(int64) {
+		t.Errorf("the first one ends at %v µs, and the second one runs at %v: %v", slow.Val(), next.Val(), err)
+	}
+}
