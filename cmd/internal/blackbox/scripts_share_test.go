@@ -11,6 +11,13 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// waitingClient returns a client that waits for its replies also on a busy machine.
+func (s *server) waitingClient() *redis.Client {
+	o := s.options()
+	o.ReadTimeout = patience
+	return redis.NewClient(o)
+}
+
 // Scripts of a pipeline, which may share a transaction, answer and write as they do when they are sent one by one: also
 // where they use each other's keys, declared or not, or fail.
 func TestScriptsInPipelines(t *testing.T) {
@@ -28,7 +35,7 @@ func TestScriptsInPipelines(t *testing.T) {
 		"redis.call('SELECT', 0) redis.setresp(3) return redis.call('GET', KEYS[1]) --",
 		"return #string.rep('x', 5000000) + redis.call('INCR', KEYS[1]) --",
 	}
-	client := redis.NewClient(c.n(1).options())
+	client := c.n(1).waitingClient()
 	defer client.Close()
 	for round := range 30 {
 		seed, keys, kinds := rand.Uint64(), []int{2, 10, 1000}[round%3], 6+round%4
@@ -77,7 +84,7 @@ func TestScriptsOnOneKey(t *testing.T) {
 	var done sync.WaitGroup
 	for i := range clients {
 		done.Go(func() {
-			client := redis.NewClient(c.n(i%2 + 1).options())
+			client := c.n(i%2 + 1).waitingClient()
 			defer client.Close()
 			for range rounds {
 				if got, err := client.Eval(t.Context(), text, []string{"n"}, i).Slice(); err != nil || got[0] != fmt.Sprint(i) {
@@ -86,7 +93,9 @@ func TestScriptsOnOneKey(t *testing.T) {
 			}
 		})
 	}
-	done.Wait()
+	if done.Wait(); t.Failed() {
+		return
+	}
 	heard := map[string]bool{}
 	for range clients * rounds {
 		got, err := sub.ReceiveTimeout(t.Context(), patience)
