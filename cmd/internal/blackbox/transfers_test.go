@@ -109,7 +109,7 @@ func (c *cluster) moveElements(ctx context.Context) (made []int) {
 		client := redis.NewClient(c.n(n%3 + 1).options())
 		if client.RPush(ctx, fmt.Sprint("l", n), "e").Err() == nil && client.SAdd(ctx, fmt.Sprint("s", n), "e").Err() == nil {
 			made = append(made, n)
-			client.RPopLPush(ctx, fmt.Sprint("l", n), fmt.Sprint("m", n))
+			client.LMove(ctx, fmt.Sprint("l", n), fmt.Sprint("m", n), "RIGHT", "LEFT")
 			client.SMove(ctx, fmt.Sprint("s", n), fmt.Sprint("t", n), "e")
 		}
 		client.Close()
