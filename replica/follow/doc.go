@@ -18,7 +18,7 @@
 //
 // # What may go wrong
 //
-//   - An answer is lost, or a follower does not answer for [answerWithin]: the member goes on, and forgets the follower. It
+//   - An answer is lost, or a follower does not answer for [answerWithin]: the member goes on, and tells it only events. It
 //     answers the next beat with another number. Then the follower has its clients forget everything.
 //   - A member does not answer, has started again, or is new: likewise. Until it answers again, it may take writes that are
 //     not reported. What clients read meanwhile they forget when it is back.

@@ -102,11 +102,11 @@ func (f *Follow) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		wants := f.opts.Wants()
+		f.turn <- struct{}{}
+		wants := f.opts.Wants() // only now: else this might take back what Begin has just asked for
 		if wants.Changes {
 			idle = 0
 		}
-		f.turn <- struct{}{}
 		if now := f.follows.Load(); wants != (wire.Follow{}) || *now != wants {
 			wants.Changes = wants.Changes || now.Changes && (idle < idleBeats || !f.stopChanges())
 			f.ask(wants)

@@ -24,7 +24,7 @@ type node struct {
 	net   *network
 	name  string
 	wants wire.Follow
-	heard []string // keys, and "all"
+	heard []string // keys, names of events, and "all"
 	fn    func(*wire.News) (heard <-chan struct{})
 }
 
@@ -69,6 +69,9 @@ func start(names ...string) (*network, func()) {
 					}
 					for _, c := range news.Changes {
 						n.heard = append(n.heard, string(c.Key.Key))
+					}
+					for _, e := range news.Events {
+						n.heard = append(n.heard, e.Name)
 					}
 				})
 			},
@@ -166,5 +169,22 @@ func TestOnlyNewsLost(t *testing.T) {
 		synctest.Wait()
 		time.Sleep(10 * time.Millisecond)
 		a.hears(t, "one lost message", "all")
+	})
+}
+
+// A node that was late with one answer misses no later event.
+func TestEventsAfterLateAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, stop := start("a", "b")
+		defer stop()
+		a, b := net.nodes["a"], net.nodes["b"]
+		a.set(func() { a.wants = wire.Follow{Changes: true, Events: 1} })
+		a.Begin(a.wants)
+		a.set(func() { net.lost["a"] = true })
+		b.store("k")
+		a.set(func() { net.lost["a"] = false })
+		b.Report(&wire.News{Events: []wire.Event{{Class: 1, Name: "set"}}})
+		time.Sleep(10 * time.Millisecond)
+		a.hears(t, "an event", "set")
 	})
 }

@@ -38,8 +38,8 @@ func (f *Follow) Report(n *wire.News) (heard <-chan struct{}) {
 		case relies:
 			w.begin()
 			f.send(to, wire.AppendNews(nil, &some), w.answered)
-		default:
-			f.send(to, wire.AppendNews(nil, &some), func() {})
+		default: // nobody waits for events, so they may be late
+			f.opts.Peers.Call(to.name, peer.Foreground, wire.KindNews, wire.AppendNews(nil, &some), time.Now().Add(lease), func(peer.Reply) {})
 		}
 	}
 	if w.done == nil {
@@ -49,14 +49,27 @@ func (f *Follow) Report(n *wire.News) (heard <-chan struct{}) {
 	return w.done
 }
 
-// send sends news to another node. If they may be lost, that node follows no longer, and finds out.
+// send sends changes to another node. If they may be lost, that node is told no further ones, and finds out.
 func (f *Follow) send(to *follower, body []byte, answered func()) {
 	f.opts.Peers.Call(to.name, peer.Foreground, wire.KindNews, body, time.Now().Add(answerWithin), func(r peer.Reply) {
 		if r.Err != nil {
-			f.forget(func(one *follower) bool { return one.number == to.number })
+			f.giveUp(to)
 		}
 		answered()
 	})
+}
+
+// giveUp has a follower get only events from now on, under another number.
+func (f *Follow) giveUp(on *follower) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := slices.Clone(*f.followers.Load())
+	if at := slices.IndexFunc(all, func(one *follower) bool { return one.number == on.number }); at >= 0 {
+		next := &follower{name: on.name, number: rand.Uint64() | 1, wants: wire.Follow{Events: all[at].wants.Events}}
+		next.last.Store(all[at].last.Load())
+		all[at] = next
+		f.replace(all)
+	}
 }
 
 // waiting is a report that not all have answered.
