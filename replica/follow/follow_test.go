@@ -149,9 +149,11 @@ func TestFollow(t *testing.T) {
 
 		a.set(func() { a.wants.Changes = false })
 		time.Sleep(time.Minute)
-		if b.fn != nil || a.fn != nil {
-			t.Error("nobody needs to hear of anything, and they go on telling")
-		}
+		a.set(func() {
+			if b.fn != nil || a.fn != nil {
+				t.Error("nobody needs to hear of anything, and they go on telling")
+			}
+		})
 		a.hears(t, "the end")
 	})
 }
