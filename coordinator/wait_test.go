@@ -107,6 +107,35 @@ func TestWaitInLine(t *testing.T) {
 	})
 }
 
+// A client that waits to read a stream is called when the key's leader has an entry. It gets that, although no other owner has
+// it yet.
+func TestWaitForEntryOnItsWay(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		do := r.client()
+		r.setFate(func(_, _ string, kind uint8) (f fate) {
+			if kind == wire.KindApply {
+				f.delay = 20 * time.Millisecond
+			}
+			return f
+		})
+		for _, key := range []string{"a", "b", "c", "d", "e", "f"} {
+			var all []*waiting
+			for _, name := range r.names {
+				all = append(all, r.wait(r.nodes[name], "XREAD BLOCK 0 STREAMS "+key+" 0"))
+			}
+			time.Sleep(time.Second)
+			do(r.nodes["n1"], "XADD "+key+" 1-1 f v")
+			time.Sleep(time.Second)
+			synctest.Wait()
+			for i, c := range all {
+				if c.leave(); !strings.Contains(c.got, "1-1") {
+					t.Errorf("of %s, the client at %s has got %q", key, r.names[i], c.got)
+				}
+			}
+		}
+	})
+}
+
 // A client that has waited long enough is in nobody's way, from its reply on.
 func TestWaitNoLonger(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {

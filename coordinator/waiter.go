@@ -136,6 +136,8 @@ func (w *Waiter) read(ctx context.Context, p *Pipeline, called []int) (reply com
 			return reply, true, err
 		}
 	} else {
+		p.atLeaders = true // a leader calls once for each change, and may be the only node that has it yet
+		defer func() { p.atLeaders = false }()
 		for _, i := range called {
 			t := &w.tries[i]
 			reply, err = w.look(ctx, p, t.Words)
