@@ -63,14 +63,16 @@ layers: ## Check that arrows between packages point down
 # -short leaves out what is for test-long. It would also make four of five checks of
 # each law, which are quick: hence 500 for 100.
 SHORT := RAPID_CHECKS=500 go test -short -vet=off
+# Compilers and tests make much garbage and keep little: to collect it less often saves time.
+ROOMY := GOGC=400 GOMEMLIMIT=2GiB
 
 .PHONY: units
 units: ## Every package by itself, and beside them whole clusters in one process, with faults
-	$(SHORT) -timeout 20m $$(go list ./... | grep -v -e /layers$$ -e /blackbox$$)
+	$(ROOMY) $(SHORT) -timeout 20m $$(go list ./... | grep -v -e /layers$$ -e /blackbox$$)
 
 .PHONY: sim
 sim: ## The whole clusters in one process alone
-	$(SHORT) -timeout 20m ./cmd/internal/sim
+	$(ROOMY) $(SHORT) -timeout 20m ./cmd/internal/sim
 
 .PHONY: blackbox
 blackbox: deps ## Real processes and clients
