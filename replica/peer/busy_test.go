@@ -105,7 +105,8 @@ func TestSilentPeerIsGivenUp(t *testing.T) {
 	const suspect, idle = 500 * time.Millisecond, time.Second
 	for _, c := range []struct{ took, after time.Duration }{
 		{time.Millisecond, suspect},
-		{200 * time.Millisecond, suspect + 200*time.Millisecond},
+		{60 * time.Millisecond, suspect}, // a machine with other work is no reason to be late
+		{160 * time.Millisecond, 800 * time.Millisecond},
 		{2 * time.Second, idle},
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -120,14 +121,43 @@ func TestSilentPeerIsGivenUp(t *testing.T) {
 			n.freeze()
 			began := time.Now()
 			o := <-start(t, a, "b", "x", 400)
-			if took := o.at.Sub(began); o.err != ErrTimeout || took < c.after || took > c.after+3*sweepEvery {
+			if took := o.at.Sub(began); o.err != ErrTimeout || took < c.after || took > c.after+sweepEvery {
 				t.Errorf("answers took %v: %v after %v", c.took, o.err, took)
 			}
 		})
 	}
 }
 
-// Also if it was frozen lately: that does not make it a slow one.
+// A call ends at its deadline also if the peer has answered another one before it fell silent,
+// and was asked again later.
+func TestPeerThatFallsSilentIsGivenUpInTime(t *testing.T) {
+	const deadline = 500 // ms
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		a, _ := n.pair(t, nil, func(r *Request) {
+			if string(r.Body) == "answered" {
+				time.AfterFunc(60*time.Millisecond, func() { r.Reply(nil) })
+			}
+		}, func(o *Options) {
+			o.Patience = func(uint8) Patience {
+				return Patience{Most: 6 * time.Second, Idle: time.Second, Suspect: 400 * time.Millisecond}
+			}
+		})
+		began := time.Now()
+		stuck := start(t, a, "b", "x", deadline)
+		if o := <-start(t, a, "b", "answered", deadline); o.err != nil {
+			t.Fatal(o.err)
+		}
+		n.freeze()
+		time.Sleep(90 * time.Millisecond)
+		start(t, a, "b", "x", deadline)
+		if o := <-stuck; o.err != ErrTimeout || o.at.Sub(began) > deadline*time.Millisecond+sweepEvery {
+			t.Errorf("%v after %v", o.err, o.at.Sub(began))
+		}
+	})
+}
+
+// A peer is also given up if it was frozen lately: that does not make it a slow one.
 func TestPeerThatWasFrozenIsGivenUp(t *testing.T) {
 	const suspect, idle = 500 * time.Millisecond, time.Second
 	synctest.Test(t, func(t *testing.T) {

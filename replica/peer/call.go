@@ -189,6 +189,9 @@ func (l *link) look(tick int64) {
 	}
 }
 
+// slowerBy is how many times as long as its usual answer a peer may be silent that has much to do.
+const slowerBy = 5
+
 // busy returns how much longer to wait for a call at its deadline. The wait ends when the
 // peer has had this call for long without answering any of its kind, or says that its disk
 // hangs. A suspected peer gets no new requests, but is still waited for: it may only be
@@ -201,13 +204,13 @@ func (l *link) busy(c *call, now int64) int64 {
 	}
 	kind := c.kind % latencyKinds
 	if p.Suspect > 0 && l.suspect.Load() {
-		most := min(int64(p.Suspect)+l.work.took[kind], int64(p.Idle))
-		return max(0, most-(now-max(l.heard.Load(), l.asked.Load())))
+		most := min(max(int64(p.Suspect), slowerBy*l.work.took[kind]), int64(p.Idle))
+		return max(0, most-(now-max(l.heard.Load(), min(l.asked.Load(), c.sent))))
 	}
 	quiet := min(now-c.sent, l.work.now-l.work.at[kind])
 	more := max(0, int64(p.Idle)+4*l.silence.usual-quiet)
 	if p.Suspect > 0 {
-		more = min(more, int64(pingAfter)) // it may be suspected by then
+		more = min(more, int64(sweepEvery)) // it may be suspected by then
 	}
 	return more
 }

@@ -86,6 +86,9 @@ const (
 	// not as down. A sync may take long on a disk with much to write, and incoming tables
 	// delay writes.
 	BusyDisk = time.Second
+	// silentNode is how long a node that runs commands for this one may not be heard at all. It is well below
+	// the default timeout: a node that answers others for a moment, and is then lost, must not make a client wait for longer.
+	silentNode = 400 * time.Millisecond
 )
 
 // Patience returns how long a node waits for requests of a kind to other nodes, although
@@ -95,7 +98,7 @@ func Patience(kind uint8) peer.Patience {
 	case KindApply, KindHint, KindRead, KindThrough:
 		return peer.Patience{Most: MaxBusy, Idle: BusyDisk}
 	case KindExec: // other owners can run the commands that come next
-		return peer.Patience{Most: MaxPassedOn, Idle: BusyDisk, Suspect: BusyDisk / 2}
+		return peer.Patience{Most: MaxPassedOn, Idle: BusyDisk, Suspect: silentNode}
 	}
 	return peer.Patience{}
 }
