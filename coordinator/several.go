@@ -17,6 +17,7 @@ const maxAgain = 100
 
 const (
 	errCreated = command.Fault("ERR another client created the key at the same time, again and again: nothing was done")
+	errTaken   = command.Fault("ERR other clients took each element at the same time, again and again: nothing was done")
 	errPartly  = command.Fault("UNCERTAIN only a part of the command is known to be done: its keys are in several hash slots, and too few nodes answered")
 )
 
@@ -142,36 +143,45 @@ func mayMove(found []command.Reply, err error) (bool, error) {
 // passElement is LMOVE and its like.
 func (p *Pipeline) passElement(ctx context.Context, cmd *command.Command, words command.Words) (value command.Reply, err error) {
 	src, dst, ticket := words.Args[1], words.Args[2], words.Args[len(words.Args)-1]
-	from, to := command.EndsOf(words.Args)
-	pop, push, index := "rpop", "rpush", "-1"
-	if command.Is(from, "LEFT") {
-		pop, index = "lpop", "0"
-	}
-	if command.Is(to, "LEFT") {
-		push = "lpush"
-	}
-	found, err := p.ask(ctx, true, []command.Words{on(words, "llen", src), on(words, "lindex", src, []byte(index)), on(words, "llen", dst)})
-	if moves, err := mayMove(found, err); !moves {
-		return value, err
-	}
-	switch {
-	case cmd.Waits() && len(ticket) > 0: // the first elements may be for clients that came earlier
-		if value, err = p.askOne(ctx, on(words, "b"+pop, src, ticket)); len(value.List()) == 0 {
-			return command.Reply{}, err
-		}
-		value = value.List()[0].List()[1]
-	case p.trial == nil:
-		if value, err = p.askOne(ctx, on(words, pop, src)); value.IsNull() {
+	fromWord, toWord := command.EndsOf(words.Args)
+	from, to := endOf(fromWord), endOf(toWord)
+	for range maxAgain {
+		found, err := p.ask(ctx, true, []command.Words{on(words, "llen", src), on(words, "lindex", src, from.index), on(words, "llen", dst)})
+		if moves, err := mayMove(found, err); !moves {
 			return value, err
 		}
-	default:
-		_, err = p.askAll(ctx, on(words, pop, src), on(words, push, dst, found[1].Bytes()))
-		return found[1], err
+		switch value := found[1]; {
+		case p.trial == nil:
+			if moved, err := p.moveElement(ctx, words, from, to, value.Bytes()); moved || err != nil {
+				return value, err
+			}
+		case cmd.Waits() && len(ticket) > 0: // the first elements may be for clients that came earlier
+			if value, err = p.askOne(ctx, on(words, "b"+from.pop, src, ticket)); len(value.List()) == 0 {
+				return command.Reply{}, err
+			}
+			value = value.List()[0].List()[1]
+			_, err = p.askAll(ctx, on(words, to.push, dst, value.Bytes()))
+			return value, err
+		default:
+			_, err = p.askAll(ctx, on(words, from.pop, src), on(words, to.push, dst, value.Bytes()))
+			return value, err
+		}
 	}
-	if _, err = p.askAll(ctx, on(words, push, dst, value.Bytes())); err != nil && p.trial == nil {
-		err = errPartly
+	return value, errTaken
+}
+
+// listEnd has the words by which commands name one end of a list.
+type listEnd struct {
+	pop, push string
+	index     []byte // of the element there
+	nearest   []byte // for LREM: one element, from there
+}
+
+func endOf(word []byte) listEnd {
+	if command.Is(word, "LEFT") {
+		return listEnd{"lpop", "lpush", []byte("0"), []byte("1")}
 	}
-	return value, err
+	return listEnd{"rpop", "rpush", []byte("-1"), []byte("-1")}
 }
 
 // popFirst is LMPOP and ZMPOP: one key after the other, until one has elements.
