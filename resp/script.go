@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/resp/lua"
@@ -42,6 +43,7 @@ type job struct {
 	slots      []uint16 // of keys
 	readOnly   bool
 	proto      int
+	seemsSlow  bool // in a transaction that it has shared
 
 	reply []byte
 	after [][][]byte // commands that it leaves for when it has taken effect
@@ -56,8 +58,9 @@ type scriptRun struct {
 	ctx     context.Context
 	end     context.CancelCauseFunc // of ctx
 	running *running
-	failed  error    // why it cannot go on
-	reached []uint16 // on the cluster view: the slot of the last key that it has declared or used, if any
+	failed  error         // why it cannot go on
+	took    time.Duration // for itself: see quickFor
+	reached uint16        // on the cluster view: the slot of the last key that it has declared or used, plus 1
 }
 
 // scriptRow returns the row of a command that runs the program that find returns.
@@ -136,7 +139,11 @@ func (b *batch) runScript(j *job) any {
 		run := &scriptRun{job: j, s: b.s, b: b, running: now}
 		run.ctx, run.end = context.WithCancelCause(ctx)
 		defer run.end(nil)
+		began := time.Now()
 		j.reply, err = j.run(run.ctx, b.s.scripts.engine, run)
+		if run.took += time.Since(began); j.seemsSlow && run.took > quickFor {
+			run.wasSlow()
+		}
 		b.ss.use(db)
 		b.proto = j.proto
 		return cmp.Or(run.failed, err)
@@ -187,7 +194,9 @@ func (r *scriptRun) Do(proto int, args [][]byte) []byte {
 	if b.ss.tracks {
 		b.noteReads(row, args)
 	}
+	asked := time.Now()
 	steps, err := b.tryAll(&transaction{commands: []queuedCommand{{row, args}}}, nil)
+	r.took += callTime - time.Since(asked)
 	if err != nil {
 		r.failed = err
 		r.end(err)
@@ -240,18 +249,18 @@ func (r *scriptRun) mayReach(row *row, args [][]byte) error {
 		return nil
 	}
 	oneSlot := r.Declared && !r.Has("allow-cross-slot-keys")
-	if r.reached == nil && len(r.slots) > 0 { // this view lets only keys of one slot be declared
-		r.reached = []uint16{r.slots[0]}
+	if r.reached == 0 && len(r.slots) > 0 { // this view lets only keys of one slot be declared
+		r.reached = r.slots[0] + 1
 	}
 	for at := range row.each(args) {
 		slot := ring.Slot(args[at])
 		switch {
 		case !r.s.opts.Cluster.Owns(slot):
 			return fault("ERR Script attempted to access a non local key in a cluster node")
-		case oneSlot && len(r.reached) > 0 && r.reached[0] != slot:
+		case oneSlot && r.reached > 0 && r.reached != slot+1:
 			return fault("ERR Script attempted to access keys that do not hash to the same slot")
 		}
-		r.reached = append(r.reached[:0], slot)
+		r.reached = slot + 1
 	}
 	return nil
 }

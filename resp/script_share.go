@@ -27,6 +27,8 @@ const (
 	// it, so what they see of the clock may be so much too early.
 	quickFor = 25 * time.Millisecond
 	callTime = 250 * time.Microsecond
+	// surelySlow is too long to be blamed on the machine.
+	surelySlow = shareFor / 2
 )
 
 var errNotPlain = errors.New("this script cannot share a transaction")
@@ -57,8 +59,7 @@ type sharedRun struct {
 	next  func() (queuedCommand, bool)
 	stop  func()
 	yield func(queuedCommand) bool
-	got   []byte        // the reply to its last call
-	took  time.Duration // see quickFor
+	got   []byte // the reply to its last call
 	over  bool
 	slot  uint16 // of its last key, plus 1
 	spans bool   // it has used several slots
@@ -147,10 +148,19 @@ func (s *sharing) nextCall(i int) (call queuedCommand, ok bool) {
 	began := time.Now()
 	call, ok = r.next()
 	if r.over, r.took = !ok, r.took+time.Since(began)+callTime; r.took > quickFor {
-		r.s.scripts.lines.keepApart(r.name)
+		r.wasSlow()
 		r.end(errNotPlain)
 	}
 	return call, ok
+}
+
+// wasSlow notes that a run has taken more than quickFor. On a busy machine any script is held up now and then, so that alone
+// does not keep it apart from others: the same job has to be slow once more, when it runs by itself.
+func (r *scriptRun) wasSlow() {
+	if r.seemsSlow || r.took > surelySlow {
+		r.s.scripts.lines.keepApart(r.name)
+	}
+	r.seemsSlow = true
 }
 
 // waits reports whether the i-th script has to wait for the end of an earlier one.

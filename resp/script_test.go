@@ -39,3 +39,28 @@ func TestWhoRunsScript(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+// A script that the machine has held up once goes on sharing transactions. One that is slow by itself does not.
+func TestOnlySlowScriptsAreKeptApart(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		text   string
+		shares bool
+	}{
+		{"return redis.call('GET', 'k')", true},
+		{"for i = 1, 200 do redis.call('GET', 'k') end", false},
+	} {
+		n := newFake(t, 1, Options{}).nodes[0]
+		script, err := n.server.scripts.compile(c.text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		heldUp := scriptRun{job: &job{program: program{name: script.SHA}}, s: n.server, took: 2 * quickFor}
+		heldUp.wasSlow()
+		eval := [][]byte{[]byte("EVAL"), []byte(c.text), []byte("0")}
+		replies := n.do(n.client(), eval, eval)
+		if got := n.server.scripts.lines.mayShare(script.SHA); got != c.shares {
+			t.Errorf("%s has answered %q, and may share: %v", c.text, replies, got)
+		}
+	}
+}
