@@ -1,9 +1,6 @@
 package antientropy
 
 import (
-	"bytes"
-	"cmp"
-
 	"github.com/dynaring/dynaring/replica/tree"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -85,7 +82,7 @@ func differing(dst []wire.Key, mine, theirs *listing) []wire.Key {
 		case theirs.ended():
 			order = -1
 		default:
-			order = compareKeys(&mine.items[0].Key, &theirs.items[0].Key)
+			order = wire.CompareKeys(mine.items[0].Key, theirs.items[0].Key)
 		}
 		switch {
 		case order < 0:
@@ -100,9 +97,4 @@ func differing(dst []wire.Key, mine, theirs *listing) []wire.Key {
 		}
 	}
 	return dst
-}
-
-// compareKeys orders cells as their rows are ordered: database 0 comes last in its slot.
-func compareKeys(a, b *wire.Key) int {
-	return cmp.Or(cmp.Compare(a.Slot, b.Slot), cmp.Compare(a.DB-1, b.DB-1), bytes.Compare(a.Key, b.Key))
 }

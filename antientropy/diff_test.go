@@ -62,7 +62,7 @@ func TestKeysAreOrderedAsRows(t *testing.T) {
 	row := func(k wire.Key) []byte { return storage.AppendRow(nil, k.Slot, k.DB, k.Key) }
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := key.Draw(t, "a"), key.Draw(t, "b")
-		if got, want := compareKeys(&a, &b), bytes.Compare(row(a), row(b)); got != want {
+		if got, want := wire.CompareKeys(a, b), bytes.Compare(row(a), row(b)); got != want {
 			t.Fatalf("%v and %v: %d, their rows %d", a, b, got, want)
 		}
 	})

@@ -50,6 +50,8 @@ type Trial interface {
 	Drop()
 	// Slots returns all slots that it has asked for.
 	Slots() []uint16
+	// Written returns the keys of a slot that it has written to, some of them several times. They are not to be changed.
+	Written(slot uint16) []wire.Key
 }
 
 // transaction is a Trial.
@@ -64,6 +66,7 @@ type transaction struct {
 	grows   bool      // it needs more space than it frees
 	uses    []Use
 	leases  *leases
+	failed  error // why a Try has failed; a script may have caught that, and gone on
 	met     int64 // leading.met when it began
 }
 
@@ -89,7 +92,9 @@ type leader struct {
 	lends   bool
 	n       uint64 // how many times it has tried commands
 	made    []wire.KeyedCell
-	counted int // how many of made are in the transaction's size
+	counted int                   // how many of made are in the transaction's size
+	listed  int                   // how many are in written: few transactions ask for that
+	written map[uint16][]wire.Key // their keys, by slot
 
 	// Of one Try.
 	of    []int // its commands
@@ -111,7 +116,29 @@ func (t *transaction) Slots() (all []uint16) {
 	return all
 }
 
+func (t *transaction) Written(slot uint16) []wire.Key {
+	l := t.of[slot]
+	if l == nil {
+		return nil
+	}
+	if l.written == nil {
+		l.written = map[uint16][]wire.Key{}
+	}
+	for ; l.listed < len(l.made); l.listed++ {
+		k := l.made[l.listed].Key
+		l.written[k.Slot] = append(l.written[k.Slot], k)
+	}
+	return l.written[slot]
+}
+
 func (t *transaction) Try(ctx context.Context, x *Exec) error {
+	if t.failed == nil {
+		t.failed = t.try(ctx, x)
+	}
+	return t.failed
+}
+
+func (t *transaction) try(ctx context.Context, x *Exec) error {
 	t.grows, t.uses = t.grows || x.Grows, append(t.uses, x.Uses...)
 	if err := t.divide(x); err != nil {
 		return err
@@ -241,8 +268,8 @@ func (t *transaction) Decide(ctx context.Context, bySlot bool) (err error) {
 		r.Cells = append(r.Cells, l.made...)
 	}
 	switch {
-	case t.size > t.c.opts.Whole:
-		return ErrNotWhole
+	case t.failed != nil:
+		return t.failed
 	case len(r.Cells) == 0:
 		t.Drop()
 		return nil

@@ -344,3 +344,35 @@ func TestOldStepComesAgain(t *testing.T) {
 		}
 	})
 }
+
+// A script may catch the error of a command that could not be tried. Its transaction begins again all the same.
+func TestCaughtFailureIsNotDecided(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		do, n := r.client(), r.nodes["n1"]
+		table, err := command.NewTable()
+		if err != nil {
+			t.Fatal(err)
+		}
+		incr := func(after time.Duration, keys ...string) {
+			p := Pipeline{Quorums: n.Coordinator, World: r.world(n, table), Proto: command.RESP2}
+			err := p.Whole(t.Context(), Terms{}, func() error {
+				for _, k := range keys {
+					_, _ = p.Ask(t.Context(), on(command.Words{}, "incr", []byte(k)))
+				}
+				time.Sleep(after)
+				return nil
+			})
+			if err != nil {
+				t.Error(err)
+			}
+		}
+		var other sync.WaitGroup
+		other.Go(func() { incr(300*time.Millisecond, "b") })
+		time.Sleep(100 * time.Millisecond)
+		incr(0, "a", "b")
+		other.Wait()
+		if got := do(n, "GET a") + " " + do(n, "GET b"); got != "$1 1 $1 2" {
+			t.Errorf("the keys are %s", got)
+		}
+	})
+}

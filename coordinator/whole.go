@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
 )
 
 // This file is how a pipeline uses transactions over several slots (transact.go).
@@ -45,6 +46,16 @@ func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) erro
 
 // IsTrial reports whether the calls are a part of a transaction that is not decided yet.
 func (p *Pipeline) IsTrial() bool { return p.trial != nil }
+
+// Written returns the keys in some slots that this transaction has written to, sorted; none if there is no transaction.
+func (p *Pipeline) Written(dbs wire.DBs, first, last uint16) (keys []wire.Key) {
+	for slot := first; p.trial != nil && slot <= last; slot++ {
+		keys = append(keys, p.trial.Written(slot)...)
+	}
+	keys = slices.DeleteFunc(keys, func(k wire.Key) bool { return !dbs.Has(k.DB) })
+	slices.SortFunc(keys, wire.CompareKeys)
+	return slices.CompactFunc(keys, func(k, l wire.Key) bool { return wire.CompareKeys(k, l) == 0 })
+}
 
 // try has the calls tried out, as a part of a transaction.
 func (p *Pipeline) try(ctx context.Context) {

@@ -24,7 +24,10 @@ func (b *batch) flushKeys(args [][]byte, dbs wire.DBs) any {
 	if mine := b.mine(); mine == nil || len(mine) > 0 {
 		b.allChange(wire.Readers) // so they are not told of each key
 		b.wipes = true
-		err := b.s.opts.Backend.Sweep(b.ctx, dbs, mine, b.wipe)
+		_, err := b.askIn(onEach("del", b.written(dbs))...)
+		if err == nil {
+			err = b.s.opts.Backend.Sweep(b.ctx, dbs, mine, b.wipe)
+		}
 		b.wipes = false
 		if b.allChange(wire.Listeners); err != nil {
 			return err

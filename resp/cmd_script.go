@@ -17,7 +17,7 @@ const (
 	errNoDebugger = fault("ERR there is no debugger for scripts here: try them with redis-server's, as they run there in the same way")
 	errFlushMode  = fault("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	partlyLong    = "one that takes more than a minute is ended, and nothing of it is kept"
-	partlyScripts = "a script that takes more than a minute is ended, and nothing of it is kept; commands on all keys, such as KEYS and FLUSHDB, do not see what the script itself, or its MULTI, has written; what PUBLISH answers in a script does not count patterns, and at other nodes those who had subscribed up to a second ago; mistakes in Lua's syntax are told in other words"
+	partlyScripts = "a script that takes more than a minute is ended, and nothing of it is kept; what PUBLISH answers in a script does not count patterns, and at other nodes those who had subscribed up to a second ago; mistakes in Lua's syntax are told in other words"
 	partlySyntax  = "mistakes in Lua's syntax are told in other words"
 	partlyKill    = "if several are busy, on whichever nodes, all of them are ended"
 )

@@ -33,7 +33,11 @@ func dbSize(b *batch, _ [][]byte) any {
 	if err != nil {
 		return err
 	}
-	return int64(k.Live)
+	added, err := b.addedKeys()
+	if err != nil {
+		return err
+	}
+	return int64(k.Live) + added
 }
 
 // waitTimeout checks the timeout of WAIT, which has no effect: WAIT never has to wait,

@@ -17,7 +17,8 @@
 //	special.go  extra steps for subscribers, monitors and CLIENT PAUSE
 //	blocked.go  clients that wait for a key, with the commands behind that
 //	caching.go  clients that cache what they read, and what these have to forget
-//	script.go   runs a script as a transaction; script_line.go finds those that share one (script_share.go)
+//	script.go   runs a script as a transaction; script_line.go finds those that share one (script_share.go);
+//	            script_keys.go shows KEYS and its like what the script has written
 //	slots.go    the cluster view: who leads and who owns a slot, when a client is redirected
 //	cmd_*.go    handlers of the commands that are not on single keys; target.go is the other server
 //	            that MIGRATE gives keys to

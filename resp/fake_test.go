@@ -265,6 +265,7 @@ func (t fakeTrial) Try(ctx context.Context, x *coordinator.Exec) error {
 }
 
 func (fakeTrial) Decide(context.Context, bool) error { return nil }
+func (fakeTrial) Written(uint16) []wire.Key          { return nil }
 func (fakeTrial) Drop()                              {}
 
 func (n *fakeNode) Local(key wire.Key) (*version.Cell, error) {

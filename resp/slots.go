@@ -275,7 +275,7 @@ func (b *batch) mine() []ring.Range {
 func (b *batch) scanPage(at Position, limit int) (coordinator.KeyPage, error) {
 	mine := b.mine()
 	if mine == nil {
-		return b.s.opts.Backend.ScanPage(b.ctx, b.ss.db, at, slots-1, limit)
+		return b.pageUpTo(at, slots-1, limit)
 	}
 	for i, r := range mine {
 		if r.Hi < at.Slot {
@@ -284,11 +284,20 @@ func (b *batch) scanPage(at Position, limit int) (coordinator.KeyPage, error) {
 		if at.Slot < r.Lo {
 			at = Position{Slot: r.Lo}
 		}
-		page, err := b.s.opts.Backend.ScanPage(b.ctx, b.ss.db, at, r.Hi, limit)
+		page, err := b.pageUpTo(at, r.Hi, limit)
 		if page.Done && i+1 < len(mine) {
 			page.Done, page.Next = false, Position{Slot: mine[i+1].Lo}
 		}
 		return page, err
 	}
 	return coordinator.KeyPage{Done: true}, nil
+}
+
+// pageUpTo returns a page of keys that ends in slot last at the latest.
+func (b *batch) pageUpTo(at Position, last uint16, limit int) (coordinator.KeyPage, error) {
+	page, err := b.s.opts.Backend.ScanPage(b.ctx, b.ss.db, at, last, limit)
+	if err == nil {
+		err = b.withWritten(&page, at, last)
+	}
+	return page, err
 }

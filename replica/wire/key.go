@@ -1,6 +1,8 @@
 package wire
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -15,6 +17,11 @@ type Key struct {
 	Slot uint16 // of Key on the ring, in every database; it decides the lane
 	DB   uint8  // the database
 	Key  []byte
+}
+
+// CompareKeys orders keys as their rows are ordered: database 0 comes last in its slot.
+func CompareKeys(k, l Key) int {
+	return cmp.Or(cmp.Compare(k.Slot, l.Slot), cmp.Compare(k.DB-1, l.DB-1), bytes.Compare(k.Key, l.Key))
 }
 
 // KeyedCell is a cell and its place.

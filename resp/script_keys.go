@@ -1,0 +1,94 @@
+package resp
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file has commands on all keys, such as KEYS, see what their own script has written. They look at what is stored, and
+// that is nothing of a transaction before it ends. So they ask once more for each key that it has written.
+
+// onEach returns one command for each key.
+func onEach(name string, keys []wire.Key) []command.Words {
+	commands := make([]command.Words, len(keys))
+	for i, k := range keys {
+		commands[i] = command.Words{DB: k.DB, Args: [][]byte{[]byte(name), k.Key}}
+	}
+	return commands
+}
+
+// withWritten corrects a page of the stored keys, which begins at a position and ends in slot last at the latest.
+func (b *batch) withWritten(page *coordinator.KeyPage, at Position, last uint16) error {
+	if !page.Done {
+		last = page.Next.Slot
+	}
+	written := slices.DeleteFunc(b.work.Written(wire.OnlyDB(b.ss.db), at.Slot, last), func(k wire.Key) bool {
+		return !isBehind(k, at) || !page.Done && isBehind(k, page.Next)
+	})
+	if len(written) == 0 {
+		return nil
+	}
+	types, err := b.askIn(onEach("type", written)...)
+	if err != nil {
+		return err
+	}
+	var now coordinator.KeyPage
+	stored := 0 // keys of the page that are in now, or left out
+	keep := func(until int) {
+		now.Keys, now.Kinds = append(now.Keys, page.Keys[stored:until]...), append(now.Kinds, page.Kinds[stored:until]...)
+		stored = until
+	}
+	for i, k := range written {
+		before, found := slices.BinarySearchFunc(page.Keys, k, wire.CompareKeys)
+		if keep(before); found {
+			stored++
+		}
+		if kind, exists := version.KindNamed(string(types[i].Bytes())); exists {
+			now.Keys, now.Kinds = append(now.Keys, k), append(now.Kinds, kind)
+		}
+	}
+	keep(len(page.Keys))
+	page.Keys, page.Kinds = now.Keys, now.Kinds
+	return nil
+}
+
+// isBehind reports whether a scan from a position on comes to a key.
+func isBehind(k wire.Key, at Position) bool {
+	return k.Slot > at.Slot || k.Slot == at.Slot && bytes.Compare(storage.AppendRow(nil, k.Slot, k.DB, k.Key), at.After) > 0
+}
+
+// written returns those of the keys that the session sees which its transaction has written.
+func (b *batch) written(dbs wire.DBs) (keys []wire.Key) {
+	mine := b.mine()
+	if mine == nil {
+		return b.work.Written(dbs, 0, slots-1)
+	}
+	for _, r := range mine {
+		keys = append(keys, b.work.Written(dbs, r.Lo, r.Hi)...)
+	}
+	return keys
+}
+
+// addedKeys returns how many more keys the session's database has for its transaction than for everybody else.
+func (b *batch) addedKeys() (n int64, err error) {
+	exist := onEach("exists", b.written(wire.OnlyDB(b.ss.db)))
+	if len(exist) == 0 {
+		return 0, nil
+	}
+	now, err := b.askIn(exist...)
+	if err != nil {
+		return 0, err
+	}
+	others := coordinator.Pipeline{Quorums: b.work.Quorums, World: b.work.World, Proto: b.proto, R: b.ss.r}
+	before, err := others.Ask(b.ctx, exist...)
+	for i := range before {
+		n += now[i].Int() - before[i].Int()
+	}
+	return n, err
+}
