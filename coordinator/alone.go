@@ -131,7 +131,7 @@ func (c *Coordinator) lead(r *ring.Ring, slots []uint16, most time.Duration) (si
 			return 0, false
 		}
 		w := l.Want(who, slots, now.UnixMilli())
-		given, first := c.askForLead(r, &step{what: stepLead, slots: slices.Clone(slots), n: uint64(who.Since)})
+		given, first := c.askForLead(r, &step{what: stepLead, slots: slices.Clone(slots), mark: uint64(who.Since)})
 		if absent := l.absent.Load(); absent != nil {
 			first = false
 			for _, a := range *absent {
@@ -220,7 +220,7 @@ func (l *leading) miss(node string, pause time.Duration) {
 // giveLead answers another node that asks for the lead of slots: once it has it, or after a while that it has to wait.
 func (c *Coordinator) giveLead(node string, s *step, from answerer) {
 	say := func(state lend.State) { from.Reply((&stepAnswer{state: state}).append(nil, &s.exec)) }
-	drop := c.leading.Ask(alone.Who{Node: node, Since: int64(s.n)}, s.slots, time.Now().UnixMilli(), func() {
+	drop := c.leading.Ask(alone.Who{Node: node, Since: int64(s.mark)}, s.slots, time.Now().UnixMilli(), func() {
 		if c.leading.HasLed(s.slots) || c.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
 			say(lend.Lent)
 		} else {

@@ -94,7 +94,7 @@ var errWaits = errors.New("others come first")
 // ask has a leader carry out a step on the next of its commands, as many as fit into a message.
 func (t *transaction) ask(l *leader, what stepKind) (err error) {
 	now := time.Now()
-	s := &step{id: t.leases.id, what: what, n: l.n + 1, exec: l.exec, left: t.c.opts.Timeout}
+	s := &step{id: t.leases.id, what: what, mark: l.n + 1, exec: l.exec, left: t.c.opts.Timeout}
 	s.exec.Commands = l.exec.Commands[l.done:]
 	s.exec.Commands = s.exec.Commands[:InOneFrame(s.exec.Commands)]
 	if !l.lends || l.isNew {

@@ -337,7 +337,7 @@ func (c *Coordinator) serveStep(node string, body []byte, stale bool, from answe
 		return
 	}
 	if err == nil && !stale && s.what == stepStore { // at once: the parts of other slots come with it, and may share its batch
-		c.storeTurn(s.id, s.n, func(a stepAnswer) { from.Reply(a.append(nil, &s.exec)) })
+		c.storeTurn(s.id, s.mark, func(a stepAnswer) { from.Reply(a.append(nil, &s.exec)) })
 		return
 	}
 	t.mu.Lock()

@@ -145,7 +145,7 @@ func (c *Coordinator) eachLive(ctx context.Context, pages []wire.Page, w *walk) 
 	var reads []Read
 	var doubts []int // of reads: the indexes in cells
 	next = eachRow(pages, func(key wire.Key, copies []*version.Cell) {
-		cell := mergeCopies(copies)
+		cell := version.MergeAll(copies)
 		if len(copies) < len(pages) && cell.End() > w.live { // nodes of the last release send dead ones too
 			reads, doubts = append(reads, Read{Key: key, Part: version.Part{Head: true}}), append(doubts, len(cells))
 		}
@@ -329,12 +329,4 @@ func eachRow(pages []wire.Page, found func(key wire.Key, copies []*version.Cell)
 		found(key, copies)
 	}
 	return next
-}
-
-func mergeCopies(copies []*version.Cell) *version.Cell {
-	cell := copies[0]
-	for _, c := range copies[1:] {
-		cell = version.Merge(cell, c)
-	}
-	return cell
 }

@@ -99,7 +99,7 @@ func (s *spread) lead(t *transaction) {
 			continue
 		}
 		s.messages = append(s.messages, message{l.node, slotsOf(l.made), true, func(done func(error, []wire.Outdone)) {
-			store := &step{id: t.leases.id, what: stepStore, n: sumOf(l.made), left: s.most}
+			store := &step{id: t.leases.id, what: stepStore, mark: sumOf(l.made), left: s.most}
 			stored := func(a stepAnswer, err error) {
 				if err == nil && a.state != lend.Lent {
 					err = ErrAgain // its turn is over
@@ -107,7 +107,7 @@ func (s *spread) lead(t *transaction) {
 				done(err, nil)
 			}
 			if l.node == "" {
-				s.c.storeTurn(store.id, store.n, func(a stepAnswer) { stored(a, nil) })
+				s.c.storeTurn(store.id, store.mark, func(a stepAnswer) { stored(a, nil) })
 			} else {
 				s.c.sendStep(l.node, store, stored)
 			}

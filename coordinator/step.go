@@ -13,9 +13,11 @@ import (
 
 // step is what a transaction over several slots asks of a leader of some of them.
 type step struct {
-	id    wire.RecordID
-	what  stepKind
-	n     uint64   // of the step, from 1 on: its commands are carried out once, however often it comes; or since when a node wants the lead; or the sum of what is to be stored
+	id   wire.RecordID
+	what stepKind
+	// mark tells a step from an older one that comes once more. Steps with commands are counted from 1 on; stepStore has
+	// the sum of what is to be stored, stepLead the time since which the node wants the lead.
+	mark  uint64
 	slots []uint16 // that the transaction needs of this leader; none: those that it has
 	exec  Exec     // of commands on these slots; empty: there are none
 	left  time.Duration
@@ -61,7 +63,7 @@ type stepAnswer struct {
 var errBadStep = errors.New("malformed step of a transaction")
 
 func (s *step) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(append(append(dst, s.id[:]...), byte(s.what)), s.n)
+	dst = binary.AppendUvarint(append(append(dst, s.id[:]...), byte(s.what)), s.mark)
 	dst = binary.AppendUvarint(dst, uint64(len(s.slots)))
 	for _, slot := range s.slots {
 		dst = binary.LittleEndian.AppendUint16(dst, slot)
@@ -86,7 +88,7 @@ func decodeStep(b []byte) (*step, error) {
 	}
 	d := codec.Read(append([]byte(nil), b...))
 	copy(s.id[:], d.Take(len(s.id)))
-	s.what, s.n = stepKind(d.Byte()), d.Uint()
+	s.what, s.mark = stepKind(d.Byte()), d.Uint()
 	s.slots = make([]uint16, d.Count(2))
 	for i := range s.slots {
 		s.slots[i] = d.Uint16()

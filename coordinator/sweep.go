@@ -153,7 +153,7 @@ func (s *sweeper) owned(at Position, to uint16) (page sweepPage, err error) {
 	w := walk{dbs: s.dbs, to: to, all: true, left: func() int { return wire.MaxPage - len(page.cells) }}
 	w.found = func(key wire.Key, copies []*version.Cell) {
 		if slices.ContainsFunc(copies, s.alive) {
-			page.cells = append(page.cells, wire.KeyedCell{Key: key, Cell: mergeCopies(copies)})
+			page.cells = append(page.cells, wire.KeyedCell{Key: key, Cell: version.MergeAll(copies)})
 		}
 	}
 	page.next, page.done, err = s.c.walk(s.ctx, &w, at)

@@ -330,7 +330,7 @@ func TestOldStepComesAgain(t *testing.T) {
 		n := r.nodes["n1"]
 		for _, number := range []uint64{1, 2, 2, 1} {
 			x := Exec{Commands: []Command{{Slot: key("k").Slot, Class: RMW, Args: bytes.Fields([]byte("incr k")), Together: true}}}
-			n.takeStep("", &step{what: stepBegin, n: number, slots: []uint16{key("k").Slot}, exec: x, left: time.Second})
+			n.takeStep("", &step{what: stepBegin, mark: number, slots: []uint16{key("k").Slot}, exec: x, left: time.Second})
 		}
 		stored := make(chan stepAnswer, 1)
 		for _, sum := range []uint64{sumOf(nil), 0} {

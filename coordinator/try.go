@@ -14,10 +14,10 @@ import (
 
 // try tries the commands of a step that a node has sent.
 func (c *Coordinator) try(l *lent, node string, s *step) stepAnswer {
-	if l.tried != nil && l.tried.n > s.n { // an old message has come once more
+	if l.tried != nil && l.tried.mark > s.mark { // an old message has come once more
 		return stepAnswer{state: lend.Lost}
 	}
-	if l.tried != nil && l.tried.n == s.n { // the answer was lost
+	if l.tried != nil && l.tried.mark == s.mark { // the answer was lost
 		copy(s.exec.Commands, l.tried.exec.Commands)
 		return l.said
 	}

@@ -237,7 +237,7 @@ func (o *orderCheck) begin(row []byte) error {
 	if err != nil && !storage.IsDamagedRow(err) {
 		return err
 	}
-	o.cell, o.name = cell, bytes.Clone(row[:len(cell)+4])
+	o.cell, o.name = cell, bytes.Clone(row[:storage.FieldRowPrefix(cell)])
 	if err == nil && head.IsSortedSet() && bytes.Equal(o.name, listName(cell, head.Rows)) {
 		o.head = head
 	}

@@ -22,7 +22,7 @@ const kindField = 'e'
 // AppendFieldRow appends the row of a field to dst; cell is the row of its collection. Without a
 // place, it is the lower bound of all of them.
 func AppendFieldRow(dst, cell []byte, rows uint32, place []byte) []byte {
-	dst = append(append(slices.Grow(dst, len(cell)+4+len(place)), kindField), cell[1:]...)
+	dst = append(append(slices.Grow(dst, FieldRowPrefix(cell)+len(place)), kindField), cell[1:]...)
 	return append(binary.BigEndian.AppendUint32(dst, rows), place...)
 }
 

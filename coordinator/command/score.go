@@ -32,7 +32,7 @@ func appendScore(dst []byte, f float64) []byte {
 	case math.IsInf(f, -1):
 		return append(dst, "-inf"...)
 	}
-	if n, whole := version.Whole(f); whole && n != 0 { // the same digits, in a fifth of the time; 0 may have a sign
+	if n, whole := version.Whole(f); whole && n != 0 { // the same digits, with less work; 0 may have a sign
 		return strconv.AppendInt(dst, n, 10)
 	}
 	return strconv.AppendFloat(dst, f, 'g', 17, 64)

@@ -142,9 +142,10 @@ func MemberToken(k wire.Key, member []byte) string {
 
 // pairsOf answers the names and values in the field of a stream's entry.
 func pairsOf(value []byte) Reply {
-	var words []Reply
-	for _, word := range stream.DecodeEntry(value).Pairs() {
-		words = append(words, Bulk(word))
+	pairs := stream.DecodeEntry(value).Pairs()
+	words := make([]Reply, len(pairs))
+	for i := range pairs {
+		words[i] = Bulk(pairs[i])
 	}
 	return Array(words...)
 }

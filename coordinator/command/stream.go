@@ -42,14 +42,7 @@ type entry struct {
 func (e *entry) decoded() stream.Entry { return stream.DecodeEntry(e.Value()) }
 
 // reply answers the entry: its id, and names and values.
-func (e *entry) reply() Reply {
-	pairs := e.decoded().Pairs()
-	words := make([]Reply, len(pairs))
-	for i := range pairs {
-		words[i] = Bulk(pairs[i])
-	}
-	return Array(Bulk(e.id.Text()), Array(words...))
-}
+func (e *entry) reply() Reply { return Array(Bulk(e.id.Text()), pairsOf(e.Value())) }
 
 // each calls fn with the entries from one id to another, both included, or back, until it returns false.
 func (s entries) each(from, to stream.ID, back bool, fn func(e entry) bool) {

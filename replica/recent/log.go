@@ -120,6 +120,8 @@ func next(r *codec.Reader) entry {
 
 // entry returns an entry, unless it was forgotten.
 func (l *Log) entry(at link) (e entry, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	chunk := uint32(at>>32) - 1 - l.gone
 	if at == 0 || chunk >= uint32(len(l.chunks)) {
 		return e, false
@@ -158,14 +160,16 @@ func (l *Log) Since(row []byte, hash uint64, seen version.Past) (writes, now *ve
 			cells = append(cells, c)
 		}
 	}
-	return mergeAll(cells), now, true
+	return version.MergeAll(cells), now, true
 }
 
+// since follows the links back. Lanes wait for l.mu, so it is only held to find each entry.
 func (l *Log) since(row []byte, hash uint64, seen version.Past) (writes [][]byte, now *version.Cell) {
 	l.mu.Lock()
-	defer l.mu.Unlock()
+	last := l.newest[hash].at
+	l.mu.Unlock()
 	size := 0
-	for e, ok := l.entry(l.newest[hash].at); ok && bytes.Equal(e.row, row); e, ok = l.entry(e.before) {
+	for e, ok := l.entry(last); ok && bytes.Equal(e.row, row); e, ok = l.entry(e.before) {
 		head, err := version.DecodeCell(e.head)
 		if err != nil {
 			break
@@ -179,16 +183,4 @@ func (l *Log) since(row []byte, hash uint64, seen version.Past) (writes [][]byte
 		writes = append(writes, e.write)
 	}
 	return nil, nil
-}
-
-// mergeAll merges halves, so that no cell is merged many times.
-func mergeAll(cells []*version.Cell) *version.Cell {
-	switch n := len(cells); n {
-	case 0:
-		return nil
-	case 1:
-		return cells[0]
-	default:
-		return version.Merge(mergeAll(cells[:n/2]), mergeAll(cells[n/2:]))
-	}
 }

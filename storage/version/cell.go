@@ -257,3 +257,15 @@ func (c *Cell) Stripped() *Cell {
 	}
 	return NewCell(vs, c.Totals)
 }
+
+// MergeAll merges cells, half by half: one by one, each field of a collection would be copied again and again.
+func MergeAll(cells []*Cell) *Cell {
+	switch n := len(cells); n {
+	case 0:
+		return nil
+	case 1:
+		return cells[0]
+	default:
+		return Merge(MergeAll(cells[:n/2]), MergeAll(cells[n/2:]))
+	}
+}

@@ -30,8 +30,8 @@ func FieldCell(f Field) *Cell {
 // fieldMeta is how long the meta of such a cell is: five times "none", and the sum.
 const fieldMeta = 5 + 8
 
-// DecodeField returns the field of such a cell, which aliases b. Whoever walks many rows needs no more of them, and this takes
-// a third of the time of DecodeCell. It fails with [ErrCorrupt].
+// DecodeField returns the field of such a cell, which aliases b. Whoever walks many rows needs no more of them, and so
+// makes no cell. It fails with [ErrCorrupt].
 func DecodeField(b []byte) (Field, error) {
 	if len(b) < offsetMeta+fieldMeta || b[0] != formatCollection || binary.LittleEndian.Uint32(b[offsetLength:]) != fieldMeta {
 		return Field{}, fmt.Errorf("%w: it holds no field", ErrCorrupt)
@@ -71,23 +71,6 @@ const (
 
 // Cell is FieldCell. The cell is valid until Reset; the name and the values are those of f.
 func (r *Rows) Cell(f Field) *Cell {
-	c := r.hold(f)
-	if c == nil {
-		return nil
-	}
-	size := c.encodedSize()
-	if cap(r.buf)-len(r.buf) < size {
-		r.buf = make([]byte, 0, max(size, 2*cap(r.buf), 4<<10))
-	}
-	at := len(r.buf)
-	c.encodeIn(r.buf[at:at:cap(r.buf)], true)
-	if len(c.enc) <= cap(r.buf)-at { // or else it went elsewhere
-		r.buf = r.buf[:at+len(c.enc)]
-	}
-	return c
-}
-
-func (r *Rows) hold(f Field) *Cell {
 	if f.Past = nil; f.empty() {
 		return nil
 	}
@@ -97,6 +80,15 @@ func (r *Rows) hold(f Field) *Cell {
 	c := &r.cells[r.n/rowsAtOnce][r.n%rowsAtOnce]
 	r.n++
 	c.hold(f)
+	size := c.encodedSize()
+	if cap(r.buf)-len(r.buf) < size {
+		r.buf = make([]byte, 0, max(size, 2*cap(r.buf), 4<<10))
+	}
+	at := len(r.buf)
+	c.encodeIn(r.buf[at:at:cap(r.buf)], true)
+	if len(c.enc) <= cap(r.buf)-at { // or else it went elsewhere
+		r.buf = r.buf[:at+len(c.enc)]
+	}
 	return &c.Cell
 }
 

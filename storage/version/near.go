@@ -9,8 +9,8 @@ import (
 
 // near is the elements at one end of a large list or stream, without a gap. They are counted from the outermost one.
 //
-// They lie side by side in one piece of memory, which has no pointers: ten of them are read as fast as one value of
-// their length, and the garbage collector looks at none. A pop makes the run shorter. A push appends to it in place,
+// They lie side by side in one piece of memory, which has no pointers: to read ten of them touches little
+// memory, and the garbage collector looks at none. A pop makes the run shorter. A push appends to it in place,
 // behind all that any other cell sees of the same memory. So a near is a value, as everything in a cell is.
 //
 //	buf     n × element, the outermost last; room; n × where an element ends 2, the outermost first

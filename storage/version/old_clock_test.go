@@ -87,7 +87,7 @@ func TestClockOfManyStops(t *testing.T) {
 	x := next.FieldContext(Hash, []byte("field1"))
 	for what, n := range map[string]int{
 		"the key's row": head(next), "a write": len(delta.Bytes()), "a read of a field": len(Part{Kind: Hash, Names: [][]byte{[]byte("field1")}}.of(next).Bytes()),
-		"what a reader has": len(next.Settled().Encode()), "the deleted key": len(deleted.Bytes()), "a client's context": len(x.Token(nil)) * 3 / 4,
+		"what a reader has": len(next.Settled().encodeIn(nil)), "the deleted key": len(deleted.Bytes()), "a client's context": len(x.Token(nil)) * 3 / 4,
 	} {
 		t.Logf("%s takes %d bytes", what, n)
 		if n > maxClock {
@@ -126,7 +126,7 @@ func somePast(t *rapid.T) (p Past) {
 func TestPastsOfCollections(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, q := somePast(t), somePast(t)
-		if read, err := DecodePast(p.Encode()); err != nil || !samePast(read, p) || len(read) != len(p) {
+		if read, err := DecodePast(p.encodeIn(nil)); err != nil || !samePast(read, p) || len(read) != len(p) {
 			t.Fatalf("%v is read as %v, %v", p, read, err)
 		}
 		v := Version{Dot: Dot{Actor{7, 7}, maxCounter}, Past: p, Time: 5, Flags: Hash.flags()}

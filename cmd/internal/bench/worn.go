@@ -30,9 +30,9 @@ const (
 )
 
 func init() {
+	requests["old queue, many"] = request{fmt.Sprintf("LPUSH queue:old%s ; RPOP queue:old %d", strings.Repeat(" @", wornBatch), wornBatch), 1}
 	for _, age := range []string{"new", "old"} {
 		requests[age+" queue"] = request{"LPUSH queue:" + age + " @ ; RPOP queue:" + age, 1}
-		requests[age+" queue, many"] = request{fmt.Sprintf("LPUSH queue:%s%s ; RPOP queue:%[1]s %[3]d", age, strings.Repeat(" @", wornBatch), wornBatch), 1}
 		requests[age+" stream"] = request{"XADD stream:" + age + " MAXLEN ~ " + strconv.Itoa(wornBacklog) + " * field @", 1}
 	}
 }
