@@ -129,32 +129,34 @@ func TestSilentPeerIsGivenUp(t *testing.T) {
 }
 
 // A call ends at its deadline also if the peer has answered another one before it fell silent,
-// and was asked again later.
+// whenever it is asked again.
 func TestPeerThatFallsSilentIsGivenUpInTime(t *testing.T) {
 	const deadline = 500 // ms
-	synctest.Test(t, func(t *testing.T) {
-		n := newNetwork()
-		a, _ := n.pair(t, nil, func(r *Request) {
-			if string(r.Body) == "answered" {
-				time.AfterFunc(60*time.Millisecond, func() { r.Reply(nil) })
+	for _, askedAgain := range []time.Duration{90 * time.Millisecond, 300 * time.Millisecond, time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNetwork()
+			a, _ := n.pair(t, nil, func(r *Request) {
+				if string(r.Body) == "answered" {
+					time.AfterFunc(60*time.Millisecond, func() { r.Reply(nil) })
+				}
+			}, func(o *Options) {
+				o.Patience = func(uint8) Patience {
+					return Patience{Most: 6 * time.Second, Idle: time.Second, Suspect: 400 * time.Millisecond}
+				}
+			})
+			began := time.Now()
+			stuck := start(t, a, "b", "x", deadline)
+			if o := <-start(t, a, "b", "answered", deadline); o.err != nil {
+				t.Fatal(o.err)
 			}
-		}, func(o *Options) {
-			o.Patience = func(uint8) Patience {
-				return Patience{Most: 6 * time.Second, Idle: time.Second, Suspect: 400 * time.Millisecond}
+			n.freeze()
+			time.Sleep(askedAgain)
+			start(t, a, "b", "x", deadline)
+			if o := <-stuck; o.err != ErrTimeout || o.at.Sub(began) > deadline*time.Millisecond+sweepEvery {
+				t.Errorf("asked again after %v: %v after %v", askedAgain, o.err, o.at.Sub(began))
 			}
 		})
-		began := time.Now()
-		stuck := start(t, a, "b", "x", deadline)
-		if o := <-start(t, a, "b", "answered", deadline); o.err != nil {
-			t.Fatal(o.err)
-		}
-		n.freeze()
-		time.Sleep(90 * time.Millisecond)
-		start(t, a, "b", "x", deadline)
-		if o := <-stuck; o.err != ErrTimeout || o.at.Sub(began) > deadline*time.Millisecond+sweepEvery {
-			t.Errorf("%v after %v", o.err, o.at.Sub(began))
-		}
-	})
+	}
 }
 
 // A peer is also given up if it was frozen lately: that does not make it a slow one.

@@ -205,7 +205,7 @@ func (l *link) busy(c *call, now int64) int64 {
 	kind := c.kind % latencyKinds
 	if p.Suspect > 0 && l.suspect.Load() {
 		most := min(max(int64(p.Suspect), slowerBy*l.work.took[kind]), int64(p.Idle))
-		return max(0, most-(now-max(l.heard.Load(), min(l.asked.Load(), c.sent))))
+		return max(0, most-(now-max(l.heard.Load(), l.asked.Load())))
 	}
 	quiet := min(now-c.sent, l.work.now-l.work.at[kind])
 	more := max(0, int64(p.Idle)+4*l.silence.usual-quiet)

@@ -29,8 +29,8 @@ type link struct {
 	resume chan struct{} // capacity 1: the reader may go on
 
 	// heard is when bytes last arrived. asked, if dialled, is when the first call after
-	// that was sent. Bytes that arrive at the very time of that call count as heard after
-	// it: where time is virtual, answers come at once.
+	// that was sent, or heard itself if earlier calls still wait. Bytes that arrive at the very
+	// time of that call count as heard after it: where time is virtual, answers come at once.
 	heard, asked atomic.Int64
 
 	reading atomic.Int64 // since when the reader waits for bytes; 0: it has some

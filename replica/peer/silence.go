@@ -53,8 +53,10 @@ func (l *link) listen(now, tick int64, inFlight, timedOut bool) (again bool) {
 	written := l.mu.queued - uint64(len(l.mu.out)+l.mu.writing)
 	l.mu.Unlock()
 	s := &l.silence
-	if l.heard.Load() > asked {
-		s.over()
+	if heard := l.heard.Load(); heard > asked {
+		if s.over(); inFlight { // these calls still wait: the next silence begins at once
+			l.asked.CompareAndSwap(asked, heard)
+		}
 		return inFlight
 	}
 	if !inFlight && !timedOut && !s.pinged {
