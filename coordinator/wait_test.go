@@ -277,3 +277,45 @@ func TestWaitCostsLittle(t *testing.T) {
 		}
 	})
 }
+
+// Whenever the key's leader dies during the pop of another node's client, the client gets the element, and nobody else does.
+func TestPopWhileTheLeaderDies(t *testing.T) {
+	for _, c := range []struct{ fill, pop, want, count string }{
+		{"RPUSH jobs a b", "BLPOP jobs 0", "*2 $4 jobs $1 a", "LLEN jobs"},
+		{"RPUSH jobs a b", "BRPOP none jobs 0", "*2 $4 jobs $1 b", "LLEN jobs"},
+		{"RPUSH jobs a b", "BLMPOP 0 1 jobs LEFT", "*2 $4 jobs *1 $1 a", "LLEN jobs"},
+		{"ZADD jobs 1 a 2 b", "BZPOPMIN jobs 0", "*3 $4 jobs $1 a $1 1", "ZCARD jobs"},
+	} {
+		t.Run(c.pop, func(t *testing.T) {
+			for after := time.Millisecond / 2; after < 10*time.Millisecond; after += time.Millisecond {
+				bubble(t, 3, Options{}, func(r *rig) {
+					do := r.client()
+					owners := r.nodes["n1"].View().Ring.Lookup(ring.Slot([]byte("jobs"))).Owners
+					leader, n := owners[0], r.nodes[owners[1]]
+					do(n, c.fill)
+					time.Sleep(time.Second)
+					dies := time.Now().Add(after)
+					r.setFate(func(_, to string, kind uint8) fate {
+						takes := 2 * time.Millisecond
+						if kind == wire.KindExec { // the leader asks the others
+							takes *= 3
+						}
+						return fate{cut: to == leader && time.Until(dies) < takes}
+					})
+					client := r.wait(n, c.pop)
+					time.Sleep(after)
+					r.setDown(leader, true)
+					time.Sleep(5 * time.Second)
+					client.leave()
+					<-client.gone
+					r.setFate(nil)
+					r.setDown(leader, false)
+					time.Sleep(5 * time.Second)
+					if left := do(r.nodes[leader], c.count); client.got != c.want || left != ":1" {
+						t.Errorf("death after %v: the client has got %q, and %s are left", after, client.got, left)
+					}
+				})
+			}
+		})
+	}
+}

@@ -29,6 +29,7 @@ type Waiter struct {
 	client line.Client
 	tries  []command.Try
 	stays  bool          // in a line, or in several
+	moves  bool          // what it gets is kept in another list
 	served bool          // it has got something
 	reads  *command.Wait // of clients that read streams; first: they have not looked yet
 	first  bool
@@ -40,7 +41,7 @@ type Waiter struct {
 // NewWaiter returns the waiter of a command. It calls wake when Try may find something, on a goroutine where wake
 // must not block.
 func NewWaiter(lines Lines, cmd *command.Command, wait *command.Wait, wake func()) *Waiter {
-	w := &Waiter{lines: lines, cmd: cmd}
+	w := &Waiter{lines: lines, cmd: cmd, moves: cmd.Name == "blmove" || cmd.Name == "brpoplpush"}
 	w.client.Ticket = lines.Arrive()
 	w.tries = wait.Tries(w.client.Ticket)
 	if wait.Reads() {
@@ -100,7 +101,7 @@ func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok 
 	there, err := w.exist(ctx, p, called)
 	for at, i := range called {
 		if err == nil && there[at] {
-			reply, err = p.Several(ctx, w.cmd, w.tries[i].Words)
+			reply, err = w.pop(ctx, p, &w.tries[i])
 		}
 		if err == nil {
 			reply, err = reply.Decoded()
@@ -118,6 +119,22 @@ func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok 
 	}
 	w.stays = true
 	return reply, false, nil
+}
+
+// pop carries out one try. If another node leads the key, it is a transaction: so this node knows the element before it is
+// removed anywhere, and the leader cannot die as the only one who knows it.
+func (w *Waiter) pop(ctx context.Context, p *Pipeline, t *command.Try) (reply command.Reply, err error) {
+	do := func() (err error) {
+		reply, err = p.Several(ctx, w.cmd, t.Words)
+		return err
+	}
+	if leader, _ := p.Quorums.Route(t.Key.Slot, RMW); leader != "" && !w.moves {
+		if err = p.Whole(ctx, Terms{}, do); err != ErrNotWhole {
+			return reply, err
+		}
+	}
+	err = do()
+	return reply, err
 }
 
 // read is Try for clients that read streams: first all of them, and then the one that has changed.
