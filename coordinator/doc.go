@@ -32,7 +32,8 @@
 //	            change nodes name different ones
 //	record.go   keeps what was decided until all owners have it; spread.go brings it to them
 //	waiter.go   a client that waits for a key: what it tries, and when; wait.go calls those of
-//	            all nodes (package line), wait_tell.go is what nodes tell each other of them
+//	            all nodes (package line), wait_tell.go is what nodes tell each other of them;
+//	            pop.go takes elements so that none is lost with its key's leader
 //	scan.go     pages of the keyspace from any node; count.go counts its keys, sweep.go
 //	            finds every cell that has a live copy
 //	ends.go     notices when keys expire, for those who want to be told

@@ -74,7 +74,7 @@ type transaction struct {
 type Terms struct {
 	Slots  []uint16 // to be had from the first Try on, although no command needs them yet
 	Holds  Holding
-	Others int // how many more scripts than one share it; each counts as a transaction
+	Others int // how many more scripts, or pops, than one share it; each counts as a transaction
 }
 
 // Holding is what others are told who want to write to the slots of a transaction, once it has had its turn for so long.

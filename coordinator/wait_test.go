@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -318,4 +319,39 @@ func TestPopWhileTheLeaderDies(t *testing.T) {
 			}
 		})
 	}
+}
+
+// Clients of one node that pop at another leader at the same time share transactions, and each gets an element of its own.
+func TestPopsShareTransactions(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		const clients = 30
+		do, n := r.client(), r.nodes[r.list("jobs").Owners[1]]
+		for i := range clients - 1 {
+			do(n, fmt.Sprint("RPUSH jobs job", i))
+		}
+		var steps atomic.Int32
+		r.setFate(func(_, _ string, kind uint8) fate {
+			if kind == wire.KindTurn {
+				steps.Add(1)
+			}
+			return fate{}
+		})
+		var all []*waiting
+		for range clients {
+			all = append(all, r.wait(n, "BLPOP jobs 0"))
+		}
+		time.Sleep(time.Second)
+		if steps.Load() > clients/3 {
+			t.Errorf("%d pops have taken %d steps", clients, steps.Load())
+		}
+		got := map[string]bool{}
+		for _, c := range all {
+			c.leave()
+			<-c.gone
+			got[c.got] = true
+		}
+		if left := do(n, "LLEN jobs"); len(got) != clients || !got[""] || left != ":0" {
+			t.Errorf("%s elements are left, and the clients have got %v", left, got)
+		}
+	})
 }

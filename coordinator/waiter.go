@@ -19,6 +19,8 @@ type Lines interface {
 	// Leave ends the waiting of a client. It may still be woken for a moment. told is closed when nothing is left to
 	// the client any more.
 	Leave(c *line.Client) (told <-chan struct{})
+	// Pops returns the pops of this node's waiting clients.
+	Pops() *Pops
 }
 
 // Waiter is a client that waits until a command finds something. Whoever has made it calls Try at once, and then
@@ -29,7 +31,6 @@ type Waiter struct {
 	client line.Client
 	tries  []command.Try
 	stays  bool          // in a line, or in several
-	moves  bool          // what it gets is kept in another list
 	served bool          // it has got something
 	reads  *command.Wait // of clients that read streams; first: they have not looked yet
 	first  bool
@@ -41,7 +42,7 @@ type Waiter struct {
 // NewWaiter returns the waiter of a command. It calls wake when Try may find something, on a goroutine where wake
 // must not block.
 func NewWaiter(lines Lines, cmd *command.Command, wait *command.Wait, wake func()) *Waiter {
-	w := &Waiter{lines: lines, cmd: cmd, moves: cmd.Name == "blmove" || cmd.Name == "brpoplpush"}
+	w := &Waiter{lines: lines, cmd: cmd}
 	w.client.Ticket = lines.Arrive()
 	w.tries = wait.Tries(w.client.Ticket)
 	if wait.Reads() {
@@ -101,7 +102,7 @@ func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok 
 	there, err := w.exist(ctx, p, called)
 	for at, i := range called {
 		if err == nil && there[at] {
-			reply, err = w.pop(ctx, p, &w.tries[i])
+			reply, err = w.try(ctx, p, &w.tries[i])
 		}
 		if err == nil {
 			reply, err = reply.Decoded()
@@ -121,20 +122,12 @@ func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok 
 	return reply, false, nil
 }
 
-// pop carries out one try. If another node leads the key, it is a transaction: so this node knows the element before it is
-// removed anywhere, and the leader cannot die as the only one who knows it.
-func (w *Waiter) pop(ctx context.Context, p *Pipeline, t *command.Try) (reply command.Reply, err error) {
-	do := func() (err error) {
-		reply, err = p.Several(ctx, w.cmd, t.Words)
-		return err
+// try carries the command out on one key.
+func (w *Waiter) try(ctx context.Context, p *Pipeline, t *command.Try) (command.Reply, error) {
+	if w.cmd.Name == "blmove" || w.cmd.Name == "brpoplpush" { // what they get is kept in another list
+		return p.Several(ctx, w.cmd, t.Words)
 	}
-	if leader, _ := p.Quorums.Route(t.Key.Slot, RMW); leader != "" && !w.moves {
-		if err = p.Whole(ctx, Terms{}, do); err != ErrNotWhole {
-			return reply, err
-		}
-	}
-	err = do()
-	return reply, err
+	return w.lines.Pops().do(ctx, p, w.cmd, t)
 }
 
 // read is Try for clients that read streams: first all of them, and then the one that has changed.

@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/line"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -38,6 +39,8 @@ func (l *fakeLines) Leave(c *line.Client) <-chan struct{} {
 	})
 	return told
 }
+
+func (l *fakeLines) Pops() *coordinator.Pops { return coordinator.NewPops() }
 
 func (l *fakeLines) Side(uint16) int { return 0 }
 

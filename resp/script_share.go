@@ -158,7 +158,7 @@ func (s *sharing) nextCall(i int) (call queuedCommand, ok bool) {
 // does not keep it apart from others: the same job has to be slow once more, when it runs by itself.
 func (r *scriptRun) wasSlow() {
 	if r.seemsSlow || r.took > surelySlow {
-		r.s.scripts.lines.keepApart(r.name)
+		r.s.scripts.loners.keepApart(r.name)
 	}
 	r.seemsSlow = true
 }
@@ -199,7 +199,7 @@ func (s *sharing) try(calls *transaction, callers []*sharedRun) error {
 	for i := range steps {
 		r := callers[i]
 		if r.got = s.b.replyTo(&steps[i]); len(r.got) == 0 || r.got[0] == '-' {
-			s.b.s.scripts.lines.keepApart(r.name)
+			s.b.s.scripts.loners.keepApart(r.name)
 			return errNotPlain
 		}
 	}
@@ -211,7 +211,7 @@ func (r *sharedRun) calls(yield func(queuedCommand) bool) {
 	r.yield = yield
 	var err error
 	if r.reply, err = r.run(r.ctx, r.s.scripts.sharing, r); err != nil && r.yield != nil {
-		r.s.scripts.lines.keepApart(r.name)
+		r.s.scripts.loners.keepApart(r.name)
 	}
 	if err != nil {
 		r.end(errNotPlain)

@@ -59,7 +59,7 @@ func TestOnlySlowScriptsAreKeptApart(t *testing.T) {
 		heldUp.wasSlow()
 		eval := [][]byte{[]byte("EVAL"), []byte(c.text), []byte("0")}
 		replies := n.do(n.client(), eval, eval)
-		if got := n.server.scripts.lines.mayShare(script.SHA); got != c.shares {
+		if got := n.server.scripts.loners.mayShare(script.SHA); got != c.shares {
 			t.Errorf("%s has answered %q, and may share: %v", c.text, replies, got)
 		}
 	}

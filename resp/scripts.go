@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/convoy"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/shelf"
 )
@@ -14,7 +15,8 @@ import (
 type scripts struct {
 	engine    *lua.Engine
 	sharing   *lua.Engine // runs those that share a transaction, with less memory each
-	lines     scriptLines
+	lines     convoy.Lines[lineKey, *party]
+	loners    loners
 	cluster   Cluster
 	functions functions
 	audiences audiences
@@ -27,7 +29,8 @@ type scripts struct {
 
 func newScripts(c Cluster) *scripts {
 	return &scripts{
-		engine: lua.New(lua.DefaultMemory), sharing: lua.New(lua.DefaultMemory / maxShared), lines: scriptLines{of: map[lineKey]*scriptLine{}},
+		engine: lua.New(lua.DefaultMemory), sharing: lua.New(lua.DefaultMemory / maxShared),
+		lines:   convoy.Lines[lineKey, *party]{Most: maxShared, Patience: shareFor},
 		cluster: c, most: maxScript, running: map[*running]bool{},
 	}
 }

@@ -28,7 +28,7 @@ var lines = [][]string{
 	{"resp", "antientropy", "cmd/internal/netlab"},
 	{"coordinator"},
 	{"coordinator/command"},
-	{"coordinator/alone", "coordinator/lend", "coordinator/line"},
+	{"coordinator/alone", "coordinator/convoy", "coordinator/lend", "coordinator/line"},
 	{"replica"},
 	{"replica/filter", "replica/follow", "replica/hint"},
 	{"replica/wire"},
