@@ -43,7 +43,7 @@ func (n *Node) values(s *antientropy.Status) []value {
 		now("mortal_cells", float64(mortal), "Those of them that are tombstones or expire."),
 		now("disk_bytes", float64(disk.DiskBytes), "What the data directory takes on disk, logs included."),
 		now("disk_free_bytes", float64(disk.FreeBytes), "What is free on its file system, the node's reserve included."),
-		total("transactions", work.Transactions, "Scripts, and transactions on several slots, that have taken effect."),
+		total("transactions", work.Transactions, "Scripts, transactions on several slots, and blocking pops at other leaders, that have taken effect."),
 		total("transaction_runs", work.Tried, "How often they ran: again where something was in their way."),
 		now("takeover_slots", float64(s.Coming-s.Pulled), "Slots that this node is coming to own and does not hold yet."),
 		now("unstepped", float64(s.Unstepped), "Pairs of a slot and another owner not known to be in step since its last change."),
