@@ -162,12 +162,11 @@ func (t *Tree) replayEntry(seen *replayed, e leafEntry, seq uint64) {
 	s.unsaved.Store(true)
 	if seq > last.hash[e.leaf] {
 		last.hash[e.leaf] = seq
-		t.hash[e.slot][e.leaf].Store(e.hash)
+		t.setLeaf(e.slot, int(e.leaf), e.hash)
 	}
 	if e.counts && seq > last.counts {
 		last.counts = seq
-		s.cells.Store(e.cells)
-		s.mortal.Store(e.mortal)
+		t.setCounts(e.slot, e.cells, e.mortal)
 		s.others.Store(e.others)
 	}
 	if e.counted && seq > last.keys {

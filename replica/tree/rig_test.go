@@ -200,6 +200,26 @@ func (g *rig) check(all bool) {
 			return
 		}
 	}
+	g.checkBlocks(want)
+}
+
+// checkBlocks checks that searches skip the blocks that have nothing for them, and no others.
+func (g *rig) checkBlocks(want map[uint16]Sums) {
+	g.t.Helper()
+	var blocks [storage.Slots / BlockSlots]struct{ cells, mortal uint32 }
+	for slot, s := range want {
+		blocks[slot/BlockSlots].cells += s.Cells
+		blocks[slot/BlockSlots].mortal += s.Mortal
+		if g.SlotHash(slot) == 0 {
+			g.t.Errorf("slot %d has cells, and no hash", slot)
+		}
+	}
+	for at, b := range blocks {
+		slot := uint16(at * BlockSlots)
+		if cells, mortal := g.MayHold(slot, slot); cells != (b.cells > 0) || mortal != (b.mortal > 0) {
+			g.t.Errorf("the block of slot %d: cells %v, mortal %v, its rows say %+v", slot, cells, mortal, b)
+		}
+	}
 }
 
 // checkKeys compares what is known of expiring keys with the rows. The lanes must be at rest.

@@ -18,17 +18,25 @@ type Tree struct {
 	look  atomic.Pointer[look] // the one under way. No pointers below: the collector skips the rest
 	slots [storage.Slots]slotCounts
 	hash  [storage.Slots][LeavesPerSlot]atomic.Uint64 // not in slots: a write needs one of the 16
-	// blocks holds, for each blockSlots neighbouring slots, the latest of their changed
-	// times.
-	blocks [storage.Slots / blockSlots]atomic.Int64
+
+	blocks [storage.Slots / BlockSlots]block
 
 	keys [storage.Slots]slotKeys
 	next atomic.Int64 // Unix ms: until then, no further key expires
 	seen int64        // when the latest round of looks began; used by lookForKeys alone
 }
 
-// blockSlots is how many slots a search for changed slots can skip at once.
-const blockSlots = 64
+// BlockSlots is how many slots a search can skip at once. A block begins at a multiple of it.
+const BlockSlots = 64
+
+// block sums up neighbouring slots, so that background work need not look at each of them
+// several times a second.
+type block struct {
+	changed atomic.Int64 // the latest of their changed times
+	filled  atomic.Int32 // how many of them have cells
+	mortal  atomic.Int32 // how many of them have mortal cells
+	hashed  atomic.Bool  // false: all their leaves have always been 0
+}
 
 type slotCounts struct {
 	cells   atomic.Uint32
@@ -48,12 +56,40 @@ func (t *Tree) Sums(slot uint16) Sums {
 func (t *Tree) set(slot uint16, sums *Sums) {
 	s := &t.slots[slot]
 	for i, h := range sums.Hash {
-		t.hash[slot][i].Store(h)
+		t.setLeaf(slot, i, h)
 	}
-	s.cells.Store(sums.Cells)
-	s.mortal.Store(sums.Mortal)
+	t.setCounts(slot, sums.Cells, sums.Mortal)
 	s.others.Store(sums.Others)
 	t.keys[slot].anew(sums.Keys)
+}
+
+func (t *Tree) setLeaf(slot uint16, leaf int, hash uint64) {
+	if b := &t.blocks[slot/BlockSlots]; hash != 0 && !b.hashed.Load() {
+		b.hashed.Store(true)
+	}
+	t.hash[slot][leaf].Store(hash)
+}
+
+func (t *Tree) setCounts(slot uint16, cells, mortal uint32) {
+	s, b := &t.slots[slot], &t.blocks[slot/BlockSlots]
+	recount(&s.cells, cells, &b.filled)
+	recount(&s.mortal, mortal, &b.mortal)
+}
+
+// recount sets a count of a slot. slots is how many such counts of its block are not 0; it is
+// raised first and lowered last, so that it is never too low.
+func recount(count *atomic.Uint32, now uint32, slots *atomic.Int32) {
+	was := count.Load()
+	if was == now {
+		return
+	}
+	if was == 0 {
+		slots.Add(1)
+	}
+	count.Store(now)
+	if now == 0 {
+		slots.Add(-1)
+	}
 }
 
 // Leaves returns a slot's leaf hashes.
@@ -66,6 +102,9 @@ func (t *Tree) Leaves(slot uint16) (hashes [LeavesPerSlot]uint64) {
 
 // SlotHash returns the hash over a slot's leaves, 0 for an empty slot.
 func (t *Tree) SlotHash(slot uint16) uint64 {
+	if !t.blocks[slot%storage.Slots/BlockSlots].hashed.Load() {
+		return 0
+	}
 	var b [LeavesPerSlot * 8]byte
 	any := uint64(0)
 	for i, h := range t.Leaves(slot) {
@@ -100,10 +139,20 @@ func (t *Tree) RangeHash(first, last uint16) uint64 {
 // an upper bound for the Changed that Slot returns for each of them, and much cheaper.
 func (t *Tree) Changed(first, last uint16) time.Duration {
 	latest := int64(0)
-	for at := int(first) / blockSlots; at <= int(last%storage.Slots)/blockSlots; at++ {
-		latest = max(latest, t.blocks[at].Load())
+	for at := int(first) / BlockSlots; at <= int(last%storage.Slots)/BlockSlots; at++ {
+		latest = max(latest, t.blocks[at].changed.Load())
 	}
 	return time.Duration(latest)
+}
+
+// MayHold reports whether the blocks of the slots first to last have any cells, and any mortal
+// ones. If not, Slot says so of each of these slots, at a much higher cost.
+func (t *Tree) MayHold(first, last uint16) (cells, mortal bool) {
+	for at := int(first) / BlockSlots; at <= int(last%storage.Slots)/BlockSlots; at++ {
+		b := &t.blocks[at]
+		cells, mortal = cells || b.filled.Load() > 0, mortal || b.mortal.Load() > 0
+	}
+	return cells, mortal
 }
 
 // SlotState says what this replica holds of a slot as its own.

@@ -191,16 +191,11 @@ func (w *Writer) publish() {
 		}
 		for mask := n.mask; mask != 0; mask &= mask - 1 {
 			leaf := bits.TrailingZeros16(mask)
-			w.tree.hash[n.slot][leaf].Store(n.Hash[leaf])
+			w.tree.setLeaf(n.slot, leaf, n.Hash[leaf])
 		}
-		if s.cells.Load() != n.Cells {
-			s.cells.Store(n.Cells)
-		}
-		if s.mortal.Load() != n.Mortal {
-			s.mortal.Store(n.Mortal)
-		}
+		w.tree.setCounts(n.slot, n.Cells, n.Mortal)
 		s.changed.Store(now)
-		raise(&w.tree.blocks[n.slot/blockSlots], now)
+		raise(&w.tree.blocks[n.slot/BlockSlots].changed, now)
 		if !s.unsaved.Load() {
 			s.unsaved.Store(true) // last: else save could clear it too early
 		}
