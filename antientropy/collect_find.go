@@ -106,10 +106,14 @@ func (f *finder) find(ctx context.Context, r *ring.Ring, waiting map[uint16]int)
 	bytes, read := 0, 0
 	full := func() bool { return len(found) >= batchCells || bytes >= batchBytes || read >= findCells }
 	now := f.store.Uptime()
-	for range ring.Slots {
+	for left := ring.Slots; left > 0; left-- {
+		if left >= tree.BlockSlots && f.skipBlock() {
+			left -= tree.BlockSlots - 1
+			continue
+		}
 		slot := f.at
 		l, goesOn := &f.slots[slot], len(f.after) > 0
-		if !goesOn && (waiting[slot] > 0 || !l.due(f.store.Slot(slot), now)) || !leads(r, slot, f.self) {
+		if !goesOn && (!l.due(f.store.Slot(slot), now) || waiting[slot] > 0) || !leads(r, slot, f.self) {
 			f.move()
 			continue
 		}
@@ -150,6 +154,19 @@ func (f *finder) find(ctx context.Context, r *ring.Ring, waiting map[uint16]int)
 }
 
 func (f *finder) move() { f.at, f.after = (f.at+1)%ring.Slots, nil }
+
+// skipBlock moves on by a whole block, if the search is at the start of one in which nothing
+// can die.
+func (f *finder) skipBlock() bool {
+	if f.at%tree.BlockSlots != 0 || len(f.after) > 0 {
+		return false
+	}
+	if _, mortal := f.store.MayHold(f.at, f.at); mortal {
+		return false
+	}
+	f.at = (f.at + tree.BlockSlots) % ring.Slots
+	return true
+}
 
 // sift returns the dead ones of the cells, and plans to look again when the
 // next of the others dies.

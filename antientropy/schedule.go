@@ -211,9 +211,15 @@ func (s *schedule) each(r round, slots []uint16, do func(*pair, *block)) {
 	if p == nil {
 		return
 	}
-	for _, slot := range slots {
-		if pr, at := p.find(slot); pr != nil {
-			do(pr, &p.blocks[at])
+	for len(slots) > 0 {
+		rest, at := p.pairsFrom(slots[0])
+		if len(rest) == 0 {
+			slots = slots[1:]
+		}
+		// Most slots come in the order of the pairs: they need no search of their own.
+		for i := 0; i < len(rest) && len(slots) > 0 && rest[i].slot == slots[0]; i++ {
+			do(&rest[i], &p.blocks[at])
+			slots = slots[1:]
 		}
 	}
 }

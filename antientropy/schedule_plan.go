@@ -53,6 +53,15 @@ func (p *plan) block() {
 // find returns the slot's pair, nil if it is not shared, and the index of its
 // block, or of where that would be.
 func (p *plan) find(slot uint16) (*pair, int) {
+	rest, at := p.pairsFrom(slot)
+	if len(rest) == 0 {
+		return nil, at
+	}
+	return &rest[0], at
+}
+
+// pairsFrom is find, but returns the pairs behind the slot's in its block too.
+func (p *plan) pairsFrom(slot uint16) ([]pair, int) {
 	at, ok := slices.BinarySearchFunc(p.blocks, slot, func(b block, slot uint16) int {
 		return int(b.pairs[0].slot/chunkSlots) - int(slot/chunkSlots)
 	})
@@ -64,7 +73,7 @@ func (p *plan) find(slot uint16) (*pair, int) {
 	if !ok {
 		return nil, at
 	}
-	return &pairs[i], at
+	return pairs[i:], at
 }
 
 // passOver reports whether a block's pairs are all in step, and have been

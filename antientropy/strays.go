@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
@@ -52,12 +53,20 @@ type Strays struct {
 	views Views
 	by    delivery
 
+	others atomic.Pointer[foreignSlots] // what foreign found last
+
 	history *ring.History // only Run uses it, and since: when it was first seen
 	since   time.Time
 
 	mu     sync.Mutex
 	status StraysStatus
 	rate   pace
+}
+
+// foreignSlots are the slots of a ring that this node has nothing to do with. They never change.
+type foreignSlots struct {
+	ring  *ring.Ring
+	slots []ring.Stretch
 }
 
 // StraysStatus is what has been given back since the start.
@@ -87,6 +96,9 @@ func (s *Strays) Status() StraysStatus {
 func (s *Strays) Count() (n int) {
 	v := s.views.View()
 	for _, st := range s.foreign(v) {
+		if cells, _ := s.store.MayHold(st.Range.Lo, st.Range.Hi); !cells {
+			continue
+		}
 		for slot := int(st.Range.Lo); slot <= int(st.Range.Hi); slot++ {
 			n += int(s.store.Slot(uint16(slot)).Cells)
 		}
@@ -99,12 +111,16 @@ func (s *Strays) foreign(v *gossip.View) []ring.Stretch {
 	if _, member := v.Ring.Member(s.opts.Self); !member {
 		return nil
 	}
+	if last := s.others.Load(); last != nil && last.ring == v.Ring {
+		return last.slots
+	}
 	var out []ring.Stretch
 	for _, st := range v.Ring.Ranges() {
 		if r := st.Preference.Role(s.opts.Self); r != ring.Owner && r != ring.Coming {
 			out = append(out, st)
 		}
 	}
+	s.others.Store(&foreignSlots{v.Ring, out})
 	return out
 }
 
@@ -159,6 +175,9 @@ func (s *Strays) round(ctx context.Context) error {
 	}
 	p := newStrayPage()
 	for _, st := range s.foreign(v) {
+		if cells, _ := s.store.MayHold(st.Range.Lo, st.Range.Hi); !cells {
+			continue
+		}
 		if st.Preference.Changing() || !s.allUp(st.Preference.Owners) {
 			continue
 		}
