@@ -25,7 +25,7 @@ func (n *Node) status() antientropy.Status {
 		Hints: n.replica.HintStats(), Records: n.replica.Records(),
 		Scrub: b.scrubber.Status(), Damage: n.replica.DamageStats(), Slices: b.pacer.Granted(), Rate: b.pacer.Rate(),
 	}
-	if cells, _ := n.replica.Cells(); cells > 0 {
+	if cells, _ := n.replica.MayHold(0, ring.Slots-1); cells {
 		s.Stored = n.store.Metrics().DiskBytes
 	}
 	s.Reads = readsByVersions(n.coordinator.Stats())
