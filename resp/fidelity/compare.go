@@ -82,6 +82,9 @@ var ours = []struct {
 }
 
 func same(w, g []byte, near bool) bool {
+	if !near && bytes.Equal(w, g) {
+		return true // the expressions take seconds for replies of megabytes
+	}
 	for _, o := range ours {
 		w, g = o.is.ReplaceAll(w, o.as), o.is.ReplaceAll(g, o.as)
 	}
