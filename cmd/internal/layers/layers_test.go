@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -76,17 +77,21 @@ type pkg struct {
 // name is the package's path inside the module.
 func (p pkg) name() string { return strings.TrimPrefix(p.ImportPath, module+"/") }
 
+// The go command is asked once, for all tests.
+var (
+	goMod  = sync.OnceValues(exec.Command("go", "env", "GOMOD").Output)
+	goList = sync.OnceValues(exec.Command("go", "list", "-e", "-json=Dir,ImportPath,GoFiles,TestGoFiles,XTestGoFiles,Imports,TestImports,XTestImports", module+"/...").Output)
+)
+
 // list returns every package of the module.
 func list(t *testing.T) (root string, pkgs []pkg) {
 	t.Helper()
-	mod, err := exec.Command("go", "env", "GOMOD").Output()
+	mod, err := goMod()
 	if err != nil {
 		t.Fatal(err)
 	}
 	root = filepath.Dir(strings.TrimSpace(string(mod)))
-	cmd := exec.Command("go", "list", "-e", "-json", "./...")
-	cmd.Dir = root
-	out, err := cmd.Output()
+	out, err := goList()
 	if err != nil {
 		t.Fatal(err)
 	}
