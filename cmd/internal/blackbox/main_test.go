@@ -50,7 +50,7 @@ func build(dir string) error {
 	}
 	root = filepath.Dir(strings.TrimSpace(string(mod)))
 	binary = filepath.Join(dir, "node-under-test")
-	args := []string{"build", "-o", binary, "-ldflags", "-X main.version=v0.0.0-blackbox"}
+	args := []string{"build", "-o", binary, "-ldflags", "-w -X main.version=v0.0.0-blackbox"}
 	if raceEnabled {
 		args = append(args, "-race")
 	}
