@@ -12,5 +12,5 @@
 //     is for faults of the network, and for judging how long answers take.
 //
 // A test that needs the whole machine does not call t.Parallel(): it runs alone,
-// before all others.
+// before all others. One that waits for long is named in longest, so that it begins early.
 package blackbox

@@ -116,6 +116,7 @@ func TestNodeFrozen(t *testing.T) {
 
 // TestAllKilled: kill -9 of all nodes at once, also with the loss of a disk.
 func TestAllKilled(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		durability string
 		wiped      bool

@@ -4,9 +4,11 @@ import (
 	"flag"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -36,13 +38,34 @@ func (c company) most() int {
 	return 4 * runtime.NumCPU()
 }
 
+// longest are the tests that get room before all others, in this order: if one of them began
+// last, it would leave the machine idle for most of its time. They are long because they wait,
+// or do one thing after the other. Those that keep the processors busy must not be named here:
+// they would all run at the same time, and starve each other's nodes.
+var longest = []string{
+	// These bear many others.
+	"TestFidelity", "TestDeletesGiveSpaceBack", "TestDocuments",
+	// These bear few. The last one has many clients: it begins when the upgrades end.
+	"TestUpgrade", "TestCutOff", "TestPartitions", "TestClientsOfANodeThatGoes", "TestRollingRestart",
+	"TestScriptsAmongKills", "TestTransfersAmongKills", "TestClientsThroughChanges",
+}
+
+// rank returns the place of a test, or of a part of one, in the line of those that wait.
+func rank(name string) int {
+	whole, _, _ := strings.Cut(name, "/")
+	if at := slices.Index(longest, whole); at >= 0 {
+		return at
+	}
+	return len(longest)
+}
+
 // machine is what all tests share. At any time it belongs either to the tests that bear many
 // others or to those that bear few, until none of them is left.
 type machine struct {
 	mu      sync.Mutex
-	left    *sync.Cond // when a test has ended
+	left    *sync.Cond // when a test has ended, or waits no longer
 	owners  company
-	waiting [few + 1]int
+	waiting [few + 1][]int  // their ranks, in order
 	running map[string]bool // by the tests' names
 }
 
@@ -85,17 +108,20 @@ func (m *machine) enter(name string, c company) bool {
 			return false
 		}
 	}
-	m.waiting[c]++
-	for !m.hasRoom(c) {
+	r := rank(name)
+	m.waiting[c] = append(m.waiting[c], r)
+	slices.Sort(m.waiting[c])
+	for !m.hasRoom(c) || m.waiting[c][0] < r {
 		m.left.Wait()
 	}
-	m.waiting[c]--
+	m.waiting[c] = m.waiting[c][1:]
 	m.running[name] = true
+	m.left.Broadcast() // there may be room for the next in line too
 	return true
 }
 
 func (m *machine) hasRoom(c company) bool {
-	if len(m.running) == 0 && m.waiting[m.owners] == 0 {
+	if len(m.running) == 0 && len(m.waiting[m.owners]) == 0 {
 		m.owners = c
 	}
 	return m.owners == c && len(m.running) < c.most()
@@ -166,4 +192,31 @@ func TestMachine(t *testing.T) {
 		})
 	}
 	all.Wait()
+}
+
+// TestLongestFirst: of those that wait, the longest get room first.
+func TestLongestFirst(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		m := newMachine()
+		for i := range many.most() {
+			m.enter(fmt.Sprint(i), many)
+		}
+		want := []string{longest[0] + "/part", longest[1], "TestShort"}
+		entered := make(chan string, len(want))
+		for _, name := range slices.Backward(want) {
+			go func() {
+				m.enter(name, many)
+				entered <- name
+			}()
+			synctest.Wait()
+		}
+		last := "0"
+		for _, name := range want {
+			m.leave(last)
+			if last = <-entered; last != name {
+				t.Errorf("%s has room before %s", last, name)
+			}
+		}
+	})
 }
