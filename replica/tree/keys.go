@@ -78,6 +78,12 @@ func (k *slotKeys) anew(s KeySums) {
 	k.noticed(KeySums{}, 0, next, version.Forever)
 }
 
+// begin is anew without keys, for counts that are still 0: every start does it for all slots.
+func (k *slotKeys) begin() {
+	k.next.Store(version.Forever)
+	k.last.Store(version.Forever)
+}
+
 // change publishes the key sums that a lane's group has changed.
 func (t *Tree) change(n *slotChange) {
 	k := &t.keys[n.slot]

@@ -54,7 +54,7 @@ func (k *Keeper) Run(ctx context.Context) {
 
 func (k *Keeper) load(ctx context.Context) error {
 	for slot := range k.keys {
-		k.keys[slot].anew(KeySums{})
+		k.keys[slot].begin()
 	}
 	rows, bad := k.readLeaves(ctx)
 	if bad != nil && !errors.Is(bad, errLeaves) {

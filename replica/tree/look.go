@@ -122,6 +122,9 @@ func (k *Keeper) lookAround(ctx context.Context, now int64) error {
 	k.seen = now
 	for slot := range uint16(storage.Slots) {
 		at := &k.keys[slot]
+		if at.expiring.Load() == 0 {
+			continue // without a look at the clock, which would take most of a round
+		}
 		if at.due(k.o.Now()) {
 			began := time.Now()
 			if err := k.lookAtKeys(ctx, slot); err != nil && !errors.Is(err, errLost) {
