@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -68,12 +69,7 @@ func needClient(t *testing.T, path string, probe ...string) string {
 	t.Helper()
 	found, err := exec.LookPath(path)
 	if err == nil && len(probe) > 0 {
-		cmd := exec.Command(found, probe...)
-		cmd.Dir = filepath.Join(root, "testdata", "clients", "js")
-		var out []byte
-		if out, err = cmd.CombinedOutput(); err != nil {
-			err = fmt.Errorf("%w\n%s", err, out)
-		}
+		err = probeOnce(found, probe)
 	}
 	switch {
 	case err == nil:
@@ -84,6 +80,23 @@ func needClient(t *testing.T, path string, probe ...string) string {
 		t.Skipf("%s is not installed: make deps", path)
 	}
 	return ""
+}
+
+// probes holds a func() error for each probe of a client, by its words.
+var probes sync.Map
+
+// probeOnce runs a program, unless it has been run with these arguments before: to load a
+// client's libraries takes up to a second.
+func probeOnce(program string, args []string) error {
+	probe, _ := probes.LoadOrStore(fmt.Sprintf("%q %q", program, args), sync.OnceValue(func() error {
+		cmd := exec.Command(program, args...)
+		cmd.Dir = filepath.Join(root, "testdata", "clients", "js")
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("%w\n%s", err, out)
+		}
+		return nil
+	}))
+	return probe.(func() error)()
 }
 
 const (
