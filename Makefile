@@ -19,6 +19,11 @@ export DYNARING_TEST_CLIENTS ?= required
 # did. `make laws` and `make soak` look for new ones.
 export RAPID_SEED ?= 1
 
+# All that `make test` builds, and the tests in turn, is built alike, so that each package is
+# compiled once: without its folder's name, so that the build cache serves every checkout, and
+# without what only debuggers need.
+checks layers lint units sim blackbox: export GOFLAGS := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+
 .PHONY: help
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -65,10 +70,12 @@ layers: ## Check that arrows between packages point down
 SHORT := RAPID_CHECKS=500 go test -short -vet=off
 # Compilers and tests make much garbage and keep little: to collect it less often saves time.
 ROOMY := GOGC=400 GOMEMLIMIT=2GiB
+# Packages start in the order in which they are first named: one of these must not be left alone at the end.
+LONGEST := ./cmd/internal/sim ./cmd/internal/node ./coordinator
 
 .PHONY: units
 units: ## Every package by itself, and beside them whole clusters in one process, with faults
-	$(ROOMY) $(SHORT) -timeout 20m $$(go list ./... | grep -v -e /layers$$ -e /blackbox$$)
+	$(ROOMY) $(SHORT) -timeout 20m $(LONGEST) $$(go list ./... | grep -v -e /layers$$ -e /blackbox$$)
 
 .PHONY: sim
 sim: ## The whole clusters in one process alone
