@@ -33,23 +33,6 @@ func (p *Pipeline) moveMember(ctx context.Context, words command.Words) (reply c
 	return reply, err
 }
 
-// moveElement moves an element that LMOVE has found, and reports whether it has. It adds first, so that the element is never in
-// no list. Of clients that move it, only that one succeeds that removes it: the others take it back.
-func (p *Pipeline) moveElement(ctx context.Context, words command.Words, from, to listEnd, value []byte) (moved bool, err error) {
-	src, dst := words.Args[1], words.Args[2]
-	if _, err = p.Ask(ctx, on(words, to.push, dst, value)); err != nil {
-		return false, err
-	}
-	removed, err := p.askOne(ctx, on(words, "lrem", src, from.nearest, value))
-	if err == nil && removed.Int() == 0 {
-		_, err = p.Ask(ctx, on(words, "lrem", dst, to.nearest, value))
-	}
-	if err != nil {
-		return false, errPartly
-	}
-	return removed.Int() == 1, nil
-}
-
 // watchWave has the slot of a watched key run before all others, so that nothing is done to them if it has changed.
 type watchWave struct {
 	extra int32 // 1 where the first call checks a watched key

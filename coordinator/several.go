@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/line"
 )
 
 // This file is commands that treat several keys together, such as RENAME. They are a transaction: of one turn
@@ -16,9 +17,9 @@ import (
 const maxAgain = 100
 
 const (
-	errCreated = command.Fault("ERR another client created the key at the same time, again and again: nothing was done")
-	errTaken   = command.Fault("ERR other clients took each element at the same time, again and again: nothing was done")
-	errPartly  = command.Fault("UNCERTAIN only a part of the command is known to be done: its keys are in several hash slots, and too few nodes answered")
+	errCreated      = command.Fault("ERR another client created the key at the same time, again and again: nothing was done")
+	errLargeElement = command.Fault("ERR the element is larger than --whole-limit, and the lists are in different hash slots: nothing was done")
+	errPartly       = command.Fault("UNCERTAIN only a part of the command is known to be done: its keys are in several hash slots, and too few nodes answered")
 )
 
 // Several carries out a command on several keys together, by itself: no calls may be planned.
@@ -140,48 +141,36 @@ func mayMove(found []command.Reply, err error) (bool, error) {
 	return true, nil
 }
 
-// passElement is LMOVE and its like.
+// passElement is LMOVE and its like. There is no way without a transaction: to take first may lose the element, and to add
+// first lets others get it although the move fails.
 func (p *Pipeline) passElement(ctx context.Context, cmd *command.Command, words command.Words) (value command.Reply, err error) {
-	src, dst, ticket := words.Args[1], words.Args[2], words.Args[len(words.Args)-1]
-	fromWord, toWord := command.EndsOf(words.Args)
-	from, to := endOf(fromWord), endOf(toWord)
-	for range maxAgain {
-		found, err := p.ask(ctx, true, []command.Words{on(words, "llen", src), on(words, "lindex", src, from.index), on(words, "llen", dst)})
-		if moves, err := mayMove(found, err); !moves {
-			return value, err
-		}
-		switch value := found[1]; {
-		case p.trial == nil:
-			if moved, err := p.moveElement(ctx, words, from, to, value.Bytes()); moved || err != nil {
-				return value, err
-			}
-		case cmd.Waits() && len(ticket) > 0: // the first elements may be for clients that came earlier
-			if value, err = p.askOne(ctx, on(words, "b"+from.pop, src, ticket)); len(value.List()) == 0 {
-				return command.Reply{}, err
-			}
-			value = value.List()[0].List()[1]
-			_, err = p.askAll(ctx, on(words, to.push, dst, value.Bytes()))
-			return value, err
-		default:
-			_, err = p.askAll(ctx, on(words, from.pop, src), on(words, to.push, dst, value.Bytes()))
-			return value, err
-		}
+	src, dst, last := words.Args[1], words.Args[2], words.Args[len(words.Args)-1]
+	from, to := command.EndsOf(words.Args)
+	pop, push, index := "rpop", "rpush", "-1"
+	if command.Is(from, "LEFT") {
+		pop, index = "lpop", "0"
 	}
-	return value, errTaken
-}
-
-// listEnd has the words by which commands name one end of a list.
-type listEnd struct {
-	pop, push string
-	index     []byte // of the element there
-	nearest   []byte // for LREM: one element, from there
-}
-
-func endOf(word []byte) listEnd {
-	if command.Is(word, "LEFT") {
-		return listEnd{"lpop", "lpush", []byte("0"), []byte("1")}
+	if command.Is(to, "LEFT") {
+		push = "lpush"
 	}
-	return listEnd{"rpop", "rpush", []byte("-1"), []byte("-1")}
+	found, err := p.ask(ctx, true, []command.Words{on(words, "llen", src), on(words, "lindex", src, []byte(index)), on(words, "llen", dst)})
+	if moves, err := mayMove(found, err); !moves {
+		return value, err
+	}
+	if p.trial == nil {
+		return value, errLargeElement
+	}
+	if ticket, _ := line.ParseTicket(last); !cmd.Waits() || ticket == (line.Ticket{}) {
+		_, err = p.askAll(ctx, on(words, pop, src), on(words, push, dst, found[1].Bytes()))
+		return found[1], err
+	}
+	// The first elements may be for clients that came earlier.
+	if value, err = p.askOne(ctx, on(words, "b"+pop, src, last)); len(value.List()) == 0 {
+		return command.Reply{}, err
+	}
+	value = value.List()[0].List()[1]
+	_, err = p.askAll(ctx, on(words, push, dst, value.Bytes()))
+	return value, err
 }
 
 // popFirst is LMPOP and ZMPOP: one key after the other, until one has elements.

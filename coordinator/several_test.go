@@ -276,68 +276,18 @@ func TestSeveralIsHonest(t *testing.T) {
 	}
 }
 
-// What is too large for a transaction is moved without one.
+// What is too large for a transaction is moved without one, but an element of a list stays: it might be lost, or taken twice.
 func TestSeveralBeyondTheLimit(t *testing.T) {
 	bubble(t, 3, Options{Whole: 500}, func(r *rig) {
 		do, long := r.client(), strings.Repeat("x", 1000)
 		for _, step := range [][2]string{
-			{"RPUSH a " + long + " y", ":2"}, {"LMOVE a b LEFT LEFT", "$1000 " + long}, {"RENAME b c", "+OK"}, {"LINDEX c 0", "$1000 " + long},
-			{"SADD s " + long, ":1"}, {"SMOVE s b " + long, ":1"}, {"SCARD b", ":1"}, {"EXISTS s", ":0"}, {"LLEN a", ":1"},
+			{"RPUSH a " + long + " y", ":2"}, {"LMOVE a b LEFT LEFT", string(errLargeElement)}, {"EXISTS b", ":0"},
+			{"RENAME a c", "+OK"}, {"LINDEX c 0", "$1000 " + long},
+			{"SADD s " + long, ":1"}, {"SMOVE s b " + long, ":1"}, {"SCARD b", ":1"}, {"EXISTS s", ":0"}, {"LLEN c", ":2"},
 		} {
 			if got := do(r.nodes["n1"], step[0]); got != step[1] {
 				t.Errorf("%.20s: %.50s", step[0], got)
 			}
 		}
-	})
-}
-
-// Such an element is in both lists for a moment, never in none, wherever the move breaks off.
-func TestLargeElementIsNeverLost(t *testing.T) {
-	long, brokenOff := strings.Repeat("x", 1000), false
-	for reads := range 12 {
-		bubble(t, 3, Options{Whole: 500}, func(r *rig) {
-			do, n := r.client(), r.nodes["n1"]
-			do(n, "RPUSH a "+long)
-			var seen atomic.Int32
-			r.setFate(func(_, _ string, kind uint8) fate {
-				if (kind == wire.KindRead || kind == wire.KindExec) && int(seen.Add(1)) > reads {
-					return fate{refuse: peer.ErrUnreachable}
-				}
-				return fate{}
-			})
-			got := do(n, "LMOVE a b LEFT LEFT")
-			r.setFate(nil)
-			brokenOff = brokenOff || got == string(errPartly)
-			if do(n, "LLEN a") == ":0" && do(n, "LLEN b") == ":0" {
-				t.Errorf("after %d requests: %.60s, and the element is in no list", reads, got)
-			}
-		})
-	}
-	if !brokenOff {
-		t.Error("no move has broken off in the middle: the test shows nothing")
-	}
-}
-
-// Of clients that move such elements at the same time, each gets other ones.
-func TestLargeElementsMoveOnce(t *testing.T) {
-	bubble(t, 3, Options{Whole: 500}, func(r *rig) {
-		do, long := r.client(), strings.Repeat("x", 1000)
-		const each = 4
-		for i := range each * len(r.names) {
-			do(r.nodes["n1"], fmt.Sprint("RPUSH todo ", long, i))
-		}
-		var got sync.Map
-		r.everywhere(func(n *node) {
-			for range each {
-				if v := do(n, "LMOVE todo "+n.name+" LEFT RIGHT"); !strings.Contains(v, long) {
-					t.Errorf("%s got %.60s", n.name, v)
-				} else if _, twice := got.LoadOrStore(v, true); twice {
-					t.Errorf("%s was moved twice", v[len(v)-2:])
-				}
-			}
-			if size := do(n, "LLEN "+n.name); size != fmt.Sprint(":", each) {
-				t.Errorf("%s has %s elements", n.name, size)
-			}
-		})
 	})
 }
