@@ -296,7 +296,7 @@ func (b *batch) part(c *command.Call) {
 // fail answers with an error, and logs it if clients may not see its text.
 func (b *batch) fail(err error) {
 	text, known := faultOf(err, b.s.opts.Cluster.ActorName)
-	if !known {
+	if !known && err != coordinator.ErrAgain && err != coordinator.ErrNotWhole { // these end a script's run, and no client sees them
 		b.s.log.Error("a command failed", "err", err)
 	}
 	b.error(text)

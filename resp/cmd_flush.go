@@ -1,8 +1,12 @@
 package resp
 
 import (
+	"cmp"
+	"context"
+
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 )
 
 func flushDB(b *batch, args [][]byte) any { return b.flushKeys(args, wire.OnlyDB(b.ss.db)) }
@@ -24,16 +28,31 @@ func (b *batch) flushKeys(args [][]byte, dbs wire.DBs) any {
 	if mine := b.mine(); mine == nil || len(mine) > 0 {
 		b.allChange(wire.Readers) // so they are not told of each key
 		b.wipes = true
-		_, err := b.askIn(onEach("del", b.written(dbs))...)
-		if err == nil {
-			err = b.s.opts.Backend.Sweep(b.ctx, dbs, mine, b.wipe)
-		}
+		err := b.sweep(dbs, mine)
 		b.wipes = false
 		if b.allChange(wire.Listeners); err != nil {
 			return err
 		}
 	}
 	return OK
+}
+
+// sweep deletes all keys in some slots.
+func (b *batch) sweep(dbs wire.DBs, in []ring.Range) error {
+	if _, err := b.askIn(onEach("del", b.written(dbs))...); err != nil {
+		return err
+	}
+	ctx, stop := context.WithCancel(b.ctx)
+	defer stop()
+	var undone error
+	err := b.s.opts.Backend.Sweep(ctx, dbs, in, func(cells []wire.KeyedCell) error {
+		err := b.wipe(cells)
+		if undone = b.work.Undone; undone != nil { // the script has to begin again, and holds others up until then
+			stop()
+		}
+		return err
+	})
+	return cmp.Or(undone, err)
 }
 
 // allChange tells clients that cache keys, at all nodes, that all keys change.

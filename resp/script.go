@@ -196,13 +196,16 @@ func (r *scriptRun) Do(proto int, args [][]byte) []byte {
 	}
 	asked := time.Now()
 	steps, err := b.tryAll(&transaction{commands: []queuedCommand{{row, args}}}, nil)
+	if err == nil {
+		reply, err = b.replyTo(&steps[0]), b.work.Undone // commands on all keys run only now
+	}
 	r.took += callTime - time.Since(asked)
 	if err != nil {
 		r.failed = err
 		r.end(err)
 		return noFurther
 	}
-	return b.replyTo(&steps[0])
+	return reply
 }
 
 // call returns the command that a script calls, or else its reply, if nothing has to be tried for that.
@@ -237,7 +240,7 @@ func (r *scriptRun) find(args [][]byte) (*row, error) {
 		return nil, fault("ERR Write commands are not allowed from read-only scripts.")
 	}
 	if row.on != nil && row.on.Of == version.Stream && row.on.MayWait(args) {
-		return nil, fault("ERR " + row.name + " command is not allowed with BLOCK option from scripts")
+		return nil, fault("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
 	}
 	return row, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -126,6 +127,29 @@ func TestScriptsRunAgain(t *testing.T) {
 			done.Wait()
 		}
 	}
+}
+
+// A script whose FLUSHDB meets another transaction begins again at once: it does not keep its keys, and hold that one up.
+func TestFlushInScriptGivesWay(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	c.n(1).do("MSET", "p", 5, "q", 5)
+	var done sync.WaitGroup
+	var over atomic.Bool
+	done.Go(func() {
+		for !over.Load() {
+			if _, err := c.n(2).try("MSET", "p", 5, "q", 5); err != nil && strings.HasPrefix(err.Error(), "BUSY") {
+				t.Error(err)
+			}
+		}
+	})
+	for range 5 {
+		if _, err := c.n(1).try("EVAL", "redis.call('GET','p') redis.call('FLUSHDB') return redis.call('SET','q',1)", 0); err != nil {
+			t.Error(err)
+		}
+	}
+	over.Store(true)
+	done.Wait()
 }
 
 // Clients that watch a key, read it, and write it by a script lose no update.
