@@ -39,6 +39,7 @@ type tried struct {
 type touched struct {
 	first  *version.Cell // as it was then
 	at     version.Timestamp
+	now    int64          // Unix ms. For the transaction it stays so late, so that the key does not expire between two commands
 	made   []*Update      // what was written
 	last   *version.Cell  // as the transaction has left it
 	minted storage.Minted // likewise
@@ -272,7 +273,8 @@ func (l *lane) try(w *work) {
 	for n := range w.ops {
 		u := &w.update.Ops[w.at(n)]
 		if u.Err = failed; failed == nil {
-			g.since = turn.of[string(u.row.Row)].at
+			k := turn.of[string(u.row.Row)]
+			g.since, g.now = k.at, k.now
 			g.update(u)
 		}
 	}
@@ -332,7 +334,7 @@ func (g *group) takeTried(t *tried, w *work) error {
 			if err != nil {
 				return err
 			}
-			t.of[string(u.row.Row)] = &touched{first: p.cell, last: p.cell, minted: p.minted, at: g.r.clock.Now()}
+			t.of[string(u.row.Row)] = &touched{first: p.cell, last: p.cell, minted: p.minted, at: g.r.clock.Now(), now: g.now}
 			continue
 		}
 		if taken || seen[k] {

@@ -10,7 +10,7 @@ import "time"
 func (b *batch) timed() time.Duration {
 	now := b.s.opts.Now()
 	d := max(now.Sub(b.mark), 0)
-	b.mark = now
+	b.mark, b.now = now, now.UnixMilli() // what comes later in a pipeline must not go by the time of its beginning
 	return d
 }
 

@@ -150,7 +150,7 @@ func restore(tx *Tx, c *Call) Reply {
 	switch {
 	case err != nil:
 		return tx.Fail(err)
-	case expiry == 0 || expiry > tx.Now:
+	case expiry == 0 || expiry > c.clock(tx):
 		tx.putRestored(&v, expiry)
 	case ok:
 		tx.Delete()

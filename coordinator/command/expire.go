@@ -11,10 +11,13 @@ func typeOf(tx *Tx, _ *Call) Reply {
 	return Simple("none")
 }
 
+// clock returns the Unix time in ms. In a script, tx.Now stands still from the first command on the key.
+func (c *Call) clock(tx *Tx) int64 { return max(c.now, tx.Now) }
+
 // ttl returns the command that answers the time to live, or the Unix time at which it ends, in
 // units of so many ms: -1 if it does not end, -2 without the key.
 func ttl(unit int64, unix bool) func(*Tx, *Call) Reply {
-	return func(tx *Tx, _ *Call) Reply {
+	return func(tx *Tx, c *Call) Reply {
 		if !tx.Exists() {
 			return Int(-2)
 		}
@@ -23,7 +26,7 @@ func ttl(unit int64, unix bool) func(*Tx, *Call) Reply {
 			return Int(-1)
 		}
 		if !unix {
-			at -= tx.Now
+			at = max(0, at-c.clock(tx))
 		}
 		return Int(int64((uint64(at) + uint64(unit)/2) / uint64(unit))) // at may be the highest int64
 	}
@@ -73,7 +76,7 @@ func expire(tx *Tx, c *Call) Reply {
 	if !tx.Exists() || !c.expireAllowed(tx.Expiry()) {
 		return Bool(false)
 	}
-	if c.expiry <= tx.Now {
+	if c.expiry <= c.clock(tx) {
 		tx.Delete()
 	} else {
 		tx.Expire(c.expiry)

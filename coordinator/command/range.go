@@ -115,7 +115,7 @@ func getEX(tx *Tx, c *Call) Reply {
 	}
 	switch {
 	case !ok, c.flags == 0, c.flags == getExPersist && tx.Expiry() == 0:
-	case expiry != 0 && expiry <= tx.Now:
+	case expiry != 0 && expiry <= c.clock(tx):
 		tx.Delete()
 	default:
 		tx.Put(v, expiry)
