@@ -341,7 +341,8 @@ func (b *batch) together(watching bool, start int) bool {
 		return true
 	}
 	defer b.forget()
-	b.work.Together = true
+	// One SET is whole by itself. So it need not go to its key's leader, and does not fail with that.
+	b.work.Together = len(b.work.Calls) != 1 || b.work.Calls[0].Class != command.Blind
 	b.runCalls()
 	b.work.Together = false
 	err := b.work.Undone

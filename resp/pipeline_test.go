@@ -3,6 +3,7 @@ package resp
 import (
 	"bytes"
 	"fmt"
+	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -214,5 +215,23 @@ func TestLargeCommandsKeepTheirOrder(t *testing.T) {
 			}
 		}
 		n.do(ss, words("DEL k"))
+	}
+}
+
+// A transaction that is one SET does not need its key's leader. Celery stores its results so.
+func TestOneSetInTransactionStaysHere(t *testing.T) {
+	n := newFake(t, 2, Options{}).nodes[0]
+	n.owner = func(_ uint16, class coordinator.Class) string {
+		if class == coordinator.RMW {
+			return "n2"
+		}
+		return "n1"
+	}
+	got := n.do(n.client(), words("MULTI"), words("SETEX k 100 v"), words("PUBLISH k v"), words("EXEC"))
+	if !strings.HasSuffix(string(got), "*2\r\n+OK\r\n:0\r\n") || n.calls.forwards > 0 {
+		t.Errorf("%q after %d calls to the leader", got, n.calls.forwards)
+	}
+	if n.do(n.client(), words("MULTI"), words("SETEX k 100 v"), words("GET k"), words("EXEC")); n.calls.forwards != 1 {
+		t.Errorf("two commands have taken %d calls to the leader", n.calls.forwards)
 	}
 }
