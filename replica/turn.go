@@ -39,7 +39,7 @@ type tried struct {
 type touched struct {
 	first  *version.Cell // as it was then
 	at     version.Timestamp
-	now    int64          // Unix ms. For the transaction it stays so late, so that the key does not expire between two commands
+	now    int64          // Unix ms, of that moment: the transaction goes by it, so the key does not expire between two commands
 	made   []*Update      // what was written
 	last   *version.Cell  // as the transaction has left it
 	minted storage.Minted // likewise
