@@ -2,6 +2,9 @@ package lua
 
 import lua "github.com/yuin/gopher-lua"
 
+// maxResumed is how many coroutines may be running inside each other: about as many as in Redis.
+const maxResumed = 200
+
 // coroutineFunctions returns gopher-lua's coroutines, with Lua's errors and this package's limits.
 func (v *vm) coroutineFunctions() map[string]lua.LGFunction {
 	v.L.Push(v.L.NewFunction(lua.OpenCoroutine))
@@ -33,9 +36,16 @@ func (v *vm) coroutineFunctions() map[string]lua.LGFunction {
 			L.Push(lua.LString("cannot resume " + state + " coroutine"))
 			return 2
 		}
+		if v.resumed == maxResumed {
+			L.Push(lua.LFalse)
+			L.Push(lua.LString("C stack overflow"))
+			return 2
+		}
 		before := v.tries
 		v.tries = tries{}
+		v.resumed++
 		n := resume(L)
+		v.resumed--
 		v.tries = before
 		if thread.Dead {
 			closeUpvalues(thread, 0)

@@ -34,6 +34,7 @@ type vm struct {
 	json      jsonOptions
 	null      *lua.LUserData // cjson.null
 	tries
+	resumed int // coroutines that are running
 	// gaps are the tables that got an element beyond their end, with their length before that.
 	gaps map[*lua.LTable]int
 
@@ -159,7 +160,7 @@ func (v *vm) function(code *lua.FunctionProto) *lua.LFunction {
 func (v *vm) reset() {
 	v.run = nil
 	clear(v.gaps)
-	v.tries = tries{}
+	v.tries, v.resumed = tries{}, 0
 	v.json = defaultJSON
 	v.random.seed(rand.Int32())
 	v.globals.RawSetString("KEYS", lua.LNil)

@@ -146,3 +146,4 @@ local function f(a, b, n) n, a = a - n, n b, n = n * 2, b a, b, n = b, n, a retu
 local t, i = {1, 2, 3}, 1 i, t[i], t[i + 1] = i + 1, t[i + 1], t[i] return {i, t}
 local t, i, j = {x = 7}, 1, 2 i = t.z and t.x j = t.x and t.z or i return {tostring(i), tostring(j)}
 local function f(n, t) n = t and 5 t = n or 6 local a = 1 a = n == nil a = a and n return {tostring(n), tostring(t), tostring(a)} end return f(1)
+local n = 0 local function f() n = n + 1 local ok, e = coroutine.resume(coroutine.create(f)) if not ok then error(e, 0) end end local ok, e = pcall(f) return {n > 190, n < 210, e}
