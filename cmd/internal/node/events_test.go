@@ -78,6 +78,7 @@ func eventsDiffer(words []string) bool {
 func runThree(t *testing.T) (first *Node, all []fidelity.Dial) {
 	first, dial := runServing(t)
 	all = append(all, dial)
+	nodes := []*Node{first}
 	for _, name := range []string{"n2", "n3"} {
 		cfg := DefaultConfig()
 		cfg.Name, cfg.Join = name, []string{first.gossip.View().Members["n1"].GossipAddr}
@@ -85,14 +86,21 @@ func runThree(t *testing.T) (first *Node, all []fidelity.Dial) {
 		if !await(t.Context(), n.ready) {
 			t.Fatal("it does not serve")
 		}
+		nodes = append(nodes, n)
 		all = append(all, func() (net.Conn, error) { return net.Dial("tcp", n.listeners.plain[0].Addr().String()) })
 	}
-	for began := time.Now(); !strings.Contains(say(t, dial, "DCLUSTER SETTLED"), ":1"); time.Sleep(50 * time.Millisecond) {
-		if time.Since(began) > time.Minute {
-			t.Fatal(say(t, dial, "DCLUSTER SETTLED"))
+	for i, n := range nodes { // one that has not heard of a join yet is settled, too
+		for began := time.Now(); !reachesTwo(n) || !strings.Contains(say(t, all[i], "DCLUSTER SETTLED"), ":1"); time.Sleep(50 * time.Millisecond) {
+			if time.Since(began) > time.Minute {
+				t.Fatal(say(t, all[i], "DCLUSTER SETTLED"))
+			}
 		}
 	}
 	return first, all
+}
+
+func reachesTwo(n *Node) bool {
+	return len(slices.DeleteFunc(n.others(n.gossip.View().Ring), func(name string) bool { return !n.peers.Up(name) })) == 2
 }
 
 // listening is a client of a server, and a subscriber to its events.
