@@ -19,11 +19,12 @@ import (
 // answer.
 type Version uint8
 
-// What this program speaks: its own version and the one before, so that the
-// nodes of a cluster can be upgraded one after the other.
+// What this program speaks: its own version and those of the releases before, so
+// that the nodes of a cluster can be upgraded one after the other. The last
+// release speaks 2 and 3.
 const (
-	Newest Version = 3
-	Oldest         = Newest - 1
+	Newest Version = 4
+	Oldest Version = 2
 )
 
 // starts is the version from which on a hello says which start of its process it comes from.
