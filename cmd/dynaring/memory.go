@@ -34,14 +34,19 @@ const (
 	leastCache = 128 << 20 // of a node, where there is room for it
 )
 
-// ownMemory returns how much memory this process may use: that of the machine, or of its container.
-// It returns 0 if that is not known.
-func ownMemory() int64 {
-	memory, err := memlimit.ApplyFallback(memlimit.FromCgroup, memlimit.FromSystem)()
-	if err != nil {
-		return 0
+// ownMemory returns how much memory this process may use, or 0 if that is not known. A cgroup's
+// limit may be larger than the machine, so the smaller of the two counts.
+func ownMemory() int64 { return smallestLimit(memlimit.FromCgroup, memlimit.FromSystem) }
+
+// smallestLimit returns the smallest memory limit that a source reports, or 0 if none reports one.
+func smallestLimit(sources ...memlimit.Provider) int64 {
+	var smallest uint64
+	for _, source := range sources {
+		if limit, err := source(); err == nil && limit > 0 && (smallest == 0 || limit < smallest) {
+			smallest = limit
+		}
 	}
-	return int64(min(memory, math.MaxInt64))
+	return int64(min(smallest, math.MaxInt64))
 }
 
 // usualCache returns the size of a node's caches where so many nodes share the memory.

@@ -4,7 +4,30 @@ import (
 	"flag"
 	"strings"
 	"testing"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
 )
+
+// TestSmallestLimit: a cgroup's limit counts only where the machine has that much memory.
+func TestSmallestLimit(t *testing.T) {
+	t.Parallel()
+	const GiB = 1 << 30
+	none := func() (uint64, error) { return 0, memlimit.ErrNoLimit }
+	for name, c := range map[string]struct {
+		cgroup, machine memlimit.Provider
+		want            int64
+	}{
+		"small container":           {memlimit.Limit(GiB), memlimit.Limit(8 * GiB), GiB},
+		"limit beyond the machine":  {memlimit.Limit(64 * GiB), memlimit.Limit(8 * GiB), 8 * GiB},
+		"no cgroup":                 {none, memlimit.Limit(8 * GiB), 8 * GiB},
+		"machine's size is unknown": {memlimit.Limit(GiB), none, GiB},
+		"nothing is known":          {none, none, 0},
+	} {
+		if got := smallestLimit(c.cgroup, c.machine); got != c.want {
+			t.Errorf("%s: %d bytes, want %d", name, got, c.want)
+		}
+	}
+}
 
 // TestUsualCache: the nodes of a machine share what one node would take, and each gets enough. In a
 // small container the caches are as small as they have to be, or the start says what is missing.
