@@ -186,6 +186,9 @@ func (b *batch) flush() {
 
 // answerAll answers the commands whose calls have run.
 func (b *batch) answerAll() {
+	if len(b.steps) == 0 { // a transaction may be empty
+		return
+	}
 	took := b.timed()
 	replies := 0
 	for i := range b.steps {

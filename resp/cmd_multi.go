@@ -358,8 +358,6 @@ func (b *batch) together(watching bool, start int) bool {
 		}
 		return false
 	}
-	if len(b.steps) > 0 {
-		b.answerAll()
-	}
+	b.answerAll()
 	return true
 }
