@@ -45,6 +45,9 @@
 // that the node can say why and stop with an exit code. The next start goes on from what a
 // power cut at the moment of the failure would have left, under a new incarnation.
 //
+// The store also ends if another program removes, replaces or unmounts the directory, or deletes
+// files in it ([ErrGone]): [Store.Run] compares it with an inventory once a second.
+//
 // Damaged files are never used. Open answers [ErrDamaged] if it finds some, or if something is
 // missing of what a clean stop has left (see seal.go). A read that finds some ends the store.
 //

@@ -23,6 +23,9 @@ var (
 	// ErrFailed: the disk failed; nothing is read, written or acknowledged
 	// any more until the process is started again.
 	ErrFailed = errors.New("the data directory failed")
+	// ErrGone: another program has removed, replaced or unmounted the directory of an open store, or
+	// files in it. It comes wrapped together with ErrFailed.
+	ErrGone = errors.New("the data directory is gone")
 	// ErrBatchTooLarge: a batch beyond MaxBatchBytes.
 	ErrBatchTooLarge = errors.New("batch too large")
 )

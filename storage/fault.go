@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 type fault struct {
 	dir     string
 	logger  *slog.Logger
+	files   *inventory
 	onFatal func(error) // may be nil
 	first   atomic.Pointer[error]
 	opened  atomic.Bool // Open has returned the store: from now on onFatal is told
@@ -38,8 +40,14 @@ func (f *fault) set(what string, cause error) error {
 	if err := f.err(); err != nil {
 		return err
 	}
+	if isAbsent(cause) { // Pebble may miss a file before the next check does
+		cause = cmp.Or(f.files.verify(), cause)
+	}
 	cause = asDamage(cause)
 	err := fmt.Errorf("%w: %s: %s: %w; %s", ErrFailed, f.dir, what, cause, advice(cause))
+	if errors.Is(cause, ErrGone) {
+		err = &goneError{f.dir, cause}
+	}
 	if f.first.CompareAndSwap(nil, &err) {
 		f.logger.Error("the data directory failed", "dir", f.dir, "during", what, "error", cause)
 	}

@@ -39,6 +39,7 @@ type guardFS struct {
 	dir   string
 	fault *fault
 	space *space
+	files *inventory
 	syncs syncMeter
 
 	shadow      *vfs.MemFS   // holds the files made on a frozen disk
@@ -171,6 +172,7 @@ func (g *guardFS) create(what, name string, c vfs.DiskWriteCategory, open func()
 	})
 	switch {
 	case done:
+		g.files.addOpen(name)
 		return g.guard(f, name, short), nil
 	case short == yields && g.fault.err() == nil:
 		return nil, err
@@ -211,6 +213,7 @@ func (g *guardFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vf
 }
 
 func (g *guardFS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	g.forget(oldname)
 	return g.create("reuse", newname, c, func() (vfs.File, error) { return g.FS.ReuseForWrite(oldname, newname, c) })
 }
 
@@ -220,6 +223,21 @@ func (g *guardFS) OpenDir(name string) (vfs.File, error) {
 		return f, err
 	}
 	return g.guard(f, name, waits), nil
+}
+
+// forget drops a file from the inventory, before it is removed or renamed.
+func (g *guardFS) forget(name string) {
+	if g.owns(name) {
+		g.files.drop(name)
+	}
+}
+
+// remember adds a file to the inventory, if the operation that was to make it has not failed.
+func (g *guardFS) remember(name string, err error) error {
+	if err == nil && g.owns(name) {
+		g.files.add(name)
+	}
+	return err
 }
 
 func (g *guardFS) change(what, name string, op func() error) error {
@@ -236,7 +254,7 @@ var errNoLink = errors.New("files cannot be linked here")
 func (g *guardFS) Link(oldname, newname string) error {
 	var errLink error
 	err := g.change("link", newname, func() error {
-		if errLink = g.FS.Link(oldname, newname); isShortage(errLink) {
+		if errLink = g.remember(newname, g.FS.Link(oldname, newname)); isShortage(errLink) {
 			return errLink
 		}
 		return nil
@@ -251,7 +269,8 @@ func (g *guardFS) Link(oldname, newname string) error {
 }
 
 func (g *guardFS) Rename(oldname, newname string) error {
-	return g.change("rename", newname, func() error { return g.FS.Rename(oldname, newname) })
+	g.forget(oldname)
+	return g.change("rename", newname, func() error { return g.remember(newname, g.FS.Rename(oldname, newname)) })
 }
 
 // Remove never sets the fault: a file that stays only takes space, and Pebble tries again at
@@ -263,6 +282,7 @@ func (g *guardFS) Remove(name string) error {
 	if g.fault.err() != nil {
 		return nil
 	}
+	g.forget(name)
 	info, err := g.FS.Stat(name)
 	if err == nil {
 		err = g.FS.Remove(name)
@@ -352,6 +372,7 @@ func (f *guardFile) sync(op func() error) error {
 // Close reports a failed close of a file that was written like a failed sync: some file systems
 // report a failed write only then.
 func (f *guardFile) Close() error {
+	f.g.files.closing(f.name)
 	err := f.File.Close()
 	if err == nil || f.short == yields && isShortage(err) {
 		return err

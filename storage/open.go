@@ -107,6 +107,9 @@ func openLocked(o Options, lock *pebble.Lock) (_ *Store, err error) {
 	}
 	stopped, err := takeSeal(o.FS, o.Dir)
 	if err == nil {
+		err = s.files.scan()
+	}
+	if err == nil {
 		err = s.openPebble(o, lock)
 	}
 	if err == nil && older {

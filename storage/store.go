@@ -23,7 +23,7 @@ import (
 const Slots = 16384
 
 // syncEvery is how often Run syncs what was applied without a sync, and looks
-// at the free space.
+// at the free space and the files.
 const syncEvery = time.Second
 
 // Store is an open data directory. It may be used concurrently.
@@ -36,6 +36,7 @@ type Store struct {
 	db    *pebble.DB
 	lock  *pebble.Lock
 	guard *guardFS
+	files inventory
 	fault fault
 	space space
 	gate  gate
@@ -64,11 +65,13 @@ type Store struct {
 func newStore(o Options) *Store {
 	s := &Store{dir: o.Dir, fs: o.FS, logger: o.Logger, durability: o.Durability, renew: o.Renew}
 	s.fault.dir, s.fault.logger, s.fault.onFatal = o.Dir, o.Logger, o.OnFatal
+	s.files.fs, s.files.dir, s.files.files = o.FS, o.Dir, map[string]uint64{}
+	s.fault.files = &s.files
 	s.space.fs, s.space.dir, s.space.need, s.space.logger = o.FS, o.Dir, o.MinFreeBytes, o.Logger
 	s.space.reserve = reserve{fs: o.FS, dir: o.Dir, part: s.space.last() / reserveParts, turn: make(chan struct{}, 1)}
 	s.gate.empty = make(chan struct{})
 	s.raising = make(chan struct{}, 1)
-	s.guard = &guardFS{FS: o.FS, dir: o.Dir, fault: &s.fault, space: &s.space, shadow: vfs.NewMem()}
+	s.guard = &guardFS{FS: o.FS, dir: o.Dir, fault: &s.fault, space: &s.space, files: &s.files, shadow: vfs.NewMem()}
 	s.guard.impatient.Store(true) // until it is open
 	s.batches.New = func() any { return new(Batch) }
 	return s
@@ -82,6 +85,7 @@ func (s *Store) Close() error {
 	if !s.gate.shut() {
 		return nil
 	}
+	s.verifyFiles() // a directory that lacks files must not get the marker
 	err := s.db.Close()
 	if fault := s.fault.err(); fault != nil {
 		err = fault
@@ -102,8 +106,8 @@ func (s *Store) Close() error {
 // Hurry ends the wait of writes for a full disk, as Close does. They fail, and with them the store.
 func (s *Store) Hurry() { s.guard.impatient.Store(true) }
 
-// Run syncs batches that were applied without a sync and watches the free
-// space, once a second, until ctx is done or the store closed (nil), or the
+// Run syncs batches that were applied without a sync, watches the free space, and verifies that
+// the files are still there, once a second, until ctx is done or the store closed (nil), or the
 // store has failed (ErrFailed). See ErrReopen, too.
 func (s *Store) Run(ctx context.Context) error {
 	var reclaiming sync.WaitGroup
@@ -116,6 +120,9 @@ func (s *Store) Run(ctx context.Context) error {
 	tick := time.NewTicker(syncEvery)
 	defer tick.Stop()
 	for {
+		if s.verifyFiles(); s.fault.err() != nil {
+			return s.fault.err()
+		}
 		if s.space.check(); s.canReopen() {
 			return ErrReopen
 		}

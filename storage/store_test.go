@@ -326,10 +326,10 @@ func TestCheckpoint(t *testing.T) {
 		t.Fatalf("the copy's actor went from %v to %v", actor, c.Actor())
 	}
 	// A copy that was broken off is not mistaken for data.
+	closeStore(t, c)
 	if err := fs.Remove("copy/" + formatFile); err != nil {
 		t.Fatal(err)
 	}
-	closeStore(t, c)
 	if _, err := Open(o); !errors.Is(err, ErrForeign) {
 		t.Fatal(err)
 	}

@@ -25,7 +25,7 @@ func openToRead(o Options, lock *pebble.Lock, full error) (_ *Store, err error) 
 	s.lock, s.toRead = lock, true
 	id, found, err := s.readIdentity()
 	if err == nil && found {
-		err = s.loadFloors()
+		err = errors.Join(s.loadFloors(), s.files.scan())
 	}
 	if err != nil || !found {
 		return nil, errors.Join(full, err, s.db.Close())
