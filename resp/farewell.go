@@ -21,6 +21,9 @@ const (
 	lastLook = 2 * time.Millisecond
 	// lingers is how long a client may take to notice that its connection has ended.
 	lingers = 250 * time.Millisecond
+	// After a protocol error, input is discarded until the client pauses for discardPause, and for maxDiscard at most.
+	discardPause = time.Second
+	maxDiscard   = 30 * time.Second
 	// lastCall is how long the server still accepts clients that have connected already.
 	lastCall = 5 * time.Millisecond
 )
@@ -66,16 +69,31 @@ func (c *conn) last(b *batch) bool {
 	return draining && !greeting && !c.session.subscribed && !c.session.monitor && c.silent()
 }
 
-// linger, if the server stops, closes the connection for writing, then reads and drops what the client still
-// sends. If a socket is closed before everything is read, the connection is reset, and
-// replies on their way to the client are lost.
+// linger lets the client read its last replies if the server ends the connection while the client may still be
+// sending: because the server stops, or after a protocol error.
 func (c *conn) linger() {
-	tcp, ok := c.Conn.(*net.TCPConn)
-	if _, draining := c.draining(); !draining || !ok || tcp.CloseWrite() != nil {
+	stopping := func() bool { _, draining := c.draining(); return draining }
+	if c.broken != nil || stopping() {
+		discardInput(c.Conn, stopping)
+	}
+}
+
+// discardInput is a lingering close: it closes a socket for writing, then reads and drops what the client still
+// sends. Closing a socket with unread input resets the connection, so that the client's send fails and it never
+// reads the reply. discardInput returns when the client closes or pauses, after maxDiscard, or soon once stopping reports true.
+func discardInput(socket net.Conn, stopping func() bool) {
+	if half, ok := socket.(interface{ CloseWrite() error }); !ok || half.CloseWrite() != nil {
 		return
 	}
-	tcp.SetReadDeadline(time.Now().Add(lingers))
-	_, _ = io.Copy(io.Discard, tcp)
+	buf := make([]byte, readBufferMin)
+	for end := time.Now().Add(maxDiscard); !stopping(); {
+		socket.SetReadDeadline(time.Now().Add(discardPause))
+		if _, err := socket.Read(buf); err != nil || time.Now().After(end) {
+			return
+		}
+	}
+	socket.SetReadDeadline(time.Now().Add(lingers))
+	_, _ = io.Copy(io.Discard, socket)
 }
 
 // silent reports whether the server has served everything that the client has sent.

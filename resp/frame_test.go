@@ -46,7 +46,7 @@ func reference(b []byte, unauth bool) (reqs []Request, err error, clean bool) {
 func referenceLine(b []byte, text string) (line []byte, n int, err error) {
 	at := bytes.IndexByte(b, '\r')
 	if at > maxInline || at < 0 && len(b) > maxInline {
-		return nil, 0, protocolError(text)
+		return nil, 0, protocolError(text + ": the limit is 65536 bytes")
 	}
 	if at < 0 || at+2 > len(b) {
 		return nil, 0, nil
@@ -58,7 +58,7 @@ func referenceInline(b []byte) (req Request, n int, err error) {
 	at := bytes.IndexByte(b, '\n')
 	switch {
 	case at > maxInline || at < 0 && len(b) > maxInline:
-		return req, 0, protocolError("too big inline request")
+		return req, 0, protocolError("too big inline request: the limit is 65536 bytes")
 	case at < 0:
 		return req, 0, nil
 	}
@@ -76,10 +76,12 @@ func referenceArray(b []byte, unauth bool) (req Request, n int, err error) {
 	}
 	count, ok := version.ParseInteger(line[1:])
 	switch {
-	case !ok || count > maxArgs:
+	case !ok:
 		return req, 0, protocolError("invalid multibulk length")
+	case count >= 1<<31:
+		return req, 0, protocolError("invalid multibulk length: the limit is 2147483647 arguments")
 	case unauth && count > 10:
-		return req, 0, protocolError("unauthenticated multibulk length")
+		return req, 0, protocolError("unauthenticated multibulk length: the limit is 10 arguments before AUTH")
 	}
 	for range count {
 		line, m, err := referenceLine(b[n:], "too big bulk count string")
@@ -95,10 +97,12 @@ func referenceArray(b []byte, unauth bool) (req Request, n int, err error) {
 		}
 		size, ok := version.ParseInteger(line[1:])
 		switch {
-		case !ok || size < 0 || size > 512<<20:
+		case !ok || size < 0:
 			return req, 0, protocolError("invalid bulk length")
+		case size > 512<<20:
+			return req, 0, protocolError("invalid bulk length: the limit is 536870912 bytes")
 		case unauth && size > 16384:
-			return req, 0, protocolError("unauthenticated bulk length")
+			return req, 0, protocolError("unauthenticated bulk length: the limit is 16384 bytes before AUTH")
 		}
 		if size > testMaxValue && req.Refused == "" {
 			req.Refused = fmt.Sprintf("ERR argument of %d bytes is larger than the limit of %d bytes (--max-value)", size, testMaxValue)
@@ -272,6 +276,7 @@ func TestMemoryIsBounded(t *testing.T) {
 		most     int
 	}{
 		{"announced", "*1048576\r\n$64000000\r\n", readBufferMin},
+		{"too many", "*2147483647\r\n" + strings.Repeat("$1\r\nx\r\n", 100_000), readBufferMax},
 		{"one big", "*1\r\n$1000000\r\n" + strings.Repeat("x", 900_000), 1 << 20},
 		{"refused", "*2\r\n$64000001\r\n" + strings.Repeat("x", 10<<20), readBufferMax},
 		{"line", strings.Repeat("x", 65_000), 2 * readBufferMax},
@@ -292,5 +297,56 @@ func TestWholeCommandLimit(t *testing.T) {
 	f.admit(maxBulk)
 	if f.refused == "" || f.skip != maxBulk+2 || f.bulk >= 0 {
 		t.Fatalf("not refused: %+v", f.refused)
+	}
+}
+
+func TestManyArguments(t *testing.T) {
+	t.Parallel()
+	const n = 1<<20 + 1
+	data := fmt.Appendf(nil, "*%d\r\n%s", n, strings.Repeat("$1\r\nx\r\n", n))
+	reqs, err := received(t, data, func(left int) int { return left }, false)
+	if err != nil || len(reqs) != 1 || len(reqs[0].Args) != n {
+		t.Fatalf("%d commands, %v", len(reqs), err)
+	}
+}
+
+// A command with too many arguments is refused, and the connection goes on.
+func TestTooManyArguments(t *testing.T) {
+	t.Parallel()
+	f := newFramer(maxBulk)
+	f.wrote(copy(f.space(), "*16777217\r\n"))
+	if _, err := f.take(maxBatch, false); err != nil {
+		t.Fatal(err)
+	}
+	f.left = 1 // as if all other arguments had been skipped
+	f.wrote(copy(f.space(), "$1\r\nx\r\nPING\r\n"))
+	reqs, err := f.take(maxBatch, false)
+	want := []Request{{Refused: "ERR command has 16777217 arguments, more than the limit of 16777216"}, {Args: [][]byte{[]byte("PING")}}}
+	if err != nil || !sameRequests(reqs, want) {
+		t.Fatalf("%q, %v", reqs, err)
+	}
+}
+
+// A client that sends its whole request before it reads gets the protocol error, and not a reset.
+func TestProtocolErrorReachesAClientThatStillSends(t *testing.T) {
+	t.Parallel()
+	dial := dialTCP(t, newFake(t, 1, Options{}).nodes[0])
+	rest := strings.Repeat("1", 16<<20) // more than the sockets' buffers hold
+	for start, want := range map[string]string{
+		"*2147483648\r\n":      "invalid multibulk length: the limit is 2147483647 arguments",
+		"*1\r\n$536870913\r\n": "invalid bulk length: the limit is 536870912 bytes",
+		"ECHO ":                "too big inline request: the limit is 65536 bytes",
+		"*":                    "too big mbulk count string: the limit is 65536 bytes",
+		"*1\r\n$":              "too big bulk count string: the limit is 65536 bytes",
+		"*x\r\n":               "invalid multibulk length",
+	} {
+		c := dial().Conn
+		if _, err := io.WriteString(c, start+rest); err != nil {
+			t.Fatalf("sending %q: %v", start, err)
+		}
+		if got, err := io.ReadAll(c); err != nil || string(got) != "-ERR Protocol error: "+want+"\r\n" {
+			t.Errorf("%q: %q, %v", start, got, err)
+		}
+		c.Close()
 	}
 }

@@ -1,17 +1,26 @@
 package resp
 
-import "github.com/dynaring/dynaring/coordinator/command"
+import (
+	"math"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+)
 
 // Limits of the protocol, as in Redis 7 where it has them.
 const (
-	maxInline      = 64 << 10    // bytes of an inline command, and of a header line
-	maxArgs        = 1024 * 1024 // arguments of one command
+	maxInline      = 64 << 10      // bytes of an inline command, and of a header line
+	maxArgs        = math.MaxInt32 // arguments that a header may announce
 	maxBulk        = command.MaxBulk
 	maxArgsUnauth  = 10 // maxArgs and maxBulk for a client that has not authenticated
 	maxBulkUnauth  = 16 << 10
 	maxCommand     = 512 << 20 // bytes of one command: a larger one is refused, and not buffered
 	maxReply       = 512 << 20 // bytes of a reply that is made of the replies to many keys
 	commandOverlap = 64 << 10  // bytes that headers may add to maxCommand
+
+	// Besides its own bytes, an argument takes argOverhead bytes of memory: a mark and a slice header. maxCommand
+	// bounds those too, so a command with more than maxKeptArgs arguments is refused, and not buffered.
+	argOverhead = 32
+	maxKeptArgs = maxCommand / argOverhead
 )
 
 // Limits of what one connection holds at a time.

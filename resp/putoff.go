@@ -61,7 +61,11 @@ func putOff(ctx context.Context, c net.Conn, text string) {
 			if broken != nil {
 				out = append(append(append(out, '-'), broken.Error()...), "\r\n"...)
 			}
-			if _, err := c.Write(out); err != nil || broken != nil {
+			if _, err := c.Write(out); err != nil {
+				return
+			}
+			if broken != nil {
+				discardInput(c, func() bool { return ctx.Err() != nil })
 				return
 			}
 		}
