@@ -21,11 +21,6 @@ type protocolError string
 
 func (e protocolError) Error() string { return "ERR Protocol error: " + string(e) }
 
-// overLimit returns Redis's text for an exceeded limit, which clients may match, followed by the limit.
-func overLimit(text string, limit int, unit string) protocolError {
-	return protocolError(fmt.Sprintf("%s: the limit is %d %s", text, limit, unit))
-}
-
 // framer cuts a client's bytes into whole commands. It checks every length when it
 // reads the header, takes more memory only as bytes arrive, and skips a command that is
 // beyond the limits without keeping it. It does no I/O: its owner reads from the socket
@@ -204,18 +199,16 @@ func (f *framer) arrayHeader(unauth bool) (more bool, err error) {
 	line, ok, tooBig := f.line('\r', 1)
 	if !ok {
 		if tooBig {
-			return false, overLimit("too big mbulk count string", maxInline, "bytes")
+			return false, protocolError("too big mbulk count string")
 		}
 		return false, nil
 	}
 	n, ok := version.ParseInteger(line[1:])
 	switch {
-	case !ok:
+	case !ok || n > maxArgs:
 		return false, protocolError("invalid multibulk length")
-	case n > maxArgs:
-		return false, overLimit("invalid multibulk length", maxArgs, "arguments")
 	case unauth && n > maxArgsUnauth:
-		return false, overLimit("unauthenticated multibulk length", maxArgsUnauth, "arguments before AUTH")
+		return false, protocolError("unauthenticated multibulk length")
 	case n <= 0:
 		f.command(whole{})
 	case n > maxKeptArgs:
@@ -230,7 +223,7 @@ func (f *framer) bulkHeader(unauth bool) (more bool, err error) {
 	line, ok, tooBig := f.line('\r', 1)
 	switch {
 	case tooBig:
-		return false, overLimit("too big bulk count string", maxInline, "bytes")
+		return false, protocolError("too big bulk count string")
 	case !ok:
 		return false, nil
 	case len(line) == 0 || line[0] != '$':
@@ -242,12 +235,10 @@ func (f *framer) bulkHeader(unauth bool) (more bool, err error) {
 	}
 	n, ok := version.ParseInteger(line[1:])
 	switch {
-	case !ok || n < 0:
+	case !ok || n < 0 || n > maxBulk:
 		return false, protocolError("invalid bulk length")
-	case n > maxBulk:
-		return false, overLimit("invalid bulk length", maxBulk, "bytes")
 	case unauth && n > maxBulkUnauth:
-		return false, overLimit("unauthenticated bulk length", maxBulkUnauth, "bytes before AUTH")
+		return false, protocolError("unauthenticated bulk length")
 	}
 	f.admit(int(n))
 	return true, nil
@@ -278,7 +269,7 @@ func (f *framer) inlineCommand() (more bool, err error) {
 	line, ok, tooBig := f.line('\n', 0)
 	switch {
 	case tooBig:
-		return false, overLimit("too big inline request", maxInline, "bytes")
+		return false, protocolError("too big inline request")
 	case !ok:
 		return false, nil
 	}

@@ -46,7 +46,7 @@ func reference(b []byte, unauth bool) (reqs []Request, err error, clean bool) {
 func referenceLine(b []byte, text string) (line []byte, n int, err error) {
 	at := bytes.IndexByte(b, '\r')
 	if at > maxInline || at < 0 && len(b) > maxInline {
-		return nil, 0, protocolError(text + ": the limit is 65536 bytes")
+		return nil, 0, protocolError(text)
 	}
 	if at < 0 || at+2 > len(b) {
 		return nil, 0, nil
@@ -58,7 +58,7 @@ func referenceInline(b []byte) (req Request, n int, err error) {
 	at := bytes.IndexByte(b, '\n')
 	switch {
 	case at > maxInline || at < 0 && len(b) > maxInline:
-		return req, 0, protocolError("too big inline request: the limit is 65536 bytes")
+		return req, 0, protocolError("too big inline request")
 	case at < 0:
 		return req, 0, nil
 	}
@@ -76,12 +76,10 @@ func referenceArray(b []byte, unauth bool) (req Request, n int, err error) {
 	}
 	count, ok := version.ParseInteger(line[1:])
 	switch {
-	case !ok:
+	case !ok || count >= 1<<31:
 		return req, 0, protocolError("invalid multibulk length")
-	case count >= 1<<31:
-		return req, 0, protocolError("invalid multibulk length: the limit is 2147483647 arguments")
 	case unauth && count > 10:
-		return req, 0, protocolError("unauthenticated multibulk length: the limit is 10 arguments before AUTH")
+		return req, 0, protocolError("unauthenticated multibulk length")
 	}
 	for range count {
 		line, m, err := referenceLine(b[n:], "too big bulk count string")
@@ -97,12 +95,10 @@ func referenceArray(b []byte, unauth bool) (req Request, n int, err error) {
 		}
 		size, ok := version.ParseInteger(line[1:])
 		switch {
-		case !ok || size < 0:
+		case !ok || size < 0 || size > 512<<20:
 			return req, 0, protocolError("invalid bulk length")
-		case size > 512<<20:
-			return req, 0, protocolError("invalid bulk length: the limit is 536870912 bytes")
 		case unauth && size > 16384:
-			return req, 0, protocolError("unauthenticated bulk length: the limit is 16384 bytes before AUTH")
+			return req, 0, protocolError("unauthenticated bulk length")
 		}
 		if size > testMaxValue && req.Refused == "" {
 			req.Refused = fmt.Sprintf("ERR argument of %d bytes is larger than the limit of %d bytes (--max-value)", size, testMaxValue)
@@ -333,11 +329,11 @@ func TestProtocolErrorReachesAClientThatStillSends(t *testing.T) {
 	dial := dialTCP(t, newFake(t, 1, Options{}).nodes[0])
 	rest := strings.Repeat("1", 16<<20) // more than the sockets' buffers hold
 	for start, want := range map[string]string{
-		"*2147483648\r\n":      "invalid multibulk length: the limit is 2147483647 arguments",
-		"*1\r\n$536870913\r\n": "invalid bulk length: the limit is 536870912 bytes",
-		"ECHO ":                "too big inline request: the limit is 65536 bytes",
-		"*":                    "too big mbulk count string: the limit is 65536 bytes",
-		"*1\r\n$":              "too big bulk count string: the limit is 65536 bytes",
+		"*2147483648\r\n":      "invalid multibulk length",
+		"*1\r\n$536870913\r\n": "invalid bulk length",
+		"ECHO ":                "too big inline request",
+		"*":                    "too big mbulk count string",
+		"*1\r\n$":              "too big bulk count string",
 		"*x\r\n":               "invalid multibulk length",
 	} {
 		c := dial().Conn
