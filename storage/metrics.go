@@ -1,12 +1,17 @@
 package storage
 
-import "time"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // Metrics are numbers of a store since it was opened, or of now.
 type Metrics struct {
 	DiskBytes uint64 // on disk, logs included
 	FreeBytes uint64 // available on the file system, the reserve included; 0 if not known
 	DiskFull  bool   // batches are refused for lack of space
+
+	RowsRead, BytesRead uint64 // by lookups and scans; a lookup of an absent row counts as a row
 
 	CacheBytes, CacheHits, CacheMisses int64 // blocks of tables
 	BloomHits, BloomMisses             int64 // tables that a filter let reads skip, or did not
@@ -22,6 +27,14 @@ type Metrics struct {
 	ReadAmp        int    // tables that a read may have to ask
 }
 
+// readCounts are the rows that were read, and the bytes of their values.
+type readCounts struct{ rows, bytes atomic.Uint64 }
+
+func (c *readCounts) add(rows, bytes int) {
+	c.rows.Add(uint64(rows))
+	c.bytes.Add(uint64(bytes))
+}
+
 // Metrics returns the store's numbers; it takes some microseconds. After Close
 // it returns the zero Metrics.
 func (s *Store) Metrics() Metrics {
@@ -34,6 +47,8 @@ func (s *Store) Metrics() Metrics {
 		DiskBytes:      p.DiskSpaceUsage(),
 		FreeBytes:      s.space.free.Load(),
 		DiskFull:       s.space.err(false) != nil,
+		RowsRead:       s.reads.rows.Load(),
+		BytesRead:      s.reads.bytes.Load(),
 		CacheBytes:     p.BlockCache.Size,
 		CacheHits:      p.BlockCache.Hits,
 		CacheMisses:    p.BlockCache.Misses,

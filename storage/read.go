@@ -50,12 +50,14 @@ func (s *Store) read(row []byte) (value []byte, m Minted, err error) {
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	if !it.SeekPrefixGE(row) {
+		s.reads.add(1, 0)
 		return nil, m, s.unreadable(it.Error())
 	}
 	stored, err := it.ValueAndErr()
 	if err != nil {
 		return nil, m, s.unreadable(err)
 	}
+	s.reads.add(1, len(stored))
 	if stored, m, err = unseal(row, stored); err != nil {
 		return nil, m, err
 	}
@@ -113,12 +115,12 @@ func bounds(from, to []byte) *pebble.IterOptions {
 
 func (s *Store) scan(ctx context.Context, in pebble.Reader, ranges iter.Seq2[[]byte, []byte], limit int, back bool, fn Visit) (err error) {
 	var it *pebble.Iterator
+	n, size := 0, 0
 	defer func() {
-		if it != nil {
+		if s.reads.add(n, size); it != nil {
 			err = errors.Join(err, it.Close())
 		}
 	}()
-	n := 0
 	for from, to := range ranges {
 		if o := bounds(from, to); it != nil {
 			it.SetBounds(o.LowerBound, o.UpperBound)
@@ -140,6 +142,7 @@ func (s *Store) scan(ctx context.Context, in pebble.Reader, ranges iter.Seq2[[]b
 			if err != nil {
 				return s.unreadable(err)
 			}
+			size += len(stored)
 			value, _, damaged := unseal(it.Key(), stored)
 			more, err := fn(it.Key(), value, damaged)
 			if n++; err != nil || !more || n == limit {

@@ -53,6 +53,7 @@ type Store struct {
 	tableOptions sstable.WriterOptions
 
 	marks    marks
+	reads    readCounts
 	garbage  atomic.Int64         // bytes of rows that were replaced or deleted, and may still take room
 	unsynced atomic.Bool          // something was applied without a sync since the last one
 	stalls   atomic.Uint64        // times that writes had to wait for flushes or compactions
