@@ -2,12 +2,14 @@ package main
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"fmt"
 	"io"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"syscall"
 
 	"github.com/peterbourgon/ff/v3"
 	"golang.org/x/text/encoding/unicode"
@@ -44,33 +46,56 @@ func (s *settings) overridden(fs *flag.FlagSet, set func(name, value string) err
 	given := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
 	return func(name, value string) error {
-		if given[name] {
-			var line settings
-			one := flag.NewFlagSet("", flag.ContinueOnError)
-			line.register(one)
-			if f := one.Lookup(name); f != nil && f.Value.Set(value) == nil && f.Value.String() != fs.Lookup(name).Value.String() {
-				s.notes = append(s.notes, "the line "+name+" has no effect: the command line, or "+envPrefix+"_"+
-					strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+" in the environment, says something else")
-			}
+		if given[name] && saysOtherwise(fs, name, value) {
+			s.notes = append(s.notes, "the line "+name+" has no effect: the command line, or "+envPrefix+"_"+
+				strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+" in the environment, says something else")
 		}
 		return set(name, value)
 	}
 }
 
+// saysOtherwise reports whether a flag in fs has another value than a line of the file would give it.
+func saysOtherwise(fs *flag.FlagSet, name, value string) bool {
+	var line settings
+	one := flag.NewFlagSet("", flag.ContinueOnError)
+	line.register(one)
+	f := one.Lookup(name)
+	return f != nil && f.Value.Set(value) == nil && f.Value.String() != fs.Lookup(name).Value.String()
+}
+
+// dataFile matches the beginning of a snapshot of Redis or Valkey, and of an append-only file or its manifest.
+var dataFile = regexp.MustCompile(`^(REDIS\d{4}|VALKEY\d{3}|(#TS:\d+\r\n)?\*\d+\r\n\$\d+\r\n|file \S+ seq \d+ type )`)
+
+var (
+	errDataFile = errors.New("it holds the data of a Redis, which a node cannot load, and is no configuration file: " +
+		"start redis-server with it, and copy the keys as docs/moving-from-redis.md shows")
+	errBinary    = errors.New("it is a binary file, and no configuration file (TOML or redis.conf)")
+	errDirectory = errors.New("it is a directory, and no configuration file: a node's data directory is given with --data-dir")
+)
+
 // readText reads a file as editors save it: in UTF-8, or in UTF-16 with a byte order mark.
 func readText(r io.Reader) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(transform.NewReader(r, unicode.BOMOverride(transform.Nop)), maxConfigFile+1))
-	if err != nil {
+	switch {
+	case errors.Is(err, syscall.EISDIR):
+		return nil, errDirectory
+	case err != nil:
 		return nil, err
-	}
-	if len(text) > maxConfigFile {
+	case dataFile.Match(text):
+		return nil, errDataFile
+	case len(text) > maxConfigFile:
 		return nil, fmt.Errorf("it has more than %d MiB, which no configuration has", maxConfigFile>>20)
+	case bytes.IndexByte(text, 0) >= 0 && bytes.ContainsFunc(text, isControl):
+		return nil, errBinary // UTF-16 without a byte order mark has zero bytes too, but hardly other control characters
 	}
 	if at := bytes.IndexByte(text, 0); at >= 0 {
 		return nil, fmt.Errorf("line %d has a zero byte: save the file as UTF-8", bytes.Count(text[:at], []byte("\n"))+1)
 	}
 	return text, nil
 }
+
+// isControl reports whether r is a control character, other than 0, that no text has.
+func isControl(r rune) bool { return r > 0 && r < '\t' }
 
 // statementTOML matches how a statement of a TOML file begins: KEY = or [TABLE].
 var statementTOML = regexp.MustCompile(`^(\[|[\w.-]+\s*=|"[^"]*"\s*=|'[^']*'\s*=)`)

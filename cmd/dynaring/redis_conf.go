@@ -5,6 +5,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -20,6 +21,7 @@ import (
 // redisConf turns the lines of a redis.conf into flags and parameters of CONFIG.
 type redisConf struct {
 	given map[string]bool // flags on the command line and in the environment
+	flags *flag.FlagSet
 	set   func(flag, value string) error
 	draft *admin.Draft
 	// last holds the lines that count: in Redis, the last one of each parameter.
@@ -37,7 +39,7 @@ func (s *settings) moveIn(fs *flag.FlagSet, text []byte, set func(flag, value st
 	if err != nil {
 		return err
 	}
-	c.set = set
+	c.flags, c.set = fs, set
 	c.address()
 	c.data()
 	s.node.RedisConfig = append(c.parameters(), s.node.RedisConfig...)
@@ -86,7 +88,13 @@ func (c *redisConf) add(l redisLine) {
 	switch {
 	case refused && c.asks(l, name) && !c.given[r.flag]:
 		c.mistakes.add(l.at, "%s: %s", l.name, r.why)
-	case refused, name == "activedefrag": // a Redis without its own allocator does not have it either
+	case refused && c.asks(l, name):
+		c.note("the line %s has no effect: %s", l.name, r.why)
+	case refused:
+	case name == "activedefrag": // CONFIG SET refuses yes, as a Redis without its own allocator does
+		if l.value() != "no" {
+			c.note("the line activedefrag has no effect here")
+		}
 	case name != "" && settable:
 		c.put(l, name)
 	case name != "": // it means nothing, or has a flag
@@ -157,6 +165,9 @@ func (c *redisConf) mayDoAll(l redisLine) bool {
 
 // flag sets a flag as a line says.
 func (c *redisConf) flag(l redisLine, flag, value string) {
+	if c.given[flag] && saysOtherwise(c.flags, flag, value) {
+		c.overruled(l, flag)
+	}
 	if err := c.set(flag, value); err != nil {
 		c.mistakes.add(l.at, "%s %s: %w", l.name, l.value(), cmp.Or(errors.Unwrap(err), err))
 	}
@@ -165,6 +176,7 @@ func (c *redisConf) flag(l redisLine, flag, value string) {
 // address sets the addresses. Redis without a line bind serves all networks.
 func (c *redisConf) address() {
 	if c.given["addr"] {
+		c.overruled(c.last["bind"], "addr") // it may have kept other networks out
 		return
 	}
 	bind, port := c.last["bind"], cmp.Or(c.last["port"].value(), "6379")
@@ -192,11 +204,12 @@ func (c *redisConf) address() {
 		c.mistakes.add(c.last["port"].at, "port %s: %w", port, err)
 		return
 	}
-	c.flag(bind, "peer-addr", alone.PeerAddr)
-	c.flag(bind, "gossip-addr", alone.GossipAddr)
-	c.flag(bind, "http-addr", alone.HTTPAddr)
+	var implied redisLine // no line asks for these, so a flag overrules none
+	c.flag(implied, "peer-addr", alone.PeerAddr)
+	c.flag(implied, "gossip-addr", alone.GossipAddr)
+	c.flag(implied, "http-addr", alone.HTTPAddr)
 	if host == "" || ip != nil && ip.IsUnspecified() {
-		c.flag(bind, "advertise-host", localHost)
+		c.flag(implied, "advertise-host", localHost)
 	}
 }
 
@@ -235,6 +248,7 @@ func isHere(host string) bool {
 func (c *redisConf) data() {
 	line := c.last["dir"]
 	if line.at == "" || c.given["data-dir"] {
+		c.overruled(line, "data-dir")
 		return
 	}
 	ours := filepath.Join(line.value(), "dynaring")
@@ -247,7 +261,7 @@ func (c *redisConf) data() {
 		cmp.Or(c.last["appendfilename"].value(), "appendonly.aof"),
 	} {
 		if file := filepath.Join(line.value(), name); exists(file) {
-			c.notes = append(c.notes, fmt.Sprintf("the keys in %s are not read: docs/moving-from-redis.md shows how to copy them", file))
+			c.note("the keys in %s are not read: docs/moving-from-redis.md shows how to copy them", file)
 			return
 		}
 	}
@@ -280,21 +294,48 @@ func (c *redisConf) parameters() (others []admin.Parameter) {
 		if c.draft.Value("appendonly") == "yes" && c.draft.Value("appendfsync") == "always" {
 			durability = "always"
 		}
-		c.flag(only, "durability", durability)
+		c.flag(c.last[cmp.Or(sync.name, only.name)], "durability", durability)
 	}
 	return others
 }
 
-// warn notes what the file asks for in vain.
+// flagged are the parameters that are only set at a start, and that this file turns into flags.
+var flagged = []string{"bind", "port", "dir", "databases", "unixsocket", "unixsocketperm"}
+
+// warn notes the lines without effect that the node itself does not get to see. The node logs the
+// others, as it does for CONFIG SET.
 func (c *redisConf) warn() {
-	note := func(text string) { c.notes = append(c.notes, text) }
-	if c.draft.Value("maxmemory") != "0" {
-		note("maxmemory removes no keys here: give the entries of a cache an expiry")
+	var inert []string
+	for _, name := range slices.Sorted(maps.Keys(c.last)) {
+		known, settable := c.draft.Find(name)
+		if _, refused := refusals[name]; known == "" || settable || refused || slices.Contains(flagged, name) {
+			continue
+		}
+		switch warning, differs := c.draft.Ignored(name, c.last[name].value()); {
+		case warning != "":
+			c.note("%s", warning)
+		case differs:
+			inert = append(inert, name)
+		}
 	}
-	if c.last["daemonize"].value() == "yes" || c.last["logfile"].value() != "" {
-		note("the process stays in the foreground and logs to stderr: daemonize, logfile and pidfile do nothing here")
+	if len(inert) > 0 {
+		c.note("these lines have no effect here: %s", strings.Join(inert, ", "))
 	}
 	if len(c.unknown) > 0 {
-		note("these lines are not known here, and do nothing: " + strings.Join(c.unknown, ", "))
+		c.note("these lines are not known here, and do nothing: %s", strings.Join(c.unknown, ", "))
+	}
+}
+
+// note adds a warning for the log, once.
+func (c *redisConf) note(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(c.notes, text) {
+		c.notes = append(c.notes, text)
+	}
+}
+
+// overruled notes that a line, if the file has it, has no effect because a flag is given.
+func (c *redisConf) overruled(l redisLine, flag string) {
+	if l.at != "" {
+		c.note("the line %s has no effect: --%s is given, on the command line or in the environment", l.name, flag)
 	}
 }

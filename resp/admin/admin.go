@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/hex"
 	"log/slog"
@@ -23,7 +24,7 @@ type Options struct {
 	Process    Process
 
 	Now    func() time.Time // the wall clock
-	Logger *slog.Logger
+	Logger *slog.Logger     // nil: discard
 }
 
 // Node answers what only the node knows.
@@ -43,6 +44,8 @@ type Node interface {
 type Process struct {
 	// Sync makes sure that all earlier writes are on disk.
 	Sync func() error
+	// SyncsEveryWrite: it does what appendfsync always asks for.
+	SyncsEveryWrite bool
 	// Stop begins a clean stop. It returns at once.
 	Stop func()
 	// Level is the level of the log, which CONFIG SET loglevel changes.
@@ -67,6 +70,7 @@ type Admin struct {
 
 // New returns an Admin, or an error if a parameter is wrong.
 func New(o Options) (*Admin, error) {
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	id := make([]byte, 20)
 	rand.Read(id) // never fails
 	a := &Admin{opts: o, started: o.Now(), runID: hex.EncodeToString(id)}

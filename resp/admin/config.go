@@ -3,6 +3,7 @@ package admin
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -128,6 +129,8 @@ type config struct {
 	all    []*parameter
 	now    atomic.Pointer[resp.Settings] // follows from the values
 
+	syncsEveryWrite bool // Process.SyncsEveryWrite
+
 	mu struct {
 		sync.Mutex
 		values map[*parameter]string
@@ -169,22 +172,23 @@ func (c *config) named(name string) string {
 	return c.value(name)
 }
 
-// set sets all of the parameters or none.
-func (c *config) set(list []Parameter) error {
+// set sets all of the parameters or none. It returns those that are set for the first time, or to
+// another value.
+func (c *config) set(list []Parameter) (news []*parameter, err error) {
 	params := make([]*parameter, len(list))
 	seen := map[*parameter]bool{}
 	for i, s := range list {
 		p := c.byName[strings.ToLower(s.Name)]
 		if p == nil {
-			return fault("ERR Unknown option or number of arguments for CONFIG SET - '" + command.Quote(s.Name) + "'")
+			return nil, fault("ERR Unknown option or number of arguments for CONFIG SET - '" + command.Quote(s.Name) + "'")
 		}
 		switch params[i] = p; {
 		case p.kind == immutable:
-			return errConfigSet(s.Name, fault("can't set immutable config"))
+			return nil, errConfigSet(s.Name, fault("can't set immutable config"))
 		case p.kind == guarded:
-			return errConfigSet(s.Name, fault("can't set protected config"))
+			return nil, errConfigSet(s.Name, fault("can't set protected config"))
 		case seen[p]:
-			return errConfigSet(s.Name, fault("duplicate parameter"))
+			return nil, errConfigSet(s.Name, fault("duplicate parameter"))
 		}
 		seen[p] = true
 	}
@@ -195,18 +199,19 @@ func (c *config) set(list []Parameter) error {
 		value, err := p.parse(old[p], list[i].Value)
 		if err != nil {
 			c.mu.values = old
-			return errConfigSet(list[i].Name, err)
+			return nil, errConfigSet(list[i].Name, err)
 		}
 		c.mu.values[p] = value
 	}
 	now, err := newSettings(c.value)
 	if err != nil {
 		c.mu.values = old
-		return err
+		return nil, err
 	}
+	news = slices.DeleteFunc(params, func(p *parameter) bool { return c.mu.set[p] && c.mu.values[p] == old[p] })
 	maps.Copy(c.mu.set, seen)
 	c.now.Store(now)
-	return nil
+	return news, nil
 }
 
 func errConfigSet(name string, why error) fault {

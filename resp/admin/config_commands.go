@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -20,25 +21,37 @@ func (a *Admin) configure() (err error) {
 	if a.config, err = newConfig(start); err != nil {
 		return err
 	}
+	a.config.syncsEveryWrite = a.opts.Process.SyncsEveryWrite
+	var all []*parameter
 	for _, p := range a.opts.Parameters {
-		if err := a.Set([]Parameter{p}); err != nil {
+		news, err := a.set([]Parameter{p})
+		if err != nil {
 			return fmt.Errorf("parameter %q: %w", p.Name+" "+p.Value, err)
 		}
+		all = append(all, news...)
 	}
+	a.config.logIgnored(a.opts.Logger, all) // at the end: whether one has an effect may depend on a later one
 	return nil
 }
 
-// Set sets all of the parameters or none, as CONFIG SET does, and the level of the log if it is
-// among them.
+// Set sets all of the parameters or none, as CONFIG SET does, and logs which have no effect. A
+// value that is set again is not logged again: applications do that on every connection.
 func (a *Admin) Set(list []Parameter) error {
+	news, err := a.set(list)
+	a.config.logIgnored(a.opts.Logger, news)
+	return err
+}
+
+// set is config.set, and also sets the level of the log.
+func (a *Admin) set(list []Parameter) (news []*parameter, err error) {
 	before := a.config.named("loglevel")
-	if err := a.config.set(list); err != nil {
-		return err
+	if news, err = a.config.set(list); err != nil {
+		return nil, err
 	}
 	if now := a.config.named("loglevel"); now != before && a.opts.Process.Level != nil {
 		a.opts.Process.Level.Set(LevelOf(now))
 	}
-	return nil
+	return news, nil
 }
 
 // configGet answers the parameters whose name or alias matches one of the patterns. If both
@@ -80,12 +93,22 @@ func (a *Admin) configSet(c *resp.Caller, args [][]byte) any {
 	for pair := range slices.Chunk(args[2:], 2) {
 		list = append(list, Parameter{string(pair[0]), string(pair[1])})
 	}
+	if slices.ContainsFunc(list, opensTLSPort) {
+		return errConfigSet("tls-port", fault(noClientTLS))
+	}
 	if err := a.Set(list); err != nil {
 		return err
 	}
 	c.Server.SettingsChanged()
 	c.Server.SlowLog.Shrink(a.config.now.Load().SlowMost)
 	return resp.OK
+}
+
+// opensTLSPort reports whether p asks for a port with TLS. A client that does is refused, as it would go
+// on to rely on encryption. In a node's own settings it gets a warning, so that the node still starts.
+func opensTLSPort(p Parameter) bool {
+	port, err := strconv.ParseUint(p.Value, 10, 16)
+	return strings.EqualFold(p.Name, "tls-port") && err == nil && port != 0
 }
 
 // configRewrite writes the parameters that CONFIG SET changed to the configuration file.

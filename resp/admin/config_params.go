@@ -3,7 +3,7 @@ package admin
 import "math"
 
 // parameters returns the parameters of Redis 7.0, with their defaults and bounds. The server
-// acts on those that [newSettings] reads; it only stores and returns the others.
+// only stores and returns most of them: config_effect.go says which.
 func parameters() []*parameter {
 	return []*parameter{
 		choice("acl-pubsub-default", "resetchannels", "allchannels, resetchannels"),

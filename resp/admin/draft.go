@@ -38,3 +38,23 @@ func (d *Draft) Value(name string) string { return d.config.named(name) }
 
 // Changed returns the parameters that were set.
 func (d *Draft) Changed() []Parameter { return d.config.changed() }
+
+// Ignored judges a line of a redis.conf that the server never gets: its parameter is only set at a
+// start, and no flag stands for it. It returns a warning if the line would protect or bound something,
+// and whether the line differs from the default at all.
+func (d *Draft) Ignored(name, value string) (warning string, differs bool) {
+	c := d.config
+	p := c.byName[name]
+	c.mu.Lock()
+	c.mu.values[p] = value
+	c.mu.Unlock()
+	return c.warning(p), value != p.byDefault
+}
+
+// Names returns the names of all parameters.
+func (d *Draft) Names() (names []string) {
+	for _, p := range d.config.all {
+		names = append(names, p.name)
+	}
+	return names
+}

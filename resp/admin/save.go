@@ -12,6 +12,8 @@ import (
 
 // saves remembers the results of SAVE, BGSAVE and BGREWRITEAOF.
 type saves struct {
+	warned sync.Once // that no file is written
+
 	mu struct {
 		sync.Mutex
 		last  time.Time // when the latest success ended; before the first: the server's start
@@ -36,6 +38,9 @@ func (s *saves) state() (last time.Time, took time.Duration, count int64, ok boo
 // save makes sure that all writes are on disk, and answers with a text if that succeeds. It does
 // not take long: acknowledged writes are there already, unless --durability allows a delay.
 func (a *Admin) save(text resp.Simple) any {
+	a.saves.warned.Do(func() {
+		a.opts.Logger.Warn("SAVE, BGSAVE and BGREWRITEAOF only sync the data directory, and write no file that could be a backup: docs/operations.md shows how to make one")
+	})
 	began := a.opts.Now()
 	var err error
 	if sync := a.opts.Process.Sync; sync != nil {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // startParameters returns the values with which the parameters of CONFIG begin. Some can only be
@@ -53,6 +54,7 @@ func (c Config) parameters() []admin.Parameter {
 func (n *Node) process() admin.Process {
 	p := n.deps.Process
 	p.Sync, p.Stop = n.store.Sync, n.askToStop
+	p.SyncsEveryWrite = n.store.Durability() == storage.Always
 	p.Executable, _ = os.Executable()
 	return p
 }

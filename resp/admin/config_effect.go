@@ -1,0 +1,137 @@
+package admin
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+)
+
+// Every parameter is of one of three classes, so that none is accepted in silence and then ignored:
+//
+//   - effective: the server acts on it.
+//   - a safeguard: in Redis it protects or bounds something, and here it does not. The log warns.
+//   - inert: it tunes a part of Redis that does not exist here. The log mentions it.
+
+// effective are the parameters that CONFIG SET can set and that the server acts on.
+var effective = []string{
+	"acllog-max-len", "busy-reply-threshold", "client-output-buffer-limit", "latency-monitor-threshold", "latency-tracking",
+	"latency-tracking-info-percentiles", "loglevel", "maxclients", "maxmemory-clients", "notify-keyspace-events", "protected-mode",
+	"proto-max-bulk-len", "requirepass", "slowlog-log-slower-than", "slowlog-max-len", "timeout", "tls-cluster", "tracking-table-max-keys",
+}
+
+// migrateFiles are the parameters that are effective while tls-cluster is yes.
+var migrateFiles = []string{"tls-ca-cert-file", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file"}
+
+// safeguard is a group of parameters that promise something which this server does not do.
+type safeguard struct {
+	names   string // separated by blanks; a name that ends in * is a prefix
+	warning string // what the server does instead, and how to get what was asked for
+	// unmet reports whether the value of p promises something in vain; nil: any value but the default does.
+	unmet func(c *config, p *parameter) bool
+}
+
+const noClientTLS = "clients' connections are not encrypted: let a proxy such as stunnel accept TLS"
+
+// safeguards are searched in order.
+var safeguards = []safeguard{
+	{names: "maxmemory maxmemory-policy", warning: "no keys are evicted, and no writes are refused: data are on disk, " +
+		"--cache sizes the memory, and --min-free-disk bounds the disk; give the entries of a cache an expiry"},
+	{names: "maxmemory-clients", warning: "a share of maxmemory 0 sets no limit at all: give a size", unmet: isShareOfNothing},
+	{names: "client-output-buffer-limit", warning: "its class replica is ignored: --hint-limit bounds what is kept for other nodes", unmet: limitsReplicas},
+	{names: "proto-max-bulk-len", warning: "a value has 512 MiB at most", unmet: exceedsMaxBulk},
+	{names: "client-query-buffer-limit", warning: "--max-value and the limit on the size of one command bound what a client sends"},
+
+	{names: "appendfsync", warning: "writes are not synced on every replica before they are acknowledged: start the node with --durability always",
+		unmet: syncsTooRarely},
+	{names: "save", warning: "no dump.rdb is written: the data directory is always up to date, and docs/operations.md shows how to make a backup"},
+	{names: "auto-aof-rewrite-*", warning: "there is no append-only file: files are compacted continuously, and --min-free-disk bounds the disk"},
+	{names: "min-replicas-*", warning: "--w says how many nodes must store a write"},
+	{names: "replica-serve-stale-data cluster-allow-* cluster-require-full-coverage cluster-replica-* cluster-migration-barrier",
+		warning: "there is no failover: a key is served while --r of its owners answer a read, and --w nodes store a write"},
+	{names: "cluster-node-timeout repl-timeout", warning: "a silent node is passed over within a second, and --timeout bounds a request"},
+	{names: "cluster-link-sendbuf-limit repl-backlog-*", warning: "--hint-limit bounds what is kept for other nodes"},
+	{names: "propagation-error-behavior replica-ignore-disk-write-errors", warning: "a node whose disk fails always stops"},
+
+	{names: "tls-port", warning: noClientTLS},
+	{names: "tls-cluster", warning: "it encrypts MIGRATE alone: traffic between nodes is encrypted by --tls-cert, --tls-key and --tls-ca"},
+	{names: strings.Join(migrateFiles, " "), warning: "only MIGRATE uses it, after tls-cluster yes; " + noClientTLS, unmet: isUnusedFile},
+	{names: "tls-replication", warning: "traffic between nodes is encrypted by --tls-cert, --tls-key and --tls-ca"},
+	{names: "tls-*", warning: "MIGRATE and the nodes use Go's defaults for TLS; " + noClientTLS},
+	{names: "masterauth masteruser", warning: "nodes authenticate each other by --cluster-secret"},
+	{names: "bind-source-addr socket-mark-id", warning: "outgoing connections are unmarked, and the routing table chooses their source address"},
+	{names: "cluster-announce-* replica-announce-*", warning: "--advertise-host says where others reach this node"},
+	{names: "cluster-port", warning: "nodes talk to each other at --peer-addr and --gossip-addr"},
+	{names: "enable-debug-command", warning: "DEBUG is open to clients on this machine, and to no others"},
+
+	{names: "tcp-keepalive", warning: "idle connections are always probed after 15 seconds"},
+	{names: "tcp-backlog", warning: "the backlog is the system's (net.core.somaxconn), and --max-clients bounds the connections"},
+	{names: "shutdown-*", warning: "SIGTERM and SIGINT always sync and stop cleanly; a second one ends the process at once"},
+	{names: "oom-score-adj*", warning: "let the service manager set it, as by OOMScoreAdjust= of systemd"},
+	{names: "server_cpulist bio_cpulist aof_rewrite_cpulist bgsave_cpulist", warning: "bound the processors by taskset, or CPUAffinity= of systemd"},
+	{names: "daemonize logfile pidfile syslog-* crash-log-enabled", warning: "the process stays in the foreground, writes no pid file, and logs everything to stderr"},
+}
+
+func isShareOfNothing(c *config, p *parameter) bool {
+	return strings.HasSuffix(c.named(p.name), "%") && c.named("maxmemory") == "0"
+}
+
+func exceedsMaxBulk(c *config, p *parameter) bool {
+	size, _ := parseMemory(c.named(p.name))
+	return size > command.MaxBulk
+}
+
+func limitsReplicas(c *config, p *parameter) bool {
+	asked, _ := outputLimit(c.named(p.name), "replica") // both values have been checked
+	usual, _ := outputLimit(p.byDefault, "replica")
+	return asked != usual
+}
+
+func syncsTooRarely(c *config, p *parameter) bool {
+	return c.named(p.name) == "always" && !c.syncsEveryWrite
+}
+
+func isUnusedFile(c *config, p *parameter) bool { return c.named(p.name) != "" && !c.acts(p) }
+
+// safeguardOf returns the safeguard that a parameter belongs to, or nil.
+func safeguardOf(name string) *safeguard {
+	for i, s := range safeguards {
+		for pattern := range strings.FieldsSeq(s.names) {
+			if prefix, open := strings.CutSuffix(pattern, "*"); name == pattern || open && strings.HasPrefix(name, prefix) {
+				return &safeguards[i]
+			}
+		}
+	}
+	return nil
+}
+
+// warning returns what the log has to say if p's present value promises something in vain, else "".
+func (c *config) warning(p *parameter) string {
+	s := safeguardOf(p.name)
+	if s == nil || s.unmet == nil && c.named(p.name) == p.byDefault || s.unmet != nil && !s.unmet(c, p) {
+		return ""
+	}
+	return p.name + " does not do here what it does in Redis: " + s.warning
+}
+
+// acts reports whether the server acts on p now.
+func (c *config) acts(p *parameter) bool {
+	return slices.Contains(effective, p.name) || c.named("tls-cluster") == yes && slices.Contains(migrateFiles, p.name)
+}
+
+// logIgnored logs which of the parameters, which have just been set, have no effect. It logs no
+// values: some are passwords.
+func (c *config) logIgnored(log *slog.Logger, params []*parameter) {
+	var inert []string
+	for _, p := range params {
+		if text := c.warning(p); text != "" {
+			log.Warn(text)
+		} else if !c.acts(p) {
+			inert = append(inert, p.name)
+		}
+	}
+	if len(inert) > 0 {
+		log.Info("these parameters are kept for CONFIG GET, and have no effect here", "parameters", strings.Join(inert, ","))
+	}
+}
