@@ -19,7 +19,8 @@ type Batch struct {
 	floors []slotFloor
 	large  bool // beyond MaxBatchBytes, nothing more is taken
 	frees  bool
-	old    int // bytes of the rows that it replaces or deletes
+	short  bool // the keys of long rows are truncated: see row_long.go
+	old    int  // bytes of the rows that it replaces or deletes
 }
 
 // slotFloor is a floor to be raised in memory when its batch is applied.
@@ -31,7 +32,7 @@ type slotFloor struct {
 // NewBatch returns an empty batch.
 func (s *Store) NewBatch() *Batch {
 	b := s.batches.Get().(*Batch)
-	b.s = s
+	b.s, b.short = s, s.Format() >= formatLongRows
 	b.p = s.db.NewBatch()
 	return b
 }
@@ -45,6 +46,10 @@ func (b *Batch) SetCell(row, value []byte, m Minted) {
 		if b.fits(len(row) + len(value)) {
 			_ = b.p.Set(row, value, nil) // fails on indexed batches only
 		}
+		return
+	}
+	if b.short && isLong(row) {
+		b.setLong(row, value)
 		return
 	}
 	var room [maxTail]byte
@@ -64,7 +69,9 @@ func (b *Batch) SetCell(row, value []byte, m Minted) {
 
 // Delete removes row.
 func (b *Batch) Delete(row []byte) {
-	if b.fits(len(row)) {
+	if b.short && isLong(row) {
+		b.deleteLong(row)
+	} else if b.fits(len(row)) {
 		_ = b.p.Delete(row, nil)
 		if IsCellRow(row) {
 			b.s.marks.now[binary.BigEndian.Uint16(row[1:])%Slots].Add(1)
@@ -78,7 +85,7 @@ func (b *Batch) SetMeta(key string, value []byte) { b.Set(metaRow(key), value) }
 // ForgetMeta removes everything that has a name with this prefix.
 func (b *Batch) ForgetMeta(prefix string) { b.DeleteRange(metaRange(prefix)) }
 
-// DeleteRange removes all rows in [from, to).
+// DeleteRange removes all rows in [from, to). Neither bound may be a long row (row_long.go).
 func (b *Batch) DeleteRange(from, to []byte) {
 	if b.fits(len(from) + len(to)) {
 		_ = b.p.DeleteRange(from, to, nil)

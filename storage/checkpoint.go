@@ -25,7 +25,7 @@ func (s *Store) Checkpoint(dir string) error {
 		err = writeMarker(s.fs, dir, copiedFile, s.Actor().String())
 	}
 	if err == nil {
-		err = writeMarker(s.fs, dir, formatFile, formatLine()) // last: see Open
+		err = writeMarker(s.fs, dir, formatFile, formatLine(s.Format())) // last: see Open
 	}
 	if err != nil {
 		return fmt.Errorf("checkpoint into %s: %w", dir, err)

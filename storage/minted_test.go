@@ -20,7 +20,7 @@ func older(t *testing.T, fs vfs.FS, key, value string) {
 		s.db.Set(row(key), sealedValue(row(key), []byte(value), Minted{Unrecorded: true}), pebble.Sync),
 	)
 	closeStore(t, s)
-	if err := errors.Join(err, writeMarker(fs, testDir, formatFile, formatPrefix+formatUnrecorded+"\n")); err != nil {
+	if err := errors.Join(err, writeMarker(fs, testDir, formatFile, formatLine(formatUnrecorded))); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -70,7 +70,7 @@ func TestOlderFormat(t *testing.T) {
 				}
 			}
 			if name == "crashed while it was opened" {
-				if err := writeMarker(fs, testDir, formatFile, formatLine()); err != nil {
+				if err := writeMarker(fs, testDir, formatFile, formatLine(Format)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -82,7 +82,7 @@ func TestOlderFormat(t *testing.T) {
 			if v, m, err := s.GetCell(row("k")); string(v) != "v" || m != (Minted{Unrecorded: true}) || err != nil {
 				t.Fatalf("%q, %+v, %v", v, m, err)
 			}
-			if text, err := readMarker(fs, testDir, formatFile); string(text) != formatLine() || err != nil {
+			if text, err := readMarker(fs, testDir, formatFile); string(text) != formatLine(Format) || err != nil {
 				t.Fatalf("%q, %v", text, err)
 			}
 			put(t, s, "new", "v", true)

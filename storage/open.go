@@ -1,15 +1,12 @@
 package storage
 
 import (
-	"bytes"
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"slices"
-	"strings"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -28,22 +25,8 @@ const (
 	lockFile   = "LOCK" // Pebble's
 	tempSuffix = ".tmp"
 
-	formatPrefix = "dynaring data directory, format "
-	formatNumber = 3
-
-	// Of the older formats only 2 is read. Opening the directory raises it to 3.
-	formatUnsealed   = "1" // from before rows had checksums
-	formatUnrecorded = "2" // from before rows had records (see minted.go)
-
-	adviceOlder = "replace one node after the other: move its directory away, start it with an empty one, under its name and with --join, " +
-		"and wait until DCLUSTER SETTLED says 1; or start the version of dynaring that wrote it"
-
 	maxMarkerBytes = 64 << 10
 )
-
-// strangers are files that may lie in an empty directory: what file systems
-// and an interrupted first open leave there.
-var strangers = []string{lockFile, formatFile + tempSuffix, "lost+found"}
 
 // Open opens the data directory o.Dir, which is made if it is absent or empty.
 // It holds the directory until Close.
@@ -101,8 +84,7 @@ func openLocked(o Options, lock *pebble.Lock) (_ *Store, err error) {
 	if err != nil {
 		return nil, err // before anything has changed
 	}
-	older, err := checkFormat(o.FS, o.Dir)
-	if err != nil {
+	if err := s.loadFormat(); err != nil {
 		return nil, err
 	}
 	stopped, err := takeSeal(o.FS, o.Dir)
@@ -112,9 +94,9 @@ func openLocked(o Options, lock *pebble.Lock) (_ *Store, err error) {
 	if err == nil {
 		err = s.openPebble(o, lock)
 	}
-	if err == nil && older {
+	if err == nil && s.Format() < formatPrevious {
 		// From here on an older program would consider rows damaged.
-		err = writeMarker(o.FS, o.Dir, formatFile, formatLine())
+		err = s.writeFormat(Format)
 	}
 	if err == nil {
 		err = s.loadIdentity(stopped)
@@ -255,41 +237,6 @@ func newActorID() uint64 {
 		}
 	}
 }
-
-// checkFormat makes sure that dir is a data directory that this program reads, and turns an
-// empty directory into one. older says that its format has to be raised.
-func checkFormat(fsys vfs.FS, dir string) (older bool, err error) {
-	content, err := readMarker(fsys, dir, formatFile)
-	if err != nil {
-		return false, err
-	}
-	if content == nil {
-		names, err := fsys.List(dir)
-		if err != nil {
-			return false, err
-		}
-		for _, name := range names {
-			if !slices.Contains(strangers, name) {
-				return false, fmt.Errorf("%w: it holds %s but no %s file; give an empty directory", ErrForeign, name, formatFile)
-			}
-		}
-		return false, writeMarker(fsys, dir, formatFile, formatLine())
-	}
-	number, ok := strings.CutPrefix(string(bytes.TrimSpace(content)), formatPrefix)
-	switch {
-	case !ok:
-		return false, fmt.Errorf("%w: its %s file says %.40q", ErrForeign, formatFile, content)
-	case number == formatUnsealed:
-		return false, fmt.Errorf("%w: it is in format %s, whose rows have no checksums, and this program reads format %d; %s",
-			ErrFormat, number, formatNumber, adviceOlder)
-	case number != formatUnrecorded && number != fmt.Sprint(formatNumber):
-		return false, fmt.Errorf("%w: it is in format %.20s and this program reads format %d; start the version of dynaring that wrote it, or a newer one",
-			ErrFormat, number, formatNumber)
-	}
-	return number == formatUnrecorded, nil
-}
-
-func formatLine() string { return fmt.Sprintf("%s%d\n", formatPrefix, formatNumber) }
 
 // makeDir makes dir and syncs the directories that hold the new names.
 func makeDir(fsys vfs.FS, dir string) error {

@@ -77,7 +77,7 @@ const (
 	l0Stop        = 64        // overlapping flushes at which writes wait
 
 	// formatMajor is Pebble's own format; raising it makes the directory
-	// unreadable to older programs, so formatNumber has to be raised too.
+	// unreadable to older programs, so Format has to be raised too.
 	formatMajor = pebble.FormatValueSeparation
 )
 

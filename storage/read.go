@@ -49,6 +49,10 @@ func (s *Store) read(row []byte) (value []byte, m Minted, err error) {
 		return nil, m, s.unreadable(err)
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
+	if isLong(row) {
+		value, err = s.readLong(it, row)
+		return value, m, err
+	}
 	if !it.SeekPrefixGE(row) {
 		s.reads.add(1, 0)
 		return nil, m, s.unreadable(it.Error())
@@ -115,45 +119,74 @@ func bounds(from, to []byte) *pebble.IterOptions {
 
 func (s *Store) scan(ctx context.Context, in pebble.Reader, ranges iter.Seq2[[]byte, []byte], limit int, back bool, fn Visit) (err error) {
 	var it *pebble.Iterator
-	n, size := 0, 0
 	defer func() {
-		if s.reads.add(n, size); it != nil {
+		if it != nil {
 			err = errors.Join(err, it.Close())
 		}
 	}()
+	if limit > 0 {
+		fn = atMost(limit, fn)
+	}
 	for from, to := range ranges {
-		if o := bounds(from, to); it != nil {
+		if o := bounds(keyBounds(from, to)); it != nil {
 			it.SetBounds(o.LowerBound, o.UpperBound)
 		} else if it, err = in.NewIter(o); err != nil {
 			return err
 		}
-		first, next := it.First, it.Next
-		if back {
-			first, next = it.Last, it.Prev
+		visit := fn
+		if isLong(from) || isLong(to) {
+			visit = within(from, to, fn)
 		}
-		for ok := first(); ok; ok = next() {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			if s.gate.isShut() {
-				return ErrClosed
-			}
-			stored, err := it.ValueAndErr()
-			if err != nil {
-				return s.unreadable(err)
-			}
-			size += len(stored)
-			value, _, damaged := unseal(it.Key(), stored)
-			more, err := fn(it.Key(), value, damaged)
-			if n++; err != nil || !more || n == limit {
-				return err
-			}
-		}
-		if err := it.Error(); err != nil {
-			return s.unreadable(err)
+		if more, err := s.visitAll(ctx, it, back, visit); err != nil || !more {
+			return err
 		}
 	}
 	return nil
+}
+
+// atMost returns a Visit that wants no more after n rows.
+func atMost(n int, fn Visit) Visit {
+	return func(row, value []byte, damaged error) (bool, error) {
+		more, err := fn(row, value, damaged)
+		n--
+		return more && n > 0, err
+	}
+}
+
+// visitAll calls fn with the rows within the iterator's bounds, until fn wants no more.
+func (s *Store) visitAll(ctx context.Context, it *pebble.Iterator, back bool, fn Visit) (more bool, err error) {
+	first, next := it.First, it.Next
+	if back {
+		first, next = it.Last, it.Prev
+	}
+	n, size := 0, 0
+	defer func() { s.reads.add(n, size) }()
+	for ok := first(); ok; {
+		if err := ctx.Err(); err != nil {
+			return false, err
+		}
+		if s.gate.isShut() {
+			return false, ErrClosed
+		}
+		if isLong(it.Key()) {
+			if more, err := s.visitStem(it, back, fn); err != nil || !more {
+				return false, err
+			}
+			ok = it.Valid()
+			continue
+		}
+		stored, err := it.ValueAndErr()
+		if err != nil {
+			return false, s.unreadable(err)
+		}
+		n, size = n+1, size+len(stored)
+		value, _, damaged := unseal(it.Key(), stored)
+		if more, err := fn(it.Key(), value, damaged); err != nil || !more {
+			return false, err
+		}
+		ok = next()
+	}
+	return true, s.unreadable(it.Error())
 }
 
 // unreadable returns the error of a read. If it says that the files are damaged, the store

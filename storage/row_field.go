@@ -16,6 +16,7 @@ import (
 // where rows is the number that the collection's cell names, and place the field's, in order. order is
 // the place of a sorted set's member by its score; it says no more than the fields do, and comes after all of
 // them. All rows of a collection are neighbours. If it is replaced, the new one has another number.
+// row_long.go says how rows with very long places are stored.
 
 const kindField = 'e'
 

@@ -41,6 +41,7 @@ type Store struct {
 	space space
 	gate  gate
 
+	format      atomic.Int32 // as on disk
 	actorID     uint64
 	incarnation atomic.Uint32 // as on disk
 	raising     chan struct{} // holds a token while an incarnation is on its way to the disk

@@ -22,6 +22,9 @@ func openToRead(o Options, lock *pebble.Lock, full error) (_ *Store, err error) 
 	if err != nil {
 		return nil, full // there is nothing to read yet
 	}
+	if err := s.loadFormat(); err != nil {
+		return nil, errors.Join(err, s.db.Close())
+	}
 	s.lock, s.toRead = lock, true
 	id, found, err := s.readIdentity()
 	if err == nil && found {

@@ -1,0 +1,102 @@
+package storage
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// The format file names the format of a data directory. The number rises whenever a release can
+// store something that the release before cannot read, so that an older program refuses the
+// directory instead of taking its rows for damaged. testdata/formats lists what each format has.
+const (
+	formatPrefix = "dynaring data directory, format "
+
+	formatUnsealed   = 1 // rows have no checksums; refused
+	formatUnrecorded = 2 // rows have no records (minted.go); raised when it is opened
+	formatPrevious   = 3 // of the previous release; kept until RaiseFormat
+	formatLongRows   = 4 // row_long.go
+
+	// Format is the newest format, which new directories have.
+	Format = formatLongRows
+
+	adviceOlder = "replace one node after the other: move its directory away, start it with an empty one, under its name and with --join, " +
+		"and wait until DCLUSTER SETTLED says 1; or start the version of dynaring that wrote it"
+)
+
+// strangers are files that may lie in an empty directory: what file systems
+// and an interrupted first open leave there.
+var strangers = []string{lockFile, formatFile + tempSuffix, "lost+found"}
+
+// Format returns the format of the directory.
+func (s *Store) Format() int { return int(s.format.Load()) }
+
+// RaiseFormat gives the directory the newest format, durably. Until then the store writes only what
+// the previous release can read, so that a rolling upgrade can be rolled back. It must not be called
+// concurrently with itself.
+func (s *Store) RaiseFormat() error {
+	if err := s.beginWrite(); err != nil {
+		return err
+	}
+	defer s.gate.leave()
+	return s.writeFormat(Format)
+}
+
+func (s *Store) writeFormat(format int) error {
+	if err := writeMarker(s.fs, s.dir, formatFile, formatLine(format)); err != nil {
+		return err
+	}
+	s.format.Store(int32(format))
+	return nil
+}
+
+// loadFormat makes sure that this program reads the directory, and turns an empty directory into a
+// data directory.
+func (s *Store) loadFormat() error {
+	content, err := readMarker(s.fs, s.dir, formatFile)
+	if err != nil {
+		return err
+	}
+	if content == nil {
+		if err := checkEmpty(s.fs, s.dir); err != nil {
+			return err
+		}
+		return s.writeFormat(Format)
+	}
+	format, err := parseFormat(content)
+	s.format.Store(int32(format))
+	return err
+}
+
+func checkEmpty(fsys vfs.FS, dir string) error {
+	names, err := fsys.List(dir)
+	for _, name := range names {
+		if !slices.Contains(strangers, name) {
+			return fmt.Errorf("%w: it holds %s but no %s file; give an empty directory", ErrForeign, name, formatFile)
+		}
+	}
+	return err
+}
+
+// parseFormat returns the format that a format file names, if this program reads it.
+func parseFormat(content []byte) (int, error) {
+	number, ok := strings.CutPrefix(string(bytes.TrimSpace(content)), formatPrefix)
+	format, err := strconv.Atoi(number)
+	switch {
+	case !ok:
+		return 0, fmt.Errorf("%w: its %s file says %.40q", ErrForeign, formatFile, content)
+	case format == formatUnsealed:
+		return 0, fmt.Errorf("%w: it is in format %d, whose rows have no checksums, and this program reads formats %d to %d; %s",
+			ErrFormat, format, formatUnrecorded, Format, adviceOlder)
+	case err != nil || format < formatUnrecorded || format > Format:
+		return 0, fmt.Errorf("%w: it is in format %.20s and this program reads formats %d to %d; start the version of dynaring that wrote it, or a newer one",
+			ErrFormat, number, formatUnrecorded, Format)
+	}
+	return format, nil
+}
+
+func formatLine(format int) string { return fmt.Sprintf("%s%d\n", formatPrefix, format) }

@@ -1,0 +1,129 @@
+package storage
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// openPrevious opens a directory that the previous release has made.
+func openPrevious(t testing.TB, fs vfs.FS) *Store {
+	t.Helper()
+	closeStore(t, open(t, small(fs)))
+	if err := writeMarker(fs, testDir, formatFile, formatLine(formatPrevious)); err != nil {
+		t.Fatal(err)
+	}
+	return open(t, small(fs))
+}
+
+func wantFormat(t *testing.T, fs vfs.FS, dir string, format int) {
+	t.Helper()
+	if text, err := readMarker(fs, dir, formatFile); string(text) != formatLine(format) || err != nil {
+		t.Fatalf("%s says %q, %v; want format %d", dir, text, err, format)
+	}
+}
+
+// A directory of the previous release, and a checkpoint of it, keep their format until it is raised.
+func TestRaiseFormat(t *testing.T) {
+	t.Parallel()
+	fs := vfs.NewCrashableMem()
+	s := openPrevious(t, fs)
+	defer closeStore(t, s)
+	put(t, s, "k", "v", true)
+	if err := s.Checkpoint("copy"); err != nil {
+		t.Fatal(err)
+	}
+	wantFormat(t, fs, testDir, formatPrevious)
+	wantFormat(t, fs, "copy", formatPrevious)
+	if err := s.RaiseFormat(); err != nil {
+		t.Fatal(err)
+	}
+	after := opened(t, small(fs.CrashClone(vfs.CrashCloneCfg{})))
+	if s.Format() != Format || after.Format() != Format {
+		t.Fatalf("format %d, and %d after a crash", s.Format(), after.Format())
+	}
+	want(t, after, "k", "v")
+}
+
+// storedConstants are the constants that end up on disk, by package.
+var storedConstants = map[string]*regexp.Regexp{
+	"storage":                    regexp.MustCompile(`^(kind[A-Z].*|formatMajor|maxPlace)$`),
+	"storage/version":            regexp.MustCompile(`^format[A-Z]`),
+	"coordinator/command/stream": regexp.MustCompile(`^[a-z]\w*Name$`),
+}
+
+// constantsOf returns "package name value" for each stored constant of a package. All kinds of keys count too.
+func constantsOf(t *testing.T, pkg string) (found []string) {
+	t.Helper()
+	files, _ := filepath.Glob(filepath.Join("..", pkg, "*.go"))
+	for _, name := range files {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, decl := range file.Decls {
+			if block, ok := decl.(*ast.GenDecl); ok && block.Tok == token.CONST {
+				found = append(found, constantsIn(block, pkg)...)
+			}
+		}
+	}
+	return found
+}
+
+func constantsIn(block *ast.GenDecl, pkg string) (found []string) {
+	kinds := pkg == "storage/version" && block.Specs[0].(*ast.ValueSpec).Names[0].Name == "String"
+	for i, spec := range block.Specs {
+		c := spec.(*ast.ValueSpec)
+		name, value := c.Names[0].Name, strconv.Itoa(i)
+		if kinds = kinds && name != "knownKinds"; !kinds && len(c.Values) > 0 {
+			value = strings.ReplaceAll(types.ExprString(c.Values[0]), " ", "")
+		}
+		if kinds || storedConstants[pkg].MatchString(name) {
+			found = append(found, fmt.Sprint(pkg, " ", name, " ", value))
+		}
+	}
+	return found
+}
+
+// Whoever adds to what can be stored has to say which format brings it.
+func TestFormatCoversWhatIsStored(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("testdata/formats")
+	if err != nil {
+		t.Fatal(err)
+	}
+	listed, newest := map[string]bool{}, 0
+	for line := range strings.Lines(string(text)) {
+		number, constant, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if format, err := strconv.Atoi(number); err == nil {
+			listed[constant], newest = true, max(newest, format)
+		}
+	}
+	for pkg := range storedConstants {
+		for _, constant := range constantsOf(t, pkg) {
+			if !listed[constant] {
+				t.Errorf("%q is new on disk: add it to testdata/formats, and raise Format if format %d is released", constant, Format)
+			}
+			delete(listed, constant)
+		}
+	}
+	for constant := range listed {
+		t.Errorf("%q is gone from the code, but data directories still hold it", constant)
+	}
+	if newest != Format {
+		t.Errorf("testdata/formats goes up to format %d, and Format is %d", newest, Format)
+	}
+}
