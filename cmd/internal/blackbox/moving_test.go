@@ -3,7 +3,6 @@ package blackbox
 import (
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -38,7 +37,7 @@ func TestMovingFromRedis(t *testing.T) {
 	}
 	c := startCluster(t, 1)
 	for _, b := range blocks(t, "docs/moving-from-redis.md") {
-		b.code = strings.ReplaceAll(b.code, "port=6379", "unix_socket_path="+strconv.Quote(socket))
+		b.code = strings.ReplaceAll(b.code, "redis://localhost:6379", "unix://"+socket)
 		for range 2 { // it can be repeated
 			if got := b.run(t, c); got != b.prints {
 				t.Errorf("docs/moving-from-redis.md:%d prints\n%s\nand the document says\n%s", b.line, got, b.prints)
