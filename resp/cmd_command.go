@@ -116,7 +116,7 @@ func (b *batch) keysOf(args [][]byte, flags bool) any {
 		return fault("ERR The command has no key arguments")
 	case !r.takes(len(args)):
 		return fault("ERR Invalid number of arguments specified for command")
-	case slices.ContainsFunc(r.at, func(k keyRange) bool { return k.isEmpty(args) }):
+	case !r.isScript() && slices.ContainsFunc(r.at, func(k keyRange) bool { return k.isEmpty(args) }): // a script needs no keys
 		return fault("ERR Invalid arguments specified for command") // as for PFMERGE without sources
 	}
 	var keys []any

@@ -56,7 +56,7 @@ func loadFunctions(b *batch, args [][]byte) any {
 	text, replace := string(args[len(args)-1]), false
 	for _, option := range args[2 : len(args)-1] {
 		if !command.Is(option, "REPLACE") {
-			return fault("ERR Unknown option given: " + string(option))
+			return fault("ERR Unknown option given: " + quoteAll(option))
 		}
 		replace = true
 	}
@@ -129,7 +129,7 @@ func listFunctions(b *batch, args [][]byte) any {
 			}
 			pattern = []byte(strings.ToLower(string(args[i])))
 		default:
-			return fault("ERR Unknown argument " + string(args[i]))
+			return fault("ERR Unknown argument " + quoteAll(args[i]))
 		}
 	}
 	list := []any{}
