@@ -35,7 +35,6 @@ func (r *Runner) Execute(ctx context.Context, x *Exec) {
 	if p == nil {
 		p = &Pipeline{Quorums: r.quorums, World: r.world, PassedOn: true}
 	}
-	defer r.pipelines.Put(p)
 	p.Proto, p.R, p.W, p.By = command.RESP2, x.R, x.W, x.By
 	if x.Proto == command.RESP3 {
 		p.Proto = command.RESP3
@@ -56,6 +55,7 @@ func (r *Runner) Execute(ctx context.Context, x *Exec) {
 		x.Commands[i].Reply = out[from:end:end]
 		from = end
 	}
+	r.pipelines.Put(p) // not deferred: a panic leaves the pipeline in any state
 }
 
 // execute runs some of the commands, and appends their replies to out.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -43,6 +44,8 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 		return "ERR this node's copy of the key is damaged, and is replaced as soon as enough of the other owners answer: nothing was stored, try again", true
 	case errors.Is(err, replica.ErrClosed), errors.Is(err, storage.ErrClosed):
 		return "ERR this node is shutting down, nothing was stored: connect to another one", true
+	case errors.Is(err, panics.ErrContained):
+		return containedText(err), true
 	case errors.Is(err, storage.ErrFailed):
 		return "ERR this node's data directory failed, it serves nothing until it is started again: see its log", true
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -50,6 +53,9 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 	}
 	return "ERR this node could not carry out the command: see its log", false
 }
+
+// containedText answers a command that has panicked before anything of it was stored.
+func containedText(err error) string { return "ERR " + err.Error() + ": nothing was stored" }
 
 // uncertainText begins as users were promised, "UNCERTAIN stored on k of w",
 // and names the dot as people know it: by its node.

@@ -25,6 +25,7 @@ func (c *Coordinator) Forward(ctx context.Context, node string, x *Exec) {
 	f := c.flows.of(node, wire.KindExec)
 	f.enter(ctx, &d.driver, len(x.Commands))
 	now := time.Now()
+	defer f.end(len(x.Commands), now)
 	// The data is carried twice: to the owner, and from there to the others.
 	d.limits = c.bounds(ctx, now)
 	d.last = d.last.Add(wire.MaxPassedOn - wire.MaxBusy)
@@ -42,7 +43,6 @@ func (c *Coordinator) Forward(ctx context.Context, node string, x *Exec) {
 	d.send(node, d.todo)
 	d.todo = d.todo[:0]
 	d.run()
-	f.end(len(x.Commands), now)
 	d.ctx, d.x, d.written = nil, nil, nil
 	d.leave()
 }

@@ -46,7 +46,7 @@ type pop struct {
 // do carries out a try of a command that removes what it answers. No calls may be planned.
 func (s *Pops) do(ctx context.Context, p *Pipeline, cmd *command.Command, t *command.Try) (command.Reply, error) {
 	if leader, _ := p.Quorums.Route(t.Key.Slot, RMW); leader != "" {
-		own := &pop{cmd: cmd, words: t.Words}
+		own := &pop{cmd: cmd, words: t.Words, err: ErrNotWhole} // it stays so if another client's popAll panics
 		s.lines.Do(popKey{t.Key, p.Proto, p.R, p.W, p.By}, own, 1, func(all []*pop) { p.popAll(ctx, all) })
 		if own.err != ErrNotWhole {
 			return own.reply, own.err
@@ -57,6 +57,7 @@ func (s *Pops) do(ctx context.Context, p *Pipeline, cmd *command.Command, t *com
 
 // popAll carries out pops in one transaction, and gives each its outcome.
 func (p *Pipeline) popAll(ctx context.Context, all []*pop) {
+	prepared := make([]pop, len(all))
 	err := p.Whole(ctx, Terms{Others: len(all) - 1}, func() error {
 		defer p.Reset()
 		now, ends := p.World.Now().UnixMilli(), make([]int, len(all))
@@ -68,14 +69,14 @@ func (p *Pipeline) popAll(ctx context.Context, all []*pop) {
 		}
 		p.Run(ctx)
 		from := 0
-		for i, one := range all {
+		for i := range all {
 			c := command.Whole(p.Calls[from:ends[i]])
-			one.reply, one.err, from = c.Reply, c.Err, ends[i]
+			prepared[i].reply, prepared[i].err, from = c.Reply, c.Err, ends[i]
 		}
 		return p.Undone
 	})
-	for _, one := range all {
-		if err != nil {
+	for i, one := range all {
+		if one.reply, one.err = prepared[i].reply, prepared[i].err; err != nil {
 			one.reply, one.err = command.Reply{}, err
 		}
 	}

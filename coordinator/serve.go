@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
@@ -212,7 +213,17 @@ func (c *Coordinator) runLocal(ctx until, x *Exec) {
 		}
 		return
 	}
-	exec(ctx, x)
+	err := c.opts.Panics.Catch(func() { exec(ctx, x) })
+	if err == nil {
+		return
+	}
+	if ctx.turn != nil {
+		ctx.turn.fail(err)
+	}
+	reply := command.AppendError(nil, "UNCERTAIN "+err.Error()+": the command may have taken effect")
+	for i := range x.Commands {
+		x.Commands[i].Reply, x.Commands[i].Err = reply, nil
+	}
 }
 
 // until is a context with a deadline that needs no timer: the drivers look at

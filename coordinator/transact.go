@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -182,7 +182,8 @@ func each(leaders []*leader, do func(*leader) error) (err error) {
 		return do(leaders[0])
 	}
 	failed := make([]error, len(leaders))
-	var wg sync.WaitGroup
+	var wg panics.Group
+	defer wg.Wait()                                                                        // also if this goroutine panics
 	own := max(0, slices.IndexFunc(leaders, func(l *leader) bool { return l.node == "" })) // its work needs a large stack
 	for i, l := range leaders {
 		if i != own {
@@ -284,6 +285,7 @@ func (t *transaction) Decide(ctx context.Context, bySlot bool) (err error) {
 
 // finish stores what was decided.
 func (t *transaction) finish(ctx context.Context, r *wire.Record, bySlot bool) error {
+	defer panics.Escalate()
 	first := make([]string, 0, len(t.leaders)) // they are known to answer
 	for _, l := range t.leaders {
 		if l.node != "" {

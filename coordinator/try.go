@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/lend"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -29,7 +30,7 @@ func (c *Coordinator) try(l *lent, node string, s *step) stepAnswer {
 	l.tried, l.said = s, stepAnswer{made: c.withOwed(l.Made())}
 	l.made = append(l.made, l.said.made...)
 	if failed := l.failed.Load(); failed != nil {
-		l.said = stepAnswer{state: stepFailed, why: whyFailed(*failed)}
+		l.said = failedStep(*failed)
 	}
 	return l.said
 }
@@ -66,9 +67,17 @@ func turnOf(ctx context.Context) *lent {
 
 // fail notes that the transaction cannot go on, unless the error is a command's own: that is a reply like others.
 func (l *lent) fail(err error) {
-	if none := (*NoQuorumError)(nil); err != nil && (NotStarted(err) || errors.As(err, &none)) {
+	if none := (*NoQuorumError)(nil); err != nil && (NotStarted(err) || errors.As(err, &none) || errors.Is(err, panics.ErrContained)) {
 		l.failed.CompareAndSwap(nil, &err)
 	}
+}
+
+// failedStep returns the answer to a step after which the transaction has to abort.
+func failedStep(err error) stepAnswer {
+	if errors.Is(err, panics.ErrContained) {
+		return stepAnswer{state: stepRefused, why: containedText(err)}
+	}
+	return stepAnswer{state: stepFailed, why: whyFailed(err)}
 }
 
 // whyFailed is what the client of a transaction is told that cannot go on. It may only have wanted to read.

@@ -22,13 +22,11 @@ func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) erro
 		return p.Undone
 	}
 	for began := time.Now(); ; {
-		p.trial, p.BySlot = p.Quorums.Begin(p.W, terms), false
-		err := do()
+		t := p.Quorums.Begin(p.W, terms)
+		err := p.prepare(t, do)
 		if err == nil {
-			err = p.trial.Decide(ctx, p.BySlot)
+			err = t.Decide(ctx, p.BySlot)
 		}
-		t := p.trial
-		p.trial = nil
 		if err == nil || err == ErrUnsure {
 			return err
 		}
@@ -42,6 +40,21 @@ func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) erro
 		terms.Slots = t.Slots()
 		time.Sleep(time.Millisecond)
 	}
+}
+
+// prepare runs do in the transaction t. If do panics, the transaction is aborted, so that its
+// locks are released.
+func (p *Pipeline) prepare(t Trial, do func() error) error {
+	p.trial, p.BySlot = t, false
+	returned := false
+	defer func() {
+		if p.trial = nil; !returned {
+			t.Drop()
+		}
+	}()
+	err := do()
+	returned = true
+	return err
 }
 
 // IsTrial reports whether the calls are a part of a transaction that is not decided yet.

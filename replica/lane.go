@@ -73,7 +73,7 @@ func (l *lane) process(works []work) {
 			*w = work{} // it has been answered
 		}
 	}
-	for i := range works {
+	for i := 0; i < len(works); i++ {
 		w := &works[i]
 		if l.turns.keeps(w) {
 			*w = work{}
@@ -86,13 +86,10 @@ func (l *lane) process(works []work) {
 			continue
 		}
 		if w.update != nil {
-			for n := range w.ops {
-				u := &w.update.Ops[w.at(n)]
-				if g.update(u); g.full != nil && u.Err == g.full {
-					l.counts.refused.Add(1)
-				}
+			if err := l.r.panics.Catch(func() { l.runUpdates(w) }); err != nil {
+				l.rollBack(works[:i+1], err)
+				i = -1 // from the beginning
 			}
-			l.counts.updates.Add(uint64(w.ops))
 			continue
 		}
 		if w.task == nil {
@@ -110,6 +107,17 @@ func (l *lane) process(works []work) {
 	}
 	l.counts.groups.Add(1)
 	l.commit(works)
+}
+
+func (l *lane) runUpdates(w *work) {
+	g := &l.group
+	for n := range w.ops {
+		u := &w.update.Ops[w.at(n)]
+		if g.update(u); g.full != nil && u.Err == g.full {
+			l.counts.refused.Add(1)
+		}
+	}
+	l.counts.updates.Add(uint64(w.ops))
 }
 
 // commit stores the group, makes it visible to readers, and answers the callers: those who

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/filter"
 	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/rank"
 	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/replica/tree"
@@ -56,6 +57,8 @@ type Options struct {
 	// table; fewer bytes are merged. 0: DefaultMinTableBytes.
 	MinTableBytes int
 	Logger        *slog.Logger // nil: discard
+	// Panics contains the panics of updates, and of reads for other nodes; nil: they end the process.
+	Panics *panics.Guard
 }
 
 // Replica is this node's replica. Its methods may be used concurrently.
@@ -67,6 +70,7 @@ type Replica struct {
 	clockMax    int
 	maxSiblings int
 	log         *slog.Logger
+	panics      *panics.Guard
 	unfit       error // why New has failed
 
 	alone    func() bool   // Options.Alone
@@ -118,6 +122,7 @@ func New(o Options) *Replica {
 		clockMax:    bound(o.ClockMax, DefaultClockMax),
 		maxSiblings: bound(o.MaxSiblings, DefaultMaxSiblings),
 		log:         o.Logger,
+		panics:      o.Panics,
 		cache:       cache.New(cmp.Or(o.CacheBytes, cache.DefaultBytes)),
 		intakes:     intakes{turn: make(chan struct{}, 1)},
 		pages:       pages{turn: make(chan struct{}, 1)},

@@ -31,9 +31,15 @@ type conn struct {
 	until atomic.Int64 // Unix ns until which a stopping server waits for the client; 0: not set
 }
 
-// run serves the client until the client or the server ends the connection.
+// run serves the client until the client or the server ends the connection. A panic ends
+// the connection too, without an error reply: the client may have got half of another reply.
 func (c *conn) run() {
-	for c.fill() == nil && c.serve() {
+	c.s.opts.Panics.Catch(func() {
+		for c.fill() == nil && c.serve() {
+		}
+	})
+	if w := c.session.waiting; w != nil {
+		c.s.opts.Panics.Catch(func() { c.forsake(w) })
 	}
 	c.Close()
 }
@@ -72,9 +78,7 @@ func (c *conn) fill() error {
 func (c *conn) serve() bool {
 	goesOn := c.carryOut()
 	for w := c.session.waiting; w != nil; w = c.session.waiting {
-		goesOn = c.await(w)
-		if !goesOn {
-			c.forsake(w)
+		if !c.await(w) {
 			return false
 		}
 		goesOn = c.carryOut()

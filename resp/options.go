@@ -9,6 +9,8 @@ import (
 	"net"
 	"sync/atomic"
 	"time"
+
+	"github.com/dynaring/dynaring/replica/panics"
 )
 
 // Defaults of Options.
@@ -54,6 +56,7 @@ type Options struct {
 
 	Now    func() time.Time // the wall clock; nil: time.Now
 	Logger *slog.Logger     // nil: discard
+	Panics *panics.Guard    // contains those of clients' connections; nil: they end the process
 }
 
 // check sets defaults, and returns an error if the options are invalid.

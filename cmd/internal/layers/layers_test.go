@@ -37,7 +37,7 @@ var lines = [][]string{
 	{"ring", "ring/seat", "ring/wall", "storage", "ring/gossip/memnet", "resp/lua", "resp/shelf", "coordinator/command/stream"},
 	{"resp/track"},
 	{"storage/version", "storage/storagetest", "resp/fidelity", "coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb"},
-	{"storage/seal", "storage/codec", "storage/place"},
+	{"storage/seal", "storage/codec", "storage/place", "replica/panics"},
 }
 
 // outside are packages that see dynaring only as its users do.

@@ -45,6 +45,8 @@ type Deps struct {
 	// MinTableBytes is the size from which rows that another node hands over come as a
 	// table; 0: replica.DefaultMinTableBytes. Simulated nodes hold less than that.
 	MinTableBytes int
+	// CrashOnPanic lets a panic in a client's command end the process, so that a test cannot miss it.
+	CrashOnPanic bool
 	// Gossip opens memberlist's transport on Config.GossipAddr; nil:
 	// memberlist's own, over TCP and UDP.
 	Gossip func(addr string) (memberlist.Transport, error)

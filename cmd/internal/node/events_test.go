@@ -76,13 +76,18 @@ func eventsDiffer(words []string) bool {
 
 // runThree runs a cluster until the test ends. It returns the first node, and the plain views of all.
 func runThree(t *testing.T) (first *Node, all []fidelity.Dial) {
-	first, dial := runServing(t)
-	all = append(all, dial)
-	nodes := []*Node{first}
-	for _, name := range []string{"n2", "n3"} {
+	nodes, all := launcher{}.runThree(t)
+	return nodes[0], all
+}
+
+// runThree runs a cluster until the test ends. It returns the nodes, and their plain views.
+func (l launcher) runThree(t *testing.T) (nodes []*Node, all []fidelity.Dial) {
+	for _, name := range []string{"n1", "n2", "n3"} {
 		cfg := DefaultConfig()
-		cfg.Name, cfg.Join = name, []string{first.gossip.View().Members["n1"].GossipAddr}
-		n := runWith(t, cfg)
+		if cfg.Name = name; len(nodes) > 0 {
+			cfg.Join = []string{nodes[0].gossip.View().Members["n1"].GossipAddr}
+		}
+		n := l.run(t, cfg)
 		if !await(t.Context(), n.ready) {
 			t.Fatal("it does not serve")
 		}
@@ -96,7 +101,7 @@ func runThree(t *testing.T) (first *Node, all []fidelity.Dial) {
 			}
 		}
 	}
-	return first, all
+	return nodes, all
 }
 
 func reachesTwo(n *Node) bool {

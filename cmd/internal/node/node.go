@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 
 	"github.com/coreos/go-systemd/v22/daemon"
@@ -34,6 +35,7 @@ type Node struct {
 	deps Deps
 	log  *slog.Logger
 
+	panics      *panics.Guard
 	store       *storage.Store
 	wall        *wall.Clock
 	clock       *version.Clock
@@ -143,6 +145,9 @@ func (n *Node) open(ctx context.Context) (err error) {
 	if err := n.noteCopy(s.renew); err != nil {
 		return err
 	}
+	if !n.deps.CrashOnPanic {
+		n.panics = panics.NewGuard(n.cfg.Name, n.log)
+	}
 	n.clock = version.NewClock(n.deps.Now)
 	if n.shelves, err = n.openShelves(); err != nil {
 		return err
@@ -152,14 +157,14 @@ func (n *Node) open(ctx context.Context) (err error) {
 		ClockMax: n.cfg.ClockMax, MaxSiblings: n.cfg.MaxSiblings, HintLimit: n.cfg.HintLimit,
 		Pace:   func(ctx context.Context, bytes int) error { return n.background.pacer.Wait(ctx, bytes) },
 		Logger: n.log.With("part", "replica"), MinTableBytes: n.deps.MinTableBytes,
-		Alone: n.certain(),
+		Alone: n.certain(), Panics: n.panics,
 	})
 	if n.gossip, err = n.newGossip(); err != nil {
 		n.saveLate(err)
 		return err
 	}
 	n.coordinator = coordinator.New(coordinator.Options{
-		Self: n.cfg.Name, R: n.cfg.R, W: n.cfg.W, Timeout: n.cfg.Timeout, Now: n.deps.Now,
+		Self: n.cfg.Name, R: n.cfg.R, W: n.cfg.W, Timeout: n.cfg.Timeout, Now: n.deps.Now, Panics: n.panics,
 		Whole: int(n.cfg.WholeLimit), Serving: n.phase.serving.Load, Logger: n.log.With("part", "coordinator"),
 		Report: func(news *wire.News) <-chan struct{} { return n.follow.Report(news) },
 	}, n.replica, &n.peers, views{n.gossip})

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"io"
+	"log/slog"
 	"net"
 	"net/http"
 	"strings"
@@ -24,8 +25,16 @@ func runAlone(t *testing.T, password string) *Node {
 	return runWith(t, cfg)
 }
 
-// runWith runs a node on any ports, and on a disk in memory, until the test ends.
-func runWith(t *testing.T, cfg Config) *Node {
+// runWith runs a node on any ports, and on a disk in memory, until the test ends. A panic ends the test.
+func runWith(t *testing.T, cfg Config) *Node { return launcher{}.run(t, cfg) }
+
+// launcher starts the nodes of a test.
+type launcher struct {
+	log     *slog.Logger // if there is one, nodes contain panics, and the test has to look for them
+	prepare func(*Node)  // called before a node runs; optional
+}
+
+func (l launcher) run(t *testing.T, cfg Config) *Node {
 	cfg.DataDir = "data"
 	for _, addr := range []*string{&cfg.Addr, &cfg.ClusterAddr, &cfg.PeerAddr, &cfg.GossipAddr, &cfg.HTTPAddr} {
 		*addr = "127.0.0.1:0"
@@ -35,9 +44,12 @@ func runWith(t *testing.T, cfg Config) *Node {
 		t.Fatal(err)
 	}
 	cfg.MinFreeDisk = 0
-	n, err := NewWith(t.Context(), cfg, Deps{FS: vfs.NewMem()}, nil)
+	n, err := NewWith(t.Context(), cfg, Deps{FS: vfs.NewMem(), CrashOnPanic: l.log == nil}, l.log)
 	if err != nil {
 		t.Fatal(err)
+	}
+	if l.prepare != nil {
+		l.prepare(n)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)

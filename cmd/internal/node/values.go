@@ -45,6 +45,7 @@ func (n *Node) values(s *antientropy.Status) []value {
 		now("disk_free_bytes", float64(disk.FreeBytes), "What is free on its file system, the node's reserve included."),
 		total("transactions", work.Transactions, "Scripts, transactions on several slots, and blocking pops at other leaders, that have taken effect."),
 		total("transaction_runs", work.Tried, "How often they ran: again where something was in their way."),
+		total("panics", n.panics.Count(), "Panics in clients' commands that were contained. Each is a bug: the log has its stack."),
 		now("takeover_slots", float64(s.Coming-s.Pulled), "Slots that this node is coming to own and does not hold yet."),
 		now("unstepped", float64(s.Unstepped), "Pairs of a slot and another owner not known to be in step since its last change."),
 		now("strays", float64(s.Strays), "Cells in slots of other nodes."),
