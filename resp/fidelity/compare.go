@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"regexp"
+	"slices"
 	"strconv"
 
 	"golang.org/x/sync/errgroup"
@@ -34,7 +35,8 @@ func Compare(real, ours Dial, s *Script, proto int) ([]string, error) {
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	return differences(s, proto, want, got), nil
+	ignored := func(reply []byte) bool { return s.Ignore != nil && bytes.HasPrefix(reply, s.Ignore) }
+	return differences(s, proto, slices.DeleteFunc(want, ignored), slices.DeleteFunc(got, ignored)), nil
 }
 
 // differences compares replies. It assumes that the n-th reply belongs to the n-th step. That

@@ -14,6 +14,8 @@ type Script struct {
 	Line int    // where its first command is
 	Needs
 	Steps []Step
+	// Ignore is the beginning of pushes that are not compared, as their place among the replies is open; nil: none.
+	Ignore []byte
 }
 
 // Needs tells how the servers have to be configured for a file's scripts.

@@ -72,15 +72,19 @@ func hello(proto int) []byte {
 }
 
 func pipeline(dial Dial, s *Script, proto int) ([][]byte, error) {
-	in := hello(proto)
-	for _, step := range s.Steps {
-		in = appendCommand(in, step.Args)
-	}
-	replies, err := exchange(dial, in)
+	replies, err := exchange(dial, append(hello(proto), Encode(s.Steps)...))
 	if proto != 2 && len(replies) > 0 {
 		replies = replies[1:] // without the reply to HELLO
 	}
 	return replies, err
+}
+
+// Encode returns the commands of steps as a client sends them.
+func Encode(steps []Step) (pipeline []byte) {
+	for _, step := range steps {
+		pipeline = appendCommand(pipeline, step.Args)
+	}
+	return pipeline
 }
 
 // quit is the last command on a connection. If a client closed its side without QUIT,
