@@ -51,8 +51,9 @@ type TakeoverOptions struct {
 const (
 	// retryEvery is how long a takeover that failed waits before it resumes.
 	retryEvery = 500 * time.Millisecond
-	// warnAfter is how many failures in a row are worth a warning.
-	warnAfter = 4
+	// warnAfter is how long a takeover may fail before that is worth a warning. It is a time, and no
+	// count: every change of the view brings an attempt, and a new cluster has many at once.
+	warnAfter = 3 * retryEvery
 	// pageCells bounds one page of hints.
 	pageCells = 512
 	// pullers is how many ranges are pulled at once, each with a page on its way and one being
@@ -110,19 +111,19 @@ func (t *Takeover) Run(ctx context.Context) error {
 
 // follow does something whenever the view has changed.
 func (t *Takeover) follow(ctx context.Context, do func(context.Context, *gossip.View) error) {
-	failures := 0 // in a row
+	var failing time.Time // since when; zero: the last attempt succeeded
 	for ctx.Err() == nil {
 		changed := t.members.Changed()
 		var retry <-chan time.Time
 		if err := do(ctx, t.members.View()); err != nil && ctx.Err() == nil {
 			level := slog.LevelDebug // connections take a moment when a node starts
-			if failures++; failures >= warnAfter {
+			if failing = cmp.Or(failing, time.Now()); time.Since(failing) >= warnAfter {
 				level = slog.LevelWarn
 			}
 			t.opts.Logger.Log(ctx, level, "cannot take over this node's share of the data yet, will try again", "err", err)
 			retry = time.After(retryEvery)
 		} else {
-			failures = 0
+			failing = time.Time{}
 		}
 		select {
 		case <-ctx.Done():

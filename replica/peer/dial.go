@@ -131,7 +131,7 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 	}
 	lane := &r.lanes[class]
 	lane.connected(l)
-	defer lane.link.CompareAndSwap(l, nil)
+	defer lane.disconnected(l)
 	if ctx.Err() != nil { // whoever cancelled may have looked before the link was there
 		l.fail(errRemoved)
 	}
@@ -161,6 +161,17 @@ func (n *lane) connected(l *link) {
 	case <-n.poke:
 	default:
 	}
+}
+
+// disconnected takes l from the lane, and keeps what outlasts a connection.
+func (n *lane) disconnected(l *link) {
+	var last Stats
+	l.describe(&last)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.link.Store(nil)
+	n.mu.left = l.leaving.Load()
+	n.mu.timeouts += last.Timeouts
 }
 
 // tryNow ends the pause, or the next one, of a lane that is not connected.

@@ -53,6 +53,9 @@ type lane struct {
 		dials   uint64
 		met     bool  // it was connected at least once
 		lastErr error // why the last connection ended or could not be made
+
+		left     bool   // the peer said goodbye on the last connection that has ended
+		timeouts uint64 // of the connections that have ended
 	}
 }
 
@@ -149,6 +152,21 @@ func (p *Peers) link(name string, class Class) *link {
 func (p *Peers) Up(name string) bool {
 	l := p.link(name, Foreground)
 	return l != nil && !l.suspect.Load() && !l.leaving.Load() && !l.unmet.Load()
+}
+
+// Left reports whether a peer has said that it is stopping, and has not been connected since.
+func (p *Peers) Left(name string) bool {
+	r := (*p.table.Load())[name]
+	if r == nil {
+		return false
+	}
+	lane := &r.lanes[Foreground]
+	lane.mu.Lock()
+	defer lane.mu.Unlock()
+	if l := lane.link.Load(); l != nil {
+		return l.leaving.Load()
+	}
+	return lane.mu.left
 }
 
 // Latency returns the moving average of a peer's reply times on both classes, timeouts

@@ -3,7 +3,9 @@ package peer
 import (
 	"cmp"
 	"errors"
+	"net"
 	"slices"
+	"syscall"
 	"time"
 )
 
@@ -36,6 +38,11 @@ type Stats struct {
 
 	// OtherSecret: dialled, and whoever is at the address has another cluster secret.
 	OtherSecret bool
+	// Silent: dialled, and the peer neither answers nor refuses. Its process is frozen, its machine
+	// down, or the network cut. A process that has ended is not silent: its port refuses.
+	Silent bool
+	// AllTimeouts: dialled, and the Timeouts of this connection and all earlier ones.
+	AllTimeouts uint64
 	// Met: dialled, and connected now or before.
 	Met bool
 	// Known: dialled, and for how long it has been a peer at that address.
@@ -51,18 +58,7 @@ func (p *Peers) Stats() []Stats {
 	for name, r := range *p.table.Load() {
 		for class := range Class(classes) {
 			s := Stats{Name: name, Addr: r.addr, Class: class, Known: time.Duration(p.now() - r.since)}
-			lane := &r.lanes[class]
-			if l := lane.link.Load(); l != nil {
-				l.describe(&s)
-			}
-			lane.mu.Lock()
-			s.Dials, s.Met = lane.mu.dials, lane.mu.met
-			if lane.mu.lastErr != nil {
-				s.LastError = lane.mu.lastErr.Error()
-				s.Apart = apart(lane.mu.lastErr)
-				s.OtherSecret = !s.Connected && errors.Is(lane.mu.lastErr, ErrWrongSecret)
-			}
-			lane.mu.Unlock()
+			r.lanes[class].describe(&s)
 			a := r.latency.overall()
 			s.Latency, s.LateAfter = time.Duration(a.mean), a.late()
 			all = append(all, s)
@@ -82,6 +78,32 @@ func (p *Peers) Stats() []Stats {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Class, b.Class), cmpBool(a.Accepted, b.Accepted))
 	})
 	return all
+}
+
+// describe fills in what a lane and its connection know.
+func (n *lane) describe(s *Stats) {
+	n.mu.Lock()
+	l, lastErr, left := n.link.Load(), n.mu.lastErr, n.mu.left
+	s.Dials, s.Met, s.AllTimeouts = n.mu.dials, n.mu.met, n.mu.timeouts
+	n.mu.Unlock()
+	if lastErr != nil {
+		s.LastError, s.Apart = lastErr.Error(), apart(lastErr)
+	}
+	if l == nil {
+		s.OtherSecret = errors.Is(lastErr, ErrWrongSecret)
+		s.Silent = !left && isSilence(lastErr)
+		return
+	}
+	l.describe(s)
+	s.AllTimeouts += s.Timeouts
+	s.Silent = l.suspect.Load()
+}
+
+// isSilence reports whether a connection ended, or could not be made, because nothing came back.
+func isSilence(err error) bool {
+	var netErr net.Error
+	return errors.Is(err, errSilent) || errors.As(err, &netErr) && netErr.Timeout() ||
+		errors.Is(err, syscall.EHOSTUNREACH) || errors.Is(err, syscall.ENETUNREACH)
 }
 
 // Traffic is what this node has sent to others, over all connections. The more frames a write

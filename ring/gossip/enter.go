@@ -194,6 +194,7 @@ func (k *keeper) enter() error {
 		return fatal{err}
 	}
 	k.g.opts.Clock.Observe(k.offer.Latest())
+	_, wasMember := r.Member(k.g.self.Name)
 	own := k.join()
 	h, err := k.offer.With(own)
 	if err != nil {
@@ -214,6 +215,10 @@ func (k *keeper) enter() error {
 		k.g.log.Info("founded a new cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "with", c.Flags())
 	} else {
 		k.g.log.Info("joined the cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "members", len(r.Members()))
+	}
+	if wasMember {
+		k.g.log.Warn("this node was a member before, and its data directory no longer has its data: its keys have one copy less until it has " +
+			"fetched them from the other nodes. If you did not expect that, check --data-dir and whether its disk is mounted")
 	}
 	return k.introduce()
 }

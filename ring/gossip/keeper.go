@@ -136,6 +136,8 @@ func (k *keeper) note(name string, n news) bool {
 	k.metas[name], k.addrs[name], k.alive[name] = m, n.addr, n.alive
 	if _, member := k.ring.Member(name); member && flips {
 		switch {
+		case !n.alive && k.g.opts.Left != nil && k.g.opts.Left(name):
+			k.g.log.Info("a member has stopped", "name", name)
 		case !n.alive:
 			k.g.log.Warn("a member is down", "name", name)
 		case known:
@@ -202,9 +204,19 @@ func (k *keeper) commit(h *ring.History) error {
 		return fmt.Errorf("store the cluster's history: %w", err)
 	}
 	k.g.opts.Clock.Observe(h.Latest())
+	k.logLostDisks(r)
 	k.settle(h, r)
 	k.persistMembers()
 	return nil
+}
+
+// logLostDisks logs the members that have another data directory in the next ring than in the present one.
+func (k *keeper) logLostDisks(next *ring.Ring) {
+	for _, was := range k.ring.Members() {
+		if now, ok := next.Member(was.Name); ok && now.Actor != was.Actor && was.Name != k.g.self.Name {
+			k.g.log.Warn("a member is back without its data: its keys have one copy less until it has fetched them from the other nodes", "name", was.Name)
+		}
+	}
 }
 
 // spread starts to send events to everybody.
