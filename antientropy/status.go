@@ -25,6 +25,12 @@ type Status struct {
 	// Sights says more of members that are not up: SightConnecting, SightOtherSecret or SightApart.
 	Sights map[string]string `json:",omitempty"`
 
+	// Silent are the members that neither answer this node nor refuse its connections.
+	Silent []string `json:",omitempty"`
+
+	// Failures are the errors that members reported before they stopped, by name.
+	Failures map[string]string `json:",omitempty"`
+
 	// Reunions are other owners that this node has only just reached again. Either of the two
 	// may still lack writes that the other has.
 	Reunions map[string]Reunion `json:",omitempty"`

@@ -1,8 +1,10 @@
 package coordinator
 
 import (
+	"cmp"
 	"errors"
 	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/peer"
@@ -44,6 +46,21 @@ type leg struct {
 	covered bool      // a fallback covers for it
 	open    int       // times that it was sent without an answer yet
 	late    time.Time // when the next fallback covers for it; zero: never
+}
+
+// unacknowledged returns the names of the owners and fallbacks that have not confirmed their copy, sorted.
+func (k *copies) unacknowledged(self string) (names []string) {
+	for pos, l := range k.legs {
+		switch {
+		case k.tally.good&bit(pos) != 0:
+		case pos == 0:
+			names = append(names, self)
+		case l.owner != "": // else it is a coming owner, which has no vote
+			names = append(names, cmp.Or(l.node, l.owner))
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 // outlook is what the decisions ask about nodes.

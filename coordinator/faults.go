@@ -57,8 +57,7 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 // containedText answers a command that has panicked before anything of it was stored.
 func containedText(err error) string { return "ERR " + err.Error() + ": nothing was stored" }
 
-// uncertainText begins as users were promised, "UNCERTAIN stored on k of w",
-// and names the dot as people know it: by its node.
+// uncertainText names the dot as people know it: by its node.
 func uncertainText(e *UncertainError, name func(version.Actor) string) string {
 	text := "UNCERTAIN " + e.Error()
 	if !e.Dot.IsZero() && !e.Lost {

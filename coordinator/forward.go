@@ -90,6 +90,7 @@ type forwarded struct {
 	pending int    // legs that may still answer it
 	tried   uint64 // by index in nodes
 	sent    int    // how often it was sent anywhere
+	node    string // where it was sent last
 	refused bool   // the last node has answered that it has not begun it
 }
 
@@ -176,6 +177,7 @@ func (d *forwardDriver) gets(node string, index []int32) {
 	for _, i := range index {
 		d.commands[i].tried |= bit(at)
 		d.commands[i].sent++
+		d.commands[i].node = node
 	}
 }
 
@@ -285,5 +287,5 @@ func (d *forwardDriver) giveUp(i int) {
 		return
 	}
 	d.c.counters.uncertain.Add(1)
-	d.finish(i, nil, &UncertainError{W: quorum(d.x.W, d.c.opts.W, width), Lost: true})
+	d.finish(i, nil, &UncertainError{W: quorum(d.x.W, d.c.opts.W, width), Lost: true, Silent: []string{d.commands[i].node}})
 }

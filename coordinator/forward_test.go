@@ -108,7 +108,7 @@ func TestForwardLost(t *testing.T) {
 			began := time.Now()
 			_, err := out.incr("k")
 			var u *UncertainError
-			if !errors.As(err, &u) || !u.Lost || u.W != 2 || u.K != 0 {
+			if !errors.As(err, &u) || !u.Lost || len(u.Silent) != 1 || u.Silent[0] == "" || u.W != 2 || u.K != 0 {
 				t.Fatal(what, err)
 			}
 			if took := time.Since(began); took > DefaultTimeout || what == "cut" && took > 100*time.Millisecond {

@@ -137,9 +137,10 @@ func (c *Coordinator) storing(node string) *flow {
 }
 
 // observe notes how long a peer took to answer a request, and what a failure says about its
-// disk. A request that was never sent says nothing, and a silent peer is down anyway.
+// disk. A request that was never sent says nothing, nor does a timeout while this process was paused.
+// A silent peer is down anyway.
 func (c *Coordinator) observe(node string, kind uint8, sent time.Time, err error) {
-	if err != nil && peer.NotSent(err) {
+	if err != nil && (peer.NotSent(err) || errors.Is(err, peer.ErrTimeout) && c.pausedSince(sent)) {
 		return
 	}
 	took := time.Since(sent)
@@ -147,6 +148,10 @@ func (c *Coordinator) observe(node string, kind uint8, sent time.Time, err error
 	if err != nil && kind != wire.KindRead && cannotStore(err, took) && c.peers.Up(node) {
 		c.passOver(node, err)
 	}
+}
+
+func (c *Coordinator) pausedSince(t time.Time) bool {
+	return c.opts.PausedSince != nil && c.opts.PausedSince(t)
 }
 
 // cannotStore reports whether the failure of a request that stores something

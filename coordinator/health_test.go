@@ -95,6 +95,20 @@ func TestCannotStore(t *testing.T) {
 	}
 }
 
+// A timeout says nothing about a peer if this process was paused while it waited.
+func TestOwnPauseBlamesNobody(t *testing.T) {
+	for _, paused := range []bool{true, false} {
+		bubble(t, 3, Options{PausedSince: func(time.Time) bool { return paused }}, func(r *rig) {
+			owners := r.list("k").Owners
+			n := r.nodes[owners[0]]
+			n.observe(owners[1], wire.KindApply, time.Now().Add(-time.Minute), peer.ErrTimeout)
+			if n.Passed(owners[1]) == paused {
+				t.Errorf("paused: %v, and the peer is passed over: %v", paused, paused)
+			}
+		})
+	}
+}
+
 // A node whose disk hangs, but which can be called, is passed over after the first timeout.
 // Nothing waits for it any more, though it is still sent its copies, and it is used again
 // when its disk answers.

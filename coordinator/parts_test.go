@@ -136,7 +136,8 @@ func TestErrorTexts(t *testing.T) {
 		{&NoQuorumError{Op: "check", Need: 2, Unknown: true}, "no owner of the key answered, and the others keep nothing of it: nothing was stored, try again"},
 		{&UncertainError{K: 1, W: 2, Dot: dot}, "stored on 1 of 2 as (00000000000000ab/1,3), and may yet take effect"},
 		{&UncertainError{K: 1, W: 2}, "stored on 1 of 2, and may yet take effect"},
-		{&UncertainError{W: 2, Lost: true}, "stored on 0 of 2 as far as is known: the owner that ran the command did not answer, so more may have it, now or later"},
+		{&UncertainError{W: 2, Lost: true, Silent: []string{"n3"}}, "the write may or may not have been stored, and may yet take effect: n3 was sent the command, and did not answer"},
+		{&UncertainError{W: 2, Silent: []string{"n1", "n2"}}, "the write may or may not have been stored, and may yet take effect: no acknowledgement from n1, n2"},
 	} {
 		if got := c.err.Error(); got != c.text {
 			t.Errorf("%q, want %q", got, c.text)

@@ -68,6 +68,10 @@ var wordings = []struct {
 	{regexp.MustCompile(`: (EOF|redis: can't parse .*|read: connection reset by peer)$`), ": no answer to a client: is this the port of a node's --addr?"},
 	{regexp.MustCompile(`^` + regexp.QuoteMeta(defaultNode) + `: .*connection refused$`),
 		"nobody answers at " + defaultNode + ", which is asked unless -a HOST:PORT names another node"},
+	{regexp.MustCompile(`^(\S+): dial tcp \S+: connect: connection refused$`),
+		"$1: connection refused: no node runs there; ask another one with -a HOST:PORT"},
+	{regexp.MustCompile(`^(\S+:\d+): (?:(?:dial|read|write) tcp .*: )?(?:connect: )?(i/o timeout|context deadline exceeded|no route to host|network is unreachable)$`),
+		"$1: no answer ($2): the node may be frozen, its machine down, or the network cut; ask another one with -a HOST:PORT"},
 }
 
 // explain returns the text of an error for a person at a terminal. Every line of a joined

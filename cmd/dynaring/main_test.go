@@ -281,7 +281,9 @@ func TestExplainNamesTheFlagThatHelps(t *testing.T) {
 		"127.0.0.1:6379: dial tcp 127.0.0.1:6379: connect: connection refused":                "nobody answers at 127.0.0.1:6379, which is asked unless -a HOST:PORT names another node",
 		"127.0.0.1:6379: ERR unknown command 'DCLUSTER', with args beginning with: 'STATUS' ": "127.0.0.1:6379: this is no node of dynaring: name one with -a HOST:PORT",
 		"127.0.0.1:8001: EOF": "127.0.0.1:8001: no answer to a client: is this the port of a node's --addr?",
-		"127.0.0.1:7001: dial tcp 127.0.0.1:7001: connect: connection refused": "127.0.0.1:7001: dial tcp 127.0.0.1:7001: connect: connection refused",
+		"127.0.0.1:7001: dial tcp 127.0.0.1:7001: connect: connection refused": "127.0.0.1:7001: connection refused: no node runs there; ask another one with -a HOST:PORT",
+		"h:7001: read tcp 10.0.0.1:50000->10.0.0.2:7001: i/o timeout":          "h:7001: no answer (i/o timeout): the node may be frozen, its machine down, or the network cut; ask another one with -a HOST:PORT",
+		"h:7001: dial tcp 10.0.0.2:7001: connect: no route to host":            "h:7001: no answer (no route to host): the node may be frozen, its machine down, or the network cut; ask another one with -a HOST:PORT",
 	} {
 		if got := explain(errors.New(said)); got != want {
 			t.Errorf("got %s, want %s", got, want)

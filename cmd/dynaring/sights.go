@@ -31,6 +31,13 @@ func isDown(m []pair) bool {
 	return down > 0 || len(sights(m)) == 0
 }
 
+// isNewlySilent reports whether the node that was asked has lost a member that all others still see up.
+func isNewlySilent(m []pair) bool {
+	seen := sights(m)
+	return get(m, "state") != "up" && !answered(m) && len(seen) > 0 &&
+		!slices.ContainsFunc(seen, func(s sighting) bool { return s.state != "up" })
+}
+
 // answered reports whether a member has said how it is.
 func answered(m []pair) bool { return get(m, "condition") != "" }
 

@@ -97,15 +97,7 @@ func (s status) findings(bars bool) findings {
 		}
 	}
 	down, missed := s.down()
-	switch len(missed) {
-	case 0:
-	case 1:
-		out.do("%s is down: start it again with its flags; if its disk is lost, with an empty --data-dir; if it is gone for good: %s",
-			missed[0], s.parting(missed[0], 1))
-	default:
-		out.do("%s are down: start them again with their flags; one that has lost its disk, with an empty --data-dir; if one is gone for good: %s",
-			strings.Join(missed, ", "), s.parting("NAME", len(missed)))
-	}
+	s.absent(missed, &out)
 	for _, m := range s.members {
 		s.condition(m, &out)
 	}
@@ -126,6 +118,35 @@ func (s status) findings(bars bool) findings {
 	}
 	out.sort()
 	return out
+}
+
+// absent adds the members that are missed. To start one again is the right advice only if its process has ended.
+func (s status) absent(missed []string, out *findings) {
+	var ended, silent []string
+	for _, m := range s.members {
+		switch name := get(m, "name"); {
+		case !slices.Contains(missed, name):
+		case get(m, "failure") != "":
+			out.do("%s has failed: %s", name, get(m, "failure"))
+		case get(m, "silent") != "":
+			silent = append(silent, name)
+		default:
+			ended = append(ended, name)
+		}
+	}
+	switch len(ended) {
+	case 0:
+	case 1:
+		out.do("%s is down: start it again with its flags; if its disk is lost, with an empty --data-dir; if it is gone for good: %s",
+			ended[0], s.parting(ended[0], len(missed)))
+	default:
+		out.do("%s are down: start them again with their flags; one that has lost its disk, with an empty --data-dir; if one is gone for good: %s",
+			strings.Join(ended, ", "), s.parting("NAME", len(missed)))
+	}
+	for _, name := range silent {
+		out.do("%s does not answer, and may still be running: see whether its process is frozen, its machine down, or the network cut. "+
+			"It catches up by itself when it is back; if it is gone for good: %s", name, s.parting(name, len(missed)))
+	}
 }
 
 // outages adds the members whose clients get errors. Members with the same reason are one
@@ -189,6 +210,9 @@ func (s status) condition(m []pair, out *findings) {
 		if why := get(m, what); why != "" && !slices.ContainsFunc(*out, func(f finding) bool { return f.text == why }) {
 			out.do("%s", why) // several members may say the same of all clocks
 		}
+	}
+	if isNewlySilent(m) {
+		out.wait("%s has not answered just now, and may be frozen or overloaded: ask again", name)
 	}
 	if blind := s.blind(m); len(blind) > 0 {
 		out.do("%s does not answer %s, though both are up: if that lasts, look at the network between them", name, strings.Join(blind, ", "))

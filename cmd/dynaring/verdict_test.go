@@ -21,7 +21,8 @@ func three(t *testing.T, changes ...any) status {
 		}
 		m, err := pairs([]any{"name", name, "state", "up", "coming", int64(0), "leaving", "", "heir", "", "condition", "ok", "reason", "", "lost", int64(0),
 			"pulled", int64(0), "pull-rate", int64(0), "pull-left", int64(0), "hints", int64(0), "strays", int64(0), "stray-rate", int64(0),
-			"unstepped", int64(5), "lag", int64(900), "certificate", "", "clock", "", "seen-by", seen, "hints-for", []any{}, "reunions", []any{}})
+			"unstepped", int64(5), "lag", int64(900), "certificate", "", "clock", "", "seen-by", seen, "hints-for", []any{}, "reunions", []any{},
+			"silent", "", "failure", ""})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,6 +75,11 @@ func TestVerdict(t *testing.T) {
 		"one of two": {status{about: []pair{{"n", int64(3)}}, members: three(t).members[:1]}, allWell, "All is well: 1 node, 1 copy of every key; with 2 more nodes there would be 3", nil},
 		"down": {three(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n1", "hints-for", kept(9000), "n1", "lag", int64(99_000)),
 			toDo, "To do: n2 is down: start it again with its flags; if its disk is lost, with an empty --data-dir; if it is gone for good: dynaring cluster replace n2 NEW --yes", nil},
+		"frozen": {three(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n2", "silent", "yes"),
+			toDo, "To do: n2 does not answer, and may still be running: see whether its process is frozen", nil},
+		"frozen a moment ago": {three(t, "n2", "state", "down", "n2", "condition", nil), waiting, "Nothing to do but wait: n2 has not answered just now", nil},
+		"failed": {three(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n2", "failure", "its disk is gone"),
+			toDo, "To do: n2 has failed: its disk is gone", nil},
 		"to be replaced": {three(t, "n2", "heir", "n7"), toDo, "To do: n7 is to take the place of n2: start it with --join", nil},
 		"too many down": {three(t, "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", []any{[]any{"n1", "down"}}, "n1", "condition", "noquorum", "n1", "reason", "too few"),
 			toDo, "Outage: n1 cannot serve every key: too few", []string{"n2, n3 are down: start them again with their flags; one that has lost its disk, with an empty --data-dir; if one is gone for good: dynaring cluster replace NAME NEW --yes"}},

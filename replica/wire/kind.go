@@ -40,6 +40,7 @@ const (
 	KindShelf                    // scripts and functions that all nodes keep
 	KindFollow                   // tell the asking node from now on what is new (package follow)
 	KindNews                     // what has changed on the asking node
+	KindFailure                  // why the asking node is about to stop, as text
 )
 
 // Codes of failed requests. Packages above number theirs from CodeOthers.

@@ -99,6 +99,9 @@ func (m *metrics) Collect(out chan<- prometheus.Metric) {
 	for i, n := range readsByVersions(c) {
 		out <- prometheus.MustNewConstMetric(byVersions, prometheus.CounterValue, float64(n), strconv.Itoa(i+1))
 	}
+	pauses, paused := m.node.pauses.stats()
+	counter("pauses_total", "How often this process did not run for a second or more.", pauses)
+	send(prometheus.CounterValue, "paused_seconds_total", "For how long it did not.", paused.Seconds())
 	m.collectPeers(out)
 	m.collectBatches(counter)
 	gauge("ready", "Whether the node can serve every key, as /ready says.", oneIf(m.node.condition().Status == conditionOK))
@@ -122,7 +125,8 @@ func (m *metrics) collectPeers(out chan<- prometheus.Metric) {
 	up := prometheus.NewDesc("dynaring_peer_up", "Whether the connection to the peer can be used.", labels, nil)
 	latency := prometheus.NewDesc("dynaring_peer_latency_seconds", "Moving average of the peer's replies.", labels, nil)
 	queued := prometheus.NewDesc("dynaring_peer_queued_bytes", "Bytes waiting to be written to the peer.", labels, nil)
-	timeouts := prometheus.NewDesc("dynaring_peer_timeouts", "Calls of this connection without a reply in time.", labels, nil)
+	timeouts := prometheus.NewDesc("dynaring_peer_timeouts_total", "Calls to the peer without a reply in time.", labels, nil)
+	oldTimeouts := prometheus.NewDesc("dynaring_peer_timeouts", "Deprecated: use dynaring_peer_timeouts_total. Those of the present connection.", labels, nil)
 	for _, s := range m.node.peers.stats() {
 		if s.Accepted {
 			continue
@@ -133,6 +137,7 @@ func (m *metrics) collectPeers(out chan<- prometheus.Metric) {
 		send(up, oneIf(s.Connected && !s.Suspect))
 		send(latency, s.Latency.Seconds())
 		send(queued, float64(s.QueuedBytes))
-		send(timeouts, float64(s.Timeouts))
+		send(oldTimeouts, float64(s.Timeouts))
+		out <- prometheus.MustNewConstMetric(timeouts, prometheus.CounterValue, float64(s.AllTimeouts), s.Name, s.Class.String())
 	}
 }

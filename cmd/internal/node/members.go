@@ -24,6 +24,7 @@ const versionSeat peer.Version = 3
 // changed while the two were not connected, and this node would still ask the old ones.
 func (n *Node) greet(who peer.Identity, v peer.Version, ask func(kind uint8, body []byte) ([]byte, error)) error {
 	defer n.coordinator.Met()
+	n.failures.forget(who.Name)
 	if v >= versionSeat && n.seats.start() != 0 {
 		if err := n.seats.introduce(who, ask); err != nil {
 			return err

@@ -8,12 +8,10 @@ import (
 	"fmt"
 	"log/slog"
 	"sync/atomic"
-	"time"
 
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 
-	"github.com/coreos/go-systemd/v22/daemon"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/coordinator"
@@ -67,6 +65,8 @@ type Node struct {
 	clockOff atomic.Pointer[string]         // what is wrong with the clock
 	parts    atomic.Pointer[resp.SlotTable] // the table that clients get while the node stops
 
+	pauses   pauseMonitor
+	failures failureReports // of other members
 	explains chan explainJob
 }
 
@@ -165,7 +165,8 @@ func (n *Node) open(ctx context.Context) (err error) {
 	}
 	n.coordinator = coordinator.New(coordinator.Options{
 		Self: n.cfg.Name, R: n.cfg.R, W: n.cfg.W, Timeout: n.cfg.Timeout, Now: n.deps.Now, Panics: n.panics,
-		Whole: int(n.cfg.WholeLimit), Serving: n.phase.serving.Load, Logger: n.log.With("part", "coordinator"),
+		PausedSince: n.pauses.pausedSince,
+		Whole:       int(n.cfg.WholeLimit), Serving: n.phase.serving.Load, Logger: n.log.With("part", "coordinator"),
 		Report: func(news *wire.News) <-chan struct{} { return n.follow.Report(news) },
 	}, n.replica, &n.peers, views{n.gossip})
 	n.follow = follow.New(follow.Options{
@@ -217,7 +218,7 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 			N: n.cfg.Explicit["n"], Placement: n.cfg.Explicit["placement"],
 			Partitions: n.cfg.Explicit["partitions"], Weight: n.cfg.Explicit["weight"], Zone: n.cfg.Explicit["zone"],
 		},
-		Fits: n.fits, Needs: n.needs, Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),
+		Left: n.peers.left, Fits: n.fits, Needs: n.needs, Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),
 	}
 	if n.cfg.Explicit["tokens"] {
 		o.Explicit.Tokens = n.cfg.Tokens
@@ -233,71 +234,6 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 		o.Transport = transport
 	}
 	return gossip.New(o)
-}
-
-// Run serves until ctx ends or a client says SHUTDOWN, then stops cleanly: it finishes what is in
-// flight, says goodbye, and leaves a data directory that needs no recovery. It returns nil after a
-// clean stop. A node that has left the cluster stops too, with a *gossip.RemovedError.
-func (n *Node) Run(ctx context.Context) error {
-	defer n.resp.Ended()
-	s := newStack()
-	s.start("storage", n.store.Run)
-	s.start("place", n.keepPlace)
-	s.start("replica", n.replica.Run)
-	s.start("gossip", n.gossip.Run)
-	s.start("cluster view", n.serveClusterView)
-	s.start("peers", n.runPeers)
-	s.start("background", n.runBackground)
-	if n.listeners.http != nil { // stopped late, so that /ready can say that the node is stopping
-		s.start("http", n.serveHTTP)
-	}
-	s.start("coordinator", n.coordinator.Run)
-	s.start("follow", n.follow.Run)
-	s.start("resp", n.serveRESP)
-	var err error
-	select {
-	case <-ctx.Done():
-	case <-n.asked:
-	case err = <-s.failed:
-	case err = <-n.fatal:
-	}
-	n.phase.stopping.Store(true)
-	if !GoesOn(err) {
-		n.deps.Notify(daemon.SdNotifyStopping)
-	}
-	if errors.Is(err, storage.ErrFailed) {
-		return n.abandon(s, err)
-	}
-	return errors.Join(err, n.stop(s, err))
-}
-
-// stop ends all parts. why is the error that ends the node, nil if it was told to stop.
-func (n *Node) stop(s *stack, why error) error {
-	defer time.AfterFunc(abandonAfter, n.store.Hurry).Stop() // what waits for a full disk would hold up the stop
-	stopped := s.stop()
-	n.listeners.close()
-	n.saveLate(why)
-	return errors.Join(stopped, n.store.Close())
-}
-
-// abandonAfter bounds a stop after the disk has failed. The disk may hang in a system
-// call for ever, and the process is about to end anyway.
-const abandonAfter = 10 * time.Second
-
-// abandon is stop for a node whose disk has failed. It gives up after abandonAfter. It
-// returns why, joined with errors that the disk failure does not explain.
-func (n *Node) abandon(s *stack, why error) error {
-	stopped := make(chan error, 1)
-	go func() { stopped <- n.stop(s, why) }()
-	select {
-	case err := <-stopped:
-		if errors.Is(err, storage.ErrFailed) {
-			return why
-		}
-		return errors.Join(why, err)
-	case <-time.After(abandonAfter):
-		return errors.Join(why, fmt.Errorf("the data directory did not let go within %v", abandonAfter))
-	}
 }
 
 // await waits until a channel is closed, and reports whether it is: ctx may end before.
@@ -386,6 +322,8 @@ func (n *Node) serve(req *peer.Request) {
 		n.seats.serve(req)
 	case req.Kind == wire.KindClock:
 		n.serveClock(req)
+	case req.Kind == wire.KindFailure:
+		n.serveFailure(req)
 	case req.Kind == wire.KindStatus:
 		n.serveStatus(req)
 	case req.Kind == wire.KindCompare, req.Kind == wire.KindTakeIn:

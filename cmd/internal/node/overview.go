@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -116,12 +117,28 @@ func (c cluster) describe(v *gossip.View, m *ring.Member, has share, found map[s
 		hints, reunions = hintsFor(&s), reunionsOf(&s)
 	}
 	meta := v.Members[m.Name]
+	silent, failure := absenceOf(m.Name, found)
 	return slices.Concat(resp.Map{
 		"name", m.Name, "state", state(c.up(v, m.Name)), "actor", fmt.Sprintf("%016x", m.Actor), "zone", m.Zone, "weight", m.Weight,
 		"slots", has.owned, "coming", has.coming, "leaving", yesIf(m.Leaving), "heir", m.Heir,
 		"addr", meta.Addr, "cluster-addr", meta.ClusterAddr, "peer-addr", meta.PeerAddr, "gossip-addr", meta.GossipAddr, "http-addr", meta.HTTPAddr,
 		"version", meta.Version, "protocol", spoken(meta).String(),
-	}, memberValues(&s, answered, has), resp.Map{"seen-by", seen, "hints-for", hints, "reunions", reunions})
+	}, memberValues(&s, answered, has), resp.Map{
+		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure,
+	})
+}
+
+// absenceOf returns what the members know of why one of them has not answered: whether it is silent,
+// unlike a process that has ended, and the failure that it has reported.
+func absenceOf(name string, found map[string]antientropy.Status) (silent bool, failure string) {
+	if _, answered := found[name]; answered {
+		return false, ""
+	}
+	for _, other := range slices.Sorted(maps.Keys(found)) {
+		silent = silent || slices.Contains(found[other].Silent, name)
+		failure = cmp.Or(failure, found[other].Failures[name])
+	}
+	return silent, failure
 }
 
 // memberValues returns what a member says of itself: names and values in turn, so that a new one is

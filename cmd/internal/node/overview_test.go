@@ -97,6 +97,8 @@ reason: n2 cannot be reached
 seen-by: [[n3 down]]
 hints-for: [[owner n2 cells 3 bytes 99 age 1500 rate 0.2]]
 reunions: [[with n2 slots 8 done 4]]
+silent: 
+failure: 
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -121,6 +123,8 @@ reason: <nil>
 seen-by: [[n1 connecting] [n3 down]]
 hints-for: {}
 reunions: {}
+silent: 
+failure: 
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

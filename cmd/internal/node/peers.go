@@ -34,6 +34,23 @@ func (l *latePeers) Speaks(name string, v peer.Version) bool {
 	return p != nil && p.Speaks(name, v)
 }
 
+// left reports whether a peer has said that it is stopping, and has not come back.
+func (l *latePeers) left(name string) bool {
+	p := l.now.Load()
+	return p != nil && p.Left(name)
+}
+
+// silent returns the peers that neither answer nor refuse connections. On an idle connection, gossip
+// notices that first: alive is what it believes.
+func (l *latePeers) silent(alive map[string]bool) (names []string) {
+	for _, s := range l.stats() {
+		if !s.Accepted && s.Class == peer.Foreground && (s.Silent || s.Connected && !alive[s.Name] && !l.left(s.Name)) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
 // stats describes every connection.
 func (l *latePeers) stats() []peer.Stats {
 	if p := l.now.Load(); p != nil {

@@ -41,7 +41,7 @@ func (n *Node) status() antientropy.Status {
 			s.Peers[m.Name] = v.Alive[m.Name] && n.peers.Up(m.Name)
 		}
 	}
-	s.Sights = n.sights(v, s.Peers)
+	s.Sights, s.Silent, s.Failures = n.sights(v, s.Peers), n.peers.silent(v.Alive), n.failures.all()
 	coming := v.Ring.ComingOf(n.cfg.Name)
 	for _, a := range coming {
 		s.Coming += a.Range.Len()

@@ -1,0 +1,90 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+
+	"github.com/dynaring/dynaring/storage"
+)
+
+// Run serves until ctx ends or a client says SHUTDOWN, then stops cleanly: it finishes what is in
+// flight, says goodbye, and leaves a data directory that needs no recovery. It returns nil after a
+// clean stop. A node that has left the cluster stops too, with a *gossip.RemovedError. A node whose
+// data directory is gone stops serving at once, but Run returns only when ctx ends.
+func (n *Node) Run(ctx context.Context) (err error) {
+	defer n.resp.Ended()
+	probes := newStack() // outlasts all other parts, so that /ready can say why the node stops
+	defer func() { err = errors.Join(err, probes.stop()) }()
+	if n.listeners.http != nil {
+		probes.start("http", n.serveHTTP)
+	}
+	s := newStack()
+	s.start("pauses", func(ctx context.Context) error { return n.pauses.run(ctx, n.log) })
+	s.start("storage", n.store.Run)
+	s.start("place", n.keepPlace)
+	s.start("replica", n.replica.Run)
+	s.start("gossip", n.gossip.Run)
+	s.start("cluster view", n.serveClusterView)
+	s.start("peers", n.runPeers)
+	s.start("background", n.runBackground)
+	s.start("coordinator", n.coordinator.Run)
+	s.start("follow", n.follow.Run)
+	s.start("resp", n.serveRESP)
+	select {
+	case <-ctx.Done():
+	case <-n.asked:
+	case err = <-s.failed:
+	case err = <-probes.failed:
+	case err = <-n.fatal:
+	}
+	n.phase.stopping.Store(true)
+	gone := errors.Is(err, storage.ErrGone)
+	if !GoesOn(err) && !gone {
+		n.deps.Notify(daemon.SdNotifyStopping)
+	}
+	if !errors.Is(err, storage.ErrFailed) {
+		return errors.Join(err, n.stop(s, err))
+	}
+	why := cmp.Or(n.store.Refuses(), err) // err, without the name of the part that has met it
+	n.reportFailure(why)
+	if err = n.abandon(s, err); gone {
+		n.refuseClients(ctx, why)
+	}
+	return err
+}
+
+// stop ends all parts. why is the error that ends the node, nil if it was told to stop.
+func (n *Node) stop(s *stack, why error) error {
+	defer time.AfterFunc(abandonAfter, n.store.Hurry).Stop() // what waits for a full disk would hold up the stop
+	stopped := s.stop()
+	ports := n.listeners
+	ports.http = nil // serveHTTP closes it, later
+	ports.close()
+	n.saveLate(why)
+	return errors.Join(stopped, n.store.Close())
+}
+
+// abandonAfter bounds a stop after the disk has failed. The disk may hang in a system
+// call for ever, and the process is about to end anyway.
+const abandonAfter = 10 * time.Second
+
+// abandon is stop for a node whose disk has failed. It gives up after abandonAfter. It
+// returns why, joined with errors that the disk failure does not explain.
+func (n *Node) abandon(s *stack, why error) error {
+	stopped := make(chan error, 1)
+	go func() { stopped <- n.stop(s, why) }()
+	select {
+	case err := <-stopped:
+		if errors.Is(err, storage.ErrFailed) {
+			return why
+		}
+		return errors.Join(why, err)
+	case <-time.After(abandonAfter):
+		return errors.Join(why, fmt.Errorf("the data directory did not let go within %v", abandonAfter))
+	}
+}
