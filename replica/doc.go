@@ -27,16 +27,18 @@
 //
 //	replica.go       what a replica is made of, and how work reaches its lanes; batch.go is the work
 //	                 that others give it
-//	lane.go          the life of a group of operations: queue.go, group.go, then flight.go, while the
+//	lane.go          the life of a group of operations: queue.go, group.go, tx.go, then flight.go, while the
 //	                 disk syncs. together.go shows readers a group's writes to a slot as one
-//	turn.go          a transaction's turn on some slots, in which it is tried out; record.go keeps what it
-//	                 has written, in whatever slots, until all owners have their parts
+//	turn.go          a transaction's turn on some slots, and trial.go its uncommitted state; record.go keeps
+//	                 what it has written, in whatever slots, until all owners have their parts
 //	minted.go        how far this node's counters have come
 //	get.go           reads a cell; held.go with the hints of it, scan.go many, count.go counts keys
 //	large.go         collections with a row for each field; large_keep.go writes them, walk.go goes over
 //	                 their rows. part.go reads a few of them, look.go those of streams, elements.go and
 //	                 find.go those of lists, members.go those of sorted sets, by their order (order.go), in
 //	                 memory or in the store (members_find.go)
+//	changes.go       what a group has done to the rows of a large collection, so that it reads its own writes;
+//	                 ranks.go numbers these rows
 //	recent.go        what replicas that differ in a few writes send each other; pages.go takes in a
 //	                 large collection, intake.go whole ranges of rows
 //	collect.go       drops cells that others hold, or that are dead everywhere
@@ -45,7 +47,7 @@
 //	watch.go         says which slots have changed, for clients that wait; and which keys, for those that cache them
 //	serve.go         answers other nodes; pool.go and paced.go do what takes longer
 //
-// The packages below this one are rooms of their own: cache, filter, follow, hint, rank, recent and tree; wire is
+// The packages below this one are rooms of their own: cache, filter, follow, hint, overlay, rank, recent and tree; wire is
 // what replicas say to each other, and peer how it travels.
 //
 // # What is kept for other nodes

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/overlay"
 	"github.com/dynaring/dynaring/replica/rank"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -60,9 +61,10 @@ type listRows struct {
 	head  *version.Cell
 	index *rank.Index
 	state uint64 // of the list, for the index
-	// In a group: which elements have come and gone since that state.
-	added, removed [][]byte
-	far            bool // it walks past any number of elements, whatever the index knows
+	far   bool   // it walks past any number of elements, whatever the index knows
+
+	// ranks numbers the elements where a group has changed them since that state; nil: it has not.
+	ranks func() overlay.Ranker
 }
 
 // name is what the index calls the list, and what the rows of its elements begin with.
@@ -93,11 +95,23 @@ func (l *listRows) stretch(s version.Stretch) (fields []version.Field, ok bool, 
 	from, to := elementRows(l.row, l.head)
 	name, n := listName(l.row, l.head.Rows), l.head.NumElements()
 	skip, behind := s.At, n-s.At-s.N
-	if isFar(l.head, s) && !l.head.Buries() {
-		at, before, known := l.index.Seek(name, l.state, max(0, skip-len(l.added)-len(l.removed)))
+	switch {
+	case !isFar(l.head, s) || l.head.Buries():
+	case l.ranks != nil:
+		if ranks := l.ranks(); ranks != nil {
+			row, err := ranks.Select(skip)
+			if err != nil {
+				return nil, false, err
+			}
+			if row != nil {
+				from, skip = row, 0
+			}
+		}
+	default:
+		at, before, known := l.index.Seek(name, l.state, skip)
 		switch {
 		case known && at != nil:
-			from, skip = append(slices.Clip(name), at...), skip-before-countBefore(l.added, at)+countBefore(l.removed, at)
+			from, skip = append(slices.Clip(name), at...), skip-before
 		case known || l.far:
 		case l.index.Knows(name):
 			return nil, false, nil
@@ -117,7 +131,7 @@ func (l *listRows) stretch(s version.Stretch) (fields []version.Field, ok bool, 
 			marks = append(marks, rank.Mark{Place: bytes.Clone(row[len(name):]), Rank: s.At - skip + passed - 1})
 		})
 	}
-	if len(marks) > 0 && len(l.added)+len(l.removed) == 0 {
+	if len(marks) > 0 && l.ranks == nil {
 		l.index.Learn(name, l.state, marks)
 	}
 	return fields, true, err
@@ -136,15 +150,6 @@ func (r *Replica) warmElements(u *Update) {
 			_, _ = r.elements(u.Key, head, u.Part) // what fails here fails again in the lane
 		}
 	}
-}
-
-func countBefore(places [][]byte, place []byte) (n int) {
-	for _, p := range places {
-		if bytes.Compare(p, place) < 0 {
-			n++
-		}
-	}
-	return n
 }
 
 // shown returns n elements that the list shows, behind as many as skip from the beginning of some rows, or from their
@@ -208,8 +213,8 @@ func (g *group) elements(row cache.Key, slot uint16, head *version.Cell, part ve
 		return nil, err
 	}
 	l := listRows{walk: g.walk, row: row.Row, head: head, index: &g.r.ranks, state: p.stored.Digest(), far: true}
-	if part.Find == nil && head.AtEnds(head.Elements(part)) == nil {
-		l.added, l.removed = g.moved(listName(row.Row, head.Rows))
+	if c, stored := g.changesOf(p), p.stored; c != nil {
+		l.ranks = func() overlay.Ranker { return g.listRanks(c, stored) }
 	}
 	found, err := l.withElements(part)
 	if err == nil {
@@ -273,54 +278,4 @@ func (g *group) meet(row []byte, head *version.Cell) (*version.Cell, error) {
 		}
 	}
 	return head.Met(some), nil
-}
-
-// moved returns which elements of a list have come and gone in the group: what their rows have behind the list's name.
-func (g *group) moved(name []byte) (added, removed [][]byte) {
-	for i := range g.pending {
-		p := &g.pending[i]
-		if !p.dirty || !bytes.HasPrefix(p.key.Row, name) || p.key.Row[len(name)] != byte(version.List) {
-			continue
-		}
-		switch place := p.key.Row[len(name):]; {
-		case p.stored == nil && p.cell != nil:
-			added = append(added, place)
-		case p.stored != nil && p.cell == nil:
-			removed = append(removed, place)
-		}
-	}
-	return added, removed
-}
-
-// rank tells the index what the group has stored.
-func (g *group) rank() {
-	if !g.heads || g.r.ranks.Empty() {
-		return
-	}
-	for i := range g.pending {
-		p := &g.pending[i]
-		if !p.dirty || p.owner != nil || !p.stored.IsLarge() {
-			continue
-		}
-		stays := p.cell.IsLarge() && p.cell.Rows == p.stored.Rows
-		list, set := listName(p.key.Row, p.stored.Rows), orderName(p.key.Row, p.stored.Rows)
-		o := g.orderOf(p)
-		if g.r.ranks.Knows(list) {
-			added, removed := g.moved(list)
-			g.rankIn(list, p, stays, added, removed)
-		}
-		if g.r.ranks.Knows(set) {
-			added, removed := o.change()
-			g.rankIn(set, p, stays && !(o != nil && o.anew), added, removed)
-		}
-	}
-}
-
-// rankIn tells the index what has changed of a list or of a set's order; stays is false if its rows have gone.
-func (g *group) rankIn(name []byte, p *pending, stays bool, added, removed [][]byte) {
-	if !stays {
-		g.r.ranks.Forget(name)
-		return
-	}
-	g.r.ranks.Change(name, rank.Change{Was: p.stored.Digest(), Now: p.cell.Digest(), Added: added, Removed: removed})
 }

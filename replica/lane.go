@@ -43,6 +43,7 @@ func (l *lane) run() {
 		l.process(l.queue.take(l.slice()))
 		l.catchUp()
 	}
+	l.turns.beside.Wait()
 	l.refuse(l.turns.waits, ErrClosed)
 }
 

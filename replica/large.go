@@ -61,7 +61,7 @@ func (g *group) field(row cache.Key, slot uint16, head *version.Cell, f *version
 		if _, p := g.seek(key); p != nil {
 			return fieldOf(p.cell, nil)
 		}
-		row, err := g.r.read(key)
+		row, err := g.read(key)
 		return fieldOf(row.Cell, err)
 	}
 	p, err := g.load(key, slot)
@@ -122,17 +122,14 @@ func storedField(row, value []byte, damaged error) (version.Field, error) {
 
 // giveNear returns a head with fields of a part with a Count, as they are in the group.
 func (g *group) giveNear(row cache.Key, slot uint16, head *version.Cell, part version.Part) (*version.Cell, error) {
-	found, err := near(g.r.store.Scan, row.Row, head.Rows, part)
+	found, err := near(g.scan, row.Row, head.Rows, part)
 	if err != nil {
 		return nil, err
 	}
-	head, err = g.give(row, slot, head, found)
-	if err == nil {
-		if v, _ := head.View(g.now); v.Given().Len() == 0 {
-			return g.join(row, head) // the group has changed all of them
-		}
+	if v, _ := head.With(found).View(g.now); v.Given().Len() == 0 {
+		return g.join(row, head) // all of them are hidden
 	}
-	return head, err
+	return head.With(found), nil
 }
 
 // restore replaces a large collection of whose fields some have damaged rows: by what the other owners

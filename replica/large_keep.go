@@ -74,38 +74,19 @@ func (g *group) keep(key cache.Key, slot uint16, next *version.Cell) error {
 
 // keepFrom is keep where next was made of the cell was. If that is a head, it has those fields that have changed.
 func (g *group) keepFrom(key cache.Key, slot uint16, was, next *version.Cell) error {
-	var fields []version.Field
-	load := g.load
-	switch {
-	case next.IsLarge():
-		fields = next.Unload()
-	case isLarge(next):
-		p, err := g.load(key, slot)
-		if err != nil {
-			return err
-		}
-		next, fields = next.Cut(g.r.rows.next(p.stored))
-		load, was = g.create, nil
-	}
-	g.pending = slices.Grow(g.pending, len(fields)+1)
-	for i := range fields {
-		f, at := &fields[i], g.r.fieldKey(key.Row, next.Rows, &fields[i])
-		if at.Once {
-			g.setElement(at, slot, was, f)
-			continue
-		}
-		p, err := load(at, slot)
-		if err != nil {
-			return err
-		}
-		if cell := version.FieldCell(*f); cell.Digest() != p.cell.Digest() {
-			g.move(key.Row, next, p.cell, cell)
-			g.set(p, cell)
-		}
-	}
 	p, err := g.load(key, slot)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case next.IsLarge():
+		if err := g.setFields(g.beginChanges(p, next.Rows), was, next); err != nil {
+			return err
+		}
+		if p, err = g.load(key, slot); err != nil {
+			return err
+		}
+	case isLarge(next):
+		next = g.cut(p, next)
 	}
 	if next.HasEnds() {
 		next = g.r.withEnds(g.walk, key.Row, next, version.Refill)
@@ -114,12 +95,43 @@ func (g *group) keepFrom(key cache.Key, slot uint16, was, next *version.Cell) er
 	return nil
 }
 
+// cut gives the fields of a whole cell rows of their own beside p, and returns the head.
+func (g *group) cut(p *pending, whole *version.Cell) *version.Cell {
+	head, fields := whole.Cut(g.r.rows.next(p.stored))
+	c := g.beginChanges(p, head.Rows)
+	c.cut, c.cutHead = fields, head
+	g.cuts++
+	return c.withFirstPlace(head)
+}
+
+// setFields takes from the head next the fields that have changed since the head was, and makes them pending.
+func (g *group) setFields(c *changes, was, next *version.Cell) error {
+	fields := next.Unload()
+	g.pending = slices.Grow(g.pending, len(fields))
+	for i := range fields {
+		f, at := &fields[i], g.r.fieldKey(c.cell, next.Rows, &fields[i])
+		if at.Once {
+			g.setElement(c, at, was, f)
+			continue
+		}
+		p, err := g.load(at, c.slot)
+		if err != nil {
+			return err
+		}
+		if cell := version.FieldCell(*f); cell.Digest() != p.cell.Digest() {
+			g.move(c.cell, next, p.cell, cell)
+			g.setField(c, p, cell)
+		}
+	}
+	return nil
+}
+
 // someElement stands for what the store has in the row of an element: it only matters that there is one.
 var someElement = new(version.Cell)
 
 // setElement makes f the pending content of a list's element. was is the head from which that comes; nil: there is no
 // such row yet. Nobody keeps elements in the cache: they are found by where they are, in the store or with the head.
-func (g *group) setElement(key cache.Key, slot uint16, was *version.Cell, f *version.Field) {
+func (g *group) setElement(c *changes, key cache.Key, was *version.Cell, f *version.Field) {
 	at, p := g.seek(key)
 	if p == nil {
 		var known *version.Field
@@ -129,11 +141,11 @@ func (g *group) setElement(key cache.Key, slot uint16, was *version.Cell, f *ver
 		if known.SameLive(f) {
 			return
 		}
-		if p = g.add(at, pending{key: key, slot: slot}); known != nil && len(known.Live) > 0 {
+		if p = g.add(at, pending{key: key, slot: c.slot}); known != nil && len(known.Live) > 0 {
 			p.stored = someElement
 		}
 	}
-	g.set(p, g.rows.Cell(*f))
+	g.setField(c, p, g.rows.Cell(*f))
 }
 
 // leave notes that the fields of a head are to be deleted, as the key's row has no use for them any

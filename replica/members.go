@@ -23,7 +23,7 @@ type ordered struct {
 
 	index  *rank.Index
 	stored *version.Cell // the head that the store has: the state for the index
-	since  *order        // what a group has changed since then; nil: nothing
+	since  *changes      // what a group has changed since then; nil: nothing
 	far    bool          // it walks past any number of members, whatever the index knows
 }
 
@@ -146,6 +146,9 @@ func memberAt(place []byte) version.Member {
 
 // rankOf returns how many members come before a place.
 func (o *ordered) rankOf(place []byte) (n int, err error) {
+	if o.since != nil {
+		return o.ranks().Rank(o.at(place))
+	}
 	from, n, err := o.seek(0, place)
 	if err != nil {
 		return 0, err
@@ -215,23 +218,30 @@ func (o *ordered) byRank(f *version.FoundAmong, from, to []byte) error {
 	return err
 }
 
+// nearFirst is how many members a walk passes in the time that it takes to select one among a group's changes.
+const nearFirst = 64
+
 // seek returns a place, and how many members come before it, from which one may walk on to the at-th member, or, if it is
 // not nil, to another place.
 func (o *ordered) seek(at int, place []byte) (from []byte, before int, err error) {
-	added, removed := o.since.change()
 	known, state := false, o.stored.Digest()
-	stored := at - len(added) - len(removed) // a number that the index knows, and that is not behind the member
 	switch {
-	case o.since != nil && o.since.anew || place == nil && stored <= 0:
-		return allFrom, 0, nil
 	case place != nil:
 		from, before, known = o.index.Near(o.set, state, place)
+	case at == 0 || o.since != nil && at < nearFirst:
+		return allFrom, 0, nil
+	case o.since != nil:
+		row, err := o.ranks().Select(at)
+		if row == nil {
+			return allFrom, 0, err
+		}
+		return row[len(o.name):], at, err
 	default:
-		from, before, known = o.index.Seek(o.set, state, stored)
+		from, before, known = o.index.Seek(o.set, state, at)
 	}
 	switch {
 	case known && from != nil:
-		return from, before + countBefore(added, from) - countBefore(removed, from), nil
+		return from, before, nil
 	case known || o.far || o.rows != nil && o.head.NumMembers() <= rank.Loadable:
 		return allFrom, 0, nil
 	}
@@ -266,7 +276,10 @@ func (o *ordered) walk(from, to []byte, back bool, fn func(place []byte) bool) e
 	}
 	rows := rowWalk(o.walkHeld)
 	if o.since != nil {
-		rows = o.since.walk(rows)
+		if !o.hasStoredOrder() {
+			rows = noRows
+		}
+		rows = o.since.orderRows().Over(rows)
 	}
 	return rows(o.at(from), o.at(to), back, func(row, _ []byte, damaged error) (bool, error) {
 		if damaged != nil {

@@ -83,7 +83,7 @@ func (g *group) members(row cache.Key, slot uint16, head *version.Cell, part ver
 	if err != nil {
 		return nil, err
 	}
-	o := ordered{row: row.Row, head: head, stored: p.stored, index: &g.r.ranks, rows: walkIn(g.r.store), since: g.orderOf(p), far: true}.begin()
+	o := ordered{row: row.Row, head: head, stored: p.stored, index: &g.r.ranks, rows: g.walkStored, since: g.changesOf(p), far: true}.begin()
 	o.get = func(f *version.Field) (*version.Cell, error) {
 		p, err := g.load(g.r.fieldKey(row.Row, head.Rows, f), slot)
 		if err != nil {

@@ -2,9 +2,9 @@ package replica
 
 import (
 	"bytes"
-	"context"
 	"slices"
 
+	"github.com/dynaring/dynaring/replica/overlay"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -12,15 +12,6 @@ import (
 // Beside the rows of its members, a large sorted set has a row for each member that is shown, which is named by the
 // score. These rows say in which order the members are, and nothing that the others do not say: no other replica gets
 // them, and no digest covers them. They are written here alone, in the same batch as the members that they follow.
-
-// order is what a group changes of the order of one sorted set.
-type order struct {
-	cell   []byte // the set's row
-	rows   uint32 // the number of those beside it
-	anew   bool   // no row is left of those that the store has
-	moves  []move // in order, each row once, if sorted; else as they were made
-	sorted bool
-}
 
 // orderName is what the index calls the order of a set.
 func orderName(cell []byte, rows uint32) []byte {
@@ -32,7 +23,6 @@ func orderName(cell []byte, rows uint32) []byte {
 type move struct {
 	row   []byte
 	comes bool
-	value []byte
 }
 
 // orderRow returns the row of the order in which a member's row is; nil: it is in none. head is the set's.
@@ -75,21 +65,19 @@ func (g *group) reorder(p *pending, next *version.Cell) *version.Cell {
 	if len(moves) == 0 && !ends {
 		return next
 	}
-	if p.order == 0 || !stays {
-		g.orders = append(g.orders, order{cell: p.key.Row, rows: next.Rows})
-		p.order = int32(len(g.orders))
-	}
-	o := &g.orders[p.order-1]
+	c := g.beginChanges(p, next.Rows)
 	if ends {
-		o.anew, o.moves = true, nil
+		c.order, c.orderEnded, c.cutOrder = overlay.Overlay{}, true, true
 	}
-	o.moves, o.sorted = append(o.moves, moves...), false
-	first, prefix := next.FirstPlace(), storage.FieldRowPrefix(o.cell)
+	for _, m := range moves {
+		c.orderRows().Put(overlay.Change{Row: m.row, Present: m.comes, Stored: !m.comes})
+	}
+	first, prefix := next.FirstPlace(), storage.FieldRowPrefix(c.cell)
 	switch {
 	case (!stays || ends) && len(moves) > 0:
 		first = allTo // all members come now
 	case stays && isBefore(first) && len(next.Versions) > 0 && next.Versions[0].Dot.Counter%lookedFor == 0:
-		first, moves = g.firstPlace(o, first), o.moves
+		first = g.firstPlace(c, first)
 	}
 	for _, m := range moves {
 		switch place := m.row[prefix:]; {
@@ -112,83 +100,70 @@ func isBefore(first []byte) bool { return len(first) == 1 || first[len(first)-1]
 // lookedFor: at each write with such a number, the first member of a set is looked for, if it is not known.
 const lookedFor = 64
 
-// firstPlace returns the place of the first member that the store has of a set; first is where it was before.
-func (g *group) firstPlace(o *order, first []byte) []byte {
-	from, to := storage.AppendFieldRow(nil, o.cell, o.rows, first), storage.AppendFieldRow(nil, o.cell, o.rows, allTo)
-	_ = g.r.store.Scan(context.Background(), from, to, 1, func(row, _ []byte, _ error) (bool, error) {
-		first = bytes.Clone(row[len(from)-len(first):])
+// firstPlace returns the place of a set's first member; first is where it was before.
+func (g *group) firstPlace(c *changes, first []byte) []byte {
+	from, to := storage.AppendFieldRow(nil, c.cell, c.rows, first), storage.AppendFieldRow(nil, c.cell, c.rows, allTo)
+	stored := rowWalk(g.walkStored)
+	if c.orderEnded || c.isNew() {
+		stored = noRows
+	}
+	_ = c.orderRows().Over(stored)(from, to, false, func(row, _ []byte, _ error) (bool, error) {
+		first = bytes.Clone(row[storage.FieldRowPrefix(c.cell):])
 		return false, nil
 	}) // what fails here fails for readers, who report it
 	return first
 }
 
-// sort leaves of all moves what they come to.
-func (o *order) sort() []move {
-	if o.sorted {
-		return o.moves
-	}
-	slices.SortStableFunc(o.moves, func(a, b move) int { return bytes.Compare(a.row, b.row) })
-	left := o.moves[:0]
-	for i := 0; i < len(o.moves); {
-		first, last := o.moves[i], o.moves[i]
-		for i++; i < len(o.moves) && bytes.Equal(o.moves[i].row, first.row); i++ {
-			last = o.moves[i]
+// withFirstPlace returns a head that was just cut, with the place of its first member if it has members.
+func (c *changes) withFirstPlace(head *version.Cell) *version.Cell {
+	var first []byte
+	c.eachCutOrderRow(func(row []byte) {
+		if first == nil || bytes.Compare(row, first) < 0 {
+			first = append(first[:0], row...)
 		}
-		if first.comes == last.comes { // else the store has what it should
-			left = append(left, last)
-		}
+	})
+	if first == nil {
+		return head
 	}
-	o.moves, o.sorted = left, true
-	return left
+	return head.WithFirstPlace(first[storage.FieldRowPrefix(c.cell):])
 }
 
-// putOrders adds the changes of all orders to the group's batch.
-func (g *group) putOrders(b *storage.Batch) {
-	for i := range g.orders {
-		o := &g.orders[i]
-		if o.anew {
-			b.DeleteRange(storage.OrderRows(o.cell, o.rows))
-		}
-		for _, m := range o.sort() {
-			if m.comes {
-				b.Set(m.row, nil)
-			} else {
-				b.Delete(m.row)
-			}
+// eachCutOrderRow calls fn with the row in the order of each member that was cut. row is valid only during the call.
+func (c *changes) eachCutOrderRow(fn func(row []byte)) {
+	prefix := append(make([]byte, 0, 256), listName(c.cell, c.rows)...)
+	for i := range c.cut {
+		if row := c.cutHead.Order(prefix, &c.cut[i]); row != nil {
+			fn(row)
 		}
 	}
 }
 
-// orderOf returns what the group has changed of a set's order so far; nil: nothing.
-func (g *group) orderOf(p *pending) *order {
-	if p.order == 0 || !p.cell.IsLarge() || g.orders[p.order-1].rows != p.cell.Rows {
-		return nil
+// orderRows returns the overlay of a set's order.
+func (c *changes) orderRows() *overlay.Overlay {
+	if c.isNew() && !c.cutOrder {
+		c.cutOrder = true
+		c.eachCutOrderRow(func(row []byte) { c.order.Put(overlay.Change{Row: bytes.Clone(row), Present: true}) })
 	}
-	return &g.orders[p.order-1]
+	return &c.order
 }
 
-// walk is a walk over the rows as the group has left them, where another one is over those of the store.
-func (o *order) walk(stored rowWalk) rowWalk {
-	if o.anew {
-		stored = func([]byte, []byte, bool, storage.Visit) error { return nil }
+// putOrder adds the changes of an order to a batch.
+func (c *changes) putOrder(b *storage.Batch) {
+	if c.orderEnded {
+		b.DeleteRange(storage.OrderRows(c.cell, c.rows))
 	}
-	return walkOver(stored, o.sort())
-}
-
-// change returns what has come and gone, for the index.
-func (o *order) change() (added, removed [][]byte) {
-	if o == nil {
-		return nil, nil
+	if c.isNew() && !c.cutOrder {
+		c.eachCutOrderRow(func(row []byte) { b.Set(row, nil) })
 	}
-	prefix := storage.FieldRowPrefix(o.cell)
-	for _, m := range o.sort() {
-		if place := m.row[prefix:]; m.comes {
-			added = append(added, place)
-		} else {
-			removed = append(removed, place)
+	for change := range c.order.Changes() {
+		switch {
+		case change.Present == change.Stored:
+		case change.Present:
+			b.Set(change.Row, nil)
+		default:
+			b.Delete(change.Row)
 		}
 	}
-	return added, removed
 }
 
 // orderCheck compares the orders of sorted sets with their members, as the rows of a slot pass by.

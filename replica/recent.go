@@ -19,7 +19,7 @@ func (g *group) keepWrite(key cache.Key, slot uint16, from, write, next *version
 		return err
 	}
 	was := p.cell
-	if err := g.keepFrom(key, slot, from, next); err != nil || !was.IsLarge() {
+	if err := g.keepFrom(key, slot, from, next); err != nil || !was.IsLarge() || g.trial {
 		return err
 	}
 	if p, err = g.load(key, slot); err == nil {

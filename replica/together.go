@@ -15,6 +15,9 @@ func (g *group) unite() {
 	if g.dirty < 2 {
 		return
 	}
+	if g.writes == nil {
+		g.writes = new(perSlot)
+	}
 	for i := range g.pending {
 		if p := &g.pending[i]; p.isKey() {
 			g.writes[p.slot] = min(g.writes[p.slot]+1, 2)

@@ -1,12 +1,10 @@
 package replica
 
 import (
-	"bytes"
 	"slices"
 	"sync"
 	"sync/atomic"
 
-	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -25,28 +23,28 @@ type Turn struct {
 	r     *Replica
 	full  atomic.Pointer[error] // see Refuse
 	tried []tried               // by lane: each is the lane's own
+
+	scratch bool // see NewScratch
 }
 
 // tried is what a transaction has written on a lane's slots.
 type tried struct {
 	holds atomic.Bool // the lane keeps others back
 	all   []*Update
-	of    map[string]*touched // by row
-	told  int                 // how many Made has returned
-}
-
-// touched is a key that a transaction has looked at, or written.
-type touched struct {
-	first  *version.Cell // as it was then
-	at     version.Timestamp
-	now    int64          // Unix ms, of that moment: the transaction goes by it, so the key does not expire between two commands
-	made   []*Update      // what was written
-	last   *version.Cell  // as the transaction has left it
-	minted storage.Minted // likewise
+	told  int // how many Made has returned
+	trial
 }
 
 // NewTurn returns a turn that has no slots yet. Its batches must not overlap.
 func (r *Replica) NewTurn() *Turn { return &Turn{r: r, tried: make([]tried, len(r.lanes))} }
+
+// NewScratch returns a turn that locks no slot and waits for none. It only shows what its operations would do on this
+// replica: its dots may be minted again by others, so what it makes must never be stored or sent.
+func (r *Replica) NewScratch() *Turn {
+	t := r.NewTurn()
+	t.scratch = true
+	return t
+}
 
 // Made returns what the operations that were tried have written since it was last called. No batch of the turn may be
 // under way.
@@ -169,6 +167,9 @@ type laneTurns struct {
 	waits  []work // until the turn on a slot ends
 	freed  []work // which need not wait any longer, as they can be carried out, or are refused
 	trials []work // for the end of the group, so that they find it stored
+
+	spare  []*group       // of trials that have ended
+	beside sync.WaitGroup // trials that run beside the lane
 }
 
 // keeps reports whether w is not carried out now but later.
@@ -181,7 +182,7 @@ func (s *laneTurns) keeps(w *work) bool {
 		if s.of == nil {
 			s.of = map[uint16]*Turn{}
 		}
-		for n := range w.ops {
+		for n := 0; n < w.ops && !b.Turn.scratch; n++ {
 			slot := b.Ops[w.at(n)].Key.Slot
 			if s.of[slot] == nil {
 				b.Turn.r.records.slots[slot].Add(1) // what is tried may come later than a cell may be held (law 7)
@@ -215,7 +216,9 @@ func (s *laneTurns) taken(w *work) (by *Turn) {
 
 func (l *lane) endTurn(t *Turn) {
 	s := &l.turns
-	t.tried[slices.Index(l.r.lanes, l)].holds.Store(false)
+	tried := &t.tried[slices.Index(l.r.lanes, l)]
+	l.endTrial(&tried.trial)
+	tried.holds.Store(false)
 	for slot, of := range s.of {
 		if of == t {
 			delete(s.of, slot)
@@ -261,120 +264,6 @@ func (l *lane) catchUp() {
 			l.process(append(l.slice(), freed...))
 		}
 	}
-}
-
-// try carries out the operations of w after all that their turn has tried before, and stores nothing.
-func (l *lane) try(w *work) {
-	g := &l.group
-	defer g.reset()
-	g.begin()
-	turn := &w.update.Turn.tried[slices.Index(l.r.lanes, l)]
-	failed := g.takeTried(turn, w)
-	for n := range w.ops {
-		u := &w.update.Ops[w.at(n)]
-		if u.Err = failed; failed == nil {
-			k := turn.of[string(u.row.Row)]
-			g.since, g.now = k.at, k.now
-			g.update(u)
-		}
-	}
-	g.since = 0
-	for n := range w.ops { // only now: an operation may also change the cells of those before it
-		if u := &w.update.Ops[w.at(n)]; u.Err == nil && u.Delta != nil {
-			turn.add(&Update{Key: cloneOf(u.Key), Delta: u.Delta, By: u.By, Events: u.Events, row: cache.Key{Row: bytes.Clone(u.row.Row), Hash: u.row.Hash}})
-		}
-	}
-	for n := range w.ops {
-		row := w.update.Ops[w.at(n)].row
-		if _, p := g.seek(row); p != nil && failed == nil {
-			k := turn.of[string(row.Row)]
-			k.last, k.minted = p.cell, p.minted
-		}
-	}
-	g.shut(false)
-	l.counts.updates.Add(uint64(w.ops))
-	w.applied()
-	w.settled(nil)
-}
-
-func (t *tried) add(u *Update) {
-	t.all = append(t.all, u)
-	k := t.of[string(u.row.Row)]
-	k.made = append(k.made, u)
-}
-
-// merged returns what was written, with the small ones merged, as each operation begins with all of them.
-func (k *touched) merged() []*Update {
-	all := k.made[:0]
-	for _, u := range k.made {
-		if last := len(all) - 1; last >= 0 && !all[last].Delta.IsLarge() && !u.Delta.IsLarge() {
-			both := *all[last]
-			both.Delta, all[last] = version.Merge(both.Delta, u.Delta), &both
-		} else {
-			all = append(all, u)
-		}
-	}
-	k.made = all
-	return all
-}
-
-// takeTried has the group begin with the keys of w as the transaction has seen them, and with what it has written to them
-// since.
-func (g *group) takeTried(t *tried, w *work) error {
-	if t.of == nil {
-		t.of = make(map[string]*touched, w.ops)
-	}
-	taken := len(t.of) == 0 // nothing was tried before
-	var seen map[*touched]bool
-	for n := range w.ops {
-		u := &w.update.Ops[w.at(n)]
-		k := t.of[string(u.row.Row)]
-		if k == nil {
-			p, err := g.load(u.row, u.Key.Slot)
-			if err != nil {
-				return err
-			}
-			t.of[string(u.row.Row)] = &touched{first: p.cell, last: p.cell, minted: p.minted, at: g.r.clock.Now(), now: g.now}
-			continue
-		}
-		if taken || seen[k] {
-			continue
-		}
-		if seen == nil {
-			seen = make(map[*touched]bool, w.ops)
-		}
-		seen[k] = true
-		if err := g.resume(u, k); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// resume makes a key what it is for a transaction. The elements of a large collection are in rows of their own: it is as
-// others have left it.
-func (g *group) resume(u *Update, k *touched) error {
-	p, err := g.load(u.row, u.Key.Slot)
-	if err != nil {
-		return err
-	}
-	if !p.cell.IsLarge() && !k.first.IsLarge() {
-		if p.cell = k.first; !k.last.IsLarge() {
-			p.cell, p.minted = k.last, k.minted
-			return nil
-		}
-	}
-	for _, made := range k.merged() {
-		if err := g.take(made, made.Delta); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func cloneOf(k wire.Key) wire.Key {
-	k.Key = bytes.Clone(k.Key)
-	return k
 }
 
 // take merges what a transaction has made of u's key, and notes the dots that this node has minted for it.

@@ -1,0 +1,220 @@
+package replica
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+
+	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// trial is a transaction's uncommitted state on one lane. It has a group of its own, which lasts from the
+// transaction's first step to its end. So a step finds the earlier steps' writes pending, and costs the same however
+// many there are.
+type trial struct {
+	group  *group
+	keys   map[string]*touched // by row
+	broken error               // a step has panicked
+}
+
+// touched is a key that a transaction has read or written.
+type touched struct {
+	row  cache.Key
+	at   version.Timestamp // when the transaction first saw the key
+	now  int64             // the same in Unix ms: the transaction goes by it, so the key does not expire between two commands
+	made []*Update         // what earlier steps have written, if the stored cell is a head (see current)
+	step []*version.Cell   // what the present step has written
+}
+
+const (
+	// maxSpareTrials is how many groups a lane keeps for later transactions.
+	maxSpareTrials = 8
+	// BulkBytes is the size from which work on a whole collection takes too long for a lane.
+	BulkBytes = 256 << 10
+)
+
+// try carries out the operations of w after all that their turn has tried before, and stores nothing.
+func (l *lane) try(w *work) {
+	t := &w.update.Turn.tried[slices.Index(l.r.lanes, l)]
+	if t.group == nil {
+		t.trial = l.beginTrial()
+	}
+	l.counts.updates.Add(uint64(w.ops))
+	g := t.group
+	g.begin()
+	var bulk bool
+	err := t.guarded(func() (err error) {
+		bulk, err = t.loadKeys(w)
+		return err
+	})
+	if err == nil && bulk {
+		g.snapshot, err = l.r.store.Snapshot()
+	}
+	switch {
+	case err != nil:
+		w.endStep(err)
+	case bulk: // the lane's other slots must not wait for it
+		l.turns.beside.Go(func() {
+			err := t.guarded(func() error { return t.run(w) })
+			err = cmp.Or(err, g.snapshot.Close())
+			g.snapshot = nil
+			w.endStep(err)
+		})
+	default:
+		w.endStep(t.guarded(func() error { return t.run(w) }))
+	}
+}
+
+// guarded calls f. After a panic the group may be half changed, so all further steps fail.
+func (t *trial) guarded(f func() error) (err error) {
+	if t.broken == nil {
+		t.broken = t.group.r.panics.Catch(func() { err = f() })
+	}
+	return cmp.Or(t.broken, err)
+}
+
+// endStep answers a step of a transaction. If err is not nil, all of its operations have failed.
+func (w *work) endStep(err error) {
+	for n := 0; n < w.ops && err != nil; n++ {
+		w.update.Ops[w.at(n)].Err = err
+	}
+	w.applied()
+	w.settled(nil)
+}
+
+func (l *lane) beginTrial() trial {
+	t := trial{keys: map[string]*touched{}}
+	if last := len(l.turns.spare) - 1; last >= 0 {
+		t.group, l.turns.spare = l.turns.spare[last], l.turns.spare[:last]
+	} else {
+		t.group = &group{r: l.r, index: map[uint64]int32{}, trial: true}
+	}
+	return t
+}
+
+func (l *lane) endTrial(t *trial) {
+	if t.group != nil && t.broken == nil && len(l.turns.spare) < maxSpareTrials {
+		t.group.reset()
+		l.turns.spare = append(l.turns.spare, t.group)
+	}
+	*t = trial{}
+}
+
+// loadKeys makes the keys of w pending. It reports whether w handles so much data that it should run beside the lane.
+func (t *trial) loadKeys(w *work) (bulk bool, err error) {
+	g := t.group
+	for n := range w.ops {
+		u := &w.update.Ops[w.at(n)]
+		k := t.keys[string(u.row.Row)]
+		if k == nil {
+			k = &touched{row: cache.Key{Row: bytes.Clone(u.row.Row), Hash: u.row.Hash}, at: g.r.clock.Now(), now: g.now}
+			t.keys[string(k.row.Row)] = k
+		}
+		u.row = k.row // the group outlives the batch's memory
+		p, err := t.current(k, u.Key.Slot)
+		if err != nil {
+			return false, err
+		}
+		bulk = bulk || u.Bytes >= BulkBytes || u.Part.IsWhole() && p.cell.IsLarge() && p.cell.Size() >= BulkBytes
+	}
+	return bulk, nil
+}
+
+// current returns the pending cell of a key. A transaction goes on with the cell that it saw first, even if another
+// replica's write has been merged since. But that is impossible if the cell is a head whose stored rows have changed.
+// Then the transaction's own writes are merged again, into the collection as it is now.
+func (t *trial) current(k *touched, slot uint16) (*pending, error) {
+	g := t.group
+	_, p := g.seek(k.row)
+	if p != nil {
+		if !p.stored.IsLarge() || !p.cell.IsLarge() || p.cell.Rows != p.stored.Rows {
+			return p, nil
+		}
+		now, err := g.r.current(k.row)
+		if err != nil || now.IsLarge() && now.Rows == p.stored.Rows && now.Digest() == p.stored.Digest() {
+			return p, err
+		}
+		g.forget(k.row.Row)
+	}
+	for _, made := range k.made {
+		if err := g.take(made, made.Delta); err != nil {
+			g.forget(k.row.Row)
+			return nil, err
+		}
+	}
+	return g.load(k.row, slot)
+}
+
+// forget drops a key and its fields from a trial's group. The entries remain in the index, but match no row.
+func (g *group) forget(cell []byte) {
+	from, to := storage.AllFieldRows(cell)
+	for i := range g.pending {
+		if row := g.pending[i].key.Row; bytes.Equal(row, cell) || bytes.Compare(row, from) >= 0 && bytes.Compare(row, to) < 0 {
+			g.pending[i] = pending{}
+		}
+	}
+	g.changes = slices.DeleteFunc(g.changes, func(c *changes) bool { return bytes.Equal(c.cell, cell) })
+}
+
+// run carries out the operations of w, whose keys are loaded.
+func (t *tried) run(w *work) error {
+	g := t.group
+	for n := range w.ops {
+		u := &w.update.Ops[w.at(n)]
+		k := t.keys[string(u.row.Row)]
+		g.since, g.now = k.at, k.now
+		g.update(u)
+	}
+	t.record(w) // only now: an operation may also change the cells of those before it
+	return nil
+}
+
+// record notes what the operations of w have written, merged by key: the commit then costs what the step has changed
+// in the end, however often it has changed the same field or string.
+func (t *tried) record(w *work) {
+	var written []*Update // the first of each key
+	var events []wire.Event
+	for n := range w.ops {
+		if u := &w.update.Ops[w.at(n)]; u.Err == nil && u.Delta != nil {
+			k := t.keys[string(u.row.Row)]
+			if k.step = append(k.step, u.Delta); len(k.step) == 1 {
+				written = append(written, u)
+			}
+			events = append(events, u.Events...)
+		}
+	}
+	for _, u := range written {
+		k := t.keys[string(u.row.Row)]
+		_, p := t.group.seek(k.row)
+		key := u.Key
+		key.Key = bytes.Clone(key.Key)
+		for _, delta := range mergeSmall(k.step) {
+			made := &Update{Key: key, Delta: delta, By: u.By, Events: events, row: k.row}
+			if !w.update.Turn.scratch {
+				t.all = append(t.all, made)
+			}
+			if p.stored.IsLarge() {
+				k.made = append(k.made, made)
+			}
+			events = nil // the first write has all of them, so that they keep their order
+		}
+		k.step = nil
+	}
+}
+
+// mergeSmall merges each run of small deltas. A large collection stays apart: a merge would copy all of it.
+func mergeSmall(deltas []*version.Cell) []*version.Cell {
+	merged := deltas[:0]
+	for len(deltas) > 0 {
+		n := slices.IndexFunc(deltas, func(c *version.Cell) bool { return c.IsCollection() && len(c.Bytes()) >= BulkBytes })
+		if n < 0 {
+			n = len(deltas)
+		}
+		n = max(n, 1)
+		merged, deltas = append(merged, version.MergeAll(deltas[:n])), deltas[n:]
+	}
+	return merged
+}

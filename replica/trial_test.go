@@ -1,0 +1,159 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// step tries operations as one step of a turn.
+func (g *rig) step(turn *Turn, ops ...Update) {
+	g.t.Helper()
+	b, wait := waited(ops)
+	b.Turn = turn
+	g.Update(b)
+	if err := wait(); err != nil {
+		g.t.Fatal(err)
+	}
+	for i := range ops {
+		if ops[i].Err != nil {
+			g.t.Fatal(ops[i].Err)
+		}
+	}
+}
+
+// commit stores a turn, and checks that another replica, which had the same cell, gets the same from the turn's deltas.
+func (g *rig) commit(turn *Turn, k wire.Key) *version.Cell {
+	g.t.Helper()
+	other := g.get(k)
+	for _, kc := range turn.Made() {
+		other = version.Merge(other, kc.Cell).State()
+	}
+	if err := keep(turn); err != nil {
+		g.t.Fatal(err)
+	}
+	if err := turn.End(false); err != nil {
+		g.t.Fatal(err)
+	}
+	stored := g.get(k)
+	if stored.Digest() != other.Digest() {
+		g.t.Fatal("the deltas do not add up to what was stored")
+	}
+	return stored
+}
+
+// A transaction reads its own writes to a long list, at any rank, whether it has found the list or made it.
+func TestTrialOfList(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		g := startRig(t, storage.Options{}, Options{})
+		defer g.close()
+		k, turn := keyOf(1), g.NewTurn()
+		var want []string
+		push := func(n int) Update {
+			p := &version.Push{}
+			for i := range n {
+				want = append(want, fmt.Sprintf("%080d %d", len(want), i))
+				p.Values = append(p.Values, []byte(want[len(want)-1]))
+			}
+			return Update{Key: k, Part: version.Part{Head: true}, Operation: &listWork{push: p}}
+		}
+		if rapid.Bool().Draw(t, "stored") {
+			if _, err := g.update(push(4000)); err != nil {
+				t.Fatal(err)
+			}
+		} else {
+			g.step(turn, push(4000))
+		}
+		for range 12 {
+			at := rapid.IntRange(0, len(want)-60).Draw(t, "at")
+			if rapid.Bool().Draw(t, "from the right") {
+				at = len(want) - 60 - at
+			}
+			n := rapid.IntRange(1, 60).Draw(t, "n")
+			w := &listWork{ranks: []version.Ranks{{From: at, To: at + n - 1}}}
+			found := slices.Clone(want[at : at+n])
+			want = slices.Delete(want, at, at+n)
+			g.step(turn, Update{Key: k, Part: version.Part{Ranks: w.ranks}, Operation: w}, push(rapid.IntRange(1, 200).Draw(t, "pushed")))
+			if !slices.Equal(w.found, found) {
+				t.Fatalf("from rank %d on are %v, want %v", at, w.found, found)
+			}
+		}
+		whole := &listWork{ranks: []version.Ranks{{From: 0, To: 0}}} // it runs beside the lane
+		if g.step(turn, Update{Key: k, Operation: whole}); whole.found[0] != want[0] {
+			t.Fatalf("the first element is %s, want %s", whole.found[0], want[0])
+		}
+		var got []string
+		v, _ := g.commit(turn, k).View(g.now())
+		for _, value := range v.All() {
+			got = append(got, string(value))
+		}
+		if !slices.Equal(got, want[1:]) {
+			t.Fatalf("the stored list differs: %d elements, want %d", len(got), len(want)-1)
+		}
+	})
+}
+
+// A transaction reads its own writes to a sorted set, also if another replica's write is merged between its steps.
+func TestTrialOfSortedSet(t *testing.T) {
+	t.Parallel()
+	const n = 2500
+	rapid.Check(t, func(t *rapid.T) {
+		g := startRig(t, storage.Options{}, Options{})
+		defer g.close()
+		k, turn, some := keyOf(1), g.NewTurn(), rapid.IntRange(0, n-1)
+		stored := rapid.Bool().Draw(t, "stored")
+		if !stored {
+			g.step(turn, addMembers(k, n))
+		} else if _, err := g.update(addMembers(k, n)); err != nil {
+			t.Fatal(err)
+		}
+		other := newForeign(7, 0)
+		other.cell = g.get(k)
+		for round := range 5 {
+			var ops []Update
+			for range rapid.IntRange(1, 40).Draw(t, "changes") {
+				ops = append(ops, setScore(k, some.Draw(t, "member"), some.Draw(t, "score")-n/4))
+			}
+			g.step(turn, ops...)
+			if stored && rapid.Bool().Draw(t, "concurrent write") {
+				next, delta, _, err := other.cell.Edit(other.mint(), *changeOf(setScore(k, n+round, round)).Edit)
+				if other.cell = next; err != nil || g.apply(wire.KeyedCell{Key: k, Cell: delta}) != nil {
+					t.Fatal("the concurrent write has failed", err)
+				}
+			}
+			at, score := n-1-some.Draw(t, "at"), version.Bound{Score: float64(some.Draw(t, "from"))}
+			p := version.Part{
+				Ranks: []version.Ranks{{From: at, To: at + 3}}, RankOf: fmt.Append(nil, at),
+				Among: []version.Among{{From: score, To: version.Bound{None: true}, Count: true}, {From: version.Bound{None: true}, To: score, Back: true, Most: 2}},
+			}
+			part, whole := &asked{Part: p}, &asked{Part: p}
+			g.step(turn, Update{Key: k, Part: p, Operation: part})
+			if g.step(turn, Update{Key: k, Operation: whole}); part.said != whole.said {
+				t.Fatalf("the transaction finds\n%s\nand the whole set says\n%s", part.said, whole.said)
+			}
+		}
+		g.commit(turn, k)
+	})
+}
+
+// A scratch turn keeps nobody waiting, and leaves nothing behind.
+func TestScratch(t *testing.T) {
+	t.Parallel()
+	g := startRig(t, storage.Options{}, Options{})
+	defer g.close()
+	scratch := g.NewScratch()
+	g.step(scratch, put(keyOf(1), "guess"), put(keyOf(2), "guess"))
+	if _, err := g.update(put(keyOf(1), "real")); err != nil {
+		t.Fatal(err)
+	}
+	if err := scratch.End(false); err != nil || g.value(keyOf(1)) != "real" || g.get(keyOf(2)) != nil {
+		t.Errorf("after the scratch turn (%v) the keys are %v and %v", err, g.get(keyOf(1)), g.get(keyOf(2)))
+	}
+}

@@ -1,0 +1,188 @@
+package replica
+
+import (
+	"cmp"
+	"math/rand/v2"
+
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file carries out one operation of a group: it loads what the operation needs, and mints the operation's change.
+
+// Tx gives an operation access to its cell. The operation sees the changes of those before
+// it, and its own change goes into the same storage batch.
+type Tx struct {
+	g    *group
+	cell *version.Cell // with the fields that the operation needs
+	from *version.Cell // the pending cell that it was made of
+	u    *Update
+
+	kept bool // cell may be out of date
+}
+
+// Keep returns an access to the same cell for an operation that comes later in the same turn.
+// tx itself ends when its operation's Run returns.
+func (tx *Tx) Keep() *Tx {
+	t := *tx
+	t.kept = true
+	return &t
+}
+
+// Now returns the Unix time in ms.
+func (tx *Tx) Now() int64 { return tx.g.now }
+
+// Cell returns the cell as it is; nil: it was never written.
+func (tx *Tx) Cell() *version.Cell { return tx.cell }
+
+// Change changes the cell. An operation may call it once at most.
+func (tx *Tx) Change(c Change) error {
+	g, u := tx.g, tx.u
+	if c.Kind == Merge {
+		return g.take(u, c.Cell)
+	}
+	if tx.kept {
+		if err := tx.look(); err != nil {
+			return err
+		}
+	}
+	if tx.cell.NeedsAll(g.now, c.Edit, c.Context) {
+		whole, err := g.join(u.row, tx.cell)
+		if err != nil {
+			return err
+		}
+		tx.cell = whole
+	}
+	p, err := g.load(u.row, u.Key.Slot)
+	if err != nil {
+		return err
+	}
+	next, err := g.mint(p, tx.cell, u, c)
+	if err != nil {
+		return err
+	}
+	if made := u.Delta.Versions; len(made) > 0 {
+		p.minted = storage.Minted{Incarnation: g.actor.Inc, Counter: made[0].Dot.Counter}
+	}
+	u.Next, g.updated = next, true
+	if !isLong(next) {
+		g.write(p, next)
+		return nil
+	}
+	if err := g.keepWrite(u.row, u.Key.Slot, tx.cell, u.Delta, next); err != nil {
+		return err
+	}
+	if next.IsLarge() {
+		p, err = g.load(u.row, u.Key.Slot)
+		u.Next = p.cell // without the fields that it was given
+	}
+	return err
+}
+
+// look finds the cell as it is now, with the fields that the operation needs.
+func (tx *Tx) look() error {
+	g, u := tx.g, tx.u
+	p, err := g.load(u.row, u.Key.Slot)
+	if err != nil {
+		return err
+	}
+	if tx.cell != nil && tx.from == p.cell {
+		return nil // nothing has changed since
+	}
+	tx.from = p.cell
+	switch tx.cell = p.cell; {
+	case !tx.cell.IsLarge():
+	case isReadWhole(tx.cell, u.Part, g.now):
+		tx.cell, err = g.join(u.row, tx.cell)
+	case u.Part.Head:
+	case u.Part.IsOfMembers() && tx.cell.IsSortedSet():
+		tx.cell, err = g.members(u.row, u.Key.Slot, tx.cell, u.Part)
+	case u.Part.Look != nil:
+		tx.cell, err = g.looked(u.row, u.Key.Slot, tx.cell, u.Part)
+	case u.Part.IsOfList():
+		tx.cell, err = g.elements(u.row, u.Key.Slot, tx.cell, u.Part)
+	case u.Part.Count > 0:
+		tx.cell, err = g.giveNear(u.row, u.Key.Slot, tx.cell, u.Part)
+	case u.Part.IsWhole():
+		tx.cell, err = g.join(u.row, tx.cell)
+	default:
+		fields := u.Part.Fields()
+		if tx.cell.Hides() { // an edit forgets those that it meets
+			var some []version.Field
+			some, err = near(g.scan, u.row.Row, tx.cell.Rows, version.Part{Kind: u.Part.Kind, From: rand.Uint64(), Count: metAtOnce})
+			fields = version.Sorted(append(fields, some...))
+		}
+		if err == nil {
+			tx.cell, err = g.give(u.row, u.Key.Slot, tx.cell, fields)
+		}
+	}
+	if err == nil && (u.Part.Head || u.Part.IsOfList() || u.Part.Look != nil) && tx.cell.HasEnds() && tx.cell.Hides() {
+		tx.cell, err = g.meet(u.row.Row, tx.cell)
+	}
+	return err
+}
+
+// metAtOnce is how many fields, hidden or not, an edit of a large collection meets by chance.
+const metAtOnce = 4
+
+// Number returns the result of an Incr.
+func (tx *Tx) Number() int64 { return tx.u.Number }
+
+// Written returns the version that a Put, a Delete or an Edit has made.
+func (tx *Tx) Written() *version.Version { return &tx.u.Delta.Versions[0] }
+
+// update carries out one operation and fills in its outcome.
+func (g *group) update(u *Update) {
+	u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, version.Dot{}, 0, nil
+	g.by, u.Events = u.By, nil
+	g.tx = Tx{g: g, u: u}
+	err := g.room(u)
+	if err == nil {
+		err = g.tx.look()
+	}
+	if err == nil {
+		u.Next = g.tx.cell
+		err = u.Operation.Run(&g.tx)
+	}
+	if err != nil {
+		u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, version.Dot{}, 0, err
+	}
+}
+
+// mint makes the change to cell, which is p's.
+func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (next *version.Cell, err error) {
+	r := g.r
+	if !g.sure {
+		if err := g.makeSure(); err != nil {
+			return nil, err
+		}
+	}
+	at := change.Time
+	if change.Kind == Put || change.Kind == Delete {
+		at = cmp.Or(at, g.since)
+	}
+	m := version.Mint{
+		Actor:       g.actor,
+		Minted:      r.mintedBy(p.minted),
+		Floor:       max(r.store.Floor(p.slot), g.floors[p.slot]),
+		Whole:       u.Owner,
+		Time:        cmp.Or(at, r.clock.Now()),
+		Now:         g.now,
+		ClockMax:    r.clockMax,
+		MaxSiblings: r.maxSiblings,
+	}
+	switch change.Kind {
+	case Put:
+		next, u.Delta, u.Dot, err = cell.Put(m, version.Write{Value: change.Value, Expiry: change.Expiry, Context: change.Context})
+	case Delete:
+		next, u.Delta, u.Dot, err = cell.Put(m, version.Write{Tombstone: true, Context: change.Context, Numbers: change.Numbers})
+	case Incr:
+		next, u.Delta, u.Number, err = cell.Increment(m, change.By)
+		u.Dot = version.Dot{Actor: g.actor, Counter: countOf(next, g.actor)}
+	case Edit:
+		next, u.Delta, u.Dot, err = cell.Edit(m, *change.Edit)
+	default:
+		err = ErrBadChange
+	}
+	return next, err
+}
