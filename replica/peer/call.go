@@ -33,7 +33,7 @@ func (r *Reply) Keep() (body []byte, page *Page) {
 // call sends a request and keeps done until it is answered. It returns an
 // error, and forgets done, when the request certainly is not sent.
 func (l *link) call(kind uint8, body []byte, stamp version.Timestamp, now, deadline int64, done func(Reply)) error {
-	if len(body) > l.opt.maxBody() {
+	if len(body) > l.maxBody() {
 		return ErrTooLarge
 	}
 	f := frame{typ: frameRequest, kind: kind, clock: stamp, body: body}
@@ -64,7 +64,14 @@ func (l *link) call(kind uint8, body []byte, stamp version.Timestamp, now, deadl
 }
 
 // maxBody is the largest body that fits into a frame.
-func (o *Options) maxBody() int { return o.MaxFrame - maxOverhead + prefixLen }
+func (l *link) maxBody() int { return l.maxFrame() - maxOverhead + prefixLen }
+
+func (l *link) maxFrame() int {
+	if l.version < versionLargeFrames {
+		return min(l.opt.MaxFrame, oldMaxFrame)
+	}
+	return l.opt.MaxFrame
+}
 
 // receiveReply handles a frame that came to the dialling end.
 func (l *link) receiveReply(f frame, at int64) error {

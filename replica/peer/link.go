@@ -188,7 +188,7 @@ func (l *link) read() error {
 		size := 0
 		for {
 			var ferr error
-			if size, ferr = frameSize(buf[r:w], l.opt.MaxFrame); ferr != nil {
+			if size, ferr = frameSize(buf[r:w], l.maxFrame()); ferr != nil {
 				return ferr
 			}
 			if size == 0 || w-r < size {

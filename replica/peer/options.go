@@ -40,6 +40,15 @@ func (c Class) String() string {
 	return fmt.Sprintf("class %d", uint8(c))
 }
 
+// MaxFrame bounds a message, in bytes. It has room for the largest value, with what is sent beside it.
+const MaxFrame = 1 << 30
+
+// Connections of a version before versionLargeFrames carry no more than oldMaxFrame.
+const (
+	versionLargeFrames Version = 4
+	oldMaxFrame                = 128 << 20
+)
+
 // Limits that no one has had to change yet.
 const (
 	readBuffer       = 128 << 10              // bytes; larger frames are read into a buffer of their own
@@ -94,7 +103,7 @@ type Options struct {
 	// nil: deadlines are final.
 	Patience func(kind uint8) Patience
 
-	MaxFrame    int // bytes of one message; 0: 128 MiB. The same on every node.
+	MaxFrame    int // bytes of one message; 0: MaxFrame. The same on every node.
 	MaxQueued   int // bytes waiting to be written to one connection; 0: 64 MiB
 	MaxInFlight int // requests without a reply on one connection; 0: 65536
 }
@@ -124,7 +133,7 @@ func (o Options) withDefaults() Options {
 		o.Speaks = Range{Oldest, Newest}
 	}
 	if o.MaxFrame == 0 {
-		o.MaxFrame = 128 << 20
+		o.MaxFrame = MaxFrame
 	}
 	if o.MaxQueued == 0 {
 		o.MaxQueued = 64 << 20
@@ -139,7 +148,7 @@ func (o *Options) validate() error {
 	switch {
 	case o.Self.Name == "" || len(o.Self.Name) > maxName:
 		return fmt.Errorf("node name %q must have 1 to %d bytes", o.Self.Name, maxName)
-	case o.MaxFrame < 1<<10 || o.MaxFrame > 1<<30:
+	case o.MaxFrame < 1<<10 || o.MaxFrame > MaxFrame:
 		return errors.New("peer: MaxFrame must be 1 KiB to 1 GiB")
 	case o.MaxQueued < 1<<10:
 		return errors.New("peer: MaxQueued must be at least 1 KiB")

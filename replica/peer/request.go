@@ -81,7 +81,7 @@ func (l *link) answer(f frame, served bool) {
 	}
 	wake := false
 	if l.mu.err == nil {
-		if len(f.body) > l.opt.maxBody() || len(f.body) > 0 && l.full(len(f.body)) {
+		if len(f.body) > l.maxBody() || len(f.body) > 0 && l.full(len(f.body)) {
 			f.typ, f.kind, f.body = frameLost, 0, nil
 			l.mu.overloads++
 		}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage"
 )
 
 // The data directories in testdata/directories were written by the programs of these commits, and
@@ -17,11 +19,21 @@ import (
 //	go test ./cmd/internal/blackbox -run TestDirectoriesOfOlderFormats -remake
 var olderFormats = []struct {
 	name, commit string
-	collections  bool // it has hashes, sets and databases
+	has          features
 }{
-	{"format2", "75e6c5a53bb2d407875aaf5857403f9c9afca1c4", false},
-	{"format3", "b89b0c0ab42c0c5b576a86d8c29d1e8a36d1035c", true},
+	{"format2", "75e6c5a53bb2d407875aaf5857403f9c9afca1c4", hasStrings},
+	{"format3", beforeLists, hasHashes},
+	{"format3-lists", "cdbb27bd1204aa90894540d24f63981c2cf4f05a", hasLists},
 }
+
+// features is what a release can store. Each includes those before it.
+type features int
+
+const (
+	hasStrings features = iota
+	hasHashes           // and sets and databases
+	hasLists            // and sorted sets, streams and functions
+)
 
 var remake = flag.Bool("remake", false, "write testdata/directories anew, with the programs of the older formats")
 
@@ -32,7 +44,7 @@ const (
 )
 
 // store writes a little of everything.
-func (s *server) store(collections bool) {
+func (s *server) store(has features) {
 	s.t.Helper()
 	for i := range storedKeys {
 		s.do("SET", key(i), fmt.Sprint("value ", i))
@@ -46,7 +58,7 @@ func (s *server) store(collections bool) {
 	s.do("INCR", "count")
 	s.do("DPUT", "siblings", "a")
 	s.do("DPUT", "siblings", "b")
-	if !collections {
+	if has < hasHashes {
 		return
 	}
 	s.do("COPY", "lasts", "lasts", "DB", 1)
@@ -60,17 +72,69 @@ func (s *server) store(collections bool) {
 		s.do("SADD", "large set", key(i)+strings.Repeat("m", 100))
 	}
 	s.do("EXPIREAT", "large set", in2100/1000)
+	if has >= hasLists {
+		s.storeLists()
+	}
+}
+
+// storedLong is a member that a node of format 3 takes with a higher --max-key, and stores in a key of that length.
+func storedLong(i int) string { return fmt.Sprint(longMember, i) }
+
+func (s *server) storeLists() {
+	s.t.Helper()
+	s.do("RPUSH", "small list", "popped", "a", "b")
+	s.do("LPOP", "small list")
+	s.do("ZADD", "small zset", 2, "a", 1.5, "b")
+	s.do("ZINCRBY", "small zset", 3, "a")
+	s.do("XADD", "small stream", "1-1", "f", "v")
+	for i := range storedFields {
+		s.do("RPUSH", "large list", key(i)+strings.Repeat("e", 100))
+		s.do("ZADD", "large zset", -i, key(i)+strings.Repeat("m", 100))
+		s.do("XADD", "large stream", i+1, "f", key(i))
+	}
+	s.do("XDEL", "large stream", 100)
+	s.do("XGROUP", "CREATE", "large stream", "g", 0)
+	s.do("XREADGROUP", "GROUP", "g", "c", "COUNT", 3, "STREAMS", "large stream", ">")
+	s.do("XACK", "large stream", "g", 2)
+	s.do("ZADD", "long members", 1, storedLong(2), 1, storedLong(0), 1, storedLong(1))
+	s.do("FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('seven', function() return 7 end)")
+	s.do("SCRIPT", "LOAD", "return 1")
+}
+
+// want checks a reply.
+func (s *server) want(want any, args ...any) {
+	s.t.Helper()
+	if got := s.do(args...); fmt.Sprint(got) != fmt.Sprint(want) {
+		s.t.Errorf("%.100q: %.100q, want %.100q", fmt.Sprint(args), fmt.Sprint(got), fmt.Sprint(want))
+	}
+}
+
+// wantLists checks that the node has what storeLists wrote, and returns how many keys that is.
+func (s *server) wantLists() (keys int) {
+	s.t.Helper()
+	s.want("[a b]", "LRANGE", "small list", 0, -1)
+	s.want("[b a]", "ZRANGE", "small zset", 0, -1)
+	s.want(5, "ZSCORE", "small zset", "a")
+	s.want("[[1-1 [f v]]]", "XRANGE", "small stream", "-", "+")
+	for i := range storedFields {
+		s.want(key(i)+strings.Repeat("e", 100), "LINDEX", "large list", i)
+		s.want(i, "ZREVRANK", "large zset", key(i)+strings.Repeat("m", 100))
+	}
+	s.want(storedFields-1, "XLEN", "large stream")
+	s.want(fmt.Sprintf("[[99-0 [f %s]] [101-0 [f %s]]]", key(98), key(100)), "XRANGE", "large stream", 99, 101)
+	s.want("[2 1-0 3-0 [[c 2]]]", "XPENDING", "large stream", "g")
+	s.want(1, "ZREM", "long members", storedLong(1))
+	s.want(1, "ZADD", "long members", 1, storedLong(1))
+	s.want([]string{storedLong(0), storedLong(1), storedLong(2)}, "ZRANGE", "long members", 0, -1)
+	s.want(7, "FCALL", "seven", 0)
+	s.want(1, "EVALSHA", "e0e1f9fabfc9d4800c877a703b823ac0578ff8db", 0)
+	return 7
 }
 
 // wantStored checks that the node has what store wrote.
-func (s *server) wantStored(collections bool) {
+func (s *server) wantStored(has features) {
 	s.t.Helper()
-	want := func(want any, args ...any) {
-		s.t.Helper()
-		if got := s.do(args...); fmt.Sprint(got) != fmt.Sprint(want) {
-			s.t.Errorf("%q: %.100q, want %.100q", args, fmt.Sprint(got), fmt.Sprint(want))
-		}
-	}
+	want := s.want
 	keys := storedKeys + 4
 	for i := range storedKeys {
 		want(fmt.Sprint("value ", i), "GET", key(i))
@@ -84,7 +148,10 @@ func (s *server) wantStored(collections bool) {
 	if len(siblings) != 2 || siblings[0].value != "a" || siblings[1].value != "b" {
 		s.t.Errorf("the siblings are %v", siblings)
 	}
-	if collections {
+	if has >= hasLists {
+		keys += s.wantLists()
+	}
+	if has >= hasHashes {
 		keys += 4
 		want("[v 5 <nil>]", "HMGET", "small hash", "f", "n", "removed")
 		want("[1 1 0]", "SMISMEMBER", "small set", "a", "b", "c")
@@ -110,13 +177,13 @@ func TestDirectoriesOfOlderFormats(t *testing.T) {
 	for _, f := range olderFormats {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
-			s := newServer(t, "n1", freePorts(t, 1))
+			s := newServer(t, "n1", freePorts(t, 1), "--max-key", "1MiB")
 			kept := filepath.Join(root, "cmd/internal/blackbox/testdata/directories", f.name+".tar.gz")
 			if *remake {
 				s.program = binaryOf(t, f.commit)
 				s.start()
 				eventually(t, "the older program serves", func() error { return s.sees(1) })
-				s.store(f.collections)
+				s.store(f.has)
 				s.terminate()
 				if out, err := exec.Command("tar", "-czf", kept, "-C", s.dataDir(), ".").CombinedOutput(); err != nil {
 					t.Fatalf("tar: %v\n%s", err, out)
@@ -133,16 +200,46 @@ func TestDirectoriesOfOlderFormats(t *testing.T) {
 			for range 2 {
 				s.start()
 				eventually(t, "it serves", func() error { return s.sees(1) })
-				s.wantStored(f.collections)
+				eventually(t, "the format is raised", s.hasNewestFormat)
+				s.wantStored(f.has)
 				if got := s.do("INCR", "count"); got != int64(9) {
 					t.Errorf("INCR: %v, want 9", got)
 				}
 				s.do("DECR", "count")
 				if n, popped := s.do("RPUSH", "list", "a"), s.do("LPOP", "list"); n != int64(1) || popped != "a" {
-					t.Errorf("a list, which no earlier release had: RPUSH %v, LPOP %v", n, popped)
+					t.Errorf("a new list: RPUSH %v, LPOP %v", n, popped)
 				}
 				s.terminate()
 			}
 		})
 	}
+}
+
+func (s *server) hasNewestFormat() error {
+	text, err := os.ReadFile(filepath.Join(s.dataDir(), "DYNARING"))
+	if err == nil && !strings.HasSuffix(string(text), fmt.Sprintf("format %d\n", storage.Format)) {
+		err = fmt.Errorf("%q", text)
+	}
+	return err
+}
+
+// TestEarlierReleasesRefuseTheFormat: they say that they cannot read what this program has stored, and leave it as it is.
+func TestEarlierReleasesRefuseTheFormat(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, "n1", freePorts(t, 1))
+	serve := func() {
+		s.program = binary
+		s.start()
+		eventually(t, "it serves", func() error { return s.sees(1) })
+	}
+	serve()
+	s.store(hasLists)
+	s.terminate()
+	for _, program := range []string{previousBinary(t), binaryOf(t, beforeLists)} {
+		s.program = program
+		s.start()
+		wantEnd(t, s, 1, fmt.Sprintf("it is in format %d and this program reads format 3", storage.Format))
+	}
+	serve()
+	s.wantStored(hasLists)
 }

@@ -24,3 +24,27 @@ func (u *upgrade) several() {
 		}
 	}
 }
+
+// longMember is longer than a key may be.
+var longMember = strings.Repeat("m", 100_000)
+
+// longMembers: every node refuses them until the last one is upgraded. Then all nodes show them.
+func (u *upgrade) longMembers() {
+	u.t.Helper()
+	for _, s := range u.nodes {
+		key := fmt.Sprint("long:", u.step, s.name)
+		add := func() error { _, err := s.try("SADD", key, longMember); return err }
+		if u.mixed() {
+			if err := add(); err == nil || !strings.Contains(err.Error(), "--max-key") {
+				u.t.Errorf("%s: a long member beside nodes of an earlier release: %v", s.name, err)
+			}
+			continue
+		}
+		eventually(u.t, s.name+" takes a long member", add)
+		for _, other := range u.nodes {
+			if got := other.do("SISMEMBER", key, longMember); got != int64(1) {
+				u.t.Errorf("%s: SISMEMBER of the long member that %s has added: %v", other.name, s.name, got)
+			}
+		}
+	}
+}

@@ -19,8 +19,9 @@ type upgrade struct {
 	t    *testing.T
 	load *load
 
-	spare bool // there are more nodes than owners of a key: fallbacks keep hints
-	step  int  // how often the versions were checked together
+	oldLists bool // the earlier release knows lists
+	spare    bool // there are more nodes than owners of a key: fallbacks keep hints
+	step     int  // how often the versions were checked together
 	// there is what the hashes hold, by key; each has a set of the same names beside it.
 	there map[string]map[string]string
 }
@@ -43,6 +44,7 @@ func startUpgrade(t *testing.T, previous string, args ...string) *upgrade {
 	c.found()
 	c.fill(upgradeKeys)
 	u := &upgrade{labCluster: &labCluster{cluster: c}, t: t, there: map[string]map[string]string{}}
+	u.oldLists = u.spoken() >= 3
 	for hash, of := range upgradeFields {
 		u.there[hash] = map[string]string{}
 		for i := range of.fields {
@@ -66,6 +68,17 @@ func (u *upgrade) replace(s *server) {
 		}
 		s.program = binary
 	})
+}
+
+// rollBack starts the earlier release again, on the data directory that the binary under test has used.
+func (u *upgrade) rollBack(s *server, previous string) {
+	u.t.Helper()
+	u.restart(s, s.terminate, func() { s.program = previous })
+}
+
+// mixed reports whether some node still runs the earlier release.
+func (u *upgrade) mixed() bool {
+	return slices.ContainsFunc(u.nodes, func(s *server) bool { return s.program != binary })
 }
 
 // lose kills a node, deletes its data, and starts it again with the same release.
@@ -111,6 +124,7 @@ func (u *upgrade) together() {
 		u.databases()
 		u.collections()
 		u.lists()
+		u.longMembers()
 		u.several()
 		u.audit(u.load.h.sorted())
 	})
@@ -248,12 +262,12 @@ func (u *upgrade) collections() {
 // dumpedList is what DUMP says of a list with the elements a, b and c.
 const dumpedList = "\x01\x03\x01a\x01b\x01c\x06\x00\x04.\x10\xb0X/\xee\xe5"
 
-// lists: while a node of the previous release is a member, every node refuses whatever makes a list or a sorted set, and
-// says why. Then all nodes use the same ones.
+// lists: while a node is a member that does not know them, every node refuses whatever makes a list or a sorted set, and
+// says why. Otherwise all nodes use the same ones.
 func (u *upgrade) lists() {
 	u.t.Helper()
 	list, other := fmt.Sprint("list:", u.step), "names of small" // a set
-	if slices.ContainsFunc(u.nodes, func(s *server) bool { return s.program != binary }) {
+	if u.mixed() && !u.oldLists {
 		for _, s := range u.nodes {
 			for _, args := range [][]any{
 				{"RPUSH", list, "a"}, {"LPUSH", list, "a"}, {"LRANGE", list, 0, -1}, {"LMOVE", list, list, "LEFT", "LEFT"},
@@ -352,6 +366,8 @@ func TestUpgrade(t *testing.T) {
 		t.Parallel()
 		u := startUpgrade(t, previous)
 		before := u.spoken()
+		u.replace(u.n(1))
+		u.rollBack(u.n(1), previous)
 		for _, s := range u.nodes {
 			if got := u.spoken(); got != before {
 				t.Errorf("before %s is replaced, all speak version %d, want %d", s.name, got, before)
@@ -371,6 +387,9 @@ func TestUpgrade(t *testing.T) {
 			}
 			return nil
 		})
+		for _, s := range u.nodes {
+			eventually(t, s.name+" has raised its format", s.hasNewestFormat)
+		}
 	})
 	// The other way round, where fallbacks keep hints. In between the cluster stays
 	// mixed, and a node of either release loses its disk.
@@ -383,5 +402,12 @@ func TestUpgrade(t *testing.T) {
 		u.lose(u.n(3))
 		u.replace(u.n(2))
 		u.replace(u.n(1))
+	})
+	t.Run("from the release before lists", func(t *testing.T) {
+		t.Parallel()
+		u := startUpgrade(t, binaryOf(t, beforeLists))
+		for _, s := range u.nodes {
+			u.replace(s)
+		}
 	})
 }

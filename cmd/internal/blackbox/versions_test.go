@@ -133,26 +133,37 @@ func versionsSeen(ops []op) string {
 	return b.String()
 }
 
-// Once there are lists, a node of the previous release that wants to join is told why it cannot, and the cluster goes
-// on using them. Without lists it may join: that is the way back.
-func TestOldNodeCannotJoinLists(t *testing.T) {
+// Once a cluster holds something that an earlier release cannot, a node of that release that wants to join is told why it
+// cannot, and the cluster goes on. Until then it may join: that is the way back.
+func TestOldNodeCannotJoin(t *testing.T) {
 	t.Parallel()
-	previous := previousBinary(t)
+	t.Run("lists", func(t *testing.T) {
+		t.Parallel()
+		oldNodeCannotJoin(t, binaryOf(t, beforeLists), "3", "RPUSH", "list", "a")
+	})
+	t.Run("long members", func(t *testing.T) {
+		t.Parallel()
+		oldNodeCannotJoin(t, previousBinary(t), "4", "SADD", "set", longMember)
+	})
+}
+
+// oldNodeCannotJoin checks that after a command, new members have to speak a version.
+func oldNodeCannotJoin(t *testing.T, program, version string, command ...any) {
 	c := newCluster(t, 3, "--n", "2")
 	old := c.n(3)
-	old.program, c.nodes = previous, c.nodes[:2]
+	old.program, c.nodes = program, c.nodes[:2]
 	c.found()
 	old.start()
-	eventually(t, "it joins a cluster without lists", func() error { return old.sees(3) })
+	eventually(t, "it joins at first", func() error { return old.sees(3) })
 	c.n(1).change("leave", "n3")
 	old.wait()
 	c.wipe(old)
-	eventually(t, "there is a list", func() error { _, err := c.n(2).try("RPUSH", "list", "a"); return err })
+	eventually(t, "the command is taken", func() error { _, err := c.n(2).try(command...); return err })
 	eventually(t, "both members say what a new one needs", func() error {
 		members, err := c.n(1).members()
 		for _, name := range []string{"n1", "n2"} {
-			if got := members[name]["protocol"]; err == nil && got != "3" {
-				err = fmt.Errorf("%s: %s", name, got)
+			if oldest, _, _ := strings.Cut(members[name]["protocol"], "-"); err == nil && oldest != version {
+				err = fmt.Errorf("%s: from %s on", name, oldest)
 			}
 		}
 		return err
@@ -160,6 +171,6 @@ func TestOldNodeCannotJoinLists(t *testing.T) {
 	old.start()
 	wantEnd(t, old, 1, "start this node with the release that the cluster runs")
 	for _, s := range c.nodes {
-		s.do("RPUSH", "list", s.name)
+		s.do(command...)
 	}
 }

@@ -55,9 +55,9 @@ type Options struct {
 	Tables bool
 	// Lying disks say that they have synced a log, and have not.
 	Lying bool
-	// Mixed: every other node begins as one of the release before this one, and is
-	// upgraded at its first restart.
-	Mixed bool
+	// Older, if not 0: every other node begins as one of an earlier release, which speaks the
+	// protocol between nodes up to this version, and is upgraded at its first restart.
+	Older peer.Version
 	// Listed is how many nodes, n1 and so on, are listed in the --join of every node. They
 	// wait for an Init. 0: the first node founds the cluster.
 	Listed int
@@ -136,8 +136,8 @@ func (c *Cluster) Start(name string) error {
 		if c.opts.Lying {
 			n.Disk.Lie()
 		}
-		if c.opts.Mixed && c.made%2 == 0 {
-			n.speaks = peer.Range{Oldest: peer.Oldest, Newest: peer.Oldest}
+		if c.opts.Older != 0 && c.made%2 == 0 {
+			n.speaks = peer.Range{Oldest: peer.Oldest, Newest: c.opts.Older}
 		}
 		c.mu.Lock()
 		c.nodes[name] = n
@@ -149,7 +149,7 @@ func (c *Cluster) Start(name string) error {
 		return fmt.Errorf("%s is running", name)
 	}
 	n.starts++
-	if c.opts.Mixed && n.starts > 1 {
+	if c.opts.Older != 0 && n.starts > 1 {
 		n.speaks = peer.Range{}
 	}
 	n.host = c.Net.Host(name, n.ip)

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -24,7 +25,7 @@ type Run struct {
 	Pace       Pace
 	Chaos      Chaos
 	SyncHigh   time.Duration // the longest sync of a log
-	Mixed      bool          // some nodes begin as those of the release before
+	Older      peer.Version  // some nodes begin as those of a release that speaks no newer version; 0: none
 	Lying      bool          // disks do not sync what they say; never drawn: no code can survive it
 }
 
@@ -81,7 +82,9 @@ func Draw(seed uint64) Run {
 	r.Chaos.SetBack = r.Chaos.Restore && rand.New(rand.NewPCG(seed, 3)).IntN(2) == 0
 	r.Load.R, r.Load.W, r.Load.N = r.R, r.W, r.N
 	r.Load.SkipTTL = r.Chaos.Skews > 0
-	r.Mixed = oneIn(3)
+	if oneIn(3) {
+		r.Older = peer.Oldest + peer.Version(rand.New(rand.NewPCG(seed, 4)).IntN(int(peer.Newest-peer.Oldest)))
+	}
 	r.Chaos.Change = rand.New(rand.NewPCG(seed, 1)).IntN(3) == 0 && r.Nodes >= r.N && !r.Chaos.Wipe && r.Rounds == 1
 	if r.Chaos.Change { // so that two may go
 		r.Nodes = max(r.Nodes, r.N+2)
@@ -123,10 +126,13 @@ func (r *Run) size(rng *rand.Rand) {
 	}
 }
 
+// beforeLists reports whether some nodes begin with version 2 of the protocol, which promises less than later ones.
+func (r Run) beforeLists() bool { return r.Older == 2 }
+
 // rules returns what the laws promise in such a run.
 func (r Run) rules(settled ...time.Duration) Rules {
 	rules := Rules{
-		N: min(r.N, r.Nodes), Clocks: r.Chaos.Skews == 0, Latest: r.Chaos.Skews == 0 || r.Calm && !r.Mixed, Faultless: r.Calm && len(r.Chaos.Join) == 0 && !r.Chaos.Change,
+		N: min(r.N, r.Nodes), Clocks: r.Chaos.Skews == 0, Latest: r.Chaos.Skews == 0 || r.Calm && !r.beforeLists(), Faultless: r.Calm && len(r.Chaos.Join) == 0 && !r.Chaos.Change,
 		Durable: r.Durability == "always" || r.Durability == "one" && !r.Chaos.Wipe || r.Calm,
 		From:    never, Settled: settled, Healed: never,
 	}
@@ -144,7 +150,7 @@ func (r Run) rules(settled ...time.Duration) Rules {
 
 // String prints what the run is made of.
 func (r Run) String() string {
-	return fmt.Sprintf("seed %d: %d nodes, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, mixed=%v, chaos=%+v, sync≤%v",
+	return fmt.Sprintf("seed %d: %d nodes, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, older=%v, chaos=%+v, sync≤%v",
 		r.Seed, r.Nodes, r.N, r.R, r.W, r.Durability, r.Placement, r.Rounds, r.Length, r.Pause, r.Linger,
-		r.Load.Clients, r.Load.Keys, r.Load.Fresh, r.Load.Padding, r.Calm, r.Mixed, r.Chaos, r.SyncHigh)
+		r.Load.Clients, r.Load.Keys, r.Load.Fresh, r.Load.Padding, r.Calm, r.Older, r.Chaos, r.SyncHigh)
 }

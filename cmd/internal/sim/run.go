@@ -23,7 +23,7 @@ type Result struct {
 // Do executes the run, within a bubble. It fails if the cluster could not be run to the end.
 // Broken laws are no error: they are in the result.
 func (r Run) Do(log *Log) (res Result, err error) {
-	c := NewCluster(Options{Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Mixed: r.Mixed, Tables: r.SyncHigh == 0 && !r.Chaos.Disks, Configure: func(_ string, cfg *node.Config) {
+	c := NewCluster(Options{Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Older: r.Older, Tables: r.SyncHigh == 0 && !r.Chaos.Disks, Configure: func(_ string, cfg *node.Config) {
 		cfg.N, cfg.R, cfg.W, cfg.Durability, cfg.ClockMax = r.N, r.R, r.W, r.Durability, manyPairs
 		cfg.Placement = r.Placement
 	}})
@@ -67,7 +67,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	res.Broken = append(missed, res.Broken...)
 	res.Ops = h.Ops()
 	rules := r.rules(settled...)
-	if rules.Durable && !r.Mixed { // nodes of the release before do not lend their connections
+	if rules.Durable && !r.beforeLists() { // such nodes do not lend their connections
 		rules.Joint = spans(r.names(), res.Steps)
 	}
 	res.Broken = append(res.Broken, Check(rules, res.Ops)...)
