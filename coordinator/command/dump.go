@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -9,16 +10,36 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-func dump(tx *Tx, _ *Call) Reply {
+// MaxPayload bounds what DUMP answers and RESTORE takes, in bytes: the longest string, with its header and checksum.
+const MaxPayload = MaxBulk + 16
+
+// dump refuses what RESTORE would: a copy that cannot be restored is no copy.
+func dump(tx *Tx, c *Call) Reply {
+	v := dumped(tx)
+	size, _ := v.Size()
+	if limit := c.world.maxCollection(); v.Kind != rdb.String && size > limit {
+		return tx.Fail(errLargePayload(size, limit))
+	}
+	payload := rdb.Append(make([]byte, 0, size+32), v)
+	if len(payload) > MaxPayload {
+		return tx.Fail(errLargePayload(len(payload), MaxPayload))
+	}
+	return Bulk(payload)
+}
+
+func errLargePayload(size, limit int) error {
+	return Fault(fmt.Sprintf("ERR the value has %d bytes, more than the limit of %d bytes for DUMP and RESTORE: copy it in parts", size, limit))
+}
+
+func dumped(tx *Tx) (v rdb.Value) {
 	k, _ := tx.Kind()
-	if k == version.String {
-		v, _ := tx.Get()
-		return Bulk(rdb.Append(nil, rdb.Value{String: v}))
+	switch k {
+	case version.String:
+		v.String, _ = tx.Get()
+		return v
+	case version.Stream:
+		return rdb.Value{Kind: rdb.Stream, Stream: entries{tx.view()}.dumped()}
 	}
-	if k == version.Stream {
-		return Bulk(rdb.Append(nil, rdb.Value{Kind: rdb.Stream, Stream: entries{tx.view()}.dumped()}))
-	}
-	v := rdb.Value{}
 	for name, value := range tx.view().All() {
 		switch k {
 		case version.Hash:
@@ -32,7 +53,7 @@ func dump(tx *Tx, _ *Call) Reply {
 			v.Kind, v.Members, v.Scores = rdb.SortedSet, append(v.Members, name), append(v.Scores, score)
 		}
 	}
-	return Bulk(rdb.Append(nil, v))
+	return v
 }
 
 // putRestored makes the key what a payload had.
@@ -123,21 +144,35 @@ func (c *Call) restored() (v rdb.Value, expiry int64, err error) {
 	case ttl > 0 && c.flags&restoreAbsTTL == 0:
 		ttl += c.now // negative if it overflows
 	}
-	most := c.world.MaxValue()
-	v, err = rdb.Parse(c.Args[3], most)
-	var size *rdb.SizeError
-	switch {
-	case errors.As(err, &size):
-		err = Fault(fmt.Sprintf("ERR %v, longer than the limit of %d bytes (--max-value)", err, most))
-	case errors.Is(err, rdb.ErrFormat):
-		err = Fault("ERR Bad data format")
-	case err != nil:
-		err = Fault("ERR " + err.Error())
-	case ttl < 0:
+	if v, err = c.world.parsePayload(c.Args[3]); err == nil && ttl < 0 {
 		err = errExpire(c.Name)
 	}
 	return v, ttl, err
 }
+
+// parsePayload returns the value in a payload, if it is within the limits that other writes have.
+func (w *World) parsePayload(payload []byte) (rdb.Value, error) {
+	limit, of := w.maxCollection(), "for a collection"
+	if rdb.HoldsString(payload) {
+		limit, of = w.MaxValue(), "(--max-value)"
+	}
+	v, err := rdb.Parse(payload, limit)
+	var size *rdb.SizeError
+	switch _, longest := v.Size(); {
+	case errors.As(err, &size):
+		return v, Fault(fmt.Sprintf("ERR %v, longer than the limit of %d bytes %s", err, limit, of))
+	case errors.Is(err, rdb.ErrFormat):
+		return v, Fault("ERR Bad data format")
+	case err != nil:
+		return v, Fault("ERR " + err.Error())
+	case longest > w.MaxValue():
+		return v, Fault(fmt.Sprintf("ERR the value has an element of %d bytes, longer than the limit of %d bytes (--max-value)", longest, w.MaxValue()))
+	}
+	return v, nil
+}
+
+// maxCollection returns how many bytes a collection may have as a whole.
+func (w *World) maxCollection() int { return cmp.Or(w.MaxCollection, MaxBulk) }
 
 // restore writes the value of a payload. An existing key is reported before any error in
 // the payload.

@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"fmt"
 	"iter"
 	"math"
 	"strconv"
@@ -14,6 +15,8 @@ const (
 	typeSorted       = 3 // of Redis up to 3.2, and what we write
 	typeHash         = 4
 	typeSortedBinary = 5
+	typeModule       = 6
+	typeModule2      = 7
 	typeHashZipmap   = 9
 	typeListZiplist  = 10
 	typeSetIntset    = 11
@@ -24,7 +27,10 @@ const (
 	typeSortedPack   = 17
 	typeListNodes    = 18
 	typeSetListpack  = 20
-	typeHashTimed    = 25 // of Redis: a hash that has, or had, fields that expire
+	typeHashExpiring = 22  // of Valkey, and up to 24 of Redis: a hash with fields that expire
+	typeHashTimed    = 25  // of Redis: a hash that has, or had, fields that expire
+	typeArray        = 28  // of Redis
+	markModuleData   = 243 // of Redis, before the type
 )
 
 func appendStrings(dst []byte, all [][]byte) []byte {
@@ -70,23 +76,36 @@ func (r *reader) value() (Value, error) {
 		return r.hash(r.inside(r.listpack)), nil
 	case typeStream, typeStream2, typeStream3:
 		return r.stream(t), nil
+	case typeModule, typeModule2:
+		return Value{}, moduleError(r.count())
 	default:
-		if t == typeHashTimed && r.version < valkey {
-			r.Take(8) // when the first field expires
-			if v := r.hash(r.untimed(r.inside(r.listpack))); !r.expires {
-				return v, nil
-			}
-		}
-		return Value{}, &TypeError{t, r.version}
+		return r.newer(t)
 	}
 }
 
-// list gathers the elements of a list. Empty ones count as one byte: else a few packed bytes could stand
-// for any number of them.
+// newer reads the types that mean something else in Redis and in Valkey.
+func (r *reader) newer(t byte) (Value, error) {
+	switch redis := r.version < valkey; {
+	case redis && (t == typeStream4 || t == typeStream5):
+		return r.stream(t), nil
+	case redis && t == typeHashTimed:
+		r.Take(8) // when the first field expires
+		return r.hash(r.untimed(r.inside(r.listpack))), nil
+	case t == typeHashExpiring, redis && t > typeHashExpiring && t < typeHashTimed:
+		return Value{}, ErrExpiringFields
+	case redis && t == typeArray:
+		return Value{}, unsupported("an array")
+	case redis && t == markModuleData:
+		return Value{}, unsupported("a key with data of a Redis module")
+	}
+	return Value{}, unsupported(fmt.Sprintf("a value of the unknown type %d", t))
+}
+
+// list gathers the elements of a list.
 func (r *reader) list(all iter.Seq[[]byte]) Value {
 	v := Value{Kind: List}
 	for s := range all {
-		if !r.take(max(1, len(s))) {
+		if !r.take(len(s) + overhead) {
 			break
 		}
 		v.Elements = append(v.Elements, s)
@@ -132,7 +151,7 @@ func (r *reader) sorted(all iter.Seq2[[]byte, float64]) Value {
 func (r *reader) collect(group int, all iter.Seq[[]byte]) (out [][]byte) {
 	seen := map[string]struct{}{}
 	for s := range all {
-		if !r.take(len(s)) {
+		if !r.take(len(s) + overhead) {
 			break
 		}
 		if len(out)%group == 0 {
@@ -154,7 +173,10 @@ func (r *reader) untimed(all iter.Seq[[]byte]) iter.Seq[[]byte] {
 		n := 0
 		for s := range all {
 			n++
-			if r.expires = n%group == 0 && string(s) != "0"; r.expires || n%group != 0 && !yield(s) {
+			if n%group == 0 && string(s) != "0" {
+				r.refuse(ErrExpiringFields)
+			}
+			if r.Bad || n%group != 0 && !yield(s) {
 				return
 			}
 		}

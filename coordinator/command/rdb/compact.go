@@ -1,6 +1,9 @@
 package rdb
 
-import "iter"
+import (
+	"bytes"
+	"iter"
+)
 
 const (
 	end       = 0xff   // behind the last entry of a zipmap, a ziplist and a listpack
@@ -11,10 +14,9 @@ const (
 // inside reads a compact encoding, which is kept in one string.
 func (r *reader) inside(encoding iter.Seq[[]byte]) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		// Redis spends the most on integers of one digit in an intset of 8 bytes each, and on
-		// fields of one byte with an empty value in a zipmap. A longer encoding, which a few
-		// bytes of LZF can stand for, is not unpacked. (The product may overflow.)
-		s := r.str(max(r.room, 8*r.room+64))
+		// No encoding spends much more on a string than the overhead that it counts for. A longer
+		// one, which a few bytes of LZF can stand for, is not unpacked.
+		s := r.str(r.room + r.room/4 + 64)
 		if !r.Bad {
 			after := r.Rest
 			r.Rest = s
@@ -84,24 +86,21 @@ func (r *reader) listpackEntry() (s []byte) {
 	default:
 		r.Check(false)
 	}
-	r.Take(backwardSize(from - len(r.Rest)))
+	r.backLength(from - len(r.Rest))
 	return s
 }
 
-// backwardSize returns how many bytes follow an entry of n bytes in a listpack. They repeat n,
-// for readers that go backwards. The limits are Redis's own, not quite powers of two.
-func backwardSize(n int) int {
-	switch {
-	case n <= 1<<7-1:
-		return 1
-	case n < 1<<14-1:
-		return 2
-	case n < 1<<21-1:
-		return 3
-	case n < 1<<28-1:
-		return 4
+// backLength reads what follows a listpack entry of n bytes, in the form of any server. It is checked, so that
+// a wrong guess at its size cannot shift all later entries.
+func (r *reader) backLength(n int) {
+	if isAmbiguous(n) && len(r.Rest) > 0 && r.Rest[0] == 0 {
+		r.Byte()
+		r.Check(bytes.Equal(r.Take(backLengthSize(n)), bytes.Repeat([]byte{0xff}, backLengthSize(n))))
+		return
 	}
-	return 5
+	var room [5]byte
+	want := appendBackLength(room[:0], n)
+	r.Check(bytes.Equal(r.Take(len(want)), want))
 }
 
 func (r *reader) ziplistEntry() []byte {

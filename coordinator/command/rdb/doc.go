@@ -17,7 +17,7 @@
 // strings. A set (type 2) is the same, with its members. A hash (type 4) is the number of its
 // fields, and for each the field and its value. A sorted set (type 3) is the number of its
 // members, and for each the member and its score: the length of a text in one byte, and the text; or fe for
-// inf, ff for -inf. Only these forms are written, and type 19. Redis since 4.0 writes scores as 8 bytes (type 5).
+// inf, ff for -inf. Only these forms are written, and streams. Redis since 4.0 writes scores as 8 bytes (type 5).
 //
 // A stream (type 19) is its entries, and what is known of it. Numbers in it are written like lengths, and an id is two of them,
 // or 16 bytes, big endian.
@@ -31,7 +31,12 @@
 // The listpack begins with the number of entries, of deleted ones, and of names, the names, and 0. An entry is flags (1: deleted,
 // 2: it has these names), its id less the first one, the number of its pairs and these, or only the values if it has the
 // names of the node; and the number of all these words. Redis 5 and 6 leave out what the second line has from the first id on, and
-// how much a group has read (type 15). Redis 7.2 adds a second time to a consumer (type 21).
+// how much a group has read (type 15). Redis 7.2 adds a second time to a consumer (type 21). Redis 8.6 ends a stream with
+// what XADD IDMP needs (type 26), and 8.8 ends each group with the entries that XNACK has released (type 27):
+//
+//	seconds, most ids, number of producers, and for each  name, number of ids, and for each  name, id
+//	number of entries added with an id, number of duplicates
+//	number of released entries, and for each  id 16
 //
 // Redis itself writes small collections in the compact encodings that it keeps them in, each
 // as one string. A list is a number of them: ziplists (type 14), or 1 and an element, or 2 and a
@@ -45,8 +50,9 @@
 //	ziplist    size 4, offset of the last entry 4, number 2, entries, ff
 //	zipmap     number 1, entries (field, value), ff
 //
-// An entry of a listpack is one of the following, and its own size, for readers that go
-// backwards.
+// An entry of a listpack is one of the following, and its back-length: its own size, for readers that go
+// backwards. For strings of 16,378, 2,097,146 and 268,435,450 bytes servers disagree on it, and crash on each other's
+// form. Both are read. A stream with such a string is written as type 27, which only servers take that can read it.
 //
 //	0nnnnnnn                   an integer
 //	10nnnnnn                   a string of that length

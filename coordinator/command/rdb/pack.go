@@ -3,12 +3,15 @@ package rdb
 import (
 	"encoding/binary"
 	"math"
+	"math/bits"
 )
 
 // pack is a listpack that is being written.
 type pack struct {
 	b []byte // the entries
 	n int    // how many
+
+	ambiguous bool // servers disagree on the back-length of an entry
 }
 
 func (p *pack) strings(all [][]byte) {
@@ -46,18 +49,29 @@ func (p *pack) number(n uint64) {
 	p.ends(from)
 }
 
-// ends appends the size of the entry that begins at from, seven bits a byte, for readers that go backwards.
+// ends closes the entry that begins at from.
 func (p *pack) ends(from int) {
 	n := len(p.b) - from
-	for at := backwardSize(n) - 1; at >= 0; at-- {
-		b := byte(n >> (7 * at) & 0x7f)
-		if at < backwardSize(n)-1 {
-			b |= 0x80
-		}
-		p.b = append(p.b, b)
-	}
+	p.b, p.ambiguous = appendBackLength(p.b, n), p.ambiguous || isAmbiguous(n)
 	p.n++
 }
+
+// appendBackLength appends the size of an entry for readers that go backwards: seven bits a byte, with the
+// high bit set in all but the first.
+func appendBackLength(dst []byte, n int) []byte {
+	at := backLengthSize(n) - 1
+	dst = append(dst, byte(n>>(7*at)))
+	for at--; at >= 0; at-- {
+		dst = append(dst, byte(n>>(7*at))|0x80)
+	}
+	return dst
+}
+
+func backLengthSize(n int) int { return max(1, (bits.Len(uint(n))+6)/7) }
+
+// isAmbiguous reports whether servers disagree on the back-length of an entry of n bytes. Redis 7 puts a zero
+// before these three, Redis 8.8 and Valkey 9.1 do not, and each server crashes on the other form.
+func isAmbiguous(n int) bool { return n == 1<<14-1 || n == 1<<21-1 || n == 1<<28-1 }
 
 // whole returns the listpack.
 func (p *pack) whole() []byte {

@@ -1,9 +1,8 @@
 package rdb
 
 import (
+	"cmp"
 	"encoding/binary"
-	"errors"
-	"fmt"
 	"hash/crc64"
 	"math"
 
@@ -15,6 +14,7 @@ import (
 const (
 	written = 6  // all Redis from 2.6 on read it, and the oldest of them read no other
 	streams = 10 // Redis 7.0, which is the first to know what we write of a stream
+	redis88 = 14 // Redis 8.8; Valkey refuses the versions from 12 to 79
 	valkey  = 80 // the first one of Valkey's own
 )
 
@@ -44,57 +44,41 @@ type Value struct {
 	Stream   *StreamData
 }
 
-// Errors of Parse.
-var (
-	ErrChecksum = errors.New("DUMP payload version or checksum are wrong")
-	ErrFormat   = errors.New("bad data format")
-)
+// overhead is what each string of a collection counts beside its bytes. Without it, a few packed bytes could stand for
+// any number of empty strings.
+const overhead = 8
 
-// TypeError is a payload that holds none of our kinds.
-type TypeError struct {
-	Type    byte
-	Version uint16 // of the payload
-}
-
-func (e *TypeError) Error() string {
-	if e.expiringFields() {
-		return "the payload holds a hash with fields that expire, which is not possible here: copy it with HSCAN and HSET"
+// Size returns what the limit of Parse bounds, and the length of the longest string.
+func (v *Value) Size() (size, longest int) {
+	if v.Kind == String {
+		return len(v.String), len(v.String)
 	}
-	return fmt.Sprintf("the payload holds %s, which cannot be restored here", e.holds())
-}
-
-func (e *TypeError) expiringFields() bool {
-	return e.Type == 22 || e.Version < valkey && e.Type > 22 && e.Type <= typeHashTimed
-}
-
-func (e *TypeError) holds() string {
-	switch e.Type {
-	case 6, 7:
-		return "a value of a Redis module"
-	}
-	if e.Version < valkey {
-		switch e.Type {
-		case 26, 27:
-			return "a stream in a form that only Redis 8 and later know"
-		case 243:
-			return "a key with data of a Redis module"
+	count := func(all ...[]byte) {
+		for _, s := range all {
+			size, longest = size+len(s)+overhead, max(longest, len(s))
 		}
 	}
-	return fmt.Sprintf("a value of the unknown type %d", e.Type)
-}
-
-// SizeError is a value that is longer than its reader takes.
-type SizeError struct {
-	Size    uint64 // of all its strings
-	AtLeast bool   // it may be even longer
-}
-
-func (e *SizeError) Error() string {
-	if e.AtLeast {
-		return fmt.Sprintf("the value has at least %d bytes", e.Size)
+	count(v.Members...)
+	count(v.Pairs...)
+	count(v.Elements...)
+	if size += scoreSize * len(v.Scores); v.Stream == nil {
+		return size, longest
 	}
-	return fmt.Sprintf("the value has %d bytes", e.Size)
+	for _, e := range v.Stream.Entries {
+		size += idSize
+		count(e.Pairs...)
+	}
+	for _, g := range v.Stream.Groups {
+		count(g.Name)
+		for _, c := range g.Consumers {
+			count(c.Name)
+		}
+	}
+	return size, longest
 }
+
+// HoldsString reports whether a payload is that of a string.
+func HoldsString(payload []byte) bool { return len(payload) > 0 && payload[0] == typeString }
 
 // jones is the polynomial of Redis's checksums, bits reversed.
 var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
@@ -120,13 +104,14 @@ func Append(dst []byte, v Value) []byte {
 			dst = appendScore(appendString(dst, member), v.Scores[i])
 		}
 	case Stream:
-		return appendFooter(appendStream(append(dst, typeStream2), v.Stream), from, streams)
+		dst, version := appendStream(dst, v.Stream)
+		return appendFooter(dst, from, version)
 	}
 	return appendFooter(dst, from, written)
 }
 
-// Parse returns the value in a payload, whose memory it may share. Its strings have at most
-// limit bytes together, where an empty element of a list counts as one, and a score as 8. Errors: ErrChecksum, ErrFormat, *TypeError, *SizeError.
+// Parse returns the value in a payload, whose memory it may share, unless its [Value.Size] is beyond a limit.
+// Errors: ErrChecksum, ErrFormat, Unsupported, *SizeError.
 func Parse(payload []byte, limit int) (Value, error) {
 	if !checkFooter(payload) {
 		return Value{}, ErrChecksum
@@ -138,8 +123,8 @@ func Parse(payload []byte, limit int) (Value, error) {
 	}
 	v, err := r.value()
 	switch {
-	case err != nil:
-		return Value{}, err
+	case err != nil || r.refusal != nil:
+		return Value{}, cmp.Or(err, r.refusal)
 	case r.excess > 0:
 		return Value{}, &SizeError{Size: uint64(limit) + r.excess, AtLeast: v.Kind != String}
 	case r.Bad:
@@ -154,7 +139,15 @@ type reader struct {
 	version uint16
 	room    uint64 // for the bytes of more strings
 	excess  uint64 // by how much a string was too long, which has made the reader Bad
-	expires bool   // a field of the hash does
+	refusal error  // what was met that cannot be restored, which has made the reader Bad
+}
+
+// refuse ends the reading of a payload that is well-formed so far.
+func (r *reader) refuse(why error) {
+	if !r.Bad {
+		r.refusal = why
+		r.Check(false)
+	}
 }
 
 // fits reports whether n bytes can be read, of which there may be at most so many.

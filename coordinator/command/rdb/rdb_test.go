@@ -47,7 +47,7 @@ func text(v Value) string {
 		fmt.Fprintf(&b, " last %v, deleted %v, added %d, entries", v.Stream.Last, v.Stream.MaxDeleted, v.Stream.Added)
 		for i, e := range v.Stream.Entries {
 			if i < 5 || i == len(v.Stream.Entries)-1 {
-				fmt.Fprintf(&b, " %v%q", e.ID, e.Pairs)
+				fmt.Fprintf(&b, " %v%.40q", e.ID, e.Pairs)
 			}
 		}
 		for _, g := range v.Stream.Groups {
@@ -112,13 +112,7 @@ func same(a, b Value) bool {
 
 // size is what a limit bounds.
 func size(v Value) int {
-	n := scoreSize*len(v.Scores) + len(v.String) + len(bytes.Join(v.Members, nil)) + len(bytes.Join(v.Pairs, nil))
-	for _, e := range v.Elements {
-		n += max(1, len(e))
-	}
-	if v.Stream != nil {
-		n += sizeOf(v.Stream)
-	}
+	n, _ := v.Size()
 	return n
 }
 
@@ -268,7 +262,8 @@ func TestVersions(t *testing.T) {
 		{12, timed(""), "bad data format"},
 		{80, timed("\x00\x01"), "the payload holds a value of the unknown type 25" + not},
 		{12, "\x16", expires}, {12, "\x17", expires}, {12, "\x18", expires}, {80, "\x16", expires},
-		{13, "\x1a", "the payload holds a stream in a form that only Redis 8 and later know" + not},
+		{14, "\x1c", "the payload holds an array" + not},
+		{80, "\x1a", "the payload holds a value of the unknown type 26" + not},
 		{13, "\xf3", "the payload holds a key with data of a Redis module" + not},
 		{80, "\x17", "the payload holds a value of the unknown type 23" + not},
 	} {
@@ -287,8 +282,8 @@ func TestLimit(t *testing.T) {
 	for _, c := range []struct{ body, want string }{
 		{"\x00\x80\x7f\xff\xff\xff", "the value has 2147483647 bytes"},
 		{"\x00\xc3\x02\x80\x7f\xff\xff\xff\x00a", "the value has 2147483647 bytes"},
-		{"\x02\x02\x01a\x80\x7f\xff\xff\xff", "the value has at least 2147483648 bytes"},
-		{"\x10\xc3\x02\x80\x7f\xff\xff\xff\x00a", "the value has at least 2140143551 bytes"}, // its encoding is too long
+		{"\x02\x02\x01a\x80\x7f\xff\xff\xff", "the value has at least 2147483656 bytes"},
+		{"\x10\xc3\x02\x80\x7f\xff\xff\xff\x00a", "the value has at least 2147221439 bytes"}, // its encoding is too long
 	} {
 		if _, err := Parse(seal(c.body), limit); !errors.As(err, new(*SizeError)) || err.Error() != c.want {
 			t.Errorf("%q: %v", c.body, err)
@@ -299,7 +294,7 @@ func TestLimit(t *testing.T) {
 		packed(typeSetIntset, "\x08\x00\x00\x00\x01\x00\x00\x00\x07\x00\x00\x00\x00\x00\x00\x00"),
 		packed(typeHashZipmap, "\x01\x00\x01\x04bxxxx\xff"),
 	} {
-		if _, err := Parse(seal(body), 1); err != nil {
+		if _, err := Parse(seal(body), 1+2*overhead); err != nil {
 			t.Errorf("%q: %v", body, err)
 		}
 	}
@@ -324,7 +319,7 @@ func FuzzParse(f *testing.F) {
 	for _, c := range good {
 		f.Add([]byte(c.body), uint16(10))
 	}
-	for _, kind := range []byte{typeStream, typeStream2, typeStream3} {
+	for _, kind := range []byte{typeStream, typeStream2, typeStream3, typeStream4, typeStream5} {
 		f.Add([]byte(streamBody(kind)), uint16(10))
 	}
 	f.Add([]byte("\x19\x00\x00\x00\x00\x00\x00\x00\x00\x0e\x0e\x00\x00\x00\x03\x00\x81a\x02\x81b\x02\x00\x01\xff"), uint16(12))

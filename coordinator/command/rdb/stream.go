@@ -52,11 +52,13 @@ type Pending struct {
 	Times     uint64
 }
 
-// Types of streams: of Redis from 5.0 on, 7.0, and 7.2.
+// Types of streams: of Redis from 5.0 on, 7.0, 7.2, 8.6 and 8.8. Each has all that those before it have.
 const (
 	typeStream  = 15
 	typeStream2 = 19
 	typeStream3 = 21
+	typeStream4 = 26
+	typeStream5 = 27
 )
 
 // Flags of an entry.
@@ -71,13 +73,26 @@ const (
 	nodeBytes   = 4096
 )
 
-func appendStream(dst []byte, s *StreamData) []byte {
+// Redis's defaults for idempotent XADD, which typeStream4 has to name.
+const (
+	idempotentSeconds = 100
+	idempotentIDs     = 100
+)
+
+// appendStream appends a stream with its type, and returns the version of its payload. That is Redis 7.0's, unless
+// no listpack is safe for all servers: then it is Redis 8.8's, which the others refuse unread.
+func appendStream(dst []byte, s *StreamData) (_ []byte, version uint16) {
 	var nodes [][]byte
 	var first []ID
+	kind, version := byte(typeStream2), uint16(streams)
 	for left := s.Entries; len(left) > 0; {
-		node, n := appendNode(left)
-		first, nodes, left = append(first, left[0].ID), append(nodes, node), left[n:]
+		node, n := packNode(left)
+		if node.ambiguous {
+			kind, version = typeStream5, redis88
+		}
+		first, nodes, left = append(first, left[0].ID), append(nodes, node.whole()), left[n:]
 	}
+	dst = append(dst, kind)
 	dst = appendLength(dst, len(nodes))
 	for i, node := range nodes {
 		dst = appendRaw(appendRaw(dst, appendID(nil, first[i])), node)
@@ -91,12 +106,17 @@ func appendStream(dst []byte, s *StreamData) []byte {
 	}
 	dst = appendLength(dst, len(s.Groups))
 	for i := range s.Groups {
-		dst = appendGroup(dst, &s.Groups[i])
+		dst = appendGroup(dst, &s.Groups[i], kind)
 	}
-	return dst
+	if kind >= typeStream4 {
+		for _, n := range []uint64{idempotentSeconds, idempotentIDs, 0, 0, 0} {
+			dst = appendNumber(dst, n)
+		}
+	}
+	return dst, version
 }
 
-func appendGroup(dst []byte, g *Group) []byte {
+func appendGroup(dst []byte, g *Group, kind byte) []byte {
 	dst = appendRaw(dst, g.Name)
 	for _, n := range []uint64{g.Last.Ms, g.Last.Seq, uint64(g.Read), uint64(len(g.Pending))} {
 		dst = appendNumber(dst, n)
@@ -110,10 +130,16 @@ func appendGroup(dst []byte, g *Group) []byte {
 	dst = appendLength(dst, len(g.Consumers))
 	for i, c := range g.Consumers {
 		dst = binary.LittleEndian.AppendUint64(appendRaw(dst, c.Name), uint64(c.Seen))
+		if kind >= typeStream3 {
+			dst = binary.LittleEndian.AppendUint64(dst, uint64(c.Seen))
+		}
 		dst = appendLength(dst, len(of[i]))
 		for _, id := range of[i] {
 			dst = appendID(dst, id)
 		}
+	}
+	if kind >= typeStream5 {
+		dst = appendLength(dst, 0) // entries that were given back
 	}
 	return dst
 }
@@ -133,9 +159,9 @@ func appendNumber(dst []byte, n uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, 0x81), n)
 }
 
-// appendNode returns a listpack of the first entries, and how many they are. It begins with the names of the first one, which
+// packNode returns a listpack of the first entries, and how many they are. It begins with the names of the first one, which
 // most others share.
-func appendNode(all []Entry) (node []byte, n int) {
+func packNode(all []Entry) (p pack, n int) {
 	var names [][]byte
 	for i := 0; i < len(all[0].Pairs); i += 2 {
 		names = append(names, all[0].Pairs[i])
@@ -145,7 +171,6 @@ func appendNode(all []Entry) (node []byte, n int) {
 			size += len(word)
 		}
 	}
-	var p pack
 	p.number(uint64(n))
 	p.number(0) // deleted entries
 	p.number(uint64(len(names)))
@@ -154,7 +179,7 @@ func appendNode(all []Entry) (node []byte, n int) {
 	for _, e := range all[:n] {
 		p.entry(e, all[0].ID, names)
 	}
-	return p.whole(), n
+	return p, n
 }
 
 // entry appends an entry, whose id is told as the difference from the node's.
@@ -181,7 +206,7 @@ func (p *pack) entry(e Entry, first ID, names [][]byte) {
 	p.number(uint64(p.n - before)) // for readers that go backwards
 }
 
-// stream reads a stream. An entry counts with the bytes of its id, and an empty string as one.
+// stream reads a stream.
 func (r *reader) stream(kind byte) Value {
 	s := &StreamData{}
 	for range r.number() {
@@ -209,7 +234,25 @@ func (r *reader) stream(kind byte) Value {
 		names[string(g.Name)] = true
 		s.Groups = append(s.Groups, g)
 	}
+	if kind >= typeStream4 {
+		r.idempotence()
+	}
 	return Value{Kind: Stream, Stream: s}
+}
+
+// idempotence reads what a stream keeps for XADD IDMP. Settings and statistics are dropped, but the ids that a
+// producer has used must not be forgotten silently.
+func (r *reader) idempotence() {
+	r.count() // for how many seconds ids are kept
+	r.count() // and how many
+	for n := r.number(); n > 0 && !r.Bad; n-- {
+		r.str(r.room) // the producer
+		if r.number() > 0 {
+			r.refuse(ErrIdempotent)
+		}
+	}
+	r.count() // entries that were added with an id
+	r.count() // duplicates
 }
 
 // entriesOf reads a node.
@@ -230,6 +273,7 @@ func (r *reader) entriesOf(s *StreamData, first ID) {
 	all := number() + number() // those that are there, and deleted ones
 	for n := number(); n > 0 && !r.Bad; n-- {
 		names = append(names, word())
+		r.fits(uint64(len(names))*overhead, r.room)
 	}
 	for number(); all > 0 && !r.Bad; all-- {
 		flags := number()
@@ -247,7 +291,7 @@ func (r *reader) entriesOf(s *StreamData, first ID) {
 				name = word()
 			}
 			value := word()
-			size += max(1, len(name)) + max(1, len(value))
+			size += len(name) + len(value) + 2*overhead
 			e.Pairs = append(e.Pairs, name, value)
 		}
 		number() // how many words it was
@@ -274,9 +318,9 @@ func (r *reader) group(kind byte) (g Group) {
 		g.Pending = append(g.Pending, p)
 	}
 	names, owned := map[string]bool{}, 0
-	for range r.number() {
+	for n := r.number(); n > 0 && !r.Bad; n-- {
 		c := Consumer{Name: r.name(), Seen: r.signed(8)}
-		if kind == typeStream3 {
+		if kind >= typeStream3 {
 			r.signed(8) // when it last got something
 		}
 		for range r.number() {
@@ -292,6 +336,9 @@ func (r *reader) group(kind byte) (g Group) {
 		names[string(c.Name)] = true
 		g.Consumers = append(g.Consumers, c)
 	}
+	if kind >= typeStream5 && r.number() > 0 {
+		r.refuse(ErrReleased)
+	}
 	r.Check(owned == len(g.Pending))
 	return g
 }
@@ -299,7 +346,7 @@ func (r *reader) group(kind byte) (g Group) {
 // name reads the name of a group or a consumer.
 func (r *reader) name() []byte {
 	s := r.str(r.room)
-	r.take(len(s))
+	r.take(len(s) + overhead)
 	return s
 }
 

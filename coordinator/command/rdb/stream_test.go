@@ -1,31 +1,17 @@
 package rdb
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
 	"pgregory.net/rapid"
 )
-
-func sizeOf(s *StreamData) (n int) {
-	for _, e := range s.Entries {
-		n += idSize
-		for _, word := range e.Pairs {
-			n += max(1, len(word))
-		}
-	}
-	for _, g := range s.Groups {
-		n += len(g.Name)
-		for _, c := range g.Consumers {
-			n += len(c.Name)
-		}
-	}
-	return n
-}
 
 func drawIDs(t *rapid.T, name string) []ID {
 	part := rapid.OneOf(rapid.Uint64Range(0, 5), rapid.Uint64())
@@ -80,23 +66,29 @@ func streamBody(kind byte) string {
 	one, two := string(appendID(nil, ID{1, 1})), string(appendID(nil, ID{1, 2}))
 	node := sized("\x11\x00" + "\x02\x01\x00\x01\x01\x01\x81a\x02\x00\x01" + // 2 entries, none deleted, 1 name
 		"\x02\x01\x00\x01\x00\x01\x81x\x02\x04\x01" + "\x00\x01\x00\x01\x01\x01\x01\x01\x81b\x02\x07\x01\x06\x01" + "\xff")
-	state, read, active := "", "", ""
+	state, read, active, end := "", "", "", ""
 	if kind != typeStream {
 		state, read = "\x01\x01"+"\x00\x00"+"\x05", "\x04"
 	}
-	if kind == typeStream3 {
+	if kind >= typeStream3 {
 		active = "\x08\x00\x00\x00\x00\x00\x00\x00"
+	}
+	if kind >= typeStream5 {
+		end = "\x00"
+	}
+	if kind >= typeStream4 {
+		end += "\x3c\x09" + "\x01\x01p\x00" + "\x02\x01" // a producer whose ids have expired
 	}
 	return string(kind) + "\x01" + "\x10" + one + packed(0, node)[1:] + "\x02" + "\x01\x02" + state +
 		"\x01" + "\x01g" + "\x01\x02" + read + "\x01" + two + "\x09\x00\x00\x00\x00\x00\x00\x00" + "\x03" +
-		"\x01" + "\x01c" + "\x07\x00\x00\x00\x00\x00\x00\x00" + active + "\x01" + two
+		"\x01" + "\x01c" + "\x07\x00\x00\x00\x00\x00\x00\x00" + active + "\x01" + two + end
 }
 
 // All forms in which Redis has written streams are read. Of those of Redis 5 and 6 some is not known.
 func TestStreamForms(t *testing.T) {
 	const want = `stream last {1 2}, deleted {0 0}, added %d, entries {1 1}["a" "x"] {1 2}["b" "7"]
 group "g" {1 2} read %d, pending [{ID:{Ms:1 Seq:2} Consumer:0 Delivered:9 Times:3}], "c" seen 7`
-	for kind, numbers := range map[byte][]any{typeStream: {2, -1}, typeStream2: {5, 4}, typeStream3: {5, 4}} {
+	for kind, numbers := range map[byte][]any{typeStream: {2, -1}, typeStream2: {5, 4}, typeStream3: {5, 4}, typeStream4: {5, 4}, typeStream5: {5, 4}} {
 		body := streamBody(kind)
 		v, err := Parse(seal(body), limit)
 		if want := fmt.Sprintf(want, numbers...); err != nil || text(v) != want {
@@ -126,6 +118,35 @@ func TestBadStreams(t *testing.T) {
 		}
 		if v, err := Parse(seal(strings.Replace(good, c.old, c.new, 1)), limit); err != ErrFormat {
 			t.Errorf("%q: %s, %v", c.new, text(v), err)
+		}
+	}
+}
+
+// Around each length at which a back-length grows, a stream is written in Redis 7.0's form, except where servers
+// disagree on that. The back-lengths of either kind of server are read, and a wrong one is noticed.
+func TestBackLengths(t *testing.T) {
+	t.Parallel()
+	for _, edge := range []int{125, 4095, 16378, 2097146} {
+		for n := edge - 2; n <= edge+2; n++ {
+			v := Value{Kind: Stream, Stream: &StreamData{Last: ID{1, 1}, Added: 1, Groups: []Group{{Consumers: []Consumer{{Seen: 5}}}}}}
+			v.Stream.Entries = []Entry{{ID{1, 1}, [][]byte{[]byte("body"), make([]byte, n), []byte("kind"), []byte("b")}}}
+			payload, want := Append(nil, v), [2]byte{typeStream2, streams}
+			if n == 16378 || n == 2097146 {
+				want = [2]byte{typeStream5, redis88}
+			}
+			got, err := Parse(payload, 4<<20)
+			if form := [2]byte{payload[0], payload[len(payload)-footerSize]}; form != want || err != nil || !reflect.DeepEqual(got.Stream.Entries, v.Stream.Entries) {
+				t.Errorf("%d bytes: type and version %v, want %v; %v", n, form, want, err)
+			}
+		}
+	}
+	for n, forms := range map[int][]string{16378: {"\x7f\xff", "\x00\xff\xff"}, 2097146: {"\x7f\xff\xff", "\x00\xff\xff\xff"}} {
+		entry := string(binary.LittleEndian.AppendUint32([]byte{0xf0}, uint32(n))) + strings.Repeat("a", n)
+		for _, form := range append(forms, "\x01"+forms[0][1:]) {
+			v, err := Parse(seal("\x12\x01"+packed(nodePacked, sized("\x02\x00"+entry+form+"\x81b\x02\xff"))), 4<<20)
+			if right := err == nil && string(v.Elements[1]) == "b"; right != slices.Contains(forms, form) || !right && err != ErrFormat {
+				t.Errorf("%d bytes, back-length %x: %s, %v", n, form, text(v), err)
+			}
 		}
 	}
 }

@@ -1,0 +1,52 @@
+package rdb
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Errors of payloads that no server has written.
+var (
+	ErrChecksum = errors.New("DUMP payload version or checksum are wrong")
+	ErrFormat   = errors.New("bad data format")
+)
+
+// Unsupported says what a payload holds that has no equal here.
+type Unsupported string
+
+func (e Unsupported) Error() string { return "the payload holds " + string(e) }
+
+// What can be copied in another way.
+const (
+	ErrExpiringFields Unsupported = "a hash with fields that expire, which is not possible here: copy it with HSCAN and HSET"
+	ErrReleased       Unsupported = "a stream with entries that XNACK has released, which is not possible here: XCLAIM or XACK them first"
+	ErrIdempotent     Unsupported = "a stream with the ids of idempotent producers (XADD IDMP), which is not possible here: " +
+		"stop the producers, and wait until their ids have expired"
+)
+
+func unsupported(what string) Unsupported {
+	return Unsupported(what + ", which cannot be restored here")
+}
+
+// moduleError names a module's type. Its id has nine letters of six bits each, and ten bits of a version.
+func moduleError(id uint64) error {
+	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+	var name [9]byte
+	for i := range name {
+		name[i] = letters[id>>(58-6*i)&63]
+	}
+	return unsupported(fmt.Sprintf("a value of a Redis module (%s)", name[:]))
+}
+
+// SizeError is a value that is longer than its reader takes.
+type SizeError struct {
+	Size    uint64 // see Value.Size
+	AtLeast bool   // it may be even longer
+}
+
+func (e *SizeError) Error() string {
+	if e.AtLeast {
+		return fmt.Sprintf("the value has at least %d bytes", e.Size)
+	}
+	return fmt.Sprintf("the value has %d bytes", e.Size)
+}
