@@ -55,11 +55,17 @@ func (r *rig) world(n *node, table *command.Table) *command.World {
 	return &command.World{
 		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), Held: n.replica.Held,
 		MaxKey: 1 << 10, MaxValue: func() int { return 1 << 20 }, Owners: func() int { return 3 }, Take: n.Take, Side: n.Side,
-		Upgraded: func() bool { return !r.mixed },
-		Name:     func(version.Actor) string { return "" },
-		Seen:     func(_ wire.Key, c *version.Cell) version.Context { return c.Context() },
+		Gate: rigGate{r},
+		Name: func(version.Actor) string { return "" },
+		Seen: func(_ wire.Key, c *version.Cell) version.Context { return c.Context() },
 	}
 }
+
+// rigGate takes a mixed cluster for one with nodes of the oldest version.
+type rigGate struct{ r *rig }
+
+func (g rigGate) Upgraded(peer.Version) bool { return !g.r.mixed }
+func (rigGate) Require(peer.Version)         {}
 
 // However large a transaction's part on a slot is, it travels in one frame, and is carried
 // out and stored at once everywhere: nobody sees half of it.

@@ -14,7 +14,7 @@ import (
 // Whole carries out do as a transaction over several slots: what the calls in it do, in as many runs as it likes, takes
 // effect together when it returns, or not at all if it fails. do may be carried out several times.
 func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) error {
-	if known := p.World.Upgraded; known != nil && !known() {
+	if !p.World.Upgraded(command.VersionLists) {
 		return ErrNotWhole
 	}
 	if p.trial != nil { // a part of another one

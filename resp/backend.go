@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/line"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/shelf"
@@ -56,10 +57,7 @@ type Cluster interface {
 
 	// Members returns how many nodes the cluster has.
 	Members() int
-	// Upgraded reports whether all of them know what this release has brought to clients: lists.
-	Upgraded() bool
-	// KeepLists says that there are lists from now on. Nodes that do not know them can no longer join.
-	KeepLists()
+	command.Gate
 	// Shelf returns the scripts or the function libraries that all nodes keep, as far as this one knows them.
 	Shelf(k shelf.Kind) *shelf.Shelf
 	// Shelve changes some, here and at all other nodes that can be reached. It sets the items' stamps.

@@ -112,7 +112,7 @@ func migrate(b *batch, args [][]byte) any {
 		return err
 	case m.inScript && !m.replaces:
 		return errMigrateScripts
-	case !b.s.opts.Cluster.Upgraded():
+	case !b.s.opts.Cluster.Upgraded(command.VersionLists):
 		return errMigrateNodes
 	}
 	usage := make([][][]byte, len(m.keys))

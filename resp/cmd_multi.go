@@ -181,7 +181,7 @@ func execMulti(b *batch, _ [][]byte) any {
 	for _, k := range keys {
 		slots[ring.Slot(k.key)] = true
 	}
-	if (len(slots) > 1 || t.hasScripts() || t.readsTwice()) && b.s.opts.Cluster.Upgraded() && !t.readsAll() {
+	if (len(slots) > 1 || t.hasScripts() || t.readsTwice()) && b.s.opts.Cluster.Upgraded(command.VersionLists) && !t.readsAll() {
 		if reply, ok := b.transactWhole(t, keys, slots); ok {
 			return reply
 		}

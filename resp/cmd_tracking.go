@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/command"
 )
 
 // This file is the commands by which a client says what it caches. caching.go tells it what to forget.
@@ -36,7 +38,7 @@ func clientTracking(b *batch, args [][]byte) any {
 	if err := t.check(old, prefixes); err != nil {
 		return err
 	}
-	if !b.s.opts.Cluster.Upgraded() {
+	if !b.s.opts.Cluster.Upgraded(command.VersionLists) {
 		return errTrackingNodes
 	}
 	if t.bcast {

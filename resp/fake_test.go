@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/shelf"
 	"github.com/dynaring/dynaring/ring"
@@ -36,6 +37,7 @@ type fakeCluster struct {
 
 // fakeNode is one node: a Backend and a Cluster over the store.
 type fakeNode struct {
+	speaks peer.Version // what all members speak; 0: every version
 	*fakeCluster
 	name   string
 	actor  version.Actor
@@ -274,8 +276,8 @@ func (n *fakeNode) Local(key wire.Key) (*version.Cell, error) {
 	return n.cells[cellName(key)], nil
 }
 
-func (n *fakeNode) Upgraded() bool { return true }
-func (n *fakeNode) KeepLists()     {}
+func (n *fakeNode) Upgraded(v peer.Version) bool { return n.speaks == 0 || v <= n.speaks }
+func (n *fakeNode) Require(peer.Version)         {}
 
 func (n *fakeNode) Shelf(k shelf.Kind) *shelf.Shelf        { return shelf.New(k) }
 func (n *fakeNode) Shelve(shelf.Kind, ...shelf.Item) error { return nil }

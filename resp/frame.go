@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -235,7 +236,7 @@ func (f *framer) bulkHeader(unauth bool) (more bool, err error) {
 	}
 	n, ok := version.ParseInteger(line[1:])
 	switch {
-	case !ok || n < 0 || n > maxBulk:
+	case !ok || n < 0 || n > maxBulk && (n > command.MaxPayload || !f.atPayload()):
 		return false, protocolError("invalid bulk length")
 	case unauth && n > maxBulkUnauth:
 		return false, protocolError("unauthenticated bulk length")
@@ -244,12 +245,20 @@ func (f *framer) bulkHeader(unauth bool) (more bool, err error) {
 	return true, nil
 }
 
+// atPayload reports whether the next argument is the payload of a RESTORE. A payload is longer than its value, and may
+// hold many values, so the command bounds what is in it.
+func (f *framer) atPayload() bool {
+	args := f.marks[f.first:]
+	has := func(i int, word string) bool { return is(f.buf[f.r+int(args[i].off):][:args[i].len], word) }
+	return len(args) == 3 && (has(0, "RESTORE") || has(0, "RESTORE-ASKING")) || len(args) == 2 && has(0, "FUNCTION") && has(1, "RESTORE")
+}
+
 // admit begins an argument of n bytes. The argument is skipped if it takes the command
 // beyond the limits, or if an earlier one has done so.
 func (f *framer) admit(n int) {
 	if f.refused == "" {
 		switch {
-		case n > f.maxValue:
+		case n > f.maxValue && !f.atPayload():
 			f.refused = fmt.Sprintf("ERR argument of %d bytes is larger than the limit of %d bytes (--max-value)", n, f.maxValue)
 		case f.pos-f.start+n > maxCommand+commandOverlap:
 			f.refused = fmt.Sprintf("ERR command is larger than the limit of %d bytes", maxCommand)

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/shelf"
 )
@@ -108,7 +109,7 @@ func (s *Server) load(text string) (*lua.Library, error) {
 // changeFunctions changes the libraries, while nobody else does. with returns what is different then, or why nothing is. It may be
 // called several times.
 func (b *batch) changeFunctions(with func(*libraries) ([]shelf.Item, error)) error {
-	if !b.s.opts.Cluster.Upgraded() {
+	if !b.s.opts.Cluster.Upgraded(command.VersionLists) {
 		return errFunctionNodes
 	}
 	b.quorums()

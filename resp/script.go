@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -86,7 +87,7 @@ func (b *batch) jobOf(r *row, args [][]byte) (*job, error) {
 	if err := j.mayRun(b.ss.view, readOnly); err != nil {
 		return nil, err
 	}
-	if !b.s.opts.Cluster.Upgraded() {
+	if !b.s.opts.Cluster.Upgraded(command.VersionLists) {
 		return nil, errScriptNodes
 	}
 	j.row, j.args, j.proto, j.readOnly = r, args, b.proto, readOnly || j.Has("no-writes")

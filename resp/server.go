@@ -69,7 +69,7 @@ func New(o Options) (*Server, error) {
 		MaxValue: func() int { return s.settings().MaxValue },
 		Owners:   func() int { n, _, _ := o.Cluster.Quorum(); return n },
 		Name:     o.Cluster.ActorName, Seen: o.Cluster.Seen, Events: o.News.Events, Missed: s.keyMissed, Databases: o.Databases,
-		Upgraded: o.Cluster.Upgraded, Lists: o.Cluster.KeepLists, Take: o.Backend.Take, Side: o.Backend.Side,
+		Gate: o.Cluster, Take: o.Backend.Take, Side: o.Backend.Side,
 	}
 	member := *s.world
 	member.Cluster = true

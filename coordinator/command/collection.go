@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"fmt"
 	"strconv"
 
@@ -81,26 +80,32 @@ func placesOf(names [][]byte) map[string]int {
 // elementBytes is about what an element takes beside its name and value.
 const elementBytes = 16
 
-// checkRoom returns the error of an edit that sets a name which is too long, adds more to a collection
-// than a value may have, or makes it too long as a whole. grows is by how many bytes; where the
+// checkRoom returns the error of an edit that sets a name which some node would refuse, adds several elements that are
+// larger together than a value may be, or makes the collection too long as a whole. grows is by how many bytes; where the
 // collection does not grow, it may be too long already.
 func (tx *Tx) checkRoom(e *version.Edit, grows int) error {
-	for i := range e.Changes {
-		if n := len(e.Changes[i].Name); n > tx.world.MaxKey {
-			return Fault(fmt.Sprintf("ERR %s of %d bytes is longer than the limit of %d bytes (--max-key)", elementOf(e.Kind), n, tx.world.MaxKey))
-		}
+	if err := tx.world.checkNames(e); err != nil {
+		return err
 	}
-	if limit := tx.world.MaxValue(); grows > limit {
-		return Fault(fmt.Sprintf("ERR one command cannot add %d bytes to a %s, the limit is %d (--max-value)", grows, e.Kind, limit))
+	if limit := tx.world.MaxValue(); grows > limit && addsSeveral(e) {
+		return Fault(fmt.Sprintf("ERR one command cannot add %d bytes to a %s, the limit is %d (--max-value): add fewer elements at a time", grows, e.Kind, limit))
 	}
 	if e.Replace || grows <= 0 || !tx.Exists() {
 		return nil
 	}
-	limit := cmp.Or(tx.world.MaxCollection, MaxBulk)
+	limit := tx.world.maxCollection()
 	if size := grows + tx.cell.Size(); size > limit {
 		return Fault(fmt.Sprintf("ERR a %s of %d bytes would be longer than the limit of %d bytes: use several", e.Kind, size, limit))
 	}
 	return nil
+}
+
+// addsSeveral reports whether an edit brings more than one element. A single one is bounded as its arguments are.
+func addsSeveral(e *version.Edit) bool {
+	if e.Push != nil {
+		return len(e.Push.Values) > 1
+	}
+	return e.Kind != version.Stream && len(e.Changes) > 1 // XADD adds one entry, whatever else it changes
 }
 
 // store makes the key what a command on several keys has found: n elements of some bytes. If there are none, the key is
@@ -119,8 +124,11 @@ func (tx *Tx) store(e version.Edit, n, bytes int) (Reply, error) {
 
 // elementOf returns what an element of a collection is called.
 func elementOf(k version.Kind) string {
-	if k == version.Hash {
+	switch k {
+	case version.Hash:
 		return "field"
+	case version.Stream:
+		return "name"
 	}
 	return "member"
 }

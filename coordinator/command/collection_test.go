@@ -68,20 +68,14 @@ func (k *oneKey) text(words ...string) string {
 	return string(r.Append(nil, RESP2))
 }
 
-// TestCollectionsAreBounded: a field's name is no longer than a key, no command adds more than a value may
+// TestCollectionsAreBounded: several elements at once are no more than a value may
 // have, and a collection as a whole has a limit of its own. What does not make it longer is still
 // possible.
 func TestCollectionsAreBounded(t *testing.T) {
 	const limit = 2000
 	k := newKey(t, 10, limit/2)
 	k.MaxCollection = limit
-	if got := k.text("HSET", "k", "f", strings.Repeat("v", limit/2)); got != "-ERR one command cannot add 1017 bytes to a hash, the limit is 1000 (--max-value)\r\n" {
-		t.Error(got)
-	}
-	if got := k.text("HSET", "k", "12345678901", "v"); got != "-ERR field of 11 bytes is longer than the limit of 10 bytes (--max-key)\r\n" {
-		t.Error(got)
-	}
-	if got := k.text("SADD", "k", "a", "12345678901"); got != "-ERR member of 11 bytes is longer than the limit of 10 bytes (--max-key)\r\n" {
+	if got := k.text("HSET", "k", "f", strings.Repeat("v", limit/2), "g", ""); got != "-ERR one command cannot add 1034 bytes to a hash, the limit is 1000 (--max-value): add fewer elements at a time\r\n" {
 		t.Error(got)
 	}
 	fields := 0

@@ -61,7 +61,7 @@ func pfRaise(tx *Tx, c *Call) Reply {
 type oldReads struct{ seen map[int][]byte }
 
 func (w *World) oldReads() *oldReads {
-	if w.Upgraded == nil || w.Upgraded() {
+	if w.Upgraded(VersionLists) {
 		return nil
 	}
 	return &oldReads{map[int][]byte{}}

@@ -109,12 +109,9 @@ func (tx *Tx) Expire(at int64) {
 
 // Edit changes a collection. An element without a value is removed; values must not be nil.
 func (tx *Tx) Edit(e version.Edit) {
-	if err := tx.world.refuses(e.Kind); err != nil { // RESTORE and SORT may make lists, too
-		tx.Fail(err)
+	if e.Kind >= version.List && !tx.world.MayStore(VersionLists) { // RESTORE and SORT may make lists, too
+		tx.Fail(errOldNodes)
 		return
-	}
-	if e.Kind >= version.List && tx.world.Lists != nil {
-		tx.world.Lists()
 	}
 	tx.change(replica.Change{Kind: replica.Edit, Edit: &e})
 }

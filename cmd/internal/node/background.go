@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
@@ -26,6 +27,8 @@ type background struct {
 	strays   *antientropy.Strays
 	collect  *antientropy.Collect
 	depart   *antientropy.Departure
+
+	required atomic.Uint32 // the version that new members have to speak: see Require
 }
 
 func (n *Node) newBackground() background {
@@ -82,7 +85,7 @@ func (n *Node) runBackground(ctx context.Context) error {
 	b := &n.background
 	for _, run := range []func(context.Context) error{
 		b.pacer.Run, b.exchange.Run, b.takeover.Run, b.handoff.Run, b.strays.Run, b.collect.Run, b.scrubber.Run,
-		b.mender.Run, b.depart.Run,
+		b.mender.Run, b.depart.Run, n.raiseFormat,
 	} {
 		g.Go(func() error { return run(ctx) })
 	}

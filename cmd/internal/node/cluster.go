@@ -1,7 +1,6 @@
 package node
 
 import (
-	"slices"
 	"strconv"
 
 	"github.com/dynaring/dynaring/replica/wire"
@@ -66,26 +65,6 @@ func (c cluster) ActorName(a version.Actor) string {
 // Expired returns how many expired keys were collected on this node's initiative. Each
 // key counts on one node of the cluster only.
 func (c cluster) Expired() int64 { return int64(c.n.background.collect.Status().Expired) }
-
-// versionLists is the version of the protocol between nodes from which on they know lists and sorted sets.
-const versionLists = 3
-
-// Upgraded reports whether all members know lists. Members that were down when this node joined, and still are, do not
-// count: nobody has told it what they run. If one does not know lists, it gets them when it is upgraded.
-func (c cluster) Upgraded() bool {
-	v := c.n.gossip.View()
-	return v.Ring == nil || !slices.ContainsFunc(v.Ring.Members(), func(m ring.Member) bool {
-		its, heard := v.Members[m.Name]
-		return heard && its.Newest < versionLists
-	})
-}
-
-// KeepLists notes that there are lists: see needs.
-func (c cluster) KeepLists() {
-	if !c.n.lists.Load() {
-		c.n.lists.Store(true)
-	}
-}
 
 // Members returns how many nodes are members.
 func (c cluster) Members() int {

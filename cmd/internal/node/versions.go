@@ -1,14 +1,18 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // This file is about nodes of different releases in one cluster. Neighbouring releases work
@@ -29,13 +33,49 @@ func (n *Node) fits(m gossip.Meta) error {
 		peer.TooFarApart(n.cfg.Name, n.deps.Speaks, m.Name, theirs))
 }
 
-// needs returns the version that new members have to speak. One that does not know lists could not take
-// over its part of them, and would keep all members from using them.
-func (n *Node) needs() uint8 {
-	if n.lists.Load() {
-		return versionLists
+// Upgraded reports whether all members speak a version. Members that were down when this node joined, and still
+// are, do not count: their release is unknown here. An older one gets what it cannot hold when it is upgraded.
+func (c cluster) Upgraded(version peer.Version) bool {
+	v := c.n.gossip.View()
+	return v.Ring == nil || !slices.ContainsFunc(v.Ring.Members(), func(m ring.Member) bool {
+		meta, heard := v.Members[m.Name]
+		return heard && spoken(meta).Newest < version
+	})
+}
+
+// Require keeps nodes from joining that do not speak a version. They could not take over their part of the
+// data, and would keep all members from using the features of that version.
+func (c cluster) Require(version peer.Version) {
+	for was := c.n.background.required.Load(); was < uint32(version) && !c.n.background.required.CompareAndSwap(was, uint32(version)); {
+		was = c.n.background.required.Load()
 	}
-	return 0
+}
+
+// needs returns the version that new members have to speak. Gossip spreads it, and keeps it across restarts.
+func (n *Node) needs() uint8 { return uint8(n.background.required.Load()) }
+
+// raiseFormat gives the data directory the newest format once all members are upgraded. Until then the previous
+// release can open the directory, so that a rolling upgrade can be rolled back.
+func (n *Node) raiseFormat(ctx context.Context) error {
+	for n.store.Format() < storage.Format {
+		changed, retry := n.gossip.Changed(), (<-chan time.Time)(nil)
+		if (cluster{n}).Upgraded(peer.Newest) {
+			err := n.store.RaiseFormat()
+			if err == nil {
+				n.log.Info("all members are upgraded: the data directory has a new format, which the previous release refuses", "format", storage.Format)
+				return nil
+			}
+			n.log.Warn("cannot raise the format of the data directory yet", "err", err)
+			retry = time.After(time.Minute)
+		}
+		select {
+		case <-changed:
+		case <-retry:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
 }
 
 // common returns the highest version that all members speak.
