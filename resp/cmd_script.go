@@ -17,19 +17,18 @@ const (
 	errNoDebugger = fault("ERR there is no debugger for scripts here: try them with redis-server's, as they run there in the same way")
 	errFlushMode  = fault("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
 	partlyLong    = "one that takes more than a minute is ended, and nothing of it is kept"
-	partlyScripts = "a script that takes more than a minute is ended, and nothing of it is kept; what PUBLISH answers in a script does not count patterns, and at other nodes those who had subscribed up to a second ago; mistakes in Lua's syntax are told in other words"
-	partlySyntax  = "mistakes in Lua's syntax are told in other words"
+	partlyScripts = "a script that takes more than a minute is ended, and nothing of it is kept; what PUBLISH answers in a script does not count patterns, and at other nodes those who had subscribed up to a second ago"
 	partlyKill    = "if several are busy, on whichever nodes, all of them are ended"
 )
 
 func scriptCommands() []*row {
 	return []*row{
 		scriptRow("eval", eval, partlyScripts),
-		scriptRow("eval_ro", eval, partlySyntax),
+		scriptRow("eval_ro", eval, ""),
 		scriptRow("evalsha", evalSHA, partlyScripts),
 		scriptRow("evalsha_ro", evalSHA, ""),
 		{name: "script"},
-		{name: "script|load", exec: loadScript, partly: partlySyntax},
+		{name: "script|load", exec: loadScript},
 		{name: "script|exists", exec: scriptsExist},
 		{name: "script|flush", exec: flushScripts},
 		{name: "script|kill", exec: func(b *batch, _ [][]byte) any { return b.killRunning(false) }, partly: partlyKill},
@@ -39,7 +38,7 @@ func scriptCommands() []*row {
 }
 
 func eval(b *batch, args [][]byte) (*job, error) {
-	return evaluate(args, b.s.scripts.compile)
+	return evaluate(args, func(text string) (*lua.Script, error) { return b.s.scripts.compile(b.ctx, text) })
 }
 
 func evalSHA(b *batch, args [][]byte) (*job, error) {
@@ -47,7 +46,7 @@ func evalSHA(b *batch, args [][]byte) (*job, error) {
 		return nil, errNoScript
 	}
 	return evaluate(args, func(sha string) (*lua.Script, error) {
-		if s := b.s.scripts.find(strings.ToLower(sha)); s != nil {
+		if s := b.s.scripts.find(b.ctx, strings.ToLower(sha)); s != nil {
 			return s, nil
 		}
 		return nil, errNoScript
@@ -90,7 +89,7 @@ func scriptKeys(args [][]byte, notNumber error) (keys, rest [][]byte, err error)
 }
 
 func loadScript(b *batch, args [][]byte) any {
-	s, err := b.s.scripts.compile(string(args[2]))
+	s, err := b.s.scripts.compile(b.ctx, string(args[2]))
 	if err != nil {
 		return scriptFault(err)
 	}
@@ -104,7 +103,7 @@ func scriptsExist(b *batch, args [][]byte) any {
 	found := make([]any, len(args)-2)
 	for i, name := range args[2:] {
 		found[i] = int64(0)
-		if b.s.scripts.find(strings.ToLower(string(name))) != nil {
+		if b.s.scripts.find(b.ctx, strings.ToLower(string(name))) != nil {
 			found[i] = int64(1)
 		}
 	}

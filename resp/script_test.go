@@ -51,7 +51,7 @@ func TestOnlySlowScriptsAreKeptApart(t *testing.T) {
 		{"for i = 1, 200 do redis.call('GET', 'k') end", false},
 	} {
 		n := newFake(t, 1, Options{}).nodes[0]
-		script, err := n.server.scripts.compile(c.text)
+		script, err := n.server.scripts.compile(t.Context(), c.text)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"context"
 	"sync"
 	"time"
 
@@ -47,13 +48,13 @@ func (s *scripts) current() *shelf.Shelf {
 	return kept
 }
 
-func (s *scripts) compile(text string) (*lua.Script, error) {
+func (s *scripts) compile(ctx context.Context, text string) (*lua.Script, error) {
 	s.current()
-	return s.engine.Compile(text)
+	return s.engine.Compile(ctx, text)
 }
 
 // find returns the script with a SHA1 in lower case, nil if no node knows it.
-func (s *scripts) find(sha string) *lua.Script {
+func (s *scripts) find(ctx context.Context, sha string) *lua.Script {
 	text, known := s.text(sha)
 	if found := s.engine.Script(sha); found != nil {
 		return found
@@ -67,7 +68,7 @@ func (s *scripts) find(sha string) *lua.Script {
 		}
 	}
 	for _, text := range texts {
-		if found, err := s.engine.Compile(string(text)); err == nil && found.SHA == sha {
+		if found, err := s.engine.Compile(ctx, string(text)); err == nil && found.SHA == sha {
 			return found
 		}
 	}

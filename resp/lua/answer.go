@@ -4,13 +4,31 @@ import (
 	"strconv"
 	"strings"
 
-	lua "github.com/yuin/gopher-lua"
+	"github.com/dynaring/dynaring/resp/lua/number"
+	"github.com/dynaring/dynaring/resp/lua/stdlib"
+	"github.com/dynaring/dynaring/resp/lua/vm"
 )
+
+// reply encodes the result of the script with a name, or its error if not ok.
+func (s *sandbox) reply(th *vm.Thread, result vm.Value, ok bool, name string, proto int) []byte {
+	if !ok {
+		text := stdlib.CString(describe(result))
+		if s.failedAt != "" {
+			text += " script: " + name + ", on " + s.failedAt + "."
+		}
+		return []byte("-" + errorLine(text) + "\r\n")
+	}
+	a := answer{Buffer: th.NewBuffer(), th: th, proto: proto, scriptProto: s.proto}
+	a.value(result, 0)
+	return a.B
+}
 
 // answer encodes what a script returns as a reply.
 type answer struct {
-	output
-	proto int // of the client
+	vm.Buffer
+	th          *vm.Thread
+	proto       int // of the client
+	scriptProto int // that redis.setresp has chosen
 }
 
 // maxReplyDepth is how deep tables may be inside each other.
@@ -18,12 +36,13 @@ const maxReplyDepth = 7994
 
 func (a *answer) add(parts ...string) {
 	for _, p := range parts {
-		a.b = append(a.b, p...)
+		a.Add(p)
 	}
 }
 
 func (a *answer) header(kind byte, n int) {
-	a.b = append(strconv.AppendInt(append(a.b, kind), int64(n), 10), "\r\n"...)
+	a.Grow(0)
+	a.B = append(strconv.AppendInt(append(a.B, kind), int64(n), 10), "\r\n"...)
 }
 
 func (a *answer) bulk(s string) {
@@ -39,85 +58,89 @@ func (a *answer) null() {
 	}
 }
 
-// word returns a text as a part of a line.
-func word(s string) string {
-	return strings.NewReplacer("\r", " ", "\n", " ").Replace(s)
-}
+var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")
 
-func (a *answer) value(value lua.LValue, depth int) {
-	a.pay()
-	a.v.work(1)
+// oneLine returns a text as a part of a line of the protocol.
+func oneLine(s string) string { return lineBreaks.Replace(s) }
+
+func (a *answer) value(value vm.Value, depth int) {
 	if depth > maxReplyDepth {
 		a.add("-ERR reached lua stack limit\r\n")
 		return
 	}
-	switch value := value.(type) {
-	case lua.LString:
-		a.bulk(string(value))
-	case lua.LNumber:
-		a.add(":", strconv.FormatInt(truncate(float64(value)), 10), "\r\n")
-	case lua.LBool:
-		switch {
-		case a.v.run.proto < 3 && !bool(value):
-			a.null()
-		case a.v.run.proto < 3 || a.proto < 3:
-			a.header(':', btoi(bool(value)))
-		case bool(value):
-			a.add("#t\r\n")
-		default:
-			a.add("#f\r\n")
-		}
-	case *lua.LTable:
-		a.table(value, depth)
+	if s, ok := value.AsString(); ok {
+		a.bulk(s)
+	} else if f, ok := value.AsNumber(); ok {
+		a.header(':', int(number.Truncate(f)))
+	} else if t, ok := value.AsTable(); ok {
+		a.table(t, depth)
+	} else if value.Kind() == vm.KindBoolean {
+		a.boolean(value.IsTrue())
+	} else {
+		a.null()
+	}
+}
+
+func (a *answer) boolean(b bool) {
+	resp3 := a.scriptProto == 3 && a.proto == 3
+	switch {
+	case b && resp3:
+		a.add("#t\r\n")
+	case b:
+		a.add(":1\r\n")
+	case resp3:
+		a.add("#f\r\n")
+	case a.scriptProto == 3:
+		a.add(":0\r\n")
 	default:
 		a.null()
 	}
 }
 
-func (a *answer) table(t *lua.LTable, depth int) {
-	if s, ok := t.RawGetString("err").(lua.LString); ok {
-		a.add("-", word(strings.Trim(untilNul(string(s)), "\r\n")), "\r\n")
+func (a *answer) table(t *vm.Table, depth int) {
+	if s, ok := t.Field("err").AsString(); ok {
+		a.add("-", oneLine(strings.Trim(stdlib.CString(s), "\r\n")), "\r\n")
 		return
 	}
-	if s, ok := t.RawGetString("ok").(lua.LString); ok {
-		a.add("+", word(untilNul(string(s))), "\r\n")
+	if s, ok := t.Field("ok").AsString(); ok {
+		a.add("+", oneLine(stdlib.CString(s)), "\r\n")
 		return
 	}
-	if f, ok := t.RawGetString("double").(lua.LNumber); ok {
-		a.double(float64(f))
+	if f, ok := t.Field("double").AsNumber(); ok {
+		a.double(f)
 		return
 	}
-	if s, ok := t.RawGetString("big_number").(lua.LString); ok {
+	if s, ok := t.Field("big_number").AsString(); ok {
 		if a.proto < 3 {
-			a.bulk(word(string(s)))
+			a.bulk(oneLine(s))
 		} else {
-			a.add("(", word(string(s)), "\r\n")
+			a.add("(", oneLine(s), "\r\n")
 		}
 		return
 	}
-	if verbatim, ok := t.RawGetString("verbatim_string").(*lua.LTable); ok && a.verbatim(verbatim) {
+	if verbatim, ok := t.Field("verbatim_string").AsTable(); ok && a.verbatim(verbatim) {
 		return
 	}
-	if m, ok := t.RawGetString("map").(*lua.LTable); ok {
+	if m, ok := t.Field("map").AsTable(); ok {
 		a.pairs(m, depth, true)
 		return
 	}
-	if m, ok := t.RawGetString("set").(*lua.LTable); ok {
+	if m, ok := t.Field("set").AsTable(); ok {
 		a.pairs(m, depth, false)
 		return
 	}
 	n := 0
-	for element(t, n+1) != lua.LNil {
+	for !t.At(n + 1).IsNil() {
 		n++
 	}
 	a.header('*', n)
 	for i := 1; i <= n; i++ {
-		a.value(element(t, i), depth+1)
+		a.value(t.At(i), depth+1)
 	}
 }
 
 func (a *answer) double(f float64) {
-	text := string(appendNumber(nil, f, exactDigits))
+	text := string(number.Append(nil, f, number.ExactDigits))
 	if a.proto < 3 {
 		a.bulk(text)
 	} else {
@@ -125,28 +148,28 @@ func (a *answer) double(f float64) {
 	}
 }
 
-func (a *answer) verbatim(t *lua.LTable) bool {
-	format, ok := t.RawGetString("format").(lua.LString)
+func (a *answer) verbatim(t *vm.Table) bool {
+	format, ok := t.Field("format").AsString()
 	if !ok {
 		return false
 	}
-	text, ok := t.RawGetString("string").(lua.LString)
+	text, ok := t.Field("string").AsString()
 	if !ok {
 		return false
 	}
 	if a.proto < 3 {
-		a.bulk(string(text))
+		a.bulk(text)
 		return true
 	}
 	a.header('=', len(text)+len("txt:"))
-	a.add((untilNul(string(format)) + "   ")[:3], ":", string(text), "\r\n")
+	a.add((stdlib.CString(format) + "   ")[:3], ":", text, "\r\n")
 	return true
 }
 
 // pairs encodes a map, or the keys of a set.
-func (a *answer) pairs(t *lua.LTable, depth int, values bool) {
+func (a *answer) pairs(t *vm.Table, depth int, values bool) {
 	n := 0
-	for key, _ := following(t, lua.LNil); key != lua.LNil; key, _ = following(t, key) {
+	for range a.th.Pairs(t) {
 		n++
 	}
 	switch {
@@ -159,7 +182,7 @@ func (a *answer) pairs(t *lua.LTable, depth int, values bool) {
 	default:
 		a.header('*', n)
 	}
-	for key, value := following(t, lua.LNil); key != lua.LNil; key, value = following(t, key) {
+	for key, value := range a.th.Pairs(t) {
 		a.value(key, depth+1)
 		if values {
 			a.value(value, depth+1)

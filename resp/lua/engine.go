@@ -2,16 +2,21 @@ package lua
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"strings"
 	"sync"
 
-	lua "github.com/yuin/gopher-lua"
+	"github.com/dynaring/dynaring/resp/lua/compiler"
+	"github.com/dynaring/dynaring/resp/lua/vm"
 )
 
-// DefaultMemory is how many bytes a script may hold.
+// DefaultMemory is how many bytes a script may hold, on a node that has enough memory.
 const DefaultMemory = 256 << 20
+
+// What errors call the text of a script, and that of a library.
+const (
+	scriptSource  = "@user_script"
+	librarySource = "@user_function"
+)
 
 // Caller is the world that a script sees: the commands of the client that runs it.
 type Caller interface {
@@ -35,48 +40,43 @@ type Script struct {
 	SHA  string
 	Text string
 	Flags
-	code *lua.FunctionProto
+	code *vm.Proto
+	size int // bytes that it holds
 }
 
-// Engine runs scripts. The zero Engine is not usable: see New.
+// Engine compiles and runs scripts. It is safe for concurrent use.
+//
+// A panic of a Caller, or of the engine itself, reaches the goroutine that has called the engine.
+// No script can catch it, and the engine stays usable.
 type Engine struct {
-	memory int       // bytes that a script may hold
-	states sync.Pool // of *vm
-	mu     struct {
-		sync.RWMutex
-		scripts map[string]*Script // by SHA
-		size    int                // bytes of their texts
-	}
+	memory    int       // bytes that a script may hold
+	sandboxes sync.Pool // of *sandbox
+	cache     cache
 }
 
-// cacheShare is which part of a script's memory the texts of all scripts may take that are
-// remembered.
-const cacheShare = 16
+// cacheShare is the part of a script's memory limit that all cached scripts may hold: one in so many.
+const cacheShare = 4
 
-// New returns an engine whose scripts may hold so many bytes each.
+// New returns an engine whose scripts may hold so many bytes each, while they are compiled and while they run.
 func New(memory int) *Engine {
-	e := &Engine{memory: memory, states: sync.Pool{New: func() any { return newVM(memory) }}}
+	e := &Engine{memory: memory, cache: cache{capacity: memory / cacheShare}}
 	e.Flush()
 	return e
 }
 
-// Flush forgets all scripts.
-func (e *Engine) Flush() {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	e.mu.scripts, e.mu.size = map[string]*Script{}, 0
+func (e *Engine) errMemory() Fault {
+	return Fault(fmt.Sprintf("ERR not enough memory: a script may hold %d KiB. It was ended, and nothing that it did is kept", e.memory>>10))
 }
 
-// Script returns the script that has a SHA1, in lower case; nil if it is not known, or not any more.
-func (e *Engine) Script(sha string) *Script {
-	e.mu.RLock()
-	defer e.mu.RUnlock()
-	return e.mu.scripts[sha]
-}
+// Flush empties the cache of scripts.
+func (e *Engine) Flush() { e.cache.clear() }
 
-// Compile returns the script with this text, and remembers it until there are too many. An error
-// is a Fault.
-func (e *Engine) Compile(text string) (*Script, error) {
+// Script returns the cached script that has a SHA1, in lower case, or nil.
+func (e *Engine) Script(sha string) *Script { return e.cache.get(sha) }
+
+// Compile returns the script with this text, and caches it. An error is a Fault, or the cause for
+// which ctx has ended.
+func (e *Engine) Compile(ctx context.Context, text string) (*Script, error) {
 	name := sha(text)
 	if s := e.Script(name); s != nil {
 		return s, nil
@@ -86,124 +86,40 @@ func (e *Engine) Compile(text string) (*Script, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.code, err = e.compile(body, scriptSource); err != nil {
-		return nil, Fault("ERR Error compiling script (new function): " + err.Error())
+	if s.code, err = e.compile(ctx, body, scriptSource, "ERR Error compiling script (new function): "); err != nil {
+		return nil, err
 	}
-	e.remember(s)
+	s.size = entrySize + len(text) + s.code.Size()
+	e.cache.add(s)
 	return s, nil
 }
 
-func (e *Engine) compile(text, source string) (*lua.FunctionProto, error) {
-	if len(text) > e.memory/textMemory {
-		return nil, fmt.Errorf("%s: the text is larger than the limit of %d bytes", chunkName(source), e.memory/textMemory)
+// compile returns code that all sandboxes can share. A syntax error is a Fault with a prefix.
+func (e *Engine) compile(ctx context.Context, text, source, prefix string) (code *vm.Proto, err error) {
+	var invalid error
+	if err := e.inSandbox(ctx, nil, func(_ *sandbox, th *vm.Thread) { code, invalid = compiler.Compile(th, text, source) }); err != nil {
+		return nil, err
 	}
-	return compile(text, source)
-}
-
-// remember keeps a script, and forgets any others if there are too many.
-func (e *Engine) remember(s *Script) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	if e.mu.scripts[s.SHA] != nil {
-		return
+	if invalid != nil {
+		return nil, Fault(errorLine(prefix + invalid.Error()))
 	}
-	for sha, other := range e.mu.scripts {
-		if e.mu.size+len(s.Text) <= e.memory/cacheShare {
-			break
-		}
-		delete(e.mu.scripts, sha)
-		e.mu.size -= len(other.Text)
-	}
-	e.mu.scripts[s.SHA] = s
-	e.mu.size += len(s.Text)
+	code.Share()
+	return code, nil
 }
 
 // Run runs a script, and returns its reply, encoded for a client that speaks RESP2 or RESP3. Errors
 // of the script are replies too. Run itself fails if ctx ends, with its cause, or with a Fault if the script
 // holds too much memory.
-func (e *Engine) Run(ctx context.Context, s *Script, keys, args [][]byte, proto int, c Caller) ([]byte, error) {
-	return e.run(ctx, s.SHA, proto, &run{Caller: c}, func(v *vm) {
-		v.globals.RawSetString("KEYS", v.list(keys))
-		v.globals.RawSetString("ARGV", v.list(args))
-		v.L.Push(v.function(s.code))
+func (e *Engine) Run(ctx context.Context, script *Script, keys, args [][]byte, proto int, c Caller) (reply []byte, err error) {
+	err = e.inSandbox(ctx, c, func(s *sandbox, th *vm.Thread) {
+		globals := s.machine.Globals
+		pushList(th, keys)
+		th.Set(globals, keysName, th.Pop())
+		pushList(th, args)
+		th.Set(globals, argsName, th.Pop())
+		th.Push(th.Load(script.code, globals, 0))
+		result, ok := s.call(th, 0)
+		reply = s.reply(th, result, ok, script.SHA, proto)
 	})
-}
-
-// run calls the function that push pushes, with its arguments.
-func (e *Engine) run(ctx context.Context, name string, proto int, r *run, push func(*vm)) (reply []byte, err error) {
-	v := e.states.Get().(*vm)
-	r.proto = 2
-	v.run = r
-	v.meter.start(ctx)
-	problem := v.protected(func() {
-		push(v)
-		if err := v.try(v.L, v.L.GetTop()-1, v.locate); err != nil {
-			panic(err)
-		}
-		a := answer{output{v: v}, proto}
-		a.value(v.L.Get(1), 0)
-		reply = a.b
-	})
-	if v.stopped != nil {
-		return nil, v.stopped
-	}
-	if problem != nil {
-		reply = []byte("-" + v.describe(problem, name) + "\r\n")
-	}
-	if len(registers(v.L)) <= maxKept {
-		v.reset()
-		e.states.Put(v)
-	}
-	return reply, nil
-}
-
-// maxKept is how large the stack of a state may have grown that is used again.
-const maxKept = 1 << 14
-
-// protected calls f, and returns the error that it raises.
-func (v *vm) protected(f func()) (problem lua.LValue) {
-	defer func() {
-		switch r := recover().(type) {
-		case nil:
-		case error:
-			problem = v.problem(r)
-		default:
-			problem = v.problem(errors.New(fmt.Sprint(r)))
-		}
-	}()
-	f()
-	return nil
-}
-
-// describe returns the text of the error that ends a script.
-func (v *vm) describe(problem lua.LValue, name string) string {
-	text := "ERR " + show(problem)
-	if t, ok := problem.(*lua.LTable); ok {
-		text, _ = toString(t.RawGetString("err"))
-	}
-	if v.run.failedAt != "" {
-		text += " script: " + name + ", on " + v.run.failedAt + "."
-	}
-	return word(strings.TrimRight(text, "\r\n"))
-}
-
-// noteFailure is called when a script fails, before its functions are left. It notes where that was.
-func (v *vm) noteFailure(L *lua.LState) int {
-	for level := 1; level <= 2 && v.run.failedAt == ""; level++ {
-		if source, line := position(L, level); line > 0 {
-			v.run.failedAt = fmt.Sprintf("%s:%d", source, line)
-		}
-	}
-	L.Push(v.end(L))
-	return 1
-}
-
-// list returns the elements as a table.
-func (v *vm) list(elements [][]byte) *lua.LTable {
-	t := v.L.CreateTable(len(elements), 0)
-	for i, e := range elements {
-		v.grow(valueSize + len(e))
-		t.RawSet(lua.LNumber(i+1), lua.LString(e))
-	}
-	return t
+	return reply, err
 }

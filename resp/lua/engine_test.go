@@ -24,7 +24,7 @@ func (echo) Log(int, string)                       {}
 // eval returns what a script answers.
 func eval(t testing.TB, ctx context.Context, e *Engine, text string) (string, error) {
 	t.Helper()
-	s, err := e.Compile(text)
+	s, err := e.Compile(t.Context(), text)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,7 +80,7 @@ func TestMemory(t *testing.T) {
 		`return select(2, xpcall(function() return ('x'):rep(1e9) end, function() return 'caught' end))`,
 	} {
 		reply, err := eval(t, t.Context(), e, text)
-		if err != errMemory {
+		if err != e.errMemory() {
 			t.Errorf("%s: %.200q %v", text, reply, err)
 		}
 	}
@@ -150,7 +150,7 @@ func (c *ending) Do(proto int, args [][]byte) []byte {
 func TestCallerEndsScript(t *testing.T) {
 	t.Parallel()
 	e := New(DefaultMemory)
-	s, err := e.Compile(`for i = 1, 10 do pcall(redis.call, 'echo', i) end return 1`)
+	s, err := e.Compile(t.Context(), `for i = 1, 10 do pcall(redis.call, 'echo', i) end return 1`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -223,7 +223,7 @@ func TestNothingIsLeft(t *testing.T) {
 func TestTogether(t *testing.T) {
 	t.Parallel()
 	e := New(DefaultMemory)
-	s, err := e.Compile(`local t = {} for i = 1, 100 do t[i] = redis.call('echo', ARGV[1] .. i) end return #table.concat(t)`)
+	s, err := e.Compile(t.Context(), `local t = {} for i = 1, 100 do t[i] = redis.call('echo', ARGV[1] .. i) end return #table.concat(t)`)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -245,40 +245,40 @@ func TestTogether(t *testing.T) {
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	e := New(DefaultMemory)
-	s, err := e.Compile("return 1")
+	s, err := e.Compile(t.Context(), "return 1")
 	if err != nil || s.SHA != "e0e1f9fabfc9d4800c877a703b823ac0578ff8db" || e.Script(s.SHA) != s {
 		t.Errorf("%+v %v", s, err)
 	}
-	if again, err := e.Compile("return 1"); again != s || err != nil {
+	if again, err := e.Compile(t.Context(), "return 1"); again != s || err != nil {
 		t.Errorf("it was compiled again: %v", err)
 	}
 	e.Flush()
 	if e.Script(s.SHA) != nil {
 		t.Error("a script is known after Flush")
 	}
-	if _, err := e.Compile("return " + strings.Repeat("{", 100_000) + strings.Repeat("}", 100_000)); err == nil || !strings.Contains(err.Error(), "too many syntax levels") {
+	if _, err := e.Compile(t.Context(), "return "+strings.Repeat("{", 100_000)+strings.Repeat("}", 100_000)); err == nil || !strings.Contains(err.Error(), "too many syntax levels") {
 		t.Errorf("a script that is nested too deeply: %v", err)
 	}
 	small := New(1 << 20)
 	for i := range 1000 {
-		if _, err := small.Compile(fmt.Sprintf("return '%0100d'", i)); err != nil {
+		if _, err := small.Compile(t.Context(), fmt.Sprintf("return '%0100d'", i)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if n := len(small.mu.scripts); n < 100 || n > 1<<20/cacheShare/100 {
+	if n := len(small.cache.mu.scripts); n < 100 || n > 1<<20/cacheShare/100 {
 		t.Errorf("%d scripts are remembered", n)
 	}
-	if _, err := small.Compile(strings.Repeat(" ", 1<<20)); err == nil {
+	if _, err := small.Compile(t.Context(), strings.Repeat(" ", 1<<20)); err == nil {
 		t.Error("a text of 1 MiB is compiled with 1 MiB of memory")
 	}
-	if s, err = e.Compile("#!lua flags=no-writes\nreturn 1"); err != nil || !s.Declared || !s.Has("no-writes") || s.Has("allow-oom") {
+	if s, err = e.Compile(t.Context(), "#!lua flags=no-writes\nreturn 1"); err != nil || !s.Declared || !s.Has("no-writes") || s.Has("allow-oom") {
 		t.Errorf("%+v %v", s, err)
 	}
 }
 
 func BenchmarkTwoCalls(b *testing.B) {
 	e := New(DefaultMemory)
-	s, err := e.Compile(`
+	s, err := e.Compile(b.Context(), `
 if redis.call('GET', KEYS[1]) == ARGV[1] then
 	return redis.call('DEL', KEYS[1])
 end

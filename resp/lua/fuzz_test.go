@@ -11,7 +11,7 @@ import (
 func runOn(t *testing.T, e *Engine, text string, args ...string) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 	defer cancel()
-	s, err := e.Compile(text)
+	s, err := e.Compile(t.Context(), text)
 	if err != nil {
 		return
 	}

@@ -1,18 +1,19 @@
 package lua
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
 
-	lua "github.com/yuin/gopher-lua"
+	"github.com/dynaring/dynaring/resp/lua/vm"
 )
 
 // Library is what FUNCTION LOAD loads: functions that clients can call by name.
 type Library struct {
 	Name, Text string
 	Functions  []*Function // in the order in which they are registered
-	code       *lua.FunctionProto
+	code       *vm.Proto
 }
 
 // Function is one of a library's functions.
@@ -35,135 +36,152 @@ func (e *Engine) Load(ctx context.Context, text string, c Caller) (*Library, err
 		return nil, err
 	}
 	l := &Library{Name: name, Text: text}
-	if l.code, err = e.compile(body, librarySource); err != nil {
-		return nil, Fault("ERR Error compiling function: " + err.Error())
+	if l.code, err = e.compile(ctx, body, librarySource, "ERR Error compiling function: "); err != nil {
+		return nil, err
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, maxLoading, errLoading)
 	defer cancel()
-	v := e.states.Get().(*vm) // not used again: functions that it has registered may hold anything
-	v.run = &run{Caller: c}
-	v.meter.start(ctx)
-	if problem := v.protected(func() { v.load(l) }); problem != nil {
-		if v.stopped != nil {
-			return nil, v.stopped
+	var failed error
+	err = e.inSandbox(ctx, c, func(s *sandbox, th *vm.Thread) {
+		r, problem, ok := s.load(th, l)
+		if l.Functions = r.functions; !ok {
+			failed = Fault(errorLine("ERR Error registering functions: " + describe(problem)))
+		} else if len(l.Functions) == 0 {
+			failed = Fault("ERR No functions registered")
 		}
-		return nil, Fault("ERR Error registering functions: " + v.describe(problem, ""))
-	}
-	if len(l.Functions) == 0 {
-		return nil, Fault("ERR No functions registered")
+	})
+	if err = cmp.Or(err, failed); err != nil {
+		return nil, err
 	}
 	return l, nil
 }
 
-// load runs a library's text. Every call of a function does that again, in a state of its own: so
-// nothing that one call leaves in the library's variables is seen by another one.
-func (v *vm) load(l *Library) {
-	v.run.library, v.run.loaded = l, map[string]*lua.LFunction{}
-	globals := v.functions.Metatable.(*lua.LTable)
-	globals.RawSetString("__index", v.loading)
-	f := v.function(l.code)
-	f.Env = v.functions
-	v.L.Push(f)
-	if err := v.try(v.L, 0, v.same); err != nil {
-		panic(err)
-	}
-	globals.RawSetString("__index", v.globals)
-	v.run.library = nil
+// registration is what the text of a library has registered.
+type registration struct {
+	library   *Library
+	functions []*Function
+	callbacks *vm.Table // by name
+}
+
+var indexName = vm.Constant("__index")
+
+// load runs a library's text. Every call of a function does that again, so nothing that one call
+// leaves in the library's variables is seen by another one.
+func (s *sandbox) load(th *vm.Thread, l *Library) (r *registration, problem vm.Value, ok bool) {
+	r = &registration{library: l, callbacks: th.NewTable(0, 0)}
+	th.Push(r.callbacks.Value())
+	// The library's globals are a proxy: for those of loading at first, and then for the usual ones.
+	globals, proxy := th.NewTable(0, 0), record(th, indexName, s.loading.Value())
+	globals.SetMetatable(proxy)
+	globals.Freeze()
+	th.Push(th.Load(l.code, globals, 0))
+	s.register = r
+	problem, ok = th.ProtectedCall(0, nil)
+	s.register = nil
+	th.Set(proxy, indexName, s.machine.Globals.Value())
+	return r, problem, ok
 }
 
 // Call runs a function, as Run runs a script.
-func (e *Engine) Call(ctx context.Context, f *Function, keys, args [][]byte, proto int, c Caller) ([]byte, error) {
-	return e.run(ctx, f.Name, proto, &run{Caller: c, again: true}, func(v *vm) {
-		v.load(f.library)
-		v.L.Push(v.run.loaded[f.Name])
-		v.L.Push(v.list(keys))
-		v.L.Push(v.list(args))
+func (e *Engine) Call(ctx context.Context, f *Function, keys, args [][]byte, proto int, c Caller) (reply []byte, err error) {
+	err = e.inSandbox(ctx, c, func(s *sandbox, th *vm.Thread) {
+		r, result, ok := s.load(th, f.library)
+		if ok {
+			th.Push(r.callbacks.Field(f.Name))
+			pushList(th, keys)
+			pushList(th, args)
+			result, ok = s.call(th, 2)
+		}
+		reply = s.reply(th, result, ok, f.Name, proto)
 	})
+	return reply, err
 }
 
-// register is redis.register_function.
-func (v *vm) register(L *lua.LState) int {
-	if v.run.library == nil {
-		refuse("redis.register_function can only be called on FUNCTION LOAD command")
+// functionSize is about what a Function holds besides its texts.
+const functionSize = 128
+
+// registerFunction is redis.register_function.
+func (s *sandbox) registerFunction(th *vm.Thread) int {
+	r := s.register
+	if r == nil {
+		refuse(th, "redis.register_function can only be called on FUNCTION LOAD command")
 	}
-	f := &Function{library: v.run.library, Flags: Flags{Declared: true}}
-	var callback *lua.LFunction
-	switch L.GetTop() {
+	f := &Function{library: r.library, Flags: Flags{Declared: true}}
+	var callback vm.Value
+	switch th.Top() {
 	case 1:
-		callback = f.named(L.Get(1))
+		callback = f.named(th, th.Arg(1))
 	case 2:
-		name, ok := toString(L.Get(1))
+		name, ok := th.Arg(1).ToString()
 		if !ok {
-			refuse("first argument to redis.register_function must be a string")
+			refuse(th, "first argument to redis.register_function must be a string")
 		}
-		f.Name = name
-		if callback, ok = L.Get(2).(*lua.LFunction); !ok {
-			refuse("second argument to redis.register_function must be a function")
+		if f.Name, callback = name, th.Arg(2); callback.Kind() != vm.KindFunction {
+			refuse(th, "second argument to redis.register_function must be a function")
 		}
 	default:
-		refuse("wrong number of arguments to redis.register_function")
+		refuse(th, "wrong number of arguments to redis.register_function")
 	}
 	if !isName(f.Name) {
-		raise(errorTable(string(errName)))
+		th.Raise(errorTable(th, string(errName)).Value())
 	}
-	if v.run.loaded[f.Name] != nil {
-		refuse("Function already exists in the library")
+	if !r.callbacks.Field(f.Name).IsNil() {
+		refuse(th, "Function already exists in the library")
 	}
-	v.run.loaded[f.Name] = callback
-	if !v.run.again {
-		f.library.Functions = append(f.library.Functions, f)
-	}
+	th.Pin(functionSize + len(f.Description))
+	th.SetField(r.callbacks, f.Name, callback)
+	r.functions = append(r.functions, f)
 	return 0
 }
 
 // named reads the arguments of register_function{function_name = …, callback = …}.
-func (f *Function) named(arguments lua.LValue) (callback *lua.LFunction) {
-	t, ok := arguments.(*lua.LTable)
+func (f *Function) named(th *vm.Thread, arguments vm.Value) (callback vm.Value) {
+	t, ok := arguments.AsTable()
 	if !ok {
-		refuse("calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).")
+		refuse(th, "calling redis.register_function with a single argument is only applicable to Lua table (representing named arguments).")
 	}
 	named := false
-	for key, value := following(t, lua.LNil); key != lua.LNil; key, value = following(t, key) {
-		name, ok := toString(key)
+	for key, value := range th.Pairs(t) {
+		name, ok := key.ToString()
 		if !ok {
-			refuse("named argument key given to redis.register_function is not a string")
+			refuse(th, "named argument key given to redis.register_function is not a string")
 		}
 		switch strings.ToLower(name) {
 		case "function_name":
-			if f.Name, named = toString(value); !named {
-				refuse("function_name argument given to redis.register_function must be a string")
+			if f.Name, named = value.ToString(); !named {
+				refuse(th, "function_name argument given to redis.register_function must be a string")
 			}
 		case "description":
-			if f.Description, ok = toString(value); !ok {
-				refuse("description argument given to redis.register_function must be a string")
+			if f.Description, ok = value.ToString(); !ok {
+				refuse(th, "description argument given to redis.register_function must be a string")
 			}
 		case "callback":
-			if callback, ok = value.(*lua.LFunction); !ok {
-				refuse("callback argument given to redis.register_function must be a function")
+			if callback = value; callback.Kind() != vm.KindFunction {
+				refuse(th, "callback argument given to redis.register_function must be a function")
 			}
 		case "flags":
-			f.setFlags(value)
+			f.setFlags(th, value)
 		default:
-			refuse("unknown argument given to redis.register_function")
+			refuse(th, "unknown argument given to redis.register_function")
 		}
 	}
 	if !named {
-		refuse("redis.register_function must get a function name argument")
+		refuse(th, "redis.register_function must get a function name argument")
 	}
-	if callback == nil {
-		refuse("redis.register_function must get a callback argument")
+	if callback.IsNil() {
+		refuse(th, "redis.register_function must get a callback argument")
 	}
 	return callback
 }
 
-func (f *Function) setFlags(value lua.LValue) {
-	list, ok := value.(*lua.LTable)
+func (f *Function) setFlags(th *vm.Thread, value vm.Value) {
+	list, ok := value.AsTable()
 	if !ok {
-		refuse("flags argument to redis.register_function must be a table representing function flags")
+		refuse(th, "flags argument to redis.register_function must be a table representing function flags")
 	}
-	for i := 1; element(list, i) != lua.LNil; i++ {
-		if name, ok := toString(element(list, i)); !ok || !f.add(strings.ToLower(name)) {
-			refuse("unknown flag given")
+	for i := 1; !list.At(i).IsNil(); i++ {
+		if name, ok := list.At(i).ToString(); !ok || !f.add(strings.ToLower(name)) {
+			refuse(th, "unknown flag given")
 		}
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"encoding/hex"
 	"strings"
 
-	lua "github.com/yuin/gopher-lua"
+	"github.com/dynaring/dynaring/resp/lua/number"
+	"github.com/dynaring/dynaring/resp/lua/stdlib"
+	"github.com/dynaring/dynaring/resp/lua/vm"
 )
 
 // The version of Redis that scripts see.
@@ -15,103 +17,97 @@ const (
 )
 
 // redisLibrary returns the table redis.
-func (v *vm) redisLibrary() *lua.LTable {
-	t := v.table(map[string]lua.LGFunction{
-		"call":               func(L *lua.LState) int { return v.command(L, true) },
-		"pcall":              func(L *lua.LState) int { return v.command(L, false) },
+func (s *sandbox) redisLibrary(th *vm.Thread) *vm.Table {
+	t := stdlib.Functions{
+		"call":               func(th *vm.Thread) int { return s.command(th, true) },
+		"pcall":              func(th *vm.Thread) int { return s.command(th, false) },
 		"sha1hex":            sha1Hex,
 		"error_reply":        errorReply,
 		"status_reply":       statusReply,
-		"setresp":            v.setProto,
+		"setresp":            s.setProto,
 		"set_repl":           setReplication,
-		"acl_check_cmd":      v.mayCall,
-		"replicate_commands": func(L *lua.LState) int { L.Push(lua.LTrue); return 1 },
-		"breakpoint":         func(L *lua.LState) int { L.Push(lua.LFalse); return 1 },
-		"debug":              func(*lua.LState) int { return 0 },
-	})
-	v.common(t)
-	for name, n := range map[string]int{"REPL_NONE": 0, "REPL_AOF": 1, "REPL_SLAVE": 2, "REPL_REPLICA": 2, "REPL_ALL": 3} {
-		t.RawSetString(name, lua.LNumber(n))
+		"acl_check_cmd":      s.mayCall,
+		"replicate_commands": func(th *vm.Thread) int { return th.Return(vm.True) },
+		"breakpoint":         func(th *vm.Thread) int { return th.Return(vm.False) },
+		"debug":              func(*vm.Thread) int { return 0 },
+	}.Table(th)
+	for i, name := range []string{"REPL_NONE", "REPL_AOF", "REPL_REPLICA", "REPL_ALL"} {
+		th.SetField(t, name, vm.Int(i))
 	}
+	th.SetField(t, "REPL_SLAVE", t.Field("REPL_REPLICA"))
+	s.complete(th, t)
 	return t
 }
 
 // loadingGlobals returns what a library's text sees while it is loaded: a smaller table redis, and
-// nothing else.
-func (v *vm) loadingGlobals() *lua.LTable {
-	redis := v.table(map[string]lua.LGFunction{"register_function": v.register})
-	v.common(redis)
-	redis.Metatable = v.missing
-	globals := v.table(nil)
-	globals.RawSetString("redis", redis)
-	globals.Metatable = v.missing
+// nothing else. strict is the metatable that makes a missing name an error.
+func (s *sandbox) loadingGlobals(th *vm.Thread, strict *vm.Table) *vm.Table {
+	redis := stdlib.Functions{"register_function": s.registerFunction}.Table(th)
+	redis.SetMetatable(strict)
+	s.complete(th, redis)
+	globals := record(th, th.String("redis"), redis.Value())
+	globals.SetMetatable(strict)
+	globals.Freeze()
 	return globals
 }
 
-func (v *vm) common(t *lua.LTable) {
-	t.RawSetString("log", v.L.NewFunction(v.log))
+// complete adds what both tables redis have, and makes the table read-only.
+func (s *sandbox) complete(th *vm.Thread, t *vm.Table) {
+	th.SetField(t, "log", th.NewNative(s.log))
 	for i, name := range []string{"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"} {
-		t.RawSetString(name, lua.LNumber(i))
+		th.SetField(t, name, vm.Int(i))
 	}
-	t.RawSetString("REDIS_VERSION", lua.LString(redisVersion))
-	t.RawSetString("REDIS_VERSION_NUM", lua.LNumber(redisVersionNumber))
+	th.SetField(t, "REDIS_VERSION", th.String(redisVersion))
+	th.SetField(t, "REDIS_VERSION_NUM", vm.Int(redisVersionNumber))
+	t.Freeze()
 }
 
-// errorTable returns an error as redis.pcall does. A text without a code gets the code ERR.
-func errorTable(text string) *lua.LTable {
-	t := new(lua.LTable)
-	t.Metatable = lua.LNil
-	t.RawSetString("err", lua.LString(text))
-	return t
-}
+// errorTable returns an error as redis.pcall does. The text begins with a code.
+func errorTable(th *vm.Thread, text string) *vm.Table { return record(th, errField, th.String(text)) }
 
 // refuse raises an error of Redis's own functions.
-func refuse(text string) { raise(errorTable("ERR " + text)) }
+func refuse(th *vm.Thread, text string) { th.Raise(errorTable(th, "ERR "+text).Value()) }
 
 // command is redis.call, and redis.pcall, which returns errors.
-func (v *vm) command(L *lua.LState, raises bool) int {
-	args, problem := v.arguments(L)
-	var result lua.LValue
+func (s *sandbox) command(th *vm.Thread, raises bool) int {
+	args, problem := arguments(th)
+	var result vm.Value
 	if problem != "" {
-		result = errorTable("ERR " + problem)
+		result = errorTable(th, "ERR "+problem).Value()
 	} else {
-		reply := v.run.Do(v.run.proto, args)
-		if v.ctx.Err() != nil {
-			v.work(v.steps)
-		}
+		reply := s.Do(s.proto, args)
+		th.Poll()
 		raises = raises && len(reply) > 0 && reply[0] == '-'
-		result = v.value(reply)
+		result = decodeReply(th, reply)
 	}
 	if raises {
-		raise(result)
+		th.Raise(result)
 	}
-	L.Push(result)
-	return 1
+	return th.Return(result)
 }
 
 // arguments returns the running function's arguments as those of a command.
-func (v *vm) arguments(L *lua.LState) (args [][]byte, problem string) {
-	n := L.GetTop()
+func arguments(th *vm.Thread) (args [][]byte, problem string) {
+	n := th.Top()
 	if n == 0 {
 		return nil, "Please specify at least one argument for this redis lib call"
 	}
 	args = make([][]byte, n)
 	size := 0
 	for i := range args {
-		if s, ok := L.Get(i + 1).(lua.LString); ok {
+		if s, ok := th.Arg(i + 1).AsString(); ok {
 			size += len(s)
 		}
 	}
-	v.grow(size)
+	th.Allocate(size)
 	all := make([]byte, 0, size+24*n)
 	for i := range args {
 		start := len(all)
-		switch a := L.Get(i + 1).(type) {
-		case lua.LString:
-			all = append(all, a...)
-		case lua.LNumber:
-			all = appendNumber(all, float64(a), exactDigits)
-		default:
+		if s, ok := th.Arg(i + 1).AsString(); ok {
+			all = append(all, s...)
+		} else if f, ok := th.Arg(i + 1).AsNumber(); ok {
+			all = number.Append(all, f, number.ExactDigits)
+		} else {
 			return nil, "Lua redis lib command arguments must be strings or integers"
 		}
 		args[i] = all[start:len(all):len(all)]
@@ -119,25 +115,26 @@ func (v *vm) arguments(L *lua.LState) (args [][]byte, problem string) {
 	return args, ""
 }
 
-func (v *vm) mayCall(L *lua.LState) int {
-	args, problem := v.arguments(L)
+func (s *sandbox) mayCall(th *vm.Thread) int {
+	args, problem := arguments(th)
 	if problem != "" {
-		refuse(problem)
+		refuse(th, problem)
 	}
-	allowed, known := v.run.Allows(args)
+	allowed, known := s.Allows(args)
 	if !known {
-		refuse("Invalid command passed to redis.acl_check_cmd()")
+		refuse(th, "Invalid command passed to redis.acl_check_cmd()")
 	}
-	L.Push(lua.LBool(allowed))
+	th.Push(vm.Bool(allowed))
 	return 1
 }
 
-func sha1Hex(L *lua.LState) int {
-	if L.GetTop() != 1 {
-		refuse("wrong number of arguments")
+func sha1Hex(th *vm.Thread) int {
+	if th.Top() != 1 {
+		refuse(th, "wrong number of arguments")
 	}
-	s, _ := toString(L.Get(1))
-	L.Push(lua.LString(sha(s)))
+	s, _ := th.Arg(1).ToString()
+	th.Scan(len(s))
+	th.Push(th.String(sha(s)))
 	return 1
 }
 
@@ -147,14 +144,12 @@ func sha(s string) string {
 	return hex.EncodeToString(sum[:])
 }
 
-func errorReply(L *lua.LState) int {
-	text, ok := L.Get(1).(lua.LString)
-	if !ok || L.GetTop() != 1 {
-		L.Push(errorTable("ERR wrong number or type of arguments"))
-		return 1
+func errorReply(th *vm.Thread) int {
+	text, ok := th.Arg(1).AsString()
+	if !ok || th.Top() != 1 {
+		return th.Return(errorTable(th, "ERR wrong number or type of arguments").Value())
 	}
-	L.Push(errorTable(errorText(strings.TrimPrefix(untilNul(string(text)), "-"))))
-	return 1
+	return th.Return(errorTable(th, errorText(strings.TrimPrefix(stdlib.CString(text), "-"))).Value())
 }
 
 // errorText returns what scripts see of an error.
@@ -166,58 +161,54 @@ func errorText(s string) string {
 	return code + " " + strings.Trim(text, "\r\n")
 }
 
-func statusReply(L *lua.LState) int {
-	text, ok := L.Get(1).(lua.LString)
-	if !ok || L.GetTop() != 1 {
-		L.Push(errorTable("ERR wrong number or type of arguments"))
-		return 1
+func statusReply(th *vm.Thread) int {
+	if th.Arg(1).Kind() != vm.KindString || th.Top() != 1 {
+		return th.Return(errorTable(th, "ERR wrong number or type of arguments").Value())
 	}
-	t := L.CreateTable(0, 1)
-	t.RawSetString("ok", text)
-	L.Push(t)
-	return 1
+	return th.Return(record(th, okField, th.Arg(1)).Value())
 }
 
-func (v *vm) setProto(L *lua.LState) int {
-	if L.GetTop() != 1 {
-		refuse("redis.setresp() requires one argument.")
+func (s *sandbox) setProto(th *vm.Thread) int {
+	if th.Top() != 1 {
+		refuse(th, "redis.setresp() requires one argument.")
 	}
-	f, _ := toNumber(L.Get(1))
+	f, _ := th.Arg(1).ToNumber()
 	if proto := int(f); proto != 2 && proto != 3 {
-		refuse("RESP version must be 2 or 3.")
+		refuse(th, "RESP version must be 2 or 3.")
 	}
-	v.run.proto = int(f)
+	s.proto = int(f)
 	return 0
 }
 
 // setReplication checks its argument, and has no effect: what a script writes is always replicated.
-func setReplication(L *lua.LState) int {
-	if L.GetTop() != 1 {
-		refuse("redis.set_repl() requires two arguments.")
+func setReplication(th *vm.Thread) int {
+	if th.Top() != 1 {
+		refuse(th, "redis.set_repl() requires two arguments.")
 	}
-	if f, _ := toNumber(L.Get(1)); int(f)&^3 != 0 {
-		refuse("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
+	if f, _ := th.Arg(1).ToNumber(); int(f)&^3 != 0 {
+		refuse(th, "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.")
 	}
 	return 0
 }
 
-func (v *vm) log(L *lua.LState) int {
-	if L.GetTop() < 2 {
-		refuse("redis.log() requires two arguments or more.")
+func (s *sandbox) log(th *vm.Thread) int {
+	if th.Top() < 2 {
+		refuse(th, "redis.log() requires two arguments or more.")
 	}
-	f, ok := toNumber(L.Get(1))
+	f, ok := th.Arg(1).ToNumber()
 	if !ok {
-		refuse("First argument must be a number (log level).")
+		refuse(th, "First argument must be a number (log level).")
 	}
 	if f < 0 || f >= 4 {
-		refuse("Invalid debug level.")
+		refuse(th, "Invalid debug level.")
 	}
-	var words []string
-	for i := 2; i <= L.GetTop(); i++ {
-		if s, ok := toString(L.Get(i)); ok {
-			words = append(words, s)
+	line := th.NewBuffer()
+	for i := 2; i <= th.Top(); i++ {
+		if word, ok := th.Arg(i).ToString(); ok {
+			line.Add(" ")
+			line.Add(word)
 		}
 	}
-	v.run.Log(int(f), strings.Join(words, " "))
+	s.Log(int(f), strings.TrimPrefix(line.Finish().String(), " "))
 	return 0
 }

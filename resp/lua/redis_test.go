@@ -148,7 +148,7 @@ func talk(t *testing.T, e *Engine, c net.Conn, redis string) {
 			c.Write([]byte("+OK\r\n"))
 			return
 		case "EVAL":
-			s, err := e.Compile(string(args[1]))
+			s, err := e.Compile(t.Context(), string(args[1]))
 			if err != nil {
 				reply = fmt.Appendf(nil, "-%s\r\n", err)
 				break

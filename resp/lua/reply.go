@@ -5,86 +5,81 @@ import (
 	"fmt"
 	"strconv"
 
-	lua "github.com/yuin/gopher-lua"
+	"github.com/dynaring/dynaring/resp/lua/number"
+	"github.com/dynaring/dynaring/resp/lua/vm"
 )
 
 // replyReader makes Lua's values of an encoded reply.
 type replyReader struct {
-	v *vm
-	b []byte
+	th *vm.Thread
+	b  []byte // what is left
 }
 
-// How many times more memory values take than their encoded reply, and keys of tables.
-const (
-	replyMemory    = 6
-	keyReplyMemory = 24
+// The fields of the tables that stand for replies.
+var (
+	okField  = vm.Constant("ok")
+	errField = vm.Constant("err")
 )
 
-func (v *vm) value(reply []byte) lua.LValue {
-	if len(reply) > 0 && (reply[0] == '%' || reply[0] == '~') {
-		v.grow(keyReplyMemory * len(reply))
-	} else if len(reply) > 0 && reply[0] != '$' {
-		v.grow(replyMemory * len(reply))
-	} else {
-		v.grow(len(reply))
-	}
-	r := replyReader{v, reply}
+// decodeReply returns the value of a command's reply.
+func decodeReply(th *vm.Thread, reply []byte) vm.Value {
+	r := replyReader{th, reply}
 	return r.next()
 }
 
 // malformed ends a script that has got a reply which is none. No text of a client causes that.
 func (r *replyReader) malformed() {
-	refuse(fmt.Sprintf("malformed reply: %.40q", r.b))
+	refuse(r.th, fmt.Sprintf("malformed reply: %.40q", r.b))
 }
 
-func (r *replyReader) line() string {
+func (r *replyReader) line() []byte {
 	line, rest, ok := bytes.Cut(r.b, []byte("\r\n"))
 	if !ok || len(line) == 0 {
 		r.malformed()
 	}
 	r.b = rest
-	return string(line)
+	return line
 }
 
-func (r *replyReader) next() lua.LValue {
+func (r *replyReader) next() vm.Value {
 	line := r.line()
 	kind, text := line[0], line[1:]
 	switch kind {
 	case '+':
-		return field("ok", lua.LString(text))
+		return record(r.th, okField, r.th.Bytes(text)).Value()
 	case '-':
-		t := errorTable(errorText(text))
-		t.RawSetString("ignore_error_stats_update", lua.LTrue)
-		return t
+		t := errorTable(r.th, errorText(string(text)))
+		r.th.SetField(t, "ignore_error_stats_update", vm.True)
+		return t.Value()
 	case '_':
-		return lua.LNil
+		return vm.Nil
 	case '#':
-		return lua.LBool(text == "t")
+		return vm.Bool(string(text) == "t")
 	case ',':
-		f, _ := parseNumber(text)
-		return field("double", lua.LNumber(f))
+		f, _ := number.Parse(string(text))
+		return r.field("double", vm.Number(f))
 	case '(':
-		return field("big_number", lua.LString(text))
+		return r.field("big_number", r.th.Bytes(text))
 	}
-	n, err := strconv.ParseInt(text, 10, 64)
+	n, err := strconv.ParseInt(string(text), 10, 64)
 	if err != nil {
 		r.malformed()
 	}
 	switch {
 	case kind == ':':
-		return lua.LNumber(n)
+		return vm.Number(float64(n))
 	case n < 0:
-		return lua.LFalse
+		return vm.False
 	case kind == '$':
-		return lua.LString(r.bytes(int(n)))
+		return r.th.Bytes(r.bytes(int(n)))
 	case kind == '=':
 		b := r.bytes(int(n))
 		if len(b) < len("txt:") {
 			r.malformed()
 		}
-		t := field("format", lua.LString(b[:3]))
-		t.RawSetString("string", lua.LString(b[4:]))
-		return field("verbatim_string", t)
+		t := record(r.th, r.th.String("format"), r.th.Bytes(b[:3]))
+		r.th.SetField(t, "string", r.th.Bytes(b[4:]))
+		return r.field("verbatim_string", t.Value())
 	}
 	return r.several(kind, int(n))
 }
@@ -98,30 +93,22 @@ func (r *replyReader) bytes(n int) []byte {
 	return b
 }
 
-func (r *replyReader) several(kind byte, n int) lua.LValue {
+func (r *replyReader) several(kind byte, n int) vm.Value {
 	if n > len(r.b) {
 		r.malformed()
 	}
 	switch kind {
 	case '*', '>':
-		t := r.v.L.CreateTable(min(n, maxArray), 0)
+		t := r.th.NewList(n)
+		r.th.Push(t.Value()) // so that its memory counts while it is filled
 		for i := 1; i <= n; i++ {
-			t.RawSet(lua.LNumber(i), r.next())
+			r.th.SetAt(t, i, r.next())
 		}
-		return t
+		return r.th.Pop()
 	case '~':
-		t := r.v.L.CreateTable(0, n)
-		for range n {
-			t.RawSet(r.next(), lua.LTrue)
-		}
-		return field("set", t)
+		return r.field("set", r.keyed(n, func() vm.Value { return vm.True }))
 	case '%':
-		t := r.v.L.CreateTable(0, n)
-		for range n {
-			key := r.next()
-			t.RawSet(key, r.next())
-		}
-		return field("map", t)
+		return r.field("map", r.keyed(n, r.next))
 	case '|': // attributes: scripts do not see them
 		for range 2 * n {
 			r.next()
@@ -129,12 +116,27 @@ func (r *replyReader) several(kind byte, n int) lua.LValue {
 		return r.next()
 	}
 	r.malformed()
-	return nil
+	return vm.Nil
 }
 
-func field(name string, value lua.LValue) *lua.LTable {
-	t := new(lua.LTable)
-	t.Metatable = lua.LNil
-	t.RawSetString(name, value)
+// keyed reads n keys, and gives each a value.
+func (r *replyReader) keyed(n int, value func() vm.Value) vm.Value {
+	t := r.th.NewTable(0, 0)
+	r.th.Push(t.Value())
+	for range n {
+		key := r.next()
+		r.th.Set(t, key, value())
+	}
+	return r.th.Pop()
+}
+
+func (r *replyReader) field(name string, value vm.Value) vm.Value {
+	return record(r.th, r.th.String(name), value).Value()
+}
+
+// record returns a table with one field.
+func record(th *vm.Thread, name, value vm.Value) *vm.Table {
+	t := th.NewTable(0, 1)
+	th.Set(t, name, value)
 	return t
 }

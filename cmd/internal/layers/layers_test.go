@@ -35,16 +35,18 @@ var lines = [][]string{
 	{"replica/wire"},
 	{"replica/cache", "replica/overlay", "replica/peer", "replica/rank", "replica/recent", "replica/tree", "ring/gossip"},
 	{"ring", "ring/seat", "ring/wall", "storage", "ring/gossip/memnet", "resp/lua", "resp/shelf", "coordinator/command/stream"},
-	{"resp/track"},
+	{"resp/track", "resp/lua/stdlib"},
+	{"resp/lua/compiler"},
+	{"resp/lua/syntax", "resp/lua/vm"},
 	{"storage/version", "storage/storagetest", "resp/fidelity", "coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb"},
-	{"storage/seal", "storage/codec", "storage/place", "replica/panics"},
+	{"resp/lua/number", "storage/seal", "storage/codec", "storage/place", "replica/panics"},
 }
 
 // outside are packages that see dynaring only as its users do.
 var outside = []string{"cmd/internal/blackbox", "cmd/internal/bench", "cmd/internal/layers", "cmd/internal/netlab", "cmd/internal/replay", "resp/fidelity"}
 
 // pure packages do no I/O and start no goroutine.
-var pure = []string{"storage/codec", "storage/place", "storage/version", "ring", "ring/seat", "ring/wall", "coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb", "coordinator/command/stream", "coordinator/alone", "coordinator/lend", "coordinator/line", "resp/shelf"}
+var pure = []string{"resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "storage/codec", "storage/place", "storage/version", "ring", "ring/seat", "ring/wall", "coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb", "coordinator/command/stream", "coordinator/alone", "coordinator/lend", "coordinator/line", "resp/shelf"}
 
 // impure are the standard packages whose import gives a pure package away.
 var impure = []string{"os", "net", "syscall", "log", "os/exec", "net/http", "io/ioutil", "context"}

@@ -44,7 +44,6 @@ return 1
   return 1
 #!lua name=a
   return foo
---~ the parser does not say what it expected
 #!lua name=a
   x =
 #!lua name=a

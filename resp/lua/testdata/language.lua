@@ -57,7 +57,6 @@ return 7 % 3 .. ' ' .. -7 % 3 .. ' ' .. 7 % -3 .. ' ' .. -7 % -3 .. ' ' .. 5.5 %
 local a, b = -7, 3 return a % b .. ' ' .. a / b .. ' ' .. 2 ^ 10 .. ' ' .. 2 ^ -1 .. ' ' .. -2 ^ 2
 return 1 / 0 .. ' ' .. -1 / 0 .. ' ' .. 2 ^ 53
 local z = 0 return z / z .. ''
---~ math.Mod is exact, Lua 5.1 calculates a - floor(a/b)*b
 local a = 5 return a % (1 / 0) .. ' ' .. -a % (1 / 0)
 return 'a' .. 1 .. 2 .. 0.5
 return 1 .. ''
@@ -93,7 +92,6 @@ local t = {} t[1.5] = 'a' t[-1] = 'b' t[0] = 'c' t[2^40] = 'd' t[true] = 'e' ret
 local t = {} t['1'] = 'string' t[1] = 'number' return {t[1], t['1']}
 local t = {} for i = 1, 300000 do t[i] = i end return {#t, t[300000], t[262144], t[262145]}
 local t = {} for i = 1, 300000 do t[i] = i end for i = 300000, 11, -1 do t[i] = nil end return #t
---~ the length of a table with gaps may be any index before a gap
 local t = {} t[5000000] = 1 t[100000] = 2 return {t[5000000], t[100000], #t}
 local t = {1, 2, 3, 4} t[#t] = nil t[#t] = nil return {#t, t[#t]}
 local t = {1, 2, 3, a = 1, b = 2} for k in pairs(t) do t[k] = nil end return {next(t) == nil, #t}
@@ -103,25 +101,15 @@ return {#{1, nil, 3}, #{1, 2, nil}, #{nil}, #{nil, 2}, #{n = 1}}
 do local x = 1 end return x
 return 'abc
 return [[abc
---~ the parser does not say where
 break
---~ the parser does not say what it expected
 local x <const> = 1 return x
---~ the parser does not say what it expected
 goto = 1
---~ the parser does not say what it expected
 return 1 +
---~ the parser does not say what it expected
 return )
---~ the parser does not say what it expected
 if true then return 1
---~ the parser does not say what it expected
 local = 5
---~ the parser does not say what it expected
 x = = 2
---~ the parser does not say what it expected
 for i = 1 do end
---~ the parser does not say what it expected
 return 5 5
 return 'a' .. ('x'):gsub('x', 'y')
 local function f() return 1, 2 end return {'a' .. f(), #{f()}, f() .. f()}

@@ -5,7 +5,6 @@ return table.concat({1, 2}, {})
 return table.concat('x')
 return table.concat({1, 2}, ',', 1, 5)
 local t = {1, 2, 3} table.insert(t, 4) table.insert(t, 1, 0) table.insert(t, 3, 'x') return t
---~ the length of a table with gaps may be any index before a gap
 local t = {1, 2, 3} table.insert(t, 10, 'x') return {#t, t[10]}
 local t = {1, 2, 3} table.insert(t, 0, 'x') return {t[0], t[1], t[2], t[3], t[4]}
 local t = {1, 2, 3} table.insert(t, -1, 'x') return {t[-1], t[0], t[1], t[2], t[3], t[4]}
@@ -42,7 +41,6 @@ local t = {} for i = 1, 7000 do t[i] = i end return select('#', unpack(t))
 local t = {} for i = 1, 9000 do t[i] = i end return select('#', unpack(t))
 local t = {} for i = 1, 7900 do t[i] = i end return select('#', unpack(t))
 return {next({}), next({5}), next({a = 1})}
---~ a key that was never there cannot be told from one that has gone
 return next({}, 'x')
 return {next({1, 2}, 1)}
 return {next({1, 2}, 2)}
