@@ -96,8 +96,12 @@ func (a *Admin) configSet(c *resp.Caller, args [][]byte) any {
 	if slices.ContainsFunc(list, opensTLSPort) {
 		return errConfigSet("tls-port", fault(noClientTLS))
 	}
+	password := a.config.named("requirepass")
 	if err := a.Set(list); err != nil {
 		return err
+	}
+	if a.config.named("requirepass") != password {
+		a.opts.Logger.Warn("CONFIG SET requirepass has changed the password of this node alone: every other node serves the same keys under its own", "client", c.Addr)
 	}
 	c.Server.SettingsChanged()
 	c.Server.SlowLog.Shrink(a.config.now.Load().SlowMost)

@@ -125,9 +125,13 @@ func (c *config) acts(p *parameter) bool {
 func (c *config) logIgnored(log *slog.Logger, params []*parameter) {
 	var inert []string
 	for _, p := range params {
-		if text := c.warning(p); text != "" {
+		switch text := c.warning(p); {
+		case text != "":
 			log.Warn(text)
-		} else if !c.acts(p) {
+		case p.name == "appendonly" || p.name == "appendfsync": // in a redis.conf they have had an effect
+			log.Info("writes are always logged to disk, and the start of the node decides when they are synced: by --durability, or by redis.conf",
+				"parameter", p.name, "every write is synced", c.syncsEveryWrite)
+		case !c.acts(p):
 			inert = append(inert, p.name)
 		}
 	}

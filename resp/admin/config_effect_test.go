@@ -136,3 +136,16 @@ func TestSaveSaysThatItIsNoBackup(t *testing.T) {
 		t.Errorf("the log says:\n%s", log)
 	}
 }
+
+// A password protects the keys only once every node has it.
+func TestPasswordOfOneNode(t *testing.T) {
+	t.Parallel()
+	a, log := logged(t, Options{})
+	caller := &resp.Caller{Server: serve(t, resp.PlainView, Options{}).server}
+	if reply := a.configSet(caller, bytes.Fields([]byte("CONFIG SET requirepass hunter2"))); reply != resp.OK {
+		t.Fatal(reply)
+	}
+	if got := log.String(); !strings.Contains(got, "this node alone") || strings.Contains(got, "hunter2") {
+		t.Errorf("the log says:\n%s", got)
+	}
+}

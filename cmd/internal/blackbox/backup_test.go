@@ -167,7 +167,7 @@ func TestCopyKeysFailsLoudly(t *testing.T) {
 	wantFailure(t, "of one node's slots", tools.copyKeys("redis://"+n1.clusterAddr(), small.url()), "only a part")
 
 	n1.do("SET", "large", strings.Repeat("x", 2<<20))
-	wantFailure(t, "with a value that is too large", tools.copyKeys(n1.url(), small.url()), "INCOMPLETE")
+	wantFailure(t, "with a value that is too large", tools.copyKeys(n1.url(), small.url()), "INCOMPLETE", "b'large' of database 0 is NOT copied")
 	n1.do("DEL", "large")
 	if err := n1.database(5).Set(t.Context(), "k", "v", 0).Err(); err != nil {
 		t.Fatal(err)
