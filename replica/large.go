@@ -122,12 +122,9 @@ func storedField(row, value []byte, damaged error) (version.Field, error) {
 
 // giveNear returns a head with fields of a part with a Count, as they are in the group.
 func (g *group) giveNear(row cache.Key, slot uint16, head *version.Cell, part version.Part) (*version.Cell, error) {
-	found, err := near(g.scan, row.Row, head.Rows, part)
+	found, err := window(g.scan, row.Row, head, part, g.now)
 	if err != nil {
 		return nil, err
-	}
-	if v, _ := head.With(found).View(g.now); v.Given().Len() == 0 {
-		return g.join(row, head) // all of them are hidden
 	}
 	return head.With(found), nil
 }

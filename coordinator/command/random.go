@@ -129,15 +129,25 @@ func parseScanOf(c *Call) (err error) {
 	return err
 }
 
-// around has the command look at a few elements beside a random one, for each of the n that it
-// answers: their order has nothing to do with their names. If it wants many, it looks at all.
+// around has the command choose its n elements from a window of neighbours that begins at a random place. Their order has nothing
+// to do with their names. The window has several elements for each that is chosen, as the places are not evenly spread.
 func (c *Call) around(n int64) {
-	if n = max(n, -n, 1); n <= maxAround {
-		c.from, c.count = rand.Uint64(), int(n)*aroundEach
+	if n = max(n, -n, 1); n <= maxParts { // else it is all of the collection, or too long a reply
+		c.from, c.count = rand.Uint64(), int(max(min(n*wideWindow, wideWindowMax), n*narrowWindow))
 	}
 }
 
+// A window has wideWindow elements for each that is chosen, up to wideWindowMax in all, and never fewer than narrowWindow for each.
 const (
-	maxAround  = 64
-	aroundEach = 16
+	wideWindow    = 16
+	wideWindowMax = 1024
+	narrowWindow  = 4
 )
+
+// needsShown returns how many elements of its window a command needs to be shown: with too few it would answer fewer than it should.
+func (c *Call) needsShown() int {
+	if c.by < 0 { // each may come more than once
+		return 1
+	}
+	return int(c.by)
+}

@@ -1,0 +1,228 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// effort is the counted work of all nodes of a cluster, by the kinds below.
+type effort [effortKinds]uint64
+
+const (
+	rowsRead = iota
+	bytesRead
+	bytesSent
+	allocations
+	bytesAllocated
+	effortKinds
+)
+
+var effortNames = [effortKinds]string{"rows read", "bytes read", "bytes between nodes", "allocations", "bytes allocated"}
+
+// meteredCluster is three nodes with stores in memory, whose work is counted. It lives in a synctest bubble. Allocations are
+// those of the process, so a test that counts them must not be parallel.
+type meteredCluster struct {
+	*rig
+	t      *testing.T
+	table  *command.Table
+	worlds map[*node]*command.World
+	sent   atomic.Uint64
+
+	lastRelease atomic.Bool // commands are told that a member is of the last release
+}
+
+// meteredCache is the size of each node's cache of cells.
+const meteredCache = 32 << 20
+
+// meteredPeers counts the bytes of requests and replies.
+type meteredPeers struct {
+	direct
+	sent *atomic.Uint64
+}
+
+func (m meteredPeers) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
+	m.sent.Add(uint64(len(body)))
+	m.direct.Call(to, class, kind, body, deadline, func(r peer.Reply) {
+		m.sent.Add(uint64(len(r.Body)))
+		done(r)
+	})
+}
+
+// releaseGate says that all members speak the newest version, unless last is set.
+type releaseGate struct {
+	command.Gate
+	last *atomic.Bool
+}
+
+func (g releaseGate) Upgraded(v peer.Version) bool { return v < peer.Newest || !g.last.Load() }
+
+func newMeteredCluster(t *testing.T) *meteredCluster {
+	table, err := command.NewTable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r := &rig{t: t, nodes: map[string]*node{}, clock: version.NewClock(nil), names: []string{"n1", "n2", "n3"}}
+	c := &meteredCluster{rig: r, t: t, table: table, worlds: map[*node]*command.World{}}
+	for _, name := range r.names {
+		store, err := storage.Open(storage.Options{Dir: "data", FS: vfs.NewMem(), Durability: storage.Interval})
+		if err != nil {
+			t.Fatal(err)
+		}
+		n := &node{rig: r, name: name, store: store, view: View{Ring: settledRing(t, 3, r.names...)}}
+		n.replica = replica.New(replica.Options{Store: store, Clock: r.clock, CacheBytes: meteredCache})
+		n.Coordinator = New(Options{Self: name}, n.replica, meteredPeers{direct{r.nodes, name}, &c.sent}, n)
+		r.nodes[name], c.worlds[n] = n, r.world(n, table)
+		c.worlds[n].MaxValue = func() int { return 64 << 20 }
+		c.worlds[n].Gate = releaseGate{c.worlds[n].Gate, &c.lastRelease}
+		n.SetExecutor(NewRunner(n.Coordinator, c.worlds[n]).Execute)
+	}
+	ctx, stop := context.WithCancel(context.Background())
+	for _, n := range r.nodes {
+		r.done.Go(func() { _ = n.store.Run(ctx) })
+		r.done.Go(func() { _ = n.replica.Run(ctx) })
+		r.done.Go(func() { _ = n.Run(ctx) })
+	}
+	t.Cleanup(func() {
+		stop()
+		r.done.Wait()
+		for _, n := range r.nodes {
+			if err := n.store.Close(); err != nil {
+				t.Error(err)
+			}
+		}
+	})
+	return c
+}
+
+// measure returns the work that do causes on all nodes, including replication after its reply.
+func (c *meteredCluster) measure(do func()) (spent effort) {
+	var before, after runtime.MemStats
+	synctest.Wait()
+	rows, bytes := c.read()
+	sent := c.sent.Load()
+	runtime.ReadMemStats(&before)
+	do()
+	synctest.Wait()
+	runtime.ReadMemStats(&after)
+	spent[rowsRead], spent[bytesRead] = c.read()
+	spent[rowsRead] -= rows
+	spent[bytesRead] -= bytes
+	spent[bytesSent] = c.sent.Load() - sent
+	spent[allocations], spent[bytesAllocated] = after.Mallocs-before.Mallocs, after.TotalAlloc-before.TotalAlloc
+	return spent
+}
+
+func (c *meteredCluster) read() (rows, bytes uint64) {
+	for _, n := range c.nodes {
+		m := n.store.Metrics()
+		rows, bytes = rows+m.RowsRead, bytes+m.BytesRead
+	}
+	return rows, bytes
+}
+
+func argsOf(text string) (args [][]byte) {
+	for word := range strings.FieldsSeq(text) {
+		args = append(args, []byte(word))
+	}
+	return args
+}
+
+// do runs a command through a node as a client's connection would, and fails the test if the reply is an error.
+func (c *meteredCluster) do(n *node, text string) command.Reply {
+	c.t.Helper()
+	return c.must(c.try(n, argsOf(text), false))
+}
+
+func (c *meteredCluster) must(reply command.Reply, err error) command.Reply {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	return reply
+}
+
+// try runs a command by itself or, with inMulti, as a transaction. A blocking command does not wait.
+func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply command.Reply, err error) {
+	p := &Pipeline{Quorums: n.Coordinator, World: c.worlds[n], Proto: command.RESP2}
+	cmd, words := c.table.Find(args), command.Words{Args: args}
+	if cmd == nil {
+		return reply, fmt.Errorf("%.40q is no command on keys", args)
+	}
+	if cmd.Waits() && cmd.Of != version.Stream {
+		wait, err := p.World.Wait(cmd, words)
+		if err != nil {
+			return reply, err
+		}
+		words = wait.Tries(line.Ticket{})[0].Words
+	}
+	if cmd.IsSeveral() && !(inMulti && cmd.InOneSlot(words.Args)) {
+		reply, err = p.Several(context.Background(), cmd, words)
+	} else if _, err = p.Add(cmd, words, time.Now().UnixMilli()); err == nil {
+		p.Together = inMulti
+		p.Run(context.Background())
+		call := command.Whole(p.Calls)
+		reply, err = call.Reply, call.Err
+	}
+	if err == nil {
+		reply, err = reply.Decoded()
+	}
+	if f := reply.Fault(); err == nil && f != "" {
+		err = f
+	}
+	if err != nil {
+		return reply, fmt.Errorf("%.40q: %w", args[:min(len(args), 8)], err)
+	}
+	return reply, nil
+}
+
+// flat returns the words of a reply, however it is nested.
+func flat(r command.Reply) (words []string) {
+	switch {
+	case len(r.List()) > 0:
+		for _, part := range r.List() {
+			words = append(words, flat(part)...)
+		}
+	case len(r.Bytes()) > 0:
+		words = []string{string(r.Bytes())}
+	case strings.HasPrefix(string(r.Append(nil, command.RESP2)), ":"):
+		words = []string{fmt.Sprint(r.Int())}
+	}
+	return words
+}
+
+func (c *meteredCluster) expect(n *node, inMulti bool, text string, want []string) {
+	c.t.Helper()
+	if got := flat(c.must(c.try(n, argsOf(text), inMulti))); !slices.Equal(got, want) {
+		c.t.Fatalf("%.80s through %s, in MULTI: %t:\n%.40q, want\n%.40q", text, n.name, inMulti, got, want)
+	}
+}
+
+// members returns the words of members from one number up to another, each behind its number if it is scored.
+func members(from, to int, scored bool) string {
+	var b strings.Builder
+	for i := from; i < to; i++ {
+		if scored {
+			fmt.Fprint(&b, " ", i)
+		}
+		b.WriteString(" " + costMember(i))
+	}
+	return b.String()
+}
+
+func costMember(i int) string { return fmt.Sprintf("member:%073d", i) }
