@@ -102,6 +102,8 @@ type grammar struct {
 	most   []*command.Info // all, but without commands of subscribers
 	theme  []*command.Info // of the present script; nil: all
 	queues bool            // the present script has begun a transaction
+	// values may choose the value of an argument; optional.
+	values func(*command.Argument) (string, bool)
 }
 
 func newGrammar(s *resp.Server) *grammar {
@@ -271,6 +273,11 @@ func (g *grammar) of(words []string) string { return words[g.IntN(len(words))] }
 // value returns a random value of an argument. It depends on the argument's name, which tells
 // more than its type.
 func (g *grammar) value(r *command.Info, a *command.Argument) string {
+	if g.values != nil {
+		if v, ok := g.values(a); ok {
+			return v
+		}
+	}
 	switch {
 	case a.Type == "key":
 		return g.key(r)
