@@ -172,6 +172,8 @@ func (c *Cluster) run(n *Node) error {
 	cfg, deps := c.config(n), node.Deps{
 		Now: n.now, Speaks: n.speaks, MinTableBytes: least, FS: n.Disk.FS(), Listen: host.Listen, Dial: host.Dial,
 		Gossip: func(addr string) (memberlist.Transport, error) { return host.Gossip(addr) },
+
+		CrashOnPanic: true,
 	}
 	made, err := node.NewWith(context.Background(), cfg, deps, log)
 	if err != nil {
