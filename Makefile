@@ -5,6 +5,7 @@ SHELL := /bin/bash
 
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 FUZZTIME ?= 10s
+SESSIONTIME ?= 5m
 ROUNDS ?= 5
 FILL ?= 1000000
 PASSED ?= 10000000
@@ -22,7 +23,7 @@ export RAPID_SEED ?= 1
 # All that `make test` builds, and the tests in turn, is built alike, so that each package is
 # compiled once: without its folder's name, so that the build cache serves every checkout, and
 # without what only debuggers need.
-checks layers lint units sim blackbox: export GOFLAGS := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+checks layers lint units smoke test-faults sim blackbox: export GOFLAGS := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 .PHONY: help
 help: ## List the targets
@@ -37,7 +38,12 @@ run: build ## Run a cluster of three nodes on ports 7001, 7002 and 7003
 	bin/dynaring local --nodes 3
 
 .PHONY: test
-test: checks units blackbox ## What every change must pass, the quickest checks first: ten minutes at most
+test: checks units smoke ## For every commit: lint, unit tests, some simulations, a short run with real processes; five minutes
+
+.PHONY: test-faults
+test-faults: deps ## The other simulations and tests with real processes: faults, upgrades, load; ten minutes. CI runs it too
+	$(ROOMY) $(SHORT) -timeout 20m -skip '$(SMOKE_SIM)' ./cmd/internal/sim
+	cd cmd/internal/blackbox && $(SHORT) -count=1 -timeout 40m -skip '$(SMOKE_BLACKBOX)'
 
 .PHONY: test-long
 test-long: deps race ## What takes longer, and everything under -race: before a change to replication is done
@@ -71,18 +77,26 @@ SHORT := RAPID_CHECKS=500 go test -short -vet=off
 # Compilers and tests make much garbage and keep little: to collect it less often saves time.
 ROOMY := GOGC=400 GOMEMLIMIT=2GiB
 # Packages start in the order in which they are first named: one of these must not be left alone at the end.
-LONGEST := ./cmd/internal/sim ./cmd/internal/node ./coordinator
+LONGEST := ./cmd/internal/node ./coordinator ./replica
+# What `make test` runs of the two slow packages. test-faults skips exactly these, so a new test cannot be left out.
+SMOKE_SIM := ^TestMutationsApply$$|^TestScenario$$/^(figure3|crash|partition|sloppy|join|wipe|transactions|queues)$$
+SMOKE_BLACKBOX := ^Test(RedisCLI|ClientLibraries|GoRedis|Transactions|WaitingClients|OneOfThreeKilled|DataSurvives|Local|FailuresAreShown|RunbookIsComplete)$$
 
 .PHONY: units
-units: ## Every package by itself, and beside them whole clusters in one process, with faults
-	$(ROOMY) $(SHORT) -timeout 20m $(LONGEST) $$(go list ./... | grep -v -e /layers$$ -e /blackbox$$)
+units: ## Every package by itself
+	$(ROOMY) $(SHORT) -timeout 20m $(LONGEST) $$(go list ./... | grep -v -e /layers$$ -e /sim$$ -e /blackbox$$)
+
+.PHONY: smoke
+smoke: deps ## Some simulations, and a short run with real processes and clients
+	$(ROOMY) $(SHORT) -run '$(SMOKE_SIM)' ./cmd/internal/sim
+	cd cmd/internal/blackbox && $(SHORT) -count=1 -run '$(SMOKE_BLACKBOX)'
 
 .PHONY: sim
-sim: ## The whole clusters in one process alone
+sim: ## All simulations: whole clusters in one process, with faults
 	$(ROOMY) $(SHORT) -timeout 20m ./cmd/internal/sim
 
 .PHONY: blackbox
-blackbox: deps ## Real processes and clients
+blackbox: deps ## All tests with real processes and clients
 	cd cmd/internal/blackbox && $(SHORT) -count=1 -timeout 40m # from its folder it tells what is done
 
 .PHONY: race
@@ -108,7 +122,8 @@ mutants: ## Break the code in known ways, one after the other, and see that a te
 	go test -count=1 -timeout 2h -v -run '^TestMutants$$' ./cmd/internal/sim -sim.mutants $(or $(MUTANTS),all)
 
 .PHONY: fuzz
-fuzz: ## Every fuzz target for FUZZTIME (10s)
+fuzz: ## Random sessions for SESSIONTIME (5m), against three nodes and redis-server; then every fuzz target for FUZZTIME (10s)
+	go test -vet=off -count=1 -timeout 0 -run '^Test(SessionsLikeRedis|NoSessionEndsANode)$$' ./cmd/internal/node -like.for $(SESSIONTIME)
 	@for pkg in $$(go list ./...); do \
 	  for target in $$(go test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
 	    echo "$$pkg $$target"; \
