@@ -15,7 +15,7 @@ const errNotOneKey = command.Fault("ERR the node that runs this command does not
 const maxTogetherReply = 64 << 20
 
 // ErrLargeReply answers the reads beyond that.
-const ErrLargeReply = command.Fault("ERR the replies of this transaction are too large to be sent together: read the value outside of it")
+const ErrLargeReply = command.Fault("ERR the replies of this transaction are larger than the limit of 64 MiB: read the value outside of it")
 
 // Runner runs commands that other nodes pass on. Its methods may be called from any
 // goroutine.

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -38,8 +39,10 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 		return string(command.ErrOverflow), true
 	case errors.Is(err, version.ErrTooManySiblings):
 		return "ERR " + err.Error(), true
-	case errors.Is(err, storage.ErrDiskFull):
+	case errors.Is(err, storage.ErrDiskFull), errors.Is(err, storage.ErrBatchTooLarge):
 		return "ERR nothing was stored: " + err.Error(), true
+	case errors.Is(err, peer.ErrTooLarge):
+		return "ERR " + peer.ErrTooLarge.Error(), true
 	case storage.IsDamagedRow(err):
 		return "ERR this node's copy of the key is damaged, and is replaced as soon as enough of the other owners answer: nothing was stored, try again", true
 	case errors.Is(err, replica.ErrClosed), errors.Is(err, storage.ErrClosed):

@@ -186,7 +186,7 @@ func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 func (s *Store) admit(b *Batch) error {
 	switch {
 	case b.large:
-		return fmt.Errorf("%w: more than %s", ErrBatchTooLarge, formatBytes(MaxBatchBytes))
+		return fmt.Errorf("%w: what it stores is larger than the limit of %s", ErrBatchTooLarge, formatBytes(MaxBatchBytes))
 	case s.fault.err() != nil:
 		return s.fault.err()
 	}

@@ -27,7 +27,7 @@ var (
 	// files in it. It comes wrapped together with ErrFailed.
 	ErrGone = errors.New("the data directory is gone")
 	// ErrBatchTooLarge: a batch beyond MaxBatchBytes.
-	ErrBatchTooLarge = errors.New("batch too large")
+	ErrBatchTooLarge = errors.New("the write is too large")
 )
 
 // DiskFullError refuses a write because free space is below the reserve. It is

@@ -79,7 +79,7 @@ func (s *settings) register(fs *flag.FlagSet) {
 
 	fs.Var((*period)(&c.Timeout), "timeout", "`TIME` bound of one request, as in 500ms or 2s")
 	fs.Var((*number)(&c.MaxClients), "max-clients", "`NUMBER` client connections")
-	fs.Var((*size)(&c.MaxValue), "max-value", "`SIZE` a value")
+	fs.Var((*size)(&c.MaxValue), "max-value", "`SIZE` a value, field or member")
 	fs.Var((*size)(&c.MaxKey), "max-key", "`SIZE` a key")
 	fs.Var((*number)(&c.MaxSiblings), "max-siblings", "`NUMBER` versions that a write may leave in a key")
 	fs.Var((*number)(&c.Databases), "databases", "`NUMBER` databases that clients can SELECT, from 0 on; the same on\nall nodes. Cluster-aware clients have database 0 only")

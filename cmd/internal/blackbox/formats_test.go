@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/dynaring/dynaring/storage"
 )
 
 // The data directories in testdata/directories were written by the programs of these commits, and
@@ -25,6 +23,9 @@ var olderFormats = []struct {
 	{"format3", beforeLists, hasHashes},
 	{"format3-lists", "cdbb27bd1204aa90894540d24f63981c2cf4f05a", hasLists},
 }
+
+// newestFormat is the format that this program writes.
+const newestFormat = 4
 
 // features is what a release can store. Each includes those before it.
 type features int
@@ -217,7 +218,7 @@ func TestDirectoriesOfOlderFormats(t *testing.T) {
 
 func (s *server) hasNewestFormat() error {
 	text, err := os.ReadFile(filepath.Join(s.dataDir(), "DYNARING"))
-	if err == nil && !strings.HasSuffix(string(text), fmt.Sprintf("format %d\n", storage.Format)) {
+	if err == nil && !strings.HasSuffix(string(text), fmt.Sprintf("format %d\n", newestFormat)) {
 		err = fmt.Errorf("%q", text)
 	}
 	return err
@@ -238,7 +239,7 @@ func TestEarlierReleasesRefuseTheFormat(t *testing.T) {
 	for _, program := range []string{previousBinary(t), binaryOf(t, beforeLists)} {
 		s.program = program
 		s.start()
-		wantEnd(t, s, 1, fmt.Sprintf("it is in format %d and this program reads format 3", storage.Format))
+		wantEnd(t, s, 1, fmt.Sprintf("it is in format %d and this program reads format 3", newestFormat))
 	}
 	serve()
 	s.wantStored(hasLists)

@@ -155,10 +155,7 @@ members of a set come in another order. **partly**: what is missing or differs i
 **not yet**: it answers as an unknown command does, for the reason that is given.
 
 A command on several keys takes effect as a whole, whichever hash slots they are in
-([with limits](transactions.md#limits)). A value has at most `+"`--max-value`"+` bytes, 64 MiB unless set otherwise: beyond
-it, up to the 512 MiB of Redis, is an error that says so; so is a reply to MGET
-beyond 512 MiB. A list, hash, set or sorted set may have 512 MiB as a whole, and the name of a field, or a member,
-as many bytes as a key: `+"`--max-key`"+`, 64 KiB.
+([with limits](transactions.md#limits)). [limits.md](limits.md) compares all limits with Redis's.
 
 `, resp.RedisVersion)
 	lines := map[string][]string{} // by group
