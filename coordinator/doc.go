@@ -37,6 +37,7 @@
 //	scan.go     pages of the keyspace from any node; count.go counts its keys, sweep.go
 //	            finds every cell that has a live copy
 //	ends.go     notices when keys expire, for those who want to be told
+//	feed.go     what reads and writes tell the change feed, for clients that cache keys
 //	flow.go     how much of this node's work another one may have at a time;
 //	            patience.go how long a request may take, and which node is to blame
 //	tally.go    the quorum itself: pure; joint.go while a slot changes owners

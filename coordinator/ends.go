@@ -111,7 +111,7 @@ func (e *ends) shorten() {
 }
 
 // take returns the keys that have ended by now, and whether the store has to be searched for others.
-func (e *ends) take(now int64) (keys []wire.Key, scan bool) {
+func (e *ends) take(now int64) (expired []wire.Change, scan bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	for len(e.soon) > 0 && e.soon[0].at <= now {
@@ -120,7 +120,8 @@ func (e *ends) take(now int64) (keys []wire.Key, scan bool) {
 			continue // it was written again
 		}
 		delete(e.of, x.key)
-		keys = append(keys, wire.Key{Slot: uint16(x.key[0])<<8 | uint16(x.key[1]), DB: x.key[2], Key: []byte(x.key[3:])})
+		key := wire.Key{Slot: uint16(x.key[0])<<8 | uint16(x.key[1]), DB: x.key[2], Key: []byte(x.key[3:])}
+		expired = append(expired, wire.Change{Key: key, To: uint64(x.at), Source: wire.Expiry})
 	}
 	if soon := endMargin.Milliseconds(); e.left <= now+soon && e.last <= now-soon {
 		e.left, e.scan = version.Forever, true
@@ -128,7 +129,7 @@ func (e *ends) take(now int64) (keys []wire.Key, scan bool) {
 	if scan, e.scan = e.scan, false; scan {
 		e.last = now
 	}
-	return keys, scan
+	return expired, scan
 }
 
 // WatchEnds has this node notice when its keys expire, or no longer.
@@ -152,9 +153,9 @@ func (c *Coordinator) tellEnds(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		keys, scan := c.ends.take(c.opts.Now().UnixMilli())
-		if len(keys) > 0 {
-			c.tellExpired(keys)
+		expired, scan := c.ends.take(c.opts.Now().UnixMilli())
+		if len(expired) > 0 {
+			c.tellExpired(expired)
 		}
 		if scan {
 			if err := c.findEnds(ctx); err != nil && ctx.Err() == nil {
@@ -166,15 +167,15 @@ func (c *Coordinator) tellEnds(ctx context.Context) {
 
 // tellExpired tells those who follow this node of keys that have expired. Each owner does so for clients that cache them, as it
 // is the owner's clock that decides what is read there. Of the event only the key's leader tells.
-func (c *Coordinator) tellExpired(keys []wire.Key) {
-	var n wire.News
-	for _, k := range keys {
-		n.Changes = append(n.Changes, wire.Change{Key: k})
+func (c *Coordinator) tellExpired(expired []wire.Change) {
+	n := wire.News{Changes: expired}
+	for i := range expired {
+		k := expired[i].Key
 		if node, err := c.Route(k.Slot, RMW); err == nil && node == "" {
 			n.Events = append(n.Events, wire.Event{Class: command.EventExpired, Name: "expired", Key: k})
 		}
 	}
-	c.opts.Report(&n)
+	c.opts.Feed.Report(&n)
 }
 
 // findEnds finds the keys in the store that expire.

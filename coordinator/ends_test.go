@@ -31,8 +31,9 @@ func TestEnds(t *testing.T) {
 					}
 				}
 			}
-			for _, k := range keys {
-				if at := stored[string(k.Key)]; at > now || at == 0 || k.Slot != 7 || k.DB != 3 {
+			for _, c := range keys {
+				k := c.Key
+				if at := stored[string(k.Key)]; at > now || at == 0 || c.To != uint64(at) || k.Slot != 7 || k.DB != 3 {
 					t.Fatalf("%+v is told at %d, and ends at %d", k, now, at)
 				}
 				delete(stored, string(k.Key))
@@ -84,7 +85,7 @@ func TestLateEnds(t *testing.T) {
 	keys, _ := e.take(now + 200)
 	var told []string
 	for _, k := range keys {
-		told = append(told, string(k.Key))
+		told = append(told, string(k.Key.Key))
 	}
 	if want := []string{"just over", "ends soon"}; !slices.Equal(told, want) {
 		t.Errorf("%q are told, not %q", told, want)

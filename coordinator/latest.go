@@ -86,7 +86,7 @@ func (c *Coordinator) renew(ctx context.Context, writes []Write, outdone []outdo
 			op.time = times[w.Update.Key.Slot]
 		}
 		again[i] = Write{W: w.W, Together: w.Together, Bytes: w.Bytes, Update: replica.Update{
-			Key: w.Update.Key, Operation: op, Bytes: w.Update.Bytes, Frees: true, Part: o.part,
+			Key: w.Update.Key, Operation: op, Bytes: w.Update.Bytes, Frees: true, Part: o.part, By: w.Update.By,
 		}}
 	}
 	c.Write(ctx, again)

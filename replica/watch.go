@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"iter"
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -80,22 +81,65 @@ func (g *group) report(works []work) (heard <-chan struct{}) {
 		return nil
 	}
 	var n wire.News
-	for i := range g.pending {
-		p := &g.pending[i]
-		if !p.isKey() || p.cell == nil {
-			continue
+	own := map[*pending]bool{}
+	for u := range updates(works) {
+		if u.Delta != nil {
+			_, p := g.seek(u.row)
+			own[p] = true
 		}
-		if key, ok := keyOfRow(p.key.Row); ok {
-			n.Changes = append(n.Changes, wire.Change{Key: key, By: p.by, End: p.cell.End()})
+		if u.By != wire.Wiped { // FLUSHALL causes no events
+			n.Events = append(n.Events, u.Events...)
 		}
 	}
-	for i := range works {
-		works[i].events(&n)
+	for i := range g.pending {
+		if change, ok := g.pending[i].change(own[&g.pending[i]]); ok {
+			n.Changes = append(n.Changes, change)
+		}
 	}
 	if len(n.Changes) == 0 {
 		return nil
 	}
-	return (*fn)(&n)
+	heard = (*fn)(&n)
+	for u := range updates(works) {
+		u.Heard = heard
+	}
+	return heard
+}
+
+// change returns the report of a pending row; ok is false if there is none. own says that this replica has made a write to it.
+func (p *pending) change(own bool) (c wire.Change, ok bool) {
+	if !p.isKey() || p.cell == nil {
+		return c, false
+	}
+	c = wire.Change{By: p.by, End: p.cell.End(), From: p.stored.Digest(), To: p.cell.Digest()}
+	switch {
+	case p.owner != nil:
+		c.Source = wire.Hint
+	case own:
+		c.Source = wire.Origin
+	}
+	c.Key, ok = keyOfRow(p.key.Row)
+	return c, ok
+}
+
+// updates returns this replica's own operations among works, without those that have failed.
+func updates(works []work) iter.Seq[*Update] {
+	return func(yield func(*Update) bool) {
+		for i := range works {
+			w := &works[i]
+			var all []Update
+			if b, ok := w.task.(*turnBatch); ok {
+				all = b.tried
+			} else if w.update != nil {
+				all = w.update.Ops
+			}
+			for n := 0; n < w.ops && all != nil; n++ {
+				if u := &all[w.at(n)]; u.Err == nil && !yield(u) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // Next returns the cell after the change.
@@ -105,21 +149,6 @@ func (tx *Tx) Next() *version.Cell { return tx.u.Next }
 func (tx *Tx) Tell(e wire.Event) {
 	e.Key.Key = bytes.Clone(e.Key.Key)
 	tx.u.Events = append(tx.u.Events, e)
-}
-
-// events adds the events of what the work has written.
-func (w *work) events(n *wire.News) {
-	var all []Update
-	if b, ok := w.task.(*turnBatch); ok {
-		all = b.tried
-	} else if w.update != nil {
-		all = w.update.Ops
-	}
-	for i := 0; i < w.ops && all != nil; i++ {
-		if u := &all[w.at(i)]; u.Err == nil && u.By != wire.Wiped { // FLUSHALL causes no events
-			n.Events = append(n.Events, u.Events...)
-		}
-	}
 }
 
 // keyOfRow returns the key of a cell's row, or of a hint's; ok is false for any other row.

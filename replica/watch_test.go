@@ -79,7 +79,8 @@ func TestReport(t *testing.T) {
 		is := func(what string, want ...wire.Change) {
 			t.Helper()
 			if n := <-news; !slices.EqualFunc(n.Changes, want, func(a, b wire.Change) bool {
-				return string(a.Key.Key) == string(b.Key.Key) && a.Key.Slot == b.Key.Slot && a.End == version.Forever && a.By == b.By
+				return string(a.Key.Key) == string(b.Key.Key) && a.Key.Slot == b.Key.Slot && a.End == version.Forever && a.By == b.By &&
+					a.Source == b.Source && a.From == 0 && a.To != 0
 			}) {
 				t.Errorf("%v, %s: %+v, want %+v", mode, what, n.Changes, want)
 			}
@@ -91,7 +92,7 @@ func TestReport(t *testing.T) {
 		answered := make(chan error, 1)
 		batch := &UpdateBatch{Ops: []Update{a, b, again}, Durable: func(err error) { answered <- err }}
 		g.Update(batch)
-		is("writes", wire.Change{Key: keyOf(1), By: 7}, wire.Change{Key: keyOf(2)})
+		is("writes", wire.Change{Key: keyOf(1), By: 7, Source: wire.Origin}, wire.Change{Key: keyOf(2), Source: wire.Origin})
 		select {
 		case <-answered:
 			t.Errorf("%v: the write is answered before others have heard of it", mode)
@@ -101,14 +102,17 @@ func TestReport(t *testing.T) {
 		if err := <-answered; err != nil {
 			t.Fatal(err)
 		}
+		if batch.Ops[0].Heard != heard {
+			t.Errorf("%v: the writer cannot wait for those who hear of it", mode)
+		}
 		cell := batch.Ops[0].Next
-		for _, owner := range []string{"", "n9"} {
+		for owner, source := range map[string]wire.Source{"": wire.Copy, "n9": wire.Hint} {
 			done := make(chan error, 1)
 			g.Apply(&ApplyBatch{For: owner, Cells: []wire.KeyedCell{{Key: keyOf(3), Cell: cell}}, Done: func(err error) { done <- err }})
 			if err := <-done; err != nil {
 				t.Fatal(err)
 			}
-			is("a cell from elsewhere, for "+owner, wire.Change{Key: keyOf(3)})
+			is("a cell from elsewhere, for "+owner, wire.Change{Key: keyOf(3), Source: source})
 		}
 		g.close()
 	}

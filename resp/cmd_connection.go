@@ -113,6 +113,9 @@ func hello(b *batch, args [][]byte) any {
 
 // setProto sets the protocol of all later replies and pushes to the client.
 func (b *batch) setProto(proto int) {
+	if b.ss.tracks {
+		b.ss.client.cache.awaitReplies()
+	}
 	b.ss.proto, b.proto = proto, proto
 	b.ss.out.setProto(proto)
 	b.modeChanged()

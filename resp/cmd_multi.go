@@ -173,7 +173,7 @@ func execMulti(b *batch, _ [][]byte) any {
 	// No part of the reply is sent early if it is muted, as that is done as a whole, or if messages or
 	// lines of MONITOR could come between the parts.
 	out, mute := b.out, b.ss.mute
-	if mute != muteNone || b.ss.subscribed || b.ss.monitor {
+	if mute != muteNone || b.ss.subscribed || b.ss.monitor || b.ss.tracks {
 		b.out, b.ss.mute = nil, muteNone
 	}
 	defer func() { b.out, b.ss.mute = out, mute }()

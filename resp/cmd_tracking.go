@@ -28,7 +28,7 @@ func clientTracking(b *batch, args [][]byte) any {
 	switch {
 	case is(args[2], "OFF"):
 		b.s.trackNoMore(b.ss.client)
-		b.ss.tracks = false
+		b.ss.tracks, b.ss.caching = false, false
 		b.special = b.isSpecial()
 		return OK
 	case !is(args[2], "ON"):

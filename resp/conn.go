@@ -93,9 +93,6 @@ func (c *conn) carryOut() bool {
 	b := c.s.take(c.ctx, c.session)
 	c.session.active.Store(b.now)
 	b.out = c.session.out
-	if c.session.tracks {
-		c.session.client.beginServing()
-	}
 	if w := c.session.waiting; w != nil {
 		b.endWait(w)
 	}

@@ -72,4 +72,7 @@ func (s *Server) leads(slot uint16) bool {
 }
 
 // SettingsChanged is called when an administrator has changed the settings.
-func (s *Server) SettingsChanged() { s.opts.News.Begin(s.Wants()) }
+func (s *Server) SettingsChanged() {
+	s.evicted(s.tracked.Trim(int(s.settings().TrackedKeys)))
+	s.opts.News.Begin(s.Wants())
+}

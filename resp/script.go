@@ -61,6 +61,7 @@ type scriptRun struct {
 	running *running
 	failed  error         // why it cannot go on
 	took    time.Duration // for itself: see quickFor
+	hasRead bool          // it has called a command whose reply a client may cache
 	reached uint16        // on the cluster view: the slot of the last key that it has declared or used, plus 1
 }
 
@@ -192,8 +193,12 @@ func (r *scriptRun) Do(proto int, args [][]byte) []byte {
 	if row.writes && contains(row.flags, "write") {
 		r.running.wrote.Store(true)
 	}
-	if b.ss.tracks {
+	if b.ss.tracks && row.reads {
 		b.noteReads(row, args)
+		if !r.hasRead { // as in Redis 7.0, the declared keys count as read
+			r.hasRead = true
+			b.noteKeys(r.keys)
+		}
 	}
 	asked := time.Now()
 	steps, err := b.tryAll(&transaction{commands: []queuedCommand{{row, args}}}, nil)

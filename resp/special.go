@@ -52,14 +52,21 @@ func (b *batch) feedMonitors(r *row, args [][]byte) {
 
 // sendNow sends the replies so far, if the batch has a client to send them to.
 func (b *batch) sendNow() {
+	if b.writeReplies() && b.ss.tracks {
+		b.ss.client.cache.noteReplies()
+	}
+}
+
+// writeReplies is sendNow for the last replies of a batch, and reports whether there were any.
+func (b *batch) writeReplies() bool {
 	if b.out == nil {
-		return
+		return false
 	}
 	// Set this before the client can have the reply: it may then ask for CLIENT LIST,
 	// which shows the last command.
 	b.ss.last.Store(b.last)
 	if len(b.buf) == 0 {
-		return
+		return false
 	}
 	b.sent += len(b.buf)
 	free, err := b.out.reply(b.buf)
@@ -67,6 +74,7 @@ func (b *batch) sendNow() {
 		b.ss.closed = true
 	}
 	b.buf = free
+	return true
 }
 
 // mute says which replies the client does not want, as set by CLIENT REPLY.

@@ -24,7 +24,7 @@ func connectionCommands() []*row {
 		{name: "client|unblock", exec: clientUnblock},
 		{name: "client|no-evict", exec: clientNoEvict},
 		{name: "client|no-touch", exec: clientNoTouch},
-		{name: "client|tracking", exec: clientTracking, partly: "a client may be told of one change more than once, as each owner reports it, and so also of its own ones in spite of NOLOOP"},
+		{name: "client|tracking", exec: clientTracking, partly: "after reads at R = 1, and while nodes fail, a client may be told of a change again, also of its own in spite of NOLOOP"},
 		{name: "client|trackinginfo", exec: clientTrackingInfo},
 		{name: "client|getredir", exec: clientGetRedir},
 		{name: "client|caching", exec: clientCaching},

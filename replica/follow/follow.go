@@ -29,16 +29,21 @@ const version peer.Version = 3
 type Peers interface {
 	Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply))
 	Speaks(name string, v peer.Version) bool
+	Up(name string) bool
 }
 
 // Options of a Follow. All are needed.
 type Options struct {
+	Self  string // this node's name
 	Peers Peers
+	// Owners returns the owners of a slot, not to be changed; nil while they change, or some are lost.
+	Owners func(slot uint16) []string
 	// Others returns the names of all other members.
 	Others func() []string
 	// Report has a function called with all that is stored here ([replica.Replica.Report]); nil: with nothing.
 	Report func(func(*wire.News) (heard <-chan struct{}))
-	// Hear is told what is new on any node, this one included. It must not block, nor keep what it is given.
+	// Hear is told what is new on any node, this one included: of each change once, if nothing fails. It must not block, call
+	// the Follow, nor keep what it is given.
 	Hear func(*wire.News)
 	// Wants says what this node's clients need to hear of now.
 	Wants func() wire.Follow
@@ -46,7 +51,9 @@ type Options struct {
 
 // Follow follows the other nodes, and tells those that follow this one. Its methods may be called from any goroutine.
 type Follow struct {
-	opts Options
+	opts  Options
+	inbox *inbox
+	reads readLog
 
 	events    atomic.Uint32
 	followers atomic.Pointer[[]*follower] // replaced, never changed
@@ -55,15 +62,23 @@ type Follow struct {
 
 	mu    sync.Mutex
 	asked uint64            // how often the others were asked
-	said  map[string]saying // what each has answered last
+	said  map[string]saying // what each has answered last; "" is this node
 }
 
-// saying is an answer: the number (0: there was none), and to which question.
-type saying struct{ number, to uint64 }
+// saying is an answer, and to which question.
+type saying struct {
+	wire.Followed
+	to uint64
+}
+
+// silence stands for the answer of a member that gives none. Such a member serves no reads for this node's clients.
+var silence = wire.Followed{Strict: true}
 
 // New returns a Follow. It goes on following only while Run runs.
 func New(o Options) *Follow {
 	f := &Follow{opts: o, said: map[string]saying{}, turn: make(chan struct{}, 1)}
+	f.inbox = newInbox(o.Hear, o.Owners, func(name string) bool { return name == o.Self || o.Peers.Up(name) })
+	f.reads.start = time.Now()
 	f.followers.Store(new([]*follower))
 	f.follows.Store(new(wire.Follow))
 	return f
@@ -92,6 +107,9 @@ func (f *Follow) hears(wanted wire.Follow) bool {
 // Run follows the others as long as this node's clients want it.
 func (f *Follow) Run(ctx context.Context) error {
 	defer f.opts.Report(nil)
+	var timeouts sync.WaitGroup
+	defer timeouts.Wait()
+	timeouts.Go(func() { f.inbox.run(ctx) })
 	ticker := time.NewTicker(beat)
 	defer ticker.Stop()
 	for idle := 0; ; {
@@ -130,24 +148,21 @@ func (f *Follow) stopChanges() bool {
 // the turn.
 func (f *Follow) ask(wants wire.Follow) {
 	before, others := *f.follows.Load(), f.opts.Others()
-	f.accept("", wants)
 	question := f.question(others)
+	f.note("", saying{wire.Followed{Number: 1, Strict: f.accept("", wants).Strict}, question}, before.Changes)
 	body, answered := wire.AppendFollow(nil, wants), make(chan struct{}, len(others))
 	for _, name := range others {
 		if !f.opts.Peers.Speaks(name, version) { // it cannot be reached
-			f.note(name, saying{0, question}, before.Changes)
+			f.note(name, saying{silence, question}, before.Changes)
 			answered <- struct{}{}
 			continue
 		}
 		f.opts.Peers.Call(name, peer.Foreground, wire.KindFollow, body, time.Now().Add(answerWithin), func(r peer.Reply) {
-			number, err := uint64(0), r.Err
-			if err == nil {
-				number, err = wire.DecodeFollowed(r.Body)
+			answer, err := wire.DecodeFollowed(r.Body)
+			if r.Err != nil || err != nil {
+				answer = silence
 			}
-			if err != nil {
-				number = 0
-			}
-			f.note(name, saying{number, question}, before.Changes)
+			f.note(name, saying{answer, question}, before.Changes)
 			answered <- struct{}{}
 		})
 	}
@@ -159,17 +174,27 @@ func (f *Follow) ask(wants wire.Follow) {
 	}
 }
 
-// note takes in what a node has said, unless it has answered a later question already. If it may not have told everything since the
-// last time, and clients relied on that, everything may have changed.
+// note takes in what a node has said, unless it has answered a later question already. Clients that have relied on the reports
+// forget everything if the node may have left some out, or has served a sloppy read, whose report may have been dropped as a duplicate.
 func (f *Follow) note(name string, said saying, relied bool) {
 	f.mu.Lock()
 	was := f.said[name]
-	if said.to > was.to {
-		f.said[name] = said
+	if said.to <= was.to {
+		f.mu.Unlock()
+		return
 	}
+	f.said[name] = said
+	strict := true
+	for _, one := range f.said {
+		strict = strict && one.Strict
+	}
+	f.inbox.strict.Store(strict)
 	f.mu.Unlock()
-	if relied && said.to > was.to && said.number != was.number {
-		f.opts.Hear(&wire.News{All: wire.Everybody})
+	if said.Number != was.Number || was.Strict && !said.Strict {
+		f.inbox.reset()
+		if relied {
+			f.opts.Hear(&wire.News{All: wire.Everybody})
+		}
 	}
 }
 
@@ -178,7 +203,7 @@ func (f *Follow) question(others []string) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for name := range f.said {
-		if !slices.Contains(others, name) {
+		if name != "" && !slices.Contains(others, name) {
 			delete(f.said, name)
 		}
 	}

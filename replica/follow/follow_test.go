@@ -23,12 +23,17 @@ type node struct {
 	*Follow
 	net   *network
 	name  string
+	old   bool // it is of the release before wire.VersionReport
 	wants wire.Follow
 	heard []string // keys, names of events, and "all"
 	fn    func(*wire.News) (heard <-chan struct{})
 }
 
-func (n *node) Speaks(string, peer.Version) bool { return true }
+func (n *node) Speaks(name string, v peer.Version) bool {
+	return v < wire.VersionReport || !n.old && !n.net.nodes[name].old
+}
+
+func (n *node) Up(string) bool { return true }
 
 func (n *node) Call(to string, _ peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	n.net.mu.Lock()
@@ -41,14 +46,18 @@ func (n *node) Call(to string, _ peer.Class, kind uint8, body []byte, deadline t
 			return
 		}
 		time.Sleep(time.Millisecond)
-		other.serve(n.name, kind, body, &answer{done})
+		other.serve(n.name, kind, body, &answer{done, n.Speaks(to, wire.VersionReport)})
 	}()
 }
 
-type answer struct{ done func(peer.Reply) }
+type answer struct {
+	done    func(peer.Reply)
+	current bool
+}
 
-func (a *answer) Reply(body []byte)      { a.done(peer.Reply{Body: body}) }
-func (a *answer) Fail(peer.Code, string) { a.done(peer.Reply{Err: peer.ErrUnreachable}) }
+func (a *answer) Speaks(peer.Version) bool { return a.current }
+func (a *answer) Reply(body []byte)        { a.done(peer.Reply{Body: body}) }
+func (a *answer) Fail(peer.Code, string)   { a.done(peer.Reply{Err: peer.ErrUnreachable}) }
 
 // start returns running nodes, and what ends them.
 func start(names ...string) (*network, func()) {
@@ -57,7 +66,7 @@ func start(names ...string) (*network, func()) {
 	for _, name := range names {
 		n := &node{net: net, name: name}
 		n.Follow = New(Options{
-			Peers: n,
+			Self: name, Peers: n, Owners: func(uint16) []string { return names[:min(3, len(names))] },
 			Others: func() []string {
 				return slices.DeleteFunc(slices.Clone(names), func(o string) bool { return o == name })
 			},
@@ -94,11 +103,16 @@ func (n *node) set(do func()) {
 
 // store stores a key, and returns how long its writer waits.
 func (n *node) store(key string) time.Duration {
+	return n.report(wire.Change{Key: wire.Key{Key: []byte(key)}})
+}
+
+// report reports a change, and returns how long it takes until all followers have answered.
+func (n *node) report(c wire.Change) time.Duration {
 	var fn func(*wire.News) (heard <-chan struct{})
 	n.set(func() { fn = n.fn })
 	began := time.Now()
 	if fn != nil {
-		if heard := fn(&wire.News{Changes: []wire.Change{{Key: wire.Key{Key: []byte(key)}}}}); heard != nil {
+		if heard := fn(&wire.News{Changes: []wire.Change{c}}); heard != nil {
 			<-heard
 		}
 	}

@@ -20,7 +20,9 @@ type follower struct {
 
 // Report tells each follower what it wants to hear of. heard is closed when all have answered that were told of changes, or are
 // given up; nil: there is nobody to wait for. Whoever does not hear of an event misses it. It does not block, and keeps nothing of n.
+// It fills in WeakRead of the changes.
 func (f *Follow) Report(n *wire.News) (heard <-chan struct{}) {
+	f.reads.mark(n.Changes)
 	w := &waiting{}
 	for _, to := range *f.followers.Load() {
 		some := *n
@@ -34,29 +36,33 @@ func (f *Follow) Report(n *wire.News) (heard <-chan struct{}) {
 		switch {
 		case !relies && len(some.Events) == 0:
 		case to.name == "":
-			f.opts.Hear(&some)
+			w.begin()
+			f.inbox.receive(f.opts.Self, &some, w.answered)
 		case relies:
 			w.begin()
-			f.send(to, wire.AppendNews(nil, &some), w.answered)
+			f.send(to.name, &some, answerWithin, func(r peer.Reply) {
+				if r.Err != nil { // the changes may be lost: the follower is told no further ones, and finds out
+					f.giveUp(to)
+				}
+				w.answered()
+			})
 		default: // nobody waits for events, so they may be late
-			f.opts.Peers.Call(to.name, peer.Foreground, wire.KindNews, wire.AppendNews(nil, &some), time.Now().Add(lease), func(peer.Reply) {})
+			f.send(to.name, &some, lease, func(peer.Reply) {})
 		}
 	}
-	if w.done == nil {
+	if w.done == nil || w.open.Add(-1) == 0 {
 		return nil
 	}
-	w.answered()
 	return w.done
 }
 
-// send sends changes to another node. If they may be lost, that node is told no further ones, and finds out.
-func (f *Follow) send(to *follower, body []byte, answered func()) {
-	f.opts.Peers.Call(to.name, peer.Foreground, wire.KindNews, body, time.Now().Add(answerWithin), func(r peer.Reply) {
-		if r.Err != nil {
-			f.giveUp(to)
-		}
-		answered()
-	})
+// send sends news to another node, in the form that the node knows.
+func (f *Follow) send(to string, n *wire.News, within time.Duration, done func(peer.Reply)) {
+	kind, encode := wire.KindNews, wire.AppendNews
+	if f.opts.Peers.Speaks(to, wire.VersionReport) {
+		kind, encode = wire.KindReport, wire.AppendReport
+	}
+	f.opts.Peers.Call(to, peer.Foreground, kind, encode(nil, n), time.Now().Add(within), done)
 }
 
 // giveUp has a follower get only events from now on, under another number.
@@ -93,8 +99,11 @@ func (w *waiting) answered() {
 	}
 }
 
-// accept notes that a node follows, or no longer does, and returns the number of the answer.
-func (f *Follow) accept(name string, wants wire.Follow) uint64 {
+// accept notes that a node follows, or no longer does, and returns the answer.
+func (f *Follow) accept(name string, wants wire.Follow) wire.Followed {
+	if wants.Changes {
+		f.reads.watch()
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all := *f.followers.Load()
@@ -117,7 +126,7 @@ func (f *Follow) accept(name string, wants wire.Follow) uint64 {
 		next = all[at]
 		next.last.Store(time.Now().UnixNano())
 	}
-	return next.number
+	return wire.Followed{Number: next.number, Strict: !f.reads.sloppy()}
 }
 
 // expire forgets the nodes that no longer say that they follow.
@@ -162,6 +171,7 @@ func (f *Follow) Serve(req *peer.Request) bool {
 type answerer interface {
 	Reply(body []byte)
 	Fail(code peer.Code, text string)
+	Speaks(v peer.Version) bool
 }
 
 func (f *Follow) serve(from string, kind uint8, body []byte, a answerer) bool {
@@ -172,15 +182,20 @@ func (f *Follow) serve(from string, kind uint8, body []byte, a answerer) bool {
 			a.Fail(wire.CodeMalformed, err.Error())
 			break
 		}
-		a.Reply(wire.AppendFollowed(nil, f.accept(from, wants)))
-	case wire.KindNews:
-		n, err := wire.DecodeNews(body)
+		answer := f.accept(from, wants)
+		answer.Strict = answer.Strict && a.Speaks(wire.VersionReport)
+		a.Reply(wire.AppendFollowed(nil, answer))
+	case wire.KindReport, wire.KindNews:
+		decode := wire.DecodeReport
+		if kind == wire.KindNews {
+			decode = wire.DecodeNews
+		}
+		n, err := decode(body)
 		if err != nil {
 			a.Fail(wire.CodeMalformed, err.Error())
 			break
 		}
-		f.opts.Hear(&n)
-		a.Reply(nil)
+		f.inbox.receive(from, &n, func() { a.Reply(nil) })
 	default:
 		return false
 	}

@@ -50,8 +50,9 @@ func messages(t testing.TB) []message {
 		{"hashed", AppendHashed(nil, []uint64{1, 2}), func(b []byte) error { _, err := DecodeHashed(b, 2); return err }},
 		{"list", AppendList(nil, 7, 1<<15, []byte("r"), 3), func(b []byte) error { _, _, _, _, err := DecodeList(b); return err }},
 		{"news", AppendNews(nil, &News{All: Everybody, Changes: []Change{{Key: key, By: 3}}, Events: []Event{{1 << 9, "set", key}}}), func(b []byte) error { _, err := DecodeNews(b); return err }},
+		{"report", AppendReport(nil, &News{Changes: []Change{{Key: key, By: 3, From: 4, To: 5, Source: Origin, WeakRead: true}}}), func(b []byte) error { _, err := DecodeReport(b); return err }},
 		{"follow", AppendFollow(nil, Follow{Changes: true, Events: 300}), func(b []byte) error { _, err := DecodeFollow(b); return err }},
-		{"followed", AppendFollowed(nil, 5), func(b []byte) error { _, err := DecodeFollowed(b); return err }},
+		{"followed", AppendFollowed(nil, Followed{Number: 5}), func(b []byte) error { _, err := DecodeFollowed(b); return err }},
 		{"listing", AppendListing(nil, Listing{[]Listed{{key, 9}}, []byte("n")}), func(b []byte) error { _, err := DecodeListing(b); return err }},
 	}
 }

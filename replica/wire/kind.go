@@ -41,6 +41,7 @@ const (
 	KindFollow                   // tell the asking node from now on what is new (package follow)
 	KindNews                     // what has changed on the asking node
 	KindFailure                  // why the asking node is about to stop, as text
+	KindReport                   // KindNews with digests
 )
 
 // Codes of failed requests. Packages above number theirs from CodeOthers.

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
@@ -28,13 +29,29 @@ const (
 // Wiped is the By of keys that go because all do. Listeners are told so when all have gone.
 const Wiped = math.MaxUint64
 
-// Change is a key that was written. Other nodes are only told its name: the database does not matter to whoever caches it, as in
-// Redis.
+// Change is one replica's report that a key has changed there.
 type Change struct {
 	Key Key
-	By  uint64 // the client that alone has written it, by a number that it has chosen; 0: not known
-	End int64  // Unix ms at which the key expires, as in [version.Cell.End]
+	By  uint64 // the client that alone has written it, by a number that its node has chosen; 0: not known
+	End int64  // Unix ms at which the key expires, as in [version.Cell.End]. It is not sent.
+
+	// From and To are the digests of the cell before and after, by which a follower matches the reports of several replicas.
+	// To is 0 if it is not known. For an Expiry, To is the time of the expiry.
+	From, To uint64
+	Source   Source
+	// WeakRead: this replica has lately served a read of the slot that need not have seen a write on a majority.
+	WeakRead bool
 }
+
+// Source says what has changed a key.
+type Source uint8
+
+const (
+	Copy   Source = iota // a cell from another replica: replication, read repair, hinted handoff or anti-entropy
+	Origin               // a write that this replica has made itself
+	Hint                 // a cell that is kept for another replica
+	Expiry               // time
+)
 
 // Event is what a command has done to a key, or time: the name and class are Redis's.
 type Event struct {
@@ -46,32 +63,69 @@ type Event struct {
 // Events is a set of classes of events, or of where they are published.
 type Events uint32
 
-// KindNews:
+// VersionReport brings KindReport, and the flags in the answer to KindFollow.
+const VersionReport peer.Version = 4
+
+// KindReport, and KindNews for older nodes:
 //
-//	request  all 1, by 8, n, n × (bytes key, by 8), n, n × (class, bytes name, key)
+//	request  all 1, by 8, n, n × change, n, n × (class, bytes name, key)
 //	answer   nothing
+//
+//	change of KindReport  key, by 8, from 8, to 8, source 1, flags 1 (1: weak read)
+//	change of KindNews    bytes key, by 8
 const (
+	minReportOnWire = minKeyBytes + 3*8 + 2
 	minChangeOnWire = 1 + 8
 	minEventOnWire  = 1 + 1 + minKeyBytes
 )
 
+// AppendReport appends a KindReport request to dst.
+func AppendReport(dst []byte, n *News) []byte {
+	return appendNews(dst, n, func(dst []byte, c *Change) []byte {
+		dst = appendKey(dst, &c.Key)
+		for _, number := range [...]uint64{c.By, c.From, c.To} {
+			dst = binary.LittleEndian.AppendUint64(dst, number)
+		}
+		return append(dst, byte(c.Source), flagIf(c.WeakRead, 1))
+	})
+}
+
+// DecodeReport reads a KindReport request. The keys share its memory.
+func DecodeReport(body []byte) (News, error) {
+	return decodeNews(body, minReportOnWire, func(r *reader) Change {
+		c := Change{Key: r.key(), By: r.Uint64(), From: r.Uint64(), To: r.Uint64(), Source: Source(r.Byte())}
+		flags := r.Byte()
+		r.Check(c.Source <= Expiry && flags <= 1)
+		c.WeakRead = flags == 1
+		return c
+	})
+}
+
 // AppendNews appends a KindNews request to dst.
 func AppendNews(dst []byte, n *News) []byte {
-	dst = binary.LittleEndian.AppendUint64(append(dst, byte(n.All)), n.By)
-	dst = appendList(dst, n.Changes, func(dst []byte, c *Change) []byte {
+	return appendNews(dst, n, func(dst []byte, c *Change) []byte {
 		return binary.LittleEndian.AppendUint64(codec.AppendBytes(dst, c.Key.Key), c.By)
 	})
+}
+
+// DecodeNews reads a KindNews request. The keys share its memory.
+func DecodeNews(body []byte) (News, error) {
+	return decodeNews(body, minChangeOnWire, func(r *reader) Change { return Change{Key: Key{Key: r.Bytes()}, By: r.Uint64()} })
+}
+
+func appendNews(dst []byte, n *News, change func([]byte, *Change) []byte) []byte {
+	dst = binary.LittleEndian.AppendUint64(append(dst, byte(n.All)), n.By)
+	dst = appendList(dst, n.Changes, change)
 	return appendList(dst, n.Events, func(dst []byte, e *Event) []byte {
 		return appendKey(codec.AppendBytes(binary.AppendUvarint(dst, uint64(e.Class)), e.Name), &e.Key)
 	})
 }
 
-// DecodeNews reads a KindNews request. The keys share its memory.
-func DecodeNews(body []byte) (n News, err error) {
+func decodeNews(body []byte, minChange int, change func(*reader) Change) (n News, err error) {
 	r := reader{Reader: codec.Read(body)}
 	n.All, n.By = Audience(r.Byte()), r.Uint64()
 	r.Check(n.All <= Everybody)
-	n.Changes = list(&r, minChangeOnWire, func() Change { return Change{Key: Key{Key: r.Bytes()}, By: r.Uint64()} })
+	n.Changes = list(&r, minChange, func() Change { return change(&r) })
 	n.Events = list(&r, minEventOnWire, func() Event {
 		return Event{Class: Events(r.Uint()), Name: string(r.Bytes()), Key: r.key()}
 	})
@@ -81,7 +135,7 @@ func DecodeNews(body []byte) (n News, err error) {
 // KindFollow asks a node to tell the asking one of what is new. It is repeated as long as that is wanted.
 //
 //	request  flags 1 (1: of changes), events
-//	answer   number 8: it is the same as long as the node has told everything
+//	answer   number 8; and a byte 1 if the node is strict, which older nodes are never told
 //
 // Follow is the request.
 type Follow struct {
@@ -103,14 +157,29 @@ func DecodeFollow(body []byte) (f Follow, err error) {
 	return f, r.end("a request for news")
 }
 
+// Followed is the answer to a KindFollow request.
+type Followed struct {
+	// Number stays the same as long as the node has reported everything.
+	Number uint64
+	// Strict: the node's reports have digests, and each read that it has lately coordinated either has seen all that a
+	// majority had stored, or shows in a report as a WeakRead.
+	Strict bool
+}
+
 // AppendFollowed appends the answer to a KindFollow request to dst.
-func AppendFollowed(dst []byte, number uint64) []byte {
-	return binary.LittleEndian.AppendUint64(dst, number)
+func AppendFollowed(dst []byte, f Followed) []byte {
+	if dst = binary.LittleEndian.AppendUint64(dst, f.Number); f.Strict {
+		dst = append(dst, 1)
+	}
+	return dst
 }
 
 // DecodeFollowed reads the answer to a KindFollow request.
-func DecodeFollowed(body []byte) (number uint64, err error) {
+func DecodeFollowed(body []byte) (f Followed, err error) {
 	r := reader{Reader: codec.Read(body)}
-	number = r.Uint64()
-	return number, r.end("the answer to a request for news")
+	f.Number = r.Uint64()
+	if f.Strict = len(r.Rest) > 0; f.Strict {
+		r.Check(r.Byte() == 1)
+	}
+	return f, r.end("the answer to a request for news")
 }

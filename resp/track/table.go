@@ -10,54 +10,71 @@ import (
 // methods may be called from any goroutine.
 type Table struct {
 	mu       sync.RWMutex
-	keys     map[string][]int64 // the slices are never empty
-	items    int                // how long they are together
+	keys     map[string][]Reader // the slices are never empty
+	items    int                 // how long they are together
 	prefixes map[string][]int64
+}
+
+// Reader is a client that may have cached a key.
+type Reader struct {
+	Client int64
+	Since  uint64 // the client's batch of commands that has read the key first
 }
 
 // Dropped is a key that the table has given up, and the clients that may have it.
 type Dropped struct {
 	Key     string
-	Clients []int64
+	Readers []Reader
 }
 
-// Add notes that a client may cache a key. Then it gives up keys until there are most of them; 0: no limit.
-func (t *Table) Add(key []byte, client int64, most int) (dropped []Dropped) {
+// Add notes that a client may cache a key, unless that is known. Then it gives up other keys until there are most; 0: no limit.
+func (t *Table) Add(key []byte, r Reader, most int) []Dropped {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.keys == nil {
-		t.keys = map[string][]int64{}
+		t.keys = map[string][]Reader{}
 	}
 	all := t.keys[string(key)]
-	if !slices.Contains(all, client) {
-		t.keys[string(key)] = append(all, client)
+	if !slices.ContainsFunc(all, func(known Reader) bool { return known.Client == r.Client }) {
+		t.keys[string(key)] = append(all, r)
 		t.items++
 	}
-	for other, clients := range t.keys { // in no order, so any key may have to go
+	return t.evict(most, func(other string) bool { return other == string(key) })
+}
+
+// Trim gives up keys until there are most; 0: no limit.
+func (t *Table) Trim(most int) []Dropped {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.evict(most, func(string) bool { return false })
+}
+
+func (t *Table) evict(most int, spare func(key string) bool) (dropped []Dropped) {
+	for key, readers := range t.keys { // in no order, so any key may have to go
 		if most <= 0 || len(t.keys) <= most {
 			break
 		}
-		if other != string(key) {
-			dropped = append(dropped, Dropped{other, clients})
-			t.drop(other)
+		if !spare(key) {
+			dropped = append(dropped, Dropped{key, readers})
+			t.drop(key)
 		}
 	}
 	return dropped
 }
 
 // Take returns the clients that may have a key, which has changed, and forgets that they do.
-func (t *Table) Take(key []byte) []int64 {
+func (t *Table) Take(key []byte) []Reader {
 	t.mu.RLock()
-	clients := t.keys[string(key)]
+	readers := t.keys[string(key)]
 	t.mu.RUnlock()
-	if clients == nil { // as nearly always
+	if readers == nil { // as nearly always
 		return nil
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	clients = t.keys[string(key)]
+	readers = t.keys[string(key)]
 	t.drop(string(key))
-	return clients
+	return readers
 }
 
 func (t *Table) drop(key string) {

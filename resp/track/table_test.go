@@ -14,14 +14,12 @@ func TestTable(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var table Table
-		cached := map[string][]int64{}
+		cached := map[string][]Reader{}
 		most := rapid.IntRange(0, 5).Draw(t, "most")
 		key := rapid.SampledFrom([]string{"", "a", "ab", "b", "c", "d", "e", "f"})
 		client := rapid.Int64Range(1, 4)
-		same := func(what, key string, got []int64) {
+		same := func(what, key string, got []Reader) {
 			want := cached[key]
-			slices.Sort(got)
-			slices.Sort(want)
 			if !slices.Equal(got, want) {
 				t.Fatalf("%s %q: told clients %v, not %v", what, key, got, want)
 			}
@@ -30,14 +28,21 @@ func TestTable(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) {
 				k, c := key.Draw(t, "key"), client.Draw(t, "client")
-				if !slices.Contains(cached[k], c) {
-					cached[k] = append(cached[k], c)
+				r := Reader{c, rapid.Uint64().Draw(t, "batch")}
+				if !slices.ContainsFunc(cached[k], func(known Reader) bool { return known.Client == c }) {
+					cached[k] = append(cached[k], r)
 				}
-				for _, d := range table.Add([]byte(k), c, most) {
+				for _, d := range table.Add([]byte(k), r, most) {
 					if d.Key == k {
 						t.Fatalf("%q was given up for itself", k)
 					}
-					same("given up", d.Key, d.Clients)
+					same("given up", d.Key, d.Readers)
+				}
+			},
+			"trim": func(t *rapid.T) {
+				most = rapid.IntRange(0, 5).Draw(t, "most")
+				for _, d := range table.Trim(most) {
+					same("trimmed", d.Key, d.Readers)
 				}
 			},
 			"take":  func(t *rapid.T) { k := key.Draw(t, "key"); same("taken", k, table.Take([]byte(k))) },

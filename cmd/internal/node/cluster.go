@@ -13,7 +13,10 @@ import (
 type cluster struct{ n *Node }
 
 // Local returns the cell as this node's replica holds it.
-func (c cluster) Local(key wire.Key) (*version.Cell, error) { return c.n.replica.Held(key) }
+func (c cluster) Local(key wire.Key) (*version.Cell, error) {
+	c.n.follow.WeakRead(key.Slot)
+	return c.n.replica.Held(key)
+}
 
 // Seen returns the context for a reader for whom the cell is the whole state of the key.
 func (c cluster) Seen(key wire.Key, cell *version.Cell) version.Context {

@@ -163,17 +163,13 @@ func (n *Node) open(ctx context.Context) (err error) {
 		n.saveLate(err)
 		return err
 	}
+	n.follow = n.newFollow()
 	n.coordinator = coordinator.New(coordinator.Options{
 		Self: n.cfg.Name, R: n.cfg.R, W: n.cfg.W, Timeout: n.cfg.Timeout, Now: n.deps.Now, Panics: n.panics,
 		PausedSince: n.pauses.pausedSince,
 		Whole:       int(n.cfg.WholeLimit), Serving: n.phase.serving.Load, Logger: n.log.With("part", "coordinator"),
-		Report: func(news *wire.News) <-chan struct{} { return n.follow.Report(news) },
+		Feed: n.follow,
 	}, n.replica, &n.peers, views{n.gossip})
-	n.follow = follow.New(follow.Options{
-		Peers: &n.peers, Others: func() []string { return n.others(n.gossip.View().Ring) }, Report: n.report,
-		Hear:  func(news *wire.News) { n.resp.Learn(news) },
-		Wants: func() wire.Follow { return n.resp.Wants() },
-	})
 	n.background = n.newBackground()
 	if n.resp, err = n.newServer(); err != nil {
 		return err

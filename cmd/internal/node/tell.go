@@ -4,13 +4,36 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/follow"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // tellTimeout bounds how long Tell's answers waits for a member. One that is silent for
 // longer is soon known to be down, and then nobody waits for it.
 const tellTimeout = 100 * time.Millisecond
+
+func (n *Node) newFollow() *follow.Follow {
+	return follow.New(follow.Options{
+		Self: n.cfg.Name, Peers: &n.peers, Owners: n.settledOwners, Report: n.report,
+		Others: func() []string { return n.others(n.gossip.View().Ring) },
+		Hear:   func(news *wire.News) { n.resp.Learn(news) },
+		Wants:  func() wire.Follow { return n.resp.Wants() },
+	})
+}
+
+// settledOwners returns the owners of a slot; nil while they change, or some are lost.
+func (n *Node) settledOwners(slot uint16) []string {
+	r := n.gossip.View().Ring
+	if r == nil || slot >= ring.Slots {
+		return nil
+	}
+	if p := r.Lookup(slot); !p.Changing() && len(p.Owners) == p.Width {
+		return p.Owners
+	}
+	return nil
+}
 
 // report has fn told of all that is stored here, and of keys that expire; nil: nobody wants to know.
 func (n *Node) report(fn func(*wire.News) (heard <-chan struct{})) {
