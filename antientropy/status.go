@@ -51,6 +51,9 @@ type Status struct {
 	// Certificate says what to do about this node's certificate if it expires soon.
 	Certificate string `json:",omitempty"`
 
+	// Disk says for how long this node's disk has not answered, and what to do, if it hangs.
+	Disk string `json:",omitempty"`
+
 	// Clock says by how much this node's clock is off, and what to do, if it is.
 	Clock string `json:",omitempty"`
 

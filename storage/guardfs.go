@@ -362,6 +362,10 @@ func (f *guardFile) sync(op func() error) error {
 	if f.short == yields { // nobody reads the table yet, and it is removed
 		short = yields
 	}
+	if f.meter {
+		f.g.syncs.began.Store(begin.UnixNano())
+		defer f.g.syncs.began.CompareAndSwap(begin.UnixNano(), 0) // unless the next log's sync has begun
+	}
 	_, err := f.g.do("sync", f.name, short, op)
 	if f.meter && err == nil {
 		f.g.syncs.add(time.Since(begin))
@@ -386,6 +390,16 @@ type syncMeter struct {
 	count atomic.Uint64
 	total atomic.Int64 // nanoseconds
 	last  atomic.Int64 // nanoseconds
+	began atomic.Int64 // Unix nanoseconds, of the sync that is under way; 0: none is
+}
+
+// SyncPending returns for how long the log has been waiting for the disk to sync it; 0 if it is not.
+// Unlike Metrics, it does not ask Pebble, which may be waiting too.
+func (s *Store) SyncPending() time.Duration {
+	if began := s.guard.syncs.began.Load(); began != 0 {
+		return time.Since(time.Unix(0, began))
+	}
+	return 0
 }
 
 func (m *syncMeter) add(d time.Duration) {

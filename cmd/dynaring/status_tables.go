@@ -15,7 +15,7 @@ const unknown = "-1"
 var settlingFields = []string{"hints", "hint-bytes", "oldest-hint", "strays", "unstepped", "lag", "last-full", "collected", "lost", "held-up"}
 
 // told are the fields that are shown in the lines above the tables.
-var told = []string{"certificate", "clock", "condition", "reason", "silent", "failure", "pulled", "pull-rate", "pull-left", "stray-rate"}
+var told = []string{"certificate", "clock", "disk", "condition", "reason", "silent", "failure", "pulled", "pull-rate", "pull-left", "stray-rate"}
 
 // nested fields have tables of their own.
 const (

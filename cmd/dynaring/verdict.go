@@ -206,7 +206,7 @@ func (s status) condition(m []pair, out *findings) {
 	if n := get(m, "lost"); number64(n) > 0 {
 		out.do("%s has %s damaged keys that no other node has: its log names them; write them anew, and look for a failing disk", name, n)
 	}
-	for _, what := range []string{"certificate", "clock"} {
+	for _, what := range []string{"disk", "certificate", "clock"} {
 		if why := get(m, what); why != "" && !slices.ContainsFunc(*out, func(f finding) bool { return f.text == why }) {
 			out.do("%s", why) // several members may say the same of all clocks
 		}

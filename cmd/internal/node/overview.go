@@ -166,6 +166,7 @@ func memberValues(s *antientropy.Status, answered bool, has share) resp.Map {
 		"clock", s.Clock, // by how much it is off, and what to do
 		"condition", s.Condition, // "ok", or one word why it cannot serve
 		"reason", s.Reason, // the same as a text for people
+		"disk", s.Disk, // what to do if it hangs
 	}
 	for i := 1; !answered && i < len(values); i += 2 {
 		if _, text := values[i].(string); text {

@@ -94,6 +94,7 @@ certificate:
 clock: 
 condition: noquorum
 reason: n2 cannot be reached
+disk: 
 seen-by: [[n3 down]]
 hints-for: [[owner n2 cells 3 bytes 99 age 1500 rate 0.2]]
 reunions: [[with n2 slots 8 done 4]]
@@ -120,6 +121,7 @@ certificate: <nil>
 clock: <nil>
 condition: <nil>
 reason: <nil>
+disk: <nil>
 seen-by: [[n1 connecting] [n3 down]]
 hints-for: {}
 reunions: {}

@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -30,7 +31,7 @@ func (n *Node) status() antientropy.Status {
 	}
 	s.Reads = readsByVersions(n.coordinator.Stats())
 	maps.Copy(s.Apart, n.otherClusters())
-	s.Certificate, s.Clock = n.certs.warning(), n.clockWarning()
+	s.Certificate, s.Clock, s.Disk = n.certs.warning(), n.clockWarning(), diskWarning(n.cfg.Name, n.store.SyncPending())
 	c := n.condition()
 	s.Condition, s.Reason = c.Status, c.Reason
 	if v.Ring == nil {
@@ -54,6 +55,17 @@ func (n *Node) status() antientropy.Status {
 	s.Strays, s.Collect = b.strays.Count(), b.collect.Status()
 	s.Handoff, s.Returned = b.handoff.Status(), b.strays.Status()
 	return s
+}
+
+// diskHangs is how long a sync has to take before status reports it. A busy disk takes a second or two.
+const diskHangs = 5 * time.Second
+
+// diskWarning says what is wrong with a node's disk, on which a sync is pending for so long; "" if nothing is.
+func diskWarning(name string, pending time.Duration) string {
+	if pending < diskHangs {
+		return ""
+	}
+	return fmt.Sprintf("the disk of %s has not answered for %v, so it stores no writes: see the kernel's log on its machine", name, pending.Round(time.Second))
 }
 
 // readsByVersions returns how many of the keys that were read had one version at most,
