@@ -152,7 +152,7 @@ func (o *ordered) walkHeld(from, to []byte, back bool, fn storage.Visit) error {
 const maxFilled = 4
 
 // fill has the index hold the places of a gap, or of that side of it where a walk from one place to another begins. It
-// returns false if they are too many.
+// returns false if they are too many, or too long.
 func (o *ordered) fill(g *rank.Gap, from, to []byte, back bool) (done bool, err error) {
 	first, last := g.From, g.To
 	if least := o.stored.FirstPlace(); bytes.Compare(first, least) < 0 {
@@ -172,12 +172,16 @@ func (o *ordered) fill(g *rank.Gap, from, to []byte, back bool) (done bool, err 
 		return false, nil
 	}
 	var places [][]byte
+	long := false
 	err = o.rows(o.at(first), o.at(last), back && most > 0, func(row, _ []byte, damaged error) (bool, error) {
+		if long = rank.IsLong(row[len(o.name):]); long {
+			return false, damaged
+		}
 		places = append(places, bytes.Clone(row[len(o.name):]))
 		return len(places) != most, damaged
 	})
 	switch {
-	case err != nil:
+	case err != nil || long:
 		return false, err
 	case most == 0:
 		o.index.Hold(o.set, o.stored.Digest(), g, places)

@@ -88,14 +88,16 @@ func (g *group) reorder(p *pending, next *version.Cell) *version.Cell {
 		}
 	}
 	if !bytes.Equal(first, next.FirstPlace()) {
-		return next.WithFirstPlace(bytes.Clone(first))
+		return next.WithFirstPlace(first)
 	}
 	return next
 }
 
 // isBefore reports whether the first place of a set may be an earlier one than that of its first member: once that member goes,
-// the place is the next one that can be.
-func isBefore(first []byte) bool { return len(first) == 1 || first[len(first)-1] == 0 }
+// the place is the next one that can be; and a long place is truncated.
+func isBefore(first []byte) bool {
+	return len(first) == 1 || first[len(first)-1] == 0 || len(first) == version.MaxFirstPlace
+}
 
 // lookedFor: at each write with such a number, the first member of a set is looked for, if it is not known.
 const lookedFor = 64

@@ -21,6 +21,9 @@ const (
 	maxIdle = 1 << 12
 )
 
+// IsLong reports whether a place is too long to be held or logged. A member may be as large as a value.
+func IsLong(place []byte) bool { return len(place) > 64<<10 }
+
 // Gap is a block whose places are not held.
 type Gap struct {
 	From, To  []byte // nil: it begins with the first place, and ends with the last one
@@ -154,6 +157,9 @@ func (x *Index) Hold(name []byte, state uint64, g *Gap, all [][]byte) {
 func (x *Index) add(b *blocks, place []byte) {
 	i := b.at(place)
 	part := &b.all[i]
+	if IsLong(place) {
+		x.drop(part)
+	}
 	if part.n++; part.held == nil {
 		return
 	}

@@ -150,3 +150,15 @@ func (w *heldWorld) check() {
 		w.Fatal(fmt.Sprintf("%d bytes in %d blocks are counted, and not %d in %d", w.x.held, w.x.blocks, bytes, len(blocks)))
 	}
 }
+
+// The index counts a long place, and keeps no copy of it.
+func TestLongPlacesAreNotKept(t *testing.T) {
+	t.Parallel()
+	var x Index
+	x.Begin(heldName, 1, 1)
+	x.Hold(heldName, 1, &Gap{N: 1}, [][]byte{[]byte("a")})
+	x.Change(heldName, Change{Was: 1, Now: 2, Added: [][]byte{bytes.Repeat([]byte("b"), 1<<20)}})
+	if b := x.of[string(heldName)]; b.n != 2 || b.all[0].n != 2 || x.held != 0 || len(b.log) != 0 {
+		t.Errorf("%d places, %d bytes held, %d changes logged", b.n, x.held, len(b.log))
+	}
+}

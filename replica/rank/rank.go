@@ -176,7 +176,9 @@ func (x *Index) Change(name []byte, c Change) {
 		}
 	}
 	b.n += len(c.Added) - len(c.Removed)
-	if b.log = append(b.log, c); len(b.log) > min(minLog+b.n/32, maxLog) {
+	if slices.ContainsFunc(c.Added, IsLong) || slices.ContainsFunc(c.Removed, IsLong) {
+		b.log = nil // walks that are on their way lose their marks
+	} else if b.log = append(b.log, c); len(b.log) > min(minLog+b.n/32, maxLog) {
 		b.log = slices.Clone(b.log[len(b.log)/2:])
 	}
 }

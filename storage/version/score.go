@@ -145,13 +145,17 @@ func (c *Cell) FirstPlace() []byte {
 	return []byte{inOrder}
 }
 
+// MaxFirstPlace is how many bytes of that place a head keeps: every write stores the head again, and a member may be as large as a
+// value. A prefix of the place is a lower bound, too.
+const MaxFirstPlace = 1 << 10
+
 // WithFirstPlace returns the head with another such place. If the key has lately been a list or a stream, too, the ends are theirs.
 func (c *Cell) WithFirstPlace(place []byte) *Cell {
 	if c.of(List).fields+c.of(Stream).fields > 0 {
 		return c
 	}
 	next, about := *c, c.forChange()
-	about.ends = &ends{{beyond: place}, {beyond: []byte{inOrder + 1}}}
+	about.ends = &ends{{beyond: bytes.Clone(place[:min(len(place), MaxFirstPlace)])}, {beyond: []byte{inOrder + 1}}}
 	next.Collection = &about
 	next.encode()
 	return &next
