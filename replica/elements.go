@@ -75,6 +75,7 @@ func (l *listRows) withElements(part version.Part) (*version.Cell, error) {
 	if part.Find != nil {
 		return l.find(part.Find)
 	}
+	l.walk = budgetOf(part).meter(l.walk)
 	wanted := l.head.Elements(part)
 	if found := l.head.AtEnds(wanted); found != nil {
 		return found, nil

@@ -96,7 +96,7 @@ func (r *Replica) looked(k wire.Key, head *version.Cell, part version.Part) (fou
 	case isReadWhole(head, part, r.now()):
 		return r.wholeCell(k)
 	}
-	l := looker{row: row, head: head, walk: walkIn(moment)}
+	l := looker{row: row, head: head, walk: budgetOf(part).meter(walkIn(moment))}
 	l.get = func(f *version.Field) (*version.Field, error) {
 		return fieldOf(headIn(moment, l.at(f.AppendPlace(nil))))
 	}

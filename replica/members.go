@@ -24,6 +24,7 @@ type ordered struct {
 	index  *rank.Index
 	stored *version.Cell // the head that the store has: the state for the index
 	since  *changes      // what a group has changed since then; nil: nothing
+	budget *loadBudget   // of the part that is being found
 	far    bool          // it walks past any number of members, whatever the index knows
 }
 
@@ -48,6 +49,7 @@ var allFrom, allTo = (&version.Among{From: version.Bound{None: true}, To: versio
 
 // find answers the questions of a part. It also returns the members that these name.
 func (o *ordered) find(part version.Part) (f *version.Found, named []version.Field, err error) {
+	o.budget = budgetOf(part)
 	f = &version.Found{Stretches: version.Stretches(part.Ranks, o.head.NumMembers()), Rank: -1}
 	for _, s := range f.Stretches {
 		some, err := o.stretch(s.At, s.N)
@@ -281,7 +283,7 @@ func (o *ordered) walk(from, to []byte, back bool, fn func(place []byte) bool) e
 		}
 		rows = o.since.orderRows().Over(rows)
 	}
-	return rows(o.at(from), o.at(to), back, func(row, _ []byte, damaged error) (bool, error) {
+	return o.budget.meter(rows)(o.at(from), o.at(to), back, func(row, _ []byte, damaged error) (bool, error) {
 		if damaged != nil {
 			return false, damaged
 		}

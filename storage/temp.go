@@ -1,0 +1,44 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"math/rand/v2"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// TempFile is scratch space in the data directory. It has no name there, so its space comes back
+// when it is closed or the process ends, and nothing that happens to it fails the store.
+type TempFile struct {
+	file  vfs.File
+	space *space
+}
+
+// TempFile creates an empty scratch file. The caller has to close it.
+func (s *Store) TempFile() (*TempFile, error) {
+	name := s.fs.PathJoin(s.dir, fmt.Sprintf("scratch-%016x", rand.Uint64()))
+	file, err := s.fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.fs.Remove(name); err != nil {
+		return nil, errors.Join(err, file.Close())
+	}
+	return &TempFile{file, &s.space}, nil
+}
+
+// Write appends to the file. Like a client's write, it fails with ErrDiskFull before the disk is.
+func (f *TempFile) Write(p []byte) (int, error) {
+	f.space.use(len(p))
+	if err := f.space.err(false); err != nil {
+		return 0, err
+	}
+	return f.file.Write(p)
+}
+
+// ReadAt is of [io.ReaderAt].
+func (f *TempFile) ReadAt(p []byte, at int64) (int, error) { return f.file.ReadAt(p, at) }
+
+// Close gives the file's space back.
+func (f *TempFile) Close() error { return f.file.Close() }
