@@ -23,6 +23,8 @@ type batch struct {
 	out  *outbox // to which replies are sent early; nil: they are kept
 	sent int     // bytes of replies that are no longer in buf
 
+	sendsEarly bool // the present reply is certain to stay, so a part of it may be sent (chunked.go)
+
 	special bool // see special.go
 	wipes   bool // it deletes all keys
 	last    *row // the latest command
@@ -54,6 +56,7 @@ type step struct {
 // run carries out commands and appends their replies. It stops after a command that
 // closes the session, or whose client has to wait, and returns how many it has begun.
 func (b *batch) run(reqs []Request) (n int) {
+	defer b.work.CloseChunked() // after a panic
 	for ; n < len(reqs); n++ {
 		if b.ss.closed || b.ss.waiting != nil {
 			break
@@ -151,12 +154,11 @@ func (b *batch) start(r *row, args [][]byte) {
 // runNow carries out a command by itself, after all earlier commands are answered.
 func (b *batch) runNow(r *row, args [][]byte, exec handler) {
 	b.flush()
-	start := b.sent + len(b.buf)
-	b.value(exec(b, args))
-	start -= b.sent
-	if start < 0 { // the reply has been sent already, at least a part of it: it is no error
-		start = len(b.buf)
-	}
+	start := b.offset()
+	result := exec(b, args)
+	b.sendsEarly = true
+	b.value(result)
+	b.sendsEarly = false
 	b.steps = append(b.steps, step{row: r, args: args, failed: b.answered(start)})
 	b.measure(b.timed())
 	b.forget()
@@ -180,8 +182,10 @@ func (b *batch) flush() {
 	if b.runJobs(); len(b.steps) == 0 {
 		return
 	}
-	b.runCalls()
+	b.runBounded()
+	b.sendsEarly = true
 	b.answerAll()
+	b.sendsEarly = false
 }
 
 // answerAll answers the commands whose calls have run.
@@ -192,9 +196,11 @@ func (b *batch) answerAll() {
 	took := b.timed()
 	replies := 0
 	for i := range b.steps {
-		start := len(b.buf)
+		start := b.offset()
 		b.answer(&b.steps[i])
-		replies += len(b.buf) - start
+		if replies += b.offset() - start; start < b.sent { // most of its work was done while it was sent
+			took += b.timed()
+		}
 		b.steps[i].failed = b.answered(start)
 	}
 	b.ss.answered(len(b.steps), replies)
@@ -213,6 +219,12 @@ func (b *batch) forget() {
 func (b *batch) runCalls() {
 	b.quorums()
 	b.work.Run(b.ctx)
+}
+
+// runBounded is runCalls where the calls are answered in order, by part.
+func (b *batch) runBounded() {
+	b.quorums()
+	b.work.RunBounded(b.ctx)
 }
 
 // quorums tells the calls what the session wants.
@@ -248,13 +260,19 @@ func (b *batch) several(c *command.Command, args [][]byte) any {
 	if err != nil {
 		return err
 	}
+	if large := r.Chunked(b.proto); large != nil {
+		return large
+	}
 	b.buf = r.Append(b.buf, b.proto)
 	return done{}
 }
 
-// answered ends a command's reply, which begins at start, and reports whether it is
+// answered ends a command's reply, which begins at the offset start, and reports whether it is
 // an error. Some commands have no reply.
 func (b *batch) answered(start int) (failed bool) {
+	if start -= b.sent; start < 0 { // a part of the reply has been sent: it is no error
+		start = len(b.buf)
+	}
 	if start < len(b.buf) && b.buf[start] == '-' {
 		failed = true
 		b.failed++
@@ -289,11 +307,14 @@ func (b *batch) answer(st *step) {
 
 // part appends the reply to one call.
 func (b *batch) part(c *command.Call) {
-	if c.Err != nil {
+	switch b.resume(c); {
+	case c.Err != nil:
 		b.fail(c.Err)
-		return
+	case c.Chunked != nil:
+		b.chunked(c.Chunked)
+	default:
+		b.buf = c.Reply.Append(b.buf, b.proto)
 	}
-	b.buf = c.Reply.Append(b.buf, b.proto)
 }
 
 // fail answers with an error, and logs it if clients may not see its text.

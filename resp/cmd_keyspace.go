@@ -19,20 +19,21 @@ const keysPage = 512
 // keys answers every key that matches. If it cannot read all of them, it fails.
 func keys(b *batch, args [][]byte) any {
 	all := len(args[1]) == 1 && args[1][0] == '*'
-	var found [][]byte
-	for at, done := (Position{}), false; !done; {
-		page, err := b.scanPage(at, keysPage)
-		if err != nil {
-			return err
-		}
-		for _, k := range page.Keys {
-			if all || command.Glob(args[1], k.Key) {
-				found = append(found, k.Key)
+	return b.spooled((*reply).array, func(add func([]byte) error) error {
+		for at, done := (Position{}), false; !done; {
+			page, err := b.scanPage(at, keysPage)
+			for i := 0; i < len(page.Keys) && err == nil; i++ {
+				if key := page.Keys[i].Key; all || command.Glob(args[1], key) {
+					err = add(key)
+				}
 			}
+			if err != nil {
+				return err
+			}
+			at, done = page.Next, page.Done
 		}
-		at, done = page.Next, page.Done
-	}
-	return found
+		return nil
+	})
 }
 
 // randomKey reads a page of keys from a random slot on, and answers one of them at random.

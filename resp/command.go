@@ -107,6 +107,8 @@ func (b *batch) value(v any) {
 	case done:
 	case nil:
 		b.null()
+	case command.Chunked:
+		b.chunked(v)
 	case error:
 		b.fail(v)
 	case int:

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -10,17 +11,21 @@ import (
 
 // merging makes one reply of the replies to a command's keys. If some are errors, the
 // first error is the whole reply.
+//
+// A list (MGET) is built in memory up to maxReadSize. Before it grows beyond that, the size of the
+// rest is looked up: the command is then refused, or the list is sent while it is made.
 type merging struct {
-	b      *batch
-	row    *row
-	start  int // where the reply begins in the batch's buffer
-	sum    int64
-	failed bool
+	partialReply
+	row      *row
+	later    [][]byte // keys that have no calls yet
+	sum      int64
+	failed   bool
+	measured bool // the whole reply is known to be within the limit
 }
 
 // beginMerge begins the reply to a command of n keys.
 func (b *batch) beginMerge(r *row, n int) merging {
-	m := merging{b: b, row: r, start: len(b.buf)}
+	m := merging{partialReply: b.beginPartial(), row: r}
 	if r.on.Merge == command.MergeList {
 		b.array(n)
 	}
@@ -29,31 +34,112 @@ func (b *batch) beginMerge(r *row, n int) merging {
 
 // add adds the replies to some more of the keys.
 func (m *merging) add(calls []command.Call) {
-	b := m.b
 	for i := range calls {
 		if m.failed {
-			return
+			calls[i].Err = nil // if it was deferred, it need not run any more
+			continue
 		}
-		from := len(b.buf)
-		b.part(&calls[i])
-		switch part := b.buf[from:]; {
-		case part[0] == '-':
+		if err := m.addFirst(calls[i:]); err != nil {
 			m.failed = true
-			b.buf = append(b.buf[:m.start], part...)
-		case m.row.on.Merge == command.MergeSum:
-			m.sum += integerReply(part)
-			b.buf = b.buf[:from]
-		case m.row.on.Merge == command.MergeOK:
-			b.buf = b.buf[:from]
-		case calls[i].Reply.IsEncoded(): // an array of one, from another node
-			b.buf = append(b.buf[:from], listOfOne(part)...)
-		}
-		if len(b.buf)-m.start > b.s.maxReply {
-			m.failed = true
-			b.buf = b.buf[:m.start]
-			b.error(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes: ask for fewer keys at a time", b.s.maxReply))
+			m.withdraw(err)
+			m.b.fail(err)
 		}
 	}
+}
+
+// addFirst adds the reply to the first of some calls.
+func (m *merging) addFirst(calls []command.Call) error {
+	b, c := m.b, &calls[0]
+	b.resume(c)
+	if err := c.Failed(); err != nil {
+		return err
+	}
+	switch m.row.on.Merge {
+	case command.MergeSum:
+		if c.Reply.IsEncoded() {
+			m.sum += integerReply(c.Reply.Bytes())
+		} else {
+			m.sum += c.Reply.Int()
+		}
+	case command.MergeList:
+		if size := b.offset() - m.start; !m.measured && size+c.Reply.Size() > min(maxReadSize, b.s.maxReply) {
+			if err := m.measure(calls, size); err != nil {
+				return err
+			}
+		}
+		if c.Reply.IsEncoded() { // an array of one, from another node
+			b.raw(listOfOne(c.Reply.Bytes()))
+		} else {
+			b.buf = c.Reply.Append(b.buf, b.proto)
+		}
+		if m.measured {
+			return m.send()
+		}
+	}
+	return nil
+}
+
+// measure returns an error if the replies to the calls and to the later keys, behind size bytes,
+// would pass the limit, or if one of them is an error. It keeps no value that it reads for that.
+func (m *merging) measure(calls []command.Call, size int) error {
+	b, left := m.b, m.b.s.maxReply-size
+	var deferred [][]byte
+	for i := range calls {
+		switch c := &calls[i]; {
+		case c.Err == coordinator.ErrDeferred:
+			deferred = append(deferred, c.Key.Key)
+		case c.Failed() != nil:
+			return c.Failed()
+		default:
+			left -= c.Reply.Size()
+		}
+	}
+	for _, keys := range [][][]byte{deferred, m.later} {
+		n, err := b.lengths(keys, left)
+		if err != nil {
+			return err
+		}
+		left -= n
+	}
+	if left < 0 {
+		return fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes: ask for fewer keys at a time", b.s.maxReply))
+	}
+	m.measured = true
+	return nil
+}
+
+// lengths returns about how many bytes the values of keys have in a reply. It stops once they are
+// more than most.
+func (b *batch) lengths(keys [][]byte, most int) (sum int, err error) {
+	const framing = len("$12345\r\n\r\n")
+	world := *b.work.World
+	world.Missed = nil // the command itself reports the keys that it misses
+	p := coordinator.Pipeline{Quorums: b.work.Quorums, World: &world, Proto: b.proto, R: b.ss.r}
+	strlen, name := world.Commands.Named("strlen"), []byte("strlen")
+	for some := range slices.Chunk(keys, coordinator.MaxCalls) {
+		p.Reset()
+		for _, key := range some {
+			if _, err := p.Add(strlen, command.Words{DB: b.ss.db, Args: [][]byte{name, key}}, b.now); err != nil {
+				return 0, err
+			}
+		}
+		p.RunBounded(b.ctx)
+		for i := range p.Calls {
+			if sum > most {
+				return sum, nil
+			}
+			c := &p.Calls[i]
+			for c.Err == coordinator.ErrDeferred {
+				p.Resume(b.ctx)
+			}
+			if err := c.Failed(); err != nil && err != command.ErrWrongType {
+				return 0, err
+			}
+			length, _ := c.Reply.Decoded()
+			sum += framing + int(length.Int())
+		}
+	}
+	return sum, nil
 }
 
 // end completes the reply.
@@ -65,6 +151,7 @@ func (m *merging) end() {
 	case m.row.on.Merge == command.MergeOK:
 		m.b.ok()
 	}
+	m.partialReply.end()
 }
 
 // large carries out a command of very many keys in pieces, so that the memory it needs
@@ -79,16 +166,18 @@ func (b *batch) large(r *row, args [][]byte) any {
 			return err
 		}
 	}
+	b.sendsEarly = true
 	m := b.beginMerge(r, len(keys)/r.step)
 	piece := make([][]byte, 0, r.first+coordinator.MaxCalls*r.step)
 	for len(keys) > 0 && !(m.failed && r.on.Merge == command.MergeList) { // writes do not stop
 		n := min(coordinator.MaxCalls*r.step, len(keys))
 		piece = append(append(piece[:0], args[:r.first]...), keys[:n]...)
 		b.plan(r, piece)
-		b.runCalls()
+		b.runBounded()
+		keys = keys[n:]
+		m.later = keys
 		m.add(b.work.Calls)
 		b.forget()
-		keys = keys[n:]
 	}
 	m.end()
 	return done{}

@@ -54,6 +54,9 @@ type Options struct {
 	// Dial connects to another server, for MIGRATE; nil: nothing can be reached.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
+	// TempFile creates scratch space for a large reply; nil: such replies wait in memory.
+	TempFile func() (TempFile, error)
+
 	Now    func() time.Time // the wall clock; nil: time.Now
 	Logger *slog.Logger     // nil: discard
 	Panics *panics.Guard    // contains those of clients' connections; nil: they end the process
@@ -73,6 +76,9 @@ func (o *Options) check() error {
 	}
 	if o.Dial == nil {
 		o.Dial = func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
+	}
+	if o.TempFile == nil {
+		o.TempFile = func() (TempFile, error) { return nil, errors.ErrUnsupported }
 	}
 	if o.Now == nil {
 		o.Now = time.Now

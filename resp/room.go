@@ -90,7 +90,7 @@ func (o *outbox) crowded() bool {
 // awaitRoom waits until more replies to the client's own commands may be queued.
 func (o *outbox) awaitRoom() {
 	o.await(func() bool {
-		if o.mu.held { // only release can make room now
+		if o.mu.held && !o.mu.writing { // only release can make room now
 			return true
 		}
 		l, _ := o.limit()

@@ -113,17 +113,8 @@ func (r *Reply) Append(dst []byte, proto int) []byte {
 		}
 		return append(append(append(dst, ','), r.b...), '\r', '\n')
 	case array, mapping, pairs, keyed, members:
-		inPairs := r.kind == pairs && proto >= RESP3 || r.kind == keyed && proto < RESP3
-		switch {
-		case inPairs:
-			dst = redcon.AppendArray(dst, len(r.list)/2)
-		case (r.kind == mapping || r.kind == keyed) && proto >= RESP3:
-			dst = append(strconv.AppendInt(append(dst, '%'), int64(len(r.list)/2), 10), '\r', '\n')
-		case r.kind == members && proto >= RESP3:
-			dst = append(strconv.AppendInt(append(dst, '~'), int64(len(r.list)), 10), '\r', '\n')
-		default:
-			dst = redcon.AppendArray(dst, len(r.list))
-		}
+		var inPairs bool
+		dst, inPairs = appendHeader(dst, r.kind, len(r.list), proto)
 		for i := range r.list {
 			if inPairs && i%2 == 0 {
 				dst = redcon.AppendArray(dst, 2)
@@ -133,6 +124,20 @@ func (r *Reply) Append(dst []byte, proto int) []byte {
 		return dst
 	}
 	return AppendNull(dst, proto)
+}
+
+// appendHeader begins an aggregate of n parts. inPairs says that every two parts are an array of
+// their own.
+func appendHeader(dst []byte, k kind, n, proto int) (_ []byte, inPairs bool) {
+	switch {
+	case k == pairs && proto >= RESP3, k == keyed && proto < RESP3:
+		return redcon.AppendArray(dst, n/2), true
+	case (k == mapping || k == keyed) && proto >= RESP3:
+		return append(strconv.AppendInt(append(dst, '%'), int64(n/2), 10), '\r', '\n'), false
+	case k == members && proto >= RESP3:
+		return append(strconv.AppendInt(append(dst, '~'), int64(n), 10), '\r', '\n'), false
+	}
+	return redcon.AppendArray(dst, n), false
 }
 
 // AppendNull appends what stands for no value.

@@ -28,7 +28,8 @@ func (n *Node) newServer() (*resp.Server, error) {
 		Backend: n.coordinator, Cluster: cluster{n}, News: n.follow, Commands: a.Commands(), Settings: a.Settings(),
 		MostClients: n.mostClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases,
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
-		Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics,
+		TempFile: func() (resp.TempFile, error) { return n.store.TempFile() },
+		Dial:     n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics,
 	})
 }
 

@@ -1,0 +1,202 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"strconv"
+
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file encodes large replies chunk by chunk, so that they are never in memory as a whole.
+
+const (
+	// ChunkSize is about how many bytes a chunked reply writes at a time.
+	ChunkSize = 128 << 10
+	// maxUnchunked is how many bytes a read may load of a large collection, or its reply may have,
+	// before the reply is chunked.
+	maxUnchunked = 1 << 20
+)
+
+// Chunked is an encoded reply that is made while it is written. The writer may block: that is the
+// backpressure of a slow client. If WriteTo fails after it has written something, the reply is torn.
+// WriteTo is called once at most; Close has to be called in any case, and may be called again. The
+// command's arguments must not change until then.
+type Chunked interface {
+	io.WriterTo
+	io.Closer
+}
+
+// sequence is an aggregate reply whose parts are made one at a time. A part is valid only until
+// the next one is made.
+type sequence struct {
+	kind  kind
+	n     int // parts; those beyond it are not asked for
+	parts iter.Seq[Reply]
+}
+
+// frozen is a large collection in a snapshot. Of its View only what the head says can be used, and
+// what goes through a [version.Source].
+type frozen struct {
+	version.View
+	rows *replica.Snapshot
+}
+
+// chunked is a Chunked that this node makes.
+type chunked struct {
+	proto int
+	plan  func() (sequence, error) // may take long: it runs in WriteTo
+	rows  *replica.Snapshot        // that the parts are read from; nil: they are in memory
+}
+
+// WriteTo is of [Chunked].
+func (c *chunked) WriteTo(w io.Writer) (int64, error) {
+	e := chunkEncoder{w: w, proto: c.proto, buf: make([]byte, 0, ChunkSize+ChunkSize/8)}
+	s, err := c.plan()
+	if err = cmp.Or(c.readErr(), err); err != nil {
+		return 0, err
+	}
+	e.rows = c.rows
+	if e.sequence(s); e.err == nil {
+		e.flush()
+	}
+	return e.written, cmp.Or(c.readErr(), e.err)
+}
+
+func (c *chunked) readErr() error {
+	if c.rows == nil {
+		return nil
+	}
+	return c.rows.Err()
+}
+
+// Close is of [Chunked].
+func (c *chunked) Close() error {
+	if c.rows == nil {
+		return nil
+	}
+	return c.rows.Close()
+}
+
+// chunkEncoder encodes replies, and writes them whenever a chunk is full.
+type chunkEncoder struct {
+	w       io.Writer
+	proto   int
+	rows    *replica.Snapshot // nothing is written after it has failed; may be nil
+	buf     []byte
+	written int64
+	err     error
+}
+
+func (e *chunkEncoder) sequence(s sequence) {
+	var inPairs bool
+	if e.buf, inPairs = appendHeader(e.buf, s.kind, s.n, e.proto); s.n == 0 {
+		return
+	}
+	made := 0
+	for part := range s.parts {
+		if inPairs && made%2 == 0 {
+			e.buf = append(e.buf, "*2\r\n"...)
+		}
+		e.reply(&part)
+		if made++; made == s.n || e.err != nil {
+			return
+		}
+	}
+	e.err = fmt.Errorf("a reply of %d parts ended after %d", s.n, made)
+}
+
+func (e *chunkEncoder) reply(r *Reply) {
+	switch {
+	case len(r.list) > 0:
+		e.sequence(r.sequence())
+	case r.kind == bulk && len(r.b) > ChunkSize:
+		e.buf = append(strconv.AppendInt(append(e.buf, '$'), int64(len(r.b)), 10), '\r', '\n')
+		for piece := range slices.Chunk(r.b, ChunkSize) {
+			e.flush()
+			e.buf = append(e.buf, piece...)
+		}
+		e.buf = append(e.buf, '\r', '\n')
+	default:
+		e.buf = r.Append(e.buf, e.proto)
+	}
+	if len(e.buf) >= ChunkSize {
+		e.flush()
+	}
+}
+
+func (e *chunkEncoder) flush() {
+	if e.err == nil && e.rows != nil {
+		e.err = e.rows.Err()
+	}
+	if e.err == nil && len(e.buf) > 0 {
+		var n int
+		n, e.err = e.w.Write(e.buf)
+		e.written += int64(n)
+	}
+	e.buf = e.buf[:0]
+}
+
+func (r *Reply) sequence() sequence { return sequence{r.kind, len(r.list), slices.Values(r.list)} }
+
+// Size returns about how many bytes the reply has when it is encoded.
+func (r *Reply) Size() int {
+	const framing = 8
+	n := framing + len(r.b)
+	for i := range r.list {
+		n += r.list[i].Size()
+	}
+	return n
+}
+
+// Chunked returns the reply as one that is encoded chunk by chunk, if it is a large aggregate;
+// else nil. Such a reply may be far larger than what is in memory, as it can repeat an element.
+func (r *Reply) Chunked(proto int) Chunked {
+	if len(r.list) == 0 || r.Size() <= maxUnchunked {
+		return nil
+	}
+	s := r.sequence()
+	return &chunked{proto: proto, plan: func() (sequence, error) { return s, nil }}
+}
+
+// LoadLimit returns the Limit of the call's Part; 0: it has to be loaded, however large it is.
+func (c *Call) LoadLimit() int {
+	if c.MayChunk && c.chunks != nil {
+		return maxUnchunked
+	}
+	return 0
+}
+
+// ReadSnapshot is Read where the call's part was over its LoadLimit. It takes over the snapshot.
+// The reply is in c.Chunked, unless the key has meanwhile become something that needs no chunks.
+func (c *Call) ReadSnapshot(s *replica.Snapshot, proto int) {
+	reply := &chunked{proto: proto, rows: s}
+	c.Chunked = reply // from here on the pipeline closes the snapshot, also after a panic
+	cell := s.Head()
+	c.tx = Tx{Now: c.now, cell: cell, world: c.world}
+	switch v := c.tx.Collection(c.Of); {
+	case !cell.IsLarge() || v.Len() == 0: // the command needs no fields
+	case cell.HidesSome(c.now): // the head does not know how many there are
+		cell, c.Err = s.Whole()
+	default:
+		call := Call{Command: c.Command, Words: c.Words, flags: c.flags, by: c.by}
+		reply.plan = func() (sequence, error) { return call.chunks(frozen{v.From(s), s}, &call) }
+		return
+	}
+	c.Chunked = nil
+	if c.Err = cmp.Or(c.Err, s.Close()); c.Err == nil {
+		c.Read(cell)
+	}
+}
+
+// Release drops the reply, and all that the call has read.
+func (c *Call) Release() {
+	if c.Chunked != nil {
+		_ = c.Chunked.Close() // only a store that has failed reports an error, and that is logged there
+	}
+	c.Chunked, c.Reply, c.tx = nil, Reply{}, Tx{}
+}

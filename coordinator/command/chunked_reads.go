@@ -1,0 +1,158 @@
+package command
+
+import (
+	"iter"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file has the commands that read many elements of a large collection, in the form that
+// takes the elements from a snapshot one at a time (Command.chunks). Each answers exactly what
+// the command's run function does.
+
+// all returns the names and values of a hash, set or sorted set, as [version.View.All] does.
+func (f frozen) all() iter.Seq2[[]byte, []byte] {
+	return func(yield func(name, value []byte) bool) {
+		for field := range f.rows.Fields(f.Kind) {
+			if value, ok := f.ValueOf(field); ok && !yield(field.Name[1:], value) {
+				return
+			}
+		}
+	}
+}
+
+func (f frozen) names(yield func(Reply) bool) {
+	for name := range f.all() {
+		if !yield(Bulk(name)) {
+			return
+		}
+	}
+}
+
+// get is [version.View.Get].
+func (f frozen) get(name []byte) (value []byte, ok bool) {
+	wanted := version.Part{Kind: f.Kind, Names: [][]byte{name}}.Fields()
+	if field := f.rows.Has(&wanted[0]); field != nil {
+		return f.ValueOf(field)
+	}
+	return nil, false
+}
+
+func sMembersChunks(f frozen, _ *Call) (sequence, error) {
+	return sequence{members, f.Len(), f.names}, nil
+}
+
+func hKeysChunks(f frozen, _ *Call) (sequence, error) {
+	return sequence{array, f.Len(), f.names}, nil
+}
+
+func hValsChunks(f frozen, _ *Call) (sequence, error) {
+	return sequence{array, f.Len(), func(yield func(Reply) bool) {
+		for _, value := range f.all() {
+			if !yield(Bulk(value)) {
+				return
+			}
+		}
+	}}, nil
+}
+
+func hGetAllChunks(f frozen, _ *Call) (sequence, error) {
+	return sequence{mapping, 2 * f.Len(), func(yield func(Reply) bool) {
+		for name, value := range f.all() {
+			if !yield(Bulk(name)) || !yield(Bulk(value)) {
+				return
+			}
+		}
+	}}, nil
+}
+
+// hMGetChunks reads the fields twice: a reply beyond the limit is refused before any of it is written.
+func hMGetChunks(f frozen, c *Call) (sequence, error) {
+	names, size := c.Args[2:], 0
+	long := map[string]int{} // lengths, so that a long value is read once however often it is named
+	for _, name := range names {
+		n, known := long[string(name)]
+		if !known {
+			v, _ := f.get(name)
+			if n = len(v); n > ChunkSize/8 {
+				long[string(name)] = n
+			}
+		}
+		if size += partBytes + n; size > MaxBulk {
+			return sequence{}, errLongReply
+		}
+	}
+	return sequence{array, len(names), func(yield func(Reply) bool) {
+		for _, name := range names {
+			if !yield(value(f.get(name))) {
+				return
+			}
+		}
+	}}, nil
+}
+
+func lRangeChunks(f frozen, c *Call) (sequence, error) {
+	first, end := c.within(int64(f.Len()))
+	return sequence{array, end - first, func(yield func(Reply) bool) {
+		for value := range f.rows.Elements(first) {
+			if !yield(Bulk(value)) {
+				return
+			}
+		}
+	}}, nil
+}
+
+func zRangeChunks(f frozen, c *Call) (sequence, error) {
+	r, _ := rangingOf(c) // checked before
+	found, n := r.inSnapshot(f)
+	s := sequence{array, n, func(yield func(Reply) bool) {
+		var score []byte
+		for m := range found {
+			if !yield(Bulk(m.Name)) {
+				return
+			}
+			if r.withScores {
+				if score = appendScore(score[:0], m.Score); !yield(Decimal(score)) {
+					return
+				}
+			}
+		}
+	}}
+	if r.withScores {
+		s.kind, s.n = pairs, 2*n
+	}
+	return s, nil
+}
+
+// inSnapshot returns the members from the beginning of the range on, and how many the range has.
+func (r *ranging) inSnapshot(f frozen) (found iter.Seq[version.Member], n int) {
+	if r.by != byRank {
+		found = f.rows.MembersAmong(&r.among)
+		for range found {
+			n++
+		}
+		return found, n
+	}
+	stretches := version.Stretches(r.ranks[:], f.Len())
+	if len(stretches) == 0 {
+		return nil, 0
+	}
+	s := stretches[0]
+	if r.back {
+		return f.rows.MembersFrom(s.At+s.N-1, true), s.N
+	}
+	return f.rows.MembersFrom(s.At, false), s.N
+}
+
+// xRangeChunks walks the range twice: the number of entries comes first in the reply.
+func xRangeChunks(f frozen, c *Call) (sequence, error) {
+	r, _ := xRangeOf(c.Args) // checked before
+	s, n := entries{f.View}, 0
+	s.each(r.from, r.to, r.back, func(entry) bool {
+		n++
+		return int64(n) != r.count
+	})
+	return sequence{array, n, func(yield func(Reply) bool) {
+		s.each(r.from, r.to, r.back, func(e entry) bool { return yield(e.reply()) })
+	}}, nil
+}

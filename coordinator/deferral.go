@@ -1,0 +1,138 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file bounds the memory that a batch of reads takes. Nobody knows how large the values are
+// before they are read. So each node reads until it holds readBudget bytes, and defers the reads
+// after that. The caller sends the replies that it has, and then resumes the rest.
+//
+// A read is never deferred past a later write to its slot, which it would then see.
+
+// readBudget is how many bytes a batch loads on one node before it defers reads.
+const readBudget = 4 << 20
+
+// ErrDeferred is the outcome of a read that is left for [Pipeline.Resume].
+var ErrDeferred = errors.New("the read was deferred")
+
+// footprint returns what a cell counts against the read budget.
+func footprint(cell *version.Cell) int {
+	if cell.IsOverLimit() {
+		return readBudget / 8 // a snapshot takes no memory, but few should be open at a time
+	}
+	return cell.Footprint()
+}
+
+// slotSet is a set of hash slots.
+type slotSet [ring.Slots / 64]uint64
+
+func (s *slotSet) add(slot uint16)      { s[slot/64] |= 1 << (slot % 64) }
+func (s *slotSet) has(slot uint16) bool { return s[slot/64]&(1<<(slot%64)) != 0 }
+
+// RunBounded is Run within a bound of memory, for a caller that answers the calls in their order.
+// A read may end with ErrDeferred, or have its reply in Chunked. In a transaction it is Run.
+func (p *Pipeline) RunBounded(ctx context.Context) {
+	if p.trial == nil && !p.Together {
+		var written slotSet
+		for i := len(p.Calls) - 1; i >= 0; i-- {
+			if c := &p.Calls[i]; c.Class != Reading {
+				written.add(c.Key.Slot)
+			} else {
+				c.MayChunk, c.MayDefer = true, !written.has(c.Key.Slot)
+			}
+		}
+	}
+	p.Run(ctx)
+}
+
+// markDeferrable is the same rule for a frame of forwarded commands.
+func markDeferrable(commands []Command) {
+	var written slotSet
+	for i := len(commands) - 1; i >= 0; i-- {
+		if c := &commands[i]; c.Class != Reading {
+			written.add(c.Slot)
+		} else {
+			c.MayDefer = !written.has(c.Slot)
+		}
+	}
+}
+
+// Resume runs the first deferred call, and as many of the later ones as the budget allows. All calls
+// before the first deferred one must have been answered: their replies are dropped.
+func (p *Pipeline) Resume(ctx context.Context) {
+	all := p.Calls
+	defer func() { p.Calls = all }()
+	var again []command.Call
+	var places []int
+	for i, held := 0, 0; i < len(all) && held <= readBudget/4; i++ { // replies further on wait in memory already
+		switch c := &all[i]; {
+		case c.Err == ErrDeferred:
+			c.Release()
+			c.Err = nil
+			again, places = append(again, *c), append(places, i)
+		case len(again) == 0:
+			c.Release()
+		case c.Chunked != nil:
+			held += readBudget / 8
+		default:
+			held += len(c.Reply.Bytes())
+		}
+	}
+	defer func() { // also after a panic, so that Reset finds every chunked reply
+		for n, i := range places {
+			all[i] = again[n]
+		}
+	}()
+	p.Calls = again
+	p.Run(ctx)
+}
+
+// Snapshot returns a key as the local replica holds it now.
+func (c *Coordinator) Snapshot(key wire.Key) (*replica.Snapshot, error) {
+	return c.replica.Snapshot(key)
+}
+
+// answerRead carries out a call on what was read for it.
+func (p *Pipeline) answerRead(c *command.Call, op *Read) {
+	switch {
+	case op.Err != nil:
+		c.Err = op.Err
+		return
+	case op.Cell.IsOverLimit():
+		// The local replica has merged what the quorum knew, so its present state is no older.
+		s, err := p.Quorums.Snapshot(c.Key)
+		if c.Err = err; err == nil {
+			c.ReadSnapshot(s, p.Proto)
+		}
+	default:
+		c.Read(op.Cell)
+	}
+	if c.MayChunk && c.Err == nil && c.Chunked == nil {
+		c.Chunked = c.Reply.Chunked(p.Proto)
+	}
+}
+
+// CloseChunked closes all chunked replies that the pipeline still has. It may be called in any
+// state, as after a panic: a snapshot that stayed open would keep the store from closing.
+func (p *Pipeline) CloseChunked() {
+	for i := range p.Calls {
+		if c := &p.Calls[i]; c.Chunked != nil {
+			c.Release()
+		}
+	}
+	for i := range p.wave.nodes {
+		for _, cmd := range p.wave.nodes[i].exec.Commands {
+			if cmd.Chunked != nil {
+				cmd.Chunked.Close()
+			}
+		}
+	}
+}

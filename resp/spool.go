@@ -1,0 +1,107 @@
+package resp
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+)
+
+// spoolMemory is how many bytes a spool keeps in memory before it moves them to its file.
+const spoolMemory = 1 << 20
+
+// TempFile is scratch space on disk, which is given back when it is closed.
+type TempFile interface {
+	io.WriteCloser
+	io.ReaderAt
+}
+
+// spool is a [command.Chunked] reply of strings whose number is known only at the end. The
+// protocol wants that number first, so the strings wait in a temporary file meanwhile. Where
+// no file can be written, as on a full disk, they wait in memory, up to the limit of a reply.
+type spool struct {
+	s      *Server
+	begin  func(r *reply, n int) // appends the header: (*reply).array or (*reply).set
+	n      int
+	file   TempFile
+	inFile int64 // bytes
+	tail   reply // what comes after these
+	noFile error // why nothing more goes to the file
+}
+
+// add appends a string.
+func (p *spool) add(s []byte) error {
+	p.tail.bulk(s)
+	if p.n++; len(p.tail.buf) >= spoolMemory && p.noFile == nil {
+		p.noFile = p.spill()
+	}
+	if p.noFile != nil && len(p.tail.buf) > p.s.maxReply {
+		p.s.log.Warn("a large reply cannot wait in a temporary file", "err", p.noFile)
+		return fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes, and the node cannot write it to its disk: scan instead", p.s.maxReply))
+	}
+	return nil
+}
+
+func (p *spool) spill() error {
+	if p.file == nil {
+		file, err := p.s.opts.TempFile()
+		if err != nil {
+			return err
+		}
+		p.file = file
+	}
+	if _, err := p.file.Write(p.tail.buf); err != nil {
+		return err
+	}
+	p.inFile += int64(len(p.tail.buf))
+	p.tail.buf = p.tail.buf[:0]
+	return nil
+}
+
+// WriteTo is of [command.Chunked].
+func (p *spool) WriteTo(w io.Writer) (written int64, err error) {
+	write := func(chunk []byte) {
+		if err == nil {
+			var n int
+			n, err = w.Write(chunk)
+			written += int64(n)
+		}
+	}
+	header := reply{proto: p.tail.proto}
+	p.begin(&header, p.n)
+	if write(header.buf); err == nil && p.inFile > 0 {
+		var n int64
+		n, err = io.CopyBuffer(w, io.NewSectionReader(p.file, 0, p.inFile), make([]byte, command.ChunkSize))
+		if written += n; err == nil && n < p.inFile {
+			err = io.ErrUnexpectedEOF
+		}
+	}
+	for chunk := range slices.Chunk(p.tail.buf, command.ChunkSize) {
+		write(chunk)
+	}
+	return written, err
+}
+
+// Close is of [command.Chunked].
+func (p *spool) Close() error {
+	file := p.file
+	if p.file = nil; file == nil {
+		return nil
+	}
+	return file.Close()
+}
+
+// spooled returns the reply of the strings that fill adds, or the error of fill.
+func (b *batch) spooled(begin func(*reply, int), fill func(add func([]byte) error) error) (result any) {
+	p := &spool{s: b.s, begin: begin, tail: reply{proto: b.proto}}
+	defer func() {
+		if result != any(p) { // also after a panic
+			p.Close()
+		}
+	}()
+	if err := fill(p.add); err != nil {
+		return err
+	}
+	return p
+}
