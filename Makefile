@@ -151,6 +151,7 @@ bench: deps peers build ## Compare with Redis and etcd, and all else in docs/BEN
 	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -streams
 	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -passed $(PASSED)
 	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -scripts
+	go run ./cmd/internal/bench -binary bin/dynaring -calls 100000
 	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -transactions
 	go run ./cmd/internal/bench -binary bin/dynaring -figures $(FIGURES) -charts docs/images
 	go test ./antientropy -run '^$$' -bench Million

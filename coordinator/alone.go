@@ -280,9 +280,8 @@ func (c *Coordinator) leadTurn(l *lent, slots []uint16) bool {
 	if r == nil {
 		return false
 	}
-	slots = slices.DeleteFunc(slices.Clone(slots), func(slot uint16) bool {
-		return slices.Contains(l.led, slot) || !slices.Contains(r.Lookup(slot).Owners, c.opts.Self)
-	})
+	// A slot may come twice, with a step that is repeated. Then it is counted twice, and ended twice.
+	slots = slices.DeleteFunc(slices.Clone(slots), func(slot uint16) bool { return !slices.Contains(r.Lookup(slot).Owners, c.opts.Self) })
 	if len(slots) == 0 {
 		return true
 	}

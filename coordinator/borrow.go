@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -26,6 +27,9 @@ const crowdedFor = 50 * time.Millisecond
 // maxWait is how long a transaction waits for its turns. Others before it may be large.
 const maxWait = 20 * time.Second
 
+// maxStepCommands bounds the commands of a step, so that the leader's lane gets to its other slots in between.
+const maxStepCommands = 4 * MaxCalls
+
 // begin borrows all turns, and has the leaders try their first commands. Mostly nobody else wants these slots. So it
 // asks all leaders at once, and only if one has to let it wait, one after the other.
 func (t *transaction) begin(ctx context.Context) error {
@@ -37,9 +41,9 @@ func (t *transaction) begin(ctx context.Context) error {
 		}
 		queue.Store(now.UnixNano())
 		t.Drop()
-		t.size, t.leases = 0, newLeases(t.c, t.terms.Holds)
+		t.leases = newLeases(t.c, t.terms.Holds)
 		for _, l := range t.leaders {
-			l.lends, l.done, l.n, l.made, l.counted = false, 0, 0, nil, 0
+			l.lends, l.locked, l.done, l.n, l.made = false, 0, 0, 0, nil
 		}
 	}
 	for _, l := range t.leaders {
@@ -66,7 +70,7 @@ func (t *transaction) wait(ctx context.Context, l *leader) error {
 // more borrows the turns of slots that were not foreseen: now or never. To wait for them now might hold up those that
 // wait for this transaction.
 func (t *transaction) more() error {
-	err := each(t.those(func(l *leader) bool { return l.isNew }), func(l *leader) error {
+	err := each(t.those(func(l *leader) bool { return l.locked < len(l.slots) }), func(l *leader) error {
 		if l.lends {
 			return t.ask(l, stepOn)
 		}
@@ -81,7 +85,10 @@ func (t *transaction) more() error {
 // goOn has a leader try the rest of its commands.
 func (t *transaction) goOn(l *leader) error {
 	for l.done < len(l.exec.Commands) {
-		if err := t.ask(l, stepOn); err != nil {
+		switch err := t.ask(l, stepOn); {
+		case err == errWaits: // an old message of the transaction was in the way
+			return ErrAgain
+		case err != nil:
 			return err
 		}
 	}
@@ -94,12 +101,9 @@ var errWaits = errors.New("others come first")
 // ask has a leader carry out a step on the next of its commands, as many as fit into a message.
 func (t *transaction) ask(l *leader, what stepKind) (err error) {
 	now := time.Now()
-	s := &step{id: t.leases.id, what: what, mark: l.n + 1, exec: l.exec, left: t.c.opts.Timeout}
+	s := &step{id: t.leases.id, what: what, mark: l.n + 1, slots: l.slots[l.locked:], exec: l.exec, left: t.c.opts.Timeout}
 	s.exec.Commands = l.exec.Commands[l.done:]
-	s.exec.Commands = s.exec.Commands[:InOneFrame(s.exec.Commands)]
-	if !l.lends || l.isNew {
-		s.slots = l.slots
-	}
+	s.exec.Commands = s.exec.Commands[:InOneFrame(s.exec.Commands[:min(len(s.exec.Commands), maxStepCommands)])]
 	l.asked = true
 	a, err := t.c.step(l.node, s)
 	switch {
@@ -118,7 +122,7 @@ func (t *transaction) ask(l *leader, what stepKind) (err error) {
 	}
 	l.n++
 	l.done += len(s.exec.Commands)
-	l.lends, l.made = true, append(l.made, a.made...)
+	l.lends, l.locked, l.made = true, len(l.slots), append(l.made, a.made...)
 	t.leases.note(l.node, now)
 	return nil
 }
@@ -127,6 +131,9 @@ func (t *transaction) ask(l *leader, what stepKind) (err error) {
 func (c *Coordinator) step(node string, s *step) (a stepAnswer, err error) {
 	if node == "" {
 		return c.takeStep("", s), nil
+	}
+	if len(s.exec.Commands) > 0 {
+		return c.stepWithCommands(node, s)
 	}
 	done := make(chan error, 1)
 	c.sendStep(node, s, func(answer stepAnswer, err error) {
@@ -137,8 +144,21 @@ func (c *Coordinator) step(node string, s *step) (a stepAnswer, err error) {
 	return a, err
 }
 
-// sendStep has another node carry out a step. done must not block.
+// sendStep has another node carry out a step without commands. done must not block.
 func (c *Coordinator) sendStep(node string, s *step, done func(stepAnswer, error)) {
+	c.peers.Call(node, peer.Foreground, wire.KindTurn, s.append(nil), time.Now().Add(turnPoll+s.left), func(r peer.Reply) {
+		if r.Err != nil {
+			done(stepAnswer{}, r.Err)
+		} else {
+			done(decodeAnswer(r.Body, &s.exec))
+		}
+	})
+}
+
+// stepWithCommands has another node carry out a step, and waits for the answer. How long commands take depends on
+// their keys, which only the leader knows. So when the usual time is over, it waits for as long as the leader says
+// that the step is running.
+func (c *Coordinator) stepWithCommands(node string, s *step) (stepAnswer, error) {
 	all, size := make([]int32, len(s.exec.Commands)), 0
 	for i := range all {
 		all[i] = int32(i)
@@ -147,13 +167,32 @@ func (c *Coordinator) sendStep(node string, s *step, done func(stepAnswer, error
 	c.tell(node, &s.exec, all)
 	s.exec.Cut = c.cutOff(nil, &s.exec, all, node)
 	s.left += allowance(size)
-	c.peers.Call(node, peer.Foreground, wire.KindTurn, s.append(make([]byte, 0, 64+2*len(s.slots)+size)), time.Now().Add(turnPoll+s.left+allowance(size)), func(r peer.Reply) {
-		if r.Err != nil {
-			done(stepAnswer{}, r.Err)
-		} else {
-			done(decodeAnswer(r.Body, &s.exec))
-		}
+	replies := make(chan peer.Reply, 1)
+	c.peers.Call(node, peer.Foreground, wire.KindTurn, s.append(make([]byte, 0, 64+2*len(s.slots)+size)), time.Now().Add(maxWait), func(r peer.Reply) {
+		r.Body = bytes.Clone(r.Body) // it is decoded elsewhere: the connection must go on reading
+		replies <- r
 	})
+	usual := turnPoll + s.left + allowance(size)
+	timer := time.NewTimer(usual)
+	defer timer.Stop()
+	for last := false; ; timer.Reset(usual) {
+		select {
+		case r := <-replies:
+			if r.Err != nil {
+				return stepAnswer{}, r.Err
+			}
+			return decodeAnswer(r.Body, &s.exec)
+		case <-timer.C:
+		}
+		if last || !c.peers.Up(node) {
+			return stepAnswer{}, peer.ErrTimeout
+		}
+		a, err := c.step(node, &step{id: s.id, what: stepOn, left: s.left})
+		if err != nil && len(replies) == 0 {
+			return stepAnswer{}, err
+		}
+		last = a.state != lend.Waits // then the answer is on its way, or lost
+	}
 }
 
 // end ends a leader's turn, in which nothing was written. Nobody waits for the answer, unless the leader refuses others

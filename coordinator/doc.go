@@ -27,7 +27,8 @@
 //	            time where an older one would still be shown
 //	transact.go a transaction over several slots, until it is decided; borrow.go asks the
 //	            leaders for their turns, and to try its commands; lend.go is their part (package
-//	            lend) with try.go, step.go the wire format
+//	            lend) with try.go, step.go the wire format; speculate.go predicts the replies of a long
+//	            transaction, and sends its calls in batches
 //	alone.go    lets only one node at a time lead a slot (package alone), though for a moment after each
 //	            change nodes name different ones
 //	record.go   keeps what was decided until all owners have it; spread.go brings it to them

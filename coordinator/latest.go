@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
@@ -103,6 +102,8 @@ func (c *Coordinator) renew(ctx context.Context, writes []Write, outdone []outdo
 type Use struct {
 	Key   wire.Key
 	Blind bool
+	// Copies: the call reads all of the key, to make another key of it.
+	Copies bool
 }
 
 // renew is the same for a transaction over several slots that is stored, and reports whether it is done. If the transaction
@@ -111,10 +112,7 @@ func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone
 	if len(outdone) == 0 {
 		return true
 	}
-	blind, last := map[readKey]bool{}, map[readKey]*wire.KeyedCell{}
-	for _, u := range slices.Backward(t.uses) {
-		blind[readKeyOf(u.Key)] = u.Blind
-	}
+	blind, last := t.blind, map[readKey]*wire.KeyedCell{}
 	for i := range cells {
 		last[readKeyOf(cells[i].Key)] = &cells[i]
 	}

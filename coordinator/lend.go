@@ -61,6 +61,8 @@ type lent struct {
 	ends  bool // likewise
 	drops bool // it ends when its step is over
 
+	scratch bool // it only predicts replies (speculate.go), and reads no key at its quorum
+
 	led     []uint16 // slots that this node leads alone for it
 	since   int64    // when it got the last of these leads
 	refuses string   // what others are told who want its slots; "": they wait. lending.mu guards it

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -132,9 +133,10 @@ func (s *spread) copy(t *transaction, cells []wire.KeyedCell) {
 	}
 	until := time.Now().Add(s.most)
 	for node, all := range others {
+		slices.SortStableFunc(all, func(a, b wire.KeyedCell) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
 		for len(all) > 0 {
-			n := 0
-			for size := 0; n < len(all) && size < softFrame; n++ {
+			n := 0 // a slot's part is one message: it is stored at once, and counts as one acknowledgement
+			for size := 0; n < len(all) && (size < softFrame || all[n].Key.Slot == all[n-1].Key.Slot); n++ {
 				size += len(all[n].Cell.Bytes())
 			}
 			some := all[:n]
@@ -166,7 +168,7 @@ func slotsOf(cells []wire.KeyedCell) (slots []uint16) {
 // most returns how long a node may take to store what the transaction has written. That may be longer than cells may
 // otherwise be under way, as its record counts as a hint (law 7).
 func (t *transaction) most(cells int) time.Duration {
-	return wire.MaxBusy + 2*allowance(t.size) + time.Duration(cells)*wire.CellTime
+	return wire.MaxBusy + 2*allowance(t.size+t.copied) + time.Duration(cells)*wire.CellTime
 }
 
 // await waits until all parts are stored at as many owners as are needed, or that cannot be expected any more.

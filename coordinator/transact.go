@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file is transactions whose keys are in several slots. The node that the client has asked borrows the turn of
@@ -33,6 +35,8 @@ const (
 	DefaultWhole = 32 << 20
 	// MaxWhole bounds it: a record travels in one message.
 	MaxWhole = 64 << 20
+	// maxCopied is the same bound for a transaction that copies large collections.
+	maxCopied = 120 << 20
 
 	// ErrUnsure is the only error after which a transaction may take effect.
 	ErrUnsure = command.Fault("UNCERTAIN too few nodes answered in time: the transaction takes effect as a whole, now or in a moment, or not at all")
@@ -43,6 +47,9 @@ type Trial interface {
 	// Try has commands tried out, and fills in their replies. They see what was tried before. If it
 	// fails, the transaction cannot be decided any more.
 	Try(ctx context.Context, x *Exec) error
+	// Verify ends a run of the transaction's body. If the run has seen a reply that was predicted wrongly
+	// (speculate.go), again is true: the body has to run once more, in the same Trial, and its outcome so far is void.
+	Verify(ctx context.Context) (again bool, err error)
 	// Decide makes everything take effect that was tried. If it fails, nothing was done, unless the
 	// error is UNCERTAIN. bySlot lets each slot's part take effect by itself.
 	Decide(ctx context.Context, bySlot bool) error
@@ -54,17 +61,19 @@ type Trial interface {
 	Written(slot uint16) []wire.Key
 }
 
-// transaction is a Trial.
+// transaction is a Trial that predicts nothing.
 type transaction struct {
 	terms   Terms
 	c       *Coordinator
 	w       int
 	began   time.Time
 	of      map[uint16]*leader
-	leaders []*leader // in the order of their names, in which all transactions ask them
-	size    int       // bytes that it has written
-	grows   bool      // it needs more space than it frees
-	uses    []Use
+	leaders []*leader        // in the order of their names, in which all transactions ask them
+	size    int              // bytes that it has written
+	grows   bool             // it needs more space than it frees
+	copies  bool             // it has copied keys, as RENAME does
+	copied  int              // bytes of large collections that it has written since then; they are not in size
+	blind   map[readKey]bool // of each key that it has used: its first use was a blind write
 	leases  *leases
 	failed  error // why a Try has failed; a script may have caught that, and gone on
 	met     int64 // leading.met when it began
@@ -74,7 +83,8 @@ type transaction struct {
 type Terms struct {
 	Slots  []uint16 // to be had from the first Try on, although no command needs them yet
 	Holds  Holding
-	Others int // how many more scripts, or pops, than one share it; each counts as a transaction
+	Others int  // how many more scripts, or pops, than one share it; each counts as a transaction
+	Exact  bool // no reply is predicted
 }
 
 // Holding is what others are told who want to write to the slots of a transaction, once it has had its turn for so long.
@@ -88,6 +98,7 @@ type Holding struct {
 type leader struct {
 	node    string // "" is this one
 	slots   []uint16
+	locked  int  // how many of slots it has lent
 	asked   bool // it may have lent its turn
 	lends   bool
 	n       uint64 // how many times it has tried commands
@@ -97,16 +108,32 @@ type leader struct {
 	written map[uint16][]wire.Key // their keys, by slot
 
 	// Of one Try.
-	of    []int // its commands
-	exec  Exec
-	done  int  // how many of them have replies
-	isNew bool // some of slots are
+	of   []int // its commands
+	exec Exec
+	done int // how many of them have replies
 }
 
 // Begin begins a transaction, whose writes are to be stored at w nodes (0: the node's own W).
 func (c *Coordinator) Begin(w int, terms Terms) Trial {
 	c.counters.tried.Add(uint64(1 + terms.Others))
-	return &transaction{c: c, terms: terms, leases: newLeases(c, terms.Holds), w: w, began: time.Now(), of: make(map[uint16]*leader, len(terms.Slots)), met: c.leading.met.Load()}
+	t := &transaction{
+		c: c, terms: terms, leases: newLeases(c, terms.Holds), w: w, began: time.Now(), met: c.leading.met.Load(),
+		of: make(map[uint16]*leader, len(terms.Slots)), blind: map[readKey]bool{},
+	}
+	if terms.Exact || terms.Others > 0 { // scripts that share a transaction share their round trips already
+		return t
+	}
+	return &speculation{transaction: t}
+}
+
+func (t *transaction) Verify(context.Context) (again bool, err error) { return false, nil }
+
+// made returns all that the transaction has written.
+func (t *transaction) made() (cells []wire.KeyedCell) {
+	for _, l := range t.leaders {
+		cells = append(cells, l.made...)
+	}
+	return cells
 }
 
 func (t *transaction) Slots() (all []uint16) {
@@ -139,7 +166,13 @@ func (t *transaction) Try(ctx context.Context, x *Exec) error {
 }
 
 func (t *transaction) try(ctx context.Context, x *Exec) error {
-	t.grows, t.uses = t.grows || x.Grows, append(t.uses, x.Uses...)
+	t.grows = t.grows || x.Grows
+	for _, u := range x.Uses {
+		if _, used := t.blind[readKeyOf(u.Key)]; !used {
+			t.blind[readKeyOf(u.Key)] = u.Blind
+		}
+		t.copies = t.copies || u.Copies
+	}
 	if err := t.divide(x); err != nil {
 		return err
 	}
@@ -158,14 +191,24 @@ func (t *transaction) try(ctx context.Context, x *Exec) error {
 			x.Commands[i].Reply, x.Commands[i].Err = l.exec.Commands[n].Reply, l.exec.Commands[n].Err
 		}
 		for ; l.counted < len(l.made); l.counted++ {
-			t.size += len(l.made[l.counted].Cell.Bytes())
+			t.count(l.made[l.counted].Cell)
 		}
-		l.of, l.exec, l.done, l.isNew = l.of[:0], Exec{Commands: l.exec.Commands[:0]}, 0, false
+		l.of, l.exec, l.done = l.of[:0], Exec{Commands: l.exec.Commands[:0]}, 0
 	}
-	if err == nil && t.size > t.c.opts.Whole {
+	if err == nil && (t.size > t.c.opts.Whole || t.size+t.copied > maxCopied) {
 		return ErrNotWhole
 	}
 	return err
+}
+
+// count adds a write to the transaction's size. The copy of a large collection does not count towards [Options.Whole]:
+// a client can split its own writes, but not a RENAME.
+func (t *transaction) count(write *version.Cell) {
+	if n := len(write.Bytes()); t.copies && write.IsCollection() && n >= replica.BulkBytes {
+		t.copied += n
+	} else {
+		t.size += n
+	}
 }
 
 // those returns some of the leaders.
@@ -222,7 +265,7 @@ func (t *transaction) divide(x *Exec) error {
 		}
 		l.of, l.exec.Commands = append(l.of, i), append(l.exec.Commands, cmd)
 	}
-	if t.size+size > 2*t.c.opts.Whole { // most of that would be written
+	if t.size+size > 2*t.c.opts.Whole && !(t.copies && size <= maxCopied) { // most of that would be written
 		return ErrNotWhole
 	}
 	self := t.c.opts.Self
@@ -245,7 +288,7 @@ func (t *transaction) leaderOf(slot uint16) (*leader, error) {
 		t.leaders = append(t.leaders, &leader{node: node})
 	}
 	l := t.leaders[at]
-	t.of[slot], l.slots, l.isNew = l, append(l.slots, slot), true
+	t.of[slot], l.slots = l, append(l.slots, slot)
 	return l, nil
 }
 
@@ -264,10 +307,7 @@ func (t *transaction) Decide(ctx context.Context, bySlot bool) (err error) {
 			t.c.counters.transactions.Add(uint64(1 + t.terms.Others))
 		}
 	}()
-	r := wire.Record{ID: t.leases.id, Frees: !t.grows}
-	for _, l := range t.leaders {
-		r.Cells = append(r.Cells, l.made...)
-	}
+	r := wire.Record{ID: t.leases.id, Frees: !t.grows, Cells: t.made()}
 	switch {
 	case t.failed != nil:
 		return t.failed
@@ -299,7 +339,7 @@ func (t *transaction) finish(ctx context.Context, r *wire.Record, bySlot bool) e
 	}
 	defer t.leases.end()
 	var kept *keeping
-	if !bySlot && len(slotsOf(r.Cells)) > 1 || t.size > softFrame { // else each owner gets all of a slot's part in one message
+	if !bySlot && len(slotsOf(r.Cells)) > 1 || t.size+t.copied > softFrame { // else one short message brings an owner all that belongs together
 		kept = t.c.keep(r, others, need, time.Now().Add(t.most(len(r.Cells))))
 		if !kept.enough() {
 			return ErrUnsure // whoever keeps it brings it to its end

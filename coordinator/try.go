@@ -59,6 +59,9 @@ type readKey struct {
 
 func readKeyOf(k wire.Key) readKey { return readKey{k.DB, string(k.Key)} }
 
+// isScratch reports whether the turn, which may be nil, only predicts replies.
+func (l *lent) isScratch() bool { return l != nil && l.scratch }
+
 // turnOf returns the turn in which a request is carried out; nil: it is in none.
 func turnOf(ctx context.Context) *lent {
 	u, _ := ctx.(until)

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -23,7 +24,7 @@ func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) erro
 	}
 	for began := time.Now(); ; {
 		t := p.Quorums.Begin(p.W, terms)
-		err := p.prepare(t, do)
+		err := p.prepare(ctx, t, do)
 		if err == nil {
 			err = t.Decide(ctx, p.BySlot)
 		}
@@ -32,6 +33,8 @@ func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) erro
 		}
 		t.Drop()
 		switch {
+		case err == errDiverged:
+			terms.Exact, began = true, time.Now()
 		case err != ErrAgain:
 			return err
 		case time.Since(began) >= maxWait || ctx.Err() != nil:
@@ -44,7 +47,7 @@ func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) erro
 
 // prepare runs do in the transaction t. If do panics, the transaction is aborted, so that its
 // locks are released.
-func (p *Pipeline) prepare(t Trial, do func() error) error {
+func (p *Pipeline) prepare(ctx context.Context, t Trial, do func() error) error {
 	p.trial, p.BySlot = t, false
 	returned := false
 	defer func() {
@@ -52,9 +55,27 @@ func (p *Pipeline) prepare(t Trial, do func() error) error {
 			t.Drop()
 		}
 	}()
-	err := do()
-	returned = true
-	return err
+	for {
+		err := do()
+		again, failed := false, error(nil)
+		if err == nil || err == errMispredicted {
+			again, failed = t.Verify(ctx)
+		}
+		if !again {
+			returned = true
+			return cmp.Or(failed, err)
+		}
+	}
+}
+
+// StopPredicting has to be called before a transaction acts outside of the cluster on what it has read. If it fails,
+// the transaction has to return the error.
+func (p *Pipeline) StopPredicting() error {
+	if s, ok := p.trial.(*speculation); ok {
+		p.Undone = s.stop()
+		return p.Undone
+	}
+	return nil
 }
 
 // IsTrial reports whether the calls are a part of a transaction that is not decided yet.
@@ -77,7 +98,8 @@ func (p *Pipeline) try(ctx context.Context) {
 	x.Uses = make([]Use, len(p.Calls))
 	for i := range p.Calls {
 		c := &p.Calls[i]
-		if x.Uses[i] = (Use{c.Key, c.Class == Blind && c.Seen() == nil}); c.More == 0 { // the last call of a command stands for all of them
+		x.Uses[i] = Use{Key: c.Key, Blind: c.Class == Blind && c.Seen() == nil, Copies: (c.IsSeveral() || c.Name == command.Cell) && c.Part().IsWhole()}
+		if c.More == 0 { // the last call of a command stands for all of them
 			x.Commands = append(x.Commands, Command{Slot: c.Key.Slot, DB: c.DB, Class: RMW, Args: c.Args, Together: true, Key: c.Key})
 			of = append(of, i)
 		}

@@ -115,6 +115,9 @@ func migrate(b *batch, args [][]byte) any {
 	case !b.s.opts.Cluster.Upgraded(command.VersionLists):
 		return errMigrateNodes
 	}
+	if err := b.work.StopPredicting(); err != nil {
+		return err
+	}
 	usage := make([][][]byte, len(m.keys))
 	for i, k := range m.keys {
 		usage[i] = [][]byte{[]byte("memory"), []byte("usage"), k}

@@ -266,9 +266,10 @@ func (t fakeTrial) Try(ctx context.Context, x *coordinator.Exec) error {
 	return nil
 }
 
-func (fakeTrial) Decide(context.Context, bool) error { return nil }
-func (fakeTrial) Written(uint16) []wire.Key          { return nil }
-func (fakeTrial) Drop()                              {}
+func (fakeTrial) Decide(context.Context, bool) error   { return nil }
+func (fakeTrial) Verify(context.Context) (bool, error) { return false, nil }
+func (fakeTrial) Written(uint16) []wire.Key            { return nil }
+func (fakeTrial) Drop()                                {}
 
 func (n *fakeNode) Local(key wire.Key) (*version.Cell, error) {
 	n.mu.Lock()

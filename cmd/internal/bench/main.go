@@ -33,6 +33,7 @@ type options struct {
 	streams      bool
 	passed       int
 	scripts      bool
+	calls        int
 	transactions bool
 	figures      time.Duration
 	charts       string
@@ -57,6 +58,7 @@ func main() {
 	flag.BoolVar(&o.streams, "streams", false, "measure instead streams, compared with strings")
 	flag.IntVar(&o.passed, "passed", 0, "measure instead queues and a stream that so many elements have passed, compared with new ones")
 	flag.BoolVar(&o.scripts, "scripts", false, "measure instead scripts, compared with the same commands alone, and workers that take jobs from a queue by a script")
+	flag.IntVar(&o.calls, "calls", 0, "measure instead scripts and MULTIs of up to so many calls, and the bulk operations of BullMQ and Bull")
 	flag.BoolVar(&o.transactions, "transactions", false, "measure instead how long transactions take, compared with INCR, among three nodes and among five")
 	flag.DurationVar(&o.figures, "figures", 0, "draw instead how long requests take over such a time, with durability always and one")
 	flag.StringVar(&o.charts, "charts", ".", "with -figures: the folder that gets the charts")
@@ -97,6 +99,8 @@ func run(ctx context.Context, o options) error {
 		return compareWorn(ctx, o)
 	case o.scripts:
 		return compareScripts(ctx, o)
+	case o.calls > 0:
+		return compareLongScripts(ctx, o)
 	case o.transactions:
 		return compareTransactions(ctx, o)
 	case o.figures > 0:

@@ -1,0 +1,279 @@
+package coordinator
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file is speculative execution of long transactions.
+//
+// A script waits for the reply to each call. If the call goes to another leader, locks a new slot or reads a new key
+// at its quorum, that wait is a round trip. So after the first few calls, the coordinator predicts each reply on a
+// scratch copy of its own replica, and sends the calls to the leaders in batches. Only the leaders' replies count:
+//
+//   - If all predictions were right, the run was one that the script could have had without speculation.
+//   - If a prediction was wrong (XADD's id, a replica that lags), the script is run again from the log of the real
+//     replies. As long as it makes the same calls, nothing is sent twice.
+//   - If it makes other calls, the transaction is aborted, and begins again without speculation.
+//
+// Leaders know nothing of this: to them a batch is like a MULTI.
+
+const (
+	// exactSteps is how many steps of a transaction are never predicted. Most scripts end before.
+	exactSteps = 64
+	// maxLogBytes bounds the log of a transaction. Beyond it each call goes to its leader by itself.
+	maxLogBytes = 128 << 20
+	// maxSeedBytes is how much a transaction may have written in those steps, as the scratch copy has to merge that.
+	maxSeedBytes = 4 << 20
+	// loggedBytes is what a command takes in the log besides its arguments and its reply.
+	loggedBytes = 512
+	// replayGrowth is by what factor the log grows between two replays. So all replays together are linear.
+	replayGrowth = 4
+)
+
+// These end a run of a transaction's body, and no client sees them.
+const (
+	// errMispredicted: the run has seen a wrong prediction, and has to be replayed.
+	errMispredicted = command.Fault("ERR a transaction has to be replayed")
+	// errDiverged: the transaction has to begin again, with [Terms.Exact]. Nothing was done.
+	errDiverged = command.Fault("ERR a transaction has to begin again without speculation")
+)
+
+// speculation is a Trial that predicts replies.
+type speculation struct {
+	*transaction
+	scratch *lent // nil: nothing is predicted at present
+
+	log      []*Exec // all steps so far, with their replies
+	logBytes int
+	next     int    // the step that the present run makes next; less than len(log) during a replay
+	sent     int    // steps before this one have the leaders' replies
+	unsent   volume // of the others
+
+	wrong    bool  // the present run has seen a wrong prediction
+	replayAt int   // the length of the log at which such a run is ended early
+	ended    error // why the present run cannot go on
+	exact    bool  // speculation is over, and the log is dropped
+}
+
+type volume struct{ commands, bytes int }
+
+func (s *speculation) Try(ctx context.Context, x *Exec) error {
+	switch {
+	case s.ended != nil:
+	case s.next < len(s.log):
+		s.ended = s.replay(x)
+	case s.exact:
+		return s.transaction.Try(ctx, x)
+	default:
+		s.ended = s.extend(ctx, x)
+	}
+	return s.ended
+}
+
+// replay answers a step from the log.
+func (s *speculation) replay(x *Exec) error {
+	was := s.log[s.next]
+	if !x.hasOptionsOf(was) || !slices.EqualFunc(x.Commands, was.Commands, func(a, b Command) bool {
+		return a.DB == b.DB && slices.EqualFunc(a.Args, b.Args, bytes.Equal)
+	}) {
+		return errDiverged
+	}
+	copy(x.Commands, was.Commands)
+	s.next++
+	return nil
+}
+
+func (x *Exec) hasOptionsOf(y *Exec) bool {
+	return x.Proto == y.Proto && x.R == y.R && x.W == y.W && x.By == y.By
+}
+
+// extend adds a step to the log, and gives it predicted replies or real ones.
+func (s *speculation) extend(ctx context.Context, x *Exec) error {
+	if len(s.log) == exactSteps && s.size+s.copied < maxSeedBytes {
+		s.scratch = s.c.newScratch(s.made())
+	}
+	if s.scratch != nil && slices.ContainsFunc(x.Uses, s.c.copiesBulk) {
+		s.dropScratch() // to copy twice would cost more than all round trips
+	}
+	predicted := s.scratch != nil && s.c.predict(s.scratch, x)
+	s.log, s.next = append(s.log, x), s.next+1
+	s.unsent.commands, s.unsent.bytes = s.unsent.commands+len(x.Commands), s.unsent.bytes+bytesOf(x)
+	if predicted && s.unsent.commands < min(len(s.log)/2, MaxCalls) && s.unsent.bytes < softFrame {
+		return nil
+	}
+	if err := s.send(ctx, len(s.log)-1); err != nil {
+		return err
+	}
+	over := s.logBytes > maxLogBytes || s.scratch == nil && len(s.log) > exactSteps
+	switch {
+	case s.wrong && (over || len(s.log) >= s.replayAt):
+		return errMispredicted
+	case over:
+		s.endSpeculation()
+	}
+	return nil
+}
+
+func bytesOf(x *Exec) (n int) {
+	for i := range x.Commands {
+		n += execSize(&x.Commands[i]) + len(x.Commands[i].Reply)
+	}
+	return n
+}
+
+// send has the leaders try all steps that they have not got yet. The run has seen the predictions of those before seen.
+func (s *speculation) send(ctx context.Context, seen int) error {
+	for s.unsent = (volume{}); s.sent < len(s.log); {
+		steps := s.log[s.sent:]
+		if n := slices.IndexFunc(steps, func(x *Exec) bool { return !x.hasOptionsOf(steps[0]) }); n > 0 {
+			steps = steps[:n]
+		}
+		batch := batchOf(steps)
+		if err := s.transaction.Try(ctx, batch); err != nil {
+			return err
+		}
+		answered := batch.Commands
+		for _, x := range steps {
+			for i := range x.Commands {
+				cmd, got := &x.Commands[i], &answered[i]
+				if len(steps) > 1 && isLargeReply(got.Reply) { // by itself the command might have its reply
+					return errDiverged
+				}
+				s.wrong = s.wrong || s.sent < seen && (got.Err != nil || !bytes.Equal(got.Reply, cmd.Reply))
+				cmd.Reply, cmd.Err = got.Reply, got.Err
+			}
+			answered, s.sent = answered[len(x.Commands):], s.sent+1
+			s.logBytes += bytesOf(x) + loggedBytes*len(x.Commands)
+		}
+	}
+	return nil
+}
+
+func isLargeReply(reply []byte) bool {
+	return len(reply) > 0 && reply[0] == '-' && bytes.HasPrefix(reply[1:], []byte(ErrLargeReply))
+}
+
+// batchOf returns one step with the commands of several, which have the same options.
+func batchOf(steps []*Exec) *Exec {
+	batch := *steps[0]
+	if len(steps) > 1 {
+		batch.Commands, batch.Uses = make([]Command, 0, len(steps)), make([]Use, 0, len(steps))
+		for _, x := range steps {
+			batch.Commands, batch.Uses = append(batch.Commands, x.Commands...), append(batch.Uses, x.Uses...)
+			batch.Grows = batch.Grows || x.Grows
+		}
+	}
+	return &batch
+}
+
+func (s *speculation) Verify(ctx context.Context) (again bool, err error) {
+	switch {
+	case s.ended != nil && s.ended != errMispredicted:
+		return false, s.ended
+	case s.next < len(s.log):
+		return false, errDiverged // the replay has ended early
+	}
+	if err := s.send(ctx, len(s.log)); err != nil || !s.wrong {
+		return false, err
+	}
+	s.next, s.wrong, s.ended, s.replayAt = 0, false, nil, replayGrowth*len(s.log)
+	return true, nil
+}
+
+func (s *speculation) Decide(ctx context.Context, bySlot bool) error {
+	s.dropScratch()
+	return s.transaction.Decide(ctx, bySlot)
+}
+
+func (s *speculation) Drop() {
+	s.dropScratch()
+	s.transaction.Drop()
+}
+
+// Written stops speculation: what the caller does next depends on more than the replies in the log.
+func (s *speculation) Written(slot uint16) []wire.Key {
+	_ = s.stop() // the next Try, or Verify, returns it
+	return s.transaction.Written(slot)
+}
+
+// stop ends speculation. It fails unless the present run has seen only real replies, and all of them.
+func (s *speculation) stop() error {
+	if s.ended == nil && (s.next < len(s.log) || s.sent < len(s.log) || s.wrong) || s.ended == errMispredicted {
+		s.ended = errDiverged
+	}
+	s.endSpeculation()
+	return s.ended
+}
+
+func (s *speculation) endSpeculation() {
+	s.dropScratch()
+	s.log, s.next, s.sent, s.exact = nil, 0, 0, true
+}
+
+func (s *speculation) dropScratch() {
+	if s.scratch != nil {
+		_ = s.scratch.End(false) // only a turn that is lost can fail to end
+		s.scratch = nil
+	}
+}
+
+// newScratch returns a scratch copy of this node's replica, with what a transaction has written so far.
+func (c *Coordinator) newScratch(made []wire.KeyedCell) *lent {
+	l := &lent{Turn: c.replica.NewScratch(), scratch: true}
+	done := make(chan error, 1)
+	b := &replica.UpdateBatch{Turn: l.Turn, Durable: func(err error) { done <- err }}
+	for _, kc := range made {
+		if c.owns(kc.Key.Slot) {
+			b.Ops = append(b.Ops, replica.Update{Key: kc.Key, Operation: merge{kc.Cell}, Part: version.Part{Head: true}, Frees: true})
+		}
+	}
+	if len(b.Ops) > 0 {
+		c.replica.Update(b)
+		<-done // if it has failed, predictions will be wrong
+	}
+	return l
+}
+
+// merge is the operation that merges a cell.
+type merge struct{ cell *version.Cell }
+
+func (m merge) Run(tx *replica.Tx) error {
+	return tx.Change(replica.Change{Kind: replica.Merge, Cell: m.cell})
+}
+
+// predict runs those commands of x on a scratch copy whose slots this node owns, and reports whether all commands
+// have replies now.
+func (c *Coordinator) predict(scratch *lent, x *Exec) bool {
+	own, isForeign := x, func(cmd Command) bool { return !c.owns(cmd.Slot) }
+	if slices.ContainsFunc(x.Commands, isForeign) {
+		own = &Exec{Proto: x.Proto, R: x.R, W: x.W, Commands: slices.DeleteFunc(slices.Clone(x.Commands), isForeign)}
+	}
+	if len(own.Commands) > 0 {
+		now := time.Now()
+		c.runLocal(until{Context: context.Background(), begin: now.Add(startWithin), end: now.Add(c.opts.Timeout), last: now.Add(endWithin), turn: scratch}, own)
+	}
+	return own == x && scratch.failed.Swap(nil) == nil && !slices.ContainsFunc(x.Commands, func(cmd Command) bool { return cmd.Err != nil })
+}
+
+// copiesBulk reports whether a call reads all of a collection that is large at this node.
+func (c *Coordinator) copiesBulk(u Use) bool {
+	if !u.Copies {
+		return false
+	}
+	head, _ := c.replica.Head(u.Key) // what fails here fails again for the call
+	return head.IsLarge() && head.Size() >= replica.BulkBytes
+}
+
+// owns reports whether this node is a present owner of a slot.
+func (c *Coordinator) owns(slot uint16) bool {
+	r := c.views.View().Ring
+	return r != nil && slices.Contains(r.Lookup(slot).Owners, c.opts.Self)
+}
