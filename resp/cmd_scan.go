@@ -48,7 +48,7 @@ func scan(b *batch, args [][]byte) any {
 			return err
 		}
 		if !done {
-			next = b.s.cursors.save(at)
+			next = b.s.cursors.save(at, b.cursorFormats()[0])
 		}
 	}
 	return []any{strconv.FormatUint(next, 10), keys}

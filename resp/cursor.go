@@ -13,54 +13,93 @@ const (
 	cursorBytesMax = 16 << 20
 )
 
-// A cursor of SCAN means the same on every node, and after a restart. It has 53 bits, as programs in
-// JavaScript and Lua keep numbers in floats:
-//
-//	bits 39..52  the slot
-//	bits  0..38  0: the slot's start; else the hash of a position in the slot
-//
-// The cursor 0 is both the start and the end of a scan. The node that gave out a cursor
-// remembers its position; any other node searches the slot for the position with that
-// hash. If there is none any more, the scan goes on at the start of the slot: it may return
-// keys again, but misses none.
+// A cursor of SCAN means the same on every node, and after a restart. It holds a slot and the hash of a position in
+// that slot. The cursor 0 is both the start and the end of a scan. The node that gave out a cursor remembers its
+// position; any other node searches the slot for the position with that hash. If there is none any more, the scan goes
+// on at the start of the slot: it may return keys again, but misses none.
 //
 // A cursor inside a slot is only needed where the slot has more than 1,000 keys. If two of them have the
-// same hash, and the node that gave out the cursor has forgotten it, the search may find the wrong one.
-// If that is the later one, as the other one was deleted and collected since, the keys between them are
-// missed. In a slot of a million keys, that is one in 500,000 such cases. To exclude it, rows would have
-// to be in the order of a hash, as the fields of a collection are, and not of their keys.
+// same hash, and the node that is asked does not know the cursor, the search may find the wrong one. If that is the later
+// one, as the other one was deleted and collected since, the keys between them are missed. In a slot of a million
+// keys, that is one in 8,000 such cases. To exclude it, rows would have to be in the order of a hash, as the fields of
+// a collection are, and not of their keys.
+
+// cursorFormat is how many low bits of a cursor hold the hash; the 14 bits of the slot are above them.
+type cursorFormat uint
+
 const (
-	cursorHashBits = 39
-	cursorHashes   = 1<<cursorHashBits - 1
+	// shortCursor has 46 bits, so it has at most the 14 digits that Lua prints of a number. The start of a slot is the
+	// slot's number.
+	shortCursor cursorFormat = 32
+	// longCursor has 53 bits. It is the format of the last release, and is handed out until all members understand short
+	// cursors. The start of a slot has the hash 0.
+	longCursor cursorFormat = 39
 )
 
-// cursorHash returns the hash of a position in a slot. It is never 0.
-func cursorHash(after []byte) uint64 { return max(xxhash.Sum64(after)&cursorHashes, 1) }
-
-// cursorOf returns the cursor of a position. It is never 0.
-func cursorOf(at Position) uint64 {
-	slot := uint64(at.Slot) << cursorHashBits
-	if len(at.After) == 0 && slot != 0 {
-		return slot
+// hash returns the hash of a position in a slot. No cursor with that hash is the start of a slot, in either format.
+func (f cursorFormat) hash(after []byte) uint64 {
+	hash := xxhash.Sum64(after) & (1<<f - 1)
+	if f == shortCursor && hash < slots {
+		return hash + slots
 	}
-	return slot | cursorHash(at.After)
+	return max(hash, 1)
 }
 
-// seek returns the position of a cursor; ok is false for a cursor that no node gave out.
+// encode returns the cursor of a position. It is never 0.
+func (f cursorFormat) encode(at Position) uint64 {
+	switch {
+	case len(at.After) > 0 || at.Slot == 0:
+		return uint64(at.Slot)<<f | f.hash(at.After)
+	case f == shortCursor:
+		return uint64(at.Slot)
+	}
+	return uint64(at.Slot) << f
+}
+
+// decode takes a cursor apart. The hash is 0 at the start of a slot; ok is false for a number that is no cursor of this format.
+func (f cursorFormat) decode(cursor uint64) (slot uint16, hash uint64, ok bool) {
+	if f == shortCursor && cursor < slots {
+		return uint16(cursor), 0, true
+	}
+	slot, hash = uint16(cursor>>f), cursor&(1<<f-1)
+	ok = cursor>>f < slots && (f == longCursor || hash >= slots)
+	if hash == f.hash(nil) {
+		hash = 0
+	}
+	return slot, hash, ok
+}
+
+// cursorFormats returns the formats that a client's cursor may have. New cursors get the first one.
+func (b *batch) cursorFormats() []cursorFormat {
+	if b.s.world.ShortCursors() {
+		return []cursorFormat{shortCursor, longCursor}
+	}
+	return []cursorFormat{longCursor}
+}
+
+// seek returns the position of a cursor; ok is false for a cursor that no node gave out. A long cursor inside one of the
+// first 128 slots looks like a short one: there the format whose position exists is the right one.
 func (b *batch) seek(cursor uint64) (at Position, ok bool, err error) {
-	slot, hash := cursor>>cursorHashBits, cursor&cursorHashes
-	if slot >= slots {
-		return Position{}, false, nil
-	}
-	at.Slot = uint16(slot)
-	if hash == 0 || hash == cursorHash(nil) {
-		return at, true, nil
-	}
 	if at, ok := b.s.cursors.known(cursor); ok {
 		return at, true, nil
 	}
-	at.After, err = b.s.opts.Backend.Seek(b.ctx, b.ss.db, at.Slot, func(after []byte) bool { return cursorHash(after) == hash })
-	return at, true, err
+	for _, f := range b.cursorFormats() {
+		slot, hash, valid := f.decode(cursor)
+		if !valid {
+			continue
+		}
+		if !ok {
+			at, ok = Position{Slot: slot}, true
+		}
+		if hash == 0 {
+			break
+		}
+		after, err := b.s.opts.Backend.Seek(b.ctx, b.ss.db, slot, func(after []byte) bool { return f.hash(after) == hash })
+		if after != nil || err != nil {
+			return Position{Slot: slot, After: after}, true, err
+		}
+	}
+	return at, ok, nil
 }
 
 // cursors remembers the positions at which SCANs stopped inside a slot. When it is full,
@@ -94,8 +133,8 @@ func (c *cursors) known(cursor uint64) (at Position, ok bool) {
 }
 
 // save remembers a position, and returns its cursor.
-func (c *cursors) save(at Position) uint64 {
-	cursor := cursorOf(at)
+func (c *cursors) save(at Position, f cursorFormat) uint64 {
+	cursor := f.encode(at)
 	if len(at.After) == 0 {
 		return cursor
 	}

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"testing"
+
+	"github.com/dynaring/dynaring/ring"
 )
 
 func TestCursorsAreBounded(t *testing.T) {
@@ -12,7 +14,7 @@ func TestCursorsAreBounded(t *testing.T) {
 	c.init()
 	var first, last uint64
 	for i := range 3 * cursorsMax {
-		last = c.save(Position{Slot: 7, After: fmt.Appendf(nil, "key%d", i)})
+		last = c.save(Position{Slot: 7, After: fmt.Appendf(nil, "key%d", i)}, shortCursor)
 		if i == 0 {
 			first = last
 		}
@@ -27,12 +29,12 @@ func TestCursorsAreBounded(t *testing.T) {
 		t.Errorf("the first is %+v", at)
 	}
 	for range 4 {
-		c.save(Position{Slot: 1, After: make([]byte, cursorBytesMax/2)})
+		c.save(Position{Slot: 1, After: make([]byte, cursorBytesMax/2)}, shortCursor)
 	}
 	if c.bytes > cursorBytesMax {
 		t.Errorf("%d bytes are kept", c.bytes)
 	}
-	if c.save(Position{}) == 0 {
+	if c.save(Position{}, shortCursor) == 0 || c.save(Position{}, longCursor) == 0 {
 		t.Error("a cursor must not say that all is done")
 	}
 }
@@ -62,7 +64,7 @@ func TestScanOfOneSlotAnywhere(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			cursor = strconv.FormatFloat(at, 'f', -1, 64)
+			cursor = fmt.Sprintf("%.14g", at) // as Lua does
 			for i, k := range reply[1:] {
 				if seen[k]++; i%3 == 0 {
 					n.do(n.client(), words("DEL "+k))
@@ -86,14 +88,70 @@ func TestScanCursorOfNothing(t *testing.T) {
 	n := newFake(t, 1, Options{}).nodes[0]
 	n.do(n.client(), words("SET k v"))
 	slot := uint64(7629) // of k
-	for _, cursor := range []uint64{slot<<cursorHashBits | 12345, slot << cursorHashBits, (slot-1)<<cursorHashBits | 1} {
+	for _, cursor := range []uint64{slot<<longCursor | 12345, slot << longCursor, (slot-1)<<longCursor | 1, slot, slot<<shortCursor | 54321} {
 		if got := bulks(n.do(n.client(), words(fmt.Sprintf("SCAN %d", cursor)))); len(got) != 2 || got[1] != "k" {
 			t.Errorf("%d: %q", cursor, got)
 		}
 	}
-	for _, cursor := range []uint64{(slot + 1) << cursorHashBits, math.MaxUint64, math.MaxInt64, slots << cursorHashBits} {
+	for _, cursor := range []uint64{(slot + 1) << longCursor, slot + 1, math.MaxUint64, math.MaxInt64, slots << longCursor} {
 		if got := bulks(n.do(n.client(), words(fmt.Sprintf("SCAN %d", cursor)))); len(got) != 1 || got[0] != "0" {
 			t.Errorf("%d: %q", cursor, got)
+		}
+	}
+}
+
+// Every kind of scan returns each element once, whenever an upgrade ends. Until then its cursors are those of the
+// last release, and afterwards they survive Lua's numbers.
+func TestCursorsAcrossAnUpgrade(t *testing.T) {
+	t.Parallel()
+	const elements = 2*scanSlotMax + 300
+	tag := 0
+	for s := uint16(0); s == 0 || s >= 128; s = ring.Slot(fmt.Append(nil, tag)) { // where long cursors look like short ones
+		tag++
+	}
+	n := newFake(t, 1, Options{}).nodes[0]
+	for i := range elements {
+		key := fmt.Sprintf("e{%d}%d", tag, i)
+		if i < 200 {
+			key = fmt.Sprint("e", i)
+		}
+		n.do(n.client(), words("SET "+key+" v"))
+	}
+	for name, pair := range map[string]string{"HSET h": " e%d 1", "SADD s": " e%d", "ZADD z": " 1 e%d"} {
+		fill := []byte(name)
+		for i := range elements {
+			fill = fmt.Appendf(fill, pair, i)
+		}
+		n.do(n.client(), words(string(fill)))
+	}
+	for _, scan := range []string{"SCAN %s COUNT 20", "HSCAN h %s COUNT 300", "SSCAN s %s COUNT 300", "ZSCAN z %s COUNT 300"} {
+		for ends := range 6 {
+			seen := map[string]bool{}
+			for cursor, calls := "0", 0; calls == 0 || cursor != "0"; calls++ {
+				upgrading := calls < ends
+				if n.speaks = 4; upgrading {
+					n.speaks = 3
+				}
+				n.server.cursors.init()
+				reply := bulks(n.do(n.client(), words(fmt.Sprintf(scan, cursor)+" MATCH e*")))
+				cursor = reply[0]
+				if number, _ := strconv.ParseFloat(cursor, 64); upgrading && number > 0 && number < 1<<32 ||
+					!upgrading && fmt.Sprintf("%.14g", number) != cursor {
+					t.Fatalf("%s: cursor %s, upgrading: %v", scan, cursor, upgrading)
+				}
+				for _, e := range reply[1:] {
+					if e[0] != 'e' {
+						continue // a value
+					}
+					if seen[e] {
+						t.Fatalf("%s, upgraded after %d calls: %s came twice", scan, ends, e)
+					}
+					seen[e] = true
+				}
+			}
+			if len(seen) != elements {
+				t.Errorf("%s, upgraded after %d calls: %d of %d elements", scan, ends, len(seen), elements)
+			}
 		}
 	}
 }

@@ -222,7 +222,7 @@ func scanOf(tx *Tx, c *Call) Reply {
 		if isSmall {
 			inOrder(v, found)
 		} else {
-			next = v.Scan(c.from, count, found)
+			next = tx.world.clientCursor(v.Scan(c.from, count, found))
 		}
 	}
 	return Array(Bulk(strconv.AppendUint(nil, next, 10)), Array(list...))

@@ -119,16 +119,6 @@ func sample(v version.View, n int, fn func(name, value []byte)) {
 	}
 }
 
-// parseScanOf reads the cursor of HSCAN or SSCAN. The options count only if there is a key.
-func parseScanOf(c *Call) (err error) {
-	if c.from, err = ParseCursor(c.Args[2]); err == nil {
-		if _, n, err := scanOptions(c.Args[3:]); err == nil {
-			c.count = min(n, maxParts) + 1 // one more tells whether the scan goes on
-		}
-	}
-	return err
-}
-
 // around has the command choose its n elements from a window of neighbours that begins at a random place. Their order has nothing
 // to do with their names. The window has several elements for each that is chosen, as the places are not evenly spread.
 func (c *Call) around(n int64) {

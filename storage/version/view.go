@@ -178,23 +178,36 @@ func (v View) Dense() View {
 	return v
 }
 
-// cursorBits is how many of a field's hash make a cursor: programs may keep it in a float.
 const (
+	// cursorBits is how many bits of a field's hash make a cursor.
 	cursorBits = 53
-	// LastCursor is the highest one.
+	// LastCursor is the highest cursor.
 	LastCursor = 1<<cursorBits - 1
+	// CursorStep divides the cursors that Scan returns, so that 32 bits of a cursor are enough for a client to keep.
+	CursorStep = 1 << (cursorBits - 32)
+	// ScanAhead is how many fields beyond its count Scan may look at, to find the end of a page.
+	ScanAhead = 8
 )
 
 func (f *Field) cursor() uint64 { return f.hash >> (64 - cursorBits) }
 
 // Scan calls fn with about count fields, from a cursor on, which is 0 at first. It returns the next
 // cursor, or 0 at the end. Fields that are there all the time are all found, once at least.
+//
+// A page ends at a multiple of CursorStep, unless more than ScanAhead fields lie between two multiples: that takes names
+// which were chosen for their hashes.
 func (v View) Scan(cursor uint64, count int, fn func(name, value []byte)) (next uint64) {
 	at, _ := slices.BinarySearchFunc(v.fields, cursor, func(f Field, cursor uint64) int { return cmp.Compare(f.cursor(), cursor) })
 	for n := 0; at < len(v.fields); at++ {
 		f := &v.fields[at]
-		if n >= count && f.cursor() != v.fields[at-1].cursor() { // it cannot lie between equal ones
-			return f.cursor()
+		if n >= count {
+			last := v.fields[at-1].cursor()
+			if next = f.cursor() &^ (CursorStep - 1); next > last {
+				return next
+			}
+			if n-count >= ScanAhead-1 && f.cursor() > last {
+				return f.cursor()
+			}
 		}
 		if value, ok := f.value(v.life); ok {
 			fn(f.Name[1:], value)

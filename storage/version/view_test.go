@@ -100,3 +100,20 @@ func TestAtIsLikeAll(t *testing.T) {
 		t.Error(i, len(v.Dense().fields))
 	}
 }
+
+// Fields whose hashes begin alike share a page, so that the cursor needs only 32 bits. If there are more of them than Scan
+// may look at, the cursor is exact instead.
+func TestScanEndsBetweenSteps(t *testing.T) {
+	t.Parallel()
+	for alike, want := range map[uint64]uint64{1: 9 * CursorStep, 2: 9 * CursorStep, ScanAhead: 9 * CursorStep, ScanAhead + 1: 5*CursorStep + ScanAhead} {
+		var v View
+		for i := range alike {
+			v.fields = append(v.fields, Field{Name: []byte("hf"), hash: (5*CursorStep + i) << (64 - cursorBits)})
+		}
+		v.fields = append(v.fields, Field{Name: []byte("hf"), hash: (9*CursorStep + 1) << (64 - cursorBits)})
+		v.fields = v.fields[:min(len(v.fields), 1+ScanAhead)] // what a replica loads for a count of 1
+		if got := v.Scan(0, 1, func(_, _ []byte) {}); got != want {
+			t.Errorf("%d fields alike: cursor %d, want %d", alike, got, want)
+		}
+	}
+}
