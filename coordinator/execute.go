@@ -67,12 +67,17 @@ func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []by
 			p.Calls = append(p.Calls, command.Call{Err: cmd.Err})
 		}
 	}
+	defer p.Reset() // also after a panic: it closes the snapshots
 	planned := p.Calls
 	p.Run(ctx)
 	for i := range some {
 		n := 1 + planned[0].More
 		c, cmd, from := command.Whole(planned[:n]), &some[i], len(out)
 		planned = planned[n:]
+		if c.Err == ErrDeferred || cmd.MayDefer && len(out) > maxReplies {
+			cmd.Reply, cmd.Err = nil, ErrDeferred
+			continue
+		}
 		if cmd.Err == nil && c.Err != nil && NotStarted(c.Err) {
 			cmd.Err = c.Err
 		} else {
@@ -81,6 +86,8 @@ func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []by
 		switch {
 		case c.Err != nil:
 			out = command.AppendError(out, p.fault(c.Err))
+		case c.Chunked != nil:
+			cmd.Chunked, c.Chunked = c.Chunked, nil
 		case c.Merge == command.MergeList: // the node that passed it on expects a list
 			list := command.Array(c.Reply)
 			out = list.Append(out, p.Proto)
@@ -92,7 +99,6 @@ func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []by
 		}
 		cmd.Reply = out[from:]
 	}
-	p.Reset()
 	return out
 }
 
@@ -112,7 +118,7 @@ func (p *Pipeline) plan(cmd *Command, now int64) error {
 		calls[i].StandIn = cmd.StandIn
 	}
 	if n == 1 {
-		calls[0].Held = cmd.Held
+		calls[0].Held, calls[0].MayDefer, calls[0].MayChunk = cmd.Held, cmd.MayDefer, cmd.MayChunk
 	}
 	return err
 }

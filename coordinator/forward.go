@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"encoding/binary"
 	"errors"
 	"slices"
 	"time"
@@ -36,7 +37,7 @@ func (c *Coordinator) Forward(ctx context.Context, node string, x *Exec) {
 	v := c.views.View()
 	for i := range x.Commands {
 		cmd := &x.Commands[i]
-		cmd.Reply, cmd.Err, cmd.StandIn = nil, nil, c.sendsStandIn(&v, cmd.Slot, node)
+		cmd.Reply, cmd.Chunked, cmd.Err, cmd.StandIn = nil, nil, nil, c.sendsStandIn(&v, cmd.Slot, node)
 		d.todo = append(d.todo, int32(i))
 	}
 	c.counters.forwarded.Add(uint64(len(x.Commands)))
@@ -146,6 +147,11 @@ func (d *forwardDriver) run() {
 // send passes commands on to a node, in as few frames as their size allows.
 func (d *forwardDriver) send(node string, index []int32) {
 	d.gets(node, index)
+	if !d.c.peers.Speaks(node, wire.VersionChunks) {
+		for _, i := range index {
+			d.x.Commands[i].MayChunk = false
+		}
+	}
 	now := time.Now()
 	d.deadline = d.atLeast(d.c.opts.Timeout/4, now)
 	for len(index) > 0 {
@@ -234,6 +240,8 @@ func (d *forwardDriver) take(l *execLeg) error {
 	err := eachReply(l.body, len(l.idx), func(n int, st status, body []byte) {
 		i := int(l.idx[n])
 		switch {
+		case st == statusChunked:
+			d.takeChunked(i, l.node, body)
 		case d.commands[i].done:
 		case st == statusReply:
 			d.finish(i, body, nil)
@@ -246,6 +254,8 @@ func (d *forwardDriver) take(l *execLeg) error {
 				d.commands[i].sent-- // a command that got no turn there has not failed
 			}
 			d.lost(i, true)
+		case st == statusLater && d.x.Commands[i].MayDefer:
+			d.finish(i, nil, ErrDeferred)
 		case st == statusLater:
 			again = append(again, int32(i))
 		default:
@@ -257,6 +267,20 @@ func (d *forwardDriver) take(l *execLeg) error {
 		d.send(l.node, again)
 	}
 	return err
+}
+
+// takeChunked ends the i-th command with the chunked reply that a node keeps for it.
+func (d *forwardDriver) takeChunked(i int, node string, id []byte) {
+	switch done := d.commands[i].done; {
+	case len(id) != 8 && !done:
+		d.finish(i, nil, errBadExec)
+	case len(id) != 8:
+	case done: // another owner was faster
+		openRemote(d.c.peers, node, binary.LittleEndian.Uint64(id)).Close()
+	default:
+		d.finish(i, nil, nil)
+		d.x.Commands[i].Chunked = openRemote(d.c.peers, node, binary.LittleEndian.Uint64(id))
+	}
 }
 
 // notStarted reports whether a frame's error says that none of its commands

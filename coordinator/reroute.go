@@ -162,6 +162,7 @@ func (d *forwardDriver) runHere(index []int32) {
 			continue
 		}
 		d.finish(int(i), cmd.Reply, cmd.Err)
+		d.x.Commands[i].Chunked = cmd.Chunked
 	}
 }
 

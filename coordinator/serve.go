@@ -188,7 +188,11 @@ func (s *served) close() {
 func (s *served) work(c *Coordinator, worker int) {
 	for j := s.take(worker); j != nil; j = s.take(worker) {
 		c.counters.served.Add(uint64(len(j.exec.Commands)))
+		markDeferrable(j.exec.Commands)
 		c.runLocal(until{Context: context.Background(), begin: j.came.Add(startWithin), end: j.until, last: j.came.Add(endWithin), from: j.node}, &j.exec)
+		if c.chunks.publish(&j.exec) { // the chunked replies go on using the arguments
+			j.body, j.args = nil, nil
+		}
 		j.out = appendReplies(j.out[:0], &j.exec, maxReplies)
 		if time.Since(j.came) >= explainAfter {
 			j.from.Delayed(c.delay())

@@ -42,7 +42,11 @@ const (
 	KindNews                     // what has changed on the asking node
 	KindFailure                  // why the asking node is about to stop, as text
 	KindReport                   // KindNews with digests
+	KindChunk                    // the next chunk of a large reply to a forwarded read
 )
+
+// VersionChunks brought KindChunk.
+const VersionChunks peer.Version = 4
 
 // Codes of failed requests. Packages above number theirs from CodeOthers.
 const (

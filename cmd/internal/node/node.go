@@ -304,7 +304,7 @@ func (n *Node) followMembership(ctx context.Context, p *peer.Peers) error {
 func (n *Node) serve(req *peer.Request) {
 	switch {
 	case n.refuseRemoved(req):
-	case n.coordinator.Refuse(req), n.coordinator.Relay(req), n.coordinator.PassOn(req), n.coordinator.ServeWait(req), n.coordinator.ServeStep(req), n.follow.Serve(req):
+	case n.coordinator.Refuse(req), n.coordinator.Relay(req), n.coordinator.PassOn(req), n.coordinator.ServeWait(req), n.coordinator.ServeStep(req), n.coordinator.ServeChunk(req), n.follow.Serve(req):
 	case n.replica.Serve(req.Kind, req.Body, req.Sent, req):
 	case req.Kind == wire.KindExec && !n.phase.serving.Load(): // see meetOthers: another owner runs them
 		req.Fail(wire.CodeLoading, coordinator.ErrLoading.Error())
