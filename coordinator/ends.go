@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -168,14 +169,24 @@ func (c *Coordinator) tellEnds(ctx context.Context) {
 // tellExpired tells those who follow this node of keys that have expired. Each owner does so for clients that cache them, as it
 // is the owner's clock that decides what is read there. Of the event only the key's leader tells.
 func (c *Coordinator) tellExpired(expired []wire.Change) {
-	n := wire.News{Changes: expired}
-	for i := range expired {
-		k := expired[i].Key
+	n := wire.News{Changes: slices.DeleteFunc(expired, c.handedOff)}
+	for i := range n.Changes {
+		k := n.Changes[i].Key
 		if node, err := c.Route(k.Slot, RMW); err == nil && node == "" {
 			n.Events = append(n.Events, wire.Event{Class: command.EventExpired, Name: "expired", Key: k})
 		}
 	}
 	c.opts.Feed.Report(&n)
+}
+
+// handedOff reports whether an expiry is that of a hint, or of a key of a former slot, that this node no longer holds. The owners
+// may have had a later write since.
+func (c *Coordinator) handedOff(expiry wire.Change) bool {
+	if r := c.views.View().Ring; r == nil || r.Lookup(expiry.Key.Slot).Role(c.opts.Self) == ring.Owner {
+		return false
+	}
+	cell, err := c.replica.Held(expiry.Key)
+	return err == nil && cell == nil
 }
 
 // findEnds finds the keys in the store that expire.

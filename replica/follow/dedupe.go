@@ -95,7 +95,7 @@ func (d *deduper) add(now time.Time, from string, changes []wire.Change, owners 
 
 // stateOf returns the state that a change reports; nil if the reports of a majority cannot be expected.
 func (d *deduper) stateOf(now time.Time, from string, c *wire.Change, owners []string) *state {
-	if c.To == 0 || !slices.Contains(owners, from) {
+	if c.To == 0 || owners == nil || !slices.Contains(owners, from) && c.Source != wire.Expiry { // a fallback's copy expires with the owners'
 		return nil
 	}
 	id := stateID{xxhash.Sum64(c.Key.Key) + uint64(c.Key.DB), c.To}

@@ -74,6 +74,7 @@ func TestLateRepairIsAnnounced(t *testing.T) {
 
 func TestExpiryWaitsForAllOwners(t *testing.T) {
 	following(t, nil, func(t *testing.T, a, b, c, d *node) {
+		d.report(change(wire.Expiry, 5))
 		a.report(change(wire.Expiry, 5))
 		b.report(change(wire.Expiry, 5))
 		d.hears(t, "an owner still shows the key")

@@ -136,16 +136,60 @@ func TestOneInvalidationForOneChange(t *testing.T) {
 					}
 				}
 				for i, at := range names {
-					changeAll(t, c, at, names[(i+1)%len(names)], at+":")
+					modes := []string{"NOLOOP", "BCAST NOLOOP", "", "BCAST"}
+					if testing.Short() {
+						modes = modes[i%4:][:1]
+					}
+					changeAll(t, c, at, names[(i+1)%len(names)], modes...)
 				}
 			})
 		})
 	}
 }
 
-// changeAll has a client of one node make all changes to keys with a prefix, while clients of another node track them.
-func changeAll(t *testing.T, c *Cluster, writes, reads, prefix string) {
+// Two of three owners are a majority too.
+func TestOneInvalidationWithoutAnOwner(t *testing.T) {
+	inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		if err := c.Stop("n3"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		changeAll(t, c, "n1", "n2", "BCAST NOLOOP")
+	})
+}
+
+// A node of the last release reports without digests, and its clients hear of each copy. So do those of the other nodes.
+func TestInvalidationsWithOlderNode(t *testing.T) {
+	names := []string{"n1", "n2", "n3"}
+	inCluster(t, names, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		for _, step := range []string{"stop n3", "speak n3 2 3", "start n3"} {
+			if err := c.Fault(step); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := c.AwaitSettled(); err != nil {
+			t.Fatal(err)
+		}
+		var all []*tracker
+		for _, at := range names {
+			all = append(all, newTracker(t, c, at, "CLIENT TRACKING ON BCAST"))
+		}
+		for i, writer := range all {
+			writer.do("SET k v")
+			time.Sleep(quiet)
+			for j, k := range all {
+				if told := k.take(); len(told) == 0 || len(told) < len(names) && i != j {
+					t.Errorf("a client of %s is told %q of a write at %s", names[j], told, names[i])
+				}
+			}
+		}
+	})
+}
+
+// changeAll has a client of one node make all changes, in each of the modes, while clients of another node track the keys.
+func changeAll(t *testing.T, c *Cluster, writes, reads string, modes ...string) {
 	const on = "CLIENT TRACKING ON "
+	prefix := writes + ":"
 	a, b := prefix+"a", prefix+"b"
 	read, bcast := "EXISTS "+a+" "+b, "BCAST PREFIX "+prefix
 	target := newTracker(t, c, reads)
@@ -160,8 +204,8 @@ func changeAll(t *testing.T, c *Cluster, writes, reads, prefix string) {
 		optout.do(read)
 		deaf.do(read)
 	}
-	for _, mode := range []string{"NOLOOP", bcast + " NOLOOP", "", bcast} {
-		writer := newTracker(t, c, writes, on+mode)
+	for _, mode := range modes {
+		writer := newTracker(t, c, writes, on+strings.Replace(mode, "BCAST", bcast, 1))
 		readAll()
 		for _, change := range trackedChanges {
 			writer.do(read)
