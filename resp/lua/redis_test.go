@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -21,20 +20,8 @@ import (
 // In functions.lua each script is a library, whose functions the lines with FCALL call.
 func TestLikeRedis(t *testing.T) {
 	t.Parallel()
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("SKIPPED: redis-server is not installed, nothing to compare with")
-	}
-	start := func() string {
-		socket, stop, err := fidelity.Start(path, t.TempDir(), fidelity.Needs{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(stop)
-		return socket
-	}
-	real := start()
-	ours := serve(t, start())
+	real := startRedis(t)
+	ours := serve(t, startRedis(t))
 	files, err := filepath.Glob("testdata/*.lua")
 	if err != nil || len(files) == 0 {
 		t.Fatal(files, err)

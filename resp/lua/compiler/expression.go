@@ -2,7 +2,6 @@ package compiler
 
 import (
 	"math/bits"
-	"strings"
 
 	"github.com/dynaring/dynaring/resp/lua/syntax"
 	"github.com/dynaring/dynaring/resp/lua/vm"
@@ -19,33 +18,6 @@ var comparisons = map[syntax.Token]vm.Op{
 }
 
 var unary = map[syntax.Token]vm.Op{'-': vm.OpNegate, '#': vm.OpLength, syntax.Not: vm.OpNot}
-
-// operand is a register or a constant, and the variable that its value has come from.
-type operand struct {
-	index  int
-	named  bool
-	origin vm.Origin
-	name   string
-}
-
-func named(register int, origin vm.Origin, name string) operand {
-	return operand{register, true, origin, name}
-}
-
-// stepResult returns the operand that a step of a path leaves in a register.
-func stepResult(step syntax.Step, register int) operand {
-	if step.Kind == syntax.Call {
-		return operand{index: register}
-	}
-	name := "?"
-	if key, ok := fold(step.Key).(syntax.String); ok {
-		name, _, _ = strings.Cut(string(key), "\x00")
-	}
-	if step.Kind == syntax.Method {
-		return named(register, vm.Method, name)
-	}
-	return named(register, vm.Field, name)
-}
 
 // operand evaluates an expression. It allocates a register unless that is a literal or a local variable.
 func (g *generator) operand(e syntax.Expr) operand {
@@ -66,21 +38,8 @@ func (g *generator) register(e syntax.Expr) operand {
 
 // push evaluates an expression into a new register.
 func (g *generator) push(e syntax.Expr) operand {
-	e = fold(e)
 	g.evaluate(e, g.free)
-	r := g.reserve(1)
-	switch e := e.(type) {
-	case *syntax.Variable:
-		if e.Owner == g.tree {
-			return named(r, vm.Local, e.Name)
-		}
-		return named(r, vm.Upvalue, e.Name)
-	case *syntax.Global:
-		return named(r, vm.Global, e.Name)
-	case *syntax.Path:
-		return stepResult(e.Steps[len(e.Steps)-1], r)
-	}
-	return operand{index: r}
+	return g.result(e, g.reserve(1))
 }
 
 // evaluate puts the value of an expression into target: a local variable, or the first free register.

@@ -95,7 +95,9 @@ func Asin(x float64) float64 {
 	switch {
 	case math.IsNaN(x):
 		return x
-	case math.Abs(x) >= 1:
+	case math.Abs(x) > 1:
+		return nan
+	case math.Abs(x) == 1:
 		return math.Asin(x)
 	}
 	return angle(wide{hi: x}, otherLeg(x))
@@ -106,7 +108,9 @@ func Acos(x float64) float64 {
 	switch {
 	case math.IsNaN(x):
 		return x
-	case math.Abs(x) >= 1:
+	case math.Abs(x) > 1:
+		return nan
+	case math.Abs(x) == 1:
 		return math.Acos(x)
 	}
 	return angle(otherLeg(x), wide{hi: x})

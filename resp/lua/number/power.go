@@ -2,8 +2,12 @@ package number
 
 import "math"
 
-// invalid is the NaN of an invalid operation, such as 0/0. On x86 its sign is set, and scripts see "-nan".
-var invalid = math.Copysign(math.NaN(), -1)
+// C's NaNs. Scripts see their sign when they print them, and their lowest bits in the bit library, where
+// those of math.NaN differ.
+var (
+	nan     = math.Float64frombits(0x7ff8 << 48)
+	invalid = math.Copysign(nan, -1) // the result of an invalid operation on x86, such as 0/0
+)
 
 const ln2High = 0x1.62e42fefa39efp-1
 
@@ -90,7 +94,7 @@ func Log10(x float64) float64 {
 	const high = 0x1.34413509f6p-2
 	const low = math.Ln2/math.Ln10 - high
 	if x < 0 {
-		return math.NaN()
+		return nan
 	}
 	if x == 0 || !isFinite(x) {
 		return Log(x)

@@ -54,10 +54,11 @@ func Parse(s string) (float64, bool) {
 	if i := strings.IndexAny(s, "xX"); i > 0 && !strings.ContainsAny(s, "pP") {
 		s += "p0" // Go wants an exponent
 	}
-	if sign := s[0]; sign == '-' || sign == '+' {
-		if strings.EqualFold(s[1:], "nan") {
-			return math.Copysign(math.NaN(), map[byte]float64{'-': -1, '+': 1}[sign]), true
-		}
+	switch {
+	case strings.EqualFold(s, "nan") || strings.EqualFold(s, "+nan"):
+		return nan, true
+	case strings.EqualFold(s, "-nan"):
+		return invalid, true
 	}
 	f, err := strconv.ParseFloat(s, 64)
 	if err != nil && !math.IsInf(f, 0) {

@@ -91,13 +91,14 @@ func pcall(th *vm.Thread) int {
 		th.Insert(1, vm.True)
 		return th.Top()
 	}
-	if t, isTable := problem.AsTable(); isTable {
-		text := th.Index(t.Value(), errField)
-		if _, isText := text.ToString(); isText {
-			problem = text
-		}
+	if problem.Kind() != vm.KindTable {
+		return th.Return(vm.False, problem)
 	}
-	return th.Return(vm.False, problem)
+	field := th.Index(problem, errField)
+	if _, isText := field.ToString(); isText {
+		return th.Return(vm.False, field)
+	}
+	return th.Return(vm.False, problem, field) // Redis 7.0 has this third result
 }
 
 var errField = vm.Constant("err")

@@ -158,8 +158,6 @@ func (l *lexer) longString(level int, what string) lexeme {
 		switch c := l.peek(0); {
 		case c == endOfText:
 			l.failNear("unfinished long "+what, tokenEOF.String())
-		case c == '[' && l.peek(1) == '[' && level == 0:
-			l.failNear("nesting of [[...]] is deprecated", "[")
 		case isNewline(c):
 			l.skipNewline()
 			text = append(text, '\n')

@@ -6,8 +6,10 @@ const (
 	MaxNesting = 200
 	// maxFrames is how many calls may be in progress in one thread. Tail calls do not count.
 	maxFrames = 20000
-	// handlerFrames are for an error handler, so that it can run after a stack overflow.
-	handlerFrames = 1000
+
+	// An error handler may exceed both limits by so much, so that it can run after an overflow.
+	handlerNesting = MaxNesting / 8
+	handlerFrames  = 1000
 )
 
 // Native is a function written in Go. It finds its arguments on the stack, pushes its results, and
@@ -95,10 +97,11 @@ func (th *Thread) varargs(fr *frame) []Value { return th.stack[fr.slot+1+fr.fn.p
 // with so many results, or with All.
 func (th *Thread) Call(args, results int) {
 	m := th.m
-	if m.nesting+1 >= MaxNesting {
+	if m.nesting++; m.nesting == MaxNesting {
 		th.failHere("C stack overflow")
+	} else if m.nesting >= MaxNesting+handlerNesting {
+		th.Raise(HandlerFailed)
 	}
-	m.nesting++
 	th.nesting++
 	if depth := len(th.frames); th.begin(th.top-args-1, results) {
 		th.execute(depth)

@@ -38,11 +38,11 @@ func (th *Thread) Resume(co *Thread, args int) (results int, ok bool) {
 		return th.Return(th.String("C stack overflow")), false
 	}
 	th.moveTo(co, args)
+	nesting := th.m.nesting
 	th.m.nesting++
 	th.status, co.status = Normal, Running
 	problem, failed := co.try(func() { co.proceed(args) })
-	th.status = Running
-	th.m.nesting--
+	th.status, th.m.nesting = Running, nesting
 	if co.status == Suspended {
 		results = co.Top()
 	} else if co.status = Dead; !failed {

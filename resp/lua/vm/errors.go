@@ -74,18 +74,17 @@ func (th *Thread) Where(level int) string {
 	return fmt.Sprintf("%s:%d: ", ChunkName(source, runtimeNameSize), line)
 }
 
-// try calls f, and catches a Lua error. It leaves the frames of the failed calls in place.
+// try calls f, and catches a Lua error. It leaves the frames and the nesting of the failed calls in place.
 func (th *Thread) try(f func()) (problem Value, failed bool) {
 	m := th.m
-	machineNesting, threadNesting, pinned := m.nesting, th.nesting, m.memory.pinned
+	pinned := m.memory.pinned
 	defer func() {
 		if !m.raising { // any other panic goes on, with its stack
 			return
 		}
 		_ = recover()
 		problem, failed = m.raised, true
-		m.raising, m.raised = false, Nil
-		m.nesting, th.nesting, m.memory.pinned = machineNesting, threadNesting, pinned
+		m.raising, m.raised, m.memory.pinned = false, Nil, pinned
 	}()
 	f()
 	return Nil, false
@@ -98,6 +97,7 @@ func (th *Thread) try(f func()) (problem Value, failed bool) {
 // stack, the innermost at level 0. If it fails, it is called again with its own error.
 func (th *Thread) ProtectedCall(args int, handler func(problem Value) Value) (problem Value, ok bool) {
 	slot, base, depth := th.top-args-1, th.base, len(th.frames)
+	machineNesting, threadNesting := th.m.nesting, th.nesting
 	problem, failed := th.try(func() { th.Call(args, All) })
 	if !failed {
 		return Nil, true
@@ -107,6 +107,7 @@ func (th *Thread) ProtectedCall(args int, handler func(problem Value) Value) (pr
 	}
 	th.closeUpvalues(slot)
 	th.top, th.base, th.frames = slot, base, th.frames[:depth]
+	th.m.nesting, th.nesting = machineNesting, threadNesting
 	return problem, false
 }
 
@@ -116,7 +117,7 @@ var HandlerFailed = Constant("error in error handling")
 func (th *Thread) handle(problem Value, handler func(Value) Value) Value {
 	th.handlers++
 	defer func() { th.handlers-- }()
-	for range MaxNesting - th.m.nesting {
+	for th.m.nesting < MaxNesting+handlerNesting { // each failure leaves a level behind
 		again, failed := th.try(func() { problem = handler(problem) })
 		if !failed {
 			return problem
