@@ -265,7 +265,7 @@ func TestScripts(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if n := len(small.cache.mu.scripts); n < 100 || n > 1<<20/cacheShare/100 {
+	if n := len(small.cache.mu.scripts); n < 100 || n > 1<<20/cacheShare/(100+entrySize) {
 		t.Errorf("%d scripts are remembered", n)
 	}
 	if _, err := small.Compile(t.Context(), strings.Repeat(" ", 1<<20)); err == nil {
@@ -292,5 +292,24 @@ return 0`)
 		if _, err := e.Run(b.Context(), s, keys, keys, 2, echo{}); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+func BenchmarkWorkloads(b *testing.B) {
+	for name, text := range map[string]string{
+		"arithmetic": `local h = 5381 for i = 1, 10000 do h = (h * 33 + i) % 4294967291 end return h`,
+		"calls":      `local function fib(n) if n < 2 then return n end return fib(n - 1) + fib(n - 2) end return fib(18)`,
+		"tables":     `local t, n = {}, 0 for i = 1, 2000 do t['key:' .. i] = {i} end for _, v in pairs(t) do n = n + v[1] end return n`,
+		"json":       `for i = 1, 200 do cjson.decode(cjson.encode({id = i, name = 'job', opts = {1, 2, 3}})) end`,
+	} {
+		b.Run(name, func(b *testing.B) {
+			e := New(DefaultMemory)
+			b.ReportAllocs()
+			for b.Loop() {
+				if _, err := eval(b, b.Context(), e, text); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }

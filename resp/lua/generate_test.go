@@ -70,6 +70,8 @@ var (
 		"function @t:y(p) return self, p, arg end", "for i = $d, $d * 9, 1 + $d do @t[i] = $a end", "for i = 1, $d * 3 do @t[$q .. i] = i end",
 		"do local t = {$n, $n, $d, $d, $d, $d} table.sort(t, function(a, b) log(a, b) return a % 3 < b % 3 end) log(t) end",
 		"if $c then $B end", "if $c then $B else $B end", "if $c then $B elseif $c then $B elseif $c then $B else $B end", "do $B end",
+		"do local co = coroutine.create(function(...) log(coroutine.yield($l)) return $l end) " +
+			"for i = 1, $d do log(coroutine.resume(co, $a), coroutine.status(co)) log(coroutine.resume(co, i, i)) end end",
 		"log(pcall($F, $a))", "log(pcall(function() $E end))", "if $d == $d then error($a, $d % 3) end",
 	}
 	literals = map[byte][]string{

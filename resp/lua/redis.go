@@ -124,8 +124,7 @@ func (s *sandbox) mayCall(th *vm.Thread) int {
 	if !known {
 		refuse(th, "Invalid command passed to redis.acl_check_cmd()")
 	}
-	th.Push(vm.Bool(allowed))
-	return 1
+	return th.Return(vm.Bool(allowed))
 }
 
 func sha1Hex(th *vm.Thread) int {
@@ -134,8 +133,7 @@ func sha1Hex(th *vm.Thread) int {
 	}
 	s, _ := th.Arg(1).ToString()
 	th.Scan(len(s))
-	th.Push(th.String(sha(s)))
-	return 1
+	return th.Return(th.String(sha(s)))
 }
 
 // sha returns the name of a script.

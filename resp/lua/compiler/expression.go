@@ -92,9 +92,20 @@ func (g *generator) move(target, from int) {
 
 func (g *generator) chain(c *syntax.Chain, target int) {
 	base := g.free
-	left := g.operand(c.First)
+	// Of the constants 0 and -0, the one that is added first stands for both. Lua 5.1 adds a number on
+	// the left of an arithmetic operator after those on its right.
+	_, isNumber := c.First.(syntax.Number)
+	_, isArithmetic := arithmetic[c.Links[0].Op]
+	late := isNumber && isArithmetic
+	var left operand
+	if !late {
+		left = g.operand(c.First)
+	}
 	for i, link := range c.Links {
 		right := g.operand(link.Operand)
+		if late && i == 0 {
+			left = g.operand(c.First)
+		}
 		g.free = base
 		result := target
 		if i < len(c.Links)-1 {

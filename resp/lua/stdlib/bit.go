@@ -28,8 +28,7 @@ func checkBits(th *vm.Thread, n int) uint32 {
 }
 
 func pushBits(th *vm.Thread, b uint32) int {
-	th.Push(vm.Int(int(int32(b))))
-	return 1
+	return th.Return(vm.Int(int(int32(b))))
 }
 
 func bitsOf(f func(uint32) uint32) vm.Native {
@@ -70,6 +69,5 @@ func toHex(th *vm.Thread) int {
 		text[i] = digits[b&15]
 		b >>= 4
 	}
-	th.Push(th.Bytes(text))
-	return 1
+	return th.Return(th.Bytes(text))
 }

@@ -31,7 +31,9 @@ func format(th *vm.Thread) int {
 		}
 		s := scanSpec(th, f[i:])
 		i += s.size
-		if text, ok := th.Arg(arg).AsString(); ok {
+		if text, ok := th.Arg(arg).AsString(); ok && s.verb == 'q' {
+			out.Grow(2*len(text) + 2*strings.Count(text, "\x00"))
+		} else if ok && s.precision < 0 {
 			out.Grow(len(text))
 		}
 		out.B = s.append(th, out.B, arg)

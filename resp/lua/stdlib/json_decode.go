@@ -51,8 +51,7 @@ func jsonDecode(th *vm.Thread, o *jsonOptions) int {
 	if t := d.next(); t.name != textEnd {
 		d.refuse("the end", t)
 	}
-	th.Push(value)
-	return 1
+	return th.Return(value)
 }
 
 func (d *jsonDecoder) refuse(wanted string, found token) {

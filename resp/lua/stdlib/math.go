@@ -13,14 +13,12 @@ func mathLibrary(th *vm.Thread, r *random) *vm.Table {
 		"max": extreme(func(a, b float64) bool { return a > b }), "min": extreme(func(a, b float64) bool { return a < b }),
 		"fmod": ofTwo(number.Fmod), "mod": ofTwo(number.Fmod), "pow": ofTwo(number.Pow), "atan2": ofTwo(number.Atan2),
 		"ldexp": func(th *vm.Thread) int {
-			th.Push(vm.Number(math.Ldexp(th.CheckNumber(1), th.CheckInt(2))))
-			return 1
+			exponent := th.CheckInt(2)
+			return th.Return(vm.Number(math.Ldexp(th.CheckNumber(1), exponent)))
 		},
 		"frexp": func(th *vm.Thread) int {
 			fraction, exponent := math.Frexp(th.CheckNumber(1))
-			th.Push(vm.Number(fraction))
-			th.Push(vm.Int(exponent))
-			return 2
+			return th.Return(vm.Number(fraction), vm.Int(exponent))
 		},
 		"modf": func(th *vm.Thread) int {
 			f := th.CheckNumber(1)
@@ -28,9 +26,7 @@ func mathLibrary(th *vm.Thread, r *random) *vm.Table {
 			if math.IsInf(f, 0) {
 				fraction = math.Copysign(0, f)
 			}
-			th.Push(vm.Number(whole))
-			th.Push(vm.Number(fraction))
-			return 2
+			return th.Return(vm.Number(whole), vm.Number(fraction))
 		},
 	}
 	for name, f := range map[string]func(float64) float64{
@@ -41,8 +37,7 @@ func mathLibrary(th *vm.Thread, r *random) *vm.Table {
 		"rad": func(x float64) float64 { return x * (math.Pi / 180) },
 	} {
 		functions[name] = func(th *vm.Thread) int {
-			th.Push(vm.Number(f(th.CheckNumber(1))))
-			return 1
+			return th.Return(vm.Number(f(th.CheckNumber(1))))
 		}
 	}
 	t := functions.Table(th)
@@ -53,9 +48,8 @@ func mathLibrary(th *vm.Thread, r *random) *vm.Table {
 
 func ofTwo(f func(a, b float64) float64) vm.Native {
 	return func(th *vm.Thread) int {
-		a := th.CheckNumber(1)
-		th.Push(vm.Number(f(a, th.CheckNumber(2))))
-		return 1
+		b := th.CheckNumber(2) // if both are wrong, Redis names the second
+		return th.Return(vm.Number(f(th.CheckNumber(1), b)))
 	}
 }
 
@@ -67,8 +61,7 @@ func extreme(better func(a, b float64) bool) vm.Native {
 				best = f
 			}
 		}
-		th.Push(vm.Number(best))
-		return 1
+		return th.Return(vm.Number(best))
 	}
 }
 
@@ -103,8 +96,7 @@ func (r *random) number(th *vm.Thread) int {
 	default:
 		th.Fail("wrong number of arguments")
 	}
-	th.Push(vm.Number(x))
-	return 1
+	return th.Return(vm.Number(x))
 }
 
 func (r *random) reseed(th *vm.Thread) int {

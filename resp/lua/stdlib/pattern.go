@@ -7,12 +7,13 @@ import (
 	"github.com/dynaring/dynaring/resp/lua/vm"
 )
 
-// This file matches Lua's patterns, step by step as Lua 5.1 does, so that odd patterns have the same
-// results and errors.
+// This file matches Lua's patterns by backtracking. A pattern is not checked beforehand: as in Lua 5.1,
+// a malformed part is an error only if the match gets there.
 
 const (
 	maxCaptures   = 32
-	maxMatchDepth = 100_000 // calls of match inside each other; each takes stack
+	maxMatchDepth = 100_000 // calls of match inside each other
+	matchSize     = 256     // bytes of Go's stack for each
 
 	unfinished = -1 // the length of a capture that is still open
 	ofPosition = -2 // and of (), which captures a position
@@ -26,6 +27,7 @@ type matcher struct {
 	level    int // captures so far
 	captures [maxCaptures]capture
 	depth    int
+	deepest  int // depth so far
 }
 
 // pat returns a byte of the pattern; 0 after its end.
@@ -40,6 +42,11 @@ func (m *matcher) pat(i int) byte {
 func (m *matcher) match(s, p int) int {
 	if m.depth++; m.depth > maxMatchDepth {
 		m.th.Fail("pattern too complex")
+	}
+	if m.depth > m.deepest {
+		if m.deepest = m.depth; m.depth%1024 == 0 {
+			m.th.Allocate(m.depth * matchSize)
+		}
 	}
 	end := m.items(s, p)
 	m.depth--

@@ -48,7 +48,9 @@ func Open(th *vm.Thread) *State {
 		th.SetField(m.Globals, name, library.Value())
 	}
 	add("coroutine", coroutineFunctions.Table(th))
-	add("string", stringFunctions.Table(th))
+	strings := stringFunctions.Table(th)
+	th.SetField(strings, "gfind", strings.Field("gmatch"))
+	add("string", strings)
 	add("table", tableFunctions.Table(th))
 	add("math", mathLibrary(th, &s.random))
 	add("bit", bitFunctions.Table(th))
@@ -57,7 +59,7 @@ func Open(th *vm.Thread) *State {
 	add("cmsgpack", msgpackLibrary(th))
 
 	m.StringMeta = th.NewTable(0, 1)
-	th.SetField(m.StringMeta, "__index", m.Globals.Field("string"))
+	th.SetField(m.StringMeta, "__index", strings.Value())
 	m.StringMeta.Freeze()
 	s.Reset()
 	return s

@@ -12,7 +12,6 @@ var stringFunctions = Functions{
 	"dump":    dump,
 	"find":    func(th *vm.Thread) int { return find(th, true) },
 	"format":  format,
-	"gfind":   gmatch,
 	"gmatch":  gmatch,
 	"gsub":    gsub,
 	"len":     func(th *vm.Thread) int { return th.Return(vm.Int(len(th.CheckString(1)))) },
@@ -51,11 +50,9 @@ func sub(th *vm.Thread) int {
 	from := max(fromEnd(th.CheckInteger(2), len(s)), 1)
 	to := min(fromEnd(th.OptInteger(3, -1), len(s)), len(s))
 	if from > to {
-		th.Push(th.String(""))
-		return 1
+		return th.Return(th.String(""))
 	}
-	th.Push(th.Substring(s[from-1 : to]))
-	return 1
+	return th.Return(th.Substring(s[from-1 : to]))
 }
 
 func stringByte(th *vm.Thread) int {
@@ -81,8 +78,7 @@ func stringChar(th *vm.Thread) int {
 		}
 		b[i] = byte(c)
 	}
-	th.Push(th.Bytes(b))
-	return 1
+	return th.Return(th.Bytes(b))
 }
 
 func mapped(f func(byte) byte) vm.Native {
@@ -93,8 +89,7 @@ func mapped(f func(byte) byte) vm.Native {
 		for i := range b {
 			b[i] = f(s[i])
 		}
-		th.Push(th.Bytes(b))
-		return 1
+		return th.Return(th.Bytes(b))
 	}
 }
 
@@ -105,8 +100,7 @@ func reverse(th *vm.Thread) int {
 	for i := range b {
 		b[len(b)-1-i] = s[i]
 	}
-	th.Push(th.Bytes(b))
-	return 1
+	return th.Return(th.Bytes(b))
 }
 
 func repeat(th *vm.Thread) int {
@@ -124,12 +118,9 @@ func find(th *vm.Thread, positions bool) int {
 	if positions && (th.Arg(4).IsTrue() || !strings.ContainsAny(CString(p), specials)) {
 		i := strings.Index(s[from:], p)
 		if i < 0 {
-			th.Push(vm.Nil)
-			return 1
+			return th.Return(vm.Nil)
 		}
-		th.Push(vm.Int(from + i + 1))
-		th.Push(vm.Int(from + i + len(p)))
-		return 2
+		return th.Return(vm.Int(from + i + 1), vm.Int(from + i + len(p)))
 	}
 	m := matcher{th: th, s: s, p: CString(p)}
 	start, anchored := 0, m.pat(0) == '^'
@@ -150,8 +141,7 @@ func find(th *vm.Thread, positions bool) int {
 			break
 		}
 	}
-	th.Push(vm.Nil)
-	return 1
+	return th.Return(vm.Nil)
 }
 
 // CString returns what C sees of a string, such as a pattern: the part before the first zero byte.
@@ -217,9 +207,7 @@ func gsub(th *vm.Thread) int {
 		}
 	}
 	out.Add(s[from:])
-	th.Push(out.Finish())
-	th.Push(vm.Int(n))
-	return 2
+	return th.Return(out.Finish(), vm.Int(n))
 }
 
 // replace appends what stands for a match.

@@ -139,8 +139,7 @@ func structPack(th *vm.Thread) int {
 			}
 		}
 	}
-	th.Push(out.Finish())
-	return 1
+	return th.Return(out.Finish())
 }
 
 // appendBytes appends bytes that are in little-endian order.
@@ -255,8 +254,7 @@ func structSize(th *vm.Thread) int {
 		kind, size, before := l.next(at)
 		switch {
 		case kind == 0:
-			th.Push(vm.Int(at))
-			return 1
+			return th.Return(vm.Int(at))
 		case kind == 's':
 			th.FailArg(1, "option 's' has no fixed size")
 		case kind == 'c' && size == 0:

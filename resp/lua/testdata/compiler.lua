@@ -64,3 +64,10 @@ local t = setmetatable({}, {__mode = 'v'}) local kept = {} t[1], t[2], t.x, t.y 
 local t = setmetatable({}, {__mode = 'k'}) local kept = {} t[kept] = 1 for i = 1, 5 do t[{}] = i end collectgarbage()
   local n = 0 for _ in pairs(t) do n = n + 1 end return n
 local t = {} for i = 1, 50 do t[{}] = i end local n = 0 for k in pairs(t) do t[k] = nil collectgarbage() n = n + 1 end return n
+-- Coroutines
+local co = coroutine.create(function() end) coroutine.resume(co) return {coroutine.resume(co, 1, 2)}
+local co co = coroutine.create(function() return coroutine.resume(co, 1, 2) end) return {coroutine.resume(co)}
+local a a = coroutine.create(function() return coroutine.wrap(function() return coroutine.status(a), coroutine.resume(a, 1) end)() end) return {coroutine.resume(a)}
+local f coroutine.resume(coroutine.create(function() local a = 10 f = function() a = a + 1 return a end error('x') end)) return {f(), f()}
+return {pcall(coroutine.wrap(function() for _ in coroutine.yield do end end))}
+return string.gfind == string.gmatch

@@ -31,11 +31,12 @@ func (th *Thread) IsMain() bool { return th == th.m.main }
 // to the coroutine, and pushes what that yields or returns. If not ok, the only result is the error.
 // The coroutine must be reachable from the stack.
 func (th *Thread) Resume(co *Thread, args int) (results int, ok bool) {
-	switch {
-	case co.status != Suspended:
+	if co.status != Suspended || th.m.nesting >= MaxNesting {
+		th.top -= args
+		if co.status == Suspended {
+			return th.Return(th.String("C stack overflow")), false
+		}
 		return th.Return(th.String("cannot resume " + co.status.String() + " coroutine")), false
-	case th.m.nesting >= MaxNesting:
-		return th.Return(th.String("C stack overflow")), false
 	}
 	th.moveTo(co, args)
 	nesting := th.m.nesting
