@@ -6,6 +6,7 @@ SHELL := /bin/bash
 VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
 FUZZTIME ?= 10s
 SESSIONTIME ?= 5m
+PROGRAMS ?= 100000
 ROUNDS ?= 5
 FILL ?= 1000000
 PASSED ?= 10000000
@@ -122,8 +123,9 @@ mutants: ## Break the code in known ways, one after the other, and see that a te
 	go test -count=1 -timeout 2h -v -run '^TestMutants$$' ./cmd/internal/sim -sim.mutants $(or $(MUTANTS),all)
 
 .PHONY: fuzz
-fuzz: ## Random sessions for SESSIONTIME (5m), against three nodes and redis-server; then every fuzz target for FUZZTIME (10s)
+fuzz: ## Random sessions for SESSIONTIME (5m), against three nodes and redis-server; PROGRAMS (100000) random Lua programs; then every fuzz target for FUZZTIME (10s)
 	go test -vet=off -count=1 -timeout 0 -run '^Test(SessionsLikeRedis|NoSessionEndsANode)$$' ./cmd/internal/node -like.for $(SESSIONTIME)
+	go test -vet=off -count=1 -timeout 0 -run '^TestRandomPrograms$$' ./resp/lua -programs $(PROGRAMS)
 	@for pkg in $$(go list ./...); do \
 	  for target in $$(go test -list '^Fuzz' $$pkg | grep '^Fuzz' || true); do \
 	    echo "$$pkg $$target"; \

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/resp/lua"
 )
 
 // Defaults of Options.
@@ -43,6 +44,9 @@ type Options struct {
 	// MostClients can connect whatever the settings say, as the process has no more files; 0: no limit.
 	MostClients int
 
+	// ScriptMemory is how many bytes a script may hold; 0: lua.DefaultMemory.
+	ScriptMemory int
+
 	MaxKey    int           // bytes of a key; 0: DefaultMaxKey
 	Drain     time.Duration // for clients' last commands at shutdown; 0: DefaultDrain
 	Databases int           // of the plain view, at most MaxDatabases; 0: DefaultDatabases
@@ -68,6 +72,7 @@ func (o *Options) check() error {
 		return errors.New("resp: Backend, Cluster, News and Settings are needed")
 	}
 	o.MaxKey = cmp.Or(o.MaxKey, DefaultMaxKey)
+	o.ScriptMemory = cmp.Or(o.ScriptMemory, lua.DefaultMemory)
 	o.MostClients = cmp.Or(o.MostClients, math.MaxInt)
 	o.Drain = cmp.Or(o.Drain, DefaultDrain)
 	o.Databases = cmp.Or(o.Databases, DefaultDatabases)

@@ -28,9 +28,9 @@ type scripts struct {
 	running map[*running]bool
 }
 
-func newScripts(c Cluster) *scripts {
+func newScripts(c Cluster, memory int) *scripts {
 	return &scripts{
-		engine: lua.New(lua.DefaultMemory), sharing: lua.New(lua.DefaultMemory / maxShared),
+		engine: lua.New(memory), sharing: lua.New(memory / maxShared),
 		lines:   convoy.Lines[lineKey, *party]{Most: maxShared, Patience: shareFor},
 		cluster: c, most: maxScript, running: map[*running]bool{},
 	}

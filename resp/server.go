@@ -75,7 +75,7 @@ func New(o Options) (*Server, error) {
 	member.Cluster = true
 	s.member = &member
 	s.cursors.init()
-	s.scripts = newScripts(o.Cluster)
+	s.scripts = newScripts(o.Cluster, o.ScriptMemory)
 	return s, nil
 }
 

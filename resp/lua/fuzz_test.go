@@ -2,21 +2,20 @@ package lua
 
 import (
 	"context"
-	"strings"
 	"testing"
 	"time"
 )
 
-// run runs a script on bytes of any kind, and fails if that breaks the engine.
+// runOn runs a script on bytes of any kind, and fails if that breaks the engine.
 func runOn(t *testing.T, e *Engine, text string, args ...string) {
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
 	s, err := e.Compile(t.Context(), text)
 	if err != nil {
 		return
 	}
 	reply, err := e.Run(ctx, s, nil, command(args...), 3, echo{})
-	if err != nil || len(reply) == 0 {
+	if err == nil && len(reply) == 0 || err != nil && err != e.errMemory() && ctx.Err() == nil {
 		t.Fatalf("%q %q: %q %v", text, args, reply, err)
 	}
 }
@@ -50,10 +49,7 @@ func FuzzScript(f *testing.F) {
 	} {
 		f.Add(s)
 	}
+	f.Add(randomProgram(1))
 	e := New(16 << 20)
-	f.Fuzz(func(t *testing.T, text string) {
-		if !strings.Contains(text, "while") && !strings.Contains(text, "until") { // it may run for ever
-			runOn(t, e, text, "x")
-		}
-	})
+	f.Fuzz(func(t *testing.T, text string) { runOn(t, e, text, "x") })
 }

@@ -88,10 +88,12 @@ func (s *sandbox) call(th *vm.Thread, args int) (result vm.Value, ok bool) {
 	first := th.Top() - args
 	problem, ok := th.ProtectedCall(args, func(problem vm.Value) vm.Value {
 		// The position is that of the failed function, or of its caller if it is native.
-		for level := 0; level <= 1 && s.failedAt == ""; level++ {
-			if source, line := th.Position(level); line > 0 {
-				s.failedAt = fmt.Sprintf("%s:%d", source, line)
-			}
+		source, line := th.Position(0)
+		if line < 0 {
+			source, line = th.Position(1)
+		}
+		if source != "" {
+			s.failedAt = fmt.Sprintf("%s:%d", source, line)
 		}
 		return problem
 	})
@@ -105,8 +107,10 @@ func (s *sandbox) call(th *vm.Thread, args int) (result vm.Value, ok bool) {
 // describe returns the error that has ended a script as the text of a reply, code first.
 func describe(problem vm.Value) string {
 	if t, ok := problem.AsTable(); ok {
-		text, _ := t.Field("err").ToString()
-		return text
+		if text, ok := t.Field("err").ToString(); ok {
+			return text
+		}
+		return "ERR unknown error"
 	}
 	return "ERR " + problem.String()
 }

@@ -106,7 +106,7 @@ func TestScriptsAreKnown(t *testing.T) {
 func TestScriptsRunAgain(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
-	const slow = "redis.call('EXISTS','b') for i=1,500000 do end"
+	const slow = "redis.call('EXISTS','b') for i=1,5000000 do end"
 	for _, last := range []string{"return redis.call('SUNIONSTORE','b','c')", "return redis.call('RENAME','b','c')", "return redis.call('RPOPLPUSH','b','c')"} {
 		for range 3 {
 			c.n(1).do("DEL", "b", "c")
@@ -269,7 +269,7 @@ func TestBusyScripts(t *testing.T) {
 func TestScriptThatTakesTooMuch(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, "--redis-config", "busy-reply-threshold 1")
-	const eats = "redis.call('SET', KEYS[1], 1) for i = 1, 2e7 do end local s = 'x' while true do s = s .. s end"
+	const eats = "redis.call('SET', KEYS[1], 1) for i = 1, 2e8 do end local s = 'x' while true do s = s .. s end"
 	o := c.n(1).options()
 	o.ReadTimeout = patience
 	client := redis.NewClient(o)

@@ -26,7 +26,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 	n.admin = a
 	return resp.New(resp.Options{
 		Backend: n.coordinator, Cluster: cluster{n}, News: n.follow, Commands: a.Commands(), Settings: a.Settings(),
-		MostClients: n.mostClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases,
+		MostClients: n.mostClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases, ScriptMemory: scriptMemory(n.cfg.CacheBytes),
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
 		TempFile: func() (resp.TempFile, error) { return n.store.TempFile() },
 		Dial:     n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics,

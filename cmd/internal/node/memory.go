@@ -1,5 +1,7 @@
 package node
 
+import "github.com/dynaring/dynaring/resp/lua"
+
 // This file says how much memory a node may take. The figures were measured with millions of small
 // keys; what clients send, and have not read yet, comes on top.
 
@@ -32,3 +34,10 @@ func CacheFor(memory int64) int64 {
 	}
 	return max(minCache, cache>>20<<20)
 }
+
+// leastScriptMemory is what a script may hold on the smallest node.
+const leastScriptMemory = 32 << 20
+
+// scriptMemory returns how many bytes a script may hold. It follows the size of the caches, which
+// follows the node's memory unless the operator has set it.
+func scriptMemory(cache int64) int { return int(min(max(cache, leastScriptMemory), lua.DefaultMemory)) }

@@ -19,3 +19,12 @@ func TestCacheFitsIntoMemory(t *testing.T) {
 		}
 	})
 }
+
+func TestScriptMemoryFollowsTheCache(t *testing.T) {
+	t.Parallel()
+	for cache, want := range map[int64]int{minCache: 32 << 20, 128 << 20: 128 << 20, 4 << 30: 256 << 20} {
+		if got := scriptMemory(cache); got != want {
+			t.Errorf("with caches of %d bytes a script may hold %d, not %d", cache, got, want)
+		}
+	}
+}

@@ -92,7 +92,7 @@ func (r *random) number(th *vm.Thread) int {
 		if least > most {
 			th.FailArg(2, "interval is empty")
 		}
-		x = math.Floor(x*float64(most-least+1)) + float64(least)
+		x = math.Floor(x*float64(int32(most-least+1))) + float64(least)
 	default:
 		th.Fail("wrong number of arguments")
 	}

@@ -120,7 +120,7 @@ func find(th *vm.Thread, positions bool) int {
 		if i < 0 {
 			return th.Return(vm.Nil)
 		}
-		return th.Return(vm.Int(from + i + 1), vm.Int(from + i + len(p)))
+		return th.Return(vm.Int(from+i+1), vm.Int(from+i+len(p)))
 	}
 	m := matcher{th: th, s: s, p: CString(p)}
 	start, anchored := 0, m.pat(0) == '^'

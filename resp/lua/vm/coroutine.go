@@ -31,12 +31,9 @@ func (th *Thread) IsMain() bool { return th == th.m.main }
 // to the coroutine, and pushes what that yields or returns. If not ok, the only result is the error.
 // The coroutine must be reachable from the stack.
 func (th *Thread) Resume(co *Thread, args int) (results int, ok bool) {
-	if co.status != Suspended || th.m.nesting >= MaxNesting {
+	if refusal := co.checkResumable(); refusal != "" {
 		th.top -= args
-		if co.status == Suspended {
-			return th.Return(th.String("C stack overflow")), false
-		}
-		return th.Return(th.String("cannot resume " + co.status.String() + " coroutine")), false
+		return th.Return(th.String(refusal)), false
 	}
 	th.moveTo(co, args)
 	nesting := th.m.nesting
@@ -61,6 +58,19 @@ func (th *Thread) Resume(co *Thread, args int) (results int, ok bool) {
 		th.Fail("too many results to resume")
 	}
 	return results, true
+}
+
+// checkResumable returns why the coroutine cannot be resumed now, or "".
+func (th *Thread) checkResumable() string {
+	switch {
+	case th.status != Suspended:
+		return "cannot resume " + th.status.String() + " coroutine"
+	case th.m.nesting < MaxNesting:
+		return ""
+	case len(th.frames) == 0: // as in Lua 5.1, a coroutine that cannot start is lost
+		th.status = Dead
+	}
+	return "C stack overflow"
 }
 
 func (th *Thread) moveTo(to *Thread, n int) {

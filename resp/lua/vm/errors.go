@@ -56,11 +56,15 @@ func (th *Thread) frameAt(level int) *frame {
 	return &th.frames[i]
 }
 
-// Position returns the source and the current line of the call at a level; line 0 if it has none.
+// Position returns the source and the current line of the call at a level. The line of a native
+// function is -1. The source is empty if there is no such call.
 func (th *Thread) Position(level int) (source string, line int) {
 	fr := th.frameAt(level)
-	if fr == nil || fr.fn.proto == nil {
+	switch {
+	case fr == nil:
 		return "", 0
+	case fr.fn.proto == nil:
+		return "=[C]", -1
 	}
 	return fr.fn.proto.Source, int(fr.fn.proto.Lines[max(fr.pc-1, 0)])
 }
@@ -68,7 +72,7 @@ func (th *Thread) Position(level int) (source string, line int) {
 // Where returns Position as the beginning of an error message, or "".
 func (th *Thread) Where(level int) string {
 	source, line := th.Position(level)
-	if line == 0 {
+	if line <= 0 {
 		return ""
 	}
 	return fmt.Sprintf("%s:%d: ", ChunkName(source, runtimeNameSize), line)
