@@ -79,12 +79,14 @@ func (g *group) keepFrom(key cache.Key, slot uint16, was, next *version.Cell) er
 	case err != nil:
 		return err
 	case next.IsLarge():
-		if err := g.setFields(g.beginChanges(p, next.Rows), was, next); err != nil {
+		indexes := g.r.beginIndexWrite(key.Row, next)
+		if err := g.setFields(g.beginChanges(p, next.Rows), indexes, was, next); err != nil {
 			return err
 		}
 		if p, err = g.load(key, slot); err != nil {
 			return err
 		}
+		indexes.end(p.stored, p.cell)
 	case isLarge(next):
 		next = g.cut(p, next)
 	}
@@ -105,7 +107,7 @@ func (g *group) cut(p *pending, whole *version.Cell) *version.Cell {
 }
 
 // setFields takes from the head next the fields that have changed since the head was, and makes them pending.
-func (g *group) setFields(c *changes, was, next *version.Cell) error {
+func (g *group) setFields(c *changes, indexes *indexWrite, was, next *version.Cell) error {
 	fields := next.Unload()
 	g.pending = slices.Grow(g.pending, len(fields))
 	for i := range fields {
@@ -120,6 +122,7 @@ func (g *group) setFields(c *changes, was, next *version.Cell) error {
 		}
 		if cell := version.FieldCell(*f); cell.Digest() != p.cell.Digest() {
 			g.move(c.cell, next, p.cell, cell)
+			indexes.change(f, p.cell, cell)
 			g.setField(c, p, cell)
 		}
 	}
@@ -160,6 +163,7 @@ func (g *group) leave(p *pending, next *version.Cell) {
 		from, to := storage.RowsBeside(p.key.Row, p.cell.Rows)
 		g.left = append(g.left, [2][]byte{from, to})
 		g.r.rows.pass(p.cell.Rows)
+		g.r.indexes.Forget(p.key.Row)
 		if g.r.damage.inFields(p.key.Row) {
 			g.r.damage.forget(string(p.key.Row))
 		}

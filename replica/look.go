@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/secondary"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -21,6 +22,11 @@ type looker struct {
 	walk rowWalk                                      // nil: only what the head has is at hand
 	seen []version.Field
 	err  error
+
+	indexes    *secondary.Cache
+	counts     map[string][]version.KeyCount // what it has counted in them
+	last       *secondary.Snapshot           // the one that it has used last
+	lastPrefix []byte
 }
 
 // look returns the head with all fields that a part looks at.
@@ -31,7 +37,11 @@ func (l *looker) look(part version.Part, now int64) (*version.Cell, error) {
 	if l.err != nil {
 		return nil, l.err
 	}
-	return l.head.With(version.Sorted(l.seen)), nil
+	found := l.head.With(version.Sorted(l.seen))
+	if l.counts != nil {
+		found = found.WithFound(&version.Found{Counts: l.counts})
+	}
+	return found, nil
 }
 
 // Has is of [version.Source].
@@ -96,7 +106,7 @@ func (r *Replica) looked(k wire.Key, head *version.Cell, part version.Part) (fou
 	case isReadWhole(head, part, r.now()):
 		return r.wholeCell(k)
 	}
-	l := looker{row: row, head: head, walk: budgetOf(part).meter(walkIn(moment))}
+	l := looker{row: row, head: head, walk: budgetOf(part).meter(walkIn(moment)), indexes: &r.indexes}
 	l.get = func(f *version.Field) (*version.Field, error) {
 		return fieldOf(headIn(moment, l.at(f.AppendPlace(nil))))
 	}
@@ -107,7 +117,7 @@ func (r *Replica) looked(k wire.Key, head *version.Cell, part version.Part) (fou
 
 // looked gives a pending head what a command looks at.
 func (g *group) looked(row cache.Key, slot uint16, head *version.Cell, part version.Part) (*version.Cell, error) {
-	l := looker{row: row.Row, head: head, walk: g.walk}
+	l := looker{row: row.Row, head: head, walk: g.walk, indexes: &g.r.indexes}
 	l.get = func(f *version.Field) (*version.Field, error) { return g.field(row, slot, head, f) }
 	found, err := l.look(part, g.now)
 	if err == nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/rank"
 	"github.com/dynaring/dynaring/replica/recent"
+	"github.com/dynaring/dynaring/replica/secondary"
 	"github.com/dynaring/dynaring/replica/tree"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -96,7 +97,8 @@ type Replica struct {
 	records records
 	recent  recent.Log
 	pages   pages
-	ranks   rank.Index // of the elements of large lists
+	ranks   rank.Index      // of the elements of large lists
+	indexes secondary.Cache // of the pending entries of large streams
 	watched atomic.Pointer[watcher]
 	// reported hears of what was stored, before those who have written it are answered.
 	reported atomic.Pointer[reporter]

@@ -115,25 +115,24 @@ func xGroupSet(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-// remove returns the changes that remove what a walk meets of a group, if fn says so.
-func (s entries) remove(from, to []byte, fn func(name []byte, v version.Shown) bool) (changes []version.FieldChange) {
-	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
-		if fn(name, v) {
-			changes = append(changes, version.FieldChange{Name: name})
-		}
+// removeAll returns the changes that remove all fields from one name up to another.
+func (s entries) removeAll(from, to []byte) (changes []version.FieldChange) {
+	s.Walk(from, to, false, func(name []byte, _ version.Shown) bool {
+		changes = append(changes, version.FieldChange{Name: name})
 		return true
 	})
 	return changes
 }
 
-func every([]byte, version.Shown) bool { return true }
-
-func (s entries) allPending(group []byte) (from, to []byte) {
-	return stream.PendingOf(group, stream.ID{}, stream.Last)
+// wholeGroupPart is for the commands that remove pending entries with their group or consumer.
+func wholeGroupPart(c *Call) version.Part {
+	if Is(c.Args[1], "DESTROY") {
+		return destroyPart(c)
+	}
+	return delConsumerPart(c)
 }
 
-// wholeGroupPart is for those that change all that belongs to a group.
-func wholeGroupPart(c *Call) version.Part {
+func destroyPart(c *Call) version.Part {
 	return looking(func(s entries) {
 		s.state()
 		if s.group(c.Args[3]) != nil {
@@ -143,10 +142,9 @@ func wholeGroupPart(c *Call) version.Part {
 }
 
 func (s entries) destroy(group []byte) []version.FieldChange {
-	from, to := stream.Consumers(group)
-	changes := s.remove(from, to, every)
-	from, to = s.allPending(group)
-	return append(append(changes, s.remove(from, to, every)...), version.FieldChange{Name: stream.GroupKey(group)})
+	changes := s.removeAll(stream.Consumers(group))
+	changes = append(changes, s.removeAll(stream.PendingOf(group, stream.ID{}, stream.Last))...)
+	return append(changes, version.FieldChange{Name: stream.GroupKey(group)})
 }
 
 func xGroupDestroy(tx *Tx, c *Call) Reply {
@@ -192,16 +190,30 @@ func xGroupCreateConsumer(tx *Tx, c *Call) Reply {
 	return Int(1)
 }
 
+func delConsumerPart(c *Call) version.Part {
+	return looking(func(s entries) {
+		if s.group(c.Args[3]) != nil && s.Look(stream.ConsumerKey(c.Args[3], c.Args[4])) != nil {
+			s.removePending(c.Args[3], c.Args[4])
+		}
+	})
+}
+
+// removePending returns the changes that remove the pending entries of a consumer.
+func (s entries) removePending(group, consumer []byte) (changes []version.FieldChange) {
+	s.pendingOf(group, consumer, interval{to: stream.Last}, func(id stream.ID, _ stream.Pending) bool {
+		changes = append(changes, version.FieldChange{Name: stream.PendingKey(group, id)})
+		return true
+	})
+	return changes
+}
+
 // xGroupDelConsumer answers how many entries the consumer had not acknowledged.
 func xGroupDelConsumer(tx *Tx, c *Call) Reply {
 	s, known := tx.consumer(c)
 	if tx.err != nil || known == nil {
 		return Int(0)
 	}
-	from, to := s.allPending(c.Args[3])
-	changes := s.remove(from, to, func(_ []byte, v version.Shown) bool {
-		return bytes.Equal(stream.DecodePending(v.Value()).Consumer, c.Args[4])
-	})
+	changes := s.removePending(c.Args[3], c.Args[4])
 	tx.Edit(version.Edit{Kind: version.Stream, Changes: append(changes, version.FieldChange{Name: stream.ConsumerKey(c.Args[3], c.Args[4])})})
 	return Int(int64(len(changes)))
 }

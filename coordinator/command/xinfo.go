@@ -130,19 +130,32 @@ func (s entries) members(group []byte, count int64) (all []consumer, pending []R
 		all = append(all, consumer{name: stream.ConsumerOf(group, name), seen: stream.SeenAt(v.Value())})
 		return true
 	})
-	s.pending(group, interval{to: stream.Last}, func(id stream.ID, p stream.Pending) bool {
-		if n++; count < 0 || n <= count {
+	find := func(name []byte) (at int, found bool) {
+		return slices.BinarySearchFunc(all, name, func(c consumer, name []byte) int { return bytes.Compare(c.name, name) })
+	}
+	index := stream.ByConsumer(group)
+	for _, c := range s.Counts(index) {
+		at, found := find(c.Key)
+		if !found { // removed on the other side of a partition
+			all = slices.Insert(all, at, consumer{name: c.Key, seen: stream.DecodePending(s.Look(c.First).Value()).Time})
+		}
+		all[at].n = int64(c.N)
+		n += int64(c.N)
+	}
+	if count == 0 {
+		return all, nil, n
+	}
+	if count < 0 {
+		count = n
+	}
+	s.WalkFirst(index, int(min(count, n)), func(name []byte, v version.Shown) { // the group's first entries are among these
+		id, p := stream.IDOf(name), stream.DecodePending(v.Value())
+		if int64(len(pending)) < count {
 			pending = append(pending, Array(Bulk(id.Text()), Bulk(p.Consumer), Int(p.Time), Int(p.Count)))
 		}
-		at, found := slices.BinarySearchFunc(all, p.Consumer, func(c consumer, name []byte) int { return bytes.Compare(c.name, name) })
-		if !found { // removed on the other side of a partition
-			all = slices.Insert(all, at, consumer{name: p.Consumer, seen: p.Time})
+		if at, found := find(p.Consumer); found && int64(len(all[at].pending)) < count {
+			all[at].pending = append(all[at].pending, Array(Bulk(id.Text()), Int(p.Time), Int(p.Count)))
 		}
-		if m := &all[at]; count < 0 || m.n < count {
-			m.pending = append(m.pending, Array(Bulk(id.Text()), Int(p.Time), Int(p.Count)))
-		}
-		all[at].n++
-		return true
 	})
 	return all, pending, n
 }

@@ -28,7 +28,7 @@ type outstanding struct {
 
 func outstandingOf(args [][]byte) (o outstanding, err error) {
 	if len(args) == 3 {
-		o.all, o.interval = true, interval{stream.ID{}, stream.Last}
+		o.all = true
 		return o, nil
 	}
 	if len(args) < 6 || len(args) > 9 {
@@ -61,7 +61,11 @@ func parsePending(c *Call) error {
 func pendingPart(c *Call) version.Part {
 	o, _ := outstandingOf(c.Args) // checked before
 	return looking(func(s entries) {
-		if s.group(c.Args[2]) != nil {
+		switch {
+		case s.group(c.Args[2]) == nil:
+		case o.all:
+			s.Counts(stream.ByConsumer(c.Args[2]))
+		default:
 			o.each(s, c, func(stream.ID, stream.Pending) {})
 		}
 	})
@@ -70,17 +74,20 @@ func pendingPart(c *Call) version.Part {
 // each calls fn with the pending entries that the client wants to know.
 func (o *outstanding) each(s entries, c *Call, fn func(id stream.ID, p stream.Pending)) {
 	left := o.count
-	if !o.all && left <= 0 {
-		return
-	}
-	s.pending(c.Args[2], o.interval, func(id stream.ID, p stream.Pending) bool {
-		if o.consumer != nil && !bytes.Equal(o.consumer, p.Consumer) || o.idle > 0 && c.now-p.Time < o.idle {
-			return true
+	visit := func(id stream.ID, p stream.Pending) bool {
+		if o.idle <= 0 || c.now-p.Time >= o.idle {
+			fn(id, p)
+			left--
 		}
-		fn(id, p)
-		left--
-		return left != 0
-	})
+		return left > 0
+	}
+	switch {
+	case left <= 0:
+	case o.consumer != nil:
+		s.pendingOf(c.Args[2], o.consumer, o.interval, visit)
+	default:
+		s.pending(c.Args[2], o.interval, visit)
+	}
 }
 
 func xPending(tx *Tx, c *Call) Reply {
@@ -93,7 +100,7 @@ func xPending(tx *Tx, c *Call) Reply {
 		return tx.Fail(errNoKeyGroup(c.Args))
 	}
 	if o.all {
-		return o.summary(s, c)
+		return pendingSummary(s.Counts(stream.ByConsumer(c.Args[2])))
 	}
 	var list []Reply
 	o.each(s, c, func(id stream.ID, p stream.Pending) {
@@ -102,32 +109,21 @@ func xPending(tx *Tx, c *Call) Reply {
 	return Array(list...)
 }
 
-// summary answers how many entries are pending, the first and the last one, and how many each consumer has.
-func (o *outstanding) summary(s entries, c *Call) Reply {
-	n, first, last, of := int64(0), stream.ID{}, stream.ID{}, map[string]int64{}
-	o.each(s, c, func(id stream.ID, p stream.Pending) {
-		if n == 0 {
-			first = id
-		}
-		n, last = n+1, id
-		of[string(p.Consumer)]++
-	})
-	if n == 0 {
+// pendingSummary answers how many entries are pending, the first and the last one, and how many each consumer has.
+func pendingSummary(counts []version.KeyCount) Reply {
+	if len(counts) == 0 {
 		return Array(Int(0), Reply{}, Reply{}, NullArray())
 	}
-	var consumers []Reply
-	for _, name := range sortedKeys(of) {
-		consumers = append(consumers, Array(Bulk([]byte(name)), Bulk(strconv.AppendInt(nil, of[name], 10))))
+	n, first, last := 0, stream.Last, stream.ID{}
+	consumers := make([]Reply, len(counts))
+	for i, c := range counts {
+		n, last = n+c.N, last.Max(stream.IDOf(c.Last))
+		if id := stream.IDOf(c.First); id.Compare(first) < 0 {
+			first = id
+		}
+		consumers[i] = Array(Bulk(c.Key), Bulk(strconv.AppendInt(nil, int64(c.N), 10)))
 	}
-	return Array(Int(n), Bulk(first.Text()), Bulk(last.Text()), Array(consumers...))
-}
-
-func sortedKeys(of map[string]int64) (names []string) {
-	for name := range of {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
+	return Array(Int(int64(n)), Bulk(first.Text()), Bulk(last.Text()), Array(consumers...))
 }
 
 // claiming is the words of XCLAIM or XAUTOCLAIM.

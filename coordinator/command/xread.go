@@ -278,6 +278,17 @@ func (s entries) pending(group []byte, i interval, fn func(id stream.ID, p strea
 	})
 }
 
+// pendingOf is pending for one consumer.
+func (s entries) pendingOf(group, consumer []byte, i interval, fn func(id stream.ID, p stream.Pending) bool) {
+	if i.from.Compare(i.to) > 0 {
+		return
+	}
+	from, to := stream.PendingOf(group, i.from, i.to)
+	s.WalkKey(stream.ByConsumer(group), consumer, from, to, func(name []byte, v version.Shown) bool {
+		return fn(stream.IDOf(name), stream.DecodePending(v.Value()))
+	})
+}
+
 // readAgain is for what a consumer has got before, and not acknowledged.
 func (r *reading) readAgain(s entries, from stream.ID, now int64) (list []Reply, changes []version.FieldChange) {
 	if s.group(r.group) == nil {
@@ -285,10 +296,7 @@ func (r *reading) readAgain(s entries, from stream.ID, now int64) (list []Reply,
 	}
 	list = []Reply{}
 	changes = append(changes, s.seen(r.group, r.consumer, now))
-	s.pending(r.group, interval{from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
-		if !bytes.Equal(p.Consumer, r.consumer) {
-			return true
-		}
+	s.pendingOf(r.group, r.consumer, interval{from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
 		if e := s.get(id); e.Shown == nil { // it was removed
 			list = append(list, Array(Bulk(id.Text()), NullArray()))
 		} else {

@@ -37,12 +37,14 @@ type Around struct {
 	Among func(score float64) []Among
 }
 
-// Found is what a replica has found of a large sorted set: the answer to the questions of a part.
+// Found is what a replica has found of a large sorted set or stream: the answer to the questions of a part.
 type Found struct {
 	Stretches []Stretch    // of Part.Ranks
 	Members   []Member     // in them
 	Among     []FoundAmong // one for each of Part.Among or Part.Around
 	Rank      int          // of Part.RankOf; negative: it is not there
+
+	Counts map[string][]KeyCount // of the indexes that Part.Look has counted, by their prefixes
 }
 
 // FoundAmong are the members between two bounds, or how many they are.
@@ -58,7 +60,7 @@ func (c *Cell) IsSortedSet() bool { return c.IsLarge() && c.Kind() == SortedSet 
 // NumMembers returns how many members a large sorted set shows.
 func (c *Cell) NumMembers() int { return int(c.of(SortedSet).shown) }
 
-// WithFound returns the head of a sorted set with the answer to the questions of a part.
+// WithFound returns the head with the answer to the questions of a part.
 func (c *Cell) WithFound(f *Found) *Cell {
 	next, about := *c, *c.Collection
 	about.found, next.Collection = f, &about

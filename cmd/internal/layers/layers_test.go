@@ -33,7 +33,7 @@ var lines = [][]string{
 	{"replica"},
 	{"replica/filter", "replica/follow", "replica/hint"},
 	{"replica/wire"},
-	{"replica/cache", "replica/overlay", "replica/peer", "replica/rank", "replica/recent", "replica/tree", "ring/gossip"},
+	{"replica/cache", "replica/overlay", "replica/peer", "replica/rank", "replica/recent", "replica/secondary", "replica/tree", "ring/gossip"},
 	{"ring", "ring/seat", "ring/wall", "storage", "ring/gossip/memnet", "resp/lua", "resp/shelf", "coordinator/command/stream"},
 	{"resp/track", "resp/lua/stdlib"},
 	{"resp/lua/compiler"},

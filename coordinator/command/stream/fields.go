@@ -168,6 +168,11 @@ func PendingOf(group []byte, from, to ID) (first, behind []byte) {
 	return PendingKey(group, from), append(PendingKey(group, to), 0)
 }
 
+// ByConsumer returns the index of a group's pending entries by their consumers.
+func ByConsumer(group []byte) version.Index {
+	return version.Index{Prefix: ofGroup(pendingName, group), Key: func(value []byte) []byte { return DecodePending(value).Consumer }}
+}
+
 // Value encodes the pending entry.
 func (p Pending) Value() []byte {
 	b := binary.AppendUvarint(make([]byte, 0, 12+len(p.Consumer)), uint64(p.Time))
