@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
@@ -27,8 +26,6 @@ type background struct {
 	strays   *antientropy.Strays
 	collect  *antientropy.Collect
 	depart   *antientropy.Departure
-
-	required atomic.Uint32 // the version that new members have to speak: see Require
 }
 
 func (n *Node) newBackground() background {

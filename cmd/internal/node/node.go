@@ -53,14 +53,14 @@ type Node struct {
 
 	mostClients int // that there are files for; 0: no limit
 
-	ready chan struct{}    // closed once the node is a member and its data can be served
-	takes chan clusterView // tells serveClusterView to begin
-	fatal chan error       // the error after which the node cannot go on
-	asked chan struct{}    // gets a value when a client says SHUTDOWN
-	phase phase
-	names atomic.Value // actorNames
-	lists atomic.Bool  // one was written here
-	slots atomic.Pointer[slotTable]
+	ready    chan struct{}    // closed once the node is a member and its data can be served
+	takes    chan clusterView // tells serveClusterView to begin
+	fatal    chan error       // the error after which the node cannot go on
+	asked    chan struct{}    // gets a value when a client says SHUTDOWN
+	phase    phase
+	names    atomic.Value  // actorNames
+	required atomic.Uint32 // the version that new members have to speak: see Require
+	slots    atomic.Pointer[slotTable]
 
 	clockOff atomic.Pointer[string]         // what is wrong with the clock
 	parts    atomic.Pointer[resp.SlotTable] // the table that clients get while the node stops

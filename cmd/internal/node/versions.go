@@ -46,13 +46,13 @@ func (c cluster) Upgraded(version peer.Version) bool {
 // Require keeps nodes from joining that do not speak a version. They could not take over their part of the
 // data, and would keep all members from using the features of that version.
 func (c cluster) Require(version peer.Version) {
-	for was := c.n.background.required.Load(); was < uint32(version) && !c.n.background.required.CompareAndSwap(was, uint32(version)); {
-		was = c.n.background.required.Load()
+	for was := c.n.required.Load(); was < uint32(version) && !c.n.required.CompareAndSwap(was, uint32(version)); {
+		was = c.n.required.Load()
 	}
 }
 
 // needs returns the version that new members have to speak. Gossip spreads it, and keeps it across restarts.
-func (n *Node) needs() uint8 { return uint8(n.background.required.Load()) }
+func (n *Node) needs() uint8 { return uint8(n.required.Load()) }
 
 // raiseFormat gives the data directory the newest format once all members are upgraded. Until then the previous
 // release can open the directory, so that a rolling upgrade can be rolled back.
