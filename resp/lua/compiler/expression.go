@@ -136,8 +136,8 @@ func (g *generator) logical(l *syntax.Logical) {
 	base := g.free
 	var end label
 	for i, e := range l.Operands {
-		g.free = base
-		if g.push(e); i < len(l.Operands)-1 {
+		g.free, l.Operands[i] = base, fold(e) // for assumedTruth
+		if g.push(l.Operands[i]); i < len(l.Operands)-1 {
 			g.jump(jumpOp(l.Op == syntax.Or), base, &end)
 		}
 	}

@@ -67,9 +67,9 @@ func decidedEarly(l *syntax.Logical) bool {
 	return false
 }
 
-// assumedTruth evaluates a condition on that assumption. Its own test skips code if it has the value skipsOn.
+// assumedTruth evaluates a folded condition on that assumption. Its own test skips code if it has the value skipsOn.
 func assumedTruth(e syntax.Expr, skipsOn bool) bool {
-	switch e := fold(e).(type) {
+	switch e := e.(type) {
 	case *syntax.Unary:
 		if e.Op == syntax.Not {
 			return !assumedTruth(e.Operand, !skipsOn)

@@ -25,6 +25,7 @@ type parser struct {
 	lastLine Line // where the token before the current one has ended
 	levels   int
 	scope    *scope
+	visible  map[string]*Variable // the innermost variable of each name
 }
 
 // scope is the state of a function that is being parsed.
@@ -39,7 +40,7 @@ type scope struct {
 // Parse parses a chunk. It calls charge with the bytes that the tree is about to take; charge may
 // panic to stop the parser. The error is an *Error.
 func Parse(text string, charge func(bytes int)) (chunk *Function, err error) {
-	p := &parser{lexer: lexer{text: text, line: 1}, charge: charge}
+	p := &parser{lexer: lexer{text: text, line: 1}, charge: charge, visible: map[string]*Variable{}}
 	defer func() {
 		if p.err != nil {
 			_ = recover()
@@ -131,37 +132,42 @@ func (p *parser) declare(name string, pending int) *Variable {
 	return &Variable{Name: name, Owner: p.scope.Function, Register: register}
 }
 
+// activate brings variables into scope.
 func (p *parser) activate(variables ...*Variable) {
+	for _, v := range variables {
+		v.hides, p.visible[v.Name] = p.visible[v.Name], v
+	}
 	p.scope.locals = append(p.scope.locals, variables...)
 }
 
-// resolve returns the variable that a name refers to in a function, or nil for a global. A variable
-// of an enclosing function becomes an upvalue of all functions in between.
-func (p *parser) resolve(s *scope, name string) *Variable {
-	if s == nil {
-		return nil
+// deactivate ends the scope of all but the first n variables of the function.
+func (p *parser) deactivate(n int) {
+	for _, v := range slices.Backward(p.scope.locals[n:]) {
+		p.visible[v.Name] = v.hides
 	}
-	for _, v := range slices.Backward(s.locals) {
-		if v.Name == name {
-			v.Used = true
-			return v
-		}
-	}
-	v := p.resolve(s.outer, name)
-	if v != nil && !slices.Contains(s.Upvalues, v) {
-		v.Captured = true
-		s.Upvalues = append(s.Upvalues, v)
-		p.checkLimit(s, len(s.Upvalues), maxUpvalues, "upvalues")
-	}
-	return v
+	p.scope.locals = p.scope.locals[:n]
 }
 
 func (p *parser) variable() Expr {
 	name := p.name()
-	if v := p.resolve(p.scope, name); v != nil {
-		return v
+	v := p.visible[name]
+	if v == nil {
+		return &Global{Name: name, Line: p.lastLine}
 	}
-	return &Global{Name: name, Line: p.lastLine}
+	v.Used = true
+	p.capture(p.scope, v)
+	return v
+}
+
+// capture makes a variable an upvalue of all functions between its owner and a scope.
+func (p *parser) capture(s *scope, v *Variable) {
+	if s.Function == v.Owner || slices.Contains(s.Upvalues, v) {
+		return
+	}
+	p.capture(s.outer, v)
+	v.Captured = true
+	s.Upvalues = append(s.Upvalues, v)
+	p.checkLimit(s, len(s.Upvalues), maxUpvalues, "upvalues")
 }
 
 // function parses the parameters and the body of a function that is defined on a line.
@@ -188,6 +194,7 @@ func (p *parser) function(isMethod bool, line Line) *Function {
 	p.expect(')')
 	f.Body = p.statements()
 	p.expectClosing(tokenEnd, tokenFunction, line)
+	p.deactivate(0)
 	p.scope = p.scope.outer
 	return f
 }

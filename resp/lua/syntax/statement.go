@@ -24,7 +24,7 @@ func (p *parser) block(variables ...*Variable) []Statement {
 	outer := len(p.scope.locals)
 	p.activate(variables...)
 	list := p.statements()
-	p.scope.locals = p.scope.locals[:outer]
+	p.deactivate(outer)
 	return list
 }
 
@@ -101,7 +101,7 @@ func (p *parser) repeatStatement(line Line) *Repeat {
 	p.scope.loops--
 	p.expectClosing(tokenUntil, tokenRepeat, line)
 	s.Condition = p.expr()
-	p.scope.locals = p.scope.locals[:outer]
+	p.deactivate(outer)
 	return s
 }
 

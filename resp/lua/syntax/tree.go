@@ -23,6 +23,8 @@ type Variable struct {
 	Register int // its position among the variables of Owner that are in scope
 	Used     bool
 	Captured bool // by an inner function
+
+	hides *Variable // of the same name, in an outer block
 }
 
 // Expr is an expression: one of the types below, a *Variable or a *Function.
