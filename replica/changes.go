@@ -26,6 +26,7 @@ type changes struct {
 
 	fields  overlay.Overlay
 	written []int32 // pending fields that fields does not have yet
+	removed int     // stored elements that are removed, or overwritten
 
 	order      overlay.Overlay // of a sorted set (order.go)
 	orderEnded bool            // the stored rows of the order are deleted
@@ -67,6 +68,9 @@ func (g *group) beginChanges(p *pending, rows uint32) *changes {
 
 // setField makes next the pending content of a field's row.
 func (g *group) setField(c *changes, p *pending, next *version.Cell) {
+	if p.stored == someElement && !p.dirty {
+		c.removed++
+	}
 	g.set(p, next)
 	c.written = append(c.written, p.number)
 }

@@ -217,7 +217,7 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 		if !p.dirty {
 			continue
 		}
-		b.Replaces(len(p.stored.Bytes()))
+		p.countGarbage(b)
 		switch {
 		case p.cell == nil:
 			b.Delete(p.key.Row)

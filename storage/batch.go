@@ -20,7 +20,8 @@ type Batch struct {
 	large  bool // beyond MaxBatchBytes, nothing more is taken
 	frees  bool
 	short  bool // the keys of long rows are truncated: see row_long.go
-	old    int  // bytes of the rows that it replaces or deletes
+
+	garbage []garbageDelta
 }
 
 // slotFloor is a floor to be raised in memory when its batch is applied.
@@ -117,9 +118,6 @@ func (b *Batch) Size() int { return b.p.Len() }
 // it may use the reserve (see space.go).
 func (b *Batch) Frees() { b.frees = true }
 
-// Replaces notes that the batch replaces or deletes a value of n bytes.
-func (b *Batch) Replaces(n int) { b.old += n }
-
 // fits reports whether n more bytes may be added.
 func (b *Batch) fits(n int) bool {
 	if b.p.Len()+n > MaxBatchBytes {
@@ -132,7 +130,7 @@ func (b *Batch) fits(n int) bool {
 func (b *Batch) Close() {
 	s := b.s
 	_ = b.p.Close() // fails if closed twice only
-	*b = Batch{floors: b.floors[:0]}
+	*b = Batch{floors: b.floors[:0], garbage: b.garbage[:0]}
 	s.batches.Put(b)
 }
 
@@ -159,7 +157,8 @@ func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 	}
 	defer s.gate.leave()
 	s.space.use(b.Size())
-	s.garbage.Add(int64(b.old))
+	s.written.Add(int64(b.Size()))
+	s.garbage.Add(s.counts.add(b.garbage))
 	for _, f := range b.floors {
 		s.raiseFloor(f) // first: nobody may see the batch and the old floor
 	}

@@ -37,7 +37,7 @@
 // # When the disk fails
 //
 // While the disk is full, the store refuses new batches ([DiskFullError]) but for those that free
-// space (space.go), and gives back the room of deleted rows (reclaim.go). A directory on a disk without
+// space (space.go), and gives back the room of deleted rows (reclaim.go, vacuum.go). A directory on a disk without
 // any room can still be read (toread.go). All this ends by itself when there is space. So does the
 // wait for a file where too many are open. Any other failed write or sync, damaged
 // data, or a Pebble that cannot go on, ends the store: every call answers [ErrFailed], nothing

@@ -49,8 +49,8 @@ type Options struct {
 	Tables        int   // files of rows that may be open at a time; 0: 1000
 	MemTableBytes int64 // one of up to memTables tables in memory; 0: 16 MiB
 
-	// Reclaim is how long after the deletion of many rows their space is given back. Until then that is
-	// only in memory; 0: until enough else is written.
+	// Reclaim is about how long after the deletion of many rows the store begins to give their space back (vacuum.go);
+	// 0: only when enough else is written, or the disk is full.
 	Reclaim time.Duration
 
 	// Renew gives the directory a new actor, as an old copy needs it: see Store.Copied.

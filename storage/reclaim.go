@@ -8,15 +8,20 @@ import (
 )
 
 // Pebble gives back the room of a row that was replaced or deleted when a compaction next meets it,
-// which may be never if nothing more is written. On a full disk nothing is. So the store then has
-// all rows compacted, piece by piece, until there is room again.
+// which may be never if nothing more is written. So the store asks for compactions: while there is room, of the
+// ranges with much garbage (vacuum.go); on a full disk of all rows, piece by piece, until there is room again.
 
 // pieceTables is how many tables one piece is about. A compaction takes a multiple of it for a while.
 const pieceTables = 4
 
-// reclaim gives back room while the disk is full, and tidies up while it is not, until ctx ends.
+// reclaim gives back room, and removes the marks of deleted rows, until ctx ends.
 func (s *Store) reclaim(ctx context.Context) {
 	s.garbage.Store(math.MaxInt64 / 2) // nobody knows what the last process has left
+	var v *vacuum
+	if s.reclaimAfter > 0 {
+		v = newVacuum(s, s.reclaimAfter/4)
+		defer v.save()
+	}
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for piece, failed := 0, false; ; {
@@ -26,8 +31,12 @@ func (s *Store) reclaim(ctx context.Context) {
 		case <-tick.C:
 		}
 		if s.space.err(false) == nil {
-			if err := s.tidy(ctx); err != nil && ctx.Err() == nil {
-				s.logger.Info("marks of deleted rows stay for now", "because", err.Error())
+			err := s.tidy(ctx)
+			if err == nil && v != nil {
+				err = v.round(ctx, time.Now())
+			}
+			if err != nil && ctx.Err() == nil {
+				s.logger.Info("deleted rows stay on disk for now", "because", err.Error())
 			}
 			continue
 		}

@@ -206,7 +206,7 @@ func TestFullDiskIsEmptied(t *testing.T) {
 				values[k] = value(100) // as a tombstone
 				b := s.NewBatch()
 				b.Set(row(k), []byte(values[k]))
-				b.Replaces(len(v))
+				b.Replaces(row(k), len(v))
 				b.Frees()
 				if c, err := s.Apply(b, n%10 == 1); err != nil || c.Wait() != nil {
 					t.Fatalf("delete %d answers %v", n/2, err)

@@ -41,6 +41,9 @@ func OrderRows(cell []byte, rows uint32) (from, to []byte) {
 	return from, AppendFieldRow(nil, cell, rows+1, nil)
 }
 
+// IsFieldRow reports whether a row is beside a collection's cell: that of a field, or of an order.
+func IsFieldRow(row []byte) bool { return len(row) > 0 && row[0] == kindField }
+
 // IsOrderRow reports whether a row is one of these.
 func IsOrderRow(row []byte) bool {
 	rest, ok := behindKey(row)

@@ -28,10 +28,11 @@ const syncEvery = time.Second
 
 // Store is an open data directory. It may be used concurrently.
 type Store struct {
-	dir        string
-	fs         vfs.FS
-	logger     *slog.Logger
-	durability Durability
+	dir          string
+	fs           vfs.FS
+	logger       *slog.Logger
+	durability   Durability
+	reclaimAfter time.Duration // Options.Reclaim
 
 	db    *pebble.DB
 	lock  *pebble.Lock
@@ -55,7 +56,9 @@ type Store struct {
 
 	marks    marks
 	reads    readCounts
-	garbage  atomic.Int64         // bytes of rows that were replaced or deleted, and may still take room
+	counts   garbageCounts        // for the vacuum
+	garbage  atomic.Int64         // bytes of rows that were replaced or deleted since a full disk was last compacted
+	written  atomic.Int64         // bytes of all batches
 	unsynced atomic.Bool          // something was applied without a sync since the last one
 	stalls   atomic.Uint64        // times that writes had to wait for flushes or compactions
 	batches  sync.Pool            // of *Batch
@@ -65,7 +68,7 @@ type Store struct {
 
 // newStore returns a store that is not open yet.
 func newStore(o Options) *Store {
-	s := &Store{dir: o.Dir, fs: o.FS, logger: o.Logger, durability: o.Durability, renew: o.Renew}
+	s := &Store{dir: o.Dir, fs: o.FS, logger: o.Logger, durability: o.Durability, renew: o.Renew, reclaimAfter: o.Reclaim}
 	s.fault.dir, s.fault.logger, s.fault.onFatal = o.Dir, o.Logger, o.OnFatal
 	s.files.fs, s.files.dir, s.files.files = o.FS, o.Dir, map[string]uint64{}
 	s.fault.files = &s.files

@@ -38,6 +38,8 @@ type options struct {
 	figures      time.Duration
 	charts       string
 	join         int
+	idle         int
+	space        int
 	port         int
 	dir          string // for data and logs; it is gone in the end
 }
@@ -64,7 +66,9 @@ func main() {
 	flag.StringVar(&o.charts, "charts", ".", "with -figures: the folder that gets the charts")
 	flag.IntVar(&o.fill, "fill", 0, "measure instead how steadily empty clusters take so many new keys")
 	flag.IntVar(&o.join, "join", 0, "measure instead how fast a node joins three that hold so many MB (less where the disk has no room for it)")
-	flag.IntVar(&o.port, "port", joinPort, "with -join, -scripts and -transactions: the first of 50 ports to use")
+	flag.IntVar(&o.idle, "idle", 0, "measure instead how many cores the nodes take for so many idle workers in blocking commands")
+	flag.IntVar(&o.space, "space", 0, "measure instead how soon disk space comes back after so many MiB were deleted, trimmed or have expired")
+	flag.IntVar(&o.port, "port", joinPort, "with -idle, -space, -join, -scripts and -transactions: the first of 50 ports to use")
 	flag.StringVar(&o.log, "log", "", "with -fill: write the nodes' logs to this file")
 	flag.Parse()
 
@@ -107,6 +111,10 @@ func run(ctx context.Context, o options) error {
 		return drawFigures(ctx, o)
 	case o.fill > 0:
 		return fillEmpty(ctx, o)
+	case o.idle > 0:
+		return measureIdle(ctx, o)
+	case o.space > 0:
+		return measureSpace(ctx, o)
 	case o.join > 0:
 		return joinNodes(ctx, o)
 	}

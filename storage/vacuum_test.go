@@ -1,0 +1,154 @@
+package storage
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+)
+
+// vacuumRig is a store with 4 MiB of values, whose vacuum the test runs round by round.
+type vacuumRig struct {
+	*testing.T
+	fs  vfs.FS
+	s   *Store
+	v   *vacuum
+	now time.Time
+}
+
+const (
+	rigRows  = 1024
+	rigValue = 4 << 10
+	rigBytes = rigRows * rigValue
+)
+
+func newVacuumRig(t *testing.T) *vacuumRig {
+	r := &vacuumRig{T: t, fs: vfs.NewMem()}
+	r.open()
+	t.Cleanup(func() { closeStore(t, r.s) })
+	r.write(1, 0, rigValue)
+	if err := r.s.compact(t.Context(), regionStart(0), regionStart(regions)); err != nil {
+		t.Fatal(err)
+	}
+	r.rounds(2, false)
+	return r
+}
+
+func (r *vacuumRig) open() {
+	r.s = open(r, small(r.fs))
+	r.s.space.table = rigBytes / 16 // so that there are several pieces
+	r.v, r.now = newVacuum(r.s, time.Second), time.Now()
+}
+
+// write replaces every nth value, of old bytes, by one of size bytes.
+func (r *vacuumRig) write(nth, old, size int) {
+	random, value, b := rand.NewChaCha8([32]byte{}), make([]byte, size), r.s.NewBatch()
+	for i := 0; i < rigRows; i += nth {
+		row := AppendRow(nil, uint16(i*Slots/rigRows), 0, fmt.Append(nil, i))
+		random.Read(value)
+		b.Set(row, value)
+		b.Replaces(row, old)
+		b.Resizes(row, old, size)
+	}
+	if err := r.s.Write(b); err != nil {
+		r.Fatal(err)
+	}
+}
+
+// rounds runs the vacuum, and returns whether it has compacted anything.
+func (r *vacuumRig) rounds(n int, busy bool) bool {
+	var before, after garbage
+	r.s.counts.read(&before)
+	for range n {
+		if r.now = r.now.Add(time.Hour); busy {
+			r.s.written.Add(2 * 3600 * busyBytes)
+		}
+		if err := r.v.round(r.Context(), r.now); err != nil {
+			r.Fatal(err)
+		}
+	}
+	r.s.counts.read(&after)
+	return before != after
+}
+
+func (r *vacuumRig) wantTables(most int64) {
+	r.Helper()
+	if size := r.s.db.Metrics().Total().TablesSize; size > most {
+		r.Errorf("the tables take %d bytes, want at most %d", size, most)
+	}
+}
+
+func TestVacuumGivesSpaceBack(t *testing.T) {
+	t.Parallel()
+	for _, busy := range []bool{false, true} {
+		r := newVacuumRig(t)
+		r.write(2, rigValue, 10)
+		r.rounds(20, busy)
+		r.wantTables(rigBytes * 6 / 10)
+		compactions, written := r.s.Metrics().Compactions, r.s.written.Load()
+		if r.rounds(20, false) || r.s.Metrics().Compactions != compactions || r.s.written.Load() != written {
+			t.Errorf("busy: %v: the vacuum goes on although nothing is left to do", busy)
+		}
+	}
+}
+
+func TestVacuumLeavesOverwritesToPebbleWhileBusy(t *testing.T) {
+	t.Parallel()
+	r := newVacuumRig(t)
+	r.write(1, rigValue, rigValue)
+	if r.rounds(20, true) {
+		t.Error("a busy store was compacted although its data has not shrunk")
+	}
+	r.rounds(20, false)
+	r.wantTables(rigBytes * 11 / 10)
+}
+
+func TestVacuumRewritesNotMuchForLittle(t *testing.T) {
+	t.Parallel()
+	r := newVacuumRig(t)
+	if r.write(12, rigValue, 10); r.rounds(20, false) {
+		t.Error("a range was compacted for a twelfth of its size")
+	}
+}
+
+func TestVacuumGoesOnAfterARestart(t *testing.T) {
+	t.Parallel()
+	r := newVacuumRig(t)
+	r.write(1, rigValue, 10)
+	r.v.save()
+	closeStore(t, r.s)
+	r.open()
+	r.rounds(20, false)
+	r.wantTables(rigBytes / 10)
+}
+
+func TestVacuumWaitsForSnapshots(t *testing.T) {
+	t.Parallel()
+	r := newVacuumRig(t)
+	snapshot, err := r.s.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.write(1, rigValue, 10)
+	r.rounds(20, false)
+	if err := snapshot.Close(); err != nil {
+		t.Fatal(err)
+	}
+	r.rounds(20, false)
+	r.wantTables(rigBytes / 10)
+}
+
+func TestRegionsHoldTheirRows(t *testing.T) {
+	t.Parallel()
+	for slot := range uint16(Slots) {
+		cell := AppendRow(nil, slot, 0, []byte("k"))
+		for _, row := range [][]byte{cell, AppendFieldRow(nil, cell, 2, []byte("f")), AppendHintRow(nil, "n1", slot, 0, []byte("k"))} {
+			if r := regionOf(row); bytes.Compare(row, regionStart(r)) < 0 || bytes.Compare(row, regionStart(r+1)) >= 0 {
+				t.Fatalf("%q is not in its region %d", row, r)
+			}
+		}
+	}
+}
