@@ -225,11 +225,38 @@ func (m *model) holds(w writes, weakToo bool) {
 	}
 }
 
-// No client keeps an old value, whatever the order of writes, reports, repairs and reads, and whatever is late or lost.
-func TestModelNoStaleValue(t *testing.T) {
+// settle delivers everything, and checks that clients have all that a read of their kind is now certain to find.
+func (m *model) settle() {
+	m.drain()
+	if m.wait(maxDelay); m.acked != m.made {
+		m.t.Fatalf("of the writes %b only %b are acknowledged", m.made, m.acked)
+	}
+	for i := range m.count {
+		w, copies := writes(1)<<i, 0
+		for _, r := range m.replicas {
+			if r.has&w != 0 {
+				copies++
+			}
+		}
+		if copies >= Majority(len(m.names)) {
+			m.holds(w, copies == len(m.names))
+		}
+	}
+}
+
+// checkModel checks a property of many models in each of rapid's cases, as the orders that matter are rare.
+func checkModel(t *testing.T, faults bool, property func(*rapid.T, *model)) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		m := newModel(t, true)
+		for range 20 {
+			property(t, newModel(t, faults))
+		}
+	})
+}
+
+// No client keeps an old value, whatever the order of writes, reports, repairs and reads, and whatever is late or lost.
+func TestModelNoStaleValue(t *testing.T) {
+	checkModel(t, true, func(t *rapid.T, m *model) {
 		actions := m.actions()
 		actions["read again"] = actions["read"]
 		actions["fault"] = func(t *rapid.T) {
@@ -242,24 +269,12 @@ func TestModelNoStaleValue(t *testing.T) {
 				m.wait(rapid.SampledFrom([]time.Duration{maxDelay / 2, maxDelay, stateMemory, readMemory}).Draw(t, "time"))
 			}
 		}
+		actions["settle"] = func(*rapid.T) { m.settle() }
 		t.Repeat(actions)
-		m.drain()
-		m.wait(maxDelay)
-		if m.acked != m.made {
-			t.Fatalf("of the writes %b only %b are acknowledged", m.made, m.acked)
-		}
-		for i := range m.count {
-			w := writes(1) << i
-			if len(slices.DeleteFunc(slices.Clone(m.replicas), func(r *modelReplica) bool { return r.has&w == 0 })) >= Majority(len(m.names)) {
-				m.holds(w, false)
-			}
-		}
 		for _, r := range m.replicas {
 			m.store(r, m.made, wire.Copy, 0)
 		}
-		m.drain()
-		m.wait(maxDelay)
-		m.holds(m.made, true)
+		m.settle()
 		if m.wait(stateMemory); !m.dedupe.isEmpty() {
 			t.Fatal("states are remembered for ever")
 		}
@@ -268,9 +283,7 @@ func TestModelNoStaleValue(t *testing.T) {
 
 // While nothing fails, concurrent writes cause no more announcements than there are writes, and none waits for a timeout.
 func TestModelConcurrentWrites(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		m := newModel(t, false)
+	checkModel(t, false, func(t *rapid.T, m *model) {
 		t.Repeat(m.actions())
 		m.drain()
 		if m.acked != m.made {
@@ -285,9 +298,7 @@ func TestModelConcurrentWrites(t *testing.T) {
 
 // Writes one after the other are announced exactly once each, with their client, however far the other owners are behind.
 func TestModelOneAnnouncement(t *testing.T) {
-	t.Parallel()
-	rapid.Check(t, func(t *rapid.T) {
-		m := newModel(t, false)
+	checkModel(t, false, func(t *rapid.T, m *model) {
 		authors := rapid.SliceOfN(rapid.SampledFrom([]uint64{writerNumber, 0, wire.Wiped}), 1, 8).Draw(t, "authors")
 		for _, by := range authors {
 			r := m.anyReplica()
@@ -305,4 +316,17 @@ func TestModelOneAnnouncement(t *testing.T) {
 			t.Fatalf("writes by %v are announced as by %v", authors, m.announced)
 		}
 	})
+}
+
+// NOLOOP does not hide an older write that the client's own write brings to a majority.
+func TestOwnWriteCarriesAnother(t *testing.T) {
+	t.Parallel()
+	d := deduper{up: func(string) bool { return true }}
+	owners := func(uint16) []string { return []string{"a", "b", "c"} }
+	const other, own = 0b01, 0b10
+	d.add(time.Time{}, "a", []wire.Change{{From: other, To: other | own, Source: wire.Origin, By: writerNumber}}, owners, func() {})
+	d.add(time.Time{}, "b", []wire.Change{{From: 0, To: other | own}}, owners, func() {})
+	if changes, _ := d.take(); len(changes) != 1 || changes[0].By != 0 {
+		t.Errorf("announced: %+v", changes)
+	}
 }
