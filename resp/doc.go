@@ -17,7 +17,7 @@
 //	chunked.go  sends a large reply while it is made; spool.go keeps one whose length is not known yet
 //	special.go  extra steps for subscribers, monitors and CLIENT PAUSE
 //	blocked.go  clients that wait for a key, with the commands behind that
-//	caching.go  clients that cache what they read, and what these have to forget
+//	caching.go  which keys clients may cache; invalidate.go tells them of changes
 //	script.go   runs a script as a transaction; script_line.go finds those that share one (script_share.go);
 //	            script_keys.go shows KEYS and its like what the script has written
 //	slots.go    the cluster view: who leads and who owns a slot, when a client is redirected
