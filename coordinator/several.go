@@ -78,16 +78,13 @@ func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words comm
 
 // across reads the keys, carries the command out on what they hold, and writes what it changes.
 func (p *Pipeline) across(ctx context.Context, a *command.Across) (reply command.Reply, done bool, err error) {
-	read, err := p.Ask(ctx, a.Reads()...)
-	if err == ErrLargeReply && p.trial != nil {
-		err, p.Undone = ErrNotWhole, ErrNotWhole
-	}
+	read, err := p.readCopies(ctx, false, a.Reads())
 	if err != nil {
 		return reply, false, err
 	}
 	reply, err = a.Run(read)
 	for wanted := a.Wanted(); err == nil && len(wanted) > 0; wanted = a.Wanted() {
-		if read, err = p.ask(ctx, true, wanted); err == nil {
+		if read, err = p.readCopies(ctx, true, wanted); err == nil {
 			reply, err = a.RunAgain(read)
 		}
 	}
@@ -106,6 +103,15 @@ func (p *Pipeline) across(ctx context.Context, a *command.Across) (reply command
 		err = errPartly
 	}
 	return reply, true, err
+}
+
+// readCopies is ask for the reads of such a command. If they are too large for a transaction, it has to run without one.
+func (p *Pipeline) readCopies(ctx context.Context, looks bool, commands []command.Words) ([]command.Reply, error) {
+	read, err := p.ask(ctx, looks, commands)
+	if err == ErrLargeReply && p.trial != nil {
+		err, p.Undone = ErrNotWhole, ErrNotWhole
+	}
+	return read, err
 }
 
 // on returns a command on a key of the same database.

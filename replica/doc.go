@@ -39,6 +39,7 @@
 //	                 memory or in the store (members_find.go)
 //	changes.go       what a group has done to the rows of a large collection, so that it reads its own writes;
 //	                 ranks.go numbers these rows
+//	index.go         finds the pending entries of one consumer; excerpt.go a few bytes of a long string
 //	recent.go        what replicas that differ in a few writes send each other; pages.go takes in a
 //	                 large collection, intake.go whole ranges of rows
 //	collect.go       drops cells that others hold, or that are dead everywhere
@@ -47,7 +48,7 @@
 //	watch.go         says which slots have changed, for clients that wait; and which keys, for those that cache them
 //	serve.go         answers other nodes; pool.go and paced.go do what takes longer
 //
-// The packages below this one are rooms of their own: cache, filter, follow, hint, overlay, rank, recent and tree; wire is
+// The packages below this one are rooms of their own: cache, filter, follow, hint, overlay, rank, recent, secondary and tree; wire is
 // what replicas say to each other, and peer how it travels.
 //
 // # What is kept for other nodes

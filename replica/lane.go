@@ -44,6 +44,7 @@ func (l *lane) run() {
 		l.catchUp()
 	}
 	l.turns.beside.Wait()
+	l.unpinAll()
 	l.refuse(l.turns.waits, ErrClosed)
 }
 

@@ -17,6 +17,7 @@ import (
 type trial struct {
 	group  *group
 	keys   map[string]*touched // by row
+	pins   []*pin              // of its keys
 	broken error               // a step has panicked
 }
 
@@ -27,6 +28,7 @@ type touched struct {
 	now  int64             // the same in Unix ms: the transaction goes by it, so the key does not expire between two commands
 	made []*Update         // what earlier steps have written, if the stored cell is a head (see current)
 	step []*version.Cell   // what the present step has written
+	pin  *pin              // nil: it is no long string of which only excerpts were read first
 }
 
 const (
@@ -96,6 +98,7 @@ func (l *lane) beginTrial() trial {
 }
 
 func (l *lane) endTrial(t *trial) {
+	t.unpin()
 	if t.group != nil && t.broken == nil && len(l.turns.spare) < maxSpareTrials {
 		t.group.reset()
 		l.turns.spare = append(l.turns.spare, t.group)
@@ -106,6 +109,7 @@ func (l *lane) endTrial(t *trial) {
 // loadKeys makes the keys of w pending. It reports whether w handles so much data that it should run beside the lane.
 func (t *trial) loadKeys(w *work) (bulk bool, err error) {
 	g := t.group
+	var excerpts []*Update
 	for n := range w.ops {
 		u := &w.update.Ops[w.at(n)]
 		k := t.keys[string(u.row.Row)]
@@ -114,13 +118,22 @@ func (t *trial) loadKeys(w *work) (bulk bool, err error) {
 			t.keys[string(k.row.Row)] = k
 		}
 		u.row = k.row // the group outlives the batch's memory
+		if ok, err := t.readsExcerpt(k, u); err != nil {
+			return false, err
+		} else if ok {
+			excerpts = append(excerpts, u)
+			continue
+		}
 		p, err := t.current(k, u.Key.Slot)
 		if err != nil {
 			return false, err
 		}
-		bulk = bulk || u.Bytes >= BulkBytes || u.Part.IsWhole() && p.cell.IsLarge() && p.cell.Size() >= BulkBytes
+		bulk = bulk || u.Bytes >= BulkBytes || (u.Part.IsWhole() || u.Part.Lazy) && p.cell.IsLarge() && p.cell.Size() >= BulkBytes
 	}
-	return bulk, nil
+	for i := 0; bulk && err == nil && i < len(excerpts); i++ { // the lane goes on meanwhile
+		_, err = t.current(t.keys[string(excerpts[i].row.Row)], excerpts[i].Key.Slot)
+	}
+	return bulk, err
 }
 
 // current returns the pending cell of a key. A transaction goes on with the cell that it saw first, even if another
@@ -145,7 +158,11 @@ func (t *trial) current(k *touched, slot uint16) (*pending, error) {
 			return nil, err
 		}
 	}
-	return g.load(k.row, slot)
+	p, err := g.load(k.row, slot)
+	if err != nil {
+		return nil, err
+	}
+	return p, t.restorePinned(k, p)
 }
 
 // forget drops a key and its fields from a trial's group. The entries remain in the index, but match no row.

@@ -35,6 +35,12 @@ func (tx *Tx) Now() int64 { return tx.g.now }
 // Cell returns the cell as it is; nil: it was never written.
 func (tx *Tx) Cell() *version.Cell { return tx.cell }
 
+// Load replaces the operation's part, which is lazy, by another one: Cell then has that.
+func (tx *Tx) Load(part version.Part) error {
+	tx.u.Part, tx.cell = part, nil
+	return tx.look()
+}
+
 // Change changes the cell. An operation may call it once at most.
 func (tx *Tx) Change(c Change) error {
 	g, u := tx.g, tx.u
@@ -82,6 +88,9 @@ func (tx *Tx) Change(c Change) error {
 // look finds the cell as it is now, with the fields that the operation needs.
 func (tx *Tx) look() error {
 	g, u := tx.g, tx.u
+	if u.Part.Bytes != nil && tx.cell == nil && tx.lookAtExcerpt() {
+		return nil
+	}
 	p, err := g.load(u.row, u.Key.Slot)
 	if err != nil {
 		return err

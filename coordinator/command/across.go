@@ -1,7 +1,6 @@
 package command
 
 import (
-	"bytes"
 	"slices"
 	"strconv"
 
@@ -16,23 +15,20 @@ type Across struct {
 	*Several
 	call    Call
 	changes []later
+	partly  bool      // its copies may be partial (copies.go)
 	old     *oldReads // nil: all nodes are of this release
 }
 
 // Across plans a command.
 func (w *World) Across(cmd *Command, words Words, now int64) (*Across, error) {
 	c, err := w.several(cmd, words, now)
-	return &Across{Several: c.several, call: c, old: w.oldReads()}, err
+	return &Across{Several: c.several, call: c, old: w.oldReads(), partly: w.Upgraded(versionPartialCopies)}, err
 }
 
 // Reads returns the commands that read the keys.
 func (a *Across) Reads() (commands []Words) {
-	name := []byte(Cell)
-	if a.old != nil {
-		name = []byte(oldFetch)
-	}
-	for _, k := range a.keys {
-		commands = append(commands, Words{k.DB, [][]byte{name, k.Key}})
+	for i, k := range a.keys {
+		commands = append(commands, Words{k.DB, a.firstRead(i)})
 	}
 	return commands
 }
@@ -64,31 +60,35 @@ func (l *later) Change(c replica.Change) error {
 }
 
 // Run carries the command out on what was read of the keys.
-func (a *Across) Run(read []Reply) (_ Reply, err error) {
+func (a *Across) Run(read []Reply) (Reply, error) {
+	a.txs, a.copies, a.looked = make([]Tx, len(read)), make([]keyCopy, len(read)), map[lookup]Reply{}
+	source := a.selectedKey()
 	for i := range read {
-		tx := Tx{Now: a.call.now, turn: &later{a: a, key: i}, several: a.Several, world: a.call.world}
-		switch {
-		case read[i].IsNull():
-		case a.old != nil:
-			tx.cell, err = a.old.cell(i, read[i].List(), tx.Now)
-		default:
-			tx.cell, err = version.DecodeCell(bytes.Clone(read[i].Bytes()))
+		if i == source {
+			continue
 		}
-		if err != nil {
+		if err := a.setCopy(i, &read[i]); err != nil {
 			return Reply{}, err
 		}
-		a.txs = append(a.txs, tx)
+		a.copies[i].size = a.txs[i].view().Len()
 	}
-	a.looked = map[lookup]Reply{}
+	if source >= 0 {
+		return a.txs[1-source].storeSelected(read[source].List())
+	}
 	return a.RunAgain(nil)
 }
 
 // RunAgain carries the command out when what it has looked for is known, too.
 func (a *Across) RunAgain(found []Reply) (Reply, error) {
-	for i := range found {
-		a.looked[a.wanted[i]] = found[i]
+	for i, at := range a.wanted {
+		a.looked[at] = found[i]
 	}
-	a.wanted = nil
+	for i, f := range a.fetches {
+		if err := a.setCopy(f.key, &found[len(a.wanted)+i]); err != nil {
+			return Reply{}, err
+		}
+	}
+	a.wanted, a.fetches = nil, nil
 	err := a.run(&a.call)
 	return a.call.Reply, err
 }
@@ -102,6 +102,9 @@ func (a *Across) Wanted() (commands []Words) {
 			words = [][]byte{[]byte("hget"), []byte(at.key), []byte(at.field)}
 		}
 		commands = append(commands, Words{a.call.DB, words})
+	}
+	for _, f := range a.fetches {
+		commands = append(commands, f.Words)
 	}
 	return commands
 }
@@ -118,6 +121,10 @@ func (a *Across) Writes() (commands []Words) {
 		missed := i == 0 && tx.asked && !tx.found
 		if a.old != nil {
 			commands = append(commands, Words{to.DB, a.oldWords(&l, missed)})
+			continue
+		}
+		if l.change.Kind == replica.Delete && !a.copies[l.key].complete { // an outline does not say all that was seen
+			commands = append(commands, Words{to.DB, [][]byte{[]byte("del"), to.Key}})
 			continue
 		}
 		kind, expiry, content := version.String, l.change.Expiry, [][]byte{l.change.Value}

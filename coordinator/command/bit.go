@@ -48,8 +48,8 @@ func getBit(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	v, _ := tx.Get()
-	return Int(int64(bitAt(v, at)))
+	v, _ := tx.excerpt()
+	return Int(int64(bitAt(v.bytes, v.bit(at))))
 }
 
 func parseSetBit(c *Call) (err error) {
@@ -123,7 +123,7 @@ func parseCountRange(args [][]byte) (r bitRange, ok bool, err error) {
 // bitCount counts bits that are set. Redis looks for the key before it looks at
 // the other arguments.
 func bitCount(tx *Tx, c *Call) Reply {
-	v, found := tx.Get()
+	v, found := tx.excerpt()
 	if !found {
 		return Int(0)
 	}
@@ -131,11 +131,11 @@ func bitCount(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	first, last, some := r.bits(int64(len(v)))
+	first, last, some := r.bits(v.length)
 	if !ok || !some {
 		return Int(0)
 	}
-	return Int(countBits(v, first, last))
+	return Int(countBits(v.bytes, v.bit(first), v.bit(last)))
 }
 
 func countBits(value []byte, first, last int64) int64 {
@@ -179,7 +179,7 @@ func bitPos(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	v, found := tx.Get()
+	v, found := tx.excerpt()
 	if !found {
 		return Int(-want)
 	}
@@ -187,16 +187,17 @@ func bitPos(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	n := int64(len(v))
-	first, last, ok := r.bits(n)
+	first, last, ok := r.bits(v.length)
 	if !ok {
 		return Int(-1)
 	}
-	at := findBit(v, byte(want), first, last)
-	if at < 0 && want == 0 && len(c.Args) < 5 {
-		at = 8 * n
+	switch at := findBit(v.bytes, byte(want), v.bit(first), v.bit(last)); {
+	case at >= 0:
+		return Int(at + 8*v.offset)
+	case want == 0 && len(c.Args) < 5:
+		return Int(8 * v.length)
 	}
-	return Int(at)
+	return Int(-1)
 }
 
 // findBit returns the position of the first such bit from first to last; -1: there is none.

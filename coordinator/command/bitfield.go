@@ -170,8 +170,15 @@ func bitFieldRO(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	v, _ := tx.Get()
-	return runFields(ops, v)
+	return getFields(tx, ops)
+}
+
+func getFields(tx *Tx, ops []fieldOp) Reply {
+	v, _ := tx.excerpt()
+	for i := range ops {
+		ops[i].at = v.bit(ops[i].at)
+	}
+	return runFields(ops, v.bytes)
 }
 
 func parseBitField(c *Call) error {
@@ -195,11 +202,11 @@ func fieldsEnd(ops []fieldOp) (size int64) {
 
 func bitField(tx *Tx, c *Call) Reply {
 	ops, _ := parseFields(c.Args, false) // parseBitField has checked them
-	v, _ := tx.Get()
 	size := fieldsEnd(ops)
 	if size == 0 {
-		return runFields(ops, v)
+		return getFields(tx, ops)
 	}
+	v, _ := tx.Get()
 	v = Grown(v, int(size))
 	results := runFields(ops, v)
 	tx.Replace(v)

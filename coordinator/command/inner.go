@@ -12,8 +12,11 @@ import (
 // What nodes ask of each other for parts of commands. Clients cannot send it.
 const (
 	// Of commands on keys of several slots.
-	Cell   = "dynaring.cell"
-	Change = "dynaring.change"
+	Cell    = "dynaring.cell"
+	Outline = "dynaring.outline"
+	Probe   = "dynaring.probe"
+	Select  = "dynaring.select"
+	Change  = "dynaring.change"
 
 	// Of FLUSHDB and FLUSHALL.
 	Drop = "dynaring.drop"

@@ -50,8 +50,10 @@ func objectEncoding(tx *Tx, _ *Call) Reply {
 	if k, _ := tx.Kind(); k != version.String {
 		return Bulk([]byte(encodingOf(tx.view())))
 	}
-	v, _ := tx.Get()
-	return Bulk([]byte(EncodingOf(v)))
+	if v, _ := tx.excerpt(); v.isShort() {
+		return Bulk([]byte(EncodingOf(v.bytes)))
+	}
+	return Bulk([]byte("raw"))
 }
 
 // encodingOf returns how Redis 7.0 would keep a collection.
@@ -97,8 +99,8 @@ func objectRefCount(tx *Tx, _ *Call) Reply {
 	if k, _ := tx.Kind(); k != version.String {
 		return Int(1)
 	}
-	v, _ := tx.Get()
-	if n, number := version.ParseInteger(v); number && n >= 0 && n < sharedBelow {
+	v, _ := tx.excerpt()
+	if n, number := version.ParseInteger(v.bytes); number && n >= 0 && n < sharedBelow {
 		return Int(sharedCount)
 	}
 	return Int(1)

@@ -57,6 +57,7 @@ const withValues uint16 = 1
 func parseRandomPairs(option string) func(*Call) error {
 	return func(c *Call) (err error) {
 		if len(c.Args) == 2 {
+			c.by = 1
 			c.around(1)
 			return nil
 		}

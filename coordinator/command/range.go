@@ -10,12 +10,12 @@ func getRange(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	v, _ := tx.Get()
-	first, last, ok := span(from, to, int64(len(v)))
+	v, _ := tx.excerpt()
+	first, last, ok := span(from, to, v.length)
 	if !ok || backwards(from, to) {
 		return Bulk(nil)
 	}
-	return Bulk(v[first : last+1])
+	return Bulk(v.bytes[first-v.offset : last+1-v.offset])
 }
 
 // span returns the first and last of n places that a range covers. An end that is negative

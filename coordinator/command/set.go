@@ -65,6 +65,7 @@ func sPop(tx *Tx, c *Call) Reply {
 func parseSRandMember(c *Call) (err error) {
 	switch len(c.Args) {
 	case 2:
+		c.by = 1
 	case 3:
 		c.by, err = parseRandomCount(c.Args[2])
 	default:

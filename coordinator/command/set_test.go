@@ -23,9 +23,10 @@ func TestReplacedKeysAreNotRead(t *testing.T) {
 		"RENAME {s}a {s}a":                "all",
 		"COPY {s}a {s}b":                  "all head",
 		"SUNIONSTORE {s}a {s}b {s}c":      "head all all",
-		"SDIFFSTORE {s}a {s}b {s}a":       "all all",
+		"SDIFFSTORE {s}a {s}b {s}a":       "lazy lazy",
+		"SUNIONSTORE {s}a {s}b {s}a":      "all all",
 		"SUNION {s}a {s}b":                "all all",
-		"SINTERSTORE {s}a {s}b {s}b {s}b": "head all",
+		"SINTERSTORE {s}a {s}b {s}b {s}b": "head lazy",
 	} {
 		k := newKey(t, 100, 1000)
 		var args [][]byte
@@ -38,7 +39,14 @@ func TestReplacedKeysAreNotRead(t *testing.T) {
 		}
 		var got []string
 		for i := range calls {
-			got = append(got, map[bool]string{true: "all", false: "head"}[calls[i].Part().IsWhole()])
+			switch part := calls[i].Part(); {
+			case part.IsWhole():
+				got = append(got, "all")
+			case part.Lazy:
+				got = append(got, "lazy")
+			default:
+				got = append(got, "head")
+			}
 		}
 		if strings.Join(got, " ") != want {
 			t.Errorf("%s needs %v", line, got)

@@ -33,14 +33,23 @@ func sMove(s *Several, c *Call) (Reply, error) {
 	return Bool(known), nil
 }
 
-// operation yields the members of the set that it makes of others, each once.
-type operation func(sets []version.View) iter.Seq[[]byte]
+// operation makes one set of several.
+type operation struct {
+	members func(sets []operand) iter.Seq[[]byte] // each once
+	driver  func(sizes []int) int                 // which operand has all of them (operands.go); nil: none
+}
 
-func intersection(sets []version.View) iter.Seq[[]byte] {
-	smallest := slices.MinFunc(sets, func(v, w version.View) int { return cmp.Compare(v.Len(), w.Len()) })
+var (
+	intersection = &operation{inAll, smallestOperand}
+	union        = &operation{inAny, nil}
+	difference   = &operation{onlyInFirst, firstOperand}
+)
+
+func inAll(sets []operand) iter.Seq[[]byte] {
+	smallest := slices.MinFunc(sets, func(v, w operand) int { return cmp.Compare(v.Len(), w.Len()) })
 	return func(yield func([]byte) bool) {
 		for name := range smallest.All() {
-			lacks := func(v version.View) bool {
+			lacks := func(v operand) bool {
 				_, known := v.Get(name)
 				return !known
 			}
@@ -51,7 +60,7 @@ func intersection(sets []version.View) iter.Seq[[]byte] {
 	}
 }
 
-func union(sets []version.View) iter.Seq[[]byte] {
+func inAny(sets []operand) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		done := map[string]bool{}
 		for _, v := range sets {
@@ -67,12 +76,11 @@ func union(sets []version.View) iter.Seq[[]byte] {
 	}
 }
 
-// difference is what the first set has and no other.
-func difference(sets []version.View) iter.Seq[[]byte] {
+func onlyInFirst(sets []operand) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		others := map[string]bool{}
 		for _, v := range sets[1:] { // one at a time, to go through the smaller set of each pair
-			for name := range intersection([]version.View{sets[0], v}) {
+			for name := range inAll([]operand{sets[0], v}) {
 				others[string(name)] = true
 			}
 		}
@@ -84,19 +92,21 @@ func difference(sets []version.View) iter.Seq[[]byte] {
 	}
 }
 
-// sets returns the sets of the keys from the n-th on.
-func (s *Several) sets(n int) (sets []version.View) {
-	for ; n < s.Keys(); n++ {
-		sets = append(sets, s.Key(n).Collection(version.Set))
-	}
-	return sets
+// setMembers yields the members that an operation makes of the sets from the n-th key on; ready is as of operands.
+func (s *Several) setMembers(n int, op *operation) (names iter.Seq[[]byte], ready bool) {
+	sets, ready := s.operands(n, op, false)
+	return op.members(sets), ready
 }
 
 // combine is SINTER, SUNION and SDIFF.
-func combine(op operation) func(*Several, *Call) (Reply, error) {
+func combine(op *operation) func(*Several, *Call) (Reply, error) {
 	return func(s *Several, _ *Call) (Reply, error) {
+		names, ready := s.setMembers(0, op)
+		if !ready {
+			return Reply{}, nil
+		}
 		var list []Reply
-		for name := range op(s.sets(0)) {
+		for name := range names {
 			list = append(list, Bulk(name))
 		}
 		return Set(list...), nil
@@ -104,10 +114,14 @@ func combine(op operation) func(*Several, *Call) (Reply, error) {
 }
 
 // combineInto is SINTERSTORE, SUNIONSTORE and SDIFFSTORE. The first key may hold anything before.
-func combineInto(op operation) func(*Several, *Call) (Reply, error) {
+func combineInto(op *operation) func(*Several, *Call) (Reply, error) {
 	return func(s *Several, _ *Call) (Reply, error) {
+		names, ready := s.setMembers(1, op)
+		if !ready {
+			return Reply{}, nil
+		}
 		dst, e, size := s.Key(0), version.Edit{Kind: version.Set, Replace: true}, 0
-		for name := range op(s.sets(1)) {
+		for name := range names {
 			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: []byte{}})
 			size += len(name) + elementBytes
 		}
@@ -135,7 +149,11 @@ func parseSInterCard(c *Call) error {
 }
 
 func sInterCard(s *Several, c *Call) (Reply, error) {
-	return countUpTo(c.by, intersection(s.sets(0))), nil
+	names, ready := s.setMembers(0, intersection)
+	if !ready {
+		return Reply{}, nil
+	}
+	return countUpTo(c.by, names), nil
 }
 
 // countUpTo answers how many names there are, and stops at a limit; 0: there is none.

@@ -21,8 +21,10 @@ type Several struct {
 	of   []int32 // the place in txs of each key that the command names
 	size int     // each key's share of the command, in bytes
 
-	looked map[lookup]Reply // what was read beside the keys
-	wanted []lookup         // what has to be read, too, before the command can be carried out
+	looked  map[lookup]Reply // what was read beside the keys
+	copies  []keyCopy        // of each of txs, in an Across; else nil
+	fetches []keyFetch       // more of these that has to be read before the command can be carried out
+	wanted  []lookup         // what has to be read, too, before the command can be carried out
 }
 
 // lookup is a string, or a field of a hash, that a command reads although it does not name the key.
@@ -55,17 +57,23 @@ const (
 
 // onlyReplaces reports whether a call is on a key that the command replaces, and does not read.
 func (s *Several) onlyReplaces(c *Call) bool {
-	if s == nil || c.Command.replaces == noKey {
+	if s == nil {
 		return false
 	}
-	if len(s.of) == 1 {
-		return false // SORT or GEORADIUS without STORE
+	at, read := s.replaced(c.Command)
+	return at == len(s.keys)-1-c.More && !read
+}
+
+// replaced returns which of the different keys a command replaces, -1 for none, and whether it also reads that key.
+func (s *Several) replaced(cmd *Command) (key int, read bool) {
+	if cmd.replaces == noKey || len(s.of) == 1 { // SORT or GEORADIUS without STORE
+		return -1, false
 	}
 	at, others := s.of[0], s.of[1:]
-	if c.Command.replaces == lastKey {
+	if cmd.replaces == lastKey {
 		at, others = s.of[len(s.of)-1], s.of[:len(s.of)-1]
 	}
-	return int(at) == len(s.keys)-1-c.More && !slices.Contains(others, at)
+	return int(at), slices.Contains(others, at)
 }
 
 // InOneSlot reports whether all keys of a command are in one slot.

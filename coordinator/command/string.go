@@ -35,8 +35,8 @@ func value(v []byte, ok bool) Reply {
 }
 
 func strLen(tx *Tx, _ *Call) Reply {
-	v, _ := tx.Get()
-	return Int(int64(len(v)))
+	v, _ := tx.excerpt()
+	return Int(v.length)
 }
 
 // parseSet reads SET's options. Without NX, XX, GET and KEEPTTL the write is

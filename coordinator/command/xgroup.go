@@ -124,14 +124,6 @@ func (s entries) removeAll(from, to []byte) (changes []version.FieldChange) {
 	return changes
 }
 
-// wholeGroupPart is for the commands that remove pending entries with their group or consumer.
-func wholeGroupPart(c *Call) version.Part {
-	if Is(c.Args[1], "DESTROY") {
-		return destroyPart(c)
-	}
-	return delConsumerPart(c)
-}
-
 func destroyPart(c *Call) version.Part {
 	return looking(func(s entries) {
 		s.state()

@@ -16,7 +16,7 @@ const errWeight = Fault("ERR weight value is not a float")
 
 // combination is what a command makes of several sets.
 type combination struct {
-	op     operation
+	op     *operation
 	weighs bool // it makes one score of those that a member has; else that of the first set stays
 	unites bool // members need not be in all sets
 	stores bool // the key of the result comes first
@@ -102,7 +102,7 @@ func combiningOf(c *Call) (o combining, err error) {
 
 // weighted is a set, and what its scores are multiplied by.
 type weighted struct {
-	version.View
+	operand
 	weight float64
 }
 
@@ -114,35 +114,27 @@ func (w *weighted) score(name []byte) (score float64, ok bool) {
 	return score * w.weight, ok
 }
 
-// combine returns the names that a command makes of the sets from the n-th key on, and the sets.
+// combine returns the names that a command makes of the sets from the n-th key on, and the sets. There are none if the command
+// has to end first ([Several.operands]).
 func (s *Several) combine(c *Call, n int) (o combining, names iter.Seq[[]byte], sets []weighted, err error) {
-	var views []version.View
-	for ; n < s.Keys(); n++ {
-		tx, kind := s.Key(n), version.SortedSet
-		if k, _ := tx.Kind(); k == version.Set {
-			kind = k
-		}
-		views = append(views, tx.Collection(kind))
+	operands, ready := s.operands(n, combinations[c.Name].op, true)
+	if !ready {
+		return o, nil, nil, s.failed()
 	}
-	if err = s.failed(); err != nil {
+	if o, err = combiningOf(c); err != nil {
 		return o, nil, nil, err
 	}
-	o, err = combiningOf(c)
-	for i, v := range views {
+	for i, v := range operands {
 		sets = append(sets, weighted{v, o.weights[i]})
 	}
-	return o, o.op(views), sets, err
+	return o, o.op.members(operands), sets, nil
 }
 
-// members returns those that a command makes of some sets. Redis joins their scores in the order of the sets' sizes, which
+// members returns the members with these names, in their order. Redis joins their scores in the order of the sets' sizes, which
 // matters to fractions.
-func (s *Several) members(c *Call, n int) (out []version.Member, o combining, err error) {
-	o, names, sets, err := s.combine(c, n)
-	if err != nil {
-		return nil, o, err
-	}
+func (o *combining) members(names iter.Seq[[]byte], sets []weighted) (out []version.Member) {
 	if o.weighs {
-		slices.SortStableFunc(sets, func(a, b weighted) int { return cmp.Compare(a.Len(), b.Len()) })
+		slices.SortStableFunc(sets, func(a, b weighted) int { return cmp.Compare(a.size, b.size) })
 	} else {
 		sets = sets[:1]
 	}
@@ -161,7 +153,7 @@ func (s *Several) members(c *Call, n int) (out []version.Member, o combining, er
 		out = append(out, m)
 	}
 	version.SortMembers(out)
-	return out, o, nil
+	return out
 }
 
 // orZero returns 0 for what is no number, such as an infinite score times 0.
@@ -188,25 +180,25 @@ func (o *combining) join(a, b float64) float64 {
 
 // zCombine is ZUNION, ZINTER and ZDIFF.
 func zCombine(s *Several, c *Call) (Reply, error) {
-	members, o, err := s.members(c, 0)
-	if err != nil {
+	o, names, sets, err := s.combine(c, 0)
+	if sets == nil {
 		return Reply{}, err
 	}
-	return ranked(members, o.withScores), nil
+	return ranked(o.members(names, sets), o.withScores), nil
 }
 
 // zCombineInto is ZUNIONSTORE, ZINTERSTORE and ZDIFFSTORE. The first key may hold anything before.
 func zCombineInto(s *Several, c *Call) (Reply, error) {
-	members, _, err := s.members(c, 1)
-	if err != nil {
+	o, names, sets, err := s.combine(c, 1)
+	if sets == nil {
 		return Reply{}, err
 	}
-	return s.Key(0).storeMembers(members)
+	return s.Key(0).storeMembers(o.members(names, sets))
 }
 
 func zInterCard(s *Several, c *Call) (Reply, error) {
-	o, names, _, err := s.combine(c, 0)
-	if err != nil {
+	o, names, sets, err := s.combine(c, 0)
+	if sets == nil {
 		return Reply{}, err
 	}
 	return countUpTo(o.limit, names), nil

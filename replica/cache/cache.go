@@ -22,7 +22,7 @@ const (
 	maxShards     = 256
 	gatesPerShard = 2048 // a power of two
 	// maxEntryShare: a cell larger than this share of its shard is not kept,
-	// so that one cell cannot push out everything else.
+	// so that one cell cannot push out everything else. Of a string, its outline is (excerpt.go).
 	maxEntryShare = 4
 )
 
@@ -90,6 +90,7 @@ type entry struct {
 	cost         int64
 	visited      bool
 	large        bool // the cell has fields in rows of their own
+	excerpt      bool // of a long string: only Excerpt finds it
 	newer, older *entry
 }
 
@@ -202,7 +203,7 @@ func (c *Cache) Drop(k Key) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e := s.find(k); e != nil {
+	if e := s.entry(k); e != nil {
 		s.remove(e)
 	}
 }
@@ -222,7 +223,15 @@ func (c *Cache) Forget(prefix []byte) {
 	}
 }
 
+// find returns the entry with the whole cell of a row.
 func (s *shard) find(k Key) *entry {
+	if e := s.entry(k); e != nil && !e.excerpt {
+		return e
+	}
+	return nil
+}
+
+func (s *shard) entry(k Key) *entry {
 	if e := s.table[k.Hash]; e != nil && string(e.row) == string(k.Row) {
 		return e
 	}
@@ -236,10 +245,15 @@ func (s *shard) put(k Key, now Content) {
 		return
 	}
 	e, cost := s.table[k.Hash], costOf(k, now.Cell)
+	if cost > s.limit/maxEntryShare {
+		if outline := now.Cell.Outline(); outline != nil {
+			now.Cell, cost = outline, costOf(k, outline)
+		}
+	}
 	if e != nil && string(e.row) == string(k.Row) && cost <= s.limit/maxEntryShare {
 		e.visited = e.visited || e.Cell != nil && e.Cell != now.Cell
 		s.used += cost - e.cost
-		e.Content, e.cost, e.large = now, cost, now.Cell.IsLarge()
+		e.Content, e.cost, e.large, e.excerpt = now, cost, now.Cell.IsLarge(), now.Cell.IsExcerpt()
 		s.evict()
 		return
 	}
@@ -253,7 +267,7 @@ func (s *shard) put(k Key, now Content) {
 		e = new(entry)
 	}
 	s.spare = nil
-	*e = entry{hash: k.Hash, Content: now, cost: cost, large: now.Cell.IsLarge(), older: s.newest}
+	*e = entry{hash: k.Hash, Content: now, cost: cost, large: now.Cell.IsLarge(), excerpt: now.Cell.IsExcerpt(), older: s.newest}
 	e.row = append(e.room[:0], k.Row...)
 	if s.newest != nil {
 		s.newest.newer = e
@@ -324,6 +338,8 @@ func costOf(k Key, cell *version.Cell) int64 {
 		}
 		if cell.Collection != nil {
 			cost += fieldBytes*len(cell.Fields) + cell.EndBytes()
+		} else if cell.IsExcerpt() {
+			cost += len(cell.Versions[0].Value)
 		}
 	}
 	return int64(cost)

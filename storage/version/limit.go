@@ -20,6 +20,9 @@ func (c *Cell) IsOverLimit() bool { return c != nil && c.Collection != nil && c.
 // Footprint returns about how much memory the cell takes, with the fields that a head was given.
 func (c *Cell) Footprint() int {
 	n := len(c.Bytes())
+	if c.IsExcerpt() {
+		n += len(c.Versions[0].Value)
+	}
 	if !c.IsLarge() {
 		return n
 	}

@@ -14,6 +14,8 @@ type Version struct {
 	Past   Past      // the dots that the writer had seen, Dot not among them
 	Time   Timestamp // when the write was coordinated
 	Flags  Flags
+	page   uint16 // in an excerpt: where Value begins, in pages
+	length uint32 // in an excerpt: of the whole value; else 0
 	Expiry int64  // Unix ms from which the version is a tombstone; 0: never
 	Seen   []Seen // counter totals that the writer had seen, sorted by actor
 	Value  []byte // nil in a tombstone, or where it was dropped

@@ -1,0 +1,198 @@
+package command
+
+import (
+	"bytes"
+	"cmp"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file is how a command on keys of several slots ([Across]) reads no more of large keys than it needs:
+//
+//	Outline  of a key that it only replaces or tests, or whose size decides what it loads (operands.go)
+//	Probe    for some members of a set or sorted set
+//	Select   has the node with the source of ZRANGESTORE or a GEO search find the members that are to be stored
+//
+// Outline and Probe answer as Cell does, or with an array that has the cell without values and fields: the outline.
+
+// versionPartialCopies brings these three commands.
+const versionPartialCopies peer.Version = 4
+
+// maxOutlineBytes is the size up to which Outline answers the whole cell, which saves a second read.
+const maxOutlineBytes = 64 << 10
+
+// keyCopy is what is known of a key besides its Tx.
+type keyCopy struct {
+	size     int  // of its collection when it was first read. The choice of a driver must not change between two runs
+	complete bool // the cell has all that the command needs; else it is an outline
+}
+
+// keyFetch is a command that reads more of a key.
+type keyFetch struct {
+	Words
+	key int
+}
+
+// firstRead returns the command that reads a key first.
+func (a *Across) firstRead(key int) [][]byte {
+	c, name := &a.call, Cell
+	replaced, alsoRead := a.replaced(c.Command)
+	switch {
+	case a.old != nil:
+		name = oldFetch
+	case !a.partly || len(a.keys) == 1 || key == replaced && alsoRead:
+	case key == a.selectedKey():
+		return append([][]byte{[]byte(Select), a.keys[key].Key}, c.Args...)
+	case key == replaced || c.lazy || c.bytes != nil:
+		name = Outline
+	}
+	return [][]byte{[]byte(name), a.keys[key].Key}
+}
+
+// setCopy makes the copy of a key what a read has answered.
+func (a *Across) setCopy(key int, read *Reply) (err error) {
+	tx := Tx{Now: a.call.now, turn: &later{a: a, key: key}, several: a.Several, world: a.call.world}
+	a.copies[key].complete = true
+	switch list := read.List(); {
+	case read.IsNull():
+	case a.old != nil:
+		tx.cell, err = a.old.cell(key, list, tx.Now)
+	case len(list) > 0:
+		a.copies[key].complete = false
+		tx.cell, err = version.DecodeCell(bytes.Clone(list[0].Bytes()))
+	default:
+		tx.cell, err = version.DecodeCell(bytes.Clone(read.Bytes()))
+	}
+	a.txs[key] = tx
+	return err
+}
+
+// Load is of loader.
+func (l *later) Load(part version.Part) error {
+	if l.a.copies[l.key].complete {
+		return nil
+	}
+	k := l.a.keys[l.key]
+	args := [][]byte{[]byte(Cell), k.Key}
+	if !part.IsWhole() {
+		args = append([][]byte{[]byte(Probe), k.Key, {byte(part.Kind)}}, part.Names...)
+	}
+	l.a.fetches = append(l.a.fetches, keyFetch{Words{k.DB, args}, l.key})
+	return nil
+}
+
+func outlinePart(*Call) version.Part { return version.Part{Head: true, Lazy: true} }
+
+func outlineOf(tx *Tx, c *Call) Reply {
+	if !tx.Exists() || !tx.cell.IsLarge() && !tx.cell.IsExcerpt() && tx.cell.Size() <= maxOutlineBytes {
+		return cellOf(tx, c)
+	}
+	return tx.outline()
+}
+
+func (tx *Tx) outline() Reply { return Array(Bulk(tx.cell.Stripped().Bytes())) }
+
+// parseProbe checks the words of Probe: a key, its kind, and names.
+func parseProbe(c *Call) error {
+	if k := c.Args[2]; len(k) != 1 || version.Kind(k[0]) != version.Set && version.Kind(k[0]) != version.SortedSet {
+		return ErrSyntax
+	}
+	return nil
+}
+
+func probePart(c *Call) version.Part {
+	return version.Part{Kind: version.Kind(c.Args[2][0]), Names: c.Args[3:]}
+}
+
+// probe answers a new cell with those of the named members that the key has; null if it has none. If the key has become another
+// kind, it answers the outline.
+func probe(tx *Tx, c *Call) Reply {
+	kind, exists := tx.Kind()
+	if exists && kind != version.Kind(c.Args[2][0]) {
+		return tx.outline()
+	}
+	v, e := tx.Collection(kind), version.Edit{Kind: kind}
+	for _, name := range c.Args[3:] {
+		if value, ok := v.Get(name); ok {
+			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: value})
+		}
+	}
+	if len(e.Changes) == 0 {
+		return Reply{}
+	}
+	found, _, _, err := (*version.Cell)(nil).Edit(version.Mint{Actor: version.Actor{ID: 1}, Time: version.TimestampAt(tx.Now), Now: tx.Now}, e)
+	if err != nil {
+		return tx.Fail(err)
+	}
+	return Bulk(found.Bytes())
+}
+
+// source returns the key of which a command stores a range in its one other key; -1: it is no such command.
+func (s *Several) source(cmd *Command) int {
+	if replaced, _ := s.replaced(cmd); replaced >= 0 && cmd.part != nil && len(s.of) == 2 && len(s.keys) == 2 {
+		return 1 - replaced
+	}
+	return -1
+}
+
+// selectedKey returns the key that is read by Select; -1: none is.
+func (a *Across) selectedKey() int {
+	if !a.partly || a.old != nil {
+		return -1
+	}
+	return a.source(a.call.Command)
+}
+
+// selecting plans the client's command, whose words follow the key of Select.
+func selecting(c *Call) (*Across, error) {
+	cmd := c.world.Commands.Find(c.Args[2:])
+	if cmd == nil || !cmd.IsSeveral() {
+		return nil, ErrSyntax
+	}
+	a, err := c.world.Across(cmd, Words{c.DB, c.Args[2:]}, c.now)
+	if err == nil && a.source(cmd) < 0 {
+		err = ErrSyntax
+	}
+	return a, err
+}
+
+func parseSelect(c *Call) error {
+	_, err := selecting(c)
+	return err
+}
+
+func selectPart(c *Call) version.Part {
+	a, _ := selecting(c) // checked before
+	return a.call.part(&a.call)
+}
+
+// selectMembers runs the client's command as if its destination did not exist, and answers the names and scores that it stores.
+func selectMembers(tx *Tx, c *Call) Reply {
+	a, _ := selecting(c)
+	for i := range a.keys {
+		a.txs = append(a.txs, Tx{Now: tx.Now, turn: &later{a: a, key: i}, several: a.Several, world: c.world})
+	}
+	a.txs[a.source(a.call.Command)].cell = tx.cell
+	if err := a.run(&a.call); err != nil {
+		return tx.Fail(err)
+	}
+	var list []Reply
+	for _, l := range a.changes {
+		for _, word := range elementsOf(l.change.Edit) {
+			list = append(list, Bulk(word))
+		}
+	}
+	return Array(list...)
+}
+
+// storeSelected makes the key a sorted set of what Select has answered.
+func (tx *Tx) storeSelected(words []Reply) (Reply, error) {
+	e, size := replacement(version.SortedSet, 0), 0
+	for ; len(words) > 1; words = words[2:] {
+		e.Changes = append(e.Changes, version.FieldChange{Name: words[0].Bytes(), Value: words[1].Bytes()})
+		size += len(words[0].Bytes()) + elementBytes
+	}
+	reply, err := tx.store(e, len(e.Changes), size)
+	return reply, cmp.Or(err, tx.err)
+}

@@ -1,0 +1,105 @@
+package command
+
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file loads the operands of an intersection or a difference. Every member of the result is in one of them, the driver: the
+// smallest, or the first. So a much larger operand is not read, but probed for the driver's members, as in an index join.
+
+const (
+	// probeRatio is how many times larger than the driver an operand has to be: a probe costs as much as so many rows of a scan.
+	probeRatio = 4
+	// maxProbeBytes bounds a driver whose members are probed for: they may have to go to another node in one command.
+	maxProbeBytes = 16 << 20
+)
+
+// loader is a Turn that can load more of its key than the command's part ([version.Part.Lazy]).
+type loader interface {
+	// Load makes Cell show a part. A copy of a key ([Across]) only notes that the part is wanted.
+	Load(part version.Part) error
+}
+
+func (tx *Tx) load(part version.Part) {
+	if l, ok := tx.turn.(loader); ok && tx.err == nil { // else the cell is whole
+		tx.err = l.Load(part)
+		tx.cell, tx.asked = tx.turn.Cell(), false
+		tx.Kind()
+	}
+}
+
+// operand is a set or sorted set that a command combines with others.
+type operand struct {
+	version.View     // may have only the members that can be in the result
+	size         int // of the whole collection
+}
+
+// operands returns the keys from the n-th on, with what an operation needs of them. With scored, they may be sorted sets. ready is
+// false if a key has failed, or more has to be read first: then the command ends without a reply or a change.
+func (s *Several) operands(n int, op *operation, scored bool) (sets []operand, ready bool) {
+	view := func(i int) version.View {
+		tx := s.Key(n + i)
+		if k, _ := tx.Kind(); scored && k != version.Set {
+			return tx.Collection(version.SortedSet)
+		}
+		return tx.Collection(version.Set)
+	}
+	sizes := make([]int, s.Keys()-n)
+	for i := range sizes {
+		if sizes[i] = view(i).Len(); s.copies != nil {
+			sizes[i] = s.copies[s.of[n+i]].size
+		}
+	}
+	if op.driver != nil && s.failed() == nil {
+		s.loadFor(n, op.driver(sizes), sizes)
+	}
+	for i, size := range sizes {
+		sets = append(sets, operand{view(i), size})
+	}
+	return sets, s.failed() == nil && len(s.fetches) == 0
+}
+
+// loadFor loads the driver of the keys from the n-th on, and what the others have of its members.
+func (s *Several) loadFor(n, driver int, sizes []int) {
+	if sizes[driver] == 0 {
+		return
+	}
+	first, loaded := s.Key(n+driver), map[*Tx]bool{}
+	var probed []*Tx
+	for i, size := range sizes {
+		switch tx := s.Key(n + i); {
+		case loaded[tx]:
+		case size > probeRatio*sizes[driver] && first.cell.Size() <= maxProbeBytes:
+			loaded[tx], probed = true, append(probed, tx)
+		default:
+			loaded[tx] = true
+			tx.load(version.Part{})
+		}
+	}
+	if len(probed) == 0 || len(s.fetches) > 0 || s.failed() != nil {
+		return
+	}
+	var names [][]byte
+	for name := range first.view().All() {
+		names = append(names, name)
+	}
+	for _, tx := range probed {
+		if k, ok := tx.Kind(); ok && len(names) > 0 {
+			tx.load(version.Part{Kind: k, Names: names})
+		}
+	}
+}
+
+func smallestOperand(sizes []int) int { return slices.Index(sizes, slices.Min(sizes)) }
+
+func firstOperand([]int) int { return 0 }
+
+// lazily is the part of a command that loads its operands itself. One key alone is its own driver.
+func lazily(c *Call) version.Part {
+	if len(c.several.keys) == 1 {
+		return version.Part{}
+	}
+	return version.Part{Head: true, Lazy: true}
+}

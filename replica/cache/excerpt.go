@@ -1,0 +1,82 @@
+package cache
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Of a string that is too long to be kept, the cache keeps the outline in the entry of its row, behind the same gate as any cell. It
+// also keeps pages of the value, each in an entry of its own. Pages need no gate: each has the digest of its cell, and counts only
+// while the outline has the same.
+
+// maxPagedShare: the pages that one miss brings in take at most this share of the cache.
+const maxPagedShare = 4
+
+// Outline returns the outline of a long string; nil: the cache has none of the row.
+func (c *Cache) Outline(k Key) *version.Cell {
+	s := c.shard(k.Hash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if e := s.entry(k); e != nil && e.excerpt {
+		e.visited = true
+		return e.Cell
+	}
+	return nil
+}
+
+// pageKey returns the key of a page. It is that of no other row, as a row says where its key ends.
+func (c *Cache) pageKey(k Key, page int) Key {
+	return c.Key(binary.BigEndian.AppendUint16(slices.Clip(k.Row), uint16(page)))
+}
+
+// Excerpt returns an excerpt of a long string that has the wanted bytes; nil: the cache lacks some of them.
+func (c *Cache) Excerpt(k Key, wanted version.ByteRange) *version.Cell {
+	outline := c.Outline(k)
+	if outline == nil {
+		return nil
+	}
+	_, length := outline.Extent()
+	from, to := wanted(length)
+	if from >= to {
+		return outline
+	}
+	var pages [][]byte
+	first := from / version.PageBytes
+	for n := first; n*version.PageBytes < to; n++ {
+		page := c.Outline(c.pageKey(k, n))
+		if page == nil || page.Digest() != outline.Digest() {
+			return nil
+		}
+		pages = append(pages, page.Versions[0].Value)
+	}
+	if len(pages) == 1 {
+		return outline.WithPages(first, pages[0])
+	}
+	return outline.WithPages(first, slices.Concat(pages...))
+}
+
+// FillPages keeps pages of a cell that was read from the store, if the cache has its outline. To read one page has cost as much as
+// to read all, so the others are kept too, from the wanted ones on.
+func (c *Cache) FillPages(k Key, cell *version.Cell, wanted version.ByteRange) {
+	outline := c.Outline(k)
+	if outline == nil || outline.Digest() != cell.Digest() {
+		return
+	}
+	value, room := cell.Versions[0].Value, int(c.shards[0].limit)*len(c.shards)/maxPagedShare
+	from, to := wanted(len(value))
+	if from >= to || to-from > min(room, len(value)/2) {
+		return
+	}
+	pages := (len(value) + version.PageBytes - 1) / version.PageBytes
+	for i := range min(pages, room/version.PageBytes) {
+		n := (from/version.PageBytes + i) % pages
+		page := value[n*version.PageBytes : min(len(value), (n+1)*version.PageBytes)]
+		key, content := c.pageKey(k, n), Content{Cell: outline.WithPages(n, slices.Clone(page))}
+		s := c.shard(key.Hash)
+		s.mu.Lock()
+		s.put(key, content)
+		s.mu.Unlock()
+	}
+}

@@ -1,0 +1,48 @@
+package replica
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// observe is an operation that only looks at its cell.
+type observe func(*version.Cell)
+
+func (o observe) Run(tx *Tx) error {
+	o(tx.Cell())
+	return nil
+}
+
+// A transaction reads a few bytes of a long string without loading it, and still goes on with that value when another replica's
+// write has replaced it. A transaction that never ends does not keep the store from closing.
+func TestTransactionPinsLongString(t *testing.T) {
+	t.Parallel()
+	g := startRig(t, storage.Options{}, Options{CacheBytes: 1 << 20})
+	defer g.close()
+	k := wire.Key{Slot: 1, Key: []byte("long")}
+	var cell *version.Cell
+	replace := func(letter string) {
+		m := version.Mint{Actor: version.Actor{ID: 99}, Time: g.clock.Now()}
+		cell, _, _, _ = cell.Put(m, version.Write{Value: []byte(strings.Repeat(letter, 100_000))})
+		done := make(chan error, 1)
+		g.Apply(&ApplyBatch{Cells: []wire.KeyedCell{{Key: k, Cell: cell}}, Done: func(err error) { done <- err }})
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
+	}
+	var seen *version.Cell
+	read := Update{Key: k, Part: version.Part{Head: true, Bytes: version.NoBytes}, Operation: observe(func(c *version.Cell) { seen = c })}
+	replace("a")
+	turn := g.NewTurn()
+	if g.transact(turn, read); !seen.IsExcerpt() {
+		t.Fatal("the transaction has loaded the string")
+	}
+	replace("b")
+	if g.transact(turn, read); seen.IsExcerpt() || seen.Versions[0].Value[0] != 'a' {
+		t.Fatal("the transaction sees another value than at first")
+	}
+}

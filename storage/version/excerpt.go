@@ -1,0 +1,46 @@
+package version
+
+import "bytes"
+
+// An excerpt is the cell of a long string with only some pages of its value, or none. It has the versions and the digest of the
+// whole cell. Like the head of a large collection it is only to be looked at: it must not be merged, stored or sent.
+
+// PageBytes is the unit in which excerpts have a value.
+const PageBytes = 16 << 10
+
+// ByteRange returns which bytes [from, to) a command needs of a string of some length.
+type ByteRange func(length int) (from, to int)
+
+// NoBytes is the ByteRange of a command that needs at most the length of a string.
+func NoBytes(int) (from, to int) { return 0, 0 }
+
+// IsExcerpt reports whether the cell is an excerpt.
+func (c *Cell) IsExcerpt() bool { return c != nil && len(c.Versions) == 1 && c.Versions[0].length > 0 }
+
+// Outline returns the excerpt without any page. It shares no bytes with the cell, and is nil unless the cell is one string of more
+// than a page, without siblings or increments.
+func (c *Cell) Outline() *Cell {
+	if c == nil || c.IsExcerpt() || c.Collection != nil || len(c.Totals) > 0 || len(c.Versions) != 1 || len(c.Versions[0].Value) <= PageBytes {
+		return nil
+	}
+	v := c.Versions[0]
+	v.Value, v.length = nil, uint32(len(v.Value))
+	// The value comes last. Without it the encoding is cut short, so no decoder would take it for a cell.
+	return &Cell{Versions: []Version{v}, enc: bytes.Clone(c.enc[:len(c.enc)-int(v.length)]), digest: c.digest}
+}
+
+// WithPages returns an outline with the bytes of its value from the start of a page on.
+func (c *Cell) WithPages(first int, pages []byte) *Cell {
+	next := &single{Cell: *c, one: [1]Version{c.Versions[0]}}
+	next.Versions = next.one[:]
+	next.one[0].page, next.one[0].Value = uint16(first), pages
+	return &next.Cell
+}
+
+// Extent returns where the bytes of an excerpt begin in the whole value, and the length of that. Of other cells both are 0.
+func (c *Cell) Extent() (offset, length int) {
+	if !c.IsExcerpt() {
+		return 0, 0
+	}
+	return int(c.Versions[0].page) * PageBytes, int(c.Versions[0].length)
+}
