@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -41,7 +42,10 @@ func (t *transaction) begin(ctx context.Context) error {
 		}
 		queue.Store(now.UnixNano())
 		t.Drop()
-		t.leases = newLeases(t.c, t.terms.Holds)
+		t.leases = newLeases(t.c, t.terms)
+		if t.copies {
+			t.leases.pause()
+		}
 		for _, l := range t.leaders {
 			l.lends, l.locked, l.done, l.n, l.made = false, 0, 0, 0, nil
 		}
@@ -105,6 +109,9 @@ func (t *transaction) ask(l *leader, what stepKind) (err error) {
 	s.exec.Commands = l.exec.Commands[l.done:]
 	s.exec.Commands = s.exec.Commands[:InOneFrame(s.exec.Commands[:min(len(s.exec.Commands), maxStepCommands)])]
 	l.asked = true
+	if t.copies { // renewals tell others of a long copy, so they begin before the leader has answered
+		t.leases.note(l.node, time.Time{})
+	}
 	a, err := t.c.step(l.node, s)
 	switch {
 	case codeOf(err) == wire.CodeUnknownKind:
@@ -206,26 +213,28 @@ func (t *transaction) end(l *leader) {
 	}
 	done := make(chan struct{})
 	t.c.peers.Call(l.node, peer.Foreground, wire.KindTurn, over.append(nil), time.Now().Add(turnLease), func(peer.Reply) { close(done) })
-	if t.leases.refuse() {
+	if t.leases.refusal() != "" {
 		<-done
 	}
 }
 
 // leases are a transaction's turns, and until when it has them. While it is under way, it renews them.
 type leases struct {
-	c     *Coordinator
-	id    wire.RecordID
-	holds Holding
-	began time.Time
+	c       *Coordinator
+	id      wire.RecordID
+	holds   Holding
+	retried bool // as in Terms
 
-	mu    sync.Mutex
-	until map[string]time.Time // by leader
-	timer *time.Timer
-	over  bool
+	mu     sync.Mutex
+	began  time.Time            // without the pauses that are over
+	paused time.Time            // zero: it is not
+	until  map[string]time.Time // by leader
+	timer  *time.Timer
+	over   bool
 }
 
-func newLeases(c *Coordinator, holds Holding) *leases {
-	s := &leases{c: c, holds: holds, began: time.Now(), until: map[string]time.Time{}}
+func newLeases(c *Coordinator, terms Terms) *leases {
+	s := &leases{c: c, holds: terms.Holds, retried: terms.retried, began: time.Now(), until: map[string]time.Time{}}
 	binary.LittleEndian.PutUint64(s.id[:], rand.Uint64())
 	binary.LittleEndian.PutUint64(s.id[8:], rand.Uint64())
 	return s
@@ -261,8 +270,35 @@ func (s *leases) end() {
 	}
 }
 
-// refuse reports whether others are refused because of these turns.
-func (s *leases) refuse() bool { return s.holds.Tell != "" && time.Since(s.began) >= s.holds.After }
+// refusal returns what others are told who want these turns; "": they wait.
+func (s *leases) refusal() command.Fault {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case cmp.Or(s.paused, time.Now()).Sub(s.began) >= s.holds.After && s.holds.Tell != "":
+		return s.holds.Tell
+	case s.retried && !s.paused.IsZero() && time.Since(s.paused) > turnLook:
+		return errCopying
+	}
+	return ""
+}
+
+// pause stops the time after which others are told that a script is busy, while it waits for the copy of a large key.
+func (s *leases) pause() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.paused = time.Now()
+}
+
+// resume ends a pause. A short one counts after all: a script may copy small keys in an endless loop.
+func (s *leases) resume() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if took := time.Since(s.paused); took > turnLook {
+		s.began = s.began.Add(took)
+	}
+	s.paused = time.Time{}
+}
 
 // keep renews the turns, again and again.
 func (s *leases) keep() {
@@ -279,10 +315,7 @@ func (s *leases) renew() {
 	s.mu.Lock()
 	nodes := slices.Collect(maps.Keys(s.until))
 	s.mu.Unlock()
-	keep := step{id: s.id, what: stepKeep}
-	if s.refuse() {
-		keep.why = string(s.holds.Tell)
-	}
+	keep := step{id: s.id, what: stepKeep, why: string(s.refusal())}
 	var wg sync.WaitGroup
 	for _, node := range nodes {
 		wg.Go(func() {

@@ -29,6 +29,7 @@
 //	            leaders for their turns, and to try its commands; lend.go is their part (package
 //	            lend) with try.go, step.go the wire format; speculate.go predicts the replies of a long
 //	            transaction, and sends its calls in batches
+//	copying.go  RENAME and its like of a very large key, and the writes that wait for it
 //	alone.go    lets only one node at a time lead a slot (package alone), though for a moment after each
 //	            change nodes name different ones
 //	record.go   keeps what was decided until all owners have it; spread.go brings it to them

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // This file is how too much work slows clients down instead of failing. A busy node answers
@@ -259,6 +260,28 @@ func (s *flows) get(key flowKey) *flow {
 		s.all.Store(&all)
 	}
 	return all[key]
+}
+
+// enter waits until the nodes that get copies have room for the writes.
+func (d *writeDriver) enter(ctx context.Context, writes []Write) {
+	r := d.c.views.View().Ring
+	if r == nil {
+		return
+	}
+	for from := 0; from < len(writes); {
+		p, cost := r.Lookup(writes[from].Update.Key.Slot), 0
+		for ; from < len(writes); from++ {
+			w := &writes[from]
+			if next := r.Lookup(w.Update.Key.Slot); next != p && next.Set != p.Set {
+				break
+			}
+			cost += 1 + w.Bytes/costBytes
+		}
+		d.c.meet(ctx, p, (*ring.Preference).StandIns, quorum(writes[from-1].W, d.c.opts.W, p.Width))
+		d.claims.add(d.c, p.Owners, cost, passedOn(ctx))
+		d.claims.add(d.c, p.Coming, cost, passedOn(ctx))
+	}
+	d.claims.enter(ctx, &d.driver)
 }
 
 // claim is a batch's share of a node's work.

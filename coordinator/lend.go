@@ -34,10 +34,11 @@ const (
 
 // lending is the turns that this node lends.
 type lending struct {
-	steps atomic.Int32
-	queue atomic.Int64 // when a transaction of this node last met others that came first, Unix ns
-	held  atomic.Int32 // how many are lent
-	jobs  sync.WaitGroup
+	steps   atomic.Int32
+	queue   atomic.Int64 // when a transaction of this node last met others that came first, Unix ns
+	held    atomic.Int32 // how many are lent
+	copying atomic.Int32 // how many of these refuse others with errCopying
+	jobs    sync.WaitGroup
 	// settles has the records brought to their end that were left behind; finishOld closes what it gets.
 	settles chan chan struct{}
 
@@ -130,7 +131,7 @@ func (t *lending) refusal(s *step) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, l := range t.lent {
-		if l.refuses != "" && id != s.id && t.desk.Holds(id, s.slots) {
+		if l.refuses != "" && l.refuses != string(errCopying) && id != s.id && t.desk.Holds(id, s.slots) {
 			return l.refuses
 		}
 	}
@@ -141,8 +142,8 @@ func (t *lending) refusal(s *step) string {
 func (c *Coordinator) keepTurn(id wire.RecordID, why string) lend.State {
 	c.lending.mu.Lock()
 	defer c.lending.mu.Unlock()
-	if l := c.lending.lent[id]; l != nil && !l.ends && why != "" && l.refuses == "" {
-		l.refuses = why
+	if l := c.lending.lent[id]; l != nil && !l.ends && why != "" && l.refuses != why {
+		c.lending.setRefusal(l, why)
 		c.lending.jobs.Go(func() { l.Refuse(command.Fault(why)) })
 	}
 	return c.lending.desk.Ask(id, nil, true, time.Now().Add(turnLease), nil)
@@ -223,7 +224,11 @@ func (c *Coordinator) storeTurn(id wire.RecordID, sum uint64, done func(stepAnsw
 		done(stepAnswer{state: lend.Lost})
 		return
 	}
-	l.ends, l.refuses = true, ""
+	l.ends = true
+	copying := l.refuses == string(errCopying) // then it takes a while yet
+	if !copying {
+		t.setRefusal(l, "")
+	}
 	t.jobs.Add(1)
 	t.mu.Unlock()
 	over := func(a stepAnswer) {
@@ -231,7 +236,9 @@ func (c *Coordinator) storeTurn(id wire.RecordID, sum uint64, done func(stepAnsw
 		done(a)
 		t.jobs.Done()
 	}
-	l.Refuse(nil) // it is about to end
+	if !copying {
+		l.Refuse(nil) // it is about to end
+	}
 	l.Store(func() {
 		if l.Holds() {
 			t.jobs.Go(func() { c.endLent(id, l, false) })
@@ -289,6 +296,7 @@ func (c *Coordinator) endLent(id wire.RecordID, l *lent, lost bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.lent[id] == l {
+		t.setRefusal(l, "")
 		delete(t.lent, id)
 		t.held.Add(-1)
 	}

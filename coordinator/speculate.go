@@ -263,13 +263,9 @@ func (c *Coordinator) predict(scratch *lent, x *Exec) bool {
 	return own == x && scratch.failed.Swap(nil) == nil && !slices.ContainsFunc(x.Commands, func(cmd Command) bool { return cmd.Err != nil })
 }
 
-// copiesBulk reports whether a call reads all of a collection that is large at this node.
+// copiesBulk reports whether a call copies a collection that is large at this node.
 func (c *Coordinator) copiesBulk(u Use) bool {
-	if !u.Copies {
-		return false
-	}
-	head, _ := c.replica.Head(u.Key) // what fails here fails again for the call
-	return head.IsLarge() && head.Size() >= replica.BulkBytes
+	return u.Copies && c.owns(u.Key.Slot) && c.MayBeBulk(u.Key)
 }
 
 // owns reports whether this node is a present owner of a slot.

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -53,7 +54,7 @@ type heard struct {
 // store has everything stored that was decided, and reports whether it is: at the leader of each slot, and at as many owners
 // as are needed. The record is forgotten once all owners have their parts.
 func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *keeping) bool {
-	s := &spread{c: t.c, parts: map[uint16]*part{}, open: map[string]int{}, most: t.most(len(cells))}
+	s := &spread{c: t.c, parts: map[uint16]*part{}, open: map[string]int{}, most: t.most(cells)}
 	for i := range cells {
 		if slot := cells[i].Key.Slot; s.parts[slot] == nil {
 			p := t.c.views.View().Ring.Lookup(slot)
@@ -67,10 +68,15 @@ func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *k
 	s.lead(t)
 	s.copy(t, cells)
 	s.answers = make(chan heard, len(s.messages))
-	for i := range s.messages {
-		m := &s.messages[i]
-		s.open[m.node]++
-		m.send(func(err error, outdone []wire.Outdone) { s.answers <- heard{m, err, outdone} })
+	if slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return replica.IsStaged(kc.Cell) }) {
+		// A leader unlocks its slots when it has stored its part. The writes that waited must not reach the other owners
+		// while those still stage the collection that is written to.
+		s.send(false)
+		s.awaitAll()
+		s.send(true)
+	} else {
+		s.send(true)
+		s.send(false)
 	}
 	s.await()
 	stored, outdone := s.short == 0, s.outdone
@@ -90,6 +96,30 @@ func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *k
 		}
 	})
 	return t.renew(ctx, cells, outdone)
+}
+
+// send sends the messages for the leaders, or those for the other owners.
+func (s *spread) send(leaders bool) {
+	for i := range s.messages {
+		if m := &s.messages[i]; m.leads == leaders {
+			s.open[m.node]++
+			m.send(func(err error, outdone []wire.Outdone) { s.answers <- heard{m, err, outdone} })
+		}
+	}
+}
+
+// awaitAll waits until all nodes that were sent something have answered or are down, or their time is over.
+func (s *spread) awaitAll() {
+	tick := time.NewTicker(lookAgain)
+	defer tick.Stop()
+	isUp := func(node string) bool { return node == "" || s.c.peers.Up(node) }
+	for began := time.Now(); time.Since(began) < s.most && slices.ContainsFunc(slices.Collect(maps.Keys(s.open)), isUp); {
+		select {
+		case a := <-s.answers:
+			s.take(a)
+		case <-tick.C:
+		}
+	}
 }
 
 // lead has the leaders store what they have tried.
@@ -167,8 +197,8 @@ func slotsOf(cells []wire.KeyedCell) (slots []uint16) {
 
 // most returns how long a node may take to store what the transaction has written. That may be longer than cells may
 // otherwise be under way, as its record counts as a hint (law 7).
-func (t *transaction) most(cells int) time.Duration {
-	return wire.MaxBusy + 2*allowance(t.size+t.copied) + time.Duration(cells)*wire.CellTime
+func (t *transaction) most(cells []wire.KeyedCell) time.Duration {
+	return wire.MaxBusy + 2*allowance(t.size+t.copied) + wire.StoreTime(cells)
 }
 
 // await waits until all parts are stored at as many owners as are needed, or that cannot be expected any more.

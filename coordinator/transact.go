@@ -85,6 +85,8 @@ type Terms struct {
 	Holds  Holding
 	Others int  // how many more scripts, or pops, than one share it; each counts as a transaction
 	Exact  bool // no reply is predicted
+
+	retried bool // all members send writes again that get errCopying
 }
 
 // Holding is what others are told who want to write to the slots of a transaction, once it has had its turn for so long.
@@ -117,7 +119,7 @@ type leader struct {
 func (c *Coordinator) Begin(w int, terms Terms) Trial {
 	c.counters.tried.Add(uint64(1 + terms.Others))
 	t := &transaction{
-		c: c, terms: terms, leases: newLeases(c, terms.Holds), w: w, began: time.Now(), met: c.leading.met.Load(),
+		c: c, terms: terms, leases: newLeases(c, terms), w: w, began: time.Now(), met: c.leading.met.Load(),
 		of: make(map[uint16]*leader, len(terms.Slots)), blind: map[readKey]bool{},
 	}
 	if terms.Exact || terms.Others > 0 { // scripts that share a transaction share their round trips already
@@ -172,6 +174,10 @@ func (t *transaction) try(ctx context.Context, x *Exec) error {
 			t.blind[readKeyOf(u.Key)] = u.Blind
 		}
 		t.copies = t.copies || u.Copies
+	}
+	if t.copies {
+		t.leases.pause()
+		defer func() { t.leases.resume() }() // begin may replace the leases
 	}
 	if err := t.divide(x); err != nil {
 		return err
@@ -338,9 +344,12 @@ func (t *transaction) finish(ctx context.Context, r *wire.Record, bySlot bool) e
 		return &NoQuorumError{Op: "write", Need: need, Got: got}
 	}
 	defer t.leases.end()
+	if t.copied > 0 {
+		t.leases.pause()
+	}
 	var kept *keeping
 	if !bySlot && len(slotsOf(r.Cells)) > 1 || t.size+t.copied > softFrame { // else one short message brings an owner all that belongs together
-		kept = t.c.keep(r, others, need, time.Now().Add(t.most(len(r.Cells))))
+		kept = t.c.keep(r, others, need, time.Now().Add(t.most(r.Cells)))
 		if !kept.enough() {
 			return ErrUnsure // whoever keeps it brings it to its end
 		}

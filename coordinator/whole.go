@@ -22,6 +22,7 @@ func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) erro
 		p.Undone = do()
 		return p.Undone
 	}
+	terms.retried = p.World.Upgraded(versionCopying)
 	for began := time.Now(); ; {
 		t := p.Quorums.Begin(p.W, terms)
 		err := p.prepare(ctx, t, do)
@@ -98,7 +99,7 @@ func (p *Pipeline) try(ctx context.Context) {
 	x.Uses = make([]Use, len(p.Calls))
 	for i := range p.Calls {
 		c := &p.Calls[i]
-		x.Uses[i] = Use{Key: c.Key, Blind: c.Class == Blind && c.Seen() == nil, Copies: (c.IsSeveral() || c.Name == command.Cell) && c.Part().IsWhole()}
+		x.Uses[i] = Use{Key: c.Key, Blind: c.Class == Blind && c.Seen() == nil, Copies: copiesKey(c)}
 		if c.More == 0 { // the last call of a command stands for all of them
 			x.Commands = append(x.Commands, Command{Slot: c.Key.Slot, DB: c.DB, Class: RMW, Args: c.Args, Together: true, Key: c.Key})
 			of = append(of, i)

@@ -21,6 +21,7 @@ type changes struct {
 	// batch: a pending cell for each would take several times their memory.
 	cut       []version.Field
 	cutHead   *version.Cell // nil: the group has not cut the collection
+	staged    bool          // the store has the rows of cut already (stage.go)
 	cutFields bool          // fields has the rows of cut
 	cutOrder  bool          // order has the rows of cut, or they are void
 
@@ -134,7 +135,7 @@ func (g *group) read(key cache.Key) (cache.Content, error) {
 // fields are newer, so they have to follow in the batch.
 func (g *group) putChanges(b *storage.Batch) {
 	for _, c := range g.changes {
-		if c.isNew() {
+		if c.isNew() && !c.staged {
 			c.eachCutRow(func(row, value []byte, f *version.Field) {
 				if b.Set(row, value); !f.IsElement() {
 					g.r.filters.Add(c.slot, g.r.cache.Key(row).Hash)
@@ -143,6 +144,7 @@ func (g *group) putChanges(b *storage.Batch) {
 		}
 		c.putOrder(b)
 	}
+	g.putAdopted(b)
 }
 
 // moved returns the places that have come and gone in an overlay, of those that begin with a kind.

@@ -40,6 +40,7 @@
 //	changes.go       what a group has done to the rows of a large collection, so that it reads its own writes;
 //	                 ranks.go numbers these rows
 //	index.go         finds the pending entries of one consumer; excerpt.go a few bytes of a long string
+//	stage.go         writes the rows of a very large collection beside the lanes, before its head
 //	recent.go        what replicas that differ in a few writes send each other; pages.go takes in a
 //	                 large collection, intake.go whole ranges of rows
 //	collect.go       drops cells that others hold, or that are dead everywhere

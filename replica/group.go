@@ -39,6 +39,8 @@ type group struct {
 	full    error             // the disk is: only what frees space is stored
 	rows    version.Rows      // of lists' elements
 	writes  *perSlot          // see unite
+	staged  []*staged         // by the present task
+	adopted []*staged         // those that have become pending
 	tx      Tx                // of the operation that is being carried out
 
 	// A trial is a transaction's own group (trial.go). It is never stored, and leaves the cache alone.
@@ -86,7 +88,7 @@ func (g *group) reset() {
 	clear(g.made)
 	g.made = g.made[:0]
 	clear(g.changes)
-	g.changes, g.cuts = g.changes[:0], 0
+	g.changes, g.cuts, g.staged, g.adopted = g.changes[:0], 0, nil, nil
 	g.dirty, g.updated, g.heads, g.records = 0, false, false, nil
 }
 
@@ -253,6 +255,9 @@ func (g *group) shut(stored bool) {
 	if stored {
 		g.remember()
 		g.rank()
+		for _, s := range g.adopted {
+			s.adopted = true
+		}
 	}
 	for _, record := range g.records {
 		record.settle(g.r, stored)

@@ -99,6 +99,9 @@ func (g *group) keepFrom(key cache.Key, slot uint16, was, next *version.Cell) er
 
 // cut gives the fields of a whole cell rows of their own beside p, and returns the head.
 func (g *group) cut(p *pending, whole *version.Cell) *version.Cell {
+	if head := g.adopt(p, whole); head != nil {
+		return head
+	}
 	head, fields := whole.Cut(g.r.rows.next(p.stored))
 	c := g.beginChanges(p, head.Rows)
 	c.cut, c.cutHead = fields, head

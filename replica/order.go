@@ -154,12 +154,12 @@ func (c *changes) putOrder(b *storage.Batch) {
 	if c.orderEnded {
 		b.DeleteRange(storage.OrderRows(c.cell, c.rows))
 	}
-	if c.isNew() && !c.cutOrder {
+	if c.isNew() && !c.cutOrder && !c.staged {
 		c.eachCutOrderRow(func(row []byte) { b.Set(row, nil) })
 	}
 	for change := range c.order.Changes() {
 		switch {
-		case change.Present == change.Stored:
+		case change.Present == change.Stored && !c.staged:
 		case change.Present:
 			b.Set(change.Row, nil)
 		default:

@@ -127,7 +127,7 @@ func (s *records) add(b *RecordBatch, now time.Duration) error {
 		return errOverloaded
 	}
 	b.isNew = true
-	s.count(b.ID, &record{slots: slotsOf(b.Cells), bytes: len(b.row), since: now + time.Duration(len(b.Cells))*wire.CellTime})
+	s.count(b.ID, &record{slots: slotsOf(b.Cells), bytes: len(b.row), since: now + wire.StoreTime(b.Cells)})
 	return nil
 }
 

@@ -159,7 +159,7 @@ func New(o Options) *Replica {
 		Store: o.Store, Key: r.cache.Key, InLane: between, Rest: r.paced.rest, Log: o.Logger,
 		Cells: func(slot uint16) int { return int(r.Slot(slot).Cells) },
 	})
-	if err = errors.Join(err, failed, unread, r.forgetAbsorbed(), r.loadRecords()); err != nil {
+	if err = errors.Join(err, failed, unread, r.forgetAbsorbed(), r.loadRecords(), r.unstageAll()); err != nil {
 		r.unfit = fmt.Errorf("loading what is kept of the cells: %w", err)
 	}
 	return r
@@ -267,6 +267,10 @@ func (r *Replica) Apply(b *ApplyBatch) {
 	w, err := r.prepareApply(b)
 	if err != nil {
 		b.end(err)
+		return
+	}
+	if b.owner == nil && anyStaged(b.Cells) {
+		r.inWorker(func() { r.applyStaged(b, w) })
 		return
 	}
 	r.submit(w, &b.places)

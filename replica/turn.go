@@ -79,13 +79,33 @@ func (t *Turn) Store(applied func(), durable func(error)) {
 		return
 	}
 	b.left.Store(int32(w.ops))
-	t.r.enqueue(w)
+	var bulk []wire.KeyedCell
+	for i := range b.tried {
+		if u := &b.tried[i]; IsStaged(u.Delta) {
+			bulk = append(bulk, wire.KeyedCell{Key: u.Key, Cell: u.Delta})
+		}
+	}
+	if bulk == nil {
+		t.r.enqueue(w)
+		return
+	}
+	t.r.inWorker(func() {
+		stored := make(chan error, 1)
+		var err error
+		t.r.withStaged(bulk, func(all []*staged) {
+			b.staged, b.durable = all, func(err error) { stored <- err }
+			t.r.enqueue(w)
+			err = <-stored
+		})
+		durable(err)
+	})
 }
 
 // turnBatch is what a transaction has written on this node's slots, on its way to the store.
 type turnBatch struct {
 	turn    *Turn
 	tried   []Update
+	staged  []*staged
 	left    atomic.Int32 // that are not visible yet
 	applied func()
 	durable func(error)
@@ -94,7 +114,7 @@ type turnBatch struct {
 func (b *turnBatch) slot(n int) uint16 { return b.tried[n].Key.Slot }
 
 func (b *turnBatch) run(g *group, n int) error {
-	g.by = b.tried[n].By
+	g.by, g.staged = b.tried[n].By, b.staged
 	return g.take(&b.tried[n], b.tried[n].Delta)
 }
 

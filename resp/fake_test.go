@@ -241,6 +241,8 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *coordinator.Exec
 }
 
 // Begin returns a transaction that carries everything out at once: nobody disturbs it, and nothing fails.
+func (n *fakeNode) MayBeBulk(wire.Key) bool { return false }
+
 func (n *fakeNode) Begin(int, coordinator.Terms) coordinator.Trial {
 	return fakeTrial{n: n}
 }

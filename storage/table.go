@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
 	"github.com/cockroachdb/pebble/v2/sstable"
@@ -18,6 +19,8 @@ type Table struct {
 	s    *Store
 	path string
 	w    *sstable.Writer
+
+	sealed []byte // SetField's buffer
 }
 
 // tableName is the form of the files' names. When Pebble opens the directory, it removes files
@@ -45,6 +48,13 @@ func (s *Store) NewTable() (*Table, error) {
 // Set adds a row, which has to sort behind all others of the table. stored is the row's value;
 // for the row of a cell it has the form of [AppendSealed].
 func (t *Table) Set(row, stored []byte) error { return t.w.Set(row, stored) }
+
+// SetField is Set for a row beside a collection's cell, whose value it seals as [Batch.Set] does.
+func (t *Table) SetField(row, value []byte) error {
+	t.sealed = slices.Grow(t.sealed[:0], len(value)+checksumBytes)[:len(value)+checksumBytes]
+	sealRow(t.sealed, row, value, nil)
+	return t.w.Set(row, t.sealed)
+}
 
 // Finish puts the table on disk. The store does not have its rows yet.
 func (t *Table) Finish() error {

@@ -123,9 +123,15 @@ func (r *reader) cells(shared bool) []KeyedCell {
 //
 //	request  id 16, flags 1 (1: it frees space), n, n × (key, cell)
 
-// CellTime is how long a node may take to store a small cell of a transaction, on a machine with much else to do. Others
-// wait so much longer for each cell before they bring its record to its end.
-const CellTime = 200 * time.Microsecond
+// StoreTime returns how long a node may take to store the cells of a transaction, on a machine with much else to do.
+// Others wait so much longer before they bring its record to its end.
+func StoreTime(cells []KeyedCell) (d time.Duration) {
+	const cellTime, fieldTime = 200 * time.Microsecond, 50 * time.Microsecond
+	for i := range cells {
+		d += cellTime + time.Duration(cells[i].Cell.NumFields())*fieldTime
+	}
+	return d
+}
 
 // RecordID is the name of a transaction, made by chance.
 type RecordID [16]byte

@@ -98,7 +98,7 @@ func (r *Rows) Reset() {
 		r.cells = nil
 	}
 	for i := 0; i < len(r.cells) && i*rowsAtOnce < r.n; i++ {
-		clear(r.cells[i])
+		clear(r.cells[i][:min(rowsAtOnce, r.n-i*rowsAtOnce)])
 	}
 	if r.n, r.buf = 0, r.buf[:0]; cap(r.buf) > maxRowsBytes {
 		r.buf = nil

@@ -34,6 +34,7 @@ type options struct {
 	passed       int
 	scripts      bool
 	calls        int
+	rename       int
 	transactions bool
 	figures      time.Duration
 	charts       string
@@ -61,6 +62,7 @@ func main() {
 	flag.IntVar(&o.passed, "passed", 0, "measure instead queues and a stream that so many elements have passed, compared with new ones")
 	flag.BoolVar(&o.scripts, "scripts", false, "measure instead scripts, compared with the same commands alone, and workers that take jobs from a queue by a script")
 	flag.IntVar(&o.calls, "calls", 0, "measure instead scripts and MULTIs of up to so many calls, and the bulk operations of BullMQ and Bull")
+	flag.IntVar(&o.rename, "rename", 0, "measure instead RENAME and its like of collections with so many elements, and what other clients feel")
 	flag.BoolVar(&o.transactions, "transactions", false, "measure instead how long transactions take, compared with INCR, among three nodes and among five")
 	flag.DurationVar(&o.figures, "figures", 0, "draw instead how long requests take over such a time, with durability always and one")
 	flag.StringVar(&o.charts, "charts", ".", "with -figures: the folder that gets the charts")
@@ -105,6 +107,8 @@ func run(ctx context.Context, o options) error {
 		return compareScripts(ctx, o)
 	case o.calls > 0:
 		return compareLongScripts(ctx, o)
+	case o.rename > 0:
+		return compareRenames(ctx, o)
 	case o.transactions:
 		return compareTransactions(ctx, o)
 	case o.figures > 0:

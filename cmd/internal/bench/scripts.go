@@ -145,13 +145,18 @@ func (c *cluster) queueJobs(ctx context.Context) error {
 }
 
 // runs returns how often transactions have run, scripts included.
-func (c *cluster) runs(ctx context.Context) (sum int64, err error) {
+func (c *cluster) runs(ctx context.Context) (int64, error) {
+	return c.sumOfInfo(ctx, "dynaring_transaction_runs")
+}
+
+// sumOfInfo adds up a field of INFO over the founders.
+func (c *cluster) sumOfInfo(ctx context.Context, field string) (sum int64, err error) {
 	for i := range founders {
 		info, err := infoOf(ctx, c.addr(i))
 		if err != nil {
 			return 0, err
 		}
-		sum += info["dynaring_transaction_runs"]
+		sum += info[field]
 	}
 	return sum, nil
 }
