@@ -122,7 +122,7 @@ func (c *Coordinator) Begin(w int, terms Terms) Trial {
 		c: c, terms: terms, leases: newLeases(c, terms), w: w, began: time.Now(), met: c.leading.met.Load(),
 		of: make(map[uint16]*leader, len(terms.Slots)), blind: map[readKey]bool{},
 	}
-	if terms.Exact || terms.Others > 0 { // scripts that share a transaction share their round trips already
+	if terms.Exact {
 		return t
 	}
 	return &speculation{transaction: t}
