@@ -169,7 +169,7 @@ func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply comman
 		if err != nil {
 			return reply, err
 		}
-		words = wait.Tries(line.Ticket{})[0].Words
+		words = wait.Try(0, line.Ticket{}).Words
 	}
 	if cmd.IsSeveral() && !(inMulti && cmd.InOneSlot(words.Args)) {
 		reply, err = p.Several(context.Background(), cmd, words)

@@ -19,8 +19,10 @@ import (
 const versionWait peer.Version = 3
 
 const (
-	// waitTick is how often a node looks whether others are lost, while somebody waits.
+	// waitTick is how often a node looks whether keys have expired or other nodes are lost, while somebody waits.
 	waitTick = 100 * time.Millisecond
+	// letterWindow is how long the news of an idle client waits for that of others, to share a message.
+	letterWindow = time.Millisecond
 	// ticksPerBeat: so often it tells the others that its clients still wait.
 	ticksPerBeat = 10
 	// beatsPerExpiry: so often it forgets the clients of nodes that have told it nothing for long.
@@ -32,6 +34,7 @@ type waits struct {
 	keeper line.Keeper // of the lines of keys that this node leads
 	number uint64      // of this node in tickets
 	due    chan struct{}
+	probes Probes
 
 	mu struct {
 		sync.Mutex
@@ -80,14 +83,21 @@ func (c *Coordinator) Arrive() line.Ticket {
 }
 
 // Stay is of [Lines].
-func (c *Coordinator) Stay(client *line.Client, i int) {
-	c.waits.do(func() { c.waits.desk.Stay(client, i) })
+func (c *Coordinator) Stay(client *line.Client, places []int, idle bool) {
+	c.waits.schedule(idle, func() {
+		for _, i := range places {
+			c.waits.desk.Stay(client, i)
+		}
+	})
 }
 
+// Probes is of [Lines].
+func (c *Coordinator) Probes() *Probes { return &c.waits.probes }
+
 // Leave is of [Lines].
-func (c *Coordinator) Leave(client *line.Client) (told <-chan struct{}) {
+func (c *Coordinator) Leave(client *line.Client, idle bool) (told <-chan struct{}) {
 	done := make(chan struct{})
-	c.waits.do(func() {
+	c.waits.schedule(idle, func() {
 		c.waits.desk.Leave(client)
 		c.waits.left = append(c.waits.left, done)
 	})
@@ -114,11 +124,19 @@ func (c *Coordinator) Side(slot uint16) int {
 }
 
 // do has the goroutine do something.
-func (w *waits) do(job func()) {
+func (w *waits) do(job func()) { w.schedule(false, job) }
+
+// schedule is do, but a job that may wait does so for up to letterWindow. Jobs keep their order.
+func (w *waits) schedule(mayWait bool, job func()) {
 	w.mu.Lock()
 	w.mu.jobs = append(w.mu.jobs, job)
+	first := len(w.mu.jobs) == 1 // else the goroutine is going to be woken already
 	w.mu.Unlock()
-	w.wake()
+	if !mayWait {
+		w.wake()
+	} else if first {
+		time.AfterFunc(letterWindow, w.wake)
+	}
 }
 
 func (w *waits) wake() {
@@ -187,9 +205,10 @@ func (c *Coordinator) callWaiting(ctx context.Context) {
 	}
 }
 
-// tickWaits finds out whether nodes were lost.
+// tickWaits finds out whether keys have expired, and whether nodes were lost.
 func (c *Coordinator) tickWaits() {
 	w := &c.waits
+	c.look(w.keeper.Expired(c.opts.Now().UnixMilli()))
 	for node, session := range w.failed {
 		if c.peers.Up(node) { // else another one becomes the keeper
 			delete(w.failed, node)
@@ -240,9 +259,7 @@ func (c *Coordinator) look(keys []line.Key) {
 		if err != nil {
 			continue // whoever writes to it is told
 		}
-		v, _ := cell.View(c.opts.Now().UnixMilli())
-		called := c.waits.keeper.Call(k, v.Kind, v.Len())
-		for _, call := range append(called, c.waits.keeper.CallReaders(k, cell.Digest())...) {
+		for _, call := range c.waits.keeper.Look(k, line.StateOf(cell, c.opts.Now().UnixMilli())) {
 			calls[call.Node] = append(calls[call.Node], call)
 		}
 	}

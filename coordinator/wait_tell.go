@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/line"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -60,7 +61,8 @@ func (c *Coordinator) write(letters []line.Letter, told ...chan struct{}) {
 			answered()
 			continue
 		}
-		c.peers.Call(l.To, peer.Foreground, wire.KindWait, l.Append(nil), time.Now().Add(waitAnswer), func(r peer.Reply) {
+		kind, body := c.encodeLetter(&l)
+		c.peers.Call(l.To, peer.Foreground, kind, body, time.Now().Add(waitAnswer), func(r peer.Reply) {
 			defer answered()
 			switch {
 			case r.Err != nil:
@@ -70,6 +72,18 @@ func (c *Coordinator) write(letters []line.Letter, told ...chan struct{}) {
 			}
 		})
 	}
+}
+
+// encodeLetter returns a letter's request. A keeper of the last release is not told what readers have seen, and so calls
+// each of them once.
+func (c *Coordinator) encodeLetter(l *line.Letter) (kind uint8, body []byte) {
+	if c.peers.Speaks(l.To, command.VersionProbes) {
+		return wire.KindWaitSeen, l.Append(nil)
+	}
+	for i := range l.Changes {
+		l.Changes[i].Seen = 0
+	}
+	return wire.KindWait, l.Append(nil)
 }
 
 // hear takes in what a node tells of its clients, and reports whether it knows what came before.
@@ -89,7 +103,7 @@ func (c *Coordinator) ServeWait(req *peer.Request) bool {
 
 func (c *Coordinator) serveWait(node string, kind uint8, body []byte, from answerer) bool {
 	switch kind {
-	case wire.KindWait:
+	case wire.KindWait, wire.KindWaitSeen:
 		m, err := line.DecodeMessage(body)
 		switch {
 		case err != nil:

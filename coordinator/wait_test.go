@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -26,8 +27,13 @@ type waiting struct {
 }
 
 // wait has a client wait at a node, until it has something or leaves.
-func (r *rig) wait(n *node, line string) *waiting {
-	table, err := command.NewTable()
+func (r *rig) wait(n *node, line string) *waiting { return r.waitAs(n, line, false) }
+
+var waitTable = sync.OnceValues(command.NewTable)
+
+// waitAs is wait for a client that may be idle ([Waiter.Idle]) when it comes and when it leaves.
+func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
+	table, err := waitTable()
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -50,7 +56,9 @@ func (r *rig) wait(n *node, line string) *waiting {
 		}
 	})
 	r.done.Go(func() {
+		w.Idle = idle
 		defer func() {
+			w.Idle = idle
 			w.Leave(context.Background())
 			close(c.gone)
 		}()
@@ -142,7 +150,7 @@ func TestWaitNoLonger(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		do := r.client()
 		r.setFate(func(_, _ string, kind uint8) (f fate) {
-			if kind == wire.KindWait {
+			if kind == wire.KindWait || kind == wire.KindWaitSeen {
 				f.delay = 10 * time.Millisecond
 			}
 			return f

@@ -14,43 +14,43 @@ import (
 type Lines interface {
 	// Arrive returns the ticket of a client that comes now, and may have to wait.
 	Arrive() line.Ticket
-	// Stay has a client wait in its i-th place. If it was called there, and has found nothing, it goes on waiting.
-	Stay(c *line.Client, i int)
+	// Stay has a client wait in some of its places. Where it was called, and has found nothing, it goes on waiting.
+	// The news of an idle client may wait a moment for that of others.
+	Stay(c *line.Client, places []int, idle bool)
 	// Leave ends the waiting of a client. It may still be woken for a moment. told is closed when nothing is left to
 	// the client any more.
-	Leave(c *line.Client) (told <-chan struct{})
+	Leave(c *line.Client, idle bool) (told <-chan struct{})
 	// Pops returns the pops of this node's waiting clients.
 	Pops() *Pops
+	// Probes returns what the probes of this node's clients share.
+	Probes() *Probes
 }
 
 // Waiter is a client that waits until a command finds something. Whoever has made it calls Try at once, and then
 // whenever the client is woken, and Leave in the end.
 type Waiter struct {
+	// Idle may be set before the first Try if the client's last wait has just timed out, and before Leave if this one has.
+	// That call then takes a few milliseconds longer, and shares its messages with other idle clients.
+	Idle bool
+
 	lines  Lines
 	cmd    *command.Command
 	client line.Client
-	tries  []command.Try
-	stays  bool          // in a line, or in several
-	served bool          // it has got something
-	reads  *command.Wait // of clients that read streams; first: they have not looked yet
-	first  bool
+	wait   *command.Wait
+	stays  bool // in a line, or in several
+	served bool // it has taken an element
 
 	mu     sync.Mutex
-	called []int // which tries may find something
+	called []int // in which places it may find something
 }
 
 // NewWaiter returns the waiter of a command. It calls wake when Try may find something, on a goroutine where wake
 // must not block.
 func NewWaiter(lines Lines, cmd *command.Command, wait *command.Wait, wake func()) *Waiter {
-	w := &Waiter{lines: lines, cmd: cmd}
-	w.client.Ticket = lines.Arrive()
-	w.tries = wait.Tries(w.client.Ticket)
-	if wait.Reads() {
-		w.reads, w.first = wait, true
-	}
-	for i := range w.tries {
-		w.client.Places = append(w.client.Places, line.Place{Key: w.tries[i].Key, Want: w.tries[i].Want})
-		w.called = append(w.called, i)
+	w := &Waiter{lines: lines, cmd: cmd, wait: wait, called: make([]int, wait.Keys())}
+	w.client.Ticket, w.client.Places = lines.Arrive(), wait.Places()
+	for i := range w.called {
+		w.called[i] = i
 	}
 	w.client.Wake = func(i int) {
 		w.mu.Lock()
@@ -70,8 +70,8 @@ func (w *Waiter) Leave(ctx context.Context) {
 	if !w.stays {
 		return
 	}
-	told := w.lines.Leave(&w.client)
-	if w.served && len(w.tries) == 1 { // who keeps the line knows
+	told := w.lines.Leave(&w.client, w.Idle)
+	if w.served && len(w.client.Places) == 1 { // who keeps the line knows
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxLeave)
@@ -95,88 +95,109 @@ func (w *Waiter) take() []int {
 // Try carries the command out where it may find something, as any command of the client. ok is false if there is
 // nothing, so that the client has to wait. No calls may be planned.
 func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok bool, err error) {
+	defer func() { w.Idle = false }()
 	called := w.take()
-	if w.reads != nil {
-		return w.read(ctx, p, called)
+	switch reads := w.wait.Reads(); {
+	case reads && w.stays:
+		reply, err = w.readChanged(ctx, p, called)
+	case reads:
+		reply, err = w.readAll(ctx, p, called)
+	case !w.stays && len(called) == 1:
+		reply, err = w.popOnly(ctx, p, called)
+	default:
+		reply, err = w.popFirst(ctx, p, called, len(called) > 1)
 	}
-	there, err := w.exist(ctx, p, called)
-	for at, i := range called {
-		if err == nil && there[at] {
-			reply, err = w.try(ctx, p, &w.tries[i])
-		}
-		if err == nil {
-			reply, err = reply.Decoded()
-		}
-		if err == nil && reply.Fault() != "" {
-			err = reply.Fault()
+	if err != nil || !reply.IsNothing() {
+		w.served = err == nil && !w.wait.Reads()
+		return reply, true, err
+	}
+	w.lines.Stay(&w.client, called, w.Idle)
+	w.stays = true
+	return reply, false, nil
+}
+
+// popOnly is the first try of a client with one key. It probes if the key had nothing the last time.
+func (w *Waiter) popOnly(ctx context.Context, p *Pipeline, key []int) (command.Reply, error) {
+	questions, cache := w.questions(p), &w.lines.Probes().empty
+	reply, err := w.popFirst(ctx, p, key, len(cache.lookup(questions)) > 0)
+	for _, q := range questions {
+		cache.record(q, command.Drained{}, err == nil && reply.IsNothing())
+	}
+	return reply, err
+}
+
+// popFirst tries keys one after the other, until one has something. With probe, it tries only those that exist.
+func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bool) (reply command.Reply, err error) {
+	if probe {
+		keys, err = w.existing(ctx, p, keys)
+	}
+	for _, i := range keys {
+		t := w.wait.Try(i, w.client.Ticket)
+		if w.cmd.Name == "blmove" || w.cmd.Name == "brpoplpush" { // what they get is kept in another list
+			reply, err = decoded(p.Several(ctx, w.cmd, t.Words))
+		} else {
+			reply, err = decoded(w.lines.Pops().do(ctx, p, w.cmd, &t))
 		}
 		if err != nil || !reply.IsNothing() {
-			w.served = err == nil
-			return reply, true, err
+			break
 		}
 	}
-	for _, i := range called {
-		w.lines.Stay(&w.client, i)
-	}
-	w.stays = true
-	return reply, false, nil
+	return reply, err
 }
 
-// try carries the command out on one key.
-func (w *Waiter) try(ctx context.Context, p *Pipeline, t *command.Try) (command.Reply, error) {
-	if w.cmd.Name == "blmove" || w.cmd.Name == "brpoplpush" { // what they get is kept in another list
-		return p.Several(ctx, w.cmd, t.Words)
-	}
-	return w.lines.Pops().do(ctx, p, w.cmd, t)
-}
-
-// read is Try for clients that read streams: first all of them, and then the one that has changed.
-func (w *Waiter) read(ctx context.Context, p *Pipeline, called []int) (reply command.Reply, ok bool, err error) {
-	if w.first {
-		if ask := w.reads.AskLast(); len(ask) > 0 {
-			last, err := p.Ask(ctx, ask...)
-			if err != nil {
-				return reply, true, err
-			}
-			w.reads.Last(last)
-			w.tries = w.reads.Tries(w.client.Ticket)
-		}
-		reply, err = w.look(ctx, p, w.reads.AtOnce)
-		if w.first = false; err != nil || !reply.IsNothing() {
-			return reply, true, err
-		}
-	} else {
-		p.atLeaders = true // a leader calls once for each change, and may be the only node that has it yet
-		defer func() { p.atLeaders = false }()
-		for _, i := range called {
-			t := &w.tries[i]
-			reply, err = w.look(ctx, p, t.Words)
-			if _, isFault := err.(command.Fault); isFault {
-				there, failed := p.Ask(ctx, command.Words{DB: t.Key.DB, Args: [][]byte{[]byte("exists"), []byte(t.Key.Name)}})
-				if failed != nil {
-					return reply, true, failed
-				}
-				err = w.reads.Woken(err, there[0].Int() > 0)
-			}
-			if err != nil || !reply.IsNothing() {
-				return reply, true, err
-			}
-		}
-	}
-	for _, i := range called {
-		w.lines.Stay(&w.client, i)
-	}
-	w.stays = true
-	return reply, false, nil
-}
-
-func (w *Waiter) look(ctx context.Context, p *Pipeline, words command.Words) (reply command.Reply, err error) {
-	if reply, err = p.Several(ctx, w.cmd, words); err == nil {
+// decoded decodes a reply that another node may have encoded, and returns an error reply as an error.
+func decoded(reply command.Reply, err error) (command.Reply, error) {
+	if err == nil {
 		reply, err = reply.Decoded()
 	}
 	if err == nil && reply.Fault() != "" {
 		err = reply.Fault()
 	}
+	return reply, err
+}
+
+// readAll is the first try of a client that reads streams: on all of them together.
+func (w *Waiter) readAll(ctx context.Context, p *Pipeline, all []int) (reply command.Reply, err error) {
+	questions := w.questions(p)
+	if drained, err := w.stillDrained(ctx, p, all, questions); drained || err != nil {
+		return reply, err
+	}
+	fromLast := slices.DeleteFunc(slices.Clone(all), func(i int) bool { return !w.wait.FromLast(i) })
+	last, err := askEach(ctx, p, fromLast, w.wait.AskLast)
+	if err != nil {
+		return reply, err
+	}
+	for at, i := range fromLast {
+		w.wait.SetLast(i, last[at].Bytes())
+	}
+	if reply, err = w.look(ctx, p, w.wait.AtOnce); err == nil && reply.IsNothing() && questions != nil {
+		_, _ = w.probeStreams(ctx, p, all, questions) // if it fails or finds an entry, the line calls the client
+	}
+	return reply, err
+}
+
+// readChanged reads the streams to which the client was called, until one has something.
+func (w *Waiter) readChanged(ctx context.Context, p *Pipeline, called []int) (reply command.Reply, err error) {
+	p.atLeaders = true // a leader calls once for each change, and may be the only node that has it yet
+	defer func() { p.atLeaders = false }()
+	for _, i := range called {
+		reply, err = w.look(ctx, p, w.wait.Try(i, w.client.Ticket).Words)
+		if _, isFault := err.(command.Fault); isFault {
+			there, failed := w.existing(ctx, p, []int{i})
+			if failed != nil {
+				return reply, failed
+			}
+			reply, err = command.Reply{}, w.wait.Woken(err, len(there) > 0)
+		}
+		if err != nil || !reply.IsNothing() {
+			break
+		}
+	}
+	return reply, err
+}
+
+func (w *Waiter) look(ctx context.Context, p *Pipeline, words command.Words) (reply command.Reply, err error) {
+	reply, err = decoded(p.Several(ctx, w.cmd, words))
 	if err == nil && !reply.IsNothing() {
 		reply = command.Keyed(reply.StreamsOf()...)
 	}
@@ -185,33 +206,15 @@ func (w *Waiter) look(ctx context.Context, p *Pipeline, words command.Words) (re
 
 // Told returns what the client is told of the reply that Try has got.
 func (w *Waiter) Told(got *command.Reply) command.Reply {
-	if w.reads != nil {
+	if w.wait.Reads() {
 		return *got
 	}
 	return got.Told()
 }
 
-// exist reports which of several keys exist, so that only those are tried.
-func (w *Waiter) exist(ctx context.Context, p *Pipeline, tries []int) (there []bool, err error) {
-	if there = make([]bool, len(tries)); len(there) == 1 {
-		there[0] = true
-		return there, nil
-	}
-	asks := make([]command.Words, len(tries))
-	for at, i := range tries {
-		t := &w.tries[i]
-		asks[at] = command.Words{DB: t.Key.DB, Args: [][]byte{[]byte("exists"), []byte(t.Key.Name)}}
-	}
-	answers, err := p.Ask(ctx, asks...)
-	for i := range answers {
-		there[i] = answers[i].Int() > 0
-	}
-	return there, err
-}
-
 // GiveBack puts back what Try has got, as the client cannot be told.
 func (w *Waiter) GiveBack(ctx context.Context, p *Pipeline, got *command.Reply) error {
-	if w.reads != nil {
+	if w.wait.Reads() {
 		return nil // what a consumer has got is pending
 	}
 	words, ok := command.GiveBackWords(w.client.Places[0].Key.DB, got)

@@ -19,9 +19,10 @@ import (
 // waiting is a client that waits.
 type waiting struct {
 	*coordinator.Waiter
-	row   *row
-	args  [][]byte
-	until time.Time // zero: for ever
+	row       *row
+	args      [][]byte
+	until     time.Time // zero: for ever
+	coalesced bool      // with the timeouts of other clients
 
 	reply any  // for the client, once it is known
 	done  bool // it is
@@ -40,6 +41,26 @@ const (
 	maxBehind   = 1 << 20
 	behindPause = 10 * time.Millisecond
 )
+
+// While minCoalescing clients or more wait at a node, a timeout of at least minCoalesced ends at a multiple of timerSlack:
+// up to that much late, as in Redis, whose timer ticks ten times a second. This is timer coalescing. Idle workers time
+// out and come again together, and so share the wake-ups of the nodes and the messages between them.
+const (
+	minCoalescing = 16
+	minCoalesced  = time.Second
+	timerSlack    = 100 * time.Millisecond
+)
+
+// setTimeout sets when the wait ends, at a node where so many others wait.
+func (w *waiting) setTimeout(timeout time.Duration, others int64) {
+	if timeout == 0 {
+		return
+	}
+	w.until, w.coalesced = time.Now().Add(timeout), timeout >= minCoalesced && others >= minCoalescing
+	if past := time.Duration(w.until.Nanosecond()) % timerSlack; w.coalesced && past > 0 {
+		w.until = w.until.Add(timerSlack - past)
+	}
+}
 
 const errUnblocked = fault("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 
@@ -85,10 +106,9 @@ func (b *batch) beginWait(r *row, args [][]byte) {
 		b.flush()
 		return
 	}
-	if wait.Timeout > 0 {
-		w.until = time.Now().Add(wait.Timeout)
-	}
+	w.setTimeout(wait.Timeout, b.s.stats.waiting.Load())
 	w.Waiter = coordinator.NewWaiter(b.s.opts.Backend, r.on, &wait, func() { w.wake(nil) })
+	w.Idle = w.coalesced && time.Since(b.ss.timedOut) < timerSlack
 	if b.try(w, false); w.done {
 		b.endWait(w)
 		return
@@ -141,9 +161,9 @@ func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
 		return err
 	}
 	var reply command.Reply
-	for _, t := range wait.Tries(line.Ticket{}) {
+	for i := range wait.Keys() {
 		b.quorums()
-		reply, err = b.work.Several(b.ctx, c, t.Words)
+		reply, err = b.work.Several(b.ctx, c, wait.Try(i, line.Ticket{}).Words)
 		if err == nil {
 			reply, err = reply.Decoded()
 		}
@@ -190,6 +210,9 @@ func (c *conn) await(w *waiting) bool {
 			}
 		case errors.Is(err, os.ErrDeadlineExceeded) && !w.until.IsZero() && !time.Now().Before(w.until):
 			w.reply, w.done = NullArray{}, true
+			if w.Idle = w.coalesced; w.Idle {
+				c.session.timedOut = time.Now()
+			}
 		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded):
 			return false
 		}

@@ -87,6 +87,59 @@ func TestBlockedFor(t *testing.T) {
 	})
 }
 
+// Among many waiting clients, long timeouts end together: never early, and less than timerSlack late.
+func TestTimeoutsAreCoalesced(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(30 * time.Millisecond)
+		for _, c := range []struct {
+			timeout, want time.Duration
+			others        int64
+		}{
+			{2 * time.Second, 2070 * time.Millisecond, minCoalescing},
+			{2070 * time.Millisecond, 2070 * time.Millisecond, minCoalescing},
+			{2 * time.Second, 2 * time.Second, minCoalescing - 1},
+			{time.Second / 2, time.Second / 2, 1000},
+		} {
+			var w waiting
+			if w.setTimeout(c.timeout, c.others); time.Until(w.until) != c.want {
+				t.Errorf("a timeout of %v among %d others ends after %v, want %v", c.timeout, c.others, time.Until(w.until), c.want)
+			}
+		}
+	})
+}
+
+// A worker that comes again right after a coalesced timeout shares its probe, and still finds what is there, or comes later.
+func TestIdleWorkerMissesNothing(t *testing.T) {
+	blocked(t, func(t *testing.T, n *fakeNode, a, b *talker) {
+		n.server.stats.waiting.Add(minCoalescing)
+		defer n.server.stats.waiting.Add(-minCoalescing)
+		a.asks("BLPOP high low 1", "*-1")
+		b.asks("RPUSH low x", ":1")
+		b.asks("RPUSH high y", ":1")
+		a.asks("BLPOP high low 1", "*2 $4 high $1 y")
+		a.asks("BLPOP high 1", "*-1")
+		a.send("BLPOP high 1")
+		time.Sleep(time.Second / 2)
+		b.asks("RPUSH high z", ":1")
+		a.hears("*2 $4 high $1 z")
+		b.asks("SET high v", "+OK")
+		a.asks("BLPOP high 1", "-WRONGTYPE Operation against a key holding the wrong kind of value")
+	})
+}
+
+func TestFlushEndsTheWaitOfAGroup(t *testing.T) {
+	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
+		for _, flush := range []string{"FLUSHDB", "FLUSHALL"} {
+			b.asks("XGROUP CREATE s g $ MKSTREAM", "+OK")
+			a.send("XREADGROUP GROUP g c BLOCK 0 STREAMS s >")
+			synctest.Wait()
+			b.asks(flush, "+OK")
+			a.hears("-UNBLOCKED the stream key no longer exists")
+		}
+	})
+}
+
 // What comes after a client has waited in vain is for its next command.
 func TestBlockedInVain(t *testing.T) {
 	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {

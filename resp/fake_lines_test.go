@@ -13,6 +13,7 @@ import (
 type fakeLines struct {
 	c      *fakeCluster
 	keeper line.Keeper
+	probes coordinator.Probes
 	mu     sync.Mutex
 	desk   line.Desk
 }
@@ -25,13 +26,21 @@ func newFakeLines(c *fakeCluster) *fakeLines {
 
 func (l *fakeLines) Arrive() line.Ticket { return line.Ticket{Since: l.c.clock.Now()} }
 
-func (l *fakeLines) Stay(c *line.Client, i int) { l.do(func() { l.desk.Stay(c, i) }) }
+func (l *fakeLines) Stay(c *line.Client, places []int, _ bool) {
+	l.do(func() {
+		for _, i := range places {
+			l.desk.Stay(c, i)
+		}
+	})
+}
+
+func (l *fakeLines) Probes() *coordinator.Probes { return &l.probes }
 
 // leaveTakes is how long the keeper does not know that a client has left.
 const leaveTakes = time.Millisecond
 
 // Leave tells the keeper a moment later, as over a network.
-func (l *fakeLines) Leave(c *line.Client) <-chan struct{} {
+func (l *fakeLines) Leave(c *line.Client, _ bool) <-chan struct{} {
 	told := make(chan struct{})
 	time.AfterFunc(leaveTakes, func() {
 		l.do(func() { l.desk.Leave(c) })
@@ -69,8 +78,7 @@ func (l *fakeLines) look(keys []line.Key) {
 		key := keyOf(k.Name)
 		key.Slot, key.DB = ring.Slot(key.Key), k.DB
 		cell, _ := l.c.nodes[0].Local(key)
-		v, _ := cell.View(l.c.time().UnixMilli())
-		for _, call := range append(l.keeper.Call(k, v.Kind, v.Len()), l.keeper.CallReaders(k, cell.Digest())...) {
+		for _, call := range l.keeper.Look(k, line.StateOf(cell, l.c.time().UnixMilli())) {
 			l.desk.Called(call)
 		}
 	}

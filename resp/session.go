@@ -2,6 +2,7 @@ package resp
 
 import (
 	"crypto/subtle"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
 )
@@ -19,9 +20,10 @@ type Session struct {
 
 	window int // how many commands may run together; 0: firstOps
 
-	multi   *transaction // since MULTI; nil: none
-	watched []watched
-	waiting *waiting // for a key, with the rest of its commands behind; nil: it does not wait
+	multi    *transaction // since MULTI; nil: none
+	watched  []watched
+	waiting  *waiting  // for a key, with the rest of its commands behind; nil: it does not wait
+	timedOut time.Time // when its last wait has, if its timeout was coalesced
 
 	known *SlotTable // the slots that the client is believed to know: see remind; nil: not tracked
 

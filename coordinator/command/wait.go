@@ -63,13 +63,14 @@ type Wait struct {
 	AtOnce  Words         // the same command, but it does not wait
 	Timeout time.Duration // 0: for ever
 	cmd     *Command
+	keys    [][]byte // that the client waits for
+	read    reading  // of XREAD and XREADGROUP
 }
 
-// Try is what a client tries, and what it waits for if there is nothing.
+// Try is what a client tries on one of its keys.
 type Try struct {
 	Words Words
 	Key   line.Key
-	Want  line.Want
 }
 
 // Wait reads a command whose client may wait.
@@ -78,10 +79,30 @@ func (w *World) Wait(cmd *Command, words Words) (a Wait, err error) {
 		return w.waitToRead(cmd, words)
 	}
 	a.cmd, a.AtOnce = cmd, Words{words.DB, cmd.waits.with(words.Args, nil)}
-	if _, err = w.several(cmd, a.AtOnce, 0); err == nil {
-		a.Timeout, err = parseTimeout(words.Args[cmd.waits.timeout(words.Args)])
+	if a.keys, err = w.checkWait(cmd, a.AtOnce); err != nil {
+		return a, err
 	}
+	if cmd.waits.one == nil {
+		a.keys = a.keys[:1]
+	}
+	a.Timeout, err = parseTimeout(words.Args[cmd.waits.timeout(words.Args)])
 	return a, err
+}
+
+// checkWait checks the words of a command that waits, and returns its keys.
+func (w *World) checkWait(cmd *Command, words Words) (keys [][]byte, err error) {
+	if err := cmd.parse(&Call{Command: cmd, Words: words, world: w}); err != nil {
+		return nil, err
+	}
+	positions := cmd.positions(words.Args)
+	keys = make([][]byte, len(positions))
+	for i, at := range positions {
+		keys[i] = words.Args[at]
+		if err := w.CheckKey(keys[i]); err != nil {
+			return nil, err
+		}
+	}
+	return keys, nil
 }
 
 // longest is as good as for ever.
@@ -104,24 +125,38 @@ func parseTimeout(word []byte) (time.Duration, error) {
 	return min(time.Duration(min(ms, float64(longest/time.Millisecond)))*time.Millisecond, longest), nil
 }
 
-// Tries returns what the client tries, in this order.
-func (a *Wait) Tries(ticket line.Ticket) (tries []Try) {
-	w, db, args := a.cmd.waits, a.AtOnce.DB, a.AtOnce.Args
-	if w == readOn {
-		return a.reads()
+// Keys returns how many keys the client waits for.
+func (a *Wait) Keys() int { return len(a.keys) }
+
+// Places returns the client's place at each of its keys, in the order in which it tries them.
+func (a *Wait) Places() []line.Place {
+	want := line.Want{Kind: version.Stream, Group: a.read.hash()}
+	if !a.Reads() {
+		want = a.cmd.waits.want(a.AtOnce.Args)
 	}
-	want := w.want(args)
-	for _, at := range a.cmd.positions(args) {
-		key := args[at]
-		t := Try{Want: want, Key: line.Key{Slot: ring.Slot(key), DB: db, Name: string(key)}}
-		if w.one == nil {
-			t.Words = Words{db, w.with(args, ticket.Word())}
-			return []Try{t}
-		}
-		t.Words = Words{db, w.with(w.one(args, key), ticket.Word())}
-		tries = append(tries, t)
+	places := make([]line.Place, len(a.keys))
+	for i := range places {
+		places[i] = line.Place{Key: a.key(i), Want: want}
 	}
-	return tries
+	return places
+}
+
+func (a *Wait) key(i int) line.Key {
+	return line.Key{Slot: ring.Slot(a.keys[i]), DB: a.AtOnce.DB, Name: string(a.keys[i])}
+}
+
+// Try returns what a client with a ticket tries on its i-th key.
+func (a *Wait) Try(i int, ticket line.Ticket) Try {
+	w, args := a.cmd.waits, a.AtOnce.Args
+	switch {
+	case a.Reads():
+		args = a.readOne(i)
+	case w.one == nil:
+		args = w.with(args, ticket.Word())
+	default:
+		args = w.with(w.one(args, a.keys[i]), ticket.Word())
+	}
+	return Try{Words: Words{a.AtOnce.DB, args}, Key: a.key(i)}
 }
 
 // parseTicket wraps the parse of a command that waits.

@@ -8,10 +8,6 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
-
-	"github.com/dynaring/dynaring/coordinator/line"
-	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file is clients of XREAD and XREADGROUP that wait. When a stream has changed, they are called, and look whether there is
@@ -28,14 +24,14 @@ const (
 
 func (w *World) waitToRead(cmd *Command, words Words) (a Wait, err error) {
 	a.cmd, a.AtOnce = cmd, words
-	if _, err = w.several(cmd, words, 0); err != nil {
+	a.AtOnce.Args = slices.Clone(words.Args) // SetLast changes them
+	if a.keys, err = w.checkWait(cmd, words); err != nil {
 		return a, err
 	}
-	r, _ := readingOf(words.Args)
-	if r.block == 0 {
+	if a.read, _ = readingOf(a.AtOnce.Args); a.read.block == 0 {
 		return a, nil
 	}
-	ms, err := ParseInt(words.Args[r.block])
+	ms, err := ParseInt(words.Args[a.read.block])
 	switch {
 	case err != nil:
 		return a, errMillis
@@ -49,21 +45,13 @@ func (w *World) waitToRead(cmd *Command, words Words) (a Wait, err error) {
 // maxWoken is how many entries a client gets at most that has waited, and has not said how many it wants; as in Redis.
 const maxWoken = 1000
 
-// reads returns what the client looks for in each key when that has changed.
-func (a *Wait) reads() (tries []Try) {
-	r, _ := readingOf(a.AtOnce.Args)
-	for i, key := range r.keys {
-		words := r.one(a.AtOnce.Args, i)
-		if r.count == 0 {
-			words = slices.Insert(words, r.keysAt-1, []byte("COUNT"), strconv.AppendInt(nil, maxWoken, 10))
-		}
-		tries = append(tries, Try{
-			Words: Words{a.AtOnce.DB, words},
-			Key:   line.Key{Slot: ring.Slot(key), DB: a.AtOnce.DB, Name: string(key)},
-			Want:  line.Want{Kind: version.Stream, Group: r.hash()},
-		})
+// readOne returns the words with which the client reads its i-th stream when that has changed.
+func (a *Wait) readOne(i int) [][]byte {
+	words := a.read.one(a.AtOnce.Args, i)
+	if a.read.count == 0 {
+		words = slices.Insert(words, a.read.keysAt-1, []byte("COUNT"), strconv.AppendInt(nil, maxWoken, 10))
 	}
-	return tries
+	return words
 }
 
 // hash returns a number for the group that the client names.
@@ -77,27 +65,17 @@ func (r *reading) hash() uint32 {
 // Reads reports whether the client waits to read streams: then it looks at all of its keys together first.
 func (a *Wait) Reads() bool { return a.cmd.waits == readOn }
 
-// AskLast returns the commands that say which ids the client means by $.
-func (a *Wait) AskLast() (all []Words) {
-	r, _ := readingOf(a.AtOnce.Args)
-	for i, id := range r.ids {
-		if string(id) == "$" && r.group == nil {
-			all = append(all, Words{a.AtOnce.DB, [][]byte{[]byte(LastID), r.keys[i]}})
-		}
-	}
-	return all
-}
+// FromLast reports whether the client reads its i-th stream from $, and SetLast has not replaced that yet.
+func (a *Wait) FromLast(i int) bool { return a.read.group == nil && string(a.read.ids[i]) == "$" }
 
-// Last puts their replies in place of $.
-func (a *Wait) Last(replies []Reply) {
-	r, _ := readingOf(a.AtOnce.Args)
-	args := append([][]byte(nil), a.AtOnce.Args...)
-	for i, id := range r.ids {
-		if string(id) == "$" && r.group == nil {
-			args[r.keysAt+len(r.keys)+i], replies = replies[0].Bytes(), replies[1:]
-		}
+// AskLast returns the command that says which id $ is in the i-th stream.
+func (a *Wait) AskLast(i int) Words { return Words{a.AtOnce.DB, [][]byte{[]byte(LastID), a.keys[i]}} }
+
+// SetLast puts an id in place of $, if the client reads its i-th stream from there.
+func (a *Wait) SetLast(i int, id []byte) {
+	if a.FromLast(i) {
+		a.read.ids[i] = id
 	}
-	a.AtOnce.Args = args
 }
 
 // lastID answers the highest id that a stream has had.

@@ -19,6 +19,7 @@ type Client struct {
 type Place struct {
 	Key Key
 	Want
+	Seen   Fingerprint // as in a [Change]
 	keeper string
 }
 
@@ -40,6 +41,7 @@ type told struct {
 	lost    bool // the keeper may have missed something: it has to be told everything
 	places  int  // that it keeps for this desk
 	changes []Change
+	sent    int // changes in the last letter: the next one is likely to have as many
 }
 
 // Letter is a message on its way to a keeper.
@@ -83,6 +85,7 @@ func (d *Desk) leave(c *Client, p *Place) {
 	if p.keeper != "" {
 		k := d.keepers[p.keeper]
 		k.places--
+		p.Seen = 0 // the next keeper may lack writes, and so be in that state although the stream is not
 		k.tell(c, p, true)
 		p.keeper = ""
 	}
@@ -90,7 +93,10 @@ func (d *Desk) leave(c *Client, p *Place) {
 
 func (k *told) tell(c *Client, p *Place, left bool) {
 	if !k.lost {
-		k.changes = append(k.changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want, Left: left})
+		if k.changes == nil {
+			k.changes = make([]Change, 0, k.sent)
+		}
+		k.changes = append(k.changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want, Left: left, Seen: p.Seen})
 	}
 }
 
@@ -145,7 +151,7 @@ func (d *Desk) Letters(all bool) (letters []Letter) {
 		}
 		if first || len(k.changes) > 0 || all && k.places > 0 {
 			letters = append(letters, Letter{name, Message{k.session, first, k.changes}})
-			k.changes = nil
+			k.changes, k.sent = nil, len(k.changes)
 		}
 	}
 	return letters
@@ -156,7 +162,7 @@ func (d *Desk) placesAt(keeper string) (changes []Change) {
 	for _, c := range d.clients {
 		for i := range c.Places {
 			if p := &c.Places[i]; p.keeper == keeper {
-				changes = append(changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want})
+				changes = append(changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want, Seen: p.Seen})
 			}
 		}
 	}

@@ -8,12 +8,15 @@
 //
 //	client's node                     keeper's node
 //	Desk.Stay   ── Message ────────▶  Keeper.Hear
-//	                                  a push: Keeper.Changed, Keeper.Call
+//	                                  a push: Keeper.Changed, Keeper.Look
 //	Client.Wake ◀── Call ───────────
 //	the client's command, as any ──▶  Keeper.Take, on the key's lane
 //
 // Nothing depends on a line but the order of those who wait, and that they are called: a client takes
 // its element by a command of its own, so no element is lost or given twice, whatever happens here.
+//
+// A keeper remembers the [State] in which it last saw each key. Clients that this state has nothing for join and leave a line
+// at a constant cost, without a look at the key and without a call: idle workers do that all the time.
 //
 // The lines are only in memory. When a message may be lost, or a keeper does not know what came before it,
 // the desk tells the keeper everything anew. If another node becomes the keeper, the desk tells that one.

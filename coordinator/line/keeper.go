@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Keeper keeps the lines of keys. The zero Keeper has none. Its methods may be called from any goroutine,
@@ -17,6 +16,8 @@ type Keeper struct {
 	slots map[uint16]map[Key]*queue
 	nodes map[string]*guest
 	bits  [ring.Slots / 64]atomic.Uint64 // one for each of slots
+
+	nextExpiry int64 // Unix ms before which no key with a line expires; 0: none does
 }
 
 // guest is a node whose clients wait.
@@ -25,24 +26,6 @@ type guest struct {
 	session  uint64
 	heard    bool // since the last Expire
 	silences int  // how often Expire has not heard of it, one after the other
-}
-
-// queue is a key's line. It is never empty.
-type queue struct {
-	waiting []*waiter // in order
-	changes uint64    // how often there may have been something new for those who wait
-	spoken  int       // elements that clients were called for, who have not come yet
-}
-
-// waiter is a client in a line.
-type waiter struct {
-	Ticket
-	Want
-	from   *guest
-	called bool
-	tried  uint64 // 1 + its line's changes when it was called; 0: it never was
-	served bool   // it has its element, and is about to leave
-	state  uint64 // of the key when one who only reads was called
 }
 
 // Call is a call to a client: there may be something for it in a key.
@@ -98,30 +81,20 @@ func (l *Keeper) take(g *guest, c *Change) (look bool) {
 	case !found && c.Left:
 		return false
 	case !found:
-		q.waiting = slices.Insert(q.waiting, at, &waiter{Ticket: c.Ticket, Want: c.Want, from: g})
-		return true
+		q.waiting = slices.Insert(q.waiting, at, waiter{Ticket: c.Ticket, Want: c.Want, from: g, seen: c.Seen})
+		return !q.idle(&q.waiting[at])
 	}
-	w := q.waiting[at]
+	w := &q.waiting[at]
+	wasIdle := q.idle(w)
 	q.uncall(w)
 	if !c.Left { // it has found nothing, but another one may
 		w.served = false
 		return true
 	}
 	q.changes++ // what was left to it is free
-	q.waiting = slices.Delete(q.waiting, at, at+1)
+	q.remove(at)
 	l.dropEmpty(c.Key, q)
-	return true
-}
-
-func (q *queue) find(t Ticket) (at int, found bool) {
-	return slices.BinarySearchFunc(q.waiting, t, func(w *waiter, t Ticket) int { return w.Compare(t) })
-}
-
-func (q *queue) uncall(w *waiter) {
-	if w.called {
-		w.called = false
-		q.spoken -= int(w.Most)
-	}
+	return !wasIdle && len(q.waiting) > 0
 }
 
 func (l *Keeper) dropEmpty(k Key, q *queue) {
@@ -151,9 +124,9 @@ func (l *Keeper) forget(node string) (look []Key) {
 	for _, keys := range l.slots {
 		for k, q := range keys {
 			before := len(q.waiting)
-			q.waiting = slices.DeleteFunc(q.waiting, func(w *waiter) bool {
+			q.waiting = slices.DeleteFunc(q.waiting, func(w waiter) bool {
 				if w.from == g {
-					q.uncall(w)
+					q.uncall(&w)
 				}
 				return w.from == g
 			})
@@ -212,58 +185,54 @@ func (l *Keeper) Changed(slot uint16) (look []Key) {
 	defer l.mu.Unlock()
 	for k, q := range l.slots[slot] {
 		q.changes++
-		look = append(look, k)
+		q.state, look = State{}, append(look, k)
 	}
 	return look
 }
 
-// MaxCalled bounds the elements that clients of one line are called for at a time. Those who come then take theirs
-// from the first ones of a list, however long that is.
-const MaxCalled = 32
+// Expired returns the keys that are to be looked at because they have expired by now, in Unix ms. Nothing is stored when a
+// key expires, so Changed does not hear of it.
+func (l *Keeper) Expired(now int64) (look []Key) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.nextExpiry == 0 || now < l.nextExpiry {
+		return nil
+	}
+	l.nextExpiry = 0
+	for _, keys := range l.slots {
+		for k, q := range keys {
+			if at := q.state.Expiry; at > now {
+				l.expiresAt(at)
+			} else if at > 0 {
+				q.state, look = State{}, append(look, k)
+			}
+		}
+	}
+	return look
+}
 
-// CallReaders returns whom to call to a stream, or to a key that is none any more, which is in some state: all who wait to read
-// it, but of each consumer group only the one that has waited longest. If that one finds nothing, there is nothing for the others.
-// Nobody is called twice for one state.
-func (l *Keeper) CallReaders(k Key, state uint64) (calls []Call) {
+func (l *Keeper) expiresAt(at int64) {
+	if at > 0 && (l.nextExpiry == 0 || at < l.nextExpiry) {
+		l.nextExpiry = at
+	}
+}
+
+// Look takes in the state of a key, and returns whom to call to it.
+func (l *Keeper) Look(k Key, s State) (calls []Call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	q := l.slots[k.Slot][k]
 	if q == nil {
 		return nil
 	}
-	var groups []uint32 // whose turn it is already
-	for _, w := range q.waiting {
-		if w.Kind != version.Stream || w.Group > 0 && slices.Contains(groups, w.Group) {
-			continue
-		}
-		if groups = append(groups, w.Group); w.called || w.tried > 0 && w.state == state {
-			continue
-		}
-		w.called, w.tried, w.state = true, q.changes+1, state
+	q.state = s
+	l.expiresAt(s.Expiry)
+	call := func(w *waiter) {
+		w.called = true
 		calls = append(calls, Call{Node: w.from.name, Ticket: w.Ticket, Key: k})
 	}
-	return calls
-}
-
-// Call returns whom to call to a key that has n elements of a kind now: those who have waited longest, and no
-// more than there are elements that nobody was called for yet. A client that
-// has found nothing is not called again before something changes.
-func (l *Keeper) Call(k Key, kind version.Kind, n int) (calls []Call) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	q := l.slots[k.Slot][k]
-	if q == nil || n == 0 {
-		return nil
-	}
-	n = min(n, MaxCalled)
-	for _, w := range q.waiting {
-		if w.called || w.served || w.Kind != kind || kind == version.Stream || w.tried > q.changes || w.Most > 0 && q.spoken >= n {
-			continue
-		}
-		w.called, w.tried = true, q.changes+1
-		q.spoken += int(w.Most)
-		calls = append(calls, Call{Node: w.from.name, Ticket: w.Ticket, Key: k})
-	}
+	q.callTakers(call)
+	q.callReaders(call)
 	return calls
 }
 
@@ -277,7 +246,8 @@ func (l *Keeper) Take(k Key, t Ticket, want Want, n int) (skip, most int) {
 	if q == nil {
 		return 0, min(n, int(want.Most))
 	}
-	for _, w := range q.waiting {
+	for i := range q.waiting {
+		w := &q.waiting[i]
 		if n <= 0 || w.Compare(t) >= 0 {
 			break
 		}
@@ -292,7 +262,7 @@ func (l *Keeper) Take(k Key, t Ticket, want Want, n int) (skip, most int) {
 		return 0, 0
 	}
 	if at, found := q.find(t); found {
-		q.uncall(q.waiting[at])
+		q.uncall(&q.waiting[at])
 		q.waiting[at].served = true
 	}
 	return skip, min(n, int(want.Most))

@@ -109,7 +109,7 @@ func (m *model) notice(n *modelNode) {
 func (m *model) look(n *modelNode, keys []Key) {
 	for _, k := range keys {
 		byNode := map[string][]Call{}
-		for _, c := range n.keeper.Call(k, version.Set, len(m.lists[k.Slot])) {
+		for _, c := range n.keeper.Look(k, State{Kind: version.Set, Len: len(m.lists[k.Slot]), Fingerprint: 2}) {
 			byNode[c.Node] = append(byNode[c.Node], c)
 		}
 		for _, to := range m.nodes {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/codec"
@@ -68,6 +69,8 @@ type Change struct {
 	Ticket
 	Want
 	Left bool // it waits no more
+	// Seen is a state in which a stream had nothing for the client, so that no call is needed in it; 0: none is known.
+	Seen Fingerprint
 }
 
 // Message is what a desk tells a keeper. The first message of a session has all clients of the desk that wait in
@@ -80,13 +83,16 @@ type Message struct {
 
 // The wire form. Integers are unsigned varints unless a width is given.
 //
-//	session 8, first 1, n, n × (flags 1, kind 1, most, group, since 8, node 8, slot 2, db 1, key: length, bytes)
+//	session 8, first 1, n, n × (flags 1, kind 1, most, group, since 8, node 8, slot 2, db 1, key: length, bytes;
+//	                            with flagSeen: seen 8)
 const (
 	flagLeft = 1 << iota
 	flagLast
+	flagSeen
 
-	minPlace  = 20 // bytes
-	minChange = minPlace + 4
+	minPlace    = 20 // bytes
+	minChange   = minPlace + 4
+	usualChange = 64
 )
 
 // ErrMalformed: bytes that are no message.
@@ -94,6 +100,7 @@ var ErrMalformed = errors.New("malformed message about waiting clients")
 
 // Append appends the message's wire form.
 func (m *Message) Append(dst []byte) []byte {
+	dst = slices.Grow(dst, len(m.Changes)*usualChange)
 	dst = binary.LittleEndian.AppendUint64(dst, m.Session)
 	first := byte(0)
 	if m.First {
@@ -110,10 +117,16 @@ func (m *Message) Append(dst []byte) []byte {
 		if c.Last {
 			flags |= flagLast
 		}
+		if c.Seen != 0 {
+			flags |= flagSeen
+		}
 		dst = append(dst, flags, byte(c.Kind))
 		dst = binary.AppendUvarint(dst, uint64(c.Most))
 		dst = binary.AppendUvarint(dst, uint64(c.Group))
 		dst = appendPlace(dst, c.Ticket, &c.Key)
+		if c.Seen != 0 {
+			dst = binary.LittleEndian.AppendUint64(dst, uint64(c.Seen))
+		}
 	}
 	return dst
 }
@@ -146,6 +159,9 @@ func DecodeMessage(b []byte) (m Message, err error) {
 		r.Check(most <= MaxMost && group <= math.MaxUint32)
 		c.Most, c.Group = uint32(most), uint32(group)
 		c.Ticket, c.Key = readPlace(&r)
+		if flags&flagSeen != 0 {
+			c.Seen = Fingerprint(r.Uint64())
+		}
 	}
 	if !r.Whole() {
 		return Message{}, ErrMalformed

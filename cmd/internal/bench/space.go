@@ -51,7 +51,7 @@ func measureSpace(ctx context.Context, o options) error {
 		if o.only != "" && o.only != r.name {
 			continue
 		}
-		row, err := r.measure(ctx, &cluster{options: o, port: o.port})
+		row, err := r.measure(ctx, &cluster{options: o, port: o.port, args: []string{"--timeout", "10s"}})
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.name, err)
 		}

@@ -1,0 +1,99 @@
+package command
+
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file is probes: plain reads by which a blocking command finds out that it has to wait, without the locks and
+// transactions of the command itself.
+
+// VersionProbes is the version of the peer protocol that brings probes, and fingerprints in wait queues.
+const VersionProbes peer.Version = 4
+
+const (
+	probeKey    = "dynaring.fingerprint" // key: answers the key's fingerprint
+	probeStream = "dynaring.drained"     // key id [group]: see peekStream
+)
+
+var probeKeyWord = []byte(probeKey)
+
+// Question identifies what a client asks of one key. Equal questions get the same answer in the same state of the key.
+type Question struct {
+	key, group, id uint64 // hashes
+	db             uint8
+}
+
+// Question returns what the client asks of its i-th key. Call it before SetLast.
+func (a *Wait) Question(i int) Question {
+	q := Question{key: xxhash.Sum64(a.keys[i]), db: a.AtOnce.DB}
+	if a.Reads() {
+		q.id = xxhash.Sum64(a.read.ids[i])
+	}
+	if a.read.group != nil {
+		q.group = xxhash.Sum64(a.read.group)
+	}
+	return q
+}
+
+// ProbeKey returns the command that answers the [line.Fingerprint] of the i-th key. It reads only the key's head.
+func (a *Wait) ProbeKey(i int) Words { return Words{a.AtOnce.DB, [][]byte{probeKeyWord, a.keys[i]}} }
+
+func fingerprint(tx *Tx, _ *Call) Reply { return Int(int64(line.FingerprintOf(tx.cell, tx.Now))) }
+
+// ProbeStream returns the command that tells whether the i-th stream has something for the client: see [Reply.Drained].
+func (a *Wait) ProbeStream(i int) Words {
+	args := [][]byte{[]byte(probeStream), a.keys[i], a.read.ids[i]}
+	if a.read.group != nil {
+		args = append(args, a.read.group)
+	}
+	return Words{a.AtOnce.DB, args}
+}
+
+// Drained is a state of a stream in which a question finds no entry.
+type Drained struct {
+	Fingerprint line.Fingerprint
+	Last        []byte // the stream's last id in that state
+}
+
+// Drained reads the reply to a ProbeStream. ok is false if the client would get entries or an error.
+func (r *Reply) Drained() (d Drained, ok bool) {
+	l := r.List()
+	if len(l) != 2 {
+		return d, false
+	}
+	return Drained{line.Fingerprint(l[0].Int()), append([]byte(nil), l[1].Bytes()...)}, true
+}
+
+func probeStreamPart(c *Call) version.Part { return looking(func(s entries) { drained(s, c) }) }
+
+// peekStream answers the fingerprint and the last id of a stream that has nothing for a reader, and else null. The
+// fingerprint is that of the very cell that has nothing: with two reads it could be a later state's, and a wake-up be lost.
+func peekStream(tx *Tx, c *Call) Reply {
+	state := line.FingerprintOf(tx.cell, tx.Now)
+	v, _ := tx.cell.View(tx.Now)
+	if state != line.Absent && (v.Kind != version.Stream || v.Len() == 0) {
+		return NullArray()
+	}
+	last, ok := drained(entries{v}, c)
+	if !ok {
+		return NullArray()
+	}
+	return Array(Int(int64(state)), Bulk(last))
+}
+
+// drained reports whether the read that a probe stands for would find nothing and change nothing.
+func drained(s entries, c *Call) (last []byte, ok bool) {
+	r := reading{count: 1, noAck: true}
+	if len(c.Args) > 3 {
+		if r.group = c.Args[3]; s.group(r.group) == nil {
+			return nil, false
+		}
+	}
+	now, _ := s.state()
+	list, changes, err := r.read(s, c.Args[2], c)
+	return now.Last.Text(), list == nil && changes == nil && err == nil
+}

@@ -1,0 +1,233 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/line"
+)
+
+// This file is how a blocking command finds out cheaply that it has to wait. An idle worker sends the same command every few
+// seconds. If its keys had nothing the last time, a probe (one batch of quorum reads of the keys' heads) comes first, and
+// the command itself runs only where the probe finds a change. A worker with a backlog in a single key sends no probe.
+
+const (
+	// maxEmptyKeys bounds the entries of emptyKeys. Beyond it the cache begins anew.
+	maxEmptyKeys = 1 << 16
+	// minProbedWait is the least timeout with which a probe stands in for the command. At R = 1 a probe may read a stale
+	// replica, and the client has to wait long enough for the call of the key's leader.
+	minProbedWait = 100 * time.Millisecond
+	// probeWindow is how long the probe of an idle client waits for those of others.
+	probeWindow = 5 * time.Millisecond
+)
+
+// Probes is what the probes of a node's clients share. The zero value is ready for use.
+type Probes struct {
+	empty emptyKeys
+
+	mu      sync.Mutex
+	batches map[int]*probeBatch // by R: the batch that clients may still join
+}
+
+// probeBatch is one probe for several idle clients. It is sent after the last of them has joined, so each client
+// sees all writes that were acknowledged before its command.
+type probeBatch struct {
+	index   map[line.Key]int // of each key in asks
+	asks    []command.Words
+	done    chan struct{}
+	answers []line.Fingerprint // nil: the probe has failed
+}
+
+// shared returns the fingerprints of all of a client's keys, from a batch; nil if the batch has failed.
+func (s *Probes) shared(ctx context.Context, p *Pipeline, w *Waiter) (own []line.Fingerprint) {
+	b, at, leads := s.join(p.R, w)
+	if leads {
+		s.send(ctx, p, b)
+	}
+	if <-b.done; b.answers == nil {
+		return nil
+	}
+	own = make([]line.Fingerprint, len(at))
+	for i := range own {
+		own[i] = b.answers[at[i]]
+	}
+	return own
+}
+
+// join adds a client's keys to the open batch, and returns where they are in it. The first client has to send the batch.
+func (s *Probes) join(r int, w *Waiter) (b *probeBatch, at []int, first bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b = s.batches[r]; b == nil {
+		if s.batches == nil {
+			s.batches = map[int]*probeBatch{}
+		}
+		b, first = &probeBatch{index: make(map[line.Key]int, w.wait.Keys()), done: make(chan struct{})}, true
+		s.batches[r] = b
+	}
+	at = make([]int, w.wait.Keys())
+	for i := range at {
+		var known bool
+		if at[i], known = b.index[w.client.Places[i].Key]; !known {
+			at[i], b.index[w.client.Places[i].Key] = len(b.asks), len(b.asks)
+			b.asks = append(b.asks, w.wait.ProbeKey(i))
+		}
+	}
+	return b, at, first
+}
+
+func (s *Probes) send(ctx context.Context, p *Pipeline, b *probeBatch) {
+	defer close(b.done)
+	time.Sleep(probeWindow)
+	s.mu.Lock()
+	delete(s.batches, p.R)
+	s.mu.Unlock()
+	b.answers, _ = fingerprintsOf(p.Ask(ctx, b.asks...)) // the error may concern only another client's key
+}
+
+func fingerprintsOf(answers []command.Reply, err error) (all []line.Fingerprint, _ error) {
+	all = slices.Grow(all, len(answers))
+	for i := range answers {
+		all = append(all, line.Fingerprint(answers[i].Int()))
+	}
+	return all, err
+}
+
+// probe returns the fingerprints of some of the client's keys, which are in order.
+func (w *Waiter) probe(ctx context.Context, p *Pipeline, keys []int) ([]line.Fingerprint, error) {
+	if w.Idle && len(keys) == w.wait.Keys() {
+		if found := w.lines.Probes().shared(ctx, p, w); found != nil {
+			return found, nil
+		}
+	}
+	return fingerprintsOf(askEach(ctx, p, keys, w.wait.ProbeKey))
+}
+
+// emptyKeys is a negative cache: the questions of blocking commands that last found nothing, and for streams the state in
+// which they did. It only chooses the cheaper way to an answer: a probe checks each entry that is used. The zero value is empty.
+type emptyKeys struct {
+	mu      sync.Mutex
+	entries map[command.Question]command.Drained
+}
+
+// lookup returns the entries of all questions; nil if any is missing.
+func (e *emptyKeys) lookup(questions []command.Question) []command.Drained {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	found := make([]command.Drained, len(questions))
+	for i, q := range questions {
+		var ok bool
+		if found[i], ok = e.entries[q]; !ok {
+			return nil
+		}
+	}
+	return found
+}
+
+// record notes whether a question has found nothing.
+func (e *emptyKeys) record(q command.Question, d command.Drained, empty bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if !empty {
+		delete(e.entries, q)
+		return
+	}
+	if e.entries == nil || len(e.entries) >= maxEmptyKeys {
+		e.entries = map[command.Question]command.Drained{}
+	}
+	e.entries[q] = d
+}
+
+// questions returns what the client asks of its keys; nil if probes may not stand in for its command.
+func (w *Waiter) questions(p *Pipeline) []command.Question {
+	if t := w.wait.Timeout; t > 0 && t < minProbedWait || !p.World.Upgraded(command.VersionProbes) {
+		return nil
+	}
+	questions := make([]command.Question, w.wait.Keys())
+	for i := range questions {
+		questions[i] = w.wait.Question(i)
+	}
+	return questions
+}
+
+// askEach runs one command for each of some of the client's keys.
+func askEach(ctx context.Context, p *Pipeline, keys []int, words func(i int) command.Words) ([]command.Reply, error) {
+	all := make([]command.Words, len(keys))
+	for at, i := range keys {
+		all[at] = words(i)
+	}
+	return p.Ask(ctx, all...)
+}
+
+// existing returns those of some keys that exist.
+func (w *Waiter) existing(ctx context.Context, p *Pipeline, keys []int) (there []int, err error) {
+	if !p.World.Upgraded(command.VersionProbes) {
+		answers, err := askEach(ctx, p, keys, w.askExists)
+		for at := range answers {
+			if answers[at].Int() > 0 {
+				there = append(there, keys[at])
+			}
+		}
+		return there, err
+	}
+	found, err := w.probe(ctx, p, keys)
+	for at := range found {
+		if found[at] != line.Absent {
+			there = append(there, keys[at])
+		}
+	}
+	return there, err
+}
+
+func (w *Waiter) askExists(i int) command.Words {
+	k := &w.client.Places[i].Key
+	return command.Words{DB: k.DB, Args: [][]byte{[]byte("exists"), []byte(k.Name)}}
+}
+
+// stillDrained reports whether probes show that none of the client's streams has anything. It sends none if the command
+// itself is the cheaper way to find out.
+func (w *Waiter) stillDrained(ctx context.Context, p *Pipeline, all []int, questions []command.Question) (bool, error) {
+	known := w.lines.Probes().empty.lookup(questions)
+	if len(known) == 0 {
+		if len(questions) > 1 && w.cmd.Class != Reading { // XREADGROUP would lock all their slots
+			return w.probeStreams(ctx, p, all, questions)
+		}
+		return false, nil
+	}
+	answers, err := w.probe(ctx, p, all)
+	if err != nil {
+		return false, err
+	}
+	var changed []int
+	for i := range answers {
+		if answers[i] == known[i].Fingerprint {
+			w.setDrained(i, known[i])
+		} else {
+			changed = append(changed, i)
+		}
+	}
+	return w.probeStreams(ctx, p, changed, questions)
+}
+
+// probeStreams reports whether some streams have nothing for the client, and remembers the states of those that have not.
+func (w *Waiter) probeStreams(ctx context.Context, p *Pipeline, keys []int, questions []command.Question) (drained bool, err error) {
+	answers, err := askEach(ctx, p, keys, w.wait.ProbeStream)
+	drained = err == nil
+	for at := range answers {
+		d, empty := answers[at].Drained()
+		if w.lines.Probes().empty.record(questions[keys[at]], d, empty); empty {
+			w.setDrained(keys[at], d)
+		}
+		drained = drained && empty
+	}
+	return drained, err
+}
+
+// setDrained notes a state in which the client's i-th stream has nothing for it. Its line does not call it in that state.
+func (w *Waiter) setDrained(i int, d command.Drained) {
+	w.client.Places[i].Seen = d.Fingerprint
+	w.wait.SetLast(i, d.Last)
+}
