@@ -47,7 +47,7 @@ var (
 			"($s .. $q)", "($n .. $s)", "($q .. $n .. $s .. $n)", "(($s .. $n) .. $q)", "($q .. $o .. $s .. $n)", "tostring($n)", "type($a)",
 			"$S:sub($n, $n)", "$S:sub($d)", "$S:upper()", "$S:reverse()", "$S:sub(1, 5):rep($d)", "($c and $s or $s)",
 			"string.format('%5.2f|%d|%s|%q|%g', $n, $d, $s, $q, $n):sub(1, 60)", "($S:sub(1, 9):gsub($p, $q))", "($S:sub(1, 9):gsub($p, log))",
-			"($S:match($p) or $s)", "show($a, 1):sub(1, 40)", "table.concat({$n, $s, $n}, $q)", "cjson.encode({a = $d, [$q] = $s, bb = {$d}, [$d] = 1})"},
+			"($S:match($p) or $s)", "show($a, 1):sub(1, 40)", "table.concat({$n, $s, $n}, $q)", "cjson.encode({a = $d, [$q] = $s, bb = {$d}, [$d] = 1}):sub(1, 99)"},
 		't': {"@t", "@t", "$b", "$b", "$b", "{$l}", "($c and $t or $t)", "setmetatable($b, {__index = $t})", "setmetatable($b, {__newindex = $t})",
 			"cmsgpack.unpack(cmsgpack.pack({$d, x = $s, [$q] = $d}))"},
 		'o': {"@o", "object($n)"},
@@ -170,7 +170,7 @@ func (g *generator) expression(kind byte) string {
 	g.depth++
 	defer func() { g.depth-- }()
 	if strings.IndexByte("nst", kind) >= 0 && g.IntN(150) == 0 {
-		return g.expand(g.pick([]string{"nil", "true", "@t.none", "($A + 1)", "($A .. '')", "$q", "@t.none.y", "undefined"}))
+		return g.expand(g.pick([]string{"nil", "true", "@t.none", "($A + 1)", "#($A .. '')", "$q", "@t.none.y", "undefined"}))
 	}
 	choices := templates[kind]
 	if n := leaves[kind]; n > 0 && g.IntN(7) < g.depth-1 {
