@@ -105,18 +105,15 @@ func (p *Pipeline) answerRead(c *command.Call, op *Read) {
 	switch {
 	case op.Err != nil:
 		c.Err = op.Err
-		return
-	case op.Cell.IsOverLimit():
-		// The local replica has merged what the quorum knew, so its present state is no older.
+	case !op.Cell.IsOverLimit():
+		c.ReadChunked(op.Cell, p.Proto)
+	case c.Name == command.Cell:
+		c.Err = command.ErrLargeCopy
+	default: // the local replica has merged what the quorum knew, so its present state is no older
 		s, err := p.Quorums.Snapshot(c.Key)
 		if c.Err = err; err == nil {
 			c.ReadSnapshot(s, p.Proto)
 		}
-	default:
-		c.Read(op.Cell)
-	}
-	if c.MayChunk && c.Err == nil && c.Chunked == nil {
-		c.Chunked = c.Reply.Chunked(p.Proto)
 	}
 }
 

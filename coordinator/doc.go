@@ -10,6 +10,8 @@
 //	            together.go is transactions in one slot, whole.go those over several;
 //	            several.go commands on several keys together; old_apart.go what is left of
 //	            them where some nodes are of the previous release
+//	deferral.go bounds what a batch of reads holds; chunk_server.go and chunk_client.go carry a large
+//	            reply from an owner to the forwarding node; external.go reads for SORT and SUNION
 //	route.go    chooses the node that runs a command
 //	forward.go  passes commands on to that node, whole; reroute.go tries other nodes
 //	            where nothing was started, exec.go is the wire format, serve.go runs

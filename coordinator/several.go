@@ -252,6 +252,7 @@ func (p *Pipeline) ask(ctx context.Context, looks bool, commands []command.Words
 			if _, err := p.Add(cmd, words, now); err != nil {
 				return nil, err
 			}
+			p.Calls[len(p.Calls)-1].MayChunk = p.smallCopies && cmd.Name == command.Cell
 		}
 		p.Run(ctx)
 		for i := range p.Calls {

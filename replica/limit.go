@@ -35,11 +35,14 @@ func (r *Replica) GetLimited(k wire.Key, part version.Part) (*version.Cell, erro
 	return head.OverLimit(), nil
 }
 
-// leastLoaded returns how much memory a part is certain to take, as far as the head tells.
+// leastLoaded returns how much memory a part takes at least, as far as the head tells.
 func leastLoaded(head *version.Cell, part version.Part, now int64) int {
 	v, _ := head.View(now)
 	if part.IsWhole() {
 		return head.Size() + v.Len()*version.FieldOverhead
+	}
+	if part.Count > 0 && v.Len() > 0 { // nothing meters these as they are read
+		return min(part.Count, v.Len()) * (head.Size()/v.Len() + version.FieldOverhead)
 	}
 	fields := len(part.Names)
 	for _, s := range version.Stretches(part.Ranks, v.Len()) {

@@ -105,10 +105,18 @@ func (s *Snapshot) Walk(from, to []byte, back bool, fn func(*version.Field) bool
 	}))
 }
 
-// Fields returns the stored fields of a kind in their order, those that are hidden too.
-func (s *Snapshot) Fields(kind version.Kind) iter.Seq[*version.Field] {
+// Fields returns the stored fields of a hash, set or sorted set, those that are hidden too: in their
+// order from a cursor on, and then from the first one up to there.
+func (s *Snapshot) Fields(kind version.Kind, cursor uint64) iter.Seq[*version.Field] {
 	return func(yield func(*version.Field) bool) {
-		s.Walk([]byte{byte(kind)}, []byte{byte(kind) + 1}, false, yield)
+		start, more := version.AppendStart(nil, kind, cursor&version.LastCursor), true
+		s.Walk(start, []byte{byte(kind) + 1}, false, func(f *version.Field) bool {
+			more = yield(f)
+			return more
+		})
+		if more && s.err == nil {
+			s.Walk(version.AppendStart(nil, kind, 0), start, false, yield)
+		}
 	}
 }
 

@@ -256,7 +256,17 @@ func (b *batch) askIn(commands ...command.Words) ([]command.Reply, error) {
 // several carries out a command on several keys together.
 func (b *batch) several(c *command.Command, args [][]byte) any {
 	b.quorums()
-	r, err := b.work.Several(b.ctx, c, command.Words{DB: b.ss.db, Args: args})
+	words, run := command.Words{DB: b.ss.db, Args: args}, b.work.Several
+	if c.RunsExternally(args) && !b.work.IsTrial() {
+		run = b.work.SeveralIfSmall
+	}
+	r, err := run(b.ctx, c, words)
+	if err == command.ErrLargeCopy {
+		if result, ok := b.runExternally(c, words); ok {
+			return result
+		}
+		r, err = b.work.Several(b.ctx, c, words)
+	}
 	if err != nil {
 		return err
 	}

@@ -19,12 +19,12 @@ const keysPage = 512
 // keys answers every key that matches. If it cannot read all of them, it fails.
 func keys(b *batch, args [][]byte) any {
 	all := len(args[1]) == 1 && args[1][0] == '*'
-	return b.spooled((*reply).array, func(add func([]byte) error) error {
+	return b.spooled(func(found *spool) error {
 		for at, done := (Position{}), false; !done; {
 			page, err := b.scanPage(at, keysPage)
 			for i := 0; i < len(page.Keys) && err == nil; i++ {
 				if key := page.Keys[i].Key; all || command.Glob(args[1], key) {
-					err = add(key)
+					err = found.Add(command.Bulk(key))
 				}
 			}
 			if err != nil {

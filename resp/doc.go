@@ -14,7 +14,8 @@
 //	            package admin has those for administrators
 //	batch.go    a pipeline: its commands on keys run together (coordinator.Pipeline) and are
 //	            answered in order. merge.go makes one reply of those to a command's keys
-//	chunked.go  sends a large reply while it is made; spool.go keeps one whose length is not known yet
+//	chunked.go  sends a large reply while it is made; spool.go keeps one whose length is not known yet;
+//	            external.go runs SORT and SUNION on keys that are too large for memory
 //	special.go  extra steps for subscribers, monitors and CLIENT PAUSE
 //	blocked.go  clients that wait for a key, with the commands behind that
 //	caching.go  which keys clients may cache; invalidate.go tells them of changes

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"fmt"
 	"io"
 	"slices"
@@ -17,7 +18,7 @@ type TempFile interface {
 	io.ReaderAt
 }
 
-// spool is a [command.Chunked] reply of strings whose number is known only at the end. The
+// spool is a [command.Spool]: a reply of strings whose number is known only at the end. The
 // protocol wants that number first, so the strings wait in a temporary file meanwhile. Where
 // no file can be written, as on a full disk, they wait in memory, up to the limit of a reply.
 type spool struct {
@@ -30,9 +31,13 @@ type spool struct {
 	noFile error // why nothing more goes to the file
 }
 
-// add appends a string.
-func (p *spool) add(s []byte) error {
-	p.tail.bulk(s)
+func (b *batch) newSpool(begin func(*reply, int)) *spool {
+	return &spool{s: b.s, begin: begin, tail: reply{proto: b.proto}}
+}
+
+// Add is of [command.Spool].
+func (p *spool) Add(part command.Reply) error {
+	p.tail.buf = part.Append(p.tail.buf, p.tail.proto)
 	if p.n++; len(p.tail.buf) >= spoolMemory && p.noFile == nil {
 		p.noFile = p.spill()
 	}
@@ -41,6 +46,14 @@ func (p *spool) add(s []byte) error {
 		return fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes, and the node cannot write it to its disk: scan instead", p.s.maxReply))
 	}
 	return nil
+}
+
+// Flush is of [command.Spool].
+func (p *spool) Flush() {
+	if p.noFile == nil && len(p.tail.buf) > command.ChunkSize {
+		p.noFile = p.spill()
+	}
+	p.tail.buf = bytes.Clone(p.tail.buf)
 }
 
 func (p *spool) spill() error {
@@ -92,15 +105,15 @@ func (p *spool) Close() error {
 	return file.Close()
 }
 
-// spooled returns the reply of the strings that fill adds, or the error of fill.
-func (b *batch) spooled(begin func(*reply, int), fill func(add func([]byte) error) error) (result any) {
-	p := &spool{s: b.s, begin: begin, tail: reply{proto: b.proto}}
+// spooled returns the array of the strings that fill adds, or the error of fill.
+func (b *batch) spooled(fill func(*spool) error) (result any) {
+	p := b.newSpool((*reply).array)
 	defer func() {
 		if result != any(p) { // also after a panic
 			p.Close()
 		}
 	}()
-	if err := fill(p.add); err != nil {
+	if err := fill(p); err != nil {
 		return err
 	}
 	return p

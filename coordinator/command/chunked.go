@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -165,11 +166,42 @@ func (r *Reply) Chunked(proto int) Chunked {
 
 // LoadLimit returns the Limit of the call's Part; 0: it has to be loaded, however large it is.
 func (c *Call) LoadLimit() int {
-	if c.MayChunk && c.chunks != nil {
+	isOne := c.count > 0 && len(c.Args) == 2 // a single random element is no aggregate
+	if c.MayChunk && (c.chunks != nil && !isOne || c.Name == Cell) {
 		return maxUnchunked
 	}
 	return 0
 }
+
+// ReadChunked is Read, after which a large reply is in c.Chunked if the call allows that.
+func (c *Call) ReadChunked(cell *version.Cell, proto int) {
+	if c.Read(cell); !c.MayChunk || c.Err != nil {
+		return
+	}
+	if own, ok := c.Chunked.(*chunked); ok { // the command has made it
+		own.proto = proto
+	} else {
+		c.Chunked = c.Reply.Chunked(proto)
+	}
+}
+
+// detached returns what a chunked reply needs of the call, whose own memory is used again.
+func (c *Call) detached() *Call {
+	return &Call{Command: c.Command, Words: c.Words, flags: c.flags, by: c.by}
+}
+
+// TakeReply returns the call's reply as a chunked one, which the caller has to close.
+func (c *Call) TakeReply(proto int) Chunked {
+	reply := c.Chunked
+	if c.Chunked = nil; reply == nil {
+		return inMemory{bytes.NewReader(c.Reply.Append(nil, proto))}
+	}
+	return reply
+}
+
+type inMemory struct{ *bytes.Reader }
+
+func (inMemory) Close() error { return nil }
 
 // ReadSnapshot is Read where the call's part was over its LoadLimit. It takes over the snapshot.
 // The reply is in c.Chunked, unless the key has meanwhile become something that needs no chunks.
@@ -183,13 +215,13 @@ func (c *Call) ReadSnapshot(s *replica.Snapshot, proto int) {
 	case cell.HidesSome(c.now): // the head does not know how many there are
 		cell, c.Err = s.Whole()
 	default:
-		call := Call{Command: c.Command, Words: c.Words, flags: c.flags, by: c.by}
-		reply.plan = func() (sequence, error) { return call.chunks(frozen{v.From(s), s}, &call) }
+		call := c.detached()
+		reply.plan = func() (sequence, error) { return call.chunks(frozen{v.From(s), s}, call) }
 		return
 	}
 	c.Chunked = nil
 	if c.Err = cmp.Or(c.Err, s.Close()); c.Err == nil {
-		c.Read(cell)
+		c.ReadChunked(cell, proto)
 	}
 }
 

@@ -11,9 +11,12 @@ import (
 // the command's run function does.
 
 // all returns the names and values of a hash, set or sorted set, as [version.View.All] does.
-func (f frozen) all() iter.Seq2[[]byte, []byte] {
+func (f frozen) all() iter.Seq2[[]byte, []byte] { return f.allFrom(0) }
+
+// allFrom is all, but begins at a cursor and wraps round.
+func (f frozen) allFrom(cursor uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
-		for field := range f.rows.Fields(f.Kind) {
+		for field := range f.rows.Fields(f.Kind, cursor) {
 			if value, ok := f.ValueOf(field); ok && !yield(field.Name[1:], value) {
 				return
 			}

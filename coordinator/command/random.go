@@ -28,19 +28,12 @@ func randomOne(v version.View) Reply {
 	return Bulk(name)
 }
 
-// random calls fn with n elements that are chosen at random: different ones, and no more than there
-// are. If n is negative, fn gets -n elements, each of which may be any.
-func random(v version.View, n int64, fn func(name, value []byte)) error {
+// random calls fn with n different elements that are chosen at random, or with all if there are no more.
+func random(v version.View, n int64, fn func(name, value []byte)) {
 	v = v.Given()
 	size := int64(v.Len())
 	switch {
 	case size == 0 || n == 0:
-	case n < -maxParts:
-		return errLongReply
-	case n < 0:
-		for v = v.Dense(); n < 0; n++ {
-			fn(v.At(rand.IntN(v.Len())))
-		}
 	case n < size:
 		sample(v.Dense(), int(n), fn)
 	default:
@@ -48,7 +41,6 @@ func random(v version.View, n int64, fn func(name, value []byte)) error {
 			fn(name, value)
 		}
 	}
-	return nil
 }
 
 // withValues is the option of HRANDFIELD and ZRANDMEMBER.
@@ -76,30 +68,25 @@ func parseRandomPairs(option string) func(*Call) error {
 	}
 }
 
-// randomPairs is HRANDFIELD and ZRANDMEMBER. They answer an element, or with a count an array of them.
-func randomPairs(tx *Tx, c *Call) Reply {
+// randomElements is SRANDMEMBER, HRANDFIELD and ZRANDMEMBER. They answer an element, or with a count an array of them.
+func randomElements(tx *Tx, c *Call) Reply {
 	v := tx.Collection(c.Of)
-	if len(c.Args) == 2 {
+	switch {
+	case len(c.Args) == 2:
 		return randomOne(v)
+	case c.by < 0:
+		return withRepeats(tx, c, v)
 	}
 	var list []Reply
-	err := random(v, c.by, func(name, value []byte) {
-		if list = append(list, Bulk(name)); c.flags != withValues {
-			return
-		}
-		if c.Of == version.SortedSet {
-			list = append(list, scoreIn(value, true))
-		} else {
-			list = append(list, Bulk(value))
+	random(v, c.by, func(name, value []byte) {
+		if list = append(list, Bulk(name)); c.flags == withValues {
+			list = append(list, c.valueReply(value))
 		}
 	})
-	switch {
-	case err != nil:
-		return tx.Fail(err)
-	case c.flags == withValues:
-		return tx.limited(Pairs(list...))
+	if c.flags == withValues {
+		return Pairs(list...)
 	}
-	return tx.limited(Array(list...))
+	return Array(list...)
 }
 
 // sample calls fn with n different elements in random order. It shuffles the list of all places,

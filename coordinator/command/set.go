@@ -43,13 +43,10 @@ func parseSPop(c *Call) (err error) {
 func sPop(tx *Tx, c *Call) Reply {
 	e := version.Edit{Kind: version.Set}
 	var list []Reply
-	err := random(tx.Collection(version.Set), c.by, func(name, _ []byte) {
+	random(tx.Collection(version.Set), c.by, func(name, _ []byte) {
 		list = append(list, Bulk(name))
 		e.Changes = append(e.Changes, version.FieldChange{Name: name})
 	})
-	if err != nil {
-		return tx.Fail(err)
-	}
 	if len(list) > 0 {
 		tx.Edit(e)
 	}
@@ -73,18 +70,4 @@ func parseSRandMember(c *Call) (err error) {
 	}
 	c.around(c.by)
 	return err
-}
-
-// sRandMember answers a member, or with a count an array of them.
-func sRandMember(tx *Tx, c *Call) Reply {
-	v := tx.Collection(version.Set)
-	if len(c.Args) == 2 {
-		return randomOne(v)
-	}
-	var list []Reply
-	err := random(v, c.by, func(name, _ []byte) { list = append(list, Bulk(name)) })
-	if err != nil {
-		return tx.Fail(err)
-	}
-	return tx.limited(Array(list...))
 }

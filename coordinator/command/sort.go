@@ -180,17 +180,25 @@ func (o *sorting) sort(s *Several, elements [][]byte) error {
 		if o.by != nil {
 			w.by, w.known = s.look(o.by, e)
 		}
-		if !o.alpha && w.known {
-			var rounded, ok bool
-			if w.score, rounded, ok = looseDouble(w.by); rounded || !ok {
-				return errSortScore
-			}
+		if err := o.score(&w); err != nil {
+			return err
 		}
 		all[i] = w
 	}
 	slices.SortStableFunc(all, o.compare)
 	for i := range all {
 		elements[i] = all[i].element
+	}
+	return nil
+}
+
+// score reads the number that an element is sorted by, if it is sorted by one.
+func (o *sorting) score(w *weighed) error {
+	if !o.alpha && w.known {
+		var rounded, ok bool
+		if w.score, rounded, ok = looseDouble(w.by); rounded || !ok {
+			return errSortScore
+		}
 	}
 	return nil
 }

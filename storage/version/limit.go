@@ -1,5 +1,7 @@
 package version
 
+import "github.com/cespare/xxhash/v2"
+
 // This file supports readers that bound how much of a large collection they load (Part.Limit).
 
 // FieldOverhead is about what a loaded field and its part of a reply take in memory, beside
@@ -47,3 +49,6 @@ func footprintOf(members []Member) (n int) {
 
 // ValueOf returns the value that the view shows of a field that the caller has read itself.
 func (v View) ValueOf(f *Field) (value []byte, ok bool) { return f.value(v.life) }
+
+// HashOf returns what orders the elements of a hash or set before their names do, on every node.
+func HashOf(name []byte) uint64 { return xxhash.Sum64(name) }

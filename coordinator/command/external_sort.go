@@ -1,0 +1,239 @@
+package command
+
+import (
+	"bytes"
+	"iter"
+	"math"
+	"slices"
+	"strconv"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file is SORT as an external merge sort: runs that fit into memory are sorted and spooled,
+// and then merged.
+
+const (
+	// sortRun is how many bytes of elements are sorted in memory at a time. Each counts weighedBytes more.
+	sortRun      = 16 << 20
+	weighedBytes = 96
+	// sortLookups is for how many elements the keys of BY and GET are read at a time.
+	sortLookups = 256
+)
+
+// externalSort is one SORT.
+type externalSort struct {
+	sorting
+	x      External
+	across *Across // knows the keys that BY and GET name
+
+	run     []weighed
+	size    int // of the run
+	weighed int // elements of the run that have their weights
+	runs    []iter.Seq2[weighed, error]
+
+	out     Spool
+	outSize int
+	pending [][]byte // sorted elements that are not in out yet
+}
+
+func (w *World) sortExternally(words Words, x External) (Spool, error) {
+	key := words.Args[1]
+	s := &externalSort{x: x, across: &Across{Several: &Several{txs: []Tx{{world: w}}}, call: Call{Words: words}}}
+	s.sorting, _ = sortingOf(words.Args) // checked before
+	found, err := x.Ask([]Words{readOf(words.DB, "type", key)})
+	if err != nil {
+		return nil, err
+	}
+	read := readOf(words.DB, "lrange", key, []byte("0"), []byte("-1"))
+	switch kind, _ := version.KindNamed(string(found[0].Bytes())); kind {
+	case version.List:
+	case version.SortedSet:
+		read.Args[0] = []byte("zrange")
+	case version.Set:
+		read, s.desc = readOf(words.DB, "smembers", key), s.desc && !s.stays
+	case version.String: // or nothing: it was replaced a moment ago
+		return nil, nil
+	default:
+		return nil, ErrWrongType
+	}
+	elements, err := x.Open([]Words{read})
+	if err == nil {
+		err = s.makeRuns(elements[0])
+	}
+	if err == nil {
+		err = s.mergeRuns()
+	}
+	return s.out, err
+}
+
+// makeRuns cuts the elements into sorted runs. Where they are to stay in their order, their number is their weight.
+func (s *externalSort) makeRuns(elements Chunked) error {
+	if s.stays {
+		s.alpha, s.by = false, nil
+	}
+	n := int64(0)
+	for part, err := range partsOf(elements) {
+		if err != nil {
+			return err
+		}
+		e := bytes.Clone(part.b)
+		w := weighed{element: e, by: e, known: true}
+		if n++; s.stays {
+			w.by = strconv.AppendInt(nil, n, 10)
+		}
+		s.run, s.size = append(s.run, w), s.size+weighedBytes+len(e)
+		if len(s.run)-s.weighed == sortLookups {
+			err = s.weigh()
+		}
+		if err == nil && s.size >= sortRun {
+			err = s.endRun()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return s.endRun()
+}
+
+// weigh gives the new elements of the run their weights.
+func (s *externalSort) weigh() error {
+	fresh := s.run[s.weighed:]
+	s.weighed = len(s.run)
+	if s.by != nil {
+		err := s.withLookups(func(keys *Several) {
+			for i := range fresh {
+				fresh[i].by, fresh[i].known = keys.look(s.by, fresh[i].element)
+			}
+		})
+		if err != nil {
+			return err
+		}
+	}
+	for i := range fresh {
+		if s.by != nil {
+			fresh[i].by = bytes.Clone(fresh[i].by) // or it would keep all that was read with it
+			s.size += len(fresh[i].by)
+		}
+		if err := s.score(&fresh[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withLookups calls use, and once more when the keys that it has looked for are read.
+func (s *externalSort) withLookups(use func(keys *Several)) error {
+	a := s.across
+	a.looked, a.wanted = map[lookup]Reply{}, nil
+	if use(a.Several); len(a.wanted) == 0 {
+		return nil
+	}
+	found, err := s.x.Ask(a.Wanted())
+	if err != nil {
+		return err
+	}
+	for i, at := range a.wanted {
+		a.looked[at] = found[i]
+	}
+	use(a.Several)
+	return nil
+}
+
+// needed returns how many of the sorted elements LIMIT skips, and where it ends.
+func (s *externalSort) needed() (from, end int64) {
+	if from = max(s.from, 0); s.count < 0 || s.count > math.MaxInt64-from {
+		return from, math.MaxInt64
+	}
+	return from, from + s.count
+}
+
+// endRun sorts the run, and spools each element with its weight.
+func (s *externalSort) endRun() error {
+	if err := s.weigh(); err != nil {
+		return err
+	}
+	slices.SortStableFunc(s.run, s.compare)
+	_, end := s.needed()
+	spool := s.x.Spool(false)
+	for _, w := range s.run[:min(int64(len(s.run)), end)] {
+		if err := spool.Add(Bulk(w.element)); err != nil {
+			return err
+		}
+		if err := spool.Add(value(w.by, w.known)); err != nil {
+			return err
+		}
+	}
+	spool.Flush()
+	clear(s.run)
+	s.runs, s.run, s.size, s.weighed = append(s.runs, s.readRun(spool)), s.run[:0], 0, 0
+	return nil
+}
+
+func (s *externalSort) readRun(run Chunked) iter.Seq2[weighed, error] {
+	return func(yield func(weighed, error) bool) {
+		var w weighed
+		isWeight := false
+		for part, err := range partsOf(run) {
+			if err == nil && !isWeight {
+				w.element, isWeight = append(w.element[:0], part.b...), true
+				continue
+			}
+			if w.by, w.known, w.score, isWeight = part.b, !part.IsNull(), 0, false; err == nil {
+				err = s.score(&w)
+			}
+			if !yield(w, err) {
+				return
+			}
+		}
+	}
+}
+
+func (s *externalSort) mergeRuns() error {
+	s.run, s.out = nil, s.x.Spool(false)
+	from, end := s.needed()
+	at := int64(-1)
+	err := mergeSorted(s.runs, s.compare, func(w weighed, _ int) error {
+		switch at++; {
+		case at >= end:
+			return errEnough
+		case at < from:
+			return nil
+		case s.get == nil:
+			return s.answer(Bulk(w.element))
+		}
+		if s.pending = append(s.pending, bytes.Clone(w.element)); len(s.pending) < sortLookups {
+			return nil
+		}
+		return s.answerPending()
+	})
+	if err != nil && err != errEnough {
+		return err
+	}
+	return s.answerPending()
+}
+
+// answerPending answers what GET names for some elements.
+func (s *externalSort) answerPending() error {
+	var list []Reply
+	err := s.withLookups(func(keys *Several) {
+		list = list[:0]
+		for _, e := range s.pending {
+			for _, pattern := range s.get {
+				list = append(list, value(keys.look(pattern, e)))
+			}
+		}
+	})
+	for i := 0; i < len(list) && err == nil; i++ {
+		err = s.answer(list[i])
+	}
+	s.pending = s.pending[:0]
+	return err
+}
+
+func (s *externalSort) answer(part Reply) error {
+	if s.outSize += partBytes + len(part.b); s.outSize > MaxBulk {
+		return errLongReply
+	}
+	return s.out.Add(part)
+}

@@ -1,0 +1,50 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+)
+
+// This file has the reads of commands that run in bounded memory ([command.External]). No calls may
+// be planned for any of them.
+
+// SeveralIfSmall is Several for a command that only reads. It fails with [command.ErrLargeCopy]
+// where it would copy a large collection.
+func (p *Pipeline) SeveralIfSmall(ctx context.Context, cmd *command.Command, words command.Words) (command.Reply, error) {
+	p.smallCopies = true
+	defer func() { p.smallCopies = false }()
+	return p.Several(ctx, cmd, words)
+}
+
+// Look is Ask where the reply for a key of another kind is null.
+func (p *Pipeline) Look(ctx context.Context, reads []command.Words) ([]command.Reply, error) {
+	return p.ask(ctx, true, reads)
+}
+
+// Open runs reads whose replies are aggregates, and returns all of these as chunked ones. The caller
+// has to close them, also where Open fails.
+func (p *Pipeline) Open(ctx context.Context, reads []command.Words) (replies []command.Chunked, err error) {
+	defer p.Reset()
+	for some := range slices.Chunk(reads, MaxCalls) {
+		p.Reset()
+		for _, words := range some {
+			if _, err := p.Add(p.World.Commands.Find(words.Args), words, p.World.Now().UnixMilli()); err != nil {
+				return replies, err
+			}
+		}
+		p.RunBounded(ctx)
+		for i := range p.Calls {
+			c := &p.Calls[i]
+			for c.Err == ErrDeferred {
+				p.Resume(ctx)
+			}
+			if err := c.Failed(); err != nil {
+				return replies, err
+			}
+			replies = append(replies, c.TakeReply(p.Proto))
+		}
+	}
+	return replies, nil
+}

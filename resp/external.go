@@ -1,0 +1,52 @@
+package resp
+
+import (
+	"io"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+)
+
+// external is the [command.External] of one command.
+type external struct {
+	b    *batch
+	open []io.Closer
+}
+
+// runExternally carries out a command whose keys are too large to be copied into memory. ok is
+// false if it has to run as usual all the same.
+func (b *batch) runExternally(c *command.Command, words command.Words) (result any, ok bool) {
+	x := &external{b: b}
+	defer func() {
+		for _, opened := range x.open {
+			if any(opened) != result {
+				opened.Close()
+			}
+		}
+	}()
+	reply, err := b.work.World.RunExternally(c, words, x)
+	if err != nil {
+		return err, true
+	}
+	return reply, reply != nil
+}
+
+func (x *external) Ask(reads []command.Words) ([]command.Reply, error) {
+	return x.b.work.Look(x.b.ctx, reads)
+}
+
+func (x *external) Open(reads []command.Words) ([]command.Chunked, error) {
+	replies, err := x.b.work.Open(x.b.ctx, reads)
+	for _, r := range replies {
+		x.open = append(x.open, r)
+	}
+	return replies, err
+}
+
+func (x *external) Spool(isSet bool) command.Spool {
+	p := x.b.newSpool((*reply).array)
+	if isSet {
+		p.begin = (*reply).set
+	}
+	x.open = append(x.open, p)
+	return p
+}
