@@ -156,6 +156,7 @@ bench: deps peers build ## Compare with Redis and etcd, and all else in docs/BEN
 	go run ./cmd/internal/bench -binary bin/dynaring -calls 100000
 	go run ./cmd/internal/bench -binary bin/dynaring -rename 1000000
 	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -transactions
+	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -replies 1000000
 	go run ./cmd/internal/bench -binary bin/dynaring -idle 400
 	go run ./cmd/internal/bench -binary bin/dynaring -space 200
 	go run ./cmd/internal/bench -binary bin/dynaring -figures $(FIGURES) -charts docs/images

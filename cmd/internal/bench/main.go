@@ -36,6 +36,7 @@ type options struct {
 	calls        int
 	rename       int
 	transactions bool
+	replies      int
 	figures      time.Duration
 	charts       string
 	join         int
@@ -63,6 +64,7 @@ func main() {
 	flag.BoolVar(&o.scripts, "scripts", false, "measure instead scripts, compared with the same commands alone, and workers that take jobs from a queue by a script")
 	flag.IntVar(&o.calls, "calls", 0, "measure instead scripts and MULTIs of up to so many calls, and the bulk operations of BullMQ and Bull")
 	flag.IntVar(&o.rename, "rename", 0, "measure instead RENAME and its like of collections with so many elements, and what other clients feel")
+	flag.IntVar(&o.replies, "replies", 0, "measure instead replies of so many elements, compared with a tenth of that: time and memory")
 	flag.BoolVar(&o.transactions, "transactions", false, "measure instead how long transactions take, compared with INCR, among three nodes and among five")
 	flag.DurationVar(&o.figures, "figures", 0, "draw instead how long requests take over such a time, with durability always and one")
 	flag.StringVar(&o.charts, "charts", ".", "with -figures: the folder that gets the charts")
@@ -109,6 +111,8 @@ func run(ctx context.Context, o options) error {
 		return compareLongScripts(ctx, o)
 	case o.rename > 0:
 		return compareRenames(ctx, o)
+	case o.replies > 0:
+		return compareReplies(ctx, o)
 	case o.transactions:
 		return compareTransactions(ctx, o)
 	case o.figures > 0:
