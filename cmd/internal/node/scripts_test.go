@@ -84,6 +84,8 @@ func (g *grammar) inScript(steps []fidelity.Step) fidelity.Step {
 		words = []string{"fcall_ro", "reads"}
 	case 2, 3, 4:
 		words = []string{"fcall", "all"}
+	case 5, 6, 7: // after so many calls a node predicts the replies
+		words[1] = "for i = 1, 70 do redis.call('exists', 'k0') end " + words[1]
 	}
 	keys := []string{"k0", "{x}1", "k1"}[:g.IntN(4)]
 	words = append(append(words, strconv.Itoa(len(keys))), keys...)
