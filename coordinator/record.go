@@ -83,7 +83,15 @@ func (c *Coordinator) keep(r *wire.Record, others []string, need int, until time
 // keepAgain is keep for a record that was left behind: too few nodes may have it.
 func (c *Coordinator) keepAgain(r *wire.Record) *keeping {
 	need := quorum(0, c.opts.W, len(c.views.View().Ring.Members()))
-	return c.keep(r, c.keepers(nil, need), need, time.Now().Add(c.opts.Timeout))
+	return c.keep(r, c.keepers(nil, need), need, time.Now().Add(c.opts.Timeout+bulkTime(r.Cells)))
+}
+
+// bulkTime returns how much longer cells may take to reach another node's disk, if some are very large collections.
+func bulkTime(cells []wire.KeyedCell) time.Duration {
+	if !replica.AnyStaged(cells) {
+		return 0
+	}
+	return wire.StoreTime(cells)
 }
 
 // asks reports whether another node has to be asked, so that n may keep the record.

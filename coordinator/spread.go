@@ -68,7 +68,7 @@ func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *k
 	s.lead(t)
 	s.copy(t, cells)
 	s.answers = make(chan heard, len(s.messages))
-	if slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return replica.IsStaged(kc.Cell) }) {
+	if replica.AnyStaged(cells) {
 		// A leader unlocks its slots when it has stored its part. The writes that waited must not reach the other owners
 		// while those still stage the collection that is written to.
 		s.send(false)

@@ -19,7 +19,7 @@ const ClockMargin = 10 * time.Second
 func (b *ApplyBatch) slot(n int) uint16 { return b.Cells[n].Key.Slot }
 
 func (b *ApplyBatch) run(g *group, n int) error {
-	if !b.admitted && b.isStale(max(g.now, g.r.clock.Last().Millis())) {
+	if !b.Read.IsZero() && time.Since(b.Read) > wire.OpLifetime || g.stale(b.sent) {
 		return ErrStale
 	}
 	g.staged = b.staged
@@ -32,11 +32,6 @@ func (b *ApplyBatch) run(g *group, n int) error {
 		}
 	}
 	return err
-}
-
-// isStale reports whether the cells are too old to be merged at a Unix time in ms.
-func (b *ApplyBatch) isStale(now int64) bool {
-	return !b.Read.IsZero() && time.Since(b.Read) > wire.OpLifetime || b.sent != 0 && tooOld(b.sent, now)
 }
 
 // stale is Stale for a batch that has waited in queues until now; a later question about its

@@ -47,7 +47,7 @@
 //	damage.go        which rows are damaged; scrub.go looks for them, mend.go replaces them
 //	room.go          what is still taken while the disk is full
 //	watch.go         says which slots have changed, for clients that wait; and which keys, for those that cache them
-//	serve.go         answers other nodes; pool.go and paced.go do what takes longer
+//	serve.go         answers other nodes; serve_bulk.go, pool.go and paced.go do what takes longer
 //
 // The packages below this one are rooms of their own: cache, filter, follow, hint, overlay, rank, recent, secondary and tree; wire is
 // what replicas say to each other, and peer how it travels.

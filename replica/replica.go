@@ -269,7 +269,7 @@ func (r *Replica) Apply(b *ApplyBatch) {
 		b.end(err)
 		return
 	}
-	if b.owner == nil && anyStaged(b.Cells) {
+	if b.owner == nil && AnyStaged(b.Cells) {
 		r.inWorker(func() { r.applyStaged(b, w) })
 		return
 	}

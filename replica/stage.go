@@ -36,13 +36,13 @@ type staged struct {
 	adopted bool // the head is stored; the lane sets it before it answers
 }
 
-// IsStaged reports whether replicas stage a cell. To store such a cell takes seconds, but holds up no other key.
-func IsStaged(c *version.Cell) bool {
+func isStaged(c *version.Cell) bool {
 	return c.NumFields() >= stagedFields && !c.Writes && c.CanCut()
 }
 
-func anyStaged(cells []wire.KeyedCell) bool {
-	return slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return IsStaged(kc.Cell) })
+// AnyStaged reports whether replicas stage one of the cells. To store those takes seconds, but holds up no other key.
+func AnyStaged(cells []wire.KeyedCell) bool {
+	return slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return isStaged(kc.Cell) })
 }
 
 // inWorker runs a job that blocks for long on a worker, or here if none has room.
@@ -57,7 +57,7 @@ func (r *Replica) inWorker(job func()) {
 func (r *Replica) withStaged(cells []wire.KeyedCell, store func([]*staged)) {
 	var all []*staged
 	for _, kc := range cells {
-		if !IsStaged(kc.Cell) {
+		if !isStaged(kc.Cell) {
 			continue
 		}
 		row := storage.AppendRow(nil, kc.Key.Slot, kc.Key.DB, kc.Key.Key)
@@ -170,27 +170,13 @@ func (g *group) putAdopted(b *storage.Batch) {
 
 // applyStaged is Apply for a batch with cells to be staged. It blocks until the batch is done.
 func (r *Replica) applyStaged(b *ApplyBatch, w work) {
-	// Staging may outlast the time for which cells are accepted. So their age counts now, and meanwhile nothing is
-	// collected in their slots, as under a transaction's record (law 7).
-	slots := slotsOf(b.Cells)
-	for _, slot := range slots {
-		r.records.slots[slot].Add(1)
-	}
-	done, answer := make(chan error, 1), b.Done
-	if b.isStale(r.clock.Now().Millis()) {
-		done <- ErrStale
-	} else {
-		r.withStaged(b.Cells, func(all []*staged) {
-			stored := make(chan error, 1)
-			b.staged, b.admitted, b.Done = all, true, func(err error) { stored <- err }
-			r.submit(w, &b.places)
-			done <- <-stored
-		})
-	}
-	for _, slot := range slots {
-		r.hints.Touch(slot, r.Uptime())
-		r.records.slots[slot].Add(-1)
-	}
-	b.staged, b.admitted, b.Done = nil, false, answer
-	b.end(<-done)
+	var err error
+	stored, answer := make(chan error, 1), b.Done
+	r.withStaged(b.Cells, func(all []*staged) {
+		b.staged, b.Done = all, func(err error) { stored <- err }
+		r.submit(w, &b.places)
+		err = <-stored
+	})
+	b.staged, b.Done = nil, answer
+	b.end(err)
 }

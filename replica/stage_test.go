@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"strings"
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -86,5 +87,25 @@ func TestStagedRowsAreNotLeftBehind(t *testing.T) {
 		if rows, markers := g.leftovers(k); rows+markers > 0 {
 			t.Errorf("%s: %d rows and %d markers are left", name, rows, markers)
 		}
+	}
+}
+
+// A large message is refused if it is old on arrival, and else stored. Either way its slot is free afterwards.
+func TestLargeMessage(t *testing.T) {
+	t.Parallel()
+	g := startRig(t, storage.Options{}, Options{})
+	defer g.close()
+	k := keyOf(1)
+	cells := []wire.KeyedCell{{Key: k, Cell: newCell(t, strings.Repeat("x", longDecode))}}
+	old := newAnswers()
+	if g.Serve(wire.KindApply, wire.AppendApply(nil, cells), 1, old); (<-old.ch).code != wire.CodeStale || g.get(k) != nil {
+		t.Error("an old message is accepted")
+	}
+	if a := g.ask(wire.KindApply, wire.AppendApply(nil, cells)); a.code != 0 || g.get(k) == nil || g.records.has(k.Slot) {
+		t.Errorf("the answer has code %d, and the slot is held: %v", a.code, g.records.has(k.Slot))
+	}
+	body := wire.AppendRecord(nil, &wire.Record{Cells: cells})
+	if slots := wire.SlotsOfCells(wire.KindRecord, body); len(slots) != 1 || slots[0] != k.Slot || g.ask(wire.KindRecord, body).code != 0 {
+		t.Errorf("the record is refused, or its slots are %v", slots)
 	}
 }

@@ -81,7 +81,7 @@ func (t *Turn) Store(applied func(), durable func(error)) {
 	b.left.Store(int32(w.ops))
 	var bulk []wire.KeyedCell
 	for i := range b.tried {
-		if u := &b.tried[i]; IsStaged(u.Delta) {
+		if u := &b.tried[i]; isStaged(u.Delta) {
 			bulk = append(bulk, wire.KeyedCell{Key: u.Key, Cell: u.Delta})
 		}
 	}

@@ -91,6 +91,29 @@ func DecodeApply(body []byte) ([]KeyedCell, error) {
 	return cells, r.end("cells to apply")
 }
 
+// SlotsOfCells returns the slots of the cells in a KindApply or KindRecord request, with repetitions, and decodes no cell.
+// It returns nil for any other request, or a malformed one.
+func SlotsOfCells(kind uint8, body []byte) []uint16 {
+	r := reader{Reader: codec.Read(body)}
+	switch kind {
+	case KindApply:
+	case KindRecord:
+		r.Take(len(RecordID{}))
+	default:
+		return nil
+	}
+	r.Byte() // flags
+	slots := make([]uint16, r.Count(minAppliedBytes))
+	for i := range slots {
+		slots[i] = r.key().Slot
+		r.Bytes()
+	}
+	if r.Bad {
+		return nil
+	}
+	return slots
+}
+
 // maxSharedFrame: the cells of a message up to this size share one copy of it.
 // Those of a larger one get a copy each, so that no cell that stays in the
 // cache keeps much more than itself in memory.
