@@ -22,7 +22,7 @@ const (
 	// waitTick is how often a node looks whether keys have expired or other nodes are lost, while somebody waits.
 	waitTick = 100 * time.Millisecond
 	// letterWindow is how long the news of an idle client waits for that of others, to share a message.
-	letterWindow = time.Millisecond
+	letterWindow = 2 * time.Millisecond
 	// ticksPerBeat: so often it tells the others that its clients still wait.
 	ticksPerBeat = 10
 	// beatsPerExpiry: so often it forgets the clients of nodes that have told it nothing for long.

@@ -21,7 +21,7 @@ const (
 	// replica, and the client has to wait long enough for the call of the key's leader.
 	minProbedWait = 100 * time.Millisecond
 	// probeWindow is how long the probe of an idle client waits for those of others.
-	probeWindow = 5 * time.Millisecond
+	probeWindow = 10 * time.Millisecond
 )
 
 // Probes is what the probes of a node's clients share. The zero value is ready for use.
