@@ -37,6 +37,7 @@
 //	record.go   keeps what was decided until all owners have it; spread.go brings it to them
 //	waiter.go   a client that waits for a key: what it tries, and when; wait.go calls those of
 //	            all nodes (package line), wait_tell.go is what nodes tell each other of them;
+//	            wait_probe.go finds out cheaply that a client has to wait;
 //	            pop.go takes elements so that none is lost with its key's leader
 //	scan.go     pages of the keyspace from any node; count.go counts its keys, sweep.go
 //	            finds every cell that has a live copy
