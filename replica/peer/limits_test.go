@@ -273,3 +273,14 @@ func TestProtocolErrorInReply(t *testing.T) {
 		}
 	})
 }
+
+// A node of the previous release closes the connection on a frame beyond its own limit, so none is sent to it.
+func TestFrameLimitFollowsTheVersion(t *testing.T) {
+	t.Parallel()
+	opt := Options{}.withDefaults()
+	for v, want := range map[Version]int{versionLargeFrames - 1: 128 << 20, versionLargeFrames: 1 << 30} {
+		if got := (&link{opt: &opt, version: v}).maxFrame(); got != want {
+			t.Errorf("version %d: frames of %d bytes, want %d", v, got, want)
+		}
+	}
+}
