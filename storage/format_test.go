@@ -55,11 +55,11 @@ func TestRaiseFormat(t *testing.T) {
 	want(t, after, "k", "v")
 }
 
-// storedConstants are the constants that end up on disk, by package.
+// storedConstants match "name value" of the constants that end up on disk, by package.
 var storedConstants = map[string]*regexp.Regexp{
-	"storage":                    regexp.MustCompile(`^(kind[A-Z].*|formatMajor|maxPlace)$`),
+	"storage":                    regexp.MustCompile(`^(kind[A-Z]\w* ['\d]|formatMajor |maxPlace )`),
 	"storage/version":            regexp.MustCompile(`^format[A-Z]`),
-	"coordinator/command/stream": regexp.MustCompile(`^[a-z]\w*Name$`),
+	"coordinator/command/stream": regexp.MustCompile(`^[a-z]\w*Name `),
 }
 
 // constantsOf returns "package name value" for each stored constant of a package. All kinds of keys count too.
@@ -91,7 +91,7 @@ func constantsIn(block *ast.GenDecl, pkg string) (found []string) {
 		if kinds = kinds && name != "knownKinds"; !kinds && len(c.Values) > 0 {
 			value = strings.ReplaceAll(types.ExprString(c.Values[0]), " ", "")
 		}
-		if kinds || storedConstants[pkg].MatchString(name) {
+		if kinds || storedConstants[pkg].MatchString(name+" "+value) {
 			found = append(found, fmt.Sprint(pkg, " ", name, " ", value))
 		}
 	}
