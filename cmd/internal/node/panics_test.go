@@ -7,9 +7,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/coordinator/line"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -44,11 +46,17 @@ func panicsOf(nodes []*Node) (total uint64) {
 	return total
 }
 
-// plantBugs makes commands panic on keys that end in "bug": DGET while it runs, and other reads
-// afterwards, when they have found no key.
+// plantBugs makes commands panic on keys that end in "bug": DGET and blocking pops while they run, and
+// other reads afterwards, when they have found no key.
 func plantBugs(n *Node) {
 	world := n.resp.World()
-	seen := world.Seen
+	seen, take := world.Seen, world.Take
+	world.Take = func(k line.Key, ticket line.Ticket, want line.Want, n int) (skip, most int) {
+		if strings.HasSuffix(k.Name, "bug") {
+			panic("planted")
+		}
+		return take(k, ticket, want, n)
+	}
 	world.Missed = func(k wire.Key) {
 		if bytes.HasSuffix(k.Key, []byte("late bug")) {
 			panic("planted")
@@ -75,24 +83,25 @@ func TestPanicsAreContained(t *testing.T) {
 	for _, key := range []string{"{a}bug", "{b}bug"} {
 		say(t, dials[0], "SET "+key+" x")
 	}
+	say(t, dials[0], `RPUSH "{b}list bug" x`)
 	for name, c := range map[string]struct {
 		multi    bool
 		commands [][]any
 	}{
-		"a read":                    {commands: [][]any{{"DGET", "{a}bug"}}},
-		"after a read":              {commands: [][]any{{"GET", "{a}late bug"}}},
-		"a read beside others":      {commands: [][]any{{"INCR", "{a}n"}, {"INCR", "{b}n"}, {"INCR", "{c}n"}, {"DGET", "{a}bug"}}},
-		"one slot":                  {multi: true, commands: [][]any{{"SET", "{a}1", "half"}, {"DGET", "{a}bug"}, {"SET", "{a}2", "half"}}},
-		"several slots":             {multi: true, commands: [][]any{{"SET", "{a}1", "half"}, {"SET", "{b}1", "half"}, {"DGET", "{a}bug"}}},
-		"a script":                  {commands: [][]any{{"EVAL", script + `return redis.call('DGET', '{a}bug')`, 0}}},
-		"a script that catches":     {commands: [][]any{{"EVAL", script + `pcall(redis.pcall, 'DGET', '{b}bug') return 1`, 0}}},
-		"after a script's read":     {commands: [][]any{{"EVAL", script + `redis.pcall('GET', '{b}late bug') return 1`, 0}}},
-		"a script in a MULTI":       {multi: true, commands: [][]any{{"SET", "{a}2", "half"}, {"EVAL", script + `redis.pcall('DGET', '{a}bug')`, 0}}},
-		"the client begins to wait": {commands: [][]any{{"BLPOP", "{a}none", "{b}late bug", 0}}},
+		"a read":                {commands: [][]any{{"DGET", "{a}bug"}}},
+		"after a read":          {commands: [][]any{{"GET", "{a}late bug"}}},
+		"a read beside others":  {commands: [][]any{{"INCR", "{a}n"}, {"INCR", "{b}n"}, {"INCR", "{c}n"}, {"DGET", "{a}bug"}}},
+		"one slot":              {multi: true, commands: [][]any{{"SET", "{a}1", "half"}, {"DGET", "{a}bug"}, {"SET", "{a}2", "half"}}},
+		"several slots":         {multi: true, commands: [][]any{{"SET", "{a}1", "half"}, {"SET", "{b}1", "half"}, {"DGET", "{a}bug"}}},
+		"a script":              {commands: [][]any{{"EVAL", script + `return redis.call('DGET', '{a}bug')`, 0}}},
+		"a script that catches": {commands: [][]any{{"EVAL", script + `pcall(redis.pcall, 'DGET', '{b}bug') return 1`, 0}}},
+		"after a script's read": {commands: [][]any{{"EVAL", script + `redis.pcall('GET', '{b}late bug') return 1`, 0}}},
+		"a script in a MULTI":   {multi: true, commands: [][]any{{"SET", "{a}2", "half"}, {"EVAL", script + `redis.pcall('DGET', '{a}bug')`, 0}}},
+		"a blocking pop":        {commands: [][]any{{"BLPOP", "{a}none", "{b}list bug", 5}}},
 	} {
 		for _, n := range nodes {
 			ctx, where := t.Context(), fmt.Sprintf("%s at %s", name, n.cfg.Name)
-			client := redis.NewClient(&redis.Options{Addr: n.listeners.plain[0].Addr().String(), MaxRetries: -1, ReadTimeout: sessionPatience})
+			client := redis.NewClient(&redis.Options{Addr: n.listeners.plain[0].Addr().String(), MaxRetries: -1, ReadTimeout: time.Minute})
 			defer client.Close()
 			before, pipe := panicsOf(nodes), client.Pipeline()
 			if c.multi {
@@ -119,6 +128,9 @@ func TestPanicsAreContained(t *testing.T) {
 		if waiting := n.resp.Stats().Waiting; waiting != 0 {
 			t.Errorf("%d clients of %s still wait", waiting, n.cfg.Name)
 		}
+	}
+	if reply := say(t, dials[0], `LLEN "{b}list bug"`); reply != ":1" {
+		t.Errorf("the list has a length of %s after pops that have failed", reply)
 	}
 	lines, stacks := strings.Count(log.String(), "level=ERROR"), strings.Count(log.String(), "panic=planted stack=")
 	if lines == 0 || lines != stacks || uint64(lines) >= panicsOf(nodes) {

@@ -166,6 +166,9 @@ func (g *sessionGenerator) seed(seed uint64) (next func() []string) {
 // changesState are the commands that only the phrases send: a phrase has to end in a known state.
 const changesState = "multi exec discard reset quit hello auth " + subscribing + " flushdb flushall"
 
+// functionListings differ in form only: Redis lists functions in any order, and compresses its dump.
+const functionListings = "function|list function|dump"
+
 // comparable returns a session whose replies are the same on every correct server.
 func (g *sessionGenerator) comparable(seed uint64) *fidelity.Script {
 	next := g.seed(seed)
@@ -173,8 +176,8 @@ func (g *sessionGenerator) comparable(seed uint64) *fidelity.Script {
 		for {
 			words := next()
 			step := stepOf(words...)
-			compresses := len(words) > 1 && strings.EqualFold(words[1], "dump") // Redis does, for FUNCTION DUMP
-			if groupsOf(words) == 0 && !isOneOf(changesState+" "+nearly, step) && !compresses {
+			c := g.server.Find(step.Args)
+			if groupsOf(words) == 0 && (c == nil || !among(changesState+" "+nearly+" "+functionListings, c.Name)) && !isOneOf(changesState, step) {
 				return step
 			}
 		}
