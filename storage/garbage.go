@@ -11,9 +11,9 @@ import (
 // Garbage is counted by region: a range of rows. Regions are numbered in the order of their rows: first those of
 // cells, then those of fields, then one for all other rows.
 const (
-	regionSlots = 16
-	kindRegions = Slots / regionSlots
-	regions     = 2*kindRegions + 1
+	regionSlots    = 16
+	regionsPerKind = Slots / regionSlots
+	regions        = 2*regionsPerKind + 1
 )
 
 // regionOf returns the region of a row.
@@ -23,7 +23,7 @@ func regionOf(row []byte) int {
 	case !ok:
 		return regions - 1
 	case row[0] == kindField:
-		return kindRegions + int(slot%Slots)/regionSlots
+		return regionsPerKind + int(slot%Slots)/regionSlots
 	}
 	return int(slot%Slots) / regionSlots
 }
@@ -36,10 +36,10 @@ func regionStart(region int) []byte {
 		return []byte{0xff}
 	case region == regions-1:
 		return []byte{kindField + 1}
-	case region >= kindRegions:
+	case region >= regionsPerKind:
 		kind = kindField
 	}
-	return binary.BigEndian.AppendUint16([]byte{kind}, uint16(region%kindRegions*regionSlots))
+	return binary.BigEndian.AppendUint16([]byte{kind}, uint16(region%regionsPerKind*regionSlots))
 }
 
 // garbageCounts are estimates for each region, in bytes before compression, since it was last compacted.
