@@ -106,7 +106,7 @@ func (s *server) storeLists() {
 func (s *server) want(want any, args ...any) {
 	s.t.Helper()
 	if got := s.do(args...); fmt.Sprint(got) != fmt.Sprint(want) {
-		s.t.Errorf("%.100q: %.100q, want %.100q", fmt.Sprint(args), fmt.Sprint(got), fmt.Sprint(want))
+		s.t.Errorf("%.100q: %.100q, want %.100q", fmt.Sprintf("%v", args), fmt.Sprint(got), fmt.Sprint(want))
 	}
 }
 
