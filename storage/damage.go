@@ -16,7 +16,7 @@ var ErrDamaged = errors.New("its files are damaged")
 // What to do about a store that cannot go on.
 const (
 	adviceDamaged = "move the directory away and start the node with an empty one, under its name and with --join: the other nodes give it back what they hold"
-	adviceGone    = "stop the node; if the directory was only moved or unmounted, put it back and start the node again, " +
+	adviceGone    = "stop the node with SIGTERM; if the directory was only moved or unmounted, put it back and start the node again, " +
 		"else start it with an empty one, under its name and with --join: the other nodes give it back what they hold"
 	adviceFull   = "its data are still there: start the node again to read them, and free some space or enlarge the disk for writes"
 	adviceFiles  = "its data are still there: allow the node more open files (ulimit -n, LimitNOFILE), and start it again"

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/storage"
 )
 
 const (
@@ -150,6 +151,11 @@ func (f *fleet) handleExit(c *child, now time.Time) {
 			return
 		}
 		f.say("%s was asked to stop, and has. This starts it again, on its own: SHUTDOWN stops it then, not Ctrl-C here.\n  %s", c.name, c.byHand)
+		return
+	}
+	if state.Exited() && strings.Contains(lastLines(c.log, 1), storage.ErrGone.Error()) { // a start would make an empty one
+		c.over.Store(true)
+		f.say("%s has stopped, as its data directory is gone. Put it back if you can. This starts %[1]s again, if need be with an empty one:\n  %s", c.name, c.byHand)
 		return
 	}
 	if now.Sub(c.began) >= steadyAfter {

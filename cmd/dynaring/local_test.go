@@ -47,6 +47,7 @@ func TestFleetStartsAgainWhoDies(t *testing.T) {
 		"n1": "trap 'echo bye; exit 0' TERM; echo up; while :; do sleep 0.05; done",
 		"n2": "echo a line; echo no such thing; exit 3",
 		"n3": "exit 0",
+		"n6": "echo the data directory is gone; exit 1",
 		"n5": "echo n5 has left the cluster, at noon; exit 0",
 		"n4": "if [ -e second ]; then echo up; exec sleep 1000; fi; touch second; kill -9 $$",
 	} {
@@ -64,7 +65,7 @@ func TestFleetStartsAgainWhoDies(t *testing.T) {
 	go func() {
 		defer cancel()
 		for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
-			if !f.given("n2") && !f.given("n3") && !f.given("n5") && log("n1") == "up\n" && log("n4") == "up\n" {
+			if !f.given("n2") && !f.given("n3") && !f.given("n5") && !f.given("n6") && log("n1") == "up\n" && log("n4") == "up\n" {
 				return
 			}
 		}
@@ -78,6 +79,7 @@ func TestFleetStartsAgainWhoDies(t *testing.T) {
 		"a line\nno such thing\n", "start n2\n",
 		"n3 was asked to stop, and has. This starts it again, on its own: SHUTDOWN stops it then, not Ctrl-C here.\n  start n3\n",
 		"n4 has died (signal: killed) and is started again\n",
+		"n6 has stopped, as its data directory is gone.",
 	} {
 		if !strings.Contains(told.String(), want) {
 			t.Errorf("it does not say %q:\n%s", want, told.String())
