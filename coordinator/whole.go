@@ -3,6 +3,7 @@ package coordinator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -144,7 +145,9 @@ func (p *Pipeline) runWhole(ctx context.Context) bool {
 		}
 		return nil
 	})
-	if p.Undone = err; err == ErrNotWhole {
+	// A copy within one slot is a transaction only to spare other clients. If its leader cannot run it, another owner may.
+	var refused *NoQuorumError
+	if p.Undone = err; err == ErrNotWhole || errors.As(err, &refused) && p.inOneSlot() {
 		p.Undone = nil
 		for i := range p.Calls {
 			p.Calls[i].Err = nil
