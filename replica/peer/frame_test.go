@@ -57,6 +57,7 @@ func (c *chunked) Read(b []byte) (int, error) {
 func readAll(conn net.Conn, maxFrame int) (got []frame, err error) {
 	opt := Options{MaxFrame: maxFrame}.withDefaults()
 	l := newLink(conn, Identity{}, Foreground, &opt, func() int64 { return 1 })
+	l.version = Newest
 	l.receive = func(f frame, _ int64) error {
 		f.body = bytes.Clone(f.body)
 		got = append(got, f)

@@ -41,7 +41,8 @@ func (c Class) String() string {
 }
 
 // MaxFrame bounds a message, in bytes. It has room for the largest value, with what is sent beside it.
-const MaxFrame = 1 << 30
+// It stays below the number that "GET " spells, so that stray HTTP is refused at once.
+const MaxFrame = 516 << 20
 
 // Connections of a version before versionLargeFrames carry no more than oldMaxFrame.
 const (
@@ -148,7 +149,7 @@ func (o *Options) validate() error {
 	switch {
 	case o.Self.Name == "" || len(o.Self.Name) > maxName:
 		return fmt.Errorf("node name %q must have 1 to %d bytes", o.Self.Name, maxName)
-	case o.MaxFrame < 1<<10 || o.MaxFrame > MaxFrame:
+	case o.MaxFrame < 1<<10 || o.MaxFrame > 1<<30:
 		return errors.New("peer: MaxFrame must be 1 KiB to 1 GiB")
 	case o.MaxQueued < 1<<10:
 		return errors.New("peer: MaxQueued must be at least 1 KiB")
