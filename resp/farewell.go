@@ -24,6 +24,8 @@ const (
 	// After a protocol error, input is discarded until the client pauses for discardPause, and for maxDiscard at most.
 	discardPause = time.Second
 	maxDiscard   = 30 * time.Second
+	// So many bytes are discarded of a client that has authenticated, and of one that has not.
+	discardBytes, discardBytesUnauth = 2 * maxCommand, 1 << 20
 	// lastCall is how long the server still accepts clients that have connected already.
 	lastCall = 5 * time.Millisecond
 )
@@ -73,22 +75,28 @@ func (c *conn) last(b *batch) bool {
 // sending: because the server stops, or after a protocol error.
 func (c *conn) linger() {
 	stopping := func() bool { _, draining := c.draining(); return draining }
+	most := discardBytesUnauth
+	if c.session.authed {
+		most = discardBytes
+	}
 	if c.broken != nil || stopping() {
-		discardInput(c.Conn, stopping)
+		discardInput(c.Conn, most, stopping)
 	}
 }
 
 // discardInput is a lingering close: it closes a socket for writing, then reads and drops what the client still
 // sends. Closing a socket with unread input resets the connection, so that the client's send fails and it never
-// reads the reply. discardInput returns when the client closes or pauses, after maxDiscard, or soon once stopping reports true.
-func discardInput(socket net.Conn, stopping func() bool) {
+// reads the reply. discardInput returns when the client closes or pauses, after most bytes or maxDiscard,
+// or soon once stopping reports true.
+func discardInput(socket net.Conn, most int, stopping func() bool) {
 	if half, ok := socket.(interface{ CloseWrite() error }); !ok || half.CloseWrite() != nil {
 		return
 	}
 	buf := make([]byte, readBufferMin)
 	for end := time.Now().Add(maxDiscard); !stopping(); {
 		socket.SetReadDeadline(time.Now().Add(discardPause))
-		if _, err := socket.Read(buf); err != nil || time.Now().After(end) {
+		n, err := socket.Read(buf)
+		if most -= n; err != nil || most < 0 || time.Now().After(end) {
 			return
 		}
 	}

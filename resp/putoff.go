@@ -65,7 +65,7 @@ func putOff(ctx context.Context, c net.Conn, text string) {
 				return
 			}
 			if broken != nil {
-				discardInput(c, func() bool { return ctx.Err() != nil })
+				discardInput(c, discardBytesUnauth, func() bool { return ctx.Err() != nil })
 				return
 			}
 		}
