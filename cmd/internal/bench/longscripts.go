@@ -78,7 +78,7 @@ func (c *cluster) growthOfScripts(ctx context.Context) ([][]string, error) {
 		return nil
 	}
 	for _, loop := range scriptLoops {
-		err := measure("a script of "+loop.name, c.calls, func(key string, n int) (time.Duration, error) { return loop.run(ctx, client, key, n) })
+		err := measure("a script of "+loop.name, c.calls/strings.Count(loop.body, "call("), func(key string, n int) (time.Duration, error) { return loop.run(ctx, client, key, n) })
 		if err != nil {
 			return nil, err
 		}
