@@ -245,7 +245,11 @@ func (s *leases) note(node string, asked time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.timer == nil {
-		s.timer = time.AfterFunc(turnLease/4, s.keep)
+		first := turnLease / 4
+		if !s.paused.IsZero() { // a copy: the writes that wait must get errCopying well before their time is over
+			first = 3 * turnLook / 2
+		}
+		s.timer = time.AfterFunc(first, s.keep)
 	}
 	s.until[node] = later(s.until[node], asked.Add(turnLease))
 }
