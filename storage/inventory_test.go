@@ -24,7 +24,7 @@ func removeMatching(pattern string) func(dir string) error {
 			return errors.Join(err, fmt.Errorf("no file matches %s", pattern))
 		}
 		for _, file := range files {
-			err = errors.Join(err, os.Remove(file))
+			err = errors.Join(err, os.RemoveAll(file)) // Pebble may have removed an obsolete one meanwhile
 		}
 		return err
 	}
