@@ -154,7 +154,15 @@ func TestLargeRepliesTakeLittleMemory(t *testing.T) {
 		if got, err := io.Copy(io.Discard, in); err != nil || got < elements*size {
 			t.Errorf("%s: %d bytes, %v", line, got, err)
 		}
-		if rows := n.store.Metrics().RowsRead - read; rows > 2*elements {
+		rows := n.store.Metrics().RowsRead - read
+		for tries := 0; rows > 2*elements && tries < 2; tries++ { // the counter includes background work, which passes over a key once
+			read = n.store.Metrics().RowsRead
+			if err := c.Do(t.Context(), argsOf(line)...).Err(); err != nil {
+				t.Fatal(line, err)
+			}
+			rows = n.store.Metrics().RowsRead - read
+		}
+		if rows > 2*elements {
 			t.Errorf("%s has read %d rows", line, rows)
 		}
 	}
