@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -82,7 +82,7 @@ func (l *lookedAt) plan(then time.Duration) {
 }
 
 // due reports whether there may be something new in a slot.
-func (l *lookedAt) due(s tree.SlotState, now time.Duration) bool {
+func (l *lookedAt) due(s merkle.SlotState, now time.Duration) bool {
 	if s.Mortal == 0 {
 		return false
 	}
@@ -107,8 +107,8 @@ func (f *finder) find(ctx context.Context, r *ring.Ring, waiting map[uint16]int)
 	full := func() bool { return len(found) >= batchCells || bytes >= batchBytes || read >= findCells }
 	now := f.store.Uptime()
 	for left := ring.Slots; left > 0; left-- {
-		if left >= tree.BlockSlots && f.skipBlock() {
-			left -= tree.BlockSlots - 1
+		if left >= merkle.BlockSlots && f.skipBlock() {
+			left -= merkle.BlockSlots - 1
 			continue
 		}
 		slot := f.at
@@ -158,13 +158,13 @@ func (f *finder) move() { f.at, f.after = (f.at+1)%ring.Slots, nil }
 // skipBlock moves on by a whole block, if the search is at the start of one in which nothing
 // can die.
 func (f *finder) skipBlock() bool {
-	if f.at%tree.BlockSlots != 0 || len(f.after) > 0 {
+	if f.at%merkle.BlockSlots != 0 || len(f.after) > 0 {
 		return false
 	}
 	if _, mortal := f.store.MayHold(f.at, f.at); mortal {
 		return false
 	}
-	f.at = (f.at + tree.BlockSlots) % ring.Slots
+	f.at = (f.at + merkle.BlockSlots) % ring.Slots
 	return true
 }
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -13,21 +13,21 @@ func TestSlotsAreLookedAtWhenSomethingMayHaveDied(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
 		l    lookedAt
-		slot tree.SlotState
+		slot merkle.SlotState
 		now  time.Duration
 		want bool
 	}{
-		"never looked at":                {lookedAt{}, tree.SlotState{Mortal: 1}, 9 * s, true},
-		"nothing in it can die":          {lookedAt{}, tree.SlotState{Cells: 9}, 9 * s, false},
-		"changed just now":               {lookedAt{last: s}, tree.SlotState{Mortal: 1, Changed: 9*s - quietFor/2}, 9 * s, false},
-		"changed, and quiet since":       {lookedAt{last: s}, tree.SlotState{Mortal: 1, Changed: 9*s - quietFor}, 9 * s, true},
-		"never quiet, for long":          {lookedAt{last: s}, tree.SlotState{Mortal: 1, Changed: patience + s}, patience + s, true},
-		"not changed":                    {lookedAt{last: 5 * s}, tree.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
-		"something in it expires now":    {lookedAt{last: 5 * s, next: 9 * s}, tree.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, true},
-		"something in it expires later":  {lookedAt{last: 5 * s, next: 10 * s}, tree.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
-		"looked at as it changed":        {lookedAt{last: 5 * s}, tree.SlotState{Mortal: 1, Changed: 5 * s}, 9 * s, true},
-		"not changed since the start":    {lookedAt{last: 5 * s}, tree.SlotState{Mortal: 1}, 9 * s, false},
-		"gone since something was to be": {lookedAt{last: 5 * s, next: 6 * s}, tree.SlotState{}, 9 * s, false},
+		"never looked at":                {lookedAt{}, merkle.SlotState{Mortal: 1}, 9 * s, true},
+		"nothing in it can die":          {lookedAt{}, merkle.SlotState{Cells: 9}, 9 * s, false},
+		"changed just now":               {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - quietFor/2}, 9 * s, false},
+		"changed, and quiet since":       {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - quietFor}, 9 * s, true},
+		"never quiet, for long":          {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: patience + s}, patience + s, true},
+		"not changed":                    {lookedAt{last: 5 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
+		"something in it expires now":    {lookedAt{last: 5 * s, next: 9 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, true},
+		"something in it expires later":  {lookedAt{last: 5 * s, next: 10 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
+		"looked at as it changed":        {lookedAt{last: 5 * s}, merkle.SlotState{Mortal: 1, Changed: 5 * s}, 9 * s, true},
+		"not changed since the start":    {lookedAt{last: 5 * s}, merkle.SlotState{Mortal: 1}, 9 * s, false},
+		"gone since something was to be": {lookedAt{last: 5 * s, next: 6 * s}, merkle.SlotState{}, 9 * s, false},
 	} {
 		if got := c.l.due(c.slot, c.now); got != c.want {
 			t.Errorf("%s: due %v", name, got)

@@ -15,8 +15,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/tree"
 )
 
 // cellsOf is a replica without a store: digests by slot and key. It counts
@@ -29,7 +29,7 @@ type cellsOf struct {
 	asked, listed, repairs int
 }
 
-func (c *cellsOf) leafOf(key string) int { return int(xxhash.Sum64String(key) % tree.LeavesPerSlot) }
+func (c *cellsOf) leafOf(key string) int { return int(xxhash.Sum64String(key) % merkle.LeavesPerSlot) }
 
 func (c *cellsOf) slotLeaves(slot uint16) (out leaves) {
 	for key, digest := range c.slots[slot] {
@@ -62,7 +62,7 @@ func (c *cellsOf) leaves(_ context.Context, slots []uint16) ([]leaves, error) {
 	for i, slot := range slots {
 		out[i] = c.slotLeaves(slot)
 	}
-	c.asked += tree.LeavesPerSlot * len(slots)
+	c.asked += merkle.LeavesPerSlot * len(slots)
 	return out, nil
 }
 
@@ -185,7 +185,7 @@ func TestCompareCostsWhatDiffers(t *testing.T) {
 	if stepped, _ := compareCells(t, sides[0], sides[1], all); len(stepped) != len(all) {
 		t.Errorf("%d slots in step", len(stepped))
 	}
-	if got := sides[1].asked; got != len(all)/chunkSlots+chunkSlots+tree.LeavesPerSlot {
+	if got := sides[1].asked; got != len(all)/chunkSlots+chunkSlots+merkle.LeavesPerSlot {
 		t.Errorf("%d hashes asked for", got)
 	}
 	if sides[1].listed > 3 || sides[0].repairs != 1 {

@@ -1,7 +1,7 @@
 package antientropy
 
 import (
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -42,7 +42,7 @@ func appendSlots(dst []uint16, r wire.SlotRange) []uint16 {
 }
 
 // leaves are a replica's leaf hashes of one slot.
-type leaves = [tree.LeavesPerSlot]uint64
+type leaves = [merkle.LeavesPerSlot]uint64
 
 // leafSet returns the leaves that differ, as a set of bits.
 func leafSet(mine, theirs *leaves) (set uint16) {

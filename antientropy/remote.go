@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -54,13 +54,13 @@ func (r *remote) hashes(ctx context.Context, ranges []wire.SlotRange) ([]uint64,
 }
 
 func (r *remote) leaves(ctx context.Context, slots []uint16) ([]leaves, error) {
-	flat, err := r.hashed(ctx, singles(slots), true, tree.LeavesPerSlot*len(slots))
+	flat, err := r.hashed(ctx, singles(slots), true, merkle.LeavesPerSlot*len(slots))
 	if err != nil {
 		return nil, err
 	}
 	out := make([]leaves, len(slots))
 	for i := range out {
-		copy(out[i][:], flat[i*tree.LeavesPerSlot:])
+		copy(out[i][:], flat[i*merkle.LeavesPerSlot:])
 	}
 	return out, nil
 }

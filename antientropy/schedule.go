@@ -3,7 +3,7 @@ package antientropy
 import (
 	"time"
 
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 )
 
 // When slots are compared.
@@ -33,7 +33,7 @@ const hindsight = 100 * time.Millisecond
 // changes tells when slots last changed on this node. Like all times of a schedule, these are
 // in the node's uptime; 0 means not since its start. *replica.Replica does.
 type changes interface {
-	Slot(slot uint16) tree.SlotState
+	Slot(slot uint16) merkle.SlotState
 	// Changed returns a time since which none of these slots has changed.
 	Changed(first, last uint16) time.Duration
 }

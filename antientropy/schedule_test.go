@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 )
 
 // desk is a schedule, its clock, and the slots' changes.
@@ -25,8 +25,8 @@ func newDesk(shared map[string][]uint16) *desk {
 	return d
 }
 
-func (d *desk) Slot(slot uint16) tree.SlotState {
-	return tree.SlotState{Changed: d.changed[slot]}
+func (d *desk) Slot(slot uint16) merkle.SlotState {
+	return merkle.SlotState{Changed: d.changed[slot]}
 }
 
 func (d *desk) Changed(first, last uint16) (latest time.Duration) {

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -29,7 +29,7 @@ const (
 // one.
 type Checked interface {
 	Scrub(ctx context.Context, slot uint16) (replica.Scrubbed, error)
-	Slot(slot uint16) tree.SlotState
+	Slot(slot uint16) merkle.SlotState
 }
 
 // ScrubStatus is what the scrub has found since the node's start.

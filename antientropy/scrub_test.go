@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -21,7 +21,7 @@ type shelf struct {
 	broken  map[uint16]bool
 }
 
-func (s *shelf) Slot(uint16) tree.SlotState { return tree.SlotState{Cells: s.cells} }
+func (s *shelf) Slot(uint16) merkle.SlotState { return merkle.SlotState{Cells: s.cells} }
 
 func (s *shelf) Scrub(_ context.Context, slot uint16) (replica.Scrubbed, error) {
 	s.checked[slot]++

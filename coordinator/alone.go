@@ -7,16 +7,16 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/alone"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/lend"
+	"github.com/dynaring/dynaring/coordinator/txn/leadership"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
 
 // This file has updates run alone that depend on what is there: only one node at a time carries out such updates of a
-// slot (package alone). Most are sent to the node that lead.go names, but after each change nodes may name different ones
+// slot (package leadership). Most are sent to the node that lead.go names, but after each change nodes may name different ones
 // for a moment.
 
 // leadWithin is how long an update waits until it may run alone: another node may be busy, or lend its turn.
@@ -28,7 +28,7 @@ const leadPoll = 100 * time.Millisecond
 
 // leading is the slots that this node leads.
 type leading struct {
-	alone.Table
+	leadership.Table
 	ring   atomic.Pointer[ring.Ring] // that the leads belong to
 	absent atomic.Pointer[[]absence] // nodes that could not be asked for the lead of some slot; nil: none
 	second atomic.Int64              // when it last got a lead that another node may have had just before, Unix ms
@@ -122,7 +122,7 @@ func (l *leading) others(self string, r *ring.Ring, slots []uint16) (nodes []str
 // longer than most. since is when this node got the lead. The caller ends them with leading.End.
 func (c *Coordinator) lead(r *ring.Ring, slots []uint16, most time.Duration) (since int64, ok bool) {
 	l, now := &c.leading, time.Now()
-	for who, until := (alone.Who{Node: c.opts.Self, Since: now.UnixMilli()}), now.Add(most); ; now = time.Now() {
+	for who, until := (leadership.Who{Node: c.opts.Self, Since: now.UnixMilli()}), now.Add(most); ; now = time.Now() {
 		l.follow(c, r)
 		if since, ok = l.Use(slots); ok {
 			return since, true
@@ -188,7 +188,7 @@ func (c *Coordinator) askForLead(r *ring.Ring, s *step) (all, first bool) {
 func (c *Coordinator) gives(node string, a stepAnswer, err error) bool {
 	switch code := codeOf(err); {
 	case err == nil:
-		return a.state == lend.Lent || a.state == stepNeverLed
+		return a.state == locktable.Lent || a.state == stepNeverLed
 	case code == wire.CodeUnknownKind: // it is of the previous release
 	case code != 0:
 		time.Sleep(lookAgain)
@@ -219,17 +219,17 @@ func (l *leading) miss(node string, pause time.Duration) {
 
 // giveLead answers another node that asks for the lead of slots: once it has it, or after a while that it has to wait.
 func (c *Coordinator) giveLead(node string, s *step, from answerer) {
-	say := func(state lend.State) { from.Reply((&stepAnswer{state: state}).append(nil, &s.exec)) }
-	drop := c.leading.Ask(alone.Who{Node: node, Since: int64(s.mark)}, s.slots, time.Now().UnixMilli(), func() {
+	say := func(state locktable.State) { from.Reply((&stepAnswer{state: state}).append(nil, &s.exec)) }
+	drop := c.leading.Ask(leadership.Who{Node: node, Since: int64(s.mark)}, s.slots, time.Now().UnixMilli(), func() {
 		if c.leading.HasLed(s.slots) || c.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
-			say(lend.Lent)
+			say(locktable.Lent)
 		} else {
 			say(stepNeverLed)
 		}
 	})
 	time.AfterFunc(leadPoll, func() {
 		if drop() {
-			say(lend.Waits)
+			say(locktable.Waits)
 		}
 	})
 }

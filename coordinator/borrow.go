@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/lend"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -118,13 +118,13 @@ func (t *transaction) ask(l *leader, what stepKind) (err error) {
 		return ErrNotWhole
 	case err != nil:
 		return ErrAgain // it may be another one's turn to lead, or nobody's
-	case a.state == lend.Waits:
+	case a.state == locktable.Waits:
 		return errWaits
 	case a.state == stepRefused:
 		return command.Fault(a.why)
 	case a.state == stepFailed:
 		return &NoQuorumError{Op: "turn", Need: 1, Why: a.why}
-	case a.state != lend.Lent:
+	case a.state != locktable.Lent:
 		return ErrAgain
 	}
 	l.n++
@@ -198,7 +198,7 @@ func (c *Coordinator) stepWithCommands(node string, s *step) (stepAnswer, error)
 		if err != nil && len(replies) == 0 {
 			return stepAnswer{}, err
 		}
-		last = a.state != lend.Waits // then the answer is on its way, or lost
+		last = a.state != locktable.Waits // then the answer is on its way, or lost
 	}
 }
 
@@ -327,7 +327,7 @@ func (s *leases) renew() {
 			own := keep
 			switch a, err := s.c.step(node, &own); {
 			case err != nil:
-			case a.state == lend.Lent:
+			case a.state == locktable.Lent:
 				s.note(node, now)
 			default:
 				s.mu.Lock()

@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage"
@@ -169,7 +169,7 @@ func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply comman
 		if err != nil {
 			return reply, err
 		}
-		words = wait.Try(0, line.Ticket{}).Words
+		words = wait.Try(0, waitq.Ticket{}).Words
 	}
 	if cmd.IsSeveral() && !(inMulti && cmd.InOneSlot(words.Args)) {
 		reply, err = p.Several(context.Background(), cmd, words)

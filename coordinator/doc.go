@@ -32,11 +32,11 @@
 //	            lend) with try.go, step.go the wire format; speculate.go predicts the replies of a long
 //	            transaction, and sends its calls in batches
 //	copying.go  RENAME and its like of a very large key, and the writes that wait for it
-//	alone.go    lets only one node at a time lead a slot (package alone), though for a moment after each
+//	alone.go    lets only one node at a time lead a slot (package leadership), though for a moment after each
 //	            change nodes name different ones
 //	record.go   keeps what was decided until all owners have it; spread.go brings it to them
 //	waiter.go   a client that waits for a key: what it tries, and when; wait.go calls those of
-//	            all nodes (package line), wait_tell.go is what nodes tell each other of them;
+//	            all nodes (package waitq), wait_tell.go is what nodes tell each other of them;
 //	            wait_probe.go finds out cheaply that a client has to wait;
 //	            pop.go takes elements so that none is lost with its key's leader
 //	scan.go     pages of the keyspace from any node; count.go counts its keys, sweep.go

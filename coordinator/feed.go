@@ -3,7 +3,7 @@ package coordinator
 import (
 	"math/bits"
 
-	"github.com/dynaring/dynaring/replica/follow"
+	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -11,7 +11,7 @@ import (
 // This file is what reads and writes owe to the change feed, by which clients that cache keys are told of each change once. A
 // change is announced when a majority of the owners have it, so the feed has to know of the reads that can miss a majority.
 
-// Feed is the change feed: *follow.Follow, which describes the methods.
+// Feed is the change feed: *changefeed.Follow, which describes the methods.
 type Feed interface {
 	Report(*wire.News) (heard <-chan struct{})
 	WeakRead(slot uint16)
@@ -20,7 +20,7 @@ type Feed interface {
 
 // noteRead is called before the local replica is read for a read at R = need.
 func (c *Coordinator) noteRead(slot uint16, need int, p *ring.Preference) {
-	if follow.IsWeak(need, p.Width) && c.opts.Feed != nil {
+	if changefeed.IsWeak(need, p.Width) && c.opts.Feed != nil {
 		c.opts.Feed.WeakRead(slot)
 	}
 }
@@ -33,7 +33,7 @@ func (d *readDriver) noteAnswers(g *readGroup) {
 	if answers >= g.tally.need && owners&bit(0) != 0 || d.c.opts.Feed == nil || len(g.items) == 0 {
 		return
 	}
-	if follow.IsWeak(answers, d.ring.Lookup(d.items[g.items[0]].key.Slot).Width) {
+	if changefeed.IsWeak(answers, d.ring.Lookup(d.items[g.items[0]].key.Slot).Width) {
 		d.c.opts.Feed.SloppyRead()
 	}
 }

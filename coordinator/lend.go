@@ -10,7 +10,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/lend"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -46,7 +46,7 @@ type lending struct {
 	ending bool // no further transaction gets a turn
 	closed bool
 	looks  bool // endOld will be called
-	desk   lend.Desk
+	desk   locktable.Desk
 	lent   map[wire.RecordID]*lent
 	// ended are the transactions that had a turn here, and before those that had one earlier. If an old message comes
 	// once more, they do not get another one.
@@ -76,15 +76,15 @@ type lent struct {
 }
 
 // enter has a transaction wait for its turn on its slots, for at most turnPoll. If it has it, its caller calls leave.
-func (c *Coordinator) enter(s *step) (*lent, lend.State) {
+func (c *Coordinator) enter(s *step) (*lent, locktable.State) {
 	t, woken := &c.lending, make(chan struct{}, 1)
 	t.mu.Lock()
 	if t.ended[s.id] || t.before[s.id] || (t.ending || c.opts.Serving != nil && !c.opts.Serving()) && t.lent[s.id] == nil {
 		t.mu.Unlock()
-		return nil, lend.Lost
+		return nil, locktable.Lost
 	}
 	state := t.desk.Ask(s.id, s.slots, s.what > stepNow, time.Now().Add(turnLease), func() { woken <- struct{}{} })
-	if state == lend.Waits && s.what == stepNow {
+	if state == locktable.Waits && s.what == stepNow {
 		t.desk.End(s.id)
 		t.mu.Unlock()
 		return nil, state
@@ -94,16 +94,16 @@ func (c *Coordinator) enter(s *step) (*lent, lend.State) {
 		time.AfterFunc(turnLook, c.endOld)
 	}
 	t.mu.Unlock()
-	if state == lend.Waits {
+	if state == locktable.Waits {
 		timer := time.NewTimer(turnPoll)
 		defer timer.Stop()
 		select {
 		case <-woken:
-			state = lend.Lent
+			state = locktable.Lent
 		case <-timer.C:
 		}
 	}
-	if state != lend.Lent {
+	if state != locktable.Lent {
 		return nil, state
 	}
 	t.mu.Lock()
@@ -111,9 +111,9 @@ func (c *Coordinator) enter(s *step) (*lent, lend.State) {
 	l := t.lent[s.id]
 	switch {
 	case l != nil && l.ends:
-		return nil, lend.Lost
+		return nil, locktable.Lost
 	case l != nil && l.works:
-		return nil, lend.Waits // the message came twice
+		return nil, locktable.Waits // the message came twice
 	case l == nil:
 		l = &lent{Turn: c.replica.NewTurn(), read: map[readKey]int{}}
 		if t.lent == nil {
@@ -139,7 +139,7 @@ func (t *lending) refusal(s *step) string {
 }
 
 // keepTurn has a transaction have its turn for longer. If there is a why, others get that as an error, and do not wait.
-func (c *Coordinator) keepTurn(id wire.RecordID, why string) lend.State {
+func (c *Coordinator) keepTurn(id wire.RecordID, why string) locktable.State {
 	c.lending.mu.Lock()
 	defer c.lending.mu.Unlock()
 	if l := c.lending.lent[id]; l != nil && !l.ends && why != "" && l.refuses != why {
@@ -221,7 +221,7 @@ func (c *Coordinator) storeTurn(id wire.RecordID, sum uint64, done func(stepAnsw
 	l := t.lent[id]
 	if l == nil || l.works || l.ends || sum != 0 && sum != sumOf(l.made) {
 		t.mu.Unlock()
-		done(stepAnswer{state: lend.Lost})
+		done(stepAnswer{state: locktable.Lost})
 		return
 	}
 	l.ends = true
@@ -390,12 +390,12 @@ func (c *Coordinator) takeStep(node string, s *step) (a stepAnswer) {
 		return stepAnswer{state: stepRefused, why: why}
 	}
 	l, state := c.enter(s)
-	if state != lend.Lent {
+	if state != locktable.Lent {
 		return stepAnswer{state: state}
 	}
 	defer c.leave(s.id, l)
 	if !c.leadTurn(l, s.slots) {
-		return stepAnswer{state: lend.Lost}
+		return stepAnswer{state: locktable.Lost}
 	}
 	if len(s.exec.Commands) == 0 {
 		return a

@@ -4,9 +4,9 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/batcher"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/convoy"
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 )
 
 // This file is the pops of waiting clients (waiter.go) on keys that another node leads. If that node simply ran them, it might
@@ -20,17 +20,17 @@ const (
 )
 
 // Pops are the pops of a node's clients that are under way.
-type Pops struct{ lines convoy.Lines[popKey, *pop] }
+type Pops struct{ lines batcher.Lines[popKey, *pop] }
 
 // NewPops returns those of a node at which none is.
-func NewPops() *Pops { return &Pops{convoy.Lines[popKey, *pop]{Most: maxPops, Patience: popsFor}} }
+func NewPops() *Pops { return &Pops{batcher.Lines[popKey, *pop]{Most: maxPops, Patience: popsFor}} }
 
 // Pops is of [Lines].
 func (c *Coordinator) Pops() *Pops { return c.pops }
 
 // popKey is what pops have in common that share a transaction.
 type popKey struct {
-	line.Key
+	waitq.Key
 	proto, r, w int
 	by          uint64
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 )
 
 // This file is commands that treat several keys together, such as RENAME. They are a transaction: of one turn
@@ -166,7 +166,7 @@ func (p *Pipeline) passElement(ctx context.Context, cmd *command.Command, words 
 	if p.trial == nil {
 		return value, errLargeElement
 	}
-	if ticket, _ := line.ParseTicket(last); !cmd.Waits() || ticket == (line.Ticket{}) {
+	if ticket, _ := waitq.ParseTicket(last); !cmd.Waits() || ticket == (waitq.Ticket{}) {
 		_, err = p.askAll(ctx, on(words, pop, src), on(words, push, dst, found[1].Bytes()))
 		return found[1], err
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/lend"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -132,7 +132,7 @@ func (s *spread) lead(t *transaction) {
 		s.messages = append(s.messages, message{l.node, slotsOf(l.made), true, func(done func(error, []wire.Outdone)) {
 			store := &step{id: t.leases.id, what: stepStore, mark: sumOf(l.made), left: s.most}
 			stored := func(a stepAnswer, err error) {
-				if err == nil && a.state != lend.Lent {
+				if err == nil && a.state != locktable.Lent {
 					err = ErrAgain // its turn is over
 				}
 				done(err, nil)

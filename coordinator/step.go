@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/lend"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/codec"
@@ -41,7 +41,7 @@ const (
 )
 
 // stepFailed says that the commands could not be tried.
-const stepFailed = lend.Lost + 1
+const stepFailed = locktable.Lost + 1
 
 // stepRefused says that another transaction has had the turn for too long to wait for it.
 const stepRefused = stepFailed + 1
@@ -51,7 +51,7 @@ const stepNeverLed = stepRefused + 1
 
 // stepAnswer is the leader's answer.
 type stepAnswer struct {
-	state lend.State
+	state locktable.State
 	why   string           // stepFailed, stepRefused
 	made  []wire.KeyedCell // all that the transaction has written here
 }
@@ -109,7 +109,7 @@ func decodeStep(b []byte) (*step, error) {
 }
 
 func (a *stepAnswer) append(dst []byte, x *Exec) []byte {
-	if dst = append(dst, byte(a.state)); a.state != lend.Lent {
+	if dst = append(dst, byte(a.state)); a.state != locktable.Lent {
 		return append(dst, a.why...)
 	}
 	var replies []byte
@@ -123,7 +123,7 @@ func (a *stepAnswer) append(dst []byte, x *Exec) []byte {
 // decodeAnswer reads the answer to a step, and gives its commands their replies.
 func decodeAnswer(b []byte, x *Exec) (a stepAnswer, err error) {
 	d := codec.Read(b)
-	if a.state = lend.State(d.Byte()); a.state != lend.Lent {
+	if a.state = locktable.State(d.Byte()); a.state != locktable.Lent {
 		a.why = string(d.Rest)
 		return a, nil
 	}

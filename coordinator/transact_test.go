@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/lend"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -335,7 +335,7 @@ func TestOldStepComesAgain(t *testing.T) {
 		stored := make(chan stepAnswer, 1)
 		for _, sum := range []uint64{sumOf(nil), 0} {
 			n.storeTurn(wire.RecordID{}, sum, func(a stepAnswer) { stored <- a })
-			if a := <-stored; (a.state == lend.Lost) != (sum != 0) {
+			if a := <-stored; (a.state == locktable.Lost) != (sum != 0) {
 				t.Errorf("it is told that the sum of the cells is %d, and answers %v", sum, a.state)
 			}
 		}

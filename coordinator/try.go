@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/lend"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -16,7 +16,7 @@ import (
 // try tries the commands of a step that a node has sent.
 func (c *Coordinator) try(l *lent, node string, s *step) stepAnswer {
 	if l.tried != nil && l.tried.mark > s.mark { // an old message has come once more
-		return stepAnswer{state: lend.Lost}
+		return stepAnswer{state: locktable.Lost}
 	}
 	if l.tried != nil && l.tried.mark == s.mark { // the answer was lost
 		copy(s.exec.Commands, l.tried.exec.Commands)

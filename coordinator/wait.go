@@ -7,13 +7,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file has clients wait for keys, at this node and at others. Package line decides who is called, and when.
+// This file has clients wait for keys, at this node and at others. Package waitq decides who is called, and when.
 
 // versionWait is the version that brings wire.KindWait and wire.KindCall.
 const versionWait peer.Version = 3
@@ -31,8 +31,8 @@ const (
 
 // waits is what a node knows of clients that wait. One goroutine, callWaiting, does all work that may take time.
 type waits struct {
-	keeper line.Keeper // of the lines of keys that this node leads
-	number uint64      // of this node in tickets
+	keeper waitq.Keeper // of the lines of keys that this node leads
+	number uint64       // of this node in tickets
 	due    chan struct{}
 	probes Probes
 
@@ -43,7 +43,7 @@ type waits struct {
 	}
 
 	// What only the goroutine uses.
-	desk   line.Desk         // of this node's own clients
+	desk   waitq.Desk        // of this node's own clients
 	left   []chan struct{}   // to be closed when the keepers know which clients have left
 	failed map[string]uint64 // keepers that have not answered, and in which session
 	sight  sight             // when the desk last chose the keepers
@@ -78,12 +78,12 @@ func (c *Coordinator) keeperOf(slot uint16) string {
 }
 
 // Arrive is of [Lines].
-func (c *Coordinator) Arrive() line.Ticket {
-	return line.Ticket{Since: c.replica.Moment(), Node: c.waits.number}
+func (c *Coordinator) Arrive() waitq.Ticket {
+	return waitq.Ticket{Since: c.replica.Moment(), Node: c.waits.number}
 }
 
 // Stay is of [Lines].
-func (c *Coordinator) Stay(client *line.Client, places []int, idle bool) {
+func (c *Coordinator) Stay(client *waitq.Client, places []int, idle bool) {
 	c.waits.schedule(idle, func() {
 		for _, i := range places {
 			c.waits.desk.Stay(client, i)
@@ -95,7 +95,7 @@ func (c *Coordinator) Stay(client *line.Client, places []int, idle bool) {
 func (c *Coordinator) Probes() *Probes { return &c.waits.probes }
 
 // Leave is of [Lines].
-func (c *Coordinator) Leave(client *line.Client, idle bool) (told <-chan struct{}) {
+func (c *Coordinator) Leave(client *waitq.Client, idle bool) (told <-chan struct{}) {
 	done := make(chan struct{})
 	c.waits.schedule(idle, func() {
 		c.waits.desk.Leave(client)
@@ -104,8 +104,8 @@ func (c *Coordinator) Leave(client *line.Client, idle bool) (told <-chan struct{
 	return done
 }
 
-// Take gives a client its share of a key that this node leads ([line.Keeper.Take]).
-func (c *Coordinator) Take(k line.Key, t line.Ticket, want line.Want, n int) (skip, most int) {
+// Take gives a client its share of a key that this node leads ([waitq.Keeper.Take]).
+func (c *Coordinator) Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int) {
 	return c.waits.keeper.Take(k, t, want, n)
 }
 
@@ -244,12 +244,12 @@ func (c *Coordinator) sight() (s sight) {
 }
 
 // look calls the clients for which there may be something in keys.
-func (c *Coordinator) look(keys []line.Key) {
+func (c *Coordinator) look(keys []waitq.Key) {
 	if len(keys) == 0 {
 		return
 	}
 	c.replica.Watch(c.waits.note) // before the keys are read, so that no change is missed
-	calls := map[string][]line.Call{}
+	calls := map[string][]waitq.Call{}
 	for _, k := range keys {
 		key := wire.Key{Slot: k.Slot, DB: k.DB, Key: []byte(k.Name)}
 		cell, err := c.replica.Head(key)
@@ -259,7 +259,7 @@ func (c *Coordinator) look(keys []line.Key) {
 		if err != nil {
 			continue // whoever writes to it is told
 		}
-		for _, call := range c.waits.keeper.Look(k, line.StateOf(cell, c.opts.Now().UnixMilli())) {
+		for _, call := range c.waits.keeper.Look(k, waitq.StateOf(cell, c.opts.Now().UnixMilli())) {
 			calls[call.Node] = append(calls[call.Node], call)
 		}
 	}

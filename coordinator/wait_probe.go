@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 )
 
 // This file is how a blocking command finds out cheaply that it has to wait. An idle worker sends the same command every few
@@ -35,14 +35,14 @@ type Probes struct {
 // probeBatch is one probe for several idle clients. It is sent after the last of them has joined, so each client
 // sees all writes that were acknowledged before its command.
 type probeBatch struct {
-	index   map[line.Key]int // of each key in asks
+	index   map[waitq.Key]int // of each key in asks
 	asks    []command.Words
 	done    chan struct{}
-	answers []line.Fingerprint // nil: the probe has failed
+	answers []waitq.Fingerprint // nil: the probe has failed
 }
 
 // shared returns the fingerprints of all of a client's keys, from a batch; nil if the batch has failed.
-func (s *Probes) shared(ctx context.Context, p *Pipeline, w *Waiter) (own []line.Fingerprint) {
+func (s *Probes) shared(ctx context.Context, p *Pipeline, w *Waiter) (own []waitq.Fingerprint) {
 	b, at, leads := s.join(p.R, w)
 	if leads {
 		s.send(ctx, p, b)
@@ -50,7 +50,7 @@ func (s *Probes) shared(ctx context.Context, p *Pipeline, w *Waiter) (own []line
 	if <-b.done; b.answers == nil {
 		return nil
 	}
-	own = make([]line.Fingerprint, len(at))
+	own = make([]waitq.Fingerprint, len(at))
 	for i := range own {
 		own[i] = b.answers[at[i]]
 	}
@@ -65,7 +65,7 @@ func (s *Probes) join(r int, w *Waiter) (b *probeBatch, at []int, first bool) {
 		if s.batches == nil {
 			s.batches = map[int]*probeBatch{}
 		}
-		b, first = &probeBatch{index: make(map[line.Key]int, w.wait.Keys()), done: make(chan struct{})}, true
+		b, first = &probeBatch{index: make(map[waitq.Key]int, w.wait.Keys()), done: make(chan struct{})}, true
 		s.batches[r] = b
 	}
 	at = make([]int, w.wait.Keys())
@@ -88,16 +88,16 @@ func (s *Probes) send(ctx context.Context, p *Pipeline, b *probeBatch) {
 	b.answers, _ = fingerprintsOf(p.Ask(ctx, b.asks...)) // the error may concern only another client's key
 }
 
-func fingerprintsOf(answers []command.Reply, err error) (all []line.Fingerprint, _ error) {
+func fingerprintsOf(answers []command.Reply, err error) (all []waitq.Fingerprint, _ error) {
 	all = slices.Grow(all, len(answers))
 	for i := range answers {
-		all = append(all, line.Fingerprint(answers[i].Int()))
+		all = append(all, waitq.Fingerprint(answers[i].Int()))
 	}
 	return all, err
 }
 
 // probe returns the fingerprints of some of the client's keys, which are in order.
-func (w *Waiter) probe(ctx context.Context, p *Pipeline, keys []int) ([]line.Fingerprint, error) {
+func (w *Waiter) probe(ctx context.Context, p *Pipeline, keys []int) ([]waitq.Fingerprint, error) {
 	if w.Idle && len(keys) == w.wait.Keys() {
 		if found := w.lines.Probes().shared(ctx, p, w); found != nil {
 			return found, nil
@@ -175,7 +175,7 @@ func (w *Waiter) existing(ctx context.Context, p *Pipeline, keys []int) (there [
 	}
 	found, err := w.probe(ctx, p, keys)
 	for at := range found {
-		if found[at] != line.Absent {
+		if found[at] != waitq.Absent {
 			there = append(there, keys[at])
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -23,26 +23,26 @@ var (
 )
 
 // call calls clients of one node.
-func (c *Coordinator) call(node string, all []line.Call) {
+func (c *Coordinator) call(node string, all []waitq.Call) {
 	if node == c.opts.Self {
 		c.waits.called(all)
 		return
 	}
-	c.peers.Call(node, peer.Foreground, wire.KindCall, line.AppendCalls(nil, all), time.Now().Add(waitAnswer), func(r peer.Reply) {
+	c.peers.Call(node, peer.Foreground, wire.KindCall, waitq.AppendCalls(nil, all), time.Now().Add(waitAnswer), func(r peer.Reply) {
 		if r.Err != nil { // if the node is there, it soon tells of its clients again
 			c.waits.do(func() { c.look(c.waits.keeper.Forget(node)) })
 		}
 	})
 }
 
-func (w *waits) called(all []line.Call) {
+func (w *waits) called(all []waitq.Call) {
 	for _, call := range all {
 		w.desk.Called(call)
 	}
 }
 
 // write tells keepers of this node's clients. It closes told when all have answered, or are late.
-func (c *Coordinator) write(letters []line.Letter, told ...chan struct{}) {
+func (c *Coordinator) write(letters []waitq.Letter, told ...chan struct{}) {
 	var open atomic.Int32
 	open.Store(int32(len(letters)) + 1)
 	answered := func() {
@@ -76,7 +76,7 @@ func (c *Coordinator) write(letters []line.Letter, told ...chan struct{}) {
 
 // encodeLetter returns a letter's request. A keeper of the last release is not told what readers have seen, and so calls
 // each of them once.
-func (c *Coordinator) encodeLetter(l *line.Letter) (kind uint8, body []byte) {
+func (c *Coordinator) encodeLetter(l *waitq.Letter) (kind uint8, body []byte) {
 	if c.peers.Speaks(l.To, command.VersionProbes) {
 		return wire.KindWaitSeen, l.Append(nil)
 	}
@@ -87,7 +87,7 @@ func (c *Coordinator) encodeLetter(l *line.Letter) (kind uint8, body []byte) {
 }
 
 // hear takes in what a node tells of its clients, and reports whether it knows what came before.
-func (c *Coordinator) hear(node string, m *line.Message) (known bool) {
+func (c *Coordinator) hear(node string, m *waitq.Message) (known bool) {
 	look, known := c.waits.keeper.Hear(node, m)
 	if len(look) > 0 {
 		c.waits.do(func() { c.look(look) })
@@ -104,7 +104,7 @@ func (c *Coordinator) ServeWait(req *peer.Request) bool {
 func (c *Coordinator) serveWait(node string, kind uint8, body []byte, from answerer) bool {
 	switch kind {
 	case wire.KindWait, wire.KindWaitSeen:
-		m, err := line.DecodeMessage(body)
+		m, err := waitq.DecodeMessage(body)
 		switch {
 		case err != nil:
 			from.Fail(wire.CodeMalformed, err.Error())
@@ -114,7 +114,7 @@ func (c *Coordinator) serveWait(node string, kind uint8, body []byte, from answe
 			from.Reply(isUnknown)
 		}
 	case wire.KindCall:
-		calls, err := line.DecodeCalls(body)
+		calls, err := waitq.DecodeCalls(body)
 		if err != nil {
 			from.Fail(wire.CodeMalformed, err.Error())
 			break

@@ -7,19 +7,19 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 )
 
 // Lines are where clients wait for keys. *Coordinator has them.
 type Lines interface {
 	// Arrive returns the ticket of a client that comes now, and may have to wait.
-	Arrive() line.Ticket
+	Arrive() waitq.Ticket
 	// Stay has a client wait in some of its places. Where it was called, and has found nothing, it goes on waiting.
 	// The news of an idle client may wait a moment for that of others.
-	Stay(c *line.Client, places []int, idle bool)
+	Stay(c *waitq.Client, places []int, idle bool)
 	// Leave ends the waiting of a client. It may still be woken for a moment. told is closed when nothing is left to
 	// the client any more.
-	Leave(c *line.Client, idle bool) (told <-chan struct{})
+	Leave(c *waitq.Client, idle bool) (told <-chan struct{})
 	// Pops returns the pops of this node's waiting clients.
 	Pops() *Pops
 	// Probes returns what the probes of this node's clients share.
@@ -35,7 +35,7 @@ type Waiter struct {
 
 	lines  Lines
 	cmd    *command.Command
-	client line.Client
+	client waitq.Client
 	wait   *command.Wait
 	stays  bool // in a line, or in several
 	served bool // it has taken an element

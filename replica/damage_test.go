@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/storagetest"
 	"github.com/dynaring/dynaring/storage/version"
@@ -69,7 +69,7 @@ func TestDamagedRowIsNotAbsent(t *testing.T) {
 	if err != nil || ops[2].Err != nil || g.value(other) != "new" {
 		t.Errorf("its neighbour: %v, %v", err, ops[2].Err)
 	}
-	if l, err := g.List(ctx, 5, 1<<tree.LeavesPerSlot-1, nil, 0); err != nil || len(l.Items) != 1 {
+	if l, err := g.List(ctx, 5, 1<<merkle.LeavesPerSlot-1, nil, 0); err != nil || len(l.Items) != 1 {
 		t.Errorf("listed %+v, %v", l, err)
 	}
 	if s := g.DamageStats(); s != (DamageStats{Found: 1, Now: 1}) || !g.DamagedIn(5) || g.DamagedIn(6) {

@@ -70,7 +70,7 @@
 //
 // # What is hashed and counted
 //
-// Package tree keeps hashes of the replica's own cells, and numbers of keys, for each slot. They
+// Package merkle keeps hashes of the replica's own cells, and numbers of keys, for each slot. They
 // always match what the store holds, as each lane adds their changes to its batch. By the hashes
 // replicas find out where they differ; [Replica.Scrub] checks, one slot at a time, that they match
 // the cells and that the rows can be read. [Replica.Count] uses the numbers, which are those of

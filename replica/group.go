@@ -5,8 +5,8 @@ import (
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/recent"
-	"github.com/dynaring/dynaring/replica/tree"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -23,7 +23,7 @@ type group struct {
 	pending []pending
 	index   map[uint64]int32  // a row's hash, or the next free number after it → index in pending
 	floors  map[uint16]uint64 // slots whose floor has to rise with this group
-	tree    *tree.Writer      // the lane's
+	tree    *merkle.Writer    // the lane's
 	left    [][2][]byte       // rows of fields that no head names any more: [from, to)
 	orphans [][2][]byte       // rows of fields whose heads were lost: they go before others are written
 	dirty   int               // pending cells that differ from the store's

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -37,7 +37,7 @@ const (
 // incoming is one row that is handed over, and what the tree needs to know of its cell.
 type incoming struct {
 	wire.SealedRow
-	tree.Item
+	merkle.Item
 	key  cache.Key
 	slot uint16
 }
@@ -102,7 +102,7 @@ func (r *Replica) incoming(p *wire.Rows) ([]incoming, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: a row that was handed over: %w", wire.ErrMalformed, err)
 		}
-		out[i] = incoming{SealedRow: s, Item: tree.ItemOf(s.Row, cell), key: r.cache.Key(s.Row), slot: slot}
+		out[i] = incoming{SealedRow: s, Item: merkle.ItemOf(s.Row, cell), key: r.cache.Key(s.Row), slot: slot}
 	}
 	return out, nil
 }

@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/tree"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -26,7 +26,7 @@ type laneCounts struct {
 	groups, updates, applies, writes, refused atomic.Uint64
 }
 
-func newLane(r *Replica, w *tree.Writer) *lane {
+func newLane(r *Replica, w *merkle.Writer) *lane {
 	l := &lane{r: r, free: make(chan []work, easyFlights)}
 	l.queue.init()
 	l.commits.init()

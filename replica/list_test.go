@@ -11,7 +11,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -39,7 +39,7 @@ func TestList(t *testing.T) {
 		for i := range n {
 			k := inSlot(5, i)
 			k.DB = uint8(i % 3)
-			if leaves&(1<<tree.LeafOf(storage.AppendRow(nil, 5, k.DB, k.Key))) != 0 {
+			if leaves&(1<<merkle.LeafOf(storage.AppendRow(nil, 5, k.DB, k.Key))) != 0 {
 				want = append(want, wire.Listed{Key: k, Digest: g.get(k).Digest()})
 			}
 		}
@@ -77,7 +77,7 @@ func TestListOutside(t *testing.T) {
 		t.Fatal(err)
 	}
 	for after, want := range map[string]int{"": 1, "a": 1, "z": 0, string(storage.RowSlotStart(nil, 4)): 1, string(storage.RowSlotStart(nil, 6)): 0} {
-		if l, err := g.List(t.Context(), 5, 1<<tree.LeavesPerSlot-1, []byte(after), 0); err != nil || len(l.Items) != want || l.Next != nil {
+		if l, err := g.List(t.Context(), 5, 1<<merkle.LeavesPerSlot-1, []byte(after), 0); err != nil || len(l.Items) != want || l.Next != nil {
 			t.Errorf("after %q: %v, %v", after, l, err)
 		}
 	}
@@ -104,7 +104,7 @@ func TestServeHashes(t *testing.T) {
 		t.Errorf("ranges: %x", h)
 	}
 	a, b := g.Leaves(37), g.Leaves(1)
-	if h := ask([]wire.SlotRange{{First: 37, Last: 37}, {First: 1, Last: 1}}, true, 2*tree.LeavesPerSlot); !slices.Equal(h, slices.Concat(a[:], b[:])) {
+	if h := ask([]wire.SlotRange{{First: 37, Last: 37}, {First: 1, Last: 1}}, true, 2*merkle.LeavesPerSlot); !slices.Equal(h, slices.Concat(a[:], b[:])) {
 		t.Errorf("leaves: %x", h)
 	}
 	for _, kind := range []uint8{wire.KindHashes, wire.KindList} {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -89,7 +89,7 @@ func (r *Replica) mendSlot(ctx context.Context, m *Remedy) (mended int, err erro
 // remembered, and are in no leaf.
 func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.Cell) (s Scrubbed, err error) {
 	r := l.r
-	f, err := tree.Find(ctx, r.store.Scan, slot, maxDamaged)
+	f, err := merkle.Find(ctx, r.store.Scan, slot, maxDamaged)
 	if err != nil {
 		return s, err
 	}

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -45,7 +45,7 @@ func TestTransfersArePaced(t *testing.T) {
 		size := scan(false)
 		synctest.Wait()
 		scan(true)
-		listed := g.ask(wire.KindList, wire.AppendList(nil, k.Slot, 1<<tree.LeavesPerSlot-1, nil, 0))
+		listed := g.ask(wire.KindList, wire.AppendList(nil, k.Slot, 1<<merkle.LeavesPerSlot-1, nil, 0))
 		synctest.Wait()
 		scan(false)
 		mu.Lock()

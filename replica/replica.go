@@ -14,11 +14,11 @@ import (
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/filter"
 	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/rank"
 	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/replica/secondary"
-	"github.com/dynaring/dynaring/replica/tree"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -78,8 +78,8 @@ type Replica struct {
 	sure     atomic.Bool   // nobody else mints under the store's actor
 	settling chan struct{} // holds a token while a lane finds out
 
-	*tree.Tree // of the replica's own cells
-	keeper     *tree.Keeper
+	*merkle.Tree // of the replica's own cells
+	keeper       *merkle.Keeper
 
 	hints   *hint.Accounts
 	damage  damage
@@ -142,7 +142,7 @@ func New(o Options) *Replica {
 	r.paced.wait = o.Pace
 	r.damage.init(o.Logger)
 	between := func(slot uint16, do func() error) error { return r.inLane(slot, func(*lane) error { return do() }) }
-	keeper, err := tree.Open(context.Background(), tree.Options{
+	keeper, err := merkle.Open(context.Background(), merkle.Options{
 		Store: o.Store, Lanes: o.Lanes, Now: r.now, Damaged: r.damage.note, Log: o.Logger,
 		InLane: between,
 	})

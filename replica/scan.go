@@ -7,8 +7,8 @@ import (
 	"iter"
 	"runtime"
 
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/tree"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
@@ -274,7 +274,7 @@ func (r *Replica) List(ctx context.Context, slot, leaves uint16, after []byte, l
 		}
 		rows++
 		last = append(last[:0], row...)
-		if leaves&(1<<tree.LeafOf(row)) == 0 {
+		if leaves&(1<<merkle.LeafOf(row)) == 0 {
 			return true, nil
 		}
 		_, cell, err := storage.DecodeRow(row, value, damaged)

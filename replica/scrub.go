@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -49,7 +49,7 @@ func (r *Replica) Scrub(ctx context.Context, slot uint16) (Scrubbed, error) {
 
 // lookAt returns a slot's sums as kept in memory, and what its rows say. Both are of one
 // moment, because the snapshot is taken in the slot's lane. astray are the sorted sets whose order is wrong.
-func (r *Replica) lookAt(ctx context.Context, slot uint16) (kept tree.Sums, f tree.Found, astray [][]byte, err error) {
+func (r *Replica) lookAt(ctx context.Context, slot uint16) (kept merkle.Sums, f merkle.Found, astray [][]byte, err error) {
 	var moment *storage.Snapshot
 	err = r.inLane(slot, func(*lane) (err error) {
 		kept = r.Sums(slot)
@@ -59,7 +59,7 @@ func (r *Replica) lookAt(ctx context.Context, slot uint16) (kept tree.Sums, f tr
 	if err != nil {
 		return kept, f, nil, err
 	}
-	f, err = tree.Find(ctx, moment.Scan, slot, maxDamaged)
+	f, err = merkle.Find(ctx, moment.Scan, slot, maxDamaged)
 	if err == nil {
 		o := orderCheck{r: r, moment: moment}
 		from, to := storage.FieldSlotRows(slot)

@@ -15,7 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -34,7 +34,7 @@ func (g *rig) write(k wire.Key, value []byte) {
 }
 
 // spoil changes what is kept of a slot.
-func (g *rig) spoil(slot uint16, change func(*tree.Sums)) {
+func (g *rig) spoil(slot uint16, change func(*merkle.Sums)) {
 	g.t.Helper()
 	err := g.inLane(slot, func(l *lane) error {
 		sums := g.Sums(slot)
@@ -89,10 +89,10 @@ func TestScrubMends(t *testing.T) {
 			damaged[i] = value != nil && (c == nil || err != nil)
 		}
 		if rapid.Bool().Draw(t, "leaf") {
-			g.spoil(5, func(s *tree.Sums) { s.Hash[rapid.IntRange(0, tree.LeavesPerSlot-1).Draw(t, "which")] ^= 1 })
+			g.spoil(5, func(s *merkle.Sums) { s.Hash[rapid.IntRange(0, merkle.LeavesPerSlot-1).Draw(t, "which")] ^= 1 })
 		}
 		if rapid.Bool().Draw(t, "count") {
-			g.spoil(5, func(s *tree.Sums) { s.Mortal++ })
+			g.spoil(5, func(s *merkle.Sums) { s.Mortal++ })
 		}
 		right := g.Sums(5) == g.found()[5]
 		rows := 0
@@ -103,7 +103,7 @@ func TestScrubMends(t *testing.T) {
 		}
 		actor := g.store.Actor()
 		s := g.scrub(5)
-		if s.RowsDamaged != rows || rows == 0 && (s.LeavesWrong == 0) != right || s.LeavesWrong > tree.LeavesPerSlot {
+		if s.RowsDamaged != rows || rows == 0 && (s.LeavesWrong == 0) != right || s.LeavesWrong > merkle.LeavesPerSlot {
 			t.Fatalf("%+v, with %d damaged rows, leaves right: %v", s, rows, right)
 		}
 		if g.store.Actor() != actor {

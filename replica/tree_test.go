@@ -12,14 +12,14 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
 )
 
 // found returns what the rows of the slots say.
-func (g *rig) found() map[uint16]tree.Sums {
+func (g *rig) found() map[uint16]merkle.Sums {
 	g.t.Helper()
-	all := map[uint16]tree.Sums{}
+	all := map[uint16]merkle.Sums{}
 	from, to := storage.SlotRows(0, storage.Slots-1)
 	err := g.store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		if slot, cell, err := storage.DecodeRow(row, value, damaged); err == nil { // a damaged row counts as absent

@@ -5,9 +5,9 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp/shelf"
+	"github.com/dynaring/dynaring/resp/scriptstore"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -17,8 +17,8 @@ import (
 type Backend interface {
 	coordinator.Quorums
 	coordinator.Lines
-	// Take gives a client its share of a key that this node leads ([line.Keeper.Take]).
-	Take(k line.Key, t line.Ticket, want line.Want, n int) (skip, most int)
+	// Take gives a client its share of a key that this node leads ([waitq.Keeper.Take]).
+	Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int)
 	// Side returns a number that no other node has which may add entries to streams of a slot: 0 where nothing fails.
 	Side(slot uint16) int
 
@@ -59,9 +59,9 @@ type Cluster interface {
 	Members() int
 	command.Gate
 	// Shelf returns the scripts or the function libraries that all nodes keep, as far as this one knows them.
-	Shelf(k shelf.Kind) *shelf.Shelf
+	Shelf(k scriptstore.Kind) *scriptstore.Shelf
 	// Shelve changes some, here and at all other nodes that can be reached. It sets the items' stamps.
-	Shelve(k shelf.Kind, items ...shelf.Item) error
+	Shelve(k scriptstore.Kind, items ...scriptstore.Item) error
 	// Owns reports whether this node is an owner of a slot now.
 	Owns(slot uint16) bool
 	// Slots returns who leads and who owns each slot; nil if that is not known yet.

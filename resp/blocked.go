@@ -9,7 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 )
 
 // This file is clients that wait for a key, as BLPOP has them do. A waiting client takes no more than any idle one: its
@@ -163,7 +163,7 @@ func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
 	var reply command.Reply
 	for i := range wait.Keys() {
 		b.quorums()
-		reply, err = b.work.Several(b.ctx, c, wait.Try(i, line.Ticket{}).Words)
+		reply, err = b.work.Several(b.ctx, c, wait.Try(i, waitq.Ticket{}).Words)
 		if err == nil {
 			reply, err = reply.Decoded()
 		}

@@ -11,7 +11,7 @@ import (
 
 // This file notes which keys clients may cache. A key is noted before it is read. invalidate.go tells clients of changes.
 
-// News lets the server hear of all that changes, on all nodes: *follow.Follow.
+// News lets the server hear of all that changes, on all nodes: *changefeed.Follow.
 type News interface {
 	// Begin returns when the server is told of all that is wanted (Server.Learn). Server.Wants already says so.
 	Begin(wanted wire.Follow)

@@ -7,7 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 	"github.com/dynaring/dynaring/resp/lua"
-	"github.com/dynaring/dynaring/resp/shelf"
+	"github.com/dynaring/dynaring/resp/scriptstore"
 )
 
 // This file is the commands about functions. functions.go knows which there are, and script.go runs them.
@@ -67,7 +67,7 @@ func loadFunctions(b *batch, args [][]byte) any {
 	if err != nil {
 		return scriptFault(err)
 	}
-	err = b.changeFunctions(func(now *libraries) ([]shelf.Item, error) {
+	err = b.changeFunctions(func(now *libraries) ([]scriptstore.Item, error) {
 		if now.library(name) != nil && !replace {
 			return nil, fault("ERR Library '" + name + "' already exists")
 		}
@@ -78,7 +78,7 @@ func loadFunctions(b *batch, args [][]byte) any {
 		if _, err := now.join([]*lua.Library{lib}, true); err != nil {
 			return nil, err
 		}
-		return []shelf.Item{{Name: name, Text: text}}, nil
+		return []scriptstore.Item{{Name: name, Text: text}}, nil
 	})
 	if err != nil {
 		return err
@@ -88,11 +88,11 @@ func loadFunctions(b *batch, args [][]byte) any {
 
 func deleteFunctions(b *batch, args [][]byte) any {
 	name := string(args[2])
-	return orOK(b.changeFunctions(func(now *libraries) ([]shelf.Item, error) {
+	return orOK(b.changeFunctions(func(now *libraries) ([]scriptstore.Item, error) {
 		if now.library(name) == nil {
 			return nil, errNoLibrary
 		}
-		return []shelf.Item{{Name: name, Gone: true}}, nil
+		return []scriptstore.Item{{Name: name, Gone: true}}, nil
 	}))
 }
 
@@ -111,8 +111,8 @@ func flushFunctions(b *batch, args [][]byte) any {
 	case len(args) == 3 && !command.Is(args[2], "SYNC") && !command.Is(args[2], "ASYNC"):
 		return errFunctionFlush
 	}
-	return orOK(b.changeFunctions(func(*libraries) ([]shelf.Item, error) {
-		return []shelf.Item{{Name: shelf.Everything, Gone: true}}, nil
+	return orOK(b.changeFunctions(func(*libraries) ([]scriptstore.Item, error) {
+		return []scriptstore.Item{{Name: scriptstore.Everything, Gone: true}}, nil
 	}))
 }
 
@@ -186,9 +186,9 @@ func restoreFunctions(b *batch, args [][]byte) any {
 	case err != nil:
 		return fault("ERR " + err.Error())
 	}
-	var items []shelf.Item
+	var items []scriptstore.Item
 	if flush {
-		items = append(items, shelf.Item{Name: shelf.Everything, Gone: true})
+		items = append(items, scriptstore.Item{Name: scriptstore.Everything, Gone: true})
 	}
 	given := newLibraries()
 	for _, text := range texts {
@@ -202,9 +202,9 @@ func restoreFunctions(b *batch, args [][]byte) any {
 		if given, err = given.join([]*lua.Library{lib}, false); err != nil {
 			return err
 		}
-		items = append(items, shelf.Item{Name: lib.Name, Text: text})
+		items = append(items, scriptstore.Item{Name: lib.Name, Text: text})
 	}
-	return orOK(b.changeFunctions(func(now *libraries) ([]shelf.Item, error) {
+	return orOK(b.changeFunctions(func(now *libraries) ([]scriptstore.Item, error) {
 		if flush {
 			now = newLibraries()
 		}

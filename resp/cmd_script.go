@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/resp/lua"
-	"github.com/dynaring/dynaring/resp/shelf"
+	"github.com/dynaring/dynaring/resp/scriptstore"
 )
 
 // This file is the commands about scripts. script.go runs them, and scripts.go knows their texts.
@@ -93,7 +93,7 @@ func loadScript(b *batch, args [][]byte) any {
 	if err != nil {
 		return scriptFault(err)
 	}
-	if err := b.s.opts.Cluster.Shelve(shelf.Scripts, shelf.Item{Name: s.SHA, Text: s.Text}); err != nil {
+	if err := b.s.opts.Cluster.Shelve(scriptstore.Scripts, scriptstore.Item{Name: s.SHA, Text: s.Text}); err != nil {
 		return err
 	}
 	return []byte(s.SHA)
@@ -114,7 +114,7 @@ func flushScripts(b *batch, args [][]byte) any {
 	if len(args) > 3 || len(args) == 3 && !bytes.EqualFold(args[2], []byte("SYNC")) && !bytes.EqualFold(args[2], []byte("ASYNC")) {
 		return errFlushMode
 	}
-	return orOK(b.s.opts.Cluster.Shelve(shelf.Scripts, shelf.Item{Name: shelf.Everything, Gone: true}))
+	return orOK(b.s.opts.Cluster.Shelve(scriptstore.Scripts, scriptstore.Item{Name: scriptstore.Everything, Gone: true}))
 }
 
 var scriptHelp = Help("SCRIPT",

@@ -5,28 +5,28 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/ring"
 )
 
 // fakeLines are the lines of a fake cluster: one keeper and one desk for all of its nodes.
 type fakeLines struct {
 	c      *fakeCluster
-	keeper line.Keeper
+	keeper waitq.Keeper
 	probes coordinator.Probes
 	mu     sync.Mutex
-	desk   line.Desk
+	desk   waitq.Desk
 }
 
 func newFakeLines(c *fakeCluster) *fakeLines {
 	l := &fakeLines{c: c}
-	l.desk = line.Desk{Clock: c.clock.Now, Route: func(uint16) string { return "all" }}
+	l.desk = waitq.Desk{Clock: c.clock.Now, Route: func(uint16) string { return "all" }}
 	return l
 }
 
-func (l *fakeLines) Arrive() line.Ticket { return line.Ticket{Since: l.c.clock.Now()} }
+func (l *fakeLines) Arrive() waitq.Ticket { return waitq.Ticket{Since: l.c.clock.Now()} }
 
-func (l *fakeLines) Stay(c *line.Client, places []int, _ bool) {
+func (l *fakeLines) Stay(c *waitq.Client, places []int, _ bool) {
 	l.do(func() {
 		for _, i := range places {
 			l.desk.Stay(c, i)
@@ -40,7 +40,7 @@ func (l *fakeLines) Probes() *coordinator.Probes { return &l.probes }
 const leaveTakes = time.Millisecond
 
 // Leave tells the keeper a moment later, as over a network.
-func (l *fakeLines) Leave(c *line.Client, _ bool) <-chan struct{} {
+func (l *fakeLines) Leave(c *waitq.Client, _ bool) <-chan struct{} {
 	told := make(chan struct{})
 	time.AfterFunc(leaveTakes, func() {
 		l.do(func() { l.desk.Leave(c) })
@@ -53,7 +53,7 @@ func (l *fakeLines) Pops() *coordinator.Pops { return coordinator.NewPops() }
 
 func (l *fakeLines) Side(uint16) int { return 0 }
 
-func (l *fakeLines) Take(k line.Key, t line.Ticket, want line.Want, n int) (skip, most int) {
+func (l *fakeLines) Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int) {
 	return l.keeper.Take(k, t, want, n)
 }
 
@@ -73,12 +73,12 @@ func (l *fakeLines) do(change func()) {
 	}
 }
 
-func (l *fakeLines) look(keys []line.Key) {
+func (l *fakeLines) look(keys []waitq.Key) {
 	for _, k := range keys {
 		key := keyOf(k.Name)
 		key.Slot, key.DB = ring.Slot(key.Key), k.DB
 		cell, _ := l.c.nodes[0].Local(key)
-		for _, call := range l.keeper.Look(k, line.StateOf(cell, l.c.time().UnixMilli())) {
+		for _, call := range l.keeper.Look(k, waitq.StateOf(cell, l.c.time().UnixMilli())) {
 			l.desk.Called(call)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp/shelf"
+	"github.com/dynaring/dynaring/resp/scriptstore"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -282,8 +282,8 @@ func (n *fakeNode) Local(key wire.Key) (*version.Cell, error) {
 func (n *fakeNode) Upgraded(v peer.Version) bool { return n.speaks == 0 || v <= n.speaks }
 func (n *fakeNode) Require(peer.Version)         {}
 
-func (n *fakeNode) Shelf(k shelf.Kind) *shelf.Shelf        { return shelf.New(k) }
-func (n *fakeNode) Shelve(shelf.Kind, ...shelf.Item) error { return nil }
+func (n *fakeNode) Shelf(k scriptstore.Kind) *scriptstore.Shelf        { return scriptstore.New(k) }
+func (n *fakeNode) Shelve(scriptstore.Kind, ...scriptstore.Item) error { return nil }
 
 func (n *fakeNode) Seen(_ wire.Key, cell *version.Cell) version.Context { return cell.Context() }
 

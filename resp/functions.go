@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/lua"
-	"github.com/dynaring/dynaring/resp/shelf"
+	"github.com/dynaring/dynaring/resp/scriptstore"
 )
 
 // This file is the function libraries that this node has loaded: those of Cluster.Shelf. cmd_function.go changes them.
@@ -29,7 +29,7 @@ const (
 // functions are loaded libraries.
 type functions struct {
 	mu  sync.Mutex
-	of  *shelf.Shelf
+	of  *scriptstore.Shelf
 	now *libraries
 }
 
@@ -73,7 +73,7 @@ func newLibraries() *libraries { return &libraries{byName: map[string]*lua.Funct
 
 // functions returns the libraries as they are now.
 func (s *Server) functions() *libraries {
-	f, of := &s.scripts.functions, s.opts.Cluster.Shelf(shelf.Libraries)
+	f, of := &s.scripts.functions, s.opts.Cluster.Shelf(scriptstore.Libraries)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.of == of {
@@ -108,7 +108,7 @@ func (s *Server) load(text string) (*lua.Library, error) {
 
 // changeFunctions changes the libraries, while nobody else does. with returns what is different then, or why nothing is. It may be
 // called several times.
-func (b *batch) changeFunctions(with func(*libraries) ([]shelf.Item, error)) error {
+func (b *batch) changeFunctions(with func(*libraries) ([]scriptstore.Item, error)) error {
 	if !b.s.opts.Cluster.Upgraded(command.VersionLists) {
 		return errFunctionNodes
 	}
@@ -121,7 +121,7 @@ func (b *batch) changeFunctions(with func(*libraries) ([]shelf.Item, error)) err
 		if err != nil {
 			return err
 		}
-		return b.s.opts.Cluster.Shelve(shelf.Libraries, items...)
+		return b.s.opts.Cluster.Shelve(scriptstore.Libraries, items...)
 	})
 }
 

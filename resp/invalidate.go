@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/resp/track"
 )
 
-// This file tells clients that cache keys what they have to forget. Package follow announces each change once, and says why no
+// This file tells clients that cache keys what they have to forget. Package changefeed announces each change once, and says why no
 // client misses one. What is left to decide here is when a client is told:
 //
 //   - of another client's change at once, if it may have the key in its cache;

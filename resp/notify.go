@@ -9,7 +9,7 @@ import (
 )
 
 // This file publishes events of keys to this node's subscribers, as its parameter notify-keyspace-events says. The node that has
-// carried a command out tells all nodes with such subscribers (package follow), so nothing is told where nobody listens.
+// carried a command out tells all nodes with such subscribers (package changefeed), so nothing is told where nobody listens.
 
 const (
 	keyspaceChannel = "__keyspace@"

@@ -5,9 +5,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/convoy"
+	"github.com/dynaring/dynaring/coordinator/batcher"
 	"github.com/dynaring/dynaring/resp/lua"
-	"github.com/dynaring/dynaring/resp/shelf"
+	"github.com/dynaring/dynaring/resp/scriptstore"
 )
 
 // scripts are the scripts that this node knows, and those that it runs. What SCRIPT LOAD loads is kept by all nodes
@@ -16,7 +16,7 @@ import (
 type scripts struct {
 	engine    *lua.Engine
 	sharing   *lua.Engine // runs those that share a transaction, with less memory each
-	lines     convoy.Lines[lineKey, *party]
+	lines     batcher.Lines[lineKey, *party]
 	loners    loners
 	cluster   Cluster
 	functions functions
@@ -24,21 +24,21 @@ type scripts struct {
 	most      time.Duration // the constant maxScript, but shorter in tests
 
 	mu      sync.Mutex
-	cleared shelf.Stamp // the last SCRIPT FLUSH that the engine knows of
+	cleared scriptstore.Stamp // the last SCRIPT FLUSH that the engine knows of
 	running map[*running]bool
 }
 
 func newScripts(c Cluster, memory int) *scripts {
 	return &scripts{
 		engine: lua.New(memory), sharing: lua.New(memory / maxShared),
-		lines:   convoy.Lines[lineKey, *party]{Most: maxShared, Patience: shareFor},
+		lines:   batcher.Lines[lineKey, *party]{Most: maxShared, Patience: shareFor},
 		cluster: c, most: maxScript, running: map[*running]bool{},
 	}
 }
 
 // current has the engine forget what SCRIPT FLUSH has deleted, and returns what all nodes keep.
-func (s *scripts) current() *shelf.Shelf {
-	kept := s.cluster.Shelf(shelf.Scripts)
+func (s *scripts) current() *scriptstore.Shelf {
+	kept := s.cluster.Shelf(scriptstore.Scripts)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cleared != kept.Cleared() {

@@ -3,7 +3,7 @@ package command
 import (
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -39,10 +39,10 @@ func (a *Wait) Question(i int) Question {
 	return q
 }
 
-// ProbeKey returns the command that answers the [line.Fingerprint] of the i-th key. It reads only the key's head.
+// ProbeKey returns the command that answers the [waitq.Fingerprint] of the i-th key. It reads only the key's head.
 func (a *Wait) ProbeKey(i int) Words { return Words{a.AtOnce.DB, [][]byte{probeKeyWord, a.keys[i]}} }
 
-func fingerprint(tx *Tx, _ *Call) Reply { return Int(int64(line.FingerprintOf(tx.cell, tx.Now))) }
+func fingerprint(tx *Tx, _ *Call) Reply { return Int(int64(waitq.FingerprintOf(tx.cell, tx.Now))) }
 
 // ProbeStream returns the command that tells whether the i-th stream has something for the client: see [Reply.Drained].
 func (a *Wait) ProbeStream(i int) Words {
@@ -55,7 +55,7 @@ func (a *Wait) ProbeStream(i int) Words {
 
 // Drained is a state of a stream in which a question finds no entry.
 type Drained struct {
-	Fingerprint line.Fingerprint
+	Fingerprint waitq.Fingerprint
 	Last        []byte // the stream's last id in that state
 }
 
@@ -65,7 +65,7 @@ func (r *Reply) Drained() (d Drained, ok bool) {
 	if len(l) != 2 {
 		return d, false
 	}
-	return Drained{line.Fingerprint(l[0].Int()), append([]byte(nil), l[1].Bytes()...)}, true
+	return Drained{waitq.Fingerprint(l[0].Int()), append([]byte(nil), l[1].Bytes()...)}, true
 }
 
 func probeStreamPart(c *Call) version.Part { return looking(func(s entries) { drained(s, c) }) }
@@ -73,9 +73,9 @@ func probeStreamPart(c *Call) version.Part { return looking(func(s entries) { dr
 // peekStream answers the fingerprint and the last id of a stream that has nothing for a reader, and else null. The
 // fingerprint is that of the very cell that has nothing: with two reads it could be a later state's, and a wake-up be lost.
 func peekStream(tx *Tx, c *Call) Reply {
-	state := line.FingerprintOf(tx.cell, tx.Now)
+	state := waitq.FingerprintOf(tx.cell, tx.Now)
 	v, _ := tx.cell.View(tx.Now)
-	if state != line.Absent && (v.Kind != version.Stream || v.Len() == 0) {
+	if state != waitq.Absent && (v.Kind != version.Stream || v.Len() == 0) {
 		return NullArray()
 	}
 	last, ok := drained(entries{v}, c)

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -27,7 +27,7 @@ type waits struct {
 	// first: the timeout is the first word after the name, and not the last.
 	first bool
 	// want returns what the client wants of its keys, or, if the command moves elements, of the first one.
-	want func(args [][]byte) line.Want
+	want func(args [][]byte) waitq.Want
 	// one returns the words of the same command on one of its keys; nil: it needs all of them.
 	one func(args [][]byte, key []byte) [][]byte
 }
@@ -70,7 +70,7 @@ type Wait struct {
 // Try is what a client tries on one of its keys.
 type Try struct {
 	Words Words
-	Key   line.Key
+	Key   waitq.Key
 }
 
 // Wait reads a command whose client may wait.
@@ -129,24 +129,24 @@ func parseTimeout(word []byte) (time.Duration, error) {
 func (a *Wait) Keys() int { return len(a.keys) }
 
 // Places returns the client's place at each of its keys, in the order in which it tries them.
-func (a *Wait) Places() []line.Place {
-	want := line.Want{Kind: version.Stream, Group: a.read.hash()}
+func (a *Wait) Places() []waitq.Place {
+	want := waitq.Want{Kind: version.Stream, Group: a.read.hash()}
 	if !a.Reads() {
 		want = a.cmd.waits.want(a.AtOnce.Args)
 	}
-	places := make([]line.Place, len(a.keys))
+	places := make([]waitq.Place, len(a.keys))
 	for i := range places {
-		places[i] = line.Place{Key: a.key(i), Want: want}
+		places[i] = waitq.Place{Key: a.key(i), Want: want}
 	}
 	return places
 }
 
-func (a *Wait) key(i int) line.Key {
-	return line.Key{Slot: ring.Slot(a.keys[i]), DB: a.AtOnce.DB, Name: string(a.keys[i])}
+func (a *Wait) key(i int) waitq.Key {
+	return waitq.Key{Slot: ring.Slot(a.keys[i]), DB: a.AtOnce.DB, Name: string(a.keys[i])}
 }
 
 // Try returns what a client with a ticket tries on its i-th key.
-func (a *Wait) Try(i int, ticket line.Ticket) Try {
+func (a *Wait) Try(i int, ticket waitq.Ticket) Try {
 	w, args := a.cmd.waits, a.AtOnce.Args
 	switch {
 	case a.Reads():
@@ -162,7 +162,7 @@ func (a *Wait) Try(i int, ticket line.Ticket) Try {
 // parseTicket wraps the parse of a command that waits.
 func parseTicket(then func(*Call) error) func(*Call) error {
 	return func(c *Call) (err error) {
-		if c.ticket, err = line.ParseTicket(c.Args[c.waits.timeout(c.Args)]); err == nil && then != nil {
+		if c.ticket, err = waitq.ParseTicket(c.Args[c.waits.timeout(c.Args)]); err == nil && then != nil {
 			err = then(c)
 		}
 		return err
@@ -176,13 +176,13 @@ func (c *Call) share(k *wire.Key, n int) (skip, most int) {
 	if c.world.Take == nil {
 		return 0, min(n, int(want.Most))
 	}
-	return c.world.Take(line.Key{Slot: k.Slot, DB: k.DB, Name: string(k.Key)}, c.ticket, want, n)
+	return c.world.Take(waitq.Key{Slot: k.Slot, DB: k.DB, Name: string(k.Key)}, c.ticket, want, n)
 }
 
 // popOne is how clients wait for BLPOP and its like.
 func popOne(of version.Kind, last bool) *waits {
 	return &waits{
-		want: func([][]byte) line.Want { return line.Want{Kind: of, Last: last, Most: 1} },
+		want: func([][]byte) waitq.Want { return waitq.Want{Kind: of, Last: last, Most: 1} },
 		one:  func(args [][]byte, key []byte) [][]byte { return [][]byte{args[0], key, nil} },
 	}
 }
@@ -192,13 +192,13 @@ func popOne(of version.Kind, last bool) *waits {
 func popSome(of version.Kind, parse func(*Call) error, last string) *waits {
 	return &waits{
 		first: true,
-		want: func(args [][]byte) line.Want {
+		want: func(args [][]byte) waitq.Want {
 			c := Call{Words: Words{Args: args[1:]}}
 			if parse(&c) != nil {
-				return line.Want{}
+				return waitq.Want{}
 			}
 			options := c.Args[2+leadingInt(c.Args[1]):]
-			return line.Want{Kind: of, Last: Is(options[0], last), Most: uint32(min(c.by, line.MaxMost))}
+			return waitq.Want{Kind: of, Last: Is(options[0], last), Most: uint32(min(c.by, waitq.MaxMost))}
 		},
 		one: func(args [][]byte, key []byte) [][]byte {
 			return slices.Concat(args[:2], [][]byte{[]byte("1"), key}, args[3+leadingInt(args[2]):])
@@ -207,9 +207,9 @@ func popSome(of version.Kind, parse func(*Call) error, last string) *waits {
 }
 
 // moveOne is how they wait for BLMOVE and BRPOPLPUSH.
-var moveOne = &waits{want: func(args [][]byte) line.Want {
+var moveOne = &waits{want: func(args [][]byte) waitq.Want {
 	from, _ := EndsOf(args)
-	return line.Want{Kind: version.List, Last: !Is(from, "LEFT"), Most: 1}
+	return waitq.Want{Kind: version.List, Last: !Is(from, "LEFT"), Most: 1}
 }}
 
 // behindTimeout is the parse of a command whose words, but for the timeout before them, are those of another one.
@@ -223,7 +223,7 @@ func behindTimeout(parse func(*Call) error) func(*Call) error {
 // waitedFor returns the elements that the client may get: those before them are for clients that came earlier.
 func waitedFor(c *Call) []version.Ranks {
 	want := c.waits.want(c.Args)
-	return fromEnd(!want.Last, int64(want.Most)+line.MaxCalled)
+	return fromEnd(!want.Last, int64(want.Most)+waitq.MaxCalled)
 }
 
 // popWaiting is the commands that remove elements from the first key that has some for the client. take removes up to
@@ -243,7 +243,7 @@ func popWaiting(take func(tx *Tx, c *Call, skip, most int) (told []Reply, places
 			}
 			told, places := take(tx, c, skip, most)
 			reply := Array(append([]Reply{Bulk(key.Key)}, told...)...)
-			if c.ticket != (line.Ticket{}) {
+			if c.ticket != (waitq.Ticket{}) {
 				reply = Array(reply, places)
 			}
 			return reply, nil

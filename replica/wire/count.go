@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/dynaring/dynaring/replica/tree"
+	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
@@ -33,7 +33,7 @@ type CountRequest struct {
 }
 
 // KeyCount is how many keys are alive.
-type KeyCount = tree.KeyCount
+type KeyCount = merkle.KeyCount
 
 // Counted is how many keys of a range of slots are alive, and the hash of these slots. The
 // hash is taken before the count, so everything that it covers is counted.

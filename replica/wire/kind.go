@@ -31,14 +31,14 @@ const (
 	KindFields                    // a page of the fields of a large collection
 	KindTakeIn                    // take in a large collection of the asking node
 	KindThrough                   // a request for another node, which the asking node may not reach
-	KindSeat                      // which start of the asking node this is (package seat)
-	KindWait                      // which of the asking node's clients wait for keys (package line)
+	KindSeat                      // which start of the asking node this is (package fencing)
+	KindWait                      // which of the asking node's clients wait for keys (package waitq)
 	KindCall                      // there may be something for clients that wait
 	KindRecord                    // keep what a transaction has written, or forget it
 	KindTurn                      // carry out a transaction's commands in its turn
 	KindClock                     // what the answering node's own clock says, and those of others
 	KindShelf                     // scripts and functions that all nodes keep
-	KindFollow                    // tell the asking node from now on what is new (package follow)
+	KindFollow                    // tell the asking node from now on what is new (package changefeed)
 	KindNews                      // what has changed on the asking node
 	KindFailure                   // why the asking node is about to stop, as text
 	KindReport                    // KindNews with digests

@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// News is what a node tells those that follow it (package follow).
+// News is what a node tells those that follow it (package changefeed).
 type News struct {
 	All     Audience // who has to take it that anything may have changed
 	By      uint64   // the client that has deleted everything, as in Change; 0: none has

@@ -27,7 +27,7 @@ type Meta struct {
 	// speaks.
 	Oldest, Newest uint8
 
-	Start uint64 // names this start of the node (package seat); 0 of an older release
+	Start uint64 // names this start of the node (package fencing); 0 of an older release
 }
 
 // MaxMeta is the longest encoding that memberlist carries.

@@ -1,10 +1,10 @@
 package version
 
 import (
-	"github.com/dynaring/dynaring/storage/place"
+	"github.com/dynaring/dynaring/storage/listpos"
 )
 
-// The elements of a list are fields, whose names are their places (package place). So whatever holds for fields holds
+// The elements of a list are fields, whose names are their places (package listpos). So whatever holds for fields holds
 // for them: what two sides push at the same time is there afterwards, in the same order on every node, and a removal
 // names the elements that its writer has seen.
 
@@ -26,11 +26,11 @@ func (p *Push) changes(m Mint, list View) []FieldChange {
 		var at []byte
 		switch {
 		case from != nil && to != nil:
-			at = place.Between(from, to, toIsNewer, maker)
+			at = listpos.Between(from, to, toIsNewer, maker)
 		case p.Left:
-			at = place.Left(to, uint64(m.Time), maker)
+			at = listpos.Left(to, uint64(m.Time), maker)
 		default:
-			at = place.Right(from, uint64(m.Time), maker)
+			at = listpos.Right(from, uint64(m.Time), maker)
 		}
 		if changes[i] = (FieldChange{Name: at, Value: value}); value == nil {
 			changes[i].Value = []byte{}

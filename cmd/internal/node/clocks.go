@@ -9,10 +9,10 @@ import (
 
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/wall"
+	"github.com/dynaring/dynaring/ring/clustertime"
 )
 
-// This file compares this node's clock with those of the others. Package wall decides what time it is.
+// This file compares this node's clock with those of the others. Package clustertime decides what time it is.
 
 const (
 	versionClock peer.Version = 3 // brings wire.KindClock
@@ -79,7 +79,7 @@ func (n *Node) keepClock(ctx context.Context) error {
 			}
 			heard.Add(1)
 			asked := n.wall.Steady()
-			n.peers.Call(name, peer.Foreground, wire.KindClock, nil, time.Now().Add(wall.Slack/2), func(r peer.Reply) {
+			n.peers.Call(name, peer.Foreground, wire.KindClock, nil, time.Now().Add(clustertime.Slack/2), func(r peer.Reply) {
 				defer heard.Done()
 				if r.Err == nil {
 					n.noteClock(name, r.Body, asked)
@@ -106,7 +106,7 @@ func (n *Node) judgeClock(others []string) {
 }
 
 // clockText says what is wrong with a node's clock, and what to do; "" if nothing is.
-func clockText(name string, v wall.Verdict) string {
+func clockText(name string, v clustertime.Verdict) string {
 	const cure = "set the clock, and have it kept right (NTP)"
 	off := v.Off.Abs().Round(time.Second)
 	switch {

@@ -16,13 +16,13 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/follow"
+	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/clustertime"
 	"github.com/dynaring/dynaring/ring/gossip"
-	"github.com/dynaring/dynaring/ring/wall"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -35,7 +35,7 @@ type Node struct {
 
 	panics      *panics.Guard
 	store       *storage.Store
-	wall        *wall.Clock
+	wall        *clustertime.Clock
 	clock       *version.Clock
 	replica     *replica.Replica
 	gossip      *gossip.Gossip
@@ -43,7 +43,7 @@ type Node struct {
 	seats       *seats
 	shelves     *shelves
 	coordinator *coordinator.Coordinator
-	follow      *follow.Follow
+	follow      *changefeed.Follow
 	background  background
 	resp        *resp.Server
 	admin       *admin.Admin
@@ -85,7 +85,7 @@ func NewWith(ctx context.Context, cfg Config, deps Deps, log *slog.Logger) (*Nod
 		log = slog.New(slog.DiscardHandler)
 	}
 	n := &Node{cfg: cfg, deps: deps.complete(), log: log, ready: make(chan struct{}), takes: make(chan clusterView, 1), fatal: make(chan error, 1), asked: make(chan struct{}, 1), explains: make(chan explainJob, maxExplains)}
-	n.wall = wall.New(n.deps.Now)
+	n.wall = clustertime.New(n.deps.Now)
 	n.deps.Now = n.wall.Now
 	if err := n.open(ctx); err != nil {
 		return nil, errors.Join(err, n.Close())

@@ -11,7 +11,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/dynaring/dynaring/coordinator/line"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -51,7 +51,7 @@ func panicsOf(nodes []*Node) (total uint64) {
 func plantBugs(n *Node) {
 	world := n.resp.World()
 	seen, take := world.Seen, world.Take
-	world.Take = func(k line.Key, ticket line.Ticket, want line.Want, n int) (skip, most int) {
+	world.Take = func(k waitq.Key, ticket waitq.Ticket, want waitq.Want, n int) (skip, most int) {
 		if strings.HasSuffix(k.Name, "bug") {
 			panic("planted")
 		}

@@ -11,17 +11,17 @@ import (
 
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/fencing"
 	"github.com/dynaring/dynaring/ring/gossip"
-	"github.com/dynaring/dynaring/ring/seat"
 	"github.com/dynaring/dynaring/storage"
 )
 
 // This file sees to it that this process is the only one that acts as its member, and that the other
-// members are who they say. Package seat decides; survey.go asks the others before the start.
+// members are who they say. Package fencing decides; survey.go asks the others before the start.
 
 const (
-	recordKey = "node/starts" // a seat.Record of this directory
-	bookKey   = "node/met"    // the seat.Book
+	recordKey = "node/starts" // a fencing.Record of this directory
+	bookKey   = "node/met"    // the fencing.Book
 	// oldKey holds the record of the last start that ended with an OutdatedError.
 	oldKey = "node/old"
 
@@ -65,11 +65,11 @@ func GoesOn(err error) bool {
 // seats is what a node knows of who acts as which member.
 type seats struct {
 	n       *Node
-	record  seat.Record
-	before  seat.Record // what the directory had before this start
-	addr    string      // of this process, for clients
-	moved   bool        // the last process on the directory had another address, or the directory is a copy
-	insists bool        // seat.Claim.Insist
+	record  fencing.Record
+	before  fencing.Record // what the directory had before this start
+	addr    string         // of this process, for clients
+	moved   bool           // the last process on the directory had another address, or the directory is a copy
+	insists bool           // fencing.Claim.Insist
 
 	turn chan struct{} // holds a token while the following change
 	now  atomic.Pointer[met]
@@ -77,7 +77,7 @@ type seats struct {
 
 // met is what has come of meeting the other members. It never changes.
 type met struct {
-	book     seat.Book
+	book     fencing.Book
 	claimed  map[uint64]time.Time // when each actor was entered in the book
 	confirms map[uint64]bool      // the actors that knew this directory before, and welcome this start
 	rivals   map[uint64]rival     // the actors that have met another process as this member
@@ -85,7 +85,7 @@ type met struct {
 
 // rival is another process that acts as this member.
 type rival struct {
-	start seat.Start
+	start fencing.Start
 	since time.Time
 }
 
@@ -94,15 +94,15 @@ func (m *met) clone() *met {
 }
 
 // newStart returns a name for this start.
-func newStart() seat.Start { return seat.Start(rand.Uint64() | 1) }
+func newStart() fencing.Start { return fencing.Start(rand.Uint64() | 1) }
 
 // storedRecord returns what a data directory keeps of its starts.
-func storedRecord(v gossip.Reader) (seat.Record, error) {
+func storedRecord(v gossip.Reader) (fencing.Record, error) {
 	b, err := v.GetMeta(recordKey)
 	if err != nil {
-		return seat.Record{}, err
+		return fencing.Record{}, err
 	}
-	return seat.DecodeRecord(b)
+	return fencing.DecodeRecord(b)
 }
 
 // takeSeat reads what the directory knows, and adds this start, on disk, before any other node hears
@@ -116,7 +116,7 @@ func (n *Node) takeSeat(s survey) error {
 	if err != nil {
 		return err
 	}
-	book, err := seat.DecodeBook(b)
+	book, err := fencing.DecodeBook(b)
 	if err != nil {
 		return fmt.Errorf("data directory %s: %w", n.cfg.DataDir, err)
 	}
@@ -126,7 +126,7 @@ func (n *Node) takeSeat(s survey) error {
 	addr := n.addrOf(n.listeners.plain[0])
 	place := addr + " " + n.store.Birth()
 	n.seats = &seats{n: n, before: r, addr: addr, moved: place != r.Place, insists: s.insist, turn: make(chan struct{}, 1)}
-	n.seats.record = seat.Record{Place: place, Past: r.Past.With(s.start)}
+	n.seats.record = fencing.Record{Place: place, Past: r.Past.With(s.start)}
 	n.seats.now.Store(&met{book: book, claimed: map[uint64]time.Time{}, confirms: map[uint64]bool{}, rivals: map[uint64]rival{}})
 	err = n.store.PutMeta(recordKey, n.seats.record.Encode())
 	if full := (*storage.DiskFullError)(nil); errors.As(err, &full) {
@@ -148,7 +148,7 @@ func (s *seats) withdraw() {
 	}
 }
 
-func (s *seats) start() seat.Start { return s.record.Past.Now() }
+func (s *seats) start() fencing.Start { return s.record.Past.Now() }
 
 // certain returns how to find out whether the directory's actor belongs to this process alone; nil if
 // it is new.
@@ -177,13 +177,13 @@ func (s *seats) alone() bool {
 
 // runs reports whether a process that was met earlier still runs, as far as this node knows. next is
 // the start that now claims the same actor.
-func (s *seats) runs(actor uint64, next seat.Start) func(seat.Holder) bool {
-	return func(h seat.Holder) bool {
+func (s *seats) runs(actor uint64, next fencing.Start) func(fencing.Holder) bool {
+	return func(h fencing.Holder) bool {
 		return runs(s.n.gossip.View(), actor, h.Start, next, time.Since(s.now.Load().claimed[actor]))
 	}
 }
 
-func runs(v *gossip.View, actor uint64, earlier, next seat.Start, known time.Duration) bool {
+func runs(v *gossip.View, actor uint64, earlier, next fencing.Start, known time.Duration) bool {
 	for name, m := range v.Members {
 		switch {
 		case m.Actor != actor:
@@ -213,7 +213,7 @@ func (s *seats) change(do func(*met)) {
 }
 
 // enter notes in m which process acts as an actor from now on.
-func (m *met) enter(actor uint64, book seat.Book) {
+func (m *met) enter(actor uint64, book fencing.Book) {
 	if book[actor] != m.book[actor] {
 		m.book, m.claimed[actor] = book, time.Now()
 	}
@@ -222,15 +222,15 @@ func (m *met) enter(actor uint64, book seat.Book) {
 // introduce shows this start to a member that this node has just connected to, and looks at the
 // member's own. It returns an error if the two must not work together, or not yet.
 func (s *seats) introduce(who peer.Identity, ask func(kind uint8, body []byte) ([]byte, error)) error {
-	c := seat.Claim{Start: s.start(), After: s.record.Past.Last(), Addr: s.addr, Insist: s.insists}
+	c := fencing.Claim{Start: s.start(), After: s.record.Past.Last(), Addr: s.addr, Insist: s.insists}
 	verdict, a, err := show(s.record.Past, c, ask)
 	if err != nil {
 		return err
 	}
-	if verdict == seat.Passed {
+	if verdict == fencing.Passed {
 		return s.outdated()
 	}
-	if verdict == seat.Older && !s.insists {
+	if verdict == fencing.Older && !s.insists {
 		if written := s.n.replica.Stats(); written.Writes+written.Tabled == 0 {
 			return s.outdated()
 		}
@@ -239,16 +239,16 @@ func (s *seats) introduce(who peer.Identity, ask func(kind uint8, body []byte) (
 			return err
 		}
 	}
-	if verdict != seat.Welcome {
+	if verdict != fencing.Welcome {
 		return s.yield(who.Actor, a)
 	}
-	answer := seat.Answer{}
+	answer := fencing.Answer{}
 	s.change(func(m *met) {
 		delete(m.rivals, who.Actor)
 		if a.Before != 0 && !c.Insist {
 			m.confirms[who.Actor] = true
 		}
-		var book seat.Book
+		var book fencing.Book
 		answer, book = m.book.Shown(who.Actor, a.Own, s.addrOf(who.Name), s.runs(who.Actor, a.Own.Now()))
 		m.enter(who.Actor, book)
 	})
@@ -270,15 +270,15 @@ func (s *seats) outdated() error {
 func (s *seats) addrOf(name string) string { return s.n.gossip.View().Members[name].Addr }
 
 // show shows a claim to a member, and again if the directory has had the start that the member knows.
-func show(past seat.Past, c seat.Claim, ask func(kind uint8, body []byte) ([]byte, error)) (seat.Verdict, seat.Answer, error) {
+func show(past fencing.Past, c fencing.Claim, ask func(kind uint8, body []byte) ([]byte, error)) (fencing.Verdict, fencing.Answer, error) {
 	for again := false; ; again = true {
 		b, err := ask(wire.KindSeat, c.Encode())
 		if err != nil {
-			return 0, seat.Answer{}, err
+			return 0, fencing.Answer{}, err
 		}
-		a, err := seat.DecodeAnswer(b)
+		a, err := fencing.DecodeAnswer(b)
 		verdict := past.Judge(a)
-		if err != nil || verdict != seat.Again {
+		if err != nil || verdict != fencing.Again {
 			return verdict, a, err
 		}
 		if again && c.After == a.Met {
@@ -290,7 +290,7 @@ func show(past seat.Past, c seat.Claim, ask func(kind uint8, body []byte) ([]byt
 
 // yield returns the error of a claim that an actor has refused, because it has met another process as
 // this member. It ends this node if that lasts.
-func (s *seats) yield(actor uint64, a seat.Answer) error {
+func (s *seats) yield(actor uint64, a fencing.Answer) error {
 	why := &CopyError{Name: s.n.cfg.Name, Dir: s.n.cfg.DataDir, Addr: a.Addr}
 	var since time.Time
 	s.change(func(m *met) {
@@ -305,7 +305,7 @@ func (s *seats) yield(actor uint64, a seat.Answer) error {
 			friends++
 		}
 	}
-	if time.Since(since) >= seatGrace && seat.Yields(s.start(), a.Met, friends) {
+	if time.Since(since) >= seatGrace && fencing.Yields(s.start(), a.Met, friends) {
 		s.n.end(why)
 	}
 	return why
@@ -313,20 +313,20 @@ func (s *seats) yield(actor uint64, a seat.Answer) error {
 
 // serve answers the claim of another member.
 func (s *seats) serve(req *peer.Request) {
-	c, err := seat.DecodeClaim(req.Body)
+	c, err := fencing.DecodeClaim(req.Body)
 	if err != nil || uint64(c.Start) != req.From.Start {
 		req.Fail(wire.CodeMalformed, "a claim that cannot be read")
 		return
 	}
 	from := req.From.Actor
 	go func() { // the disk must not hold up the connection's reader
-		var a seat.Answer
+		var a fencing.Answer
 		if heir, ok := s.heir(req.From); ok {
 			holder := s.now.Load().book[heir]
-			a = seat.Gone(holder, s.runs(heir, c.Start)(holder))
+			a = fencing.Gone(holder, s.runs(heir, c.Start)(holder))
 		} else {
 			s.change(func(m *met) {
-				var book seat.Book
+				var book fencing.Book
 				a, book = m.book.Claimed(from, c, s.runs(from, c.Start))
 				m.enter(from, book)
 			})

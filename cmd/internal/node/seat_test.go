@@ -7,21 +7,21 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/ring/fencing"
 	"github.com/dynaring/dynaring/ring/gossip"
-	"github.com/dynaring/dynaring/ring/seat"
 	"github.com/dynaring/dynaring/storage"
 )
 
 // starts returns the starts that a data directory remembers.
-func starts(t *testing.T, fs vfs.FS, dir string) seat.Past {
+func starts(t *testing.T, fs vfs.FS, dir string) fencing.Past {
 	t.Helper()
-	var r seat.Record
+	var r fencing.Record
 	err := storage.Look(storage.Options{Dir: dir, FS: fs}, func(v storage.View) error {
 		b, err := v.GetMeta(recordKey)
 		if err != nil {
 			return err
 		}
-		r, err = seat.DecodeRecord(b)
+		r, err = fencing.DecodeRecord(b)
 		return err
 	})
 	if err != nil {

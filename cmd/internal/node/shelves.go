@@ -11,10 +11,10 @@ import (
 
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp/shelf"
+	"github.com/dynaring/dynaring/resp/scriptstore"
 )
 
-// This file keeps the scripts and function libraries that all nodes have. Package shelf decides what is the newest. Who
+// This file keeps the scripts and function libraries that all nodes have. Package scriptstore decides what is the newest. Who
 // changes something tells all others at once. Nodes also compare what they have when they connect, so that one that was
 // away knows everything before it serves clients, and again and again, should a message have been lost.
 
@@ -33,22 +33,22 @@ const (
 type shelves struct {
 	n    *Node
 	turn chan struct{} // holds a token while one shelf changes
-	now  [shelf.Kinds]atomic.Pointer[shelf.Shelf]
+	now  [scriptstore.Kinds]atomic.Pointer[scriptstore.Shelf]
 }
 
-func shelfPrefix(k shelf.Kind) string { return fmt.Sprintf("shelf/%d/", k) }
+func shelfPrefix(k scriptstore.Kind) string { return fmt.Sprintf("shelf/%d/", k) }
 
 // shelfKey is where an item is kept. No key is the beginning of another one, as names have no slash.
-func shelfKey(k shelf.Kind, name string) string { return shelfPrefix(k) + name + "/" }
+func shelfKey(k scriptstore.Kind, name string) string { return shelfPrefix(k) + name + "/" }
 
 // openShelves reads what the disk has.
 func (n *Node) openShelves() (*shelves, error) {
 	s := &shelves{n: n, turn: make(chan struct{}, 1)}
-	for k := range shelf.Kinds {
-		var all []shelf.Item
+	for k := range scriptstore.Kinds {
+		var all []scriptstore.Item
 		var bad error
 		err := n.store.EachMeta(shelfPrefix(k), func(_ string, value []byte) {
-			items, err := shelf.DecodeItems(value)
+			items, err := scriptstore.DecodeItems(value)
 			if all = append(all, items...); err != nil {
 				bad = err
 			}
@@ -59,14 +59,14 @@ func (n *Node) openShelves() (*shelves, error) {
 		if bad != nil {
 			n.log.Warn("some scripts or functions in the data directory are damaged: the other nodes have them", "err", bad)
 		}
-		now, _ := shelf.New(k).With(all...)
+		now, _ := scriptstore.New(k).With(all...)
 		s.now[k].Store(now)
 	}
 	return s, nil
 }
 
 // take adds items, on disk, before anybody sees them.
-func (s *shelves) take(k shelf.Kind, items []shelf.Item) error {
+func (s *shelves) take(k scriptstore.Kind, items []scriptstore.Item) error {
 	for i := range items {
 		s.n.clock.Observe(items[i].Time)
 	}
@@ -83,7 +83,7 @@ func (s *shelves) take(k shelf.Kind, items []shelf.Item) error {
 		b.ForgetMeta(shelfKey(k, name))
 	}
 	for _, it := range news {
-		b.SetMeta(shelfKey(k, it.Name), shelf.AppendItems(nil, it))
+		b.SetMeta(shelfKey(k, it.Name), scriptstore.AppendItems(nil, it))
 	}
 	c, err := s.n.store.Apply(b, true)
 	if err == nil {
@@ -96,12 +96,12 @@ func (s *shelves) take(k shelf.Kind, items []shelf.Item) error {
 }
 
 // Shelf returns what this node knows now.
-func (c cluster) Shelf(k shelf.Kind) *shelf.Shelf { return c.n.shelves.now[k].Load() }
+func (c cluster) Shelf(k scriptstore.Kind) *scriptstore.Shelf { return c.n.shelves.now[k].Load() }
 
 // Shelve stamps changes and stores them here, and then has all other nodes store them that can be reached.
-func (c cluster) Shelve(k shelf.Kind, items ...shelf.Item) error {
+func (c cluster) Shelve(k scriptstore.Kind, items ...scriptstore.Item) error {
 	for i := range items {
-		items[i].Stamp = shelf.Stamp{Time: c.n.clock.Now(), By: c.n.store.Actor().ID}
+		items[i].Stamp = scriptstore.Stamp{Time: c.n.clock.Now(), By: c.n.store.Actor().ID}
 	}
 	if err := c.n.shelves.take(k, items); err != nil {
 		return err
@@ -118,11 +118,11 @@ func (c cluster) Shelve(k shelf.Kind, items ...shelf.Item) error {
 			up = append(up, name)
 		}
 	}
-	c.n.ask(ctx, up, wire.KindShelf, shelf.AppendItems([]byte{shelfItems, byte(k)}, items...), shelfPatience)
+	c.n.ask(ctx, up, wire.KindShelf, scriptstore.AppendItems([]byte{shelfItems, byte(k)}, items...), shelfPatience)
 	return nil
 }
 
-// Requests of wire.KindShelf begin with one of these and the shelf.Kind.
+// Requests of wire.KindShelf begin with one of these and the scriptstore.Kind.
 const (
 	shelfDigest = iota // whether the answering node has another digest than this one
 	shelfMarks         // the items that the asking node lacks, which has these marks
@@ -131,11 +131,11 @@ const (
 
 // serve answers another node. It may take a while.
 func (s *shelves) serve(req *peer.Request, body []byte) {
-	if len(body) < 2 || body[1] >= byte(shelf.Kinds) {
-		req.Fail(wire.CodeMalformed, shelf.ErrBad.Error())
+	if len(body) < 2 || body[1] >= byte(scriptstore.Kinds) {
+		req.Fail(wire.CodeMalformed, scriptstore.ErrBad.Error())
 		return
 	}
-	k, rest := shelf.Kind(body[1]), body[2:]
+	k, rest := scriptstore.Kind(body[1]), body[2:]
 	switch now := s.now[k].Load(); body[0] {
 	case shelfDigest:
 		if string(rest) == string(binary.LittleEndian.AppendUint64(nil, now.Digest())) {
@@ -149,9 +149,9 @@ func (s *shelves) serve(req *peer.Request, body []byte) {
 			req.Fail(wire.CodeMalformed, err.Error())
 			return
 		}
-		req.Reply(shelf.AppendItems(nil, items...))
+		req.Reply(scriptstore.AppendItems(nil, items...))
 	default:
-		items, err := shelf.DecodeItems(rest)
+		items, err := scriptstore.DecodeItems(rest)
 		if err == nil {
 			err = s.take(k, items)
 		}
@@ -165,15 +165,15 @@ func (s *shelves) serve(req *peer.Request, body []byte) {
 
 // compare gets from another node what this one lacks.
 func (s *shelves) compare(ask func(kind uint8, body []byte) ([]byte, error)) error {
-	for k := range shelf.Kinds {
+	for k := range scriptstore.Kinds {
 		differs, err := ask(wire.KindShelf, binary.LittleEndian.AppendUint64([]byte{shelfDigest, byte(k)}, s.now[k].Load().Digest()))
 		for err == nil && len(differs) > 0 {
 			var answer []byte
 			if answer, err = ask(wire.KindShelf, append([]byte{shelfMarks, byte(k)}, s.now[k].Load().Marks()...)); err != nil {
 				break
 			}
-			var items []shelf.Item
-			if items, err = shelf.DecodeItems(answer); err != nil || len(items) == 0 {
+			var items []scriptstore.Item
+			if items, err = scriptstore.DecodeItems(answer); err != nil || len(items) == 0 {
 				break
 			}
 			before := s.now[k].Load()

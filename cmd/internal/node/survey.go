@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/fencing"
 	"github.com/dynaring/dynaring/ring/gossip"
-	"github.com/dynaring/dynaring/ring/seat"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -25,23 +25,23 @@ const (
 
 // survey is what came of asking.
 type survey struct {
-	start  seat.Start // of this process
-	name   string     // of the member; "" if the directory is new
-	renew  bool       // the directory is an old copy: take its place as if its disk was lost
-	insist bool       // it may be one: keep what it has
+	start  fencing.Start // of this process
+	name   string        // of the member; "" if the directory is new
+	renew  bool          // the directory is an old copy: take its place as if its disk was lost
+	insist bool          // it may be one: keep what it has
 }
 
 // answers are those of the other members, by name.
 type answers struct {
 	mu       sync.Mutex
-	verdicts map[string]seat.Verdict
-	taken    seat.Answer // the last refusal because another process acts as this member
+	verdicts map[string]fencing.Verdict
+	taken    fencing.Answer // the last refusal because another process acts as this member
 }
 
 // seen is what a directory knows of itself and its cluster.
 type seen struct {
 	self   peer.Identity
-	record seat.Record
+	record fencing.Record
 	was    gossip.Meta       // how it was reached last
 	others map[string]string // where the others are, by name
 	old    bool              // its last start has found out that it is an old copy
@@ -80,8 +80,8 @@ func (n *Node) askOthers(w *wait, s *survey, dir seen) (answered bool, err error
 		return false, nil
 	}
 	dir.self.Start = uint64(s.start)
-	claim := seat.Claim{Start: s.start, After: dir.record.Past.Now(), Addr: n.addrOf(n.listeners.plain[0]), Only: true}
-	found := answers{verdicts: map[string]seat.Verdict{}}
+	claim := fencing.Claim{Start: s.start, After: dir.record.Past.Now(), Addr: n.addrOf(n.listeners.plain[0]), Only: true}
+	found := answers{verdicts: map[string]fencing.Verdict{}}
 	o := n.peerOptions(dir.self)
 	o.Meet = func(who peer.Identity, v peer.Version, ask func(uint8, []byte) ([]byte, error)) error {
 		return found.meet(dir.record.Past, claim, who, v, ask)
@@ -137,9 +137,9 @@ func (n *Node) read(v storage.View) (seen, error) {
 // errAsked ends a connection that was only made for a question.
 var errAsked = errors.New("the question is answered")
 
-func (f *answers) meet(past seat.Past, c seat.Claim, who peer.Identity, v peer.Version, ask func(uint8, []byte) ([]byte, error)) error {
+func (f *answers) meet(past fencing.Past, c fencing.Claim, who peer.Identity, v peer.Version, ask func(uint8, []byte) ([]byte, error)) error {
 	if v < versionSeat {
-		f.note(who.Name, seat.Welcome, seat.Answer{})
+		f.note(who.Name, fencing.Welcome, fencing.Answer{})
 		return errAsked
 	}
 	verdict, a, err := show(past, c, ask)
@@ -150,26 +150,26 @@ func (f *answers) meet(past seat.Past, c seat.Claim, who peer.Identity, v peer.V
 	return errAsked
 }
 
-func (f *answers) note(name string, v seat.Verdict, a seat.Answer) {
+func (f *answers) note(name string, v fencing.Verdict, a fencing.Answer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.verdicts[name] = v
-	if v == seat.Taken {
+	if v == fencing.Taken {
 		f.taken = a
 	}
 }
 
 // count returns how many members have answered, and how many of them have said so.
-func (f *answers) count() (all, taken, older, passed int, by seat.Answer) {
+func (f *answers) count() (all, taken, older, passed int, by fencing.Answer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for v := range maps.Values(f.verdicts) {
 		switch v {
-		case seat.Taken:
+		case fencing.Taken:
 			taken++
-		case seat.Older:
+		case fencing.Older:
 			older++
-		case seat.Passed:
+		case fencing.Passed:
 			passed++
 		}
 	}
@@ -192,10 +192,10 @@ func (n *Node) decide(w *wait, s *survey, found *answers, p *peer.Peers, others 
 				return err
 			}
 			continue
-		case passed > 0 || seat.Renews(older, others):
+		case passed > 0 || fencing.Renews(older, others):
 			s.renew = true
 			n.log.Warn("this data directory is older than what the others have seen of it: it takes its place again as one that was lost, and gets the present data from them")
-		case older > 0 && seat.Renews(older+others-all, others) && late < seatGrace:
+		case older > 0 && fencing.Renews(older+others-all, others) && late < seatGrace:
 			continue // those who have not answered yet may decide it
 		case older > 0:
 			s.insist = true

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/follow"
+	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -14,8 +14,8 @@ import (
 // longer is soon known to be down, and then nobody waits for it.
 const tellTimeout = 100 * time.Millisecond
 
-func (n *Node) newFollow() *follow.Follow {
-	return follow.New(follow.Options{
+func (n *Node) newFollow() *changefeed.Follow {
+	return changefeed.New(changefeed.Options{
 		Self: n.cfg.Name, Peers: &n.peers, Owners: n.settledOwners, Report: n.report,
 		Others: func() []string { return n.others(n.gossip.View().Ring) },
 		Hear:   func(news *wire.News) { n.resp.Learn(news) },

@@ -1,0 +1,170 @@
+package waitq
+
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Client is a client that waits for one of several keys, at this node.
+type Client struct {
+	Ticket Ticket
+	Places []Place
+	// Wake is called when there may be something for the client in the i-th of its places. It must not
+	// block.
+	Wake func(i int)
+}
+
+// Place is a client's place in the line of a key.
+type Place struct {
+	Key Key
+	Want
+	Seen   Fingerprint // as in a [Change]
+	keeper string
+}
+
+// Desk knows the clients that wait at this node, and what the keepers of lines were told of them. It is used by
+// one goroutine.
+type Desk struct {
+	// Route returns the node that keeps the line of a key in a slot; "": there is none now.
+	Route func(slot uint16) string
+	// Clock returns a timestamp that is later than all before it.
+	Clock func() version.Timestamp
+
+	clients map[Ticket]*Client
+	keepers map[string]*told
+}
+
+// told is what a keeper was told.
+type told struct {
+	session uint64
+	lost    bool // the keeper may have missed something: it has to be told everything
+	places  int  // that it keeps for this desk
+	changes []Change
+	sent    int // changes in the last letter: the next one is likely to have as many
+}
+
+// Letter is a message on its way to a keeper.
+type Letter struct {
+	To string
+	Message
+}
+
+// Waiting returns how many clients wait.
+func (d *Desk) Waiting() int { return len(d.clients) }
+
+// Stay takes a client's i-th place, or keeps it if the client was called and has found nothing.
+func (d *Desk) Stay(c *Client, i int) {
+	if d.clients == nil {
+		d.clients, d.keepers = map[Ticket]*Client{}, map[string]*told{}
+	}
+	d.clients[c.Ticket] = c
+	if p := &c.Places[i]; p.keeper == "" {
+		d.place(c, p)
+	} else {
+		d.keepers[p.keeper].tell(c, p, false)
+	}
+}
+
+// place tells of a place that no keeper knows yet.
+func (d *Desk) place(c *Client, p *Place) {
+	if p.keeper = d.Route(p.Key.Slot); p.keeper == "" {
+		return
+	}
+	k := d.keepers[p.keeper]
+	if k == nil {
+		k = &told{lost: true}
+		d.keepers[p.keeper] = k
+	}
+	k.places++
+	k.tell(c, p, false)
+}
+
+// leave gives a place up.
+func (d *Desk) leave(c *Client, p *Place) {
+	if p.keeper != "" {
+		k := d.keepers[p.keeper]
+		k.places--
+		p.Seen = 0 // the next keeper may lack writes, and so be in that state although the stream is not
+		k.tell(c, p, true)
+		p.keeper = ""
+	}
+}
+
+func (k *told) tell(c *Client, p *Place, left bool) {
+	if !k.lost {
+		if k.changes == nil {
+			k.changes = make([]Change, 0, k.sent)
+		}
+		k.changes = append(k.changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want, Left: left, Seen: p.Seen})
+	}
+}
+
+// Leave gives up all places of a client.
+func (d *Desk) Leave(c *Client) {
+	if d.clients[c.Ticket] != c {
+		return
+	}
+	delete(d.clients, c.Ticket)
+	for i := range c.Places {
+		d.leave(c, &c.Places[i])
+	}
+}
+
+// Review moves places whose lines are kept by other nodes now.
+func (d *Desk) Review() {
+	for _, c := range d.clients {
+		for i := range c.Places {
+			if p := &c.Places[i]; p.keeper != d.Route(p.Key.Slot) {
+				d.leave(c, p)
+				d.place(c, p)
+			}
+		}
+	}
+}
+
+// Called wakes the client that a keeper has called, if it still waits.
+func (d *Desk) Called(call Call) {
+	c := d.clients[call.Ticket]
+	if c == nil {
+		return
+	}
+	if i := slices.IndexFunc(c.Places, func(p Place) bool { return p.Key == call.Key }); i >= 0 {
+		c.Wake(i)
+	}
+}
+
+// Lost is called when a keeper has not understood a message of a session, or has not answered it.
+func (d *Desk) Lost(keeper string, session uint64) {
+	if k := d.keepers[keeper]; k != nil && k.session == session {
+		k.lost = true
+	}
+}
+
+// Letters returns what the keepers have to be told. If all is set, that is a message for each of them, so that they
+// notice what they have missed, and know that this node is there.
+func (d *Desk) Letters(all bool) (letters []Letter) {
+	for name, k := range d.keepers {
+		first := k.lost
+		if first {
+			k.session, k.lost, k.changes = uint64(d.Clock()), false, d.placesAt(name)
+		}
+		if first || len(k.changes) > 0 || all && k.places > 0 {
+			letters = append(letters, Letter{name, Message{k.session, first, k.changes}})
+			k.changes, k.sent = nil, len(k.changes)
+		}
+	}
+	return letters
+}
+
+// placesAt returns all places that a keeper is to know.
+func (d *Desk) placesAt(keeper string) (changes []Change) {
+	for _, c := range d.clients {
+		for i := range c.Places {
+			if p := &c.Places[i]; p.keeper == keeper {
+				changes = append(changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want, Seen: p.Seen})
+			}
+		}
+	}
+	return changes
+}

@@ -1,0 +1,195 @@
+package waitq
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Key names a key that clients wait for.
+type Key struct {
+	Slot uint16
+	DB   uint8
+	Name string
+}
+
+// Ticket is a client's place among all that wait: the moment at which it came, and a number of its
+// node, which makes it unique. The zero Ticket comes before all others.
+type Ticket struct {
+	Since version.Timestamp
+	Node  uint64
+}
+
+// Compare orders tickets by their moments.
+func (t Ticket) Compare(o Ticket) int {
+	return cmp.Or(cmp.Compare(t.Since, o.Since), cmp.Compare(t.Node, o.Node))
+}
+
+// ticketLen is how many bytes a ticket takes as a word of a command.
+const ticketLen = 16
+
+// Word returns the ticket as a word of a command.
+func (t Ticket) Word() []byte {
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, ticketLen), uint64(t.Since))
+	return binary.BigEndian.AppendUint64(b, t.Node)
+}
+
+// ErrTicket: a word that is no ticket.
+var ErrTicket = errors.New("not a waiting client's ticket")
+
+// ParseTicket reads what Word has written. An empty word is the zero Ticket.
+func ParseTicket(b []byte) (t Ticket, err error) {
+	switch len(b) {
+	case 0:
+		return t, nil
+	case ticketLen:
+		return Ticket{version.Timestamp(binary.BigEndian.Uint64(b)), binary.BigEndian.Uint64(b[8:])}, nil
+	}
+	return t, ErrTicket
+}
+
+// Want is what a client waits for in a key.
+type Want struct {
+	Kind version.Kind
+	Last bool   // it takes from the end of the key's order, not from its beginning
+	Most uint32 // how many elements it takes at most; 0: it takes none, and only reads
+	// Group is a hash of the consumer group as which it reads a stream; 0: none.
+	Group uint32
+}
+
+// Change is what a desk tells of one client and one key.
+type Change struct {
+	Key Key
+	Ticket
+	Want
+	Left bool // it waits no more
+	// Seen is a state in which a stream had nothing for the client, so that no call is needed in it; 0: none is known.
+	Seen Fingerprint
+}
+
+// Message is what a desk tells a keeper. The first message of a session has all clients of the desk that wait in
+// the keeper's lines. When a message may be lost, a new session begins.
+type Message struct {
+	Session uint64
+	First   bool
+	Changes []Change
+}
+
+// The wire form. Integers are unsigned varints unless a width is given.
+//
+//	session 8, first 1, n, n × (flags 1, kind 1, most, group, since 8, node 8, slot 2, db 1, key: length, bytes;
+//	                            with flagSeen: seen 8)
+const (
+	flagLeft = 1 << iota
+	flagLast
+	flagSeen
+
+	minPlace    = 20 // bytes
+	minChange   = minPlace + 4
+	usualChange = 64
+)
+
+// ErrMalformed: bytes that are no message.
+var ErrMalformed = errors.New("malformed message about waiting clients")
+
+// Append appends the message's wire form.
+func (m *Message) Append(dst []byte) []byte {
+	dst = slices.Grow(dst, len(m.Changes)*usualChange)
+	dst = binary.LittleEndian.AppendUint64(dst, m.Session)
+	first := byte(0)
+	if m.First {
+		first = 1
+	}
+	dst = append(dst, first)
+	dst = binary.AppendUvarint(dst, uint64(len(m.Changes)))
+	for i := range m.Changes {
+		c := &m.Changes[i]
+		flags := byte(0)
+		if c.Left {
+			flags |= flagLeft
+		}
+		if c.Last {
+			flags |= flagLast
+		}
+		if c.Seen != 0 {
+			flags |= flagSeen
+		}
+		dst = append(dst, flags, byte(c.Kind))
+		dst = binary.AppendUvarint(dst, uint64(c.Most))
+		dst = binary.AppendUvarint(dst, uint64(c.Group))
+		dst = appendPlace(dst, c.Ticket, &c.Key)
+		if c.Seen != 0 {
+			dst = binary.LittleEndian.AppendUint64(dst, uint64(c.Seen))
+		}
+	}
+	return dst
+}
+
+func appendPlace(dst []byte, t Ticket, k *Key) []byte {
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(t.Since))
+	dst = binary.LittleEndian.AppendUint64(dst, t.Node)
+	dst = binary.LittleEndian.AppendUint16(dst, k.Slot)
+	return codec.AppendBytes(append(dst, k.DB), k.Name)
+}
+
+func readPlace(r *codec.Reader) (t Ticket, k Key) {
+	t = Ticket{version.Timestamp(r.Uint64()), r.Uint64()}
+	k = Key{Slot: r.Uint16(), DB: r.Byte()}
+	r.Check(k.Slot < ring.Slots)
+	k.Name = string(r.Bytes())
+	return t, k
+}
+
+// DecodeMessage reads what Append has written.
+func DecodeMessage(b []byte) (m Message, err error) {
+	r := codec.Read(b)
+	m.Session, m.First = r.Uint64(), r.Byte() == 1
+	m.Changes = make([]Change, r.Count(minChange))
+	for i := range m.Changes {
+		c := &m.Changes[i]
+		flags := r.Byte()
+		c.Left, c.Last, c.Kind = flags&flagLeft != 0, flags&flagLast != 0, version.Kind(r.Byte())
+		most, group := r.Uint(), r.Uint()
+		r.Check(most <= MaxMost && group <= math.MaxUint32)
+		c.Most, c.Group = uint32(most), uint32(group)
+		c.Ticket, c.Key = readPlace(&r)
+		if flags&flagSeen != 0 {
+			c.Seen = Fingerprint(r.Uint64())
+		}
+	}
+	if !r.Whole() {
+		return Message{}, ErrMalformed
+	}
+	return m, nil
+}
+
+// MaxMost bounds how many elements a client is counted for.
+const MaxMost = 1 << 30
+
+// AppendCalls appends the wire form of calls to clients of one node: n, n × a place, as above.
+func AppendCalls(dst []byte, calls []Call) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(calls)))
+	for i := range calls {
+		dst = appendPlace(dst, calls[i].Ticket, &calls[i].Key)
+	}
+	return dst
+}
+
+// DecodeCalls reads what AppendCalls has written.
+func DecodeCalls(b []byte) ([]Call, error) {
+	r := codec.Read(b)
+	calls := make([]Call, r.Count(minPlace))
+	for i := range calls {
+		calls[i].Ticket, calls[i].Key = readPlace(&r)
+	}
+	if !r.Whole() {
+		return nil, ErrMalformed
+	}
+	return calls, nil
+}

@@ -1,0 +1,73 @@
+package waitq
+
+import (
+	"reflect"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+func drawKey(t *rapid.T) Key {
+	return Key{rapid.Uint16Max(ring.Slots-1).Draw(t, "slot"), rapid.Byte().Draw(t, "db"), rapid.String().Draw(t, "name")}
+}
+
+func drawTicket(t *rapid.T) Ticket {
+	return Ticket{version.Timestamp(rapid.Uint64().Draw(t, "since")), rapid.Uint64().Draw(t, "node")}
+}
+
+// What is told is understood, and of what is cut short nothing is made up.
+func TestWire(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		m := Message{Session: rapid.Uint64().Draw(t, "session"), First: rapid.Bool().Draw(t, "first"), Changes: []Change{}}
+		calls := []Call{}
+		for range rapid.IntRange(0, 3).Draw(t, "changes") {
+			m.Changes = append(m.Changes, Change{
+				Key: drawKey(t), Ticket: drawTicket(t), Left: rapid.Bool().Draw(t, "left"), Seen: Fingerprint(rapid.Uint64().Draw(t, "seen")),
+				Want: Want{version.Kind(rapid.Byte().Draw(t, "kind")), rapid.Bool().Draw(t, "last"), rapid.Uint32Range(0, MaxMost).Draw(t, "most"), rapid.Uint32().Draw(t, "group")},
+			})
+			calls = append(calls, Call{Ticket: drawTicket(t), Key: drawKey(t)})
+		}
+		b := m.Append(nil)
+		if got, err := DecodeMessage(b); err != nil || !reflect.DeepEqual(got, m) {
+			t.Fatalf("%+v is understood as %+v, %v", m, got, err)
+		}
+		c := AppendCalls(nil, calls)
+		if got, err := DecodeCalls(c); err != nil || !reflect.DeepEqual(got, calls) {
+			t.Fatalf("%+v are understood as %+v, %v", calls, got, err)
+		}
+		if _, err := DecodeMessage(b[:rapid.IntRange(0, len(b)-1).Draw(t, "cut")]); err == nil {
+			t.Fatal("a message without its end is understood")
+		}
+		if _, err := DecodeCalls(c[:rapid.IntRange(0, len(c)-1).Draw(t, "cut")]); err == nil {
+			t.Fatal("calls without their end are understood")
+		}
+	})
+}
+
+func TestTicketIsAWord(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		ticket := drawTicket(t)
+		if got, err := ParseTicket(ticket.Word()); err != nil || got != ticket {
+			t.Fatalf("%v is read as %v, %v", ticket, got, err)
+		}
+	})
+	if _, err := ParseTicket([]byte("0")); err == nil {
+		t.Error("a client's timeout is read as a ticket")
+	}
+}
+
+// No bytes from another node make a decoder panic.
+func FuzzDecode(f *testing.F) {
+	m := Message{Session: 1, Changes: []Change{{Key: Key{Name: "k"}}}}
+	f.Add(m.Append(nil))
+	f.Add(AppendCalls(nil, []Call{{Key: Key{Name: "k"}}}))
+	f.Fuzz(func(_ *testing.T, b []byte) {
+		DecodeMessage(b)
+		DecodeCalls(b)
+	})
+}

@@ -1,0 +1,41 @@
+package waitq
+
+import (
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// While a key has nothing, clients join and leave its line in any order without a look at the key. The line stays in order.
+func TestIdleClientsNeedNoLook(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		var l Keeper
+		key, state := Key{Name: "k"}, State{Kind: version.Stream, Len: 3, Fingerprint: 7}
+		l.Hear("n1", &Message{First: true, Changes: []Change{{Key: key, Want: Want{Kind: version.List, Most: 1}}}})
+		l.Look(key, state)
+		want := []version.Timestamp{0}
+		for range 300 {
+			since := version.Timestamp(rapid.IntRange(1, 1000).Draw(t, "since"))
+			at, waits := slices.BinarySearch(want, since)
+			c := Change{Key: key, Ticket: Ticket{Since: since}, Want: Want{Kind: version.List, Most: 1}, Left: waits}
+			if since%2 == 0 {
+				c.Want, c.Seen = Want{Kind: version.Stream, Group: uint32(since % 3)}, state.Fingerprint
+			}
+			if look, _ := l.Hear("n1", &Message{Changes: []Change{c}}); len(look) > 0 {
+				t.Fatalf("%+v needs a look", c)
+			}
+			if waits {
+				want = slices.Delete(want, at, at+1)
+			} else {
+				want = slices.Insert(want, at, since)
+			}
+		}
+		if got := l.slots[0][key].waiting; !slices.EqualFunc(got, want, func(w waiter, since version.Timestamp) bool { return w.Since == since }) {
+			t.Fatalf("the line is %v, want %v", got, want)
+		}
+	})
+}

@@ -1,0 +1,251 @@
+package changefeed
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// This file is pure: it turns the reports of a key's owners into one announcement for each change. doc.go has the rules.
+
+const (
+	// maxDelay is how long a change waits for the reports of a majority. It is well below answerWithin.
+	maxDelay = 200 * time.Millisecond
+	// stateMemory is how long a state is remembered, and maxStates how many are. A report that comes later is announced again.
+	stateMemory = 2 * time.Second
+	maxStates   = 1 << 16
+)
+
+// deduper matches reports by the state of the cell that they name. The zero deduper needs only up.
+type deduper struct {
+	up      func(owner string) bool // whether an owner can be expected to report
+	states  map[stateID]*state
+	queue   []*state // all states, the oldest first
+	settled int      // no state in queue[:settled] is pending
+
+	// What is to be done, in this order: see take.
+	announced []wire.Change
+	answers   []func()
+}
+
+// stateID names one content of one key.
+type stateID struct {
+	key    uint64 // a hash of name and database
+	digest uint64
+}
+
+// state is a content of a key that some owner has reported.
+type state struct {
+	id     stateID
+	key    wire.Key // while it is pending
+	owners []string
+	first  time.Time // of its first report
+	phase  phase
+	votes  []vote
+	holds  []*hold
+}
+
+type phase uint8
+
+const (
+	pending phase = iota // clients have not been told
+	overdue              // they have, but a read may still return an older state
+	visible              // they have been told since a majority has had this state, or a later one
+)
+
+// vote is one owner's report of a state.
+type vote struct {
+	owner    string
+	from, by uint64
+	source   wire.Source
+	weakRead bool
+}
+
+// hold keeps back the answer to a report until some states are announced.
+type hold struct {
+	open   int
+	answer func()
+}
+
+// add takes in one node's report, and keeps nothing of changes. answer is due when the node's own writes are announced.
+func (d *deduper) add(now time.Time, from string, changes []wire.Change, owners func(slot uint16) []string, answer func()) {
+	d.advance(now)
+	h := &hold{open: 1, answer: answer}
+	for i := range changes {
+		c := &changes[i]
+		if c.Source == wire.Hint || c.To != 0 && c.To == c.From && c.Source != wire.Origin {
+			continue // only a sloppy read sees a hint, and no read sees a difference between equal digests
+		}
+		s := d.stateOf(now, from, c, owners(c.Key.Slot))
+		if s == nil {
+			d.announce(c.Key, c.By)
+			continue
+		}
+		if d.count(s, c.Key, vote{from, c.From, c.By, c.Source, c.WeakRead}); s.phase == pending && c.Source == wire.Origin {
+			s.holds = append(s.holds, h)
+			h.open++
+		}
+	}
+	d.release(h)
+}
+
+// stateOf returns the state that a change reports; nil if the reports of a majority cannot be expected.
+func (d *deduper) stateOf(now time.Time, from string, c *wire.Change, owners []string) *state {
+	if c.To == 0 || owners == nil || !slices.Contains(owners, from) && c.Source != wire.Expiry { // a fallback's copy expires with the owners'
+		return nil
+	}
+	id := stateID{xxhash.Sum64(c.Key.Key) + uint64(c.Key.DB), c.To}
+	if s := d.states[id]; s != nil {
+		if !slices.Equal(s.owners, owners) {
+			return nil
+		}
+		return s
+	}
+	reachable := 0
+	for _, owner := range owners {
+		if d.up(owner) {
+			reachable++
+		}
+	}
+	if reachable < Majority(len(owners)) {
+		return nil
+	}
+	s := &state{id: id, key: c.Key, owners: owners, first: now, votes: make([]vote, 0, len(owners))}
+	s.key.Key = bytes.Clone(s.key.Key)
+	if d.states == nil {
+		d.states = map[stateID]*state{}
+	}
+	d.states[id], d.queue = s, append(d.queue, s)
+	return s
+}
+
+// count takes in a vote for s, and announces s if that is due.
+func (d *deduper) count(s *state, key wire.Key, v vote) {
+	if s.phase == visible {
+		if v.weakRead && v.source != wire.Expiry {
+			d.announce(key, 0)
+		}
+		d.makeVisible(d.before(s, &v))
+		return
+	}
+	if old := s.voteOf(v.owner); old != nil {
+		*old = v
+	} else {
+		s.votes = append(s.votes, v)
+	}
+	complete := d.isComplete(s)
+	switch {
+	case s.phase == overdue:
+		d.announce(key, 0)
+	case complete:
+		d.announce(key, d.author(s))
+	}
+	if complete {
+		d.makeVisible(s)
+	}
+}
+
+// isComplete reports whether s needs no further vote. A write needs a majority, and the report of its origin, which names the
+// client. An expiry needs all owners, as each goes by its own clock.
+func (d *deduper) isComplete(s *state) bool {
+	if len(s.votes) < Majority(len(s.owners)) {
+		return false
+	}
+	for i := range s.votes {
+		for _, v := range d.history(s, s.votes[i].owner) {
+			if v != nil && v.source == wire.Origin {
+				return true
+			}
+		}
+	}
+	return !slices.ContainsFunc(s.owners, func(owner string) bool { return s.voteOf(owner) == nil && d.up(owner) })
+}
+
+// makeVisible notes that s is visible, and so is every state that an owner had before s. s may be nil.
+func (d *deduper) makeVisible(s *state) {
+	if s == nil || s.phase == visible {
+		return
+	}
+	votes := s.votes
+	s.votes = nil
+	d.settle(s, visible)
+	for i := range votes {
+		d.makeVisible(d.before(s, &votes[i]))
+	}
+}
+
+func (d *deduper) announce(key wire.Key, by uint64) {
+	d.announced = append(d.announced, wire.Change{Key: key, By: by})
+}
+
+// settle ends the waiting for s.
+func (d *deduper) settle(s *state, p phase) {
+	for _, h := range s.holds {
+		d.release(h)
+	}
+	s.phase, s.key, s.holds = p, wire.Key{}, nil
+}
+
+func (d *deduper) release(h *hold) {
+	if h.open--; h.open == 0 {
+		d.answers = append(d.answers, h.answer)
+	}
+}
+
+// advance announces the states that have waited for maxDelay, and forgets old ones. It returns how long nothing more is due.
+func (d *deduper) advance(now time.Time) (wait time.Duration) {
+	wait = maxDelay
+	for ; d.settled < len(d.queue); d.settled++ {
+		s := d.queue[d.settled]
+		if s.phase != pending {
+			continue
+		}
+		if left := maxDelay - now.Sub(s.first); left > 0 && len(d.queue)-d.settled <= maxStates {
+			wait = left
+			break
+		}
+		d.announce(s.key, d.author(s))
+		d.settle(s, overdue)
+	}
+	for d.settled > 0 && (len(d.queue) > maxStates || now.Sub(d.queue[0].first) >= stateMemory) {
+		delete(d.states, d.queue[0].id)
+		d.queue[0] = nil
+		d.queue, d.settled = d.queue[1:], d.settled-1
+	}
+	if d.isEmpty() {
+		d.states, d.queue = nil, nil
+	}
+	return wait
+}
+
+// reset announces all pending states, and forgets everything.
+func (d *deduper) reset() {
+	if !d.isEmpty() {
+		d.advance(d.queue[len(d.queue)-1].first.Add(stateMemory))
+	}
+}
+
+func (d *deduper) isEmpty() bool { return len(d.queue) == 0 }
+
+// take returns the changes that clients have to be told of, and the answers that are due after that.
+func (d *deduper) take() (changes []wire.Change, answers []func()) {
+	changes, answers = d.announced, d.answers
+	d.announced, d.answers = nil, nil
+	return changes, answers
+}
+
+func (s *state) voteOf(owner string) *vote {
+	for i := range s.votes {
+		if s.votes[i].owner == owner {
+			return &s.votes[i]
+		}
+	}
+	return nil
+}
+
+// before returns the state that v's owner had before s; nil if it is not remembered.
+func (d *deduper) before(s *state, v *vote) *state { return d.states[stateID{s.id.key, v.from}] }

@@ -1,0 +1,212 @@
+package changefeed
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+const (
+	// beat is how often a node says that it follows.
+	beat = 250 * time.Millisecond
+	// answerWithin bounds the wait for an answer, and so what a frozen node may cost those who write.
+	answerWithin = 500 * time.Millisecond
+	// lease is how long a node counts as a follower that does not say so again.
+	lease = 4 * (beat + answerWithin)
+	// idleBeats is how long a node goes on hearing of changes that nobody caches any more: clients come and go.
+	idleBeats = 40
+)
+
+// version is the version that brings wire.KindFollow and wire.KindNews.
+const version peer.Version = 3
+
+// Peers are the other nodes ([peer.Peers]).
+type Peers interface {
+	Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply))
+	Speaks(name string, v peer.Version) bool
+	Up(name string) bool
+}
+
+// Options of a Follow. All are needed.
+type Options struct {
+	Self  string // this node's name
+	Peers Peers
+	// Owners returns the owners of a slot, not to be changed; nil while they change, or some are lost.
+	Owners func(slot uint16) []string
+	// Others returns the names of all other members.
+	Others func() []string
+	// Report has a function called with all that is stored here ([replica.Replica.Report]); nil: with nothing.
+	Report func(func(*wire.News) (heard <-chan struct{}))
+	// Hear is told what is new on any node, this one included: of each change once, if nothing fails. It must not block, call
+	// the Follow, nor keep what it is given.
+	Hear func(*wire.News)
+	// Wants says what this node's clients need to hear of now.
+	Wants func() wire.Follow
+}
+
+// Follow follows the other nodes, and tells those that follow this one. Its methods may be called from any goroutine.
+type Follow struct {
+	opts  Options
+	inbox *inbox
+	reads readLog
+
+	events    atomic.Uint32
+	followers atomic.Pointer[[]*follower] // replaced, never changed
+	follows   atomic.Pointer[wire.Follow] // what all others that can be reached tell this node
+	turn      chan struct{}               // holds a token while somebody asks them
+
+	mu    sync.Mutex
+	asked uint64            // how often the others were asked
+	said  map[string]saying // what each has answered last; "" is this node
+}
+
+// saying is an answer, and to which question.
+type saying struct {
+	wire.Followed
+	to uint64
+}
+
+// silence stands for the answer of a member that gives none. Such a member serves no reads for this node's clients.
+var silence = wire.Followed{Strict: true}
+
+// New returns a Follow. It goes on following only while Run runs.
+func New(o Options) *Follow {
+	f := &Follow{opts: o, said: map[string]saying{}, turn: make(chan struct{}, 1)}
+	f.inbox = newInbox(o.Hear, o.Owners, func(name string) bool { return name == o.Self || o.Peers.Up(name) })
+	f.reads.start = time.Now()
+	f.followers.Store(new([]*follower))
+	f.follows.Store(new(wire.Follow))
+	return f
+}
+
+// Begin returns when this node hears of all that is wanted, on all nodes that can be reached. It is called when Wants already
+// says so: before a client reads what it may cache, and before a subscriber is told that it has subscribed.
+func (f *Follow) Begin(wanted wire.Follow) {
+	if f.hears(wanted) {
+		return
+	}
+	f.turn <- struct{}{}
+	defer func() { <-f.turn }()
+	if now := f.follows.Load(); !f.hears(wanted) {
+		wants := f.opts.Wants()
+		wants.Changes = wants.Changes || now.Changes // only Run ends that
+		f.ask(wants)
+	}
+}
+
+func (f *Follow) hears(wanted wire.Follow) bool {
+	now := f.follows.Load()
+	return (now.Changes || !wanted.Changes) && now.Events&wanted.Events == wanted.Events
+}
+
+// Run follows the others as long as this node's clients want it.
+func (f *Follow) Run(ctx context.Context) error {
+	defer f.opts.Report(nil)
+	var timeouts sync.WaitGroup
+	defer timeouts.Wait()
+	timeouts.Go(func() { f.inbox.run(ctx) })
+	ticker := time.NewTicker(beat)
+	defer ticker.Stop()
+	for idle := 0; ; {
+		select {
+		case <-ticker.C:
+			f.expire()
+			idle++
+		case <-ctx.Done():
+			return nil
+		}
+		f.turn <- struct{}{}
+		wants := f.opts.Wants() // only now: else this might take back what Begin has just asked for
+		if wants.Changes {
+			idle = 0
+		}
+		if now := f.follows.Load(); wants != (wire.Follow{}) || *now != wants {
+			wants.Changes = wants.Changes || now.Changes && (idle < idleBeats || !f.stopChanges())
+			f.ask(wants)
+		}
+		<-f.turn
+	}
+}
+
+// stopChanges has later calls of Begin ask anew, and reports whether nobody has relied on the changes until now.
+func (f *Follow) stopChanges() bool {
+	now := f.follows.Load()
+	f.follows.Store(&wire.Follow{Events: now.Events})
+	if !f.opts.Wants().Changes {
+		return true
+	}
+	f.follows.Store(now)
+	return false
+}
+
+// ask tells the others what this node wants to hear of. If that is new to them, it waits for their answers. The caller has
+// the turn.
+func (f *Follow) ask(wants wire.Follow) {
+	before, others := *f.follows.Load(), f.opts.Others()
+	question := f.question(others)
+	f.note("", saying{wire.Followed{Number: 1, Strict: f.accept("", wants).Strict}, question}, before.Changes)
+	body, answered := wire.AppendFollow(nil, wants), make(chan struct{}, len(others))
+	for _, name := range others {
+		if !f.opts.Peers.Speaks(name, version) { // it cannot be reached
+			f.note(name, saying{silence, question}, before.Changes)
+			answered <- struct{}{}
+			continue
+		}
+		f.opts.Peers.Call(name, peer.Foreground, wire.KindFollow, body, time.Now().Add(answerWithin), func(r peer.Reply) {
+			answer, err := wire.DecodeFollowed(r.Body)
+			if r.Err != nil || err != nil {
+				answer = silence
+			}
+			f.note(name, saying{answer, question}, before.Changes)
+			answered <- struct{}{}
+		})
+	}
+	if wants != before {
+		for range others {
+			<-answered
+		}
+		f.follows.Store(&wants)
+	}
+}
+
+// note takes in what a node has said, unless it has answered a later question already. Clients that have relied on the reports
+// forget everything if the node may have left some out, or has served a sloppy read, whose report may have been dropped as a duplicate.
+func (f *Follow) note(name string, said saying, relied bool) {
+	f.mu.Lock()
+	was := f.said[name]
+	if said.to <= was.to {
+		f.mu.Unlock()
+		return
+	}
+	f.said[name] = said
+	strict := true
+	for _, one := range f.said {
+		strict = strict && one.Strict
+	}
+	f.inbox.strict.Store(strict)
+	f.mu.Unlock()
+	if said.Number != was.Number || was.Strict && !said.Strict {
+		f.inbox.reset()
+		if relied {
+			f.opts.Hear(&wire.News{All: wire.Everybody})
+		}
+	}
+}
+
+// question numbers the next question, and forgets the nodes that are no longer members.
+func (f *Follow) question(others []string) uint64 {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for name := range f.said {
+		if name != "" && !slices.Contains(others, name) {
+			delete(f.said, name)
+		}
+	}
+	f.asked++
+	return f.asked
+}

@@ -1,0 +1,206 @@
+package changefeed
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// network is nodes that reach each other, unless one is lost.
+type network struct {
+	mu    sync.Mutex
+	nodes map[string]*node
+	lost  map[string]bool
+}
+
+type node struct {
+	*Follow
+	net   *network
+	name  string
+	old   bool // it is of the release before wire.VersionReport
+	wants wire.Follow
+	heard []string // keys, names of events, and "all"
+	fn    func(*wire.News) (heard <-chan struct{})
+}
+
+func (n *node) Speaks(name string, v peer.Version) bool {
+	return v < wire.VersionReport || !n.old && !n.net.nodes[name].old
+}
+
+func (n *node) Up(string) bool { return true }
+
+func (n *node) Call(to string, _ peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
+	n.net.mu.Lock()
+	lost, other := n.net.lost[to] || n.net.lost[n.name], n.net.nodes[to]
+	n.net.mu.Unlock()
+	go func() {
+		if lost {
+			time.Sleep(time.Until(deadline))
+			done(peer.Reply{Err: peer.ErrTimeout})
+			return
+		}
+		time.Sleep(time.Millisecond)
+		other.serve(n.name, kind, body, &answer{done, n.Speaks(to, wire.VersionReport)})
+	}()
+}
+
+type answer struct {
+	done    func(peer.Reply)
+	current bool
+}
+
+func (a *answer) Speaks(peer.Version) bool { return a.current }
+func (a *answer) Reply(body []byte)        { a.done(peer.Reply{Body: body}) }
+func (a *answer) Fail(peer.Code, string)   { a.done(peer.Reply{Err: peer.ErrUnreachable}) }
+
+// start returns running nodes, and what ends them.
+func start(names ...string) (*network, func()) {
+	net := &network{nodes: map[string]*node{}, lost: map[string]bool{}}
+	ctx, stop := context.WithCancel(context.Background())
+	for _, name := range names {
+		n := &node{net: net, name: name}
+		n.Follow = New(Options{
+			Self: name, Peers: n, Owners: func(uint16) []string { return names[:min(3, len(names))] },
+			Others: func() []string {
+				return slices.DeleteFunc(slices.Clone(names), func(o string) bool { return o == name })
+			},
+			Report: func(fn func(*wire.News) (heard <-chan struct{})) { n.set(func() { n.fn = fn }) },
+			Hear: func(news *wire.News) {
+				n.set(func() {
+					if news.All != 0 {
+						n.heard = append(n.heard, "all")
+					}
+					for _, c := range news.Changes {
+						n.heard = append(n.heard, string(c.Key.Key))
+					}
+					for _, e := range news.Events {
+						n.heard = append(n.heard, e.Name)
+					}
+				})
+			},
+			Wants: func() (w wire.Follow) { n.set(func() { w = n.wants }); return w },
+		})
+		net.nodes[name] = n
+		go n.Run(ctx)
+	}
+	return net, func() {
+		stop()
+		time.Sleep(time.Minute)
+	}
+}
+
+func (n *node) set(do func()) {
+	n.net.mu.Lock()
+	defer n.net.mu.Unlock()
+	do()
+}
+
+// store stores a key, and returns how long its writer waits.
+func (n *node) store(key string) time.Duration {
+	return n.report(wire.Change{Key: wire.Key{Key: []byte(key)}})
+}
+
+// report reports a change, and returns how long it takes until all followers have answered.
+func (n *node) report(c wire.Change) time.Duration {
+	var fn func(*wire.News) (heard <-chan struct{})
+	n.set(func() { fn = n.fn })
+	began := time.Now()
+	if fn != nil {
+		if heard := fn(&wire.News{Changes: []wire.Change{c}}); heard != nil {
+			<-heard
+		}
+	}
+	return time.Since(began)
+}
+
+func (n *node) hears(t *testing.T, what string, want ...string) {
+	t.Helper()
+	n.set(func() {
+		if !slices.Equal(n.heard, want) {
+			t.Errorf("%s: %s has heard %q, not %q", what, n.name, n.heard, want)
+		}
+		n.heard = nil
+	})
+}
+
+func TestFollow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, stop := start("a", "b", "c")
+		defer stop()
+		a, b, c := net.nodes["a"], net.nodes["b"], net.nodes["c"]
+		if took := b.store("early"); took > 0 || b.fn != nil {
+			t.Errorf("without followers a writer waits for %v", took)
+		}
+		a.set(func() { a.wants.Changes = true })
+		a.Begin(a.wants)
+		b.store("k")
+		a.store("own")
+		a.hears(t, "changes", "k", "own")
+		c.hears(t, "who does not follow")
+		time.Sleep(time.Minute)
+		a.hears(t, "nothing happens")
+
+		a.set(func() { net.lost["a"] = true })
+		if took := b.store("k"); took != answerWithin {
+			t.Errorf("a writer waits for %v for a node that does not answer", took)
+		}
+		if took := b.store("k"); took != 0 {
+			t.Errorf("and once more for %v", took)
+		}
+		time.Sleep(beat)
+		a.hears(t, "lost", "all", "all")
+		a.set(func() { net.lost["a"] = false })
+		time.Sleep(beat + answerWithin)
+		a.hears(t, "back", "all", "all")
+		b.store("k")
+		a.hears(t, "changes again", "k")
+
+		a.set(func() { a.wants.Changes = false })
+		time.Sleep(time.Minute)
+		a.set(func() {
+			if b.fn != nil || a.fn != nil {
+				t.Error("nobody needs to hear of anything, and they go on telling")
+			}
+		})
+		a.hears(t, "the end")
+	})
+}
+
+// A node that a client's node has lost for a moment has answered its writers, and says so later.
+func TestOnlyNewsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, stop := start("a", "b")
+		defer stop()
+		a, b := net.nodes["a"], net.nodes["b"]
+		a.set(func() { a.wants.Changes = true })
+		a.Begin(a.wants)
+		b.forget(func(*follower) bool { return true }) // as if an answer had been lost
+		time.Sleep(beat)
+		synctest.Wait()
+		time.Sleep(10 * time.Millisecond)
+		a.hears(t, "one lost message", "all")
+	})
+}
+
+// A node that was late with one answer misses no later event.
+func TestEventsAfterLateAnswer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, stop := start("a", "b")
+		defer stop()
+		a, b := net.nodes["a"], net.nodes["b"]
+		a.set(func() { a.wants = wire.Follow{Changes: true, Events: 1} })
+		a.Begin(a.wants)
+		a.set(func() { net.lost["a"] = true })
+		b.store("k")
+		a.set(func() { net.lost["a"] = false })
+		b.Report(&wire.News{Events: []wire.Event{{Class: 1, Name: "set"}}})
+		time.Sleep(10 * time.Millisecond)
+		a.hears(t, "an event", "set")
+	})
+}

@@ -1,0 +1,101 @@
+package changefeed
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// inbox takes in the reports of all nodes, announces what its deduper decides, and answers the reports.
+type inbox struct {
+	hear   func(*wire.News)
+	owners func(slot uint16) []string
+	strict atomic.Bool   // all members are strict; else every report is announced
+	wake   chan struct{} // capacity 1; a token means that the deduper may have a deadline
+
+	// mu is held while hear runs: a duplicate must not be answered before its change is announced.
+	mu      sync.Mutex
+	dedupe  deduper
+	stopped bool
+}
+
+func newInbox(hear func(*wire.News), owners func(slot uint16) []string, up func(name string) bool) *inbox {
+	return &inbox{hear: hear, owners: owners, wake: make(chan struct{}, 1), dedupe: deduper{up: up}}
+}
+
+// receive takes in a node's report, and keeps nothing of n. It calls answer once, at the latest after maxDelay: when the writes
+// that the node has made itself are announced.
+func (in *inbox) receive(from string, n *wire.News, answer func()) {
+	if n.All != 0 || len(n.Events) > 0 {
+		in.hear(&wire.News{All: n.All, By: n.By, Events: n.Events})
+	}
+	if len(n.Changes) == 0 {
+		answer()
+		return
+	}
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	if in.stopped || !in.strict.Load() {
+		in.hear(&wire.News{Changes: n.Changes})
+		answer()
+		return
+	}
+	if in.dedupe.isEmpty() {
+		select {
+		case in.wake <- struct{}{}:
+		default:
+		}
+	}
+	in.dedupe.add(time.Now(), from, n.Changes, in.owners, answer)
+	in.announce()
+}
+
+// announce does what the deduper has decided. in.mu is held.
+func (in *inbox) announce() {
+	changes, answers := in.dedupe.take()
+	if len(changes) > 0 {
+		in.hear(&wire.News{Changes: changes})
+	}
+	for _, answer := range answers {
+		answer()
+	}
+}
+
+// reset announces all pending changes, and forgets which replicas have what.
+func (in *inbox) reset() {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	in.dedupe.reset()
+	in.announce()
+}
+
+// run keeps the deduper's deadlines until ctx ends. After that no report waits.
+func (in *inbox) run(ctx context.Context) {
+	for ctx.Err() == nil {
+		var due <-chan time.Time
+		if wait, ok := in.advance(); ok {
+			due = time.After(wait)
+		}
+		select {
+		case <-due:
+		case <-in.wake:
+		case <-ctx.Done():
+		}
+	}
+	in.mu.Lock()
+	in.stopped = true
+	in.mu.Unlock()
+	in.reset()
+}
+
+// advance announces what is overdue, and returns when to look again; ok is false if the deduper is empty.
+func (in *inbox) advance() (wait time.Duration, ok bool) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	wait = in.dedupe.advance(time.Now())
+	in.announce()
+	return wait, !in.dedupe.isEmpty()
+}

@@ -1,0 +1,61 @@
+package changefeed
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// readMemory is how long a weak or sloppy read counts. It has to exceed stateMemory: after that time no follower drops a report
+// because of a change that was announced before the read.
+const readMemory = 2 * stateMemory
+
+// Majority returns how many of a slot's owners have stored a change when followers announce it.
+func Majority(owners int) int { return owners/2 + 1 }
+
+// IsWeak reports whether a read that so many of a slot's owners answer can miss what a majority has stored.
+func IsWeak(answers, owners int) bool { return answers+Majority(owners) <= owners }
+
+// WeakRead is called before this node's replica is read for a read that [IsWeak]. For a while, followers then announce all that the
+// replica stores in the slot, also if other owners have reported it before.
+func (f *Follow) WeakRead(slot uint16) {
+	if weak := f.reads.weakUntil.Load(); weak != nil {
+		weak[slot].Store(int64(f.reads.now() + readMemory))
+	}
+}
+
+// SloppyRead is called before a read is answered that [IsWeak] and was not noted by WeakRead: fallbacks have answered for owners.
+// The followers' clients forget everything within a beat, and for a while are told of every report.
+func (f *Follow) SloppyRead() { f.reads.sloppyUntil.Store(int64(f.reads.now() + readMemory)) }
+
+// readLog remembers the reads of this node that may have returned a value older than an announced change. Times count from start.
+type readLog struct {
+	start       time.Time
+	sloppyUntil atomic.Int64
+	weakUntil   atomic.Pointer[[ring.Slots]atomic.Int64] // nil until a node follows changes
+}
+
+func (l *readLog) now() time.Duration { return time.Since(l.start) }
+
+// watch has weak reads noted from now on.
+func (l *readLog) watch() {
+	if l.weakUntil.Load() == nil {
+		l.weakUntil.CompareAndSwap(nil, new([ring.Slots]atomic.Int64))
+	}
+}
+
+func (l *readLog) sloppy() bool { return int64(l.now()) < l.sloppyUntil.Load() }
+
+// mark fills in WeakRead of changes that are stored already. So a weak read either is noted by now, or sees the change.
+func (l *readLog) mark(changes []wire.Change) {
+	weak := l.weakUntil.Load()
+	if weak == nil {
+		return
+	}
+	now := int64(l.now())
+	for i := range changes {
+		changes[i].WeakRead = now < weak[changes[i].Key.Slot].Load()
+	}
+}

@@ -1,0 +1,273 @@
+package merkle
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/bits"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/codec"
+)
+
+// The leaves are kept in the store so that a start need not read every cell. If each slot's
+// leaves were updated in a row of their own, every write would cost one more row. So a lane
+// adds just one row to each batch, to its journal: the new values of all leaves that the
+// batch changes. Now and then a checkpoint writes the rows of the slots that have changed,
+// and removes their journal entries. The values in a journal are absolute: an entry may be
+// replayed over a row that is newer, as long as all later entries are replayed too.
+//
+//	leaves   hash 8 × LeavesPerSlot, cells 4, mortal 4, keys 4, expiring 4, ends 8,
+//	         and where the slot has others: others 4
+//	journal  entries, one for each leaf: slot | flags 2, leaf | flag 1, hash 6,
+//	         where entryCounts is set: cells, mortal, and where entryOthers is set: others,
+//	         and where entryKeys is set: keys, expiring, ends
+//	mark     leavesFormat 1
+//
+// Integers are little-endian; the counts of an entry are varints. The mark is written last.
+// Without it all other rows are void, and Open builds the leaves by reading the cells.
+const (
+	leavesFormat = 2 // raised with any change of what leaves are made of
+	leavesBytes  = LeavesPerSlot*8 + 4 + 4 + 4 + 4 + 8
+	othersBytes  = 4
+
+	entryCounts = 1 << 15
+	entryKeys   = 1 << 14
+	entryOthers = 1 << 7 // in the byte of the leaf
+	hashBytes   = hashBits / 8
+
+	// journalLimit is the size of the journal that makes a checkpoint due. A start has to
+	// replay the journal; a checkpoint writes 2 MB.
+	journalLimit = 16 << 20
+	// checkpointBatch bounds a batch of a checkpoint: lanes wait behind it.
+	checkpointBatch = 64 << 10
+	// checkpointRetry is the pause after a checkpoint that the store refused.
+	checkpointRetry = 10 * time.Second
+)
+
+// errLeaves: rows of leaves that are not what this program writes.
+var errLeaves = errors.New("bad leaves")
+
+// journal tells when a checkpoint is due.
+type journal struct {
+	bytes  atomic.Int64  // journalled since the last checkpoint
+	due    chan struct{} // holds a token while a checkpoint is due
+	marked atomic.Bool   // the mark is in the store
+}
+
+// grow counts what a lane has journalled, and requests a checkpoint if it is too much.
+func (j *journal) grow(n int) {
+	if j.bytes.Add(int64(n)) >= journalLimit {
+		select {
+		case j.due <- struct{}{}:
+		default:
+		}
+	}
+}
+
+func appendSums(dst []byte, sums *Sums) []byte {
+	for _, h := range sums.Hash {
+		dst = binary.LittleEndian.AppendUint64(dst, h)
+	}
+	dst = binary.LittleEndian.AppendUint32(dst, sums.Cells)
+	dst = binary.LittleEndian.AppendUint32(dst, sums.Mortal)
+	dst = binary.LittleEndian.AppendUint32(dst, sums.Keys.Keys)
+	dst = binary.LittleEndian.AppendUint32(dst, sums.Keys.Expiring)
+	dst = binary.LittleEndian.AppendUint64(dst, sums.Keys.Ends)
+	if sums.Others > 0 {
+		dst = binary.LittleEndian.AppendUint32(dst, sums.Others)
+	}
+	return dst
+}
+
+func decodeSums(b []byte) (sums Sums, err error) {
+	if len(b) == leavesBytes+othersBytes {
+		sums.Others = binary.LittleEndian.Uint32(b[leavesBytes:])
+	}
+	if len(b) != leavesBytes && sums.Others == 0 {
+		return sums, fmt.Errorf("%w: %d bytes of a slot's", errLeaves, len(b))
+	}
+	for i := range sums.Hash {
+		sums.Hash[i] = binary.LittleEndian.Uint64(b[8*i:])
+	}
+	b = b[8*LeavesPerSlot:]
+	sums.Cells, sums.Mortal = binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
+	sums.Keys = KeySums{binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:]), binary.LittleEndian.Uint64(b[16:])}
+	return sums, nil
+}
+
+// appendChange appends the entries of a change of s.
+func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
+	flags := uint16(0)
+	if n.Cells != s.cells.Load() || n.Mortal != s.mortal.Load() || n.Others != s.others.Load() {
+		flags = entryCounts
+	}
+	if n.counted {
+		flags |= entryKeys
+	}
+	var room [8]byte
+	for mask := n.mask; mask != 0; mask &= mask - 1 {
+		leaf := bits.TrailingZeros16(mask)
+		dst = binary.LittleEndian.AppendUint16(dst, n.slot|flags)
+		others := flags&entryCounts != 0 && n.Others > 0
+		dst = append(dst, byte(leaf)|entryOthers*byte(count(others)))
+		binary.LittleEndian.PutUint64(room[:], n.Hash[leaf])
+		dst = append(dst, room[:hashBytes]...)
+		if flags&entryCounts != 0 {
+			dst = binary.AppendUvarint(dst, uint64(n.Cells))
+			dst = binary.AppendUvarint(dst, uint64(n.Mortal))
+		}
+		if others {
+			dst = binary.AppendUvarint(dst, uint64(n.Others))
+		}
+		if flags&entryKeys != 0 {
+			dst = binary.AppendUvarint(dst, uint64(n.Keys.Keys))
+			dst = binary.AppendUvarint(dst, uint64(n.Keys.Expiring))
+			dst = binary.AppendUvarint(dst, n.Keys.Ends)
+		}
+		flags = 0
+	}
+	return dst
+}
+
+// leafEntry is one entry of a journal.
+type leafEntry struct {
+	slot          uint16
+	leaf          int
+	hash          uint64
+	counts        bool
+	cells, mortal uint32
+	others        uint32
+	counted       bool
+	keys          KeySums
+}
+
+// decodeEntries calls fn with the entries of a journal's row.
+func decodeEntries(b []byte, fn func(leafEntry)) error {
+	r := codec.Read(b)
+	number := func() uint32 {
+		n := r.Uint()
+		r.Check(n < 1<<32)
+		return uint32(n)
+	}
+	for len(r.Rest) > 0 {
+		slot, leaf := r.Uint16(), r.Byte()
+		e := leafEntry{slot: slot &^ (entryCounts | entryKeys), leaf: int(leaf &^ entryOthers)}
+		e.counts, e.counted = slot&entryCounts != 0, slot&entryKeys != 0
+		if h := r.Take(hashBytes); h != nil {
+			var room [8]byte
+			copy(room[:], h)
+			e.hash = binary.LittleEndian.Uint64(room[:])
+		}
+		if e.counts {
+			e.cells, e.mortal = number(), number()
+		}
+		if leaf&entryOthers != 0 {
+			e.others = number()
+			r.Check(e.counts)
+		}
+		if e.counted {
+			e.keys = KeySums{number(), number(), r.Uint()}
+		}
+		r.Check(e.leaf < LeavesPerSlot)
+		if r.Bad {
+			return fmt.Errorf("%w: an entry of the journal", errLeaves)
+		}
+		fn(e)
+	}
+	return nil
+}
+
+// checkpoint writes the rows of all leaves that have changed since their rows were written,
+// and then removes the journal entries that existed when it began. Lanes go on writing
+// meanwhile. If a row has only a part of such a change, the entries that stay in the journal
+// correct it at the next start. Rows are stored first, so a crash in between leaves rows
+// that are newer than the journal, never a journal that lacks entries.
+func (k *Keeper) checkpoint() error {
+	journalled := k.journal.bytes.Load()
+	upTo := make([]uint64, len(k.writers))
+	for i, w := range k.writers {
+		upTo[i] = w.published.Load()
+	}
+	saved, err := k.save()
+	if err == nil {
+		err = k.cutJournal(upTo)
+	}
+	if err != nil {
+		for _, slot := range saved {
+			k.slots[slot].unsaved.Store(true)
+		}
+		return fmt.Errorf("keeping leaves: %w", err)
+	}
+	k.journal.marked.Store(true)
+	k.journal.bytes.Add(-journalled)
+	return nil
+}
+
+// save writes the rows of the unsaved slots. It returns these slots, which are no longer marked
+// unsaved.
+func (k *Keeper) save() (slots []uint16, err error) {
+	b := k.o.Store.NewBatch()
+	b.Frees() // the journal can be cut then
+	if !k.journal.marked.Load() {
+		b.DeleteRange(storage.LeavesRows())
+	}
+	var row, value []byte
+	for i := range k.slots {
+		s := &k.slots[i]
+		if !s.unsaved.Load() && (k.journal.marked.Load() || s.cells.Load() == 0) {
+			continue
+		}
+		s.unsaved.Store(false) // first: later changes are for the next checkpoint
+		slots = append(slots, uint16(i))
+		sums := k.Sums(uint16(i))
+		row, value = storage.AppendLeavesRow(row[:0], uint16(i)), appendSums(value[:0], &sums)
+		b.Set(row, value)
+		if b.Size() >= checkpointBatch {
+			if err := k.o.Store.Write(b); err != nil {
+				return slots, err
+			}
+			b = k.o.Store.NewBatch()
+			b.Frees()
+		}
+	}
+	return slots, k.o.Store.Write(b)
+}
+
+// cutJournal removes the journals' rows below upTo, and all rows of lanes that no longer
+// exist. It also writes the mark, which makes the rows of leaves valid.
+func (k *Keeper) cutJournal(upTo []uint64) error {
+	b := k.o.Store.NewBatch()
+	b.Frees()
+	for i, seq := range upTo {
+		b.DeleteRange(storage.AppendJournalRow(nil, uint16(i), 0), storage.AppendJournalRow(nil, uint16(i), seq))
+	}
+	_, end := storage.JournalRows()
+	b.DeleteRange(storage.AppendJournalRow(nil, uint16(len(upTo)), 0), end)
+	b.Set(storage.AppendLeavesMark(nil), []byte{leavesFormat})
+	return k.o.Store.Write(b)
+}
+
+// keepLeaves makes checkpoints when they are due, until ctx ends.
+func (k *Keeper) keepLeaves(ctx context.Context) {
+	var retry <-chan time.Time
+	if !k.journal.marked.Load() {
+		retry = time.After(checkpointRetry)
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-k.journal.due:
+		case <-retry:
+		}
+		retry = nil
+		if err := k.checkpoint(); err != nil {
+			k.o.Log.Warn("the journal of leaves cannot be cut", "err", err)
+			retry = time.After(checkpointRetry)
+		}
+	}
+}

@@ -1,0 +1,188 @@
+package merkle
+
+import (
+	"sync/atomic"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// KeySums count a slot's keys in database 0, including those that have expired. Like the leaves, they
+// depend only on the slot's cells. They may also be the difference that a change makes; then
+// they wrap around.
+type KeySums struct {
+	Keys     uint32
+	Expiring uint32 // of them: those that expire, or have
+	Ends     uint64 // the sum of their expiry times, in Unix ms
+}
+
+func (s *KeySums) add(o KeySums) {
+	s.Keys, s.Expiring, s.Ends = s.Keys+o.Keys, s.Expiring+o.Expiring, s.Ends+o.Ends
+}
+
+func (s *KeySums) sub(o KeySums) {
+	s.Keys, s.Expiring, s.Ends = s.Keys-o.Keys, s.Expiring-o.Expiring, s.Ends-o.Ends
+}
+
+// sumsOf returns the sums of one key, by its end.
+func sumsOf(end int64) KeySums {
+	switch end {
+	case 0:
+		return KeySums{}
+	case version.Forever:
+		return KeySums{Keys: 1}
+	}
+	return KeySums{1, 1, uint64(end)}
+}
+
+// slotKeys counts a slot's keys. Its lane alone writes.
+//
+// A key expires without a write, so nobody removes it from the sums. Now and then a look at
+// the slot's rows (look.go) finds how many keys have expired by then. From then on the lane
+// corrects that number when such a key is deleted or written again.
+type slotKeys struct {
+	keys, expiring atomic.Uint32
+	ends           atomic.Uint64
+
+	seen     atomic.Int64  // Unix ms: when the keys were looked at
+	gone     atomic.Uint32 // those that had expired by then
+	goneEnds atomic.Uint64
+	next     atomic.Int64 // Unix ms: no other key expires before it
+	last     atomic.Int64 // Unix ms: by then all keys have expired
+}
+
+// NoKeys reports whether a slot certainly has no key at a time, so that a scan can pass it over. A lane
+// raises last before it stores a key, and the number of keys counts each for as long as it is there.
+func (t *Tree) NoKeys(slot uint16, now int64) bool {
+	k := &t.keys[slot]
+	return k.keys.Load() == 0 || k.last.Load() <= now
+}
+
+func (k *slotKeys) sums() KeySums {
+	return KeySums{k.keys.Load(), k.expiring.Load(), k.ends.Load()}
+}
+
+func (k *slotKeys) set(s KeySums) {
+	k.keys.Store(s.Keys)
+	k.expiring.Store(s.Expiring)
+	k.ends.Store(s.Ends)
+}
+
+// anew stores the sums of a slot of which no look is known. If it has keys that expire, a
+// look is due.
+func (k *slotKeys) anew(s KeySums) {
+	k.set(s)
+	next := int64(0)
+	if s.Expiring == 0 {
+		next = version.Forever
+	}
+	k.noticed(KeySums{}, 0, next, version.Forever)
+}
+
+// begin is anew without keys, for counts that are still 0: every start does it for all slots.
+func (k *slotKeys) begin() {
+	k.next.Store(version.Forever)
+	k.last.Store(version.Forever)
+}
+
+// change publishes the key sums that a lane's group has changed.
+func (t *Tree) change(n *slotChange) {
+	k := &t.keys[n.slot]
+	if n.anew {
+		t.lose(n.slot)
+		k.anew(n.Keys)
+		return
+	}
+	k.set(n.Keys)
+	if n.gone != (KeySums{}) {
+		k.gone.Add(n.gone.Keys)
+		k.goneEnds.Add(n.gone.Ends)
+	}
+}
+
+// noticed stores the result of a look: the keys that had expired at the time seen, and when
+// the next one and the last one expire.
+func (k *slotKeys) noticed(gone KeySums, seen, next, last int64) {
+	k.last.Store(last)
+	k.gone.Store(gone.Keys)
+	k.goneEnds.Store(gone.Ends)
+	k.seen.Store(seen)
+	k.next.Store(next)
+}
+
+// due reports whether keys may have expired that are still counted. A clock that
+// was set back makes keys that had expired live again.
+func (k *slotKeys) due(now int64) bool {
+	return k.expiring.Load() > 0 && (k.next.Load() <= now || now < k.seen.Load())
+}
+
+// Keys returns the number of a slot's keys, without those that are known to have expired by now,
+// and how long they live after from, a time that may be of another node's clock. If sure is false,
+// some may have expired that are still counted.
+func (t *Tree) Keys(slot uint16, now, from int64) (n KeyCount, sure bool) {
+	k := &t.keys[slot]
+	s := k.sums()
+	if now >= k.seen.Load() {
+		gone := min(k.gone.Load(), s.Expiring) // the lane may be about to change both
+		s.sub(KeySums{gone, gone, k.goneEnds.Load()})
+	}
+	n = KeyCount{Live: uint64(s.Keys), Expiring: uint64(s.Expiring)}
+	if left := int64(s.Ends - n.Expiring*uint64(from)); left > 0 {
+		n.TTL = uint64(left)
+	}
+	return n, !k.due(now)
+}
+
+// moveKey updates the sums for a key whose end changes.
+func (w *Writer) moveKey(n *slotChange, before, after int64) {
+	k := &w.tree.keys[n.slot]
+	if l := w.tree.look.Load(); l != nil && l.slot == n.slot {
+		l.move(before, after)
+	}
+	if after > k.last.Load() {
+		k.last.Store(after)
+	}
+	if after != version.Forever && after > 0 && after < k.next.Load() {
+		k.next.Store(after)
+		w.tree.expire(after)
+	}
+	n.counted = true
+	n.Keys.sub(sumsOf(before))
+	n.Keys.add(sumsOf(after))
+	seen := k.seen.Load()
+	if before <= seen {
+		n.gone.sub(sumsOf(before))
+	}
+	if after <= seen {
+		n.gone.add(sumsOf(after))
+	}
+}
+
+// expire notes that a key expires at the time at.
+func (t *Tree) expire(at int64) {
+	for old := t.next.Load(); at < old && !t.next.CompareAndSwap(old, at); old = t.next.Load() {
+	}
+}
+
+// KeyCount is how many keys are alive.
+type KeyCount struct {
+	Live, Expiring uint64
+	TTL            uint64 // sum of the remaining lives of those that expire, in ms
+}
+
+// Add adds the keys of other slots.
+func (n *KeyCount) Add(o KeyCount) {
+	n.Live, n.Expiring, n.TTL = n.Live+o.Live, n.Expiring+o.Expiring, n.TTL+o.TTL
+}
+
+// See counts the key of a cell, if that is alive at the Unix time now, in ms.
+func (n *KeyCount) See(cell *version.Cell, now int64) {
+	end := cell.End()
+	if end <= now {
+		return
+	}
+	n.Live++
+	if end != version.Forever {
+		n.Expiring++
+		n.TTL += uint64(end - now)
+	}
+}

@@ -1,0 +1,199 @@
+package merkle
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/storage"
+)
+
+// Options of a Keeper.
+type Options struct {
+	Store *storage.Store
+	Lanes int
+	Now   func() int64 // Unix ms
+	// InLane runs fn in the lane of a slot, between two of its batches, and waits for it.
+	InLane func(slot uint16, fn func() error) error
+	// Damaged is told of errors that may be about damaged rows.
+	Damaged func(error)
+	Log     *slog.Logger
+}
+
+// Keeper keeps a tree in the store, and counts the keys that expire.
+type Keeper struct {
+	*Tree
+	o       Options
+	writers []*Writer
+	journal journal
+}
+
+// Open fills a tree from the store: from the rows of leaves and the journals or, where none are
+// kept yet or they are damaged, from the cells.
+func Open(ctx context.Context, o Options) (*Keeper, error) {
+	k := &Keeper{Tree: &Tree{began: time.Now()}, o: o, journal: journal{due: make(chan struct{}, 1)}}
+	for lane := range o.Lanes {
+		k.writers = append(k.writers, &Writer{tree: k.Tree, journal: &k.journal, lane: uint16(lane)})
+	}
+	return k, k.load(ctx)
+}
+
+// Writer returns a lane's end of the tree.
+func (k *Keeper) Writer(lane int) *Writer { return k.writers[lane] }
+
+// Run does the work until ctx ends.
+func (k *Keeper) Run(ctx context.Context) {
+	var work sync.WaitGroup
+	work.Go(func() { k.keepLeaves(ctx) })
+	work.Go(func() { k.lookForKeys(ctx) })
+	work.Wait()
+}
+
+func (k *Keeper) load(ctx context.Context) error {
+	for slot := range k.keys {
+		k.keys[slot].begin()
+	}
+	rows, bad := k.readLeaves(ctx)
+	if bad != nil && !errors.Is(bad, errLeaves) {
+		return bad
+	}
+	next, err := k.replay(ctx)
+	if err != nil && !errors.Is(err, errLeaves) {
+		return err
+	}
+	if bad = errors.Join(bad, err); bad != nil {
+		if !k.o.Store.Fresh() {
+			k.o.Log.Info("building the index that replicas compare", "because", bad)
+		}
+		if rows > 0 || next > 0 { // what was read from them is void
+			for slot := range uint16(storage.Slots) {
+				k.set(slot, &Sums{})
+			}
+		}
+		if err := k.build(ctx); err != nil {
+			return err
+		}
+	}
+	k.journal.marked.Store(bad == nil)
+	for _, w := range k.writers {
+		w.next = next
+		w.published.Store(next)
+	}
+	if bad != nil {
+		if err := k.checkpoint(); err != nil {
+			k.o.Log.Warn("the hashes of slots are not stored yet", "err", err) // keepLeaves tries again
+		}
+	}
+	return nil
+}
+
+// readLeaves reads the rows of leaves, and returns their number. It returns
+// errLeaves if the leaves have to be built from the cells.
+func (k *Keeper) readLeaves(ctx context.Context) (rows int, err error) {
+	from, to := storage.LeavesRows()
+	marked := false
+	err = k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, _ error) (bool, error) {
+		slot, mark, err := storage.ParseLeavesRow(row)
+		switch {
+		case err != nil:
+			return false, fmt.Errorf("%w: %w", errLeaves, err)
+		case mark:
+			marked = len(value) == 1 && value[0] == leavesFormat
+			return marked, nil
+		case !marked:
+			return false, nil
+		}
+		sums, err := decodeSums(value)
+		if err == nil {
+			k.set(slot, &sums)
+			rows++
+		}
+		return true, err
+	})
+	if err == nil && !marked {
+		err = fmt.Errorf("%w: none are kept", errLeaves)
+	}
+	return rows, err
+}
+
+// replayed holds how new each replayed value of a slot is: 1 + the sequence number of the
+// journal row that it came from, 0 for none.
+type replayed [storage.Slots]struct {
+	counts uint64
+	keys   uint64
+	hash   [LeavesPerSlot]uint64
+}
+
+// replay applies the journals' entries to the leaves that were read from the rows. It
+// returns a sequence number above all of them, even if it returns errLeaves. Entries of one
+// slot may be in the journals of several lanes, if the number of lanes has changed. Each
+// start continues above the numbers that it finds, so the entry with the highest number is
+// the latest.
+func (k *Keeper) replay(ctx context.Context) (next uint64, err error) {
+	var seen *replayed
+	var bad error
+	from, to := storage.JournalRows()
+	err = k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, _ error) (bool, error) {
+		_, seq, err := storage.ParseJournalRow(row)
+		if err == nil {
+			next = max(next, seq+1)
+			k.journal.bytes.Add(int64(len(value)))
+			if seen == nil {
+				seen = new(replayed)
+			}
+			err = decodeEntries(value, func(e leafEntry) { k.replayEntry(seen, e, seq+1) })
+		}
+		if err != nil && bad == nil {
+			bad = fmt.Errorf("%w: %w", errLeaves, err)
+		}
+		return true, nil
+	})
+	if err == nil {
+		err = bad
+	}
+	return next, err
+}
+
+func (t *Tree) replayEntry(seen *replayed, e leafEntry, seq uint64) {
+	s, last := &t.slots[e.slot], &seen[e.slot]
+	s.unsaved.Store(true)
+	if seq > last.hash[e.leaf] {
+		last.hash[e.leaf] = seq
+		t.setLeaf(e.slot, int(e.leaf), e.hash)
+	}
+	if e.counts && seq > last.counts {
+		last.counts = seq
+		t.setCounts(e.slot, e.cells, e.mortal)
+		s.others.Store(e.others)
+	}
+	if e.counted && seq > last.keys {
+		last.keys = seq
+		t.keys[e.slot].anew(e.keys)
+	}
+}
+
+// build fills empty leaves by reading the cells. Damaged rows are in no leaf until
+// they are mended.
+func (k *Keeper) build(ctx context.Context) error {
+	from, to := storage.SlotRows(0, storage.Slots-1)
+	var sums Sums
+	at := uint16(0)
+	err := k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+		slot, cell, err := storage.DecodeRow(row, value, damaged)
+		if err != nil {
+			k.o.Damaged(err)
+			return true, nil
+		}
+		if slot != at {
+			k.set(at, &sums)
+			at, sums = slot, Sums{}
+		}
+		sums.Add(row, cell)
+		return true, nil
+	})
+	k.set(at, &sums)
+	return err
+}

@@ -1,0 +1,186 @@
+package merkle
+
+import (
+	"encoding/binary"
+	"sync/atomic"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynaring/dynaring/storage"
+)
+
+// Tree is the hash tree over a replica's own cells, with what is counted beside it. Only a
+// slot's lane writes to it, through its Writer, once the store has taken the batch with the
+// cells; any goroutine may read.
+type Tree struct {
+	began time.Time            // when Open was called
+	look  atomic.Pointer[look] // the one under way. No pointers below: the collector skips the rest
+	slots [storage.Slots]slotCounts
+	hash  [storage.Slots][LeavesPerSlot]atomic.Uint64 // not in slots: a write needs one of the 16
+
+	blocks [storage.Slots / BlockSlots]block
+
+	keys [storage.Slots]slotKeys
+	next atomic.Int64 // Unix ms: until then, no further key expires
+	seen int64        // when the latest round of looks began; used by lookForKeys alone
+}
+
+// BlockSlots is how many slots a search can skip at once. A block begins at a multiple of it.
+const BlockSlots = 64
+
+// block sums up neighbouring slots, so that background work need not look at each of them
+// several times a second.
+type block struct {
+	changed atomic.Int64 // the latest of their changed times
+	filled  atomic.Int32 // how many of them have cells
+	mortal  atomic.Int32 // how many of them have mortal cells
+	hashed  atomic.Bool  // false: all their leaves have always been 0
+}
+
+type slotCounts struct {
+	cells   atomic.Uint32
+	mortal  atomic.Uint32
+	others  atomic.Uint32
+	changed atomic.Int64 // Uptime, 0: not since Open
+	unsaved atomic.Bool  // changed since the slot's row was written
+	place   int32        // the lane's own: 1 + the slot's index in Writer.list, 0: none
+}
+
+// Sums returns what is kept of a slot.
+func (t *Tree) Sums(slot uint16) Sums {
+	s := &t.slots[slot]
+	return Sums{t.Leaves(slot), s.cells.Load(), s.mortal.Load(), s.others.Load(), t.keys[slot].sums()}
+}
+
+func (t *Tree) set(slot uint16, sums *Sums) {
+	s := &t.slots[slot]
+	for i, h := range sums.Hash {
+		t.setLeaf(slot, i, h)
+	}
+	t.setCounts(slot, sums.Cells, sums.Mortal)
+	s.others.Store(sums.Others)
+	t.keys[slot].anew(sums.Keys)
+}
+
+func (t *Tree) setLeaf(slot uint16, leaf int, hash uint64) {
+	if b := &t.blocks[slot/BlockSlots]; hash != 0 && !b.hashed.Load() {
+		b.hashed.Store(true)
+	}
+	t.hash[slot][leaf].Store(hash)
+}
+
+func (t *Tree) setCounts(slot uint16, cells, mortal uint32) {
+	s, b := &t.slots[slot], &t.blocks[slot/BlockSlots]
+	recount(&s.cells, cells, &b.filled)
+	recount(&s.mortal, mortal, &b.mortal)
+}
+
+// recount sets a count of a slot. slots is how many such counts of its block are not 0; it is
+// raised first and lowered last, so that it is never too low.
+func recount(count *atomic.Uint32, now uint32, slots *atomic.Int32) {
+	was := count.Load()
+	if was == now {
+		return
+	}
+	if was == 0 {
+		slots.Add(1)
+	}
+	count.Store(now)
+	if now == 0 {
+		slots.Add(-1)
+	}
+}
+
+// Leaves returns a slot's leaf hashes.
+func (t *Tree) Leaves(slot uint16) (hashes [LeavesPerSlot]uint64) {
+	for i := range hashes {
+		hashes[i] = t.hash[slot%storage.Slots][i].Load()
+	}
+	return hashes
+}
+
+// SlotHash returns the hash over a slot's leaves, 0 for an empty slot.
+func (t *Tree) SlotHash(slot uint16) uint64 {
+	if !t.blocks[slot%storage.Slots/BlockSlots].hashed.Load() {
+		return 0
+	}
+	var b [LeavesPerSlot * 8]byte
+	any := uint64(0)
+	for i, h := range t.Leaves(slot) {
+		binary.LittleEndian.PutUint64(b[8*i:], h)
+		any |= h
+	}
+	if any == 0 {
+		return 0
+	}
+	return xxhash.Sum64(b[:])
+}
+
+// RangeHash returns the hash over the SlotHashes of slots first to last, both
+// included: 0 if all are empty.
+func (t *Tree) RangeHash(first, last uint16) uint64 {
+	d := xxhash.New()
+	var b [8]byte
+	any := uint64(0)
+	for slot := int(first); slot <= int(last); slot++ {
+		h := t.SlotHash(uint16(slot))
+		binary.LittleEndian.PutUint64(b[:], h)
+		_, _ = d.Write(b[:]) // never fails
+		any |= h
+	}
+	if any == 0 {
+		return 0
+	}
+	return d.Sum64()
+}
+
+// Changed returns an Uptime after which none of the slots first to last has changed. It is
+// an upper bound for the Changed that Slot returns for each of them, and much cheaper.
+func (t *Tree) Changed(first, last uint16) time.Duration {
+	latest := int64(0)
+	for at := int(first) / BlockSlots; at <= int(last%storage.Slots)/BlockSlots; at++ {
+		latest = max(latest, t.blocks[at].changed.Load())
+	}
+	return time.Duration(latest)
+}
+
+// MayHold reports whether the blocks of the slots first to last have any cells, and any mortal
+// ones. If not, Slot says so of each of these slots, at a much higher cost.
+func (t *Tree) MayHold(first, last uint16) (cells, mortal bool) {
+	for at := int(first) / BlockSlots; at <= int(last%storage.Slots)/BlockSlots; at++ {
+		b := &t.blocks[at]
+		cells, mortal = cells || b.filled.Load() > 0, mortal || b.mortal.Load() > 0
+	}
+	return cells, mortal
+}
+
+// SlotState says what this replica holds of a slot as its own.
+type SlotState struct {
+	Cells   uint32
+	Mortal  uint32        // of them, those that time alone can make dead: tombstones and what expires
+	Changed time.Duration // Uptime at the latest change of a leaf; 0: none since Open
+}
+
+// Slot returns a slot's state.
+func (t *Tree) Slot(slot uint16) SlotState {
+	s := &t.slots[slot%storage.Slots]
+	return SlotState{Cells: s.cells.Load(), Mortal: s.mortal.Load(), Changed: time.Duration(s.changed.Load())}
+}
+
+// Cells returns how many cells this replica holds as its own, and how many of
+// them time alone can make dead: tombstones and what expires.
+func (t *Tree) Cells() (cells, mortal int64) {
+	for i := range t.slots {
+		s := &t.slots[i]
+		cells += int64(s.cells.Load())
+		mortal += int64(s.mortal.Load())
+	}
+	return cells, mortal
+}
+
+// HasOthers reports whether a slot has cells in other databases than 0.
+func (t *Tree) HasOthers(slot uint16) bool { return t.slots[slot].others.Load() > 0 }
+
+// Uptime is the time since Open, by a clock that only goes forward.
+func (t *Tree) Uptime() time.Duration { return time.Since(t.began) }

@@ -1,0 +1,210 @@
+package merkle
+
+import (
+	"math/bits"
+	"sync/atomic"
+
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Writer is a lane's end of the tree. The lane tells it how each batch changes its slots' cells,
+// puts the journal's next row into the batch, and then says what became of it: readers see
+// the changes once the store has them.
+type Writer struct {
+	tree      *Tree
+	journal   *journal
+	lane      uint16
+	next      uint64        // the sequence number of the next row
+	published atomic.Uint64 // rows below this number are in the tree
+
+	list  []slotChange // not yet published
+	row   []byte       // reused
+	entry []byte       // reused
+}
+
+// slotChange is a change to a slot. Until resolve makes it absolute, its hashes and key sums are
+// differences from the published ones.
+type slotChange struct {
+	slot uint16
+	mask uint16 // the leaves that changed; hashes of the others are not valid
+	Sums
+	counted bool    // the keys changed; otherwise Keys is not used
+	gone    KeySums // the change of the sums of expired keys
+	anew    bool    // what was known of expired keys is void
+}
+
+// of returns the change of slot, and begins one if there is none. The pointer is valid until
+// the next call.
+func (w *Writer) of(slot uint16) *slotChange {
+	s := &w.tree.slots[slot]
+	if s.place > 0 {
+		return &w.list[s.place-1]
+	}
+	if len(w.list) < cap(w.list) {
+		w.list = w.list[:len(w.list)+1] // reuses an element; its old hashes are not valid
+	} else {
+		w.list = append(w.list, slotChange{})
+	}
+	s.place = int32(len(w.list))
+	n := &w.list[len(w.list)-1]
+	n.slot, n.mask, n.Cells, n.Mortal, n.Others = slot, 0, s.cells.Load(), s.mortal.Load(), s.others.Load()
+	n.counted, n.Keys, n.gone, n.anew = false, KeySums{}, KeySums{}, false
+	return n
+}
+
+// flip adds items to a leaf, or takes them away.
+func (n *slotChange) flip(leaf int, items uint64) {
+	if n.mask&(1<<leaf) == 0 {
+		n.mask |= 1 << leaf
+		n.Hash[leaf] = 0
+	}
+	n.Hash[leaf] ^= items
+}
+
+// Move replaces the cell was by the cell now; nil means no cell.
+func (w *Writer) Move(row []byte, slot uint16, was, now *version.Cell) {
+	if !storage.IsCellRow(row) || was.Digest() == now.Digest() {
+		return // the digest covers all that the sums are made of
+	}
+	n := w.of(slot)
+	h := hashRow(row)
+	n.flip(leafOf(h), itemOf(h, was)^itemOf(h, now))
+	n.Cells += count(now != nil) - count(was != nil)
+	n.Mortal += count(mortal(now)) - count(mortal(was))
+	if !storage.InMainDB(row) {
+		n.Others += count(now != nil) - count(was != nil)
+	} else if before, after := was.End(), now.End(); before != after {
+		w.moveKey(n, before, after)
+	}
+}
+
+// Item is what the tree needs to know of one cell.
+type Item struct {
+	hash   uint64 // of its row
+	item   uint64
+	end    int64 // when the key ends ([version.Cell.End]); 0: the row is no key, or dead
+	mortal bool
+	other  bool // it is in another database than 0
+}
+
+// End returns when a key of database 0 ends, as [version.Cell.End].
+func (in *Item) End() int64 { return in.end }
+
+// ItemOf returns the item of a cell, which must not be nil.
+func ItemOf(row []byte, c *version.Cell) Item {
+	h := hashRow(row)
+	in := Item{hash: h, item: itemOf(h, c), mortal: mortal(c), other: !storage.InMainDB(row)}
+	if !in.other {
+		in.end = c.End()
+	}
+	return in
+}
+
+// Gain adds a cell that was absent.
+func (w *Writer) Gain(slot uint16, in *Item) {
+	n := w.of(slot)
+	n.flip(leafOf(in.hash), in.item)
+	n.Cells++
+	n.Mortal += count(in.mortal)
+	n.Others += count(in.other)
+	if in.end != 0 {
+		w.moveKey(n, 0, in.end)
+	}
+}
+
+// Replace makes sums those of slot. The batch must not have changed the slot before.
+func (w *Writer) Replace(slot uint16, sums Sums) {
+	n := w.of(slot)
+	n.mask, n.Sums, n.counted, n.anew = 1<<LeavesPerSlot-1, sums, true, true
+	for i := range n.Hash {
+		n.Hash[i] ^= w.tree.hash[slot][i].Load()
+	}
+	n.Keys.sub(w.tree.keys[slot].sums())
+}
+
+// resolve makes the changes absolute. It does so in a loop of its own because the memory
+// that it reads is scattered: this way the reads overlap, and not every cell waits for its
+// own.
+func (w *Writer) resolve() {
+	for i := range w.list {
+		n := &w.list[i]
+		for mask := n.mask; mask != 0; mask &= mask - 1 {
+			leaf := bits.TrailingZeros16(mask)
+			n.Hash[leaf] ^= w.tree.hash[n.slot][leaf].Load()
+		}
+		if n.counted {
+			n.Keys.add(w.tree.keys[n.slot].sums())
+		}
+	}
+}
+
+// Write adds the journal's row to b, which also has the cells.
+func (w *Writer) Write(b *storage.Batch) {
+	if len(w.list) > 0 {
+		b.Set(w.Row())
+	}
+}
+
+// Row returns the journal's next row, which has the new values of the changed leaves. Both
+// results are valid until the next call.
+func (w *Writer) Row() (row, value []byte) {
+	w.resolve()
+	w.entry = w.entry[:0]
+	for i := range w.list {
+		w.entry = appendChange(w.entry, &w.list[i], &w.tree.slots[w.list[i].slot])
+	}
+	w.row = storage.AppendJournalRow(w.row[:0], w.lane, w.next)
+	return w.row, w.entry
+}
+
+// End makes the changes visible to readers if the store has taken the batch, and otherwise
+// forgets them.
+func (w *Writer) End(err error) {
+	switch {
+	case len(w.list) == 0:
+	case err != nil:
+		for i := range w.list {
+			slot := w.list[i].slot
+			w.tree.slots[slot].place = 0
+			w.tree.lose(slot) // end a look that has included them
+		}
+	default:
+		w.publish()
+		w.next++
+		w.published.Store(w.next)
+		w.journal.grow(len(w.entry))
+	}
+	w.list = w.list[:0]
+}
+
+func (w *Writer) publish() {
+	now := max(int64(w.tree.Uptime()), 1)
+	for i := range w.list {
+		n := &w.list[i]
+		s := &w.tree.slots[n.slot]
+		if n.counted {
+			w.tree.change(n) // first: who sees the new hash must also count its keys
+		}
+		if s.others.Load() != n.Others {
+			s.others.Store(n.Others) // first, for the same reason
+		}
+		for mask := n.mask; mask != 0; mask &= mask - 1 {
+			leaf := bits.TrailingZeros16(mask)
+			w.tree.setLeaf(n.slot, leaf, n.Hash[leaf])
+		}
+		w.tree.setCounts(n.slot, n.Cells, n.Mortal)
+		s.changed.Store(now)
+		raise(&w.tree.blocks[n.slot/BlockSlots].changed, now)
+		if !s.unsaved.Load() {
+			s.unsaved.Store(true) // last: else save could clear it too early
+		}
+		s.place = 0
+	}
+}
+
+// raise makes a at least v.
+func raise(a *atomic.Int64, v int64) {
+	for old := a.Load(); old < v && !a.CompareAndSwap(old, v); old = a.Load() {
+	}
+}

@@ -1,0 +1,88 @@
+package scriptstore
+
+import (
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// ErrBad: bytes that no function of this package has made.
+var ErrBad = errors.New("malformed scripts or functions")
+
+// Items on disk and on their way: for each its name (length, bytes), time 8, actor 8, gone 1, text (length, bytes).
+// Marks are the same without gone and text.
+
+// AppendItems appends items to dst.
+func AppendItems(dst []byte, items ...Item) []byte {
+	for i := range items {
+		it := &items[i]
+		dst = it.appendMark(dst)
+		gone := byte(0)
+		if it.Gone {
+			gone = 1
+		}
+		dst = codec.AppendBytes(append(dst, gone), it.Text)
+	}
+	return dst
+}
+
+func (it *Item) appendMark(dst []byte) []byte {
+	dst = codec.AppendBytes(dst, it.Name)
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(it.Time))
+	return binary.LittleEndian.AppendUint64(dst, it.By)
+}
+
+func readMark(r *codec.Reader) (it Item) {
+	it.Name = string(r.Bytes())
+	it.Time = version.Timestamp(r.Uint64())
+	it.By = r.Uint64()
+	r.Check(it.Time < version.MaxTimestamp)
+	return it
+}
+
+// DecodeItems reads what AppendItems has appended. It fails with ErrBad.
+func DecodeItems(b []byte) (items []Item, err error) {
+	for r := codec.Read(b); len(r.Rest) > 0 || r.Bad; {
+		it := readMark(&r)
+		it.Gone, it.Text = r.Byte() != 0, string(r.Bytes())
+		r.Check(it.Gone || it.Name != Everything)
+		if r.Bad {
+			return nil, ErrBad
+		}
+		items = append(items, it)
+	}
+	return items, nil
+}
+
+// Marks says which items the shelf has, without their texts.
+func (s *Shelf) Marks() (marks []byte) {
+	for _, it := range s.items {
+		marks = it.appendMark(marks)
+	}
+	return marks
+}
+
+// Lacking returns the items that the shelf with these marks lacks, or has only in an older state: the oldest first, and
+// no more than about limit bytes. It fails with ErrBad.
+func (s *Shelf) Lacking(marks []byte, limit int) (items []Item, err error) {
+	other := map[string]Stamp{}
+	for r := codec.Read(marks); len(r.Rest) > 0 || r.Bad; {
+		it := readMark(&r)
+		if r.Bad {
+			return nil, ErrBad
+		}
+		other[it.Name] = it.Stamp
+	}
+	all := s.sorted(func(it Item) bool {
+		return it.compare(other[it.Name]) > 0 && it.compare(other[Everything]) > 0
+	})
+	for i := range all {
+		if limit -= itemCost + len(all[i].Text); limit < 0 && i > 0 {
+			return slices.Clip(all[:i]), nil
+		}
+	}
+	return all, nil
+}

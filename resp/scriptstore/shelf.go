@@ -1,0 +1,153 @@
+package scriptstore
+
+import (
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Everything is the name under which a shelf knows when it was cleared. It is always Gone.
+const Everything = ""
+
+// Kind is what a shelf holds.
+type Kind uint8
+
+// The kinds of shelves. Libraries are by their own names, scripts by their SHA1.
+const (
+	Scripts Kind = iota
+	Libraries
+	Kinds // how many there are
+)
+
+const (
+	// Room is how many bytes a shelf keeps of what it may forget: scripts, which their clients then send again, and the
+	// names of what is gone. The oldest go first.
+	Room = 16 << 20
+	// itemCost is what an item takes besides its text.
+	itemCost = 1 << 10
+)
+
+// Stamp says when something was changed, and by which actor. No two changes have the same.
+type Stamp struct {
+	Time version.Timestamp
+	By   uint64
+}
+
+func (s Stamp) compare(o Stamp) int {
+	return cmp.Or(cmp.Compare(s.Time, o.Time), cmp.Compare(s.By, o.By))
+}
+
+// Item is a text, or the news that it is gone.
+type Item struct {
+	Name string
+	Stamp
+	Gone bool
+	Text string
+}
+
+// Shelf is the items by their names. It never changes: With returns another one.
+type Shelf struct {
+	kind   Kind
+	items  map[string]Item
+	digest uint64
+}
+
+// New returns an empty shelf.
+func New(k Kind) *Shelf { return &Shelf{kind: k} }
+
+// With returns the shelf with some more items, and those of them that were news. If there are none, it is the same shelf.
+func (s *Shelf) With(items ...Item) (with *Shelf, news []Item) {
+	with = s
+	for _, it := range items {
+		if it.compare(with.items[it.Name].Stamp) <= 0 || it.compare(with.items[Everything].Stamp) <= 0 {
+			continue
+		}
+		if news == nil {
+			with = &Shelf{kind: s.kind, items: maps.Clone(s.items)}
+			if with.items == nil {
+				with.items = map[string]Item{}
+			}
+		}
+		if news = append(news, it); it.Name == Everything {
+			maps.DeleteFunc(with.items, func(_ string, old Item) bool { return old.compare(it.Stamp) < 0 })
+		}
+		with.items[it.Name] = it
+	}
+	if news != nil {
+		with.forget()
+		for _, it := range with.items {
+			with.digest ^= it.digest()
+		}
+	}
+	return with, news
+}
+
+// forget makes room. What is left depends on the items only, and not on their order.
+func (s *Shelf) forget() {
+	var old []Item
+	size := 0
+	for _, it := range s.items {
+		if it.Name != Everything && (it.Gone || s.kind == Scripts) {
+			old = append(old, it)
+			size += itemCost + len(it.Text)
+		}
+	}
+	if size <= Room {
+		return
+	}
+	slices.SortFunc(old, func(a, b Item) int { return a.compare(b.Stamp) })
+	for _, it := range old {
+		if size <= Room {
+			break
+		}
+		delete(s.items, it.Name)
+		size -= itemCost + len(it.Text)
+	}
+}
+
+func (it *Item) digest() uint64 {
+	b := binary.LittleEndian.AppendUint64([]byte(it.Name), uint64(it.Time))
+	return xxhash.Sum64(binary.LittleEndian.AppendUint64(b, it.By))
+}
+
+// Digest is equal for shelves with the same items.
+func (s *Shelf) Digest() uint64 { return s.digest }
+
+// Text returns the text with a name; ok is false if there is none.
+func (s *Shelf) Text(name string) (text string, ok bool) {
+	it, ok := s.items[name]
+	return it.Text, ok && !it.Gone
+}
+
+// Texts returns what is there, the oldest first.
+func (s *Shelf) Texts() []Item {
+	return s.sorted(func(it Item) bool { return !it.Gone })
+}
+
+// Cleared returns when everything was deleted that was there.
+func (s *Shelf) Cleared() Stamp { return s.items[Everything].Stamp }
+
+// Lost returns the names of what an older shelf has that this one does not know any more.
+func (s *Shelf) Lost(old *Shelf) (names []string) {
+	for name := range old.items {
+		if _, ok := s.items[name]; !ok {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+func (s *Shelf) sorted(which func(Item) bool) (some []Item) {
+	for _, it := range s.items {
+		if which(it) {
+			some = append(some, it)
+		}
+	}
+	slices.SortFunc(some, func(a, b Item) int { return a.compare(b.Stamp) })
+	return some
+}

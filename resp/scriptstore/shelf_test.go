@@ -1,0 +1,109 @@
+package scriptstore
+
+import (
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func anyItems(t *rapid.T) (items []Item) {
+	for time := range rapid.IntRange(1, 12).Draw(t, "items") {
+		it := Item{Name: rapid.SampledFrom([]string{"a", "b", "c", Everything}).Draw(t, "name"), Gone: rapid.Bool().Draw(t, "gone")}
+		it.Time, it.By = 1+7*7, uint64(time) // often only the actor decides
+		if rapid.Bool().Draw(t, "later") {
+			it.Time += 7
+		}
+		if it.Gone = it.Gone || it.Name == Everything; !it.Gone {
+			it.Text = fmt.Sprint("text ", time)
+		}
+		items = append(items, it)
+	}
+	return items
+}
+
+// Nodes that have heard of the same changes have the same, in whatever order and however often they have heard of them.
+func TestOrderDoesNotMatter(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		items := anyItems(t)
+		one, _ := New(Libraries).With(items...)
+		two := New(Libraries)
+		for _, it := range rapid.Permutation(append(items, items...)).Draw(t, "order") {
+			two, _ = two.With(it)
+		}
+		if !reflect.DeepEqual(one, two) {
+			t.Fatalf("%+v\n%+v", one, two)
+		}
+		again, news := one.With(items...)
+		if len(news) > 0 || again != one {
+			t.Fatalf("%v is news", news)
+		}
+	})
+}
+
+// Two nodes that get from each other what they lack have the same.
+func TestLackingIsEnough(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		items := anyItems(t)
+		cut, other := rapid.IntRange(0, len(items)).Draw(t, "cut"), rapid.IntRange(0, len(items)).Draw(t, "other")
+		one, _ := New(Scripts).With(items[:cut]...)
+		two, _ := New(Scripts).With(items[other:]...)
+		pull := func(to, from *Shelf) *Shelf {
+			for to.Digest() != from.Digest() {
+				lacks, err := from.Lacking(to.Marks(), rapid.IntRange(0, 4*itemCost).Draw(t, "limit"))
+				if err != nil {
+					t.Fatal(err)
+				}
+				if lacks, err = DecodeItems(AppendItems(nil, lacks...)); err != nil {
+					t.Fatal(err)
+				}
+				var news []Item
+				if to, news = to.With(lacks...); len(news) != len(lacks) {
+					t.Fatalf("of %v only %v was lacking", lacks, news)
+				}
+				if len(news) == 0 {
+					break
+				}
+			}
+			return to
+		}
+		one = pull(one, two)
+		two = pull(two, one)
+		if !reflect.DeepEqual(one, two) || one.Digest() != two.Digest() {
+			t.Fatalf("%+v\n%+v", one, two)
+		}
+	})
+}
+
+// Scripts are forgotten when there is no room, the oldest first. Libraries are not.
+func TestForgetsTheOldest(t *testing.T) {
+	for _, k := range []Kind{Scripts, Libraries} {
+		s := New(k)
+		for i := range 40 {
+			it := Item{Name: fmt.Sprint(i), Text: strings.Repeat("x", 1<<20)}
+			it.Time = 1 + 7
+			it.By = uint64(i)
+			s, _ = s.With(it)
+		}
+		_, first := s.Text("0")
+		_, last := s.Text("39")
+		if n := len(s.Texts()); first != (k == Libraries) || !last || k == Scripts && n != Room>>20-1 {
+			t.Errorf("kind %d: %d are left, the first %v, the last %v", k, n, first, last)
+		}
+	}
+}
+
+func FuzzDecode(f *testing.F) {
+	f.Add(AppendItems(nil, Item{Name: "a", Text: "b"}, Item{Gone: true}))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if items, err := DecodeItems(b); err == nil {
+			again, err := DecodeItems(AppendItems(nil, items...))
+			if err != nil || !reflect.DeepEqual(items, again) {
+				t.Fatal(items, again, err)
+			}
+		}
+		_, _ = New(Scripts).Lacking(b, 1)
+	})
+}

@@ -1,0 +1,151 @@
+package clustertime
+
+import (
+	"fmt"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// cluster is members whose own clocks are ahead of the true time by so much.
+type cluster struct {
+	ahead  []time.Duration
+	clocks []*Clock
+}
+
+func newCluster(ahead []time.Duration) *cluster {
+	c := &cluster{ahead: ahead}
+	for i := range ahead {
+		c.clocks = append(c.clocks, New(func() time.Time { return time.Now().Add(c.ahead[i]) }))
+	}
+	return c
+}
+
+// compare has the i-th member hear all others, with so much travel time, and compare its clock.
+func (c *cluster) compare(i int, travel time.Duration) Verdict {
+	var members []string
+	for j, other := range c.clocks {
+		if i == j {
+			continue
+		}
+		asked, name := c.clocks[i].Steady(), fmt.Sprint("n", j)
+		time.Sleep(travel / 2)
+		theirs := other.Own()
+		time.Sleep(travel / 2)
+		c.clocks[i].Hear(name, theirs, nil, asked)
+		members = append(members, name)
+	}
+	return c.clocks[i].Compare(members)
+}
+
+// off is how far the i-th member's time is ahead of the true one.
+func (c *cluster) off(i int) time.Duration { return time.Until(c.clocks[i].Now()) }
+
+func inBubble(t *testing.T, test func(t *rapid.T)) {
+	synctest.Test(t, func(t *testing.T) { rapid.Check(struct{ rapid.TB }{t}, test) })
+}
+
+// If more than half of the members have the right time, all have it, and each knows by how much its own clock is off.
+func TestMostAreRight(t *testing.T) {
+	inBubble(t, func(t *rapid.T) {
+		right := rapid.IntRange(1, 4).Draw(t, "right")
+		wrong := rapid.IntRange(0, right-1).Draw(t, "wrong")
+		var ahead []time.Duration
+		for range wrong {
+			ahead = append(ahead, time.Duration(rapid.IntRange(-1000, 1000).Draw(t, "minutes"))*time.Minute)
+		}
+		for range right {
+			ahead = append(ahead, time.Duration(rapid.IntRange(-50, 50).Draw(t, "ms"))*time.Millisecond)
+		}
+		c := newCluster(ahead)
+		for i, own := range ahead {
+			travel := time.Duration(rapid.IntRange(0, 200).Draw(t, "travel")) * time.Millisecond
+			v := c.compare(i, travel)
+			if off := c.off(i); off.Abs() > 100*time.Millisecond || (v.Off-own).Abs() > 100*time.Millisecond || v.Apart != 0 {
+				t.Fatalf("member %d of %v is off by %v, and says %+v", i, ahead, off, v)
+			}
+		}
+	})
+}
+
+// Alone, and where there is no time that most members have, nobody's clock is changed; but all know that.
+func TestNobodyIsRight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for _, ahead := range [][]time.Duration{{time.Hour}, {0, time.Hour}, {0, 0, time.Hour, time.Hour}} {
+			c := newCluster(ahead)
+			apart := ahead[len(ahead)-1] - ahead[0]
+			for i, own := range ahead {
+				if v := c.compare(i, 0); c.off(i) != own || v != (Verdict{Apart: apart}) {
+					t.Errorf("member %d of %v is off by %v, and says %+v", i, ahead, c.off(i), v)
+				}
+			}
+		}
+	})
+}
+
+// A clock that is set counts at once, until it is compared again. A member that does not answer any more still counts.
+func TestClockIsSet(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster([]time.Duration{2 * time.Hour, 0, 0})
+		is := func(what string, off time.Duration, set bool) {
+			t.Helper()
+			if c.off(0) != off || c.clocks[0].WasSet() != set {
+				t.Errorf("%s: the time is off by %v, was set: %v", what, c.off(0), c.clocks[0].WasSet())
+			}
+		}
+		c.compare(0, 0)
+		is("compared", 0, false)
+		time.Sleep(24 * time.Hour)
+		c.clocks[0].Compare([]string{"n1", "n2"})
+		is("a day later", 0, false)
+		c.ahead[0] = 0
+		is("it was put right", 0, true)
+		c.ahead[0] = time.Hour
+		is("it was put wrong", time.Hour, true)
+		c.clocks[0].Compare([]string{"n1", "n2"})
+		is("compared again", 0, false)
+		c.clocks[0].Compare([]string{"n1"})
+		is("one has left", time.Hour, false)
+	})
+}
+
+// A node that starts while another one is down hears of that one's clock from those who have asked it.
+func TestToldOfOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster([]time.Duration{0, 0, time.Hour})
+		c.compare(0, 0)
+		time.Sleep(time.Hour)
+		late, members := c.clocks[2], []string{"n0", "n1"}
+		late.Hear("n0", c.clocks[0].Own(), c.clocks[0].Known(), late.Steady())
+		if v := late.Compare(members); v.Off != time.Hour || c.off(2) != 0 || len(late.Known()) != 1 {
+			t.Errorf("it is off by %v, says %+v, and tells of %v", c.off(2), v, late.Known())
+		}
+		late.Hear("n1", c.clocks[2].Own(), nil, late.Steady())
+		late.Hear("n0", c.clocks[0].Own(), c.clocks[0].Known(), late.Steady())
+		if v := late.Compare(members); v.Off != 0 || c.off(2) != time.Hour {
+			t.Errorf("what n1 itself says does not count: %+v", v)
+		}
+	})
+}
+
+// A clock that is a little wrong is corrected without running backwards.
+func TestNeverBackwards(t *testing.T) {
+	inBubble(t, func(t *rapid.T) {
+		c := newCluster([]time.Duration{0, 0, 0})
+		last, drift := c.clocks[0].Now(), time.Duration(rapid.IntRange(-100, 100).Draw(t, "drift, ms a minute"))*time.Millisecond
+		for range 200 {
+			c.compare(0, 0)
+			for range 60 {
+				time.Sleep(time.Second)
+				c.ahead[0] += drift / 60
+				if now := c.clocks[0].Now(); now.Before(last) || c.off(0).Abs() > Slack+Slack/2 {
+					t.Fatalf("%v after %v; it is off by %v", now, last, c.off(0))
+				} else {
+					last = now
+				}
+			}
+		}
+	})
+}

@@ -1,0 +1,269 @@
+package fencing
+
+import (
+	"encoding/binary"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/codec"
+)
+
+// Start names one start of a node on its data directory: 64 random bits, 0 for none.
+type Start uint64
+
+// maxPast is how many starts a directory keeps. If a member has not met any of them, it takes
+// the directory for an old copy. So it is more than a node has while another one is away.
+const maxPast = 4096
+
+// Past holds the starts of a data directory, the present one last.
+type Past []Start
+
+// With returns p with one more start.
+func (p Past) With(s Start) Past {
+	return append(slices.Clone(p[max(0, len(p)+1-maxPast):]), s)
+}
+
+// Now returns the present start.
+func (p Past) Now() Start { return p.before(1) }
+
+// Last returns the start before the present one.
+func (p Past) Last() Start { return p.before(2) }
+
+func (p Past) before(n int) Start {
+	if len(p) < n {
+		return 0
+	}
+	return p[len(p)-n]
+}
+
+// ErrBad: bytes that nothing in this package has encoded.
+var ErrBad = errors.New("damaged record of starts")
+
+// Record is what a data directory keeps of itself.
+type Record struct {
+	Place string // where it was when it was used last: a copy is elsewhere
+	Past  Past
+}
+
+// Encode returns the record's encoding: place, starts 8 each.
+func (r Record) Encode() []byte {
+	return appendPast(codec.AppendBytes(nil, r.Place), r.Past)
+}
+
+// DecodeRecord reads what Encode gave.
+func DecodeRecord(b []byte) (Record, error) {
+	if len(b) == 0 {
+		return Record{}, nil
+	}
+	d := codec.Read(b)
+	r := Record{Place: string(d.Bytes()), Past: readPast(&d)}
+	if d.Bad {
+		return Record{}, ErrBad
+	}
+	return r, nil
+}
+
+func appendPast(b []byte, p Past) []byte {
+	for _, s := range p {
+		b = binary.LittleEndian.AppendUint64(b, uint64(s))
+	}
+	return b
+}
+
+// readPast reads starts up to the end.
+func readPast(d *codec.Reader) (p Past) {
+	for len(d.Rest) > 0 {
+		p = append(p, Start(d.Uint64()))
+	}
+	return p
+}
+
+// Claim is what a node shows to a member.
+type Claim struct {
+	Start Start
+	After Start  // a start that the directory has had before
+	Addr  string // where this process can be reached
+	Only  bool   // it only asks: it has not opened its directory yet
+	// Insist: the directory may be an old copy, but what it has may be nowhere else. So it goes on,
+	// and merges.
+	Insist bool
+}
+
+// Answer is what the member says to a claim. The zero Answer is a welcome by a member that has
+// never met this one.
+type Answer struct {
+	Refused bool
+	Passed  bool   // another directory has taken the member's place: it was started with an empty one
+	Met     Start  // the last start that the member has met, this one included
+	Before  Start  // the one before that, if this one is welcome
+	Addr    string // where that one runs, if it runs elsewhere
+	Own     Past   // the last starts of the member's own directory, so that the node can look into its book too
+}
+
+// MaxOwn is how many starts an answer shows.
+const MaxOwn = 64
+
+// Holder is the process that a member has met last under an actor.
+type Holder struct {
+	Start  Start
+	Before Start // that was met before; 0: none
+	Addr   string
+}
+
+// Book is what a member remembers of the others, by their actors. It never changes.
+type Book map[uint64]Holder
+
+// Claimed answers the claim of an actor, and returns the book to remember from then on: the same
+// one if nothing is new. runs tells whether a process that was met earlier still runs.
+func (b Book) Claimed(actor uint64, c Claim, runs func(Holder) bool) (Answer, Book) {
+	h, known := b[actor]
+	if known && h.Start != c.Start {
+		if h.Addr != c.Addr && runs(h) {
+			return Answer{Refused: true, Met: h.Start, Addr: h.Addr}, b
+		}
+		if h.Start != c.After && !c.Insist {
+			return Answer{Refused: true, Met: h.Start}, b
+		}
+	}
+	next := Holder{c.Start, h.Start, c.Addr}
+	if known && h.Start == c.Start {
+		next.Before = h.Before
+	}
+	a := Answer{Met: c.Start, Before: next.Before}
+	if c.Only || c.Start == 0 || known && h == next { // without a start there is nothing to meet again
+		return a, b
+	}
+	out := maps.Clone(b)
+	if out == nil {
+		out = Book{}
+	}
+	out[actor] = next
+	return a, out
+}
+
+// Shown is Claimed for a member that this node has asked itself: own are the last starts of its
+// directory, the present one last.
+func (b Book) Shown(actor uint64, own Past, addr string, runs func(Holder) bool) (Answer, Book) {
+	c := Claim{Start: own.Now(), Addr: addr}
+	if met := b[actor].Start; slices.Contains(own, met) {
+		c.After = met
+	}
+	return b.Claimed(actor, c, runs)
+}
+
+// Verdict is what an answer means for the node that has asked.
+type Verdict int
+
+const (
+	Welcome Verdict = iota // it may act as the member
+	Again                  // the directory has had the start that the member knows: ask again after that
+	Taken                  // another process acts as the member, as far as is known there
+	Older                  // the member has met a later state of the directory
+	Passed                 // the directory is none of the cluster's any more, by its history
+)
+
+// Judge says what an answer means for a directory.
+func (p Past) Judge(a Answer) Verdict {
+	switch {
+	case !a.Refused:
+		return Welcome
+	case a.Addr != "":
+		return Taken
+	case a.Passed:
+		return Passed
+	case slices.Contains(p, a.Met):
+		return Again
+	}
+	return Older
+}
+
+// Yields reports whether a running node has to end because another process acts as its member.
+// friends is how many members this one is welcome at. Where both have some, for example after a
+// partition of the network, one of the two has to go on.
+func Yields(own, other Start, friends int) bool { return friends == 0 || own > other }
+
+// Renews reports whether a node that starts on an old copy takes its place again as one that has
+// lost its disk does. older of the others say that it is one. It then drops what it has and the others
+// may have deleted since. If only a few say so, they may be the ones that are wrong: then the node
+// keeps everything, and deleted keys may come back.
+func Renews(older, others int) bool { return 2*older > others }
+
+// Encode returns the book's encoding: (actor 8, start 8, before 8, address)…, by actor.
+func (b Book) Encode() []byte {
+	var out []byte
+	for _, actor := range slices.Sorted(maps.Keys(b)) {
+		out = binary.LittleEndian.AppendUint64(out, actor)
+		out = binary.LittleEndian.AppendUint64(out, uint64(b[actor].Start))
+		out = binary.LittleEndian.AppendUint64(out, uint64(b[actor].Before))
+		out = codec.AppendBytes(out, b[actor].Addr)
+	}
+	return out
+}
+
+// DecodeBook reads what Encode gave.
+func DecodeBook(b []byte) (Book, error) {
+	d, out := codec.Read(b), Book{}
+	for len(d.Rest) > 0 && !d.Bad {
+		actor := d.Uint64()
+		out[actor] = Holder{Start(d.Uint64()), Start(d.Uint64()), string(d.Bytes())}
+	}
+	if d.Bad {
+		return nil, ErrBad
+	}
+	return out, nil
+}
+
+// Encode returns the claim's encoding: start 8, after 8, flags 1, address.
+func (c Claim) Encode() []byte {
+	b := binary.LittleEndian.AppendUint64(nil, uint64(c.Start))
+	b = binary.LittleEndian.AppendUint64(b, uint64(c.After))
+	return codec.AppendBytes(append(b, flag(c.Only, 1)|flag(c.Insist, 2)), c.Addr)
+}
+
+// DecodeClaim reads what Encode gave.
+func DecodeClaim(b []byte) (Claim, error) {
+	d := codec.Read(b)
+	c := Claim{Start: Start(d.Uint64()), After: Start(d.Uint64())}
+	flags := d.Byte()
+	c.Only, c.Insist, c.Addr = flags&1 != 0, flags&2 != 0, string(d.Bytes())
+	if d.Bad || c.Start == 0 {
+		return Claim{}, ErrBad
+	}
+	return c, nil
+}
+
+// Gone answers the claim of a directory whose place has passed to another one. holder is the process that
+// was met last on that.
+func Gone(holder Holder, runs bool) Answer {
+	a := Answer{Refused: true, Passed: true, Met: holder.Start}
+	if runs {
+		a.Addr = holder.Addr
+	}
+	return a
+}
+
+// Encode returns the answer's encoding: flags 1, met 8, before 8, address, starts 8 each.
+func (a Answer) Encode() []byte {
+	b := binary.LittleEndian.AppendUint64([]byte{flag(a.Refused, 1) | flag(a.Passed, 2)}, uint64(a.Met))
+	b = binary.LittleEndian.AppendUint64(b, uint64(a.Before))
+	return appendPast(codec.AppendBytes(b, a.Addr), a.Own[max(0, len(a.Own)-MaxOwn):])
+}
+
+// DecodeAnswer reads what Encode gave.
+func DecodeAnswer(b []byte) (Answer, error) {
+	d := codec.Read(b)
+	flags := d.Byte()
+	a := Answer{Refused: flags&1 != 0, Passed: flags&2 != 0, Met: Start(d.Uint64()), Before: Start(d.Uint64()), Addr: string(d.Bytes()), Own: readPast(&d)}
+	if d.Bad {
+		return Answer{}, ErrBad
+	}
+	return a, nil
+}
+
+func flag(is bool, bit byte) byte {
+	if is {
+		return bit
+	}
+	return 0
+}

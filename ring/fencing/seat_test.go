@@ -1,0 +1,88 @@
+package fencing
+
+import (
+	"reflect"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// Everything that is encoded is read again as it was.
+func TestEncodings(t *testing.T) {
+	start := rapid.Custom(func(t *rapid.T) Start { return Start(rapid.Uint64Min(1).Draw(t, "start")) })
+	starts := rapid.Custom(func(t *rapid.T) Past { return rapid.SliceOfN(start, 1, MaxOwn).Draw(t, "starts") })
+	rapid.Check(t, func(t *rapid.T) {
+		addr := rapid.String().Draw(t, "addr")
+		r := Record{addr, starts.Draw(t, "past")}
+		if got, err := DecodeRecord(r.Encode()); err != nil || !reflect.DeepEqual(got, r) {
+			t.Fatalf("%+v is read as %+v, %v", r, got, err)
+		}
+		c := Claim{start.Draw(t, "start"), start.Draw(t, "after"), addr, rapid.Bool().Draw(t, "only"), rapid.Bool().Draw(t, "insist")}
+		if got, err := DecodeClaim(c.Encode()); err != nil || got != c {
+			t.Fatalf("%+v is read as %+v, %v", c, got, err)
+		}
+		a := Answer{rapid.Bool().Draw(t, "refused"), rapid.Bool().Draw(t, "passed"), c.Start, c.After, addr, starts.Draw(t, "own")}
+		if got, err := DecodeAnswer(a.Encode()); err != nil || !reflect.DeepEqual(got, a) {
+			t.Fatalf("%+v is read as %+v, %v", a, got, err)
+		}
+		b := Book{rapid.Uint64().Draw(t, "actor"): {c.Start, c.After, addr}, 7: {c.After, 0, ""}}
+		if got, err := DecodeBook(b.Encode()); err != nil || !reflect.DeepEqual(got, b) {
+			t.Fatalf("%+v is read as %+v, %v", b, got, err)
+		}
+	})
+}
+
+// A directory keeps its last starts.
+func TestPastIsBounded(t *testing.T) {
+	var p Past
+	for i := range 2 * maxPast {
+		p = p.With(Start(i + 1))
+	}
+	if len(p) != maxPast || p.Now() != 2*maxPast || p.Last() != 2*maxPast-1 || p[0] != maxPast+1 {
+		t.Fatalf("%d starts, from %d to %d", len(p), p[0], p.Now())
+	}
+}
+
+// No bytes panic a decoder, and what is read is what they say.
+func FuzzDecode(f *testing.F) {
+	f.Add(Record{"127.0.0.1:6379", Past{1, 2}}.Encode())
+	f.Add(Claim{Start: 1, After: 2, Addr: "a", Only: true}.Encode())
+	f.Add(Answer{Refused: true, Met: 3, Addr: "b", Own: Past{4}}.Encode())
+	f.Add(Book{1: {2, 1, "c"}}.Encode())
+	f.Fuzz(func(t *testing.T, b []byte) {
+		if r, err := DecodeRecord(b); err == nil {
+			if again, err := DecodeRecord(r.Encode()); err != nil || !reflect.DeepEqual(again, r) {
+				t.Errorf("%+v is read as %+v, %v", r, again, err)
+			}
+		}
+		if c, err := DecodeClaim(b); err == nil {
+			if again, err := DecodeClaim(c.Encode()); err != nil || again != c {
+				t.Errorf("%+v is read as %+v, %v", c, again, err)
+			}
+		}
+		if a, err := DecodeAnswer(b); err == nil && len(a.Own) <= MaxOwn {
+			if again, err := DecodeAnswer(a.Encode()); err != nil || !reflect.DeepEqual(again, a) {
+				t.Errorf("%+v is read as %+v, %v", a, again, err)
+			}
+		}
+		if k, err := DecodeBook(b); err == nil {
+			if again, err := DecodeBook(k.Encode()); err != nil || !reflect.DeepEqual(again, k) {
+				t.Errorf("%+v is read as %+v, %v", k, again, err)
+			}
+		}
+	})
+}
+
+// A member that cannot write down its start, as its disk is full, has none yet. Later it is not taken
+// for an old copy.
+func TestMemberWithoutStart(t *testing.T) {
+	nobody := func(Holder) bool { return false }
+	a, b := Book(nil).Shown(7, nil, "addr", nobody)
+	if a.Refused {
+		t.Fatalf("refused: %+v", a)
+	}
+	p := Past{}.With(1).With(2) // the first was killed before it met anybody
+	if a, _ = b.Claimed(7, Claim{Start: p.Now(), After: p.Last(), Addr: "addr"}, nobody); p.Judge(a) != Welcome {
+		t.Errorf("its claim is judged %v: %+v", p.Judge(a), a)
+	}
+}
