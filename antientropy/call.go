@@ -36,7 +36,7 @@ func askPage(ctx context.Context, peers Peers, node string, kind uint8, body []b
 	}
 	answers := make(chan answer, 1)
 	timeout := callTimeout
-	if kind == wire.KindCompare || kind == wire.KindTakeIn {
+	if kind == wire.KindCompare || kind == wire.KindPull {
 		timeout += compareWait
 	}
 	peers.Call(node, peer.Bulk, kind, body, time.Now().Add(timeout), func(r peer.Reply) {

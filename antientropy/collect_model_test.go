@@ -26,7 +26,7 @@ type world struct {
 	nodes  []*place
 	ops    []*op
 	mail   []*letter
-	wiped  version.Past // what any version's writer had seen
+	wiped  version.DotSet // what any version's writer had seen
 	writes int
 
 	state *collection // of the first owner

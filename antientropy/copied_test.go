@@ -34,7 +34,7 @@ func TestForget(t *testing.T) {
 			}
 		}
 		done := make(chan error, 1)
-		m.Record(&replica.RecordBatch{Record: wire.Record{ID: wire.RecordID{1}, Cells: cells[:2]}, Done: func(err error) { done <- err }})
+		m.Record(&replica.RecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{1}, Cells: cells[:2]}, Done: func(err error) { done <- err }})
 		if err := <-done; err != nil || m.Records() != 1 {
 			t.Fatal(err, m.Records())
 		}

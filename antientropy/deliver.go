@@ -132,7 +132,7 @@ func (d *delivery) push(ctx context.Context, node string, cells []wire.KeyedCell
 			if !isHead(kc) {
 				continue
 			}
-			if _, err := ask(ctx, d.peers, node, wire.KindTakeIn, wire.AppendAsks(nil, []wire.Ask{{Key: kc.Key}})); err != nil {
+			if _, err := ask(ctx, d.peers, node, wire.KindPull, wire.AppendAsks(nil, []wire.Ask{{Key: kc.Key}})); err != nil {
 				return err
 			}
 		}

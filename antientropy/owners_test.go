@@ -171,7 +171,7 @@ func (o *owners) addrs() map[string]string {
 func (m *owner) serve(req *peer.Request) {
 	switch {
 	case m.Serve(req.Kind, req.Body, req.Sent, req):
-	case req.Kind == wire.KindCompare, req.Kind == wire.KindTakeIn:
+	case req.Kind == wire.KindCompare, req.Kind == wire.KindPull:
 		m.exchange.Serve(req)
 	case req.Kind == wire.KindHistory:
 		req.Reply(binary.LittleEndian.AppendUint64(nil, m.all.View().History.Digest()^m.apart.Load())) // they share one view

@@ -125,7 +125,7 @@ func (e *Exchange) takeIn(ctx context.Context) {
 // with all other owners. It fails if that takes too long, perhaps because one of them is down. It
 // answers a KindTakeIn request once this node has what the other one has.
 func (e *Exchange) Serve(req *peer.Request) {
-	if req.Kind == wire.KindTakeIn {
+	if req.Kind == wire.KindPull {
 		e.serveTakeIn(req.From.Name, req.Body, req)
 		return
 	}

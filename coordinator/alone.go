@@ -188,7 +188,7 @@ func (c *Coordinator) askForLead(r *ring.Ring, s *step) (all, first bool) {
 func (c *Coordinator) gives(node string, a stepAnswer, err error) bool {
 	switch code := codeOf(err); {
 	case err == nil:
-		return a.state == locktable.Lent || a.state == stepNeverLed
+		return a.state == locktable.Granted || a.state == stepNeverLed
 	case code == wire.CodeUnknownKind: // it is of the previous release
 	case code != 0:
 		time.Sleep(lookAgain)
@@ -222,7 +222,7 @@ func (c *Coordinator) giveLead(node string, s *step, from answerer) {
 	say := func(state locktable.State) { from.Reply((&stepAnswer{state: state}).append(nil, &s.exec)) }
 	drop := c.leading.Ask(leadership.Who{Node: node, Since: int64(s.mark)}, s.slots, time.Now().UnixMilli(), func() {
 		if c.leading.HasLed(s.slots) || c.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
-			say(locktable.Lent)
+			say(locktable.Granted)
 		} else {
 			say(stepNeverLed)
 		}

@@ -81,7 +81,7 @@ func (t *transaction) more() error {
 		return t.ask(l, stepNow)
 	})
 	if err == errWaits {
-		return ErrAgain
+		return ErrRetry
 	}
 	return err
 }
@@ -91,7 +91,7 @@ func (t *transaction) goOn(l *leader) error {
 	for l.done < len(l.exec.Commands) {
 		switch err := t.ask(l, stepOn); {
 		case err == errWaits: // an old message of the transaction was in the way
-			return ErrAgain
+			return ErrRetry
 		case err != nil:
 			return err
 		}
@@ -115,17 +115,17 @@ func (t *transaction) ask(l *leader, what stepKind) (err error) {
 	a, err := t.c.step(l.node, s)
 	switch {
 	case codeOf(err) == wire.CodeUnknownKind:
-		return ErrNotWhole
+		return ErrTooLarge
 	case err != nil:
-		return ErrAgain // it may be another one's turn to lead, or nobody's
+		return ErrRetry // it may be another one's turn to lead, or nobody's
 	case a.state == locktable.Waits:
 		return errWaits
 	case a.state == stepRefused:
 		return command.Fault(a.why)
 	case a.state == stepFailed:
 		return &NoQuorumError{Op: "turn", Need: 1, Why: a.why}
-	case a.state != locktable.Lent:
-		return ErrAgain
+	case a.state != locktable.Granted:
+		return ErrRetry
 	}
 	l.n++
 	l.done += len(s.exec.Commands)
@@ -153,7 +153,7 @@ func (c *Coordinator) step(node string, s *step) (a stepAnswer, err error) {
 
 // sendStep has another node carry out a step without commands. done must not block.
 func (c *Coordinator) sendStep(node string, s *step, done func(stepAnswer, error)) {
-	c.peers.Call(node, peer.Foreground, wire.KindTurn, s.append(nil), time.Now().Add(turnPoll+s.left), func(r peer.Reply) {
+	c.peers.Call(node, peer.Foreground, wire.KindTxn, s.append(nil), time.Now().Add(turnPoll+s.left), func(r peer.Reply) {
 		if r.Err != nil {
 			done(stepAnswer{}, r.Err)
 		} else {
@@ -175,7 +175,7 @@ func (c *Coordinator) stepWithCommands(node string, s *step) (stepAnswer, error)
 	s.exec.Cut = c.cutOff(nil, &s.exec, all, node)
 	s.left += allowance(size)
 	replies := make(chan peer.Reply, 1)
-	c.peers.Call(node, peer.Foreground, wire.KindTurn, s.append(make([]byte, 0, 64+2*len(s.slots)+size)), time.Now().Add(maxWait), func(r peer.Reply) {
+	c.peers.Call(node, peer.Foreground, wire.KindTxn, s.append(make([]byte, 0, 64+2*len(s.slots)+size)), time.Now().Add(maxWait), func(r peer.Reply) {
 		r.Body = bytes.Clone(r.Body) // it is decoded elsewhere: the connection must go on reading
 		replies <- r
 	})
@@ -212,7 +212,7 @@ func (t *transaction) end(l *leader) {
 		return
 	}
 	done := make(chan struct{})
-	t.c.peers.Call(l.node, peer.Foreground, wire.KindTurn, over.append(nil), time.Now().Add(turnLease), func(peer.Reply) { close(done) })
+	t.c.peers.Call(l.node, peer.Foreground, wire.KindTxn, over.append(nil), time.Now().Add(turnLease), func(peer.Reply) { close(done) })
 	if t.leases.refusal() != "" {
 		<-done
 	}
@@ -221,7 +221,7 @@ func (t *transaction) end(l *leader) {
 // leases are a transaction's turns, and until when it has them. While it is under way, it renews them.
 type leases struct {
 	c       *Coordinator
-	id      wire.RecordID
+	id      wire.TxnID
 	holds   Holding
 	retried bool // as in Terms
 
@@ -327,7 +327,7 @@ func (s *leases) renew() {
 			own := keep
 			switch a, err := s.c.step(node, &own); {
 			case err != nil:
-			case a.state == locktable.Lent:
+			case a.state == locktable.Granted:
 				s.note(node, now)
 			default:
 				s.mu.Lock()

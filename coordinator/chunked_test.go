@@ -32,7 +32,7 @@ func (r *rig) reader() *reader {
 }
 
 func (r *reader) plan(n *node, proto int, lines ...string) *Pipeline {
-	p := &Pipeline{Quorums: n.Coordinator, World: r.world(n, r.table), Proto: proto}
+	p := &Pipeline{Quorums: n.Coordinator, Env: r.world(n, r.table), Proto: proto}
 	for _, line := range lines {
 		args := bytes.Fields([]byte(line))
 		if _, err := p.Add(r.table.Find(args), command.Words{Args: args}, time.Now().UnixMilli()); err != nil {

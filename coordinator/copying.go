@@ -29,7 +29,7 @@ const maxCopyWait = time.Minute
 func copiesKey(c *command.Call) bool {
 	switch c.Name {
 	case "rename", "renamenx", "copy", "move", command.Cell:
-		return c.Part().IsWhole()
+		return c.Projection().IsWhole()
 	}
 	return false
 }

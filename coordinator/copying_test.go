@@ -18,7 +18,7 @@ func TestRenameOfLongList(t *testing.T) {
 	t.Parallel()
 	const elements = 50_000
 	for _, to := range []string{"{q}paused", "elsewhere"} {
-		bubble(t, 3, Options{Whole: 64 << 10}, func(r *rig) {
+		bubble(t, 3, Options{MaxTxnBytes: 64 << 10}, func(r *rig) {
 			run, n := r.transactions(), r.follower("{q}wait")
 			for range elements / 1000 {
 				run(n, "RPUSH {q}wait"+strings.Repeat(" job", 1000))
@@ -32,8 +32,8 @@ func TestRenameOfLongList(t *testing.T) {
 			r.mu.Unlock()
 			var slow atomic.Int32
 			r.setFate(func(_, _ string, kind uint8) fate {
-				if kind == wire.KindRecord && slow.Add(1) <= 2 { // there and back, longer than a write may wait at a leader
-					return fate{delay: wire.MaxPassedOn/2 + 50*time.Millisecond}
+				if kind == wire.KindCommitRecord && slow.Add(1) <= 2 { // there and back, longer than a write may wait at a leader
+					return fate{delay: wire.MaxForwarded/2 + 50*time.Millisecond}
 				}
 				return fate{}
 			})
@@ -42,7 +42,7 @@ func TestRenameOfLongList(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p := Pipeline{Quorums: n.Coordinator, World: r.world(n, table), Proto: command.RESP2}
+			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
 			words := command.Words{Args: [][]byte{[]byte("rename"), []byte("{q}wait"), []byte(to)}}
 			if _, err := p.Several(context.Background(), table.Named("rename"), words); err != nil {
 				t.Fatal("RENAME has failed:", err)
@@ -60,8 +60,8 @@ func TestRenameOfLongList(t *testing.T) {
 					t.Errorf("%s has another list", owner.name)
 				}
 			}
-			if rows := n.replica.Stats().Writes - written; rows > 10 || r.count(wire.KindRecord) == 0 {
-				t.Errorf("a lane has written %d rows, and %d records were sent", rows, r.count(wire.KindRecord))
+			if rows := n.replica.Stats().Writes - written; rows > 10 || r.count(wire.KindCommitRecord) == 0 {
+				t.Errorf("a lane has written %d rows, and %d records were sent", rows, r.count(wire.KindCommitRecord))
 			}
 		})
 	}

@@ -41,7 +41,7 @@ type meteredCluster struct {
 	*rig
 	t      *testing.T
 	table  *command.Table
-	worlds map[*node]*command.World
+	worlds map[*node]*command.Env
 	sent   atomic.Uint64
 
 	lastRelease atomic.Bool // commands are told that a member is of the last release
@@ -78,7 +78,7 @@ func newMeteredCluster(t *testing.T) *meteredCluster {
 		t.Fatal(err)
 	}
 	r := &rig{t: t, nodes: map[string]*node{}, clock: version.NewClock(nil), names: []string{"n1", "n2", "n3"}}
-	c := &meteredCluster{rig: r, t: t, table: table, worlds: map[*node]*command.World{}}
+	c := &meteredCluster{rig: r, t: t, table: table, worlds: map[*node]*command.Env{}}
 	for _, name := range r.names {
 		store, err := storage.Open(storage.Options{Dir: "data", FS: vfs.NewMem(), Durability: storage.Interval})
 		if err != nil {
@@ -159,13 +159,13 @@ func (c *meteredCluster) must(reply command.Reply, err error) command.Reply {
 
 // try runs a command by itself or, with inMulti, as a transaction. A blocking command does not wait.
 func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply command.Reply, err error) {
-	p := &Pipeline{Quorums: n.Coordinator, World: c.worlds[n], Proto: command.RESP2}
+	p := &Pipeline{Quorums: n.Coordinator, Env: c.worlds[n], Proto: command.RESP2}
 	cmd, words := c.table.Find(args), command.Words{Args: args}
 	if cmd == nil {
 		return reply, fmt.Errorf("%.40q is no command on keys", args)
 	}
 	if cmd.Waits() && cmd.Of != version.Stream {
-		wait, err := p.World.Wait(cmd, words)
+		wait, err := p.Env.Wait(cmd, words)
 		if err != nil {
 			return reply, err
 		}

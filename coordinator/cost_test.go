@@ -157,7 +157,7 @@ func newCostKeys(c *meteredCluster, size int) *costKeys {
 func (k *costKeys) fillStream() {
 	n := k.nodes["n1"]
 	for from := 1; from <= k.size; from += smallSize {
-		p := Pipeline{Quorums: n.Coordinator, World: k.worlds[n], Proto: command.RESP2}
+		p := Pipeline{Quorums: n.Coordinator, Env: k.worlds[n], Proto: command.RESP2}
 		start := k.expand("XADD $stream")
 		for id := from; id < from+smallSize; id++ {
 			args := slices.Concat(start, argsOf(fmt.Sprint(id, " field value")))

@@ -137,7 +137,7 @@ func (e *ends) take(now int64) (expired []wire.Change, scan bool) {
 func (c *Coordinator) WatchEnds(on bool) { c.ends.set(on) }
 
 // NoteEnds notes when keys end that were just stored here.
-func (c *Coordinator) NoteEnds(n *wire.News) {
+func (c *Coordinator) NoteEnds(n *wire.ChangeBatch) {
 	now := c.opts.Now().UnixMilli()
 	for i := range n.Changes {
 		c.ends.note(&n.Changes[i].Key, n.Changes[i].End, now)
@@ -169,7 +169,7 @@ func (c *Coordinator) tellEnds(ctx context.Context) {
 // tellExpired tells those who follow this node of keys that have expired. Each owner does so for clients that cache them, as it
 // is the owner's clock that decides what is read there. Of the event only the key's leader tells.
 func (c *Coordinator) tellExpired(expired []wire.Change) {
-	n := wire.News{Changes: slices.DeleteFunc(expired, c.handedOff)}
+	n := wire.ChangeBatch{Changes: slices.DeleteFunc(expired, c.handedOff)}
 	for i := range n.Changes {
 		k := n.Changes[i].Key
 		if node, err := c.Route(k.Slot, RMW); err == nil && node == "" {

@@ -44,7 +44,7 @@ func TestExcerptsAnswerAsWholeValue(t *testing.T) {
 				}
 			}
 		}
-		if cell, err := c.nodes["n2"].replica.GetPart(key("k"), version.Part{Head: true, Bytes: version.NoBytes}); err != nil || !cell.IsExcerpt() {
+		if cell, err := c.nodes["n2"].replica.GetProjection(key("k"), version.Projection{Head: true, Bytes: version.NoBytes}); err != nil || !cell.IsExcerpt() {
 			t.Fatal("the value is not too long for the cache: ", err)
 		}
 		c.do(c.nodes["n1"], "PEXPIRE k 10")

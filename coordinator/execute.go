@@ -21,19 +21,19 @@ const ErrLargeReply = command.Fault("ERR the replies of this transaction are lar
 // goroutine.
 type Runner struct {
 	quorums   Quorums
-	world     *command.World
+	env       *command.Env
 	pipelines sync.Pool // not global: the synctest bubble of a test must share nothing
 }
 
 // NewRunner returns a runner of a node's commands.
-func NewRunner(q Quorums, w *command.World) *Runner { return &Runner{quorums: q, world: w} }
+func NewRunner(q Quorums, w *command.Env) *Runner { return &Runner{quorums: q, env: w} }
 
 // Execute is an [Executor]. It runs the commands here whatever the ring says: those that
 // this node may not coordinate come back as not started.
 func (r *Runner) Execute(ctx context.Context, x *Exec) {
 	p, _ := r.pipelines.Get().(*Pipeline)
 	if p == nil {
-		p = &Pipeline{Quorums: r.quorums, World: r.world, PassedOn: true}
+		p = &Pipeline{Quorums: r.quorums, Env: r.env, PassedOn: true}
 	}
 	p.Proto, p.R, p.W, p.By = command.RESP2, x.R, x.W, x.By
 	if x.Proto == command.RESP3 {
@@ -60,7 +60,7 @@ func (r *Runner) Execute(ctx context.Context, x *Exec) {
 
 // execute runs some of the commands, and appends their replies to out.
 func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []byte {
-	now := p.World.Now().UnixMilli()
+	now := p.Env.Now().UnixMilli()
 	for i := range some {
 		cmd := &some[i]
 		if cmd.Err = p.plan(cmd, now); cmd.Err != nil { // a placeholder keeps the indexes equal
@@ -104,7 +104,7 @@ func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []by
 
 // plan makes a command's call, or its calls if it treats several keys together.
 func (p *Pipeline) plan(cmd *Command, now int64) error {
-	c := p.World.Commands.Find(cmd.Args)
+	c := p.Env.Commands.Find(cmd.Args)
 	if c == nil {
 		return errNotOneKey
 	}
@@ -125,9 +125,9 @@ func (p *Pipeline) plan(cmd *Command, now int64) error {
 
 // fault returns the reply to an error, and logs what clients are not told.
 func (p *Pipeline) fault(err error) string {
-	text, known := Fault(err, p.World.Name)
+	text, known := Fault(err, p.Env.Name)
 	if !known {
-		p.World.Log.Error("a command that another node has passed on failed", "err", err)
+		p.Env.Log.Error("a command that another node has passed on failed", "err", err)
 	}
 	return text
 }

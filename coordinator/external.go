@@ -30,7 +30,7 @@ func (p *Pipeline) Open(ctx context.Context, reads []command.Words) (replies []c
 	for some := range slices.Chunk(reads, MaxCalls) {
 		p.Reset()
 		for _, words := range some {
-			if _, err := p.Add(p.World.Commands.Find(words.Args), words, p.World.Now().UnixMilli()); err != nil {
+			if _, err := p.Add(p.Env.Commands.Find(words.Args), words, p.Env.Now().UnixMilli()); err != nil {
 				return replies, err
 			}
 		}

@@ -11,9 +11,9 @@ import (
 // This file is what reads and writes owe to the change feed, by which clients that cache keys are told of each change once. A
 // change is announced when a majority of the owners have it, so the feed has to know of the reads that can miss a majority.
 
-// Feed is the change feed: *changefeed.Follow, which describes the methods.
+// Feed is the change feed: *changefeed.Feed, which describes the methods.
 type Feed interface {
-	Report(*wire.News) (heard <-chan struct{})
+	Report(*wire.ChangeBatch) (heard <-chan struct{})
 	WeakRead(slot uint16)
 	SloppyRead()
 }

@@ -15,7 +15,7 @@ type countingFeed struct{ weak, sloppy, changes atomic.Int32 }
 func (f *countingFeed) WeakRead(uint16) { f.weak.Add(1) }
 func (f *countingFeed) SloppyRead()     { f.sloppy.Add(1) }
 
-func (f *countingFeed) Report(n *wire.News) <-chan struct{} {
+func (f *countingFeed) Report(n *wire.ChangeBatch) <-chan struct{} {
 	f.changes.Add(int32(len(n.Changes)))
 	return nil
 }
@@ -58,7 +58,7 @@ func TestWriteWaitsForFollowers(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		const held = 150 * time.Millisecond
 		n, heard, began := r.nodes["n1"], make(chan struct{}), time.Now()
-		n.replica.Report(func(*wire.News) <-chan struct{} { return heard })
+		n.replica.Report(func(*wire.ChangeBatch) <-chan struct{} { return heard })
 		time.AfterFunc(held, func() { close(heard) })
 		if _, err := n.set("k", "v"); err != nil || time.Since(began) != held {
 			t.Errorf("the write takes %v (%v)", time.Since(began), err)
@@ -75,7 +75,7 @@ func TestExpiryOfDeliveredHint(t *testing.T) {
 		for node, want := range map[string]int32{p.Owners[0]: 1, p.Fallbacks()[0]: 0} {
 			n := r.nodes[node]
 			n.WatchEnds(true)
-			n.NoteEnds(&wire.News{Changes: []wire.Change{{Key: key("k"), End: time.Now().Add(time.Second).UnixMilli()}}})
+			n.NoteEnds(&wire.ChangeBatch{Changes: []wire.Change{{Key: key("k"), End: time.Now().Add(time.Second).UnixMilli()}}})
 			time.Sleep(2 * time.Second)
 			if got := feed.changes.Swap(0); got != want {
 				t.Errorf("%s reports %d expiries, not %d", node, got, want)

@@ -29,7 +29,7 @@ func (c *Coordinator) Forward(ctx context.Context, node string, x *Exec) {
 	defer f.end(len(x.Commands), now)
 	// The data is carried twice: to the owner, and from there to the others.
 	d.limits = c.bounds(ctx, now)
-	d.last = d.last.Add(wire.MaxPassedOn - wire.MaxBusy)
+	d.last = d.last.Add(wire.MaxForwarded - wire.MaxBusy)
 	d.extend(2 * allowance(size))
 	d.commands = slices.Grow(d.commands[:0], len(x.Commands))[:len(x.Commands)]
 	clear(d.commands)
@@ -213,7 +213,7 @@ func (d *forwardDriver) collect() {
 		l.late = time.Time{}
 		d.noteSlow(l)
 		if l.delay == peer.Busy { // commands that it has not begun may take as long again
-			d.last = later(d.last, time.Now().Add(wire.MaxPassedOn))
+			d.last = later(d.last, time.Now().Add(wire.MaxForwarded))
 		}
 		for _, i := range l.idx {
 			d.commands[i].pending--

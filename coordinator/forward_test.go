@@ -273,7 +273,7 @@ func TestBusyOwnerIsWaitedFor(t *testing.T) {
 		if v, err := out.incr("k"); v != "2" || err != nil || out.Passed(owner.name) {
 			t.Fatal(v, err, out.Passed(owner.name))
 		}
-		took = wire.MaxPassedOn + DefaultTimeout // too late, but its disk is well
+		took = wire.MaxForwarded + DefaultTimeout // too late, but its disk is well
 		var uncertain *UncertainError
 		if v, err := out.incr("k"); !errors.As(err, &uncertain) || out.Passed(owner.name) {
 			t.Fatal(v, err, out.Passed(owner.name))

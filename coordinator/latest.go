@@ -40,7 +40,7 @@ type outdoneWrite struct {
 	at   int // the caller's number
 	dot  version.Dot
 	by   version.Timestamp
-	part version.Part
+	part version.Projection
 }
 
 // outdone returns those of the writes that have to get a later time. If one of a transaction has to, all have to on
@@ -62,7 +62,7 @@ func (d *writeDriver) outdone(writes []Write) (again []outdoneWrite) {
 			}
 		}
 		if by > 0 {
-			again = append(again, outdoneWrite{pl.write, d.batch.Ops[n].Dot, by, w.Update.Part})
+			again = append(again, outdoneWrite{pl.write, d.batch.Ops[n].Dot, by, w.Update.Projection})
 		}
 	}
 	return again
@@ -85,7 +85,7 @@ func (c *Coordinator) renew(ctx context.Context, writes []Write, outdone []outdo
 			op.time = times[w.Update.Key.Slot]
 		}
 		again[i] = Write{W: w.W, Together: w.Together, Bytes: w.Bytes, Update: replica.Update{
-			Key: w.Update.Key, Operation: op, Bytes: w.Update.Bytes, Frees: true, Part: o.part, By: w.Update.By,
+			Key: w.Update.Key, Operation: op, Bytes: w.Update.Bytes, Frees: true, Projection: o.part, By: w.Update.By,
 		}}
 	}
 	c.Write(ctx, again)
@@ -108,7 +108,7 @@ type Use struct {
 
 // renew is the same for a transaction over several slots that is stored, and reports whether it is done. If the transaction
 // has read a key first, the other write was made while it ran, and comes after it.
-func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone []wire.Outdone) bool {
+func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone []wire.Shadowed) bool {
 	if len(outdone) == 0 {
 		return true
 	}
@@ -155,7 +155,7 @@ func (r *renewal) Run(tx *replica.Tx) error {
 
 // hear notes what an answer to a write says. d.mu is held.
 func (d *writeDriver) hear(answer []byte) {
-	if others, err := wire.DecodeOutdone(answer); err == nil && !d.gone {
+	if others, err := wire.DecodeShadowed(answer); err == nil && !d.gone {
 		d.others = append(d.others, others...)
 	}
 }

@@ -46,17 +46,17 @@ type lending struct {
 	ending bool // no further transaction gets a turn
 	closed bool
 	looks  bool // endOld will be called
-	desk   locktable.Desk
-	lent   map[wire.RecordID]*lent
+	desk   locktable.Table
+	lent   map[wire.TxnID]*lent
 	// ended are the transactions that had a turn here, and before those that had one earlier. If an old message comes
 	// once more, they do not get another one.
-	ended, before map[wire.RecordID]bool
+	ended, before map[wire.TxnID]bool
 	turned        time.Time // when ended began
 }
 
 // lent is a transaction's turn here.
 type lent struct {
-	*replica.Turn
+	*replica.Txn
 	works bool // it carries out a step, so that its time is not over; lending.mu guards it
 	seeks bool // its time is over, and this node asks the others what has become of it; likewise
 	ends  bool // likewise
@@ -99,11 +99,11 @@ func (c *Coordinator) enter(s *step) (*lent, locktable.State) {
 		defer timer.Stop()
 		select {
 		case <-woken:
-			state = locktable.Lent
+			state = locktable.Granted
 		case <-timer.C:
 		}
 	}
-	if state != locktable.Lent {
+	if state != locktable.Granted {
 		return nil, state
 	}
 	t.mu.Lock()
@@ -115,9 +115,9 @@ func (c *Coordinator) enter(s *step) (*lent, locktable.State) {
 	case l != nil && l.works:
 		return nil, locktable.Waits // the message came twice
 	case l == nil:
-		l = &lent{Turn: c.replica.NewTurn(), read: map[readKey]int{}}
+		l = &lent{Txn: c.replica.NewTxn(), read: map[readKey]int{}}
 		if t.lent == nil {
-			t.lent = map[wire.RecordID]*lent{}
+			t.lent = map[wire.TxnID]*lent{}
 		}
 		t.lent[s.id] = l
 		t.held.Add(1)
@@ -139,18 +139,18 @@ func (t *lending) refusal(s *step) string {
 }
 
 // keepTurn has a transaction have its turn for longer. If there is a why, others get that as an error, and do not wait.
-func (c *Coordinator) keepTurn(id wire.RecordID, why string) locktable.State {
+func (c *Coordinator) keepTurn(id wire.TxnID, why string) locktable.State {
 	c.lending.mu.Lock()
 	defer c.lending.mu.Unlock()
 	if l := c.lending.lent[id]; l != nil && !l.ends && why != "" && l.refuses != why {
 		c.lending.setRefusal(l, why)
-		c.lending.jobs.Go(func() { l.Refuse(command.Fault(why)) })
+		c.lending.jobs.Go(func() { l.Abort(command.Fault(why)) })
 	}
 	return c.lending.desk.Ask(id, nil, true, time.Now().Add(turnLease), nil)
 }
 
 // leave ends a step. From now on the transaction's time counts again.
-func (c *Coordinator) leave(id wire.RecordID, l *lent) {
+func (c *Coordinator) leave(id wire.TxnID, l *lent) {
 	c.lending.mu.Lock()
 	l.works = false
 	c.lending.desk.Ask(id, nil, true, time.Now().Add(turnLease), nil)
@@ -183,7 +183,7 @@ func (c *Coordinator) endOld() {
 
 // resolve ends a turn whose transaction does not answer any more. If it was decided, this node stores its part before
 // anybody else has the turn.
-func (c *Coordinator) resolve(id wire.RecordID) {
+func (c *Coordinator) resolve(id wire.TxnID) {
 	if c.isDecided(id) {
 		c.storeTurn(id, 0, func(stepAnswer) {})
 	}
@@ -192,7 +192,7 @@ func (c *Coordinator) resolve(id wire.RecordID) {
 
 // isDecided reports whether what was tried in a turn is in its transaction's record, and W nodes keep that. Before, nobody
 // may see a part of it.
-func (c *Coordinator) isDecided(id wire.RecordID) bool {
+func (c *Coordinator) isDecided(id wire.TxnID) bool {
 	t := &c.lending
 	t.mu.Lock()
 	l := t.lent[id]
@@ -200,7 +200,7 @@ func (c *Coordinator) isDecided(id wire.RecordID) bool {
 	if l == nil || len(l.made) == 0 {
 		return false
 	}
-	r, in := &wire.Record{ID: id, Cells: c.seek(id)}, map[string]bool{}
+	r, in := &wire.CommitRecord{ID: id, Cells: c.seek(id)}, map[string]bool{}
 	for i := range r.Cells {
 		in[string(wire.AppendApply(nil, r.Cells[i:i+1]))] = true
 	}
@@ -215,7 +215,7 @@ func (c *Coordinator) isDecided(id wire.RecordID) bool {
 // storeTurn stores what was tried in a transaction's turn, as it was decided. Others have their turns as soon as they see
 // it. done is called when it is durable, and must not block. sum is that of what was decided, unless it is 0: if this node has
 // started anew, an old message may have had the commands tried once more.
-func (c *Coordinator) storeTurn(id wire.RecordID, sum uint64, done func(stepAnswer)) {
+func (c *Coordinator) storeTurn(id wire.TxnID, sum uint64, done func(stepAnswer)) {
 	t := &c.lending
 	t.mu.Lock()
 	l := t.lent[id]
@@ -237,9 +237,9 @@ func (c *Coordinator) storeTurn(id wire.RecordID, sum uint64, done func(stepAnsw
 		t.jobs.Done()
 	}
 	if !copying {
-		l.Refuse(nil) // it is about to end
+		l.Abort(nil) // it is about to end
 	}
-	l.Store(func() {
+	l.Commit(func() {
 		if l.Holds() {
 			t.jobs.Go(func() { c.endLent(id, l, false) })
 		} else {
@@ -265,8 +265,8 @@ func sumOf(cells []wire.KeyedCell) (sum uint64) {
 	return sum | 1
 }
 
-// endTurn ends a transaction's turn, or its waiting. lost is as in [replica.Turn.End].
-func (c *Coordinator) endTurn(id wire.RecordID, lost bool) {
+// endTurn ends a transaction's turn, or its waiting. lost is as in [replica.Txn.Close].
+func (c *Coordinator) endTurn(id wire.TxnID, lost bool) {
 	t := &c.lending
 	t.mu.Lock()
 	l := t.lent[id]
@@ -288,8 +288,8 @@ func (c *Coordinator) endTurn(id wire.RecordID, lost bool) {
 }
 
 // endLent lets others have the turn. Its caller has set ends.
-func (c *Coordinator) endLent(id wire.RecordID, l *lent, lost bool) {
-	if err := l.End(lost); err != nil {
+func (c *Coordinator) endLent(id wire.TxnID, l *lent, lost bool) {
+	if err := l.Close(lost); err != nil {
 		c.log.Error("this node cannot store the end of a transaction's turn", "err", err)
 	}
 	t := &c.lending
@@ -301,7 +301,7 @@ func (c *Coordinator) endLent(id wire.RecordID, l *lent, lost bool) {
 		t.held.Add(-1)
 	}
 	if now := time.Now(); t.ended == nil || now.Sub(t.turned) > wire.MaxMessageAge {
-		t.ended, t.before, t.turned = map[wire.RecordID]bool{}, t.ended, now
+		t.ended, t.before, t.turned = map[wire.TxnID]bool{}, t.ended, now
 	}
 	t.ended[id] = true
 	t.desk.End(id)
@@ -332,7 +332,7 @@ func (c *Coordinator) closeTurns() {
 // ServeStep carries out a step of a transaction that another node runs, if req is one, and reports whether it is.
 // It never blocks.
 func (c *Coordinator) ServeStep(req *peer.Request) bool {
-	if req.Kind != wire.KindTurn {
+	if req.Kind != wire.KindTxn {
 		return false
 	}
 	c.serveStep(req.From.Name, req.Body, c.replica.Stale(req.Sent), req)
@@ -390,7 +390,7 @@ func (c *Coordinator) takeStep(node string, s *step) (a stepAnswer) {
 		return stepAnswer{state: stepRefused, why: why}
 	}
 	l, state := c.enter(s)
-	if state != locktable.Lent {
+	if state != locktable.Granted {
 		return stepAnswer{state: state}
 	}
 	defer c.leave(s.id, l)

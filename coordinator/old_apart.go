@@ -8,7 +8,7 @@ import (
 )
 
 // This file keeps what the release before has promised of keys in several slots, where there can be no transaction on all of
-// them: while it runs on some node, and for what writes more than [Options.Whole].
+// them: while it runs on some node, and for what writes more than [Options.MaxTxnBytes].
 
 // moveMember moves a member that SMOVE has found. Of clients that move it to different sets, only that one succeeds that
 // removes it: the others take it back where they have added it.

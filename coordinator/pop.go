@@ -20,10 +20,10 @@ const (
 )
 
 // Pops are the pops of a node's clients that are under way.
-type Pops struct{ lines batcher.Lines[popKey, *pop] }
+type Pops struct{ lines batcher.Batcher[popKey, *pop] }
 
 // NewPops returns those of a node at which none is.
-func NewPops() *Pops { return &Pops{batcher.Lines[popKey, *pop]{Most: maxPops, Patience: popsFor}} }
+func NewPops() *Pops { return &Pops{batcher.Batcher[popKey, *pop]{Most: maxPops, Patience: popsFor}} }
 
 // Pops is of [Lines].
 func (c *Coordinator) Pops() *Pops { return c.pops }
@@ -46,9 +46,9 @@ type pop struct {
 // do carries out a try of a command that removes what it answers. No calls may be planned.
 func (s *Pops) do(ctx context.Context, p *Pipeline, cmd *command.Command, t *command.Try) (command.Reply, error) {
 	if leader, _ := p.Quorums.Route(t.Key.Slot, RMW); leader != "" {
-		own := &pop{cmd: cmd, words: t.Words, err: ErrNotWhole} // it stays so if another client's popAll panics
+		own := &pop{cmd: cmd, words: t.Words, err: ErrTooLarge} // it stays so if another client's popAll panics
 		s.lines.Do(popKey{t.Key, p.Proto, p.R, p.W, p.By}, own, 1, func(all []*pop) { p.popAll(ctx, all) })
-		if own.err != ErrNotWhole {
+		if own.err != ErrTooLarge {
 			return own.reply, own.err
 		}
 	}
@@ -60,7 +60,7 @@ func (p *Pipeline) popAll(ctx context.Context, all []*pop) {
 	prepared := make([]pop, len(all))
 	err := p.Whole(ctx, Terms{Others: len(all) - 1}, func() error {
 		defer p.Reset()
-		now, ends := p.World.Now().UnixMilli(), make([]int, len(all))
+		now, ends := p.Env.Now().UnixMilli(), make([]int, len(all))
 		for i, one := range all {
 			if _, err := p.Add(one.cmd, one.words, now); err != nil {
 				return err

@@ -30,7 +30,7 @@ const (
 // keeping is a record, and who keeps it.
 type keeping struct {
 	c      *Coordinator
-	record *wire.Record
+	record *wire.CommitRecord
 	need   int
 	news   chan struct{} // of one: somebody has answered
 
@@ -59,16 +59,16 @@ func (c *Coordinator) keepers(answered []string, need int) []string {
 }
 
 // keep has a record kept by this node and others, and waits until enough have it, or the time is over.
-func (c *Coordinator) keep(r *wire.Record, others []string, need int, until time.Time) *keeping {
+func (c *Coordinator) keep(r *wire.CommitRecord, others []string, need int, until time.Time) *keeping {
 	k := &keeping{c: c, record: r, need: need, news: make(chan struct{}, 1)}
 	k.open++
-	c.replica.Record(&replica.RecordBatch{Record: *r, Own: true, Done: func(err error) { k.answered("", err) }})
-	body, more := wire.AppendRecord(nil, r), 0
+	c.replica.Record(&replica.RecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { k.answered("", err) }})
+	body, more := wire.AppendCommitRecord(nil, r), 0
 	for !k.enough() && time.Now().Before(until) {
 		for len(others) > 0 && k.asks(need+more) {
 			node := others[0]
 			others = others[1:]
-			c.peers.Call(node, peer.Foreground, wire.KindRecord, body, until, func(r peer.Reply) { k.answered(node, r.Err) })
+			c.peers.Call(node, peer.Foreground, wire.KindCommitRecord, body, until, func(r peer.Reply) { k.answered(node, r.Err) })
 		}
 		if k.isHopeless(len(others)) {
 			break
@@ -81,7 +81,7 @@ func (c *Coordinator) keep(r *wire.Record, others []string, need int, until time
 }
 
 // keepAgain is keep for a record that was left behind: too few nodes may have it.
-func (c *Coordinator) keepAgain(r *wire.Record) *keeping {
+func (c *Coordinator) keepAgain(r *wire.CommitRecord) *keeping {
 	need := quorum(0, c.opts.W, len(c.views.View().Ring.Members()))
 	return c.keep(r, c.keepers(nil, need), need, time.Now().Add(c.opts.Timeout+bulkTime(r.Cells)))
 }
@@ -153,7 +153,7 @@ func (k *keeping) forget() {
 	k.over = true
 	nodes := slices.Clone(k.nodes)
 	k.mu.Unlock()
-	k.c.replica.Record(&replica.RecordBatch{Record: wire.Record{ID: k.record.ID}, Done: func(error) {}})
+	k.c.replica.Record(&replica.RecordBatch{CommitRecord: wire.CommitRecord{ID: k.record.ID}, Done: func(error) {}})
 	for _, node := range nodes {
 		if node != "" {
 			k.forgetAt(node)
@@ -162,8 +162,8 @@ func (k *keeping) forget() {
 }
 
 func (k *keeping) forgetAt(node string) {
-	nothing := wire.Record{ID: k.record.ID}
-	k.c.peers.Call(node, peer.Foreground, wire.KindRecord, wire.AppendRecord(nil, &nothing), time.Now().Add(k.c.opts.Timeout), func(peer.Reply) {})
+	nothing := wire.CommitRecord{ID: k.record.ID}
+	k.c.peers.Call(node, peer.Foreground, wire.KindCommitRecord, wire.AppendCommitRecord(nil, &nothing), time.Now().Add(k.c.opts.Timeout), func(peer.Reply) {})
 }
 
 // allOK reports whether all commands were answered with OK.
@@ -265,7 +265,7 @@ func (c *Coordinator) Settle() {
 }
 
 // recordOf returns what a transaction has written, if this node has its record.
-func (c *Coordinator) recordOf(id wire.RecordID) []wire.KeyedCell {
+func (c *Coordinator) recordOf(id wire.TxnID) []wire.KeyedCell {
 	r, err := c.replica.RecordOf(id)
 	if err != nil {
 		c.log.Error("a transaction's record cannot be read", "err", err)
@@ -274,7 +274,7 @@ func (c *Coordinator) recordOf(id wire.RecordID) []wire.KeyedCell {
 }
 
 // seek returns what a transaction has written, if any node has its record.
-func (c *Coordinator) seek(id wire.RecordID) (cells []wire.KeyedCell) {
+func (c *Coordinator) seek(id wire.TxnID) (cells []wire.KeyedCell) {
 	c.askMembers(&step{id: id, what: stepSeek}, c.opts.Timeout, func(a stepAnswer) bool {
 		cells = a.made
 		return len(cells) > 0

@@ -19,13 +19,13 @@ func renamePaused(t *testing.T, r *rig, n *node, src, dst string, between func()
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := Pipeline{Quorums: n.Coordinator, World: r.world(n, table), Proto: command.RESP2}
+	p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
 	args := [][]byte{[]byte("RENAME"), []byte(src), []byte(dst)}
 	cmd := table.Find(args)
 	if cmd.InOneSlot(args) {
 		t.Fatal("one slot")
 	}
-	a, err := p.World.Across(cmd, command.Words{Args: args}, p.World.Now().UnixMilli())
+	a, err := p.Env.Across(cmd, command.Words{Args: args}, p.Env.Now().UnixMilli())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -147,7 +147,7 @@ func (c *Coordinator) eachLive(ctx context.Context, pages []wire.Page, w *walk) 
 	next = eachRow(pages, func(key wire.Key, copies []*version.Cell) {
 		cell := version.MergeAll(copies)
 		if len(copies) < len(pages) && cell.End() > w.live { // nodes of the last release send dead ones too
-			reads, doubts = append(reads, Read{Key: key, Part: version.Part{Head: true}}), append(doubts, len(cells))
+			reads, doubts = append(reads, Read{Key: key, Projection: version.Projection{Head: true}}), append(doubts, len(cells))
 		}
 		cells = append(cells, wire.KeyedCell{Key: key, Cell: cell})
 	})

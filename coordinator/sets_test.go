@@ -127,7 +127,7 @@ func TestCountWhereReplicasDiffer(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		reads := []Read{{Key: key("k"), R: 3, Part: version.Part{Head: true}}}
+		reads := []Read{{Key: key("k"), R: 3, Projection: version.Projection{Head: true}}}
 		r.nodes["n1"].Read(context.Background(), reads)
 		if v, _ := reads[0].Cell.View(1); reads[0].Err != nil || v.Len() != 2 {
 			t.Errorf("there are %d members, %v", v.Len(), reads[0].Err)

@@ -26,7 +26,7 @@ const (
 func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words command.Words) (reply command.Reply, err error) {
 	defer p.Reset()
 	if !cmd.OnlyReads(words.Args) && cmd.InOneSlot(words.Args) && !command.ReadsTwice(words.Args) {
-		if _, err := p.Add(cmd, words, p.World.Now().UnixMilli()); err != nil {
+		if _, err := p.Add(cmd, words, p.Env.Now().UnixMilli()); err != nil {
 			return command.Reply{}, err
 		}
 		p.Together = true
@@ -35,7 +35,7 @@ func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words comm
 		c := command.Whole(p.Calls)
 		return c.Reply, c.Err
 	}
-	a, err := p.World.Across(cmd, words, p.World.Now().UnixMilli()) // it checks the words
+	a, err := p.Env.Across(cmd, words, p.Env.Now().UnixMilli()) // it checks the words
 	if err != nil {
 		return reply, err
 	}
@@ -45,7 +45,7 @@ func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words comm
 			reply, err = p.Several(ctx, cmd, words)
 			return err
 		})
-		if err != ErrNotWhole {
+		if err != ErrTooLarge {
 			return reply, err
 		}
 	}
@@ -68,10 +68,10 @@ func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words comm
 			return reply, err
 		}
 		if p.trial != nil {
-			p.Undone = ErrAgain
-			return reply, ErrAgain
+			p.Undone = ErrRetry
+			return reply, ErrRetry
 		}
-		a, _ = p.World.Across(cmd, words, p.World.Now().UnixMilli())
+		a, _ = p.Env.Across(cmd, words, p.Env.Now().UnixMilli())
 	}
 	return reply, errCreated
 }
@@ -109,7 +109,7 @@ func (p *Pipeline) across(ctx context.Context, a *command.Across) (reply command
 func (p *Pipeline) readCopies(ctx context.Context, looks bool, commands []command.Words) ([]command.Reply, error) {
 	read, err := p.ask(ctx, looks, commands)
 	if err == ErrLargeReply && p.trial != nil {
-		err, p.Undone = ErrNotWhole, ErrNotWhole
+		err, p.Undone = ErrTooLarge, ErrTooLarge
 	}
 	return read, err
 }
@@ -241,13 +241,13 @@ func (p *Pipeline) Ask(ctx context.Context, commands ...command.Words) ([]comman
 func (p *Pipeline) ask(ctx context.Context, looks bool, commands []command.Words) ([]command.Reply, error) {
 	defer p.Reset()
 	answers := make([]command.Reply, 0, len(commands))
-	now := p.World.Now().UnixMilli()
+	now := p.Env.Now().UnixMilli()
 	for some := range slices.Chunk(commands, MaxCalls) {
 		p.Reset()
 		for _, words := range some {
-			cmd := p.World.Commands.Named(string(words.Args[0]))
+			cmd := p.Env.Commands.Named(string(words.Args[0]))
 			if cmd == nil { // a subcommand
-				cmd = p.World.Commands.Find(words.Args)
+				cmd = p.Env.Commands.Find(words.Args)
 			}
 			if _, err := p.Add(cmd, words, now); err != nil {
 				return nil, err

@@ -28,7 +28,7 @@ func (r *rig) client() func(n *node, line string) string {
 		r.t.Fatal(err)
 	}
 	return func(n *node, line string) string {
-		p := Pipeline{Quorums: n.Coordinator, World: r.world(n, table), Proto: command.RESP2}
+		p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
 		var args [][]byte
 		db, rest, ok := strings.Cut(line, ": ")
 		if !ok {
@@ -278,7 +278,7 @@ func TestSeveralIsHonest(t *testing.T) {
 
 // What is too large for a transaction is moved without one, but an element of a list stays: it might be lost, or taken twice.
 func TestSeveralBeyondTheLimit(t *testing.T) {
-	bubble(t, 3, Options{Whole: 500}, func(r *rig) {
+	bubble(t, 3, Options{MaxTxnBytes: 500}, func(r *rig) {
 		do, long := r.client(), strings.Repeat("x", 1000)
 		for _, step := range [][2]string{
 			{"RPUSH a " + long + " y", ":2"}, {"LMOVE a b LEFT LEFT", string(errLargeElement)}, {"EXISTS b", ":0"},

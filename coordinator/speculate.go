@@ -220,19 +220,19 @@ func (s *speculation) endSpeculation() {
 
 func (s *speculation) dropScratch() {
 	if s.scratch != nil {
-		_ = s.scratch.End(false) // only a turn that is lost can fail to end
+		_ = s.scratch.Close(false) // only a turn that is lost can fail to end
 		s.scratch = nil
 	}
 }
 
 // newScratch returns a scratch copy of this node's replica, with what a transaction has written so far.
 func (c *Coordinator) newScratch(made []wire.KeyedCell) *lent {
-	l := &lent{Turn: c.replica.NewScratch(), scratch: true}
+	l := &lent{Txn: c.replica.NewScratch(), scratch: true}
 	done := make(chan error, 1)
-	b := &replica.UpdateBatch{Turn: l.Turn, Durable: func(err error) { done <- err }}
+	b := &replica.UpdateBatch{Txn: l.Txn, Durable: func(err error) { done <- err }}
 	for _, kc := range made {
 		if c.owns(kc.Key.Slot) {
-			b.Ops = append(b.Ops, replica.Update{Key: kc.Key, Operation: merge{kc.Cell}, Part: version.Part{Head: true}, Frees: true})
+			b.Ops = append(b.Ops, replica.Update{Key: kc.Key, Operation: merge{kc.Cell}, Projection: version.Projection{Head: true}, Frees: true})
 		}
 	}
 	if len(b.Ops) > 0 {

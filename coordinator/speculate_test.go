@@ -24,7 +24,7 @@ func (r *rig) script(n *node, body func(call caller)) (runs int) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	p := Pipeline{Quorums: n.Coordinator, World: r.world(n, table), Proto: command.RESP2}
+	p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
 	err = p.Whole(context.Background(), Terms{}, func() (failed error) {
 		runs++
 		body(func(format string, args ...any) string {
@@ -75,7 +75,7 @@ func TestLongScriptIsBatched(t *testing.T) {
 				call("INCRBY sum %s", call("INCRBY k%d 2", i))
 			}
 		})
-		if sent := r.count(wire.KindTurn) + r.count(wire.KindRead); runs != 1 || sent > calls/3 {
+		if sent := r.count(wire.KindTxn) + r.count(wire.KindRead); runs != 1 || sent > calls/3 {
 			t.Errorf("%d calls took %d runs and %d messages", calls, runs, sent)
 		}
 		if sum := r.number(n, "sum"); sum != calls {

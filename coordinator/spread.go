@@ -25,10 +25,10 @@ type spread struct {
 	short    int              // parts that are not stored yet at as many owners as are needed
 	messages []message
 	answers  chan heard
-	open     map[string]int // messages without an answer, by node
-	failed   bool           // some owner may lack its part
-	outdone  []wire.Outdone // what the answers have said
-	most     time.Duration  // that one may take
+	open     map[string]int  // messages without an answer, by node
+	failed   bool            // some owner may lack its part
+	outdone  []wire.Shadowed // what the answers have said
+	most     time.Duration   // that one may take
 }
 
 // part is what the transaction has written in a slot.
@@ -42,13 +42,13 @@ type message struct {
 	node  string // "" is this one
 	slots []uint16
 	leads bool
-	send  func(done func(error, []wire.Outdone))
+	send  func(done func(error, []wire.Shadowed))
 }
 
 type heard struct {
 	of      *message
 	err     error
-	outdone []wire.Outdone
+	outdone []wire.Shadowed
 }
 
 // store has everything stored that was decided, and reports whether it is: at the leader of each slot, and at as many owners
@@ -103,7 +103,7 @@ func (s *spread) send(leaders bool) {
 	for i := range s.messages {
 		if m := &s.messages[i]; m.leads == leaders {
 			s.open[m.node]++
-			m.send(func(err error, outdone []wire.Outdone) { s.answers <- heard{m, err, outdone} })
+			m.send(func(err error, outdone []wire.Shadowed) { s.answers <- heard{m, err, outdone} })
 		}
 	}
 }
@@ -129,11 +129,11 @@ func (s *spread) lead(t *transaction) {
 			t.end(l)
 			continue
 		}
-		s.messages = append(s.messages, message{l.node, slotsOf(l.made), true, func(done func(error, []wire.Outdone)) {
+		s.messages = append(s.messages, message{l.node, slotsOf(l.made), true, func(done func(error, []wire.Shadowed)) {
 			store := &step{id: t.leases.id, what: stepStore, mark: sumOf(l.made), left: s.most}
 			stored := func(a stepAnswer, err error) {
-				if err == nil && a.state != locktable.Lent {
-					err = ErrAgain // its turn is over
+				if err == nil && a.state != locktable.Granted {
+					err = ErrRetry // its turn is over
 				}
 				done(err, nil)
 			}
@@ -171,15 +171,15 @@ func (s *spread) copy(t *transaction, cells []wire.KeyedCell) {
 			}
 			some := all[:n]
 			all = all[n:]
-			s.messages = append(s.messages, message{node, slotsOf(some), false, func(done func(error, []wire.Outdone)) {
+			s.messages = append(s.messages, message{node, slotsOf(some), false, func(done func(error, []wire.Shadowed)) {
 				if node == "" {
 					b := &replica.ApplyBatch{Cells: some}
-					b.Done = func(err error) { done(err, b.Outdone) }
+					b.Done = func(err error) { done(err, b.Shadowed) }
 					s.c.replica.Apply(b)
 					return
 				}
 				s.c.peers.Call(node, peer.Foreground, wire.KindApply, wire.AppendApply(nil, some), until, func(r peer.Reply) {
-					outdone, _ := wire.DecodeOutdone(r.Body)
+					outdone, _ := wire.DecodeShadowed(r.Body)
 					done(r.Err, outdone)
 				})
 			}})

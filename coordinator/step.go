@@ -13,7 +13,7 @@ import (
 
 // step is what a transaction over several slots asks of a leader of some of them.
 type step struct {
-	id   wire.RecordID
+	id   wire.TxnID
 	what stepKind
 	// mark tells a step from an older one that comes once more. Steps with commands are counted from 1 on; stepStore has
 	// the sum of what is to be stored, stepLead the time since which the node wants the lead.
@@ -109,7 +109,7 @@ func decodeStep(b []byte) (*step, error) {
 }
 
 func (a *stepAnswer) append(dst []byte, x *Exec) []byte {
-	if dst = append(dst, byte(a.state)); a.state != locktable.Lent {
+	if dst = append(dst, byte(a.state)); a.state != locktable.Granted {
 		return append(dst, a.why...)
 	}
 	var replies []byte
@@ -123,7 +123,7 @@ func (a *stepAnswer) append(dst []byte, x *Exec) []byte {
 // decodeAnswer reads the answer to a step, and gives its commands their replies.
 func decodeAnswer(b []byte, x *Exec) (a stepAnswer, err error) {
 	d := codec.Read(b)
-	if a.state = locktable.State(d.Byte()); a.state != locktable.Lent {
+	if a.state = locktable.State(d.Byte()); a.state != locktable.Granted {
 		a.why = string(d.Rest)
 		return a, nil
 	}

@@ -26,7 +26,7 @@ import (
 //
 // Fallbacks take the place of an owner only if that does not help either.
 
-// versionThrough is the version that brings wire.KindThrough.
+// versionThrough is the version that brings wire.KindProxy.
 const versionThrough peer.Version = 3
 
 // maxThrough is how many requests of other nodes this node passes on at the same time. It refuses
@@ -98,12 +98,12 @@ func (c *Coordinator) reachableThrough(dst []string, sender string, nodes []stri
 func (c *Coordinator) callThrough(sender, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	out := codec.AppendBytes(make([]byte, 0, len(to)+len(body)+16), []byte(to))
 	out = binary.AppendUvarint(append(out, kind), uint64(max(0, time.Until(deadline).Microseconds())))
-	c.peers.Call(sender, peer.Foreground, wire.KindThrough, append(out, body...), deadline, done)
+	c.peers.Call(sender, peer.Foreground, wire.KindProxy, append(out, body...), deadline, done)
 }
 
 // PassOn takes req if it is a request for another node, and reports whether it is. It never blocks.
 func (c *Coordinator) PassOn(req *peer.Request) bool {
-	if req.Kind != wire.KindThrough {
+	if req.Kind != wire.KindProxy {
 		return false
 	}
 	c.passOn(req.Body, req.Sent, req)

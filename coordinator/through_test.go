@@ -50,7 +50,7 @@ func TestOwnersSeeEachOtherThroughTheSender(t *testing.T) {
 					r.cuts = map[[2]string]bool{}
 					r.setFate(func(from, to string, kind uint8) fate {
 						way := [2]string{from, to}
-						r.cuts[way] = r.cuts[way] || cuts[way] && kind == wire.KindTurn
+						r.cuts[way] = r.cuts[way] || cuts[way] && kind == wire.KindTxn
 						return fate{loseRequest: cuts[way]}
 					})
 				}

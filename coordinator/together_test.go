@@ -30,13 +30,13 @@ func (r *rig) pipelines(together bool) func(n *node, commands ...string) []comma
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	worlds := map[*node]*command.World{}
+	worlds := map[*node]*command.Env{}
 	for _, n := range r.nodes {
 		worlds[n] = r.world(n, table)
 		n.SetExecutor(NewRunner(n.Coordinator, worlds[n]).Execute)
 	}
 	return func(n *node, commands ...string) []command.Call {
-		p := Pipeline{Quorums: n.Coordinator, World: worlds[n], Proto: command.RESP2, Together: together}
+		p := Pipeline{Quorums: n.Coordinator, Env: worlds[n], Proto: command.RESP2, Together: together}
 		for _, c := range commands {
 			var args [][]byte
 			for _, w := range strings.Fields(c) {
@@ -51,8 +51,8 @@ func (r *rig) pipelines(together bool) func(n *node, commands ...string) []comma
 	}
 }
 
-func (r *rig) world(n *node, table *command.Table) *command.World {
-	return &command.World{
+func (r *rig) world(n *node, table *command.Table) *command.Env {
+	return &command.Env{
 		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), Held: n.replica.Held,
 		MaxKey: 1 << 10, MaxValue: func() int { return 1 << 20 }, Owners: func() int { return 3 }, Take: n.Take, Side: n.Side,
 		Gate: rigGate{r},
@@ -180,7 +180,7 @@ func (r *rig) watched(n *node, table *command.Table, name string) string {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	reads := []Read{{Key: calls[0].Key, R: 2, Part: calls[0].Part()}}
+	reads := []Read{{Key: calls[0].Key, R: 2, Projection: calls[0].Projection()}}
 	if n.Read(context.Background(), reads); reads[0].Err != nil {
 		r.t.Fatal(reads[0].Err)
 	}

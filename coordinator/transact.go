@@ -21,20 +21,20 @@ import (
 // transaction takes effect as a whole or not at all, whoever dies.
 
 var (
-	// ErrNotWhole: the transaction cannot take effect as a whole, as it writes too much, or some nodes do not know how.
+	// ErrTooLarge: the transaction cannot take effect as a whole, as it writes too much, or some nodes do not know how.
 	// Nothing was done. It may be carried out slot by slot.
-	ErrNotWhole = errors.New("this transaction cannot take effect as a whole")
-	// ErrAgain: another transaction is in the way. Nothing was done, and the transaction has to begin again.
-	ErrAgain = errors.New("a transaction has to begin again")
+	ErrTooLarge = errors.New("this transaction cannot take effect as a whole")
+	// ErrRetry: another transaction is in the way. Nothing was done, and the transaction has to begin again.
+	ErrRetry = errors.New("a transaction has to begin again")
 )
 
 const (
 	// turnMargin is how much of its time a transaction has to have left when it is decided.
 	turnMargin = turnLease / 4
-	// DefaultWhole is the default of [Options.Whole].
-	DefaultWhole = 32 << 20
-	// MaxWhole bounds it: a record travels in one message.
-	MaxWhole = 64 << 20
+	// DefaultTxnBytes is the default of [Options.MaxTxnBytes].
+	DefaultTxnBytes = 32 << 20
+	// TxnBytesLimit bounds it: a record travels in one message.
+	TxnBytesLimit = 64 << 20
 	// maxCopied is the same bound for a transaction that copies large collections.
 	maxCopied = 120 << 20
 
@@ -201,13 +201,13 @@ func (t *transaction) try(ctx context.Context, x *Exec) error {
 		}
 		l.of, l.exec, l.done = l.of[:0], Exec{Commands: l.exec.Commands[:0]}, 0
 	}
-	if err == nil && (t.size > t.c.opts.Whole || t.size+t.copied > maxCopied) {
-		return ErrNotWhole
+	if err == nil && (t.size > t.c.opts.MaxTxnBytes || t.size+t.copied > maxCopied) {
+		return ErrTooLarge
 	}
 	return err
 }
 
-// count adds a write to the transaction's size. The copy of a large collection does not count towards [Options.Whole]:
+// count adds a write to the transaction's size. The copy of a large collection does not count towards [Options.MaxTxnBytes]:
 // a client can split its own writes, but not a RENAME.
 func (t *transaction) count(write *version.Cell) {
 	if n := len(write.Bytes()); t.copies && write.IsCollection() && n >= replica.BulkBytes {
@@ -271,8 +271,8 @@ func (t *transaction) divide(x *Exec) error {
 		}
 		l.of, l.exec.Commands = append(l.of, i), append(l.exec.Commands, cmd)
 	}
-	if t.size+size > 2*t.c.opts.Whole && !(t.copies && size <= maxCopied) { // most of that would be written
-		return ErrNotWhole
+	if t.size+size > 2*t.c.opts.MaxTxnBytes && !(t.copies && size <= maxCopied) { // most of that would be written
+		return ErrTooLarge
 	}
 	self := t.c.opts.Self
 	slices.SortFunc(t.leaders, func(a, b *leader) int { return cmp.Compare(cmp.Or(a.node, self), cmp.Or(b.node, self)) })
@@ -313,7 +313,7 @@ func (t *transaction) Decide(ctx context.Context, bySlot bool) (err error) {
 			t.c.counters.transactions.Add(uint64(1 + t.terms.Others))
 		}
 	}()
-	r := wire.Record{ID: t.leases.id, Frees: !t.grows, Cells: t.made()}
+	r := wire.CommitRecord{ID: t.leases.id, Frees: !t.grows, Cells: t.made()}
 	switch {
 	case t.failed != nil:
 		return t.failed
@@ -323,14 +323,14 @@ func (t *transaction) Decide(ctx context.Context, bySlot bool) (err error) {
 	}
 	if t.met != t.c.leading.met.Load() || !t.leases.last(t.leaders, turnMargin) { // a leader may have started anew
 		if t.leases.renew(); !t.leases.last(t.leaders, turnMargin) {
-			return ErrAgain
+			return ErrRetry
 		}
 	}
 	return t.finish(ctx, &r, bySlot)
 }
 
 // finish stores what was decided.
-func (t *transaction) finish(ctx context.Context, r *wire.Record, bySlot bool) error {
+func (t *transaction) finish(ctx context.Context, r *wire.CommitRecord, bySlot bool) error {
 	defer panics.Escalate()
 	first := make([]string, 0, len(t.leaders)) // they are known to answer
 	for _, l := range t.leaders {

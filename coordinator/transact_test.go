@@ -124,7 +124,7 @@ func TestHotKey(t *testing.T) {
 		var wg sync.WaitGroup
 		for c := range clients {
 			n := r.nodes[r.names[c%3]]
-			p := Pipeline{Quorums: counted{n.Coordinator, &runs}, World: r.world(n, table), Proto: command.RESP2, Together: true}
+			p := Pipeline{Quorums: counted{n.Coordinator, &runs}, Env: r.world(n, table), Proto: command.RESP2, Together: true}
 			wg.Go(func() {
 				for range rounds {
 					for _, k := range []string{"hot", fmt.Sprint("own", c)} {
@@ -218,7 +218,7 @@ func TestSetDuringATransaction(t *testing.T) {
 func TestNoPartBeforeTheRecord(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		run := r.transactions()
-		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindRecord} })
+		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindCommitRecord} })
 		for _, c := range run(r.nodes["n1"], "SET a 1", "SET b 1", "SET c 1") {
 			if c.Failed() != ErrUnsure {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Failed())
@@ -243,7 +243,7 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 // Whatever becomes of the messages between nodes, each transaction takes effect as a whole or not at all, and those
 // that were acknowledged do.
 func TestTransactionsAmongFaults(t *testing.T) {
-	kinds := []uint8{wire.KindTurn, wire.KindRecord, wire.KindApply, wire.KindExec, wire.KindRead}
+	kinds := []uint8{wire.KindTxn, wire.KindCommitRecord, wire.KindApply, wire.KindExec, wire.KindRead}
 	for round := range 30 {
 		bubble(t, 3, Options{}, func(r *rig) {
 			run := r.transactions()
@@ -334,7 +334,7 @@ func TestOldStepComesAgain(t *testing.T) {
 		}
 		stored := make(chan stepAnswer, 1)
 		for _, sum := range []uint64{sumOf(nil), 0} {
-			n.storeTurn(wire.RecordID{}, sum, func(a stepAnswer) { stored <- a })
+			n.storeTurn(wire.TxnID{}, sum, func(a stepAnswer) { stored <- a })
 			if a := <-stored; (a.state == locktable.Lost) != (sum != 0) {
 				t.Errorf("it is told that the sum of the cells is %d, and answers %v", sum, a.state)
 			}
@@ -354,7 +354,7 @@ func TestCaughtFailureIsNotDecided(t *testing.T) {
 			t.Fatal(err)
 		}
 		incr := func(after time.Duration, keys ...string) {
-			p := Pipeline{Quorums: n.Coordinator, World: r.world(n, table), Proto: command.RESP2}
+			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
 			err := p.Whole(t.Context(), Terms{}, func() error {
 				for _, k := range keys {
 					_, _ = p.Ask(t.Context(), on(command.Words{}, "incr", []byte(k)))

@@ -27,7 +27,7 @@ func (c *Coordinator) try(l *lent, node string, s *step) stepAnswer {
 	for i := range s.exec.Commands {
 		l.fail(s.exec.Commands[i].Err)
 	}
-	l.tried, l.said = s, stepAnswer{made: c.withOwed(l.Made())}
+	l.tried, l.said = s, stepAnswer{made: c.withOwed(l.Writes())}
 	l.made = append(l.made, l.said.made...)
 	if failed := l.failed.Load(); failed != nil {
 		l.said = failedStep(*failed)
@@ -38,7 +38,7 @@ func (c *Coordinator) try(l *lent, node string, s *step) stepAnswer {
 // try has the local replica try the batch out, in the turn of a transaction. Nobody else hears of it.
 func (d *writeDriver) try() {
 	done := make(chan error, 1)
-	d.c.replica.Update(&replica.UpdateBatch{Ops: d.batch.Ops, Turn: d.turn.Turn, Durable: func(err error) { done <- err }})
+	d.c.replica.Update(&replica.UpdateBatch{Ops: d.batch.Ops, Txn: d.turn.Txn, Durable: func(err error) { done <- err }})
 	if d.refusal = <-done; d.refusal != nil {
 		d.stage = refused
 	}

@@ -34,7 +34,7 @@ func (d direct) Call(to string, _ peer.Class, kind uint8, body []byte, _ time.Ti
 	switch body = bytes.Clone(body); kind {
 	case wire.KindExec:
 		n.serveExec(d.from, body, stamp(), a)
-	case wire.KindTurn:
+	case wire.KindTxn:
 		n.serveStep(d.from, body, false, a)
 	default:
 		if !n.replica.Serve(kind, body, stamp(), a) {

@@ -15,7 +15,7 @@ import (
 
 // This file has clients wait for keys, at this node and at others. Package waitq decides who is called, and when.
 
-// versionWait is the version that brings wire.KindWait and wire.KindCall.
+// versionWait is the version that brings wire.KindWait and wire.KindWake.
 const versionWait peer.Version = 3
 
 const (
@@ -31,8 +31,8 @@ const (
 
 // waits is what a node knows of clients that wait. One goroutine, callWaiting, does all work that may take time.
 type waits struct {
-	keeper waitq.Keeper // of the lines of keys that this node leads
-	number uint64       // of this node in tickets
+	keeper waitq.LeaderSide // of the lines of keys that this node leads
+	number uint64           // of this node in tickets
 	due    chan struct{}
 	probes Probes
 
@@ -43,7 +43,7 @@ type waits struct {
 	}
 
 	// What only the goroutine uses.
-	desk   waitq.Desk        // of this node's own clients
+	desk   waitq.ClientSide  // of this node's own clients
 	left   []chan struct{}   // to be closed when the keepers know which clients have left
 	failed map[string]uint64 // keepers that have not answered, and in which session
 	sight  sight             // when the desk last chose the keepers
@@ -104,7 +104,7 @@ func (c *Coordinator) Leave(client *waitq.Client, idle bool) (told <-chan struct
 	return done
 }
 
-// Take gives a client its share of a key that this node leads ([waitq.Keeper.Take]).
+// Take gives a client its share of a key that this node leads ([waitq.LeaderSide.Take]).
 func (c *Coordinator) Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int) {
 	return c.waits.keeper.Take(k, t, want, n)
 }

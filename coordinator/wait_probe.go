@@ -143,7 +143,7 @@ func (e *emptyKeys) record(q command.Question, d command.Drained, empty bool) {
 
 // questions returns what the client asks of its keys; nil if probes may not stand in for its command.
 func (w *Waiter) questions(p *Pipeline) []command.Question {
-	if t := w.wait.Timeout; t > 0 && t < minProbedWait || !p.World.Upgraded(command.VersionProbes) {
+	if t := w.wait.Timeout; t > 0 && t < minProbedWait || !p.Env.Upgraded(command.VersionProbes) {
 		return nil
 	}
 	questions := make([]command.Question, w.wait.Keys())
@@ -164,7 +164,7 @@ func askEach(ctx context.Context, p *Pipeline, keys []int, words func(i int) com
 
 // existing returns those of some keys that exist.
 func (w *Waiter) existing(ctx context.Context, p *Pipeline, keys []int) (there []int, err error) {
-	if !p.World.Upgraded(command.VersionProbes) {
+	if !p.Env.Upgraded(command.VersionProbes) {
 		answers, err := askEach(ctx, p, keys, w.askExists)
 		for at := range answers {
 			if answers[at].Int() > 0 {

@@ -65,7 +65,7 @@ func TestIdleWorkersShareMessages(t *testing.T) {
 				r.mu.Unlock()
 				leaveAll(first)
 				all := come()
-				for kind, most := range map[uint8]int{wire.KindExec: 0, wire.KindTurn: 0, wire.KindCall: 0, wire.KindWaitSeen: 18, wire.KindRead: 18} {
+				for kind, most := range map[uint8]int{wire.KindExec: 0, wire.KindTxn: 0, wire.KindWake: 0, wire.KindWaitSeen: 18, wire.KindRead: 18} {
 					if n := r.count(kind); n > most {
 						t.Errorf("%d messages of kind %d, want at most %d", n, kind, most)
 					}

@@ -28,7 +28,7 @@ func (c *Coordinator) call(node string, all []waitq.Call) {
 		c.waits.called(all)
 		return
 	}
-	c.peers.Call(node, peer.Foreground, wire.KindCall, waitq.AppendCalls(nil, all), time.Now().Add(waitAnswer), func(r peer.Reply) {
+	c.peers.Call(node, peer.Foreground, wire.KindWake, waitq.AppendCalls(nil, all), time.Now().Add(waitAnswer), func(r peer.Reply) {
 		if r.Err != nil { // if the node is there, it soon tells of its clients again
 			c.waits.do(func() { c.look(c.waits.keeper.Forget(node)) })
 		}
@@ -42,7 +42,7 @@ func (w *waits) called(all []waitq.Call) {
 }
 
 // write tells keepers of this node's clients. It closes told when all have answered, or are late.
-func (c *Coordinator) write(letters []waitq.Letter, told ...chan struct{}) {
+func (c *Coordinator) write(letters []waitq.Update, told ...chan struct{}) {
 	var open atomic.Int32
 	open.Store(int32(len(letters)) + 1)
 	answered := func() {
@@ -76,7 +76,7 @@ func (c *Coordinator) write(letters []waitq.Letter, told ...chan struct{}) {
 
 // encodeLetter returns a letter's request. A keeper of the last release is not told what readers have seen, and so calls
 // each of them once.
-func (c *Coordinator) encodeLetter(l *waitq.Letter) (kind uint8, body []byte) {
+func (c *Coordinator) encodeLetter(l *waitq.Update) (kind uint8, body []byte) {
 	if c.peers.Speaks(l.To, command.VersionProbes) {
 		return wire.KindWaitSeen, l.Append(nil)
 	}
@@ -113,7 +113,7 @@ func (c *Coordinator) serveWait(node string, kind uint8, body []byte, from answe
 		default:
 			from.Reply(isUnknown)
 		}
-	case wire.KindCall:
+	case wire.KindWake:
 		calls, err := waitq.DecodeCalls(body)
 		if err != nil {
 			from.Fail(wire.CodeMalformed, err.Error())

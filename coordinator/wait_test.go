@@ -48,7 +48,7 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 	}
 	ctx, leave := context.WithCancel(context.Background())
 	c := &waiting{at: n, woken: make(chan struct{}, 1), leave: leave, gone: make(chan struct{})}
-	p := &Pipeline{Quorums: n.Coordinator, World: world, Proto: command.RESP2}
+	p := &Pipeline{Quorums: n.Coordinator, Env: world, Proto: command.RESP2}
 	w := NewWaiter(n, cmd, &wait, func() {
 		select {
 		case c.woken <- struct{}{}:
@@ -214,7 +214,7 @@ func TestGiveBack(t *testing.T) {
 		do, n := r.client(), r.nodes["n1"]
 		do(n, "RPUSH jobs a b c")
 		table, _ := command.NewTable()
-		p := &Pipeline{Quorums: n.Coordinator, World: r.world(n, table), Proto: command.RESP2}
+		p := &Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
 		do(n, "ZADD due 1 a inf b 2.5 c")
 		for _, line := range []string{
 			"BLPOP jobs 0", "BRPOP jobs 0", "BLMPOP 0 1 jobs LEFT COUNT 2", "BLMPOP 0 2 none jobs RIGHT COUNT 9",
@@ -225,7 +225,7 @@ func TestGiveBack(t *testing.T) {
 				args = append(args, []byte(w))
 			}
 			cmd := table.Find(args)
-			wait, err := p.World.Wait(cmd, command.Words{Args: args})
+			wait, err := p.Env.Wait(cmd, command.Words{Args: args})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -339,7 +339,7 @@ func TestPopsShareTransactions(t *testing.T) {
 		}
 		var steps atomic.Int32
 		r.setFate(func(_, _ string, kind uint8) fate {
-			if kind == wire.KindTurn {
+			if kind == wire.KindTxn {
 				steps.Add(1)
 			}
 			return fate{}

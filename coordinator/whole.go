@@ -16,14 +16,14 @@ import (
 // Whole carries out do as a transaction over several slots: what the calls in it do, in as many runs as it likes, takes
 // effect together when it returns, or not at all if it fails. do may be carried out several times.
 func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) error {
-	if !p.World.Upgraded(command.VersionLists) {
-		return ErrNotWhole
+	if !p.Env.Upgraded(command.VersionLists) {
+		return ErrTooLarge
 	}
 	if p.trial != nil { // a part of another one
 		p.Undone = do()
 		return p.Undone
 	}
-	terms.retried = p.World.Upgraded(versionCopying)
+	terms.retried = p.Env.Upgraded(versionCopying)
 	for began := time.Now(); ; {
 		t := p.Quorums.Begin(p.W, terms)
 		err := p.prepare(ctx, t, do)
@@ -37,7 +37,7 @@ func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) erro
 		switch {
 		case err == errDiverged:
 			terms.Exact, began = true, time.Now()
-		case err != ErrAgain:
+		case err != ErrRetry:
 			return err
 		case time.Since(began) >= maxWait || ctx.Err() != nil:
 			return ErrBusy
@@ -147,7 +147,7 @@ func (p *Pipeline) runWhole(ctx context.Context) bool {
 	})
 	// A copy within one slot is a transaction only to spare other clients. If its leader cannot run it, another owner may.
 	var refused *NoQuorumError
-	if p.Undone = err; err == ErrNotWhole || errors.As(err, &refused) && p.inOneSlot() {
+	if p.Undone = err; err == ErrTooLarge || errors.As(err, &refused) && p.inOneSlot() {
 		p.Undone = nil
 		for i := range p.Calls {
 			p.Calls[i].Err = nil

@@ -132,7 +132,7 @@ func BenchmarkApply(b *testing.B) {
 					k := keyNames[(i*benchBatch+n)%benchKeys]
 					// A cell as another node mints it: a successor of all that it has seen.
 					next, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: f.actor, Floor: uint64(now), Time: now},
-						version.Write{Value: value, Context: &version.Context{Past: version.Past{{Actor: f.actor, Base: uint64(now), Time: now}}}})
+						version.Write{Value: value, Context: &version.Context{Past: version.DotSet{{Actor: f.actor, Base: uint64(now), Time: now}}}})
 					if err != nil {
 						b.Fatal(err)
 					}

@@ -28,7 +28,7 @@ func (b *ApplyBatch) run(g *group, n int) error {
 		if t := merged.Outdoes(b.Cells[n].Cell); t != 0 {
 			b.mu.Lock()
 			defer b.mu.Unlock()
-			b.Outdone = append(b.Outdone, wire.Outdone{Key: b.Cells[n].Key, Time: t})
+			b.Shadowed = append(b.Shadowed, wire.Shadowed{Key: b.Cells[n].Key, Time: t})
 		}
 	}
 	return err

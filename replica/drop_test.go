@@ -16,7 +16,7 @@ func TestCountAfterDrop(t *testing.T) {
 		"a string": incr,
 		"a hash": func(k wire.Key, by int64) Update {
 			e := version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: field, Add: true, By: by}}}
-			return Update{Key: k, Part: version.Part{Kind: version.Hash, Names: [][]byte{field}}, Operation: &always{Kind: Edit, Edit: &e}}
+			return Update{Key: k, Projection: version.Projection{Kind: version.Hash, Names: [][]byte{field}}, Operation: &always{Kind: Edit, Edit: &e}}
 		},
 	} {
 		g, k := startRig(t, storage.Options{}, Options{}), keyOf(1)

@@ -19,7 +19,7 @@ import (
 // (package rank).
 
 // elements returns a large list with the elements that a reader wants.
-func (r *Replica) elements(k wire.Key, head *version.Cell, part version.Part) (*version.Cell, error) {
+func (r *Replica) elements(k wire.Key, head *version.Cell, part version.Projection) (*version.Cell, error) {
 	if head.HasRanks(part) {
 		return head, nil
 	}
@@ -37,7 +37,7 @@ func (r *Replica) elements(k wire.Key, head *version.Cell, part version.Part) (*
 const maxAgain = 10
 
 // elementsNow is elements of one moment; nil: there is no list, or the index is not at this moment yet, and far is not set.
-func (r *Replica) elementsNow(k wire.Key, row []byte, part version.Part, far bool) (found *version.Cell, err error) {
+func (r *Replica) elementsNow(k wire.Key, row []byte, part version.Projection, far bool) (found *version.Cell, err error) {
 	moment, err := r.store.Snapshot()
 	if err != nil {
 		return nil, err
@@ -71,7 +71,7 @@ type listRows struct {
 func listName(row []byte, rows uint32) []byte { return storage.AppendFieldRow(nil, row, rows, nil) }
 
 // withElements returns the head with the elements that are wanted; nil: the index is to be asked again.
-func (l *listRows) withElements(part version.Part) (*version.Cell, error) {
+func (l *listRows) withElements(part version.Projection) (*version.Cell, error) {
 	if part.Find != nil {
 		return l.find(part.Find)
 	}
@@ -146,9 +146,9 @@ func isFar(head *version.Cell, s version.Stretch) bool {
 // warmElements has the index know a list before a lane needs elements from its middle: the first walk is long.
 func (r *Replica) warmElements(u *Update) {
 	row, ok := r.cache.Held(u.row)
-	if head := row.Cell; ok && slices.ContainsFunc(head.Elements(u.Part), func(s version.Stretch) bool { return isFar(head, s) }) {
+	if head := row.Cell; ok && slices.ContainsFunc(head.Elements(u.Projection), func(s version.Stretch) bool { return isFar(head, s) }) {
 		if !r.ranks.Knows(listName(u.row.Row, head.Rows)) {
-			_, _ = r.elements(u.Key, head, u.Part) // what fails here fails again in the lane
+			_, _ = r.elements(u.Key, head, u.Projection) // what fails here fails again in the lane
 		}
 	}
 }
@@ -208,7 +208,7 @@ func (r *Replica) withEnds(walk rowWalk, row []byte, head *version.Cell, n int) 
 }
 
 // elements gives a pending head the elements that a command wants.
-func (g *group) elements(row cache.Key, slot uint16, head *version.Cell, part version.Part) (*version.Cell, error) {
+func (g *group) elements(row cache.Key, slot uint16, head *version.Cell, part version.Projection) (*version.Cell, error) {
 	p, err := g.load(row, slot)
 	if err != nil {
 		return nil, err

@@ -77,7 +77,7 @@ func TestLargeList(t *testing.T) {
 				if len(want) > 0 {
 					at = rapid.IntRange(0, len(want)-1).Draw(t, "at")
 				}
-				part := version.Part{Head: true}
+				part := version.Projection{Head: true}
 				switch kind := rapid.IntRange(0, 7).Draw(t, "kind"); {
 				case kind == 0 || len(want) == 0:
 					w.push, want = &version.Push{Values: [][]byte{value}}, append(want, string(value))
@@ -101,9 +101,9 @@ func TestLargeList(t *testing.T) {
 					found, want = append(found, slices.Concat(want[:at], want[end:])), slices.Clone(want[at:end])
 				}
 				if len(w.ranks) > 0 {
-					part = version.Part{Ranks: w.ranks}
+					part = version.Projection{Ranks: w.ranks}
 				}
-				ops = append(ops, Update{Key: k, Part: part, Operation: w})
+				ops = append(ops, Update{Key: k, Projection: part, Operation: w})
 			}
 			ops, err := g.update(ops...)
 			if err != nil {
@@ -142,7 +142,7 @@ func (g *rig) compareElements(t *rapid.T, k wire.Key, want []string) {
 	}
 	from := rapid.IntRange(0, len(want)-1).Draw(t, "from")
 	to := rapid.IntRange(from, len(want)-1).Draw(t, "to")
-	c, err := g.GetPart(k, version.Part{Ranks: []version.Ranks{{From: from, To: to}}})
+	c, err := g.GetProjection(k, version.Projection{Ranks: []version.Ranks{{From: from, To: to}}})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -172,15 +172,15 @@ func TestMiddleOfLongList(t *testing.T) {
 		defer close(done)
 		for range 1000 {
 			_, err := g.update(
-				Update{Key: k, Part: version.Part{Ranks: []version.Ranks{{From: 0, To: 0}}}, Operation: &listWork{ranks: []version.Ranks{{From: 0, To: 0}}}},
-				Update{Key: k, Part: version.Part{Head: true}, Operation: &listWork{push: &version.Push{Values: [][]byte{fmt.Append(nil, n+passed)}}}})
+				Update{Key: k, Projection: version.Projection{Ranks: []version.Ranks{{From: 0, To: 0}}}, Operation: &listWork{ranks: []version.Ranks{{From: 0, To: 0}}}},
+				Update{Key: k, Projection: version.Projection{Head: true}, Operation: &listWork{push: &version.Push{Values: [][]byte{fmt.Append(nil, n+passed)}}}})
 			if passed++; err != nil {
 				t.Error(err)
 			}
 		}
 	}()
 	three := func(i int) (values [3]int) {
-		c, err := g.GetPart(k, version.Part{Ranks: []version.Ranks{{From: i, To: i + 2}}})
+		c, err := g.GetProjection(k, version.Projection{Ranks: []version.Ranks{{From: i, To: i + 2}}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -267,9 +267,9 @@ func BenchmarkList(b *testing.B) {
 			}
 			benchUpdates(b, g, func(i int) Update {
 				if k := keyOf(i % keys); i/keys%2 == 0 {
-					return Update{Key: k, Part: version.Part{Head: true}, Operation: push}
+					return Update{Key: k, Projection: version.Projection{Head: true}, Operation: push}
 				} else {
-					return Update{Key: k, Part: version.Part{Ranks: pop.ranks}, Operation: pop}
+					return Update{Key: k, Projection: version.Projection{Ranks: pop.ranks}, Operation: pop}
 				}
 			})
 		})
@@ -291,7 +291,7 @@ func TestListOfSeveralLives(t *testing.T) {
 			values[i] = value
 		}
 		e.Kind, e.Push = version.List, &version.Push{Values: values}
-		if _, err := g.update(Update{Key: k, Part: version.Part{Head: true}, Operation: &always{Kind: Edit, Edit: e}}); err != nil {
+		if _, err := g.update(Update{Key: k, Projection: version.Projection{Head: true}, Operation: &always{Kind: Edit, Edit: e}}); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -304,7 +304,7 @@ func TestListOfSeveralLives(t *testing.T) {
 		if v, _ := g.get(k).View(now.Load()); v.Len() != 200 {
 			t.Fatalf("life %d has %d elements", life, v.Len())
 		}
-		first, err := g.GetPart(k, version.Part{Ranks: []version.Ranks{{From: 0, To: 0}}})
+		first, err := g.GetProjection(k, version.Projection{Ranks: []version.Ranks{{From: 0, To: 0}}})
 		if err != nil {
 			t.Fatal(err)
 		}

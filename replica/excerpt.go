@@ -34,7 +34,7 @@ func (tx *Tx) lookAtExcerpt() bool {
 	if _, p := g.seek(u.row); p != nil || g.r.cache.Outline(u.row) == nil {
 		return false
 	}
-	cell, err := g.r.getBytes(u.Key, u.Part.Bytes)
+	cell, err := g.r.getBytes(u.Key, u.Projection.Bytes)
 	if err == nil { // else the load reports it
 		tx.cell, tx.kept = cell, true
 	}

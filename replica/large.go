@@ -121,7 +121,7 @@ func storedField(row, value []byte, damaged error) (version.Field, error) {
 }
 
 // giveNear returns a head with fields of a part with a Count, as they are in the group.
-func (g *group) giveNear(row cache.Key, slot uint16, head *version.Cell, part version.Part) (*version.Cell, error) {
+func (g *group) giveNear(row cache.Key, slot uint16, head *version.Cell, part version.Projection) (*version.Cell, error) {
 	found, err := window(g.scan, row.Row, head, part, g.now)
 	if err != nil {
 		return nil, err

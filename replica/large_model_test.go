@@ -21,13 +21,13 @@ type hashModel map[string]string
 
 // change draws one change of the hash, applies it to the model, and returns it.
 func (m *hashModel) change(t *rapid.T, k wire.Key, log *[]string) Update {
-	part := version.Part{Kind: version.Hash}
+	part := version.Projection{Kind: version.Hash}
 	e := version.Edit{Kind: version.Hash}
 	do := rapid.IntRange(0, 9).Draw(t, "do")
 	*log = append(*log, fmt.Sprint(do))
 	if do == 0 {
 		*m = nil
-		return Update{Key: k, Part: version.Part{Head: true}, Operation: &always{Kind: Delete}}
+		return Update{Key: k, Projection: version.Projection{Head: true}, Operation: &always{Kind: Delete}}
 	}
 	if *m == nil || do == 1 {
 		*m = hashModel{}
@@ -61,7 +61,7 @@ func (m *hashModel) change(t *rapid.T, k wire.Key, log *[]string) Update {
 		*m = nil
 	}
 	*log = append(*log, fmt.Sprintf("what %d replace %v", what, e.Replace))
-	return Update{Key: k, Part: part, Operation: &always{Kind: Edit, Edit: &e}}
+	return Update{Key: k, Projection: part, Operation: &always{Kind: Edit, Edit: &e}}
 }
 
 func (m hashModel) check(t *rapid.T, g *rig, k wire.Key, log []string) {
@@ -78,11 +78,11 @@ func (m hashModel) check(t *rapid.T, g *rig, k wire.Key, log []string) {
 		t.Fatalf("%v\nthere is %v with %v, should be %v", log, ok, got, m)
 	}
 	names := []string{"field0", "field1", "field64", "field129"}
-	part := version.Part{Kind: version.Hash}
+	part := version.Projection{Kind: version.Hash}
 	for _, name := range names {
 		part.Names = append(part.Names, []byte(name))
 	}
-	c, err := g.GetPart(k, part)
+	c, err := g.GetProjection(k, part)
 	if err != nil {
 		t.Fatal(log, err)
 	}

@@ -12,31 +12,31 @@ import (
 
 var errOverLimit = errors.New("the part is larger than its limit")
 
-// GetLimited is GetPart for a part that may have a Limit. Where loading the part would pass
+// GetLimited is GetProjection for a part that may have a Limit. Where loading the part would pass
 // that limit, it returns the head alone ([version.Cell.IsOverLimit]); the caller then reads the
 // fields from a [Snapshot].
-func (r *Replica) GetLimited(k wire.Key, part version.Part) (*version.Cell, error) {
+func (r *Replica) GetLimited(k wire.Key, part version.Projection) (*version.Cell, error) {
 	if part.Limit == 0 {
-		return r.GetPart(k, part)
+		return r.GetProjection(k, part)
 	}
 	head, err := r.Head(k)
 	if err != nil || !head.IsLarge() {
 		return head, err
 	}
 	if leastLoaded(head, part, r.now()) <= part.Limit {
-		if cell, err := r.GetPart(k, part); !errors.Is(err, errOverLimit) {
+		if cell, err := r.GetProjection(k, part); !errors.Is(err, errOverLimit) {
 			return cell, err
 		}
 	}
 	if r.damage.inFields(storage.AppendRow(nil, k.Slot, k.DB, k.Key)) {
 		part.Limit = 0 // fail now, while another owner can still answer, and not in the middle of the reply
-		return r.GetPart(k, part)
+		return r.GetProjection(k, part)
 	}
 	return head.OverLimit(), nil
 }
 
 // leastLoaded returns how much memory a part takes at least, as far as the head tells.
-func leastLoaded(head *version.Cell, part version.Part, now int64) int {
+func leastLoaded(head *version.Cell, part version.Projection, now int64) int {
 	v, _ := head.View(now)
 	if part.IsWhole() {
 		return head.Size() + v.Len()*version.FieldOverhead
@@ -54,7 +54,7 @@ func leastLoaded(head *version.Cell, part version.Part, now int64) int {
 // loadBudget is what a read may still load. A nil budget has no limit.
 type loadBudget struct{ left int }
 
-func budgetOf(part version.Part) *loadBudget {
+func budgetOf(part version.Projection) *loadBudget {
 	if part.Limit == 0 {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 )
 
 // This file finds what a command needs of a large stream: that follows from what the command finds on its way. So the
-// command looks (version.Part.Look), and is given all that it has looked at.
+// command looks (version.Projection.DryRun), and is given all that it has looked at.
 
 // looker reads fields of a large collection, and remembers them.
 type looker struct {
@@ -30,9 +30,9 @@ type looker struct {
 }
 
 // look returns the head with all fields that a part looks at.
-func (l *looker) look(part version.Part, now int64) (*version.Cell, error) {
+func (l *looker) look(part version.Projection, now int64) (*version.Cell, error) {
 	if v, ok := l.head.View(now); ok {
-		part.Look(v.From(l))
+		part.DryRun(v.From(l))
 	}
 	if l.err != nil {
 		return nil, l.err
@@ -88,7 +88,7 @@ func (l *looker) at(place []byte) []byte {
 }
 
 // looked returns a large collection with what a reader looks at.
-func (r *Replica) looked(k wire.Key, head *version.Cell, part version.Part) (found *version.Cell, err error) {
+func (r *Replica) looked(k wire.Key, head *version.Cell, part version.Projection) (found *version.Cell, err error) {
 	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
 	near := looker{row: row, head: head, get: func(*version.Field) (*version.Field, error) { return nil, errNotHeld }}
 	if found, err = near.look(part, r.now()); err == nil {
@@ -116,7 +116,7 @@ func (r *Replica) looked(k wire.Key, head *version.Cell, part version.Part) (fou
 }
 
 // looked gives a pending head what a command looks at.
-func (g *group) looked(row cache.Key, slot uint16, head *version.Cell, part version.Part) (*version.Cell, error) {
+func (g *group) looked(row cache.Key, slot uint16, head *version.Cell, part version.Projection) (*version.Cell, error) {
 	l := looker{row: row.Row, head: head, walk: g.walk, indexes: &g.r.indexes}
 	l.get = func(f *version.Field) (*version.Field, error) { return g.field(row, slot, head, f) }
 	found, err := l.look(part, g.now)

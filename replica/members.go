@@ -48,7 +48,7 @@ func (o ordered) begin() *ordered {
 var allFrom, allTo = (&version.Among{From: version.Bound{None: true}, To: version.Bound{None: true}}).Places(version.Member{})
 
 // find answers the questions of a part. It also returns the members that these name.
-func (o *ordered) find(part version.Part) (f *version.Found, named []version.Field, err error) {
+func (o *ordered) find(part version.Projection) (f *version.Found, named []version.Field, err error) {
 	o.budget = budgetOf(part)
 	f = &version.Found{Stretches: version.Stretches(part.Ranks, o.head.NumMembers()), Rank: -1}
 	for _, s := range f.Stretches {
@@ -90,7 +90,7 @@ func (o *ordered) find(part version.Part) (f *version.Found, named []version.Fie
 
 // member returns a member, and its place by its score; nil: it is not there.
 func (o *ordered) member(name []byte) (m *version.Field, place []byte, err error) {
-	f := version.Part{Kind: version.SortedSet, Names: [][]byte{name}}.Fields()[0]
+	f := version.Projection{Kind: version.SortedSet, Names: [][]byte{name}}.Fields()[0]
 	c, err := o.get(&f)
 	if c == nil || err != nil {
 		return nil, nil, err

@@ -16,7 +16,7 @@ import (
 // memory, and else in the rows, which it is then given to hold.
 
 // members returns a large sorted set with the answers to the questions of a part.
-func (r *Replica) members(k wire.Key, head *version.Cell, part version.Part) (*version.Cell, error) {
+func (r *Replica) members(k wire.Key, head *version.Cell, part version.Projection) (*version.Cell, error) {
 	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
 	for again := 0; ; again++ {
 		found, err := r.membersHeld(k, row, head, part)
@@ -38,14 +38,14 @@ func (r *Replica) members(k wire.Key, head *version.Cell, part version.Part) (*v
 }
 
 // membersHeld is members where the index holds all that is needed.
-func (r *Replica) membersHeld(k wire.Key, row []byte, head *version.Cell, part version.Part) (*version.Cell, error) {
+func (r *Replica) membersHeld(k wire.Key, row []byte, head *version.Cell, part version.Projection) (*version.Cell, error) {
 	o := ordered{row: row, head: head, stored: head, index: &r.ranks}.begin()
 	o.get = func(f *version.Field) (*version.Cell, error) { return r.current(r.fieldKey(row, head.Rows, f)) }
 	return o.answer(part)
 }
 
 // membersStored is members of a moment of the store.
-func (r *Replica) membersStored(k wire.Key, row []byte, part version.Part, far bool) (found *version.Cell, err error) {
+func (r *Replica) membersStored(k wire.Key, row []byte, part version.Projection, far bool) (found *version.Cell, err error) {
 	moment, err := r.store.Snapshot()
 	if err != nil {
 		return nil, err
@@ -69,7 +69,7 @@ func (r *Replica) membersStored(k wire.Key, row []byte, part version.Part, far b
 }
 
 // answer returns the head with the answers to the questions of a part.
-func (o *ordered) answer(part version.Part) (*version.Cell, error) {
+func (o *ordered) answer(part version.Projection) (*version.Cell, error) {
 	f, named, err := o.find(part)
 	if err != nil {
 		return nil, err
@@ -78,7 +78,7 @@ func (o *ordered) answer(part version.Part) (*version.Cell, error) {
 }
 
 // members gives a pending head the answers to the questions of a part, and all members that these name.
-func (g *group) members(row cache.Key, slot uint16, head *version.Cell, part version.Part) (*version.Cell, error) {
+func (g *group) members(row cache.Key, slot uint16, head *version.Cell, part version.Projection) (*version.Cell, error) {
 	p, err := g.load(row, slot)
 	if err != nil {
 		return nil, err

@@ -16,7 +16,7 @@ func longMember(i int) []byte { return fmt.Appendf(nil, "%s%02d", strings.Repeat
 
 func setMember(k wire.Key, name, score []byte) Update {
 	return Update{
-		Key: k, Part: version.Part{Kind: version.SortedSet, Names: [][]byte{name}},
+		Key: k, Projection: version.Projection{Kind: version.SortedSet, Names: [][]byte{name}},
 		Operation: &always{Kind: Edit, Edit: &version.Edit{Kind: version.SortedSet, Changes: []version.FieldChange{{Name: name, Value: score}}}},
 	}
 }
@@ -45,7 +45,7 @@ func TestLongMembers(t *testing.T) {
 			t.Fatalf("the head has %d bytes: %v", len(head.Bytes()), err)
 		}
 		for i := range n {
-			c, err := g.GetPart(k, version.Part{Ranks: []version.Ranks{{From: i, To: i}}, RankOf: longMember(i)})
+			c, err := g.GetProjection(k, version.Projection{Ranks: []version.Ranks{{From: i, To: i}}, RankOf: longMember(i)})
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -21,7 +21,7 @@ func addMembers(k wire.Key, n int) Update {
 	for i := range n {
 		e.Changes = append(e.Changes, version.FieldChange{Name: fmt.Append(nil, i), Value: fmt.Append(nil, i*7919%n)})
 	}
-	return Update{Key: k, Part: version.Part{Head: true}, Operation: &always{Kind: Edit, Edit: e}}
+	return Update{Key: k, Projection: version.Projection{Head: true}, Operation: &always{Kind: Edit, Edit: e}}
 }
 
 // setScore sets a member's score, or removes it, if that is negative.
@@ -31,7 +31,7 @@ func setScore(k wire.Key, i, score int) Update {
 		c.Value = nil
 	}
 	return Update{
-		Key: k, Part: version.Part{Kind: version.SortedSet, Names: [][]byte{c.Name}},
+		Key: k, Projection: version.Projection{Kind: version.SortedSet, Names: [][]byte{c.Name}},
 		Operation: &always{Kind: Edit, Edit: &version.Edit{Kind: version.SortedSet, Changes: []version.FieldChange{c}}},
 	}
 }
@@ -52,18 +52,18 @@ func TestRanksOfMembers(t *testing.T) {
 		if _, err := g.update(addMembers(keyOf(1), n)); err != nil {
 			t.Fatal(err)
 		}
-		question := func() version.Part {
+		question := func() version.Projection {
 			at, score := w.one("at", n), float64(w.one("from", n))
 			from, to := version.Bound{Score: score}, version.Bound{Score: score + float64(w.one("width", n))}
 			switch w.one("question", 4) {
 			case 0:
-				return version.Part{Ranks: []version.Ranks{{From: at, To: at + 9}}}
+				return version.Projection{Ranks: []version.Ranks{{From: at, To: at + 9}}}
 			case 1:
-				return version.Part{RankOf: fmt.Append(nil, at)}
+				return version.Projection{RankOf: fmt.Append(nil, at)}
 			case 2:
-				return version.Part{Among: []version.Among{{From: from, To: to, Count: true}}}
+				return version.Projection{Among: []version.Among{{From: from, To: to, Count: true}}}
 			}
-			return version.Part{Among: []version.Among{{From: from, To: to, Back: w.one("back", 2) == 0, Skip: w.one("skip", n), Most: 5}}}
+			return version.Projection{Among: []version.Among{{From: from, To: to, Back: w.one("back", 2) == 0, Skip: w.one("skip", n), Most: 5}}}
 		}
 		for range 1 + w.one("groups", 4) {
 			var ops []Update
@@ -71,7 +71,7 @@ func TestRanksOfMembers(t *testing.T) {
 				ops = append(ops, setScore(keyOf(1), w.one("member", n), w.one("score", n)-n/10))
 			}
 			p := question()
-			ops = append(ops, Update{Key: keyOf(1), Part: p, Operation: &asked{Part: p}}, Update{Key: keyOf(1), Operation: &asked{Part: p}})
+			ops = append(ops, Update{Key: keyOf(1), Projection: p, Operation: &asked{Projection: p}}, Update{Key: keyOf(1), Operation: &asked{Projection: p}})
 			ops, err := g.update(ops...)
 			if err != nil {
 				t.Fatal(err)
@@ -82,8 +82,8 @@ func TestRanksOfMembers(t *testing.T) {
 			}
 			whole := g.get(keyOf(1))
 			for range 3 {
-				a := &asked{Part: question()}
-				c, err := g.GetPart(keyOf(1), a.Part)
+				a := &asked{Projection: question()}
+				c, err := g.GetProjection(keyOf(1), a.Projection)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -104,10 +104,10 @@ func TestFirstMembersOfGroup(t *testing.T) {
 	if _, err := g.update(addMembers(k, 3000)); err != nil {
 		t.Fatal(err)
 	}
-	first := version.Part{Ranks: []version.Ranks{{From: 0, To: 2}}}
+	first := version.Projection{Ranks: []version.Ranks{{From: 0, To: 2}}}
 	for i := range 10 {
 		for range 3 {
-			if _, err := g.GetPart(k, first); err != nil {
+			if _, err := g.GetProjection(k, first); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -116,8 +116,8 @@ func TestFirstMembersOfGroup(t *testing.T) {
 			e.Changes = append(e.Changes, version.FieldChange{Name: fmt.Appendf(nil, "new %d %d", i, j), Value: fmt.Append(nil, -i*10-j)})
 		}
 		ops, err := g.update(
-			Update{Key: k, Part: version.Part{Head: true}, Operation: &always{Kind: Edit, Edit: e}},
-			Update{Key: k, Part: first, Operation: &asked{Part: first}}, Update{Key: k, Operation: &asked{Part: first}})
+			Update{Key: k, Projection: version.Projection{Head: true}, Operation: &always{Kind: Edit, Edit: e}},
+			Update{Key: k, Projection: first, Operation: &asked{Projection: first}}, Update{Key: k, Operation: &asked{Projection: first}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +139,7 @@ func TestMembersWhileWritten(t *testing.T) {
 		for i := range n {
 			e.Changes = append(e.Changes, version.FieldChange{Name: fmt.Appendf(nil, "job %020d", i), Value: fmt.Append(nil, i)})
 		}
-		if _, err := g.update(Update{Key: k, Part: version.Part{Head: true}, Operation: &always{Kind: Edit, Edit: e}}); err != nil {
+		if _, err := g.update(Update{Key: k, Projection: version.Projection{Head: true}, Operation: &always{Kind: Edit, Edit: e}}); err != nil {
 			t.Fatal(err)
 		}
 		passed, done := 2000, make(chan struct{})
@@ -150,8 +150,8 @@ func TestMembersWhileWritten(t *testing.T) {
 					{Name: fmt.Appendf(nil, "job %020d", i)},
 					{Name: fmt.Appendf(nil, "job %020d", n+i), Value: fmt.Append(nil, n+i)},
 				}}
-				part := version.Part{Kind: version.SortedSet, Names: [][]byte{next.Changes[0].Name, next.Changes[1].Name}}
-				if _, err := g.update(Update{Key: k, Part: part, Operation: &always{Kind: Edit, Edit: next}}); err != nil {
+				part := version.Projection{Kind: version.SortedSet, Names: [][]byte{next.Changes[0].Name, next.Changes[1].Name}}
+				if _, err := g.update(Update{Key: k, Projection: part, Operation: &always{Kind: Edit, Edit: next}}); err != nil {
 					t.Error(err)
 				}
 			}
@@ -163,8 +163,8 @@ func TestMembersWhileWritten(t *testing.T) {
 				over = true
 			default:
 			}
-			read := func(p version.Part) version.Members {
-				c, err := g.GetPart(k, p)
+			read := func(p version.Projection) version.Members {
+				c, err := g.GetProjection(k, p)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -172,14 +172,14 @@ func TestMembersWhileWritten(t *testing.T) {
 				return v.Members()
 			}
 			at := i * 7919 % (n - 2)
-			m := read(version.Part{Ranks: []version.Ranks{{From: at, To: at + 2}}})
+			m := read(version.Projection{Ranks: []version.Ranks{{From: at, To: at + 2}}})
 			now := int(m.At(at).Score) - at
 			if now < first || over && now != passed || int(m.At(at+2).Score) != now+at+2 {
 				t.Fatalf("of %d members from %d on, numbers %d and %d have the scores %v and %v", n, first, at, at+2, m.At(at).Score, m.At(at+2).Score)
 			}
 			some := now + i*31%n
 			name := fmt.Appendf(nil, "job %020d", some)
-			m = read(version.Part{RankOf: name})
+			m = read(version.Projection{RankOf: name})
 			rank, ok := m.Rank(name)
 			if first = some - rank; ok && first < now || !ok && (over || some >= passed) {
 				t.Fatalf("of %d members from %d on, %d has number %d (%v)", n, now, some, rank, ok)
@@ -242,23 +242,25 @@ func BenchmarkMembers(b *testing.B) {
 			}()
 			for _, q := range []struct {
 				name string
-				part func(i int) version.Part
+				part func(i int) version.Projection
 			}{
-				{"ZRANGE", func(i int) version.Part { return version.Part{Ranks: []version.Ranks{{From: i, To: i + 9}}} }},
-				{"ZREVRANGE 0 9", func(int) version.Part { return version.Part{Ranks: []version.Ranks{{From: -10, To: -1}}} }},
-				{"ZRANK", func(i int) version.Part { return version.Part{RankOf: fmt.Append(nil, i)} }},
-				{"ZRANGEBYSCORE", func(i int) version.Part {
-					return version.Part{Among: []version.Among{{From: version.Bound{Score: float64(i)}, To: version.Bound{None: true}, Most: 1}}}
+				{"ZRANGE", func(i int) version.Projection {
+					return version.Projection{Ranks: []version.Ranks{{From: i, To: i + 9}}}
 				}},
-				{"ZCOUNT", func(i int) version.Part {
-					return version.Part{Among: []version.Among{{From: version.Bound{Score: float64(i)}, To: version.Bound{None: true}, Count: true}}}
+				{"ZREVRANGE 0 9", func(int) version.Projection { return version.Projection{Ranks: []version.Ranks{{From: -10, To: -1}}} }},
+				{"ZRANK", func(i int) version.Projection { return version.Projection{RankOf: fmt.Append(nil, i)} }},
+				{"ZRANGEBYSCORE", func(i int) version.Projection {
+					return version.Projection{Among: []version.Among{{From: version.Bound{Score: float64(i)}, To: version.Bound{None: true}, Most: 1}}}
+				}},
+				{"ZCOUNT", func(i int) version.Projection {
+					return version.Projection{Among: []version.Among{{From: version.Bound{Score: float64(i)}, To: version.Bound{None: true}, Count: true}}}
 				}},
 			} {
 				b.Run(fmt.Sprint(n, " busy=", busy, " ", q.name), func(b *testing.B) {
 					i := 0
 					began := processorTime()
 					for b.Loop() {
-						if _, err := g.GetPart(k, q.part(i*7919%n)); err != nil {
+						if _, err := g.GetProjection(k, q.part(i*7919%n)); err != nil {
 							b.Fatal(err)
 						}
 						i++

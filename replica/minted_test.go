@@ -218,7 +218,7 @@ func (o *ownership) of(c *version.Cell) map[version.Dot]bool {
 }
 
 // check fails if a clock holds a write that its writer has not seen.
-func (o *ownership) check(what string, past version.Past, had map[version.Dot]bool) {
+func (o *ownership) check(what string, past version.DotSet, had map[version.Dot]bool) {
 	o.t.Helper()
 	for d := range o.seen {
 		if past.Contains(d) && !had[d] {

@@ -89,7 +89,7 @@ func TestClocksAfterManyStops(t *testing.T) {
 			row, _ := c.Cut(2)
 			if k.Key[0] == 'l' {
 				var err error
-				if row, err = n.GetPart(k, version.Part{Head: true}); err != nil || !row.IsLarge() {
+				if row, err = n.GetProjection(k, version.Projection{Head: true}); err != nil || !row.IsLarge() {
 					t.Fatal("it is not large", err)
 				}
 			}

@@ -80,7 +80,7 @@ func (g *rig) checkOrders() {
 
 // asked are the questions about members of a sorted set, and their answers as text.
 type asked struct {
-	version.Part
+	version.Projection
 	whole bool // all of the set is read to answer them
 	said  string
 }
@@ -158,11 +158,11 @@ func (w *scoreWorld) score() []byte {
 // change returns a random write.
 func (w *scoreWorld) change() Update {
 	e := version.Edit{Kind: version.SortedSet}
-	u := Update{Key: keyOf(1), Part: version.Part{Kind: version.SortedSet}}
+	u := Update{Key: keyOf(1), Projection: version.Projection{Kind: version.SortedSet}}
 	do := w.one("do", 20)
 	switch do {
 	case 0:
-		u.Part.Head, u.Operation = true, &always{Kind: Delete}
+		u.Projection.Head, u.Operation = true, &always{Kind: Delete}
 		return u
 	case 1:
 		e.Replace = true
@@ -186,7 +186,7 @@ func (w *scoreWorld) change() Update {
 		if do > 15 {
 			c.Value = []byte(fmt.Sprint(i % 7))
 		}
-		e.Changes, u.Part.Names = append(e.Changes, c), append(u.Part.Names, c.Name)
+		e.Changes, u.Projection.Names = append(e.Changes, c), append(u.Projection.Names, c.Name)
 	}
 	w.log = append(w.log, fmt.Sprintf("do %d from %d, %d", do, from, n))
 	u.Operation = &always{Kind: Edit, Edit: &e}
@@ -195,7 +195,7 @@ func (w *scoreWorld) change() Update {
 
 // question returns some questions, and the same ones to the whole set.
 func (w *scoreWorld) question() (ask, whole Update) {
-	var p version.Part
+	var p version.Projection
 	bound := func() version.Bound {
 		score, _ := version.ParseScore(w.score())
 		return version.Bound{Score: score, Name: memberName(w.one("name", 150)), Open: w.one("open", 2) == 0, None: w.one("none", 5) == 0}
@@ -217,7 +217,7 @@ func (w *scoreWorld) question() (ask, whole Update) {
 	default:
 		p.Among = []version.Among{among(), among()}
 	}
-	return Update{Key: keyOf(1), Part: p, Operation: &asked{Part: p}}, Update{Key: keyOf(1), Operation: &asked{Part: p, whole: true}}
+	return Update{Key: keyOf(1), Projection: p, Operation: &asked{Projection: p}}, Update{Key: keyOf(1), Operation: &asked{Projection: p, whole: true}}
 }
 
 // work has a replica carry out a group of writes and questions.
@@ -255,7 +255,7 @@ func (w *scoreWorld) work(g *rig) (made []*version.Cell) {
 func (w *scoreWorld) read(g *rig) {
 	ask, _ := w.question()
 	a := ask.Operation.(*asked)
-	c, err := g.GetPart(ask.Key, ask.Part)
+	c, err := g.GetProjection(ask.Key, ask.Projection)
 	if err != nil {
 		w.Fatal(w.log, err)
 	}
@@ -350,9 +350,9 @@ func TestOrderIsMended(t *testing.T) {
 		t.Fatal(err)
 	}
 	mine.checkOrders()
-	ask := &asked{Part: version.Part{Ranks: []version.Ranks{{From: 0, To: -1}}}}
+	ask := &asked{Projection: version.Projection{Ranks: []version.Ranks{{From: 0, To: -1}}}}
 	said := func() string {
-		c, err := mine.GetPart(k, ask.Part)
+		c, err := mine.GetProjection(k, ask.Projection)
 		if err != nil {
 			return err.Error()
 		}
@@ -375,7 +375,7 @@ func TestOrderIsMended(t *testing.T) {
 		t.Fatal(err)
 	}
 	mine.ranks.Forget(orderName(row, head.Rows)) // it holds them in memory
-	if _, err := mine.GetPart(k, ask.Part); !errors.Is(err, storage.ErrDamaged) {
+	if _, err := mine.GetProjection(k, ask.Projection); !errors.Is(err, storage.ErrDamaged) {
 		t.Fatalf("members are missing, and a reader gets %v", err)
 	}
 	mine.scrub(k.Slot)

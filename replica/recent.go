@@ -46,7 +46,7 @@ func (g *group) remember() {
 // Lacking returns what another replica lacks of a large collection, if it has settled seen: a cell to
 // be merged into its own, nil for nothing. now is the head that this replica has. ok is false if the
 // last writes do not tell: then the whole collections have to be compared.
-func (r *Replica) Lacking(k wire.Key, seen version.Past) (writes, now *version.Cell, ok bool) {
+func (r *Replica) Lacking(k wire.Key, seen version.DotSet) (writes, now *version.Cell, ok bool) {
 	for _, o := range r.hints.All() {
 		if o.Has(k.Slot) {
 			return nil, nil, false // there is more to be told than what the collection has

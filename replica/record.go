@@ -27,7 +27,7 @@ type records struct {
 	slots [storage.Slots]atomic.Int32 // how many records and turns touch a slot
 
 	mu    sync.Mutex
-	kept  map[wire.RecordID]*record
+	kept  map[wire.TxnID]*record
 	bytes int
 }
 
@@ -41,7 +41,7 @@ type record struct {
 // Done is called. Done is called once: with nil when that is as durable as the durability mode asks.
 // Done must not block, and must not call the replica's batch methods.
 type RecordBatch struct {
-	wire.Record
+	wire.CommitRecord
 	Own  bool // this node has decided the transaction, as the coordinator of a write does
 	Done func(error)
 
@@ -61,12 +61,12 @@ func (r *Replica) Record(b *RecordBatch) {
 }
 
 func (r *Replica) serveRecord(body []byte, sent version.Timestamp, a answerer) {
-	record, err := wire.DecodeRecord(body)
+	record, err := wire.DecodeCommitRecord(body)
 	if err != nil {
 		r.fail(a, err)
 		return
 	}
-	r.Record(&RecordBatch{Record: record, sent: sent, Done: func(err error) { r.reply(a, nil, err) }})
+	r.Record(&RecordBatch{CommitRecord: record, sent: sent, Done: func(err error) { r.reply(a, nil, err) }})
 }
 
 // slot makes all that is to be done with a record the work of one lane.
@@ -139,19 +139,19 @@ func slotsOf(cells []wire.KeyedCell) (slots []uint16) {
 }
 
 // count adds a record that is not known yet. s.mu is held.
-func (s *records) count(id wire.RecordID, n *record) {
+func (s *records) count(id wire.TxnID, n *record) {
 	for _, slot := range n.slots {
 		s.slots[slot].Add(1)
 	}
 	if s.kept == nil {
-		s.kept = map[wire.RecordID]*record{}
+		s.kept = map[wire.TxnID]*record{}
 	}
 	s.kept[id] = n
 	s.bytes += n.bytes
 }
 
 // remove takes back what count has added.
-func (s *records) remove(id wire.RecordID) {
+func (s *records) remove(id wire.TxnID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old := s.kept[id]; old != nil {
@@ -163,7 +163,7 @@ func (s *records) remove(id wire.RecordID) {
 	}
 }
 
-func (s *records) slotsOf(id wire.RecordID) []uint16 {
+func (s *records) slotsOf(id wire.TxnID) []uint16 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if r := s.kept[id]; r != nil {
@@ -192,7 +192,7 @@ func (r *Replica) loadRecords() error {
 	return errors.Join(err, r.store.Write(damagedRows))
 }
 
-func recordIn(row, value []byte, damaged error) (record wire.Record, err error) {
+func recordIn(row, value []byte, damaged error) (record wire.CommitRecord, err error) {
 	if damaged != nil {
 		return record, damaged
 	}
@@ -211,7 +211,7 @@ func (r *Replica) Records() int {
 // ForgetRecords forgets the records that have written in a slot for which old is true.
 func (r *Replica) ForgetRecords(old func(slot uint16) bool) (err error) {
 	r.records.mu.Lock()
-	var all []wire.RecordID
+	var all []wire.TxnID
 	for id, kept := range r.records.kept {
 		if slices.ContainsFunc(kept.slots, old) {
 			all = append(all, id)
@@ -220,7 +220,7 @@ func (r *Replica) ForgetRecords(old func(slot uint16) bool) (err error) {
 	r.records.mu.Unlock()
 	done := make(chan error, len(all))
 	for _, id := range all {
-		r.Record(&RecordBatch{Record: wire.Record{ID: id}, Done: func(err error) { done <- err }})
+		r.Record(&RecordBatch{CommitRecord: wire.CommitRecord{ID: id}, Done: func(err error) { done <- err }})
 	}
 	for range all {
 		err = errors.Join(err, <-done)
@@ -229,7 +229,7 @@ func (r *Replica) ForgetRecords(old func(slot uint16) bool) (err error) {
 }
 
 // RecordOf returns the record of a transaction. It has no cells if there is none.
-func (r *Replica) RecordOf(id wire.RecordID) (record wire.Record, err error) {
+func (r *Replica) RecordOf(id wire.TxnID) (record wire.CommitRecord, err error) {
 	row := storage.RecordRow(id[:])
 	value, err := r.store.Get(row)
 	if value == nil && err == nil {
@@ -240,7 +240,7 @@ func (r *Replica) RecordOf(id wire.RecordID) (record wire.Record, err error) {
 
 // OldRecord returns a record that nobody has looked after for so long; false if there is none. From now on it is
 // looked after. If it cannot be read, only its ID is returned.
-func (r *Replica) OldRecord(age time.Duration) (record wire.Record, ok bool, err error) {
+func (r *Replica) OldRecord(age time.Duration) (record wire.CommitRecord, ok bool, err error) {
 	now := r.Uptime()
 	for {
 		id, ok := r.records.old(now, age)
@@ -257,7 +257,7 @@ func (r *Replica) OldRecord(age time.Duration) (record wire.Record, ok bool, err
 	}
 }
 
-func (s *records) old(now, age time.Duration) (id wire.RecordID, ok bool) {
+func (s *records) old(now, age time.Duration) (id wire.TxnID, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, r := range s.kept {

@@ -29,9 +29,9 @@ func TestTransactionRecord(t *testing.T) {
 		fs := vfs.NewMem()
 		g := startRig(t, storage.Options{FS: fs}, Options{Lanes: 2})
 		cells := []wire.KeyedCell{{Key: keyOf(1), Cell: newCell(t, "a")}, {Key: keyOf(2), Cell: newCell(t, "b")}}
-		kept := wire.Record{ID: wire.RecordID{7}, Cells: cells}
+		kept := wire.CommitRecord{ID: wire.TxnID{7}, Cells: cells}
 		for range 2 { // the second one changes nothing
-			if err := g.record(RecordBatch{Record: kept}); err != nil {
+			if err := g.record(RecordBatch{CommitRecord: kept}); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -53,7 +53,7 @@ func TestTransactionRecord(t *testing.T) {
 		if a, other := g.inspect(t, keyOf(1)), g.inspect(t, keyOf(3)); !a.Hinted || other.Hinted || other.Recent {
 			t.Error(a, other)
 		}
-		if err := g.record(RecordBatch{Record: wire.Record{ID: kept.ID}}); err != nil {
+		if err := g.record(RecordBatch{CommitRecord: wire.CommitRecord{ID: kept.ID}}); err != nil {
 			t.Fatal(err)
 		}
 		if a := g.inspect(t, keyOf(2)); a.Hinted || !a.Recent || g.Records() != 0 {
@@ -74,7 +74,7 @@ func TestLateTransactionRecord(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
 	late := version.TimestampAt(time.Now().Add(-time.Minute).UnixMilli())
-	b := RecordBatch{Record: wire.Record{ID: wire.RecordID{7}, Cells: []wire.KeyedCell{{Key: keyOf(1), Cell: newCell(t, "a")}}}, sent: late}
+	b := RecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{7}, Cells: []wire.KeyedCell{{Key: keyOf(1), Cell: newCell(t, "a")}}}, sent: late}
 	if err := g.record(b); !errors.Is(err, ErrStale) {
 		t.Error(err)
 	}

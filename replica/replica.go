@@ -250,9 +250,9 @@ func (r *Replica) Update(b *UpdateBatch) {
 	for i := range b.Ops {
 		u := &b.Ops[i]
 		u.row = r.rowKey(&b.rows, nil, &u.Key)
-		if large := r.warm(u.row); large && len(u.Part.Names) > 0 {
-			r.warmFields(u.row, u.Part.Fields())
-		} else if large && len(u.Part.Ranks) > 0 {
+		if large := r.warm(u.row); large && len(u.Projection.Names) > 0 {
+			r.warmFields(u.row, u.Projection.Fields())
+		} else if large && len(u.Projection.Ranks) > 0 {
 			r.warmElements(u)
 		}
 		w.bytes += opBytes + len(u.row.Row) + u.Bytes

@@ -39,7 +39,7 @@ func (r *Replica) serveCells(kind uint8, body []byte, sent version.Timestamp, a 
 }
 
 func (r *Replica) decodeCells(kind uint8, body []byte, sent version.Timestamp, a answerer) {
-	if kind == wire.KindRecord {
+	if kind == wire.KindCommitRecord {
 		r.serveRecord(body, sent, a)
 	} else {
 		r.serveApply(kind, body, sent, a)

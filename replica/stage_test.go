@@ -57,8 +57,8 @@ func TestStaging(t *testing.T) {
 		if rows, markers := g.leftovers(k); rows != 2*(stagedFields-1) || markers != 0 {
 			t.Fatalf("round %d: %d rows and %d markers", round, rows, markers)
 		}
-		a := &asked{Part: version.Part{Ranks: []version.Ranks{{From: 0, To: 3}}, RankOf: []byte("77")}}
-		if c, err := g.GetPart(k, a.Part); err != nil || a.ask(c, g.now()) != a.ask(other.cell, g.now()) {
+		a := &asked{Projection: version.Projection{Ranks: []version.Ranks{{From: 0, To: 3}}, RankOf: []byte("77")}}
+		if c, err := g.GetProjection(k, a.Projection); err != nil || a.ask(c, g.now()) != a.ask(other.cell, g.now()) {
 			t.Fatalf("a reader finds other members (%v)", err)
 		}
 	}
@@ -104,8 +104,8 @@ func TestLargeMessage(t *testing.T) {
 	if a := g.ask(wire.KindApply, wire.AppendApply(nil, cells)); a.code != 0 || g.get(k) == nil || g.records.has(k.Slot) {
 		t.Errorf("the answer has code %d, and the slot is held: %v", a.code, g.records.has(k.Slot))
 	}
-	body := wire.AppendRecord(nil, &wire.Record{Cells: cells})
-	if slots := wire.SlotsOfCells(wire.KindRecord, body); len(slots) != 1 || slots[0] != k.Slot || g.ask(wire.KindRecord, body).code != 0 {
+	body := wire.AppendCommitRecord(nil, &wire.CommitRecord{Cells: cells})
+	if slots := wire.SlotsOfCells(wire.KindCommitRecord, body); len(slots) != 1 || slots[0] != k.Slot || g.ask(wire.KindCommitRecord, body).code != 0 {
 		t.Errorf("the record is refused, or its slots are %v", slots)
 	}
 }

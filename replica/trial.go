@@ -40,7 +40,7 @@ const (
 
 // try carries out the operations of w after all that their turn has tried before, and stores nothing.
 func (l *lane) try(w *work) {
-	t := &w.update.Turn.tried[slices.Index(l.r.lanes, l)]
+	t := &w.update.Txn.tried[slices.Index(l.r.lanes, l)]
 	if t.group == nil {
 		t.trial = l.beginTrial()
 	}
@@ -128,7 +128,7 @@ func (t *trial) loadKeys(w *work) (bulk bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		bulk = bulk || u.Bytes >= BulkBytes || (u.Part.IsWhole() || u.Part.Lazy) && p.cell.IsLarge() && p.cell.Size() >= BulkBytes
+		bulk = bulk || u.Bytes >= BulkBytes || (u.Projection.IsWhole() || u.Projection.Lazy) && p.cell.IsLarge() && p.cell.Size() >= BulkBytes
 	}
 	for i := 0; bulk && err == nil && i < len(excerpts); i++ { // the lane goes on meanwhile
 		_, err = t.current(t.keys[string(excerpts[i].row.Row)], excerpts[i].Key.Slot)
@@ -210,7 +210,7 @@ func (t *tried) record(w *work) {
 		key.Key = bytes.Clone(key.Key)
 		for _, delta := range mergeSmall(k.step) {
 			made := &Update{Key: key, Delta: delta, By: u.By, Events: events, row: k.row}
-			if !w.update.Turn.scratch {
+			if !w.update.Txn.scratch {
 				t.all = append(t.all, made)
 			}
 			if p.stored.IsLarge() {

@@ -20,7 +20,7 @@ type pin struct {
 // transaction has to see. That holds until the lane does other work.
 func (t *trial) readsExcerpt(k *touched, u *Update) (ok bool, err error) {
 	g := t.group
-	if u.Part.Bytes == nil {
+	if u.Projection.Bytes == nil {
 		return false, nil
 	}
 	outline := g.r.cache.Outline(k.row)

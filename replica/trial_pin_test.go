@@ -35,9 +35,9 @@ func TestTransactionPinsLongString(t *testing.T) {
 		}
 	}
 	var seen *version.Cell
-	read := Update{Key: k, Part: version.Part{Head: true, Bytes: version.NoBytes}, Operation: observe(func(c *version.Cell) { seen = c })}
+	read := Update{Key: k, Projection: version.Projection{Head: true, Bytes: version.NoBytes}, Operation: observe(func(c *version.Cell) { seen = c })}
 	replace("a")
-	turn := g.NewTurn()
+	turn := g.NewTxn()
 	if g.transact(turn, read); !seen.IsExcerpt() {
 		t.Fatal("the transaction has loaded the string")
 	}

@@ -13,10 +13,10 @@ import (
 )
 
 // step tries operations as one step of a turn.
-func (g *rig) step(turn *Turn, ops ...Update) {
+func (g *rig) step(turn *Txn, ops ...Update) {
 	g.t.Helper()
 	b, wait := waited(ops)
-	b.Turn = turn
+	b.Txn = turn
 	g.Update(b)
 	if err := wait(); err != nil {
 		g.t.Fatal(err)
@@ -29,16 +29,16 @@ func (g *rig) step(turn *Turn, ops ...Update) {
 }
 
 // commit stores a turn, and checks that another replica, which had the same cell, gets the same from the turn's deltas.
-func (g *rig) commit(turn *Turn, k wire.Key) *version.Cell {
+func (g *rig) commit(turn *Txn, k wire.Key) *version.Cell {
 	g.t.Helper()
 	other := g.get(k)
-	for _, kc := range turn.Made() {
+	for _, kc := range turn.Writes() {
 		other = version.Merge(other, kc.Cell).State()
 	}
 	if err := keep(turn); err != nil {
 		g.t.Fatal(err)
 	}
-	if err := turn.End(false); err != nil {
+	if err := turn.Close(false); err != nil {
 		g.t.Fatal(err)
 	}
 	stored := g.get(k)
@@ -54,7 +54,7 @@ func TestTrialOfList(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := startRig(t, storage.Options{}, Options{})
 		defer g.close()
-		k, turn := keyOf(1), g.NewTurn()
+		k, turn := keyOf(1), g.NewTxn()
 		var want []string
 		push := func(n int) Update {
 			p := &version.Push{}
@@ -62,7 +62,7 @@ func TestTrialOfList(t *testing.T) {
 				want = append(want, fmt.Sprintf("%080d %d", len(want), i))
 				p.Values = append(p.Values, []byte(want[len(want)-1]))
 			}
-			return Update{Key: k, Part: version.Part{Head: true}, Operation: &listWork{push: p}}
+			return Update{Key: k, Projection: version.Projection{Head: true}, Operation: &listWork{push: p}}
 		}
 		if rapid.Bool().Draw(t, "stored") {
 			if _, err := g.update(push(4000)); err != nil {
@@ -80,7 +80,7 @@ func TestTrialOfList(t *testing.T) {
 			w := &listWork{ranks: []version.Ranks{{From: at, To: at + n - 1}}}
 			found := slices.Clone(want[at : at+n])
 			want = slices.Delete(want, at, at+n)
-			g.step(turn, Update{Key: k, Part: version.Part{Ranks: w.ranks}, Operation: w}, push(rapid.IntRange(1, 200).Draw(t, "pushed")))
+			g.step(turn, Update{Key: k, Projection: version.Projection{Ranks: w.ranks}, Operation: w}, push(rapid.IntRange(1, 200).Draw(t, "pushed")))
 			if !slices.Equal(w.found, found) {
 				t.Fatalf("from rank %d on are %v, want %v", at, w.found, found)
 			}
@@ -107,7 +107,7 @@ func TestTrialOfSortedSet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		g := startRig(t, storage.Options{}, Options{})
 		defer g.close()
-		k, turn, some := keyOf(1), g.NewTurn(), rapid.IntRange(0, n-1)
+		k, turn, some := keyOf(1), g.NewTxn(), rapid.IntRange(0, n-1)
 		stored := rapid.Bool().Draw(t, "stored")
 		if !stored {
 			g.step(turn, addMembers(k, n))
@@ -129,12 +129,12 @@ func TestTrialOfSortedSet(t *testing.T) {
 				}
 			}
 			at, score := n-1-some.Draw(t, "at"), version.Bound{Score: float64(some.Draw(t, "from"))}
-			p := version.Part{
+			p := version.Projection{
 				Ranks: []version.Ranks{{From: at, To: at + 3}}, RankOf: fmt.Append(nil, at),
 				Among: []version.Among{{From: score, To: version.Bound{None: true}, Count: true}, {From: version.Bound{None: true}, To: score, Back: true, Most: 2}},
 			}
-			part, whole := &asked{Part: p}, &asked{Part: p}
-			g.step(turn, Update{Key: k, Part: p, Operation: part})
+			part, whole := &asked{Projection: p}, &asked{Projection: p}
+			g.step(turn, Update{Key: k, Projection: p, Operation: part})
 			if g.step(turn, Update{Key: k, Operation: whole}); part.said != whole.said {
 				t.Fatalf("the transaction finds\n%s\nand the whole set says\n%s", part.said, whole.said)
 			}
@@ -153,7 +153,7 @@ func TestScratch(t *testing.T) {
 	if _, err := g.update(put(keyOf(1), "real")); err != nil {
 		t.Fatal(err)
 	}
-	if err := scratch.End(false); err != nil || g.value(keyOf(1)) != "real" || g.get(keyOf(2)) != nil {
+	if err := scratch.Close(false); err != nil || g.value(keyOf(1)) != "real" || g.get(keyOf(2)) != nil {
 		t.Errorf("after the scratch turn (%v) the keys are %v and %v", err, g.get(keyOf(1)), g.get(keyOf(2)))
 	}
 }

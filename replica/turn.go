@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Turn is a transaction's turn on some slots, while it also works at other nodes. It begins with the
+// Txn is a transaction's turn on some slots, while it also works at other nodes. It begins with the
 // first batch that names it ([UpdateBatch]). From then on the updates of others on the slots of its
 // batches wait, until End.
 //
@@ -19,7 +19,7 @@ import (
 // transaction goes on with what it has seen of the key first, and its own writes are as old as that: the other write
 // comes after it. Once the transaction is decided, Store stores that. If it never is, its dots were
 // never used. So only one who is certain of that may end the turn as if nothing had happened.
-type Turn struct {
+type Txn struct {
 	r     *Replica
 	full  atomic.Pointer[error] // see Refuse
 	tried []tried               // by lane: each is the lane's own
@@ -35,20 +35,20 @@ type tried struct {
 	trial
 }
 
-// NewTurn returns a turn that has no slots yet. Its batches must not overlap.
-func (r *Replica) NewTurn() *Turn { return &Turn{r: r, tried: make([]tried, len(r.lanes))} }
+// NewTxn returns a turn that has no slots yet. Its batches must not overlap.
+func (r *Replica) NewTxn() *Txn { return &Txn{r: r, tried: make([]tried, len(r.lanes))} }
 
 // NewScratch returns a turn that locks no slot and waits for none. It only shows what its operations would do on this
 // replica: its dots may be minted again by others, so what it makes must never be stored or sent.
-func (r *Replica) NewScratch() *Turn {
-	t := r.NewTurn()
+func (r *Replica) NewScratch() *Txn {
+	t := r.NewTxn()
 	t.scratch = true
 	return t
 }
 
-// Made returns what the operations that were tried have written since it was last called. No batch of the turn may be
+// Writes returns what the operations that were tried have written since it was last called. No batch of the turn may be
 // under way.
-func (t *Turn) Made() (cells []wire.KeyedCell) {
+func (t *Txn) Writes() (cells []wire.KeyedCell) {
 	for i := range t.tried {
 		some := &t.tried[i]
 		for cells = slices.Grow(cells, len(some.all)-some.told); some.told < len(some.all); some.told++ {
@@ -59,9 +59,9 @@ func (t *Turn) Made() (cells []wire.KeyedCell) {
 	return cells
 }
 
-// Store stores what was tried, and lets others go on in the lanes that have done so. Its two functions are as Applied and
+// Commit stores what was tried, and lets others go on in the lanes that have done so. Its two functions are as Applied and
 // Durable of an [UpdateBatch]. No batch of the turn may be under way.
-func (t *Turn) Store(applied func(), durable func(error)) {
+func (t *Txn) Commit(applied func(), durable func(error)) {
 	b := &turnBatch{turn: t, applied: applied, durable: durable}
 	w := work{task: b}
 	for i := range t.tried {
@@ -103,7 +103,7 @@ func (t *Turn) Store(applied func(), durable func(error)) {
 
 // turnBatch is what a transaction has written on this node's slots, on its way to the store.
 type turnBatch struct {
-	turn    *Turn
+	turn    *Txn
 	tried   []Update
 	staged  []*staged
 	left    atomic.Int32 // that are not visible yet
@@ -129,9 +129,9 @@ func (b *turnBatch) shown(w *work) {
 	}
 }
 
-// Refuse has the updates of others fail that wait for the turn, and those that come before its end. err says why. If it is
+// Abort has the updates of others fail that wait for the turn, and those that come before its end. err says why. If it is
 // nil, they wait again.
-func (t *Turn) Refuse(err error) {
+func (t *Txn) Abort(err error) {
 	if err == nil {
 		t.full.Store(nil)
 		return
@@ -147,7 +147,7 @@ func (t *Turn) Refuse(err error) {
 }
 
 // Holds reports whether the turn still keeps others back. If not, End does not wait, unless the turn is lost.
-func (t *Turn) Holds() bool {
+func (t *Txn) Holds() bool {
 	for i := range t.tried {
 		if t.tried[i].holds.Load() {
 			return true
@@ -156,10 +156,10 @@ func (t *Turn) Holds() bool {
 	return false
 }
 
-// End ends the turn: the updates that wait are carried out. lost says that what was tried may still be
+// Close ends the turn: the updates that wait are carried out. lost says that what was tried may still be
 // stored somewhere, though not by a batch of this turn. Then this node goes on under its next incarnation,
 // as it must not mint these dots again (law 3).
-func (t *Turn) End(lost bool) (err error) {
+func (t *Txn) Close(lost bool) (err error) {
 	if lost {
 		_, err = t.r.store.NextIncarnation() // if it fails, the store has failed, and refuses those that wait
 	}
@@ -183,7 +183,7 @@ func (t *Turn) End(lost bool) (err error) {
 // laneTurns are the turns that transactions have on a lane's slots, and the work that is kept back because
 // of them.
 type laneTurns struct {
-	of     map[uint16]*Turn
+	of     map[uint16]*Txn
 	waits  []work // until the turn on a slot ends
 	freed  []work // which need not wait any longer, as they can be carried out, or are refused
 	trials []work // for the end of the group, so that they find it stored
@@ -196,20 +196,20 @@ type laneTurns struct {
 func (s *laneTurns) keeps(w *work) bool {
 	b := w.update
 	switch {
-	case b == nil || b.Turn == nil && len(s.of) == 0:
+	case b == nil || b.Txn == nil && len(s.of) == 0:
 		return false
-	case b.Turn != nil:
+	case b.Txn != nil:
 		if s.of == nil {
-			s.of = map[uint16]*Turn{}
+			s.of = map[uint16]*Txn{}
 		}
-		for n := 0; n < w.ops && !b.Turn.scratch; n++ {
+		for n := 0; n < w.ops && !b.Txn.scratch; n++ {
 			slot := b.Ops[w.at(n)].Key.Slot
 			if s.of[slot] == nil {
-				b.Turn.r.records.slots[slot].Add(1) // what is tried may come later than a cell may be held (law 7)
+				b.Txn.r.records.slots[slot].Add(1) // what is tried may come later than a cell may be held (law 7)
 			}
-			s.of[slot] = b.Turn
+			s.of[slot] = b.Txn
 		}
-		b.Turn.tried[b.Turn.r.laneOf(w, w.at(0))].holds.Store(true)
+		b.Txn.tried[b.Txn.r.laneOf(w, w.at(0))].holds.Store(true)
 		s.trials = append(s.trials, *w)
 	case s.taken(w) != nil:
 		s.waits = append(s.waits, *w)
@@ -223,7 +223,7 @@ func (s *laneTurns) keeps(w *work) bool {
 }
 
 // taken returns the turn that a transaction has on a slot of w, first one that refuses others; nil: there is none.
-func (s *laneTurns) taken(w *work) (by *Turn) {
+func (s *laneTurns) taken(w *work) (by *Txn) {
 	for n := range w.ops {
 		if t := s.of[w.update.Ops[w.at(n)].Key.Slot]; t != nil {
 			if by = t; t.full.Load() != nil {
@@ -234,7 +234,7 @@ func (s *laneTurns) taken(w *work) (by *Turn) {
 	return by
 }
 
-func (l *lane) endTurn(t *Turn) {
+func (l *lane) endTurn(t *Txn) {
 	s := &l.turns
 	tried := &t.tried[slices.Index(l.r.lanes, l)]
 	l.endTrial(&tried.trial)

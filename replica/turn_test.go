@@ -17,24 +17,24 @@ import (
 )
 
 // keep stores what a turn has tried.
-func keep(turn *Turn) error {
+func keep(turn *Txn) error {
 	done := make(chan error, 2)
-	turn.Store(func() { done <- nil }, func(err error) { done <- err })
+	turn.Commit(func() { done <- nil }, func(err error) { done <- err })
 	return errors.Join(<-done, <-done)
 }
 
 // transact tries out ops in a turn, in steps of one, and returns what they have made.
-func (g *rig) transact(turn *Turn, ops ...Update) []wire.KeyedCell {
+func (g *rig) transact(turn *Txn, ops ...Update) []wire.KeyedCell {
 	g.t.Helper()
 	for i := range ops {
 		b, wait := waited(ops[i : i+1])
-		b.Turn = turn
+		b.Txn = turn
 		g.Update(b)
 		if err := wait(); err != nil || b.Ops[0].Err != nil {
 			g.t.Fatal(err, b.Ops[0].Err)
 		}
 	}
-	return turn.Made()
+	return turn.Writes()
 }
 
 // A transaction's operations run one after the other with all other updates of the same slots, and what it
@@ -78,7 +78,7 @@ func TestTurn(t *testing.T) {
 						continue
 					}
 					one.Lock()
-					turn := g.NewTurn()
+					turn := g.NewTxn()
 					cells := g.transact(turn, appendTo(keyOf(k), token), incr(keyOf(k+keys), 1), appendTo(keyOf(k), "+;"))
 					switch fate := rng.IntN(6); {
 					case fate == 0: // never decided
@@ -87,7 +87,7 @@ func TestTurn(t *testing.T) {
 						late++
 						after = append(after, cells[:len(cells):len(cells)]...)
 						count(k)
-						if err := turn.End(true); err != nil {
+						if err := turn.Close(true); err != nil {
 							t.Error(err)
 						}
 						turn = nil
@@ -98,7 +98,7 @@ func TestTurn(t *testing.T) {
 						count(k)
 					}
 					if turn != nil {
-						if err := turn.End(false); err != nil {
+						if err := turn.Close(false); err != nil {
 							t.Error(err)
 						}
 					}
@@ -138,7 +138,7 @@ func TestTurn(t *testing.T) {
 // Whoever waits for a turn when the replica stops is refused.
 func TestTurnAtStop(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
-	turn := g.NewTurn()
+	turn := g.NewTxn()
 	g.transact(turn, put(keyOf(1), "a"))
 	b, wait := waited([]Update{put(keyOf(1), "b")})
 	g.Update(b)
@@ -162,7 +162,7 @@ func newCell(t *testing.T, value string) *version.Cell {
 func TestTurnNotesItsDots(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
-	turn := g.NewTurn()
+	turn := g.NewTxn()
 	made := g.transact(turn, put(keyOf(1), "a"), put(keyOf(1), "b"))
 	record := func() storage.Minted {
 		_, m, err := g.store.GetCell(storage.AppendRow(nil, keyOf(1).Slot, 0, keyOf(1).Key))
@@ -177,7 +177,7 @@ func TestTurnNotesItsDots(t *testing.T) {
 	if err := keep(turn); err != nil {
 		t.Fatal(err)
 	}
-	if err := turn.End(false); err != nil {
+	if err := turn.Close(false); err != nil {
 		t.Fatal(err)
 	}
 	if m := record(); m.Counter != 2 || m.Incarnation != g.store.Actor().Inc {

@@ -36,8 +36,8 @@ func (tx *Tx) Now() int64 { return tx.g.now }
 func (tx *Tx) Cell() *version.Cell { return tx.cell }
 
 // Load replaces the operation's part, which is lazy, by another one: Cell then has that.
-func (tx *Tx) Load(part version.Part) error {
-	tx.u.Part, tx.cell = part, nil
+func (tx *Tx) Load(part version.Projection) error {
+	tx.u.Projection, tx.cell = part, nil
 	return tx.look()
 }
 
@@ -88,7 +88,7 @@ func (tx *Tx) Change(c Change) error {
 // look finds the cell as it is now, with the fields that the operation needs.
 func (tx *Tx) look() error {
 	g, u := tx.g, tx.u
-	if u.Part.Bytes != nil && tx.cell == nil && tx.lookAtExcerpt() {
+	if u.Projection.Bytes != nil && tx.cell == nil && tx.lookAtExcerpt() {
 		return nil
 	}
 	p, err := g.load(u.row, u.Key.Slot)
@@ -101,31 +101,31 @@ func (tx *Tx) look() error {
 	tx.from = p.cell
 	switch tx.cell = p.cell; {
 	case !tx.cell.IsLarge():
-	case isReadWhole(tx.cell, u.Part, g.now):
+	case isReadWhole(tx.cell, u.Projection, g.now):
 		tx.cell, err = g.join(u.row, tx.cell)
-	case u.Part.Head:
-	case u.Part.IsOfMembers() && tx.cell.IsSortedSet():
-		tx.cell, err = g.members(u.row, u.Key.Slot, tx.cell, u.Part)
-	case u.Part.Look != nil:
-		tx.cell, err = g.looked(u.row, u.Key.Slot, tx.cell, u.Part)
-	case u.Part.IsOfList():
-		tx.cell, err = g.elements(u.row, u.Key.Slot, tx.cell, u.Part)
-	case u.Part.Count > 0:
-		tx.cell, err = g.giveNear(u.row, u.Key.Slot, tx.cell, u.Part)
-	case u.Part.IsWhole():
+	case u.Projection.Head:
+	case u.Projection.IsOfMembers() && tx.cell.IsSortedSet():
+		tx.cell, err = g.members(u.row, u.Key.Slot, tx.cell, u.Projection)
+	case u.Projection.DryRun != nil:
+		tx.cell, err = g.looked(u.row, u.Key.Slot, tx.cell, u.Projection)
+	case u.Projection.IsOfList():
+		tx.cell, err = g.elements(u.row, u.Key.Slot, tx.cell, u.Projection)
+	case u.Projection.Count > 0:
+		tx.cell, err = g.giveNear(u.row, u.Key.Slot, tx.cell, u.Projection)
+	case u.Projection.IsWhole():
 		tx.cell, err = g.join(u.row, tx.cell)
 	default:
-		fields := u.Part.Fields()
+		fields := u.Projection.Fields()
 		if tx.cell.Hides() { // an edit forgets those that it meets
 			var some []version.Field
-			some, err = near(g.scan, u.row.Row, tx.cell.Rows, version.Part{Kind: u.Part.Kind, From: rand.Uint64(), Count: metAtOnce})
+			some, err = near(g.scan, u.row.Row, tx.cell.Rows, version.Projection{Kind: u.Projection.Kind, From: rand.Uint64(), Count: metAtOnce})
 			fields = version.Sorted(append(fields, some...))
 		}
 		if err == nil {
 			tx.cell, err = g.give(u.row, u.Key.Slot, tx.cell, fields)
 		}
 	}
-	if err == nil && (u.Part.Head || u.Part.IsOfList() || u.Part.Look != nil) && tx.cell.HasEnds() && tx.cell.Hides() {
+	if err == nil && (u.Projection.Head || u.Projection.IsOfList() || u.Projection.DryRun != nil) && tx.cell.HasEnds() && tx.cell.Hides() {
 		tx.cell, err = g.meet(u.row.Row, tx.cell)
 	}
 	return err

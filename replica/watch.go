@@ -44,7 +44,7 @@ func (r *Replica) tellTaken(all []*intake) {
 	if fn == nil {
 		return
 	}
-	var n wire.News
+	var n wire.ChangeBatch
 	eachRow(all, func(in *incoming) {
 		if key, ok := keyOfRow(in.key.Row); ok {
 			n.Changes = append(n.Changes, wire.Change{Key: key, End: in.End()})
@@ -61,12 +61,12 @@ func (r *Replica) tellTaken(all []*intake) {
 
 // reporter is called with what was stored. It returns a channel that is closed when those who have to
 // know have heard of it; nil: they have.
-type reporter = func(*wire.News) (heard <-chan struct{})
+type reporter = func(*wire.ChangeBatch) (heard <-chan struct{})
 
 // Report has fn called with all keys that are stored, the replica's own or hints, whatever has brought them, as soon
 // as readers find them. Whoever has written them is answered only when fn's channel is closed. fn must not block, nor
 // keep what it is given. nil: nobody wants to know, which costs nothing.
-func (r *Replica) Report(fn func(*wire.News) (heard <-chan struct{})) {
+func (r *Replica) Report(fn func(*wire.ChangeBatch) (heard <-chan struct{})) {
 	if fn == nil {
 		r.reported.Store(nil)
 		return
@@ -80,7 +80,7 @@ func (g *group) report(works []work) (heard <-chan struct{}) {
 	if fn == nil || g.dirty == 0 {
 		return nil
 	}
-	var n wire.News
+	var n wire.ChangeBatch
 	own := map[*pending]bool{}
 	for u := range updates(works) {
 		if u.Delta != nil {

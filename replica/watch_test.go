@@ -67,9 +67,9 @@ func TestReport(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []storage.Durability{storage.Interval, storage.One, storage.Always} {
 		g := startRig(t, storage.Options{Durability: mode}, Options{Lanes: 1, MinTableBytes: 1})
-		news, heard := make(chan wire.News, 10), make(chan struct{})
-		g.Report(func(n *wire.News) <-chan struct{} {
-			n = &wire.News{Changes: slices.Clone(n.Changes)}
+		news, heard := make(chan wire.ChangeBatch, 10), make(chan struct{})
+		g.Report(func(n *wire.ChangeBatch) <-chan struct{} {
+			n = &wire.ChangeBatch{Changes: slices.Clone(n.Changes)}
 			for i := range n.Changes {
 				n.Changes[i].Key.Key = bytes.Clone(n.Changes[i].Key.Key)
 			}

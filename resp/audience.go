@@ -56,7 +56,7 @@ func (b *batch) subscribers(name string, channel []byte) int64 {
 	key := string(append([]byte{op}, channel...))
 	others, ok := b.s.scripts.audiences.known(key)
 	if !ok {
-		for _, answer := range b.s.opts.Cluster.Tell(appendParts([]byte{op}, channel))() {
+		for _, answer := range b.s.opts.Cluster.Broadcast(appendParts([]byte{op}, channel))() {
 			if parts, ok := splitParts(answer); ok && len(parts) == 1 {
 				others += number(parts[0])
 			}

@@ -17,7 +17,7 @@ import (
 type Backend interface {
 	coordinator.Quorums
 	coordinator.Lines
-	// Take gives a client its share of a key that this node leads ([waitq.Keeper.Take]).
+	// Take gives a client its share of a key that this node leads ([waitq.LeaderSide.Take]).
 	Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int)
 	// Side returns a number that no other node has which may add entries to streams of a slot: 0 where nothing fails.
 	Side(slot uint16) int
@@ -58,18 +58,18 @@ type Cluster interface {
 	// Members returns how many nodes the cluster has.
 	Members() int
 	command.Gate
-	// Shelf returns the scripts or the function libraries that all nodes keep, as far as this one knows them.
-	Shelf(k scriptstore.Kind) *scriptstore.Shelf
-	// Shelve changes some, here and at all other nodes that can be reached. It sets the items' stamps.
-	Shelve(k scriptstore.Kind, items ...scriptstore.Item) error
+	// ScriptStore returns the scripts or the function libraries that all nodes keep, as far as this one knows them.
+	ScriptStore(k scriptstore.Kind) *scriptstore.Store
+	// StoreScripts changes some, here and at all other nodes that can be reached. It sets the items' stamps.
+	StoreScripts(k scriptstore.Kind, items ...scriptstore.Item) error
 	// Owns reports whether this node is an owner of a slot now.
 	Owns(slot uint16) bool
 	// Slots returns who leads and who owns each slot; nil if that is not known yet.
 	Slots() *SlotTable
 
-	// Tell sends a message to all other live nodes at once. There, Server.Hear receives the
+	// Broadcast sends a message to all other live nodes at once. There, Server.ReceiveBroadcast receives the
 	// messages of one caller in the order in which they were sent. Tell returns a function
 	// that waits a short time for the answers, and leaves out those that come later. The
 	// caller may use the message's memory again when Tell returns.
-	Tell(message []byte) (answers func() [][]byte)
+	Broadcast(message []byte) (answers func() [][]byte)
 }

@@ -25,9 +25,9 @@ type batch struct {
 
 	sendsEarly bool // the present reply is certain to stay, so a part of it may be sent (chunked.go)
 
-	special bool // see special.go
-	wipes   bool // it deletes all keys
-	last    *row // the latest command
+	special bool         // see special.go
+	wipes   bool         // it deletes all keys
+	last    *commandSpec // the latest command
 
 	jobs  []*job // scripts that come before all steps, and have not run yet (script_line.go)
 	steps []step
@@ -43,7 +43,7 @@ type batch struct {
 // step is one command that is not answered yet: its calls have still to run, or it has
 // failed.
 type step struct {
-	row      *row
+	row      *commandSpec
 	args     [][]byte // the whole command
 	calls, n int      // work.Calls[calls : calls+n]
 	err      error
@@ -141,7 +141,7 @@ func (b *batch) add(req *Request) {
 // start begins a command, whose reply is appended when all commands before it are done.
 // If the command pushes a message to its own client, that comes after the earlier replies
 // and before the command's own reply.
-func (b *batch) start(r *row, args [][]byte) {
+func (b *batch) start(r *commandSpec, args [][]byte) {
 	if len(b.work.Calls) > 0 || b.ss.subscribed {
 		b.flush()
 	}
@@ -152,7 +152,7 @@ func (b *batch) start(r *row, args [][]byte) {
 }
 
 // runNow carries out a command by itself, after all earlier commands are answered.
-func (b *batch) runNow(r *row, args [][]byte, exec handler) {
+func (b *batch) runNow(r *commandSpec, args [][]byte, exec handler) {
 	b.flush()
 	start := b.offset()
 	result := exec(b, args)
@@ -165,7 +165,7 @@ func (b *batch) runNow(r *row, args [][]byte, exec handler) {
 }
 
 // plan adds a command's calls, to be run by flush.
-func (b *batch) plan(r *row, args [][]byte) {
+func (b *batch) plan(r *commandSpec, args [][]byte) {
 	st := step{row: r, args: args, calls: len(b.work.Calls)}
 	words := command.Words{DB: b.ss.db, Args: args}
 	if r.on.Waits() { // it does not, in a transaction
@@ -330,7 +330,7 @@ func (b *batch) part(c *command.Call) {
 // fail answers with an error, and logs it if clients may not see its text.
 func (b *batch) fail(err error) {
 	text, known := faultOf(err, b.s.opts.Cluster.ActorName)
-	if !known && err != coordinator.ErrAgain && err != coordinator.ErrNotWhole { // these end a script's run, and no client sees them
+	if !known && err != coordinator.ErrRetry && err != coordinator.ErrTooLarge { // these end a script's run, and no client sees them
 		b.s.log.Error("a command failed", "err", err)
 	}
 	b.error(text)

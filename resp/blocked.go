@@ -19,7 +19,7 @@ import (
 // waiting is a client that waits.
 type waiting struct {
 	*coordinator.Waiter
-	row       *row
+	row       *commandSpec
 	args      [][]byte
 	until     time.Time // zero: for ever
 	coalesced bool      // with the timeouts of other clients
@@ -97,10 +97,10 @@ func (w *waiting) wakeUp() (called bool, reason *fault) {
 }
 
 // beginWait carries out a command whose client may have to wait.
-func (b *batch) beginWait(r *row, args [][]byte) {
+func (b *batch) beginWait(r *commandSpec, args [][]byte) {
 	b.flush()
 	w := &waiting{row: r, args: args}
-	wait, err := b.work.World.Wait(r.on, command.Words{DB: b.ss.db, Args: args})
+	wait, err := b.work.Env.Wait(r.on, command.Words{DB: b.ss.db, Args: args})
 	if err != nil {
 		b.steps = append(b.steps, step{row: r, args: args, err: err})
 		b.flush()
@@ -150,13 +150,13 @@ func (b *batch) endWait(w *waiting) {
 
 // atOnce returns the words of a command that does not wait, as it is in a transaction.
 func (b *batch) atOnce(c *command.Command, words command.Words) (command.Words, error) {
-	wait, err := b.work.World.Wait(c, words)
+	wait, err := b.work.Env.Wait(c, words)
 	return wait.AtOnce, err
 }
 
 // tryAtOnce carries out such a command in a transaction where its keys are in several slots.
 func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
-	wait, err := b.work.World.Wait(c, command.Words{DB: b.ss.db, Args: args})
+	wait, err := b.work.Env.Wait(c, command.Words{DB: b.ss.db, Args: args})
 	if err != nil {
 		return err
 	}

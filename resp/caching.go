@@ -11,14 +11,14 @@ import (
 
 // This file notes which keys clients may cache. A key is noted before it is read. invalidate.go tells clients of changes.
 
-// News lets the server hear of all that changes, on all nodes: *changefeed.Follow.
+// News lets the server hear of all that changes, on all nodes: *changefeed.Feed.
 type News interface {
 	// Begin returns when the server is told of all that is wanted (Server.Learn). Server.Wants already says so.
-	Begin(wanted wire.Follow)
+	Begin(wanted wire.Subscription)
 	// Events returns the classes of events that any node wants to hear of.
 	Events() wire.Events
 	// Report tells all servers something. The channel is closed when they have heard it; nil: they have.
-	Report(*wire.News) (heard <-chan struct{})
+	Report(*wire.ChangeBatch) (heard <-chan struct{})
 }
 
 // cache is what the server knows of a client's cache.
@@ -72,7 +72,7 @@ func (s *Server) track(c *client, t *tracking) {
 		s.tracked.Listen(p, c.id)
 	}
 	if t.bcast {
-		s.opts.News.Begin(wire.Follow{Changes: true})
+		s.opts.News.Begin(wire.Subscription{Changes: true})
 	}
 }
 
@@ -94,13 +94,13 @@ func (s *Server) trackNoMore(c *client) {
 }
 
 // Wants says what the server has to hear of now.
-func (s *Server) Wants() wire.Follow {
+func (s *Server) Wants() wire.Subscription {
 	keys, _, prefixes := s.tracked.Sizes()
-	return wire.Follow{Changes: keys+prefixes > 0, Events: s.wantedEvents()}
+	return wire.Subscription{Changes: keys+prefixes > 0, Events: s.wantedEvents()}
 }
 
 // noteReads notes the keys that a command is going to read, if the client may cache them.
-func (b *batch) noteReads(r *row, args [][]byte) {
+func (b *batch) noteReads(r *commandSpec, args [][]byte) {
 	if r.reads {
 		var keys [][]byte
 		for at := range r.each(args) {
@@ -132,12 +132,12 @@ func (b *batch) noteKeys(keys [][]byte) {
 	for _, key := range keys {
 		b.s.evicted(b.s.tracked.Add(key, reader, most))
 	}
-	b.s.opts.News.Begin(wire.Follow{Changes: true})
+	b.s.opts.News.Begin(wire.Subscription{Changes: true})
 }
 
 // nextCaching decides whether CLIENT CACHING is about this command. It is about the next one that is not CLIENT, or about a
 // whole transaction.
-func (b *batch) nextCaching(r *row) {
+func (b *batch) nextCaching(r *commandSpec) {
 	b.ss.mayCache = b.ss.caching
 	if r == nil || !strings.HasPrefix(r.name, "client") && r.name != "multi" && (b.ss.multi == nil || !r.queued) {
 		b.ss.caching = false

@@ -168,10 +168,10 @@ func TestRedirectedMessages(t *testing.T) {
 // fakeNews tells the servers of all nodes at once what is new.
 type fakeNews struct{ *fakeCluster }
 
-func (fakeNews) Begin(wire.Follow)   {}
-func (fakeNews) Events() wire.Events { return 0 }
+func (fakeNews) Begin(wire.Subscription) {}
+func (fakeNews) Events() wire.Events     { return 0 }
 
-func (f fakeNews) Report(n *wire.News) <-chan struct{} {
+func (f fakeNews) Report(n *wire.ChangeBatch) <-chan struct{} {
 	for _, node := range f.nodes {
 		node.server.Learn(n)
 	}
@@ -179,6 +179,6 @@ func (f fakeNews) Report(n *wire.News) <-chan struct{} {
 }
 
 // newsOf says that a client has changed a key.
-func newsOf(key string, by uint64) *wire.News {
-	return &wire.News{Changes: []wire.Change{{Key: wire.Key{Key: []byte(key)}, By: by}}}
+func newsOf(key string, by uint64) *wire.ChangeBatch {
+	return &wire.ChangeBatch{Changes: []wire.Change{{Key: wire.Key{Key: []byte(key)}, By: by}}}
 }

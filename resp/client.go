@@ -23,7 +23,7 @@ type client struct {
 	// The connection's goroutine updates these, once a batch.
 	turn    atomic.Uint64 // odd while a batch is carried out
 	active  atomic.Int64  // Unix ms
-	last    atomic.Pointer[row]
+	last    atomic.Pointer[commandSpec]
 	unread  atomic.Uint64 // bytes of an unfinished command, and free room: see framer.unread
 	waiting atomic.Pointer[waiting]
 	multi   atomic.Int64 // 1 + the commands queued since MULTI; 0: not in a transaction

@@ -10,7 +10,7 @@ import (
 // commandAll answers COMMAND: every command's row.
 func commandAll(b *batch, _ [][]byte) any { return []any(shown(b.s.table.rows)) }
 
-func shown(rows []*row) Set {
+func shown(rows []*commandSpec) Set {
 	all := make(Set, len(rows))
 	for i, r := range rows {
 		all[i] = r.shown()
@@ -34,7 +34,7 @@ func commandInfo(b *batch, args [][]byte) any {
 }
 
 // shown returns a command as COMMAND INFO shows it.
-func (r *row) shown() []any {
+func (r *commandSpec) shown() []any {
 	keys := make(Set, len(r.info.Keys))
 	for i := range r.info.Keys {
 		keys[i] = keySpec(&r.info.Keys[i])
@@ -76,25 +76,25 @@ func keySpec(k *command.KeySpec) Map {
 
 // commandList answers the names of commands and their subcommands.
 func commandList(b *batch, args [][]byte) any {
-	wants := func(*row) bool { return true }
+	wants := func(*commandSpec) bool { return true }
 	switch {
 	case len(args) == 2:
 	case len(args) != 5 || !is(args[2], "FILTERBY"):
 		return errSyntax
 	case is(args[3], "MODULE"):
-		wants = func(*row) bool { return false }
+		wants = func(*commandSpec) bool { return false }
 	case is(args[3], "ACLCAT"):
 		category := "@" + strings.ToLower(string(args[4]))
-		wants = func(r *row) bool { return contains(r.cats, category) }
+		wants = func(r *commandSpec) bool { return contains(r.cats, category) }
 	case is(args[3], "PATTERN"):
 		p := command.AppendLower(nil, args[4])
-		wants = func(r *row) bool { return command.Glob(p, []byte(r.name)) }
+		wants = func(r *commandSpec) bool { return command.Glob(p, []byte(r.name)) }
 	default:
 		return errSyntax
 	}
 	names := []string{}
 	for _, r := range b.s.table.rows {
-		for _, r := range append([]*row{r}, r.subs...) {
+		for _, r := range append([]*commandSpec{r}, r.subs...) {
 			if wants(r) {
 				names = append(names, r.name)
 			}
@@ -132,7 +132,7 @@ func (b *batch) keysOf(args [][]byte, flags bool) any {
 
 // accessOf returns the flags that say what a command does to its key. For SET and BITFIELD
 // they depend on the options.
-func accessOf(r *row, access string, args [][]byte) string {
+func accessOf(r *commandSpec, access string, args [][]byte) string {
 	const replaces, changes = "OW update", "RW access update"
 	switch {
 	case !contains(access, "variable_flags"):

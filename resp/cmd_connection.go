@@ -41,7 +41,7 @@ func selectDB(b *batch, args [][]byte) any {
 	if n, err := parseInt32(args[1]); err == nil && n != 0 && b.ss.view == ClusterView {
 		return command.ErrNotInCluster("SELECT")
 	}
-	db, err := b.work.World.ParseDB(args[1])
+	db, err := b.work.Env.ParseDB(args[1])
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ func commandDocs(b *batch, args [][]byte) any {
 	return docs(rows)
 }
 
-func docs(rows []*row) (all Map) {
+func docs(rows []*commandSpec) (all Map) {
 	for _, r := range rows {
 		all = append(all, r.name, r.doc())
 	}
@@ -30,7 +30,7 @@ func (m *Map) addIf(is bool, name string, value any) {
 	}
 }
 
-func (r *row) doc() Map {
+func (r *commandSpec) doc() Map {
 	i := r.info
 	history := make(Set, len(i.History))
 	for at, h := range i.History {

@@ -57,7 +57,7 @@ func (b *batch) sweep(dbs wire.DBs, in []ring.Range) error {
 
 // allChange tells clients that cache keys, at all nodes, that all keys change.
 func (b *batch) allChange(who wire.Audience) {
-	if heard := b.s.opts.News.Report(&wire.News{All: who, By: b.s.by(b.ss.client)}); heard != nil {
+	if heard := b.s.opts.News.Report(&wire.ChangeBatch{All: who, By: b.s.by(b.ss.client)}); heard != nil {
 		<-heard
 	}
 }

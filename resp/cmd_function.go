@@ -23,8 +23,8 @@ const (
 	errRestoreChecksum = fault("ERR DUMP payload version or checksum are wrong")
 )
 
-func functionCommands() []*row {
-	return []*row{
+func functionCommands() []*commandSpec {
+	return []*commandSpec{
 		scriptRow("fcall", callFunction, partlyLong),
 		scriptRow("fcall_ro", callFunction, ""),
 		{name: "function"},

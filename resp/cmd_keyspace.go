@@ -81,7 +81,7 @@ func swapDB(b *batch, args [][]byte) any {
 	var dbs [2]uint8
 	for i := range dbs {
 		var err error
-		if dbs[i], err = b.work.World.ParseDB(args[i+1]); err != nil {
+		if dbs[i], err = b.work.Env.ParseDB(args[i+1]); err != nil {
 			return err
 		}
 	}

@@ -27,8 +27,8 @@ const (
 
 const partlyMulti = "a command on all keys, such as DBSIZE, divides a transaction on keys of several hash slots"
 
-func transactionCommands() []*row {
-	return []*row{
+func transactionCommands() []*commandSpec {
+	return []*commandSpec{
 		{name: "multi", exec: multi},
 		{name: "exec", exec: execMulti, partly: partlyMulti},
 		{name: "discard", exec: discard},
@@ -45,7 +45,7 @@ type transaction struct {
 }
 
 type queuedCommand struct {
-	row  *row
+	row  *commandSpec
 	args [][]byte
 }
 
@@ -77,7 +77,7 @@ func (ss *Session) endMulti() {
 
 // queue keeps a command until EXEC. If the command is refused, by the given error or by
 // queue itself, EXEC will fail.
-func (b *batch) queue(r *row, args [][]byte, refused error) error {
+func (b *batch) queue(r *commandSpec, args [][]byte, refused error) error {
 	t := b.ss.multi
 	if refused == nil {
 		most := max(leastTransaction, min(maxTransaction, b.s.settings().Unread/2))
@@ -95,7 +95,7 @@ func (b *batch) queue(r *row, args [][]byte, refused error) error {
 func sayQueued(b *batch) { b.simple("QUEUED") }
 
 // add adds a command to the transaction.
-func (t *transaction) add(r *row, args [][]byte, most int) error {
+func (t *transaction) add(r *commandSpec, args [][]byte, most int) error {
 	if contains(r.flags, "no_multi") || r.subscriber && r.name != "ping" || r.name == "monitor" {
 		return errNoMulti
 	}
@@ -238,7 +238,7 @@ func (t *transaction) hasScripts() bool {
 	return slices.ContainsFunc(t.commands, func(c queuedCommand) bool { return c.row.isScript() })
 }
 
-func (r *row) isScript() bool { return r.finds != nil }
+func (r *commandSpec) isScript() bool { return r.finds != nil }
 
 // readsTwice reports whether some commands change a key twice, which one turn of its slot does not allow.
 func (t *transaction) readsTwice() bool {
@@ -252,7 +252,7 @@ func (t *transaction) readsAll() bool {
 
 // needsOwnTurn reports whether a command of a transaction runs by itself, after those before it. It
 // has to if it needs to see what they did to keys, but is not on the keys of one slot.
-func (r *row) needsOwnTurn(args [][]byte) bool {
+func (r *commandSpec) needsOwnTurn(args [][]byte) bool {
 	if r.on != nil {
 		return r.on.IsSeveral() && (!r.on.InOneSlot(args) || command.ReadsTwice(args))
 	}
@@ -325,7 +325,7 @@ func (b *batch) transact(t *transaction, keys []watched) {
 	}
 }
 
-func (r *row) carryOut(b *batch, args [][]byte) {
+func (r *commandSpec) carryOut(b *batch, args [][]byte) {
 	if r.start != nil {
 		r.start(b, args)(b)
 		return

@@ -20,7 +20,7 @@ func subscribe(kind channelKind) handler {
 			if o.subscribe(kind, string(name)) {
 				b.s.hub.add(kind, string(name), o)
 				if hearsEvents(kind, string(name)) {
-					b.s.opts.News.Begin(wire.Follow{Events: b.s.wantedEvents()})
+					b.s.opts.News.Begin(wire.Subscription{Events: b.s.wantedEvents()})
 				}
 			}
 			b.subscription("subscribe", name, kind)
@@ -97,7 +97,7 @@ func (s *Server) silence(o *outbox) {
 // nodes deliver.
 func publish(op byte) func(*batch, [][]byte) func(*batch) {
 	return func(b *batch, args [][]byte) func(*batch) {
-		answers := b.s.opts.Cluster.Tell(appendParts([]byte{op}, args[1], args[2]))
+		answers := b.s.opts.Cluster.Broadcast(appendParts([]byte{op}, args[1], args[2]))
 		n := b.s.hub.publish(kindOf(op), args[1], args[2])
 		return func(b *batch) {
 			others := answers()

@@ -21,8 +21,8 @@ const (
 	partlyKill    = "if several are busy, on whichever nodes, all of them are ended"
 )
 
-func scriptCommands() []*row {
-	return []*row{
+func scriptCommands() []*commandSpec {
+	return []*commandSpec{
 		scriptRow("eval", eval, partlyScripts),
 		scriptRow("eval_ro", eval, ""),
 		scriptRow("evalsha", evalSHA, partlyScripts),
@@ -93,7 +93,7 @@ func loadScript(b *batch, args [][]byte) any {
 	if err != nil {
 		return scriptFault(err)
 	}
-	if err := b.s.opts.Cluster.Shelve(scriptstore.Scripts, scriptstore.Item{Name: s.SHA, Text: s.Text}); err != nil {
+	if err := b.s.opts.Cluster.StoreScripts(scriptstore.Scripts, scriptstore.Item{Name: s.SHA, Text: s.Text}); err != nil {
 		return err
 	}
 	return []byte(s.SHA)
@@ -114,7 +114,7 @@ func flushScripts(b *batch, args [][]byte) any {
 	if len(args) > 3 || len(args) == 3 && !bytes.EqualFold(args[2], []byte("SYNC")) && !bytes.EqualFold(args[2], []byte("ASYNC")) {
 		return errFlushMode
 	}
-	return orOK(b.s.opts.Cluster.Shelve(scriptstore.Scripts, scriptstore.Item{Name: scriptstore.Everything, Gone: true}))
+	return orOK(b.s.opts.Cluster.StoreScripts(scriptstore.Scripts, scriptstore.Item{Name: scriptstore.Everything, Gone: true}))
 }
 
 var scriptHelp = Help("SCRIPT",

@@ -87,9 +87,9 @@ func (c *Caller) Value(key []byte) ([]byte, error) {
 func (c *Caller) Keyspace(ctx context.Context) ([]wire.DBCount, error) { return c.b.keyspace(ctx) }
 
 // rowsOf makes rows of commands of other packages.
-func rowsOf(commands []Command) (rows []*row) {
+func rowsOf(commands []Command) (rows []*commandSpec) {
 	for _, c := range commands {
-		rows = append(rows, &row{name: c.Name, refused: c.Refused, partly: c.Partly, exec: func(b *batch, args [][]byte) any {
+		rows = append(rows, &commandSpec{name: c.Name, refused: c.Refused, partly: c.Partly, exec: func(b *batch, args [][]byte) any {
 			return c.Run(&Caller{
 				Context: b.ctx, Server: b.s, ID: b.ss.id, Addr: b.ss.addr, Local: b.ss.local, View: b.ss.view, Proto: b.proto, DB: b.ss.db, b: b,
 			}, args)

@@ -23,7 +23,7 @@ func (b *batch) runExternally(c *command.Command, words command.Words) (result a
 			}
 		}
 	}()
-	reply, err := b.work.World.RunExternally(c, words, x)
+	reply, err := b.work.Env.RunExternally(c, words, x)
 	if err != nil {
 		return err, true
 	}

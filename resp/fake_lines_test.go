@@ -12,15 +12,15 @@ import (
 // fakeLines are the lines of a fake cluster: one keeper and one desk for all of its nodes.
 type fakeLines struct {
 	c      *fakeCluster
-	keeper waitq.Keeper
+	keeper waitq.LeaderSide
 	probes coordinator.Probes
 	mu     sync.Mutex
-	desk   waitq.Desk
+	desk   waitq.ClientSide
 }
 
 func newFakeLines(c *fakeCluster) *fakeLines {
 	l := &fakeLines{c: c}
-	l.desk = waitq.Desk{Clock: c.clock.Now, Route: func(uint16) string { return "all" }}
+	l.desk = waitq.ClientSide{Clock: c.clock.Now, Route: func(uint16) string { return "all" }}
 	return l
 }
 

@@ -228,7 +228,7 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *coordinator.Exec
 	}
 	for _, other := range n.nodes {
 		if other.name == node {
-			coordinator.NewRunner(other, other.server.World()).Execute(ctx, &sent)
+			coordinator.NewRunner(other, other.server.Env()).Execute(ctx, &sent)
 		}
 	}
 	for i := range sent.Commands {
@@ -282,8 +282,8 @@ func (n *fakeNode) Local(key wire.Key) (*version.Cell, error) {
 func (n *fakeNode) Upgraded(v peer.Version) bool { return n.speaks == 0 || v <= n.speaks }
 func (n *fakeNode) Require(peer.Version)         {}
 
-func (n *fakeNode) Shelf(k scriptstore.Kind) *scriptstore.Shelf        { return scriptstore.New(k) }
-func (n *fakeNode) Shelve(scriptstore.Kind, ...scriptstore.Item) error { return nil }
+func (n *fakeNode) ScriptStore(k scriptstore.Kind) *scriptstore.Store        { return scriptstore.New(k) }
+func (n *fakeNode) StoreScripts(scriptstore.Kind, ...scriptstore.Item) error { return nil }
 
 func (n *fakeNode) Seen(_ wire.Key, cell *version.Cell) version.Context { return cell.Context() }
 
@@ -395,12 +395,12 @@ func (n *fakeNode) Sweep(_ context.Context, dbs wire.DBs, in []ring.Range, handl
 	return nil
 }
 
-// Tell calls Hear of all other nodes at once.
-func (n *fakeNode) Tell(message []byte) func() [][]byte {
+// Broadcast calls Hear of all other nodes at once.
+func (n *fakeNode) Broadcast(message []byte) func() [][]byte {
 	var answers [][]byte
 	for _, other := range n.nodes {
 		if other != n {
-			answers = append(answers, other.server.Hear(bytes.Clone(message)))
+			answers = append(answers, other.server.ReceiveBroadcast(bytes.Clone(message)))
 		}
 	}
 	return func() [][]byte { return answers }

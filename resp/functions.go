@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/resp/scriptstore"
 )
 
-// This file is the function libraries that this node has loaded: those of Cluster.Shelf. cmd_function.go changes them.
+// This file is the function libraries that this node has loaded: those of Cluster.ScriptStore. cmd_function.go changes them.
 
 const (
 	// maxLibraries is how many bytes the texts of all libraries may have together.
@@ -29,7 +29,7 @@ const (
 // functions are loaded libraries.
 type functions struct {
 	mu  sync.Mutex
-	of  *scriptstore.Shelf
+	of  *scriptstore.Store
 	now *libraries
 }
 
@@ -73,7 +73,7 @@ func newLibraries() *libraries { return &libraries{byName: map[string]*lua.Funct
 
 // functions returns the libraries as they are now.
 func (s *Server) functions() *libraries {
-	f, of := &s.scripts.functions, s.opts.Cluster.Shelf(scriptstore.Libraries)
+	f, of := &s.scripts.functions, s.opts.Cluster.ScriptStore(scriptstore.Libraries)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.of == of {
@@ -121,7 +121,7 @@ func (b *batch) changeFunctions(with func(*libraries) ([]scriptstore.Item, error
 		if err != nil {
 			return err
 		}
-		return b.s.opts.Cluster.Shelve(scriptstore.Libraries, items...)
+		return b.s.opts.Cluster.StoreScripts(scriptstore.Libraries, items...)
 	})
 }
 

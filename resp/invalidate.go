@@ -23,7 +23,7 @@ type invalidation struct {
 }
 
 // Learn takes in what is new on some node. It never blocks, and keeps nothing of n.
-func (s *Server) Learn(n *wire.News) {
+func (s *Server) Learn(n *wire.ChangeBatch) {
 	if n.All != 0 {
 		s.invalidateAll(n.All, n.By)
 	}

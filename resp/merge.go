@@ -16,7 +16,7 @@ import (
 // rest is looked up: the command is then refused, or the list is sent while it is made.
 type merging struct {
 	partialReply
-	row      *row
+	row      *commandSpec
 	later    [][]byte // keys that have no calls yet
 	sum      int64
 	failed   bool
@@ -24,7 +24,7 @@ type merging struct {
 }
 
 // beginMerge begins the reply to a command of n keys.
-func (b *batch) beginMerge(r *row, n int) merging {
+func (b *batch) beginMerge(r *commandSpec, n int) merging {
 	m := merging{partialReply: b.beginPartial(), row: r}
 	if r.on.Merge == command.MergeList {
 		b.array(n)
@@ -112,9 +112,9 @@ func (m *merging) measure(calls []command.Call, size int) error {
 // more than most.
 func (b *batch) lengths(keys [][]byte, most int) (sum int, err error) {
 	const framing = len("$12345\r\n\r\n")
-	world := *b.work.World
+	world := *b.work.Env
 	world.Missed = nil // the command itself reports the keys that it misses
-	p := coordinator.Pipeline{Quorums: b.work.Quorums, World: &world, Proto: b.proto, R: b.ss.r}
+	p := coordinator.Pipeline{Quorums: b.work.Quorums, Env: &world, Proto: b.proto, R: b.ss.r}
 	strlen, name := world.Commands.Named("strlen"), []byte("strlen")
 	for some := range slices.Chunk(keys, coordinator.MaxCalls) {
 		p.Reset()
@@ -156,7 +156,7 @@ func (m *merging) end() {
 
 // large carries out a command of very many keys in pieces, so that the memory it needs
 // does not grow with their number. The batch must have no other planned calls.
-func (b *batch) large(r *row, args [][]byte) any {
+func (b *batch) large(r *commandSpec, args [][]byte) any {
 	keys := args[r.first:]
 	if len(keys)%r.step != 0 {
 		return errArity(r.name)
@@ -203,7 +203,7 @@ const maxWholeKeys = 1 << 16
 
 // writesSlots reports whether a command writes to keys of several slots, each by itself. All of that takes effect
 // as a whole.
-func (r *row) writesSlots(args [][]byte) bool {
+func (r *commandSpec) writesSlots(args [][]byte) bool {
 	if r.on == nil || r.on.Merge == command.MergeNone || r.on.Class == command.Reading || len(args) <= r.first+r.step {
 		return false
 	}
@@ -211,7 +211,7 @@ func (r *row) writesSlots(args [][]byte) bool {
 }
 
 // asWhole carries out such a command.
-func (b *batch) asWhole(r *row, args [][]byte) any {
+func (b *batch) asWhole(r *commandSpec, args [][]byte) any {
 	n, err := b.work.Add(r.on, command.Words{DB: b.ss.db, Args: args}, b.now)
 	if err != nil {
 		return err

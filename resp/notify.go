@@ -61,7 +61,7 @@ func (s *Server) publishEvent(e *wire.Event) {
 // keyMissed tells that a read has found no key.
 func (s *Server) keyMissed(k wire.Key) {
 	if s.opts.News.Events()&command.EventMissed != 0 {
-		s.opts.News.Report(&wire.News{Events: []wire.Event{{Class: command.EventMissed, Name: "keymiss", Key: k}}})
+		s.opts.News.Report(&wire.ChangeBatch{Events: []wire.Event{{Class: command.EventMissed, Name: "keymiss", Key: k}}})
 	}
 }
 

@@ -58,7 +58,7 @@ func (l *listener) asked() (clients int, turns uint64) {
 
 // shares reports whether a command is about the node's share of all keys, or needs the other
 // nodes. A node that has parted cannot serve such a command.
-func (r *row) shares() bool {
+func (r *commandSpec) shares() bool {
 	return strings.Contains(r.cats, "@keyspace") || r.name == "publish"
 }
 

@@ -361,11 +361,11 @@ func TestSubscribersEnd(t *testing.T) {
 func TestHear(t *testing.T) {
 	s := newFake(t, 1, Options{}).nodes[0].server
 	for _, m := range []string{"", "p", "p\x01", "p\x01a", "p\x01a\x02b", "p\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "z\x01a", "s\x01a\x01b\x01c"} {
-		if got := s.Hear([]byte(m)); got != nil {
+		if got := s.ReceiveBroadcast([]byte(m)); got != nil {
 			t.Errorf("%q is answered with %q", m, got)
 		}
 	}
-	if parts, ok := splitParts(s.Hear(appendParts([]byte{tellCount}, []byte("a"), nil))); !ok || len(parts) != 2 || number(parts[0]) != 0 {
+	if parts, ok := splitParts(s.ReceiveBroadcast(appendParts([]byte{tellCount}, []byte("a"), nil))); !ok || len(parts) != 2 || number(parts[0]) != 0 {
 		t.Errorf("%q, %v", parts, ok)
 	}
 }
@@ -377,7 +377,7 @@ func FuzzHear(f *testing.F) {
 	f.Add([]byte{tellPatterns})
 	s := newFake(f, 1, Options{}).nodes[0].server
 	f.Fuzz(func(t *testing.T, m []byte) {
-		answer := s.Hear(m)
+		answer := s.ReceiveBroadcast(m)
 		if _, ok := splitParts(answer); !ok {
 			t.Errorf("%q is answered with %q", m, answer)
 		}

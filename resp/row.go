@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 )
 
-// row is one command, and its handler. Its arity, its key positions and its documentation
+// commandSpec is one command, and its handler. Its arity, its key positions and its documentation
 // come from coordinator/command/docs.
 //
 // One of three fields carries the command out. A command on keys has on, which is in
@@ -18,7 +18,7 @@ import (
 // a pipeline can be under way at once: start begins the command, and returns a function
 // that waits for the answers and appends the reply. All others have exec; so do commands that
 // treat several keys together, beside on.
-type row struct {
+type commandSpec struct {
 	name string // lower case; a subcommand's follows its container's: "client|id"
 
 	refused fault // the reply of a command that is always refused; "": it is carried out
@@ -37,7 +37,7 @@ type row struct {
 	info                            *command.Info
 	flags, cats                     string     // as COMMAND INFO lists them
 	at                              []keyRange // where its keys are; shard channels are not keys
-	subs                            []*row
+	subs                            []*commandSpec
 	noAuth, writes, subscriber, sub bool  // derived from flags and name
 	reads                           bool  // a client may cache what it answers
 	queued                          bool  // kept until EXEC if it comes after MULTI
@@ -70,14 +70,14 @@ func (k keyRange) isEmpty(args [][]byte) bool {
 
 // table is every command by its lower-case name, and in order.
 type table struct {
-	rows    []*row          // without subcommands
-	byName  map[string]*row // subcommands too, by their full names
+	rows    []*commandSpec          // without subcommands
+	byName  map[string]*commandSpec // subcommands too, by their full names
 	longest int
 }
 
 // newTable makes the table. Rows of subcommands have to follow that of their container.
-func newTable(groups ...[]*row) (*table, error) {
-	t := &table{byName: make(map[string]*row)}
+func newTable(groups ...[]*commandSpec) (*table, error) {
+	t := &table{byName: make(map[string]*commandSpec)}
 	known, err := command.All()
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func newTable(groups ...[]*row) (*table, error) {
 }
 
 // complete fills in what follows from the command's documentation.
-func (r *row) complete() {
+func (r *commandSpec) complete() {
 	i := r.info
 	r.arity, r.sub = i.Arity, i.Container != ""
 	r.flags, r.cats = strings.Join(i.Flags, " "), strings.Join(i.Categories, " ")
@@ -148,7 +148,7 @@ func contains(s, w string) bool {
 }
 
 // find returns the row of a command or subcommand, nil if there is none.
-func (t *table) find(args [][]byte) *row {
+func (t *table) find(args [][]byte) *commandSpec {
 	r := t.named(args[0], nil)
 	switch {
 	case r == nil || r.sub:
@@ -160,7 +160,7 @@ func (t *table) find(args [][]byte) *row {
 }
 
 // named returns the row with a name, or with a name and a subcommand, in upper or lower case.
-func (t *table) named(name, sub []byte) *row {
+func (t *table) named(name, sub []byte) *commandSpec {
 	var room [64]byte
 	if len(name)+1+len(sub) > min(t.longest+1, len(room)) {
 		return nil
@@ -187,7 +187,7 @@ type Known struct {
 // Commands returns all commands of the server. Subcommands follow their container.
 func (s *Server) Commands() (all []Known) {
 	for _, r := range s.table.rows {
-		for _, r := range append([]*row{r}, r.subs...) {
+		for _, r := range append([]*commandSpec{r}, r.subs...) {
 			m := &r.meter
 			all = append(all, Known{
 				r.info, r.partly, m.calls.Load(), m.failed.Load(), m.rejected.Load(), time.Duration(m.nanos.Load()), m.latency.Load(),
@@ -207,7 +207,7 @@ func (s *Server) Find(words [][]byte) *command.Info {
 
 // lookup finds the row of a command and checks its arity. Its errors are Redis's. If
 // the command exists, lookup returns the row together with the error.
-func (t *table) lookup(args [][]byte) (*row, error) {
+func (t *table) lookup(args [][]byte) (*commandSpec, error) {
 	r := t.find(args)
 	switch {
 	case r == nil && t.find(args[:1]) != nil:
@@ -223,10 +223,10 @@ func (t *table) lookup(args [][]byte) (*row, error) {
 }
 
 // takes reports whether a command may have n arguments, its name included.
-func (r *row) takes(n int) bool { return command.Takes(r.arity, n) }
+func (r *commandSpec) takes(n int) bool { return command.Takes(r.arity, n) }
 
 // each yields the position of each key among a command's words, and what the command does to it.
-func (r *row) each(args [][]byte) iter.Seq2[int, string] {
+func (r *commandSpec) each(args [][]byte) iter.Seq2[int, string] {
 	return func(yield func(at int, access string) bool) {
 		for i := range r.at {
 			first, last, step := r.at[i].Range(args)

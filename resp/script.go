@@ -38,7 +38,7 @@ type program struct {
 // job is a client's command that runs a program, and its outcome.
 type job struct {
 	program
-	row        *row
+	row        *commandSpec
 	args       [][]byte
 	keys, rest [][]byte // among args
 	slots      []uint16 // of keys
@@ -66,8 +66,8 @@ type scriptRun struct {
 }
 
 // scriptRow returns the row of a command that runs the program that find returns.
-func scriptRow(name string, find func(*batch, [][]byte) (*job, error), partly string) *row {
-	r := &row{name: name, finds: find, partly: partly}
+func scriptRow(name string, find func(*batch, [][]byte) (*job, error), partly string) *commandSpec {
+	r := &commandSpec{name: name, finds: find, partly: partly}
 	r.exec = func(b *batch, args [][]byte) any {
 		j, err := b.jobOf(r, args)
 		if err != nil {
@@ -79,7 +79,7 @@ func scriptRow(name string, find func(*batch, [][]byte) (*job, error), partly st
 }
 
 // jobOf returns what a command is to run, or why it must not.
-func (b *batch) jobOf(r *row, args [][]byte) (*job, error) {
+func (b *batch) jobOf(r *commandSpec, args [][]byte) (*job, error) {
 	j, err := r.finds(b, args)
 	if err != nil {
 		return nil, err
@@ -151,7 +151,7 @@ func (b *batch) runScript(j *job) any {
 		return cmp.Or(run.failed, err)
 	})
 	b.forget()
-	if err == coordinator.ErrNotWhole {
+	if err == coordinator.ErrTooLarge {
 		return errScriptSize
 	}
 	if err != nil {
@@ -215,7 +215,7 @@ func (r *scriptRun) Do(proto int, args [][]byte) []byte {
 }
 
 // call returns the command that a script calls, or else its reply, if nothing has to be tried for that.
-func (r *scriptRun) call(args [][]byte) (*row, []byte) {
+func (r *scriptRun) call(args [][]byte) (*commandSpec, []byte) {
 	row, err := r.find(args)
 	if err == nil {
 		err = r.mayReach(row, args)
@@ -231,7 +231,7 @@ func (r *scriptRun) call(args [][]byte) (*row, []byte) {
 }
 
 // find returns the command that a script calls, or why it may not.
-func (r *scriptRun) find(args [][]byte) (*row, error) {
+func (r *scriptRun) find(args [][]byte) (*commandSpec, error) {
 	row, err := r.s.table.lookup(args)
 	switch {
 	case row == nil:
@@ -253,7 +253,7 @@ func (r *scriptRun) find(args [][]byte) (*row, error) {
 
 // mayReach returns why a program must not use a command's keys. On the cluster view this node has to own them. All have to
 // be in one slot if the program has flags, but not allow-cross-slot-keys.
-func (r *scriptRun) mayReach(row *row, args [][]byte) error {
+func (r *scriptRun) mayReach(row *commandSpec, args [][]byte) error {
 	if r.b.ss.view != ClusterView {
 		return nil
 	}

@@ -85,7 +85,7 @@ func (b *batch) addedKeys() (n int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	others := coordinator.Pipeline{Quorums: b.work.Quorums, World: b.work.World, Proto: b.proto, R: b.ss.r}
+	others := coordinator.Pipeline{Quorums: b.work.Quorums, Env: b.work.Env, Proto: b.proto, R: b.ss.r}
 	before, err := others.Ask(b.ctx, exist...)
 	for i := range before {
 		n += now[i].Int() - before[i].Int()

@@ -13,7 +13,7 @@ import (
 const apartFor = 5 * time.Second
 
 // gather keeps a command that runs a script until the next command of another kind, or the end of the batch.
-func (b *batch) gather(r *row, args [][]byte) {
+func (b *batch) gather(r *commandSpec, args [][]byte) {
 	j, err := b.jobOf(r, args)
 	if err != nil {
 		b.runJobs()

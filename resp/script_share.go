@@ -117,7 +117,7 @@ func (s *sharing) run(jobs []*job) (err error) {
 				continue
 			case !s.inOrder(i+1, call):
 				s.abreast++
-				return coordinator.ErrAgain
+				return coordinator.ErrRetry
 			default:
 				calls.commands, callers = append(calls.commands, call), append(callers, &s.runs[i])
 			}
@@ -235,7 +235,7 @@ func (r *sharedRun) Do(proto int, args [][]byte) []byte {
 }
 
 // isPlain reports whether a command uses no keys but those that it names, and changes nothing else.
-func (r *row) isPlain(args [][]byte) bool {
+func (r *commandSpec) isPlain(args [][]byte) bool {
 	return r.on != nil && !r.on.LooksUp(args) || r.name == "time"
 }
 

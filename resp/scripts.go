@@ -11,12 +11,12 @@ import (
 )
 
 // scripts are the scripts that this node knows, and those that it runs. What SCRIPT LOAD loads is kept by all nodes
-// (Cluster.Shelf). What EVAL brings is in this node's memory only; but whoever is asked for a script that it does not
+// (Cluster.ScriptStore). What EVAL brings is in this node's memory only; but whoever is asked for a script that it does not
 // know asks the others. So EVALSHA works at every node.
 type scripts struct {
 	engine    *lua.Engine
 	sharing   *lua.Engine // runs those that share a transaction, with less memory each
-	lines     batcher.Lines[lineKey, *party]
+	lines     batcher.Batcher[lineKey, *party]
 	loners    loners
 	cluster   Cluster
 	functions functions
@@ -31,14 +31,14 @@ type scripts struct {
 func newScripts(c Cluster, memory int) *scripts {
 	return &scripts{
 		engine: lua.New(memory), sharing: lua.New(memory / maxShared),
-		lines:   batcher.Lines[lineKey, *party]{Most: maxShared, Patience: shareFor},
+		lines:   batcher.Batcher[lineKey, *party]{Most: maxShared, Patience: shareFor},
 		cluster: c, most: maxScript, running: map[*running]bool{},
 	}
 }
 
 // current has the engine forget what SCRIPT FLUSH has deleted, and returns what all nodes keep.
-func (s *scripts) current() *scriptstore.Shelf {
-	kept := s.cluster.Shelf(scriptstore.Scripts)
+func (s *scripts) current() *scriptstore.Store {
+	kept := s.cluster.ScriptStore(scriptstore.Scripts)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.cleared != kept.Cleared() {
@@ -61,7 +61,7 @@ func (s *scripts) find(ctx context.Context, sha string) *lua.Script {
 	}
 	texts := [][]byte{[]byte(text)}
 	if !known && len(sha) == shaLength {
-		for _, answer := range s.cluster.Tell(appendParts([]byte{tellScript}, []byte(sha)))() {
+		for _, answer := range s.cluster.Broadcast(appendParts([]byte{tellScript}, []byte(sha)))() {
 			if parts, ok := splitParts(answer); ok {
 				texts = append(texts, parts...)
 			}

@@ -19,8 +19,8 @@ type Server struct {
 	opts     Options
 	log      *slog.Logger
 	table    *table
-	world    *command.World // of the plain view, and of commands that other nodes pass on
-	member   *command.World // of the cluster view
+	world    *command.Env // of the plain view, and of commands that other nodes pass on
+	member   *command.Env // of the cluster view
 	cursors  cursors
 	started  time.Time
 	lastID   atomic.Int64 // of clients
@@ -64,7 +64,7 @@ func New(o Options) (*Server, error) {
 	); err != nil {
 		return nil, err
 	}
-	s.world = &command.World{
+	s.world = &command.Env{
 		Commands: onKeys, Now: o.Now, Log: o.Logger, Held: o.Cluster.Local, MaxKey: o.MaxKey,
 		MaxValue: func() int { return s.settings().MaxValue },
 		Owners:   func() int { n, _, _ := o.Cluster.Quorum(); return n },
@@ -103,9 +103,9 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, view View) error {
 	return err
 }
 
-// World returns what commands on keys need to know about this server. Commands that other
+// Env returns what commands on keys need to know about this server. Commands that other
 // nodes forward to this one need it too.
-func (s *Server) World() *command.World { return s.world }
+func (s *Server) Env() *command.Env { return s.world }
 
 // take returns an empty batch for a session. It reuses an old one if it can.
 func (s *Server) take(ctx context.Context, ss *Session) *batch {
@@ -113,8 +113,8 @@ func (s *Server) take(ctx context.Context, ss *Session) *batch {
 	if b == nil {
 		b = &batch{s: s, work: coordinator.Pipeline{Quorums: s.opts.Backend}}
 	}
-	if b.work.World = s.world; ss.view == ClusterView {
-		b.work.World = s.member
+	if b.work.Env = s.world; ss.view == ClusterView {
+		b.work.Env = s.member
 	}
 	b.ctx, b.ss, b.proto, b.mark = ctx, ss, ss.proto, s.opts.Now()
 	b.now = b.mark.UnixMilli()

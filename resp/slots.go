@@ -201,7 +201,7 @@ const errCrossSlot = command.ErrCrossSlot
 
 // redirect returns the error for a command on the cluster view that this node may not
 // serve: its keys are in several slots, or in one that the node neither owns nor leads.
-func (b *batch) redirect(r *row, args [][]byte) error {
+func (b *batch) redirect(r *commandSpec, args [][]byte) error {
 	var slot uint16
 	some := false
 	for at := range r.each(args) {

@@ -106,7 +106,7 @@ func (b *batch) slowEntry(st *step, took time.Duration, more int) SlowEntry {
 var secretParameters = []string{"REQUIREPASS", "MASTERAUTH", "MASTERUSER", "TLS-KEY-FILE-PASS", "TLS-CLIENT-KEY-FILE-PASS"}
 
 // withoutSecrets returns a command's arguments without passwords.
-func withoutSecrets(r *row, args [][]byte) [][]byte {
+func withoutSecrets(r *commandSpec, args [][]byte) [][]byte {
 	from, to := secrets(args)
 	if from == to && r.name != "config|set" {
 		return args

@@ -19,7 +19,7 @@ func (b *batch) isSpecial() bool {
 
 // beforeCommand runs before each command of a special batch. It returns an error if the client
 // may not use the command now, and waits while clients are paused.
-func (b *batch) beforeCommand(r *row, args [][]byte) error {
+func (b *batch) beforeCommand(r *commandSpec, args [][]byte) error {
 	switch {
 	case b.ss.subscribed && b.proto < resp3 && !r.subscriber:
 		return fault("ERR Can't execute '" + r.name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
@@ -39,7 +39,7 @@ func (b *batch) beforeCommand(r *row, args [][]byte) error {
 
 // feedMonitors runs for each command of a special batch, when it has been planned or carried out,
 // and shows it to the monitors. They do not see administrative commands.
-func (b *batch) feedMonitors(r *row, args [][]byte) {
+func (b *batch) feedMonitors(r *commandSpec, args [][]byte) {
 	if !b.s.monitors.on.Load() || contains(r.flags, "admin") {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // Publish/subscribe works across the cluster: the node where a client publishes sends
-// the message to every other node (Cluster.Tell), which delivers it to its own subscribers
+// the message to every other node (Cluster.Broadcast), which delivers it to its own subscribers
 // (Hear) and answers how many there were. A message is delivered at most once: a node
 // that cannot be reached misses it. Questions about subscriptions go the same way.
 //
@@ -75,10 +75,10 @@ func number(part []byte) int64 {
 	return int64(n)
 }
 
-// Hear handles a message that another node has sent (Cluster.Tell), and returns the
+// ReceiveBroadcast handles a message that another node has sent (Cluster.Broadcast), and returns the
 // answer. It never waits. The answer is empty if Hear cannot read the message, which may
 // come from a newer version. The caller may use the message's memory again when Hear returns.
-func (s *Server) Hear(message []byte) (answer []byte) {
+func (s *Server) ReceiveBroadcast(message []byte) (answer []byte) {
 	if len(message) == 0 {
 		return nil
 	}
@@ -134,9 +134,9 @@ func (b *batch) askSubscriptions(op byte, parts [][]byte, each func(answer [][]b
 func (b *batch) tellAll(message []byte, each func(answer [][]byte)) {
 	var answers [][]byte
 	if b.ss.view == PlainView {
-		answers = b.s.opts.Cluster.Tell(message)()
+		answers = b.s.opts.Cluster.Broadcast(message)()
 	}
-	for _, answer := range append(answers, b.s.Hear(message)) {
+	for _, answer := range append(answers, b.s.ReceiveBroadcast(message)) {
 		if parts, ok := splitParts(answer); ok {
 			each(parts)
 		}

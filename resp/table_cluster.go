@@ -3,8 +3,8 @@ package resp
 const clusterPartly = "an error that says how this cluster is changed: `dynaring cluster`"
 
 // slotCommands are the subcommands of CLUSTER, which clients of a Redis Cluster use.
-func slotCommands() []*row {
-	return []*row{
+func slotCommands() []*commandSpec {
+	return []*commandSpec{
 		{name: "cluster"},
 		{name: "cluster|addslots", exec: clusterFixed, partly: clusterPartly},
 		{name: "cluster|addslotsrange", exec: clusterFixed, partly: clusterPartly},
@@ -43,8 +43,8 @@ const (
 )
 
 // pubsubCommands are MONITOR, and the commands of publish/subscribe. Messages are never stored.
-func pubsubCommands() []*row {
-	return []*row{
+func pubsubCommands() []*commandSpec {
+	return []*commandSpec{
 		{name: "subscribe", exec: subscribe(plainChannel)},
 		{name: "unsubscribe", exec: unsubscribe(plainChannel)},
 		{name: "psubscribe", exec: subscribe(channelPattern)},

@@ -6,13 +6,13 @@ import (
 )
 
 // keyCommands are the commands on keys.
-func keyCommands(t *command.Table) (rows []*row) {
+func keyCommands(t *command.Table) (rows []*commandSpec) {
 	for i := range t.Rows {
 		c := &t.Rows[i]
 		if c.Internal {
 			continue
 		}
-		r := &row{name: c.Name, on: c, partly: c.Partly}
+		r := &commandSpec{name: c.Name, on: c, partly: c.Partly}
 		if c.Waits() && c.Of != version.Stream {
 			r.exec = func(b *batch, args [][]byte) any { return b.tryAtOnce(c, args) }
 		} else if c.IsSeveral() {
@@ -24,8 +24,8 @@ func keyCommands(t *command.Table) (rows []*row) {
 }
 
 // keyspaceCommands are the commands on all keys, and on databases.
-func keyspaceCommands() []*row {
-	return []*row{
+func keyspaceCommands() []*commandSpec {
+	return []*commandSpec{
 		{name: "scan", exec: scan},
 		{name: "keys", exec: keys},
 		{name: "randomkey", exec: randomKey},

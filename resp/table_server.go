@@ -1,8 +1,8 @@
 package resp
 
 // connectionCommands are the commands about the client's own connection and about others.
-func connectionCommands() []*row {
-	return []*row{
+func connectionCommands() []*commandSpec {
+	return []*commandSpec{
 		{name: "ping", exec: ping},
 		{name: "echo", exec: echo},
 		{name: "hello", exec: hello},
@@ -36,8 +36,8 @@ func connectionCommands() []*row {
 }
 
 // serverCommands are the commands about the whole server, and about all keys.
-func serverCommands() []*row {
-	return []*row{
+func serverCommands() []*commandSpec {
+	return []*commandSpec{
 		{name: "command", exec: commandAll},
 		{name: "command|count", exec: commandCount},
 		{name: "command|docs", exec: commandDocs},

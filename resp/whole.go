@@ -36,7 +36,7 @@ func (b *batch) transactWhole(t *transaction, keys []watched, slots map[uint16]b
 	}
 	switch err {
 	case nil:
-	case coordinator.ErrNotWhole:
+	case coordinator.ErrTooLarge:
 		return nil, false
 	case command.ErrChanged:
 		return NullArray{}, true
@@ -109,7 +109,7 @@ func (b *batch) tried(steps []step) ([]step, error) {
 }
 
 // cut takes back the reply that begins at start, and returns a step that gives it later.
-func (b *batch) cut(start int, r *row, args [][]byte) step {
+func (b *batch) cut(start int, r *commandSpec, args [][]byte) step {
 	return step{row: r, args: args, said: b.takeBack(start)}
 }
 

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// Lines has one line for each key, of work of type T. It may be used concurrently.
-type Lines[K comparable, T any] struct {
+// Batcher has one line for each key, of work of type T. It may be used concurrently.
+type Batcher[K comparable, T any] struct {
 	Most     int           // how much work is done together, unless one has more by itself
 	Patience time.Duration // how long others wait for a convoy; then each does its own work
 
@@ -30,7 +30,7 @@ type rider[T any] struct {
 
 // Do returns when work, which has a size, was given to some call of do: to this one, where it comes first, or to that of
 // another caller with the same key. Work is in the order in which it came.
-func (s *Lines[K, T]) Do(key K, work T, size int, do func(all []T)) {
+func (s *Batcher[K, T]) Do(key K, work T, size int, do func(all []T)) {
 	riders, l := s.enter(key, &rider[T]{work: work, size: size})
 	if len(riders) == 0 {
 		return
@@ -45,7 +45,7 @@ func (s *Lines[K, T]) Do(key K, work T, size int, do func(all []T)) {
 
 // enter waits until a rider has to do its work, and returns it with those that have waited with it, and the line that it
 // leads then, if any. It returns none if another one has done it.
-func (s *Lines[K, T]) enter(key K, r *rider[T]) ([]*rider[T], *line[T]) {
+func (s *Batcher[K, T]) enter(key K, r *rider[T]) ([]*rider[T], *line[T]) {
 	s.mu.Lock()
 	l := s.of[key]
 	if l == nil {
@@ -74,7 +74,7 @@ func (s *Lines[K, T]) enter(key K, r *rider[T]) ([]*rider[T], *line[T]) {
 }
 
 // giveUp takes a rider out of its line, unless it has been called.
-func (s *Lines[K, T]) giveUp(l *line[T], r *rider[T]) bool {
+func (s *Batcher[K, T]) giveUp(l *line[T], r *rider[T]) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at := slices.Index(l.waiting, r)
@@ -85,7 +85,7 @@ func (s *Lines[K, T]) giveUp(l *line[T], r *rider[T]) bool {
 }
 
 // leave lets those go whose work is done, and calls those who are next in the line.
-func (s *Lines[K, T]) leave(key K, l *line[T], done []*rider[T]) {
+func (s *Batcher[K, T]) leave(key K, l *line[T], done []*rider[T]) {
 	for _, r := range done {
 		r.called <- nil
 	}

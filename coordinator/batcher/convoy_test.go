@@ -26,7 +26,7 @@ func TestConvoys(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			const patience = 100 * time.Millisecond
-			s, began := Lines[rune, int]{Most: 4, Patience: patience}, time.Now()
+			s, began := Batcher[rune, int]{Most: 4, Patience: patience}, time.Now()
 			var mu sync.Mutex
 			var convoys [][]int
 			done := make([]bool, len(c.keys))

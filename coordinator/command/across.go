@@ -20,7 +20,7 @@ type Across struct {
 }
 
 // Across plans a command.
-func (w *World) Across(cmd *Command, words Words, now int64) (*Across, error) {
+func (w *Env) Across(cmd *Command, words Words, now int64) (*Across, error) {
 	c, err := w.several(cmd, words, now)
 	return &Across{Several: c.several, call: c, old: w.oldReads(), partly: w.Upgraded(versionPartialCopies)}, err
 }

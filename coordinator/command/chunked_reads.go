@@ -34,7 +34,7 @@ func (f frozen) names(yield func(Reply) bool) {
 
 // get is [version.View.Get].
 func (f frozen) get(name []byte) (value []byte, ok bool) {
-	wanted := version.Part{Kind: f.Kind, Names: [][]byte{name}}.Fields()
+	wanted := version.Projection{Kind: f.Kind, Names: [][]byte{name}}.Fields()
 	if field := f.rows.Has(&wanted[0]); field != nil {
 		return f.ValueOf(field)
 	}

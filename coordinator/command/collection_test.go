@@ -12,7 +12,7 @@ import (
 // oneKey is the turns of commands on one key, and says what they answer.
 type oneKey struct {
 	*testing.T
-	*World
+	*Env
 	cell *version.Cell
 	now  int64
 	node uint64
@@ -23,7 +23,7 @@ func newKey(t *testing.T, maxKey, maxValue int) *oneKey {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &oneKey{T: t, World: &World{Commands: table, MaxKey: maxKey, MaxValue: func() int { return maxValue }}, now: 1000}
+	return &oneKey{T: t, Env: &Env{Commands: table, MaxKey: maxKey, MaxValue: func() int { return maxValue }}, now: 1000}
 }
 
 func (k *oneKey) Now() int64                { return k.now }

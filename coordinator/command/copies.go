@@ -69,7 +69,7 @@ func (a *Across) setCopy(key int, read *Reply) (err error) {
 }
 
 // Load is of loader.
-func (l *later) Load(part version.Part) error {
+func (l *later) Load(part version.Projection) error {
 	if l.a.copies[l.key].complete {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (l *later) Load(part version.Part) error {
 	return nil
 }
 
-func outlinePart(*Call) version.Part { return version.Part{Head: true, Lazy: true} }
+func outlinePart(*Call) version.Projection { return version.Projection{Head: true, Lazy: true} }
 
 func outlineOf(tx *Tx, c *Call) Reply {
 	if !tx.Exists() || !tx.cell.IsLarge() && !tx.cell.IsExcerpt() && tx.cell.Size() <= maxOutlineBytes {
@@ -101,8 +101,8 @@ func parseProbe(c *Call) error {
 	return nil
 }
 
-func probePart(c *Call) version.Part {
-	return version.Part{Kind: version.Kind(c.Args[2][0]), Names: c.Args[3:]}
+func probePart(c *Call) version.Projection {
+	return version.Projection{Kind: version.Kind(c.Args[2][0]), Names: c.Args[3:]}
 }
 
 // probe answers a new cell with those of the named members that the key has; null if it has none. If the key has become another
@@ -162,7 +162,7 @@ func parseSelect(c *Call) error {
 	return err
 }
 
-func selectPart(c *Call) version.Part {
+func selectPart(c *Call) version.Projection {
 	a, _ := selecting(c) // checked before
 	return a.call.part(&a.call)
 }

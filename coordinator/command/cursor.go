@@ -17,10 +17,10 @@ const versionShortCursors peer.Version = 4
 
 // ShortCursors reports whether this node hands out short cursors: whether every member can continue them.
 // A node that takes a short cursor for a long one goes back in the scan, so it repeats elements and misses none.
-func (w *World) ShortCursors() bool { return w.Upgraded(versionShortCursors) }
+func (w *Env) ShortCursors() bool { return w.Upgraded(versionShortCursors) }
 
 // clientCursor returns the form in which a client gets a cursor.
-func (w *World) clientCursor(cursor uint64) uint64 {
+func (w *Env) clientCursor(cursor uint64) uint64 {
 	if cursor%version.CursorStep == 0 && w.ShortCursors() {
 		return cursor / version.CursorStep
 	}
@@ -28,7 +28,7 @@ func (w *World) clientCursor(cursor uint64) uint64 {
 }
 
 // scanCursor is the inverse of clientCursor.
-func (w *World) scanCursor(sent uint64) uint64 {
+func (w *Env) scanCursor(sent uint64) uint64 {
 	if sent <= version.LastCursor/version.CursorStep && w.ShortCursors() {
 		return sent * version.CursorStep
 	}

@@ -151,7 +151,7 @@ func (c *Call) restored() (v rdb.Value, expiry int64, err error) {
 }
 
 // parsePayload returns the value in a payload, if it is within the limits that other writes have.
-func (w *World) parsePayload(payload []byte) (rdb.Value, error) {
+func (w *Env) parsePayload(payload []byte) (rdb.Value, error) {
 	limit, of := w.maxCollection(), "for a collection"
 	if rdb.HoldsString(payload) {
 		limit, of = w.MaxValue(), "(--max-value)"
@@ -172,7 +172,7 @@ func (w *World) parsePayload(payload []byte) (rdb.Value, error) {
 }
 
 // maxCollection returns how many bytes a collection may have as a whole.
-func (w *World) maxCollection() int { return cmp.Or(w.MaxCollection, MaxBulk) }
+func (w *Env) maxCollection() int { return cmp.Or(w.MaxCollection, MaxBulk) }
 
 // restore writes the value of a payload. An existing key is reported before any error in
 // the payload.

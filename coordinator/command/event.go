@@ -125,7 +125,7 @@ func elementMoved(c *Call, key int) string {
 }
 
 // events returns the classes of events that anybody wants to hear of.
-func (w *World) events() wire.Events {
+func (w *Env) events() wire.Events {
 	if w.Events == nil {
 		return 0
 	}

@@ -48,7 +48,7 @@ func (c *Command) RunsExternally(args [][]byte) bool {
 
 // RunExternally carries out a command, whose words are valid, in bounded memory. It returns nil
 // and no error where the command has to run as usual.
-func (w *World) RunExternally(cmd *Command, words Words, x External) (Spool, error) {
+func (w *Env) RunExternally(cmd *Command, words Words, x External) (Spool, error) {
 	if cmd.Of == version.Set {
 		return mergeSets(cmd.Name, words, x)
 	}

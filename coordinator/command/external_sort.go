@@ -37,7 +37,7 @@ type externalSort struct {
 	pending [][]byte // sorted elements that are not in out yet
 }
 
-func (w *World) sortExternally(words Words, x External) (Spool, error) {
+func (w *Env) sortExternally(words Words, x External) (Spool, error) {
 	key := words.Args[1]
 	s := &externalSort{x: x, across: &Across{Several: &Several{txs: []Tx{{world: w}}}, call: Call{Words: words}}}
 	s.sorting, _ = sortingOf(words.Args) // checked before

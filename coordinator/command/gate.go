@@ -24,10 +24,10 @@ type Gate interface {
 }
 
 // Upgraded reports whether all members speak a version.
-func (w *World) Upgraded(v peer.Version) bool { return w.Gate == nil || w.Gate.Upgraded(v) }
+func (w *Env) Upgraded(v peer.Version) bool { return w.Gate == nil || w.Gate.Upgraded(v) }
 
 // MayStore reports whether all members speak a version, and if so keeps older nodes from joining.
-func (w *World) MayStore(v peer.Version) bool {
+func (w *Env) MayStore(v peer.Version) bool {
 	ok := w.Upgraded(v)
 	if ok && w.Gate != nil {
 		w.Gate.Require(v)
@@ -36,7 +36,7 @@ func (w *World) MayStore(v peer.Version) bool {
 }
 
 // checkNames returns the error of an edit that sets a name which nodes of the previous release would refuse.
-func (w *World) checkNames(e *version.Edit) error {
+func (w *Env) checkNames(e *version.Edit) error {
 	for i := range e.Changes {
 		if n := len(e.Changes[i].Name); n > w.MaxKey && !w.MayStore(VersionLongNames) {
 			return Fault(fmt.Sprintf("ERR %s of %d bytes is longer than the limit of %d bytes (--max-key), "+

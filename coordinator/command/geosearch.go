@@ -216,7 +216,7 @@ func (s *search) among() (all []version.Among) {
 }
 
 // searched is what a search has to know of the sorted set.
-func searched(c *Call) version.Part {
+func searched(c *Call) version.Projection {
 	var member []byte
 	s, err := searchOf(c, func(name []byte) (geo.Position, bool) {
 		member = name
@@ -231,11 +231,11 @@ func searched(c *Call) version.Part {
 	}
 	switch {
 	case s.from == fromMember:
-		return version.Part{Around: &version.Around{Name: member, Among: around}}
+		return version.Projection{Around: &version.Around{Name: member, Among: around}}
 	case err != nil:
-		return version.Part{Head: true}
+		return version.Projection{Head: true}
 	}
-	return version.Part{Among: s.among()}
+	return version.Projection{Among: s.among()}
 }
 
 // nearby is a member in the area.

@@ -116,7 +116,7 @@ func msetNX(s *Several, c *Call) (Reply, error) {
 }
 
 // ParseDB reads the number of a database that clients may use.
-func (w *World) ParseDB(arg []byte) (uint8, error) {
+func (w *Env) ParseDB(arg []byte) (uint8, error) {
 	switch n, err := ParseInt32(arg); {
 	case err != nil:
 		return 0, err

@@ -60,7 +60,7 @@ func pfRaise(tx *Tx, c *Call) Reply {
 // oldReads are the contexts that fetch has answered, by key.
 type oldReads struct{ seen map[int][]byte }
 
-func (w *World) oldReads() *oldReads {
+func (w *Env) oldReads() *oldReads {
 	if w.Upgraded(VersionLists) {
 		return nil
 	}

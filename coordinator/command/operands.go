@@ -16,13 +16,13 @@ const (
 	maxProbeBytes = 16 << 20
 )
 
-// loader is a Turn that can load more of its key than the command's part ([version.Part.Lazy]).
+// loader is a Turn that can load more of its key than the command's part ([version.Projection.Lazy]).
 type loader interface {
 	// Load makes Cell show a part. A copy of a key ([Across]) only notes that the part is wanted.
-	Load(part version.Part) error
+	Load(part version.Projection) error
 }
 
-func (tx *Tx) load(part version.Part) {
+func (tx *Tx) load(part version.Projection) {
 	if l, ok := tx.turn.(loader); ok && tx.err == nil { // else the cell is whole
 		tx.err = l.Load(part)
 		tx.cell, tx.asked = tx.turn.Cell(), false
@@ -75,7 +75,7 @@ func (s *Several) loadFor(n, driver int, sizes []int) {
 			loaded[tx], probed = true, append(probed, tx)
 		default:
 			loaded[tx] = true
-			tx.load(version.Part{})
+			tx.load(version.Projection{})
 		}
 	}
 	if len(probed) == 0 || len(s.fetches) > 0 || s.failed() != nil {
@@ -87,7 +87,7 @@ func (s *Several) loadFor(n, driver int, sizes []int) {
 	}
 	for _, tx := range probed {
 		if k, ok := tx.Kind(); ok && len(names) > 0 {
-			tx.load(version.Part{Kind: k, Names: names})
+			tx.load(version.Projection{Kind: k, Names: names})
 		}
 	}
 }
@@ -97,9 +97,9 @@ func smallestOperand(sizes []int) int { return slices.Index(sizes, slices.Min(si
 func firstOperand([]int) int { return 0 }
 
 // lazily is the part of a command that loads its operands itself. One key alone is its own driver.
-func lazily(c *Call) version.Part {
+func lazily(c *Call) version.Projection {
 	if len(c.several.keys) == 1 {
-		return version.Part{}
+		return version.Projection{}
 	}
-	return version.Part{Head: true, Lazy: true}
+	return version.Projection{Head: true, Lazy: true}
 }

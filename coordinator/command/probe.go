@@ -68,7 +68,7 @@ func (r *Reply) Drained() (d Drained, ok bool) {
 	return Drained{waitq.Fingerprint(l[0].Int()), append([]byte(nil), l[1].Bytes()...)}, true
 }
 
-func probeStreamPart(c *Call) version.Part { return looking(func(s entries) { drained(s, c) }) }
+func probeStreamPart(c *Call) version.Projection { return looking(func(s entries) { drained(s, c) }) }
 
 // peekStream answers the fingerprint and the last id of a stream that has nothing for a reader, and else null. The
 // fingerprint is that of the very cell that has nothing: with two reads it could be a later state's, and a wake-up be lost.

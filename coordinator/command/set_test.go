@@ -39,7 +39,7 @@ func TestReplacedKeysAreNotRead(t *testing.T) {
 		}
 		var got []string
 		for i := range calls {
-			switch part := calls[i].Part(); {
+			switch part := calls[i].Projection(); {
 			case part.IsWhole():
 				got = append(got, "all")
 			case part.Lazy:

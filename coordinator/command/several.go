@@ -111,7 +111,7 @@ func (c *Command) positions(args [][]byte) (at []int) {
 }
 
 // several returns a command's call, for no key yet, with the access to its keys, without any Tx.
-func (w *World) several(cmd *Command, words Words, now int64) (c Call, err error) {
+func (w *Env) several(cmd *Command, words Words, now int64) (c Call, err error) {
 	s, args := &Several{}, words.Args
 	c = Call{Command: cmd, Words: words, into: words.DB, Class: cmd.Class, world: w, now: now, several: s}
 	if cmd.parse != nil {
@@ -149,7 +149,7 @@ func (w *World) several(cmd *Command, words Words, now int64) (c Call, err error
 }
 
 // severalCalls appends the calls of a command on several keys of one slot.
-func (w *World) severalCalls(dst []Call, cmd *Command, words Words, now int64) ([]Call, error) {
+func (w *Env) severalCalls(dst []Call, cmd *Command, words Words, now int64) ([]Call, error) {
 	c, err := w.several(cmd, words, now)
 	if err != nil {
 		return dst, err

@@ -22,7 +22,7 @@ const (
 )
 
 // Quorum reads an R or W. name says which of them, for the error.
-func (w *World) Quorum(name string, arg []byte) (int, error) {
+func (w *Env) Quorum(name string, arg []byte) (int, error) {
 	n, err := ParseInt(arg)
 	if err != nil {
 		return 0, err

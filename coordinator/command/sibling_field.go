@@ -67,12 +67,12 @@ func dgetEntry(tx *Tx, c *Call) Reply {
 }
 
 // fieldPart is what a command with FIELD or ID needs of a collection.
-func (c *Call) fieldPart() version.Part {
+func (c *Call) fieldPart() version.Projection {
 	if c.Class == Reading && c.flags&dgetID != 0 {
 		id, _ := parseID(c.Args[c.field])
 		return looking(func(s entries) { s.get(id) })
 	}
-	return version.Part{Names: c.Args[c.field : c.field+1]}
+	return version.Projection{Names: c.Args[c.field : c.field+1]}
 }
 
 // dputField writes a field, or removes it if value is nil, with what the client has seen as its past.

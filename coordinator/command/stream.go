@@ -29,8 +29,8 @@ type entries struct{ version.View }
 func (tx *Tx) stream() entries { return entries{tx.Collection(version.Stream)} }
 
 // looking returns a part that has what look looks at.
-func looking(look func(s entries)) version.Part {
-	return version.Part{Look: func(v version.View) { look(entries{v}) }}
+func looking(look func(s entries)) version.Projection {
+	return version.Projection{DryRun: func(v version.View) { look(entries{v}) }}
 }
 
 // entry is one entry.
@@ -188,7 +188,7 @@ func (c *Call) side() int {
 	return c.world.Side(c.Key.Slot) % stream.Sides
 }
 
-func xAddPart(c *Call) version.Part {
+func xAddPart(c *Call) version.Projection {
 	a, _ := addingOf(c.Args) // checked before
 	return looking(func(s entries) {
 		if now, _ := s.state(); a.byLen || a.byID {
@@ -235,7 +235,7 @@ func xAdd(tx *Tx, c *Call) Reply {
 
 func xLen(tx *Tx, _ *Call) Reply { return Int(int64(tx.stream().NumEntries())) }
 
-func xDelPart(c *Call) version.Part {
+func xDelPart(c *Call) version.Projection {
 	ids, _ := idsOf(c.Args[2:])
 	return looking(func(s entries) {
 		s.state()
@@ -332,7 +332,7 @@ func xSetID(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-func statePart(*Call) version.Part { return looking(func(s entries) { s.state() }) }
+func statePart(*Call) version.Projection { return looking(func(s entries) { s.state() }) }
 
 // copied returns the changes that make an empty stream the same as this one.
 func (s entries) copied() (changes []version.FieldChange) {

@@ -69,8 +69,8 @@ func TestGroupsGetEverything(t *testing.T) {
 		}
 		sides := make([]*streamSide, 3)
 		for i := range sides {
-			w := &World{Commands: table, MaxKey: 100, MaxValue: func() int { return 1 << 20 }, Side: func(uint16) int { return i }}
-			sides[i] = &streamSide{oneKey: &oneKey{World: w, now: 1000, node: uint64(i)}}
+			w := &Env{Commands: table, MaxKey: 100, MaxValue: func() int { return 1 << 20 }, Side: func(uint16) int { return i }}
+			sides[i] = &streamSide{oneKey: &oneKey{Env: w, now: 1000, node: uint64(i)}}
 		}
 		one := func(name string, n int) int { return rapid.IntRange(0, n-1).Draw(t, name) }
 		healthy := rapid.Bool().Draw(t, "healthy")

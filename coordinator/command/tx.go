@@ -23,7 +23,7 @@ type Tx struct {
 
 	together *Together // of its transaction
 	several  *Several  // of a command on several keys
-	world    *World
+	world    *Env
 }
 
 // Fail ends the command with an error, unless it has failed before. Nothing must have been written.

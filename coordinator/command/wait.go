@@ -74,7 +74,7 @@ type Try struct {
 }
 
 // Wait reads a command whose client may wait.
-func (w *World) Wait(cmd *Command, words Words) (a Wait, err error) {
+func (w *Env) Wait(cmd *Command, words Words) (a Wait, err error) {
 	if cmd.waits == readOn {
 		return w.waitToRead(cmd, words)
 	}
@@ -90,7 +90,7 @@ func (w *World) Wait(cmd *Command, words Words) (a Wait, err error) {
 }
 
 // checkWait checks the words of a command that waits, and returns its keys.
-func (w *World) checkWait(cmd *Command, words Words) (keys [][]byte, err error) {
+func (w *Env) checkWait(cmd *Command, words Words) (keys [][]byte, err error) {
 	if err := cmd.parse(&Call{Command: cmd, Words: words, world: w}); err != nil {
 		return nil, err
 	}

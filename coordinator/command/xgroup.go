@@ -59,7 +59,7 @@ func errNoGroup(args [][]byte) Fault {
 }
 
 // groupPart is for the commands that only change a group or a consumer.
-func groupPart(c *Call) version.Part {
+func groupPart(c *Call) version.Projection {
 	return looking(func(s entries) {
 		s.state()
 		s.group(c.Args[3])
@@ -124,7 +124,7 @@ func (s entries) removeAll(from, to []byte) (changes []version.FieldChange) {
 	return changes
 }
 
-func destroyPart(c *Call) version.Part {
+func destroyPart(c *Call) version.Projection {
 	return looking(func(s entries) {
 		s.state()
 		if s.group(c.Args[3]) != nil {
@@ -182,7 +182,7 @@ func xGroupCreateConsumer(tx *Tx, c *Call) Reply {
 	return Int(1)
 }
 
-func delConsumerPart(c *Call) version.Part {
+func delConsumerPart(c *Call) version.Projection {
 	return looking(func(s entries) {
 		if s.group(c.Args[3]) != nil && s.Look(stream.ConsumerKey(c.Args[3], c.Args[4])) != nil {
 			s.removePending(c.Args[3], c.Args[4])
@@ -210,7 +210,7 @@ func xGroupDelConsumer(tx *Tx, c *Call) Reply {
 	return Int(int64(len(changes)))
 }
 
-func ackPart(c *Call) version.Part {
+func ackPart(c *Call) version.Projection {
 	ids, _ := idsOf(c.Args[3:])
 	return looking(func(s entries) {
 		s.group(c.Args[2])

@@ -30,8 +30,8 @@ func infoOf(args [][]byte) (full bool, count int64, err error) {
 }
 
 // infoPart looks at what the command answers.
-func infoPart(answer func(s entries, c *Call) Reply) func(c *Call) version.Part {
-	return func(c *Call) version.Part { return looking(func(s entries) { answer(s, c) }) }
+func infoPart(answer func(s entries, c *Call) Reply) func(c *Call) version.Projection {
+	return func(c *Call) version.Projection { return looking(func(s entries) { answer(s, c) }) }
 }
 
 // xInfo wraps an answer about a stream.

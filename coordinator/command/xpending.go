@@ -58,7 +58,7 @@ func parsePending(c *Call) error {
 	return err
 }
 
-func pendingPart(c *Call) version.Part {
+func pendingPart(c *Call) version.Projection {
 	o, _ := outstandingOf(c.Args) // checked before
 	return looking(func(s entries) {
 		switch {
@@ -207,7 +207,7 @@ func (w *claiming) reply(e entry) Reply {
 	return e.reply()
 }
 
-func claimPart(c *Call) version.Part {
+func claimPart(c *Call) version.Projection {
 	w, _ := claimingOf(c.Args, c.now)
 	return looking(func(s entries) { w.run(s, c) })
 }
@@ -309,7 +309,7 @@ func parseAutoClaim(c *Call) error {
 	return err
 }
 
-func autoClaimPart(c *Call) version.Part {
+func autoClaimPart(c *Call) version.Projection {
 	w, _ := autoClaimingOf(c.Args) // checked before
 	w.time = c.now
 	return looking(func(s entries) { w.auto(s, c) })

@@ -121,7 +121,7 @@ func (s entries) see(i interval, back bool, count int64) {
 	})
 }
 
-func xRangePart(c *Call) version.Part {
+func xRangePart(c *Call) version.Projection {
 	r, _ := xRangeOf(c.Args) // checked before
 	return looking(func(s entries) { s.see(r.interval, r.back, r.count) })
 }

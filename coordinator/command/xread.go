@@ -93,7 +93,7 @@ func (r *reading) noGroup(key []byte) Fault {
 }
 
 // readPart is what XREAD or XREADGROUP looks at in one of its keys.
-func readPart(c *Call) version.Part {
+func readPart(c *Call) version.Projection {
 	r, _ := readingOf(c.Args) // checked before
 	return looking(func(s entries) {
 		if r.group != nil {
@@ -344,7 +344,7 @@ func ReadChecks(words Words) (all []Words) {
 	return all
 }
 
-func mayReadPart(c *Call) version.Part { return looking(func(s entries) { s.group(c.Args[2]) }) }
+func mayReadPart(c *Call) version.Projection { return looking(func(s entries) { s.group(c.Args[2]) }) }
 
 // mayRead is one of ReadChecks: its words are a key, a group and an id.
 func mayRead(tx *Tx, c *Call) Reply {

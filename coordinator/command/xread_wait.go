@@ -22,7 +22,7 @@ const (
 	errStreamGone = Fault("UNBLOCKED the stream key no longer exists")
 )
 
-func (w *World) waitToRead(cmd *Command, words Words) (a Wait, err error) {
+func (w *Env) waitToRead(cmd *Command, words Words) (a Wait, err error) {
 	a.cmd, a.AtOnce = cmd, words
 	a.AtOnce.Args = slices.Clone(words.Args) // SetLast changes them
 	if a.keys, err = w.checkWait(cmd, words); err != nil {

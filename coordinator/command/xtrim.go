@@ -196,7 +196,7 @@ func parseXTrim(c *Call) error {
 	return err
 }
 
-func xTrimPart(c *Call) version.Part {
+func xTrimPart(c *Call) version.Projection {
 	t, _ := trimmingOf(c.Args) // checked before
 	return looking(func(s entries) {
 		s.state()

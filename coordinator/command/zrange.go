@@ -133,14 +133,14 @@ func (r *ranging) setRanks(first, last []byte) error {
 }
 
 // ranged is what a command has to know of the sorted set for its range.
-func ranged(c *Call) version.Part {
+func ranged(c *Call) version.Projection {
 	switch r, _ := rangingOf(c); { // checked before
 	case r.isEmpty:
-		return version.Part{Head: true}
+		return version.Projection{Head: true}
 	case r.by == byRank:
-		return version.Part{Ranks: r.ranks[:]}
+		return version.Projection{Ranks: r.ranks[:]}
 	default:
-		return version.Part{Among: []version.Among{r.among}}
+		return version.Projection{Among: []version.Among{r.among}}
 	}
 }
 

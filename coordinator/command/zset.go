@@ -180,7 +180,7 @@ func zMScore(tx *Tx, c *Call) Reply {
 	return Array(list...)
 }
 
-func rankOf(c *Call) version.Part { return version.Part{RankOf: c.Args[2]} }
+func rankOf(c *Call) version.Projection { return version.Projection{RankOf: c.Args[2]} }
 
 // zRank is ZRANK and ZREVRANK.
 func zRank(back bool) func(*Tx, *Call) Reply {

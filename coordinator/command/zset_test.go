@@ -76,13 +76,13 @@ func TestPartsOfSortedSets(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", line, err)
 		}
-		if got := describe(calls[0].Part()); got != want {
+		if got := describe(calls[0].Projection()); got != want {
 			t.Errorf("%s asks for %s, and should for %s", line, got, want)
 		}
 	}
 }
 
-func describe(p version.Part) string {
+func describe(p version.Projection) string {
 	switch {
 	case p.Head:
 		return "head"

@@ -23,9 +23,9 @@ type Place struct {
 	keeper string
 }
 
-// Desk knows the clients that wait at this node, and what the keepers of lines were told of them. It is used by
+// ClientSide knows the clients that wait at this node, and what the keepers of lines were told of them. It is used by
 // one goroutine.
-type Desk struct {
+type ClientSide struct {
 	// Route returns the node that keeps the line of a key in a slot; "": there is none now.
 	Route func(slot uint16) string
 	// Clock returns a timestamp that is later than all before it.
@@ -44,17 +44,17 @@ type told struct {
 	sent    int // changes in the last letter: the next one is likely to have as many
 }
 
-// Letter is a message on its way to a keeper.
-type Letter struct {
+// Update is a message on its way to a keeper.
+type Update struct {
 	To string
 	Message
 }
 
 // Waiting returns how many clients wait.
-func (d *Desk) Waiting() int { return len(d.clients) }
+func (d *ClientSide) Waiting() int { return len(d.clients) }
 
 // Stay takes a client's i-th place, or keeps it if the client was called and has found nothing.
-func (d *Desk) Stay(c *Client, i int) {
+func (d *ClientSide) Stay(c *Client, i int) {
 	if d.clients == nil {
 		d.clients, d.keepers = map[Ticket]*Client{}, map[string]*told{}
 	}
@@ -67,7 +67,7 @@ func (d *Desk) Stay(c *Client, i int) {
 }
 
 // place tells of a place that no keeper knows yet.
-func (d *Desk) place(c *Client, p *Place) {
+func (d *ClientSide) place(c *Client, p *Place) {
 	if p.keeper = d.Route(p.Key.Slot); p.keeper == "" {
 		return
 	}
@@ -81,7 +81,7 @@ func (d *Desk) place(c *Client, p *Place) {
 }
 
 // leave gives a place up.
-func (d *Desk) leave(c *Client, p *Place) {
+func (d *ClientSide) leave(c *Client, p *Place) {
 	if p.keeper != "" {
 		k := d.keepers[p.keeper]
 		k.places--
@@ -101,7 +101,7 @@ func (k *told) tell(c *Client, p *Place, left bool) {
 }
 
 // Leave gives up all places of a client.
-func (d *Desk) Leave(c *Client) {
+func (d *ClientSide) Leave(c *Client) {
 	if d.clients[c.Ticket] != c {
 		return
 	}
@@ -112,7 +112,7 @@ func (d *Desk) Leave(c *Client) {
 }
 
 // Review moves places whose lines are kept by other nodes now.
-func (d *Desk) Review() {
+func (d *ClientSide) Review() {
 	for _, c := range d.clients {
 		for i := range c.Places {
 			if p := &c.Places[i]; p.keeper != d.Route(p.Key.Slot) {
@@ -124,7 +124,7 @@ func (d *Desk) Review() {
 }
 
 // Called wakes the client that a keeper has called, if it still waits.
-func (d *Desk) Called(call Call) {
+func (d *ClientSide) Called(call Call) {
 	c := d.clients[call.Ticket]
 	if c == nil {
 		return
@@ -135,7 +135,7 @@ func (d *Desk) Called(call Call) {
 }
 
 // Lost is called when a keeper has not understood a message of a session, or has not answered it.
-func (d *Desk) Lost(keeper string, session uint64) {
+func (d *ClientSide) Lost(keeper string, session uint64) {
 	if k := d.keepers[keeper]; k != nil && k.session == session {
 		k.lost = true
 	}
@@ -143,14 +143,14 @@ func (d *Desk) Lost(keeper string, session uint64) {
 
 // Letters returns what the keepers have to be told. If all is set, that is a message for each of them, so that they
 // notice what they have missed, and know that this node is there.
-func (d *Desk) Letters(all bool) (letters []Letter) {
+func (d *ClientSide) Letters(all bool) (letters []Update) {
 	for name, k := range d.keepers {
 		first := k.lost
 		if first {
 			k.session, k.lost, k.changes = uint64(d.Clock()), false, d.placesAt(name)
 		}
 		if first || len(k.changes) > 0 || all && k.places > 0 {
-			letters = append(letters, Letter{name, Message{k.session, first, k.changes}})
+			letters = append(letters, Update{name, Message{k.session, first, k.changes}})
 			k.changes, k.sent = nil, len(k.changes)
 		}
 	}
@@ -158,7 +158,7 @@ func (d *Desk) Letters(all bool) (letters []Letter) {
 }
 
 // placesAt returns all places that a keeper is to know.
-func (d *Desk) placesAt(keeper string) (changes []Change) {
+func (d *ClientSide) placesAt(keeper string) (changes []Change) {
 	for _, c := range d.clients {
 		for i := range c.Places {
 			if p := &c.Places[i]; p.keeper == keeper {

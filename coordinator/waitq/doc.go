@@ -2,15 +2,15 @@
 // does. Clients may wait at different nodes. They are served in the order in which they came.
 //
 // Each key's line is kept by one node, the one that runs the key's read-modify-writes: its
-// [Keeper] knows who waits, calls clients when there is something, and tells each which elements
-// are left to those before it. The [Desk] of a client's node knows the clients that wait there, and
+// [LeaderSide] knows who waits, calls clients when there is something, and tells each which elements
+// are left to those before it. The [ClientSide] of a client's node knows the clients that wait there, and
 // tells the keepers of them.
 //
 //	client's node                     keeper's node
-//	Desk.Stay   ── Message ────────▶  Keeper.Hear
-//	                                  a push: Keeper.Changed, Keeper.Look
+//	ClientSide.Stay   ── Message ────────▶  LeaderSide.Hear
+//	                                  a push: LeaderSide.Changed, LeaderSide.Look
 //	Client.Wake ◀── Call ───────────
-//	the client's command, as any ──▶  Keeper.Take, on the key's lane
+//	the client's command, as any ──▶  LeaderSide.Take, on the key's lane
 //
 // Nothing depends on a line but the order of those who wait, and that they are called: a client takes
 // its element by a command of its own, so no element is lost or given twice, whatever happens here.

@@ -8,9 +8,9 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Keeper keeps the lines of keys. The zero Keeper has none. Its methods may be called from any goroutine,
+// LeaderSide keeps the lines of keys. The zero Keeper has none. Its methods may be called from any goroutine,
 // and never wait.
-type Keeper struct {
+type LeaderSide struct {
 	mu sync.Mutex
 	// slots has the slots in which somebody waits.
 	slots map[uint16]map[Key]*queue
@@ -38,7 +38,7 @@ type Call struct {
 // Hear takes in what a node tells of its clients. It returns the keys that are to be looked at, as if they
 // had changed. known is false if the keeper has not heard the beginning of the session: then the node has to
 // begin a new one.
-func (l *Keeper) Hear(node string, m *Message) (look []Key, known bool) {
+func (l *LeaderSide) Hear(node string, m *Message) (look []Key, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := l.nodes[node]
@@ -63,7 +63,7 @@ func (l *Keeper) Hear(node string, m *Message) (look []Key, known bool) {
 }
 
 // take takes in one change, and reports whether somebody may have to be called.
-func (l *Keeper) take(g *guest, c *Change) (look bool) {
+func (l *LeaderSide) take(g *guest, c *Change) (look bool) {
 	q := l.slots[c.Key.Slot][c.Key]
 	if q == nil {
 		if c.Left {
@@ -97,7 +97,7 @@ func (l *Keeper) take(g *guest, c *Change) (look bool) {
 	return !wasIdle && len(q.waiting) > 0
 }
 
-func (l *Keeper) dropEmpty(k Key, q *queue) {
+func (l *LeaderSide) dropEmpty(k Key, q *queue) {
 	if len(q.waiting) > 0 {
 		return
 	}
@@ -109,13 +109,13 @@ func (l *Keeper) dropEmpty(k Key, q *queue) {
 
 // Forget forgets a node's clients, as it was lost. It returns the keys that are to be looked at. If the node
 // still has clients that wait, its next message is not known, so that it tells of them again.
-func (l *Keeper) Forget(node string) (look []Key) {
+func (l *LeaderSide) Forget(node string) (look []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.forget(node)
 }
 
-func (l *Keeper) forget(node string) (look []Key) {
+func (l *LeaderSide) forget(node string) (look []Key) {
 	g := l.nodes[node]
 	if g == nil {
 		return nil
@@ -145,7 +145,7 @@ const maxSilences = 3
 
 // Expire forgets the clients of nodes that have told nothing for long. It is called from time to time,
 // less often than desks tell that nothing has changed.
-func (l *Keeper) Expire() (look []Key) {
+func (l *LeaderSide) Expire() (look []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for name, g := range l.nodes {
@@ -160,7 +160,7 @@ func (l *Keeper) Expire() (look []Key) {
 }
 
 // Nodes returns the nodes whose clients wait.
-func (l *Keeper) Nodes() (names []string) {
+func (l *LeaderSide) Nodes() (names []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for name := range l.nodes {
@@ -170,17 +170,17 @@ func (l *Keeper) Nodes() (names []string) {
 }
 
 // Waits reports whether anybody waits.
-func (l *Keeper) Waits() bool {
+func (l *LeaderSide) Waits() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.slots) > 0
 }
 
 // Waited reports whether anybody waits for a key in a slot. It is fast.
-func (l *Keeper) Waited(slot uint16) bool { return l.bits[slot/64].Load()&(1<<(slot%64)) != 0 }
+func (l *LeaderSide) Waited(slot uint16) bool { return l.bits[slot/64].Load()&(1<<(slot%64)) != 0 }
 
 // Changed notes that something was stored in a slot, and returns the keys there that somebody waits for.
-func (l *Keeper) Changed(slot uint16) (look []Key) {
+func (l *LeaderSide) Changed(slot uint16) (look []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for k, q := range l.slots[slot] {
@@ -192,7 +192,7 @@ func (l *Keeper) Changed(slot uint16) (look []Key) {
 
 // Expired returns the keys that are to be looked at because they have expired by now, in Unix ms. Nothing is stored when a
 // key expires, so Changed does not hear of it.
-func (l *Keeper) Expired(now int64) (look []Key) {
+func (l *LeaderSide) Expired(now int64) (look []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.nextExpiry == 0 || now < l.nextExpiry {
@@ -211,14 +211,14 @@ func (l *Keeper) Expired(now int64) (look []Key) {
 	return look
 }
 
-func (l *Keeper) expiresAt(at int64) {
+func (l *LeaderSide) expiresAt(at int64) {
 	if at > 0 && (l.nextExpiry == 0 || at < l.nextExpiry) {
 		l.nextExpiry = at
 	}
 }
 
 // Look takes in the state of a key, and returns whom to call to it.
-func (l *Keeper) Look(k Key, s State) (calls []Call) {
+func (l *LeaderSide) Look(k Key, s State) (calls []Call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	q := l.slots[k.Slot][k]
@@ -239,7 +239,7 @@ func (l *Keeper) Look(k Key, s State) (calls []Call) {
 // Take gives a client its share of the n elements that a key has, of the kind that it wants. The client has to
 // skip those that are left to clients before it which take from the same end, and gets up to most of the
 // next ones. If most is 0, nothing is left for it. It is called when the client's command has its turn on the key.
-func (l *Keeper) Take(k Key, t Ticket, want Want, n int) (skip, most int) {
+func (l *LeaderSide) Take(k Key, t Ticket, want Want, n int) (skip, most int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	q := l.slots[k.Slot][k]

@@ -35,15 +35,15 @@ type model struct {
 
 type modelNode struct {
 	number  int
-	desk    Desk
-	keeper  Keeper
+	desk    ClientSide
+	keeper  LeaderSide
 	changed [modelLists]bool // it has not noticed yet
 }
 
 // mail is a letter, or a call.
 type mail struct {
 	from, to *modelNode
-	letter   *Letter
+	letter   *Update
 	calls    []Call
 	late     bool // its connection was lost, so the sender believes that it has not arrived
 }
@@ -71,7 +71,7 @@ func newModel(t rapid.TB) *model {
 func (m *model) clock() version.Timestamp { m.now++; return m.now }
 
 func (m *model) start(i int) {
-	m.nodes[i] = &modelNode{number: i, desk: Desk{Clock: m.clock}}
+	m.nodes[i] = &modelNode{number: i, desk: ClientSide{Clock: m.clock}}
 	m.nodes[i].desk.Route = func(slot uint16) string { return nodeName(m.leads[i][slot]) }
 }
 

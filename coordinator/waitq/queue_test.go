@@ -13,7 +13,7 @@ import (
 func TestIdleClientsNeedNoLook(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		var l Keeper
+		var l LeaderSide
 		key, state := Key{Name: "k"}, State{Kind: version.Stream, Len: 3, Fingerprint: 7}
 		l.Hear("n1", &Message{First: true, Changes: []Change{{Key: key, Want: Want{Kind: version.List, Most: 1}}}})
 		l.Look(key, state)

@@ -22,7 +22,7 @@ const (
 	idleBeats = 40
 )
 
-// version is the version that brings wire.KindFollow and wire.KindNews.
+// version is the version that brings wire.KindSubscribe and wire.KindChanges.
 const version peer.Version = 3
 
 // Peers are the other nodes ([peer.Peers]).
@@ -41,24 +41,24 @@ type Options struct {
 	// Others returns the names of all other members.
 	Others func() []string
 	// Report has a function called with all that is stored here ([replica.Replica.Report]); nil: with nothing.
-	Report func(func(*wire.News) (heard <-chan struct{}))
+	Report func(func(*wire.ChangeBatch) (heard <-chan struct{}))
 	// Hear is told what is new on any node, this one included: of each change once, if nothing fails. It must not block, call
 	// the Follow, nor keep what it is given.
-	Hear func(*wire.News)
+	Hear func(*wire.ChangeBatch)
 	// Wants says what this node's clients need to hear of now.
-	Wants func() wire.Follow
+	Wants func() wire.Subscription
 }
 
-// Follow follows the other nodes, and tells those that follow this one. Its methods may be called from any goroutine.
-type Follow struct {
+// Feed follows the other nodes, and tells those that follow this one. Its methods may be called from any goroutine.
+type Feed struct {
 	opts  Options
 	inbox *inbox
 	reads readLog
 
 	events    atomic.Uint32
-	followers atomic.Pointer[[]*follower] // replaced, never changed
-	follows   atomic.Pointer[wire.Follow] // what all others that can be reached tell this node
-	turn      chan struct{}               // holds a token while somebody asks them
+	followers atomic.Pointer[[]*follower]       // replaced, never changed
+	follows   atomic.Pointer[wire.Subscription] // what all others that can be reached tell this node
+	turn      chan struct{}                     // holds a token while somebody asks them
 
 	mu    sync.Mutex
 	asked uint64            // how often the others were asked
@@ -67,26 +67,26 @@ type Follow struct {
 
 // saying is an answer, and to which question.
 type saying struct {
-	wire.Followed
+	wire.SubscriptionAck
 	to uint64
 }
 
 // silence stands for the answer of a member that gives none. Such a member serves no reads for this node's clients.
-var silence = wire.Followed{Strict: true}
+var silence = wire.SubscriptionAck{Strict: true}
 
 // New returns a Follow. It goes on following only while Run runs.
-func New(o Options) *Follow {
-	f := &Follow{opts: o, said: map[string]saying{}, turn: make(chan struct{}, 1)}
+func New(o Options) *Feed {
+	f := &Feed{opts: o, said: map[string]saying{}, turn: make(chan struct{}, 1)}
 	f.inbox = newInbox(o.Hear, o.Owners, func(name string) bool { return name == o.Self || o.Peers.Up(name) })
 	f.reads.start = time.Now()
 	f.followers.Store(new([]*follower))
-	f.follows.Store(new(wire.Follow))
+	f.follows.Store(new(wire.Subscription))
 	return f
 }
 
 // Begin returns when this node hears of all that is wanted, on all nodes that can be reached. It is called when Wants already
 // says so: before a client reads what it may cache, and before a subscriber is told that it has subscribed.
-func (f *Follow) Begin(wanted wire.Follow) {
+func (f *Feed) Begin(wanted wire.Subscription) {
 	if f.hears(wanted) {
 		return
 	}
@@ -99,13 +99,13 @@ func (f *Follow) Begin(wanted wire.Follow) {
 	}
 }
 
-func (f *Follow) hears(wanted wire.Follow) bool {
+func (f *Feed) hears(wanted wire.Subscription) bool {
 	now := f.follows.Load()
 	return (now.Changes || !wanted.Changes) && now.Events&wanted.Events == wanted.Events
 }
 
 // Run follows the others as long as this node's clients want it.
-func (f *Follow) Run(ctx context.Context) error {
+func (f *Feed) Run(ctx context.Context) error {
 	defer f.opts.Report(nil)
 	var timeouts sync.WaitGroup
 	defer timeouts.Wait()
@@ -125,7 +125,7 @@ func (f *Follow) Run(ctx context.Context) error {
 		if wants.Changes {
 			idle = 0
 		}
-		if now := f.follows.Load(); wants != (wire.Follow{}) || *now != wants {
+		if now := f.follows.Load(); wants != (wire.Subscription{}) || *now != wants {
 			wants.Changes = wants.Changes || now.Changes && (idle < idleBeats || !f.stopChanges())
 			f.ask(wants)
 		}
@@ -134,9 +134,9 @@ func (f *Follow) Run(ctx context.Context) error {
 }
 
 // stopChanges has later calls of Begin ask anew, and reports whether nobody has relied on the changes until now.
-func (f *Follow) stopChanges() bool {
+func (f *Feed) stopChanges() bool {
 	now := f.follows.Load()
-	f.follows.Store(&wire.Follow{Events: now.Events})
+	f.follows.Store(&wire.Subscription{Events: now.Events})
 	if !f.opts.Wants().Changes {
 		return true
 	}
@@ -146,19 +146,19 @@ func (f *Follow) stopChanges() bool {
 
 // ask tells the others what this node wants to hear of. If that is new to them, it waits for their answers. The caller has
 // the turn.
-func (f *Follow) ask(wants wire.Follow) {
+func (f *Feed) ask(wants wire.Subscription) {
 	before, others := *f.follows.Load(), f.opts.Others()
 	question := f.question(others)
-	f.note("", saying{wire.Followed{Number: 1, Strict: f.accept("", wants).Strict}, question}, before.Changes)
-	body, answered := wire.AppendFollow(nil, wants), make(chan struct{}, len(others))
+	f.note("", saying{wire.SubscriptionAck{Number: 1, Strict: f.accept("", wants).Strict}, question}, before.Changes)
+	body, answered := wire.AppendSubscription(nil, wants), make(chan struct{}, len(others))
 	for _, name := range others {
 		if !f.opts.Peers.Speaks(name, version) { // it cannot be reached
 			f.note(name, saying{silence, question}, before.Changes)
 			answered <- struct{}{}
 			continue
 		}
-		f.opts.Peers.Call(name, peer.Foreground, wire.KindFollow, body, time.Now().Add(answerWithin), func(r peer.Reply) {
-			answer, err := wire.DecodeFollowed(r.Body)
+		f.opts.Peers.Call(name, peer.Foreground, wire.KindSubscribe, body, time.Now().Add(answerWithin), func(r peer.Reply) {
+			answer, err := wire.DecodeSubscriptionAck(r.Body)
 			if r.Err != nil || err != nil {
 				answer = silence
 			}
@@ -176,7 +176,7 @@ func (f *Follow) ask(wants wire.Follow) {
 
 // note takes in what a node has said, unless it has answered a later question already. Clients that have relied on the reports
 // forget everything if the node may have left some out, or has served a sloppy read, whose report may have been dropped as a duplicate.
-func (f *Follow) note(name string, said saying, relied bool) {
+func (f *Feed) note(name string, said saying, relied bool) {
 	f.mu.Lock()
 	was := f.said[name]
 	if said.to <= was.to {
@@ -193,13 +193,13 @@ func (f *Follow) note(name string, said saying, relied bool) {
 	if said.Number != was.Number || was.Strict && !said.Strict {
 		f.inbox.reset()
 		if relied {
-			f.opts.Hear(&wire.News{All: wire.Everybody})
+			f.opts.Hear(&wire.ChangeBatch{All: wire.Everybody})
 		}
 	}
 }
 
 // question numbers the next question, and forgets the nodes that are no longer members.
-func (f *Follow) question(others []string) uint64 {
+func (f *Feed) question(others []string) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for name := range f.said {

@@ -20,13 +20,13 @@ type network struct {
 }
 
 type node struct {
-	*Follow
+	*Feed
 	net   *network
 	name  string
 	old   bool // it is of the release before wire.VersionReport
-	wants wire.Follow
+	wants wire.Subscription
 	heard []string // keys, names of events, and "all"
-	fn    func(*wire.News) (heard <-chan struct{})
+	fn    func(*wire.ChangeBatch) (heard <-chan struct{})
 }
 
 func (n *node) Speaks(name string, v peer.Version) bool {
@@ -65,13 +65,13 @@ func start(names ...string) (*network, func()) {
 	ctx, stop := context.WithCancel(context.Background())
 	for _, name := range names {
 		n := &node{net: net, name: name}
-		n.Follow = New(Options{
+		n.Feed = New(Options{
 			Self: name, Peers: n, Owners: func(uint16) []string { return names[:min(3, len(names))] },
 			Others: func() []string {
 				return slices.DeleteFunc(slices.Clone(names), func(o string) bool { return o == name })
 			},
-			Report: func(fn func(*wire.News) (heard <-chan struct{})) { n.set(func() { n.fn = fn }) },
-			Hear: func(news *wire.News) {
+			Report: func(fn func(*wire.ChangeBatch) (heard <-chan struct{})) { n.set(func() { n.fn = fn }) },
+			Hear: func(news *wire.ChangeBatch) {
 				n.set(func() {
 					if news.All != 0 {
 						n.heard = append(n.heard, "all")
@@ -84,7 +84,7 @@ func start(names ...string) (*network, func()) {
 					}
 				})
 			},
-			Wants: func() (w wire.Follow) { n.set(func() { w = n.wants }); return w },
+			Wants: func() (w wire.Subscription) { n.set(func() { w = n.wants }); return w },
 		})
 		net.nodes[name] = n
 		go n.Run(ctx)
@@ -108,11 +108,11 @@ func (n *node) store(key string) time.Duration {
 
 // report reports a change, and returns how long it takes until all followers have answered.
 func (n *node) report(c wire.Change) time.Duration {
-	var fn func(*wire.News) (heard <-chan struct{})
+	var fn func(*wire.ChangeBatch) (heard <-chan struct{})
 	n.set(func() { fn = n.fn })
 	began := time.Now()
 	if fn != nil {
-		if heard := fn(&wire.News{Changes: []wire.Change{c}}); heard != nil {
+		if heard := fn(&wire.ChangeBatch{Changes: []wire.Change{c}}); heard != nil {
 			<-heard
 		}
 	}
@@ -194,12 +194,12 @@ func TestEventsAfterLateAnswer(t *testing.T) {
 		net, stop := start("a", "b")
 		defer stop()
 		a, b := net.nodes["a"], net.nodes["b"]
-		a.set(func() { a.wants = wire.Follow{Changes: true, Events: 1} })
+		a.set(func() { a.wants = wire.Subscription{Changes: true, Events: 1} })
 		a.Begin(a.wants)
 		a.set(func() { net.lost["a"] = true })
 		b.store("k")
 		a.set(func() { net.lost["a"] = false })
-		b.Report(&wire.News{Events: []wire.Event{{Class: 1, Name: "set"}}})
+		b.Report(&wire.ChangeBatch{Events: []wire.Event{{Class: 1, Name: "set"}}})
 		time.Sleep(10 * time.Millisecond)
 		a.hears(t, "an event", "set")
 	})

@@ -11,7 +11,7 @@ import (
 
 // inbox takes in the reports of all nodes, announces what its deduper decides, and answers the reports.
 type inbox struct {
-	hear   func(*wire.News)
+	hear   func(*wire.ChangeBatch)
 	owners func(slot uint16) []string
 	strict atomic.Bool   // all members are strict; else every report is announced
 	wake   chan struct{} // capacity 1; a token means that the deduper may have a deadline
@@ -22,15 +22,15 @@ type inbox struct {
 	stopped bool
 }
 
-func newInbox(hear func(*wire.News), owners func(slot uint16) []string, up func(name string) bool) *inbox {
+func newInbox(hear func(*wire.ChangeBatch), owners func(slot uint16) []string, up func(name string) bool) *inbox {
 	return &inbox{hear: hear, owners: owners, wake: make(chan struct{}, 1), dedupe: deduper{up: up}}
 }
 
 // receive takes in a node's report, and keeps nothing of n. It calls answer once, at the latest after maxDelay: when the writes
 // that the node has made itself are announced.
-func (in *inbox) receive(from string, n *wire.News, answer func()) {
+func (in *inbox) receive(from string, n *wire.ChangeBatch, answer func()) {
 	if n.All != 0 || len(n.Events) > 0 {
-		in.hear(&wire.News{All: n.All, By: n.By, Events: n.Events})
+		in.hear(&wire.ChangeBatch{All: n.All, By: n.By, Events: n.Events})
 	}
 	if len(n.Changes) == 0 {
 		answer()
@@ -39,7 +39,7 @@ func (in *inbox) receive(from string, n *wire.News, answer func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.stopped || !in.strict.Load() {
-		in.hear(&wire.News{Changes: n.Changes})
+		in.hear(&wire.ChangeBatch{Changes: n.Changes})
 		answer()
 		return
 	}
@@ -57,7 +57,7 @@ func (in *inbox) receive(from string, n *wire.News, answer func()) {
 func (in *inbox) announce() {
 	changes, answers := in.dedupe.take()
 	if len(changes) > 0 {
-		in.hear(&wire.News{Changes: changes})
+		in.hear(&wire.ChangeBatch{Changes: changes})
 	}
 	for _, answer := range answers {
 		answer()

@@ -20,7 +20,7 @@ func IsWeak(answers, owners int) bool { return answers+Majority(owners) <= owner
 
 // WeakRead is called before this node's replica is read for a read that [IsWeak]. For a while, followers then announce all that the
 // replica stores in the slot, also if other owners have reported it before.
-func (f *Follow) WeakRead(slot uint16) {
+func (f *Feed) WeakRead(slot uint16) {
 	if weak := f.reads.weakUntil.Load(); weak != nil {
 		weak[slot].Store(int64(f.reads.now() + readMemory))
 	}
@@ -28,7 +28,7 @@ func (f *Follow) WeakRead(slot uint16) {
 
 // SloppyRead is called before a read is answered that [IsWeak] and was not noted by WeakRead: fallbacks have answered for owners.
 // The followers' clients forget everything within a beat, and for a while are told of every report.
-func (f *Follow) SloppyRead() { f.reads.sloppyUntil.Store(int64(f.reads.now() + readMemory)) }
+func (f *Feed) SloppyRead() { f.reads.sloppyUntil.Store(int64(f.reads.now() + readMemory)) }
 
 // readLog remembers the reads of this node that may have returned a value older than an announced change. Times count from start.
 type readLog struct {

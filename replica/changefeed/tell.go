@@ -14,14 +14,14 @@ import (
 type follower struct {
 	name   string // "" is this one
 	number uint64 // of its answers
-	wants  wire.Follow
+	wants  wire.Subscription
 	last   atomic.Int64 // when it last said that it follows, Unix ns
 }
 
 // Report tells each follower what it wants to hear of. heard is closed when all have answered that were told of changes, or are
 // given up; nil: there is nobody to wait for. Whoever does not hear of an event misses it. It does not block, and keeps nothing of n.
 // It fills in WeakRead of the changes.
-func (f *Follow) Report(n *wire.News) (heard <-chan struct{}) {
+func (f *Feed) Report(n *wire.ChangeBatch) (heard <-chan struct{}) {
 	f.reads.mark(n.Changes)
 	w := &waiting{}
 	for _, to := range *f.followers.Load() {
@@ -57,8 +57,8 @@ func (f *Follow) Report(n *wire.News) (heard <-chan struct{}) {
 }
 
 // send sends news to another node, in the form that the node knows.
-func (f *Follow) send(to string, n *wire.News, within time.Duration, done func(peer.Reply)) {
-	kind, encode := wire.KindNews, wire.AppendNews
+func (f *Feed) send(to string, n *wire.ChangeBatch, within time.Duration, done func(peer.Reply)) {
+	kind, encode := wire.KindChanges, wire.AppendChanges
 	if f.opts.Peers.Speaks(to, wire.VersionReport) {
 		kind, encode = wire.KindReport, wire.AppendReport
 	}
@@ -66,12 +66,12 @@ func (f *Follow) send(to string, n *wire.News, within time.Duration, done func(p
 }
 
 // giveUp has a follower get only events from now on, under another number.
-func (f *Follow) giveUp(on *follower) {
+func (f *Feed) giveUp(on *follower) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all := slices.Clone(*f.followers.Load())
 	if at := slices.IndexFunc(all, func(one *follower) bool { return one.number == on.number }); at >= 0 {
-		next := &follower{name: on.name, number: rand.Uint64() | 1, wants: wire.Follow{Events: all[at].wants.Events}}
+		next := &follower{name: on.name, number: rand.Uint64() | 1, wants: wire.Subscription{Events: all[at].wants.Events}}
 		next.last.Store(all[at].last.Load())
 		all[at] = next
 		f.replace(all)
@@ -100,7 +100,7 @@ func (w *waiting) answered() {
 }
 
 // accept notes that a node follows, or no longer does, and returns the answer.
-func (f *Follow) accept(name string, wants wire.Follow) wire.Followed {
+func (f *Feed) accept(name string, wants wire.Subscription) wire.SubscriptionAck {
 	if wants.Changes {
 		f.reads.watch()
 	}
@@ -111,7 +111,7 @@ func (f *Follow) accept(name string, wants wire.Follow) wire.Followed {
 	next.last.Store(time.Now().UnixNano())
 	at := slices.IndexFunc(all, func(one *follower) bool { return one.name == name })
 	switch {
-	case wants == (wire.Follow{}):
+	case wants == (wire.Subscription{}):
 		if at >= 0 {
 			f.replace(slices.Delete(slices.Clone(all), at, at+1))
 		}
@@ -126,17 +126,17 @@ func (f *Follow) accept(name string, wants wire.Follow) wire.Followed {
 		next = all[at]
 		next.last.Store(time.Now().UnixNano())
 	}
-	return wire.Followed{Number: next.number, Strict: !f.reads.sloppy()}
+	return wire.SubscriptionAck{Number: next.number, Strict: !f.reads.sloppy()}
 }
 
 // expire forgets the nodes that no longer say that they follow.
-func (f *Follow) expire() {
+func (f *Feed) expire() {
 	old := time.Now().Add(-lease).UnixNano()
 	f.forget(func(one *follower) bool { return one.name != "" && one.last.Load() < old })
 }
 
 // forget ends what some nodes have asked for.
-func (f *Follow) forget(which func(*follower) bool) {
+func (f *Feed) forget(which func(*follower) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if all := *f.followers.Load(); slices.ContainsFunc(all, which) {
@@ -145,7 +145,7 @@ func (f *Follow) forget(which func(*follower) bool) {
 }
 
 // replace has others follow than before. f.mu is held.
-func (f *Follow) replace(all []*follower) {
+func (f *Feed) replace(all []*follower) {
 	f.followers.Store(&all)
 	events := wire.Events(0)
 	report := f.Report
@@ -160,10 +160,10 @@ func (f *Follow) replace(all []*follower) {
 }
 
 // Events returns the classes of events that anybody wants to hear of.
-func (f *Follow) Events() wire.Events { return wire.Events(f.events.Load()) }
+func (f *Feed) Events() wire.Events { return wire.Events(f.events.Load()) }
 
 // Serve answers another node, if req is for this package, and reports whether it is. It never blocks.
-func (f *Follow) Serve(req *peer.Request) bool {
+func (f *Feed) Serve(req *peer.Request) bool {
 	return f.serve(req.From.Name, req.Kind, req.Body, req)
 }
 
@@ -174,21 +174,21 @@ type answerer interface {
 	Speaks(v peer.Version) bool
 }
 
-func (f *Follow) serve(from string, kind uint8, body []byte, a answerer) bool {
+func (f *Feed) serve(from string, kind uint8, body []byte, a answerer) bool {
 	switch kind {
-	case wire.KindFollow:
-		wants, err := wire.DecodeFollow(body)
+	case wire.KindSubscribe:
+		wants, err := wire.DecodeSubscription(body)
 		if err != nil {
 			a.Fail(wire.CodeMalformed, err.Error())
 			break
 		}
 		answer := f.accept(from, wants)
 		answer.Strict = answer.Strict && a.Speaks(wire.VersionReport)
-		a.Reply(wire.AppendFollowed(nil, answer))
-	case wire.KindReport, wire.KindNews:
+		a.Reply(wire.AppendSubscriptionAck(nil, answer))
+	case wire.KindReport, wire.KindChanges:
 		decode := wire.DecodeReport
-		if kind == wire.KindNews {
-			decode = wire.DecodeNews
+		if kind == wire.KindChanges {
+			decode = wire.DecodeChanges
 		}
 		n, err := decode(body)
 		if err != nil {

@@ -145,7 +145,7 @@ func (l *Log) dropChunk() {
 
 // Since returns what is to be merged into a collection that has settled seen, nil for nothing, so that it has all that the
 // head now has. ok is false if that is not known any more.
-func (l *Log) Since(row []byte, hash uint64, seen version.Past) (writes, now *version.Cell, ok bool) {
+func (l *Log) Since(row []byte, hash uint64, seen version.DotSet) (writes, now *version.Cell, ok bool) {
 	encoded, now := l.since(row, hash, seen)
 	if now == nil {
 		return nil, nil, false
@@ -164,7 +164,7 @@ func (l *Log) Since(row []byte, hash uint64, seen version.Past) (writes, now *ve
 }
 
 // since follows the links back. Lanes wait for l.mu, so it is only held to find each entry.
-func (l *Log) since(row []byte, hash uint64, seen version.Past) (writes [][]byte, now *version.Cell) {
+func (l *Log) since(row []byte, hash uint64, seen version.DotSet) (writes [][]byte, now *version.Cell) {
 	l.mu.Lock()
 	last := l.newest[hash].at
 	l.mu.Unlock()

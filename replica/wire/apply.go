@@ -33,15 +33,15 @@ func appendCells(dst []byte, cells []KeyedCell) []byte {
 	})
 }
 
-// Outdone is a key of which a node shows another write than the one that it was sent.
-type Outdone struct {
+// Shadowed is a key of which a node shows another write than the one that it was sent.
+type Shadowed struct {
 	Key  Key
 	Time version.Timestamp // of the other write
 }
 
 // AppendApplied appends the answer to a KindApply or KindHint request to dst. Nodes of the release before
 // read no further than took.
-func AppendApplied(dst []byte, took time.Duration, outdone []Outdone) []byte {
+func AppendApplied(dst []byte, took time.Duration, outdone []Shadowed) []byte {
 	if took <= 0 && len(outdone) == 0 {
 		return dst
 	}
@@ -49,21 +49,21 @@ func AppendApplied(dst []byte, took time.Duration, outdone []Outdone) []byte {
 	if len(outdone) == 0 {
 		return dst
 	}
-	return appendList(dst, outdone, func(dst []byte, o *Outdone) []byte {
+	return appendList(dst, outdone, func(dst []byte, o *Shadowed) []byte {
 		return binary.AppendUvarint(appendKey(dst, &o.Key), uint64(o.Time))
 	})
 }
 
-// DecodeOutdone returns the keys of which the sender of an answer shows another write.
-func DecodeOutdone(answer []byte) ([]Outdone, error) {
+// DecodeShadowed returns the keys of which the sender of an answer shows another write.
+func DecodeShadowed(answer []byte) ([]Shadowed, error) {
 	_, n := binary.Uvarint(answer)
 	if n <= 0 || n == len(answer) {
 		return nil, nil
 	}
 	r := reader{Reader: codec.Read(bytes.Clone(answer[n:]))}
-	all := make([]Outdone, r.Count(minKeyBytes+1))
+	all := make([]Shadowed, r.Count(minKeyBytes+1))
 	for i := range all {
-		all[i] = Outdone{Key: r.key(), Time: version.Timestamp(r.Uint())}
+		all[i] = Shadowed{Key: r.key(), Time: version.Timestamp(r.Uint())}
 		r.Check(all[i].Time < version.MaxTimestamp)
 	}
 	return all, r.end("writes that are outdone")
@@ -91,14 +91,14 @@ func DecodeApply(body []byte) ([]KeyedCell, error) {
 	return cells, r.end("cells to apply")
 }
 
-// SlotsOfCells returns the slots of the cells in a KindApply or KindRecord request, with repetitions, and decodes no cell.
+// SlotsOfCells returns the slots of the cells in a KindApply or KindCommitRecord request, with repetitions, and decodes no cell.
 // It returns nil for any other request, or a malformed one.
 func SlotsOfCells(kind uint8, body []byte) []uint16 {
 	r := reader{Reader: codec.Read(body)}
 	switch kind {
 	case KindApply:
-	case KindRecord:
-		r.Take(len(RecordID{}))
+	case KindCommitRecord:
+		r.Take(len(TxnID{}))
 	default:
 		return nil
 	}
@@ -141,7 +141,7 @@ func (r *reader) cells(shared bool) []KeyedCell {
 	return cells
 }
 
-// KindRecord asks for a transaction's record to be kept: all cells that it has written, in whatever slots.
+// KindCommitRecord asks for a transaction's record to be kept: all cells that it has written, in whatever slots.
 // The answer is like that of KindApply. Without cells, the record is to be forgotten.
 //
 //	request  id 16, flags 1 (1: it frees space), n, n × (key, cell)
@@ -156,25 +156,25 @@ func StoreTime(cells []KeyedCell) (d time.Duration) {
 	return d
 }
 
-// RecordID is the name of a transaction, made by chance.
-type RecordID [16]byte
+// TxnID is the name of a transaction, made by chance.
+type TxnID [16]byte
 
-// Record is what a transaction has written.
-type Record struct {
-	ID    RecordID
+// CommitRecord is what a transaction has written.
+type CommitRecord struct {
+	ID    TxnID
 	Frees bool // it frees space, so a full disk takes it
 	Cells []KeyedCell
 }
 
-// AppendRecord appends a KindRecord request to dst.
-func AppendRecord(dst []byte, r *Record) []byte {
+// AppendCommitRecord appends a KindCommitRecord request to dst.
+func AppendCommitRecord(dst []byte, r *CommitRecord) []byte {
 	return appendCells(append(append(dst, r.ID[:]...), flagIf(r.Frees, flagFrees)), r.Cells)
 }
 
 const flagFrees = 1
 
-// DecodeRecord reads a KindRecord request. The cells do not alias body.
-func DecodeRecord(body []byte) (r Record, err error) {
+// DecodeCommitRecord reads a KindCommitRecord request. The cells do not alias body.
+func DecodeCommitRecord(body []byte) (r CommitRecord, err error) {
 	if len(body) < len(r.ID) {
 		return r, fmt.Errorf("a transaction's record: %w", ErrMalformed)
 	}

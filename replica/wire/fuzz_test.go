@@ -35,7 +35,7 @@ func messages(t testing.TB) []message {
 		{"rows to ask for", AppendRowsRequest(nil, 1, 2, []byte("r")), func(b []byte) error { _, _, _, err := DecodeRowsRequest(b); return err }},
 		{"rows", rows, func(b []byte) error { _, err := DecodeRows(b, 7, 9); return err }},
 		{"apply", AppendApply(nil, cells), func(b []byte) error { _, err := DecodeApply(b); return err }},
-		{"record", AppendRecord(nil, &Record{ID: RecordID{1, 2}, Cells: cells}), func(b []byte) error { _, err := DecodeRecord(b); return err }},
+		{"record", AppendCommitRecord(nil, &CommitRecord{ID: TxnID{1, 2}, Cells: cells}), func(b []byte) error { _, err := DecodeCommitRecord(b); return err }},
 		{"page", AppendPage(nil, Page{Cells: cells, Next: []byte("n")}), func(b []byte) error { _, err := DecodePage(b); return err }},
 		{"read", AppendRead(nil, []Ask{{Key: key}}, true), func(b []byte) error { _, _, err := DecodeRead(b); return err }},
 		{"answers", AppendAnswers(nil, []Answer{{Status: Found, Cell: cell}, {Status: Writes, Cell: cell, Seen: cell.Context().Past}}), func(b []byte) error { _, err := DecodeAnswers(nil, b, 2); return err }},
@@ -49,10 +49,10 @@ func messages(t testing.TB) []message {
 		{"hashes", AppendHashes(nil, []SlotRange{{3, 3}}, true), func(b []byte) error { _, _, err := DecodeHashes(b); return err }},
 		{"hashed", AppendHashed(nil, []uint64{1, 2}), func(b []byte) error { _, err := DecodeHashed(b, 2); return err }},
 		{"list", AppendList(nil, 7, 1<<15, []byte("r"), 3), func(b []byte) error { _, _, _, _, err := DecodeList(b); return err }},
-		{"news", AppendNews(nil, &News{All: Everybody, Changes: []Change{{Key: key, By: 3}}, Events: []Event{{1 << 9, "set", key}}}), func(b []byte) error { _, err := DecodeNews(b); return err }},
-		{"report", AppendReport(nil, &News{Changes: []Change{{Key: key, By: 3, From: 4, To: 5, Source: Origin, WeakRead: true}}}), func(b []byte) error { _, err := DecodeReport(b); return err }},
-		{"follow", AppendFollow(nil, Follow{Changes: true, Events: 300}), func(b []byte) error { _, err := DecodeFollow(b); return err }},
-		{"followed", AppendFollowed(nil, Followed{Number: 5}), func(b []byte) error { _, err := DecodeFollowed(b); return err }},
+		{"news", AppendChanges(nil, &ChangeBatch{All: Everybody, Changes: []Change{{Key: key, By: 3}}, Events: []Event{{1 << 9, "set", key}}}), func(b []byte) error { _, err := DecodeChanges(b); return err }},
+		{"report", AppendReport(nil, &ChangeBatch{Changes: []Change{{Key: key, By: 3, From: 4, To: 5, Source: Origin, WeakRead: true}}}), func(b []byte) error { _, err := DecodeReport(b); return err }},
+		{"follow", AppendSubscription(nil, Subscription{Changes: true, Events: 300}), func(b []byte) error { _, err := DecodeSubscription(b); return err }},
+		{"followed", AppendSubscriptionAck(nil, SubscriptionAck{Number: 5}), func(b []byte) error { _, err := DecodeSubscriptionAck(b); return err }},
 		{"listing", AppendListing(nil, Listing{[]Listed{{key, 9}}, []byte("n")}), func(b []byte) error { _, err := DecodeListing(b); return err }},
 	}
 }
@@ -97,7 +97,7 @@ func FuzzDecode(f *testing.F) {
 	for _, m := range messages(f) {
 		f.Add(m.body)
 	}
-	f.Add(AppendApplied(nil, time.Second, []Outdone{{Key: Key{Slot: 1, Key: []byte("k")}, Time: 5}, {Key: Key{DB: 3}, Time: 1}}))
+	f.Add(AppendApplied(nil, time.Second, []Shadowed{{Key: Key{Slot: 1, Key: []byte("k")}, Time: 5}, {Key: Key{DB: 3}, Time: 1}}))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if cells, err := DecodeApply(body); err == nil {
 			again, err := DecodeApply(AppendApply(nil, cells))
@@ -111,8 +111,8 @@ func FuzzDecode(f *testing.F) {
 				t.Fatalf("hint: %q %v %v %v, want %q %v %v", name, again, kept, err, owner, must, cells)
 			}
 		}
-		if outdone, err := DecodeOutdone(body); err == nil {
-			if again, err := DecodeOutdone(AppendApplied(nil, 0, outdone)); err != nil || !reflect.DeepEqual(again, outdone) && len(outdone) > 0 {
+		if outdone, err := DecodeShadowed(body); err == nil {
+			if again, err := DecodeShadowed(AppendApplied(nil, 0, outdone)); err != nil || !reflect.DeepEqual(again, outdone) && len(outdone) > 0 {
 				t.Fatalf("outdone: %v %v, want %v", again, err, outdone)
 			}
 		}

@@ -11,39 +11,39 @@ import (
 // those from Hint to Probe. The others belong to the packages above; they are numbered here
 // so that no two packages choose the same number.
 const (
-	KindApply    uint8 = 1 + iota // merge cells
-	KindRead                      // compare and fetch cells
-	KindScan                      // a page of a slot range
-	KindCount                     // live keys of a slot range, and how long they live
-	KindExec                      // a client's command, passed on to an owner
-	KindHistory                   // membership
-	KindStatus                    // what a node knows of itself
-	KindHint                      // cells for an owner that could not be reached
-	KindHashes                    // hashes of slots, or of their leaves
-	KindList                      // keys and digests of a slot's leaves
-	KindInspect                   // what is held of keys, after all queued work
-	KindCollect                   // drop dead cells that every owner holds
-	KindProbe                     // whether the disk answers
-	KindCompare                   // compare everything with the other owners now
-	KindTell                      // what a client published, or a question about who subscribed
-	KindGreet                     // the answering node's history, unless it has the given digest
-	KindRows                      // a page of a slot range, as the rows are stored
-	KindFields                    // a page of the fields of a large collection
-	KindTakeIn                    // take in a large collection of the asking node
-	KindThrough                   // a request for another node, which the asking node may not reach
-	KindSeat                      // which start of the asking node this is (package fencing)
-	KindWait                      // which of the asking node's clients wait for keys (package waitq)
-	KindCall                      // there may be something for clients that wait
-	KindRecord                    // keep what a transaction has written, or forget it
-	KindTurn                      // carry out a transaction's commands in its turn
-	KindClock                     // what the answering node's own clock says, and those of others
-	KindShelf                     // scripts and functions that all nodes keep
-	KindFollow                    // tell the asking node from now on what is new (package changefeed)
-	KindNews                      // what has changed on the asking node
-	KindFailure                   // why the asking node is about to stop, as text
-	KindReport                    // KindNews with digests
-	KindChunk                     // the next chunk of a large reply to a forwarded read
-	KindWaitSeen                  // KindWait, with the states in which readers have seen their streams
+	KindApply        uint8 = 1 + iota // merge cells
+	KindRead                          // compare and fetch cells
+	KindScan                          // a page of a slot range
+	KindCount                         // live keys of a slot range, and how long they live
+	KindExec                          // a client's command, passed on to an owner
+	KindHistory                       // membership
+	KindStatus                        // what a node knows of itself
+	KindHint                          // cells for an owner that could not be reached
+	KindHashes                        // hashes of slots, or of their leaves
+	KindList                          // keys and digests of a slot's leaves
+	KindInspect                       // what is held of keys, after all queued work
+	KindCollect                       // drop dead cells that every owner holds
+	KindProbe                         // whether the disk answers
+	KindCompare                       // compare everything with the other owners now
+	KindBroadcast                     // what a client published, or a question about who subscribed
+	KindGreet                         // the answering node's history, unless it has the given digest
+	KindRows                          // a page of a slot range, as the rows are stored
+	KindFields                        // a page of the fields of a large collection
+	KindPull                          // take in a large collection of the asking node
+	KindProxy                         // a request for another node, which the asking node may not reach
+	KindFencing                       // which start of the asking node this is (package fencing)
+	KindWait                          // which of the asking node's clients wait for keys (package waitq)
+	KindWake                          // there may be something for clients that wait
+	KindCommitRecord                  // keep what a transaction has written, or forget it
+	KindTxn                           // carry out a transaction's commands in its turn
+	KindClock                         // what the answering node's own clock says, and those of others
+	KindScriptStore                   // scripts and functions that all nodes keep
+	KindSubscribe                     // tell the asking node from now on what is new (package changefeed)
+	KindChanges                       // what has changed on the asking node
+	KindFailure                       // why the asking node is about to stop, as text
+	KindReport                        // KindChanges with digests
+	KindChunk                         // the next chunk of a large reply to a forwarded read
+	KindWaitSeen                      // KindWait, with the states in which readers have seen their streams
 )
 
 // VersionChunks brought KindChunk.
@@ -86,9 +86,9 @@ const (
 	// MaxBusy is how long a client's request may take while the nodes that it needs still
 	// answer others. After that, its messages would be too old.
 	MaxBusy = 4 * time.Second
-	// MaxPassedOn is the same for commands that another node runs. That node ends them within
+	// MaxForwarded is the same for commands that another node runs. That node ends them within
 	// MaxBusy, but where all processors are busy its answer may come late.
-	MaxPassedOn = MaxBusy * 3 / 2
+	MaxForwarded = MaxBusy * 3 / 2
 	// BusyDisk is how long a node may answer no request of a kind and still count as busy,
 	// not as down. A sync may take long on a disk with much to write, and incoming tables
 	// delay writes.
@@ -102,10 +102,10 @@ const (
 // their deadline is over ([peer.Options]).
 func Patience(kind uint8) peer.Patience {
 	switch kind {
-	case KindApply, KindHint, KindRead, KindThrough:
+	case KindApply, KindHint, KindRead, KindProxy:
 		return peer.Patience{Most: MaxBusy, Idle: BusyDisk}
 	case KindExec: // other owners can run the commands that come next
-		return peer.Patience{Most: MaxPassedOn, Idle: BusyDisk, Suspect: silentNode}
+		return peer.Patience{Most: MaxForwarded, Idle: BusyDisk, Suspect: silentNode}
 	}
 	return peer.Patience{}
 }

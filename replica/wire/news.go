@@ -8,8 +8,8 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// News is what a node tells those that follow it (package changefeed).
-type News struct {
+// ChangeBatch is what a node tells those that follow it (package changefeed).
+type ChangeBatch struct {
 	All     Audience // who has to take it that anything may have changed
 	By      uint64   // the client that has deleted everything, as in Change; 0: none has
 	Changes []Change // keys that were written here
@@ -63,16 +63,16 @@ type Event struct {
 // Events is a set of classes of events, or of where they are published.
 type Events uint32
 
-// VersionReport brings KindReport, and the flags in the answer to KindFollow.
+// VersionReport brings KindReport, and the flags in the answer to KindSubscribe.
 const VersionReport peer.Version = 4
 
-// KindReport, and KindNews for older nodes:
+// KindReport, and KindChanges for older nodes:
 //
 //	request  all 1, by 8, n, n × change, n, n × (class, bytes name, key)
 //	answer   nothing
 //
 //	change of KindReport  key, by 8, from 8, to 8, source 1, flags 1 (1: weak read)
-//	change of KindNews    bytes key, by 8
+//	change of KindChanges    bytes key, by 8
 const (
 	minReportOnWire = minKeyBytes + 3*8 + 2
 	minChangeOnWire = 1 + 8
@@ -80,7 +80,7 @@ const (
 )
 
 // AppendReport appends a KindReport request to dst.
-func AppendReport(dst []byte, n *News) []byte {
+func AppendReport(dst []byte, n *ChangeBatch) []byte {
 	return appendNews(dst, n, func(dst []byte, c *Change) []byte {
 		dst = appendKey(dst, &c.Key)
 		for _, number := range [...]uint64{c.By, c.From, c.To} {
@@ -91,7 +91,7 @@ func AppendReport(dst []byte, n *News) []byte {
 }
 
 // DecodeReport reads a KindReport request. The keys share its memory.
-func DecodeReport(body []byte) (News, error) {
+func DecodeReport(body []byte) (ChangeBatch, error) {
 	return decodeNews(body, minReportOnWire, func(r *reader) Change {
 		c := Change{Key: r.key(), By: r.Uint64(), From: r.Uint64(), To: r.Uint64(), Source: Source(r.Byte())}
 		flags := r.Byte()
@@ -101,19 +101,19 @@ func DecodeReport(body []byte) (News, error) {
 	})
 }
 
-// AppendNews appends a KindNews request to dst.
-func AppendNews(dst []byte, n *News) []byte {
+// AppendChanges appends a KindChanges request to dst.
+func AppendChanges(dst []byte, n *ChangeBatch) []byte {
 	return appendNews(dst, n, func(dst []byte, c *Change) []byte {
 		return binary.LittleEndian.AppendUint64(codec.AppendBytes(dst, c.Key.Key), c.By)
 	})
 }
 
-// DecodeNews reads a KindNews request. The keys share its memory.
-func DecodeNews(body []byte) (News, error) {
+// DecodeChanges reads a KindChanges request. The keys share its memory.
+func DecodeChanges(body []byte) (ChangeBatch, error) {
 	return decodeNews(body, minChangeOnWire, func(r *reader) Change { return Change{Key: Key{Key: r.Bytes()}, By: r.Uint64()} })
 }
 
-func appendNews(dst []byte, n *News, change func([]byte, *Change) []byte) []byte {
+func appendNews(dst []byte, n *ChangeBatch, change func([]byte, *Change) []byte) []byte {
 	dst = binary.LittleEndian.AppendUint64(append(dst, byte(n.All)), n.By)
 	dst = appendList(dst, n.Changes, change)
 	return appendList(dst, n.Events, func(dst []byte, e *Event) []byte {
@@ -121,7 +121,7 @@ func appendNews(dst []byte, n *News, change func([]byte, *Change) []byte) []byte
 	})
 }
 
-func decodeNews(body []byte, minChange int, change func(*reader) Change) (n News, err error) {
+func decodeNews(body []byte, minChange int, change func(*reader) Change) (n ChangeBatch, err error) {
 	r := reader{Reader: codec.Read(body)}
 	n.All, n.By = Audience(r.Byte()), r.Uint64()
 	r.Check(n.All <= Everybody)
@@ -132,24 +132,24 @@ func decodeNews(body []byte, minChange int, change func(*reader) Change) (n News
 	return n, r.end("news")
 }
 
-// KindFollow asks a node to tell the asking one of what is new. It is repeated as long as that is wanted.
+// KindSubscribe asks a node to tell the asking one of what is new. It is repeated as long as that is wanted.
 //
 //	request  flags 1 (1: of changes), events
 //	answer   number 8; and a byte 1 if the node is strict, which older nodes are never told
 //
 // Follow is the request.
-type Follow struct {
+type Subscription struct {
 	Changes bool
 	Events  Events // of these classes
 }
 
-// AppendFollow appends a KindFollow request to dst.
-func AppendFollow(dst []byte, f Follow) []byte {
+// AppendSubscription appends a KindSubscribe request to dst.
+func AppendSubscription(dst []byte, f Subscription) []byte {
 	return binary.AppendUvarint(append(dst, flagIf(f.Changes, 1)), uint64(f.Events))
 }
 
-// DecodeFollow reads a KindFollow request.
-func DecodeFollow(body []byte) (f Follow, err error) {
+// DecodeSubscription reads a KindSubscribe request.
+func DecodeSubscription(body []byte) (f Subscription, err error) {
 	r := reader{Reader: codec.Read(body)}
 	flags := r.Byte()
 	r.Check(flags <= 1)
@@ -157,8 +157,8 @@ func DecodeFollow(body []byte) (f Follow, err error) {
 	return f, r.end("a request for news")
 }
 
-// Followed is the answer to a KindFollow request.
-type Followed struct {
+// SubscriptionAck is the answer to a KindSubscribe request.
+type SubscriptionAck struct {
 	// Number stays the same as long as the node has reported everything.
 	Number uint64
 	// Strict: the node's reports have digests, and each read that it has lately coordinated either has seen all that a
@@ -166,16 +166,16 @@ type Followed struct {
 	Strict bool
 }
 
-// AppendFollowed appends the answer to a KindFollow request to dst.
-func AppendFollowed(dst []byte, f Followed) []byte {
+// AppendSubscriptionAck appends the answer to a KindSubscribe request to dst.
+func AppendSubscriptionAck(dst []byte, f SubscriptionAck) []byte {
 	if dst = binary.LittleEndian.AppendUint64(dst, f.Number); f.Strict {
 		dst = append(dst, 1)
 	}
 	return dst
 }
 
-// DecodeFollowed reads the answer to a KindFollow request.
-func DecodeFollowed(body []byte) (f Followed, err error) {
+// DecodeSubscriptionAck reads the answer to a KindSubscribe request.
+func DecodeSubscriptionAck(body []byte) (f SubscriptionAck, err error) {
 	r := reader{Reader: codec.Read(body)}
 	f.Number = r.Uint64()
 	if f.Strict = len(r.Rest) > 0; f.Strict {

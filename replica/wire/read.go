@@ -35,7 +35,7 @@ type Ask struct {
 	Key    Key
 	Digest uint64 // of the cell as the asker has it; 0: it has none
 	// Seen is what the asker has settled of a collection. An answer that has nothing else is Same.
-	Seen version.Past
+	Seen version.DotSet
 	// Runs: the asker is to run a command. It gets no cell of WholeBytes or more: if it lacks that much, another
 	// node is to run the command.
 	Runs bool
@@ -84,7 +84,7 @@ type Answer struct {
 	Cell   *version.Cell // where Status is Found, or Writes; then nil means that the asker lacks nothing
 	// Seen is what the replica has settled, where Status is Writes; nil: it does not know the writes any
 	// more, and the collection is too large for an answer. KindFields has it.
-	Seen version.Past
+	Seen version.DotSet
 }
 
 // IsAhead reports whether the asker lacks more than the replica remembers.
@@ -211,7 +211,7 @@ func DecodeAnswers(dst []Answer, body []byte, n int) ([]Answer, error) {
 	return dst, r.end("cells that were read")
 }
 
-func appendPast(dst []byte, p version.Past) []byte {
+func appendPast(dst []byte, p version.DotSet) []byte {
 	if p == nil {
 		return append(dst, 0)
 	}
@@ -219,12 +219,12 @@ func appendPast(dst []byte, p version.Past) []byte {
 }
 
 // past reads what appendPast has appended.
-func (r *reader) past() version.Past {
+func (r *reader) past() version.DotSet {
 	b := r.Bytes()
 	if len(b) == 0 {
 		return nil
 	}
-	p, err := version.DecodePast(b)
+	p, err := version.DecodeDotSet(b)
 	r.Check(err == nil)
 	return p
 }

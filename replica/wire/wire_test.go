@@ -171,7 +171,7 @@ func TestCollectRoundTrip(t *testing.T) {
 }
 
 // sameDots compares two sets, whatever their times.
-func sameDots(p, q version.Past) bool { return len(p.Without(q)) == 0 && len(q.Without(p)) == 0 }
+func sameDots(p, q version.DotSet) bool { return len(p.Without(q)) == 0 && len(q.Without(p)) == 0 }
 
 func TestReadRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -63,9 +63,9 @@ func (n *standIn) Loading() bool  { return false }
 // noNews is resp.News where nothing changes.
 type noNews struct{}
 
-func (noNews) Begin(wire.Follow)                         {}
-func (noNews) Events() wire.Events                       { return 0 }
-func (noNews) Report(*wire.News) (heard <-chan struct{}) { return nil }
+func (noNews) Begin(wire.Subscription)                          {}
+func (noNews) Events() wire.Events                              { return 0 }
+func (noNews) Report(*wire.ChangeBatch) (heard <-chan struct{}) { return nil }
 
 func (n *standIn) Info() []Section {
 	return []Section{{"Dynaring", []Field{{"dynaring_node", "n1"}}}, {"Memory", []Field{{"dynaring_cache", "1"}}}}

@@ -58,7 +58,7 @@ func DecodeItems(b []byte) (items []Item, err error) {
 }
 
 // Marks says which items the shelf has, without their texts.
-func (s *Shelf) Marks() (marks []byte) {
+func (s *Store) Marks() (marks []byte) {
 	for _, it := range s.items {
 		marks = it.appendMark(marks)
 	}
@@ -67,7 +67,7 @@ func (s *Shelf) Marks() (marks []byte) {
 
 // Lacking returns the items that the shelf with these marks lacks, or has only in an older state: the oldest first, and
 // no more than about limit bytes. It fails with ErrBad.
-func (s *Shelf) Lacking(marks []byte, limit int) (items []Item, err error) {
+func (s *Store) Lacking(marks []byte, limit int) (items []Item, err error) {
 	other := map[string]Stamp{}
 	for r := codec.Read(marks); len(r.Rest) > 0 || r.Bad; {
 		it := readMark(&r)

@@ -50,25 +50,25 @@ type Item struct {
 	Text string
 }
 
-// Shelf is the items by their names. It never changes: With returns another one.
-type Shelf struct {
+// Store is the items by their names. It never changes: With returns another one.
+type Store struct {
 	kind   Kind
 	items  map[string]Item
 	digest uint64
 }
 
 // New returns an empty shelf.
-func New(k Kind) *Shelf { return &Shelf{kind: k} }
+func New(k Kind) *Store { return &Store{kind: k} }
 
 // With returns the shelf with some more items, and those of them that were news. If there are none, it is the same shelf.
-func (s *Shelf) With(items ...Item) (with *Shelf, news []Item) {
+func (s *Store) With(items ...Item) (with *Store, news []Item) {
 	with = s
 	for _, it := range items {
 		if it.compare(with.items[it.Name].Stamp) <= 0 || it.compare(with.items[Everything].Stamp) <= 0 {
 			continue
 		}
 		if news == nil {
-			with = &Shelf{kind: s.kind, items: maps.Clone(s.items)}
+			with = &Store{kind: s.kind, items: maps.Clone(s.items)}
 			if with.items == nil {
 				with.items = map[string]Item{}
 			}
@@ -88,7 +88,7 @@ func (s *Shelf) With(items ...Item) (with *Shelf, news []Item) {
 }
 
 // forget makes room. What is left depends on the items only, and not on their order.
-func (s *Shelf) forget() {
+func (s *Store) forget() {
 	var old []Item
 	size := 0
 	for _, it := range s.items {
@@ -116,24 +116,24 @@ func (it *Item) digest() uint64 {
 }
 
 // Digest is equal for shelves with the same items.
-func (s *Shelf) Digest() uint64 { return s.digest }
+func (s *Store) Digest() uint64 { return s.digest }
 
 // Text returns the text with a name; ok is false if there is none.
-func (s *Shelf) Text(name string) (text string, ok bool) {
+func (s *Store) Text(name string) (text string, ok bool) {
 	it, ok := s.items[name]
 	return it.Text, ok && !it.Gone
 }
 
 // Texts returns what is there, the oldest first.
-func (s *Shelf) Texts() []Item {
+func (s *Store) Texts() []Item {
 	return s.sorted(func(it Item) bool { return !it.Gone })
 }
 
 // Cleared returns when everything was deleted that was there.
-func (s *Shelf) Cleared() Stamp { return s.items[Everything].Stamp }
+func (s *Store) Cleared() Stamp { return s.items[Everything].Stamp }
 
 // Lost returns the names of what an older shelf has that this one does not know any more.
-func (s *Shelf) Lost(old *Shelf) (names []string) {
+func (s *Store) Lost(old *Store) (names []string) {
 	for name := range old.items {
 		if _, ok := s.items[name]; !ok {
 			names = append(names, name)
@@ -142,7 +142,7 @@ func (s *Shelf) Lost(old *Shelf) (names []string) {
 	return names
 }
 
-func (s *Shelf) sorted(which func(Item) bool) (some []Item) {
+func (s *Store) sorted(which func(Item) bool) (some []Item) {
 	for _, it := range s.items {
 		if which(it) {
 			some = append(some, it)

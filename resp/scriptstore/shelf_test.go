@@ -50,7 +50,7 @@ func TestLackingIsEnough(t *testing.T) {
 		cut, other := rapid.IntRange(0, len(items)).Draw(t, "cut"), rapid.IntRange(0, len(items)).Draw(t, "other")
 		one, _ := New(Scripts).With(items[:cut]...)
 		two, _ := New(Scripts).With(items[other:]...)
-		pull := func(to, from *Shelf) *Shelf {
+		pull := func(to, from *Store) *Store {
 			for to.Digest() != from.Digest() {
 				lacks, err := from.Lacking(to.Marks(), rapid.IntRange(0, 4*itemCost).Draw(t, "limit"))
 				if err != nil {

@@ -4,7 +4,7 @@
 // an earlier state: by a backup, or a snapshot of the machine. Two processes must never act as
 // the same member at the same time, and one on an old directory must not go on as if it had
 // missed nothing. So every start of a node gets a random name, a [Start]. The directory keeps
-// the starts that it has had ([Past]), and every member keeps the last start that it has met of
+// the starts that it has had ([History]), and every member keeps the last start that it has met of
 // each other one ([Book]).
 //
 // A node that starts, and each time it connects to a member, shows its start. The member looks

@@ -16,7 +16,7 @@ import (
 type modelDir struct {
 	member int    // the place in the cluster that it is for
 	actor  uint64 // 0: it was never used
-	past   Past
+	past   History
 	inc    int // of the actor
 	high   int // the counter that was minted last under inc
 	clean  bool

@@ -16,21 +16,21 @@ type Start uint64
 // the directory for an old copy. So it is more than a node has while another one is away.
 const maxPast = 4096
 
-// Past holds the starts of a data directory, the present one last.
-type Past []Start
+// History holds the starts of a data directory, the present one last.
+type History []Start
 
 // With returns p with one more start.
-func (p Past) With(s Start) Past {
+func (p History) With(s Start) History {
 	return append(slices.Clone(p[max(0, len(p)+1-maxPast):]), s)
 }
 
 // Now returns the present start.
-func (p Past) Now() Start { return p.before(1) }
+func (p History) Now() Start { return p.before(1) }
 
 // Last returns the start before the present one.
-func (p Past) Last() Start { return p.before(2) }
+func (p History) Last() Start { return p.before(2) }
 
-func (p Past) before(n int) Start {
+func (p History) before(n int) Start {
 	if len(p) < n {
 		return 0
 	}
@@ -43,7 +43,7 @@ var ErrBad = errors.New("damaged record of starts")
 // Record is what a data directory keeps of itself.
 type Record struct {
 	Place string // where it was when it was used last: a copy is elsewhere
-	Past  Past
+	Past  History
 }
 
 // Encode returns the record's encoding: place, starts 8 each.
@@ -64,7 +64,7 @@ func DecodeRecord(b []byte) (Record, error) {
 	return r, nil
 }
 
-func appendPast(b []byte, p Past) []byte {
+func appendPast(b []byte, p History) []byte {
 	for _, s := range p {
 		b = binary.LittleEndian.AppendUint64(b, uint64(s))
 	}
@@ -72,7 +72,7 @@ func appendPast(b []byte, p Past) []byte {
 }
 
 // readPast reads starts up to the end.
-func readPast(d *codec.Reader) (p Past) {
+func readPast(d *codec.Reader) (p History) {
 	for len(d.Rest) > 0 {
 		p = append(p, Start(d.Uint64()))
 	}
@@ -94,11 +94,11 @@ type Claim struct {
 // never met this one.
 type Answer struct {
 	Refused bool
-	Passed  bool   // another directory has taken the member's place: it was started with an empty one
-	Met     Start  // the last start that the member has met, this one included
-	Before  Start  // the one before that, if this one is welcome
-	Addr    string // where that one runs, if it runs elsewhere
-	Own     Past   // the last starts of the member's own directory, so that the node can look into its book too
+	Passed  bool    // another directory has taken the member's place: it was started with an empty one
+	Met     Start   // the last start that the member has met, this one included
+	Before  Start   // the one before that, if this one is welcome
+	Addr    string  // where that one runs, if it runs elsewhere
+	Own     History // the last starts of the member's own directory, so that the node can look into its book too
 }
 
 // MaxOwn is how many starts an answer shows.
@@ -144,7 +144,7 @@ func (b Book) Claimed(actor uint64, c Claim, runs func(Holder) bool) (Answer, Bo
 
 // Shown is Claimed for a member that this node has asked itself: own are the last starts of its
 // directory, the present one last.
-func (b Book) Shown(actor uint64, own Past, addr string, runs func(Holder) bool) (Answer, Book) {
+func (b Book) Shown(actor uint64, own History, addr string, runs func(Holder) bool) (Answer, Book) {
 	c := Claim{Start: own.Now(), Addr: addr}
 	if met := b[actor].Start; slices.Contains(own, met) {
 		c.After = met
@@ -164,7 +164,7 @@ const (
 )
 
 // Judge says what an answer means for a directory.
-func (p Past) Judge(a Answer) Verdict {
+func (p History) Judge(a Answer) Verdict {
 	switch {
 	case !a.Refused:
 		return Welcome

@@ -10,7 +10,7 @@ import (
 // Everything that is encoded is read again as it was.
 func TestEncodings(t *testing.T) {
 	start := rapid.Custom(func(t *rapid.T) Start { return Start(rapid.Uint64Min(1).Draw(t, "start")) })
-	starts := rapid.Custom(func(t *rapid.T) Past { return rapid.SliceOfN(start, 1, MaxOwn).Draw(t, "starts") })
+	starts := rapid.Custom(func(t *rapid.T) History { return rapid.SliceOfN(start, 1, MaxOwn).Draw(t, "starts") })
 	rapid.Check(t, func(t *rapid.T) {
 		addr := rapid.String().Draw(t, "addr")
 		r := Record{addr, starts.Draw(t, "past")}
@@ -34,7 +34,7 @@ func TestEncodings(t *testing.T) {
 
 // A directory keeps its last starts.
 func TestPastIsBounded(t *testing.T) {
-	var p Past
+	var p History
 	for i := range 2 * maxPast {
 		p = p.With(Start(i + 1))
 	}
@@ -45,9 +45,9 @@ func TestPastIsBounded(t *testing.T) {
 
 // No bytes panic a decoder, and what is read is what they say.
 func FuzzDecode(f *testing.F) {
-	f.Add(Record{"127.0.0.1:6379", Past{1, 2}}.Encode())
+	f.Add(Record{"127.0.0.1:6379", History{1, 2}}.Encode())
 	f.Add(Claim{Start: 1, After: 2, Addr: "a", Only: true}.Encode())
-	f.Add(Answer{Refused: true, Met: 3, Addr: "b", Own: Past{4}}.Encode())
+	f.Add(Answer{Refused: true, Met: 3, Addr: "b", Own: History{4}}.Encode())
 	f.Add(Book{1: {2, 1, "c"}}.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, err := DecodeRecord(b); err == nil {
@@ -81,7 +81,7 @@ func TestMemberWithoutStart(t *testing.T) {
 	if a.Refused {
 		t.Fatalf("refused: %+v", a)
 	}
-	p := Past{}.With(1).With(2) // the first was killed before it met anybody
+	p := History{}.With(1).With(2) // the first was killed before it met anybody
 	if a, _ = b.Claimed(7, Claim{Start: p.Now(), After: p.Last(), Addr: "addr"}, nobody); p.Judge(a) != Welcome {
 		t.Errorf("its claim is judged %v: %+v", p.Judge(a), a)
 	}

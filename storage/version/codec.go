@@ -97,7 +97,7 @@ func (c *Cell) encodeIn(buf []byte, loose bool) {
 }
 
 // sizeOf is about how many bytes a past takes with its actors. A long one has several of each node.
-func sizeOf(p Past) int { return min(24*len(p), 4*len(p)+80) }
+func sizeOf(p DotSet) int { return min(24*len(p), 4*len(p)+80) }
 
 // values appends the versions' values, then points each at its copy. That has to wait until the
 // buffer has stopped growing.
@@ -160,7 +160,7 @@ type encoder struct {
 	loose   bool // fields do not take the encoding's memory
 }
 
-func (e *encoder) addPast(p Past) {
+func (e *encoder) addPast(p DotSet) {
 	for i := range p {
 		if !e.compact || i == 0 || p[i].Actor.ID != p[i-1].Actor.ID {
 			e.actors = append(e.actors, p[i].Actor)
@@ -214,7 +214,7 @@ func (e *encoder) version(v *Version) {
 	e.seen(v.Seen)
 }
 
-func (e *encoder) past(p Past) {
+func (e *encoder) past(p DotSet) {
 	if e.compact {
 		e.clock(p)
 		return

@@ -14,9 +14,9 @@ import (
 // Context is what a reader saw: exactly the dots of all versions' clocks, and
 // the counter totals. The zero Context has seen nothing.
 type Context struct {
-	Past    Past
+	Past    DotSet
 	Totals  []Seen // sorted by actor
-	Missing Past   // of Past, what the reader of a collection had not seen in all fields
+	Missing DotSet // of Past, what the reader of a collection had not seen in all fields
 }
 
 // has reports whether the reader has seen a write in all fields that it touched.

@@ -67,7 +67,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 		}
 	}
 	partly := alive || c.hasExpired(m.Now)
-	var settled Past // that the changes say of their fields
+	var settled DotSet // that the changes say of their fields
 	if partly {
 		settled = v.Past.Without(known.Missing)
 	}
@@ -117,7 +117,7 @@ func (e *Edit) changesBy(a Actor) []FieldChange {
 }
 
 // change returns what v makes of a field. settled is what its writer had seen in all fields.
-func (c *Cell) change(k Kind, change *FieldChange, v *Version, settled Past, life Lifetime, partly bool) Field {
+func (c *Cell) change(k Kind, change *FieldChange, v *Version, settled DotSet, life Lifetime, partly bool) Field {
 	f := newField(k, change.Name)
 	had := Field{}
 	if known := c.field(&f); known != nil {
@@ -168,7 +168,7 @@ const (
 )
 
 // forget appends the removal of such fields, of a life that began before begin, to the changes.
-func (c *Cell) forget(changes []Field, v *Version, settled Past, begin Timestamp, now int64) []Field {
+func (c *Cell) forget(changes []Field, v *Version, settled DotSet, begin Timestamp, now int64) []Field {
 	if begin == 0 {
 		return changes
 	}
@@ -194,7 +194,7 @@ func (c *Cell) forget(changes []Field, v *Version, settled Past, begin Timestamp
 // wholly returns the cell that removes every version that its writer had seen, and then makes the
 // changes. It also names fields that it does not change: those that say more than the cell of what is settled
 // there, and those with versions of which it does not say so (pages.go). w says what the writer had seen of numbers.
-func (c *Cell) wholly(v Version, changes []Field, missing Past, w Write) *Cell {
+func (c *Cell) wholly(v Version, changes []Field, missing DotSet, w Write) *Cell {
 	remove := func(f Field, seen []Seen) {
 		at, found := search(changes, &f)
 		if !found {
@@ -252,7 +252,7 @@ func (c *Cell) Numbers() *Cell {
 
 // put is the end of Put for a key that is a collection, or was one: v replaces all of it.
 // missing is what its writer had not seen in all fields.
-func (c *Cell) put(m Mint, v Version, missing Past, w Write) (delta *Cell) {
+func (c *Cell) put(m Mint, v Version, missing DotSet, w Write) (delta *Cell) {
 	var changes []Field
 	if life, ok := c.lastLifetime(m.Now); ok {
 		changes = append(changes, set(namedField(expiryName), &v, life.value()))

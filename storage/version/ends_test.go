@@ -156,7 +156,7 @@ func checkEnds(t *rapid.T, head, whole *Cell) {
 		if head.IsAtEnd(&f) && !reflect.DeepEqual(head.AtEnd(&f), &f) {
 			t.Fatalf("element %d of %d is %+v at the end, and should be %+v", at, want.Len(), head.AtEnd(&f), f)
 		}
-		part := Part{Ranks: []Ranks{{at, at}}}
+		part := Projection{Ranks: []Ranks{{at, at}}}
 		if !head.HasRanks(part) {
 			continue
 		}

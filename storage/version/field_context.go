@@ -55,7 +55,7 @@ func (v View) Siblings(name []byte) (out []FieldVersion) {
 // there is no field.
 func (c *Cell) FieldVersions(name []byte) *Cell {
 	var versions []Version
-	for _, f := range (Part{Names: [][]byte{name}}).Fields() {
+	for _, f := range (Projection{Names: [][]byte{name}}).Fields() {
 		if known := c.field(&f); known != nil {
 			for i := range known.Live {
 				versions = append(versions, Version{Dot: known.Live[i].Dot, Time: known.Live[i].Time})

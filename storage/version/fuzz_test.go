@@ -92,13 +92,13 @@ func FuzzParseContext(f *testing.F) {
 }
 
 func FuzzDecodePast(f *testing.F) {
-	f.Add(Past{{Actor: Actor{1, 0}, Base: 5}, {Actor: Actor{1, 1}, Base: 300}, {Actor: Actor{1, 9}, Extra: []Range{{7, 8}}}}.encodeIn(nil))
+	f.Add(DotSet{{Actor: Actor{1, 0}, Base: 5}, {Actor: Actor{1, 1}, Base: 300}, {Actor: Actor{1, 9}, Extra: []Range{{7, 8}}}}.encodeIn(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		p, err := DecodePast(b)
+		p, err := DecodeDotSet(b)
 		if err != nil {
 			return
 		}
-		if again, err := DecodePast(p.encodeIn(nil)); err != nil || !samePast(again, p) {
+		if again, err := DecodeDotSet(p.encodeIn(nil)); err != nil || !samePast(again, p) {
 			t.Fatalf("%v is read as %v, %v", p, again, err)
 		}
 		for i := range p {

@@ -38,7 +38,7 @@ func (c *Cell) namesFor(d *Cell) (fields []Field, all bool) {
 // lifeWith returns the expiry of the head merged with d's, and when the life begins then. known is
 // false if it takes all fields to tell which ones that hides: it is the same life, or a new one that
 // hides all.
-func (c *Cell) lifeWith(d *Cell, mine, theirs Past) (expiry []Field, begin Timestamp, known bool) {
+func (c *Cell) lifeWith(d *Cell, mine, theirs DotSet) (expiry []Field, begin Timestamp, known bool) {
 	expiry = mergeFields(c.expiries(), d.expiries(), mine, theirs, mine.Union(theirs))
 	if len(expiry) > 0 {
 		if begin, known = beginOf(&expiry[0]); !known {
@@ -51,13 +51,13 @@ func (c *Cell) lifeWith(d *Cell, mine, theirs Past) (expiry []Field, begin Times
 }
 
 // within reports whether all writes that the head knows of are settled, in whichever of its fields.
-func (c *Cell) within(settled Past) bool {
+func (c *Cell) within(settled DotSet) bool {
 	return len(c.settled().Without(settled)) == 0 && !slices.ContainsFunc(c.Fields, func(f Field) bool { return len(f.Past.Without(settled)) > 0 })
 }
 
 // touched returns the fields that d has, which has settled theirs, and empty ones for those that it
 // may have removed: where the head knows only of single fields that a write of theirs is settled there.
-func (c *Cell) touched(d *Cell, theirs Past) []Field {
+func (c *Cell) touched(d *Cell, theirs DotSet) []Field {
 	var known []Field
 	for _, f := range c.Fields {
 		if f.Name[0] != 0 && len(f.Past.Without(f.Past.Without(theirs))) > 0 {

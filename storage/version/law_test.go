@@ -191,8 +191,8 @@ func TestCodecRoundTrip(t *testing.T) {
 // Pasts against a plain set of dots.
 func TestPastIsASet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		draw := func(name string) (Past, map[Dot]bool) {
-			var p Past
+		draw := func(name string) (DotSet, map[Dot]bool) {
+			var p DotSet
 			set := map[Dot]bool{}
 			for range rapid.IntRange(0, 20).Draw(t, name) {
 				d := Dot{actorOf(rapid.IntRange(0, 2).Draw(t, "actor")), uint64(rapid.IntRange(1, 9).Draw(t, "n"))}
@@ -249,7 +249,7 @@ func TestDotsNeverRepeatUnderCuts(t *testing.T) {
 }
 
 // ranges counts the ranges of all pairs of a clock.
-func ranges(p Past) (n int) {
+func ranges(p DotSet) (n int) {
 	for i := range p {
 		n += len(p[i].Extra) + min(1, int(p[i].Base))
 	}

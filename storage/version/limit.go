@@ -2,7 +2,7 @@ package version
 
 import "github.com/cespare/xxhash/v2"
 
-// This file supports readers that bound how much of a large collection they load (Part.Limit).
+// This file supports readers that bound how much of a large collection they load (Projection.Limit).
 
 // FieldOverhead is about what a loaded field and its part of a reply take in memory, beside
 // the field's name and value.

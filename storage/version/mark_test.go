@@ -59,7 +59,7 @@ func TestMarks(t *testing.T) {
 				next, delta := replicas[i].someWrite(t, Mint{Actor: actorOf(i), Time: Timestamp(n + 1), Now: 1})
 				replicas[i], network = next, append(network, delta, next)
 			case do == 2:
-				network = append(network, Part{Names: [][]byte{[]byte("a")}}.of(replicas[i]))
+				network = append(network, Projection{Names: [][]byte{[]byte("a")}}.of(replicas[i]))
 			default:
 				replicas[i] = Merge(replicas[i], network[rapid.IntRange(0, len(network)-1).Draw(t, "message")]).State()
 			}

@@ -39,12 +39,12 @@ type Around struct {
 
 // Found is what a replica has found of a large sorted set or stream: the answer to the questions of a part.
 type Found struct {
-	Stretches []Stretch    // of Part.Ranks
+	Stretches []Stretch    // of Projection.Ranks
 	Members   []Member     // in them
-	Among     []FoundAmong // one for each of Part.Among or Part.Around
-	Rank      int          // of Part.RankOf; negative: it is not there
+	Among     []FoundAmong // one for each of Projection.Among or Projection.Around
+	Rank      int          // of Projection.RankOf; negative: it is not there
 
-	Counts map[string][]KeyCount // of the indexes that Part.Look has counted, by their prefixes
+	Counts map[string][]KeyCount // of the indexes that Projection.DryRun has counted, by their prefixes
 }
 
 // FoundAmong are the members between two bounds, or how many they are.

@@ -44,7 +44,7 @@ func (o *old) write(i, inc, writes int) {
 func (o *old) skip(i, inc int, writes uint64) {
 	c, m := o.replicas[i], o.mint(i, inc)
 	v := Version{Dot: Dot{m.Actor, c.Highest(m.Actor) + writes + 1}, Time: m.Time, Flags: Hash.flags()}
-	v.Past = c.clock().Union(Past{{Actor: m.Actor, Base: v.Dot.Counter - 1, Time: m.Time - 1}}).aged()
+	v.Past = c.clock().Union(DotSet{{Actor: m.Actor, Base: v.Dot.Counter - 1, Time: m.Time - 1}}).aged()
 	o.replicas[i] = Merge(c, newCollected([]Version{v}, nil, nil, c.Missing))
 }
 
@@ -86,7 +86,7 @@ func TestClockOfManyStops(t *testing.T) {
 	_, deleted, _, _ := next.Put(o.mint(2, 99), Write{Tombstone: true})
 	x := next.FieldContext(Hash, []byte("field1"))
 	for what, n := range map[string]int{
-		"the key's row": head(next), "a write": len(delta.Bytes()), "a read of a field": len(Part{Kind: Hash, Names: [][]byte{[]byte("field1")}}.of(next).Bytes()),
+		"the key's row": head(next), "a write": len(delta.Bytes()), "a read of a field": len(Projection{Kind: Hash, Names: [][]byte{[]byte("field1")}}.of(next).Bytes()),
 		"what a reader has": len(next.Settled().encodeIn(nil)), "the deleted key": len(deleted.Bytes()), "a client's context": len(x.Token(nil)) * 3 / 4,
 	} {
 		t.Logf("%s takes %d bytes", what, n)
@@ -98,7 +98,7 @@ func TestClockOfManyStops(t *testing.T) {
 
 // somePast returns a clock with whatever can be in one: holes, actors that are not there, and all
 // counters and times.
-func somePast(t *rapid.T) (p Past) {
+func somePast(t *rapid.T) (p DotSet) {
 	counter := rapid.OneOf(rapid.Uint64Range(1, 5), rapid.Uint64Range(1, maxCounter/16))
 	for range rapid.IntRange(0, 3).Draw(t, "nodes") {
 		a := Actor{ID: rapid.OneOf(rapid.Uint64Range(0, 2), rapid.Uint64()).Draw(t, "id"), Inc: rapid.OneOf(rapid.Uint32Range(0, 2), rapid.Uint32()).Draw(t, "first")}
@@ -111,7 +111,7 @@ func somePast(t *rapid.T) (p Past) {
 				pair.Extra, end = append(pair.Extra, r), r.Hi
 			}
 			if pair.Time = Timestamp(rapid.SampledFrom([]uint64{0, 0, 1, 1 << 63}).Draw(t, "time")); end > 0 {
-				p = p.Union(Past{pair})
+				p = p.Union(DotSet{pair})
 			}
 			if a.Inc += rapid.SampledFrom([]uint32{1, 1, 1, 2, 9, 1 << 31}).Draw(t, "next"); a.Inc == 0 {
 				break
@@ -126,13 +126,13 @@ func somePast(t *rapid.T) (p Past) {
 func TestPastsOfCollections(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, q := somePast(t), somePast(t)
-		if read, err := DecodePast(p.encodeIn(nil)); err != nil || !samePast(read, p) || len(read) != len(p) {
+		if read, err := DecodeDotSet(p.encodeIn(nil)); err != nil || !samePast(read, p) || len(read) != len(p) {
 			t.Fatalf("%v is read as %v, %v", p, read, err)
 		}
 		v := Version{Dot: Dot{Actor{7, 7}, maxCounter}, Past: p, Time: 5, Flags: Hash.flags()}
-		missing := rapid.SampledFrom([]Past{nil, p, v.Clock(), q}).Draw(t, "missing")
+		missing := rapid.SampledFrom([]DotSet{nil, p, v.Clock(), q}).Draw(t, "missing")
 		f := set(newField(Hash, []byte("f")), &v, []byte("x"))
-		f.Past = rapid.SampledFrom([]Past{nil, missing, q}).Draw(t, "past")
+		f.Past = rapid.SampledFrom([]DotSet{nil, missing, q}).Draw(t, "past")
 		c := newCollected([]Version{v}, nil, []Field{f}, missing)
 		read, err := DecodeCell(slices.Clone(c.Bytes()))
 		if err != nil {
@@ -157,7 +157,7 @@ func TestPastsOfCollections(t *testing.T) {
 	})
 }
 
-func samePair(a, b Pair) bool { return samePast(Past{a}, Past{b}) && a.Time == b.Time }
+func samePair(a, b Pair) bool { return samePast(DotSet{a}, DotSet{b}) && a.Time == b.Time }
 
 // What a write to a hash costs that three nodes write, each of which was killed some times before.
 func BenchmarkOldClock(b *testing.B) {

@@ -75,10 +75,10 @@ func (w *pagedWorld) write(i int) {
 	var err error
 	if w.one("write", 12) == 0 {
 		w.log = append(w.log, fmt.Sprintf("%d deletes it", i))
-		next, delta, _, err = r.ready(Part{Head: true}, w.now, nil, nil).Put(m, Write{Tombstone: true})
+		next, delta, _, err = r.ready(Projection{Head: true}, w.now, nil, nil).Put(m, Write{Tombstone: true})
 	} else {
 		e := Edit{Kind: Hash, Replace: w.one("replace", 20) == 0}
-		p := Part{Kind: Hash}
+		p := Projection{Kind: Hash}
 		for range 1 + w.one("fields", 4) {
 			name := []byte(rapid.SampledFrom(pagedFields).Draw(w.T, "field"))
 			if slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return bytes.Equal(c.Name, name) }) {
@@ -263,7 +263,7 @@ func TestHalfTakenIn(t *testing.T) {
 	check("after the whole has come", r.cut.whole(), 9)
 
 	r = half()
-	next, deleted, _, err := r.ready(Part{Head: true}, 1, nil, nil).Put(Mint{Actor: actorOf(1), Time: 9, Now: 1}, Write{Tombstone: true})
+	next, deleted, _, err := r.ready(Projection{Head: true}, 1, nil, nil).Put(Mint{Actor: actorOf(1), Time: 9, Now: 1}, Write{Tombstone: true})
 	if err != nil {
 		t.Fatal(err)
 	}

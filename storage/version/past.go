@@ -50,11 +50,11 @@ func (p Pair) contains(counter uint64) bool {
 	return false
 }
 
-// Past is an exact set of dots, one Pair an actor, sorted by actor. A Past is
+// DotSet is an exact set of dots, one Pair an actor, sorted by actor. A Past is
 // a value: no function of this package changes one that it was given.
-type Past []Pair
+type DotSet []Pair
 
-func (p Past) find(a Actor) (int, bool) {
+func (p DotSet) find(a Actor) (int, bool) {
 	if len(p) > 16 {
 		return slices.BinarySearchFunc(p, a, func(pair Pair, a Actor) int { return pair.Actor.Compare(a) })
 	}
@@ -68,13 +68,13 @@ func (p Past) find(a Actor) (int, bool) {
 }
 
 // Contains reports whether d is in the set.
-func (p Past) Contains(d Dot) bool {
+func (p DotSet) Contains(d Dot) bool {
 	i, ok := p.find(d.Actor)
 	return ok && p[i].contains(d.Counter)
 }
 
 // Highest returns the highest counter of a in the set, 0 if it has none.
-func (p Past) Highest(a Actor) uint64 {
+func (p DotSet) Highest(a Actor) uint64 {
 	if i, ok := p.find(a); ok {
 		return p[i].Highest()
 	}
@@ -82,7 +82,7 @@ func (p Past) Highest(a Actor) uint64 {
 }
 
 // Latest returns when the newest write was made; 0: that is not known.
-func (p Past) Latest() (t Timestamp) {
+func (p DotSet) Latest() (t Timestamp) {
 	for i := range p {
 		t = max(t, p[i].Time)
 	}
@@ -90,10 +90,10 @@ func (p Past) Latest() (t Timestamp) {
 }
 
 // With returns p with the dot d, minted at t.
-func (p Past) With(d Dot, t Timestamp) Past {
+func (p DotSet) With(d Dot, t Timestamp) DotSet {
 	i, ok := p.find(d.Actor)
 	if !ok {
-		q := make(Past, 0, len(p)+1)
+		q := make(DotSet, 0, len(p)+1)
 		q = append(append(q, p[:i]...), singlePair(d, t))
 		return append(q, p[i:]...)
 	}
@@ -115,7 +115,7 @@ func singlePair(d Dot, t Timestamp) Pair {
 }
 
 // Union returns the dots of both sets.
-func (p Past) Union(q Past) Past {
+func (p DotSet) Union(q DotSet) DotSet {
 	return union(p, q, func(a, b *Pair) int { return a.Actor.Compare(b.Actor) }, unionPair)
 }
 
@@ -142,11 +142,11 @@ func unionPair(a, b Pair) Pair {
 }
 
 // Without returns the dots of p that are not in q.
-func (p Past) Without(q Past) Past {
+func (p DotSet) Without(q DotSet) DotSet {
 	if len(p) == 0 || len(q) == 0 {
 		return p
 	}
-	var out Past
+	var out DotSet
 	for _, pair := range p {
 		for len(q) > 0 && q[0].Actor.Compare(pair.Actor) < 0 {
 			q = q[1:]
@@ -196,7 +196,7 @@ func (p Pair) ranges() []Range {
 
 // cut returns p with its oldest pairs taken off until limit are left. A pair for which keep
 // returns true stays, so the limit may be exceeded.
-func (p Past) cut(limit int, keep func(Pair) bool) Past {
+func (p DotSet) cut(limit int, keep func(Pair) bool) DotSet {
 	if len(p) <= limit {
 		return p
 	}
@@ -229,7 +229,7 @@ func (p Past) cut(limit int, keep func(Pair) bool) Past {
 
 // FormatClock prints a vector clock as the paper does, each actor by its
 // highest counter, ordered by name: "[(n1,2),(n2,1)]".
-func FormatClock(p Past, name func(Actor) string) string {
+func FormatClock(p DotSet, name func(Actor) string) string {
 	pairs := make([]string, len(p))
 	for i := range p {
 		pairs[i] = fmt.Sprintf("(%s,%d)", name(p[i].Actor), p[i].Highest())

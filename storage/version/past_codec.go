@@ -25,7 +25,7 @@ import (
 
 // aged returns p as the clock of a collection has it. The times only tell which pairs are cut first if
 // the key becomes a string. So each node has one for its newest incarnation; the others are older.
-func (p Past) aged() Past {
+func (p DotSet) aged() DotSet {
 	if !p.olderHas(isTime) {
 		return p
 	}
@@ -40,10 +40,10 @@ func (p Past) aged() Past {
 
 // isAged reports whether p comes from a collection in which a node had several incarnations. Those of
 // strings have no pair without a time.
-func (p Past) isAged() bool { return p.olderHas(func(t Timestamp) bool { return !isTime(t) }) }
+func (p DotSet) isAged() bool { return p.olderHas(func(t Timestamp) bool { return !isTime(t) }) }
 
 // olderHas reports whether a pair that is not the last one of its node has such a time.
-func (p Past) olderHas(such func(Timestamp) bool) bool {
+func (p DotSet) olderHas(such func(Timestamp) bool) bool {
 	for i := 1; i < len(p); i++ {
 		if p[i-1].Actor.ID == p[i].Actor.ID && such(p[i-1].Time) {
 			return true
@@ -55,7 +55,7 @@ func (p Past) olderHas(such func(Timestamp) bool) bool {
 func isTime(t Timestamp) bool { return t != 0 }
 
 // ofNode returns how many pairs the first node has.
-func (p Past) ofNode() int {
+func (p DotSet) ofNode() int {
 	n := 1
 	for n < len(p) && p[n].Actor.ID == p[0].Actor.ID {
 		n++
@@ -115,7 +115,7 @@ func (d *decoder) later(id uint64, next *uint64, leftOut uint64) Actor {
 }
 
 // clock appends the past of a version.
-func (e *encoder) clock(p Past) {
+func (e *encoder) clock(p DotSet) {
 	all := p.olderHas(isTime)
 	if all {
 		e.uint(2*uint64(len(p)) + 1)
@@ -133,7 +133,7 @@ func (e *encoder) clock(p Past) {
 }
 
 // dots appends a past without its times.
-func (e *encoder) dots(p Past) {
+func (e *encoder) dots(p DotSet) {
 	e.uint(2 * uint64(len(p)))
 	for len(p) > 0 {
 		n := p.ofNode()
@@ -143,7 +143,7 @@ func (e *encoder) dots(p Past) {
 }
 
 // node appends the pairs of one node.
-func (e *encoder) node(p Past, timed bool) {
+func (e *encoder) node(p DotSet, timed bool) {
 	e.actor(p[0].Actor)
 	e.uint(uint64(len(p) - 1))
 	next := p[0].Actor.Inc
@@ -165,7 +165,7 @@ func (e *encoder) node(p Past, timed bool) {
 }
 
 // clock reads the past of a version.
-func (d *decoder) clock() Past {
+func (d *decoder) clock() DotSet {
 	n := d.Uint()
 	p := d.nodes(n/2, true, n%2 == 1)
 	d.Check(n%2 == 0 || p.olderHas(isTime))
@@ -173,7 +173,7 @@ func (d *decoder) clock() Past {
 }
 
 // dots reads a past without times, or else the odd number that stands for another one.
-func (d *decoder) dots() (p Past, other uint64) {
+func (d *decoder) dots() (p DotSet, other uint64) {
 	n := d.Uint()
 	if n%2 == 1 {
 		return nil, n
@@ -183,11 +183,11 @@ func (d *decoder) dots() (p Past, other uint64) {
 
 // nodes reads n pairs, each of which takes a byte at least. The last one of a node has a time if timed
 // is true, the others if all is.
-func (d *decoder) nodes(n uint64, timed, all bool) Past {
+func (d *decoder) nodes(n uint64, timed, all bool) DotSet {
 	if d.Check(n <= uint64(len(d.Rest))); d.Bad || n == 0 {
 		return nil
 	}
-	p := make(Past, 0, n)
+	p := make(DotSet, 0, n)
 	for uint64(len(p)) < n && !d.Bad {
 		a := d.actor()
 		d.Check(len(p) == 0 || p[len(p)-1].Actor.ID < a.ID)

@@ -76,7 +76,7 @@ func (c *Cell) Met(fields []Field) *Cell {
 }
 
 // Elements returns which elements of a list are wanted.
-func (c *Cell) Elements(p Part) []Stretch {
+func (c *Cell) Elements(p Projection) []Stretch {
 	n := c.NumElements()
 	wanted := Stretches(p.Ranks, n)
 	if p.Others && 2*count(wanted) > n {

@@ -186,7 +186,7 @@ func (c *Cell) looksSimple() bool {
 }
 
 // isClock reports whether p has the dots of a version's clock, and no others.
-func isClock(p Past, v *Version) bool {
+func isClock(p DotSet, v *Version) bool {
 	at, had := v.Past.find(v.Dot.Actor)
 	left, now := v.Past[at:], Pair{Actor: v.Dot.Actor, Base: v.Dot.Counter}
 	if had {
@@ -198,5 +198,5 @@ func isClock(p Past, v *Version) bool {
 	if was := v.Past[at : len(v.Past)-len(left)]; v.Dot.Counter != was.Highest(v.Dot.Actor)+1 || had && len(was[0].Extra) > 0 {
 		now = was.With(v.Dot, 0)[0] // rarely: the actor has left out some counters
 	}
-	return samePast(p[at:at+1], Past{now})
+	return samePast(p[at:at+1], DotSet{now})
 }

@@ -79,7 +79,7 @@ func TestQuickMerges(t *testing.T) {
 				}
 				cells = append(cells, delta, *r)
 				if (*r).IsCollection() {
-					cells = append(cells, Part{Names: [][]byte{[]byte(someFields[one("part", 3)])}}.of(*r))
+					cells = append(cells, Projection{Names: [][]byte{[]byte(someFields[one("part", 3)])}}.of(*r))
 				}
 			}
 		}
@@ -148,17 +148,17 @@ func TestQuickMergesOfAnything(t *testing.T) {
 	tried := 0
 	rapid.Check(t, func(t *rapid.T) {
 		one := func(name string, n int) int { return rapid.IntRange(0, n-1).Draw(t, name) }
-		past := func(name string) (p Past) {
+		past := func(name string) (p DotSet) {
 			for i := range 2 {
 				if n := one(name, 4); n > 0 {
-					p = p.Union(Past{{Actor: actorOf(i), Base: uint64(n)}})
+					p = p.Union(DotSet{{Actor: actorOf(i), Base: uint64(n)}})
 				}
 			}
 			return p
 		}
-		make := func(known Past) *Cell {
+		make := func(known DotSet) *Cell {
 			v := Version{Dot: Dot{actorOf(one("actor", 2)), uint64(1 + one("counter", 3))}, Past: known, Time: 1, Flags: Hash.flags()}
-			var missing Past
+			var missing DotSet
 			if one("partly", 2) == 0 {
 				missing = v.Past
 			}

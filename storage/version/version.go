@@ -11,7 +11,7 @@ const Tombstone Flags = 1
 // Version is one write's result: a sibling while nothing has replaced it.
 type Version struct {
 	Dot    Dot
-	Past   Past      // the dots that the writer had seen, Dot not among them
+	Past   DotSet    // the dots that the writer had seen, Dot not among them
 	Time   Timestamp // when the write was coordinated
 	Flags  Flags
 	page   uint16 // in an excerpt: where Value begins, in pages
@@ -30,7 +30,7 @@ func (v *Version) Dead(now int64) bool {
 func (v *Version) expired(now int64) bool { return v.Expiry != 0 && now >= v.Expiry }
 
 // Clock returns the version's vector clock: its past and its dot.
-func (v *Version) Clock() Past { return v.Past.With(v.Dot, v.Time) }
+func (v *Version) Clock() DotSet { return v.Past.With(v.Dot, v.Time) }
 
 // newer orders versions for plain reads: by time, ties by dot.
 func (v *Version) newer(w *Version) bool {

@@ -99,7 +99,7 @@ func (v View) before(name []byte) int {
 func (v View) NumEntries() int { return v.n - v.beside }
 
 // Taken returns the writes whose effects are here, but for those of an actor that come after one which is missing.
-func (v View) Taken() Past {
+func (v View) Taken() DotSet {
 	if !v.cell.IsCollection() {
 		return nil
 	}
@@ -107,7 +107,7 @@ func (v View) Taken() Past {
 	if len(missing) == 0 {
 		return known
 	}
-	var out Past
+	var out DotSet
 	for _, pair := range known {
 		if at, found := missing.find(pair.Actor); found {
 			pair = withoutPair(pair, Pair{Extra: []Range{{missing[at].Lowest(), math.MaxUint64 - 1}}})

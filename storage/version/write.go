@@ -85,7 +85,7 @@ func (m Mint) next(highest uint64) (Dot, error) {
 // cutPast bounds the clock of a new version to m.ClockMax pairs, the new dot's
 // among them. A pair that holds the dot of a version now in the cell stays:
 // without it the write would not replace what its writer has seen.
-func (c *Cell) cutPast(p Past, m Mint) Past {
+func (c *Cell) cutPast(p DotSet, m Mint) DotSet {
 	limit := m.ClockMax
 	if limit <= 0 || len(p) < limit {
 		return p

@@ -129,7 +129,7 @@ func DefaultConfig() Config {
 		CacheBytes:     128 << 20,
 		MinFreeDisk:    64 << 20,
 		HintLimit:      256 << 20,
-		WholeLimit:     coordinator.DefaultWhole,
+		WholeLimit:     coordinator.DefaultTxnBytes,
 		BackgroundP99:  antientropy.DefaultThreshold,
 		BackgroundRate: antientropy.DefaultMost,
 		ProtectedMode:  true,
@@ -273,8 +273,8 @@ func (c Config) validateLimits() error {
 	if c.HintLimit < 1 {
 		m.add("--hint-limit %d bytes: use at least 1 byte", c.HintLimit)
 	}
-	if c.WholeLimit < 1 || c.WholeLimit > coordinator.MaxWhole {
-		m.add("--whole-limit %d bytes: use 1 byte to %d MiB", c.WholeLimit, coordinator.MaxWhole>>20)
+	if c.WholeLimit < 1 || c.WholeLimit > coordinator.TxnBytesLimit {
+		m.add("--whole-limit %d bytes: use 1 byte to %d MiB", c.WholeLimit, coordinator.TxnBytesLimit>>20)
 	}
 	if c.BackgroundP99 != 0 && (c.BackgroundP99 < minThreshold || c.BackgroundP99 > maxTimeout) {
 		m.add("--background-p99 %v: use %v to %v, or off", c.BackgroundP99, minThreshold, maxTimeout)

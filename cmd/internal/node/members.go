@@ -17,7 +17,7 @@ import (
 // This file is about changes of the members. The node passes on what operators ask for,
 // and makes sure that no node works with an old history.
 
-// versionSeat is the version of the protocol between nodes that brought wire.KindSeat.
+// versionSeat is the version of the protocol between nodes that brought wire.KindFencing.
 const versionSeat peer.Version = 3
 
 // greet merges the history of a peer that this node has just connected to. Owners may have

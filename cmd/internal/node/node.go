@@ -43,7 +43,7 @@ type Node struct {
 	seats       *seats
 	shelves     *shelves
 	coordinator *coordinator.Coordinator
-	follow      *changefeed.Follow
+	follow      *changefeed.Feed
 	background  background
 	resp        *resp.Server
 	admin       *admin.Admin
@@ -167,14 +167,14 @@ func (n *Node) open(ctx context.Context) (err error) {
 	n.coordinator = coordinator.New(coordinator.Options{
 		Self: n.cfg.Name, R: n.cfg.R, W: n.cfg.W, Timeout: n.cfg.Timeout, Now: n.deps.Now, Panics: n.panics,
 		PausedSince: n.pauses.pausedSince,
-		Whole:       int(n.cfg.WholeLimit), Serving: n.phase.serving.Load, Logger: n.log.With("part", "coordinator"),
+		MaxTxnBytes: int(n.cfg.WholeLimit), Serving: n.phase.serving.Load, Logger: n.log.With("part", "coordinator"),
 		Feed: n.follow,
 	}, n.replica, &n.peers, views{n.gossip})
 	n.background = n.newBackground()
 	if n.resp, err = n.newServer(); err != nil {
 		return err
 	}
-	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.World()).Execute)
+	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
 	return nil
 }
 
@@ -314,7 +314,7 @@ func (n *Node) serve(req *peer.Request) {
 		n.serveHistory(req)
 	case req.Kind == wire.KindGreet:
 		n.serveGreet(req)
-	case req.Kind == wire.KindSeat:
+	case req.Kind == wire.KindFencing:
 		n.seats.serve(req)
 	case req.Kind == wire.KindClock:
 		n.serveClock(req)
@@ -322,12 +322,12 @@ func (n *Node) serve(req *peer.Request) {
 		n.serveFailure(req)
 	case req.Kind == wire.KindStatus:
 		n.serveStatus(req)
-	case req.Kind == wire.KindCompare, req.Kind == wire.KindTakeIn:
+	case req.Kind == wire.KindCompare, req.Kind == wire.KindPull:
 		n.background.exchange.Serve(req)
-	case req.Kind == wire.KindShelf:
+	case req.Kind == wire.KindScriptStore:
 		go n.shelves.serve(req, bytes.Clone(req.Body))
-	case req.Kind == wire.KindTell:
-		req.Reply(n.resp.Hear(req.Body))
+	case req.Kind == wire.KindBroadcast:
+		req.Reply(n.resp.ReceiveBroadcast(req.Body))
 	default:
 		req.Fail(wire.CodeUnknownKind, fmt.Sprintf("%s does not know requests of kind %d: is it an older version?", n.cfg.Name, req.Kind))
 	}

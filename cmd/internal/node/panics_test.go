@@ -49,7 +49,7 @@ func panicsOf(nodes []*Node) (total uint64) {
 // plantBugs makes commands panic on keys that end in "bug": DGET and blocking pops while they run, and
 // other reads afterwards, when they have found no key.
 func plantBugs(n *Node) {
-	world := n.resp.World()
+	world := n.resp.Env()
 	seen, take := world.Seen, world.Take
 	world.Take = func(k waitq.Key, ticket waitq.Ticket, want waitq.Want, n int) (skip, most int) {
 		if strings.HasSuffix(k.Name, "bug") {

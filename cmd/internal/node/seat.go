@@ -270,9 +270,9 @@ func (s *seats) outdated() error {
 func (s *seats) addrOf(name string) string { return s.n.gossip.View().Members[name].Addr }
 
 // show shows a claim to a member, and again if the directory has had the start that the member knows.
-func show(past fencing.Past, c fencing.Claim, ask func(kind uint8, body []byte) ([]byte, error)) (fencing.Verdict, fencing.Answer, error) {
+func show(past fencing.History, c fencing.Claim, ask func(kind uint8, body []byte) ([]byte, error)) (fencing.Verdict, fencing.Answer, error) {
 	for again := false; ; again = true {
-		b, err := ask(wire.KindSeat, c.Encode())
+		b, err := ask(wire.KindFencing, c.Encode())
 		if err != nil {
 			return 0, fencing.Answer{}, err
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // starts returns the starts that a data directory remembers.
-func starts(t *testing.T, fs vfs.FS, dir string) fencing.Past {
+func starts(t *testing.T, fs vfs.FS, dir string) fencing.History {
 	t.Helper()
 	var r fencing.Record
 	err := storage.Look(storage.Options{Dir: dir, FS: fs}, func(v storage.View) error {

@@ -19,7 +19,7 @@ import (
 // away knows everything before it serves clients, and again and again, should a message have been lost.
 
 const (
-	versionShelf peer.Version = 3 // brings wire.KindShelf
+	versionShelf peer.Version = 3 // brings wire.KindScriptStore
 
 	// compareShelves is how often a node compares its shelves with those of another one.
 	compareShelves = time.Second
@@ -33,7 +33,7 @@ const (
 type shelves struct {
 	n    *Node
 	turn chan struct{} // holds a token while one shelf changes
-	now  [scriptstore.Kinds]atomic.Pointer[scriptstore.Shelf]
+	now  [scriptstore.Kinds]atomic.Pointer[scriptstore.Store]
 }
 
 func shelfPrefix(k scriptstore.Kind) string { return fmt.Sprintf("shelf/%d/", k) }
@@ -95,11 +95,11 @@ func (s *shelves) take(k scriptstore.Kind, items []scriptstore.Item) error {
 	return err
 }
 
-// Shelf returns what this node knows now.
-func (c cluster) Shelf(k scriptstore.Kind) *scriptstore.Shelf { return c.n.shelves.now[k].Load() }
+// ScriptStore returns what this node knows now.
+func (c cluster) ScriptStore(k scriptstore.Kind) *scriptstore.Store { return c.n.shelves.now[k].Load() }
 
-// Shelve stamps changes and stores them here, and then has all other nodes store them that can be reached.
-func (c cluster) Shelve(k scriptstore.Kind, items ...scriptstore.Item) error {
+// StoreScripts stamps changes and stores them here, and then has all other nodes store them that can be reached.
+func (c cluster) StoreScripts(k scriptstore.Kind, items ...scriptstore.Item) error {
 	for i := range items {
 		items[i].Stamp = scriptstore.Stamp{Time: c.n.clock.Now(), By: c.n.store.Actor().ID}
 	}
@@ -118,11 +118,11 @@ func (c cluster) Shelve(k scriptstore.Kind, items ...scriptstore.Item) error {
 			up = append(up, name)
 		}
 	}
-	c.n.ask(ctx, up, wire.KindShelf, scriptstore.AppendItems([]byte{shelfItems, byte(k)}, items...), shelfPatience)
+	c.n.ask(ctx, up, wire.KindScriptStore, scriptstore.AppendItems([]byte{shelfItems, byte(k)}, items...), shelfPatience)
 	return nil
 }
 
-// Requests of wire.KindShelf begin with one of these and the scriptstore.Kind.
+// Requests of wire.KindScriptStore begin with one of these and the scriptstore.Kind.
 const (
 	shelfDigest = iota // whether the answering node has another digest than this one
 	shelfMarks         // the items that the asking node lacks, which has these marks
@@ -166,10 +166,10 @@ func (s *shelves) serve(req *peer.Request, body []byte) {
 // compare gets from another node what this one lacks.
 func (s *shelves) compare(ask func(kind uint8, body []byte) ([]byte, error)) error {
 	for k := range scriptstore.Kinds {
-		differs, err := ask(wire.KindShelf, binary.LittleEndian.AppendUint64([]byte{shelfDigest, byte(k)}, s.now[k].Load().Digest()))
+		differs, err := ask(wire.KindScriptStore, binary.LittleEndian.AppendUint64([]byte{shelfDigest, byte(k)}, s.now[k].Load().Digest()))
 		for err == nil && len(differs) > 0 {
 			var answer []byte
-			if answer, err = ask(wire.KindShelf, append([]byte{shelfMarks, byte(k)}, s.now[k].Load().Marks()...)); err != nil {
+			if answer, err = ask(wire.KindScriptStore, append([]byte{shelfMarks, byte(k)}, s.now[k].Load().Marks()...)); err != nil {
 				break
 			}
 			var items []scriptstore.Item

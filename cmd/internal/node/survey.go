@@ -137,7 +137,7 @@ func (n *Node) read(v storage.View) (seen, error) {
 // errAsked ends a connection that was only made for a question.
 var errAsked = errors.New("the question is answered")
 
-func (f *answers) meet(past fencing.Past, c fencing.Claim, who peer.Identity, v peer.Version, ask func(uint8, []byte) ([]byte, error)) error {
+func (f *answers) meet(past fencing.History, c fencing.Claim, who peer.Identity, v peer.Version, ask func(uint8, []byte) ([]byte, error)) error {
 	if v < versionSeat {
 		f.note(who.Name, fencing.Welcome, fencing.Answer{})
 		return errAsked

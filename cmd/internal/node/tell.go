@@ -14,12 +14,12 @@ import (
 // longer is soon known to be down, and then nobody waits for it.
 const tellTimeout = 100 * time.Millisecond
 
-func (n *Node) newFollow() *changefeed.Follow {
+func (n *Node) newFollow() *changefeed.Feed {
 	return changefeed.New(changefeed.Options{
 		Self: n.cfg.Name, Peers: &n.peers, Owners: n.settledOwners, Report: n.report,
 		Others: func() []string { return n.others(n.gossip.View().Ring) },
-		Hear:   func(news *wire.News) { n.resp.Learn(news) },
-		Wants:  func() wire.Follow { return n.resp.Wants() },
+		Hear:   func(news *wire.ChangeBatch) { n.resp.Learn(news) },
+		Wants:  func() wire.Subscription { return n.resp.Wants() },
 	})
 }
 
@@ -36,20 +36,20 @@ func (n *Node) settledOwners(slot uint16) []string {
 }
 
 // report has fn told of all that is stored here, and of keys that expire; nil: nobody wants to know.
-func (n *Node) report(fn func(*wire.News) (heard <-chan struct{})) {
+func (n *Node) report(fn func(*wire.ChangeBatch) (heard <-chan struct{})) {
 	if n.coordinator.WatchEnds(fn != nil); fn == nil {
 		n.replica.Report(nil)
 		return
 	}
-	n.replica.Report(func(news *wire.News) <-chan struct{} {
+	n.replica.Report(func(news *wire.ChangeBatch) <-chan struct{} {
 		n.coordinator.NoteEnds(news)
 		return fn(news)
 	})
 }
 
-// Tell sends a message to all other members. Those that do not look alive may
+// Broadcast sends a message to all other members. Those that do not look alive may
 // get it too, but nobody waits for them. It is never sent twice.
-func (c cluster) Tell(message []byte) (answers func() [][]byte) {
+func (c cluster) Broadcast(message []byte) (answers func() [][]byte) {
 	v := c.n.gossip.View()
 	if v.Ring == nil {
 		return func() [][]byte { return nil }
@@ -66,7 +66,7 @@ func (c cluster) Tell(message []byte) (answers func() [][]byte) {
 		if up {
 			waiting++
 		}
-		c.n.peers.Call(name, peer.Foreground, wire.KindTell, message, until, func(r peer.Reply) {
+		c.n.peers.Call(name, peer.Foreground, wire.KindBroadcast, message, until, func(r peer.Reply) {
 			switch {
 			case !up:
 			case r.Err != nil:

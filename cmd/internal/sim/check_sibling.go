@@ -95,7 +95,7 @@ func (s *sibling) replacedBy(o *Op) {
 
 // dot returns the dot of an acknowledged DPut or DDel.
 func (o *Op) dot() (d version.Dot, ok bool) {
-	var given version.Past
+	var given version.DotSet
 	if o.Given != nil {
 		given = o.Given.Past
 	}
@@ -111,7 +111,7 @@ func (o *Op) dot() (d version.Dot, ok bool) {
 }
 
 // samePast reports whether two pasts hold the same dots.
-func samePast(a, b version.Past) bool {
+func samePast(a, b version.DotSet) bool {
 	return slices.EqualFunc(a, b, func(p, q version.Pair) bool {
 		return p.Actor == q.Actor && p.Base == q.Base && slices.Equal(p.Extra, q.Extra)
 	})

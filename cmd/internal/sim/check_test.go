@@ -152,8 +152,8 @@ func parseOp(line string) (*Op, error) {
 }
 
 // parseDots reads a:2,4-4;b:1.
-func parseDots(s string) version.Past {
-	var past version.Past
+func parseDots(s string) version.DotSet {
+	var past version.DotSet
 	for _, pair := range strings.Split(s, ";") {
 		actor, ranges, _ := strings.Cut(pair, ":")
 		a := version.Actor{ID: uint64(actor[0]-'a'+0xa) << 60}

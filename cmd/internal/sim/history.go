@@ -159,7 +159,7 @@ func (o *Op) String() string {
 }
 
 // dots prints a past in full: each actor by its id's first digits.
-func dots(p version.Past) string {
+func dots(p version.DotSet) string {
 	var b strings.Builder
 	b.WriteByte('{')
 	for i, pair := range p {

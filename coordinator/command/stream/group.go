@@ -20,7 +20,7 @@ import (
 // Mark says that a group has all entries up to an id whose writes were known.
 type Mark struct {
 	ID
-	Known version.Past
+	Known version.DotSet
 	// By is the write that has made the mark. Its node knew all that it had added before, and what it has added since then has higher
 	// ids. Zero: the write of the field that the mark is in.
 	By version.Dot
@@ -66,7 +66,7 @@ func (g *Group) Has(id ID, by version.Dot) bool {
 }
 
 // Begin returns an id up to which the group has all entries. The writes that are known now may have added others.
-func (g *Group) Begin(known version.Past, runs func() []Run) (begin ID) {
+func (g *Group) Begin(known version.DotSet, runs func() []Run) (begin ID) {
 	for i := range g.Marks {
 		m := &g.Marks[i]
 		begin = begin.Max(m.begin(known, runs))
@@ -74,7 +74,7 @@ func (g *Group) Begin(known version.Past, runs func() []Run) (begin ID) {
 	return begin
 }
 
-func (m *Mark) begin(known version.Past, runs func() []Run) ID {
+func (m *Mark) begin(known version.DotSet, runs func() []Run) ID {
 	begin := m.ID
 	for _, p := range known.Without(m.Known) {
 		first := p.Lowest() // that was not known
@@ -117,7 +117,7 @@ func (g *Group) Advance(now Mark) {
 
 // Copied returns the group in a copy of its stream, all of which one write makes. If late entries are left, the copy
 // begins with them.
-func (g Group) Copied(known version.Past, runs func() []Run) Group {
+func (g Group) Copied(known version.DotSet, runs func() []Run) Group {
 	copied := At(Mark{ID: g.Last()}, g.Read)
 	if begin := g.Begin(known, runs); begin.Compare(g.Last()) < 0 {
 		copied = At(Mark{ID: begin}, Unknown)
@@ -165,7 +165,7 @@ func DecodeGroup(all version.Shown) (g Group) {
 			if m.By.IsZero() {
 				m.By = all[i].Dot
 			}
-			m.Known, _ = version.DecodePast(r.Bytes())
+			m.Known, _ = version.DecodeDotSet(r.Bytes())
 			g.Marks = append(g.Marks, m)
 		}
 	}

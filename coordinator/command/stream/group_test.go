@@ -10,7 +10,7 @@ import (
 func TestCopiedGroupKeepsItsPlace(t *testing.T) {
 	t.Parallel()
 	by := version.Dot{Actor: version.Actor{ID: 1}, Counter: 3}
-	known := version.Past{{Actor: by.Actor, Base: 3}}
+	known := version.DotSet{{Actor: by.Actor, Base: 3}}
 	runs := func() []Run { return []Run{{By: by}} }
 	middle := ID{Ms: 1, Seq: 1}
 	g := At(Mark{ID: middle, By: by}, Unknown)

@@ -13,14 +13,14 @@ type State uint8
 
 // The states.
 const (
-	Lent  State = iota // it has the turn
-	Waits              // others come first
-	Taken              // others have or wait for the slots that it wants in addition: it still has what it had
-	Lost               // it has no turn any more, or never had one
+	Granted State = iota // it has the turn
+	Waits                // others come first
+	Taken                // others have or wait for the slots that it wants in addition: it still has what it had
+	Lost                 // it has no turn any more, or never had one
 )
 
-// Desk is the turns on the slots that one node leads. The zero value has none. It is used by one goroutine at a time.
-type Desk struct {
+// Table is the turns on the slots that one node leads. The zero value has none. It is used by one goroutine at a time.
+type Table struct {
 	all   map[ID]*entry
 	lines map[uint16][]*entry // who has or wants a slot, in the order in which they came
 }
@@ -35,7 +35,7 @@ type entry struct {
 // Ask has a transaction wait for its turn on slots, or go on with the turn that it has, until some time. wake is called
 // if it gets its turn later, by whichever method lets it have it; nil keeps the one before. goesOn says that it has asked before: if
 // it is not known any more, it does not begin anew.
-func (d *Desk) Ask(id ID, slots []uint16, goesOn bool, until time.Time, wake func()) State {
+func (d *Table) Ask(id ID, slots []uint16, goesOn bool, until time.Time, wake func()) State {
 	e := d.all[id]
 	switch {
 	case e == nil && goesOn:
@@ -59,11 +59,11 @@ func (d *Desk) Ask(id ID, slots []uint16, goesOn bool, until time.Time, wake fun
 	if !e.lent {
 		return Waits
 	}
-	return Lent
+	return Granted
 }
 
 // End forgets a transaction, and reports whether it had the turn.
-func (d *Desk) End(id ID) (had bool) {
+func (d *Table) End(id ID) (had bool) {
 	e := d.all[id]
 	if e == nil {
 		return false
@@ -81,13 +81,13 @@ func (d *Desk) End(id ID) (had bool) {
 }
 
 // Holds reports whether a transaction has the turn on one of the slots.
-func (d *Desk) Holds(id ID, slots []uint16) bool {
+func (d *Table) Holds(id ID, slots []uint16) bool {
 	e := d.all[id]
 	return e != nil && e.lent && slices.ContainsFunc(slots, func(s uint16) bool { return len(d.lines[s]) > 0 && d.lines[s][0] == e })
 }
 
 // Over returns the transactions whose time is over.
-func (d *Desk) Over(now time.Time) (over []ID) {
+func (d *Table) Over(now time.Time) (over []ID) {
 	for id, e := range d.all {
 		if !now.Before(e.until) {
 			over = append(over, id)
@@ -97,14 +97,14 @@ func (d *Desk) Over(now time.Time) (over []ID) {
 }
 
 // Len returns how many transactions have a turn, or wait for one.
-func (d *Desk) Len() int { return len(d.all) }
+func (d *Table) Len() int { return len(d.all) }
 
 // isNext reports whether nobody who came before has, or waits for, one of its slots.
-func (d *Desk) isNext(e *entry) bool {
+func (d *Table) isNext(e *entry) bool {
 	return !slices.ContainsFunc(e.slots, func(s uint16) bool { return d.lines[s][0] != e })
 }
 
-func (d *Desk) add(e *entry, slots []uint16) {
+func (d *Table) add(e *entry, slots []uint16) {
 	for _, s := range slots {
 		if !slices.Contains(d.lines[s], e) {
 			e.slots, d.lines[s] = append(e.slots, s), append(d.lines[s], e)

@@ -23,7 +23,7 @@ func (a *asker) shares(b *asker) bool {
 // No two transactions have the turn on one slot. Nobody is passed over, and nobody waits for nothing.
 func TestDesk(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var d Desk
+		var d Table
 		var all []*asker // in the order in which they came
 		now := time.Unix(0, 0)
 		for n := range rapid.IntRange(1, 60).Draw(t, "steps") {
@@ -52,15 +52,15 @@ func TestDesk(t *testing.T) {
 					t.Fatal("nobody knows it, but it goes on")
 				}
 				all = append(all, a)
-				a.has = ask(a, false) == Lent
+				a.has = ask(a, false) == Granted
 			case 1: // it asks again, perhaps for more
 				more := &asker{slots: slices.DeleteFunc(slices.Clone(slots), func(s uint16) bool { return slices.Contains(a.slots, s) })}
 				taken := slices.ContainsFunc(all, func(o *asker) bool { return o.shares(more) })
 				state := ask(a, true)
-				if want := map[bool]State{true: Lent, false: Waits}[a.has]; state != want && !(a.has && taken && state == Taken) {
+				if want := map[bool]State{true: Granted, false: Waits}[a.has]; state != want && !(a.has && taken && state == Taken) {
 					t.Fatalf("it has a turn: %v, others have what it wants: %v, answer %v", a.has, taken, state)
 				}
-				if state == Lent {
+				if state == Granted {
 					a.slots = append(a.slots, slots...)
 				}
 				if state != Taken {

@@ -110,7 +110,7 @@ func (p *process) takeStep(s step) answer {
 		state = p.desk.Ask(s.id, nil, true, w.time(lease), nil)
 		p.after(lease, p.endOld)
 	}
-	if state != Lent {
+	if state != Granted {
 		return answer{state: state}
 	}
 	t := p.turnOf(s.id)
@@ -122,7 +122,7 @@ func (p *process) takeStep(s step) answer {
 		t.n = s.n
 		p.do(t, s.ops)
 	}
-	return answer{Lent, t.work}
+	return answer{Granted, t.work}
 }
 
 // endOld ends the turns whose time is over. If some node has the record, the leader stores its part first.
@@ -268,8 +268,8 @@ func (a *attempt) try(rounds [][]op, atOnce bool, end time.Duration) (all work, 
 		}
 		for _, l := range a.loans {
 			l.now, l.goesOn = n == 0 && atOnce || n > 0 && a.w.has("now"), l.until > 0
-			for state := Waits; (l.isNew || l.ops != nil) && state != Lent; l.goesOn = true {
-				if state = a.ask(l); state != Lent && (state != Waits || l.now || a.w.now > end) {
+			for state := Waits; (l.isNew || l.ops != nil) && state != Granted; l.goesOn = true {
+				if state = a.ask(l); state != Granted && (state != Waits || l.now || a.w.now > end) {
 					return all, false
 				}
 			}
@@ -298,7 +298,7 @@ func (a *attempt) ask(l *loan) State {
 	if !a.await(poll+time.Second, func() bool { return r.came }) {
 		return Lost
 	}
-	if r.is.state == Lent {
+	if r.is.state == Granted {
 		l.n, l.work, l.until = s.n, r.is.work, max(l.until, asked+lease)
 	}
 	return r.is.state
@@ -309,7 +309,7 @@ func (a *attempt) renew() {
 		for _, l := range a.loans {
 			if f, asked := l.leader, a.w.now; !a.over && l.until > 0 && a.w.has("renew") {
 				a.post(f, "renew", func() {
-					if f.after(lease, f.endOld); f.desk.Ask(a.id, nil, true, a.w.time(lease), nil) == Lent {
+					if f.after(lease, f.endOld); f.desk.Ask(a.id, nil, true, a.w.time(lease), nil) == Granted {
 						f.post(a.node, "answer", func() { l.until = max(l.until, asked+lease) })
 					}
 				})

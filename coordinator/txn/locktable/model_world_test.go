@@ -72,7 +72,7 @@ type node struct {
 	touched     time.Duration // when it last started, or a record came or went
 	waiting     []*process
 
-	desk  Desk
+	desk  Table
 	turns []*turn
 	ended map[ID]bool
 }
@@ -171,7 +171,7 @@ func (n *node) stop(down time.Duration) {
 
 func (n *node) boot() {
 	n.up, n.touched, n.disk = true, n.w.now, n.synced
-	n.desk, n.turns, n.ended = Desk{}, nil, map[ID]bool{}
+	n.desk, n.turns, n.ended = Table{}, nil, map[ID]bool{}
 	if n.records = slices.Clone(n.records); !n.w.has("load") {
 		n.records = nil
 	}
