@@ -36,7 +36,7 @@ const (
 
 // Collect drops tombstones and expired versions, in slots whose first owner
 // this node is, once every owner holds them and no member may hold, or have on
-// its way, anything older (law 7). DESIGN.md has the protocol and its proof.
+// its way, anything older (invariant: no resurrection). DESIGN.md has the protocol and its proof.
 type Collect struct {
 	opts  CollectOptions
 	store *replica.Replica

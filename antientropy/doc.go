@@ -13,7 +13,7 @@
 //     of a node that leaves.
 //   - Handoff delivers hints (section 4.6). Strays gives back what this node holds in slots of
 //     others.
-//   - Collect drops tombstones that nobody needs any more (law 7).
+//   - Collect drops tombstones that nobody needs any more (invariant: no resurrection).
 //   - Scrubber checks the cells and hashes that are stored for each slot.
 //   - Pacer decides how much of the node all of that may take (section 6.5).
 //

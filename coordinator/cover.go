@@ -31,7 +31,7 @@ type copies struct {
 	awaited   uint64          // owners whose copies are waited for beyond the quorum (sender.go)
 	waits     []time.Duration // when this node and each of the others are late; none: no fallbacks
 	more      time.Duration   // how much later they are, because the cells are large
-	over      time.Time       // from then on the cells are too old to be sent anywhere (law 7)
+	over      time.Time       // from then on the cells are too old to be sent anywhere (invariant: no resurrection)
 	result    outcome
 }
 

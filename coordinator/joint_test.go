@@ -47,7 +47,7 @@ func TestJointQuorumHoldsInEachGroup(t *testing.T) {
 	})
 }
 
-// A write succeeds with any W nodes, also while its slot changes hands (law 5): copies of
+// A write succeeds with any W nodes, also while its slot changes hands (invariant: write availability): copies of
 // one group stand in for owners of the other that are gone.
 func TestJointWriteNeedsNoMoreNodes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

@@ -33,7 +33,7 @@ type owed struct {
 type unsure struct {
 	slot  uint16
 	cells []wire.KeyedCell
-	over  time.Time   // from then on they are too old to be sent (law 7)
+	over  time.Time   // from then on they are too old to be sent (invariant: no resurrection)
 	safe  atomic.Bool // a quorum has them
 }
 

@@ -47,7 +47,7 @@ type repair struct {
 }
 
 // over returns when a repair is too old to be made: by then its cell may have been dropped
-// everywhere (law 7).
+// everywhere (invariant: no resurrection).
 func (r *repair) over() time.Time { return r.read.Add(wire.OpLifetime) }
 
 func (q *repairs) init(stats *counters) {

@@ -196,7 +196,7 @@ func slotsOf(cells []wire.KeyedCell) (slots []uint16) {
 }
 
 // most returns how long a node may take to store what the transaction has written. That may be longer than cells may
-// otherwise be under way, as its record counts as a hint (law 7).
+// otherwise be under way, as its record counts as a hint (invariant: no resurrection).
 func (t *transaction) most(cells []wire.KeyedCell) time.Duration {
 	return wire.MaxBusy + 2*allowance(t.size+t.copied) + wire.StoreTime(cells)
 }

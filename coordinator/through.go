@@ -94,7 +94,7 @@ func (c *Coordinator) reachableThrough(dst []string, sender string, nodes []stri
 //	request  bytes node, kind 1, left, body
 //
 // left is how many µs after it was sent the request may still be passed on. It keeps cells from being
-// sent after they have become too old (law 7).
+// sent after they have become too old (invariant: no resurrection).
 func (c *Coordinator) callThrough(sender, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	out := codec.AppendBytes(make([]byte, 0, len(to)+len(body)+16), []byte(to))
 	out = binary.AppendUvarint(append(out, kind), uint64(max(0, time.Until(deadline).Microseconds())))

@@ -261,7 +261,7 @@ func TestHintsRaiseNoFloor(t *testing.T) {
 	}
 }
 
-// TestDroppedCellsNeverRepeat (law 3): whatever is dropped, collected or lost in crashes, no
+// TestDroppedCellsNeverRepeat (invariant: unique dots): whatever is dropped, collected or lost in crashes, no
 // dot and no count of increments is minted twice. Another node that has been sent everything
 // has the sum of all increments ever acknowledged.
 func TestDroppedCellsNeverRepeat(t *testing.T) {

@@ -66,7 +66,7 @@
 // continues from there (minted.go). When a row is deleted, its slot's floor rises to that
 // counter, and the counters of a row without a record begin above the floor. So no dot is
 // minted twice, and deleted rows leave no gaps in the clocks of the slot's other cells
-// (law 3).
+// (invariant: unique dots).
 //
 // # What is hashed and counted
 //
@@ -90,16 +90,16 @@
 // [Replica.Drop] deletes a cell that its owners have acknowledged, but only if it is still
 // the cell that they were sent. [Replica.Collect] deletes a dead cell of which all owners
 // hold the same copy, after [Replica.Inspect] has confirmed this twice. Both raise the
-// slot's floor in the same batch (law 3). Before a node drops increments of its own that
+// slot's floor in the same batch (invariant: unique dots). Before a node drops increments of its own that
 // others still hold, it moves on to its next incarnation.
 //
 // Only a message that was sent before can bring a deleted cell back. So cells that were sent
 // longer than [wire.MaxMessageAge] ago, by the clock that the two nodes share, are refused, and
-// Inspect reports slots whose hints have changed too recently for a safe answer (law 7).
+// Inspect reports slots whose hints have changed too recently for a safe answer (invariant: no resurrection).
 //
-// The replica must never mint one dot twice (law 3), or carry out one operation twice. It
+// The replica must never mint one dot twice (invariant: unique dots), or carry out one operation twice. It
 // must never acknowledge what the store has refused or, where the durability mode asks for a
-// sync, what is not synced yet (law 4). It must never drop a cell that has changed since its
+// sync, what is not synced yet (invariant: no lost writes). It must never drop a cell that has changed since its
 // owners acknowledged it, or let an older cell replace a newer one in the cache. It knows
 // nothing of quorums: those belong to the coordinator.
 package replica

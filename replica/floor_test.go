@@ -182,7 +182,7 @@ func (h *history) restart(crash bool) {
 	h.g = startRig(h.t, h.so, h.o)
 }
 
-// TestDotsNeverRepeat (law 3): no dot is minted twice, whatever other nodes forget and the
+// TestDotsNeverRepeat (invariant: unique dots): no dot is minted twice, whatever other nodes forget and the
 // disk loses.
 func TestDotsNeverRepeat(t *testing.T) {
 	sank, crashed := false, false

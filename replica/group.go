@@ -143,7 +143,7 @@ func (g *group) add(at uint64, p pending) *pending {
 
 // write makes next the pending cell; nil deletes it. When one of the replica's own cells is
 // deleted, the same batch raises the slot's floor to the highest counter that this actor has
-// reached in the row. So if the row is written again, no counter begins below that (law 3).
+// reached in the row. So if the row is written again, no counter begins below that (invariant: unique dots).
 func (g *group) write(p *pending, next *version.Cell) {
 	switch {
 	case p.owner != nil:

@@ -105,7 +105,7 @@ func (r *Replica) linkStopped(all []*intake) error {
 	var ready []*intake
 	for _, t := range all {
 		if time.Since(t.read) > wire.OpLifetime {
-			t.err = ErrStale // others may have dropped them since (law 7)
+			t.err = ErrStale // others may have dropped them since (invariant: no resurrection)
 			continue
 		}
 		if t.err = r.here(t.rows, func(int) { t.hasKnownRow = true }); t.err == nil && !t.hasKnownRow {

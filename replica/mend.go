@@ -30,8 +30,8 @@ type Remedy struct {
 // it has replaced, not counting slots that failed.
 //
 // It is no longer known how far this node's own counters had come in a damaged row. So the
-// node first moves on to its next incarnation (law 3). That covers its increments too:
-// totals begin anew under the new actor (law 9).
+// node first moves on to its next incarnation (invariant: unique dots). That covers its increments too:
+// totals begin anew under the new actor (invariant: exactly-once increments).
 func (r *Replica) Mend(ctx context.Context, remedies []Remedy) (mended int, err error) {
 	if _, err := r.store.NextIncarnation(); err != nil {
 		return 0, fmt.Errorf("mending damaged rows: %w", err)
@@ -55,7 +55,7 @@ func (r *Replica) mendSlot(ctx context.Context, m *Remedy) (mended int, err erro
 	restored := 0
 	err = r.inLane(m.Slot, func(l *lane) error {
 		if time.Since(m.Read) > wire.OpLifetime {
-			return ErrStale // they may have been dropped everywhere since (law 7)
+			return ErrStale // they may have been dropped everywhere since (invariant: no resurrection)
 		}
 		// This is done in the lane, so that later work finds the new incarnation and the
 		// mark.

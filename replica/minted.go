@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is about what rows record of this node's own counters (law 3). The record is an
+// This file is about what rows record of this node's own counters (invariant: unique dots). The record is an
 // upper bound: for as long as this node has known the key, its actor has minted no higher
 // dot for it. So the next dot continues from the record, whatever the slot's floor is by
 // then. A row that came from another node has no record, because this node may have had the

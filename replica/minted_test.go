@@ -355,7 +355,7 @@ func (o *ownership) restart(crash bool) {
 	o.g = startRig(o.t, o.so, Options{})
 }
 
-// TestOwnersKnowTheirCounters (laws 1 and 3): the counters that an owner adds to a clock
+// TestOwnersKnowTheirCounters (invariants: convergent merge, unique dots): the counters that an owner adds to a clock
 // belong to writes that the clock's writer has seen, or to no write.
 func TestOwnersKnowTheirCounters(t *testing.T) {
 	filled := false

@@ -48,7 +48,7 @@ type taking struct {
 }
 
 // has reports whether the collection in a row is being taken in. Then an older copy than this
-// replica's may be on its way, and it must not be collected (law 7).
+// replica's may be on its way, and it must not be collected (invariant: no resurrection).
 func (p *pages) has(row []byte) bool {
 	t := p.now.Load()
 	return t != nil && bytes.Equal(t.row.Row, row)

@@ -17,7 +17,7 @@ import (
 // This file keeps the records of transactions: what each has written, in whatever slots, in one row. So
 // a transaction is there as a whole or not at all. Once all owners have their parts, its record is forgotten.
 // Until then it counts as a hint in each of its slots, because it may bring back cells that were dropped
-// (law 7).
+// (invariant: no resurrection).
 
 // maxRecordBytes bounds the records that a replica keeps.
 const maxRecordBytes = 1 << 30

@@ -14,7 +14,7 @@ const longDecode = 4 << 20
 // serveCells answers a request that brings cells: on the connection's reader or, if it is large, on a worker.
 //
 // To decode and stage a large message may outlast the time for which cells are accepted. So its age counts on arrival,
-// and nothing is collected in its slots until it is answered, as under a transaction's record (law 7).
+// and nothing is collected in its slots until it is answered, as under a transaction's record (invariant: no resurrection).
 func (r *Replica) serveCells(kind uint8, body []byte, sent version.Timestamp, a answerer) {
 	var slots []uint16
 	if len(body) >= longDecode {

@@ -212,7 +212,7 @@ func TestLeavesAgree(t *testing.T) {
 }
 
 // TestDropKeepsFloor: a dropped cell is gone, for readers too, and no dot of this node is
-// minted again (law 3).
+// minted again (invariant: unique dots).
 func TestDropKeepsFloor(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})

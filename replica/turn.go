@@ -158,7 +158,7 @@ func (t *Txn) Holds() bool {
 
 // Close ends the turn: the updates that wait are carried out. lost says that what was tried may still be
 // stored somewhere, though not by a batch of this turn. Then this node goes on under its next incarnation,
-// as it must not mint these dots again (law 3).
+// as it must not mint these dots again (invariant: unique dots).
 func (t *Txn) Close(lost bool) (err error) {
 	if lost {
 		_, err = t.r.store.NextIncarnation() // if it fails, the store has failed, and refuses those that wait
@@ -205,7 +205,7 @@ func (s *laneTurns) keeps(w *work) bool {
 		for n := 0; n < w.ops && !b.Txn.scratch; n++ {
 			slot := b.Ops[w.at(n)].Key.Slot
 			if s.of[slot] == nil {
-				b.Txn.r.records.slots[slot].Add(1) // what is tried may come later than a cell may be held (law 7)
+				b.Txn.r.records.slots[slot].Add(1) // what is tried may come later than a cell may be held (invariant: no resurrection)
 			}
 			s.of[slot] = b.Txn
 		}

@@ -10,7 +10,7 @@ import (
 // dir, which must not exist nor lie in the data directory. Tables are linked
 // where the file system allows, else copied. A copy that was not finished is
 // refused by Open; one that is opened gets an actor id of its own, since its
-// original may be alive (law 3).
+// original may be alive (invariant: unique dots).
 func (s *Store) Checkpoint(dir string) error {
 	if err := s.begin(); err != nil {
 		return err

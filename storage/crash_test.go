@@ -225,7 +225,7 @@ func life(fs vfs.FS, batches *int, minted func(version.Actor, int)) error {
 }
 
 // A crash at any file system operation of a store's first and second life: it opens again, and
-// if it goes on under the same actor, it has forgotten nothing that this actor minted (law 3).
+// if it goes on under the same actor, it has forgotten nothing that this actor minted (invariant: unique dots).
 func TestCrashAtEveryOperation(t *testing.T) {
 	for at, done := 0, false; !done; at++ {
 		rng := rand.New(rand.NewPCG(uint64(at), 3))

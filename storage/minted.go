@@ -6,7 +6,7 @@ import (
 )
 
 // Minted is what a row records for this node's own use: the highest dot that the node has
-// minted there, and under which incarnation of its actor (law 3). The zero Minted means that
+// minted there, and under which incarnation of its actor (invariant: unique dots). The zero Minted means that
 // there is no record. It belongs to the row, not to the cell: no other node ever gets it, and
 // no digest covers it.
 //

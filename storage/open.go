@@ -33,7 +33,7 @@ const (
 //
 // Before anything can be written, Open checks the seal of a clean stop and
 // removes it; if there was none, the incarnation of the directory's actor is
-// raised, on disk, before Open returns (law 3).
+// raised, on disk, before Open returns (invariant: unique dots).
 //
 // Errors: ErrInUse, ErrForeign, ErrFormat, ErrDamaged, and those of the file
 // system, all naming the directory.

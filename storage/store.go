@@ -190,7 +190,7 @@ func (s *Store) Unrecorded() version.Actor {
 
 // NextIncarnation raises the incarnation of the directory's actor, durably, and returns the
 // actor that Actor answers from then on. It is for a replica that can no longer tell how far
-// the counters of the present actor have come (law 3).
+// the counters of the present actor have come (invariant: unique dots).
 func (s *Store) NextIncarnation() (version.Actor, error) { return s.raise(1) }
 
 // apart bounds how far SeparateIncarnation goes on.

@@ -79,7 +79,7 @@ var ErrMalformed = errors.New("malformed message")
 // MaxMessageAge is how long ago, by the sender's clock, a peer may have sent cells for them
 // to be accepted. OpLifetime is how long cells may stay in memory between being read and
 // being sent. Once both have passed, a dropped cell cannot come back from a queue, or from a
-// process that was frozen (law 7).
+// process that was frozen (invariant: no resurrection).
 const (
 	MaxMessageAge = 5 * time.Second
 	OpLifetime    = 5 * time.Second

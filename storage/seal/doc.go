@@ -4,7 +4,7 @@
 // When Pebble cannot read the end of a log or a MANIFEST, it takes that for the last write
 // before a crash, which was never acknowledged, and goes on without it and without a word.
 // After a crash it can do no better. After a clean stop all of it was acknowledged, and a store
-// without it would use dots again under the same actor (law 3). So the marker of a clean stop
+// without it would use dots again under the same actor (invariant: unique dots). So the marker of a clean stop
 // says what is in these files. Tables need no seal: their blocks have checksums, and the
 // MANIFEST has their sizes.
 //

@@ -68,7 +68,7 @@ func (c *Cell) Digest() uint64 {
 
 // Merge returns every version of a and b whose dot is in no other version's
 // past, and for each actor the higher total. It is commutative, associative
-// and idempotent (law 1). Where the answer is a or b, that pointer is
+// and idempotent (invariant: convergent merge). Where the answer is a or b, that pointer is
 // returned.
 func Merge(a, b *Cell) *Cell {
 	switch {

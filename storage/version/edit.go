@@ -159,7 +159,7 @@ func removed(seen []Seen, v *Version) []FieldVersion {
 	return []FieldVersion{{Dot: v.Dot, Time: v.Time, Seen: seen, Removed: true}}
 }
 
-// Fields that expired with an earlier life are hidden until law 7 collects them. That has to wait for
+// Fields that expired with an earlier life are hidden until tombstone collection drops them. That has to wait for
 // some quiet, and some collections are written all the time. So each write also removes a few that
 // have been hidden for so long that nobody can have given them more time in the meantime.
 const (

@@ -55,7 +55,7 @@ type Total struct {
 	Sum   int64  // their sum, modulo 2^64
 	Base  Dot    // the version that the last increment was applied on
 	// From is the count after which Sum began anew, because the increments before it were
-	// collected with their cell (law 3), or deleted. A writer that has seen no more than From
+	// collected with their cell (invariant: unique dots), or deleted. A writer that has seen no more than From
 	// has seen nothing of Sum. 0: Sum began with the first increment.
 	From uint64
 }

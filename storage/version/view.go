@@ -264,7 +264,7 @@ func (c *Cell) HasDead(now int64) bool {
 }
 
 // WithoutDead returns the cell without what is dead, nil for nothing. It is for cells of which
-// every owner has the same copy, while nobody has another one: all of them do the same (law 7).
+// every owner has the same copy, while nobody has another one: all of them do the same (invariant: no resurrection).
 func (c *Cell) WithoutDead(now int64) *Cell {
 	switch {
 	case len(c.Siblings(now)) == 0:

@@ -11,7 +11,7 @@ type Mint struct {
 	Actor Actor
 	// Minted is the highest dot that this replica has minted for the cell, as its row records
 	// it. Actor's counters go on from there. If there is no record (the zero Dot), they begin
-	// above Floor. So do counts of increments if the cell has none of Actor's (law 3).
+	// above Floor. So do counts of increments if the cell has none of Actor's (invariant: unique dots).
 	// If the record is of another actor, they begin at 1: the row has been here since then, so
 	// Actor would have left a record if it had ever minted for the cell. A pair that begins at 1
 	// takes fewest bytes, and a collection keeps one for each incarnation.

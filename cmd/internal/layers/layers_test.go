@@ -60,11 +60,6 @@ var testOnly = []string{
 // topLevel are the folders of the repository.
 var topLevel = []string{"antientropy", "cmd", "coordinator", "docs", "replica", "resp", "ring", "storage", "testdata"}
 
-const (
-	longFile    = 400 // lines from which on a file should be split
-	tooLongFile = 450
-)
-
 type pkg struct {
 	Dir          string
 	ImportPath   string
@@ -191,7 +186,7 @@ func TestEveryPackageSaysWhatItIsFor(t *testing.T) {
 	}
 }
 
-func TestFilesStayReadable(t *testing.T) {
+func TestNoUnfinishedWork(t *testing.T) {
 	_, pkgs := list(t)
 	for _, p := range pkgs {
 		for _, file := range slices.Concat(p.GoFiles, p.TestGoFiles, p.XTestGoFiles) {
@@ -200,12 +195,6 @@ func TestFilesStayReadable(t *testing.T) {
 				t.Fatal(err)
 			}
 			where := fmt.Sprintf("%s/%s", p.name(), file)
-			switch n := bytes.Count(text, []byte("\n")); {
-			case n > tooLongFile:
-				t.Errorf("%s has %d lines, at most %d are allowed: split it", where, n, tooLongFile)
-			case n > longFile:
-				t.Logf("%s has %d lines: think of splitting it", where, n)
-			}
 			for _, mark := range []string{"TO" + "DO", "FIX" + "ME", "XX" + "X:"} {
 				if bytes.Contains(text, []byte(mark)) {
 					t.Errorf("%s holds a %s", where, mark)

@@ -175,7 +175,7 @@ func (c *Contents) hint(row []byte, cell *version.Cell) error {
 }
 
 // Ring returns the ring that all members' histories give. It fails where they
-// are not the same (law 10).
+// are not the same (invariant: deterministic ring).
 func (h Holdings) Ring() (*ring.Ring, error) {
 	var history *ring.History
 	var first string

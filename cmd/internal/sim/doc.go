@@ -12,7 +12,7 @@
 //	workload.go   clients that read and write at random
 //	draw.go       a random run drawn from a seed, plan.go its faults; run.go
 //	              runs it; joined.go is runs in which one node reaches all others
-//	check.go      checks the laws on a history; reach.go: law 5; audit.go: on the
+//	check.go      checks the laws on a history; reach.go: the invariant of write availability; audit.go: on the
 //	              disks, which disks.go reads; look.go: on reads in the end
 //
 // The scenarios are in testdata, as text. docs/TESTING.md says how to run

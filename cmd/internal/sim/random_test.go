@@ -18,7 +18,7 @@ var (
 	simCost  = flag.Duration("sim.cost", 0, "skip runs that cost more; 0: none")
 	simMost  = flag.Duration("sim.length", 0, "end rounds of faults after so long; 0: when the seed does")
 	simRing  = flag.String("sim.placement", "", "have all runs use this placement; empty: what the seed draws")
-	simLie   = flag.Bool("sim.lie", false, "disks do not sync what they say, so that law 4 is broken")
+	simLie   = flag.Bool("sim.lie", false, "disks do not sync what they say, so that the invariant of no lost writes is broken")
 	simAgain = flag.String("sim.again", "", "the command that repeats a run, where that is not this one")
 	simLog   = flag.String("sim.log", "", "file for the nodes' log and the history of the last run")
 )

@@ -11,7 +11,7 @@ import (
 // up a quiet connection within half of this time.
 const detection = 10 * time.Second
 
-// writable checks law 5: a write that does not have to read first succeeds while the node
+// writable checks the invariant of write availability: a write that does not have to read first succeeds while the node
 // that takes it can reach W members. It checks only writes for which this is beyond doubt:
 // the node is in a group of members that reach each other and nobody else, and that have had
 // the time to know it.

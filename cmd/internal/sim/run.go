@@ -75,7 +75,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	return res, err
 }
 
-// writable checks law 5, where nobody is about to become an owner.
+// writable checks the invariant of write availability, where nobody is about to become an owner.
 func (r Run) writable(res Result) []string {
 	if r.Chaos.Wipe || r.Chaos.Change || len(r.Chaos.Join) > 0 {
 		return nil

@@ -41,7 +41,7 @@ func (c *Cluster) AwaitSettled() error {
 // settlePoll is how often a cluster is asked whether it has settled.
 const settlePoll = 250 * time.Millisecond
 
-// UnsettledError: replicas did not converge (law 6).
+// UnsettledError: replicas did not converge (invariant: read convergence).
 type UnsettledError struct{ Reasons string }
 
 // Error says what the nodes give as reasons.
