@@ -193,10 +193,10 @@ func (r *Replica) loadRecords() error {
 }
 
 func recordIn(row, value []byte, damaged error) (record wire.CommitRecord, err error) {
+	copy(record.ID[:], row[1:])
 	if damaged != nil {
 		return record, damaged
 	}
-	copy(record.ID[:], row[1:])
 	record.Cells, err = wire.DecodeApply(value)
 	return record, err
 }

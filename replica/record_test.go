@@ -101,3 +101,22 @@ func TestDamagedTransactionRecord(t *testing.T) {
 		g.close()
 	}
 }
+
+// A record that is damaged while the node runs is returned with its ID, so that recovery can
+// delete it. Otherwise the record would block tombstone collection in its slots until a restart.
+func TestCommitRecordDamagedAfterStart(t *testing.T) {
+	g := startRig(t, storage.Options{}, Options{})
+	defer g.close()
+	stored := wire.CommitRecord{ID: wire.TxnID{7}, Cells: []wire.KeyedCell{{Key: keyOf(1), Cell: newCell(t, "a")}}}
+	if err := g.record(RecordBatch{CommitRecord: stored}); err != nil {
+		t.Fatal(err)
+	}
+	row := storage.RecordRow(stored.ID[:])
+	got, err := recordIn(row, nil, storage.DamagedRow(row, 1, "a bit has flipped"))
+	if !errors.Is(err, storage.ErrDamaged) || got.ID != stored.ID {
+		t.Fatalf("the damaged record has ID %x, want %x (%v)", got.ID, stored.ID, err)
+	}
+	if err := g.record(RecordBatch{CommitRecord: got}); err != nil || g.Records() != 0 || g.inspect(t, keyOf(1)).Hinted {
+		t.Errorf("%d records are left: %v", g.Records(), err)
+	}
+}
