@@ -29,7 +29,7 @@ func Forget(ctx context.Context, r *ring.Ring, self string, store *replica.Repli
 		}
 	}
 	hasOwners := func(slot uint16) bool { return len(r.Lookup(slot).Owners) > 0 }
-	if err := store.ForgetRecords(hasOwners); err != nil {
+	if err := store.DeleteCommitRecords(hasOwners); err != nil {
 		return fmt.Errorf("forgetting the copied records of transactions: %w", err)
 	}
 	return nil

@@ -34,12 +34,12 @@ func TestForget(t *testing.T) {
 			}
 		}
 		done := make(chan error, 1)
-		m.Record(&replica.RecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{1}, Cells: cells[:2]}, Done: func(err error) { done <- err }})
-		if err := <-done; err != nil || m.Records() != 1 {
-			t.Fatal(err, m.Records())
+		m.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{1}, Cells: cells[:2]}, Done: func(err error) { done <- err }})
+		if err := <-done; err != nil || m.NumCommitRecords() != 1 {
+			t.Fatal(err, m.NumCommitRecords())
 		}
-		if err := Forget(context.Background(), o.View().Ring, m.name, m.Replica); err != nil || m.Records() != 0 {
-			t.Fatalf("%v, records: %d", err, m.Records())
+		if err := Forget(context.Background(), o.View().Ring, m.name, m.Replica); err != nil || m.NumCommitRecords() != 0 {
+			t.Fatalf("%v, records: %d", err, m.NumCommitRecords())
 		}
 		for _, kc := range cells {
 			own, err := m.Get(kc.Key)

@@ -45,7 +45,7 @@ type Departure struct {
 // Kept is what a replica keeps for others. *replica.Replica is one.
 type Kept interface {
 	HintStats() []hint.Stats
-	Records() int
+	NumCommitRecords() int
 }
 
 // NewDeparture returns a departure that does nothing before Run.
@@ -126,7 +126,7 @@ func (d *Departure) heard(v *gossip.View) bool {
 // empty reports whether this node owns nothing, and keeps nothing for others.
 func (d *Departure) empty(r *ring.Ring) bool {
 	keeps := func(h hint.Stats) bool { return h.Cells > 0 }
-	return idle(r, d.Self) && d.store.Records() == 0 && !slices.ContainsFunc(d.store.HintStats(), keeps) && d.strays.Count() == 0
+	return idle(r, d.Self) && d.store.NumCommitRecords() == 0 && !slices.ContainsFunc(d.store.HintStats(), keeps) && d.strays.Count() == 0
 }
 
 // leave gives the event that ends the membership to all members that are alive, and to this

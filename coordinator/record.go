@@ -62,7 +62,7 @@ func (c *Coordinator) keepers(answered []string, need int) []string {
 func (c *Coordinator) keep(r *wire.CommitRecord, others []string, need int, until time.Time) *keeping {
 	k := &keeping{c: c, record: r, need: need, news: make(chan struct{}, 1)}
 	k.open++
-	c.replica.Record(&replica.RecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { k.answered("", err) }})
+	c.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { k.answered("", err) }})
 	body, more := wire.AppendCommitRecord(nil, r), 0
 	for !k.enough() && time.Now().Before(until) {
 		for len(others) > 0 && k.asks(need+more) {
@@ -153,7 +153,7 @@ func (k *keeping) forget() {
 	k.over = true
 	nodes := slices.Clone(k.nodes)
 	k.mu.Unlock()
-	k.c.replica.Record(&replica.RecordBatch{CommitRecord: wire.CommitRecord{ID: k.record.ID}, Done: func(error) {}})
+	k.c.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: k.record.ID}, Done: func(error) {}})
 	for _, node := range nodes {
 		if node != "" {
 			k.forgetAt(node)
@@ -227,7 +227,7 @@ func (c *Coordinator) finishOld(ctx context.Context) {
 // finish brings records to their end that nobody has looked after for so long.
 func (c *Coordinator) finish(ctx context.Context, age time.Duration) {
 	for began := time.Now(); c.views.View().Ring != nil && ctx.Err() == nil; {
-		r, ok, err := c.replica.OldRecord(age + time.Since(began)) // not those that it has tried already
+		r, ok, err := c.replica.ClaimStaleCommitRecord(age + time.Since(began)) // not those that it has tried already
 		if !ok {
 			return
 		}
@@ -266,7 +266,7 @@ func (c *Coordinator) Settle() {
 
 // recordOf returns what a transaction has written, if this node has its record.
 func (c *Coordinator) recordOf(id wire.TxnID) []wire.KeyedCell {
-	r, err := c.replica.RecordOf(id)
+	r, err := c.replica.CommitRecord(id)
 	if err != nil {
 		c.log.Error("a transaction's record cannot be read", "err", err)
 	}

@@ -94,7 +94,7 @@ func TestTransfers(t *testing.T) {
 func (r *rig) atRest() {
 	r.t.Helper()
 	for _, n := range r.nodes {
-		if turns, records := n.lending.held.Load(), n.replica.Records(); turns > 0 || records > 0 {
+		if turns, records := n.lending.held.Load(), n.replica.NumCommitRecords(); turns > 0 || records > 0 {
 			r.t.Errorf("%s still lends %d turns, and keeps %d records", n.name, turns, records)
 		}
 	}

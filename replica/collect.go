@@ -121,7 +121,7 @@ func (b *InspectBatch) end(err error) { b.Done(err) }
 // hinted reports whether a hint of k is kept for any owner, or something that a transaction has written in
 // its slot.
 func (g *group) hinted(k *wire.Key) (bool, error) {
-	if g.r.records.has(k.Slot) {
+	if g.r.records.isPinned(k.Slot) {
 		return true, nil
 	}
 	for _, o := range g.r.hints.All() {

@@ -21,27 +21,27 @@ type group struct {
 	now     int64         // Unix ms
 	uptime  time.Duration // the replica's
 	pending []pending
-	index   map[uint64]int32  // a row's hash, or the next free number after it → index in pending
-	floors  map[uint16]uint64 // slots whose floor has to rise with this group
-	tree    *merkle.Writer    // the lane's
-	left    [][2][]byte       // rows of fields that no head names any more: [from, to)
-	orphans [][2][]byte       // rows of fields whose heads were lost: they go before others are written
-	dirty   int               // pending cells that differ from the store's
-	updated bool              // an UpdateBatch has written
-	by      uint64            // Update.By of the present operation
-	since   version.Timestamp // when its transaction has first seen the key; 0: there is none
-	records []*RecordBatch    // that come or go
-	made    []recent.Change   // to large collections
-	heads   bool              // heads have changed
-	changes []*changes        // to the rows of large collections
-	cuts    int               // how many of these the group has cut
-	moves   []move            // in the order of one, by the present operation
-	full    error             // the disk is: only what frees space is stored
-	rows    version.Rows      // of lists' elements
-	writes  *perSlot          // see unite
-	staged  []*staged         // by the present task
-	adopted []*staged         // those that have become pending
-	tx      Tx                // of the operation that is being carried out
+	index   map[uint64]int32     // a row's hash, or the next free number after it → index in pending
+	floors  map[uint16]uint64    // slots whose floor has to rise with this group
+	tree    *merkle.Writer       // the lane's
+	left    [][2][]byte          // rows of fields that no head names any more: [from, to)
+	orphans [][2][]byte          // rows of fields whose heads were lost: they go before others are written
+	dirty   int                  // pending cells that differ from the store's
+	updated bool                 // an UpdateBatch has written
+	by      uint64               // Update.By of the present operation
+	since   version.Timestamp    // when its transaction has first seen the key; 0: there is none
+	records []*CommitRecordBatch // that come or go
+	made    []recent.Change      // to large collections
+	heads   bool                 // heads have changed
+	changes []*changes           // to the rows of large collections
+	cuts    int                  // how many of these the group has cut
+	moves   []move               // in the order of one, by the present operation
+	full    error                // the disk is: only what frees space is stored
+	rows    version.Rows         // of lists' elements
+	writes  *perSlot             // see unite
+	staged  []*staged            // by the present task
+	adopted []*staged            // those that have become pending
+	tx      Tx                   // of the operation that is being carried out
 
 	// A trial is a transaction's own group (trial.go). It is never stored, and leaves the cache alone.
 	trial    bool
@@ -260,7 +260,7 @@ func (g *group) shut(stored bool) {
 		}
 	}
 	for _, record := range g.records {
-		record.settle(g.r, stored)
+		record.updateIndex(g.r, stored)
 	}
 	for i := range g.pending {
 		p := &g.pending[i]

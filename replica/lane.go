@@ -171,7 +171,7 @@ func (l *lane) deferred(w *work) bool {
 	case storage.Always:
 		return true
 	case storage.One:
-		record, ok := w.task.(*RecordBatch)
+		record, ok := w.task.(*CommitRecordBatch)
 		_, isTurn := w.task.(*turnBatch)
 		return w.update != nil || isTurn || ok && record.Own
 	}

@@ -94,7 +94,7 @@ type Replica struct {
 	paced   paced
 	intakes intakes
 	rows    rowNumbers
-	records records
+	records commitRecords
 	recent  recent.Log
 	pages   pages
 	ranks   rank.Index      // of the elements of large lists
@@ -159,7 +159,7 @@ func New(o Options) *Replica {
 		Store: o.Store, Key: r.cache.Key, InLane: between, Rest: r.paced.rest, Log: o.Logger,
 		Cells: func(slot uint16) int { return int(r.Slot(slot).Cells) },
 	})
-	if err = errors.Join(err, failed, unread, r.forgetAbsorbed(), r.loadRecords(), r.unstageAll()); err != nil {
+	if err = errors.Join(err, failed, unread, r.forgetAbsorbed(), r.loadCommitRecords(), r.unstageAll()); err != nil {
 		r.unfit = fmt.Errorf("loading what is kept of the cells: %w", err)
 	}
 	return r

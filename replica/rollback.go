@@ -22,7 +22,7 @@ func (l *lane) rollBack(works []work, cause error) {
 // repeatable reports whether w may run again after its first run was discarded.
 func (w *work) repeatable() bool {
 	switch w.task.(type) {
-	case nil, *ApplyBatch, *RecordBatch, *turnBatch:
+	case nil, *ApplyBatch, *CommitRecordBatch, *turnBatch:
 		return true
 	}
 	return false

@@ -20,7 +20,7 @@ func (r *Replica) serveCells(kind uint8, body []byte, sent version.Timestamp, a 
 	if len(body) >= longDecode {
 		slots = wire.SlotsOfCells(kind, body)
 		for _, slot := range slots {
-			r.records.slots[slot].Add(1)
+			r.records.pins[slot].Add(1)
 		}
 		a = slotHolder{a, r, slots}
 	}
@@ -40,7 +40,7 @@ func (r *Replica) serveCells(kind uint8, body []byte, sent version.Timestamp, a 
 
 func (r *Replica) decodeCells(kind uint8, body []byte, sent version.Timestamp, a answerer) {
 	if kind == wire.KindCommitRecord {
-		r.serveRecord(body, sent, a)
+		r.serveCommitRecord(body, sent, a)
 	} else {
 		r.serveApply(kind, body, sent, a)
 	}
@@ -66,6 +66,6 @@ func (h slotHolder) Fail(code peer.Code, text string) {
 func (h slotHolder) release() {
 	for _, slot := range h.slots {
 		h.r.hints.Touch(slot, h.r.Uptime())
-		h.r.records.slots[slot].Add(-1)
+		h.r.records.pins[slot].Add(-1)
 	}
 }

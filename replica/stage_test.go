@@ -101,8 +101,8 @@ func TestLargeMessage(t *testing.T) {
 	if g.Serve(wire.KindApply, wire.AppendApply(nil, cells), 1, old); (<-old.ch).code != wire.CodeStale || g.get(k) != nil {
 		t.Error("an old message is accepted")
 	}
-	if a := g.ask(wire.KindApply, wire.AppendApply(nil, cells)); a.code != 0 || g.get(k) == nil || g.records.has(k.Slot) {
-		t.Errorf("the answer has code %d, and the slot is held: %v", a.code, g.records.has(k.Slot))
+	if a := g.ask(wire.KindApply, wire.AppendApply(nil, cells)); a.code != 0 || g.get(k) == nil || g.records.isPinned(k.Slot) {
+		t.Errorf("the answer has code %d, and the slot is held: %v", a.code, g.records.isPinned(k.Slot))
 	}
 	body := wire.AppendCommitRecord(nil, &wire.CommitRecord{Cells: cells})
 	if slots := wire.SlotsOfCells(wire.KindCommitRecord, body); len(slots) != 1 || slots[0] != k.Slot || g.ask(wire.KindCommitRecord, body).code != 0 {

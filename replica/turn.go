@@ -205,7 +205,7 @@ func (s *laneTurns) keeps(w *work) bool {
 		for n := 0; n < w.ops && !b.Txn.scratch; n++ {
 			slot := b.Ops[w.at(n)].Key.Slot
 			if s.of[slot] == nil {
-				b.Txn.r.records.slots[slot].Add(1) // what is tried may come later than a cell may be held (invariant: no resurrection)
+				b.Txn.r.records.pins[slot].Add(1) // what is tried may come later than a cell may be held (invariant: no resurrection)
 			}
 			s.of[slot] = b.Txn
 		}
@@ -242,7 +242,7 @@ func (l *lane) endTurn(t *Txn) {
 	for slot, of := range s.of {
 		if of == t {
 			delete(s.of, slot)
-			t.r.records.slots[slot].Add(-1)
+			t.r.records.pins[slot].Add(-1)
 			t.r.hints.Touch(slot, t.r.Uptime())
 		}
 	}

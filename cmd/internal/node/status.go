@@ -23,7 +23,7 @@ func (n *Node) status() antientropy.Status {
 	b, v := &n.background, n.gossip.View()
 	s := antientropy.Status{
 		Node: n.cfg.Name, Now: n.deps.Now().UnixMilli(), History: v.History.Digest(), Peers: map[string]bool{}, Apart: n.apart(),
-		Hints: n.replica.HintStats(), Records: n.replica.Records(),
+		Hints: n.replica.HintStats(), Records: n.replica.NumCommitRecords(),
 		Scrub: b.scrubber.Status(), Damage: n.replica.DamageStats(), Slices: b.pacer.Granted(), Rate: b.pacer.Rate(),
 	}
 	if cells, _ := n.replica.MayHold(0, ring.Slots-1); cells {

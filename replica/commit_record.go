@@ -19,28 +19,28 @@ import (
 // Until then it counts as a hint in each of its slots, because it may bring back cells that were dropped
 // (invariant: no resurrection).
 
-// maxRecordBytes bounds the records that a replica keeps.
-const maxRecordBytes = 1 << 30
+// maxCommitRecordBytes bounds the records that a replica keeps.
+const maxCommitRecordBytes = 1 << 30
 
-// records are what is known of the rows in memory.
-type records struct {
-	slots [storage.Slots]atomic.Int32 // how many records and turns touch a slot
+// commitRecords are what is known of the rows in memory.
+type commitRecords struct {
+	pins [storage.Slots]atomic.Int32 // how many records and turns touch a slot
 
 	mu    sync.Mutex
-	kept  map[wire.TxnID]*record
+	byID  map[wire.TxnID]*commitRecordInfo
 	bytes int
 }
 
-type record struct {
-	slots []uint16 // with repetitions
-	bytes int
-	since time.Duration // uptime when it last came, or its transaction was last looked after
+type commitRecordInfo struct {
+	slots   []uint16 // with repetitions
+	bytes   int
+	touched time.Duration // uptime when it last came, or its transaction was last looked after
 }
 
-// RecordBatch has a record kept, or forgotten if it has no cells. It belongs to the replica from Record until
+// CommitRecordBatch has a record kept, or forgotten if it has no cells. It belongs to the replica from Record until
 // Done is called. Done is called once: with nil when that is as durable as the durability mode asks.
 // Done must not block, and must not call the replica's batch methods.
-type RecordBatch struct {
+type CommitRecordBatch struct {
 	wire.CommitRecord
 	Own  bool // this node has decided the transaction, as the coordinator of a write does
 	Done func(error)
@@ -50,8 +50,8 @@ type RecordBatch struct {
 	isNew bool
 }
 
-// Record queues b, as Apply does.
-func (r *Replica) Record(b *RecordBatch) {
+// WriteCommitRecord queues b, as Apply does.
+func (r *Replica) WriteCommitRecord(b *CommitRecordBatch) {
 	w := work{task: b, ops: 1, bytes: opBytes}
 	if len(b.Cells) > 0 {
 		b.row = wire.AppendApply(nil, b.Cells)
@@ -60,21 +60,21 @@ func (r *Replica) Record(b *RecordBatch) {
 	r.push(r.laneIndex(b.slot(0)), w)
 }
 
-func (r *Replica) serveRecord(body []byte, sent version.Timestamp, a answerer) {
+func (r *Replica) serveCommitRecord(body []byte, sent version.Timestamp, a answerer) {
 	record, err := wire.DecodeCommitRecord(body)
 	if err != nil {
 		r.fail(a, err)
 		return
 	}
-	r.Record(&RecordBatch{CommitRecord: record, sent: sent, Done: func(err error) { r.reply(a, nil, err) }})
+	r.WriteCommitRecord(&CommitRecordBatch{CommitRecord: record, sent: sent, Done: func(err error) { r.reply(a, nil, err) }})
 }
 
 // slot makes all that is to be done with a record the work of one lane.
-func (b *RecordBatch) slot(int) uint16 { return binary.BigEndian.Uint16(b.ID[:]) % storage.Slots }
+func (b *CommitRecordBatch) slot(int) uint16 { return binary.BigEndian.Uint16(b.ID[:]) % storage.Slots }
 
 // run counts a record before it looks at its age: whoever is told that there is none in a slot may rely on that none
 // comes that was sent before.
-func (b *RecordBatch) run(g *group, _ int) error {
+func (b *CommitRecordBatch) run(g *group, _ int) error {
 	if len(b.Cells) > 0 {
 		err := g.r.records.add(b, g.uptime)
 		if err == nil && g.stale(b.sent) {
@@ -84,7 +84,7 @@ func (b *RecordBatch) run(g *group, _ int) error {
 			err = g.full
 		}
 		if err != nil {
-			b.settle(g.r, false)
+			b.updateIndex(g.r, false)
 			return err
 		}
 	}
@@ -92,7 +92,7 @@ func (b *RecordBatch) run(g *group, _ int) error {
 	return nil
 }
 
-func (b *RecordBatch) write(to *storage.Batch) {
+func (b *CommitRecordBatch) write(to *storage.Batch) {
 	if row := storage.RecordRow(b.ID[:]); len(b.Cells) > 0 {
 		to.Set(row, b.row)
 	} else {
@@ -100,8 +100,8 @@ func (b *RecordBatch) write(to *storage.Batch) {
 	}
 }
 
-// settle ends what run has begun. stored says whether the store has taken it.
-func (b *RecordBatch) settle(r *Replica, stored bool) {
+// updateIndex ends what run has begun. stored says whether the store has taken it.
+func (b *CommitRecordBatch) updateIndex(r *Replica, stored bool) {
 	for _, slot := range r.records.slotsOf(b.ID) {
 		r.hints.Touch(slot, r.Uptime())
 	}
@@ -110,24 +110,24 @@ func (b *RecordBatch) settle(r *Replica, stored bool) {
 	}
 }
 
-func (b *RecordBatch) end(err error) { b.Done(err) }
+func (b *CommitRecordBatch) end(err error) { b.Done(err) }
 
-// has reports whether some transaction may have written in a slot what others lack.
-func (s *records) has(slot uint16) bool { return s.slots[slot].Load() > 0 }
+// isPinned reports whether some transaction may have written in a slot what others lack.
+func (s *commitRecords) isPinned(slot uint16) bool { return s.pins[slot].Load() > 0 }
 
 // add counts a record, unless it is known.
-func (s *records) add(b *RecordBatch, now time.Duration) error {
+func (s *commitRecords) add(b *CommitRecordBatch, now time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if old := s.kept[b.ID]; old != nil {
-		old.since = max(old.since, now)
+	if old := s.byID[b.ID]; old != nil {
+		old.touched = max(old.touched, now)
 		return nil
 	}
-	if s.bytes+len(b.row) > maxRecordBytes {
+	if s.bytes+len(b.row) > maxCommitRecordBytes {
 		return errOverloaded
 	}
 	b.isNew = true
-	s.count(b.ID, &record{slots: slotsOf(b.Cells), bytes: len(b.row), since: now + wire.StoreTime(b.Cells)})
+	s.insert(b.ID, &commitRecordInfo{slots: slotsOf(b.Cells), bytes: len(b.row), touched: now + wire.StoreTime(b.Cells)})
 	return nil
 }
 
@@ -138,47 +138,47 @@ func slotsOf(cells []wire.KeyedCell) (slots []uint16) {
 	return slots
 }
 
-// count adds a record that is not known yet. s.mu is held.
-func (s *records) count(id wire.TxnID, n *record) {
+// insert adds a record that is not known yet. s.mu is held.
+func (s *commitRecords) insert(id wire.TxnID, n *commitRecordInfo) {
 	for _, slot := range n.slots {
-		s.slots[slot].Add(1)
+		s.pins[slot].Add(1)
 	}
-	if s.kept == nil {
-		s.kept = map[wire.TxnID]*record{}
+	if s.byID == nil {
+		s.byID = map[wire.TxnID]*commitRecordInfo{}
 	}
-	s.kept[id] = n
+	s.byID[id] = n
 	s.bytes += n.bytes
 }
 
 // remove takes back what count has added.
-func (s *records) remove(id wire.TxnID) {
+func (s *commitRecords) remove(id wire.TxnID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if old := s.kept[id]; old != nil {
+	if old := s.byID[id]; old != nil {
 		for _, slot := range old.slots {
-			s.slots[slot].Add(-1)
+			s.pins[slot].Add(-1)
 		}
-		delete(s.kept, id)
+		delete(s.byID, id)
 		s.bytes -= old.bytes
 	}
 }
 
-func (s *records) slotsOf(id wire.TxnID) []uint16 {
+func (s *commitRecords) slotsOf(id wire.TxnID) []uint16 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if r := s.kept[id]; r != nil {
+	if r := s.byID[id]; r != nil {
 		return r.slots
 	}
 	return nil
 }
 
-// loadRecords counts the records in the store, before any lane runs. Of a damaged one, other nodes have copies.
-func (r *Replica) loadRecords() error {
+// loadCommitRecords counts the records in the store, before any lane runs. Of a damaged one, other nodes have copies.
+func (r *Replica) loadCommitRecords() error {
 	from, to := storage.RecordRows()
 	damagedRows := r.store.NewBatch()
 	damagedRows.Frees()
 	err := r.store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
-		all, err := recordIn(row, value, damaged)
+		all, err := decodeCommitRecord(row, value, damaged)
 		if err != nil {
 			r.log.Error("a transaction's record is given up", "err", err)
 			damagedRows.Delete(row)
@@ -186,13 +186,13 @@ func (r *Replica) loadRecords() error {
 		}
 		r.records.mu.Lock()
 		defer r.records.mu.Unlock()
-		r.records.count(all.ID, &record{slots: slotsOf(all.Cells), bytes: len(value), since: -time.Hour}) // it is old
+		r.records.insert(all.ID, &commitRecordInfo{slots: slotsOf(all.Cells), bytes: len(value), touched: -time.Hour}) // it is old
 		return true, nil
 	})
 	return errors.Join(err, r.store.Write(damagedRows))
 }
 
-func recordIn(row, value []byte, damaged error) (record wire.CommitRecord, err error) {
+func decodeCommitRecord(row, value []byte, damaged error) (record wire.CommitRecord, err error) {
 	copy(record.ID[:], row[1:])
 	if damaged != nil {
 		return record, damaged
@@ -201,18 +201,18 @@ func recordIn(row, value []byte, damaged error) (record wire.CommitRecord, err e
 	return record, err
 }
 
-// Records returns how many records are kept.
-func (r *Replica) Records() int {
+// NumCommitRecords returns how many records are kept.
+func (r *Replica) NumCommitRecords() int {
 	r.records.mu.Lock()
 	defer r.records.mu.Unlock()
-	return len(r.records.kept)
+	return len(r.records.byID)
 }
 
-// ForgetRecords forgets the records that have written in a slot for which old is true.
-func (r *Replica) ForgetRecords(old func(slot uint16) bool) (err error) {
+// DeleteCommitRecords forgets the records that have written in a slot for which old is true.
+func (r *Replica) DeleteCommitRecords(old func(slot uint16) bool) (err error) {
 	r.records.mu.Lock()
 	var all []wire.TxnID
-	for id, kept := range r.records.kept {
+	for id, kept := range r.records.byID {
 		if slices.ContainsFunc(kept.slots, old) {
 			all = append(all, id)
 		}
@@ -220,7 +220,7 @@ func (r *Replica) ForgetRecords(old func(slot uint16) bool) (err error) {
 	r.records.mu.Unlock()
 	done := make(chan error, len(all))
 	for _, id := range all {
-		r.Record(&RecordBatch{CommitRecord: wire.CommitRecord{ID: id}, Done: func(err error) { done <- err }})
+		r.WriteCommitRecord(&CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: id}, Done: func(err error) { done <- err }})
 	}
 	for range all {
 		err = errors.Join(err, <-done)
@@ -228,22 +228,22 @@ func (r *Replica) ForgetRecords(old func(slot uint16) bool) (err error) {
 	return err
 }
 
-// RecordOf returns the record of a transaction. It has no cells if there is none.
-func (r *Replica) RecordOf(id wire.TxnID) (record wire.CommitRecord, err error) {
+// CommitRecord returns the record of a transaction. It has no cells if there is none.
+func (r *Replica) CommitRecord(id wire.TxnID) (record wire.CommitRecord, err error) {
 	row := storage.RecordRow(id[:])
 	value, err := r.store.Get(row)
 	if value == nil && err == nil {
 		return record, nil
 	}
-	return recordIn(row, value, err)
+	return decodeCommitRecord(row, value, err)
 }
 
-// OldRecord returns a record that nobody has looked after for so long; false if there is none. From now on it is
+// ClaimStaleCommitRecord returns a record that nobody has looked after for so long; false if there is none. From now on it is
 // looked after. If it cannot be read, only its ID is returned.
-func (r *Replica) OldRecord(age time.Duration) (record wire.CommitRecord, ok bool, err error) {
+func (r *Replica) ClaimStaleCommitRecord(age time.Duration) (record wire.CommitRecord, ok bool, err error) {
 	now := r.Uptime()
 	for {
-		id, ok := r.records.old(now, age)
+		id, ok := r.records.claimStale(now, age)
 		if !ok {
 			return record, false, nil
 		}
@@ -252,17 +252,17 @@ func (r *Replica) OldRecord(age time.Duration) (record wire.CommitRecord, ok boo
 		if value == nil && err == nil {
 			continue // it was forgotten just now
 		}
-		record, err = recordIn(row, value, err)
+		record, err = decodeCommitRecord(row, value, err)
 		return record, true, err
 	}
 }
 
-func (s *records) old(now, age time.Duration) (id wire.TxnID, ok bool) {
+func (s *commitRecords) claimStale(now, age time.Duration) (id wire.TxnID, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, r := range s.kept {
-		if now-r.since >= age {
-			r.since = now
+	for id, r := range s.byID {
+		if now-r.touched >= age {
+			r.touched = now
 			return id, true
 		}
 	}

@@ -15,10 +15,10 @@ import (
 )
 
 // record has a replica keep a record, or forget it, and waits.
-func (g *rig) record(b RecordBatch) error {
+func (g *rig) record(b CommitRecordBatch) error {
 	done := make(chan error, 1)
 	b.Done = func(err error) { done <- err }
-	g.Record(&b)
+	g.WriteCommitRecord(&b)
 	return <-done
 }
 
@@ -31,35 +31,35 @@ func TestTransactionRecord(t *testing.T) {
 		cells := []wire.KeyedCell{{Key: keyOf(1), Cell: newCell(t, "a")}, {Key: keyOf(2), Cell: newCell(t, "b")}}
 		kept := wire.CommitRecord{ID: wire.TxnID{7}, Cells: cells}
 		for range 2 { // the second one changes nothing
-			if err := g.record(RecordBatch{CommitRecord: kept}); err != nil {
+			if err := g.record(CommitRecordBatch{CommitRecord: kept}); err != nil {
 				t.Fatal(err)
 			}
 		}
-		if _, ok, err := g.OldRecord(time.Second); ok || err != nil || g.Records() != 1 {
-			t.Fatal("it is not old yet", ok, err, g.Records())
+		if _, ok, err := g.ClaimStaleCommitRecord(time.Second); ok || err != nil || g.NumCommitRecords() != 1 {
+			t.Fatal("it is not old yet", ok, err, g.NumCommitRecords())
 		}
 		g.close()
 		time.Sleep(time.Hour)
 		g = startRig(t, storage.Options{FS: fs}, Options{Lanes: 1})
 		defer g.close()
 		time.Sleep(2 * settleTime)
-		old, ok, err := g.OldRecord(time.Second)
+		old, ok, err := g.ClaimStaleCommitRecord(time.Second)
 		if err != nil || !ok || old.ID != kept.ID || len(old.Cells) != 2 || old.Cells[1].Cell.Digest() != cells[1].Cell.Digest() {
 			t.Fatal(old, ok, err)
 		}
-		if _, ok, _ := g.OldRecord(time.Second); ok {
+		if _, ok, _ := g.ClaimStaleCommitRecord(time.Second); ok {
 			t.Error("it is looked after already")
 		}
 		if a, other := g.inspect(t, keyOf(1)), g.inspect(t, keyOf(3)); !a.Hinted || other.Hinted || other.Recent {
 			t.Error(a, other)
 		}
-		if err := g.record(RecordBatch{CommitRecord: wire.CommitRecord{ID: kept.ID}}); err != nil {
+		if err := g.record(CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: kept.ID}}); err != nil {
 			t.Fatal(err)
 		}
-		if a := g.inspect(t, keyOf(2)); a.Hinted || !a.Recent || g.Records() != 0 {
-			t.Error("forgotten just now:", a, g.Records())
+		if a := g.inspect(t, keyOf(2)); a.Hinted || !a.Recent || g.NumCommitRecords() != 0 {
+			t.Error("forgotten just now:", a, g.NumCommitRecords())
 		}
-		if _, ok, err := g.OldRecord(0); ok || err != nil {
+		if _, ok, err := g.ClaimStaleCommitRecord(0); ok || err != nil {
 			t.Error("forgotten, but found", err)
 		}
 		time.Sleep(settleTime)
@@ -74,12 +74,12 @@ func TestLateTransactionRecord(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
 	late := version.TimestampAt(time.Now().Add(-time.Minute).UnixMilli())
-	b := RecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{7}, Cells: []wire.KeyedCell{{Key: keyOf(1), Cell: newCell(t, "a")}}}, sent: late}
+	b := CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{7}, Cells: []wire.KeyedCell{{Key: keyOf(1), Cell: newCell(t, "a")}}}, sent: late}
 	if err := g.record(b); !errors.Is(err, ErrStale) {
 		t.Error(err)
 	}
-	if a := g.inspect(t, keyOf(1)); a.Hinted || g.Records() != 0 {
-		t.Error(a, g.Records())
+	if a := g.inspect(t, keyOf(1)); a.Hinted || g.NumCommitRecords() != 0 {
+		t.Error(a, g.NumCommitRecords())
 	}
 }
 
@@ -95,7 +95,7 @@ func TestDamagedTransactionRecord(t *testing.T) {
 	g.close()
 	for range 2 {
 		g = startRig(t, storage.Options{FS: fs}, Options{})
-		if n := g.Records(); n != 0 {
+		if n := g.NumCommitRecords(); n != 0 {
 			t.Error(n)
 		}
 		g.close()
@@ -108,15 +108,15 @@ func TestCommitRecordDamagedAfterStart(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
 	stored := wire.CommitRecord{ID: wire.TxnID{7}, Cells: []wire.KeyedCell{{Key: keyOf(1), Cell: newCell(t, "a")}}}
-	if err := g.record(RecordBatch{CommitRecord: stored}); err != nil {
+	if err := g.record(CommitRecordBatch{CommitRecord: stored}); err != nil {
 		t.Fatal(err)
 	}
 	row := storage.RecordRow(stored.ID[:])
-	got, err := recordIn(row, nil, storage.DamagedRow(row, 1, "a bit has flipped"))
+	got, err := decodeCommitRecord(row, nil, storage.DamagedRow(row, 1, "a bit has flipped"))
 	if !errors.Is(err, storage.ErrDamaged) || got.ID != stored.ID {
 		t.Fatalf("the damaged record has ID %x, want %x (%v)", got.ID, stored.ID, err)
 	}
-	if err := g.record(RecordBatch{CommitRecord: got}); err != nil || g.Records() != 0 || g.inspect(t, keyOf(1)).Hinted {
-		t.Errorf("%d records are left: %v", g.Records(), err)
+	if err := g.record(CommitRecordBatch{CommitRecord: got}); err != nil || g.NumCommitRecords() != 0 || g.inspect(t, keyOf(1)).Hinted {
+		t.Errorf("%d records are left: %v", g.NumCommitRecords(), err)
 	}
 }
