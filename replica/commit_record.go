@@ -14,17 +14,18 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file keeps the records of transactions: what each has written, in whatever slots, in one row. So
-// a transaction is there as a whole or not at all. Once all owners have their parts, its record is forgotten.
-// Until then it counts as a hint in each of its slots, because it may bring back cells that were dropped
-// (invariant: no resurrection).
+// This file stores the commit records of two-phase commit. A commit record holds all writes of
+// one transaction, in whichever slots, in a single row, so the transaction is durable as a
+// whole or not at all. The record is deleted once every owner has stored its share of the
+// writes. Until then the record pins its slots against tombstone collection, as a hint does,
+// because replaying the record could bring back a collected cell (invariant: no resurrection).
 
-// maxCommitRecordBytes bounds the records that a replica keeps.
+// maxCommitRecordBytes bounds the total size of a replica's commit records.
 const maxCommitRecordBytes = 1 << 30
 
-// commitRecords are what is known of the rows in memory.
+// commitRecords is the in-memory index of the stored commit records.
 type commitRecords struct {
-	pins [storage.Slots]atomic.Int32 // how many records and turns touch a slot
+	pins [storage.Slots]atomic.Int32 // per slot: how many records, slot locks and bulk writes pin it
 
 	mu    sync.Mutex
 	byID  map[wire.TxnID]*commitRecordInfo
@@ -32,17 +33,18 @@ type commitRecords struct {
 }
 
 type commitRecordInfo struct {
-	slots   []uint16 // with repetitions
+	slots   []uint16 // may repeat a slot
 	bytes   int
-	touched time.Duration // uptime when it last came, or its transaction was last looked after
+	touched time.Duration // uptime when the record was last written or claimed for recovery
 }
 
-// CommitRecordBatch has a record kept, or forgotten if it has no cells. It belongs to the replica from Record until
-// Done is called. Done is called once: with nil when that is as durable as the durability mode asks.
-// Done must not block, and must not call the replica's batch methods.
+// CommitRecordBatch stores a commit record, or deletes the record if the batch has no cells.
+// The batch belongs to the replica from [Replica.WriteCommitRecord] until Done is called. Done
+// is called once, with nil when the change is as durable as the durability mode requires. Done
+// must not block, and must not call the replica's batch methods.
 type CommitRecordBatch struct {
 	wire.CommitRecord
-	Own  bool // this node has decided the transaction, as the coordinator of a write does
+	Own  bool // this node coordinates the transaction, and syncs as the coordinator of a write does
 	Done func(error)
 
 	sent  version.Timestamp // when a peer sent it; 0: it comes from this node
@@ -69,11 +71,11 @@ func (r *Replica) serveCommitRecord(body []byte, sent version.Timestamp, a answe
 	r.WriteCommitRecord(&CommitRecordBatch{CommitRecord: record, sent: sent, Done: func(err error) { r.reply(a, nil, err) }})
 }
 
-// slot makes all that is to be done with a record the work of one lane.
+// slot maps the transaction ID to a slot, so that one lane handles all changes to a record.
 func (b *CommitRecordBatch) slot(int) uint16 { return binary.BigEndian.Uint16(b.ID[:]) % storage.Slots }
 
-// run counts a record before it looks at its age: whoever is told that there is none in a slot may rely on that none
-// comes that was sent before.
+// run indexes the record before it checks the message's age. Tombstone collection relies on
+// that order: once a slot is seen unpinned, no record that was sent earlier can still arrive.
 func (b *CommitRecordBatch) run(g *group, _ int) error {
 	if len(b.Cells) > 0 {
 		err := g.r.records.add(b, g.uptime)
@@ -100,7 +102,8 @@ func (b *CommitRecordBatch) write(to *storage.Batch) {
 	}
 }
 
-// updateIndex ends what run has begun. stored says whether the store has taken it.
+// updateIndex completes or undoes the indexing that run began. stored says whether the store
+// accepted the batch.
 func (b *CommitRecordBatch) updateIndex(r *Replica, stored bool) {
 	for _, slot := range r.records.slotsOf(b.ID) {
 		r.hints.Touch(slot, r.Uptime())
@@ -112,10 +115,10 @@ func (b *CommitRecordBatch) updateIndex(r *Replica, stored bool) {
 
 func (b *CommitRecordBatch) end(err error) { b.Done(err) }
 
-// isPinned reports whether some transaction may have written in a slot what others lack.
+// isPinned reports whether a transaction may hold writes to the slot that some owner lacks.
 func (s *commitRecords) isPinned(slot uint16) bool { return s.pins[slot].Load() > 0 }
 
-// add counts a record, unless it is known.
+// add indexes a record, or refreshes the record's age if it is already indexed.
 func (s *commitRecords) add(b *CommitRecordBatch, now time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -138,7 +141,7 @@ func slotsOf(cells []wire.KeyedCell) (slots []uint16) {
 	return slots
 }
 
-// insert adds a record that is not known yet. s.mu is held.
+// insert indexes a new record and pins its slots. s.mu is held.
 func (s *commitRecords) insert(id wire.TxnID, n *commitRecordInfo) {
 	for _, slot := range n.slots {
 		s.pins[slot].Add(1)
@@ -150,7 +153,7 @@ func (s *commitRecords) insert(id wire.TxnID, n *commitRecordInfo) {
 	s.bytes += n.bytes
 }
 
-// remove takes back what count has added.
+// remove undoes insert.
 func (s *commitRecords) remove(id wire.TxnID) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -172,7 +175,8 @@ func (s *commitRecords) slotsOf(id wire.TxnID) []uint16 {
 	return nil
 }
 
-// loadCommitRecords counts the records in the store, before any lane runs. Of a damaged one, other nodes have copies.
+// loadCommitRecords indexes the stored records before any lane runs. It deletes damaged
+// records: other nodes have copies.
 func (r *Replica) loadCommitRecords() error {
 	from, to := storage.RecordRows()
 	damagedRows := r.store.NewBatch()
@@ -180,13 +184,13 @@ func (r *Replica) loadCommitRecords() error {
 	err := r.store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		all, err := decodeCommitRecord(row, value, damaged)
 		if err != nil {
-			r.log.Error("a transaction's record is given up", "err", err)
+			r.log.Error("deleting a damaged commit record: other nodes have copies", "err", err)
 			damagedRows.Delete(row)
 			return true, nil
 		}
 		r.records.mu.Lock()
 		defer r.records.mu.Unlock()
-		r.records.insert(all.ID, &commitRecordInfo{slots: slotsOf(all.Cells), bytes: len(value), touched: -time.Hour}) // it is old
+		r.records.insert(all.ID, &commitRecordInfo{slots: slotsOf(all.Cells), bytes: len(value), touched: -time.Hour}) // stale at once
 		return true, nil
 	})
 	return errors.Join(err, r.store.Write(damagedRows))
@@ -201,14 +205,14 @@ func decodeCommitRecord(row, value []byte, damaged error) (record wire.CommitRec
 	return record, err
 }
 
-// NumCommitRecords returns how many records are kept.
+// NumCommitRecords returns how many commit records are stored.
 func (r *Replica) NumCommitRecords() int {
 	r.records.mu.Lock()
 	defer r.records.mu.Unlock()
 	return len(r.records.byID)
 }
 
-// DeleteCommitRecords forgets the records that have written in a slot for which old is true.
+// DeleteCommitRecords deletes every record with a write in a slot for which old returns true.
 func (r *Replica) DeleteCommitRecords(old func(slot uint16) bool) (err error) {
 	r.records.mu.Lock()
 	var all []wire.TxnID
@@ -228,7 +232,7 @@ func (r *Replica) DeleteCommitRecords(old func(slot uint16) bool) (err error) {
 	return err
 }
 
-// CommitRecord returns the record of a transaction. It has no cells if there is none.
+// CommitRecord returns a transaction's commit record. The result has no cells if there is none.
 func (r *Replica) CommitRecord(id wire.TxnID) (record wire.CommitRecord, err error) {
 	row := storage.RecordRow(id[:])
 	value, err := r.store.Get(row)
@@ -238,8 +242,9 @@ func (r *Replica) CommitRecord(id wire.TxnID) (record wire.CommitRecord, err err
 	return decodeCommitRecord(row, value, err)
 }
 
-// ClaimStaleCommitRecord returns a record that nobody has looked after for so long; false if there is none. From now on it is
-// looked after. If it cannot be read, only its ID is returned.
+// ClaimStaleCommitRecord returns a record that has been neither written nor claimed for at
+// least age, and resets the record's age. ok is false if there is none. If the record cannot be
+// read, the result has only its ID.
 func (r *Replica) ClaimStaleCommitRecord(age time.Duration) (record wire.CommitRecord, ok bool, err error) {
 	now := r.Uptime()
 	for {
@@ -250,7 +255,7 @@ func (r *Replica) ClaimStaleCommitRecord(age time.Duration) (record wire.CommitR
 		row := storage.RecordRow(id[:])
 		value, err := r.store.Get(row)
 		if value == nil && err == nil {
-			continue // it was forgotten just now
+			continue // deleted just now
 		}
 		record, err = decodeCommitRecord(row, value, err)
 		return record, true, err

@@ -24,7 +24,7 @@ func (g *rig) record(b CommitRecordBatch) error {
 
 // A record is there until it is forgotten, also after a restart. While it is there, and for a while after it, nothing
 // is collected in its slots.
-func TestTransactionRecord(t *testing.T) {
+func TestCommitRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
 		g := startRig(t, storage.Options{FS: fs}, Options{Lanes: 2})
@@ -70,7 +70,7 @@ func TestTransactionRecord(t *testing.T) {
 }
 
 // A record that comes too late is refused, and counts no longer.
-func TestLateTransactionRecord(t *testing.T) {
+func TestLateCommitRecord(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
 	late := version.TimestampAt(time.Now().Add(-time.Minute).UnixMilli())
@@ -84,7 +84,7 @@ func TestLateTransactionRecord(t *testing.T) {
 }
 
 // A damaged record is given up: other nodes keep it too.
-func TestDamagedTransactionRecord(t *testing.T) {
+func TestDamagedCommitRecord(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
 	b := g.store.NewBatch()
