@@ -14,7 +14,6 @@ import (
 type Peers interface {
 	Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply))
 	Up(name string) bool
-	Speaks(name string, v peer.Version) bool
 }
 
 // callTimeout bounds one exchange with another node.

@@ -45,7 +45,6 @@ type Status struct {
 	Takeover  Progress      // how fast that goes; zero where there is nothing to take over
 
 	// Condition is one word: ok, or why the node cannot serve. Reason says the same for people.
-	// Both are empty if the node runs an older version.
 	Condition, Reason string `json:",omitempty"`
 
 	// Certificate says what to do about this node's certificate if it expires soon.
@@ -69,7 +68,7 @@ type Status struct {
 	Handoff  HandoffStatus
 	Returned StraysStatus
 	Slices   float64 // share that the background controller grants now, up to 1
-	Rate     float64 // the same in bytes a second; 0 if the node runs an older version
+	Rate     float64 // the same in bytes a second
 	Stored   uint64  // bytes on disk; 0 where there are no cells
 }
 
@@ -92,12 +91,7 @@ const usualMost = 64 << 20
 
 // Pace returns how many bytes a second background work may be expected to move on the
 // node now.
-func (s *Status) Pace() float64 {
-	if s.Rate == 0 {
-		return s.Slices * usualMost
-	}
-	return min(s.Rate, usualMost)
-}
+func (s *Status) Pace() float64 { return min(s.Rate, usualMost) }
 
 // Encode returns the status as nodes send it to each other.
 func (s *Status) Encode() []byte {

@@ -215,8 +215,7 @@ type returning struct {
 	back atomic.Bool
 }
 
-func (p *returning) Up(name string) bool                     { return name != p.name || p.back.Load() }
-func (p *returning) Speaks(name string, _ peer.Version) bool { return p.Up(name) }
+func (p *returning) Up(name string) bool { return name != p.name || p.back.Load() }
 
 func (p *returning) Call(_ string, _ peer.Class, _ uint8, _ []byte, _ time.Time, done func(peer.Reply)) {
 	p.back.Store(true)

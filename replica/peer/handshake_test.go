@@ -36,6 +36,7 @@ func drawHello(t *rapid.T) hello {
 		whom: rapid.StringN(0, -1, maxName).Draw(t, "whom"),
 	}
 	copy(h.nonce[:], rapid.SliceOfN(rapid.Byte(), nonceLen, nonceLen).Draw(t, "nonce"))
+	h.self.Start = h.start() // the nonce carries it
 	return h
 }
 

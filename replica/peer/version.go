@@ -24,11 +24,8 @@ type Version uint8
 // release speaks 2 and 3.
 const (
 	Newest Version = 4
-	Oldest Version = 2
+	Oldest Version = 3
 )
-
-// starts is the version from which on a hello says which start of its process it comes from.
-const starts Version = 3
 
 // Range is the versions that a node speaks, both ends included.
 type Range struct{ Oldest, Newest Version }
@@ -58,7 +55,7 @@ var first = Range{1, 1}
 // a nonce say what its sender speaks:
 //
 //	0   random   14 bytes
-//	14  start    u64  from version 3 on; random before
+//	14  start    u64  Identity.Start
 //	22  oldest   u8
 //	23  newest   u8
 //	24  checksum u64  XXH64 over the bytes before
@@ -75,9 +72,7 @@ const (
 // newNonce returns a nonce that says what its sender speaks, and its start.
 func newNonce(r Range, start uint64) (n [nonceLen]byte) {
 	rand.Read(n[:]) // never fails
-	if r.Newest >= starts {
-		binary.LittleEndian.PutUint64(n[startAt:], start)
-	}
+	binary.LittleEndian.PutUint64(n[startAt:], start)
 	n[rangeAt], n[rangeAt+1] = byte(r.Oldest), byte(r.Newest)
 	binary.LittleEndian.PutUint64(n[sumAt:], xxhash.Sum64(n[:sumAt]))
 	return n
@@ -91,13 +86,8 @@ func (h *hello) speaks() Range {
 	return Range{Version(h.nonce[rangeAt]), Version(h.nonce[rangeAt+1])}
 }
 
-// start returns which start of its process the sender of a hello says; 0 for none.
-func (h *hello) start() uint64 {
-	if h.speaks().Newest < starts {
-		return 0
-	}
-	return binary.LittleEndian.Uint64(h.nonce[startAt:])
-}
+// start returns which start of its process the sender of a hello says.
+func (h *hello) start() uint64 { return binary.LittleEndian.Uint64(h.nonce[startAt:]) }
 
 // agree returns the version to speak with the sender of h.
 func (o *Options) agree(h *hello) (Version, error) {

@@ -14,8 +14,8 @@ import (
 // previousFile names the commit of the previous release.
 const previousFile = "cmd/internal/blackbox/testdata/previous"
 
-// beforeLists is the last release without lists, sorted sets and streams. It speaks the oldest version of the
-// protocol between nodes that this program does.
+// beforeLists is the last release without lists, sorted sets and streams. This program opens its data
+// directories, but shares no protocol version with it.
 const beforeLists = "b89b0c0ab42c0c5b576a86d8c29d1e8a36d1035c"
 
 // previousBinary returns the path of the previous release's dynaring.

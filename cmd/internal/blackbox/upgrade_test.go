@@ -19,9 +19,8 @@ type upgrade struct {
 	t    *testing.T
 	load *load
 
-	oldLists bool // the earlier release knows lists
-	spare    bool // there are more nodes than owners of a key: fallbacks keep hints
-	step     int  // how often the versions were checked together
+	spare bool // there are more nodes than owners of a key: fallbacks keep hints
+	step  int  // how often the versions were checked together
 	// there is what the hashes hold, by key; each has a set of the same names beside it.
 	there map[string]map[string]string
 }
@@ -44,7 +43,6 @@ func startUpgrade(t *testing.T, previous string, args ...string) *upgrade {
 	c.found()
 	c.fill(upgradeKeys)
 	u := &upgrade{labCluster: &labCluster{cluster: c}, t: t, there: map[string]map[string]string{}}
-	u.oldLists = u.spoken() >= 3
 	for hash, of := range upgradeFields {
 		u.there[hash] = map[string]string{}
 		for i := range of.fields {
@@ -262,34 +260,12 @@ func (u *upgrade) collections() {
 // dumpedList is what DUMP says of a list with the elements a, b and c.
 const dumpedList = "\x01\x03\x01a\x01b\x01c\x06\x00\x04.\x10\xb0X/\xee\xe5"
 
-// lists: while a node is a member that does not know them, every node refuses whatever makes a list or a sorted set, and
-// says why. Otherwise all nodes use the same ones.
+// lists: all nodes use the same lists and sorted sets.
 func (u *upgrade) lists() {
 	u.t.Helper()
 	list, other := fmt.Sprint("list:", u.step), "names of small" // a set
-	if u.mixed() && !u.oldLists {
-		for _, s := range u.nodes {
-			for _, args := range [][]any{
-				{"RPUSH", list, "a"}, {"LPUSH", list, "a"}, {"LRANGE", list, 0, -1}, {"LMOVE", list, list, "LEFT", "LEFT"},
-				{"ZADD", list, 1, "a"}, {"ZUNIONSTORE", list, 1, other}, {"ZCARD", list},
-				{"RESTORE", list, 0, dumpedList}, {"SORT", other, "ALPHA", "STORE", list},
-			} {
-				got, err := s.try(args...)
-				// RESTORE and SORT may be passed on to a node of the previous release, which refuses them in its own words.
-				passedOn := args[0] == "RESTORE" || args[0] == "SORT"
-				if err == nil || s.program == binary && !passedOn && !strings.Contains(err.Error(), "upgrade the others first") {
-					u.t.Errorf("%s: %q beside nodes of the previous release: %v, %v", s.name, args, got, err)
-				}
-			}
-			if got := s.do("EXISTS", list); got != int64(0) {
-				u.t.Errorf("%s: EXISTS %s = %v, though nobody could make it", s.name, list, got)
-			}
-		}
-		return
-	}
 	var want []any
 	for _, s := range u.nodes {
-		eventually(u.t, s.name+" knows that all are upgraded", func() error { _, err := s.try("LLEN", list); return err })
 		if got := s.do("RPUSH", list, s.name, "taken"); got != int64(len(want)+2) {
 			u.t.Errorf("%s: RPUSH: %v, want %d", s.name, got, len(want)+2)
 		}
@@ -402,12 +378,5 @@ func TestUpgrade(t *testing.T) {
 		u.lose(u.n(3))
 		u.replace(u.n(2))
 		u.replace(u.n(1))
-	})
-	t.Run("from the release before lists", func(t *testing.T) {
-		t.Parallel()
-		u := startUpgrade(t, binaryOf(t, beforeLists))
-		for _, s := range u.nodes {
-			u.replace(s)
-		}
 	})
 }

@@ -137,14 +137,18 @@ func versionsSeen(ops []op) string {
 // cannot, and the cluster goes on. Until then it may join: that is the way back.
 func TestOldNodeCannotJoin(t *testing.T) {
 	t.Parallel()
-	t.Run("lists", func(t *testing.T) {
-		t.Parallel()
-		oldNodeCannotJoin(t, binaryOf(t, beforeLists), "3", "RPUSH", "list", "a")
-	})
-	t.Run("long members", func(t *testing.T) {
-		t.Parallel()
-		oldNodeCannotJoin(t, previousBinary(t), "4", "SADD", "set", longMember)
-	})
+	oldNodeCannotJoin(t, previousBinary(t), "4", "SADD", "set", longMember)
+}
+
+// A node that speaks no protocol version in common with the cluster is told to upgrade one release at a time.
+func TestTooOldNodeIsRefused(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	old := c.n(2)
+	old.program, c.nodes = binaryOf(t, beforeLists), c.nodes[:1]
+	c.found()
+	old.start()
+	wantEnd(t, old, 1, "upgrade n2 one release at a time")
 }
 
 // oldNodeCannotJoin checks that after a command, new members have to speak a version.

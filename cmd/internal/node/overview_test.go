@@ -151,7 +151,7 @@ func TestEstimate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := map[string]antientropy.Status{"n1": {Stored: 1 << 30, Slices: 1}, "n2": {Stored: 1 << 30, Slices: 1}, "n3": {Stored: 1 << 30, Slices: 1}}
+	found := map[string]antientropy.Status{"n1": {Stored: 1 << 30, Rate: 64 << 20}, "n2": {Stored: 1 << 30, Rate: 64 << 20}, "n3": {Stored: 1 << 30, Rate: 64 << 20}}
 	expect(t, "a join", lines(estimate(now, then, v.Ring, found, ring.Join)), `
 bytes: 1073741824
 ms: 16000

@@ -126,13 +126,10 @@ func (r *Run) size(rng *rand.Rand) {
 	}
 }
 
-// beforeLists reports whether some nodes begin with version 2 of the protocol, which promises less than later ones.
-func (r Run) beforeLists() bool { return r.Older == 2 }
-
 // rules returns what the laws promise in such a run.
 func (r Run) rules(settled ...time.Duration) Rules {
 	rules := Rules{
-		N: min(r.N, r.Nodes), Clocks: r.Chaos.Skews == 0, Latest: r.Chaos.Skews == 0 || r.Calm && !r.beforeLists(), Faultless: r.Calm && len(r.Chaos.Join) == 0 && !r.Chaos.Change,
+		N: min(r.N, r.Nodes), Clocks: r.Chaos.Skews == 0, Latest: r.Chaos.Skews == 0 || r.Calm, Faultless: r.Calm && len(r.Chaos.Join) == 0 && !r.Chaos.Change,
 		Durable: r.Durability == "always" || r.Durability == "one" && !r.Chaos.Wipe || r.Calm,
 		From:    never, Settled: settled, Healed: never,
 	}

@@ -162,7 +162,7 @@ func TestOneInvalidationWithoutAnOwner(t *testing.T) {
 func TestInvalidationsWithOlderNode(t *testing.T) {
 	names := []string{"n1", "n2", "n3"}
 	inCluster(t, names, func(c *Cluster, _ func(string, ...string) (any, error)) {
-		for _, step := range []string{"stop n3", "speak n3 2 3", "start n3"} {
+		for _, step := range []string{"stop n3", "speak n3 3 3", "start n3"} {
 			if err := c.Fault(step); err != nil {
 				t.Fatal(err)
 			}

@@ -67,7 +67,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	res.Broken = append(missed, res.Broken...)
 	res.Ops = h.Ops()
 	rules := r.rules(settled...)
-	if rules.Durable && !r.beforeLists() { // such nodes do not lend their connections
+	if rules.Durable {
 		rules.Joint = spans(r.names(), res.Steps)
 	}
 	res.Broken = append(res.Broken, Check(rules, res.Ops)...)

@@ -85,9 +85,6 @@ func (s *Session) consume(key string) {
 // delivered has the group of each stream read what is left. Then all entries have to be pending, as nobody has acknowledged any: one that
 // is not was never given to a consumer.
 func (r Run) delivered(c *Cluster, h *History) (broken []string, err error) {
-	if r.beforeLists() {
-		return nil, nil // streams are refused there
-	}
 	client := NewClient(c.Net.Host("consumer", "127.0.2.6"), c.Node(c.Names()[0]).Addr(), requestTimeout)
 	defer client.Close()
 	for _, key := range sortedKeys(byKey(slices.DeleteFunc(h.Ops(), func(o *Op) bool { return !o.isStreamed() }))) {
