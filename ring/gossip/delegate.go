@@ -22,12 +22,12 @@ var (
 // delegate is what memberlist calls back. Most calls come with memberlist's
 // lock held, so they only look at memory and leave things in the inbox.
 type delegate struct {
-	inbox  *inbox
-	queue  *memberlist.TransmitLimitedQueue
-	view   func() *View
-	fits   func(Meta) error // Options.Fits
-	listen string           // the address that memberlist advertises
-	log    *slog.Logger
+	inbox           *inbox
+	queue           *memberlist.TransmitLimitedQueue
+	view            func() *View
+	checkCompatible func(Meta) error // Options.CheckCompatible
+	listen          string           // the address that memberlist advertises
+	log             *slog.Logger
 
 	votes  chan<- vote
 	behind chan<- string // addresses of members whose history differs
@@ -225,8 +225,8 @@ func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 		if twice(d.view(), p, &m) {
 			return fmt.Errorf("%w: %s at %s", errTwice, p.Name, p.Address())
 		}
-		if d.self.Cluster == 0 && d.fits != nil && p.Name != d.self.Name {
-			if err := d.fits(m); err != nil {
+		if d.self.Cluster == 0 && d.checkCompatible != nil && p.Name != d.self.Name {
+			if err := d.checkCompatible(m); err != nil {
 				d.keepOut(p, fatal{err})
 				return err
 			}

@@ -79,12 +79,12 @@ func (j *joiner) announce() {
 	}
 }
 
-// raise has new members speak what they need: this node says that it speaks no older version than
+// raiseRequiredVersion has new members speak what they need: this node says that it speaks no older version than
 // [Options].Needs, or any member. Members that do not speak it go on: they do not ask.
-func (j *joiner) raise() {
+func (j *joiner) raiseRequiredVersion() {
 	self, oldest := j.g.opts.Self, uint8(0)
-	if j.g.opts.Needs != nil {
-		oldest = j.g.opts.Needs()
+	if j.g.opts.RequiredVersion != nil {
+		oldest = j.g.opts.RequiredVersion()
 	}
 	v := j.g.View()
 	for _, m := range v.Members {
@@ -120,7 +120,7 @@ func (j *joiner) heal(ctx context.Context) error {
 	retries := map[string]retry{}
 	started := time.Now()
 	for looks := 0; ; looks++ {
-		j.raise()
+		j.raiseRequiredVersion()
 		j.announce()
 		v := j.g.View()
 		j.advise(v)

@@ -75,7 +75,7 @@ func TestUnfitJoiner(t *testing.T) {
 		speaking := func(i int, oldest, newest uint8, seeds ...int) Options {
 			o := b.options(i, seeds...)
 			o.Self.Oldest, o.Self.Newest = oldest, newest
-			o.Fits = func(m Meta) error {
+			o.CheckCompatible = func(m Meta) error {
 				if m.Newest < oldest {
 					return errors.New(m.Name + " is too old")
 				}
@@ -110,7 +110,7 @@ func TestUnfitForWhatThereIs(t *testing.T) {
 		speaking := func(i int, oldest, newest uint8, seeds ...int) Options {
 			o := b.options(i, seeds...)
 			o.Self.Oldest, o.Self.Newest = oldest, newest
-			o.Fits = func(m Meta) error {
+			o.CheckCompatible = func(m Meta) error {
 				if m.Oldest > newest {
 					return fmt.Errorf("%s needs version %d", m.Name, m.Oldest)
 				}
@@ -120,7 +120,7 @@ func TestUnfitForWhatThereIs(t *testing.T) {
 		}
 		var needs atomic.Bool
 		o := speaking(1, 2, 3)
-		o.Needs = func() uint8 {
+		o.RequiredVersion = func() uint8 {
 			if needs.Load() {
 				return 3
 			}
@@ -136,7 +136,7 @@ func TestUnfitForWhatThereIs(t *testing.T) {
 		within(t, 5*time.Second, "everybody knows", raised)
 
 		stopAll(n1, n2, old)
-		n1.opts.Needs = nil
+		n1.opts.RequiredVersion = nil
 		n1, n2, old = b.start(1, n1.opts), b.start(2, n2.opts), b.start(3, old.opts)
 		within(t, 15*time.Second, "they agree again", func() bool { return agree(n1, n2, old) && raised() })
 		n1.stop()

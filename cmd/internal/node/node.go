@@ -214,7 +214,7 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 			N: n.cfg.Explicit["n"], Placement: n.cfg.Explicit["placement"],
 			Partitions: n.cfg.Explicit["partitions"], Weight: n.cfg.Explicit["weight"], Zone: n.cfg.Explicit["zone"],
 		},
-		Left: n.peers.left, Fits: n.fits, Needs: n.needs, Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),
+		Left: n.peers.left, CheckCompatible: n.checkCompatible, RequiredVersion: n.requiredVersion, Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),
 	}
 	if n.cfg.Explicit["tokens"] {
 		o.Explicit.Tokens = n.cfg.Tokens

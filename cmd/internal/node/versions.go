@@ -23,8 +23,8 @@ func spoken(m gossip.Meta) peer.Range {
 	return peer.Range{Oldest: peer.Version(m.Oldest), Newest: peer.Version(m.Newest)}
 }
 
-// fits returns why this node cannot join the cluster of another one; nil if it can.
-func (n *Node) fits(m gossip.Meta) error {
+// checkCompatible returns why this node cannot join the cluster of another one; nil if it can.
+func (n *Node) checkCompatible(m gossip.Meta) error {
 	theirs := spoken(m)
 	if _, ok := n.deps.Speaks.Common(theirs); ok {
 		return nil
@@ -51,8 +51,8 @@ func (c cluster) Require(version peer.Version) {
 	}
 }
 
-// needs returns the version that new members have to speak. Gossip spreads it, and keeps it across restarts.
-func (n *Node) needs() uint8 { return uint8(n.required.Load()) }
+// requiredVersion returns the version that new members have to speak. Gossip spreads it, and keeps it across restarts.
+func (n *Node) requiredVersion() uint8 { return uint8(n.required.Load()) }
 
 // raiseFormat gives the data directory the newest format once all members are upgraded. Until then the previous
 // release can open the directory, so that a rolling upgrade can be rolled back.
