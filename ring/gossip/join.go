@@ -79,8 +79,10 @@ func (j *joiner) announce() {
 	}
 }
 
-// raiseRequiredVersion has new members speak what they need: this node says that it speaks no older version than
-// [Options].Needs, or any member. Members that do not speak it go on: they do not ask.
+// raiseRequiredVersion is gossip's half of the version gate. It raises [Meta.Oldest] of this node to
+// [Options.RequiredVersion], or to the highest Oldest of any member, so the requirement spreads
+// and is persisted with the members' metadata. A joining node that cannot speak that version
+// gives up ([Options.CheckCompatible]). Existing members never check, so they keep running.
 func (j *joiner) raiseRequiredVersion() {
 	self, oldest := j.g.opts.Self, uint8(0)
 	if j.g.opts.RequiredVersion != nil {
@@ -97,8 +99,10 @@ func (j *joiner) raiseRequiredVersion() {
 		k.g.self.Oldest = oldest
 		return k.introduce()
 	}); err != nil {
-		j.g.log.Debug("new members are not told which version they need", "err", err)
+		j.g.log.Debug("cannot announce the required protocol version", "err", err)
+		return
 	}
+	j.g.log.Info("the cluster now requires a newer protocol version: nodes of older releases can no longer join", "version", oldest)
 }
 
 // knows reports whether memberlist takes a node for alive, and has its metadata.
