@@ -1,16 +1,19 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
+
+	"github.com/redis/go-redis/v9"
 )
 
-// founders is how many nodes found a cluster. Each key has as many owners.
-const founders = 3
+// initialNodes is how many nodes found a cluster. Each key has as many owners.
+const initialNodes = 3
 
 // cluster is nodes that come and go one by one.
 type cluster struct {
@@ -28,7 +31,7 @@ func (c *cluster) data(i int) string { return filepath.Join(c.dir, fmt.Sprintf("
 func (c *cluster) start(i int) (err error) {
 	args := []string{"serve", "--name", fmt.Sprintf("n%d", i+1), "--data-dir", c.data(i), "--durability", "interval",
 		"--addr", c.addr(i), "--gossip-addr", c.addr(i + 10), "--cluster-addr", c.addr(i + 20), "--peer-addr", c.addr(i + 30), "--http-addr", "off"}
-	for n := range founders {
+	for n := range initialNodes {
 		args = append(args, "--join", c.addr(n+10))
 	}
 	if i == len(c.nodes) {
@@ -42,18 +45,69 @@ func (c *cluster) start(i int) (err error) {
 func (c *cluster) stop() {
 	for i, n := range c.nodes {
 		if n != nil {
-			end(n)
+			stopProcess(n)
 		}
 		os.RemoveAll(c.data(i))
 	}
 }
 
-// found starts the first nodes.
-func (c *cluster) found(ctx context.Context) error {
-	for i := range founders {
+// bootstrap starts the first nodes.
+func (c *cluster) bootstrap(ctx context.Context) error {
+	for i := range initialNodes {
 		if err := c.start(i); err != nil {
 			return err
 		}
 	}
-	return waitFor(ctx, startLimit, func() bool { return founded(ctx, c.addr(0)) && settledAt(ctx, c.addr(0), founders) })
+	return waitFor(ctx, startLimit, func() bool { return initCluster(ctx, c.addr(0)) && settledAt(ctx, c.addr(0), initialNodes) })
+}
+
+// localCluster is a cluster as `dynaring local` starts it.
+type localCluster struct {
+	options
+	nodes      int
+	port       int
+	durability string
+}
+
+func (c localCluster) data() string { return filepath.Join(c.dir, c.durability) }
+
+// launch starts the cluster, and does not wait until it takes writes.
+func (c localCluster) launch() (*exec.Cmd, error) {
+	return launch(cmp.Or(c.log, c.data()+".log"), c.binary, "local", "--nodes", strconv.Itoa(c.nodes), "--port", strconv.Itoa(c.port),
+		"--dir", c.data(), "--durability", c.durability)
+}
+
+// start returns when the cluster takes writes. stop ends it, and deletes its data.
+func (c localCluster) start(ctx context.Context) (stop func(), err error) {
+	cmd, err := c.launch()
+	if err != nil {
+		return nil, err
+	}
+	stop = func() {
+		stopProcess(cmd)
+		os.RemoveAll(c.data())
+	}
+	err = waitFor(ctx, startLimit, func() bool { return settledAt(ctx, c.addr(0), c.nodes) })
+	if err != nil {
+		stop()
+		return nil, fmt.Errorf("%d nodes with durability %s: %w", c.nodes, c.durability, err)
+	}
+	return stop, nil
+}
+
+func (c localCluster) addr(node int) string { return fmt.Sprintf("127.0.0.1:%d", c.port+node%c.nodes) }
+
+// client returns a client of one node.
+func (c localCluster) client(number int) redis.UniversalClient { return nodeClient(c.addr(number)) }
+
+// clusterPorts is the distance from a node's first port to that for cluster clients.
+const clusterPorts = 3000
+
+// clusterClient returns a client that sends each request to an owner of its key.
+func (c localCluster) clusterClient(int) redis.UniversalClient {
+	var addrs []string
+	for i := range c.nodes {
+		addrs = append(addrs, fmt.Sprintf("127.0.0.1:%d", c.port+clusterPorts+i))
+	}
+	return redis.NewClusterClient(&redis.ClusterOptions{Addrs: addrs, Protocol: 2})
 }

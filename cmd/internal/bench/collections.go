@@ -20,9 +20,9 @@ const (
 	collectionsMany  = 1_000_000
 	collectionsBatch = 1_000 // fields that one command writes
 	collectionsQuiet = 10 * time.Second
-	// collectionsTurn is how long a request is measured before it is the other one's turn. Flushes,
+	// collectionsSlice is how long a request is measured before it is the other one's turn. Flushes,
 	// compactions and garbage collection take longer, and so hold up both.
-	collectionsTurn = 200 * time.Millisecond
+	collectionsSlice = 200 * time.Millisecond
 	// collectionsSpace is how long the disks have to give a collection's space back.
 	collectionsSpace = time.Minute
 )
@@ -67,7 +67,7 @@ var collectionPairs = func() (pairs [][2]string) {
 func compareCollections(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: collectionsPort}
 	defer c.stop()
-	s, err := c.foundFilled(ctx)
+	s, err := c.bootstrapFilled(ctx)
 	if err != nil {
 		return err
 	}
@@ -102,9 +102,9 @@ func compareCollections(ctx context.Context, o options) error {
 	return deleteCollections(ctx, c, space)
 }
 
-// foundFilled founds the cluster, and writes the values and counters of the loads.
-func (c *cluster) foundFilled(ctx context.Context) (s respServers, err error) {
-	if err := c.found(ctx); err != nil {
+// bootstrapFilled founds the cluster, and writes the values and counters of the loads.
+func (c *cluster) bootstrapFilled(ctx context.Context) (s respServers, err error) {
+	if err := c.bootstrap(ctx); err != nil {
 		return s, err
 	}
 	s = respServers{addrs: []string{c.addr(0), c.addr(1), c.addr(2)}, clients: c.clients}
@@ -133,7 +133,7 @@ func (s respServers) comparePairs(ctx context.Context, o options, pairs [][2]str
 // take turns for as long as all rounds take.
 func (s respServers) comparePair(ctx context.Context, o options, pair [2]string, pipeline int) (rate, ratio float64, err error) {
 	var rates, ratios []float64
-	for round := range int(float64(o.rounds) * o.seconds / collectionsTurn.Seconds()) {
+	for round := range int(float64(o.rounds) * o.seconds / collectionsSlice.Seconds()) {
 		var of [2]float64
 		for i := range pair {
 			i := (i + round) % 2 // each has to put up with what the other one leaves to be done
@@ -142,7 +142,7 @@ func (s respServers) comparePair(ctx context.Context, o options, pair [2]string,
 				return 0, 0, err
 			}
 			l := load{command, pipeline}
-			a, err := s.measure(ctx, l, collectionsTurn)
+			a, err := s.measure(ctx, l, collectionsSlice)
 			if err != nil {
 				return 0, 0, err
 			}
@@ -158,7 +158,7 @@ func (s respServers) comparePair(ctx context.Context, o options, pair [2]string,
 
 // fillCollections writes the large hash and the large set.
 func fillCollections(ctx context.Context, addr string) error {
-	client := patient(addr)
+	client := patientClient(addr)
 	defer client.Close()
 	began := time.Now()
 	for from := 0; from < collectionsMany; from += collectionsBatch {
@@ -183,12 +183,12 @@ func fillCollections(ctx context.Context, addr string) error {
 // deleteCollections shows how long it takes to delete the large collections, what other clients
 // see of it, and how much of the space that they took is not free a minute later.
 func deleteCollections(ctx context.Context, c *cluster, space int64) error {
-	if err := fill(ctx, c.addr, turnKeys, turnValue); err != nil {
+	if err := fill(ctx, c.addr, steadyKeys, steadyValue); err != nil {
 		return err
 	}
-	others := steadyLoad{connect: func(client int) redis.UniversalClient { return through(c.addr(client % founders)) }, keys: turnKeys, value: turnValue, rate: turnRate}
+	others := steadyLoad{connect: func(client int) redis.UniversalClient { return nodeClient(c.addr(client % initialNodes)) }, keys: steadyKeys, value: steadyValue, rate: steadyRate}
 	quiet := others.measure(ctx, func() error { time.Sleep(collectionsQuiet); return nil })
-	client := patient(c.addr(0))
+	client := patientClient(c.addr(0))
 	defer client.Close()
 	var took [2]time.Duration
 	var left int64

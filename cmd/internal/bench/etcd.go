@@ -73,7 +73,7 @@ func (e etcdServers) fill(ctx context.Context) error {
 	return err
 }
 
-func (e etcdServers) measure(ctx context.Context, l load, length time.Duration) (a answers, err error) {
+func (e etcdServers) measure(ctx context.Context, l load, length time.Duration) (a loadResult, err error) {
 	out, err := e.load(ctx, "-command", l.command, "-pipeline", strconv.Itoa(l.pipeline), "-length", length.String())
 	if err != nil {
 		return a, err

@@ -54,10 +54,10 @@ func idleStream(i int) string { return "stream:" + strconv.Itoa(i) }
 func measureIdle(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: o.port}
 	defer c.stop()
-	if err := c.found(ctx); err != nil {
+	if err := c.bootstrap(ctx); err != nil {
 		return err
 	}
-	client := patient(c.addr(0))
+	client := patientClient(c.addr(0))
 	defer client.Close()
 	for i := range idleQueues {
 		if err := client.XGroupCreateMkStream(ctx, idleStream(i), "workers", "$").Err(); err != nil {
@@ -87,7 +87,7 @@ func (c *cluster) coresWithWorkers(ctx context.Context, command idleCommand) (fl
 	var workers errgroup.Group
 	for w := range c.options.idle {
 		workers.Go(func() error {
-			client, args := patient(c.addr(w%founders)), command.args(w)
+			client, args := patientClient(c.addr(w%initialNodes)), command.args(w)
 			defer client.Close()
 			time.Sleep(idleTimeout * time.Duration(w) / time.Duration(c.options.idle))
 			for running.Err() == nil {
@@ -118,8 +118,8 @@ func (c *cluster) coresAfter(ctx context.Context, pause time.Duration) (float64,
 
 // processorSeconds returns the CPU time that the nodes have taken so far.
 func (c *cluster) processorSeconds(ctx context.Context) (sum float64, err error) {
-	for i := range founders {
-		client := patient(c.addr(i))
+	for i := range initialNodes {
+		client := patientClient(c.addr(i))
 		info, err := client.InfoMap(ctx, "cpu").Result()
 		client.Close()
 		if err != nil {

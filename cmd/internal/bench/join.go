@@ -5,12 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
+	"github.com/cockroachdb/pebble/v2/objstorage/objstorageprovider"
+	"github.com/cockroachdb/pebble/v2/sstable"
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/redis/go-redis/v9"
+	"golang.org/x/sync/errgroup"
 )
 
 // The settings for measuring joins: values of some KB, so that filling is quick, and
@@ -37,7 +44,7 @@ func joinNodes(ctx context.Context, o options) error {
 		return err
 	}
 	size := min(int64(o.join)<<20, int64(disk.Bavail)*disk.Bsize/joinRoom)
-	if err := c.found(ctx); err != nil {
+	if err := c.bootstrap(ctx); err != nil {
 		return err
 	}
 	if err := fill(ctx, c.addr, int(size/joinValue), joinValue); err != nil {
@@ -61,7 +68,7 @@ func joinNodes(ctx context.Context, o options) error {
 		return err
 	}
 	load := steadyLoad{
-		connect: func(client int) redis.UniversalClient { return through(c.addr(client % 2)) },
+		connect: func(client int) redis.UniversalClient { return nodeClient(c.addr(client % 2)) },
 		keys:    int(size / joinValue), value: joinValue, rate: joinRate,
 	}
 	rest := load.measure(ctx, func() error { time.Sleep(joinRest); return nil })
@@ -103,34 +110,34 @@ func (t transfer) row(name string, copied transfer) []string {
 // join starts one more node, and returns when this node owns its share of so many bytes.
 func (c *cluster) join(ctx context.Context, size int64) (t transfer, err error) {
 	n := len(c.nodes)
-	began, before := time.Now(), c.used()
+	began, before := time.Now(), c.cpuTime()
 	if err := c.start(n); err != nil {
 		return t, err
 	}
 	if err := waitFor(ctx, joinLimit, func() bool { return owns(ctx, c.addr(n), n+1) }); err != nil {
 		return t, fmt.Errorf("joining: %w", err)
 	}
-	t.took, t.used = time.Since(began), c.used()-before
+	t.took, t.used = time.Since(began), c.cpuTime()-before
 	numbers, err := infoOf(ctx, c.addr(n))
 	t.bytes = numbers["dynaring_takeover_bytes"]
-	t.ideal = size * founders / int64(n+1)
+	t.ideal = size * initialNodes / int64(n+1)
 	return t, err
 }
 
 // idle waits until the nodes have nothing to do: no compactions, nothing to give back.
 func (c *cluster) idle(ctx context.Context) error {
-	return waitForRest(ctx, joinLimit, c.used, idleShare, idleFor)
+	return waitForIdle(ctx, joinLimit, c.cpuTime, idleShare, idleFor)
 }
 
-// used returns the processor time that the nodes have taken.
-func (c *cluster) used() (sum time.Duration) {
+// cpuTime returns the processor time that the nodes have taken.
+func (c *cluster) cpuTime() (sum time.Duration) {
 	for _, n := range c.nodes {
-		sum += usedBy(n.Process.Pid)
+		sum += cpuTime(n.Process.Pid)
 	}
 	return sum
 }
 
-func usedBy(pid int) (sum time.Duration) {
+func cpuTime(pid int) (sum time.Duration) {
 	const tick = 10 * time.Millisecond
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
@@ -144,4 +151,111 @@ func usedBy(pid int) (sum time.Duration) {
 		}
 	}
 	return sum
+}
+
+// The settings of a copy are those with which a node takes in what others hand over.
+const (
+	copySlots   = 64 // of a range
+	copyWorkers = 4
+	copyTable   = 4 << 20
+)
+
+// copyOne stops one of the nodes, copies some of its rows into an empty Pebble, and starts
+// the node again. It copies as much as a node that joins gets.
+func (c *cluster) copyOne(ctx context.Context) (t transfer, err error) {
+	last := initialNodes - 1
+	stopProcess(c.nodes[last])
+	to := filepath.Join(c.dir, "copy")
+	defer os.RemoveAll(to)
+	if t, err = copyRows(c.data(last), to, 16384*initialNodes/(initialNodes+1)); err != nil {
+		return t, fmt.Errorf("copying: %w", err)
+	}
+	if err := c.start(last); err != nil {
+		return t, err
+	}
+	if err := waitFor(ctx, joinLimit, func() bool { return settledAt(ctx, c.addr(0), initialNodes) }); err != nil {
+		return t, err
+	}
+	return t, c.idle(ctx)
+}
+
+// copyRows copies the cells of the first slots: it reads them in order, writes tables,
+// and has Pebble take these in, several ranges at once.
+func copyRows(from, to string, slots int) (t transfer, err error) {
+	source, err := pebble.Open(from, copyOptions(true))
+	if err != nil {
+		return t, err
+	}
+	defer source.Close()
+	target, err := pebble.Open(to, copyOptions(false))
+	if err != nil {
+		return t, err
+	}
+	defer target.Close()
+	began, before := time.Now(), cpuTime(os.Getpid())
+	var g errgroup.Group
+	g.SetLimit(copyWorkers)
+	moved := make([]int64, slots/copySlots)
+	for i := range moved {
+		g.Go(func() (err error) {
+			moved[i], err = copyRange(source, target, filepath.Join(to, fmt.Sprint("range", i)), slotStart(i*copySlots), slotStart((i+1)*copySlots))
+			return err
+		})
+	}
+	err = g.Wait()
+	t.took, t.used = time.Since(began), cpuTime(os.Getpid())-before
+	for _, n := range moved {
+		t.bytes += n
+	}
+	return t, err
+}
+
+// slotStart is where the rows of a slot begin in a node's store.
+func slotStart(slot int) []byte { return []byte{'c', byte(slot >> 8), byte(slot)} }
+
+func copyOptions(readOnly bool) *pebble.Options {
+	o := &pebble.Options{ReadOnly: readOnly, FormatMajorVersion: pebble.FormatValueSeparation, Logger: quietLogger{}}
+	for i := range o.Levels {
+		o.Levels[i].FilterPolicy, o.Levels[i].BlockSize, o.Levels[i].IndexBlockSize = bloom.FilterPolicy(10), 16<<10, 256<<10
+	}
+	o.EnsureDefaults()
+	return o
+}
+
+type quietLogger struct{}
+
+func (quietLogger) Infof(string, ...any)  {}
+func (quietLogger) Errorf(string, ...any) {}
+func (quietLogger) Fatalf(format string, args ...any) {
+	panic(fmt.Sprintf(format, args...))
+}
+
+func copyRange(source, target *pebble.DB, path string, from, to []byte) (moved int64, err error) {
+	it, err := source.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
+	if err != nil {
+		return 0, err
+	}
+	defer it.Close()
+	for more := it.First(); more; {
+		f, err := vfs.Default.Create(path, vfs.WriteCategoryUnspecified)
+		if err != nil {
+			return moved, err
+		}
+		w := sstable.NewWriter(objstorageprovider.NewFileWritable(f), copyOptions(false).MakeWriterOptions(0, target.TableFormat()))
+		size := int64(0)
+		for ; more && size < copyTable; more = it.Next() {
+			if err := w.Set(it.Key(), it.Value()); err != nil {
+				return moved, err
+			}
+			size += int64(len(it.Key()) + len(it.Value()))
+		}
+		if err := w.Close(); err != nil {
+			return moved, err
+		}
+		if err := target.Ingest(context.Background(), []string{path}); err != nil {
+			return moved, err
+		}
+		moved += size
+	}
+	return moved, it.Error()
 }

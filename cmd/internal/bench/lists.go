@@ -30,7 +30,7 @@ func init() {
 func compareLists(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: listsPort}
 	defer c.stop()
-	s, err := c.foundFilled(ctx)
+	s, err := c.bootstrapFilled(ctx)
 	if err != nil {
 		return err
 	}
@@ -54,7 +54,7 @@ func fillLists(ctx context.Context, addr string) error {
 	clients.SetLimit(8)
 	for i := range listsMany + listsLong/listsBatch + listsLogs {
 		clients.Go(func() error {
-			client := patient(addr)
+			client := patientClient(addr)
 			defer client.Close()
 			name, n := fmt.Sprintf("list:%0*d", keyDigits, i), i+1
 			if i >= listsMany {
@@ -81,10 +81,10 @@ func noisy(n int) []any {
 
 // compareMiddle shows how long one client waits for ten elements of a long list, and for a string, by turns.
 func compareMiddle(ctx context.Context, addr string) error {
-	client := patient(addr)
+	client := patientClient(addr)
 	defer client.Close()
 	fmt.Printf("\nIn a list of %d elements (medians, one client):\n", listsLong)
-	return compareAsked(ctx, "GET", []asked{
+	return compareQueries(ctx, "GET", []timedQuery{
 		{"GET", func(i int) error { return client.Get(ctx, fmt.Sprintf("value:%0*d", keyDigits, i%loadKeys)).Err() }},
 		{"LRANGE of ten anywhere", func(int) error { at := rand.Int64N(listsLong - 10); return client.LRange(ctx, "long", at, at+9).Err() }},
 	})

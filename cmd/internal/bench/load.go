@@ -10,6 +10,7 @@ import (
 	"net"
 	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -37,8 +38,8 @@ const (
 	loadLimit = 5 * time.Minute
 )
 
-// answers are what the clients of a load have seen.
-type answers struct {
+// loadResult are what the clients of a load have seen.
+type loadResult struct {
 	Times  times         // of each pipeline, in any order
 	Failed int           // requests
 	Error  string        // what one of them was told
@@ -82,7 +83,7 @@ func (s respServers) write(ctx context.Context, commands ...string) error {
 	return nil
 }
 
-func (s respServers) writeAll(command string) (answers, error) {
+func (s respServers) writeAll(command string) (loadResult, error) {
 	var written atomic.Int64
 	numbers := requests[command].numbers
 	all := keys{
@@ -107,7 +108,7 @@ func (s respServers) repeat(l load, n int) error {
 	return err
 }
 
-func (s respServers) measure(_ context.Context, l load, length time.Duration) (answers, error) {
+func (s respServers) measure(_ context.Context, l load, length time.Duration) (loadResult, error) {
 	end := time.Now().Add(length)
 	return s.run(l, func(client int) keys {
 		rng := rand.New(rand.NewPCG(uint64(end.UnixNano()), uint64(client)))
@@ -118,9 +119,9 @@ func (s respServers) measure(_ context.Context, l load, length time.Duration) (a
 	})
 }
 
-func (s respServers) run(l load, of func(client int) keys) (sum answers, err error) {
-	each := make([]answers, s.clients)
-	began, before := time.Now(), usedBy(os.Getpid())
+func (s respServers) run(l load, of func(client int) keys) (sum loadResult, err error) {
+	each := make([]loadResult, s.clients)
+	began, before := time.Now(), cpuTime(os.Getpid())
 	var clients errgroup.Group
 	for i := range each {
 		clients.Go(func() (err error) {
@@ -130,12 +131,12 @@ func (s respServers) run(l load, of func(client int) keys) (sum answers, err err
 			}
 			defer conn.Close()
 			conn.SetDeadline(began.Add(loadLimit))
-			each[i], err = converse(conn, newPipeline(l, s.wait), of(i))
+			each[i], err = sendLoad(conn, newPipeline(l, s.wait), of(i))
 			return err
 		})
 	}
 	err = clients.Wait()
-	sum.Took, sum.Used = time.Since(began), usedBy(os.Getpid())-before
+	sum.Took, sum.Used = time.Since(began), cpuTime(os.Getpid())-before
 	for _, a := range each {
 		sum.Times = append(sum.Times, a.Times...)
 		sum.Failed += a.Failed
@@ -146,8 +147,8 @@ func (s respServers) run(l load, of func(client int) keys) (sum answers, err err
 	return sum, err
 }
 
-// converse sends one pipeline after the other, each when the one before is answered.
-func converse(conn io.ReadWriter, p pipeline, k keys) (a answers, err error) {
+// sendLoad sends one pipeline after the other, each when the one before is answered.
+func sendLoad(conn io.ReadWriter, p pipeline, k keys) (a loadResult, err error) {
 	r := bufio.NewReaderSize(conn, 16<<10)
 	for k.more() {
 		p.choose(k.next)
@@ -206,4 +207,82 @@ func readReply(r *bufio.Reader) error {
 		return err
 	}
 	return fmt.Errorf("unexpected reply %q", line)
+}
+
+// pipeline is commands as they are sent. All keys have the same length, and so have all
+// values: new ones are written over the old ones, which costs next to nothing.
+type pipeline struct {
+	bytes   []byte
+	keys    []int // where the digits of each key begin
+	values  []int // where each value begins
+	replies int
+}
+
+// keyDigits is how many digits keys have.
+const keyDigits = 6
+
+// request is what a load asks for. In its words, # is the number of a key or a field, @ a value. It may be several commands, with
+// semicolons between them.
+type request struct {
+	words   string
+	numbers int // that there are
+}
+
+var requests = map[string]request{
+	"SET":  {"SET value:# @", loadKeys},
+	"GET":  {"GET value:#", loadKeys},
+	"INCR": {"INCR count:#", loadKeys},
+}
+
+func newPipeline(l load, wait bool) (p pipeline) {
+	commands := strings.Split(requests[l.command].words, " ; ")
+	for i := range l.pipeline * len(commands) {
+		words := strings.Fields(commands[i%len(commands)])
+		p.bytes = fmt.Appendf(p.bytes, "*%d\r\n", len(words))
+		for _, word := range words {
+			if word == "@" {
+				p.bytes = fmt.Appendf(p.bytes, "$%d\r\n", loadValue)
+				p.values = append(p.values, len(p.bytes))
+				p.bytes = fmt.Appendf(p.bytes, "%0*d\r\n", loadValue, 0)
+				continue
+			}
+			before, after, numbered := strings.Cut(word, "#")
+			if numbered {
+				word = before + strings.Repeat("0", keyDigits) + after
+			}
+			p.bytes = fmt.Appendf(p.bytes, "$%d\r\n", len(word))
+			if numbered {
+				p.keys = append(p.keys, len(p.bytes)+len(before))
+			}
+			p.bytes = append(append(p.bytes, word...), "\r\n"...)
+		}
+	}
+	p.replies = l.pipeline * len(commands)
+	if wait && l.command != "GET" {
+		p.bytes = append(p.bytes, "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n"...)
+		p.replies++
+	}
+	return p
+}
+
+// noise is where values come from, as it cannot be compressed.
+var noise = func() []byte {
+	b := make([]byte, 1<<16)
+	rand.NewChaCha8([32]byte{}).Read(b)
+	return b
+}()
+
+// choose gives each command its next keys, and random values.
+func (p pipeline) choose(next func() int) {
+	for _, at := range p.values {
+		from := rand.IntN(len(noise) - loadValue)
+		copy(p.bytes[at:], noise[from:from+loadValue])
+	}
+	for _, at := range p.keys {
+		key := next()
+		for digit := at + keyDigits - 1; digit >= at; digit-- {
+			p.bytes[digit] = byte('0' + key%10)
+			key /= 10
+		}
+	}
 }

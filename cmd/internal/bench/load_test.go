@@ -57,7 +57,7 @@ func TestRepliesOfALoad(t *testing.T) {
 }
 
 func TestSampleOfAnswers(t *testing.T) {
-	a := answers{Failed: 4, Took: 2 * time.Second, Used: time.Second}
+	a := loadResult{Failed: 4, Took: 2 * time.Second, Used: time.Second}
 	for i := range 1000 { // the slowest first
 		a.Times = append(a.Times, time.Duration(1000-i)*time.Millisecond)
 	}

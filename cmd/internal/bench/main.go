@@ -104,7 +104,7 @@ func run(ctx context.Context, o options) error {
 	case o.streams:
 		return compareStreams(ctx, o)
 	case o.passed > 0:
-		return compareWorn(ctx, o)
+		return compareChurned(ctx, o)
 	case o.scripts:
 		return compareScripts(ctx, o)
 	case o.calls > 0:

@@ -29,7 +29,7 @@ func launch(log, name string, args ...string) (*exec.Cmd, error) {
 // stopLimit is how long a program may take to end cleanly.
 const stopLimit = 10 * time.Second
 
-func end(p *exec.Cmd) {
+func stopProcess(p *exec.Cmd) {
 	p.Process.Signal(syscall.SIGTERM)
 	timer := time.AfterFunc(stopLimit, func() { p.Process.Kill() })
 	p.Wait()
@@ -60,9 +60,9 @@ func waitFor(ctx context.Context, limit time.Duration, done func() bool) error {
 	return nil
 }
 
-// waitForRest waits until processes take less than a share of a core for so long. used returns
+// waitForIdle waits until processes take less than a share of a core for so long. used returns
 // the processor time that they have taken.
-func waitForRest(ctx context.Context, limit time.Duration, used func() time.Duration, share float64, long time.Duration) error {
+func waitForIdle(ctx context.Context, limit time.Duration, used func() time.Duration, share float64, long time.Duration) error {
 	return waitFor(ctx, limit, func() bool {
 		began, before := time.Now(), used()
 		time.Sleep(long)

@@ -65,18 +65,18 @@ func refill(ctx context.Context, o options) error {
 func refillOnce(ctx context.Context, o options, args []string) (row []time.Duration, err error) {
 	c := &cluster{options: o, port: refillPort, args: args}
 	defer c.stop()
-	if err := c.found(ctx); err != nil {
+	if err := c.bootstrap(ctx); err != nil {
 		return nil, err
 	}
 	if err := fill(ctx, c.addr, refillKeys, refillValue); err != nil {
 		return nil, err
 	}
-	if err := waitFor(ctx, startLimit, func() bool { return settledAt(ctx, c.addr(0), founders) }); err != nil {
+	if err := waitFor(ctx, startLimit, func() bool { return settledAt(ctx, c.addr(0), initialNodes) }); err != nil {
 		return nil, err
 	}
-	const wiped = founders - 1
+	const wiped = initialNodes - 1
 	load := steadyLoad{
-		connect: func(client int) redis.UniversalClient { return through(c.addr(client % wiped)) },
+		connect: func(client int) redis.UniversalClient { return nodeClient(c.addr(client % wiped)) },
 		keys:    refillKeys, value: refillValue, rate: refillRate,
 	}
 	quiet := load.measure(ctx, func() error { time.Sleep(refillQuiet); return nil })
@@ -90,7 +90,7 @@ func refillOnce(ctx context.Context, o options, args []string) (row []time.Durat
 		if err := c.start(wiped); err != nil {
 			return err
 		}
-		return waitFor(ctx, startLimit, func() bool { return owns(ctx, c.addr(wiped), founders) })
+		return waitFor(ctx, startLimit, func() bool { return owns(ctx, c.addr(wiped), initialNodes) })
 	})
 	took := time.Since(began)
 	if err := errors.Join(quiet.err, during.err); err != nil {

@@ -29,7 +29,7 @@ var renamings = []renaming{
 func compareRenames(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: o.port}
 	defer c.stop()
-	if err := c.found(ctx); err != nil {
+	if err := c.bootstrap(ctx); err != nil {
 		return err
 	}
 	rows := [][]string{{fmt.Sprint(o.rename, " elements"), "takes", "to fill, 100 at a time", "ratio", "longest write: same slot", "other slots", "errors", "nodes passed over"}}
@@ -37,7 +37,7 @@ func compareRenames(ctx context.Context, o options) error {
 		if !strings.Contains(r.name, o.only) {
 			continue
 		}
-		row, err := c.measureRename(ctx, r, i%founders)
+		row, err := c.measureRename(ctx, r, i%initialNodes)
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.name, err)
 		}
@@ -48,7 +48,7 @@ func compareRenames(ctx context.Context, o options) error {
 }
 
 func (c *cluster) measureRename(ctx context.Context, r renaming, node int) ([]string, error) {
-	client := patient(c.addr(node))
+	client := patientClient(c.addr(node))
 	defer client.Close()
 	began := time.Now()
 	if err := fillCollection(ctx, client, r.fill, "{q}from", c.rename); err != nil {
@@ -62,7 +62,7 @@ func (c *cluster) measureRename(ctx context.Context, r renaming, node int) ([]st
 	var same, other bystanders
 	var all sync.WaitGroup
 	over := make(chan struct{})
-	for i := range founders {
+	for i := range initialNodes {
 		all.Go(func() { same.push(ctx, c.addr(i), "{q}beside", over) })
 		all.Go(func() { other.push(ctx, c.addr(i), fmt.Sprint("elsewhere", i), over) })
 	}
@@ -90,7 +90,7 @@ type bystanders struct {
 
 // push pushes to a list fifty times a second, until over is closed.
 func (b *bystanders) push(ctx context.Context, addr, key string, over <-chan struct{}) {
-	client := patient(addr)
+	client := patientClient(addr)
 	defer client.Close()
 	for {
 		select {

@@ -40,7 +40,7 @@ var largeReads = []struct{ read, add, element string }{
 func compareReplies(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: repliesPort, args: []string{"--cache", repliesCache}}
 	defer c.stop()
-	if err := c.found(ctx); err != nil {
+	if err := c.bootstrap(ctx); err != nil {
 		return err
 	}
 	sizes := []int{o.replies / repliesTimes, o.replies}
@@ -81,7 +81,7 @@ func fillForReplies(ctx context.Context, addr string, db, n int) error {
 	var clients errgroup.Group
 	for _, r := range largeReads {
 		clients.Go(func() error {
-			client := patient(addr)
+			client := patientClient(addr)
 			defer client.Close()
 			conn := client.Conn()
 			defer conn.Close()

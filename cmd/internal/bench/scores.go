@@ -34,7 +34,7 @@ func init() {
 func compareScores(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: scoresPort}
 	defer c.stop()
-	s, err := c.foundFilled(ctx)
+	s, err := c.bootstrapFilled(ctx)
 	if err != nil {
 		return err
 	}
@@ -47,7 +47,7 @@ func compareScores(ctx context.Context, o options) error {
 		return err
 	}
 	printTable(os.Stdout, rows, o.markdown)
-	if err := compareBoard(ctx, c.addr(0)); err != nil {
+	if err := compareLeaderboard(ctx, c.addr(0)); err != nil {
 		return err
 	}
 	return compareWindow(ctx, c.addr(0))
@@ -59,7 +59,7 @@ func fillScores(ctx context.Context, addr string) error {
 	clients.SetLimit(8)
 	for i := range scoresMany + scoresBoard/scoresBatch {
 		clients.Go(func() error {
-			client := patient(addr)
+			client := patientClient(addr)
 			defer client.Close()
 			name, from, n := fmt.Sprintf("scores:%0*d", keyDigits, i), 0, i+1
 			if i >= scoresMany {
@@ -82,14 +82,14 @@ func players(from, n int) []redis.Z {
 
 func player(i int) string { return fmt.Sprintf("member:%0*d", keyDigits, i) }
 
-// compareBoard shows how long one client waits for places in the leaderboard, and for a string, while others win points.
-func compareBoard(ctx context.Context, addr string) error {
-	client := patient(addr)
+// compareLeaderboard shows how long one client waits for places in the leaderboard, and for a string, while others win points.
+func compareLeaderboard(ctx context.Context, addr string) error {
+	client := patientClient(addr)
 	defer client.Close()
 	ctx, end := context.WithCancel(ctx)
 	var others errgroup.Group
 	others.Go(func() error {
-		client := patient(addr)
+		client := patientClient(addr)
 		defer client.Close()
 		for tick := time.NewTicker(scoresGain); ctx.Err() == nil; <-tick.C {
 			if err := client.ZIncrBy(ctx, "board", 1, player(rand.IntN(scoresBoard))).Err(); err != nil && ctx.Err() == nil {
@@ -99,7 +99,7 @@ func compareBoard(ctx context.Context, addr string) error {
 		return nil
 	})
 	fmt.Printf("\nIn a sorted set of %d members, while %d scores change in a second (medians, one client):\n", scoresBoard, time.Second/scoresGain)
-	err := compareAsked(ctx, "GET", []asked{
+	err := compareQueries(ctx, "GET", []timedQuery{
 		{"GET", func(i int) error { return client.Get(ctx, fmt.Sprintf("value:%0*d", keyDigits, i%loadKeys)).Err() }},
 		{"ZRANK", func(int) error { return client.ZRank(ctx, "board", player(rand.IntN(scoresBoard))).Err() }},
 		{"ZRANGE of ten by rank", func(int) error {
@@ -122,11 +122,11 @@ func compareBoard(ctx context.Context, addr string) error {
 
 // compareWindow compares what a rate limiter does for each request with one ZADD.
 func compareWindow(ctx context.Context, addr string) error {
-	client := patient(addr)
+	client := patientClient(addr)
 	defer client.Close()
 	fmt.Printf("\nOne client, medians:\n")
 	user := func(i int) string { return "user:" + strconv.Itoa(i/(2*scoresWindow)) }
-	return compareAsked(ctx, "ZADD", []asked{
+	return compareQueries(ctx, "ZADD", []timedQuery{
 		{"ZADD", func(i int) error {
 			return client.ZAdd(ctx, "plain:"+user(i), redis.Z{Score: float64(i), Member: i}).Err()
 		}},
@@ -142,15 +142,15 @@ func compareWindow(ctx context.Context, addr string) error {
 	})
 }
 
-// asked is a request of one client.
-type asked struct {
+// timedQuery is a request of one client.
+type timedQuery struct {
 	name string
 	ask  func(i int) error
 }
 
-// compareAsked prints how long a client waits for each of some requests, which take turns, and compares that with one of
+// compareQueries prints how long a client waits for each of some requests, which take turns, and compares that with one of
 // them.
-func compareAsked(ctx context.Context, with string, all []asked) error {
+func compareQueries(ctx context.Context, with string, all []timedQuery) error {
 	took := make([]times, len(all))
 	for i := range scoresAsked {
 		for n, a := range all {

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -34,11 +37,11 @@ func init() {
 func compareScripts(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: o.port}
 	defer c.stop()
-	s, err := c.foundFilled(ctx)
+	s, err := c.bootstrapFilled(ctx)
 	if err != nil {
 		return err
 	}
-	client := patient(c.addr(0))
+	client := patientClient(c.addr(0))
 	defer client.Close()
 	for _, script := range []*redis.Script{scriptOfOne, scriptOfTwo, takeJob} {
 		if err := script.Load(ctx, client).Err(); err != nil {
@@ -74,7 +77,7 @@ func compareScripts(ctx context.Context, o options) error {
 			return true, err
 		}},
 	} {
-		row, err := c.workOff(ctx, way.take)
+		row, err := c.drainQueue(ctx, way.take)
 		if err != nil {
 			return err
 		}
@@ -84,8 +87,8 @@ func compareScripts(ctx context.Context, o options) error {
 	return nil
 }
 
-// workOff has workers take jobs from a queue for as long as all rounds take.
-func (c *cluster) workOff(ctx context.Context, take func(*redis.Client) (bool, error)) (row []string, err error) {
+// drainQueue has workers take jobs from a queue for as long as all rounds take.
+func (c *cluster) drainQueue(ctx context.Context, take func(*redis.Client) (bool, error)) (row []string, err error) {
 	if err := c.queueJobs(ctx); err != nil {
 		return nil, err
 	}
@@ -99,7 +102,7 @@ func (c *cluster) workOff(ctx context.Context, take func(*redis.Client) (bool, e
 	var workers errgroup.Group
 	for i := range took {
 		workers.Go(func() error {
-			client := patient(c.addr(i % founders))
+			client := patientClient(c.addr(i % initialNodes))
 			defer client.Close()
 			for time.Now().Before(until) {
 				asked := time.Now()
@@ -127,7 +130,7 @@ func (c *cluster) workOff(ctx context.Context, take func(*redis.Client) (bool, e
 
 // queueJobs makes a new queue.
 func (c *cluster) queueJobs(ctx context.Context) error {
-	client := patient(c.addr(0))
+	client := patientClient(c.addr(0))
 	defer client.Close()
 	if err := client.Del(ctx, "queue").Err(); err != nil {
 		return err
@@ -151,7 +154,7 @@ func (c *cluster) runs(ctx context.Context) (int64, error) {
 
 // sumOfInfo adds up a field of INFO over the founders.
 func (c *cluster) sumOfInfo(ctx context.Context, field string) (sum int64, err error) {
-	for i := range founders {
+	for i := range initialNodes {
 		info, err := infoOf(ctx, c.addr(i))
 		if err != nil {
 			return 0, err
@@ -159,4 +162,186 @@ func (c *cluster) sumOfInfo(ctx context.Context, field string) (sum int64, err e
 		sum += info[field]
 	}
 	return sum, nil
+}
+
+const (
+	// maxMulti is about how many commands a MULTI may have on one slot.
+	maxMulti = 64_000
+	// bulkJobs is how many jobs the bulk operations of queue libraries handle.
+	bulkJobs = 2000
+	// bulkProgram measures these operations.
+	bulkProgram = "testdata/clients/js/bulk.mjs"
+)
+
+// scriptLoop is the body of a script's loop over i, and the command that fills its key k first, if any.
+type scriptLoop struct{ name, fill, body string }
+
+var scriptLoops = []scriptLoop{
+	{"HSET", "", "call('HSET', k, i, i)"},
+	{"HINCRBY of a small hash", "", "call('HINCRBY', k, i % 10, 1)"},
+	{"INCR", "", "call('INCR', k)"},
+	{"SREM", "SADD", "call('SREM', k, i)"},
+	{"ZRANGE 0 0, ZREM", "ZADD", "call('ZREM', k, call('ZRANGE', k, 0, 0)[1])"},
+	{"ZADD, ZRANK", "", "call('ZADD', k, i * 7919 % 100003, i) call('ZRANK', k, i)"},
+	{"LPOP", "RPUSH", "call('LPOP', k)"},
+	{"XADD", "", "call('XADD', k, '*', 'n', i)"},
+	{"SPOP, used in the next call", "SADD", "call('SISMEMBER', k, call('SPOP', k))"},
+	{"SET, keys of one slot", "", "call('SET', '{' .. k .. '}' .. i, i)"},
+	{"INCR, keys of all slots", "", "call('INCR', k .. ':' .. i)"},
+}
+
+// compareLongScripts shows how the time of a script or a MULTI grows with its calls, and compares long scripts with a
+// pipeline and with Redis.
+func compareLongScripts(ctx context.Context, o options) error {
+	c := &cluster{options: o, port: o.port}
+	defer c.stop()
+	if err := c.bootstrap(ctx); err != nil {
+		return err
+	}
+	for _, table := range []func(context.Context) ([][]string, error){c.growthOfScripts, c.scriptAndPipeline, c.bulkOfQueues} {
+		rows, err := table(ctx)
+		if err != nil {
+			return err
+		}
+		printTable(os.Stdout, rows, o.markdown)
+		fmt.Println()
+	}
+	return nil
+}
+
+func (c *cluster) growthOfScripts(ctx context.Context) ([][]string, error) {
+	client := patientClient(c.addr(0))
+	defer client.Close()
+	rows := [][]string{{"", "times", "µs each", "times", "µs each", "ratio"}}
+	measure := func(name string, most int, run func(key string, n int) (time.Duration, error)) error {
+		if !strings.Contains(name, c.only) {
+			return nil
+		}
+		row, each := []string{name}, [2]float64{}
+		for i, n := range []int{most / 10, most} {
+			took, err := run(fmt.Sprint(name, n), n)
+			if err != nil {
+				return fmt.Errorf("%s, %d times: %w", name, n, err)
+			}
+			each[i] = float64(took.Microseconds()) / float64(n)
+			row = append(row, strconv.Itoa(n), fmt.Sprintf("%.0f", each[i]))
+		}
+		rows = append(rows, append(row, fmt.Sprintf("%.1f", each[1]/each[0])))
+		return nil
+	}
+	for _, loop := range scriptLoops {
+		err := measure("a script of "+loop.name, c.calls/strings.Count(loop.body, "call("), func(key string, n int) (time.Duration, error) { return loop.run(ctx, client, key, n) })
+		if err != nil {
+			return nil, err
+		}
+	}
+	err := measure("a MULTI of ZADD, ZRANGE 0 0", min(c.calls, maxMulti/2), func(key string, n int) (time.Duration, error) {
+		multi := client.TxPipeline()
+		for i := range n {
+			multi.ZAdd(ctx, key, redis.Z{Score: float64(i), Member: i})
+			multi.ZRange(ctx, key, 0, 0)
+		}
+		return execTimed(ctx, multi)
+	})
+	return rows, err
+}
+
+// run fills the key with n elements if the loop needs that, and returns how long n passes of the loop take.
+func (l scriptLoop) run(ctx context.Context, client *redis.Client, key string, n int) (time.Duration, error) {
+	if l.fill != "" {
+		if err := fillCollection(ctx, client, l.fill, key, n); err != nil {
+			return 0, err
+		}
+	}
+	began := time.Now()
+	err := client.Eval(ctx, "local call, k = redis.call, KEYS[1] for i = 1, ARGV[1] do "+l.body+" end return 1", []string{key}, n).Err()
+	return time.Since(began), err
+}
+
+// fillCollection adds the elements 1 to n to a key, a hundred with each command.
+func fillCollection(ctx context.Context, client *redis.Client, command, key string, n int) error {
+	for from := 1; from <= n; from += 100 {
+		words := []any{command, key}
+		for i := from; i < from+100 && i <= n; i++ {
+			if words = append(words, i); command == "ZADD" || command == "HSET" {
+				words = append(words, i)
+			}
+		}
+		if err := client.Do(ctx, words...).Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func execTimed(ctx context.Context, p redis.Pipeliner) (time.Duration, error) {
+	began := time.Now()
+	_, err := p.Exec(ctx)
+	return time.Since(began), err
+}
+
+// scriptAndPipeline compares ZREMs in a script with the same in a pipeline. One of the nodes leads the key.
+func (c *cluster) scriptAndPipeline(ctx context.Context) ([][]string, error) {
+	const key = "done"
+	n := c.calls / 10
+	rows := [][]string{{fmt.Sprint(n, " ZREMs through"), "in a script", "in a pipeline", "ratio"}}
+	for node := range initialNodes {
+		client := patientClient(c.addr(node))
+		defer client.Close()
+		script, err := scriptLoop{fill: "ZADD", body: "call('ZREM', k, i)"}.run(ctx, client, key, n)
+		if err == nil {
+			err = fillCollection(ctx, client, "ZADD", key, n)
+		}
+		if err != nil {
+			return nil, err
+		}
+		pipe := client.Pipeline()
+		for i := range n {
+			pipe.ZRem(ctx, key, i+1)
+		}
+		piped, err := execTimed(ctx, pipe)
+		if err != nil {
+			return nil, err
+		}
+		rows = append(rows, rowOfTimes(fmt.Sprint("n", node+1), script, piped))
+	}
+	return rows, nil
+}
+
+func rowOfTimes(name string, took, other time.Duration) []string {
+	return []string{name, took.Round(time.Millisecond).String(), other.Round(time.Millisecond).String(), fmt.Sprintf("%.1f", float64(took)/float64(other))}
+}
+
+// bulkOfQueues compares the bulk operations of two queue libraries here and on one Redis.
+func (c *cluster) bulkOfQueues(ctx context.Context) ([][]string, error) {
+	var reference system
+	defer func() {
+		for _, p := range reference.processes {
+			stopProcess(p)
+		}
+	}()
+	if err := reference.startRedis(c.options, redisPort, 0); err != nil {
+		return nil, err
+	}
+	if err := waitFor(ctx, startLimit, func() bool { return reference.ready(ctx) }); err != nil {
+		return nil, err
+	}
+	var clean, add [2]time.Duration
+	for i, port := range []int{c.port, redisPort} {
+		program := exec.CommandContext(ctx, "node", bulkProgram, strconv.Itoa(port), strconv.Itoa(bulkJobs))
+		program.Stderr = os.Stderr
+		out, err := program.Output()
+		var cleanMs, addMs float64
+		if err == nil {
+			_, err = fmt.Sscan(string(out), &cleanMs, &addMs)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s (make deps installs what it needs): %w", bulkProgram, err)
+		}
+		clean[i], add[i] = time.Duration(cleanMs*1e6), time.Duration(addMs*1e6)
+	}
+	return [][]string{
+		{fmt.Sprint(bulkJobs, " jobs"), "dynaring", "Redis", "ratio"},
+		rowOfTimes("BullMQ's clean", clean[0], clean[1]), rowOfTimes("Bull's addBulk", add[0], add[1]),
+	}, nil
 }

@@ -63,10 +63,10 @@ func measureSpace(ctx context.Context, o options) error {
 
 func (r removal) measure(ctx context.Context, c *cluster) (row []string, err error) {
 	defer c.stop()
-	if err := c.found(ctx); err != nil {
+	if err := c.bootstrap(ctx); err != nil {
 		return nil, err
 	}
-	client, values := patient(c.addr(0)), c.space<<20/spaceValue
+	client, values := patientClient(c.addr(0)), c.space<<20/spaceValue
 	defer client.Close()
 	err = sendEach(ctx, client, values, func(i int) []any {
 		value := make([]byte, spaceValue)
@@ -107,7 +107,7 @@ func sendEach(ctx context.Context, client *redis.Client, n int, command func(i i
 
 // largestTables returns the bytes of the tables of the node that has most.
 func (c *cluster) largestTables() (most int64) {
-	for i := range founders {
+	for i := range initialNodes {
 		var sum int64
 		_ = filepath.WalkDir(c.data(i), func(path string, d fs.DirEntry, err error) error { // files come and go meanwhile
 			if err == nil && filepath.Ext(path) == ".sst" {

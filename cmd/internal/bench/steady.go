@@ -3,8 +3,11 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,8 +28,8 @@ type steadyLoad struct {
 	rate    int // requests a second
 }
 
-// through returns a client of one node, which fails rather than asks twice.
-func through(addr string) redis.UniversalClient {
+// nodeClient returns a client of one node, which fails rather than asks twice.
+func nodeClient(addr string) redis.UniversalClient {
 	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, Protocol: 2})
 }
 
@@ -115,4 +118,49 @@ func (l steadyLoad) client(ctx context.Context, number int) (m measured) {
 			m.reads = append(m.reads, took)
 		}
 	}
+}
+
+// The load of clusters, or of ways to ask one, that are compared.
+const (
+	steadyKeys  = 100_000
+	steadyValue = 100  // bytes
+	steadyRate  = 1000 // requests a second
+)
+
+// latencies are what is compared.
+var latencies = []func(measured) time.Duration{
+	func(m measured) time.Duration { return m.reads.mean() },
+	func(m measured) time.Duration { return m.reads.at(0.999) },
+	func(m measured) time.Duration { return m.writes.mean() },
+	func(m measured) time.Duration { return m.writes.at(0.999) },
+}
+
+// measureInterleaved loads all that is compared in turn, each for so long, so that all see the same
+// changes of the machine's speed. It returns a table, and what each has seen in each turn.
+func measureInterleaved(ctx context.Context, rounds int, length time.Duration, names []string, connect []func(client int) redis.UniversalClient) (rows [][]string, turns [][]measured, err error) {
+	turns = make([][]measured, len(names))
+	for round := range rounds {
+		for i, name := range names {
+			load := steadyLoad{connect: connect[i], keys: steadyKeys, value: steadyValue, rate: steadyRate}
+			turn := load.measure(ctx, func() error { time.Sleep(length); return ctx.Err() })
+			if turn.err != nil {
+				return nil, nil, turn.err
+			}
+			fmt.Fprintf(os.Stderr, "round %d, %s\n", round+1, strings.Join(latencyRow(name, turn), " | "))
+			turns[i] = append(turns[i], turn)
+		}
+	}
+	rows = [][]string{{"", "reads, average", "reads, p99.9", "writes, average", "writes, p99.9", "failed"}}
+	for i, name := range names {
+		rows = append(rows, latencyRow(name, sum(turns[i])))
+	}
+	return rows, turns, nil
+}
+
+func latencyRow(name string, m measured) []string {
+	row := []string{name}
+	for _, of := range latencies {
+		row = append(row, fmt.Sprintf("%.2f ms", of(m).Seconds()*1000))
+	}
+	return append(row, fmt.Sprint(m.failed))
 }

@@ -28,7 +28,7 @@ func init() {
 func compareStreams(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: streamsPort}
 	defer c.stop()
-	s, err := c.foundFilled(ctx)
+	s, err := c.bootstrapFilled(ctx)
 	if err != nil {
 		return err
 	}
@@ -48,7 +48,7 @@ func compareStreams(ctx context.Context, o options) error {
 
 // compareRange writes a long stream, and shows how long one client waits for ten of its entries, and for a string, by turns.
 func compareRange(ctx context.Context, addr string) error {
-	client := patient(addr)
+	client := patientClient(addr)
 	defer client.Close()
 	for from := 1; from <= streamsLong; from += streamsBatch {
 		_, err := client.Pipelined(ctx, func(p redis.Pipeliner) error {
@@ -62,7 +62,7 @@ func compareRange(ctx context.Context, addr string) error {
 		}
 	}
 	fmt.Printf("\nIn a stream of %d entries (medians, one client):\n", streamsLong)
-	return compareAsked(ctx, "GET", []asked{
+	return compareQueries(ctx, "GET", []timedQuery{
 		{"GET", func(i int) error { return client.Get(ctx, fmt.Sprintf("value:%0*d", keyDigits, i%loadKeys)).Err() }},
 		{"XRANGE of ten anywhere", func(int) error {
 			return client.XRangeN(ctx, "long", strconv.Itoa(rand.IntN(streamsLong-10)), "+", 10).Err()

@@ -28,7 +28,7 @@ type system struct {
 type loader interface {
 	// fill writes all keys that loads use.
 	fill(ctx context.Context) error
-	measure(ctx context.Context, l load, length time.Duration) (answers, error)
+	measure(ctx context.Context, l load, length time.Duration) (loadResult, error)
 }
 
 // referenceName is the system that ratios refer to. It always runs.
@@ -71,7 +71,7 @@ func startAll(ctx context.Context, o options) (systems []system, stop func(), er
 		var all sync.WaitGroup
 		for _, s := range systems {
 			for _, p := range s.processes {
-				all.Go(func() { end(p) })
+				all.Go(func() { stopProcess(p) })
 			}
 		}
 		all.Wait()
@@ -113,7 +113,7 @@ func (s *system) launch(log, program string, args ...string) error {
 }
 
 func (s *system) startDynaring(o options, durability string, port int) error {
-	c := localCluster{options: o, nodes: founders, port: port, durability: durability}
+	c := localCluster{options: o, nodes: initialNodes, port: port, durability: durability}
 	s.ready = func(ctx context.Context) bool { return settledAt(ctx, c.addr(0), c.nodes) }
 	s.loader = respServers{addrs: []string{c.addr(0), c.addr(1), c.addr(2)}, clients: o.clients}
 	p, err := c.launch()
@@ -128,7 +128,7 @@ func (s *system) startRedis(o options, port, replicas int, args ...string) error
 	master := "127.0.0.1:" + strconv.Itoa(port)
 	s.loader = respServers{addrs: []string{master}, clients: o.clients, wait: replicas > 0}
 	s.ready = func(ctx context.Context) bool {
-		c := patient(master)
+		c := patientClient(master)
 		defer c.Close()
 		if c.Set(ctx, "ready", "", 0).Err() != nil {
 			return false

@@ -23,10 +23,10 @@ func init() {
 func compareTransactions(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: o.port}
 	defer c.stop()
-	err := c.found(ctx)
+	err := c.bootstrap(ctx)
 	names := []string{"one INCR", "a transfer in one slot", "a transfer between two slots", "MSET of ten keys"}
 	rows := [][]string{{"nodes", "", "p50", "in INCRs"}}
-	for _, nodes := range []int{founders, founders + 2} {
+	for _, nodes := range []int{initialNodes, initialNodes + 2} {
 		for err == nil && len(c.nodes) < nodes {
 			err = c.start(len(c.nodes))
 		}
@@ -37,10 +37,10 @@ func compareTransactions(ctx context.Context, o options) error {
 			return err
 		}
 		took := make([]times, len(names))
-		warm := int(collectionsQuiet / collectionsTurn / time.Duration(len(names)))
-		for round := -warm; round < int(float64(o.rounds)*o.seconds/collectionsTurn.Seconds()); round++ {
+		warm := int(collectionsQuiet / collectionsSlice / time.Duration(len(names)))
+		for round := -warm; round < int(float64(o.rounds)*o.seconds/collectionsSlice.Seconds()); round++ {
 			for i, name := range names {
-				a, err := respServers{addrs: []string{c.addr((round + warm) % nodes)}, clients: 1}.measure(ctx, load{name, 1}, collectionsTurn)
+				a, err := respServers{addrs: []string{c.addr((round + warm) % nodes)}, clients: 1}.measure(ctx, load{name, 1}, collectionsSlice)
 				if err != nil || a.Failed > 0 {
 					return fmt.Errorf("%s: %v %s", name, err, a.Error)
 				}

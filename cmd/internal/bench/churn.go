@@ -15,72 +15,72 @@ import (
 // deleted, and leaves nothing behind that could slow it down.
 
 const (
-	wornPort    = 7900
-	wornBacklog = 1_000
-	wornBatch   = 100     // elements that one command pushes or pops
-	wornStep    = 100_000 // elements that pass on the same connections, well within loadLimit
+	churnPort    = 7900
+	churnBacklog = 1_000
+	churnBatch   = 100     // elements that one command pushes or pops
+	churnStep    = 100_000 // elements that pass on the same connections, well within loadLimit
 )
 
 // The kinds of queues.
 const (
-	wornQueue  = "queue"
-	wornAway   = "queue, a node away"
-	wornStream = "stream"
-	wornJobs   = "delayed jobs"
+	churnQueue  = "queue"
+	churnAway   = "queue, a node away"
+	churnStream = "stream"
+	churnJobs   = "delayed jobs"
 )
 
 func init() {
-	requests["old queue, many"] = request{fmt.Sprintf("LPUSH queue:old%s ; RPOP queue:old %d", strings.Repeat(" @", wornBatch), wornBatch), 1}
+	requests["old queue, many"] = request{fmt.Sprintf("LPUSH queue:old%s ; RPOP queue:old %d", strings.Repeat(" @", churnBatch), churnBatch), 1}
 	for _, age := range []string{"new", "old"} {
 		requests[age+" queue"] = request{"LPUSH queue:" + age + " @ ; RPOP queue:" + age, 1}
-		requests[age+" stream"] = request{"XADD stream:" + age + " MAXLEN ~ " + strconv.Itoa(wornBacklog) + " * field @", 1}
+		requests[age+" stream"] = request{"XADD stream:" + age + " MAXLEN ~ " + strconv.Itoa(churnBacklog) + " * field @", 1}
 	}
 }
 
-// compareWorn compares each kind on a cluster of its own.
-func compareWorn(ctx context.Context, o options) error {
-	for _, kind := range []string{wornQueue, wornAway, wornJobs, wornStream} {
+// compareChurned compares each kind on a cluster of its own.
+func compareChurned(ctx context.Context, o options) error {
+	for _, kind := range []string{churnQueue, churnAway, churnJobs, churnStream} {
 		if o.only != "" && o.only != kind {
 			continue
 		}
 		fmt.Printf("\n%s:\n", kind)
-		if err := wear(ctx, &cluster{options: o, port: wornPort}, kind); err != nil {
+		if err := churn(ctx, &cluster{options: o, port: churnPort}, kind); err != nil {
 			return fmt.Errorf("%s: %w", kind, err)
 		}
 	}
 	return nil
 }
 
-func wear(ctx context.Context, c *cluster, kind string) error {
+func churn(ctx context.Context, c *cluster, kind string) error {
 	defer c.stop()
-	if err := c.found(ctx); err != nil {
+	if err := c.bootstrap(ctx); err != nil {
 		return err
 	}
 	s := respServers{addrs: []string{c.addr(0), c.addr(1), c.addr(2)}, clients: c.clients}
-	client := patient(c.addr(0))
+	client := patientClient(c.addr(0))
 	defer client.Close()
 	for _, age := range []string{"new", "old"} {
-		if err := client.RPush(ctx, "queue:"+age, noisy(wornBacklog)...).Err(); err != nil {
+		if err := client.RPush(ctx, "queue:"+age, noisy(churnBacklog)...).Err(); err != nil {
 			return err
 		}
-		if err := client.ZAdd(ctx, "jobs:"+age, jobs(2*c.passed+scoresAsked, wornBacklog)...).Err(); err != nil {
+		if err := client.ZAdd(ctx, "jobs:"+age, jobs(2*c.passed+scoresAsked, churnBacklog)...).Err(); err != nil {
 			return err
 		}
-		if err := s.repeat(load{age + " stream", 1}, wornBacklog); err != nil {
+		if err := s.repeat(load{age + " stream", 1}, churnBacklog); err != nil {
 			return err
 		}
 	}
 	space, began := spaceOf(c.dir), time.Now()
-	if err := pass(ctx, c, s, kind); err != nil {
+	if err := passElements(ctx, c, s, kind); err != nil {
 		return err
 	}
 	took := time.Since(began).Round(time.Second)
-	if err := waitFor(ctx, startLimit, func() bool { return settledAt(ctx, c.addr(0), founders) }); err != nil {
+	if err := waitFor(ctx, startLimit, func() bool { return settledAt(ctx, c.addr(0), initialNodes) }); err != nil {
 		return err
 	}
 	fmt.Printf("%d elements have passed within %v. The three disks have %d MB more.\n", c.passed, took, (spaceOf(c.dir)-space)>>20)
-	if kind == wornJobs {
-		return compareAsked(ctx, "a new one", []asked{
+	if kind == churnJobs {
+		return compareQueries(ctx, "a new one", []timedQuery{
 			{"a new one", func(i int) error { return passJob(ctx, client, "jobs:new", c.passed+i) }},
 			{"the old one", func(i int) error { return passJob(ctx, client, "jobs:old", c.passed+i) }},
 		})
@@ -93,27 +93,27 @@ func wear(ctx context.Context, c *cluster, kind string) error {
 	return err
 }
 
-// pass has the elements go through the old queue of a kind: through a list or a stream from all clients at once.
-func pass(ctx context.Context, c *cluster, s respServers, kind string) (err error) {
-	if kind == wornAway {
-		end(c.nodes[2])
+// passElements has the elements go through the old queue of a kind: through a list or a stream from all clients at once.
+func passElements(ctx context.Context, c *cluster, s respServers, kind string) (err error) {
+	if kind == churnAway {
+		stopProcess(c.nodes[2])
 		c.nodes[2], s.addrs = nil, s.addrs[:2]
 	}
-	for from, failed := 0, 0; from < c.passed && err == nil && ctx.Err() == nil; from += wornStep {
-		switch n := min(wornStep, c.passed-from); kind {
-		case wornJobs:
+	for from, failed := 0, 0; from < c.passed && err == nil && ctx.Err() == nil; from += churnStep {
+		switch n := min(churnStep, c.passed-from); kind {
+		case churnJobs:
 			err = passJobs(ctx, s.addrs[0], from, n)
-		case wornStream:
+		case churnStream:
 			err = s.repeat(load{"old stream", 16}, n)
 		default:
-			err = s.repeat(load{"old queue, many", 1}, n/wornBatch)
+			err = s.repeat(load{"old queue, many", 1}, n/churnBatch)
 		}
 		if err != nil && failed < fillTries { // on a busy machine, nodes may take each other for dead
-			fmt.Fprintf(os.Stderr, "after %d elements, %d pass once more: %v\n", from, wornStep, err)
-			from, failed, err = from-wornStep, failed+1, nil
+			fmt.Fprintf(os.Stderr, "after %d elements, %d pass once more: %v\n", from, churnStep, err)
+			from, failed, err = from-churnStep, failed+1, nil
 		}
 	}
-	if kind == wornAway && err == nil {
+	if kind == churnAway && err == nil {
 		err = c.start(2)
 	}
 	return err
@@ -130,7 +130,7 @@ func jobs(from, n int) []redis.Z {
 
 // passJobs has n jobs go through the old queue, many at a time.
 func passJobs(ctx context.Context, addr string, from, n int) error {
-	client := patient(addr)
+	client := patientClient(addr)
 	defer client.Close()
 	for end := from + n; from < end; from += scoresBatch {
 		if err := client.ZAdd(ctx, "jobs:old", jobs(from, scoresBatch)...).Err(); err != nil {

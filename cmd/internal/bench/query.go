@@ -14,21 +14,21 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// founded founds the cluster, unless there is one, and reports whether there is one then.
-func founded(ctx context.Context, addr string) bool {
-	c := patient(addr)
+// initCluster founds the cluster, unless there is one, and reports whether there is one then.
+func initCluster(ctx context.Context, addr string) bool {
+	c := patientClient(addr)
 	defer c.Close()
 	return c.Do(ctx, "DCLUSTER", "INIT").Err() == nil
 }
 
-// patient returns a client of one node, for requests that may take long.
-func patient(addr string) *redis.Client {
+// patientClient returns a client of one node, for requests that may take long.
+func patientClient(addr string) *redis.Client {
 	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, Protocol: 2, ReadTimeout: time.Minute})
 }
 
 // settledAt asks a node whether the cluster has so many members and is settled.
 func settledAt(ctx context.Context, addr string, members int) bool {
-	c := through(addr)
+	c := nodeClient(addr)
 	defer c.Close()
 	if len(memberStates(ctx, c)) != members {
 		return false
@@ -40,7 +40,7 @@ func settledAt(ctx context.Context, addr string, members int) bool {
 // owns reports whether the cluster has so many members, all up, and none is coming to
 // own anything.
 func owns(ctx context.Context, addr string, members int) bool {
-	c := through(addr)
+	c := nodeClient(addr)
 	defer c.Close()
 	all := memberStates(ctx, c)
 	return len(all) == members && !slices.ContainsFunc(all, func(m map[string]any) bool {
@@ -69,7 +69,7 @@ func flatMap(flat []any) map[string]any {
 
 // infoOf returns the numbers in a node's INFO.
 func infoOf(ctx context.Context, addr string) (map[string]int64, error) {
-	c := through(addr)
+	c := nodeClient(addr)
 	defer c.Close()
 	info, err := c.Info(ctx, "everything").Result()
 	numbers := make(map[string]int64)
@@ -97,7 +97,7 @@ func fill(ctx context.Context, addr func(node int) string, keys, size int) error
 	var clients errgroup.Group
 	for client := range steadyClients {
 		clients.Go(func() (err error) {
-			c := patient(addr(client % founders))
+			c := patientClient(addr(client % initialNodes))
 			defer c.Close()
 			for err == nil {
 				from := int(next.Add(fillBatch)) - fillBatch

@@ -19,7 +19,7 @@ import (
 const (
 	figuresPort  = 7700
 	figuresNodes = 3
-	figuresTurn  = 15 * time.Second
+	figuresRound = 15 * time.Second
 )
 
 // curve is one line of a chart: a latency for each turn.
@@ -41,12 +41,12 @@ func drawFigures(ctx context.Context, o options) error {
 			return err
 		}
 		defer stop()
-		if err := fill(ctx, c.addr, turnKeys, turnValue); err != nil {
+		if err := fill(ctx, c.addr, steadyKeys, steadyValue); err != nil {
 			return err
 		}
 		names, clients = append(names, "`"+mode+"`"), append(clients, c.client)
 	}
-	rows, turns, err := takeTurns(ctx, int(o.figures/figuresTurn), figuresTurn, names, clients)
+	rows, turns, err := measureInterleaved(ctx, int(o.figures/figuresRound), figuresRound, names, clients)
 	if err != nil {
 		return err
 	}
@@ -76,7 +76,7 @@ func saveFigure(name string, curves ...curve) error {
 	for i, c := range curves {
 		var points plotter.XYs
 		for turn, m := range c.from {
-			points = append(points, plotter.XY{X: (time.Duration(turn) * figuresTurn).Minutes(), Y: c.of(m).Seconds() * 1000})
+			points = append(points, plotter.XY{X: (time.Duration(turn) * figuresRound).Minutes(), Y: c.of(m).Seconds() * 1000})
 		}
 		line, err := plotter.NewLine(points)
 		if err != nil {
@@ -89,4 +89,38 @@ func saveFigure(name string, curves ...curve) error {
 	// Three decades at least, with the legend below the curves.
 	p.Y.Min, p.Y.Max = min(p.Y.Min, 0.1), max(p.Y.Max, 100)
 	return p.Save(18*vg.Centimeter, 11*vg.Centimeter, name)
+}
+
+// The settings for comparing two ways to route requests: more nodes than owners, so that a
+// random node mostly is no owner of the key.
+const (
+	routesPort  = 7600
+	routesNodes = 6
+	routesRound = 10 * time.Second
+)
+
+// compareRoutes measures the paper's table 2: the same load through a random node, which
+// asks the owners, and through clients that know the owners.
+func compareRoutes(ctx context.Context, o options) error {
+	c := localCluster{options: o, nodes: routesNodes, port: routesPort, durability: "interval"}
+	stop, err := c.start(ctx)
+	if err != nil {
+		return err
+	}
+	defer stop()
+	if err := fill(ctx, c.addr, steadyKeys, steadyValue); err != nil {
+		return err
+	}
+	rows, turns, err := measureInterleaved(ctx, o.rounds, routesRound, []string{"server-driven", "client-driven"},
+		[]func(client int) redis.UniversalClient{c.client, c.clusterClient})
+	if err != nil {
+		return err
+	}
+	server, client := sum(turns[0]), sum(turns[1])
+	ratio := []string{"ratio"}
+	for _, of := range latencies {
+		ratio = append(ratio, fmt.Sprintf("%.2f", of(client).Seconds()/of(server).Seconds()))
+	}
+	printTable(os.Stdout, append(rows, append(ratio, "")), o.markdown)
+	return nil
 }
