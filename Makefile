@@ -14,6 +14,8 @@ JOIN ?= 10000
 FIGURES ?= 10m
 VERSIONTIME ?= 10m
 BLACKBOX := ./cmd/internal/blackbox/...
+# The benchmarks are a module of their own, so that the server does not depend on their libraries.
+BENCH := cmd/internal/bench
 
 # Real clients must be there: the tests that need them fail instead of skipping.
 export DYNARING_TEST_CLIENTS ?= required
@@ -24,11 +26,11 @@ export RAPID_SEED ?= 1
 # All that `make test` builds, and the tests in turn, is built alike, so that each package is
 # compiled once: without its folder's name, so that the build cache serves every checkout, and
 # without what only debuggers need.
-checks layers lint units smoke test-faults sim blackbox: export GOFLAGS := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+checks layers lint test-bench units smoke test-faults sim blackbox: export GOFLAGS := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 .PHONY: help
 help: ## List the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-9s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## Build bin/dynaring
@@ -42,7 +44,7 @@ run: build ## Run a cluster of three nodes on ports 7001, 7002 and 7003
 test: checks units smoke ## For every commit: lint, unit tests, some simulations, a short run with real processes; five minutes
 
 .PHONY: test-faults
-test-faults: deps ## The other simulations and tests with real processes: faults, upgrades, load; ten minutes. CI runs it too
+test-faults: deps test-bench ## The other simulations and tests with real processes: faults, upgrades, load; ten minutes. CI runs it too
 	$(ROOMY) $(SHORT) -timeout 20m -skip '$(SMOKE_SIM)' ./cmd/internal/sim
 	cd cmd/internal/blackbox && $(SHORT) -count=1 -timeout 40m -skip '$(SMOKE_BLACKBOX)'
 
@@ -87,6 +89,12 @@ SMOKE_BLACKBOX := ^Test(RedisCLI|ClientLibraries|GoRedis|Transactions|WaitingCli
 units: ## Every package by itself
 	$(ROOMY) $(SHORT) -timeout 20m $(LONGEST) $$(go list ./... | grep -v -e /layers$$ -e /sim$$ -e /blackbox$$)
 
+.PHONY: test-bench
+test-bench: ## go vet, staticcheck and the tests of the benchmarks' module
+	go -C $(BENCH) vet ./...
+	staticcheck=$$(go tool -n staticcheck) && cd $(BENCH) && "$$staticcheck" ./...
+	go -C $(BENCH) test -vet=off ./...
+
 .PHONY: smoke
 smoke: deps ## Some simulations, and a short run with real processes and clients
 	$(ROOMY) $(SHORT) -run '$(SMOKE_SIM)' ./cmd/internal/sim
@@ -103,6 +111,7 @@ blackbox: deps ## All tests with real processes and clients
 .PHONY: race
 race: ## go test -race, without the real processes; few cases of each law, make laws has more
 	RAPID_CHECKS=30 go test -vet=off -race -timeout 20m $$(go list ./... | grep -v /blackbox$$)
+	go -C $(BENCH) test -vet=off -race ./...
 
 .PHONY: laws
 laws: ## Check every law and property with new cases, CHECKS (1000) of each
@@ -133,33 +142,37 @@ fuzz: ## Random sessions for SESSIONTIME (5m), against three nodes and redis-ser
 	  done; \
 	done
 
-# A module of its own, so that dynaring does not depend on etcd.
-ETCD := go -C cmd/internal/bench/etcdload build -o $(CURDIR)/bin
+.PHONY: benchtool
+benchtool: ## Build bin/bench, which runs single benchmarks: see bin/bench -help
+	go -C $(BENCH) build -o $(CURDIR)/bin/bench .
+
+# A further module, so that bench builds without etcd.
+ETCD := go -C $(BENCH)/etcdload build -o $(CURDIR)/bin
 
 .PHONY: peers
 peers: ## Build etcd, for bench to compare with; bench leaves it out if it cannot be had
 	@$(ETCD)/etcdload . && $(ETCD)/etcd go.etcd.io/etcd/server/v3 || echo "etcd cannot be built: bench will leave it out" >&2
 
 .PHONY: bench
-bench: deps peers build ## Compare with Redis and etcd, and all else in docs/BENCHMARKS.md (FILL keys, PASSED elements, JOIN MB, FIGURES 10m): three hours
-	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS)
-	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -refill
-	go run ./cmd/internal/bench -binary bin/dynaring -fill $(FILL)
-	go run ./cmd/internal/bench -binary bin/dynaring -join $(JOIN)
-	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -routes
-	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -collections
-	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -lists
-	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -scores
-	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -streams
-	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -passed $(PASSED)
-	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -scripts
-	go run ./cmd/internal/bench -binary bin/dynaring -calls 100000
-	go run ./cmd/internal/bench -binary bin/dynaring -rename 1000000
-	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -transactions
-	go run ./cmd/internal/bench -binary bin/dynaring -rounds $(ROUNDS) -replies 1000000
-	go run ./cmd/internal/bench -binary bin/dynaring -idle 400
-	go run ./cmd/internal/bench -binary bin/dynaring -space 200
-	go run ./cmd/internal/bench -binary bin/dynaring -figures $(FIGURES) -charts docs/images
+bench: deps peers build benchtool ## Compare with Redis and etcd, and all else in docs/BENCHMARKS.md (FILL keys, PASSED elements, JOIN MB, FIGURES 10m): three hours
+	bin/bench -rounds $(ROUNDS)
+	bin/bench -rounds $(ROUNDS) -refill
+	bin/bench -fill $(FILL)
+	bin/bench -join $(JOIN)
+	bin/bench -rounds $(ROUNDS) -routes
+	bin/bench -rounds $(ROUNDS) -collections
+	bin/bench -rounds $(ROUNDS) -lists
+	bin/bench -rounds $(ROUNDS) -scores
+	bin/bench -rounds $(ROUNDS) -streams
+	bin/bench -rounds $(ROUNDS) -passed $(PASSED)
+	bin/bench -rounds $(ROUNDS) -scripts
+	bin/bench -calls 100000
+	bin/bench -rename 1000000
+	bin/bench -rounds $(ROUNDS) -transactions
+	bin/bench -rounds $(ROUNDS) -replies 1000000
+	bin/bench -idle 400
+	bin/bench -space 200
+	bin/bench -figures $(FIGURES) -charts docs/images
 	go test ./antientropy -run '^$$' -bench Million
 
 .PHONY: scale

@@ -17,7 +17,7 @@ type Options struct {
 	Entries    int     // the most tokens, or partitions, that each node has to know
 	Partitions int     // Q under placement fixed
 	Zipf       float64 // the exponent of the skewed load: the key of rank k is wanted 1/k^Zipf as often as the first
-	Rounds     int     // figures are means over so many rings and sets of keys
+	Rounds     int     // figures are means over this many rings and sets of keys
 	Seed       uint64
 }
 
@@ -28,7 +28,7 @@ const (
 	MaxRounds  = 100
 )
 
-// Validate says which option makes no sense, and what would.
+// Validate reports the first invalid option, with its valid range.
 func (o Options) Validate() error {
 	switch {
 	case o.Nodes < 2 || o.Nodes > MaxNodes:
@@ -47,22 +47,22 @@ func (o Options) Validate() error {
 	return nil
 }
 
-// Row is what one placement does with so many entries.
+// Row is the result for one placement and one number of entries.
 type Row struct {
 	Placement string
 	Entries   int     // that each node has to know
 	Uniform   float64 // mean load / highest load of a node, all keys being used alike; 1: even
-	Skewed    float64 // the same, if few keys are used much
+	Skewed    float64 // the same under the skewed load
 	Join      float64 // data that moves when a node joins / data that this node has to get
 	Leave     float64 // data that moves when a node leaves / data that this node had
 }
 
 const (
-	leastTokens = 2       // a node, in the first row of each placement
+	leastTokens = 2       // per node, in the first row of each placement
 	keys        = 1 << 20 // of a set
 	places      = 1 << 21 // positions on the ring where a key may be
-	// fine is the number of partitions under placement tokens. There the tokens alone divide
-	// the ring, and so many partitions are as good as none.
+	// fine is the number of partitions under placement tokens. It is so large that in effect
+	// the tokens alone divide the ring.
 	fine = 1 << 16
 )
 
@@ -86,7 +86,7 @@ func Compare(o Options) []Row {
 			case ring.PlacementEqual:
 				c.Partitions = 1 << bits.Len(uint(row.Entries-1)) // it has to be a power of two
 				row.Entries = c.Partitions
-				rings = 1 // nothing is left to chance
+				rings = 1 // this placement is deterministic
 			}
 			if placement == ring.PlacementEqual && c.Partitions > ring.Slots {
 				break
@@ -100,7 +100,7 @@ func Compare(o Options) []Row {
 	return out
 }
 
-// measure builds a ring without the last node, lets this one join, and then another one
+// measure builds a ring without the last node, lets that node join, and then another node
 // leave. It adds the figures to the row.
 func (r *Row) measure(c ring.Config, o Options, seed uint64, sets []load) {
 	l := ring.NewLayout(c)
@@ -136,7 +136,7 @@ func owners(l *ring.Layout, partitions int) [][]int16 {
 	return out
 }
 
-// moved counts the replicas that are where none was before.
+// moved counts the replicas that are on a new node.
 func moved(before, after [][]int16) (n int) {
 	for p, now := range after {
 		for _, m := range now {
@@ -158,7 +158,7 @@ func held(all [][]int16, m int16) (n int) {
 	return max(n, 1)
 }
 
-// load is, for each place on the ring, the load of all keys up to there.
+// load holds, for each position on the ring, the cumulative load of all keys up to it.
 type load struct{ uniform, skewed []float64 }
 
 // newLoad scatters keys over the ring.

@@ -11,8 +11,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// This file compares queues that many elements have passed with new ones. Each always has a backlog: one that becomes empty is
-// deleted, and leaves nothing behind that could slow it down.
+// This file compares new queues with queues that many elements have passed through. Every queue
+// keeps a backlog, because an empty queue is deleted and leaves nothing behind that could slow
+// it down.
 
 const (
 	churnPort    = 7900
@@ -93,7 +94,8 @@ func churn(ctx context.Context, c *cluster, kind string) error {
 	return err
 }
 
-// passElements has the elements go through the old queue of a kind: through a list or a stream from all clients at once.
+// passElements pushes and pops the elements of one kind of old queue. Lists and streams are
+// loaded by all clients at once.
 func passElements(ctx context.Context, c *cluster, s respServers, kind string) (err error) {
 	if kind == churnAway {
 		stopProcess(c.nodes[2])
@@ -119,7 +121,7 @@ func passElements(ctx context.Context, c *cluster, s respServers, kind string) (
 	return err
 }
 
-// jobs returns n jobs, which are due one after the other from a time on.
+// jobs returns n jobs with consecutive due times, starting at from.
 func jobs(from, n int) []redis.Z {
 	all := make([]redis.Z, n)
 	for i := range all {
@@ -128,7 +130,7 @@ func jobs(from, n int) []redis.Z {
 	return all
 }
 
-// passJobs has n jobs go through the old queue, many at a time.
+// passJobs adds n jobs to the old queue and takes them out again, many at a time.
 func passJobs(ctx context.Context, addr string, from, n int) error {
 	client := patientClient(addr)
 	defer client.Close()
@@ -143,7 +145,7 @@ func passJobs(ctx context.Context, addr string, from, n int) error {
 	return nil
 }
 
-// passJob has a job go through a queue.
+// passJob adds one job to a queue and takes one out.
 func passJob(ctx context.Context, client *redis.Client, queue string, i int) error {
 	if err := client.ZAdd(ctx, queue, jobs(i, 1)...).Err(); err != nil {
 		return err

@@ -12,14 +12,14 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// initialNodes is how many nodes found a cluster. Each key has as many owners.
+// initialNodes is the size of a new cluster, and its replication factor.
 const initialNodes = 3
 
-// cluster is nodes that come and go one by one.
+// cluster is a set of nodes that are started and stopped individually.
 type cluster struct {
 	options
-	port  int      // the first of those that it uses
-	args  []string // more, for every node
+	port  int      // the first port that it uses
+	args  []string // extra flags for every node
 	nodes []*exec.Cmd
 }
 

@@ -20,21 +20,22 @@ const (
 	collectionsMany  = 1_000_000
 	collectionsBatch = 1_000 // fields that one command writes
 	collectionsQuiet = 10 * time.Second
-	// collectionsSlice is how long a request is measured before it is the other one's turn. Flushes,
-	// compactions and garbage collection take longer, and so hold up both.
+	// collectionsSlice is how long one request of a pair is measured before the other request
+	// runs. Flushes, compactions and garbage collection take longer than this, so they affect
+	// both alike.
 	collectionsSlice = 200 * time.Millisecond
-	// collectionsSpace is how long the disks have to give a collection's space back.
+	// collectionsSpace is how long the nodes get to reclaim a deleted collection's disk space.
 	collectionsSpace = time.Minute
 )
 
-// member is what a set with many members has: with its number it is as long as a value. A set with a
-// single member has only that.
+// member is the prefix of the members of large sets; with its number, a member is as long as a
+// value. A set with a single member holds only the prefix.
 var (
 	member = strings.Repeat("x", loadValue-keyDigits) + "#"
 	only   = strings.Repeat("x", loadValue)
 )
 
-// Each of these requests asks for another collection, or for another field of the same one.
+// Each repetition of these requests uses another collection, or another field of the same one.
 func init() {
 	requests["HSET"] = request{"HSET hash:# field @", loadKeys}
 	requests["HGET"] = request{"HGET hash:# field", loadKeys}
@@ -50,10 +51,10 @@ func init() {
 	}
 }
 
-// sized names a collection with so many fields, or a request for it.
+// sized names a collection with the given number of fields, or a request for it.
 func sized(name string, fields int) string { return name + ":" + strconv.Itoa(fields) }
 
-// collectionPairs are requests, and what each is compared with.
+// collectionPairs pairs each request with its baseline.
 var collectionPairs = func() (pairs [][2]string) {
 	pairs = [][2]string{{"HSET", "INCR"}, {"SADD", "INCR"}, {"HGET", "GET"}, {"SISMEMBER", "GET"}}
 	for _, command := range []string{"HSET", "SADD", "HGET", "SISMEMBER", "HLEN", "SCARD"} {
@@ -102,7 +103,7 @@ func compareCollections(ctx context.Context, o options) error {
 	return deleteCollections(ctx, c, space)
 }
 
-// bootstrapFilled founds the cluster, and writes the values and counters of the loads.
+// bootstrapFilled starts the cluster, and writes the values and counters that the loads use.
 func (c *cluster) bootstrapFilled(ctx context.Context) (s respServers, err error) {
 	if err := c.bootstrap(ctx); err != nil {
 		return s, err
@@ -113,7 +114,7 @@ func (c *cluster) bootstrapFilled(ctx context.Context) (s respServers, err error
 
 // comparePairs appends a row for each pair.
 func (s respServers) comparePairs(ctx context.Context, o options, pairs [][2]string, rows [][]string) ([][]string, error) {
-	time.Sleep(collectionsQuiet) // for what the writes before have left to be done
+	time.Sleep(collectionsQuiet) // let the background work of earlier writes finish
 	for _, pair := range pairs {
 		row := pair[:]
 		for _, pipeline := range []int{1, 16} {
@@ -129,14 +130,14 @@ func (s respServers) comparePairs(ctx context.Context, o options, pairs [][2]str
 	return rows, nil
 }
 
-// comparePair returns the median rate of a request, and its median ratio to the other one's rate. The two
-// take turns for as long as all rounds take.
+// comparePair returns a request's median rate, and the median ratio to its baseline's rate. The
+// two are interleaved for the duration of all rounds.
 func (s respServers) comparePair(ctx context.Context, o options, pair [2]string, pipeline int) (rate, ratio float64, err error) {
 	var rates, ratios []float64
 	for round := range int(float64(o.rounds) * o.seconds / collectionsSlice.Seconds()) {
 		var of [2]float64
 		for i := range pair {
-			i := (i + round) % 2 // each has to put up with what the other one leaves to be done
+			i := (i + round) % 2 // alternate the order, so that each inherits the other's background work
 			command := pair[i]
 			if err := ctx.Err(); err != nil {
 				return 0, 0, err
@@ -180,8 +181,8 @@ func fillCollections(ctx context.Context, addr string) error {
 	return nil
 }
 
-// deleteCollections shows how long it takes to delete the large collections, what other clients
-// see of it, and how much of the space that they took is not free a minute later.
+// deleteCollections measures how long deleting the large collections takes, the latency that
+// other clients see meanwhile, and how much of their disk space is still in use a minute later.
 func deleteCollections(ctx context.Context, c *cluster, space int64) error {
 	if err := fill(ctx, c.addr, steadyKeys, steadyValue); err != nil {
 		return err
@@ -215,7 +216,7 @@ func deleteCollections(ctx context.Context, c *cluster, space int64) error {
 	return nil
 }
 
-// spaceOf returns how many bytes the files of a folder have.
+// spaceOf returns the total size of the files in a folder.
 func spaceOf(folder string) (sum int64) {
 	_ = filepath.WalkDir(folder, func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {

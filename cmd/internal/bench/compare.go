@@ -15,16 +15,16 @@ import (
 	"time"
 )
 
-// After a measurement the servers finish what they have put off, so that the next system
-// has the machine for itself. They are at rest when they use less than restShare of a core.
+// After a measurement the servers finish their background work, so that the next system has the
+// machine to itself. Servers count as idle when they use less than restShare of a core.
 const (
 	restStep  = 200 * time.Millisecond
 	restShare = 0.2
 	restLimit = 5 * time.Second
 )
 
-// compare loads one system after the other, in rounds, and prints the tables. A first round,
-// 0, fills the systems' caches, and does not count.
+// compare loads the systems one after another, in rounds, and prints the tables. Round 0 warms
+// the caches and is not counted.
 func compare(ctx context.Context, o options) error {
 	systems, stop, err := startAll(ctx, o)
 	defer stop()
@@ -50,7 +50,7 @@ func compare(ctx context.Context, o options) error {
 		}
 		fmt.Fprintf(os.Stderr, "round %d of %d done after %v\n", round, o.rounds, time.Since(began).Round(time.Second))
 	}
-	fmt.Printf("%s, on %s, with %s; %d rounds, %v s for each measurement:\n\n```\ngo run ./cmd/internal/bench %s\n```\n\n",
+	fmt.Printf("%s, on %s, with %s; %d rounds, %v s for each measurement:\n\n```\nbin/bench %s\n```\n\n",
 		time.Now().UTC().Format(time.DateOnly), machine(), versions(o, systems), o.rounds, o.seconds, strings.Join(os.Args[1:], " "))
 	r.print(os.Stdout, systems, o.markdown)
 	fmt.Printf("\nAll systems at rest took %.0f%% of the machine.\n", 100*idle)
@@ -65,7 +65,7 @@ func idleShareOf(systems []system) float64 {
 		}
 		return sum
 	}
-	time.Sleep(idleFor) // for what filling left behind
+	time.Sleep(idleFor) // let the background work of filling finish
 	before := used()
 	time.Sleep(idleFor)
 	return (used() - before).Seconds() / idleFor.Seconds() / float64(runtime.NumCPU())
@@ -81,7 +81,7 @@ func (s system) sample(ctx context.Context, l load, length time.Duration) (sampl
 	if a.Failed > 0 {
 		fmt.Fprintf(os.Stderr, "%s, %v: %d requests failed: %s\n", s.name, l, a.Failed, a.Error)
 	}
-	_ = waitForIdle(ctx, restLimit, s.cpuTime, restShare, restStep) // or for as long as that may take
+	_ = waitForIdle(ctx, restLimit, s.cpuTime, restShare, restStep) // after restLimit, go on anyway
 	return newSample(l, a, s.cpuTime()-before), nil
 }
 
@@ -123,7 +123,7 @@ func machine() string {
 	return fmt.Sprintf("%d cores (%s) with %.0f GB of memory", runtime.NumCPU(), model, float64(memory.Totalram)*float64(memory.Unit)/(1<<30))
 }
 
-// median is the upper one of two.
+// median returns the median; of an even number of values, the upper one.
 func median(all []float64) float64 {
 	if len(all) == 0 {
 		return 0
@@ -137,9 +137,9 @@ var loads = []load{{"SET", 1}, {"GET", 1}, {"INCR", 1}, {"SET", 16}, {"GET", 16}
 
 // sample is what one measurement shows.
 type sample struct {
-	rate           float64 // requests a second that were answered as they should be
-	p50, p99, p999 float64 // milliseconds that a pipeline took
-	servers        float64 // microseconds of processor time of all servers, a request
+	rate           float64 // successful requests per second
+	p50, p99, p999 float64 // latency of a pipeline, in milliseconds
+	servers        float64 // CPU time of all servers per request, in microseconds
 	clients        float64 // percentage of the machine that the clients took
 	failed         int     // requests
 }
@@ -159,7 +159,7 @@ func newSample(l load, a loadResult, servers time.Duration) sample {
 	}
 }
 
-// results holds the samples of every system and load, one a round.
+// results holds one sample per round for every system and load.
 type results map[string]map[load][]sample
 
 func (r results) add(system string, l load, s sample) {

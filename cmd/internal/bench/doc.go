@@ -1,14 +1,14 @@
-// Command bench compares three-node clusters on this machine with their peers, Redis and
-// etcd, in one run. It starts them all, and loads one after the other, in rounds, so that a
-// machine whose speed drifts treats all alike; figures are medians over the rounds. It sees
-// dynaring only through its ports.
+// Command bench compares three-node clusters with Redis and etcd on one machine. It starts all
+// systems and loads them one after another, in rounds, so that drift in the machine's speed
+// affects them alike; figures are medians over the rounds. It must see dynaring only through
+// its ports, and never import its packages.
 //
-//	go run ./cmd/internal/bench -binary bin/dynaring -rounds 5 -markdown
+// It is a module of its own, so that the server does not depend on a plotting library. Build it
+// with `make benchtool` and run it from the root of the repository:
 //
-// compare.go has the rounds, systems.go starts the systems, load.go is the load generator,
-// and report.go makes the tables. The program etcdload, a module of its own, loads etcd.
+//	bin/bench -binary bin/dynaring -rounds 5 -markdown
 //
-// With -refill it measures what clients feel while a node is refilled, with -fill
-// how steadily empty clusters take new keys, with -join how fast a node joins, with
-// -routes and -figures what the paper shows in its table 2 and figures 4 and 5.
+// compare.go has the rounds and the tables, systems.go starts the systems, and load.go is the
+// load generator. Most other files implement one flag each, which selects another measurement:
+// see bin/bench -help. etcdload, a further module, is optional and loads etcd.
 package main

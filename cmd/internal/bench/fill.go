@@ -24,7 +24,7 @@ const (
 	fillNodes    = 3
 	fillPipeline = 50
 	fillValue    = 100     // bytes
-	fillFirst    = 100_000 // keys whose rate the rest is compared with
+	fillFirst    = 100_000 // keys whose write rate is the baseline for the rest
 	fillPatience = time.Minute
 )
 
@@ -32,16 +32,15 @@ const (
 type fillCase struct {
 	durability string
 	clients    int
-	hogs       int // processes that use a core each
+	hogs       int // competing processes, each of which keeps a core busy
 }
 
 func (c fillCase) String() string {
 	return fmt.Sprintf("%s, %d connections, %d hogs", c.durability, c.clients, c.hogs)
 }
 
-// fillEmpty loads new keys into empty clusters as fast as they take them, and
-// shows how steady they are: the rate at the start and at the end, answers that
-// are errors, nodes that were passed over, and memory.
+// fillEmpty writes new keys into empty clusters at full speed, and reports how steady they are:
+// the rate at the start and at the end, error replies, degraded nodes, and memory.
 func fillEmpty(ctx context.Context, o options) error {
 	rows := [][]string{{"", "keys/s at first", "at the end", "ratio", "lowest", "errors", "passed over", "hints", "memory of a node"}}
 	for _, durability := range []string{"interval", "always"} {
@@ -92,7 +91,7 @@ func burn(ctx context.Context) {
 	_ = hog.Run()
 }
 
-// filling is clients that write new keys.
+// filling is a set of clients that write new keys.
 type filling struct {
 	total  int64
 	began  time.Time
@@ -100,7 +99,7 @@ type filling struct {
 	done   atomic.Int64
 	mu     sync.Mutex
 	errors map[string]int
-	marks  []time.Duration // when each fillFirst keys were written
+	marks  []time.Duration // the time after every fillFirst keys
 }
 
 func (f *filling) run(ctx context.Context, clients int) error {
@@ -145,7 +144,7 @@ func (f *filling) client(ctx context.Context, port int) error {
 	return ctx.Err()
 }
 
-// refused counts an answer that is an error.
+// refused counts an error reply.
 func (f *filling) refused(err error) bool {
 	var answer redis.Error
 	if !errors.As(err, &answer) {
@@ -196,8 +195,8 @@ func (f *filling) report() []string {
 		fmt.Sprintf("%.0f", lowest), fmt.Sprint(f.errors)}
 }
 
-// fillState asks the nodes how often they passed another over, what hints they
-// have sent, and the most memory that one of them has.
+// fillState asks the nodes how often they marked a peer as degraded, how many hints they have
+// sent, and the highest memory use among them.
 func fillState(ctx context.Context) ([]string, error) {
 	var passed, hints, memory int64
 	for i := range fillNodes {

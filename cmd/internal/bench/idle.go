@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// This file measures what workers cost that wait for jobs, and get none.
+// This file measures the CPU cost of workers that block on empty queues.
 
 const (
 	idleQueues   = 50
@@ -81,7 +81,8 @@ func measureIdle(ctx context.Context, o options) error {
 	return nil
 }
 
-// coresWithWorkers starts the workers evenly over one timeout, and measures when all of them have come again.
+// coresWithWorkers spreads the workers' starts over one timeout, and measures once each has
+// repeated its command.
 func (c *cluster) coresWithWorkers(ctx context.Context, command idleCommand) (float64, error) {
 	running, stop := context.WithCancel(ctx)
 	var workers errgroup.Group

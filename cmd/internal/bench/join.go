@@ -27,15 +27,15 @@ const (
 	joinValue = 4 << 10 // bytes
 	joinRate  = 1000    // requests a second
 	joinRest  = 20 * time.Second
-	// joinRoom is how many times the data must fit on the disk: three times in the first
-	// nodes, twice in those that join, once as a copy, and some for compactions.
+	// joinRoom is how many times the data must fit on the disk: three times in the first nodes,
+	// twice in the joining nodes, once as a copy, and some for compactions.
 	joinRoom = 8
-	// idleShare is the part of a core below which nodes have nothing to do.
+	// idleShare is the share of a core below which nodes count as idle.
 	idleShare, idleFor = 0.15, 2 * time.Second
 )
 
-// joinNodes measures how one node joins three at rest, and how another one joins while
-// clients are served. It compares both with copying rows from one Pebble into another.
+// joinNodes measures how one node joins three idle nodes, and how another joins under client
+// load. The baseline for both is copying rows from one Pebble store into another.
 func joinNodes(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: o.port}
 	defer c.stop()
@@ -86,12 +86,12 @@ func percentiles(m measured) []string {
 	return []string{m.all.at(0.5).Round(10 * time.Microsecond).String(), m.all.at(0.99).Round(10 * time.Microsecond).String()}
 }
 
-// transfer is rows that were moved.
+// transfer is the measurement of one data transfer.
 type transfer struct {
 	bytes int64
 	took  time.Duration
-	used  time.Duration // processor time of all who took part
-	ideal int64         // bytes that the newcomer's share takes, 0: not known
+	used  time.Duration // CPU time of all participants
+	ideal int64         // size of the new node's share in bytes; 0: unknown
 }
 
 func (t transfer) rate() float64 { return float64(t.bytes) / t.took.Seconds() }
@@ -107,7 +107,7 @@ func (t transfer) row(name string, copied transfer) []string {
 	return row
 }
 
-// join starts one more node, and returns when this node owns its share of so many bytes.
+// join starts one more node, and returns when that node owns its share of the data.
 func (c *cluster) join(ctx context.Context, size int64) (t transfer, err error) {
 	n := len(c.nodes)
 	began, before := time.Now(), c.cpuTime()
@@ -124,7 +124,7 @@ func (c *cluster) join(ctx context.Context, size int64) (t transfer, err error) 
 	return t, err
 }
 
-// idle waits until the nodes have nothing to do: no compactions, nothing to give back.
+// idle waits until the nodes have finished compactions and returned their strays.
 func (c *cluster) idle(ctx context.Context) error {
 	return waitForIdle(ctx, joinLimit, c.cpuTime, idleShare, idleFor)
 }
@@ -153,7 +153,7 @@ func cpuTime(pid int) (sum time.Duration) {
 	return sum
 }
 
-// The settings of a copy are those with which a node takes in what others hand over.
+// A copy uses the settings with which a node ingests transferred tables.
 const (
 	copySlots   = 64 // of a range
 	copyWorkers = 4
@@ -179,8 +179,8 @@ func (c *cluster) copyOne(ctx context.Context) (t transfer, err error) {
 	return t, c.idle(ctx)
 }
 
-// copyRows copies the cells of the first slots: it reads them in order, writes tables,
-// and has Pebble take these in, several ranges at once.
+// copyRows copies the cells of the first slots: it reads them in order, writes SSTables, and
+// has Pebble ingest them, several ranges at once.
 func copyRows(from, to string, slots int) (t transfer, err error) {
 	source, err := pebble.Open(from, copyOptions(true))
 	if err != nil {

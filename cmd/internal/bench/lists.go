@@ -12,7 +12,7 @@ import (
 // The settings for lists.
 const (
 	listsPort  = 7700
-	listsMany  = 1_000     // lists, with 1 to as many elements
+	listsMany  = 1_000     // lists, with lengths from 1 to listsMany
 	listsLogs  = 200       // of a thousand elements
 	listsLong  = 1_000_000 // elements of the long list
 	listsBatch = 1_000     // elements that one command pushes
@@ -69,7 +69,7 @@ func fillLists(ctx context.Context, addr string) error {
 	return clients.Wait()
 }
 
-// noisy returns values.
+// noisy returns n incompressible values.
 func noisy(n int) []any {
 	values := make([]any, n)
 	for i := range values {
@@ -79,7 +79,8 @@ func noisy(n int) []any {
 	return values
 }
 
-// compareMiddle shows how long one client waits for ten elements of a long list, and for a string, by turns.
+// compareMiddle interleaves reads of ten elements of a long list with GET, and prints their
+// latencies.
 func compareMiddle(ctx context.Context, addr string) error {
 	client := patientClient(addr)
 	defer client.Close()

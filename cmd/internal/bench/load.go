@@ -19,7 +19,7 @@ import (
 
 // load is what clients send as fast as they can. Each load has a table of its own.
 type load struct {
-	command  string // one of requests
+	command  string // a key of requests
 	pipeline int    // requests that a client sends together
 }
 
@@ -34,15 +34,15 @@ func (l load) String() string {
 const (
 	loadKeys  = 100_000
 	loadValue = 100 // bytes
-	// loadLimit ends a connection: a server does not answer any more.
+	// loadLimit ends a connection whose server has stopped answering.
 	loadLimit = 5 * time.Minute
 )
 
-// loadResult are what the clients of a load have seen.
+// loadResult is what the clients of a load have measured.
 type loadResult struct {
 	Times  times         // of each pipeline, in any order
 	Failed int           // requests
-	Error  string        // what one of them was told
+	Error  string        // one of the error replies
 	Took   time.Duration // all together
 	Used   time.Duration // processor time of the clients
 }
@@ -52,7 +52,7 @@ type loadResult struct {
 type respServers struct {
 	addrs   []string
 	clients int
-	wait    bool // for a replica, after each pipeline of writes
+	wait    bool // WAIT for a replica after each pipeline of writes
 }
 
 // keys tells a client what to ask for.
@@ -147,7 +147,7 @@ func (s respServers) run(l load, of func(client int) keys) (sum loadResult, err 
 	return sum, err
 }
 
-// sendLoad sends one pipeline after the other, each when the one before is answered.
+// sendLoad sends pipelines in a closed loop: each one when the previous one is answered.
 func sendLoad(conn io.ReadWriter, p pipeline, k keys) (a loadResult, err error) {
 	r := bufio.NewReaderSize(conn, 16<<10)
 	for k.more() {
@@ -173,7 +173,7 @@ func sendLoad(conn io.ReadWriter, p pipeline, k keys) (a loadResult, err error) 
 	return a, nil
 }
 
-// refusal is an answer, but not the one that was asked for.
+// refusal is an error reply, or a reply of an unexpected kind.
 type refusal string
 
 func (r refusal) Error() string { return string(r) }
@@ -209,8 +209,8 @@ func readReply(r *bufio.Reader) error {
 	return fmt.Errorf("unexpected reply %q", line)
 }
 
-// pipeline is commands as they are sent. All keys have the same length, and so have all
-// values: new ones are written over the old ones, which costs next to nothing.
+// pipeline is a batch of encoded commands. All keys have the same length, and so have all
+// values, so the next batch is made by overwriting them in place.
 type pipeline struct {
 	bytes   []byte
 	keys    []int // where the digits of each key begin
@@ -221,11 +221,11 @@ type pipeline struct {
 // keyDigits is how many digits keys have.
 const keyDigits = 6
 
-// request is what a load asks for. In its words, # is the number of a key or a field, @ a value. It may be several commands, with
-// semicolons between them.
+// request is a template for the commands of a load. # stands for the number of a key or field,
+// @ for a value. Semicolons separate several commands.
 type request struct {
 	words   string
-	numbers int // that there are
+	numbers int // how many different keys there are
 }
 
 var requests = map[string]request{
@@ -265,7 +265,7 @@ func newPipeline(l load, wait bool) (p pipeline) {
 	return p
 }
 
-// noise is where values come from, as it cannot be compressed.
+// noise is the source of values. It cannot be compressed.
 var noise = func() []byte {
 	b := make([]byte, 1<<16)
 	rand.NewChaCha8([32]byte{}).Read(b)

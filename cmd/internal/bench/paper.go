@@ -22,7 +22,7 @@ const (
 	figuresRound = 15 * time.Second
 )
 
-// curve is one line of a chart: a latency for each turn.
+// curve is one line of a chart: a latency for each round.
 type curve struct {
 	name string
 	of   func(measured) time.Duration

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// launch starts a program, which ends at the latest when this one does. What it prints is
-// added to the file log.
+// launch starts a program that is killed when this process ends. Its output is appended to the
+// file log.
 func launch(log, name string, args ...string) (*exec.Cmd, error) {
 	f, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
@@ -36,7 +36,7 @@ func stopProcess(p *exec.Cmd) {
 	timer.Stop()
 }
 
-// pollEvery is how often somebody is asked whether it is ready.
+// pollEvery is the interval at which waitFor checks its condition.
 const pollEvery = 50 * time.Millisecond
 
 // How long to wait: until something serves, and until a node has its share of the data.
@@ -60,8 +60,8 @@ func waitFor(ctx context.Context, limit time.Duration, done func() bool) error {
 	return nil
 }
 
-// waitForIdle waits until processes take less than a share of a core for so long. used returns
-// the processor time that they have taken.
+// waitForIdle waits until processes use less than share of a core over the period long. used
+// returns their total CPU time.
 func waitForIdle(ctx context.Context, limit time.Duration, used func() time.Duration, share float64, long time.Duration) error {
 	return waitFor(ctx, limit, func() bool {
 		began, before := time.Now(), used()

@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// initCluster founds the cluster, unless there is one, and reports whether there is one then.
+// initCluster founds the cluster unless it exists, and reports whether it exists afterwards.
 func initCluster(ctx context.Context, addr string) bool {
 	c := patientClient(addr)
 	defer c.Close()
@@ -26,7 +26,7 @@ func patientClient(addr string) *redis.Client {
 	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, Protocol: 2, ReadTimeout: time.Minute})
 }
 
-// settledAt asks a node whether the cluster has so many members and is settled.
+// settledAt asks a node whether the cluster has the given number of members and has converged.
 func settledAt(ctx context.Context, addr string, members int) bool {
 	c := nodeClient(addr)
 	defer c.Close()
@@ -37,8 +37,8 @@ func settledAt(ctx context.Context, addr string, members int) bool {
 	return err == nil && len(reply) > 0 && reply[0] == int64(1)
 }
 
-// owns reports whether the cluster has so many members, all up, and none is coming to
-// own anything.
+// owns reports whether the cluster has the given number of members, all up and none a pending
+// owner.
 func owns(ctx context.Context, addr string, members int) bool {
 	c := nodeClient(addr)
 	defer c.Close()
@@ -84,12 +84,12 @@ func infoOf(ctx context.Context, addr string) (map[string]int64, error) {
 
 const (
 	fillBatch = 64 // keys of a pipeline
-	fillTries = 60 // a second apart, for a pipeline that fails
+	fillTries = 60 // attempts, a second apart, for a pipeline that fails
 )
 
 func keyOf(i int) string { return "key:" + strconv.Itoa(i) }
 
-// fill writes every key once, through the founders, with values that cannot be compressed.
+// fill writes every key once, through the initial nodes, with incompressible values.
 func fill(ctx context.Context, addr func(node int) string, keys, size int) error {
 	noise := make([]byte, 1<<20)
 	rand.NewChaCha8([32]byte{}).Read(noise)

@@ -11,8 +11,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// The settings of a refill: enough data that it takes some seconds, and clients that do not
-// use the whole machine, like those of a shop.
+// The settings of a refill: enough data to take some seconds, and a moderate client load that
+// leaves the machine spare capacity.
 const (
 	refillPort  = 7300
 	refillKeys  = 200_000
@@ -30,8 +30,8 @@ var refillModes = []struct {
 	{"without", []string{"--background-p99", "off"}},
 }
 
-// refill shows what clients feel while a node that lost its disk is refilled,
-// with the background controller and without it.
+// refill measures client latency while a node that lost its disk is refilled, with and without
+// the pacing of background work.
 func refill(ctx context.Context, o options) error {
 	rows := [][]string{{"", "quiet p50", "quiet p99", "refill p50", "refill p99", "refill p99.9", "refilled in"}}
 	cells := make([][][]time.Duration, len(refillModes)) // by mode and column, one a round

@@ -25,7 +25,8 @@ var renamings = []renaming{
 	{"MOVE of a set", "SADD", []any{"MOVE", "{q}from", 1}},
 }
 
-// compareRenames compares the time of RENAME and its like with the time that it took to fill the key.
+// compareRenames compares the time of RENAME and similar commands with the time that it took to
+// fill the key.
 func compareRenames(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: o.port}
 	defer c.stop()
@@ -81,7 +82,7 @@ func (c *cluster) measureRename(ctx context.Context, r renaming, node int) ([]st
 		strconv.Itoa(same.errors+other.errors), fmt.Sprint(after-before)), err
 }
 
-// bystanders are clients that write beside a measurement.
+// bystanders are clients that write to other keys during a measurement.
 type bystanders struct {
 	mu      sync.Mutex
 	longest time.Duration

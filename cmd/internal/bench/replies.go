@@ -35,8 +35,8 @@ var largeReads = []struct{ read, add, element string }{
 	{"ZRANGE zset 0 -1 WITHSCORES", "ZADD zset", "# element-#"},
 }
 
-// compareReplies shows how long replies of o.replies elements take, compared with a tenth of that,
-// and the most memory that a node has meanwhile.
+// compareReplies measures replies of o.replies elements against replies a tenth that size, and
+// the node's peak memory meanwhile.
 func compareReplies(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: repliesPort, args: []string{"--cache", repliesCache}}
 	defer c.stop()
@@ -142,7 +142,7 @@ func skipToPong(in *bufio.Reader) error {
 	}
 }
 
-// resetPeak has Linux forget the most memory that the first node has had, and returns what it has now.
+// resetPeak resets the first node's peak memory in Linux, and returns its current memory.
 func (c *cluster) resetPeak() (mebibytes int, err error) {
 	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", c.nodes[0].Process.Pid), []byte("5"), 0); err != nil {
 		return 0, err

@@ -16,7 +16,7 @@ import (
 // The settings for sorted sets.
 const (
 	scoresPort   = 7750
-	scoresMany   = 1_000     // sets, with 1 to as many members
+	scoresMany   = 1_000     // sets, with sizes from 1 to scoresMany
 	scoresBoard  = 1_000_000 // members of the leaderboard
 	scoresBatch  = 1_000     // members that one command adds or removes
 	scoresWindow = 100       // requests that a rate limiter counts of each user
@@ -30,7 +30,8 @@ func init() {
 	requests["ZSCORE"] = request{"ZSCORE scores:# " + player(0), scoresMany}
 }
 
-// compareScores compares sorted sets with strings, a place anywhere in a leaderboard with GET, and a rate limiter with ZADD.
+// compareScores compares sorted sets with strings, rank lookups in a leaderboard with GET, and
+// a rate limiter with ZADD.
 func compareScores(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: scoresPort}
 	defer c.stop()
@@ -71,7 +72,7 @@ func fillScores(ctx context.Context, addr string) error {
 	return clients.Wait()
 }
 
-// players returns members with scores that say nothing of their names.
+// players returns members whose scores are unrelated to their names.
 func players(from, n int) []redis.Z {
 	all := make([]redis.Z, n)
 	for i := range all {
@@ -82,7 +83,8 @@ func players(from, n int) []redis.Z {
 
 func player(i int) string { return fmt.Sprintf("member:%0*d", keyDigits, i) }
 
-// compareLeaderboard shows how long one client waits for places in the leaderboard, and for a string, while others win points.
+// compareLeaderboard measures one client's latency for ranks in the leaderboard, and for GET,
+// while other clients update scores.
 func compareLeaderboard(ctx context.Context, addr string) error {
 	client := patientClient(addr)
 	defer client.Close()
@@ -148,8 +150,8 @@ type timedQuery struct {
 	ask  func(i int) error
 }
 
-// compareQueries prints how long a client waits for each of some requests, which take turns, and compares that with one of
-// them.
+// compareQueries interleaves some requests, and prints the latency of each relative to the one
+// named with.
 func compareQueries(ctx context.Context, with string, all []timedQuery) error {
 	took := make([]times, len(all))
 	for i := range scoresAsked {

@@ -152,7 +152,7 @@ func (c *cluster) runs(ctx context.Context) (int64, error) {
 	return c.sumOfInfo(ctx, "dynaring_transaction_runs")
 }
 
-// sumOfInfo adds up a field of INFO over the founders.
+// sumOfInfo adds up a field of INFO over the initial nodes.
 func (c *cluster) sumOfInfo(ctx context.Context, field string) (sum int64, err error) {
 	for i := range initialNodes {
 		info, err := infoOf(ctx, c.addr(i))

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// A steady load does not use the whole machine, like that of a shop.
+// A steady load has a fixed rate that leaves the machine spare capacity.
 const (
 	steadyClients = 8
 	steadyWrites  = 4 // one request in so many is a write
@@ -28,12 +28,12 @@ type steadyLoad struct {
 	rate    int // requests a second
 }
 
-// nodeClient returns a client of one node, which fails rather than asks twice.
+// nodeClient returns a client of one node that never retries.
 func nodeClient(addr string) redis.UniversalClient {
 	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, Protocol: 2})
 }
 
-// times are how long requests took, the quickest first.
+// times are latencies, sorted in ascending order.
 type times []time.Duration
 
 func (t times) at(q float64) time.Duration {
@@ -55,10 +55,10 @@ func (t times) mean() time.Duration {
 type measured struct {
 	reads, writes, all times
 	failed             int   // requests
-	err                error // of what ran meanwhile
+	err                error // of the function that ran meanwhile
 }
 
-// sum adds up what several have seen.
+// sum merges several measurements.
 func sum(all []measured) (m measured) {
 	for _, one := range all {
 		m.reads, m.writes = append(m.reads, one.reads...), append(m.writes, one.writes...)
@@ -120,14 +120,14 @@ func (l steadyLoad) client(ctx context.Context, number int) (m measured) {
 	}
 }
 
-// The load of clusters, or of ways to ask one, that are compared.
+// The load for comparing clusters, or ways to route requests.
 const (
 	steadyKeys  = 100_000
 	steadyValue = 100  // bytes
 	steadyRate  = 1000 // requests a second
 )
 
-// latencies are what is compared.
+// latencies are the statistics that are compared.
 var latencies = []func(measured) time.Duration{
 	func(m measured) time.Duration { return m.reads.mean() },
 	func(m measured) time.Duration { return m.reads.at(0.999) },
@@ -135,8 +135,9 @@ var latencies = []func(measured) time.Duration{
 	func(m measured) time.Duration { return m.writes.at(0.999) },
 }
 
-// measureInterleaved loads all that is compared in turn, each for so long, so that all see the same
-// changes of the machine's speed. It returns a table, and what each has seen in each turn.
+// measureInterleaved loads the candidates alternately, each for length, so that drift in the
+// machine's speed affects them alike. It returns a table, and each candidate's measurement of
+// each round.
 func measureInterleaved(ctx context.Context, rounds int, length time.Duration, names []string, connect []func(client int) redis.UniversalClient) (rows [][]string, turns [][]measured, err error) {
 	turns = make([][]measured, len(names))
 	for round := range rounds {

@@ -14,7 +14,7 @@ import (
 const (
 	streamsPort  = 7850
 	streamsMany  = 200       // of each kind
-	streamsKept  = 1_000     // entries that each has at first, and that those keep which are trimmed
+	streamsKept  = 1_000     // initial entries of each stream, and the length that trimming keeps
 	streamsLong  = 1_000_000 // entries of the long stream
 	streamsBatch = 1_000     // entries of one pipeline
 )
@@ -46,7 +46,8 @@ func compareStreams(ctx context.Context, o options) error {
 	return compareRange(ctx, c.addr(0))
 }
 
-// compareRange writes a long stream, and shows how long one client waits for ten of its entries, and for a string, by turns.
+// compareRange writes a long stream, interleaves reads of ten entries with GET, and prints
+// their latencies.
 func compareRange(ctx context.Context, addr string) error {
 	client := patientClient(addr)
 	defer client.Close()

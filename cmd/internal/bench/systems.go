@@ -16,7 +16,7 @@ import (
 	"time"
 )
 
-// system is one server, or cluster, of those that are compared.
+// system is one of the servers or clusters that are compared.
 type system struct {
 	name      string
 	processes []*exec.Cmd
@@ -64,8 +64,8 @@ func starters(o options) []starter {
 // errMissing says that a program is not installed.
 var errMissing = errors.New("not installed")
 
-// startAll starts and fills every system. A peer that is not installed is left out. stop
-// ends whatever was started, also after an error.
+// startAll starts and fills every system, except those that are not installed. stop ends
+// whatever was started, also after an error.
 func startAll(ctx context.Context, o options) (systems []system, stop func(), err error) {
 	stop = func() {
 		var all sync.WaitGroup

@@ -19,7 +19,8 @@ func init() {
 	requests["MSET of ten keys"] = request{"MSET " + strings.Join(strings.Split("abcdefghij", ""), ":# @ ") + ":# @", transactionsKeys}
 }
 
-// compareTransactions has one client send requests in turns, to one node after the other, and compares their median times.
+// compareTransactions has one client interleave the requests, round-robin over the nodes, and
+// compares their median latencies.
 func compareTransactions(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: o.port}
 	defer c.stop()
