@@ -245,7 +245,7 @@ func (d *writeDriver) alone(writes []Write) bool {
 	}
 	for i := range writes {
 		w, slot := &writes[i], writes[i].Update.Key.Slot
-		if call, ok := w.Update.Operation.(*command.Call); ok && call.Name == command.Part { // it was tried alone
+		if call, ok := w.Update.Operation.(*command.Call); ok && call.Name == command.StoreCell { // it was tried alone
 			continue
 		}
 		if (w.CheckFirst || w.Together) && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) && slices.Contains(r.Lookup(slot).Owners, d.c.opts.Self) {
@@ -269,7 +269,7 @@ func (d *writeDriver) alone(writes []Write) bool {
 func (l *leading) doubt(since int64, writes []Write) {
 	if time.Now().UnixMilli()-min(since, l.second.Load()) < wire.MaxMessageAge.Milliseconds() {
 		for i := range writes {
-			writes[i].Held = command.Held{}
+			writes[i].Held = command.OriginState{}
 		}
 	}
 }

@@ -35,7 +35,7 @@ func (r *reader) plan(n *node, proto int, lines ...string) *Pipeline {
 	p := &Pipeline{Quorums: n.Coordinator, Env: r.world(n, r.table), Proto: proto}
 	for _, line := range lines {
 		args := bytes.Fields([]byte(line))
-		if _, err := p.Add(r.table.Find(args), command.Words{Args: args}, time.Now().UnixMilli()); err != nil {
+		if _, err := p.Add(r.table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
 			r.t.Fatal(err)
 		}
 	}

@@ -43,7 +43,7 @@ func TestRenameOfLongList(t *testing.T) {
 				t.Fatal(err)
 			}
 			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
-			words := command.Words{Args: [][]byte{[]byte("rename"), []byte("{q}wait"), []byte(to)}}
+			words := command.Request{Args: [][]byte{[]byte("rename"), []byte("{q}wait"), []byte(to)}}
 			if _, err := p.Several(context.Background(), table.Named("rename"), words); err != nil {
 				t.Fatal("RENAME has failed:", err)
 			}

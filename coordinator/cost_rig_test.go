@@ -160,23 +160,23 @@ func (c *meteredCluster) must(reply command.Reply, err error) command.Reply {
 // try runs a command by itself or, with inMulti, as a transaction. A blocking command does not wait.
 func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply command.Reply, err error) {
 	p := &Pipeline{Quorums: n.Coordinator, Env: c.worlds[n], Proto: command.RESP2}
-	cmd, words := c.table.Find(args), command.Words{Args: args}
+	cmd, words := c.table.Find(args), command.Request{Args: args}
 	if cmd == nil {
 		return reply, fmt.Errorf("%.40q is no command on keys", args)
 	}
-	if cmd.Waits() && cmd.Of != version.Stream {
-		wait, err := p.Env.Wait(cmd, words)
+	if cmd.Blocks() && cmd.Kind != version.Stream {
+		wait, err := p.Env.ParseBlocking(cmd, words)
 		if err != nil {
 			return reply, err
 		}
-		words = wait.Try(0, waitq.Ticket{}).Words
+		words = wait.Attempt(0, waitq.Ticket{}).Request
 	}
-	if cmd.IsSeveral() && !(inMulti && cmd.InOneSlot(words.Args)) {
+	if cmd.IsMultiKey() && !(inMulti && cmd.InOneSlot(words.Args)) {
 		reply, err = p.Several(context.Background(), cmd, words)
 	} else if _, err = p.Add(cmd, words, time.Now().UnixMilli()); err == nil {
 		p.Together = inMulti
 		p.Run(context.Background())
-		call := command.Whole(p.Calls)
+		call := command.Outcome(p.Calls)
 		reply, err = call.Reply, call.Err
 	}
 	if err == nil {

@@ -161,7 +161,7 @@ func (k *costKeys) fillStream() {
 		start := k.expand("XADD $stream")
 		for id := from; id < from+smallSize; id++ {
 			args := slices.Concat(start, argsOf(fmt.Sprint(id, " field value")))
-			if _, err := p.Add(k.table.Find(args), command.Words{Args: args}, 0); err != nil {
+			if _, err := p.Add(k.table.Find(args), command.Request{Args: args}, 0); err != nil {
 				k.t.Fatal(err)
 			}
 		}

@@ -72,7 +72,7 @@ func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []by
 	p.Run(ctx)
 	for i := range some {
 		n := 1 + planned[0].More
-		c, cmd, from := command.Whole(planned[:n]), &some[i], len(out)
+		c, cmd, from := command.Outcome(planned[:n]), &some[i], len(out)
 		planned = planned[n:]
 		if c.Err == ErrDeferred || cmd.MayDefer && len(out) > maxReplies {
 			cmd.Reply, cmd.Err = nil, ErrDeferred
@@ -108,9 +108,9 @@ func (p *Pipeline) plan(cmd *Command, now int64) error {
 	if c == nil {
 		return errNotOneKey
 	}
-	n, err := p.Add(c, command.Words{DB: cmd.DB, Args: cmd.Args}, now)
+	n, err := p.Add(c, command.Request{DB: cmd.DB, Args: cmd.Args}, now)
 	calls := p.Calls[len(p.Calls)-n:]
-	if err == nil && n != 1 && !(c.IsSeveral() && cmd.Together) {
+	if err == nil && n != 1 && !(c.IsMultiKey() && cmd.Together) {
 		p.Calls = p.Calls[:len(p.Calls)-n]
 		return errNotOneKey
 	}
@@ -118,14 +118,14 @@ func (p *Pipeline) plan(cmd *Command, now int64) error {
 		calls[i].StandIn = cmd.StandIn
 	}
 	if n == 1 {
-		calls[0].Held, calls[0].MayDefer, calls[0].MayChunk = cmd.Held, cmd.MayDefer, cmd.MayChunk
+		calls[0].Origin, calls[0].MayDefer, calls[0].MayChunk = cmd.Held, cmd.MayDefer, cmd.MayChunk
 	}
 	return err
 }
 
 // fault returns the reply to an error, and logs what clients are not told.
 func (p *Pipeline) fault(err error) string {
-	text, known := Fault(err, p.Env.Name)
+	text, known := Fault(err, p.Env.ActorName)
 	if !known {
 		p.Env.Log.Error("a command that another node has passed on failed", "err", err)
 	}

@@ -29,7 +29,7 @@ func TestJobsOfOneQueue(t *testing.T) {
 			for i, w := range words {
 				args[i] = []byte(w)
 			}
-			got, err := p.Ask(context.Background(), command.Words{Args: args})
+			got, err := p.Ask(context.Background(), command.Request{Args: args})
 			if p.Undone != nil {
 				err = p.Undone
 			}

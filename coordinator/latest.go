@@ -119,11 +119,11 @@ func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone
 	for _, o := range outdone {
 		t.c.replica.After(o.Time)
 	}
-	var again []command.Words
+	var again []command.Request
 	at := t.c.replica.Moment()
 	for _, o := range outdone {
 		if k := readKeyOf(o.Key); blind[k] && last[k] != nil {
-			again, blind[k] = append(again, command.RenewWords(last[k], at)), false
+			again, blind[k] = append(again, command.RestampRequest(last[k], at)), false
 		}
 	}
 	return t.c.send(ctx, again, Command{Class: RMW}, t.w) // at the leaders, which have it
@@ -137,7 +137,7 @@ type renewal struct {
 
 // Run does nothing if the value was replaced meanwhile.
 func (r *renewal) Run(tx *replica.Tx) error {
-	change, ok := command.Renewal(tx.Cell(), r.dot)
+	change, ok := command.Restamped(tx.Cell(), r.dot)
 	if !ok {
 		return nil
 	}

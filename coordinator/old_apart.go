@@ -12,7 +12,7 @@ import (
 
 // moveMember moves a member that SMOVE has found. Of clients that move it to different sets, only that one succeeds that
 // removes it: the others take it back where they have added it.
-func (p *Pipeline) moveMember(ctx context.Context, words command.Words) (reply command.Reply, err error) {
+func (p *Pipeline) moveMember(ctx context.Context, words command.Request) (reply command.Reply, err error) {
 	src, dst, member := words.Args[1], words.Args[2], words.Args[3]
 	// A version of its own, even if the member is there: whoever takes another one back leaves it.
 	nothing := command.MemberToken(wire.Key{DB: words.DB, Key: dst}, member)

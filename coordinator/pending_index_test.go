@@ -71,7 +71,7 @@ func (c *meteredCluster) rollBack(n *node, commands ...string) {
 	p, rolledBack := &Pipeline{Quorums: n.Coordinator, Env: c.worlds[n], Proto: command.RESP2}, errors.New("rolled back")
 	err := p.Whole(c.t.Context(), Terms{}, func() error {
 		for _, text := range commands {
-			if _, err := p.Ask(c.t.Context(), command.Words{Args: argsOf(text)}); err != nil {
+			if _, err := p.Ask(c.t.Context(), command.Request{Args: argsOf(text)}); err != nil {
 				return err
 			}
 		}

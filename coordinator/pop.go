@@ -38,21 +38,21 @@ type popKey struct {
 // pop is one command on one key, and its outcome.
 type pop struct {
 	cmd   *command.Command
-	words command.Words
+	words command.Request
 	reply command.Reply
 	err   error
 }
 
 // do carries out a try of a command that removes what it answers. No calls may be planned.
-func (s *Pops) do(ctx context.Context, p *Pipeline, cmd *command.Command, t *command.Try) (command.Reply, error) {
+func (s *Pops) do(ctx context.Context, p *Pipeline, cmd *command.Command, t *command.Attempt) (command.Reply, error) {
 	if leader, _ := p.Quorums.Route(t.Key.Slot, RMW); leader != "" {
-		own := &pop{cmd: cmd, words: t.Words, err: ErrTooLarge} // it stays so if another client's popAll panics
+		own := &pop{cmd: cmd, words: t.Request, err: ErrTooLarge} // it stays so if another client's popAll panics
 		s.lines.Do(popKey{t.Key, p.Proto, p.R, p.W, p.By}, own, 1, func(all []*pop) { p.popAll(ctx, all) })
 		if own.err != ErrTooLarge {
 			return own.reply, own.err
 		}
 	}
-	return p.Several(ctx, cmd, t.Words)
+	return p.Several(ctx, cmd, t.Request)
 }
 
 // popAll carries out pops in one transaction, and gives each its outcome.
@@ -70,7 +70,7 @@ func (p *Pipeline) popAll(ctx context.Context, all []*pop) {
 		p.Run(ctx)
 		from := 0
 		for i := range all {
-			c := command.Whole(p.Calls[from:ends[i]])
+			c := command.Outcome(p.Calls[from:ends[i]])
 			prepared[i].reply, prepared[i].err, from = c.Reply, c.Err, ends[i]
 		}
 		return p.Undone

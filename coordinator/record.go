@@ -173,15 +173,15 @@ func (x *Exec) allOK() bool {
 
 // store stores cells that a transaction has written, each at W of its owners, and reports whether they are.
 func (c *Coordinator) store(ctx context.Context, cells []wire.KeyedCell, w int) bool {
-	parts := make([]command.Words, len(cells))
+	parts := make([]command.Request, len(cells))
 	for i := range cells {
-		parts[i] = command.PartWords(&cells[i])
+		parts[i] = command.StoreCellRequest(&cells[i])
 	}
 	return c.send(ctx, parts, Command{Class: Blind, Together: true}, w)
 }
 
 // send has commands carried out that are all like one, but for their words, and reports whether all have answered OK.
-func (c *Coordinator) send(ctx context.Context, commands []command.Words, like Command, w int) bool {
+func (c *Coordinator) send(ctx context.Context, commands []command.Request, like Command, w int) bool {
 	groups := map[string][]Command{}
 	for _, words := range commands {
 		like.Key = wire.Key{Slot: ring.Slot(words.Args[1]), DB: words.DB, Key: words.Args[1]}

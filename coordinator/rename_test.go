@@ -25,7 +25,7 @@ func renamePaused(t *testing.T, r *rig, n *node, src, dst string, between func()
 	if cmd.InOneSlot(args) {
 		t.Fatal("one slot")
 	}
-	a, err := p.Env.Across(cmd, command.Words{Args: args}, p.Env.Now().UnixMilli())
+	a, err := p.Env.PlanCrossSlot(cmd, command.Request{Args: args}, p.Env.Now().UnixMilli())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -23,7 +23,7 @@ const (
 )
 
 // Several carries out a command on several keys together, by itself: no calls may be planned.
-func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words command.Words) (reply command.Reply, err error) {
+func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words command.Request) (reply command.Reply, err error) {
 	defer p.Reset()
 	if !cmd.OnlyReads(words.Args) && cmd.InOneSlot(words.Args) && !command.ReadsTwice(words.Args) {
 		if _, err := p.Add(cmd, words, p.Env.Now().UnixMilli()); err != nil {
@@ -32,10 +32,10 @@ func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words comm
 		p.Together = true
 		p.Run(ctx)
 		p.Together = false
-		c := command.Whole(p.Calls)
+		c := command.Outcome(p.Calls)
 		return c.Reply, c.Err
 	}
-	a, err := p.Env.Across(cmd, words, p.Env.Now().UnixMilli()) // it checks the words
+	a, err := p.Env.PlanCrossSlot(cmd, words, p.Env.Now().UnixMilli()) // it checks the words
 	if err != nil {
 		return reply, err
 	}
@@ -71,13 +71,13 @@ func (p *Pipeline) Several(ctx context.Context, cmd *command.Command, words comm
 			p.Undone = ErrRetry
 			return reply, ErrRetry
 		}
-		a, _ = p.Env.Across(cmd, words, p.Env.Now().UnixMilli())
+		a, _ = p.Env.PlanCrossSlot(cmd, words, p.Env.Now().UnixMilli())
 	}
 	return reply, errCreated
 }
 
 // across reads the keys, carries the command out on what they hold, and writes what it changes.
-func (p *Pipeline) across(ctx context.Context, a *command.Across) (reply command.Reply, done bool, err error) {
+func (p *Pipeline) across(ctx context.Context, a *command.CrossSlot) (reply command.Reply, done bool, err error) {
 	read, err := p.readCopies(ctx, false, a.Reads())
 	if err != nil {
 		return reply, false, err
@@ -106,7 +106,7 @@ func (p *Pipeline) across(ctx context.Context, a *command.Across) (reply command
 }
 
 // readCopies is ask for the reads of such a command. If they are too large for a transaction, it has to run without one.
-func (p *Pipeline) readCopies(ctx context.Context, looks bool, commands []command.Words) ([]command.Reply, error) {
+func (p *Pipeline) readCopies(ctx context.Context, looks bool, commands []command.Request) ([]command.Reply, error) {
 	read, err := p.ask(ctx, looks, commands)
 	if err == ErrLargeReply && p.trial != nil {
 		err, p.Undone = ErrTooLarge, ErrTooLarge
@@ -115,14 +115,14 @@ func (p *Pipeline) readCopies(ctx context.Context, looks bool, commands []comman
 }
 
 // on returns a command on a key of the same database.
-func on(words command.Words, name string, args ...[]byte) command.Words {
-	return command.Words{DB: words.DB, Args: append([][]byte{[]byte(name)}, args...)}
+func on(words command.Request, name string, args ...[]byte) command.Request {
+	return command.Request{DB: words.DB, Args: append([][]byte{[]byte(name)}, args...)}
 }
 
 // passMember is SMOVE. It does not read all members.
-func (p *Pipeline) passMember(ctx context.Context, words command.Words) (reply command.Reply, err error) {
+func (p *Pipeline) passMember(ctx context.Context, words command.Request) (reply command.Reply, err error) {
 	src, dst, member := words.Args[1], words.Args[2], words.Args[3]
-	found, err := p.ask(ctx, true, []command.Words{on(words, "scard", src), on(words, "sismember", src, member), on(words, "scard", dst)})
+	found, err := p.ask(ctx, true, []command.Request{on(words, "scard", src), on(words, "sismember", src, member), on(words, "scard", dst)})
 	if moves, err := mayMove(found, err); !moves || found[1].Int() == 0 {
 		return command.Bool(false), err
 	}
@@ -149,7 +149,7 @@ func mayMove(found []command.Reply, err error) (bool, error) {
 
 // passElement is LMOVE and its like. There is no way without a transaction: to take first may lose the element, and to add
 // first lets others get it although the move fails.
-func (p *Pipeline) passElement(ctx context.Context, cmd *command.Command, words command.Words) (value command.Reply, err error) {
+func (p *Pipeline) passElement(ctx context.Context, cmd *command.Command, words command.Request) (value command.Reply, err error) {
 	src, dst, last := words.Args[1], words.Args[2], words.Args[len(words.Args)-1]
 	from, to := command.EndsOf(words.Args)
 	pop, push, index := "rpop", "rpush", "-1"
@@ -159,14 +159,14 @@ func (p *Pipeline) passElement(ctx context.Context, cmd *command.Command, words 
 	if command.Is(to, "LEFT") {
 		push = "lpush"
 	}
-	found, err := p.ask(ctx, true, []command.Words{on(words, "llen", src), on(words, "lindex", src, []byte(index)), on(words, "llen", dst)})
+	found, err := p.ask(ctx, true, []command.Request{on(words, "llen", src), on(words, "lindex", src, []byte(index)), on(words, "llen", dst)})
 	if moves, err := mayMove(found, err); !moves {
 		return value, err
 	}
 	if p.trial == nil {
 		return value, errLargeElement
 	}
-	if ticket, _ := waitq.ParseTicket(last); !cmd.Waits() || ticket == (waitq.Ticket{}) {
+	if ticket, _ := waitq.ParseTicket(last); !cmd.Blocks() || ticket == (waitq.Ticket{}) {
 		_, err = p.askAll(ctx, on(words, pop, src), on(words, push, dst, found[1].Bytes()))
 		return found[1], err
 	}
@@ -180,7 +180,7 @@ func (p *Pipeline) passElement(ctx context.Context, cmd *command.Command, words 
 }
 
 // popFirst is LMPOP and ZMPOP: one key after the other, until one has elements.
-func (p *Pipeline) popFirst(ctx context.Context, cmd *command.Command, words command.Words, keys int) (command.Reply, error) {
+func (p *Pipeline) popFirst(ctx context.Context, cmd *command.Command, words command.Request, keys int) (command.Reply, error) {
 	for _, key := range words.Args[2 : 2+keys] {
 		reply, err := p.askOne(ctx, on(words, cmd.Name, append([][]byte{[]byte("1"), key}, words.Args[2+keys:]...)...))
 		if err != nil || len(reply.List()) > 0 {
@@ -191,13 +191,13 @@ func (p *Pipeline) popFirst(ctx context.Context, cmd *command.Command, words com
 }
 
 // readStreams is XREAD and XREADGROUP, each key by itself.
-func (p *Pipeline) readStreams(ctx context.Context, words command.Words) (reply command.Reply, err error) {
+func (p *Pipeline) readStreams(ctx context.Context, words command.Request) (reply command.Reply, err error) {
 	if p.trial != nil { // it may go on after an error, and would keep a part
-		if _, err := p.Ask(ctx, command.ReadChecks(words)...); err != nil {
+		if _, err := p.Ask(ctx, command.XReadGroupChecks(words)...); err != nil {
 			return reply, err
 		}
 	}
-	answers, err := p.Ask(ctx, command.ReadWords(words)...)
+	answers, err := p.Ask(ctx, command.SplitXRead(words)...)
 	if err != nil {
 		return reply, err
 	}
@@ -213,7 +213,7 @@ func (p *Pipeline) readStreams(ctx context.Context, words command.Words) (reply 
 
 // askAll is Ask for the writes of one command. If one fails in a transaction, nothing of that takes effect: else it would
 // keep the others.
-func (p *Pipeline) askAll(ctx context.Context, commands ...command.Words) ([]command.Reply, error) {
+func (p *Pipeline) askAll(ctx context.Context, commands ...command.Request) ([]command.Reply, error) {
 	answers, err := p.Ask(ctx, commands...)
 	if err != nil && p.trial != nil {
 		p.Undone = err
@@ -222,7 +222,7 @@ func (p *Pipeline) askAll(ctx context.Context, commands ...command.Words) ([]com
 }
 
 // askOne is Ask for one command.
-func (p *Pipeline) askOne(ctx context.Context, words command.Words) (command.Reply, error) {
+func (p *Pipeline) askOne(ctx context.Context, words command.Request) (command.Reply, error) {
 	answers, err := p.Ask(ctx, words)
 	if err != nil {
 		return command.Reply{}, err
@@ -233,12 +233,12 @@ func (p *Pipeline) askOne(ctx context.Context, words command.Words) (command.Rep
 // Ask runs commands on keys, and returns their replies. Those on different keys run at the
 // same time, those on one key in order. If any fails, Ask returns only the first error; the
 // others may have done their work all the same. No calls may be planned.
-func (p *Pipeline) Ask(ctx context.Context, commands ...command.Words) ([]command.Reply, error) {
+func (p *Pipeline) Ask(ctx context.Context, commands ...command.Request) ([]command.Reply, error) {
 	return p.ask(ctx, false, commands)
 }
 
 // ask is Ask. If it looks, the reply for a key of another kind is null.
-func (p *Pipeline) ask(ctx context.Context, looks bool, commands []command.Words) ([]command.Reply, error) {
+func (p *Pipeline) ask(ctx context.Context, looks bool, commands []command.Request) ([]command.Reply, error) {
 	defer p.Reset()
 	answers := make([]command.Reply, 0, len(commands))
 	now := p.Env.Now().UnixMilli()

@@ -42,11 +42,11 @@ func (r *rig) client() func(n *node, line string) string {
 			args = append(args, []byte(w))
 		}
 		replies := make([]command.Reply, 1)
-		if c := table.Find(args); c.IsSeveral() {
-			replies[0], err = p.Several(context.Background(), c, command.Words{DB: uint8(in), Args: args})
+		if c := table.Find(args); c.IsMultiKey() {
+			replies[0], err = p.Several(context.Background(), c, command.Request{DB: uint8(in), Args: args})
 		} else {
 			args[0] = bytes.ToLower(args[0])
-			replies, err = p.Ask(context.Background(), command.Words{DB: uint8(in), Args: args})
+			replies, err = p.Ask(context.Background(), command.Request{DB: uint8(in), Args: args})
 		}
 		if err == nil {
 			replies[0], err = replies[0].Decoded()

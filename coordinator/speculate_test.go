@@ -31,7 +31,7 @@ func (r *rig) script(n *node, body func(call caller)) (runs int) {
 			if failed != nil {
 				return ""
 			}
-			var words command.Words
+			var words command.Request
 			for w := range strings.FieldsSeq(strings.ToLower(fmt.Sprintf(format, args...))) {
 				words.Args = append(words.Args, []byte(w))
 			}

@@ -33,7 +33,7 @@ var errTooLong = command.Fault(fmt.Sprintf("ERR the transaction has more than %d
 
 // turn is what the calls on one slot have in common.
 type turn struct {
-	command.Together
+	command.SlotTxn
 	slot   uint16
 	calls  int
 	routed bool
@@ -60,7 +60,7 @@ func (t *turns) gather(calls []command.Call, passedOn bool) {
 		}
 		one.calls++
 		t.grows = t.grows || c.Grows()
-		c.Together = &one.Together
+		c.SlotTxn = &one.SlotTxn
 	}
 	slices.SortStableFunc(t.order, func(a, b int32) int { return cmp.Compare(calls[a].Key.Slot, calls[b].Key.Slot) })
 }

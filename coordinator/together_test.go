@@ -42,7 +42,7 @@ func (r *rig) pipelines(together bool) func(n *node, commands ...string) []comma
 			for _, w := range strings.Fields(c) {
 				args = append(args, []byte(w))
 			}
-			if _, err := p.Add(table.Find(args), command.Words{Args: args}, time.Now().UnixMilli()); err != nil {
+			if _, err := p.Add(table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
 				r.t.Fatal(err)
 			}
 		}
@@ -53,11 +53,11 @@ func (r *rig) pipelines(together bool) func(n *node, commands ...string) []comma
 
 func (r *rig) world(n *node, table *command.Table) *command.Env {
 	return &command.Env{
-		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), Held: n.replica.Held,
+		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), LocalCell: n.replica.Held,
 		MaxKey: 1 << 10, MaxValue: func() int { return 1 << 20 }, Owners: func() int { return 3 }, Take: n.Take, Side: n.Side,
-		Gate: rigGate{r},
-		Name: func(version.Actor) string { return "" },
-		Seen: func(_ wire.Key, c *version.Cell) version.Context { return c.Context() },
+		Gate:      rigGate{r},
+		ActorName: func(version.Actor) string { return "" },
+		Seen:      func(_ wire.Key, c *version.Cell) version.Context { return c.Context() },
 	}
 }
 
@@ -176,7 +176,7 @@ func TestTooLongTransaction(t *testing.T) {
 
 // watched returns the state of a key for WATCH, as one of its owners finds it with another one's help.
 func (r *rig) watched(n *node, table *command.Table, name string) string {
-	calls, err := r.world(n, table).Calls(nil, table.Named(command.Watch), command.Words{Args: [][]byte{[]byte(command.Watch), []byte(name)}}, time.Now().UnixMilli())
+	calls, err := r.world(n, table).Calls(nil, table.Named(command.Watch), command.Request{Args: [][]byte{[]byte(command.Watch), []byte(name)}}, time.Now().UnixMilli())
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -129,7 +129,7 @@ func TestHotKey(t *testing.T) {
 				for range rounds {
 					for _, k := range []string{"hot", fmt.Sprint("own", c)} {
 						args := [][]byte{[]byte("incr"), []byte(k)}
-						if _, err := p.Add(table.Find(args), command.Words{Args: args}, time.Now().UnixMilli()); err != nil {
+						if _, err := p.Add(table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
 							t.Error(err)
 						}
 					}
@@ -357,7 +357,7 @@ func TestCaughtFailureIsNotDecided(t *testing.T) {
 			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
 			err := p.Whole(t.Context(), Terms{}, func() error {
 				for _, k := range keys {
-					_, _ = p.Ask(t.Context(), on(command.Words{}, "incr", []byte(k)))
+					_, _ = p.Ask(t.Context(), on(command.Request{}, "incr", []byte(k)))
 				}
 				time.Sleep(after)
 				return nil

@@ -36,7 +36,7 @@ type Probes struct {
 // sees all writes that were acknowledged before its command.
 type probeBatch struct {
 	index   map[waitq.Key]int // of each key in asks
-	asks    []command.Words
+	asks    []command.Request
 	done    chan struct{}
 	answers []waitq.Fingerprint // nil: the probe has failed
 }
@@ -110,11 +110,11 @@ func (w *Waiter) probe(ctx context.Context, p *Pipeline, keys []int) ([]waitq.Fi
 // which they did. It only chooses the cheaper way to an answer: a probe checks each entry that is used. The zero value is empty.
 type emptyKeys struct {
 	mu      sync.Mutex
-	entries map[command.Question]command.Drained
+	entries map[command.ProbeID]command.Drained
 }
 
 // lookup returns the entries of all questions; nil if any is missing.
-func (e *emptyKeys) lookup(questions []command.Question) []command.Drained {
+func (e *emptyKeys) lookup(questions []command.ProbeID) []command.Drained {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	found := make([]command.Drained, len(questions))
@@ -128,7 +128,7 @@ func (e *emptyKeys) lookup(questions []command.Question) []command.Drained {
 }
 
 // record notes whether a question has found nothing.
-func (e *emptyKeys) record(q command.Question, d command.Drained, empty bool) {
+func (e *emptyKeys) record(q command.ProbeID, d command.Drained, empty bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if !empty {
@@ -136,26 +136,26 @@ func (e *emptyKeys) record(q command.Question, d command.Drained, empty bool) {
 		return
 	}
 	if e.entries == nil || len(e.entries) >= maxEmptyKeys {
-		e.entries = map[command.Question]command.Drained{}
+		e.entries = map[command.ProbeID]command.Drained{}
 	}
 	e.entries[q] = d
 }
 
 // questions returns what the client asks of its keys; nil if probes may not stand in for its command.
-func (w *Waiter) questions(p *Pipeline) []command.Question {
+func (w *Waiter) questions(p *Pipeline) []command.ProbeID {
 	if t := w.wait.Timeout; t > 0 && t < minProbedWait || !p.Env.Upgraded(command.VersionProbes) {
 		return nil
 	}
-	questions := make([]command.Question, w.wait.Keys())
+	questions := make([]command.ProbeID, w.wait.Keys())
 	for i := range questions {
-		questions[i] = w.wait.Question(i)
+		questions[i] = w.wait.ProbeID(i)
 	}
 	return questions
 }
 
 // askEach runs one command for each of some of the client's keys.
-func askEach(ctx context.Context, p *Pipeline, keys []int, words func(i int) command.Words) ([]command.Reply, error) {
-	all := make([]command.Words, len(keys))
+func askEach(ctx context.Context, p *Pipeline, keys []int, words func(i int) command.Request) ([]command.Reply, error) {
+	all := make([]command.Request, len(keys))
 	for at, i := range keys {
 		all[at] = words(i)
 	}
@@ -182,14 +182,14 @@ func (w *Waiter) existing(ctx context.Context, p *Pipeline, keys []int) (there [
 	return there, err
 }
 
-func (w *Waiter) askExists(i int) command.Words {
+func (w *Waiter) askExists(i int) command.Request {
 	k := &w.client.Places[i].Key
-	return command.Words{DB: k.DB, Args: [][]byte{[]byte("exists"), []byte(k.Name)}}
+	return command.Request{DB: k.DB, Args: [][]byte{[]byte("exists"), []byte(k.Name)}}
 }
 
 // stillDrained reports whether probes show that none of the client's streams has anything. It sends none if the command
 // itself is the cheaper way to find out.
-func (w *Waiter) stillDrained(ctx context.Context, p *Pipeline, all []int, questions []command.Question) (bool, error) {
+func (w *Waiter) stillDrained(ctx context.Context, p *Pipeline, all []int, questions []command.ProbeID) (bool, error) {
 	known := w.lines.Probes().empty.lookup(questions)
 	if len(known) == 0 {
 		if len(questions) > 1 && w.cmd.Class != Reading { // XREADGROUP would lock all their slots
@@ -213,7 +213,7 @@ func (w *Waiter) stillDrained(ctx context.Context, p *Pipeline, all []int, quest
 }
 
 // probeStreams reports whether some streams have nothing for the client, and remembers the states of those that have not.
-func (w *Waiter) probeStreams(ctx context.Context, p *Pipeline, keys []int, questions []command.Question) (drained bool, err error) {
+func (w *Waiter) probeStreams(ctx context.Context, p *Pipeline, keys []int, questions []command.ProbeID) (drained bool, err error) {
 	answers, err := askEach(ctx, p, keys, w.wait.ProbeStream)
 	drained = err == nil
 	for at := range answers {

@@ -42,7 +42,7 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 		args = append(args, []byte(w))
 	}
 	world, cmd := r.world(n, table), table.Find(args)
-	wait, err := world.Wait(cmd, command.Words{Args: args})
+	wait, err := world.ParseBlocking(cmd, command.Request{Args: args})
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -225,7 +225,7 @@ func TestGiveBack(t *testing.T) {
 				args = append(args, []byte(w))
 			}
 			cmd := table.Find(args)
-			wait, err := p.Env.Wait(cmd, command.Words{Args: args})
+			wait, err := p.Env.ParseBlocking(cmd, command.Request{Args: args})
 			if err != nil {
 				t.Fatal(err)
 			}

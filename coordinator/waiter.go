@@ -36,7 +36,7 @@ type Waiter struct {
 	lines  Lines
 	cmd    *command.Command
 	client waitq.Client
-	wait   *command.Wait
+	wait   *command.Blocking
 	stays  bool // in a line, or in several
 	served bool // it has taken an element
 
@@ -46,7 +46,7 @@ type Waiter struct {
 
 // NewWaiter returns the waiter of a command. It calls wake when Try may find something, on a goroutine where wake
 // must not block.
-func NewWaiter(lines Lines, cmd *command.Command, wait *command.Wait, wake func()) *Waiter {
+func NewWaiter(lines Lines, cmd *command.Command, wait *command.Blocking, wake func()) *Waiter {
 	w := &Waiter{lines: lines, cmd: cmd, wait: wait, called: make([]int, wait.Keys())}
 	w.client.Ticket, w.client.Places = lines.Arrive(), wait.Places()
 	for i := range w.called {
@@ -97,7 +97,7 @@ func (w *Waiter) take() []int {
 func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok bool, err error) {
 	defer func() { w.Idle = false }()
 	called := w.take()
-	switch reads := w.wait.Reads(); {
+	switch reads := w.wait.ReadsStreams(); {
 	case reads && w.stays:
 		reply, err = w.readChanged(ctx, p, called)
 	case reads:
@@ -108,7 +108,7 @@ func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok 
 		reply, err = w.popFirst(ctx, p, called, len(called) > 1)
 	}
 	if err != nil || !reply.IsNothing() {
-		w.served = err == nil && !w.wait.Reads()
+		w.served = err == nil && !w.wait.ReadsStreams()
 		return reply, true, err
 	}
 	w.lines.Stay(&w.client, called, w.Idle)
@@ -132,9 +132,9 @@ func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bo
 		keys, err = w.existing(ctx, p, keys)
 	}
 	for _, i := range keys {
-		t := w.wait.Try(i, w.client.Ticket)
+		t := w.wait.Attempt(i, w.client.Ticket)
 		if w.cmd.Name == "blmove" || w.cmd.Name == "brpoplpush" { // what they get is kept in another list
-			reply, err = decoded(p.Several(ctx, w.cmd, t.Words))
+			reply, err = decoded(p.Several(ctx, w.cmd, t.Request))
 		} else {
 			reply, err = decoded(w.lines.Pops().do(ctx, p, w.cmd, &t))
 		}
@@ -170,7 +170,7 @@ func (w *Waiter) readAll(ctx context.Context, p *Pipeline, all []int) (reply com
 	for at, i := range fromLast {
 		w.wait.SetLast(i, last[at].Bytes())
 	}
-	if reply, err = w.look(ctx, p, w.wait.AtOnce); err == nil && reply.IsNothing() && questions != nil {
+	if reply, err = w.look(ctx, p, w.wait.NonBlocking); err == nil && reply.IsNothing() && questions != nil {
 		_, _ = w.probeStreams(ctx, p, all, questions) // if it fails or finds an entry, the line calls the client
 	}
 	return reply, err
@@ -181,13 +181,13 @@ func (w *Waiter) readChanged(ctx context.Context, p *Pipeline, called []int) (re
 	p.atLeaders = true // a leader calls once for each change, and may be the only node that has it yet
 	defer func() { p.atLeaders = false }()
 	for _, i := range called {
-		reply, err = w.look(ctx, p, w.wait.Try(i, w.client.Ticket).Words)
+		reply, err = w.look(ctx, p, w.wait.Attempt(i, w.client.Ticket).Request)
 		if _, isFault := err.(command.Fault); isFault {
 			there, failed := w.existing(ctx, p, []int{i})
 			if failed != nil {
 				return reply, failed
 			}
-			reply, err = command.Reply{}, w.wait.Woken(err, len(there) > 0)
+			reply, err = command.Reply{}, w.wait.WakeError(err, len(there) > 0)
 		}
 		if err != nil || !reply.IsNothing() {
 			break
@@ -196,7 +196,7 @@ func (w *Waiter) readChanged(ctx context.Context, p *Pipeline, called []int) (re
 	return reply, err
 }
 
-func (w *Waiter) look(ctx context.Context, p *Pipeline, words command.Words) (reply command.Reply, err error) {
+func (w *Waiter) look(ctx context.Context, p *Pipeline, words command.Request) (reply command.Reply, err error) {
 	reply, err = decoded(p.Several(ctx, w.cmd, words))
 	if err == nil && !reply.IsNothing() {
 		reply = command.Keyed(reply.StreamsOf()...)
@@ -206,18 +206,18 @@ func (w *Waiter) look(ctx context.Context, p *Pipeline, words command.Words) (re
 
 // Told returns what the client is told of the reply that Try has got.
 func (w *Waiter) Told(got *command.Reply) command.Reply {
-	if w.wait.Reads() {
+	if w.wait.ReadsStreams() {
 		return *got
 	}
-	return got.Told()
+	return got.ClientReply()
 }
 
 // GiveBack puts back what Try has got, as the client cannot be told.
 func (w *Waiter) GiveBack(ctx context.Context, p *Pipeline, got *command.Reply) error {
-	if w.wait.Reads() {
+	if w.wait.ReadsStreams() {
 		return nil // what a consumer has got is pending
 	}
-	words, ok := command.GiveBackWords(w.client.Places[0].Key.DB, got)
+	words, ok := command.GiveBackRequest(w.client.Places[0].Key.DB, got)
 	if !ok {
 		return nil
 	}

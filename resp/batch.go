@@ -122,7 +122,7 @@ func (b *batch) add(req *Request) {
 		b.runNow(row, req.Args, func(b *batch, args [][]byte) any { return b.large(row, args) })
 	case row.on != nil && command.TrimsAll(req.Args):
 		b.runNow(row, req.Args, (*batch).trim)
-	case row.on != nil && row.on.MayWait(req.Args):
+	case row.on != nil && row.on.MayBlock(req.Args):
 		b.beginWait(row, req.Args)
 	case row.start != nil:
 		b.start(row, req.Args)
@@ -167,8 +167,8 @@ func (b *batch) runNow(r *commandSpec, args [][]byte, exec handler) {
 // plan adds a command's calls, to be run by flush.
 func (b *batch) plan(r *commandSpec, args [][]byte) {
 	st := step{row: r, args: args, calls: len(b.work.Calls)}
-	words := command.Words{DB: b.ss.db, Args: args}
-	if r.on.Waits() { // it does not, in a transaction
+	words := command.Request{DB: b.ss.db, Args: args}
+	if r.on.Blocks() { // it does not, in a transaction
 		words, st.err = b.atOnce(r.on, words)
 	}
 	if st.err == nil {
@@ -240,15 +240,15 @@ func (b *batch) quorums() {
 
 // ask runs commands on keys of the client's database for one that needs their replies.
 func (b *batch) ask(commands ...[][]byte) ([]command.Reply, error) {
-	words := make([]command.Words, len(commands))
+	words := make([]command.Request, len(commands))
 	for i, args := range commands {
-		words[i] = command.Words{DB: b.ss.db, Args: args}
+		words[i] = command.Request{DB: b.ss.db, Args: args}
 	}
 	return b.askIn(words...)
 }
 
 // askIn is ask in any databases ([coordinator.Pipeline.Ask]).
-func (b *batch) askIn(commands ...command.Words) ([]command.Reply, error) {
+func (b *batch) askIn(commands ...command.Request) ([]command.Reply, error) {
 	b.quorums()
 	return b.work.Ask(b.ctx, commands...)
 }
@@ -256,7 +256,7 @@ func (b *batch) askIn(commands ...command.Words) ([]command.Reply, error) {
 // several carries out a command on several keys together.
 func (b *batch) several(c *command.Command, args [][]byte) any {
 	b.quorums()
-	words, run := command.Words{DB: b.ss.db, Args: args}, b.work.Several
+	words, run := command.Request{DB: b.ss.db, Args: args}, b.work.Several
 	if c.RunsExternally(args) && !b.work.IsTrial() {
 		run = b.work.SeveralIfSmall
 	}
@@ -307,7 +307,7 @@ func (b *batch) answer(st *step) {
 	case st.later != nil:
 		st.later(b)
 	case st.row.on.Merge == command.MergeNone:
-		b.part(command.Whole(b.work.Calls[st.calls : st.calls+st.n]))
+		b.part(command.Outcome(b.work.Calls[st.calls : st.calls+st.n]))
 	default:
 		m := b.beginMerge(st.row, st.n)
 		m.add(b.work.Calls[st.calls : st.calls+st.n])

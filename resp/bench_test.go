@@ -36,7 +36,7 @@ func (n *nothing) Write(_ context.Context, ops []coordinator.Write) {
 }
 
 // noTurn stores nothing, and every increment is the first.
-type noTurn struct{ command.Turn }
+type noTurn struct{ command.CellAccess }
 
 func (noTurn) Now() int64                  { return 1 }
 func (noTurn) Cell() *version.Cell         { return nil }

@@ -100,7 +100,7 @@ func (w *waiting) wakeUp() (called bool, reason *fault) {
 func (b *batch) beginWait(r *commandSpec, args [][]byte) {
 	b.flush()
 	w := &waiting{row: r, args: args}
-	wait, err := b.work.Env.Wait(r.on, command.Words{DB: b.ss.db, Args: args})
+	wait, err := b.work.Env.ParseBlocking(r.on, command.Request{DB: b.ss.db, Args: args})
 	if err != nil {
 		b.steps = append(b.steps, step{row: r, args: args, err: err})
 		b.flush()
@@ -149,21 +149,21 @@ func (b *batch) endWait(w *waiting) {
 }
 
 // atOnce returns the words of a command that does not wait, as it is in a transaction.
-func (b *batch) atOnce(c *command.Command, words command.Words) (command.Words, error) {
-	wait, err := b.work.Env.Wait(c, words)
-	return wait.AtOnce, err
+func (b *batch) atOnce(c *command.Command, words command.Request) (command.Request, error) {
+	wait, err := b.work.Env.ParseBlocking(c, words)
+	return wait.NonBlocking, err
 }
 
 // tryAtOnce carries out such a command in a transaction where its keys are in several slots.
 func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
-	wait, err := b.work.Env.Wait(c, command.Words{DB: b.ss.db, Args: args})
+	wait, err := b.work.Env.ParseBlocking(c, command.Request{DB: b.ss.db, Args: args})
 	if err != nil {
 		return err
 	}
 	var reply command.Reply
 	for i := range wait.Keys() {
 		b.quorums()
-		reply, err = b.work.Several(b.ctx, c, wait.Try(i, waitq.Ticket{}).Words)
+		reply, err = b.work.Several(b.ctx, c, wait.Attempt(i, waitq.Ticket{}).Request)
 		if err == nil {
 			reply, err = reply.Decoded()
 		}

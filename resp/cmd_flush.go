@@ -64,16 +64,16 @@ func (b *batch) allChange(who wire.Audience) {
 
 // wipe deletes the keys of cells, with all versions that were found of them.
 func (b *batch) wipe(cells []wire.KeyedCell) error {
-	var counted, kept []command.Words
-	commands := make([]command.Words, len(cells))
+	var counted, kept []command.Request
+	commands := make([]command.Request, len(cells))
 	for i := range cells {
 		key, seen := cells[i].Key, cells[i].Cell.Context()
 		token := []byte(command.Token(&seen, key))
-		commands[i] = command.Words{DB: key.DB, Args: [][]byte{[]byte(command.Wipe), key.Key, token}}
+		commands[i] = command.Request{DB: key.DB, Args: [][]byte{[]byte(command.Wipe), key.Key, token}}
 		if cells[i].Cell.HasNumbers() {
-			counted = append(counted, command.Words{DB: key.DB, Args: [][]byte{[]byte("del"), key.Key}})
+			counted = append(counted, command.Request{DB: key.DB, Args: [][]byte{[]byte("del"), key.Key}})
 			if cells[i].Cell.Numbers() != nil { // a node keeps them for an owner that is away
-				kept = append(kept, command.Words{DB: key.DB, Args: command.DropWords(key.Key, token, cells[i].Cell)})
+				kept = append(kept, command.Request{DB: key.DB, Args: command.DropArgs(key.Key, token, cells[i].Cell)})
 			}
 		}
 	}
@@ -86,7 +86,7 @@ func (b *batch) wipe(cells []wire.KeyedCell) error {
 
 // deleteCounted deletes hashes with numbers. The context of such a hash does not say what was added to its
 // fields: DEL reads it, from all owners or those that stand in for them, if there are as many.
-func (b *batch) deleteCounted(commands []command.Words) error {
+func (b *batch) deleteCounted(commands []command.Request) error {
 	b.quorums()
 	b.work.R, _, _ = b.s.opts.Cluster.Quorum()
 	_, err := b.work.Ask(b.ctx, commands...)

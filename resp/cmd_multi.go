@@ -254,7 +254,7 @@ func (t *transaction) readsAll() bool {
 // has to if it needs to see what they did to keys, but is not on the keys of one slot.
 func (r *commandSpec) needsOwnTurn(args [][]byte) bool {
 	if r.on != nil {
-		return r.on.IsSeveral() && (!r.on.InOneSlot(args) || command.ReadsTwice(args))
+		return r.on.IsMultiKey() && (!r.on.InOneSlot(args) || command.ReadsTwice(args))
 	}
 	return len(r.at) > 0 || contains(r.cats, "@keyspace") || contains(r.flags, "write")
 }
@@ -276,9 +276,9 @@ func (b *batch) unchanged(keys []watched) (bool, error) {
 
 // states returns the present states of keys.
 func (b *batch) states(keys []watched) ([]command.Reply, error) {
-	commands := make([]command.Words, len(keys))
+	commands := make([]command.Request, len(keys))
 	for i, k := range keys {
-		commands[i] = command.Words{DB: k.db, Args: [][]byte{[]byte(command.Watch), k.key}}
+		commands[i] = command.Request{DB: k.db, Args: [][]byte{[]byte(command.Watch), k.key}}
 	}
 	return b.askIn(commands...)
 }
@@ -287,7 +287,7 @@ func (b *batch) states(keys []watched) ([]command.Reply, error) {
 func (b *batch) transact(t *transaction, keys []watched) {
 	start, db := len(b.buf), b.ss.db
 	for i := range keys { // these calls come first in the turn of the slot
-		words := command.Words{DB: keys[i].db, Args: [][]byte{[]byte(command.Unchanged), keys[i].key, keys[i].state}}
+		words := command.Request{DB: keys[i].db, Args: [][]byte{[]byte(command.Unchanged), keys[i].key, keys[i].state}}
 		if _, err := b.work.Add(b.s.world.Commands.Named(command.Unchanged), words, b.now); err != nil {
 			b.fail(err)
 			return

@@ -21,7 +21,7 @@ func dquorum(b *batch, args [][]byte) any {
 		if i+1 == len(args) {
 			return errSyntax
 		}
-		n, err := b.s.world.Quorum(name, args[i+1])
+		n, err := b.s.world.ParseQuorum(name, args[i+1])
 		if err != nil {
 			return err
 		}

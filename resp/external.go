@@ -14,7 +14,7 @@ type external struct {
 
 // runExternally carries out a command whose keys are too large to be copied into memory. ok is
 // false if it has to run as usual all the same.
-func (b *batch) runExternally(c *command.Command, words command.Words) (result any, ok bool) {
+func (b *batch) runExternally(c *command.Command, words command.Request) (result any, ok bool) {
 	x := &external{b: b}
 	defer func() {
 		for _, opened := range x.open {
@@ -30,11 +30,11 @@ func (b *batch) runExternally(c *command.Command, words command.Words) (result a
 	return reply, reply != nil
 }
 
-func (x *external) Ask(reads []command.Words) ([]command.Reply, error) {
+func (x *external) Ask(reads []command.Request) ([]command.Reply, error) {
 	return x.b.work.Look(x.b.ctx, reads)
 }
 
-func (x *external) Open(reads []command.Words) ([]command.Chunked, error) {
+func (x *external) Open(reads []command.Request) ([]command.Chunked, error) {
 	replies, err := x.b.work.Open(x.b.ctx, reads)
 	for _, r := range replies {
 		x.open = append(x.open, r)

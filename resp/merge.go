@@ -119,7 +119,7 @@ func (b *batch) lengths(keys [][]byte, most int) (sum int, err error) {
 	for some := range slices.Chunk(keys, coordinator.MaxCalls) {
 		p.Reset()
 		for _, key := range some {
-			if _, err := p.Add(strlen, command.Words{DB: b.ss.db, Args: [][]byte{name, key}}, b.now); err != nil {
+			if _, err := p.Add(strlen, command.Request{DB: b.ss.db, Args: [][]byte{name, key}}, b.now); err != nil {
 				return 0, err
 			}
 		}
@@ -212,7 +212,7 @@ func (r *commandSpec) writesSlots(args [][]byte) bool {
 
 // asWhole carries out such a command.
 func (b *batch) asWhole(r *commandSpec, args [][]byte) any {
-	n, err := b.work.Add(r.on, command.Words{DB: b.ss.db, Args: args}, b.now)
+	n, err := b.work.Add(r.on, command.Request{DB: b.ss.db, Args: args}, b.now)
 	if err != nil {
 		return err
 	}

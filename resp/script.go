@@ -245,7 +245,7 @@ func (r *scriptRun) find(args [][]byte) (*commandSpec, error) {
 	case r.readOnly && row.writes:
 		return nil, fault("ERR Write commands are not allowed from read-only scripts.")
 	}
-	if row.on != nil && row.on.Of == version.Stream && row.on.MayWait(args) {
+	if row.on != nil && row.on.Kind == version.Stream && row.on.MayBlock(args) {
 		return nil, fault("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
 	}
 	return row, nil

@@ -15,10 +15,10 @@ import (
 // that is nothing of a transaction before it ends. So they ask once more for each key that it has written.
 
 // onEach returns one command for each key.
-func onEach(name string, keys []wire.Key) []command.Words {
-	commands := make([]command.Words, len(keys))
+func onEach(name string, keys []wire.Key) []command.Request {
+	commands := make([]command.Request, len(keys))
 	for i, k := range keys {
-		commands[i] = command.Words{DB: k.DB, Args: [][]byte{[]byte(name), k.Key}}
+		commands[i] = command.Request{DB: k.DB, Args: [][]byte{[]byte(name), k.Key}}
 	}
 	return commands
 }

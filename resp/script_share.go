@@ -236,7 +236,7 @@ func (r *sharedRun) Do(proto int, args [][]byte) []byte {
 
 // isPlain reports whether a command uses no keys but those that it names, and changes nothing else.
 func (r *commandSpec) isPlain(args [][]byte) bool {
-	return r.on != nil && !r.on.LooksUp(args) || r.name == "time"
+	return r.on != nil && !r.on.ReadsUndeclaredKeys(args) || r.name == "time"
 }
 
 // meets reports whether two jobs have declared a common key.

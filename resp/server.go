@@ -65,10 +65,10 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s.world = &command.Env{
-		Commands: onKeys, Now: o.Now, Log: o.Logger, Held: o.Cluster.Local, MaxKey: o.MaxKey,
-		MaxValue: func() int { return s.settings().MaxValue },
-		Owners:   func() int { n, _, _ := o.Cluster.Quorum(); return n },
-		Name:     o.Cluster.ActorName, Seen: o.Cluster.Seen, Events: o.News.Events, Missed: s.keyMissed, Databases: o.Databases,
+		Commands: onKeys, Now: o.Now, Log: o.Logger, LocalCell: o.Cluster.Local, MaxKey: o.MaxKey,
+		MaxValue:  func() int { return s.settings().MaxValue },
+		Owners:    func() int { n, _, _ := o.Cluster.Quorum(); return n },
+		ActorName: o.Cluster.ActorName, Seen: o.Cluster.Seen, Events: o.News.Events, Missed: s.keyMissed, Databases: o.Databases,
 		Gate: o.Cluster, Take: o.Backend.Take, Side: o.Backend.Side,
 	}
 	member := *s.world

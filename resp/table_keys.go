@@ -13,9 +13,9 @@ func keyCommands(t *command.Table) (rows []*commandSpec) {
 			continue
 		}
 		r := &commandSpec{name: c.Name, on: c, partly: c.Partly}
-		if c.Waits() && c.Of != version.Stream {
+		if c.Blocks() && c.Kind != version.Stream {
 			r.exec = func(b *batch, args [][]byte) any { return b.tryAtOnce(c, args) }
-		} else if c.IsSeveral() {
+		} else if c.IsMultiKey() {
 			r.exec = func(b *batch, args [][]byte) any { return b.several(c, args) }
 		}
 		rows = append(rows, r)

@@ -58,7 +58,7 @@ func (b *batch) transactWhole(t *transaction, keys []watched, slots map[uint16]b
 // tryAll has all commands tried out, and returns them as steps that are still to be answered.
 func (b *batch) tryAll(t *transaction, keys []watched) (steps []step, err error) {
 	for i := range keys {
-		words := command.Words{DB: keys[i].db, Args: [][]byte{[]byte(command.Unchanged), keys[i].key, keys[i].state}}
+		words := command.Request{DB: keys[i].db, Args: [][]byte{[]byte(command.Unchanged), keys[i].key, keys[i].state}}
 		if _, err := b.work.Add(b.s.world.Commands.Named(command.Unchanged), words, b.now); err != nil {
 			return nil, err
 		}

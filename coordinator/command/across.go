@@ -8,27 +8,27 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Across is a command on keys of several slots, or one that only reads. It runs on copies of their cells, and its changes
+// CrossSlot is a command on keys of several slots, or one that only reads. It runs on copies of their cells, and its changes
 // are sent to where the keys are. First carry out the commands that Reads returns, then call Run with their replies. As long
 // as Wanted returns commands, carry them out and call RunAgain with their replies. Then carry out Writes.
-type Across struct {
-	*Several
+type CrossSlot struct {
+	*MultiKey
 	call    Call
 	changes []later
 	partly  bool      // its copies may be partial (copies.go)
 	old     *oldReads // nil: all nodes are of this release
 }
 
-// Across plans a command.
-func (w *Env) Across(cmd *Command, words Words, now int64) (*Across, error) {
+// PlanCrossSlot plans a command.
+func (w *Env) PlanCrossSlot(cmd *Command, words Request, now int64) (*CrossSlot, error) {
 	c, err := w.several(cmd, words, now)
-	return &Across{Several: c.several, call: c, old: w.oldReads(), partly: w.Upgraded(versionPartialCopies)}, err
+	return &CrossSlot{MultiKey: c.several, call: c, old: w.oldReads(), partly: w.Upgraded(versionPartialCopies)}, err
 }
 
 // Reads returns the commands that read the keys.
-func (a *Across) Reads() (commands []Words) {
+func (a *CrossSlot) Reads() (commands []Request) {
 	for i, k := range a.keys {
-		commands = append(commands, Words{k.DB, a.firstRead(i)})
+		commands = append(commands, Request{k.DB, a.firstRead(i)})
 	}
 	return commands
 }
@@ -43,7 +43,7 @@ func cellOf(tx *Tx, _ *Call) Reply {
 
 // later is a turn that notes its change.
 type later struct {
-	a      *Across
+	a      *CrossSlot
 	key    int
 	change replica.Change
 }
@@ -60,7 +60,7 @@ func (l *later) Change(c replica.Change) error {
 }
 
 // Run carries the command out on what was read of the keys.
-func (a *Across) Run(read []Reply) (Reply, error) {
+func (a *CrossSlot) Run(read []Reply) (Reply, error) {
 	a.txs, a.copies, a.looked = make([]Tx, len(read)), make([]keyCopy, len(read)), map[lookup]Reply{}
 	source := a.selectedKey()
 	for i := range read {
@@ -79,7 +79,7 @@ func (a *Across) Run(read []Reply) (Reply, error) {
 }
 
 // RunAgain carries the command out when what it has looked for is known, too.
-func (a *Across) RunAgain(found []Reply) (Reply, error) {
+func (a *CrossSlot) RunAgain(found []Reply) (Reply, error) {
 	for i, at := range a.wanted {
 		a.looked[at] = found[i]
 	}
@@ -95,16 +95,16 @@ func (a *Across) RunAgain(found []Reply) (Reply, error) {
 
 // Wanted returns the commands that read what Run has looked for in vain. If there are any, it has done
 // nothing.
-func (a *Across) Wanted() (commands []Words) {
+func (a *CrossSlot) Wanted() (commands []Request) {
 	for _, at := range a.wanted {
 		words := [][]byte{[]byte("get"), []byte(at.key)}
 		if at.field != "" {
 			words = [][]byte{[]byte("hget"), []byte(at.key), []byte(at.field)}
 		}
-		commands = append(commands, Words{a.call.DB, words})
+		commands = append(commands, Request{a.call.DB, words})
 	}
 	for _, f := range a.fetches {
-		commands = append(commands, f.Words)
+		commands = append(commands, f.Request)
 	}
 	return commands
 }
@@ -112,19 +112,19 @@ func (a *Across) Wanted() (commands []Words) {
 // Writes returns the commands that write what the command has changed. Outside of a transaction the first one has to be
 // carried out before the others. If it answers null, a key has appeared that the command did not find: then nothing was
 // written, and the command has to begin again.
-func (a *Across) Writes() (commands []Words) {
+func (a *CrossSlot) Writes() (commands []Request) {
 	for i, l := range a.changes {
 		tx, to, event := &a.txs[l.key], a.keys[l.key], ""
-		if a.call.world.events() != 0 {
+		if a.call.Env.events() != 0 {
 			event = a.call.eventName(slices.Index(a.of, int32(l.key)))
 		}
 		missed := i == 0 && tx.asked && !tx.found
 		if a.old != nil {
-			commands = append(commands, Words{to.DB, a.oldWords(&l, missed)})
+			commands = append(commands, Request{to.DB, a.oldWords(&l, missed)})
 			continue
 		}
 		if l.change.Kind == replica.Delete && !a.copies[l.key].complete { // an outline does not say all that was seen
-			commands = append(commands, Words{to.DB, [][]byte{[]byte("del"), to.Key}})
+			commands = append(commands, Request{to.DB, [][]byte{[]byte("del"), to.Key}})
 			continue
 		}
 		kind, expiry, content := version.String, l.change.Expiry, [][]byte{l.change.Value}
@@ -135,7 +135,7 @@ func (a *Across) Writes() (commands []Words) {
 			seen := tx.cell.Context()
 			kind, content = noKind, seenWords([]byte(Token(&seen, to)), tx.cell)
 		}
-		commands = append(commands, Words{to.DB, append(changeWords(Change, to.Key, kind, missed, event, expiry), content...)})
+		commands = append(commands, Request{to.DB, append(changeWords(Change, to.Key, kind, missed, event, expiry), content...)})
 	}
 	return commands
 }

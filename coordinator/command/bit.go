@@ -59,7 +59,7 @@ func parseSetBit(c *Call) (err error) {
 	if n, err := ParseInt(c.Args[3]); err != nil || n&^1 != 0 {
 		return errBit
 	}
-	return c.world.CheckLength(c.by>>3 + 1)
+	return c.Env.CheckLength(c.by>>3 + 1)
 }
 
 func setBit(tx *Tx, c *Call) Reply {

@@ -186,7 +186,7 @@ func parseBitField(c *Call) error {
 	if err != nil {
 		return err
 	}
-	return c.world.CheckLength(fieldsEnd(ops))
+	return c.Env.CheckLength(fieldsEnd(ops))
 }
 
 // fieldsEnd returns how many bytes a value needs for those operations that write; 0: all

@@ -58,7 +58,7 @@ func parseBitOp(c *Call) error {
 
 // bitOp writes the result of a bitwise operation on some values. Shorter values count as
 // padded with zeros.
-func bitOp(s *Several, c *Call) (Reply, error) {
+func bitOp(s *MultiKey, c *Call) (Reply, error) {
 	op := bitwise(c.flags)
 	first, _ := s.Key(1).Get()
 	out := bytes.Clone(first)

@@ -187,7 +187,7 @@ func (c *Call) ReadChunked(cell *version.Cell, proto int) {
 
 // detached returns what a chunked reply needs of the call, whose own memory is used again.
 func (c *Call) detached() *Call {
-	return &Call{Command: c.Command, Words: c.Words, flags: c.flags, by: c.by}
+	return &Call{Command: c.Command, Request: c.Request, flags: c.flags, by: c.by}
 }
 
 // TakeReply returns the call's reply as a chunked one, which the caller has to close.
@@ -209,8 +209,8 @@ func (c *Call) ReadSnapshot(s *replica.Snapshot, proto int) {
 	reply := &chunked{proto: proto, rows: s}
 	c.Chunked = reply // from here on the pipeline closes the snapshot, also after a panic
 	cell := s.Head()
-	c.tx = Tx{Now: c.now, cell: cell, world: c.world}
-	switch v := c.tx.Collection(c.Of); {
+	c.tx = Tx{Now: c.now, cell: cell, world: c.Env}
+	switch v := c.tx.Collection(c.Kind); {
 	case !cell.IsLarge() || v.Len() == 0: // the command needs no fields
 	case cell.HidesSome(c.now): // the head does not know how many there are
 		cell, c.Err = s.Whole()

@@ -53,7 +53,7 @@ func (c *Call) drawnWithRepeats(average int, draw draws) (sequence, error) {
 
 // valueReply answers what WITHVALUES or WITHSCORES adds to an element.
 func (c *Call) valueReply(value []byte) Reply {
-	if c.Of == version.SortedSet {
+	if c.Kind == version.SortedSet {
 		return scoreIn(value, true)
 	}
 	return Bulk(value)

@@ -9,18 +9,18 @@ import (
 
 // This file is what commands on all kinds of collections share.
 
-func lenOf(tx *Tx, c *Call) Reply { return Int(int64(tx.Collection(c.Of).Len())) }
+func lenOf(tx *Tx, c *Call) Reply { return Int(int64(tx.Collection(c.Kind).Len())) }
 
 func isIn(tx *Tx, c *Call) Reply {
-	_, known := tx.Collection(c.Of).Get(c.Args[2])
+	_, known := tx.Collection(c.Kind).Get(c.Args[2])
 	return Bool(known)
 }
 
-func removeFrom(tx *Tx, c *Call) Reply { return Int(int64(tx.remove(c.Of, c.Args[2:]))) }
+func removeFrom(tx *Tx, c *Call) Reply { return Int(int64(tx.remove(c.Kind, c.Args[2:]))) }
 
 // namesIn returns the names of all elements.
 func namesIn(tx *Tx, c *Call) []Reply {
-	v := tx.Collection(c.Of)
+	v := tx.Collection(c.Kind)
 	list := make([]Reply, 0, v.Len())
 	for name := range v.All() {
 		list = append(list, Bulk(name))
@@ -199,7 +199,7 @@ func everySecond(args [][]byte) (names [][]byte) {
 // clients need one call for most. What is small may change between two calls: then elements come
 // again, but none is missed.
 func scanOf(tx *Tx, c *Call) Reply {
-	v := tx.Collection(c.Of)
+	v := tx.Collection(c.Kind)
 	var list []Reply
 	next := uint64(0)
 	if v.Len() > 0 {
@@ -212,7 +212,7 @@ func scanOf(tx *Tx, c *Call) Reply {
 			if pattern != nil && !Glob(pattern, name) {
 				return
 			}
-			switch list = append(list, Bulk(name)); c.Of {
+			switch list = append(list, Bulk(name)); c.Kind {
 			case version.Hash:
 				list = append(list, Bulk(value))
 			case version.SortedSet:

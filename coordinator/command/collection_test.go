@@ -52,7 +52,7 @@ func (k *oneKey) do(words ...string) Reply {
 	for i, w := range words {
 		args[i] = []byte(w)
 	}
-	calls, err := k.Calls(nil, k.Commands.Find(args), Words{Args: args}, k.now)
+	calls, err := k.Calls(nil, k.Commands.Find(args), Request{Args: args}, k.now)
 	if err == nil {
 		err = calls[0].Write(k)
 	}

@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is how a command on keys of several slots ([Across]) reads no more of large keys than it needs:
+// This file is how a command on keys of several slots ([CrossSlot]) reads no more of large keys than it needs:
 //
 //	Outline  of a key that it only replaces or tests, or whose size decides what it loads (operands.go)
 //	Probe    for some members of a set or sorted set
@@ -30,12 +30,12 @@ type keyCopy struct {
 
 // keyFetch is a command that reads more of a key.
 type keyFetch struct {
-	Words
+	Request
 	key int
 }
 
 // firstRead returns the command that reads a key first.
-func (a *Across) firstRead(key int) [][]byte {
+func (a *CrossSlot) firstRead(key int) [][]byte {
 	c, name := &a.call, Cell
 	replaced, alsoRead := a.replaced(c.Command)
 	switch {
@@ -51,8 +51,8 @@ func (a *Across) firstRead(key int) [][]byte {
 }
 
 // setCopy makes the copy of a key what a read has answered.
-func (a *Across) setCopy(key int, read *Reply) (err error) {
-	tx := Tx{Now: a.call.now, turn: &later{a: a, key: key}, several: a.Several, world: a.call.world}
+func (a *CrossSlot) setCopy(key int, read *Reply) (err error) {
+	tx := Tx{Now: a.call.now, turn: &later{a: a, key: key}, several: a.MultiKey, world: a.call.Env}
 	a.copies[key].complete = true
 	switch list := read.List(); {
 	case read.IsNull():
@@ -78,7 +78,7 @@ func (l *later) Load(part version.Projection) error {
 	if !part.IsWhole() {
 		args = append([][]byte{[]byte(Probe), k.Key, {byte(part.Kind)}}, part.Names...)
 	}
-	l.a.fetches = append(l.a.fetches, keyFetch{Words{k.DB, args}, l.key})
+	l.a.fetches = append(l.a.fetches, keyFetch{Request{k.DB, args}, l.key})
 	return nil
 }
 
@@ -129,7 +129,7 @@ func probe(tx *Tx, c *Call) Reply {
 }
 
 // source returns the key of which a command stores a range in its one other key; -1: it is no such command.
-func (s *Several) source(cmd *Command) int {
+func (s *MultiKey) source(cmd *Command) int {
 	if replaced, _ := s.replaced(cmd); replaced >= 0 && cmd.part != nil && len(s.of) == 2 && len(s.keys) == 2 {
 		return 1 - replaced
 	}
@@ -137,7 +137,7 @@ func (s *Several) source(cmd *Command) int {
 }
 
 // selectedKey returns the key that is read by Select; -1: none is.
-func (a *Across) selectedKey() int {
+func (a *CrossSlot) selectedKey() int {
 	if !a.partly || a.old != nil {
 		return -1
 	}
@@ -145,12 +145,12 @@ func (a *Across) selectedKey() int {
 }
 
 // selecting plans the client's command, whose words follow the key of Select.
-func selecting(c *Call) (*Across, error) {
-	cmd := c.world.Commands.Find(c.Args[2:])
-	if cmd == nil || !cmd.IsSeveral() {
+func selecting(c *Call) (*CrossSlot, error) {
+	cmd := c.Env.Commands.Find(c.Args[2:])
+	if cmd == nil || !cmd.IsMultiKey() {
 		return nil, ErrSyntax
 	}
-	a, err := c.world.Across(cmd, Words{c.DB, c.Args[2:]}, c.now)
+	a, err := c.Env.PlanCrossSlot(cmd, Request{c.DB, c.Args[2:]}, c.now)
 	if err == nil && a.source(cmd) < 0 {
 		err = ErrSyntax
 	}
@@ -171,7 +171,7 @@ func selectPart(c *Call) version.Projection {
 func selectMembers(tx *Tx, c *Call) Reply {
 	a, _ := selecting(c)
 	for i := range a.keys {
-		a.txs = append(a.txs, Tx{Now: tx.Now, turn: &later{a: a, key: i}, several: a.Several, world: c.world})
+		a.txs = append(a.txs, Tx{Now: tx.Now, turn: &later{a: a, key: i}, several: a.MultiKey, world: c.Env})
 	}
 	a.txs[a.source(a.call.Command)].cell = tx.cell
 	if err := a.run(&a.call); err != nil {

@@ -41,7 +41,7 @@ func parseScanOf(c *Call) error {
 	if err != nil {
 		return err
 	}
-	c.from = c.world.scanCursor(sent)
+	c.from = c.Env.scanCursor(sent)
 	if _, n, err := scanOptions(c.Args[3:]); err == nil {
 		c.count = min(n, maxParts) + version.ScanAhead
 	}

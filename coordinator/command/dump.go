@@ -17,7 +17,7 @@ const MaxPayload = MaxBulk + 16
 func dump(tx *Tx, c *Call) Reply {
 	v := dumped(tx)
 	size, _ := v.Size()
-	if limit := c.world.maxCollection(); v.Kind != rdb.String && size > limit {
+	if limit := c.Env.maxCollection(); v.Kind != rdb.String && size > limit {
 		return tx.Fail(errLargePayload(size, limit))
 	}
 	payload := rdb.Append(make([]byte, 0, size+32), v)
@@ -144,7 +144,7 @@ func (c *Call) restored() (v rdb.Value, expiry int64, err error) {
 	case ttl > 0 && c.flags&restoreAbsTTL == 0:
 		ttl += c.now // negative if it overflows
 	}
-	if v, err = c.world.parsePayload(c.Args[3]); err == nil && ttl < 0 {
+	if v, err = c.Env.parsePayload(c.Args[3]); err == nil && ttl < 0 {
 		err = errExpire(c.Name)
 	}
 	return v, ttl, err

@@ -147,8 +147,8 @@ func (c *Call) eventName(n int) string {
 var pushFirst = []string{"lmove", "blmove", "rpoplpush", "brpoplpush"}
 
 // tellEvents notes the events of what a command has done to its keys.
-func (s *Several) tellEvents(c *Call) {
-	if c.world.events() == 0 {
+func (s *MultiKey) tellEvents(c *Call) {
+	if c.Env.events() == 0 {
 		return
 	}
 	first := slices.IndexFunc(s.txs, func(tx Tx) bool { return tx.wrote }) // which tells of all, so that they stay in order
@@ -177,9 +177,9 @@ type outcome interface {
 
 // tellEvents has a turn tell the events of what the command has done to its n-th key.
 func (c *Call) tellEvents(tx *Tx, to outcome, key wire.Key, n int) {
-	wanted := c.world.events()
+	wanted := c.Env.events()
 	turn, ok := tx.turn.(outcome)
-	if wanted == 0 || !ok || !tx.wrote || tx.same || tx.err != nil || c.Name == Wipe || c.Name == Part {
+	if wanted == 0 || !ok || !tx.wrote || tx.same || tx.err != nil || c.Name == Wipe || c.Name == StoreCell {
 		return
 	}
 	tell := func(class wire.Events, name string) {

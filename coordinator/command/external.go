@@ -12,7 +12,7 @@ import (
 )
 
 // This file runs SUNION, SINTER and SDIFF on sets that are too large to be copied into memory
-// ([Across]): it merges their chunked replies to SMEMBERS, which all have the same order.
+// ([CrossSlot]): it merges their chunked replies to SMEMBERS, which all have the same order.
 // external_sort.go does the like for SORT.
 
 // ErrLargeCopy answers the command Cell where its caller would rather not have a large collection.
@@ -26,9 +26,9 @@ const mergeRatio = 32
 // when the command is answered.
 type External interface {
 	// Ask runs reads, and returns their replies. That for a key of another kind is null.
-	Ask(reads []Words) ([]Reply, error)
+	Ask(reads []Request) ([]Reply, error)
 	// Open runs reads whose replies are arrays.
-	Open(reads []Words) ([]Chunked, error)
+	Open(reads []Request) ([]Chunked, error)
 	// Spool returns an empty array, or set.
 	Spool(isSet bool) Spool
 }
@@ -48,15 +48,15 @@ func (c *Command) RunsExternally(args [][]byte) bool {
 
 // RunExternally carries out a command, whose words are valid, in bounded memory. It returns nil
 // and no error where the command has to run as usual.
-func (w *Env) RunExternally(cmd *Command, words Words, x External) (Spool, error) {
-	if cmd.Of == version.Set {
+func (w *Env) RunExternally(cmd *Command, words Request, x External) (Spool, error) {
+	if cmd.Kind == version.Set {
 		return mergeSets(cmd.Name, words, x)
 	}
 	return w.sortExternally(words, x)
 }
 
-func readOf(db uint8, name string, args ...[]byte) Words {
-	return Words{db, append([][]byte{[]byte(name)}, args...)}
+func readOf(db uint8, name string, args ...[]byte) Request {
+	return Request{db, append([][]byte{[]byte(name)}, args...)}
 }
 
 // hashed is a member of a set, with what orders it.
@@ -75,8 +75,8 @@ func (a hashed) compare(b hashed) int {
 	return bytes.Compare(a.name, b.name)
 }
 
-func mergeSets(op string, words Words, x External) (Spool, error) {
-	var sizes, reads []Words
+func mergeSets(op string, words Request, x External) (Spool, error) {
+	var sizes, reads []Request
 	named, firstAgain := map[string]bool{}, false
 	for _, key := range words.Args[1:] { // a key that is named twice still has one state
 		if named[string(key)] {

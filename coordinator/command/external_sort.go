@@ -25,7 +25,7 @@ const (
 type externalSort struct {
 	sorting
 	x      External
-	across *Across // knows the keys that BY and GET name
+	across *CrossSlot // knows the keys that BY and GET name
 
 	run     []weighed
 	size    int // of the run
@@ -37,11 +37,11 @@ type externalSort struct {
 	pending [][]byte // sorted elements that are not in out yet
 }
 
-func (w *Env) sortExternally(words Words, x External) (Spool, error) {
+func (w *Env) sortExternally(words Request, x External) (Spool, error) {
 	key := words.Args[1]
-	s := &externalSort{x: x, across: &Across{Several: &Several{txs: []Tx{{world: w}}}, call: Call{Words: words}}}
+	s := &externalSort{x: x, across: &CrossSlot{MultiKey: &MultiKey{txs: []Tx{{world: w}}}, call: Call{Request: words}}}
 	s.sorting, _ = sortingOf(words.Args) // checked before
-	found, err := x.Ask([]Words{readOf(words.DB, "type", key)})
+	found, err := x.Ask([]Request{readOf(words.DB, "type", key)})
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (w *Env) sortExternally(words Words, x External) (Spool, error) {
 	default:
 		return nil, ErrWrongType
 	}
-	elements, err := x.Open([]Words{read})
+	elements, err := x.Open([]Request{read})
 	if err == nil {
 		err = s.makeRuns(elements[0])
 	}
@@ -101,7 +101,7 @@ func (s *externalSort) weigh() error {
 	fresh := s.run[s.weighed:]
 	s.weighed = len(s.run)
 	if s.by != nil {
-		err := s.withLookups(func(keys *Several) {
+		err := s.withLookups(func(keys *MultiKey) {
 			for i := range fresh {
 				fresh[i].by, fresh[i].known = keys.look(s.by, fresh[i].element)
 			}
@@ -123,10 +123,10 @@ func (s *externalSort) weigh() error {
 }
 
 // withLookups calls use, and once more when the keys that it has looked for are read.
-func (s *externalSort) withLookups(use func(keys *Several)) error {
+func (s *externalSort) withLookups(use func(keys *MultiKey)) error {
 	a := s.across
 	a.looked, a.wanted = map[lookup]Reply{}, nil
-	if use(a.Several); len(a.wanted) == 0 {
+	if use(a.MultiKey); len(a.wanted) == 0 {
 		return nil
 	}
 	found, err := s.x.Ask(a.Wanted())
@@ -136,7 +136,7 @@ func (s *externalSort) withLookups(use func(keys *Several)) error {
 	for i, at := range a.wanted {
 		a.looked[at] = found[i]
 	}
-	use(a.Several)
+	use(a.MultiKey)
 	return nil
 }
 
@@ -216,7 +216,7 @@ func (s *externalSort) mergeRuns() error {
 // answerPending answers what GET names for some elements.
 func (s *externalSort) answerPending() error {
 	var list []Reply
-	err := s.withLookups(func(keys *Several) {
+	err := s.withLookups(func(keys *MultiKey) {
 		list = list[:0]
 		for _, e := range s.pending {
 			for _, pattern := range s.get {

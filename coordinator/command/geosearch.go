@@ -332,7 +332,7 @@ func geoSearch(tx *Tx, c *Call) Reply {
 }
 
 // geoStore is a search whose result may become a sorted set.
-func geoStore(of *Several, c *Call) (Reply, error) {
+func geoStore(of *MultiKey, c *Call) (Reply, error) {
 	src := 0
 	if c.Name == "geosearchstore" {
 		src = 1

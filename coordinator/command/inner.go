@@ -31,13 +31,13 @@ const (
 	MayRead   = "dynaring.mayread"
 	Watch     = "dynaring.watch"
 	Unchanged = "dynaring.unchanged"
-	Part      = "dynaring.part"
-	Renew     = "dynaring.renew"
+	StoreCell = "dynaring.part"
+	Restamp   = "dynaring.renew"
 )
 
-// PartWords returns the command that stores what a transaction has written to a key. It may be carried out again.
-func PartWords(kc *wire.KeyedCell) Words {
-	return Words{kc.Key.DB, [][]byte{[]byte(Part), kc.Key.Key, kc.Cell.Bytes()}}
+// StoreCellRequest returns the command that stores what a transaction has written to a key. It may be carried out again.
+func StoreCellRequest(kc *wire.KeyedCell) Request {
+	return Request{kc.Key.DB, [][]byte{[]byte(StoreCell), kc.Key.Key, kc.Cell.Bytes()}}
 }
 
 func storePart(tx *Tx, c *Call) Reply {
@@ -49,9 +49,9 @@ func storePart(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-// RenewWords returns the command that gives a later time to what a transaction has written to a key.
-func RenewWords(kc *wire.KeyedCell, at version.Timestamp) Words {
-	return Words{kc.Key.DB, [][]byte{[]byte(Renew), kc.Key.Key, kc.Cell.Bytes(), strconv.AppendInt(nil, int64(at), 10)}}
+// RestampRequest returns the command that gives a later time to what a transaction has written to a key.
+func RestampRequest(kc *wire.KeyedCell, at version.Timestamp) Request {
+	return Request{kc.Key.DB, [][]byte{[]byte(Restamp), kc.Key.Key, kc.Cell.Bytes(), strconv.AppendInt(nil, int64(at), 10)}}
 }
 
 func renew(tx *Tx, c *Call) Reply {
@@ -63,7 +63,7 @@ func renew(tx *Tx, c *Call) Reply {
 	if len(made.Versions) == 0 {
 		return OK()
 	}
-	if change, ok := Renewal(tx.cell, made.Versions[0].Dot); ok {
+	if change, ok := Restamped(tx.cell, made.Versions[0].Dot); ok {
 		change.Time = version.Timestamp(at)
 		tx.change(change)
 		tx.wrote = false // subscribers have heard of it
@@ -71,8 +71,8 @@ func renew(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-// Renewal returns the change that replaces a value, or a deletion, by itself. ok is false if it was replaced meanwhile.
-func Renewal(cell *version.Cell, dot version.Dot) (c replica.Change, ok bool) {
+// Restamped returns the change that replaces a value, or a deletion, by itself. ok is false if it was replaced meanwhile.
+func Restamped(cell *version.Cell, dot version.Dot) (c replica.Change, ok bool) {
 	for i := 0; cell != nil && i < len(cell.Versions); i++ {
 		if v := &cell.Versions[i]; v.Dot == dot && v.Kind() == version.String {
 			c = replica.Change{Kind: replica.Put, Value: v.Value, Expiry: v.Expiry, Context: &version.Context{Past: v.Clock(), Totals: v.Seen}}
@@ -104,8 +104,8 @@ func seenWords(seen []byte, cell *version.Cell) [][]byte {
 	return [][]byte{seen}
 }
 
-// DropWords returns the command that deletes what was seen of a key.
-func DropWords(key, seen []byte, cell *version.Cell) [][]byte {
+// DropArgs returns the command that deletes what was seen of a key.
+func DropArgs(key, seen []byte, cell *version.Cell) [][]byte {
 	return append([][]byte{[]byte(Drop), key}, seenWords(seen, cell)...)
 }
 

@@ -12,7 +12,7 @@ const (
 )
 
 // rename is RENAME and RENAMENX.
-func rename(s *Several, c *Call) (Reply, error) {
+func rename(s *MultiKey, c *Call) (Reply, error) {
 	src, dst, nx := s.Key(0), s.Key(1), Is(c.Args[0], "RENAMENX")
 	if !src.Exists() {
 		return Reply{}, ErrNoKey
@@ -45,7 +45,7 @@ func parseCopy(c *Call) error {
 			return ErrSyntax
 		}
 	}
-	if c.into != c.DB && c.world.Cluster {
+	if c.into != c.DB && c.Env.Cluster {
 		return errCopyInCluster
 	}
 	if c.into == c.DB && string(c.Args[1]) == string(c.Args[2]) {
@@ -54,7 +54,7 @@ func parseCopy(c *Call) error {
 	return nil
 }
 
-func copyKey(s *Several, c *Call) (Reply, error) {
+func copyKey(s *MultiKey, c *Call) (Reply, error) {
 	src, dst := s.Key(0), s.Key(1)
 	ok := src.Exists() && (c.flags&replaces != 0 || !dst.Exists())
 	if ok {
@@ -65,12 +65,12 @@ func copyKey(s *Several, c *Call) (Reply, error) {
 
 // parseInto reads the database that a key goes to.
 func (c *Call) parseInto(arg []byte) (err error) {
-	c.into, err = c.world.ParseDB(arg)
+	c.into, err = c.Env.ParseDB(arg)
 	return err
 }
 
 func parseMove(c *Call) error {
-	if c.world.Cluster {
+	if c.Env.Cluster {
 		return ErrNotInCluster("MOVE")
 	}
 	err := c.parseInto(c.Args[2])
@@ -81,7 +81,7 @@ func parseMove(c *Call) error {
 }
 
 // move moves a key to another database, unless there is one of its name.
-func move(s *Several, _ *Call) (Reply, error) {
+func move(s *MultiKey, _ *Call) (Reply, error) {
 	src, dst := s.Key(0), s.Key(1)
 	does := src.Exists() && !dst.Exists()
 	if does {
@@ -99,7 +99,7 @@ func parseMSetNX(c *Call) error {
 }
 
 // msetNX sets keys if none of them exists. Of a key that is named twice the last value counts.
-func msetNX(s *Several, c *Call) (Reply, error) {
+func msetNX(s *MultiKey, c *Call) (Reply, error) {
 	for i := range s.txs {
 		if s.txs[i].Exists() {
 			return Bool(false), nil

@@ -44,7 +44,7 @@ func parseLCS(args [][]byte) (o lcsOptions, err error) {
 }
 
 // lcs answers the longest common subsequence of two values.
-func lcs(s *Several, c *Call) (Reply, error) {
+func lcs(s *MultiKey, c *Call) (Reply, error) {
 	for i := range s.txs {
 		if k, _ := s.txs[i].Kind(); k != version.String {
 			return Reply{}, errLCSKinds

@@ -29,7 +29,7 @@ func EndsOf(args [][]byte) (from, to []byte) {
 }
 
 // lMove is LMOVE and RPOPLPUSH.
-func lMove(s *Several, c *Call) (Reply, error) {
+func lMove(s *MultiKey, c *Call) (Reply, error) {
 	src, dst := s.Key(0), s.Key(1)
 	if !src.Exists() {
 		return Reply{}, nil // whatever the other key is
@@ -41,7 +41,7 @@ func lMove(s *Several, c *Call) (Reply, error) {
 	}
 	from, to := EndsOf(c.Args)
 	skip := 0
-	if c.Waits() {
+	if c.Blocks() {
 		most := 0
 		if skip, most = c.share(&s.keys[s.of[0]], v.Len()); most == 0 {
 			return Reply{}, nil
@@ -92,7 +92,7 @@ func (c *Call) parseMPop(first, last string) error {
 func (c *Call) popsFrom(end string) bool { return Is(c.Args[2+c.several.Keys()], end) }
 
 // lMPop removes elements from the first key that exists. It answers its name and an array of them.
-func lMPop(s *Several, c *Call) (Reply, error) {
+func lMPop(s *MultiKey, c *Call) (Reply, error) {
 	for n := range s.Keys() {
 		if tx := s.Key(n); tx.Exists() {
 			list := tx.pop(c.popsFrom("LEFT"), c.by)

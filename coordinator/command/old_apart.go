@@ -81,13 +81,13 @@ func (o *oldReads) cell(key int, answer []Reply, now int64) (*version.Cell, erro
 }
 
 // oldWords returns the command that makes a change. With nx, it answers null where a key exists.
-func (a *Across) oldWords(l *later, nx bool) [][]byte {
+func (a *CrossSlot) oldWords(l *later, nx bool) [][]byte {
 	c, key, tx := &l.change, a.keys[l.key].Key, &a.txs[l.key]
 	switch {
 	case c.Kind == replica.Edit:
 		return append(changeWords(oldBecome, key, c.Edit.Kind, nx, "", c.Edit.Expiry), elementsOf(c.Edit)...)
 	case c.Kind == replica.Delete:
-		return DropWords(key, a.old.seen[l.key], tx.cell)
+		return DropArgs(key, a.old.seen[l.key], tx.cell)
 	case a.call.Name == "pfmerge" && tx.found: // elements that were added since stay
 		return [][]byte{[]byte(oldPFRaise), key, c.Value}
 	}

@@ -18,7 +18,7 @@ const (
 
 // loader is a Turn that can load more of its key than the command's part ([version.Projection.Lazy]).
 type loader interface {
-	// Load makes Cell show a part. A copy of a key ([Across]) only notes that the part is wanted.
+	// Load makes Cell show a part. A copy of a key ([CrossSlot]) only notes that the part is wanted.
 	Load(part version.Projection) error
 }
 
@@ -38,7 +38,7 @@ type operand struct {
 
 // operands returns the keys from the n-th on, with what an operation needs of them. With scored, they may be sorted sets. ready is
 // false if a key has failed, or more has to be read first: then the command ends without a reply or a change.
-func (s *Several) operands(n int, op *operation, scored bool) (sets []operand, ready bool) {
+func (s *MultiKey) operands(n int, op *operation, scored bool) (sets []operand, ready bool) {
 	view := func(i int) version.View {
 		tx := s.Key(n + i)
 		if k, _ := tx.Kind(); scored && k != version.Set {
@@ -62,7 +62,7 @@ func (s *Several) operands(n int, op *operation, scored bool) (sets []operand, r
 }
 
 // loadFor loads the driver of the keys from the n-th on, and what the others have of its members.
-func (s *Several) loadFor(n, driver int, sizes []int) {
+func (s *MultiKey) loadFor(n, driver int, sizes []int) {
 	if sizes[driver] == 0 {
 		return
 	}

@@ -21,16 +21,16 @@ const (
 
 var probeKeyWord = []byte(probeKey)
 
-// Question identifies what a client asks of one key. Equal questions get the same answer in the same state of the key.
-type Question struct {
+// ProbeID identifies what a client asks of one key. Equal questions get the same answer in the same state of the key.
+type ProbeID struct {
 	key, group, id uint64 // hashes
 	db             uint8
 }
 
-// Question returns what the client asks of its i-th key. Call it before SetLast.
-func (a *Wait) Question(i int) Question {
-	q := Question{key: xxhash.Sum64(a.keys[i]), db: a.AtOnce.DB}
-	if a.Reads() {
+// ProbeID returns what the client asks of its i-th key. Call it before SetLast.
+func (a *Blocking) ProbeID(i int) ProbeID {
+	q := ProbeID{key: xxhash.Sum64(a.keys[i]), db: a.NonBlocking.DB}
+	if a.ReadsStreams() {
 		q.id = xxhash.Sum64(a.read.ids[i])
 	}
 	if a.read.group != nil {
@@ -40,17 +40,19 @@ func (a *Wait) Question(i int) Question {
 }
 
 // ProbeKey returns the command that answers the [waitq.Fingerprint] of the i-th key. It reads only the key's head.
-func (a *Wait) ProbeKey(i int) Words { return Words{a.AtOnce.DB, [][]byte{probeKeyWord, a.keys[i]}} }
+func (a *Blocking) ProbeKey(i int) Request {
+	return Request{a.NonBlocking.DB, [][]byte{probeKeyWord, a.keys[i]}}
+}
 
 func fingerprint(tx *Tx, _ *Call) Reply { return Int(int64(waitq.FingerprintOf(tx.cell, tx.Now))) }
 
 // ProbeStream returns the command that tells whether the i-th stream has something for the client: see [Reply.Drained].
-func (a *Wait) ProbeStream(i int) Words {
+func (a *Blocking) ProbeStream(i int) Request {
 	args := [][]byte{[]byte(probeStream), a.keys[i], a.read.ids[i]}
 	if a.read.group != nil {
 		args = append(args, a.read.group)
 	}
-	return Words{a.AtOnce.DB, args}
+	return Request{a.NonBlocking.DB, args}
 }
 
 // Drained is a state of a stream in which a question finds no entry.

@@ -70,7 +70,7 @@ func parseRandomPairs(option string) func(*Call) error {
 
 // randomElements is SRANDMEMBER, HRANDFIELD and ZRANDMEMBER. They answer an element, or with a count an array of them.
 func randomElements(tx *Tx, c *Call) Reply {
-	v := tx.Collection(c.Of)
+	v := tx.Collection(c.Kind)
 	switch {
 	case len(c.Args) == 2:
 		return randomOne(v)

@@ -51,7 +51,7 @@ func setRange(tx *Tx, c *Call) Reply {
 	if len(part) == 0 {
 		return Int(int64(len(old)))
 	}
-	if err := c.world.CheckLength(min(offset, MaxBulk) + int64(len(part))); err != nil {
+	if err := c.Env.CheckLength(min(offset, MaxBulk) + int64(len(part))); err != nil {
 		return tx.Fail(err)
 	}
 	v := Grown(old, int(offset)+len(part))

@@ -17,7 +17,7 @@ const (
 )
 
 // sMove moves a member from one set to another.
-func sMove(s *Several, c *Call) (Reply, error) {
+func sMove(s *MultiKey, c *Call) (Reply, error) {
 	src, dst, member := s.Key(0), s.Key(1), c.Args[3:4]
 	if !src.Exists() {
 		return Bool(false), nil // whatever the other key is
@@ -93,14 +93,14 @@ func onlyInFirst(sets []operand) iter.Seq[[]byte] {
 }
 
 // setMembers yields the members that an operation makes of the sets from the n-th key on; ready is as of operands.
-func (s *Several) setMembers(n int, op *operation) (names iter.Seq[[]byte], ready bool) {
+func (s *MultiKey) setMembers(n int, op *operation) (names iter.Seq[[]byte], ready bool) {
 	sets, ready := s.operands(n, op, false)
 	return op.members(sets), ready
 }
 
 // combine is SINTER, SUNION and SDIFF.
-func combine(op *operation) func(*Several, *Call) (Reply, error) {
-	return func(s *Several, _ *Call) (Reply, error) {
+func combine(op *operation) func(*MultiKey, *Call) (Reply, error) {
+	return func(s *MultiKey, _ *Call) (Reply, error) {
 		names, ready := s.setMembers(0, op)
 		if !ready {
 			return Reply{}, nil
@@ -114,8 +114,8 @@ func combine(op *operation) func(*Several, *Call) (Reply, error) {
 }
 
 // combineInto is SINTERSTORE, SUNIONSTORE and SDIFFSTORE. The first key may hold anything before.
-func combineInto(op *operation) func(*Several, *Call) (Reply, error) {
-	return func(s *Several, _ *Call) (Reply, error) {
+func combineInto(op *operation) func(*MultiKey, *Call) (Reply, error) {
+	return func(s *MultiKey, _ *Call) (Reply, error) {
 		names, ready := s.setMembers(1, op)
 		if !ready {
 			return Reply{}, nil
@@ -148,7 +148,7 @@ func parseSInterCard(c *Call) error {
 	return nil
 }
 
-func sInterCard(s *Several, c *Call) (Reply, error) {
+func sInterCard(s *MultiKey, c *Call) (Reply, error) {
 	names, ready := s.setMembers(0, intersection)
 	if !ready {
 		return Reply{}, nil

@@ -8,14 +8,14 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Several is how a command on several keys together sees and changes them: by a Tx for each.
+// MultiKey is how a command on several keys together sees and changes them: by a Tx for each.
 // The command changes a key once at most, and deletes only what Get has found.
 //
 // If all keys are in one slot, the command has a call for each key, and these calls have one
 // turn (Together). The last one carries the command out, with the turns of all of them: so
 // nobody sees it half done. If the keys are in several slots, the command works on copies
-// of their cells ([Across]).
-type Several struct {
+// of their cells ([CrossSlot]).
+type MultiKey struct {
 	txs  []Tx // of the different keys
 	keys []wire.Key
 	of   []int32 // the place in txs of each key that the command names
@@ -32,10 +32,10 @@ type lookup struct{ key, field string }
 
 // Key returns the access to the n-th key that the command names. It is the same where the
 // command names a key twice.
-func (s *Several) Key(n int) *Tx { return &s.txs[s.of[n]] }
+func (s *MultiKey) Key(n int) *Tx { return &s.txs[s.of[n]] }
 
 // Keys returns how many keys the command names.
-func (s *Several) Keys() int { return len(s.of) }
+func (s *MultiKey) Keys() int { return len(s.of) }
 
 const (
 	// ErrCrossSlot answers a command on keys of several slots where they have to be in one.
@@ -43,8 +43,8 @@ const (
 	errLostKey   = Fault("ERR one of the keys cannot be read: nothing was done")
 )
 
-// IsSeveral reports whether the command treats its keys together, and not one by one.
-func (c *Command) IsSeveral() bool { return c.several != nil }
+// IsMultiKey reports whether the command treats its keys together, and not one by one.
+func (c *Command) IsMultiKey() bool { return c.several != nil }
 
 // target is which one of its keys a command replaces.
 type target uint8
@@ -56,7 +56,7 @@ const (
 )
 
 // onlyReplaces reports whether a call is on a key that the command replaces, and does not read.
-func (s *Several) onlyReplaces(c *Call) bool {
+func (s *MultiKey) onlyReplaces(c *Call) bool {
 	if s == nil {
 		return false
 	}
@@ -65,7 +65,7 @@ func (s *Several) onlyReplaces(c *Call) bool {
 }
 
 // replaced returns which of the different keys a command replaces, -1 for none, and whether it also reads that key.
-func (s *Several) replaced(cmd *Command) (key int, read bool) {
+func (s *MultiKey) replaced(cmd *Command) (key int, read bool) {
 	if cmd.replaces == noKey || len(s.of) == 1 { // SORT or GEORADIUS without STORE
 		return -1, false
 	}
@@ -79,7 +79,7 @@ func (s *Several) replaced(cmd *Command) (key int, read bool) {
 // InOneSlot reports whether all keys of a command are in one slot.
 func (c *Command) InOneSlot(args [][]byte) bool {
 	at := c.positions(args)
-	return !c.LooksUp(args) && !slices.ContainsFunc(at, func(i int) bool { return ring.Slot(args[i]) != ring.Slot(args[at[0]]) })
+	return !c.ReadsUndeclaredKeys(args) && !slices.ContainsFunc(at, func(i int) bool { return ring.Slot(args[i]) != ring.Slot(args[at[0]]) })
 }
 
 // OnlyReads reports whether a command with these words changes nothing.
@@ -87,8 +87,8 @@ func (c *Command) OnlyReads(args [][]byte) bool {
 	return c.Class == Reading || c.replaces == lastKey && len(c.positions(args)) == 1 // SORT or GEORADIUS without STORE
 }
 
-// LooksUp reports whether a command may read keys that it does not name.
-func (c *Command) LooksUp(args [][]byte) bool {
+// ReadsUndeclaredKeys reports whether a command may read keys that it does not name.
+func (c *Command) ReadsUndeclaredKeys(args [][]byte) bool {
 	if !c.looks {
 		return false
 	}
@@ -111,9 +111,9 @@ func (c *Command) positions(args [][]byte) (at []int) {
 }
 
 // several returns a command's call, for no key yet, with the access to its keys, without any Tx.
-func (w *Env) several(cmd *Command, words Words, now int64) (c Call, err error) {
-	s, args := &Several{}, words.Args
-	c = Call{Command: cmd, Words: words, into: words.DB, Class: cmd.Class, world: w, now: now, several: s}
+func (w *Env) several(cmd *Command, words Request, now int64) (c Call, err error) {
+	s, args := &MultiKey{}, words.Args
+	c = Call{Command: cmd, Request: words, into: words.DB, Class: cmd.Class, Env: w, now: now, several: s}
 	if cmd.parse != nil {
 		if err := cmd.parse(&c); err != nil {
 			return c, err
@@ -149,7 +149,7 @@ func (w *Env) several(cmd *Command, words Words, now int64) (c Call, err error) 
 }
 
 // severalCalls appends the calls of a command on several keys of one slot.
-func (w *Env) severalCalls(dst []Call, cmd *Command, words Words, now int64) ([]Call, error) {
+func (w *Env) severalCalls(dst []Call, cmd *Command, words Request, now int64) ([]Call, error) {
 	c, err := w.several(cmd, words, now)
 	if err != nil {
 		return dst, err
@@ -165,8 +165,8 @@ func (w *Env) severalCalls(dst []Call, cmd *Command, words Words, now int64) ([]
 	return dst, nil
 }
 
-// Whole returns the one of a command's calls that has its reply, or that failed.
-func Whole(calls []Call) *Call {
+// Outcome returns the one of a command's calls that has its reply, or that failed.
+func Outcome(calls []Call) *Call {
 	for i := range calls {
 		if calls[i].Err != nil {
 			return &calls[i]
@@ -176,11 +176,11 @@ func Whole(calls []Call) *Call {
 }
 
 // join takes the turn of a call's key. With the last one it carries the command out.
-func (s *Several) join(c *Call, turn Turn) error {
+func (s *MultiKey) join(c *Call, turn CellAccess) error {
 	if c.More == len(s.keys)-1 {
 		s.txs = s.txs[:0]
 	}
-	s.txs = append(s.txs, Tx{Now: turn.Now(), cell: turn.Cell(), turn: turn, together: c.Together, several: s, world: c.world})
+	s.txs = append(s.txs, Tx{Now: turn.Now(), cell: turn.Cell(), turn: turn, together: c.SlotTxn, several: s, world: c.Env})
 	switch {
 	case c.More > 0:
 		return nil
@@ -194,13 +194,13 @@ func (s *Several) join(c *Call, turn Turn) error {
 	return err
 }
 
-func (s *Several) run(c *Call) (err error) {
+func (s *MultiKey) run(c *Call) (err error) {
 	c.Reply, err = c.Command.several(s, c)
 	return cmp.Or(err, s.failed())
 }
 
 // failed returns the first error of a key. After it, nothing is written.
-func (s *Several) failed() error {
+func (s *MultiKey) failed() error {
 	for i := range s.txs {
 		if s.txs[i].err != nil {
 			return s.txs[i].err

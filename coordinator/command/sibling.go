@@ -21,8 +21,8 @@ const (
 	errNoContext   = Fault("ERR DDEL needs CONTEXT and the context that DGET returned: it deletes what you have seen")
 )
 
-// Quorum reads an R or W. name says which of them, for the error.
-func (w *Env) Quorum(name string, arg []byte) (int, error) {
+// ParseQuorum reads an R or W. name says which of them, for the error.
+func (w *Env) ParseQuorum(name string, arg []byte) (int, error) {
 	n, err := ParseInt(arg)
 	if err != nil {
 		return 0, err
@@ -51,7 +51,7 @@ func parseDGet(c *Call) (err error) {
 			}
 		case Is(c.Args[i], "R") && i+1 < len(c.Args):
 			i++
-			if c.Quorum, err = c.world.Quorum("R", c.Args[i]); err != nil {
+			if c.Quorum, err = c.Env.ParseQuorum("R", c.Args[i]); err != nil {
 				return err
 			}
 		default:
@@ -79,7 +79,7 @@ func dget(tx *Tx, c *Call) Reply {
 			values = append(values, c.sibling(Bulk(s.Value), s.Version, expiryOf(s, tx.Now)))
 		}
 	}
-	seen := c.world.Seen(c.Key, tx.cell)
+	seen := c.Env.Seen(c.Key, tx.cell)
 	return Array(token(&seen, c), Array(values...))
 }
 
@@ -92,7 +92,7 @@ func (c *Call) sibling(value Reply, v *version.Version, expiry int64) Reply {
 	if expiry != 0 {
 		left = expiry - c.tx.Now
 	}
-	return Array(value, clockOf(v, c.world.Name), Int(v.Time.Millis()), Int(left))
+	return Array(value, clockOf(v, c.Env.ActorName), Int(v.Time.Millis()), Int(left))
 }
 
 // token answers a context.
@@ -153,7 +153,7 @@ func (c *Call) writeOptions(from int, expiries bool) (err error) {
 			err = c.parseContext(string(c.Args[i]))
 		case Is(arg, "FIELD"):
 		case Is(arg, "W"):
-			c.Quorum, err = c.world.Quorum("W", c.Args[i])
+			c.Quorum, err = c.Env.ParseQuorum("W", c.Args[i])
 		case isTime && expiries && c.field > 0:
 			return errFieldExpiry
 		case isTime && expiries && !expires:

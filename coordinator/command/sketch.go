@@ -55,7 +55,7 @@ func pfAdd(tx *Tx, c *Call) Reply {
 }
 
 // sketches reads the HyperLogLogs of keys.
-func (s *Several) sketches() (all []*hyperloglog.Sketch, err error) {
+func (s *MultiKey) sketches() (all []*hyperloglog.Sketch, err error) {
 	for i := range s.Keys() {
 		sketch, err := Sketch(s.Key(i).Get())
 		if err != nil {
@@ -68,7 +68,7 @@ func (s *Several) sketches() (all []*hyperloglog.Sketch, err error) {
 
 // pfCount answers about how many different elements were added to a key, or to several keys
 // together.
-func pfCount(s *Several, _ *Call) (Reply, error) {
+func pfCount(s *MultiKey, _ *Call) (Reply, error) {
 	sketches, err := s.sketches()
 	if err != nil {
 		return Reply{}, err
@@ -90,7 +90,7 @@ func pfCount(s *Several, _ *Call) (Reply, error) {
 
 // pfMerge merges the HyperLogLogs of the source keys into that of the first key, which may be
 // a source too.
-func pfMerge(s *Several, _ *Call) (Reply, error) {
+func pfMerge(s *MultiKey, _ *Call) (Reply, error) {
 	sketches, err := s.sketches()
 	if err == nil {
 		err = s.Key(0).merge(sketches)

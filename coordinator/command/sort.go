@@ -32,7 +32,7 @@ type sorting struct {
 
 func parseSort(c *Call) error {
 	o, err := sortingOf(c.Args)
-	if o.denied != "" && c.world.Cluster {
+	if o.denied != "" && c.Env.Cluster {
 		return o.denied
 	}
 	return err
@@ -82,8 +82,8 @@ func (o *sorting) addBy(pattern []byte) {
 	}
 }
 
-// sortKey begins again when what it has looked for is there ([Several.look]).
-func sortKey(s *Several, c *Call) (Reply, error) {
+// sortKey begins again when what it has looked for is there ([MultiKey.look]).
+func sortKey(s *MultiKey, c *Call) (Reply, error) {
 	o, _ := sortingOf(c.Args) // checked before
 	elements, err := s.Key(0).elements()
 	if err != nil {
@@ -156,7 +156,7 @@ func (o *sorting) some(elements [][]byte) [][]byte {
 }
 
 // storeList makes the last key a list of what SORT would answer, with empty elements in place of nulls.
-func (s *Several) storeList(list []Reply) (Reply, error) {
+func (s *MultiKey) storeList(list []Reply) (Reply, error) {
 	dst, e, size := s.Key(s.Keys()-1), replacement(version.List, 0), 0
 	e.Push = &version.Push{}
 	for i := range list {
@@ -173,7 +173,7 @@ type weighed struct {
 	score       float64
 }
 
-func (o *sorting) sort(s *Several, elements [][]byte) error {
+func (o *sorting) sort(s *MultiKey, elements [][]byte) error {
 	all := make([]weighed, len(elements))
 	for i, e := range elements {
 		w := weighed{element: e, by: e, known: true}
@@ -224,7 +224,7 @@ func (o *sorting) compare(a, b weighed) (order int) {
 
 // look returns the value that a pattern of SORT stands for, with the element in place of the star: of a key, or
 // of a field of a hash. What is not known yet is wanted: then the command is carried out again.
-func (s *Several) look(pattern, element []byte) (value []byte, ok bool) {
+func (s *MultiKey) look(pattern, element []byte) (value []byte, ok bool) {
 	text := Quote(string(pattern))
 	if text == "#" {
 		return element, true

@@ -182,10 +182,10 @@ func (a *adding) next(last stream.ID, now int64, side int) (id stream.ID, err er
 }
 
 func (c *Call) side() int {
-	if c.world.Side == nil {
+	if c.Env.Side == nil {
 		return 0
 	}
-	return c.world.Side(c.Key.Slot) % stream.Sides
+	return c.Env.Side(c.Key.Slot) % stream.Sides
 }
 
 func xAddPart(c *Call) version.Projection {

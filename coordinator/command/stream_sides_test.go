@@ -36,7 +36,7 @@ func (s *streamSide) run(t rapid.TB, words ...string) Reply {
 	for i, w := range words {
 		args[i] = []byte(w)
 	}
-	calls, err := s.Calls(nil, s.Commands.Find(args), Words{Args: args}, s.now)
+	calls, err := s.Calls(nil, s.Commands.Find(args), Request{Args: args}, s.now)
 	if err == nil {
 		err = calls[0].Write(s)
 	}

@@ -158,7 +158,7 @@ func mset(tx *Tx, c *Call) Reply {
 func appendTo(tx *Tx, c *Call) Reply {
 	old, _ := tx.Get()
 	size := len(old) + len(c.Args[2])
-	if err := c.world.CheckLength(int64(size)); err != nil {
+	if err := c.Env.CheckLength(int64(size)); err != nil {
 		return tx.Fail(err)
 	}
 	v := make([]byte, 0, size)

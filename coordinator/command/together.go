@@ -7,11 +7,11 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Together is what the calls of a transaction on the keys of one slot have in common. They
+// SlotTxn is what the calls of a transaction on the keys of one slot have in common. They
 // have one turn. Where a key that the client watches has changed, none of them is carried
 // out. All that they write has the same time. So where two concurrent transactions have
 // written the same keys, plain reads of these keys all show the same transaction.
-type Together struct {
+type SlotTxn struct {
 	changed bool
 	time    version.Timestamp // 0: nothing was written yet
 }
@@ -38,8 +38,8 @@ func unchanged(tx *Tx, c *Call) Reply {
 	if bytes.Equal(tx.state(), c.Args[2]) {
 		return OK()
 	}
-	if c.Together != nil {
-		c.Together.changed = true
+	if c.SlotTxn != nil {
+		c.SlotTxn.changed = true
 	}
 	return tx.Fail(ErrChanged)
 }

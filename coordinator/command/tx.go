@@ -11,7 +11,7 @@ import (
 type Tx struct {
 	Now   int64 // Unix ms
 	cell  *version.Cell
-	turn  Turn // nil: the command only reads
+	turn  CellAccess // nil: the command only reads
 	shown version.Sibling
 	found bool // shown is what plain commands see
 	asked bool // whether it was looked for yet
@@ -21,8 +21,8 @@ type Tx struct {
 	wrote, deleted, same bool
 	also                 string // a second event
 
-	together *Together // of its transaction
-	several  *Several  // of a command on several keys
+	together *SlotTxn  // of its transaction
+	several  *MultiKey // of a command on several keys
 	world    *Env
 }
 

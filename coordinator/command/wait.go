@@ -46,11 +46,11 @@ func (w *waits) with(args [][]byte, ticket []byte) [][]byte {
 	return args
 }
 
-// Waits reports whether clients of the command may wait.
-func (c *Command) Waits() bool { return c.waits != nil }
+// Blocks reports whether clients of the command may wait.
+func (c *Command) Blocks() bool { return c.waits != nil }
 
-// MayWait reports whether a client may wait that sends these words.
-func (c *Command) MayWait(args [][]byte) bool {
+// MayBlock reports whether a client may wait that sends these words.
+func (c *Command) MayBlock(args [][]byte) bool {
 	if c.waits != readOn {
 		return c.waits != nil
 	}
@@ -58,28 +58,28 @@ func (c *Command) MayWait(args [][]byte) bool {
 	return err == nil && r.block > 0
 }
 
-// Wait is a command whose client may wait.
-type Wait struct {
-	AtOnce  Words         // the same command, but it does not wait
-	Timeout time.Duration // 0: for ever
-	cmd     *Command
-	keys    [][]byte // that the client waits for
-	read    reading  // of XREAD and XREADGROUP
+// Blocking is a command whose client may wait.
+type Blocking struct {
+	NonBlocking Request       // the same command, but it does not wait
+	Timeout     time.Duration // 0: for ever
+	cmd         *Command
+	keys        [][]byte // that the client waits for
+	read        reading  // of XREAD and XREADGROUP
 }
 
-// Try is what a client tries on one of its keys.
-type Try struct {
-	Words Words
-	Key   waitq.Key
+// Attempt is what a client tries on one of its keys.
+type Attempt struct {
+	Request Request
+	Key     waitq.Key
 }
 
-// Wait reads a command whose client may wait.
-func (w *Env) Wait(cmd *Command, words Words) (a Wait, err error) {
+// ParseBlocking reads a command whose client may wait.
+func (w *Env) ParseBlocking(cmd *Command, words Request) (a Blocking, err error) {
 	if cmd.waits == readOn {
 		return w.waitToRead(cmd, words)
 	}
-	a.cmd, a.AtOnce = cmd, Words{words.DB, cmd.waits.with(words.Args, nil)}
-	if a.keys, err = w.checkWait(cmd, a.AtOnce); err != nil {
+	a.cmd, a.NonBlocking = cmd, Request{words.DB, cmd.waits.with(words.Args, nil)}
+	if a.keys, err = w.checkWait(cmd, a.NonBlocking); err != nil {
 		return a, err
 	}
 	if cmd.waits.one == nil {
@@ -90,8 +90,8 @@ func (w *Env) Wait(cmd *Command, words Words) (a Wait, err error) {
 }
 
 // checkWait checks the words of a command that waits, and returns its keys.
-func (w *Env) checkWait(cmd *Command, words Words) (keys [][]byte, err error) {
-	if err := cmd.parse(&Call{Command: cmd, Words: words, world: w}); err != nil {
+func (w *Env) checkWait(cmd *Command, words Request) (keys [][]byte, err error) {
+	if err := cmd.parse(&Call{Command: cmd, Request: words, Env: w}); err != nil {
 		return nil, err
 	}
 	positions := cmd.positions(words.Args)
@@ -126,13 +126,13 @@ func parseTimeout(word []byte) (time.Duration, error) {
 }
 
 // Keys returns how many keys the client waits for.
-func (a *Wait) Keys() int { return len(a.keys) }
+func (a *Blocking) Keys() int { return len(a.keys) }
 
 // Places returns the client's place at each of its keys, in the order in which it tries them.
-func (a *Wait) Places() []waitq.Place {
+func (a *Blocking) Places() []waitq.Place {
 	want := waitq.Want{Kind: version.Stream, Group: a.read.hash()}
-	if !a.Reads() {
-		want = a.cmd.waits.want(a.AtOnce.Args)
+	if !a.ReadsStreams() {
+		want = a.cmd.waits.want(a.NonBlocking.Args)
 	}
 	places := make([]waitq.Place, len(a.keys))
 	for i := range places {
@@ -141,22 +141,22 @@ func (a *Wait) Places() []waitq.Place {
 	return places
 }
 
-func (a *Wait) key(i int) waitq.Key {
-	return waitq.Key{Slot: ring.Slot(a.keys[i]), DB: a.AtOnce.DB, Name: string(a.keys[i])}
+func (a *Blocking) key(i int) waitq.Key {
+	return waitq.Key{Slot: ring.Slot(a.keys[i]), DB: a.NonBlocking.DB, Name: string(a.keys[i])}
 }
 
-// Try returns what a client with a ticket tries on its i-th key.
-func (a *Wait) Try(i int, ticket waitq.Ticket) Try {
-	w, args := a.cmd.waits, a.AtOnce.Args
+// Attempt returns what a client with a ticket tries on its i-th key.
+func (a *Blocking) Attempt(i int, ticket waitq.Ticket) Attempt {
+	w, args := a.cmd.waits, a.NonBlocking.Args
 	switch {
-	case a.Reads():
+	case a.ReadsStreams():
 		args = a.readOne(i)
 	case w.one == nil:
 		args = w.with(args, ticket.Word())
 	default:
 		args = w.with(w.one(args, a.keys[i]), ticket.Word())
 	}
-	return Try{Words: Words{a.AtOnce.DB, args}, Key: a.key(i)}
+	return Attempt{Request: Request{a.NonBlocking.DB, args}, Key: a.key(i)}
 }
 
 // parseTicket wraps the parse of a command that waits.
@@ -173,10 +173,10 @@ func parseTicket(then func(*Call) error) func(*Call) error {
 // skip others it may take most. The others are for clients that have waited longer.
 func (c *Call) share(k *wire.Key, n int) (skip, most int) {
 	want := c.waits.want(c.Args)
-	if c.world.Take == nil {
+	if c.Env.Take == nil {
 		return 0, min(n, int(want.Most))
 	}
-	return c.world.Take(waitq.Key{Slot: k.Slot, DB: k.DB, Name: string(k.Key)}, c.ticket, want, n)
+	return c.Env.Take(waitq.Key{Slot: k.Slot, DB: k.DB, Name: string(k.Key)}, c.ticket, want, n)
 }
 
 // popOne is how clients wait for BLPOP and its like.
@@ -193,7 +193,7 @@ func popSome(of version.Kind, parse func(*Call) error, last string) *waits {
 	return &waits{
 		first: true,
 		want: func(args [][]byte) waitq.Want {
-			c := Call{Words: Words{Args: args[1:]}}
+			c := Call{Request: Request{Args: args[1:]}}
 			if parse(&c) != nil {
 				return waitq.Want{}
 			}
@@ -215,7 +215,7 @@ var moveOne = &waits{want: func(args [][]byte) waitq.Want {
 // behindTimeout is the parse of a command whose words, but for the timeout before them, are those of another one.
 func behindTimeout(parse func(*Call) error) func(*Call) error {
 	return func(c *Call) error {
-		plain := Call{Words: Words{Args: c.Args[1:]}}
+		plain := Call{Request: Request{Args: c.Args[1:]}}
 		return parse(&plain)
 	}
 }
@@ -229,11 +229,11 @@ func waitedFor(c *Call) []version.Ranks {
 // popWaiting is the commands that remove elements from the first key that has some for the client. take removes up to
 // most of them, after those that are skipped, and returns what the client is told beside the key, and where the elements
 // were. This is answered too if the client has a ticket.
-func popWaiting(take func(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply)) func(*Several, *Call) (Reply, error) {
-	return func(s *Several, c *Call) (Reply, error) {
+func popWaiting(take func(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply)) func(*MultiKey, *Call) (Reply, error) {
+	return func(s *MultiKey, c *Call) (Reply, error) {
 		for n := range s.Keys() {
 			tx, key := s.Key(n), &s.keys[s.of[n]]
-			v := tx.Collection(c.Of)
+			v := tx.Collection(c.Kind)
 			if err := s.failed(); err != nil {
 				return Reply{}, err
 			}
@@ -280,16 +280,16 @@ func giveBack(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-// GiveBackWords returns the command that puts back what a client has got, but could not be told. reply is that to a try;
+// GiveBackRequest returns the command that puts back what a client has got, but could not be told. reply is that to a try;
 // ok is false if there is nothing to put back, as the element is in another list.
-func GiveBackWords(db uint8, reply *Reply) (words Words, ok bool) {
+func GiveBackRequest(db uint8, reply *Reply) (words Request, ok bool) {
 	l := reply.List()
 	if len(l) < 2 {
 		return words, false
 	}
 	key, got, places := l[0].List()[0].Bytes(), l[0].List()[1:], l[1].List()
 	if len(places) == 0 {
-		return Words{db, addAgain(key, got)}, true
+		return Request{db, addAgain(key, got)}, true
 	}
 	if values := got[0].List(); values != nil {
 		got = values
@@ -298,14 +298,14 @@ func GiveBackWords(db uint8, reply *Reply) (words Words, ok bool) {
 	for i, place := range places {
 		args = append(args, place.Bytes(), got[i].Bytes())
 	}
-	return Words{db, args}, true
+	return Request{db, args}, true
 }
 
 // IsNothing reports whether the reply to a try says that there is nothing yet.
 func (r *Reply) IsNothing() bool { return r.kind == null || r.kind == nullArray }
 
-// Told returns what the client is told of the reply to its try.
-func (r *Reply) Told() Reply {
+// ClientReply returns what the client is told of the reply to its try.
+func (r *Reply) ClientReply() Reply {
 	if l := r.List(); len(l) == 2 {
 		return l[0]
 	}

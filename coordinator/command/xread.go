@@ -144,7 +144,7 @@ func (r *reading) read(s entries, id []byte, c *Call) (list []Reply, changes []v
 }
 
 // xRead answers all keys that have something for the client, each with its entries.
-func xRead(s *Several, c *Call) (Reply, error) {
+func xRead(s *MultiKey, c *Call) (Reply, error) {
 	r, _ := readingOf(c.Args)
 	var found []Reply
 	changes := make([][]version.FieldChange, len(r.keys))
@@ -320,33 +320,33 @@ func (r *Reply) StreamsOf() (all []Reply) {
 	return all
 }
 
-// ReadWords returns the commands that read the keys of an XREAD or XREADGROUP one by one.
-func ReadWords(words Words) (all []Words) {
+// SplitXRead returns the commands that read the keys of an XREAD or XREADGROUP one by one.
+func SplitXRead(words Request) (all []Request) {
 	r, err := readingOf(words.Args)
 	if err != nil {
 		return nil
 	}
 	for i := range r.keys {
-		all = append(all, Words{words.DB, r.one(words.Args, i)})
+		all = append(all, Request{words.DB, r.one(words.Args, i)})
 	}
 	return all
 }
 
-// ReadChecks returns commands that change nothing, and fail as an XREADGROUP would. Of other commands it returns none.
-func ReadChecks(words Words) (all []Words) {
+// XReadGroupChecks returns commands that change nothing, and fail as an XREADGROUP would. Of other commands it returns none.
+func XReadGroupChecks(words Request) (all []Request) {
 	if !Is(words.Args[0], "XREADGROUP") {
 		return nil
 	}
 	r, _ := readingOf(words.Args)
 	for i := range r.keys {
-		all = append(all, Words{words.DB, [][]byte{[]byte(MayRead), r.keys[i], r.group, r.ids[i]}})
+		all = append(all, Request{words.DB, [][]byte{[]byte(MayRead), r.keys[i], r.group, r.ids[i]}})
 	}
 	return all
 }
 
 func mayReadPart(c *Call) version.Projection { return looking(func(s entries) { s.group(c.Args[2]) }) }
 
-// mayRead is one of ReadChecks: its words are a key, a group and an id.
+// mayRead is one of XReadGroupChecks: its words are a key, a group and an id.
 func mayRead(tx *Tx, c *Call) Reply {
 	r, s, id := reading{group: c.Args[2]}, tx.stream(), c.Args[3]
 	switch _, err := parseID(id); {

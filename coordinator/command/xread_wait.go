@@ -22,13 +22,13 @@ const (
 	errStreamGone = Fault("UNBLOCKED the stream key no longer exists")
 )
 
-func (w *Env) waitToRead(cmd *Command, words Words) (a Wait, err error) {
-	a.cmd, a.AtOnce = cmd, words
-	a.AtOnce.Args = slices.Clone(words.Args) // SetLast changes them
+func (w *Env) waitToRead(cmd *Command, words Request) (a Blocking, err error) {
+	a.cmd, a.NonBlocking = cmd, words
+	a.NonBlocking.Args = slices.Clone(words.Args) // SetLast changes them
 	if a.keys, err = w.checkWait(cmd, words); err != nil {
 		return a, err
 	}
-	if a.read, _ = readingOf(a.AtOnce.Args); a.read.block == 0 {
+	if a.read, _ = readingOf(a.NonBlocking.Args); a.read.block == 0 {
 		return a, nil
 	}
 	ms, err := ParseInt(words.Args[a.read.block])
@@ -46,8 +46,8 @@ func (w *Env) waitToRead(cmd *Command, words Words) (a Wait, err error) {
 const maxWoken = 1000
 
 // readOne returns the words with which the client reads its i-th stream when that has changed.
-func (a *Wait) readOne(i int) [][]byte {
-	words := a.read.one(a.AtOnce.Args, i)
+func (a *Blocking) readOne(i int) [][]byte {
+	words := a.read.one(a.NonBlocking.Args, i)
 	if a.read.count == 0 {
 		words = slices.Insert(words, a.read.keysAt-1, []byte("COUNT"), strconv.AppendInt(nil, maxWoken, 10))
 	}
@@ -62,17 +62,19 @@ func (r *reading) hash() uint32 {
 	return uint32(xxhash.Sum64(r.group)) | 1
 }
 
-// Reads reports whether the client waits to read streams: then it looks at all of its keys together first.
-func (a *Wait) Reads() bool { return a.cmd.waits == readOn }
+// ReadsStreams reports whether the client waits to read streams: then it looks at all of its keys together first.
+func (a *Blocking) ReadsStreams() bool { return a.cmd.waits == readOn }
 
 // FromLast reports whether the client reads its i-th stream from $, and SetLast has not replaced that yet.
-func (a *Wait) FromLast(i int) bool { return a.read.group == nil && string(a.read.ids[i]) == "$" }
+func (a *Blocking) FromLast(i int) bool { return a.read.group == nil && string(a.read.ids[i]) == "$" }
 
 // AskLast returns the command that says which id $ is in the i-th stream.
-func (a *Wait) AskLast(i int) Words { return Words{a.AtOnce.DB, [][]byte{[]byte(LastID), a.keys[i]}} }
+func (a *Blocking) AskLast(i int) Request {
+	return Request{a.NonBlocking.DB, [][]byte{[]byte(LastID), a.keys[i]}}
+}
 
 // SetLast puts an id in place of $, if the client reads its i-th stream from there.
-func (a *Wait) SetLast(i int, id []byte) {
+func (a *Blocking) SetLast(i int, id []byte) {
 	if a.FromLast(i) {
 		a.read.ids[i] = id
 	}
@@ -84,8 +86,8 @@ func lastID(tx *Tx, _ *Call) Reply {
 	return Bulk(now.Last.Text())
 }
 
-// Woken returns the error for a client who was called, and then got err; nil: it goes on waiting.
-func (a *Wait) Woken(err error, exists bool) error {
+// WakeError returns the error for a client who was called, and then got err; nil: it goes on waiting.
+func (a *Blocking) WakeError(err error, exists bool) error {
 	ofGroup := a.cmd.Class != Reading
 	switch {
 	case err == ErrWrongType && !ofGroup:

@@ -54,7 +54,7 @@ func nested(members []version.Member) Reply {
 func parseZMPop(c *Call) error { return c.parseMPop("MIN", "MAX") }
 
 // zMPop removes members of the first key that exists. It answers its name and an array of them.
-func zMPop(s *Several, c *Call) (Reply, error) {
+func zMPop(s *MultiKey, c *Call) (Reply, error) {
 	for n := range s.Keys() {
 		if tx := s.Key(n); tx.Exists() {
 			m := tx.Collection(version.SortedSet).Members()

@@ -209,7 +209,7 @@ func (tx *Tx) removeMembers(members []version.Member) (removed int) {
 }
 
 // zRangeStore makes the first key what the second one has in a range.
-func zRangeStore(s *Several, c *Call) (Reply, error) {
+func zRangeStore(s *MultiKey, c *Call) (Reply, error) {
 	r, _ := rangingOf(c) // checked before
 	return s.Key(0).storeMembers(r.of(s.Key(1).Collection(version.SortedSet).Members()))
 }

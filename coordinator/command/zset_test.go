@@ -68,7 +68,7 @@ func TestPartsOfSortedSets(t *testing.T) {
 		"ZADD k NX CH 1 m": "names", "ZADD k 1 m 2 n": "names", "ZINCRBY k 1 m": "names", "ZREM k m": "names", "ZCARD k": "head",
 		"ZRANGESTORE {k}d {k} 0 2": "head", "ZUNIONSTORE {k}d 1 {k}": "head",
 	} {
-		args := Words{Args: [][]byte{}}
+		args := Request{Args: [][]byte{}}
 		for w := range strings.FieldsSeq(line) {
 			args.Args = append(args.Args, []byte(w))
 		}

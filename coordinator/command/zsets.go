@@ -115,8 +115,8 @@ func (w *weighted) score(name []byte) (score float64, ok bool) {
 }
 
 // combine returns the names that a command makes of the sets from the n-th key on, and the sets. There are none if the command
-// has to end first ([Several.operands]).
-func (s *Several) combine(c *Call, n int) (o combining, names iter.Seq[[]byte], sets []weighted, err error) {
+// has to end first ([MultiKey.operands]).
+func (s *MultiKey) combine(c *Call, n int) (o combining, names iter.Seq[[]byte], sets []weighted, err error) {
 	operands, ready := s.operands(n, combinations[c.Name].op, true)
 	if !ready {
 		return o, nil, nil, s.failed()
@@ -179,7 +179,7 @@ func (o *combining) join(a, b float64) float64 {
 }
 
 // zCombine is ZUNION, ZINTER and ZDIFF.
-func zCombine(s *Several, c *Call) (Reply, error) {
+func zCombine(s *MultiKey, c *Call) (Reply, error) {
 	o, names, sets, err := s.combine(c, 0)
 	if sets == nil {
 		return Reply{}, err
@@ -188,7 +188,7 @@ func zCombine(s *Several, c *Call) (Reply, error) {
 }
 
 // zCombineInto is ZUNIONSTORE, ZINTERSTORE and ZDIFFSTORE. The first key may hold anything before.
-func zCombineInto(s *Several, c *Call) (Reply, error) {
+func zCombineInto(s *MultiKey, c *Call) (Reply, error) {
 	o, names, sets, err := s.combine(c, 1)
 	if sets == nil {
 		return Reply{}, err
@@ -196,7 +196,7 @@ func zCombineInto(s *Several, c *Call) (Reply, error) {
 	return s.Key(0).storeMembers(o.members(names, sets))
 }
 
-func zInterCard(s *Several, c *Call) (Reply, error) {
+func zInterCard(s *MultiKey, c *Call) (Reply, error) {
 	o, names, sets, err := s.combine(c, 0)
 	if sets == nil {
 		return Reply{}, err
