@@ -11,9 +11,9 @@ import (
 // This file is the pure part of collection: what makes a dead cell certain to
 // be gone for good, and since when. DESIGN.md has the argument.
 
-// collectAfter is the least time between the first certificate of a cell and the second. After
+// SafetyDelay is the least time between the first certificate of a cell and the second. After
 // it, whatever was in memory or on its way at the first one has arrived, or will be refused.
-const collectAfter = wire.MaxMessageAge + wire.OpLifetime
+const SafetyDelay = wire.MaxMessageAge + wire.OpLifetime
 
 // verdict is what follows for a candidate from the answer of one member, or of all.
 type verdict uint8
@@ -151,11 +151,11 @@ func (c *collection) count(cells []candidate, sign int) {
 // due returns the oldest candidates if they have waited long enough. stuck says that they have
 // by the monotonic clock, but not by the cluster's.
 func (c *collection) due(now moment) (cells []candidate, ok, stuck bool) {
-	if len(c.batches) == 0 || now.up-c.batches[0].since.up < collectAfter {
+	if len(c.batches) == 0 || now.up-c.batches[0].since.up < SafetyDelay {
 		return nil, false, false
 	}
 	b := &c.batches[0]
-	if now.clock-b.since.clock < collectAfter.Milliseconds() {
+	if now.clock-b.since.clock < SafetyDelay.Milliseconds() {
 		return nil, false, true
 	}
 	return b.cells, true, false

@@ -20,24 +20,24 @@ import (
 type CollectOptions struct {
 	Self  string
 	Clock *version.Clock // the one that the peers' frames carry
-	Pace  Pace           // nil: as fast as the members answer
+	Pace  Limiter        // nil: as fast as the members answer
 }
 
 const (
 	// collectPoll is how often a Collect looks whether there is something to do.
 	collectPoll = 500 * time.Millisecond
-	// batchCells and batchBytes bound the candidates of one certificate.
-	batchCells = 256
+	// BatchCells and batchBytes bound the candidates of one certificate.
+	BatchCells = 256
 	batchBytes = 1 << 20
 	// fenceHolds is how long the answers to one fence serve for second certificates. It is far
-	// below collectAfter, so the fence is always later than the first certificate.
+	// below SafetyDelay, so the fence is always later than the first certificate.
 	fenceHolds = 2 * time.Second
 )
 
-// Collect drops tombstones and expired versions, in slots whose first owner
+// Collector drops tombstones and expired versions, in slots whose first owner
 // this node is, once every owner holds them and no member may hold, or have on
 // its way, anything older (invariant: no resurrection). DESIGN.md has the protocol and its proof.
-type Collect struct {
+type Collector struct {
 	opts  CollectOptions
 	store *replica.Replica
 	peers Peers
@@ -66,26 +66,26 @@ type CollectStatus struct {
 	HeldUp string
 }
 
-// NewCollect returns a Collect that does nothing before Run.
-func NewCollect(o CollectOptions, store *replica.Replica, peers Peers, views Views) *Collect {
-	o.Pace = cmp.Or[Pace](o.Pace, unpaced{})
+// NewCollector returns a Collect that does nothing before Run.
+func NewCollector(o CollectOptions, store *replica.Replica, peers Peers, views Views) *Collector {
+	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
 	o.Clock = cmp.Or(o.Clock, version.NewClock(nil))
-	return &Collect{
+	return &Collector{
 		opts: o, store: store, peers: peers, views: views,
-		finder: finder{self: o.Self, store: store, pace: o.Pace, clock: o.Clock},
+		finder: finder{self: o.Self, store: store, limiter: o.Pace, clock: o.Clock},
 		state:  newCollection(), silent: map[string]time.Time{},
 	}
 }
 
 // Status returns how far collection is.
-func (c *Collect) Status() CollectStatus {
+func (c *Collector) Status() CollectStatus {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.status
 }
 
 // Run collects until ctx ends.
-func (c *Collect) Run(ctx context.Context) error {
+func (c *Collector) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		v := c.views.View()
 		if _, member := v.Ring.Member(c.opts.Self); member {
@@ -120,7 +120,7 @@ func (s silence) orNil() error {
 
 // round does what can be done now: second certificates that are due, and first
 // ones as long as there is room.
-func (c *Collect) round(ctx context.Context, v *gossip.View) error {
+func (c *Collector) round(ctx context.Context, v *gossip.View) error {
 	if c.state.history != v.History {
 		c.state.follow(v.History)
 		c.finder.forget()
@@ -146,14 +146,14 @@ func (c *Collect) round(ctx context.Context, v *gossip.View) error {
 }
 
 // now returns the present moment.
-func (c *Collect) now() moment {
+func (c *Collector) now() moment {
 	return moment{up: c.store.Uptime(), clock: c.opts.Clock.Now().Millis()}
 }
 
 var errAway = errors.New("cannot be reached")
 
 // unreachable returns a silence if some member cannot be reached, else nil.
-func (c *Collect) unreachable(v *gossip.View) error {
+func (c *Collector) unreachable(v *gossip.View) error {
 	down := silence{}
 	for _, m := range v.Ring.Members() {
 		if m.Name != c.opts.Self && !c.peers.Up(m.Name) {
@@ -164,7 +164,7 @@ func (c *Collect) unreachable(v *gossip.View) error {
 }
 
 // begin finds candidates and has them certified for the first time.
-func (c *Collect) begin(ctx context.Context, v *gossip.View) error {
+func (c *Collector) begin(ctx context.Context, v *gossip.View) error {
 	for c.state.room() {
 		cells := c.pending
 		if c.pending = nil; cells == nil {
@@ -192,7 +192,7 @@ var errClock = errors.New("sees the cluster's clock stand still: some node's wal
 
 // finish has candidates certified again when they are due, and drops those that all members
 // agree on.
-func (c *Collect) finish(ctx context.Context, v *gossip.View) error {
+func (c *Collector) finish(ctx context.Context, v *gossip.View) error {
 	for {
 		cells, ok, stuck := c.state.due(c.now())
 		if stuck {
@@ -226,7 +226,7 @@ func (c *Collect) finish(ctx context.Context, v *gossip.View) error {
 }
 
 // refuse notes what was refused, to be looked at again after a while.
-func (c *Collect) refuse(cert certificate, cells []candidate) {
+func (c *Collector) refuse(cert certificate, cells []candidate) {
 	lost := cert.pick(cells, refused)
 	c.finder.lost(lost, c.store.Uptime())
 	c.refused.take(cells, &cert, c.store.Uptime(), time.Now())
@@ -236,7 +236,7 @@ func (c *Collect) refuse(cert certificate, cells []candidate) {
 }
 
 // note puts the result of a round into the status.
-func (c *Collect) note(err error) {
+func (c *Collector) note(err error) {
 	var held string
 	var s silence
 	switch {
@@ -255,7 +255,7 @@ func (c *Collect) note(err error) {
 }
 
 // since prints who holds collection up, and since when each of them does.
-func (c *Collect) since(s silence) string {
+func (c *Collector) since(s silence) string {
 	maps.DeleteFunc(c.silent, func(name string, _ time.Time) bool { return s[name] == nil })
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(s)) {

@@ -18,7 +18,7 @@ import (
 )
 
 // each asks all members of the ring at the same time. For this node it calls local instead.
-func (c *Collect) each(ctx context.Context, v *gossip.View, kind uint8, body []byte, local func() error, take func(node string, body []byte) error) error {
+func (c *Collector) each(ctx context.Context, v *gossip.View, kind uint8, body []byte, local func() error, take func(node string, body []byte) error) error {
 	var members []string
 	for _, m := range v.Ring.Members() {
 		members = append(members, m.Name)
@@ -59,7 +59,7 @@ func together(nodes iter.Seq[string], do func(node string) error) error {
 }
 
 // certify asks all members what they hold of the cells.
-func (c *Collect) certify(ctx context.Context, v *gossip.View, cells []candidate) (certificate, error) {
+func (c *Collector) certify(ctx context.Context, v *gossip.View, cells []candidate) (certificate, error) {
 	var mu sync.Mutex
 	found := map[string][]wire.Inspected{}
 	keep := func(node string, answers []wire.Inspected) {
@@ -90,7 +90,7 @@ var errHistory = errors.New("knows another history of the ring")
 
 // fence makes sure that all members know the same ring, so that no member is left out, and that
 // they have put what they hold on disk.
-func (c *Collect) fence(ctx context.Context, v *gossip.View) error {
+func (c *Collector) fence(ctx context.Context, v *gossip.View) error {
 	nothing := func() error { return nil }
 	err := c.each(ctx, v, wire.KindHistory, nil, nothing, func(_ string, body []byte) error {
 		if len(body) != 8 || binary.LittleEndian.Uint64(body) != v.History.Digest() {
@@ -106,7 +106,7 @@ func (c *Collect) fence(ctx context.Context, v *gossip.View) error {
 
 // drop has every owner, this node included, drop cells that are certain. If an owner keeps one,
 // the others get it back from there, unchanged, and it is found again.
-func (c *Collect) drop(ctx context.Context, r *ring.Ring, cells []candidate) error {
+func (c *Collector) drop(ctx context.Context, r *ring.Ring, cells []candidate) error {
 	byOwner := map[string][]candidate{}
 	for _, cell := range cells {
 		for _, owner := range r.Lookup(cell.Key.Slot).Owners {
@@ -127,7 +127,7 @@ func (c *Collect) drop(ctx context.Context, r *ring.Ring, cells []candidate) err
 }
 
 // dropAt has one owner drop cells.
-func (c *Collect) dropAt(ctx context.Context, owner string, cells []candidate) error {
+func (c *Collector) dropAt(ctx context.Context, owner string, cells []candidate) error {
 	if owner != c.opts.Self {
 		_, err := ask(ctx, c.peers, owner, wire.KindCollect, wire.AppendAsks(nil, cells))
 		return err

@@ -20,8 +20,8 @@ const (
 	pageCosts = 8
 	// The pause before a slot with a refused candidate is searched again. It doubles each time,
 	// until the slot changes.
-	findAgain    = 4 * time.Second
-	findAgainMax = 2 * time.Minute
+	findAgain      = 4 * time.Second
+	MaxRescanDelay = 2 * time.Minute
 	// findAnew is the longest pause between two searches of a slot in which something will
 	// expire: clocks may be set meanwhile.
 	findAnew = 10 * time.Minute
@@ -30,10 +30,10 @@ const (
 // finder finds dead cells in the slots whose first owner this node is. It goes through all
 // slots again and again, and skips those in which nothing can have died since the last search.
 type finder struct {
-	self  string
-	store *replica.Replica
-	pace  Pace
-	clock *version.Clock
+	self    string
+	store   *replica.Replica
+	limiter Limiter
+	clock   *version.Clock
 
 	slots [ring.Slots]lookedAt
 	at    uint16 // the search goes on in this slot, behind the row after
@@ -50,7 +50,7 @@ type lookedAt struct {
 // again plans another search of a slot in which a candidate was refused.
 func (f *finder) again(slot uint16, now time.Duration) {
 	l := &f.slots[slot]
-	l.plan(now + min(findAgain<<min(l.tries, 8), findAgainMax))
+	l.plan(now + min(findAgain<<min(l.tries, 8), MaxRescanDelay))
 	l.tries = min(l.tries+1, 8)
 }
 
@@ -104,7 +104,7 @@ func leads(r *ring.Ring, slot uint16, self string) bool {
 func (f *finder) find(ctx context.Context, r *ring.Ring, waiting map[uint16]int) ([]candidate, error) {
 	var found []candidate
 	bytes, read := 0, 0
-	full := func() bool { return len(found) >= batchCells || bytes >= batchBytes || read >= findCells }
+	full := func() bool { return len(found) >= BatchCells || bytes >= batchBytes || read >= findCells }
 	now := f.store.Uptime()
 	for left := ring.Slots; left > 0; left-- {
 		if left >= merkle.BlockSlots && f.skipBlock() {
@@ -131,7 +131,7 @@ func (f *finder) find(ctx context.Context, r *ring.Ring, waiting map[uint16]int)
 				return found, nil
 			}
 			page, err := f.store.Scan(ctx, wire.ScanRequest{
-				First: slot, Last: slot, After: f.after, Limit: min(findPage, batchCells-len(found)), Stripped: true,
+				First: slot, Last: slot, After: f.after, Limit: min(findPage, BatchCells-len(found)), Stripped: true,
 			})
 			if err != nil {
 				f.after = nil
@@ -143,7 +143,7 @@ func (f *finder) find(ctx context.Context, r *ring.Ring, waiting map[uint16]int)
 			dead := f.sift(page.Cells, l, now)
 			found, bytes = append(found, dead...), bytes+askBytes(dead)
 			f.after, more = page.Next, len(page.Next) > 0
-			if err := f.pace.Wait(ctx, pageBytes(page.Cells)); err != nil {
+			if err := f.limiter.Wait(ctx, pageBytes(page.Cells)); err != nil {
 				return nil, err
 			}
 		}

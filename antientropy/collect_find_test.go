@@ -42,14 +42,14 @@ func TestRefusedSlotsAreLeftAloneForLonger(t *testing.T) {
 	var last time.Duration
 	for range 10 {
 		f.lost(cells, 0)
-		if f.slots[7].next != f.slots[8].next || f.slots[7].next < last || f.slots[7].next > findAgainMax {
+		if f.slots[7].next != f.slots[8].next || f.slots[7].next < last || f.slots[7].next > MaxRescanDelay {
 			t.Fatalf("slots 7 and 8 are looked at after %v and %v, before after %v", f.slots[7].next, f.slots[8].next, last)
 		}
 		last = f.slots[7].next
 		f.slots[7].next, f.slots[8].next = 0, 0
 	}
-	if last != findAgainMax {
-		t.Errorf("in the end after %v, want %v", last, findAgainMax)
+	if last != MaxRescanDelay {
+		t.Errorf("in the end after %v, want %v", last, MaxRescanDelay)
 	}
 }
 

@@ -145,7 +145,7 @@ func (w *world) heal() {
 		w.stepAll("deliver all")
 		w.stepAll("certify")
 		w.check("healing")
-		w.now += collectAfter / 2
+		w.now += SafetyDelay / 2
 	}
 }
 
@@ -210,7 +210,7 @@ func TestCollectionWaitsForLateHints(t *testing.T) {
 		certify(0)
 		w.now += 4 * time.Second
 		w.stepAll("deliver all") // the hint's first message, which is young enough to be accepted
-		w.now += collectAfter - 4*time.Second
+		w.now += SafetyDelay - 4*time.Second
 		certify(3)
 	}
 }

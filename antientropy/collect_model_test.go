@@ -252,7 +252,7 @@ func (w *world) inspect(n *place) {
 	}
 	a := wire.Inspected{
 		Digest: n.own.Digest(), Dead: dead(n.own, w.now), Hinted: len(n.hints) > 0,
-		Recent: w.now-n.touched < collectAfter || w.now-n.started < collectAfter,
+		Recent: w.now-n.touched < SafetyDelay || w.now-n.started < SafetyDelay,
 	}
 	w.asked[n.name] = []wire.Inspected{a}
 	if len(w.asked) < len(w.nodes) {

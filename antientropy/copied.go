@@ -9,12 +9,12 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Forget is for a node that starts from an old copy of a data directory. In slots that have
+// DropRestoredData is for a node that starts from an old copy of a data directory. In slots that have
 // owners it drops the copy's hints and records of transactions, and the copy's own cells unless this node is an owner. The
 // owners may have collected the tombstones of data that is still alive in the copy (invariant: no resurrection), so
 // only they know the slots' contents. Slots without a present owner are left as they are. All
 // slots are like that when a whole cluster starts from copies.
-func Forget(ctx context.Context, r *ring.Ring, self string, store *replica.Replica) error {
+func DropRestoredData(ctx context.Context, r *ring.Ring, self string, store *replica.Replica) error {
 	for _, s := range r.Ranges() {
 		if len(s.Preference.Owners) == 0 || s.Preference.Role(self) == ring.Owner {
 			continue

@@ -38,7 +38,7 @@ func TestForget(t *testing.T) {
 		if err := <-done; err != nil || m.NumCommitRecords() != 1 {
 			t.Fatal(err, m.NumCommitRecords())
 		}
-		if err := Forget(context.Background(), o.View().Ring, m.name, m.Replica); err != nil || m.NumCommitRecords() != 0 {
+		if err := DropRestoredData(context.Background(), o.View().Ring, m.name, m.Replica); err != nil || m.NumCommitRecords() != 0 {
 			t.Fatalf("%v, records: %d", err, m.NumCommitRecords())
 		}
 		for _, kc := range cells {
@@ -59,7 +59,7 @@ func TestForget(t *testing.T) {
 		// Where nobody else has anything, a copy is all there is.
 		bare := &owners{t: t, changed: make(chan struct{})}
 		bare.Add(ring.Event{Kind: ring.Found, Config: &ring.Config{Cluster: 7, N: 3, Placement: ring.PlacementEqual, Partitions: 64}})
-		if err := Forget(context.Background(), bare.View().Ring, m.name, m.Replica); err != nil {
+		if err := DropRestoredData(context.Background(), bare.View().Ring, m.name, m.Replica); err != nil {
 			t.Fatal(err)
 		}
 		if n := m.Slot(cells[0].Key.Slot).Cells + m.Slot(cells[1].Key.Slot).Cells + m.Slot(cells[2].Key.Slot).Cells; n == 0 {

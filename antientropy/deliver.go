@@ -186,7 +186,7 @@ func pageBytes(cells []wire.KeyedCell) (n int) {
 	return n
 }
 
-// unpaced is the Pace that is used where none is given.
-type unpaced struct{}
+// Unlimited is the Pace that is used where none is given.
+type Unlimited struct{}
 
-func (unpaced) Wait(ctx context.Context, _ int) error { return ctx.Err() }
+func (Unlimited) Wait(ctx context.Context, _ int) error { return ctx.Err() }

@@ -21,8 +21,8 @@ type Merger interface {
 	Merge(history []byte) (changed bool, err error)
 }
 
-// DepartureOptions configure a Departure.
-type DepartureOptions struct {
+// DecommissionOptions configure a Departure.
+type DecommissionOptions struct {
 	Self   string
 	Clock  *version.Clock // which has observed the history
 	Logger *slog.Logger
@@ -30,10 +30,10 @@ type DepartureOptions struct {
 	Clients func() int
 }
 
-// Departure ends the membership of a node that was asked to leave, once others have
+// Decommission ends the membership of a node that was asked to leave, once others have
 // all that it held.
-type Departure struct {
-	DepartureOptions
+type Decommission struct {
+	DecommissionOptions
 	store   Kept
 	strays  interface{ Count() int }
 	peers   Peers
@@ -48,9 +48,9 @@ type Kept interface {
 	NumCommitRecords() int
 }
 
-// NewDeparture returns a departure that does nothing before Run.
-func NewDeparture(o DepartureOptions, store Kept, strays interface{ Count() int }, peers Peers, members Merger) *Departure {
-	return &Departure{DepartureOptions: o, store: store, strays: strays, peers: peers, members: members}
+// NewDecommission returns a departure that does nothing before Run.
+func NewDecommission(o DecommissionOptions, store Kept, strays interface{ Count() int }, peers Peers, members Merger) *Decommission {
+	return &Decommission{DecommissionOptions: o, store: store, strays: strays, peers: peers, members: members}
 }
 
 const (
@@ -63,7 +63,7 @@ const (
 )
 
 // Run ends the membership when it is time to, and returns when ctx ends.
-func (d *Departure) Run(ctx context.Context) error {
+func (d *Decommission) Run(ctx context.Context) error {
 	for sleep(ctx, departurePoll) == nil {
 		v := d.members.View()
 		m, ok := v.Ring.Member(d.Self)
@@ -88,11 +88,11 @@ func (d *Departure) Run(ctx context.Context) error {
 }
 
 // Idle reports whether the node is about to stop, and only waits for its clients to go.
-func (d *Departure) Idle() bool { return d.idle.Load() != 0 }
+func (d *Decommission) Idle() bool { return d.idle.Load() != 0 }
 
 // bury removes dead members that were replaced, once others own all their slots. Only the first
 // member that is alive does this.
-func (d *Departure) bury(v *gossip.View, by uint64) {
+func (d *Decommission) bury(v *gossip.View, by uint64) {
 	for _, m := range v.Ring.Members() {
 		if v.Alive[m.Name] && m.Name != d.Self {
 			return
@@ -119,19 +119,19 @@ func idle(r *ring.Ring, name string) bool {
 }
 
 // heard reports whether another member is alive, and can learn that this node leaves.
-func (d *Departure) heard(v *gossip.View) bool {
+func (d *Decommission) heard(v *gossip.View) bool {
 	return slices.ContainsFunc(v.Ring.Members(), func(m ring.Member) bool { return m.Name != d.Self && v.Alive[m.Name] })
 }
 
 // empty reports whether this node owns nothing, and keeps nothing for others.
-func (d *Departure) empty(r *ring.Ring) bool {
+func (d *Decommission) empty(r *ring.Ring) bool {
 	keeps := func(h hint.Stats) bool { return h.Cells > 0 }
 	return idle(r, d.Self) && d.store.NumCommitRecords() == 0 && !slices.ContainsFunc(d.store.HintStats(), keeps) && d.strays.Count() == 0
 }
 
 // leave gives the event that ends the membership to all members that are alive, and to this
 // node last: the event stops this node, which could not tell the others later.
-func (d *Departure) leave(ctx context.Context, v *gossip.View, actor uint64) error {
+func (d *Decommission) leave(ctx context.Context, v *gossip.View, actor uint64) error {
 	// Another member may know an event that makes this node stay.
 	for _, m := range v.Ring.Members() {
 		if m.Name == d.Self || !d.peers.Up(m.Name) {

@@ -48,7 +48,7 @@ func TestNobodyLeavesUnheard(t *testing.T) {
 		o.handOver(t)
 		n4 := o.node("n4")
 		strays := NewStrays(StraysOptions{Self: "n4"}, n4.Replica, n4.peers, o)
-		d := NewDeparture(DepartureOptions{
+		d := NewDecommission(DecommissionOptions{
 			Self: "n4", Clock: n4.clock, Logger: slog.New(slog.DiscardHandler), Clients: func() int { return 1 },
 		}, n4, strays, n4.peers, merger{o})
 		member := func(after time.Duration) bool {

@@ -34,7 +34,7 @@ const (
 // ExchangeOptions configure an Exchange.
 type ExchangeOptions struct {
 	Self   string
-	Pace   Pace         // nil: as fast as the others answer
+	Pace   Limiter      // nil: as fast as the others answer
 	Logger *slog.Logger // nil: discard
 }
 
@@ -74,7 +74,7 @@ type answerer interface {
 
 // NewExchange returns an exchange that does nothing before Run.
 func NewExchange(o ExchangeOptions, store *replica.Replica, peers Peers, views Views) *Exchange {
-	o.Pace = cmp.Or[Pace](o.Pace, unpaced{})
+	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return &Exchange{
 		opts: o, store: store, peers: peers, views: views,
@@ -220,7 +220,7 @@ func (e *Exchange) note(r round, slots []uint16, as func(round, []uint16)) {
 
 // compare compares slots with a peer, and repairs both sides.
 func (e *Exchange) compare(ctx context.Context, name string, slots []uint16, out outcome) error {
-	theirs := &remote{name: name, peers: e.peers, pace: e.opts.Pace, bytes: &e.counts.bytes}
+	theirs := &remote{name: name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
 	by := delivery{self: e.opts.Self, peers: e.peers}
 	r := repairer{mine: e.store, peer: theirs, counts: &e.counts,
 		take: func(ctx context.Context, k wire.Key) error { return e.take(ctx, theirs, k) },
@@ -242,8 +242,8 @@ func (e *Exchange) Compare(ctx context.Context, peer string, slots []uint16) err
 	return e.compare(ctx, peer, slots, outcome{nothing, nothing, func(_ uint16, err error) error { return err }})
 }
 
-// Mark has a slot compared with all its owners at once.
-func (e *Exchange) Mark(slot uint16) {
+// CompareSoon has a slot compared with all its owners at once.
+func (e *Exchange) CompareSoon(slot uint16) {
 	now := e.store.Uptime()
 	e.mu.Lock()
 	e.schedule.mark(now, slot)

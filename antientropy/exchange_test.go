@@ -102,7 +102,7 @@ func TestWhoIsBackIsNotInStep(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		var s Status
-		if n1.exchange.Fill(&s); s.Unstepped == 0 {
+		if n1.exchange.FillStatus(&s); s.Unstepped == 0 {
 			t.Error("n3 is back, and n1 takes all slots for in step")
 		}
 	})
@@ -131,7 +131,7 @@ func TestOwnersConvergeAfterAnAbsence(t *testing.T) {
 		o.scatter(random, keys)
 		time.Sleep(10 * time.Second)
 		var s Status
-		if o.nodes[1].exchange.Fill(&s); s.Unstepped == 0 || s.Lag < 5*time.Second {
+		if o.nodes[1].exchange.FillStatus(&s); s.Unstepped == 0 || s.Lag < 5*time.Second {
 			t.Errorf("cut off, with %d pairs out of step for %v", s.Unstepped, s.Lag)
 		}
 		o.net.Heal()
@@ -283,7 +283,7 @@ func TestExchangeWaitsForWrites(t *testing.T) {
 		for i := range 3 {
 			written, sent := wire.KeyedCell{Key: testKey(i), Cell: newMinter(101).edit(t, nil, largeHash("a"))}, o.wire()
 			o.nodes[i%2].put(written)
-			o.nodes[0].exchange.Mark(written.Key.Slot)
+			o.nodes[0].exchange.CompareSoon(written.Key.Slot)
 			time.Sleep(time.Duration(i+1) * 400 * time.Millisecond)
 			o.nodes[1-i%2].put(written)
 			o.settled(time.Minute)
@@ -333,12 +333,12 @@ func TestCompareOnRequest(t *testing.T) {
 		defer o.close()
 		o.settled(30 * time.Second)
 		var before, after Status
-		o.nodes[0].exchange.Fill(&before)
+		o.nodes[0].exchange.FillStatus(&before)
 		time.Sleep(time.Minute)
 		if _, err := ask(context.Background(), o.nodes[1].peers, "n1", wire.KindCompare, nil); err != nil {
 			t.Error(err)
 		}
-		o.nodes[0].exchange.Fill(&after)
+		o.nodes[0].exchange.FillStatus(&after)
 		for _, name := range []string{"n2", "n3"} {
 			if d := after.LastFull[name].Sub(before.LastFull[name]); d < 50*time.Second {
 				t.Errorf("%s was compared %v after the last time", name, d)
@@ -390,7 +390,7 @@ func TestMarkedSlotsAreComparedAtOnce(t *testing.T) {
 		k := testKey(1)
 		cell := newMinter(101).write(t, nil, version.Write{Value: []byte("v")})
 		o.nodes[1].put(wire.KeyedCell{Key: k, Cell: cell})
-		o.nodes[0].exchange.Mark(k.Slot)
+		o.nodes[0].exchange.CompareSoon(k.Slot)
 		time.Sleep(50 * time.Millisecond)
 		if got, _ := o.nodes[0].Get(k); got.Digest() != cell.Digest() {
 			t.Error("not repaired")

@@ -24,11 +24,11 @@ import (
 // HandoffOptions configure a Handoff.
 type HandoffOptions struct {
 	Self string
-	Pace Pace // nil: as fast as the owners take them
-	// Probe makes an owner put what it received on disk before the hints are dropped. It is for
+	Pace Limiter // nil: as fast as the owners take them
+	// SyncReceivers makes an owner put what it received on disk before the hints are dropped. It is for
 	// durability modes in which replicas acknowledge from memory.
-	Probe  bool
-	Logger *slog.Logger // nil: discard
+	SyncReceivers bool
+	Logger        *slog.Logger // nil: discard
 }
 
 const (
@@ -68,18 +68,18 @@ type recipient struct {
 	comparing    bool
 	compareAgain time.Time // not before
 
-	done HandedOver // its Rate is rate's value
+	done DeliveredHints // its Rate is rate's value
 	rate rate
 }
 
 // HandoffStatus is what has been handed over since the start.
 type HandoffStatus struct {
 	Cells, Bytes uint64
-	Owners       map[string]HandedOver
+	Owners       map[string]DeliveredHints
 }
 
-// HandedOver is what was delivered of one owner's hints, to it or to others in its place.
-type HandedOver struct {
+// DeliveredHints is what was delivered of one owner's hints, to it or to others in its place.
+type DeliveredHints struct {
 	Cells, Bytes uint64
 	Rate         float64   // cells a second, lately
 	LastError    string    // of the last delivery that failed
@@ -90,7 +90,7 @@ type HandedOver struct {
 func (h *Handoff) Status() HandoffStatus {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	s := HandoffStatus{Owners: map[string]HandedOver{}}
+	s := HandoffStatus{Owners: map[string]DeliveredHints{}}
 	for name, r := range h.owners {
 		r.done.Rate = r.rate.value(time.Now())
 		s.Cells += r.done.Cells
@@ -102,11 +102,11 @@ func (h *Handoff) Status() HandoffStatus {
 
 // NewHandoff returns a handoff that does nothing before Run.
 func NewHandoff(o HandoffOptions, store *replica.Replica, peers Peers, views Views) *Handoff {
-	o.Pace = cmp.Or[Pace](o.Pace, unpaced{})
+	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return &Handoff{
 		opts: o, store: store, peers: peers, views: views,
-		by:     delivery{self: o.Self, store: store, peers: peers, probe: o.Probe},
+		by:     delivery{self: o.Self, store: store, peers: peers, probe: o.SyncReceivers},
 		owners: map[string]*recipient{},
 	}
 }

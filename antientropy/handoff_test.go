@@ -119,7 +119,7 @@ func startHandoff(t *testing.T, test func(t *testing.T, o *owners, keeper *owner
 		o.node("n1").halt()
 		time.Sleep(time.Second)
 		net := &tap{Peers: keeper.peers}
-		h := NewHandoff(HandoffOptions{Self: keeper.name, Probe: true}, keeper.Replica, net, o)
+		h := NewHandoff(HandoffOptions{Self: keeper.name, SyncReceivers: true}, keeper.Replica, net, o)
 		defer background(h.Run)()
 		test(t, o, keeper, keys, net, h)
 	})

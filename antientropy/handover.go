@@ -16,7 +16,7 @@ import (
 // handOver takes the first step that is due: it announces that this node is back, if others
 // have gone on without it; or begins the handovers that this node has to begin; or confirms
 // those that wait for it.
-func (t *Takeover) handOver(ctx context.Context, v *gossip.View) error {
+func (t *Rebalancer) handOver(ctx context.Context, v *gossip.View) error {
 	if back, ok := v.Ring.Back(t.opts.Self); ok {
 		return t.members.Add(back)
 	}
@@ -31,7 +31,7 @@ func (t *Takeover) handOver(ctx context.Context, v *gossip.View) error {
 
 // begins returns the handovers that this node has to begin. Each is begun by the first live
 // node among the owners that it waits for.
-func (t *Takeover) begins(v *gossip.View) []ring.Move {
+func (t *Rebalancer) begins(v *gossip.View) []ring.Move {
 	moves := v.Ring.Moves()
 	if len(moves) == 0 {
 		return nil
@@ -58,7 +58,7 @@ func (t *Takeover) begins(v *gossip.View) []ring.Move {
 
 // confirm makes sure that this node holds all that the earlier owners have acknowledged, and
 // then announces it.
-func (t *Takeover) confirm(ctx context.Context, slots []ring.Assignment) error {
+func (t *Rebalancer) confirm(ctx context.Context, slots []ring.Assignment) error {
 	if err := t.agree(ctx); err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func (o *owners) handOver(t *testing.T) {
 	defer run.Wait()
 	for _, m := range o.nodes {
 		if m.stop != nil {
-			take := NewTakeover(TakeoverOptions{Self: m.name, W: 2, Settle: time.Second}, m.Replica, m.peers, o, m.exchange)
+			take := NewRebalancer(RebalancerOptions{Self: m.name, W: 2, MaxRequestTime: time.Second}, m.Replica, m.peers, o, m.exchange)
 			run.Go(func() { _ = take.Run(ctx) })
 		}
 	}

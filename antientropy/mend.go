@@ -32,36 +32,36 @@ const (
 	mendTime  = time.Second
 )
 
-// MenderOptions configure a Mender.
-type MenderOptions struct {
+// DamageRepairerOptions configure a Mender.
+type DamageRepairerOptions struct {
 	Self   string
 	W      int          // the quorum that writes here are acknowledged at
-	Pace   Pace         // nil: as fast as the others answer
+	Pace   Limiter      // nil: as fast as the others answer
 	Logger *slog.Logger // nil: discard
 }
 
-// Mender replaces damaged rows by what the other owners hold, as soon as it knows of them.
+// DamageRepairer replaces damaged rows by what the other owners hold, as soon as it knows of them.
 //
 // It needs answers from enough owners to find each write that this node may have acknowledged
 // together with others. An owner whose own row is damaged counts as an answer without a cell.
 // If all have answered and none holds the cell, it is lost: reading the row stays an error
 // until something is written there.
-type Mender struct {
-	opts  MenderOptions
+type DamageRepairer struct {
+	opts  DamageRepairerOptions
 	store *replica.Replica
 	peers Peers
 	views Views
 }
 
-// NewMender returns a mender that does nothing before Run.
-func NewMender(o MenderOptions, store *replica.Replica, peers Peers, views Views) *Mender {
-	o.Pace = cmp.Or[Pace](o.Pace, unpaced{})
+// NewDamageRepairer returns a mender that does nothing before Run.
+func NewDamageRepairer(o DamageRepairerOptions, store *replica.Replica, peers Peers, views Views) *DamageRepairer {
+	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	return &Mender{opts: o, store: store, peers: peers, views: views}
+	return &DamageRepairer{opts: o, store: store, peers: peers, views: views}
 }
 
 // Run mends until ctx ends.
-func (m *Mender) Run(ctx context.Context) error {
+func (m *DamageRepairer) Run(ctx context.Context) error {
 	again, lost := time.NewTicker(mendAgain), time.NewTicker(lostAgain)
 	defer again.Stop()
 	defer lost.Stop()
@@ -84,7 +84,7 @@ func (m *Mender) Run(ctx context.Context) error {
 }
 
 // mend tries the cells that wait for it, or those that are lost.
-func (m *Mender) mend(ctx context.Context, lost bool) {
+func (m *DamageRepairer) mend(ctx context.Context, lost bool) {
 	keys := m.store.Damaged(lost)
 	for len(keys) > 0 && ctx.Err() == nil {
 		r := m.views.View().Ring
@@ -153,7 +153,7 @@ var errTooFew = errors.New("too few of the other owners answer")
 
 // fetch returns what the other owners hold of a cell, merged: nil if all of them
 // have answered, and none holds it.
-func (m *Mender) fetch(ctx context.Context, p *ring.Preference, k wire.Key) (cell *version.Cell, err error) {
+func (m *DamageRepairer) fetch(ctx context.Context, p *ring.Preference, k wire.Key) (cell *version.Cell, err error) {
 	others, got := 0, 0
 	var failed error
 	for _, owner := range p.Owners {
@@ -180,7 +180,7 @@ func (m *Mender) fetch(ctx context.Context, p *ring.Preference, k wire.Key) (cel
 }
 
 // ask returns what one owner holds of a cell, its hints included.
-func (m *Mender) ask(ctx context.Context, owner string, k wire.Key) (*version.Cell, error) {
+func (m *DamageRepairer) ask(ctx context.Context, owner string, k wire.Key) (*version.Cell, error) {
 	if !m.peers.Up(owner) {
 		return nil, fmt.Errorf("%s is down", owner)
 	}

@@ -28,7 +28,7 @@ func (m *owner) damage(keys ...wire.Key) {
 
 // mender runs a mender of a node until the returned function is called.
 func (m *owner) mender(w int) (stop func()) {
-	return background(NewMender(MenderOptions{Self: m.name, W: w}, m.Replica, m.peers, m.all).Run)
+	return background(NewDamageRepairer(DamageRepairerOptions{Self: m.name, W: w}, m.Replica, m.peers, m.all).Run)
 }
 
 // valueOf is a cell that was written by an actor that is none of the nodes.

@@ -224,7 +224,7 @@ func (o *owners) settled(within time.Duration) {
 		for _, m := range o.nodes {
 			if m.stop != nil {
 				var s Status
-				m.exchange.Fill(&s)
+				m.exchange.FillStatus(&s)
 				open, lag = open+s.Unstepped, max(lag, s.Lag)
 			}
 		}
@@ -259,7 +259,7 @@ func (o *owners) same() {
 func (o *owners) total() (out ExchangeStatus) {
 	for _, m := range o.nodes {
 		var s Status
-		m.exchange.Fill(&s)
+		m.exchange.FillStatus(&s)
 		out.Compared += s.Exchange.Compared
 		out.Differed += s.Exchange.Differed
 		out.Sent += s.Exchange.Sent

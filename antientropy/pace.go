@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Pace is what background work asks before each piece that it does, so that
+// Limiter is what background work asks before each piece that it does, so that
 // it yields to requests. *Pacer is one.
-type Pace interface {
+type Limiter interface {
 	// Wait returns when the node has room for work that moves so many bytes, or with ctx's
 	// error when that ends first. Requests cannot make it wait for ever: some progress is
 	// always granted.
@@ -19,13 +19,13 @@ type Pace interface {
 // slows down.
 const DefaultThreshold = 10 * time.Millisecond
 
-// DefaultMost is the most that background work may move, in bytes a second.
-const DefaultMost = 256 << 20
+// DefaultMaxRate is the most that background work may move, in bytes a second.
+const DefaultMaxRate = 256 << 20
 
 // What background work may move, in bytes a second. At the start the rate doubles until reads
 // are slow. From then on it grows in steps, and is halved whenever reads are slow.
 const (
-	MinMost     = floorRate
+	MinRate     = floorRate
 	floorRate   = 256 << 10
 	startRate   = 8 << 20
 	stepRate    = 1 << 20
@@ -44,8 +44,8 @@ type PacerOptions struct {
 	Threshold time.Duration
 	// Steady grants Most all the time, however long reads take.
 	Steady bool
-	// Most is the most that is granted, in bytes a second; 0: no bound.
-	Most int64
+	// MaxRate is the most that is granted, in bytes a second; 0: no bound.
+	MaxRate int64
 	// P99 is the 99th percentile of local storage reads of late; 0: there were
 	// none. replica.ReadP99 is one.
 	P99 func() time.Duration
@@ -73,8 +73,8 @@ func NewPacer(o PacerOptions) *Pacer {
 	if o.Threshold == 0 {
 		o.Threshold = DefaultThreshold
 	}
-	most := float64(o.Most)
-	if o.Most == 0 {
+	most := float64(o.MaxRate)
+	if o.MaxRate == 0 {
 		most = boundless
 	}
 	b := budget{rate: min(startRate, most), most: most, knee: most}
@@ -133,7 +133,7 @@ func (p *Pacer) decide(busy bool) {
 // Wait grants work that moves so many bytes. It does so at once unless the budget is overdrawn.
 // The work itself may overdraw the budget: then the next call waits.
 func (p *Pacer) Wait(ctx context.Context, bytes int) error {
-	for !p.opts.Steady || p.opts.Most > 0 {
+	for !p.opts.Steady || p.opts.MaxRate > 0 {
 		delay := p.take(bytes)
 		if delay == 0 {
 			break

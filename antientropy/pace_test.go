@@ -52,9 +52,9 @@ func TestPacerFollowsReads(t *testing.T) {
 		var p99, probe atomic.Int64
 		const ceilingRate = 64 << 20
 		p := NewPacer(PacerOptions{
-			Most:  ceilingRate,
-			P99:   func() time.Duration { return time.Duration(p99.Load()) },
-			Probe: func(ctx context.Context) error { return sleep(ctx, time.Duration(probe.Load())) },
+			MaxRate: ceilingRate,
+			P99:     func() time.Duration { return time.Duration(p99.Load()) },
+			Probe:   func(ctx context.Context) error { return sleep(ctx, time.Duration(probe.Load())) },
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)
@@ -125,7 +125,7 @@ func TestPacerWaits(t *testing.T) {
 		if err := p.Wait(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("an overdrawn budget answers %v", err)
 		}
-		bounded := NewPacer(PacerOptions{Steady: true, Most: 1 << 20})
+		bounded := NewPacer(PacerOptions{Steady: true, MaxRate: 1 << 20})
 		began = time.Now()
 		for range 9 {
 			if err := bounded.Wait(t.Context(), 1<<20); err != nil {

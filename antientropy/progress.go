@@ -27,8 +27,8 @@ type progress struct {
 	pulled map[ring.Assignment]int // slots received, from the owner that was pulled from furthest
 	cells  int
 	bytes  int64
-	rate   pace // of bytes
-	steps  pace // of slots
+	rate   warmRate // of bytes
+	steps  warmRate // of slots
 }
 
 // begin notes the ranges that the node is coming to own. For those that it knew before it keeps
@@ -98,23 +98,23 @@ func (p *progress) now(now time.Time) Progress {
 	return out
 }
 
-// pace is a rate that is right even in its first seconds, when its window is not full yet.
-type pace struct {
+// warmRate is a rate that is right even in its first seconds, when its window is not full yet.
+type warmRate struct {
 	rate
 	began time.Time
 }
 
-// paceAfter is the least time that a pace is computed over.
-const paceAfter = time.Second
+// minRateAge is the least time that a pace is computed over.
+const minRateAge = time.Second
 
-func (p *pace) add(n float64, now time.Time) {
+func (p *warmRate) add(n float64, now time.Time) {
 	if p.value(now) == 0 {
 		p.began = now
 	}
 	p.rate.add(n, now)
 }
 
-func (p pace) value(now time.Time) float64 {
-	age := max(now.Sub(p.began), paceAfter)
+func (p warmRate) value(now time.Time) float64 {
+	age := max(now.Sub(p.began), minRateAge)
 	return p.rate.value(now) / (1 - math.Exp(-age.Seconds()/rateWindow.Seconds()))
 }

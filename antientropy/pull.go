@@ -31,20 +31,20 @@ type position struct {
 	done  bool
 }
 
-func (t *Takeover) position(s source) position {
+func (t *Rebalancer) position(s source) position {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.positions[s]
 }
 
-func (t *Takeover) setPosition(s source, p position) {
+func (t *Rebalancer) setPosition(s source, p position) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.positions[s] = p
 }
 
 // keepPositions drops the positions of assignments that no longer exist.
-func (t *Takeover) keepPositions(coming []ring.Assignment) {
+func (t *Rebalancer) keepPositions(coming []ring.Assignment) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.positions, func(s source, _ position) bool {
@@ -90,7 +90,7 @@ func each(ctx context.Context, coming []ring.Assignment, do func(context.Context
 
 // pull merges what one of the present owners of the range holds into this replica; compare
 // later finds what that owner does not have.
-func (t *Takeover) pull(ctx context.Context, a ring.Assignment) error {
+func (t *Rebalancer) pull(ctx context.Context, a ring.Assignment) error {
 	owners := t.members.View().Ring.Lookup(a.Range.Lo).Owners
 	var failed error
 	for i := range owners {
@@ -111,7 +111,7 @@ func (t *Takeover) pull(ctx context.Context, a ring.Assignment) error {
 }
 
 // from calls do if the owner can be reached, and puts the owner's name before an error.
-func (t *Takeover) from(owner string, do func() error) error {
+func (t *Rebalancer) from(owner string, do func() error) error {
 	if !t.peers.Up(owner) {
 		return fmt.Errorf("%s is down", owner)
 	}
@@ -123,7 +123,7 @@ func (t *Takeover) from(owner string, do func() error) error {
 
 // pullFrom takes in every cell that one owner holds in the range, page by page. The
 // next page is on its way while one is being stored.
-func (t *Takeover) pullFrom(ctx context.Context, s source) error {
+func (t *Rebalancer) pullFrom(ctx context.Context, s source) error {
 	at := t.position(s)
 	if at.done {
 		return nil
@@ -167,7 +167,7 @@ type page struct {
 
 // fetch asks an owner for the page after last, as soon as the pace allows for last's bytes. It
 // returns at once, with a function that waits for the page.
-func (t *Takeover) fetch(ctx context.Context, s source, last page) (wait func() page) {
+func (t *Rebalancer) fetch(ctx context.Context, s source, last page) (wait func() page) {
 	var p page
 	var done sync.WaitGroup
 	done.Go(func() {
@@ -185,7 +185,7 @@ func (t *Takeover) fetch(ctx context.Context, s source, last page) (wait func() 
 	}
 }
 
-func (t *Takeover) fetchRows(ctx context.Context, s source, after []byte) (p page, err error) {
+func (t *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p page, err error) {
 	read := time.Now()
 	body, held, err := askPage(ctx, t.peers, s.owner, wire.KindRows, wire.AppendRowsRequest(nil, s.slots.Lo, s.slots.Hi, after))
 	if err != nil {
@@ -209,7 +209,7 @@ func (t *Takeover) fetchRows(ctx context.Context, s source, after []byte) (p pag
 // compare makes this node and the present owners hold the same in the range. It compares with
 // all owners that can be reached, and fails if those are too few. So this node gets what only
 // one owner has, and writes that did not reach it after their row was pulled.
-func (t *Takeover) compare(ctx context.Context, a ring.Assignment) error {
+func (t *Rebalancer) compare(ctx context.Context, a ring.Assignment) error {
 	p := t.members.View().Ring.Lookup(a.Range.Lo)
 	slots := appendSlots(nil, wire.SlotRange{First: a.Range.Lo, Last: a.Range.Hi})
 	var with []string

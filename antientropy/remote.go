@@ -15,10 +15,10 @@ const maxListed = 1024
 
 // remote is a peer's replica. What is moved for it is paced and counted.
 type remote struct {
-	name  string
-	peers Peers
-	pace  Pace
-	bytes *atomic.Uint64
+	name    string
+	peers   Peers
+	limiter Limiter
+	bytes   *atomic.Uint64
 }
 
 func (r *remote) ask(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
@@ -46,7 +46,7 @@ func (r *remote) read(ctx context.Context, a wire.Ask, stripped bool) (wire.Answ
 // next piece of work waits for them.
 func (r *remote) moved(ctx context.Context, bytes int) error {
 	r.bytes.Add(uint64(bytes))
-	return r.pace.Wait(ctx, bytes)
+	return r.limiter.Wait(ctx, bytes)
 }
 
 func (r *remote) hashes(ctx context.Context, ranges []wire.SlotRange) ([]uint64, error) {

@@ -280,10 +280,10 @@ func (s *schedule) unstepped(now time.Duration, slots changes) (n int, lag time.
 // reunions returns how far the compare is with each peer that has become reachable, until
 // everything has been compared with it. peers says who can be reached now: the schedule may not
 // have been told yet.
-func (s *schedule) reunions(peers map[string]bool) map[string]Reunion {
-	out := map[string]Reunion{}
+func (s *schedule) reunions(peers map[string]bool) map[string]Resync {
+	out := map[string]Resync{}
 	for name, p := range s.plans {
-		r := Reunion{Slots: len(p.pairs)}
+		r := Resync{Slots: len(p.pairs)}
 		switch {
 		case !peers[name]:
 			continue

@@ -103,7 +103,7 @@ func TestScheduleComparesEverythingWithAPeerThatComesUp(t *testing.T) {
 func TestScheduleKnowsWhoIsBack(t *testing.T) {
 	d := newDesk(map[string][]uint16{"n2": {1, 2}})
 	up := map[string]bool{} // as the node knows it
-	want := func(when string, want map[string]Reunion) {
+	want := func(when string, want map[string]Resync) {
 		t.Helper()
 		if got := d.reunions(up); !maps.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", when, got, want)
@@ -111,9 +111,9 @@ func TestScheduleKnowsWhoIsBack(t *testing.T) {
 	}
 	want("before it was ever up", nil)
 	up["n2"] = true
-	want("up, and the schedule has not heard of it", map[string]Reunion{"n2": {Slots: 2}})
+	want("up, and the schedule has not heard of it", map[string]Resync{"n2": {Slots: 2}})
 	d.observe(d.now, "n2", true)
-	want("up for the first time", map[string]Reunion{"n2": {Slots: 2}})
+	want("up for the first time", map[string]Resync{"n2": {Slots: 2}})
 	d.rounds()
 	want("all compared", nil)
 	d.now += time.Minute
@@ -125,9 +125,9 @@ func TestScheduleKnowsWhoIsBack(t *testing.T) {
 	up["n2"] = true
 	d.now += time.Minute
 	d.observe(d.now, "n2", true)
-	want("back", map[string]Reunion{"n2": {Slots: 2}})
+	want("back", map[string]Resync{"n2": {Slots: 2}})
 	d.stepped(round{peer: "n2", start: d.now}, []uint16{2})
-	want("half of it compared", map[string]Reunion{"n2": {Slots: 2, Done: 1}})
+	want("half of it compared", map[string]Resync{"n2": {Slots: 2, Done: 1}})
 	d.stepped(round{peer: "n2", start: d.now}, []uint16{1})
 	want("the rest compared, and not looked at yet", nil)
 	d.rounds()

@@ -45,7 +45,7 @@ type ScrubStatus struct {
 // other owners at once.
 type Scrubber struct {
 	replica Checked
-	pace    Pace
+	limiter Limiter
 	mark    func(slot uint16)
 	log     *slog.Logger
 
@@ -54,8 +54,8 @@ type Scrubber struct {
 }
 
 // NewScrubber returns a scrubber that does nothing before Run.
-func NewScrubber(r Checked, pace Pace, mark func(slot uint16), log *slog.Logger) *Scrubber {
-	return &Scrubber{replica: r, pace: pace, mark: mark, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
+func NewScrubber(r Checked, pace Limiter, mark func(slot uint16), log *slog.Logger) *Scrubber {
+	return &Scrubber{replica: r, limiter: pace, mark: mark, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 }
 
 // Status returns what was found so far.
@@ -73,7 +73,7 @@ func (s *Scrubber) Run(ctx context.Context) error {
 	for at := first; ctx.Err() == nil; at++ {
 		slot := uint16(at % storage.Slots)
 		cells := int(s.replica.Slot(slot).Cells)
-		if s.pace.Wait(ctx, scrubRow*cells) != nil {
+		if s.limiter.Wait(ctx, scrubRow*cells) != nil {
 			return nil
 		}
 		s.scrub(ctx, slot)

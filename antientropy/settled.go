@@ -36,7 +36,7 @@ func Unsettled(members []string, found map[string]Status) []string {
 			case other == name || s.Peers[other]:
 			case s.Apart[other] != "":
 				say("%s does not see %s: %s", name, other, s.Apart[other])
-			case s.Sights[other] == SightOtherSecret:
+			case s.Sights[other] == PeerOtherSecret:
 				say("%s does not see %s: the two have different --cluster-secrets, or one has none", name, other)
 			default:
 				say("%s does not see %s", name, other)

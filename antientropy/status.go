@@ -22,7 +22,7 @@ type Status struct {
 	// the other's certificate, and other clusters that it has met.
 	Apart map[string]string `json:",omitempty"`
 
-	// Sights says more of members that are not up: SightConnecting, SightOtherSecret or SightApart.
+	// Sights says more of members that are not up: PeerConnecting, PeerOtherSecret or PeerIncompatible.
 	Sights map[string]string `json:",omitempty"`
 
 	// Silent are the members that neither answer this node nor refuse its connections.
@@ -33,7 +33,7 @@ type Status struct {
 
 	// Reunions are other owners that this node has only just reached again. Either of the two
 	// may still lack writes that the other has.
-	Reunions map[string]Reunion `json:",omitempty"`
+	Reunions map[string]Resync `json:",omitempty"`
 
 	Hints     []hint.Stats  // kept for others
 	Records   int           `json:",omitempty"` // transactions whose parts may not be stored everywhere yet
@@ -74,24 +74,24 @@ type Status struct {
 
 // What a node knows of a member that it cannot use.
 const (
-	// SightConnecting: one of the two has only just started, or joined.
-	SightConnecting = "connecting"
-	// SightOtherSecret: whoever is at its address has another cluster secret.
-	SightOtherSecret = "other-secret"
-	// SightApart: it is there, and Status.Apart says why the two do not connect.
-	SightApart = "apart"
+	// PeerConnecting: one of the two has only just started, or joined.
+	PeerConnecting = "connecting"
+	// PeerOtherSecret: whoever is at its address has another cluster secret.
+	PeerOtherSecret = "other-secret"
+	// PeerIncompatible: it is there, and Status.Apart says why the two do not connect.
+	PeerIncompatible = "apart"
 )
 
-// Reunion is how many of their shared slots two owners have compared since they can reach each
+// Resync is how many of their shared slots two owners have compared since they can reach each
 // other again. Until all are done, either may lack what was written meanwhile.
-type Reunion struct{ Slots, Done int }
+type Resync struct{ Slots, Done int }
 
 // usualMost is about how many bytes a second a node takes over when nothing slows it down.
 const usualMost = 64 << 20
 
-// Pace returns how many bytes a second background work may be expected to move on the
+// ExpectedRate returns how many bytes a second background work may be expected to move on the
 // node now.
-func (s *Status) Pace() float64 { return min(s.Rate, usualMost) }
+func (s *Status) ExpectedRate() float64 { return min(s.Rate, usualMost) }
 
 // Encode returns the status as nodes send it to each other.
 func (s *Status) Encode() []byte {
@@ -111,8 +111,8 @@ func DecodeStatus(b []byte) (s Status, err error) {
 	return s, nil
 }
 
-// Fill fills in the exchange's part of a status. s.Peers must be set already.
-func (e *Exchange) Fill(s *Status) {
+// FillStatus fills in the exchange's part of a status. s.Peers must be set already.
+func (e *Exchange) FillStatus(s *Status) {
 	c := &e.counts
 	s.Exchange = ExchangeStatus{
 		Compared: c.compared.Load(), Differed: c.differed.Load(),

@@ -23,11 +23,11 @@ import (
 // StraysOptions configure Strays.
 type StraysOptions struct {
 	Self string
-	Pace Pace // nil: as fast as the owners take them
-	// Settle is longer than any request can take. After it, all requests that began under an
+	Pace Limiter // nil: as fast as the owners take them
+	// MaxRequestTime is longer than any request can take. After it, all requests that began under an
 	// older ring have ended.
-	Settle time.Duration
-	Probe  bool // see HandoffOptions.Probe
+	MaxRequestTime time.Duration
+	SyncReceivers  bool // see HandoffOptions.SyncReceivers
 }
 
 const (
@@ -60,7 +60,7 @@ type Strays struct {
 
 	mu     sync.Mutex
 	status StraysStatus
-	rate   pace
+	rate   warmRate
 }
 
 // foreignSlots are the slots of a ring that this node has nothing to do with. They never change.
@@ -78,8 +78,8 @@ type StraysStatus struct {
 
 // NewStrays returns Strays that do nothing before Run.
 func NewStrays(o StraysOptions, store *replica.Replica, peers Peers, views Views) *Strays {
-	o.Pace = cmp.Or[Pace](o.Pace, unpaced{})
-	by := delivery{self: o.Self, store: store, peers: peers, probe: o.Probe}
+	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
+	by := delivery{self: o.Self, store: store, peers: peers, probe: o.SyncReceivers}
 	return &Strays{opts: o, store: store, peers: peers, views: views, by: by}
 }
 
@@ -170,7 +170,7 @@ func (s *Strays) round(ctx context.Context) error {
 	if v.History != s.history {
 		s.history, s.since = v.History, time.Now()
 	}
-	if time.Since(s.since) < s.opts.Settle {
+	if time.Since(s.since) < s.opts.MaxRequestTime {
 		return nil
 	}
 	p := newStrayPage()

@@ -24,7 +24,7 @@ func startStrays(t *testing.T, test func(t *testing.T, o *owners, holder *owner,
 		}
 		time.Sleep(time.Second) // they find each other
 		net := &tap{Peers: holder.peers}
-		s := NewStrays(StraysOptions{Self: holder.name, Settle: time.Second}, holder.Replica, net, o)
+		s := NewStrays(StraysOptions{Self: holder.name, MaxRequestTime: time.Second}, holder.Replica, net, o)
 		defer background(s.Run)()
 		// The ring has been the same for long enough, and no round begins at this moment.
 		time.Sleep(2*time.Second + straysPoll/2)

@@ -111,7 +111,7 @@ func (e *Exchange) takeIn(ctx context.Context) {
 			}
 			return
 		case t := <-e.taking:
-			from := &remote{name: t.from, peers: e.peers, pace: e.opts.Pace, bytes: &e.counts.bytes}
+			from := &remote{name: t.from, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
 			if err := e.take(ctx, from, t.key); err != nil {
 				t.req.Fail(wire.CodeFailed, err.Error())
 				continue

@@ -30,22 +30,22 @@ type Comparer interface {
 	Compare(ctx context.Context, peer string, slots []uint16) error
 }
 
-// TakeoverOptions configure a Takeover.
-type TakeoverOptions struct {
+// RebalancerOptions configure a Takeover.
+type RebalancerOptions struct {
 	Self string
 	// W is the node's write quorum: a slot is taken over from so many of its
 	// owners that every write acknowledged at W is among what they hold.
 	W int
-	// Settle is longer than any request can take: after it, writes whose coordinators did not
+	// MaxRequestTime is longer than any request can take: after it, writes whose coordinators did not
 	// know of this node have ended. A takeover waits for it if a member is away, and
 	// so does not say when its own writes have ended.
-	Settle time.Duration
-	// Outlast returns when writes that this node began by an older ring are over,
+	MaxRequestTime time.Duration
+	// AwaitOldWrites returns when writes that this node began by an older ring are over,
 	// however long they take. Other nodes do the same before they confirm a history.
 	// nil: Settle is enough.
-	Outlast func(context.Context) error
-	Pace    Pace         // nil: as fast as the others hand over
-	Logger  *slog.Logger // nil: discard
+	AwaitOldWrites func(context.Context) error
+	Pace           Limiter      // nil: as fast as the others hand over
+	Logger         *slog.Logger // nil: discard
 }
 
 const (
@@ -61,10 +61,10 @@ const (
 	pullers = 4
 )
 
-// Takeover makes this node an owner of the slots that the ring has it coming to own. Slots that
+// Rebalancer makes this node an owner of the slots that the ring has it coming to own. Slots that
 // it has taken over stay so across restarts, because the Ready event records them.
-type Takeover struct {
-	opts     TakeoverOptions
+type Rebalancer struct {
+	opts     RebalancerOptions
 	replica  *replica.Replica
 	peers    Peers
 	members  Membership
@@ -76,27 +76,27 @@ type Takeover struct {
 	positions map[source]position
 }
 
-// NewTakeover returns a takeover that does nothing before Run.
-func NewTakeover(o TakeoverOptions, r *replica.Replica, peers Peers, members Membership, comparer Comparer) *Takeover {
+// NewRebalancer returns a takeover that does nothing before Run.
+func NewRebalancer(o RebalancerOptions, r *replica.Replica, peers Peers, members Membership, comparer Comparer) *Rebalancer {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	o.Pace = cmp.Or[Pace](o.Pace, unpaced{})
-	return &Takeover{
+	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
+	return &Rebalancer{
 		opts: o, replica: r, peers: peers, members: members, comparer: comparer,
 		positions: map[source]position{},
 	}
 }
 
 // Progress returns how far the present takeover is.
-func (t *Takeover) Progress() Progress { return t.progress.now(time.Now()) }
+func (t *Rebalancer) Progress() Progress { return t.progress.now(time.Now()) }
 
-// Held returns how many slots of these ranges this node has received. They are the ranges that
+// PulledSlots returns how many slots of these ranges this node has received. They are the ranges that
 // the ring has it coming to own, in order.
-func (t *Takeover) Held(coming []ring.Assignment) int { return t.progress.held(coming) }
+func (t *Rebalancer) PulledSlots(coming []ring.Assignment) int { return t.progress.held(coming) }
 
 // Run takes over whatever the ring assigns to this node, until ctx ends. What fails is tried
 // again. Handovers do not wait for slots that are still being pulled: as long as a handover
 // lasts, operations need quorums in two groups of owners.
-func (t *Takeover) Run(ctx context.Context) error {
+func (t *Rebalancer) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { t.follow(ctx, t.handOver) })
 	t.follow(ctx, func(ctx context.Context, v *gossip.View) error {
@@ -110,7 +110,7 @@ func (t *Takeover) Run(ctx context.Context) error {
 }
 
 // follow does something whenever the view has changed.
-func (t *Takeover) follow(ctx context.Context, do func(context.Context, *gossip.View) error) {
+func (t *Rebalancer) follow(ctx context.Context, do func(context.Context, *gossip.View) error) {
 	var failing time.Time // since when; zero: the last attempt succeeded
 	for ctx.Err() == nil {
 		changed := t.members.Changed()
@@ -136,7 +136,7 @@ func (t *Takeover) follow(ctx context.Context, do func(context.Context, *gossip.
 // take runs one takeover. First it makes sure that new writes are sent here too. Then it pulls
 // the earlier data, compares all of it with the present owners, and announces that the node is
 // ready.
-func (t *Takeover) take(ctx context.Context, coming []ring.Assignment) error {
+func (t *Rebalancer) take(ctx context.Context, coming []ring.Assignment) error {
 	if err := t.agree(ctx); err != nil {
 		return err
 	}
@@ -158,20 +158,20 @@ func (t *Takeover) take(ctx context.Context, coming []ring.Assignment) error {
 
 // agree returns when everything that live members began under an older history than this node's
 // has ended.
-func (t *Takeover) agree(ctx context.Context) error {
+func (t *Rebalancer) agree(ctx context.Context) error {
 	v := t.members.View()
 	all, err := tell(ctx, t.peers, v, t.opts.Self, v.History.Encoded())
 	if err != nil {
 		return err
 	}
-	if t.opts.Outlast == nil {
-		return sleep(ctx, t.opts.Settle)
+	if t.opts.AwaitOldWrites == nil {
+		return sleep(ctx, t.opts.MaxRequestTime)
 	}
-	if err := t.opts.Outlast(ctx); err != nil {
+	if err := t.opts.AwaitOldWrites(ctx); err != nil {
 		return err
 	}
 	if !all { // some member has not said that its writes are over
-		return sleep(ctx, t.opts.Settle)
+		return sleep(ctx, t.opts.MaxRequestTime)
 	}
 	return nil
 }
@@ -200,7 +200,7 @@ func tell(ctx context.Context, peers Peers, v *gossip.View, self string, history
 }
 
 // announce appends a Ready event for each event that made this node coming to own slots.
-func (t *Takeover) announce(coming []ring.Assignment) error {
+func (t *Rebalancer) announce(coming []ring.Assignment) error {
 	bySince := map[ring.EventID][]ring.Range{}
 	for _, a := range coming {
 		bySince[a.Since] = append(bySince[a.Since], a.Range)

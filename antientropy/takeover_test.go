@@ -78,8 +78,8 @@ func (w watched) Call(to string, class peer.Class, kind uint8, body []byte, dead
 }
 
 // takeOver runs a node's takeover until it owns all that it is coming to.
-func (m *owner) takeOver(t *testing.T, scan func(to string) error) *Takeover {
-	take := NewTakeover(TakeoverOptions{Self: m.name, W: 2, Settle: time.Second}, m.Replica, watched{m.peers, scan}, m.all, m.exchange)
+func (m *owner) takeOver(t *testing.T, scan func(to string) error) *Rebalancer {
+	take := NewRebalancer(RebalancerOptions{Self: m.name, W: 2, MaxRequestTime: time.Second}, m.Replica, watched{m.peers, scan}, m.all, m.exchange)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var run sync.WaitGroup
@@ -183,7 +183,7 @@ func TestTakeoverWaitsForOwners(t *testing.T) {
 		o.net.Cut("n4", "n2")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		take := NewTakeover(TakeoverOptions{Self: "n4", W: 2, Settle: time.Second}, n4.Replica, n4.peers, alone{o}, n4.exchange)
+		take := NewRebalancer(RebalancerOptions{Self: "n4", W: 2, MaxRequestTime: time.Second}, n4.Replica, n4.peers, alone{o}, n4.exchange)
 		if err := take.Run(ctx); err != nil {
 			t.Error(err)
 		}

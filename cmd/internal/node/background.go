@@ -20,12 +20,12 @@ type background struct {
 	pacer    *antientropy.Pacer
 	exchange *antientropy.Exchange
 	scrubber *antientropy.Scrubber
-	mender   *antientropy.Mender
-	takeover *antientropy.Takeover
+	mender   *antientropy.DamageRepairer
+	takeover *antientropy.Rebalancer
 	handoff  *antientropy.Handoff
 	strays   *antientropy.Strays
-	collect  *antientropy.Collect
-	depart   *antientropy.Departure
+	collect  *antientropy.Collector
+	depart   *antientropy.Decommission
 }
 
 func (n *Node) newBackground() background {
@@ -35,29 +35,29 @@ func (n *Node) newBackground() background {
 	probe := n.cfg.Durability != storage.Always.String()
 	var b background
 	b.pacer = antientropy.NewPacer(antientropy.PacerOptions{
-		Threshold: n.cfg.BackgroundP99, Steady: n.cfg.BackgroundP99 == 0, Most: n.cfg.BackgroundRate,
+		Threshold: n.cfg.BackgroundP99, Steady: n.cfg.BackgroundP99 == 0, MaxRate: n.cfg.BackgroundRate,
 		P99: n.replica.ReadP99, Probe: n.probeDisk,
 	})
 	b.exchange = antientropy.NewExchange(antientropy.ExchangeOptions{
 		Self: self, Pace: b.pacer, Logger: n.log.With("part", "exchange"),
 	}, n.replica, &n.peers, n.gossip)
-	b.scrubber = antientropy.NewScrubber(n.replica, b.pacer, b.exchange.Mark, n.log.With("part", "scrub"))
-	b.mender = antientropy.NewMender(antientropy.MenderOptions{
+	b.scrubber = antientropy.NewScrubber(n.replica, b.pacer, b.exchange.CompareSoon, n.log.With("part", "scrub"))
+	b.mender = antientropy.NewDamageRepairer(antientropy.DamageRepairerOptions{
 		Self: self, W: n.cfg.W, Pace: b.pacer, Logger: n.log.With("part", "mend"),
 	}, n.replica, &n.peers, n.gossip)
-	b.takeover = antientropy.NewTakeover(antientropy.TakeoverOptions{
-		Self: self, W: n.cfg.W, Settle: settle, Outlast: n.coordinator.Outlast, Pace: b.pacer, Logger: n.log.With("part", "takeover"),
+	b.takeover = antientropy.NewRebalancer(antientropy.RebalancerOptions{
+		Self: self, W: n.cfg.W, MaxRequestTime: settle, AwaitOldWrites: n.coordinator.Outlast, Pace: b.pacer, Logger: n.log.With("part", "takeover"),
 	}, n.replica, &n.peers, n.gossip, b.exchange)
 	b.handoff = antientropy.NewHandoff(antientropy.HandoffOptions{
-		Self: self, Pace: b.pacer, Probe: probe, Logger: n.log.With("part", "handoff"),
+		Self: self, Pace: b.pacer, SyncReceivers: probe, Logger: n.log.With("part", "handoff"),
 	}, n.replica, &n.peers, n.gossip)
 	b.strays = antientropy.NewStrays(antientropy.StraysOptions{
-		Self: self, Pace: b.pacer, Settle: settle, Probe: probe,
+		Self: self, Pace: b.pacer, MaxRequestTime: settle, SyncReceivers: probe,
 	}, n.replica, &n.peers, n.gossip)
-	b.collect = antientropy.NewCollect(antientropy.CollectOptions{
+	b.collect = antientropy.NewCollector(antientropy.CollectOptions{
 		Self: self, Clock: n.clock, Pace: b.pacer,
 	}, n.replica, &n.peers, n.gossip)
-	b.depart = antientropy.NewDeparture(antientropy.DepartureOptions{
+	b.depart = antientropy.NewDecommission(antientropy.DecommissionOptions{
 		Self: self, Clock: n.clock, Logger: n.log.With("part", "members"), Clients: n.clients,
 	}, n.replica, b.strays, &n.peers, n.gossip)
 	return b
@@ -125,7 +125,7 @@ func (n *Node) forget(ctx context.Context) error {
 	if err != nil || len(copied) == 0 {
 		return err
 	}
-	if err := antientropy.Forget(ctx, n.gossip.View().Ring, n.cfg.Name, n.replica); err != nil {
+	if err := antientropy.DropRestoredData(ctx, n.gossip.View().Ring, n.cfg.Name, n.replica); err != nil {
 		return err
 	}
 	n.log.Info("what an old copy of a data directory held is forgotten where others have the present state")

@@ -131,7 +131,7 @@ func DefaultConfig() Config {
 		HintLimit:      256 << 20,
 		WholeLimit:     coordinator.DefaultTxnBytes,
 		BackgroundP99:  antientropy.DefaultThreshold,
-		BackgroundRate: antientropy.DefaultMost,
+		BackgroundRate: antientropy.DefaultMaxRate,
 		ProtectedMode:  true,
 		Timeout:        500 * time.Millisecond,
 		MaxClients:     10000,
@@ -279,8 +279,8 @@ func (c Config) validateLimits() error {
 	if c.BackgroundP99 != 0 && (c.BackgroundP99 < minThreshold || c.BackgroundP99 > maxTimeout) {
 		m.add("--background-p99 %v: use %v to %v, or off", c.BackgroundP99, minThreshold, maxTimeout)
 	}
-	if c.BackgroundRate != 0 && c.BackgroundRate < antientropy.MinMost {
-		m.add("--background-rate %d bytes: use at least %d KiB, or off", c.BackgroundRate, antientropy.MinMost>>10)
+	if c.BackgroundRate != 0 && c.BackgroundRate < antientropy.MinRate {
+		m.add("--background-rate %d bytes: use at least %d KiB, or off", c.BackgroundRate, antientropy.MinRate>>10)
 	}
 	if c.Timeout < minTimeout || c.Timeout > maxTimeout {
 		m.add("--timeout %v: use %v to %v", c.Timeout, minTimeout, maxTimeout)

@@ -111,7 +111,7 @@ func settling(s *antientropy.Status) []admin.Field {
 // lastError returns the latest error in handing over hints, for owners whose hints this
 // node still keeps; "" if there is none.
 func lastError(s *antientropy.Status) string {
-	var last antientropy.HandedOver
+	var last antientropy.DeliveredHints
 	name := ""
 	for _, h := range s.Hints {
 		if o := s.Handoff.Owners[h.Owner]; h.Cells > 0 && o.LastErrorAt.After(last.LastErrorAt) {

@@ -79,7 +79,7 @@ func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status
 	}
 	pace := 0.0 // the slowest
 	for _, s := range found {
-		if g := s.Pace(); pace == 0 || g < pace {
+		if g := s.ExpectedRate(); pace == 0 || g < pace {
 			pace = g
 		}
 	}

@@ -21,7 +21,7 @@ func (n *Node) sights(v *gossip.View, up map[string]bool) map[string]string {
 	out := map[string]string{}
 	for _, e := range v.History.Events() { // no connection is tried before a member's address is known
 		if joined := n.deps.Now().Sub(time.UnixMilli(e.Time.Millis())); e.Kind == ring.Join && joined < meetingTime {
-			out[e.Name] = antientropy.SightConnecting
+			out[e.Name] = antientropy.PeerConnecting
 		}
 	}
 	for _, s := range n.peers.stats() {
@@ -31,13 +31,13 @@ func (n *Node) sights(v *gossip.View, up map[string]bool) map[string]string {
 		delete(out, s.Name)
 		switch {
 		case s.Apart != "" && !s.Connected:
-			out[s.Name] = antientropy.SightApart
+			out[s.Name] = antientropy.PeerIncompatible
 		case !s.Met && s.Known < meetingTime, s.Connected && !s.Suspect && s.For < meetingTime:
-			out[s.Name] = antientropy.SightConnecting
+			out[s.Name] = antientropy.PeerConnecting
 		}
 	}
 	for _, name := range n.strangers() {
-		out[name] = antientropy.SightOtherSecret
+		out[name] = antientropy.PeerOtherSecret
 	}
 	maps.DeleteFunc(out, func(name, _ string) bool {
 		isUp, member := up[name]

@@ -49,9 +49,9 @@ func (n *Node) status() antientropy.Status {
 	}
 	if s.Coming > 0 {
 		s.Takeover = b.takeover.Progress()
-		s.Pulled = b.takeover.Held(coming)
+		s.Pulled = b.takeover.PulledSlots(coming)
 	}
-	b.exchange.Fill(&s)
+	b.exchange.FillStatus(&s)
 	s.Strays, s.Collect = b.strays.Count(), b.collect.Status()
 	s.Handoff, s.Returned = b.handoff.Status(), b.strays.Status()
 	return s
