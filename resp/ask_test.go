@@ -8,19 +8,20 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // TestAsk runs commands whose replies another one needs, on this node and on others, in both
 // protocols.
 func TestAsk(t *testing.T) {
-	for _, proto := range []int{resp2, resp3} {
+	for _, protocol := range []int{proto.RESP2, proto.RESP3} {
 		for _, nodes := range []int{1, 3} {
 			c := newFake(t, nodes, Options{})
 			n := c.nodes[0]
 			ss := n.client()
-			ss.proto = proto
+			ss.proto = protocol
 			b := n.server.take(context.Background(), ss)
-			b.raw([]byte("+before\r\n"))
+			b.buf = append(b.buf, []byte("+before\r\n")...)
 			answers, err := b.ask(
 				words("set a 1 px 1000"), words("incr a"), words("dynaring.fetch a"),
 				words("get none"), words("dynaring.fetch none"), words("set b x"), words("dynaring.fetch b"))
@@ -34,7 +35,7 @@ func TestAsk(t *testing.T) {
 			now := c.time().UnixMilli()
 			want := fmt.Sprintf("+OK :2 [$2 :%d $ctx] _ _ +OK [$x :0 $ctx]", now+1000)
 			if s := strings.Join(got, " "); s != want {
-				t.Errorf("RESP%d, %d nodes: %s, want %s", proto, nodes, s, want)
+				t.Errorf("RESP%d, %d nodes: %s, want %s", protocol, nodes, s, want)
 			}
 			if string(b.buf) != "+before\r\n" || len(b.work.Calls) > 0 || len(b.steps) > 0 {
 				t.Errorf("asking left %q, %d calls, %d steps", b.buf, len(b.work.Calls), len(b.steps))
@@ -56,7 +57,7 @@ func show(a command.Reply) string {
 	case strings.HasPrefix(string(a.Bytes()), "AQ"):
 		return "$ctx"
 	}
-	return strings.TrimSuffix(strings.ReplaceAll(string(a.Append(nil, resp3)), "$1\r\n", "$"), "\r\n")
+	return strings.TrimSuffix(strings.ReplaceAll(string(a.Append(nil, proto.RESP3)), "$1\r\n", "$"), "\r\n")
 }
 
 // TestAskMany asks for more commands than one batch takes.

@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // batch carries out a client's pipeline; a single command is a batch of one. It
@@ -14,7 +15,8 @@ import (
 // them or a command comes that is not on keys. Then it runs the calls together,
 // and answers the commands in order.
 type batch struct {
-	reply // the replies to the client
+	buf   []byte // the replies that are not sent yet
+	proto int    // their protocol
 
 	s    *Server
 	ss   *Session
@@ -55,7 +57,7 @@ type step struct {
 
 // run carries out commands and appends their replies. It stops after a command that
 // closes the session, or whose client has to wait, and returns how many it has begun.
-func (b *batch) run(reqs []Request) (n int) {
+func (b *batch) run(reqs []proto.Request) (n int) {
 	defer b.work.CloseChunked() // after a panic
 	for ; n < len(reqs); n++ {
 		if b.ss.closed || b.ss.waiting != nil {
@@ -71,7 +73,7 @@ func (b *batch) run(reqs []Request) (n int) {
 }
 
 // add plans a command on keys, or carries out any other command at once.
-func (b *batch) add(req *Request) {
+func (b *batch) add(req *proto.Request) {
 	if req.Refused != "" {
 		b.runJobs()
 		if b.ss.multi != nil {
@@ -303,7 +305,7 @@ func (b *batch) answer(st *step) {
 	case st.err != nil:
 		b.fail(st.err)
 	case st.said != nil:
-		b.raw(st.said)
+		b.buf = append(b.buf, st.said...)
 	case st.later != nil:
 		st.later(b)
 	case st.row.on.Merge == command.MergeNone:
@@ -333,5 +335,5 @@ func (b *batch) fail(err error) {
 	if !known && err != coordinator.ErrRetry && err != coordinator.ErrTooLarge { // these end a script's run, and no client sees them
 		b.s.log.Error("a command failed", "err", err)
 	}
-	b.error(text)
+	b.buf = proto.AppendError(b.buf, text)
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -82,11 +83,11 @@ func BenchmarkBatch(b *testing.B) {
 	for _, bench := range benchmarks {
 		b.Run(bench.name, func(b *testing.B) {
 			s, in := newNothing(b), pipeline(bench.format)
-			f, ss := newFramer(s.settings().MaxValue), s.newSession("", "")
+			f, ss := proto.NewFramer(s.settings().MaxValue), s.newSession("", "")
 			b.ReportAllocs()
 			for b.Loop() {
-				f.wrote(copy(f.space(), in))
-				reqs, err := f.take(maxBatch, false)
+				f.Wrote(copy(f.Space(), in))
+				reqs, err := f.Next(maxBatch, false)
 				if len(reqs) != 16 || err != nil {
 					b.Fatal(len(reqs), err)
 				}

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // This file is clients that wait for a key, as BLPOP has them do. A waiting client takes no more than any idle one: its
@@ -177,7 +178,7 @@ func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
 	return b.encoded(reply)
 }
 
-func (b *batch) encoded(r command.Reply) Encoded { return Encoded(r.Append(nil, b.proto)) }
+func (b *batch) encoded(r command.Reply) proto.Encoded { return proto.Encoded(r.Append(nil, b.proto)) }
 
 // forsake ends the waiting of a client whose connection ends.
 func (c *conn) forsake(w *waiting) {
@@ -196,7 +197,7 @@ func (c *conn) await(w *waiting) bool {
 			w.reply, w.done = *reason, true
 			return true
 		case reason != nil:
-			w.reply, w.done = NullArray{}, true
+			w.reply, w.done = proto.NullArray{}, true
 			return true
 		case called:
 			b := c.s.take(c.ctx, c.session)
@@ -209,7 +210,7 @@ func (c *conn) await(w *waiting) bool {
 				return false
 			}
 		case errors.Is(err, os.ErrDeadlineExceeded) && !w.until.IsZero() && !time.Now().Before(w.until):
-			w.reply, w.done = NullArray{}, true
+			w.reply, w.done = proto.NullArray{}, true
 			if w.Idle = w.coalesced; w.Idle {
 				c.session.timedOut = time.Now()
 			}
@@ -231,12 +232,12 @@ func (c *conn) sleep(w *waiting) error {
 		if !w.fallAsleep(c.Conn) {
 			return nil
 		}
-		if c.framer.unread()>>32 >= maxBehind {
+		if c.framer.Buffered() >= maxBehind {
 			time.Sleep(behindPause)
 			return os.ErrDeadlineExceeded
 		}
-		n, err := c.Conn.Read(c.framer.space())
-		c.framer.wrote(n)
+		n, err := c.Conn.Read(c.framer.Space())
+		c.framer.Wrote(n)
 		c.s.stats.in.Add(int64(n))
 		if err != nil {
 			return err

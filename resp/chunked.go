@@ -26,7 +26,7 @@ func (b *batch) offset() int { return b.sent + len(b.buf) }
 
 // Write appends a piece of the reply.
 func (p *partialReply) Write(piece []byte) (int, error) {
-	p.b.raw(piece)
+	p.b.buf = append(p.b.buf, piece...)
 	return len(piece), p.send()
 }
 

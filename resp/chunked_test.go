@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 const mebibyte = 1 << 20
@@ -32,7 +33,7 @@ func TestLongMGetIsRefusedEarly(t *testing.T) {
 		n.do(ss, words("SET k "+strings.Repeat("v", 3*maxReadSize/1000)))
 		for _, keys := range []int{1001, 3 * coordinator.MaxCalls} {
 			b := n.server.take(t.Context(), ss)
-			b.run([]Request{{Args: words("MGET" + strings.Repeat(" k", keys))}, {Args: words("PING")}})
+			b.run([]proto.Request{{Args: words("MGET" + strings.Repeat(" k", keys))}, {Args: words("PING")}})
 			want := "-ERR the reply is larger than the limit of 25165824 bytes: ask for fewer keys at a time\r\n+PONG\r\n"
 			if string(b.buf) != want || cap(b.buf) > 2*maxReadSize {
 				t.Errorf("%d keys at %s: %.100q in a buffer of %d bytes", keys, n.name, b.buf, cap(b.buf))

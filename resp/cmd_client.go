@@ -3,6 +3,8 @@ package resp
 import (
 	"fmt"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 func clientID(b *batch, _ [][]byte) any { return b.ss.id }
@@ -20,7 +22,7 @@ func clientSetName(b *batch, args [][]byte) any {
 	}
 	b.ss.name = string(args[2])
 	b.ss.client.show(b.ss.profile)
-	return OK
+	return proto.OK
 }
 
 // clientSetInfo is a command of Redis 7.2, by which client libraries tell their name and
@@ -37,7 +39,7 @@ func clientSetInfo(b *batch, args [][]byte) any {
 		b.ss.libs[i] = string(args[3])
 		b.remind()
 		b.ss.client.show(b.ss.profile)
-		return OK
+		return proto.OK
 	}
 	return fault(fmt.Sprintf("ERR Unrecognized option '%s'", quoteAll(args[2])))
 }
@@ -54,14 +56,14 @@ func (b *batch) onOff(arg []byte, flag *bool) any {
 	}
 	*flag = on
 	b.ss.client.show(b.ss.profile)
-	return OK
+	return proto.OK
 }
 
 func clientReply(b *batch, args [][]byte) any {
 	switch arg := args[2]; {
 	case is(arg, "ON"):
 		b.ss.mute = muteNone
-		return OK
+		return proto.OK
 	case is(arg, "OFF"):
 		b.ss.mute = muteAll
 	case !is(arg, "SKIP"):
@@ -87,12 +89,12 @@ func clientPause(b *batch, args [][]byte) any {
 	}
 	b.s.pause.begin(time.Now(), time.Duration(min(ms, maxPause.Milliseconds()))*time.Millisecond, all)
 	b.special = b.isSpecial()
-	return OK
+	return proto.OK
 }
 
 func clientUnpause(b *batch, _ [][]byte) any {
 	b.s.pause.end()
-	return OK
+	return proto.OK
 }
 
 // clientUnblock answers 1 if the client waits for a key.

@@ -3,6 +3,8 @@ package resp
 import (
 	"fmt"
 	"strings"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // clientList lists this node's connections, the oldest first.
@@ -15,10 +17,10 @@ func clientList(b *batch, args [][]byte) any {
 	for _, c := range all {
 		text.WriteString(b.describe(c))
 	}
-	return Text(text.String())
+	return proto.Text(text.String())
 }
 
-func clientInfo(b *batch, _ [][]byte) any { return Text(b.describe(b.ss.client)) }
+func clientInfo(b *batch, _ [][]byte) any { return proto.Text(b.describe(b.ss.client)) }
 
 // listed returns the connections that the arguments of a CLIENT LIST select.
 func (b *batch) listed(args [][]byte) (all []*client, err error) {
@@ -145,7 +147,7 @@ func clientKill(b *batch, args [][]byte) any {
 		if b.kill(&killFilter{addr: args[2], me: true}) == 0 {
 			return errNoClient
 		}
-		return OK
+		return proto.OK
 	}
 	var f killFilter
 	if err := f.parse(args[2:]); err != nil {

@@ -5,13 +5,14 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // commandAll answers COMMAND: every command's row.
 func commandAll(b *batch, _ [][]byte) any { return []any(shown(b.s.table.rows)) }
 
-func shown(rows []*commandSpec) Set {
-	all := make(Set, len(rows))
+func shown(rows []*commandSpec) proto.Set {
+	all := make(proto.Set, len(rows))
 	for i, r := range rows {
 		all[i] = r.shown()
 	}
@@ -35,43 +36,43 @@ func commandInfo(b *batch, args [][]byte) any {
 
 // shown returns a command as COMMAND INFO shows it.
 func (r *commandSpec) shown() []any {
-	keys := make(Set, len(r.info.Keys))
+	keys := make(proto.Set, len(r.info.Keys))
 	for i := range r.info.Keys {
 		keys[i] = keySpec(&r.info.Keys[i])
 	}
 	return []any{
-		r.name, r.arity, setOf[Simple](r.info.Flags), r.first, r.last, r.step, setOf[Simple](r.info.Categories),
+		r.name, r.arity, setOf[proto.Simple](r.info.Flags), r.first, r.last, r.step, setOf[proto.Simple](r.info.Categories),
 		setOf[string](r.info.Tips), keys, shown(r.subs),
 	}
 }
 
 // setOf returns a set of words: of simple strings, or of others.
-func setOf[T ~string](words []string) Set {
-	set := make(Set, len(words))
+func setOf[T ~string](words []string) proto.Set {
+	set := make(proto.Set, len(words))
 	for i, w := range words {
 		set[i] = T(w)
 	}
 	return set
 }
 
-func keySpec(k *command.KeySpec) Map {
-	var spec Map
+func keySpec(k *command.KeySpec) proto.Map {
+	var spec proto.Map
 	if k.Notes != "" {
-		spec = Map{"notes", k.Notes}
+		spec = proto.Map{"notes", k.Notes}
 	}
 	if k.Unknown() {
-		nowhere := Map{"type", "unknown", "spec", Map{}}
-		return append(spec, "flags", setOf[Simple](k.Flags), "begin_search", nowhere, "find_keys", nowhere)
+		nowhere := proto.Map{"type", "unknown", "spec", proto.Map{}}
+		return append(spec, "flags", setOf[proto.Simple](k.Flags), "begin_search", nowhere, "find_keys", nowhere)
 	}
-	find := Map{"type", "range", "spec", Map{"lastkey", k.FindKeys.Range.LastKey, "keystep", k.Step(), "limit", k.FindKeys.Range.Limit}}
+	find := proto.Map{"type", "range", "spec", proto.Map{"lastkey", k.FindKeys.Range.LastKey, "keystep", k.Step(), "limit", k.FindKeys.Range.Limit}}
 	if by := k.FindKeys.Keynum; k.Counted() {
-		find = Map{"type", "keynum", "spec", Map{"keynumidx", by.KeyNumIdx, "firstkey", by.FirstKey, "keystep", by.Step}}
+		find = proto.Map{"type", "keynum", "spec", proto.Map{"keynumidx", by.KeyNumIdx, "firstkey", by.FirstKey, "keystep", by.Step}}
 	}
-	begin := Map{"type", "index", "spec", Map{"index", k.First()}}
+	begin := proto.Map{"type", "index", "spec", proto.Map{"index", k.First()}}
 	if by := k.BeginSearch.Keyword; k.Named() {
-		begin = Map{"type", "keyword", "spec", Map{"keyword", by.Keyword, "startfrom", by.StartFrom}}
+		begin = proto.Map{"type", "keyword", "spec", proto.Map{"keyword", by.Keyword, "startfrom", by.StartFrom}}
 	}
-	return append(spec, "flags", setOf[Simple](k.Flags), "begin_search", begin, "find_keys", find)
+	return append(spec, "flags", setOf[proto.Simple](k.Flags), "begin_search", begin, "find_keys", find)
 }
 
 // commandList answers the names of commands and their subcommands.
@@ -122,7 +123,7 @@ func (b *batch) keysOf(args [][]byte, flags bool) any {
 	var keys []any
 	for at, access := range r.each(args) {
 		if flags {
-			keys = append(keys, []any{args[at], setOf[Simple](strings.Fields(accessOf(r, access, args)))})
+			keys = append(keys, []any{args[at], setOf[proto.Simple](strings.Fields(accessOf(r, access, args)))})
 		} else {
 			keys = append(keys, args[at])
 		}

@@ -5,14 +5,15 @@ import (
 	"fmt"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 func ping(b *batch, args [][]byte) any {
 	switch {
-	case len(args) < 3 && b.ss.subscribed && b.proto < resp3:
+	case len(args) < 3 && b.ss.subscribed && b.proto < proto.RESP3:
 		return []any{"pong", bytes.Join(args[1:], nil)}
 	case len(args) == 1:
-		return Simple("PONG")
+		return proto.Simple("PONG")
 	case len(args) == 2:
 		return echo(b, args)
 	}
@@ -20,21 +21,20 @@ func ping(b *batch, args [][]byte) any {
 }
 
 func echo(b *batch, args [][]byte) any {
-	b.bulk(args[1])
-	return done{}
+	return args[1]
 }
 
 func quit(b *batch, _ [][]byte) any {
 	b.ss.closed = true
-	return OK
+	return proto.OK
 }
 
 func reset(b *batch, _ [][]byte) any {
 	b.s.silence(b.ss.out)
 	b.s.trackNoMore(b.ss.client)
 	b.ss.reset(b.s.settings().Password == "")
-	b.setProto(resp2)
-	return Simple("RESET")
+	b.setProto(proto.RESP2)
+	return proto.Simple("RESET")
 }
 
 func selectDB(b *batch, args [][]byte) any {
@@ -46,7 +46,7 @@ func selectDB(b *batch, args [][]byte) any {
 		return err
 	}
 	b.ss.use(db)
-	return OK
+	return proto.OK
 }
 
 // use makes a database the one of the client's next commands.
@@ -66,22 +66,22 @@ func auth(b *batch, args [][]byte) any {
 		return errWrongPass
 	}
 	b.ss.authed = true
-	return OK
+	return proto.OK
 }
 
 // hello negotiates the protocol, authenticates and names the connection. If a later option
 // fails, the connection stays authenticated and keeps its new name, as in Redis.
 func hello(b *batch, args [][]byte) any {
-	proto := b.ss.proto
+	protocol := b.ss.proto
 	if len(args) > 1 {
 		n, err := parseInt(args[1])
 		switch {
 		case err != nil:
 			return errProtoNumber
-		case n != resp2 && n != resp3:
+		case n != proto.RESP2 && n != proto.RESP3:
 			return errNoProto
 		}
-		proto = int(n)
+		protocol = int(n)
 	}
 	for i := 2; i < len(args); i++ {
 		switch more := len(args) - 1 - i; {
@@ -105,19 +105,19 @@ func hello(b *batch, args [][]byte) any {
 	if !b.ss.authed {
 		return errHelloNoAuth
 	}
-	b.setProto(proto)
-	return Map{
-		"server", "redis", "version", RedisVersion, "proto", proto, "id", b.ss.id, "mode", b.ss.view.Mode(), "role", "master", "modules", []any{},
+	b.setProto(protocol)
+	return proto.Map{
+		"server", "redis", "version", RedisVersion, "proto", protocol, "id", b.ss.id, "mode", b.ss.view.Mode(), "role", "master", "modules", []any{},
 	}
 }
 
 // setProto sets the protocol of all later replies and pushes to the client.
-func (b *batch) setProto(proto int) {
+func (b *batch) setProto(protocol int) {
 	if b.ss.tracks {
 		b.ss.client.cache.awaitReplies()
 	}
-	b.ss.proto, b.proto = proto, proto
-	b.ss.out.setProto(proto)
+	b.ss.proto, b.proto = protocol, protocol
+	b.ss.out.setProto(protocol)
 	b.modeChanged()
 }
 

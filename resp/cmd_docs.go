@@ -1,6 +1,9 @@
 package resp
 
-import "github.com/dynaring/dynaring/coordinator/command"
+import (
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
+)
 
 // commandDocs answers COMMAND DOCS, from which redis-cli makes its hints.
 func commandDocs(b *batch, args [][]byte) any {
@@ -16,7 +19,7 @@ func commandDocs(b *batch, args [][]byte) any {
 	return docs(rows)
 }
 
-func docs(rows []*commandSpec) (all Map) {
+func docs(rows []*commandSpec) (all proto.Map) {
 	for _, r := range rows {
 		all = append(all, r.name, r.doc())
 	}
@@ -24,26 +27,26 @@ func docs(rows []*commandSpec) (all Map) {
 }
 
 // addIf adds an entry, if there is a value.
-func (m *Map) addIf(is bool, name string, value any) {
+func addIf(m *proto.Map, is bool, name string, value any) {
 	if is {
 		*m = append(*m, name, value)
 	}
 }
 
-func (r *commandSpec) doc() Map {
+func (r *commandSpec) doc() proto.Map {
 	i := r.info
-	history := make(Set, len(i.History))
+	history := make(proto.Set, len(i.History))
 	for at, h := range i.History {
 		history[at] = []string{h[0], h[1]}
 	}
-	d := Map{"summary", i.Summary, "since", i.Since, "group", i.Group}
-	d.addIf(i.Complexity != "", "complexity", i.Complexity)
-	d.addIf(len(i.DocFlags) > 0, "doc_flags", setOf[Simple](i.DocFlags))
-	d.addIf(i.DeprecatedSince != "", "deprecated_since", i.DeprecatedSince)
-	d.addIf(i.ReplacedBy != "", "replaced_by", i.ReplacedBy)
-	d.addIf(len(history) > 0, "history", history)
-	d.addIf(len(i.Arguments) > 0, "arguments", arguments(i.Arguments))
-	d.addIf(len(r.subs) > 0, "subcommands", docs(r.subs))
+	d := proto.Map{"summary", i.Summary, "since", i.Since, "group", i.Group}
+	addIf(&d, i.Complexity != "", "complexity", i.Complexity)
+	addIf(&d, len(i.DocFlags) > 0, "doc_flags", setOf[proto.Simple](i.DocFlags))
+	addIf(&d, i.DeprecatedSince != "", "deprecated_since", i.DeprecatedSince)
+	addIf(&d, i.ReplacedBy != "", "replaced_by", i.ReplacedBy)
+	addIf(&d, len(history) > 0, "history", history)
+	addIf(&d, len(i.Arguments) > 0, "arguments", arguments(i.Arguments))
+	addIf(&d, len(r.subs) > 0, "subcommands", docs(r.subs))
 	return d
 }
 
@@ -51,22 +54,22 @@ func arguments(args []command.Argument) []any {
 	all := make([]any, len(args))
 	for i := range args {
 		a := &args[i]
-		var flags Set
+		var flags proto.Set
 		for _, f := range []struct {
 			is   bool
-			name Simple
+			name proto.Simple
 		}{{a.Optional, "optional"}, {a.Multiple, "multiple"}, {a.MultipleToken, "multiple_token"}} {
 			if f.is {
 				flags = append(flags, f.name)
 			}
 		}
-		d := Map{"name", a.Name, "type", a.Type}
-		d.addIf(a.Type == "key" || a.KeySpec > 0, "key_spec_index", a.KeySpec)
-		d.addIf(a.Token != "" || a.Type == "pure-token", "token", a.Token)
-		d.addIf(a.Since != "", "since", a.Since)
-		d.addIf(a.DeprecatedSince != "", "deprecated_since", a.DeprecatedSince)
-		d.addIf(flags != nil, "flags", flags)
-		d.addIf(len(a.Arguments) > 0, "arguments", arguments(a.Arguments))
+		d := proto.Map{"name", a.Name, "type", a.Type}
+		addIf(&d, a.Type == "key" || a.KeySpec > 0, "key_spec_index", a.KeySpec)
+		addIf(&d, a.Token != "" || a.Type == "pure-token", "token", a.Token)
+		addIf(&d, a.Since != "", "since", a.Since)
+		addIf(&d, a.DeprecatedSince != "", "deprecated_since", a.DeprecatedSince)
+		addIf(&d, flags != nil, "flags", flags)
+		addIf(&d, len(a.Arguments) > 0, "arguments", arguments(a.Arguments))
 		all[i] = d
 	}
 	return all

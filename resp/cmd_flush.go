@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -34,7 +35,7 @@ func (b *batch) flushKeys(args [][]byte, dbs wire.DBs) any {
 			return err
 		}
 	}
-	return OK
+	return proto.OK
 }
 
 // sweep deletes all keys in some slots.

@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 	"github.com/dynaring/dynaring/resp/lua"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/scriptstore"
 )
 
@@ -101,7 +102,7 @@ func orOK(err error) any {
 	if err != nil {
 		return err
 	}
-	return OK
+	return proto.OK
 }
 
 func flushFunctions(b *batch, args [][]byte) any {
@@ -143,13 +144,13 @@ func listFunctions(b *batch, args [][]byte) any {
 			if f.Description != "" {
 				description = f.Description
 			}
-			flags := Set{}
+			flags := proto.Set{}
 			for _, name := range f.Names {
-				flags = append(flags, Simple(name))
+				flags = append(flags, proto.Simple(name))
 			}
-			functions[i] = Map{"name", f.Name, "description", description, "flags", flags}
+			functions[i] = proto.Map{"name", f.Name, "description", description, "flags", flags}
 		}
-		about := Map{"library_name", lib.Name, "engine", "LUA", "functions", functions}
+		about := proto.Map{"library_name", lib.Name, "engine", "LUA", "functions", functions}
 		if code {
 			about = append(about, "library_code", lib.Text)
 		}
@@ -215,9 +216,9 @@ func restoreFunctions(b *batch, args [][]byte) any {
 
 func functionStats(b *batch, _ [][]byte) any {
 	all := b.s.functions()
-	return Map{
+	return proto.Map{
 		"running_script", b.runningFunction(),
-		"engines", Map{"LUA", Map{"libraries_count", len(all.all), "functions_count", len(all.byName)}},
+		"engines", proto.Map{"LUA", proto.Map{"libraries_count", len(all.all), "functions_count", len(all.byName)}},
 	}
 }
 

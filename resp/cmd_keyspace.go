@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 const (
@@ -88,5 +89,5 @@ func swapDB(b *batch, args [][]byte) any {
 	if dbs[0] != dbs[1] {
 		return errSwapDB
 	}
-	return OK
+	return proto.OK
 }

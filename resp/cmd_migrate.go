@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -127,7 +128,7 @@ func migrate(b *batch, args [][]byte) any {
 		return err
 	}
 	if !slices.ContainsFunc(sizes, func(r command.Reply) bool { return !r.IsNull() }) {
-		return Simple("NOKEY")
+		return proto.Simple("NOKEY")
 	}
 	if m.to, err = b.s.connect(b.ctx, args[1], args[2], m.timeout); err != nil {
 		return err
@@ -162,7 +163,7 @@ func migrate(b *batch, args [][]byte) any {
 	case m.broken != nil:
 		return m.broken
 	}
-	return OK
+	return proto.OK
 }
 
 // greet authenticates, selects the database, and makes sure that the other server is none of this cluster: its keys are the same,

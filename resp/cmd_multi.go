@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -66,7 +67,7 @@ func multi(b *batch, _ [][]byte) any {
 	}
 	b.ss.multi = new(transaction)
 	b.ss.client.multi.Store(1)
-	return OK
+	return proto.OK
 }
 
 // endMulti forgets the transaction and the watched keys.
@@ -92,7 +93,7 @@ func (b *batch) queue(r *commandSpec, args [][]byte, refused error) error {
 	return nil
 }
 
-func sayQueued(b *batch) { b.simple("QUEUED") }
+func sayQueued(b *batch) { b.buf = proto.AppendSimple(b.buf, "QUEUED") }
 
 // add adds a command to the transaction.
 func (t *transaction) add(r *commandSpec, args [][]byte, most int) error {
@@ -123,7 +124,7 @@ func discard(b *batch, _ [][]byte) any {
 		return fault("ERR DISCARD without MULTI")
 	}
 	b.ss.endMulti()
-	return OK
+	return proto.OK
 }
 
 func watch(b *batch, args [][]byte) any {
@@ -145,12 +146,12 @@ func watch(b *batch, args [][]byte) any {
 		keys[i].state = bytes.Clone(states[i].Bytes())
 	}
 	b.ss.watched = append(b.ss.watched, keys...)
-	return OK
+	return proto.OK
 }
 
 func unwatch(b *batch, _ [][]byte) any {
 	b.ss.watched = nil
-	return OK
+	return proto.OK
 }
 
 func execMulti(b *batch, _ [][]byte) any {
@@ -191,7 +192,7 @@ func execMulti(b *batch, _ [][]byte) any {
 	case err != nil:
 		return err
 	case !same:
-		return NullArray{}
+		return proto.NullArray{}
 	}
 	b.transact(t, inTurn)
 	return done{}
@@ -293,7 +294,7 @@ func (b *batch) transact(t *transaction, keys []watched) {
 			return
 		}
 	}
-	b.array(len(t.commands))
+	b.buf = proto.AppendArray(b.buf, len(t.commands))
 	watching := len(keys) > 0
 	for i := range t.commands {
 		c := &t.commands[i]
@@ -352,7 +353,7 @@ func (b *batch) together(watching bool, start int) bool {
 	if err != nil {
 		b.buf = b.buf[:start]
 		if err == command.ErrChanged {
-			b.nullArray()
+			b.buf = proto.AppendNullArray(b.buf, b.proto)
 		} else {
 			b.fail(err)
 		}

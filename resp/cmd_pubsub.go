@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // letterOf begins the names of the commands on channels of a kind.
@@ -61,19 +62,16 @@ func unsubscribe(kind channelKind) handler {
 // it. It ends with how many subscriptions the client has now: to shard channels, or to
 // channels and patterns. It is a push, which CLIENT REPLY does not turn off.
 func (b *batch) subscription(verb string, name []byte, kind channelKind) {
-	b.push(3)
-	b.str(letterOf[kind] + verb)
-	if name == nil {
-		b.null()
-	} else {
-		b.bulk(name)
+	var channel any
+	if name != nil {
+		channel = name
 	}
 	n := b.ss.client.subscriptions()
+	count := n[plainChannel] + n[channelPattern]
 	if kind == shardChannel {
-		b.int(int64(n[shardChannel]))
-	} else {
-		b.int(int64(n[plainChannel] + n[channelPattern]))
+		count = n[shardChannel]
 	}
+	b.value(proto.Push{letterOf[kind] + verb, channel, count})
 }
 
 // silence ends MONITOR and all subscriptions, without confirmations.
@@ -109,7 +107,7 @@ func publish(op byte) func(*batch, [][]byte) func(*batch) {
 					n += number(parts[0])
 				}
 			}
-			b.int(n)
+			b.buf = proto.AppendInt(b.buf, n)
 		}
 	}
 }

@@ -1,12 +1,16 @@
 package resp
 
-import "cmp"
+import (
+	"cmp"
+
+	"github.com/dynaring/dynaring/resp/proto"
+)
 
 // dquorum sets the session's quorums, or answers them if it has no arguments.
 func dquorum(b *batch, args [][]byte) any {
 	if len(args) == 1 {
 		n, r, w := b.s.opts.Cluster.Quorum()
-		return Map{"R", cmp.Or(b.ss.r, r), "W", cmp.Or(b.ss.w, w), "N", n}
+		return proto.Map{"R", cmp.Or(b.ss.r, r), "W", cmp.Or(b.ss.w, w), "N", n}
 	}
 	r, w := b.ss.r, b.ss.w
 	for i := 1; i < len(args); i += 2 {
@@ -28,5 +32,5 @@ func dquorum(b *batch, args [][]byte) any {
 		*set = n
 	}
 	b.ss.r, b.ss.w = r, w
-	return OK
+	return proto.OK
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -32,7 +33,7 @@ func clusterSlots(_ *batch, t *SlotTable, _ [][]byte) any {
 		shown := []any{int(r.Lo), int(r.Hi)}
 		for _, at := range r.Nodes {
 			n := &t.Nodes[at]
-			shown = append(shown, []any{n.Host, n.Port, n.ID, Map{}})
+			shown = append(shown, []any{n.Host, n.Port, n.ID, proto.Map{}})
 		}
 		all[i] = shown
 	}
@@ -55,17 +56,17 @@ func clusterShards(_ *batch, t *SlotTable, _ [][]byte) any {
 		for _, f := range t.Followers(i) {
 			nodes = append(nodes, t.Nodes[f].inShard("replica"))
 		}
-		shards = append(shards, Map{"slots", led, "nodes", nodes})
+		shards = append(shards, proto.Map{"slots", led, "nodes", nodes})
 	}
 	return shards
 }
 
-func (n *SlotNode) inShard(role string) Map {
+func (n *SlotNode) inShard(role string) proto.Map {
 	health := "online"
 	if !n.Up {
 		health = "fail"
 	}
-	return Map{"id", n.ID, "port", n.Port, "ip", n.Host, "endpoint", n.Host, "role", role, "replication-offset", 0, "health", health}
+	return proto.Map{"id", n.ID, "port", n.Port, "ip", n.Host, "endpoint", n.Host, "role", role, "replication-offset", 0, "health", health}
 }
 
 // clusterNodes answers a line for every member: each is shown as the master of
@@ -76,7 +77,7 @@ func clusterNodes(b *batch, t *SlotTable, _ [][]byte) any {
 		out.WriteString(t.line(i, b.s.opts.Now().UnixMilli()))
 		out.WriteByte('\n')
 	}
-	return Text(out.String())
+	return proto.Text(out.String())
 }
 
 // line returns a node's line of CLUSTER NODES.
@@ -110,7 +111,7 @@ func clusterInfo(b *batch, t *SlotTable, _ [][]byte) any {
 		}
 		epoch = max(epoch, t.Nodes[i].Epoch)
 	}
-	return Text(fmt.Sprintf("cluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\n"+
+	return proto.Text(fmt.Sprintf("cluster_state:%s\r\ncluster_slots_assigned:%d\r\ncluster_slots_ok:%d\r\ncluster_slots_pfail:0\r\ncluster_slots_fail:%d\r\n"+
 		"cluster_known_nodes:%d\r\ncluster_size:%d\r\ncluster_current_epoch:%d\r\ncluster_my_epoch:%d\r\n"+
 		"cluster_stats_messages_sent:0\r\ncluster_stats_messages_received:0\r\ntotal_cluster_links_buffer_limit_exceeded:0\r\n",
 		state, slots, slots-short, short, len(t.Nodes), size, epoch, t.Nodes[t.Self].Epoch))
@@ -175,7 +176,7 @@ func clusterLinks(b *batch, t *SlotTable, _ [][]byte) any {
 	var links []any
 	for i, n := range t.Nodes {
 		if n.Up && i != t.Self {
-			links = append(links, Map{
+			links = append(links, proto.Map{
 				"direction", "to", "node", n.ID, "create-time", b.s.started.UnixMilli(), "events", "rw", "send-buffer-allocated", 0, "send-buffer-used", 0,
 			})
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // This file is the commands by which a client says what it caches. caching.go tells it what to forget.
@@ -30,7 +31,7 @@ func clientTracking(b *batch, args [][]byte) any {
 		b.s.trackNoMore(b.ss.client)
 		b.ss.tracks, b.ss.caching = false, false
 		b.special = b.isSpecial()
-		return OK
+		return proto.OK
 	case !is(args[2], "ON"):
 		return errSyntax
 	}
@@ -57,7 +58,7 @@ func clientTracking(b *batch, args [][]byte) any {
 	b.s.track(b.ss.client, &t)
 	b.ss.tracks = true
 	b.special = b.isSpecial()
-	return OK
+	return proto.OK
 }
 
 func (t *tracking) parse(s *Server, args [][]byte) (prefixes [][]byte, err error) {
@@ -149,16 +150,16 @@ func clientCaching(b *batch, args [][]byte) any {
 		return errSyntax
 	}
 	b.ss.caching = true
-	return OK
+	return proto.OK
 }
 
 func clientTrackingInfo(b *batch, _ [][]byte) any {
 	c := b.ss.client
 	t, broken := c.tracking(), c.brokenRedirect()
 	if t == nil {
-		return Map{"flags", Set{"off"}, "redirect", -1, "prefixes", []any{}}
+		return proto.Map{"flags", proto.Set{"off"}, "redirect", -1, "prefixes", []any{}}
 	}
-	flags, prefixes := Set{"on"}, []any{}
+	flags, prefixes := proto.Set{"on"}, []any{}
 	for _, f := range []struct {
 		is   bool
 		name string
@@ -176,7 +177,7 @@ func clientTrackingInfo(b *batch, _ [][]byte) any {
 	for _, p := range t.prefixes {
 		prefixes = append(prefixes, p)
 	}
-	return Map{"flags", flags, "redirect", t.redirect, "prefixes", prefixes}
+	return proto.Map{"flags", flags, "redirect", t.redirect, "prefixes", prefixes}
 }
 
 func clientGetRedir(b *batch, _ [][]byte) any { return b.ss.client.redirect() }

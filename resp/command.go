@@ -2,10 +2,10 @@ package resp
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // Command is a command that another package adds to a server's own: see Options.Commands.
@@ -33,18 +33,6 @@ type Command struct {
 }
 
 type (
-	// Simple is a simple string: a word of the protocol, without line ends.
-	Simple string
-	// Text is a text for people: in RESP3 a verbatim string.
-	Text string
-	// Map has keys and values in turn.
-	Map []any
-	// Set is a set of replies.
-	Set []any
-	// NullArray is null where there would be an array. RESP2 tells it from other nulls.
-	NullArray struct{}
-	// Encoded is a reply in the caller's protocol, byte for byte.
-	Encoded string
 	// HangUp is no reply: the connection ends.
 	HangUp struct{}
 	// HangUpLast is HangUp, but the client notices it only when [Server.Ended] is called.
@@ -53,9 +41,6 @@ type (
 	// have none.
 	done struct{}
 )
-
-// OK is the reply of a command that has nothing else to say.
-const OK = Simple("OK")
 
 // Caller is the client that has sent a command.
 type Caller struct {
@@ -105,67 +90,26 @@ func says(reply any) handler { return func(*batch, [][]byte) any { return reply 
 func (b *batch) value(v any) {
 	switch v := v.(type) {
 	case done:
-	case nil:
-		b.null()
 	case command.Chunked:
 		b.chunked(v)
 	case error:
 		b.fail(v)
-	case int:
-		b.int(int64(v))
-	case int64:
-		b.int(v)
-	case bool:
-		b.bool(v)
-	case float64:
-		b.double(v)
-	case []byte:
-		b.bulk(v)
-	case Simple:
-		b.simple(string(v))
-	case Text:
-		b.text(string(v))
-	case []any:
-		b.array(len(v))
-		values(b, v)
-	case [][]byte:
-		b.array(len(v))
-		for _, one := range v {
-			b.bulk(one)
+	case []any: // its elements may be errors
+		b.buf = proto.AppendArray(b.buf, len(v))
+		for _, element := range v {
+			b.value(element)
 		}
-	case []string:
-		b.array(len(v))
-		values(b, v)
-	case []Simple:
-		b.array(len(v))
-		values(b, v)
-	case Map:
-		b.mapping(len(v) / 2)
-		values(b, v)
-	case Set:
-		b.set(len(v))
-		values(b, v)
-	case NullArray:
-		b.nullArray()
-	case Encoded:
-		b.raw([]byte(v))
 	case HangUp:
 		b.ss.closed = true
 	case HangUpLast:
 		b.ss.closed, b.ss.stays = true, true
 	default:
-		b.str(fmt.Sprint(v))
-	}
-}
-
-func values[T any](b *batch, list []T) {
-	for _, v := range list {
-		b.value(v)
+		b.buf = proto.AppendValue(b.buf, v, b.proto)
 	}
 }
 
 // Help is the reply to a container's HELP, in Redis's form.
-func Help(name string, lines ...Simple) []Simple {
-	all := append([]Simple{Simple(name + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")}, lines...)
+func Help(name string, lines ...proto.Simple) []proto.Simple {
+	all := append([]proto.Simple{proto.Simple(name + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")}, lines...)
 	return append(all, "HELP", "    Prints this help.")
 }

@@ -2,6 +2,8 @@ package resp
 
 import (
 	"testing"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // A command of another package answers with a Go value, in the client's protocol.
@@ -17,21 +19,21 @@ func TestRepliesOfOtherPackages(t *testing.T) {
 		{int64(-7), ":-7\r\n", ":-7\r\n"},
 		{0.5, "$3\r\n0.5\r\n", ",0.5\r\n"},
 		{"a\r\n", "$3\r\na\r\n\r\n", "$3\r\na\r\n\r\n"},
-		{Text("a"), "$1\r\na\r\n", "=5\r\ntxt:a\r\n"},
-		{[]any{1, OK, []string{}}, "*3\r\n:1\r\n+OK\r\n*0\r\n", "*3\r\n:1\r\n+OK\r\n*0\r\n"},
-		{Map{"a", 1}, "*2\r\n$1\r\na\r\n:1\r\n", "%1\r\n$1\r\na\r\n:1\r\n"},
-		{Set{"a"}, "*1\r\n$1\r\na\r\n", "~1\r\n$1\r\na\r\n"},
-		{Encoded("#t\r\n"), "#t\r\n", "#t\r\n"},
+		{proto.Text("a"), "$1\r\na\r\n", "=5\r\ntxt:a\r\n"},
+		{[]any{1, proto.OK, []string{}}, "*3\r\n:1\r\n+OK\r\n*0\r\n", "*3\r\n:1\r\n+OK\r\n*0\r\n"},
+		{proto.Map{"a", 1}, "*2\r\n$1\r\na\r\n:1\r\n", "%1\r\n$1\r\na\r\n:1\r\n"},
+		{proto.Set{"a"}, "*1\r\n$1\r\na\r\n", "~1\r\n$1\r\na\r\n"},
+		{proto.Encoded("#t\r\n"), "#t\r\n", "#t\r\n"},
 		{HangUp{}, "", ""},
 	} {
 		n := newFake(t, 1, Options{Commands: []Command{
 			{Name: "lolwut", Run: func(*Caller, [][]byte) any { return c.value }},
 		}}).nodes[0]
-		for proto, want := range map[int]string{resp2: c.old, resp3: c.newer} {
+		for protocol, want := range map[int]string{proto.RESP2: c.old, proto.RESP3: c.newer} {
 			ss := n.client()
-			ss.proto = proto
+			ss.proto = protocol
 			if got := string(n.do(ss, words("LOLWUT"))); got != want || ss.closed != (want == "") {
-				t.Errorf("%#v in RESP%d: %q, want %q", c.value, proto, got, want)
+				t.Errorf("%#v in RESP%d: %q, want %q", c.value, protocol, got, want)
 			}
 		}
 	}

@@ -8,6 +8,8 @@ import (
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // conn is a client's connection. It cuts what the client sends into whole commands, under
@@ -21,10 +23,10 @@ type conn struct {
 	s       *Server
 	ctx     context.Context // of its commands
 	session *Session
-	framer  framer
+	framer  proto.Framer
 
-	batch  []Request // the commands to be carried out next
-	broken error     // the protocol error that follows these commands; nothing is read after it
+	batch  []proto.Request // the commands to be carried out next
+	broken error           // the protocol error that follows these commands; nothing is read after it
 
 	bounded bool // the next read has a deadline
 
@@ -52,14 +54,14 @@ func (c *conn) fill() error {
 		if !c.session.authed {
 			limit = 1
 		}
-		c.batch, c.broken = c.framer.take(limit, !c.session.authed)
+		c.batch, c.broken = c.framer.Next(limit, !c.session.authed)
 		if len(c.batch) > 0 || c.broken != nil {
 			return nil
 		}
-		c.session.unread.Store(c.framer.unread())
+		c.session.unread.Store(uint64(c.framer.Buffered())<<32 | uint64(uint32(c.framer.Free())))
 		c.setIdleDeadline()
-		n, err := c.Conn.Read(c.framer.space())
-		c.framer.wrote(n)
+		n, err := c.Conn.Read(c.framer.Space())
+		c.framer.Wrote(n)
 		c.s.stats.in.Add(int64(n))
 		c.s.stats.reads.Add(1)
 		switch _, draining := c.draining(); {
@@ -99,7 +101,7 @@ func (c *conn) carryOut() bool {
 	ran := b.run(c.batch)
 	waits := c.session.waiting != nil
 	if c.broken != nil && !c.session.closed && !waits {
-		b.error(c.broken.Error())
+		b.buf = proto.AppendError(b.buf, c.broken.Error())
 	}
 	c.s.stats.add(b, ran)
 	last := !waits && c.last(b)

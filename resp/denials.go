@@ -4,13 +4,15 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // Bounds of the log of failed authentications. All but deniedName are as in Redis.
 const (
-	deniedApart  = time.Minute   // longest time between two failures that share an entry
-	deniedLooked = 10            // how many of the latest entries a new failure may join
-	deniedName   = maxBulkUnauth // bytes of a user's name
+	deniedApart  = time.Minute         // longest time between two failures that share an entry
+	deniedLooked = 10                  // how many of the latest entries a new failure may join
+	deniedName   = proto.MaxBulkUnauth // bytes of a user's name
 )
 
 // Denials is the log of failed authentications.

@@ -43,10 +43,7 @@ func (x *external) Open(reads []command.Request) ([]command.Chunked, error) {
 }
 
 func (x *external) Spool(isSet bool) command.Spool {
-	p := x.b.newSpool((*reply).array)
-	if isSet {
-		p.begin = (*reply).set
-	}
+	p := x.b.newSpool(isSet)
 	x.open = append(x.open, p)
 	return p
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/scriptstore"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -411,7 +412,7 @@ func (n *fakeNode) client() *Session { return n.server.newSession("127.0.0.1:500
 
 // do runs commands as one pipeline and returns the bytes of their replies.
 func (n *fakeNode) do(ss *Session, commands ...[][]byte) []byte {
-	reqs := make([]Request, len(commands))
+	reqs := make([]proto.Request, len(commands))
 	for i := range reqs {
 		reqs[i].Args = commands[i]
 	}
@@ -424,7 +425,7 @@ func (n *fakeNode) do(ss *Session, commands ...[][]byte) []byte {
 
 // words returns the words of a command that is written as a user would type it.
 func words(line string) [][]byte {
-	args, ok := SplitLine([]byte(line))
+	args, ok := proto.SplitLine([]byte(line))
 	if !ok || len(args) == 0 {
 		panic("not a command: " + line)
 	}

@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // This file is how connections end when the server stops, so that no command is lost. A
@@ -25,7 +27,7 @@ const (
 	discardPause = time.Second
 	maxDiscard   = 30 * time.Second
 	// So many bytes are discarded of a client that has authenticated, and of one that has not.
-	discardBytes, discardBytesUnauth = 2 * maxCommand, 1 << 20
+	discardBytes, discardBytesUnauth = 2 * proto.MaxCommand, 1 << 20
 	// lastCall is how long the server still accepts clients that have connected already.
 	lastCall = 5 * time.Millisecond
 )
@@ -47,7 +49,7 @@ func (c *conn) hurry() {
 		return
 	}
 	wait := lastLook
-	if c.framer.unread()>>32 > 0 { // a part of a command: the rest is on its way
+	if c.framer.Buffered() > 0 { // a part of a command: the rest is on its way
 		wait = busyFor
 	}
 	if soon := time.Now().Add(wait); until.Before(soon) {
@@ -92,7 +94,7 @@ func discardInput(socket net.Conn, most int, stopping func() bool) {
 	if half, ok := socket.(interface{ CloseWrite() error }); !ok || half.CloseWrite() != nil {
 		return
 	}
-	buf := make([]byte, readBufferMin)
+	buf := make([]byte, 4<<10)
 	for end := time.Now().Add(maxDiscard); !stopping(); {
 		socket.SetReadDeadline(time.Now().Add(discardPause))
 		n, err := socket.Read(buf)
@@ -105,7 +107,7 @@ func discardInput(socket net.Conn, most int, stopping func() bool) {
 }
 
 // silent reports whether the server has served everything that the client has sent.
-func (c *conn) silent() bool { return c.framer.unread()>>32 == 0 && !arrived(c.Conn) }
+func (c *conn) silent() bool { return c.framer.Buffered() == 0 && !arrived(c.Conn) }
 
 // staying are the sockets of clients that have asked for the stop. They take the end of their connection for the end of the
 // node, and may start another one in its place at once.

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -13,8 +14,13 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
+
+const maxInline = 64 << 10
+
+func errProtocol(text string) error { return errors.New("ERR Protocol error: " + text) }
 
 // testMaxValue is small, so that small test data is enough for refusals.
 const testMaxValue = 100
@@ -22,9 +28,9 @@ const testMaxValue = 100
 // reference reads all of a client's bytes at once, in the simplest way. The framer must give
 // the same result, however the bytes arrive. clean tells whether the bytes end with the end
 // of a command.
-func reference(b []byte, unauth bool) (reqs []Request, err error, clean bool) {
+func reference(b []byte, unauth bool) (reqs []proto.Request, err error, clean bool) {
 	for len(b) > 0 {
-		var req Request
+		var req proto.Request
 		var n int
 		if b[0] == '*' {
 			req, n, err = referenceArray(b, unauth)
@@ -46,7 +52,7 @@ func reference(b []byte, unauth bool) (reqs []Request, err error, clean bool) {
 func referenceLine(b []byte, text string) (line []byte, n int, err error) {
 	at := bytes.IndexByte(b, '\r')
 	if at > maxInline || at < 0 && len(b) > maxInline {
-		return nil, 0, protocolError(text)
+		return nil, 0, errProtocol(text)
 	}
 	if at < 0 || at+2 > len(b) {
 		return nil, 0, nil
@@ -54,22 +60,22 @@ func referenceLine(b []byte, text string) (line []byte, n int, err error) {
 	return b[:at], at + 2, nil
 }
 
-func referenceInline(b []byte) (req Request, n int, err error) {
+func referenceInline(b []byte) (req proto.Request, n int, err error) {
 	at := bytes.IndexByte(b, '\n')
 	switch {
 	case at > maxInline || at < 0 && len(b) > maxInline:
-		return req, 0, protocolError("too big inline request")
+		return req, 0, errProtocol("too big inline request")
 	case at < 0:
 		return req, 0, nil
 	}
-	args, ok := SplitLine(bytes.TrimSuffix(b[:at], []byte("\r")))
+	args, ok := proto.SplitLine(bytes.TrimSuffix(b[:at], []byte("\r")))
 	if !ok {
-		return req, 0, protocolError("unbalanced quotes in request")
+		return req, 0, errProtocol("unbalanced quotes in request")
 	}
-	return Request{Args: args}, at + 1, nil
+	return proto.Request{Args: args}, at + 1, nil
 }
 
-func referenceArray(b []byte, unauth bool) (req Request, n int, err error) {
+func referenceArray(b []byte, unauth bool) (req proto.Request, n int, err error) {
 	line, n, err := referenceLine(b, "too big mbulk count string")
 	if err != nil || n == 0 {
 		return req, 0, err
@@ -77,9 +83,9 @@ func referenceArray(b []byte, unauth bool) (req Request, n int, err error) {
 	count, ok := version.ParseInteger(line[1:])
 	switch {
 	case !ok || count >= 1<<31:
-		return req, 0, protocolError("invalid multibulk length")
+		return req, 0, errProtocol("invalid multibulk length")
 	case unauth && count > 10:
-		return req, 0, protocolError("unauthenticated multibulk length")
+		return req, 0, errProtocol("unauthenticated multibulk length")
 	}
 	for range count {
 		line, m, err := referenceLine(b[n:], "too big bulk count string")
@@ -91,14 +97,14 @@ func referenceArray(b []byte, unauth bool) (req Request, n int, err error) {
 			if len(line) > 0 && line[0] != '\n' {
 				got = string(line[:1])
 			}
-			return req, 0, protocolError("expected '$', got '" + got + "'")
+			return req, 0, errProtocol("expected '$', got '" + got + "'")
 		}
 		size, ok := version.ParseInteger(line[1:])
 		switch {
 		case !ok || size < 0 || size > 512<<20:
-			return req, 0, protocolError("invalid bulk length")
+			return req, 0, errProtocol("invalid bulk length")
 		case unauth && size > 16384:
-			return req, 0, protocolError("unauthenticated bulk length")
+			return req, 0, errProtocol("unauthenticated bulk length")
 		}
 		if size > testMaxValue && req.Refused == "" {
 			req.Refused = fmt.Sprintf("ERR argument of %d bytes is larger than the limit of %d bytes (--max-value)", size, testMaxValue)
@@ -144,9 +150,9 @@ var configured = sync.OnceValue(func() *Server {
 
 // received reads a connection to its end, and returns the commands that the server would
 // carry out.
-func received(t interface{ Fatalf(string, ...any) }, data []byte, next func(int) int, unauth bool) (reqs []Request, err error) {
+func received(t interface{ Fatalf(string, ...any) }, data []byte, next func(int) int, unauth bool) (reqs []proto.Request, err error) {
 	c := &conn{
-		Conn: &chunked{data: data, next: next}, s: configured(), framer: newFramer(testMaxValue),
+		Conn: &chunked{data: data, next: next}, s: configured(), framer: proto.NewFramer(testMaxValue),
 		session: &Session{client: &client{}, authed: !unauth},
 	}
 	for err == nil && c.fill() == nil {
@@ -158,8 +164,8 @@ func received(t interface{ Fatalf(string, ...any) }, data []byte, next func(int)
 	return reqs, err
 }
 
-func sameRequests(a, b []Request) bool {
-	return slices.EqualFunc(a, b, func(x, y Request) bool {
+func sameRequests(a, b []proto.Request) bool {
+	return slices.EqualFunc(a, b, func(x, y proto.Request) bool {
 		return x.Refused == y.Refused && slices.EqualFunc(x.Args, y.Args, bytes.Equal)
 	})
 }
@@ -253,49 +259,6 @@ func TestBatchesAreKept(t *testing.T) {
 	}
 }
 
-// Only the bytes that a client has sent take memory, not the lengths that it announces.
-// Bytes beyond the limits are dropped as they arrive.
-func TestMemoryIsBounded(t *testing.T) {
-	feed := func(f *framer, s string) error {
-		for len(s) > 0 {
-			n := copy(f.space(), s)
-			f.wrote(n)
-			s = s[n:]
-			if _, err := f.take(maxBatch, false); err != nil {
-				return err
-			}
-		}
-		return nil
-	}
-	for _, c := range []struct {
-		name, in string
-		most     int
-	}{
-		{"announced", "*1048576\r\n$64000000\r\n", readBufferMin},
-		{"too many", "*2147483647\r\n" + strings.Repeat("$1\r\nx\r\n", 100_000), readBufferMax},
-		{"one big", "*1\r\n$1000000\r\n" + strings.Repeat("x", 900_000), 1 << 20},
-		{"refused", "*2\r\n$64000001\r\n" + strings.Repeat("x", 10<<20), readBufferMax},
-		{"line", strings.Repeat("x", 65_000), 2 * readBufferMax},
-		{"small ones", strings.Repeat("*1\r\n$4\r\nPING\r\n", 100_000), readBufferMax},
-		{"big, then nothing", "*1\r\n$1000000\r\n" + strings.Repeat("x", 1_000_000) + "\r\n*1", readBufferMax},
-	} {
-		f := newFramer(64_000_000)
-		if err := feed(&f, c.in); err != nil || len(f.buf) > c.most {
-			t.Errorf("%s: a buffer of %d bytes, want at most %d (%v)", c.name, len(f.buf), c.most, err)
-		}
-	}
-}
-
-// A command that is too large as a whole is refused, even if no argument is too large.
-func TestWholeCommandLimit(t *testing.T) {
-	f := newFramer(maxBulk)
-	f.start, f.pos, f.left = 0, maxCommand, 2 // as if that much had been read
-	f.admit(maxBulk)
-	if f.refused == "" || f.skip != maxBulk+2 || f.bulk >= 0 {
-		t.Fatalf("not refused: %+v", f.refused)
-	}
-}
-
 func TestManyArguments(t *testing.T) {
 	t.Parallel()
 	const n = 1<<20 + 1
@@ -303,23 +266,6 @@ func TestManyArguments(t *testing.T) {
 	reqs, err := received(t, data, func(left int) int { return left }, false)
 	if err != nil || len(reqs) != 1 || len(reqs[0].Args) != n {
 		t.Fatalf("%d commands, %v", len(reqs), err)
-	}
-}
-
-// A command with too many arguments is refused, and the connection goes on.
-func TestTooManyArguments(t *testing.T) {
-	t.Parallel()
-	f := newFramer(maxBulk)
-	f.wrote(copy(f.space(), "*16777217\r\n"))
-	if _, err := f.take(maxBatch, false); err != nil {
-		t.Fatal(err)
-	}
-	f.left = 1 // as if all other arguments had been skipped
-	f.wrote(copy(f.space(), "$1\r\nx\r\nPING\r\n"))
-	reqs, err := f.take(maxBatch, false)
-	want := []Request{{Refused: "ERR command has 16777217 arguments, more than the limit of 16777216"}, {Args: [][]byte{[]byte("PING")}}}
-	if err != nil || !sameRequests(reqs, want) {
-		t.Fatalf("%q, %v", reqs, err)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command/hyperloglog"
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // TestHyperLogLogLikeRedis adds random elements to HyperLogLogs, until they change from the
@@ -41,7 +42,7 @@ func TestHyperLogLogLikeRedis(t *testing.T) {
 		step("pfcount", "h0", "h1", "h2")
 		step("pfcount", "h0")
 		step("pfcount", "h1")
-		diffs, err := fidelity.Compare(real, ours, &script, resp2)
+		diffs, err := fidelity.Compare(real, ours, &script, proto.RESP2)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -6,6 +6,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // listener accepts or refuses clients. When the server stops, it waits for the clients'
@@ -77,7 +79,7 @@ func (l *listener) accept() (*conn, error) {
 		if no := l.refusal(c); no != "" {
 			l.s.stats.rejected.Add(1)
 			c.SetWriteDeadline(time.Now().Add(refusalTime))
-			c.Write([]byte("-" + no + "\r\n"))
+			c.Write(proto.AppendError(nil, string(no)))
 			c.Close()
 			continue
 		}
@@ -109,7 +111,7 @@ func loopback(a net.Addr) bool {
 
 // admit makes the conn of an accepted client; nil if the listener has been closed meanwhile.
 func (l *listener) admit(socket net.Conn) *conn {
-	c := &conn{Conn: socket, s: l.s, ctx: l.work, framer: newFramer(l.s.settings().MaxValue)}
+	c := &conn{Conn: socket, s: l.s, ctx: l.work, framer: proto.NewFramer(l.s.settings().MaxValue)}
 	c.session = l.s.newSession(socket.RemoteAddr().String(), socket.LocalAddr().String())
 	c.session.client.sock, c.session.out.direct, c.session.view, c.session.client.view = socket, newSender(socket), l.view, l.view
 	l.mu.Lock()

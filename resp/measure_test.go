@@ -9,6 +9,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // uses tells how often a command was carried out, failed, and was rejected before it began.
@@ -46,7 +48,7 @@ func TestCommandStats(t *testing.T) {
 
 // slowNode is a node on which every write takes some time, by its own clock.
 func slowNode(t *testing.T, takes time.Duration) (*fakeNode, *Session) {
-	done := func(*Caller, [][]byte) any { return OK }
+	done := func(*Caller, [][]byte) any { return proto.OK }
 	n := newFake(t, 1, Options{Commands: []Command{{Name: "config"}, {Name: "config|set", Run: done}}}).nodes[0]
 	n.fault = func(op string, _ []byte) error {
 		if op == "write" {

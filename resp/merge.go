@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -27,7 +28,7 @@ type merging struct {
 func (b *batch) beginMerge(r *commandSpec, n int) merging {
 	m := merging{partialReply: b.beginPartial(), row: r}
 	if r.on.Merge == command.MergeList {
-		b.array(n)
+		b.buf = proto.AppendArray(b.buf, n)
 	}
 	return m
 }
@@ -68,7 +69,7 @@ func (m *merging) addFirst(calls []command.Call) error {
 			}
 		}
 		if c.Reply.IsEncoded() { // an array of one, from another node
-			b.raw(listOfOne(c.Reply.Bytes()))
+			b.buf = append(b.buf, listOfOne(c.Reply.Bytes())...)
 		} else {
 			b.buf = c.Reply.Append(b.buf, b.proto)
 		}
@@ -147,9 +148,9 @@ func (m *merging) end() {
 	switch {
 	case m.failed:
 	case m.row.on.Merge == command.MergeSum:
-		m.b.int(m.sum)
+		m.b.buf = proto.AppendInt(m.b.buf, m.sum)
 	case m.row.on.Merge == command.MergeOK:
-		m.b.ok()
+		m.b.buf = proto.AppendOK(m.b.buf)
 	}
 	m.partialReply.end()
 }

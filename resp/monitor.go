@@ -3,10 +3,11 @@ package resp
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // monitors are the clients that watch all commands, with MONITOR.
@@ -48,16 +49,16 @@ func (m *monitors) feed(now time.Time, ss *Session, args [][]byte) {
 //
 //	+1339518083.107412 [0 127.0.0.1:60866] "keys" "*"
 func monitorLine(now time.Time, db uint8, addr string, args [][]byte) []byte {
-	line := fmt.Appendf(nil, "+%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, db, addr)
+	line := fmt.Appendf(nil, "%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, db, addr)
 	from, to := secrets(args)
 	for i, a := range args {
 		line = append(line, ' ')
 		if i >= from && i < to {
 			a = redacted
 		}
-		line = appendQuoted(line, a)
+		line = proto.AppendQuoted(line, a)
 	}
-	return append(line, '\r', '\n')
+	return proto.AppendSimpleBytes(nil, line)
 }
 
 // redacted is shown in place of users and passwords.
@@ -88,29 +89,6 @@ func secrets(args [][]byte) (from, to int) {
 	return 0, 0
 }
 
-// appendQuoted quotes bytes in the way in which Redis shows them to people.
-func appendQuoted(dst, s []byte) []byte {
-	dst = append(dst, '"')
-	for _, c := range s {
-		switch {
-		case c == '"' || c == '\\':
-			dst = append(dst, '\\', c)
-		case c >= ' ' && c <= '~':
-			dst = append(dst, c)
-		default:
-			dst = appendEscaped(dst, c)
-		}
-	}
-	return append(dst, '"')
-}
-
-func appendEscaped(dst []byte, c byte) []byte {
-	if i := strings.IndexByte(controls, c); i >= 0 {
-		return append(dst, '\\', letters[i])
-	}
-	return fmt.Appendf(dst, `\x%02x`, c)
-}
-
 // monitor shows this client all later commands of this node's clients. As in Redis, a second
 // MONITOR of the same client gets no reply.
 func monitor(b *batch, _ [][]byte) any {
@@ -121,7 +99,7 @@ func monitor(b *batch, _ [][]byte) any {
 	o.hold() // the client gets its reply before the first line
 	o.setMonitor(true)
 	b.s.monitors.add(o)
-	b.ok()
+	b.buf = proto.AppendOK(b.buf)
 	b.sendNow()
 	o.release()
 	b.ss.monitor = true

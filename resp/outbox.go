@@ -8,6 +8,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 const (
@@ -57,7 +59,7 @@ type outbox struct {
 
 func newOutbox(s *Server, c *client) *outbox {
 	o := &outbox{s: s, client: c, wrote: make(chan struct{}, 1)}
-	o.mu.proto = resp2
+	o.mu.proto = proto.RESP2
 	return o
 }
 

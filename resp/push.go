@@ -3,6 +3,8 @@ package resp
 import (
 	"maps"
 	"slices"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // This file is what others send to a client: messages of its subscriptions, and lines of MONITOR.
@@ -83,10 +85,10 @@ func (o *outbox) release() {
 }
 
 // setProto sets the protocol of later pushes.
-func (o *outbox) setProto(proto int) {
+func (o *outbox) setProto(protocol int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.mu.proto = proto
+	o.mu.proto = protocol
 }
 
 // subscribe and unsubscribe return whether they changed anything. They only decide which
@@ -147,65 +149,47 @@ func (o *outbox) setMonitor(on bool) (was bool) {
 // push is a message for several clients, who may speak different protocols. It has
 // either parts or a line.
 type push struct {
-	parts [][]byte          // bulk strings of one push
-	made  [resp3 + 1][]byte // the encoded parts, by protocol
-	line  []byte            // a line of MONITOR, the same in both protocols
+	parts [][]byte                // bulk strings of one push
+	made  [proto.RESP3 + 1][]byte // the encoded parts, by protocol
+	line  []byte                  // a line of MONITOR, the same in both protocols
 }
 
 // bytes returns the push as encoded for a protocol. It encodes the push only once.
-func (p *push) bytes(proto int) []byte {
+func (p *push) bytes(protocol int) []byte {
 	if p.line != nil {
 		return p.line
 	}
-	if p.made[proto] == nil {
+	if p.made[protocol] == nil {
 		size := 16
 		for _, part := range p.parts {
 			size += len(part) + 16
 		}
-		r := reply{buf: make([]byte, 0, size), proto: proto}
-		r.push(len(p.parts))
+		buf := proto.AppendPush(make([]byte, 0, size), len(p.parts), protocol)
 		for _, part := range p.parts {
-			r.bulk(part)
+			buf = proto.AppendBulk(buf, part)
 		}
-		p.made[proto] = r.buf
+		p.made[protocol] = buf
 	}
-	return p.made[proto]
+	return p.made[protocol]
 }
 
 // sayForget queues the message that the client has to forget keys; nil: all. In RESP2 that is a message of a channel, for a client that
 // gets those of another one, and has subscribed to anything.
 func (o *outbox) sayForget(keys []string, ofOther bool) {
 	var p push
-	for proto := resp2; proto <= resp3; proto++ {
-		r := reply{proto: proto}
-		if proto == resp2 {
-			r.push(3)
-			r.str("message")
-			r.str("__redis__:invalidate")
-		} else {
-			r.push(2)
-			r.str("invalidate")
-		}
-		if keys == nil {
-			r.null()
-		} else {
-			r.array(len(keys))
-			for _, k := range keys {
-				r.str(k)
-			}
-		}
-		p.made[proto] = r.buf
+	var which any
+	if keys != nil {
+		which = keys
 	}
-	o.inform(&p, func() bool { return o.mu.proto == resp3 || ofOther && o.subscribed() })
+	p.made[proto.RESP2] = proto.AppendValue(nil, proto.Push{"message", "__redis__:invalidate", which}, proto.RESP2)
+	p.made[proto.RESP3] = proto.AppendValue(nil, proto.Push{"invalidate", which}, proto.RESP3)
+	o.inform(&p, func() bool { return o.mu.proto == proto.RESP3 || ofOther && o.subscribed() })
 }
 
 // sayBroken queues the message that the client which was to get this one's messages has gone.
 func (o *outbox) sayBroken(redirect int64) {
-	r := reply{proto: resp3}
-	r.push(2)
-	r.str("tracking-redir-broken")
-	r.int(redirect)
-	o.inform(&push{line: r.buf}, func() bool { return o.mu.proto == resp3 })
+	line := proto.AppendValue(nil, proto.Push{"tracking-redir-broken", redirect}, proto.RESP3)
+	o.inform(&push{line: line}, func() bool { return o.mu.proto == proto.RESP3 })
 }
 
 // inform queues p if the client takes it, which takes is asked while the lock is held.

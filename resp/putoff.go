@@ -5,6 +5,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // mostPutOff is how many clients PutOff answers at a time. Others wait until it is their turn.
@@ -46,20 +48,20 @@ func PutOff(ctx context.Context, ln net.Listener, text string) {
 func putOff(ctx context.Context, c net.Conn, text string) {
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.SetDeadline(time.Now().Add(refusalTime)) })()
-	f := newFramer(-1) // it keeps nothing of what the client sends
+	f := proto.NewFramer(-1) // it keeps nothing of what the client sends
 	for {
-		n, err := c.Read(f.space())
-		if f.wrote(n); err != nil {
+		n, err := c.Read(f.Space())
+		if f.Wrote(n); err != nil {
 			return
 		}
-		batch, broken := f.take(maxBatch, false)
-		for ; len(batch) > 0 || broken != nil; batch, broken = f.take(maxBatch, false) {
+		batch, broken := f.Next(maxBatch, false)
+		for ; len(batch) > 0 || broken != nil; batch, broken = f.Next(maxBatch, false) {
 			var out []byte
 			for range batch {
-				out = append(append(append(out, '-'), text...), "\r\n"...)
+				out = proto.AppendError(out, text)
 			}
 			if broken != nil {
-				out = append(append(append(out, '-'), broken.Error()...), "\r\n"...)
+				out = proto.AppendError(out, broken.Error())
 			}
 			if _, err := c.Write(out); err != nil {
 				return

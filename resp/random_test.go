@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // likeRedis sends one script of random commands to a real redis-server and to this server, in
@@ -24,8 +25,8 @@ func likeRedis(t *testing.T, commands int, next func(*rand.Rand) []string) {
 		}
 		script.Steps = append(script.Steps, fidelity.Step{Text: fmt.Sprintf("%q", args), Args: args})
 	}
-	for _, proto := range []int{resp2, resp3} {
-		diffs, err := fidelity.Compare(real, ours, &script, proto)
+	for _, protocol := range []int{proto.RESP2, proto.RESP3} {
+		diffs, err := fidelity.Compare(real, ours, &script, protocol)
 		if err != nil {
 			t.Fatal(err)
 		}

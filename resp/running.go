@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // This file is the scripts and functions that run now: how long they may, and how clients end them.
@@ -110,7 +112,7 @@ func (b *batch) killRunning(functions bool) any {
 		})
 		switch {
 		case what == killed:
-			return OK
+			return proto.OK
 		case what == killsNotNow:
 			return errUnkillable
 		case what == killsNone:
@@ -154,5 +156,5 @@ func (b *batch) runningFunction() any {
 	if found == nil {
 		return nil
 	}
-	return Map{"name", found[1], "command", found[2:], "duration_ms", number(found[0])}
+	return proto.Map{"name", found[1], "command", found[2:], "duration_ms", number(found[0])}
 }

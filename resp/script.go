@@ -3,7 +3,6 @@ package resp
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"log/slog"
 	"strings"
 	"time"
@@ -11,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/lua"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -25,7 +25,7 @@ const (
 )
 
 // noFurther answers the call of a script that does not go on.
-var noFurther = []byte("-ERR \r\n")
+var noFurther = proto.AppendError(nil, "ERR ")
 
 // program is a script or a function.
 type program struct {
@@ -110,7 +110,7 @@ func (j *job) answer(b *batch) {
 	if b.after = append(b.after, j.after...); !b.work.IsTrial() {
 		b.runAfter()
 	}
-	b.raw(j.reply)
+	b.buf = append(b.buf, j.reply...)
 }
 
 // mayRun returns why a program must not run, by what it says of itself. One without flags may do everything.
@@ -183,9 +183,9 @@ func (b *batch) runAfter() {
 }
 
 // Do is redis.call.
-func (r *scriptRun) Do(proto int, args [][]byte) []byte {
+func (r *scriptRun) Do(protocol int, args [][]byte) []byte {
 	b := r.b
-	b.proto = proto
+	b.proto = protocol
 	row, reply := r.call(args)
 	if reply != nil {
 		return reply
@@ -222,10 +222,10 @@ func (r *scriptRun) call(args [][]byte) (*commandSpec, []byte) {
 	}
 	switch {
 	case err != nil:
-		return nil, []byte("-" + err.Error() + "\r\n")
+		return nil, proto.AppendError(nil, err.Error())
 	case row.name == "publish" || row.name == "spublish":
 		r.after = append(r.after, args)
-		return nil, fmt.Appendf(nil, ":%d\r\n", r.b.subscribers(row.name, args[1]))
+		return nil, proto.AppendInt(nil, r.b.subscribers(row.name, args[1]))
 	}
 	return row, nil
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -67,11 +68,11 @@ type sharedRun struct {
 
 // share carries out jobs in one transaction, and gives each its outcome. If it returns false, it has done nothing.
 func (b *batch) share(jobs []*job) bool {
-	whole, proto := b.ctx, b.proto
+	whole, protocol := b.ctx, b.proto
 	ctx, cancel := context.WithTimeout(whole, shareFor)
 	defer cancel()
-	b.ctx, b.proto = ctx, resp2
-	defer func() { b.ctx, b.proto = whole, proto }()
+	b.ctx, b.proto = ctx, proto.RESP2
+	defer func() { b.ctx, b.proto = whole, protocol }()
 	slots := make([]uint16, 0, 2*len(jobs))
 	for _, j := range jobs {
 		slots = append(slots, j.slots...)
@@ -219,12 +220,12 @@ func (r *sharedRun) calls(yield func(queuedCommand) bool) {
 }
 
 // Do is redis.call.
-func (r *sharedRun) Do(proto int, args [][]byte) []byte {
+func (r *sharedRun) Do(protocol int, args [][]byte) []byte {
 	row, reply := r.call(args)
 	switch {
 	case reply != nil:
 		return reply
-	case proto != resp2 || !row.isPlain(args):
+	case protocol != proto.RESP2 || !row.isPlain(args):
 		r.end(errNotPlain)
 	case r.yield(queuedCommand{row, args}):
 		return r.got

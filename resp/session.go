@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // Session is the state of a client's connection. Only the connection's goroutine uses it.
@@ -43,8 +44,8 @@ func (s *Server) newSession(addr, local string) *Session {
 	}
 	c.out = newOutbox(s, c)
 	c.active.Store(c.since)
-	c.mu.profile.proto = resp2
-	return &Session{client: c, profile: profile{proto: resp2}, authed: s.settings().Password == ""}
+	c.mu.profile.proto = proto.RESP2
+	return &Session{client: c, profile: profile{proto: proto.RESP2}, authed: s.settings().Password == ""}
 }
 
 // batchLimit returns how many commands may run together. There is a limit because the values
@@ -69,7 +70,7 @@ func (ss *Session) reset(authed bool) {
 	ss.endMulti()
 	*ss = Session{
 		client: ss.client, view: ss.view, authed: authed,
-		profile: profile{proto: resp2, libs: ss.libs, noEvict: ss.noEvict, noTouch: ss.noTouch},
+		profile: profile{proto: proto.RESP2, libs: ss.libs, noEvict: ss.noEvict, noTouch: ss.noTouch},
 	}
 }
 

@@ -1,5 +1,7 @@
 package resp
 
+import "github.com/dynaring/dynaring/resp/proto"
+
 // This file is extra steps that only few commands need, so that all others do not pay for
 // them. A batch is special while its client is subscribed, caches keys or is a monitor, while there are
 // monitors at all, or during a CLIENT PAUSE. Only commands of special batches come here.
@@ -21,7 +23,7 @@ func (b *batch) isSpecial() bool {
 // may not use the command now, and waits while clients are paused.
 func (b *batch) beforeCommand(r *commandSpec, args [][]byte) error {
 	switch {
-	case b.ss.subscribed && b.proto < resp3 && !r.subscriber:
+	case b.ss.subscribed && b.proto < proto.RESP3 && !r.subscriber:
 		return fault("ERR Can't execute '" + r.name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
 	case b.ss.monitor && (r.writes || contains(r.flags, "readonly")):
 		return errMonitorKeys

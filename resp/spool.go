@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // spoolMemory is how many bytes a spool keeps in memory before it moves them to its file.
@@ -22,26 +23,27 @@ type TempFile interface {
 // protocol wants that number first, so the strings wait in a temporary file meanwhile. Where
 // no file can be written, as on a full disk, they wait in memory, up to the limit of a reply.
 type spool struct {
-	s      *Server
-	begin  func(r *reply, n int) // appends the header: (*reply).array or (*reply).set
-	n      int
-	file   TempFile
-	inFile int64 // bytes
-	tail   reply // what comes after these
-	noFile error // why nothing more goes to the file
+	s        *Server
+	isSet    bool // else the reply is an array
+	protocol int
+	n        int
+	file     TempFile
+	inFile   int64  // bytes
+	tail     []byte // what comes after these
+	noFile   error  // why nothing more goes to the file
 }
 
-func (b *batch) newSpool(begin func(*reply, int)) *spool {
-	return &spool{s: b.s, begin: begin, tail: reply{proto: b.proto}}
+func (b *batch) newSpool(isSet bool) *spool {
+	return &spool{s: b.s, isSet: isSet, protocol: b.proto}
 }
 
 // Add is of [command.Spool].
 func (p *spool) Add(part command.Reply) error {
-	p.tail.buf = part.Append(p.tail.buf, p.tail.proto)
-	if p.n++; len(p.tail.buf) >= spoolMemory && p.noFile == nil {
+	p.tail = part.Append(p.tail, p.protocol)
+	if p.n++; len(p.tail) >= spoolMemory && p.noFile == nil {
 		p.noFile = p.spill()
 	}
-	if p.noFile != nil && len(p.tail.buf) > p.s.maxReply {
+	if p.noFile != nil && len(p.tail) > p.s.maxReply {
 		p.s.log.Warn("a large reply cannot wait in a temporary file", "err", p.noFile)
 		return fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes, and the node cannot write it to its disk: scan instead", p.s.maxReply))
 	}
@@ -50,10 +52,10 @@ func (p *spool) Add(part command.Reply) error {
 
 // Flush is of [command.Spool].
 func (p *spool) Flush() {
-	if p.noFile == nil && len(p.tail.buf) > command.ChunkSize {
+	if p.noFile == nil && len(p.tail) > command.ChunkSize {
 		p.noFile = p.spill()
 	}
-	p.tail.buf = bytes.Clone(p.tail.buf)
+	p.tail = bytes.Clone(p.tail)
 }
 
 func (p *spool) spill() error {
@@ -64,11 +66,11 @@ func (p *spool) spill() error {
 		}
 		p.file = file
 	}
-	if _, err := p.file.Write(p.tail.buf); err != nil {
+	if _, err := p.file.Write(p.tail); err != nil {
 		return err
 	}
-	p.inFile += int64(len(p.tail.buf))
-	p.tail.buf = p.tail.buf[:0]
+	p.inFile += int64(len(p.tail))
+	p.tail = p.tail[:0]
 	return nil
 }
 
@@ -81,16 +83,18 @@ func (p *spool) WriteTo(w io.Writer) (written int64, err error) {
 			written += int64(n)
 		}
 	}
-	header := reply{proto: p.tail.proto}
-	p.begin(&header, p.n)
-	if write(header.buf); err == nil && p.inFile > 0 {
+	header := proto.AppendArray(nil, p.n)
+	if p.isSet {
+		header = proto.AppendSet(nil, p.n, p.protocol)
+	}
+	if write(header); err == nil && p.inFile > 0 {
 		var n int64
 		n, err = io.CopyBuffer(w, io.NewSectionReader(p.file, 0, p.inFile), make([]byte, command.ChunkSize))
 		if written += n; err == nil && n < p.inFile {
 			err = io.ErrUnexpectedEOF
 		}
 	}
-	for chunk := range slices.Chunk(p.tail.buf, command.ChunkSize) {
+	for chunk := range slices.Chunk(p.tail, command.ChunkSize) {
 		write(chunk)
 	}
 	return written, err
@@ -107,7 +111,7 @@ func (p *spool) Close() error {
 
 // spooled returns the array of the strings that fill adds, or the error of fill.
 func (b *batch) spooled(fill func(*spool) error) (result any) {
-	p := b.newSpool((*reply).array)
+	p := b.newSpool(false)
 	defer func() {
 		if result != any(p) { // also after a panic
 			p.Close()

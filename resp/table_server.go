@@ -1,5 +1,7 @@
 package resp
 
+import "github.com/dynaring/dynaring/resp/proto"
+
 // connectionCommands are the commands about the client's own connection and about others.
 func connectionCommands() []*commandSpec {
 	return []*commandSpec{
@@ -29,9 +31,9 @@ func connectionCommands() []*commandSpec {
 		{name: "client|getredir", exec: clientGetRedir},
 		{name: "client|caching", exec: clientCaching},
 		{name: "client|help", exec: says(clientHelp)},
-		{name: "readonly", exec: says(OK)},
-		{name: "readwrite", exec: says(OK)},
-		{name: "asking", exec: says(OK)},
+		{name: "readonly", exec: says(proto.OK)},
+		{name: "readwrite", exec: says(proto.OK)},
+		{name: "asking", exec: says(proto.OK)},
 	}
 }
 

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // target is the other server of a MIGRATE. It is asked in words whose replies have one line.
@@ -108,11 +110,7 @@ func (t *target) close() {
 
 // add adds words to those that send sends.
 func (t *target) add(words ...[]byte) {
-	t.out = fmt.Appendf(t.out, "*%d\r\n", len(words))
-	for _, w := range words {
-		t.out = fmt.Appendf(t.out, "$%d\r\n", len(w))
-		t.out = append(append(t.out, w...), '\r', '\n')
-	}
+	t.out = proto.AppendCommand(t.out, words...)
 	t.asked++
 }
 
@@ -120,7 +118,7 @@ func (t *target) add(words ...[]byte) {
 func (t *target) line(until time.Time) ([]byte, error) {
 	t.conn.SetReadDeadline(until)
 	line, err := t.r.ReadSlice('\n')
-	line, whole := bytes.CutSuffix(line, []byte("\r\n"))
+	line, whole := bytes.CutSuffix(line, []byte(proto.CRLF))
 	if err != nil || !whole || len(line) == 0 {
 		return nil, errReading
 	}

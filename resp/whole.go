@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // This file is transactions whose keys are in several slots. Their commands are tried out, perhaps several times, until
@@ -39,11 +40,11 @@ func (b *batch) transactWhole(t *transaction, keys []watched, slots map[uint16]b
 	case coordinator.ErrTooLarge:
 		return nil, false
 	case command.ErrChanged:
-		return NullArray{}, true
+		return proto.NullArray{}, true
 	default:
 		return err, true
 	}
-	b.array(len(steps))
+	b.buf = proto.AppendArray(b.buf, len(steps))
 	for i := range steps {
 		if b.special && !b.ss.monitor {
 			b.feedMonitors(steps[i].row, steps[i].args)

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // redisLine is a line of a redis.conf.
@@ -61,7 +61,7 @@ func (r *redisLines) read(file string, text []byte) {
 			r.mistakes.add(at, "%s", cmp.Or(typesetAdvice[found], "write plain quotes in place of "+found))
 			continue
 		}
-		words, ok := resp.SplitLine([]byte(line))
+		words, ok := proto.SplitLine([]byte(line))
 		if !ok {
 			r.mistakes.add(at, "a quote is not closed, or not followed by a blank")
 			continue

@@ -7,9 +7,9 @@ import (
 	"io"
 	"iter"
 	"slices"
-	"strconv"
 
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -101,7 +101,7 @@ func (e *chunkEncoder) sequence(s sequence) {
 	made := 0
 	for part := range s.parts {
 		if inPairs && made%2 == 0 {
-			e.buf = append(e.buf, "*2\r\n"...)
+			e.buf = proto.AppendArray(e.buf, 2)
 		}
 		e.reply(&part)
 		if made++; made == s.n || e.err != nil {
@@ -116,12 +116,12 @@ func (e *chunkEncoder) reply(r *Reply) {
 	case len(r.list) > 0:
 		e.sequence(r.sequence())
 	case r.kind == bulk && len(r.b) > ChunkSize:
-		e.buf = append(strconv.AppendInt(append(e.buf, '$'), int64(len(r.b)), 10), '\r', '\n')
+		e.buf = proto.AppendBulkHeader(e.buf, len(r.b))
 		for piece := range slices.Chunk(r.b, ChunkSize) {
 			e.flush()
 			e.buf = append(e.buf, piece...)
 		}
-		e.buf = append(e.buf, '\r', '\n')
+		e.buf = append(e.buf, proto.CRLF...)
 	default:
 		e.buf = r.Append(e.buf, e.proto)
 	}

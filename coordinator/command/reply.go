@@ -6,13 +6,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/tidwall/redcon"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // RESP2 and RESP3 are the protocols that a reply may be encoded in.
 const (
-	RESP2 = 2
-	RESP3 = 3
+	RESP2 = proto.RESP2
+	RESP3 = proto.RESP3
 )
 
 // Reply is what a command answers. The zero Reply is null. It may share memory with the
@@ -93,81 +93,48 @@ var ok = Simple("OK")
 func OK() Reply { return ok }
 
 // Append encodes the reply.
-func (r *Reply) Append(dst []byte, proto int) []byte {
+func (r *Reply) Append(dst []byte, protocol int) []byte {
 	switch r.kind {
 	case integer:
-		return redcon.AppendInt(dst, r.n)
+		return proto.AppendInt(dst, r.n)
 	case bulk:
-		return redcon.AppendBulk(dst, r.b)
+		return proto.AppendBulk(dst, r.b)
 	case simple:
-		return append(append(append(dst, '+'), r.b...), '\r', '\n')
+		return proto.AppendSimpleBytes(dst, r.b)
 	case failure:
-		return AppendError(dst, string(r.b))
+		return proto.AppendError(dst, string(r.b))
 	case encoded:
 		return append(dst, r.b...)
 	case nullArray:
-		return AppendNullArray(dst, proto)
+		return proto.AppendNullArray(dst, protocol)
 	case double:
-		if proto < RESP3 {
-			return redcon.AppendBulk(dst, r.b)
-		}
-		return append(append(append(dst, ','), r.b...), '\r', '\n')
+		return proto.AppendDouble(dst, r.b, protocol)
 	case array, mapping, pairs, keyed, members:
 		var inPairs bool
-		dst, inPairs = appendHeader(dst, r.kind, len(r.list), proto)
+		dst, inPairs = appendHeader(dst, r.kind, len(r.list), protocol)
 		for i := range r.list {
 			if inPairs && i%2 == 0 {
-				dst = redcon.AppendArray(dst, 2)
+				dst = proto.AppendArray(dst, 2)
 			}
-			dst = r.list[i].Append(dst, proto)
+			dst = r.list[i].Append(dst, protocol)
 		}
 		return dst
 	}
-	return AppendNull(dst, proto)
+	return proto.AppendNull(dst, protocol)
 }
 
 // appendHeader begins an aggregate of n parts. inPairs says that every two parts are an array of
 // their own.
-func appendHeader(dst []byte, k kind, n, proto int) (_ []byte, inPairs bool) {
+func appendHeader(dst []byte, k kind, n, protocol int) (_ []byte, inPairs bool) {
 	switch {
-	case k == pairs && proto >= RESP3, k == keyed && proto < RESP3:
-		return redcon.AppendArray(dst, n/2), true
-	case (k == mapping || k == keyed) && proto >= RESP3:
-		return append(strconv.AppendInt(append(dst, '%'), int64(n/2), 10), '\r', '\n'), false
-	case k == members && proto >= RESP3:
-		return append(strconv.AppendInt(append(dst, '~'), int64(n), 10), '\r', '\n'), false
+	case k == pairs && protocol >= RESP3, k == keyed && protocol < RESP3:
+		return proto.AppendArray(dst, n/2), true
+	case k == mapping || k == keyed:
+		return proto.AppendMap(dst, n/2, protocol), false
+	case k == members:
+		return proto.AppendSet(dst, n, protocol), false
 	}
-	return redcon.AppendArray(dst, n), false
-}
-
-// AppendNull appends what stands for no value.
-func AppendNull(dst []byte, proto int) []byte {
-	if proto < RESP3 {
-		return redcon.AppendNull(dst)
-	}
-	return append(dst, "_\r\n"...)
-}
-
-// AppendNullArray appends what stands for no array.
-func AppendNullArray(dst []byte, proto int) []byte {
-	if proto < RESP3 {
-		return append(dst, "*-1\r\n"...)
-	}
-	return AppendNull(dst, proto)
-}
-
-// AppendError appends an error whose text begins with its code. Line ends, which only a
-// client's own words can have brought in, become spaces.
-func AppendError(dst []byte, text string) []byte {
-	dst = append(dst, '-')
-	at := len(dst)
-	dst = append(dst, text...)
-	for i := at; i < len(dst); i++ {
-		if c := dst[i]; c == '\r' || c == '\n' {
-			dst[i] = ' '
-		}
-	}
-	return append(dst, '\r', '\n')
+	return proto.AppendArray(dst, n), false
 }
 
 // Fault returns the reply's error, "" if it is none.
@@ -211,7 +178,7 @@ func (r *Reply) Decoded() (Reply, error) {
 
 // Decode reads the first reply in b, and returns its length.
 func Decode(b []byte) (r Reply, n int, err error) {
-	line, _, ok := bytes.Cut(b, []byte("\r\n"))
+	line, _, ok := bytes.Cut(b, []byte(proto.CRLF))
 	if !ok || len(line) == 0 {
 		return r, 0, fmt.Errorf("malformed reply %.40q", b)
 	}
@@ -237,7 +204,7 @@ func Decode(b []byte) (r Reply, n int, err error) {
 	case size < 0:
 		r.n = 0
 	case line[0] == '$' || line[0] == '=':
-		if len(b)-n < size+2 || string(b[n+size:n+size+2]) != "\r\n" {
+		if len(b)-n < size+2 || string(b[n+size:n+size+2]) != proto.CRLF {
 			return r, 0, fmt.Errorf("a reply of %d bytes is cut short", size)
 		}
 		return Bulk(b[n : n+size : n+size]), n + size + 2, nil
@@ -292,3 +259,6 @@ func ErrArity(name string) Fault {
 }
 
 func errExpire(name string) Fault { return Fault("ERR invalid expire time in '" + name + "' command") }
+
+// AppendError is [proto.AppendError].
+func AppendError(dst []byte, text string) []byte { return proto.AppendError(dst, text) }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // There is one user, who may do everything.
@@ -53,11 +54,11 @@ func (a *Admin) aclGetUser(_ *resp.Caller, args [][]byte) any {
 	if string(args[2]) != theUser {
 		return nil
 	}
-	hashes, flags := a.passwordHashes(), resp.Set{"on"}
+	hashes, flags := a.passwordHashes(), proto.Set{"on"}
 	if len(hashes) == 0 {
 		flags = append(flags, "nopass")
 	}
-	return resp.Map{"flags", flags, "passwords", hashes, "commands", allCommands, "keys", allKeys, "channels", allChannels, "selectors", []any{}}
+	return proto.Map{"flags", flags, "passwords", hashes, "commands", allCommands, "keys", allKeys, "channels", allChannels, "selectors", []any{}}
 }
 
 // aclCat answers the categories, or the commands of one category.
@@ -110,7 +111,7 @@ func aclDryRun(c *resp.Caller, args [][]byte) any {
 	case !command.Takes(known.Arity, len(args)-3):
 		return command.ErrArity(known.Name)
 	}
-	return resp.OK
+	return proto.OK
 }
 
 func aclDelUser(_ *resp.Caller, args [][]byte) any {
@@ -127,7 +128,7 @@ func (a *Admin) aclLog(c *resp.Caller, args [][]byte) any {
 	const byDefault = 10
 	if len(args) == 3 && command.Is(args[2], "RESET") {
 		c.Server.Denials.Reset()
-		return resp.OK
+		return proto.OK
 	}
 	n, err := optionalNumber(args, byDefault)
 	if err != nil {
@@ -135,7 +136,7 @@ func (a *Admin) aclLog(c *resp.Caller, args [][]byte) any {
 	}
 	entries, now := []any{}, a.opts.Now().UnixMilli()
 	for _, e := range c.Server.Denials.Latest(max(n, 0)) {
-		entries = append(entries, resp.Map{
+		entries = append(entries, proto.Map{
 			"count", e.Count, "reason", "auth", "context", "toplevel", "object", e.Word, "username", e.User,
 			"age-seconds", float64(now-e.At) / float64(time.Second/time.Millisecond), "client-info", e.ClientInfo,
 		})

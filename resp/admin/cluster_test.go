@@ -7,12 +7,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
@@ -44,9 +44,9 @@ func TestCluster(t *testing.T) {
 type operator struct{ nodes int }
 
 func (o operator) Status(context.Context) (any, error) {
-	return resp.Map{"self", "n1", "apart", []string(nil), "members", []any{
-		resp.Map{"name", "n1", "hints", 4, "hints-for", []any{resp.Map{"owner", "n2", "cells", int64(3)}}},
-		resp.Map{"name", "n2", "hints", -1, "held-up", nil, "seen-by", []any{[]string{"n1", "up"}}, "hints-for", resp.NullArray{}},
+	return proto.Map{"self", "n1", "apart", []string(nil), "members", []any{
+		proto.Map{"name", "n1", "hints", 4, "hints-for", []any{proto.Map{"owner", "n2", "cells", int64(3)}}},
+		proto.Map{"name", "n2", "hints", -1, "held-up", nil, "seen-by", []any{[]string{"n1", "up"}}, "hints-for", proto.NullArray{}},
 	}}, nil
 }
 
@@ -79,12 +79,12 @@ func (o operator) Change(_ context.Context, m gossip.Change) error {
 }
 
 func (o operator) History(context.Context) (any, error) {
-	return []any{resp.Map{"id", "e1", "time", int64(1)}}, nil
+	return []any{proto.Map{"id", "e1", "time", int64(1)}}, nil
 }
 
 func (o operator) Explain(_ context.Context, key wire.Key, field []byte) (any, error) {
 	if field != nil {
-		return resp.Map{"slot", int(key.Slot), "key", string(key.Key), "field", string(field)}, nil
+		return proto.Map{"slot", int(key.Slot), "key", string(key.Key), "field", string(field)}, nil
 	}
-	return resp.Map{"slot", int(key.Slot), "key", string(key.Key)}, nil
+	return proto.Map{"slot", int(key.Slot), "key", string(key.Key)}, nil
 }

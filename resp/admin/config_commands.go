@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // configure sets up CONFIG's parameters.
@@ -73,7 +74,7 @@ func (a *Admin) configGet(_ *resp.Caller, args [][]byte) any {
 			}
 		}
 	}
-	values := resp.Map{}
+	values := proto.Map{}
 	for _, name := range names {
 		value := c.named(strings.ToLower(name))
 		if c.byName[strings.ToLower(name)].name == "notify-keyspace-events" {
@@ -105,7 +106,7 @@ func (a *Admin) configSet(c *resp.Caller, args [][]byte) any {
 	}
 	c.Server.SettingsChanged()
 	c.Server.SlowLog.Shrink(a.config.now.Load().SlowMost)
-	return resp.OK
+	return proto.OK
 }
 
 // opensTLSPort reports whether p asks for a port with TLS. A client that does is refused, as it would go
@@ -124,13 +125,13 @@ func (a *Admin) configRewrite(*resp.Caller, [][]byte) any {
 	if err := rewrite(a.config.changed()); err != nil {
 		return fault("ERR Rewriting config file: " + err.Error())
 	}
-	return resp.OK
+	return proto.OK
 }
 
 // configResetStat resets the counts that INFO shows.
 func configResetStat(c *resp.Caller, _ [][]byte) any {
 	c.Server.ResetStats()
-	return resp.OK
+	return proto.OK
 }
 
 var configHelp = resp.Help("CONFIG",

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // logged returns an Admin, and its log.
@@ -142,7 +143,7 @@ func TestPasswordOfOneNode(t *testing.T) {
 	t.Parallel()
 	a, log := logged(t, Options{})
 	caller := &resp.Caller{Server: serve(t, resp.PlainView, Options{}).server}
-	if reply := a.configSet(caller, bytes.Fields([]byte("CONFIG SET requirepass hunter2"))); reply != resp.OK {
+	if reply := a.configSet(caller, bytes.Fields([]byte("CONFIG SET requirepass hunter2"))); reply != proto.OK {
 		t.Fatal(reply)
 	}
 	if got := log.String(); !strings.Contains(got, "this node alone") || strings.Contains(got, "hunter2") {

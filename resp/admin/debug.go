@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 const (
@@ -28,21 +29,24 @@ func (a *Admin) debug(c *resp.Caller, args [][]byte) any {
 	case len(rest) == 0 && what == "HELP":
 		return debugHelp
 	case len(rest) == 0 && what == "CHANGE-REPL-ID", len(rest) == 1 && what == "SET-ACTIVE-EXPIRE":
-		return resp.OK // they have no effect in dynaring
+		return proto.OK // they have no effect in dynaring
 	case len(rest) != 1:
 	case what == "SLEEP":
 		sleep(c, string(rest[0]))
-		return resp.OK
+		return proto.OK
 	case what == "OBJECT":
 		return describeObject(c, rest[0])
 	case what == "ERROR":
 		return fault(rest[0])
 	case what == "LOG":
 		a.opts.Logger.Warn("a client's DEBUG LOG", "text", string(rest[0]))
-		return resp.OK
+		return proto.OK
 	case what == "PROTOCOL":
 		if reply, ok := samples[strings.ToLower(string(rest[0]))]; ok {
-			return reply[c.Proto-command.RESP2]
+			if _, isPush := reply.(proto.Push); isPush && c.Proto < proto.RESP3 {
+				return fault("ERR RESP2 is not supported by this command")
+			}
+			return reply
 		}
 		return errProtocol
 	}
@@ -66,7 +70,7 @@ func describeObject(c *resp.Caller, key []byte) any {
 	if err != nil {
 		return err
 	}
-	return resp.Simple(fmt.Sprintf("Value at:0x0 refcount:1 encoding:%s serializedlength:%d lru:0 lru_seconds_idle:0", command.EncodingOf(v), len(v)+1))
+	return proto.Simple(fmt.Sprintf("Value at:0x0 refcount:1 encoding:%s serializedlength:%d lru:0 lru_seconds_idle:0", command.EncodingOf(v), len(v)+1))
 }
 
 const (
@@ -74,21 +78,21 @@ const (
 	afterward = "Some real reply following the attribute"
 )
 
-// samples has a reply of each type in RESP2 and RESP3, for tests of parsers.
-var samples = map[string][2]any{
-	"string":   {"Hello World", "Hello World"},
-	"integer":  {12345, 12345},
-	"double":   {"3.141", resp.Encoded(",3.141\r\n")},
-	"null":     {nil, nil},
-	"array":    {[]any{0, 1, 2}, []any{0, 1, 2}},
-	"set":      {resp.Set{0, 1, 2}, resp.Set{0, 1, 2}},
-	"map":      {resp.Map{0, 0, 1, 1, 2, 0}, resp.Encoded("%3\r\n:0\r\n#f\r\n:1\r\n#t\r\n:2\r\n#f\r\n")},
-	"bignum":   {bigNumber, resp.Encoded("(" + bigNumber + "\r\n")},
-	"true":     {1, resp.Encoded("#t\r\n")},
-	"false":    {0, resp.Encoded("#f\r\n")},
-	"verbatim": {resp.Text("This is a verbatim\nstring"), resp.Text("This is a verbatim\nstring")},
-	"attrib":   {afterward, resp.Encoded("|1\r\n$14\r\nkey-popularity\r\n*2\r\n$7\r\nkey:123\r\n:90\r\n$39\r\n" + afterward + "\r\n")},
-	"push":     {fault("ERR RESP2 is not supported by this command"), resp.Encoded(">2\r\n$16\r\nserver-cpu-usage\r\n:42\r\n")},
+// samples has a reply of each type, for tests of parsers.
+var samples = map[string]any{
+	"string":   "Hello World",
+	"integer":  12345,
+	"double":   proto.Double("3.141"),
+	"null":     nil,
+	"array":    []any{0, 1, 2},
+	"set":      proto.Set{0, 1, 2},
+	"map":      proto.Map{0, proto.Boolean(false), 1, proto.Boolean(true), 2, proto.Boolean(false)},
+	"bignum":   proto.BigNumber(bigNumber),
+	"true":     proto.Boolean(true),
+	"false":    proto.Boolean(false),
+	"verbatim": proto.Text("This is a verbatim\nstring"),
+	"attrib":   proto.Attributed{Attributes: proto.Map{"key-popularity", []any{"key:123", 90}}, Reply: afterward},
+	"push":     proto.Push{"server-cpu-usage", 42},
 }
 
 var debugHelp = resp.Help("DEBUG",

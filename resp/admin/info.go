@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // infoSections are the sections of Redis's INFO, in its order. A rare section is only shown
@@ -94,7 +95,7 @@ func (a *Admin) info(c *resp.Caller, args [][]byte) any {
 			parts = append(parts, infoPart(m.Name, m.Fields))
 		}
 	}
-	return resp.Text(strings.Join(parts, "\r\n"))
+	return proto.Text(strings.Join(parts, "\r\n"))
 }
 
 func infoPart(name string, fields []Field) string {

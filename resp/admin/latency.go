@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 func latencyLatest(c *resp.Caller, _ [][]byte) any {
@@ -45,18 +46,18 @@ func (a *Admin) latencyGraph(c *resp.Caller, args [][]byte) any {
 	}
 	now := a.opts.Now().Unix()
 	s := summarize(e.Samples, now)
-	return resp.Text(fmt.Sprintf("%s - high %d ms, low %d ms (all time high %d ms)\n%s\n%s",
+	return proto.Text(fmt.Sprintf("%s - high %d ms, low %d ms (all time high %d ms)\n%s\n%s",
 		name, s.high, s.low, e.Worst, strings.Repeat("-", graphWidth), graph(e.Samples, now)))
 }
 
 // latencyDoctor tells what was slow, and where to look for the cause.
 func (a *Admin) latencyDoctor(c *resp.Caller, _ [][]byte) any {
 	if a.config.now.Load().Spike == 0 {
-		return resp.Text("The latency monitor is off, so there is nothing to tell. CONFIG SET latency-monitor-threshold <milliseconds> turns it on.\n")
+		return proto.Text("The latency monitor is off, so there is nothing to tell. CONFIG SET latency-monitor-threshold <milliseconds> turns it on.\n")
 	}
 	events := c.Server.Latency.All()
 	if len(events) == 0 {
-		return resp.Text("No command has taken as long as latency-monitor-threshold since the monitor was turned on or reset.\n")
+		return proto.Text("No command has taken as long as latency-monitor-threshold since the monitor was turned on or reset.\n")
 	}
 	var out strings.Builder
 	now := a.opts.Now().Unix()
@@ -71,7 +72,7 @@ func (a *Admin) latencyDoctor(c *resp.Caller, _ [][]byte) any {
 		"- DEXPLAIN key: whether an owner of a slow command's key is down or late; then its requests wait for another one.\n" +
 		"- INFO dynaring: whether background work or a slow disk takes the node's time (dynaring_background_share).\n" +
 		"- Commands on all keys (KEYS, FLUSHALL) and on many keys take as long as there are keys.\n")
-	return resp.Text(out.String())
+	return proto.Text(out.String())
 }
 
 // latencyHistogram answers how the durations of commands are distributed: for the named
@@ -89,11 +90,11 @@ func latencyHistogram(c *resp.Caller, args [][]byte) any {
 			}
 		}
 	}
-	reply := resp.Map{}
+	reply := proto.Map{}
 	for _, k := range found {
-		calls := resp.Map{}
+		calls := proto.Map{}
 		k.Latency.Doublings(func(micros, n int64) { calls = append(calls, micros, n) })
-		reply = append(reply, k.Name, resp.Map{"calls", k.Latency.Total(), "histogram_usec", calls})
+		reply = append(reply, k.Name, proto.Map{"calls", k.Latency.Total(), "histogram_usec", calls})
 	}
 	return reply
 }

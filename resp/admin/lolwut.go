@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // Size of LOLWUT's ring, in characters.
@@ -22,7 +23,7 @@ func lolwut(c *resp.Caller, args [][]byte) any {
 			return err
 		}
 	}
-	return resp.Text(drawRing(int(c.ID%ringMarks)) + "\nWalk clockwise: the first three you meet have your key.\n\nRedis ver. " + resp.RedisVersion + "\n")
+	return proto.Text(drawRing(int(c.ID%ringMarks)) + "\nWalk clockwise: the first three you meet have your key.\n\nRedis ver. " + resp.RedisVersion + "\n")
 }
 
 // drawRing draws a ring with a key (K) and, clockwise from it, three owners (A, B, C).

@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
@@ -108,7 +109,7 @@ func (a *Admin) dclusterChange(c *resp.Caller, args [][]byte) any {
 	if err == nil {
 		err = a.opts.Node.Change(c.Context, change)
 	}
-	return either(resp.OK, err)
+	return either(proto.OK, err)
 }
 
 // dclusterPlan shows what a change of the members would do.

@@ -10,6 +10,7 @@ import (
 	"sync"
 
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // memoryUse remembers how much memory the process used at the start, and at most.
@@ -95,7 +96,7 @@ func (a *Admin) memoryStats(c *resp.Caller, _ [][]byte) any {
 		each = dataset / keys
 	}
 	used, spans, resident := int64(m.used), int64(m.spans), int64(m.resident)
-	return resp.Map{
+	return proto.Map{
 		"peak.allocated", int64(m.peak), "total.allocated", used, "startup.allocated", int64(m.start),
 		"replication.backlog", 0, "clients.slaves", 0, "clients.normal", 0, "cluster.links", 0, "aof.buffer", 0, "lua.caches", 0, "functions.caches", 0,
 		"overhead.total", startup, "keys.count", keys, "keys.bytes-per-key", each, "dataset.bytes", dataset,
@@ -114,11 +115,11 @@ func (a *Admin) memoryDoctor(*resp.Caller, [][]byte) any {
 	m := a.memory.read()
 	switch {
 	case m.used < small:
-		return resp.Text("This node uses very little memory: there is nothing to find fault with.\n")
+		return proto.Text("This node uses very little memory: there is nothing to find fault with.\n")
 	case ratio(m.resident, m.used) > wasteful:
-		return resp.Text("The process keeps more than twice as much memory as it uses. It gives the rest back by itself when the system needs it; MEMORY PURGE gives it back now, a lower GOGC keeps less.\n")
+		return proto.Text("The process keeps more than twice as much memory as it uses. It gives the rest back by itself when the system needs it; MEMORY PURGE gives it back now, a lower GOGC keeps less.\n")
 	default:
-		return resp.Text("There is nothing to find fault with. Most of the memory is the caches': --cache bounds them.\n")
+		return proto.Text("There is nothing to find fault with. Most of the memory is the caches': --cache bounds them.\n")
 	}
 }
 
@@ -142,13 +143,13 @@ func memoryMallocStats(*resp.Caller, [][]byte) any {
 		}
 	}
 	out.WriteString("___ End Go runtime statistics ___\n")
-	return resp.Text(out.String())
+	return proto.Text(out.String())
 }
 
 // memoryPurge gives unused memory back to the system.
 func memoryPurge(*resp.Caller, [][]byte) any {
 	debug.FreeOSMemory()
-	return resp.OK
+	return proto.OK
 }
 
 var memoryHelp = resp.Help("MEMORY",

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // saves remembers the results of SAVE, BGSAVE and BGREWRITEAOF.
@@ -37,7 +38,7 @@ func (s *saves) state() (last time.Time, took time.Duration, count int64, ok boo
 
 // save makes sure that all writes are on disk, and answers with a text if that succeeds. It does
 // not take long: acknowledged writes are there already, unless --durability allows a delay.
-func (a *Admin) save(text resp.Simple) any {
+func (a *Admin) save(text proto.Simple) any {
 	a.saves.warned.Do(func() {
 		a.opts.Logger.Warn("SAVE, BGSAVE and BGREWRITEAOF only sync the data directory, and write no file that could be a backup: docs/operations.md shows how to make one")
 	})
@@ -57,7 +58,7 @@ func (a *Admin) save(text resp.Simple) any {
 	return text
 }
 
-func (a *Admin) saveNow(*resp.Caller, [][]byte) any { return a.save(resp.OK) }
+func (a *Admin) saveNow(*resp.Caller, [][]byte) any { return a.save(proto.OK) }
 
 func (a *Admin) bgSave(_ *resp.Caller, args [][]byte) any {
 	if len(args) > 2 || len(args) == 2 && !command.Is(args[1], "SCHEDULE") {

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 const errCount = fault("ERR count should be greater than or equal to -1")
@@ -27,7 +28,7 @@ func slowlogLen(c *resp.Caller, _ [][]byte) any { return len(c.Server.SlowLog.La
 
 func slowlogReset(c *resp.Caller, _ [][]byte) any {
 	c.Server.SlowLog.Reset()
-	return resp.OK
+	return proto.OK
 }
 
 var slowlogHelp = resp.Help("SLOWLOG",

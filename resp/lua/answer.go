@@ -1,24 +1,24 @@
 package lua
 
 import (
-	"strconv"
 	"strings"
 
 	"github.com/dynaring/dynaring/resp/lua/number"
 	"github.com/dynaring/dynaring/resp/lua/stdlib"
 	"github.com/dynaring/dynaring/resp/lua/vm"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // reply encodes the result of the script with a name, or its error if not ok.
-func (s *sandbox) reply(th *vm.Thread, result vm.Value, ok bool, name string, proto int) []byte {
+func (s *sandbox) reply(th *vm.Thread, result vm.Value, ok bool, name string, protocol int) []byte {
 	if !ok {
 		text := stdlib.CString(describe(result))
 		if s.failedAt != "" {
 			text += " script: " + name + ", on " + s.failedAt + "."
 		}
-		return []byte("-" + errorLine(text) + "\r\n")
+		return proto.AppendError(nil, errorLine(text))
 	}
-	a := answer{Buffer: th.NewBuffer(), th: th, proto: proto, scriptProto: s.proto}
+	a := answer{Buffer: th.NewBuffer(), th: th, proto: protocol, scriptProto: s.proto}
 	a.value(result, 0)
 	return a.B
 }
@@ -34,28 +34,12 @@ type answer struct {
 // maxReplyDepth is how deep tables may be inside each other.
 const maxReplyDepth = 7994
 
-func (a *answer) add(parts ...string) {
-	for _, p := range parts {
-		a.Add(p)
-	}
-}
-
-func (a *answer) header(kind byte, n int) {
-	a.Grow(0)
-	a.B = append(strconv.AppendInt(append(a.B, kind), int64(n), 10), "\r\n"...)
-}
-
-func (a *answer) bulk(s string) {
-	a.header('$', len(s))
-	a.add(s, "\r\n")
-}
-
-func (a *answer) null() {
-	if a.proto < 3 {
-		a.add("$-1\r\n")
-	} else {
-		a.add("_\r\n")
-	}
+// reserve counts a part of the reply, with a text of n bytes, toward the script's limits of memory
+// and work. It returns the buffer to append the part to.
+func (a *answer) reserve(n int) []byte {
+	const framing = 32
+	a.Grow(n + framing)
+	return a.B
 }
 
 var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")
@@ -65,57 +49,48 @@ func oneLine(s string) string { return lineBreaks.Replace(s) }
 
 func (a *answer) value(value vm.Value, depth int) {
 	if depth > maxReplyDepth {
-		a.add("-ERR reached lua stack limit\r\n")
+		a.B = proto.AppendError(a.reserve(0), "ERR reached lua stack limit")
 		return
 	}
 	if s, ok := value.AsString(); ok {
-		a.bulk(s)
+		a.B = proto.AppendBulkString(a.reserve(len(s)), s)
 	} else if f, ok := value.AsNumber(); ok {
-		a.header(':', int(number.Truncate(f)))
+		a.B = proto.AppendInt(a.reserve(0), int64(number.Truncate(f)))
 	} else if t, ok := value.AsTable(); ok {
 		a.table(t, depth)
 	} else if value.Kind() == vm.KindBoolean {
 		a.boolean(value.IsTrue())
 	} else {
-		a.null()
+		a.B = proto.AppendNull(a.reserve(0), a.proto)
 	}
 }
 
 func (a *answer) boolean(b bool) {
-	resp3 := a.scriptProto == 3 && a.proto == 3
 	switch {
-	case b && resp3:
-		a.add("#t\r\n")
+	case a.scriptProto == proto.RESP3:
+		a.B = proto.AppendBoolean(a.reserve(0), b, a.proto)
 	case b:
-		a.add(":1\r\n")
-	case resp3:
-		a.add("#f\r\n")
-	case a.scriptProto == 3:
-		a.add(":0\r\n")
+		a.B = proto.AppendInt(a.reserve(0), 1)
 	default:
-		a.null()
+		a.B = proto.AppendNull(a.reserve(0), a.proto)
 	}
 }
 
 func (a *answer) table(t *vm.Table, depth int) {
 	if s, ok := t.Field("err").AsString(); ok {
-		a.add("-", oneLine(strings.Trim(stdlib.CString(s), "\r\n")), "\r\n")
+		a.B = proto.AppendError(a.reserve(len(s)), strings.Trim(stdlib.CString(s), proto.CRLF))
 		return
 	}
 	if s, ok := t.Field("ok").AsString(); ok {
-		a.add("+", oneLine(stdlib.CString(s)), "\r\n")
+		a.B = proto.AppendSimple(a.reserve(len(s)), stdlib.CString(s))
 		return
 	}
 	if f, ok := t.Field("double").AsNumber(); ok {
-		a.double(f)
+		a.B = proto.AppendDouble(a.reserve(0), number.Append(nil, f, number.ExactDigits), a.proto)
 		return
 	}
 	if s, ok := t.Field("big_number").AsString(); ok {
-		if a.proto < 3 {
-			a.bulk(oneLine(s))
-		} else {
-			a.add("(", oneLine(s), "\r\n")
-		}
+		a.B = proto.AppendBigNumber(a.reserve(len(s)), oneLine(s), a.proto)
 		return
 	}
 	if verbatim, ok := t.Field("verbatim_string").AsTable(); ok && a.verbatim(verbatim) {
@@ -133,18 +108,9 @@ func (a *answer) table(t *vm.Table, depth int) {
 	for !t.At(n + 1).IsNil() {
 		n++
 	}
-	a.header('*', n)
+	a.B = proto.AppendArray(a.reserve(0), n)
 	for i := 1; i <= n; i++ {
 		a.value(t.At(i), depth+1)
-	}
-}
-
-func (a *answer) double(f float64) {
-	text := string(number.Append(nil, f, number.ExactDigits))
-	if a.proto < 3 {
-		a.bulk(text)
-	} else {
-		a.add(",", text, "\r\n")
 	}
 }
 
@@ -157,12 +123,7 @@ func (a *answer) verbatim(t *vm.Table) bool {
 	if !ok {
 		return false
 	}
-	if a.proto < 3 {
-		a.bulk(text)
-		return true
-	}
-	a.header('=', len(text)+len("txt:"))
-	a.add((stdlib.CString(format) + "   ")[:3], ":", text, "\r\n")
+	a.B = proto.AppendVerbatim(a.reserve(len(text)), (stdlib.CString(format) + "   ")[:3], text, a.proto)
 	return true
 }
 
@@ -172,15 +133,10 @@ func (a *answer) pairs(t *vm.Table, depth int, values bool) {
 	for range a.th.Pairs(t) {
 		n++
 	}
-	switch {
-	case a.proto >= 3 && values:
-		a.header('%', n)
-	case a.proto >= 3:
-		a.header('~', n)
-	case values:
-		a.header('*', 2*n)
-	default:
-		a.header('*', n)
+	if values {
+		a.B = proto.AppendMap(a.reserve(0), n, a.proto)
+	} else {
+		a.B = proto.AppendSet(a.reserve(0), n, a.proto)
 	}
 	for key, value := range a.th.Pairs(t) {
 		a.value(key, depth+1)

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/antientropy"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
@@ -31,7 +31,7 @@ func (c cluster) Status(ctx context.Context) (any, error) {
 		members = append(members, c.describe(v, &m, shares[m.Name], found))
 	}
 	cfg := v.Ring.Config()
-	reply := resp.Map{
+	reply := proto.Map{
 		"cluster", fmt.Sprintf("%016x", cfg.Cluster), "self", c.n.cfg.Name, "n", cfg.N, "r", c.n.cfg.R, "w", c.n.cfg.W,
 		"placement", cfg.Placement, "partitions", cfg.Partitions,
 	}
@@ -104,7 +104,7 @@ func sharesOf(r *ring.Ring) map[string]share {
 
 // describe returns what DCLUSTER STATUS shows of a member. found has what the members say of
 // themselves.
-func (c cluster) describe(v *gossip.View, m *ring.Member, has share, found map[string]antientropy.Status) resp.Map {
+func (c cluster) describe(v *gossip.View, m *ring.Member, has share, found map[string]antientropy.Status) proto.Map {
 	seen := []any{} // how the others that have answered see it
 	for _, other := range slices.Sorted(maps.Keys(found)) {
 		if by := found[other]; other != m.Name {
@@ -112,18 +112,18 @@ func (c cluster) describe(v *gossip.View, m *ring.Member, has share, found map[s
 		}
 	}
 	s, answered := found[m.Name]
-	var hints, reunions any = resp.NullArray{}, resp.NullArray{}
+	var hints, reunions any = proto.NullArray{}, proto.NullArray{}
 	if answered {
 		hints, reunions = hintsFor(&s), reunionsOf(&s)
 	}
 	meta := v.Members[m.Name]
 	silent, failure := absenceOf(m.Name, found)
-	return slices.Concat(resp.Map{
+	return slices.Concat(proto.Map{
 		"name", m.Name, "state", state(c.up(v, m.Name)), "actor", fmt.Sprintf("%016x", m.Actor), "zone", m.Zone, "weight", m.Weight,
 		"slots", has.owned, "coming", has.coming, "leaving", yesIf(m.Leaving), "heir", m.Heir,
 		"addr", meta.Addr, "cluster-addr", meta.ClusterAddr, "peer-addr", meta.PeerAddr, "gossip-addr", meta.GossipAddr, "http-addr", meta.HTTPAddr,
 		"version", meta.Version, "protocol", spoken(meta).String(),
-	}, memberValues(&s, answered, has), resp.Map{
+	}, memberValues(&s, answered, has), proto.Map{
 		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure,
 	})
 }
@@ -143,9 +143,9 @@ func absenceOf(name string, found map[string]antientropy.Status) (silent bool, f
 
 // memberValues returns what a member says of itself: names and values in turn, so that a new one is
 // one line. If the member did not answer, numbers are -1 and texts null.
-func memberValues(s *antientropy.Status, answered bool, has share) resp.Map {
+func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 	cells, bytes, oldest := hintTotals(s)
-	values := resp.Map{
+	values := proto.Map{
 		"hints", cells,
 		"hint-bytes", bytes,
 		"oldest-hint", oldest, // ms
@@ -183,7 +183,7 @@ func hintsFor(s *antientropy.Status) (out []any) {
 	for _, h := range s.Hints {
 		if h.Cells > 0 {
 			rate := strconv.FormatFloat(s.Handoff.Owners[h.Owner].Rate, 'f', 1, 64) // cells handed over a second
-			out = append(out, resp.Map{"owner", h.Owner, "cells", h.Cells, "bytes", h.Bytes, "age", s.HintAge(h.Oldest).Milliseconds(), "rate", rate})
+			out = append(out, proto.Map{"owner", h.Owner, "cells", h.Cells, "bytes", h.Bytes, "age", s.HintAge(h.Oldest).Milliseconds(), "rate", rate})
 		}
 	}
 	return out
@@ -194,7 +194,7 @@ func hintsFor(s *antientropy.Status) (out []any) {
 func reunionsOf(s *antientropy.Status) (out []any) {
 	for _, name := range slices.Sorted(maps.Keys(s.Reunions)) {
 		r := s.Reunions[name]
-		out = append(out, resp.Map{"with", name, "slots", r.Slots, "done", r.Done})
+		out = append(out, proto.Map{"with", name, "slots", r.Slots, "done", r.Done})
 	}
 	return out
 }
@@ -267,7 +267,7 @@ func (c cluster) History(context.Context) (any, error) {
 	}
 	reply := []any{}
 	for _, e := range v.History.Events() {
-		reply = append(reply, resp.Map{"id", e.ID.String(), "time", e.Time.Millis(), "kind", e.Kind.String(), "name", e.Name, "detail", eventDetail(&e)})
+		reply = append(reply, proto.Map{"id", e.ID.String(), "time", e.Time.Millis(), "kind", e.Kind.String(), "name", e.Name, "detail", eventDetail(&e)})
 	}
 	return reply, nil
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/replica/hint"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
@@ -29,7 +29,7 @@ func oneOfThree(t *testing.T) (cluster, *gossip.View) {
 }
 
 // lines prints a map, a line for each entry.
-func lines(m resp.Map) string {
+func lines(m proto.Map) string {
 	var out strings.Builder
 	for i := 0; i < len(m); i += 2 {
 		fmt.Fprintf(&out, "%v: %v\n", m[i], m[i+1])
@@ -168,10 +168,10 @@ members: [[name n1 zone  weight 1 slots-now 16384 slots-then 8192] [name n2 zone
 // What a replica that does not answer holds is not known, which is not the same as nothing.
 func TestExplainHolding(t *testing.T) {
 	c, _ := oneOfThree(t)
-	if got, want := c.explain(holding{Hints: 1}, nil), (resp.Map{"clocks", []string(nil), "digest", nil, "hints", 1, "hinted-clocks", []string(nil)}); !reflect.DeepEqual(got, want) {
+	if got, want := c.explain(holding{Hints: 1}, nil), (proto.Map{"clocks", []string(nil), "digest", nil, "hints", 1, "hinted-clocks", []string(nil)}); !reflect.DeepEqual(got, want) {
 		t.Errorf("a replica without the key: %v", got)
 	}
-	if got, want := c.explain(holding{}, errors.New("no answer")), (resp.Map{"clocks", resp.NullArray{}, "digest", nil, "hints", nil, "hinted-clocks", resp.NullArray{}}); !reflect.DeepEqual(got, want) {
+	if got, want := c.explain(holding{}, errors.New("no answer")), (proto.Map{"clocks", proto.NullArray{}, "digest", nil, "hints", nil, "hinted-clocks", proto.NullArray{}}); !reflect.DeepEqual(got, want) {
 		t.Errorf("a replica that does not answer: %v", got)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
@@ -62,7 +63,7 @@ func (c cluster) planned(r *ring.Ring, m gossip.Change) ([]ring.Event, error) {
 
 // estimate describes what moves between the rings now and then. It takes the size of slots
 // and the speed of moves from found, the statuses that the members have answered.
-func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status, change ring.Kind) resp.Map {
+func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status, change ring.Kind) proto.Map {
 	weigh := weights(present, found)
 	away := map[string]bool{}
 	for _, name := range present.Names() {
@@ -73,7 +74,7 @@ func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status
 	total, incoming := int64(0), map[string]int64{}
 	for _, s := range ring.Shifts(now, then, away) {
 		bytes := int64(weigh(s.From) * float64(s.Slots))
-		moves = append(moves, resp.Map{"from", s.From, "to", s.To, "slots", s.Slots, "bytes", bytes})
+		moves = append(moves, proto.Map{"from", s.From, "to", s.To, "slots", s.Slots, "bytes", bytes})
 		total += bytes
 		incoming[s.To] += bytes
 	}
@@ -96,10 +97,10 @@ func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status
 		if !stays {
 			m, _ = now.Member(name)
 		}
-		members = append(members, resp.Map{"name", name, "zone", m.Zone, "weight", m.Weight, "slots-now", before[name], "slots-then", after[name]})
+		members = append(members, proto.Map{"name", name, "zone", m.Zone, "weight", m.Weight, "slots-now", before[name], "slots-then", after[name]})
 	}
 	balance := func(r *ring.Ring) string { return strconv.FormatFloat(r.Balance(), 'f', 2, 64) }
-	return resp.Map{
+	return proto.Map{
 		"bytes", total, "ms", millis,
 		// Under some placements, a new node's tokens are drawn when it joins: its slots will differ.
 		"estimate", yesIf(change == ring.Join && now.Config().Placement != ring.PlacementEqual),

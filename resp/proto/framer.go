@@ -1,10 +1,10 @@
-package resp
+package proto
 
 import (
 	"bytes"
 	"fmt"
+	"strings"
 
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -22,7 +22,7 @@ type protocolError string
 
 func (e protocolError) Error() string { return "ERR Protocol error: " + string(e) }
 
-// framer cuts a client's bytes into whole commands. It checks every length when it
+// Framer cuts a client's bytes into whole commands. It checks every length when it
 // reads the header, takes more memory only as bytes arrive, and skips a command that is
 // beyond the limits without keeping it. It does no I/O: its owner reads from the socket
 // into space(), and then calls wrote().
@@ -31,7 +31,7 @@ func (e protocolError) Error() string { return "ERR Protocol error: " + string(e
 //	         r                             r+start        r+pos  w
 //
 // Offsets are relative to r. Bytes before r are no longer needed.
-type framer struct {
+type Framer struct {
 	maxValue int // bytes of one argument that are kept
 
 	buf  []byte
@@ -46,30 +46,31 @@ type framer struct {
 	skip    int    // bytes of an argument being thrown away
 	refused string // why the command is being thrown away
 
-	marks []mark  // arguments of the batch and of the command being read
-	done  []whole // the batch's commands
-	first int     // how many marks belong to the batch, not to the command being read
+	marks []span          // arguments of the batch and of the command being read
+	done  []framedCommand // the batch's commands
+	first int             // how many marks belong to the batch, not to the command being read
 
 	reqs []Request // what take last returned
 }
 
-// mark is the place of an argument in the buffer.
-type mark struct{ off, len uint32 }
+// span is the place of an argument in the buffer.
+type span struct{ off, len uint32 }
 
-// whole is a complete command. Its arguments are at marks[first : first+n], or, for an
+// framedCommand is a complete command. Its arguments are at marks[first : first+n], or, for an
 // inline command, in inline.
-type whole struct {
+type framedCommand struct {
 	first, n int
 	inline   [][]byte
 	refused  string
 }
 
-func newFramer(maxValue int) framer {
-	return framer{maxValue: maxValue, bulk: -1}
+// NewFramer returns a framer that refuses commands with an argument of more than maxValue bytes.
+func NewFramer(maxValue int) Framer {
+	return Framer{maxValue: maxValue, bulk: -1}
 }
 
-// space returns the buffer for the next read. It is never empty.
-func (f *framer) space() []byte {
+// Space returns the buffer for the next read. It is never empty.
+func (f *Framer) Space() []byte {
 	switch {
 	case f.r == f.w:
 		f.r, f.w = 0, 0
@@ -87,21 +88,20 @@ func (f *framer) space() []byte {
 	return f.buf[f.w:]
 }
 
-// unread returns two numbers: in the upper 32 bits how many bytes belong to an unfinished
-// command, in the lower 32 bits how many more the buffer has room for.
-func (f *framer) unread() uint64 {
-	n := f.w - f.r
-	return uint64(n)<<32 | uint64(uint32(len(f.buf)-n))
-}
+// Buffered returns how many bytes have arrived and are in no command that Next has returned.
+func (f *Framer) Buffered() int { return f.w - f.r }
 
-func (f *framer) grow() {
+// Free returns how many more bytes the buffer can hold.
+func (f *Framer) Free() int { return len(f.buf) - f.Buffered() }
+
+func (f *Framer) grow() {
 	grown := make([]byte, 2*len(f.buf))
 	f.r, f.w = 0, copy(grown, f.buf[f.r:f.w])
 	f.buf = grown
 }
 
-// wrote tells the framer that n bytes were read into space().
-func (f *framer) wrote(n int) {
+// Wrote tells the framer that n bytes were read into space().
+func (f *Framer) Wrote(n int) {
 	f.w += n
 	if f.w == len(f.buf) && len(f.buf) < readBufferMax {
 		// The client sends more than fits: read more at a time from now on.
@@ -109,11 +109,11 @@ func (f *framer) wrote(n int) {
 	}
 }
 
-// take returns the whole commands that have arrived, at most limit; the slice
+// Next returns the whole commands that have arrived, at most limit; the slice
 // is valid until the next call. unauth applies the limits of a client that has
 // not authenticated. An error ends the connection, but only after the caller has
 // served the commands that are returned with it.
-func (f *framer) take(limit int, unauth bool) ([]Request, error) {
+func (f *Framer) Next(limit int, unauth bool) ([]Request, error) {
 	var err error
 	for len(f.done) < limit && f.r+f.pos < f.w {
 		more, e := f.step(unauth)
@@ -125,29 +125,29 @@ func (f *framer) take(limit int, unauth bool) ([]Request, error) {
 			break
 		}
 	}
-	return f.batch(), err
+	return f.takeBatch(), err
 }
 
 // step reads one header, one argument or one inline command; more is false if it
 // has to wait for more bytes.
-func (f *framer) step(unauth bool) (more bool, err error) {
+func (f *Framer) step(unauth bool) (more bool, err error) {
 	switch {
 	case f.skip > 0:
 		n := min(f.skip, f.w-f.r-f.pos)
 		f.pos += n
 		f.skip -= n
 		if f.skip == 0 {
-			f.argument()
+			f.endArgument()
 		}
 		return true, nil
 	case f.bulk >= 0:
-		end := f.pos + f.bulk + len("\r\n")
+		end := f.pos + f.bulk + len(CRLF)
 		if f.r+end > f.w {
 			return false, nil
 		}
-		f.marks = append(f.marks, mark{uint32(f.pos), uint32(f.bulk)})
+		f.marks = append(f.marks, span{uint32(f.pos), uint32(f.bulk)})
 		f.pos = end // like Redis, do not check that the last two bytes are "\r\n"
-		f.argument()
+		f.endArgument()
 		return true, nil
 	case f.left > 0:
 		return f.bulkHeader(unauth)
@@ -157,16 +157,16 @@ func (f *framer) step(unauth bool) (more bool, err error) {
 	return f.inlineCommand()
 }
 
-// argument ends an argument and, if it was the last, the command.
-func (f *framer) argument() {
+// endArgument ends an argument and, if it was the last, the command.
+func (f *Framer) endArgument() {
 	f.bulk = -1
 	if f.left--; f.left == 0 {
-		f.command(whole{first: f.first, n: len(f.marks) - f.first, refused: f.refused})
+		f.endCommand(framedCommand{first: f.first, n: len(f.marks) - f.first, refused: f.refused})
 	}
 }
 
-// command ends the command being read.
-func (f *framer) command(c whole) {
+// endCommand ends the command being read.
+func (f *Framer) endCommand(c framedCommand) {
 	if c.n > 0 || len(c.inline) > 0 || c.refused != "" {
 		f.done = append(f.done, c)
 	}
@@ -176,7 +176,7 @@ func (f *framer) command(c whole) {
 // line returns the bytes from pos to the next end byte, and moves past that and the
 // `behind` bytes after it. ok is false if these have not all arrived; tooBig says that
 // the line is too long.
-func (f *framer) line(end byte, behind int) (line []byte, ok, tooBig bool) {
+func (f *Framer) line(end byte, behind int) (line []byte, ok, tooBig bool) {
 	b := f.buf[f.r+f.pos : f.w]
 	if len(b) > maxInline+1 {
 		b = b[:maxInline+1]
@@ -196,7 +196,7 @@ func (f *framer) line(end byte, behind int) (line []byte, ok, tooBig bool) {
 	return b[:i], true, false
 }
 
-func (f *framer) arrayHeader(unauth bool) (more bool, err error) {
+func (f *Framer) arrayHeader(unauth bool) (more bool, err error) {
 	line, ok, tooBig := f.line('\r', 1)
 	if !ok {
 		if tooBig {
@@ -211,7 +211,7 @@ func (f *framer) arrayHeader(unauth bool) (more bool, err error) {
 	case unauth && n > maxArgsUnauth:
 		return false, protocolError("unauthenticated multibulk length")
 	case n <= 0:
-		f.command(whole{})
+		f.endCommand(framedCommand{})
 	case n > maxKeptArgs:
 		f.left, f.refused = int(n), fmt.Sprintf("ERR command has %d arguments, more than the limit of %d", n, maxKeptArgs)
 	default:
@@ -220,7 +220,7 @@ func (f *framer) arrayHeader(unauth bool) (more bool, err error) {
 	return true, nil
 }
 
-func (f *framer) bulkHeader(unauth bool) (more bool, err error) {
+func (f *Framer) bulkHeader(unauth bool) (more bool, err error) {
 	line, ok, tooBig := f.line('\r', 1)
 	switch {
 	case tooBig:
@@ -236,45 +236,48 @@ func (f *framer) bulkHeader(unauth bool) (more bool, err error) {
 	}
 	n, ok := version.ParseInteger(line[1:])
 	switch {
-	case !ok || n < 0 || n > maxBulk && (n > command.MaxPayload || !f.atPayload()):
+	case !ok || n < 0 || n > MaxBulk && (n > MaxPayload || !f.atPayload()):
 		return false, protocolError("invalid bulk length")
-	case unauth && n > maxBulkUnauth:
+	case unauth && n > MaxBulkUnauth:
 		return false, protocolError("unauthenticated bulk length")
 	}
-	f.admit(int(n))
+	f.beginArgument(int(n))
 	return true, nil
 }
 
 // atPayload reports whether the next argument is the payload of a RESTORE. A payload is longer than its value, and may
 // hold many values, so the command bounds what is in it.
-func (f *framer) atPayload() bool {
+func (f *Framer) atPayload() bool {
 	args := f.marks[f.first:]
-	has := func(i int, word string) bool { return is(f.buf[f.r+int(args[i].off):][:args[i].len], word) }
+	has := func(i int, word string) bool {
+		arg := f.buf[f.r+int(args[i].off):][:args[i].len]
+		return len(arg) == len(word) && strings.EqualFold(string(arg), word)
+	}
 	return len(args) == 3 && (has(0, "RESTORE") || has(0, "RESTORE-ASKING")) || len(args) == 2 && has(0, "FUNCTION") && has(1, "RESTORE")
 }
 
-// admit begins an argument of n bytes. The argument is skipped if it takes the command
+// beginArgument begins an argument of n bytes. The argument is skipped if it takes the command
 // beyond the limits, or if an earlier one has done so.
-func (f *framer) admit(n int) {
+func (f *Framer) beginArgument(n int) {
 	if f.refused == "" {
 		switch {
 		case n > f.maxValue && !f.atPayload():
 			f.refused = fmt.Sprintf("ERR argument of %d bytes is larger than the limit of %d bytes (--max-value)", n, f.maxValue)
-		case f.pos-f.start+n > maxCommand+commandOverlap:
-			f.refused = fmt.Sprintf("ERR command is larger than the limit of %d bytes", maxCommand)
+		case f.pos-f.start+n > MaxCommand+commandOverlap:
+			f.refused = fmt.Sprintf("ERR command is larger than the limit of %d bytes", MaxCommand)
 		}
 		if f.refused != "" {
 			f.marks = f.marks[:f.first]
 		}
 	}
 	if f.refused != "" {
-		f.skip = n + len("\r\n")
+		f.skip = n + len(CRLF)
 		return
 	}
 	f.bulk = n
 }
 
-func (f *framer) inlineCommand() (more bool, err error) {
+func (f *Framer) inlineCommand() (more bool, err error) {
 	line, ok, tooBig := f.line('\n', 0)
 	switch {
 	case tooBig:
@@ -289,27 +292,27 @@ func (f *framer) inlineCommand() (more bool, err error) {
 	if !ok {
 		return false, protocolError("unbalanced quotes in request")
 	}
-	f.command(whole{inline: args})
+	f.endCommand(framedCommand{inline: args})
 	return true, nil
 }
 
-// batch turns the whole commands into requests, and drops their bytes from the buffer.
-func (f *framer) batch() []Request {
+// takeBatch turns the whole commands into requests, and drops their bytes from the buffer.
+func (f *Framer) takeBatch() []Request {
 	if f.refused != "" {
 		f.start = f.pos // the bytes of a refused command are dropped as they arrive
 	}
 	clear(f.reqs)
 	f.reqs = f.reqs[:0]
 	if len(f.done) > 0 {
-		f.requests(f.buf[f.r : f.r+f.start])
+		f.buildRequests(f.buf[f.r : f.r+f.start])
 	}
-	f.forget()
+	f.discardTaken()
 	return f.reqs
 }
 
-// requests fills reqs. raw is the batch's bytes. A small batch is copied; a large one
+// buildRequests fills reqs. raw is the batch's bytes. A small batch is copied; a large one
 // keeps the buffer, and the framer takes a new buffer.
-func (f *framer) requests(raw []byte) {
+func (f *Framer) buildRequests(raw []byte) {
 	if len(raw) < handOver {
 		raw = bytes.Clone(raw)
 	} else {
@@ -330,8 +333,8 @@ func (f *framer) requests(raw []byte) {
 	}
 }
 
-// forget drops the bytes before start, and the marks that point into them.
-func (f *framer) forget() {
+// discardTaken drops the bytes before start, and the marks that point into them.
+func (f *Framer) discardTaken() {
 	taken := f.start
 	f.r += taken
 	f.start, f.pos = 0, f.pos-taken

@@ -1,6 +1,7 @@
-package resp
+package proto
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 )
@@ -91,3 +92,26 @@ func escaped(s []byte) (c byte, n int) {
 }
 
 func isSpace(c byte) bool { return c == ' ' || c >= '\t' && c <= '\r' }
+
+// AppendQuoted appends s in double quotes, with the escapes that SplitLine reads.
+func AppendQuoted(dst, s []byte) []byte {
+	dst = append(dst, '"')
+	for _, c := range s {
+		switch {
+		case c == '"' || c == '\\':
+			dst = append(dst, '\\', c)
+		case c >= ' ' && c <= '~':
+			dst = append(dst, c)
+		default:
+			dst = appendEscaped(dst, c)
+		}
+	}
+	return append(dst, '"')
+}
+
+func appendEscaped(dst []byte, c byte) []byte {
+	if i := strings.IndexByte(controls, c); i >= 0 {
+		return append(dst, '\\', letters[i])
+	}
+	return fmt.Appendf(dst, `\x%02x`, c)
+}
