@@ -22,10 +22,7 @@ import (
 )
 
 // answers stands in for a peer's request: it collects how it is answered.
-type answers struct {
-	ch      chan answered
-	version peer.Version // that the asker speaks
-}
+type answers struct{ ch chan answered }
 
 type answered struct {
 	body []byte
@@ -33,20 +30,15 @@ type answered struct {
 	err  string
 }
 
-func newAnswers() answers { return answers{make(chan answered, 1), peer.Newest} }
+func newAnswers() answers { return answers{make(chan answered, 1)} }
 
 func (a answers) Reply(body []byte) { a.ch <- answered{body: bytes.Clone(body)} }
-
-func (a answers) Speaks(v peer.Version) bool { return a.version >= v }
 
 func (a answers) Fail(code peer.Code, text string) { a.ch <- answered{code: code, err: text} }
 
 // ask sends a request whose body is overwritten as soon as the handler has returned.
-func (g *rig) ask(kind uint8, body []byte) answered { return g.askAs(peer.Newest, kind, body) }
-
-func (g *rig) askAs(v peer.Version, kind uint8, body []byte) answered {
+func (g *rig) ask(kind uint8, body []byte) answered {
 	a := newAnswers()
-	a.version = v
 	if !g.Serve(kind, body, g.clock.Now(), a) {
 		g.t.Fatalf("kind %d is not served", kind)
 	}

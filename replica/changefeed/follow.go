@@ -22,9 +22,6 @@ const (
 	idleBeats = 40
 )
 
-// version is the version that brings wire.KindSubscribe and wire.KindChanges.
-const version peer.Version = 3
-
 // Peers are the other nodes ([peer.Peers]).
 type Peers interface {
 	Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply))
@@ -152,11 +149,6 @@ func (f *Feed) ask(wants wire.Subscription) {
 	f.note("", saying{wire.SubscriptionAck{Number: 1, Strict: f.accept("", wants).Strict}, question}, before.Changes)
 	body, answered := wire.AppendSubscription(nil, wants), make(chan struct{}, len(others))
 	for _, name := range others {
-		if !f.opts.Peers.Speaks(name, version) { // it cannot be reached
-			f.note(name, saying{silence, question}, before.Changes)
-			answered <- struct{}{}
-			continue
-		}
 		f.opts.Peers.Call(name, peer.Foreground, wire.KindSubscribe, body, time.Now().Add(answerWithin), func(r peer.Reply) {
 			answer, err := wire.DecodeSubscriptionAck(r.Body)
 			if r.Err != nil || err != nil {

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
@@ -27,7 +26,7 @@ type ScanRequest struct {
 	Stripped    bool   // without the values, under the same digests
 	Of          ScanOf
 	DBs         DBs // of one database only
-	// Live: only cells that plain commands find at this Unix time, in ms; 0: all. Since VersionLive.
+	// Live: only cells that plain commands find at this Unix time, in ms; 0: all.
 	Live int64
 	// Heads: the caller of Scan needs only the heads of collections of WholeBytes or more. No message has
 	// it.
@@ -38,9 +37,6 @@ const (
 	flagOneDB = 8
 	flagLive  = 16
 )
-
-// VersionLive is the version that brought scans of only the keys that are there.
-const VersionLive peer.Version = 3
 
 // ScanOf says what a scan is of, as a flag of the request.
 type ScanOf uint8

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -16,15 +15,10 @@ import (
 //	request  flags 1 (1: without values, 2: of a stand-in, 4: of collections), n, n × (key, digest 8,
 //	         and in a request of collections: 32 for Both, 48 for Runs; names n, n × bytes; bytes seen)
 //	answer   n, n × (status 1, and where it is Found: cell; where it is Writes: cell, bytes seen)
-//
-// Nodes of the release before take Runs for Both, and may ask for more (OldPart): the kind of the fields,
-// and 128 for a head; with 64 the first and the last cursor of the fields between the names.
 const (
 	flagStripped    = 1
 	flagStandIn     = 2
 	flagCollections = 4
-	flagHead        = 128
-	flagAround      = 64
 	flagBoth        = 32
 	flagRuns        = 16
 	minAskedBytes   = minKeyBytes + 8
@@ -43,8 +37,6 @@ type Ask struct {
 	Names [][]byte
 	// Both: the asker also wants to know what the replica lacks, and gets no cell of WholeBytes or more.
 	Both bool
-
-	Old OldPart // what nodes of the release before ask for
 }
 
 // IsMet reports whether the asker has all that a replica has, which holds cell.
@@ -149,7 +141,8 @@ func (q *ReadRequest) Next() (a Ask, ok bool) {
 	a = Ask{Key: q.key(), Digest: q.Uint64()}
 	if q.collections {
 		flags := q.Byte()
-		a.Runs, a.Old = flags&flagRuns != 0, q.oldPart(flags)
+		q.Check(flags&^(flagBoth|flagRuns) == 0)
+		a.Runs = flags&flagRuns != 0
 		a.Both = flags&flagBoth != 0 && !a.Runs
 		a.Names, a.Seen = list(&q.reader, 1, q.Bytes), q.past()
 	}
@@ -226,26 +219,5 @@ func (r *reader) past() version.DotSet {
 	}
 	p, err := version.DecodeDotSet(b)
 	r.Check(err == nil)
-	return p
-}
-
-// VersionClocks is the version from which on nodes learn by clocks what they lack of a collection.
-const VersionClocks peer.Version = 3
-
-// OldPart is what a node of the release before may ask for in a KindRead request. It can go, with the flags
-// that only oldPart uses, when peer.Oldest is VersionClocks.
-type OldPart struct {
-	Kind         version.Kind // of the fields between
-	Head, Around bool
-	From, To     uint64 // cursors
-
-	Asks bool // such a node asks: it knows no other kinds than hashes and sets
-}
-
-func (q *ReadRequest) oldPart(flags byte) (p OldPart) {
-	p.Kind = version.Kind(flags &^ (flagHead | flagAround | flagBoth | flagRuns))
-	if p.Head, p.Around = flags&flagHead != 0, flags&flagAround != 0; p.Around {
-		p.From, p.To = q.Uint(), q.Uint()
-	}
 	return p
 }
