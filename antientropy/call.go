@@ -2,55 +2,34 @@ package antientropy
 
 import (
 	"context"
-	"fmt"
+	"encoding/binary"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/gossip"
 )
 
 // Peers are the other nodes, as peer.Peers reaches them.
 type Peers interface {
-	Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply))
+	peer.Caller
 	Up(name string) bool
 }
 
 // callTimeout bounds one exchange with another node.
 const callTimeout = 5 * time.Second
 
-// ask calls another node and waits for a copy of what it answers.
+// ask calls another node and waits for its reply.
 func ask(ctx context.Context, peers Peers, node string, kind uint8, body []byte) ([]byte, error) {
-	reply, _, err := askPage(ctx, peers, node, kind, body)
-	return reply, err
-}
-
-// askPage is ask for an answer that may be large. The answer lies in page, which the caller may
-// recycle when it is done with both. page may be nil.
-func askPage(ctx context.Context, peers Peers, node string, kind uint8, body []byte) (reply []byte, page *peer.Page, err error) {
-	type answer struct {
-		body []byte
-		page *peer.Page
-		err  error
-	}
-	answers := make(chan answer, 1)
 	timeout := callTimeout
 	if kind == wire.KindCompare || kind == wire.KindPull {
 		timeout += compareWait
 	}
-	peers.Call(node, peer.Bulk, kind, body, time.Now().Add(timeout), func(r peer.Reply) {
-		body, page := r.Keep()
-		answers <- answer{body, page, r.Err}
-	})
-	select {
-	case a := <-answers:
-		if a.err != nil {
-			return nil, nil, fmt.Errorf("%s: %w", node, a.err)
-		}
-		return a.body, a.page, nil
-	case <-ctx.Done():
-		return nil, nil, ctx.Err()
-	}
+	reply, _, err := peer.Ask(ctx, peers, node, kind, body, timeout)
+	return reply, err
 }
 
 // apply merges cells that were read at some time into the local replica, and waits until the
@@ -85,14 +64,34 @@ func await(ctx context.Context, start func(done func(error))) error {
 	}
 }
 
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
+// Views gives the present view of the cluster. *gossip.Gossip is one.
+type Views interface{ View() *gossip.View }
+
+// knowsSame reports whether a node knows the same history as v.
+func knowsSame(ctx context.Context, peers Peers, v *gossip.View, node string) (bool, error) {
+	body, err := ask(ctx, peers, node, wire.KindHistory, nil)
+	return err == nil && len(body) == 8 && binary.LittleEndian.Uint64(body) == v.History.Digest(), err
+}
+
+// tell has every other member that is alive merge a history. A connected member counts as
+// alive, whatever the gossip says: it can reach the others too. all reports whether every
+// member has confirmed that it knows the history, and that what it began before is over.
+func tell(ctx context.Context, peers Peers, v *gossip.View, self string, history []byte) (all bool, err error) {
+	all = true
+	g, ctx := errgroup.WithContext(ctx)
+	for _, m := range v.Ring.Members() {
+		name := m.Name
+		if name == self {
+			continue
+		}
+		if !v.Alive[name] && !peers.Up(name) {
+			all = false
+			continue
+		}
+		g.Go(func() error {
+			_, err := ask(ctx, peers, name, wire.KindHistory, history)
+			return err
+		})
 	}
+	return all, g.Wait()
 }

@@ -7,17 +7,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/replica/wire"
 )
-
-// Views gives the present view of the cluster. *gossip.Gossip is one.
-type Views interface{ View() *gossip.View }
 
 // frameBytes is about what one message carries. The last cell of a message may exceed it.
 const frameBytes = 1 << 20
@@ -185,8 +180,3 @@ func pageBytes(cells []wire.KeyedCell) (n int) {
 	}
 	return n
 }
-
-// Unlimited is the Pace that is used where none is given.
-type Unlimited struct{}
-
-func (Unlimited) Wait(ctx context.Context, _ int) error { return ctx.Err() }

@@ -32,3 +32,24 @@ func (r rate) value(now time.Time) float64 {
 	}
 	return 0
 }
+
+// warmRate is a rate that is right even in its first seconds, when its window is not full yet.
+type warmRate struct {
+	rate
+	began time.Time
+}
+
+// minRateAge is the least time that a pace is computed over.
+const minRateAge = time.Second
+
+func (p *warmRate) add(n float64, now time.Time) {
+	if p.value(now) == 0 {
+		p.began = now
+	}
+	p.rate.add(n, now)
+}
+
+func (p warmRate) value(now time.Time) float64 {
+	age := max(now.Sub(p.began), minRateAge)
+	return p.rate.value(now) / (1 - math.Exp(-age.Seconds()/rateWindow.Seconds()))
+}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
@@ -45,7 +46,7 @@ type ScrubStatus struct {
 // other owners at once.
 type Scrubber struct {
 	replica Checked
-	limiter Limiter
+	limiter pace.Limiter
 	mark    func(slot uint16)
 	log     *slog.Logger
 
@@ -54,7 +55,7 @@ type Scrubber struct {
 }
 
 // NewScrubber returns a scrubber that does nothing before Run.
-func NewScrubber(r Checked, pace Limiter, mark func(slot uint16), log *slog.Logger) *Scrubber {
+func NewScrubber(r Checked, pace pace.Limiter, mark func(slot uint16), log *slog.Logger) *Scrubber {
 	return &Scrubber{replica: r, limiter: pace, mark: mark, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 }
 
@@ -78,7 +79,7 @@ func (s *Scrubber) Run(ctx context.Context) error {
 		}
 		s.scrub(ctx, slot)
 		pause := time.Duration(cells) * time.Second / scrubCells
-		if sleep(ctx, min(max(pause, scrubFastest), scrubSlowest)) != nil {
+		if pace.Sleep(ctx, min(max(pause, scrubFastest), scrubSlowest)) != nil {
 			return nil
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
@@ -35,7 +36,7 @@ func (s *shelf) Scrub(_ context.Context, slot uint16) (replica.Scrubbed, error) 
 
 func runScrub(t *testing.T, s *shelf, d time.Duration) (*Scrubber, []uint16) {
 	var marked []uint16
-	scrubber := NewScrubber(s, Unlimited{}, func(slot uint16) { marked = append(marked, slot) }, nil)
+	scrubber := NewScrubber(s, pace.Unlimited{}, func(slot uint16) { marked = append(marked, slot) }, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
 	if err := scrubber.Run(ctx); err != nil {

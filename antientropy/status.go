@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/tombstone"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -64,7 +65,7 @@ type Status struct {
 	Exchange ExchangeStatus
 	Scrub    ScrubStatus
 	Damage   replica.DamageStats
-	Collect  CollectStatus
+	Collect  tombstone.CollectStatus
 	Handoff  HandoffStatus
 	Returned StraysStatus
 	Slices   float64 // share that the background controller grants now, up to 1

@@ -3,7 +3,6 @@ package antientropy
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"fmt"
 	"slices"
 	"strings"
@@ -11,11 +10,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
@@ -23,7 +22,7 @@ import (
 // StraysOptions configure Strays.
 type StraysOptions struct {
 	Self string
-	Pace Limiter // nil: as fast as the owners take them
+	Pace pace.Limiter // nil: as fast as the owners take them
 	// MaxRequestTime is longer than any request can take. After it, all requests that began under an
 	// older ring have ended.
 	MaxRequestTime time.Duration
@@ -78,7 +77,7 @@ type StraysStatus struct {
 
 // NewStrays returns Strays that do nothing before Run.
 func NewStrays(o StraysOptions, store *replica.Replica, peers Peers, views Views) *Strays {
-	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
+	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	by := delivery{self: o.Self, store: store, peers: peers, probe: o.SyncReceivers}
 	return &Strays{opts: o, store: store, peers: peers, views: views, by: by}
 }
@@ -137,7 +136,7 @@ func (s *Strays) Run(ctx context.Context) error {
 			failures = 0
 		}
 		s.ended(err)
-		if sleep(ctx, wait) != nil {
+		if pace.Sleep(ctx, wait) != nil {
 			return nil
 		}
 	}
@@ -210,12 +209,6 @@ func (s *Strays) agree(ctx context.Context, v *gossip.View, owners []string) boo
 		}
 	}
 	return true
-}
-
-// knowsSame reports whether a node knows the same history as v.
-func knowsSame(ctx context.Context, peers Peers, v *gossip.View, node string) (bool, error) {
-	body, err := ask(ctx, peers, node, wire.KindHistory, nil)
-	return err == nil && len(body) == 8 && binary.LittleEndian.Uint64(body) == v.History.Digest(), err
 }
 
 // strayPage is cells to be given back together, grouped by their owners.

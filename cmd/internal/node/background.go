@@ -5,11 +5,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/tombstone"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -17,14 +18,14 @@ import (
 // background is the work that a node does without a request, so that all owners of a slot
 // hold the same. One pacer makes all of it yield to requests.
 type background struct {
-	pacer    *antientropy.Pacer
+	pacer    *pace.Pacer
 	exchange *antientropy.Exchange
 	scrubber *antientropy.Scrubber
 	mender   *antientropy.DamageRepairer
 	takeover *antientropy.Rebalancer
 	handoff  *antientropy.Handoff
 	strays   *antientropy.Strays
-	collect  *antientropy.Collector
+	collect  *tombstone.Collector
 	depart   *antientropy.Decommission
 }
 
@@ -34,7 +35,7 @@ func (n *Node) newBackground() background {
 	// over only after the receiver has synced it.
 	probe := n.cfg.Durability != storage.Always.String()
 	var b background
-	b.pacer = antientropy.NewPacer(antientropy.PacerOptions{
+	b.pacer = pace.NewPacer(pace.PacerOptions{
 		Threshold: n.cfg.BackgroundP99, Steady: n.cfg.BackgroundP99 == 0, MaxRate: n.cfg.BackgroundRate,
 		P99: n.replica.ReadP99, Probe: n.probeDisk,
 	})
@@ -54,7 +55,7 @@ func (n *Node) newBackground() background {
 	b.strays = antientropy.NewStrays(antientropy.StraysOptions{
 		Self: self, Pace: b.pacer, MaxRequestTime: settle, SyncReceivers: probe,
 	}, n.replica, &n.peers, n.gossip)
-	b.collect = antientropy.NewCollector(antientropy.CollectOptions{
+	b.collect = tombstone.NewCollector(tombstone.CollectOptions{
 		Self: self, Clock: n.clock, Pace: b.pacer,
 	}, n.replica, &n.peers, n.gossip)
 	b.depart = antientropy.NewDecommission(antientropy.DecommissionOptions{

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/admin"
@@ -130,8 +130,8 @@ func DefaultConfig() Config {
 		MinFreeDisk:    64 << 20,
 		HintLimit:      256 << 20,
 		WholeLimit:     coordinator.DefaultTxnBytes,
-		BackgroundP99:  antientropy.DefaultThreshold,
-		BackgroundRate: antientropy.DefaultMaxRate,
+		BackgroundP99:  pace.DefaultThreshold,
+		BackgroundRate: pace.DefaultMaxRate,
 		ProtectedMode:  true,
 		Timeout:        500 * time.Millisecond,
 		MaxClients:     10000,
@@ -279,8 +279,8 @@ func (c Config) validateLimits() error {
 	if c.BackgroundP99 != 0 && (c.BackgroundP99 < minThreshold || c.BackgroundP99 > maxTimeout) {
 		m.add("--background-p99 %v: use %v to %v, or off", c.BackgroundP99, minThreshold, maxTimeout)
 	}
-	if c.BackgroundRate != 0 && c.BackgroundRate < antientropy.MinRate {
-		m.add("--background-rate %d bytes: use at least %d KiB, or off", c.BackgroundRate, antientropy.MinRate>>10)
+	if c.BackgroundRate != 0 && c.BackgroundRate < pace.MinRate {
+		m.add("--background-rate %d bytes: use at least %d KiB, or off", c.BackgroundRate, pace.MinRate>>10)
 	}
 	if c.Timeout < minTimeout || c.Timeout > maxTimeout {
 		m.add("--timeout %v: use %v to %v", c.Timeout, minTimeout, maxTimeout)

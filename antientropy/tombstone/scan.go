@@ -1,10 +1,11 @@
-package antientropy
+package tombstone
 
 import (
 	"context"
 	"fmt"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -13,6 +14,10 @@ import (
 )
 
 const (
+	// A slot that changed is scanned once it has been quiet for scanQuiet, or after scanPatience
+	// if it never is.
+	scanQuiet    = time.Second
+	scanPatience = 30 * time.Second
 	// findPage is how many cells are read at once. findCells is about how many one search
 	// reads, where each page counts as pageCosts cells more.
 	findPage  = 512
@@ -32,7 +37,7 @@ const (
 type finder struct {
 	self    string
 	store   *replica.Replica
-	limiter Limiter
+	limiter pace.Limiter
 	clock   *version.Clock
 
 	slots [ring.Slots]lookedAt
@@ -87,7 +92,7 @@ func (l *lookedAt) due(s merkle.SlotState, now time.Duration) bool {
 		return false
 	}
 	changed := l.last == 0 || s.Changed >= l.last
-	quiet := s.Changed == 0 || now-s.Changed >= quietFor || now-l.last >= patience
+	quiet := s.Changed == 0 || now-s.Changed >= scanQuiet || now-l.last >= scanPatience
 	return changed && quiet || l.next != 0 && now >= l.next
 }
 
@@ -143,7 +148,7 @@ func (f *finder) find(ctx context.Context, r *ring.Ring, waiting map[uint16]int)
 			dead := f.sift(page.Cells, l, now)
 			found, bytes = append(found, dead...), bytes+askBytes(dead)
 			f.after, more = page.Next, len(page.Next) > 0
-			if err := f.limiter.Wait(ctx, pageBytes(page.Cells)); err != nil {
+			if err := f.limiter.Wait(ctx, scannedBytes(page.Cells)); err != nil {
 				return nil, err
 			}
 		}
@@ -206,4 +211,12 @@ func dies(c *version.Cell) (at int64) {
 		at = max(at, v.Expiry)
 	}
 	return at
+}
+
+// scannedBytes estimates how many bytes a scan read for these cells.
+func scannedBytes(cells []wire.KeyedCell) (n int) {
+	for i := range cells {
+		n += len(cells[i].Key.Key) + len(cells[i].Cell.Bytes())
+	}
+	return n
 }

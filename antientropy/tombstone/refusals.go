@@ -1,4 +1,4 @@
-package antientropy
+package tombstone
 
 import (
 	"fmt"
@@ -91,9 +91,16 @@ func (s *refusals) text(now time.Time) string {
 			delete(s.since, why)
 		case now.Sub(since) >= refusalShown:
 			out = append(out, fmt.Sprintf("%s %s (since %s)", why.member,
-				fmt.Sprintf(string(why.why), count(int64(n), "dead cell")), since.UTC().Format(time.RFC3339)))
+				fmt.Sprintf(string(why.why), deadCells(n)), since.UTC().Format(time.RFC3339)))
 		}
 	}
 	slices.Sort(out)
 	return strings.Join(out, "; ")
+}
+
+func deadCells(n int) string {
+	if n == 1 {
+		return "1 dead cell"
+	}
+	return fmt.Sprintf("%d dead cells", n)
 }

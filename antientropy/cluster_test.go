@@ -56,14 +56,20 @@ type owner struct {
 // startOwners starts n nodes, of which three own each slot. The caller stops
 // them.
 func startOwners(t rapid.TB, n int) *owners {
+	o := newOwners(t, n)
+	for _, m := range o.nodes {
+		m.start()
+	}
+	return o
+}
+
+// newOwners returns a ring of n nodes that do not run yet.
+func newOwners(t rapid.TB, n int) *owners {
 	o := &owners{t: t, net: memnet.New(1, 0, 0), changed: make(chan struct{})}
 	o.Add(ring.Event{Kind: ring.Found, Config: &ring.Config{Cluster: 7, N: 3, Placement: ring.PlacementEqual, Partitions: 64}})
 	for range n {
 		o.join()
 		o.allReady()
-	}
-	for _, m := range o.nodes {
-		m.start()
 	}
 	return o
 }

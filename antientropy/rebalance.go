@@ -8,10 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
-	"golang.org/x/sync/errgroup"
-
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -44,22 +41,9 @@ type RebalancerOptions struct {
 	// however long they take. Other nodes do the same before they confirm a history.
 	// nil: Settle is enough.
 	AwaitOldWrites func(context.Context) error
-	Pace           Limiter      // nil: as fast as the others hand over
+	Pace           pace.Limiter // nil: as fast as the others hand over
 	Logger         *slog.Logger // nil: discard
 }
-
-const (
-	// retryEvery is how long a takeover that failed waits before it resumes.
-	retryEvery = 500 * time.Millisecond
-	// warnAfter is how long a takeover may fail before that is worth a warning. It is a time, and no
-	// count: every change of the view brings an attempt, and a new cluster has many at once.
-	warnAfter = 3 * retryEvery
-	// pageCells bounds one page of hints.
-	pageCells = 512
-	// pullers is how many ranges are pulled at once, each with a page on its way and one being
-	// stored: one sync takes long, but several at once take hardly longer.
-	pullers = 4
-)
 
 // Rebalancer makes this node an owner of the slots that the ring has it coming to own. Slots that
 // it has taken over stay so across restarts, because the Ready event records them.
@@ -79,7 +63,7 @@ type Rebalancer struct {
 // NewRebalancer returns a takeover that does nothing before Run.
 func NewRebalancer(o RebalancerOptions, r *replica.Replica, peers Peers, members Membership, comparer Comparer) *Rebalancer {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
-	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
+	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	return &Rebalancer{
 		opts: o, replica: r, peers: peers, members: members, comparer: comparer,
 		positions: map[source]position{},
@@ -165,38 +149,15 @@ func (t *Rebalancer) agree(ctx context.Context) error {
 		return err
 	}
 	if t.opts.AwaitOldWrites == nil {
-		return sleep(ctx, t.opts.MaxRequestTime)
+		return pace.Sleep(ctx, t.opts.MaxRequestTime)
 	}
 	if err := t.opts.AwaitOldWrites(ctx); err != nil {
 		return err
 	}
 	if !all { // some member has not said that its writes are over
-		return sleep(ctx, t.opts.MaxRequestTime)
+		return pace.Sleep(ctx, t.opts.MaxRequestTime)
 	}
 	return nil
-}
-
-// tell has every other member that is alive merge a history. A connected member counts as
-// alive, whatever the gossip says: it can reach the others too. all reports whether every
-// member has confirmed that it knows the history, and that what it began before is over.
-func tell(ctx context.Context, peers Peers, v *gossip.View, self string, history []byte) (all bool, err error) {
-	all = true
-	g, ctx := errgroup.WithContext(ctx)
-	for _, m := range v.Ring.Members() {
-		name := m.Name
-		if name == self {
-			continue
-		}
-		if !v.Alive[name] && !peers.Up(name) {
-			all = false
-			continue
-		}
-		g.Go(func() error {
-			_, err := ask(ctx, peers, name, wire.KindHistory, history)
-			return err
-		})
-	}
-	return all, g.Wait()
 }
 
 // announce appends a Ready event for each event that made this node coming to own slots.

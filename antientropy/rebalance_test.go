@@ -225,8 +225,8 @@ func (p *returning) Call(_ string, _ peer.Class, _ uint8, _ []byte, _ time.Time,
 // If a member comes back while the others are told a history, it has not said that its writes
 // under an older one are over. The caller has to wait as if the member was away.
 func TestWhoWasNotToldIsWaitedFor(t *testing.T) {
-	r := settledRing(t, 3, "n1", "n2", "n3", "n4")
-	v := &gossip.View{Ring: r, Alive: map[string]bool{"n1": true, "n3": true, "n4": true}}
+	o := newOwners(t, 4)
+	v := &gossip.View{Ring: o.View().Ring, Alive: map[string]bool{"n1": true, "n3": true, "n4": true}}
 	peers := &returning{name: "n2"} // looked at first, before anybody is called
 	if all, err := tell(t.Context(), peers, v, "n1", nil); all || err != nil {
 		t.Errorf("n2 was away when all were told: everybody %v, %v", all, err)

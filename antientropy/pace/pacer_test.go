@@ -1,4 +1,4 @@
-package antientropy
+package pace
 
 import (
 	"context"
@@ -54,7 +54,7 @@ func TestPacerFollowsReads(t *testing.T) {
 		p := NewPacer(PacerOptions{
 			MaxRate: ceilingRate,
 			P99:     func() time.Duration { return time.Duration(p99.Load()) },
-			Probe:   func(ctx context.Context) error { return sleep(ctx, time.Duration(probe.Load())) },
+			Probe:   func(ctx context.Context) error { return Sleep(ctx, time.Duration(probe.Load())) },
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)

@@ -1,4 +1,4 @@
-package antientropy
+package tombstone
 
 import (
 	"cmp"
@@ -11,7 +11,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -20,10 +22,21 @@ import (
 type CollectOptions struct {
 	Self  string
 	Clock *version.Clock // the one that the peers' frames carry
-	Pace  Limiter        // nil: as fast as the members answer
+	Pace  pace.Limiter   // nil: as fast as the members answer
 }
 
+// Peers reaches the other nodes. *peer.Peers implements it.
+type Peers interface {
+	peer.Caller
+	Up(name string) bool
+}
+
+// Views provides the current view of the cluster. *gossip.Gossip implements it.
+type Views interface{ View() *gossip.View }
+
 const (
+	// callLimit bounds one request to another member.
+	callLimit = 5 * time.Second
 	// collectPoll is how often a Collect looks whether there is something to do.
 	collectPoll = 500 * time.Millisecond
 	// BatchCells and batchBytes bound the candidates of one certificate.
@@ -68,7 +81,7 @@ type CollectStatus struct {
 
 // NewCollector returns a Collect that does nothing before Run.
 func NewCollector(o CollectOptions, store *replica.Replica, peers Peers, views Views) *Collector {
-	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
+	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	o.Clock = cmp.Or(o.Clock, version.NewClock(nil))
 	return &Collector{
 		opts: o, store: store, peers: peers, views: views,
@@ -92,7 +105,7 @@ func (c *Collector) Run(ctx context.Context) error {
 			err := c.round(ctx, v)
 			c.note(err)
 		}
-		if sleep(ctx, collectPoll) != nil {
+		if pace.Sleep(ctx, collectPoll) != nil {
 			return nil
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -34,7 +35,7 @@ const (
 // ExchangeOptions configure an Exchange.
 type ExchangeOptions struct {
 	Self   string
-	Pace   Limiter      // nil: as fast as the others answer
+	Pace   pace.Limiter // nil: as fast as the others answer
 	Logger *slog.Logger // nil: discard
 }
 
@@ -74,7 +75,7 @@ type answerer interface {
 
 // NewExchange returns an exchange that does nothing before Run.
 func NewExchange(o ExchangeOptions, store *replica.Replica, peers Peers, views Views) *Exchange {
-	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
+	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return &Exchange{
 		opts: o, store: store, peers: peers, views: views,
@@ -305,4 +306,15 @@ func (e *Exchange) close() []waiter {
 	out := e.waiting
 	e.waiting = nil
 	return out
+}
+
+// Serve answers a KindCompare request once everything that this node owns has been compared
+// with all other owners. It fails if that takes too long, perhaps because one of them is down. It
+// answers a KindTakeIn request once this node has what the other one has.
+func (e *Exchange) Serve(req *peer.Request) {
+	if req.Kind == wire.KindPull {
+		e.serveTakeIn(req.From.Name, req.Body, req)
+		return
+	}
+	e.serve(req)
 }

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -64,7 +65,7 @@ const (
 
 // Run ends the membership when it is time to, and returns when ctx ends.
 func (d *Decommission) Run(ctx context.Context) error {
-	for sleep(ctx, departurePoll) == nil {
+	for pace.Sleep(ctx, departurePoll) == nil {
 		v := d.members.View()
 		m, ok := v.Ring.Member(d.Self)
 		if ok {

@@ -1,4 +1,4 @@
-package antientropy
+package pace
 
 import (
 	"context"
@@ -138,7 +138,7 @@ func (p *Pacer) Wait(ctx context.Context, bytes int) error {
 		if delay == 0 {
 			break
 		}
-		if err := sleep(ctx, delay); err != nil {
+		if err := Sleep(ctx, delay); err != nil {
 			return err
 		}
 	}
@@ -205,4 +205,21 @@ func (b *budget) take(now time.Duration, bytes int) time.Duration {
 	}
 	b.credit -= float64(bytes)
 	return 0
+}
+
+// Unlimited is the Pace that is used where none is given.
+type Unlimited struct{}
+
+func (Unlimited) Wait(ctx context.Context, _ int) error { return ctx.Err() }
+
+// Sleep waits for d, or until ctx ends.
+func Sleep(ctx context.Context, d time.Duration) error {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-timer.C:
+		return nil
+	}
 }

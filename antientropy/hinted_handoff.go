@@ -11,12 +11,12 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
@@ -24,7 +24,7 @@ import (
 // HandoffOptions configure a Handoff.
 type HandoffOptions struct {
 	Self string
-	Pace Limiter // nil: as fast as the owners take them
+	Pace pace.Limiter // nil: as fast as the owners take them
 	// SyncReceivers makes an owner put what it received on disk before the hints are dropped. It is for
 	// durability modes in which replicas acknowledge from memory.
 	SyncReceivers bool
@@ -102,7 +102,7 @@ func (h *Handoff) Status() HandoffStatus {
 
 // NewHandoff returns a handoff that does nothing before Run.
 func NewHandoff(o HandoffOptions, store *replica.Replica, peers Peers, views Views) *Handoff {
-	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
+	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return &Handoff{
 		opts: o, store: store, peers: peers, views: views,
@@ -321,3 +321,16 @@ func (h *Handoff) compare(ctx context.Context, owner string, r *ring.Ring) {
 	}
 	h.store.ClearFull(owner)
 }
+
+const (
+	// retryEvery is how long a takeover that failed waits before it resumes.
+	retryEvery = 500 * time.Millisecond
+	// warnAfter is how long a takeover may fail before that is worth a warning. It is a time, and no
+	// count: every change of the view brings an attempt, and a new cluster has many at once.
+	warnAfter = 3 * retryEvery
+	// pageCells bounds one page of hints.
+	pageCells = 512
+	// pullers is how many ranges are pulled at once, each with a page on its way and one being
+	// stored: one sync takes long, but several at once take hardly longer.
+	pullers = 4
+)

@@ -1,4 +1,4 @@
-package antientropy
+package tombstone
 
 import (
 	"testing"
@@ -19,9 +19,9 @@ func TestSlotsAreLookedAtWhenSomethingMayHaveDied(t *testing.T) {
 	}{
 		"never looked at":                {lookedAt{}, merkle.SlotState{Mortal: 1}, 9 * s, true},
 		"nothing in it can die":          {lookedAt{}, merkle.SlotState{Cells: 9}, 9 * s, false},
-		"changed just now":               {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - quietFor/2}, 9 * s, false},
-		"changed, and quiet since":       {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - quietFor}, 9 * s, true},
-		"never quiet, for long":          {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: patience + s}, patience + s, true},
+		"changed just now":               {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - scanQuiet/2}, 9 * s, false},
+		"changed, and quiet since":       {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - scanQuiet}, 9 * s, true},
+		"never quiet, for long":          {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: scanPatience + s}, scanPatience + s, true},
 		"not changed":                    {lookedAt{last: 5 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
 		"something in it expires now":    {lookedAt{last: 5 * s, next: 9 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, true},
 		"something in it expires later":  {lookedAt{last: 5 * s, next: 10 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
@@ -54,19 +54,28 @@ func TestRefusedSlotsAreLeftAloneForLonger(t *testing.T) {
 }
 
 func TestDies(t *testing.T) {
-	w := newMinter(101)
+	clock, floor := version.NewClock(nil), uint64(0)
+	write := func(w version.Write) *version.Cell { // concurrent with all earlier writes
+		mint := version.Mint{Actor: version.Actor{ID: 101}, Floor: floor, Time: clock.Now(), Now: clock.WallMillis(), ClockMax: 10}
+		cell, _, dot, err := (*version.Cell)(nil).Put(mint, w)
+		if err != nil {
+			t.Fatal(err)
+		}
+		floor = dot.Counter
+		return cell
+	}
 	expires := func(at int64) version.Write { return version.Write{Value: []byte("v"), Expiry: at} }
-	one := w.write(t, nil, expires(5000))
-	two := version.Merge(one, w.write(t, nil, expires(7000)))
+	one := write(expires(5000))
+	two := version.Merge(one, write(expires(7000)))
 	for name, c := range map[string]struct {
 		cell *version.Cell
 		want int64
 	}{
 		"one expiry":         {one, 5000},
 		"the later of two":   {two, 7000},
-		"beside a tombstone": {version.Merge(one, w.write(t, nil, version.Write{Tombstone: true})), 5000},
-		"beside what stays":  {version.Merge(one, w.write(t, nil, version.Write{Value: []byte("v")})), 0},
-		"tombstones alone":   {w.write(t, nil, version.Write{Tombstone: true}), 0},
+		"beside a tombstone": {version.Merge(one, write(version.Write{Tombstone: true})), 5000},
+		"beside what stays":  {version.Merge(one, write(version.Write{Value: []byte("v")})), 0},
+		"tombstones alone":   {write(version.Write{Tombstone: true}), 0},
 		"nothing":            {nil, 0},
 	} {
 		if c.cell == nil {

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -78,7 +78,7 @@ func (e *Exchange) awaits(ctx context.Context, from *remote, k wire.Key) (here b
 		if time.Now().UnixMilli()-written.Millis() > arrives.Milliseconds() || time.Since(time.Unix(0, e.waited.Load())) < noArrival {
 			return false, nil
 		}
-		if err := sleep(ctx, arrivalPoll); err != nil {
+		if err := pace.Sleep(ctx, arrivalPoll); err != nil {
 			return false, err
 		}
 	}
@@ -119,15 +119,4 @@ func (e *Exchange) takeIn(ctx context.Context) {
 			t.req.Reply(nil)
 		}
 	}
-}
-
-// Serve answers a KindCompare request once everything that this node owns has been compared
-// with all other owners. It fails if that takes too long, perhaps because one of them is down. It
-// answers a KindTakeIn request once this node has what the other one has.
-func (e *Exchange) Serve(req *peer.Request) {
-	if req.Kind == wire.KindPull {
-		e.serveTakeIn(req.From.Name, req.Body, req)
-		return
-	}
-	e.serve(req)
 }

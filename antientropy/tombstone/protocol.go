@@ -1,4 +1,4 @@
-package antientropy
+package tombstone
 
 import (
 	"cmp"
@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -27,7 +28,7 @@ func (c *Collector) each(ctx context.Context, v *gossip.View, kind uint8, body [
 		if node == c.opts.Self {
 			return local()
 		}
-		answer, err := ask(ctx, c.peers, node, kind, body)
+		answer, _, err := peer.Ask(ctx, c.peers, node, kind, body, callLimit)
 		if err != nil {
 			return fmt.Errorf("does not answer: %w", cmp.Or(errors.Unwrap(err), err)) // without its name
 		}
@@ -129,7 +130,7 @@ func (c *Collector) drop(ctx context.Context, r *ring.Ring, cells []candidate) e
 // dropAt has one owner drop cells.
 func (c *Collector) dropAt(ctx context.Context, owner string, cells []candidate) error {
 	if owner != c.opts.Self {
-		_, err := ask(ctx, c.peers, owner, wire.KindCollect, wire.AppendAsks(nil, cells))
+		_, _, err := peer.Ask(ctx, c.peers, owner, wire.KindCollect, wire.AppendAsks(nil, cells), callLimit)
 		return err
 	}
 	done := make(chan error, 1)

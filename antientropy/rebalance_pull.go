@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -187,7 +187,7 @@ func (t *Rebalancer) fetch(ctx context.Context, s source, last page) (wait func(
 
 func (t *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p page, err error) {
 	read := time.Now()
-	body, held, err := askPage(ctx, t.peers, s.owner, wire.KindRows, wire.AppendRowsRequest(nil, s.slots.Lo, s.slots.Hi, after))
+	body, held, err := peer.Ask(ctx, t.peers, s.owner, wire.KindRows, wire.AppendRowsRequest(nil, s.slots.Lo, s.slots.Hi, after), callTimeout)
 	if err != nil {
 		return p, err
 	}

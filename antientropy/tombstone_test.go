@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/tombstone"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -16,17 +17,17 @@ import (
 )
 
 // startCollect starts nodes that all collect.
-func startCollect(t *testing.T, nodes int, test func(t *testing.T, o *owners, by map[string]*Collector)) {
+func startCollect(t *testing.T, nodes int, test func(t *testing.T, o *owners, by map[string]*tombstone.Collector)) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startOwners(t, nodes)
 		defer o.close()
-		by := map[string]*Collector{}
+		by := map[string]*tombstone.Collector{}
 		for _, m := range o.nodes {
-			c := NewCollector(CollectOptions{Self: m.name, Clock: m.clock}, m.Replica, m.peers, o)
+			c := tombstone.NewCollector(tombstone.CollectOptions{Self: m.name, Clock: m.clock}, m.Replica, m.peers, o)
 			by[m.name] = c
 			defer background(c.Run)()
 		}
-		time.Sleep(SafetyDelay + time.Second) // all have been up for long enough
+		time.Sleep(tombstone.SafetyDelay + time.Second) // all have been up for long enough
 		test(t, o, by)
 	})
 }
@@ -61,7 +62,7 @@ func (o *owners) bury(n int) {
 	}
 }
 
-func collected(by map[string]*Collector) (n uint64) {
+func collected(by map[string]*tombstone.Collector) (n uint64) {
 	for _, c := range by {
 		n += c.Status().Collected
 	}
@@ -69,7 +70,7 @@ func collected(by map[string]*Collector) (n uint64) {
 }
 
 // collects waits until so many cells were collected, for so long at most.
-func collects(by map[string]*Collector, cells uint64, within time.Duration) {
+func collects(by map[string]*tombstone.Collector, cells uint64, within time.Duration) {
 	for end := time.Now().Add(within); collected(by) < cells && time.Now().Before(end); {
 		time.Sleep(time.Second)
 	}
@@ -77,9 +78,9 @@ func collects(by map[string]*Collector, cells uint64, within time.Duration) {
 }
 
 // heldUpFor is long enough for several certificates, if nothing held them up.
-const heldUpFor = 4 * SafetyDelay
+const heldUpFor = 4 * tombstone.SafetyDelay
 
-func heldUp(by map[string]*Collector) (all string) {
+func heldUp(by map[string]*tombstone.Collector) (all string) {
 	for _, c := range by {
 		all += c.Status().HeldUp
 	}
@@ -89,14 +90,14 @@ func heldUp(by map[string]*Collector) (all string) {
 // Cells that are dead on all owners are dropped on all owners, but only when nothing older can
 // arrive any more. Live cells stay.
 func TestDeadCellsAreCollected(t *testing.T) {
-	startCollect(t, 4, func(t *testing.T, o *owners, by map[string]*Collector) {
-		const keys, alive = 4 * BatchCells, 50
+	startCollect(t, 4, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
+		const keys, alive = 4 * tombstone.BatchCells, 50
 		w := newMinter(102)
 		for i := range alive {
 			o.everywhere(testKey(keys+i), w.write(t, nil, version.Write{Value: []byte("v")}))
 		}
 		o.bury(keys)
-		time.Sleep(SafetyDelay)
+		time.Sleep(tombstone.SafetyDelay)
 		if collected(by) > 0 || o.cells() != 3*(keys+alive) {
 			t.Fatalf("%d cells were collected at once", collected(by))
 		}
@@ -117,7 +118,7 @@ func TestDeadCellsAreCollected(t *testing.T) {
 	})
 }
 
-func expiredCells(by map[string]*Collector) (n uint64) {
+func expiredCells(by map[string]*tombstone.Collector) (n uint64) {
 	for _, c := range by {
 		n += c.Status().Expired
 	}
@@ -127,14 +128,14 @@ func expiredCells(by map[string]*Collector) (n uint64) {
 // Expired versions are collected like deleted ones, but only a while after they expired,
 // because the nodes' clocks may differ.
 func TestExpiredCellsAreCollected(t *testing.T) {
-	startCollect(t, 3, func(t *testing.T, o *owners, by map[string]*Collector) {
+	startCollect(t, 3, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
 		at := time.Now().Add(20 * time.Second)
 		o.everywhere(testKey(1), newMinter(101).write(t, nil, version.Write{Value: []byte("v"), Expiry: at.UnixMilli()}))
 		time.Sleep(time.Until(at) + replica.ClockMargin - time.Second)
 		if s := by[o.View().Ring.Lookup(testKey(1).Slot).Owners[0]].Status(); s.Waiting > 0 {
 			t.Error("it counts as dead as soon as it has expired")
 		}
-		collects(by, 1, SafetyDelay+time.Minute)
+		collects(by, 1, tombstone.SafetyDelay+time.Minute)
 		if collected(by) != 1 || o.cells() > 0 {
 			t.Errorf("%d cells were collected, %d are left", collected(by), o.cells())
 		}
@@ -142,7 +143,7 @@ func TestExpiredCellsAreCollected(t *testing.T) {
 			t.Errorf("%d of one cell had expired", n)
 		}
 		o.bury(5)
-		collects(by, 6, SafetyDelay+time.Minute)
+		collects(by, 6, tombstone.SafetyDelay+time.Minute)
 		if collected(by) != 6 || expiredCells(by) != 1 {
 			t.Errorf("of %d cells that are gone %d had expired, want 6 and 1", collected(by), expiredCells(by))
 		}
@@ -152,7 +153,7 @@ func TestExpiredCellsAreCollected(t *testing.T) {
 // A member that is away holds all collection up, even of cells that it does not own, and the
 // status names it. When it is back, the usual waiting time begins.
 func TestCollectionWaitsForEveryMember(t *testing.T) {
-	startCollect(t, 4, func(t *testing.T, o *owners, by map[string]*Collector) {
+	startCollect(t, 4, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
 		o.node("n4").halt()
 		time.Sleep(time.Second)
 		since := time.Now()
@@ -166,9 +167,9 @@ func TestCollectionWaitsForEveryMember(t *testing.T) {
 			t.Errorf("held up by %q", why)
 		}
 		o.node("n4").start()
-		by["n4"] = NewCollector(CollectOptions{Self: "n4", Clock: o.node("n4").clock}, o.node("n4").Replica, o.node("n4").peers, o)
+		by["n4"] = tombstone.NewCollector(tombstone.CollectOptions{Self: "n4", Clock: o.node("n4").clock}, o.node("n4").Replica, o.node("n4").peers, o)
 		defer background(by["n4"].Run)()
-		time.Sleep(SafetyDelay - time.Second)
+		time.Sleep(tombstone.SafetyDelay - time.Second)
 		if collected(by) > 0 {
 			t.Error("cells were collected before n4 could tell what it had lately")
 		}
@@ -182,7 +183,7 @@ func TestCollectionWaitsForEveryMember(t *testing.T) {
 // A hint of the cell, on any node and for any owner, holds its collection up. So does a copy of
 // the cell on a node that does not own it.
 func TestCollectionWaitsForHints(t *testing.T) {
-	startCollect(t, 4, func(t *testing.T, o *owners, by map[string]*Collector) {
+	startCollect(t, 4, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
 		k := o.keysOf(1, func(p *preference) bool { return slices.Contains(p.fallbacks, "n4") })[0]
 		w := newMinter(101)
 		old := w.write(t, nil, version.Write{Value: []byte("v")})
@@ -206,7 +207,7 @@ func TestCollectionWaitsForHints(t *testing.T) {
 		if err := dropCells(t.Context(), n4.Replica, "", []wire.KeyedCell{cell}); err != nil {
 			t.Fatal(err)
 		}
-		collects(by, 1, MaxRescanDelay+2*SafetyDelay+10*time.Second)
+		collects(by, 1, tombstone.MaxRescanDelay+2*tombstone.SafetyDelay+10*time.Second)
 		if collected(by) != 1 || o.cells() > 0 {
 			t.Errorf("%d cells were collected, %d are left", collected(by), o.cells())
 		}
@@ -215,9 +216,9 @@ func TestCollectionWaitsForHints(t *testing.T) {
 
 // If the ring changes, everything begins anew, with the new member asked too.
 func TestCollectionBeginsAnewWithANewRing(t *testing.T) {
-	startCollect(t, 3, func(t *testing.T, o *owners, by map[string]*Collector) {
+	startCollect(t, 3, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
 		o.bury(50)
-		time.Sleep(SafetyDelay - time.Second)
+		time.Sleep(tombstone.SafetyDelay - time.Second)
 		o.join()
 		o.allReady() // it has announced itself, and does not run
 		time.Sleep(time.Minute)
@@ -232,8 +233,8 @@ func TestCollectionBeginsAnewWithANewRing(t *testing.T) {
 
 // A slot may have more dead cells than fit into one certificate or one page.
 func TestCollectionOfOneFullSlot(t *testing.T) {
-	startCollect(t, 3, func(t *testing.T, o *owners, by map[string]*Collector) {
-		const keys = 3 * BatchCells
+	startCollect(t, 3, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
+		const keys = 3 * tombstone.BatchCells
 		w := newMinter(101)
 		for i := range keys {
 			k := wire.Key{Key: fmt.Appendf(nil, "{tag}:%d", i)}
@@ -244,30 +245,9 @@ func TestCollectionOfOneFullSlot(t *testing.T) {
 			}
 			o.everywhere(k, w.write(t, nil, write))
 		}
-		time.Sleep(SafetyDelay + 5*time.Second)
+		time.Sleep(tombstone.SafetyDelay + 5*time.Second)
 		if collected(by) != keys/3*2 || o.cells() != keys {
 			t.Errorf("%d cells were collected, want %d; %d copies are left, want %d", collected(by), keys/3*2, o.cells(), keys)
 		}
 	})
-}
-
-// While the cluster's clock stands still, because a wall clock was set back, the age of
-// messages is not known, so nothing is certified a second time.
-func TestCollectionWaitsForTheClock(t *testing.T) {
-	c := newCollection()
-	cells := []candidate{{Key: testKey(1), Digest: 7}}
-	c.add(cells, moment{up: time.Minute, clock: 1000})
-	late := time.Minute + SafetyDelay
-	for _, at := range []struct {
-		moment
-		ok, stuck bool
-	}{
-		{moment{late - 1, 1000 + SafetyDelay.Milliseconds()}, false, false},
-		{moment{late, 999 + SafetyDelay.Milliseconds()}, false, true},
-		{moment{late, 1000 + SafetyDelay.Milliseconds()}, true, false},
-	} {
-		if _, ok, stuck := c.due(at.moment); ok != at.ok || stuck != at.stuck {
-			t.Errorf("at %v: due %v, stuck %v", at.moment, ok, stuck)
-		}
-	}
 }

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -36,7 +37,7 @@ const (
 type DamageRepairerOptions struct {
 	Self   string
 	W      int          // the quorum that writes here are acknowledged at
-	Pace   Limiter      // nil: as fast as the others answer
+	Pace   pace.Limiter // nil: as fast as the others answer
 	Logger *slog.Logger // nil: discard
 }
 
@@ -55,7 +56,7 @@ type DamageRepairer struct {
 
 // NewDamageRepairer returns a mender that does nothing before Run.
 func NewDamageRepairer(o DamageRepairerOptions, store *replica.Replica, peers Peers, views Views) *DamageRepairer {
-	o.Pace = cmp.Or[Limiter](o.Pace, Unlimited{})
+	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return &DamageRepairer{opts: o, store: store, peers: peers, views: views}
 }

@@ -1,4 +1,4 @@
-package antientropy
+package tombstone
 
 import (
 	"slices"
@@ -7,6 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -212,5 +213,26 @@ func TestCollectionWaitsForLateHints(t *testing.T) {
 		w.stepAll("deliver all") // the hint's first message, which is young enough to be accepted
 		w.now += SafetyDelay - 4*time.Second
 		certify(3)
+	}
+}
+
+// While the cluster's clock stands still, because a wall clock was set back, the age of
+// messages is not known, so nothing is certified a second time.
+func TestCollectionWaitsForTheClock(t *testing.T) {
+	c := newCollection()
+	cells := []candidate{{Key: wire.Key{Key: []byte("k")}, Digest: 7}}
+	c.add(cells, moment{up: time.Minute, clock: 1000})
+	late := time.Minute + SafetyDelay
+	for _, at := range []struct {
+		moment
+		ok, stuck bool
+	}{
+		{moment{late - 1, 1000 + SafetyDelay.Milliseconds()}, false, false},
+		{moment{late, 999 + SafetyDelay.Milliseconds()}, false, true},
+		{moment{late, 1000 + SafetyDelay.Milliseconds()}, true, false},
+	} {
+		if _, ok, stuck := c.due(at.moment); ok != at.ok || stuck != at.stuck {
+			t.Errorf("at %v: due %v, stuck %v", at.moment, ok, stuck)
+		}
 	}
 }
