@@ -65,7 +65,7 @@ type Status struct {
 	Exchange ExchangeStatus
 	Scrub    ScrubStatus
 	Damage   replica.DamageStats
-	Collect  tombstone.CollectStatus
+	Collect  tombstone.Status
 	Handoff  HandoffStatus
 	Returned StraysStatus
 	Slices   float64 // share that the background controller grants now, up to 1

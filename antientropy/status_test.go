@@ -20,7 +20,7 @@ func TestStatusCodec(t *testing.T) {
 		LastFull: map[string]time.Time{"n2": time.Unix(1700000000, 5).UTC()},
 		Exchange: ExchangeStatus{Compared: 1, Differed: 2, Sent: 3, Received: 4, Bytes: 5},
 		Scrub:    ScrubStatus{Slots: 9, LeavesWrong: 1, RowsDamaged: 2, Last: time.Unix(1700000001, 0).UTC()},
-		Collect:  tombstone.CollectStatus{Collected: 8, Waiting: 2, HeldUp: "n3 is down"},
+		Collect:  tombstone.Status{Collected: 8, Waiting: 2, HeldUp: "n3 is down"},
 		Slices:   0.25, Sights: map[string]string{"n3": PeerConnecting}, Reunions: map[string]Resync{"n2": {Slots: 9, Done: 4}},
 	}
 	got, err := DecodeStatus(s.Encode())

@@ -23,7 +23,7 @@ func startCollect(t *testing.T, nodes int, test func(t *testing.T, o *owners, by
 		defer o.close()
 		by := map[string]*tombstone.Collector{}
 		for _, m := range o.nodes {
-			c := tombstone.NewCollector(tombstone.CollectOptions{Self: m.name, Clock: m.clock}, m.Replica, m.peers, o)
+			c := tombstone.NewCollector(tombstone.Options{Self: m.name, Clock: m.clock}, m.Replica, m.peers, o)
 			by[m.name] = c
 			defer background(c.Run)()
 		}
@@ -167,7 +167,7 @@ func TestCollectionWaitsForEveryMember(t *testing.T) {
 			t.Errorf("held up by %q", why)
 		}
 		o.node("n4").start()
-		by["n4"] = tombstone.NewCollector(tombstone.CollectOptions{Self: "n4", Clock: o.node("n4").clock}, o.node("n4").Replica, o.node("n4").peers, o)
+		by["n4"] = tombstone.NewCollector(tombstone.Options{Self: "n4", Clock: o.node("n4").clock}, o.node("n4").Replica, o.node("n4").peers, o)
 		defer background(by["n4"].Run)()
 		time.Sleep(tombstone.SafetyDelay - time.Second)
 		if collected(by) > 0 {

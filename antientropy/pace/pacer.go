@@ -38,8 +38,8 @@ const (
 
 const probeSlack = 10
 
-// PacerOptions configure a Pacer.
-type PacerOptions struct {
+// Options configure a Pacer.
+type Options struct {
 	// Threshold is compared with P99; 0: DefaultThreshold.
 	Threshold time.Duration
 	// Steady grants Most all the time, however long reads take.
@@ -60,7 +60,7 @@ type PacerOptions struct {
 // watches how long local storage reads take, and grants background work more
 // or less of the node. Requests never wait for it.
 type Pacer struct {
-	opts  PacerOptions
+	opts  Options
 	epoch time.Time
 
 	mu     sync.Mutex
@@ -68,8 +68,8 @@ type Pacer struct {
 	asked  bool // since the last decision
 }
 
-// NewPacer returns a pacer that grants at a fixed rate until Run adapts it.
-func NewPacer(o PacerOptions) *Pacer {
+// New returns a pacer that grants at a fixed rate until Run adapts it.
+func New(o Options) *Pacer {
 	if o.Threshold == 0 {
 		o.Threshold = DefaultThreshold
 	}

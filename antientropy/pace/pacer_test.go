@@ -51,7 +51,7 @@ func TestPacerFollowsReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p99, probe atomic.Int64
 		const ceilingRate = 64 << 20
-		p := NewPacer(PacerOptions{
+		p := New(Options{
 			MaxRate: ceilingRate,
 			P99:     func() time.Duration { return time.Duration(p99.Load()) },
 			Probe:   func(ctx context.Context) error { return Sleep(ctx, time.Duration(probe.Load())) },
@@ -110,7 +110,7 @@ func TestPacerFollowsReads(t *testing.T) {
 
 func TestPacerWaits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := NewPacer(PacerOptions{})
+		p := New(Options{})
 		began := time.Now()
 		for range 8 {
 			if err := p.Wait(t.Context(), startRate); err != nil {
@@ -125,7 +125,7 @@ func TestPacerWaits(t *testing.T) {
 		if err := p.Wait(ctx, 1); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("an overdrawn budget answers %v", err)
 		}
-		bounded := NewPacer(PacerOptions{Steady: true, MaxRate: 1 << 20})
+		bounded := New(Options{Steady: true, MaxRate: 1 << 20})
 		began = time.Now()
 		for range 9 {
 			if err := bounded.Wait(t.Context(), 1<<20); err != nil {
@@ -135,7 +135,7 @@ func TestPacerWaits(t *testing.T) {
 		if d := time.Since(began); d < 7900*time.Millisecond || d > 8100*time.Millisecond {
 			t.Errorf("9 MB at 1 MB a second within %v", d)
 		}
-		free := NewPacer(PacerOptions{Steady: true})
+		free := New(Options{Steady: true})
 		began = time.Now()
 		for range 100 {
 			if err := free.Wait(t.Context(), 1<<30); err != nil {

@@ -18,8 +18,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// CollectOptions configure a Collect.
-type CollectOptions struct {
+// Options configure a Collect.
+type Options struct {
 	Self  string
 	Clock *version.Clock // the one that the peers' frames carry
 	Pace  pace.Limiter   // nil: as fast as the members answer
@@ -51,7 +51,7 @@ const (
 // this node is, once every owner holds them and no member may hold, or have on
 // its way, anything older (invariant: no resurrection). DESIGN.md has the protocol and its proof.
 type Collector struct {
-	opts  CollectOptions
+	opts  Options
 	store *replica.Replica
 	peers Peers
 	views Views
@@ -65,11 +65,11 @@ type Collector struct {
 	refused refusals
 
 	mu     sync.Mutex
-	status CollectStatus
+	status Status
 }
 
-// CollectStatus is how far collection is.
-type CollectStatus struct {
+// Status is how far collection is.
+type Status struct {
 	Collected uint64 // cells, since the start
 	Expired   uint64 // how many of those had expired
 	Refused   uint64 // candidates that some member was not ready for
@@ -80,7 +80,7 @@ type CollectStatus struct {
 }
 
 // NewCollector returns a Collect that does nothing before Run.
-func NewCollector(o CollectOptions, store *replica.Replica, peers Peers, views Views) *Collector {
+func NewCollector(o Options, store *replica.Replica, peers Peers, views Views) *Collector {
 	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	o.Clock = cmp.Or(o.Clock, version.NewClock(nil))
 	return &Collector{
@@ -91,7 +91,7 @@ func NewCollector(o CollectOptions, store *replica.Replica, peers Peers, views V
 }
 
 // Status returns how far collection is.
-func (c *Collector) Status() CollectStatus {
+func (c *Collector) Status() Status {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.status

@@ -35,7 +35,7 @@ func (n *Node) newBackground() background {
 	// over only after the receiver has synced it.
 	probe := n.cfg.Durability != storage.Always.String()
 	var b background
-	b.pacer = pace.NewPacer(pace.PacerOptions{
+	b.pacer = pace.New(pace.Options{
 		Threshold: n.cfg.BackgroundP99, Steady: n.cfg.BackgroundP99 == 0, MaxRate: n.cfg.BackgroundRate,
 		P99: n.replica.ReadP99, Probe: n.probeDisk,
 	})
@@ -55,7 +55,7 @@ func (n *Node) newBackground() background {
 	b.strays = antientropy.NewStrays(antientropy.StraysOptions{
 		Self: self, Pace: b.pacer, MaxRequestTime: settle, SyncReceivers: probe,
 	}, n.replica, &n.peers, n.gossip)
-	b.collect = tombstone.NewCollector(tombstone.CollectOptions{
+	b.collect = tombstone.NewCollector(tombstone.Options{
 		Self: self, Clock: n.clock, Pace: b.pacer,
 	}, n.replica, &n.peers, n.gossip)
 	b.depart = antientropy.NewDecommission(antientropy.DecommissionOptions{
