@@ -23,8 +23,8 @@ func TestAsk(t *testing.T) {
 			b := n.server.take(context.Background(), ss)
 			b.buf = append(b.buf, []byte("+before\r\n")...)
 			answers, err := b.ask(
-				words("set a 1 px 1000"), words("incr a"), words("dynaring.fetch a"),
-				words("get none"), words("dynaring.fetch none"), words("set b x"), words("dynaring.fetch b"))
+				words("set a 1 px 1000"), words("incr a"), words("dget a"),
+				words("get none"), words("dynaring.cell none"), words("set b x"), words("dget b"))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -32,8 +32,7 @@ func TestAsk(t *testing.T) {
 			for _, a := range answers {
 				got = append(got, show(a))
 			}
-			now := c.time().UnixMilli()
-			want := fmt.Sprintf("+OK :2 [$2 :%d $ctx] _ _ +OK [$x :0 $ctx]", now+1000)
+			want := "+OK :2 [$ctx [$2]] _ _ +OK [$ctx [$x]]"
 			if s := strings.Join(got, " "); s != want {
 				t.Errorf("RESP%d, %d nodes: %s, want %s", protocol, nodes, s, want)
 			}
@@ -92,7 +91,7 @@ func TestAskFails(t *testing.T) {
 		node.fault = func(string, []byte) error { return &coordinator.NoQuorumError{Op: "read", Need: 2, Got: 1} }
 	}
 	for _, k := range []string{"a", "b", "c", "d"} {
-		if _, err := b.ask(words("dynaring.fetch " + k)); !faultIs(err, "NOQUORUM") {
+		if _, err := b.ask(words("dynaring.cell " + k)); !faultIs(err, "NOQUORUM") {
 			t.Errorf("%s: %v", k, err)
 		}
 	}
@@ -104,12 +103,12 @@ func TestAskFails(t *testing.T) {
 // TestInternalCommands: clients cannot use internal commands.
 func TestInternalCommands(t *testing.T) {
 	n := newFake(t, 1, Options{}).nodes[0]
-	for _, line := range []string{"dynaring.fetch k", "DYNARING.FETCH k"} {
+	for _, line := range []string{"dynaring.cell k", "DYNARING.CELL k"} {
 		if got := string(n.do(n.client(), words(line))); !strings.HasPrefix(got, "-ERR unknown command") {
 			t.Errorf("%s: %s", line, got)
 		}
 	}
-	if got := string(n.do(n.client(), words("command list"))); strings.Contains(got, "fetch") {
+	if got := string(n.do(n.client(), words("command list"))); strings.Contains(got, "dynaring.") {
 		t.Error("COMMAND LIST shows internal commands")
 	}
 }

@@ -15,14 +15,13 @@ type CrossSlot struct {
 	*MultiKey
 	call    Call
 	changes []later
-	partly  bool      // its copies may be partial (copies.go)
-	old     *oldReads // nil: all nodes are of this release
+	partly  bool // its copies may be partial (copies.go)
 }
 
 // PlanCrossSlot plans a command.
 func (w *Env) PlanCrossSlot(cmd *Command, words Request, now int64) (*CrossSlot, error) {
 	c, err := w.several(cmd, words, now)
-	return &CrossSlot{MultiKey: c.several, call: c, old: w.oldReads(), partly: w.Upgraded(versionPartialCopies)}, err
+	return &CrossSlot{MultiKey: c.several, call: c, partly: w.Upgraded(versionPartialCopies)}, err
 }
 
 // Reads returns the commands that read the keys.
@@ -119,10 +118,6 @@ func (a *CrossSlot) Writes() (commands []Request) {
 			event = a.call.eventName(slices.Index(a.of, int32(l.key)))
 		}
 		missed := i == 0 && tx.asked && !tx.found
-		if a.old != nil {
-			commands = append(commands, Request{to.DB, a.oldWords(&l, missed)})
-			continue
-		}
 		if l.change.Kind == replica.Delete && !a.copies[l.key].complete { // an outline does not say all that was seen
 			commands = append(commands, Request{to.DB, [][]byte{[]byte("del"), to.Key}})
 			continue
@@ -135,7 +130,7 @@ func (a *CrossSlot) Writes() (commands []Request) {
 			seen := tx.cell.Context()
 			kind, content = noKind, seenWords([]byte(Token(&seen, to)), tx.cell)
 		}
-		commands = append(commands, Request{to.DB, append(changeWords(Change, to.Key, kind, missed, event, expiry), content...)})
+		commands = append(commands, Request{to.DB, append(changeWords(to.Key, kind, missed, event, expiry), content...)})
 	}
 	return commands
 }
@@ -146,12 +141,12 @@ const noKind version.Kind = 0xff
 // changeWords returns the first words of the command that makes a key one of a kind. Its content follows: a string's value,
 // a collection's elements, or what was seen of a key that is deleted. With nx, it answers null where a key exists. event is
 // what subscribers hear of it.
-func changeWords(name string, key []byte, kind version.Kind, nx bool, event string, expiry int64) [][]byte {
+func changeWords(key []byte, kind version.Kind, nx bool, event string, expiry int64) [][]byte {
 	how := append([]byte{byte(kind), 0}, event...)
 	if nx {
 		how[1] = 1
 	}
-	return [][]byte{[]byte(name), key, how, strconv.AppendInt(nil, expiry, 10)}
+	return [][]byte{[]byte(Change), key, how, strconv.AppendInt(nil, expiry, 10)}
 }
 
 func elementsOf(e *version.Edit) (words [][]byte) {

@@ -39,8 +39,6 @@ func (a *CrossSlot) firstRead(key int) [][]byte {
 	c, name := &a.call, Cell
 	replaced, alsoRead := a.replaced(c.Command)
 	switch {
-	case a.old != nil:
-		name = oldFetch
 	case !a.partly || len(a.keys) == 1 || key == replaced && alsoRead:
 	case key == a.selectedKey():
 		return append([][]byte{[]byte(Select), a.keys[key].Key}, c.Args...)
@@ -56,8 +54,6 @@ func (a *CrossSlot) setCopy(key int, read *Reply) (err error) {
 	a.copies[key].complete = true
 	switch list := read.List(); {
 	case read.IsNull():
-	case a.old != nil:
-		tx.cell, err = a.old.cell(key, list, tx.Now)
 	case len(list) > 0:
 		a.copies[key].complete = false
 		tx.cell, err = version.DecodeCell(bytes.Clone(list[0].Bytes()))
@@ -138,7 +134,7 @@ func (s *MultiKey) source(cmd *Command) int {
 
 // selectedKey returns the key that is read by Select; -1: none is.
 func (a *CrossSlot) selectedKey() int {
-	if !a.partly || a.old != nil {
+	if !a.partly {
 		return -1
 	}
 	return a.source(a.call.Command)

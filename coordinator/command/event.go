@@ -67,8 +67,8 @@ var renewing = []string{"rename_to", "copy_to", "restore"}
 // command's words, or on which of its keys it is, from 0.
 var eventNames = map[string]any{
 	"setnx": "set", "getset": "set", "setex": "set", "psetex": "set", "mset": "set", "msetnx": "set", "bitop": "set", "dput": "set",
-	"incr": "incrby", "decr": "incrby", "decrby": "incrby", "bitfield": "setbit", "pfmerge": "pfadd", oldPFRaise: "pfadd",
-	"unlink": "del", "getdel": "del", "ddel": "del", Drop: "del", Change: eventOfChange, oldBecome: eventOfChange,
+	"incr": "incrby", "decr": "incrby", "decrby": "incrby", "bitfield": "setbit", "pfmerge": "pfadd",
+	"unlink": "del", "getdel": "del", "ddel": "del", Drop: "del", Change: eventOfChange,
 	"getex":    func(c *Call, _ int) string { return either(c.flags == getExPersist, "persist", "expire") },
 	"expireat": "expire", "pexpire": "expire", "pexpireat": "expire",
 	"rename": renamed, "renamenx": renamed, "copy": "copy_to", "sort": "sortstore",

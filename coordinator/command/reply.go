@@ -249,7 +249,6 @@ const (
 	ErrWrongType    = Fault("WRONGTYPE Operation against a key holding the wrong kind of value")
 	errRandomRange  = Fault("ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
 	errOutOfRange   = Fault("ERR value is out of range")
-	errOldNodes     = Fault("ERR lists, sorted sets and streams can be used when all nodes of the cluster run this release: upgrade the others first")
 	errBusyKey      = Fault("BUSYKEY Target key name already exists.")
 )
 

@@ -109,10 +109,6 @@ func (tx *Tx) Expire(at int64) {
 
 // Edit changes a collection. An element without a value is removed; values must not be nil.
 func (tx *Tx) Edit(e version.Edit) {
-	if e.Kind >= version.List && !tx.world.MayStore(VersionLists) { // RESTORE and SORT may make lists, too
-		tx.Fail(errOldNodes)
-		return
-	}
 	tx.change(replica.Change{Kind: replica.Edit, Edit: &e})
 }
 
