@@ -94,12 +94,12 @@ func (g *group) fieldsOf(c *changes) *overlay.Overlay {
 
 // eachCutRow calls fn with the row of each field that was cut. row and value are valid only during the call.
 func (c *changes) eachCutRow(fn func(row, value []byte, f *version.Field)) {
-	var cells version.Rows
+	var cells version.FieldArena
 	row := listName(c.cell, c.rows)
 	prefix := len(row)
 	for i := range c.cut {
 		f := &c.cut[i]
-		row = f.AppendPlace(row[:prefix])
+		row = f.AppendPosition(row[:prefix])
 		fn(row, cells.Cell(*f).Bytes(), f)
 		cells.Reset()
 	}
@@ -109,7 +109,7 @@ func (c *changes) eachCutRow(fn func(row, value []byte, f *version.Field)) {
 func (c *changes) cutCell(row []byte) *version.Cell {
 	var room [128]byte
 	at, found := slices.BinarySearchFunc(c.cut, row[storage.FieldRowPrefix(c.cell):], func(f version.Field, place []byte) int {
-		return bytes.Compare(f.AppendPlace(room[:0]), place)
+		return bytes.Compare(f.AppendPosition(room[:0]), place)
 	})
 	if !found {
 		return nil

@@ -25,7 +25,7 @@ func (b *ApplyBatch) run(g *group, n int) error {
 	g.staged = b.staged
 	merged, err := g.merge(b.owner, b.keys[n], &b.Cells[n])
 	if err == nil && b.owner == nil && b.Read.IsZero() {
-		if t := merged.Outdoes(b.Cells[n].Cell); t != 0 {
+		if t := merged.Shadows(b.Cells[n].Cell); t != 0 {
 			b.mu.Lock()
 			defer b.mu.Unlock()
 			b.Shadowed = append(b.Shadowed, wire.Shadowed{Key: b.Cells[n].Key, Time: t})
@@ -194,7 +194,7 @@ func (b *CollectBatch) end(err error) { b.Done(err) }
 // replace the old one wherever that is still held, and the old sum would be lost. So before
 // increments of this node's actor are dropped, the node changes to its next actor.
 func (g *group) drop(p *pending) error {
-	if p.owner == nil && p.cell.HasAdded(g.actor) {
+	if p.owner == nil && p.cell.HasIncrementsBy(g.actor) {
 		next, err := g.r.store.NextIncarnation()
 		if err != nil {
 			return err

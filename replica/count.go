@@ -70,7 +70,7 @@ func (r *Replica) countRows(ctx context.Context, slot uint16, now int64) (n wire
 	return n, err
 }
 
-// Most keys are in database 0. A slot counts the cells of all the others together ([merkle.Sums]), so
+// Most keys are in database 0. A slot counts the cells of all the others together ([merkle.Summary]), so
 // that a scan or a count need not look for them in slots that have none.
 
 // ranges yields the rows of databases in slots first to last, in as few ranges as possible:

@@ -180,7 +180,7 @@ func TestLostCell(t *testing.T) {
 	g = damaged(t, fs, g, rowOf(k))
 	defer func() { g.close() }()
 	ctx := context.Background()
-	if s := g.scrub(5); s.RowsDamaged != 1 || s.RowsMended != 0 {
+	if s := g.scrub(5); s.RowsDamaged != 1 || s.RowsRepaired != 0 {
 		t.Fatalf("%+v", s)
 	}
 	if n, err := g.Mend(ctx, []Remedy{{Slot: 5, Lost: []wire.Key{k}, Read: time.Now()}}); n != 0 || err != nil {

@@ -92,12 +92,12 @@ func (l *listRows) withElements(part version.Projection) (*version.Cell, error) 
 }
 
 // stretch returns some elements that lie side by side; ok is false if the index is to be asked again.
-func (l *listRows) stretch(s version.Stretch) (fields []version.Field, ok bool, err error) {
+func (l *listRows) stretch(s version.Interval) (fields []version.Field, ok bool, err error) {
 	from, to := elementRows(l.row, l.head)
 	name, n := listName(l.row, l.head.Rows), l.head.NumElements()
 	skip, behind := s.At, n-s.At-s.N
 	switch {
-	case !isFar(l.head, s) || l.head.Buries():
+	case !isFar(l.head, s) || l.head.HasInvisibleRows():
 	case l.ranks != nil:
 		if ranks := l.ranks(); ranks != nil {
 			row, err := ranks.Select(skip)
@@ -139,14 +139,14 @@ func (l *listRows) stretch(s version.Stretch) (fields []version.Field, ok bool, 
 }
 
 // isFar reports whether elements lie so far from both ends that the index is worth its while.
-func isFar(head *version.Cell, s version.Stretch) bool {
+func isFar(head *version.Cell, s version.Interval) bool {
 	return min(s.At, head.NumElements()-s.At-s.N) > 2*rank.Apart
 }
 
 // warmElements has the index know a list before a lane needs elements from its middle: the first walk is long.
 func (r *Replica) warmElements(u *Update) {
 	row, ok := r.cache.Held(u.row)
-	if head := row.Cell; ok && slices.ContainsFunc(head.Elements(u.Projection), func(s version.Stretch) bool { return isFar(head, s) }) {
+	if head := row.Cell; ok && slices.ContainsFunc(head.Elements(u.Projection), func(s version.Interval) bool { return isFar(head, s) }) {
 		if !r.ranks.Knows(listName(u.row.Row, head.Rows)) {
 			_, _ = r.elements(u.Key, head, u.Projection) // what fails here fails again in the lane
 		}
@@ -156,7 +156,7 @@ func (r *Replica) warmElements(u *Update) {
 // shown returns n elements that the list shows, behind as many as skip from the beginning of some rows, or from their
 // end. It calls mark with some of those that it passes, which are counted from 1.
 func (l *listRows) shown(from, to []byte, back bool, skip, n int, mark func(row []byte, passed int)) (fields []version.Field, err error) {
-	allShown, passed := !l.head.Buries(), 0
+	allShown, passed := !l.head.HasInvisibleRows(), 0
 	fields = make([]version.Field, 0, min(n, l.head.NumElements()))
 	err = l.walk(from, to, back, func(at, value []byte, damaged error) (bool, error) {
 		if passed < skip && allShown {
@@ -184,7 +184,7 @@ func (l *listRows) shown(from, to []byte, back bool, skip, n int, mark func(row 
 
 // elementRows returns the rows in which the elements are that a list or stream shows.
 func elementRows(row []byte, head *version.Cell) (from, to []byte) {
-	from, to = head.ShownPlaces()
+	from, to = head.VisiblePositions()
 	return storage.AppendFieldRow(nil, row, head.Rows, from), storage.AppendFieldRow(nil, row, head.Rows, to)
 }
 
@@ -263,7 +263,7 @@ func (g *group) neighbours(row cache.Key, head *version.Cell, wanted []version.F
 // meet gives a head of a large list or stream some elements that are hidden because they expired with an earlier life. They are
 // beyond those that are shown, if the list is always pushed to at one end.
 func (g *group) meet(row []byte, head *version.Cell) (*version.Cell, error) {
-	first, behind := head.ElementPlaces()
+	first, behind := head.ElementPositions()
 	from, to := storage.AppendFieldRow(nil, row, head.Rows, first), storage.AppendFieldRow(nil, row, head.Rows, behind)
 	var some []version.Field
 	for _, back := range []bool{false, true} {

@@ -14,7 +14,7 @@ type search struct {
 	matches int
 	passed  int // elements, also those that did not match
 
-	at     []version.Stretch // where in the list the elements lie that were found
+	at     []version.Interval // where in the list the elements lie that were found
 	fields []version.Field
 
 	row, value []byte // of the element before this one, if that may be needed
@@ -22,7 +22,7 @@ type search struct {
 
 // find returns the head with the elements that are equal to one.
 func (l *listRows) find(f *version.Find) (*version.Cell, error) {
-	s := &search{Find: f, list: l, at: []version.Stretch{}}
+	s := &search{Find: f, list: l, at: []version.Interval{}}
 	from, to := elementRows(l.row, l.head)
 	if err := l.walk(from, to, f.Back, s.look); err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func (l *listRows) find(f *version.Find) (*version.Cell, error) {
 
 func (s *search) look(row, value []byte, damaged error) (more bool, err error) {
 	behind := s.Beside && s.matches > 0 // the one that was looked for
-	if damaged != nil || behind || s.list.head.Buries() || bytes.Contains(value, s.Value) {
+	if damaged != nil || behind || s.list.head.HasInvisibleRows() || bytes.Contains(value, s.Value) {
 		f, err := storedField(row, value, damaged)
 		if err != nil {
 			return false, err
@@ -70,5 +70,5 @@ func (s *search) take(f version.Field, i int) {
 	if s.Back {
 		i = s.list.head.NumElements() - 1 - i
 	}
-	s.at, s.fields = append(s.at, version.Stretch{At: i, N: 1}), append(s.fields, f)
+	s.at, s.fields = append(s.at, version.Interval{At: i, N: 1}), append(s.fields, f)
 }

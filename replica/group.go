@@ -37,7 +37,7 @@ type group struct {
 	cuts    int                  // how many of these the group has cut
 	moves   []move               // in the order of one, by the present operation
 	full    error                // the disk is: only what frees space is stored
-	rows    version.Rows         // of lists' elements
+	rows    version.FieldArena   // of lists' elements
 	writes  *perSlot             // see unite
 	staged  []*staged            // by the present task
 	adopted []*staged            // those that have become pending

@@ -105,7 +105,7 @@ func (w *indexWrite) shown(field *version.Cell) []byte {
 func (w *indexWrite) end(stored, before *version.Cell) {
 	switch {
 	case w == nil:
-	case before.IsLarge() && before.Rows == w.next.Rows && before.IsSameLife(w.next):
+	case before.IsLarge() && before.Rows == w.next.Rows && before.SameGeneration(w.next):
 		w.indexes.Advance(w.row, &secondary.Write{From: before.Digest(), To: w.next.Digest(), Stored: stored.Digest(), Fields: w.fields})
 	default: // fields have come or gone without a change of their rows
 		w.indexes.Forget(w.row)

@@ -168,7 +168,7 @@ func (r *Replica) enter(ready []*intake) (lanes []*lane, cells int) {
 			concerned[at] = true
 			r.filters.Add(in.slot, in.key.Hash)
 			r.cache.Drop(in.key)
-			r.lanes[at].group.tree.Gain(in.slot, &in.Item)
+			r.lanes[at].group.tree.Add(in.slot, &in.Item)
 		}
 	}
 	for at, ok := range concerned {

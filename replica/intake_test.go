@@ -198,7 +198,7 @@ func TestTableWithNewRow(t *testing.T) {
 	if late.err != nil || !late.hasKnownRow || in.err != nil || in.hasKnownRow {
 		t.Fatalf("%+v %+v", late.err, in.err)
 	}
-	if n := g.Stats().Tabled; n != 30 {
+	if n := g.Stats().Ingested; n != 30 {
 		t.Errorf("%d cells came in tables", n)
 	}
 }
@@ -292,8 +292,8 @@ func TestCrashInTakeIn(t *testing.T) {
 			acked.note(i, o.cells[i])
 		}
 		g.close()
-		if len(all) < 15 || g.Stats().Tabled == 0 {
-			t.Fatalf("%d crashes, %d cells in tables", len(all), g.Stats().Tabled)
+		if len(all) < 15 || g.Stats().Ingested == 0 {
+			t.Fatalf("%d crashes, %d cells in tables", len(all), g.Stats().Ingested)
 		}
 		for n, l := range all {
 			g := startRig(t, storage.Options{FS: l.fs}, Options{Lanes: 1 + n%3})

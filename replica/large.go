@@ -19,7 +19,7 @@ import (
 // fieldKey returns the key of a field's row; cell is the row of its collection.
 func (r *Replica) fieldKey(cell []byte, rows uint32, f *version.Field) cache.Key {
 	var room [128]byte
-	k := r.cache.Key(storage.AppendFieldRow(nil, cell, rows, f.AppendPlace(room[:0])))
+	k := r.cache.Key(storage.AppendFieldRow(nil, cell, rows, f.AppendPosition(room[:0])))
 	k.Once = f.IsElement()
 	return k
 }
@@ -46,7 +46,7 @@ func (g *group) give(row cache.Key, slot uint16, head *version.Cell, fields []ve
 		}
 	}
 	if len(known) == 0 { // as for each push: no copy is needed
-		return head.Bare(), nil
+		return head.WithoutLoaded(), nil
 	}
 	return head.With(known), nil
 }

@@ -20,7 +20,7 @@ const (
 	sortedBytes = 4 << 10
 	// orderedBytes and orderedFields are the same for lists and streams, whose heads have the ends at hand.
 	orderedBytes  = 2 << 10
-	orderedFields = version.AtEnd
+	orderedFields = version.EndCacheLen
 	// maxHintBytes bounds the hints of a collection that are kept as one cell. What comes beyond
 	// it is merged into this replica's own cell, which can be cut. The owners get that, too.
 	maxHintBytes = 32 << 10
@@ -60,7 +60,7 @@ func least(c *version.Cell) (bytes, fields int) {
 func isLarge(c *version.Cell) bool {
 	n := len(c.Bytes())
 	bytes, fields := least(c)
-	return n >= bytes && c.CanCut() && (len(c.Fields) >= fields || n >= wideBytes && len(c.Fields) > 1)
+	return n >= bytes && c.CanSplit() && (len(c.Fields) >= fields || n >= wideBytes && len(c.Fields) > 1)
 }
 
 // isLong reports whether the fields of a cell, which may be a head, have rows of their own from now on.
@@ -91,7 +91,7 @@ func (g *group) keepFrom(key cache.Key, slot uint16, was, next *version.Cell) er
 		next = g.cut(p, next)
 	}
 	if next.HasEnds() {
-		next = g.r.withEnds(g.walk, key.Row, next, version.Refill)
+		next = g.r.withEnds(g.walk, key.Row, next, version.EndCacheRefill)
 	}
 	g.write(p, g.reorder(p, next))
 	return nil

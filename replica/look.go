@@ -39,7 +39,7 @@ func (l *looker) look(part version.Projection, now int64) (*version.Cell, error)
 	}
 	found := l.head.With(version.Sorted(l.seen))
 	if l.counts != nil {
-		found = found.WithFound(&version.Found{Counts: l.counts})
+		found = found.WithResult(&version.QueryResult{Counts: l.counts})
 	}
 	return found, nil
 }
@@ -108,7 +108,7 @@ func (r *Replica) looked(k wire.Key, head *version.Cell, part version.Projection
 	}
 	l := looker{row: row, head: head, walk: budgetOf(part).meter(walkIn(moment)), indexes: &r.indexes}
 	l.get = func(f *version.Field) (*version.Field, error) {
-		return fieldOf(headIn(moment, l.at(f.AppendPlace(nil))))
+		return fieldOf(headIn(moment, l.at(f.AppendPosition(nil))))
 	}
 	found, err = l.look(part, r.now())
 	r.damage.note(err)

@@ -48,9 +48,9 @@ func (o ordered) begin() *ordered {
 var allFrom, allTo = (&version.Among{From: version.Bound{None: true}, To: version.Bound{None: true}}).Places(version.Member{})
 
 // find answers the questions of a part. It also returns the members that these name.
-func (o *ordered) find(part version.Projection) (f *version.Found, named []version.Field, err error) {
+func (o *ordered) find(part version.Projection) (f *version.QueryResult, named []version.Field, err error) {
 	o.budget = budgetOf(part)
-	f = &version.Found{Stretches: version.Stretches(part.Ranks, o.head.NumMembers()), Rank: -1}
+	f = &version.QueryResult{Stretches: version.Stretches(part.Ranks, o.head.NumMembers()), Rank: -1}
 	for _, s := range f.Stretches {
 		some, err := o.stretch(s.At, s.N)
 		if err != nil {
@@ -74,7 +74,7 @@ func (o *ordered) find(part version.Projection) (f *version.Found, named []versi
 		if err != nil {
 			return nil, nil, err
 		}
-		if center, ok := version.ParseOrder(place); ok {
+		if center, ok := version.ParseScorePosition(place); ok {
 			named, among = append(named, *m), part.Around.Among(center.Score)
 		}
 	}
@@ -96,7 +96,7 @@ func (o *ordered) member(name []byte) (m *version.Field, place []byte, err error
 		return nil, nil, err
 	}
 	m = &c.Fields[0]
-	if place = o.head.Order(nil, m); place == nil || o.rows != nil {
+	if place = o.head.AppendScorePosition(nil, m); place == nil || o.rows != nil {
 		return m, place, nil
 	}
 	now := false // it may have been read later than the head
@@ -142,7 +142,7 @@ func (o *ordered) upTo(at, n int) (found []version.Member, err error) {
 
 // memberAt returns the member that has a place, which is valid only now.
 func memberAt(place []byte) version.Member {
-	m, _ := version.ParseOrder(bytes.Clone(place))
+	m, _ := version.ParseScorePosition(bytes.Clone(place))
 	return m
 }
 
@@ -163,7 +163,7 @@ func (o *ordered) rankOf(place []byte) (n int, err error) {
 }
 
 // among returns the members between two bounds, or how many they are.
-func (o *ordered) among(a version.Among) (f version.FoundAmong, err error) {
+func (o *ordered) among(a version.Among) (f version.RangeResult, err error) {
 	f.Among = a
 	var first version.Member
 	if a.ByName && o.head.NumMembers() > 0 {
@@ -194,7 +194,7 @@ func (o *ordered) among(a version.Among) (f version.FoundAmong, err error) {
 }
 
 // byRank is among where members are counted, or many are left out.
-func (o *ordered) byRank(f *version.FoundAmong, from, to []byte) error {
+func (o *ordered) byRank(f *version.RangeResult, from, to []byte) error {
 	first, err := o.rankOf(from)
 	if err != nil {
 		return err
@@ -270,7 +270,7 @@ func (o *ordered) count(from, to []byte, i int, fn func(i int, place []byte) boo
 
 // walk calls fn with the places of members in [from, to), or back, until it wants no more. They are valid only in the call.
 func (o *ordered) walk(from, to []byte, back bool, fn func(place []byte) bool) error {
-	if first := o.head.FirstPlace(); bytes.Compare(from, first) < 0 {
+	if first := o.head.FirstPosition(); bytes.Compare(from, first) < 0 {
 		from = first
 	}
 	if bytes.Compare(from, to) >= 0 {

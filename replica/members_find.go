@@ -60,7 +60,7 @@ func (r *Replica) membersStored(k wire.Key, row []byte, part version.Projection,
 	}
 	o := ordered{row: row, head: head, stored: head, index: &r.ranks, rows: walkIn(moment), far: far}.begin()
 	o.get = func(f *version.Field) (*version.Cell, error) {
-		return headIn(moment, storage.AppendFieldRow(nil, row, head.Rows, f.AppendPlace(nil)))
+		return headIn(moment, storage.AppendFieldRow(nil, row, head.Rows, f.AppendPosition(nil)))
 	}
 	if found, err = o.answer(part); err == nil && !far && r.ranks.IsBehind(o.set, head.Digest()) {
 		err = errBehind // the next reader must not find an earlier moment
@@ -74,7 +74,7 @@ func (o *ordered) answer(part version.Projection) (*version.Cell, error) {
 	if err != nil {
 		return nil, err
 	}
-	return o.head.With(named).WithFound(f), nil
+	return o.head.With(named).WithResult(f), nil
 }
 
 // members gives a pending head the answers to the questions of a part, and all members that these name.
@@ -95,7 +95,7 @@ func (g *group) members(row cache.Key, slot uint16, head *version.Cell, part ver
 	if err == nil {
 		head, err = g.give(row, slot, head, version.Sorted(append(named, f.Names()...)))
 		if err == nil && head.IsLarge() {
-			head = head.WithFound(f)
+			head = head.WithResult(f)
 		}
 		return head, err
 	}
@@ -155,7 +155,7 @@ const maxFilled = 4
 // returns false if they are too many, or too long.
 func (o *ordered) fill(g *rank.Gap, from, to []byte, back bool) (done bool, err error) {
 	first, last := g.From, g.To
-	if least := o.stored.FirstPlace(); bytes.Compare(first, least) < 0 {
+	if least := o.stored.FirstPosition(); bytes.Compare(first, least) < 0 {
 		first = least
 	}
 	if last == nil {

@@ -41,7 +41,7 @@ func TestLongMembers(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, g := range []*rig{from, to} {
-		if head, err := g.Head(k); err != nil || head.NumMembers() != n+100 || len(head.Bytes()) > 2*version.MaxFirstPlace {
+		if head, err := g.Head(k); err != nil || head.NumMembers() != n+100 || len(head.Bytes()) > 2*version.MaxFirstPosition {
 			t.Fatalf("the head has %d bytes: %v", len(head.Bytes()), err)
 		}
 		for i := range n {

@@ -192,8 +192,8 @@ func TestMembersWhileWritten(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m, ok := version.ParseOrder(head.FirstPlace()); !ok || int(m.Score) < passed-lookedFor {
-			t.Errorf("the first member is said to be at %x, after %d have gone", head.FirstPlace(), passed)
+		if m, ok := version.ParseScorePosition(head.FirstPosition()); !ok || int(m.Score) < passed-lookedFor {
+			t.Errorf("the first member is said to be at %x, after %d have gone", head.FirstPosition(), passed)
 		}
 	}
 }

@@ -74,7 +74,7 @@ func (r *Replica) mendSlot(ctx context.Context, m *Remedy) (mended int, err erro
 			restored++
 		}
 		s, err := l.mend(ctx, m.Slot, cells)
-		mended = s.RowsMended + restored
+		mended = s.RowsRepaired + restored
 		return err
 	})
 	if restored > 0 { // they are in the store when the lane has begun another group
@@ -89,11 +89,11 @@ func (r *Replica) mendSlot(ctx context.Context, m *Remedy) (mended int, err erro
 // remembered, and are in no leaf.
 func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.Cell) (s Scrubbed, err error) {
 	r := l.r
-	f, err := merkle.Find(ctx, r.store.Scan, slot, maxDamaged)
+	f, err := merkle.ScanSlot(ctx, r.store.Scan, slot, maxDamaged)
 	if err != nil {
 		return s, err
 	}
-	s = Scrubbed{LeavesWrong: f.Wrong(r.Sums(slot)), RowsDamaged: len(f.Damaged)}
+	s = Scrubbed{LeavesWrong: f.WrongLeaves(r.Summary(slot)), RowsDamaged: len(f.Damaged)}
 	still := make(map[string]bool)
 	b := r.store.NewBatch()
 	for _, damaged := range f.Damaged {
@@ -114,10 +114,10 @@ func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.
 		}
 		b.SetCell(row, good.Cell.Bytes(), good.Minted)
 		f.Add(row, good.Cell)
-		s.RowsMended++
+		s.RowsRepaired++
 	}
 	s.Cells = int(f.Cells)
-	l.group.tree.Replace(slot, f.Sums)
+	l.group.tree.Replace(slot, f.Summary)
 	l.group.tree.Write(b)
 	err = r.store.Write(b)
 	if l.group.tree.End(err); err != nil {
@@ -125,9 +125,9 @@ func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.
 	}
 	r.cache.Forget(storage.RowSlotStart(nil, slot))
 	r.filters.Doubt(slot)
-	r.damage.mended.Add(uint64(s.RowsMended))
-	l.counts.writes.Add(uint64(s.RowsMended)) // makes the next search for changed slots start
-	if len(f.Damaged) < maxDamaged {          // otherwise some damaged rows were not seen
+	r.damage.mended.Add(uint64(s.RowsRepaired))
+	l.counts.writes.Add(uint64(s.RowsRepaired)) // makes the next search for changed slots start
+	if len(f.Damaged) < maxDamaged {            // otherwise some damaged rows were not seen
 		r.damage.keep(slot, still)
 	}
 	return s, nil

@@ -31,7 +31,7 @@ func orderRow(cell []byte, head, member *version.Cell) []byte {
 		return nil
 	}
 	var room [128]byte
-	place := head.Order(room[:0], &member.Fields[0])
+	place := head.AppendScorePosition(room[:0], &member.Fields[0])
 	if place == nil {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (g *group) reorder(p *pending, next *version.Cell) *version.Cell {
 		return next
 	}
 	stays := p.cell.IsLarge() && p.cell.Rows == next.Rows
-	ends := stays && !p.cell.IsSameLife(next) // nothing is shown any more of what was there
+	ends := stays && !p.cell.SameGeneration(next) // nothing is shown any more of what was there
 	if len(moves) == 0 && !ends {
 		return next
 	}
@@ -72,7 +72,7 @@ func (g *group) reorder(p *pending, next *version.Cell) *version.Cell {
 	for _, m := range moves {
 		c.orderRows().Put(overlay.Change{Row: m.row, Present: m.comes, Stored: !m.comes})
 	}
-	first, prefix := next.FirstPlace(), storage.FieldRowPrefix(c.cell)
+	first, prefix := next.FirstPosition(), storage.FieldRowPrefix(c.cell)
 	switch {
 	case (!stays || ends) && len(moves) > 0:
 		first = allTo // all members come now
@@ -87,8 +87,8 @@ func (g *group) reorder(p *pending, next *version.Cell) *version.Cell {
 			first = append(slices.Clip(place), 0)
 		}
 	}
-	if !bytes.Equal(first, next.FirstPlace()) {
-		return next.WithFirstPlace(first)
+	if !bytes.Equal(first, next.FirstPosition()) {
+		return next.WithFirstPosition(first)
 	}
 	return next
 }
@@ -96,7 +96,7 @@ func (g *group) reorder(p *pending, next *version.Cell) *version.Cell {
 // isBefore reports whether the first place of a set may be an earlier one than that of its first member: once that member goes,
 // the place is the next one that can be; and a long place is truncated.
 func isBefore(first []byte) bool {
-	return len(first) == 1 || first[len(first)-1] == 0 || len(first) == version.MaxFirstPlace
+	return len(first) == 1 || first[len(first)-1] == 0 || len(first) == version.MaxFirstPosition
 }
 
 // lookedFor: at each write with such a number, the first member of a set is looked for, if it is not known.
@@ -127,14 +127,14 @@ func (c *changes) withFirstPlace(head *version.Cell) *version.Cell {
 	if first == nil {
 		return head
 	}
-	return head.WithFirstPlace(first[storage.FieldRowPrefix(c.cell):])
+	return head.WithFirstPosition(first[storage.FieldRowPrefix(c.cell):])
 }
 
 // eachCutOrderRow calls fn with the row in the order of each member that was cut. row is valid only during the call.
 func (c *changes) eachCutOrderRow(fn func(row []byte)) {
 	prefix := append(make([]byte, 0, 256), listName(c.cell, c.rows)...)
 	for i := range c.cut {
-		if row := c.cutHead.Order(prefix, &c.cut[i]); row != nil {
+		if row := c.cutHead.AppendScorePosition(prefix, &c.cut[i]); row != nil {
 			fn(row)
 		}
 	}

@@ -55,8 +55,8 @@ func (g *rig) checkOrders() {
 		f, err := storedField(row, value, nil)
 		if at := orderRow(cell, head, version.FieldCell(f)); at != nil {
 			want[string(at)] = true
-			if place := at[len(name):]; bytes.Compare(place, head.FirstPlace()) < 0 {
-				g.t.Errorf("%q lies before the first member, which is said to be at %q", at, head.FirstPlace())
+			if place := at[len(name):]; bytes.Compare(place, head.FirstPosition()) < 0 {
+				g.t.Errorf("%q lies before the first member, which is said to be at %q", at, head.FirstPosition())
 			}
 		}
 		return true, err

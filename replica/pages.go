@@ -75,7 +75,7 @@ func (r *Replica) TakePages(ctx context.Context, k wire.Key, ask func(ctx contex
 		return ErrNotLarge
 	}
 	if mine, err := r.Head(k); err != nil || mine.Digest() == page.Head.Digest() ||
-		mine.IsLarge() && !page.Head.Adds(mine.Settled()) && mine.Adds(page.Head.Settled()) {
+		mine.IsLarge() && !page.Head.HasUnobserved(mine.Settled()) && mine.HasUnobserved(page.Head.Settled()) {
 		return err // it is here already
 	}
 	t.theirs = page.Head
@@ -125,7 +125,7 @@ func (t *taking) next() ([]version.Field, version.Span) {
 func (t *taking) stored(s version.Span) (from, to []byte) {
 	from, to = storage.FieldRows(t.row.Row, t.rows)
 	behind := func(f *version.Field) []byte {
-		return append(storage.AppendFieldRow(nil, t.row.Row, t.rows, f.AppendPlace(nil)), 0)
+		return append(storage.AppendFieldRow(nil, t.row.Row, t.rows, f.AppendPosition(nil)), 0)
 	}
 	if s.After != nil {
 		from = behind(s.After)
@@ -188,7 +188,7 @@ func (t *taking) run(g *group, _ int) error {
 	if p, err = g.load(t.row, t.key.Slot); err != nil {
 		return err
 	}
-	if next := p.cell.CaughtUp(t.theirs); next != p.cell {
+	if next := p.cell.FinishTransfer(t.theirs); next != p.cell {
 		err = g.keep(t.row, t.key.Slot, next)
 	}
 	return err
@@ -196,7 +196,7 @@ func (t *taking) run(g *group, _ int) error {
 
 // begin merges what the other replica says of the key, and has the fields stored in rows of their own.
 func (t *taking) begin(g *group) error {
-	if _, err := g.merge(nil, t.row, &wire.KeyedCell{Key: t.key, Cell: t.theirs.OfKey()}); err != nil {
+	if _, err := g.merge(nil, t.row, &wire.KeyedCell{Key: t.key, Cell: t.theirs.KeyDelta()}); err != nil {
 		return err
 	}
 	p, err := g.load(t.row, t.key.Slot)
@@ -209,7 +209,7 @@ func (t *taking) begin(g *group) error {
 	case !head.IsCollection():
 		t.ended = true // what is here has replaced all that is there
 		return nil
-	case !head.CanCut():
+	case !head.CanSplit():
 		return ErrLifetimes
 	default:
 		var fields []version.Field
@@ -226,5 +226,5 @@ func (p *pages) late(row []byte, head, c *version.Cell) *version.Cell {
 	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.IsLarge() || head.Rows != t.rows {
 		return c
 	}
-	return head.Late(c, t.theirs, t.last)
+	return head.FilterLate(c, t.theirs, t.last)
 }

@@ -76,7 +76,7 @@ func (g *group) listRanks(c *changes, stored *version.Cell) overlay.Ranker {
 	prefix := listName(c.cell, c.rows)
 	var base overlay.Ranker = noRanks{}
 	if !c.isNew() {
-		if !stored.IsLarge() || stored.Rows != c.rows || stored.Kind() != version.List || stored.Buries() {
+		if !stored.IsLarge() || stored.Rows != c.rows || stored.Kind() != version.List || stored.HasInvisibleRows() {
 			return nil
 		}
 		if !g.r.ranks.Knows(prefix) {
@@ -94,7 +94,7 @@ func (o *ordered) ranks() overlay.Ranker {
 	if o.hasStoredOrder() {
 		base = &storedRanks{
 			index: o.index, name: o.set, state: o.stored.Digest(), prefix: o.name,
-			from: o.at(o.stored.FirstPlace()), to: o.at(allTo), walk: o.walkHeld,
+			from: o.at(o.stored.FirstPosition()), to: o.at(allTo), walk: o.walkHeld,
 		}
 	}
 	return o.since.orderRows().Ranks(base, o.at(allFrom), o.at(allTo))

@@ -48,9 +48,9 @@ type Options struct {
 	// HintLimit bounds the hints for one owner, in bytes; 0: hint.DefaultLimit;
 	// < 0: no bound.
 	HintLimit int64
-	// Alone reports whether it is certain that no other copy of the store's directory has been written
+	// IsOnlyCopy reports whether it is certain that no other copy of the store's directory has been written
 	// to since this one was stopped. It is called once, before the first write. nil: it is certain.
-	Alone func() bool
+	IsOnlyCopy func() bool
 	// Pace is called before each read for other nodes' background work, with the number of
 	// bytes read before, and may wait. nil: such reads never wait.
 	Pace func(ctx context.Context, bytes int) error
@@ -74,12 +74,12 @@ type Replica struct {
 	panics      *panics.Guard
 	unfit       error // why New has failed
 
-	alone    func() bool   // Options.Alone
+	alone    func() bool   // Options.IsOnlyCopy
 	sure     atomic.Bool   // nobody else mints under the store's actor
 	settling chan struct{} // holds a token while a lane finds out
 
 	*merkle.Tree // of the replica's own cells
-	keeper       *merkle.Keeper
+	keeper       *merkle.Maintainer
 
 	hints   *hint.Accounts
 	damage  damage
@@ -129,10 +129,10 @@ func New(o Options) *Replica {
 		intakes:     intakes{turn: make(chan struct{}, 1)},
 		pages:       pages{turn: make(chan struct{}, 1)},
 		minTable:    cmp.Or(o.MinTableBytes, DefaultMinTableBytes),
-		alone:       o.Alone,
+		alone:       o.IsOnlyCopy,
 		settling:    make(chan struct{}, 1),
 	}
-	r.sure.Store(o.Alone == nil)
+	r.sure.Store(o.IsOnlyCopy == nil)
 	if o.Now != nil {
 		r.now = func() int64 { return o.Now().UnixMilli() }
 	}

@@ -57,7 +57,7 @@ func (g *group) refuses(w *work) error {
 				return err
 			}
 		}
-		if here.Enlarges(kc.Cell) && version.Merge(here, kc.Cell) != here {
+		if here.GrowsWith(kc.Cell) && version.Merge(here, kc.Cell) != here {
 			return g.full
 		}
 	}

@@ -11,10 +11,10 @@ import (
 
 // Scrubbed is what Scrub has found of a slot.
 type Scrubbed struct {
-	Cells       int
-	LeavesWrong int // leaves that did not match their cells, and now do
-	RowsDamaged int // rows that could not be read as cells
-	RowsMended  int // of them, those that were replaced
+	Cells        int
+	LeavesWrong  int // leaves that did not match their cells, and now do
+	RowsDamaged  int // rows that could not be read as cells
+	RowsRepaired int // of them, those that were replaced
 }
 
 // Scrub reads the rows of a slot and compares them with the leaves in memory, while the slot
@@ -30,7 +30,7 @@ func (r *Replica) Scrub(ctx context.Context, slot uint16) (Scrubbed, error) {
 	if err != nil {
 		return Scrubbed{}, fmt.Errorf("scrubbing slot %d: %w", slot, err)
 	}
-	if len(f.Damaged) == 0 && f.Wrong(kept) == 0 {
+	if len(f.Damaged) == 0 && f.WrongLeaves(kept) == 0 {
 		return Scrubbed{Cells: int(f.Cells)}, nil
 	}
 	var s Scrubbed
@@ -49,17 +49,17 @@ func (r *Replica) Scrub(ctx context.Context, slot uint16) (Scrubbed, error) {
 
 // lookAt returns a slot's sums as kept in memory, and what its rows say. Both are of one
 // moment, because the snapshot is taken in the slot's lane. astray are the sorted sets whose order is wrong.
-func (r *Replica) lookAt(ctx context.Context, slot uint16) (kept merkle.Sums, f merkle.Found, astray [][]byte, err error) {
+func (r *Replica) lookAt(ctx context.Context, slot uint16) (kept merkle.Summary, f merkle.ScanResult, astray [][]byte, err error) {
 	var moment *storage.Snapshot
 	err = r.inLane(slot, func(*lane) (err error) {
-		kept = r.Sums(slot)
+		kept = r.Summary(slot)
 		moment, err = r.store.Snapshot()
 		return err
 	})
 	if err != nil {
 		return kept, f, nil, err
 	}
-	f, err = merkle.Find(ctx, moment.Scan, slot, maxDamaged)
+	f, err = merkle.ScanSlot(ctx, moment.Scan, slot, maxDamaged)
 	if err == nil {
 		o := orderCheck{r: r, moment: moment}
 		from, to := storage.FieldSlotRows(slot)

@@ -34,10 +34,10 @@ func (g *rig) write(k wire.Key, value []byte) {
 }
 
 // spoil changes what is kept of a slot.
-func (g *rig) spoil(slot uint16, change func(*merkle.Sums)) {
+func (g *rig) spoil(slot uint16, change func(*merkle.Summary)) {
 	g.t.Helper()
 	err := g.inLane(slot, func(l *lane) error {
-		sums := g.Sums(slot)
+		sums := g.Summary(slot)
 		change(&sums)
 		l.group.tree.Replace(slot, sums)
 		l.group.tree.Row()
@@ -89,12 +89,12 @@ func TestScrubMends(t *testing.T) {
 			damaged[i] = value != nil && (c == nil || err != nil)
 		}
 		if rapid.Bool().Draw(t, "leaf") {
-			g.spoil(5, func(s *merkle.Sums) { s.Hash[rapid.IntRange(0, merkle.LeavesPerSlot-1).Draw(t, "which")] ^= 1 })
+			g.spoil(5, func(s *merkle.Summary) { s.Hash[rapid.IntRange(0, merkle.LeavesPerSlot-1).Draw(t, "which")] ^= 1 })
 		}
 		if rapid.Bool().Draw(t, "count") {
-			g.spoil(5, func(s *merkle.Sums) { s.Mortal++ })
+			g.spoil(5, func(s *merkle.Summary) { s.Mortal++ })
 		}
-		right := g.Sums(5) == g.found()[5]
+		right := g.Summary(5) == g.found()[5]
 		rows := 0
 		for _, d := range damaged {
 			if d {
@@ -113,7 +113,7 @@ func TestScrubMends(t *testing.T) {
 		if s.Cells != int(g.Slot(5).Cells) || g.Leaves(6) != other {
 			t.Fatalf("%+v of %d cells", s, g.Slot(5).Cells)
 		}
-		left := s.RowsDamaged - s.RowsMended
+		left := s.RowsDamaged - s.RowsRepaired
 		if again := g.scrub(5); again != (Scrubbed{Cells: s.Cells, RowsDamaged: left}) {
 			t.Fatalf("again: %+v, after %+v", again, s)
 		}
@@ -162,7 +162,7 @@ func TestScrubKeepsWhatIsCached(t *testing.T) {
 	}
 	before := g.Leaves(5)
 	g.write(k, []byte("damaged"))
-	if s := g.scrub(5); s != (Scrubbed{Cells: 1, RowsDamaged: 1, RowsMended: 1}) {
+	if s := g.scrub(5); s != (Scrubbed{Cells: 1, RowsDamaged: 1, RowsRepaired: 1}) {
 		t.Errorf("%+v", s)
 	}
 	if c := g.get(k); c.Digest() != ops[0].Next.Digest() || g.value(k) != "v" || g.Leaves(5) != before {

@@ -88,7 +88,7 @@ func (s *Snapshot) Has(f *version.Field) *version.Field {
 }
 
 func (s *Snapshot) fieldCell(f *version.Field) (*version.Cell, error) {
-	return headIn(s.moment, s.rowAt(f.AppendPlace(nil)))
+	return headIn(s.moment, s.rowAt(f.AppendPosition(nil)))
 }
 
 // Walk is of [version.Source].
@@ -124,15 +124,15 @@ func (s *Snapshot) Fields(kind version.Kind, cursor uint64) iter.Seq[*version.Fi
 func (s *Snapshot) Elements(at int) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		l := listRows{walk: walkIn(s.moment), row: s.row, head: s.head, index: &s.r.ranks, state: s.head.Digest(), far: !s.isCurrent()}
-		first, ok, err := l.stretch(version.Stretch{At: at, N: 1})
+		first, ok, err := l.stretch(version.Interval{At: at, N: 1})
 		if !ok { // the rank index is at another state
 			l.far = true
-			first, _, err = l.stretch(version.Stretch{At: at, N: 1})
+			first, _, err = l.stretch(version.Interval{At: at, N: 1})
 		}
 		if s.fail(err); err != nil || len(first) == 0 {
 			return
 		}
-		_, end := s.head.ShownPlaces()
+		_, end := s.head.VisiblePositions()
 		s.Walk(first[0].Name, end, false, func(f *version.Field) bool {
 			value, shown := s.head.Shown(f)
 			return !shown || yield(value)
@@ -176,7 +176,7 @@ func (s *Snapshot) members(a *version.Among, like version.Member, yield func(ver
 			return true
 		}
 		found++
-		m, _ := version.ParseOrder(place)
+		m, _ := version.ParseScorePosition(place)
 		return yield(m) && found != a.Most
 	}))
 }

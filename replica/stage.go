@@ -37,7 +37,7 @@ type staged struct {
 }
 
 func isStaged(c *version.Cell) bool {
-	return c.NumFields() >= stagedFields && !c.Writes && c.CanCut()
+	return c.NumFields() >= stagedFields && !c.Writes && c.CanSplit()
 }
 
 // AnyStaged reports whether replicas stage one of the cells. To store those takes seconds, but holds up no other key.

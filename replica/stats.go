@@ -7,12 +7,12 @@ type Stats struct {
 	Jobs       int // peers' requests waiting for a worker, now
 	Syncs      int // groups on their way to the disk, now
 
-	Groups  uint64 // groups of work that the lanes have done
-	Updates uint64 // operations of UpdateBatches
-	Applies uint64 // cells of ApplyBatches
-	Writes  uint64 // cells stored, without Applies that changed nothing
-	Refused uint64 // operations and cells that the store refused
-	Tabled  uint64 // cells that another replica has handed over, and that were stored as tables
+	Groups   uint64 // groups of work that the lanes have done
+	Updates  uint64 // operations of UpdateBatches
+	Applies  uint64 // cells of ApplyBatches
+	Writes   uint64 // cells stored, without Applies that changed nothing
+	Refused  uint64 // operations and cells that the store refused
+	Ingested uint64 // cells that another replica has handed over, and that were stored as tables
 }
 
 // Stats reads the numbers. Each is correct, but they are not all of one moment.
@@ -29,7 +29,7 @@ func (r *Replica) Stats() Stats {
 		s.Writes += l.counts.writes.Load()
 		s.Refused += l.counts.refused.Load()
 	}
-	s.Tabled = r.intakes.cells.Load()
+	s.Ingested = r.intakes.cells.Load()
 	s.Jobs = len(r.point.jobs) + len(r.bulk.jobs) + len(r.paced.jobs)
 	return s
 }

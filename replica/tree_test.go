@@ -17,9 +17,9 @@ import (
 )
 
 // found returns what the rows of the slots say.
-func (g *rig) found() map[uint16]merkle.Sums {
+func (g *rig) found() map[uint16]merkle.Summary {
 	g.t.Helper()
-	all := map[uint16]merkle.Sums{}
+	all := map[uint16]merkle.Summary{}
 	from, to := storage.SlotRows(0, storage.Slots-1)
 	err := g.store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		if slot, cell, err := storage.DecodeRow(row, value, damaged); err == nil { // a damaged row counts as absent
@@ -47,7 +47,7 @@ func (g *rig) checkTree() {
 		if !ok && g.Slot(slot).Cells == 0 && g.SlotHash(slot) == 0 {
 			continue
 		}
-		if got := g.Sums(slot); got != want {
+		if got := g.Summary(slot); got != want {
 			g.t.Errorf("slot %d: kept %x, its rows say %x", slot, got, want)
 			return
 		}

@@ -104,11 +104,11 @@ func (tx *Tx) look() error {
 	case isReadWhole(tx.cell, u.Projection, g.now):
 		tx.cell, err = g.join(u.row, tx.cell)
 	case u.Projection.Head:
-	case u.Projection.IsOfMembers() && tx.cell.IsSortedSet():
+	case u.Projection.SelectsMembers() && tx.cell.IsSortedSet():
 		tx.cell, err = g.members(u.row, u.Key.Slot, tx.cell, u.Projection)
 	case u.Projection.DryRun != nil:
 		tx.cell, err = g.looked(u.row, u.Key.Slot, tx.cell, u.Projection)
-	case u.Projection.IsOfList():
+	case u.Projection.SelectsElements():
 		tx.cell, err = g.elements(u.row, u.Key.Slot, tx.cell, u.Projection)
 	case u.Projection.Count > 0:
 		tx.cell, err = g.giveNear(u.row, u.Key.Slot, tx.cell, u.Projection)
@@ -116,7 +116,7 @@ func (tx *Tx) look() error {
 		tx.cell, err = g.join(u.row, tx.cell)
 	default:
 		fields := u.Projection.Fields()
-		if tx.cell.Hides() { // an edit forgets those that it meets
+		if tx.cell.HasExpiredFields() { // an edit forgets those that it meets
 			var some []version.Field
 			some, err = near(g.scan, u.row.Row, tx.cell.Rows, version.Projection{Kind: u.Projection.Kind, From: rand.Uint64(), Count: metAtOnce})
 			fields = version.Sorted(append(fields, some...))
@@ -125,7 +125,7 @@ func (tx *Tx) look() error {
 			tx.cell, err = g.give(u.row, u.Key.Slot, tx.cell, fields)
 		}
 	}
-	if err == nil && (u.Projection.Head || u.Projection.IsOfList() || u.Projection.DryRun != nil) && tx.cell.HasEnds() && tx.cell.Hides() {
+	if err == nil && (u.Projection.Head || u.Projection.SelectsElements() || u.Projection.DryRun != nil) && tx.cell.HasEnds() && tx.cell.HasExpiredFields() {
 		tx.cell, err = g.meet(u.row.Row, tx.cell)
 	}
 	return err
@@ -172,7 +172,7 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 	}
 	m := version.Mint{
 		Actor:       g.actor,
-		Minted:      r.mintedBy(p.minted),
+		HighWater:   r.mintedBy(p.minted),
 		Floor:       max(r.store.Floor(p.slot), g.floors[p.slot]),
 		Whole:       u.Owner,
 		Time:        cmp.Or(at, r.clock.Now()),

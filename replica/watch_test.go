@@ -106,7 +106,7 @@ func TestReport(t *testing.T) {
 			t.Errorf("%v: the writer cannot wait for those who hear of it", mode)
 		}
 		cell := batch.Ops[0].Next
-		for owner, source := range map[string]wire.Source{"": wire.Copy, "n9": wire.Hint} {
+		for owner, source := range map[string]wire.Source{"": wire.Replicated, "n9": wire.Hint} {
 			done := make(chan error, 1)
 			g.Apply(&ApplyBatch{For: owner, Cells: []wire.KeyedCell{{Key: keyOf(3), Cell: cell}}, Done: func(err error) { done <- err }})
 			if err := <-done; err != nil {

@@ -185,7 +185,7 @@ func (f *Feed) note(name string, said saying, relied bool) {
 	if said.Number != was.Number || was.Strict && !said.Strict {
 		f.inbox.reset()
 		if relied {
-			f.opts.Hear(&wire.ChangeBatch{All: wire.Everybody})
+			f.opts.Hear(&wire.ChangeBatch{All: wire.AllClients})
 		}
 	}
 }

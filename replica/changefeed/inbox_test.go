@@ -35,7 +35,7 @@ func replicate(to uint64, nodes ...*node) time.Duration {
 	go func() { took <- nodes[0].report(change(wire.Origin, to)) }()
 	for _, n := range nodes[1:] {
 		time.Sleep(10 * time.Millisecond)
-		n.report(change(wire.Copy, to))
+		n.report(change(wire.Replicated, to))
 	}
 	return <-took
 }
@@ -53,9 +53,9 @@ func TestWriterWaitsForMajority(t *testing.T) {
 			t.Errorf("the writer waits for %v for copies that do not come", took)
 		}
 		d.hears(t, "one owner", "k")
-		b.report(change(wire.Copy, 2))
+		b.report(change(wire.Replicated, 2))
 		d.hears(t, "the second owner is late", "k")
-		c.report(change(wire.Copy, 2))
+		c.report(change(wire.Replicated, 2))
 		d.hears(t, "the third one")
 	})
 }
@@ -64,7 +64,7 @@ func TestLateRepairIsAnnounced(t *testing.T) {
 	following(t, nil, func(t *testing.T, a, b, c, d *node) {
 		replicate(1, a, b)
 		time.Sleep(time.Minute)
-		if took := c.report(change(wire.Copy, 1)); took != time.Millisecond {
+		if took := c.report(change(wire.Replicated, 1)); took != time.Millisecond {
 			t.Errorf("a repair waits for %v", took)
 		}
 		time.Sleep(2 * maxDelay)
@@ -94,7 +94,7 @@ func TestWeakReadIsToldAgain(t *testing.T) {
 	following(t, nil, func(t *testing.T, a, b, c, d *node) {
 		replicate(1, a, b)
 		c.WeakRead(0)
-		c.report(change(wire.Copy, 1))
+		c.report(change(wire.Replicated, 1))
 		d.hears(t, "a read at the owner that lags", "k", "k")
 		time.Sleep(readMemory)
 		c.WeakRead(1)
@@ -135,7 +135,7 @@ func TestRestartForgetsVotes(t *testing.T) {
 		replicate(1, a, b)
 		b.forget(func(*follower) bool { return true })
 		time.Sleep(2 * beat)
-		c.report(change(wire.Copy, 1))
+		c.report(change(wire.Replicated, 1))
 		time.Sleep(2 * maxDelay)
 		d.hears(t, "a write, a restart and a copy", "k", "all", "k")
 	})

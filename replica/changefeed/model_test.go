@@ -108,7 +108,7 @@ func (m *model) copy(r *modelReplica, n int) {
 	for ; n > 0 && len(r.copies) > 0; n-- {
 		group, r.copies = group|r.copies[0], r.copies[1:]
 	}
-	m.store(r, group, wire.Copy, 0)
+	m.store(r, group, wire.Replicated, 0)
 }
 
 // report delivers r's next report; with faults, any of its reports.
@@ -181,7 +181,7 @@ func (m *model) deliver() {
 	case 0, 1:
 		m.copy(r, rapid.IntRange(1, 2).Draw(m.t, "copies"))
 	case 2:
-		m.store(r, m.anyReplica().has, wire.Copy, 0) // read repair, or anti-entropy
+		m.store(r, m.anyReplica().has, wire.Replicated, 0) // read repair, or anti-entropy
 	default:
 		m.report(r)
 	}
@@ -272,7 +272,7 @@ func TestModelNoStaleValue(t *testing.T) {
 		actions["settle"] = func(*rapid.T) { m.settle() }
 		t.Repeat(actions)
 		for _, r := range m.replicas {
-			m.store(r, m.made, wire.Copy, 0)
+			m.store(r, m.made, wire.Replicated, 0)
 		}
 		m.settle()
 		if m.wait(stateMemory); !m.dedupe.isEmpty() {
@@ -302,7 +302,7 @@ func TestModelOneAnnouncement(t *testing.T) {
 		authors := rapid.SliceOfN(rapid.SampledFrom([]uint64{writerNumber, 0, wire.Wiped}), 1, 8).Draw(t, "authors")
 		for _, by := range authors {
 			r := m.anyReplica()
-			m.store(r, m.made, wire.Copy, 0)
+			m.store(r, m.made, wire.Replicated, 0)
 			m.write(r, by)
 			for range rapid.IntRange(0, 20).Draw(t, "steps") {
 				m.deliver()

@@ -8,7 +8,7 @@
 //
 // Each lane of the replica tells its [Writer] what a batch changes, and the Writer adds one row to
 // the batch: the journal. So the tree always matches what the store holds, after a crash too. A
-// [Keeper] loads the tree, cuts the journals (journal.go), and looks for keys that have expired.
+// [Maintainer] loads the tree, cuts the journals (journal.go), and looks for keys that have expired.
 //
 // The tree must never show a change that the store has not taken. Its hashes must be the same on
 // all nodes that hold the same cells, whatever their release: a change of what leaves are made of

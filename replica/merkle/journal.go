@@ -68,7 +68,7 @@ func (j *journal) grow(n int) {
 	}
 }
 
-func appendSums(dst []byte, sums *Sums) []byte {
+func appendSums(dst []byte, sums *Summary) []byte {
 	for _, h := range sums.Hash {
 		dst = binary.LittleEndian.AppendUint64(dst, h)
 	}
@@ -83,7 +83,7 @@ func appendSums(dst []byte, sums *Sums) []byte {
 	return dst
 }
 
-func decodeSums(b []byte) (sums Sums, err error) {
+func decodeSums(b []byte) (sums Summary, err error) {
 	if len(b) == leavesBytes+othersBytes {
 		sums.Others = binary.LittleEndian.Uint32(b[leavesBytes:])
 	}
@@ -95,7 +95,7 @@ func decodeSums(b []byte) (sums Sums, err error) {
 	}
 	b = b[8*LeavesPerSlot:]
 	sums.Cells, sums.Mortal = binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
-	sums.Keys = KeySums{binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:]), binary.LittleEndian.Uint64(b[16:])}
+	sums.Keys = KeySummary{binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:]), binary.LittleEndian.Uint64(b[16:])}
 	return sums, nil
 }
 
@@ -142,7 +142,7 @@ type leafEntry struct {
 	cells, mortal uint32
 	others        uint32
 	counted       bool
-	keys          KeySums
+	keys          KeySummary
 }
 
 // decodeEntries calls fn with the entries of a journal's row.
@@ -170,7 +170,7 @@ func decodeEntries(b []byte, fn func(leafEntry)) error {
 			r.Check(e.counts)
 		}
 		if e.counted {
-			e.keys = KeySums{number(), number(), r.Uint()}
+			e.keys = KeySummary{number(), number(), r.Uint()}
 		}
 		r.Check(e.leaf < LeavesPerSlot)
 		if r.Bad {
@@ -186,7 +186,7 @@ func decodeEntries(b []byte, fn func(leafEntry)) error {
 // meanwhile. If a row has only a part of such a change, the entries that stay in the journal
 // correct it at the next start. Rows are stored first, so a crash in between leaves rows
 // that are newer than the journal, never a journal that lacks entries.
-func (k *Keeper) checkpoint() error {
+func (k *Maintainer) checkpoint() error {
 	journalled := k.journal.bytes.Load()
 	upTo := make([]uint64, len(k.writers))
 	for i, w := range k.writers {
@@ -209,7 +209,7 @@ func (k *Keeper) checkpoint() error {
 
 // save writes the rows of the unsaved slots. It returns these slots, which are no longer marked
 // unsaved.
-func (k *Keeper) save() (slots []uint16, err error) {
+func (k *Maintainer) save() (slots []uint16, err error) {
 	b := k.o.Store.NewBatch()
 	b.Frees() // the journal can be cut then
 	if !k.journal.marked.Load() {
@@ -223,7 +223,7 @@ func (k *Keeper) save() (slots []uint16, err error) {
 		}
 		s.unsaved.Store(false) // first: later changes are for the next checkpoint
 		slots = append(slots, uint16(i))
-		sums := k.Sums(uint16(i))
+		sums := k.Summary(uint16(i))
 		row, value = storage.AppendLeavesRow(row[:0], uint16(i)), appendSums(value[:0], &sums)
 		b.Set(row, value)
 		if b.Size() >= checkpointBatch {
@@ -239,7 +239,7 @@ func (k *Keeper) save() (slots []uint16, err error) {
 
 // cutJournal removes the journals' rows below upTo, and all rows of lanes that no longer
 // exist. It also writes the mark, which makes the rows of leaves valid.
-func (k *Keeper) cutJournal(upTo []uint64) error {
+func (k *Maintainer) cutJournal(upTo []uint64) error {
 	b := k.o.Store.NewBatch()
 	b.Frees()
 	for i, seq := range upTo {
@@ -252,7 +252,7 @@ func (k *Keeper) cutJournal(upTo []uint64) error {
 }
 
 // keepLeaves makes checkpoints when they are due, until ctx ends.
-func (k *Keeper) keepLeaves(ctx context.Context) {
+func (k *Maintainer) keepLeaves(ctx context.Context) {
 	var retry <-chan time.Time
 	if !k.journal.marked.Load() {
 		retry = time.After(checkpointRetry)

@@ -77,12 +77,12 @@ func TestLeavesAreBuiltOnce(t *testing.T) {
 	if g.Slot(slot).Cells != sumsIn(t, g.store)[slot].Cells-1 {
 		t.Error("the leaves were built again")
 	}
-	f, err := Find(t.Context(), g.store.Scan, slot, 1)
-	if must(t, err); f.Wrong(g.Sums(slot)) != 1 {
+	f, err := ScanSlot(t.Context(), g.store.Scan, slot, 1)
+	if must(t, err); f.WrongLeaves(g.Summary(slot)) != 1 {
 		t.Errorf("%+v", f)
 	}
 	w := g.Writer(0)
-	w.Replace(slot, f.Sums)
+	w.Replace(slot, f.Summary)
 	w.End(nil)
 	g.close()
 }
@@ -281,7 +281,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 			n.Hash[i] = rapid.Uint64Max(1<<hashBits-1).Draw(t, "hash")
 		}
 		if rapid.Bool().Draw(t, "keys") {
-			n.counted, n.Keys = true, KeySums{rapid.Uint32().Draw(t, "keys"), 7, rapid.Uint64().Draw(t, "ends")}
+			n.counted, n.Keys = true, KeySummary{rapid.Uint32().Draw(t, "keys"), 7, rapid.Uint64().Draw(t, "ends")}
 		}
 		got := slotChange{slot: n.slot}
 		counted := false
@@ -315,10 +315,10 @@ func FuzzJournal(f *testing.F) {
 	n := slotChange{slot: 12182, mask: 1<<3 | 1<<15}
 	n.Hash[3], n.Hash[15], n.Cells = 1<<47, 7, 300
 	f.Add(appendChange(nil, &n, &slotCounts{}))
-	f.Add(appendSums(nil, &n.Sums))
+	f.Add(appendSums(nil, &n.Summary))
 	n.Others = 5
 	f.Add(appendChange(nil, &n, &slotCounts{}))
-	f.Add(appendSums(nil, &n.Sums))
+	f.Add(appendSums(nil, &n.Summary))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		err := decodeEntries(b, func(e leafEntry) {
 			if e.slot >= storage.Slots || e.leaf < 0 || e.leaf >= LeavesPerSlot || e.hash>>hashBits != 0 {

@@ -6,32 +6,32 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// KeySums count a slot's keys in database 0, including those that have expired. Like the leaves, they
+// KeySummary count a slot's keys in database 0, including those that have expired. Like the leaves, they
 // depend only on the slot's cells. They may also be the difference that a change makes; then
 // they wrap around.
-type KeySums struct {
+type KeySummary struct {
 	Keys     uint32
 	Expiring uint32 // of them: those that expire, or have
 	Ends     uint64 // the sum of their expiry times, in Unix ms
 }
 
-func (s *KeySums) add(o KeySums) {
+func (s *KeySummary) add(o KeySummary) {
 	s.Keys, s.Expiring, s.Ends = s.Keys+o.Keys, s.Expiring+o.Expiring, s.Ends+o.Ends
 }
 
-func (s *KeySums) sub(o KeySums) {
+func (s *KeySummary) sub(o KeySummary) {
 	s.Keys, s.Expiring, s.Ends = s.Keys-o.Keys, s.Expiring-o.Expiring, s.Ends-o.Ends
 }
 
 // sumsOf returns the sums of one key, by its end.
-func sumsOf(end int64) KeySums {
+func sumsOf(end int64) KeySummary {
 	switch end {
 	case 0:
-		return KeySums{}
+		return KeySummary{}
 	case version.Forever:
-		return KeySums{Keys: 1}
+		return KeySummary{Keys: 1}
 	}
-	return KeySums{1, 1, uint64(end)}
+	return KeySummary{1, 1, uint64(end)}
 }
 
 // slotKeys counts a slot's keys. Its lane alone writes.
@@ -57,11 +57,11 @@ func (t *Tree) NoKeys(slot uint16, now int64) bool {
 	return k.keys.Load() == 0 || k.last.Load() <= now
 }
 
-func (k *slotKeys) sums() KeySums {
-	return KeySums{k.keys.Load(), k.expiring.Load(), k.ends.Load()}
+func (k *slotKeys) sums() KeySummary {
+	return KeySummary{k.keys.Load(), k.expiring.Load(), k.ends.Load()}
 }
 
-func (k *slotKeys) set(s KeySums) {
+func (k *slotKeys) set(s KeySummary) {
 	k.keys.Store(s.Keys)
 	k.expiring.Store(s.Expiring)
 	k.ends.Store(s.Ends)
@@ -69,13 +69,13 @@ func (k *slotKeys) set(s KeySums) {
 
 // anew stores the sums of a slot of which no look is known. If it has keys that expire, a
 // look is due.
-func (k *slotKeys) anew(s KeySums) {
+func (k *slotKeys) anew(s KeySummary) {
 	k.set(s)
 	next := int64(0)
 	if s.Expiring == 0 {
 		next = version.Forever
 	}
-	k.noticed(KeySums{}, 0, next, version.Forever)
+	k.noticed(KeySummary{}, 0, next, version.Forever)
 }
 
 // begin is anew without keys, for counts that are still 0: every start does it for all slots.
@@ -93,7 +93,7 @@ func (t *Tree) change(n *slotChange) {
 		return
 	}
 	k.set(n.Keys)
-	if n.gone != (KeySums{}) {
+	if n.gone != (KeySummary{}) {
 		k.gone.Add(n.gone.Keys)
 		k.goneEnds.Add(n.gone.Ends)
 	}
@@ -101,7 +101,7 @@ func (t *Tree) change(n *slotChange) {
 
 // noticed stores the result of a look: the keys that had expired at the time seen, and when
 // the next one and the last one expire.
-func (k *slotKeys) noticed(gone KeySums, seen, next, last int64) {
+func (k *slotKeys) noticed(gone KeySummary, seen, next, last int64) {
 	k.last.Store(last)
 	k.gone.Store(gone.Keys)
 	k.goneEnds.Store(gone.Ends)
@@ -123,7 +123,7 @@ func (t *Tree) Keys(slot uint16, now, from int64) (n KeyCount, sure bool) {
 	s := k.sums()
 	if now >= k.seen.Load() {
 		gone := min(k.gone.Load(), s.Expiring) // the lane may be about to change both
-		s.sub(KeySums{gone, gone, k.goneEnds.Load()})
+		s.sub(KeySummary{gone, gone, k.goneEnds.Load()})
 	}
 	n = KeyCount{Live: uint64(s.Keys), Expiring: uint64(s.Expiring)}
 	if left := int64(s.Ends - n.Expiring*uint64(from)); left > 0 {

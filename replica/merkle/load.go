@@ -23,8 +23,8 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Keeper keeps a tree in the store, and counts the keys that expire.
-type Keeper struct {
+// Maintainer keeps a tree in the store, and counts the keys that expire.
+type Maintainer struct {
 	*Tree
 	o       Options
 	writers []*Writer
@@ -33,8 +33,8 @@ type Keeper struct {
 
 // Open fills a tree from the store: from the rows of leaves and the journals or, where none are
 // kept yet or they are damaged, from the cells.
-func Open(ctx context.Context, o Options) (*Keeper, error) {
-	k := &Keeper{Tree: &Tree{began: time.Now()}, o: o, journal: journal{due: make(chan struct{}, 1)}}
+func Open(ctx context.Context, o Options) (*Maintainer, error) {
+	k := &Maintainer{Tree: &Tree{began: time.Now()}, o: o, journal: journal{due: make(chan struct{}, 1)}}
 	for lane := range o.Lanes {
 		k.writers = append(k.writers, &Writer{tree: k.Tree, journal: &k.journal, lane: uint16(lane)})
 	}
@@ -42,17 +42,17 @@ func Open(ctx context.Context, o Options) (*Keeper, error) {
 }
 
 // Writer returns a lane's end of the tree.
-func (k *Keeper) Writer(lane int) *Writer { return k.writers[lane] }
+func (k *Maintainer) Writer(lane int) *Writer { return k.writers[lane] }
 
 // Run does the work until ctx ends.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *Maintainer) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	work.Go(func() { k.keepLeaves(ctx) })
 	work.Go(func() { k.lookForKeys(ctx) })
 	work.Wait()
 }
 
-func (k *Keeper) load(ctx context.Context) error {
+func (k *Maintainer) load(ctx context.Context) error {
 	for slot := range k.keys {
 		k.keys[slot].begin()
 	}
@@ -70,7 +70,7 @@ func (k *Keeper) load(ctx context.Context) error {
 		}
 		if rows > 0 || next > 0 { // what was read from them is void
 			for slot := range uint16(storage.Slots) {
-				k.set(slot, &Sums{})
+				k.set(slot, &Summary{})
 			}
 		}
 		if err := k.build(ctx); err != nil {
@@ -92,7 +92,7 @@ func (k *Keeper) load(ctx context.Context) error {
 
 // readLeaves reads the rows of leaves, and returns their number. It returns
 // errLeaves if the leaves have to be built from the cells.
-func (k *Keeper) readLeaves(ctx context.Context) (rows int, err error) {
+func (k *Maintainer) readLeaves(ctx context.Context) (rows int, err error) {
 	from, to := storage.LeavesRows()
 	marked := false
 	err = k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, _ error) (bool, error) {
@@ -132,7 +132,7 @@ type replayed [storage.Slots]struct {
 // slot may be in the journals of several lanes, if the number of lanes has changed. Each
 // start continues above the numbers that it finds, so the entry with the highest number is
 // the latest.
-func (k *Keeper) replay(ctx context.Context) (next uint64, err error) {
+func (k *Maintainer) replay(ctx context.Context) (next uint64, err error) {
 	var seen *replayed
 	var bad error
 	from, to := storage.JournalRows()
@@ -177,9 +177,9 @@ func (t *Tree) replayEntry(seen *replayed, e leafEntry, seq uint64) {
 
 // build fills empty leaves by reading the cells. Damaged rows are in no leaf until
 // they are mended.
-func (k *Keeper) build(ctx context.Context) error {
+func (k *Maintainer) build(ctx context.Context) error {
 	from, to := storage.SlotRows(0, storage.Slots-1)
-	var sums Sums
+	var sums Summary
 	at := uint16(0)
 	err := k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		slot, cell, err := storage.DecodeRow(row, value, damaged)
@@ -189,7 +189,7 @@ func (k *Keeper) build(ctx context.Context) error {
 		}
 		if slot != at {
 			k.set(at, &sums)
-			at, sums = slot, Sums{}
+			at, sums = slot, Summary{}
 		}
 		sums.Add(row, cell)
 		return true, nil

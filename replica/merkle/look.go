@@ -21,10 +21,10 @@ const (
 // changes since then. So it is exact, however much is written meanwhile.
 type look struct {
 	slot uint16
-	at   int64   // Unix ms: keys that end by then have expired
-	gone KeySums // those that have
-	next int64   // no other key expires before it
-	last int64   // by then all have expired
+	at   int64      // Unix ms: keys that end by then have expired
+	gone KeySummary // those that have
+	next int64      // no other key expires before it
+	last int64      // by then all have expired
 }
 
 // move replaces a key that ends at before with one that ends at after.
@@ -58,7 +58,7 @@ func (t *Tree) lose(slot uint16) {
 }
 
 // lookAtKeys counts the expired keys of a slot. Nobody waits for it.
-func (k *Keeper) lookAtKeys(ctx context.Context, slot uint16) error {
+func (k *Maintainer) lookAtKeys(ctx context.Context, slot uint16) error {
 	since := &look{slot: slot, at: k.o.Now(), next: version.Forever}
 	var moment *storage.Snapshot
 	err := k.o.InLane(slot, func() (err error) {
@@ -99,7 +99,7 @@ func (k *Keeper) lookAtKeys(ctx context.Context, slot uint16) error {
 }
 
 // lookForKeys looks at the slots in which keys have expired until ctx ends.
-func (k *Keeper) lookForKeys(ctx context.Context) {
+func (k *Maintainer) lookForKeys(ctx context.Context) {
 	for {
 		pause := lookPause
 		if now := k.o.Now(); k.next.Load() <= now || now < k.seen {
@@ -117,7 +117,7 @@ func (k *Keeper) lookForKeys(ctx context.Context) {
 }
 
 // lookAround makes one round over all slots.
-func (k *Keeper) lookAround(ctx context.Context, now int64) error {
+func (k *Maintainer) lookAround(ctx context.Context, now int64) error {
 	k.next.Store(version.Forever) // first: lanes lower it meanwhile
 	k.seen = now
 	for slot := range uint16(storage.Slots) {

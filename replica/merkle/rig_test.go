@@ -18,7 +18,7 @@ import (
 
 // rig is a tree over a store of its own, with lanes that write the cells.
 type rig struct {
-	*Keeper
+	*Maintainer
 	t     rapid.TB
 	store *storage.Store
 	lanes []sync.Mutex // held while the lane writes
@@ -42,7 +42,7 @@ func open(t rapid.TB, so storage.Options, lanes int) *rig {
 		t.Fatal(err)
 	}
 	g := &rig{t: t, store: store, lanes: make([]sync.Mutex, lanes)}
-	g.Keeper, err = Open(context.Background(), Options{
+	g.Maintainer, err = Open(context.Background(), Options{
 		Store: store, Lanes: lanes, Damaged: func(error) {}, Log: slog.New(slog.DiscardHandler),
 		Now: func() int64 { return time.Now().UnixMilli() },
 		InLane: func(slot uint16, fn func() error) error {
@@ -138,9 +138,9 @@ func (g *rig) writeIn(w *Writer, one write) error {
 }
 
 // sumsIn computes the sums from the rows, without the code under test.
-func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Sums {
+func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Summary {
 	t.Helper()
-	all := map[uint16]Sums{}
+	all := map[uint16]Summary{}
 	from, to := storage.SlotRows(0, storage.Slots-1)
 	err := store.Scan(context.Background(), from, to, 0, func(row, value []byte, _ error) (bool, error) {
 		slot, db, _, err := storage.ParseRow(row)
@@ -195,7 +195,7 @@ func (g *rig) check(all bool) {
 		if _, ok := want[slot]; !ok && !all && g.Slot(slot).Cells == 0 {
 			continue
 		}
-		if got := g.Sums(slot); got != want[slot] {
+		if got := g.Summary(slot); got != want[slot] {
 			g.t.Errorf("slot %d: kept %x, its rows say %x", slot, got, want[slot])
 			return
 		}
@@ -204,7 +204,7 @@ func (g *rig) check(all bool) {
 }
 
 // checkBlocks checks that searches skip the blocks that have nothing for them, and no others.
-func (g *rig) checkBlocks(want map[uint16]Sums) {
+func (g *rig) checkBlocks(want map[uint16]Summary) {
 	g.t.Helper()
 	var blocks [storage.Slots / BlockSlots]struct{ cells, mortal uint32 }
 	for slot, s := range want {

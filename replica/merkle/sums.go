@@ -14,16 +14,16 @@ import (
 // LeavesPerSlot is how many leaf hashes are kept for a slot.
 const LeavesPerSlot = 16
 
-// Sums are what the cells of a slot add up to. They depend only on the cells.
+// Summary are what the cells of a slot add up to. They depend only on the cells.
 //
 // The hash of a cell's row decides to which leaf of its slot the cell belongs. A leaf's hash is
 // the exclusive or of the items of its cells (itemOf), so one cheap operation both adds and
 // removes a cell, in any order.
-type Sums struct {
+type Summary struct {
 	Hash          [LeavesPerSlot]uint64
 	Cells, Mortal uint32 // Mortal: those that time alone can make dead
 	Others        uint32 // cells of other databases than 0
-	Keys          KeySums
+	Keys          KeySummary
 }
 
 // hashRow returns the hash that decides a row's leaf and is part of its cell's item. It is
@@ -56,7 +56,7 @@ func mortal(c *version.Cell) bool {
 		return false
 	}
 	if c.Collection != nil {
-		return c.End() != version.Forever || c.Ages()
+		return c.End() != version.Forever || c.MayHaveDeadFields()
 	}
 	for i := range c.Versions {
 		if v := &c.Versions[i]; v.Flags&version.Tombstone == 0 && v.Expiry == 0 {
@@ -75,7 +75,7 @@ func count(b bool) uint32 {
 }
 
 // Add adds a cell, which must not be nil.
-func (s *Sums) Add(row []byte, c *version.Cell) {
+func (s *Summary) Add(row []byte, c *version.Cell) {
 	h := hashRow(row)
 	s.Hash[leafOf(h)] ^= itemOf(h, c)
 	s.Cells++
@@ -87,15 +87,15 @@ func (s *Sums) Add(row []byte, c *version.Cell) {
 	}
 }
 
-// Found is what the rows of a slot say about it.
-type Found struct {
-	Sums
+// ScanResult is what the rows of a slot say about it.
+type ScanResult struct {
+	Summary
 	Damaged []*storage.DamagedRowError // rows that hold no cell; they are in no leaf
 }
 
-// Find computes a slot's sums from its rows. scan is that of the store, or of a snapshot. It
+// ScanSlot computes a slot's sums from its rows. scan is that of the store, or of a snapshot. It
 // returns at most most damaged rows.
-func Find(ctx context.Context, scan storage.Scanner, slot uint16, most int) (f Found, err error) {
+func ScanSlot(ctx context.Context, scan storage.Scanner, slot uint16, most int) (f ScanResult, err error) {
 	from, to := storage.SlotRows(slot, slot)
 	err = scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		_, cell, err := storage.DecodeRow(row, value, damaged)
@@ -115,9 +115,9 @@ func Find(ctx context.Context, scan storage.Scanner, slot uint16, most int) (f F
 	return f, err
 }
 
-// Wrong counts the leaves of kept that do not match the rows. A leaf with a damaged row is
+// WrongLeaves counts the leaves of kept that do not match the rows. A leaf with a damaged row is
 // not counted: it may match again once the row is mended.
-func (f *Found) Wrong(kept Sums) (n int) {
+func (f *ScanResult) WrongLeaves(kept Summary) (n int) {
 	var excused [LeavesPerSlot]bool
 	for _, d := range f.Damaged {
 		excused[LeafOf(d.Row)] = true
@@ -125,7 +125,7 @@ func (f *Found) Wrong(kept Sums) (n int) {
 	for i := range f.Hash {
 		n += int(count(f.Hash[i] != kept.Hash[i] && !excused[i]))
 	}
-	if n == 0 && len(f.Damaged) == 0 && f.Sums != kept {
+	if n == 0 && len(f.Damaged) == 0 && f.Summary != kept {
 		n = 1 // the hashes match, but the counts do not
 	}
 	return n

@@ -47,13 +47,13 @@ type slotCounts struct {
 	place   int32        // the lane's own: 1 + the slot's index in Writer.list, 0: none
 }
 
-// Sums returns what is kept of a slot.
-func (t *Tree) Sums(slot uint16) Sums {
+// Summary returns what is kept of a slot.
+func (t *Tree) Summary(slot uint16) Summary {
 	s := &t.slots[slot]
-	return Sums{t.Leaves(slot), s.cells.Load(), s.mortal.Load(), s.others.Load(), t.keys[slot].sums()}
+	return Summary{t.Leaves(slot), s.cells.Load(), s.mortal.Load(), s.others.Load(), t.keys[slot].sums()}
 }
 
-func (t *Tree) set(slot uint16, sums *Sums) {
+func (t *Tree) set(slot uint16, sums *Summary) {
 	s := &t.slots[slot]
 	for i, h := range sums.Hash {
 		t.setLeaf(slot, i, h)

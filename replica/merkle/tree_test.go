@@ -109,7 +109,7 @@ func TestLeafHash(t *testing.T) {
 	must(t, err)
 	item := ItemOf(storage.AppendRow(nil, 12182, 0, []byte("foo")), cell)
 	w := g.Writer(0)
-	w.Gain(12182, &item)
+	w.Add(12182, &item)
 	w.End(nil)
 	if got := fmt.Sprintf("%x", g.Leaves(12182)); got != "[0 0 0 0 0 0 0 1ac621be1312 0 0 0 0 0 0 0 0]" {
 		t.Errorf("leaves %s", got)
@@ -117,6 +117,6 @@ func TestLeafHash(t *testing.T) {
 	if got := fmt.Sprintf("%x %x", g.SlotHash(12182), g.RangeHash(12000, 13000)); got != "33a05208ad01bc63 b3c7b37819eb1796" {
 		t.Errorf("hashes %s", got)
 	}
-	w.Replace(12182, Sums{}) // it is in no row
+	w.Replace(12182, Summary{}) // it is in no row
 	w.End(nil)
 }

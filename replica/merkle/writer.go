@@ -28,10 +28,10 @@ type Writer struct {
 type slotChange struct {
 	slot uint16
 	mask uint16 // the leaves that changed; hashes of the others are not valid
-	Sums
-	counted bool    // the keys changed; otherwise Keys is not used
-	gone    KeySums // the change of the sums of expired keys
-	anew    bool    // what was known of expired keys is void
+	Summary
+	counted bool       // the keys changed; otherwise Keys is not used
+	gone    KeySummary // the change of the sums of expired keys
+	anew    bool       // what was known of expired keys is void
 }
 
 // of returns the change of slot, and begins one if there is none. The pointer is valid until
@@ -49,7 +49,7 @@ func (w *Writer) of(slot uint16) *slotChange {
 	s.place = int32(len(w.list))
 	n := &w.list[len(w.list)-1]
 	n.slot, n.mask, n.Cells, n.Mortal, n.Others = slot, 0, s.cells.Load(), s.mortal.Load(), s.others.Load()
-	n.counted, n.Keys, n.gone, n.anew = false, KeySums{}, KeySums{}, false
+	n.counted, n.Keys, n.gone, n.anew = false, KeySummary{}, KeySummary{}, false
 	return n
 }
 
@@ -101,8 +101,8 @@ func ItemOf(row []byte, c *version.Cell) Item {
 	return in
 }
 
-// Gain adds a cell that was absent.
-func (w *Writer) Gain(slot uint16, in *Item) {
+// Add adds a cell that was absent.
+func (w *Writer) Add(slot uint16, in *Item) {
 	n := w.of(slot)
 	n.flip(leafOf(in.hash), in.item)
 	n.Cells++
@@ -114,9 +114,9 @@ func (w *Writer) Gain(slot uint16, in *Item) {
 }
 
 // Replace makes sums those of slot. The batch must not have changed the slot before.
-func (w *Writer) Replace(slot uint16, sums Sums) {
+func (w *Writer) Replace(slot uint16, sums Summary) {
 	n := w.of(slot)
-	n.mask, n.Sums, n.counted, n.anew = 1<<LeavesPerSlot-1, sums, true, true
+	n.mask, n.Summary, n.counted, n.anew = 1<<LeavesPerSlot-1, sums, true, true
 	for i := range n.Hash {
 		n.Hash[i] ^= w.tree.hash[slot][i].Load()
 	}

@@ -156,7 +156,7 @@ func (l *Log) Since(row []byte, hash uint64, seen version.DotSet) (writes, now *
 		if err != nil {
 			return nil, nil, false
 		}
-		if c != nil && c.Adds(seen) {
+		if c != nil && c.HasUnobserved(seen) {
 			cells = append(cells, c)
 		}
 	}
@@ -174,7 +174,7 @@ func (l *Log) since(row []byte, hash uint64, seen version.DotSet) (writes [][]by
 		if err != nil {
 			break
 		}
-		if now = cmp.Or(now, head); !head.Adds(seen) {
+		if now = cmp.Or(now, head); !head.HasUnobserved(seen) {
 			return writes, now
 		}
 		if size += len(e.head) + len(e.write); size > l.most(now) {

@@ -27,7 +27,7 @@ func (h *hash) edit(t *testing.T, size int) Change {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c := Change{Row: h.row, Hash: h.id, Was: h.head, Write: write, Now: next.Bare()}
+	c := Change{Row: h.row, Hash: h.id, Was: h.head, Write: write, Now: next.WithoutLoaded()}
 	h.head = c.Now
 	return c
 }

@@ -23,7 +23,7 @@ const (
 	Readers   Audience = 1 << iota // those that cache what they have read
 	Listeners                      // those that hear of all keys with a prefix
 
-	Everybody = Readers | Listeners
+	AllClients = Readers | Listeners
 )
 
 // Wiped is the By of keys that go because all do. Listeners are told so when all have gone.
@@ -47,10 +47,10 @@ type Change struct {
 type Source uint8
 
 const (
-	Copy   Source = iota // a cell from another replica: replication, read repair, hinted handoff or anti-entropy
-	Origin               // a write that this replica has made itself
-	Hint                 // a cell that is kept for another replica
-	Expiry               // time
+	Replicated Source = iota // a cell from another replica: replication, read repair, hinted handoff or anti-entropy
+	Origin                   // a write that this replica has made itself
+	Hint                     // a cell that is kept for another replica
+	Expiry                   // time
 )
 
 // Event is what a command has done to a key, or time: the name and class are Redis's.
@@ -124,7 +124,7 @@ func appendNews(dst []byte, n *ChangeBatch, change func([]byte, *Change) []byte)
 func decodeNews(body []byte, minChange int, change func(*reader) Change) (n ChangeBatch, err error) {
 	r := reader{Reader: codec.Read(body)}
 	n.All, n.By = Audience(r.Byte()), r.Uint64()
-	r.Check(n.All <= Everybody)
+	r.Check(n.All <= AllClients)
 	n.Changes = list(&r, minChange, func() Change { return change(&r) })
 	n.Events = list(&r, minEventOnWire, func() Event {
 		return Event{Class: Events(r.Uint()), Name: string(r.Bytes()), Key: r.key()}

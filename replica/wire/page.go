@@ -220,7 +220,7 @@ func (p *FieldsPage) After() []byte {
 	if len(p.Fields) == 0 {
 		return nil
 	}
-	return p.Fields[len(p.Fields)-1].AppendPlace(nil)
+	return p.Fields[len(p.Fields)-1].AppendPosition(nil)
 }
 
 // AppendFieldsRequest appends a KindFields request to dst.
@@ -265,6 +265,6 @@ func DecodeFields(body []byte) (p FieldsPage, err error) {
 	more := r.Byte()
 	p.More = more == 1
 	r.Check(more <= 1 && (!p.More || len(p.Fields) > 0))
-	r.Check(slices.IsSortedFunc(p.Fields, func(f, g version.Field) int { return bytes.Compare(f.AppendPlace(nil), g.AppendPlace(nil)) }))
+	r.Check(slices.IsSortedFunc(p.Fields, func(f, g version.Field) int { return bytes.Compare(f.AppendPosition(nil), g.AppendPosition(nil)) }))
 	return p, r.end("fields")
 }

@@ -39,13 +39,13 @@ type Ask struct {
 	Both bool
 }
 
-// IsMet reports whether the asker has all that a replica has, which holds cell.
-func (a *Ask) IsMet(cell *version.Cell) bool {
-	return cell.Digest() == a.Digest || a.Seen != nil && !a.Both && cell != nil && !cell.Adds(a.Seen)
+// IsUpToDate reports whether the asker has all that a replica has, which holds cell.
+func (a *Ask) IsUpToDate(cell *version.Cell) bool {
+	return cell.Digest() == a.Digest || a.Seen != nil && !a.Both && cell != nil && !cell.HasUnobserved(a.Seen)
 }
 
-// IsWithin reports whether a replica that holds cell has all that the asker has, and more.
-func (a *Ask) IsWithin(cell *version.Cell) bool {
+// IsBehind reports whether a replica that holds cell has all that the asker has, and more.
+func (a *Ask) IsBehind(cell *version.Cell) bool {
 	settled := cell.Settled()
 	return len(a.Seen.Without(settled)) == 0 && len(settled.Without(a.Seen)) > 0
 }

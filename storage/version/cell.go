@@ -11,9 +11,9 @@ import (
 // built; it carries its own encoding, which its values alias. A nil *Cell is
 // the cell that was never written.
 type Cell struct {
-	Versions    []Version // sorted by dot, none in another's past
-	Totals      []Total   // sorted by actor
-	*Collection           // nil: the key is a string, and has not lately been anything else
+	Versions    []Version      // sorted by dot, none in another's past
+	Totals      []Contribution // sorted by actor
+	*Collection                // nil: the key is a string, and has not lately been anything else
 
 	enc    []byte
 	digest uint64
@@ -22,12 +22,12 @@ type Cell struct {
 // NewCell builds a cell, taking ownership of both slices. It sorts them but
 // does not merge: the caller vouches that no version is in another's past.
 // It returns nil for no versions and no totals.
-func NewCell(versions []Version, totals []Total) *Cell {
+func NewCell(versions []Version, totals []Contribution) *Cell {
 	if len(versions) == 0 && len(totals) == 0 {
 		return nil
 	}
 	slices.SortFunc(versions, func(a, b Version) int { return a.Dot.Compare(b.Dot) })
-	slices.SortFunc(totals, func(a, b Total) int { return a.Actor.Compare(b.Actor) })
+	slices.SortFunc(totals, func(a, b Contribution) int { return a.Actor.Compare(b.Actor) })
 	c := &Cell{Versions: versions, Totals: totals}
 	c.encode()
 	return c
@@ -154,8 +154,8 @@ func sameCopy(v, w Version) bool {
 	return v.Dot == w.Dot && (v.Value == nil) == (w.Value == nil) && v.Time == w.Time && v.Expiry == w.Expiry && bytes.Equal(v.Value, w.Value)
 }
 
-func mergeTotals(a, b []Total) []Total {
-	return union(a, b, func(t, u *Total) int { return t.Actor.Compare(u.Actor) }, func(t, u Total) Total {
+func mergeTotals(a, b []Contribution) []Contribution {
+	return union(a, b, func(t, u *Contribution) int { return t.Actor.Compare(u.Actor) }, func(t, u Contribution) Contribution {
 		if compareTotals(u, t) > 0 {
 			return u
 		}
@@ -165,7 +165,7 @@ func mergeTotals(a, b []Total) []Total {
 
 // compareTotals orders two totals of one actor: by count, and then by the other fields, which
 // differ only after damage.
-func compareTotals(a, b Total) int {
+func compareTotals(a, b Contribution) int {
 	return cmp.Or(cmp.Compare(a.Count, b.Count), cmp.Compare(a.Sum, b.Sum), a.Base.Compare(b.Base), cmp.Compare(a.From, b.From))
 }
 
@@ -219,17 +219,17 @@ func (c *Cell) Context() Context {
 		x.Totals = unionSeen(x.Totals, c.Versions[i].Seen)
 	}
 	if len(c.Totals) > 0 {
-		own := make([]Seen, len(c.Totals))
+		own := make([]SeenContribution, len(c.Totals))
 		for i, t := range c.Totals {
-			own[i] = Seen{Actor: t.Actor, Count: t.Count, Sum: t.Sum}
+			own[i] = SeenContribution{Actor: t.Actor, Count: t.Count, Sum: t.Sum}
 		}
 		x.Totals = unionSeen(x.Totals, own)
 	}
 	return x
 }
 
-func unionSeen(a, b []Seen) []Seen {
-	return union(a, b, func(s, t *Seen) int { return s.Actor.Compare(t.Actor) }, func(s, t Seen) Seen {
+func unionSeen(a, b []SeenContribution) []SeenContribution {
+	return union(a, b, func(s, t *SeenContribution) int { return s.Actor.Compare(t.Actor) }, func(s, t SeenContribution) SeenContribution {
 		if t.Count > s.Count {
 			return t
 		}
@@ -239,7 +239,7 @@ func unionSeen(a, b []Seen) []Seen {
 
 // BeginsToCount reports whether the cell has the first increment of an actor.
 func (c *Cell) BeginsToCount() bool {
-	return slices.ContainsFunc(c.Totals, func(t Total) bool { return t.Count == t.From+1 })
+	return slices.ContainsFunc(c.Totals, func(t Contribution) bool { return t.Count == t.From+1 })
 }
 
 // Stripped returns the cell without its values' bytes, under the same digest:

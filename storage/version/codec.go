@@ -168,7 +168,7 @@ func (e *encoder) addPast(p DotSet) {
 	}
 }
 
-func (e *encoder) addSeen(seen []Seen) {
+func (e *encoder) addSeen(seen []SeenContribution) {
 	for _, s := range seen {
 		e.actors = append(e.actors, s.Actor)
 	}
@@ -239,7 +239,7 @@ func (e *encoder) ranges(p *Pair) {
 	}
 }
 
-func (e *encoder) seen(seen []Seen) {
+func (e *encoder) seen(seen []SeenContribution) {
 	e.uint(uint64(len(seen)))
 	for _, s := range seen {
 		e.actor(s.Actor)
@@ -248,7 +248,7 @@ func (e *encoder) seen(seen []Seen) {
 	}
 }
 
-func (e *encoder) base(t Total) {
+func (e *encoder) base(t Contribution) {
 	at := uint64(0)
 	if !t.Base.IsZero() {
 		at = uint64(e.index(t.Base.Actor)) + 1

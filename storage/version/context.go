@@ -15,8 +15,8 @@ import (
 // the counter totals. The zero Context has seen nothing.
 type Context struct {
 	Past    DotSet
-	Totals  []Seen // sorted by actor
-	Missing DotSet // of Past, what the reader of a collection had not seen in all fields
+	Totals  []SeenContribution // sorted by actor
+	Missing DotSet             // of Past, what the reader of a collection had not seen in all fields
 }
 
 // has reports whether the reader has seen a write in all fields that it touched.

@@ -73,7 +73,7 @@ func (c *Collection) change(f *Field, by int32, begin Timestamp) {
 }
 
 func (c *Collection) tally(f *Field, by int32, begin Timestamp) {
-	if len(f.Live)+len(f.Tallies) == 0 {
+	if len(f.Live)+len(f.Contributions) == 0 {
 		return // it only says what is settled
 	}
 	c.bytes += int(by) * f.size()

@@ -117,7 +117,7 @@ func (e *Edit) changesBy(a Actor) []FieldChange {
 }
 
 // change returns what v makes of a field. settled is what its writer had seen in all fields.
-func (c *Cell) change(k Kind, change *FieldChange, v *Version, settled DotSet, life Lifetime, partly bool) Field {
+func (c *Cell) change(k Kind, change *FieldChange, v *Version, settled DotSet, life Generation, partly bool) Field {
 	f := newField(k, change.Name)
 	had := Field{}
 	if known := c.field(&f); known != nil {
@@ -152,7 +152,7 @@ func set(f Field, v *Version, value []byte) Field {
 }
 
 // removed returns what is left of a field that v removes, whose writer had seen what was added to it.
-func removed(seen []Seen, v *Version) []FieldVersion {
+func removed(seen []SeenContribution, v *Version) []FieldVersion {
 	if len(seen) == 0 {
 		return nil
 	}
@@ -195,7 +195,7 @@ func (c *Cell) forget(changes []Field, v *Version, settled DotSet, begin Timesta
 // changes. It also names fields that it does not change: those that say more than the cell of what is settled
 // there, and those with versions of which it does not say so (pages.go). w says what the writer had seen of numbers.
 func (c *Cell) wholly(v Version, changes []Field, missing DotSet, w Write) *Cell {
-	remove := func(f Field, seen []Seen) {
+	remove := func(f Field, seen []SeenContribution) {
 		at, found := search(changes, &f)
 		if !found {
 			changes = slices.Insert(changes, at, Field{Name: f.Name, hash: f.hash, Live: removed(seen, &v)})
@@ -224,7 +224,7 @@ func (c *Cell) wholly(v Version, changes []Field, missing DotSet, w Write) *Cell
 }
 
 // seenOf returns what the writer had seen that was added to a field.
-func (w *Write) seenOf(f *Field) []Seen {
+func (w *Write) seenOf(f *Field) []SeenContribution {
 	if w.Context == nil {
 		return f.seen()
 	}
@@ -232,9 +232,9 @@ func (w *Write) seenOf(f *Field) []Seen {
 		return known.seen()
 	}
 	// The context has no sums. So a tally counts as seen if its last increment was.
-	known := Field{Live: slices.Clone(f.Live), Tallies: slices.Clone(f.Tallies)}
+	known := Field{Live: slices.Clone(f.Live), Contributions: slices.Clone(f.Contributions)}
 	known.Live = slices.DeleteFunc(known.Live, func(v FieldVersion) bool { return !w.Context.has(v.Dot) })
-	known.Tallies = slices.DeleteFunc(known.Tallies, func(t Tally) bool { return !w.Context.has(Dot{t.Actor, t.Last}) })
+	known.Contributions = slices.DeleteFunc(known.Contributions, func(t FieldContribution) bool { return !w.Context.has(Dot{t.Actor, t.Last}) })
 	return known.seen()
 }
 

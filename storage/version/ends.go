@@ -11,10 +11,10 @@ import (
 // as long as it is in memory: to push, to pop, and to read a few at an end takes no other row.
 
 const (
-	// AtEnd is how many elements a head has of each end, at least.
-	AtEnd = 16
-	// Refill is how many it is given when pops have taken these.
-	Refill = 8 * AtEnd
+	// EndCacheLen is how many elements a head has of each end, at least.
+	EndCacheLen = 16
+	// EndCacheRefill is how many it is given when pops have taken these.
+	EndCacheRefill = 8 * EndCacheLen
 	// longAtEnd is from how many bytes on an element is left out, and those behind it.
 	longAtEnd = 1 << 10
 )
@@ -117,10 +117,10 @@ func (c *Cell) HasEnds() bool {
 // IsAtEnd reports whether the head of a large list or stream tells what is in the place of an element, so that its row need not
 // be read.
 func (c *Cell) IsAtEnd(f *Field) bool {
-	return c.ends != nil && f.IsElement() && (c.ends[0].tells(f.Name, 0) || c.ends[1].tells(f.Name, 1)) && !c.Hides()
+	return c.ends != nil && f.IsElement() && (c.ends[0].tells(f.Name, 0) || c.ends[1].tells(f.Name, 1)) && !c.HasExpiredFields()
 }
 
-// AtEnd returns such an element; nil: there is none in its place.
+// EndCacheLen returns such an element; nil: there is none in its place.
 func (c *Cell) AtEnd(f *Field) *Field {
 	for side := range c.ends {
 		if e := &c.ends[side]; e.near.n > 0 && !outside(f.Name[1:], e.beyond, side) && e.tells(f.Name, side) {
@@ -143,7 +143,7 @@ func (c *Cell) HasRanks(p Projection) bool {
 }
 
 // have reports whether some of n elements are all at the ends.
-func (e *ends) have(s Stretch, n int) bool {
+func (e *ends) have(s Interval, n int) bool {
 	from, to := e[0].near.n, n-e[1].near.n // those between the two
 	return max(from, s.At) >= min(to, s.At+s.N)
 }
@@ -164,16 +164,16 @@ func (c *Cell) LacksEnd(side int) bool {
 	return c.ends == nil || c.ends[side].beyond == nil || c.ends[side].near.n == 0 && c.bytes/int(c.of(c.Kind()).fields) < longAtEnd/2
 }
 
-// Beyond returns the places between which all elements lie that a large list or stream shows; nil: that is not known.
-func (c *Cell) Beyond() (first, last []byte) {
+// EndBounds returns the places between which all elements lie that a large list or stream shows; nil: that is not known.
+func (c *Cell) EndBounds() (first, last []byte) {
 	if c.ends == nil {
 		return nil, nil
 	}
 	return c.ends[0].beyond, c.ends[1].beyond
 }
 
-// ElementPlaces returns what the rows of a large list's or stream's elements end with: [from, to).
-func (c *Cell) ElementPlaces() (from, to []byte) {
+// ElementPositions returns what the rows of a large list's or stream's elements end with: [from, to).
+func (c *Cell) ElementPositions() (from, to []byte) {
 	k := c.Kind()
 	if k == Stream {
 		return []byte{byte(k), EntryName}, []byte{byte(k), EntryName + 1}
@@ -181,10 +181,10 @@ func (c *Cell) ElementPlaces() (from, to []byte) {
 	return []byte{byte(k)}, []byte{byte(k) + 1}
 }
 
-// ShownPlaces is ElementPlaces for those elements that are shown.
-func (c *Cell) ShownPlaces() (from, to []byte) {
-	from, to = c.ElementPlaces()
-	if first, last := c.Beyond(); last != nil {
+// VisiblePositions is ElementPositions for those elements that are shown.
+func (c *Cell) VisiblePositions() (from, to []byte) {
+	from, to = c.ElementPositions()
+	if first, last := c.EndBounds(); last != nil {
 		k := from[:1:1]
 		return append(k, first...), append(append(k, last...), 0)
 	}
@@ -207,12 +207,12 @@ func (c *Cell) WithEnd(side int, fields []Field) *Cell {
 
 // endsIn returns the head with its ends, if these are all of its fields.
 func (c *Cell) endsIn(fields []Field) *Cell {
-	if !c.HasEnds() || c.Hides() {
+	if !c.HasEnds() || c.HasExpiredFields() {
 		return c
 	}
 	fields = ofKind(fields, c.Kind())
 	fields = fields[:min(len(fields), c.NumElements())] // a stream's other fields come behind them
-	n := min(len(fields), AtEnd)
+	n := min(len(fields), EndCacheLen)
 	right := slices.Clone(fields[len(fields)-n:])
 	slices.Reverse(right)
 	return c.WithEnd(0, fields[:n]).WithEnd(1, right)
@@ -228,7 +228,7 @@ func (c *Collection) EndBytes() int {
 
 // ends appends where the ends are.
 func (e *encoder) ends(c *Collection) {
-	first, last := (&Cell{Collection: c}).Beyond()
+	first, last := (&Cell{Collection: c}).EndBounds()
 	e.buf = codec.AppendBytes(codec.AppendBytes(e.buf, first), last)
 }
 

@@ -25,9 +25,9 @@ func (l *cutList) give(d *Cell) *Cell {
 	}
 	if head.LacksEnd(0) || head.LacksEnd(1) {
 		v := View{Kind: List, fields: l.rows}
-		v.life, _ = LifetimeOf(head.expiry(), 1)
+		v.life, _ = GenerationOf(head.expiry(), 1)
 		shown := slices.Clone(v.Dense().fields)
-		left := shown[:min(len(shown), AtEnd)]
+		left := shown[:min(len(shown), EndCacheLen)]
 		right := slices.Clone(shown[len(shown)-len(left):])
 		slices.Reverse(right)
 		head = head.WithEnd(0, left).WithEnd(1, right)
@@ -148,7 +148,7 @@ func checkEnds(t *rapid.T, head, whole *Cell) {
 		return
 	}
 	want, _ := whole.View(1)
-	from, to := head.ShownPlaces()
+	from, to := head.VisiblePositions()
 	for at, f := range whole.Fields {
 		if bytes.Compare(f.Name, from) < 0 || bytes.Compare(f.Name, to) >= 0 {
 			t.Fatalf("element %d of %d lies beyond the ends", at, want.Len())
@@ -176,7 +176,7 @@ func TestEndsOfListThatIsSortedSet(t *testing.T) {
 	set, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(0), Time: 1}, Edit{Kind: SortedSet, Changes: []FieldChange{{Name: []byte("m"), Value: []byte("1")}}})
 	list, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(1), Time: 2}, Edit{Kind: List, Push: &Push{Values: make([][]byte, 3)}})
 	head, fields := Merge(set, list).Cut(2)
-	from, to := head.WithFirstPlace(head.Order(nil, &fields[3])).ShownPlaces()
+	from, to := head.WithFirstPosition(head.AppendScorePosition(nil, &fields[3])).VisiblePositions()
 	if first := fields[0].Name; bytes.Compare(first, from) < 0 || bytes.Compare(first, to) >= 0 {
 		t.Errorf("the element %x lies outside of %x to %x", first, from, to)
 	}

@@ -2,9 +2,9 @@ package version
 
 import "bytes"
 
-// Enlarges reports whether w, merged into c, may bring something that takes room: a value that c does
+// GrowsWith reports whether w, merged into c, may bring something that takes room: a value that c does
 // not have, or an increment. Deletes bring none, nor does another expiry of the same value, nor what consumers of a stream do.
-func (c *Cell) Enlarges(w *Cell) bool {
+func (c *Cell) GrowsWith(w *Cell) bool {
 	if c == nil {
 		c = &Cell{}
 	}
@@ -47,15 +47,15 @@ func (c *Cell) holds(value []byte) bool {
 	return false
 }
 
-// enlarges is Cell.Enlarges for a field.
+// enlarges is Cell.GrowsWith for a field.
 func (f *Field) enlarges(w *Field) bool {
 	for i := range w.Live {
 		if v := &w.Live[i]; !v.Removed && !f.holds(v.Value) {
 			return true
 		}
 	}
-	for i := range w.Tallies {
-		if !f.knows(&w.Tallies[i]) {
+	for i := range w.Contributions {
+		if !f.knows(&w.Contributions[i]) {
 			return true
 		}
 	}
@@ -72,9 +72,9 @@ func (f *Field) holds(value []byte) bool {
 }
 
 // knows reports whether the field has all that a tally says.
-func (f *Field) knows(t *Tally) bool {
-	for i := range f.Tallies {
-		if mine := &f.Tallies[i]; mine.compare(t) == 0 && mine.Last >= t.Last {
+func (f *Field) knows(t *FieldContribution) bool {
+	for i := range f.Contributions {
+		if mine := &f.Contributions[i]; mine.compare(t) == 0 && mine.Last >= t.Last {
 			return true
 		}
 	}

@@ -11,7 +11,7 @@ func TestEnlarges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
 		c := w.replicas[0]
-		if c.Enlarges(c) {
+		if c.GrowsWith(c) {
 			t.Fatal("a cell enlarges itself")
 		}
 		m := Mint{Actor: Actor{ID: 99}, Time: w.clock.Now(), Now: w.now}
@@ -26,8 +26,8 @@ func TestEnlarges(t *testing.T) {
 		if errDel != nil || errExpire != nil {
 			t.Fatal(errDel, errExpire)
 		}
-		if !c.Enlarges(put) || c.Enlarges(del) || with.Enlarges(del) || with.Enlarges(expire) || !c.Enlarges(expire) {
-			t.Fatal(c.Enlarges(put), c.Enlarges(del), with.Enlarges(del), with.Enlarges(expire), c.Enlarges(expire))
+		if !c.GrowsWith(put) || c.GrowsWith(del) || with.GrowsWith(del) || with.GrowsWith(expire) || !c.GrowsWith(expire) {
+			t.Fatal(c.GrowsWith(put), c.GrowsWith(del), with.GrowsWith(del), with.GrowsWith(expire), c.GrowsWith(expire))
 		}
 	})
 }
@@ -46,7 +46,7 @@ func TestFieldsEnlarge(t *testing.T) {
 	a, add := edit(nil, FieldChange{Name: []byte("a"), Value: []byte("1")}, FieldChange{Name: []byte("b"), Value: []byte("2")})
 	_, remove := edit(a, FieldChange{Name: []byte("a")})
 	_, change := edit(a, FieldChange{Name: []byte("a"), Value: []byte("2")})
-	if !(*Cell)(nil).Enlarges(add) || a.Enlarges(add) || a.Enlarges(remove) || !a.Enlarges(change) {
-		t.Fatal((*Cell)(nil).Enlarges(add), a.Enlarges(add), a.Enlarges(remove), a.Enlarges(change))
+	if !(*Cell)(nil).GrowsWith(add) || a.GrowsWith(add) || a.GrowsWith(remove) || !a.GrowsWith(change) {
+		t.Fatal((*Cell)(nil).GrowsWith(add), a.GrowsWith(add), a.GrowsWith(remove), a.GrowsWith(change))
 	}
 }

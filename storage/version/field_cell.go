@@ -55,8 +55,8 @@ func (c *fieldCell) hold(f Field) {
 	c.about.Fields, c.Collection = c.fields[:], &c.about
 }
 
-// Rows makes cells of fields that are only needed until they are stored, in memory that it uses again.
-type Rows struct {
+// FieldArena makes cells of fields that are only needed until they are stored, in memory that it uses again.
+type FieldArena struct {
 	cells [][]fieldCell // of rowsAtOnce each
 	n     int           // cells in use
 	buf   []byte        // encodings
@@ -70,7 +70,7 @@ const (
 )
 
 // Cell is FieldCell. The cell is valid until Reset; the name and the values are those of f.
-func (r *Rows) Cell(f Field) *Cell {
+func (r *FieldArena) Cell(f Field) *Cell {
 	if f.Past = nil; f.empty() {
 		return nil
 	}
@@ -93,7 +93,7 @@ func (r *Rows) Cell(f Field) *Cell {
 }
 
 // Reset ends the use of all cells.
-func (r *Rows) Reset() {
+func (r *FieldArena) Reset() {
 	if r.n > maxRowsKept {
 		r.cells = nil
 	}

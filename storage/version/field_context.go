@@ -39,13 +39,13 @@ func (v View) Siblings(name []byte) (out []FieldVersion) {
 		return nil
 	}
 	for _, s := range f.Live {
-		if !s.Removed && v.life.Shows(&s) {
+		if !s.Removed && v.life.Contains(&s) {
 			s.Value = f.counted(&s, v.life)
 			out = append(out, s)
 		}
 	}
 	if value, ok := f.value(v.life); ok && len(out) == 0 {
-		last := slices.MaxFunc(f.Tallies, func(t, u Tally) int { return cmp.Compare(t.Time, u.Time) })
+		last := slices.MaxFunc(f.Contributions, func(t, u FieldContribution) int { return cmp.Compare(t.Time, u.Time) })
 		out = append(out, FieldVersion{Dot: Dot{last.Actor, last.Last}, Time: last.Time, Value: value})
 	}
 	return out
@@ -60,7 +60,7 @@ func (c *Cell) FieldVersions(name []byte) *Cell {
 			for i := range known.Live {
 				versions = append(versions, Version{Dot: known.Live[i].Dot, Time: known.Live[i].Time})
 			}
-			for _, t := range known.Tallies {
+			for _, t := range known.Contributions {
 				versions = append(versions, Version{Dot: Dot{t.Actor, t.Last}, Time: t.Time})
 			}
 		}

@@ -155,7 +155,7 @@ func (c *Collection) replace(had, merged []Field, begin Timestamp) []Field {
 }
 
 // changed returns the head as a merge has left it.
-func (c *Cell) changed(versions []Version, totals []Total, about Collection, loaded []Field) *Cell {
+func (c *Cell) changed(versions []Version, totals []Contribution, about Collection, loaded []Field) *Cell {
 	slices.SortFunc(about.Fields, func(f, g Field) int { return compareFields(&f, &g) })
 	next := &Cell{Versions: versions, Totals: totals, Collection: &about}
 	if next.encode(); next.digest == c.digest {

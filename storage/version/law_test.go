@@ -234,7 +234,7 @@ func TestDotsNeverRepeatUnderCuts(t *testing.T) {
 				sank = sank || cells[i].Highest(actorOf(i)) < rows[i].Counter
 				continue
 			}
-			m := Mint{Actor: actorOf(i), Minted: rows[i], Time: clock.Now(), ClockMax: 1}
+			m := Mint{Actor: actorOf(i), HighWater: rows[i], Time: clock.Now(), ClockMax: 1}
 			next, _, dot, err := cells[i].Put(m, Write{Value: []byte("x")})
 			if err != nil || dot != (Dot{actorOf(i), rows[i].Counter + 1}) || minted[dot] {
 				t.Fatalf("%v after %v (%v)", dot, rows[i], err)
@@ -281,13 +281,13 @@ func TestWholeClocks(t *testing.T) {
 			}
 			m := Mint{Actor: actorOf(i), Floor: rows[i].Counter + rapid.Uint64Range(0, 3).Draw(t, "floor"), Time: 1, Whole: true}
 			if rows[i].Counter > 0 && rapid.Bool().Draw(t, "recorded") {
-				m.Minted = rows[i]
+				m.HighWater = rows[i]
 			}
 			w, had := Write{Value: []byte("x")}, map[Dot]bool{}
 			if rapid.Bool().Draw(t, "with a context") {
 				w.Context = &Context{}
 				if rapid.Bool().Draw(t, "of the cell") && cells[i] != nil {
-					*w.Context, had = cells[i].Context().Whole(m.Minted), of(cells[i])
+					*w.Context, had = cells[i].Context().Whole(m.HighWater), of(cells[i])
 				}
 			} else if cells[i] != nil {
 				had = of(cells[i])
@@ -302,7 +302,7 @@ func TestWholeClocks(t *testing.T) {
 					t.Fatalf("%v has %v in its past: %v; its writer had seen it: %v", dot, d, past.Contains(d), had[d])
 				}
 			}
-			if at, ok := past.find(m.Minted.Actor); ok && len(had) > 0 && ranges(past[at:at+1]) > 1 {
+			if at, ok := past.find(m.HighWater.Actor); ok && len(had) > 0 && ranges(past[at:at+1]) > 1 {
 				t.Fatalf("%v has seen %v, in several ranges", dot, past)
 			}
 			had[dot] = true

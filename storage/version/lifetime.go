@@ -6,10 +6,10 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// Lifetime is the expiry of a collection: the value of a field of its own, so that it merges like
+// Generation is the expiry of a collection: the value of a field of its own, so that it merges like
 // all others. An expired collection keeps its fields, as another replica may have given it more
 // time. So a write to it begins a new life instead of removing them.
-type Lifetime struct {
+type Generation struct {
 	Begin Timestamp // what was written before is hidden
 	End   int64     // Unix ms from which everything is hidden; 0: never
 }
@@ -19,12 +19,12 @@ type Lifetime struct {
 // before the end, on a node whose clock was ahead.
 const expiryMargin = 10_000
 
-// LifetimeOf returns the present life of a collection from the field that has it, and whether that
+// GenerationOf returns the present life of a collection from the field that has it, and whether that
 // is one that somebody has written down; now is the Unix time in ms. Siblings that have ended do not
 // count. Of the others, the earliest beginning and the latest end count: nobody who wrote them had
 // seen the others, and so none may hide what another one shows. If all have ended, a new life has
 // begun by itself.
-func LifetimeOf(expiry *Field, now int64) (life Lifetime, alive bool) {
+func GenerationOf(expiry *Field, now int64) (life Generation, alive bool) {
 	for i := range expiry.Live {
 		l := lifetimeIn(expiry.Live[i].Value)
 		switch {
@@ -40,7 +40,7 @@ func LifetimeOf(expiry *Field, now int64) (life Lifetime, alive bool) {
 		}
 	}
 	if !alive && len(expiry.Live) > 0 {
-		return Lifetime{Begin: nextOf(expiry)}, false
+		return Generation{Begin: nextOf(expiry)}, false
 	}
 	return life, true
 }
@@ -64,8 +64,8 @@ func (c *Collection) begin() (begin Timestamp, ok bool) {
 	return beginOf(&c.Fields[0])
 }
 
-// IsSameLife reports whether two collections are in a life that began at the same time.
-func (c *Cell) IsSameLife(d *Cell) bool {
+// SameGeneration reports whether two collections are in a life that began at the same time.
+func (c *Cell) SameGeneration(d *Cell) bool {
 	mine, agreed := c.begin()
 	its, too := d.begin()
 	return agreed && too && mine == its
@@ -82,13 +82,13 @@ func beginOf(expiry *Field) (begin Timestamp, ok bool) {
 	return begin, true
 }
 
-// Shows reports whether a version was written in this life.
-func (l Lifetime) Shows(v *FieldVersion) bool { return v.Time >= l.Begin }
+// Contains reports whether a version was written in this life.
+func (l Generation) Contains(v *FieldVersion) bool { return v.Time >= l.Begin }
 
 // nextLifetime returns what a write has to set the expiry to, if note is true. EXPIRE and PERSIST
 // set it to the present life with another end, instead. shows says that the collection shows fields.
-func nextLifetime(expiry *Field, m Mint, shows bool) (life Lifetime, note bool) {
-	life, alive := LifetimeOf(expiry, m.Now)
+func nextLifetime(expiry *Field, m Mint, shows bool) (life Generation, note bool) {
+	life, alive := GenerationOf(expiry, m.Now)
 	switch {
 	case shows:
 		// As long as siblings disagree about the beginning, the collection cannot be cut. And what is
@@ -97,19 +97,19 @@ func nextLifetime(expiry *Field, m Mint, shows bool) (life Lifetime, note bool) 
 		return life, !agreed || life.End != 0 && m.Time >= nextOf(expiry)
 	case !alive:
 		// What others have written since then, who had not heard of the end, is a part of it, too.
-		return Lifetime{Begin: min(max(m.Time, TimestampAt(m.Now)), life.Begin)}, true // a write may be dated back
+		return Generation{Begin: min(max(m.Time, TimestampAt(m.Now)), life.Begin)}, true // a write may be dated back
 	}
 	// A new collection keeps the beginning, even if it is 0: another replica may have begun a new life,
 	// which would hide what this write had not seen.
-	return Lifetime{Begin: life.Begin}, len(expiry.Live) > 0
+	return Generation{Begin: life.Begin}, len(expiry.Live) > 0
 }
 
 // lastLifetime returns what a DEL leaves of the expiry, as does whatever else replaces the whole key: all
 // of it. If others write to the collection in the meantime, what they have written ends with it. ok is
 // false if there is none.
-func (c *Cell) lastLifetime(now int64) (life Lifetime, ok bool) {
+func (c *Cell) lastLifetime(now int64) (life Generation, ok bool) {
 	expiry := c.expiry()
-	life, alive := LifetimeOf(expiry, now)
+	life, alive := GenerationOf(expiry, now)
 	if alive || len(expiry.Live) == 0 {
 		return life, len(expiry.Live) > 0
 	}
@@ -119,26 +119,26 @@ func (c *Cell) lastLifetime(now int64) (life Lifetime, ok bool) {
 	life = lifetimeIn(expiry.Live[0].Value)
 	for _, v := range expiry.Live[1:] {
 		l := lifetimeIn(v.Value)
-		life = Lifetime{Begin: min(life.Begin, l.Begin), End: max(life.End, l.End)}
+		life = Generation{Begin: min(life.Begin, l.Begin), End: max(life.End, l.End)}
 	}
 	return life, true
 }
 
 // value returns the lifetime as the value of a field.
-func (l Lifetime) value() []byte {
+func (l Generation) value() []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(l.End)), uint64(l.Begin))
 }
 
 // lifetimeIn reads what value returned. Cells with anything else are refused when they are decoded.
-func lifetimeIn(b []byte) Lifetime {
+func lifetimeIn(b []byte) Generation {
 	l, _ := parseLifetime(b)
 	return l
 }
 
-func parseLifetime(b []byte) (l Lifetime, ok bool) {
+func parseLifetime(b []byte) (l Generation, ok bool) {
 	r := codec.Read(b)
 	end := r.Uint()
-	l = Lifetime{End: int64(end), Begin: Timestamp(r.Uint())}
+	l = Generation{End: int64(end), Begin: Timestamp(r.Uint())}
 	r.Check(end <= maxCounter)
 	return l, r.Whole()
 }

@@ -125,11 +125,11 @@ func (m *expiring) after(check func()) {
 func (m *expiring) each(f func(r *expiringCopy, v *FieldVersion, shown bool)) {
 	for _, r := range m.replicas {
 		now := r.time.WallMillis()
-		life, _ := LifetimeOf(r.cell.expiry(), now)
+		life, _ := GenerationOf(r.cell.expiry(), now)
 		for _, field := range r.cell.fields() {
 			for i := range field.Live {
 				if field.Name[0] != 0 {
-					f(r, &field.Live[i], life.Shows(&field.Live[i]))
+					f(r, &field.Live[i], life.Contains(&field.Live[i]))
 				}
 			}
 		}
@@ -334,7 +334,7 @@ func TestLifetimeEnd(t *testing.T) {
 }
 
 func FuzzLifetime(f *testing.F) {
-	f.Add(Lifetime{Begin: 1 << 60, End: 1 << 40}.value())
+	f.Add(Generation{Begin: 1 << 60, End: 1 << 40}.value())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if l, ok := parseLifetime(b); ok {
 			if again, ok := parseLifetime(l.value()); !ok || again != l {

@@ -112,10 +112,10 @@ func TestDifferentLivesAreJoined(t *testing.T) {
 	c := editedBy(t, nil, 0, 1_000, Edit{Changes: []FieldChange{adds("n", 1)}, Expires: true, Expiry: 60_000})
 	one := []FieldChange{{Name: []byte("f"), Value: []byte("x")}}
 	c = Merge(editedBy(t, c, 0, 61_000, Edit{Changes: one}), editedBy(t, c, 1, 62_000, Edit{Changes: one}))
-	if c.CanCut() {
+	if c.CanSplit() {
 		t.Fatal("there is one life: nothing was tested")
 	}
-	if c = editedBy(t, c, 2, 62_001, Edit{Changes: []FieldChange{{Name: []byte("g"), Value: []byte("y")}}}); !c.CanCut() {
+	if c = editedBy(t, c, 2, 62_001, Edit{Changes: []FieldChange{{Name: []byte("g"), Value: []byte("y")}}}); !c.CanSplit() {
 		t.Error("the lives are still apart")
 	}
 }

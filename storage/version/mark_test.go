@@ -76,7 +76,7 @@ func TestMarks(t *testing.T) {
 				t.Fatalf("%v\nand\n%v\nhave another mark without fields: %v", a, b, got)
 			}
 		}
-		if a.IsCollection() && a.CanCut() {
+		if a.IsCollection() && a.CanSplit() {
 			if head, _ := a.Cut(2); head.Mark() != a.Mark() || Merge(head, b.Stripped()).Mark() != want {
 				t.Fatalf("%v\nhas another mark when it is cut", a)
 			}

@@ -11,7 +11,7 @@ import (
 type Members struct {
 	view   View
 	sorted []Member // nil: that took no sorting yet
-	found  *Found
+	found  *QueryResult
 }
 
 // Bound is one end of a stretch of scores or of names.
@@ -37,18 +37,18 @@ type Around struct {
 	Among func(score float64) []Among
 }
 
-// Found is what a replica has found of a large sorted set or stream: the answer to the questions of a part.
-type Found struct {
-	Stretches []Stretch    // of Projection.Ranks
-	Members   []Member     // in them
-	Among     []FoundAmong // one for each of Projection.Among or Projection.Around
-	Rank      int          // of Projection.RankOf; negative: it is not there
+// QueryResult is what a replica has found of a large sorted set or stream: the answer to the questions of a part.
+type QueryResult struct {
+	Stretches []Interval    // of Projection.Ranks
+	Members   []Member      // in them
+	Among     []RangeResult // one for each of Projection.Among or Projection.Around
+	Rank      int           // of Projection.RankOf; negative: it is not there
 
 	Counts map[string][]KeyCount // of the indexes that Projection.DryRun has counted, by their prefixes
 }
 
-// FoundAmong are the members between two bounds, or how many they are.
-type FoundAmong struct {
+// RangeResult are the members between two bounds, or how many they are.
+type RangeResult struct {
 	Among
 	Members []Member
 	N       int
@@ -60,15 +60,15 @@ func (c *Cell) IsSortedSet() bool { return c.IsLarge() && c.Kind() == SortedSet 
 // NumMembers returns how many members a large sorted set shows.
 func (c *Cell) NumMembers() int { return int(c.of(SortedSet).shown) }
 
-// WithFound returns the head with the answer to the questions of a part.
-func (c *Cell) WithFound(f *Found) *Cell {
+// WithResult returns the head with the answer to the questions of a part.
+func (c *Cell) WithResult(f *QueryResult) *Cell {
 	next, about := *c, *c.Collection
 	about.found, next.Collection = f, &about
 	return &next
 }
 
 // Names returns the names of all members that were found, as fields.
-func (f *Found) Names() []Field {
+func (f *QueryResult) Names() []Field {
 	all := slices.Clip(f.Members)
 	for i := range f.Among {
 		all = append(all, f.Among[i].Members...)
@@ -159,13 +159,13 @@ func (m *Members) Count(a *Among) int {
 }
 
 // of returns the answer to one question.
-func (f *Found) of(a *Among) *FoundAmong {
+func (f *QueryResult) of(a *Among) *RangeResult {
 	for i := range f.Among {
 		if f.Among[i].Among.equals(a) {
 			return &f.Among[i]
 		}
 	}
-	return &FoundAmong{}
+	return &RangeResult{}
 }
 
 func (a *Among) equals(b *Among) bool {

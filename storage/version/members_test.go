@@ -29,7 +29,7 @@ func TestOrderOfMembers(t *testing.T) {
 			}
 			all[i] = Member{rapid.SliceOfN(rapid.Byte(), 0, 3).Draw(t, "name"), score}
 			at := all[i].appendOrder(nil)
-			if got, ok := ParseOrder(at); !ok || got.compare(all[i]) != 0 {
+			if got, ok := ParseScorePosition(at); !ok || got.compare(all[i]) != 0 {
 				t.Fatalf("%v has the place %x, which is that of %v (%v)", all[i], at, got, ok)
 			}
 		}

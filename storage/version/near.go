@@ -25,7 +25,7 @@ const (
 	nearHeader = 30
 	// maxNearBytes bounds the elements that are read for an end. With it, and with longAtEnd, buf stays below 64 KiB.
 	maxNearBytes = 24 << 10
-	// keptBytes: when the room is used up, so much of the outermost elements is kept, and AtEnd of them at least.
+	// keptBytes: when the room is used up, so much of the outermost elements is kept, and EndCacheLen of them at least.
 	keptBytes = 2 << 10
 )
 
@@ -133,7 +133,7 @@ func (e near) push(f *Field) near {
 
 // moved returns the outermost elements in memory of their own, with room for one of a size, and for as many again.
 func (e near) moved(size int) near {
-	n, end := min(e.n, AtEnd), e.offset(e.n)
+	n, end := min(e.n, EndCacheLen), e.offset(e.n)
 	for n < e.n && end-e.offset(e.n-n) < keptBytes {
 		n++
 	}

@@ -4,7 +4,7 @@ import "slices"
 
 // A replica takes in another one's large collection in place, a few neighbouring fields at a time, while both go on being
 // written. Each field merges as always. But a head cannot say what is settled in a stretch of fields. So it says nothing of
-// what it takes in before it has all of it (CaughtUp). Until then it has versions of fields whose writes it does not say
+// what it takes in before it has all of it (FinishTransfer). Until then it has versions of fields whose writes it does not say
 // are settled, as if these were still on their way. Where a version is live, its write always counts as settled.
 
 // Span is the fields behind After, up to Last; nil: no field bounds it on that side. The lifetime is in none.
@@ -39,8 +39,8 @@ func (s Span) Of(fields []Field) []Field {
 	return in
 }
 
-// OfKey returns what a cell says of the key: what it is, and when it expires. It says nothing of any other field.
-func (c *Cell) OfKey() *Cell {
+// KeyDelta returns what a cell says of the key: what it is, and when it expires. It says nothing of any other field.
+func (c *Cell) KeyDelta() *Cell {
 	life := namedField(expiryName)
 	if known := c.expiry(); !known.empty() {
 		life = *known
@@ -73,9 +73,9 @@ func (c *Cell) TakeIn(theirs *Cell, s Span, mine, others []Field) *Cell {
 	return next
 }
 
-// CaughtUp returns a head that has taken in all fields of another replica, which had the head theirs when that began:
+// FinishTransfer returns a head that has taken in all fields of another replica, which had the head theirs when that began:
 // whatever was settled there is settled here.
-func (c *Cell) CaughtUp(theirs *Cell) *Cell {
+func (c *Cell) FinishTransfer(theirs *Cell) *Cell {
 	settled := c.settled().Union(theirs.settled())
 	versions := mergeVersions(c.Versions, theirs.Versions)
 	about := c.forChange()
@@ -87,9 +87,9 @@ func (c *Cell) CaughtUp(theirs *Cell) *Cell {
 	return c.changed(versions, mergeTotals(c.Totals, theirs.Totals), about, nil).orWhole()
 }
 
-// Late returns what is to be merged of a cell that comes to a head while this takes in another replica's fields, up to last
+// FilterLate returns what is to be merged of a cell that comes to a head while this takes in another replica's fields, up to last
 // so far: versions that were replaced there stay away. The head has been given the fields that the cell names.
-func (c *Cell) Late(d, theirs *Cell, last *Field) *Cell {
+func (c *Cell) FilterLate(d, theirs *Cell, last *Field) *Cell {
 	if c.within(d.settled()) {
 		return d
 	}

@@ -64,7 +64,7 @@ func (r *paged) merge(t told) {
 	}
 	r.hears(t)
 	if r.last != nil && c.IsLarge() {
-		d = c.Late(d, r.theirs, r.last)
+		d = c.FilterLate(d, r.theirs, r.last)
 	}
 	r.cut.store(Merge(c, d).State())
 }
@@ -111,9 +111,9 @@ func (w *pagedWorld) takeIn(i int) {
 		if r.from == i || !other.cut.head.IsLarge() {
 			return
 		}
-		r.theirs, r.answer = other.cut.head.Bare(), other.whole
+		r.theirs, r.answer = other.cut.head.WithoutLoaded(), other.whole
 		w.log = append(w.log, fmt.Sprintf("%d takes in %d", i, r.from))
-		r.merge(told{r.theirs.OfKey(), r.theirs.OfKey()})
+		r.merge(told{r.theirs.KeyDelta(), r.theirs.KeyDelta()})
 		if !r.cut.head.IsLarge() {
 			r.forget()
 			return
@@ -143,7 +143,7 @@ func (w *pagedWorld) takeIn(i int) {
 	if r.last = s.Last; r.last != nil {
 		return
 	}
-	r.cut.store(r.cut.head.CaughtUp(r.theirs))
+	r.cut.store(r.cut.head.FinishTransfer(r.theirs))
 	if left := r.theirs.settled().Without(r.cut.head.settled()); len(left) > 0 {
 		w.fail("%d has taken in all of %d, and has not settled %v", i, r.from, left)
 	}
@@ -241,7 +241,7 @@ func TestHalfTakenIn(t *testing.T) {
 	theirs, fields := other.Cut(2)
 	half := func() (r paged) {
 		r = paged{at: map[string]*Cell{}, theirs: theirs, last: &fields[3]}
-		r.cut.store(theirs.OfKey().State())
+		r.cut.store(theirs.KeyDelta().State())
 		r.cut.store(r.cut.head.TakeIn(theirs, Span{Last: r.last}, nil, fields[:4]))
 		return r
 	}

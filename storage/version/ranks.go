@@ -9,8 +9,8 @@ import (
 // end, which is -1.
 type Ranks struct{ From, To int }
 
-// Stretch is N elements of a list from the At-th on.
-type Stretch struct{ At, N int }
+// Interval is N elements of a list from the At-th on.
+type Interval struct{ At, N int }
 
 // fromStart returns which of n elements a rank is.
 func fromStart(rank, n int) int {
@@ -21,22 +21,22 @@ func fromStart(rank, n int) int {
 }
 
 // of returns which of n elements the ranks are.
-func (r Ranks) of(n int) Stretch {
+func (r Ranks) of(n int) Interval {
 	from, to := max(fromStart(r.From, n), 0), min(fromStart(r.To, n), n-1)
 	if from > to {
-		return Stretch{}
+		return Interval{}
 	}
-	return Stretch{from, to - from + 1}
+	return Interval{from, to - from + 1}
 }
 
 // Stretches returns which elements of a list with n of them the ranks are: in order, each once.
-func Stretches(ranks []Ranks, n int) (out []Stretch) {
+func Stretches(ranks []Ranks, n int) (out []Interval) {
 	for _, r := range ranks {
 		if s := r.of(n); s.N > 0 {
 			out = append(out, s)
 		}
 	}
-	slices.SortFunc(out, func(a, b Stretch) int { return a.At - b.At })
+	slices.SortFunc(out, func(a, b Interval) int { return a.At - b.At })
 	for i := 1; i < len(out); {
 		if last := &out[i-1]; out[i].At <= last.At+last.N {
 			last.N = max(last.N, out[i].At+out[i].N-last.At)
@@ -54,7 +54,7 @@ func (c *Cell) NumElements() int { return int(c.of(c.Kind()).elements()) }
 // Shown returns the value of an element, unless it is hidden because it was written in an earlier life of the list.
 func (c *Cell) Shown(f *Field) (value []byte, ok bool) {
 	begin, _ := c.begin()
-	return f.value(Lifetime{Begin: begin})
+	return f.value(Generation{Begin: begin})
 }
 
 // shows reports whether an element is shown.
@@ -76,7 +76,7 @@ func (c *Cell) Met(fields []Field) *Cell {
 }
 
 // Elements returns which elements of a list are wanted.
-func (c *Cell) Elements(p Projection) []Stretch {
+func (c *Cell) Elements(p Projection) []Interval {
 	n := c.NumElements()
 	wanted := Stretches(p.Ranks, n)
 	if p.Others && 2*count(wanted) > n {
@@ -85,7 +85,7 @@ func (c *Cell) Elements(p Projection) []Stretch {
 	return wanted
 }
 
-func count(all []Stretch) (n int) {
+func count(all []Interval) (n int) {
 	for _, s := range all {
 		n += s.N
 	}
@@ -93,11 +93,11 @@ func count(all []Stretch) (n int) {
 }
 
 // between returns the stretches that are left of n elements.
-func between(all []Stretch, n int) (out []Stretch) {
+func between(all []Interval, n int) (out []Interval) {
 	at := 0
-	for _, s := range append(slices.Clip(all), Stretch{At: n}) {
+	for _, s := range append(slices.Clip(all), Interval{At: n}) {
 		if s.At > at {
-			out = append(out, Stretch{at, s.At - at})
+			out = append(out, Interval{at, s.At - at})
 		}
 		at = s.At + s.N
 	}
@@ -105,9 +105,9 @@ func between(all []Stretch, n int) (out []Stretch) {
 }
 
 // AtEnds returns the head of a list with the elements in some stretches, if they are all at its ends; nil: they are not.
-func (c *Cell) AtEnds(wanted []Stretch) *Cell {
+func (c *Cell) AtEnds(wanted []Interval) *Cell {
 	n := c.NumElements()
-	if c.ends == nil || slices.ContainsFunc(wanted, func(s Stretch) bool { return !c.ends.have(s, n) }) {
+	if c.ends == nil || slices.ContainsFunc(wanted, func(s Interval) bool { return !c.ends.have(s, n) }) {
 		return nil
 	}
 	fields := make([]Field, 0, count(wanted))
@@ -121,7 +121,7 @@ func (c *Cell) AtEnds(wanted []Stretch) *Cell {
 }
 
 // WithElements returns the head of a list with the elements in some stretches.
-func (c *Cell) WithElements(wanted []Stretch, fields []Field) *Cell {
+func (c *Cell) WithElements(wanted []Interval, fields []Field) *Cell {
 	next := c.With(fields)
 	next.stretches = wanted
 	return next
@@ -144,7 +144,7 @@ func (v View) element(i int) *Field {
 func (v View) Known(back bool) iter.Seq[int] {
 	known := v.stretches
 	if known == nil {
-		known = []Stretch{{0, v.n}}
+		known = []Interval{{0, v.n}}
 	}
 	return func(yield func(int) bool) {
 		for i := range known {

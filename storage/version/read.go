@@ -83,9 +83,9 @@ func (c *Cell) newest() *Version {
 	return best
 }
 
-// Outdoes returns the time of the version that plain reads show in place of the one that write carries, although
+// Shadows returns the time of the version that plain reads show in place of the one that write carries, although
 // its writer had not seen it; 0 if there is none.
-func (c *Cell) Outdoes(write *Cell) Timestamp {
+func (c *Cell) Shadows(write *Cell) Timestamp {
 	if write == nil || len(write.Versions) == 0 {
 		return 0
 	}

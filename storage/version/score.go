@@ -78,9 +78,9 @@ const (
 	inOrder    = FirstOrder | byte(SortedSet)
 )
 
-// Order appends to dst the place by its score of a member of the large sorted set whose head is c; nil: f is not shown, or
+// AppendScorePosition appends to dst the place by its score of a member of the large sorted set whose head is c; nil: f is not shown, or
 // is no member.
-func (c *Cell) Order(dst []byte, f *Field) []byte {
+func (c *Cell) AppendScorePosition(dst []byte, f *Field) []byte {
 	if Kind(f.Name[0]) != SortedSet {
 		return nil
 	}
@@ -136,33 +136,33 @@ func (b *Bound) place(byName bool, score float64, upper bool) []byte {
 	return appendScore([]byte{inOrder}, b.Score)
 }
 
-// FirstPlace returns a place by the score before which no member of a large sorted set lies. It is stored, so that nobody has
+// FirstPosition returns a place by the score before which no member of a large sorted set lies. It is stored, so that nobody has
 // to look for the first member behind a million that were removed.
-func (c *Cell) FirstPlace() []byte {
-	if first, _ := c.Beyond(); len(first) > 0 && first[0] == inOrder { // else it is that of a list which the key has been
+func (c *Cell) FirstPosition() []byte {
+	if first, _ := c.EndBounds(); len(first) > 0 && first[0] == inOrder { // else it is that of a list which the key has been
 		return first
 	}
 	return []byte{inOrder}
 }
 
-// MaxFirstPlace is how many bytes of that place a head keeps: every write stores the head again, and a member may be as large as a
+// MaxFirstPosition is how many bytes of that place a head keeps: every write stores the head again, and a member may be as large as a
 // value. A prefix of the place is a lower bound, too.
-const MaxFirstPlace = 1 << 10
+const MaxFirstPosition = 1 << 10
 
-// WithFirstPlace returns the head with another such place. If the key has lately been a list or a stream, too, the ends are theirs.
-func (c *Cell) WithFirstPlace(place []byte) *Cell {
+// WithFirstPosition returns the head with another such place. If the key has lately been a list or a stream, too, the ends are theirs.
+func (c *Cell) WithFirstPosition(place []byte) *Cell {
 	if c.of(List).fields+c.of(Stream).fields > 0 {
 		return c
 	}
 	next, about := *c, c.forChange()
-	about.ends = &ends{{beyond: bytes.Clone(place[:min(len(place), MaxFirstPlace)])}, {beyond: []byte{inOrder + 1}}}
+	about.ends = &ends{{beyond: bytes.Clone(place[:min(len(place), MaxFirstPosition)])}, {beyond: []byte{inOrder + 1}}}
 	next.Collection = &about
 	next.encode()
 	return &next
 }
 
-// ParseOrder returns the member that has a place by its score.
-func ParseOrder(place []byte) (m Member, ok bool) {
+// ParseScorePosition returns the member that has a place by its score.
+func ParseScorePosition(place []byte) (m Member, ok bool) {
 	if len(place) < 1+8 || place[0] != inOrder {
 		return m, false
 	}

@@ -80,7 +80,7 @@ func (f *Field) after(change *Field, v *Version) (next Field, ok bool) {
 			return next, false
 		}
 	}
-	if next.Tallies = mergeTallies(f.Tallies, next.Tallies); !replaces {
+	if next.Contributions = mergeTallies(f.Contributions, next.Contributions); !replaces {
 		next.Live = f.Live
 	}
 	return next, len(f.Past) == 0

@@ -217,7 +217,7 @@ func TestNextWriteKeepsWhatIsTakenIn(t *testing.T) {
 	theirs.store(other)
 	mine.store(mine.head.TakeIn(theirs.head, Span{}, mine.some(old.Fields), theirs.some(old.Fields)))
 	mine.merge(write)
-	mine.store(mine.head.Bare().CaughtUp(theirs.head))
+	mine.store(mine.head.WithoutLoaded().FinishTransfer(theirs.head))
 	if v, _ := mine.whole().View(1); len(v.Siblings([]byte("f"))) != 2 {
 		t.Errorf("of two concurrent writes, it has %d", len(v.Siblings([]byte("f"))))
 	}

@@ -22,7 +22,7 @@ func TestSupersedes(t *testing.T) {
 					continue
 				}
 				supersedes := c.Supersedes(old)
-				if old.CanCut() && !old.Writes {
+				if old.CanSplit() && !old.Writes {
 					head, _ := old.Cut(2)
 					supersedes = supersedes || c.Supersedes(head)
 				}

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Tally is what one actor has added to a field, as long as nobody has written the field anew after
+// FieldContribution is what one actor has added to a field, as long as nobody has written the field anew after
 // it. A version of the field records the tallies that its writer had seen. So concurrent increments
 // add up, and none is lost to a concurrent write, or counted twice.
 //
@@ -14,7 +14,7 @@ import (
 //
 // In each life of the collection an actor begins another tally. Nobody sees the one before, unless other
 // nodes have given that life more time: so one is kept, and older ones are forgotten.
-type Tally struct {
+type FieldContribution struct {
 	Actor Actor
 	From  uint64 // the counter of the dot before the first increment: Sum began after it
 	Last  uint64 // the counter of the last increment's dot
@@ -22,15 +22,15 @@ type Tally struct {
 	Time  Timestamp
 }
 
-func (t *Tally) compare(u *Tally) int {
+func (t *FieldContribution) compare(u *FieldContribution) int {
 	return cmp.Or(t.Actor.Compare(u.Actor), cmp.Compare(t.From, u.From))
 }
 
 // keptTallies is how many of an actor are kept, the last ones.
 const keptTallies = 2
 
-func mergeTallies(a, b []Tally) []Tally {
-	all := union(a, b, (*Tally).compare, func(t, u Tally) Tally {
+func mergeTallies(a, b []FieldContribution) []FieldContribution {
+	all := union(a, b, (*FieldContribution).compare, func(t, u FieldContribution) FieldContribution {
 		if u.Last > t.Last {
 			return u
 		}
@@ -44,11 +44,11 @@ func mergeTallies(a, b []Tally) []Tally {
 	return all
 }
 
-// HasAdded reports whether the cell has increments of a, or may have: of a head it is only known whether a
+// HasIncrementsBy reports whether the cell has increments of a, or may have: of a head it is only known whether a
 // has written to it.
-func (c *Cell) HasAdded(a Actor) bool {
+func (c *Cell) HasIncrementsBy(a Actor) bool {
 	return c.Counted(a) > 0 || c.IsLarge() && c.numbers > 0 && c.Highest(a) > 0 || slices.ContainsFunc(c.fields(), func(f Field) bool {
-		return slices.ContainsFunc(f.Tallies, func(t Tally) bool { return t.Actor == a })
+		return slices.ContainsFunc(f.Contributions, func(t FieldContribution) bool { return t.Actor == a })
 	})
 }
 
@@ -57,13 +57,13 @@ func (c *Cell) HasNumbers() bool { return c.IsCollection() && c.numbers > 0 }
 
 // seen returns the field's tallies as a version records them, and those that its versions have
 // recorded: they may not be here yet. Whoever has seen an actor's last tally has seen all of them.
-func (f *Field) seen() []Seen {
-	var own []Seen
-	for _, t := range f.Tallies {
+func (f *Field) seen() []SeenContribution {
+	var own []SeenContribution
+	for _, t := range f.Contributions {
 		if n := len(own); n > 0 && own[n-1].Actor == t.Actor {
 			own = own[:n-1]
 		}
-		own = append(own, Seen{Actor: t.Actor, Count: t.Last, Sum: t.Sum})
+		own = append(own, SeenContribution{Actor: t.Actor, Count: t.Last, Sum: t.Sum})
 	}
 	return unionSeen(own, f.lastSeen())
 }
@@ -71,8 +71,8 @@ func (f *Field) seen() []Seen {
 // added returns what was added to the field beyond what the writer of v had seen, and whether
 // anything was. Increments that were removed do not count, nor do those of an earlier life of the
 // collection.
-func (f *Field) added(v *FieldVersion, l Lifetime) (sum int64, any bool) {
-	for _, t := range f.Tallies {
+func (f *Field) added(v *FieldVersion, l Generation) (sum int64, any bool) {
+	for _, t := range f.Contributions {
 		seen := findSeen(v.Seen, t.Actor)
 		for i := range f.Live {
 			if s := findSeen(f.Live[i].Seen, t.Actor); f.Live[i].Removed && s.Count > seen.Count {
@@ -91,9 +91,9 @@ func (f *Field) added(v *FieldVersion, l Lifetime) (sum int64, any bool) {
 }
 
 // value returns what plain commands see of the field in a life of its collection.
-func (f *Field) value(l Lifetime) (value []byte, ok bool) {
+func (f *Field) value(l Generation) (value []byte, ok bool) {
 	v := f.newest(l)
-	if len(f.Tallies) == 0 {
+	if len(f.Contributions) == 0 {
 		if v == nil {
 			return nil, false
 		}
@@ -110,7 +110,7 @@ func (f *Field) value(l Lifetime) (value []byte, ok bool) {
 }
 
 // counted returns the value of one version, with what was added to it.
-func (f *Field) counted(v *FieldVersion, l Lifetime) []byte {
+func (f *Field) counted(v *FieldVersion, l Generation) []byte {
 	if sum, more := f.added(v, l); more {
 		if own, isNumber := ParseInteger(v.Value); isNumber {
 			return formatInteger(own + sum)
@@ -124,12 +124,12 @@ func (f *Field) counted(v *FieldVersion, l Lifetime) []byte {
 
 // counts reports whether tallies matter to the field.
 func (f *Field) counts() bool {
-	return len(f.Tallies) > 0 || slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return v.Removed || len(v.Seen) > 0 })
+	return len(f.Contributions) > 0 || slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return v.Removed || len(v.Seen) > 0 })
 }
 
 // shownIn reports whether value finds anything in a life that begins then.
 func (f *Field) shownIn(begin Timestamp) bool {
-	l := Lifetime{Begin: begin}
+	l := Generation{Begin: begin}
 	if f.newest(l) != nil {
 		return true
 	}
@@ -142,12 +142,12 @@ func (f *Field) Alive() bool {
 	if slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !v.Removed }) {
 		return true
 	}
-	_, added := f.added(&FieldVersion{}, Lifetime{})
+	_, added := f.added(&FieldVersion{}, Generation{})
 	return added
 }
 
 // lastSeen returns what is recorded in versions that are hidden: they took it with them.
-func (f *Field) lastSeen() (seen []Seen) {
+func (f *Field) lastSeen() (seen []SeenContribution) {
 	for i := range f.Live {
 		seen = unionSeen(seen, f.Live[i].Seen)
 	}
@@ -156,18 +156,18 @@ func (f *Field) lastSeen() (seen []Seen) {
 
 // increment returns the change of a field that adds to it. had is the field as it was; it has a
 // number, or there is none.
-func increment(f, had Field, v *Version, by int64, l Lifetime) Field {
+func increment(f, had Field, v *Version, by int64, l Generation) Field {
 	if _, ok := had.value(l); !ok {
 		f = set(f, v, []byte{'0'})
 		f.Live[0].Seen = had.seen()
 	}
-	own := Tally{Actor: v.Dot.Actor, From: v.Dot.Counter - 1}
-	for _, t := range had.Tallies {
+	own := FieldContribution{Actor: v.Dot.Actor, From: v.Dot.Counter - 1}
+	for _, t := range had.Contributions {
 		if t.Actor == own.Actor && t.Time >= l.Begin {
 			own = t
 		}
 	}
 	own.Last, own.Sum, own.Time = v.Dot.Counter, own.Sum+by, v.Time
-	f.Tallies = []Tally{own}
+	f.Contributions = []FieldContribution{own}
 	return f
 }

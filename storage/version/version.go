@@ -14,11 +14,11 @@ type Version struct {
 	Past   DotSet    // the dots that the writer had seen, Dot not among them
 	Time   Timestamp // when the write was coordinated
 	Flags  Flags
-	page   uint16 // in an excerpt: where Value begins, in pages
-	length uint32 // in an excerpt: of the whole value; else 0
-	Expiry int64  // Unix ms from which the version is a tombstone; 0: never
-	Seen   []Seen // counter totals that the writer had seen, sorted by actor
-	Value  []byte // nil in a tombstone, or where it was dropped
+	page   uint16             // in an excerpt: where Value begins, in pages
+	length uint32             // in an excerpt: of the whole value; else 0
+	Expiry int64              // Unix ms from which the version is a tombstone; 0: never
+	Seen   []SeenContribution // counter totals that the writer had seen, sorted by actor
+	Value  []byte             // nil in a tombstone, or where it was dropped
 }
 
 // Dead reports whether v is a tombstone at the Unix time now, in ms. An expired version becomes
@@ -40,16 +40,16 @@ func (v *Version) newer(w *Version) bool {
 	return v.Dot.Compare(w.Dot) > 0
 }
 
-// Seen is how much of one actor's increments a writer had seen.
-type Seen struct {
+// SeenContribution is how much of one actor's increments a writer had seen.
+type SeenContribution struct {
 	Actor Actor
 	Count uint64 // increments
 	Sum   int64  // their sum, modulo 2^64
 }
 
-// Total is everything one actor has added to a cell since the cell began. It only grows: a
+// Contribution is everything one actor has added to a cell since the cell began. It only grows: a
 // counter is reset by a version whose writer has seen the total.
-type Total struct {
+type Contribution struct {
 	Actor Actor
 	Count uint64 // increments
 	Sum   int64  // their sum, modulo 2^64
@@ -88,17 +88,17 @@ func (c *Cell) unseen(v *Version, now int64) (sum int64, any bool) {
 }
 
 // expiredWith reports whether v has expired, and the total's increments with it.
-func (v *Version) expiredWith(t *Total, now int64) bool {
+func (v *Version) expiredWith(t *Contribution, now int64) bool {
 	return v.Flags&Tombstone == 0 && v.expired(now) && (t.Base == v.Dot || v.Past.Contains(t.Base))
 }
 
-func findSeen(seen []Seen, a Actor) Seen {
+func findSeen(seen []SeenContribution, a Actor) SeenContribution {
 	for _, s := range seen {
 		if s.Actor == a {
 			return s
 		}
 	}
-	return Seen{Actor: a}
+	return SeenContribution{Actor: a}
 }
 
 // maxIntegerLen is the length of the longest 64-bit decimal.

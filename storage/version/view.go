@@ -12,16 +12,16 @@ import (
 // value. It is valid for the time that it was made for.
 type View struct {
 	Kind   Kind
-	life   Lifetime
+	life   Generation
 	fields []Field // of the kind
 	n      int
 	beside int // of these, those of a stream that are not its entries
 	cell   *Cell
 	source Source // of the fields, if these are not at hand
 
-	stretches []Stretch // of a large list: which elements are in fields; nil: all of them
+	stretches []Interval // of a large list: which elements are in fields; nil: all of them
 	ends      *ends
-	found     *Found // of a large sorted set; nil: all of it is here
+	found     *QueryResult // of a large sorted set; nil: all of it is here
 }
 
 // View returns what plain commands see of the key at the Unix time now, in ms. ok is false if it
@@ -38,14 +38,14 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 	if v.fields = c.Fields; c.Rows > 0 {
 		v.fields, v.stretches, v.ends, v.found = c.loaded, c.stretches, c.ends, c.found
 	}
-	if v.fields = ofKind(v.fields, v.Kind); v.stretches != nil && c.Hides() {
+	if v.fields = ofKind(v.fields, v.Kind); v.stretches != nil && c.HasExpiredFields() {
 		v.fields = slices.DeleteFunc(slices.Clone(v.fields), func(f Field) bool { return !c.shows(&f) })
 	}
 	if !c.hasEnded() {
 		v.n, v.beside = int(k.shown), int(k.beside)
 		return v, v.n > 0
 	}
-	if v.life, _ = LifetimeOf(c.expiry(), now); k.latest < v.life.Begin {
+	if v.life, _ = GenerationOf(c.expiry(), now); k.latest < v.life.Begin {
 		return v, false
 	}
 	switch begin, agreed := c.begin(); {
@@ -239,8 +239,8 @@ func (c *Collection) end(k Kind) (end int64) {
 	return end
 }
 
-// Ages reports whether fields of the collection may be dead, or die, while others live.
-func (c *Collection) Ages() bool {
+// MayHaveDeadFields reports whether fields of the collection may be dead, or die, while others live.
+func (c *Collection) MayHaveDeadFields() bool {
 	kinds := int32(0)
 	for _, k := range c.kinds {
 		kinds += min(1, k.fields)
@@ -278,10 +278,10 @@ func (c *Cell) WithoutDead(now int64) *Cell {
 		if k := Kind(f.Name[0]); k != String {
 			before := c.hidden(k, now)
 			f.Live = slices.DeleteFunc(slices.Clone(f.Live), func(v FieldVersion) bool { return v.Time < before })
-			f.Tallies = slices.DeleteFunc(slices.Clone(f.Tallies), func(t Tally) bool { return t.Time < before })
+			f.Contributions = slices.DeleteFunc(slices.Clone(f.Contributions), func(t FieldContribution) bool { return t.Time < before })
 		}
 		if !f.Alive() {
-			f.Live, f.Tallies = nil, nil
+			f.Live, f.Contributions = nil, nil
 		}
 	}
 	fields = slices.DeleteFunc(fields, func(f Field) bool { return f.empty() })
@@ -290,7 +290,7 @@ func (c *Cell) WithoutDead(now int64) *Cell {
 
 // hidden returns the time before which fields of a kind were written that nobody sees any more.
 func (c *Cell) hidden(k Kind, now int64) Timestamp {
-	life, _ := LifetimeOf(c.expiry(), now)
+	life, _ := GenerationOf(c.expiry(), now)
 	if c.newest().Kind() != k && !slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Kind() == k }) {
 		return math.MaxInt64
 	}
@@ -303,7 +303,7 @@ func (c *Cell) hasExpired(now int64) bool {
 		return false
 	}
 	k := c.newest().Kind()
-	_, alive := LifetimeOf(c.expiry(), now)
+	_, alive := GenerationOf(c.expiry(), now)
 	_, shows := c.View(now)
 	return k != String && c.of(k).fields > 0 && !alive && !shows
 }

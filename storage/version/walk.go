@@ -43,7 +43,7 @@ func (v View) shown(f *Field) Shown {
 	}
 	out := Shown{*best}
 	for i := range f.Live {
-		if w := &f.Live[i]; w != best && !w.Removed && v.life.Shows(w) {
+		if w := &f.Live[i]; w != best && !w.Removed && v.life.Contains(w) {
 			out = append(out, *w)
 		}
 	}
@@ -122,11 +122,11 @@ func (v View) Taken() DotSet {
 // WalkEnds begins a walk over the elements of a large list or stream: with those that the head has, of which no row has to be
 // read. Names are as in [Source.Walk]. It returns what is left to walk, or that nothing is.
 func (c *Cell) WalkEnds(from, to []byte, back bool, fn func(f *Field) bool) (restFrom, restTo []byte, done bool) {
-	first, behind := c.ElementPlaces()
-	if !c.HasEnds() || c.ends == nil || c.Hides() || bytes.Compare(from, first) < 0 || bytes.Compare(to, behind) > 0 {
+	first, behind := c.ElementPositions()
+	if !c.HasEnds() || c.ends == nil || c.HasExpiredFields() || bytes.Compare(from, first) < 0 || bytes.Compare(to, behind) > 0 {
 		return from, to, false
 	}
-	first, behind = c.ShownPlaces()
+	first, behind = c.VisiblePositions()
 	if bytes.Compare(from, first) < 0 {
 		from = first
 	}

@@ -9,14 +9,14 @@ import (
 // Mint is what a coordinator's replica brings to a write.
 type Mint struct {
 	Actor Actor
-	// Minted is the highest dot that this replica has minted for the cell, as its row records
+	// HighWater is the highest dot that this replica has minted for the cell, as its row records
 	// it. Actor's counters go on from there. If there is no record (the zero Dot), they begin
 	// above Floor. So do counts of increments if the cell has none of Actor's (invariant: unique dots).
 	// If the record is of another actor, they begin at 1: the row has been here since then, so
 	// Actor would have left a record if it had ever minted for the cell. A pair that begins at 1
 	// takes fewest bytes, and a collection keeps one for each incarnation.
-	Minted Dot
-	Floor  uint64
+	HighWater Dot
+	Floor     uint64
 	// Whole: a reader of the whole cell has seen each write that Minted's actor ever made to
 	// it, up to Minted. See [Context.Whole].
 	Whole       bool
@@ -43,7 +43,7 @@ func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot Dot, err error) {
 	if w.Context != nil {
 		seen = *w.Context
 	} else if seen = c.Context(); m.Whole {
-		seen = seen.Whole(m.Minted)
+		seen = seen.Whole(m.HighWater)
 	}
 	if dot, err = m.next(max(c.Highest(m.Actor), seen.Past.Highest(m.Actor))); err != nil {
 		return nil, nil, Dot{}, err
@@ -71,10 +71,10 @@ func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot Dot, err error) {
 // next returns the dot of a new write; highest is m.Actor's highest counter in what is written to.
 func (m Mint) next(highest uint64) (Dot, error) {
 	switch {
-	case m.Minted.IsZero():
+	case m.HighWater.IsZero():
 		highest = max(highest, m.Floor)
-	case m.Minted.Actor == m.Actor:
-		highest = max(highest, m.Minted.Counter)
+	case m.HighWater.Actor == m.Actor:
+		highest = max(highest, m.HighWater.Counter)
 	}
 	if highest >= math.MaxInt64 {
 		return Dot{}, fmt.Errorf("%w: counter %d of actor %v", ErrOverflow, highest, m.Actor)
@@ -132,13 +132,13 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 		return nil, nil, 0, ErrOverflow
 	}
 	own := c.grow(m, by, s.Version.Dot, was)
-	if delta = NewCell(nil, []Total{own}); made != nil {
+	if delta = NewCell(nil, []Contribution{own}); made != nil {
 		delta = made.withTotals(delta.Totals)
 	}
 	return c.withTotals(mergeTotals(c.Totals, delta.Totals)), delta, number + by, nil
 }
 
-func (c *Cell) withTotals(totals []Total) *Cell {
+func (c *Cell) withTotals(totals []Contribution) *Cell {
 	if c.Collection == nil {
 		return NewCell(slices.Clone(c.Versions), totals)
 	}
@@ -153,7 +153,7 @@ func (c *Cell) mixed(now int64) bool {
 // buried reports whether the writer of a version that is dead now had seen all of a total. This
 // leaves out increments that were applied on a version that has expired since: another node may
 // have prolonged that version.
-func (c *Cell) buried(t *Total, now int64) bool {
+func (c *Cell) buried(t *Contribution, now int64) bool {
 	return c != nil && slices.ContainsFunc(c.Versions, func(v Version) bool {
 		return v.Dead(now) && findSeen(v.Seen, t.Actor).Count >= t.Count
 	})
@@ -164,8 +164,8 @@ func (c *Cell) buried(t *Total, now int64) bool {
 // begins above the floor: increments counted up to the floor were collected with their cell. If
 // all of the total was buried, its sum begins anew: the dead version that shows this may be
 // replaced now, and a node that never knew it must not add the old sum again.
-func (c *Cell) grow(m Mint, by int64, base Dot, was *Cell) Total {
-	own := Total{Actor: m.Actor}
+func (c *Cell) grow(m Mint, by int64, base Dot, was *Cell) Contribution {
+	own := Contribution{Actor: m.Actor}
 	if held := c.total(m.Actor); held != nil {
 		own = *held
 	}
@@ -186,7 +186,7 @@ func (c *Cell) grow(m Mint, by int64, base Dot, was *Cell) Total {
 	return own
 }
 
-func (c *Cell) total(a Actor) *Total {
+func (c *Cell) total(a Actor) *Contribution {
 	for i := range c.Totals {
 		if c.Totals[i].Actor == a {
 			return &c.Totals[i]

@@ -157,7 +157,7 @@ func (n *Node) open(ctx context.Context) (err error) {
 		ClockMax: n.cfg.ClockMax, MaxSiblings: n.cfg.MaxSiblings, HintLimit: n.cfg.HintLimit,
 		Pace:   func(ctx context.Context, bytes int) error { return n.background.pacer.Wait(ctx, bytes) },
 		Logger: n.log.With("part", "replica"), MinTableBytes: n.deps.MinTableBytes,
-		Alone: n.certain(), Panics: n.panics,
+		IsOnlyCopy: n.certain(), Panics: n.panics,
 	})
 	if n.gossip, err = n.newGossip(); err != nil {
 		n.saveLate(err)

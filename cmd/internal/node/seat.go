@@ -231,7 +231,7 @@ func (s *seats) introduce(who peer.Identity, ask func(kind uint8, body []byte) (
 		return s.outdated()
 	}
 	if verdict == fencing.Older && !s.insists {
-		if written := s.n.replica.Stats(); written.Writes+written.Tabled == 0 {
+		if written := s.n.replica.Stats(); written.Writes+written.Ingested == 0 {
 			return s.outdated()
 		}
 		c.Insist = true

@@ -113,8 +113,8 @@ func describeCell(cell *version.Cell) string {
 			for _, v := range f.Live {
 				words = append(words, fmt.Sprintf("%v %.40q time %d", v.Dot, v.Value, v.Time.Millis()))
 			}
-			if len(f.Tallies) > 0 {
-				words = append(words, fmt.Sprintf("tallies %v", f.Tallies))
+			if len(f.Contributions) > 0 {
+				words = append(words, fmt.Sprintf("tallies %v", f.Contributions))
 			}
 		}
 	}
