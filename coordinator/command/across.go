@@ -60,7 +60,7 @@ func (l *later) Change(c replica.Change) error {
 
 // Run carries the command out on what was read of the keys.
 func (a *CrossSlot) Run(read []Reply) (Reply, error) {
-	a.txs, a.copies, a.looked = make([]Tx, len(read)), make([]keyCopy, len(read)), map[lookup]Reply{}
+	a.txs, a.copies, a.Lookups.found = make([]Tx, len(read)), make([]keyCopy, len(read)), nil
 	source := a.selectedKey()
 	for i := range read {
 		if i == source {
@@ -79,15 +79,13 @@ func (a *CrossSlot) Run(read []Reply) (Reply, error) {
 
 // RunAgain carries the command out when what it has looked for is known, too.
 func (a *CrossSlot) RunAgain(found []Reply) (Reply, error) {
-	for i, at := range a.wanted {
-		a.looked[at] = found[i]
-	}
+	found = a.Lookups.Resolve(found)
 	for i, f := range a.fetches {
-		if err := a.setCopy(f.key, &found[len(a.wanted)+i]); err != nil {
+		if err := a.setCopy(f.key, &found[i]); err != nil {
 			return Reply{}, err
 		}
 	}
-	a.wanted, a.fetches = nil, nil
+	a.fetches = nil
 	err := a.run(&a.call)
 	return a.call.Reply, err
 }
@@ -95,13 +93,7 @@ func (a *CrossSlot) RunAgain(found []Reply) (Reply, error) {
 // Wanted returns the commands that read what Run has looked for in vain. If there are any, it has done
 // nothing.
 func (a *CrossSlot) Wanted() (commands []Request) {
-	for _, at := range a.wanted {
-		words := [][]byte{[]byte("get"), []byte(at.key)}
-		if at.field != "" {
-			words = [][]byte{[]byte("hget"), []byte(at.key), []byte(at.field)}
-		}
-		commands = append(commands, Request{a.call.DB, words})
-	}
+	commands = a.Lookups.Requests()
 	for _, f := range a.fetches {
 		commands = append(commands, f.Request)
 	}

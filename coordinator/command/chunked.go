@@ -232,3 +232,27 @@ func (c *Call) Release() {
 	}
 	c.Chunked, c.Reply, c.tx = nil, Reply{}, Tx{}
 }
+
+// ArraySeq is [Array] as a sequence of n parts.
+func ArraySeq(n int, parts iter.Seq[Reply]) sequence { return sequence{array, n, parts} }
+
+// SetSeq is [Set] as a sequence of n parts.
+func SetSeq(n int, parts iter.Seq[Reply]) sequence { return sequence{members, n, parts} }
+
+// MapSeq is [Map] as a sequence of n parts, keys and values counted separately.
+func MapSeq(n int, parts iter.Seq[Reply]) sequence { return sequence{mapping, n, parts} }
+
+// PairsSeq is [Pairs] as a sequence of n parts, names and values counted separately.
+func PairsSeq(n int, parts iter.Seq[Reply]) sequence { return sequence{pairs, n, parts} }
+
+// Collect returns the sequence as a reply in memory. Its parts must stay valid.
+func (s sequence) Collect() Reply {
+	return Reply{kind: s.kind, list: slices.AppendSeq(make([]Reply, 0, s.n), s.parts)}
+}
+
+// ReplyLazily makes the call's reply a chunked one. plan runs when the reply is written, with a copy
+// of the call that has only its request, Options and Amount.
+func (c *Call) ReplyLazily(plan func(*Call) (sequence, error)) {
+	call := c.detached()
+	c.Chunked = &chunked{plan: func() (sequence, error) { return plan(call) }}
+}

@@ -18,16 +18,16 @@ type draws func(*rand.Rand) iter.Seq2[[]byte, []byte]
 // drawn returns the reply of the first n draws. Its parts are the same each time.
 func (c *Call) drawn(n int64, draw draws) sequence {
 	seed := rand.Uint64()
-	s := sequence{array, int(n), func(yield func(Reply) bool) {
+	s := ArraySeq(int(n), func(yield func(Reply) bool) {
 		left := n
 		for name, value := range draw(rand.New(rand.NewPCG(seed, 0))) {
 			if left--; left < 0 || !yield(Bulk(name)) || c.flags == withValues && !yield(c.valueReply(value)) {
 				return
 			}
 		}
-	}}
+	})
 	if c.flags == withValues {
-		s.kind, s.n = pairs, 2*s.n
+		s = PairsSeq(2*s.n, s.parts)
 	}
 	return s
 }
@@ -73,19 +73,14 @@ func withRepeats(tx *Tx, c *Call, v version.View) Reply {
 		}
 	}
 	if c.MayChunk && -c.by > maxUnchunked/partBytes {
-		call := c.detached()
-		c.Chunked = &chunked{plan: func() (sequence, error) { return call.drawnWithRepeats(average, draw) }}
+		c.ReplyLazily(func(c *Call) (sequence, error) { return c.drawnWithRepeats(average, draw) })
 		return Reply{}
 	}
 	s, err := c.drawnWithRepeats(average, draw)
 	if err != nil {
 		return tx.Fail(err)
 	}
-	r := Reply{kind: s.kind, list: make([]Reply, 0, s.n)}
-	for part := range s.parts {
-		r.list = append(r.list, part)
-	}
-	return r
+	return s.Collect()
 }
 
 // randomChunks chooses from neighbours that begin at a random place, as [Call.around] does.

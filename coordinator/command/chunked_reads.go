@@ -24,10 +24,12 @@ func (f frozen) allFrom(cursor uint64) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-func (f frozen) names(yield func(Reply) bool) {
-	for name := range f.all() {
-		if !yield(Bulk(name)) {
-			return
+func memberNames(f frozen) iter.Seq[Reply] {
+	return func(yield func(Reply) bool) {
+		for name := range f.all() {
+			if !yield(Bulk(name)) {
+				return
+			}
 		}
 	}
 }
@@ -42,31 +44,31 @@ func (f frozen) get(name []byte) (value []byte, ok bool) {
 }
 
 func sMembersChunks(f frozen, _ *Call) (sequence, error) {
-	return sequence{members, f.Len(), f.names}, nil
+	return SetSeq(f.Len(), memberNames(f)), nil
 }
 
 func hKeysChunks(f frozen, _ *Call) (sequence, error) {
-	return sequence{array, f.Len(), f.names}, nil
+	return ArraySeq(f.Len(), memberNames(f)), nil
 }
 
 func hValsChunks(f frozen, _ *Call) (sequence, error) {
-	return sequence{array, f.Len(), func(yield func(Reply) bool) {
+	return ArraySeq(f.Len(), func(yield func(Reply) bool) {
 		for _, value := range f.all() {
 			if !yield(Bulk(value)) {
 				return
 			}
 		}
-	}}, nil
+	}), nil
 }
 
 func hGetAllChunks(f frozen, _ *Call) (sequence, error) {
-	return sequence{mapping, 2 * f.Len(), func(yield func(Reply) bool) {
+	return MapSeq(2*f.Len(), func(yield func(Reply) bool) {
 		for name, value := range f.all() {
 			if !yield(Bulk(name)) || !yield(Bulk(value)) {
 				return
 			}
 		}
-	}}, nil
+	}), nil
 }
 
 // hMGetChunks reads the fields twice: a reply beyond the limit is refused before any of it is written.
@@ -85,30 +87,30 @@ func hMGetChunks(f frozen, c *Call) (sequence, error) {
 			return sequence{}, errLongReply
 		}
 	}
-	return sequence{array, len(names), func(yield func(Reply) bool) {
+	return ArraySeq(len(names), func(yield func(Reply) bool) {
 		for _, name := range names {
 			if !yield(value(f.get(name))) {
 				return
 			}
 		}
-	}}, nil
+	}), nil
 }
 
 func lRangeChunks(f frozen, c *Call) (sequence, error) {
 	first, end := c.within(int64(f.Len()))
-	return sequence{array, end - first, func(yield func(Reply) bool) {
+	return ArraySeq(end-first, func(yield func(Reply) bool) {
 		for value := range f.rows.Elements(first) {
 			if !yield(Bulk(value)) {
 				return
 			}
 		}
-	}}, nil
+	}), nil
 }
 
 func zRangeChunks(f frozen, c *Call) (sequence, error) {
 	r, _ := rangingOf(c) // checked before
 	found, n := r.inSnapshot(f)
-	s := sequence{array, n, func(yield func(Reply) bool) {
+	s := ArraySeq(n, func(yield func(Reply) bool) {
 		var score []byte
 		for m := range found {
 			if !yield(Bulk(m.Name)) {
@@ -120,9 +122,9 @@ func zRangeChunks(f frozen, c *Call) (sequence, error) {
 				}
 			}
 		}
-	}}
+	})
 	if r.withScores {
-		s.kind, s.n = pairs, 2*n
+		s = PairsSeq(2*n, s.parts)
 	}
 	return s, nil
 }
@@ -155,7 +157,7 @@ func xRangeChunks(f frozen, c *Call) (sequence, error) {
 		n++
 		return int64(n) != r.count
 	})
-	return sequence{array, n, func(yield func(Reply) bool) {
+	return ArraySeq(n, func(yield func(Reply) bool) {
 		s.each(r.from, r.to, r.back, func(e entry) bool { return yield(e.reply()) })
-	}}, nil
+	}), nil
 }

@@ -10,6 +10,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
+const errBusyKey = Fault("BUSYKEY Target key name already exists.")
+
 // MaxPayload bounds what DUMP answers and RESTORE takes, in bytes: the longest string, with its header and checksum.
 const MaxPayload = MaxBulk + 16
 
@@ -38,7 +40,7 @@ func dumped(tx *Tx) (v rdb.Value) {
 		v.String, _ = tx.Get()
 		return v
 	case version.Stream:
-		return rdb.Value{Kind: rdb.Stream, Stream: entries{tx.view()}.dumped()}
+		return rdb.Value{Kind: rdb.Stream, Stream: dumpStream(tx.view())}
 	}
 	for name, value := range tx.view().All() {
 		switch k {

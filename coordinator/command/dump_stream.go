@@ -7,7 +7,8 @@ import (
 )
 
 // dumped returns all that belongs to the stream. It has to be at hand.
-func (s entries) dumped() *rdb.StreamData {
+func dumpStream(v version.View) *rdb.StreamData {
+	s := entries{v}
 	now, _ := s.state()
 	d := &rdb.StreamData{Last: rdb.ID(now.Last), MaxDeleted: rdb.ID(now.MaxDeleted), Added: now.Added}
 	s.each(stream.ID{}, stream.Last, false, func(e entry) bool {

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -63,67 +62,6 @@ var generic = []string{"del", "expire", "persist", "rename_from", "rename_to", "
 // renewing are the events of commands that make a key new also where they replace another one.
 var renewing = []string{"rename_to", "copy_to", "restore"}
 
-// eventNames are the events of commands that have another name than the command. One that is named by a function depends on the
-// command's words, or on which of its keys it is, from 0.
-var eventNames = map[string]any{
-	"setnx": "set", "getset": "set", "setex": "set", "psetex": "set", "mset": "set", "msetnx": "set", "bitop": "set", "dput": "set",
-	"incr": "incrby", "decr": "incrby", "decrby": "incrby", "bitfield": "setbit", "pfmerge": "pfadd",
-	"unlink": "del", "getdel": "del", "ddel": "del", Drop: "del", Change: eventOfChange,
-	"getex":    func(c *Call, _ int) string { return either(c.flags == getExPersist, "persist", "expire") },
-	"expireat": "expire", "pexpire": "expire", "pexpireat": "expire",
-	"rename": renamed, "renamenx": renamed, "copy": "copy_to", "sort": "sortstore",
-	"move": func(_ *Call, key int) string { return either(key == 0, "move_from", "move_to") },
-
-	"hmset": "hset", "hsetnx": "hset",
-	"smove": func(_ *Call, key int) string { return either(key == 0, "srem", "sadd") },
-
-	"lpushx": "lpush", "rpushx": "rpush", "blpop": "lpop", "brpop": "rpop",
-	"lmove": elementMoved, "blmove": elementMoved, "rpoplpush": elementMoved, "brpoplpush": elementMoved,
-	"lmpop": poppedFrom("LEFT", "lpop", "rpop"), "blmpop": poppedFrom("LEFT", "lpop", "rpop"),
-
-	"zadd":    func(c *Call, _ int) string { return either(c.flags&addsUp != 0, "zincr", "zadd") },
-	"zincrby": "zincr", "geoadd": "zadd", "bzpopmin": "zpopmin", "bzpopmax": "zpopmax",
-	"zmpop": poppedFrom("MIN", "zpopmin", "zpopmax"), "bzmpop": poppedFrom("MIN", "zpopmin", "zpopmax"),
-	"georadius": "georadiusstore", "georadiusbymember": "georadiusstore",
-
-	TrimSome: "xtrim", "xreadgroup": consumerMade, "xclaim": "", "xautoclaim": "", "xack": "",
-}
-
-func either(is bool, yes, no string) string {
-	if is {
-		return yes
-	}
-	return no
-}
-
-func renamed(_ *Call, key int) string { return either(key == 0, "rename_from", "rename_to") }
-
-// has reports whether a word is among the options of a command, behind its key.
-func (c *Call) has(word string) bool {
-	return slices.ContainsFunc(c.Args[2:], func(a []byte) bool { return Is(a, word) })
-}
-
-func poppedFrom(end, yes, no string) func(*Call, int) string {
-	return func(c *Call, _ int) string { return either(c.has(end), yes, no) }
-}
-
-// consumerMade is for XREADGROUP, which causes an event only if it names a new consumer.
-func consumerMade(c *Call, key int) string {
-	tx := &c.tx
-	if c.several != nil {
-		tx = c.several.Key(key)
-	}
-	return either(tx.stream().Look(stream.ConsumerKey(c.Args[2], c.Args[3])) == nil, "xgroup-createconsumer", "")
-}
-
-func elementMoved(c *Call, key int) string {
-	from, to := EndsOf(c.Args)
-	if key == 0 {
-		return either(Is(from, "LEFT"), "lpop", "rpop")
-	}
-	return either(Is(to, "LEFT"), "lpush", "rpush")
-}
-
 // events returns the classes of events that anybody wants to hear of.
 func (w *Env) events() wire.Events {
 	if w.Events == nil {
@@ -134,17 +72,11 @@ func (w *Env) events() wire.Events {
 
 // eventName returns the event of what the command does to its n-th key.
 func (c *Call) eventName(n int) string {
-	switch as := eventNames[c.Name].(type) {
-	case string:
-		return as
-	case func(*Call, int) string:
-		return as(c, n)
+	if c.event != nil {
+		return c.event(c, n)
 	}
 	return strings.Replace(c.Name, "|", "-", 1) // xgroup-create
 }
-
-// pushFirst are the commands that tell first of their last key.
-var pushFirst = []string{"lmove", "blmove", "rpoplpush", "brpoplpush"}
 
 // tellEvents notes the events of what a command has done to its keys.
 func (s *MultiKey) tellEvents(c *Call) {
@@ -156,7 +88,7 @@ func (s *MultiKey) tellEvents(c *Call) {
 		return
 	}
 	to, _ := s.txs[first].turn.(outcome)
-	backwards := slices.Contains(pushFirst, c.Name)
+	backwards := c.eventsReversed
 	for n := range s.of {
 		if backwards {
 			n = len(s.of) - 1 - n
@@ -209,5 +141,18 @@ func (c *Call) tellEvents(tx *Tx, to outcome, key wire.Key, n int) {
 		tell(eventGeneric, "del")
 	case c.expiry != 0 && name == "set":
 		tell(eventGeneric, "expire")
+	}
+}
+
+// EventNamed is [Command.Event] for a command whose event always has the same name; "" for none.
+func EventNamed(name string) func(*Call, int) string { return func(*Call, int) string { return name } }
+
+// EventsFromTo is [Command.Event] for a command that moves something from its first key to its second.
+func EventsFromTo(source, destination string) func(*Call, int) string {
+	return func(_ *Call, key int) string {
+		if key == 0 {
+			return source
+		}
+		return destination
 	}
 }

@@ -2,6 +2,11 @@ package command
 
 import "fmt"
 
+const (
+	errNXAndOthers = Fault("ERR NX and XX, GT or LT options at the same time are not compatible")
+	errGTAndLT     = Fault("ERR GT and LT options at the same time are not compatible")
+)
+
 func exists(tx *Tx, _ *Call) Reply { return Bool(tx.Exists()) }
 
 func typeOf(tx *Tx, _ *Call) Reply {

@@ -24,8 +24,9 @@ const (
 // externalSort is one SORT.
 type externalSort struct {
 	sorting
-	x      External
-	across *CrossSlot // knows the keys that BY and GET name
+	x   External
+	env *Env
+	db  uint8
 
 	run     []weighed
 	size    int // of the run
@@ -39,7 +40,7 @@ type externalSort struct {
 
 func (w *Env) sortExternally(words Request, x External) (Spool, error) {
 	key := words.Args[1]
-	s := &externalSort{x: x, across: &CrossSlot{MultiKey: &MultiKey{txs: []Tx{{world: w}}}, call: Call{Request: words}}}
+	s := &externalSort{x: x, env: w, db: words.DB}
 	s.sorting, _ = sortingOf(words.Args) // checked before
 	found, err := x.Ask([]Request{readOf(words.DB, "type", key)})
 	if err != nil {
@@ -101,9 +102,9 @@ func (s *externalSort) weigh() error {
 	fresh := s.run[s.weighed:]
 	s.weighed = len(s.run)
 	if s.by != nil {
-		err := s.withLookups(func(keys *MultiKey) {
+		err := s.withLookups(func(keys *Lookups) {
 			for i := range fresh {
-				fresh[i].by, fresh[i].known = keys.look(s.by, fresh[i].element)
+				fresh[i].by, fresh[i].known = lookUpPattern(keys, s.by, fresh[i].element)
 			}
 		})
 		if err != nil {
@@ -123,20 +124,17 @@ func (s *externalSort) weigh() error {
 }
 
 // withLookups calls use, and once more when the keys that it has looked for are read.
-func (s *externalSort) withLookups(use func(keys *MultiKey)) error {
-	a := s.across
-	a.looked, a.wanted = map[lookup]Reply{}, nil
-	if use(a.MultiKey); len(a.wanted) == 0 {
+func (s *externalSort) withLookups(use func(keys *Lookups)) error {
+	keys := s.env.NewLookups(s.db)
+	if use(&keys); !keys.Pending() {
 		return nil
 	}
-	found, err := s.x.Ask(a.Wanted())
+	found, err := s.x.Ask(keys.Requests())
 	if err != nil {
 		return err
 	}
-	for i, at := range a.wanted {
-		a.looked[at] = found[i]
-	}
-	use(a.MultiKey)
+	keys.Resolve(found)
+	use(&keys)
 	return nil
 }
 
@@ -216,11 +214,11 @@ func (s *externalSort) mergeRuns() error {
 // answerPending answers what GET names for some elements.
 func (s *externalSort) answerPending() error {
 	var list []Reply
-	err := s.withLookups(func(keys *MultiKey) {
+	err := s.withLookups(func(keys *Lookups) {
 		list = list[:0]
 		for _, e := range s.pending {
 			for _, pattern := range s.get {
-				list = append(list, value(keys.look(pattern, e)))
+				list = append(list, value(lookUpPattern(keys, pattern, e)))
 			}
 		}
 	})

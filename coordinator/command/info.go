@@ -35,6 +35,7 @@ type Info struct {
 // KeySpec says where some of a command's keys are, and what is done to them.
 type KeySpec struct {
 	Notes       string
+	Find        func(args [][]byte) int `json:"-"`
 	Flags       []string
 	BeginSearch struct { // one of both
 		Index   struct{ Pos int }
@@ -66,8 +67,10 @@ func (k *KeySpec) Unknown() bool { return !k.Counted() && k.Step() == 0 }
 // first.
 func (k *KeySpec) Range(args [][]byte) (first, last, step int) {
 	if k.Unknown() {
-		if o, _ := sortingOf(args); o.storeAt > 0 && slices.Contains(k.Flags, "update") {
-			return o.storeAt, o.storeAt, 1
+		if k.Find != nil {
+			if at := k.Find(args); at > 0 {
+				return at, at, 1
+			}
 		}
 		return 1, 0, 1
 	}

@@ -100,12 +100,12 @@ func parseMSetNX(c *Call) error {
 
 // msetNX sets keys if none of them exists. Of a key that is named twice the last value counts.
 func msetNX(s *MultiKey, c *Call) (Reply, error) {
-	for i := range s.txs {
-		if s.txs[i].Exists() {
+	for i := range s.Keys() {
+		if s.Key(i).Exists() {
 			return Bool(false), nil
 		}
 	}
-	done := make(map[*Tx]bool, len(s.txs))
+	done := make(map[*Tx]bool, s.Keys())
 	for i := s.Keys() - 1; i >= 0; i-- {
 		if tx := s.Key(i); !done[tx] {
 			done[tx] = true
@@ -142,4 +142,31 @@ func ParseInt32(b []byte) (int64, error) {
 		return 0, ErrInt32
 	}
 	return n, nil
+}
+
+// Take makes the key what another one is, which expires at a Unix ms, or never: 0.
+func (tx *Tx) Take(from *Tx, expiry int64) {
+	k, _ := from.Kind()
+	if k == version.String {
+		value, _ := from.Get()
+		tx.Put(value, expiry)
+		return
+	}
+	e := replacement(k, expiry)
+	if k == version.Stream {
+		e.Changes = copyStream(from.view())
+		tx.Edit(e)
+		return
+	}
+	if k == version.List {
+		e.Push = &version.Push{}
+	}
+	for name, value := range from.view().All() {
+		if k == version.List {
+			e.Push.Values = append(e.Push.Values, value)
+		} else {
+			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: value})
+		}
+	}
+	tx.Edit(e)
 }

@@ -45,8 +45,8 @@ func parseLCS(args [][]byte) (o lcsOptions, err error) {
 
 // lcs answers the longest common subsequence of two values.
 func lcs(s *MultiKey, c *Call) (Reply, error) {
-	for i := range s.txs {
-		if k, _ := s.txs[i].Kind(); k != version.String {
+	for i := range s.Keys() {
+		if k, _ := s.Key(i).Kind(); k != version.String {
 			return Reply{}, errLCSKinds
 		}
 	}

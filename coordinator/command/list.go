@@ -45,7 +45,7 @@ func (tx *Tx) push(p version.Push, removed ...[]byte) int64 {
 		grows += len(value) + elementBytes
 	}
 	if err := tx.checkRoom(&e, grows); err != nil {
-		tx.err = err
+		tx.Fail(err)
 		return 0
 	}
 	tx.Edit(e)

@@ -2,6 +2,7 @@ package command
 
 import (
 	"math"
+	"slices"
 
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -43,7 +44,7 @@ func lMove(s *MultiKey, c *Call) (Reply, error) {
 	skip := 0
 	if c.Blocks() {
 		most := 0
-		if skip, most = c.share(&s.keys[s.of[0]], v.Len()); most == 0 {
+		if skip, most = s.share(c, 0, v.Len()); most == 0 {
 			return Reply{}, nil
 		}
 	}
@@ -89,7 +90,7 @@ func (c *Call) parseMPop(first, last string) error {
 }
 
 // popsFrom reports whether LMPOP or ZMPOP removes elements from the end that a word stands for.
-func (c *Call) popsFrom(end string) bool { return Is(c.Args[2+c.several.Keys()], end) }
+func (c *Call) popsFrom(end string) bool { return Is(c.Args[2+c.NumKeys()], end) }
 
 // lMPop removes elements from the first key that exists. It answers its name and an array of them.
 func lMPop(s *MultiKey, c *Call) (Reply, error) {
@@ -167,4 +168,29 @@ func number(n int64) int {
 		return 0
 	}
 	return int(n)
+}
+
+// popEvent names the keyspace event of LMPOP, ZMPOP and their blocking forms: atEnd if the
+// arguments name end, and atOther if not.
+func popEvent(end, atEnd, atOther string) func(*Call, int) string {
+	return func(c *Call, _ int) string {
+		if slices.ContainsFunc(c.Args[2:], func(arg []byte) bool { return Is(arg, end) }) {
+			return atEnd
+		}
+		return atOther
+	}
+}
+
+// lMoveEvent names the keyspace events of LMOVE and its variants: a pop and a push.
+func lMoveEvent(c *Call, key int) string {
+	from, to := EndsOf(c.Args)
+	switch {
+	case key == 0 && Is(from, "LEFT"):
+		return "lpop"
+	case key == 0:
+		return "rpop"
+	case Is(to, "LEFT"):
+		return "lpush"
+	}
+	return "rpush"
 }

@@ -89,7 +89,7 @@ func peekStream(tx *Tx, c *Call) Reply {
 
 // drained reports whether the read that a probe stands for would find nothing and change nothing.
 func drained(s entries, c *Call) (last []byte, ok bool) {
-	r := reading{count: 1, noAck: true}
+	r := reader{reading{count: 1, noAck: true}}
 	if len(c.Args) > 3 {
 		if r.group = c.Args[3]; s.group(r.group) == nil {
 			return nil, false

@@ -9,6 +9,11 @@ import (
 
 // This file is how commands choose elements of a collection at random.
 
+const (
+	errRandomRange = Fault("ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
+	errOutOfRange  = Fault("ERR value is out of range")
+)
+
 // parseRandomCount reads how many elements a client wants.
 func parseRandomCount(arg []byte) (int64, error) {
 	n, err := ParseInt(arg)

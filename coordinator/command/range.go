@@ -1,5 +1,7 @@
 package command
 
+const errOffset = Fault("ERR offset is out of range")
+
 // getRange is GETRANGE and SUBSTR.
 func getRange(tx *Tx, c *Call) Reply {
 	from, err := ParseInt(c.Args[2])
@@ -121,4 +123,12 @@ func getEX(tx *Tx, c *Call) Reply {
 		tx.Put(v, expiry)
 	}
 	return value(v, ok)
+}
+
+// getExEvent names the keyspace event of GETEX.
+func getExEvent(c *Call, _ int) string {
+	if c.flags == getExPersist {
+		return "persist"
+	}
+	return "expire"
 }

@@ -241,15 +241,8 @@ const (
 	ErrDBIndex    = Fault("ERR DB index is out of range")
 	ErrTooLong    = Fault("ERR string exceeds maximum allowed size (proto-max-bulk-len)")
 
-	errDecrOverflow = Fault("ERR decrement would overflow")
-	errNXAndOthers  = Fault("ERR NX and XX, GT or LT options at the same time are not compatible")
-	errGTAndLT      = Fault("ERR GT and LT options at the same time are not compatible")
-	errCursor       = Fault("ERR invalid cursor")
-	errOffset       = Fault("ERR offset is out of range")
-	ErrWrongType    = Fault("WRONGTYPE Operation against a key holding the wrong kind of value")
-	errRandomRange  = Fault("ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
-	errOutOfRange   = Fault("ERR value is out of range")
-	errBusyKey      = Fault("BUSYKEY Target key name already exists.")
+	errCursor    = Fault("ERR invalid cursor")
+	ErrWrongType = Fault("WRONGTYPE Operation against a key holding the wrong kind of value")
 )
 
 // ErrArity answers a command with too few or too many arguments.

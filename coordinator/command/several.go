@@ -21,14 +21,10 @@ type MultiKey struct {
 	of   []int32 // the place in txs of each key that the command names
 	size int     // each key's share of the command, in bytes
 
-	looked  map[lookup]Reply // what was read beside the keys
-	copies  []keyCopy        // of each of txs, in an Across; else nil
-	fetches []keyFetch       // more of these that has to be read before the command can be carried out
-	wanted  []lookup         // what has to be read, too, before the command can be carried out
+	Lookups Lookups
+	copies  []keyCopy  // of each of txs, in an Across; else nil
+	fetches []keyFetch // more of these that has to be read before the command can be carried out
 }
-
-// lookup is a string, or a field of a hash, that a command reads although it does not name the key.
-type lookup struct{ key, field string }
 
 // Key returns the access to the n-th key that the command names. It is the same where the
 // command names a key twice.
@@ -89,11 +85,7 @@ func (c *Command) OnlyReads(args [][]byte) bool {
 
 // ReadsUndeclaredKeys reports whether a command may read keys that it does not name.
 func (c *Command) ReadsUndeclaredKeys(args [][]byte) bool {
-	if !c.looks {
-		return false
-	}
-	o, _ := sortingOf(args)
-	return o.denied != ""
+	return c.undeclared != nil && c.undeclared(args)
 }
 
 // positions returns where the keys are among a command's words.
@@ -112,7 +104,7 @@ func (c *Command) positions(args [][]byte) (at []int) {
 
 // several returns a command's call, for no key yet, with the access to its keys, without any Tx.
 func (w *Env) several(cmd *Command, words Request, now int64) (c Call, err error) {
-	s, args := &MultiKey{}, words.Args
+	s, args := &MultiKey{Lookups: w.NewLookups(words.DB)}, words.Args
 	c = Call{Command: cmd, Request: words, into: words.DB, Class: cmd.Class, Env: w, now: now, several: s}
 	if cmd.parse != nil {
 		if err := cmd.parse(&c); err != nil {
@@ -208,3 +200,6 @@ func (s *MultiKey) failed() error {
 	}
 	return nil
 }
+
+// Repeats reports whether the n-th key is one that the command has named before.
+func (s *MultiKey) Repeats(n int) bool { return slices.Contains(s.of[:n], s.of[n]) }

@@ -90,7 +90,7 @@ func (c *Call) sibling(value Reply, v *version.Version, expiry int64) Reply {
 	}
 	left := int64(-1)
 	if expiry != 0 {
-		left = expiry - c.tx.Now
+		left = expiry - c.Tx(0).Now
 	}
 	return Array(value, clockOf(v, c.Env.ActorName), Int(v.Time.Millis()), Int(left))
 }
@@ -219,7 +219,7 @@ func (tx *Tx) changeSeen(c *Call, change replica.Change) Reply {
 
 // seen returns the given context with the new dot added, so that a writer can go on without reading.
 func (tx *Tx) seen(c *Call) *version.Context {
-	v := tx.turn.Written()
+	v := tx.Written()
 	seen := c.seen.With(v.Dot, v.Time)
 	return &seen
 }

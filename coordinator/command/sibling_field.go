@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 
-	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -60,7 +59,7 @@ func dgetField(tx *Tx, c *Call) Reply {
 func dgetEntry(tx *Tx, c *Call) Reply {
 	id, _ := parseID(c.Args[c.field]) // checked before
 	var values []Reply
-	for _, s := range tx.stream().get(id).Shown {
+	for _, s := range entrySiblings(tx, id) {
 		values = append(values, c.sibling(pairsOf(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, tx.Expiry()))
 	}
 	return Array(Reply{}, Array(values...))
@@ -68,9 +67,12 @@ func dgetEntry(tx *Tx, c *Call) Reply {
 
 // fieldPart is what a command with FIELD or ID needs of a collection.
 func (c *Call) fieldPart() version.Projection {
-	if c.Class == Reading && c.flags&dgetID != 0 {
+	switch {
+	case c.field == 0:
+		return version.Projection{Head: true}
+	case c.Class == Reading && c.flags&dgetID != 0:
 		id, _ := parseID(c.Args[c.field])
-		return looking(func(s entries) { s.get(id) })
+		return entryProjection(id)
 	}
 	return version.Projection{Names: c.Args[c.field : c.field+1]}
 }
@@ -138,14 +140,4 @@ func boundToField(k wire.Key, kind version.Kind, name []byte) []byte {
 // MemberToken returns the context of someone who has seen nothing of a member of a set.
 func MemberToken(k wire.Key, member []byte) string {
 	return (version.Context{}).Token(boundToField(k, version.Set, member))
-}
-
-// pairsOf answers the names and values in the field of a stream's entry.
-func pairsOf(value []byte) Reply {
-	pairs := stream.DecodeEntry(value).Pairs()
-	words := make([]Reply, len(pairs))
-	for i := range pairs {
-		words[i] = Bulk(pairs[i])
-	}
-	return Array(words...)
 }

@@ -99,7 +99,7 @@ func sortKey(s *MultiKey, c *Call) (Reply, error) {
 			return Reply{}, err
 		}
 	}
-	if len(s.wanted) > 0 {
+	if s.Lookups.Pending() {
 		return Reply{}, nil
 	}
 	var list []Reply
@@ -108,11 +108,11 @@ func sortKey(s *MultiKey, c *Call) (Reply, error) {
 			list = append(list, Bulk(e))
 		}
 		for _, pattern := range o.get {
-			list = append(list, value(s.look(pattern, e)))
+			list = append(list, value(lookUpPattern(&s.Lookups, pattern, e)))
 		}
 	}
 	switch {
-	case len(s.wanted) > 0:
+	case s.Lookups.Pending():
 		return Reply{}, nil
 	case o.storeAt > 0:
 		return s.storeList(list)
@@ -178,7 +178,7 @@ func (o *sorting) sort(s *MultiKey, elements [][]byte) error {
 	for i, e := range elements {
 		w := weighed{element: e, by: e, known: true}
 		if o.by != nil {
-			w.by, w.known = s.look(o.by, e)
+			w.by, w.known = lookUpPattern(&s.Lookups, o.by, e)
 		}
 		if err := o.score(&w); err != nil {
 			return err
@@ -224,7 +224,7 @@ func (o *sorting) compare(a, b weighed) (order int) {
 
 // look returns the value that a pattern of SORT stands for, with the element in place of the star: of a key, or
 // of a field of a hash. What is not known yet is wanted: then the command is carried out again.
-func (s *MultiKey) look(pattern, element []byte) (value []byte, ok bool) {
+func lookUpPattern(l *Lookups, pattern, element []byte) (value []byte, ok bool) {
 	text := Quote(string(pattern))
 	if text == "#" {
 		return element, true
@@ -233,18 +233,21 @@ func (s *MultiKey) look(pattern, element []byte) (value []byte, ok bool) {
 	if !ok {
 		return nil, false
 	}
-	at, after := lookup{}, string(pattern[len(before)+1:])
-	if key, field, ok := strings.Cut(after, "->"); ok && Quote(field) != "" {
-		at.field, after = field, key
+	after, field := string(pattern[len(before)+1:]), ""
+	if key, name, ok := strings.Cut(after, "->"); ok && Quote(name) != "" {
+		after, field = key, name
 	}
-	at.key = before + string(element) + after
-	if s.txs[0].world.CheckKey([]byte(at.key)) != nil {
-		return nil, false // there is no such key
-	}
-	found, known := s.looked[at]
-	if !known {
-		s.looked[at] = Reply{}
-		s.wanted = append(s.wanted, at)
-	}
-	return found.Bytes(), !found.IsNull()
+	return l.Get(before+string(element)+after, field)
+}
+
+// sortReadsOtherKeys reports whether BY or GET make SORT read keys that it does not name.
+func sortReadsOtherKeys(args [][]byte) bool {
+	o, _ := sortingOf(args)
+	return o.denied != ""
+}
+
+// sortDestination returns the position of the key after STORE; 0 if there is none.
+func sortDestination(args [][]byte) int {
+	o, _ := sortingOf(args)
+	return o.storeAt
 }

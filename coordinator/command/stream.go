@@ -335,7 +335,8 @@ func xSetID(tx *Tx, c *Call) Reply {
 func statePart(*Call) version.Projection { return looking(func(s entries) { s.state() }) }
 
 // copied returns the changes that make an empty stream the same as this one.
-func (s entries) copied() (changes []version.FieldChange) {
+func copyStream(v version.View) (changes []version.FieldChange) {
+	s := entries{v}
 	known, runs := s.Taken(), s.runs()
 	changes = append(changes, version.FieldChange{Name: stream.RunKey(stream.ID{}), Value: []byte{}})
 	for name := range s.All() {
@@ -366,3 +367,19 @@ func (s entries) runs() func() []stream.Run {
 		return all
 	})
 }
+
+// pairsOf answers the names and values in the field of a stream's entry.
+func pairsOf(value []byte) Reply {
+	pairs := stream.DecodeEntry(value).Pairs()
+	words := make([]Reply, len(pairs))
+	for i := range pairs {
+		words[i] = Bulk(pairs[i])
+	}
+	return Array(words...)
+}
+
+// entryProjection loads one entry of a stream.
+func entryProjection(id stream.ID) version.Projection { return looking(func(s entries) { s.get(id) }) }
+
+// entrySiblings returns the concurrent versions of one entry; nil if there is no such entry.
+func entrySiblings(tx *Tx, id stream.ID) version.Shown { return tx.stream().get(id).Shown }

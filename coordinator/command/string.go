@@ -7,6 +7,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
+const errDecrOverflow = Fault("ERR decrement would overflow")
+
 // Flags of SET.
 const (
 	setNX uint16 = 1 << iota

@@ -112,32 +112,6 @@ func (tx *Tx) Edit(e version.Edit) {
 	tx.change(replica.Change{Kind: replica.Edit, Edit: &e})
 }
 
-// Take makes the key what another one is, which expires at a Unix ms, or never: 0.
-func (tx *Tx) Take(from *Tx, expiry int64) {
-	k, _ := from.Kind()
-	if k == version.String {
-		tx.Put(from.shown.Value, expiry)
-		return
-	}
-	e := replacement(k, expiry)
-	if k == version.Stream {
-		e.Changes = entries{from.view()}.copied()
-		tx.Edit(e)
-		return
-	}
-	if k == version.List {
-		e.Push = &version.Push{}
-	}
-	for name, value := range from.view().All() {
-		if k == version.List {
-			e.Push.Values = append(e.Push.Values, value)
-		} else {
-			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: value})
-		}
-	}
-	tx.Edit(e)
-}
-
 // replacement returns the edit that makes a key an empty collection, which expires at a Unix ms, or never: 0.
 func replacement(k version.Kind, expiry int64) version.Edit {
 	return version.Edit{Kind: k, Replace: true, Expires: expiry != 0, Expiry: expiry}
@@ -215,3 +189,9 @@ func winner(c *version.Cell, now int64) (version.Sibling, bool) {
 	s.Value = sketch.Bytes()
 	return s, ok
 }
+
+// Err returns the error that the command has failed with; nil if it has not.
+func (tx *Tx) Err() error { return tx.err }
+
+// Written returns the version that the command's change has created.
+func (tx *Tx) Written() *version.Version { return tx.turn.Written() }

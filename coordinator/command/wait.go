@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/waitq"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -171,8 +170,8 @@ func parseTicket(then func(*Call) error) func(*Call) error {
 
 // share returns which of a key's n elements the client may take, seen from the end from which it takes them: after
 // skip others it may take most. The others are for clients that have waited longer.
-func (c *Call) share(k *wire.Key, n int) (skip, most int) {
-	want := c.waits.want(c.Args)
+func (s *MultiKey) share(c *Call, key, n int) (skip, most int) {
+	k, want := &s.keys[s.of[key]], c.waits.want(c.Args)
 	if c.Env.Take == nil {
 		return 0, min(n, int(want.Most))
 	}
@@ -197,11 +196,11 @@ func popSome(of version.Kind, parse func(*Call) error, last string) *waits {
 			if parse(&c) != nil {
 				return waitq.Want{}
 			}
-			options := c.Args[2+leadingInt(c.Args[1]):]
+			options := c.Args[2+numKeys(c.Args[1]):]
 			return waitq.Want{Kind: of, Last: Is(options[0], last), Most: uint32(min(c.by, waitq.MaxMost))}
 		},
 		one: func(args [][]byte, key []byte) [][]byte {
-			return slices.Concat(args[:2], [][]byte{[]byte("1"), key}, args[3+leadingInt(args[2]):])
+			return slices.Concat(args[:2], [][]byte{[]byte("1"), key}, args[3+numKeys(args[2]):])
 		},
 	}
 }
@@ -237,7 +236,7 @@ func popWaiting(take func(tx *Tx, c *Call, skip, most int) (told []Reply, places
 			if err := s.failed(); err != nil {
 				return Reply{}, err
 			}
-			skip, most := c.share(key, v.Len())
+			skip, most := s.share(c, n, v.Len())
 			if most == 0 {
 				continue
 			}
@@ -310,4 +309,10 @@ func (r *Reply) ClientReply() Reply {
 		return l[0]
 	}
 	return *r
+}
+
+// numKeys reads a count of keys that the command's parser has accepted.
+func numKeys(arg []byte) int64 {
+	n, _ := ParseInt(arg)
+	return n
 }

@@ -30,12 +30,12 @@ func infoOf(args [][]byte) (full bool, count int64, err error) {
 }
 
 // infoPart looks at what the command answers.
-func infoPart(answer func(s entries, c *Call) Reply) func(c *Call) version.Projection {
-	return func(c *Call) version.Projection { return looking(func(s entries) { answer(s, c) }) }
+func infoPart(answer func(s entries, c *Call) (Reply, error)) func(c *Call) version.Projection {
+	return func(c *Call) version.Projection { return looking(func(s entries) { _, _ = answer(s, c) }) }
 }
 
 // xInfo wraps an answer about a stream.
-func xInfo(answer func(s entries, c *Call) Reply) func(tx *Tx, c *Call) Reply {
+func xInfo(answer func(s entries, c *Call) (Reply, error)) func(tx *Tx, c *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
 		s := tx.stream()
 		switch {
@@ -44,9 +44,9 @@ func xInfo(answer func(s entries, c *Call) Reply) func(tx *Tx, c *Call) Reply {
 		case !tx.Exists():
 			return tx.Fail(ErrNoKey)
 		}
-		r := answer(s, c)
-		if f := r.Fault(); f != "" {
-			return tx.Fail(f)
+		r, err := answer(s, c)
+		if err != nil {
+			return tx.Fail(err)
 		}
 		return r
 	}
@@ -60,10 +60,10 @@ func radix(entries int) (keys, nodes int64) {
 	return keys, keys + 1
 }
 
-func infoStream(s entries, c *Call) Reply {
+func infoStream(s entries, c *Call) (Reply, error) {
 	full, count, err := infoOf(c.Args)
 	if err != nil {
-		return Reply{kind: failure, b: []byte(err.Error())}
+		return Reply{}, err
 	}
 	x, last := s.extent()
 	keys, nodes := radix(x.Len)
@@ -78,7 +78,7 @@ func infoStream(s entries, c *Call) Reply {
 		if first := s.edge(false); x.Len > 0 {
 			list[len(list)-3], list[len(list)-1] = first.reply(), last.reply()
 		}
-		return Map(list...)
+		return Map(list...), nil
 	}
 	if count == 0 {
 		count = -1
@@ -88,7 +88,7 @@ func infoStream(s entries, c *Call) Reply {
 	for i, g := range groups {
 		shown[i] = s.fullGroup(g, &x, count)
 	}
-	return Map(append(list, field("groups"), Array(shown...))...)
+	return Map(append(list, field("groups"), Array(shown...))...), nil
 }
 
 // named is a group and its name.
@@ -172,7 +172,7 @@ func (s entries) fullGroup(g named, x *stream.Extent, count int64) Reply {
 		field("consumers"), Array(consumers...))
 }
 
-func infoGroups(s entries, _ *Call) Reply {
+func infoGroups(s entries, _ *Call) (Reply, error) {
 	x, _ := s.extent()
 	var list []Reply
 	for _, g := range s.groups() {
@@ -181,17 +181,17 @@ func infoGroups(s entries, _ *Call) Reply {
 			field("name"), Bulk(g.name), field("consumers"), Int(int64(len(members))), field("pending"), Int(n),
 			field("last-delivered-id"), Bulk(g.Last().Text()), field("entries-read"), orNull(g.Read), field("lag"), orNull(x.Lag(g.Read, g.Last()))))
 	}
-	return Array(list...)
+	return Array(list...), nil
 }
 
-func infoConsumers(s entries, c *Call) Reply {
+func infoConsumers(s entries, c *Call) (Reply, error) {
 	if s.group(c.Args[3]) == nil {
-		return Reply{kind: failure, b: []byte(errNoGroup(c.Args))}
+		return Reply{}, errNoGroup(c.Args)
 	}
 	members, _, _ := s.members(c.Args[3], 0)
 	var list []Reply
 	for _, m := range members {
 		list = append(list, Map(field("name"), Bulk(m.name), field("pending"), Int(m.n), field("idle"), Int(max(0, c.now-m.seen))))
 	}
-	return Array(list...)
+	return Array(list...), nil
 }

@@ -88,13 +88,13 @@ func text(name []byte) []byte {
 	return name
 }
 
-func (r *reading) noGroup(key []byte) Fault {
+func (r *reader) noGroup(key []byte) Fault {
 	return Fault(fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option", text(key), text(r.group)))
 }
 
 // readPart is what XREAD or XREADGROUP looks at in one of its keys.
 func readPart(c *Call) version.Projection {
-	r, _ := readingOf(c.Args) // checked before
+	r := newReader(c)
 	return looking(func(s entries) {
 		if r.group != nil {
 			s.group(r.group) // also if the id is wrong
@@ -108,7 +108,7 @@ func readPart(c *Call) version.Projection {
 }
 
 // read returns the entries that the client gets of a stream, and what changes. No list: the client gets nothing of it.
-func (r *reading) read(s entries, id []byte, c *Call) (list []Reply, changes []version.FieldChange, err error) {
+func (r *reader) read(s entries, id []byte, c *Call) (list []Reply, changes []version.FieldChange, err error) {
 	switch {
 	case r.group != nil && string(id) == ">":
 		list, changes = r.readNew(s, c.now)
@@ -145,7 +145,7 @@ func (r *reading) read(s entries, id []byte, c *Call) (list []Reply, changes []v
 
 // xRead answers all keys that have something for the client, each with its entries.
 func xRead(s *MultiKey, c *Call) (Reply, error) {
-	r, _ := readingOf(c.Args)
+	r := newReader(c)
 	var found []Reply
 	changes := make([][]version.FieldChange, len(r.keys))
 	for n, key := range r.keys {
@@ -157,7 +157,7 @@ func xRead(s *MultiKey, c *Call) (Reply, error) {
 		if r.group != nil && v.group(r.group) == nil {
 			return Reply{}, r.noGroup(key)
 		}
-		if r.group != nil && slices.Contains(s.of[:n], s.of[n]) { // see ReadsTwice
+		if r.group != nil && s.Repeats(n) { // see ReadsTwice
 			return Reply{}, errTwice
 		}
 		list, made, err := r.read(v, r.ids[n], c)
@@ -206,7 +206,7 @@ func (s entries) mark(id stream.ID, last entry) stream.Mark {
 }
 
 // readNew is for the entries that the group has not read.
-func (r *reading) readNew(s entries, now int64) (list []Reply, changes []version.FieldChange) {
+func (r *reader) readNew(s entries, now int64) (list []Reply, changes []version.FieldChange) {
 	known := s.group(r.group)
 	if known == nil || s.NumEntries() == 0 {
 		return nil, nil
@@ -290,7 +290,7 @@ func (s entries) pendingOf(group, consumer []byte, i interval, fn func(id stream
 }
 
 // readAgain is for what a consumer has got before, and not acknowledged.
-func (r *reading) readAgain(s entries, from stream.ID, now int64) (list []Reply, changes []version.FieldChange) {
+func (r *reader) readAgain(s entries, from stream.ID, now int64) (list []Reply, changes []version.FieldChange) {
 	if s.group(r.group) == nil {
 		return nil, nil
 	}
@@ -348,7 +348,7 @@ func mayReadPart(c *Call) version.Projection { return looking(func(s entries) { 
 
 // mayRead is one of XReadGroupChecks: its words are a key, a group and an id.
 func mayRead(tx *Tx, c *Call) Reply {
-	r, s, id := reading{group: c.Args[2]}, tx.stream(), c.Args[3]
+	r, s, id := reader{reading{group: c.Args[2]}}, tx.stream(), c.Args[3]
 	switch _, err := parseID(id); {
 	case tx.err != nil:
 	case s.group(r.group) == nil:
@@ -382,4 +382,20 @@ func (r *reading) one(args [][]byte, i int) [][]byte {
 	words := append(slices.Clone(args[:r.keysAt]), r.keys[i], r.ids[i])
 	words[0] = AppendLower(nil, args[0])
 	return words
+}
+
+// reader runs XREAD or XREADGROUP on one stream at a time.
+type reader struct{ reading }
+
+func newReader(c *Call) reader {
+	args, _ := readingOf(c.Args) // Parse has accepted them
+	return reader{args}
+}
+
+// newConsumerEvent is for XREADGROUP, which causes a keyspace event only if it names a new consumer.
+func newConsumerEvent(c *Call, key int) string {
+	if c.Tx(key).stream().Look(stream.ConsumerKey(c.Args[2], c.Args[3])) == nil {
+		return "xgroup-createconsumer"
+	}
+	return ""
 }

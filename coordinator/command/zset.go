@@ -196,3 +196,11 @@ func zRank(back bool) func(*Tx, *Call) Reply {
 		return Int(int64(rank))
 	}
 }
+
+// zAddEvent names the keyspace event of ZADD.
+func zAddEvent(c *Call, _ int) string {
+	if c.flags&addsUp != 0 {
+		return "zincr"
+	}
+	return "zadd"
+}
