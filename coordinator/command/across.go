@@ -14,14 +14,14 @@ import (
 type CrossSlot struct {
 	*MultiKey
 	call    Call
-	changes []later
-	partly  bool // its copies may be partial (copies.go)
+	changes []deferredWrite
+	partial bool // its copies may be partial (copies.go)
 }
 
 // PlanCrossSlot plans a command.
 func (w *Env) PlanCrossSlot(cmd *Command, words Request, now int64) (*CrossSlot, error) {
-	c, err := w.several(cmd, words, now)
-	return &CrossSlot{MultiKey: c.several, call: c, partly: w.Upgraded(versionPartialCopies)}, err
+	c, err := w.planMultiKey(cmd, words, now)
+	return &CrossSlot{MultiKey: c.multi, call: c, partial: w.Upgraded(versionPartialCopies)}, err
 }
 
 // Reads returns the commands that read the keys.
@@ -40,19 +40,19 @@ func cellOf(tx *Tx, _ *Call) Reply {
 	return Bulk(tx.cell.Whole().Bytes())
 }
 
-// later is a turn that notes its change.
-type later struct {
+// deferredWrite is a turn that notes its change.
+type deferredWrite struct {
 	a      *CrossSlot
 	key    int
 	change replica.Change
 }
 
-func (l *later) Now() int64                { return l.a.call.now }
-func (l *later) Cell() *version.Cell       { return l.a.txs[l.key].cell }
-func (l *later) Number() int64             { return 0 }
-func (l *later) Written() *version.Version { return nil }
+func (l *deferredWrite) Now() int64                { return l.a.call.Now }
+func (l *deferredWrite) Cell() *version.Cell       { return l.a.txs[l.key].cell }
+func (l *deferredWrite) Number() int64             { return 0 }
+func (l *deferredWrite) Written() *version.Version { return nil }
 
-func (l *later) Change(c replica.Change) error {
+func (l *deferredWrite) Change(c replica.Change) error {
 	l.change = c
 	l.a.changes = append(l.a.changes, *l)
 	return nil
@@ -69,7 +69,7 @@ func (a *CrossSlot) Run(read []Reply) (Reply, error) {
 		if err := a.setCopy(i, &read[i]); err != nil {
 			return Reply{}, err
 		}
-		a.copies[i].size = a.txs[i].view().Len()
+		a.copies[i].size = a.txs[i].View().Len()
 	}
 	if source >= 0 {
 		return a.txs[1-source].storeSelected(read[source].List())
@@ -106,10 +106,10 @@ func (a *CrossSlot) Wanted() (commands []Request) {
 func (a *CrossSlot) Writes() (commands []Request) {
 	for i, l := range a.changes {
 		tx, to, event := &a.txs[l.key], a.keys[l.key], ""
-		if a.call.Env.events() != 0 {
-			event = a.call.eventName(slices.Index(a.of, int32(l.key)))
+		if a.call.Env.wantedEvents() != 0 {
+			event = a.call.eventName(slices.Index(a.index, int32(l.key)))
 		}
-		missed := i == 0 && tx.asked && !tx.found
+		missed := i == 0 && tx.resolved && !tx.found
 		if l.change.Kind == replica.Delete && !a.copies[l.key].complete { // an outline does not say all that was seen
 			commands = append(commands, Request{to.DB, [][]byte{[]byte("del"), to.Key}})
 			continue
@@ -120,9 +120,9 @@ func (a *CrossSlot) Writes() (commands []Request) {
 			kind, expiry, content = l.change.Edit.Kind, l.change.Edit.Expiry, elementsOf(l.change.Edit)
 		case replica.Delete:
 			seen := tx.cell.Context()
-			kind, content = noKind, seenWords([]byte(Token(&seen, to)), tx.cell)
+			kind, content = noKind, contextArgs([]byte(Token(&seen, to)), tx.cell)
 		}
-		commands = append(commands, Request{to.DB, append(changeWords(to.Key, kind, missed, event, expiry), content...)})
+		commands = append(commands, Request{to.DB, append(changeArgs(to.Key, kind, missed, event, expiry), content...)})
 	}
 	return commands
 }
@@ -130,10 +130,10 @@ func (a *CrossSlot) Writes() (commands []Request) {
 // noKind is what a change makes of a key that it deletes.
 const noKind version.Kind = 0xff
 
-// changeWords returns the first words of the command that makes a key one of a kind. Its content follows: a string's value,
+// changeArgs returns the first words of the command that makes a key one of a kind. Its content follows: a string's value,
 // a collection's elements, or what was seen of a key that is deleted. With nx, it answers null where a key exists. event is
 // what subscribers hear of it.
-func changeWords(key []byte, kind version.Kind, nx bool, event string, expiry int64) [][]byte {
+func changeArgs(key []byte, kind version.Kind, nx bool, event string, expiry int64) [][]byte {
 	how := append([]byte{byte(kind), 0}, event...)
 	if nx {
 		how[1] = 1
@@ -157,24 +157,24 @@ func parseChange(c *Call) (err error) {
 	}
 	switch k, n := version.Kind(c.Args[2][0]), len(c.Args)-4; {
 	case k == noKind && n > 0:
-		return c.parseSeenAt(4)
+		return c.parseContextAt(4)
 	case k == noKind, k == version.String && n != 1, k != version.String && k != version.List && n%2 != 0:
 		return ErrSyntax
 	}
-	c.expiry, err = ParseInt(c.Args[3])
+	c.Expiry, err = ParseInt(c.Args[3])
 	return err
 }
 
 func change(tx *Tx, c *Call) Reply {
 	kind, content := version.Kind(c.Args[2][0]), c.Args[4:]
-	e := replacement(kind, c.expiry)
+	e := Replacement(kind, c.Expiry)
 	switch {
 	case kind == noKind:
-		return tx.deleteSeen(c.seen, content[1:])
+		return tx.deleteSeen(c.Context, content[1:])
 	case c.Args[2][1] == 1 && tx.Exists():
 		return Reply{}
 	case kind == version.String:
-		tx.Put(content[0], c.expiry)
+		tx.Put(content[0], c.Expiry)
 		return OK()
 	case kind == version.List:
 		e.Push, content = &version.Push{Values: content}, nil

@@ -48,27 +48,27 @@ func getBit(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	v, _ := tx.excerpt()
-	return Int(int64(bitAt(v.bytes, v.bit(at))))
+	v, _ := tx.Excerpt()
+	return Int(int64(bitAt(v.Bytes, v.Bit(at))))
 }
 
 func parseSetBit(c *Call) (err error) {
-	if c.by, err = parseBitOffset(c.Args[2], 0); err != nil {
+	if c.Amount, err = parseBitOffset(c.Args[2], 0); err != nil {
 		return err
 	}
 	if n, err := ParseInt(c.Args[3]); err != nil || n&^1 != 0 {
 		return errBit
 	}
-	return c.Env.CheckLength(c.by>>3 + 1)
+	return c.Env.CheckLength(c.Amount>>3 + 1)
 }
 
 func setBit(tx *Tx, c *Call) Reply {
 	old, _ := tx.Get()
-	v := Grown(old, int(c.by>>3)+1)
-	setBitAt(v, c.by, c.Args[3][0]-'0')
+	v := grown(old, int(c.Amount>>3)+1)
+	setBitAt(v, c.Amount, c.Args[3][0]-'0')
 	tx.Replace(v)
-	tx.same = bytes.Equal(v, old)
-	return Int(int64(bitAt(old, c.by)))
+	tx.NoEvent = bytes.Equal(v, old)
+	return Int(int64(bitAt(old, c.Amount)))
 }
 
 // bitRange is a range of BITCOUNT and BITPOS.
@@ -92,9 +92,9 @@ func (r *bitRange) unit(arg []byte) error {
 // false where it is empty.
 func (r *bitRange) bits(n int64) (first, last int64, ok bool) {
 	if r.inBits {
-		return span(r.from, r.to, 8*n)
+		return clampRange(r.from, r.to, 8*n)
 	}
-	first, last, ok = span(r.from, r.to, n)
+	first, last, ok = clampRange(r.from, r.to, n)
 	return 8 * first, 8*last + 7, ok
 }
 
@@ -111,7 +111,7 @@ func parseCountRange(args [][]byte) (r bitRange, ok bool, err error) {
 	if r.from, err = ParseInt(args[0]); err != nil {
 		return r, false, err
 	}
-	if r.to, err = ParseInt(args[1]); err != nil || backwards(r.from, r.to) {
+	if r.to, err = ParseInt(args[1]); err != nil || isReversed(r.from, r.to) {
 		return r, false, err
 	}
 	if len(args) > 2 {
@@ -123,7 +123,7 @@ func parseCountRange(args [][]byte) (r bitRange, ok bool, err error) {
 // bitCount counts bits that are set. Redis looks for the key before it looks at
 // the other arguments.
 func bitCount(tx *Tx, c *Call) Reply {
-	v, found := tx.excerpt()
+	v, found := tx.Excerpt()
 	if !found {
 		return Int(0)
 	}
@@ -131,11 +131,11 @@ func bitCount(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	first, last, some := r.bits(v.length)
+	first, last, some := r.bits(v.Length)
 	if !ok || !some {
 		return Int(0)
 	}
-	return Int(countBits(v.bytes, v.bit(first), v.bit(last)))
+	return Int(countBits(v.Bytes, v.Bit(first), v.Bit(last)))
 }
 
 func countBits(value []byte, first, last int64) int64 {
@@ -179,7 +179,7 @@ func bitPos(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	v, found := tx.excerpt()
+	v, found := tx.Excerpt()
 	if !found {
 		return Int(-want)
 	}
@@ -187,15 +187,15 @@ func bitPos(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	first, last, ok := r.bits(v.length)
+	first, last, ok := r.bits(v.Length)
 	if !ok {
 		return Int(-1)
 	}
-	switch at := findBit(v.bytes, byte(want), v.bit(first), v.bit(last)); {
+	switch at := findBit(v.Bytes, byte(want), v.Bit(first), v.Bit(last)); {
 	case at >= 0:
-		return Int(at + 8*v.offset)
+		return Int(at + 8*v.Offset)
 	case want == 0 && len(c.Args) < 5:
-		return Int(8 * v.length)
+		return Int(8 * v.Length)
 	}
 	return Int(-1)
 }

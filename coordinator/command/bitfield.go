@@ -50,7 +50,7 @@ func parseFields(args [][]byte, readOnly bool) (ops []fieldOp, err error) {
 			op.kind = fieldIncr
 		case Is(args[i], "OVERFLOW") && left >= 1:
 			i++
-			n := oneOf(args[i], "WRAP", "SAT", "FAIL")
+			n := OneOf(args[i], "WRAP", "SAT", "FAIL")
 			if n < 0 {
 				return nil, errOverflowType
 			}
@@ -174,11 +174,11 @@ func bitFieldRO(tx *Tx, c *Call) Reply {
 }
 
 func getFields(tx *Tx, ops []fieldOp) Reply {
-	v, _ := tx.excerpt()
+	v, _ := tx.Excerpt()
 	for i := range ops {
-		ops[i].at = v.bit(ops[i].at)
+		ops[i].at = v.Bit(ops[i].at)
 	}
-	return runFields(ops, v.bytes)
+	return runFields(ops, v.Bytes)
 }
 
 func parseBitField(c *Call) error {
@@ -207,7 +207,7 @@ func bitField(tx *Tx, c *Call) Reply {
 		return getFields(tx, ops)
 	}
 	v, _ := tx.Get()
-	v = Grown(v, int(size))
+	v = grown(v, int(size))
 	results := runFields(ops, v)
 	tx.Replace(v)
 	return results

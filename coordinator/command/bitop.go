@@ -45,27 +45,27 @@ func (op bitwise) into(dst, src []byte) {
 }
 
 func parseBitOp(c *Call) error {
-	op := oneOf(c.Args[1], "AND", "OR", "XOR", "NOT")
+	op := OneOf(c.Args[1], "AND", "OR", "XOR", "NOT")
 	switch {
 	case op < 0:
 		return ErrSyntax
 	case bitwise(op) == bitNot && len(c.Args) != 4:
 		return errBitOpNot
 	}
-	c.flags = uint16(op)
+	c.Options = uint16(op)
 	return nil
 }
 
 // bitOp writes the result of a bitwise operation on some values. Shorter values count as
 // padded with zeros.
 func bitOp(s *MultiKey, c *Call) (Reply, error) {
-	op := bitwise(c.flags)
+	op := bitwise(c.Options)
 	first, _ := s.Key(1).Get()
 	out := bytes.Clone(first)
 	for i := 2; i < s.Keys(); i++ {
 		v, _ := s.Key(i).Get()
 		if len(v) > len(out) {
-			out = Grown(out, len(v))
+			out = grown(out, len(v))
 		}
 		op.into(out, v)
 	}

@@ -18,9 +18,9 @@ import (
 const (
 	// ChunkSize is about how many bytes a chunked reply writes at a time.
 	ChunkSize = 128 << 10
-	// maxUnchunked is how many bytes a read may load of a large collection, or its reply may have,
+	// MaxUnchunked is how many bytes a read may load of a large collection, or its reply may have,
 	// before the reply is chunked.
-	maxUnchunked = 1 << 20
+	MaxUnchunked = 1 << 20
 )
 
 // Chunked is an encoded reply that is made while it is written. The writer may block: that is the
@@ -32,25 +32,25 @@ type Chunked interface {
 	io.Closer
 }
 
-// sequence is an aggregate reply whose parts are made one at a time. A part is valid only until
+// Sequence is an aggregate reply whose parts are made one at a time. A part is valid only until
 // the next one is made.
-type sequence struct {
+type Sequence struct {
 	kind  kind
-	n     int // parts; those beyond it are not asked for
-	parts iter.Seq[Reply]
+	Len   int // parts; those beyond it are not asked for
+	Parts iter.Seq[Reply]
 }
 
-// frozen is a large collection in a snapshot. Of its View only what the head says can be used, and
+// Snapshot is a large collection in a snapshot. Of its View only what the head says can be used, and
 // what goes through a [version.Source].
-type frozen struct {
+type Snapshot struct {
 	version.View
-	rows *replica.Snapshot
+	Rows *replica.Snapshot
 }
 
 // chunked is a Chunked that this node makes.
 type chunked struct {
 	proto int
-	plan  func() (sequence, error) // may take long: it runs in WriteTo
+	plan  func() (Sequence, error) // may take long: it runs in WriteTo
 	rows  *replica.Snapshot        // that the parts are read from; nil: they are in memory
 }
 
@@ -93,22 +93,22 @@ type chunkEncoder struct {
 	err     error
 }
 
-func (e *chunkEncoder) sequence(s sequence) {
+func (e *chunkEncoder) sequence(s Sequence) {
 	var inPairs bool
-	if e.buf, inPairs = appendHeader(e.buf, s.kind, s.n, e.proto); s.n == 0 {
+	if e.buf, inPairs = appendHeader(e.buf, s.kind, s.Len, e.proto); s.Len == 0 {
 		return
 	}
 	made := 0
-	for part := range s.parts {
+	for part := range s.Parts {
 		if inPairs && made%2 == 0 {
 			e.buf = proto.AppendArray(e.buf, 2)
 		}
 		e.reply(&part)
-		if made++; made == s.n || e.err != nil {
+		if made++; made == s.Len || e.err != nil {
 			return
 		}
 	}
-	e.err = fmt.Errorf("a reply of %d parts ended after %d", s.n, made)
+	e.err = fmt.Errorf("a reply of %d parts ended after %d", s.Len, made)
 }
 
 func (e *chunkEncoder) reply(r *Reply) {
@@ -142,7 +142,7 @@ func (e *chunkEncoder) flush() {
 	e.buf = e.buf[:0]
 }
 
-func (r *Reply) sequence() sequence { return sequence{r.kind, len(r.list), slices.Values(r.list)} }
+func (r *Reply) sequence() Sequence { return Sequence{r.kind, len(r.list), slices.Values(r.list)} }
 
 // Size returns about how many bytes the reply has when it is encoded.
 func (r *Reply) Size() int {
@@ -157,18 +157,18 @@ func (r *Reply) Size() int {
 // Chunked returns the reply as one that is encoded chunk by chunk, if it is a large aggregate;
 // else nil. Such a reply may be far larger than what is in memory, as it can repeat an element.
 func (r *Reply) Chunked(proto int) Chunked {
-	if len(r.list) == 0 || r.Size() <= maxUnchunked {
+	if len(r.list) == 0 || r.Size() <= MaxUnchunked {
 		return nil
 	}
 	s := r.sequence()
-	return &chunked{proto: proto, plan: func() (sequence, error) { return s, nil }}
+	return &chunked{proto: proto, plan: func() (Sequence, error) { return s, nil }}
 }
 
 // LoadLimit returns the Limit of the call's Part; 0: it has to be loaded, however large it is.
 func (c *Call) LoadLimit() int {
-	isOne := c.count > 0 && len(c.Args) == 2 // a single random element is no aggregate
-	if c.MayChunk && (c.chunks != nil && !isOne || c.Name == Cell) {
-		return maxUnchunked
+	isOne := c.Window > 0 && len(c.Args) == 2 // a single random element is no aggregate
+	if c.MayChunk && (c.ChunkHandler != nil && !isOne || c.Name == Cell) {
+		return MaxUnchunked
 	}
 	return 0
 }
@@ -187,7 +187,7 @@ func (c *Call) ReadChunked(cell *version.Cell, proto int) {
 
 // detached returns what a chunked reply needs of the call, whose own memory is used again.
 func (c *Call) detached() *Call {
-	return &Call{Command: c.Command, Request: c.Request, flags: c.flags, by: c.by}
+	return &Call{Command: c.Command, Request: c.Request, Options: c.Options, Amount: c.Amount}
 }
 
 // TakeReply returns the call's reply as a chunked one, which the caller has to close.
@@ -209,14 +209,14 @@ func (c *Call) ReadSnapshot(s *replica.Snapshot, proto int) {
 	reply := &chunked{proto: proto, rows: s}
 	c.Chunked = reply // from here on the pipeline closes the snapshot, also after a panic
 	cell := s.Head()
-	c.tx = Tx{Now: c.now, cell: cell, world: c.Env}
+	c.tx = Tx{Now: c.Now, cell: cell, env: c.Env}
 	switch v := c.tx.Collection(c.Kind); {
 	case !cell.IsLarge() || v.Len() == 0: // the command needs no fields
-	case cell.HidesSome(c.now): // the head does not know how many there are
+	case cell.HidesSome(c.Now): // the head does not know how many there are
 		cell, c.Err = s.Whole()
 	default:
 		call := c.detached()
-		reply.plan = func() (sequence, error) { return call.chunks(frozen{v.From(s), s}, call) }
+		reply.plan = func() (Sequence, error) { return call.ChunkHandler(Snapshot{v.From(s), s}, call) }
 		return
 	}
 	c.Chunked = nil
@@ -234,25 +234,25 @@ func (c *Call) Release() {
 }
 
 // ArraySeq is [Array] as a sequence of n parts.
-func ArraySeq(n int, parts iter.Seq[Reply]) sequence { return sequence{array, n, parts} }
+func ArraySeq(n int, parts iter.Seq[Reply]) Sequence { return Sequence{array, n, parts} }
 
 // SetSeq is [Set] as a sequence of n parts.
-func SetSeq(n int, parts iter.Seq[Reply]) sequence { return sequence{members, n, parts} }
+func SetSeq(n int, parts iter.Seq[Reply]) Sequence { return Sequence{members, n, parts} }
 
 // MapSeq is [Map] as a sequence of n parts, keys and values counted separately.
-func MapSeq(n int, parts iter.Seq[Reply]) sequence { return sequence{mapping, n, parts} }
+func MapSeq(n int, parts iter.Seq[Reply]) Sequence { return Sequence{mapping, n, parts} }
 
 // PairsSeq is [Pairs] as a sequence of n parts, names and values counted separately.
-func PairsSeq(n int, parts iter.Seq[Reply]) sequence { return sequence{pairs, n, parts} }
+func PairsSeq(n int, parts iter.Seq[Reply]) Sequence { return Sequence{pairs, n, parts} }
 
 // Collect returns the sequence as a reply in memory. Its parts must stay valid.
-func (s sequence) Collect() Reply {
-	return Reply{kind: s.kind, list: slices.AppendSeq(make([]Reply, 0, s.n), s.parts)}
+func (s Sequence) Collect() Reply {
+	return Reply{kind: s.kind, list: slices.AppendSeq(make([]Reply, 0, s.Len), s.Parts)}
 }
 
 // ReplyLazily makes the call's reply a chunked one. plan runs when the reply is written, with a copy
 // of the call that has only its request, Options and Amount.
-func (c *Call) ReplyLazily(plan func(*Call) (sequence, error)) {
+func (c *Call) ReplyLazily(plan func(*Call) (Sequence, error)) {
 	call := c.detached()
-	c.Chunked = &chunked{plan: func() (sequence, error) { return plan(call) }}
+	c.Chunked = &chunked{plan: func() (Sequence, error) { return plan(call) }}
 }

@@ -7,16 +7,16 @@ import (
 )
 
 // This file has the commands that read many elements of a large collection, in the form that
-// takes the elements from a snapshot one at a time (Command.chunks). Each answers exactly what
+// takes the elements from a snapshot one at a time (Command.ChunkHandler). Each answers exactly what
 // the command's run function does.
 
-// all returns the names and values of a hash, set or sorted set, as [version.View.All] does.
-func (f frozen) all() iter.Seq2[[]byte, []byte] { return f.allFrom(0) }
+// snapshotFields returns the names and values of a hash, set or sorted set, as [version.View.All] does.
+func snapshotFields(f Snapshot) iter.Seq2[[]byte, []byte] { return snapshotFieldsFrom(f, 0) }
 
-// allFrom is all, but begins at a cursor and wraps round.
-func (f frozen) allFrom(cursor uint64) iter.Seq2[[]byte, []byte] {
+// snapshotFieldsFrom is all, but begins at a cursor and wraps round.
+func snapshotFieldsFrom(f Snapshot, cursor uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
-		for field := range f.rows.Fields(f.Kind, cursor) {
+		for field := range f.Rows.Fields(f.Kind, cursor) {
 			if value, ok := f.ValueOf(field); ok && !yield(field.Name[1:], value) {
 				return
 			}
@@ -24,9 +24,9 @@ func (f frozen) allFrom(cursor uint64) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-func memberNames(f frozen) iter.Seq[Reply] {
+func memberNames(f Snapshot) iter.Seq[Reply] {
 	return func(yield func(Reply) bool) {
-		for name := range f.all() {
+		for name := range snapshotFields(f) {
 			if !yield(Bulk(name)) {
 				return
 			}
@@ -34,26 +34,26 @@ func memberNames(f frozen) iter.Seq[Reply] {
 	}
 }
 
-// get is [version.View.Get].
-func (f frozen) get(name []byte) (value []byte, ok bool) {
+// snapshotField is [version.View.Get].
+func snapshotField(f Snapshot, name []byte) (value []byte, ok bool) {
 	wanted := version.Projection{Kind: f.Kind, Names: [][]byte{name}}.Fields()
-	if field := f.rows.Has(&wanted[0]); field != nil {
+	if field := f.Rows.Has(&wanted[0]); field != nil {
 		return f.ValueOf(field)
 	}
 	return nil, false
 }
 
-func sMembersChunks(f frozen, _ *Call) (sequence, error) {
+func sMembersChunks(f Snapshot, _ *Call) (Sequence, error) {
 	return SetSeq(f.Len(), memberNames(f)), nil
 }
 
-func hKeysChunks(f frozen, _ *Call) (sequence, error) {
+func hKeysChunks(f Snapshot, _ *Call) (Sequence, error) {
 	return ArraySeq(f.Len(), memberNames(f)), nil
 }
 
-func hValsChunks(f frozen, _ *Call) (sequence, error) {
+func hValsChunks(f Snapshot, _ *Call) (Sequence, error) {
 	return ArraySeq(f.Len(), func(yield func(Reply) bool) {
-		for _, value := range f.all() {
+		for _, value := range snapshotFields(f) {
 			if !yield(Bulk(value)) {
 				return
 			}
@@ -61,9 +61,9 @@ func hValsChunks(f frozen, _ *Call) (sequence, error) {
 	}), nil
 }
 
-func hGetAllChunks(f frozen, _ *Call) (sequence, error) {
+func hGetAllChunks(f Snapshot, _ *Call) (Sequence, error) {
 	return MapSeq(2*f.Len(), func(yield func(Reply) bool) {
-		for name, value := range f.all() {
+		for name, value := range snapshotFields(f) {
 			if !yield(Bulk(name)) || !yield(Bulk(value)) {
 				return
 			}
@@ -72,34 +72,34 @@ func hGetAllChunks(f frozen, _ *Call) (sequence, error) {
 }
 
 // hMGetChunks reads the fields twice: a reply beyond the limit is refused before any of it is written.
-func hMGetChunks(f frozen, c *Call) (sequence, error) {
+func hMGetChunks(f Snapshot, c *Call) (Sequence, error) {
 	names, size := c.Args[2:], 0
 	long := map[string]int{} // lengths, so that a long value is read once however often it is named
 	for _, name := range names {
 		n, known := long[string(name)]
 		if !known {
-			v, _ := f.get(name)
+			v, _ := snapshotField(f, name)
 			if n = len(v); n > ChunkSize/8 {
 				long[string(name)] = n
 			}
 		}
-		if size += partBytes + n; size > MaxBulk {
-			return sequence{}, errLongReply
+		if size += PartBytes + n; size > MaxBulk {
+			return Sequence{}, errLongReply
 		}
 	}
 	return ArraySeq(len(names), func(yield func(Reply) bool) {
 		for _, name := range names {
-			if !yield(value(f.get(name))) {
+			if !yield(BulkOrNull(snapshotField(f, name))) {
 				return
 			}
 		}
 	}), nil
 }
 
-func lRangeChunks(f frozen, c *Call) (sequence, error) {
-	first, end := c.within(int64(f.Len()))
+func lRangeChunks(f Snapshot, c *Call) (Sequence, error) {
+	first, end := coveredRange(c, int64(f.Len()))
 	return ArraySeq(end-first, func(yield func(Reply) bool) {
-		for value := range f.rows.Elements(first) {
+		for value := range f.Rows.Elements(first) {
 			if !yield(Bulk(value)) {
 				return
 			}
@@ -107,8 +107,8 @@ func lRangeChunks(f frozen, c *Call) (sequence, error) {
 	}), nil
 }
 
-func zRangeChunks(f frozen, c *Call) (sequence, error) {
-	r, _ := rangingOf(c) // checked before
+func zRangeChunks(f Snapshot, c *Call) (Sequence, error) {
+	r, _ := parseZRangeArgs(c) // checked before
 	found, n := r.inSnapshot(f)
 	s := ArraySeq(n, func(yield func(Reply) bool) {
 		var score []byte
@@ -117,22 +117,22 @@ func zRangeChunks(f frozen, c *Call) (sequence, error) {
 				return
 			}
 			if r.withScores {
-				if score = appendScore(score[:0], m.Score); !yield(Decimal(score)) {
+				if score = AppendScore(score[:0], m.Score); !yield(Decimal(score)) {
 					return
 				}
 			}
 		}
 	})
 	if r.withScores {
-		s = PairsSeq(2*n, s.parts)
+		s = PairsSeq(2*n, s.Parts)
 	}
 	return s, nil
 }
 
 // inSnapshot returns the members from the beginning of the range on, and how many the range has.
-func (r *ranging) inSnapshot(f frozen) (found iter.Seq[version.Member], n int) {
+func (r *zRangeArgs) inSnapshot(f Snapshot) (found iter.Seq[version.Member], n int) {
 	if r.by != byRank {
-		found = f.rows.MembersAmong(&r.among)
+		found = f.Rows.MembersAmong(&r.among)
 		for range found {
 			n++
 		}
@@ -144,20 +144,20 @@ func (r *ranging) inSnapshot(f frozen) (found iter.Seq[version.Member], n int) {
 	}
 	s := stretches[0]
 	if r.back {
-		return f.rows.MembersFrom(s.At+s.N-1, true), s.N
+		return f.Rows.MembersFrom(s.At+s.N-1, true), s.N
 	}
-	return f.rows.MembersFrom(s.At, false), s.N
+	return f.Rows.MembersFrom(s.At, false), s.N
 }
 
 // xRangeChunks walks the range twice: the number of entries comes first in the reply.
-func xRangeChunks(f frozen, c *Call) (sequence, error) {
-	r, _ := xRangeOf(c.Args) // checked before
-	s, n := entries{f.View}, 0
-	s.each(r.from, r.to, r.back, func(entry) bool {
+func xRangeChunks(f Snapshot, c *Call) (Sequence, error) {
+	r, _ := parseXRangeArgs(c.Args) // checked before
+	s, n := streamView{f.View}, 0
+	s.eachEntry(r.from, r.to, r.back, func(entry) bool {
 		n++
 		return int64(n) != r.count
 	})
 	return ArraySeq(n, func(yield func(Reply) bool) {
-		s.each(r.from, r.to, r.back, func(e entry) bool { return yield(e.reply()) })
+		s.eachEntry(r.from, r.to, r.back, func(e entry) bool { return yield(e.reply()) })
 	}), nil
 }

@@ -9,17 +9,17 @@ import (
 
 // This file is what commands on all kinds of collections share.
 
-func lenOf(tx *Tx, c *Call) Reply { return Int(int64(tx.Collection(c.Kind).Len())) }
+func elementCount(tx *Tx, c *Call) Reply { return Int(int64(tx.Collection(c.Kind).Len())) }
 
-func isIn(tx *Tx, c *Call) Reply {
+func hasElement(tx *Tx, c *Call) Reply {
 	_, known := tx.Collection(c.Kind).Get(c.Args[2])
 	return Bool(known)
 }
 
-func removeFrom(tx *Tx, c *Call) Reply { return Int(int64(tx.remove(c.Kind, c.Args[2:]))) }
+func removeNamed(tx *Tx, c *Call) Reply { return Int(int64(tx.RemoveElements(c.Kind, c.Args[2:]))) }
 
-// namesIn returns the names of all elements.
-func namesIn(tx *Tx, c *Call) []Reply {
+// nameReplies returns the names of all elements.
+func nameReplies(tx *Tx, c *Call) []Reply {
 	v := tx.Collection(c.Kind)
 	list := make([]Reply, 0, v.Len())
 	for name := range v.All() {
@@ -28,15 +28,15 @@ func namesIn(tx *Tx, c *Call) []Reply {
 	return list
 }
 
-// add sets elements of a collection, and returns how many of them are new. Of one that is named
+// SetElements sets elements of a collection, and returns how many of them are new. Of one that is named
 // twice the last value counts.
-func (tx *Tx) add(kind version.Kind, names, values [][]byte) (added int) {
+func (tx *Tx) SetElements(kind version.Kind, names, values [][]byte) (added int) {
 	v := tx.Collection(kind)
 	if tx.err != nil {
 		return 0
 	}
 	e := version.Edit{Kind: kind, Changes: make([]version.FieldChange, 0, len(names))}
-	at := placesOf(names)
+	at := newNameIndex(names)
 	grows := 0
 	for i, name := range names {
 		value := []byte{}
@@ -50,7 +50,7 @@ func (tx *Tx) add(kind version.Kind, names, values [][]byte) (added int) {
 		}
 		old, known := v.Get(name) // it is written all the same: it may have been removed elsewhere
 		if grows += len(value) - len(old); !known {
-			grows += len(name) + elementBytes
+			grows += len(name) + ElementBytes
 			added++
 		}
 		if at != nil {
@@ -61,7 +61,7 @@ func (tx *Tx) add(kind version.Kind, names, values [][]byte) (added int) {
 	if len(e.Changes) == 0 {
 		return 0
 	}
-	if err := tx.checkRoom(&e, grows); err != nil {
+	if err := tx.CheckLimits(&e, grows); err != nil {
 		tx.err = err
 		return 0
 	}
@@ -69,31 +69,31 @@ func (tx *Tx) add(kind version.Kind, names, values [][]byte) (added int) {
 	return added
 }
 
-// placesOf returns a map for the names of an edit that were there already; nil for a single name.
-func placesOf(names [][]byte) map[string]int {
+// newNameIndex returns a map for the names of an edit that were there already; nil for a single name.
+func newNameIndex(names [][]byte) map[string]int {
 	if len(names) < 2 {
 		return nil
 	}
 	return make(map[string]int, len(names))
 }
 
-// elementBytes is about what an element takes beside its name and value.
-const elementBytes = 16
+// ElementBytes is about what an element takes beside its name and value.
+const ElementBytes = 16
 
-// checkRoom returns the error of an edit that sets a name which some node would refuse, adds several elements that are
+// CheckLimits returns the error of an edit that sets a name which some node would refuse, adds several elements that are
 // larger together than a value may be, or makes the collection too long as a whole. grows is by how many bytes; where the
 // collection does not grow, it may be too long already.
-func (tx *Tx) checkRoom(e *version.Edit, grows int) error {
-	if err := tx.world.checkNames(e); err != nil {
+func (tx *Tx) CheckLimits(e *version.Edit, grows int) error {
+	if err := tx.env.checkNames(e); err != nil {
 		return err
 	}
-	if limit := tx.world.MaxValue(); grows > limit && addsSeveral(e) {
+	if limit := tx.env.MaxValue(); grows > limit && addsSeveral(e) {
 		return Fault(fmt.Sprintf("ERR one command cannot add %d bytes to a %s, the limit is %d (--max-value): add fewer elements at a time", grows, e.Kind, limit))
 	}
 	if e.Replace || grows <= 0 || !tx.Exists() {
 		return nil
 	}
-	limit := tx.world.maxCollection()
+	limit := tx.env.CollectionLimit()
 	if size := grows + tx.cell.Size(); size > limit {
 		return Fault(fmt.Sprintf("ERR a %s of %d bytes would be longer than the limit of %d bytes: use several", e.Kind, size, limit))
 	}
@@ -108,10 +108,10 @@ func addsSeveral(e *version.Edit) bool {
 	return e.Kind != version.Stream && len(e.Changes) > 1 // XADD adds one entry, whatever else it changes
 }
 
-// store makes the key what a command on several keys has found: n elements of some bytes. If there are none, the key is
+// StoreResult makes the key what a command on several keys has found: n elements of some bytes. If there are none, the key is
 // deleted. It answers their number.
-func (tx *Tx) store(e version.Edit, n, bytes int) (Reply, error) {
-	if err := tx.checkRoom(&e, bytes); err != nil {
+func (tx *Tx) StoreResult(e version.Edit, n, bytes int) (Reply, error) {
+	if err := tx.CheckLimits(&e, bytes); err != nil {
 		return Reply{}, err
 	}
 	if n > 0 {
@@ -122,8 +122,8 @@ func (tx *Tx) store(e version.Edit, n, bytes int) (Reply, error) {
 	return Int(int64(n)), nil
 }
 
-// elementOf returns what an element of a collection is called.
-func elementOf(k version.Kind) string {
+// ElementNoun returns what an element of a collection is called.
+func ElementNoun(k version.Kind) string {
 	switch k {
 	case version.Hash:
 		return "field"
@@ -133,11 +133,11 @@ func elementOf(k version.Kind) string {
 	return "member"
 }
 
-// remove removes elements of a collection, and returns how many there were.
-func (tx *Tx) remove(kind version.Kind, names [][]byte) (removed int) {
+// RemoveElements removes elements of a collection, and returns how many there were.
+func (tx *Tx) RemoveElements(kind version.Kind, names [][]byte) (removed int) {
 	v := tx.Collection(kind)
 	e := version.Edit{Kind: kind}
-	done := placesOf(names)
+	done := newNameIndex(names)
 	for _, name := range names {
 		if _, again := done[string(name)]; again {
 			continue
@@ -157,17 +157,17 @@ func (tx *Tx) remove(kind version.Kind, names [][]byte) (removed int) {
 
 // Bounds of replies that may show an element more than once.
 const (
-	partBytes = 64 // of a reply's part, beside its text
-	maxParts  = MaxBulk / partBytes
+	PartBytes = 64 // of a reply's part, beside its text
+	MaxParts  = MaxBulk / PartBytes
 )
 
 var errLongReply = Fault(fmt.Sprintf("ERR the reply would be longer than the limit of %d bytes: ask for fewer elements at a time", MaxBulk))
 
-// limited returns a reply unless it is too long.
-func (tx *Tx) limited(r Reply) Reply {
+// boundedReply returns a reply unless it is too long.
+func boundedReply(tx *Tx, r Reply) Reply {
 	size := 0
 	for i := range r.list {
-		if size += partBytes + len(r.list[i].b); size > MaxBulk {
+		if size += PartBytes + len(r.list[i].b); size > MaxBulk {
 			return tx.Fail(errLongReply)
 		}
 	}
@@ -179,13 +179,13 @@ const scanCount = 10
 
 // What commands name of a collection: one element, all words after the key, or every second one.
 
-func one(args [][]byte) [][]byte { return args[2:3] }
+func oneName(args [][]byte) [][]byte { return args[2:3] }
 
-func moved(args [][]byte) [][]byte { return args[3:4] }
+func secondName(args [][]byte) [][]byte { return args[3:4] }
 
-func rest(args [][]byte) [][]byte { return args[2:] }
+func allNames(args [][]byte) [][]byte { return args[2:] }
 
-func everySecond(args [][]byte) (names [][]byte) {
+func everySecondName(args [][]byte) (names [][]byte) {
 	if len(args) == 4 {
 		return args[2:3]
 	}
@@ -195,10 +195,10 @@ func everySecond(args [][]byte) (names [][]byte) {
 	return names
 }
 
-// scanOf is HSCAN, SSCAN and ZSCAN. It answers a small collection as a whole, as Redis does, so that
+// scanCollection is HSCAN, SSCAN and ZSCAN. It answers a small collection as a whole, as Redis does, so that
 // clients need one call for most. What is small may change between two calls: then elements come
 // again, but none is missed.
-func scanOf(tx *Tx, c *Call) Reply {
+func scanCollection(tx *Tx, c *Call) Reply {
 	v := tx.Collection(c.Kind)
 	var list []Reply
 	next := uint64(0)
@@ -222,7 +222,7 @@ func scanOf(tx *Tx, c *Call) Reply {
 		if isSmall {
 			inOrder(v, found)
 		} else {
-			next = tx.world.clientCursor(v.Scan(c.from, count, found))
+			next = clientCursor(tx.env, v.Scan(c.Cursor, count, found))
 		}
 	}
 	return Array(Bulk(strconv.AppendUint(nil, next, 10)), Array(list...))

@@ -37,12 +37,12 @@ type keyFetch struct {
 // firstRead returns the command that reads a key first.
 func (a *CrossSlot) firstRead(key int) [][]byte {
 	c, name := &a.call, Cell
-	replaced, alsoRead := a.replaced(c.Command)
+	replaced, alsoRead := a.replacedKey(c.Command)
 	switch {
-	case !a.partly || len(a.keys) == 1 || key == replaced && alsoRead:
+	case !a.partial || len(a.keys) == 1 || key == replaced && alsoRead:
 	case key == a.selectedKey():
 		return append([][]byte{[]byte(Select), a.keys[key].Key}, c.Args...)
-	case key == replaced || c.lazy || c.bytes != nil:
+	case key == replaced || c.LoadsOperands || c.NeedsBytes != nil:
 		name = Outline
 	}
 	return [][]byte{[]byte(name), a.keys[key].Key}
@@ -50,7 +50,7 @@ func (a *CrossSlot) firstRead(key int) [][]byte {
 
 // setCopy makes the copy of a key what a read has answered.
 func (a *CrossSlot) setCopy(key int, read *Reply) (err error) {
-	tx := Tx{Now: a.call.now, turn: &later{a: a, key: key}, several: a.MultiKey, world: a.call.Env}
+	tx := Tx{Now: a.call.Now, access: &deferredWrite{a: a, key: key}, multi: a.MultiKey, env: a.call.Env}
 	a.copies[key].complete = true
 	switch list := read.List(); {
 	case read.IsNull():
@@ -65,7 +65,7 @@ func (a *CrossSlot) setCopy(key int, read *Reply) (err error) {
 }
 
 // Load is of loader.
-func (l *later) Load(part version.Projection) error {
+func (l *deferredWrite) Load(part version.Projection) error {
 	if l.a.copies[l.key].complete {
 		return nil
 	}
@@ -78,7 +78,7 @@ func (l *later) Load(part version.Projection) error {
 	return nil
 }
 
-func outlinePart(*Call) version.Projection { return version.Projection{Head: true, Lazy: true} }
+func outlineProjection(*Call) version.Projection { return version.Projection{Head: true, Lazy: true} }
 
 func outlineOf(tx *Tx, c *Call) Reply {
 	if !tx.Exists() || !tx.cell.IsLarge() && !tx.cell.IsExcerpt() && tx.cell.Size() <= maxOutlineBytes {
@@ -97,7 +97,7 @@ func parseProbe(c *Call) error {
 	return nil
 }
 
-func probePart(c *Call) version.Projection {
+func probeProjection(c *Call) version.Projection {
 	return version.Projection{Kind: version.Kind(c.Args[2][0]), Names: c.Args[3:]}
 }
 
@@ -124,9 +124,9 @@ func probe(tx *Tx, c *Call) Reply {
 	return Bulk(found.Bytes())
 }
 
-// source returns the key of which a command stores a range in its one other key; -1: it is no such command.
-func (s *MultiKey) source(cmd *Command) int {
-	if replaced, _ := s.replaced(cmd); replaced >= 0 && cmd.part != nil && len(s.of) == 2 && len(s.keys) == 2 {
+// sourceKey returns the key of which a command stores a range in its one other key; -1: it is no such command.
+func (s *MultiKey) sourceKey(cmd *Command) int {
+	if replaced, _ := s.replacedKey(cmd); replaced >= 0 && cmd.Needs != nil && len(s.index) == 2 && len(s.keys) == 2 {
 		return 1 - replaced
 	}
 	return -1
@@ -134,42 +134,42 @@ func (s *MultiKey) source(cmd *Command) int {
 
 // selectedKey returns the key that is read by Select; -1: none is.
 func (a *CrossSlot) selectedKey() int {
-	if !a.partly {
+	if !a.partial {
 		return -1
 	}
-	return a.source(a.call.Command)
+	return a.sourceKey(a.call.Command)
 }
 
-// selecting plans the client's command, whose words follow the key of Select.
-func selecting(c *Call) (*CrossSlot, error) {
+// planSelect plans the client's command, whose words follow the key of Select.
+func planSelect(c *Call) (*CrossSlot, error) {
 	cmd := c.Env.Commands.Find(c.Args[2:])
 	if cmd == nil || !cmd.IsMultiKey() {
 		return nil, ErrSyntax
 	}
-	a, err := c.Env.PlanCrossSlot(cmd, Request{c.DB, c.Args[2:]}, c.now)
-	if err == nil && a.source(cmd) < 0 {
+	a, err := c.Env.PlanCrossSlot(cmd, Request{c.DB, c.Args[2:]}, c.Now)
+	if err == nil && a.sourceKey(cmd) < 0 {
 		err = ErrSyntax
 	}
 	return a, err
 }
 
 func parseSelect(c *Call) error {
-	_, err := selecting(c)
+	_, err := planSelect(c)
 	return err
 }
 
-func selectPart(c *Call) version.Projection {
-	a, _ := selecting(c) // checked before
-	return a.call.part(&a.call)
+func selectProjection(c *Call) version.Projection {
+	a, _ := planSelect(c) // checked before
+	return a.call.Needs(&a.call)
 }
 
 // selectMembers runs the client's command as if its destination did not exist, and answers the names and scores that it stores.
 func selectMembers(tx *Tx, c *Call) Reply {
-	a, _ := selecting(c)
+	a, _ := planSelect(c)
 	for i := range a.keys {
-		a.txs = append(a.txs, Tx{Now: tx.Now, turn: &later{a: a, key: i}, several: a.MultiKey, world: c.Env})
+		a.txs = append(a.txs, Tx{Now: tx.Now, access: &deferredWrite{a: a, key: i}, multi: a.MultiKey, env: c.Env})
 	}
-	a.txs[a.source(a.call.Command)].cell = tx.cell
+	a.txs[a.sourceKey(a.call.Command)].cell = tx.cell
 	if err := a.run(&a.call); err != nil {
 		return tx.Fail(err)
 	}
@@ -184,11 +184,11 @@ func selectMembers(tx *Tx, c *Call) Reply {
 
 // storeSelected makes the key a sorted set of what Select has answered.
 func (tx *Tx) storeSelected(words []Reply) (Reply, error) {
-	e, size := replacement(version.SortedSet, 0), 0
+	e, size := Replacement(version.SortedSet, 0), 0
 	for ; len(words) > 1; words = words[2:] {
 		e.Changes = append(e.Changes, version.FieldChange{Name: words[0].Bytes(), Value: words[1].Bytes()})
-		size += len(words[0].Bytes()) + elementBytes
+		size += len(words[0].Bytes()) + ElementBytes
 	}
-	reply, err := tx.store(e, len(e.Changes), size)
+	reply, err := tx.StoreResult(e, len(e.Changes), size)
 	return reply, cmp.Or(err, tx.err)
 }

@@ -20,7 +20,7 @@ const versionShortCursors peer.Version = 4
 func (w *Env) ShortCursors() bool { return w.Upgraded(versionShortCursors) }
 
 // clientCursor returns the form in which a client gets a cursor.
-func (w *Env) clientCursor(cursor uint64) uint64 {
+func clientCursor(w *Env, cursor uint64) uint64 {
 	if cursor%version.CursorStep == 0 && w.ShortCursors() {
 		return cursor / version.CursorStep
 	}
@@ -28,22 +28,22 @@ func (w *Env) clientCursor(cursor uint64) uint64 {
 }
 
 // scanCursor is the inverse of clientCursor.
-func (w *Env) scanCursor(sent uint64) uint64 {
+func scanCursor(w *Env, sent uint64) uint64 {
 	if sent <= version.LastCursor/version.CursorStep && w.ShortCursors() {
 		return sent * version.CursorStep
 	}
 	return sent
 }
 
-// parseScanOf reads the cursor of HSCAN, SSCAN or ZSCAN. The options count only if there is a key.
-func parseScanOf(c *Call) error {
+// parseScan reads the cursor of HSCAN, SSCAN or ZSCAN. The options count only if there is a key.
+func parseScan(c *Call) error {
 	sent, err := ParseCursor(c.Args[2])
 	if err != nil {
 		return err
 	}
-	c.from = c.Env.scanCursor(sent)
+	c.Cursor = scanCursor(c.Env, sent)
 	if _, n, err := scanOptions(c.Args[3:]); err == nil {
-		c.count = min(n, maxParts) + version.ScanAhead
+		c.Window = min(n, MaxParts) + version.ScanAhead
 	}
 	return nil
 }

@@ -17,9 +17,9 @@ const MaxPayload = MaxBulk + 16
 
 // dump refuses what RESTORE would: a copy that cannot be restored is no copy.
 func dump(tx *Tx, c *Call) Reply {
-	v := dumped(tx)
+	v := dumpValue(tx)
 	size, _ := v.Size()
-	if limit := c.Env.maxCollection(); v.Kind != rdb.String && size > limit {
+	if limit := c.Env.CollectionLimit(); v.Kind != rdb.String && size > limit {
 		return tx.Fail(errLargePayload(size, limit))
 	}
 	payload := rdb.Append(make([]byte, 0, size+32), v)
@@ -33,16 +33,16 @@ func errLargePayload(size, limit int) error {
 	return Fault(fmt.Sprintf("ERR the value has %d bytes, more than the limit of %d bytes for DUMP and RESTORE: copy it in parts", size, limit))
 }
 
-func dumped(tx *Tx) (v rdb.Value) {
+func dumpValue(tx *Tx) (v rdb.Value) {
 	k, _ := tx.Kind()
 	switch k {
 	case version.String:
 		v.String, _ = tx.Get()
 		return v
 	case version.Stream:
-		return rdb.Value{Kind: rdb.Stream, Stream: dumpStream(tx.view())}
+		return rdb.Value{Kind: rdb.Stream, Stream: Dump(tx.View())}
 	}
-	for name, value := range tx.view().All() {
+	for name, value := range tx.View().All() {
 		switch k {
 		case version.Hash:
 			v.Kind, v.Pairs = rdb.Hash, append(v.Pairs, name, value)
@@ -59,8 +59,8 @@ func dumped(tx *Tx) (v rdb.Value) {
 }
 
 // putRestored makes the key what a payload had.
-func (tx *Tx) putRestored(v *rdb.Value, expiry int64) {
-	e := replacement(version.Set, expiry)
+func putRestored(tx *Tx, v *rdb.Value, expiry int64) {
+	e := Replacement(version.Set, expiry)
 	switch v.Kind {
 	case rdb.String:
 		tx.Put(v.String, expiry)
@@ -80,11 +80,11 @@ func (tx *Tx) putRestored(v *rdb.Value, expiry int64) {
 			e.Changes = append(e.Changes, version.FieldChange{Name: v.Pairs[i], Value: v.Pairs[i+1]})
 		}
 	case rdb.Stream:
-		e.Kind, e.Changes = version.Stream, restoredStream(v.Stream)
+		e.Kind, e.Changes = version.Stream, Restore(v.Stream)
 	case rdb.List:
 		e.Kind, e.Push = version.List, &version.Push{Values: v.Elements}
 	}
-	if err := tx.checkRoom(&e, 0); err != nil {
+	if err := tx.CheckLimits(&e, 0); err != nil {
 		tx.Fail(err)
 		return
 	}
@@ -105,9 +105,9 @@ func parseRestore(c *Call) error {
 		more := i+1 < len(c.Args)
 		switch {
 		case Is(c.Args[i], "REPLACE"):
-			c.flags |= restoreReplace
+			c.Options |= restoreReplace
 		case Is(c.Args[i], "ABSTTL"):
-			c.flags |= restoreAbsTTL
+			c.Options |= restoreAbsTTL
 		case Is(c.Args[i], "IDLETIME") && more && !freq:
 			i++
 			n, err := ParseInt(c.Args[i])
@@ -135,26 +135,26 @@ func parseRestore(c *Call) error {
 	return nil
 }
 
-// restored returns the value that RESTORE's arguments hold, and when it expires.
-func (c *Call) restored() (v rdb.Value, expiry int64, err error) {
+// restoredValue returns the value that RESTORE's arguments hold, and when it expires.
+func restoredValue(c *Call) (v rdb.Value, expiry int64, err error) {
 	ttl, err := ParseInt(c.Args[2])
 	switch {
 	case err != nil:
 		return v, 0, err
 	case ttl < 0:
 		return v, 0, Fault("ERR Invalid TTL value, must be >= 0")
-	case ttl > 0 && c.flags&restoreAbsTTL == 0:
-		ttl += c.now // negative if it overflows
+	case ttl > 0 && c.Options&restoreAbsTTL == 0:
+		ttl += c.Now // negative if it overflows
 	}
-	if v, err = c.Env.parsePayload(c.Args[3]); err == nil && ttl < 0 {
-		err = errExpire(c.Name)
+	if v, err = parsePayload(c.Env, c.Args[3]); err == nil && ttl < 0 {
+		err = ErrExpireTime(c.Name)
 	}
 	return v, ttl, err
 }
 
 // parsePayload returns the value in a payload, if it is within the limits that other writes have.
-func (w *Env) parsePayload(payload []byte) (rdb.Value, error) {
-	limit, of := w.maxCollection(), "for a collection"
+func parsePayload(w *Env, payload []byte) (rdb.Value, error) {
+	limit, of := w.CollectionLimit(), "for a collection"
 	if rdb.HoldsString(payload) {
 		limit, of = w.MaxValue(), "(--max-value)"
 	}
@@ -173,22 +173,22 @@ func (w *Env) parsePayload(payload []byte) (rdb.Value, error) {
 	return v, nil
 }
 
-// maxCollection returns how many bytes a collection may have as a whole.
-func (w *Env) maxCollection() int { return cmp.Or(w.MaxCollection, MaxBulk) }
+// CollectionLimit returns how many bytes a collection may have as a whole.
+func (w *Env) CollectionLimit() int { return cmp.Or(w.MaxCollection, MaxBulk) }
 
 // restore writes the value of a payload. An existing key is reported before any error in
 // the payload.
 func restore(tx *Tx, c *Call) Reply {
 	ok := tx.Exists()
-	if ok && c.flags&restoreReplace == 0 {
+	if ok && c.Options&restoreReplace == 0 {
 		return tx.Fail(errBusyKey)
 	}
-	v, expiry, err := c.restored()
+	v, expiry, err := restoredValue(c)
 	switch {
 	case err != nil:
 		return tx.Fail(err)
-	case expiry == 0 || expiry > c.clock(tx):
-		tx.putRestored(&v, expiry)
+	case expiry == 0 || expiry > c.Clock(tx):
+		putRestored(tx, &v, expiry)
 	case ok:
 		tx.Delete()
 	}

@@ -7,11 +7,11 @@ import (
 )
 
 // dumped returns all that belongs to the stream. It has to be at hand.
-func dumpStream(v version.View) *rdb.StreamData {
-	s := entries{v}
+func Dump(v version.View) *rdb.StreamData {
+	s := streamView{v}
 	now, _ := s.state()
 	d := &rdb.StreamData{Last: rdb.ID(now.Last), MaxDeleted: rdb.ID(now.MaxDeleted), Added: now.Added}
-	s.each(stream.ID{}, stream.Last, false, func(e entry) bool {
+	s.eachEntry(stream.ID{}, stream.Last, false, func(e entry) bool {
 		d.Entries = append(d.Entries, rdb.Entry{ID: rdb.ID(e.id), Pairs: e.decoded().Pairs()})
 		return true
 	})
@@ -26,7 +26,7 @@ func dumpStream(v version.View) *rdb.StreamData {
 	return d
 }
 
-func (s entries) dumpedGroup(name []byte, of stream.Group) rdb.Group {
+func (s streamView) dumpedGroup(name []byte, of stream.Group) rdb.Group {
 	g, at := rdb.Group{Name: name, Last: rdb.ID(of.Last()), Read: of.Read}, map[string]int{}
 	consumer := func(name []byte, seen int64) int {
 		n, ok := at[string(name)]
@@ -52,8 +52,8 @@ func (s entries) dumpedGroup(name []byte, of stream.Group) rdb.Group {
 	return g
 }
 
-// restoredStream returns the changes that make an empty stream what a payload had.
-func restoredStream(d *rdb.StreamData) []version.FieldChange {
+// Restore returns the changes that make an empty stream what a payload had.
+func Restore(d *rdb.StreamData) []version.FieldChange {
 	changes := []version.FieldChange{
 		stateChange(stream.State{Last: stream.ID(d.Last), MaxDeleted: stream.ID(d.MaxDeleted), Added: d.Added}),
 		{Name: stream.RunKey(stream.ID{}), Value: []byte{}},

@@ -56,14 +56,14 @@ var kindEvents = map[version.Kind]wire.Events{
 	version.Stream: eventStream,
 }
 
-// generic are the events that do not belong to the type of a key, whatever command causes them.
-var generic = []string{"del", "expire", "persist", "rename_from", "rename_to", "copy_to", "move_from", "move_to", "restore"}
+// genericEvents are the events that do not belong to the type of a key, whatever command causes them.
+var genericEvents = []string{"del", "expire", "persist", "rename_from", "rename_to", "copy_to", "move_from", "move_to", "restore"}
 
-// renewing are the events of commands that make a key new also where they replace another one.
-var renewing = []string{"rename_to", "copy_to", "restore"}
+// recreatingEvents are the events of commands that make a key new also where they replace another one.
+var recreatingEvents = []string{"rename_to", "copy_to", "restore"}
 
-// events returns the classes of events that anybody wants to hear of.
-func (w *Env) events() wire.Events {
+// wantedEvents returns the classes of events that anybody wants to hear of.
+func (w *Env) wantedEvents() wire.Events {
 	if w.Events == nil {
 		return 0
 	}
@@ -72,74 +72,74 @@ func (w *Env) events() wire.Events {
 
 // eventName returns the event of what the command does to its n-th key.
 func (c *Call) eventName(n int) string {
-	if c.event != nil {
-		return c.event(c, n)
+	if c.Event != nil {
+		return c.Event(c, n)
 	}
 	return strings.Replace(c.Name, "|", "-", 1) // xgroup-create
 }
 
-// tellEvents notes the events of what a command has done to its keys.
-func (s *MultiKey) tellEvents(c *Call) {
-	if c.Env.events() == 0 {
+// publishEvents notes the events of what a command has done to its keys.
+func (s *MultiKey) publishEvents(c *Call) {
+	if c.Env.wantedEvents() == 0 {
 		return
 	}
 	first := slices.IndexFunc(s.txs, func(tx Tx) bool { return tx.wrote }) // which tells of all, so that they stay in order
 	if first < 0 {
 		return
 	}
-	to, _ := s.txs[first].turn.(outcome)
-	backwards := c.eventsReversed
-	for n := range s.of {
+	to, _ := s.txs[first].access.(eventSink)
+	backwards := c.EventsReversed
+	for n := range s.index {
 		if backwards {
-			n = len(s.of) - 1 - n
+			n = len(s.index) - 1 - n
 		}
-		if at := s.of[n]; backwards || slices.Index(s.of, at) == n {
-			c.tellEvents(&s.txs[at], to, s.keys[at], n)
+		if at := s.index[n]; backwards || slices.Index(s.index, at) == n {
+			c.publishEvents(&s.txs[at], to, s.keys[at], n)
 		}
 	}
 }
 
-// outcome is what a Tx has become, if its turn can say so.
-type outcome interface {
+// eventSink is what a Tx has become, if its turn can say so.
+type eventSink interface {
 	// Next returns the cell after the change.
 	Next() *version.Cell
 	// Tell notes an event, which is told when the change is stored.
 	Tell(wire.Event)
 }
 
-// tellEvents has a turn tell the events of what the command has done to its n-th key.
-func (c *Call) tellEvents(tx *Tx, to outcome, key wire.Key, n int) {
-	wanted := c.Env.events()
-	turn, ok := tx.turn.(outcome)
-	if wanted == 0 || !ok || !tx.wrote || tx.same || tx.err != nil || c.Name == Wipe || c.Name == StoreCell {
+// publishEvents has a turn tell the events of what the command has done to its n-th key.
+func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
+	wanted := c.Env.wantedEvents()
+	turn, ok := tx.access.(eventSink)
+	if wanted == 0 || !ok || !tx.wrote || tx.NoEvent || tx.err != nil || c.Name == Wipe || c.Name == StoreCell {
 		return
 	}
 	tell := func(class wire.Events, name string) {
-		if slices.Contains(generic, name) {
+		if slices.Contains(genericEvents, name) {
 			class = eventGeneric
 		}
 		if class&wanted != 0 && name != "" {
 			to.Tell(wire.Event{Class: class, Name: name, Key: key})
 		}
 	}
-	name, class := c.eventName(n), c.class
+	name, class := c.eventName(n), c.eventClass
 	if class == 0 { // a part of a client's command
 		class = kindEvents[turn.Next().Kind()]
 	}
 	before, after := tx.Exists(), turn.Next().End() > tx.Now
 	switch {
-	case after && (!before || slices.Contains(renewing, name)):
+	case after && (!before || slices.Contains(recreatingEvents, name)):
 		tell(eventNew, "new")
 	case !after && tx.deleted && name != "ltrim" && !strings.HasSuffix(name, "_from"):
 		tell(eventGeneric, "del")
 		return
 	}
 	tell(class, name)
-	tell(class, tx.also)
+	tell(class, tx.ExtraEvent)
 	switch {
 	case !after && !strings.HasSuffix(name, "_from"):
 		tell(eventGeneric, "del")
-	case c.expiry != 0 && name == "set":
+	case c.Expiry != 0 && name == "set":
 		tell(eventGeneric, "expire")
 	}
 }

@@ -4,31 +4,31 @@ import "github.com/dynaring/dynaring/storage/version"
 
 // This file is how commands look at a part of a string, so that they do not cost the length of a long one.
 
-// excerpt is a string of which only the bytes are sure to be at hand that the command has named ([Command.bytes]).
-type excerpt struct {
-	bytes  []byte
-	offset int64 // of these in the string
-	length int64 // of the string
+// Excerpt is a string of which only the bytes are sure to be at hand that the command has named ([Command.NeedsBytes]).
+type Excerpt struct {
+	Bytes  []byte
+	Offset int64 // of these in the string
+	Length int64 // of the string
 }
 
-// excerpt is Get for a command that names the bytes that it needs.
-func (tx *Tx) excerpt() (e excerpt, ok bool) {
-	e.bytes, ok = tx.Get()
-	e.length = int64(len(e.bytes))
+// Excerpt is Get for a command that names the bytes that it needs.
+func (tx *Tx) Excerpt() (e Excerpt, ok bool) {
+	e.Bytes, ok = tx.Get()
+	e.Length = int64(len(e.Bytes))
 	if ok && tx.cell.IsExcerpt() {
 		offset, length := tx.cell.Extent()
-		e.offset, e.length = int64(offset), int64(length)
+		e.Offset, e.Length = int64(offset), int64(length)
 	}
 	return e, ok
 }
 
-// bit returns where a bit of the string is in the bytes at hand.
-func (e *excerpt) bit(at int64) int64 { return at - 8*e.offset }
+// Bit returns where a bit of the string is in the bytes at hand.
+func (e *Excerpt) Bit(at int64) int64 { return at - 8*e.Offset }
 
-// isShort reports whether the string has at most a page. Such a one is always at hand.
-func (e *excerpt) isShort() bool { return e.length <= version.PageBytes }
+// IsShort reports whether the string has at most a page. Such a one is always at hand.
+func (e *Excerpt) IsShort() bool { return e.Length <= version.PageBytes }
 
-func noBytes(*Call) version.ByteRange { return version.NoBytes }
+func NoBytes(*Call) version.ByteRange { return version.NoBytes }
 
 // bytesOf returns the bytes that a range covers. If a command's words are wrong, it reads none, and the range does not matter.
 func bytesOf(r bitRange) version.ByteRange {
@@ -80,7 +80,7 @@ func bitFieldBytes(c *Call) version.ByteRange {
 
 // setBytes: SET NX leaves a string as it is, and does not look at it.
 func setBytes(c *Call) version.ByteRange {
-	if c.flags&(setNX|setGet) == setNX {
+	if c.Options&(setNX|setGet) == setNX {
 		return version.NoBytes
 	}
 	return nil

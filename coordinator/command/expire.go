@@ -16,8 +16,8 @@ func typeOf(tx *Tx, _ *Call) Reply {
 	return Simple("none")
 }
 
-// clock returns the Unix time in ms. In a script, tx.Now stands still from the first command on the key.
-func (c *Call) clock(tx *Tx) int64 { return max(c.now, tx.Now) }
+// Clock returns the Unix time in ms. In a script, tx.Now stands still from the first command on the key.
+func (c *Call) Clock(tx *Tx) int64 { return max(c.Now, tx.Now) }
 
 // ttl returns the command that answers the time to live, or the Unix time at which it ends, in
 // units of so many ms: -1 if it does not end, -2 without the key.
@@ -31,7 +31,7 @@ func ttl(unit int64, unix bool) func(*Tx, *Call) Reply {
 			return Int(-1)
 		}
 		if !unix {
-			at = max(0, at-c.clock(tx))
+			at = max(0, at-c.Clock(tx))
 		}
 		return Int(int64((uint64(at) + uint64(unit)/2) / uint64(unit))) // at may be the highest int64
 	}
@@ -57,46 +57,46 @@ const (
 // does. A time in the past is allowed: it deletes.
 func parseExpire(c *Call) error {
 	for _, arg := range c.Args[3:] {
-		flag := oneOf(arg, "NX", "XX", "GT", "LT")
+		flag := OneOf(arg, "NX", "XX", "GT", "LT")
 		if flag < 0 {
 			return Fault(fmt.Sprintf("ERR Unsupported option %s", Quote(arg)))
 		}
-		c.flags |= 1 << flag
+		c.Options |= 1 << flag
 	}
 	switch {
-	case c.flags&expireNX != 0 && c.flags&^expireNX != 0:
+	case c.Options&expireNX != 0 && c.Options&^expireNX != 0:
 		return errNXAndOthers
-	case c.flags&expireGT != 0 && c.flags&expireLT != 0:
+	case c.Options&expireGT != 0 && c.Options&expireLT != 0:
 		return errGTAndLT
 	}
 	n, err := ParseInt(c.Args[2])
 	if err != nil {
 		return err
 	}
-	c.expiry, err = unixMillis(c.Name, n, timeUnits[c.Name], c.now)
+	c.Expiry, err = UnixMillis(c.Name, n, TimeUnits[c.Name], c.Now)
 	return err
 }
 
 func expire(tx *Tx, c *Call) Reply {
-	if !tx.Exists() || !c.expireAllowed(tx.Expiry()) {
+	if !tx.Exists() || !expireAllowed(c, tx.Expiry()) {
 		return Bool(false)
 	}
-	if c.expiry <= c.clock(tx) {
+	if c.Expiry <= c.Clock(tx) {
 		tx.Delete()
 	} else {
-		tx.Expire(c.expiry)
+		tx.Expire(c.Expiry)
 	}
 	return Bool(true)
 }
 
 // expireAllowed reports whether EXPIRE's options let the new expiry replace
 // the current one; none counts as infinite.
-func (c *Call) expireAllowed(current int64) bool {
+func expireAllowed(c *Call, current int64) bool {
 	switch {
-	case c.flags&expireNX != 0 && current != 0,
-		c.flags&expireXX != 0 && current == 0,
-		c.flags&expireGT != 0 && (current == 0 || c.expiry <= current),
-		c.flags&expireLT != 0 && current != 0 && c.expiry >= current:
+	case c.Options&expireNX != 0 && current != 0,
+		c.Options&expireXX != 0 && current == 0,
+		c.Options&expireGT != 0 && (current == 0 || c.Expiry <= current),
+		c.Options&expireLT != 0 && current != 0 && c.Expiry >= current:
 		return false
 	}
 	return true

@@ -43,26 +43,26 @@ type Spool interface {
 
 // RunsExternally reports whether RunExternally takes the command.
 func (c *Command) RunsExternally(args [][]byte) bool {
-	return c.external != nil && c.OnlyReads(args)
+	return c.ExternalHandler != nil && c.OnlyReads(args)
 }
 
 // RunExternally carries out a command, whose words are valid, in bounded memory. It returns nil
 // and no error where the command has to run as usual.
 func (w *Env) RunExternally(cmd *Command, words Request, x External) (Spool, error) {
-	return cmd.external(w, words, x)
+	return cmd.ExternalHandler(w, words, x)
 }
 
-func readOf(db uint8, name string, args ...[]byte) Request {
+func readRequest(db uint8, name string, args ...[]byte) Request {
 	return Request{db, append([][]byte{[]byte(name)}, args...)}
 }
 
-// hashed is a member of a set, with what orders it.
-type hashed struct {
+// hashedMember is a member of a set, with what orders it.
+type hashedMember struct {
 	hash uint64
 	name []byte
 }
 
-func (a hashed) compare(b hashed) int {
+func (a hashedMember) compare(b hashedMember) int {
 	switch {
 	case a.hash < b.hash:
 		return -1
@@ -82,7 +82,7 @@ func mergeSets(_ *Env, words Request, x External) (Spool, error) {
 			continue
 		}
 		named[string(key)] = true
-		sizes, reads = append(sizes, readOf(words.DB, "scard", key)), append(reads, readOf(words.DB, "smembers", key))
+		sizes, reads = append(sizes, readRequest(words.DB, "scard", key)), append(reads, readRequest(words.DB, "smembers", key))
 	}
 	if found, err := x.Ask(sizes); err != nil || !suitsMerge(op, found) {
 		return nil, err
@@ -91,12 +91,12 @@ func mergeSets(_ *Env, words Request, x External) (Spool, error) {
 	if err != nil {
 		return nil, err
 	}
-	sources := make([]iter.Seq2[hashed, error], len(sets))
+	sources := make([]iter.Seq2[hashedMember, error], len(sets))
 	for i, set := range sets {
 		sources[i] = membersOf(set)
 	}
 	out := x.Spool(true)
-	var member hashed // the present one, which so many sets have; first is the first of these
+	var member hashedMember // the present one, which so many sets have; first is the first of these
 	count, first := 0, 0
 	end := func() error {
 		if count > 0 && (op == "sunion" || op == "sinter" && count == len(sets) || op == "sdiff" && count == 1 && first == 0 && !firstAgain) {
@@ -104,13 +104,13 @@ func mergeSets(_ *Env, words Request, x External) (Spool, error) {
 		}
 		return nil
 	}
-	err = mergeSorted(sources, hashed.compare, func(next hashed, source int) error {
+	err = mergeSorted(sources, hashedMember.compare, func(next hashedMember, source int) error {
 		if count > 0 && member.compare(next) == 0 {
 			count++
 			return nil
 		}
 		err := end()
-		member, count, first = hashed{next.hash, append(member.name[:0], next.name...)}, 1, source
+		member, count, first = hashedMember{next.hash, append(member.name[:0], next.name...)}, 1, source
 		return err
 	})
 	if err != nil {
@@ -130,10 +130,10 @@ func suitsMerge(op string, sizes []Reply) bool {
 	return op == "sunion" || most <= mergeRatio*least
 }
 
-func membersOf(set Chunked) iter.Seq2[hashed, error] {
-	return func(yield func(hashed, error) bool) {
+func membersOf(set Chunked) iter.Seq2[hashedMember, error] {
+	return func(yield func(hashedMember, error) bool) {
 		for part, err := range partsOf(set) {
-			if !yield(hashed{version.HashOf(part.b), part.b}, err) {
+			if !yield(hashedMember{version.HashOf(part.b), part.b}, err) {
 				return
 			}
 		}

@@ -14,45 +14,45 @@ import (
 // and then merged.
 
 const (
-	// sortRun is how many bytes of elements are sorted in memory at a time. Each counts weighedBytes more.
-	sortRun      = 16 << 20
-	weighedBytes = 96
+	// sortRun is how many bytes of elements are sorted in memory at a time. Each counts sortItemBytes more.
+	sortRun       = 16 << 20
+	sortItemBytes = 96
 	// sortLookups is for how many elements the keys of BY and GET are read at a time.
 	sortLookups = 256
 )
 
 // externalSort is one SORT.
 type externalSort struct {
-	sorting
+	sortArgs
 	x   External
 	env *Env
 	db  uint8
 
-	run     []weighed
+	run     []sortItem
 	size    int // of the run
 	weighed int // elements of the run that have their weights
-	runs    []iter.Seq2[weighed, error]
+	runs    []iter.Seq2[sortItem, error]
 
 	out     Spool
 	outSize int
 	pending [][]byte // sorted elements that are not in out yet
 }
 
-func (w *Env) sortExternally(words Request, x External) (Spool, error) {
+func sortExternally(w *Env, words Request, x External) (Spool, error) {
 	key := words.Args[1]
 	s := &externalSort{x: x, env: w, db: words.DB}
-	s.sorting, _ = sortingOf(words.Args) // checked before
-	found, err := x.Ask([]Request{readOf(words.DB, "type", key)})
+	s.sortArgs, _ = parseSortArgs(words.Args) // checked before
+	found, err := x.Ask([]Request{readRequest(words.DB, "type", key)})
 	if err != nil {
 		return nil, err
 	}
-	read := readOf(words.DB, "lrange", key, []byte("0"), []byte("-1"))
+	read := readRequest(words.DB, "lrange", key, []byte("0"), []byte("-1"))
 	switch kind, _ := version.KindNamed(string(found[0].Bytes())); kind {
 	case version.List:
 	case version.SortedSet:
 		read.Args[0] = []byte("zrange")
 	case version.Set:
-		read, s.desc = readOf(words.DB, "smembers", key), s.desc && !s.stays
+		read, s.desc = readRequest(words.DB, "smembers", key), s.desc && !s.noSort
 	case version.String: // or nothing: it was replaced a moment ago
 		return nil, nil
 	default:
@@ -70,7 +70,7 @@ func (w *Env) sortExternally(words Request, x External) (Spool, error) {
 
 // makeRuns cuts the elements into sorted runs. Where they are to stay in their order, their number is their weight.
 func (s *externalSort) makeRuns(elements Chunked) error {
-	if s.stays {
+	if s.noSort {
 		s.alpha, s.by = false, nil
 	}
 	n := int64(0)
@@ -79,13 +79,13 @@ func (s *externalSort) makeRuns(elements Chunked) error {
 			return err
 		}
 		e := bytes.Clone(part.b)
-		w := weighed{element: e, by: e, known: true}
-		if n++; s.stays {
+		w := sortItem{element: e, by: e, known: true}
+		if n++; s.noSort {
 			w.by = strconv.AppendInt(nil, n, 10)
 		}
-		s.run, s.size = append(s.run, w), s.size+weighedBytes+len(e)
+		s.run, s.size = append(s.run, w), s.size+sortItemBytes+len(e)
 		if len(s.run)-s.weighed == sortLookups {
-			err = s.weigh()
+			err = s.loadWeights()
 		}
 		if err == nil && s.size >= sortRun {
 			err = s.endRun()
@@ -97,8 +97,8 @@ func (s *externalSort) makeRuns(elements Chunked) error {
 	return s.endRun()
 }
 
-// weigh gives the new elements of the run their weights.
-func (s *externalSort) weigh() error {
+// loadWeights gives the new elements of the run their weights.
+func (s *externalSort) loadWeights() error {
 	fresh := s.run[s.weighed:]
 	s.weighed = len(s.run)
 	if s.by != nil {
@@ -138,8 +138,8 @@ func (s *externalSort) withLookups(use func(keys *Lookups)) error {
 	return nil
 }
 
-// needed returns how many of the sorted elements LIMIT skips, and where it ends.
-func (s *externalSort) needed() (from, end int64) {
+// limitRange returns how many of the sorted elements LIMIT skips, and where it ends.
+func (s *externalSort) limitRange() (from, end int64) {
 	if from = max(s.from, 0); s.count < 0 || s.count > math.MaxInt64-from {
 		return from, math.MaxInt64
 	}
@@ -148,17 +148,17 @@ func (s *externalSort) needed() (from, end int64) {
 
 // endRun sorts the run, and spools each element with its weight.
 func (s *externalSort) endRun() error {
-	if err := s.weigh(); err != nil {
+	if err := s.loadWeights(); err != nil {
 		return err
 	}
 	slices.SortStableFunc(s.run, s.compare)
-	_, end := s.needed()
+	_, end := s.limitRange()
 	spool := s.x.Spool(false)
 	for _, w := range s.run[:min(int64(len(s.run)), end)] {
 		if err := spool.Add(Bulk(w.element)); err != nil {
 			return err
 		}
-		if err := spool.Add(value(w.by, w.known)); err != nil {
+		if err := spool.Add(BulkOrNull(w.by, w.known)); err != nil {
 			return err
 		}
 	}
@@ -168,9 +168,9 @@ func (s *externalSort) endRun() error {
 	return nil
 }
 
-func (s *externalSort) readRun(run Chunked) iter.Seq2[weighed, error] {
-	return func(yield func(weighed, error) bool) {
-		var w weighed
+func (s *externalSort) readRun(run Chunked) iter.Seq2[sortItem, error] {
+	return func(yield func(sortItem, error) bool) {
+		var w sortItem
 		isWeight := false
 		for part, err := range partsOf(run) {
 			if err == nil && !isWeight {
@@ -189,48 +189,48 @@ func (s *externalSort) readRun(run Chunked) iter.Seq2[weighed, error] {
 
 func (s *externalSort) mergeRuns() error {
 	s.run, s.out = nil, s.x.Spool(false)
-	from, end := s.needed()
+	from, end := s.limitRange()
 	at := int64(-1)
-	err := mergeSorted(s.runs, s.compare, func(w weighed, _ int) error {
+	err := mergeSorted(s.runs, s.compare, func(w sortItem, _ int) error {
 		switch at++; {
 		case at >= end:
 			return errEnough
 		case at < from:
 			return nil
 		case s.get == nil:
-			return s.answer(Bulk(w.element))
+			return s.emit(Bulk(w.element))
 		}
 		if s.pending = append(s.pending, bytes.Clone(w.element)); len(s.pending) < sortLookups {
 			return nil
 		}
-		return s.answerPending()
+		return s.emitPending()
 	})
 	if err != nil && err != errEnough {
 		return err
 	}
-	return s.answerPending()
+	return s.emitPending()
 }
 
-// answerPending answers what GET names for some elements.
-func (s *externalSort) answerPending() error {
+// emitPending answers what GET names for some elements.
+func (s *externalSort) emitPending() error {
 	var list []Reply
 	err := s.withLookups(func(keys *Lookups) {
 		list = list[:0]
 		for _, e := range s.pending {
 			for _, pattern := range s.get {
-				list = append(list, value(lookUpPattern(keys, pattern, e)))
+				list = append(list, BulkOrNull(lookUpPattern(keys, pattern, e)))
 			}
 		}
 	})
 	for i := 0; i < len(list) && err == nil; i++ {
-		err = s.answer(list[i])
+		err = s.emit(list[i])
 	}
 	s.pending = s.pending[:0]
 	return err
 }
 
-func (s *externalSort) answer(part Reply) error {
-	if s.outSize += partBytes + len(part.b); s.outSize > MaxBulk {
+func (s *externalSort) emit(part Reply) error {
+	if s.outSize += PartBytes + len(part.b); s.outSize > MaxBulk {
 		return errLongReply
 	}
 	return s.out.Add(part)

@@ -33,8 +33,8 @@ var floatForm = regexp.MustCompile(`^[+-]?(?:(?:(\d+\.?\d*|\.\d+)(?:[eE]([+-]?\d
 
 var infiniteForm = regexp.MustCompile(`^(?i)[+-]?inf(inity)?$`)
 
-// parseFloat reads a float. A nil one, without an error, is infinite.
-func parseFloat(b []byte) (*big.Float, error) {
+// ParseFloat reads a float. A nil one, without an error, is infinite.
+func ParseFloat(b []byte) (*big.Float, error) {
 	if len(b) > floatText {
 		return nil, errNotFloat
 	}
@@ -62,9 +62,9 @@ func parseFloat(b []byte) (*big.Float, error) {
 	return f, nil
 }
 
-// formatFloat prints a float as Redis does for people: without an exponent,
+// FormatFloat prints a float as Redis does for people: without an exponent,
 // without trailing zeros.
-func formatFloat(f *big.Float) []byte {
+func FormatFloat(f *big.Float) []byte {
 	s := f.Text('f', floatDigits)
 	s = strings.TrimRight(strings.TrimRight(s, "0"), ".")
 	if s == "-0" || s == "" {
@@ -94,9 +94,9 @@ func parseDouble(text string) (f float64, rounded, ok bool) {
 // smallestNormal is the lowest positive number that has all digits.
 const smallestNormal = 0x1p-1022
 
-// looseDouble is parseDouble where the text ends at the first zero byte. Spaces before the number do not count, and
+// ParseLooseDouble is parseDouble where the text ends at the first zero byte. Spaces before the number do not count, and
 // nothing is 0.
-func looseDouble(word []byte) (f float64, rounded, ok bool) {
+func ParseLooseDouble(word []byte) (f float64, rounded, ok bool) {
 	text := Quote(string(word))
 	if text == "" {
 		return 0, false, true
@@ -108,15 +108,15 @@ func incrByFloat(tx *Tx, c *Call) Reply {
 	current := new(big.Float)
 	var err error
 	if v, ok := tx.Get(); ok {
-		if current, err = parseFloat(v); err != nil {
+		if current, err = ParseFloat(v); err != nil {
 			return tx.Fail(err)
 		}
 	}
-	by, err := parseFloat(c.Args[2])
+	by, err := ParseFloat(c.Args[2])
 	if err != nil {
 		return tx.Fail(err)
 	}
-	sum, err := addFloats(current, by)
+	sum, err := AddFloats(current, by)
 	if err != nil {
 		return tx.Fail(err)
 	}
@@ -124,8 +124,8 @@ func incrByFloat(tx *Tx, c *Call) Reply {
 	return Bulk(sum)
 }
 
-// addFloats returns the sum of two floats, either of which may be infinite, as it is printed.
-func addFloats(a, b *big.Float) ([]byte, error) {
+// AddFloats returns the sum of two floats, either of which may be infinite, as it is printed.
+func AddFloats(a, b *big.Float) ([]byte, error) {
 	if a == nil || b == nil {
 		return nil, errInfinite
 	}
@@ -133,5 +133,5 @@ func addFloats(a, b *big.Float) ([]byte, error) {
 	if sum.Sign() != 0 && sum.MantExp(nil) > floatMaxExponent {
 		return nil, errInfinite
 	}
-	return formatFloat(sum), nil
+	return FormatFloat(sum), nil
 }

@@ -40,7 +40,7 @@ func (w *Env) checkNames(e *version.Edit) error {
 	for i := range e.Changes {
 		if n := len(e.Changes[i].Name); n > w.MaxKey && !w.MayStore(VersionLongNames) {
 			return Fault(fmt.Sprintf("ERR %s of %d bytes is longer than the limit of %d bytes (--max-key), "+
-				"which holds until all nodes of the cluster run this release: upgrade the others first", elementOf(e.Kind), n, w.MaxKey))
+				"which holds until all nodes of the cluster run this release: upgrade the others first", ElementNoun(e.Kind), n, w.MaxKey))
 		}
 	}
 	return nil

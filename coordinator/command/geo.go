@@ -13,19 +13,19 @@ import (
 
 const errUnit = Fault("ERR unsupported unit provided. please use M, KM, FT, MI")
 
-// unitOf returns how many meters a unit has.
-func unitOf(word []byte) (float64, error) {
-	i := oneOf(word, "M", "KM", "FT", "MI")
+// parseUnit returns how many meters a unit has.
+func parseUnit(word []byte) (float64, error) {
+	i := OneOf(word, "M", "KM", "FT", "MI")
 	if i < 0 {
 		return 0, errUnit
 	}
 	return []float64{1, 1000, 0.3048, 1609.34}[i], nil
 }
 
-// positionOf reads a longitude and a latitude.
-func positionOf(words [][]byte) (p geo.Position, err error) {
-	if p.Longitude, err = parseScore(words[0]); err == nil {
-		p.Latitude, err = parseScore(words[1])
+// parsePosition reads a longitude and a latitude.
+func parsePosition(words [][]byte) (p geo.Position, err error) {
+	if p.Longitude, err = ParseScore(words[0]); err == nil {
+		p.Latitude, err = ParseScore(words[1])
 	}
 	if err == nil && !p.IsOnMap() {
 		err = Fault(fmt.Sprintf("ERR invalid longitude,latitude pair %s,%s", degrees(p.Longitude), degrees(p.Latitude)))
@@ -36,7 +36,7 @@ func positionOf(words [][]byte) (p geo.Position, err error) {
 // degrees is how C prints a number in an error.
 func degrees(f float64) string {
 	if math.IsInf(f, 0) {
-		return string(appendScore(nil, f))
+		return string(AppendScore(nil, f))
 	}
 	return fmt.Sprintf("%f", f)
 }
@@ -45,7 +45,7 @@ func degrees(f float64) string {
 func parseGeoAdd(c *Call) error {
 	words, rest, options := [][]byte{[]byte("zadd"), c.Args[1]}, c.Args[2:], 0
 	for ; len(rest) > 0; rest = rest[1:] {
-		option := oneOf(rest[0], "NX", "XX", "CH")
+		option := OneOf(rest[0], "NX", "XX", "CH")
 		if option < 0 {
 			break
 		}
@@ -55,7 +55,7 @@ func parseGeoAdd(c *Call) error {
 		return ErrSyntax
 	}
 	for ; len(rest) > 0; rest = rest[3:] {
-		p, err := positionOf(rest)
+		p, err := parsePosition(rest)
 		if err != nil {
 			return err
 		}
@@ -65,8 +65,8 @@ func parseGeoAdd(c *Call) error {
 	return parseZAdd(c)
 }
 
-// positions calls fn for each member that the command names. ok is false if it is not there.
-func positions(tx *Tx, names [][]byte, fn func(p geo.Position, ok bool) Reply) Reply {
+// mapPositions calls fn for each member that the command names. ok is false if it is not there.
+func mapPositions(tx *Tx, names [][]byte, fn func(p geo.Position, ok bool) Reply) Reply {
 	v := tx.Collection(version.SortedSet)
 	list := make([]Reply, len(names))
 	for i, name := range names {
@@ -78,20 +78,20 @@ func positions(tx *Tx, names [][]byte, fn func(p geo.Position, ok bool) Reply) R
 }
 
 func geoPos(tx *Tx, c *Call) Reply {
-	return positions(tx, c.Args[2:], func(p geo.Position, ok bool) Reply {
+	return mapPositions(tx, c.Args[2:], func(p geo.Position, ok bool) Reply {
 		if !ok {
 			return NullArray()
 		}
-		return shownPosition(p)
+		return positionReply(p)
 	})
 }
 
-func shownPosition(p geo.Position) Reply {
-	return Array(Decimal(formatFloat(big.NewFloat(p.Longitude))), Decimal(formatFloat(big.NewFloat(p.Latitude))))
+func positionReply(p geo.Position) Reply {
+	return Array(Decimal(FormatFloat(big.NewFloat(p.Longitude))), Decimal(FormatFloat(big.NewFloat(p.Latitude))))
 }
 
 func geoHash(tx *Tx, c *Call) Reply {
-	return positions(tx, c.Args[2:], func(p geo.Position, ok bool) Reply {
+	return mapPositions(tx, c.Args[2:], func(p geo.Position, ok bool) Reply {
 		if !ok {
 			return Reply{}
 		}
@@ -103,22 +103,22 @@ func parseGeoDist(c *Call) (err error) {
 	switch len(c.Args) {
 	case 4:
 	case 5:
-		_, err = unitOf(c.Args[4])
+		_, err = parseUnit(c.Args[4])
 	default:
 		err = ErrSyntax
 	}
 	return err
 }
 
-func bothEnds(args [][]byte) [][]byte { return args[2:4] }
+func geoDistMembers(args [][]byte) [][]byte { return args[2:4] }
 
 func geoDist(tx *Tx, c *Call) Reply {
 	unit := 1.
 	if len(c.Args) == 5 {
-		unit, _ = unitOf(c.Args[4]) // checked before
+		unit, _ = parseUnit(c.Args[4]) // checked before
 	}
 	var ends []geo.Position
-	positions(tx, bothEnds(c.Args), func(p geo.Position, ok bool) Reply {
+	mapPositions(tx, geoDistMembers(c.Args), func(p geo.Position, ok bool) Reply {
 		if ok {
 			ends = append(ends, p)
 		}
@@ -127,11 +127,11 @@ func geoDist(tx *Tx, c *Call) Reply {
 	if len(ends) < 2 {
 		return Reply{}
 	}
-	return distance(geo.Distance(ends[0], ends[1]) / unit)
+	return distanceReply(geo.Distance(ends[0], ends[1]) / unit)
 }
 
-// distance answers a distance with four digits behind the point.
-func distance(d float64) Reply {
+// distanceReply answers a distance with four digits behind the point.
+func distanceReply(d float64) Reply {
 	n := int64(math.RoundToEven(d * 10_000))
 	return Bulk(fmt.Appendf(nil, "%d.%04d", n/10_000, n%10_000))
 }

@@ -22,8 +22,8 @@ const (
 	errAnyCount    = Fault("ERR the ANY argument requires COUNT argument")
 )
 
-// search is what a client looks for, and how it wants to see it.
-type search struct {
+// geoQuery is what a client looks for, and how it wants to see it.
+type geoQuery struct {
 	call *Call
 	// locate returns where a member is; nil: there is no key, and then no member is looked for.
 	locate func(member []byte) (geo.Position, bool)
@@ -57,9 +57,9 @@ const (
 	byBox
 )
 
-// searchOf reads a command. Its errors come in Redis's order, which asks for members on the way.
-func searchOf(c *Call, locate func(member []byte) (geo.Position, bool)) (s search, err error) {
-	s = search{call: c, locate: locate}
+// parseGeoSearch reads a command. Its errors come in Redis's order, which asks for members on the way.
+func parseGeoSearch(c *Call, locate func(member []byte) (geo.Position, bool)) (s geoQuery, err error) {
+	s = geoQuery{call: c, locate: locate}
 	words := c.Args[2:]
 	switch strings.TrimSuffix(c.Name, "_ro") {
 	case "geosearchstore":
@@ -77,8 +77,8 @@ func searchOf(c *Call, locate func(member []byte) (geo.Position, bool)) (s searc
 	}
 	for err == nil && len(words) > 0 {
 		taken := 1
-		if !s.flag(words[0]) {
-			taken, err = s.option(words[0], words[1:])
+		if !s.parseFlag(words[0]) {
+			taken, err = s.parseOption(words[0], words[1:])
 		}
 		words = words[taken:]
 	}
@@ -88,7 +88,7 @@ func searchOf(c *Call, locate func(member []byte) (geo.Position, bool)) (s searc
 	return s, err
 }
 
-func (s *search) setMember(member []byte) (err error) {
+func (s *geoQuery) setMember(member []byte) (err error) {
 	s.from = fromMember
 	ok := true
 	if s.locate != nil {
@@ -100,14 +100,14 @@ func (s *search) setMember(member []byte) (err error) {
 	return nil
 }
 
-func (s *search) setPosition(words [][]byte) (err error) {
+func (s *geoQuery) setPosition(words [][]byte) (err error) {
 	s.from = fromPosition
-	s.center, err = positionOf(words)
+	s.center, err = parsePosition(words)
 	return err
 }
 
-func (s *search) setCircle(words [][]byte) error {
-	radius, err := parseScore(words[0])
+func (s *geoQuery) setCircle(words [][]byte) error {
+	radius, err := ParseScore(words[0])
 	switch {
 	case err != nil:
 		return errRadius
@@ -115,17 +115,17 @@ func (s *search) setCircle(words [][]byte) error {
 		return errMinusRadius
 	}
 	s.by = byRadius
-	s.unit, err = unitOf(words[1])
+	s.unit, err = parseUnit(words[1])
 	s.area = func(center geo.Position) geo.Area { return geo.Circle(center, radius*s.unit) }
 	return err
 }
 
-func (s *search) setBox(words [][]byte) error {
-	width, err := parseScore(words[0])
+func (s *geoQuery) setBox(words [][]byte) error {
+	width, err := ParseScore(words[0])
 	if err != nil {
 		return errWidth
 	}
-	height, err := parseScore(words[1])
+	height, err := ParseScore(words[1])
 	switch {
 	case err != nil:
 		return errHeight
@@ -133,14 +133,14 @@ func (s *search) setBox(words [][]byte) error {
 		return errMinusBox
 	}
 	s.by = byBox
-	s.unit, err = unitOf(words[2])
+	s.unit, err = parseUnit(words[2])
 	s.area = func(center geo.Position) geo.Area { return geo.Box(center, width*s.unit, height*s.unit) }
 	return err
 }
 
-// flag reads a word that stands for itself.
-func (s *search) flag(word []byte) bool {
-	switch oneOf(word, "WITHDIST", "WITHHASH", "WITHCOORD", "ANY", "ASC", "DESC") {
+// parseFlag reads a word that stands for itself.
+func (s *geoQuery) parseFlag(word []byte) bool {
+	switch OneOf(word, "WITHDIST", "WITHHASH", "WITHCOORD", "ANY", "ASC", "DESC") {
 	case 0:
 		s.withDist = true
 	case 1:
@@ -159,8 +159,8 @@ func (s *search) flag(word []byte) bool {
 	return true
 }
 
-// option reads an option, and returns how many words it has with those behind it.
-func (s *search) option(word []byte, rest [][]byte) (taken int, err error) {
+// parseOption reads an option, and returns how many words it has with those behind it.
+func (s *geoQuery) parseOption(word []byte, rest [][]byte) (taken int, err error) {
 	isFree := strings.HasPrefix(s.call.Name, "geosearch")
 	mayStore := s.call.Name == "georadius" || s.call.Name == "georadiusbymember"
 	switch n := len(rest); {
@@ -172,7 +172,7 @@ func (s *search) option(word []byte, rest [][]byte) (taken int, err error) {
 	case Is(word, "STOREDIST") && s.call.Name == "geosearchstore":
 		s.storeDist = true
 		return 1, nil
-	case mayStore && n > 0 && oneOf(word, "STORE", "STOREDIST") >= 0:
+	case mayStore && n > 0 && OneOf(word, "STORE", "STOREDIST") >= 0:
 		s.storeAt, s.storeDist = len(s.call.Args)-n, Is(word, "STOREDIST")
 		return 2, nil
 	case isFree && n > 0 && Is(word, "FROMMEMBER") && s.from != fromPosition:
@@ -188,7 +188,7 @@ func (s *search) option(word []byte, rest [][]byte) (taken int, err error) {
 }
 
 // check refuses options that do not go together.
-func (s *search) check() error {
+func (s *geoQuery) check() error {
 	name := s.call.Name
 	switch {
 	case s.storeAt > 0 && (s.withDist || s.withHash || s.withCoord):
@@ -206,8 +206,8 @@ func (s *search) check() error {
 	return nil
 }
 
-// among returns where the members in the area are, and others around it.
-func (s *search) among() (all []version.Among) {
+// scoreRanges returns where the members in the area are, and others around it.
+func (s *geoQuery) scoreRanges() (all []version.Among) {
 	area := s.area(s.center)
 	for _, r := range area.Scores() {
 		all = append(all, version.Among{From: version.Bound{Score: r.Min}, To: version.Bound{Score: r.Max, Open: true}})
@@ -215,10 +215,10 @@ func (s *search) among() (all []version.Among) {
 	return all
 }
 
-// searched is what a search has to know of the sorted set.
-func searched(c *Call) version.Projection {
+// geoSearchProjection is what a search has to know of the sorted set.
+func geoSearchProjection(c *Call) version.Projection {
 	var member []byte
-	s, err := searchOf(c, func(name []byte) (geo.Position, bool) {
+	s, err := parseGeoSearch(c, func(name []byte) (geo.Position, bool) {
 		member = name
 		return geo.Position{}, true
 	})
@@ -227,7 +227,7 @@ func searched(c *Call) version.Projection {
 			return nil
 		}
 		s.center = geo.At(score)
-		return s.among()
+		return s.scoreRanges()
 	}
 	switch {
 	case s.from == fromMember:
@@ -235,7 +235,7 @@ func searched(c *Call) version.Projection {
 	case err != nil:
 		return version.Projection{Head: true}
 	}
-	return version.Projection{Among: s.among()}
+	return version.Projection{Among: s.scoreRanges()}
 }
 
 // nearby is a member in the area.
@@ -245,8 +245,8 @@ type nearby struct {
 	meters float64
 }
 
-// search carries out a search.
-func (tx *Tx) search(c *Call) (s search, found []nearby, err error) {
+// runSearch carries out a search.
+func runSearch(tx *Tx, c *Call) (s geoQuery, found []nearby, err error) {
 	v := tx.Collection(version.SortedSet)
 	if tx.err != nil {
 		return s, nil, tx.err
@@ -259,16 +259,16 @@ func (tx *Tx) search(c *Call) (s search, found []nearby, err error) {
 			return geo.At(score), ok
 		}
 	}
-	if s, err = searchOf(c, locate); err == nil && locate != nil {
-		found = s.of(v.Members())
+	if s, err = parseGeoSearch(c, locate); err == nil && locate != nil {
+		found = s.results(v.Members())
 	}
 	return s, found, err
 }
 
-// within returns the members in the area; with ANY, only as many as are needed.
-func (s *search) within(m version.Members) (found []nearby) {
+// membersInArea returns the members in the area; with ANY, only as many as are needed.
+func (s *geoQuery) membersInArea(m version.Members) (found []nearby) {
 	area := s.area(s.center)
-	for _, a := range s.among() {
+	for _, a := range s.scoreRanges() {
 		for _, member := range m.Among(&a) {
 			at := geo.At(member.Score)
 			meters, ok := area.Distance(at)
@@ -284,9 +284,9 @@ func (s *search) within(m version.Members) (found []nearby) {
 	return found
 }
 
-// of returns the members that the client is to get, in their order.
-func (s *search) of(m version.Members) []nearby {
-	found := s.within(m)
+// results returns the members that the client is to get, in their order.
+func (s *geoQuery) results(m version.Members) []nearby {
+	found := s.membersInArea(m)
 	if s.order != 0 || s.count > 0 && !s.any {
 		slices.SortStableFunc(found, func(a, b nearby) int {
 			if s.order < 0 {
@@ -301,20 +301,20 @@ func (s *search) of(m version.Members) []nearby {
 	return found
 }
 
-// shown answers what was found.
-func (s *search) shown(found []nearby) Reply {
+// reply answers what was found.
+func (s *geoQuery) reply(found []nearby) Reply {
 	list := make([]Reply, len(found))
 	for i := range found {
 		f := &found[i]
 		about := []Reply{Bulk(f.Name)}
 		if s.withDist {
-			about = append(about, distance(f.meters/s.unit))
+			about = append(about, distanceReply(f.meters/s.unit))
 		}
 		if s.withHash {
 			about = append(about, Int(int64(f.Score)))
 		}
 		if s.withCoord {
-			about = append(about, shownPosition(f.at))
+			about = append(about, positionReply(f.at))
 		}
 		if list[i] = about[0]; len(about) > 1 {
 			list[i] = Array(about...)
@@ -324,11 +324,11 @@ func (s *search) shown(found []nearby) Reply {
 }
 
 func geoSearch(tx *Tx, c *Call) Reply {
-	s, found, err := tx.search(c)
+	s, found, err := runSearch(tx, c)
 	if err != nil {
 		return tx.Fail(err)
 	}
-	return s.shown(found)
+	return s.reply(found)
 }
 
 // geoStore is a search whose result may become a sorted set.
@@ -337,13 +337,13 @@ func geoStore(of *MultiKey, c *Call) (Reply, error) {
 	if c.Name == "geosearchstore" {
 		src = 1
 	}
-	s, found, err := of.Key(src).search(c)
-	dst := slices.Index(c.positions(c.Args), s.storeAt)
+	s, found, err := runSearch(of.Key(src), c)
+	dst := slices.Index(c.KeyPositions(c.Args), s.storeAt)
 	switch {
 	case err != nil:
 		return Reply{}, err
 	case s.storeAt == 0:
-		return s.shown(found), nil
+		return s.reply(found), nil
 	case dst < 0: // STORE is there twice
 		return Reply{}, ErrSyntax
 	}
@@ -353,5 +353,5 @@ func geoStore(of *MultiKey, c *Call) (Reply, error) {
 			members[i].Score = f.meters / s.unit
 		}
 	}
-	return of.Key(dst).storeMembers(members)
+	return storeMembers(of.Key(dst), members)
 }

@@ -24,13 +24,13 @@ func parseHSet(c *Call) error {
 // hSet answers how many of the fields are new.
 func hSet(tx *Tx, c *Call) Reply {
 	if len(c.Args) == 4 {
-		return Int(int64(tx.add(version.Hash, c.Args[2:3], c.Args[3:4])))
+		return Int(int64(tx.SetElements(version.Hash, c.Args[2:3], c.Args[3:4])))
 	}
 	names, values := make([][]byte, 0, len(c.Args)/2), make([][]byte, 0, len(c.Args)/2)
 	for i := 2; i < len(c.Args); i += 2 {
 		names, values = append(names, c.Args[i]), append(values, c.Args[i+1])
 	}
-	return Int(int64(tx.add(version.Hash, names, values)))
+	return Int(int64(tx.SetElements(version.Hash, names, values)))
 }
 
 func hMSet(tx *Tx, c *Call) Reply {
@@ -41,20 +41,20 @@ func hMSet(tx *Tx, c *Call) Reply {
 func hSetNX(tx *Tx, c *Call) Reply {
 	_, known := tx.Collection(version.Hash).Get(c.Args[2])
 	if !known {
-		tx.add(version.Hash, c.Args[2:3], c.Args[3:4])
+		tx.SetElements(version.Hash, c.Args[2:3], c.Args[3:4])
 	}
 	return Bool(!known)
 }
 
-func hGet(tx *Tx, c *Call) Reply { return value(tx.Collection(version.Hash).Get(c.Args[2])) }
+func hGet(tx *Tx, c *Call) Reply { return BulkOrNull(tx.Collection(version.Hash).Get(c.Args[2])) }
 
 func hMGet(tx *Tx, c *Call) Reply {
 	v := tx.Collection(version.Hash)
 	list := make([]Reply, 0, len(c.Args)-2)
 	for _, name := range c.Args[2:] {
-		list = append(list, value(v.Get(name)))
+		list = append(list, BulkOrNull(v.Get(name)))
 	}
-	return tx.limited(Array(list...))
+	return boundedReply(tx, Array(list...))
 }
 
 func hStrLen(tx *Tx, c *Call) Reply {
@@ -71,7 +71,7 @@ func hGetAll(tx *Tx, _ *Call) Reply {
 	return Map(list...)
 }
 
-func hKeys(tx *Tx, c *Call) Reply { return Array(namesIn(tx, c)...) }
+func hKeys(tx *Tx, c *Call) Reply { return Array(nameReplies(tx, c)...) }
 
 func hVals(tx *Tx, _ *Call) Reply {
 	v := tx.Collection(version.Hash)
@@ -83,18 +83,18 @@ func hVals(tx *Tx, _ *Call) Reply {
 }
 
 func parseHIncrBy(c *Call) (err error) {
-	c.by, err = ParseInt(c.Args[3])
+	c.Amount, err = ParseInt(c.Args[3])
 	return err
 }
 
-func hIncrBy(tx *Tx, c *Call) Reply { return Int(tx.incrField(c.Args[2], c.by)) }
+func hIncrBy(tx *Tx, c *Call) Reply { return Int(incrField(tx, c.Args[2], c.Amount)) }
 
 // incrField adds to the number in a field of a hash, and returns what it comes to.
-func (tx *Tx) incrField(name []byte, by int64) int64 {
+func incrField(tx *Tx, name []byte, by int64) int64 {
 	n, grows := int64(0), 0
 	old, known := tx.Collection(version.Hash).Get(name)
 	if !known {
-		grows = len(name) + elementBytes
+		grows = len(name) + ElementBytes
 	} else {
 		var isNumber bool
 		if n, isNumber = version.ParseInteger(old); !isNumber {
@@ -108,7 +108,7 @@ func (tx *Tx) incrField(name []byte, by int64) int64 {
 	}
 	// It adds, instead of setting the sum, so that concurrent increments all count.
 	e := version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: name, Add: true, By: by}}}
-	if err := tx.checkRoom(&e, grows); err != nil {
+	if err := tx.CheckLimits(&e, grows); err != nil {
 		tx.Fail(err)
 		return 0
 	}
@@ -117,7 +117,7 @@ func (tx *Tx) incrField(name []byte, by int64) int64 {
 }
 
 func parseHIncrByFloat(c *Call) error {
-	by, err := parseFloat(c.Args[3])
+	by, err := ParseFloat(c.Args[3])
 	if err == nil && by == nil {
 		err = errByInfinite
 	}
@@ -128,15 +128,15 @@ func hIncrByFloat(tx *Tx, c *Call) Reply {
 	current := new(big.Float)
 	var err error
 	if old, known := tx.Collection(version.Hash).Get(c.Args[2]); known {
-		if current, err = parseFloat(old); err != nil {
+		if current, err = ParseFloat(old); err != nil {
 			return tx.Fail(errHashFloat)
 		}
 	}
-	by, _ := parseFloat(c.Args[3]) // checked before
-	sum, err := addFloats(current, by)
+	by, _ := ParseFloat(c.Args[3]) // checked before
+	sum, err := AddFloats(current, by)
 	if err != nil {
 		return tx.Fail(err)
 	}
-	tx.add(version.Hash, c.Args[2:3], [][]byte{sum})
+	tx.SetElements(version.Hash, c.Args[2:3], [][]byte{sum})
 	return Bulk(sum)
 }

@@ -47,7 +47,7 @@ func TestClassesAreAsDescribed(t *testing.T) {
 	}
 	for i := range commands {
 		c := &commands[i]
-		if c.Internal || c.parse != nil || c.several != nil {
+		if c.Internal || c.Parse != nil || c.MultiHandler != nil {
 			continue
 		}
 		if writes := slices.Contains(all[c.Name].Flags, "write"); writes != (c.Class != Reading) {

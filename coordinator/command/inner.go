@@ -40,12 +40,12 @@ func StoreCellRequest(kc *wire.KeyedCell) Request {
 	return Request{kc.Key.DB, [][]byte{[]byte(StoreCell), kc.Key.Key, kc.Cell.Bytes()}}
 }
 
-func storePart(tx *Tx, c *Call) Reply {
+func storeCell(tx *Tx, c *Call) Reply {
 	made, err := version.DecodeCell(bytes.Clone(c.Args[2]))
 	if err != nil {
 		return tx.Fail(err)
 	}
-	tx.change(replica.Change{Kind: replica.Merge, Cell: made})
+	tx.Apply(replica.Change{Kind: replica.Merge, Cell: made})
 	return OK()
 }
 
@@ -54,7 +54,7 @@ func RestampRequest(kc *wire.KeyedCell, at version.Timestamp) Request {
 	return Request{kc.Key.DB, [][]byte{[]byte(Restamp), kc.Key.Key, kc.Cell.Bytes(), strconv.AppendInt(nil, int64(at), 10)}}
 }
 
-func renew(tx *Tx, c *Call) Reply {
+func restamp(tx *Tx, c *Call) Reply {
 	made, err := version.DecodeCell(bytes.Clone(c.Args[2]))
 	at, bad := ParseInt(c.Args[3])
 	if err != nil || bad != nil {
@@ -65,7 +65,7 @@ func renew(tx *Tx, c *Call) Reply {
 	}
 	if change, ok := Restamped(tx.cell, made.Versions[0].Dot); ok {
 		change.Time = version.Timestamp(at)
-		tx.change(change)
+		tx.Apply(change)
 		tx.wrote = false // subscribers have heard of it
 	}
 	return OK()
@@ -85,19 +85,19 @@ func Restamped(cell *version.Cell, dot version.Dot) (c replica.Change, ok bool) 
 	return c, false
 }
 
-func parseSeen(c *Call) error { return c.parseSeenAt(2) }
+func parseContextArg(c *Call) error { return c.parseContextAt(2) }
 
-func (c *Call) parseSeenAt(word int) error {
-	seen, err := version.ParseContext(string(c.Args[word]), boundTo(c.Key))
-	c.seen = &seen
+func (c *Call) parseContextAt(word int) error {
+	seen, err := version.ParseContext(string(c.Args[word]), ContextScope(c.Key))
+	c.Context = &seen
 	return err
 }
 
 // Seen returns what a client had seen of the key that a command replaces or deletes; nil: it does not say.
-func (c *Call) Seen() *version.Context { return c.seen }
+func (c *Call) Seen() *version.Context { return c.Context }
 
-// seenWords says what was seen of a key: a context, and what was added to the fields of its cell.
-func seenWords(seen []byte, cell *version.Cell) [][]byte {
+// contextArgs says what was seen of a key: a context, and what was added to the fields of its cell.
+func contextArgs(seen []byte, cell *version.Cell) [][]byte {
 	if numbers := cell.Numbers(); numbers != nil {
 		return [][]byte{seen, numbers.Bytes()}
 	}
@@ -106,10 +106,10 @@ func seenWords(seen []byte, cell *version.Cell) [][]byte {
 
 // DropArgs returns the command that deletes what was seen of a key.
 func DropArgs(key, seen []byte, cell *version.Cell) [][]byte {
-	return append([][]byte{[]byte(Drop), key}, seenWords(seen, cell)...)
+	return append([][]byte{[]byte(Drop), key}, contextArgs(seen, cell)...)
 }
 
-func drop(tx *Tx, c *Call) Reply { return tx.deleteSeen(c.seen, c.Args[3:]) }
+func drop(tx *Tx, c *Call) Reply { return tx.deleteSeen(c.Context, c.Args[3:]) }
 
 // deleteSeen deletes what a context has seen, unless there is a value that the context has not
 // seen. Such a value may also be on its way here. So the delete is older than it: else a plain read would not
@@ -132,14 +132,14 @@ func (tx *Tx) deleteSeen(seen *version.Context, numbers [][]byte) Reply {
 			return tx.Fail(err)
 		}
 	}
-	tx.change(deletion)
+	tx.Apply(deletion)
 	return OK()
 }
 
 // wipe deletes what a context has seen, and all that is there. It writes even where nothing
 // is alive, because other replicas may hold something that is.
 func wipe(tx *Tx, c *Call) Reply {
-	all := c.seen.Union(tx.cell.Context())
-	tx.change(replica.Change{Kind: replica.Delete, Context: &all})
+	all := c.Context.Union(tx.cell.Context())
+	tx.Apply(replica.Change{Kind: replica.Delete, Context: &all})
 	return OK()
 }

@@ -19,7 +19,7 @@ func rename(s *MultiKey, c *Call) (Reply, error) {
 	}
 	does := !nx || !dst.Exists()
 	if does && src != dst {
-		dst.Take(src, src.Expiry())
+		copyValue(dst, src, src.Expiry())
 		src.Delete()
 	}
 	if nx {
@@ -28,27 +28,27 @@ func rename(s *MultiKey, c *Call) (Reply, error) {
 	return OK(), nil
 }
 
-// replaces is COPY's option REPLACE.
-const replaces uint16 = 1
+// copyReplace is COPY's option REPLACE.
+const copyReplace uint16 = 1
 
 func parseCopy(c *Call) error {
 	for i := 3; i < len(c.Args); i++ {
 		switch {
 		case Is(c.Args[i], "REPLACE"):
-			c.flags |= replaces
+			c.Options |= copyReplace
 		case Is(c.Args[i], "DB") && i+1 < len(c.Args):
 			i++
-			if err := c.parseInto(c.Args[i]); err != nil {
+			if err := parseTargetDB(c, c.Args[i]); err != nil {
 				return err
 			}
 		default:
 			return ErrSyntax
 		}
 	}
-	if c.into != c.DB && c.Env.Cluster {
+	if c.TargetDB != c.DB && c.Env.Cluster {
 		return errCopyInCluster
 	}
-	if c.into == c.DB && string(c.Args[1]) == string(c.Args[2]) {
+	if c.TargetDB == c.DB && string(c.Args[1]) == string(c.Args[2]) {
 		return errSameObject
 	}
 	return nil
@@ -56,16 +56,16 @@ func parseCopy(c *Call) error {
 
 func copyKey(s *MultiKey, c *Call) (Reply, error) {
 	src, dst := s.Key(0), s.Key(1)
-	ok := src.Exists() && (c.flags&replaces != 0 || !dst.Exists())
+	ok := src.Exists() && (c.Options&copyReplace != 0 || !dst.Exists())
 	if ok {
-		dst.Take(src, src.Expiry())
+		copyValue(dst, src, src.Expiry())
 	}
 	return Bool(ok), nil
 }
 
-// parseInto reads the database that a key goes to.
-func (c *Call) parseInto(arg []byte) (err error) {
-	c.into, err = c.Env.ParseDB(arg)
+// parseTargetDB reads the database that a key goes to.
+func parseTargetDB(c *Call, arg []byte) (err error) {
+	c.TargetDB, err = c.Env.ParseDB(arg)
 	return err
 }
 
@@ -73,8 +73,8 @@ func parseMove(c *Call) error {
 	if c.Env.Cluster {
 		return ErrNotInCluster("MOVE")
 	}
-	err := c.parseInto(c.Args[2])
-	if err == nil && c.into == c.DB {
+	err := parseTargetDB(c, c.Args[2])
+	if err == nil && c.TargetDB == c.DB {
 		err = errSameObject
 	}
 	return err
@@ -85,7 +85,7 @@ func move(s *MultiKey, _ *Call) (Reply, error) {
 	src, dst := s.Key(0), s.Key(1)
 	does := src.Exists() && !dst.Exists()
 	if does {
-		dst.Take(src, src.Expiry())
+		copyValue(dst, src, src.Expiry())
 		src.Delete()
 	}
 	return Bool(does), nil
@@ -144,24 +144,24 @@ func ParseInt32(b []byte) (int64, error) {
 	return n, nil
 }
 
-// Take makes the key what another one is, which expires at a Unix ms, or never: 0.
-func (tx *Tx) Take(from *Tx, expiry int64) {
+// copyValue makes the key what another one is, which expires at a Unix ms, or never: 0.
+func copyValue(tx *Tx, from *Tx, expiry int64) {
 	k, _ := from.Kind()
 	if k == version.String {
 		value, _ := from.Get()
 		tx.Put(value, expiry)
 		return
 	}
-	e := replacement(k, expiry)
+	e := Replacement(k, expiry)
 	if k == version.Stream {
-		e.Changes = copyStream(from.view())
+		e.Changes = Copy(from.View())
 		tx.Edit(e)
 		return
 	}
 	if k == version.List {
 		e.Push = &version.Push{}
 	}
-	for name, value := range from.view().All() {
+	for name, value := range from.View().All() {
 		if k == version.List {
 			e.Push.Values = append(e.Push.Values, value)
 		} else {

@@ -60,16 +60,16 @@ func lcs(s *MultiKey, c *Call) (Reply, error) {
 		return Reply{}, errLCSMemory
 	}
 	if o.length {
-		return Int(int64(newLCSWay(x, y, false).length)), nil
+		return Int(int64(newLCSTable(x, y, false).length)), nil
 	}
-	common, all := newLCSWay(x, y, true).trace()
+	common, all := newLCSTable(x, y, true).trace()
 	if o.indexes {
-		return matches(all, len(common), o), nil
+		return matchesReply(all, len(common), o), nil
 	}
 	return Bulk(common), nil
 }
 
-func matches(all []lcsMatch, length int, o lcsOptions) Reply {
+func matchesReply(all []lcsMatch, length int, o lcsOptions) Reply {
 	var list []Reply
 	for _, m := range all {
 		if int64(m.n) < o.shortest {
@@ -87,12 +87,12 @@ func matches(all []lcsMatch, length int, o lcsOptions) Reply {
 	return Map(Bulk([]byte("matches")), Array(list...), Bulk([]byte("len")), Int(int64(length)))
 }
 
-// lcsWay keeps what trace needs to find the longest common subsequence (LCS) of x and y.
+// lcsTable keeps what trace needs to find the longest common subsequence (LCS) of x and y.
 // The usual table has the length of the LCS for each pair of a prefix of x and a prefix of
 // y. To go back through the table, trace has to know one thing about a pair whose last bytes
 // differ: whether its LCS is longer without the last byte of x than without that of y. So
-// lcsWay has one bit for each pair, and newLCSWay keeps only one row of the lengths.
-type lcsWay struct {
+// lcsTable has one bit for each pair, and newLCSTable keeps only one row of the lengths.
+type lcsTable struct {
 	x, y   []byte
 	length int
 	up     []byte // a row of bits for each byte of x
@@ -102,9 +102,9 @@ type lcsWay struct {
 // lcsMatch is n equal bytes, at offset x of one value and offset y of the other.
 type lcsMatch struct{ x, y, n int }
 
-// newLCSWay finds the length of the LCS, and, if way is set, the bits for trace.
-func newLCSWay(x, y []byte, way bool) *lcsWay {
-	w := &lcsWay{x: x, y: y, width: (len(y) + 7) / 8}
+// newLCSTable finds the length of the LCS, and, if way is set, the bits for trace.
+func newLCSTable(x, y []byte, way bool) *lcsTable {
+	w := &lcsTable{x: x, y: y, width: (len(y) + 7) / 8}
 	next := 0 // without a way, all rows use the same memory
 	if way {
 		next = w.width
@@ -132,7 +132,7 @@ func newLCSWay(x, y []byte, way bool) *lcsWay {
 
 // trace returns the longest common subsequence, and the matches that it consists of, the
 // last one first.
-func (w *lcsWay) trace() (common []byte, all []lcsMatch) {
+func (w *lcsTable) trace() (common []byte, all []lcsMatch) {
 	common = make([]byte, w.length)
 	var m lcsMatch
 	end := func() {

@@ -19,11 +19,13 @@ const (
 
 // push is LPUSH and RPUSH. Both answer how long the list is then.
 func push(left bool) func(*Tx, *Call) Reply {
-	return func(tx *Tx, c *Call) Reply { return Int(tx.push(version.Push{Values: c.Args[2:], Left: left})) }
+	return func(tx *Tx, c *Call) Reply {
+		return Int(pushElements(tx, version.Push{Values: c.Args[2:], Left: left}))
+	}
 }
 
-// pushMore is LPUSHX and RPUSHX: they create no list.
-func pushMore(left bool) func(*Tx, *Call) Reply {
+// pushExisting is LPUSHX and RPUSHX: they create no list.
+func pushExisting(left bool) func(*Tx, *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
 		if !tx.Exists() {
 			return Int(0)
@@ -32,19 +34,19 @@ func pushMore(left bool) func(*Tx, *Call) Reply {
 	}
 }
 
-// push adds elements to a list, and returns how many it has then. The same edit removes those in some
+// pushElements adds elements to a list, and returns how many it has then. The same edit removes those in some
 // places.
-func (tx *Tx) push(p version.Push, removed ...[]byte) int64 {
+func pushElements(tx *Tx, p version.Push, removed ...[]byte) int64 {
 	v := tx.Collection(version.List)
 	if tx.err != nil {
 		return 0
 	}
-	e := version.Edit{Kind: version.List, Changes: without(removed), Push: &p}
+	e := version.Edit{Kind: version.List, Changes: removals(removed), Push: &p}
 	grows := 0
 	for _, value := range p.Values {
-		grows += len(value) + elementBytes
+		grows += len(value) + ElementBytes
 	}
-	if err := tx.checkRoom(&e, grows); err != nil {
+	if err := tx.CheckLimits(&e, grows); err != nil {
 		tx.Fail(err)
 		return 0
 	}
@@ -54,12 +56,12 @@ func (tx *Tx) push(p version.Push, removed ...[]byte) int64 {
 
 // parsePop reads how many elements LPOP and RPOP remove.
 func parsePop(c *Call) (err error) {
-	c.by = 1
+	c.Amount = 1
 	switch len(c.Args) {
 	case 2:
 		return nil
 	case 3:
-		if c.by, err = ParseInt(c.Args[2]); err != nil || c.by < 0 {
+		if c.Amount, err = ParseInt(c.Args[2]); err != nil || c.Amount < 0 {
 			return errNotPositive
 		}
 		return nil
@@ -70,7 +72,7 @@ func parsePop(c *Call) (err error) {
 // pop is LPOP and RPOP. They answer one element, or with a count an array of them.
 func pop(left bool) func(*Tx, *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
-		list := tx.pop(left, c.by)
+		list := popElements(tx, left, c.Amount)
 		switch {
 		case len(c.Args) > 2 && !tx.Exists():
 			return NullArray()
@@ -83,28 +85,28 @@ func pop(left bool) func(*Tx, *Call) Reply {
 	}
 }
 
-// pop removes up to n elements from one end of a list, and returns them.
-func (tx *Tx) pop(left bool, n int64) (list []Reply) {
+// popElements removes up to n elements from one end of a list, and returns them.
+func popElements(tx *Tx, left bool, n int64) (list []Reply) {
 	v := tx.Collection(version.List).Dense()
 	var places [][]byte
 	for i := range int(min(n, int64(v.Len()))) {
-		place, value := end(v, left, i)
+		place, value := elementFromEnd(v, left, i)
 		list, places = append(list, Bulk(value)), append(places, place)
 	}
-	tx.removePlaces(places)
+	removePlaces(tx, places)
 	return list
 }
 
-// end returns the i-th element from one end of a list.
-func end(v version.View, left bool, i int) (place, value []byte) {
+// elementFromEnd returns the i-th element from one end of a list.
+func elementFromEnd(v version.View, left bool, i int) (place, value []byte) {
 	if !left {
 		i = v.Len() - 1 - i
 	}
 	return v.At(i)
 }
 
-// indexed returns the element whose number a client gives: if it is negative, it counts from the right end.
-func indexed(v version.View, number []byte) (place, value []byte, ok bool, err error) {
+// elementByIndex returns the element whose number a client gives: if it is negative, it counts from the right end.
+func elementByIndex(v version.View, number []byte) (place, value []byte, ok bool, err error) {
 	i, err := ParseInt(number)
 	if i < 0 {
 		i += int64(v.Len())
@@ -122,11 +124,11 @@ func lIndex(tx *Tx, c *Call) Reply {
 	if v.Len() == 0 {
 		return Reply{}
 	}
-	_, found, ok, err := indexed(v, c.Args[2])
+	_, found, ok, err := elementByIndex(v, c.Args[2])
 	if err != nil {
 		return tx.Fail(err)
 	}
-	return value(found, ok)
+	return BulkOrNull(found, ok)
 }
 
 func lSet(tx *Tx, c *Call) Reply {
@@ -134,7 +136,7 @@ func lSet(tx *Tx, c *Call) Reply {
 	if v.Len() == 0 {
 		return tx.Fail(ErrNoKey) // unless it has failed before
 	}
-	place, old, ok, err := indexed(v, c.Args[2])
+	place, old, ok, err := elementByIndex(v, c.Args[2])
 	switch {
 	case err != nil:
 		return tx.Fail(err)
@@ -142,7 +144,7 @@ func lSet(tx *Tx, c *Call) Reply {
 		return tx.Fail(errIndex)
 	}
 	e := version.Edit{Kind: version.List, Changes: []version.FieldChange{{Name: place, Value: c.Args[3]}}}
-	if err := tx.checkRoom(&e, len(c.Args[3])-len(old)); err != nil {
+	if err := tx.CheckLimits(&e, len(c.Args[3])-len(old)); err != nil {
 		return tx.Fail(err)
 	}
 	tx.Edit(e)
@@ -151,20 +153,20 @@ func lSet(tx *Tx, c *Call) Reply {
 
 // parseRange refuses indexes of LRANGE and LTRIM that are no numbers.
 func parseRange(c *Call) error {
-	_, _, err := rangeOf(c.Args)
+	_, _, err := parseIndexes(c.Args)
 	return err
 }
 
-func rangeOf(args [][]byte) (from, to int64, err error) {
+func parseIndexes(args [][]byte) (from, to int64, err error) {
 	if from, err = ParseInt(args[2]); err == nil {
 		to, err = ParseInt(args[3])
 	}
 	return from, to, err
 }
 
-// within returns which of a list's n elements a command's range covers: from first on, before end.
-func (c *Call) within(n int64) (first, end int) {
-	from, to, _ := rangeOf(c.Args) // checked before
+// coveredRange returns which of a list's n elements a command's range covers: from first on, before end.
+func coveredRange(c *Call, n int64) (first, end int) {
+	from, to, _ := parseIndexes(c.Args) // checked before
 	if from < 0 {
 		from = max(0, n+from)
 	}
@@ -179,7 +181,7 @@ func (c *Call) within(n int64) (first, end int) {
 
 func lRange(tx *Tx, c *Call) Reply {
 	v := tx.Collection(version.List).Dense()
-	first, end := c.within(int64(v.Len()))
+	first, end := coveredRange(c, int64(v.Len()))
 	list := make([]Reply, 0, end-first)
 	for i := first; i < end; i++ {
 		_, value := v.At(i)
@@ -191,7 +193,7 @@ func lRange(tx *Tx, c *Call) Reply {
 // lTrim removes all elements but those in the range. If these are fewer, the list becomes another one that has only them.
 func lTrim(tx *Tx, c *Call) Reply {
 	v := tx.Collection(version.List)
-	first, end := c.within(int64(v.Len()))
+	first, end := coveredRange(c, int64(v.Len()))
 	switch {
 	case v.Len() == 0:
 		return OK()
@@ -208,25 +210,25 @@ func lTrim(tx *Tx, c *Call) Reply {
 		return OK()
 	}
 	var places [][]byte
-	for _, s := range version.Stretches(outOfRange(c), v.Len()) {
+	for _, s := range version.Stretches(trimmedRanks(c), v.Len()) {
 		for i := s.At; i < s.At+s.N; i++ {
 			place, _ := v.At(i)
 			places = append(places, place)
 		}
 	}
-	tx.removePlaces(places)
+	removePlaces(tx, places)
 	return OK()
 }
 
 // removePlaces removes elements of a list.
-func (tx *Tx) removePlaces(places [][]byte) {
+func removePlaces(tx *Tx, places [][]byte) {
 	if len(places) > 0 {
-		tx.Edit(version.Edit{Kind: version.List, Changes: without(places)})
+		tx.Edit(version.Edit{Kind: version.List, Changes: removals(places)})
 	}
 }
 
-// without returns the changes that remove some fields.
-func without(names [][]byte) []version.FieldChange {
+// removals returns the changes that remove some fields.
+func removals(names [][]byte) []version.FieldChange {
 	changes := make([]version.FieldChange, len(names))
 	for i, name := range names {
 		changes[i].Name = name
@@ -235,7 +237,7 @@ func without(names [][]byte) []version.FieldChange {
 }
 
 func parseLInsert(c *Call) error {
-	if oneOf(c.Args[2], "BEFORE", "AFTER") < 0 {
+	if OneOf(c.Args[2], "BEFORE", "AFTER") < 0 {
 		return ErrSyntax
 	}
 	return nil
@@ -245,7 +247,7 @@ func parseLInsert(c *Call) error {
 func lInsert(tx *Tx, c *Call) Reply {
 	v := tx.Collection(version.List)
 	for _, place := range equalTo(v, c.Args[3], true, 0) {
-		return Int(tx.push(version.Push{Values: c.Args[4:], Left: Is(c.Args[2], "BEFORE"), Pivot: place}))
+		return Int(pushElements(tx, version.Push{Values: c.Args[4:], Left: Is(c.Args[2], "BEFORE"), Pivot: place}))
 	}
 	return Int(int64(-min(1, v.Len())))
 }
@@ -271,7 +273,7 @@ func equalTo(v version.View, wanted []byte, left bool, most int64) iter.Seq2[int
 }
 
 func parseLRem(c *Call) (err error) {
-	c.by, err = ParseInt(c.Args[2])
+	c.Amount, err = ParseInt(c.Args[2])
 	return err
 }
 
@@ -279,12 +281,12 @@ func parseLRem(c *Call) (err error) {
 // negative, or all if it is 0.
 func lRem(tx *Tx, c *Call) Reply {
 	var places [][]byte
-	for _, place := range equalTo(tx.Collection(version.List), c.Args[3], c.by >= 0, 0) {
-		if places = append(places, place); int64(len(places)) == max(c.by, -c.by) {
+	for _, place := range equalTo(tx.Collection(version.List), c.Args[3], c.Amount >= 0, 0) {
+		if places = append(places, place); int64(len(places)) == max(c.Amount, -c.Amount) {
 			break
 		}
 	}
-	tx.removePlaces(places)
+	removePlaces(tx, places)
 	return Int(int64(len(places)))
 }
 
@@ -296,11 +298,11 @@ type posOptions struct {
 }
 
 func parseLPos(c *Call) error {
-	_, err := posOptionsOf(c.Args[3:])
+	_, err := parsePosOptions(c.Args[3:])
 	return err
 }
 
-func posOptionsOf(words [][]byte) (o posOptions, err error) {
+func parsePosOptions(words [][]byte) (o posOptions, err error) {
 	o = posOptions{rank: 1, count: -1}
 	for ; len(words) > 0; words = words[2:] {
 		if len(words) == 1 {
@@ -331,7 +333,7 @@ func posOptionsOf(words [][]byte) (o posOptions, err error) {
 }
 
 func lPos(tx *Tx, c *Call) Reply {
-	o, _ := posOptionsOf(c.Args[3:]) // checked before
+	o, _ := parsePosOptions(c.Args[3:]) // checked before
 	var list []Reply
 	rank := max(o.rank, -o.rank) // negative for the lowest number, which has no opposite
 	for i := range equalTo(tx.Collection(version.List), c.Args[2], o.rank > 0, o.maxLen) {

@@ -11,7 +11,7 @@ import (
 
 const errCount = Fault("ERR count should be greater than 0")
 
-func isSide(word []byte) bool { return oneOf(word, "LEFT", "RIGHT") >= 0 }
+func isSide(word []byte) bool { return OneOf(word, "LEFT", "RIGHT") >= 0 }
 
 func parseLMove(c *Call) error {
 	if !isSide(c.Args[3]) || !isSide(c.Args[4]) {
@@ -37,32 +37,32 @@ func lMove(s *MultiKey, c *Call) (Reply, error) {
 	}
 	v := src.Collection(version.List)
 	dst.Collection(version.List) // fails if it is no list
-	if err := s.failed(); err != nil {
+	if err := s.Err(); err != nil {
 		return Reply{}, err
 	}
 	from, to := EndsOf(c.Args)
 	skip := 0
 	if c.Blocks() {
 		most := 0
-		if skip, most = s.share(c, 0, v.Len()); most == 0 {
+		if skip, most = s.Share(c, 0, v.Len()); most == 0 {
 			return Reply{}, nil
 		}
 	}
-	place, value := end(v, Is(from, "LEFT"), skip)
+	place, value := elementFromEnd(v, Is(from, "LEFT"), skip)
 	p := version.Push{Values: [][]byte{value}, Left: Is(to, "LEFT")}
 	if src == dst {
-		src.push(p, place)
+		pushElements(src, p, place)
 		return Bulk(value), nil
 	}
-	dst.push(p)
-	src.removePlaces([][]byte{place})
+	pushElements(dst, p)
+	removePlaces(src, [][]byte{place})
 	return Bulk(value), nil
 }
 
-func parseLMPop(c *Call) error { return c.parseMPop("LEFT", "RIGHT") }
+func parseLMPop(c *Call) error { return parseMPop(c, "LEFT", "RIGHT") }
 
 // parseMPop reads the words of LMPOP or ZMPOP, where one of two words says from which end elements are removed.
-func (c *Call) parseMPop(first, last string) error {
+func parseMPop(c *Call, first, last string) error {
 	keys, err := ParseInt(c.Args[1])
 	switch {
 	case err != nil || keys < 1:
@@ -70,16 +70,16 @@ func (c *Call) parseMPop(first, last string) error {
 	case keys > int64(len(c.Args)-3):
 		return ErrSyntax
 	}
-	c.by = 1
+	c.Amount = 1
 	switch options := c.Args[2+keys:]; {
-	case oneOf(options[0], first, last) < 0:
+	case OneOf(options[0], first, last) < 0:
 		return ErrSyntax
 	case len(options) == 1:
 		return nil
 	case len(options) == 2 || !Is(options[1], "COUNT"):
 		return ErrSyntax
 	default:
-		if c.by, err = ParseInt(options[2]); err != nil || c.by < 1 {
+		if c.Amount, err = ParseInt(options[2]); err != nil || c.Amount < 1 {
 			return errCount
 		}
 		if len(options) > 3 {
@@ -90,45 +90,45 @@ func (c *Call) parseMPop(first, last string) error {
 }
 
 // popsFrom reports whether LMPOP or ZMPOP removes elements from the end that a word stands for.
-func (c *Call) popsFrom(end string) bool { return Is(c.Args[2+c.NumKeys()], end) }
+func popsFrom(c *Call, end string) bool { return Is(c.Args[2+c.NumKeys()], end) }
 
 // lMPop removes elements from the first key that exists. It answers its name and an array of them.
 func lMPop(s *MultiKey, c *Call) (Reply, error) {
 	for n := range s.Keys() {
 		if tx := s.Key(n); tx.Exists() {
-			list := tx.pop(c.popsFrom("LEFT"), c.by)
+			list := popElements(tx, popsFrom(c, "LEFT"), c.Amount)
 			return Array(Bulk(c.Args[2+n]), Array(list...)), nil
 		}
 	}
 	return NullArray(), nil
 }
 
-// Which elements of a list commands need to know ([Command.ranks]).
+// Which elements of a list commands need to know ([Command.NeedsRanks]).
 
-func atLeft(c *Call) []version.Ranks { return fromEnd(true, c.by) }
+func leftRanks(c *Call) []version.Ranks { return ranksFromEnd(true, c.Amount) }
 
-func atRight(c *Call) []version.Ranks { return fromEnd(false, c.by) }
+func rightRanks(c *Call) []version.Ranks { return ranksFromEnd(false, c.Amount) }
 
-func fromEnd(left bool, n int64) []version.Ranks {
+func ranksFromEnd(left bool, n int64) []version.Ranks {
 	if n = max(n, 1); left {
 		return []version.Ranks{{From: 0, To: int(n - 1)}}
 	}
 	return []version.Ranks{{From: int(-n), To: -1}}
 }
 
-func atIndex(c *Call) []version.Ranks {
+func indexRanks(c *Call) []version.Ranks {
 	i, _ := ParseInt(c.Args[2]) // if it is no number, the command fails
 	return []version.Ranks{{From: int(i), To: int(i)}}
 }
 
-func inRange(c *Call) []version.Ranks {
-	from, to, _ := rangeOf(c.Args) // checked before
+func rangeRanks(c *Call) []version.Ranks {
+	from, to, _ := parseIndexes(c.Args) // checked before
 	return []version.Ranks{{From: int(from), To: int(to)}}
 }
 
-// outOfRange are the elements that LTRIM removes.
-func outOfRange(c *Call) (ranks []version.Ranks) {
-	from, to, _ := rangeOf(c.Args)
+// trimmedRanks are the elements that LTRIM removes.
+func trimmedRanks(c *Call) (ranks []version.Ranks) {
+	from, to, _ := parseIndexes(c.Args)
 	if from != 0 && from != math.MinInt64 {
 		ranks = append(ranks, version.Ranks{From: 0, To: int(from - 1)})
 	}
@@ -138,32 +138,32 @@ func outOfRange(c *Call) (ranks []version.Ranks) {
 	return ranks
 }
 
-func moving(c *Call) []version.Ranks {
+func lMoveRanks(c *Call) []version.Ranks {
 	side, _ := EndsOf(c.Args)
-	return fromEnd(Is(side, "LEFT"), 1)
+	return ranksFromEnd(Is(side, "LEFT"), 1)
 }
 
-func popping(c *Call) []version.Ranks { return fromEnd(c.popsFrom("LEFT"), c.by) }
+func lMPopRanks(c *Call) []version.Ranks { return ranksFromEnd(popsFrom(c, "LEFT"), c.Amount) }
 
-// Which elements commands look for ([Command.finds]).
+// Which elements commands look for ([Command.NeedsMatches]).
 
 func findPivot(c *Call) *version.Find { return &version.Find{Value: c.Args[3], Most: 1, Beside: true} }
 
 func findRemoved(c *Call) *version.Find {
-	return &version.Find{Value: c.Args[3], Back: c.by < 0, Most: number(max(c.by, -c.by))}
+	return &version.Find{Value: c.Args[3], Back: c.Amount < 0, Most: findLimit(max(c.Amount, -c.Amount))}
 }
 
 func findPositions(c *Call) *version.Find {
-	o, _ := posOptionsOf(c.Args[3:]) // checked before
-	f := &version.Find{Value: c.Args[2], Back: o.rank < 0, Look: number(o.maxLen)}
+	o, _ := parsePosOptions(c.Args[3:]) // checked before
+	f := &version.Find{Value: c.Args[2], Back: o.rank < 0, Look: findLimit(o.maxLen)}
 	if rank := max(o.rank, -o.rank); o.count != 0 && o.count < math.MaxInt32 && rank < math.MaxInt32 {
-		f.Most = number(rank - 1 + max(o.count, 1))
+		f.Most = findLimit(rank - 1 + max(o.count, 1))
 	}
 	return f
 }
 
-// number returns a count of elements; 0, which is all, for one that no list has.
-func number(n int64) int {
+// findLimit returns a count of elements; 0, which is all, for one that no list has.
+func findLimit(n int64) int {
 	if n < 0 || n > math.MaxInt32 {
 		return 0
 	}

@@ -30,8 +30,8 @@ func EncodingOf(value []byte) string {
 	return "raw"
 }
 
-// ofValue returns the command that answers null if there is no key, and else what run does.
-func ofValue(run func(*Tx, *Call) Reply) func(*Tx, *Call) Reply {
+// ifExists returns the command that answers null if there is no key, and else what run does.
+func ifExists(run func(*Tx, *Call) Reply) func(*Tx, *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
 		if !tx.Exists() {
 			return Reply{}
@@ -42,22 +42,22 @@ func ofValue(run func(*Tx, *Call) Reply) func(*Tx, *Call) Reply {
 
 // parseEncoding asks for as many elements as matter: how Redis keeps more follows from their number.
 func parseEncoding(c *Call) error {
-	c.count = max(maxIntset, maxPacked) + 1
+	c.Window = max(maxIntset, maxPacked) + 1
 	return nil
 }
 
 func objectEncoding(tx *Tx, _ *Call) Reply {
 	if k, _ := tx.Kind(); k != version.String {
-		return Bulk([]byte(encodingOf(tx.view())))
+		return Bulk([]byte(Encoding(tx.View())))
 	}
-	if v, _ := tx.excerpt(); v.isShort() {
-		return Bulk([]byte(EncodingOf(v.bytes)))
+	if v, _ := tx.Excerpt(); v.IsShort() {
+		return Bulk([]byte(EncodingOf(v.Bytes)))
 	}
 	return Bulk([]byte("raw"))
 }
 
-// encodingOf returns how Redis 7.0 would keep a collection.
-func encodingOf(v version.View) string {
+// Encoding returns how Redis 7.0 would keep a collection.
+func Encoding(v version.View) string {
 	switch v.Kind {
 	case version.List:
 		return "quicklist"
@@ -91,7 +91,7 @@ func encodingOf(v version.View) string {
 
 // isPacked reports whether Redis would keep a collection as one string.
 func isPacked(v version.View) bool {
-	encoding := encodingOf(v)
+	encoding := Encoding(v)
 	return encoding == "listpack" || encoding == "intset"
 }
 
@@ -99,8 +99,8 @@ func objectRefCount(tx *Tx, _ *Call) Reply {
 	if k, _ := tx.Kind(); k != version.String {
 		return Int(1)
 	}
-	v, _ := tx.excerpt()
-	if n, number := version.ParseInteger(v.bytes); number && n >= 0 && n < sharedBelow {
+	v, _ := tx.Excerpt()
+	if n, number := version.ParseInteger(v.Bytes); number && n >= 0 && n < sharedBelow {
 		return Int(sharedCount)
 	}
 	return Int(1)

@@ -22,23 +22,23 @@ type loader interface {
 	Load(part version.Projection) error
 }
 
-func (tx *Tx) load(part version.Projection) {
-	if l, ok := tx.turn.(loader); ok && tx.err == nil { // else the cell is whole
+func (tx *Tx) loadProjection(part version.Projection) {
+	if l, ok := tx.access.(loader); ok && tx.err == nil { // else the cell is whole
 		tx.err = l.Load(part)
-		tx.cell, tx.asked = tx.turn.Cell(), false
+		tx.cell, tx.resolved = tx.access.Cell(), false
 		tx.Kind()
 	}
 }
 
-// operand is a set or sorted set that a command combines with others.
-type operand struct {
+// Operand is a set or sorted set that a command combines with others.
+type Operand struct {
 	version.View     // may have only the members that can be in the result
-	size         int // of the whole collection
+	Size         int // of the whole collection
 }
 
-// operands returns the keys from the n-th on, with what an operation needs of them. With scored, they may be sorted sets. ready is
+// Operands returns the keys from the n-th on, with what an operation needs of them. With scored, they may be sorted sets. ready is
 // false if a key has failed, or more has to be read first: then the command ends without a reply or a change.
-func (s *MultiKey) operands(n int, op *operation, scored bool) (sets []operand, ready bool) {
+func (s *MultiKey) Operands(n int, op *operation, scored bool) (sets []Operand, ready bool) {
 	view := func(i int) version.View {
 		tx := s.Key(n + i)
 		if k, _ := tx.Kind(); scored && k != version.Set {
@@ -49,20 +49,20 @@ func (s *MultiKey) operands(n int, op *operation, scored bool) (sets []operand, 
 	sizes := make([]int, s.Keys()-n)
 	for i := range sizes {
 		if sizes[i] = view(i).Len(); s.copies != nil {
-			sizes[i] = s.copies[s.of[n+i]].size
+			sizes[i] = s.copies[s.index[n+i]].size
 		}
 	}
-	if op.driver != nil && s.failed() == nil {
-		s.loadFor(n, op.driver(sizes), sizes)
+	if op.driver != nil && s.Err() == nil {
+		s.loadOperands(n, op.driver(sizes), sizes)
 	}
 	for i, size := range sizes {
-		sets = append(sets, operand{view(i), size})
+		sets = append(sets, Operand{view(i), size})
 	}
-	return sets, s.failed() == nil && len(s.fetches) == 0
+	return sets, s.Err() == nil && len(s.fetches) == 0
 }
 
-// loadFor loads the driver of the keys from the n-th on, and what the others have of its members.
-func (s *MultiKey) loadFor(n, driver int, sizes []int) {
+// loadOperands loads the driver of the keys from the n-th on, and what the others have of its members.
+func (s *MultiKey) loadOperands(n, driver int, sizes []int) {
 	if sizes[driver] == 0 {
 		return
 	}
@@ -75,19 +75,19 @@ func (s *MultiKey) loadFor(n, driver int, sizes []int) {
 			loaded[tx], probed = true, append(probed, tx)
 		default:
 			loaded[tx] = true
-			tx.load(version.Projection{})
+			tx.loadProjection(version.Projection{})
 		}
 	}
-	if len(probed) == 0 || len(s.fetches) > 0 || s.failed() != nil {
+	if len(probed) == 0 || len(s.fetches) > 0 || s.Err() != nil {
 		return
 	}
 	var names [][]byte
-	for name := range first.view().All() {
+	for name := range first.View().All() {
 		names = append(names, name)
 	}
 	for _, tx := range probed {
 		if k, ok := tx.Kind(); ok && len(names) > 0 {
-			tx.load(version.Projection{Kind: k, Names: names})
+			tx.loadProjection(version.Projection{Kind: k, Names: names})
 		}
 	}
 }
@@ -96,9 +96,9 @@ func smallestOperand(sizes []int) int { return slices.Index(sizes, slices.Min(si
 
 func firstOperand([]int) int { return 0 }
 
-// lazily is the part of a command that loads its operands itself. One key alone is its own driver.
-func lazily(c *Call) version.Projection {
-	if len(c.several.keys) == 1 {
+// operandProjection is the part of a command that loads its operands itself. One key alone is its own driver.
+func operandProjection(c *Call) version.Projection {
+	if len(c.multi.keys) == 1 {
 		return version.Projection{}
 	}
 	return version.Projection{Head: true, Lazy: true}

@@ -16,7 +16,7 @@ const VersionProbes peer.Version = 4
 
 const (
 	probeKey    = "dynaring.fingerprint" // key: answers the key's fingerprint
-	probeStream = "dynaring.drained"     // key id [group]: see peekStream
+	ProbeStream = "dynaring.drained"     // key id [group]: see peekStream
 )
 
 var probeKeyWord = []byte(probeKey)
@@ -31,10 +31,10 @@ type ProbeID struct {
 func (a *Blocking) ProbeID(i int) ProbeID {
 	q := ProbeID{key: xxhash.Sum64(a.keys[i]), db: a.NonBlocking.DB}
 	if a.ReadsStreams() {
-		q.id = xxhash.Sum64(a.read.ids[i])
+		q.id = xxhash.Sum64(a.read.IDs[i])
 	}
-	if a.read.group != nil {
-		q.group = xxhash.Sum64(a.read.group)
+	if a.read.Group != nil {
+		q.group = xxhash.Sum64(a.read.Group)
 	}
 	return q
 }
@@ -48,9 +48,9 @@ func fingerprint(tx *Tx, _ *Call) Reply { return Int(int64(waitq.FingerprintOf(t
 
 // ProbeStream returns the command that tells whether the i-th stream has something for the client: see [Reply.Drained].
 func (a *Blocking) ProbeStream(i int) Request {
-	args := [][]byte{[]byte(probeStream), a.keys[i], a.read.ids[i]}
-	if a.read.group != nil {
-		args = append(args, a.read.group)
+	args := [][]byte{[]byte(ProbeStream), a.keys[i], a.read.IDs[i]}
+	if a.read.Group != nil {
+		args = append(args, a.read.Group)
 	}
 	return Request{a.NonBlocking.DB, args}
 }
@@ -70,7 +70,9 @@ func (r *Reply) Drained() (d Drained, ok bool) {
 	return Drained{waitq.Fingerprint(l[0].Int()), append([]byte(nil), l[1].Bytes()...)}, true
 }
 
-func probeStreamPart(c *Call) version.Projection { return looking(func(s entries) { drained(s, c) }) }
+func probeStreamProjection(c *Call) version.Projection {
+	return dryRun(func(s streamView) { drained(s, c) })
+}
 
 // peekStream answers the fingerprint and the last id of a stream that has nothing for a reader, and else null. The
 // fingerprint is that of the very cell that has nothing: with two reads it could be a later state's, and a wake-up be lost.
@@ -80,7 +82,7 @@ func peekStream(tx *Tx, c *Call) Reply {
 	if state != waitq.Absent && (v.Kind != version.Stream || v.Len() == 0) {
 		return NullArray()
 	}
-	last, ok := drained(entries{v}, c)
+	last, ok := drained(streamView{v}, c)
 	if !ok {
 		return NullArray()
 	}
@@ -88,14 +90,14 @@ func peekStream(tx *Tx, c *Call) Reply {
 }
 
 // drained reports whether the read that a probe stands for would find nothing and change nothing.
-func drained(s entries, c *Call) (last []byte, ok bool) {
-	r := reader{reading{count: 1, noAck: true}}
+func drained(s streamView, c *Call) (last []byte, ok bool) {
+	r := reader{XReadArgs{Count: 1, NoAck: true}}
 	if len(c.Args) > 3 {
-		if r.group = c.Args[3]; s.group(r.group) == nil {
+		if r.Group = c.Args[3]; s.group(r.Group) == nil {
 			return nil, false
 		}
 	}
 	now, _ := s.state()
-	list, changes, err := r.read(s, c.Args[2], c)
+	list, changes, err := r.readStream(s, c.Args[2], c)
 	return now.Last.Text(), list == nil && changes == nil && err == nil
 }

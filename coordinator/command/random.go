@@ -33,8 +33,8 @@ func randomOne(v version.View) Reply {
 	return Bulk(name)
 }
 
-// random calls fn with n different elements that are chosen at random, or with all if there are no more.
-func random(v version.View, n int64, fn func(name, value []byte)) {
+// eachRandom calls fn with n different elements that are chosen at random, or with all if there are no more.
+func eachRandom(v version.View, n int64, fn func(name, value []byte)) {
 	v = v.Given()
 	size := int64(v.Len())
 	switch {
@@ -54,21 +54,21 @@ const withValues uint16 = 1
 func parseRandomPairs(option string) func(*Call) error {
 	return func(c *Call) (err error) {
 		if len(c.Args) == 2 {
-			c.by = 1
-			c.around(1)
+			c.Amount = 1
+			chooseWindow(c, 1)
 			return nil
 		}
-		c.by, err = parseRandomCount(c.Args[2])
-		if c.around(c.by); err != nil || len(c.Args) == 3 {
+		c.Amount, err = parseRandomCount(c.Args[2])
+		if chooseWindow(c, c.Amount); err != nil || len(c.Args) == 3 {
 			return err
 		}
 		switch {
 		case len(c.Args) > 4 || !Is(c.Args[3], option):
 			return ErrSyntax
-		case c.by < -math.MaxInt64/2 || c.by > math.MaxInt64/2: // twice as many would overflow
+		case c.Amount < -math.MaxInt64/2 || c.Amount > math.MaxInt64/2: // twice as many would overflow
 			return errOutOfRange
 		}
-		c.flags = withValues
+		c.Options = withValues
 		return nil
 	}
 }
@@ -79,16 +79,16 @@ func randomElements(tx *Tx, c *Call) Reply {
 	switch {
 	case len(c.Args) == 2:
 		return randomOne(v)
-	case c.by < 0:
-		return withRepeats(tx, c, v)
+	case c.Amount < 0:
+		return randomWithRepeats(tx, c, v)
 	}
 	var list []Reply
-	random(v, c.by, func(name, value []byte) {
-		if list = append(list, Bulk(name)); c.flags == withValues {
-			list = append(list, c.valueReply(value))
+	eachRandom(v, c.Amount, func(name, value []byte) {
+		if list = append(list, Bulk(name)); c.Options == withValues {
+			list = append(list, valueReply(c, value))
 		}
 	})
-	if c.flags == withValues {
+	if c.Options == withValues {
 		return Pairs(list...)
 	}
 	return Array(list...)
@@ -112,11 +112,11 @@ func sample(v version.View, n int, fn func(name, value []byte)) {
 	}
 }
 
-// around has the command choose its n elements from a window of neighbours that begins at a random place. Their order has nothing
+// chooseWindow has the command choose its n elements from a window of neighbours that begins at a random place. Their order has nothing
 // to do with their names. The window has several elements for each that is chosen, as the places are not evenly spread.
-func (c *Call) around(n int64) {
-	if n = max(n, -n, 1); n <= maxParts { // else it is all of the collection, or too long a reply
-		c.from, c.count = rand.Uint64(), int(max(min(n*wideWindow, wideWindowMax), n*narrowWindow))
+func chooseWindow(c *Call, n int64) {
+	if n = max(n, -n, 1); n <= MaxParts { // else it is all of the collection, or too long a reply
+		c.Cursor, c.Window = rand.Uint64(), int(max(min(n*wideWindow, wideWindowMax), n*narrowWindow))
 	}
 }
 
@@ -127,10 +127,10 @@ const (
 	narrowWindow  = 4
 )
 
-// needsShown returns how many elements of its window a command needs to be shown: with too few it would answer fewer than it should.
-func (c *Call) needsShown() int {
-	if c.by < 0 { // each may come more than once
+// minLiveElements returns how many elements of its window a command needs to be shown: with too few it would answer fewer than it should.
+func (c *Call) minLiveElements() int {
+	if c.Amount < 0 { // each may come more than once
 		return 1
 	}
-	return int(c.by)
+	return int(c.Amount)
 }

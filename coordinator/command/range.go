@@ -12,17 +12,17 @@ func getRange(tx *Tx, c *Call) Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	v, _ := tx.excerpt()
-	first, last, ok := span(from, to, v.length)
-	if !ok || backwards(from, to) {
+	v, _ := tx.Excerpt()
+	first, last, ok := clampRange(from, to, v.Length)
+	if !ok || isReversed(from, to) {
 		return Bulk(nil)
 	}
-	return Bulk(v.bytes[first-v.offset : last+1-v.offset])
+	return Bulk(v.Bytes[first-v.Offset : last+1-v.Offset])
 }
 
-// span returns the first and last of n places that a range covers. An end that is negative
+// clampRange returns the first and last of n places that a range covers. An end that is negative
 // counts from the end of the value. ok is false where the range is empty.
-func span(from, to, n int64) (first, last int64, ok bool) {
+func clampRange(from, to, n int64) (first, last int64, ok bool) {
 	if from < 0 {
 		from = max(0, n+from)
 	}
@@ -33,14 +33,14 @@ func span(from, to, n int64) (first, last int64, ok bool) {
 	return from, to, from <= to
 }
 
-// backwards reports whether both ends of a range count from the end of the value, and the
+// isReversed reports whether both ends of a range count from the end of the value, and the
 // first lies behind the last. Most commands treat that as empty. If it were cut to the
 // length of the value, it could become the first byte.
-func backwards(from, to int64) bool { return from < 0 && to < 0 && from > to }
+func isReversed(from, to int64) bool { return from < 0 && to < 0 && from > to }
 
 func parseSetRange(c *Call) (err error) {
-	c.by, err = ParseInt(c.Args[2])
-	if err == nil && c.by < 0 {
+	c.Amount, err = ParseInt(c.Args[2])
+	if err == nil && c.Amount < 0 {
 		err = errOffset
 	}
 	return err
@@ -48,7 +48,7 @@ func parseSetRange(c *Call) (err error) {
 
 // setRange overwrites a part of a value, which grows by zeros if need be.
 func setRange(tx *Tx, c *Call) Reply {
-	offset, part := c.by, c.Args[3]
+	offset, part := c.Amount, c.Args[3]
 	old, _ := tx.Get()
 	if len(part) == 0 {
 		return Int(int64(len(old)))
@@ -56,26 +56,26 @@ func setRange(tx *Tx, c *Call) Reply {
 	if err := c.Env.CheckLength(min(offset, MaxBulk) + int64(len(part))); err != nil {
 		return tx.Fail(err)
 	}
-	v := Grown(old, int(offset)+len(part))
+	v := grown(old, int(offset)+len(part))
 	copy(v[offset:], part)
 	tx.Replace(v)
 	return Int(int64(len(v)))
 }
 
-// Grown returns a copy of a value with zeros behind it up to a size.
-func Grown(value []byte, size int) []byte {
+// grown returns a copy of a value with zeros behind it up to a size.
+func grown(value []byte, size int) []byte {
 	out := make([]byte, max(len(value), size))
 	copy(out, value)
 	return out
 }
 
 func parseSetEX(c *Call) (err error) {
-	c.expiry, err = parseExpiry(c.Name, c.Args[2], timeUnits[c.Name], c.now)
+	c.Expiry, err = ParseExpiry(c.Name, c.Args[2], TimeUnits[c.Name], c.Now)
 	return err
 }
 
 func setEX(tx *Tx, c *Call) Reply {
-	tx.Put(c.Args[3], c.expiry)
+	tx.Put(c.Args[3], c.Expiry)
 	return OK()
 }
 
@@ -86,16 +86,16 @@ const (
 
 // parseGetEX reads GETEX's option, which may be there more than once.
 func parseGetEX(c *Call) error {
-	var unit timeUnit
+	var unit TimeUnit
 	for i := 2; i < len(c.Args); i++ {
-		t, isUnit := timeUnitOf(c.Args[i])
+		t, isUnit := TimeUnitOf(c.Args[i])
 		switch {
-		case Is(c.Args[i], "PERSIST") && c.flags != getExExpiry:
-			c.flags = getExPersist
-		case isUnit && i+1 < len(c.Args) && (c.flags == 0 || c.flags == getExExpiry && t == unit):
+		case Is(c.Args[i], "PERSIST") && c.Options != getExExpiry:
+			c.Options = getExPersist
+		case isUnit && i+1 < len(c.Args) && (c.Options == 0 || c.Options == getExExpiry && t == unit):
 			i++
-			unit, c.by = t, int64(i)
-			c.flags = getExExpiry
+			unit, c.Amount = t, int64(i)
+			c.Options = getExExpiry
 		default:
 			return ErrSyntax
 		}
@@ -108,26 +108,26 @@ func parseGetEX(c *Call) error {
 func getEX(tx *Tx, c *Call) Reply {
 	v, ok := tx.Get()
 	var expiry int64
-	if at := c.by; ok && c.flags == getExExpiry {
-		unit, _ := timeUnitOf(c.Args[at-1])
+	if at := c.Amount; ok && c.Options == getExExpiry {
+		unit, _ := TimeUnitOf(c.Args[at-1])
 		var err error
-		if expiry, err = parseExpiry(c.Name, c.Args[at], unit, c.now); err != nil {
+		if expiry, err = ParseExpiry(c.Name, c.Args[at], unit, c.Now); err != nil {
 			return tx.Fail(err)
 		}
 	}
 	switch {
-	case !ok, c.flags == 0, c.flags == getExPersist && tx.Expiry() == 0:
-	case expiry != 0 && expiry <= c.clock(tx):
+	case !ok, c.Options == 0, c.Options == getExPersist && tx.Expiry() == 0:
+	case expiry != 0 && expiry <= c.Clock(tx):
 		tx.Delete()
 	default:
 		tx.Put(v, expiry)
 	}
-	return value(v, ok)
+	return BulkOrNull(v, ok)
 }
 
 // getExEvent names the keyspace event of GETEX.
 func getExEvent(c *Call, _ int) string {
-	if c.flags == getExPersist {
+	if c.Options == getExPersist {
 		return "persist"
 	}
 	return "expire"

@@ -57,7 +57,7 @@ func Bool(yes bool) Reply {
 func Bulk(b []byte) Reply { return Reply{kind: bulk, b: b} }
 
 // Score answers a number with a fraction. RESP2 shows it as bytes.
-func Score(f float64) Reply { return Decimal(appendScore(make([]byte, 0, 24), f)) }
+func Score(f float64) Reply { return Decimal(AppendScore(make([]byte, 0, 24), f)) }
 
 // Decimal is Score for the text of a number.
 func Decimal(text []byte) Reply { return Reply{kind: double, b: text} }
@@ -250,7 +250,9 @@ func ErrArity(name string) Fault {
 	return Fault("ERR wrong number of arguments for '" + name + "' command")
 }
 
-func errExpire(name string) Fault { return Fault("ERR invalid expire time in '" + name + "' command") }
+func ErrExpireTime(name string) Fault {
+	return Fault("ERR invalid expire time in '" + name + "' command")
+}
 
 // AppendError is [proto.AppendError].
 func AppendError(dst []byte, text string) []byte { return proto.AppendError(dst, text) }

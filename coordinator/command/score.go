@@ -15,8 +15,8 @@ const (
 	errNameRange  = Fault("ERR min or max not valid string range item")
 )
 
-// parseScore reads a score, or a weight.
-func parseScore(word []byte) (float64, error) {
+// ParseScore reads a score, or a weight.
+func ParseScore(word []byte) (float64, error) {
 	f, rounded, ok := parseDouble(string(word))
 	if !ok || rounded && (f == 0 || math.IsInf(f, 0)) {
 		return 0, errNotFloat
@@ -24,8 +24,8 @@ func parseScore(word []byte) (float64, error) {
 	return f, nil
 }
 
-// appendScore appends a score with 17 digits, as C prints it.
-func appendScore(dst []byte, f float64) []byte {
+// AppendScore appends a score with 17 digits, as C prints it.
+func AppendScore(dst []byte, f float64) []byte {
 	switch {
 	case math.IsInf(f, 1):
 		return append(dst, "inf"...)
@@ -38,8 +38,8 @@ func appendScore(dst []byte, f float64) []byte {
 	return strconv.AppendFloat(dst, f, 'g', 17, 64)
 }
 
-// scoreIn answers the score that the value of a sorted set's field is.
-func scoreIn(value []byte, ok bool) Reply {
+// scoreReply answers the score that the value of a sorted set's field is.
+func scoreReply(value []byte, ok bool) Reply {
 	if !ok {
 		return Reply{}
 	}
@@ -53,14 +53,14 @@ func scannedScore(value []byte, isSmall bool) []byte {
 	if isSmall && score == math.Trunc(score) && math.Abs(score) <= math.MaxInt64/2+1 {
 		return strconv.AppendInt(nil, int64(score), 10)
 	}
-	return appendScore(nil, score)
+	return AppendScore(nil, score)
 }
 
 // scoreBound reads one end of a range of scores. After a bracket, the score itself is not meant.
 func scoreBound(word []byte) (b version.Bound, err error) {
 	var ok bool
 	word, b.Open = bytes.CutPrefix(word, []byte("("))
-	if b.Score, _, ok = looseDouble(word); !ok {
+	if b.Score, _, ok = ParseLooseDouble(word); !ok {
 		err = errScoreRange
 	}
 	return b, err

@@ -6,12 +6,12 @@ const errNotPositive = Fault("ERR value is out of range, must be positive")
 
 // sAdd answers how many of the members are new.
 func sAdd(tx *Tx, c *Call) Reply {
-	added := tx.add(version.Set, c.Args[2:], nil)
-	tx.same = added == 0
+	added := tx.SetElements(version.Set, c.Args[2:], nil)
+	tx.NoEvent = added == 0
 	return Int(int64(added))
 }
 
-func sMembers(tx *Tx, c *Call) Reply { return Set(namesIn(tx, c)...) }
+func sMembers(tx *Tx, c *Call) Reply { return Set(nameReplies(tx, c)...) }
 
 func sMIsMember(tx *Tx, c *Call) Reply {
 	v := tx.Collection(version.Set)
@@ -26,14 +26,14 @@ func sMIsMember(tx *Tx, c *Call) Reply {
 func parseSPop(c *Call) (err error) {
 	switch len(c.Args) {
 	case 2:
-		c.by = 1
-		c.around(1)
+		c.Amount = 1
+		chooseWindow(c, 1)
 		return nil
 	case 3:
-		if c.by, err = ParseInt(c.Args[2]); err != nil || c.by < 0 {
+		if c.Amount, err = ParseInt(c.Args[2]); err != nil || c.Amount < 0 {
 			return errNotPositive
 		}
-		c.around(c.by)
+		chooseWindow(c, c.Amount)
 		return nil
 	}
 	return ErrSyntax
@@ -43,7 +43,7 @@ func parseSPop(c *Call) (err error) {
 func sPop(tx *Tx, c *Call) Reply {
 	e := version.Edit{Kind: version.Set}
 	var list []Reply
-	random(tx.Collection(version.Set), c.by, func(name, _ []byte) {
+	eachRandom(tx.Collection(version.Set), c.Amount, func(name, _ []byte) {
 		list = append(list, Bulk(name))
 		e.Changes = append(e.Changes, version.FieldChange{Name: name})
 	})
@@ -62,12 +62,12 @@ func sPop(tx *Tx, c *Call) Reply {
 func parseSRandMember(c *Call) (err error) {
 	switch len(c.Args) {
 	case 2:
-		c.by = 1
+		c.Amount = 1
 	case 3:
-		c.by, err = parseRandomCount(c.Args[2])
+		c.Amount, err = parseRandomCount(c.Args[2])
 	default:
 		err = ErrSyntax
 	}
-	c.around(c.by)
+	chooseWindow(c, c.Amount)
 	return err
 }

@@ -27,15 +27,15 @@ func sMove(s *MultiKey, c *Call) (Reply, error) {
 	_, known := from.Get(member[0])
 	if known && src != dst {
 		// It is written even if it is there: whoever moves it away from there now has not seen that.
-		dst.add(version.Set, member, [][]byte{{}})
-		src.remove(version.Set, member)
+		dst.SetElements(version.Set, member, [][]byte{{}})
+		src.RemoveElements(version.Set, member)
 	}
 	return Bool(known), nil
 }
 
 // operation makes one set of several.
 type operation struct {
-	members func(sets []operand) iter.Seq[[]byte] // each once
+	members func(sets []Operand) iter.Seq[[]byte] // each once
 	driver  func(sizes []int) int                 // which operand has all of them (operands.go); nil: none
 }
 
@@ -45,11 +45,11 @@ var (
 	difference   = &operation{onlyInFirst, firstOperand}
 )
 
-func inAll(sets []operand) iter.Seq[[]byte] {
-	smallest := slices.MinFunc(sets, func(v, w operand) int { return cmp.Compare(v.Len(), w.Len()) })
+func inAll(sets []Operand) iter.Seq[[]byte] {
+	smallest := slices.MinFunc(sets, func(v, w Operand) int { return cmp.Compare(v.Len(), w.Len()) })
 	return func(yield func([]byte) bool) {
 		for name := range smallest.All() {
-			lacks := func(v operand) bool {
+			lacks := func(v Operand) bool {
 				_, known := v.Get(name)
 				return !known
 			}
@@ -60,7 +60,7 @@ func inAll(sets []operand) iter.Seq[[]byte] {
 	}
 }
 
-func inAny(sets []operand) iter.Seq[[]byte] {
+func inAny(sets []Operand) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		done := map[string]bool{}
 		for _, v := range sets {
@@ -76,11 +76,11 @@ func inAny(sets []operand) iter.Seq[[]byte] {
 	}
 }
 
-func onlyInFirst(sets []operand) iter.Seq[[]byte] {
+func onlyInFirst(sets []Operand) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		others := map[string]bool{}
 		for _, v := range sets[1:] { // one at a time, to go through the smaller set of each pair
-			for name := range inAll([]operand{sets[0], v}) {
+			for name := range inAll([]Operand{sets[0], v}) {
 				others[string(name)] = true
 			}
 		}
@@ -93,15 +93,15 @@ func onlyInFirst(sets []operand) iter.Seq[[]byte] {
 }
 
 // setMembers yields the members that an operation makes of the sets from the n-th key on; ready is as of operands.
-func (s *MultiKey) setMembers(n int, op *operation) (names iter.Seq[[]byte], ready bool) {
-	sets, ready := s.operands(n, op, false)
+func setMembers(s *MultiKey, n int, op *operation) (names iter.Seq[[]byte], ready bool) {
+	sets, ready := s.Operands(n, op, false)
 	return op.members(sets), ready
 }
 
 // combine is SINTER, SUNION and SDIFF.
 func combine(op *operation) func(*MultiKey, *Call) (Reply, error) {
 	return func(s *MultiKey, _ *Call) (Reply, error) {
-		names, ready := s.setMembers(0, op)
+		names, ready := setMembers(s, 0, op)
 		if !ready {
 			return Reply{}, nil
 		}
@@ -116,16 +116,16 @@ func combine(op *operation) func(*MultiKey, *Call) (Reply, error) {
 // combineInto is SINTERSTORE, SUNIONSTORE and SDIFFSTORE. The first key may hold anything before.
 func combineInto(op *operation) func(*MultiKey, *Call) (Reply, error) {
 	return func(s *MultiKey, _ *Call) (Reply, error) {
-		names, ready := s.setMembers(1, op)
+		names, ready := setMembers(s, 1, op)
 		if !ready {
 			return Reply{}, nil
 		}
 		dst, e, size := s.Key(0), version.Edit{Kind: version.Set, Replace: true}, 0
 		for name := range names {
 			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: []byte{}})
-			size += len(name) + elementBytes
+			size += len(name) + ElementBytes
 		}
-		return dst.store(e, len(e.Changes), size)
+		return dst.StoreResult(e, len(e.Changes), size)
 	}
 }
 
@@ -141,7 +141,7 @@ func parseSInterCard(c *Call) error {
 		if len(options) < 2 || !Is(options[0], "LIMIT") {
 			return ErrSyntax
 		}
-		if c.by, err = ParseInt(options[1]); err != nil || c.by < 0 {
+		if c.Amount, err = ParseInt(options[1]); err != nil || c.Amount < 0 {
 			return errLimit
 		}
 	}
@@ -149,11 +149,11 @@ func parseSInterCard(c *Call) error {
 }
 
 func sInterCard(s *MultiKey, c *Call) (Reply, error) {
-	names, ready := s.setMembers(0, intersection)
+	names, ready := setMembers(s, 0, intersection)
 	if !ready {
 		return Reply{}, nil
 	}
-	return countUpTo(c.by, names), nil
+	return countUpTo(c.Amount, names), nil
 }
 
 // countUpTo answers how many names there are, and stops at a limit; 0: there is none.

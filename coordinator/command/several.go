@@ -16,10 +16,10 @@ import (
 // nobody sees it half done. If the keys are in several slots, the command works on copies
 // of their cells ([CrossSlot]).
 type MultiKey struct {
-	txs  []Tx // of the different keys
-	keys []wire.Key
-	of   []int32 // the place in txs of each key that the command names
-	size int     // each key's share of the command, in bytes
+	txs   []Tx // of the different keys
+	keys  []wire.Key
+	index []int32 // the place in txs of each key that the command names
+	size  int     // each key's share of the command, in bytes
 
 	Lookups Lookups
 	copies  []keyCopy  // of each of txs, in an Across; else nil
@@ -28,10 +28,10 @@ type MultiKey struct {
 
 // Key returns the access to the n-th key that the command names. It is the same where the
 // command names a key twice.
-func (s *MultiKey) Key(n int) *Tx { return &s.txs[s.of[n]] }
+func (s *MultiKey) Key(n int) *Tx { return &s.txs[s.index[n]] }
 
 // Keys returns how many keys the command names.
-func (s *MultiKey) Keys() int { return len(s.of) }
+func (s *MultiKey) Keys() int { return len(s.index) }
 
 const (
 	// ErrCrossSlot answers a command on keys of several slots where they have to be in one.
@@ -40,15 +40,15 @@ const (
 )
 
 // IsMultiKey reports whether the command treats its keys together, and not one by one.
-func (c *Command) IsMultiKey() bool { return c.several != nil }
+func (c *Command) IsMultiKey() bool { return c.MultiHandler != nil }
 
-// target is which one of its keys a command replaces.
-type target uint8
+// Target is which one of its keys a command replaces.
+type Target uint8
 
 const (
-	noKey target = iota
-	firstKey
-	lastKey
+	NoKey Target = iota
+	FirstKey
+	LastKey
 )
 
 // onlyReplaces reports whether a call is on a key that the command replaces, and does not read.
@@ -56,58 +56,58 @@ func (s *MultiKey) onlyReplaces(c *Call) bool {
 	if s == nil {
 		return false
 	}
-	at, read := s.replaced(c.Command)
+	at, read := s.replacedKey(c.Command)
 	return at == len(s.keys)-1-c.More && !read
 }
 
-// replaced returns which of the different keys a command replaces, -1 for none, and whether it also reads that key.
-func (s *MultiKey) replaced(cmd *Command) (key int, read bool) {
-	if cmd.replaces == noKey || len(s.of) == 1 { // SORT or GEORADIUS without STORE
+// replacedKey returns which of the different keys a command replaces, -1 for none, and whether it also reads that key.
+func (s *MultiKey) replacedKey(cmd *Command) (key int, read bool) {
+	if cmd.Replaces == NoKey || len(s.index) == 1 { // SORT or GEORADIUS without STORE
 		return -1, false
 	}
-	at, others := s.of[0], s.of[1:]
-	if cmd.replaces == lastKey {
-		at, others = s.of[len(s.of)-1], s.of[:len(s.of)-1]
+	at, others := s.index[0], s.index[1:]
+	if cmd.Replaces == LastKey {
+		at, others = s.index[len(s.index)-1], s.index[:len(s.index)-1]
 	}
 	return int(at), slices.Contains(others, at)
 }
 
 // InOneSlot reports whether all keys of a command are in one slot.
 func (c *Command) InOneSlot(args [][]byte) bool {
-	at := c.positions(args)
+	at := c.KeyPositions(args)
 	return !c.ReadsUndeclaredKeys(args) && !slices.ContainsFunc(at, func(i int) bool { return ring.Slot(args[i]) != ring.Slot(args[at[0]]) })
 }
 
 // OnlyReads reports whether a command with these words changes nothing.
 func (c *Command) OnlyReads(args [][]byte) bool {
-	return c.Class == Reading || c.replaces == lastKey && len(c.positions(args)) == 1 // SORT or GEORADIUS without STORE
+	return c.Class == Reading || c.Replaces == LastKey && len(c.KeyPositions(args)) == 1 // SORT or GEORADIUS without STORE
 }
 
 // ReadsUndeclaredKeys reports whether a command may read keys that it does not name.
 func (c *Command) ReadsUndeclaredKeys(args [][]byte) bool {
-	return c.undeclared != nil && c.undeclared(args)
+	return c.UndeclaredKeys != nil && c.UndeclaredKeys(args)
 }
 
-// positions returns where the keys are among a command's words.
-func (c *Command) positions(args [][]byte) (at []int) {
+// KeyPositions returns where the keys are among a command's words.
+func (c *Command) KeyPositions(args [][]byte) (at []int) {
 	for i := range c.keys {
 		first, last, step := c.keys[i].Range(args)
 		for p := first; p <= last; p += step {
 			at = append(at, p)
 		}
 	}
-	if c.moves {
+	if c.CrossesDBs {
 		at = append(at, at[0])
 	}
 	return at
 }
 
-// several returns a command's call, for no key yet, with the access to its keys, without any Tx.
-func (w *Env) several(cmd *Command, words Request, now int64) (c Call, err error) {
+// planMultiKey returns a command's call, for no key yet, with the access to its keys, without any Tx.
+func (w *Env) planMultiKey(cmd *Command, words Request, now int64) (c Call, err error) {
 	s, args := &MultiKey{Lookups: w.NewLookups(words.DB)}, words.Args
-	c = Call{Command: cmd, Request: words, into: words.DB, Class: cmd.Class, Env: w, now: now, several: s}
-	if cmd.parse != nil {
-		if err := cmd.parse(&c); err != nil {
+	c = Call{Command: cmd, Request: words, TargetDB: words.DB, Class: cmd.Class, Env: w, Now: now, multi: s}
+	if cmd.Parse != nil {
+		if err := cmd.Parse(&c); err != nil {
 			return c, err
 		}
 	}
@@ -116,14 +116,14 @@ func (w *Env) several(cmd *Command, words Request, now int64) (c Call, err error
 		key string
 	}
 	places := map[place]int32{}
-	named := cmd.positions(args)
+	named := cmd.KeyPositions(args)
 	for n, i := range named {
 		k, db := args[i], c.DB
 		if err := w.CheckKey(k); err != nil {
 			return c, err
 		}
 		if n == len(named)-1 {
-			db = c.into
+			db = c.TargetDB
 		}
 		at, ok := places[place{db, string(k)}]
 		if !ok {
@@ -131,7 +131,7 @@ func (w *Env) several(cmd *Command, words Request, now int64) (c Call, err error
 			places[place{db, string(k)}] = at
 			s.keys = append(s.keys, wire.Key{Slot: ring.Slot(k), DB: db, Key: k})
 		}
-		s.of = append(s.of, at)
+		s.index = append(s.index, at)
 	}
 	for _, a := range args {
 		s.size += len(a)
@@ -140,18 +140,18 @@ func (w *Env) several(cmd *Command, words Request, now int64) (c Call, err error
 	return c, nil
 }
 
-// severalCalls appends the calls of a command on several keys of one slot.
-func (w *Env) severalCalls(dst []Call, cmd *Command, words Request, now int64) ([]Call, error) {
-	c, err := w.several(cmd, words, now)
+// multiKeyCalls appends the calls of a command on several keys of one slot.
+func (w *Env) multiKeyCalls(dst []Call, cmd *Command, words Request, now int64) ([]Call, error) {
+	c, err := w.planMultiKey(cmd, words, now)
 	if err != nil {
 		return dst, err
 	}
 	if !cmd.InOneSlot(words.Args) {
 		return dst, ErrCrossSlot
 	}
-	for i, k := range c.several.keys {
+	for i, k := range c.multi.keys {
 		c.Key = k
-		c.More = len(c.several.keys) - 1 - i
+		c.More = len(c.multi.keys) - 1 - i
 		dst = append(dst, c)
 	}
 	return dst, nil
@@ -167,12 +167,12 @@ func Outcome(calls []Call) *Call {
 	return &calls[len(calls)-1]
 }
 
-// join takes the turn of a call's key. With the last one it carries the command out.
-func (s *MultiKey) join(c *Call, turn CellAccess) error {
+// addKey takes the turn of a call's key. With the last one it carries the command out.
+func (s *MultiKey) addKey(c *Call, turn CellAccess) error {
 	if c.More == len(s.keys)-1 {
 		s.txs = s.txs[:0]
 	}
-	s.txs = append(s.txs, Tx{Now: turn.Now(), cell: turn.Cell(), turn: turn, together: c.SlotTxn, several: s, world: c.Env})
+	s.txs = append(s.txs, Tx{Now: turn.Now(), cell: turn.Cell(), access: turn, txn: c.SlotTxn, multi: s, env: c.Env})
 	switch {
 	case c.More > 0:
 		return nil
@@ -181,18 +181,18 @@ func (s *MultiKey) join(c *Call, turn CellAccess) error {
 	}
 	err := s.run(c)
 	if err == nil {
-		s.tellEvents(c)
+		s.publishEvents(c)
 	}
 	return err
 }
 
 func (s *MultiKey) run(c *Call) (err error) {
-	c.Reply, err = c.Command.several(s, c)
-	return cmp.Or(err, s.failed())
+	c.Reply, err = c.Command.MultiHandler(s, c)
+	return cmp.Or(err, s.Err())
 }
 
-// failed returns the first error of a key. After it, nothing is written.
-func (s *MultiKey) failed() error {
+// Err returns the first error of a key. After it, nothing is written.
+func (s *MultiKey) Err() error {
 	for i := range s.txs {
 		if s.txs[i].err != nil {
 			return s.txs[i].err
@@ -202,4 +202,4 @@ func (s *MultiKey) failed() error {
 }
 
 // Repeats reports whether the n-th key is one that the command has named before.
-func (s *MultiKey) Repeats(n int) bool { return slices.Contains(s.of[:n], s.of[n]) }
+func (s *MultiKey) Repeats(n int) bool { return slices.Contains(s.index[:n], s.index[n]) }

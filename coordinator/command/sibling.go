@@ -13,7 +13,7 @@ import (
 // Flags of DGET.
 const (
 	dgetClocks uint16 = 1 << iota // WITHCLOCKS
-	dgetID                        // Call.field is that of ID, not of FIELD
+	dgetID                        // Call.FieldAt is that of ID, not of FIELD
 )
 
 const (
@@ -37,16 +37,16 @@ func parseDGet(c *Call) (err error) {
 	for i := 2; i < len(c.Args); i++ {
 		switch {
 		case Is(c.Args[i], "WITHCLOCKS"):
-			c.flags |= dgetClocks
+			c.Options |= dgetClocks
 		case Is(c.Args[i], "LOCAL"):
 			c.Local = true
 		case Is(c.Args[i], "FIELD") && i+1 < len(c.Args):
 			i++
-			c.field, c.flags = i, c.flags&^dgetID
+			c.FieldAt, c.Options = i, c.Options&^dgetID
 		case Is(c.Args[i], "ID") && i+1 < len(c.Args):
 			i++
-			c.field, c.flags = i, c.flags|dgetID
-			if _, err := parseID(c.Args[i]); err != nil {
+			c.FieldAt, c.Options = i, c.Options|dgetID
+			if _, err := ParseID(c.Args[i]); err != nil {
 				return err
 			}
 		case Is(c.Args[i], "R") && i+1 < len(c.Args):
@@ -66,52 +66,52 @@ func dget(tx *Tx, c *Call) Reply {
 	switch {
 	case tx.cell == nil:
 		return Array(Reply{}, Array())
-	case c.flags&dgetID != 0:
+	case c.Options&dgetID != 0:
 		return dgetEntry(tx, c)
-	case c.field > 0:
+	case c.FieldAt > 0:
 		return dgetField(tx, c)
-	case tx.isCollection():
-		return tx.Fail(wantsField(tx, "read", "DGET key FIELD"))
+	case isCollection(tx):
+		return tx.Fail(errNeedsField(tx, "read", "DGET key FIELD"))
 	}
 	var values []Reply
 	for _, s := range tx.cell.Siblings(tx.Now) {
 		if s.Version.Kind() == version.String { // others are hidden by the newest one
-			values = append(values, c.sibling(Bulk(s.Value), s.Version, expiryOf(s, tx.Now)))
+			values = append(values, siblingReply(c, Bulk(s.Value), s.Version, expiryOf(s, tx.Now)))
 		}
 	}
 	seen := c.Env.Seen(c.Key, tx.cell)
-	return Array(token(&seen, c), Array(values...))
+	return Array(contextReply(&seen, c), Array(values...))
 }
 
-// sibling answers a value, with its version's clock, time and ttl if the client wants them.
-func (c *Call) sibling(value Reply, v *version.Version, expiry int64) Reply {
-	if c.flags&dgetClocks == 0 {
+// siblingReply answers a value, with its version's clock, time and ttl if the client wants them.
+func siblingReply(c *Call, value Reply, v *version.Version, expiry int64) Reply {
+	if c.Options&dgetClocks == 0 {
 		return value
 	}
 	left := int64(-1)
 	if expiry != 0 {
 		left = expiry - c.Tx(0).Now
 	}
-	return Array(value, clockOf(v, c.Env.ActorName), Int(v.Time.Millis()), Int(left))
+	return Array(value, clockReply(v, c.Env.ActorName), Int(v.Time.Millis()), Int(left))
 }
 
-// token answers a context.
-func token(seen *version.Context, c *Call) Reply { return Bulk([]byte(Token(seen, c.Key))) }
+// contextReply answers a context.
+func contextReply(seen *version.Context, c *Call) Reply { return Bulk([]byte(Token(seen, c.Key))) }
 
 // Token returns a context in the form that clients and nodes send. It is only valid for the key.
-func Token(seen *version.Context, k wire.Key) string { return seen.Token(boundTo(k)) }
+func Token(seen *version.Context, k wire.Key) string { return seen.Token(ContextScope(k)) }
 
-// boundTo returns what a key's contexts are bound to: its name, and its database unless that is 0.
-func boundTo(k wire.Key) []byte {
+// ContextScope returns what a key's contexts are bound to: its name, and its database unless that is 0.
+func ContextScope(k wire.Key) []byte {
 	if k.DB == 0 {
 		return k.Key
 	}
 	return append([]byte{0, 0, k.DB}, k.Key...)
 }
 
-// clockOf answers a version's vector clock: pairs of a node's name and a
+// clockReply answers a version's vector clock: pairs of a node's name and a
 // counter, by name.
-func clockOf(v *version.Version, name func(version.Actor) string) Reply {
+func clockReply(v *version.Version, name func(version.Actor) string) Reply {
 	type entry struct {
 		name    string
 		counter uint64
@@ -134,11 +134,11 @@ func clockOf(v *version.Version, name func(version.Actor) string) Reply {
 	return Array(out...)
 }
 
-// writeOptions reads the options of DPUT and DDEL from c.Args[from:]. A write without a
+// parseWriteOptions reads the options of DPUT and DDEL from c.Args[from:]. A write without a
 // context has seen nothing.
-func (c *Call) writeOptions(from int, expiries bool) (err error) {
-	c.seen = &version.Context{}
-	if c.field = c.option("FIELD", from); c.field > 0 {
+func parseWriteOptions(c *Call, from int, expiries bool) (err error) {
+	c.Context = &version.Context{}
+	if c.FieldAt = findOption(c, "FIELD", from); c.FieldAt > 0 {
 		c.Class = RMW // of which kind the key is decides what is written
 	}
 	expires := false
@@ -147,18 +147,18 @@ func (c *Call) writeOptions(from int, expiries bool) (err error) {
 		if i++; i == len(c.Args) {
 			return ErrSyntax
 		}
-		unit, isTime := timeUnitOf(arg)
+		unit, isTime := TimeUnitOf(arg)
 		switch {
 		case Is(arg, "CONTEXT"):
-			err = c.parseContext(string(c.Args[i]))
+			err = parseContext(c, string(c.Args[i]))
 		case Is(arg, "FIELD"):
 		case Is(arg, "W"):
 			c.Quorum, err = c.Env.ParseQuorum("W", c.Args[i])
-		case isTime && expiries && c.field > 0:
+		case isTime && expiries && c.FieldAt > 0:
 			return errFieldExpiry
 		case isTime && expiries && !expires:
 			expires = true
-			c.expiry, err = parseExpiry(c.Name, c.Args[i], unit, c.now)
+			c.Expiry, err = ParseExpiry(c.Name, c.Args[i], unit, c.Now)
 		default:
 			return ErrSyntax
 		}
@@ -169,8 +169,8 @@ func (c *Call) writeOptions(from int, expiries bool) (err error) {
 	return nil
 }
 
-// option returns where in c.Args the value of an option is, of those that begin at from; 0: nowhere.
-func (c *Call) option(name string, from int) (at int) {
+// findOption returns where in c.Args the value of an option is, of those that begin at from; 0: nowhere.
+func findOption(c *Call, name string, from int) (at int) {
 	for i := from; i+1 < len(c.Args); i += 2 {
 		if Is(c.Args[i], name) {
 			at = i + 1
@@ -179,14 +179,14 @@ func (c *Call) option(name string, from int) (at int) {
 	return at
 }
 
-func parseDPut(c *Call) error { return c.writeOptions(3, true) }
+func parseDPut(c *Call) error { return parseWriteOptions(c, 3, true) }
 
 // parseDDel needs a context: a delete that has seen nothing deletes nothing.
 func parseDDel(c *Call) error {
-	if err := c.writeOptions(2, false); err != nil {
+	if err := parseWriteOptions(c, 2, false); err != nil {
 		return err
 	}
-	if c.option("CONTEXT", 2) == 0 {
+	if findOption(c, "CONTEXT", 2) == 0 {
 		return errNoContext
 	}
 	return nil
@@ -194,32 +194,32 @@ func parseDDel(c *Call) error {
 
 func dput(tx *Tx, c *Call) Reply {
 	switch {
-	case c.field > 0:
+	case c.FieldAt > 0:
 		return dputField(tx, c, c.Args[2])
-	case tx.isCollection(): // it would be hidden, though the client has not seen it
-		return tx.Fail(wantsField(tx, "write", "DPUT key value FIELD"))
+	case isCollection(tx): // it would be hidden, though the client has not seen it
+		return tx.Fail(errNeedsField(tx, "write", "DPUT key value FIELD"))
 	}
-	return tx.changeSeen(c, replica.Change{Kind: replica.Put, Value: c.Args[2], Expiry: c.expiry, Context: c.seen})
+	return writeWithContext(tx, c, replica.Change{Kind: replica.Put, Value: c.Args[2], Expiry: c.Expiry, Context: c.Context})
 }
 
 func ddel(tx *Tx, c *Call) Reply {
-	if c.field > 0 {
+	if c.FieldAt > 0 {
 		return dputField(tx, c, nil)
 	}
-	return tx.changeSeen(c, replica.Change{Kind: replica.Delete, Context: c.seen})
+	return writeWithContext(tx, c, replica.Change{Kind: replica.Delete, Context: c.Context})
 }
 
-// changeSeen writes, and answers what the writer has seen then.
-func (tx *Tx) changeSeen(c *Call, change replica.Change) Reply {
-	if tx.change(change); tx.err != nil {
+// writeWithContext writes, and answers what the writer has seen then.
+func writeWithContext(tx *Tx, c *Call, change replica.Change) Reply {
+	if tx.Apply(change); tx.err != nil {
 		return Reply{}
 	}
-	return token(tx.seen(c), c)
+	return contextReply(contextAfterWrite(tx, c), c)
 }
 
-// seen returns the given context with the new dot added, so that a writer can go on without reading.
-func (tx *Tx) seen(c *Call) *version.Context {
+// contextAfterWrite returns the given context with the new dot added, so that a writer can go on without reading.
+func contextAfterWrite(tx *Tx, c *Call) *version.Context {
 	v := tx.Written()
-	seen := c.seen.With(v.Dot, v.Time)
+	seen := c.Context.With(v.Dot, v.Time)
 	return &seen
 }

@@ -15,7 +15,7 @@ import (
 const errMemberValue = Fault("ERR a member of a set has no value: write an empty one")
 
 // isCollection reports whether plain commands see a collection.
-func (tx *Tx) isCollection() bool {
+func isCollection(tx *Tx) bool {
 	if !tx.cell.IsCollection() {
 		return false // nearly always, and then nothing has to be looked for
 	}
@@ -23,8 +23,8 @@ func (tx *Tx) isCollection() bool {
 	return k != version.String
 }
 
-// wantsField returns the error of a command that has no FIELD, but needs one.
-func wantsField(tx *Tx, do, form string) Fault {
+// errNeedsField returns the error of a command that has no FIELD, but needs one.
+func errNeedsField(tx *Tx, do, form string) Fault {
 	k, _ := tx.Kind()
 	switch k {
 	case version.Stream:
@@ -32,7 +32,7 @@ func wantsField(tx *Tx, do, form string) Fault {
 	case version.List:
 		return "WRONGTYPE the key is a list: the versions of its elements cannot be read or written one by one"
 	}
-	element := elementOf(k)
+	element := ElementNoun(k)
 	return Fault(fmt.Sprintf("WRONGTYPE the key is a %s: %s one %s of it, with %s %s", k, do, element, form, element))
 }
 
@@ -43,38 +43,38 @@ func dgetField(tx *Tx, c *Call) Reply {
 		return tx.Fail(ErrWrongType)
 	}
 	var values []Reply
-	name := c.Args[c.field]
+	name := c.Args[c.FieldAt]
 	if ok {
-		for _, s := range tx.view().Siblings(name) {
-			values = append(values, c.sibling(Bulk(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, tx.Expiry()))
+		for _, s := range tx.View().Siblings(name) {
+			values = append(values, siblingReply(c, Bulk(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, tx.Expiry()))
 		}
 	}
 	k = tx.cell.NewestKind()
 	seen := tx.cell.FieldContext(k, name)
-	return Array(c.fieldToken(&seen, k), Array(values...))
+	return Array(fieldToken(c, &seen, k), Array(values...))
 }
 
 // dgetEntry answers all entries of a stream that have one id, as clients on both sides of a partition may have chosen it. There
 // is no context: nobody can write to an entry.
 func dgetEntry(tx *Tx, c *Call) Reply {
-	id, _ := parseID(c.Args[c.field]) // checked before
+	id, _ := ParseID(c.Args[c.FieldAt]) // checked before
 	var values []Reply
-	for _, s := range entrySiblings(tx, id) {
-		values = append(values, c.sibling(pairsOf(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, tx.Expiry()))
+	for _, s := range EntrySiblings(tx, id) {
+		values = append(values, siblingReply(c, PairsReply(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, tx.Expiry()))
 	}
 	return Array(Reply{}, Array(values...))
 }
 
 // fieldPart is what a command with FIELD or ID needs of a collection.
-func (c *Call) fieldPart() version.Projection {
+func fieldPart(c *Call) version.Projection {
 	switch {
-	case c.field == 0:
+	case c.FieldAt == 0:
 		return version.Projection{Head: true}
-	case c.Class == Reading && c.flags&dgetID != 0:
-		id, _ := parseID(c.Args[c.field])
-		return entryProjection(id)
+	case c.Class == Reading && c.Options&dgetID != 0:
+		id, _ := ParseID(c.Args[c.FieldAt])
+		return EntryProjection(id)
 	}
-	return version.Projection{Names: c.Args[c.field : c.field+1]}
+	return version.Projection{Names: c.Args[c.FieldAt : c.FieldAt+1]}
 }
 
 // dputField writes a field, or removes it if value is nil, with what the client has seen as its past.
@@ -83,61 +83,61 @@ func dputField(tx *Tx, c *Call, value []byte) Reply {
 	k, ok := tx.Kind()
 	switch {
 	case !ok:
-		k = cmp.Or(c.kind, tx.cell.NewestKind(), version.Hash)
-	case k == version.String, k == version.List, k == version.Stream, c.kind != version.String && c.kind != k:
+		k = cmp.Or(c.ContextKind, tx.cell.NewestKind(), version.Hash)
+	case k == version.String, k == version.List, k == version.Stream, c.ContextKind != version.String && c.ContextKind != k:
 		return tx.Fail(ErrWrongType)
 	}
 	if k == version.Set && len(value) > 0 {
 		return tx.Fail(errMemberValue)
 	}
 	if k == version.SortedSet && value != nil {
-		score, err := parseScore(value)
+		score, err := ParseScore(value)
 		if err != nil {
 			return tx.Fail(err)
 		}
 		value = version.FormatScore(score)
 	}
-	name := c.Args[c.field]
-	e := version.Edit{Kind: k, Changes: []version.FieldChange{{Name: name, Value: value, Context: c.seen}}}
+	name := c.Args[c.FieldAt]
+	e := version.Edit{Kind: k, Changes: []version.FieldChange{{Name: name, Value: value, Context: c.Context}}}
 	if value != nil {
-		if err := tx.checkRoom(&e, len(name)+len(value)+elementBytes); err != nil {
+		if err := tx.CheckLimits(&e, len(name)+len(value)+ElementBytes); err != nil {
 			return tx.Fail(err)
 		}
 	}
 	if tx.Edit(e); tx.err != nil {
 		return Reply{}
 	}
-	return c.fieldToken(tx.seen(c), k)
+	return fieldToken(c, contextAfterWrite(tx, c), k)
 }
 
 // fieldToken answers a context of a field. It is only valid for the field, and for the kind that the
 // key had: the hash's field and the set's member of one name are not the same.
-func (c *Call) fieldToken(seen *version.Context, k version.Kind) Reply {
-	return Bulk([]byte(seen.Token(boundToField(c.Key, k, c.Args[c.field]))))
+func fieldToken(c *Call, seen *version.Context, k version.Kind) Reply {
+	return Bulk([]byte(seen.Token(fieldContextScope(c.Key, k, c.Args[c.FieldAt]))))
 }
 
 // parseContext reads what the client has seen of its key, or of the field that it names.
-func (c *Call) parseContext(token string) (err error) {
-	if c.field == 0 {
-		*c.seen, err = version.ParseContext(token, boundTo(c.Key))
+func parseContext(c *Call, token string) (err error) {
+	if c.FieldAt == 0 {
+		*c.Context, err = version.ParseContext(token, ContextScope(c.Key))
 		return err
 	}
-	for c.kind = version.String; ; c.kind++ {
-		*c.seen, err = version.ParseContext(token, boundToField(c.Key, c.kind, c.Args[c.field]))
-		if err == nil || c.kind == version.LastKind {
+	for c.ContextKind = version.String; ; c.ContextKind++ {
+		*c.Context, err = version.ParseContext(token, fieldContextScope(c.Key, c.ContextKind, c.Args[c.FieldAt]))
+		if err == nil || c.ContextKind == version.LastKind {
 			return err
 		}
 	}
 }
 
-// boundToField returns what a field's contexts are bound to. No key's contexts are bound to the same:
+// fieldContextScope returns what a field's contexts are bound to. No key's contexts are bound to the same:
 // where those begin with two zeros, a database other than 0 follows.
-func boundToField(k wire.Key, kind version.Kind, name []byte) []byte {
+func fieldContextScope(k wire.Key, kind version.Kind, name []byte) []byte {
 	b := binary.AppendUvarint([]byte{0, 0, 0, k.DB, byte(kind)}, uint64(len(k.Key)))
 	return append(append(b, k.Key...), name...)
 }
 
 // MemberToken returns the context of someone who has seen nothing of a member of a set.
 func MemberToken(k wire.Key, member []byte) string {
-	return (version.Context{}).Token(boundToField(k, version.Set, member))
+	return (version.Context{}).Token(fieldContextScope(k, version.Set, member))
 }

@@ -11,18 +11,18 @@ const (
 	errHyperLogLog    = Fault("INVALIDOBJ Corrupted HLL object detected")
 )
 
-// Sketch reads a value that has to be a HyperLogLog. ok is false where there is no value:
+// parseSketch reads a value that has to be a HyperLogLog. ok is false where there is no value:
 // the sketch is then empty.
-func Sketch(value []byte, ok bool) (*hyperloglog.Sketch, error) {
+func parseSketch(value []byte, ok bool) (*hyperloglog.Sketch, error) {
 	if !ok {
 		return hyperloglog.New(), nil
 	}
 	s, err := hyperloglog.Parse(value)
-	return s, SketchFault(err)
+	return s, sketchFault(err)
 }
 
-// SketchFault returns an error of a HyperLogLog in Redis's words.
-func SketchFault(err error) error {
+// sketchFault returns an error of a HyperLogLog in Redis's words.
+func sketchFault(err error) error {
 	switch {
 	case errors.Is(err, hyperloglog.ErrNotSketch):
 		return errNotHyperLogLog
@@ -34,7 +34,7 @@ func SketchFault(err error) error {
 
 func pfAdd(tx *Tx, c *Call) Reply {
 	v, ok := tx.Get()
-	sketch, err := Sketch(v, ok)
+	sketch, err := parseSketch(v, ok)
 	changed := !ok
 	for _, e := range c.Args[2:] {
 		if err != nil {
@@ -45,7 +45,7 @@ func pfAdd(tx *Tx, c *Call) Reply {
 		changed = changed || added
 	}
 	if err != nil {
-		return tx.Fail(SketchFault(err))
+		return tx.Fail(sketchFault(err))
 	}
 	if changed {
 		sketch.Outdate()
@@ -54,10 +54,10 @@ func pfAdd(tx *Tx, c *Call) Reply {
 	return Bool(changed)
 }
 
-// sketches reads the HyperLogLogs of keys.
-func (s *MultiKey) sketches() (all []*hyperloglog.Sketch, err error) {
+// parseSketches reads the HyperLogLogs of keys.
+func parseSketches(s *MultiKey) (all []*hyperloglog.Sketch, err error) {
 	for i := range s.Keys() {
-		sketch, err := Sketch(s.Key(i).Get())
+		sketch, err := parseSketch(s.Key(i).Get())
 		if err != nil {
 			return nil, err
 		}
@@ -69,7 +69,7 @@ func (s *MultiKey) sketches() (all []*hyperloglog.Sketch, err error) {
 // pfCount answers about how many different elements were added to a key, or to several keys
 // together.
 func pfCount(s *MultiKey, _ *Call) (Reply, error) {
-	sketches, err := s.sketches()
+	sketches, err := parseSketches(s)
 	if err != nil {
 		return Reply{}, err
 	}
@@ -85,25 +85,25 @@ func pfCount(s *MultiKey, _ *Call) (Reply, error) {
 		}
 		n = all.Count()
 	}
-	return Int(int64(n)), SketchFault(err)
+	return Int(int64(n)), sketchFault(err)
 }
 
 // pfMerge merges the HyperLogLogs of the source keys into that of the first key, which may be
 // a source too.
 func pfMerge(s *MultiKey, _ *Call) (Reply, error) {
-	sketches, err := s.sketches()
+	sketches, err := parseSketches(s)
 	if err == nil {
-		err = s.Key(0).merge(sketches)
+		err = storeMerged(s.Key(0), sketches)
 	}
 	return OK(), err
 }
 
-// merge merges HyperLogLogs into the first one, and writes that.
-func (tx *Tx) merge(all []*hyperloglog.Sketch) error {
+// storeMerged merges HyperLogLogs into the first one, and writes that.
+func storeMerged(tx *Tx, all []*hyperloglog.Sketch) error {
 	err := all[0].Merge(all[1:]...)
 	if err == nil {
 		all[0].Outdate()
 		tx.Replace(all[0].Bytes())
 	}
-	return SketchFault(err)
+	return sketchFault(err)
 }

@@ -19,27 +19,27 @@ const (
 
 const partlySort = "the keys that BY and GET name are read before, and not in one step with the others"
 
-// sorting is what a client wants to be sorted, and how.
-type sorting struct {
+// sortArgs is what a client wants to be sorted, and how.
+type sortArgs struct {
 	by          []byte   // the pattern of the weights; nil: the elements are their own
 	get         [][]byte // the patterns of what is answered; nil: the elements are
 	from, count int64    // of the sorted elements; a negative count: all that follow
-	stays       bool     // in its order
+	noSort      bool     // in its order
 	alpha, desc bool
 	storeAt     int   // the place of a key among the words; 0: the result is answered
 	denied      Fault // what a member of a Redis Cluster answers, as other keys may be read; "": none are
 }
 
 func parseSort(c *Call) error {
-	o, err := sortingOf(c.Args)
+	o, err := parseSortArgs(c.Args)
 	if o.denied != "" && c.Env.Cluster {
 		return o.denied
 	}
 	return err
 }
 
-// sortingOf reads the words of SORT and SORT_RO up to the first error.
-func sortingOf(args [][]byte) (o sorting, err error) {
+// parseSortArgs reads the words of SORT and SORT_RO up to the first error.
+func parseSortArgs(args [][]byte) (o sortArgs, err error) {
 	o.count = -1
 	for i := 2; i < len(args) && err == nil; i++ {
 		word, rest := args[i], args[i+1:]
@@ -74,27 +74,27 @@ func sortingOf(args [][]byte) (o sorting, err error) {
 }
 
 // addBy: a pattern that is the same for all elements says that they stay in their order.
-func (o *sorting) addBy(pattern []byte) {
+func (o *sortArgs) addBy(pattern []byte) {
 	if o.by = pattern; strings.Contains(Quote(string(pattern)), "*") {
 		o.denied = cmp.Or(o.denied, errSortBy)
 	} else {
-		o.stays = true
+		o.noSort = true
 	}
 }
 
 // sortKey begins again when what it has looked for is there ([MultiKey.look]).
 func sortKey(s *MultiKey, c *Call) (Reply, error) {
-	o, _ := sortingOf(c.Args) // checked before
-	elements, err := s.Key(0).elements()
+	o, _ := parseSortArgs(c.Args) // checked before
+	elements, err := sortableElements(s.Key(0))
 	if err != nil {
 		return Reply{}, err
 	}
-	if k, _ := s.Key(0).Kind(); k == version.Set && o.stays && o.storeAt > 0 { // a set has no order that could be kept
-		o.stays, o.alpha, o.by = false, true, nil
-	} else if k != version.Set && o.stays && o.desc {
+	if k, _ := s.Key(0).Kind(); k == version.Set && o.noSort && o.storeAt > 0 { // a set has no order that could be kept
+		o.noSort, o.alpha, o.by = false, true, nil
+	} else if k != version.Set && o.noSort && o.desc {
 		slices.Reverse(elements)
 	}
-	if !o.stays {
+	if !o.noSort {
 		if err := o.sort(s, elements); err != nil {
 			return Reply{}, err
 		}
@@ -103,25 +103,25 @@ func sortKey(s *MultiKey, c *Call) (Reply, error) {
 		return Reply{}, nil
 	}
 	var list []Reply
-	for _, e := range o.some(elements) {
+	for _, e := range o.applyLimit(elements) {
 		if o.get == nil {
 			list = append(list, Bulk(e))
 		}
 		for _, pattern := range o.get {
-			list = append(list, value(lookUpPattern(&s.Lookups, pattern, e)))
+			list = append(list, BulkOrNull(lookUpPattern(&s.Lookups, pattern, e)))
 		}
 	}
 	switch {
 	case s.Lookups.Pending():
 		return Reply{}, nil
 	case o.storeAt > 0:
-		return s.storeList(list)
+		return storeList(s, list)
 	}
-	return s.Key(0).limited(Array(list...)), nil
+	return boundedReply(s.Key(0), Array(list...)), nil
 }
 
-// elements returns those of a list, of a set, or of a sorted set: in their order.
-func (tx *Tx) elements() (all [][]byte, err error) {
+// sortableElements returns those of a list, of a set, or of a sorted set: in their order.
+func sortableElements(tx *Tx) (all [][]byte, err error) {
 	k, ok := tx.Kind()
 	switch {
 	case !ok:
@@ -130,13 +130,13 @@ func (tx *Tx) elements() (all [][]byte, err error) {
 		return nil, ErrWrongType
 	}
 	if k == version.SortedSet {
-		m := tx.view().Members()
+		m := tx.View().Members()
 		for i := range m.Len() {
 			all = append(all, m.At(i).Name)
 		}
 		return all, nil
 	}
-	for name, value := range tx.view().All() {
+	for name, value := range tx.View().All() {
 		if k == version.Set {
 			value = name
 		}
@@ -145,8 +145,8 @@ func (tx *Tx) elements() (all [][]byte, err error) {
 	return all, nil
 }
 
-// some returns the elements that LIMIT wants.
-func (o *sorting) some(elements [][]byte) [][]byte {
+// applyLimit returns the elements that LIMIT wants.
+func (o *sortArgs) applyLimit(elements [][]byte) [][]byte {
 	n := int64(len(elements))
 	elements = elements[min(max(o.from, 0), n):]
 	if o.count >= 0 {
@@ -156,27 +156,27 @@ func (o *sorting) some(elements [][]byte) [][]byte {
 }
 
 // storeList makes the last key a list of what SORT would answer, with empty elements in place of nulls.
-func (s *MultiKey) storeList(list []Reply) (Reply, error) {
-	dst, e, size := s.Key(s.Keys()-1), replacement(version.List, 0), 0
+func storeList(s *MultiKey, list []Reply) (Reply, error) {
+	dst, e, size := s.Key(s.Keys()-1), Replacement(version.List, 0), 0
 	e.Push = &version.Push{}
 	for i := range list {
 		e.Push.Values = append(e.Push.Values, list[i].b)
-		size += len(list[i].b) + elementBytes
+		size += len(list[i].b) + ElementBytes
 	}
-	return dst.store(e, len(list), size)
+	return dst.StoreResult(e, len(list), size)
 }
 
-// weighed is an element and what it is sorted by.
-type weighed struct {
+// sortItem is an element and what it is sorted by.
+type sortItem struct {
 	element, by []byte
 	known       bool // there is a by
 	score       float64
 }
 
-func (o *sorting) sort(s *MultiKey, elements [][]byte) error {
-	all := make([]weighed, len(elements))
+func (o *sortArgs) sort(s *MultiKey, elements [][]byte) error {
+	all := make([]sortItem, len(elements))
 	for i, e := range elements {
-		w := weighed{element: e, by: e, known: true}
+		w := sortItem{element: e, by: e, known: true}
 		if o.by != nil {
 			w.by, w.known = lookUpPattern(&s.Lookups, o.by, e)
 		}
@@ -193,17 +193,17 @@ func (o *sorting) sort(s *MultiKey, elements [][]byte) error {
 }
 
 // score reads the number that an element is sorted by, if it is sorted by one.
-func (o *sorting) score(w *weighed) error {
+func (o *sortArgs) score(w *sortItem) error {
 	if !o.alpha && w.known {
 		var rounded, ok bool
-		if w.score, rounded, ok = looseDouble(w.by); rounded || !ok {
+		if w.score, rounded, ok = ParseLooseDouble(w.by); rounded || !ok {
 			return errSortScore
 		}
 	}
 	return nil
 }
 
-func (o *sorting) compare(a, b weighed) (order int) {
+func (o *sortArgs) compare(a, b sortItem) (order int) {
 	switch {
 	case !o.alpha:
 		order = cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.element, b.element))
@@ -242,12 +242,12 @@ func lookUpPattern(l *Lookups, pattern, element []byte) (value []byte, ok bool) 
 
 // sortReadsOtherKeys reports whether BY or GET make SORT read keys that it does not name.
 func sortReadsOtherKeys(args [][]byte) bool {
-	o, _ := sortingOf(args)
+	o, _ := parseSortArgs(args)
 	return o.denied != ""
 }
 
 // sortDestination returns the position of the key after STORE; 0 if there is none.
 func sortDestination(args [][]byte) int {
-	o, _ := sortingOf(args)
+	o, _ := parseSortArgs(args)
 	return o.storeAt
 }

@@ -9,7 +9,7 @@ import (
 
 // This file is the commands on the entries of a stream. What belongs to it is in its fields (package stream).
 //
-// A large stream is not read as a whole. So a command's part ([Command.part]) looks at everything at which the command itself
+// A large stream is not read as a whole. So a command's part ([Command.Needs]) looks at everything at which the command itself
 // looks, and at all fields that it changes.
 
 const (
@@ -23,14 +23,14 @@ const (
 	errAddedSmall = Fault("ERR entries_added must be positive")
 )
 
-// entries are a stream as a command sees it.
-type entries struct{ version.View }
+// streamView are a stream as a command sees it.
+type streamView struct{ version.View }
 
-func (tx *Tx) stream() entries { return entries{tx.Collection(version.Stream)} }
+func streamOf(tx *Tx) streamView { return streamView{tx.Collection(version.Stream)} }
 
-// looking returns a part that has what look looks at.
-func looking(look func(s entries)) version.Projection {
-	return version.Projection{DryRun: func(v version.View) { look(entries{v}) }}
+// dryRun returns a part that has what look looks at.
+func dryRun(look func(s streamView)) version.Projection {
+	return version.Projection{DryRun: func(v version.View) { look(streamView{v}) }}
 }
 
 // entry is one entry.
@@ -42,10 +42,10 @@ type entry struct {
 func (e *entry) decoded() stream.Entry { return stream.DecodeEntry(e.Value()) }
 
 // reply answers the entry: its id, and names and values.
-func (e *entry) reply() Reply { return Array(Bulk(e.id.Text()), pairsOf(e.Value())) }
+func (e *entry) reply() Reply { return Array(Bulk(e.id.Text()), PairsReply(e.Value())) }
 
-// each calls fn with the entries from one id to another, both included, or back, until it returns false.
-func (s entries) each(from, to stream.ID, back bool, fn func(e entry) bool) {
+// eachEntry calls fn with the entries from one id to another, both included, or back, until it returns false.
+func (s streamView) eachEntry(from, to stream.ID, back bool, fn func(e entry) bool) {
 	if s.View.NumEntries() == 0 || from.Compare(to) > 0 {
 		return
 	}
@@ -53,17 +53,17 @@ func (s entries) each(from, to stream.ID, back bool, fn func(e entry) bool) {
 	s.Walk(first, behind, back, func(name []byte, v version.Shown) bool { return fn(entry{stream.IDOf(name), v}) })
 }
 
-// edge returns the first entry, or the last one; it has no versions if there is none.
-func (s entries) edge(last bool) (found entry) {
-	s.each(stream.ID{}, stream.Last, last, func(e entry) bool {
+// edgeEntry returns the first entry, or the last one; it has no versions if there is none.
+func (s streamView) edgeEntry(last bool) (found entry) {
+	s.eachEntry(stream.ID{}, stream.Last, last, func(e entry) bool {
 		found = e
 		return false
 	})
 	return found
 }
 
-// get returns an entry; it has no versions if there is none.
-func (s entries) get(id stream.ID) entry {
+// entryByID returns an entry; it has no versions if there is none.
+func (s streamView) entryByID(id stream.ID) entry {
 	if s.NumEntries() == 0 {
 		return entry{}
 	}
@@ -71,19 +71,19 @@ func (s entries) get(id stream.ID) entry {
 }
 
 // state returns what is known of the whole stream, and its last entry.
-func (s entries) state() (now stream.State, last entry) {
+func (s streamView) state() (now stream.State, last entry) {
 	if s.Len() == 0 {
 		return now, last
 	}
-	now, last = stream.DecodeState(s.Look(stream.StateKey)), s.edge(true)
+	now, last = stream.DecodeState(s.Look(stream.StateKey)), s.edgeEntry(true)
 	if last.Shown != nil && last.id.Compare(now.Last) > 0 {
 		now.Last, now.Added = last.id, last.decoded().Number
 	}
 	return now, last
 }
 
-// begin appends the change that says that a node has begun to add entries, unless it has added the last one.
-func begin(changes []version.FieldChange, id stream.ID, last entry) []version.FieldChange {
+// appendRunStart appends the change that says that a node has begun to add entries, unless it has added the last one.
+func appendRunStart(changes []version.FieldChange, id stream.ID, last entry) []version.FieldChange {
 	c := version.FieldChange{Name: stream.RunKey(id), Value: []byte{}}
 	if last.Shown != nil {
 		c.Unless = last.Shown[0].Dot.Actor
@@ -96,8 +96,8 @@ func stateChange(s stream.State) version.FieldChange {
 	return version.FieldChange{Name: stream.StateKey, Value: s.Value()}
 }
 
-// parseID reads an id of which the second number may be missing.
-func parseID(word []byte) (stream.ID, error) {
+// ParseID reads an id of which the second number may be missing.
+func ParseID(word []byte) (stream.ID, error) {
 	id, err := stream.Parse(word, 0)
 	if err != nil {
 		return id, errStreamID
@@ -105,19 +105,19 @@ func parseID(word []byte) (stream.ID, error) {
 	return id, nil
 }
 
-func idsOf(words [][]byte) (ids []stream.ID, err error) {
+func parseIDs(words [][]byte) (ids []stream.ID, err error) {
 	ids = make([]stream.ID, len(words))
 	for i := range words {
-		if ids[i], err = parseID(words[i]); err != nil {
+		if ids[i], err = ParseID(words[i]); err != nil {
 			return nil, err
 		}
 	}
 	return ids, nil
 }
 
-// adding is XADD's words.
-type adding struct {
-	trimming
+// xAddArgs is XADD's words.
+type xAddArgs struct {
+	trimArgs
 	noCreate bool
 	id       stream.ID // if isGiven
 	isGiven  bool
@@ -125,7 +125,7 @@ type adding struct {
 	pairs    [][]byte
 }
 
-func addingOf(args [][]byte) (a adding, err error) {
+func parseXAddArgs(args [][]byte) (a xAddArgs, err error) {
 	at, err := a.parse(args, func(i int) (taken, done bool, err error) {
 		switch word := args[i]; {
 		case len(word) == 1 && word[0] == '*':
@@ -138,7 +138,7 @@ func addingOf(args [][]byte) (a adding, err error) {
 			if n := len(word); n > 2 && string(word[n-2:]) == "-*" {
 				a.seqGiven, word = false, word[:n-2]
 			}
-			a.id, err = parseID(word)
+			a.id, err = ParseID(word)
 			return true, true, err
 		}
 	})
@@ -158,12 +158,12 @@ func addingOf(args [][]byte) (a adding, err error) {
 }
 
 func parseXAdd(c *Call) error {
-	_, err := addingOf(c.Args)
+	_, err := parseXAddArgs(c.Args)
 	return err
 }
 
 // next returns the id of the new entry.
-func (a *adding) next(last stream.ID, now int64, side int) (id stream.ID, err error) {
+func (a *xAddArgs) next(last stream.ID, now int64, side int) (id stream.ID, err error) {
 	ok := true
 	switch id = a.id; {
 	case last == stream.Last:
@@ -181,84 +181,84 @@ func (a *adding) next(last stream.ID, now int64, side int) (id stream.ID, err er
 	return id, nil
 }
 
-func (c *Call) side() int {
+func sideOf(c *Call) int {
 	if c.Env.Side == nil {
 		return 0
 	}
 	return c.Env.Side(c.Key.Slot) % stream.Sides
 }
 
-func xAddPart(c *Call) version.Projection {
-	a, _ := addingOf(c.Args) // checked before
-	return looking(func(s entries) {
+func xAddProjection(c *Call) version.Projection {
+	a, _ := parseXAddArgs(c.Args) // checked before
+	return dryRun(func(s streamView) {
 		if now, _ := s.state(); a.byLen || a.byID {
-			id, _ := a.next(now.Last, c.now, c.side())
-			a.look(s, id, now.Added+1)
+			id, _ := a.next(now.Last, c.Now, sideOf(c))
+			a.victims(s, id, now.Added+1)
 		}
 	})
 }
 
 // xAdd answers the id of the new entry.
 func xAdd(tx *Tx, c *Call) Reply {
-	a, _ := addingOf(c.Args)
-	s := tx.stream()
+	a, _ := parseXAddArgs(c.Args)
+	s := streamOf(tx)
 	if tx.err != nil || a.noCreate && !tx.Exists() {
 		return Reply{}
 	}
 	now, last := s.state()
-	id, err := a.next(now.Last, c.now, c.side())
+	id, err := a.next(now.Last, c.Now, sideOf(c))
 	if err != nil {
 		return tx.Fail(err)
 	}
 	now.Last, now.Added = id, now.Added+1
-	e, grows := version.Edit{Kind: version.Stream}, elementBytes
+	e, grows := version.Edit{Kind: version.Stream}, ElementBytes
 	for _, word := range a.pairs {
 		grows += len(word)
 	}
-	gone, all := a.look(s, id, now.Added)
-	e.Changes = without(gone)
+	gone, all := a.victims(s, id, now.Added)
+	e.Changes = removals(gone)
 	if all { // the new one, too
 		e.Changes = append(e.Changes, stateChange(now))
 	} else {
 		value := stream.AppendEntry(make([]byte, 0, grows+4*len(a.pairs)), now.Added, a.pairs)
-		e.Changes = begin(append(e.Changes, version.FieldChange{Name: stream.EntryKey(id), Value: value}), id, last)
+		e.Changes = appendRunStart(append(e.Changes, version.FieldChange{Name: stream.EntryKey(id), Value: value}), id, last)
 	}
-	if err := tx.checkRoom(&e, grows); err != nil {
+	if err := tx.CheckLimits(&e, grows); err != nil {
 		return tx.Fail(err)
 	}
 	tx.Edit(e)
 	if len(gone) > 0 || all {
-		tx.also = "xtrim"
+		tx.ExtraEvent = "xtrim"
 	}
 	return Bulk(id.Text())
 }
 
-func xLen(tx *Tx, _ *Call) Reply { return Int(int64(tx.stream().NumEntries())) }
+func xLen(tx *Tx, _ *Call) Reply { return Int(int64(streamOf(tx).NumEntries())) }
 
-func xDelPart(c *Call) version.Projection {
-	ids, _ := idsOf(c.Args[2:])
-	return looking(func(s entries) {
+func xDelProjection(c *Call) version.Projection {
+	ids, _ := parseIDs(c.Args[2:])
+	return dryRun(func(s streamView) {
 		s.state()
 		for _, id := range ids {
-			s.get(id)
+			s.entryByID(id)
 		}
 	})
 }
 
 // xDel answers how many entries it has removed.
 func xDel(tx *Tx, c *Call) Reply {
-	s := tx.stream()
+	s := streamOf(tx)
 	if !tx.Exists() {
 		return Int(0) // whatever the ids are
 	}
-	ids, err := idsOf(c.Args[2:])
+	ids, err := parseIDs(c.Args[2:])
 	if err != nil {
 		return tx.Fail(err)
 	}
 	now, _ := s.state()
 	e, done := version.Edit{Kind: version.Stream}, map[stream.ID]bool{}
 	for _, id := range ids {
-		if s.get(id).Shown != nil && !done[id] {
+		if s.entryByID(id).Shown != nil && !done[id] {
 			done[id], now.MaxDeleted = true, now.MaxDeleted.Max(id)
 			e.Changes = append(e.Changes, version.FieldChange{Name: stream.EntryKey(id)})
 		}
@@ -270,15 +270,15 @@ func xDel(tx *Tx, c *Call) Reply {
 	return Int(int64(len(done)))
 }
 
-// stating is the words of XSETID.
-type stating struct {
+// xSetIDArgs is the words of XSETID.
+type xSetIDArgs struct {
 	last, deleted stream.ID
 	added         int64 // -1: as it is
 }
 
-func statingOf(args [][]byte) (w stating, err error) {
+func parseXSetIDArgs(args [][]byte) (w xSetIDArgs, err error) {
 	w.added = -1
-	if w.last, err = parseID(args[2]); err != nil {
+	if w.last, err = ParseID(args[2]); err != nil {
 		return w, err
 	}
 	for words := args[3:]; len(words) > 0; words = words[2:] {
@@ -291,7 +291,7 @@ func statingOf(args [][]byte) (w stating, err error) {
 				return w, errAddedSmall
 			}
 		case len(words) > 1 && Is(words[0], "MAXDELETEDID"):
-			if w.deleted, err = parseID(words[1]); err != nil {
+			if w.deleted, err = ParseID(words[1]); err != nil {
 				return w, err
 			}
 			if w.last.Compare(w.deleted) < 0 {
@@ -305,13 +305,13 @@ func statingOf(args [][]byte) (w stating, err error) {
 }
 
 func parseXSetID(c *Call) error {
-	_, err := statingOf(c.Args)
+	_, err := parseXSetIDArgs(c.Args)
 	return err
 }
 
 func xSetID(tx *Tx, c *Call) Reply {
-	w, _ := statingOf(c.Args) // checked before
-	s := tx.stream()
+	w, _ := parseXSetIDArgs(c.Args) // checked before
+	s := streamOf(tx)
 	if !tx.Exists() {
 		return tx.Fail(ErrNoKey)
 	}
@@ -332,11 +332,11 @@ func xSetID(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-func statePart(*Call) version.Projection { return looking(func(s entries) { s.state() }) }
+func stateProjection(*Call) version.Projection { return dryRun(func(s streamView) { s.state() }) }
 
 // copied returns the changes that make an empty stream the same as this one.
-func copyStream(v version.View) (changes []version.FieldChange) {
-	s := entries{v}
+func Copy(v version.View) (changes []version.FieldChange) {
+	s := streamView{v}
 	known, runs := s.Taken(), s.runs()
 	changes = append(changes, version.FieldChange{Name: stream.RunKey(stream.ID{}), Value: []byte{}})
 	for name := range s.All() {
@@ -355,7 +355,7 @@ func copyStream(v version.View) (changes []version.FieldChange) {
 }
 
 // runs returns a function that returns the runs of the stream.
-func (s entries) runs() func() []stream.Run {
+func (s streamView) runs() func() []stream.Run {
 	return sync.OnceValue(func() (all []stream.Run) {
 		from, to := stream.Runs()
 		s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
@@ -368,8 +368,8 @@ func (s entries) runs() func() []stream.Run {
 	})
 }
 
-// pairsOf answers the names and values in the field of a stream's entry.
-func pairsOf(value []byte) Reply {
+// PairsReply answers the names and values in the field of a stream's entry.
+func PairsReply(value []byte) Reply {
 	pairs := stream.DecodeEntry(value).Pairs()
 	words := make([]Reply, len(pairs))
 	for i := range pairs {
@@ -378,8 +378,10 @@ func pairsOf(value []byte) Reply {
 	return Array(words...)
 }
 
-// entryProjection loads one entry of a stream.
-func entryProjection(id stream.ID) version.Projection { return looking(func(s entries) { s.get(id) }) }
+// EntryProjection loads one entry of a stream.
+func EntryProjection(id stream.ID) version.Projection {
+	return dryRun(func(s streamView) { s.entryByID(id) })
+}
 
-// entrySiblings returns the concurrent versions of one entry; nil if there is no such entry.
-func entrySiblings(tx *Tx, id stream.ID) version.Shown { return tx.stream().get(id).Shown }
+// EntrySiblings returns the concurrent versions of one entry; nil if there is no such entry.
+func EntrySiblings(tx *Tx, id stream.ID) version.Shown { return streamOf(tx).entryByID(id).Shown }

@@ -18,18 +18,18 @@ const (
 	setExpiry // one of EX, PX, EXAT, PXAT
 )
 
-func get(tx *Tx, _ *Call) Reply { return value(tx.Get()) }
+func get(tx *Tx, _ *Call) Reply { return BulkOrNull(tx.Get()) }
 
 // mget is one key's share of MGET: null for a key of another kind.
 func mget(tx *Tx, _ *Call) Reply {
 	if k, _ := tx.Kind(); k != version.String {
 		return Reply{}
 	}
-	return value(tx.Get())
+	return BulkOrNull(tx.Get())
 }
 
-// value answers a value, null if there is none.
-func value(v []byte, ok bool) Reply {
+// BulkOrNull answers a value, null if there is none.
+func BulkOrNull(v []byte, ok bool) Reply {
 	if !ok {
 		return Reply{}
 	}
@@ -37,20 +37,20 @@ func value(v []byte, ok bool) Reply {
 }
 
 func strLen(tx *Tx, _ *Call) Reply {
-	v, _ := tx.excerpt()
-	return Int(v.length)
+	v, _ := tx.Excerpt()
+	return Int(v.Length)
 }
 
 // parseSet reads SET's options. Without NX, XX, GET and KEEPTTL the write is
 // blind.
 func parseSet(c *Call) error {
 	c.Class = Blind
-	var unit timeUnit
+	var unit TimeUnit
 	var at int // of the expiry
 	for i := 3; i < len(c.Args); i++ {
 		flag, other := setFlag(c.Args[i])
 		if flag == 0 {
-			t, ok := timeUnitOf(c.Args[i])
+			t, ok := TimeUnitOf(c.Args[i])
 			if !ok || i+1 == len(c.Args) || at > 0 && t != unit {
 				return ErrSyntax
 			}
@@ -58,17 +58,17 @@ func parseSet(c *Call) error {
 			i++
 			unit, at = t, i
 		}
-		if c.flags&other != 0 {
+		if c.Options&other != 0 {
 			return ErrSyntax
 		}
-		c.flags |= flag
+		c.Options |= flag
 	}
-	if c.flags&(setNX|setXX|setGet|setKeepTTL) != 0 {
+	if c.Options&(setNX|setXX|setGet|setKeepTTL) != 0 {
 		c.Class = RMW
 	}
 	if at > 0 {
 		var err error
-		c.expiry, err = parseExpiry("set", c.Args[at], unit, c.now)
+		c.Expiry, err = ParseExpiry("set", c.Args[at], unit, c.Now)
 		return err
 	}
 	return nil
@@ -91,24 +91,24 @@ func setFlag(arg []byte) (flag, other uint16) {
 
 func set(tx *Tx, c *Call) Reply {
 	if c.Class == Blind {
-		tx.Put(c.Args[2], c.expiry)
+		tx.Put(c.Args[2], c.Expiry)
 		return OK()
 	}
 	ok := tx.Exists()
 	var old Reply
-	if c.flags&setGet != 0 {
-		old = value(tx.Get())
+	if c.Options&setGet != 0 {
+		old = BulkOrNull(tx.Get())
 	}
-	does := !(c.flags&setNX != 0 && ok || c.flags&setXX != 0 && !ok)
+	does := !(c.Options&setNX != 0 && ok || c.Options&setXX != 0 && !ok)
 	switch {
 	case !does:
-	case c.flags&setKeepTTL != 0:
+	case c.Options&setKeepTTL != 0:
 		tx.Replace(c.Args[2])
 	default:
-		tx.Put(c.Args[2], c.expiry)
+		tx.Put(c.Args[2], c.Expiry)
 	}
 	switch {
-	case c.flags&setGet != 0:
+	case c.Options&setGet != 0:
 		return old
 	case !does:
 		return Reply{}
@@ -129,7 +129,7 @@ func (c *Call) SetsNumber() bool {
 	return ok
 }
 
-func setNXOnly(tx *Tx, c *Call) Reply {
+func setIfAbsent(tx *Tx, c *Call) Reply {
 	ok := tx.Exists()
 	if !ok {
 		tx.Put(c.Args[2], 0)
@@ -138,7 +138,7 @@ func setNXOnly(tx *Tx, c *Call) Reply {
 }
 
 func getSet(tx *Tx, c *Call) Reply {
-	old := value(tx.Get())
+	old := BulkOrNull(tx.Get())
 	tx.Put(c.Args[2], 0)
 	return old
 }
@@ -148,7 +148,7 @@ func getDel(tx *Tx, _ *Call) Reply {
 	if ok {
 		tx.Delete()
 	}
-	return value(old, ok)
+	return BulkOrNull(old, ok)
 }
 
 // mset is one key's share of MSET.
@@ -168,16 +168,16 @@ func appendTo(tx *Tx, c *Call) Reply {
 	return Int(int64(size))
 }
 
-// by returns the parse of a command that always adds the same.
-func by(n int64) func(*Call) error {
+// incrementOf returns the parse of a command that always adds the same.
+func incrementOf(n int64) func(*Call) error {
 	return func(c *Call) error {
-		c.by = n
+		c.Amount = n
 		return nil
 	}
 }
 
 func parseIncrBy(c *Call) (err error) {
-	c.by, err = ParseInt(c.Args[2])
+	c.Amount, err = ParseInt(c.Args[2])
 	return err
 }
 
@@ -189,8 +189,8 @@ func parseDecrBy(c *Call) error {
 	case n == math.MinInt64:
 		return errDecrOverflow
 	}
-	c.by = -n
+	c.Amount = -n
 	return nil
 }
 
-func incr(tx *Tx, c *Call) Reply { return Int(tx.Incr(c.by)) }
+func incr(tx *Tx, c *Call) Reply { return Int(tx.Incr(c.Amount)) }

@@ -20,9 +20,9 @@ type SlotTxn struct {
 // Clients are told in Redis's way: EXEC answers null.
 const ErrChanged = Fault("ERR a watched key has changed: nothing was done to the keys of this hash slot")
 
-// state is what WATCH remembers of a key: which writes it has, and whether it exists. A key that
+// watchState is what WATCH remembers of a key: which writes it has, and whether it exists. A key that
 // expires has changed.
-func (tx *Tx) state() []byte {
+func (tx *Tx) watchState() []byte {
 	b := binary.BigEndian.AppendUint64(nil, tx.cell.Mark())
 	if tx.Exists() {
 		return append(b, 1)
@@ -31,11 +31,11 @@ func (tx *Tx) state() []byte {
 }
 
 // watch answers a key's state.
-func watch(tx *Tx, _ *Call) Reply { return Bulk(tx.state()) }
+func watch(tx *Tx, _ *Call) Reply { return Bulk(tx.watchState()) }
 
 // unchanged ends the transaction on its slot unless the key's state is still the same.
 func unchanged(tx *Tx, c *Call) Reply {
-	if bytes.Equal(tx.state(), c.Args[2]) {
+	if bytes.Equal(tx.watchState(), c.Args[2]) {
 		return OK()
 	}
 	if c.SlotTxn != nil {

@@ -9,21 +9,21 @@ import (
 // Tx is how a command sees its key's cell, and changes it. If a change fails, its error is
 // answered instead of the command's reply.
 type Tx struct {
-	Now   int64 // Unix ms
-	cell  *version.Cell
-	turn  CellAccess // nil: the command only reads
-	shown version.Sibling
-	found bool // shown is what plain commands see
-	asked bool // whether it was looked for yet
-	err   error
+	Now      int64 // Unix ms
+	cell     *version.Cell
+	access   CellAccess // nil: the command only reads
+	winner   version.Sibling
+	found    bool // shown is what plain commands see
+	resolved bool // whether it was looked for yet
+	err      error
 
 	// For events: it has written the key; deleted it; only written once more what was there.
-	wrote, deleted, same bool
-	also                 string // a second event
+	wrote, deleted, NoEvent bool
+	ExtraEvent              string // a second event
 
-	together *SlotTxn  // of its transaction
-	several  *MultiKey // of a command on several keys
-	world    *Env
+	txn   *SlotTxn  // of its transaction
+	multi *MultiKey // of a command on several keys
+	env   *Env
 }
 
 // Fail ends the command with an error, unless it has failed before. Nothing must have been written.
@@ -40,14 +40,14 @@ func (tx *Tx) Cell() *version.Cell { return tx.cell }
 // Kind returns what kind of key plain commands see, as it was before this one; ok is false if
 // there is no key.
 func (tx *Tx) Kind() (k version.Kind, ok bool) {
-	if !tx.asked {
-		tx.shown, tx.found = winner(tx.cell, tx.Now)
-		tx.asked = true
+	if !tx.resolved {
+		tx.winner, tx.found = winner(tx.cell, tx.Now)
+		tx.resolved = true
 	}
 	if !tx.found {
 		return version.String, false
 	}
-	return tx.shown.Version.Kind(), true
+	return tx.winner.Version.Kind(), true
 }
 
 // Exists reports whether plain commands see a key, of whatever kind.
@@ -66,7 +66,7 @@ func (tx *Tx) Get() (value []byte, ok bool) {
 		tx.err = ErrWrongType
 		return nil, false
 	}
-	return tx.shown.Value, true
+	return tx.winner.Value, true
 }
 
 // Collection returns the collection that plain commands see; an empty one if there is no key. If
@@ -79,10 +79,10 @@ func (tx *Tx) Collection(kind version.Kind) version.View {
 	if !ok || k != kind {
 		return version.View{Kind: kind}
 	}
-	return tx.view()
+	return tx.View()
 }
 
-func (tx *Tx) view() version.View {
+func (tx *Tx) View() version.View {
 	v, _ := tx.cell.View(tx.Now)
 	return v
 }
@@ -93,9 +93,9 @@ func (tx *Tx) Expiry() int64 {
 	case !ok:
 		return 0
 	case k != version.String:
-		return tx.view().Expiry()
+		return tx.View().Expiry()
 	}
-	return expiryOf(tx.shown, tx.Now)
+	return expiryOf(tx.winner, tx.Now)
 }
 
 // Expire gives the key another end, in Unix ms; 0: it does not expire.
@@ -104,52 +104,52 @@ func (tx *Tx) Expire(at int64) {
 		tx.Edit(version.Edit{Kind: k, Expires: true, Expiry: at})
 		return
 	}
-	tx.Put(tx.shown.Value, at) // a counter's number becomes its value
+	tx.Put(tx.winner.Value, at) // a counter's number becomes its value
 }
 
 // Edit changes a collection. An element without a value is removed; values must not be nil.
 func (tx *Tx) Edit(e version.Edit) {
-	tx.change(replica.Change{Kind: replica.Edit, Edit: &e})
+	tx.Apply(replica.Change{Kind: replica.Edit, Edit: &e})
 }
 
-// replacement returns the edit that makes a key an empty collection, which expires at a Unix ms, or never: 0.
-func replacement(k version.Kind, expiry int64) version.Edit {
+// Replacement returns the edit that makes a key an empty collection, which expires at a Unix ms, or never: 0.
+func Replacement(k version.Kind, expiry int64) version.Edit {
 	return version.Edit{Kind: k, Replace: true, Expires: expiry != 0, Expiry: expiry}
 }
 
 // Put writes a value, which expires at a Unix ms, or never: 0.
 func (tx *Tx) Put(value []byte, expiry int64) {
-	tx.change(replica.Change{Kind: replica.Put, Value: value, Expiry: expiry})
+	tx.Apply(replica.Change{Kind: replica.Put, Value: value, Expiry: expiry})
 }
 
 // Replace writes a value that keeps the expiry of the one before.
 func (tx *Tx) Replace(value []byte) { tx.Put(value, tx.Expiry()) }
 
 // Delete deletes the key.
-func (tx *Tx) Delete() { tx.change(replica.Change{Kind: replica.Delete}) }
+func (tx *Tx) Delete() { tx.Apply(replica.Change{Kind: replica.Delete}) }
 
 // Incr adds to the key's number and returns what it comes to.
 func (tx *Tx) Incr(by int64) int64 {
 	if tx.cell != nil && tx.cell.Collection != nil {
 		tx.Get() // fails if it still is one
 	}
-	tx.change(replica.Change{Kind: replica.Incr, By: by})
-	return tx.turn.Number()
+	tx.Apply(replica.Change{Kind: replica.Incr, By: by})
+	return tx.access.Number()
 }
 
-func (tx *Tx) change(c replica.Change) {
-	if tx.err != nil || tx.several != nil && tx.several.failed() != nil {
+func (tx *Tx) Apply(c replica.Change) {
+	if tx.err != nil || tx.multi != nil && tx.multi.Err() != nil {
 		return
 	}
-	if tx.together != nil {
-		c.Time = tx.together.time
+	if tx.txn != nil {
+		c.Time = tx.txn.time
 	}
-	err := tx.turn.Change(c)
+	err := tx.access.Change(c)
 	tx.wrote, tx.deleted = err == nil, c.Kind == replica.Delete
 	if err != nil {
 		tx.err = err
-	} else if tx.together != nil && c.Kind != replica.Incr && c.Kind != replica.Merge {
-		tx.together.time = tx.turn.Written().Time
+	} else if tx.txn != nil && c.Kind != replica.Incr && c.Kind != replica.Merge {
+		tx.txn.time = tx.access.Written().Time
 	}
 }
 
@@ -194,4 +194,4 @@ func winner(c *version.Cell, now int64) (version.Sibling, bool) {
 func (tx *Tx) Err() error { return tx.err }
 
 // Written returns the version that the command's change has created.
-func (tx *Tx) Written() *version.Version { return tx.turn.Written() }
+func (tx *Tx) Written() *version.Version { return tx.access.Written() }

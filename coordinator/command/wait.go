@@ -21,40 +21,40 @@ const (
 	errNegativeTimeout = Fault("ERR timeout is negative")
 )
 
-// waits says how a command waits.
-type waits struct {
-	// first: the timeout is the first word after the name, and not the last.
-	first bool
-	// want returns what the client wants of its keys, or, if the command moves elements, of the first one.
-	want func(args [][]byte) waitq.Want
-	// one returns the words of the same command on one of its keys; nil: it needs all of them.
-	one func(args [][]byte, key []byte) [][]byte
+// BlockPolicy says how a command waits.
+type BlockPolicy struct {
+	// TimeoutFirst: the timeout is the first word after the name, and not the last.
+	TimeoutFirst bool
+	// Want returns what the client wants of its keys, or, if the command moves elements, of the first one.
+	Want func(args [][]byte) waitq.Want
+	// OneKey returns the words of the same command on one of its keys; nil: it needs all of them.
+	OneKey func(args [][]byte, key []byte) [][]byte
 }
 
-func (w *waits) timeout(args [][]byte) int {
-	if w.first {
+func (w *BlockPolicy) timeoutAt(args [][]byte) int {
+	if w.TimeoutFirst {
 		return 1
 	}
 	return len(args) - 1
 }
 
-// with returns the words with a ticket in place of the timeout.
-func (w *waits) with(args [][]byte, ticket []byte) [][]byte {
+// withTicket returns the words with a ticket in place of the timeout.
+func (w *BlockPolicy) withTicket(args [][]byte, ticket []byte) [][]byte {
 	args = slices.Clone(args)
-	args[w.timeout(args)] = ticket
+	args[w.timeoutAt(args)] = ticket
 	return args
 }
 
 // Blocks reports whether clients of the command may wait.
-func (c *Command) Blocks() bool { return c.waits != nil }
+func (c *Command) Blocks() bool { return c.BlockPolicy != nil }
 
 // MayBlock reports whether a client may wait that sends these words.
 func (c *Command) MayBlock(args [][]byte) bool {
-	if c.waits != readOn {
-		return c.waits != nil
+	if c.BlockPolicy != BlockOnStreams {
+		return c.BlockPolicy != nil
 	}
-	r, err := readingOf(args)
-	return err == nil && r.block > 0
+	r, err := ParseXReadArgs(args)
+	return err == nil && r.timeoutAt > 0
 }
 
 // Blocking is a command whose client may wait.
@@ -62,8 +62,8 @@ type Blocking struct {
 	NonBlocking Request       // the same command, but it does not wait
 	Timeout     time.Duration // 0: for ever
 	cmd         *Command
-	keys        [][]byte // that the client waits for
-	read        reading  // of XREAD and XREADGROUP
+	keys        [][]byte  // that the client waits for
+	read        XReadArgs // of XREAD and XREADGROUP
 }
 
 // Attempt is what a client tries on one of its keys.
@@ -74,26 +74,26 @@ type Attempt struct {
 
 // ParseBlocking reads a command whose client may wait.
 func (w *Env) ParseBlocking(cmd *Command, words Request) (a Blocking, err error) {
-	if cmd.waits == readOn {
-		return w.waitToRead(cmd, words)
+	if cmd.BlockPolicy == BlockOnStreams {
+		return w.parseBlockingXRead(cmd, words)
 	}
-	a.cmd, a.NonBlocking = cmd, Request{words.DB, cmd.waits.with(words.Args, nil)}
-	if a.keys, err = w.checkWait(cmd, a.NonBlocking); err != nil {
+	a.cmd, a.NonBlocking = cmd, Request{words.DB, cmd.BlockPolicy.withTicket(words.Args, nil)}
+	if a.keys, err = w.checkBlocking(cmd, a.NonBlocking); err != nil {
 		return a, err
 	}
-	if cmd.waits.one == nil {
+	if cmd.BlockPolicy.OneKey == nil {
 		a.keys = a.keys[:1]
 	}
-	a.Timeout, err = parseTimeout(words.Args[cmd.waits.timeout(words.Args)])
+	a.Timeout, err = parseTimeout(words.Args[cmd.BlockPolicy.timeoutAt(words.Args)])
 	return a, err
 }
 
-// checkWait checks the words of a command that waits, and returns its keys.
-func (w *Env) checkWait(cmd *Command, words Request) (keys [][]byte, err error) {
-	if err := cmd.parse(&Call{Command: cmd, Request: words, Env: w}); err != nil {
+// checkBlocking checks the words of a command that waits, and returns its keys.
+func (w *Env) checkBlocking(cmd *Command, words Request) (keys [][]byte, err error) {
+	if err := cmd.Parse(&Call{Command: cmd, Request: words, Env: w}); err != nil {
 		return nil, err
 	}
-	positions := cmd.positions(words.Args)
+	positions := cmd.KeyPositions(words.Args)
 	keys = make([][]byte, len(positions))
 	for i, at := range positions {
 		keys[i] = words.Args[at]
@@ -104,12 +104,12 @@ func (w *Env) checkWait(cmd *Command, words Request) (keys [][]byte, err error) 
 	return keys, nil
 }
 
-// longest is as good as for ever.
-const longest = 100 * 365 * 24 * time.Hour
+// maxTimeout is as good as for ever.
+const maxTimeout = 100 * 365 * 24 * time.Hour
 
 // parseTimeout reads a number of seconds, and rounds it up to milliseconds. One that is too large is negative, as in Redis.
 func parseTimeout(word []byte) (time.Duration, error) {
-	f, err := parseFloat(word)
+	f, err := ParseFloat(word)
 	if err != nil {
 		return 0, errTimeout
 	}
@@ -121,7 +121,7 @@ func parseTimeout(word []byte) (time.Duration, error) {
 	if ms < 0 || ms >= math.MaxInt64 {
 		return 0, errNegativeTimeout
 	}
-	return min(time.Duration(min(ms, float64(longest/time.Millisecond)))*time.Millisecond, longest), nil
+	return min(time.Duration(min(ms, float64(maxTimeout/time.Millisecond)))*time.Millisecond, maxTimeout), nil
 }
 
 // Keys returns how many keys the client waits for.
@@ -129,9 +129,9 @@ func (a *Blocking) Keys() int { return len(a.keys) }
 
 // Places returns the client's place at each of its keys, in the order in which it tries them.
 func (a *Blocking) Places() []waitq.Place {
-	want := waitq.Want{Kind: version.Stream, Group: a.read.hash()}
+	want := waitq.Want{Kind: version.Stream, Group: a.read.groupHash()}
 	if !a.ReadsStreams() {
-		want = a.cmd.waits.want(a.NonBlocking.Args)
+		want = a.cmd.BlockPolicy.Want(a.NonBlocking.Args)
 	}
 	places := make([]waitq.Place, len(a.keys))
 	for i := range places {
@@ -146,97 +146,97 @@ func (a *Blocking) key(i int) waitq.Key {
 
 // Attempt returns what a client with a ticket tries on its i-th key.
 func (a *Blocking) Attempt(i int, ticket waitq.Ticket) Attempt {
-	w, args := a.cmd.waits, a.NonBlocking.Args
+	w, args := a.cmd.BlockPolicy, a.NonBlocking.Args
 	switch {
 	case a.ReadsStreams():
 		args = a.readOne(i)
-	case w.one == nil:
-		args = w.with(args, ticket.Word())
+	case w.OneKey == nil:
+		args = w.withTicket(args, ticket.Word())
 	default:
-		args = w.with(w.one(args, a.keys[i]), ticket.Word())
+		args = w.withTicket(w.OneKey(args, a.keys[i]), ticket.Word())
 	}
 	return Attempt{Request: Request{a.NonBlocking.DB, args}, Key: a.key(i)}
 }
 
-// parseTicket wraps the parse of a command that waits.
-func parseTicket(then func(*Call) error) func(*Call) error {
+// WithTicket wraps the parse of a command that waits.
+func WithTicket(then func(*Call) error) func(*Call) error {
 	return func(c *Call) (err error) {
-		if c.ticket, err = waitq.ParseTicket(c.Args[c.waits.timeout(c.Args)]); err == nil && then != nil {
+		if c.ticket, err = waitq.ParseTicket(c.Args[c.BlockPolicy.timeoutAt(c.Args)]); err == nil && then != nil {
 			err = then(c)
 		}
 		return err
 	}
 }
 
-// share returns which of a key's n elements the client may take, seen from the end from which it takes them: after
+// Share returns which of a key's n elements the client may take, seen from the end from which it takes them: after
 // skip others it may take most. The others are for clients that have waited longer.
-func (s *MultiKey) share(c *Call, key, n int) (skip, most int) {
-	k, want := &s.keys[s.of[key]], c.waits.want(c.Args)
+func (s *MultiKey) Share(c *Call, key, n int) (skip, most int) {
+	k, want := &s.keys[s.index[key]], c.BlockPolicy.Want(c.Args)
 	if c.Env.Take == nil {
 		return 0, min(n, int(want.Most))
 	}
 	return c.Env.Take(waitq.Key{Slot: k.Slot, DB: k.DB, Name: string(k.Key)}, c.ticket, want, n)
 }
 
-// popOne is how clients wait for BLPOP and its like.
-func popOne(of version.Kind, last bool) *waits {
-	return &waits{
-		want: func([][]byte) waitq.Want { return waitq.Want{Kind: of, Last: last, Most: 1} },
-		one:  func(args [][]byte, key []byte) [][]byte { return [][]byte{args[0], key, nil} },
+// blockForOne is how clients wait for BLPOP and its like.
+func blockForOne(of version.Kind, last bool) *BlockPolicy {
+	return &BlockPolicy{
+		Want:   func([][]byte) waitq.Want { return waitq.Want{Kind: of, Last: last, Most: 1} },
+		OneKey: func(args [][]byte, key []byte) [][]byte { return [][]byte{args[0], key, nil} },
 	}
 }
 
-// popSome is how they wait for BLMPOP and BZMPOP: but for the timeout, the words are those of LMPOP or ZMPOP. last is the
+// blockForMany is how they wait for BLMPOP and BZMPOP: but for the timeout, the words are those of LMPOP or ZMPOP. last is the
 // word for the last elements.
-func popSome(of version.Kind, parse func(*Call) error, last string) *waits {
-	return &waits{
-		first: true,
-		want: func(args [][]byte) waitq.Want {
+func blockForMany(of version.Kind, parse func(*Call) error, last string) *BlockPolicy {
+	return &BlockPolicy{
+		TimeoutFirst: true,
+		Want: func(args [][]byte) waitq.Want {
 			c := Call{Request: Request{Args: args[1:]}}
 			if parse(&c) != nil {
 				return waitq.Want{}
 			}
 			options := c.Args[2+numKeys(c.Args[1]):]
-			return waitq.Want{Kind: of, Last: Is(options[0], last), Most: uint32(min(c.by, waitq.MaxMost))}
+			return waitq.Want{Kind: of, Last: Is(options[0], last), Most: uint32(min(c.Amount, waitq.MaxMost))}
 		},
-		one: func(args [][]byte, key []byte) [][]byte {
+		OneKey: func(args [][]byte, key []byte) [][]byte {
 			return slices.Concat(args[:2], [][]byte{[]byte("1"), key}, args[3+numKeys(args[2]):])
 		},
 	}
 }
 
-// moveOne is how they wait for BLMOVE and BRPOPLPUSH.
-var moveOne = &waits{want: func(args [][]byte) waitq.Want {
+// blockForMove is how they wait for BLMOVE and BRPOPLPUSH.
+var blockForMove = &BlockPolicy{Want: func(args [][]byte) waitq.Want {
 	from, _ := EndsOf(args)
 	return waitq.Want{Kind: version.List, Last: !Is(from, "LEFT"), Most: 1}
 }}
 
-// behindTimeout is the parse of a command whose words, but for the timeout before them, are those of another one.
-func behindTimeout(parse func(*Call) error) func(*Call) error {
+// parseAfterTimeout is the parse of a command whose words, but for the timeout before them, are those of another one.
+func parseAfterTimeout(parse func(*Call) error) func(*Call) error {
 	return func(c *Call) error {
 		plain := Call{Request: Request{Args: c.Args[1:]}}
 		return parse(&plain)
 	}
 }
 
-// waitedFor returns the elements that the client may get: those before them are for clients that came earlier.
-func waitedFor(c *Call) []version.Ranks {
-	want := c.waits.want(c.Args)
-	return fromEnd(!want.Last, int64(want.Most)+waitq.MaxCalled)
+// blockedRanks returns the elements that the client may get: those before them are for clients that came earlier.
+func blockedRanks(c *Call) []version.Ranks {
+	want := c.BlockPolicy.Want(c.Args)
+	return ranksFromEnd(!want.Last, int64(want.Most)+waitq.MaxCalled)
 }
 
-// popWaiting is the commands that remove elements from the first key that has some for the client. take removes up to
+// BlockingPop is the commands that remove elements from the first key that has some for the client. take removes up to
 // most of them, after those that are skipped, and returns what the client is told beside the key, and where the elements
 // were. This is answered too if the client has a ticket.
-func popWaiting(take func(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply)) func(*MultiKey, *Call) (Reply, error) {
+func BlockingPop(take func(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply)) func(*MultiKey, *Call) (Reply, error) {
 	return func(s *MultiKey, c *Call) (Reply, error) {
 		for n := range s.Keys() {
-			tx, key := s.Key(n), &s.keys[s.of[n]]
+			tx, key := s.Key(n), &s.keys[s.index[n]]
 			v := tx.Collection(c.Kind)
-			if err := s.failed(); err != nil {
+			if err := s.Err(); err != nil {
 				return Reply{}, err
 			}
-			skip, most := s.share(c, n, v.Len())
+			skip, most := s.Share(c, n, v.Len())
 			if most == 0 {
 				continue
 			}
@@ -251,17 +251,17 @@ func popWaiting(take func(tx *Tx, c *Call, skip, most int) (told []Reply, places
 	}
 }
 
-// takeElements is BLPOP, BRPOP and BLMPOP.
-func takeElements(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply) {
+// popListShare is BLPOP, BRPOP and BLMPOP.
+func popListShare(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply) {
 	v := tx.Collection(version.List).Dense()
 	var values, at []Reply
 	var names [][]byte
 	for i := range most {
-		place, value := end(v, !c.waits.want(c.Args).Last, skip+i)
+		place, value := elementFromEnd(v, !c.BlockPolicy.Want(c.Args).Last, skip+i)
 		values, at, names = append(values, Bulk(value)), append(at, Bulk(place)), append(names, place)
 	}
-	tx.removePlaces(names)
-	if c.waits.first {
+	removePlaces(tx, names)
+	if c.BlockPolicy.TimeoutFirst {
 		values = []Reply{Array(values...)}
 	}
 	return values, Array(at...)
@@ -288,7 +288,7 @@ func GiveBackRequest(db uint8, reply *Reply) (words Request, ok bool) {
 	}
 	key, got, places := l[0].List()[0].Bytes(), l[0].List()[1:], l[1].List()
 	if len(places) == 0 {
-		return Request{db, addAgain(key, got)}, true
+		return Request{db, giveBackMembers(key, got)}, true
 	}
 	if values := got[0].List(); values != nil {
 		got = values

@@ -56,56 +56,56 @@ func Is(arg []byte, w string) bool {
 	return len(arg) == len(w) && strings.EqualFold(string(arg), w)
 }
 
-// oneOf returns which of some words, given in upper case, an argument is; -1: none.
-func oneOf(arg []byte, words ...string) int {
+// OneOf returns which of some words, given in upper case, an argument is; -1: none.
+func OneOf(arg []byte, words ...string) int {
 	return slices.IndexFunc(words, func(w string) bool { return Is(arg, w) })
 }
 
-// timeUnit is how an expiry is given.
-type timeUnit uint8
+// TimeUnit is how an expiry is given.
+type TimeUnit uint8
 
 const (
-	inSeconds timeUnit = iota
+	inSeconds TimeUnit = iota
 	inMillis
 	atSecond
 	atMilli
 )
 
-// timeUnits are those of the commands whose names say them.
-var timeUnits = map[string]timeUnit{
+// TimeUnits are those of the commands whose names say them.
+var TimeUnits = map[string]TimeUnit{
 	"expire": inSeconds, "pexpire": inMillis, "expireat": atSecond, "pexpireat": atMilli, "setex": inSeconds, "psetex": inMillis,
 }
 
-// timeUnitOf returns the unit that a word of SET or DPUT names.
-func timeUnitOf(arg []byte) (timeUnit, bool) {
-	u := oneOf(arg, "EX", "PX", "EXAT", "PXAT")
-	return timeUnit(u), u >= 0
+// TimeUnitOf returns the unit that a word of SET or DPUT names.
+func TimeUnitOf(arg []byte) (TimeUnit, bool) {
+	u := OneOf(arg, "EX", "PX", "EXAT", "PXAT")
+	return TimeUnit(u), u >= 0
 }
 
-// parseExpiry reads the expiry of a write as SET does: in Unix ms, and
+// ParseExpiry reads the expiry of a write as SET does: in Unix ms, and
 // positive before the present is added.
-func parseExpiry(name string, arg []byte, unit timeUnit, now int64) (int64, error) {
+func ParseExpiry(name string, arg []byte, unit TimeUnit, now int64) (int64, error) {
 	n, err := ParseInt(arg)
 	switch {
 	case err != nil:
 		return 0, err
 	case n <= 0:
-		return 0, errExpire(name)
+		return 0, ErrExpireTime(name)
 	}
-	return unixMillis(name, n, unit, now)
+	return UnixMillis(name, n, unit, now)
 }
 
-// unixMillis returns the Unix ms that a command's number of some unit stands for.
-func unixMillis(name string, n int64, unit timeUnit, now int64) (int64, error) {
+// UnixMillis returns the Unix ms that a command's number of some unit stands for.
+func UnixMillis(name string, n int64, unit TimeUnit, now int64) (int64, error) {
 	if unit == inSeconds || unit == atSecond {
 		if n > math.MaxInt64/1000 || n < math.MinInt64/1000 {
-			return 0, errExpire(name)
+			return 0, ErrExpireTime(name)
 		}
 		n *= 1000
 	}
 	if unit == inSeconds || unit == inMillis {
 		if n > math.MaxInt64-now {
-			return 0, errExpire(name)
+			return 0, ErrExpireTime(name)
 		}
 		n += now
 	}

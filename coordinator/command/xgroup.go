@@ -21,13 +21,13 @@ func errSubcommand(args [][]byte) Fault {
 	return Fault(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.", args[1], bytes.ToUpper(args[0])))
 }
 
-// grouping is the words of XGROUP CREATE or SETID.
-type grouping struct {
+// xGroupArgs is the words of XGROUP CREATE or SETID.
+type xGroupArgs struct {
 	create bool // the stream, if there is none
 	read   int64
 }
 
-func groupingOf(args [][]byte) (g grouping, err error) {
+func parseXGroupArgs(args [][]byte) (g xGroupArgs, err error) {
 	creates := Is(args[1], "CREATE")
 	g.read = stream.Unknown
 	for i := 5; i < len(args); i++ {
@@ -49,18 +49,18 @@ func groupingOf(args [][]byte) (g grouping, err error) {
 	return g, nil
 }
 
-func parseGrouping(c *Call) error {
-	_, err := groupingOf(c.Args)
+func parseXGroup(c *Call) error {
+	_, err := parseXGroupArgs(c.Args)
 	return err
 }
 
 func errNoGroup(args [][]byte) Fault {
-	return Fault(fmt.Sprintf("NOGROUP No such consumer group '%s' for key name '%s'", text(args[3]), text(args[2])))
+	return Fault(fmt.Sprintf("NOGROUP No such consumer group '%s' for key name '%s'", cString(args[3]), cString(args[2])))
 }
 
-// groupPart is for the commands that only change a group or a consumer.
-func groupPart(c *Call) version.Projection {
-	return looking(func(s entries) {
+// groupProjection is for the commands that only change a group or a consumer.
+func groupProjection(c *Call) version.Projection {
+	return dryRun(func(s streamView) {
 		s.state()
 		s.group(c.Args[3])
 		if len(c.Args) > 4 {
@@ -71,9 +71,9 @@ func groupPart(c *Call) version.Projection {
 
 // xGroupSet is XGROUP CREATE and SETID.
 func xGroupSet(tx *Tx, c *Call) Reply {
-	g, _ := groupingOf(c.Args) // checked before
+	g, _ := parseXGroupArgs(c.Args) // checked before
 	creates := Is(c.Args[1], "CREATE")
-	s := tx.stream()
+	s := streamOf(tx)
 	if tx.err != nil {
 		return Reply{}
 	}
@@ -94,7 +94,7 @@ func xGroupSet(tx *Tx, c *Call) Reply {
 		case !creates && string(word) == "+":
 			id = stream.Last
 		default:
-			id, err = parseID(word)
+			id, err = ParseID(word)
 		}
 		if err != nil {
 			return tx.Fail(err)
@@ -103,12 +103,12 @@ func xGroupSet(tx *Tx, c *Call) Reply {
 	if known != nil && creates {
 		return tx.Fail(errBusyGroup)
 	}
-	group := stream.At(s.mark(id, last), g.read)
+	group := stream.At(s.groupMark(id, last), g.read)
 	e := version.Edit{Kind: version.Stream, Changes: []version.FieldChange{{Name: stream.GroupKey(c.Args[3]), Value: group.Value()}}}
 	if !tx.Exists() {
 		e.Changes = append(e.Changes, stateChange(now))
 	}
-	if err := tx.checkRoom(&e, 0); err != nil {
+	if err := tx.CheckLimits(&e, 0); err != nil {
 		return tx.Fail(err)
 	}
 	tx.Edit(e)
@@ -116,7 +116,7 @@ func xGroupSet(tx *Tx, c *Call) Reply {
 }
 
 // removeAll returns the changes that remove all fields from one name up to another.
-func (s entries) removeAll(from, to []byte) (changes []version.FieldChange) {
+func (s streamView) removeAll(from, to []byte) (changes []version.FieldChange) {
 	s.Walk(from, to, false, func(name []byte, _ version.Shown) bool {
 		changes = append(changes, version.FieldChange{Name: name})
 		return true
@@ -124,23 +124,23 @@ func (s entries) removeAll(from, to []byte) (changes []version.FieldChange) {
 	return changes
 }
 
-func destroyPart(c *Call) version.Projection {
-	return looking(func(s entries) {
+func destroyProjection(c *Call) version.Projection {
+	return dryRun(func(s streamView) {
 		s.state()
 		if s.group(c.Args[3]) != nil {
-			s.destroy(c.Args[3])
+			s.destroyGroup(c.Args[3])
 		}
 	})
 }
 
-func (s entries) destroy(group []byte) []version.FieldChange {
+func (s streamView) destroyGroup(group []byte) []version.FieldChange {
 	changes := s.removeAll(stream.Consumers(group))
 	changes = append(changes, s.removeAll(stream.PendingOf(group, stream.ID{}, stream.Last))...)
 	return append(changes, version.FieldChange{Name: stream.GroupKey(group)})
 }
 
 func xGroupDestroy(tx *Tx, c *Call) Reply {
-	s := tx.stream()
+	s := streamOf(tx)
 	switch {
 	case tx.err != nil:
 		return Reply{}
@@ -150,13 +150,13 @@ func xGroupDestroy(tx *Tx, c *Call) Reply {
 		return Int(0)
 	}
 	now, _ := s.state()
-	tx.Edit(version.Edit{Kind: version.Stream, Changes: append(s.destroy(c.Args[3]), stateChange(now))})
+	tx.Edit(version.Edit{Kind: version.Stream, Changes: append(s.destroyGroup(c.Args[3]), stateChange(now))})
 	return Int(1)
 }
 
-// consumer finds the consumer that a subcommand of XGROUP names; nil: there is none.
-func (tx *Tx) consumer(c *Call) (s entries, known version.Shown) {
-	s = tx.stream()
+// findConsumer finds the consumer that a subcommand of XGROUP names; nil: there is none.
+func findConsumer(tx *Tx, c *Call) (s streamView, known version.Shown) {
+	s = streamOf(tx)
 	switch {
 	case tx.err != nil:
 	case !tx.Exists():
@@ -170,20 +170,20 @@ func (tx *Tx) consumer(c *Call) (s entries, known version.Shown) {
 }
 
 func xGroupCreateConsumer(tx *Tx, c *Call) Reply {
-	s, known := tx.consumer(c)
+	s, known := findConsumer(tx, c)
 	if tx.err != nil || known != nil {
 		return Int(0)
 	}
-	e := version.Edit{Kind: version.Stream, Changes: []version.FieldChange{s.seen(c.Args[3], c.Args[4], c.now)}}
-	if err := tx.checkRoom(&e, 0); err != nil {
+	e := version.Edit{Kind: version.Stream, Changes: []version.FieldChange{s.touchConsumer(c.Args[3], c.Args[4], c.Now)}}
+	if err := tx.CheckLimits(&e, 0); err != nil {
 		return tx.Fail(err)
 	}
 	tx.Edit(e)
 	return Int(1)
 }
 
-func delConsumerPart(c *Call) version.Projection {
-	return looking(func(s entries) {
+func delConsumerProjection(c *Call) version.Projection {
+	return dryRun(func(s streamView) {
 		if s.group(c.Args[3]) != nil && s.Look(stream.ConsumerKey(c.Args[3], c.Args[4])) != nil {
 			s.removePending(c.Args[3], c.Args[4])
 		}
@@ -191,8 +191,8 @@ func delConsumerPart(c *Call) version.Projection {
 }
 
 // removePending returns the changes that remove the pending entries of a consumer.
-func (s entries) removePending(group, consumer []byte) (changes []version.FieldChange) {
-	s.pendingOf(group, consumer, interval{to: stream.Last}, func(id stream.ID, _ stream.Pending) bool {
+func (s streamView) removePending(group, consumer []byte) (changes []version.FieldChange) {
+	s.eachPendingOf(group, consumer, interval{to: stream.Last}, func(id stream.ID, _ stream.Pending) bool {
 		changes = append(changes, version.FieldChange{Name: stream.PendingKey(group, id)})
 		return true
 	})
@@ -201,7 +201,7 @@ func (s entries) removePending(group, consumer []byte) (changes []version.FieldC
 
 // xGroupDelConsumer answers how many entries the consumer had not acknowledged.
 func xGroupDelConsumer(tx *Tx, c *Call) Reply {
-	s, known := tx.consumer(c)
+	s, known := findConsumer(tx, c)
 	if tx.err != nil || known == nil {
 		return Int(0)
 	}
@@ -210,9 +210,9 @@ func xGroupDelConsumer(tx *Tx, c *Call) Reply {
 	return Int(int64(len(changes)))
 }
 
-func ackPart(c *Call) version.Projection {
-	ids, _ := idsOf(c.Args[3:])
-	return looking(func(s entries) {
+func ackProjection(c *Call) version.Projection {
+	ids, _ := parseIDs(c.Args[3:])
+	return dryRun(func(s streamView) {
 		s.group(c.Args[2])
 		for _, id := range ids {
 			s.Look(stream.PendingKey(c.Args[2], id))
@@ -222,11 +222,11 @@ func ackPart(c *Call) version.Projection {
 
 // xAck answers how many entries were acknowledged.
 func xAck(tx *Tx, c *Call) Reply {
-	s := tx.stream()
+	s := streamOf(tx)
 	if tx.err != nil || s.group(c.Args[2]) == nil {
 		return Int(0) // whatever the ids are
 	}
-	ids, err := idsOf(c.Args[3:])
+	ids, err := parseIDs(c.Args[3:])
 	if err != nil {
 		return tx.Fail(err)
 	}

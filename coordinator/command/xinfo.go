@@ -13,8 +13,8 @@ import (
 // fullCount is how many entries XINFO STREAM FULL shows, unless the client says it.
 const fullCount = 10
 
-// infoOf reads the options of XINFO STREAM.
-func infoOf(args [][]byte) (full bool, count int64, err error) {
+// parseXInfoArgs reads the options of XINFO STREAM.
+func parseXInfoArgs(args [][]byte) (full bool, count int64, err error) {
 	count = fullCount
 	switch options := args[3:]; {
 	case len(options) == 0:
@@ -29,15 +29,15 @@ func infoOf(args [][]byte) (full bool, count int64, err error) {
 	return true, count, err
 }
 
-// infoPart looks at what the command answers.
-func infoPart(answer func(s entries, c *Call) (Reply, error)) func(c *Call) version.Projection {
-	return func(c *Call) version.Projection { return looking(func(s entries) { _, _ = answer(s, c) }) }
+// infoProjection looks at what the command answers.
+func infoProjection(answer func(s streamView, c *Call) (Reply, error)) func(c *Call) version.Projection {
+	return func(c *Call) version.Projection { return dryRun(func(s streamView) { _, _ = answer(s, c) }) }
 }
 
 // xInfo wraps an answer about a stream.
-func xInfo(answer func(s entries, c *Call) (Reply, error)) func(tx *Tx, c *Call) Reply {
+func xInfo(answer func(s streamView, c *Call) (Reply, error)) func(tx *Tx, c *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
-		s := tx.stream()
+		s := streamOf(tx)
 		switch {
 		case tx.err != nil:
 			return Reply{}
@@ -60,8 +60,8 @@ func radix(entries int) (keys, nodes int64) {
 	return keys, keys + 1
 }
 
-func infoStream(s entries, c *Call) (Reply, error) {
-	full, count, err := infoOf(c.Args)
+func infoStream(s streamView, c *Call) (Reply, error) {
+	full, count, err := parseXInfoArgs(c.Args)
 	if err != nil {
 		return Reply{}, err
 	}
@@ -75,7 +75,7 @@ func infoStream(s entries, c *Call) (Reply, error) {
 	groups := s.groups()
 	if !full {
 		list = append(list, field("groups"), Int(int64(len(groups))), field("first-entry"), Reply{}, field("last-entry"), Reply{})
-		if first := s.edge(false); x.Len > 0 {
+		if first := s.edgeEntry(false); x.Len > 0 {
 			list[len(list)-3], list[len(list)-1] = first.reply(), last.reply()
 		}
 		return Map(list...), nil
@@ -83,7 +83,7 @@ func infoStream(s entries, c *Call) (Reply, error) {
 	if count == 0 {
 		count = -1
 	}
-	list = append(list, field("entries"), Array(s.take(interval{to: stream.Last}, false, count)...))
+	list = append(list, field("entries"), Array(s.rangeReplies(interval{to: stream.Last}, false, count)...))
 	shown := make([]Reply, len(groups))
 	for i, g := range groups {
 		shown[i] = s.fullGroup(g, &x, count)
@@ -91,17 +91,17 @@ func infoStream(s entries, c *Call) (Reply, error) {
 	return Map(append(list, field("groups"), Array(shown...))...), nil
 }
 
-// named is a group and its name.
-type named struct {
+// namedGroup is a group and its name.
+type namedGroup struct {
 	stream.Group
 	name []byte
 }
 
 // groups returns all groups, in the order of their names.
-func (s entries) groups() (all []named) {
+func (s streamView) groups() (all []namedGroup) {
 	from, to := stream.Groups()
 	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
-		all = append(all, named{stream.DecodeGroup(v), name[1:]})
+		all = append(all, namedGroup{stream.DecodeGroup(v), name[1:]})
 		return true
 	})
 	return all
@@ -122,9 +122,9 @@ type consumer struct {
 	n       int64
 }
 
-// members returns a group's consumers, in the order of their names, and what is pending: up to count entries of each, as XINFO
+// consumers returns a group's consumers, in the order of their names, and what is pending: up to count entries of each, as XINFO
 // STREAM FULL shows them; a negative number: all.
-func (s entries) members(group []byte, count int64) (all []consumer, pending []Reply, n int64) {
+func (s streamView) consumers(group []byte, count int64) (all []consumer, pending []Reply, n int64) {
 	from, to := stream.Consumers(group)
 	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
 		all = append(all, consumer{name: stream.ConsumerOf(group, name), seen: stream.SeenAt(v.Value())})
@@ -160,8 +160,8 @@ func (s entries) members(group []byte, count int64) (all []consumer, pending []R
 	return all, pending, n
 }
 
-func (s entries) fullGroup(g named, x *stream.Extent, count int64) Reply {
-	members, pending, n := s.members(g.name, count)
+func (s streamView) fullGroup(g namedGroup, x *stream.Extent, count int64) Reply {
+	members, pending, n := s.consumers(g.name, count)
 	consumers := make([]Reply, len(members))
 	for i, m := range members {
 		consumers[i] = Map(field("name"), Bulk(m.name), field("seen-time"), Int(m.seen), field("pel-count"), Int(m.n), field("pending"), Array(m.pending...))
@@ -172,11 +172,11 @@ func (s entries) fullGroup(g named, x *stream.Extent, count int64) Reply {
 		field("consumers"), Array(consumers...))
 }
 
-func infoGroups(s entries, _ *Call) (Reply, error) {
+func infoGroups(s streamView, _ *Call) (Reply, error) {
 	x, _ := s.extent()
 	var list []Reply
 	for _, g := range s.groups() {
-		members, _, n := s.members(g.name, 0)
+		members, _, n := s.consumers(g.name, 0)
 		list = append(list, Map(
 			field("name"), Bulk(g.name), field("consumers"), Int(int64(len(members))), field("pending"), Int(n),
 			field("last-delivered-id"), Bulk(g.Last().Text()), field("entries-read"), orNull(g.Read), field("lag"), orNull(x.Lag(g.Read, g.Last()))))
@@ -184,14 +184,14 @@ func infoGroups(s entries, _ *Call) (Reply, error) {
 	return Array(list...), nil
 }
 
-func infoConsumers(s entries, c *Call) (Reply, error) {
+func infoConsumers(s streamView, c *Call) (Reply, error) {
 	if s.group(c.Args[3]) == nil {
 		return Reply{}, errNoGroup(c.Args)
 	}
-	members, _, _ := s.members(c.Args[3], 0)
+	members, _, _ := s.consumers(c.Args[3], 0)
 	var list []Reply
 	for _, m := range members {
-		list = append(list, Map(field("name"), Bulk(m.name), field("pending"), Int(m.n), field("idle"), Int(max(0, c.now-m.seen))))
+		list = append(list, Map(field("name"), Bulk(m.name), field("pending"), Int(m.n), field("idle"), Int(max(0, c.Now-m.seen))))
 	}
 	return Array(list...), nil
 }

@@ -14,21 +14,21 @@ import (
 
 // errNoKeyGroup answers a command on a group that is not there.
 func errNoKeyGroup(args [][]byte) Fault {
-	return Fault(fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s'", text(args[1]), text(args[2])))
+	return Fault(fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s'", cString(args[1]), cString(args[2])))
 }
 
-// outstanding is the words of XPENDING.
-type outstanding struct {
+// xPendingArgs is the words of XPENDING.
+type xPendingArgs struct {
 	interval
-	all      bool // no range: the answer is a summary
+	summary  bool // no range: the answer is a summary
 	idle     int64
 	count    int64
 	consumer []byte // nil: any
 }
 
-func outstandingOf(args [][]byte) (o outstanding, err error) {
+func parseXPendingArgs(args [][]byte) (o xPendingArgs, err error) {
 	if len(args) == 3 {
-		o.all = true
+		o.summary = true
 		return o, nil
 	}
 	if len(args) < 6 || len(args) > 9 {
@@ -47,35 +47,35 @@ func outstandingOf(args [][]byte) (o outstanding, err error) {
 	if o.count, err = ParseInt(words[2]); err != nil {
 		return o, err
 	}
-	if o.interval, err = intervalOf(words[0], words[1]); len(words) > 3 {
+	if o.interval, err = parseInterval(words[0], words[1]); len(words) > 3 {
 		o.consumer = words[3]
 	}
 	return o, err
 }
 
-func parsePending(c *Call) error {
-	_, err := outstandingOf(c.Args)
+func parseXPending(c *Call) error {
+	_, err := parseXPendingArgs(c.Args)
 	return err
 }
 
-func pendingPart(c *Call) version.Projection {
-	o, _ := outstandingOf(c.Args) // checked before
-	return looking(func(s entries) {
+func pendingProjection(c *Call) version.Projection {
+	o, _ := parseXPendingArgs(c.Args) // checked before
+	return dryRun(func(s streamView) {
 		switch {
 		case s.group(c.Args[2]) == nil:
-		case o.all:
+		case o.summary:
 			s.Counts(stream.ByConsumer(c.Args[2]))
 		default:
-			o.each(s, c, func(stream.ID, stream.Pending) {})
+			o.eachMatch(s, c, func(stream.ID, stream.Pending) {})
 		}
 	})
 }
 
-// each calls fn with the pending entries that the client wants to know.
-func (o *outstanding) each(s entries, c *Call, fn func(id stream.ID, p stream.Pending)) {
+// eachMatch calls fn with the pending entries that the client wants to know.
+func (o *xPendingArgs) eachMatch(s streamView, c *Call, fn func(id stream.ID, p stream.Pending)) {
 	left := o.count
 	visit := func(id stream.ID, p stream.Pending) bool {
-		if o.idle <= 0 || c.now-p.Time >= o.idle {
+		if o.idle <= 0 || c.Now-p.Time >= o.idle {
 			fn(id, p)
 			left--
 		}
@@ -84,27 +84,27 @@ func (o *outstanding) each(s entries, c *Call, fn func(id stream.ID, p stream.Pe
 	switch {
 	case left <= 0:
 	case o.consumer != nil:
-		s.pendingOf(c.Args[2], o.consumer, o.interval, visit)
+		s.eachPendingOf(c.Args[2], o.consumer, o.interval, visit)
 	default:
-		s.pending(c.Args[2], o.interval, visit)
+		s.eachPending(c.Args[2], o.interval, visit)
 	}
 }
 
 func xPending(tx *Tx, c *Call) Reply {
-	o, _ := outstandingOf(c.Args)
-	s := tx.stream()
+	o, _ := parseXPendingArgs(c.Args)
+	s := streamOf(tx)
 	if tx.err != nil {
 		return Reply{}
 	}
 	if s.group(c.Args[2]) == nil {
 		return tx.Fail(errNoKeyGroup(c.Args))
 	}
-	if o.all {
+	if o.summary {
 		return pendingSummary(s.Counts(stream.ByConsumer(c.Args[2])))
 	}
 	var list []Reply
-	o.each(s, c, func(id stream.ID, p stream.Pending) {
-		list = append(list, Array(Bulk(id.Text()), Bulk(p.Consumer), Int(max(0, c.now-p.Time)), Int(p.Count)))
+	o.eachMatch(s, c, func(id stream.ID, p stream.Pending) {
+		list = append(list, Array(Bulk(id.Text()), Bulk(p.Consumer), Int(max(0, c.Now-p.Time)), Int(p.Count)))
 	})
 	return Array(list...)
 }
@@ -126,8 +126,8 @@ func pendingSummary(counts []version.KeyCount) Reply {
 	return Array(Int(int64(n)), Bulk(first.Text()), Bulk(last.Text()), Array(consumers...))
 }
 
-// claiming is the words of XCLAIM or XAUTOCLAIM.
-type claiming struct {
+// claimArgs is the words of XCLAIM or XAUTOCLAIM.
+type claimArgs struct {
 	idle    int64
 	ids     []stream.ID
 	time    int64 // of the delivery, Unix ms; -1: now
@@ -139,14 +139,14 @@ type claiming struct {
 	count   int64     // and claims so many
 }
 
-func claimingOf(args [][]byte, now int64) (w claiming, err error) {
+func parseXClaimArgs(args [][]byte, now int64) (w claimArgs, err error) {
 	w.time, w.retries = -1, -1
 	if w.idle, err = ParseInt(args[4]); err != nil {
 		return w, Fault("ERR Invalid min-idle-time argument for XCLAIM")
 	}
 	i := 5
 	for ; i < len(args); i++ {
-		id, err := parseID(args[i])
+		id, err := ParseID(args[i])
 		if err != nil {
 			break
 		}
@@ -174,9 +174,9 @@ func claimingOf(args [][]byte, now int64) (w claiming, err error) {
 			w.retries = number("RETRYCOUNT")
 		case more && Is(word, "LASTID"):
 			i++
-			w.last, err = parseID(args[i])
+			w.last, err = ParseID(args[i])
 		default:
-			err = Fault(fmt.Sprintf("ERR Unrecognized XCLAIM option '%s'", text(word)))
+			err = Fault(fmt.Sprintf("ERR Unrecognized XCLAIM option '%s'", cString(word)))
 		}
 	}
 	if w.time < 0 || w.time > now {
@@ -185,9 +185,9 @@ func claimingOf(args [][]byte, now int64) (w claiming, err error) {
 	return w, err
 }
 
-// claim returns the change that gives a pending entry to a consumer; ok is false if it has not been idle for so long.
-func (w *claiming) claim(c *Call, id stream.ID, p stream.Pending) (change version.FieldChange, ok bool) {
-	if p.Consumer != nil && w.idle > 0 && c.now-p.Time < w.idle {
+// claimEntry returns the change that gives a pending entry to a consumer; ok is false if it has not been idle for so long.
+func (w *claimArgs) claimEntry(c *Call, id stream.ID, p stream.Pending) (change version.FieldChange, ok bool) {
+	if p.Consumer != nil && w.idle > 0 && c.Now-p.Time < w.idle {
 		return change, false
 	}
 	p.Consumer, p.Time = c.Args[3], w.time
@@ -200,29 +200,29 @@ func (w *claiming) claim(c *Call, id stream.ID, p stream.Pending) (change versio
 	return version.FieldChange{Name: stream.PendingKey(c.Args[2], id), Value: p.Value()}, true
 }
 
-func (w *claiming) reply(e entry) Reply {
+func (w *claimArgs) reply(e entry) Reply {
 	if w.justID {
 		return Bulk(e.id.Text())
 	}
 	return e.reply()
 }
 
-func claimPart(c *Call) version.Projection {
-	w, _ := claimingOf(c.Args, c.now)
-	return looking(func(s entries) { w.run(s, c) })
+func claimProjection(c *Call) version.Projection {
+	w, _ := parseXClaimArgs(c.Args, c.Now)
+	return dryRun(func(s streamView) { w.claimByID(s, c) })
 }
 
-// run returns what the client gets, and what changes.
-func (w *claiming) run(s entries, c *Call) (list []Reply, changes []version.FieldChange) {
+// claimByID returns what the client gets, and what changes.
+func (w *claimArgs) claimByID(s streamView, c *Call) (list []Reply, changes []version.FieldChange) {
 	known := s.group(c.Args[2])
 	if known == nil {
 		return nil, nil
 	}
-	seen := s.seen(c.Args[2], c.Args[3], c.now)
+	seen := s.touchConsumer(c.Args[2], c.Args[3], c.Now)
 	changed := map[stream.ID]int{} // where in changes: an id may be named twice
 	for _, id := range w.ids {
 		key := stream.PendingKey(c.Args[2], id)
-		v, e := s.Look(key), s.get(id)
+		v, e := s.Look(key), s.entryByID(id)
 		at, again := changed[id]
 		p := stream.Pending{Count: 1}
 		switch {
@@ -237,7 +237,7 @@ func (w *claiming) run(s entries, c *Call) (list []Reply, changes []version.Fiel
 		case v != nil:
 			p = stream.DecodePending(v.Value())
 		}
-		change, ok := w.claim(c, id, p)
+		change, ok := w.claimEntry(c, id, p)
 		switch {
 		case !ok:
 			continue
@@ -254,38 +254,38 @@ func (w *claiming) run(s entries, c *Call) (list []Reply, changes []version.Fiel
 	}
 	if g := stream.DecodeGroup(known); g.Last().Compare(w.last) < 0 {
 		_, last := s.state()
-		g.Advance(s.mark(w.last, last))
+		g.Advance(s.groupMark(w.last, last))
 		changes = append(changes, version.FieldChange{Name: stream.GroupKey(c.Args[2]), Value: g.Value()})
 	}
 	return list, changes
 }
 
 func xClaim(tx *Tx, c *Call) Reply {
-	s := tx.stream()
+	s := streamOf(tx)
 	if tx.err != nil {
 		return Reply{}
 	}
 	if s.group(c.Args[2]) == nil {
 		return tx.Fail(errNoKeyGroup(c.Args))
 	}
-	w, err := claimingOf(c.Args, c.now)
+	w, err := parseXClaimArgs(c.Args, c.Now)
 	if err != nil {
 		return tx.Fail(err)
 	}
-	list, changes := w.run(s, c)
-	tx.claimed(s, c, changes)
+	list, changes := w.claimByID(s, c)
+	storeClaims(tx, s, c, changes)
 	return Array(list...)
 }
 
-// looksFor is how many pending entries XAUTOCLAIM looks at for each that it may claim.
-const looksFor = 10
+// autoClaimScanFactor is how many pending entries XAUTOCLAIM looks at for each that it may claim.
+const autoClaimScanFactor = 10
 
-func autoClaimingOf(args [][]byte) (w claiming, err error) {
+func parseXAutoClaimArgs(args [][]byte) (w claimArgs, err error) {
 	w.retries, w.count = -1, 100
 	if w.idle, err = ParseInt(args[4]); err != nil {
 		return w, Fault("ERR Invalid min-idle-time argument for XAUTOCLAIM")
 	}
-	if w.from, err = fromID(args[5]); err != nil {
+	if w.from, err = parseStartID(args[5]); err != nil {
 		return w, err
 	}
 	for i := 6; i < len(args); i++ {
@@ -304,39 +304,39 @@ func autoClaimingOf(args [][]byte) (w claiming, err error) {
 	return w, nil
 }
 
-func parseAutoClaim(c *Call) error {
-	_, err := autoClaimingOf(c.Args)
+func parseXAutoClaim(c *Call) error {
+	_, err := parseXAutoClaimArgs(c.Args)
 	return err
 }
 
-func autoClaimPart(c *Call) version.Projection {
-	w, _ := autoClaimingOf(c.Args) // checked before
-	w.time = c.now
-	return looking(func(s entries) { w.auto(s, c) })
+func autoClaimProjection(c *Call) version.Projection {
+	w, _ := parseXAutoClaimArgs(c.Args) // checked before
+	w.time = c.Now
+	return dryRun(func(s streamView) { w.claimByScan(s, c) })
 }
 
-// auto returns what XAUTOCLAIM answers, and what changes.
-func (w *claiming) auto(s entries, c *Call) (reply Reply, changes []version.FieldChange) {
+// claimByScan returns what XAUTOCLAIM answers, and what changes.
+func (w *claimArgs) claimByScan(s streamView, c *Call) (reply Reply, changes []version.FieldChange) {
 	if s.group(c.Args[2]) == nil {
 		return reply, nil
 	}
 	var next stream.ID
 	list, gone := []Reply{}, []Reply{}
-	seen, looks, left := s.seen(c.Args[2], c.Args[3], c.now), looksFor*w.count, w.count
-	s.pending(c.Args[2], interval{w.from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
+	seen, looks, left := s.touchConsumer(c.Args[2], c.Args[3], c.Now), autoClaimScanFactor*w.count, w.count
+	s.eachPending(c.Args[2], interval{w.from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
 		if looks == 0 || left == 0 {
 			next = id
 			return false
 		}
 		looks--
-		e := s.get(id)
+		e := s.entryByID(id)
 		if e.Shown == nil {
 			changes = append(changes, version.FieldChange{Name: stream.PendingKey(c.Args[2], id)})
 			gone = append(gone, Bulk(id.Text()))
 			left--
 			return true
 		}
-		if change, ok := w.claim(c, id, p); ok {
+		if change, ok := w.claimEntry(c, id, p); ok {
 			list, changes = append(list, w.reply(e)), append(changes, change)
 			left--
 		}
@@ -349,28 +349,28 @@ func (w *claiming) auto(s entries, c *Call) (reply Reply, changes []version.Fiel
 }
 
 func xAutoClaim(tx *Tx, c *Call) Reply {
-	w, _ := autoClaimingOf(c.Args)
-	w.time = c.now
-	s := tx.stream()
+	w, _ := parseXAutoClaimArgs(c.Args)
+	w.time = c.Now
+	s := streamOf(tx)
 	if tx.err != nil {
 		return Reply{}
 	}
 	if s.group(c.Args[2]) == nil {
 		return tx.Fail(errNoKeyGroup(c.Args))
 	}
-	reply, changes := w.auto(s, c)
-	tx.claimed(s, c, changes)
+	reply, changes := w.claimByScan(s, c)
+	storeClaims(tx, s, c, changes)
 	return reply
 }
 
-// claimed stores what XCLAIM or XAUTOCLAIM changes. There is an event only if that makes the consumer.
-func (tx *Tx) claimed(s entries, c *Call, changes []version.FieldChange) {
+// storeClaims stores what XCLAIM or XAUTOCLAIM changes. There is an event only if that makes the consumer.
+func storeClaims(tx *Tx, s streamView, c *Call, changes []version.FieldChange) {
 	if len(changes) == 0 {
 		return
 	}
 	key := stream.ConsumerKey(c.Args[2], c.Args[3])
 	if slices.ContainsFunc(changes, func(f version.FieldChange) bool { return bytes.Equal(f.Name, key) }) && s.Look(key) == nil {
-		tx.also = "xgroup-createconsumer"
+		tx.ExtraEvent = "xgroup-createconsumer"
 	}
 	tx.Edit(version.Edit{Kind: version.Stream, Changes: changes})
 }

@@ -17,8 +17,8 @@ const (
 // interval is a range of ids, as XRANGE names it.
 type interval struct{ from, to stream.ID }
 
-// bound reads one end of an interval.
-func bound(word []byte, missing uint64) (id stream.ID, open bool, err error) {
+// parseIDBound reads one end of an interval.
+func parseIDBound(word []byte, missing uint64) (id stream.ID, open bool, err error) {
 	if open = len(word) > 1 && word[0] == '('; open {
 		word = word[1:]
 	}
@@ -34,8 +34,8 @@ func bound(word []byte, missing uint64) (id stream.ID, open bool, err error) {
 	return id, open, err
 }
 
-func fromID(word []byte) (stream.ID, error) {
-	id, open, err := bound(word, 0)
+func parseStartID(word []byte) (stream.ID, error) {
+	id, open, err := parseIDBound(word, 0)
 	if err == nil && open {
 		next, ok := id.Next()
 		if !ok {
@@ -46,8 +46,8 @@ func fromID(word []byte) (stream.ID, error) {
 	return id, err
 }
 
-func toID(word []byte) (stream.ID, error) {
-	id, open, err := bound(word, math.MaxUint64)
+func parseEndID(word []byte) (stream.ID, error) {
+	id, open, err := parseIDBound(word, math.MaxUint64)
 	if err == nil && open {
 		before, ok := id.Before()
 		if !ok {
@@ -58,26 +58,26 @@ func toID(word []byte) (stream.ID, error) {
 	return id, err
 }
 
-func intervalOf(from, to []byte) (i interval, err error) {
-	if i.from, err = fromID(from); err == nil {
-		i.to, err = toID(to)
+func parseInterval(from, to []byte) (i interval, err error) {
+	if i.from, err = parseStartID(from); err == nil {
+		i.to, err = parseEndID(to)
 	}
 	return i, err
 }
 
-// spanning is the words of XRANGE or XREVRANGE.
-type spanning struct {
+// xRangeArgs is the words of XRANGE or XREVRANGE.
+type xRangeArgs struct {
 	interval
 	back  bool
 	count int64 // -1: all
 }
 
-func xRangeOf(args [][]byte) (r spanning, err error) {
+func parseXRangeArgs(args [][]byte) (r xRangeArgs, err error) {
 	from, to := args[2], args[3]
 	if r.back = Is(args[0], "XREVRANGE"); r.back {
 		from, to = to, from
 	}
-	if r.interval, err = intervalOf(from, to); err != nil {
+	if r.interval, err = parseInterval(from, to); err != nil {
 		return r, err
 	}
 	r.count = -1
@@ -94,43 +94,43 @@ func xRangeOf(args [][]byte) (r spanning, err error) {
 }
 
 func parseXRange(c *Call) error {
-	_, err := xRangeOf(c.Args)
+	_, err := parseXRangeArgs(c.Args)
 	return err
 }
 
-// take returns up to so many entries of a range; a negative number: all.
-func (s entries) take(i interval, back bool, count int64) (list []Reply) {
+// rangeReplies returns up to so many entries of a range; a negative number: all.
+func (s streamView) rangeReplies(i interval, back bool, count int64) (list []Reply) {
 	if count == 0 {
 		return nil
 	}
-	s.each(i.from, i.to, back, func(e entry) bool {
+	s.eachEntry(i.from, i.to, back, func(e entry) bool {
 		list = append(list, e.reply())
 		return int64(len(list)) != count
 	})
 	return list
 }
 
-// see looks at the entries that take returns.
-func (s entries) see(i interval, back bool, count int64) {
+// touchRange looks at the entries that take returns.
+func (s streamView) touchRange(i interval, back bool, count int64) {
 	if count == 0 {
 		return
 	}
-	s.each(i.from, i.to, back, func(entry) bool {
+	s.eachEntry(i.from, i.to, back, func(entry) bool {
 		count--
 		return count != 0
 	})
 }
 
-func xRangePart(c *Call) version.Projection {
-	r, _ := xRangeOf(c.Args) // checked before
-	return looking(func(s entries) { s.see(r.interval, r.back, r.count) })
+func xRangeProjection(c *Call) version.Projection {
+	r, _ := parseXRangeArgs(c.Args) // checked before
+	return dryRun(func(s streamView) { s.touchRange(r.interval, r.back, r.count) })
 }
 
 func xRange(tx *Tx, c *Call) Reply {
-	r, _ := xRangeOf(c.Args)
-	s := tx.stream()
+	r, _ := parseXRangeArgs(c.Args)
+	s := streamOf(tx)
 	if r.count == 0 && tx.Exists() {
 		return NullArray()
 	}
-	return Array(s.take(r.interval, r.back, r.count)...)
+	return Array(s.rangeReplies(r.interval, r.back, r.count)...)
 }

@@ -22,145 +22,145 @@ const (
 	errMillis      = Fault("ERR timeout is not an integer or out of range")
 )
 
-// reading is the words of XREAD or XREADGROUP.
-type reading struct {
-	group, consumer []byte // nil: XREAD
-	count           int64  // 0: all
-	block           int    // where the timeout is among the words; 0: the client does not wait
-	noAck           bool
-	keys, ids       [][]byte
+// XReadArgs is the words of XREAD or XREADGROUP.
+type XReadArgs struct {
+	Group, Consumer []byte // nil: XREAD
+	Count           int64  // 0: all
+	timeoutAt       int    // where the timeout is among the words; 0: the client does not wait
+	NoAck           bool
+	Keys, IDs       [][]byte
 	keysAt          int // where the first key is
 }
 
-func readingOf(args [][]byte) (r reading, err error) {
+func ParseXReadArgs(args [][]byte) (r XReadArgs, err error) {
 	ofGroup := Is(args[0], "XREADGROUP")
 	for i := 1; i < len(args); i++ {
 		more := len(args) - 1 - i
 		switch word := args[i]; {
 		case more > 0 && Is(word, "BLOCK"):
 			i++
-			r.block = i
+			r.timeoutAt = i
 		case more > 0 && Is(word, "COUNT"):
 			i++
-			if r.count, err = ParseInt(args[i]); err != nil {
+			if r.Count, err = ParseInt(args[i]); err != nil {
 				return r, err
 			}
-			r.count = max(r.count, 0)
+			r.Count = max(r.Count, 0)
 		case more > 0 && Is(word, "STREAMS"):
 			if more%2 != 0 {
 				return r, errUnbalanced
 			}
 			r.keysAt = i + 1
-			r.keys, r.ids = args[i+1:i+1+more/2], args[i+1+more/2:]
+			r.Keys, r.IDs = args[i+1:i+1+more/2], args[i+1+more/2:]
 			i = len(args)
 		case more > 1 && Is(word, "GROUP"):
 			if !ofGroup {
 				return r, errGroupOption
 			}
-			r.group, r.consumer = args[i+1], args[i+2]
+			r.Group, r.Consumer = args[i+1], args[i+2]
 			i += 2
 		case Is(word, "NOACK"):
 			if !ofGroup {
 				return r, errNoAckOption
 			}
-			r.noAck = true
+			r.NoAck = true
 		default:
 			return r, ErrSyntax
 		}
 	}
 	switch {
-	case r.keys == nil:
+	case r.Keys == nil:
 		return r, ErrSyntax
-	case ofGroup && r.group == nil:
+	case ofGroup && r.Group == nil:
 		return r, errLacksGroup
 	}
 	return r, nil
 }
 
-func parseReading(c *Call) error {
-	_, err := readingOf(c.Args)
+func parseXRead(c *Call) error {
+	_, err := ParseXReadArgs(c.Args)
 	return err
 }
 
-// text returns what Redis shows of a name in an error: C's strings end with a zero.
-func text(name []byte) []byte {
+// cString returns what Redis shows of a name in an error: C's strings end with a zero.
+func cString(name []byte) []byte {
 	name, _, _ = bytes.Cut(name, []byte{0})
 	return name
 }
 
 func (r *reader) noGroup(key []byte) Fault {
-	return Fault(fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option", text(key), text(r.group)))
+	return Fault(fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option", cString(key), cString(r.Group)))
 }
 
-// readPart is what XREAD or XREADGROUP looks at in one of its keys.
-func readPart(c *Call) version.Projection {
+// xReadProjection is what XREAD or XREADGROUP looks at in one of its keys.
+func xReadProjection(c *Call) version.Projection {
 	r := newReader(c)
-	return looking(func(s entries) {
-		if r.group != nil {
-			s.group(r.group) // also if the id is wrong
+	return dryRun(func(s streamView) {
+		if r.Group != nil {
+			s.group(r.Group) // also if the id is wrong
 		}
-		for i, key := range r.keys {
+		for i, key := range r.Keys {
 			if bytes.Equal(key, c.Key.Key) {
-				_, _, _ = r.read(s, r.ids[i], c)
+				_, _, _ = r.readStream(s, r.IDs[i], c)
 			}
 		}
 	})
 }
 
-// read returns the entries that the client gets of a stream, and what changes. No list: the client gets nothing of it.
-func (r *reader) read(s entries, id []byte, c *Call) (list []Reply, changes []version.FieldChange, err error) {
+// readStream returns the entries that the client gets of a stream, and what changes. No list: the client gets nothing of it.
+func (r *reader) readStream(s streamView, id []byte, c *Call) (list []Reply, changes []version.FieldChange, err error) {
 	switch {
-	case r.group != nil && string(id) == ">":
-		list, changes = r.readNew(s, c.now)
+	case r.Group != nil && string(id) == ">":
+		list, changes = r.readNew(s, c.Now)
 		return list, changes, nil
-	case string(id) == "$" && r.group == nil:
+	case string(id) == "$" && r.Group == nil:
 		return nil, nil, nil // there is nothing behind the last entry
 	case string(id) == "$":
 		return nil, nil, errDollar
 	case string(id) == ">":
 		return nil, nil, errGreater
 	}
-	after, err := parseID(id)
+	after, err := ParseID(id)
 	if err != nil {
 		return nil, nil, err
 	}
 	from, ok := after.Next()
-	if r.group != nil && !ok { // Redis takes the highest id for >
-		list, changes = r.readNew(s, c.now)
+	if r.Group != nil && !ok { // Redis takes the highest id for >
+		list, changes = r.readNew(s, c.Now)
 		return list, changes, nil
 	}
-	if r.group != nil {
-		list, changes = r.readAgain(s, from, c.now)
+	if r.Group != nil {
+		list, changes = r.readPending(s, from, c.Now)
 		return list, changes, nil
 	}
 	if !ok {
 		return nil, nil, nil
 	}
-	count := r.count
+	count := r.Count
 	if count == 0 {
 		count = -1
 	}
-	return s.take(interval{from, stream.Last}, false, count), nil, nil
+	return s.rangeReplies(interval{from, stream.Last}, false, count), nil, nil
 }
 
 // xRead answers all keys that have something for the client, each with its entries.
 func xRead(s *MultiKey, c *Call) (Reply, error) {
 	r := newReader(c)
 	var found []Reply
-	changes := make([][]version.FieldChange, len(r.keys))
-	for n, key := range r.keys {
+	changes := make([][]version.FieldChange, len(r.Keys))
+	for n, key := range r.Keys {
 		tx := s.Key(n)
-		v := tx.stream()
-		if err := s.failed(); err != nil {
+		v := streamOf(tx)
+		if err := s.Err(); err != nil {
 			return Reply{}, err
 		}
-		if r.group != nil && v.group(r.group) == nil {
+		if r.Group != nil && v.group(r.Group) == nil {
 			return Reply{}, r.noGroup(key)
 		}
-		if r.group != nil && s.Repeats(n) { // see ReadsTwice
+		if r.Group != nil && s.Repeats(n) { // see ReadsTwice
 			return Reply{}, errTwice
 		}
-		list, made, err := r.read(v, r.ids[n], c)
+		list, made, err := r.readStream(v, r.IDs[n], c)
 		if err != nil {
 			return Reply{}, err
 		}
@@ -180,7 +180,7 @@ func xRead(s *MultiKey, c *Call) (Reply, error) {
 }
 
 // group returns the versions of a group's field; nil: there is no such group.
-func (s entries) group(name []byte) version.Shown {
+func (s streamView) group(name []byte) version.Shown {
 	if s.Len() == 0 {
 		return nil
 	}
@@ -188,16 +188,16 @@ func (s entries) group(name []byte) version.Shown {
 }
 
 // extent returns how far the stream reaches.
-func (s entries) extent() (x stream.Extent, last entry) {
+func (s streamView) extent() (x stream.Extent, last entry) {
 	x.State, last = s.state()
 	if x.Len = s.NumEntries(); x.Len > 0 {
-		x.First = s.edge(false).id
+		x.First = s.edgeEntry(false).id
 	}
 	return x, last
 }
 
-// mark returns what a group knows that has all entries up to an id.
-func (s entries) mark(id stream.ID, last entry) stream.Mark {
+// groupMark returns what a group knows that has all entries up to an id.
+func (s streamView) groupMark(id stream.ID, last entry) stream.Mark {
 	m := stream.Mark{ID: id, Known: s.Taken()}
 	if last.Shown != nil {
 		m.Top = last.Shown[0].Dot
@@ -206,8 +206,8 @@ func (s entries) mark(id stream.ID, last entry) stream.Mark {
 }
 
 // readNew is for the entries that the group has not read.
-func (r *reader) readNew(s entries, now int64) (list []Reply, changes []version.FieldChange) {
-	known := s.group(r.group)
+func (r *reader) readNew(s streamView, now int64) (list []Reply, changes []version.FieldChange) {
+	known := s.group(r.Group)
 	if known == nil || s.NumEntries() == 0 {
 		return nil, nil
 	}
@@ -219,7 +219,7 @@ func (r *reader) readNew(s entries, now int64) (list []Reply, changes []version.
 	top, x, last, full, late := g.Last(), stream.Extent{}, entry{}, false, false
 	var reached stream.ID
 	var given []version.Dot
-	s.each(from, stream.Last, false, func(e entry) bool {
+	s.eachEntry(from, stream.Last, false, func(e entry) bool {
 		switch {
 		case full && e.id.Compare(top) > 0:
 			return false
@@ -235,13 +235,13 @@ func (r *reader) readNew(s entries, now int64) (list []Reply, changes []version.
 		if e.id.Compare(top) > 0 {
 			g.Read, top = x.ReadOn(g.Read, e.id), e.id
 		}
-		if list = append(list, e.reply()); !r.noAck {
-			key, p := stream.PendingKey(r.group, e.id), stream.Pending{Consumer: r.consumer, Time: now, Count: 1}
+		if list = append(list, e.reply()); !r.NoAck {
+			key, p := stream.PendingKey(r.Group, e.id), stream.Pending{Consumer: r.Consumer, Time: now, Count: 1}
 			s.Look(key)
 			changes = append(changes, version.FieldChange{Name: key, Value: p.Value()})
 		}
 		given = append(given, e.Shown[0].Dot)
-		reached, full = e.id, int64(len(list)) == r.count
+		reached, full = e.id, int64(len(list)) == r.Count
 		return true
 	})
 	if list == nil {
@@ -250,25 +250,25 @@ func (r *reader) readNew(s entries, now int64) (list []Reply, changes []version.
 	if !late {
 		reached = top
 	}
-	mark := s.mark(reached, last)
+	mark := s.groupMark(reached, last)
 	for _, by := range given {
 		if !mark.Known.Contains(by) { // something before it is missing here
 			mark.Known = mark.Known.With(by, 0)
 		}
 	}
 	g.Advance(mark)
-	return list, append(changes, s.seen(r.group, r.consumer, now), version.FieldChange{Name: stream.GroupKey(r.group), Value: g.Value()})
+	return list, append(changes, s.touchConsumer(r.Group, r.Consumer, now), version.FieldChange{Name: stream.GroupKey(r.Group), Value: g.Value()})
 }
 
-// seen returns the change that says that a consumer was there. If it is new, it is created.
-func (s entries) seen(group, consumer []byte, now int64) version.FieldChange {
+// touchConsumer returns the change that says that a consumer was there. If it is new, it is created.
+func (s streamView) touchConsumer(group, consumer []byte, now int64) version.FieldChange {
 	key := stream.ConsumerKey(group, consumer)
 	s.Look(key)
 	return version.FieldChange{Name: key, Value: stream.Seen(now)}
 }
 
-// pending calls fn with the entries from one id to another that consumers of a group have not acknowledged, until it returns false.
-func (s entries) pending(group []byte, i interval, fn func(id stream.ID, p stream.Pending) bool) {
+// eachPending calls fn with the entries from one id to another that consumers of a group have not acknowledged, until it returns false.
+func (s streamView) eachPending(group []byte, i interval, fn func(id stream.ID, p stream.Pending) bool) {
 	if i.from.Compare(i.to) > 0 {
 		return
 	}
@@ -278,8 +278,8 @@ func (s entries) pending(group []byte, i interval, fn func(id stream.ID, p strea
 	})
 }
 
-// pendingOf is pending for one consumer.
-func (s entries) pendingOf(group, consumer []byte, i interval, fn func(id stream.ID, p stream.Pending) bool) {
+// eachPendingOf is pending for one consumer.
+func (s streamView) eachPendingOf(group, consumer []byte, i interval, fn func(id stream.ID, p stream.Pending) bool) {
 	if i.from.Compare(i.to) > 0 {
 		return
 	}
@@ -289,22 +289,22 @@ func (s entries) pendingOf(group, consumer []byte, i interval, fn func(id stream
 	})
 }
 
-// readAgain is for what a consumer has got before, and not acknowledged.
-func (r *reader) readAgain(s entries, from stream.ID, now int64) (list []Reply, changes []version.FieldChange) {
-	if s.group(r.group) == nil {
+// readPending is for what a consumer has got before, and not acknowledged.
+func (r *reader) readPending(s streamView, from stream.ID, now int64) (list []Reply, changes []version.FieldChange) {
+	if s.group(r.Group) == nil {
 		return nil, nil
 	}
 	list = []Reply{}
-	changes = append(changes, s.seen(r.group, r.consumer, now))
-	s.pendingOf(r.group, r.consumer, interval{from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
-		if e := s.get(id); e.Shown == nil { // it was removed
+	changes = append(changes, s.touchConsumer(r.Group, r.Consumer, now))
+	s.eachPendingOf(r.Group, r.Consumer, interval{from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
+		if e := s.entryByID(id); e.Shown == nil { // it was removed
 			list = append(list, Array(Bulk(id.Text()), NullArray()))
 		} else {
 			p.Time, p.Count = now, p.Count+1
-			changes = append(changes, version.FieldChange{Name: stream.PendingKey(r.group, id), Value: p.Value()})
+			changes = append(changes, version.FieldChange{Name: stream.PendingKey(r.Group, id), Value: p.Value()})
 			list = append(list, e.reply())
 		}
-		return int64(len(list)) != r.count
+		return int64(len(list)) != r.Count
 	})
 	return list, changes
 }
@@ -322,12 +322,12 @@ func (r *Reply) StreamsOf() (all []Reply) {
 
 // SplitXRead returns the commands that read the keys of an XREAD or XREADGROUP one by one.
 func SplitXRead(words Request) (all []Request) {
-	r, err := readingOf(words.Args)
+	r, err := ParseXReadArgs(words.Args)
 	if err != nil {
 		return nil
 	}
-	for i := range r.keys {
-		all = append(all, Request{words.DB, r.one(words.Args, i)})
+	for i := range r.Keys {
+		all = append(all, Request{words.DB, r.oneKeyArgs(words.Args, i)})
 	}
 	return all
 }
@@ -337,21 +337,23 @@ func XReadGroupChecks(words Request) (all []Request) {
 	if !Is(words.Args[0], "XREADGROUP") {
 		return nil
 	}
-	r, _ := readingOf(words.Args)
-	for i := range r.keys {
-		all = append(all, Request{words.DB, [][]byte{[]byte(MayRead), r.keys[i], r.group, r.ids[i]}})
+	r, _ := ParseXReadArgs(words.Args)
+	for i := range r.Keys {
+		all = append(all, Request{words.DB, [][]byte{[]byte(MayRead), r.Keys[i], r.Group, r.IDs[i]}})
 	}
 	return all
 }
 
-func mayReadPart(c *Call) version.Projection { return looking(func(s entries) { s.group(c.Args[2]) }) }
+func mayReadProjection(c *Call) version.Projection {
+	return dryRun(func(s streamView) { s.group(c.Args[2]) })
+}
 
 // mayRead is one of XReadGroupChecks: its words are a key, a group and an id.
 func mayRead(tx *Tx, c *Call) Reply {
-	r, s, id := reader{reading{group: c.Args[2]}}, tx.stream(), c.Args[3]
-	switch _, err := parseID(id); {
+	r, s, id := reader{XReadArgs{Group: c.Args[2]}}, streamOf(tx), c.Args[3]
+	switch _, err := ParseID(id); {
 	case tx.err != nil:
-	case s.group(r.group) == nil:
+	case s.group(r.Group) == nil:
 		tx.Fail(r.noGroup(c.Args[1]))
 	case string(id) == "$":
 		tx.Fail(errDollar)
@@ -367,34 +369,34 @@ func ReadsTwice(args [][]byte) bool {
 	if !Is(args[0], "XREADGROUP") {
 		return false
 	}
-	r, _ := readingOf(args)
-	if len(r.keys) < 2 {
+	r, _ := ParseXReadArgs(args)
+	if len(r.Keys) < 2 {
 		return false
 	}
 	named := map[string]bool{}
-	for _, key := range r.keys {
+	for _, key := range r.Keys {
 		named[string(key)] = true
 	}
-	return len(named) < len(r.keys)
+	return len(named) < len(r.Keys)
 }
 
-func (r *reading) one(args [][]byte, i int) [][]byte {
-	words := append(slices.Clone(args[:r.keysAt]), r.keys[i], r.ids[i])
+func (r *XReadArgs) oneKeyArgs(args [][]byte, i int) [][]byte {
+	words := append(slices.Clone(args[:r.keysAt]), r.Keys[i], r.IDs[i])
 	words[0] = AppendLower(nil, args[0])
 	return words
 }
 
 // reader runs XREAD or XREADGROUP on one stream at a time.
-type reader struct{ reading }
+type reader struct{ XReadArgs }
 
 func newReader(c *Call) reader {
-	args, _ := readingOf(c.Args) // Parse has accepted them
+	args, _ := ParseXReadArgs(c.Args) // Parse has accepted them
 	return reader{args}
 }
 
 // newConsumerEvent is for XREADGROUP, which causes a keyspace event only if it names a new consumer.
 func newConsumerEvent(c *Call, key int) string {
-	if c.Tx(key).stream().Look(stream.ConsumerKey(c.Args[2], c.Args[3])) == nil {
+	if streamOf(c.Tx(key)).Look(stream.ConsumerKey(c.Args[2], c.Args[3])) == nil {
 		return "xgroup-createconsumer"
 	}
 	return ""

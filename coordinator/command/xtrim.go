@@ -22,25 +22,25 @@ const trimChunk = 100
 // MaxTrim is how many entries [TrimSome] removes at most: a write that removes a million would take too long.
 const MaxTrim = 100 * trimChunk
 
-// trimming is what a client says of the entries that are to go.
-type trimming struct {
+// trimArgs is what a client says of the entries that are to go.
+type trimArgs struct {
 	byLen, byID bool
-	most        int64     // entries that stay
-	least       stream.ID // of those that stay
-	about       bool      // only whole chunks go
+	maxLen      int64     // entries that stay
+	minID       stream.ID // of those that stay
+	approximate bool      // only whole chunks go
 	limit       int64     // of entries that go; 0: none
-	some        bool      // up to MaxTrim of them, and the others later
+	stepwise    bool      // up to MaxTrim of them, and the others later
 }
 
 // parse reads the words of XADD or XTRIM up to the one that other says is the last: its place is returned. Where a word is none
 // of these options, other is asked.
-func (t *trimming) parse(args [][]byte, other func(i int) (taken, done bool, err error)) (at int, err error) {
+func (t *trimArgs) parse(args [][]byte, other func(i int) (taken, done bool, err error)) (at int, err error) {
 	limited := false
 	for at = 2; at < len(args); at++ {
 		word, more := args[at], len(args)-1-at
 		switch {
-		case more > 0 && oneOf(word, "MAXLEN", "MINID") >= 0:
-			if at, err = t.strategy(args, at); err != nil {
+		case more > 0 && OneOf(word, "MAXLEN", "MINID") >= 0:
+			if at, err = t.parseStrategy(args, at); err != nil {
 				return at, err
 			}
 		case more > 0 && Is(word, "LIMIT"):
@@ -67,43 +67,43 @@ func (t *trimming) parse(args [][]byte, other func(i int) (taken, done bool, err
 	return at, t.check(limited)
 }
 
-// strategy reads MAXLEN or MINID, at a place, and returns that of its last word.
-func (t *trimming) strategy(args [][]byte, at int) (last int, err error) {
+// parseStrategy reads MAXLEN or MINID, at a place, and returns that of its last word.
+func (t *trimArgs) parseStrategy(args [][]byte, at int) (last int, err error) {
 	if t.byLen || t.byID {
 		return at, errTwoTrims
 	}
 	t.byLen = Is(args[at], "MAXLEN")
 	t.byID = !t.byLen
 	if next := string(args[at+1]); at+2 < len(args) && (next == "~" || next == "=") {
-		t.about = next == "~"
+		t.approximate = next == "~"
 		at++
 	}
 	at++
 	if t.byID {
-		t.least, err = parseID(args[at])
+		t.minID, err = ParseID(args[at])
 		return at, err
 	}
-	if t.most, err = ParseInt(args[at]); err == nil && t.most < 0 {
+	if t.maxLen, err = ParseInt(args[at]); err == nil && t.maxLen < 0 {
 		err = errStreamLen
 	}
 	return at, err
 }
 
-func (t *trimming) check(limited bool) error {
+func (t *trimArgs) check(limited bool) error {
 	switch {
 	case t.limit > 0 && !t.byLen && !t.byID:
 		return errLimitAlone
-	case limited && !t.about && (t.byLen || t.byID):
+	case limited && !t.approximate && (t.byLen || t.byID):
 		return errLimitExact
-	case !limited && t.about:
+	case !limited && t.approximate:
 		t.limit = MaxTrim
 	}
 	return nil
 }
 
-// look returns the names of the fields that go. all says that nothing stays. Of an XADD, id is that of the new entry, which is
+// victims returns the names of the fields that go. all says that nothing stays. Of an XADD, id is that of the new entry, which is
 // the number-th one ever, and goes too if nothing stays; else these are zero.
-func (t *trimming) look(s entries, id stream.ID, number uint64) (names [][]byte, all bool) {
+func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][]byte, all bool) {
 	n := s.NumEntries()
 	total := n
 	if !id.IsZero() {
@@ -112,35 +112,35 @@ func (t *trimming) look(s entries, id stream.ID, number uint64) (names [][]byte,
 	most := 0 // that may go
 	switch {
 	case t.byLen:
-		most = int(max(int64(total)-t.most, 0))
+		most = int(max(int64(total)-t.maxLen, 0))
 		all = most == total
-	case t.byID && !id.IsZero() && id.Compare(t.least) < 0:
+	case t.byID && !id.IsZero() && id.Compare(t.minID) < 0:
 		most, all = total, true
-	case t.byID && !(t.about && number%trimChunk > 0): // it takes a look at the entries
+	case t.byID && !(t.approximate && number%trimChunk > 0): // it takes a look at the entries
 		most = n
 	}
-	if t.about && t.limit > 0 && int64(most) > t.limit {
+	if t.approximate && t.limit > 0 && int64(most) > t.limit {
 		most, all = int(t.limit), false
 	}
-	if t.some && most > MaxTrim {
+	if t.stepwise && most > MaxTrim {
 		most, all = MaxTrim, false
 	}
-	if t.about && !all && t.byLen {
+	if t.approximate && !all && t.byLen {
 		most -= most % trimChunk
 	}
 	if most == 0 { // nearly always: then no entry is looked at
 		return nil, false
 	}
 	var kept entry
-	s.each(stream.ID{}, stream.Last, false, func(e entry) bool {
+	s.eachEntry(stream.ID{}, stream.Last, false, func(e entry) bool {
 		kept = e
-		if len(names) == most || t.byID && e.id.Compare(t.least) >= 0 {
+		if len(names) == most || t.byID && e.id.Compare(t.minID) >= 0 {
 			return false
 		}
 		names = append(names, stream.EntryKey(e.id))
 		return true
 	})
-	if all = all || len(names) == total; t.about && !all {
+	if all = all || len(names) == total; t.approximate && !all {
 		names = names[:len(names)-len(names)%trimChunk]
 	}
 	if len(names) >= trimChunk || len(names) > 0 && number%trimChunk == 0 {
@@ -149,18 +149,18 @@ func (t *trimming) look(s entries, id stream.ID, number uint64) (names [][]byte,
 	return names, all
 }
 
-// runsMatter is for how long, in ms, writes may be on their way that began with an earlier run of the same node.
-const runsMatter = 3_600_000
+// runRetention is for how long, in ms, writes may be on their way that began with an earlier run of the same node.
+const runRetention = 3_600_000
 
 // oldRuns returns the names of the runs that do not matter any more if no entry is left before one.
-func (s entries) oldRuns(first entry) (names [][]byte) {
+func (s streamView) oldRuns(first entry) (names [][]byte) {
 	if first.Shown == nil {
 		return nil
 	}
 	last := map[version.Actor][]byte{}
 	from, to := stream.Runs()
 	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
-		if stream.IDOf(name).Compare(first.id) > 0 || v[0].Time.Millis() > first.Shown[0].Time.Millis()-runsMatter {
+		if stream.IDOf(name).Compare(first.id) > 0 || v[0].Time.Millis() > first.Shown[0].Time.Millis()-runRetention {
 			return false
 		}
 		by := v[0].Dot.Actor
@@ -173,12 +173,12 @@ func (s entries) oldRuns(first entry) (names [][]byte) {
 	return names
 }
 
-func trimmingOf(args [][]byte) (t trimming, err error) {
+func parseXTrimArgs(args [][]byte) (t trimArgs, err error) {
 	_, err = t.parse(args, func(int) (taken, done bool, err error) { return false, false, nil })
 	if err == nil && !t.byLen && !t.byID {
 		err = errNoTrim
 	}
-	t.some = string(args[0]) == TrimSome
+	t.stepwise = string(args[0]) == TrimSome
 	return t, err
 }
 
@@ -187,29 +187,29 @@ func TrimsAll(args [][]byte) bool {
 	if !Is(args[0], "XTRIM") {
 		return false
 	}
-	t, err := trimmingOf(args)
+	t, err := parseXTrimArgs(args)
 	return err == nil && t.limit == 0
 }
 
 func parseXTrim(c *Call) error {
-	_, err := trimmingOf(c.Args)
+	_, err := parseXTrimArgs(c.Args)
 	return err
 }
 
-func xTrimPart(c *Call) version.Projection {
-	t, _ := trimmingOf(c.Args) // checked before
-	return looking(func(s entries) {
+func xTrimProjection(c *Call) version.Projection {
+	t, _ := parseXTrimArgs(c.Args) // checked before
+	return dryRun(func(s streamView) {
 		s.state()
-		t.look(s, stream.ID{}, 0)
+		t.victims(s, stream.ID{}, 0)
 	})
 }
 
 // xTrim answers how many entries it has removed.
 func xTrim(tx *Tx, c *Call) Reply {
-	t, _ := trimmingOf(c.Args)
-	s := tx.stream()
+	t, _ := parseXTrimArgs(c.Args)
+	s := streamOf(tx)
 	now, _ := s.state()
-	names, all := t.look(s, stream.ID{}, 0)
+	names, all := t.victims(s, stream.ID{}, 0)
 	gone := 0
 	for _, name := range names {
 		if stream.IsEntry(name) {
@@ -219,7 +219,7 @@ func xTrim(tx *Tx, c *Call) Reply {
 	if gone == 0 {
 		return Int(0)
 	}
-	e := version.Edit{Kind: version.Stream, Changes: without(names)}
+	e := version.Edit{Kind: version.Stream, Changes: removals(names)}
 	if all {
 		e.Changes = append(e.Changes, stateChange(now))
 	}

@@ -5,11 +5,11 @@ import "github.com/dynaring/dynaring/storage/version"
 // This file is the commands that take the lowest or the highest members of a sorted set.
 
 func parseZPop(c *Call) (err error) {
-	switch c.by = 1; len(c.Args) {
+	switch c.Amount = 1; len(c.Args) {
 	case 2:
 		return nil
 	case 3:
-		if c.by, err = ParseInt(c.Args[2]); err != nil || c.by < 0 {
+		if c.Amount, err = ParseInt(c.Args[2]); err != nil || c.Amount < 0 {
 			return errNotPositive
 		}
 		return nil
@@ -20,17 +20,17 @@ func parseZPop(c *Call) (err error) {
 // zPop is ZPOPMIN and ZPOPMAX. With a count, RESP3 shows each member with its score as a pair.
 func zPop(tx *Tx, c *Call) Reply {
 	m := tx.Collection(version.SortedSet).Members()
-	taken := ends(m, c.Name == "zpopmax", 0, int(min(c.by, int64(m.Len()))))
-	tx.removeMembers(taken)
-	reply := ranked(taken, true)
+	taken := membersAtEnd(m, c.Name == "zpopmax", 0, int(min(c.Amount, int64(m.Len()))))
+	removeMembers(tx, taken)
+	reply := membersReply(taken, true)
 	if len(c.Args) == 2 {
 		return Array(reply.List()...)
 	}
 	return reply
 }
 
-// ends returns n members, the lowest or the highest ones, after those that are skipped.
-func ends(m version.Members, highest bool, skip, n int) []version.Member {
+// membersAtEnd returns n members, the lowest or the highest ones, after those that are skipped.
+func membersAtEnd(m version.Members, highest bool, skip, n int) []version.Member {
 	found := make([]version.Member, n)
 	for i := range found {
 		at := skip + i
@@ -42,8 +42,8 @@ func ends(m version.Members, highest bool, skip, n int) []version.Member {
 	return found
 }
 
-// nested answers members, each with its score as an array, in RESP2 too.
-func nested(members []version.Member) Reply {
+// nestedMembersReply answers members, each with its score as an array, in RESP2 too.
+func nestedMembersReply(members []version.Member) Reply {
 	list := make([]Reply, 0, len(members))
 	for _, m := range members {
 		list = append(list, Array(Bulk(m.Name), Score(m.Score)))
@@ -51,34 +51,34 @@ func nested(members []version.Member) Reply {
 	return Array(list...)
 }
 
-func parseZMPop(c *Call) error { return c.parseMPop("MIN", "MAX") }
+func parseZMPop(c *Call) error { return parseMPop(c, "MIN", "MAX") }
 
 // zMPop removes members of the first key that exists. It answers its name and an array of them.
 func zMPop(s *MultiKey, c *Call) (Reply, error) {
 	for n := range s.Keys() {
 		if tx := s.Key(n); tx.Exists() {
 			m := tx.Collection(version.SortedSet).Members()
-			taken := ends(m, !c.popsFrom("MIN"), 0, int(min(c.by, int64(m.Len()))))
-			tx.removeMembers(taken)
-			return Array(Bulk(c.Args[2+n]), nested(taken)), nil
+			taken := membersAtEnd(m, !popsFrom(c, "MIN"), 0, int(min(c.Amount, int64(m.Len()))))
+			removeMembers(tx, taken)
+			return Array(Bulk(c.Args[2+n]), nestedMembersReply(taken)), nil
 		}
 	}
 	return NullArray(), nil
 }
 
-// takeMembers is BZPOPMIN, BZPOPMAX and BZMPOP.
-func takeMembers(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply) {
-	taken := ends(tx.Collection(version.SortedSet).Members(), c.waits.want(c.Args).Last, skip, most)
-	tx.removeMembers(taken)
-	if c.waits.first {
-		return []Reply{nested(taken)}, Reply{}
+// popZSetShare is BZPOPMIN, BZPOPMAX and BZMPOP.
+func popZSetShare(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply) {
+	taken := membersAtEnd(tx.Collection(version.SortedSet).Members(), c.BlockPolicy.Want(c.Args).Last, skip, most)
+	removeMembers(tx, taken)
+	if c.BlockPolicy.TimeoutFirst {
+		return []Reply{nestedMembersReply(taken)}, Reply{}
 	}
 	return []Reply{Bulk(taken[0].Name), Score(taken[0].Score)}, Reply{}
 }
 
-// addAgain returns the command that puts back what takeMembers has told a client. A member that has another score
+// giveBackMembers returns the command that puts back what popZSetShare has told a client. A member that has another score
 // meanwhile keeps it.
-func addAgain(key []byte, told []Reply) [][]byte {
+func giveBackMembers(key []byte, told []Reply) [][]byte {
 	words := [][]byte{[]byte("zadd"), key, []byte("NX")}
 	if nested := told[0].List(); nested == nil {
 		return append(words, told[1].Bytes(), told[0].Bytes())
@@ -89,6 +89,6 @@ func addAgain(key []byte, told []Reply) [][]byte {
 	return words
 }
 
-// Which members commands need to know ([Command.ranks]).
+// Which members commands need to know ([Command.NeedsRanks]).
 
-func poppingMembers(c *Call) []version.Ranks { return fromEnd(c.popsFrom("MIN"), c.by) }
+func zMPopRanks(c *Call) []version.Ranks { return ranksFromEnd(popsFrom(c, "MIN"), c.Amount) }

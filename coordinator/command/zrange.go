@@ -9,25 +9,25 @@ const (
 	errScoresByName = Fault("ERR syntax error, WITHSCORES not supported in combination with BYLEX")
 )
 
-// order is what the bounds of a range are.
-type order uint8
+// rangeOrder is what the bounds of a range are.
+type rangeOrder uint8
 
 const (
-	byRank order = iota
+	byRank rangeOrder = iota
 	byScore
 	byName
 )
 
-// form is how a command names a range.
-type form struct {
-	by     order
+// rangeForm is how a command names a range.
+type rangeForm struct {
+	by     rangeOrder
 	back   bool // it begins with the highest members, and its first bound is the upper one
 	free   bool // options may say both
 	stores bool // the key of the result comes first
 	counts bool // only their number matters
 }
 
-var forms = map[string]form{
+var rangeForms = map[string]rangeForm{
 	"zrange":           {free: true},
 	"zrangestore":      {free: true, stores: true},
 	"zrevrange":        {back: true},
@@ -42,27 +42,27 @@ var forms = map[string]form{
 	"zremrangebylex":   {by: byName},
 }
 
-// ranging is a range that a client has named.
-type ranging struct {
-	form
+// zRangeArgs is a range that a client has named.
+type zRangeArgs struct {
+	rangeForm
 	withScores bool
 	ranks      [1]version.Ranks // from the lowest member on
 	among      version.Among    // if it is not by rank
 	isEmpty    bool             // whatever members there are
 }
 
-func parseRanging(c *Call) error {
-	_, err := rangingOf(c)
+func parseZRange(c *Call) error {
+	_, err := parseZRangeArgs(c)
 	return err
 }
 
-func rangingOf(c *Call) (r ranging, err error) {
-	r.form = forms[c.Name]
+func parseZRangeArgs(c *Call) (r zRangeArgs, err error) {
+	r.rangeForm = rangeForms[c.Name]
 	words := c.Args[2:]
 	if r.stores {
 		words = c.Args[3:]
 	}
-	offset, limit, err := r.options(words[2:])
+	offset, limit, err := r.parseOptions(words[2:])
 	first, last := words[0], words[1]
 	if r.back {
 		first, last = last, first
@@ -90,8 +90,8 @@ func rangingOf(c *Call) (r ranging, err error) {
 	return r, err
 }
 
-// options reads what follows the bounds.
-func (r *ranging) options(words [][]byte) (offset, limit int64, err error) {
+// parseOptions reads what follows the bounds.
+func (r *zRangeArgs) parseOptions(words [][]byte) (offset, limit int64, err error) {
 	limit = -1
 	for ; len(words) > 0; words = words[1:] {
 		switch word := words[0]; {
@@ -119,7 +119,7 @@ func (r *ranging) options(words [][]byte) (offset, limit int64, err error) {
 }
 
 // setRanks reads a range by rank. Those of a range that begins with the highest member are turned round.
-func (r *ranging) setRanks(first, last []byte) error {
+func (r *zRangeArgs) setRanks(first, last []byte) error {
 	from, err := ParseInt(first)
 	to := int64(0)
 	if err == nil {
@@ -132,9 +132,9 @@ func (r *ranging) setRanks(first, last []byte) error {
 	return err
 }
 
-// ranged is what a command has to know of the sorted set for its range.
-func ranged(c *Call) version.Projection {
-	switch r, _ := rangingOf(c); { // checked before
+// zRangeProjection is what a command has to know of the sorted set for its range.
+func zRangeProjection(c *Call) version.Projection {
+	switch r, _ := parseZRangeArgs(c); { // checked before
 	case r.isEmpty:
 		return version.Projection{Head: true}
 	case r.by == byRank:
@@ -144,8 +144,8 @@ func ranged(c *Call) version.Projection {
 	}
 }
 
-// of returns the members in the range, in its order.
-func (r *ranging) of(m version.Members) (found []version.Member) {
+// membersIn returns the members in the range, in its order.
+func (r *zRangeArgs) membersIn(m version.Members) (found []version.Member) {
 	switch {
 	case r.isEmpty:
 		return nil
@@ -166,12 +166,12 @@ func (r *ranging) of(m version.Members) (found []version.Member) {
 
 // zRange is ZRANGE and its older forms.
 func zRange(tx *Tx, c *Call) Reply {
-	r, _ := rangingOf(c) // checked before
-	return ranked(r.of(tx.Collection(version.SortedSet).Members()), r.withScores)
+	r, _ := parseZRangeArgs(c) // checked before
+	return membersReply(r.membersIn(tx.Collection(version.SortedSet).Members()), r.withScores)
 }
 
-// ranked answers members in their order.
-func ranked(members []version.Member, withScores bool) Reply {
+// membersReply answers members in their order.
+func membersReply(members []version.Member, withScores bool) Reply {
 	list := make([]Reply, 0, 2*len(members))
 	for _, m := range members {
 		if list = append(list, Bulk(m.Name)); withScores {
@@ -186,7 +186,7 @@ func ranked(members []version.Member, withScores bool) Reply {
 
 // zCount is ZCOUNT and ZLEXCOUNT.
 func zCount(tx *Tx, c *Call) Reply {
-	r, _ := rangingOf(c) // checked before
+	r, _ := parseZRangeArgs(c) // checked before
 	m := tx.Collection(version.SortedSet).Members()
 	if r.isEmpty {
 		return Int(0)
@@ -196,30 +196,30 @@ func zCount(tx *Tx, c *Call) Reply {
 
 // zRemRange is ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX.
 func zRemRange(tx *Tx, c *Call) Reply {
-	r, _ := rangingOf(c) // checked before
-	return Int(int64(tx.removeMembers(r.of(tx.Collection(version.SortedSet).Members()))))
+	r, _ := parseZRangeArgs(c) // checked before
+	return Int(int64(removeMembers(tx, r.membersIn(tx.Collection(version.SortedSet).Members()))))
 }
 
-func (tx *Tx) removeMembers(members []version.Member) (removed int) {
+func removeMembers(tx *Tx, members []version.Member) (removed int) {
 	names := make([][]byte, len(members))
 	for i := range members {
 		names[i] = members[i].Name
 	}
-	return tx.remove(version.SortedSet, names)
+	return tx.RemoveElements(version.SortedSet, names)
 }
 
 // zRangeStore makes the first key what the second one has in a range.
 func zRangeStore(s *MultiKey, c *Call) (Reply, error) {
-	r, _ := rangingOf(c) // checked before
-	return s.Key(0).storeMembers(r.of(s.Key(1).Collection(version.SortedSet).Members()))
+	r, _ := parseZRangeArgs(c) // checked before
+	return storeMembers(s.Key(0), r.membersIn(s.Key(1).Collection(version.SortedSet).Members()))
 }
 
 // storeMembers makes the key a sorted set, whatever it was, and answers how many members it has.
-func (tx *Tx) storeMembers(members []version.Member) (Reply, error) {
-	e, size := replacement(version.SortedSet, 0), 0
+func storeMembers(tx *Tx, members []version.Member) (Reply, error) {
+	e, size := Replacement(version.SortedSet, 0), 0
 	for _, m := range members {
 		e.Changes = append(e.Changes, version.FieldChange{Name: m.Name, Value: version.FormatScore(m.Score)})
-		size += len(m.Name) + elementBytes
+		size += len(m.Name) + ElementBytes
 	}
-	return tx.store(e, len(members), size)
+	return tx.StoreResult(e, len(members), size)
 }

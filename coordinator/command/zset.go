@@ -25,10 +25,10 @@ const (
 	addsUp
 )
 
-// scored returns the scores and members that ZADD or ZINCRBY names, by turns, and the options before them.
-func scored(args [][]byte) (pairs [][]byte, flags uint16) {
+// splitZAddArgs returns the scores and members that ZADD or ZINCRBY names, by turns, and the options before them.
+func splitZAddArgs(args [][]byte) (pairs [][]byte, flags uint16) {
 	for pairs = args[2:]; len(pairs) > 0; pairs = pairs[1:] {
-		option := oneOf(pairs[0], "NX", "XX", "GT", "LT", "CH", "INCR")
+		option := OneOf(pairs[0], "NX", "XX", "GT", "LT", "CH", "INCR")
 		if option < 0 {
 			break
 		}
@@ -38,7 +38,7 @@ func scored(args [][]byte) (pairs [][]byte, flags uint16) {
 }
 
 func scoredMembers(args [][]byte) (names [][]byte) {
-	pairs, _ := scored(args)
+	pairs, _ := splitZAddArgs(args)
 	for i := 1; i < len(pairs); i += 2 {
 		names = append(names, pairs[i])
 	}
@@ -46,9 +46,9 @@ func scoredMembers(args [][]byte) (names [][]byte) {
 }
 
 func parseZAdd(c *Call) error {
-	pairs, flags := scored(c.Args)
+	pairs, flags := splitZAddArgs(c.Args)
 	has := func(options uint16) bool { return flags&options == options }
-	switch c.flags = flags; {
+	switch c.Options = flags; {
 	case len(pairs) == 0 || len(pairs)%2 != 0:
 		return ErrSyntax
 	case has(ifNew | ifKnown):
@@ -59,31 +59,31 @@ func parseZAdd(c *Call) error {
 		return errOneIncr
 	}
 	for i := 0; i < len(pairs); i += 2 {
-		if _, err := parseScore(pairs[i]); err != nil {
+		if _, err := ParseScore(pairs[i]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// allows reports whether a member may get a score. known says that it has one: old.
-func (c *Call) allows(old, score float64, known bool) bool {
+// zAddAllows reports whether a member may get a score. known says that it has one: old.
+func zAddAllows(c *Call, old, score float64, known bool) bool {
 	switch {
 	case !known:
-		return c.flags&ifKnown == 0
-	case c.flags&ifGreater != 0:
+		return c.Options&ifKnown == 0
+	case c.Options&ifGreater != 0:
 		return score > old
-	case c.flags&ifLess != 0:
+	case c.Options&ifLess != 0:
 		return score < old
 	}
-	return c.flags&ifNew == 0
+	return c.Options&ifNew == 0
 }
 
 // zAdd answers how many members are new; with CH, how many are new or have another score.
 func zAdd(tx *Tx, c *Call) Reply {
-	pairs, _ := scored(c.Args)
-	if c.flags&addsUp != 0 {
-		return tx.incrScore(c, pairs)
+	pairs, _ := splitZAddArgs(c.Args)
+	if c.Options&addsUp != 0 {
+		return incrScore(tx, c, pairs)
 	}
 	v := tx.Collection(version.SortedSet)
 	scores := map[string]float64{} // that the command itself has given
@@ -91,14 +91,14 @@ func zAdd(tx *Tx, c *Call) Reply {
 	changed := 0
 	for i := 0; i < len(pairs); i += 2 {
 		name := pairs[i+1]
-		score, _ := parseScore(pairs[i]) // checked before
+		score, _ := ParseScore(pairs[i]) // checked before
 		old, known := scores[string(name)]
 		if !known {
 			var value []byte
 			value, known = v.Get(name)
 			old, _ = version.ParseScore(value)
 		}
-		if !c.allows(old, score, known) {
+		if !zAddAllows(c, old, score, known) {
 			continue
 		}
 		if known && score != old {
@@ -109,24 +109,24 @@ func zAdd(tx *Tx, c *Call) Reply {
 		}
 		names, values = append(names, name), append(values, version.FormatScore(score))
 	}
-	added := tx.add(version.SortedSet, names, values)
-	tx.same = added+changed == 0
-	if c.flags&countChanged != 0 {
+	added := tx.SetElements(version.SortedSet, names, values)
+	tx.NoEvent = added+changed == 0
+	if c.Options&countChanged != 0 {
 		added += changed
 	}
 	return Int(int64(added))
 }
 
 func parseZIncrBy(c *Call) error {
-	_, err := parseScore(c.Args[2])
+	_, err := ParseScore(c.Args[2])
 	return err
 }
 
-func zIncrBy(tx *Tx, c *Call) Reply { return tx.incrScore(c, c.Args[2:]) }
+func zIncrBy(tx *Tx, c *Call) Reply { return incrScore(tx, c, c.Args[2:]) }
 
 // incrScore adds to the score of a member, and answers what it comes to; null if an option does not allow it.
-func (tx *Tx) incrScore(c *Call, pair [][]byte) Reply {
-	by, _ := parseScore(pair[0]) // checked before
+func incrScore(tx *Tx, c *Call, pair [][]byte) Reply {
+	by, _ := ParseScore(pair[0]) // checked before
 	name := pair[1]
 	value, known := tx.Collection(version.SortedSet).Get(name)
 	old, _ := version.ParseScore(value)
@@ -135,32 +135,32 @@ func (tx *Tx) incrScore(c *Call, pair [][]byte) Reply {
 		sum += old
 	}
 	switch {
-	case known && c.flags&ifNew != 0:
+	case known && c.Options&ifNew != 0:
 		return Reply{}
 	case math.IsNaN(sum):
 		return tx.Fail(errNaN)
-	case !c.allows(old, sum, known):
+	case !zAddAllows(c, old, sum, known):
 		return Reply{}
 	}
 	change := version.FieldChange{Name: name}
-	if change.By, change.Add = addition(old, by); !change.Add {
+	if change.By, change.Add = integerIncrement(old, by); !change.Add {
 		change.Value = version.FormatScore(sum)
 	}
 	e, grows := version.Edit{Kind: version.SortedSet, Changes: []version.FieldChange{change}}, 0
 	if !known {
-		grows = len(name) + elementBytes
+		grows = len(name) + ElementBytes
 	}
-	if err := tx.checkRoom(&e, grows); err != nil {
+	if err := tx.CheckLimits(&e, grows); err != nil {
 		return tx.Fail(err)
 	}
 	tx.Edit(e)
-	tx.same = known && sum == old
+	tx.NoEvent = known && sum == old
 	return Score(sum)
 }
 
-// addition returns what is added to a score, if all numbers are whole: then concurrent increments all count. Otherwise
+// integerIncrement returns what is added to a score, if all numbers are whole: then concurrent increments all count. Otherwise
 // the sum is set.
-func addition(old, by float64) (n int64, ok bool) {
+func integerIncrement(old, by float64) (n int64, ok bool) {
 	for _, number := range []float64{old, old + by, by} {
 		if n, ok = version.Whole(number); !ok {
 			return 0, false
@@ -169,18 +169,20 @@ func addition(old, by float64) (n int64, ok bool) {
 	return n, true
 }
 
-func zScore(tx *Tx, c *Call) Reply { return scoreIn(tx.Collection(version.SortedSet).Get(c.Args[2])) }
+func zScore(tx *Tx, c *Call) Reply {
+	return scoreReply(tx.Collection(version.SortedSet).Get(c.Args[2]))
+}
 
 func zMScore(tx *Tx, c *Call) Reply {
 	v := tx.Collection(version.SortedSet)
 	list := make([]Reply, 0, len(c.Args)-2)
 	for _, name := range c.Args[2:] {
-		list = append(list, scoreIn(v.Get(name)))
+		list = append(list, scoreReply(v.Get(name)))
 	}
 	return Array(list...)
 }
 
-func rankOf(c *Call) version.Projection { return version.Projection{RankOf: c.Args[2]} }
+func rankProjection(c *Call) version.Projection { return version.Projection{RankOf: c.Args[2]} }
 
 // zRank is ZRANK and ZREVRANK.
 func zRank(back bool) func(*Tx, *Call) Reply {
@@ -199,7 +201,7 @@ func zRank(back bool) func(*Tx, *Call) Reply {
 
 // zAddEvent names the keyspace event of ZADD.
 func zAddEvent(c *Call, _ int) string {
-	if c.flags&addsUp != 0 {
+	if c.Options&addsUp != 0 {
 		return "zincr"
 	}
 	return "zadd"

@@ -33,8 +33,8 @@ var combinations = map[string]combination{
 	"zdiffstore":  {op: difference, stores: true},
 }
 
-// combining is a combination with the client's options.
-type combining struct {
+// combineArgs is a combination with the client's options.
+type combineArgs struct {
 	combination
 	weights    []float64 // of each key
 	aggregate  int       // one of the words in aggregates
@@ -44,9 +44,9 @@ type combining struct {
 
 var aggregates = []string{"SUM", "MIN", "MAX"}
 
-// parseCombining checks only the number of keys: errors in options come after those of the keys, as in Redis.
-func parseCombining(c *Call) error {
-	words := c.combined()
+// parseZCombine checks only the number of keys: errors in options come after those of the keys, as in Redis.
+func parseZCombine(c *Call) error {
+	words := combinedArgs(c)
 	keys, err := ParseInt(words[0])
 	switch {
 	case err != nil:
@@ -59,30 +59,30 @@ func parseCombining(c *Call) error {
 	return nil
 }
 
-// combined returns the number of sets, their keys, and the options.
-func (c *Call) combined() [][]byte {
+// combinedArgs returns the number of sets, their keys, and the options.
+func combinedArgs(c *Call) [][]byte {
 	if combinations[c.Name].stores {
 		return c.Args[2:]
 	}
 	return c.Args[1:]
 }
 
-func combiningOf(c *Call) (o combining, err error) {
+func parseCombineArgs(c *Call) (o combineArgs, err error) {
 	o.combination = combinations[c.Name]
-	words := c.combined()
+	words := combinedArgs(c)
 	n, _ := ParseInt(words[0]) // checked before
 	o.weights = slices.Repeat([]float64{1}, int(n))
 	for words = words[1+n:]; len(words) > 0; words = words[1:] {
 		switch word := words[0]; {
 		case o.weighs && len(words) > int(n) && Is(word, "WEIGHTS"):
 			for i := range o.weights {
-				if o.weights[i], err = parseScore(words[1+i]); err != nil {
+				if o.weights[i], err = ParseScore(words[1+i]); err != nil {
 					return o, errWeight
 				}
 			}
 			words = words[n:]
 		case o.weighs && len(words) > 1 && Is(word, "AGGREGATE"):
-			if o.aggregate = oneOf(words[1], aggregates...); o.aggregate < 0 {
+			if o.aggregate = OneOf(words[1], aggregates...); o.aggregate < 0 {
 				return o, ErrSyntax
 			}
 			words = words[1:]
@@ -102,7 +102,7 @@ func combiningOf(c *Call) (o combining, err error) {
 
 // weighted is a set, and what its scores are multiplied by.
 type weighted struct {
-	operand
+	Operand
 	weight float64
 }
 
@@ -114,14 +114,14 @@ func (w *weighted) score(name []byte) (score float64, ok bool) {
 	return score * w.weight, ok
 }
 
-// combine returns the names that a command makes of the sets from the n-th key on, and the sets. There are none if the command
-// has to end first ([MultiKey.operands]).
-func (s *MultiKey) combine(c *Call, n int) (o combining, names iter.Seq[[]byte], sets []weighted, err error) {
-	operands, ready := s.operands(n, combinations[c.Name].op, true)
+// combineSortedSets returns the names that a command makes of the sets from the n-th key on, and the sets. There are none if the command
+// has to end first ([MultiKey.Operands]).
+func combineSortedSets(s *MultiKey, c *Call, n int) (o combineArgs, names iter.Seq[[]byte], sets []weighted, err error) {
+	operands, ready := s.Operands(n, combinations[c.Name].op, true)
 	if !ready {
-		return o, nil, nil, s.failed()
+		return o, nil, nil, s.Err()
 	}
-	if o, err = combiningOf(c); err != nil {
+	if o, err = parseCombineArgs(c); err != nil {
 		return o, nil, nil, err
 	}
 	for i, v := range operands {
@@ -132,9 +132,9 @@ func (s *MultiKey) combine(c *Call, n int) (o combining, names iter.Seq[[]byte],
 
 // members returns the members with these names, in their order. Redis joins their scores in the order of the sets' sizes, which
 // matters to fractions.
-func (o *combining) members(names iter.Seq[[]byte], sets []weighted) (out []version.Member) {
+func (o *combineArgs) members(names iter.Seq[[]byte], sets []weighted) (out []version.Member) {
 	if o.weighs {
-		slices.SortStableFunc(sets, func(a, b weighted) int { return cmp.Compare(a.size, b.size) })
+		slices.SortStableFunc(sets, func(a, b weighted) int { return cmp.Compare(a.Size, b.Size) })
 	} else {
 		sets = sets[:1]
 	}
@@ -147,7 +147,7 @@ func (o *combining) members(names iter.Seq[[]byte], sets []weighted) (out []vers
 			case !found:
 				m.Score, found = orZero(score), true
 			default:
-				m.Score = o.join(m.Score, score)
+				m.Score = o.aggregateScores(m.Score, score)
 			}
 		}
 		out = append(out, m)
@@ -164,8 +164,8 @@ func orZero(score float64) float64 {
 	return score
 }
 
-// join makes one score of two.
-func (o *combining) join(a, b float64) float64 {
+// aggregateScores makes one score of two.
+func (o *combineArgs) aggregateScores(a, b float64) float64 {
 	if o.unites {
 		b = orZero(b)
 	}
@@ -180,24 +180,24 @@ func (o *combining) join(a, b float64) float64 {
 
 // zCombine is ZUNION, ZINTER and ZDIFF.
 func zCombine(s *MultiKey, c *Call) (Reply, error) {
-	o, names, sets, err := s.combine(c, 0)
+	o, names, sets, err := combineSortedSets(s, c, 0)
 	if sets == nil {
 		return Reply{}, err
 	}
-	return ranked(o.members(names, sets), o.withScores), nil
+	return membersReply(o.members(names, sets), o.withScores), nil
 }
 
 // zCombineInto is ZUNIONSTORE, ZINTERSTORE and ZDIFFSTORE. The first key may hold anything before.
 func zCombineInto(s *MultiKey, c *Call) (Reply, error) {
-	o, names, sets, err := s.combine(c, 1)
+	o, names, sets, err := combineSortedSets(s, c, 1)
 	if sets == nil {
 		return Reply{}, err
 	}
-	return s.Key(0).storeMembers(o.members(names, sets))
+	return storeMembers(s.Key(0), o.members(names, sets))
 }
 
 func zInterCard(s *MultiKey, c *Call) (Reply, error) {
-	o, names, sets, err := s.combine(c, 0)
+	o, names, sets, err := combineSortedSets(s, c, 0)
 	if sets == nil {
 		return Reply{}, err
 	}
