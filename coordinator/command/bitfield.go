@@ -1,5 +1,7 @@
 package command
 
+import "github.com/dynaring/dynaring/storage/version"
+
 const (
 	errOverflowType = Fault("ERR Invalid OVERFLOW type specified")
 	errFieldType    = Fault("ERR Invalid bitfield type. Use something like i16 u8. Note that u64 is not supported but i64 is.")
@@ -221,4 +223,20 @@ func runFields(ops []fieldOp, v []byte) Reply {
 		results[i] = ops[i].run(v)
 	}
 	return Array(results...)
+}
+
+// bitFieldBytes names the bytes from the first field to the last, unless the command writes.
+func bitFieldBytes(c *Call) version.ByteRange {
+	ops, _ := parseFields(c.Args, false)
+	switch {
+	case len(ops) == 0:
+		return version.NoBytes
+	case fieldsEnd(ops) > 0:
+		return nil
+	}
+	r := bitRange{from: ops[0].at, inBits: true}
+	for i := range ops {
+		r.from, r.to = min(r.from, ops[i].at), max(r.to, ops[i].at+ops[i].width-1)
+	}
+	return bytesOf(r)
 }

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -11,9 +10,6 @@ import (
 )
 
 const errBusyKey = Fault("BUSYKEY Target key name already exists.")
-
-// MaxPayload bounds what DUMP answers and RESTORE takes, in bytes: the longest string, with its header and checksum.
-const MaxPayload = MaxBulk + 16
 
 // dump refuses what RESTORE would: a copy that cannot be restored is no copy.
 func dump(tx *Tx, c *Call) Reply {
@@ -172,9 +168,6 @@ func parsePayload(w *Env, payload []byte) (rdb.Value, error) {
 	}
 	return v, nil
 }
-
-// CollectionLimit returns how many bytes a collection may have as a whole.
-func (w *Env) CollectionLimit() int { return cmp.Or(w.MaxCollection, MaxBulk) }
 
 // restore writes the value of a payload. An existing key is reported before any error in
 // the payload.

@@ -7,18 +7,6 @@ const (
 	errGTAndLT     = Fault("ERR GT and LT options at the same time are not compatible")
 )
 
-func exists(tx *Tx, _ *Call) Reply { return Bool(tx.Exists()) }
-
-func typeOf(tx *Tx, _ *Call) Reply {
-	if k, ok := tx.Kind(); ok {
-		return Simple(k.String())
-	}
-	return Simple("none")
-}
-
-// Clock returns the Unix time in ms. In a script, tx.Now stands still from the first command on the key.
-func (c *Call) Clock(tx *Tx) int64 { return max(c.Now, tx.Now) }
-
 // ttl returns the command that answers the time to live, or the Unix time at which it ends, in
 // units of so many ms: -1 if it does not end, -2 without the key.
 func ttl(unit int64, unix bool) func(*Tx, *Call) Reply {
@@ -35,14 +23,6 @@ func ttl(unit int64, unix bool) func(*Tx, *Call) Reply {
 		}
 		return Int(int64((uint64(at) + uint64(unit)/2) / uint64(unit))) // at may be the highest int64
 	}
-}
-
-func del(tx *Tx, _ *Call) Reply {
-	ok := tx.Exists()
-	if ok {
-		tx.Delete()
-	}
-	return Bool(ok)
 }
 
 // Flags of EXPIRE, in the order in which parseExpire names them.

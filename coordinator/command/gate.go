@@ -45,3 +45,10 @@ func (w *Env) checkNames(e *version.Edit) error {
 	}
 	return nil
 }
+
+// versionShortCursors is the version from which nodes understand short cursors.
+const versionShortCursors peer.Version = 4
+
+// ShortCursors reports whether this node hands out short cursors: whether every member can continue them.
+// A node that takes a short cursor for a long one goes back in the scan, so it repeats elements and misses none.
+func (w *Env) ShortCursors() bool { return w.Upgraded(versionShortCursors) }

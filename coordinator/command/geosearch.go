@@ -248,8 +248,8 @@ type nearby struct {
 // runSearch carries out a search.
 func runSearch(tx *Tx, c *Call) (s geoQuery, found []nearby, err error) {
 	v := tx.Collection(version.SortedSet)
-	if tx.err != nil {
-		return s, nil, tx.err
+	if tx.Err() != nil {
+		return s, nil, tx.Err()
 	}
 	var locate func(member []byte) (geo.Position, bool)
 	if tx.Exists() {

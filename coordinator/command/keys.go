@@ -5,7 +5,6 @@ import "github.com/dynaring/dynaring/storage/version"
 // This file is the commands that move and copy values between keys.
 
 const (
-	ErrNoKey      = Fault("ERR no such key")
 	errSameObject = Fault("ERR source and destination objects are the same")
 
 	errCopyInCluster = Fault("ERR Copying to another database is not allowed in cluster mode")
@@ -91,59 +90,6 @@ func move(s *MultiKey, _ *Call) (Reply, error) {
 	return Bool(does), nil
 }
 
-func parseMSetNX(c *Call) error {
-	if len(c.Args)%2 == 0 {
-		return ErrArity("msetnx")
-	}
-	return nil
-}
-
-// msetNX sets keys if none of them exists. Of a key that is named twice the last value counts.
-func msetNX(s *MultiKey, c *Call) (Reply, error) {
-	for i := range s.Keys() {
-		if s.Key(i).Exists() {
-			return Bool(false), nil
-		}
-	}
-	done := make(map[*Tx]bool, s.Keys())
-	for i := s.Keys() - 1; i >= 0; i-- {
-		if tx := s.Key(i); !done[tx] {
-			done[tx] = true
-			tx.Put(c.Args[2+2*i], 0)
-		}
-	}
-	return Bool(true), nil
-}
-
-// ParseDB reads the number of a database that clients may use.
-func (w *Env) ParseDB(arg []byte) (uint8, error) {
-	switch n, err := ParseInt32(arg); {
-	case err != nil:
-		return 0, err
-	case n < 0 || n >= int64(w.Databases):
-		return 0, ErrDBIndex
-	default:
-		return uint8(n), nil
-	}
-}
-
-// ErrNotInCluster answers a command about databases on the cluster view.
-func ErrNotInCluster(command string) Fault {
-	return Fault("ERR " + command + " is not allowed in cluster mode")
-}
-
-// ParseInt32 reads a decimal number that has to fit 32 bits, as in Redis.
-func ParseInt32(b []byte) (int64, error) {
-	n, ok := version.ParseInteger(b)
-	switch {
-	case !ok:
-		return 0, ErrNotInteger
-	case n != int64(int32(n)):
-		return 0, ErrInt32
-	}
-	return n, nil
-}
-
 // copyValue makes the key what another one is, which expires at a Unix ms, or never: 0.
 func copyValue(tx *Tx, from *Tx, expiry int64) {
 	k, _ := from.Kind()
@@ -169,4 +115,21 @@ func copyValue(tx *Tx, from *Tx, expiry int64) {
 		}
 	}
 	tx.Edit(e)
+}
+
+func exists(tx *Tx, _ *Call) Reply { return Bool(tx.Exists()) }
+
+func typeOf(tx *Tx, _ *Call) Reply {
+	if k, ok := tx.Kind(); ok {
+		return Simple(k.String())
+	}
+	return Simple("none")
+}
+
+func del(tx *Tx, _ *Call) Reply {
+	ok := tx.Exists()
+	if ok {
+		tx.Delete()
+	}
+	return Bool(ok)
 }

@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 	"iter"
+	"math"
 
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -38,10 +39,10 @@ func pushExisting(left bool) func(*Tx, *Call) Reply {
 // places.
 func pushElements(tx *Tx, p version.Push, removed ...[]byte) int64 {
 	v := tx.Collection(version.List)
-	if tx.err != nil {
+	if tx.Err() != nil {
 		return 0
 	}
-	e := version.Edit{Kind: version.List, Changes: removals(removed), Push: &p}
+	e := version.Edit{Kind: version.List, Changes: Removals(removed), Push: &p}
 	grows := 0
 	for _, value := range p.Values {
 		grows += len(value) + ElementBytes
@@ -223,17 +224,8 @@ func lTrim(tx *Tx, c *Call) Reply {
 // removePlaces removes elements of a list.
 func removePlaces(tx *Tx, places [][]byte) {
 	if len(places) > 0 {
-		tx.Edit(version.Edit{Kind: version.List, Changes: removals(places)})
+		tx.Edit(version.Edit{Kind: version.List, Changes: Removals(places)})
 	}
-}
-
-// removals returns the changes that remove some fields.
-func removals(names [][]byte) []version.FieldChange {
-	changes := make([]version.FieldChange, len(names))
-	for i, name := range names {
-		changes[i].Name = name
-	}
-	return changes
 }
 
 func parseLInsert(c *Call) error {
@@ -352,4 +344,60 @@ func lPos(tx *Tx, c *Call) Reply {
 		return Reply{}
 	}
 	return list[0]
+}
+
+func leftRanks(c *Call) []version.Ranks { return ranksFromEnd(true, c.Amount) }
+
+func rightRanks(c *Call) []version.Ranks { return ranksFromEnd(false, c.Amount) }
+
+func ranksFromEnd(left bool, n int64) []version.Ranks {
+	if n = max(n, 1); left {
+		return []version.Ranks{{From: 0, To: int(n - 1)}}
+	}
+	return []version.Ranks{{From: int(-n), To: -1}}
+}
+
+func indexRanks(c *Call) []version.Ranks {
+	i, _ := ParseInt(c.Args[2]) // if it is no number, the command fails
+	return []version.Ranks{{From: int(i), To: int(i)}}
+}
+
+func rangeRanks(c *Call) []version.Ranks {
+	from, to, _ := parseIndexes(c.Args) // checked before
+	return []version.Ranks{{From: int(from), To: int(to)}}
+}
+
+// trimmedRanks are the elements that LTRIM removes.
+func trimmedRanks(c *Call) (ranks []version.Ranks) {
+	from, to, _ := parseIndexes(c.Args)
+	if from != 0 && from != math.MinInt64 {
+		ranks = append(ranks, version.Ranks{From: 0, To: int(from - 1)})
+	}
+	if to != -1 && to != math.MaxInt64 {
+		ranks = append(ranks, version.Ranks{From: int(to + 1), To: -1})
+	}
+	return ranks
+}
+
+func findPivot(c *Call) *version.Find { return &version.Find{Value: c.Args[3], Most: 1, Beside: true} }
+
+func findRemoved(c *Call) *version.Find {
+	return &version.Find{Value: c.Args[3], Back: c.Amount < 0, Most: findLimit(max(c.Amount, -c.Amount))}
+}
+
+func findPositions(c *Call) *version.Find {
+	o, _ := parsePosOptions(c.Args[3:]) // checked before
+	f := &version.Find{Value: c.Args[2], Back: o.rank < 0, Look: findLimit(o.maxLen)}
+	if rank := max(o.rank, -o.rank); o.count != 0 && o.count < math.MaxInt32 && rank < math.MaxInt32 {
+		f.Most = findLimit(rank - 1 + max(o.count, 1))
+	}
+	return f
+}
+
+// findLimit returns a count of elements; 0, which is all, for one that no list has.
+func findLimit(n int64) int {
+	if n < 0 || n > math.MaxInt32 {
+		return 0
+	}
+	return int(n)
 }

@@ -11,10 +11,6 @@ const (
 	sharedBelow = 10000 // integers from 0 on that all keys share
 	sharedCount = 1<<31 - 1
 
-	maxIntset      = 512 // members of a set
-	maxPacked      = 128 // fields of a hash, or members of a sorted set
-	maxPackedBytes = 64  // of a field's name, or of its value
-
 	errNoFreq = Fault("ERR access frequency is not tracked, whatever the maxmemory-policy: this server evicts no keys")
 )
 
@@ -42,7 +38,7 @@ func ifExists(run func(*Tx, *Call) Reply) func(*Tx, *Call) Reply {
 
 // parseEncoding asks for as many elements as matter: how Redis keeps more follows from their number.
 func parseEncoding(c *Call) error {
-	c.Window = max(maxIntset, maxPacked) + 1
+	c.Window = EncodingWindow
 	return nil
 }
 
@@ -54,45 +50,6 @@ func objectEncoding(tx *Tx, _ *Call) Reply {
 		return Bulk([]byte(EncodingOf(v.Bytes)))
 	}
 	return Bulk([]byte("raw"))
-}
-
-// Encoding returns how Redis 7.0 would keep a collection.
-func Encoding(v version.View) string {
-	switch v.Kind {
-	case version.List:
-		return "quicklist"
-	case version.Stream:
-		return "stream"
-	case version.Set:
-		if v.Len() > maxIntset {
-			return "hashtable"
-		}
-		for name := range v.All() {
-			if _, number := version.ParseInteger(name); !number {
-				return "hashtable"
-			}
-		}
-		return "intset"
-	}
-	large := "hashtable"
-	if v.Kind == version.SortedSet {
-		large = "skiplist"
-	}
-	if v.Len() > maxPacked {
-		return large
-	}
-	for name, value := range v.All() {
-		if len(name) > maxPackedBytes || len(value) > maxPackedBytes {
-			return large
-		}
-	}
-	return "listpack"
-}
-
-// isPacked reports whether Redis would keep a collection as one string.
-func isPacked(v version.View) bool {
-	encoding := Encoding(v)
-	return encoding == "listpack" || encoding == "intset"
 }
 
 func objectRefCount(tx *Tx, _ *Call) Reply {

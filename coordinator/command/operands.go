@@ -1,10 +1,6 @@
 package command
 
-import (
-	"slices"
-
-	"github.com/dynaring/dynaring/storage/version"
-)
+import "github.com/dynaring/dynaring/storage/version"
 
 // This file loads the operands of an intersection or a difference. Every member of the result is in one of them, the driver: the
 // smallest, or the first. So a much larger operand is not read, but probed for the driver's members, as in an index join.
@@ -38,7 +34,7 @@ type Operand struct {
 
 // Operands returns the keys from the n-th on, with what an operation needs of them. With scored, they may be sorted sets. ready is
 // false if a key has failed, or more has to be read first: then the command ends without a reply or a change.
-func (s *MultiKey) Operands(n int, op *operation, scored bool) (sets []Operand, ready bool) {
+func (s *MultiKey) Operands(n int, driver func(sizes []int) int, scored bool) (sets []Operand, ready bool) {
 	view := func(i int) version.View {
 		tx := s.Key(n + i)
 		if k, _ := tx.Kind(); scored && k != version.Set {
@@ -52,8 +48,8 @@ func (s *MultiKey) Operands(n int, op *operation, scored bool) (sets []Operand, 
 			sizes[i] = s.copies[s.index[n+i]].size
 		}
 	}
-	if op.driver != nil && s.Err() == nil {
-		s.loadOperands(n, op.driver(sizes), sizes)
+	if driver != nil && s.Err() == nil {
+		s.loadOperands(n, driver(sizes), sizes)
 	}
 	for i, size := range sizes {
 		sets = append(sets, Operand{view(i), size})
@@ -91,10 +87,6 @@ func (s *MultiKey) loadOperands(n, driver int, sizes []int) {
 		}
 	}
 }
-
-func smallestOperand(sizes []int) int { return slices.Index(sizes, slices.Min(sizes)) }
-
-func firstOperand([]int) int { return 0 }
 
 // operandProjection is the part of a command that loads its operands itself. One key alone is its own driver.
 func operandProjection(c *Call) version.Projection {

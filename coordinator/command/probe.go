@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file is probes: plain reads by which a blocking command finds out that it has to wait, without the locks and
@@ -68,36 +67,4 @@ func (r *Reply) Drained() (d Drained, ok bool) {
 		return d, false
 	}
 	return Drained{waitq.Fingerprint(l[0].Int()), append([]byte(nil), l[1].Bytes()...)}, true
-}
-
-func probeStreamProjection(c *Call) version.Projection {
-	return dryRun(func(s streamView) { drained(s, c) })
-}
-
-// peekStream answers the fingerprint and the last id of a stream that has nothing for a reader, and else null. The
-// fingerprint is that of the very cell that has nothing: with two reads it could be a later state's, and a wake-up be lost.
-func peekStream(tx *Tx, c *Call) Reply {
-	state := waitq.FingerprintOf(tx.cell, tx.Now)
-	v, _ := tx.cell.View(tx.Now)
-	if state != waitq.Absent && (v.Kind != version.Stream || v.Len() == 0) {
-		return NullArray()
-	}
-	last, ok := drained(streamView{v}, c)
-	if !ok {
-		return NullArray()
-	}
-	return Array(Int(int64(state)), Bulk(last))
-}
-
-// drained reports whether the read that a probe stands for would find nothing and change nothing.
-func drained(s streamView, c *Call) (last []byte, ok bool) {
-	r := reader{XReadArgs{Count: 1, NoAck: true}}
-	if len(c.Args) > 3 {
-		if r.Group = c.Args[3]; s.group(r.Group) == nil {
-			return nil, false
-		}
-	}
-	now, _ := s.state()
-	list, changes, err := r.readStream(s, c.Args[2], c)
-	return now.Last.Text(), list == nil && changes == nil && err == nil
 }

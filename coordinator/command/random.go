@@ -126,11 +126,3 @@ const (
 	wideWindowMax = 1024
 	narrowWindow  = 4
 )
-
-// minLiveElements returns how many elements of its window a command needs to be shown: with too few it would answer fewer than it should.
-func (c *Call) minLiveElements() int {
-	if c.Amount < 0 { // each may come more than once
-		return 1
-	}
-	return int(c.Amount)
-}

@@ -234,6 +234,7 @@ func (f Fault) Error() string { return string(f) }
 
 // Faults in Redis 7's words.
 const (
+	ErrNoKey      = Fault("ERR no such key")
 	ErrSyntax     = Fault("ERR syntax error")
 	ErrNotInteger = Fault("ERR value is not an integer or out of range")
 	ErrInt32      = Fault("ERR value is out of range, value must between -2147483648 and 2147483647")
@@ -256,3 +257,11 @@ func ErrExpireTime(name string) Fault {
 
 // AppendError is [proto.AppendError].
 func AppendError(dst []byte, text string) []byte { return proto.AppendError(dst, text) }
+
+// BulkOrNull answers a value, null if there is none.
+func BulkOrNull(v []byte, ok bool) Reply {
+	if !ok {
+		return Reply{}
+	}
+	return Bulk(v)
+}

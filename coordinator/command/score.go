@@ -15,29 +15,6 @@ const (
 	errNameRange  = Fault("ERR min or max not valid string range item")
 )
 
-// ParseScore reads a score, or a weight.
-func ParseScore(word []byte) (float64, error) {
-	f, rounded, ok := parseDouble(string(word))
-	if !ok || rounded && (f == 0 || math.IsInf(f, 0)) {
-		return 0, errNotFloat
-	}
-	return f, nil
-}
-
-// AppendScore appends a score with 17 digits, as C prints it.
-func AppendScore(dst []byte, f float64) []byte {
-	switch {
-	case math.IsInf(f, 1):
-		return append(dst, "inf"...)
-	case math.IsInf(f, -1):
-		return append(dst, "-inf"...)
-	}
-	if n, whole := version.Whole(f); whole && n != 0 { // the same digits, with less work; 0 may have a sign
-		return strconv.AppendInt(dst, n, 10)
-	}
-	return strconv.AppendFloat(dst, f, 'g', 17, 64)
-}
-
 // scoreReply answers the score that the value of a sorted set's field is.
 func scoreReply(value []byte, ok bool) Reply {
 	if !ok {

@@ -2,11 +2,9 @@ package command
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -20,18 +18,6 @@ const (
 	errFieldExpiry = Fault("ERR a field has no expiry of its own: use EXPIRE on the key")
 	errNoContext   = Fault("ERR DDEL needs CONTEXT and the context that DGET returned: it deletes what you have seen")
 )
-
-// ParseQuorum reads an R or W. name says which of them, for the error.
-func (w *Env) ParseQuorum(name string, arg []byte) (int, error) {
-	n, err := ParseInt(arg)
-	if err != nil {
-		return 0, err
-	}
-	if most := w.Owners(); n < 1 || n > int64(most) {
-		return 0, Fault(fmt.Sprintf("ERR %s must be between 1 and N, which is %d", name, most))
-	}
-	return int(n), nil
-}
 
 func parseDGet(c *Call) (err error) {
 	for i := 2; i < len(c.Args); i++ {
@@ -64,7 +50,7 @@ func parseDGet(c *Call) (err error) {
 // dget answers the context and all live values.
 func dget(tx *Tx, c *Call) Reply {
 	switch {
-	case tx.cell == nil:
+	case tx.Cell() == nil:
 		return Array(Reply{}, Array())
 	case c.Options&dgetID != 0:
 		return dgetEntry(tx, c)
@@ -74,12 +60,12 @@ func dget(tx *Tx, c *Call) Reply {
 		return tx.Fail(errNeedsField(tx, "read", "DGET key FIELD"))
 	}
 	var values []Reply
-	for _, s := range tx.cell.Siblings(tx.Now) {
+	for _, s := range tx.Cell().Siblings(tx.Now) {
 		if s.Version.Kind() == version.String { // others are hidden by the newest one
 			values = append(values, siblingReply(c, Bulk(s.Value), s.Version, expiryOf(s, tx.Now)))
 		}
 	}
-	seen := c.Env.Seen(c.Key, tx.cell)
+	seen := c.Env.Seen(c.Key, tx.Cell())
 	return Array(contextReply(&seen, c), Array(values...))
 }
 
@@ -97,17 +83,6 @@ func siblingReply(c *Call, value Reply, v *version.Version, expiry int64) Reply 
 
 // contextReply answers a context.
 func contextReply(seen *version.Context, c *Call) Reply { return Bulk([]byte(Token(seen, c.Key))) }
-
-// Token returns a context in the form that clients and nodes send. It is only valid for the key.
-func Token(seen *version.Context, k wire.Key) string { return seen.Token(ContextScope(k)) }
-
-// ContextScope returns what a key's contexts are bound to: its name, and its database unless that is 0.
-func ContextScope(k wire.Key) []byte {
-	if k.DB == 0 {
-		return k.Key
-	}
-	return append([]byte{0, 0, k.DB}, k.Key...)
-}
 
 // clockReply answers a version's vector clock: pairs of a node's name and a
 // counter, by name.
@@ -211,7 +186,7 @@ func ddel(tx *Tx, c *Call) Reply {
 
 // writeWithContext writes, and answers what the writer has seen then.
 func writeWithContext(tx *Tx, c *Call, change replica.Change) Reply {
-	if tx.Apply(change); tx.err != nil {
+	if tx.Apply(change); tx.Err() != nil {
 		return Reply{}
 	}
 	return contextReply(contextAfterWrite(tx, c), c)

@@ -2,10 +2,8 @@ package command
 
 import (
 	"cmp"
-	"encoding/binary"
 	"fmt"
 
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -16,7 +14,7 @@ const errMemberValue = Fault("ERR a member of a set has no value: write an empty
 
 // isCollection reports whether plain commands see a collection.
 func isCollection(tx *Tx) bool {
-	if !tx.cell.IsCollection() {
+	if !tx.Cell().IsCollection() {
 		return false // nearly always, and then nothing has to be looked for
 	}
 	k, _ := tx.Kind()
@@ -49,8 +47,8 @@ func dgetField(tx *Tx, c *Call) Reply {
 			values = append(values, siblingReply(c, Bulk(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, tx.Expiry()))
 		}
 	}
-	k = tx.cell.NewestKind()
-	seen := tx.cell.FieldContext(k, name)
+	k = tx.Cell().NewestKind()
+	seen := tx.Cell().FieldContext(k, name)
 	return Array(fieldToken(c, &seen, k), Array(values...))
 }
 
@@ -83,7 +81,7 @@ func dputField(tx *Tx, c *Call, value []byte) Reply {
 	k, ok := tx.Kind()
 	switch {
 	case !ok:
-		k = cmp.Or(c.ContextKind, tx.cell.NewestKind(), version.Hash)
+		k = cmp.Or(c.ContextKind, tx.Cell().NewestKind(), version.Hash)
 	case k == version.String, k == version.List, k == version.Stream, c.ContextKind != version.String && c.ContextKind != k:
 		return tx.Fail(ErrWrongType)
 	}
@@ -104,7 +102,7 @@ func dputField(tx *Tx, c *Call, value []byte) Reply {
 			return tx.Fail(err)
 		}
 	}
-	if tx.Edit(e); tx.err != nil {
+	if tx.Edit(e); tx.Err() != nil {
 		return Reply{}
 	}
 	return fieldToken(c, contextAfterWrite(tx, c), k)
@@ -113,7 +111,7 @@ func dputField(tx *Tx, c *Call, value []byte) Reply {
 // fieldToken answers a context of a field. It is only valid for the field, and for the kind that the
 // key had: the hash's field and the set's member of one name are not the same.
 func fieldToken(c *Call, seen *version.Context, k version.Kind) Reply {
-	return Bulk([]byte(seen.Token(fieldContextScope(c.Key, k, c.Args[c.FieldAt]))))
+	return Bulk([]byte(seen.Token(FieldContextScope(c.Key, k, c.Args[c.FieldAt]))))
 }
 
 // parseContext reads what the client has seen of its key, or of the field that it names.
@@ -123,21 +121,9 @@ func parseContext(c *Call, token string) (err error) {
 		return err
 	}
 	for c.ContextKind = version.String; ; c.ContextKind++ {
-		*c.Context, err = version.ParseContext(token, fieldContextScope(c.Key, c.ContextKind, c.Args[c.FieldAt]))
+		*c.Context, err = version.ParseContext(token, FieldContextScope(c.Key, c.ContextKind, c.Args[c.FieldAt]))
 		if err == nil || c.ContextKind == version.LastKind {
 			return err
 		}
 	}
-}
-
-// fieldContextScope returns what a field's contexts are bound to. No key's contexts are bound to the same:
-// where those begin with two zeros, a database other than 0 follows.
-func fieldContextScope(k wire.Key, kind version.Kind, name []byte) []byte {
-	b := binary.AppendUvarint([]byte{0, 0, 0, k.DB, byte(kind)}, uint64(len(k.Key)))
-	return append(append(b, k.Key...), name...)
-}
-
-// MemberToken returns the context of someone who has seen nothing of a member of a set.
-func MemberToken(k wire.Key, member []byte) string {
-	return (version.Context{}).Token(fieldContextScope(k, version.Set, member))
 }

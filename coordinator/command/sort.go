@@ -160,8 +160,8 @@ func storeList(s *MultiKey, list []Reply) (Reply, error) {
 	dst, e, size := s.Key(s.Keys()-1), Replacement(version.List, 0), 0
 	e.Push = &version.Push{}
 	for i := range list {
-		e.Push.Values = append(e.Push.Values, list[i].b)
-		size += len(list[i].b) + ElementBytes
+		e.Push.Values = append(e.Push.Values, list[i].Bytes())
+		size += len(list[i].Bytes()) + ElementBytes
 	}
 	return dst.StoreResult(e, len(list), size)
 }

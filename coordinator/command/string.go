@@ -1,13 +1,6 @@
 package command
 
-import (
-	"math"
-	"strings"
-
-	"github.com/dynaring/dynaring/storage/version"
-)
-
-const errDecrOverflow = Fault("ERR decrement would overflow")
+import "github.com/dynaring/dynaring/storage/version"
 
 // Flags of SET.
 const (
@@ -26,14 +19,6 @@ func mget(tx *Tx, _ *Call) Reply {
 		return Reply{}
 	}
 	return BulkOrNull(tx.Get())
-}
-
-// BulkOrNull answers a value, null if there is none.
-func BulkOrNull(v []byte, ok bool) Reply {
-	if !ok {
-		return Reply{}
-	}
-	return Bulk(v)
 }
 
 func strLen(tx *Tx, _ *Call) Reply {
@@ -116,19 +101,6 @@ func set(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-// SetsNumber reports whether a blind write sets an integer: it may be meant to begin a counter anew.
-func (c *Call) SetsNumber() bool {
-	if c.Class != Blind {
-		return false
-	}
-	value := c.Args[2]
-	if strings.HasSuffix(c.Name, "setex") {
-		value = c.Args[3]
-	}
-	_, ok := version.ParseInteger(value)
-	return ok
-}
-
 func setIfAbsent(tx *Tx, c *Call) Reply {
 	ok := tx.Exists()
 	if !ok {
@@ -168,29 +140,98 @@ func appendTo(tx *Tx, c *Call) Reply {
 	return Int(int64(size))
 }
 
-// incrementOf returns the parse of a command that always adds the same.
-func incrementOf(n int64) func(*Call) error {
-	return func(c *Call) error {
-		c.Amount = n
-		return nil
+// setBytes: SET NX leaves a string as it is, and does not look at it.
+func setBytes(c *Call) version.ByteRange {
+	if c.Options&(setNX|setGet) == setNX {
+		return version.NoBytes
 	}
-}
-
-func parseIncrBy(c *Call) (err error) {
-	c.Amount, err = ParseInt(c.Args[2])
-	return err
-}
-
-func parseDecrBy(c *Call) error {
-	n, err := ParseInt(c.Args[2])
-	switch {
-	case err != nil:
-		return err
-	case n == math.MinInt64:
-		return errDecrOverflow
-	}
-	c.Amount = -n
 	return nil
 }
 
-func incr(tx *Tx, c *Call) Reply { return Int(tx.Incr(c.Amount)) }
+func parseSetEX(c *Call) (err error) {
+	c.Expiry, err = ParseExpiry(c.Name, c.Args[2], TimeUnits[c.Name], c.Now)
+	return err
+}
+
+func setEX(tx *Tx, c *Call) Reply {
+	tx.Put(c.Args[3], c.Expiry)
+	return OK()
+}
+
+const (
+	getExExpiry uint16 = 1 << iota
+	getExPersist
+)
+
+// parseGetEX reads GETEX's option, which may be there more than once.
+func parseGetEX(c *Call) error {
+	var unit TimeUnit
+	for i := 2; i < len(c.Args); i++ {
+		t, isUnit := TimeUnitOf(c.Args[i])
+		switch {
+		case Is(c.Args[i], "PERSIST") && c.Options != getExExpiry:
+			c.Options = getExPersist
+		case isUnit && i+1 < len(c.Args) && (c.Options == 0 || c.Options == getExExpiry && t == unit):
+			i++
+			unit, c.Amount = t, int64(i)
+			c.Options = getExExpiry
+		default:
+			return ErrSyntax
+		}
+	}
+	return nil
+}
+
+// getEX answers a value and writes it anew with another expiry. A wrong expiry is an error
+// only if there is a value.
+func getEX(tx *Tx, c *Call) Reply {
+	v, ok := tx.Get()
+	var expiry int64
+	if at := c.Amount; ok && c.Options == getExExpiry {
+		unit, _ := TimeUnitOf(c.Args[at-1])
+		var err error
+		if expiry, err = ParseExpiry(c.Name, c.Args[at], unit, c.Now); err != nil {
+			return tx.Fail(err)
+		}
+	}
+	switch {
+	case !ok, c.Options == 0, c.Options == getExPersist && tx.Expiry() == 0:
+	case expiry != 0 && expiry <= c.Clock(tx):
+		tx.Delete()
+	default:
+		tx.Put(v, expiry)
+	}
+	return BulkOrNull(v, ok)
+}
+
+// getExEvent names the keyspace event of GETEX.
+func getExEvent(c *Call, _ int) string {
+	if c.Options == getExPersist {
+		return "persist"
+	}
+	return "expire"
+}
+
+func parseMSetNX(c *Call) error {
+	if len(c.Args)%2 == 0 {
+		return ErrArity("msetnx")
+	}
+	return nil
+}
+
+// msetNX sets keys if none of them exists. Of a key that is named twice the last value counts.
+func msetNX(s *MultiKey, c *Call) (Reply, error) {
+	for i := range s.Keys() {
+		if s.Key(i).Exists() {
+			return Bool(false), nil
+		}
+	}
+	done := make(map[*Tx]bool, s.Keys())
+	for i := s.Keys() - 1; i >= 0; i-- {
+		if tx := s.Key(i); !done[tx] {
+			done[tx] = true
+			tx.Put(c.Args[2+2*i], 0)
+		}
+	}
+	return Bool(true), nil
+}

@@ -195,3 +195,37 @@ func (tx *Tx) Err() error { return tx.err }
 
 // Written returns the version that the command's change has created.
 func (tx *Tx) Written() *version.Version { return tx.access.Written() }
+
+// CellAccess is a command's turn on its key, in which it sees and changes the cell. *replica.Tx
+// is one.
+type CellAccess interface {
+	Now() int64 // Unix ms
+	Cell() *version.Cell
+	Change(replica.Change) error
+	Number() int64             // the result of an Incr
+	Written() *version.Version // by a Put or Delete
+}
+
+// Excerpt is a string of which only the bytes are sure to be at hand that the command has named ([Command.NeedsBytes]).
+type Excerpt struct {
+	Bytes  []byte
+	Offset int64 // of these in the string
+	Length int64 // of the string
+}
+
+// Excerpt is Get for a command that names the bytes that it needs.
+func (tx *Tx) Excerpt() (e Excerpt, ok bool) {
+	e.Bytes, ok = tx.Get()
+	e.Length = int64(len(e.Bytes))
+	if ok && tx.cell.IsExcerpt() {
+		offset, length := tx.cell.Extent()
+		e.Offset, e.Length = int64(offset), int64(length)
+	}
+	return e, ok
+}
+
+// Bit returns where a bit of the string is in the bytes at hand.
+func (e *Excerpt) Bit(at int64) int64 { return at - 8*e.Offset }
+
+// IsShort reports whether the string has at most a page. Such a one is always at hand.
+func (e *Excerpt) IsShort() bool { return e.Length <= version.PageBytes }

@@ -74,7 +74,7 @@ func xGroupSet(tx *Tx, c *Call) Reply {
 	g, _ := parseXGroupArgs(c.Args) // checked before
 	creates := Is(c.Args[1], "CREATE")
 	s := streamOf(tx)
-	if tx.err != nil {
+	if tx.Err() != nil {
 		return Reply{}
 	}
 	known := s.group(c.Args[3])
@@ -142,7 +142,7 @@ func (s streamView) destroyGroup(group []byte) []version.FieldChange {
 func xGroupDestroy(tx *Tx, c *Call) Reply {
 	s := streamOf(tx)
 	switch {
-	case tx.err != nil:
+	case tx.Err() != nil:
 		return Reply{}
 	case !tx.Exists():
 		return tx.Fail(errNoStream)
@@ -158,7 +158,7 @@ func xGroupDestroy(tx *Tx, c *Call) Reply {
 func findConsumer(tx *Tx, c *Call) (s streamView, known version.Shown) {
 	s = streamOf(tx)
 	switch {
-	case tx.err != nil:
+	case tx.Err() != nil:
 	case !tx.Exists():
 		tx.Fail(errNoStream)
 	case s.group(c.Args[3]) == nil:
@@ -171,7 +171,7 @@ func findConsumer(tx *Tx, c *Call) (s streamView, known version.Shown) {
 
 func xGroupCreateConsumer(tx *Tx, c *Call) Reply {
 	s, known := findConsumer(tx, c)
-	if tx.err != nil || known != nil {
+	if tx.Err() != nil || known != nil {
 		return Int(0)
 	}
 	e := version.Edit{Kind: version.Stream, Changes: []version.FieldChange{s.touchConsumer(c.Args[3], c.Args[4], c.Now)}}
@@ -202,7 +202,7 @@ func (s streamView) removePending(group, consumer []byte) (changes []version.Fie
 // xGroupDelConsumer answers how many entries the consumer had not acknowledged.
 func xGroupDelConsumer(tx *Tx, c *Call) Reply {
 	s, known := findConsumer(tx, c)
-	if tx.err != nil || known == nil {
+	if tx.Err() != nil || known == nil {
 		return Int(0)
 	}
 	changes := s.removePending(c.Args[3], c.Args[4])
@@ -223,7 +223,7 @@ func ackProjection(c *Call) version.Projection {
 // xAck answers how many entries were acknowledged.
 func xAck(tx *Tx, c *Call) Reply {
 	s := streamOf(tx)
-	if tx.err != nil || s.group(c.Args[2]) == nil {
+	if tx.Err() != nil || s.group(c.Args[2]) == nil {
 		return Int(0) // whatever the ids are
 	}
 	ids, err := parseIDs(c.Args[3:])

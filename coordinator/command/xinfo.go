@@ -39,7 +39,7 @@ func xInfo(answer func(s streamView, c *Call) (Reply, error)) func(tx *Tx, c *Ca
 	return func(tx *Tx, c *Call) Reply {
 		s := streamOf(tx)
 		switch {
-		case tx.err != nil:
+		case tx.Err() != nil:
 			return Reply{}
 		case !tx.Exists():
 			return tx.Fail(ErrNoKey)

@@ -12,6 +12,8 @@ import (
 
 // This file is XPENDING, XCLAIM and XAUTOCLAIM.
 
+const errClaimCount = Fault("ERR COUNT must be > 0")
+
 // errNoKeyGroup answers a command on a group that is not there.
 func errNoKeyGroup(args [][]byte) Fault {
 	return Fault(fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s'", cString(args[1]), cString(args[2])))
@@ -93,7 +95,7 @@ func (o *xPendingArgs) eachMatch(s streamView, c *Call, fn func(id stream.ID, p 
 func xPending(tx *Tx, c *Call) Reply {
 	o, _ := parseXPendingArgs(c.Args)
 	s := streamOf(tx)
-	if tx.err != nil {
+	if tx.Err() != nil {
 		return Reply{}
 	}
 	if s.group(c.Args[2]) == nil {
@@ -262,7 +264,7 @@ func (w *claimArgs) claimByID(s streamView, c *Call) (list []Reply, changes []ve
 
 func xClaim(tx *Tx, c *Call) Reply {
 	s := streamOf(tx)
-	if tx.err != nil {
+	if tx.Err() != nil {
 		return Reply{}
 	}
 	if s.group(c.Args[2]) == nil {
@@ -293,7 +295,7 @@ func parseXAutoClaimArgs(args [][]byte) (w claimArgs, err error) {
 		case i+1 < len(args) && Is(args[i], "COUNT"):
 			i++
 			if w.count, err = ParseInt(args[i]); err != nil || w.count < 1 || w.count > 1<<59 {
-				return w, errCountZero
+				return w, errClaimCount
 			}
 		case Is(args[i], "JUSTID"):
 			w.justID = true
@@ -352,7 +354,7 @@ func xAutoClaim(tx *Tx, c *Call) Reply {
 	w, _ := parseXAutoClaimArgs(c.Args)
 	w.time = c.Now
 	s := streamOf(tx)
-	if tx.err != nil {
+	if tx.Err() != nil {
 		return Reply{}
 	}
 	if s.group(c.Args[2]) == nil {

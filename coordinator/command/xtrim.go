@@ -219,7 +219,7 @@ func xTrim(tx *Tx, c *Call) Reply {
 	if gone == 0 {
 		return Int(0)
 	}
-	e := version.Edit{Kind: version.Stream, Changes: removals(names)}
+	e := version.Edit{Kind: version.Stream, Changes: Removals(names)}
 	if all {
 		e.Changes = append(e.Changes, stateChange(now))
 	}

@@ -66,29 +66,4 @@ func zMPop(s *MultiKey, c *Call) (Reply, error) {
 	return NullArray(), nil
 }
 
-// popZSetShare is BZPOPMIN, BZPOPMAX and BZMPOP.
-func popZSetShare(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply) {
-	taken := membersAtEnd(tx.Collection(version.SortedSet).Members(), c.BlockPolicy.Want(c.Args).Last, skip, most)
-	removeMembers(tx, taken)
-	if c.BlockPolicy.TimeoutFirst {
-		return []Reply{nestedMembersReply(taken)}, Reply{}
-	}
-	return []Reply{Bulk(taken[0].Name), Score(taken[0].Score)}, Reply{}
-}
-
-// giveBackMembers returns the command that puts back what popZSetShare has told a client. A member that has another score
-// meanwhile keeps it.
-func giveBackMembers(key []byte, told []Reply) [][]byte {
-	words := [][]byte{[]byte("zadd"), key, []byte("NX")}
-	if nested := told[0].List(); nested == nil {
-		return append(words, told[1].Bytes(), told[0].Bytes())
-	}
-	for _, m := range told[0].List() {
-		words = append(words, m.List()[1].Bytes(), m.List()[0].Bytes())
-	}
-	return words
-}
-
-// Which members commands need to know ([Command.NeedsRanks]).
-
 func zMPopRanks(c *Call) []version.Ranks { return ranksFromEnd(popsFrom(c, "MIN"), c.Amount) }

@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 const (
@@ -104,26 +106,6 @@ func ParseLooseDouble(word []byte) (f float64, rounded, ok bool) {
 	return parseDouble(strings.TrimLeft(text, " \t\n\v\f\r"))
 }
 
-func incrByFloat(tx *Tx, c *Call) Reply {
-	current := new(big.Float)
-	var err error
-	if v, ok := tx.Get(); ok {
-		if current, err = ParseFloat(v); err != nil {
-			return tx.Fail(err)
-		}
-	}
-	by, err := ParseFloat(c.Args[2])
-	if err != nil {
-		return tx.Fail(err)
-	}
-	sum, err := AddFloats(current, by)
-	if err != nil {
-		return tx.Fail(err)
-	}
-	tx.Replace(sum)
-	return Bulk(sum)
-}
-
 // AddFloats returns the sum of two floats, either of which may be infinite, as it is printed.
 func AddFloats(a, b *big.Float) ([]byte, error) {
 	if a == nil || b == nil {
@@ -134,4 +116,27 @@ func AddFloats(a, b *big.Float) ([]byte, error) {
 		return nil, errInfinite
 	}
 	return FormatFloat(sum), nil
+}
+
+// ParseScore reads a score, or a weight.
+func ParseScore(word []byte) (float64, error) {
+	f, rounded, ok := parseDouble(string(word))
+	if !ok || rounded && (f == 0 || math.IsInf(f, 0)) {
+		return 0, errNotFloat
+	}
+	return f, nil
+}
+
+// AppendScore appends a score with 17 digits, as C prints it.
+func AppendScore(dst []byte, f float64) []byte {
+	switch {
+	case math.IsInf(f, 1):
+		return append(dst, "inf"...)
+	case math.IsInf(f, -1):
+		return append(dst, "-inf"...)
+	}
+	if n, whole := version.Whole(f); whole && n != 0 { // the same digits, with less work; 0 may have a sign
+		return strconv.AppendInt(dst, n, 10)
+	}
+	return strconv.AppendFloat(dst, f, 'g', 17, 64)
 }

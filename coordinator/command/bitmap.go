@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"math/bits"
+
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 const (
@@ -217,4 +219,19 @@ func findBit(value []byte, bit byte, first, last int64) int64 {
 		at++
 	}
 	return -1
+}
+
+func getBitBytes(c *Call) version.ByteRange {
+	at, _ := parseBitOffset(c.Args[2], 0)
+	return bytesOf(bitRange{from: at, to: at, inBits: true})
+}
+
+func bitCountBytes(c *Call) version.ByteRange {
+	r, _, _ := parseCountRange(c.Args[2:])
+	return bytesOf(r)
+}
+
+func bitPosBytes(c *Call) version.ByteRange {
+	r, _ := parsePosRange(c.Args[3:])
+	return bytesOf(r)
 }

@@ -77,3 +77,23 @@ func Restore(d *rdb.StreamData) []version.FieldChange {
 	}
 	return changes
 }
+
+// copied returns the changes that make an empty stream the same as this one.
+func Copy(v version.View) (changes []version.FieldChange) {
+	s := streamView{v}
+	known, runs := s.Taken(), s.runs()
+	changes = append(changes, version.FieldChange{Name: stream.RunKey(stream.ID{}), Value: []byte{}})
+	for name := range s.All() {
+		value := s.Look(name)
+		c := version.FieldChange{Name: name, Value: value.Value()}
+		switch {
+		case stream.IsRun(name):
+			continue
+		case stream.IsGroup(name):
+			g := stream.DecodeGroup(value).Copied(known, runs)
+			c.Value = g.Value()
+		}
+		changes = append(changes, c)
+	}
+	return changes
+}

@@ -2,6 +2,7 @@ package command
 
 import (
 	"bytes"
+	"encoding/binary"
 	"strconv"
 
 	"github.com/dynaring/dynaring/replica"
@@ -93,9 +94,6 @@ func (c *Call) parseContextAt(word int) error {
 	return err
 }
 
-// Seen returns what a client had seen of the key that a command replaces or deletes; nil: it does not say.
-func (c *Call) Seen() *version.Context { return c.Context }
-
 // contextArgs says what was seen of a key: a context, and what was added to the fields of its cell.
 func contextArgs(seen []byte, cell *version.Cell) [][]byte {
 	if numbers := cell.Numbers(); numbers != nil {
@@ -142,4 +140,27 @@ func wipe(tx *Tx, c *Call) Reply {
 	all := c.Context.Union(tx.cell.Context())
 	tx.Apply(replica.Change{Kind: replica.Delete, Context: &all})
 	return OK()
+}
+
+// Token returns a context in the form that clients and nodes send. It is only valid for the key.
+func Token(seen *version.Context, k wire.Key) string { return seen.Token(ContextScope(k)) }
+
+// ContextScope returns what a key's contexts are bound to: its name, and its database unless that is 0.
+func ContextScope(k wire.Key) []byte {
+	if k.DB == 0 {
+		return k.Key
+	}
+	return append([]byte{0, 0, k.DB}, k.Key...)
+}
+
+// FieldContextScope returns what a field's contexts are bound to. No key's contexts are bound to the same:
+// where those begin with two zeros, a database other than 0 follows.
+func FieldContextScope(k wire.Key, kind version.Kind, name []byte) []byte {
+	b := binary.AppendUvarint([]byte{0, 0, 0, k.DB, byte(kind)}, uint64(len(k.Key)))
+	return append(append(b, k.Key...), name...)
+}
+
+// MemberToken returns the context of someone who has seen nothing of a member of a set.
+func MemberToken(k wire.Key, member []byte) string {
+	return (version.Context{}).Token(FieldContextScope(k, version.Set, member))
 }

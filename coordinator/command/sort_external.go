@@ -78,7 +78,7 @@ func (s *externalSort) makeRuns(elements Chunked) error {
 		if err != nil {
 			return err
 		}
-		e := bytes.Clone(part.b)
+		e := bytes.Clone(part.Bytes())
 		w := sortItem{element: e, by: e, known: true}
 		if n++; s.noSort {
 			w.by = strconv.AppendInt(nil, n, 10)
@@ -174,10 +174,10 @@ func (s *externalSort) readRun(run Chunked) iter.Seq2[sortItem, error] {
 		isWeight := false
 		for part, err := range partsOf(run) {
 			if err == nil && !isWeight {
-				w.element, isWeight = append(w.element[:0], part.b...), true
+				w.element, isWeight = append(w.element[:0], part.Bytes()...), true
 				continue
 			}
-			if w.by, w.known, w.score, isWeight = part.b, !part.IsNull(), 0, false; err == nil {
+			if w.by, w.known, w.score, isWeight = part.Bytes(), !part.IsNull(), 0, false; err == nil {
 				err = s.score(&w)
 			}
 			if !yield(w, err) {
@@ -230,7 +230,7 @@ func (s *externalSort) emitPending() error {
 }
 
 func (s *externalSort) emit(part Reply) error {
-	if s.outSize += PartBytes + len(part.b); s.outSize > MaxBulk {
+	if s.outSize += PartBytes + len(part.Bytes()); s.outSize > MaxBulk {
 		return errLongReply
 	}
 	return s.out.Add(part)

@@ -1,5 +1,7 @@
 package command
 
+import "github.com/dynaring/dynaring/storage/version"
+
 const errOffset = Fault("ERR offset is out of range")
 
 // getRange is GETRANGE and SUBSTR.
@@ -69,66 +71,19 @@ func grown(value []byte, size int) []byte {
 	return out
 }
 
-func parseSetEX(c *Call) (err error) {
-	c.Expiry, err = ParseExpiry(c.Name, c.Args[2], TimeUnits[c.Name], c.Now)
-	return err
-}
-
-func setEX(tx *Tx, c *Call) Reply {
-	tx.Put(c.Args[3], c.Expiry)
-	return OK()
-}
-
-const (
-	getExExpiry uint16 = 1 << iota
-	getExPersist
-)
-
-// parseGetEX reads GETEX's option, which may be there more than once.
-func parseGetEX(c *Call) error {
-	var unit TimeUnit
-	for i := 2; i < len(c.Args); i++ {
-		t, isUnit := TimeUnitOf(c.Args[i])
-		switch {
-		case Is(c.Args[i], "PERSIST") && c.Options != getExExpiry:
-			c.Options = getExPersist
-		case isUnit && i+1 < len(c.Args) && (c.Options == 0 || c.Options == getExExpiry && t == unit):
-			i++
-			unit, c.Amount = t, int64(i)
-			c.Options = getExExpiry
-		default:
-			return ErrSyntax
+// bytesOf returns the bytes that a range covers. If a command's words are wrong, it reads none, and the range does not matter.
+func bytesOf(r bitRange) version.ByteRange {
+	return func(length int) (from, to int) {
+		first, last, ok := r.bits(int64(length))
+		if !ok {
+			return 0, 0
 		}
+		return int(first >> 3), int(last>>3) + 1
 	}
-	return nil
 }
 
-// getEX answers a value and writes it anew with another expiry. A wrong expiry is an error
-// only if there is a value.
-func getEX(tx *Tx, c *Call) Reply {
-	v, ok := tx.Get()
-	var expiry int64
-	if at := c.Amount; ok && c.Options == getExExpiry {
-		unit, _ := TimeUnitOf(c.Args[at-1])
-		var err error
-		if expiry, err = ParseExpiry(c.Name, c.Args[at], unit, c.Now); err != nil {
-			return tx.Fail(err)
-		}
-	}
-	switch {
-	case !ok, c.Options == 0, c.Options == getExPersist && tx.Expiry() == 0:
-	case expiry != 0 && expiry <= c.Clock(tx):
-		tx.Delete()
-	default:
-		tx.Put(v, expiry)
-	}
-	return BulkOrNull(v, ok)
-}
-
-// getExEvent names the keyspace event of GETEX.
-func getExEvent(c *Call, _ int) string {
-	if c.Options == getExPersist {
-		return "persist"
-	}
-	return "expire"
+func getRangeBytes(c *Call) version.ByteRange {
+	from, _ := ParseInt(c.Args[2])
+	to, _ := ParseInt(c.Args[3])
+	return bytesOf(bitRange{from: from, to: to})
 }

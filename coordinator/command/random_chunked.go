@@ -44,7 +44,7 @@ func drawnWithRepeats(c *Call, average int, draw sampler) (Sequence, error) {
 	}
 	size := 0
 	for part := range s.Parts {
-		if size += PartBytes + len(part.b); size > MaxBulk {
+		if size += PartBytes + len(part.Bytes()); size > MaxBulk {
 			return Sequence{}, errLongReply
 		}
 	}
@@ -65,7 +65,7 @@ func randomWithRepeats(tx *Tx, c *Call, v version.View) Reply {
 	if loaded.Len() == 0 {
 		return Array()
 	}
-	average := tx.cell.Size() / v.Len()
+	average := tx.Cell().Size() / v.Len()
 	draw := func(random *rand.Rand) iter.Seq2[[]byte, []byte] {
 		return func(yield func(name, value []byte) bool) {
 			for yield(loaded.At(random.IntN(loaded.Len()))) {

@@ -117,3 +117,29 @@ func Quote[T string | []byte](word T) string {
 	s, _, _ := strings.Cut(string(word), "\x00")
 	return s
 }
+
+// ParseInt32 reads a decimal number that has to fit 32 bits, as in Redis.
+func ParseInt32(b []byte) (int64, error) {
+	n, ok := version.ParseInteger(b)
+	switch {
+	case !ok:
+		return 0, ErrNotInteger
+	case n != int64(int32(n)):
+		return 0, ErrInt32
+	}
+	return n, nil
+}
+
+// Takes reports whether a command of an arity may have n arguments, its name included.
+func Takes(arity, n int) bool { return n == arity || arity < 0 && n >= -arity }
+
+// AppendLower appends a client's word in lower case.
+func AppendLower(dst, s []byte) []byte {
+	for _, c := range s {
+		if c >= 'A' && c <= 'Z' {
+			c += 'a' - 'A'
+		}
+		dst = append(dst, c)
+	}
+	return dst
+}

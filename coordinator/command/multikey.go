@@ -39,18 +39,6 @@ const (
 	errLostKey   = Fault("ERR one of the keys cannot be read: nothing was done")
 )
 
-// IsMultiKey reports whether the command treats its keys together, and not one by one.
-func (c *Command) IsMultiKey() bool { return c.MultiHandler != nil }
-
-// Target is which one of its keys a command replaces.
-type Target uint8
-
-const (
-	NoKey Target = iota
-	FirstKey
-	LastKey
-)
-
 // onlyReplaces reports whether a call is on a key that the command replaces, and does not read.
 func (s *MultiKey) onlyReplaces(c *Call) bool {
 	if s == nil {
@@ -70,36 +58,6 @@ func (s *MultiKey) replacedKey(cmd *Command) (key int, read bool) {
 		at, others = s.index[len(s.index)-1], s.index[:len(s.index)-1]
 	}
 	return int(at), slices.Contains(others, at)
-}
-
-// InOneSlot reports whether all keys of a command are in one slot.
-func (c *Command) InOneSlot(args [][]byte) bool {
-	at := c.KeyPositions(args)
-	return !c.ReadsUndeclaredKeys(args) && !slices.ContainsFunc(at, func(i int) bool { return ring.Slot(args[i]) != ring.Slot(args[at[0]]) })
-}
-
-// OnlyReads reports whether a command with these words changes nothing.
-func (c *Command) OnlyReads(args [][]byte) bool {
-	return c.Class == Reading || c.Replaces == LastKey && len(c.KeyPositions(args)) == 1 // SORT or GEORADIUS without STORE
-}
-
-// ReadsUndeclaredKeys reports whether a command may read keys that it does not name.
-func (c *Command) ReadsUndeclaredKeys(args [][]byte) bool {
-	return c.UndeclaredKeys != nil && c.UndeclaredKeys(args)
-}
-
-// KeyPositions returns where the keys are among a command's words.
-func (c *Command) KeyPositions(args [][]byte) (at []int) {
-	for i := range c.keys {
-		first, last, step := c.keys[i].Range(args)
-		for p := first; p <= last; p += step {
-			at = append(at, p)
-		}
-	}
-	if c.CrossesDBs {
-		at = append(at, at[0])
-	}
-	return at
 }
 
 // planMultiKey returns a command's call, for no key yet, with the access to its keys, without any Tx.

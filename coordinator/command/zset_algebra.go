@@ -117,7 +117,7 @@ func (w *weighted) score(name []byte) (score float64, ok bool) {
 // combineSortedSets returns the names that a command makes of the sets from the n-th key on, and the sets. There are none if the command
 // has to end first ([MultiKey.Operands]).
 func combineSortedSets(s *MultiKey, c *Call, n int) (o combineArgs, names iter.Seq[[]byte], sets []weighted, err error) {
-	operands, ready := s.Operands(n, combinations[c.Name].op, true)
+	operands, ready := s.Operands(n, combinations[c.Name].op.driver, true)
 	if !ready {
 		return o, nil, nil, s.Err()
 	}

@@ -1,7 +1,6 @@
 package command
 
 import (
-	"math"
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/version"
@@ -18,15 +17,6 @@ func parseLMove(c *Call) error {
 		return ErrSyntax
 	}
 	return nil
-}
-
-// EndsOf returns from which end of a list LMOVE or RPOPLPUSH takes an element, and to which end of the
-// other one it adds it: LEFT or RIGHT.
-func EndsOf(args [][]byte) (from, to []byte) {
-	if len(args) < 5 {
-		return []byte("RIGHT"), []byte("LEFT")
-	}
-	return args[3], args[4]
 }
 
 // lMove is LMOVE and RPOPLPUSH.
@@ -103,72 +93,12 @@ func lMPop(s *MultiKey, c *Call) (Reply, error) {
 	return NullArray(), nil
 }
 
-// Which elements of a list commands need to know ([Command.NeedsRanks]).
-
-func leftRanks(c *Call) []version.Ranks { return ranksFromEnd(true, c.Amount) }
-
-func rightRanks(c *Call) []version.Ranks { return ranksFromEnd(false, c.Amount) }
-
-func ranksFromEnd(left bool, n int64) []version.Ranks {
-	if n = max(n, 1); left {
-		return []version.Ranks{{From: 0, To: int(n - 1)}}
-	}
-	return []version.Ranks{{From: int(-n), To: -1}}
-}
-
-func indexRanks(c *Call) []version.Ranks {
-	i, _ := ParseInt(c.Args[2]) // if it is no number, the command fails
-	return []version.Ranks{{From: int(i), To: int(i)}}
-}
-
-func rangeRanks(c *Call) []version.Ranks {
-	from, to, _ := parseIndexes(c.Args) // checked before
-	return []version.Ranks{{From: int(from), To: int(to)}}
-}
-
-// trimmedRanks are the elements that LTRIM removes.
-func trimmedRanks(c *Call) (ranks []version.Ranks) {
-	from, to, _ := parseIndexes(c.Args)
-	if from != 0 && from != math.MinInt64 {
-		ranks = append(ranks, version.Ranks{From: 0, To: int(from - 1)})
-	}
-	if to != -1 && to != math.MaxInt64 {
-		ranks = append(ranks, version.Ranks{From: int(to + 1), To: -1})
-	}
-	return ranks
-}
-
 func lMoveRanks(c *Call) []version.Ranks {
 	side, _ := EndsOf(c.Args)
 	return ranksFromEnd(Is(side, "LEFT"), 1)
 }
 
 func lMPopRanks(c *Call) []version.Ranks { return ranksFromEnd(popsFrom(c, "LEFT"), c.Amount) }
-
-// Which elements commands look for ([Command.NeedsMatches]).
-
-func findPivot(c *Call) *version.Find { return &version.Find{Value: c.Args[3], Most: 1, Beside: true} }
-
-func findRemoved(c *Call) *version.Find {
-	return &version.Find{Value: c.Args[3], Back: c.Amount < 0, Most: findLimit(max(c.Amount, -c.Amount))}
-}
-
-func findPositions(c *Call) *version.Find {
-	o, _ := parsePosOptions(c.Args[3:]) // checked before
-	f := &version.Find{Value: c.Args[2], Back: o.rank < 0, Look: findLimit(o.maxLen)}
-	if rank := max(o.rank, -o.rank); o.count != 0 && o.count < math.MaxInt32 && rank < math.MaxInt32 {
-		f.Most = findLimit(rank - 1 + max(o.count, 1))
-	}
-	return f
-}
-
-// findLimit returns a count of elements; 0, which is all, for one that no list has.
-func findLimit(n int64) int {
-	if n < 0 || n > math.MaxInt32 {
-		return 0
-	}
-	return int(n)
-}
 
 // popEvent names the keyspace event of LMPOP, ZMPOP and their blocking forms: atEnd if the
 // arguments name end, and atOther if not.

@@ -94,7 +94,7 @@ func onlyInFirst(sets []Operand) iter.Seq[[]byte] {
 
 // setMembers yields the members that an operation makes of the sets from the n-th key on; ready is as of operands.
 func setMembers(s *MultiKey, n int, op *operation) (names iter.Seq[[]byte], ready bool) {
-	sets, ready := s.Operands(n, op, false)
+	sets, ready := s.Operands(n, op.driver, false)
 	return op.members(sets), ready
 }
 
@@ -166,3 +166,7 @@ func countUpTo(limit int64, names iter.Seq[[]byte]) Reply {
 	}
 	return Int(n)
 }
+
+func smallestOperand(sizes []int) int { return slices.Index(sizes, slices.Min(sizes)) }
+
+func firstOperand([]int) int { return 0 }

@@ -1,0 +1,151 @@
+package command
+
+import (
+	"fmt"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file is what commands on all kinds of collections share.
+
+// SetElements sets elements of a collection, and returns how many of them are new. Of one that is named
+// twice the last value counts.
+func (tx *Tx) SetElements(kind version.Kind, names, values [][]byte) (added int) {
+	v := tx.Collection(kind)
+	if tx.err != nil {
+		return 0
+	}
+	e := version.Edit{Kind: kind, Changes: make([]version.FieldChange, 0, len(names))}
+	at := newNameIndex(names)
+	grows := 0
+	for i, name := range names {
+		value := []byte{}
+		if values != nil {
+			value = values[i]
+		}
+		if j, again := at[string(name)]; again {
+			grows += len(value) - len(e.Changes[j].Value)
+			e.Changes[j].Value = value
+			continue
+		}
+		old, known := v.Get(name) // it is written all the same: it may have been removed elsewhere
+		if grows += len(value) - len(old); !known {
+			grows += len(name) + ElementBytes
+			added++
+		}
+		if at != nil {
+			at[string(name)] = len(e.Changes)
+		}
+		e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: value})
+	}
+	if len(e.Changes) == 0 {
+		return 0
+	}
+	if err := tx.CheckLimits(&e, grows); err != nil {
+		tx.err = err
+		return 0
+	}
+	tx.Edit(e)
+	return added
+}
+
+// newNameIndex returns a map for the names of an edit that were there already; nil for a single name.
+func newNameIndex(names [][]byte) map[string]int {
+	if len(names) < 2 {
+		return nil
+	}
+	return make(map[string]int, len(names))
+}
+
+// ElementBytes is about what an element takes beside its name and value.
+const ElementBytes = 16
+
+// CheckLimits returns the error of an edit that sets a name which some node would refuse, adds several elements that are
+// larger together than a value may be, or makes the collection too long as a whole. grows is by how many bytes; where the
+// collection does not grow, it may be too long already.
+func (tx *Tx) CheckLimits(e *version.Edit, grows int) error {
+	if err := tx.env.checkNames(e); err != nil {
+		return err
+	}
+	if limit := tx.env.MaxValue(); grows > limit && addsSeveral(e) {
+		return Fault(fmt.Sprintf("ERR one command cannot add %d bytes to a %s, the limit is %d (--max-value): add fewer elements at a time", grows, e.Kind, limit))
+	}
+	if e.Replace || grows <= 0 || !tx.Exists() {
+		return nil
+	}
+	limit := tx.env.CollectionLimit()
+	if size := grows + tx.cell.Size(); size > limit {
+		return Fault(fmt.Sprintf("ERR a %s of %d bytes would be longer than the limit of %d bytes: use several", e.Kind, size, limit))
+	}
+	return nil
+}
+
+// addsSeveral reports whether an edit brings more than one element. A single one is bounded as its arguments are.
+func addsSeveral(e *version.Edit) bool {
+	if e.Push != nil {
+		return len(e.Push.Values) > 1
+	}
+	return e.Kind != version.Stream && len(e.Changes) > 1 // XADD adds one entry, whatever else it changes
+}
+
+// StoreResult makes the key what a command on several keys has found: n elements of some bytes. If there are none, the key is
+// deleted. It answers their number.
+func (tx *Tx) StoreResult(e version.Edit, n, bytes int) (Reply, error) {
+	if err := tx.CheckLimits(&e, bytes); err != nil {
+		return Reply{}, err
+	}
+	if n > 0 {
+		tx.Edit(e)
+	} else if tx.Exists() {
+		tx.Delete()
+	}
+	return Int(int64(n)), nil
+}
+
+// ElementNoun returns what an element of a collection is called.
+func ElementNoun(k version.Kind) string {
+	switch k {
+	case version.Hash:
+		return "field"
+	case version.Stream:
+		return "name"
+	}
+	return "member"
+}
+
+// RemoveElements removes elements of a collection, and returns how many there were.
+func (tx *Tx) RemoveElements(kind version.Kind, names [][]byte) (removed int) {
+	v := tx.Collection(kind)
+	e := version.Edit{Kind: kind}
+	done := newNameIndex(names)
+	for _, name := range names {
+		if _, again := done[string(name)]; again {
+			continue
+		}
+		if _, known := v.Get(name); known {
+			if done != nil {
+				done[string(name)] = 0
+			}
+			e.Changes = append(e.Changes, version.FieldChange{Name: name})
+		}
+	}
+	if len(e.Changes) > 0 {
+		tx.Edit(e)
+	}
+	return len(e.Changes)
+}
+
+// Bounds of replies that may show an element more than once.
+const (
+	PartBytes = 64 // of a reply's part, beside its text
+	MaxParts  = MaxBulk / PartBytes
+)
+
+// Removals returns the changes that remove some fields.
+func Removals(names [][]byte) []version.FieldChange {
+	changes := make([]version.FieldChange, len(names))
+	for i, name := range names {
+		changes[i].Name = name
+	}
+	return changes
+}

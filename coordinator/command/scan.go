@@ -1,0 +1,117 @@
+package command
+
+import (
+	"strconv"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file is the cursors of HSCAN, SSCAN and ZSCAN. Inside a node, a cursor is the first 53 bits of a field's hash
+// ([version.View.Scan]). Clients get a short cursor, the first 32 of these bits, because Lua prints only 14 digits of
+// a number. The last release hands out all 53 bits, a long cursor, and understands nothing else.
+//
+// A number below 2^32 is read as a short cursor, any other as a long one. So a scan that spans the end of an
+// upgrade goes on where it was, unless it is within the first two-millionth of its collection at that moment.
+
+// clientCursor returns the form in which a client gets a cursor.
+func clientCursor(w *Env, cursor uint64) uint64 {
+	if cursor%version.CursorStep == 0 && w.ShortCursors() {
+		return cursor / version.CursorStep
+	}
+	return cursor
+}
+
+// scanCursor is the inverse of clientCursor.
+func scanCursor(w *Env, sent uint64) uint64 {
+	if sent <= version.LastCursor/version.CursorStep && w.ShortCursors() {
+		return sent * version.CursorStep
+	}
+	return sent
+}
+
+// parseScan reads the cursor of HSCAN, SSCAN or ZSCAN. The options count only if there is a key.
+func parseScan(c *Call) error {
+	sent, err := ParseCursor(c.Args[2])
+	if err != nil {
+		return err
+	}
+	c.Cursor = scanCursor(c.Env, sent)
+	if _, n, err := scanOptions(c.Args[3:]); err == nil {
+		c.Window = min(n, MaxParts) + version.ScanAhead
+	}
+	return nil
+}
+
+// scanCount is how many elements a scan looks at unless the client says it.
+const scanCount = 10
+
+// scanCollection is HSCAN, SSCAN and ZSCAN. It answers a small collection as a whole, as Redis does, so that
+// clients need one call for most. What is small may change between two calls: then elements come
+// again, but none is missed.
+func scanCollection(tx *Tx, c *Call) Reply {
+	v := tx.Collection(c.Kind)
+	var list []Reply
+	next := uint64(0)
+	if v.Len() > 0 {
+		pattern, count, err := scanOptions(c.Args[3:])
+		if err != nil {
+			return tx.Fail(err)
+		}
+		isSmall := v.Len() <= maxIntset && v.Given().Len() == v.Len() && isPacked(v)
+		found := func(name, value []byte) {
+			if pattern != nil && !Glob(pattern, name) {
+				return
+			}
+			switch list = append(list, Bulk(name)); c.Kind {
+			case version.Hash:
+				list = append(list, Bulk(value))
+			case version.SortedSet:
+				list = append(list, Bulk(scannedScore(value, isSmall)))
+			}
+		}
+		if isSmall {
+			inOrder(v, found)
+		} else {
+			next = clientCursor(tx.env, v.Scan(c.Cursor, count, found))
+		}
+	}
+	return Array(Bulk(strconv.AppendUint(nil, next, 10)), Array(list...))
+}
+
+// inOrder calls fn with all elements: with those of a sorted set in their order.
+func inOrder(v version.View, fn func(name, value []byte)) {
+	if v.Kind != version.SortedSet {
+		for name, value := range v.All() {
+			fn(name, value)
+		}
+		return
+	}
+	m := v.Members()
+	for i := range m.Len() {
+		name := m.At(i).Name
+		value, _ := v.Get(name)
+		fn(name, value)
+	}
+}
+
+func scanOptions(words [][]byte) (pattern []byte, count int, err error) {
+	count = scanCount
+	for ; len(words) > 0; words = words[2:] {
+		switch {
+		case len(words) > 1 && Is(words[0], "MATCH"):
+			pattern = words[1]
+		case len(words) > 1 && Is(words[0], "COUNT"):
+			n, err := ParseInt(words[1])
+			if err != nil {
+				return nil, 0, err
+			}
+			if n < 1 {
+				return nil, 0, ErrSyntax
+			}
+			count = int(n)
+		default:
+			return nil, 0, ErrSyntax
+		}
+	}
+	return pattern, count, nil
+}

@@ -1,0 +1,213 @@
+package command
+
+import (
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/cespare/xxhash/v2"
+)
+
+const (
+	errUnbalanced  = Fault("ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.")
+	errGroupOption = Fault("ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
+	errNoAckOption = Fault("ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
+	errLacksGroup  = Fault("ERR Missing GROUP option for XREADGROUP")
+	errMillis      = Fault("ERR timeout is not an integer or out of range")
+)
+
+// XReadArgs is the words of XREAD or XREADGROUP.
+type XReadArgs struct {
+	Group, Consumer []byte // nil: XREAD
+	Count           int64  // 0: all
+	timeoutAt       int    // where the timeout is among the words; 0: the client does not wait
+	NoAck           bool
+	Keys, IDs       [][]byte
+	keysAt          int // where the first key is
+}
+
+func ParseXReadArgs(args [][]byte) (r XReadArgs, err error) {
+	ofGroup := Is(args[0], "XREADGROUP")
+	for i := 1; i < len(args); i++ {
+		more := len(args) - 1 - i
+		switch word := args[i]; {
+		case more > 0 && Is(word, "BLOCK"):
+			i++
+			r.timeoutAt = i
+		case more > 0 && Is(word, "COUNT"):
+			i++
+			if r.Count, err = ParseInt(args[i]); err != nil {
+				return r, err
+			}
+			r.Count = max(r.Count, 0)
+		case more > 0 && Is(word, "STREAMS"):
+			if more%2 != 0 {
+				return r, errUnbalanced
+			}
+			r.keysAt = i + 1
+			r.Keys, r.IDs = args[i+1:i+1+more/2], args[i+1+more/2:]
+			i = len(args)
+		case more > 1 && Is(word, "GROUP"):
+			if !ofGroup {
+				return r, errGroupOption
+			}
+			r.Group, r.Consumer = args[i+1], args[i+2]
+			i += 2
+		case Is(word, "NOACK"):
+			if !ofGroup {
+				return r, errNoAckOption
+			}
+			r.NoAck = true
+		default:
+			return r, ErrSyntax
+		}
+	}
+	switch {
+	case r.Keys == nil:
+		return r, ErrSyntax
+	case ofGroup && r.Group == nil:
+		return r, errLacksGroup
+	}
+	return r, nil
+}
+
+func (r *XReadArgs) oneKeyArgs(args [][]byte, i int) [][]byte {
+	words := append(slices.Clone(args[:r.keysAt]), r.Keys[i], r.IDs[i])
+	words[0] = AppendLower(nil, args[0])
+	return words
+}
+
+// SplitXRead returns the commands that read the keys of an XREAD or XREADGROUP one by one.
+func SplitXRead(words Request) (all []Request) {
+	r, err := ParseXReadArgs(words.Args)
+	if err != nil {
+		return nil
+	}
+	for i := range r.Keys {
+		all = append(all, Request{words.DB, r.oneKeyArgs(words.Args, i)})
+	}
+	return all
+}
+
+// XReadGroupChecks returns commands that change nothing, and fail as an XREADGROUP would. Of other commands it returns none.
+func XReadGroupChecks(words Request) (all []Request) {
+	if !Is(words.Args[0], "XREADGROUP") {
+		return nil
+	}
+	r, _ := ParseXReadArgs(words.Args)
+	for i := range r.Keys {
+		all = append(all, Request{words.DB, [][]byte{[]byte(MayRead), r.Keys[i], r.Group, r.IDs[i]}})
+	}
+	return all
+}
+
+// ReadsTwice reports whether a command is an XREADGROUP that names a key twice. Then it has to read its keys one by one: the second
+// time, what it has got the first time is not new any more.
+func ReadsTwice(args [][]byte) bool {
+	if !Is(args[0], "XREADGROUP") {
+		return false
+	}
+	r, _ := ParseXReadArgs(args)
+	if len(r.Keys) < 2 {
+		return false
+	}
+	named := map[string]bool{}
+	for _, key := range r.Keys {
+		named[string(key)] = true
+	}
+	return len(named) < len(r.Keys)
+}
+
+// StreamsOf returns what XREAD answers of some keys, by turns with these: whichever node has encoded it.
+func (r *Reply) StreamsOf() (all []Reply) {
+	if r.kind == keyed || len(r.list) == 0 || r.list[0].list == nil {
+		return r.list
+	}
+	for i := range r.list {
+		all = append(all, r.list[i].list...)
+	}
+	return all
+}
+
+// BlockOnStreams is how they wait.
+var BlockOnStreams = &BlockPolicy{}
+
+// Errors of clients who wait for a group.
+const (
+	errGroupGone  = Fault("NOGROUP the consumer group this client was blocked on no longer exists")
+	errStreamGone = Fault("UNBLOCKED the stream key no longer exists")
+)
+
+func (w *Env) parseBlockingXRead(cmd *Command, words Request) (a Blocking, err error) {
+	a.cmd, a.NonBlocking = cmd, words
+	a.NonBlocking.Args = slices.Clone(words.Args) // SetLast changes them
+	if a.keys, err = w.checkBlocking(cmd, words); err != nil {
+		return a, err
+	}
+	if a.read, _ = ParseXReadArgs(a.NonBlocking.Args); a.read.timeoutAt == 0 {
+		return a, nil
+	}
+	ms, err := ParseInt(words.Args[a.read.timeoutAt])
+	switch {
+	case err != nil:
+		return a, errMillis
+	case ms < 0:
+		return a, errNegativeTimeout
+	}
+	a.Timeout = time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond), int64(maxTimeout/time.Millisecond))) * time.Millisecond
+	return a, nil
+}
+
+// maxWoken is how many entries a client gets at most that has waited, and has not said how many it wants; as in Redis.
+const maxWoken = 1000
+
+// readOne returns the words with which the client reads its i-th stream when that has changed.
+func (a *Blocking) readOne(i int) [][]byte {
+	words := a.read.oneKeyArgs(a.NonBlocking.Args, i)
+	if a.read.Count == 0 {
+		words = slices.Insert(words, a.read.keysAt-1, []byte("COUNT"), strconv.AppendInt(nil, maxWoken, 10))
+	}
+	return words
+}
+
+// groupHash returns a number for the group that the client names.
+func (r *XReadArgs) groupHash() uint32 {
+	if r.Group == nil {
+		return 0
+	}
+	return uint32(xxhash.Sum64(r.Group)) | 1
+}
+
+// ReadsStreams reports whether the client waits to read streams: then it looks at all of its keys together first.
+func (a *Blocking) ReadsStreams() bool { return a.cmd.BlockPolicy == BlockOnStreams }
+
+// FromLast reports whether the client reads its i-th stream from $, and SetLast has not replaced that yet.
+func (a *Blocking) FromLast(i int) bool { return a.read.Group == nil && string(a.read.IDs[i]) == "$" }
+
+// AskLast returns the command that says which id $ is in the i-th stream.
+func (a *Blocking) AskLast(i int) Request {
+	return Request{a.NonBlocking.DB, [][]byte{[]byte(LastID), a.keys[i]}}
+}
+
+// SetLast puts an id in place of $, if the client reads its i-th stream from there.
+func (a *Blocking) SetLast(i int, id []byte) {
+	if a.FromLast(i) {
+		a.read.IDs[i] = id
+	}
+}
+
+// WakeError returns the error for a client who was called, and then got err; nil: it goes on waiting.
+func (a *Blocking) WakeError(err error, exists bool) error {
+	ofGroup := a.cmd.Class != Reading
+	switch {
+	case err == ErrWrongType && !ofGroup:
+		return nil
+	case err == ErrWrongType, ofGroup && !exists:
+		return errStreamGone
+	case strings.HasPrefix(err.Error(), "NOGROUP"):
+		return errGroupGone
+	}
+	return err
+}
