@@ -9,7 +9,7 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
 // envPrefix stands before a flag's name in the environment: --data-dir is
@@ -18,7 +18,7 @@ const envPrefix = "DYNARING"
 
 // settings are the values of the flags of `serve`.
 type settings struct {
-	node  node.Config
+	node  config.Config
 	file  string
 	notes []string // on the file, for the log
 }
@@ -35,7 +35,7 @@ var serveGroups = []flagGroup{
 
 // register defines the flags of serve on fs, with their defaults.
 func (s *settings) register(fs *flag.FlagSet) {
-	s.node = node.DefaultConfig()
+	s.node = config.Default()
 	c := &s.node
 	fs.StringVar(&c.Name, "name", c.Name, "`NAME` unique in the cluster (default: the one that its data have,\nelse the host name)")
 	c.Also = []string{"[::1]:6379"}

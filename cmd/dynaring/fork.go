@@ -9,7 +9,7 @@ import (
 
 	"github.com/peterbourgon/ff/v3/ffcli"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
@@ -36,7 +36,7 @@ addresses of the others:
 				}
 			}
 			for _, dir := range args[1:] {
-				cluster, err := node.Fork(dir, args[0])
+				cluster, err := identity.Fork(dir, args[0])
 				if errors.Is(err, gossip.ErrNotJoined) {
 					return fmt.Errorf("%s is not the data directory of a member: there is nothing to fork", dir)
 				}

@@ -17,7 +17,8 @@ import (
 
 	"github.com/peterbourgon/ff/v3/ffcli"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/ports"
 )
 
 // localOptions are the values of the flags of `local`.
@@ -93,14 +94,14 @@ func envName(flagName string) string {
 }
 
 // configs returns the settings of every node, n1 first.
-func (o localOptions) configs() ([]node.Config, error) {
+func (o localOptions) configs() ([]config.Config, error) {
 	if o.nodes < 1 || o.nodes > maxLocalNodes {
 		return nil, fmt.Errorf("--nodes %d: use 1 to %d", o.nodes, maxLocalNodes)
 	}
 	if o.serve.node.CacheBytes == unsetCache {
 		o.serve.node.CacheBytes = usualCache(ownMemory(), o.nodes)
 	}
-	var all []node.Config
+	var all []config.Config
 	var gossip []string
 	for i := range o.nodes {
 		c := o.serve.node
@@ -130,12 +131,12 @@ func localAddrs(port int) (addr string, also []string) {
 
 // portsFree returns an error that names the first address that is in use already. No node
 // may be started then: if another cluster has these ports, the new nodes would join it.
-func portsFree(configs []node.Config) error {
+func portsFree(configs []config.Config) error {
 	for _, c := range configs {
 		_, port, _ := net.SplitHostPort(c.Addr)
 		for _, at := range c.Listeners() {
 			l, err := net.Listen("tcp", at.Addr)
-			if node.NoLocalV6(at.Addr, err) {
+			if ports.NoLocalV6(at.Addr, err) {
 				continue
 			}
 			if err != nil {
@@ -150,7 +151,7 @@ func portsFree(configs []node.Config) error {
 // serveArgs returns the command line of one node. Every flag that differs
 // between nodes is set, so that nothing in the environment can make two nodes
 // the same.
-func serveArgs(c node.Config) []string {
+func serveArgs(c config.Config) []string {
 	return []string{
 		"serve",
 		"--name=" + c.Name,
@@ -182,7 +183,7 @@ func childEnv(env, passed []string) []string {
 }
 
 // child describes the process of one node.
-func (o localOptions) child(c node.Config) *child {
+func (o localOptions) child(c config.Config) *child {
 	words := slices.Clone(o.passed)
 	for i, line := range words {
 		name, value, _ := strings.Cut(line, "=")

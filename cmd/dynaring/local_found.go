@@ -13,12 +13,12 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
 // foundLocal founds the cluster if all its nodes are new. If one of them has a cluster
 // already, the others join it: a node whose folder was emptied must not found another one.
-func foundLocal(ctx context.Context, configs []node.Config, running func(name string) bool) error {
+func foundLocal(ctx context.Context, configs []config.Config, running func(name string) bool) error {
 	tick := time.NewTicker(localPollEvery)
 	defer tick.Stop()
 	for {
@@ -53,12 +53,12 @@ var localFolder = regexp.MustCompile(`^n[1-9][0-9]*$`)
 
 // leftOut returns an error if dir has data of other nodes, but none of those that are to be
 // started. Then the user wants to start an old cluster again, not a new one.
-func leftOut(dir string, configs []node.Config) error {
+func leftOut(dir string, configs []config.Config) error {
 	var names []string
 	entries, _ := os.ReadDir(dir) // there may be none yet
 	for _, e := range entries {
-		started := slices.ContainsFunc(configs, func(c node.Config) bool { return c.Name == e.Name() })
-		if e.IsDir() && localFolder.MatchString(e.Name()) && !started && hasData(node.Config{DataDir: filepath.Join(dir, e.Name())}) {
+		started := slices.ContainsFunc(configs, func(c config.Config) bool { return c.Name == e.Name() })
+		if e.IsDir() && localFolder.MatchString(e.Name()) && !started && hasData(config.Config{DataDir: filepath.Join(dir, e.Name())}) {
 			names = append(names, e.Name())
 		}
 	}
@@ -69,7 +69,7 @@ func leftOut(dir string, configs []node.Config) error {
 		dir, strings.Join(names, ", "))
 }
 
-func hasData(c node.Config) bool {
+func hasData(c config.Config) bool {
 	entries, _ := os.ReadDir(c.DataDir)
 	return len(entries) > 0
 }

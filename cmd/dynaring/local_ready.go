@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
 // notAll returns the error for a cluster in which some nodes cannot be used.
@@ -20,7 +20,7 @@ func notAll(missing []string, gone bool) error {
 
 // notReady lists the nodes that cannot be used yet, each with the reason. gone means that
 // waiting will not help.
-func notReady(ctx context.Context, configs []node.Config, running func(name string) bool) (missing []string, gone bool) {
+func notReady(ctx context.Context, configs []config.Config, running func(name string) bool) (missing []string, gone bool) {
 	for _, c := range configs {
 		if !running(c.Name) {
 			missing, gone = append(missing, c.Name+" is not running"), true
@@ -34,7 +34,7 @@ func notReady(ctx context.Context, configs []node.Config, running func(name stri
 }
 
 // seesAll asks one node whether it serves, and whether all members do.
-func seesAll(ctx context.Context, c node.Config, want int) error {
+func seesAll(ctx context.Context, c config.Config, want int) error {
 	client := dial(c.Addr, c.RequirePass) // a new one: an old one remembers a refusal for a second
 	defer client.Close()
 	status, err := clusterStatus(ctx, client)
@@ -45,7 +45,7 @@ func seesAll(ctx context.Context, c node.Config, want int) error {
 }
 
 // greet says how to connect and what to try.
-func (a app) greet(configs []node.Config, o localOptions, err error) {
+func (a app) greet(configs []config.Config, o localOptions, err error) {
 	var b strings.Builder
 	if err != nil {
 		fmt.Fprintf(&b, "\n%v\n", err)

@@ -7,7 +7,8 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/health"
 )
 
 const (
@@ -19,7 +20,7 @@ const (
 
 // watcher tells the user how the nodes of `local` are, while the fleet keeps them running.
 type watcher struct {
-	configs []node.Config
+	configs []config.Config
 	nodes   *fleet
 	say     func(format string, args ...any)
 	sights  map[string]*sight
@@ -115,7 +116,7 @@ func (w *watcher) look(name string, starts int64, err error) {
 }
 
 // askReady returns why a node cannot serve, nil if it can.
-func askReady(ctx context.Context, c node.Config) error {
+func askReady(ctx context.Context, c config.Config) error {
 	ctx, cancel := context.WithTimeout(ctx, watchEvery)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.HTTPAddr+"/ready", nil)
@@ -127,7 +128,7 @@ func askReady(ctx context.Context, c node.Config) error {
 		return fmt.Errorf("it does not answer: %w", err)
 	}
 	defer reply.Body.Close()
-	var said node.Condition
+	var said health.Condition
 	if err := json.NewDecoder(reply.Body).Decode(&said); err != nil {
 		return fmt.Errorf("unexpected answer to /ready: %w", err)
 	}

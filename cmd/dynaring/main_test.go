@@ -19,7 +19,7 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
 func TestMain(m *testing.M) {
@@ -180,7 +180,7 @@ func TestSizesPrintAsTheyAreRead(t *testing.T) {
 
 func TestLocalNodesShareNoPortAndNoFolder(t *testing.T) {
 	o := localOptions{nodes: 20, port: 7001, dir: "d"}
-	o.serve.node = node.DefaultConfig()
+	o.serve.node = config.Default()
 	configs, err := o.configs()
 	if err != nil {
 		t.Fatal(err)

@@ -11,7 +11,7 @@ import (
 
 	"github.com/KimMachineGun/automemlimit/memlimit"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
 const (
@@ -58,17 +58,17 @@ func usualCache(memory int64, nodes int) int64 {
 	if cache := each / cacheShare >> 20 << 20; cache >= leastCache {
 		return cache
 	}
-	return min(leastCache, node.CacheFor(each))
+	return min(leastCache, config.CacheFor(each))
 }
 
 // memoryAdvice returns a warning if a node with such caches may take more than the memory, else "".
 func memoryAdvice(memory, cache int64) string {
-	need := node.MemoryFor(cache)
+	need := config.MemoryFor(cache)
 	if memory == 0 || need <= memory {
 		return ""
 	}
 	text := fmt.Sprintf("this node may need %d MiB of memory and has %d MiB, so the system may kill it: ", need>>20, memory>>20)
-	if fits := node.CacheFor(memory); fits < cache {
+	if fits := config.CacheFor(memory); fits < cache {
 		return text + fmt.Sprintf("start it with --cache %dMiB, or give it more memory", fits>>20)
 	}
 	return text + "give it more memory"

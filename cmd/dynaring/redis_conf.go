@@ -14,7 +14,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
@@ -199,7 +199,7 @@ func (c *redisConf) address() {
 		return
 	}
 	// Only clients come from elsewhere: the node has no others to work with.
-	alone, err := node.Config{Name: "alone", Addr: net.JoinHostPort(localHost, port)}.Complete()
+	alone, err := config.Config{Name: "alone", Addr: net.JoinHostPort(localHost, port)}.Complete()
 	if err != nil {
 		c.mistakes.add(c.last["port"].at, "port %s: %w", port, err)
 		return

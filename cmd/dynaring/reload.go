@@ -15,6 +15,8 @@ import (
 	"github.com/peterbourgon/ff/v3"
 
 	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 )
 
 // reloadable are the flags whose new values a running node takes over. All others need a start.
@@ -35,8 +37,8 @@ type reloader struct {
 	log    *slog.Logger
 	notify func(state string) // tells the supervisor
 
-	last   node.Config // as it was read last
-	notes  []string    // that were logged
+	last   config.Config // as it was read last
+	notes  []string      // that were logged
 	values map[string]string
 }
 
@@ -62,7 +64,7 @@ func (r *reloader) keepOn(ctx context.Context, run func() error) error {
 	for {
 		err := run()
 		switch {
-		case !node.GoesOn(err):
+		case !identity.NeedsRestart(err):
 			return err
 		case ctx.Err() != nil:
 			r.log.Info("not starting again, as asked: " + err.Error())

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 )
 
 // A node that starts again in its process has the settings that were reloaded since its first start.
@@ -21,12 +23,12 @@ func TestReloadLasts(t *testing.T) {
 		}
 	}
 	write("max-clients = 70\n")
-	c := node.DefaultConfig()
+	c := config.Default()
 	c.Name, c.DataDir, c.Version, c.MinFreeDisk = "n1", filepath.Join(dir, "data"), "v1", 0
 	for _, addr := range []*string{&c.Addr, &c.ClusterAddr, &c.PeerAddr, &c.GossipAddr} {
 		*addr = "127.0.0.1:0"
 	}
-	c.HTTPAddr = node.HTTPOff
+	c.HTTPAddr = config.HTTPOff
 	r := &reloader{args: []string{"--config", file}, log: slog.New(slog.DiscardHandler), last: c}
 	starts := 0
 	err := r.keepOn(t.Context(), func() (err error) {
@@ -43,7 +45,7 @@ func TestReloadLasts(t *testing.T) {
 		if err := r.node.Close(); err != nil {
 			return err
 		}
-		return &node.OutdatedError{Name: "n1"}
+		return &identity.OutdatedError{Name: "n1"}
 	})
 	if err != nil || starts != 2 {
 		t.Errorf("%d starts, %v", starts, err)
@@ -57,7 +59,7 @@ func TestStopBeforeStartingAgain(t *testing.T) {
 	r := &reloader{log: slog.New(slog.DiscardHandler)}
 	err := r.keepOn(ctx, func() error {
 		stop()
-		return &node.OutdatedError{Name: "n1"}
+		return &identity.OutdatedError{Name: "n1"}
 	})
 	if err != nil {
 		t.Error(err)

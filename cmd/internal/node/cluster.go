@@ -1,10 +1,17 @@
 package node
 
 import (
-	"strconv"
+	"context"
+	"errors"
 
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/resp/scriptstore"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -14,13 +21,13 @@ type cluster struct{ n *Node }
 
 // Local returns the cell as this node's replica holds it.
 func (c cluster) Local(key wire.Key) (*version.Cell, error) {
-	c.n.follow.WeakRead(key.Slot)
+	c.n.feed.WeakRead(key.Slot)
 	return c.n.replica.Held(key)
 }
 
 // Seen returns the context for a reader for whom the cell is the whole state of the key.
 func (c cluster) Seen(key wire.Key, cell *version.Cell) version.Context {
-	r := c.n.gossip.View().Ring
+	r := c.n.mesh.View().Ring
 	if r == nil || r.Lookup(key.Slot).Role(c.n.cfg.Name) != ring.Owner {
 		return cell.Context()
 	}
@@ -30,49 +37,59 @@ func (c cluster) Seen(key wire.Key, cell *version.Cell) version.Context {
 // Quorum returns the cluster's N and this node's R and W.
 func (c cluster) Quorum() (n, r, w int) {
 	n = c.n.cfg.N
-	if v := c.n.gossip.View(); v.Ring != nil {
+	if v := c.n.mesh.View(); v.Ring != nil {
 		n = v.Ring.Config().N
 	}
 	return n, c.n.cfg.R, c.n.cfg.W
 }
 
-// actorNames maps the actor ids of data directories to member names, as of one history.
-type actorNames struct {
-	history *ring.History
-	byID    map[uint64]string
-}
-
-// ActorName returns an actor in readable form, by the name of its node: "n1", "n1/2".
-func (c cluster) ActorName(a version.Actor) string {
-	h := c.n.gossip.View().History
-	names, _ := c.n.names.Load().(actorNames)
-	if names.history != h {
-		names = actorNames{history: h, byID: map[uint64]string{}}
-		for _, e := range h.Events() {
-			if e.Kind == ring.Join {
-				names.byID[e.Actor] = e.Name
-			}
-		}
-		c.n.names.Store(names)
-	}
-	name, ok := names.byID[a.ID]
-	if !ok {
-		return a.String()
-	}
-	if a.Inc > 0 {
-		name += "/" + strconv.FormatUint(uint64(a.Inc), 10)
-	}
-	return name
-}
-
 // Expired returns how many expired keys were collected on this node's initiative. Each
 // key counts on one node of the cluster only.
-func (c cluster) Expired() int64 { return int64(c.n.background.collect.Status().Expired) }
+func (c cluster) Expired() int64 { return int64(c.n.workers.Collect.Status().Expired) }
 
 // Members returns how many nodes are members.
 func (c cluster) Members() int {
-	if v := c.n.gossip.View(); v.Ring != nil {
+	if v := c.n.mesh.View(); v.Ring != nil {
 		return len(v.Ring.Members())
 	}
 	return 1
+}
+
+// Loading reports whether the node cannot serve its data yet.
+func (c cluster) Loading() bool {
+	_, err := c.n.coordinator.Route(0, coordinator.Reading)
+	return errors.Is(err, coordinator.ErrLoading) || errors.Is(err, coordinator.ErrNotOwner)
+}
+
+// The remaining methods are implemented by the node's components.
+
+func (c cluster) Owns(slot uint16) bool  { return c.n.slots.Owns(slot) }
+func (c cluster) Slots() *resp.SlotTable { return c.n.slots.Table() }
+
+func (c cluster) Upgraded(v peer.Version) bool { return c.n.gate.Upgraded(v) }
+func (c cluster) Require(v peer.Version)       { c.n.gate.Require(v) }
+
+func (c cluster) Broadcast(message []byte) func() [][]byte { return c.n.mesh.Broadcast(message) }
+
+func (c cluster) ScriptStore(k scriptstore.Kind) *scriptstore.Store { return c.n.scripts.Current(k) }
+func (c cluster) StoreScripts(k scriptstore.Kind, items ...scriptstore.Item) error {
+	return c.n.scripts.Publish(k, items...)
+}
+
+func (c cluster) ActorName(a version.Actor) string { return c.n.explainer.ActorName(a) }
+func (c cluster) Explain(ctx context.Context, key wire.Key, field []byte) (any, error) {
+	return c.n.explainer.Explain(ctx, key, field)
+}
+
+func (c cluster) Info() []admin.Section                    { return c.n.metrics.Info() }
+func (c cluster) Status(ctx context.Context) (any, error)  { return c.n.status.Cluster(ctx) }
+func (c cluster) Settled(ctx context.Context) (any, error) { return c.n.status.Settled(ctx) }
+func (c cluster) History(ctx context.Context) (any, error) { return c.n.status.History(ctx) }
+
+func (c cluster) Init(ctx context.Context) (any, error) { return c.n.membership.Init(ctx) }
+func (c cluster) Change(ctx context.Context, change gossip.Change) error {
+	return c.n.membership.Change(ctx, change)
+}
+func (c cluster) Plan(ctx context.Context, change gossip.Change) (any, error) {
+	return c.n.membership.Plan(ctx, change)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/hashicorp/memberlist"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/admin"
 )
@@ -70,7 +71,7 @@ func (d Deps) complete() Deps {
 	if d.Hold == nil {
 		d.Hold = func(string) (net.Listener, error) { return nil, nil }
 		if d.Listen == nil {
-			d.Hold = hold
+			d.Hold = identity.ListenAbstract
 		}
 	}
 	if d.Listen == nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
@@ -83,16 +84,16 @@ func runThree(t *testing.T) (first *Node, all []fidelity.Dial) {
 // runThree runs a cluster until the test ends. It returns the nodes, and their plain views.
 func (l launcher) runThree(t *testing.T) (nodes []*Node, all []fidelity.Dial) {
 	for _, name := range []string{"n1", "n2", "n3"} {
-		cfg := DefaultConfig()
+		cfg := config.Default()
 		if cfg.Name = name; len(nodes) > 0 {
-			cfg.Join = []string{nodes[0].gossip.View().Members["n1"].GossipAddr}
+			cfg.Join = []string{nodes[0].mesh.View().Members["n1"].GossipAddr}
 		}
 		n := l.run(t, cfg)
 		if !await(t.Context(), n.ready) {
 			t.Fatal("it does not serve")
 		}
 		nodes = append(nodes, n)
-		all = append(all, func() (net.Conn, error) { return net.Dial("tcp", n.listeners.plain[0].Addr().String()) })
+		all = append(all, func() (net.Conn, error) { return net.Dial("tcp", n.ports.Plain[0].Addr().String()) })
 	}
 	for i, n := range nodes { // one that has not heard of a join yet is settled, too
 		for began := time.Now(); !reachesTwo(n) || !strings.Contains(say(t, all[i], "DCLUSTER SETTLED"), ":1"); time.Sleep(50 * time.Millisecond) {
@@ -105,7 +106,7 @@ func (l launcher) runThree(t *testing.T) (nodes []*Node, all []fidelity.Dial) {
 }
 
 func reachesTwo(n *Node) bool {
-	return len(slices.DeleteFunc(n.others(n.gossip.View().Ring), func(name string) bool { return !n.peers.Up(name) })) == 2
+	return len(slices.DeleteFunc(n.mesh.Others(n.mesh.View().Ring), func(name string) bool { return !n.mesh.Peers.Up(name) })) == 2
 }
 
 // listening is a client of a server, and a subscriber to its events.

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/certs"
+	"github.com/dynaring/dynaring/cmd/internal/node/certs/certstest"
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
@@ -166,25 +168,29 @@ func TestMigrateWithTLS(t *testing.T) {
 	t.Parallel()
 	_, ours := runServing(t)
 	real := startRedis(t)
-	f, other := someFiles(t), someFiles(t)
-	for _, f := range []tlsFiles{f, other} {
-		writeCertificate(t, f, time.Now().Add(-time.Hour), time.Now().Add(time.Hour))
+	var f, other certs.Files
+	for _, f := range []*certs.Files{&f, &other} {
+		dir := t.TempDir()
+		*f = certs.Files{Cert: dir + "/n1.pem", Key: dir + "/n1.key", CA: dir + "/ca.pem", Host: "127.0.0.1"}
+		if err := certstest.WriteSelfSigned(f.Cert, f.Key, f.CA, time.Now().Add(-time.Hour), time.Now().Add(time.Hour)); err != nil {
+			t.Fatal(err)
+		}
 	}
-	trusted, err := f.load()
+	trusted, err := certs.New("n1", f, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	migrate := "MIGRATE 127.0.0.1 " + portTo(t, real, trusted.tls) + " a 0 10000"
+	migrate := "MIGRATE 127.0.0.1 " + portTo(t, real, trusted.TLSConfig()) + " a 0 10000"
 	converse(t,
 		exchange{ours, "SET a x", "+OK"},
-		exchange{ours, "CONFIG SET tls-cluster yes tls-ca-cert-file " + other.ca, "+OK"},
+		exchange{ours, "CONFIG SET tls-cluster yes tls-ca-cert-file " + other.CA, "+OK"},
 		exchange{ours, migrate, "-IOERR error or timeout connecting to the client with TLS"},
-		exchange{ours, "CONFIG SET tls-ca-cert-file " + f.key, "+OK"},
+		exchange{ours, "CONFIG SET tls-ca-cert-file " + f.Key, "+OK"},
 		exchange{ours, migrate, "-ERR tls-cluster is set, but"},
-		exchange{ours, "CONFIG SET tls-ca-cert-file " + f.ca, "+OK"},
+		exchange{ours, "CONFIG SET tls-ca-cert-file " + f.CA, "+OK"},
 		exchange{ours, migrate, "-IOERR"}, // the server wants a certificate
 		exchange{real, "DBSIZE", ":0"},
-		exchange{ours, "CONFIG SET tls-cert-file " + f.cert + " tls-key-file " + f.key, "+OK"},
+		exchange{ours, "CONFIG SET tls-cert-file " + f.Cert + " tls-key-file " + f.Key, "+OK"},
 		exchange{ours, migrate, "+OK"},
 		exchange{real, "GET a", "$1\r\nx"},
 	)

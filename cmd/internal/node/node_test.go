@@ -8,25 +8,25 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/storage"
 )
 
 // runAlone runs a node that founds a cluster, on any ports, until the test
 // ends. password is clients' password.
 func runAlone(t *testing.T, password string) *Node {
-	cfg := DefaultConfig()
+	cfg := config.Default()
 	cfg.Name, cfg.RequirePass = "n1", password
 	return runWith(t, cfg)
 }
 
 // runWith runs a node on any ports, and on a disk in memory, until the test ends. A panic ends the test.
-func runWith(t *testing.T, cfg Config) *Node { return launcher{}.run(t, cfg) }
+func runWith(t *testing.T, cfg config.Config) *Node { return launcher{}.run(t, cfg) }
 
 // launcher starts the nodes of a test.
 type launcher struct {
@@ -34,7 +34,7 @@ type launcher struct {
 	prepare func(*Node)  // called before a node runs; optional
 }
 
-func (l launcher) run(t *testing.T, cfg Config) *Node {
+func (l launcher) run(t *testing.T, cfg config.Config) *Node {
 	cfg.DataDir = "data"
 	for _, addr := range []*string{&cfg.Addr, &cfg.ClusterAddr, &cfg.PeerAddr, &cfg.GossipAddr, &cfg.HTTPAddr} {
 		*addr = "127.0.0.1:0"
@@ -97,7 +97,7 @@ func TestShutdownEndsLast(t *testing.T) {
 // Both ports for clients answer.
 func TestBothPortsAnswer(t *testing.T) {
 	n := runAlone(t, "")
-	for name, ln := range map[string]net.Listener{"plain": n.listeners.plain[0], "cluster": n.listeners.cluster[0]} {
+	for name, ln := range map[string]net.Listener{"plain": n.ports.Plain[0], "cluster": n.ports.Cluster[0]} {
 		c, err := net.Dial("tcp", ln.Addr().String())
 		if err != nil {
 			t.Fatal(name, err)
@@ -120,12 +120,12 @@ func TestStatus(t *testing.T) {
 	if !await(t.Context(), n.ready) {
 		t.Fatal("it does not serve")
 	}
-	s := n.status()
+	s := n.status.Local()
 	got, err := antientropy.DecodeStatus(s.Encode())
 	if err != nil || got.Node != "n1" || got.Unstepped != 0 || got.Coming != 0 || len(got.Peers) != 0 || got.Slices <= 0 {
 		t.Errorf("status %+v, %v", got, err)
 	}
-	resp, err := http.Get("http://" + n.listeners.http.Addr().String() + "/metrics")
+	resp, err := http.Get("http://" + n.ports.HTTP.Addr().String() + "/metrics")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -147,7 +147,7 @@ func TestStoppingIsNotReady(t *testing.T) {
 	n := runAlone(t, "")
 	ask := func(path string) (int, string) {
 		t.Helper()
-		reply, err := http.Get("http://" + n.listeners.http.Addr().String() + path)
+		reply, err := http.Get("http://" + n.ports.HTTP.Addr().String() + path)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -158,30 +158,17 @@ func TestStoppingIsNotReady(t *testing.T) {
 		}
 		return reply.StatusCode, string(body)
 	}
-	for n.condition().Err() != nil {
+	for n.health.Condition().Err() != nil {
 		time.Sleep(time.Millisecond)
 	}
 	if code, body := ask("/ready"); code != http.StatusOK || !strings.Contains(body, `"status":"ok"`) {
 		t.Errorf("while it serves: %d %s", code, body)
 	}
-	n.phase.stopping.Store(true)
+	n.phase.Stopping.Store(true)
 	if code, body := ask("/ready"); code != http.StatusServiceUnavailable || !strings.Contains(body, `"status":"stopping"`) {
 		t.Errorf("while it stops: %d %s", code, body)
 	}
 	if code, _ := ask("/health"); code != http.StatusOK {
 		t.Errorf("while it stops its health is %d", code)
 	}
-}
-
-// A node that starts waits for the others, but not for ever.
-func TestMeet(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		for _, after := range []time.Duration{0, 40 * time.Millisecond, time.Minute} {
-			began := time.Now()
-			meet(t.Context(), time.Second, func() bool { return time.Since(began) >= after })
-			if took := time.Since(began); took != min(after, time.Second) {
-				t.Errorf("they have met after %v, and it waited %v", after, took)
-			}
-		}
-	})
 }

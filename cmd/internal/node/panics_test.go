@@ -101,7 +101,7 @@ func TestPanicsAreContained(t *testing.T) {
 	} {
 		for _, n := range nodes {
 			ctx, where := t.Context(), fmt.Sprintf("%s at %s", name, n.cfg.Name)
-			client := redis.NewClient(&redis.Options{Addr: n.listeners.plain[0].Addr().String(), MaxRetries: -1, ReadTimeout: time.Minute})
+			client := redis.NewClient(&redis.Options{Addr: n.ports.Plain[0].Addr().String(), MaxRetries: -1, ReadTimeout: time.Minute})
 			defer client.Close()
 			before, pipe := panicsOf(nodes), client.Pipeline()
 			if c.multi {

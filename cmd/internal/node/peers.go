@@ -1,76 +1,107 @@
 package node
 
 import (
-	"slices"
-	"sync/atomic"
-	"time"
+	"bytes"
+	"context"
+	"fmt"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// latePeers are the peers of a node, which does not know its cluster at first. Until it
-// does, every caller is told that nobody can be reached.
-type latePeers struct{ now atomic.Pointer[peer.Peers] }
-
-func (l *latePeers) set(p *peer.Peers) { l.now.Store(p) }
-
-func (l *latePeers) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
-	if p := l.now.Load(); p != nil {
-		p.Call(to, class, kind, body, deadline, done)
-		return
+// runPeers opens the internal protocol as soon as the cluster's id is known.
+func (n *Node) runPeers(ctx context.Context) error {
+	if !await(ctx, n.mesh.Gossip.Joined()) {
+		return nil
 	}
-	done(peer.Reply{Err: peer.ErrUnreachable})
+	if err := identity.DropStaleData(ctx, n.store, &n.mesh, n.replica, n.log); err != nil {
+		return err
+	}
+	close(n.ready)
+	o := n.peerOptions(peer.Identity{
+		Cluster: n.mesh.Gossip.View().Ring.Config().Cluster, Name: n.cfg.Name, Actor: n.store.Actor().ID,
+		Start: uint64(n.fence.Start()),
+	})
+	o.Patience, o.Listener, o.Meet, o.Clock = wire.Patience, n.ports.Peer, n.greet, n.clock
+	o.Logger = n.log.With("part", "peers")
+	g, ctx := errgroup.WithContext(ctx)
+	if n.certs != nil {
+		g.Go(func() error { return n.certs.Run(ctx) })
+	}
+	p := peer.New(o, n.servePeer)
+	n.mesh.Peers.Set(p)
+	g.Go(func() error { return p.Run(ctx) })
+	g.Go(func() error { return n.mesh.TrackAddresses(ctx, p) })
+	g.Go(func() error { return n.clockSync.Run(ctx) })
+	g.Go(func() error { return n.scripts.Run(ctx) })
+	g.Go(func() error { return n.explainer.Run(ctx) })
+	return g.Wait()
 }
 
-func (l *latePeers) Up(name string) bool {
-	p := l.now.Load()
-	return p != nil && p.Up(name)
+// peerOptions returns what it takes to connect to other nodes.
+func (n *Node) peerOptions(self peer.Identity) peer.Options {
+	o := peer.Options{Self: self, Dial: n.deps.Dial, Speaks: n.deps.Speaks,
+		Secrets: func() [][]byte { return *n.secrets.Load() }}
+	if n.certs != nil {
+		o.TLS = n.certs.TLSConfig
+	}
+	return o
 }
 
-// Speaks reports whether a peer understands what a version of the protocol between
-// nodes brought.
-func (l *latePeers) Speaks(name string, v peer.Version) bool {
-	p := l.now.Load()
-	return p != nil && p.Speaks(name, v)
-}
-
-// left reports whether a peer has said that it is stopping, and has not come back.
-func (l *latePeers) left(name string) bool {
-	p := l.now.Load()
-	return p != nil && p.Left(name)
-}
-
-// silent returns the peers that neither answer nor refuse connections. On an idle connection, gossip
-// notices that first: alive is what it believes.
-func (l *latePeers) silent(alive map[string]bool) (names []string) {
-	for _, s := range l.stats() {
-		if !s.Accepted && s.Class == peer.Foreground && (s.Silent || s.Connected && !alive[s.Name] && !l.left(s.Name)) {
-			names = append(names, s.Name)
+// greet is the handshake with a peer that this node has just connected to. The connection carries
+// no other requests until it has succeeded.
+func (n *Node) greet(who peer.Identity, _ peer.Version, ask mesh.AskFunc) error {
+	defer n.coordinator.Met()
+	n.failures.Forget(who.Name)
+	if n.fence.Start() != 0 {
+		if err := n.fence.Introduce(who, ask); err != nil {
+			return err
 		}
 	}
-	return names
-}
-
-// stats describes every connection.
-func (l *latePeers) stats() []peer.Stats {
-	if p := l.now.Load(); p != nil {
-		return p.Stats()
+	n.clockSync.SampleNewPeer(who, ask)
+	if err := n.scripts.Pull(ask); err != nil { // its Run tries again
+		n.log.Debug("scripts and functions cannot be compared", "with", who.Name, "err", err)
 	}
-	return nil
+	return n.membership.PullHistory(ask)
 }
 
-// sent returns what was sent to other nodes since the start.
-func (l *latePeers) sent() peer.Traffic {
-	if p := l.now.Load(); p != nil {
-		return p.Sent()
+// servePeer answers another node. It runs on a connection's reader.
+func (n *Node) servePeer(req *peer.Request) {
+	switch {
+	case n.membership.RefuseRemoved(req):
+	case n.coordinator.Refuse(req), n.coordinator.Relay(req), n.coordinator.PassOn(req), n.coordinator.ServeWait(req), n.coordinator.ServeStep(req), n.coordinator.ServeChunk(req), n.feed.Serve(req):
+	case n.replica.Serve(req.Kind, req.Body, req.Sent, req):
+	case req.Kind == wire.KindExec && !n.phase.Serving.Load(): // see meetOthers: another owner runs them
+		req.Fail(wire.CodeLoading, coordinator.ErrLoading.Error())
+	case req.Kind == wire.KindExec:
+		n.coordinator.ServeExec(req)
+	case req.Kind == wire.KindHistory:
+		n.membership.ServeHistory(req)
+	case req.Kind == wire.KindGreet:
+		n.membership.ServeGreet(req)
+	case req.Kind == wire.KindFencing:
+		n.fence.Serve(req)
+	case req.Kind == wire.KindClock:
+		n.clockSync.Serve(req)
+	case req.Kind == wire.KindFailure:
+		n.failures.Serve(req, n.log)
+	case req.Kind == wire.KindStatus && len(req.Body) > 0: // about one key
+		n.explainer.Serve(req)
+	case req.Kind == wire.KindStatus:
+		s := n.status.Local()
+		req.Reply(s.Encode())
+	case req.Kind == wire.KindCompare, req.Kind == wire.KindPull:
+		n.workers.Exchange.Serve(req)
+	case req.Kind == wire.KindScriptStore:
+		go n.scripts.Serve(req, bytes.Clone(req.Body))
+	case req.Kind == wire.KindBroadcast:
+		req.Reply(n.resp.ReceiveBroadcast(req.Body))
+	default:
+		req.Fail(wire.CodeUnknownKind, fmt.Sprintf("%s does not know requests of kind %d: is it an older version?", n.cfg.Name, req.Kind))
 	}
-	return peer.Traffic{}
-}
-
-// trying reports whether a peer may still answer for the first time: the first attempt to
-// connect to it, or the greeting, is not over.
-func (l *latePeers) trying() bool {
-	return slices.ContainsFunc(l.stats(), func(s peer.Stats) bool {
-		return !s.Accepted && s.Class == peer.Foreground && (s.Connected || s.Dials == 0)
-	})
 }

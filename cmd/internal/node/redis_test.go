@@ -39,9 +39,9 @@ func runServingFor(t *testing.T, needs fidelity.Needs) (*Node, fidelity.Dial) {
 	if !await(t.Context(), n.ready) {
 		t.Fatal("it does not serve")
 	}
-	view := n.listeners.plain[0]
+	view := n.ports.Plain[0]
 	if needs.Cluster {
-		view = n.listeners.cluster[0]
+		view = n.ports.Cluster[0]
 	}
 	return n, func() (net.Conn, error) { return net.Dial("tcp", view.Addr().String()) }
 }

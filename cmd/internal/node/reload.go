@@ -1,19 +1,21 @@
 package node
 
 import (
+	"bytes"
 	"errors"
 	"slices"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
 // Reload takes over those settings of next that can change while the node runs. last are the
 // settings that were read before: what is the same in both stays as CONFIG SET may have changed it
 // since. Certificates are read again even if their files are the same. It may be called while Run runs, but not twice at the same time.
-func (n *Node) Reload(last, next Config) error {
+func (n *Node) Reload(last, next config.Config) error {
 	var errs []error
-	before := append(last.parameters(), last.RedisConfig...)
-	for _, p := range append(next.parameters(), next.RedisConfig...) {
+	before := append(last.Parameters(), last.RedisConfig...)
+	for _, p := range append(next.Parameters(), next.RedisConfig...) {
 		if !slices.Contains(before, p) {
 			errs = append(errs, n.admin.Set([]admin.Parameter{p}))
 		}
@@ -21,7 +23,25 @@ func (n *Node) Reload(last, next Config) error {
 	if level := n.deps.Process.Level; level != nil && next.LogLevel != last.LogLevel {
 		level.Set(next.LogLevel) // CONFIG's loglevel has no word for some levels
 	}
-	files := next.tlsFiles()
-	files.host = n.cfg.AdvertiseHost
-	return errors.Join(append(errs, n.certs.reload(files), n.reloadSecrets(next.secrets()))...)
+	files := next.TLSFiles()
+	files.Host = n.cfg.AdvertiseHost
+	return errors.Join(append(errs, n.certs.Reload(files), n.reloadSecrets(next.Secrets()))...)
+}
+
+// reloadSecrets lets the node use other secrets from now on. It refuses those that would cut the
+// node off from nodes with which it works now.
+func (n *Node) reloadSecrets(next [][]byte) error {
+	now := *n.secrets.Load()
+	switch {
+	case slices.EqualFunc(now, next, bytes.Equal):
+		return nil
+	case len(now) == 0 || len(next) == 0:
+		return errors.New("--cluster-secret: nodes with a secret and nodes without do not work together: stop all nodes, and start them again")
+	case n.mesh.AnyPeerUp() && len(n.mesh.WithOtherSecret()) == 0 && !slices.ContainsFunc(next, func(s []byte) bool { return bytes.Equal(s, now[0]) }):
+		return errors.New("--cluster-secret stays as it was: the other nodes still use it, and this node would lose them. docs/security.md says how to change it in three steps")
+	}
+	n.secrets.Store(&next)
+	n.mesh.Gossip.SetSecrets(next[0], next[1:]...)
+	n.log.Info("the cluster secrets have changed", "accepted", len(next))
+	return nil
 }

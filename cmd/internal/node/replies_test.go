@@ -12,10 +12,12 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
 func clientOf(t *testing.T, n *Node, protocol int) *redis.Client {
-	c := redis.NewClient(&redis.Options{Addr: n.listeners.plain[0].Addr().String(), Protocol: protocol, MaxRetries: -1, ReadTimeout: 2 * time.Minute})
+	c := redis.NewClient(&redis.Options{Addr: n.ports.Plain[0].Addr().String(), Protocol: protocol, MaxRetries: -1, ReadTimeout: 2 * time.Minute})
 	t.Cleanup(func() { c.Close() })
 	return c
 }
@@ -120,8 +122,8 @@ func liveBytes() int64 {
 func TestLargeRepliesTakeLittleMemory(t *testing.T) {
 	const elements, size = 12_000, 2000
 	const most = 12 << 20 // half of a reply: the caches, the unread replies, and what a command holds
-	cfg := DefaultConfig()
-	cfg.Name, cfg.CacheBytes = "n1", minCache
+	cfg := config.Default()
+	cfg.Name, cfg.CacheBytes = "n1", config.MinCache
 	n := runWith(t, cfg)
 	if !await(t.Context(), n.ready) {
 		t.Fatal("it does not serve")

@@ -8,7 +8,12 @@ import (
 	"time"
 
 	"github.com/coreos/go-systemd/v22/daemon"
+	"golang.org/x/sync/errgroup"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/health"
+	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/cmd/internal/node/membership"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -20,52 +25,77 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	defer n.resp.Ended()
 	probes := newStack() // outlasts all other parts, so that /ready can say why the node stops
 	defer func() { err = errors.Join(err, probes.stop()) }()
-	if n.listeners.http != nil {
-		probes.start("http", n.serveHTTP)
+	if n.ports.HTTP != nil {
+		probes.start("http", func(ctx context.Context) error { return httpapi.Serve(ctx, n.ports.HTTP, n.health, n.metrics) })
 	}
 	s := newStack()
-	s.start("pauses", func(ctx context.Context) error { return n.pauses.run(ctx, n.log) })
+	s.start("pauses", func(ctx context.Context) error { return n.pauses.Run(ctx, n.log) })
 	s.start("storage", n.store.Run)
-	s.start("place", n.keepPlace)
+	s.start("host lock", n.holdHostLock)
 	s.start("replica", n.replica.Run)
-	s.start("gossip", n.gossip.Run)
+	s.start("gossip", n.mesh.Gossip.Run)
 	s.start("cluster view", n.serveClusterView)
 	s.start("peers", n.runPeers)
 	s.start("background", n.runBackground)
 	s.start("coordinator", n.coordinator.Run)
-	s.start("follow", n.follow.Run)
+	s.start("change feed", n.feed.Run)
 	s.start("resp", n.serveRESP)
 	select {
 	case <-ctx.Done():
-	case <-n.asked:
+	case <-n.shutdown:
 	case err = <-s.failed:
 	case err = <-probes.failed:
 	case err = <-n.fatal:
 	}
-	n.phase.stopping.Store(true)
+	n.phase.Stopping.Store(true)
 	gone := errors.Is(err, storage.ErrGone)
-	if !GoesOn(err) && !gone {
+	if !identity.NeedsRestart(err) && !gone {
 		n.deps.Notify(daemon.SdNotifyStopping)
 	}
 	if !errors.Is(err, storage.ErrFailed) {
 		return errors.Join(err, n.stop(s, err))
 	}
 	why := cmp.Or(n.store.Refuses(), err) // err, without the name of the part that has met it
-	n.reportFailure(why)
+	health.ReportFailure(&n.mesh, why)
 	if err = n.abandon(s, err); gone {
 		n.refuseClients(ctx, why)
 	}
 	return err
 }
 
+// holdHostLock holds this member's lock on this machine while the node runs.
+func (n *Node) holdHostLock(ctx context.Context) error {
+	if await(ctx, n.mesh.Gossip.Joined()) {
+		n.hostLock.Hold(ctx, n.mesh.View().History.Cluster(), n.cfg.Name, n.ports.Advertised(n.ports.Plain[0]))
+	}
+	return nil
+}
+
+// runBackground runs the background work, once the node is a member with usable data.
+func (n *Node) runBackground(ctx context.Context) error {
+	if !await(ctx, n.ready) {
+		return nil
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return n.workers.Run(ctx) })
+	g.Go(func() error { return n.gate.RaiseFormat(ctx, n.store, n.log) })
+	return g.Wait()
+}
+
+// saveLateWrites saves the writes that only this node has, if why is its removal from the cluster.
+func (n *Node) saveLateWrites(why error) {
+	membership.LateWrites{DataDir: n.cfg.DataDir, FS: n.deps.FS, Replica: n.replica, Now: n.deps.Now, Logger: n.log}.Save(why)
+}
+
 // stop ends all parts. why is the error that ends the node, nil if it was told to stop.
 func (n *Node) stop(s *stack, why error) error {
 	defer time.AfterFunc(abandonAfter, n.store.Hurry).Stop() // what waits for a full disk would hold up the stop
 	stopped := s.stop()
-	ports := n.listeners
-	ports.http = nil // serveHTTP closes it, later
-	ports.close()
-	n.saveLate(why)
+	open := n.ports
+	open.HTTP = nil // the HTTP server closes it later
+	open.Close()
+	n.hostLock.Release()
+	n.saveLateWrites(why)
 	return errors.Join(stopped, n.store.Close())
 }
 

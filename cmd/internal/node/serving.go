@@ -4,11 +4,14 @@ import (
 	"context"
 	"net"
 	"slices"
-	"time"
+	"sync"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/health"
+	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/resp"
 )
 
@@ -17,35 +20,39 @@ import (
 // serveRESP serves the clients of the plain view, and lets serveClusterView begin. Clients
 // that connect earlier wait in the listeners.
 func (n *Node) serveRESP(ctx context.Context) error {
-	if copied, err := n.store.GetMeta(forgetKey); err != nil {
+	if stale, err := identity.HasStaleData(n.store); err != nil {
 		return err
-	} else if len(copied) > 0 && !await(ctx, n.ready) {
+	} else if stale && !await(ctx, n.ready) {
 		return nil
 	}
-	if n.meetOthers(ctx); n.expelled() {
+	if n.mesh.AwaitPeers(ctx, n.cfg.Timeout); n.membership.Expelled() {
 		return nil
 	}
 	n.coordinator.Settle()
-	n.phase.serving.Store(true)
+	n.phase.Serving.Store(true)
 	n.deps.Notify(daemon.SdNotifyReady)
 	alone, cut := context.WithCancel(context.Background())
 	view := clusterView{alone, make(chan struct{})}
-	n.takes <- view
+	n.clusterViewStart <- view
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		defer end()
-		n.awaitExpulsion(ctx)
+		if n.membership.AwaitExpulsion(ctx) {
+			n.phase.Stopping.Store(true)
+		}
 		return nil
 	})
-	g.Go(func() error { return n.serveAt(ctx, n.listeners.plain, resp.PlainView) })
+	g.Go(func() error { return n.serveAt(ctx, n.ports.Plain, resp.PlainView) })
 	g.Go(func() error {
-		if await(ctx, n.gossip.Joined()) { // until then clients are told LOADING
-			n.log.Info("taking commands", "addr", n.listeners.plain[0].Addr(), "cluster-addr", n.listeners.cluster[0].Addr())
+		if await(ctx, n.mesh.Gossip.Joined()) { // until then clients are told LOADING
+			n.log.Info("taking commands", "addr", n.ports.Plain[0].Addr(), "cluster-addr", n.ports.Cluster[0].Addr())
 		}
 		<-ctx.Done()
-		if !n.part() {
+		if n.slots.Drain() {
+			n.resp.Part()
+		} else {
 			cut()
 			<-view.ended
 		}
@@ -73,76 +80,47 @@ type clusterView struct {
 // the other nodes: by then these lead this node's slots, and its clients can be sent there.
 func (n *Node) serveClusterView(ctx context.Context) error {
 	select {
-	case view := <-n.takes:
+	case view := <-n.clusterViewStart:
 		defer close(view.ended)
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(view.alone, cancel)()
-		return n.serveAt(ctx, n.listeners.cluster, resp.ClusterView)
+		return n.serveAt(ctx, n.ports.Cluster, resp.ClusterView)
 	case <-ctx.Done():
 		return nil
 	}
 }
 
-// expelled reports whether the node is no member any more: it was removed, has left, or
-// another node has its name. It then stops. This takes a moment, in which it must not serve
-// clients, as what it knows is out of date.
-func (n *Node) expelled() bool {
-	r := n.gossip.View().Ring
-	if r == nil {
-		return false // it has not joined yet
+// waitingText is what clients are told of a node that cannot open its data directory yet.
+const waitingText = "this node has to wait for others before it opens its data directory, try again shortly. Its log says why"
+
+// answerLoading answers clients and health checks with waitingText during the startup check, until
+// ctx ends. Afterwards clients queue in the listeners again.
+func (n *Node) answerLoading(ctx context.Context, name string) {
+	var servers sync.WaitGroup
+	for _, ln := range slices.Concat(n.ports.Plain, n.ports.Cluster) {
+		servers.Go(func() { resp.PutOff(ctx, ln, "LOADING "+waitingText) })
 	}
-	m, ok := r.Member(n.cfg.Name)
-	return !ok || m.Actor != n.store.Actor().ID
+	if n.ports.HTTP != nil {
+		servers.Go(func() { httpapi.ServeLoading(ctx, n.ports.HTTP, health.Loading(name, waitingText), n.log) })
+	}
+	servers.Wait()
 }
 
-// awaitExpulsion returns when the node is expelled, or ctx ends.
-func (n *Node) awaitExpulsion(ctx context.Context) {
-	for {
-		changed := n.gossip.Changed()
-		if n.expelled() {
-			n.phase.stopping.Store(true)
-			return
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return
-		}
+// goneText is the answer to clients. It names no path, as they have not authenticated.
+const goneText = "ERR this node's data directory failed: it was removed, replaced or unmounted. The node serves nothing: see its log, and ask another one"
+
+// refuseClients answers every command with goneText until ctx ends. All parts but HTTP have stopped.
+//
+// The process does not exit, because a supervisor would start it again at once: it would make a new data
+// directory below the mount point of the missing disk, and a single node would serve no keys as if
+// all were well.
+func (n *Node) refuseClients(ctx context.Context, why error) {
+	n.log.Error("this node serves nothing, and waits to be stopped", "reason", why)
+	n.deps.Notify("STATUS=" + why.Error())
+	if ln, err := n.deps.Listen(n.ports.Plain[0].Addr().String()); err == nil { // else clients are refused by the system
+		defer ln.Close()
+		resp.PutOff(ctx, ln, goneText)
 	}
-}
-
-const (
-	// meetEvery is how often a starting node looks whether it has met the others.
-	meetEvery = 5 * time.Millisecond
-	// askMost bounds how long it waits until the first of them answers. Without an answer
-	// it may serve with an old ring, from which it has been removed since.
-	askMost = 2 * time.Second
-)
-
-// meetOthers waits for the other members before clients are served. Otherwise a node that
-// has just come back would answer that there is no quorum, although there is one. It waits
-// for all of them for at most one request's timeout, and for the first one up to askMost. A
-// member that is connected has told this node what it has missed of the history, and that this
-// process has no double ([seats.alone]).
-func (n *Node) meetOthers(ctx context.Context) {
-	others := n.others(n.gossip.View().Ring)
-	began := time.Now()
-	meet(ctx, n.cfg.Timeout, func() bool { return !slices.ContainsFunc(others, func(m string) bool { return !n.peers.Up(m) }) })
-	meet(ctx, askMost-time.Since(began), func() bool { return slices.ContainsFunc(others, n.peers.Up) || !n.peers.trying() })
-}
-
-// meet waits until met returns true, but no longer than most.
-func meet(ctx context.Context, most time.Duration, met func() bool) {
-	ctx, cancel := context.WithTimeout(ctx, most)
-	defer cancel()
-	tick := time.NewTicker(meetEvery)
-	defer tick.Stop()
-	for !met() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+	<-ctx.Done()
 }

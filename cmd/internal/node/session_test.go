@@ -54,16 +54,16 @@ func TestNoSessionEndsANode(t *testing.T) {
 	var log errorLog
 	nodes, dials := launcher{log: log.logger()}.runThree(t)
 	target, _ := runServing(t)
-	host, port, _ := net.SplitHostPort(target.listeners.plain[0].Addr().String())
+	host, port, _ := net.SplitHostPort(target.ports.Plain[0].Addr().String())
 	g := &sessionGenerator{grammar: newGrammar(nodes[0].resp)}
 	for seed := range seeds(unrestrictedRounds) {
 		events := stepOf("config", "set", "notify-keyspace-events", []string{"", "KEAmn"}[seed%2])
 		setUp := append([]fidelity.Step{stepOf("flushall"), events}, typedKeys()...)
-		if err := runSession(t.Context(), nodes[seed%3].listeners.plain[0].Addr().String(), setUp); err != nil {
+		if err := runSession(t.Context(), nodes[seed%3].ports.Plain[0].Addr().String(), setUp); err != nil {
 			t.Fatal(err)
 		}
 		var sessions sync.WaitGroup
-		for i, ln := range []net.Listener{nodes[0].listeners.plain[0], nodes[1].listeners.plain[0], nodes[2].listeners.plain[0], nodes[seed%3].listeners.cluster[0]} {
+		for i, ln := range []net.Listener{nodes[0].ports.Plain[0], nodes[1].ports.Plain[0], nodes[2].ports.Plain[0], nodes[seed%3].ports.Cluster[0]} {
 			steps := g.unrestricted(4*seed+uint64(i), host, port)
 			sessions.Go(func() {
 				if err := runSession(t.Context(), ln.Addr().String(), steps); err != nil {

@@ -16,6 +16,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
@@ -46,7 +48,7 @@ const (
 type Options struct {
 	Seed uint64
 	// Configure changes a node's settings before each of its starts.
-	Configure func(name string, cfg *node.Config)
+	Configure func(name string, cfg *config.Config)
 	// SyncLow and SyncHigh are how long a sync of a log takes.
 	SyncLow, SyncHigh time.Duration
 	// Tables: data that a node takes over comes as tables, however little it is. Do not
@@ -184,7 +186,7 @@ func (c *Cluster) run(n *Node) error {
 	n.cancel, n.stopped = cancel, make(chan error, 1)
 	go func(stopped chan error) {
 		err := made.Run(ctx)
-		for node.GoesOn(err) && ctx.Err() == nil {
+		for identity.NeedsRestart(err) && ctx.Err() == nil {
 			n.Disk.SetSyncDelay(0, 0) // some syncs of an opening happen with locks held
 			if made, err = node.NewWith(context.Background(), cfg, deps, log); err == nil {
 				n.Disk.SetSyncDelay(c.opts.SyncLow, c.opts.SyncHigh)
@@ -199,9 +201,9 @@ func (c *Cluster) run(n *Node) error {
 // nodeIP returns the address of the i-th node, from 0.
 func nodeIP(i int) string { return fmt.Sprintf("127.0.0.%d", i+1) }
 
-func (c *Cluster) config(n *Node) node.Config {
-	cfg := node.DefaultConfig()
-	cfg.Name, cfg.Addr, cfg.HTTPAddr, cfg.DataDir = n.Name, n.Addr(), node.HTTPOff, dataDir
+func (c *Cluster) config(n *Node) config.Config {
+	cfg := config.Default()
+	cfg.Name, cfg.Addr, cfg.HTTPAddr, cfg.DataDir = n.Name, n.Addr(), config.HTTPOff, dataDir
 	cfg.CacheBytes = 8 << 20
 	for i := range c.opts.Listed {
 		cfg.Join = append(cfg.Join, net.JoinHostPort(nodeIP(i), gossipPort))

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 )
 
 // This file has disks that are copied as they are, and set back to that, as a snapshot of a machine
@@ -73,7 +73,7 @@ func (c *Cluster) StopCopies() (ran int, err error) {
 	for _, n := range c.copies {
 		n.cancel()
 		end := await(n.stopped)
-		if copied := (*node.CopyError)(nil); !errors.As(end, &copied) {
+		if copied := (*identity.CopyError)(nil); !errors.As(end, &copied) {
 			ran, err = ran+1, errors.Join(err, end)
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -23,7 +23,7 @@ type Result struct {
 // Do executes the run, within a bubble. It fails if the cluster could not be run to the end.
 // Broken laws are no error: they are in the result.
 func (r Run) Do(log *Log) (res Result, err error) {
-	c := NewCluster(Options{Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Older: r.Older, Tables: r.SyncHigh == 0 && !r.Chaos.Disks, Configure: func(_ string, cfg *node.Config) {
+	c := NewCluster(Options{Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Older: r.Older, Tables: r.SyncHigh == 0 && !r.Chaos.Disks, Configure: func(_ string, cfg *config.Config) {
 		cfg.N, cfg.R, cfg.W, cfg.Durability, cfg.ClockMax = r.N, r.R, r.W, r.Durability, manyPairs
 		cfg.Placement = r.Placement
 	}})

@@ -16,7 +16,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
 // TestScenario plays the scenarios in testdata/scenario, a cluster a file. A
@@ -237,7 +237,7 @@ func (s *scenario) init(nodes []datadriven.CmdArg) string {
 // make describes the cluster, without any node.
 func (s *scenario) make(t *testing.T, d *datadriven.TestData, listed bool) error {
 	s.setup = Run{Seed: 1, Nodes: 3, N: 3, R: 2, W: 2, Durability: "always"}
-	cfg, sync := node.DefaultConfig(), "0s"
+	cfg, sync := config.Default(), "0s"
 	for key, dest := range map[string]any{
 		"nodes": &s.setup.Nodes, "n": &s.setup.N, "r": &s.setup.R, "w": &s.setup.W, "durability": &s.setup.Durability, "sync": &sync,
 		"clock-max": &cfg.ClockMax, "max-siblings": &cfg.MaxSiblings,
@@ -248,7 +248,7 @@ func (s *scenario) make(t *testing.T, d *datadriven.TestData, listed bool) error
 	if err != nil {
 		return err
 	}
-	o := Options{Seed: 1, SyncLow: slow / 10, SyncHigh: slow, Tables: d.HasArg("tables"), Configure: func(_ string, c *node.Config) {
+	o := Options{Seed: 1, SyncLow: slow / 10, SyncHigh: slow, Tables: d.HasArg("tables"), Configure: func(_ string, c *config.Config) {
 		c.N, c.R, c.W, c.Durability = s.setup.N, s.setup.R, s.setup.W, s.setup.Durability
 		c.ClockMax, c.MaxSiblings = cfg.ClockMax, cfg.MaxSiblings
 	}}
@@ -348,7 +348,7 @@ func (s *scenario) blame(done []datadriven.CmdArg) string {
 	var out strings.Builder
 	ops := s.history.Ops()
 	for _, o := range ops[s.since:] {
-		bad := o.Outcome != Acked && !o.wrongType() || o.End-o.Start > node.DefaultConfig().Timeout
+		bad := o.Outcome != Acked && !o.wrongType() || o.End-o.Start > config.Default().Timeout
 		if len(done) > 0 && done[0].Key == "writes" && o.Kind.reads() {
 			continue
 		}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
-	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
 // bank is clients whose transactions are on keys of several slots.
@@ -228,7 +228,7 @@ func runBank(t *testing.T, seed uint64) {
 	if disks { // a disk that was full gives room back: that syncs with Pebble's locks held, so virtual time would stand still
 		slowest = 0
 	}
-	b.c = NewCluster(Options{Seed: seed, SyncLow: slowest / 10, SyncHigh: slowest, Configure: func(_ string, cfg *node.Config) {
+	b.c = NewCluster(Options{Seed: seed, SyncLow: slowest / 10, SyncHigh: slowest, Configure: func(_ string, cfg *config.Config) {
 		cfg.Durability = "always"
 	}})
 	log := new(Log)

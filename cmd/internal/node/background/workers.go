@@ -1,0 +1,100 @@
+package background
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/tombstone"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Options configure the [Workers].
+type Options struct {
+	Config      config.Config
+	Replica     *replica.Replica
+	Coordinator *coordinator.Coordinator
+	Mesh        *mesh.Mesh
+	Clock       *version.Clock
+	Clients     func() int // how many clients are connected
+	Logger      *slog.Logger
+}
+
+// Workers is the work that a node does without a request, so that all owners of a slot
+// hold the same. One pacer makes all of it yield to requests.
+type Workers struct {
+	Pacer     *pace.Pacer
+	Exchange  *antientropy.Exchange
+	Scrubber  *antientropy.Scrubber
+	Mender    *antientropy.DamageRepairer
+	Takeover  *antientropy.Rebalancer
+	Handoff   *antientropy.Handoff
+	Strays    *antientropy.Strays
+	Collect   *tombstone.Collector
+	Departure *antientropy.Decommission
+}
+
+// New makes the workers.
+func New(o Options) *Workers {
+	self, settle := o.Mesh.Self, 2*o.Config.Timeout
+	// Where replicas acknowledge writes from memory, this node drops what it has handed
+	// over only after the receiver has synced it.
+	probe := o.Config.Durability != storage.Always.String()
+	b := new(Workers)
+	b.Pacer = pace.New(pace.Options{
+		Threshold: o.Config.BackgroundP99, Steady: o.Config.BackgroundP99 == 0, MaxRate: o.Config.BackgroundRate,
+		P99: o.Replica.ReadP99, Probe: func(ctx context.Context) error { return probeDisk(ctx, o.Replica) },
+	})
+	b.Exchange = antientropy.NewExchange(antientropy.ExchangeOptions{
+		Self: self, Pace: b.Pacer, Logger: o.Logger.With("part", "exchange"),
+	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
+	b.Scrubber = antientropy.NewScrubber(o.Replica, b.Pacer, b.Exchange.CompareSoon, o.Logger.With("part", "scrub"))
+	b.Mender = antientropy.NewDamageRepairer(antientropy.DamageRepairerOptions{
+		Self: self, W: o.Config.W, Pace: b.Pacer, Logger: o.Logger.With("part", "mend"),
+	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
+	b.Takeover = antientropy.NewRebalancer(antientropy.RebalancerOptions{
+		Self: self, W: o.Config.W, MaxRequestTime: settle, AwaitOldWrites: o.Coordinator.Outlast, Pace: b.Pacer, Logger: o.Logger.With("part", "takeover"),
+	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip, b.Exchange)
+	b.Handoff = antientropy.NewHandoff(antientropy.HandoffOptions{
+		Self: self, Pace: b.Pacer, SyncReceivers: probe, Logger: o.Logger.With("part", "handoff"),
+	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
+	b.Strays = antientropy.NewStrays(antientropy.StraysOptions{
+		Self: self, Pace: b.Pacer, MaxRequestTime: settle, SyncReceivers: probe,
+	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
+	b.Collect = tombstone.NewCollector(tombstone.Options{
+		Self: self, Clock: o.Clock, Pace: b.Pacer,
+	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
+	b.Departure = antientropy.NewDecommission(antientropy.DecommissionOptions{
+		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,
+	}, o.Replica, b.Strays, &o.Mesh.Peers, o.Mesh.Gossip)
+	return b
+}
+
+// probeDisk reads a row, so that the pacer learns how long a read takes.
+func probeDisk(ctx context.Context, r *replica.Replica) error {
+	slot := uint16(time.Now().UnixMilli()) % storage.Slots
+	_, err := r.Scan(ctx, wire.ScanRequest{First: slot, Last: storage.Slots - 1, Limit: 1, Stripped: true})
+	return err
+}
+
+// Run runs all workers until ctx ends or one of them fails.
+func (b *Workers) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	for _, run := range []func(context.Context) error{
+		b.Pacer.Run, b.Exchange.Run, b.Takeover.Run, b.Handoff.Run, b.Strays.Run, b.Collect.Run, b.Scrubber.Run,
+		b.Mender.Run, b.Departure.Run,
+	} {
+		g.Go(func() error { return run(ctx) })
+	}
+	return g.Wait()
+}

@@ -1,0 +1,3 @@
+// Package certstest writes self-signed certificates for tests of TLS. The server itself must never
+// import it.
+package certstest

@@ -1,0 +1,142 @@
+package clocksync
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/clustertime"
+)
+
+const (
+	// stepCheckEvery is how often a node looks whether its clock was set, and sampleEvery how often it asks others
+	// anyway. It asks samplesPerRound of them at a time.
+	stepCheckEvery  = 250 * time.Millisecond
+	sampleEvery     = 10 * time.Second
+	samplesPerRound = 8
+)
+
+// Syncer compares a node's clock with those of the other members.
+type Syncer struct {
+	clock   *clustertime.Clock
+	mesh    *mesh.Mesh
+	log     *slog.Logger
+	warning atomic.Pointer[string] // what is wrong with the clock
+}
+
+// New returns a Syncer that corrects clock.
+func New(clock *clustertime.Clock, m *mesh.Mesh, log *slog.Logger) *Syncer {
+	return &Syncer{clock: clock, mesh: m, log: log}
+}
+
+// SampleNewPeer asks a member that this node has just connected to for its clock, so that the time is right before
+// clients are served.
+func (s *Syncer) SampleNewPeer(who peer.Identity, ask mesh.AskFunc) {
+	asked := s.clock.Steady()
+	if answer, err := ask(wire.KindClock, nil); err == nil { // else Run asks again
+		s.recordSample(who.Name, answer, asked)
+		s.clock.Compare(s.mesh.Others(s.mesh.View().Ring))
+	}
+}
+
+// clockReply is the answer to a KindClock request, as JSON.
+type clockReply struct {
+	Own   time.Time            // the answering node's own
+	Known map[string]time.Time // those that it has asked for
+}
+
+func (s *Syncer) recordSample(name string, answer []byte, asked time.Duration) {
+	var c clockReply
+	if err := json.Unmarshal(answer, &c); err == nil {
+		s.clock.Hear(name, c.Own, c.Known, asked)
+	}
+}
+
+// Serve answers a peer's request for this node's clock.
+func (s *Syncer) Serve(req *peer.Request) {
+	answer, err := json.Marshal(clockReply{s.clock.Own(), s.clock.Known()})
+	if err != nil {
+		req.Fail(wire.CodeFailed, err.Error()) // a clock beyond the year 9999
+		return
+	}
+	req.Reply(answer)
+}
+
+// Run compares this node's clock with the others' again and again, and at once when it was set.
+func (s *Syncer) Run(ctx context.Context) error {
+	tick := time.NewTicker(stepCheckEvery)
+	defer tick.Stop()
+	last, next := -sampleEvery, 0
+	for {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil
+		}
+		if s.clock.Steady()-last < sampleEvery && !s.clock.WasSet() {
+			continue
+		}
+		var heard sync.WaitGroup
+		others := s.mesh.Others(s.mesh.View().Ring)
+		for range min(samplesPerRound, len(others)) {
+			name := others[next%len(others)]
+			if next++; !s.mesh.Peers.Up(name) {
+				continue
+			}
+			heard.Add(1)
+			asked := s.clock.Steady()
+			s.mesh.Peers.Call(name, peer.Foreground, wire.KindClock, nil, time.Now().Add(clustertime.Slack/2), func(r peer.Reply) {
+				defer heard.Done()
+				if r.Err == nil {
+					s.recordSample(name, r.Body, asked)
+				}
+			})
+		}
+		heard.Wait()
+		s.correct(others)
+		last = s.clock.Steady()
+	}
+}
+
+// correct corrects this node's time, and tells its log when that begins to be necessary.
+func (s *Syncer) correct(others []string) {
+	text := skewWarning(s.mesh.Self, s.clock.Compare(others))
+	if old := s.warning.Swap(&text); old != nil && (*old == "") == (text == "") || old == nil && text == "" {
+		return
+	}
+	if text == "" {
+		s.log.Info("the clock is right again")
+	} else {
+		s.log.Warn(text)
+	}
+}
+
+// skewWarning says what is wrong with a node's clock, and what to do; "" if nothing is.
+func skewWarning(name string, v clustertime.Verdict) string {
+	const cure = "set the clock, and have it kept right (NTP)"
+	off := v.Off.Abs().Round(time.Second)
+	switch {
+	case v.Off > 0:
+		return fmt.Sprintf("the clock of %s is %v ahead of most others: %s. Until then, keys expire by the others' time", name, off, cure)
+	case v.Off < 0:
+		return fmt.Sprintf("the clock of %s is %v behind most others: %s. Until then, keys expire by the others' time", name, off, cure)
+	case v.Apart > 0:
+		return fmt.Sprintf("the clocks of the nodes are %v apart, and no time is that of most: %s on each of them. Until then, keys expire earlier at some nodes", v.Apart.Round(time.Second), cure)
+	}
+	return ""
+}
+
+// Warning is what status says of the clock.
+func (s *Syncer) Warning() string {
+	if text := s.warning.Load(); text != nil {
+		return *text
+	}
+	return ""
+}

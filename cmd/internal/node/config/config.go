@@ -1,0 +1,348 @@
+package config
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/cmd/internal/node/certs"
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// Offsets of the derived ports from the port of Config.Addr.
+const (
+	gossipPortOffset  = 1000
+	httpPortOffset    = 2000
+	clusterPortOffset = 3000
+	peerPortOffset    = 10000
+)
+
+// HTTPOff as Config.HTTPAddr means that no HTTP is served.
+const HTTPOff = "off"
+
+// Config is everything that `dynaring serve` can be told, one field a flag.
+// Start from [Default]; [Config.Complete] fills in what is derived.
+type Config struct {
+	Name string // unique in the cluster; "": the one that its data have, else the host's
+
+	Addr        string   // RESP, plain view: host:port
+	Also        []string // further addresses of the plain view
+	ClusterAddr string   // RESP, cluster view; default: Addr's port + 3000
+	ClusterAlso []string // further addresses of the cluster view; default: from Also, likewise
+
+	PeerAddr      string // internal protocol; default: Addr's port + 10000
+	GossipAddr    string // memberlist, TCP and UDP; default: Addr's port + 1000
+	HTTPAddr      string // metrics and health, or "off"; default: Addr's port + 2000
+	UnixSocket    string // path of a socket for clients on this machine, plain view; "": none
+	AdvertiseHost string // host that others are told to connect to; default: Addr's host
+
+	UnixSocketPerm fs.FileMode // 0: as the umask says
+
+	Join    []string // gossip addresses of the cluster's nodes; none: it can only found a cluster
+	DataDir string   // default: ./dynaring-data/NAME; without Name: the only one there
+
+	N, R, W    int    // owners of a key; replicas that a read waits for; that a write does
+	Placement  string // how slots are shared out: one of ring.Placements
+	Partitions int    // equal arcs that the ring is cut into: a power of two
+	Tokens     int    // tokens of a node of weight 1; for placements that use tokens
+	Weight     int    // share of the ring, relative to the other nodes
+	Zone       string // failure domain: owners are spread over zones
+
+	Durability  string // "always", "one" or "interval"
+	ClockMax    int    // pairs kept in a vector clock
+	CacheBytes  int64  // memory for caches, in bytes
+	MinFreeDisk int64  // bytes to be left free: writes are refused below it
+	HintLimit   int64  // bytes kept for one other node that cannot be reached
+	WholeLimit  int64  // bytes that a transaction on several hash slots may write, to take effect as a whole
+	// BackgroundP99 is a bound for the time of local storage reads. When their 99th
+	// percentile exceeds it, background work slows down; 0: it never does.
+	BackgroundP99 time.Duration
+	// BackgroundRate is the most that background work moves, in bytes a second; 0: no
+	// bound.
+	BackgroundRate int64
+
+	RequirePass   string // password of clients; "" for none
+	ProtectedMode bool   // without a password, serve loopback clients only
+
+	ClusterSecret string // shared by the members; required if others than loopback can connect
+	SecretAlso    string // another one that is accepted, while the cluster changes its secret
+	TLSCert       string // PEM files for the peer protocol, all three or none
+	TLSKey        string
+	TLSCA         string
+
+	Timeout     time.Duration // the bound of one request
+	MaxClients  int           // client connections
+	MaxValue    int64         // bytes of a value
+	MaxKey      int64         // bytes of a key
+	MaxSiblings int           // versions that a client write may leave in a cell
+	Databases   int           // that clients of the plain view can select
+
+	LogLevel slog.Level
+	// RedisConfig holds parameters that the node sets when it starts, as CONFIG SET does.
+	RedisConfig []admin.Parameter
+
+	// Version is what INFO and STATUS report as dynaring_version.
+	Version string
+	// Explicit holds the names of the flags that the operator set, by whatever means. A
+	// joining node whose explicit n, placement, partitions or tokens differ from the
+	// cluster's is refused. If they are not explicit, it takes over the cluster's.
+	Explicit map[string]bool
+}
+
+// Bounds of settings: beyond them a value is a mistake.
+const (
+	maxNameLen    = 64
+	maxAddrs      = 16
+	maxClockMax   = 1 << 16
+	maxSiblings   = 1 << 16
+	maxKeySize    = 1 << 20
+	maxValueSize  = 512 << 20 // Redis's own limit
+	MinCache      = 8 << 20
+	minTimeout    = 10 * time.Millisecond
+	minThreshold  = 100 * time.Microsecond
+	maxTimeout    = time.Minute
+	maxMaxClients = 1 << 20
+)
+
+// Default returns the settings of a node that is started without flags.
+func Default() Config {
+	return Config{
+		Addr:           "127.0.0.1:6379",
+		N:              3,
+		R:              2,
+		W:              2,
+		Placement:      ring.PlacementEqual,
+		Partitions:     256,
+		Tokens:         128,
+		Weight:         1,
+		Durability:     "always",
+		ClockMax:       10,
+		CacheBytes:     128 << 20,
+		MinFreeDisk:    64 << 20,
+		HintLimit:      256 << 20,
+		WholeLimit:     coordinator.DefaultTxnBytes,
+		BackgroundP99:  pace.DefaultThreshold,
+		BackgroundRate: pace.DefaultMaxRate,
+		ProtectedMode:  true,
+		Timeout:        500 * time.Millisecond,
+		MaxClients:     10000,
+		MaxValue:       64 << 20,
+		MaxKey:         64 << 10,
+		MaxSiblings:    128,
+		Databases:      resp.DefaultDatabases,
+		Version:        "devel",
+	}
+}
+
+// Complete returns the config with everything that is derived filled in: the addresses that follow
+// from Addr, the advertised host and the data directory. A missing name is left to NewWith, as it
+// may be in that directory.
+func (c Config) Complete() (Config, error) {
+	host, port, err := splitAddr("addr", c.Addr)
+	if err != nil {
+		return c, err
+	}
+	if host == "localhost" && port > 0 && !slices.Contains(c.Also, localV6(port)) {
+		c.Also = append(slices.Clone(c.Also), localV6(port)) // clients take the name for either address
+	}
+	if c.ClusterAddr == "" {
+		if c.ClusterAlso, err = c.clusterAddrsFor(); err != nil {
+			return c, err
+		}
+	}
+	for _, d := range []struct {
+		flag   string
+		field  *string
+		offset int
+	}{
+		{"cluster-addr", &c.ClusterAddr, clusterPortOffset},
+		{"peer-addr", &c.PeerAddr, peerPortOffset},
+		{"gossip-addr", &c.GossipAddr, gossipPortOffset},
+		{"http-addr", &c.HTTPAddr, httpPortOffset},
+	} {
+		if *d.field != "" {
+			continue
+		}
+		if *d.field, err = derive(d.flag, host, port, d.offset); err != nil {
+			return c, err
+		}
+	}
+	c.AdvertiseHost = cmp.Or(c.AdvertiseHost, host)
+	if c.DataDir == "" {
+		c.DataDir, err = defaultDataDir(c.Name)
+	}
+	return c, err
+}
+
+// Validate reports every setting that is wrong, each in a sentence that says
+// what to change.
+func (c Config) Validate() error {
+	c, err := c.Complete()
+	if err != nil {
+		return err
+	}
+	return errors.Join(
+		c.validateName(),
+		c.validateAddresses(),
+		c.validateRing(),
+		c.validateLimits(),
+		c.validateSecurity(),
+	)
+}
+
+func (c Config) validateName() error {
+	if len(c.Name) > maxNameLen {
+		return fmt.Errorf("--name has %d characters, at most %d are allowed", len(c.Name), maxNameLen)
+	}
+	if c.Name != "" && !plainWord(c.Name) {
+		return fmt.Errorf("--name %q: use letters, digits, '.', '-' and '_'", c.Name)
+	}
+	if c.Zone != "" && (len(c.Zone) > maxNameLen || !plainWord(c.Zone)) {
+		return fmt.Errorf("--zone %q: use at most %d letters, digits, '.', '-' and '_'", c.Zone, maxNameLen)
+	}
+	return nil
+}
+
+// plainWord reports whether s can stand unquoted in clocks, logs and paths.
+func plainWord(s string) bool {
+	for _, r := range s {
+		switch {
+		case r >= 'a' && r <= 'z', r >= 'A' && r <= 'Z', r >= '0' && r <= '9', r == '.', r == '-', r == '_':
+		default:
+			return false
+		}
+	}
+	return s != "" && s != "." && s != ".."
+}
+
+// errorList are errors about settings.
+type errorList []error
+
+func (m *errorList) add(format string, args ...any) { *m = append(*m, fmt.Errorf(format, args...)) }
+
+// upTo adds a mistake if a flag's number is not from 1 to most.
+func (m *errorList) upTo(flag string, n, most int) {
+	if n < 1 || n > most {
+		m.add("--%s %d: use 1 to %d", flag, n, most)
+	}
+}
+
+func (c Config) validateRing() error {
+	var m errorList
+	if c.N < 1 || c.N > ring.MaxN {
+		m.add("--n %d: a key has 1 to %d owners", c.N, ring.MaxN)
+	}
+	if c.R < 1 || c.R > c.N {
+		m.add("--r %d: a read waits for 1 to --n (%d) replicas", c.R, c.N)
+	}
+	if c.W < 1 || c.W > c.N {
+		m.add("--w %d: a write waits for 1 to --n (%d) replicas", c.W, c.N)
+	}
+	if !slices.Contains(ring.Placements, c.Placement) {
+		m.add("--placement %q: use one of %s", c.Placement, strings.Join(ring.Placements, ", "))
+	}
+	if c.Partitions < 1 || c.Partitions > ring.Slots || c.Partitions&(c.Partitions-1) != 0 {
+		m.add("--partitions %d: use a power of two up to %d", c.Partitions, ring.Slots)
+	}
+	m.upTo("tokens", c.Tokens, ring.MaxTokens)
+	m.upTo("weight", c.Weight, ring.MaxWeight)
+	return errors.Join(m...)
+}
+
+func (c Config) validateLimits() error {
+	var m errorList
+	if _, err := storage.ParseDurability(c.Durability); err != nil {
+		m.add("--durability %q: use always, one or interval", c.Durability)
+	}
+	m.upTo("clock-max", c.ClockMax, maxClockMax)
+	if c.CacheBytes < MinCache {
+		m.add("--cache %d bytes: use at least %d MiB", c.CacheBytes, MinCache>>20)
+	}
+	if c.MinFreeDisk < 0 {
+		m.add("--min-free-disk cannot be negative")
+	}
+	if c.HintLimit < 1 {
+		m.add("--hint-limit %d bytes: use at least 1 byte", c.HintLimit)
+	}
+	if c.WholeLimit < 1 || c.WholeLimit > coordinator.TxnBytesLimit {
+		m.add("--whole-limit %d bytes: use 1 byte to %d MiB", c.WholeLimit, coordinator.TxnBytesLimit>>20)
+	}
+	if c.BackgroundP99 != 0 && (c.BackgroundP99 < minThreshold || c.BackgroundP99 > maxTimeout) {
+		m.add("--background-p99 %v: use %v to %v, or off", c.BackgroundP99, minThreshold, maxTimeout)
+	}
+	if c.BackgroundRate != 0 && c.BackgroundRate < pace.MinRate {
+		m.add("--background-rate %d bytes: use at least %d KiB, or off", c.BackgroundRate, pace.MinRate>>10)
+	}
+	if c.Timeout < minTimeout || c.Timeout > maxTimeout {
+		m.add("--timeout %v: use %v to %v", c.Timeout, minTimeout, maxTimeout)
+	}
+	m.upTo("max-clients", c.MaxClients, maxMaxClients)
+	if c.MaxValue < 1 || c.MaxValue > maxValueSize {
+		m.add("--max-value %d bytes: use 1 byte to %d MiB", c.MaxValue, maxValueSize>>20)
+	}
+	if c.MaxKey < 1 || c.MaxKey > maxKeySize {
+		m.add("--max-key %d bytes: use 1 byte to %d MiB", c.MaxKey, maxKeySize>>20)
+	}
+	m.upTo("max-siblings", c.MaxSiblings, maxSiblings)
+	m.upTo("databases", c.Databases, resp.MaxDatabases)
+	return errors.Join(m...)
+}
+
+// Secrets returns the cluster secrets that a node knows: the one that it shows to others, and
+// another one that it accepts.
+func (c Config) Secrets() (all [][]byte) {
+	for _, s := range []string{c.ClusterSecret, c.SecretAlso} {
+		if s != "" {
+			all = append(all, []byte(s))
+		}
+	}
+	return all
+}
+
+// Parameters returns those parameters of CONFIG that have a flag of their own and can be changed
+// while the node runs.
+func (c Config) Parameters() []admin.Parameter {
+	protected := "yes"
+	if !c.ProtectedMode {
+		protected = "no"
+	}
+	return []admin.Parameter{
+		{Name: "loglevel", Value: admin.LevelName(c.LogLevel)},
+		{Name: "maxclients", Value: strconv.Itoa(c.MaxClients)},
+		{Name: "proto-max-bulk-len", Value: strconv.FormatInt(c.MaxValue, 10)},
+		{Name: "protected-mode", Value: protected},
+		{Name: "requirepass", Value: c.RequirePass},
+	}
+}
+
+// RingConfig returns the configuration of the ring for a cluster that this node founds.
+func (c Config) RingConfig() ring.Config {
+	r := ring.Config{N: c.N, Placement: c.Placement, Partitions: c.Partitions, Layout: ring.LayoutEven}
+	if r.Placement != ring.PlacementEqual {
+		r.Tokens = c.Tokens
+	}
+	if r.Placement == ring.PlacementTokens && !c.Explicit["partitions"] {
+		r.Partitions = ring.Slots // tokens may stand anywhere
+	}
+	return r
+}
+
+// TLSFiles returns the files for TLS between nodes.
+func (c Config) TLSFiles() certs.Files {
+	f := certs.Files{Cert: c.TLSCert, Key: c.TLSKey, CA: c.TLSCA}
+	if !wildcard(c.AdvertiseHost) {
+		f.Host = c.AdvertiseHost
+	}
+	return f
+}

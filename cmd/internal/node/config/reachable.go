@@ -1,0 +1,94 @@
+package config
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"time"
+)
+
+// This file finds out whether others can reach an address.
+
+// lookupTimeout bounds all DNS lookups at startup together.
+const lookupTimeout = 2 * time.Second
+
+// lookup returns the addresses of a host; none if they cannot be found.
+type lookup func(host string) []net.IP
+
+// systemLookup asks the system, for names at most lookupTimeout long in all.
+func systemLookup(ctx context.Context) lookup {
+	return func(host string) []net.IP {
+		if ip := net.ParseIP(host); ip != nil {
+			return []net.IP{ip}
+		}
+		ips, _ := net.DefaultResolver.LookupIP(ctx, "ip", host)
+		return ips
+	}
+}
+
+// reachable returns an error if the nodes of --join on other machines could not connect to this one,
+// because the address that they are told leads each machine to itself. Debian gives the host's own
+// name such an address, 127.0.1.1. own returns the addresses of this machine.
+func (c Config) reachable(find lookup, own func() []net.IP) error {
+	ips := find(c.AdvertiseHost)
+	if len(ips) == 0 || slices.ContainsFunc(ips, func(ip net.IP) bool { return !ip.IsLoopback() }) {
+		return nil
+	}
+	for _, seed := range c.Join {
+		host, _, _ := net.SplitHostPort(seed)
+		for _, ip := range find(host) {
+			if ip.IsLoopback() || slices.ContainsFunc(own(), ip.Equal) {
+				continue
+			}
+			what := fmt.Sprintf("the other nodes would look for this one at %s", c.AdvertiseHost)
+			if net.ParseIP(c.AdvertiseHost) == nil {
+				what += fmt.Sprintf(", which this machine takes for %s (see /etc/hosts)", ips[0])
+			}
+			return fmt.Errorf("%s: only this machine itself can reach that, and %s of --join is on another one. Set --addr to an address that this machine has in the network%s", what, host, exampleAddress(own()))
+		}
+	}
+	return nil
+}
+
+// exampleAddress names an address that may be the right one.
+func exampleAddress(own []net.IP) string {
+	i := slices.IndexFunc(own, func(ip net.IP) bool { return ip.IsGlobalUnicast() && ip.To4() != nil })
+	if i < 0 {
+		return ""
+	}
+	return fmt.Sprintf(", such as %s", own[i])
+}
+
+// ownAddresses returns the addresses of this machine.
+func ownAddresses() (ips []net.IP) {
+	addrs, _ := net.InterfaceAddrs()
+	for _, a := range addrs {
+		if n, ok := a.(*net.IPNet); ok {
+			ips = append(ips, n.IP)
+		}
+	}
+	return ips
+}
+
+// CheckReachable returns an error if other nodes cannot reach this one. What only concerns clients is
+// logged: they may all be on this machine.
+func (c Config) CheckReachable(log *slog.Logger) error {
+	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
+	defer cancel()
+	find := systemLookup(ctx)
+	if err := c.reachable(find, ownAddresses); err != nil {
+		return err
+	}
+	host, _, _ := net.SplitHostPort(c.Addr)
+	if ips := find(host); net.ParseIP(host) == nil && host != "localhost" && len(ips) > 0 && ips[0].IsLoopback() {
+		log.Warn(fmt.Sprintf("this machine takes its name %s for %s, so clients on other machines cannot connect: if they are to, set --addr to an address that this machine has in the network%s",
+			host, ips[0], AddressHint()))
+	}
+	return nil
+}
+
+// AddressHint returns ", such as IP" with one of this machine's addresses, for error messages;
+// "" if it has none in the network.
+func AddressHint() string { return exampleAddress(ownAddresses()) }

@@ -1,0 +1,20 @@
+package explain
+
+import (
+	"errors"
+	"reflect"
+	"testing"
+
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// What a replica that does not answer holds is not known, which is not the same as nothing.
+func TestExplainHolding(t *testing.T) {
+	e := New(nil, nil)
+	if got, want := e.describe(holding{Hints: 1}, nil), (proto.Map{"clocks", []string(nil), "digest", nil, "hints", 1, "hinted-clocks", []string(nil)}); !reflect.DeepEqual(got, want) {
+		t.Errorf("a replica without the key: %v", got)
+	}
+	if got, want := e.describe(holding{}, errors.New("no answer")), (proto.Map{"clocks", proto.NullArray{}, "digest", nil, "hints", nil, "hinted-clocks", proto.NullArray{}}); !reflect.DeepEqual(got, want) {
+		t.Errorf("a replica that does not answer: %v", got)
+	}
+}

@@ -1,0 +1,182 @@
+package health
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// Condition is what /health and /ready say of a node, as JSON.
+type Condition struct {
+	Node   string            `json:"node"`
+	Status string            `json:"status"`           // ok, or a word for why the node cannot serve
+	Reason string            `json:"reason,omitempty"` // the same as a sentence
+	Apart  map[string]string `json:"apart,omitempty"`  // members of incompatible releases; other clusters
+}
+
+// Err returns why the node cannot serve, nil if it can.
+func (c Condition) Err() error {
+	if c.Status == conditionOK {
+		return nil
+	}
+	return errors.New(c.Reason)
+}
+
+// The values of Condition.Status.
+const (
+	conditionOK           = "ok"
+	conditionLoading      = "loading"
+	conditionStopping     = "stopping"
+	conditionFailed       = "failed"
+	conditionFull         = "disk-full"
+	conditionIncompatible = "apart"
+	conditionSecret       = "secret"
+	conditionNoQuorum     = "noquorum"
+	conditionTakingOver   = "taking-over"
+	conditionLeaving      = "leaving"
+)
+
+// Phase says whether a node has begun to serve clients, and whether it is stopping.
+type Phase struct{ Serving, Stopping atomic.Bool }
+
+// Checker determines a node's [Condition] from its components.
+type Checker struct {
+	Mesh        *mesh.Mesh
+	Store       *storage.Store
+	Coordinator *coordinator.Coordinator
+	Phase       *Phase
+	// Draining reports whether the node has left the cluster and only waits for its clients.
+	Draining func() bool
+	Join     []string // the addresses of --join
+	Dial     func(ctx context.Context, addr string) (net.Conn, error)
+}
+
+// Condition says whether the node can serve clients, and why not. It uses only what the
+// node knows already: it asks no other node and writes nothing.
+func (h *Checker) Condition() Condition {
+	incompatible := h.Mesh.Incompatible()
+	c := Condition{Node: h.Mesh.Self, Status: conditionOK, Apart: h.Mesh.OtherClusters()}
+	maps.Copy(c.Apart, incompatible)
+	not := func(status, reason string) Condition {
+		c.Status, c.Reason = status, reason
+		return c
+	}
+	otherSecret := h.Mesh.WithOtherSecret()
+	err := h.Store.Refuses()
+	short, shortage := h.Coordinator.Shortage(), (*coordinator.ShortageError)(nil)
+	switch {
+	case errors.Is(err, storage.ErrFailed):
+		return not(conditionFailed, err.Error())
+	case h.Phase.Stopping.Load():
+		return not(conditionStopping, "the node is shutting down")
+	case errors.Is(short, coordinator.ErrLoading):
+		return not(conditionLoading, h.Mesh.LoadingError().Error())
+	case !h.Phase.Serving.Load():
+		return not(conditionLoading, "the node has started and is about to take commands")
+	case len(incompatible) > 0 && !h.Mesh.AnyPeerUp():
+		return not(conditionIncompatible, strings.Join(slices.Sorted(maps.Values(incompatible)), "; "))
+	case len(otherSecret) > 0 && !h.Mesh.AnyPeerUp():
+		return not(conditionSecret, fmt.Sprintf("%s has another --cluster-secret than %s, or none: start it again with theirs", h.Mesh.Self, strings.Join(otherSecret, ", ")))
+	case err != nil:
+		return not(conditionFull, err.Error())
+	case errors.As(short, &shortage) && shortage.Passes:
+		return not(conditionTakingOver, short.Error())
+	case short != nil:
+		return not(conditionNoQuorum, short.Error())
+	case h.Draining():
+		return not(conditionLeaving, "the node has left but for its clients, and stops when they have gone")
+	}
+	return c
+}
+
+// Healthy reports whether a restart would not help, which holds unless the disk has failed.
+func (c Condition) Healthy() bool { return c.Status != conditionFailed }
+
+// Loading returns the condition of a node that cannot open its data directory yet.
+func Loading(node, reason string) Condition {
+	return Condition{Node: node, Status: conditionLoading, Reason: reason}
+}
+
+// Ready returns the node's condition, and whether a load balancer may send it clients.
+func (h *Checker) Ready(ctx context.Context) (Condition, bool) {
+	c := h.Condition()
+	return c, c.Status == conditionOK || h.waitsForFirstStarts(ctx, c.Status)
+}
+
+// waitsForFirstStarts reports whether this node has done what it can, and only lacks nodes that are not started
+// yet. A StatefulSet starts its nodes in order, each when /ready of the one before says yes: with a
+// no, the others would never come. Clients lose nothing, as nobody else could serve them. Once the
+// node has met a member since its start, that member's end is an outage, and no start.
+func (h *Checker) waitsForFirstStarts(ctx context.Context, status string) bool {
+	if status == conditionLoading && h.Mesh.View().Ring == nil {
+		// It is one of those that will found the cluster, if --join names it too.
+		seen := h.probeAll(ctx, h.Join)
+		return seen[present] > 0 && seen[absent] > 0 && seen[unknown] == 0
+	}
+	if status != conditionNoQuorum {
+		return false
+	}
+	var missing []string
+	for _, s := range h.Mesh.Peers.Stats() {
+		if s.Accepted || s.Class != peer.Foreground || h.Mesh.Peers.Up(s.Name) {
+			continue
+		}
+		if s.Met {
+			return false
+		}
+		missing = append(missing, s.Addr)
+	}
+	return len(missing) > 0 && h.probeAll(ctx, missing)[absent] == len(missing)
+}
+
+// probeTimeout bounds the attempts to find out who listens at some addresses.
+const probeTimeout = 500 * time.Millisecond
+
+// presence says who is at an address.
+type presence int
+
+const (
+	unknown presence = iota // no answer: the way to it may be cut
+	absent                  // the machine says that nobody listens, or there is no such machine
+	present
+)
+
+// probeAll finds out who is at some addresses. It returns how many of them are in each state.
+func (h *Checker) probeAll(ctx context.Context, addrs []string) map[presence]int {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	answers := make(chan presence)
+	for _, addr := range addrs {
+		go func() { answers <- h.probe(ctx, addr) }()
+	}
+	seen := map[presence]int{}
+	for range addrs {
+		seen[<-answers]++
+	}
+	return seen
+}
+
+func (h *Checker) probe(ctx context.Context, addr string) presence {
+	conn, err := h.Dial(ctx, addr)
+	var dns *net.DNSError
+	switch {
+	case err == nil:
+		conn.Close()
+		return present
+	case errors.Is(err, syscall.ECONNREFUSED), errors.As(err, &dns) && dns.IsNotFound:
+		return absent
+	}
+	return unknown
+}

@@ -1,0 +1,40 @@
+package identity
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/dynaring/dynaring/storage"
+)
+
+// CopyError: another process acts as the same member, on the data directory of which this one is a
+// copy; or on a copy of this one.
+type CopyError struct {
+	Name, Dir, Addr string
+	Alone           bool // the cluster has no other members
+}
+
+func (e *CopyError) Error() string {
+	lacks, fork := "", "in a cluster of its own: run dynaring fork WORD %s for the copies of all nodes, with the same word, and start them with their own --join"
+	if e.Alone {
+		lacks, fork = ". This one lacks what was written to the other one since they were copied", "as a database of its own: run dynaring fork WORD %s, and start it again"
+	}
+	return fmt.Sprintf("%s is a copy of the data directory of %s, which runs at %s. Or that one is the copy, and was started while this node was down. "+
+		"Only one of them can run. To have this one run, stop the other one, and start this one again%s. If this is the copy, it can also run "+fork,
+		e.Dir, e.Name, e.Addr, lacks, e.Dir)
+}
+
+// OutdatedError: the data directory is an old copy, which was noticed only after the start. The node
+// can be started again at once, and will do what is right.
+type OutdatedError struct{ Name string }
+
+func (e *OutdatedError) Error() string {
+	return "the data directory of " + e.Name + " is older than what other members have seen of it"
+}
+
+// NeedsRestart reports whether a node has ended with an error after which it is to be started again at once,
+// and will do what it could not do before.
+func NeedsRestart(err error) bool {
+	outdated := (*OutdatedError)(nil)
+	return errors.As(err, &outdated) || errors.Is(err, storage.ErrReopen)
+}

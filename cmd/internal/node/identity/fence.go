@@ -1,0 +1,314 @@
+package identity
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/fencing"
+	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/storage"
+)
+
+const (
+	recordKey = "node/starts" // a fencing.Record of this directory
+	bookKey   = "node/met"    // the fencing.Book
+	// outdatedKey holds the record of the last start that ended with an OutdatedError.
+	outdatedKey = "node/old"
+
+	// takeoverGrace is how long a node waits for another process to end that acts as the same member. It is
+	// more than the members need to notice that one has died.
+	takeoverGrace = 10 * time.Second
+)
+
+// Options configure a [Fence].
+type Options struct {
+	DataDir string
+	Addr    string // where clients reach this process
+	Store   *storage.Store
+	Mesh    *mesh.Mesh
+	// HasWritten reports whether the replica has stored anything since this start.
+	HasWritten func() bool
+	// Stop ends the node with an error.
+	Stop   func(error)
+	Logger *slog.Logger
+}
+
+// Fence is what a node knows of who acts as which member.
+type Fence struct {
+	opt    Options
+	record fencing.Record
+	before fencing.Record // what the directory had before this start
+	moved  bool           // the last process on the directory had another address, or the directory is a copy
+	insist bool           // fencing.Claim.Insist
+
+	lock chan struct{} // holds a token while the following change
+	now  atomic.Pointer[knowledge]
+}
+
+// knowledge is what has come of meeting the other members. It never changes.
+type knowledge struct {
+	book     fencing.Book
+	claimed  map[uint64]time.Time // when each actor was entered in the book
+	confirms map[uint64]bool      // the actors that knew this directory before, and welcome this start
+	rivals   map[uint64]rival     // the actors that have met another process as this member
+}
+
+// rival is another process that acts as this member.
+type rival struct {
+	start fencing.Start
+	since time.Time
+}
+
+func (m *knowledge) clone() *knowledge {
+	return &knowledge{m.book, maps.Clone(m.claimed), maps.Clone(m.confirms), maps.Clone(m.rivals)}
+}
+
+// newStart returns a name for this start.
+func newStart() fencing.Start { return fencing.Start(rand.Uint64() | 1) }
+
+// storedRecord returns what a data directory keeps of its starts.
+func storedRecord(v gossip.Reader) (fencing.Record, error) {
+	b, err := v.GetMeta(recordKey)
+	if err != nil {
+		return fencing.Record{}, err
+	}
+	return fencing.DecodeRecord(b)
+}
+
+// NewFence reads what the directory knows, and adds this start, on disk, before any other node hears
+// of it.
+func NewFence(o Options, startup Startup) (*Fence, error) {
+	r, err := storedRecord(o.Store)
+	if err != nil {
+		return nil, fmt.Errorf("data directory %s: %w", o.DataDir, err)
+	}
+	b, err := o.Store.GetMeta(bookKey)
+	if err != nil {
+		return nil, err
+	}
+	book, err := fencing.DecodeBook(b)
+	if err != nil {
+		return nil, fmt.Errorf("data directory %s: %w", o.DataDir, err)
+	}
+	if o.Store.Copied() || o.Store.Fresh() {
+		r.Past = nil // another actor's
+	}
+	place := o.Addr + " " + o.Store.Birth()
+	s := &Fence{opt: o, before: r, moved: place != r.Place, insist: startup.insist, lock: make(chan struct{}, 1)}
+	s.record = fencing.Record{Place: place, Past: r.Past.With(startup.start)}
+	s.now.Store(&knowledge{book: book, claimed: map[uint64]time.Time{}, confirms: map[uint64]bool{}, rivals: map[uint64]rival{}})
+	err = o.Store.PutMeta(recordKey, s.record.Encode())
+	if full := (*storage.DiskFullError)(nil); errors.As(err, &full) {
+		s.record.Past = r.Past // it can only be read, and goes on as the process before
+		return s, nil
+	}
+	return s, err
+}
+
+// Withdraw takes back the start of a node that was not run, as no other node has heard of it. Otherwise
+// one that is started again and again with a mistake in its settings would forget the starts that the
+// others know, and be taken for an old copy.
+func (s *Fence) Withdraw() {
+	if s == nil {
+		return
+	}
+	if err := s.opt.Store.PutMeta(recordKey, s.before.Encode()); err != nil {
+		s.opt.Logger.Debug("a start that nobody has heard of is remembered", "err", err)
+	}
+}
+
+// Start returns the identifier of this start of the process.
+func (s *Fence) Start() fencing.Start { return s.record.Past.Now() }
+
+// SoleInstance reports whether all other members know that no other copy of this directory is in use, or was
+// since its last stop.
+func (s *Fence) SoleInstance() bool {
+	v := s.opt.Mesh.View()
+	if s.moved || v.Ring == nil {
+		return false
+	}
+	confirms := s.now.Load().confirms
+	for _, m := range v.Ring.Members() {
+		if m.Name != s.opt.Mesh.Self && !confirms[m.Actor] {
+			return false
+		}
+	}
+	return true
+}
+
+// stillRuns reports whether a process that was met earlier still runs, as far as this node knows. next is
+// the start that now claims the same actor.
+func (s *Fence) stillRuns(actor uint64, next fencing.Start) func(fencing.Holder) bool {
+	return func(h fencing.Holder) bool {
+		return stillRuns(s.opt.Mesh.View(), actor, h.Start, next, time.Since(s.now.Load().claimed[actor]))
+	}
+}
+
+func stillRuns(v *gossip.View, actor uint64, earlier, next fencing.Start, known time.Duration) bool {
+	for name, m := range v.Members {
+		switch {
+		case m.Actor != actor:
+		case m.Start == uint64(earlier):
+			return v.Alive[name]
+		case m.Start == uint64(next) && v.Alive[name]:
+			return false // gossip takes a new process for alive only when the one before has ended
+		}
+	}
+	return known < takeoverGrace // gossip does not tell of it yet
+}
+
+// update changes what is known, and puts a new book on disk first. If that fails the node may forget
+// whom it has met, which the others can cope with.
+func (s *Fence) update(do func(*knowledge)) {
+	s.lock <- struct{}{}
+	defer func() { <-s.lock }()
+	old := s.now.Load()
+	next := old.clone()
+	do(next)
+	if !maps.Equal(old.book, next.book) {
+		if err := s.opt.Store.PutMeta(bookKey, next.book.Encode()); err != nil {
+			s.opt.Logger.Debug("this node may forget whom it has met", "err", err)
+		}
+	}
+	s.now.Store(next)
+}
+
+// register notes in m which process acts as an actor from now on.
+func (m *knowledge) register(actor uint64, book fencing.Book) {
+	if book[actor] != m.book[actor] {
+		m.book, m.claimed[actor] = book, time.Now()
+	}
+}
+
+// Introduce shows this start to a member that this node has just connected to, and looks at the
+// member's own. It returns an error if the two must not work together, or not yet.
+func (s *Fence) Introduce(who peer.Identity, ask mesh.AskFunc) error {
+	c := fencing.Claim{Start: s.Start(), After: s.record.Past.Last(), Addr: s.opt.Addr, Insist: s.insist}
+	verdict, a, err := presentClaim(s.record.Past, c, ask)
+	if err != nil {
+		return err
+	}
+	if verdict == fencing.Passed {
+		return s.restartAsStale()
+	}
+	if verdict == fencing.Older && !s.insist {
+		if !s.opt.HasWritten() {
+			return s.restartAsStale()
+		}
+		c.Insist = true
+		if verdict, a, err = presentClaim(s.record.Past, c, ask); err != nil {
+			return err
+		}
+	}
+	if verdict != fencing.Welcome {
+		return s.yield(who.Actor, a)
+	}
+	answer := fencing.Answer{}
+	s.update(func(m *knowledge) {
+		delete(m.rivals, who.Actor)
+		if a.Before != 0 && !c.Insist {
+			m.confirms[who.Actor] = true
+		}
+		var book fencing.Book
+		answer, book = m.book.Shown(who.Actor, a.Own, s.addrOf(who.Name), s.stillRuns(who.Actor, a.Own.Now()))
+		m.register(who.Actor, book)
+	})
+	if answer.Refused {
+		return fmt.Errorf("%s was met elsewhere, or with newer data: it has to show itself first", who.Name)
+	}
+	return nil
+}
+
+// restartAsStale ends this node so that it is started again, and then waits for what the others say.
+func (s *Fence) restartAsStale() error {
+	why := &OutdatedError{s.opt.Mesh.Self}
+	err := s.opt.Store.PutMeta(outdatedKey, s.record.Encode())
+	s.opt.Stop(why)
+	return errors.Join(why, err)
+}
+
+// addrOf returns where clients reach a member.
+func (s *Fence) addrOf(name string) string { return s.opt.Mesh.View().Members[name].Addr }
+
+// presentClaim shows a claim to a member, and again if the directory has had the start that the member knows.
+func presentClaim(past fencing.History, c fencing.Claim, ask mesh.AskFunc) (fencing.Verdict, fencing.Answer, error) {
+	for again := false; ; again = true {
+		b, err := ask(wire.KindFencing, c.Encode())
+		if err != nil {
+			return 0, fencing.Answer{}, err
+		}
+		a, err := fencing.DecodeAnswer(b)
+		verdict := past.Judge(a)
+		if err != nil || verdict != fencing.Again {
+			return verdict, a, err
+		}
+		if again && c.After == a.Met {
+			return 0, a, errors.New("the member does not know what it has met")
+		}
+		c.After = a.Met
+	}
+}
+
+// yield returns the error of a claim that an actor has refused, because it has met another process as
+// this member. It ends this node if that lasts.
+func (s *Fence) yield(actor uint64, a fencing.Answer) error {
+	why := &CopyError{Name: s.opt.Mesh.Self, Dir: s.opt.DataDir, Addr: a.Addr}
+	var since time.Time
+	s.update(func(m *knowledge) {
+		if m.rivals[actor].start != a.Met {
+			m.rivals[actor] = rival{a.Met, time.Now()}
+		}
+		since = m.rivals[actor].since
+	})
+	friends := 0
+	for _, p := range s.opt.Mesh.Peers.Stats() {
+		if p.Class == peer.Foreground && !p.Accepted && s.opt.Mesh.Peers.Up(p.Name) {
+			friends++
+		}
+	}
+	if time.Since(since) >= takeoverGrace && fencing.Yields(s.Start(), a.Met, friends) {
+		s.opt.Stop(why)
+	}
+	return why
+}
+
+// Serve answers the claim of another member.
+func (s *Fence) Serve(req *peer.Request) {
+	c, err := fencing.DecodeClaim(req.Body)
+	if err != nil || uint64(c.Start) != req.From.Start {
+		req.Fail(wire.CodeMalformed, "a claim that cannot be read")
+		return
+	}
+	from := req.From.Actor
+	go func() { // the disk must not hold up the connection's reader
+		var a fencing.Answer
+		if heir, ok := s.successor(req.From); ok {
+			holder := s.now.Load().book[heir]
+			a = fencing.Gone(holder, s.stillRuns(heir, c.Start)(holder))
+		} else {
+			s.update(func(m *knowledge) {
+				var book fencing.Book
+				a, book = m.book.Claimed(from, c, s.stillRuns(from, c.Start))
+				m.register(from, book)
+			})
+		}
+		a.Own = slices.Clone(s.record.Past)
+		req.Reply(a.Encode())
+	}()
+}
+
+// successor returns the actor that has taken the place of another one, which was a member before.
+func (s *Fence) successor(of peer.Identity) (actor uint64, ok bool) {
+	v := s.opt.Mesh.View()
+	m, member := v.Ring.Member(of.Name)
+	return m.Actor, member && m.Actor != of.Actor && joinedAs(v.History, of.Actor) == of.Name
+}

@@ -1,0 +1,76 @@
+package identity
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"syscall"
+	"time"
+)
+
+// This file notices another process that acts as the same member where no other member can tell: there
+// is none, or all are down. There are two signs.
+//
+//   - On one machine only one process can hold the name of a member's place. This works whichever of the
+//     two has started first.
+//   - Somebody of this name answers where the directory was reached last. Then this is a copy, and the
+//     original runs on another machine.
+//
+// Nothing tells an original that starts while its copy runs on another machine.
+
+const lockPoll = 100 * time.Millisecond // between two looks at a place that is taken
+
+// lockName names a member's place among those of all clusters.
+func lockName(cluster uint64, name string) string { return fmt.Sprintf("%016x/%s", cluster, name) }
+
+// HostLock is a name that only one process on a machine can hold. The kernel releases it when the
+// process ends.
+type HostLock struct {
+	listen func(name string) (net.Listener, error)
+	held   net.Listener // nil: not held
+}
+
+// NewHostLock returns a lock that is not held yet. listen is [ListenAbstract], or a test's substitute.
+func NewHostLock(listen func(name string) (net.Listener, error)) *HostLock {
+	return &HostLock{listen: listen}
+}
+
+// tryLock fails with syscall.EADDRINUSE if another process holds the name.
+func (l *HostLock) tryLock(name string) (err error) {
+	l.held, err = l.listen(name)
+	return err
+}
+
+// Release releases the lock if it is held. Hold must not be running.
+func (l *HostLock) Release() {
+	if l.held != nil {
+		l.held.Close()
+	}
+}
+
+// Hold holds a member's lock until ctx ends, and tells every process that wants it this node's
+// address. For a new data directory, the startup check has not taken the lock yet.
+func (l *HostLock) Hold(ctx context.Context, cluster uint64, name, addr string) {
+	for l.held == nil {
+		err := l.tryLock(lockName(cluster, name))
+		if l.held == nil && !errors.Is(err, syscall.EADDRINUSE) {
+			return
+		}
+		if l.held == nil && !pause(ctx, lockPoll) { // the previous holder is about to stop
+			return
+		}
+	}
+	ln := l.held
+	defer context.AfterFunc(ctx, func() { ln.Close() })()
+	for {
+		c, err := ln.Accept()
+		if err != nil {
+			return
+		}
+		c.SetDeadline(time.Now().Add(time.Second))
+		io.WriteString(c, addr)
+		c.Close()
+	}
+}

@@ -1,0 +1,254 @@
+package identity
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/fencing"
+	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/storage"
+)
+
+const (
+	checkTimeout = time.Second // for the answers of members that may be down
+	checkPoll    = 5 * time.Millisecond
+)
+
+// CheckOptions configure [CheckStartup].
+type CheckOptions struct {
+	Storage        storage.Options // of the data directory
+	Addr, PeerAddr string          // where clients and other nodes reach this process
+	Lock           *HostLock
+	// PeerOptions returns the options for connecting to other nodes as self.
+	PeerOptions func(self peer.Identity) peer.Options
+	// AnswerClients tells clients that the member name is loading, until ctx ends. It is called
+	// only if the check takes long.
+	AnswerClients func(ctx context.Context, name string)
+	Logger        *slog.Logger
+}
+
+// Startup is what came of asking.
+type Startup struct {
+	start  fencing.Start // of this process
+	Name   string        // of the member; "" if the directory is new
+	Stale  bool          // the directory is an old copy: take its place as if its disk was lost
+	insist bool          // it may be one: keep what it has
+}
+
+// answers are those of the other members, by name.
+type answers struct {
+	mu       sync.Mutex
+	verdicts map[string]fencing.Verdict
+	taken    fencing.Answer // the last refusal because another process acts as this member
+}
+
+// dirState is what a directory knows of itself and its cluster.
+type dirState struct {
+	self   peer.Identity
+	record fencing.Record
+	was    gossip.Meta       // how it was reached last
+	others map[string]string // where the others are, by name
+	old    bool              // its last start has found out that it is an old copy
+}
+
+// CheckStartup finds out whether another process acts as this member, and asks the others. It fails with a
+// *CopyError if that process goes on doing so, and with the error of ctx if that ends.
+func CheckStartup(ctx context.Context, o CheckOptions) (Startup, error) {
+	s := Startup{start: newStart()}
+	var dir dirState
+	err := storage.Look(o.Storage, func(v storage.View) (err error) {
+		dir, err = readDirState(v)
+		return err
+	})
+	if s.Name = dir.self.Name; err != nil || s.Name == "" {
+		return s, nil // storage.Open says what is wrong with a directory
+	}
+	c := &check{opt: o, name: s.Name, alone: len(dir.others) == 0, ctx: ctx, began: time.Now()}
+	defer c.end()
+	if err := c.lockHost(dir); err != nil {
+		return s, err
+	}
+	answered, err := c.askMembers(&s, dir)
+	if err == nil && !answered {
+		err = c.probeOriginal(dir)
+	}
+	if err == nil && c.logged {
+		c.opt.Logger.Warn("the other process has ended: this one is the node from now on", "name", s.Name)
+	}
+	return s, err
+}
+
+// askMembers asks the other members, and reports whether any has answered.
+func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) {
+	if len(dir.others) == 0 {
+		return false, nil
+	}
+	dir.self.Start = uint64(s.start)
+	claim := fencing.Claim{Start: s.start, After: dir.record.Past.Now(), Addr: c.opt.Addr, Only: true}
+	found := answers{verdicts: map[string]fencing.Verdict{}}
+	o := c.opt.PeerOptions(dir.self)
+	o.Meet = func(who peer.Identity, _ peer.Version, ask mesh.AskFunc) error {
+		return found.collect(dir.record.Past, claim, who, ask)
+	}
+	p := peer.New(o, nil)
+	p.SetPeers(dir.others)
+	ctx, cancel := context.WithCancel(context.Background())
+	ended := make(chan error, 1)
+	go func() { ended <- p.Run(ctx) }()
+	patience := checkTimeout
+	if dir.old {
+		patience = takeoverGrace // an answer is certain, but may take long
+	}
+	err = c.decide(s, &found, p, len(dir.others), patience)
+	cancel()
+	err = errors.Join(err, <-ended)
+	return len(found.verdicts) > 0, err
+}
+
+// readDirState reads what the directory knows.
+func readDirState(v storage.View) (dirState, error) {
+	dir := dirState{others: map[string]string{}}
+	h, err := gossip.Stored(v)
+	if err != nil || h.Len() == 0 {
+		return dir, err
+	}
+	members, err := gossip.StoredMembers(v)
+	if err != nil {
+		return dir, err
+	}
+	actor, err := v.Actor()
+	if err != nil {
+		return dir, err
+	}
+	if dir.record, err = storedRecord(v); err != nil {
+		return dir, err
+	}
+	last, err := v.GetMeta(outdatedKey)
+	if err != nil {
+		return dir, err
+	}
+	dir.old = len(last) > 0 && bytes.Equal(last, dir.record.Encode())
+	dir.self = peer.Identity{Cluster: h.Cluster(), Name: joinedAs(h, actor.ID), Actor: actor.ID}
+	dir.was = members[dir.self.Name]
+	for name, m := range members {
+		if name != dir.self.Name && m.PeerAddr != "" {
+			dir.others[name] = m.PeerAddr
+		}
+	}
+	return dir, nil
+}
+
+// errAsked ends a connection that was only made for a question.
+var errAsked = errors.New("the question is answered")
+
+func (f *answers) collect(past fencing.History, c fencing.Claim, who peer.Identity, ask mesh.AskFunc) error {
+	verdict, a, err := presentClaim(past, c, ask)
+	if err != nil {
+		return err
+	}
+	f.add(who.Name, verdict, a)
+	return errAsked
+}
+
+func (f *answers) add(name string, v fencing.Verdict, a fencing.Answer) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.verdicts[name] = v
+	if v == fencing.Taken {
+		f.taken = a
+	}
+}
+
+// count returns how many members have answered, and how many of them have said so.
+func (f *answers) count() (all, taken, older, passed int, by fencing.Answer) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for v := range maps.Values(f.verdicts) {
+		switch v {
+		case fencing.Taken:
+			taken++
+		case fencing.Older:
+			older++
+		case fencing.Passed:
+			passed++
+		}
+	}
+	return len(f.verdicts), taken, older, passed, f.taken
+}
+
+// decide waits until the answers are enough, for members that are silent no longer than patience.
+func (c *check) decide(s *Startup, found *answers, p *peer.Peers, others int, patience time.Duration) error {
+	began := time.Now()
+	for ; c.ctx.Err() == nil; c.pause(checkPoll) {
+		all, taken, older, passed, by := found.count()
+		silent := slices.ContainsFunc(p.Stats(), func(s peer.Stats) bool { return s.Class == peer.Foreground && s.Dials == 0 })
+		late := time.Since(began)
+		if late > checkTimeout {
+			c.answerClients()
+		}
+		switch {
+		case taken > 0:
+			if err := c.forOtherProcess(by.Addr); err != nil {
+				return err
+			}
+			continue
+		case passed > 0 || fencing.Renews(older, others):
+			s.Stale = true
+			c.opt.Logger.Warn("this data directory is older than what the others have seen of it: it takes its place again as one that was lost, and gets the present data from them")
+		case older > 0 && fencing.Renews(older+others-all, others) && late < takeoverGrace:
+			continue // those who have not answered yet may decide it
+		case older > 0:
+			s.insist = true
+			c.opt.Logger.Warn("this data directory may be older than what others have seen of it. Too few of them can be asked, so it keeps what it has: keys that were deleted since may come back")
+		case silent && late < patience:
+			continue
+		}
+		return nil
+	}
+	return c.ctx.Err()
+}
+
+// lockHost takes this member's place on this machine. It waits for another process that has it.
+func (c *check) lockHost(dir dirState) (err error) {
+	lock := lockName(dir.self.Cluster, dir.self.Name)
+	for {
+		err = c.opt.Lock.tryLock(lock)
+		if !errors.Is(err, syscall.EADDRINUSE) {
+			return c.ctx.Err() // any other error: the system has no such names
+		}
+		if err := c.forOtherProcess(cmp.Or(lockHolder(lock), dir.was.Addr)); err != nil {
+			return err
+		}
+		c.pause(lockPoll)
+	}
+}
+
+// probeOriginal asks where the directory was reached last whether the original still runs there, and waits
+// for its end.
+func (c *check) probeOriginal(dir dirState) error {
+	if dir.was.PeerAddr == "" || dir.was.PeerAddr == c.opt.PeerAddr {
+		return nil
+	}
+	there := func() bool {
+		ctx, cancel := context.WithTimeout(c.ctx, checkTimeout)
+		defer cancel()
+		return peer.Namesake(ctx, c.opt.PeerOptions(dir.self), dir.was.PeerAddr)
+	}
+	for there() {
+		if err := c.forOtherProcess(dir.was.Addr); err != nil {
+			return err
+		}
+		c.pause(lockPoll)
+	}
+	return c.ctx.Err()
+}

@@ -1,0 +1,109 @@
+package membership
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
+)
+
+// Options configure a [Manager].
+type Options struct {
+	Mesh        *mesh.Mesh
+	Coordinator *coordinator.Coordinator
+	Actor       uint64        // of this node's data directory
+	Join        []string      // the addresses of --join
+	W           int           // the write quorum
+	Timeout     time.Duration // of one request
+	// Statuses asks the members of a ring for their status.
+	Statuses func(context.Context, *ring.Ring) map[string]antientropy.Status
+}
+
+// Manager carries out membership operations on one node.
+type Manager struct{ opt Options }
+
+// New returns a Manager.
+func New(o Options) *Manager { return &Manager{opt: o} }
+
+// initTimeout bounds how long a client waits for a cluster to be founded.
+const initTimeout = 12 * time.Second
+
+// Init founds the cluster, unless it exists already, and returns a description of it.
+func (m *Manager) Init(ctx context.Context) (any, error) {
+	there := m.opt.Mesh.View().Ring != nil
+	ctx, cancel := context.WithTimeout(ctx, initTimeout)
+	defer cancel()
+	if err := m.opt.Mesh.Gossip.Init(ctx); errors.Is(err, gossip.ErrNotRunning) {
+		return nil, m.opt.Mesh.LoadingError()
+	} else if err != nil {
+		return nil, resp.Refusal{Err: err}
+	}
+	v := m.opt.Mesh.View()
+	names := v.Ring.Names()
+	if there || len(names) > 1 {
+		return fmt.Sprintf("the cluster %016x is there: %s", v.History.Cluster(), strings.Join(names, ", ")), nil
+	}
+	more := ""
+	if len(m.opt.Join) > 1 {
+		more = "; the other nodes join by themselves now"
+	}
+	return fmt.Sprintf("the cluster %016x is founded by %s, with %s%s", v.History.Cluster(), names[0], v.Ring.Config().Flags(), more), nil
+}
+
+// Change carries out a change of the members that an operator asks for.
+func (m *Manager) Change(ctx context.Context, change gossip.Change) error {
+	if m.opt.Mesh.View().Ring == nil {
+		return coordinator.ErrLoading
+	}
+	change.W = m.opt.W
+	err := m.opt.Mesh.Gossip.Change(change)
+	if err == nil && change.Kind == ring.Leave {
+		err = m.checkLeave(ctx, change.Name)
+	}
+	if err == nil && change.Kind == ring.Replace && change.To == change.Name {
+		err = m.checkCancel(ctx, change.Name)
+	}
+	return refusal(err)
+}
+
+// checkLeave fails with a *gossip.RefusedError if a member that was asked to leave stays after
+// all: another one may have been asked at the same moment, through another member. So checkLeave
+// first asks the members for their histories. A change that a member is asked for after
+// its answer has a later time than this leave, and gives way to it.
+func (m *Manager) checkLeave(ctx context.Context, name string) error {
+	if err := m.pullHistories(ctx); err != nil {
+		return err
+	}
+	if member, ok := m.opt.Mesh.View().Ring.Member(name); !ok || member.Leaving {
+		return nil
+	}
+	return &gossip.RefusedError{Reason: name + " stays: another member was asked to leave, or was removed, at the same moment, and too few would be left without both: let another node join first, or say --force"}
+}
+
+// checkCancel fails with a *gossip.RefusedError if a member was replaced although its replacement
+// was cancelled: the new node may have joined at the same moment.
+func (m *Manager) checkCancel(ctx context.Context, name string) error {
+	if err := m.pullHistories(ctx); err != nil {
+		return err
+	}
+	if member, ok := m.opt.Mesh.View().Ring.Member(name); ok && !member.Leaving {
+		return nil
+	}
+	return &gossip.RefusedError{Reason: name + " has been replaced already: the new node has just joined"}
+}
+
+// refusal makes sure that a client is told why its change was refused.
+func refusal(err error) error {
+	if refused := (*gossip.RefusedError)(nil); errors.As(err, &refused) {
+		return resp.Refusal{Err: refused}
+	}
+	return err
+}

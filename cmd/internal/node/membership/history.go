@@ -1,0 +1,81 @@
+package membership
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/gossip"
+)
+
+// Codes of failed requests that the node itself answers.
+const (
+	codeHistory peer.Code = wire.CodeUnknownKind + 1 + iota
+	codeRemoved
+)
+
+// PullHistory merges the membership history of a peer that this node has just connected to. Owners
+// may have changed while the two were disconnected, and this node would still ask the old ones.
+func (m *Manager) PullHistory(ask mesh.AskFunc) error {
+	history, err := ask(wire.KindGreet, binary.LittleEndian.AppendUint64(nil, m.opt.Mesh.View().History.Digest()))
+	if err != nil || len(history) == 0 {
+		return err
+	}
+	if _, err = m.opt.Mesh.Gossip.Merge(history); errors.Is(err, gossip.ErrNotRunning) {
+		return nil // this node stops
+	}
+	return err
+}
+
+// ServeGreet answers another node's greet with the history, or with nothing if both nodes
+// know the same history.
+func (m *Manager) ServeGreet(req *peer.Request) {
+	h := m.opt.Mesh.View().History
+	if len(req.Body) == 8 && binary.LittleEndian.Uint64(req.Body) == h.Digest() {
+		req.Reply(nil)
+		return
+	}
+	req.Reply(h.Encoded())
+}
+
+// pullHistories merges the histories of the other members that can be reached.
+func (m *Manager) pullHistories(ctx context.Context) error {
+	v := m.opt.Mesh.View()
+	up := slices.DeleteFunc(m.opt.Mesh.Others(v.Ring), func(name string) bool { return !m.opt.Mesh.Peers.Up(name) })
+	digest := binary.LittleEndian.AppendUint64(nil, v.History.Digest())
+	// Who has the same history, or does not answer, is left out: its history comes later.
+	for _, history := range m.opt.Mesh.Ask(ctx, up, wire.KindGreet, digest, mesh.AskTimeout) {
+		if _, err := m.opt.Mesh.Gossip.Merge(history); err != nil {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// ServeHistory merges another node's history. It confirms this once no write of this
+// node's clients still uses an older history. To a request without a history it answers
+// with the digest of its own.
+func (m *Manager) ServeHistory(req *peer.Request) {
+	if len(req.Body) == 0 {
+		req.Reply(binary.LittleEndian.AppendUint64(nil, m.opt.Mesh.View().History.Digest()))
+		return
+	}
+	history := append([]byte(nil), req.Body...)
+	go func() { // persisting must not hold up the connection's reader
+		if _, err := m.opt.Mesh.Gossip.Merge(history); err != nil {
+			req.Fail(codeHistory, err.Error())
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), wire.MaxBusy+m.opt.Timeout)
+		defer cancel()
+		if err := m.opt.Coordinator.Outlast(ctx); err != nil {
+			req.Fail(codeHistory, "a write by an older history goes on")
+			return
+		}
+		req.Reply(nil)
+	}()
+}

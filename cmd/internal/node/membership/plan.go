@@ -1,0 +1,132 @@
+package membership
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+
+	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
+)
+
+// Plan says what a change of the members would move, once all that moves now is done.
+func (m *Manager) Plan(ctx context.Context, change gossip.Change) (any, error) {
+	v := m.opt.Mesh.View()
+	if v.Ring == nil {
+		return nil, coordinator.ErrLoading
+	}
+	events, err := m.plannedEvents(v.Ring, change)
+	if err != nil {
+		return nil, err
+	}
+	now, err := ring.Outlook(v.History)
+	if err != nil {
+		return nil, err
+	}
+	then, err := ring.Outlook(v.History, events...)
+	if err != nil {
+		return nil, resp.Refusal{Err: err}
+	}
+	return estimate(now, then, v.Ring, m.opt.Statuses(ctx, v.Ring), change.Kind), nil
+}
+
+// plannedEvents returns the events that a change would add to the history. It fails for the same
+// reasons as the change itself.
+func (m *Manager) plannedEvents(r *ring.Ring, change gossip.Change) ([]ring.Event, error) {
+	join := ring.Event{Kind: ring.Join, Name: change.Name, Actor: max(rand.Uint64(), 1), Weight: max(change.Weight, 1)}
+	if change.Kind == ring.Join {
+		if _, ok := r.Member(change.Name); ok {
+			return nil, resp.Refusal{Err: fmt.Errorf("%s is a member already", change.Name)}
+		}
+		if change.Zone != nil {
+			join.Zone = *change.Zone
+		}
+		return []ring.Event{join}, nil
+	}
+	change.W = m.opt.W
+	e, err := m.opt.Mesh.Gossip.Planned(change)
+	if err != nil {
+		return nil, refusal(err)
+	}
+	if change.Kind == ring.Replace && change.To != change.Name {
+		join.Name = change.To // its places are taken when it joins
+		return []ring.Event{e, join}, nil
+	}
+	return []ring.Event{e}, nil
+}
+
+// estimate describes what moves between the rings now and then. It takes the size of slots
+// and the speed of moves from found, the statuses that the members have answered.
+func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status, change ring.Kind) proto.Map {
+	slotSize := slotSizes(present, found)
+	away := map[string]bool{}
+	for _, name := range present.Names() {
+		_, answered := found[name]
+		away[name] = !answered
+	}
+	moves, members := []any{}, []any{}
+	total, incoming := int64(0), map[string]int64{}
+	for _, s := range ring.Shifts(now, then, away) {
+		bytes := int64(slotSize(s.From) * float64(s.Slots))
+		moves = append(moves, proto.Map{"from", s.From, "to", s.To, "slots", s.Slots, "bytes", bytes})
+		total += bytes
+		incoming[s.To] += bytes
+	}
+	pace := 0.0 // the slowest
+	for _, s := range found {
+		if g := s.ExpectedRate(); pace == 0 || g < pace {
+			pace = g
+		}
+	}
+	millis := int64(-1) // the least time at this pace; -1: not known
+	if pace > 0 {
+		millis = 0
+		for _, bytes := range incoming {
+			millis = max(millis, int64(1000*float64(bytes)/pace))
+		}
+	}
+	before, after := now.Owned(), then.Owned()
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(now.Names(), then.Names())))) {
+		m, stays := then.Member(name)
+		if !stays {
+			m, _ = now.Member(name)
+		}
+		members = append(members, proto.Map{"name", name, "zone", m.Zone, "weight", m.Weight, "slots-now", before[name], "slots-then", after[name]})
+	}
+	balance := func(r *ring.Ring) string { return strconv.FormatFloat(r.Balance(), 'f', 2, 64) }
+	approximate := ""
+	if change == ring.Join && now.Config().Placement != ring.PlacementEqual {
+		approximate = "yes" // the new node's tokens are drawn when it joins, so its slots will differ
+	}
+	return proto.Map{
+		"bytes", total, "ms", millis,
+		"estimate", approximate,
+		"balance-now", balance(now), "zones-now", now.Spread(), "balance-then", balance(then), "zones-then", then.Spread(),
+		"moves", moves, "members", members,
+	}
+}
+
+// slotSizes returns a function that tells how many bytes a slot takes on a member's disk. For
+// a member that did not answer, and for "", that is the mean of the others.
+func slotSizes(r *ring.Ring, found map[string]antientropy.Status) func(name string) float64 {
+	owned, each := r.Owned(), map[string]float64{}
+	sum := 0.0
+	for name, s := range found {
+		if owned[name] > 0 {
+			each[name] = float64(s.Stored) / float64(owned[name])
+			sum += each[name]
+		}
+	}
+	return func(name string) float64 {
+		if w, ok := each[name]; ok {
+			return w
+		}
+		return sum / float64(max(len(each), 1))
+	}
+}

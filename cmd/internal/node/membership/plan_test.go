@@ -1,0 +1,77 @@
+package membership
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
+)
+
+// oneOfThree is the view of n1 on a cluster whose three members own everything.
+func oneOfThree(t *testing.T) *gossip.View {
+	v := &gossip.View{Members: map[string]gossip.Meta{"n1": {Addr: "h:1", Version: "0.1.0", Oldest: 1, Newest: 2}}}
+	events := []ring.Event{{ID: 1, Time: 1, Kind: ring.Found, Config: &ring.Config{Cluster: 7, N: 3, Placement: ring.PlacementEqual, Partitions: 4}}}
+	for i := range 3 {
+		events = append(events, ring.Event{
+			ID: ring.EventID(i + 2), Time: events[i].Time + 1, Kind: ring.Join, Name: fmt.Sprintf("n%d", i+1), Actor: uint64(i + 1), Weight: 1,
+		})
+	}
+	v.History, v.Ring = replay(t, events)
+	return v
+}
+
+func replay(t testing.TB, events []ring.Event) (*ring.History, *ring.Ring) {
+	h, err := ring.NewHistory(events...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	r, err := ring.Replay(h)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return h, r
+}
+
+// lines prints a map, a line for each entry.
+func lines(m proto.Map) string {
+	var out strings.Builder
+	for i := 0; i < len(m); i += 2 {
+		fmt.Fprintf(&out, "%v: %v\n", m[i], m[i+1])
+	}
+	return out.String()
+}
+
+func expect(t *testing.T, what, got, want string) {
+	t.Helper()
+	if got != strings.TrimPrefix(want, "\n") {
+		t.Errorf("%s:\n%swant%s", what, got, want)
+	}
+}
+
+func TestEstimate(t *testing.T) {
+	v := oneOfThree(t)
+	now, err := ring.Outlook(v.History)
+	if err != nil {
+		t.Fatal(err)
+	}
+	then, err := ring.Outlook(v.History, ring.Event{Kind: ring.Join, Name: "n4", Actor: 4, Weight: 1, Zone: "b"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := map[string]antientropy.Status{"n1": {Stored: 1 << 30, Rate: 64 << 20}, "n2": {Stored: 1 << 30, Rate: 64 << 20}, "n3": {Stored: 1 << 30, Rate: 64 << 20}}
+	expect(t, "a join", lines(estimate(now, then, v.Ring, found, ring.Join)), `
+bytes: 1073741824
+ms: 16000
+estimate: 
+balance-now: 1.00
+zones-now: 1
+balance-then: 1.33
+zones-then: 2
+moves: [[from n1 to n4 slots 8192 bytes 536870912] [from n2 to n4 slots 4096 bytes 268435456] [from n3 to n4 slots 4096 bytes 268435456]]
+members: [[name n1 zone  weight 1 slots-now 16384 slots-then 8192] [name n2 zone  weight 1 slots-now 16384 slots-then 12288] [name n3 zone  weight 1 slots-now 16384 slots-then 12288] [name n4 zone b weight 1 slots-now 0 slots-then 16384]]
+`)
+}

@@ -1,0 +1,86 @@
+package mesh
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
+)
+
+// connectGrace is how long two nodes may take to connect after one of them has started or
+// joined. Only after that they are reported as not seeing each other.
+const connectGrace = 5 * time.Second
+
+// PeerStates returns what this node knows about members that are not up: whether they are still
+// connecting, have another cluster secret, or cannot work together with this node.
+func (m *Mesh) PeerStates(v *gossip.View, up map[string]bool, now time.Time) map[string]string {
+	out := map[string]string{}
+	for _, e := range v.History.Events() { // no connection is tried before a member's address is known
+		if joined := now.Sub(time.UnixMilli(e.Time.Millis())); e.Kind == ring.Join && joined < connectGrace {
+			out[e.Name] = antientropy.PeerConnecting
+		}
+	}
+	for _, s := range m.Peers.Stats() {
+		if s.Accepted || s.Class != peer.Foreground {
+			continue
+		}
+		delete(out, s.Name)
+		switch {
+		case s.Apart != "" && !s.Connected:
+			out[s.Name] = antientropy.PeerIncompatible
+		case !s.Met && s.Known < connectGrace, s.Connected && !s.Suspect && s.For < connectGrace:
+			out[s.Name] = antientropy.PeerConnecting
+		}
+	}
+	for _, name := range m.WithOtherSecret() {
+		out[name] = antientropy.PeerOtherSecret
+	}
+	maps.DeleteFunc(out, func(name, _ string) bool {
+		isUp, member := up[name]
+		return isUp || !member
+	})
+	return out
+}
+
+// WithOtherSecret returns the members that have another cluster secret than this node. Connections that
+// are older than a change of the secret go on, so gossip may be the first to notice.
+func (m *Mesh) WithOtherSecret() []string {
+	names := m.Gossip.Strangers()
+	for _, s := range m.Peers.Stats() {
+		if s.OtherSecret && s.Class == peer.Foreground && !slices.Contains(names, s.Name) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// Incompatible returns the members that are there and with which this node cannot work: they have no
+// version in common, or refuse a certificate. It says for each why, and what to do.
+func (m *Mesh) Incompatible() map[string]string {
+	out := map[string]string{}
+	for _, s := range m.Peers.Stats() {
+		if s.Apart != "" && !s.Connected {
+			out[s.Name] = s.Apart
+		}
+	}
+	return out
+}
+
+// OtherClusterPrefix is the prefix of those keys of Status.Apart that name other clusters.
+const OtherClusterPrefix = "cluster "
+
+// OtherClusters returns a message about each other cluster that this node has met.
+func (m *Mesh) OtherClusters() map[string]string {
+	out := map[string]string{}
+	if v := m.View(); v.Ring != nil {
+		for _, o := range m.Gossip.Others() {
+			out[fmt.Sprintf(OtherClusterPrefix+"%016x", o.Cluster)] = o.Describe(v)
+		}
+	}
+	return out
+}

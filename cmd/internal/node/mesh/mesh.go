@@ -1,0 +1,195 @@
+package mesh
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
+)
+
+// Mesh is one node's access to the other members.
+type Mesh struct {
+	Self   string         // this node's name
+	Gossip *gossip.Gossip // set before the node runs
+	Peers  Peers
+}
+
+// AskFunc sends a request to one peer and waits for the reply.
+type AskFunc = func(kind uint8, body []byte) ([]byte, error)
+
+// AskTimeout is the usual limit for [Mesh.Ask].
+const AskTimeout = 500 * time.Millisecond
+
+// View returns the current membership.
+func (m *Mesh) View() *gossip.View { return m.Gossip.View() }
+
+// Others returns the names of all members but this one.
+func (m *Mesh) Others(r *ring.Ring) []string {
+	return slices.DeleteFunc(r.Names(), func(name string) bool { return name == m.Self })
+}
+
+// Up reports whether this node can use another one now.
+func (m *Mesh) Up(v *gossip.View, name string) bool {
+	return name == m.Self || v.Alive[name] && m.Peers.Up(name)
+}
+
+// State returns "up" or "down", as replies show the result of Up.
+func (m *Mesh) State(v *gossip.View, name string) string {
+	if m.Up(v, name) {
+		return "up"
+	}
+	return "down"
+}
+
+// AnyPeerUp reports whether this node can use any other.
+func (m *Mesh) AnyPeerUp() bool {
+	v := m.View()
+	return slices.ContainsFunc(slices.Collect(maps.Keys(v.Alive)), func(name string) bool { return name != m.Self && m.Up(v, name) })
+}
+
+// Ask puts a question to other nodes at once, and returns their answers by name. Empty ones are
+// left out, and nodes that do not answer in time.
+func (m *Mesh) Ask(ctx context.Context, names []string, kind uint8, question []byte, limit time.Duration) map[string][]byte {
+	type answer struct {
+		name string
+		body []byte // empty if the call failed
+	}
+	answers := make(chan answer, len(names))
+	for _, name := range names {
+		m.Peers.Call(name, peer.Foreground, kind, question, time.Now().Add(limit), func(r peer.Reply) {
+			answers <- answer{name, bytes.Clone(r.Body)}
+		})
+	}
+	found := map[string][]byte{}
+	for range names {
+		select {
+		case a := <-answers:
+			if len(a.body) > 0 {
+				found[a.name] = a.body
+			}
+		case <-ctx.Done():
+			return found
+		}
+	}
+	return found
+}
+
+// broadcastTimeout bounds how long Tell's answers waits for a member. One that is silent for
+// longer is soon known to be down, and then nobody waits for it.
+const broadcastTimeout = 100 * time.Millisecond
+
+// Broadcast sends a message to all other members. Those that do not look alive may
+// get it too, but nobody waits for them. It is never sent twice.
+func (m *Mesh) Broadcast(message []byte) (answers func() [][]byte) {
+	v := m.View()
+	if v.Ring == nil {
+		return func() [][]byte { return nil }
+	}
+	members := v.Ring.Members()
+	came, waiting := make(chan []byte, len(members)), 0
+	until := time.Now().Add(broadcastTimeout)
+	for i := range members {
+		name := members[i].Name
+		if name == m.Self {
+			continue
+		}
+		up := v.Alive[name] && m.Peers.Up(name)
+		if up {
+			waiting++
+		}
+		m.Peers.Call(name, peer.Foreground, wire.KindBroadcast, message, until, func(r peer.Reply) {
+			switch {
+			case !up:
+			case r.Err != nil:
+				came <- nil
+			default:
+				came <- bytes.Clone(r.Body)
+			}
+		})
+	}
+	return func() (all [][]byte) {
+		for ; waiting > 0; waiting-- {
+			if answer := <-came; len(answer) > 0 {
+				all = append(all, answer)
+			}
+		}
+		return all
+	}
+}
+
+// waitingError is a coordinator.ErrLoading that says what this node waits for.
+type waitingError string
+
+func (e waitingError) Error() string { return string(e) }
+
+// Is reports that it is a coordinator.ErrLoading.
+func (e waitingError) Is(target error) bool { return target == coordinator.ErrLoading }
+
+// LoadingError returns the error of a node that is not a member yet.
+func (m *Mesh) LoadingError() error {
+	if text := m.Gossip.Waiting(); text != "" {
+		return waitingError(text)
+	}
+	return coordinator.ErrLoading
+}
+
+// TrackAddresses tells the peers where the members are.
+func (m *Mesh) TrackAddresses(ctx context.Context, p *peer.Peers) error {
+	for {
+		changed := m.Gossip.Changed()
+		addrs := map[string]string{}
+		for name, meta := range m.View().Members {
+			if name != m.Self && meta.PeerAddr != "" {
+				addrs[name] = meta.PeerAddr
+			}
+		}
+		p.SetPeers(addrs)
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+const (
+	// pollEvery is how often a starting node looks whether it has met the others.
+	pollEvery = 5 * time.Millisecond
+	// firstPeerTimeout bounds how long it waits until the first of them answers. Without an answer
+	// it may serve with an old ring, from which it has been removed since.
+	firstPeerTimeout = 2 * time.Second
+)
+
+// AwaitPeers waits for the other members before clients are served. Otherwise a node that
+// has just come back would answer that there is no quorum, although there is one. It waits
+// for all of them for at most one request's timeout, and for the first one up to firstPeerTimeout. A
+// member that is connected has told this node what it has missed of the history, and that this
+// process has no double ([seats.alone]).
+func (m *Mesh) AwaitPeers(ctx context.Context, timeout time.Duration) {
+	others := m.Others(m.View().Ring)
+	began := time.Now()
+	pollUntil(ctx, timeout, func() bool { return !slices.ContainsFunc(others, func(name string) bool { return !m.Peers.Up(name) }) })
+	pollUntil(ctx, firstPeerTimeout-time.Since(began), func() bool { return slices.ContainsFunc(others, m.Peers.Up) || !m.Peers.Connecting() })
+}
+
+// pollUntil waits until met returns true, but no longer than most.
+func pollUntil(ctx context.Context, most time.Duration, met func() bool) {
+	ctx, cancel := context.WithTimeout(ctx, most)
+	defer cancel()
+	tick := time.NewTicker(pollEvery)
+	defer tick.Stop()
+	for !met() {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package mesh
+
+import (
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/peer"
+)
+
+// Peers are the peers of a node, which does not know its cluster at first. Until it
+// does, every caller is told that nobody can be reached.
+type Peers struct{ now atomic.Pointer[peer.Peers] }
+
+// Set installs the connections, once the cluster is known.
+func (l *Peers) Set(p *peer.Peers) { l.now.Store(p) }
+
+// Call sends a request to a peer: see [peer.Peers.Call].
+func (l *Peers) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
+	if p := l.now.Load(); p != nil {
+		p.Call(to, class, kind, body, deadline, done)
+		return
+	}
+	done(peer.Reply{Err: peer.ErrUnreachable})
+}
+
+// Up reports whether the connection to a peer can be used.
+func (l *Peers) Up(name string) bool {
+	p := l.now.Load()
+	return p != nil && p.Up(name)
+}
+
+// Speaks reports whether a peer understands what a version of the protocol between
+// nodes brought.
+func (l *Peers) Speaks(name string, v peer.Version) bool {
+	p := l.now.Load()
+	return p != nil && p.Speaks(name, v)
+}
+
+// Left reports whether a peer has said that it is stopping, and has not come back.
+func (l *Peers) Left(name string) bool {
+	p := l.now.Load()
+	return p != nil && p.Left(name)
+}
+
+// Silent returns the peers that neither answer nor refuse connections. On an idle connection, gossip
+// notices that first: alive is what it believes.
+func (l *Peers) Silent(alive map[string]bool) (names []string) {
+	for _, s := range l.Stats() {
+		if !s.Accepted && s.Class == peer.Foreground && (s.Silent || s.Connected && !alive[s.Name] && !l.Left(s.Name)) {
+			names = append(names, s.Name)
+		}
+	}
+	return names
+}
+
+// Stats describes every connection.
+func (l *Peers) Stats() []peer.Stats {
+	if p := l.now.Load(); p != nil {
+		return p.Stats()
+	}
+	return nil
+}
+
+// Sent returns what was sent to other nodes since the start.
+func (l *Peers) Sent() peer.Traffic {
+	if p := l.now.Load(); p != nil {
+		return p.Sent()
+	}
+	return peer.Traffic{}
+}
+
+// Connecting reports whether a peer may still answer for the first time: the first attempt to
+// connect to it, or the greeting, is not over.
+func (l *Peers) Connecting() bool {
+	return slices.ContainsFunc(l.Stats(), func(s peer.Stats) bool {
+		return !s.Accepted && s.Class == peer.Foreground && (s.Connected || s.Dials == 0)
+	})
+}

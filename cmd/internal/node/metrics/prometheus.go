@@ -1,0 +1,170 @@
+package metrics
+
+import (
+	"maps"
+	"slices"
+	"strconv"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/cmd/internal/node/health"
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
+	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/resp"
+)
+
+// metrics turns the counts of all layers into Prometheus metrics at each scrape.
+type Collector struct {
+	Status     *status.Reporter
+	Pauses     *health.PauseMonitor
+	Panics     *panics.Guard
+	RESPStats  func() resp.Stats
+	Durability string // the value of --durability
+}
+
+// Describe sends nothing. This makes the collector unchecked, as each scrape creates its
+// metrics anew.
+func (m *Collector) Describe(chan<- *prometheus.Desc) {}
+
+// Collect reads every layer's counts once.
+func (m *Collector) Collect(out chan<- prometheus.Metric) {
+	send := func(kind prometheus.ValueType, name, help string, v float64) {
+		out <- prometheus.MustNewConstMetric(prometheus.NewDesc("dynaring_"+name, help, nil, nil), kind, v)
+	}
+	counter := func(name, help string, v uint64) { send(prometheus.CounterValue, name, help, float64(v)) }
+	gauge := func(name, help string, v float64) { send(prometheus.GaugeValue, name, help, v) }
+
+	r := m.RESPStats()
+	gauge("clients", "Client connections.", float64(r.Clients))
+	counter("commands_total", "Commands executed for clients.", uint64(r.Commands))
+	counter("command_errors_total", "Commands answered with an error.", uint64(r.Errors))
+	counter("connections_total", "Client connections accepted.", uint64(r.Connections))
+	counter("connections_rejected_total", "Client connections turned away.", uint64(r.Rejected))
+
+	c := m.Status.Coordinator.Stats()
+	counter("coordinator_reads_total", "Keys read by this coordinator.", c.Reads)
+	counter("coordinator_writes_total", "Writes coordinated here.", c.Writes)
+	counter("coordinator_noquorum_total", "Groups of a batch that found too few owners.", c.NoQuorum)
+	counter("coordinator_uncertain_total", "Writes answered UNCERTAIN.", c.Uncertain)
+	counter("coordinator_hedges_total", "Reads that asked a further owner.", c.Hedges)
+	counter("coordinator_hints_total", "Batches of cells sent to fallbacks, to be kept for owners.", c.HintsSent)
+	counter("coordinator_hints_failed_total", "Of them, those that the fallback did not keep.", c.HintsFailed)
+	counter("coordinator_late_covered_total", "Of them, those for an owner that was late.", c.LateCovered)
+	counter("coordinator_standins_total", "Writes coordinated here in place of owners that could not be reached.", c.StandIns)
+	gauge("peers_passed_over", "Nodes that are passed over because they cannot store.", float64(c.PassedOver))
+	counter("peers_passed_over_total", "How often a node was passed over.", c.TimesPassed)
+	counter("coordinator_forwarded_total", "Commands passed on to an owner.", c.Forwarded)
+	counter("coordinator_served_total", "Commands that other nodes passed on.", c.Served)
+	counter("read_repairs_total", "Cells repaired on stale replicas.", c.RepairsDone)
+	counter("read_repairs_failed_total", "Repairs of cells that failed.", c.RepairsFailed)
+	counter("read_repairs_dropped_total", "Repairs given up because too many waited.", c.RepairsDropped)
+
+	byVersions := prometheus.NewDesc("dynaring_reads_total", "Keys read, by how many versions they had.", []string{"versions"}, nil)
+	for i, n := range status.ReadsByVersions(c) {
+		out <- prometheus.MustNewConstMetric(byVersions, prometheus.CounterValue, float64(n), strconv.Itoa(i+1))
+	}
+	pauses, paused := m.Pauses.Stats()
+	counter("pauses_total", "How often this process did not run for a second or more.", pauses)
+	send(prometheus.CounterValue, "paused_seconds_total", "For how long it did not.", paused.Seconds())
+	m.collectPeers(out)
+	m.collectBatches(counter)
+	gauge("ready", "Whether the node can serve every key, as /ready says.", oneIf(m.Status.Health.Condition().Err() == nil))
+	v := m.Status.Mesh.View()
+	gauge("members", "Members of the cluster.", float64(len(v.Members)))
+	gauge("members_alive", "Members that the gossip believes to be alive.", float64(v.NumAlive()))
+	m.collectAntiEntropy(out, send)
+}
+
+// oneIf returns the value of a metric that says whether something is so.
+func oneIf(so bool) float64 {
+	if so {
+		return 1
+	}
+	return 0
+}
+
+// collectPeers sends what is known of each connection that this node dialled.
+func (m *Collector) collectPeers(out chan<- prometheus.Metric) {
+	labels := []string{"peer", "class"}
+	up := prometheus.NewDesc("dynaring_peer_up", "Whether the connection to the peer can be used.", labels, nil)
+	latency := prometheus.NewDesc("dynaring_peer_latency_seconds", "Moving average of the peer's replies.", labels, nil)
+	queued := prometheus.NewDesc("dynaring_peer_queued_bytes", "Bytes waiting to be written to the peer.", labels, nil)
+	timeouts := prometheus.NewDesc("dynaring_peer_timeouts_total", "Calls to the peer without a reply in time.", labels, nil)
+	oldTimeouts := prometheus.NewDesc("dynaring_peer_timeouts", "Deprecated: use dynaring_peer_timeouts_total. Those of the present connection.", labels, nil)
+	for _, s := range m.Status.Mesh.Peers.Stats() {
+		if s.Accepted {
+			continue
+		}
+		send := func(d *prometheus.Desc, v float64) {
+			out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, s.Name, s.Class.String())
+		}
+		send(up, oneIf(s.Connected && !s.Suspect))
+		send(latency, s.Latency.Seconds())
+		send(queued, float64(s.QueuedBytes))
+		send(oldTimeouts, float64(s.Timeouts))
+		out <- prometheus.MustNewConstMetric(timeouts, prometheus.CounterValue, float64(s.AllTimeouts), s.Name, s.Class.String())
+	}
+}
+
+// collectBatches sends the metrics that show how much work is done together. Under load the
+// second number of each pair should grow faster than the first.
+func (m *Collector) collectBatches(counter func(name, help string, v uint64)) {
+	s, sent := m.Status.Replica.Stats(), m.Status.Mesh.Peers.Sent()
+	counter("replica_groups_total", "Batches that this node's replica has stored or looked at.", s.Groups)
+	counter("replica_updates_total", "Operations of clients in them.", s.Updates)
+	counter("replica_applies_total", "Cells from other nodes in them.", s.Applies)
+	counter("peer_writes_total", "Writes to the connections with other nodes.", sent.Writes)
+	counter("peer_frames_total", "Messages in them: requests and answers.", sent.Frames)
+	counter("peer_sent_bytes_total", "Bytes in them.", sent.Bytes)
+	counter("context_switches_total", "How often a thread of this process gave up its processor, or lost it.", contextSwitches())
+}
+
+// collectAntiEntropy sends the metrics of the work that makes all owners hold the same.
+func (m *Collector) collectAntiEntropy(out chan<- prometheus.Metric, send func(kind prometheus.ValueType, name, help string, v float64)) {
+	gauge := func(name, help string, v float64) { send(prometheus.GaugeValue, name, help, v) }
+	s := m.Status.Local()
+	for _, v := range m.values(&s) {
+		kind := prometheus.GaugeValue
+		if v.total {
+			kind = prometheus.CounterValue
+		}
+		send(kind, v.metric(), v.help, v.n)
+	}
+	gauge("damaged_now", "Damaged cells that wait to be replaced; the same as dynaring_damaged_rows.", float64(s.Damage.Now))
+	gauge("unstepped_seconds", "For how long the oldest pair that is not in step has been so.", s.Lag.Seconds())
+	gauge("collection_held_up", "Whether a member that does not answer, or a hint, keeps dead cells from being collected.", oneIf(s.Collect.HeldUp != ""))
+	m.collectHints(out, &s)
+}
+
+// collectHints sends how much this node keeps for each node and has handed over. Every member has its
+// series, also while they are 0: an alert on a series that is absent never fires, and rate() misses
+// the first increase.
+func (m *Collector) collectHints(out chan<- prometheus.Metric, s *antientropy.Status) {
+	desc := func(name, help string) *prometheus.Desc {
+		return prometheus.NewDesc("dynaring_"+name, help, []string{"owner"}, nil)
+	}
+	cells := desc("hints", "Cells kept for a node until it can be reached.")
+	bytes := desc("hint_bytes", "Bytes of them.")
+	age := desc("hint_age_seconds", "Age of the oldest write among them.")
+	full := desc("hints_full", "Whether their bound was reached, so that the node has to compare everything.")
+	delivered := desc("handoff_cells_total", "Cells handed over to a node, or to others in its place.")
+	rate := desc("handoff_rate", "Of them, lately, cells a second.")
+	owners := map[string]hint.Stats{s.Node: {}}
+	for _, owner := range slices.Concat(slices.Collect(maps.Keys(s.Peers)), slices.Collect(maps.Keys(s.Handoff.Owners))) {
+		owners[owner] = hint.Stats{}
+	}
+	for _, h := range s.Hints {
+		owners[h.Owner] = h
+	}
+	for owner, h := range owners {
+		handed := s.Handoff.Owners[owner]
+		for d, v := range map[*prometheus.Desc]float64{
+			cells: float64(h.Cells), bytes: float64(h.Bytes), age: s.HintAge(h.Oldest).Seconds(), full: oneIf(h.Full), rate: handed.Rate,
+		} {
+			out <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, v, owner)
+		}
+		out <- prometheus.MustNewConstMetric(delivered, prometheus.CounterValue, float64(handed.Cells), owner)
+	}
+}

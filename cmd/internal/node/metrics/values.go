@@ -1,0 +1,72 @@
+package metrics
+
+import (
+	"cmp"
+	"math"
+	"strconv"
+
+	"github.com/dynaring/dynaring/antientropy"
+)
+
+// value is a number that says how a node is. INFO and the metrics both show the list of them,
+// so that a new one is one line.
+type value struct {
+	name  string // dynaring_NAME in INFO, and as a metric
+	n     float64
+	total bool   // it counts since the node's start: the metric's name ends in _total
+	help  string // for the metric
+	other string // the metric's name where it is another one
+}
+
+// metric returns the metric's name, without dynaring_.
+func (v *value) metric() string {
+	name := cmp.Or(v.other, v.name)
+	if v.total {
+		name += "_total"
+	}
+	return name
+}
+
+// text returns the value as INFO shows it.
+func (v *value) text() string { return strconv.FormatFloat(math.Round(v.n*100)/100, 'f', -1, 64) }
+
+// values returns those of the store, of transactions, and of the work that makes all owners hold the same.
+func (m *Collector) values(s *antientropy.Status) []value {
+	cells, mortal := m.Status.Replica.Cells()
+	disk, work := m.Status.Store.Metrics(), m.Status.Coordinator.Stats()
+	now := func(name string, v float64, help string) value { return value{name: name, n: v, help: help} }
+	total := func(name string, v uint64, help string) value {
+		return value{name: name, n: float64(v), total: true, help: help}
+	}
+	return []value{
+		now("cells", float64(cells), "Cells that this node holds as its own, tombstones included."),
+		now("mortal_cells", float64(mortal), "Those of them that are tombstones or expire."),
+		now("disk_bytes", float64(disk.DiskBytes), "What the data directory takes on disk, logs included."),
+		now("disk_free_bytes", float64(disk.FreeBytes), "What is free on its file system, the node's reserve included."),
+		total("transactions", work.Transactions, "Scripts, transactions on several slots, and blocking pops at other leaders, that have taken effect."),
+		total("transaction_runs", work.Tried, "How often they ran: again where something was in their way."),
+		total("panics", m.Panics.Count(), "Panics in clients' commands that were contained. Each is a bug: the log has its stack."),
+		now("takeover_slots", float64(s.Coming-s.Pulled), "Slots that this node is coming to own and does not hold yet."),
+		now("unstepped", float64(s.Unstepped), "Pairs of a slot and another owner not known to be in step since its last change."),
+		now("strays", float64(s.Strays), "Cells in slots of other nodes."),
+		now("background_share", s.Slices, "What background work is granted now, of the most that it may be."),
+		total("exchange_slots", s.Exchange.Compared, "Slots compared with other owners."),
+		total("exchange_differing", s.Exchange.Differed, "Slots found to differ."),
+		total("exchange_sent", s.Exchange.Sent, "Cells that other owners lacked."),
+		total("exchange_received", s.Exchange.Received, "Cells that this node lacked."),
+		total("exchange_bytes", s.Exchange.Bytes, "Bytes moved for comparing and repairing, both ways."),
+		total("scrub_slots", s.Scrub.Slots, "Slots checked."),
+		total("scrub_hashes_wrong", s.Scrub.LeavesWrong, "Hashes that were not what the cells say."),
+		total("scrub_rows_damaged", s.Scrub.RowsDamaged, "Rows that could not be read, as often as the scrub met them."),
+		{name: "damaged_found", other: "damaged_rows", total: true, n: float64(s.Damage.Found),
+			help: "Rows that turned out not to be what was written, cells' and hints'."},
+		total("damaged_mended", s.Damage.Mended, "Damaged cells replaced by what the other owners hold, or by what was in memory."),
+		total("damaged_hints", s.Damage.Hints, "Damaged hints given up: their owners compare everything."),
+		{name: "damaged_now", other: "damaged_rows", n: float64(s.Damage.Now), help: "Damaged cells that wait to be replaced."},
+		now("damaged_lost", float64(s.Damage.Lost), "Damaged cells that no other owner holds."),
+		total("strays_returned", s.Returned.Cells, "Cells given back to the owners of their slots."),
+		total("collected", s.Collect.Collected, "Tombstones and expired cells collected."),
+		total("collection_refused", s.Collect.Refused, "Dead cells that some member was not ready to let go."),
+		now("collection_waiting", float64(s.Collect.Waiting), "Dead cells that every member has certified once."),
+	}
+}

@@ -1,0 +1,262 @@
+package node
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/background"
+	"github.com/dynaring/dynaring/cmd/internal/node/certs"
+	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/explain"
+	"github.com/dynaring/dynaring/cmd/internal/node/health"
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/cmd/internal/node/membership"
+	"github.com/dynaring/dynaring/cmd/internal/node/metrics"
+	"github.com/dynaring/dynaring/cmd/internal/node/ports"
+	"github.com/dynaring/dynaring/cmd/internal/node/scriptsync"
+	"github.com/dynaring/dynaring/cmd/internal/node/slottable"
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
+	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/changefeed"
+	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// open builds the components from the bottom up: each step uses those before it.
+func (n *Node) open(ctx context.Context) error {
+	if err := n.openPorts(); err != nil {
+		return err
+	}
+	if err := n.openStore(ctx); err != nil {
+		return err
+	}
+	if err := n.openLayers(); err != nil {
+		return err
+	}
+	n.openOperations()
+	return n.openServer()
+}
+
+// openPorts loads the credentials and opens the listeners.
+func (n *Node) openPorts() (err error) {
+	secrets := n.cfg.Secrets()
+	n.secrets.Store(&secrets)
+	if n.certs, err = certs.New(n.cfg.Name, n.cfg.TLSFiles(), n.log.With("part", "certificates")); err != nil {
+		return err
+	}
+	if err = n.cfg.CheckReachable(n.log); err != nil {
+		return err
+	}
+	n.ports, err = ports.Open(n.cfg, n.deps.Listen, n.log)
+	return err
+}
+
+// openStore runs the startup check, opens the data directory, and records this start in it.
+func (n *Node) openStore(ctx context.Context) error {
+	durability, err := storage.ParseDurability(n.cfg.Durability)
+	if err != nil {
+		return err
+	}
+	var tables int
+	tables, n.maxClients = n.cfg.FitOpenFiles(n.deps.OpenFiles, n.log)
+	o := storage.Options{
+		Tables: tables, MemTableBytes: config.MemTableBytes(n.cfg.CacheBytes),
+		Dir: n.cfg.DataDir, FS: n.deps.FS, CacheBytes: n.cfg.CacheBytes / 2, Durability: durability,
+		Reclaim: n.deps.Reclaim, MinFreeBytes: uint64(n.cfg.MinFreeDisk), Logger: n.log.With("part", "storage"), OnFatal: n.fail,
+	}
+	addr := n.ports.Advertised(n.ports.Plain[0])
+	startup, err := identity.CheckStartup(ctx, identity.CheckOptions{
+		Storage: o, Addr: addr, PeerAddr: n.ports.Advertised(n.ports.Peer), Lock: n.hostLock,
+		PeerOptions: n.peerOptions, AnswerClients: n.answerLoading, Logger: n.log,
+	})
+	if err != nil {
+		return err
+	}
+	o.Renew = startup.Stale
+	if n.store, err = storage.Open(o); err != nil {
+		return err
+	}
+	if n.cfg.Name == "" {
+		if n.cfg.Name, err = identity.NodeName(n.store, startup.Name, n.log); err != nil {
+			return err
+		}
+		n.certs.SetNodeName(n.cfg.Name)
+	}
+	n.log.Info("starting", "name", n.cfg.Name, "data-dir", n.cfg.DataDir)
+	n.mesh.Self = n.cfg.Name
+	n.fence, err = identity.NewFence(identity.Options{
+		DataDir: n.cfg.DataDir, Addr: addr, Store: n.store, Mesh: &n.mesh, Stop: n.fail, Logger: n.log,
+		HasWritten: func() bool { s := n.replica.Stats(); return s.Writes+s.Ingested > 0 },
+	}, startup)
+	if err != nil {
+		return err
+	}
+	return identity.MarkStaleCopy(n.store, startup.Stale || len(n.cfg.Join) > 0)
+}
+
+// openLayers builds the data path: replica, gossip, change feed, coordinator and background workers.
+func (n *Node) openLayers() (err error) {
+	if !n.deps.CrashOnPanic {
+		n.panics = panics.NewGuard(n.cfg.Name, n.log)
+	}
+	n.clock = version.NewClock(n.deps.Now)
+	if n.scripts, err = scriptsync.Open(scriptsync.Options{Store: n.store, Clock: n.clock, Mesh: &n.mesh, Logger: n.log}); err != nil {
+		return err
+	}
+	var soleInstance func() bool // nil: the actor is new, so no other process can have used it
+	if !n.store.Fresh() && !n.store.Copied() {
+		soleInstance = n.fence.SoleInstance
+	}
+	n.replica = replica.New(replica.Options{
+		Store: n.store, Clock: n.clock, Now: n.deps.Now, CacheBytes: n.cfg.CacheBytes / 2,
+		ClockMax: n.cfg.ClockMax, MaxSiblings: n.cfg.MaxSiblings, HintLimit: n.cfg.HintLimit,
+		Pace:   func(ctx context.Context, bytes int) error { return n.workers.Pacer.Wait(ctx, bytes) },
+		Logger: n.log.With("part", "replica"), MinTableBytes: n.deps.MinTableBytes,
+		IsOnlyCopy: soleInstance, Panics: n.panics,
+	})
+	n.gate = upgrade.NewGate(&n.mesh, n.deps.Speaks)
+	if n.mesh.Gossip, err = n.newGossip(); err != nil {
+		n.saveLateWrites(err)
+		return err
+	}
+	n.feed = n.newFeed()
+	n.coordinator = coordinator.New(coordinator.Options{
+		Self: n.cfg.Name, R: n.cfg.R, W: n.cfg.W, Timeout: n.cfg.Timeout, Now: n.deps.Now, Panics: n.panics,
+		PausedSince: n.pauses.PausedSince,
+		MaxTxnBytes: int(n.cfg.WholeLimit), Serving: n.phase.Serving.Load, Logger: n.log.With("part", "coordinator"),
+		Feed: n.feed,
+	}, n.replica, &n.mesh.Peers, views{n.mesh.Gossip})
+	n.workers = background.New(background.Options{
+		Config: n.cfg, Replica: n.replica, Coordinator: n.coordinator, Mesh: &n.mesh, Clock: n.clock, Logger: n.log,
+		Clients: func() int { return int(n.resp.Stats().Clients) },
+	})
+	return nil
+}
+
+// openOperations builds the components that observe and administer the node.
+func (n *Node) openOperations() {
+	n.clockSync = clocksync.New(n.clusterTime, &n.mesh, n.log)
+	n.slots = slottable.New(&n.mesh, n.coordinator)
+	n.explainer = explain.New(&n.mesh, n.replica)
+	n.health = &health.Checker{
+		Mesh: &n.mesh, Store: n.store, Coordinator: n.coordinator, Phase: &n.phase, Draining: n.workers.Departure.Idle,
+		Join: n.cfg.Join, Dial: n.deps.Dial,
+	}
+	n.status = &status.Reporter{
+		Mesh: &n.mesh, Store: n.store, Replica: n.replica, Coordinator: n.coordinator, Workers: n.workers, Health: n.health,
+		Failures: &n.failures, Certs: n.certs, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
+	}
+	n.metrics = &metrics.Collector{
+		Status: n.status, Pauses: &n.pauses, Panics: n.panics, Durability: n.cfg.Durability,
+		RESPStats: func() resp.Stats { return n.resp.Stats() },
+	}
+	n.membership = membership.New(membership.Options{
+		Mesh: &n.mesh, Coordinator: n.coordinator, Actor: n.store.Actor().ID, Join: n.cfg.Join, W: n.cfg.W,
+		Timeout: n.cfg.Timeout, Statuses: n.status.Gather,
+	})
+}
+
+// openServer builds the RESP server, and lets the coordinator run forwarded commands in its environment.
+func (n *Node) openServer() (err error) {
+	if n.resp, err = n.newServer(); err != nil {
+		return err
+	}
+	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
+	return nil
+}
+
+func (n *Node) newGossip() (*gossip.Gossip, error) {
+	seeds, err := identity.Seeds(n.store, n.cfg.Join)
+	if err != nil {
+		return nil, err
+	}
+	o := gossip.Options{
+		Self:   n.meta(),
+		Seeds:  seeds,
+		Alone:  n.cfg.GossipIsLocal(),
+		Weight: n.cfg.Weight,
+		Zone:   n.cfg.Zone,
+		Want:   n.cfg.RingConfig(),
+		Explicit: gossip.Explicit{
+			N: n.cfg.Explicit["n"], Placement: n.cfg.Explicit["placement"],
+			Partitions: n.cfg.Explicit["partitions"], Weight: n.cfg.Explicit["weight"], Zone: n.cfg.Explicit["zone"],
+		},
+		Left: n.mesh.Peers.Left, CheckCompatible: n.gate.CheckCompatible, RequiredVersion: n.gate.RequiredVersion, Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),
+	}
+	if n.cfg.Explicit["tokens"] {
+		o.Explicit.Tokens = n.cfg.Tokens
+	}
+	if all := n.cfg.Secrets(); len(all) > 0 {
+		o.Secret, o.Accepted = all[0], all[1:]
+	}
+	if n.deps.Gossip != nil {
+		transport, err := n.deps.Gossip(n.cfg.GossipAddr)
+		if err != nil {
+			return nil, fmt.Errorf("--gossip-addr %s: %w", n.cfg.GossipAddr, err)
+		}
+		o.Transport = transport
+	}
+	return gossip.New(o)
+}
+
+// meta returns what the node tells the others about itself. Its addresses consist of the
+// advertised host and the ports that were really opened.
+func (n *Node) meta() gossip.Meta {
+	l := &n.ports
+	return gossip.Meta{
+		GossipAddr: n.cfg.AdvertisedGossip(),
+		Name:       n.cfg.Name, Actor: n.store.Actor().ID, Addr: n.ports.Advertised(l.Plain[0]), ClusterAddr: n.ports.Advertised(l.Cluster[0]),
+		PeerAddr: n.ports.Advertised(l.Peer), HTTPAddr: n.ports.Advertised(l.HTTP), Version: n.cfg.Version,
+		Start:  uint64(n.fence.Start()),
+		Oldest: uint8(n.deps.Speaks.Oldest), Newest: uint8(n.deps.Speaks.Newest),
+	}
+}
+
+// views gives the coordinator the ring and who is alive in it.
+type views struct{ gossip *gossip.Gossip }
+
+func (v views) View() coordinator.View {
+	now := v.gossip.View()
+	return coordinator.View{Ring: now.Ring, Alive: now.Alive}
+}
+
+func (n *Node) newFeed() *changefeed.Feed {
+	return changefeed.New(changefeed.Options{
+		Self: n.cfg.Name, Peers: &n.mesh.Peers, Owners: n.stableOwners, Report: n.watchChanges,
+		Others: func() []string { return n.mesh.Others(n.mesh.Gossip.View().Ring) },
+		Hear:   func(news *wire.ChangeBatch) { n.resp.Learn(news) },
+		Wants:  func() wire.Subscription { return n.resp.Wants() },
+	})
+}
+
+// stableOwners returns the owners of a slot; nil while they change, or some are lost.
+func (n *Node) stableOwners(slot uint16) []string {
+	r := n.mesh.Gossip.View().Ring
+	if r == nil || slot >= ring.Slots {
+		return nil
+	}
+	if p := r.Lookup(slot); !p.Changing() && len(p.Owners) == p.Width {
+		return p.Owners
+	}
+	return nil
+}
+
+// watchChanges has fn told of all that is stored here, and of keys that expire; nil: nobody wants to know.
+func (n *Node) watchChanges(fn func(*wire.ChangeBatch) (heard <-chan struct{})) {
+	if n.coordinator.WatchEnds(fn != nil); fn == nil {
+		n.replica.Report(nil)
+		return
+	}
+	n.replica.Report(func(news *wire.ChangeBatch) <-chan struct{} {
+		n.coordinator.NoteEnds(news)
+		return fn(news)
+	})
+}

@@ -1,0 +1,228 @@
+package scriptsync
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/scriptstore"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+const (
+	// pullEvery is how often a node compares its shelves with those of another one.
+	pullEvery = time.Second
+	// requestTimeout is how long who changes something waits until the others know it, too.
+	requestTimeout = time.Second
+	// messageBytes is about how many bytes of texts go into one message.
+	messageBytes = 4 << 20
+)
+
+// Options configure a [Syncer].
+type Options struct {
+	Store  *storage.Store
+	Clock  *version.Clock // stamps changes
+	Mesh   *mesh.Mesh
+	Logger *slog.Logger
+}
+
+// Syncer is what this node has.
+type Syncer struct {
+	opt  Options
+	lock chan struct{} // holds a token while one shelf changes
+	now  [scriptstore.Kinds]atomic.Pointer[scriptstore.Store]
+}
+
+func keyPrefix(k scriptstore.Kind) string { return fmt.Sprintf("shelf/%d/", k) }
+
+// itemKey is where an item is kept. No key is the beginning of another one, as names have no slash.
+func itemKey(k scriptstore.Kind, name string) string { return keyPrefix(k) + name + "/" }
+
+// Open reads what the disk has.
+func Open(o Options) (*Syncer, error) {
+	s := &Syncer{opt: o, lock: make(chan struct{}, 1)}
+	for k := range scriptstore.Kinds {
+		var all []scriptstore.Item
+		var bad error
+		err := s.opt.Store.EachMeta(keyPrefix(k), func(_ string, value []byte) {
+			items, err := scriptstore.DecodeItems(value)
+			if all = append(all, items...); err != nil {
+				bad = err
+			}
+		})
+		if err != nil {
+			return nil, err
+		}
+		if bad != nil {
+			s.opt.Logger.Warn("some scripts or functions in the data directory are damaged: the other nodes have them", "err", bad)
+		}
+		now, _ := scriptstore.New(k).With(all...)
+		s.now[k].Store(now)
+	}
+	return s, nil
+}
+
+// merge adds items, on disk, before anybody sees them.
+func (s *Syncer) merge(k scriptstore.Kind, items []scriptstore.Item) error {
+	for i := range items {
+		s.opt.Clock.Observe(items[i].Time)
+	}
+	s.lock <- struct{}{}
+	defer func() { <-s.lock }()
+	old := s.now[k].Load()
+	now, added := old.With(items...)
+	if len(added) == 0 {
+		return nil
+	}
+	b := s.opt.Store.NewBatch()
+	b.Frees() // mostly: they are small, and there is a limit
+	for _, name := range now.Lost(old) {
+		b.ForgetMeta(itemKey(k, name))
+	}
+	for _, it := range added {
+		b.SetMeta(itemKey(k, it.Name), scriptstore.AppendItems(nil, it))
+	}
+	c, err := s.opt.Store.Apply(b, true)
+	if err == nil {
+		err = c.Wait()
+	}
+	if err == nil {
+		s.now[k].Store(now)
+	}
+	return err
+}
+
+// Current returns what this node knows now.
+func (s *Syncer) Current(k scriptstore.Kind) *scriptstore.Store { return s.now[k].Load() }
+
+// Publish stamps changes and stores them here, and then has all other nodes store them that can be reached.
+func (s *Syncer) Publish(k scriptstore.Kind, items ...scriptstore.Item) error {
+	for i := range items {
+		items[i].Stamp = scriptstore.Stamp{Time: s.opt.Clock.Now(), By: s.opt.Store.Actor().ID}
+	}
+	if err := s.merge(k, items); err != nil {
+		return err
+	}
+	v := s.opt.Mesh.View()
+	if v.Ring == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	defer cancel()
+	var up []string
+	for _, name := range s.opt.Mesh.Others(v.Ring) {
+		if s.opt.Mesh.Up(v, name) {
+			up = append(up, name)
+		}
+	}
+	s.opt.Mesh.Ask(ctx, up, wire.KindScriptStore, scriptstore.AppendItems([]byte{opStore, byte(k)}, items...), requestTimeout)
+	return nil
+}
+
+// Requests of wire.KindScriptStore begin with one of these and the scriptstore.Kind.
+const (
+	opDigest  = iota // whether the answering node has another digest than this one
+	opLacking        // the items that the asking node lacks, which has these marks
+	opStore          // items to be stored
+)
+
+// Serve answers another node. It may take a while.
+func (s *Syncer) Serve(req *peer.Request, body []byte) {
+	if len(body) < 2 || body[1] >= byte(scriptstore.Kinds) {
+		req.Fail(wire.CodeMalformed, scriptstore.ErrBad.Error())
+		return
+	}
+	k, rest := scriptstore.Kind(body[1]), body[2:]
+	switch now := s.now[k].Load(); body[0] {
+	case opDigest:
+		if string(rest) == string(binary.LittleEndian.AppendUint64(nil, now.Digest())) {
+			req.Reply(nil)
+		} else {
+			req.Reply([]byte{1})
+		}
+	case opLacking:
+		items, err := now.Lacking(rest, messageBytes)
+		if err != nil {
+			req.Fail(wire.CodeMalformed, err.Error())
+			return
+		}
+		req.Reply(scriptstore.AppendItems(nil, items...))
+	default:
+		items, err := scriptstore.DecodeItems(rest)
+		if err == nil {
+			err = s.merge(k, items)
+		}
+		if err != nil {
+			req.Fail(wire.CodeFailed, err.Error())
+			return
+		}
+		req.Reply([]byte{1})
+	}
+}
+
+// Pull gets from another node what this one lacks.
+func (s *Syncer) Pull(ask mesh.AskFunc) error {
+	for k := range scriptstore.Kinds {
+		differs, err := ask(wire.KindScriptStore, binary.LittleEndian.AppendUint64([]byte{opDigest, byte(k)}, s.now[k].Load().Digest()))
+		for err == nil && len(differs) > 0 {
+			var answer []byte
+			if answer, err = ask(wire.KindScriptStore, append([]byte{opLacking, byte(k)}, s.now[k].Load().Marks()...)); err != nil {
+				break
+			}
+			var items []scriptstore.Item
+			if items, err = scriptstore.DecodeItems(answer); err != nil || len(items) == 0 {
+				break
+			}
+			before := s.now[k].Load()
+			if err = s.merge(k, items); s.now[k].Load() == before { // it has no room for them
+				break
+			}
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Run compares this node's shelves with those of another one again and again.
+func (s *Syncer) Run(ctx context.Context) error {
+	tick := time.NewTicker(pullEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			return nil
+		}
+		others := s.opt.Mesh.Others(s.opt.Mesh.View().Ring)
+		if len(others) == 0 {
+			continue
+		}
+		name := others[rand.IntN(len(others))]
+		if !s.opt.Mesh.Peers.Up(name) {
+			continue
+		}
+		err := s.Pull(func(kind uint8, body []byte) ([]byte, error) {
+			answer := make(chan peer.Reply, 1)
+			s.opt.Mesh.Peers.Call(name, peer.Bulk, kind, body, time.Now().Add(requestTimeout), func(r peer.Reply) {
+				r.Body = bytes.Clone(r.Body)
+				answer <- r
+			})
+			r := <-answer
+			return r.Body, r.Err
+		})
+		if err != nil {
+			s.opt.Logger.Debug("scripts and functions cannot be compared", "with", name, "err", err)
+		}
+	}
+}

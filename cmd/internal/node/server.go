@@ -1,0 +1,74 @@
+package node
+
+import (
+	"cmp"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// newServer makes the server for clients, with the commands for administrators.
+func (n *Node) newServer() (*resp.Server, error) {
+	log := n.log.With("part", "resp")
+	a, err := admin.New(admin.Options{
+		Node: cluster{n}, Version: n.cfg.Version, Start: n.startParameters(), Parameters: n.cfg.RedisConfig, Process: n.process(),
+		Now: n.deps.Now, Logger: log,
+	})
+	if err != nil {
+		return nil, err
+	}
+	n.admin = a
+	return resp.New(resp.Options{
+		Backend: n.coordinator, Cluster: cluster{n}, News: n.feed, Commands: a.Commands(), Settings: a.Settings(),
+		MostClients: n.maxClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases, ScriptMemory: config.ScriptMemory(n.cfg.CacheBytes),
+		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
+		TempFile: func() (resp.TempFile, error) { return n.store.TempFile() },
+		Dial:     n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics,
+	})
+}
+
+// startParameters returns the values with which the parameters of CONFIG begin. Some can only be
+// set by a start of the node.
+func (n *Node) startParameters() map[string]string {
+	var hosts []string
+	for _, ln := range n.ports.Plain {
+		if host, _, err := net.SplitHostPort(ln.Addr().String()); err == nil { // else a Unix socket
+			hosts = append(hosts, host)
+		}
+	}
+	_, port, _ := net.SplitHostPort(n.ports.Plain[0].Addr().String())
+	_, clusterPort, _ := net.SplitHostPort(n.ports.Cluster[0].Addr().String())
+	start := map[string]string{
+		"bind": strings.Join(hosts, " "), "port": cmp.Or(port, "0"), "dir": n.cfg.DataDir, "cluster-port": cmp.Or(clusterPort, "0"),
+		"databases": strconv.Itoa(n.cfg.Databases), "unixsocket": n.cfg.UnixSocket,
+		"unixsocketperm":    strconv.FormatUint(uint64(n.cfg.UnixSocketPerm), 8),
+		"maxmemory-clients": strconv.FormatInt(n.cfg.CacheBytes, 10),
+	}
+	for _, p := range n.cfg.Parameters() {
+		start[p.Name] = p.Value
+	}
+	return start
+}
+
+// process is what clients may ask of this process.
+func (n *Node) process() admin.Process {
+	p := n.deps.Process
+	p.Sync, p.Stop = n.store.Sync, n.requestShutdown
+	p.SyncsEveryWrite = n.store.Durability() == storage.Always
+	p.Executable, _ = os.Executable()
+	return p
+}
+
+// requestShutdown makes Run stop the node cleanly, as the end of its context does.
+func (n *Node) requestShutdown() {
+	select {
+	case n.shutdown <- struct{}{}:
+	default: // it was asked already
+	}
+}

@@ -1,0 +1,190 @@
+package slottable
+
+import (
+	"crypto/sha1"
+	"encoding/binary"
+	"encoding/hex"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
+)
+
+// Builder makes and caches a node's slot table.
+type Builder struct {
+	mesh        *mesh.Mesh
+	coordinator *coordinator.Coordinator
+	latest      atomic.Pointer[cachedTable]
+	draining    atomic.Pointer[resp.SlotTable] // the table that clients get while the node stops
+}
+
+// New returns a Builder that takes the members' health from c.
+func New(m *mesh.Mesh, c *coordinator.Coordinator) *Builder { return &Builder{mesh: m, coordinator: c} }
+
+// cachedTable is the latest slot table, with the view and the standings that it is made from.
+type cachedTable struct {
+	view   *gossip.View
+	health []coordinator.Standing
+	table  *resp.SlotTable
+}
+
+// Owns reports whether this node is an owner of the slot, or is about to become one. In the
+// latter case, the nodes that send clients here may know already that it is an owner.
+func (b *Builder) Owns(slot uint16) bool {
+	r := b.mesh.View().Ring
+	if r == nil || b.draining.Load() != nil {
+		return false
+	}
+	role := r.Lookup(slot).Role(b.mesh.Self)
+	return role == ring.Owner || role == ring.Coming
+}
+
+// Table returns who leads and owns every slot; nil before the node is a member.
+// It makes a new table only when the members or their standings have changed.
+func (b *Builder) Table() *resp.SlotTable {
+	if t := b.draining.Load(); t != nil {
+		return t
+	}
+	v, last := b.mesh.View(), b.latest.Load()
+	if _, ok := v.Ring.Member(b.mesh.Self); !ok {
+		if last != nil { // it has just left, and is about to stop
+			return last.table
+		}
+		return nil
+	}
+	health := b.memberHealth(v)
+	if last == nil || last.view != v || !slices.Equal(last.health, health) {
+		var short *coordinator.ShortageError
+		errors.As(b.coordinator.Shortage(), &short)
+		last = &cachedTable{v, health, newSlotTable(v, b.mesh.Self, health, short)}
+		b.latest.Store(last)
+	}
+	return last.table
+}
+
+// memberHealth returns the standing of every member, in the order of the ring's members.
+func (b *Builder) memberHealth(v *gossip.View) []coordinator.Standing {
+	members := v.Ring.Members()
+	health := make([]coordinator.Standing, len(members))
+	for i, m := range members {
+		health[i] = b.coordinator.Standing(m.Name)
+	}
+	return health
+}
+
+// Drain reports whether the other nodes can lead all slots. If so, it sends the clients of
+// the cluster view there from now on, and waits until their running commands are done. It
+// makes the slot table for this now, while the node still sees the others.
+func (b *Builder) Drain() bool {
+	v := b.mesh.View()
+	if _, ok := v.Ring.Member(b.mesh.Self); !ok {
+		last := b.latest.Load()
+		if last == nil {
+			return false // no client ever asked
+		}
+		v = last.view
+	}
+	health := b.memberHealth(v)
+	self := slices.IndexFunc(v.Ring.Members(), func(m ring.Member) bool { return m.Name == b.mesh.Self })
+	health[self] = coordinator.Unreachable
+	table := newSlotTable(v, b.mesh.Self, health, nil)
+	if len(table.Led(self)) > 0 {
+		return false
+	}
+	b.draining.Store(table)
+	return true
+}
+
+// newSlotTable makes the slot table of self, a member, from the standings that it sees. For
+// slots that nobody can lead, the table names self, which tells clients why it cannot serve. short
+// says which slots have no quorum; nil: all have one.
+func newSlotTable(v *gossip.View, self string, health []coordinator.Standing, short *coordinator.ShortageError) *resp.SlotTable {
+	index := map[string]int{}
+	for i, m := range v.Ring.Members() {
+		index[m.Name] = i
+	}
+	healthOf := func(name string) coordinator.Standing { return health[index[name]] }
+	nodes := slotNodes(v, health)
+	var ranges []resp.SlotRange
+	for _, s := range v.Ring.Ranges() {
+		leader, ok := coordinator.Lead(s.Preference, healthOf)
+		if !ok {
+			leader = self
+		}
+		r := resp.SlotRange{Range: s.Range, Nodes: []int{index[leader]}}
+		if short != nil {
+			lost, some := short.In[s.Range]
+			r.Short = some
+			if away := slices.IndexFunc(s.Preference.Owners, func(o string) bool { return healthOf(o) == coordinator.Unreachable }); lost && away >= 0 {
+				r.Lost = &nodes[index[s.Preference.Owners[away]]]
+			}
+		}
+		nodes[index[leader]].Up = true
+		for _, o := range s.Preference.Owners {
+			if o != leader && healthOf(o) == coordinator.Fit {
+				r.Nodes = append(r.Nodes, index[o])
+			}
+		}
+		if n := len(ranges); n > 0 && slices.Equal(ranges[n-1].Nodes, r.Nodes) && ranges[n-1].Short == r.Short && ranges[n-1].Lost == r.Lost {
+			ranges[n-1].Hi = r.Hi
+			continue
+		}
+		ranges = append(ranges, r)
+	}
+	return resp.NewSlotTable(nodes, index[self], ranges)
+}
+
+// slotNodes describes the members, as far as can be said without the ranges.
+func slotNodes(v *gossip.View, health []coordinator.Standing) []resp.SlotNode {
+	joins := joinOrder(v.History)
+	var nodes []resp.SlotNode
+	for i, m := range v.Ring.Members() {
+		meta := v.Members[m.Name]
+		host, port := hostPort(meta.ClusterAddr)
+		_, peer := hostPort(meta.PeerAddr)
+		nodes = append(nodes, resp.SlotNode{
+			Name: m.Name, ID: nodeID(v.Ring.Config().Cluster, m.Actor), Host: host, Port: port, PeerPort: peer,
+			Up: health[i] == coordinator.Fit || health[i] == coordinator.PassedOver, Epoch: joins[m.Name],
+		})
+	}
+	return nodes
+}
+
+// joinOrder numbers the members by their last join, from 1 on.
+func joinOrder(h *ring.History) map[string]int {
+	order := map[string]int{}
+	n := 0
+	for _, e := range h.Events() {
+		if e.Kind == ring.Join {
+			n++
+			order[e.Name] = n
+		}
+	}
+	return order
+}
+
+// nodeID returns a member's id in the form that Redis Cluster uses. It is made from the id
+// of the data directory, so it stays the same after a restart.
+func nodeID(cluster, actor uint64) string {
+	b := binary.BigEndian.AppendUint64(nil, cluster)
+	sum := sha1.Sum(binary.BigEndian.AppendUint64(b, actor))
+	return hex.EncodeToString(sum[:])
+}
+
+// hostPort splits an address. The address of a member that this node has never heard of is
+// empty.
+func hostPort(addr string) (host string, port int) {
+	host, p, err := net.SplitHostPort(addr)
+	if err != nil {
+		return addr, 0
+	}
+	port, _ = strconv.Atoi(p)
+	return host, port
+}

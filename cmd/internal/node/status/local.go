@@ -1,0 +1,110 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"time"
+
+	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/cmd/internal/node/background"
+	"github.com/dynaring/dynaring/cmd/internal/node/certs"
+	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
+	"github.com/dynaring/dynaring/cmd/internal/node/health"
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// Reporter assembles a node's status from its components.
+type Reporter struct {
+	Mesh        *mesh.Mesh
+	Store       *storage.Store
+	Replica     *replica.Replica
+	Coordinator *coordinator.Coordinator
+	Workers     *background.Workers
+	Health      *health.Checker
+	Failures    *health.FailureReports
+	Certs       *certs.Reloader // nil: no TLS
+	Clock       *clocksync.Syncer
+	Now         func() time.Time
+	R, W        int // this node's quorums
+}
+
+// Local returns what this node knows about itself.
+func (r *Reporter) Local() antientropy.Status {
+	b, v := r.Workers, r.Mesh.View()
+	s := antientropy.Status{
+		Node: r.Mesh.Self, Now: r.Now().UnixMilli(), History: v.History.Digest(), Peers: map[string]bool{}, Apart: r.Mesh.Incompatible(),
+		Hints: r.Replica.HintStats(), Records: r.Replica.NumCommitRecords(),
+		Scrub: b.Scrubber.Status(), Damage: r.Replica.DamageStats(), Slices: b.Pacer.Granted(), Rate: b.Pacer.Rate(),
+	}
+	if cells, _ := r.Replica.MayHold(0, ring.Slots-1); cells {
+		s.Stored = r.Store.Metrics().DiskBytes
+	}
+	s.Reads = ReadsByVersions(r.Coordinator.Stats())
+	maps.Copy(s.Apart, r.Mesh.OtherClusters())
+	s.Certificate, s.Clock, s.Disk = r.Certs.Warning(), r.Clock.Warning(), diskWarning(r.Mesh.Self, r.Store.SyncPending())
+	c := r.Health.Condition()
+	s.Condition, s.Reason = c.Status, c.Reason
+	if v.Ring == nil {
+		return s
+	}
+	for _, m := range v.Ring.Members() {
+		if m.Name != r.Mesh.Self {
+			s.Peers[m.Name] = v.Alive[m.Name] && r.Mesh.Peers.Up(m.Name)
+		}
+	}
+	s.Sights, s.Silent, s.Failures = r.Mesh.PeerStates(v, s.Peers, r.Now()), r.Mesh.Peers.Silent(v.Alive), r.Failures.All()
+	coming := v.Ring.ComingOf(r.Mesh.Self)
+	for _, a := range coming {
+		s.Coming += a.Range.Len()
+	}
+	if s.Coming > 0 {
+		s.Takeover = b.Takeover.Progress()
+		s.Pulled = b.Takeover.PulledSlots(coming)
+	}
+	b.Exchange.FillStatus(&s)
+	s.Strays, s.Collect = b.Strays.Count(), b.Collect.Status()
+	s.Handoff, s.Returned = b.Handoff.Status(), b.Strays.Status()
+	return s
+}
+
+// diskHangs is how long a sync has to take before status reports it. A busy disk takes a second or two.
+const diskHangs = 5 * time.Second
+
+// diskWarning says what is wrong with a node's disk, on which a sync is pending for so long; "" if nothing is.
+func diskWarning(name string, pending time.Duration) string {
+	if pending < diskHangs {
+		return ""
+	}
+	return fmt.Sprintf("the disk of %s has not answered for %v, so it stores no writes: see the kernel's log on its machine", name, pending.Round(time.Second))
+}
+
+// ReadsByVersions returns how many of the keys that were read had one version at most,
+// two, three …
+func ReadsByVersions(s coordinator.Stats) []uint64 {
+	reads := append([]uint64{s.Reads}, s.Diverged[:]...)
+	for _, n := range s.Diverged {
+		reads[0] -= min(n, reads[0])
+	}
+	return reads
+}
+
+// Gather asks all members about themselves at once. Those that do not answer
+// in time are left out.
+func (r *Reporter) Gather(ctx context.Context, current *ring.Ring) map[string]antientropy.Status {
+	found := map[string]antientropy.Status{}
+	if _, member := current.Member(r.Mesh.Self); member {
+		found[r.Mesh.Self] = r.Local()
+	}
+	for name, body := range r.Mesh.Ask(ctx, r.Mesh.Others(current), wire.KindStatus, nil, mesh.AskTimeout) {
+		if s, err := antientropy.DecodeStatus(body); err == nil {
+			found[name] = s
+		}
+	}
+	return found
+}

@@ -1,6 +1,0 @@
-//go:build !unix
-
-package node
-
-// contextSwitches returns 0 on systems that do not tell.
-func contextSwitches() uint64 { return 0 }

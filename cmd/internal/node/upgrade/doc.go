@@ -1,0 +1,6 @@
+// Package upgrade is the version gate for rolling upgrades. Neighbouring releases work together in
+// one cluster. A feature that older members cannot read or enforce is refused until all members
+// speak its protocol version, and after its first use no older node may join.
+//
+// It must never raise the format of the data directory while a rollback is still possible.
+package upgrade

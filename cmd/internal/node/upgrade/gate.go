@@ -1,0 +1,95 @@
+package upgrade
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// Gate is the version gate of one node.
+type Gate struct {
+	mesh     *mesh.Mesh
+	speaks   peer.Range
+	required atomic.Uint32 // the version that new members must speak: see Require
+}
+
+// NewGate returns the gate of a node that speaks the given versions.
+func NewGate(m *mesh.Mesh, speaks peer.Range) *Gate { return &Gate{mesh: m, speaks: speaks} }
+
+// VersionsOf returns the versions that a node says it speaks.
+func VersionsOf(m gossip.Meta) peer.Range {
+	return peer.Range{Oldest: peer.Version(m.Oldest), Newest: peer.Version(m.Newest)}
+}
+
+// CheckCompatible returns why this node cannot join the cluster of another one; nil if it can.
+func (g *Gate) CheckCompatible(m gossip.Meta) error {
+	theirs := VersionsOf(m)
+	if _, ok := g.speaks.Common(theirs); ok {
+		return nil
+	}
+	return fmt.Errorf("this node cannot join the cluster: %s; or start this node with the release that the cluster runs",
+		peer.TooFarApart(g.mesh.Self, g.speaks, m.Name, theirs))
+}
+
+// Upgraded reports whether all members speak a version. Members that were down when this node joined, and still
+// are, do not count: their release is unknown here. An older one gets what it cannot hold when it is upgraded.
+func (g *Gate) Upgraded(version peer.Version) bool {
+	v := g.mesh.View()
+	return v.Ring == nil || !slices.ContainsFunc(v.Ring.Members(), func(m ring.Member) bool {
+		meta, heard := v.Members[m.Name]
+		return heard && VersionsOf(meta).Newest < version
+	})
+}
+
+// Require keeps nodes from joining that do not speak a version. They could not take over their part of the
+// data, and would keep all members from using the features of that version.
+func (g *Gate) Require(version peer.Version) {
+	for was := g.required.Load(); was < uint32(version) && !g.required.CompareAndSwap(was, uint32(version)); {
+		was = g.required.Load()
+	}
+}
+
+// RequiredVersion returns the version that new members have to speak. Gossip spreads it, and keeps it across restarts.
+func (g *Gate) RequiredVersion() uint8 { return uint8(g.required.Load()) }
+
+// RaiseFormat gives the data directory the newest format once all members are upgraded. Until then the previous
+// release can open the directory, so that a rolling upgrade can be rolled back.
+func (g *Gate) RaiseFormat(ctx context.Context, store *storage.Store, log *slog.Logger) error {
+	for store.Format() < storage.Format {
+		changed, retry := g.mesh.Gossip.Changed(), (<-chan time.Time)(nil)
+		if g.Upgraded(peer.Newest) {
+			err := store.RaiseFormat()
+			if err == nil {
+				log.Info("all members are upgraded: the data directory has a new format, which the previous release refuses", "format", storage.Format)
+				return nil
+			}
+			log.Warn("cannot raise the format of the data directory yet", "err", err)
+			retry = time.After(time.Minute)
+		}
+		select {
+		case <-changed:
+		case <-retry:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
+}
+
+// CommonVersion returns the highest version that all members speak.
+func CommonVersion(v *gossip.View) int {
+	version := uint8(0)
+	for v.Speaks(version + 1) {
+		version++
+	}
+	return int(version)
+}
