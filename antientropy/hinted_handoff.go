@@ -34,6 +34,8 @@ type HandoffOptions struct {
 const (
 	// handoffPoll is how soon an owner's return is noticed.
 	handoffPoll = 100 * time.Millisecond
+	// pageCells bounds one page of hints.
+	pageCells = 512
 	// maxHandoffs is how many owners are delivered to at a time.
 	maxHandoffs = 4
 	// The pause after a failed delivery. It doubles each time, and ends when the owner comes
@@ -321,16 +323,3 @@ func (h *Handoff) compare(ctx context.Context, owner string, r *ring.Ring) {
 	}
 	h.store.ClearFull(owner)
 }
-
-const (
-	// retryEvery is how long a takeover that failed waits before it resumes.
-	retryEvery = 500 * time.Millisecond
-	// warnAfter is how long a takeover may fail before that is worth a warning. It is a time, and no
-	// count: every change of the view brings an attempt, and a new cluster has many at once.
-	warnAfter = 3 * retryEvery
-	// pageCells bounds one page of hints.
-	pageCells = 512
-	// pullers is how many ranges are pulled at once, each with a page on its way and one being
-	// stored: one sync takes long, but several at once take hardly longer.
-	pullers = 4
-)

@@ -45,6 +45,17 @@ type RebalancerOptions struct {
 	Logger         *slog.Logger // nil: discard
 }
 
+const (
+	// retryEvery is how long a takeover that failed waits before it resumes.
+	retryEvery = 500 * time.Millisecond
+	// warnAfter is how long a takeover may fail before that is worth a warning. It is a time, and no
+	// count: every change of the view brings an attempt, and a new cluster has many at once.
+	warnAfter = 3 * retryEvery
+	// pullers is how many ranges are pulled at once, each with a page on its way and one being
+	// stored: one sync takes long, but several at once take hardly longer.
+	pullers = 4
+)
+
 // Rebalancer makes this node an owner of the slots that the ring has it coming to own. Slots that
 // it has taken over stay so across restarts, because the Ready event records them.
 type Rebalancer struct {

@@ -21,10 +21,10 @@ type Status struct {
 
 	// Apart describes members that share no protocol version with this node, or where one refuses
 	// the other's certificate, and other clusters that it has met.
-	Apart map[string]string `json:",omitempty"`
+	Apart map[string]string `json:"Apart,omitempty"`
 
 	// Sights says more of members that are not up: PeerConnecting, PeerOtherSecret or PeerIncompatible.
-	Sights map[string]string `json:",omitempty"`
+	Sights map[string]string `json:"Sights,omitempty"`
 
 	// Silent are the members that neither answer this node nor refuse its connections.
 	Silent []string `json:",omitempty"`
@@ -34,16 +34,16 @@ type Status struct {
 
 	// Reunions are other owners that this node has only just reached again. Either of the two
 	// may still lack writes that the other has.
-	Reunions map[string]Resync `json:",omitempty"`
+	Reunions map[string]Resync `json:"Reunions,omitempty"`
 
 	Hints     []hint.Stats  // kept for others
 	Records   int           `json:",omitempty"` // transactions whose parts may not be stored everywhere yet
 	Strays    int           // cells in slots of others
-	Unstepped int           // (slot, other owner) pairs that are not known to be in step since the slot's last change
+	Unstepped int           `json:"Unstepped"` // (slot, other owner) pairs that are not known to be in step since the slot's last change
 	Lag       time.Duration // for how long the oldest of those has been so
-	Coming    int           // slots that this node is coming to own
+	Coming    int           `json:"Coming"` // slots that this node is coming to own
 	Pulled    int           // of those, held by now
-	Takeover  Progress      // how fast that goes; zero where there is nothing to take over
+	Takeover  Progress      `json:"Takeover"` // how fast that goes; zero where there is nothing to take over
 
 	// Condition is one word: ok, or why the node cannot serve. Reason says the same for people.
 	Condition, Reason string `json:",omitempty"`
@@ -65,12 +65,12 @@ type Status struct {
 	Exchange ExchangeStatus
 	Scrub    ScrubStatus
 	Damage   replica.DamageStats
-	Collect  tombstone.Status
+	Collect  tombstone.Status `json:"Collect"`
 	Handoff  HandoffStatus
-	Returned StraysStatus
-	Slices   float64 // share that the background controller grants now, up to 1
-	Rate     float64 // the same in bytes a second
-	Stored   uint64  // bytes on disk; 0 where there are no cells
+	Returned StraysStatus `json:"Returned"`
+	Slices   float64      `json:"Slices"` // share that the background controller grants now, up to 1
+	Rate     float64      // the same in bytes a second
+	Stored   uint64       // bytes on disk; 0 where there are no cells
 }
 
 // What a node knows of a member that it cannot use.
