@@ -32,13 +32,13 @@ func ask(ctx context.Context, peers Peers, node string, kind uint8, body []byte)
 	return reply, err
 }
 
-// apply merges cells that were read at some time into the local replica, and waits until the
+// applyCells merges cells that were read at some time into the local replica, and waits until the
 // replica has stored them as durably as it must.
-func apply(ctx context.Context, to *replica.Replica, cells []wire.KeyedCell, read time.Time) error {
+func applyCells(ctx context.Context, to *replica.Replica, cells []wire.KeyedCell, read time.Time) error {
 	if len(cells) == 0 {
 		return nil
 	}
-	return await(ctx, func(done func(error)) {
+	return awaitReplica(ctx, func(done func(error)) {
 		to.Apply(&replica.ApplyBatch{Cells: cells, Read: read, Done: done})
 	})
 }
@@ -46,14 +46,14 @@ func apply(ctx context.Context, to *replica.Replica, cells []wire.KeyedCell, rea
 // dropCells drops those of the cells that are still as given, and waits until that is done.
 // They are hints for owner, or the replica's own cells if owner is "".
 func dropCells(ctx context.Context, from *replica.Replica, owner string, cells []wire.KeyedCell) error {
-	return await(ctx, func(done func(error)) {
+	return awaitReplica(ctx, func(done func(error)) {
 		from.Drop(&replica.DropBatch{For: owner, Cells: cells, Done: done})
 	})
 }
 
-// await starts work in the local replica, and waits until it is done or ctx ends. The replica
+// awaitReplica starts work in the local replica, and waits until it is done or ctx ends. The replica
 // finishes the work even if ctx ends first.
-func await(ctx context.Context, start func(done func(error))) error {
+func awaitReplica(ctx context.Context, start func(done func(error))) error {
 	done := make(chan error, 1)
 	start(func(err error) { done <- err })
 	select {
@@ -67,16 +67,16 @@ func await(ctx context.Context, start func(done func(error))) error {
 // Views gives the present view of the cluster. *gossip.Gossip is one.
 type Views interface{ View() *gossip.View }
 
-// knowsSame reports whether a node knows the same history as v.
-func knowsSame(ctx context.Context, peers Peers, v *gossip.View, node string) (bool, error) {
+// hasSameHistory reports whether a node knows the same history as v.
+func hasSameHistory(ctx context.Context, peers Peers, v *gossip.View, node string) (bool, error) {
 	body, err := ask(ctx, peers, node, wire.KindHistory, nil)
 	return err == nil && len(body) == 8 && binary.LittleEndian.Uint64(body) == v.History.Digest(), err
 }
 
-// tell has every other member that is alive merge a history. A connected member counts as
+// broadcastHistory has every other member that is alive merge a history. A connected member counts as
 // alive, whatever the gossip says: it can reach the others too. all reports whether every
 // member has confirmed that it knows the history, and that what it began before is over.
-func tell(ctx context.Context, peers Peers, v *gossip.View, self string, history []byte) (all bool, err error) {
+func broadcastHistory(ctx context.Context, peers Peers, v *gossip.View, self string, history []byte) (all bool, err error) {
 	all = true
 	g, ctx := errgroup.WithContext(ctx)
 	for _, m := range v.Ring.Members() {

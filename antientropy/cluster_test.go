@@ -217,7 +217,7 @@ func (m *owner) halt() {
 
 // put merges cells, and waits.
 func (m *owner) put(cells ...wire.KeyedCell) {
-	if err := apply(context.Background(), m.Replica, cells, time.Now()); err != nil {
+	if err := applyCells(context.Background(), m.Replica, cells, time.Now()); err != nil {
 		m.all.t.Fatal(err)
 	}
 }

@@ -17,20 +17,20 @@ import (
 )
 
 const (
-	// mendAgain is the pause before rows that could not be mended are tried again. lostAgain is
+	// repairRetry is the pause before rows that could not be mended are tried again. lostRetry is
 	// the pause before the others are asked again for cells that none of them held.
-	mendAgain = time.Second
-	lostAgain = 15 * time.Second
-	// mendGather is how long the mender waits for more damaged rows after the first. Whatever
+	repairRetry = time.Second
+	lostRetry   = 15 * time.Second
+	// repairLinger is how long the mender waits for more damaged rows after the first. Whatever
 	// finds one, such as a scan, soon finds more, and they are mended together.
-	mendGather = 10 * time.Millisecond
-	// mendTimeout bounds asking one owner for one cell.
-	mendTimeout = 2 * time.Second
+	repairLinger = 10 * time.Millisecond
+	// repairTimeout bounds asking one owner for one cell.
+	repairTimeout = 2 * time.Second
 	// Limits of the cells that are replaced together: their number, their bytes, and the time
 	// spent on asking for them. Each such group costs an incarnation.
-	mendCells = 64
-	mendBytes = 16 << 20
-	mendTime  = time.Second
+	repairBatchCells = 64
+	repairBatchBytes = 16 << 20
+	repairBatchTime  = time.Second
 )
 
 // DamageRepairerOptions configure a Mender.
@@ -63,41 +63,41 @@ func NewDamageRepairer(o DamageRepairerOptions, store *replica.Replica, peers Pe
 
 // Run mends until ctx ends.
 func (m *DamageRepairer) Run(ctx context.Context) error {
-	again, lost := time.NewTicker(mendAgain), time.NewTicker(lostAgain)
+	again, lost := time.NewTicker(repairRetry), time.NewTicker(lostRetry)
 	defer again.Stop()
 	defer lost.Stop()
 	for {
 		select {
 		case <-m.store.DamageDue():
 			select {
-			case <-time.After(mendGather):
-				m.mend(ctx, false)
+			case <-time.After(repairLinger):
+				m.repairRows(ctx, false)
 			case <-ctx.Done():
 			}
 		case <-again.C:
-			m.mend(ctx, false)
+			m.repairRows(ctx, false)
 		case <-lost.C:
-			m.mend(ctx, true)
+			m.repairRows(ctx, true)
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-// mend tries the cells that wait for it, or those that are lost.
-func (m *DamageRepairer) mend(ctx context.Context, lost bool) {
+// repairRows tries the cells that wait for it, or those that are lost.
+func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
 	keys := m.store.Damaged(lost)
 	for len(keys) > 0 && ctx.Err() == nil {
 		r := m.views.View().Ring
 		if r == nil {
 			return
 		}
-		var b remedies
+		var b replacements
 		for len(keys) > 0 && !b.full() {
 			k := keys[0]
 			keys = keys[1:]
 			read := time.Now()
-			cell, err := m.fetch(ctx, r.Lookup(k.Slot), k)
+			cell, err := m.fetchMerged(ctx, r.Lookup(k.Slot), k)
 			switch {
 			case err != nil:
 				m.opts.Logger.Debug("a damaged row cannot be mended yet", "slot", k.Slot, "err", err)
@@ -119,21 +119,21 @@ func (m *DamageRepairer) mend(ctx context.Context, lost bool) {
 	}
 }
 
-// remedies are the cells that will replace damaged rows together.
-type remedies struct {
+// replacements are the cells that will replace damaged rows together.
+type replacements struct {
 	all   []replica.Remedy
 	cells int
 	bytes int
 	began time.Time
 }
 
-func (b *remedies) full() bool {
-	return b.cells >= mendCells || b.bytes >= mendBytes || b.cells > 0 && time.Since(b.began) >= mendTime
+func (b *replacements) full() bool {
+	return b.cells >= repairBatchCells || b.bytes >= repairBatchBytes || b.cells > 0 && time.Since(b.began) >= repairBatchTime
 }
 
 // add takes in a cell, nil for one that nobody holds. Keys come in the order of
 // their slots.
-func (b *remedies) add(k wire.Key, cell *version.Cell, read time.Time) {
+func (b *replacements) add(k wire.Key, cell *version.Cell, read time.Time) {
 	if b.cells == 0 {
 		b.began = read
 	}
@@ -152,9 +152,9 @@ func (b *remedies) add(k wire.Key, cell *version.Cell, read time.Time) {
 // errTooFew: fewer owners have answered than are needed to mend a cell.
 var errTooFew = errors.New("too few of the other owners answer")
 
-// fetch returns what the other owners hold of a cell, merged: nil if all of them
+// fetchMerged returns what the other owners hold of a cell, merged: nil if all of them
 // have answered, and none holds it.
-func (m *DamageRepairer) fetch(ctx context.Context, p *ring.Preference, k wire.Key) (cell *version.Cell, err error) {
+func (m *DamageRepairer) fetchMerged(ctx context.Context, p *ring.Preference, k wire.Key) (cell *version.Cell, err error) {
 	others, got := 0, 0
 	var failed error
 	for _, owner := range p.Owners {
@@ -162,7 +162,7 @@ func (m *DamageRepairer) fetch(ctx context.Context, p *ring.Preference, k wire.K
 			continue
 		}
 		others++
-		c, err := m.ask(ctx, owner, k)
+		c, err := m.fetchFrom(ctx, owner, k)
 		if err != nil {
 			failed = errors.Join(failed, err)
 			continue
@@ -170,7 +170,7 @@ func (m *DamageRepairer) fetch(ctx context.Context, p *ring.Preference, k wire.K
 		got++
 		cell = version.Merge(cell, c)
 	}
-	need := min(others, sources(p, m.opts.W))
+	need := min(others, sourcesNeeded(p, m.opts.W))
 	if cell == nil {
 		need = others
 	}
@@ -180,12 +180,12 @@ func (m *DamageRepairer) fetch(ctx context.Context, p *ring.Preference, k wire.K
 	return cell, nil
 }
 
-// ask returns what one owner holds of a cell, its hints included.
-func (m *DamageRepairer) ask(ctx context.Context, owner string, k wire.Key) (*version.Cell, error) {
+// fetchFrom returns what one owner holds of a cell, its hints included.
+func (m *DamageRepairer) fetchFrom(ctx context.Context, owner string, k wire.Key) (*version.Cell, error) {
 	if !m.peers.Up(owner) {
 		return nil, fmt.Errorf("%s is down", owner)
 	}
-	ctx, cancel := context.WithTimeout(ctx, mendTimeout)
+	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	body, err := ask(ctx, m.peers, owner, wire.KindRead, wire.AppendRead(nil, []wire.Ask{{Key: k}}, false))
 	var remote *peer.RemoteError

@@ -35,53 +35,53 @@ type DecommissionOptions struct {
 // all that it held.
 type Decommission struct {
 	DecommissionOptions
-	store   Kept
+	store   PendingWork
 	strays  interface{ Count() int }
 	peers   Peers
 	members Merger
 
-	idle atomic.Int64 // Unix ns since when only clients still need this node; 0: that is not so
+	idleSince atomic.Int64 // Unix ns since when only clients still need this node; 0: that is not so
 }
 
-// Kept is what a replica keeps for others. *replica.Replica is one.
-type Kept interface {
+// PendingWork is what a replica keeps for others. *replica.Replica is one.
+type PendingWork interface {
 	HintStats() []hint.Stats
 	NumCommitRecords() int
 }
 
 // NewDecommission returns a departure that does nothing before Run.
-func NewDecommission(o DecommissionOptions, store Kept, strays interface{ Count() int }, peers Peers, members Merger) *Decommission {
+func NewDecommission(o DecommissionOptions, store PendingWork, strays interface{ Count() int }, peers Peers, members Merger) *Decommission {
 	return &Decommission{DecommissionOptions: o, store: store, strays: strays, peers: peers, members: members}
 }
 
 const (
-	// departurePoll is how often a node that leaves looks whether it can go.
-	departurePoll = 250 * time.Millisecond
-	// clientsGo is how long a node that holds nothing any more still forwards its clients'
+	// decommissionPoll is how often a node that leaves looks whether it can go.
+	decommissionPoll = 250 * time.Millisecond
+	// clientDrainTime is how long a node that holds nothing any more still forwards its clients'
 	// requests. Meanwhile load balancers notice that it is not ready, and send the clients
 	// elsewhere.
-	clientsGo = 10 * time.Second
+	clientDrainTime = 10 * time.Second
 )
 
 // Run ends the membership when it is time to, and returns when ctx ends.
 func (d *Decommission) Run(ctx context.Context) error {
-	for pace.Sleep(ctx, departurePoll) == nil {
+	for pace.Sleep(ctx, decommissionPoll) == nil {
 		v := d.members.View()
 		m, ok := v.Ring.Member(d.Self)
 		if ok {
-			d.bury(v, m.Actor)
+			d.removeReplaced(v, m.Actor)
 		}
-		if !ok || !m.Leaving || !d.heard(v) || !d.empty(v.Ring) {
-			d.idle.Store(0)
+		if !ok || !m.Leaving || !d.otherMemberAlive(v) || !d.isDrained(v.Ring) {
+			d.idleSince.Store(0)
 			continue
 		}
-		if d.idle.CompareAndSwap(0, time.Now().UnixNano()) {
-			d.Logger.Info("this node owns nothing any more, and will stop when its clients have gone", "at most in", clientsGo)
+		if d.idleSince.CompareAndSwap(0, time.Now().UnixNano()) {
+			d.Logger.Info("this node owns nothing any more, and will stop when its clients have gone", "at most in", clientDrainTime)
 		}
-		if d.Clients != nil && d.Clients() > 0 && time.Since(time.Unix(0, d.idle.Load())) < clientsGo {
+		if d.Clients != nil && d.Clients() > 0 && time.Since(time.Unix(0, d.idleSince.Load())) < clientDrainTime {
 			continue
 		}
-		if err := d.leave(ctx, v, m.Actor); err != nil && ctx.Err() == nil {
+		if err := d.announceRemoval(ctx, v, m.Actor); err != nil && ctx.Err() == nil {
 			d.Logger.Warn("this node holds nothing any more, and cannot tell the others, will try again", "err", err)
 		}
 	}
@@ -89,11 +89,11 @@ func (d *Decommission) Run(ctx context.Context) error {
 }
 
 // Idle reports whether the node is about to stop, and only waits for its clients to go.
-func (d *Decommission) Idle() bool { return d.idle.Load() != 0 }
+func (d *Decommission) Idle() bool { return d.idleSince.Load() != 0 }
 
-// bury removes dead members that were replaced, once others own all their slots. Only the first
+// removeReplaced removes dead members that were replaced, once others own all their slots. Only the first
 // member that is alive does this.
-func (d *Decommission) bury(v *gossip.View, by uint64) {
+func (d *Decommission) removeReplaced(v *gossip.View, by uint64) {
 	for _, m := range v.Ring.Members() {
 		if v.Alive[m.Name] && m.Name != d.Self {
 			return
@@ -103,7 +103,7 @@ func (d *Decommission) bury(v *gossip.View, by uint64) {
 		}
 	}
 	for _, m := range v.Ring.Members() {
-		if !m.Replaced || v.Alive[m.Name] || !idle(v.Ring, m.Name) {
+		if !m.Replaced || v.Alive[m.Name] || !ownsNothing(v.Ring, m.Name) {
 			continue
 		}
 		if err := d.members.Add(ring.Event{Kind: ring.Remove, Name: m.Name, By: by}); err != nil {
@@ -114,31 +114,31 @@ func (d *Decommission) bury(v *gossip.View, by uint64) {
 	}
 }
 
-// idle reports whether a member owns no slots, and is not coming to own any.
-func idle(r *ring.Ring, name string) bool {
+// ownsNothing reports whether a member owns no slots, and is not coming to own any.
+func ownsNothing(r *ring.Ring, name string) bool {
 	return !slices.ContainsFunc(r.Ranges(), func(s ring.Stretch) bool { return s.Preference.Role(name) != ring.None })
 }
 
-// heard reports whether another member is alive, and can learn that this node leaves.
-func (d *Decommission) heard(v *gossip.View) bool {
+// otherMemberAlive reports whether another member is alive, and can learn that this node leaves.
+func (d *Decommission) otherMemberAlive(v *gossip.View) bool {
 	return slices.ContainsFunc(v.Ring.Members(), func(m ring.Member) bool { return m.Name != d.Self && v.Alive[m.Name] })
 }
 
-// empty reports whether this node owns nothing, and keeps nothing for others.
-func (d *Decommission) empty(r *ring.Ring) bool {
+// isDrained reports whether this node owns nothing, and keeps nothing for others.
+func (d *Decommission) isDrained(r *ring.Ring) bool {
 	keeps := func(h hint.Stats) bool { return h.Cells > 0 }
-	return idle(r, d.Self) && d.store.NumCommitRecords() == 0 && !slices.ContainsFunc(d.store.HintStats(), keeps) && d.strays.Count() == 0
+	return ownsNothing(r, d.Self) && d.store.NumCommitRecords() == 0 && !slices.ContainsFunc(d.store.HintStats(), keeps) && d.strays.Count() == 0
 }
 
-// leave gives the event that ends the membership to all members that are alive, and to this
+// announceRemoval gives the event that ends the membership to all members that are alive, and to this
 // node last: the event stops this node, which could not tell the others later.
-func (d *Decommission) leave(ctx context.Context, v *gossip.View, actor uint64) error {
+func (d *Decommission) announceRemoval(ctx context.Context, v *gossip.View, actor uint64) error {
 	// Another member may know an event that makes this node stay.
 	for _, m := range v.Ring.Members() {
 		if m.Name == d.Self || !d.peers.Up(m.Name) {
 			continue
 		}
-		if knows, err := knowsSame(ctx, d.peers, v, m.Name); err != nil || !knows {
+		if knows, err := hasSameHistory(ctx, d.peers, v, m.Name); err != nil || !knows {
 			return err
 		}
 	}
@@ -147,7 +147,7 @@ func (d *Decommission) leave(ctx context.Context, v *gossip.View, actor uint64) 
 	if err != nil {
 		return err
 	}
-	if _, err := tell(ctx, d.peers, v, d.Self, h.Encoded()); err != nil {
+	if _, err := broadcastHistory(ctx, d.peers, v, d.Self, h.Encoded()); err != nil {
 		return err
 	}
 	if _, err = d.members.Merge(h.Encoded()); errors.Is(err, gossip.ErrNotRunning) {

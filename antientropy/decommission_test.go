@@ -65,7 +65,7 @@ func TestNobodyLeavesUnheard(t *testing.T) {
 			t.Error("n4 has left, and told nobody")
 		}
 		o.hears("n1", "n2", "n3", "n4")
-		if !member(clientsGo / 2) {
+		if !member(clientDrainTime / 2) {
 			t.Error("n4 has left, and its client was still there")
 		}
 		o.node("n2").apart.Store(1) // n2 may know that n4 is to stay
@@ -105,7 +105,7 @@ func TestWhoIsConnectedIsTold(t *testing.T) {
 		o.node("n4").halt()
 		o.hears("n1", "n2")
 		peers := &told{Peers: o.node("n1").peers}
-		if _, err := tell(t.Context(), peers, o.View(), "n1", o.View().History.Encoded()); err != nil {
+		if _, err := broadcastHistory(t.Context(), peers, o.View(), "n1", o.View().History.Encoded()); err != nil {
 			t.Fatal(err)
 		}
 		if slices.Sort(peers.names); !slices.Equal(peers.names, []string{"n2", "n3"}) {

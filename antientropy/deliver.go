@@ -23,56 +23,56 @@ type delivery struct {
 	self  string
 	store *replica.Replica
 	peers Peers
-	// probe makes every receiver put what it holds on disk before the cells are dropped here.
+	// syncReceivers makes every receiver put what it holds on disk before the cells are dropped here.
 	// It is set where replicas acknowledge from memory.
-	probe bool
+	syncReceivers bool
 }
 
-// parcel is cells of this node for others.
-type parcel struct {
+// shipment is cells of this node for others.
+type shipment struct {
 	owner string // whose hints the cells are; "": they are this node's own cells
 	to    []string
 	cells []wire.KeyedCell
-	// read is when the cells were read, or earlier. They are sent within wire.OpLifetime of
+	// readAt is when the cells were read, or earlier. They are sent within wire.OpLifetime of
 	// it or not at all: no cell may live longer than that in memory alone (see DESIGN.md).
-	read time.Time
+	readAt time.Time
 }
 
-// hand delivers a parcel to all its receivers. It drops the cells here only when all have
+// deliverAndDrop delivers a parcel to all its receivers. It drops the cells here only when all have
 // acknowledged, and still then reports that this is allowed.
-func (d *delivery) hand(ctx context.Context, p parcel, still func() bool) error {
+func (d *delivery) deliverAndDrop(ctx context.Context, p shipment, still func() bool) error {
 	g, gctx := errgroup.WithContext(ctx)
 	for _, node := range p.to {
-		g.Go(func() error { return d.give(gctx, node, &p) })
+		g.Go(func() error { return d.sendTo(gctx, node, &p) })
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
 	if !still() {
-		return errMoved
+		return errRingChanged
 	}
 	return dropCells(ctx, d.store, p.owner, p.cells) // cells that changed meanwhile stay
 }
 
-// errMoved: the ring changed while cells were on their way.
-var errMoved = errors.New("the ring has changed meanwhile")
+// errRingChanged: the ring changed while cells were on their way.
+var errRingChanged = errors.New("the ring has changed meanwhile")
 
-// give has one node merge the parcel's cells. The receiver has most of this node's own cells
+// sendTo has one node merge the parcel's cells. The receiver has most of this node's own cells
 // already, so give asks which ones it lacks before it sends them.
-func (d *delivery) give(ctx context.Context, node string, p *parcel) error {
+func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) error {
 	if node == d.self {
-		return apply(ctx, d.store, p.cells, p.read)
+		return applyCells(ctx, d.store, p.cells, p.readAt)
 	}
-	cells, probe := p.cells, d.probe
+	cells, probe := p.cells, d.syncReceivers
 	if p.owner == "" {
 		var err error
-		if cells, err = d.lacking(ctx, node, p.cells); err != nil {
+		if cells, err = d.missingAt(ctx, node, p.cells); err != nil {
 			return err
 		}
 		// What the receiver had already may be in its memory only.
 		probe = probe || len(cells) < len(p.cells)
 	}
-	if err := d.push(ctx, node, cells, p.read); err != nil {
+	if err := d.pushCells(ctx, node, cells, p.readAt); err != nil {
 		return err
 	}
 	if !probe {
@@ -82,22 +82,22 @@ func (d *delivery) give(ctx context.Context, node string, p *parcel) error {
 	return err
 }
 
-// askedAtOnce bounds the cells that a node is asked about in one message: it looks at them
+// maxInspect bounds the cells that a node is asked about in one message: it looks at them
 // between two groups of client writes.
-const askedAtOnce = 128
+const maxInspect = 128
 
-// lacking returns those of the cells that a node does not hold as they are.
-func (d *delivery) lacking(ctx context.Context, node string, cells []wire.KeyedCell) (out []wire.KeyedCell, err error) {
-	for some := range slices.Chunk(cells, askedAtOnce) {
-		if out, err = d.lackingOf(ctx, node, some, out); err != nil {
+// missingAt returns those of the cells that a node does not hold as they are.
+func (d *delivery) missingAt(ctx context.Context, node string, cells []wire.KeyedCell) (out []wire.KeyedCell, err error) {
+	for some := range slices.Chunk(cells, maxInspect) {
+		if out, err = d.appendMissing(ctx, node, some, out); err != nil {
 			return nil, err
 		}
 	}
 	return out, nil
 }
 
-// lackingOf is lacking for at most askedAtOnce cells. It appends to out.
-func (d *delivery) lackingOf(ctx context.Context, node string, cells, out []wire.KeyedCell) ([]wire.KeyedCell, error) {
+// appendMissing is lacking for at most maxInspect cells. It appends to out.
+func (d *delivery) appendMissing(ctx context.Context, node string, cells, out []wire.KeyedCell) ([]wire.KeyedCell, error) {
 	asks := make([]wire.Ask, len(cells))
 	for i := range cells {
 		asks[i] = wire.Ask{Key: cells[i].Key, Digest: cells[i].Cell.Digest()}
@@ -118,9 +118,9 @@ func (d *delivery) lackingOf(ctx context.Context, node string, cells, out []wire
 	return out, nil
 }
 
-// push sends cells to a node, in as many messages as they need, and waits
+// pushCells sends cells to a node, in as many messages as they need, and waits
 // until it holds them all. Where it is given a head, the node has to take the collection by itself.
-func (d *delivery) push(ctx context.Context, node string, cells []wire.KeyedCell, read time.Time) error {
+func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.KeyedCell, read time.Time) error {
 	isHead := func(kc wire.KeyedCell) bool { return kc.Cell.IsLarge() }
 	if slices.ContainsFunc(cells, isHead) {
 		for _, kc := range cells {
@@ -133,7 +133,7 @@ func (d *delivery) push(ctx context.Context, node string, cells []wire.KeyedCell
 		}
 		cells = slices.DeleteFunc(slices.Clone(cells), isHead)
 	}
-	frames := frames(cells)
+	frames := splitIntoFrames(cells)
 	answers := make(chan error, len(frames))
 	for _, f := range frames {
 		// Call puts the time on the message before it checks the deadline. So a message that
@@ -155,8 +155,8 @@ func (d *delivery) push(ctx context.Context, node string, cells []wire.KeyedCell
 	return failed
 }
 
-// frames divides cells into parts that each go into one message.
-func frames(cells []wire.KeyedCell) [][]wire.KeyedCell {
+// splitIntoFrames divides cells into parts that each go into one message.
+func splitIntoFrames(cells []wire.KeyedCell) [][]wire.KeyedCell {
 	var out [][]wire.KeyedCell
 	for len(cells) > 0 {
 		n, size := 0, 0

@@ -40,19 +40,19 @@ const (
 	maxHandoffs = 4
 	// The pause after a failed delivery. It doubles each time, and ends when the owner comes
 	// back.
-	handoffAgain    = 100 * time.Millisecond
-	handoffAgainMax = 10 * time.Second
+	handoffBackoff    = 100 * time.Millisecond
+	handoffBackoffMax = 10 * time.Second
 )
 
 // Handoff delivers the hints that this node keeps: to the owner that a hint names, or, if the
 // ring has given the slot to others, to those. A hint is dropped only when all of them have it
 // on disk.
 type Handoff struct {
-	opts  HandoffOptions
-	store *replica.Replica
-	peers Peers
-	views Views
-	by    delivery
+	opts     HandoffOptions
+	store    *replica.Replica
+	peers    Peers
+	views    Views
+	delivery delivery
 
 	mu     sync.Mutex
 	owners map[string]*recipient
@@ -63,15 +63,15 @@ type recipient struct {
 	busy     bool
 	up       bool          // when last looked at
 	failures int           // in a row
-	again    time.Time     // not before
+	retryAt  time.Time     // not before
 	routed   *ring.History // with this history, only hints that wait for the owner itself are left
-	passed   bool          // all hints have been gone through since it came up
+	drained  bool          // all hints have been gone through since it came up
 
-	comparing    bool
-	compareAgain time.Time // not before
+	comparing bool
+	compareAt time.Time // not before
 
-	done DeliveredHints // its Rate is rate's value
-	rate rate
+	delivered DeliveredHints // its Rate is rate's value
+	rate      rate
 }
 
 // HandoffStatus is what has been handed over since the start.
@@ -94,10 +94,10 @@ func (h *Handoff) Status() HandoffStatus {
 	defer h.mu.Unlock()
 	s := HandoffStatus{Owners: map[string]DeliveredHints{}}
 	for name, r := range h.owners {
-		r.done.Rate = r.rate.value(time.Now())
-		s.Cells += r.done.Cells
-		s.Bytes += r.done.Bytes
-		s.Owners[name] = r.done
+		r.delivered.Rate = r.rate.value(time.Now())
+		s.Cells += r.delivered.Cells
+		s.Bytes += r.delivered.Bytes
+		s.Owners[name] = r.delivered
 	}
 	return s
 }
@@ -108,8 +108,8 @@ func NewHandoff(o HandoffOptions, store *replica.Replica, peers Peers, views Vie
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return &Handoff{
 		opts: o, store: store, peers: peers, views: views,
-		by:     delivery{self: o.Self, store: store, peers: peers, probe: o.SyncReceivers},
-		owners: map[string]*recipient{},
+		delivery: delivery{self: o.Self, store: store, peers: peers, syncReceivers: o.SyncReceivers},
+		owners:   map[string]*recipient{},
 	}
 }
 
@@ -123,10 +123,10 @@ func (h *Handoff) Run(ctx context.Context) error {
 	for {
 		if v := h.views.View(); v.Ring != nil {
 			for _, s := range h.store.HintStats() {
-				if h.claim(&s, v) && !deliveries.TryGo(func() error { h.deliver(ctx, s.Owner, v.History); return nil }) {
-					h.release(s.Owner)
+				if h.claimDelivery(&s, v) && !deliveries.TryGo(func() error { h.runDelivery(ctx, s.Owner, v.History); return nil }) {
+					h.releaseDelivery(s.Owner)
 				}
-				if h.claimCompare(&s) && !compares.TryGo(func() error { h.compare(ctx, s.Owner, v.Ring); return nil }) {
+				if h.claimCompare(&s) && !compares.TryGo(func() error { h.requestFullCompare(ctx, s.Owner, v.Ring); return nil }) {
 					h.releaseCompare(s.Owner, 0)
 				}
 			}
@@ -153,23 +153,23 @@ func (h *Handoff) recipient(owner string) *recipient {
 	return r
 }
 
-// claim reports whether a delivery of an owner's hints should begin now. If so it marks the
+// claimDelivery reports whether a delivery of an owner's hints should begin now. If so it marks the
 // owner as busy, so that no other delivery begins.
-func (h *Handoff) claim(s *hint.Stats, v *gossip.View) bool {
+func (h *Handoff) claimDelivery(s *hint.Stats, v *gossip.View) bool {
 	up := h.reachable(s.Owner)
 	_, member := v.Ring.Member(s.Owner)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.recipient(s.Owner)
 	if up != r.up {
-		r.up, r.failures, r.passed = up, 0, false
-		r.again, r.compareAgain = time.Time{}, time.Time{}
+		r.up, r.failures, r.drained = up, 0, false
+		r.retryAt, r.compareAt = time.Time{}, time.Time{}
 	}
-	if r.busy || time.Now().Before(r.again) {
+	if r.busy || time.Now().Before(r.retryAt) {
 		return false
 	}
 	if s.Cells == 0 {
-		r.passed = up || !member
+		r.drained = up || !member
 		return false
 	}
 	if member && !up && r.routed == v.History {
@@ -179,15 +179,15 @@ func (h *Handoff) claim(s *hint.Stats, v *gossip.View) bool {
 	return true
 }
 
-func (h *Handoff) release(owner string) {
+func (h *Handoff) releaseDelivery(owner string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.recipient(owner).busy = false
 }
 
-// deliver makes one pass over an owner's hints, and notes how it went.
-func (h *Handoff) deliver(ctx context.Context, owner string, history *ring.History) {
-	err := h.pass(ctx, owner)
+// runDelivery makes one pass over an owner's hints, and notes how it went.
+func (h *Handoff) runDelivery(ctx context.Context, owner string, history *ring.History) {
+	err := h.handOffHints(ctx, owner)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.recipient(owner)
@@ -196,17 +196,17 @@ func (h *Handoff) deliver(ctx context.Context, owner string, history *ring.Histo
 		return
 	}
 	if err == nil {
-		r.failures, r.again, r.routed, r.passed = 0, time.Time{}, history, r.up
+		r.failures, r.retryAt, r.routed, r.drained = 0, time.Time{}, history, r.up
 		return
 	}
-	r.again = time.Now().Add(min(handoffAgain<<min(r.failures, 10), handoffAgainMax))
+	r.retryAt = time.Now().Add(min(handoffBackoff<<min(r.failures, 10), handoffBackoffMax))
 	r.failures++
-	r.done.LastError, r.done.LastErrorAt = err.Error(), time.Now()
+	r.delivered.LastError, r.delivered.LastErrorAt = err.Error(), time.Now()
 }
 
-// receivers returns the nodes that must get a hint for owner: the owner itself, or, if it does
+// hintReceivers returns the nodes that must get a hint for owner: the owner itself, or, if it does
 // not own the slot any more, all nodes that do or are coming to.
-func receivers(r *ring.Ring, owner string, slot uint16) []string {
+func hintReceivers(r *ring.Ring, owner string, slot uint16) []string {
 	p := r.Lookup(slot)
 	switch p.Role(owner) {
 	case ring.Owner, ring.Coming:
@@ -215,12 +215,12 @@ func receivers(r *ring.Ring, owner string, slot uint16) []string {
 	return slices.Concat(p.Owners, p.Coming)
 }
 
-// errWaits: hints have receivers that cannot be reached.
-var errWaits = errors.New("cannot be reached")
+// errUnreachable: hints have receivers that cannot be reached.
+var errUnreachable = errors.New("cannot be reached")
 
-// pass hands over the owner's hints page by page. It skips hints whose receivers cannot be
+// handOffHints hands over the owner's hints page by page. It skips hints whose receivers cannot be
 // reached. Any other failure ends the pass.
-func (h *Handoff) pass(ctx context.Context, owner string) error {
+func (h *Handoff) handOffHints(ctx context.Context, owner string) error {
 	var after []byte
 	var waits error
 	for {
@@ -230,13 +230,13 @@ func (h *Handoff) pass(ctx context.Context, owner string) error {
 			return fmt.Errorf("reading the hints: %w", err)
 		}
 		up := h.reachable(owner)
-		for _, p := range sortOut(v.Ring, owner, page.Cells) {
+		for _, p := range groupByReceivers(v.Ring, owner, page.Cells) {
 			if !up && len(p.to) == 1 && p.to[0] == owner {
 				continue // these wait for the owner, whose return claim notices
 			}
-			p.read = read
-			switch err := h.post(ctx, p, v); {
-			case errors.Is(err, errWaits):
+			p.readAt = read
+			switch err := h.deliverShipment(ctx, p, v); {
+			case errors.Is(err, errUnreachable):
 				waits = err
 			case err != nil:
 				return err
@@ -252,39 +252,39 @@ func (h *Handoff) pass(ctx context.Context, owner string) error {
 	}
 }
 
-// sortOut groups hints by their receivers.
-func sortOut(r *ring.Ring, owner string, cells []wire.KeyedCell) []parcel {
-	var out []parcel
+// groupByReceivers groups hints by their receivers.
+func groupByReceivers(r *ring.Ring, owner string, cells []wire.KeyedCell) []shipment {
+	var out []shipment
 	at := map[string]int{}
 	for _, kc := range cells {
-		to := receivers(r, owner, kc.Key.Slot)
+		to := hintReceivers(r, owner, kc.Key.Slot)
 		name := strings.Join(to, "\x00")
 		i, ok := at[name]
 		if !ok {
 			i = len(out)
 			at[name] = i
-			out = append(out, parcel{owner: owner, to: to})
+			out = append(out, shipment{owner: owner, to: to})
 		}
 		out[i].cells = append(out[i].cells, kc)
 	}
 	return out
 }
 
-// post delivers one parcel, if all its receivers can be reached.
-func (h *Handoff) post(ctx context.Context, p parcel, v *gossip.View) error {
+// deliverShipment delivers one parcel, if all its receivers can be reached.
+func (h *Handoff) deliverShipment(ctx context.Context, p shipment, v *gossip.View) error {
 	for _, node := range p.to {
 		if !h.reachable(node) {
-			return fmt.Errorf("%s %w", node, errWaits)
+			return fmt.Errorf("%s %w", node, errUnreachable)
 		}
 	}
-	if err := h.by.hand(ctx, p, func() bool { return h.views.View().History == v.History }); err != nil {
+	if err := h.delivery.deliverAndDrop(ctx, p, func() bool { return h.views.View().History == v.History }); err != nil {
 		return err
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.recipient(p.owner)
-	r.done.Cells += uint64(len(p.cells))
-	r.done.Bytes += uint64(pageBytes(p.cells))
+	r.delivered.Cells += uint64(len(p.cells))
+	r.delivered.Bytes += uint64(pageBytes(p.cells))
 	r.rate.add(float64(len(p.cells)), time.Now())
 	return nil
 }
@@ -295,7 +295,7 @@ func (h *Handoff) claimCompare(s *hint.Stats) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.recipient(s.Owner)
-	if !s.Full || !r.passed || r.comparing || time.Now().Before(r.compareAgain) {
+	if !s.Full || !r.drained || r.comparing || time.Now().Before(r.compareAt) {
 		return false
 	}
 	r.comparing = true
@@ -306,17 +306,17 @@ func (h *Handoff) releaseCompare(owner string, again time.Duration) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.recipient(owner)
-	r.comparing, r.compareAgain = false, time.Now().Add(again)
+	r.comparing, r.compareAt = false, time.Now().Add(again)
 }
 
-// compare has an owner compare all that it owns with the other owners. Then it clears the mark
+// requestFullCompare has an owner compare all that it owns with the other owners. Then it clears the mark
 // that says that not all of its hints could be kept.
-func (h *Handoff) compare(ctx context.Context, owner string, r *ring.Ring) {
+func (h *Handoff) requestFullCompare(ctx context.Context, owner string, r *ring.Ring) {
 	again := time.Duration(0)
 	defer func() { h.releaseCompare(owner, again) }()
 	if _, member := r.Member(owner); member && owner != h.opts.Self {
 		if _, err := ask(ctx, h.peers, owner, wire.KindCompare, nil); err != nil {
-			again = handoffAgainMax
+			again = handoffBackoffMax
 			h.opts.Logger.Info("an owner did not compare everything, will ask again", "err", err)
 			return
 		}

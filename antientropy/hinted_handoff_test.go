@@ -219,7 +219,7 @@ func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
 			t.Errorf("in a minute it was sent %d times", n)
 		}
 		net.set(nil)
-		time.Sleep(handoffAgainMax + time.Second)
+		time.Sleep(handoffBackoffMax + time.Second)
 		if keeper.kept() > 0 || !o.node("n1").has(keys[0], cell) {
 			t.Error("the hint did not get through in the end")
 		}
@@ -258,7 +258,7 @@ func TestHintsFollowTheRing(t *testing.T) {
 			t.Fatalf("%d of 2 hints are left with one owner away", keeper.kept())
 		}
 		o.node("n1").start()
-		time.Sleep(handoffAgainMax + time.Second)
+		time.Sleep(handoffBackoffMax + time.Second)
 		if keeper.kept() > 0 {
 			t.Errorf("%d hints are left", keeper.kept())
 		}
@@ -310,7 +310,7 @@ func TestOwnerOfTooManyHintsComparesEverything(t *testing.T) {
 			t.Errorf("the owner was asked %d times, and failed", net.count(wire.KindCompare))
 		}
 		net.set(nil)
-		time.Sleep(handoffAgainMax + 10*time.Second)
+		time.Sleep(handoffBackoffMax + 10*time.Second)
 		if full() {
 			t.Error("the owner has compared everything, and is marked still")
 		}

@@ -28,7 +28,7 @@ func LateWrites(ctx context.Context, store *replica.Replica, since, now int64, t
 				return n, err
 			}
 			for _, kc := range page.Cells {
-				commands := repeat(kc, since, now)
+				commands := replayCommands(kc, since, now)
 				if len(commands) > 0 && kc.Key.DB != db {
 					db = kc.Key.DB
 					writeCommand(out, []string{"SELECT", strconv.Itoa(int(db))})
@@ -47,10 +47,10 @@ func LateWrites(ctx context.Context, store *replica.Replica, since, now int64, t
 	return n, out.Flush()
 }
 
-// repeat returns the commands that set a cell to its present value, or nil if it was not
+// replayCommands returns the commands that set a cell to its present value, or nil if it was not
 // written after since. Increments have no time, so later increments of an older counter are not
 // found.
-func repeat(kc wire.KeyedCell, since, now int64) [][]string {
+func replayCommands(kc wire.KeyedCell, since, now int64) [][]string {
 	if !slices.ContainsFunc(kc.Cell.Versions, func(v version.Version) bool { return v.Time.Millis() > since }) {
 		return nil
 	}
@@ -61,9 +61,9 @@ func repeat(kc wire.KeyedCell, since, now int64) [][]string {
 	if v, ok := kc.Cell.View(now); ok {
 		commands, key := [][]string(nil), string(kc.Key.Key)
 		if v.Kind == version.Stream {
-			commands = repeatStream(key, v)
+			commands = replayStream(key, v)
 		} else {
-			commands = repeatCollection(key, v)
+			commands = replayCollection(key, v)
 		}
 		if v.Expiry() > 0 {
 			commands = append(commands, []string{"PEXPIREAT", key, strconv.FormatInt(v.Expiry(), 10)})
@@ -77,8 +77,8 @@ func repeat(kc wire.KeyedCell, since, now int64) [][]string {
 	return [][]string{args}
 }
 
-// repeatStream returns the commands that add the entries of a stream, and have its groups read from where they are.
-func repeatStream(key string, v version.View) (commands [][]string) {
+// replayStream returns the commands that add the entries of a stream, and have its groups read from where they are.
+func replayStream(key string, v version.View) (commands [][]string) {
 	for name := range v.All() {
 		value := v.Look(name)
 		switch {
@@ -96,8 +96,8 @@ func repeatStream(key string, v version.View) (commands [][]string) {
 	return commands
 }
 
-// repeatCollection returns the commands that add everything in a collection to what is there.
-func repeatCollection(key string, v version.View) [][]string {
+// replayCollection returns the commands that add everything in a collection to what is there.
+func replayCollection(key string, v version.View) [][]string {
 	args := []string{"SADD", key}
 	switch v.Kind {
 	case version.Hash:

@@ -18,14 +18,14 @@ import (
 const (
 	maxRanges    = 256 // hashes asked for at once
 	maxLeafSlots = 64  // slots whose leaves are asked for at once
-	// compareLanes is how many differing slots are looked into at a time.
-	compareLanes = 4
+	// compareWorkers is how many differing slots are looked into at a time.
+	compareWorkers = 4
 	// maxRepair bounds the cells that are repaired at once.
 	maxRepair = 128
 )
 
-// side is one of the two replicas that are compared.
-type side interface {
+// merkleTree is one of the two replicas that are compared.
+type merkleTree interface {
 	hashes(ctx context.Context, ranges []wire.SlotRange) ([]uint64, error)
 	leaves(ctx context.Context, slots []uint16) ([]leaves, error)
 	list(ctx context.Context, slot, set uint16, after []byte) (wire.Listing, error)
@@ -35,7 +35,7 @@ type side interface {
 // repaired. It always asks the other replica first. Both answers cover at least what the two
 // replicas held when the compare began.
 type comparison struct {
-	mine, theirs side
+	local, remote merkleTree
 	// repair makes both sides hold the same of these cells. sure is false if some were the same
 	// already when it looked.
 	repair func(ctx context.Context, keys []wire.Key) (sure bool, err error)
@@ -45,41 +45,41 @@ type comparison struct {
 
 // outcome is told the result of each slot, once. Several goroutines call it at the same time.
 type outcome struct {
-	stepped, unsure func(slots []uint16)
+	synced, unsure func(slots []uint16)
 	// failed returns the error that ends the compare, or nil if it is to go on.
 	failed func(slot uint16, err error) error
 }
 
 // run compares slots; those that are neighbours should be next to each other.
 func (c *comparison) run(ctx context.Context, slots []uint16) error {
-	for part := range slices.Chunk(chunks(slots), maxRanges) {
-		exact, wide, err := c.unequal(ctx, part)
+	for part := range slices.Chunk(slotRanges(slots), maxRanges) {
+		exact, wide, err := c.compareRanges(ctx, part)
 		if err != nil {
 			return err
 		}
-		for narrow := range slices.Chunk(singles(wide), maxRanges) {
-			more, _, err := c.unequal(ctx, narrow)
+		for narrow := range slices.Chunk(singleSlotRanges(wide), maxRanges) {
+			more, _, err := c.compareRanges(ctx, narrow)
 			if err != nil {
 				return err
 			}
 			exact = append(exact, more...)
 		}
-		if err := c.slots(ctx, exact); err != nil {
+		if err := c.compareLeaves(ctx, exact); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// unequal asks both sides for the hashes of ranges. It returns the slots of the ranges that
+// compareRanges asks both sides for the hashes of ranges. It returns the slots of the ranges that
 // differ: exact has slots that are known to differ; wide has whole ranges, in which some slots
 // differ.
-func (c *comparison) unequal(ctx context.Context, ranges []wire.SlotRange) (exact, wide []uint16, err error) {
-	theirs, err := c.theirs.hashes(ctx, ranges)
+func (c *comparison) compareRanges(ctx context.Context, ranges []wire.SlotRange) (exact, wide []uint16, err error) {
+	theirs, err := c.remote.hashes(ctx, ranges)
 	if err != nil {
 		return nil, nil, err
 	}
-	mine, err := c.mine.hashes(ctx, ranges)
+	mine, err := c.local.hashes(ctx, ranges)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -94,33 +94,33 @@ func (c *comparison) unequal(ctx context.Context, ranges []wire.SlotRange) (exac
 			wide = appendSlots(wide, r)
 		}
 	}
-	c.stepped(same)
+	c.synced(same)
 	return exact, wide, nil
 }
 
-// slots compares the leaves of slots that differ.
-func (c *comparison) slots(ctx context.Context, slots []uint16) error {
+// compareLeaves compares the leaves of slots that differ.
+func (c *comparison) compareLeaves(ctx context.Context, slots []uint16) error {
 	for part := range slices.Chunk(slots, maxLeafSlots) {
-		theirs, err := c.theirs.leaves(ctx, part)
+		theirs, err := c.remote.leaves(ctx, part)
 		if err != nil {
 			return err
 		}
-		mine, err := c.mine.leaves(ctx, part)
+		mine, err := c.local.leaves(ctx, part)
 		if err != nil {
 			return err
 		}
 		g, gctx := errgroup.WithContext(ctx)
-		g.SetLimit(compareLanes)
+		g.SetLimit(compareWorkers)
 		for i, slot := range part {
-			if set := leafSet(&mine[i], &theirs[i]); set != 0 {
+			if set := differingLeaves(&mine[i], &theirs[i]); set != 0 {
 				g.Go(func() error {
-					if err := c.leaves(gctx, slot, set); err != nil {
+					if err := c.compareKeys(gctx, slot, set); err != nil {
 						return c.failed(slot, err)
 					}
 					return nil
 				})
 			} else {
-				c.stepped([]uint16{slot})
+				c.synced([]uint16{slot})
 			}
 		}
 		if err := g.Wait(); err != nil {
@@ -130,21 +130,21 @@ func (c *comparison) slots(ctx context.Context, slots []uint16) error {
 	return nil
 }
 
-// leaves lists what both sides hold in a set of a slot's leaves, and has the differing cells
+// compareKeys lists what both sides hold in a set of a slot's leaves, and has the differing cells
 // repaired.
-func (c *comparison) leaves(ctx context.Context, slot, set uint16) error {
+func (c *comparison) compareKeys(ctx context.Context, slot, set uint16) error {
 	c.differed(slot)
 	var mine, theirs listing
 	var keys []wire.Key
 	allSure := true
 	for !mine.ended() || !theirs.ended() || len(keys) > 0 {
-		if err := turn(ctx, &theirs, c.theirs, slot, set); err != nil {
+		if err := fetchNextPage(ctx, &theirs, c.remote, slot, set); err != nil {
 			return err
 		}
-		if err := turn(ctx, &mine, c.mine, slot, set); err != nil {
+		if err := fetchNextPage(ctx, &mine, c.local, slot, set); err != nil {
 			return err
 		}
-		keys = differing(keys, &mine, &theirs)
+		keys = diffListings(keys, &mine, &theirs)
 		ended := mine.ended() && theirs.ended()
 		for len(keys) >= maxRepair || ended && len(keys) > 0 {
 			n := min(len(keys), maxRepair)
@@ -156,16 +156,16 @@ func (c *comparison) leaves(ctx context.Context, slot, set uint16) error {
 		}
 	}
 	if allSure {
-		c.stepped([]uint16{slot})
+		c.synced([]uint16{slot})
 	} else {
 		c.unsure([]uint16{slot})
 	}
 	return nil
 }
 
-// turn fetches the listing's next page if everything before it has been compared.
-func turn(ctx context.Context, l *listing, from side, slot, set uint16) error {
-	if !l.wants() {
+// fetchNextPage fetches the listing's next page if everything before it has been compared.
+func fetchNextPage(ctx context.Context, l *listing, from merkleTree, slot, set uint16) error {
+	if !l.needsPage() {
 		return nil
 	}
 	p, err := from.list(ctx, slot, set, l.next)
@@ -178,24 +178,24 @@ func turn(ctx context.Context, l *listing, from side, slot, set uint16) error {
 // maxListed bounds the items of a page of a listing.
 const maxListed = 1024
 
-// remote is a peer's replica. What is moved for it is paced and counted.
-type remote struct {
+// remoteTree is a peer's replica. What is moved for it is paced and counted.
+type remoteTree struct {
 	name    string
 	peers   Peers
 	limiter pace.Limiter
 	bytes   *atomic.Uint64
 }
 
-func (r *remote) ask(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
+func (r *remoteTree) ask(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
 	answer, err := ask(ctx, r.peers, r.name, kind, body)
 	if err != nil {
 		return nil, err
 	}
-	return answer, r.moved(ctx, len(body)+len(answer))
+	return answer, r.chargeBytes(ctx, len(body)+len(answer))
 }
 
-// read asks for one cell.
-func (r *remote) read(ctx context.Context, a wire.Ask, stripped bool) (wire.Answer, error) {
+// readCell asks for one cell.
+func (r *remoteTree) readCell(ctx context.Context, a wire.Ask, stripped bool) (wire.Answer, error) {
 	body, err := r.ask(ctx, wire.KindRead, wire.AppendRead(nil, []wire.Ask{a}, stripped))
 	if err != nil {
 		return wire.Answer{}, err
@@ -207,19 +207,19 @@ func (r *remote) read(ctx context.Context, a wire.Ask, stripped bool) (wire.Answ
 	return answers[0], nil
 }
 
-// moved accounts for bytes after they were moved, since their number is known only then. The
+// chargeBytes accounts for bytes after they were moved, since their number is known only then. The
 // next piece of work waits for them.
-func (r *remote) moved(ctx context.Context, bytes int) error {
+func (r *remoteTree) chargeBytes(ctx context.Context, bytes int) error {
 	r.bytes.Add(uint64(bytes))
 	return r.limiter.Wait(ctx, bytes)
 }
 
-func (r *remote) hashes(ctx context.Context, ranges []wire.SlotRange) ([]uint64, error) {
-	return r.hashed(ctx, ranges, false, len(ranges))
+func (r *remoteTree) hashes(ctx context.Context, ranges []wire.SlotRange) ([]uint64, error) {
+	return r.fetchHashes(ctx, ranges, false, len(ranges))
 }
 
-func (r *remote) leaves(ctx context.Context, slots []uint16) ([]leaves, error) {
-	flat, err := r.hashed(ctx, singles(slots), true, merkle.LeavesPerSlot*len(slots))
+func (r *remoteTree) leaves(ctx context.Context, slots []uint16) ([]leaves, error) {
+	flat, err := r.fetchHashes(ctx, singleSlotRanges(slots), true, merkle.LeavesPerSlot*len(slots))
 	if err != nil {
 		return nil, err
 	}
@@ -230,7 +230,7 @@ func (r *remote) leaves(ctx context.Context, slots []uint16) ([]leaves, error) {
 	return out, nil
 }
 
-func (r *remote) hashed(ctx context.Context, ranges []wire.SlotRange, deep bool, n int) ([]uint64, error) {
+func (r *remoteTree) fetchHashes(ctx context.Context, ranges []wire.SlotRange, deep bool, n int) ([]uint64, error) {
 	body, err := r.ask(ctx, wire.KindHashes, wire.AppendHashes(nil, ranges, deep))
 	if err != nil {
 		return nil, err
@@ -242,7 +242,7 @@ func (r *remote) hashed(ctx context.Context, ranges []wire.SlotRange, deep bool,
 	return hashes, nil
 }
 
-func (r *remote) list(ctx context.Context, slot, set uint16, after []byte) (wire.Listing, error) {
+func (r *remoteTree) list(ctx context.Context, slot, set uint16, after []byte) (wire.Listing, error) {
 	body, err := r.ask(ctx, wire.KindList, wire.AppendList(nil, slot, set, after, maxListed))
 	if err != nil {
 		return wire.Listing{}, err
@@ -254,10 +254,10 @@ func (r *remote) list(ctx context.Context, slot, set uint16, after []byte) (wire
 	return l, nil
 }
 
-// local is this node's replica as a side.
-type local struct{ replica *replica.Replica }
+// localTree is this node's replica as a side.
+type localTree struct{ replica *replica.Replica }
 
-func (l local) hashes(_ context.Context, ranges []wire.SlotRange) ([]uint64, error) {
+func (l localTree) hashes(_ context.Context, ranges []wire.SlotRange) ([]uint64, error) {
 	out := make([]uint64, len(ranges))
 	for i, r := range ranges {
 		out[i] = l.replica.RangeHash(r.First, r.Last)
@@ -265,7 +265,7 @@ func (l local) hashes(_ context.Context, ranges []wire.SlotRange) ([]uint64, err
 	return out, nil
 }
 
-func (l local) leaves(_ context.Context, slots []uint16) ([]leaves, error) {
+func (l localTree) leaves(_ context.Context, slots []uint16) ([]leaves, error) {
 	out := make([]leaves, len(slots))
 	for i, slot := range slots {
 		out[i] = l.replica.Leaves(slot)
@@ -273,6 +273,6 @@ func (l local) leaves(_ context.Context, slots []uint16) ([]leaves, error) {
 	return out, nil
 }
 
-func (l local) list(ctx context.Context, slot, set uint16, after []byte) (wire.Listing, error) {
+func (l localTree) list(ctx context.Context, slot, set uint16, after []byte) (wire.Listing, error) {
 	return l.replica.List(ctx, slot, set, after, maxListed)
 }

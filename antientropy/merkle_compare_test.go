@@ -92,7 +92,7 @@ func compareCells(t rapid.TB, mine, theirs *cellsOf, slots []uint16) (stepped, u
 		}
 	}
 	c := comparison{
-		mine: mine, theirs: theirs, differed: func(uint16) {},
+		local: mine, remote: theirs, differed: func(uint16) {},
 		outcome: outcome{say(&stepped), say(&unsure), func(_ uint16, err error) error { return err }},
 		repair: func(_ context.Context, keys []wire.Key) (bool, error) {
 			mine.mu.Lock()
@@ -206,7 +206,7 @@ func TestCompareGoesOnAfterASlotFails(t *testing.T) {
 	var mu sync.Mutex
 	var stepped, failed []uint16
 	c := comparison{
-		mine: sides[0], theirs: sides[1], differed: func(uint16) {},
+		local: sides[0], remote: sides[1], differed: func(uint16) {},
 		repair: func(_ context.Context, keys []wire.Key) (bool, error) {
 			if keys[0].Slot%50 == 7 {
 				return false, errors.New("failed")
@@ -214,7 +214,7 @@ func TestCompareGoesOnAfterASlotFails(t *testing.T) {
 			return true, nil
 		},
 		outcome: outcome{
-			stepped: func(slots []uint16) {
+			synced: func(slots []uint16) {
 				mu.Lock()
 				defer mu.Unlock()
 				stepped = append(stepped, slots...)
@@ -251,7 +251,7 @@ func TestErrorsOfASlot(t *testing.T) {
 		context.Canceled:                                  false,
 		fmt.Errorf("n2: %w", &peer.RemoteError{Code: 77}): true,
 	} {
-		if got := ofSlot(err); got != want {
+		if got := isSlotError(err); got != want {
 			t.Errorf("%v: %v", err, got)
 		}
 	}

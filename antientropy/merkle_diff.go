@@ -11,8 +11,8 @@ import (
 // chunkSlots is how many neighbouring slots share one hash at the top.
 const chunkSlots = 64
 
-// chunks returns slots, in the same order, as ranges of at most chunkSlots.
-func chunks(slots []uint16) []wire.SlotRange {
+// slotRanges returns slots, in the same order, as ranges of at most chunkSlots.
+func slotRanges(slots []uint16) []wire.SlotRange {
 	var out []wire.SlotRange
 	for _, slot := range slots {
 		if n := len(out) - 1; n >= 0 && out[n].Last+1 == slot && slot-out[n].First < chunkSlots {
@@ -24,8 +24,8 @@ func chunks(slots []uint16) []wire.SlotRange {
 	return out
 }
 
-// singles returns each slot as a range.
-func singles(slots []uint16) []wire.SlotRange {
+// singleSlotRanges returns each slot as a range.
+func singleSlotRanges(slots []uint16) []wire.SlotRange {
 	out := make([]wire.SlotRange, len(slots))
 	for i, slot := range slots {
 		out[i] = wire.SlotRange{First: slot, Last: slot}
@@ -44,8 +44,8 @@ func appendSlots(dst []uint16, r wire.SlotRange) []uint16 {
 // leaves are a replica's leaf hashes of one slot.
 type leaves = [merkle.LeavesPerSlot]uint64
 
-// leafSet returns the leaves that differ, as a set of bits.
-func leafSet(mine, theirs *leaves) (set uint16) {
+// differingLeaves returns the leaves that differ, as a set of bits.
+func differingLeaves(mine, theirs *leaves) (set uint16) {
 	for i := range mine {
 		if mine[i] != theirs[i] {
 			set |= 1 << i
@@ -61,8 +61,8 @@ type listing struct {
 	done  bool   // there is no next page
 }
 
-// wants reports whether a page is needed to go on.
-func (l *listing) wants() bool { return len(l.items) == 0 && !l.done }
+// needsPage reports whether a page is needed to go on.
+func (l *listing) needsPage() bool { return len(l.items) == 0 && !l.done }
 
 func (l *listing) add(p wire.Listing) {
 	l.items, l.next, l.done = p.Items, p.Next, len(p.Next) == 0
@@ -71,10 +71,10 @@ func (l *listing) add(p wire.Listing) {
 // ended reports whether everything was compared.
 func (l *listing) ended() bool { return len(l.items) == 0 && l.done }
 
-// differing compares the two listings as far as both have been fetched, and removes what it has
+// diffListings compares the two listings as far as both have been fetched, and removes what it has
 // compared. It appends to dst the keys whose digests differ, or that only one side has.
-func differing(dst []wire.Key, mine, theirs *listing) []wire.Key {
-	for !mine.wants() && !theirs.wants() && !(mine.ended() && theirs.ended()) {
+func diffListings(dst []wire.Key, mine, theirs *listing) []wire.Key {
+	for !mine.needsPage() && !theirs.needsPage() && !(mine.ended() && theirs.ended()) {
 		order := 0
 		switch {
 		case mine.ended():

@@ -26,7 +26,7 @@ func TestChunksCoverTheSlots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		slots := slotSets.Draw(t, "slots")
 		var back []uint16
-		for _, r := range chunks(slots) {
+		for _, r := range slotRanges(slots) {
 			if r.Last < r.First || r.Last-r.First >= chunkSlots {
 				t.Fatalf("range %d to %d", r.First, r.Last)
 			}
@@ -40,7 +40,7 @@ func TestChunksCoverTheSlots(t *testing.T) {
 	for i := range all {
 		all[i] = uint16(i)
 	}
-	if got := len(chunks(all)); got != storage.Slots/chunkSlots {
+	if got := len(slotRanges(all)); got != storage.Slots/chunkSlots {
 		t.Errorf("all slots are %d ranges", got)
 	}
 }
@@ -48,7 +48,7 @@ func TestChunksCoverTheSlots(t *testing.T) {
 func TestLeafSet(t *testing.T) {
 	var a, b leaves
 	a[0], b[15], a[3], b[3] = 1, 1, 5, 5
-	if got := leafSet(&a, &b); got != 1<<0|1<<15 {
+	if got := differingLeaves(&a, &b); got != 1<<0|1<<15 {
 		t.Errorf("%b", got)
 	}
 }
@@ -88,13 +88,13 @@ func TestDifferingFindsExactlyWhatDiffers(t *testing.T) {
 		var mine, theirs listing
 		var keys []wire.Key
 		for !(mine.ended() && theirs.ended()) {
-			if mine.wants() {
+			if mine.needsPage() {
 				mine.add(pa(mine.next))
 			}
-			if theirs.wants() {
+			if theirs.needsPage() {
 				theirs.add(pb(theirs.next))
 			}
-			keys = differing(keys, &mine, &theirs)
+			keys = diffListings(keys, &mine, &theirs)
 		}
 		var got []string
 		for _, k := range keys {

@@ -42,14 +42,14 @@ type ExchangeOptions struct {
 // Exchange compares what this node holds with what the other owners of its
 // slots do, and has both sides hold the same (Dynamo, SOSP 2007, section 4.7).
 type Exchange struct {
-	opts   ExchangeOptions
-	store  *replica.Replica
-	peers  Peers
-	views  Views
-	counts exchangeCounts
-	wake   chan struct{} // capacity 1: look at once
-	taking chan taking
-	waited atomic.Int64 // when a write was last waited for in vain, Unix ns
+	opts           ExchangeOptions
+	store          *replica.Replica
+	peers          Peers
+	views          Views
+	counts         exchangeCounts
+	wake           chan struct{} // capacity 1: look at once
+	pulls          chan pullRequest
+	lastFutileWait atomic.Int64 // when a write was last waited for in vain, Unix ns
 
 	mu       sync.Mutex
 	schedule *schedule
@@ -64,11 +64,11 @@ type Exchange struct {
 // waiter is a peer that waits for a full compare as of since.
 type waiter struct {
 	since time.Duration
-	req   answerer
+	req   responder
 }
 
-// answerer is the part of a *peer.Request that answers it.
-type answerer interface {
+// responder is the part of a *peer.Request that answers it.
+type responder interface {
 	Reply(body []byte)
 	Fail(code peer.Code, text string)
 }
@@ -79,21 +79,21 @@ func NewExchange(o ExchangeOptions, store *replica.Replica, peers Peers, views V
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return &Exchange{
 		opts: o, store: store, peers: peers, views: views,
-		wake: make(chan struct{}, 1), taking: make(chan taking, maxTaking), schedule: newSchedule(o.Self),
+		wake: make(chan struct{}, 1), pulls: make(chan pullRequest, maxPullRequests), schedule: newSchedule(o.Self),
 	}
 }
 
 // Run compares until ctx ends.
 func (e *Exchange) Run(ctx context.Context) error {
 	var rounds sync.WaitGroup
-	rounds.Go(func() { e.takeIn(ctx) })
+	rounds.Go(func() { e.runPulls(ctx) })
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		for _, r := range e.due() {
-			rounds.Go(func() { e.round(ctx, r) })
+		for _, r := range e.dueRounds() {
+			rounds.Go(func() { e.runRound(ctx, r) })
 		}
-		e.answer()
+		e.answerWaiters()
 		select {
 		case <-tick.C:
 		case <-e.wake:
@@ -107,7 +107,7 @@ func (e *Exchange) Run(ctx context.Context) error {
 	return nil
 }
 
-func (e *Exchange) nudge() {
+func (e *Exchange) wakeUp() {
 	select {
 	case e.wake <- struct{}{}:
 	default:
@@ -136,17 +136,17 @@ func (e *Exchange) updateSchedule(now time.Duration) {
 	r := e.views.View().Ring
 	if r != e.ring {
 		e.ring = r
-		e.schedule.share(now, sharedSlots(r, e.opts.Self))
+		e.schedule.setShared(now, sharedSlots(r, e.opts.Self))
 	}
 	for _, m := range r.Members() {
 		if m.Name != e.opts.Self {
-			e.schedule.observe(now, m.Name, e.peers.Up(m.Name))
+			e.schedule.setPeerUp(now, m.Name, e.peers.Up(m.Name))
 		}
 	}
 }
 
-// due updates the schedule, and returns the rounds that should begin now.
-func (e *Exchange) due() []round {
+// dueRounds updates the schedule, and returns the rounds that should begin now.
+func (e *Exchange) dueRounds() []round {
 	if e.views.View().Ring == nil {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (e *Exchange) due() []round {
 	}
 	var out []round
 	for e.running < maxRounds {
-		r, ok := e.schedule.next(now)
+		r, ok := e.schedule.nextRound(now)
 		if !ok {
 			break
 		}
@@ -170,14 +170,14 @@ func (e *Exchange) due() []round {
 	return out
 }
 
-// round compares what is due with one peer.
-func (e *Exchange) round(ctx context.Context, r round) {
+// runRound compares what is due with one peer.
+func (e *Exchange) runRound(ctx context.Context, r round) {
 	var failed atomic.Int32
-	err := e.compare(ctx, r.peer, r.slots, outcome{
-		stepped: func(slots []uint16) { e.note(r, slots, e.schedule.stepped) },
-		unsure:  func(slots []uint16) { e.note(r, slots, e.schedule.unsure) },
+	err := e.compareSlots(ctx, r.peer, r.slots, outcome{
+		synced: func(slots []uint16) { e.recordOutcome(r, slots, e.schedule.markSynced) },
+		unsure: func(slots []uint16) { e.recordOutcome(r, slots, e.schedule.markUnsure) },
 		failed: func(slot uint16, err error) error {
-			if !ofSlot(err) || failed.Add(1) > maxFailed {
+			if !isSlotError(err) || failed.Add(1) > maxFailed {
 				return err
 			}
 			level := slog.LevelWarn
@@ -185,7 +185,7 @@ func (e *Exchange) round(ctx context.Context, r round) {
 				level = slog.LevelDebug // it knows of a change of owners earlier or later than this node
 			}
 			e.opts.Logger.Log(ctx, level, "a slot could not be compared, will try again", "peer", r.peer, "slot", slot, "err", err)
-			e.note(r, []uint16{slot}, e.schedule.unsure)
+			e.recordOutcome(r, []uint16{slot}, e.schedule.markUnsure)
 			return nil
 		},
 	})
@@ -199,37 +199,37 @@ func (e *Exchange) round(ctx context.Context, r round) {
 	now := e.store.Uptime()
 	e.mu.Lock()
 	e.running--
-	e.schedule.finish(now, r, err)
+	e.schedule.finishRound(now, r, err)
 	e.mu.Unlock()
-	e.nudge()
+	e.wakeUp()
 }
 
-// ofSlot reports whether an error may concern the cells of one slot only: the peer has
+// isSlotError reports whether an error may concern the cells of one slot only: the peer has
 // answered, and is neither stopping nor too busy.
-func ofSlot(err error) bool {
+func isSlotError(err error) bool {
 	var remote *peer.RemoteError
 	return errors.Is(err, wire.ErrMalformed) || errors.Is(err, replica.ErrNotLarge) || errors.Is(err, replica.ErrReplaced) ||
 		errors.As(err, &remote) && remote.Code != wire.CodeClosed && remote.Code != wire.CodeOverloaded
 }
 
-func (e *Exchange) note(r round, slots []uint16, as func(round, []uint16)) {
+func (e *Exchange) recordOutcome(r round, slots []uint16, as func(round, []uint16)) {
 	e.counts.compared.Add(uint64(len(slots)))
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	as(r, slots)
 }
 
-// compare compares slots with a peer, and repairs both sides.
-func (e *Exchange) compare(ctx context.Context, name string, slots []uint16, out outcome) error {
-	theirs := &remote{name: name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
+// compareSlots compares slots with a peer, and repairs both sides.
+func (e *Exchange) compareSlots(ctx context.Context, name string, slots []uint16, out outcome) error {
+	theirs := &remoteTree{name: name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
 	by := delivery{self: e.opts.Self, peers: e.peers}
-	r := repairer{mine: e.store, peer: theirs, counts: &e.counts,
-		take: func(ctx context.Context, k wire.Key) error { return e.take(ctx, theirs, k) },
+	r := repairer{local: e.store, peer: theirs, counts: &e.counts,
+		pull: func(ctx context.Context, k wire.Key) error { return e.pullCollection(ctx, theirs, k) },
 		push: func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error {
-			return by.push(ctx, name, cells, read)
+			return by.pushCells(ctx, name, cells, read)
 		}}
 	c := comparison{
-		mine: local{e.store}, theirs: theirs, repair: r.repair, outcome: out,
+		local: localTree{e.store}, remote: theirs, repair: r.repair, outcome: out,
 		differed: func(uint16) { e.counts.differed.Add(1) },
 	}
 	return c.run(ctx, slots)
@@ -240,25 +240,25 @@ func (e *Exchange) compare(ctx context.Context, name string, slots []uint16, out
 // is coming to own.
 func (e *Exchange) Compare(ctx context.Context, peer string, slots []uint16) error {
 	nothing := func([]uint16) {}
-	return e.compare(ctx, peer, slots, outcome{nothing, nothing, func(_ uint16, err error) error { return err }})
+	return e.compareSlots(ctx, peer, slots, outcome{nothing, nothing, func(_ uint16, err error) error { return err }})
 }
 
 // CompareSoon has a slot compared with all its owners at once.
 func (e *Exchange) CompareSoon(slot uint16) {
 	now := e.store.Uptime()
 	e.mu.Lock()
-	e.schedule.mark(now, slot)
+	e.schedule.requestSlot(now, slot)
 	e.mu.Unlock()
-	e.nudge()
+	e.wakeUp()
 }
 
-func (e *Exchange) serve(req answerer) {
+func (e *Exchange) serveCompare(req responder) {
 	now := e.store.Uptime()
 	e.mu.Lock()
 	closed, full := e.closed, len(e.waiting) >= maxWaiting
 	if !closed && !full {
 		e.waiting = append(e.waiting, waiter{since: now, req: req})
-		e.schedule.request(now)
+		e.schedule.requestFull(now)
 	}
 	e.mu.Unlock()
 	switch {
@@ -267,19 +267,19 @@ func (e *Exchange) serve(req answerer) {
 	case full:
 		req.Fail(wire.CodeOverloaded, "too many wait for a compare already")
 	default:
-		e.nudge()
+		e.wakeUp()
 	}
 }
 
-// answer answers the requests that have waited long enough, or too long.
-func (e *Exchange) answer() {
+// answerWaiters answers the requests that have waited long enough, or too long.
+func (e *Exchange) answerWaiters() {
 	now := e.store.Uptime()
 	var done, late []waiter
 	e.mu.Lock()
 	rest := e.waiting[:0]
 	for _, w := range e.waiting {
 		switch {
-		case e.ring != nil && e.schedule.fullSince(w.since):
+		case e.ring != nil && e.schedule.fullySyncedSince(w.since):
 			done = append(done, w)
 		case now-w.since >= compareWait:
 			late = append(late, w)
@@ -313,8 +313,8 @@ func (e *Exchange) close() []waiter {
 // answers a KindTakeIn request once this node has what the other one has.
 func (e *Exchange) Serve(req *peer.Request) {
 	if req.Kind == wire.KindPull {
-		e.serveTakeIn(req.From.Name, req.Body, req)
+		e.servePull(req.From.Name, req.Body, req)
 		return
 	}
-	e.serve(req)
+	e.serveCompare(req)
 }

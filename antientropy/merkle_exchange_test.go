@@ -149,7 +149,7 @@ func TestExchangeCostsWhatDiffers(t *testing.T) {
 		defer o.close()
 		o.load(cells)
 		o.settled(time.Minute)
-		time.Sleep(2 * quietFor)
+		time.Sleep(2 * quietPeriod)
 		before, sent := o.total(), o.wire()
 
 		k := testKey(4711)
@@ -313,7 +313,7 @@ func (o *owners) load(cells int) {
 // compareNow makes a KindCompare request of a node's own.
 func (e *Exchange) compareNow() error {
 	a := answered{make(chan error, 1)}
-	e.serve(a)
+	e.serveCompare(a)
 	return <-a.ended
 }
 
@@ -362,7 +362,7 @@ func (e *Exchange) request(t *testing.T) {
 	var waiting []answered
 	for range maxWaiting {
 		a := answered{make(chan error, 1)}
-		e.serve(a)
+		e.serveCompare(a)
 		waiting = append(waiting, a)
 	}
 	if err := e.compareNow(); err == nil {

@@ -26,10 +26,10 @@ type exchangeCounts struct {
 
 // repairer makes this node and a peer hold the same of some cells.
 type repairer struct {
-	mine   *replica.Replica
-	peer   *remote
+	local  *replica.Replica
+	peer   *remoteTree
 	push   func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error
-	take   func(context.Context, wire.Key) error // takes in a large collection of the peer
+	pull   func(context.Context, wire.Key) error // takes in a large collection of the peer
 	counts *exchangeCounts
 }
 
@@ -42,7 +42,7 @@ func (r *repairer) repair(ctx context.Context, keys []wire.Key) (sure bool, err 
 	sure = true
 	for len(keys) > 0 {
 		read := time.Now()
-		asks, cells := r.asks(keys)
+		asks, cells := r.readLocal(keys)
 		sure = sure && len(asks) == len(keys)
 		if len(asks) == 0 {
 			break
@@ -56,7 +56,7 @@ func (r *repairer) repair(ctx context.Context, keys []wire.Key) (sure bool, err 
 			return false, fmt.Errorf("%s: %w", r.peer.name, err)
 		}
 		keys = keys[:0:0]
-		plan := repairs{mine: r.mine}
+		plan := repairPlan{local: r.local}
 		for i := range answers {
 			if answers[i].Status == wire.Later {
 				keys = append(keys, asks[i].Key)
@@ -66,19 +66,19 @@ func (r *repairer) repair(ctx context.Context, keys []wire.Key) (sure bool, err 
 				return false, err
 			}
 		}
-		sure = sure && !plan.same && len(plan.take) == 0
-		if err := r.carryOut(ctx, &plan, read); err != nil {
+		sure = sure && !plan.same && len(plan.pull) == 0
+		if err := r.applyPlan(ctx, &plan, read); err != nil {
 			return false, err
 		}
 	}
 	return sure, nil
 }
 
-// asks reads this node's cells, and of large collections only the heads. Those that cannot be read are
+// readLocal reads this node's cells, and of large collections only the heads. Those that cannot be read are
 // left out: the mender sees to them.
-func (r *repairer) asks(keys []wire.Key) (asks []wire.Ask, cells []*version.Cell) {
+func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Ask, cells []*version.Cell) {
 	for _, k := range keys {
-		c, err := r.mine.Head(k)
+		c, err := r.local.Head(k)
 		if err != nil {
 			continue
 		}
@@ -91,41 +91,41 @@ func (r *repairer) asks(keys []wire.Key) (asks []wire.Ask, cells []*version.Cell
 	return asks, cells
 }
 
-// carryOut does what is planned, here and on the peer. What was read too long
+// applyPlan does what is planned, here and on the peer. What was read too long
 // ago is refused, and left to the next compare: it may have been collected
 // since.
-func (r *repairer) carryOut(ctx context.Context, plan *repairs, read time.Time) error {
-	if err := apply(ctx, r.mine, plan.here, read); err != nil {
+func (r *repairer) applyPlan(ctx context.Context, plan *repairPlan, read time.Time) error {
+	if err := applyCells(ctx, r.local, plan.toLocal, read); err != nil {
 		return err
 	}
-	r.counts.received.Add(uint64(len(plan.here)))
-	for _, k := range plan.take {
-		if err := r.take(ctx, k); err != nil {
+	r.counts.received.Add(uint64(len(plan.toLocal)))
+	for _, k := range plan.pull {
+		if err := r.pull(ctx, k); err != nil {
 			return err
 		}
 		r.counts.received.Add(1)
 	}
-	if len(plan.there) == 0 {
+	if len(plan.toRemote) == 0 {
 		return nil
 	}
-	if err := r.push(ctx, plan.there, read); err != nil {
+	if err := r.push(ctx, plan.toRemote, read); err != nil {
 		return err
 	}
-	r.counts.sent.Add(uint64(len(plan.there)))
-	return r.peer.moved(ctx, pageBytes(plan.there))
+	r.counts.sent.Add(uint64(len(plan.toRemote)))
+	return r.peer.chargeBytes(ctx, pageBytes(plan.toRemote))
 }
 
-// repairs is what makes two replicas hold the same.
-type repairs struct {
-	mine *replica.Replica
+// repairPlan is what makes two replicas hold the same.
+type repairPlan struct {
+	local *replica.Replica
 
-	here, there []wire.KeyedCell // there may be heads: of collections that the peer has to take
-	take        []wire.Key       // of large collections of the peer
-	same        bool             // some cells are the same on both sides
+	toLocal, toRemote []wire.KeyedCell // there may be heads: of collections that the peer has to take
+	pull              []wire.Key       // of large collections of the peer
+	same              bool             // some cells are the same on both sides
 }
 
 // add plans for a cell, as this node has it and as a peer answers for it.
-func (p *repairs) add(k wire.Key, mine *version.Cell, theirs wire.Answer) (err error) {
+func (p *repairPlan) add(k wire.Key, mine *version.Cell, theirs wire.Answer) (err error) {
 	switch {
 	case theirs.Status == wire.Same || theirs.Status == wire.Absent && mine == nil:
 		p.same = true
@@ -135,40 +135,40 @@ func (p *repairs) add(k wire.Key, mine *version.Cell, theirs wire.Answer) (err e
 		return nil
 	case mine.IsLarge() && mine.Size() >= wire.WholeBytes:
 		if theirs.Cell != nil {
-			p.here = append(p.here, wire.KeyedCell{Key: k, Cell: theirs.Cell})
+			p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: theirs.Cell})
 		}
-		p.there = append(p.there, wire.KeyedCell{Key: k, Cell: mine})
+		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: mine})
 		return nil
 	case mine.IsLarge():
-		if mine, err = p.mine.Get(k); err != nil {
+		if mine, err = p.local.Get(k); err != nil {
 			return err
 		}
 	}
 	merged := version.Merge(mine, theirs.Cell)
 	if merged.Digest() != mine.Digest() {
-		p.here = append(p.here, wire.KeyedCell{Key: k, Cell: merged})
+		p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: merged})
 	}
 	if merged.Digest() != theirs.Cell.Digest() {
-		p.there = append(p.there, wire.KeyedCell{Key: k, Cell: merged})
+		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: merged})
 	}
 	return nil
 }
 
 // addWrites plans for a large collection of which the peer has told only what this node lacks.
-func (p *repairs) addWrites(k wire.Key, mine *version.Cell, theirs wire.Answer) {
+func (p *repairPlan) addWrites(k wire.Key, mine *version.Cell, theirs wire.Answer) {
 	if theirs.Seen == nil {
-		p.take = append(p.take, k)
+		p.pull = append(p.pull, k)
 		return
 	}
 	if theirs.Cell != nil {
-		p.here = append(p.here, wire.KeyedCell{Key: k, Cell: theirs.Cell})
+		p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: theirs.Cell})
 	}
-	switch writes, _, ok := p.mine.Lacking(k, theirs.Seen); {
+	switch writes, _, ok := p.local.Lacking(k, theirs.Seen); {
 	case !ok:
-		p.there = append(p.there, wire.KeyedCell{Key: k, Cell: mine})
+		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: mine})
 	case writes != nil:
-		p.there = append(p.there, wire.KeyedCell{Key: k, Cell: writes})
+		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: writes})
 	case theirs.Cell == nil: // neither lacks a write, and yet they differ
-		p.take, p.there = append(p.take, k), append(p.there, wire.KeyedCell{Key: k, Cell: mine})
+		p.pull, p.toRemote = append(p.pull, k), append(p.toRemote, wire.KeyedCell{Key: k, Cell: mine})
 	}
 }

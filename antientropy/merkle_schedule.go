@@ -9,11 +9,11 @@ import (
 
 // When slots are compared.
 const (
-	// quietFor is how long a slot that has changed is left alone: what differs
+	// quietPeriod is how long a slot that has changed is left alone: what differs
 	// sooner is mostly on its way.
-	quietFor = time.Second
-	// patience is how long a slot that is never quiet goes uncompared.
-	patience = 30 * time.Second
+	quietPeriod = time.Second
+	// maxCompareDelay is how long a slot that is never quiet goes uncompared.
+	maxCompareDelay = 30 * time.Second
 	// retryPair is the least between two compares of a slot with one peer.
 	retryPair = time.Second
 	// fullEvery is how often everything is compared, even what seems to be in step.
@@ -28,8 +28,8 @@ const (
 // never is earlier than every time that a schedule knows.
 const never = time.Duration(-1 << 62)
 
-// hindsight is how long after its own timestamp a change may become visible.
-const hindsight = 100 * time.Millisecond
+// visibilityLag is how long after its own timestamp a change may become visible.
+const visibilityLag = 100 * time.Millisecond
 
 // changes tells when slots last changed on this node. Like all times of a schedule, these are
 // in the node's uptime; 0 means not since its start. *replica.Replica does.
@@ -44,7 +44,7 @@ type changes interface {
 // is pure: its owner tells it the time.
 type schedule struct {
 	self  string
-	plans map[string]*plan
+	plans map[string]*peerPlan
 	// stale: something happened since the last scan that may make a slot due.
 	stale bool
 }
@@ -56,11 +56,11 @@ type round struct {
 	start time.Duration
 }
 
-func newSchedule(self string) *schedule { return &schedule{self: self, plans: map[string]*plan{}} }
+func newSchedule(self string) *schedule { return &schedule{self: self, plans: map[string]*peerPlan{}} }
 
-// share says which slots are shared with whom, in order. What is known of
+// setShared says which slots are shared with whom, in order. What is known of
 // those that stay is kept; new ones are due at once.
-func (s *schedule) share(now time.Duration, shared map[string][]uint16) {
+func (s *schedule) setShared(now time.Duration, shared map[string][]uint16) {
 	for name := range s.plans {
 		if len(shared[name]) == 0 {
 			delete(s.plans, name)
@@ -72,7 +72,7 @@ func (s *schedule) share(now time.Duration, shared map[string][]uint16) {
 		}
 		p := s.plans[name]
 		if p == nil {
-			p = &plan{since: now, want: now, full: never, hold: never, began: never}
+			p = &peerPlan{since: now, fullDue: now, fullySynced: never, retryAt: never, began: never}
 			s.plans[name] = p
 		}
 		old := p.pairs
@@ -84,10 +84,10 @@ func (s *schedule) share(now time.Duration, shared map[string][]uint16) {
 			if len(old) > 0 && old[0].slot == slot {
 				p.pairs[i] = old[0]
 			} else {
-				p.pairs[i] = pair{slot: slot, stepped: never, tried: never, want: never, dirty: never}
+				p.pairs[i] = pair{slot: slot, synced: never, compared: never, dueAt: never, dirty: never}
 			}
 		}
-		p.block()
+		p.buildBlocks()
 		if p.from = 0; s.self > name {
 			// The peer compares with this node as well. One of the two begins in the middle, so
 			// that they do not do the same work at the same time.
@@ -97,34 +97,34 @@ func (s *schedule) share(now time.Duration, shared map[string][]uint16) {
 	s.stale = true
 }
 
-// observe says whether a peer can be reached. With one that comes back
+// setPeerUp says whether a peer can be reached. With one that comes back
 // everything is compared: it may have missed writes, or lost its disk.
-func (s *schedule) observe(now time.Duration, name string, up bool) {
+func (s *schedule) setPeerUp(now time.Duration, name string, up bool) {
 	p := s.plans[name]
 	if p == nil || p.up == up {
 		return
 	}
 	p.up = up
 	if up {
-		p.since, p.want, p.hold, p.backoff = now, now, never, 0
+		p.since, p.fullDue, p.retryAt, p.backoff = now, now, never, 0
 		s.stale = true
 	}
 }
 
-// request has everything compared with everybody, as of now.
-func (s *schedule) request(now time.Duration) {
+// requestFull has everything compared with everybody, as of now.
+func (s *schedule) requestFull(now time.Duration) {
 	for _, p := range s.plans {
-		p.want = now
+		p.fullDue = now
 	}
 	s.stale = true
 }
 
-// mark has one slot compared with everybody, as of now.
-func (s *schedule) mark(now time.Duration, slot uint16) {
+// requestSlot has one slot compared with everybody, as of now.
+func (s *schedule) requestSlot(now time.Duration, slot uint16) {
 	for _, p := range s.plans {
 		if pr, at := p.find(slot); pr != nil {
-			pr.want, pr.tried = now, never
-			p.blocks[at].still = never
+			pr.dueAt, pr.compared = now, never
+			p.blocks[at].cleanAt = never
 		}
 	}
 	s.stale = true
@@ -134,27 +134,27 @@ func (s *schedule) mark(now time.Duration, slot uint16) {
 func (s *schedule) scan(now time.Duration, slots changes) {
 	s.stale = false
 	for _, p := range s.plans {
-		p.due, p.open, p.more = p.due[:0], 0, false
+		p.due, p.unsynced, p.more = p.due[:0], 0, false
 		if !p.up {
 			continue
 		}
-		if now-p.want >= fullEvery {
-			p.want = now
+		if now-p.fullDue >= fullEvery {
+			p.fullDue = now
 		}
 		full := true
 		for i := range p.blocks {
 			b := &p.blocks[(p.from+i)%len(p.blocks)]
-			if p.passOver(b, slots) {
+			if p.canSkip(b, slots) {
 				continue
 			}
-			open, done := p.look(b, now, slots)
-			if p.open += open; open == 0 {
-				b.still = now
+			open, done := p.scanBlock(b, now, slots)
+			if p.unsynced += open; open == 0 {
+				b.cleanAt = now
 			}
 			full = full && done
 		}
 		if full {
-			p.full = p.want
+			p.fullySynced = p.fullDue
 		}
 	}
 }
@@ -163,19 +163,19 @@ func (s *schedule) scan(now time.Duration, slots changes) {
 // something, or everything has to be compared again.
 func (s *schedule) idle(now time.Duration) bool {
 	for _, p := range s.plans {
-		if p.up && (p.open > 0 || now-p.want >= fullEvery) {
+		if p.up && (p.unsynced > 0 || now-p.fullDue >= fullEvery) {
 			return false
 		}
 	}
 	return !s.stale
 }
 
-// next returns a round of what the last scan found due, with the peer whose
+// nextRound returns a round of what the last scan found due, with the peer whose
 // turn it is. The peer is busy until finish.
-func (s *schedule) next(now time.Duration) (round, bool) {
+func (s *schedule) nextRound(now time.Duration) (round, bool) {
 	name := ""
 	for n, p := range s.plans {
-		if !p.up || p.busy || p.hold > now || len(p.due) == 0 {
+		if !p.up || p.busy || p.retryAt > now || len(p.due) == 0 {
 			continue
 		}
 		if name == "" || p.began < s.plans[name].began || p.began == s.plans[name].began && n < name {
@@ -192,22 +192,22 @@ func (s *schedule) next(now time.Duration) (round, bool) {
 	return r, true
 }
 
-// stepped says that slots are in step with the round's peer as of its start.
-func (s *schedule) stepped(r round, slots []uint16) {
-	s.each(r, slots, func(pr *pair, _ *block) {
-		pr.stepped, pr.tried, pr.dirty = max(pr.stepped, r.start), r.start, never
+// markSynced says that slots are in step with the round's peer as of its start.
+func (s *schedule) markSynced(r round, slots []uint16) {
+	s.forEachPair(r, slots, func(pr *pair, _ *block) {
+		pr.synced, pr.compared, pr.dirty = max(pr.synced, r.start), r.start, never
 	})
 }
 
-// unsure says that slots were compared, and whether they are in step is not
+// markUnsure says that slots were compared, and whether they are in step is not
 // known: they are to be compared again.
-func (s *schedule) unsure(r round, slots []uint16) {
-	s.each(r, slots, func(pr *pair, b *block) {
-		pr.tried, pr.want, b.still = r.start, max(pr.want, r.start), never
+func (s *schedule) markUnsure(r round, slots []uint16) {
+	s.forEachPair(r, slots, func(pr *pair, b *block) {
+		pr.compared, pr.dueAt, b.cleanAt = r.start, max(pr.dueAt, r.start), never
 	})
 }
 
-func (s *schedule) each(r round, slots []uint16, do func(*pair, *block)) {
+func (s *schedule) forEachPair(r round, slots []uint16, do func(*pair, *block)) {
 	p := s.plans[r.peer]
 	if p == nil {
 		return
@@ -225,9 +225,9 @@ func (s *schedule) each(r round, slots []uint16, do func(*pair, *block)) {
 	}
 }
 
-// finish ends a round. If it failed, the peer is left alone for a while, and the next round
+// finishRound ends a round. If it failed, the peer is left alone for a while, and the next round
 // begins with what this one did not reach.
-func (s *schedule) finish(now time.Duration, r round, err error) {
+func (s *schedule) finishRound(now time.Duration, r round, err error) {
 	p := s.plans[r.peer]
 	if p == nil {
 		return
@@ -239,38 +239,38 @@ func (s *schedule) finish(now time.Duration, r round, err error) {
 		return
 	}
 	p.backoff = min(max(2*p.backoff, backoffMin), backoffMax)
-	p.hold = now + p.backoff
+	p.retryAt = now + p.backoff
 	for _, slot := range r.slots {
-		if pr, at := p.find(slot); pr != nil && pr.tried < r.start {
+		if pr, at := p.find(slot); pr != nil && pr.compared < r.start {
 			p.from = at
 			break
 		}
 	}
 }
 
-// fullSince reports whether everything was compared with everybody since then.
-func (s *schedule) fullSince(then time.Duration) bool {
+// fullySyncedSince reports whether everything was compared with everybody since then.
+func (s *schedule) fullySyncedSince(then time.Duration) bool {
 	for _, p := range s.plans {
-		if p.full < then {
+		if p.fullySynced < then {
 			return false
 		}
 	}
 	return true
 }
 
-// unstepped returns how many pairs are not known to be in step, and for how long the oldest of
+// countUnsynced returns how many pairs are not known to be in step, and for how long the oldest of
 // them has been so.
-func (s *schedule) unstepped(now time.Duration, slots changes) (n int, lag time.Duration) {
+func (s *schedule) countUnsynced(now time.Duration, slots changes) (n int, lag time.Duration) {
 	for _, p := range s.plans {
 		for i := range p.blocks {
 			b := &p.blocks[i]
-			if p.passOver(b, slots) {
+			if p.canSkip(b, slots) {
 				continue
 			}
 			for k := range b.pairs {
 				pr := &b.pairs[k]
-				if at := slots.Slot(pr.slot).Changed; !p.known(pr, at) {
-					n, lag = n+1, max(lag, now-p.unknownSince(pr, at))
+				if at := slots.Slot(pr.slot).Changed; !p.isSynced(pr, at) {
+					n, lag = n+1, max(lag, now-p.unsyncedSince(pr, at))
 				}
 			}
 		}
@@ -278,10 +278,10 @@ func (s *schedule) unstepped(now time.Duration, slots changes) (n int, lag time.
 	return n, lag
 }
 
-// reunions returns how far the compare is with each peer that has become reachable, until
+// resyncs returns how far the compare is with each peer that has become reachable, until
 // everything has been compared with it. peers says who can be reached now: the schedule may not
 // have been told yet.
-func (s *schedule) reunions(peers map[string]bool) map[string]Resync {
+func (s *schedule) resyncs(peers map[string]bool) map[string]Resync {
 	out := map[string]Resync{}
 	for name, p := range s.plans {
 		r := Resync{Slots: len(p.pairs)}
@@ -291,11 +291,11 @@ func (s *schedule) reunions(peers map[string]bool) map[string]Resync {
 		case !p.up:
 			out[name] = r
 			continue
-		case p.full >= p.since:
+		case p.fullySynced >= p.since:
 			continue
 		}
 		for i := range p.pairs {
-			if p.pairs[i].stepped >= p.since {
+			if p.pairs[i].synced >= p.since {
 				r.Done++
 			}
 		}
@@ -306,67 +306,67 @@ func (s *schedule) reunions(peers map[string]bool) map[string]Resync {
 	return out
 }
 
-// unknownSince returns the earliest time at which a pair may have got out of step. Only the
+// unsyncedSince returns the earliest time at which a pair may have got out of step. Only the
 // last change of a slot is known: there may have been earlier ones since the slot was last
 // looked at.
-func (p *plan) unknownSince(pr *pair, changed time.Duration) time.Duration {
+func (p *peerPlan) unsyncedSince(pr *pair, changed time.Duration) time.Duration {
 	switch {
 	case pr.dirty != never:
-		return max(pr.stepped, pr.dirty-scanEvery)
+		return max(pr.synced, pr.dirty-scanEvery)
 	case pr.changed(changed):
-		return max(pr.stepped, changed-scanEvery)
+		return max(pr.synced, changed-scanEvery)
 	}
-	return max(p.since, pr.want)
+	return max(p.since, pr.dueAt)
 }
 
-// plan is what is known of one peer.
-type plan struct {
-	up, busy bool
-	since    time.Duration // when the peer came back: what was known before does not count
-	want     time.Duration // everything is to be compared as of this
-	full     time.Duration // as of when everything was last in step
-	hold     time.Duration // no round before this
-	backoff  time.Duration
-	began    time.Duration // start of the last round: the peer with the earliest is next
-	pairs    []pair        // by slot
-	blocks   []block       // of them
-	from     int           // the block that the next round begins with
-	due      []uint16      // to be compared, as of the last scan
-	more     bool          // there was more than fits into a round
-	open     int           // pairs not in step, as of the last scan
+// peerPlan is what is known of one peer.
+type peerPlan struct {
+	up, busy    bool
+	since       time.Duration // when the peer came back: what was known before does not count
+	fullDue     time.Duration // everything is to be compared as of this
+	fullySynced time.Duration // as of when everything was last in step
+	retryAt     time.Duration // no round before this
+	backoff     time.Duration
+	began       time.Duration // start of the last round: the peer with the earliest is next
+	pairs       []pair        // by slot
+	blocks      []block       // of them
+	from        int           // the block that the next round begins with
+	due         []uint16      // to be compared, as of the last scan
+	more        bool          // there was more than fits into a round
+	unsynced    int           // pairs not in step, as of the last scan
 }
 
 // pair is one slot shared with one peer.
 type pair struct {
-	slot    uint16
-	stepped time.Duration // as of when both were last known to hold the same
-	tried   time.Duration // when the two were last compared
-	want    time.Duration // it is to be compared as of this
-	dirty   time.Duration // the first change seen since stepped
+	slot     uint16
+	synced   time.Duration // as of when both were last known to hold the same
+	compared time.Duration // when the two were last compared
+	dueAt    time.Duration // it is to be compared as of this
+	dirty    time.Duration // the first change seen since stepped
 }
 
 // block is the pairs of neighbouring slots. Most of the time nothing is to be
 // done about them, and they are passed over at once.
 type block struct {
 	pairs []pair
-	// still is when the pairs were last looked at, if all were in step; never: some were not.
-	still time.Duration
+	// cleanAt is when the pairs were last looked at, if all were in step; never: some were not.
+	cleanAt time.Duration
 }
 
-// block divides the pairs into blocks.
-func (p *plan) block() {
+// buildBlocks divides the pairs into blocks.
+func (p *peerPlan) buildBlocks() {
 	p.blocks = p.blocks[:0]
 	for lo, hi := 0, 0; lo < len(p.pairs); lo = hi {
 		for hi < len(p.pairs) && p.pairs[hi].slot/chunkSlots == p.pairs[lo].slot/chunkSlots {
 			hi++
 		}
-		p.blocks = append(p.blocks, block{pairs: p.pairs[lo:hi], still: never})
+		p.blocks = append(p.blocks, block{pairs: p.pairs[lo:hi], cleanAt: never})
 	}
 }
 
 // find returns the slot's pair, nil if it is not shared, and the index of its
 // block, or of where that would be.
-func (p *plan) find(slot uint16) (*pair, int) {
+func (p *peerPlan) find(slot uint16) (*pair, int) {
 	rest, at := p.pairsFrom(slot)
 	if len(rest) == 0 {
 		return nil, at
@@ -375,7 +375,7 @@ func (p *plan) find(slot uint16) (*pair, int) {
 }
 
 // pairsFrom is find, but returns the pairs behind the slot's in its block too.
-func (p *plan) pairsFrom(slot uint16) ([]pair, int) {
+func (p *peerPlan) pairsFrom(slot uint16) ([]pair, int) {
 	at, ok := slices.BinarySearchFunc(p.blocks, slot, func(b block, slot uint16) int {
 		return int(b.pairs[0].slot/chunkSlots) - int(slot/chunkSlots)
 	})
@@ -390,50 +390,50 @@ func (p *plan) pairsFrom(slot uint16) ([]pair, int) {
 	return pairs[i:], at
 }
 
-// passOver reports whether a block's pairs are all in step, and have been
+// canSkip reports whether a block's pairs are all in step, and have been
 // since it was last looked at.
-func (p *plan) passOver(b *block, slots changes) bool {
-	return b.still > p.since && b.still > p.want && slots.Changed(b.pairs[0].slot, b.pairs[len(b.pairs)-1].slot) < b.still-hindsight
+func (p *peerPlan) canSkip(b *block, slots changes) bool {
+	return b.cleanAt > p.since && b.cleanAt > p.fullDue && slots.Changed(b.pairs[0].slot, b.pairs[len(b.pairs)-1].slot) < b.cleanAt-visibilityLag
 }
 
-// known reports whether the pair is known to be in step. changed is the last change of its
+// isSynced reports whether the pair is known to be in step. changed is the last change of its
 // slot.
-func (p *plan) known(pr *pair, changed time.Duration) bool {
-	return pr.stepped >= p.since && pr.stepped >= pr.want && !pr.changed(changed)
+func (p *peerPlan) isSynced(pr *pair, changed time.Duration) bool {
+	return pr.synced >= p.since && pr.synced >= pr.dueAt && !pr.changed(changed)
 }
 
 // changed reports whether the slot has changed since it was in step, or may
 // have.
 func (pr *pair) changed(changed time.Duration) bool {
-	return changed > 0 && changed >= pr.stepped-hindsight
+	return changed > 0 && changed >= pr.synced-visibilityLag
 }
 
-func (p *plan) isDue(pr *pair, now, changed time.Duration) bool {
+func (p *peerPlan) isDue(pr *pair, now, changed time.Duration) bool {
 	switch {
-	case pr.stepped < max(p.want, pr.want):
-		return pr.tried == never || now-pr.tried >= retryPair
+	case pr.synced < max(p.fullDue, pr.dueAt):
+		return pr.compared == never || now-pr.compared >= retryPair
 	case !pr.changed(changed):
 		return false
-	case now-changed >= quietFor:
-		return pr.tried == never || now-pr.tried >= retryPair
+	case now-changed >= quietPeriod:
+		return pr.compared == never || now-pr.compared >= retryPair
 	}
-	return now-max(pr.stepped, pr.tried) >= patience
+	return now-max(pr.synced, pr.compared) >= maxCompareDelay
 }
 
-// look looks for what is due in a block. It returns how many of its pairs are not known to be
+// scanBlock looks for what is due in a block. It returns how many of its pairs are not known to be
 // in step, and whether all have been in step since the plan's want.
-func (p *plan) look(b *block, now time.Duration, slots changes) (open int, full bool) {
-	b.still, full = never, true
+func (p *peerPlan) scanBlock(b *block, now time.Duration, slots changes) (open int, full bool) {
+	b.cleanAt, full = never, true
 	for i := range b.pairs {
 		pr := &b.pairs[i]
 		at := slots.Slot(pr.slot).Changed
 		if pr.dirty == never && pr.changed(at) {
 			pr.dirty = at
 		}
-		if !p.known(pr, at) || pr.stepped < p.want {
+		if !p.isSynced(pr, at) || pr.synced < p.fullDue {
 			open++
 		}
-		full = full && pr.stepped >= p.want
+		full = full && pr.synced >= p.fullDue
 		if p.busy || !p.isDue(pr, now, at) {
 			continue
 		}

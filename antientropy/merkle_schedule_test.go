@@ -21,7 +21,7 @@ type desk struct {
 
 func newDesk(shared map[string][]uint16) *desk {
 	d := &desk{schedule: newSchedule("n1"), now: time.Second, changed: map[uint16]time.Duration{}}
-	d.share(d.now, shared)
+	d.setShared(d.now, shared)
 	return d
 }
 
@@ -48,7 +48,7 @@ func (d *desk) rounds() map[string][]uint16 {
 	out := map[string][]uint16{}
 	for {
 		d.scan(d.now, d)
-		r, ok := d.next(d.now)
+		r, ok := d.nextRound(d.now)
 		if !ok {
 			for _, slots := range out {
 				slices.Sort(slots)
@@ -56,13 +56,13 @@ func (d *desk) rounds() map[string][]uint16 {
 			return out
 		}
 		out[r.peer] = append(out[r.peer], r.slots...)
-		d.stepped(r, r.slots)
-		d.finish(d.now, r, nil)
+		d.markSynced(r, r.slots)
+		d.finishRound(d.now, r, nil)
 	}
 }
 
 func (d *desk) open() int {
-	n, _ := d.unstepped(d.now, d)
+	n, _ := d.countUnsynced(d.now, d)
 	return n
 }
 
@@ -79,20 +79,20 @@ func TestScheduleComparesEverythingWithAPeerThatComesUp(t *testing.T) {
 	if d.open() != 4 {
 		t.Errorf("%d pairs open before anything was compared", d.open())
 	}
-	d.observe(d.now, "n2", true)
+	d.setPeerUp(d.now, "n2", true)
 	wantRounds(t, d.rounds(), map[string][]uint16{"n2": {1, 2}})
-	d.observe(d.now, "n3", true)
+	d.setPeerUp(d.now, "n3", true)
 	wantRounds(t, d.rounds(), map[string][]uint16{"n3": {2, 5}})
-	if d.open() != 0 || !d.fullSince(d.now) || !d.idle(d.now) {
-		t.Errorf("%d pairs open, full %v, idle %v", d.open(), d.fullSince(d.now), d.idle(d.now))
+	if d.open() != 0 || !d.fullySyncedSince(d.now) || !d.idle(d.now) {
+		t.Errorf("%d pairs open, full %v, idle %v", d.open(), d.fullySyncedSince(d.now), d.idle(d.now))
 	}
 	d.now += time.Minute
-	d.observe(d.now, "n2", false)
+	d.setPeerUp(d.now, "n2", false)
 	if d.open() != 0 {
 		t.Error("a peer that went away is out of step without a change")
 	}
-	d.observe(d.now, "n2", true)
-	if n, lag := d.unstepped(d.now+time.Second, d); n != 2 || lag != time.Second {
+	d.setPeerUp(d.now, "n2", true)
+	if n, lag := d.countUnsynced(d.now+time.Second, d); n != 2 || lag != time.Second {
 		t.Errorf("after its return %d pairs are open, for %v", n, lag)
 	}
 	wantRounds(t, d.rounds(), map[string][]uint16{"n2": {1, 2}})
@@ -105,30 +105,30 @@ func TestScheduleKnowsWhoIsBack(t *testing.T) {
 	up := map[string]bool{} // as the node knows it
 	want := func(when string, want map[string]Resync) {
 		t.Helper()
-		if got := d.reunions(up); !maps.Equal(got, want) {
+		if got := d.resyncs(up); !maps.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", when, got, want)
 		}
 	}
 	want("before it was ever up", nil)
 	up["n2"] = true
 	want("up, and the schedule has not heard of it", map[string]Resync{"n2": {Slots: 2}})
-	d.observe(d.now, "n2", true)
+	d.setPeerUp(d.now, "n2", true)
 	want("up for the first time", map[string]Resync{"n2": {Slots: 2}})
 	d.rounds()
 	want("all compared", nil)
 	d.now += time.Minute
 	d.change(1)
 	want("up, and written to", nil)
-	d.observe(d.now, "n2", false)
+	d.setPeerUp(d.now, "n2", false)
 	up["n2"] = false
 	want("down", nil)
 	up["n2"] = true
 	d.now += time.Minute
-	d.observe(d.now, "n2", true)
+	d.setPeerUp(d.now, "n2", true)
 	want("back", map[string]Resync{"n2": {Slots: 2}})
-	d.stepped(round{peer: "n2", start: d.now}, []uint16{2})
+	d.markSynced(round{peer: "n2", start: d.now}, []uint16{2})
 	want("half of it compared", map[string]Resync{"n2": {Slots: 2, Done: 1}})
-	d.stepped(round{peer: "n2", start: d.now}, []uint16{1})
+	d.markSynced(round{peer: "n2", start: d.now}, []uint16{1})
 	want("the rest compared, and not looked at yet", nil)
 	d.rounds()
 	want("all compared again", nil)
@@ -136,14 +136,14 @@ func TestScheduleKnowsWhoIsBack(t *testing.T) {
 
 func TestScheduleWaitsForQuiet(t *testing.T) {
 	d := newDesk(map[string][]uint16{"n2": {1, 2}})
-	d.observe(d.now, "n2", true)
+	d.setPeerUp(d.now, "n2", true)
 	d.rounds()
 	d.now += 10 * time.Second
 	d.change(2)
 	if d.open() != 1 {
 		t.Fatalf("%d pairs open after a change", d.open())
 	}
-	d.now += quietFor - 1
+	d.now += quietPeriod - 1
 	wantRounds(t, d.rounds(), nil)
 	d.now++
 	wantRounds(t, d.rounds(), map[string][]uint16{"n2": {2}})
@@ -153,14 +153,14 @@ func TestScheduleWaitsForQuiet(t *testing.T) {
 	// A slot that never is quiet has its turn all the same.
 	began := d.now
 	for {
-		d.now += quietFor / 2
+		d.now += quietPeriod / 2
 		d.change(1)
 		if got := d.rounds(); len(got) > 0 {
 			wantRounds(t, got, map[string][]uint16{"n2": {1}})
 			break
 		}
 	}
-	if d.now-began > patience {
+	if d.now-began > maxCompareDelay {
 		t.Errorf("it took %v", d.now-began)
 	}
 	// The compare does not cover a change that was made in the moment when it began.
@@ -171,7 +171,7 @@ func TestScheduleWaitsForQuiet(t *testing.T) {
 
 func TestScheduleComparesEverythingNowAndThen(t *testing.T) {
 	d := newDesk(map[string][]uint16{"n2": {1, 2}})
-	d.observe(d.now, "n2", true)
+	d.setPeerUp(d.now, "n2", true)
 	d.rounds()
 	d.now += fullEvery - 1
 	if !d.idle(d.now) {
@@ -186,23 +186,23 @@ func TestScheduleComparesEverythingNowAndThen(t *testing.T) {
 		t.Error("the periodic compare makes pairs count as out of step")
 	}
 	d.now += time.Minute
-	d.request(d.now)
-	if d.fullSince(d.now) {
+	d.requestFull(d.now)
+	if d.fullySyncedSince(d.now) {
 		t.Error("everything is compared before it is")
 	}
 	wantRounds(t, d.rounds(), map[string][]uint16{"n2": {1, 2}})
-	if !d.fullSince(d.now) {
+	if !d.fullySyncedSince(d.now) {
 		t.Error("everything was compared, but not known to be")
 	}
 }
 
 func TestScheduleMarksAreDueAtOnce(t *testing.T) {
 	d := newDesk(map[string][]uint16{"n2": {1, 2}, "n3": {2}})
-	d.observe(d.now, "n2", true)
-	d.observe(d.now, "n3", true)
+	d.setPeerUp(d.now, "n2", true)
+	d.setPeerUp(d.now, "n3", true)
 	d.rounds()
 	d.now += time.Millisecond
-	d.mark(d.now, 2)
+	d.requestSlot(d.now, 2)
 	if d.open() != 2 {
 		t.Errorf("%d open", d.open())
 	}
@@ -211,35 +211,35 @@ func TestScheduleMarksAreDueAtOnce(t *testing.T) {
 
 func TestScheduleBacksOff(t *testing.T) {
 	d := newDesk(map[string][]uint16{"n2": {1}})
-	d.observe(d.now, "n2", true)
+	d.setPeerUp(d.now, "n2", true)
 	failed := errors.New("failed")
 	var pauses []time.Duration
 	for last := d.now; len(pauses) < 10; d.now += 50 * time.Millisecond {
 		d.scan(d.now, d)
-		if r, ok := d.next(d.now); ok {
+		if r, ok := d.nextRound(d.now); ok {
 			pauses = append(pauses, d.now-last)
 			last = d.now
-			d.finish(d.now, r, failed)
+			d.finishRound(d.now, r, failed)
 		}
 	}
 	if !slices.IsSorted(pauses) || pauses[0] != 0 || pauses[1] < backoffMin || pauses[9] != backoffMax {
 		t.Errorf("pauses %v", pauses)
 	}
-	if d.observe(d.now, "n2", false); len(d.rounds()) > 0 {
+	if d.setPeerUp(d.now, "n2", false); len(d.rounds()) > 0 {
 		t.Error("a round with nobody")
 	}
-	d.observe(d.now, "n2", true)
+	d.setPeerUp(d.now, "n2", true)
 	wantRounds(t, d.rounds(), map[string][]uint16{"n2": {1}}) // it came back: no pause
 }
 
 func TestScheduleUnsureIsAskedAgain(t *testing.T) {
 	d := newDesk(map[string][]uint16{"n2": {1, 2}})
-	d.observe(d.now, "n2", true)
+	d.setPeerUp(d.now, "n2", true)
 	d.scan(d.now, d)
-	r, _ := d.next(d.now)
-	d.stepped(r, []uint16{1})
-	d.unsure(r, []uint16{2})
-	d.finish(d.now, r, nil)
+	r, _ := d.nextRound(d.now)
+	d.markSynced(r, []uint16{1})
+	d.markUnsure(r, []uint16{2})
+	d.finishRound(d.now, r, nil)
 	if d.open() != 1 {
 		t.Errorf("%d open", d.open())
 	}
@@ -252,10 +252,10 @@ func TestScheduleUnsureIsAskedAgain(t *testing.T) {
 // If slots stay shared when the ring changes, what is known of them is kept.
 func TestScheduleFollowsTheRing(t *testing.T) {
 	d := newDesk(map[string][]uint16{"n2": {1, 3, 5}, "n3": {1}})
-	d.observe(d.now, "n2", true)
+	d.setPeerUp(d.now, "n2", true)
 	d.rounds()
 	d.now += time.Second
-	d.share(d.now, map[string][]uint16{"n2": {0, 3, 4, 5}, "n4": {3}, "n3": nil})
+	d.setShared(d.now, map[string][]uint16{"n2": {0, 3, 4, 5}, "n4": {3}, "n3": nil})
 	wantRounds(t, d.rounds(), map[string][]uint16{"n2": {0, 4}})
 	if names := slices.Sorted(maps.Keys(d.plans)); !slices.Equal(names, []string{"n2", "n4"}) {
 		t.Errorf("peers %v", names)
@@ -271,19 +271,19 @@ func TestSchedulePeersTakeTurns(t *testing.T) {
 	}
 	d := newDesk(shared)
 	for name := range shared {
-		d.observe(d.now, name, true)
+		d.setPeerUp(d.now, name, true)
 	}
 	var turns []string
 	for range 9 {
 		d.now += time.Millisecond
 		d.scan(d.now, d)
-		r, ok := d.next(d.now)
+		r, ok := d.nextRound(d.now)
 		if !ok || len(r.slots) != maxRoundSlots {
 			t.Fatalf("a round of %d slots", len(r.slots))
 		}
 		turns = append(turns, r.peer)
-		d.stepped(r, r.slots)
-		d.finish(d.now, r, nil)
+		d.markSynced(r, r.slots)
+		d.finishRound(d.now, r, nil)
 	}
 	if want := []string{"n2", "n3", "n4", "n2", "n3", "n4", "n2", "n3", "n4"}; !slices.Equal(turns, want) {
 		t.Errorf("turns %v", turns)
@@ -323,7 +323,7 @@ func TestScheduleLaw(t *testing.T) {
 			all := 0
 			for _, p := range d.plans {
 				for i := range p.pairs {
-					if !p.known(&p.pairs[i], d.changed[p.pairs[i].slot]) {
+					if !p.isSynced(&p.pairs[i], d.changed[p.pairs[i].slot]) {
 						all++
 					}
 				}
@@ -339,22 +339,22 @@ func TestScheduleLaw(t *testing.T) {
 			}
 			delete(running, peer)
 			if outcome == 0 {
-				d.stepped(r, r.slots)
+				d.markSynced(r, r.slots)
 				for _, slot := range r.slots {
 					proven[key{peer, slot}] = r.start
 				}
 			} else {
-				d.unsure(r, r.slots)
+				d.markUnsure(r, r.slots)
 			}
 			var err error
 			if outcome == 2 {
 				err = errors.New("failed")
 			}
-			d.finish(d.now, r, err)
+			d.finishRound(d.now, r, err)
 		}
 		begin := func() {
 			d.scan(d.now, d)
-			for r, ok := d.next(d.now); ok; r, ok = d.next(d.now) {
+			for r, ok := d.nextRound(d.now); ok; r, ok = d.nextRound(d.now) {
 				if _, busy := running[r.peer]; busy || !up[r.peer] {
 					t.Fatalf("a round with %s, which is busy or down", r.peer)
 				}
@@ -372,13 +372,13 @@ func TestScheduleLaw(t *testing.T) {
 				if up[name] = !up[name]; up[name] {
 					since[name] = d.now
 				}
-				d.observe(d.now, name, up[name])
+				d.setPeerUp(d.now, name, up[name])
 			case 2:
-				d.mark(d.now, some.Draw(t, "slot"))
+				d.requestSlot(d.now, some.Draw(t, "slot"))
 			case 3:
 				finish(peers.Draw(t, "peer"), rapid.IntRange(0, 2).Draw(t, "outcome"))
 			case 4:
-				d.request(d.now)
+				d.requestFull(d.now)
 			default:
 				begin()
 			}
@@ -386,7 +386,7 @@ func TestScheduleLaw(t *testing.T) {
 		}
 		for name := range shared {
 			finish(name, 0)
-			d.observe(d.now, name, true)
+			d.setPeerUp(d.now, name, true)
 			up[name] = true
 		}
 		for end := d.now + backoffMax + 3*time.Second; d.now < end; d.now += 100 * time.Millisecond {
@@ -404,15 +404,15 @@ func TestScheduleLaw(t *testing.T) {
 // Slots that a failed round did not reach come first in the next round.
 func TestScheduleGoesOnWhereARoundFailed(t *testing.T) {
 	d := newDesk(map[string][]uint16{"n2": {1, 100, 200, 201}})
-	d.observe(d.now, "n2", true)
+	d.setPeerUp(d.now, "n2", true)
 	d.scan(d.now, d)
-	r, _ := d.next(d.now)
-	d.stepped(r, []uint16{1})
-	d.unsure(r, []uint16{100})
-	d.finish(d.now, r, errors.New("failed"))
+	r, _ := d.nextRound(d.now)
+	d.markSynced(r, []uint16{1})
+	d.markUnsure(r, []uint16{100})
+	d.finishRound(d.now, r, errors.New("failed"))
 	d.now += retryPair
 	d.scan(d.now, d)
-	if r, _ := d.next(d.now); !slices.Equal(r.slots, []uint16{200, 201, 100}) {
+	if r, _ := d.nextRound(d.now); !slices.Equal(r.slots, []uint16{200, 201, 100}) {
 		t.Errorf("the next round is %v", r.slots)
 	}
 }
@@ -421,10 +421,10 @@ func TestScheduleGoesOnWhereARoundFailed(t *testing.T) {
 func TestScheduleBeginsWhereTheOtherDoesNot(t *testing.T) {
 	for self, want := range map[string]uint16{"n1": 0, "n3": 300} {
 		s := newSchedule(self)
-		s.share(0, map[string][]uint16{"n2": {0, 1, 100, 300, 301, 400}})
-		s.observe(0, "n2", true)
+		s.setShared(0, map[string][]uint16{"n2": {0, 1, 100, 300, 301, 400}})
+		s.setPeerUp(0, "n2", true)
 		s.scan(0, newDesk(nil))
-		if r, _ := s.next(0); len(r.slots) != 6 || r.slots[0] != want {
+		if r, _ := s.nextRound(0); len(r.slots) != 6 || r.slots[0] != want {
 			t.Errorf("%s begins with %v", self, r.slots)
 		}
 	}

@@ -14,19 +14,19 @@ type rate struct {
 	at  time.Time
 }
 
-func (r *rate) fade(now time.Time) {
+func (r *rate) decay(now time.Time) {
 	r.sum *= math.Exp(-now.Sub(r.at).Seconds() / rateWindow.Seconds())
 	r.at = now
 }
 
 func (r *rate) add(n float64, now time.Time) {
-	r.fade(now)
+	r.decay(now)
 	r.sum += n
 }
 
 // value returns things a second, or 0 if there are hardly any.
 func (r rate) value(now time.Time) float64 {
-	r.fade(now)
+	r.decay(now)
 	if v := r.sum / rateWindow.Seconds(); v >= 0.05 {
 		return v
 	}

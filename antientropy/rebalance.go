@@ -82,21 +82,21 @@ func NewRebalancer(o RebalancerOptions, r *replica.Replica, peers Peers, members
 }
 
 // Progress returns how far the present takeover is.
-func (t *Rebalancer) Progress() Progress { return t.progress.now(time.Now()) }
+func (t *Rebalancer) Progress() Progress { return t.progress.snapshot(time.Now()) }
 
 // PulledSlots returns how many slots of these ranges this node has received. They are the ranges that
 // the ring has it coming to own, in order.
-func (t *Rebalancer) PulledSlots(coming []ring.Assignment) int { return t.progress.held(coming) }
+func (t *Rebalancer) PulledSlots(coming []ring.Assignment) int { return t.progress.countPulled(coming) }
 
 // Run takes over whatever the ring assigns to this node, until ctx ends. What fails is tried
 // again. Handovers do not wait for slots that are still being pulled: as long as a handover
 // lasts, operations need quorums in two groups of owners.
 func (t *Rebalancer) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
-	wg.Go(func() { t.follow(ctx, t.handOver) })
-	t.follow(ctx, func(ctx context.Context, v *gossip.View) error {
+	wg.Go(func() { t.onViewChange(ctx, t.advanceHandover) })
+	t.onViewChange(ctx, func(ctx context.Context, v *gossip.View) error {
 		if coming := v.Ring.ComingOf(t.opts.Self); len(coming) > 0 {
-			return t.take(ctx, coming)
+			return t.transferSlots(ctx, coming)
 		}
 		return nil
 	})
@@ -104,8 +104,8 @@ func (t *Rebalancer) Run(ctx context.Context) error {
 	return nil
 }
 
-// follow does something whenever the view has changed.
-func (t *Rebalancer) follow(ctx context.Context, do func(context.Context, *gossip.View) error) {
+// onViewChange does something whenever the view has changed.
+func (t *Rebalancer) onViewChange(ctx context.Context, do func(context.Context, *gossip.View) error) {
 	var failing time.Time // since when; zero: the last attempt succeeded
 	for ctx.Err() == nil {
 		changed := t.members.Changed()
@@ -128,22 +128,22 @@ func (t *Rebalancer) follow(ctx context.Context, do func(context.Context, *gossi
 	}
 }
 
-// take runs one takeover. First it makes sure that new writes are sent here too. Then it pulls
+// transferSlots runs one takeover. First it makes sure that new writes are sent here too. Then it pulls
 // the earlier data, compares all of it with the present owners, and announces that the node is
 // ready.
-func (t *Rebalancer) take(ctx context.Context, coming []ring.Assignment) error {
-	if err := t.agree(ctx); err != nil {
+func (t *Rebalancer) transferSlots(ctx context.Context, coming []ring.Assignment) error {
+	if err := t.awaitRingBarrier(ctx); err != nil {
 		return err
 	}
-	t.keepPositions(coming)
+	t.prunePositions(coming)
 	t.progress.begin(coming)
-	if err := each(ctx, coming, t.pull); err != nil {
+	if err := forEachRange(ctx, coming, t.pullRange); err != nil {
 		return err
 	}
-	if err := each(ctx, coming, t.compare); err != nil {
+	if err := forEachRange(ctx, coming, t.compareRange); err != nil {
 		return err
 	}
-	if err := t.announce(coming); err != nil {
+	if err := t.announceReady(coming); err != nil {
 		return err
 	}
 	p := t.Progress()
@@ -151,11 +151,11 @@ func (t *Rebalancer) take(ctx context.Context, coming []ring.Assignment) error {
 	return nil
 }
 
-// agree returns when everything that live members began under an older history than this node's
+// awaitRingBarrier returns when everything that live members began under an older history than this node's
 // has ended.
-func (t *Rebalancer) agree(ctx context.Context) error {
+func (t *Rebalancer) awaitRingBarrier(ctx context.Context) error {
 	v := t.members.View()
-	all, err := tell(ctx, t.peers, v, t.opts.Self, v.History.Encoded())
+	all, err := broadcastHistory(ctx, t.peers, v, t.opts.Self, v.History.Encoded())
 	if err != nil {
 		return err
 	}
@@ -171,8 +171,8 @@ func (t *Rebalancer) agree(ctx context.Context) error {
 	return nil
 }
 
-// announce appends a Ready event for each event that made this node coming to own slots.
-func (t *Rebalancer) announce(coming []ring.Assignment) error {
+// announceReady appends a Ready event for each event that made this node coming to own slots.
+func (t *Rebalancer) announceReady(coming []ring.Assignment) error {
 	bySince := map[ring.EventID][]ring.Range{}
 	for _, a := range coming {
 		bySince[a.Since] = append(bySince[a.Since], a.Range)

@@ -13,25 +13,25 @@ import (
 // that, and until all writes that only earlier owners acknowledge are over. Then they compare
 // once more and confirm the handover, which releases the earlier owners.
 
-// handOver takes the first step that is due: it announces that this node is back, if others
+// advanceHandover takes the first step that is due: it announces that this node is back, if others
 // have gone on without it; or begins the handovers that this node has to begin; or confirms
 // those that wait for it.
-func (t *Rebalancer) handOver(ctx context.Context, v *gossip.View) error {
+func (t *Rebalancer) advanceHandover(ctx context.Context, v *gossip.View) error {
 	if back, ok := v.Ring.Back(t.opts.Self); ok {
 		return t.members.Add(back)
 	}
-	if moves := t.begins(v); len(moves) > 0 {
+	if moves := t.handoversToBegin(v); len(moves) > 0 {
 		return t.members.Add(ring.Event{Kind: ring.Handover, Name: t.opts.Self, Moves: moves})
 	}
 	if confirming := v.Ring.Confirming(t.opts.Self); len(confirming) > 0 {
-		return t.confirm(ctx, confirming)
+		return t.confirmHandover(ctx, confirming)
 	}
 	return nil
 }
 
-// begins returns the handovers that this node has to begin. Each is begun by the first live
+// handoversToBegin returns the handovers that this node has to begin. Each is begun by the first live
 // node among the owners that it waits for.
-func (t *Rebalancer) begins(v *gossip.View) []ring.Move {
+func (t *Rebalancer) handoversToBegin(v *gossip.View) []ring.Move {
 	moves := v.Ring.Moves()
 	if len(moves) == 0 {
 		return nil
@@ -56,14 +56,14 @@ func (t *Rebalancer) begins(v *gossip.View) []ring.Move {
 	return out[:min(len(out), ring.MaxMoves)] // the next event has the others
 }
 
-// confirm makes sure that this node holds all that the earlier owners have acknowledged, and
+// confirmHandover makes sure that this node holds all that the earlier owners have acknowledged, and
 // then announces it.
-func (t *Rebalancer) confirm(ctx context.Context, slots []ring.Assignment) error {
-	if err := t.agree(ctx); err != nil {
+func (t *Rebalancer) confirmHandover(ctx context.Context, slots []ring.Assignment) error {
+	if err := t.awaitRingBarrier(ctx); err != nil {
 		return err
 	}
-	if err := each(ctx, slots, t.compare); err != nil {
+	if err := forEachRange(ctx, slots, t.compareRange); err != nil {
 		return err
 	}
-	return t.announce(slots)
+	return t.announceReady(slots)
 }

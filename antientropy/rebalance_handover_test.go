@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// handOver has all running nodes take over the slots that they are coming to own, until the
+// advanceHandover has all running nodes take over the slots that they are coming to own, until the
 // ring does not change any more.
 func (o *owners) handOver(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

@@ -21,13 +21,13 @@ type Progress struct {
 
 // progress keeps count for Progress while several ranges are pulled.
 type progress struct {
-	mu     sync.Mutex
-	slots  int
-	pulled map[ring.Assignment]int // slots received, from the owner that was pulled from furthest
-	cells  int
-	bytes  int64
-	rate   warmRate // of bytes
-	steps  warmRate // of slots
+	mu       sync.Mutex
+	slots    int
+	pulled   map[ring.Assignment]int // slots received, from the owner that was pulled from furthest
+	cells    int
+	bytes    int64
+	byteRate warmRate // of bytes
+	slotRate warmRate // of slots
 }
 
 // begin notes the ranges that the node is coming to own. For those that it knew before it keeps
@@ -43,27 +43,27 @@ func (p *progress) begin(coming []ring.Assignment) {
 	}
 }
 
-// reach notes that a range has been pulled up to the slot next, which is still to come.
-func (p *progress) reach(a ring.Assignment, next int, now time.Time) {
+// advanceTo notes that a range has been pulled up to the slot next, which is still to come.
+func (p *progress) advanceTo(a ring.Assignment, next int, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if more := next - int(a.Range.Lo) - p.pulled[a]; more > 0 {
 		p.pulled[a] += more
-		p.steps.add(float64(more), now)
+		p.slotRate.add(float64(more), now)
 	}
 }
 
-// receive counts a page.
-func (p *progress) receive(cells, bytes int, now time.Time) {
+// countPage counts a page.
+func (p *progress) countPage(cells, bytes int, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.cells, p.bytes = p.cells+cells, p.bytes+int64(bytes)
-	p.rate.add(float64(bytes), now)
+	p.byteRate.add(float64(bytes), now)
 }
 
-// held returns how many slots of these ranges, which are in order, have been received. The ring
+// countPulled returns how many slots of these ranges, which are in order, have been received. The ring
 // may have changed since begin, so that ranges noted there no longer count.
-func (p *progress) held(coming []ring.Assignment) int {
+func (p *progress) countPulled(coming []ring.Assignment) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n, pulled := 0, slices.SortedFunc(maps.Keys(p.pulled), func(a, b ring.Assignment) int { return int(a.Range.Lo) - int(b.Range.Lo) })
@@ -84,14 +84,14 @@ func (p *progress) held(coming []ring.Assignment) int {
 	return n
 }
 
-func (p *progress) now(now time.Time) Progress {
+func (p *progress) snapshot(now time.Time) Progress {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	out := Progress{Slots: p.slots, Cells: p.cells, Bytes: p.bytes, Rate: p.rate.value(now)}
+	out := Progress{Slots: p.slots, Cells: p.cells, Bytes: p.bytes, Rate: p.byteRate.value(now)}
 	for _, n := range p.pulled {
 		out.Pulled += n
 	}
-	if steps := p.steps.value(now); steps > 0 {
+	if steps := p.slotRate.value(now); steps > 0 {
 		out.Left = time.Duration(float64(p.slots-out.Pulled) / steps * float64(time.Second))
 	}
 	return out

@@ -14,7 +14,7 @@ func TestProgress(t *testing.T) {
 	var p progress
 	coming := []ring.Assignment{{Range: ring.Range{Lo: 0, Hi: 99}, Since: 1}, {Range: ring.Range{Lo: 200, Hi: 299}, Since: 1}}
 	now := time.Unix(1_700_000_000, 0)
-	if got := p.now(now); got != (Progress{}) {
+	if got := p.snapshot(now); got != (Progress{}) {
 		t.Errorf("before anything: %+v", got)
 	}
 	p.begin(coming)
@@ -22,9 +22,9 @@ func TestProgress(t *testing.T) {
 	for i := 1; i <= 200; i++ { // 10 slots and 1000 bytes a second
 		now = now.Add(100 * time.Millisecond)
 		a := coming[(i-1)/100]
-		p.reach(a, int(a.Range.Lo)+(i-1)%100+1, now)
-		p.receive(1, 100, now)
-		got := p.now(now)
+		p.advanceTo(a, int(a.Range.Lo)+(i-1)%100+1, now)
+		p.countPage(1, 100, now)
+		got := p.snapshot(now)
 		if got.Slots != 200 || got.Pulled != i || got.Cells != i || got.Bytes != int64(100*i) {
 			t.Fatalf("after %d slots: %+v", i, got)
 		}
@@ -33,12 +33,12 @@ func TestProgress(t *testing.T) {
 			t.Fatalf("after %d slots: %+v, want 1000 bytes a second, and %v s left", i, got, left)
 		}
 		if i == 50 {
-			p.reach(a, 10, now) // another owner, from the beginning
+			p.advanceTo(a, 10, now) // another owner, from the beginning
 			p.begin(coming)
 		}
 	}
 	p.begin(nil)
-	if got := p.now(now); got.Slots != 0 || got.Pulled != 0 {
+	if got := p.snapshot(now); got.Slots != 0 || got.Pulled != 0 {
 		t.Errorf("at the end: %+v", got)
 	}
 }
@@ -53,8 +53,8 @@ func TestProgressOfWhatIsStillComing(t *testing.T) {
 	}
 	a, b := at(0, 99, 1), at(100, 199, 1)
 	p.begin([]ring.Assignment{a, b})
-	p.reach(a, 100, now)
-	p.reach(b, 150, now)
+	p.advanceTo(a, 100, now)
+	p.advanceTo(b, 150, now)
 	for _, c := range []struct {
 		coming []ring.Assignment
 		want   int
@@ -66,7 +66,7 @@ func TestProgressOfWhatIsStillComing(t *testing.T) {
 		{[]ring.Assignment{at(50, 120, 1), at(121, 170, 1), at(300, 400, 1)}, 100},
 		{[]ring.Assignment{at(0, 99, 2), b}, 50},
 	} {
-		if got := p.held(c.coming); got != c.want {
+		if got := p.countPulled(c.coming); got != c.want {
 			t.Errorf("%v: %d slots are held, want %d", c.coming, got, c.want)
 		}
 	}

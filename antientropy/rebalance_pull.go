@@ -43,8 +43,8 @@ func (t *Rebalancer) setPosition(s source, p position) {
 	t.positions[s] = p
 }
 
-// keepPositions drops the positions of assignments that no longer exist.
-func (t *Rebalancer) keepPositions(coming []ring.Assignment) {
+// prunePositions drops the positions of assignments that no longer exist.
+func (t *Rebalancer) prunePositions(coming []ring.Assignment) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.positions, func(s source, _ position) bool {
@@ -52,18 +52,18 @@ func (t *Rebalancer) keepPositions(coming []ring.Assignment) {
 	})
 }
 
-// sources returns how many of a slot's present owners must be asked to find every write that W
+// sourcesNeeded returns how many of a slot's present owners must be asked to find every write that W
 // owners acknowledged. An owner that lost its data lost its copies too, so W counts against the
 // list's width, not against the owners that are left.
-func sources(p *ring.Preference, w int) int {
-	return p.Enough(func(width int) int { return sourcesOf(width, w) })
+func sourcesNeeded(p *ring.Preference, w int) int {
+	return p.Enough(func(width int) int { return sourcesForWidth(width, w) })
 }
 
-func sourcesOf(width, w int) int { return max(1, width-min(w, width)+1) }
+func sourcesForWidth(width, w int) int { return max(1, width-min(w, width)+1) }
 
-// suffice reports whether these owners are enough in each group of owners. They may be fewer
+// enoughSources reports whether these owners are enough in each group of owners. They may be fewer
 // than sources, whose number is enough whichever owners are asked.
-func suffice(p *ring.Preference, w int, owners []string) bool {
+func enoughSources(p *ring.Preference, w int, owners []string) bool {
 	for _, g := range p.Quorate() {
 		n := 0
 		for _, o := range g.Owners {
@@ -71,15 +71,15 @@ func suffice(p *ring.Preference, w int, owners []string) bool {
 				n++
 			}
 		}
-		if n < min(len(g.Owners), sourcesOf(g.Width, w)) {
+		if n < min(len(g.Owners), sourcesForWidth(g.Width, w)) {
 			return false
 		}
 	}
 	return true
 }
 
-// each does something for each assignment, a few at a time.
-func each(ctx context.Context, coming []ring.Assignment, do func(context.Context, ring.Assignment) error) error {
+// forEachRange does something for each assignment, a few at a time.
+func forEachRange(ctx context.Context, coming []ring.Assignment, do func(context.Context, ring.Assignment) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(pullers)
 	for _, a := range coming {
@@ -88,15 +88,15 @@ func each(ctx context.Context, coming []ring.Assignment, do func(context.Context
 	return g.Wait()
 }
 
-// pull merges what one of the present owners of the range holds into this replica; compare
+// pullRange merges what one of the present owners of the range holds into this replica; compare
 // later finds what that owner does not have.
-func (t *Rebalancer) pull(ctx context.Context, a ring.Assignment) error {
+func (t *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
 	owners := t.members.View().Ring.Lookup(a.Range.Lo).Owners
 	var failed error
 	for i := range owners {
 		// Ranges begin with different owners, to spread the load.
 		owner := owners[(int(a.Range.Lo)/a.Range.Len()+i)%len(owners)]
-		err := t.from(owner, func() error { return t.pullFrom(ctx, source{a.Since, a.Range, owner}) })
+		err := t.withOwner(owner, func() error { return t.pullFrom(ctx, source{a.Since, a.Range, owner}) })
 		if err == nil {
 			failed = nil
 			break
@@ -106,12 +106,12 @@ func (t *Rebalancer) pull(ctx context.Context, a ring.Assignment) error {
 	if failed != nil {
 		return fmt.Errorf("slots %v: no owner has handed them over: %w", a.Range, failed)
 	}
-	t.progress.reach(a, int(a.Range.Hi)+1, time.Now())
+	t.progress.advanceTo(a, int(a.Range.Hi)+1, time.Now())
 	return nil
 }
 
-// from calls do if the owner can be reached, and puts the owner's name before an error.
-func (t *Rebalancer) from(owner string, do func() error) error {
+// withOwner calls do if the owner can be reached, and puts the owner's name before an error.
+func (t *Rebalancer) withOwner(owner string, do func() error) error {
 	if !t.peers.Up(owner) {
 		return fmt.Errorf("%s is down", owner)
 	}
@@ -129,7 +129,7 @@ func (t *Rebalancer) pullFrom(ctx context.Context, s source) error {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	next := t.fetch(ctx, s, page{position: at})
+	next := t.prefetchPage(ctx, s, page{position: at})
 	defer func() {
 		cancel()
 		next()
@@ -140,14 +140,14 @@ func (t *Rebalancer) pullFrom(ctx context.Context, s source) error {
 			return p.err
 		}
 		if !p.done {
-			next = t.fetch(ctx, s, p)
+			next = t.prefetchPage(ctx, s, p)
 		}
 		if err := p.store(ctx); err != nil {
 			return err
 		}
-		t.progress.receive(p.cells, p.bytes, time.Now())
+		t.progress.countPage(p.cells, p.bytes, time.Now())
 		if p.cells > 0 {
-			t.progress.reach(ring.Assignment{Range: s.slots, Since: s.assignment}, int(p.slot), time.Now())
+			t.progress.advanceTo(ring.Assignment{Range: s.slots, Since: s.assignment}, int(p.slot), time.Now())
 		}
 		at = p.position
 		t.setPosition(s, at)
@@ -165,9 +165,9 @@ type page struct {
 	err      error
 }
 
-// fetch asks an owner for the page after last, as soon as the pace allows for last's bytes. It
+// prefetchPage asks an owner for the page after last, as soon as the pace allows for last's bytes. It
 // returns at once, with a function that waits for the page.
-func (t *Rebalancer) fetch(ctx context.Context, s source, last page) (wait func() page) {
+func (t *Rebalancer) prefetchPage(ctx context.Context, s source, last page) (wait func() page) {
 	var p page
 	var done sync.WaitGroup
 	done.Go(func() {
@@ -206,10 +206,10 @@ func (t *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p p
 	return p, nil
 }
 
-// compare makes this node and the present owners hold the same in the range. It compares with
+// compareRange makes this node and the present owners hold the same in the range. It compares with
 // all owners that can be reached, and fails if those are too few. So this node gets what only
 // one owner has, and writes that did not reach it after their row was pulled.
-func (t *Rebalancer) compare(ctx context.Context, a ring.Assignment) error {
+func (t *Rebalancer) compareRange(ctx context.Context, a ring.Assignment) error {
 	p := t.members.View().Ring.Lookup(a.Range.Lo)
 	slots := appendSlots(nil, wire.SlotRange{First: a.Range.Lo, Last: a.Range.Hi})
 	var with []string
@@ -219,13 +219,13 @@ func (t *Rebalancer) compare(ctx context.Context, a ring.Assignment) error {
 			with = append(with, owner)
 			continue
 		}
-		if err := t.from(owner, func() error { return t.comparer.Compare(ctx, owner, slots) }); err != nil {
+		if err := t.withOwner(owner, func() error { return t.comparer.Compare(ctx, owner, slots) }); err != nil {
 			failed = errors.Join(failed, err)
 			continue
 		}
 		with = append(with, owner)
 	}
-	if !suffice(p, t.opts.W, with) {
+	if !enoughSources(p, t.opts.W, with) {
 		return fmt.Errorf("slots %v: too few of the owners %v have been compared with: %w", a.Range, p.Owners, failed)
 	}
 	return nil

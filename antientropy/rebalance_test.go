@@ -30,7 +30,7 @@ func TestSources(t *testing.T) {
 		{0, 0, 2, 0},
 	} {
 		p := &ring.Preference{Owners: make([]string, tc.present), Width: tc.width}
-		if got := sources(p, tc.w); got != tc.want {
+		if got := sourcesNeeded(p, tc.w); got != tc.want {
 			t.Errorf("%d of %d owners present, W=%d: %d sources, want %d", tc.present, tc.width, tc.w, got, tc.want)
 		}
 	}
@@ -54,7 +54,7 @@ func TestSourcesInEachGroup(t *testing.T) {
 		{[]string{"a"}, 3, true},
 		{[]string{"a", "b", "c", "d"}, 1, false},
 	} {
-		if got := suffice(p, tc.w, tc.owners); got != tc.want {
+		if got := enoughSources(p, tc.w, tc.owners); got != tc.want {
 			t.Errorf("%v at W=%d: %v, want %v", tc.owners, tc.w, got, tc.want)
 		}
 	}
@@ -228,10 +228,10 @@ func TestWhoWasNotToldIsWaitedFor(t *testing.T) {
 	o := newOwners(t, 4)
 	v := &gossip.View{Ring: o.View().Ring, Alive: map[string]bool{"n1": true, "n3": true, "n4": true}}
 	peers := &returning{name: "n2"} // looked at first, before anybody is called
-	if all, err := tell(t.Context(), peers, v, "n1", nil); all || err != nil {
+	if all, err := broadcastHistory(t.Context(), peers, v, "n1", nil); all || err != nil {
 		t.Errorf("n2 was away when all were told: everybody %v, %v", all, err)
 	}
-	if all, err := tell(t.Context(), peers, v, "n1", nil); !all || err != nil {
+	if all, err := broadcastHistory(t.Context(), peers, v, "n1", nil); !all || err != nil {
 		t.Errorf("n2 is back: everybody %v, %v", all, err)
 	}
 }

@@ -24,7 +24,7 @@ func DropRestoredData(ctx context.Context, r *ring.Ring, self string, store *rep
 		}
 	}
 	for _, h := range store.HintStats() {
-		if err := forgetHints(ctx, r, h.Owner, store); err != nil {
+		if err := dropRestoredHints(ctx, r, h.Owner, store); err != nil {
 			return fmt.Errorf("forgetting the copied hints for %s: %w", h.Owner, err)
 		}
 	}
@@ -35,7 +35,7 @@ func DropRestoredData(ctx context.Context, r *ring.Ring, self string, store *rep
 	return nil
 }
 
-func forgetHints(ctx context.Context, r *ring.Ring, owner string, store *replica.Replica) error {
+func dropRestoredHints(ctx context.Context, r *ring.Ring, owner string, store *replica.Replica) error {
 	var after []byte
 	for {
 		page, err := store.Hints(ctx, owner, after, pageCells)

@@ -26,9 +26,9 @@ const (
 	scrubRow = 256
 )
 
-// Checked is a replica that can be checked against itself. *replica.Replica is
+// Scrubbable is a replica that can be checked against itself. *replica.Replica is
 // one.
-type Checked interface {
+type Scrubbable interface {
 	Scrub(ctx context.Context, slot uint16) (replica.Scrubbed, error)
 	Slot(slot uint16) merkle.SlotState
 }
@@ -45,7 +45,7 @@ type ScrubStatus struct {
 // hashes are right. Slots in which something was wrong are marked, to be compared with the
 // other owners at once.
 type Scrubber struct {
-	replica Checked
+	replica Scrubbable
 	limiter pace.Limiter
 	mark    func(slot uint16)
 	log     *slog.Logger
@@ -55,7 +55,7 @@ type Scrubber struct {
 }
 
 // NewScrubber returns a scrubber that does nothing before Run.
-func NewScrubber(r Checked, pace pace.Limiter, mark func(slot uint16), log *slog.Logger) *Scrubber {
+func NewScrubber(r Scrubbable, pace pace.Limiter, mark func(slot uint16), log *slog.Logger) *Scrubber {
 	return &Scrubber{replica: r, limiter: pace, mark: mark, log: cmp.Or(log, slog.New(slog.DiscardHandler))}
 }
 

@@ -47,7 +47,7 @@ func Unsettled(members []string, found map[string]Status) []string {
 				told[other], out = true, append(out, s.Apart[other])
 			}
 		}
-		out = append(out, s.unsettled()...)
+		out = append(out, s.unsettledReasons()...)
 	}
 	if more := len(out) - maxReasons; more > 0 {
 		out = append(slices.Clip(out[:maxReasons]), fmt.Sprintf("and %d reasons more", more))
@@ -55,8 +55,8 @@ func Unsettled(members []string, found map[string]Status) []string {
 	return out
 }
 
-// unsettled returns what keeps one node's part from being at rest.
-func (s *Status) unsettled() []string {
+// unsettledReasons returns what keeps one node's part from being at rest.
+func (s *Status) unsettledReasons() []string {
 	var out []string
 	say := func(format string, args ...any) { out = append(out, s.Node+" "+fmt.Sprintf(format, args...)) }
 	for _, h := range s.Hints {

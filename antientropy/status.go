@@ -87,12 +87,12 @@ const (
 // other again. Until all are done, either may lack what was written meanwhile.
 type Resync struct{ Slots, Done int }
 
-// usualMost is about how many bytes a second a node takes over when nothing slows it down.
-const usualMost = 64 << 20
+// typicalMaxRate is about how many bytes a second a node takes over when nothing slows it down.
+const typicalMaxRate = 64 << 20
 
 // ExpectedRate returns how many bytes a second background work may be expected to move on the
 // node now.
-func (s *Status) ExpectedRate() float64 { return min(s.Rate, usualMost) }
+func (s *Status) ExpectedRate() float64 { return min(s.Rate, typicalMaxRate) }
 
 // Encode returns the status as nodes send it to each other.
 func (s *Status) Encode() []byte {
@@ -127,11 +127,11 @@ func (e *Exchange) FillStatus(s *Status) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.updateSchedule(now) // a peer that has only just come back may lack writes
-	s.Unstepped, s.Lag = e.schedule.unstepped(now, e.store)
-	s.Reunions = e.schedule.reunions(s.Peers)
+	s.Unstepped, s.Lag = e.schedule.countUnsynced(now, e.store)
+	s.Reunions = e.schedule.resyncs(s.Peers)
 	for name, p := range e.schedule.plans {
-		if p.full != never {
-			s.LastFull[name] = wall.Add(p.full - now)
+		if p.fullySynced != never {
+			s.LastFull[name] = wall.Add(p.fullySynced - now)
 		}
 	}
 }

@@ -35,24 +35,24 @@ const (
 	// straysPage and frameBytes bound the cells on their way: each page costs its
 	// receivers a sync.
 	straysPage = wire.MaxPage
-	// straysParcels is how many owners' parts of a page are on their way at once.
-	straysParcels = 16
+	// straysInFlight is how many owners' parts of a page are on their way at once.
+	straysInFlight = 16
 	// The pause after a round that failed. It doubles each time.
-	straysAgain    = 500 * time.Millisecond
-	straysAgainMax = 10 * time.Second
+	straysBackoff    = 500 * time.Millisecond
+	straysBackoffMax = 10 * time.Second
 )
 
 // Strays gives back cells of slots that this node neither owns nor is coming to own: writes
 // that it accepted when no owner could be reached, and what is left of slots that it lost. A
 // cell is dropped when all its present owners hold it, and know of no other owners.
 type Strays struct {
-	opts  StraysOptions
-	store *replica.Replica
-	peers Peers
-	views Views
-	by    delivery
+	opts     StraysOptions
+	store    *replica.Replica
+	peers    Peers
+	views    Views
+	delivery delivery
 
-	others atomic.Pointer[foreignSlots] // what foreign found last
+	foreignCache atomic.Pointer[foreignSlots] // what foreign found last
 
 	history *ring.History // only Run uses it, and since: when it was first seen
 	since   time.Time
@@ -78,8 +78,8 @@ type StraysStatus struct {
 // NewStrays returns Strays that do nothing before Run.
 func NewStrays(o StraysOptions, store *replica.Replica, peers Peers, views Views) *Strays {
 	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
-	by := delivery{self: o.Self, store: store, peers: peers, probe: o.SyncReceivers}
-	return &Strays{opts: o, store: store, peers: peers, views: views, by: by}
+	by := delivery{self: o.Self, store: store, peers: peers, syncReceivers: o.SyncReceivers}
+	return &Strays{opts: o, store: store, peers: peers, views: views, delivery: by}
 }
 
 // Status returns what has been given back so far.
@@ -94,7 +94,7 @@ func (s *Strays) Status() StraysStatus {
 // member, because it cannot tell then.
 func (s *Strays) Count() (n int) {
 	v := s.views.View()
-	for _, st := range s.foreign(v) {
+	for _, st := range s.foreignRanges(v) {
 		if cells, _ := s.store.MayHold(st.Range.Lo, st.Range.Hi); !cells {
 			continue
 		}
@@ -105,12 +105,12 @@ func (s *Strays) Count() (n int) {
 	return n
 }
 
-// foreign returns the slots that this node has nothing to do with.
-func (s *Strays) foreign(v *gossip.View) []ring.Stretch {
+// foreignRanges returns the slots that this node has nothing to do with.
+func (s *Strays) foreignRanges(v *gossip.View) []ring.Stretch {
 	if _, member := v.Ring.Member(s.opts.Self); !member {
 		return nil
 	}
-	if last := s.others.Load(); last != nil && last.ring == v.Ring {
+	if last := s.foreignCache.Load(); last != nil && last.ring == v.Ring {
 		return last.slots
 	}
 	var out []ring.Stretch
@@ -119,7 +119,7 @@ func (s *Strays) foreign(v *gossip.View) []ring.Stretch {
 			out = append(out, st)
 		}
 	}
-	s.others.Store(&foreignSlots{v.Ring, out})
+	s.foreignCache.Store(&foreignSlots{v.Ring, out})
 	return out
 }
 
@@ -127,15 +127,15 @@ func (s *Strays) foreign(v *gossip.View) []ring.Stretch {
 func (s *Strays) Run(ctx context.Context) error {
 	failures := 0
 	for ctx.Err() == nil {
-		err := s.round(ctx)
+		err := s.returnAll(ctx)
 		wait := straysPoll
 		if err != nil {
-			wait = min(straysAgain<<min(failures, 10), straysAgainMax)
+			wait = min(straysBackoff<<min(failures, 10), straysBackoffMax)
 			failures++
 		} else {
 			failures = 0
 		}
-		s.ended(err)
+		s.recordOutcome(err)
 		if pace.Sleep(ctx, wait) != nil {
 			return nil
 		}
@@ -143,8 +143,8 @@ func (s *Strays) Run(ctx context.Context) error {
 	return nil
 }
 
-// returned counts what was given back.
-func (s *Strays) returned(cells, bytes int) {
+// countReturned counts what was given back.
+func (s *Strays) countReturned(cells, bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status.Cells += uint64(cells)
@@ -152,8 +152,8 @@ func (s *Strays) returned(cells, bytes int) {
 	s.rate.add(float64(cells), time.Now())
 }
 
-// ended notes how a round ended.
-func (s *Strays) ended(err error) {
+// recordOutcome notes how a round ended.
+func (s *Strays) recordOutcome(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status.LastError = ""
@@ -162,9 +162,9 @@ func (s *Strays) ended(err error) {
 	}
 }
 
-// round gives back what it finds. It skips slots whose owners cannot all be reached, or are
+// returnAll gives back what it finds. It skips slots whose owners cannot all be reached, or are
 // changing.
-func (s *Strays) round(ctx context.Context) error {
+func (s *Strays) returnAll(ctx context.Context) error {
 	v := s.views.View()
 	if v.History != s.history {
 		s.history, s.since = v.History, time.Now()
@@ -173,7 +173,7 @@ func (s *Strays) round(ctx context.Context) error {
 		return nil
 	}
 	p := newStrayPage()
-	for _, st := range s.foreign(v) {
+	for _, st := range s.foreignRanges(v) {
 		if cells, _ := s.store.MayHold(st.Range.Lo, st.Range.Hi); !cells {
 			continue
 		}
@@ -185,26 +185,26 @@ func (s *Strays) round(ctx context.Context) error {
 				continue
 			}
 			// The rows from here on, up to the end of those that have the same owners.
-			if err := s.gather(ctx, v, ring.Range{Lo: uint16(slot), Hi: st.Range.Hi}, st.Preference.Owners, &p); err != nil {
+			if err := s.scanRange(ctx, v, ring.Range{Lo: uint16(slot), Hi: st.Range.Hi}, st.Preference.Owners, &p); err != nil {
 				return err
 			}
 			break
 		}
 	}
-	return s.giveBack(ctx, v, &p)
+	return s.flushPage(ctx, v, &p)
 }
 
 func (s *Strays) allUp(nodes []string) bool {
 	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n string) bool { return !s.peers.Up(n) })
 }
 
-// agree reports whether all owners know the same ring as v, after they were given cells. If
+// ownersAgreeOnRing reports whether all owners know the same ring as v, after they were given cells. If
 // not, there may be a new owner that took over from them before that, and lacks the cells. This
 // node might have to take over from that owner alone one day, and would then not hold all that
 // it has written itself (replica.Update.Owner).
-func (s *Strays) agree(ctx context.Context, v *gossip.View, owners []string) bool {
+func (s *Strays) ownersAgreeOnRing(ctx context.Context, v *gossip.View, owners []string) bool {
 	for _, n := range owners {
-		if same, err := knowsSame(ctx, s.peers, v, n); err != nil || !same {
+		if same, err := hasSameHistory(ctx, s.peers, v, n); err != nil || !same {
 			return false
 		}
 	}
@@ -213,25 +213,25 @@ func (s *Strays) agree(ctx context.Context, v *gossip.View, owners []string) boo
 
 // strayPage is cells to be given back together, grouped by their owners.
 type strayPage struct {
-	parcels      map[string]*parcel
+	shipments    map[string]*shipment
 	cells, bytes int
 }
 
-func newStrayPage() strayPage { return strayPage{parcels: map[string]*parcel{}} }
+func newStrayPage() strayPage { return strayPage{shipments: map[string]*shipment{}} }
 
 // add adds cells that were read at the time read, or later.
 func (p *strayPage) add(owners []string, cells []wire.KeyedCell, read time.Time) {
 	to := slices.Sorted(slices.Values(owners)) // their order does not matter here
 	name := strings.Join(to, "\x00")
-	if p.parcels[name] == nil {
-		p.parcels[name] = &parcel{to: to, read: read}
+	if p.shipments[name] == nil {
+		p.shipments[name] = &shipment{to: to, readAt: read}
 	}
-	p.parcels[name].cells = append(p.parcels[name].cells, cells...)
+	p.shipments[name].cells = append(p.shipments[name].cells, cells...)
 	p.cells, p.bytes = p.cells+len(cells), p.bytes+pageBytes(cells)
 }
 
-// gather adds the cells of a range to a page, and gives that back whenever it is full.
-func (s *Strays) gather(ctx context.Context, v *gossip.View, slots ring.Range, owners []string, p *strayPage) error {
+// scanRange adds the cells of a range to a page, and gives that back whenever it is full.
+func (s *Strays) scanRange(ctx context.Context, v *gossip.View, slots ring.Range, owners []string, p *strayPage) error {
 	req := wire.ScanRequest{First: slots.Lo, Last: slots.Hi, Heads: true}
 	for {
 		req.Limit = straysPage - p.cells
@@ -242,7 +242,7 @@ func (s *Strays) gather(ctx context.Context, v *gossip.View, slots ring.Range, o
 		}
 		p.add(owners, found.Cells, read)
 		if p.cells >= straysPage || p.bytes >= frameBytes {
-			if err := s.giveBack(ctx, v, p); err != nil {
+			if err := s.flushPage(ctx, v, p); err != nil {
 				return err
 			}
 		}
@@ -253,17 +253,17 @@ func (s *Strays) gather(ctx context.Context, v *gossip.View, slots ring.Range, o
 	}
 }
 
-// giveBack hands the cells of a page to their owners, and empties it.
-func (s *Strays) giveBack(ctx context.Context, v *gossip.View, p *strayPage) error {
+// flushPage hands the cells of a page to their owners, and empties it.
+func (s *Strays) flushPage(ctx context.Context, v *gossip.View, p *strayPage) error {
 	var g errgroup.Group // where some owners fail, the others still get theirs
-	g.SetLimit(straysParcels)
-	for _, part := range p.parcels {
+	g.SetLimit(straysInFlight)
+	for _, part := range p.shipments {
 		g.Go(func() error {
-			same := func() bool { return s.views.View().History == v.History && s.agree(ctx, v, part.to) }
-			if err := s.by.hand(ctx, *part, same); err != nil {
+			same := func() bool { return s.views.View().History == v.History && s.ownersAgreeOnRing(ctx, v, part.to) }
+			if err := s.delivery.deliverAndDrop(ctx, *part, same); err != nil {
 				return err
 			}
-			s.returned(len(part.cells), pageBytes(part.cells))
+			s.countReturned(len(part.cells), pageBytes(part.cells))
 			return nil
 		})
 	}

@@ -89,7 +89,7 @@ func TestStraysStayUntilAllOwnersHaveThem(t *testing.T) {
 			return nil
 		})
 		holder.put(cells...)
-		time.Sleep(quietFor - 100*time.Millisecond) // then the owners compare
+		time.Sleep(quietPeriod - 100*time.Millisecond) // then the owners compare
 		owners := o.View().Ring.Lookup
 		for _, c := range cells {
 			if slices.Contains(owners(c.Key.Slot).Owners, "n2") && holder.has(c.Key, nil) {
@@ -106,7 +106,7 @@ func TestStraysStayUntilAllOwnersHaveThem(t *testing.T) {
 			t.Error("with an owner away all is gone")
 		}
 		o.node("n2").start()
-		time.Sleep(straysAgainMax + 5*time.Second)
+		time.Sleep(straysBackoffMax + 5*time.Second)
 		o.owned(holder, cells)
 	})
 }
@@ -124,7 +124,7 @@ func TestStraysStayUntilOwnersKnowTheSameRing(t *testing.T) {
 			}
 		}
 		o.node("n2").apart.Store(0)
-		time.Sleep(straysAgainMax + 5*time.Second)
+		time.Sleep(straysBackoffMax + 5*time.Second)
 		o.owned(holder, cells)
 	})
 }

@@ -65,7 +65,7 @@ type Pacer struct {
 
 	mu     sync.Mutex
 	budget budget
-	asked  bool // since the last decision
+	used   bool // since the last decision
 }
 
 // New returns a pacer that grants at a fixed rate until Run adapts it.
@@ -77,7 +77,7 @@ func New(o Options) *Pacer {
 	if o.MaxRate == 0 {
 		most = boundless
 	}
-	b := budget{rate: min(startRate, most), most: most, knee: most}
+	b := budget{rate: min(startRate, most), maxRate: most, knee: most}
 	if o.Steady {
 		b.rate = most
 	}
@@ -95,19 +95,19 @@ func (p *Pacer) Run(ctx context.Context) error {
 			return nil
 		}
 		if !p.opts.Steady {
-			p.decide(p.reads(ctx) > p.opts.Threshold)
+			p.adaptRate(p.readLatency(ctx) > p.opts.Threshold)
 		}
 	}
 }
 
-// reads returns how long local reads take now.
-func (p *Pacer) reads(ctx context.Context) time.Duration {
+// readLatency returns how long local reads take now.
+func (p *Pacer) readLatency(ctx context.Context) time.Duration {
 	if p.opts.P99 != nil {
 		if d := p.opts.P99(); d > 0 {
 			return d
 		}
 	}
-	if p.opts.Probe == nil || !p.wanted() {
+	if p.opts.Probe == nil || !p.wasUsed() {
 		return 0
 	}
 	began := time.Now()
@@ -115,26 +115,26 @@ func (p *Pacer) reads(ctx context.Context) time.Duration {
 	return time.Since(began) / probeSlack
 }
 
-// wanted reports whether there was background work since it was last asked.
-func (p *Pacer) wanted() bool {
+// wasUsed reports whether there was background work since it was last asked.
+func (p *Pacer) wasUsed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	asked := p.asked
-	p.asked = false
+	asked := p.used
+	p.used = false
 	return asked
 }
 
-func (p *Pacer) decide(busy bool) {
+func (p *Pacer) adaptRate(busy bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.budget.decide(time.Since(p.epoch), busy)
+	p.budget.adaptRate(time.Since(p.epoch), busy)
 }
 
 // Wait grants work that moves so many bytes. It does so at once unless the budget is overdrawn.
 // The work itself may overdraw the budget: then the next call waits.
 func (p *Pacer) Wait(ctx context.Context, bytes int) error {
 	for !p.opts.Steady || p.opts.MaxRate > 0 {
-		delay := p.take(bytes)
+		delay := p.spend(bytes)
 		if delay == 0 {
 			break
 		}
@@ -145,11 +145,11 @@ func (p *Pacer) Wait(ctx context.Context, bytes int) error {
 	return ctx.Err()
 }
 
-func (p *Pacer) take(bytes int) time.Duration {
+func (p *Pacer) spend(bytes int) time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.asked = true
-	return p.budget.take(time.Since(p.epoch), bytes)
+	p.used = true
+	return p.budget.spend(time.Since(p.epoch), bytes)
 }
 
 // Granted returns the share of the highest rate that background work is granted now, above 0
@@ -157,7 +157,7 @@ func (p *Pacer) take(bytes int) time.Duration {
 func (p *Pacer) Granted() float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.budget.rate / p.budget.most
+	return p.budget.rate / p.budget.maxRate
 }
 
 // Rate returns how many bytes a second background work is granted now.
@@ -169,11 +169,11 @@ func (p *Pacer) Rate() float64 {
 
 // budget is the controller's arithmetic. Times count from any one moment.
 type budget struct {
-	rate   float64       // bytes a second
-	most   float64       // the highest rate
-	knee   float64       // half of the rate at which reads were slow the last time
-	credit float64       // bytes; below 0: overdrawn
-	at     time.Duration // when credit was last updated
+	rate    float64       // bytes a second
+	maxRate float64       // the highest rate
+	knee    float64       // half of the rate at which reads were slow the last time
+	credit  float64       // bytes; below 0: overdrawn
+	at      time.Duration // when credit was last updated
 }
 
 func (b *budget) refill(now time.Duration) {
@@ -181,9 +181,9 @@ func (b *budget) refill(now time.Duration) {
 	b.at = now
 }
 
-// decide changes the rate. If reads are slow it halves the rate; else it doubles it as far as
+// adaptRate changes the rate. If reads are slow it halves the rate; else it doubles it as far as
 // knee, and from there on raises it by a step.
-func (b *budget) decide(now time.Duration, busy bool) {
+func (b *budget) adaptRate(now time.Duration, busy bool) {
 	b.refill(now)
 	switch {
 	case busy:
@@ -192,13 +192,13 @@ func (b *budget) decide(now time.Duration, busy bool) {
 	case b.rate < b.knee:
 		b.rate = min(2*b.rate, b.knee)
 	default:
-		b.rate = min(b.rate+max(stepRate, b.rate/stepShare), b.most)
+		b.rate = min(b.rate+max(stepRate, b.rate/stepShare), b.maxRate)
 	}
 }
 
-// take takes bytes off the budget, or says how long to wait before asking
+// spend takes bytes off the budget, or says how long to wait before asking
 // again: never so long that a change of the rate goes unnoticed.
-func (b *budget) take(now time.Duration, bytes int) time.Duration {
+func (b *budget) spend(now time.Duration, bytes int) time.Duration {
 	b.refill(now)
 	if b.credit < 0 {
 		return min(time.Duration(-b.credit/b.rate*float64(time.Second))+time.Millisecond, decideEvery)

@@ -16,14 +16,14 @@ import (
 func TestBudgetGrantsItsRate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const ceilingRate = 64 << 20
-		b := budget{rate: startRate, most: ceilingRate, knee: ceilingRate}
+		b := budget{rate: startRate, maxRate: ceilingRate, knee: ceilingRate}
 		most, least := 0.0, 0.0
 		var now time.Duration
 		granted, largest := 0, 0
 		for range rapid.IntRange(1, 200).Draw(t, "steps") {
 			piece := rapid.IntRange(0, 4<<20).Draw(t, "bytes")
 			largest = max(largest, piece)
-			for d := b.take(now, piece); d > 0; d = b.take(now, piece) {
+			for d := b.spend(now, piece); d > 0; d = b.spend(now, piece) {
 				if d > decideEvery {
 					t.Fatalf("asked to wait %v", d)
 				}
@@ -33,7 +33,7 @@ func TestBudgetGrantsItsRate(t *testing.T) {
 			}
 			granted += piece
 			if rapid.Bool().Draw(t, "decide") {
-				b.decide(now, rapid.Bool().Draw(t, "busy"))
+				b.adaptRate(now, rapid.Bool().Draw(t, "busy"))
 			}
 			if b.rate < floorRate || b.rate > ceilingRate {
 				t.Fatalf("rate %v", b.rate)

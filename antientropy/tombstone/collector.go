@@ -42,9 +42,9 @@ const (
 	// BatchCells and batchBytes bound the candidates of one certificate.
 	BatchCells = 256
 	batchBytes = 1 << 20
-	// fenceHolds is how long the answers to one fence serve for second certificates. It is far
+	// fenceValidity is how long the answers to one fence serve for second certificates. It is far
 	// below SafetyDelay, so the fence is always later than the first certificate.
-	fenceHolds = 2 * time.Second
+	fenceValidity = 2 * time.Second
 )
 
 // Collector drops tombstones and expired versions, in slots whose first owner
@@ -57,12 +57,12 @@ type Collector struct {
 	views Views
 
 	// Only Run uses these.
-	finder  finder
-	state   *collection
-	pending []candidate // found, not certified yet
-	fenced  moment      // when the last fence that succeeded began
-	silent  map[string]time.Time
-	refused refusals
+	scanner      scanner
+	waiting      *waitlist
+	pending      []candidate // found, not certified yet
+	fenced       moment      // when the last fence that succeeded began
+	blockedSince map[string]time.Time
+	refused      refusals
 
 	mu     sync.Mutex
 	status Status
@@ -85,8 +85,8 @@ func NewCollector(o Options, store *replica.Replica, peers Peers, views Views) *
 	o.Clock = cmp.Or(o.Clock, version.NewClock(nil))
 	return &Collector{
 		opts: o, store: store, peers: peers, views: views,
-		finder: finder{self: o.Self, store: store, limiter: o.Pace, clock: o.Clock},
-		state:  newCollection(), silent: map[string]time.Time{},
+		scanner: scanner{self: o.Self, store: store, limiter: o.Pace, clock: o.Clock},
+		waiting: newWaitlist(), blockedSince: map[string]time.Time{},
 	}
 }
 
@@ -102,8 +102,8 @@ func (c *Collector) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		v := c.views.View()
 		if _, member := v.Ring.Member(c.opts.Self); member {
-			err := c.round(ctx, v)
-			c.note(err)
+			err := c.runRound(ctx, v)
+			c.updateStatus(err)
 		}
 		if pace.Sleep(ctx, collectPoll) != nil {
 			return nil
@@ -112,10 +112,10 @@ func (c *Collector) Run(ctx context.Context) error {
 	return nil
 }
 
-// silence says why members hold collection up, by their names.
-type silence map[string]error
+// blockers says why members hold collection up, by their names.
+type blockers map[string]error
 
-func (s silence) Error() string {
+func (s blockers) Error() string {
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(s)) {
 		out = append(out, fmt.Sprintf("%s %v", name, s[name]))
@@ -124,38 +124,38 @@ func (s silence) Error() string {
 }
 
 // orNil returns s as an error, nil if it names nobody.
-func (s silence) orNil() error {
+func (s blockers) orNil() error {
 	if len(s) == 0 {
 		return nil
 	}
 	return s
 }
 
-// round does what can be done now: second certificates that are due, and first
+// runRound does what can be done now: second certificates that are due, and first
 // ones as long as there is room.
-func (c *Collector) round(ctx context.Context, v *gossip.View) error {
-	if c.state.history != v.History {
-		c.state.follow(v.History)
-		c.finder.forget()
+func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
+	if c.waiting.history != v.History {
+		c.waiting.resetOnRingChange(v.History)
+		c.scanner.reset()
 		c.pending, c.fenced, c.refused = nil, moment{}, refusals{}
 	}
 	if down := c.unreachable(v); down != nil {
 		// Members that cannot be reached matter only if there is something to collect.
-		if c.state.cells == 0 && len(c.pending) == 0 {
+		if c.waiting.cells == 0 && len(c.pending) == 0 {
 			var err error
-			if c.pending, err = c.finder.find(ctx, v.Ring, c.state.slots); err != nil {
+			if c.pending, err = c.scanner.findDead(ctx, v.Ring, c.waiting.slots); err != nil {
 				return err
 			}
 		}
-		if c.state.cells > 0 || len(c.pending) > 0 {
+		if c.waiting.cells > 0 || len(c.pending) > 0 {
 			return down
 		}
 		return nil
 	}
-	if err := c.finish(ctx, v); err != nil {
+	if err := c.collectDue(ctx, v); err != nil {
 		return err
 	}
-	return c.begin(ctx, v)
+	return c.certifyNew(ctx, v)
 }
 
 // now returns the present moment.
@@ -163,26 +163,26 @@ func (c *Collector) now() moment {
 	return moment{up: c.store.Uptime(), clock: c.opts.Clock.Now().Millis()}
 }
 
-var errAway = errors.New("cannot be reached")
+var errUnreachable = errors.New("cannot be reached")
 
 // unreachable returns a silence if some member cannot be reached, else nil.
 func (c *Collector) unreachable(v *gossip.View) error {
-	down := silence{}
+	down := blockers{}
 	for _, m := range v.Ring.Members() {
 		if m.Name != c.opts.Self && !c.peers.Up(m.Name) {
-			down[m.Name] = errAway
+			down[m.Name] = errUnreachable
 		}
 	}
 	return down.orNil()
 }
 
-// begin finds candidates and has them certified for the first time.
-func (c *Collector) begin(ctx context.Context, v *gossip.View) error {
-	for c.state.room() {
+// certifyNew finds candidates and has them certified for the first time.
+func (c *Collector) certifyNew(ctx context.Context, v *gossip.View) error {
+	for c.waiting.hasRoom() {
 		cells := c.pending
 		if c.pending = nil; cells == nil {
 			var err error
-			if cells, err = c.finder.find(ctx, v.Ring, c.state.slots); err != nil || len(cells) == 0 {
+			if cells, err = c.scanner.findDead(ctx, v.Ring, c.waiting.slots); err != nil || len(cells) == 0 {
 				return err
 			}
 		}
@@ -191,8 +191,8 @@ func (c *Collector) begin(ctx context.Context, v *gossip.View) error {
 			c.pending = cells
 			return err
 		}
-		c.state.add(slices.Concat(cert.pick(cells, certain), cert.pick(cells, young)), c.now())
-		c.refuse(cert, cells)
+		c.waiting.add(slices.Concat(cert.withVerdict(cells, certain), cert.withVerdict(cells, young)), c.now())
+		c.recordRefusals(cert, cells)
 		if err := c.opts.Pace.Wait(ctx, askBytes(cells)); err != nil {
 			return err
 		}
@@ -203,18 +203,18 @@ func (c *Collector) begin(ctx context.Context, v *gossip.View) error {
 // errClock: the cluster's clock measures the age of messages, and it does not move.
 var errClock = errors.New("sees the cluster's clock stand still: some node's wall clock was set back")
 
-// finish has candidates certified again when they are due, and drops those that all members
+// collectDue has candidates certified again when they are due, and drops those that all members
 // agree on.
-func (c *Collector) finish(ctx context.Context, v *gossip.View) error {
+func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 	for {
-		cells, ok, stuck := c.state.due(c.now())
+		cells, ok, stuck := c.waiting.due(c.now())
 		if stuck {
-			return silence{c.opts.Self: errClock}
+			return blockers{c.opts.Self: errClock}
 		}
 		if !ok {
 			return nil
 		}
-		if now := c.now(); c.fenced == (moment{}) || now.up-c.fenced.up > fenceHolds {
+		if now := c.now(); c.fenced == (moment{}) || now.up-c.fenced.up > fenceValidity {
 			if err := c.fence(ctx, v); err != nil {
 				return err
 			}
@@ -227,9 +227,9 @@ func (c *Collector) finish(ctx context.Context, v *gossip.View) error {
 		if c.views.View().History != v.History {
 			return nil // the next round begins anew
 		}
-		sure := c.state.settle(cert, c.now())
-		c.refuse(cert, cells)
-		if err := c.drop(ctx, v.Ring, sure); err != nil {
+		sure := c.waiting.completeOldest(cert, c.now())
+		c.recordRefusals(cert, cells)
+		if err := c.dropOnOwners(ctx, v.Ring, sure); err != nil {
 			return err
 		}
 		if err := c.opts.Pace.Wait(ctx, askBytes(cells)); err != nil {
@@ -238,44 +238,44 @@ func (c *Collector) finish(ctx context.Context, v *gossip.View) error {
 	}
 }
 
-// refuse notes what was refused, to be looked at again after a while.
-func (c *Collector) refuse(cert certificate, cells []candidate) {
-	lost := cert.pick(cells, refused)
-	c.finder.lost(lost, c.store.Uptime())
-	c.refused.take(cells, &cert, c.store.Uptime(), time.Now())
+// recordRefusals notes what was refused, to be looked at again after a while.
+func (c *Collector) recordRefusals(cert certificate, cells []candidate) {
+	lost := cert.withVerdict(cells, refused)
+	c.scanner.retryLater(lost, c.store.Uptime())
+	c.refused.record(cells, &cert, c.store.Uptime(), time.Now())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.status.Refused += uint64(len(lost))
 }
 
-// note puts the result of a round into the status.
-func (c *Collector) note(err error) {
+// updateStatus puts the result of a round into the status.
+func (c *Collector) updateStatus(err error) {
 	var held string
-	var s silence
+	var s blockers
 	switch {
 	case err == nil:
-		clear(c.silent)
-		c.refused.forget(c.finder.over)
-		held = c.refused.text(time.Now())
+		clear(c.blockedSince)
+		c.refused.dropOutdated(c.scanner.isOutdated)
+		held = c.refused.describe(time.Now())
 	case errors.As(err, &s):
-		held = c.since(s)
+		held = c.describeBlockers(s)
 	default:
 		held = err.Error()
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.status.HeldUp, c.status.Waiting = held, c.state.cells
+	c.status.HeldUp, c.status.Waiting = held, c.waiting.cells
 }
 
-// since prints who holds collection up, and since when each of them does.
-func (c *Collector) since(s silence) string {
-	maps.DeleteFunc(c.silent, func(name string, _ time.Time) bool { return s[name] == nil })
+// describeBlockers prints who holds collection up, and since when each of them does.
+func (c *Collector) describeBlockers(s blockers) string {
+	maps.DeleteFunc(c.blockedSince, func(name string, _ time.Time) bool { return s[name] == nil })
 	var out []string
 	for _, name := range slices.Sorted(maps.Keys(s)) {
-		if c.silent[name].IsZero() {
-			c.silent[name] = time.Now()
+		if c.blockedSince[name].IsZero() {
+			c.blockedSince[name] = time.Now()
 		}
-		out = append(out, fmt.Sprintf("%s %v (since %s)", name, s[name], c.silent[name].UTC().Format(time.RFC3339)))
+		out = append(out, fmt.Sprintf("%s %v (since %s)", name, s[name], c.blockedSince[name].UTC().Format(time.RFC3339)))
 	}
 	return strings.Join(out, "; ")
 }

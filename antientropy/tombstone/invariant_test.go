@@ -219,7 +219,7 @@ func TestCollectionWaitsForLateHints(t *testing.T) {
 // While the cluster's clock stands still, because a wall clock was set back, the age of
 // messages is not known, so nothing is certified a second time.
 func TestCollectionWaitsForTheClock(t *testing.T) {
-	c := newCollection()
+	c := newWaitlist()
 	cells := []candidate{{Key: wire.Key{Key: []byte("k")}, Digest: 7}}
 	c.add(cells, moment{up: time.Minute, clock: 1000})
 	late := time.Minute + SafetyDelay

@@ -29,7 +29,7 @@ type world struct {
 	wiped  version.DotSet // what any version's writer had seen
 	writes int
 
-	state *collection // of the first owner
+	state *waitlist // of the first owner
 	asked map[string][]wire.Inspected
 	cells []candidate // being certified
 	again bool        // for the second time
@@ -81,7 +81,7 @@ const (
 )
 
 func newWorld(t rapid.TB) *world {
-	w := &world{fail: t.Fatalf, now: time.Hour, state: newCollection(), ring: settledRing(t, 3, "n1", "n2", "n3", "n4")}
+	w := &world{fail: t.Fatalf, now: time.Hour, state: newWaitlist(), ring: settledRing(t, 3, "n1", "n2", "n3", "n4")}
 	w.t, _ = t.(*rapid.T)
 	p := w.ring.Lookup(modelSlot)
 	for i, name := range slices.Concat(p.Owners, p.Fallbacks()) {
@@ -235,7 +235,7 @@ func (w *world) crash(n *place) {
 	n.up = false
 	w.ops = slices.DeleteFunc(w.ops, func(o *op) bool { return o.from == n })
 	if n == w.nodes[0] {
-		w.state, w.asked = newCollection(), nil
+		w.state, w.asked = newWaitlist(), nil
 	}
 }
 
@@ -258,13 +258,13 @@ func (w *world) inspect(n *place) {
 	if len(w.asked) < len(w.nodes) {
 		return
 	}
-	cert := certify(w.ring, w.cells, w.asked)
+	cert := newCertificate(w.ring, w.cells, w.asked)
 	w.asked = nil
 	if !w.again {
-		w.state.add(slices.Concat(cert.pick(w.cells, certain), cert.pick(w.cells, young)), w.moment())
+		w.state.add(slices.Concat(cert.withVerdict(w.cells, certain), cert.withVerdict(w.cells, young)), w.moment())
 		return
 	}
-	for _, c := range w.state.settle(cert, w.moment()) {
+	for _, c := range w.state.completeOldest(cert, w.moment()) {
 		for _, o := range w.owners() {
 			w.mail = append(w.mail, &letter{op: op{from: w.nodes[0], to: o}, sent: w.now, digest: c.Digest})
 		}

@@ -18,13 +18,13 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// each asks all members of the ring at the same time. For this node it calls local instead.
-func (c *Collector) each(ctx context.Context, v *gossip.View, kind uint8, body []byte, local func() error, take func(node string, body []byte) error) error {
+// askAll asks all members of the ring at the same time. For this node it calls local instead.
+func (c *Collector) askAll(ctx context.Context, v *gossip.View, kind uint8, body []byte, local func() error, take func(node string, body []byte) error) error {
 	var members []string
 	for _, m := range v.Ring.Members() {
 		members = append(members, m.Name)
 	}
-	failed := together(slices.Values(members), func(node string) error {
+	failed := forEachNode(slices.Values(members), func(node string) error {
 		if node == c.opts.Self {
 			return local()
 		}
@@ -40,10 +40,10 @@ func (c *Collector) each(ctx context.Context, v *gossip.View, kind uint8, body [
 	return failed
 }
 
-// together does something for all nodes at the same time. It returns nil, or a silence of the
+// forEachNode does something for all nodes at the same time. It returns nil, or a silence of the
 // nodes for which that failed.
-func together(nodes iter.Seq[string], do func(node string) error) error {
-	failed := silence{}
+func forEachNode(nodes iter.Seq[string], do func(node string) error) error {
+	failed := blockers{}
 	var mu sync.Mutex
 	var all sync.WaitGroup
 	for node := range nodes {
@@ -68,7 +68,7 @@ func (c *Collector) certify(ctx context.Context, v *gossip.View, cells []candida
 		defer mu.Unlock()
 		found[node] = answers
 	}
-	err := c.each(ctx, v, wire.KindInspect, wire.AppendAsks(nil, cells), func() error {
+	err := c.askAll(ctx, v, wire.KindInspect, wire.AppendAsks(nil, cells), func() error {
 		done := make(chan error, 1)
 		b := &replica.InspectBatch{Asks: cells, Done: func(err error) { done <- err }}
 		c.store.Inspect(b)
@@ -83,7 +83,7 @@ func (c *Collector) certify(ctx context.Context, v *gossip.View, cells []candida
 	if err != nil {
 		return certificate{}, err
 	}
-	return certify(v.Ring, cells, found), nil
+	return newCertificate(v.Ring, cells, found), nil
 }
 
 // errHistory: a member knows changes of the ring that this node does not know, or the reverse.
@@ -93,7 +93,7 @@ var errHistory = errors.New("knows another history of the ring")
 // they have put what they hold on disk.
 func (c *Collector) fence(ctx context.Context, v *gossip.View) error {
 	nothing := func() error { return nil }
-	err := c.each(ctx, v, wire.KindHistory, nil, nothing, func(_ string, body []byte) error {
+	err := c.askAll(ctx, v, wire.KindHistory, nil, nothing, func(_ string, body []byte) error {
 		if len(body) != 8 || binary.LittleEndian.Uint64(body) != v.History.Digest() {
 			return errHistory
 		}
@@ -102,26 +102,26 @@ func (c *Collector) fence(ctx context.Context, v *gossip.View) error {
 	if err != nil {
 		return err
 	}
-	return c.each(ctx, v, wire.KindProbe, nil, c.store.Sync, func(string, []byte) error { return nil })
+	return c.askAll(ctx, v, wire.KindProbe, nil, c.store.Sync, func(string, []byte) error { return nil })
 }
 
-// drop has every owner, this node included, drop cells that are certain. If an owner keeps one,
+// dropOnOwners has every owner, this node included, drop cells that are certain. If an owner keeps one,
 // the others get it back from there, unchanged, and it is found again.
-func (c *Collector) drop(ctx context.Context, r *ring.Ring, cells []candidate) error {
+func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []candidate) error {
 	byOwner := map[string][]candidate{}
 	for _, cell := range cells {
 		for _, owner := range r.Lookup(cell.Key.Slot).Owners {
 			byOwner[owner] = append(byOwner[owner], cell)
 		}
 	}
-	failed := together(maps.Keys(byOwner), func(owner string) error {
+	failed := forEachNode(maps.Keys(byOwner), func(owner string) error {
 		if err := c.dropAt(ctx, owner, byOwner[owner]); err != nil {
 			return fmt.Errorf("does not collect: %w", err)
 		}
 		return nil
 	})
 	if failed != nil {
-		c.finder.lost(cells, c.store.Uptime())
+		c.scanner.retryLater(cells, c.store.Uptime())
 		return failed
 	}
 	return ctx.Err()

@@ -41,8 +41,8 @@ type slotRefusals struct {
 	cells map[refusal]int
 }
 
-// take notes the refusals of a certificate. They replace what was noted for the same slots.
-func (s *refusals) take(cells []candidate, cert *certificate, at time.Duration, now time.Time) {
+// record notes the refusals of a certificate. They replace what was noted for the same slots.
+func (s *refusals) record(cells []candidate, cert *certificate, at time.Duration, now time.Time) {
 	if s.slots == nil {
 		s.slots, s.since = map[uint16]slotRefusals{}, map[refusal]time.Time{}
 	}
@@ -66,8 +66,8 @@ func (s *refusals) take(cells []candidate, cert *certificate, at time.Duration, 
 	}
 }
 
-// forget drops the refusals that are out of date, as over reports.
-func (s *refusals) forget(over func(slot uint16, then time.Duration) bool) {
+// dropOutdated drops the refusals that are out of date, as over reports.
+func (s *refusals) dropOutdated(over func(slot uint16, then time.Duration) bool) {
 	for slot, of := range s.slots {
 		if over(slot, of.at) {
 			delete(s.slots, slot)
@@ -75,9 +75,9 @@ func (s *refusals) forget(over func(slot uint16, then time.Duration) bool) {
 	}
 }
 
-// text says which members refuse how many cells, and since when. It leaves out refusals that
+// describe says which members refuse how many cells, and since when. It leaves out refusals that
 // are younger than refusalShown.
-func (s *refusals) text(now time.Time) string {
+func (s *refusals) describe(now time.Time) string {
 	counts := map[refusal]int{}
 	for _, of := range s.slots {
 		for why, n := range of.cells {

@@ -27,12 +27,12 @@ func TestRefusals(t *testing.T) {
 				c.verdicts[i] = certain
 			}
 		}
-		s.take(slots, &c, at, begun.Add(at))
+		s.record(slots, &c, at, begun.Add(at))
 	}
 	want := func(at time.Duration, text string) {
 		t.Helper()
-		s.forget(func(slot uint16, then time.Duration) bool { return searched[slot] > then })
-		if got := s.text(begun.Add(at)); got != text {
+		s.dropOutdated(func(slot uint16, then time.Duration) bool { return searched[slot] > then })
+		if got := s.describe(begun.Add(at)); got != text {
 			t.Errorf("after %v: %q, want %q", at, got, text)
 		}
 	}

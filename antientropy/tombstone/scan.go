@@ -18,76 +18,76 @@ const (
 	// if it never is.
 	scanQuiet    = time.Second
 	scanPatience = 30 * time.Second
-	// findPage is how many cells are read at once. findCells is about how many one search
-	// reads, where each page counts as pageCosts cells more.
-	findPage  = 512
-	findCells = 32 << 10
-	pageCosts = 8
+	// scanPage is how many cells are read at once. scanBudget is about how many one search
+	// reads, where each page counts as pageCost cells more.
+	scanPage   = 512
+	scanBudget = 32 << 10
+	pageCost   = 8
 	// The pause before a slot with a refused candidate is searched again. It doubles each time,
 	// until the slot changes.
-	findAgain      = 4 * time.Second
+	rescanDelay    = 4 * time.Second
 	MaxRescanDelay = 2 * time.Minute
-	// findAnew is the longest pause between two searches of a slot in which something will
+	// maxExpiryWait is the longest pause between two searches of a slot in which something will
 	// expire: clocks may be set meanwhile.
-	findAnew = 10 * time.Minute
+	maxExpiryWait = 10 * time.Minute
 )
 
-// finder finds dead cells in the slots whose first owner this node is. It goes through all
+// scanner finds dead cells in the slots whose first owner this node is. It goes through all
 // slots again and again, and skips those in which nothing can have died since the last search.
-type finder struct {
+type scanner struct {
 	self    string
 	store   *replica.Replica
 	limiter pace.Limiter
 	clock   *version.Clock
 
-	slots [ring.Slots]lookedAt
+	slots [ring.Slots]scanTimes
 	at    uint16 // the search goes on in this slot, behind the row after
 	after []byte
 }
 
-// lookedAt is when a slot was last searched, and when to do so again even if
+// scanTimes is when a slot was last searched, and when to do so again even if
 // it does not change; both in the store's uptime, 0: never.
-type lookedAt struct {
+type scanTimes struct {
 	last, next time.Duration
 	tries      uint8 // refusals since it changed
 }
 
-// again plans another search of a slot in which a candidate was refused.
-func (f *finder) again(slot uint16, now time.Duration) {
+// backOff plans another search of a slot in which a candidate was refused.
+func (f *scanner) backOff(slot uint16, now time.Duration) {
 	l := &f.slots[slot]
-	l.plan(now + min(findAgain<<min(l.tries, 8), MaxRescanDelay))
+	l.scanBy(now + min(rescanDelay<<min(l.tries, 8), MaxRescanDelay))
 	l.tries = min(l.tries+1, 8)
 }
 
-// lost plans another search of the slots of candidates that were not dropped.
-func (f *finder) lost(cells []candidate, now time.Duration) {
+// retryLater plans another search of the slots of candidates that were not dropped.
+func (f *scanner) retryLater(cells []candidate, now time.Duration) {
 	last := -1
 	for i := range cells {
 		if slot := int(cells[i].Key.Slot); slot != last { // they are in order
-			f.again(uint16(slot), now)
+			f.backOff(uint16(slot), now)
 			last = slot
 		}
 	}
 }
 
-// over reports whether a certificate for cells of a slot, made at then, is out of date: the
+// isOutdated reports whether a certificate for cells of a slot, made at then, is out of date: the
 // slot has been searched since, or nothing in it can be dead.
-func (f *finder) over(slot uint16, then time.Duration) bool {
+func (f *scanner) isOutdated(slot uint16, then time.Duration) bool {
 	return f.slots[slot].last > then || f.store.Slot(slot).Mortal == 0
 }
 
-// forget has every slot looked at anew.
-func (f *finder) forget() { f.slots, f.after = [ring.Slots]lookedAt{}, nil }
+// reset has every slot looked at anew.
+func (f *scanner) reset() { f.slots, f.after = [ring.Slots]scanTimes{}, nil }
 
-// plan has the slot looked at by then, at the latest.
-func (l *lookedAt) plan(then time.Duration) {
+// scanBy has the slot looked at by then, at the latest.
+func (l *scanTimes) scanBy(then time.Duration) {
 	if l.next == 0 || then < l.next {
 		l.next = then
 	}
 }
 
 // due reports whether there may be something new in a slot.
-func (l *lookedAt) due(s merkle.SlotState, now time.Duration) bool {
+func (l *scanTimes) due(s merkle.SlotState, now time.Duration) bool {
 	if s.Mortal == 0 {
 		return false
 	}
@@ -96,20 +96,20 @@ func (l *lookedAt) due(s merkle.SlotState, now time.Duration) bool {
 	return changed && quiet || l.next != 0 && now >= l.next
 }
 
-// leads reports whether this node collects the slot's cells: it is the first of the owners, and
+// collectsSlot reports whether this node collects the slot's cells: it is the first of the owners, and
 // no node is coming to be one.
-func leads(r *ring.Ring, slot uint16, self string) bool {
+func collectsSlot(r *ring.Ring, slot uint16, self string) bool {
 	p := r.Lookup(slot)
 	return len(p.Owners) > 0 && p.Owners[0] == self && !p.Changing()
 }
 
-// find returns dead cells for one certificate. It returns none if it finds none in all slots,
-// or in the findCells that it reads at most. It skips slots with waiting candidates, which it
+// findDead returns dead cells for one certificate. It returns none if it finds none in all slots,
+// or in the scanBudget that it reads at most. It skips slots with waiting candidates, which it
 // would find twice.
-func (f *finder) find(ctx context.Context, r *ring.Ring, waiting map[uint16]int) ([]candidate, error) {
+func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16]int) ([]candidate, error) {
 	var found []candidate
 	bytes, read := 0, 0
-	full := func() bool { return len(found) >= BatchCells || bytes >= batchBytes || read >= findCells }
+	full := func() bool { return len(found) >= BatchCells || bytes >= batchBytes || read >= scanBudget }
 	now := f.store.Uptime()
 	for left := ring.Slots; left > 0; left-- {
 		if left >= merkle.BlockSlots && f.skipBlock() {
@@ -118,8 +118,8 @@ func (f *finder) find(ctx context.Context, r *ring.Ring, waiting map[uint16]int)
 		}
 		slot := f.at
 		l, goesOn := &f.slots[slot], len(f.after) > 0
-		if !goesOn && (!l.due(f.store.Slot(slot), now) || waiting[slot] > 0) || !leads(r, slot, f.self) {
-			f.move()
+		if !goesOn && (!l.due(f.store.Slot(slot), now) || waiting[slot] > 0) || !collectsSlot(r, slot, f.self) {
+			f.nextSlot()
 			continue
 		}
 		if full() {
@@ -136,33 +136,33 @@ func (f *finder) find(ctx context.Context, r *ring.Ring, waiting map[uint16]int)
 				return found, nil
 			}
 			page, err := f.store.Scan(ctx, wire.ScanRequest{
-				First: slot, Last: slot, After: f.after, Limit: min(findPage, BatchCells-len(found)), Stripped: true,
+				First: slot, Last: slot, After: f.after, Limit: min(scanPage, BatchCells-len(found)), Stripped: true,
 			})
 			if err != nil {
 				f.after = nil
-				f.again(slot, now)
-				f.lost(found, f.store.Uptime())
+				f.backOff(slot, now)
+				f.retryLater(found, f.store.Uptime())
 				return nil, fmt.Errorf("looking for dead cells: %w", err)
 			}
-			read += pageCosts + len(page.Cells)
-			dead := f.sift(page.Cells, l, now)
+			read += pageCost + len(page.Cells)
+			dead := f.pickDead(page.Cells, l, now)
 			found, bytes = append(found, dead...), bytes+askBytes(dead)
 			f.after, more = page.Next, len(page.Next) > 0
 			if err := f.limiter.Wait(ctx, scannedBytes(page.Cells)); err != nil {
 				return nil, err
 			}
 		}
-		f.move()
+		f.nextSlot()
 		now = f.store.Uptime()
 	}
 	return found, nil
 }
 
-func (f *finder) move() { f.at, f.after = (f.at+1)%ring.Slots, nil }
+func (f *scanner) nextSlot() { f.at, f.after = (f.at+1)%ring.Slots, nil }
 
 // skipBlock moves on by a whole block, if the search is at the start of one in which nothing
 // can die.
-func (f *finder) skipBlock() bool {
+func (f *scanner) skipBlock() bool {
 	if f.at%merkle.BlockSlots != 0 || len(f.after) > 0 {
 		return false
 	}
@@ -173,9 +173,9 @@ func (f *finder) skipBlock() bool {
 	return true
 }
 
-// sift returns the dead ones of the cells, and plans to look again when the
+// pickDead returns the dead ones of the cells, and plans to look again when the
 // next of the others dies.
-func (f *finder) sift(cells []wire.KeyedCell, l *lookedAt, now time.Duration) (dead []candidate) {
+func (f *scanner) pickDead(cells []wire.KeyedCell, l *scanTimes, now time.Duration) (dead []candidate) {
 	wall := f.clock.WallMillis() - replica.ClockMargin.Milliseconds()
 	for i := range cells {
 		c := cells[i].Cell
@@ -183,17 +183,17 @@ func (f *finder) sift(cells []wire.KeyedCell, l *lookedAt, now time.Duration) (d
 			dead = append(dead, candidate{Key: cells[i].Key, Digest: c.Digest()})
 			continue
 		}
-		if at := dies(c); at > 0 {
+		if at := expiryOf(c); at > 0 {
 			in := max(time.Duration(at-wall)*time.Millisecond, time.Second)
-			l.plan(now + min(in, findAnew))
+			l.scanBy(now + min(in, maxExpiryWait))
 		}
 	}
 	return dead
 }
 
-// dies returns the Unix ms at which all of the cell's versions have expired, 0 if one of them
+// expiryOf returns the Unix ms at which all of the cell's versions have expired, 0 if one of them
 // never expires.
-func dies(c *version.Cell) (at int64) {
+func expiryOf(c *version.Cell) (at int64) {
 	if c.Collection != nil {
 		if at = c.End(); at == version.Forever {
 			at = 0

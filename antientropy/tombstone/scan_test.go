@@ -12,22 +12,22 @@ import (
 func TestSlotsAreLookedAtWhenSomethingMayHaveDied(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
-		l    lookedAt
+		l    scanTimes
 		slot merkle.SlotState
 		now  time.Duration
 		want bool
 	}{
-		"never looked at":                {lookedAt{}, merkle.SlotState{Mortal: 1}, 9 * s, true},
-		"nothing in it can die":          {lookedAt{}, merkle.SlotState{Cells: 9}, 9 * s, false},
-		"changed just now":               {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - scanQuiet/2}, 9 * s, false},
-		"changed, and quiet since":       {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - scanQuiet}, 9 * s, true},
-		"never quiet, for long":          {lookedAt{last: s}, merkle.SlotState{Mortal: 1, Changed: scanPatience + s}, scanPatience + s, true},
-		"not changed":                    {lookedAt{last: 5 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
-		"something in it expires now":    {lookedAt{last: 5 * s, next: 9 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, true},
-		"something in it expires later":  {lookedAt{last: 5 * s, next: 10 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
-		"looked at as it changed":        {lookedAt{last: 5 * s}, merkle.SlotState{Mortal: 1, Changed: 5 * s}, 9 * s, true},
-		"not changed since the start":    {lookedAt{last: 5 * s}, merkle.SlotState{Mortal: 1}, 9 * s, false},
-		"gone since something was to be": {lookedAt{last: 5 * s, next: 6 * s}, merkle.SlotState{}, 9 * s, false},
+		"never looked at":                {scanTimes{}, merkle.SlotState{Mortal: 1}, 9 * s, true},
+		"nothing in it can die":          {scanTimes{}, merkle.SlotState{Cells: 9}, 9 * s, false},
+		"changed just now":               {scanTimes{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - scanQuiet/2}, 9 * s, false},
+		"changed, and quiet since":       {scanTimes{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - scanQuiet}, 9 * s, true},
+		"never quiet, for long":          {scanTimes{last: s}, merkle.SlotState{Mortal: 1, Changed: scanPatience + s}, scanPatience + s, true},
+		"not changed":                    {scanTimes{last: 5 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
+		"something in it expires now":    {scanTimes{last: 5 * s, next: 9 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, true},
+		"something in it expires later":  {scanTimes{last: 5 * s, next: 10 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
+		"looked at as it changed":        {scanTimes{last: 5 * s}, merkle.SlotState{Mortal: 1, Changed: 5 * s}, 9 * s, true},
+		"not changed since the start":    {scanTimes{last: 5 * s}, merkle.SlotState{Mortal: 1}, 9 * s, false},
+		"gone since something was to be": {scanTimes{last: 5 * s, next: 6 * s}, merkle.SlotState{}, 9 * s, false},
 	} {
 		if got := c.l.due(c.slot, c.now); got != c.want {
 			t.Errorf("%s: due %v", name, got)
@@ -37,11 +37,11 @@ func TestSlotsAreLookedAtWhenSomethingMayHaveDied(t *testing.T) {
 
 // Slots whose candidates are refused again and again are searched less and less often.
 func TestRefusedSlotsAreLeftAloneForLonger(t *testing.T) {
-	var f finder
+	var f scanner
 	cells := []candidate{{Key: wire.Key{Slot: 7}}, {Key: wire.Key{Slot: 7}}, {Key: wire.Key{Slot: 8}}}
 	var last time.Duration
 	for range 10 {
-		f.lost(cells, 0)
+		f.retryLater(cells, 0)
 		if f.slots[7].next != f.slots[8].next || f.slots[7].next < last || f.slots[7].next > MaxRescanDelay {
 			t.Fatalf("slots 7 and 8 are looked at after %v and %v, before after %v", f.slots[7].next, f.slots[8].next, last)
 		}
@@ -81,7 +81,7 @@ func TestDies(t *testing.T) {
 		if c.cell == nil {
 			c.cell = &version.Cell{}
 		}
-		if got := dies(c.cell); got != c.want {
+		if got := expiryOf(c.cell); got != c.want {
 			t.Errorf("%s: dies at %d, want %d", name, got, c.want)
 		}
 	}

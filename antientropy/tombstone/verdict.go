@@ -27,8 +27,8 @@ const (
 // candidate is a dead cell: its key, and its digest on the first owner.
 type candidate = wire.Ask
 
-// judge returns the verdict that follows from one member's answer, and why if it is refused.
-func judge(owner bool, want uint64, a wire.Inspected) (verdict, reason) {
+// judgeAnswer returns the verdict that follows from one member's answer, and why if it is refused.
+func judgeAnswer(owner bool, want uint64, a wire.Inspected) (verdict, reason) {
 	switch {
 	case a.Hinted:
 		return refused, hasHint
@@ -50,9 +50,9 @@ type certificate struct {
 	refusals []refusal // by candidate: the first member that refused it, and why
 }
 
-// certify judges the answers of all members of the ring: found has one for
+// newCertificate judges the answers of all members of the ring: found has one for
 // each member and candidate.
-func certify(r *ring.Ring, cells []candidate, found map[string][]wire.Inspected) certificate {
+func newCertificate(r *ring.Ring, cells []candidate, found map[string][]wire.Inspected) certificate {
 	c := certificate{verdicts: make([]verdict, len(cells)), refusals: make([]refusal, len(cells))}
 	for i := range cells {
 		owners := r.Lookup(cells[i].Key.Slot).Owners
@@ -63,7 +63,7 @@ func certify(r *ring.Ring, cells []candidate, found map[string][]wire.Inspected)
 				v, c.refusals[i] = refused, refusal{m.Name, notKnown}
 				break
 			}
-			one, why := judge(slices.Contains(owners, m.Name), cells[i].Digest, answers[i])
+			one, why := judgeAnswer(slices.Contains(owners, m.Name), cells[i].Digest, answers[i])
 			if v = min(v, one); v == refused {
 				c.refusals[i] = refusal{m.Name, why}
 				break
@@ -74,8 +74,8 @@ func certify(r *ring.Ring, cells []candidate, found map[string][]wire.Inspected)
 	return c
 }
 
-// pick returns the candidates that have the verdict.
-func (c *certificate) pick(cells []candidate, v verdict) (out []candidate) {
+// withVerdict returns the candidates that have the verdict.
+func (c *certificate) withVerdict(cells []candidate, v verdict) (out []candidate) {
 	for i := range cells {
 		if c.verdicts[i] == v {
 			out = append(out, cells[i])
@@ -92,9 +92,9 @@ type moment struct {
 	clock int64 // ms
 }
 
-// collection holds the candidates that were certified once, until their second certificate is
+// waitlist holds the candidates that were certified once, until their second certificate is
 // due. It is pure: its owner tells it the time.
-type collection struct {
+type waitlist struct {
 	history *ring.History // the ring's, when they were certified
 	batches []batch       // the oldest first
 	cells   int
@@ -114,22 +114,22 @@ const (
 	maxWaitingBytes = 16 << 20
 )
 
-func newCollection() *collection { return &collection{slots: map[uint16]int{}} }
+func newWaitlist() *waitlist { return &waitlist{slots: map[uint16]int{}} }
 
-// follow forgets everything when the ring has changed, because other members may have to
+// resetOnRingChange forgets everything when the ring has changed, because other members may have to
 // certify now.
-func (c *collection) follow(h *ring.History) {
+func (c *waitlist) resetOnRingChange(h *ring.History) {
 	if c.history != h {
-		*c = collection{history: h, slots: map[uint16]int{}}
+		*c = waitlist{history: h, slots: map[uint16]int{}}
 	}
 }
 
-// room reports whether another batch may wait.
-func (c *collection) room() bool { return c.cells < maxWaitingCells && c.bytes < maxWaitingBytes }
+// hasRoom reports whether another batch may wait.
+func (c *waitlist) hasRoom() bool { return c.cells < maxWaitingCells && c.bytes < maxWaitingBytes }
 
 // add makes candidates that all members have certified wait from now on. Young ones may wait
 // too: only in the second certificate they must be certain.
-func (c *collection) add(cells []candidate, now moment) {
+func (c *waitlist) add(cells []candidate, now moment) {
 	if len(cells) == 0 {
 		return
 	}
@@ -137,7 +137,7 @@ func (c *collection) add(cells []candidate, now moment) {
 	c.count(cells, 1)
 }
 
-func (c *collection) count(cells []candidate, sign int) {
+func (c *waitlist) count(cells []candidate, sign int) {
 	c.cells += sign * len(cells)
 	for i := range cells {
 		k := &cells[i].Key
@@ -150,7 +150,7 @@ func (c *collection) count(cells []candidate, sign int) {
 
 // due returns the oldest candidates if they have waited long enough. stuck says that they have
 // by the monotonic clock, but not by the cluster's.
-func (c *collection) due(now moment) (cells []candidate, ok, stuck bool) {
+func (c *waitlist) due(now moment) (cells []candidate, ok, stuck bool) {
 	if len(c.batches) == 0 || now.up-c.batches[0].since.up < SafetyDelay {
 		return nil, false, false
 	}
@@ -161,12 +161,12 @@ func (c *collection) due(now moment) (cells []candidate, ok, stuck bool) {
 	return b.cells, true, false
 }
 
-// settle takes the oldest candidates' second certificate, and returns those that may be
+// completeOldest takes the oldest candidates' second certificate, and returns those that may be
 // dropped. Candidates that are still young wait again, as if this was their first certificate.
-func (c *collection) settle(cert certificate, now moment) []candidate {
+func (c *waitlist) completeOldest(cert certificate, now moment) []candidate {
 	cells := c.batches[0].cells
 	c.batches = c.batches[1:]
 	c.count(cells, -1)
-	c.add(cert.pick(cells, young), now)
-	return cert.pick(cells, certain)
+	c.add(cert.withVerdict(cells, young), now)
+	return cert.withVerdict(cells, certain)
 }
