@@ -13,13 +13,13 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// Peers are the other nodes, as peer.Peers reaches them.
+// Peers reaches the other nodes. *peer.Peers implements it.
 type Peers interface {
 	peer.Caller
 	Up(name string) bool
 }
 
-// callTimeout bounds one exchange with another node.
+// callTimeout bounds one request to another node.
 const callTimeout = 5 * time.Second
 
 // ask calls another node and waits for its reply.
@@ -32,8 +32,8 @@ func ask(ctx context.Context, peers Peers, node string, kind uint8, body []byte)
 	return reply, err
 }
 
-// applyCells merges cells that were read at some time into the local replica, and waits until the
-// replica has stored them as durably as it must.
+// applyCells merges cells into the local replica, and waits until they are as durable as the
+// configuration demands. read is when the cells were read at their source.
 func applyCells(ctx context.Context, to *replica.Replica, cells []wire.KeyedCell, read time.Time) error {
 	if len(cells) == 0 {
 		return nil
@@ -43,16 +43,16 @@ func applyCells(ctx context.Context, to *replica.Replica, cells []wire.KeyedCell
 	})
 }
 
-// dropCells drops those of the cells that are still as given, and waits until that is done.
-// They are hints for owner, or the replica's own cells if owner is "".
+// dropCells deletes the cells that are still stored exactly as given, and waits for that. They
+// are hints for owner, or the replica's own cells if owner is "".
 func dropCells(ctx context.Context, from *replica.Replica, owner string, cells []wire.KeyedCell) error {
 	return awaitReplica(ctx, func(done func(error)) {
 		from.Drop(&replica.DropBatch{For: owner, Cells: cells, Done: done})
 	})
 }
 
-// awaitReplica starts work in the local replica, and waits until it is done or ctx ends. The replica
-// finishes the work even if ctx ends first.
+// awaitReplica starts work in the local replica, and waits until it is done or ctx ends. The
+// replica finishes the work even if ctx ends first.
 func awaitReplica(ctx context.Context, start func(done func(error))) error {
 	done := make(chan error, 1)
 	start(func(err error) { done <- err })
@@ -64,18 +64,19 @@ func awaitReplica(ctx context.Context, start func(done func(error))) error {
 	}
 }
 
-// Views gives the present view of the cluster. *gossip.Gossip is one.
+// Views provides the current view of the cluster. *gossip.Gossip implements it.
 type Views interface{ View() *gossip.View }
 
-// hasSameHistory reports whether a node knows the same history as v.
+// hasSameHistory reports whether a node has the same ring history as v.
 func hasSameHistory(ctx context.Context, peers Peers, v *gossip.View, node string) (bool, error) {
 	body, err := ask(ctx, peers, node, wire.KindHistory, nil)
 	return err == nil && len(body) == 8 && binary.LittleEndian.Uint64(body) == v.History.Digest(), err
 }
 
-// broadcastHistory has every other member that is alive merge a history. A connected member counts as
-// alive, whatever the gossip says: it can reach the others too. all reports whether every
-// member has confirmed that it knows the history, and that what it began before is over.
+// broadcastHistory has every other live member merge a ring history. A connected member counts
+// as live whatever gossip says, because it can still coordinate writes. all reports whether
+// every member has confirmed that it knows the history, and that its writes under older
+// histories have ended.
 func broadcastHistory(ctx context.Context, peers Peers, v *gossip.View, self string, history []byte) (all bool, err error) {
 	all = true
 	g, ctx := errgroup.WithContext(ctx)

@@ -17,17 +17,18 @@ import (
 )
 
 const (
-	// repairRetry is the pause before rows that could not be mended are tried again. lostRetry is
-	// the pause before the others are asked again for cells that none of them held.
+	// repairRetry is the pause before rows that could not be repaired are tried again.
+	// lostRetry is the pause before the owners are asked again for cells that none of them
+	// held.
 	repairRetry = time.Second
 	lostRetry   = 15 * time.Second
-	// repairLinger is how long the mender waits for more damaged rows after the first. Whatever
-	// finds one, such as a scan, soon finds more, and they are mended together.
+	// repairLinger is how long the repairer waits for more damaged rows after the first. A scan
+	// that finds one soon finds more, and they are repaired in one batch.
 	repairLinger = 10 * time.Millisecond
 	// repairTimeout bounds asking one owner for one cell.
 	repairTimeout = 2 * time.Second
-	// Limits of the cells that are replaced together: their number, their bytes, and the time
-	// spent on asking for them. Each such group costs an incarnation.
+	// Limits of one batch of replacements: cells, bytes, and the time spent fetching them. Each
+	// batch costs an incarnation.
 	repairBatchCells = 64
 	repairBatchBytes = 16 << 20
 	repairBatchTime  = time.Second
@@ -36,17 +37,18 @@ const (
 // DamageRepairerOptions configure a Mender.
 type DamageRepairerOptions struct {
 	Self   string
-	W      int          // the quorum that writes here are acknowledged at
-	Pace   pace.Limiter // nil: as fast as the others answer
+	W      int          // the node's write quorum
+	Pace   pace.Limiter // nil: unlimited
 	Logger *slog.Logger // nil: discard
 }
 
-// DamageRepairer replaces damaged rows by what the other owners hold, as soon as it knows of them.
+// DamageRepairer replaces damaged rows with the other owners' copies, as soon as the replica
+// reports them.
 //
 // It needs answers from enough owners to find each write that this node may have acknowledged
-// together with others. An owner whose own row is damaged counts as an answer without a cell.
-// If all have answered and none holds the cell, it is lost: reading the row stays an error
-// until something is written there.
+// as part of a quorum. An owner whose own row is damaged counts as an answer without a cell. If
+// all owners have answered and none holds the cell, the cell is lost: reading the row stays an
+// error until the key is written again.
 type DamageRepairer struct {
 	opts  DamageRepairerOptions
 	store *replica.Replica
@@ -54,14 +56,14 @@ type DamageRepairer struct {
 	views Views
 }
 
-// NewDamageRepairer returns a mender that does nothing before Run.
+// NewDamageRepairer returns a DamageRepairer that does nothing before Run.
 func NewDamageRepairer(o DamageRepairerOptions, store *replica.Replica, peers Peers, views Views) *DamageRepairer {
 	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return &DamageRepairer{opts: o, store: store, peers: peers, views: views}
 }
 
-// Run mends until ctx ends.
+// Run repairs rows until ctx ends.
 func (m *DamageRepairer) Run(ctx context.Context) error {
 	again, lost := time.NewTicker(repairRetry), time.NewTicker(lostRetry)
 	defer again.Stop()
@@ -84,7 +86,7 @@ func (m *DamageRepairer) Run(ctx context.Context) error {
 	}
 }
 
-// repairRows tries the cells that wait for it, or those that are lost.
+// repairRows tries to repair the damaged rows or, if lost is set, the rows that count as lost.
 func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
 	keys := m.store.Damaged(lost)
 	for len(keys) > 0 && ctx.Err() == nil {
@@ -119,7 +121,7 @@ func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
 	}
 }
 
-// replacements are the cells that will replace damaged rows together.
+// replacements is a batch of cells that replace damaged rows together.
 type replacements struct {
 	all   []replica.Remedy
 	cells int
@@ -131,8 +133,7 @@ func (b *replacements) full() bool {
 	return b.cells >= repairBatchCells || b.bytes >= repairBatchBytes || b.cells > 0 && time.Since(b.began) >= repairBatchTime
 }
 
-// add takes in a cell, nil for one that nobody holds. Keys come in the order of
-// their slots.
+// add adds a cell, nil for one that no owner holds. Keys come in the order of their slots.
 func (b *replacements) add(k wire.Key, cell *version.Cell, read time.Time) {
 	if b.cells == 0 {
 		b.began = read
@@ -149,11 +150,11 @@ func (b *replacements) add(k wire.Key, cell *version.Cell, read time.Time) {
 	r.Cells = append(r.Cells, wire.KeyedCell{Key: k, Cell: cell})
 }
 
-// errTooFew: fewer owners have answered than are needed to mend a cell.
+// errTooFew: too few owners have answered to repair a cell.
 var errTooFew = errors.New("too few of the other owners answer")
 
-// fetchMerged returns what the other owners hold of a cell, merged: nil if all of them
-// have answered, and none holds it.
+// fetchMerged returns the merge of the other owners' copies of a cell. It returns nil if all of
+// them have answered, and none holds the cell.
 func (m *DamageRepairer) fetchMerged(ctx context.Context, p *ring.Preference, k wire.Key) (cell *version.Cell, err error) {
 	others, got := 0, 0
 	var failed error
@@ -180,7 +181,7 @@ func (m *DamageRepairer) fetchMerged(ctx context.Context, p *ring.Preference, k 
 	return cell, nil
 }
 
-// fetchFrom returns what one owner holds of a cell, its hints included.
+// fetchFrom returns one owner's copy of a cell, its hints included.
 func (m *DamageRepairer) fetchFrom(ctx context.Context, owner string, k wire.Key) (*version.Cell, error) {
 	if !m.peers.Up(owner) {
 		return nil, fmt.Errorf("%s is down", owner)

@@ -16,7 +16,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Merger merges histories into this node's. *gossip.Gossip is one.
+// Merger merges ring histories into this node's. *gossip.Gossip implements it.
 type Merger interface {
 	Membership
 	Merge(history []byte) (changed bool, err error)
@@ -25,14 +25,14 @@ type Merger interface {
 // DecommissionOptions configure a Departure.
 type DecommissionOptions struct {
 	Self   string
-	Clock  *version.Clock // which has observed the history
+	Clock  *version.Clock // must have observed the ring's history
 	Logger *slog.Logger
-	// Clients returns how many clients are connected; nil: nobody is waited for.
+	// Clients returns how many clients are connected; nil: clients are not waited for.
 	Clients func() int
 }
 
-// Decommission ends the membership of a node that was asked to leave, once others have
-// all that it held.
+// Decommission ends the membership of a node that was asked to leave, once other nodes hold all
+// its data. It also removes dead members that have been replaced.
 type Decommission struct {
 	DecommissionOptions
 	store   PendingWork
@@ -40,26 +40,25 @@ type Decommission struct {
 	peers   Peers
 	members Merger
 
-	idleSince atomic.Int64 // Unix ns since when only clients still need this node; 0: that is not so
+	idleSince atomic.Int64 // since when only clients need this node, Unix ns; 0: it still has data or slots
 }
 
-// PendingWork is what a replica keeps for others. *replica.Replica is one.
+// Kept is what a replica still has to deliver or finish. *replica.Replica implements it.
 type PendingWork interface {
 	HintStats() []hint.Stats
 	NumCommitRecords() int
 }
 
-// NewDecommission returns a departure that does nothing before Run.
+// NewDecommission returns a Decommission that does nothing before Run.
 func NewDecommission(o DecommissionOptions, store PendingWork, strays interface{ Count() int }, peers Peers, members Merger) *Decommission {
 	return &Decommission{DecommissionOptions: o, store: store, strays: strays, peers: peers, members: members}
 }
 
 const (
-	// decommissionPoll is how often a node that leaves looks whether it can go.
+	// decommissionPoll is how often a leaving node checks whether it can stop.
 	decommissionPoll = 250 * time.Millisecond
-	// clientDrainTime is how long a node that holds nothing any more still forwards its clients'
-	// requests. Meanwhile load balancers notice that it is not ready, and send the clients
-	// elsewhere.
+	// clientDrainTime is how long a node without data still forwards its clients' requests.
+	// Meanwhile load balancers notice that it is not ready, and send the clients elsewhere.
 	clientDrainTime = 10 * time.Second
 )
 
@@ -91,8 +90,8 @@ func (d *Decommission) Run(ctx context.Context) error {
 // Idle reports whether the node is about to stop, and only waits for its clients to go.
 func (d *Decommission) Idle() bool { return d.idleSince.Load() != 0 }
 
-// removeReplaced removes dead members that were replaced, once others own all their slots. Only the first
-// member that is alive does this.
+// removeReplaced removes dead members that were replaced, once other nodes own all their slots.
+// Only the first live member does this.
 func (d *Decommission) removeReplaced(v *gossip.View, by uint64) {
 	for _, m := range v.Ring.Members() {
 		if v.Alive[m.Name] && m.Name != d.Self {
@@ -114,24 +113,25 @@ func (d *Decommission) removeReplaced(v *gossip.View, by uint64) {
 	}
 }
 
-// ownsNothing reports whether a member owns no slots, and is not coming to own any.
+// ownsNothing reports whether a member is neither an owner nor a pending owner of any slot.
 func ownsNothing(r *ring.Ring, name string) bool {
 	return !slices.ContainsFunc(r.Ranges(), func(s ring.Stretch) bool { return s.Preference.Role(name) != ring.None })
 }
 
-// otherMemberAlive reports whether another member is alive, and can learn that this node leaves.
+// otherMemberAlive reports whether another member is alive, and so can learn that this node
+// leaves.
 func (d *Decommission) otherMemberAlive(v *gossip.View) bool {
 	return slices.ContainsFunc(v.Ring.Members(), func(m ring.Member) bool { return m.Name != d.Self && v.Alive[m.Name] })
 }
 
-// isDrained reports whether this node owns nothing, and keeps nothing for others.
+// isDrained reports whether this node has no slots, hints, strays or commit records.
 func (d *Decommission) isDrained(r *ring.Ring) bool {
 	keeps := func(h hint.Stats) bool { return h.Cells > 0 }
 	return ownsNothing(r, d.Self) && d.store.NumCommitRecords() == 0 && !slices.ContainsFunc(d.store.HintStats(), keeps) && d.strays.Count() == 0
 }
 
-// announceRemoval gives the event that ends the membership to all members that are alive, and to this
-// node last: the event stops this node, which could not tell the others later.
+// announceRemoval sends the Remove event to all live members, and applies it here last: the
+// event stops this node, which could not tell the others afterwards.
 func (d *Decommission) announceRemoval(ctx context.Context, v *gossip.View, actor uint64) error {
 	// Another member may know an event that makes this node stay.
 	for _, m := range v.Ring.Members() {

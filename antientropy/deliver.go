@@ -14,32 +14,32 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// frameBytes is about what one message carries. The last cell of a message may exceed it.
+// frameBytes is the target size of one message. The last cell of a message may exceed it.
 const frameBytes = 1 << 20
 
-// delivery hands cells to other nodes, and drops them here once every one of
-// them has said that it holds them.
+// delivery sends cells to other nodes, and drops them here once every receiver has acknowledged
+// them. Hinted handoff and the return of strays share it.
 type delivery struct {
 	self  string
 	store *replica.Replica
 	peers Peers
-	// syncReceivers makes every receiver put what it holds on disk before the cells are dropped here.
-	// It is set where replicas acknowledge from memory.
+	// syncReceivers makes every receiver sync its log before the cells are dropped here. It is
+	// set in durability modes in which replicas acknowledge from memory.
 	syncReceivers bool
 }
 
-// shipment is cells of this node for others.
+// shipment is a batch of local cells that all go to the same receivers.
 type shipment struct {
-	owner string // whose hints the cells are; "": they are this node's own cells
+	owner string // the owner that the cells are hints for; "": they are strays
 	to    []string
 	cells []wire.KeyedCell
 	// readAt is when the cells were read, or earlier. They are sent within wire.OpLifetime of
-	// it or not at all: no cell may live longer than that in memory alone (see DESIGN.md).
+	// it or not at all (invariant: no resurrection).
 	readAt time.Time
 }
 
-// deliverAndDrop delivers a parcel to all its receivers. It drops the cells here only when all have
-// acknowledged, and still then reports that this is allowed.
+// deliverAndDrop sends a shipment to all its receivers. It drops the cells here only if all
+// have acknowledged and still then returns true.
 func (d *delivery) deliverAndDrop(ctx context.Context, p shipment, still func() bool) error {
 	g, gctx := errgroup.WithContext(ctx)
 	for _, node := range p.to {
@@ -54,11 +54,11 @@ func (d *delivery) deliverAndDrop(ctx context.Context, p shipment, still func() 
 	return dropCells(ctx, d.store, p.owner, p.cells) // cells that changed meanwhile stay
 }
 
-// errRingChanged: the ring changed while cells were on their way.
+// errRingChanged: the ring changed while cells were in flight.
 var errRingChanged = errors.New("the ring has changed meanwhile")
 
-// sendTo has one node merge the parcel's cells. The receiver has most of this node's own cells
-// already, so give asks which ones it lacks before it sends them.
+// sendTo has one node merge the shipment's cells. A receiver already has most strays, so sendTo
+// first asks which ones it lacks.
 func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) error {
 	if node == d.self {
 		return applyCells(ctx, d.store, p.cells, p.readAt)
@@ -82,11 +82,11 @@ func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) error {
 	return err
 }
 
-// maxInspect bounds the cells that a node is asked about in one message: it looks at them
-// between two groups of client writes.
+// maxInspect bounds the cells in one KindInspect request. The receiver checks them between two
+// groups of client writes.
 const maxInspect = 128
 
-// missingAt returns those of the cells that a node does not hold as they are.
+// missingAt returns the cells that a node lacks, or holds with another digest.
 func (d *delivery) missingAt(ctx context.Context, node string, cells []wire.KeyedCell) (out []wire.KeyedCell, err error) {
 	for some := range slices.Chunk(cells, maxInspect) {
 		if out, err = d.appendMissing(ctx, node, some, out); err != nil {
@@ -96,7 +96,7 @@ func (d *delivery) missingAt(ctx context.Context, node string, cells []wire.Keye
 	return out, nil
 }
 
-// appendMissing is lacking for at most maxInspect cells. It appends to out.
+// appendMissing is missingAt for at most maxInspect cells. It appends to out.
 func (d *delivery) appendMissing(ctx context.Context, node string, cells, out []wire.KeyedCell) ([]wire.KeyedCell, error) {
 	asks := make([]wire.Ask, len(cells))
 	for i := range cells {
@@ -118,8 +118,9 @@ func (d *delivery) appendMissing(ctx context.Context, node string, cells, out []
 	return out, nil
 }
 
-// pushCells sends cells to a node, in as many messages as they need, and waits
-// until it holds them all. Where it is given a head, the node has to take the collection by itself.
+// pushCells sends cells to a node in as many messages as they need, and waits until it has
+// stored them all. For the head of a large collection, it asks the node to pull the collection
+// instead.
 func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.KeyedCell, read time.Time) error {
 	isHead := func(kc wire.KeyedCell) bool { return kc.Cell.IsLarge() }
 	if slices.ContainsFunc(cells, isHead) {
@@ -136,8 +137,8 @@ func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.Keye
 	frames := splitIntoFrames(cells)
 	answers := make(chan error, len(frames))
 	for _, f := range frames {
-		// Call puts the time on the message before it checks the deadline. So a message that
-		// looks young never carries cells that were read long ago.
+		// Call timestamps the message before it checks the deadline. So a message with a recent
+		// timestamp never carries cells that were read long ago.
 		d.peers.Call(node, peer.Bulk, wire.KindApply, wire.AppendApply(nil, f), read.Add(wire.OpLifetime),
 			func(r peer.Reply) { answers <- r.Err })
 	}
@@ -155,7 +156,7 @@ func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.Keye
 	return failed
 }
 
-// splitIntoFrames divides cells into parts that each go into one message.
+// splitIntoFrames divides cells into batches that each fit into one message.
 func splitIntoFrames(cells []wire.KeyedCell) [][]wire.KeyedCell {
 	var out [][]wire.KeyedCell
 	for len(cells) > 0 {
@@ -169,7 +170,7 @@ func splitIntoFrames(cells []wire.KeyedCell) [][]wire.KeyedCell {
 	return out
 }
 
-// cellBytes is about how many bytes a cell takes in a message.
+// cellBytes estimates the size of a cell in a message.
 func cellBytes(kc *wire.KeyedCell) int {
 	return len(kc.Key.Key) + len(kc.Cell.Bytes())
 }

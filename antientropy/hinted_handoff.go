@@ -24,8 +24,8 @@ import (
 // HandoffOptions configure a Handoff.
 type HandoffOptions struct {
 	Self string
-	Pace pace.Limiter // nil: as fast as the owners take them
-	// SyncReceivers makes an owner put what it received on disk before the hints are dropped. It is for
+	Pace pace.Limiter // nil: unlimited
+	// SyncReceivers makes an owner sync its log before the hints are dropped. It is for
 	// durability modes in which replicas acknowledge from memory.
 	SyncReceivers bool
 	Logger        *slog.Logger // nil: discard
@@ -36,17 +36,16 @@ const (
 	handoffPoll = 100 * time.Millisecond
 	// pageCells bounds one page of hints.
 	pageCells = 512
-	// maxHandoffs is how many owners are delivered to at a time.
+	// maxHandoffs bounds the owners that receive hints at the same time.
 	maxHandoffs = 4
-	// The pause after a failed delivery. It doubles each time, and ends when the owner comes
-	// back.
+	// Exponential backoff after a failed delivery. It is reset when the owner comes back.
 	handoffBackoff    = 100 * time.Millisecond
 	handoffBackoffMax = 10 * time.Second
 )
 
-// Handoff delivers the hints that this node keeps: to the owner that a hint names, or, if the
-// ring has given the slot to others, to those. A hint is dropped only when all of them have it
-// on disk.
+// Handoff is hinted handoff (Dynamo, SOSP 2007, section 4.6). It delivers each hint to the
+// owner that the hint names or, if that node no longer owns the slot, to the slot's current
+// owners. A hint is dropped only when all its receivers have it on disk.
 type Handoff struct {
 	opts     HandoffOptions
 	store    *replica.Replica
@@ -58,29 +57,29 @@ type Handoff struct {
 	owners map[string]*recipient
 }
 
-// recipient is what is remembered of one owner's deliveries.
+// recipient is the delivery state of one owner's hints.
 type recipient struct {
 	busy     bool
-	up       bool          // when last looked at
+	up       bool          // at the last poll
 	failures int           // in a row
-	retryAt  time.Time     // not before
-	routed   *ring.History // with this history, only hints that wait for the owner itself are left
-	drained  bool          // all hints have been gone through since it came up
+	retryAt  time.Time     // no delivery before this
+	routed   *ring.History // under this history, all remaining hints wait for the owner itself
+	drained  bool          // a full pass has succeeded since the owner came up
 
 	comparing bool
-	compareAt time.Time // not before
+	compareAt time.Time // no request for a full comparison before this
 
-	delivered DeliveredHints // its Rate is rate's value
+	delivered DeliveredHints // Status fills in its Rate
 	rate      rate
 }
 
-// HandoffStatus is what has been handed over since the start.
+// HandoffStatus counts the hints delivered since the node started.
 type HandoffStatus struct {
 	Cells, Bytes uint64
 	Owners       map[string]DeliveredHints
 }
 
-// DeliveredHints is what was delivered of one owner's hints, to it or to others in its place.
+// DeliveredHints counts one owner's delivered hints, whichever nodes received them.
 type DeliveredHints struct {
 	Cells, Bytes uint64
 	Rate         float64   // cells a second, lately
@@ -88,7 +87,7 @@ type DeliveredHints struct {
 	LastErrorAt  time.Time // zero: none did
 }
 
-// Status returns what has been handed over so far.
+// Status returns what has been delivered so far.
 func (h *Handoff) Status() HandoffStatus {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -102,7 +101,7 @@ func (h *Handoff) Status() HandoffStatus {
 	return s
 }
 
-// NewHandoff returns a handoff that does nothing before Run.
+// NewHandoff returns a Handoff that does nothing before Run.
 func NewHandoff(o HandoffOptions, store *replica.Replica, peers Peers, views Views) *Handoff {
 	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
@@ -113,7 +112,7 @@ func NewHandoff(o HandoffOptions, store *replica.Replica, peers Peers, views Vie
 	}
 }
 
-// Run delivers until ctx ends. What fails is tried again.
+// Run delivers hints until ctx ends. Failed deliveries are retried.
 func (h *Handoff) Run(ctx context.Context) error {
 	var deliveries, compares errgroup.Group
 	deliveries.SetLimit(maxHandoffs)
@@ -134,7 +133,7 @@ func (h *Handoff) Run(ctx context.Context) error {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
-			_, _ = deliveries.Wait(), compares.Wait() // both are nil: what fails is tried again
+			_, _ = deliveries.Wait(), compares.Wait() // both return nil
 			return nil
 		}
 	}
@@ -143,7 +142,7 @@ func (h *Handoff) Run(ctx context.Context) error {
 // reachable reports whether a delivery to the node has a chance.
 func (h *Handoff) reachable(node string) bool { return node == h.opts.Self || h.peers.Up(node) }
 
-// recipient returns what is remembered of an owner; h.mu is held.
+// recipient returns the delivery state of an owner. h.mu is held.
 func (h *Handoff) recipient(owner string) *recipient {
 	r := h.owners[owner]
 	if r == nil {
@@ -153,8 +152,8 @@ func (h *Handoff) recipient(owner string) *recipient {
 	return r
 }
 
-// claimDelivery reports whether a delivery of an owner's hints should begin now. If so it marks the
-// owner as busy, so that no other delivery begins.
+// claimDelivery reports whether a delivery of an owner's hints should begin now. If so, it
+// marks the owner busy, so that no second delivery begins.
 func (h *Handoff) claimDelivery(s *hint.Stats, v *gossip.View) bool {
 	up := h.reachable(s.Owner)
 	_, member := v.Ring.Member(s.Owner)
@@ -185,7 +184,7 @@ func (h *Handoff) releaseDelivery(owner string) {
 	h.recipient(owner).busy = false
 }
 
-// runDelivery makes one pass over an owner's hints, and notes how it went.
+// runDelivery makes one pass over an owner's hints, and records the outcome.
 func (h *Handoff) runDelivery(ctx context.Context, owner string, history *ring.History) {
 	err := h.handOffHints(ctx, owner)
 	h.mu.Lock()
@@ -204,8 +203,8 @@ func (h *Handoff) runDelivery(ctx context.Context, owner string, history *ring.H
 	r.delivered.LastError, r.delivered.LastErrorAt = err.Error(), time.Now()
 }
 
-// hintReceivers returns the nodes that must get a hint for owner: the owner itself, or, if it does
-// not own the slot any more, all nodes that do or are coming to.
+// hintReceivers returns the nodes that must get a hint for owner: the owner itself or, if it no
+// longer owns the slot, all current and pending owners.
 func hintReceivers(r *ring.Ring, owner string, slot uint16) []string {
 	p := r.Lookup(slot)
 	switch p.Role(owner) {
@@ -215,11 +214,11 @@ func hintReceivers(r *ring.Ring, owner string, slot uint16) []string {
 	return slices.Concat(p.Owners, p.Coming)
 }
 
-// errUnreachable: hints have receivers that cannot be reached.
+// errUnreachable: a receiver of some hints is down.
 var errUnreachable = errors.New("cannot be reached")
 
-// handOffHints hands over the owner's hints page by page. It skips hints whose receivers cannot be
-// reached. Any other failure ends the pass.
+// handOffHints delivers the owner's hints page by page. It skips hints whose receivers are
+// down. Any other failure ends the pass.
 func (h *Handoff) handOffHints(ctx context.Context, owner string) error {
 	var after []byte
 	var waits error
@@ -232,7 +231,7 @@ func (h *Handoff) handOffHints(ctx context.Context, owner string) error {
 		up := h.reachable(owner)
 		for _, p := range groupByReceivers(v.Ring, owner, page.Cells) {
 			if !up && len(p.to) == 1 && p.to[0] == owner {
-				continue // these wait for the owner, whose return claim notices
+				continue // claimDelivery notices when the owner returns
 			}
 			p.readAt = read
 			switch err := h.deliverShipment(ctx, p, v); {
@@ -252,7 +251,7 @@ func (h *Handoff) handOffHints(ctx context.Context, owner string) error {
 	}
 }
 
-// groupByReceivers groups hints by their receivers.
+// groupByReceivers groups hints into one shipment for each set of receivers.
 func groupByReceivers(r *ring.Ring, owner string, cells []wire.KeyedCell) []shipment {
 	var out []shipment
 	at := map[string]int{}
@@ -270,7 +269,7 @@ func groupByReceivers(r *ring.Ring, owner string, cells []wire.KeyedCell) []ship
 	return out
 }
 
-// deliverShipment delivers one parcel, if all its receivers can be reached.
+// deliverShipment delivers one shipment if all its receivers are up.
 func (h *Handoff) deliverShipment(ctx context.Context, p shipment, v *gossip.View) error {
 	for _, node := range p.to {
 		if !h.reachable(node) {
@@ -289,8 +288,8 @@ func (h *Handoff) deliverShipment(ctx context.Context, p shipment, v *gossip.Vie
 	return nil
 }
 
-// claimCompare reports whether an owner has to compare everything now: not all of its hints
-// could be kept, and it has received those that were.
+// claimCompare reports whether an owner must now compare all its slots: hints for it were
+// discarded at the limit, and it has received the remaining ones.
 func (h *Handoff) claimCompare(s *hint.Stats) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -309,8 +308,8 @@ func (h *Handoff) releaseCompare(owner string, again time.Duration) {
 	r.comparing, r.compareAt = false, time.Now().Add(again)
 }
 
-// requestFullCompare has an owner compare all that it owns with the other owners. Then it clears the mark
-// that says that not all of its hints could be kept.
+// requestFullCompare has an owner run anti-entropy on all its slots. Then it clears the mark
+// that hints for the owner were discarded.
 func (h *Handoff) requestFullCompare(ctx context.Context, owner string, r *ring.Ring) {
 	again := time.Duration(0)
 	defer func() { h.releaseCompare(owner, again) }()

@@ -15,9 +15,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// LateWrites is for a node that was removed from its cluster. It writes, in the Redis protocol,
-// the commands that repeat what the node has taken in since then, and returns how many there
-// are. DESIGN.md says why only an operator can decide about them. since and now are Unix ms.
+// LateWrites exports the writes that a removed node accepted after its removal. It writes them
+// as commands in the Redis protocol, and returns their number. Only an operator can decide
+// whether to replay them (see docs/design/anti-entropy.md). since and now are Unix ms.
 func LateWrites(ctx context.Context, store *replica.Replica, since, now int64, to io.Writer) (n int, err error) {
 	out, db := bufio.NewWriter(to), uint8(0)
 	for _, of := range []wire.ScanOf{wire.ScanOwned, wire.ScanHints} {
@@ -47,9 +47,9 @@ func LateWrites(ctx context.Context, store *replica.Replica, since, now int64, t
 	return n, out.Flush()
 }
 
-// replayCommands returns the commands that set a cell to its present value, or nil if it was not
-// written after since. Increments have no time, so later increments of an older counter are not
-// found.
+// replayCommands returns the commands that set a cell to its current value, or nil if it was
+// not written after since. Increments have no timestamp, so later increments of an older
+// counter are not found.
 func replayCommands(kc wire.KeyedCell, since, now int64) [][]string {
 	if !slices.ContainsFunc(kc.Cell.Versions, func(v version.Version) bool { return v.Time.Millis() > since }) {
 		return nil
@@ -77,7 +77,8 @@ func replayCommands(kc wire.KeyedCell, since, now int64) [][]string {
 	return [][]string{args}
 }
 
-// replayStream returns the commands that add the entries of a stream, and have its groups read from where they are.
+// replayStream returns the commands that add a stream's entries, and create its consumer groups
+// at their current positions.
 func replayStream(key string, v version.View) (commands [][]string) {
 	for name := range v.All() {
 		value := v.Look(name)
@@ -96,7 +97,7 @@ func replayStream(key string, v version.View) (commands [][]string) {
 	return commands
 }
 
-// replayCollection returns the commands that add everything in a collection to what is there.
+// replayCollection returns the command that adds all elements of a collection to the key.
 func replayCollection(key string, v version.View) [][]string {
 	args := []string{"SADD", key}
 	switch v.Kind {

@@ -14,43 +14,45 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// Bounds of one request of a compare.
+// Limits of one request in a comparison.
 const (
 	maxRanges    = 256 // hashes asked for at once
 	maxLeafSlots = 64  // slots whose leaves are asked for at once
-	// compareWorkers is how many differing slots are looked into at a time.
+	// compareWorkers bounds the differing slots that are examined at once.
 	compareWorkers = 4
 	// maxRepair bounds the cells that are repaired at once.
 	maxRepair = 128
 )
 
-// merkleTree is one of the two replicas that are compared.
+// merkleTree is the Merkle tree of one of the two compared replicas. Its levels are ranges of
+// slots, single slots, the leaves of a slot, and the keys and digests in a leaf.
 type merkleTree interface {
 	hashes(ctx context.Context, ranges []wire.SlotRange) ([]uint64, error)
 	leaves(ctx context.Context, slots []uint16) ([]leaves, error)
 	list(ctx context.Context, slot, set uint16, after []byte) (wire.Listing, error)
 }
 
-// comparison finds what differs between this node's replica and another's, top down, and has it
-// repaired. It always asks the other replica first. Both answers cover at least what the two
-// replicas held when the compare began.
+// comparison descends two Merkle trees from the top to find the cells that differ, and has them
+// repaired. It always queries the remote tree first. Both answers cover at least what the two
+// replicas held when the comparison began.
 type comparison struct {
 	local, remote merkleTree
-	// repair makes both sides hold the same of these cells. sure is false if some were the same
-	// already when it looked.
+	// repair brings these cells in sync on both sides. sure is false if some of them were
+	// already equal, which means that one side has changed during the comparison.
 	repair func(ctx context.Context, keys []wire.Key) (sure bool, err error)
 	outcome
-	differed func(slot uint16) // told of the slots whose leaves differ
+	differed func(slot uint16) // called for each slot whose leaves differ
 }
 
-// outcome is told the result of each slot, once. Several goroutines call it at the same time.
+// outcome receives the result of each slot, once. Several goroutines call it concurrently.
 type outcome struct {
 	synced, unsure func(slots []uint16)
-	// failed returns the error that ends the compare, or nil if it is to go on.
+	// failed returns the error that ends the comparison, or nil to go on.
 	failed func(slot uint16, err error) error
 }
 
-// run compares slots; those that are neighbours should be next to each other.
+// run compares slots. Neighbouring slots should be adjacent in the list, so that they share a
+// hash.
 func (c *comparison) run(ctx context.Context, slots []uint16) error {
 	for part := range slices.Chunk(slotRanges(slots), maxRanges) {
 		exact, wide, err := c.compareRanges(ctx, part)
@@ -71,9 +73,8 @@ func (c *comparison) run(ctx context.Context, slots []uint16) error {
 	return nil
 }
 
-// compareRanges asks both sides for the hashes of ranges. It returns the slots of the ranges that
-// differ: exact has slots that are known to differ; wide has whole ranges, in which some slots
-// differ.
+// compareRanges compares the hashes of slot ranges. exact are single slots that differ. wide
+// are all slots of the longer ranges that differ somewhere.
 func (c *comparison) compareRanges(ctx context.Context, ranges []wire.SlotRange) (exact, wide []uint16, err error) {
 	theirs, err := c.remote.hashes(ctx, ranges)
 	if err != nil {
@@ -98,7 +99,7 @@ func (c *comparison) compareRanges(ctx context.Context, ranges []wire.SlotRange)
 	return exact, wide, nil
 }
 
-// compareLeaves compares the leaves of slots that differ.
+// compareLeaves compares the leaf hashes of slots that differ.
 func (c *comparison) compareLeaves(ctx context.Context, slots []uint16) error {
 	for part := range slices.Chunk(slots, maxLeafSlots) {
 		theirs, err := c.remote.leaves(ctx, part)
@@ -130,8 +131,8 @@ func (c *comparison) compareLeaves(ctx context.Context, slots []uint16) error {
 	return nil
 }
 
-// compareKeys lists what both sides hold in a set of a slot's leaves, and has the differing cells
-// repaired.
+// compareKeys lists the keys and digests in a set of a slot's leaves on both sides, and has the
+// differing cells repaired.
 func (c *comparison) compareKeys(ctx context.Context, slot, set uint16) error {
 	c.differed(slot)
 	var mine, theirs listing
@@ -163,7 +164,7 @@ func (c *comparison) compareKeys(ctx context.Context, slot, set uint16) error {
 	return nil
 }
 
-// fetchNextPage fetches the listing's next page if everything before it has been compared.
+// fetchNextPage fetches the listing's next page once the previous one has been compared.
 func fetchNextPage(ctx context.Context, l *listing, from merkleTree, slot, set uint16) error {
 	if !l.needsPage() {
 		return nil
@@ -178,7 +179,7 @@ func fetchNextPage(ctx context.Context, l *listing, from merkleTree, slot, set u
 // maxListed bounds the items of a page of a listing.
 const maxListed = 1024
 
-// remoteTree is a peer's replica. What is moved for it is paced and counted.
+// remoteTree is a peer's Merkle tree. Its traffic is counted and rate limited.
 type remoteTree struct {
 	name    string
 	peers   Peers
@@ -194,7 +195,7 @@ func (r *remoteTree) ask(ctx context.Context, kind uint8, body []byte) ([]byte, 
 	return answer, r.chargeBytes(ctx, len(body)+len(answer))
 }
 
-// readCell asks for one cell.
+// readCell fetches one cell.
 func (r *remoteTree) readCell(ctx context.Context, a wire.Ask, stripped bool) (wire.Answer, error) {
 	body, err := r.ask(ctx, wire.KindRead, wire.AppendRead(nil, []wire.Ask{a}, stripped))
 	if err != nil {
@@ -207,8 +208,8 @@ func (r *remoteTree) readCell(ctx context.Context, a wire.Ask, stripped bool) (w
 	return answers[0], nil
 }
 
-// chargeBytes accounts for bytes after they were moved, since their number is known only then. The
-// next piece of work waits for them.
+// chargeBytes counts bytes and charges them to the limiter. It runs after the transfer, because
+// the size is known only then.
 func (r *remoteTree) chargeBytes(ctx context.Context, bytes int) error {
 	r.bytes.Add(uint64(bytes))
 	return r.limiter.Wait(ctx, bytes)
@@ -254,7 +255,7 @@ func (r *remoteTree) list(ctx context.Context, slot, set uint16, after []byte) (
 	return l, nil
 }
 
-// localTree is this node's replica as a side.
+// localTree is this node's Merkle tree.
 type localTree struct{ replica *replica.Replica }
 
 func (l localTree) hashes(_ context.Context, ranges []wire.SlotRange) ([]uint64, error) {

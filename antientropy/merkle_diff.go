@@ -5,13 +5,13 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// The pure part of comparing two replicas: what to ask for, and what the
-// answers say.
+// This file is the pure part of a Merkle comparison: which hashes to ask for, and how to diff
+// the answers.
 
-// chunkSlots is how many neighbouring slots share one hash at the top.
+// chunkSlots is how many neighbouring slots share one hash at the top level of the tree.
 const chunkSlots = 64
 
-// slotRanges returns slots, in the same order, as ranges of at most chunkSlots.
+// slotRanges groups slots, in the given order, into ranges of at most chunkSlots.
 func slotRanges(slots []uint16) []wire.SlotRange {
 	var out []wire.SlotRange
 	for _, slot := range slots {
@@ -24,7 +24,7 @@ func slotRanges(slots []uint16) []wire.SlotRange {
 	return out
 }
 
-// singleSlotRanges returns each slot as a range.
+// singleSlotRanges returns one range for each slot.
 func singleSlotRanges(slots []uint16) []wire.SlotRange {
 	out := make([]wire.SlotRange, len(slots))
 	for i, slot := range slots {
@@ -44,7 +44,7 @@ func appendSlots(dst []uint16, r wire.SlotRange) []uint16 {
 // leaves are a replica's leaf hashes of one slot.
 type leaves = [merkle.LeavesPerSlot]uint64
 
-// differingLeaves returns the leaves that differ, as a set of bits.
+// differingLeaves returns the leaves that differ, as a bit set.
 func differingLeaves(mine, theirs *leaves) (set uint16) {
 	for i := range mine {
 		if mine[i] != theirs[i] {
@@ -54,14 +54,14 @@ func differingLeaves(mine, theirs *leaves) (set uint16) {
 	return set
 }
 
-// listing is the part of a replica's listing that has not been compared yet.
+// listing is the part of a replica's list of keys and digests that has not been compared yet.
 type listing struct {
 	items []wire.Listed
 	next  []byte // where the next page begins
 	done  bool   // there is no next page
 }
 
-// needsPage reports whether a page is needed to go on.
+// needsPage reports whether the next page must be fetched to go on.
 func (l *listing) needsPage() bool { return len(l.items) == 0 && !l.done }
 
 func (l *listing) add(p wire.Listing) {
@@ -71,8 +71,8 @@ func (l *listing) add(p wire.Listing) {
 // ended reports whether everything was compared.
 func (l *listing) ended() bool { return len(l.items) == 0 && l.done }
 
-// diffListings compares the two listings as far as both have been fetched, and removes what it has
-// compared. It appends to dst the keys whose digests differ, or that only one side has.
+// diffListings merges two sorted listings as far as both have been fetched, consuming them. It
+// appends to dst the keys whose digests differ, or that only one side has.
 func diffListings(dst []wire.Key, mine, theirs *listing) []wire.Key {
 	for !mine.needsPage() && !theirs.needsPage() && !(mine.ended() && theirs.ended()) {
 		order := 0

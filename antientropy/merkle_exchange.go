@@ -19,14 +19,13 @@ import (
 const (
 	// pollEvery is how soon a peer's return is noticed.
 	pollEvery = 100 * time.Millisecond
-	// scanEvery is how often changed slots are looked for.
+	// scanEvery is how often the schedule looks for changed slots.
 	scanEvery = 250 * time.Millisecond
-	// maxRounds is how many peers are compared with at once.
+	// maxRounds bounds the peers that are compared with at once.
 	maxRounds = 3
-	// maxFailed is how many slots of a round may fail on their own before the whole round
-	// fails.
+	// maxFailed is how many single slots may fail before the whole round fails.
 	maxFailed = 8
-	// maxWaiting bounds the requests for a full compare that wait for it.
+	// maxWaiting bounds the pending requests for a full comparison.
 	maxWaiting = 64
 	// compareWait is how long such a request waits.
 	compareWait = 50 * time.Second
@@ -35,33 +34,36 @@ const (
 // ExchangeOptions configure an Exchange.
 type ExchangeOptions struct {
 	Self   string
-	Pace   pace.Limiter // nil: as fast as the others answer
+	Pace   pace.Limiter // nil: unlimited
 	Logger *slog.Logger // nil: discard
 }
 
-// Exchange compares what this node holds with what the other owners of its
-// slots do, and has both sides hold the same (Dynamo, SOSP 2007, section 4.7).
+// Exchange is anti-entropy with Merkle trees (Dynamo, SOSP 2007, section 4.7). It compares this
+// node's tree with that of every other owner of its slots, and repairs both sides.
+//
+// A slot is compared when it has changed and is quiet again. All slots are compared when a peer
+// comes back, and every few minutes.
 type Exchange struct {
 	opts           ExchangeOptions
 	store          *replica.Replica
 	peers          Peers
 	views          Views
 	counts         exchangeCounts
-	wake           chan struct{} // capacity 1: look at once
+	wake           chan struct{} // capacity 1: run the schedule now
 	pulls          chan pullRequest
-	lastFutileWait atomic.Int64 // when a write was last waited for in vain, Unix ns
+	lastFutileWait atomic.Int64 // when waitForInFlightWrite last gave up, Unix ns
 
 	mu       sync.Mutex
 	schedule *schedule
-	ring     *ring.Ring // whose shared slots are in the schedule
-	running  int        // rounds
+	ring     *ring.Ring // the ring that the schedule was built from
+	running  int        // rounds in progress
 	scanned  time.Duration
-	writes   uint64 // of the store, as of the last scan
+	writes   uint64 // the store's write count at the last scan
 	waiting  []waiter
 	closed   bool // new requests are refused
 }
 
-// waiter is a peer that waits for a full compare as of since.
+// waiter is a peer's request for a full comparison that starts no earlier than since.
 type waiter struct {
 	since time.Duration
 	req   responder
@@ -73,7 +75,7 @@ type responder interface {
 	Fail(code peer.Code, text string)
 }
 
-// NewExchange returns an exchange that does nothing before Run.
+// NewExchange returns an Exchange that does nothing before Run.
 func NewExchange(o ExchangeOptions, store *replica.Replica, peers Peers, views Views) *Exchange {
 	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
@@ -114,7 +116,7 @@ func (e *Exchange) wakeUp() {
 	}
 }
 
-// sharedSlots returns the slots that self owns together with each other node.
+// sharedSlots returns, by peer, the slots that self and that peer both own.
 func sharedSlots(r *ring.Ring, self string) map[string][]uint16 {
 	out := map[string][]uint16{}
 	for _, s := range r.Ranges() {
@@ -170,7 +172,7 @@ func (e *Exchange) dueRounds() []round {
 	return out
 }
 
-// runRound compares what is due with one peer.
+// runRound compares the due slots with one peer.
 func (e *Exchange) runRound(ctx context.Context, r round) {
 	var failed atomic.Int32
 	err := e.compareSlots(ctx, r.peer, r.slots, outcome{
@@ -182,7 +184,7 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 			}
 			level := slog.LevelWarn
 			if remote := (*peer.RemoteError)(nil); errors.As(err, &remote) && remote.Code == wire.CodeNotOwner {
-				level = slog.LevelDebug // it knows of a change of owners earlier or later than this node
+				level = slog.LevelDebug // the two nodes learn of a change of owners at different times
 			}
 			e.opts.Logger.Log(ctx, level, "a slot could not be compared, will try again", "peer", r.peer, "slot", slot, "err", err)
 			e.recordOutcome(r, []uint16{slot}, e.schedule.markUnsure)
@@ -204,8 +206,8 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 	e.wakeUp()
 }
 
-// isSlotError reports whether an error may concern the cells of one slot only: the peer has
-// answered, and is neither stopping nor too busy.
+// isSlotError reports whether an error may concern one slot only: the peer has answered, and is
+// neither stopping nor overloaded.
 func isSlotError(err error) bool {
 	var remote *peer.RemoteError
 	return errors.Is(err, wire.ErrMalformed) || errors.Is(err, replica.ErrNotLarge) || errors.Is(err, replica.ErrReplaced) ||
@@ -235,15 +237,15 @@ func (e *Exchange) compareSlots(ctx context.Context, name string, slots []uint16
 	return c.run(ctx, slots)
 }
 
-// Compare makes this node and a peer hold the same in some slots, as of now. The slots must be
-// in order. It is for slots that the exchange does not compare by itself: those that this node
-// is coming to own.
+// Compare brings this node and a peer in sync in some slots, which must be sorted. The
+// [Rebalancer] uses it for slots of which this node is a pending owner: the schedule does not
+// cover those.
 func (e *Exchange) Compare(ctx context.Context, peer string, slots []uint16) error {
 	nothing := func([]uint16) {}
 	return e.compareSlots(ctx, peer, slots, outcome{nothing, nothing, func(_ uint16, err error) error { return err }})
 }
 
-// CompareSoon has a slot compared with all its owners at once.
+// CompareSoon schedules a slot for immediate comparison with all its owners.
 func (e *Exchange) CompareSoon(slot uint16) {
 	now := e.store.Uptime()
 	e.mu.Lock()
@@ -271,7 +273,7 @@ func (e *Exchange) serveCompare(req responder) {
 	}
 }
 
-// answerWaiters answers the requests that have waited long enough, or too long.
+// answerWaiters answers the requests whose full comparison is done or has timed out.
 func (e *Exchange) answerWaiters() {
 	now := e.store.Uptime()
 	var done, late []waiter
@@ -298,7 +300,7 @@ func (e *Exchange) answerWaiters() {
 	}
 }
 
-// close refuses further requests, and returns those that wait.
+// close refuses further requests, and returns the pending ones.
 func (e *Exchange) close() []waiter {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -308,9 +310,9 @@ func (e *Exchange) close() []waiter {
 	return out
 }
 
-// Serve answers a KindCompare request once everything that this node owns has been compared
-// with all other owners. It fails if that takes too long, perhaps because one of them is down. It
-// answers a KindTakeIn request once this node has what the other one has.
+// Serve handles two kinds of request. It answers KindCompare once all slots of this node have
+// been compared with all other owners, and fails it if that takes too long, perhaps because an
+// owner is down. It answers KindPull once this node has merged the sender's large collection.
 func (e *Exchange) Serve(req *peer.Request) {
 	if req.Kind == wire.KindPull {
 		e.servePull(req.From.Name, req.Body, req)

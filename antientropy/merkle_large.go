@@ -10,28 +10,29 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// Large collections are not sent: whoever lacks a part of one takes it in, page by page.
+// Large collections are never pushed. The replica that lacks part of one pulls it, page by
+// page.
 
-// maxPullRequests bounds the collections that other nodes have asked this one to take in.
+// maxPullRequests bounds the queued requests of other nodes to pull a collection.
 const maxPullRequests = 16
 
-// pullRequest is a large collection that another node wants this one to take in.
+// pullRequest is another node's request that this node pull a large collection from it.
 type pullRequest struct {
 	key  wire.Key
 	from string
 	req  responder
 }
 
-// A large collection that was written a moment ago is not taken in at once: that write may be on its way
-// here, with all that this node lacks. If it was not, as on a node that was away, none is waited for in the next
-// minute.
+// A large collection that was written a moment ago is not pulled at once: the write may still
+// be in flight, and may be all that this node lacks. After one futile wait, as on a node that
+// was down, there is no waiting for inFlightBackoff.
 const (
 	inFlightWait    = 5 * time.Second
 	inFlightPoll    = 100 * time.Millisecond
 	inFlightBackoff = time.Minute
 )
 
-// pullCollection merges a large collection of another node into this one's.
+// pullCollection merges another node's large collection into the local one.
 func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.Key) error {
 	if here, err := e.waitForInFlightWrite(ctx, from, k); here || err != nil {
 		return err
@@ -49,7 +50,8 @@ func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.
 	return err
 }
 
-// pullInOneMessage is take in one message, for the rare collections that cannot be merged in parts.
+// pullInOneMessage is pullCollection for the rare collections that cannot be merged page by
+// page.
 func (e *Exchange) pullInOneMessage(ctx context.Context, from *remoteTree, k wire.Key) error {
 	read := time.Now()
 	theirs, err := from.readCell(ctx, wire.Ask{Key: k}, false)
@@ -59,8 +61,8 @@ func (e *Exchange) pullInOneMessage(ctx context.Context, from *remoteTree, k wir
 	return applyCells(ctx, e.store, []wire.KeyedCell{{Key: k, Cell: theirs.Cell}}, read)
 }
 
-// waitForInFlightWrite reports whether this node has just what the other one has. It waits for that as long as it is
-// likely.
+// waitForInFlightWrite reports whether the local collection equals the peer's. If the peer's
+// was written recently, it waits a while for that write to arrive.
 func (e *Exchange) waitForInFlightWrite(ctx context.Context, from *remoteTree, k wire.Key) (here bool, err error) {
 	for n := time.Duration(0); ; n++ {
 		mine, err := e.store.Head(k)
@@ -84,7 +86,7 @@ func (e *Exchange) waitForInFlightWrite(ctx context.Context, from *remoteTree, k
 	}
 }
 
-// servePull queues a collection of the asking node. It is answered once that is in.
+// servePull queues a KindPull request, which is answered once the collection has been merged.
 func (e *Exchange) servePull(from string, body []byte, req responder) {
 	asks, err := wire.DecodeAsks(body)
 	if err != nil || len(asks) != 1 {
@@ -100,7 +102,7 @@ func (e *Exchange) servePull(from string, body []byte, req responder) {
 	}
 }
 
-// runPulls takes in what others have asked for, one after the other, until ctx ends.
+// runPulls serves the queued pull requests one at a time, until ctx ends.
 func (e *Exchange) runPulls(ctx context.Context) {
 	for {
 		select {

@@ -11,33 +11,34 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// ExchangeStatus is what comparing has done since the node's start.
+// ExchangeStatus counts the work of the Merkle exchange since the node started.
 type ExchangeStatus struct {
 	Compared uint64 // slots
 	Differed uint64 // slots whose hashes were not the same
 	Sent     uint64 // cells that others lacked
 	Received uint64 // cells that this node lacked
-	Bytes    uint64 // moved for all of it, both ways
+	Bytes    uint64 // transferred, in both directions
 }
 
 type exchangeCounts struct {
 	compared, differed, sent, received, bytes atomic.Uint64
 }
 
-// repairer makes this node and a peer hold the same of some cells.
+// repairer brings single cells in sync between this node and a peer.
 type repairer struct {
 	local  *replica.Replica
 	peer   *remoteTree
 	push   func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error
-	pull   func(context.Context, wire.Key) error // takes in a large collection of the peer
+	pull   func(context.Context, wire.Key) error // pulls a large collection from the peer
 	counts *exchangeCounts
 }
 
-// repair asks the peer for cells whose digests differ from this node's, merges them here, and
-// sends the peer what it lacks. Of large collections, only the writes are exchanged that one side
-// lacks, as long as the other one knows them. sure is false if some cells turn out to be the same:
-// then either the listings were out of date, or this answer is. It is also false after very large ones
-// were exchanged, which takes long.
+// repair fetches the peer's cells whose digests differ from the local ones, merges them here,
+// and sends the peer what it lacks. For large collections only the missing writes are
+// exchanged, as long as the other side still has them as deltas.
+//
+// sure is false if some cells turn out to be equal, because then a listing or this answer was
+// stale. It is also false after a large collection was pulled, which takes long.
 func (r *repairer) repair(ctx context.Context, keys []wire.Key) (sure bool, err error) {
 	sure = true
 	for len(keys) > 0 {
@@ -74,8 +75,8 @@ func (r *repairer) repair(ctx context.Context, keys []wire.Key) (sure bool, err 
 	return sure, nil
 }
 
-// readLocal reads this node's cells, and of large collections only the heads. Those that cannot be read are
-// left out: the mender sees to them.
+// readLocal reads the local cells (only the heads of large collections), and builds the
+// requests for the peer. It skips unreadable cells: the DamageRepairer replaces them.
 func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Ask, cells []*version.Cell) {
 	for _, k := range keys {
 		c, err := r.local.Head(k)
@@ -91,9 +92,8 @@ func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Ask, cells []*version
 	return asks, cells
 }
 
-// applyPlan does what is planned, here and on the peer. What was read too long
-// ago is refused, and left to the next compare: it may have been collected
-// since.
+// applyPlan applies a plan here and on the peer. Cells that were read too long ago are refused
+// and left to the next comparison, because their tombstones may have been collected since.
 func (r *repairer) applyPlan(ctx context.Context, plan *repairPlan, read time.Time) error {
 	if err := applyCells(ctx, r.local, plan.toLocal, read); err != nil {
 		return err
@@ -115,16 +115,16 @@ func (r *repairer) applyPlan(ctx context.Context, plan *repairPlan, read time.Ti
 	return r.peer.chargeBytes(ctx, pageBytes(plan.toRemote))
 }
 
-// repairPlan is what makes two replicas hold the same.
+// repairPlan lists the transfers that bring two replicas in sync.
 type repairPlan struct {
 	local *replica.Replica
 
-	toLocal, toRemote []wire.KeyedCell // there may be heads: of collections that the peer has to take
-	pull              []wire.Key       // of large collections of the peer
+	toLocal, toRemote []wire.KeyedCell // toRemote may hold heads, of collections that the peer must pull
+	pull              []wire.Key       // large collections to pull from the peer
 	same              bool             // some cells are the same on both sides
 }
 
-// add plans for a cell, as this node has it and as a peer answers for it.
+// add plans the repair of one cell, from the local copy and the peer's answer.
 func (p *repairPlan) add(k wire.Key, mine *version.Cell, theirs wire.Answer) (err error) {
 	switch {
 	case theirs.Status == wire.Same || theirs.Status == wire.Absent && mine == nil:
@@ -154,7 +154,8 @@ func (p *repairPlan) add(k wire.Key, mine *version.Cell, theirs wire.Answer) (er
 	return nil
 }
 
-// addWrites plans for a large collection of which the peer has told only what this node lacks.
+// addWrites plans the repair of a large collection for which the peer has sent only the writes
+// that this node lacks.
 func (p *repairPlan) addWrites(k wire.Key, mine *version.Cell, theirs wire.Answer) {
 	if theirs.Seen == nil {
 		p.pull = append(p.pull, k)

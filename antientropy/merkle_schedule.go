@@ -9,14 +9,14 @@ import (
 
 // When slots are compared.
 const (
-	// quietPeriod is how long a slot that has changed is left alone: what differs
-	// sooner is mostly on its way.
+	// quietPeriod is how long a changed slot must be quiet before it is compared. Earlier
+	// differences are mostly writes in flight.
 	quietPeriod = time.Second
-	// maxCompareDelay is how long a slot that is never quiet goes uncompared.
+	// maxCompareDelay is how long a slot that is never quiet goes without comparison.
 	maxCompareDelay = 30 * time.Second
-	// retryPair is the least between two compares of a slot with one peer.
+	// retryPair is the least time between two comparisons of a slot with one peer.
 	retryPair = time.Second
-	// fullEvery is how often everything is compared, even what seems to be in step.
+	// fullEvery is how often all slots are compared, even those that seem to be in sync.
 	fullEvery = 5 * time.Minute
 	// backoffMin and backoffMax bound the pause after a round that failed.
 	backoffMin = 250 * time.Millisecond
@@ -31,17 +31,17 @@ const never = time.Duration(-1 << 62)
 // visibilityLag is how long after its own timestamp a change may become visible.
 const visibilityLag = 100 * time.Millisecond
 
-// changes tells when slots last changed on this node. Like all times of a schedule, these are
-// in the node's uptime; 0 means not since its start. *replica.Replica does.
+// changes reports when slots last changed on this node. Like all times of a schedule, these are
+// in the node's uptime; 0 means not since its start. *replica.Replica implements it.
 type changes interface {
 	Slot(slot uint16) merkle.SlotState
 	// Changed returns a time since which none of these slots has changed.
 	Changed(first, last uint16) time.Duration
 }
 
-// schedule keeps, for every slot that this node shares with a peer, when the two were last
-// known to be in step, that is, to hold the same. From that it decides what to compare next. It
-// is pure: its owner tells it the time.
+// schedule decides which slots to compare with which peer next. For every slot that this node
+// shares with a peer, it records when the two were last known to be in sync. It is pure: the
+// caller passes in the time.
 type schedule struct {
 	self  string
 	plans map[string]*peerPlan
@@ -49,7 +49,8 @@ type schedule struct {
 	stale bool
 }
 
-// round is slots to be compared with a peer. Slots that it finds in step were so at its start.
+// round is a set of slots to compare with one peer. A slot that is found equal counts as in
+// sync as of the round's start.
 type round struct {
 	peer  string
 	slots []uint16
@@ -58,8 +59,8 @@ type round struct {
 
 func newSchedule(self string) *schedule { return &schedule{self: self, plans: map[string]*peerPlan{}} }
 
-// setShared says which slots are shared with whom, in order. What is known of
-// those that stay is kept; new ones are due at once.
+// setShared sets the sorted slots that are shared with each peer. Slots that stay keep their
+// state; new ones are due at once.
 func (s *schedule) setShared(now time.Duration, shared map[string][]uint16) {
 	for name := range s.plans {
 		if len(shared[name]) == 0 {
@@ -97,8 +98,8 @@ func (s *schedule) setShared(now time.Duration, shared map[string][]uint16) {
 	s.stale = true
 }
 
-// setPeerUp says whether a peer can be reached. With one that comes back
-// everything is compared: it may have missed writes, or lost its disk.
+// setPeerUp records whether a peer is reachable. All slots are compared with a peer that comes
+// back: it may have missed writes, or lost its disk.
 func (s *schedule) setPeerUp(now time.Duration, name string, up bool) {
 	p := s.plans[name]
 	if p == nil || p.up == up {
@@ -111,7 +112,7 @@ func (s *schedule) setPeerUp(now time.Duration, name string, up bool) {
 	}
 }
 
-// requestFull has everything compared with everybody, as of now.
+// requestFull makes all slots due with all peers.
 func (s *schedule) requestFull(now time.Duration) {
 	for _, p := range s.plans {
 		p.fullDue = now
@@ -119,7 +120,7 @@ func (s *schedule) requestFull(now time.Duration) {
 	s.stale = true
 }
 
-// requestSlot has one slot compared with everybody, as of now.
+// requestSlot makes one slot due with all peers.
 func (s *schedule) requestSlot(now time.Duration, slot uint16) {
 	for _, p := range s.plans {
 		if pr, at := p.find(slot); pr != nil {
@@ -130,7 +131,7 @@ func (s *schedule) requestSlot(now time.Duration, slot uint16) {
 	s.stale = true
 }
 
-// scan looks for what is due now.
+// scan finds the slots that are due now.
 func (s *schedule) scan(now time.Duration, slots changes) {
 	s.stale = false
 	for _, p := range s.plans {
@@ -159,8 +160,8 @@ func (s *schedule) scan(now time.Duration, slots changes) {
 	}
 }
 
-// idle reports whether nothing can become due until a slot changes, the schedule is told
-// something, or everything has to be compared again.
+// idle reports whether nothing can become due until a slot changes, the schedule is updated, or
+// the periodic full comparison is due.
 func (s *schedule) idle(now time.Duration) bool {
 	for _, p := range s.plans {
 		if p.up && (p.unsynced > 0 || now-p.fullDue >= fullEvery) {
@@ -170,8 +171,8 @@ func (s *schedule) idle(now time.Duration) bool {
 	return !s.stale
 }
 
-// nextRound returns a round of what the last scan found due, with the peer whose
-// turn it is. The peer is busy until finish.
+// nextRound returns a round of due slots, with the peer that has waited longest. The peer is
+// busy until finishRound.
 func (s *schedule) nextRound(now time.Duration) (round, bool) {
 	name := ""
 	for n, p := range s.plans {
@@ -192,15 +193,14 @@ func (s *schedule) nextRound(now time.Duration) (round, bool) {
 	return r, true
 }
 
-// markSynced says that slots are in step with the round's peer as of its start.
+// markSynced records that slots are in sync with the round's peer as of the round's start.
 func (s *schedule) markSynced(r round, slots []uint16) {
 	s.forEachPair(r, slots, func(pr *pair, _ *block) {
 		pr.synced, pr.compared, pr.dirty = max(pr.synced, r.start), r.start, never
 	})
 }
 
-// markUnsure says that slots were compared, and whether they are in step is not
-// known: they are to be compared again.
+// markUnsure records that the comparison of slots was inconclusive, so they are due again.
 func (s *schedule) markUnsure(r round, slots []uint16) {
 	s.forEachPair(r, slots, func(pr *pair, b *block) {
 		pr.compared, pr.dueAt, b.cleanAt = r.start, max(pr.dueAt, r.start), never
@@ -225,8 +225,8 @@ func (s *schedule) forEachPair(r round, slots []uint16, do func(*pair, *block)) 
 	}
 }
 
-// finishRound ends a round. If it failed, the peer is left alone for a while, and the next round
-// begins with what this one did not reach.
+// finishRound ends a round. After a failure the peer is backed off, and its next round begins
+// with the slots that this one did not reach.
 func (s *schedule) finishRound(now time.Duration, r round, err error) {
 	p := s.plans[r.peer]
 	if p == nil {
@@ -248,7 +248,7 @@ func (s *schedule) finishRound(now time.Duration, r round, err error) {
 	}
 }
 
-// fullySyncedSince reports whether everything was compared with everybody since then.
+// fullySyncedSince reports whether all slots have been compared with all peers since then.
 func (s *schedule) fullySyncedSince(then time.Duration) bool {
 	for _, p := range s.plans {
 		if p.fullySynced < then {
@@ -258,8 +258,8 @@ func (s *schedule) fullySyncedSince(then time.Duration) bool {
 	return true
 }
 
-// countUnsynced returns how many pairs are not known to be in step, and for how long the oldest of
-// them has been so.
+// countUnsynced returns how many pairs are not known to be in sync, and for how long the oldest
+// of them has been so.
 func (s *schedule) countUnsynced(now time.Duration, slots changes) (n int, lag time.Duration) {
 	for _, p := range s.plans {
 		for i := range p.blocks {
@@ -278,9 +278,8 @@ func (s *schedule) countUnsynced(now time.Duration, slots changes) (n int, lag t
 	return n, lag
 }
 
-// resyncs returns how far the compare is with each peer that has become reachable, until
-// everything has been compared with it. peers says who can be reached now: the schedule may not
-// have been told yet.
+// resyncs returns the progress of the full comparison with each peer that has come back. peers
+// says which peers are up now, which the schedule may not know yet.
 func (s *schedule) resyncs(peers map[string]bool) map[string]Resync {
 	out := map[string]Resync{}
 	for name, p := range s.plans {
@@ -306,9 +305,8 @@ func (s *schedule) resyncs(peers map[string]bool) map[string]Resync {
 	return out
 }
 
-// unsyncedSince returns the earliest time at which a pair may have got out of step. Only the
-// last change of a slot is known: there may have been earlier ones since the slot was last
-// looked at.
+// unsyncedSince returns the earliest time at which a pair may have diverged. Only a slot's last
+// change is known: there may have been earlier ones since the last scan.
 func (p *peerPlan) unsyncedSince(pr *pair, changed time.Duration) time.Duration {
 	switch {
 	case pr.dirty != never:
@@ -319,37 +317,36 @@ func (p *peerPlan) unsyncedSince(pr *pair, changed time.Duration) time.Duration 
 	return max(p.since, pr.dueAt)
 }
 
-// peerPlan is what is known of one peer.
+// peerPlan is the schedule's state for one peer.
 type peerPlan struct {
 	up, busy    bool
-	since       time.Duration // when the peer came back: what was known before does not count
-	fullDue     time.Duration // everything is to be compared as of this
-	fullySynced time.Duration // as of when everything was last in step
+	since       time.Duration // when the peer came back; earlier results do not count
+	fullDue     time.Duration // all slots must be compared after this time
+	fullySynced time.Duration // when all slots were last in sync
 	retryAt     time.Duration // no round before this
 	backoff     time.Duration
 	began       time.Duration // start of the last round: the peer with the earliest is next
 	pairs       []pair        // by slot
-	blocks      []block       // of them
+	blocks      []block       // the pairs, in blocks
 	from        int           // the block that the next round begins with
 	due         []uint16      // to be compared, as of the last scan
-	more        bool          // there was more than fits into a round
-	unsynced    int           // pairs not in step, as of the last scan
+	more        bool          // more slots were due than fit into a round
+	unsynced    int           // pairs not in sync at the last scan
 }
 
 // pair is one slot shared with one peer.
 type pair struct {
 	slot     uint16
-	synced   time.Duration // as of when both were last known to hold the same
+	synced   time.Duration // when the two were last known to be in sync
 	compared time.Duration // when the two were last compared
-	dueAt    time.Duration // it is to be compared as of this
-	dirty    time.Duration // the first change seen since stepped
+	dueAt    time.Duration // it must be compared after this time
+	dirty    time.Duration // the first change seen since synced
 }
 
-// block is the pairs of neighbouring slots. Most of the time nothing is to be
-// done about them, and they are passed over at once.
+// block holds the pairs of neighbouring slots, so that a scan can skip them all at once.
 type block struct {
 	pairs []pair
-	// cleanAt is when the pairs were last looked at, if all were in step; never: some were not.
+	// cleanAt is the time of the last scan if it found all pairs in sync, and otherwise never.
 	cleanAt time.Duration
 }
 
@@ -374,7 +371,7 @@ func (p *peerPlan) find(slot uint16) (*pair, int) {
 	return &rest[0], at
 }
 
-// pairsFrom is find, but returns the pairs behind the slot's in its block too.
+// pairsFrom is like find, but also returns the later pairs of the slot's block.
 func (p *peerPlan) pairsFrom(slot uint16) ([]pair, int) {
 	at, ok := slices.BinarySearchFunc(p.blocks, slot, func(b block, slot uint16) int {
 		return int(b.pairs[0].slot/chunkSlots) - int(slot/chunkSlots)
@@ -390,20 +387,18 @@ func (p *peerPlan) pairsFrom(slot uint16) ([]pair, int) {
 	return pairs[i:], at
 }
 
-// canSkip reports whether a block's pairs are all in step, and have been
-// since it was last looked at.
+// canSkip reports whether all pairs of a block have stayed in sync since its last scan.
 func (p *peerPlan) canSkip(b *block, slots changes) bool {
 	return b.cleanAt > p.since && b.cleanAt > p.fullDue && slots.Changed(b.pairs[0].slot, b.pairs[len(b.pairs)-1].slot) < b.cleanAt-visibilityLag
 }
 
-// isSynced reports whether the pair is known to be in step. changed is the last change of its
+// isSynced reports whether the pair is known to be in sync. changed is the last change of its
 // slot.
 func (p *peerPlan) isSynced(pr *pair, changed time.Duration) bool {
 	return pr.synced >= p.since && pr.synced >= pr.dueAt && !pr.changed(changed)
 }
 
-// changed reports whether the slot has changed since it was in step, or may
-// have.
+// changed reports whether the slot may have changed since it was last in sync.
 func (pr *pair) changed(changed time.Duration) bool {
 	return changed > 0 && changed >= pr.synced-visibilityLag
 }
@@ -420,8 +415,8 @@ func (p *peerPlan) isDue(pr *pair, now, changed time.Duration) bool {
 	return now-max(pr.synced, pr.compared) >= maxCompareDelay
 }
 
-// scanBlock looks for what is due in a block. It returns how many of its pairs are not known to be
-// in step, and whether all have been in step since the plan's want.
+// scanBlock collects the due slots of a block. It returns how many of its pairs are not known
+// to be in sync, and whether all have been in sync since p.fullDue.
 func (p *peerPlan) scanBlock(b *block, now time.Duration, slots changes) (open int, full bool) {
 	b.cleanAt, full = never, true
 	for i := range b.pairs {

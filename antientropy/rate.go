@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// rateWindow is about how far back a rate looks.
+// rateWindow is the time constant of a rate.
 const rateWindow = 10 * time.Second
 
-// rate is how many things a second there were lately: a sum that fades.
+// rate is an exponentially decaying count of events a second.
 type rate struct {
 	sum float64
 	at  time.Time
@@ -24,7 +24,7 @@ func (r *rate) add(n float64, now time.Time) {
 	r.sum += n
 }
 
-// value returns things a second, or 0 if there are hardly any.
+// value returns events a second, or 0 if there are hardly any.
 func (r rate) value(now time.Time) float64 {
 	r.decay(now)
 	if v := r.sum / rateWindow.Seconds(); v >= 0.05 {
@@ -33,13 +33,13 @@ func (r rate) value(now time.Time) float64 {
 	return 0
 }
 
-// warmRate is a rate that is right even in its first seconds, when its window is not full yet.
+// warmRate is a rate that is corrected for its first seconds, when its window is not full yet.
 type warmRate struct {
 	rate
 	began time.Time
 }
 
-// minRateAge is the least time that a pace is computed over.
+// minRateAge is the least time that a warmRate is computed over.
 const minRateAge = time.Second
 
 func (p *warmRate) add(n float64, now time.Time) {

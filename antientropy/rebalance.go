@@ -14,15 +14,14 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// Membership is what a takeover asks of the gossip.
+// Membership is what rebalancing needs from gossip. *gossip.Gossip implements it.
 type Membership interface {
 	View() *gossip.View
 	Changed() <-chan struct{}
 	Add(ring.Event) error
 }
 
-// Comparer compares slots with another node, and has both hold the same of
-// them. *Exchange is one.
+// Comparer brings slots in sync with another node. *Exchange implements it.
 type Comparer interface {
 	Compare(ctx context.Context, peer string, slots []uint16) error
 }
@@ -30,34 +29,36 @@ type Comparer interface {
 // RebalancerOptions configure a Takeover.
 type RebalancerOptions struct {
 	Self string
-	// W is the node's write quorum: a slot is taken over from so many of its
-	// owners that every write acknowledged at W is among what they hold.
+	// W is the node's write quorum. A slot is compared with enough of its owners to find every
+	// write that W owners acknowledged.
 	W int
-	// MaxRequestTime is longer than any request can take: after it, writes whose coordinators did not
-	// know of this node have ended. A takeover waits for it if a member is away, and
-	// so does not say when its own writes have ended.
+	// MaxRequestTime is longer than any request can take. After it, writes whose coordinators
+	// did not know of this node have ended. The Rebalancer waits that long if a member is down,
+	// and so cannot confirm that its writes have ended.
 	MaxRequestTime time.Duration
-	// AwaitOldWrites returns when writes that this node began by an older ring are over,
-	// however long they take. Other nodes do the same before they confirm a history.
-	// nil: Settle is enough.
+	// AwaitOldWrites returns when the writes that this node began under an older ring have
+	// ended, however long they take. Other nodes do the same before they confirm a history.
+	// nil: wait for MaxRequestTime instead.
 	AwaitOldWrites func(context.Context) error
-	Pace           pace.Limiter // nil: as fast as the others hand over
+	Pace           pace.Limiter // nil: unlimited
 	Logger         *slog.Logger // nil: discard
 }
 
 const (
-	// retryEvery is how long a takeover that failed waits before it resumes.
+	// retryEvery is the pause after a failed attempt.
 	retryEvery = 500 * time.Millisecond
-	// warnAfter is how long a takeover may fail before that is worth a warning. It is a time, and no
-	// count: every change of the view brings an attempt, and a new cluster has many at once.
+	// warnAfter is how long attempts may fail before a warning is logged. It is a time, not a
+	// count: every change of the view triggers an attempt, and a new cluster has many at once.
 	warnAfter = 3 * retryEvery
-	// pullers is how many ranges are pulled at once, each with a page on its way and one being
-	// stored: one sync takes long, but several at once take hardly longer.
+	// pullers is how many ranges are pulled at once, each with one page in flight and one being
+	// stored. One sync takes long, but several at once take hardly longer.
 	pullers = 4
 )
 
-// Rebalancer makes this node an owner of the slots that the ring has it coming to own. Slots that
-// it has taken over stay so across restarts, because the Ready event records them.
+// Rebalancer makes this node an owner of the slots of which it is a pending owner (Dynamo, SOSP
+// 2007, section 4.9). It pulls their data (rebalance_pull.go), announces that it is ready, and
+// completes the handover (rebalance_handover.go). Ready events are part of the ring's history,
+// so finished slots survive a restart.
 type Rebalancer struct {
 	opts     RebalancerOptions
 	replica  *replica.Replica
@@ -71,7 +72,7 @@ type Rebalancer struct {
 	positions map[source]position
 }
 
-// NewRebalancer returns a takeover that does nothing before Run.
+// NewRebalancer returns a Rebalancer that does nothing before Run.
 func NewRebalancer(o RebalancerOptions, r *replica.Replica, peers Peers, members Membership, comparer Comparer) *Rebalancer {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
@@ -81,16 +82,16 @@ func NewRebalancer(o RebalancerOptions, r *replica.Replica, peers Peers, members
 	}
 }
 
-// Progress returns how far the present takeover is.
+// Progress returns how far the current transfer is.
 func (t *Rebalancer) Progress() Progress { return t.progress.snapshot(time.Now()) }
 
-// PulledSlots returns how many slots of these ranges this node has received. They are the ranges that
-// the ring has it coming to own, in order.
+// PulledSlots returns how many slots of the pending ranges, which must be sorted, this node has
+// received.
 func (t *Rebalancer) PulledSlots(coming []ring.Assignment) int { return t.progress.countPulled(coming) }
 
-// Run takes over whatever the ring assigns to this node, until ctx ends. What fails is tried
-// again. Handovers do not wait for slots that are still being pulled: as long as a handover
-// lasts, operations need quorums in two groups of owners.
+// Run takes over whatever the ring assigns to this node, until ctx ends. Failures are retried.
+// Handovers do not wait for slots that are still being pulled: while a handover lasts,
+// operations need quorums in two groups of owners.
 func (t *Rebalancer) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { t.onViewChange(ctx, t.advanceHandover) })
@@ -104,7 +105,7 @@ func (t *Rebalancer) Run(ctx context.Context) error {
 	return nil
 }
 
-// onViewChange does something whenever the view has changed.
+// onViewChange calls do whenever the view has changed, and again after a failure.
 func (t *Rebalancer) onViewChange(ctx context.Context, do func(context.Context, *gossip.View) error) {
 	var failing time.Time // since when; zero: the last attempt succeeded
 	for ctx.Err() == nil {
@@ -128,9 +129,8 @@ func (t *Rebalancer) onViewChange(ctx context.Context, do func(context.Context, 
 	}
 }
 
-// transferSlots runs one takeover. First it makes sure that new writes are sent here too. Then it pulls
-// the earlier data, compares all of it with the present owners, and announces that the node is
-// ready.
+// transferSlots first makes sure that new writes are sent here too. Then it pulls the existing
+// data, compares it with the current owners, and announces that the node is ready.
 func (t *Rebalancer) transferSlots(ctx context.Context, coming []ring.Assignment) error {
 	if err := t.awaitRingBarrier(ctx); err != nil {
 		return err
@@ -151,8 +151,8 @@ func (t *Rebalancer) transferSlots(ctx context.Context, coming []ring.Assignment
 	return nil
 }
 
-// awaitRingBarrier returns when everything that live members began under an older history than this node's
-// has ended.
+// awaitRingBarrier spreads this node's ring history, and returns when all writes that live
+// members began under an older history have ended.
 func (t *Rebalancer) awaitRingBarrier(ctx context.Context) error {
 	v := t.members.View()
 	all, err := broadcastHistory(ctx, t.peers, v, t.opts.Self, v.History.Encoded())
@@ -165,13 +165,13 @@ func (t *Rebalancer) awaitRingBarrier(ctx context.Context) error {
 	if err := t.opts.AwaitOldWrites(ctx); err != nil {
 		return err
 	}
-	if !all { // some member has not said that its writes are over
+	if !all { // some member has not confirmed that its writes have ended
 		return pace.Sleep(ctx, t.opts.MaxRequestTime)
 	}
 	return nil
 }
 
-// announceReady appends a Ready event for each event that made this node coming to own slots.
+// announceReady appends one Ready event for each event that made this node a pending owner.
 func (t *Rebalancer) announceReady(coming []ring.Assignment) error {
 	bySince := map[ring.EventID][]ring.Range{}
 	for _, a := range coming {

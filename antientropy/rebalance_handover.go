@@ -7,15 +7,15 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// This file is the second half of a takeover. When all nodes that are coming to own a slot hold
-// its data, one of them begins the handover. From then on operations need a quorum of the
-// earlier owners and one of the new owners. The new owners wait until every live member knows
-// that, and until all writes that only earlier owners acknowledge are over. Then they compare
-// once more and confirm the handover, which releases the earlier owners.
+// This file is the second half of rebalancing. When all pending owners of a slot hold its data,
+// one of them begins the handover. From then on operations need a joint quorum: one among the
+// old owners and one among the new. The new owners wait until every live member knows that, and
+// until all writes that only old owners acknowledge have ended. Then they compare once more and
+// confirm the handover, which releases the old owners.
 
-// advanceHandover takes the first step that is due: it announces that this node is back, if others
-// have gone on without it; or begins the handovers that this node has to begin; or confirms
-// those that wait for it.
+// advanceHandover takes the first step that is due. It announces that this node is back, if the
+// ring went on without it; or it begins the handovers that are this node's to begin; or it
+// confirms those that wait for this node.
 func (t *Rebalancer) advanceHandover(ctx context.Context, v *gossip.View) error {
 	if back, ok := v.Ring.Back(t.opts.Self); ok {
 		return t.members.Add(back)
@@ -29,8 +29,8 @@ func (t *Rebalancer) advanceHandover(ctx context.Context, v *gossip.View) error 
 	return nil
 }
 
-// handoversToBegin returns the handovers that this node has to begin. Each is begun by the first live
-// node among the owners that it waits for.
+// handoversToBegin returns the handovers that this node has to begin. Each is begun by the
+// first live node among the owners that it waits for.
 func (t *Rebalancer) handoversToBegin(v *gossip.View) []ring.Move {
 	moves := v.Ring.Moves()
 	if len(moves) == 0 {
@@ -53,11 +53,11 @@ func (t *Rebalancer) handoversToBegin(v *gossip.View) []ring.Move {
 			break
 		}
 	}
-	return out[:min(len(out), ring.MaxMoves)] // the next event has the others
+	return out[:min(len(out), ring.MaxMoves)] // the rest go into the next event
 }
 
-// confirmHandover makes sure that this node holds all that the earlier owners have acknowledged, and
-// then announces it.
+// confirmHandover makes sure that this node holds all that the old owners have acknowledged,
+// and then announces that.
 func (t *Rebalancer) confirmHandover(ctx context.Context, slots []ring.Assignment) error {
 	if err := t.awaitRingBarrier(ctx); err != nil {
 		return err

@@ -9,29 +9,28 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Progress is how far a node is with the slots that it is coming to own.
+// Progress is how far a node has got with the slots of which it is a pending owner.
 type Progress struct {
-	Slots  int           // that it is coming to own; 0: none
+	Slots  int           // pending slots; 0: none
 	Pulled int           // of those, received by now; they are still to be compared
 	Cells  int           // received since the start
 	Bytes  int64         // of those cells, as sent between the nodes
 	Rate   float64       // bytes received a second, lately
-	Left   time.Duration // until all are pulled, if it goes on like this; 0: not known
+	Left   time.Duration // estimated time until all are pulled; 0: not known
 }
 
-// progress keeps count for Progress while several ranges are pulled.
+// progress keeps the counts for Progress while several ranges are pulled.
 type progress struct {
 	mu       sync.Mutex
 	slots    int
-	pulled   map[ring.Assignment]int // slots received, from the owner that was pulled from furthest
+	pulled   map[ring.Assignment]int // slots received, from the source that got furthest
 	cells    int
 	bytes    int64
-	byteRate warmRate // of bytes
-	slotRate warmRate // of slots
+	byteRate warmRate
+	slotRate warmRate
 }
 
-// begin notes the ranges that the node is coming to own. For those that it knew before it keeps
-// how far they are.
+// begin sets the pending ranges. Ranges that were pending before keep their progress.
 func (p *progress) begin(coming []ring.Assignment) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -43,7 +42,7 @@ func (p *progress) begin(coming []ring.Assignment) {
 	}
 }
 
-// advanceTo notes that a range has been pulled up to the slot next, which is still to come.
+// advanceTo records that a range has been pulled up to, but not including, the slot next.
 func (p *progress) advanceTo(a ring.Assignment, next int, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -53,7 +52,7 @@ func (p *progress) advanceTo(a ring.Assignment, next int, now time.Time) {
 	}
 }
 
-// countPage counts a page.
+// countPage counts a received page.
 func (p *progress) countPage(cells, bytes int, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,8 +60,8 @@ func (p *progress) countPage(cells, bytes int, now time.Time) {
 	p.byteRate.add(float64(bytes), now)
 }
 
-// countPulled returns how many slots of these ranges, which are in order, have been received. The ring
-// may have changed since begin, so that ranges noted there no longer count.
+// countPulled returns how many slots of these sorted ranges have been received. The ring may
+// have changed since begin, so some of the ranges given there may no longer count.
 func (p *progress) countPulled(coming []ring.Assignment) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

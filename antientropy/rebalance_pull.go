@@ -18,13 +18,13 @@ import (
 
 // source is one owner that a range is pulled from.
 type source struct {
-	assignment ring.EventID // the event since which this node is coming to own the range
+	assignment ring.EventID // the event that made this node a pending owner of the range
 	slots      ring.Range
 	owner      string
 }
 
-// position is how far a source has been pulled from. It is kept when a pull fails, and the next
-// pull goes on from there. That is safe: new writes are sent here too, and the compare finds
+// position is how far a source has been pulled. It is kept when a pull fails, and the next pull
+// resumes there. That is safe: new writes are sent here too, and the Merkle comparison finds
 // those that were lost.
 type position struct {
 	after []byte // the row that was stored last
@@ -52,17 +52,17 @@ func (t *Rebalancer) prunePositions(coming []ring.Assignment) {
 	})
 }
 
-// sourcesNeeded returns how many of a slot's present owners must be asked to find every write that W
-// owners acknowledged. An owner that lost its data lost its copies too, so W counts against the
-// list's width, not against the owners that are left.
+// sourcesNeeded returns how many of a slot's current owners must be asked to find every write
+// that W owners acknowledged. An owner that lost its data lost its copies too, so W counts
+// against the group's original width, not against the owners that are left.
 func sourcesNeeded(p *ring.Preference, w int) int {
 	return p.Enough(func(width int) int { return sourcesForWidth(width, w) })
 }
 
 func sourcesForWidth(width, w int) int { return max(1, width-min(w, width)+1) }
 
-// enoughSources reports whether these owners are enough in each group of owners. They may be fewer
-// than sources, whose number is enough whichever owners are asked.
+// enoughSources reports whether these owners are enough in each group of owners. They may be
+// fewer than sourcesNeeded, which has to be enough whichever owners are asked.
 func enoughSources(p *ring.Preference, w int, owners []string) bool {
 	for _, g := range p.Quorate() {
 		n := 0
@@ -78,7 +78,7 @@ func enoughSources(p *ring.Preference, w int, owners []string) bool {
 	return true
 }
 
-// forEachRange does something for each assignment, a few at a time.
+// forEachRange calls do for each assignment, at most pullers at a time.
 func forEachRange(ctx context.Context, coming []ring.Assignment, do func(context.Context, ring.Assignment) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(pullers)
@@ -88,8 +88,8 @@ func forEachRange(ctx context.Context, coming []ring.Assignment, do func(context
 	return g.Wait()
 }
 
-// pullRange merges what one of the present owners of the range holds into this replica; compare
-// later finds what that owner does not have.
+// pullRange merges the range from one of its current owners into this replica. compareRange
+// later finds what that owner lacks.
 func (t *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
 	owners := t.members.View().Ring.Lookup(a.Range.Lo).Owners
 	var failed error
@@ -110,7 +110,7 @@ func (t *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
 	return nil
 }
 
-// withOwner calls do if the owner can be reached, and puts the owner's name before an error.
+// withOwner calls do if the owner is up, and prefixes an error with the owner's name.
 func (t *Rebalancer) withOwner(owner string, do func() error) error {
 	if !t.peers.Up(owner) {
 		return fmt.Errorf("%s is down", owner)
@@ -121,8 +121,8 @@ func (t *Rebalancer) withOwner(owner string, do func() error) error {
 	return nil
 }
 
-// pullFrom takes in every cell that one owner holds in the range, page by page. The
-// next page is on its way while one is being stored.
+// pullFrom stores every cell that one owner holds in the range, page by page. The next page is
+// in flight while one is being stored.
 func (t *Rebalancer) pullFrom(ctx context.Context, s source) error {
 	at := t.position(s)
 	if at.done {
@@ -155,23 +155,23 @@ func (t *Rebalancer) pullFrom(ctx context.Context, s source) error {
 	return nil
 }
 
-// page is a page of cells that an owner has handed over.
+// page is a page of cells received from an owner.
 type page struct {
 	position // where the next page begins
 	cells    int
 	bytes    int
 	slot     uint16                          // of the last cell, if there is one
-	store    func(ctx context.Context) error // takes it in
+	store    func(ctx context.Context) error // writes it to the replica
 	err      error
 }
 
-// prefetchPage asks an owner for the page after last, as soon as the pace allows for last's bytes. It
-// returns at once, with a function that waits for the page.
+// prefetchPage requests the page after last, as soon as the limiter has granted last's bytes.
+// It returns at once, with a function that waits for the page.
 func (t *Rebalancer) prefetchPage(ctx context.Context, s source, last page) (wait func() page) {
 	var p page
 	var done sync.WaitGroup
 	done.Go(func() {
-		// Wait before the page is read: afterwards it has to be stored at once, or it is too
+		// Wait before the page is read: a page that is not stored soon after is refused as too
 		// old.
 		if p.err = t.opts.Pace.Wait(ctx, last.bytes); p.err != nil {
 			return
@@ -206,9 +206,9 @@ func (t *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p p
 	return p, nil
 }
 
-// compareRange makes this node and the present owners hold the same in the range. It compares with
-// all owners that can be reached, and fails if those are too few. So this node gets what only
-// one owner has, and writes that did not reach it after their row was pulled.
+// compareRange brings this node in sync with the current owners of the range. It compares with
+// all reachable owners, and fails if those are too few. So this node gets what only one owner
+// has, and writes that missed it after their row was pulled.
 func (t *Rebalancer) compareRange(ctx context.Context, a ring.Assignment) error {
 	p := t.members.View().Ring.Lookup(a.Range.Lo)
 	slots := appendSlots(nil, wire.SlotRange{First: a.Range.Lo, Last: a.Range.Hi})

@@ -9,11 +9,13 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// DropRestoredData is for a node that starts from an old copy of a data directory. In slots that have
-// owners it drops the copy's hints and records of transactions, and the copy's own cells unless this node is an owner. The
-// owners may have collected the tombstones of data that is still alive in the copy (invariant: no resurrection), so
-// only they know the slots' contents. Slots without a present owner are left as they are. All
-// slots are like that when a whole cluster starts from copies.
+// DropRestoredData is for a node that starts from an old copy of a data directory. In slots
+// that have owners, it drops the copy's hints and commit records, and also the copy's cells
+// unless this node is an owner. The owners may have collected the tombstones of data that is
+// still alive in the copy, so only they know the slots' contents (invariant: no resurrection).
+//
+// Slots without a current owner are left as they are. That is every slot when a whole cluster
+// is restored from copies.
 func DropRestoredData(ctx context.Context, r *ring.Ring, self string, store *replica.Replica) error {
 	for _, s := range r.Ranges() {
 		if len(s.Preference.Owners) == 0 || s.Preference.Role(self) == ring.Owner {

@@ -13,37 +13,35 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// How fast the scrub goes round.
+// The speed of the scrubber.
 const (
-	// scrubCells is how many cells it checks a second, give or take.
+	// scrubCells is about how many cells it checks a second.
 	scrubCells = 2000
 	// scrubFastest is the pause after a slot of few cells.
 	scrubFastest = 250 * time.Millisecond
-	// scrubSlowest is the pause after a slot of many: so all slots have their
-	// turn within about a day, however many cells there are.
+	// scrubSlowest is the pause after a slot of many cells. So a full pass takes about a day at
+	// most, however many cells there are.
 	scrubSlowest = 24 * time.Hour / storage.Slots
 	// scrubRow is about what checking one cell costs the disk, in bytes.
 	scrubRow = 256
 )
 
-// Scrubbable is a replica that can be checked against itself. *replica.Replica is
-// one.
+// Checked is a replica that can verify its own rows. *replica.Replica implements it.
 type Scrubbable interface {
 	Scrub(ctx context.Context, slot uint16) (replica.Scrubbed, error)
 	Slot(slot uint16) merkle.SlotState
 }
 
-// ScrubStatus is what the scrub has found since the node's start.
+// ScrubStatus counts what the scrubber has found since the node started.
 type ScrubStatus struct {
 	Slots       uint64 // checked
-	LeavesWrong uint64 // hashes that were not what the cells say
-	RowsDamaged uint64 // rows that could not be read, as often as it met them
+	LeavesWrong uint64 // Merkle leaves that did not match the cells
+	RowsDamaged uint64 // unreadable rows, counted on every pass
 	Last        time.Time
 }
 
-// Scrubber walks through all slots, slowly and again and again, and checks that their rows and
-// hashes are right. Slots in which something was wrong are marked, to be compared with the
-// other owners at once.
+// Scrubber slowly cycles through all slots, and verifies their rows and Merkle leaves. A slot
+// with an error is compared with its other owners at once.
 type Scrubber struct {
 	replica Scrubbable
 	limiter pace.Limiter
@@ -68,8 +66,8 @@ func (s *Scrubber) Status() ScrubStatus {
 
 // Run scrubs until ctx ends.
 func (s *Scrubber) Run(ctx context.Context) error {
-	// Each start begins elsewhere: where nodes are restarted often, the last
-	// slots would never have their turn.
+	// Each start begins at another slot. Otherwise a node that restarts often would never reach
+	// the last slots.
 	first := time.Now().Unix()
 	for at := first; ctx.Err() == nil; at++ {
 		slot := uint16(at % storage.Slots)

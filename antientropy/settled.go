@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// maxReasons bounds what Unsettled says.
+// maxReasons bounds the result of Unsettled.
 const maxReasons = 64
 
-// Unsettled returns why a cluster is not at rest, none if it is: all members
-// have answered, see each other, know the same ring, keep nothing for others,
-// and all owners of every slot hold the same. found has what the members
-// answered, by name. It is pure.
+// Unsettled returns the reasons why a cluster is not settled, none if it is. A cluster is
+// settled when all members answer, see each other, have the same ring history and keep no hints
+// or strays, and the owners of every slot are in sync. found has the members' statuses by name.
+// Unsettled is pure.
 func Unsettled(members []string, found map[string]Status) []string {
 	var out []string
 	say := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
@@ -55,7 +55,7 @@ func Unsettled(members []string, found map[string]Status) []string {
 	return out
 }
 
-// unsettledReasons returns what keeps one node's part from being at rest.
+// unsettledReasons returns the reasons that concern this node alone.
 func (s *Status) unsettledReasons() []string {
 	var out []string
 	say := func(format string, args ...any) { out = append(out, s.Node+" "+fmt.Sprintf(format, args...)) }
@@ -92,8 +92,7 @@ func count(n int64, what string) string {
 	return fmt.Sprintf("%d %ss", n, what)
 }
 
-// HintAge returns the age of the oldest write that is kept for an owner, by the clock of the
-// node that keeps it.
+// HintAge returns the age of an owner's oldest hint, by the clock of the node that keeps it.
 func (s *Status) HintAge(oldest int64) time.Duration {
 	if oldest == 0 {
 		return 0

@@ -11,19 +11,20 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// Status is what one node knows of data that is not settled yet, and what anti-entropy has done
-// on the node. It is the answer to KindStatus.
+// Status is one node's report of its peers, its outstanding background work, and what
+// anti-entropy has done so far. It is the answer to KindStatus. The JSON keys are part of the
+// protocol between nodes.
 type Status struct {
 	Node    string
 	Now     int64           // its wall clock, Unix ms
-	History uint64          // digest of the history of the ring that it knows
-	Peers   map[string]bool // the other members, as this node sees them: up
+	History uint64          // digest of its ring history
+	Peers   map[string]bool // whether each other member is up
 
-	// Apart describes members that share no protocol version with this node, or where one refuses
-	// the other's certificate, and other clusters that it has met.
+	// Apart explains, by name, why a member is incompatible: no common protocol version, or a
+	// refused certificate. It also lists other clusters that this node has met.
 	Apart map[string]string `json:"Apart,omitempty"`
 
-	// Sights says more of members that are not up: PeerConnecting, PeerOtherSecret or PeerIncompatible.
+	// Sights says why members are not up: PeerConnecting, PeerOtherSecret or PeerIncompatible.
 	Sights map[string]string `json:"Sights,omitempty"`
 
 	// Silent are the members that neither answer this node nor refuse its connections.
@@ -32,18 +33,18 @@ type Status struct {
 	// Failures are the errors that members reported before they stopped, by name.
 	Failures map[string]string `json:",omitempty"`
 
-	// Reunions are other owners that this node has only just reached again. Either of the two
-	// may still lack writes that the other has.
+	// Reunions lists the other owners that have just become reachable again. Either side may
+	// still lack writes that the other has.
 	Reunions map[string]Resync `json:"Reunions,omitempty"`
 
 	Hints     []hint.Stats  // kept for others
-	Records   int           `json:",omitempty"` // transactions whose parts may not be stored everywhere yet
+	Records   int           `json:",omitempty"` // commit records: transactions that may not be fully applied yet
 	Strays    int           // cells in slots of others
-	Unstepped int           `json:"Unstepped"` // (slot, other owner) pairs that are not known to be in step since the slot's last change
+	Unstepped int           `json:"Unstepped"` // (slot, other owner) pairs not known to be in sync since the slot's last change
 	Lag       time.Duration // for how long the oldest of those has been so
-	Coming    int           `json:"Coming"` // slots that this node is coming to own
-	Pulled    int           // of those, held by now
-	Takeover  Progress      `json:"Takeover"` // how fast that goes; zero where there is nothing to take over
+	Coming    int           `json:"Coming"` // slots of which this node is a pending owner
+	Pulled    int           // of those, received so far
+	Takeover  Progress      `json:"Takeover"` // zero if there is nothing to pull
 
 	// Condition is one word: ok, or why the node cannot serve. Reason says the same for people.
 	Condition, Reason string `json:",omitempty"`
@@ -61,33 +62,33 @@ type Status struct {
 	// had: none or one, two, three, more.
 	Reads []uint64 `json:",omitempty"`
 
-	LastFull map[string]time.Time // by other owner: as of when everything shared was last in step
+	LastFull map[string]time.Time // by other owner: when all shared slots were last in sync
 	Exchange ExchangeStatus
 	Scrub    ScrubStatus
 	Damage   replica.DamageStats
 	Collect  tombstone.Status `json:"Collect"`
 	Handoff  HandoffStatus
 	Returned StraysStatus `json:"Returned"`
-	Slices   float64      `json:"Slices"` // share that the background controller grants now, up to 1
+	Slices   float64      `json:"Slices"` // share of the highest background rate that is granted now, up to 1
 	Rate     float64      // the same in bytes a second
 	Stored   uint64       // bytes on disk; 0 where there are no cells
 }
 
-// What a node knows of a member that it cannot use.
+// Why a member is not up.
 const (
 	// PeerConnecting: one of the two has only just started, or joined.
 	PeerConnecting = "connecting"
-	// PeerOtherSecret: whoever is at its address has another cluster secret.
+	// PeerOtherSecret: the node at its address has another cluster secret.
 	PeerOtherSecret = "other-secret"
-	// PeerIncompatible: it is there, and Status.Apart says why the two do not connect.
+	// PeerIncompatible: it runs, and Status.Apart says why the two cannot connect.
 	PeerIncompatible = "apart"
 )
 
-// Resync is how many of their shared slots two owners have compared since they can reach each
-// other again. Until all are done, either may lack what was written meanwhile.
+// Resync is how many of their shared slots two owners have compared since they reconnected.
+// Until all are done, either may lack what was written meanwhile.
 type Resync struct{ Slots, Done int }
 
-// typicalMaxRate is about how many bytes a second a node takes over when nothing slows it down.
+// typicalMaxRate is about how many bytes a second a node pulls when nothing slows it down.
 const typicalMaxRate = 64 << 20
 
 // ExpectedRate returns how many bytes a second background work may be expected to move on the

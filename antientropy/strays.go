@@ -22,9 +22,9 @@ import (
 // StraysOptions configure Strays.
 type StraysOptions struct {
 	Self string
-	Pace pace.Limiter // nil: as fast as the owners take them
-	// MaxRequestTime is longer than any request can take. After it, all requests that began under an
-	// older ring have ended.
+	Pace pace.Limiter // nil: unlimited
+	// MaxRequestTime is longer than any request can take. That long after a ring change, all
+	// requests that began under the older ring have ended.
 	MaxRequestTime time.Duration
 	SyncReceivers  bool // see HandoffOptions.SyncReceivers
 }
@@ -32,19 +32,20 @@ type StraysOptions struct {
 const (
 	// straysPoll is how often strays are looked for.
 	straysPoll = 250 * time.Millisecond
-	// straysPage and frameBytes bound the cells on their way: each page costs its
-	// receivers a sync.
+	// straysPage and frameBytes bound the cells in flight. Each page costs its receivers a
+	// sync.
 	straysPage = wire.MaxPage
-	// straysInFlight is how many owners' parts of a page are on their way at once.
+	// straysInFlight bounds the shipments of a page that are in flight at once.
 	straysInFlight = 16
-	// The pause after a round that failed. It doubles each time.
+	// Exponential backoff after a failed round.
 	straysBackoff    = 500 * time.Millisecond
 	straysBackoffMax = 10 * time.Second
 )
 
-// Strays gives back cells of slots that this node neither owns nor is coming to own: writes
-// that it accepted when no owner could be reached, and what is left of slots that it lost. A
-// cell is dropped when all its present owners hold it, and know of no other owners.
+// Strays returns strays to their owners. A stray is a cell in a slot of which this node is
+// neither an owner nor a pending owner: a write accepted while no owner was reachable, or a
+// leftover of a slot that moved away. A stray is dropped when all owners hold it and have the
+// same ring history as this node.
 type Strays struct {
 	opts     StraysOptions
 	store    *replica.Replica
@@ -52,9 +53,9 @@ type Strays struct {
 	views    Views
 	delivery delivery
 
-	foreignCache atomic.Pointer[foreignSlots] // what foreign found last
+	foreignCache atomic.Pointer[foreignSlots] // the last result of foreignRanges
 
-	history *ring.History // only Run uses it, and since: when it was first seen
+	history *ring.History // the ring history, and since when it is known; only Run uses them
 	since   time.Time
 
 	mu     sync.Mutex
@@ -62,17 +63,18 @@ type Strays struct {
 	rate   warmRate
 }
 
-// foreignSlots are the slots of a ring that this node has nothing to do with. They never change.
+// foreignSlots are the slots of one ring in which this node has no role. The value is
+// immutable.
 type foreignSlots struct {
 	ring  *ring.Ring
 	slots []ring.Stretch
 }
 
-// StraysStatus is what has been given back since the start.
+// StraysStatus counts the strays returned since the node started.
 type StraysStatus struct {
 	Cells, Bytes uint64
 	Rate         float64 // cells a second, lately
-	LastError    string  `json:",omitempty"` // of the last round; "": it went well
+	LastError    string  `json:",omitempty"` // of the last round; "": it succeeded
 }
 
 // NewStrays returns Strays that do nothing before Run.
@@ -82,7 +84,7 @@ func NewStrays(o StraysOptions, store *replica.Replica, peers Peers, views Views
 	return &Strays{opts: o, store: store, peers: peers, views: views, delivery: by}
 }
 
-// Status returns what has been given back so far.
+// Status returns the counts so far.
 func (s *Strays) Status() StraysStatus {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -90,8 +92,8 @@ func (s *Strays) Status() StraysStatus {
 	return s.status
 }
 
-// Count returns how many cells here belong to other nodes. It returns 0 if this node is no
-// member, because it cannot tell then.
+// Count returns the number of strays. It returns 0 if this node is no member, because it cannot
+// tell then.
 func (s *Strays) Count() (n int) {
 	v := s.views.View()
 	for _, st := range s.foreignRanges(v) {
@@ -105,7 +107,7 @@ func (s *Strays) Count() (n int) {
 	return n
 }
 
-// foreignRanges returns the slots that this node has nothing to do with.
+// foreignRanges returns the slots of which this node is neither an owner nor a pending owner.
 func (s *Strays) foreignRanges(v *gossip.View) []ring.Stretch {
 	if _, member := v.Ring.Member(s.opts.Self); !member {
 		return nil
@@ -123,7 +125,7 @@ func (s *Strays) foreignRanges(v *gossip.View) []ring.Stretch {
 	return out
 }
 
-// Run gives strays back until ctx ends. What fails is tried again.
+// Run returns strays until ctx ends. Failures are retried.
 func (s *Strays) Run(ctx context.Context) error {
 	failures := 0
 	for ctx.Err() == nil {
@@ -143,7 +145,7 @@ func (s *Strays) Run(ctx context.Context) error {
 	return nil
 }
 
-// countReturned counts what was given back.
+// countReturned adds returned strays to the status.
 func (s *Strays) countReturned(cells, bytes int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,7 +154,7 @@ func (s *Strays) countReturned(cells, bytes int) {
 	s.rate.add(float64(cells), time.Now())
 }
 
-// recordOutcome notes how a round ended.
+// recordOutcome puts the result of a round into the status.
 func (s *Strays) recordOutcome(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,8 +164,8 @@ func (s *Strays) recordOutcome(err error) {
 	}
 }
 
-// returnAll gives back what it finds. It skips slots whose owners cannot all be reached, or are
-// changing.
+// returnAll returns every stray that it finds. It skips slots whose owners are changing, or not
+// all up.
 func (s *Strays) returnAll(ctx context.Context) error {
 	v := s.views.View()
 	if v.History != s.history {
@@ -184,7 +186,7 @@ func (s *Strays) returnAll(ctx context.Context) error {
 			if s.store.Slot(uint16(slot)).Cells == 0 {
 				continue
 			}
-			// The rows from here on, up to the end of those that have the same owners.
+			// Scan from this slot to the end of the range that has the same owners.
 			if err := s.scanRange(ctx, v, ring.Range{Lo: uint16(slot), Hi: st.Range.Hi}, st.Preference.Owners, &p); err != nil {
 				return err
 			}
@@ -198,10 +200,10 @@ func (s *Strays) allUp(nodes []string) bool {
 	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n string) bool { return !s.peers.Up(n) })
 }
 
-// ownersAgreeOnRing reports whether all owners know the same ring as v, after they were given cells. If
-// not, there may be a new owner that took over from them before that, and lacks the cells. This
-// node might have to take over from that owner alone one day, and would then not hold all that
-// it has written itself (replica.Update.Owner).
+// ownersAgreeOnRing reports whether all owners have the same ring history as v. It is called
+// after they have received the cells. With another history, a new owner may already have pulled
+// the slot from them, without these cells. If this node later took the slot over from that
+// owner alone, it would lack versions that it minted itself (see replica.Update.Owner).
 func (s *Strays) ownersAgreeOnRing(ctx context.Context, v *gossip.View, owners []string) bool {
 	for _, n := range owners {
 		if same, err := hasSameHistory(ctx, s.peers, v, n); err != nil || !same {
@@ -211,7 +213,7 @@ func (s *Strays) ownersAgreeOnRing(ctx context.Context, v *gossip.View, owners [
 	return true
 }
 
-// strayPage is cells to be given back together, grouped by their owners.
+// strayPage holds strays that are returned together, grouped by their owners.
 type strayPage struct {
 	shipments    map[string]*shipment
 	cells, bytes int
@@ -219,7 +221,7 @@ type strayPage struct {
 
 func newStrayPage() strayPage { return strayPage{shipments: map[string]*shipment{}} }
 
-// add adds cells that were read at the time read, or later.
+// add adds cells that were read no earlier than read.
 func (p *strayPage) add(owners []string, cells []wire.KeyedCell, read time.Time) {
 	to := slices.Sorted(slices.Values(owners)) // their order does not matter here
 	name := strings.Join(to, "\x00")
@@ -230,7 +232,7 @@ func (p *strayPage) add(owners []string, cells []wire.KeyedCell, read time.Time)
 	p.cells, p.bytes = p.cells+len(cells), p.bytes+pageBytes(cells)
 }
 
-// scanRange adds the cells of a range to a page, and gives that back whenever it is full.
+// scanRange adds the cells of a range to a page, and flushes the page whenever it is full.
 func (s *Strays) scanRange(ctx context.Context, v *gossip.View, slots ring.Range, owners []string, p *strayPage) error {
 	req := wire.ScanRequest{First: slots.Lo, Last: slots.Hi, Heads: true}
 	for {
@@ -253,9 +255,9 @@ func (s *Strays) scanRange(ctx context.Context, v *gossip.View, slots ring.Range
 	}
 }
 
-// flushPage hands the cells of a page to their owners, and empties it.
+// flushPage delivers the cells of a page to their owners, and empties the page.
 func (s *Strays) flushPage(ctx context.Context, v *gossip.View, p *strayPage) error {
-	var g errgroup.Group // where some owners fail, the others still get theirs
+	var g errgroup.Group // no shared context: one failed shipment does not cancel the others
 	g.SetLimit(straysInFlight)
 	for _, part := range p.shipments {
 		g.Go(func() error {

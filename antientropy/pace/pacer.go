@@ -6,12 +6,11 @@ import (
 	"time"
 )
 
-// Limiter is what background work asks before each piece that it does, so that
-// it yields to requests. *Pacer is one.
+// Limiter is what background work asks before each piece of work, so that it yields to client
+// requests. *Pacer implements it.
 type Limiter interface {
-	// Wait returns when the node has room for work that moves so many bytes, or with ctx's
-	// error when that ends first. Requests cannot make it wait for ever: some progress is
-	// always granted.
+	// Wait returns when work that moves so many bytes may proceed, or with ctx's error if ctx
+	// ends first. Client requests cannot starve it: some progress is always granted.
 	Wait(ctx context.Context, bytes int) error
 }
 
@@ -19,10 +18,10 @@ type Limiter interface {
 // slows down.
 const DefaultThreshold = 10 * time.Millisecond
 
-// DefaultMaxRate is the most that background work may move, in bytes a second.
+// DefaultMaxRate is the default upper limit of background work, in bytes a second.
 const DefaultMaxRate = 256 << 20
 
-// What background work may move, in bytes a second. At the start the rate doubles until reads
+// The granted rate, in bytes a second, follows AIMD with a slow start. It doubles until reads
 // are slow. From then on it grows in steps, and is halved whenever reads are slow.
 const (
 	MinRate     = floorRate
@@ -42,12 +41,12 @@ const probeSlack = 10
 type Options struct {
 	// Threshold is compared with P99; 0: DefaultThreshold.
 	Threshold time.Duration
-	// Steady grants Most all the time, however long reads take.
+	// Steady always grants MaxRate, however long reads take.
 	Steady bool
-	// MaxRate is the most that is granted, in bytes a second; 0: no bound.
+	// MaxRate is the highest rate that is granted, in bytes a second; 0: unlimited.
 	MaxRate int64
-	// P99 is the 99th percentile of local storage reads of late; 0: there were
-	// none. replica.ReadP99 is one.
+	// P99 returns the 99th percentile of recent local storage reads, 0 if there were none.
+	// Replica.ReadP99 fits.
 	P99 func() time.Duration
 	// Probe reads from the storage. If there is background work but no client reads, its
 	// duration is used instead of P99, so that the pacer notices a machine that is busy with
@@ -56,16 +55,16 @@ type Options struct {
 	Probe func(ctx context.Context) error
 }
 
-// Pacer is the background controller (Dynamo, SOSP 2007, section 6.5): it
-// watches how long local storage reads take, and grants background work more
-// or less of the node. Requests never wait for it.
+// Pacer is the admission controller for background work (Dynamo, SOSP 2007, section 6.5). It
+// watches the latency of local storage reads, and adapts the rate of a token bucket. Client
+// requests never wait for it.
 type Pacer struct {
 	opts  Options
 	epoch time.Time
 
 	mu     sync.Mutex
 	budget budget
-	used   bool // since the last decision
+	used   bool // Wait was called since the last probe
 }
 
 // New returns a pacer that grants at a fixed rate until Run adapts it.
@@ -84,7 +83,7 @@ func New(o Options) *Pacer {
 	return &Pacer{opts: o, epoch: time.Now(), budget: b}
 }
 
-// Run adapts what is granted until ctx ends.
+// Run adapts the rate until ctx ends.
 func (p *Pacer) Run(ctx context.Context) error {
 	tick := time.NewTicker(decideEvery)
 	defer tick.Stop()
@@ -111,11 +110,11 @@ func (p *Pacer) readLatency(ctx context.Context) time.Duration {
 		return 0
 	}
 	began := time.Now()
-	_ = p.opts.Probe(ctx) // a failing disk is a matter for those who need its data
+	_ = p.opts.Probe(ctx) // only the duration matters; others report a failing disk
 	return time.Since(began) / probeSlack
 }
 
-// wasUsed reports whether there was background work since it was last asked.
+// wasUsed reports whether there was background work since its last call.
 func (p *Pacer) wasUsed() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -130,8 +129,8 @@ func (p *Pacer) adaptRate(busy bool) {
 	p.budget.adaptRate(time.Since(p.epoch), busy)
 }
 
-// Wait grants work that moves so many bytes. It does so at once unless the budget is overdrawn.
-// The work itself may overdraw the budget: then the next call waits.
+// Wait grants work that moves so many bytes, at once unless the budget is overdrawn. The work
+// itself may overdraw the budget: then the next call waits.
 func (p *Pacer) Wait(ctx context.Context, bytes int) error {
 	for !p.opts.Steady || p.opts.MaxRate > 0 {
 		delay := p.spend(bytes)
@@ -167,7 +166,7 @@ func (p *Pacer) Rate() float64 {
 	return p.budget.rate
 }
 
-// budget is the controller's arithmetic. Times count from any one moment.
+// budget is the pure token bucket and its rate control. Times count from an arbitrary epoch.
 type budget struct {
 	rate    float64       // bytes a second
 	maxRate float64       // the highest rate
@@ -181,8 +180,8 @@ func (b *budget) refill(now time.Duration) {
 	b.at = now
 }
 
-// adaptRate changes the rate. If reads are slow it halves the rate; else it doubles it as far as
-// knee, and from there on raises it by a step.
+// adaptRate halves the rate if reads are slow. Otherwise it doubles the rate up to knee, and
+// from there raises it by a step.
 func (b *budget) adaptRate(now time.Duration, busy bool) {
 	b.refill(now)
 	switch {
@@ -196,8 +195,8 @@ func (b *budget) adaptRate(now time.Duration, busy bool) {
 	}
 }
 
-// spend takes bytes off the budget, or says how long to wait before asking
-// again: never so long that a change of the rate goes unnoticed.
+// spend takes bytes off the budget, or returns how long to wait before asking again. The wait
+// is short enough to notice a change of the rate.
 func (b *budget) spend(now time.Duration, bytes int) time.Duration {
 	b.refill(now)
 	if b.credit < 0 {
@@ -207,7 +206,7 @@ func (b *budget) spend(now time.Duration, bytes int) time.Duration {
 	return 0
 }
 
-// Unlimited is the Pace that is used where none is given.
+// Unlimited is a Limiter that never waits.
 type Unlimited struct{}
 
 func (Unlimited) Wait(ctx context.Context, _ int) error { return ctx.Err() }

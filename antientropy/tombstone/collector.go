@@ -22,7 +22,7 @@ import (
 type Options struct {
 	Self  string
 	Clock *version.Clock // the one that the peers' frames carry
-	Pace  pace.Limiter   // nil: as fast as the members answer
+	Pace  pace.Limiter   // nil: unlimited
 }
 
 // Peers reaches the other nodes. *peer.Peers implements it.
@@ -37,19 +37,18 @@ type Views interface{ View() *gossip.View }
 const (
 	// callLimit bounds one request to another member.
 	callLimit = 5 * time.Second
-	// collectPoll is how often a Collect looks whether there is something to do.
+	// collectPoll is how often a Collector checks for work.
 	collectPoll = 500 * time.Millisecond
 	// BatchCells and batchBytes bound the candidates of one certificate.
 	BatchCells = 256
 	batchBytes = 1 << 20
-	// fenceValidity is how long the answers to one fence serve for second certificates. It is far
-	// below SafetyDelay, so the fence is always later than the first certificate.
+	// fenceValidity is how long one fence serves for second certificates. It is far below
+	// SafetyDelay, so the fence is always later than the first certificate.
 	fenceValidity = 2 * time.Second
 )
 
-// Collector drops tombstones and expired versions, in slots whose first owner
-// this node is, once every owner holds them and no member may hold, or have on
-// its way, anything older (invariant: no resurrection). DESIGN.md has the protocol and its proof.
+// Collector drops tombstones and expired versions in the slots whose first owner this node is.
+// The package's documentation has the protocol.
 type Collector struct {
 	opts  Options
 	store *replica.Replica
@@ -72,10 +71,9 @@ type Collector struct {
 type Status struct {
 	Collected uint64 // cells, since the start
 	Expired   uint64 // how many of those had expired
-	Refused   uint64 // candidates that some member was not ready for
+	Refused   uint64 // candidates that some member refused
 	Waiting   int    // cells that every member has certified once
-	// HeldUp says who keeps the rest from being collected, why and since when;
-	// "" if nobody does.
+	// HeldUp says which members block collection, why and since when; "" if none does.
 	HeldUp string
 }
 
@@ -112,7 +110,7 @@ func (c *Collector) Run(ctx context.Context) error {
 	return nil
 }
 
-// blockers says why members hold collection up, by their names.
+// blockers is an error that says, by member, why it blocks collection.
 type blockers map[string]error
 
 func (s blockers) Error() string {
@@ -131,8 +129,8 @@ func (s blockers) orNil() error {
 	return s
 }
 
-// runRound does what can be done now: second certificates that are due, and first
-// ones as long as there is room.
+// runRound does what can be done now: the second certificates that are due, then first
+// certificates while the waitlist has room.
 func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
 	if c.waiting.history != v.History {
 		c.waiting.resetOnRingChange(v.History)
@@ -165,7 +163,7 @@ func (c *Collector) now() moment {
 
 var errUnreachable = errors.New("cannot be reached")
 
-// unreachable returns a silence if some member cannot be reached, else nil.
+// unreachable returns the members that are down as blockers, or nil if all are up.
 func (c *Collector) unreachable(v *gossip.View) error {
 	down := blockers{}
 	for _, m := range v.Ring.Members() {
@@ -176,7 +174,7 @@ func (c *Collector) unreachable(v *gossip.View) error {
 	return down.orNil()
 }
 
-// certifyNew finds candidates and has them certified for the first time.
+// certifyNew finds candidates and obtains their first certificate.
 func (c *Collector) certifyNew(ctx context.Context, v *gossip.View) error {
 	for c.waiting.hasRoom() {
 		cells := c.pending
@@ -200,11 +198,11 @@ func (c *Collector) certifyNew(ctx context.Context, v *gossip.View) error {
 	return nil
 }
 
-// errClock: the cluster's clock measures the age of messages, and it does not move.
+// errClock: the hybrid clock, which measures the age of messages, does not advance.
 var errClock = errors.New("sees the cluster's clock stand still: some node's wall clock was set back")
 
-// collectDue has candidates certified again when they are due, and drops those that all members
-// agree on.
+// collectDue obtains the second certificate of the candidates that are due, and drops those
+// that are certain.
 func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 	for {
 		cells, ok, stuck := c.waiting.due(c.now())
@@ -238,7 +236,7 @@ func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 	}
 }
 
-// recordRefusals notes what was refused, to be looked at again after a while.
+// recordRefusals records refused candidates, and schedules another scan of their slots.
 func (c *Collector) recordRefusals(cert certificate, cells []candidate) {
 	lost := cert.withVerdict(cells, refused)
 	c.scanner.retryLater(lost, c.store.Uptime())
@@ -267,7 +265,7 @@ func (c *Collector) updateStatus(err error) {
 	c.status.HeldUp, c.status.Waiting = held, c.waiting.cells
 }
 
-// describeBlockers prints who holds collection up, and since when each of them does.
+// describeBlockers says which members block collection, and since when.
 func (c *Collector) describeBlockers(s blockers) string {
 	maps.DeleteFunc(c.blockedSince, func(name string, _ time.Time) bool { return s[name] == nil })
 	var out []string

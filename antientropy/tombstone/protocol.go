@@ -18,7 +18,8 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// askAll asks all members of the ring at the same time. For this node it calls local instead.
+// askAll sends a request to all members of the ring concurrently. For this node it calls local
+// instead.
 func (c *Collector) askAll(ctx context.Context, v *gossip.View, kind uint8, body []byte, local func() error, take func(node string, body []byte) error) error {
 	var members []string
 	for _, m := range v.Ring.Members() {
@@ -40,8 +41,8 @@ func (c *Collector) askAll(ctx context.Context, v *gossip.View, kind uint8, body
 	return failed
 }
 
-// forEachNode does something for all nodes at the same time. It returns nil, or a silence of the
-// nodes for which that failed.
+// forEachNode calls do for all nodes concurrently. It returns nil, or the nodes that failed as
+// blockers.
 func forEachNode(nodes iter.Seq[string], do func(node string) error) error {
 	failed := blockers{}
 	var mu sync.Mutex
@@ -59,7 +60,7 @@ func forEachNode(nodes iter.Seq[string], do func(node string) error) error {
 	return failed.orNil()
 }
 
-// certify asks all members what they hold of the cells.
+// certify asks all members what they hold of the cells, and returns the resulting certificate.
 func (c *Collector) certify(ctx context.Context, v *gossip.View, cells []candidate) (certificate, error) {
 	var mu sync.Mutex
 	found := map[string][]wire.Inspected{}
@@ -86,11 +87,11 @@ func (c *Collector) certify(ctx context.Context, v *gossip.View, cells []candida
 	return newCertificate(v.Ring, cells, found), nil
 }
 
-// errHistory: a member knows changes of the ring that this node does not know, or the reverse.
+// errHistory: a member has another ring history than this node.
 var errHistory = errors.New("knows another history of the ring")
 
-// fence makes sure that all members know the same ring, so that no member is left out, and that
-// they have put what they hold on disk.
+// fence makes sure that all members have the same ring history, so that no member is left out,
+// and that they have synced their logs.
 func (c *Collector) fence(ctx context.Context, v *gossip.View) error {
 	nothing := func() error { return nil }
 	err := c.askAll(ctx, v, wire.KindHistory, nil, nothing, func(_ string, body []byte) error {
@@ -105,8 +106,8 @@ func (c *Collector) fence(ctx context.Context, v *gossip.View) error {
 	return c.askAll(ctx, v, wire.KindProbe, nil, c.store.Sync, func(string, []byte) error { return nil })
 }
 
-// dropOnOwners has every owner, this node included, drop cells that are certain. If an owner keeps one,
-// the others get it back from there, unchanged, and it is found again.
+// dropOnOwners has every owner, this node included, drop cells that are certain. If an owner
+// keeps one, anti-entropy restores it on the others, and a later scan finds it again.
 func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []candidate) error {
 	byOwner := map[string][]candidate{}
 	for _, cell := range cells {
@@ -152,7 +153,7 @@ func (c *Collector) dropAt(ctx context.Context, owner string, cells []candidate)
 	return nil
 }
 
-// askBytes is about how many bytes a question about cells takes.
+// askBytes estimates the size of a request about cells.
 func askBytes(cells []candidate) (n int) {
 	for i := range cells {
 		n += len(cells[i].Key.Key) + 16

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// refusal is a member, and why it keeps a dead cell from being collected.
+// refusal names a member, and why it keeps a dead cell from being collected.
 type refusal struct {
 	member string
 	why    reason
@@ -25,12 +25,12 @@ const (
 	noRefusal reason = ""
 )
 
-// refusalShown is how long something has to be refused before it is worth
-// showing: most hints and differences are gone by then.
+// refusalShown is how long a refusal must last before the status shows it. Most hints and
+// differences are gone by then.
 const refusalShown = 20 * time.Second
 
-// refusals says why candidates were refused in the last certificate of each slot. It is pure:
-// its owner tells it the time.
+// refusals records why candidates were refused in the last certificate of each slot. It is
+// pure: the caller passes in the time.
 type refusals struct {
 	slots map[uint16]slotRefusals
 	since map[refusal]time.Time
@@ -41,7 +41,7 @@ type slotRefusals struct {
 	cells map[refusal]int
 }
 
-// record notes the refusals of a certificate. They replace what was noted for the same slots.
+// record stores the refusals of a certificate. They replace earlier ones for the same slots.
 func (s *refusals) record(cells []candidate, cert *certificate, at time.Duration, now time.Time) {
 	if s.slots == nil {
 		s.slots, s.since = map[uint16]slotRefusals{}, map[refusal]time.Time{}
@@ -66,7 +66,7 @@ func (s *refusals) record(cells []candidate, cert *certificate, at time.Duration
 	}
 }
 
-// dropOutdated drops the refusals that are out of date, as over reports.
+// dropOutdated drops the refusals that over reports as out of date.
 func (s *refusals) dropOutdated(over func(slot uint16, then time.Duration) bool) {
 	for slot, of := range s.slots {
 		if over(slot, of.at) {
@@ -75,8 +75,8 @@ func (s *refusals) dropOutdated(over func(slot uint16, then time.Duration) bool)
 	}
 }
 
-// describe says which members refuse how many cells, and since when. It leaves out refusals that
-// are younger than refusalShown.
+// describe says which members refuse how many cells, and since when. It leaves out refusals
+// that are younger than refusalShown.
 func (s *refusals) describe(now time.Time) string {
 	counts := map[refusal]int{}
 	for _, of := range s.slots {

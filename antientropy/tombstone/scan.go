@@ -18,22 +18,22 @@ const (
 	// if it never is.
 	scanQuiet    = time.Second
 	scanPatience = 30 * time.Second
-	// scanPage is how many cells are read at once. scanBudget is about how many one search
-	// reads, where each page counts as pageCost cells more.
+	// scanPage is how many cells are read at once. scanBudget is about how many one call of
+	// findDead reads, where each page counts as pageCost extra cells.
 	scanPage   = 512
 	scanBudget = 32 << 10
 	pageCost   = 8
-	// The pause before a slot with a refused candidate is searched again. It doubles each time,
+	// The pause before a slot with a refused candidate is scanned again. It doubles each time,
 	// until the slot changes.
 	rescanDelay    = 4 * time.Second
 	MaxRescanDelay = 2 * time.Minute
-	// maxExpiryWait is the longest pause between two searches of a slot in which something will
-	// expire: clocks may be set meanwhile.
+	// maxExpiryWait is the longest pause between two scans of a slot in which something will
+	// expire, because clocks may be adjusted meanwhile.
 	maxExpiryWait = 10 * time.Minute
 )
 
-// scanner finds dead cells in the slots whose first owner this node is. It goes through all
-// slots again and again, and skips those in which nothing can have died since the last search.
+// scanner finds dead cells in the slots whose first owner this node is. It cycles through all
+// slots, and skips those in which nothing can have died since the last scan.
 type scanner struct {
 	self    string
 	store   *replica.Replica
@@ -41,25 +41,25 @@ type scanner struct {
 	clock   *version.Clock
 
 	slots [ring.Slots]scanTimes
-	at    uint16 // the search goes on in this slot, behind the row after
+	at    uint16 // the scan resumes in this slot, behind the row after
 	after []byte
 }
 
-// scanTimes is when a slot was last searched, and when to do so again even if
-// it does not change; both in the store's uptime, 0: never.
+// scanTimes holds when a slot was last scanned, and when to scan it again even if it does not
+// change. Both are in the store's uptime; 0: never.
 type scanTimes struct {
 	last, next time.Duration
 	tries      uint8 // refusals since it changed
 }
 
-// backOff plans another search of a slot in which a candidate was refused.
+// backOff schedules another scan of a slot in which a candidate was refused.
 func (f *scanner) backOff(slot uint16, now time.Duration) {
 	l := &f.slots[slot]
 	l.scanBy(now + min(rescanDelay<<min(l.tries, 8), MaxRescanDelay))
 	l.tries = min(l.tries+1, 8)
 }
 
-// retryLater plans another search of the slots of candidates that were not dropped.
+// retryLater schedules another scan of the slots of candidates that were not dropped.
 func (f *scanner) retryLater(cells []candidate, now time.Duration) {
 	last := -1
 	for i := range cells {
@@ -70,23 +70,23 @@ func (f *scanner) retryLater(cells []candidate, now time.Duration) {
 	}
 }
 
-// isOutdated reports whether a certificate for cells of a slot, made at then, is out of date: the
-// slot has been searched since, or nothing in it can be dead.
+// isOutdated reports whether a certificate for cells of a slot, made at then, is out of date:
+// the slot has been scanned since, or nothing in it can be dead.
 func (f *scanner) isOutdated(slot uint16, then time.Duration) bool {
 	return f.slots[slot].last > then || f.store.Slot(slot).Mortal == 0
 }
 
-// reset has every slot looked at anew.
+// reset makes every slot due for a scan.
 func (f *scanner) reset() { f.slots, f.after = [ring.Slots]scanTimes{}, nil }
 
-// scanBy has the slot looked at by then, at the latest.
+// scanBy schedules a scan no later than then.
 func (l *scanTimes) scanBy(then time.Duration) {
 	if l.next == 0 || then < l.next {
 		l.next = then
 	}
 }
 
-// due reports whether there may be something new in a slot.
+// due reports whether a slot may have new dead cells.
 func (l *scanTimes) due(s merkle.SlotState, now time.Duration) bool {
 	if s.Mortal == 0 {
 		return false
@@ -96,16 +96,15 @@ func (l *scanTimes) due(s merkle.SlotState, now time.Duration) bool {
 	return changed && quiet || l.next != 0 && now >= l.next
 }
 
-// collectsSlot reports whether this node collects the slot's cells: it is the first of the owners, and
-// no node is coming to be one.
+// collectsSlot reports whether this node collects the slot's cells: it is the first owner, and
+// the owners are not changing.
 func collectsSlot(r *ring.Ring, slot uint16, self string) bool {
 	p := r.Lookup(slot)
 	return len(p.Owners) > 0 && p.Owners[0] == self && !p.Changing()
 }
 
-// findDead returns dead cells for one certificate. It returns none if it finds none in all slots,
-// or in the scanBudget that it reads at most. It skips slots with waiting candidates, which it
-// would find twice.
+// findDead returns dead cells for one certificate. It returns none if there are none, or none
+// within its scanBudget. It skips slots with waiting candidates, which it would find twice.
 func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16]int) ([]candidate, error) {
 	var found []candidate
 	bytes, read := 0, 0
@@ -123,7 +122,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 			continue
 		}
 		if full() {
-			return found, nil // before the slot counts as looked at
+			return found, nil // before the slot counts as scanned
 		}
 		if !goesOn {
 			if f.store.Slot(slot).Changed >= l.last {
@@ -160,7 +159,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 
 func (f *scanner) nextSlot() { f.at, f.after = (f.at+1)%ring.Slots, nil }
 
-// skipBlock moves on by a whole block, if the search is at the start of one in which nothing
+// skipBlock skips a whole block of slots if the scan is at the start of one in which nothing
 // can die.
 func (f *scanner) skipBlock() bool {
 	if f.at%merkle.BlockSlots != 0 || len(f.after) > 0 {
@@ -173,8 +172,8 @@ func (f *scanner) skipBlock() bool {
 	return true
 }
 
-// pickDead returns the dead ones of the cells, and plans to look again when the
-// next of the others dies.
+// pickDead returns the dead cells, and schedules a scan for when the next of the others
+// expires.
 func (f *scanner) pickDead(cells []wire.KeyedCell, l *scanTimes, now time.Duration) (dead []candidate) {
 	wall := f.clock.WallMillis() - replica.ClockMargin.Milliseconds()
 	for i := range cells {
@@ -191,8 +190,8 @@ func (f *scanner) pickDead(cells []wire.KeyedCell, l *scanTimes, now time.Durati
 	return dead
 }
 
-// expiryOf returns the Unix ms at which all of the cell's versions have expired, 0 if one of them
-// never expires.
+// expiryOf returns the Unix ms at which all of the cell's versions have expired, 0 if one of
+// them never expires.
 func expiryOf(c *version.Cell) (at int64) {
 	if c.Collection != nil {
 		if at = c.End(); at == version.Forever {

@@ -8,26 +8,28 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file is the pure part of collection: what makes a dead cell certain to
-// be gone for good, and since when. DESIGN.md has the argument.
+// This file is the pure part of tombstone collection: which answers prove that a dead cell can
+// be dropped, and when.
 
 // SafetyDelay is the least time between the first certificate of a cell and the second. After
-// it, whatever was in memory or on its way at the first one has arrived, or will be refused.
+// it, whatever was in memory or in flight at the first one has arrived, or will be refused as
+// too old.
 const SafetyDelay = wire.MaxMessageAge + wire.OpLifetime
 
-// verdict is what follows for a candidate from the answer of one member, or of all.
+// verdict is the conclusion about a candidate from the answer of one member, or of all.
 type verdict uint8
 
 const (
 	refused verdict = iota // some member holds something else, or may
-	young                  // no member does, but hints have come or gone lately
-	certain                // no member does, and nothing can be on its way
+	young                  // no member does, but hints have come or gone recently
+	certain                // no member does, and nothing can be in flight
 )
 
 // candidate is a dead cell: its key, and its digest on the first owner.
 type candidate = wire.Ask
 
-// judgeAnswer returns the verdict that follows from one member's answer, and why if it is refused.
+// judgeAnswer returns the verdict that follows from one member's answer, and the reason if it
+// is refused.
 func judgeAnswer(owner bool, want uint64, a wire.Inspected) (verdict, reason) {
 	switch {
 	case a.Hinted:
@@ -44,14 +46,14 @@ func judgeAnswer(owner bool, want uint64, a wire.Inspected) (verdict, reason) {
 	return certain, noRefusal
 }
 
-// certificate is what all members answered about some candidates.
+// certificate is the result of asking all members about a batch of candidates.
 type certificate struct {
 	verdicts []verdict // by candidate
 	refusals []refusal // by candidate: the first member that refused it, and why
 }
 
-// newCertificate judges the answers of all members of the ring: found has one for
-// each member and candidate.
+// newCertificate combines the answers of all members of the ring. found has one answer for each
+// member and candidate.
 func newCertificate(r *ring.Ring, cells []candidate, found map[string][]wire.Inspected) certificate {
 	c := certificate{verdicts: make([]verdict, len(cells)), refusals: make([]refusal, len(cells))}
 	for i := range cells {
@@ -84,25 +86,25 @@ func (c *certificate) withVerdict(cells []candidate, v verdict) (out []candidate
 	return out
 }
 
-// moment is a time on two clocks: a monotonic one, and the cluster's own, which measures the
-// age of messages. The cluster's clock stands still for a while after a wall clock was set
-// back.
+// moment is a time on two clocks: a monotonic one, and the cluster's hybrid clock, which
+// measures the age of messages. The hybrid clock stands still for a while after a wall clock
+// was set back.
 type moment struct {
 	up    time.Duration
 	clock int64 // ms
 }
 
-// waitlist holds the candidates that were certified once, until their second certificate is
-// due. It is pure: its owner tells it the time.
+// waitlist holds the candidates that have their first certificate, until the second is due. It
+// is pure: the caller passes in the time.
 type waitlist struct {
-	history *ring.History // the ring's, when they were certified
+	history *ring.History // the ring history under which they were certified
 	batches []batch       // the oldest first
 	cells   int
 	bytes   int
 	slots   map[uint16]int // how many candidates wait in each slot
 }
 
-// batch is candidates that were certified at one moment.
+// batch holds candidates that were certified at one moment.
 type batch struct {
 	cells []candidate
 	since moment
@@ -116,8 +118,8 @@ const (
 
 func newWaitlist() *waitlist { return &waitlist{slots: map[uint16]int{}} }
 
-// resetOnRingChange forgets everything when the ring has changed, because other members may have to
-// certify now.
+// resetOnRingChange empties the waitlist when the ring has changed, because other members may
+// have to certify now.
 func (c *waitlist) resetOnRingChange(h *ring.History) {
 	if c.history != h {
 		*c = waitlist{history: h, slots: map[uint16]int{}}
@@ -127,8 +129,8 @@ func (c *waitlist) resetOnRingChange(h *ring.History) {
 // hasRoom reports whether another batch may wait.
 func (c *waitlist) hasRoom() bool { return c.cells < maxWaitingCells && c.bytes < maxWaitingBytes }
 
-// add makes candidates that all members have certified wait from now on. Young ones may wait
-// too: only in the second certificate they must be certain.
+// add starts the wait of candidates that no member has refused. Young ones may wait too: they
+// must be certain only in the second certificate.
 func (c *waitlist) add(cells []candidate, now moment) {
 	if len(cells) == 0 {
 		return
@@ -161,8 +163,9 @@ func (c *waitlist) due(now moment) (cells []candidate, ok, stuck bool) {
 	return b.cells, true, false
 }
 
-// completeOldest takes the oldest candidates' second certificate, and returns those that may be
-// dropped. Candidates that are still young wait again, as if this was their first certificate.
+// completeOldest applies the second certificate to the oldest batch, and returns the candidates
+// that may be dropped. Candidates that are still young wait again, as if this was their first
+// certificate.
 func (c *waitlist) completeOldest(cert certificate, now moment) []candidate {
 	cells := c.batches[0].cells
 	c.batches = c.batches[1:]
