@@ -102,7 +102,7 @@ func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
 			cell, err := m.fetchMerged(ctx, r.Lookup(k.Slot), k)
 			switch {
 			case err != nil:
-				m.opts.Logger.Debug("a damaged row cannot be mended yet", "slot", k.Slot, "err", err)
+				m.opts.Logger.Debug("cannot repair a damaged row yet", "slot", k.Slot, "err", err)
 			case cell == nil && lost: // it is known to be lost
 			default:
 				b.add(k, cell, read)
@@ -113,10 +113,10 @@ func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
 		}
 		n, err := m.store.Mend(ctx, b.all)
 		if n > 0 {
-			m.opts.Logger.Info("damaged rows were replaced by what the other owners hold", "rows", n)
+			m.opts.Logger.Info("repaired damaged rows from the other owners", "rows", n)
 		}
 		if err != nil && ctx.Err() == nil {
-			m.opts.Logger.Warn("damaged rows could not be replaced, will try again", "err", err)
+			m.opts.Logger.Warn("cannot repair damaged rows, will try again", "err", err)
 		}
 	}
 }

@@ -75,13 +75,13 @@ func (d *Decommission) Run(ctx context.Context) error {
 			continue
 		}
 		if d.idleSince.CompareAndSwap(0, time.Now().UnixNano()) {
-			d.Logger.Info("this node owns nothing any more, and will stop when its clients have gone", "at most in", clientDrainTime)
+			d.Logger.Info("decommission: all data is handed over; stopping once the clients have disconnected", "at most in", clientDrainTime)
 		}
 		if d.Clients != nil && d.Clients() > 0 && time.Since(time.Unix(0, d.idleSince.Load())) < clientDrainTime {
 			continue
 		}
 		if err := d.announceRemoval(ctx, v, m.Actor); err != nil && ctx.Err() == nil {
-			d.Logger.Warn("this node holds nothing any more, and cannot tell the others, will try again", "err", err)
+			d.Logger.Warn("decommission: cannot announce this node's removal, will try again", "err", err)
 		}
 	}
 	return nil
@@ -106,7 +106,7 @@ func (d *Decommission) removeReplaced(v *gossip.View, by uint64) {
 			continue
 		}
 		if err := d.members.Add(ring.Event{Kind: ring.Remove, Name: m.Name, By: by}); err != nil {
-			d.Logger.Warn("a node that was replaced cannot be removed, will try again", "name", m.Name, "err", err)
+			d.Logger.Warn("cannot remove a replaced node, will try again", "name", m.Name, "err", err)
 			return
 		}
 		d.Logger.Info("removed a node that was replaced", "name", m.Name)

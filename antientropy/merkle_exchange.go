@@ -186,7 +186,7 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 			if remote := (*peer.RemoteError)(nil); errors.As(err, &remote) && remote.Code == wire.CodeNotOwner {
 				level = slog.LevelDebug // the two nodes learn of a change of owners at different times
 			}
-			e.opts.Logger.Log(ctx, level, "a slot could not be compared, will try again", "peer", r.peer, "slot", slot, "err", err)
+			e.opts.Logger.Log(ctx, level, "anti-entropy: cannot compare a slot, will try again", "peer", r.peer, "slot", slot, "err", err)
 			e.recordOutcome(r, []uint16{slot}, e.schedule.markUnsure)
 			return nil
 		},
@@ -196,7 +196,7 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 		if !e.peers.Up(r.peer) { // that is logged already
 			level = slog.LevelDebug
 		}
-		e.opts.Logger.Log(ctx, level, "comparing with another owner was cut short, will try again", "peer", r.peer, "err", err)
+		e.opts.Logger.Log(ctx, level, "anti-entropy: round with a peer failed, will try again", "peer", r.peer, "err", err)
 	}
 	now := e.store.Uptime()
 	e.mu.Lock()
@@ -267,7 +267,7 @@ func (e *Exchange) serveCompare(req responder) {
 	case closed:
 		req.Fail(wire.CodeClosed, "this node is shutting down")
 	case full:
-		req.Fail(wire.CodeOverloaded, "too many wait for a compare already")
+		req.Fail(wire.CodeOverloaded, "too many pending requests for a full comparison")
 	default:
 		e.wakeUp()
 	}
@@ -296,7 +296,7 @@ func (e *Exchange) answerWaiters() {
 		w.req.Reply(nil)
 	}
 	for _, w := range late {
-		w.req.Fail(wire.CodeFailed, "not everything could be compared with every owner in time")
+		w.req.Fail(wire.CodeFailed, "the full comparison with the other owners timed out")
 	}
 }
 

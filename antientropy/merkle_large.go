@@ -98,7 +98,7 @@ func (e *Exchange) servePull(from string, body []byte, req responder) {
 	select {
 	case e.pulls <- t:
 	default:
-		req.Fail(wire.CodeOverloaded, "too many large collections wait to be taken in")
+		req.Fail(wire.CodeOverloaded, "too many pending requests to pull a large collection")
 	}
 }
 

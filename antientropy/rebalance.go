@@ -116,7 +116,7 @@ func (t *Rebalancer) onViewChange(ctx context.Context, do func(context.Context, 
 			if failing = cmp.Or(failing, time.Now()); time.Since(failing) >= warnAfter {
 				level = slog.LevelWarn
 			}
-			t.opts.Logger.Log(ctx, level, "cannot take over this node's share of the data yet, will try again", "err", err)
+			t.opts.Logger.Log(ctx, level, "rebalancing: cannot pull this node's slots yet, will try again", "err", err)
 			retry = time.After(retryEvery)
 		} else {
 			failing = time.Time{}
@@ -147,7 +147,7 @@ func (t *Rebalancer) transferSlots(ctx context.Context, coming []ring.Assignment
 		return err
 	}
 	p := t.Progress()
-	t.opts.Logger.Info("took over this node's share of the data", "slots", p.Slots, "cells", p.Cells)
+	t.opts.Logger.Info("rebalancing: pulled this node's slots", "slots", p.Slots, "cells", p.Cells)
 	return nil
 }
 

@@ -104,7 +104,7 @@ func (t *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
 		failed = errors.Join(failed, err)
 	}
 	if failed != nil {
-		return fmt.Errorf("slots %v: no owner has handed them over: %w", a.Range, failed)
+		return fmt.Errorf("slots %v: cannot pull them from any owner: %w", a.Range, failed)
 	}
 	t.progress.advanceTo(a, int(a.Range.Hi)+1, time.Now())
 	return nil

@@ -22,17 +22,17 @@ func DropRestoredData(ctx context.Context, r *ring.Ring, self string, store *rep
 			continue
 		}
 		if err := store.ClearRange(ctx, s.Range.Lo, s.Range.Hi); err != nil {
-			return fmt.Errorf("forgetting the copied slots %v: %w", s.Range, err)
+			return fmt.Errorf("dropping the restored slots %v: %w", s.Range, err)
 		}
 	}
 	for _, h := range store.HintStats() {
 		if err := dropRestoredHints(ctx, r, h.Owner, store); err != nil {
-			return fmt.Errorf("forgetting the copied hints for %s: %w", h.Owner, err)
+			return fmt.Errorf("dropping the restored hints for %s: %w", h.Owner, err)
 		}
 	}
 	hasOwners := func(slot uint16) bool { return len(r.Lookup(slot).Owners) > 0 }
 	if err := store.DeleteCommitRecords(hasOwners); err != nil {
-		return fmt.Errorf("forgetting the copied records of transactions: %w", err)
+		return fmt.Errorf("dropping the restored commit records: %w", err)
 	}
 	return nil
 }

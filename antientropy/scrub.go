@@ -88,7 +88,7 @@ func (s *Scrubber) scrub(ctx context.Context, slot uint16) {
 	found, err := s.replica.Scrub(ctx, slot)
 	if err != nil {
 		if ctx.Err() == nil {
-			s.log.Warn("a slot could not be checked", "slot", slot, "err", err)
+			s.log.Warn("scrub: cannot verify a slot", "slot", slot, "err", err)
 		}
 		return
 	}
@@ -97,7 +97,7 @@ func (s *Scrubber) scrub(ctx context.Context, slot uint16) {
 		return
 	}
 	if found.LeavesWrong > 0 { // damaged rows are logged by the replica, once
-		s.log.Error("the hashes kept of a slot were not what its cells say, and have been put right",
+		s.log.Error("scrub: the Merkle leaves of a slot did not match its cells, and were rebuilt",
 			"slot", slot, "hashes", found.LeavesWrong, "cells", found.Cells)
 	}
 	s.mark(slot)

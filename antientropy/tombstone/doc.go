@@ -1,0 +1,19 @@
+// Package tombstone garbage-collects tombstones and expired versions.
+//
+// A tombstone may be dropped only when no version that it replaced exists any more: on no disk, in
+// no memory and in no message (invariant: no resurrection). There is no grace period. Instead the
+// first owner of a slot runs this protocol (collector.go):
+//
+//  1. Scan its own cells for dead ones, the candidates (scan.go).
+//  2. First certificate: every owner holds the same dead cell, and no member has a stray copy or
+//     a hint of it (protocol.go asks, verdict.go judges).
+//  3. Wait for [SafetyDelay], after which older messages are refused.
+//  4. Fence: all members have the same ring history, and have synced their logs.
+//  5. Second certificate: as the first, and no hint of the slot has come or gone recently.
+//  6. Every owner drops the cell if it is still unchanged.
+//
+// docs/design/anti-entropy.md has the proof, and invariant_test.go checks it on a model.
+//
+// The package must never drop a cell unless every member of the ring has answered. So a member that
+// is down blocks collection until it returns or is removed.
+package tombstone
