@@ -3,7 +3,6 @@ package peer
 import (
 	"bytes"
 	"fmt"
-	"sync"
 
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -145,98 +144,5 @@ func (f *frame) reply() Reply {
 		return Reply{Err: ErrOverloaded}
 	default:
 		return Reply{Err: fmt.Errorf("%w: the reply was larger than the peer may queue", ErrLost)}
-	}
-}
-
-// expire answers the calls whose deadline is over, with scratch as its buffer, and checks
-// whether the peer is silent. tick is how much of the time since the last check counts.
-// expire reports whether it has to be called again soon.
-func (l *link) expire(now, tick int64, scratch []call) (busy bool, _ []call) {
-	l.look(tick)
-	unread := sync.OnceValue(l.unread)
-	l.mu.Lock()
-	expired := l.mu.calls.expire(now, func(c *call) int64 {
-		if more := l.busy(c, now); more > 0 || !unread() {
-			return more
-		}
-		return int64(sweepEvery) // the answer may have arrived
-	}, scratch[:0])
-	l.mu.timeouts += uint64(len(expired))
-	busy = l.mu.calls.n > 0
-	l.mu.Unlock()
-
-	silent := false
-	for i := range expired {
-		c := &expired[i]
-		l.latency.observe(c.kind, now-c.sent)
-		silent = silent || l.heard.Load() <= c.sent
-		c.done(Reply{Err: ErrTimeout, Delay: c.delay})
-		c.done = nil
-	}
-	return l.listen(now, tick, busy, silent), expired
-}
-
-// work is when a peer last answered a request of each kind. Only the sweeper uses it. It
-// counts time as silence does: after this process itself was held up, answers are still to
-// be read.
-type work struct {
-	now  int64
-	seen [latencyKinds]uint32 // of link.answers
-	at   [latencyKinds]int64
-	took [latencyKinds]int64 // how long the answers took on average
-}
-
-func (l *link) look(tick int64) {
-	w := &l.work
-	w.now += tick
-	for kind := range l.answers {
-		if n := l.answers[kind].Load(); n != w.seen[kind] {
-			w.seen[kind], w.at[kind], w.took[kind] = n, w.now, l.latency.of(uint8(kind)).mean
-		}
-	}
-}
-
-// slowerBy is how many times as long as its usual answer a peer may be silent that has much to do.
-const slowerBy = 5
-
-// busy returns how much longer to wait for a call at its deadline. The wait ends when the
-// peer has had this call for long without answering any of its kind, or says that its disk
-// hangs. A suspected peer gets no new requests, but is still waited for: it may only be
-// held up, and may have done what it was asked. A peer that has much to do gets more time,
-// because all of its goroutines wait for their turn.
-func (l *link) busy(c *call, now int64) int64 {
-	p := l.opt.Patience(c.kind)
-	if c.delay == DiskHangs {
-		return 0
-	}
-	kind := c.kind % latencyKinds
-	if p.Suspect > 0 && l.suspect.Load() {
-		most := min(max(int64(p.Suspect), slowerBy*l.work.took[kind]), int64(p.Idle))
-		return max(0, most-(now-max(l.heard.Load(), l.asked.Load())))
-	}
-	quiet := min(now-c.sent, l.work.now-l.work.at[kind])
-	more := max(0, int64(p.Idle)+4*l.silence.usual-quiet)
-	if p.Suspect > 0 {
-		more = min(more, int64(sweepEvery)) // it may be suspected by then
-	}
-	return more
-}
-
-// keepAlive pings a peer that has been quiet. If mayFail is set, it gives up a peer that
-// stays quiet. The dialler also pings when only it has been quiet, so each end hears
-// something once in keepAliveEvery or two.
-func (l *link) keepAlive(now int64, mayFail bool) {
-	since := l.reading.Load()
-	switch quiet := now - since; {
-	case since == 0: // the reader is busy, or holds back
-	case quiet >= int64(deadAfter) && mayFail:
-		l.fail(errSilent)
-		return
-	case !l.accepted && quiet >= int64(keepAliveEvery):
-		l.send(frame{typ: framePing})
-		return
-	}
-	if !l.accepted && now-l.wrote.Load() >= int64(keepAliveEvery) {
-		l.send(frame{typ: framePing})
 	}
 }

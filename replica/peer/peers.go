@@ -322,3 +322,10 @@ func (p *Peers) links(dst []*link) []*link {
 	}
 	return dst
 }
+
+// watch makes the sweeper check the deadlines of calls.
+func (p *Peers) watch() {
+	if !p.sweeping.Load() && p.sweeping.CompareAndSwap(false, true) {
+		signal(p.nudge)
+	}
+}

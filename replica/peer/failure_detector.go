@@ -1,0 +1,275 @@
+package peer
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// sweep answers the calls whose deadline is over and keeps connections alive, until ctx
+// ends. It ticks only as often as necessary: every sweepEvery while calls are in flight,
+// every keepAliveEvery while there are connections, otherwise never. Calls do not delay
+// keepAlive, because the other end counts on hearing something in time.
+func (p *Peers) sweep(ctx context.Context) {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	var (
+		links   []*link
+		scratch []call
+		kept    int64 // when keepAlive last ran
+		expired int64 // when expire last ran
+	)
+	for {
+		links = p.links(links)
+		switch {
+		case p.sweeping.Load():
+			timer.Reset(sweepEvery)
+		case len(links) > 0:
+			timer.Reset(time.Duration(min(kept+int64(keepAliveEvery)-p.now(), int64(keepAliveEvery))))
+		default:
+			timer.Stop()
+		}
+		clear(links) // do not hold on to closed links
+		select {
+		case <-timer.C:
+		case <-p.nudge:
+			continue
+		case <-ctx.Done():
+			return
+		}
+		links = p.links(links)
+		now := p.now()
+		if now-kept >= int64(keepAliveEvery) {
+			// If this node itself was held up, it still has to read what peers sent
+			// meanwhile, so they must not fail yet.
+			punctual := now-kept < 2*int64(keepAliveEvery)
+			kept = now
+			for _, l := range links {
+				l.keepAlive(now, punctual)
+			}
+		}
+		if p.sweeping.Load() {
+			tick := min(now-expired, int64(maxTick))
+			expired = now
+			scratch = p.expire(now, tick, links, scratch)
+		}
+	}
+}
+
+// expire answers the calls whose deadline is over and notes when none is left
+// in flight.
+func (p *Peers) expire(now, tick int64, links []*link, scratch []call) []call {
+	if p.expireAll(now, tick, links, &scratch) {
+		return scratch
+	}
+	// A call is added before its caller checks sweeping. So if the first expireAll missed a
+	// call, the second one finds it, or its caller sees sweeping false and nudges the
+	// sweeper.
+	p.sweeping.Store(false)
+	if p.expireAll(now, 0, p.links(links), &scratch) {
+		p.sweeping.Store(true)
+	}
+	return scratch
+}
+
+func (p *Peers) expireAll(now, tick int64, links []*link, scratch *[]call) (busy bool) {
+	for _, l := range links {
+		if l.accepted {
+			continue
+		}
+		var more bool
+		more, *scratch = l.expire(now, tick, *scratch)
+		busy = busy || more
+	}
+	return busy
+}
+
+// Pings tell a peer that is down from one that takes its time, because every live process
+// answers them at once. Frozen processes, half-open connections and loss in one direction
+// all leave pings unanswered.
+const (
+	// pingAfter is how long nothing may be heard from a peer after a call was sent, before
+	// the peer is pinged.
+	pingAfter = 100 * time.Millisecond
+	// suspectAfter is the same before the peer is taken for down, though no call has timed
+	// out yet. A peer that was slow to answer pings, as on a machine with much else to do,
+	// may be silent for longer, up to suspectLast.
+	suspectAfter = 300 * time.Millisecond
+	suspectLast  = time.Second
+	// maxTick is how much of the time between two checks counts. If this process itself was
+	// held up, it still has to read what the peer sent meanwhile.
+	maxTick = 2 * sweepEvery
+)
+
+// silence is how long a peer has not been heard while calls wait for it. Only the sweeper
+// uses it.
+type silence struct {
+	from   int64 // when the first call was sent since the peer was last heard
+	quiet  int64 // how long ago that was, as far as the time counts
+	usual  int64 // the longest that it took lately to answer a ping
+	pinged bool
+	ping   uint64 // where in the connection's stream the ping ends
+	wrote  int64  // when bytes were last written, at the last look
+}
+
+// usualFades is in how many checks, some seconds' worth, usual loses more than half.
+const usualFades = 256
+
+// over notes that the peer has been heard.
+func (s *silence) over() {
+	s.usual = max(s.quiet-int64(pingAfter), s.usual-s.usual/usualFades)
+	s.quiet, s.pinged = 0, false
+}
+
+// most is how long the peer may be silent before it is taken for down.
+func (s *silence) most() int64 {
+	return min(max(int64(suspectAfter), int64(pingAfter)+3*s.usual), int64(suspectLast))
+}
+
+// listen pings a dialled peer that is silent, and suspects one that stays silent. inFlight
+// tells whether calls wait, timedOut whether a call timed out with nothing heard since it
+// was sent. listen reports whether it has to be called again soon.
+func (l *link) listen(now, tick int64, inFlight, timedOut bool) (again bool) {
+	asked := l.asked.Load()
+	l.mu.Lock()
+	written := l.mu.queued - uint64(len(l.mu.out)+l.mu.writing)
+	l.mu.Unlock()
+	s := &l.silence
+	if heard := l.heard.Load(); heard > asked {
+		if s.over(); inFlight { // these calls still wait: the next silence begins at once
+			l.asked.CompareAndSwap(asked, heard)
+		}
+		return inFlight
+	}
+	if !inFlight && !timedOut && !s.pinged {
+		return false
+	}
+	if s.from != asked { // it was heard in between
+		s.over()
+		s.from = asked
+	}
+	wrote := l.wrote.Load()
+	if s.pinged && s.ping > written && wrote != s.wrote {
+		tick = 0 // the ping still waits behind other bytes, which the connection takes in
+	}
+	s.wrote = wrote
+	s.quiet += max(0, min(tick, now-asked))
+	switch {
+	case l.suspect.Load():
+		s.pinged = false
+		return inFlight
+	case s.quiet >= int64(pingAfter) && l.unread():
+		s.over() // the peer has answered, but this process has not read it yet
+		return true
+	case s.quiet >= s.most(), timedOut && s.quiet >= int64(pingAfter)+s.usual:
+		l.doubt(asked)
+		s.pinged = false
+		return inFlight
+	case !s.pinged && (timedOut || s.quiet >= int64(pingAfter)):
+		s.pinged, s.ping = true, l.send(frame{typ: framePing})
+	}
+	return true
+}
+
+// doubt takes the peer for down, unless it has been heard since. It also pings the peer:
+// whatever that answers, it is up again.
+func (l *link) doubt(since int64) {
+	l.suspect.Store(true)
+	l.send(frame{typ: framePing})
+	if l.heard.Load() > since {
+		l.trust()
+	}
+}
+
+// expire answers the calls whose deadline is over, with scratch as its buffer, and checks
+// whether the peer is silent. tick is how much of the time since the last check counts.
+// expire reports whether it has to be called again soon.
+func (l *link) expire(now, tick int64, scratch []call) (busy bool, _ []call) {
+	l.look(tick)
+	unread := sync.OnceValue(l.unread)
+	l.mu.Lock()
+	expired := l.mu.calls.expire(now, func(c *call) int64 {
+		if more := l.busy(c, now); more > 0 || !unread() {
+			return more
+		}
+		return int64(sweepEvery) // the answer may have arrived
+	}, scratch[:0])
+	l.mu.timeouts += uint64(len(expired))
+	busy = l.mu.calls.n > 0
+	l.mu.Unlock()
+
+	silent := false
+	for i := range expired {
+		c := &expired[i]
+		l.latency.observe(c.kind, now-c.sent)
+		silent = silent || l.heard.Load() <= c.sent
+		c.done(Reply{Err: ErrTimeout, Delay: c.delay})
+		c.done = nil
+	}
+	return l.listen(now, tick, busy, silent), expired
+}
+
+// work is when a peer last answered a request of each kind. Only the sweeper uses it. It
+// counts time as silence does: after this process itself was held up, answers are still to
+// be read.
+type work struct {
+	now  int64
+	seen [latencyKinds]uint32 // of link.answers
+	at   [latencyKinds]int64
+	took [latencyKinds]int64 // how long the answers took on average
+}
+
+func (l *link) look(tick int64) {
+	w := &l.work
+	w.now += tick
+	for kind := range l.answers {
+		if n := l.answers[kind].Load(); n != w.seen[kind] {
+			w.seen[kind], w.at[kind], w.took[kind] = n, w.now, l.latency.of(uint8(kind)).mean
+		}
+	}
+}
+
+// slowerBy is how many times as long as its usual answer a peer may be silent that has much to do.
+const slowerBy = 5
+
+// busy returns how much longer to wait for a call at its deadline. The wait ends when the
+// peer has had this call for long without answering any of its kind, or says that its disk
+// hangs. A suspected peer gets no new requests, but is still waited for: it may only be
+// held up, and may have done what it was asked. A peer that has much to do gets more time,
+// because all of its goroutines wait for their turn.
+func (l *link) busy(c *call, now int64) int64 {
+	p := l.opt.Patience(c.kind)
+	if c.delay == DiskHangs {
+		return 0
+	}
+	kind := c.kind % latencyKinds
+	if p.Suspect > 0 && l.suspect.Load() {
+		most := min(max(int64(p.Suspect), slowerBy*l.work.took[kind]), int64(p.Idle))
+		return max(0, most-(now-max(l.heard.Load(), l.asked.Load())))
+	}
+	quiet := min(now-c.sent, l.work.now-l.work.at[kind])
+	more := max(0, int64(p.Idle)+4*l.silence.usual-quiet)
+	if p.Suspect > 0 {
+		more = min(more, int64(sweepEvery)) // it may be suspected by then
+	}
+	return more
+}
+
+// keepAlive pings a peer that has been quiet. If mayFail is set, it gives up a peer that
+// stays quiet. The dialler also pings when only it has been quiet, so each end hears
+// something once in keepAliveEvery or two.
+func (l *link) keepAlive(now int64, mayFail bool) {
+	since := l.reading.Load()
+	switch quiet := now - since; {
+	case since == 0: // the reader is busy, or holds back
+	case quiet >= int64(deadAfter) && mayFail:
+		l.fail(errSilent)
+		return
+	case !l.accepted && quiet >= int64(keepAliveEvery):
+		l.send(frame{typ: framePing})
+		return
+	}
+	if !l.accepted && now-l.wrote.Load() >= int64(keepAliveEvery) {
+		l.send(frame{typ: framePing})
+	}
+}
