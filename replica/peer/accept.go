@@ -43,21 +43,21 @@ func (p *Peers) accept(ctx context.Context, wg *sync.WaitGroup) error {
 			conn.Close() // it will try again
 			continue
 		}
-		wg.Go(func() { p.admit(ctx, conn, handshakes) })
+		wg.Go(func() { p.serveInbound(ctx, conn, handshakes) })
 	}
 }
 
-// admit finds out who opened a connection, and serves it until it ends.
-func (p *Peers) admit(ctx context.Context, raw net.Conn, handshakes <-chan struct{}) {
+// serveInbound finds out who opened a connection, and serves it until it ends.
+func (p *Peers) serveInbound(ctx context.Context, raw net.Conn, handshakes <-chan struct{}) {
 	conn := raw
 	var who hello
 	var v Version
-	err := within(ctx, raw, func() (err error) {
-		if conn, err = p.opt.secure(ctx, raw, "", "the node at "+hostOf(raw.RemoteAddr())); err == nil {
-			who, v, err = answer(conn, &p.opt)
+	err := withHandshakeTimeout(ctx, raw, func() (err error) {
+		if conn, err = p.opt.wrapTLS(ctx, raw, "", "the node at "+hostOf(raw.RemoteAddr())); err == nil {
+			who, v, err = serverHandshake(conn, &p.opt)
 		}
 		if err != nil {
-			hearOut(raw)
+			discardInput(raw)
 		}
 		return err
 	})
@@ -69,20 +69,20 @@ func (p *Peers) admit(ctx context.Context, raw net.Conn, handshakes <-chan struc
 	}
 	l := newLink(conn, who.self, who.class, &p.opt, p.now)
 	l.version, l.accepted, l.handler, l.receive = v, true, p.handler, l.receiveRequest
-	if !p.add(l) {
+	if !p.register(l) {
 		raw.Close()
 		p.logRefused(raw.RemoteAddr(), errors.New("too many connections, or shutting down"))
 		return
 	}
-	defer p.remove(l)
+	defer p.unregister(l)
 	p.pokeDialler(who.self.Name)
 	err = l.run()
 	p.opt.Logger.Debug("connection from peer ended", "peer", who.self.Name, "class", who.class, "error", err)
 }
 
-// hearOut reads what whoever was refused has sent meanwhile. Otherwise closing the connection could
+// discardInput reads what whoever was refused has sent meanwhile. Otherwise closing the connection could
 // reset it before the other end has read why.
-func hearOut(conn net.Conn) { _, _ = io.CopyN(io.Discard, conn, heardOut) }
+func discardInput(conn net.Conn) { _, _ = io.CopyN(io.Discard, conn, maxDiscard) }
 
 // logRefused logs that a connection was not accepted, each reason once a minute for each host. As
 // anybody can open connections, it logs at most once a second.

@@ -41,17 +41,17 @@ func (l *link) call(kind uint8, body []byte, stamp version.Timestamp, now, deadl
 	case l.mu.err != nil || l.mu.draining || l.mu.parting:
 		l.mu.Unlock()
 		return ErrUnreachable
-	case l.mu.calls.n >= l.opt.MaxInFlight || l.full(len(body)):
+	case l.mu.calls.n >= l.opt.MaxInFlight || l.queueFull(len(body)):
 		l.mu.overloads++
 		l.mu.Unlock()
 		return ErrOverloaded
 	}
-	if heard := l.heard.Load(); l.asked.Load() < heard {
-		l.asked.Store(max(now, heard))
+	if heard := l.lastHeard.Load(); l.firstAsked.Load() < heard {
+		l.firstAsked.Store(max(now, heard))
 	}
 	c := call{done: done, sent: now, deadline: deadline, pos: l.mu.queued, kind: kind}
 	if l.opt.Patience != nil {
-		c.last = now + int64(l.opt.Patience(kind).Most)
+		c.maxDeadline = now + int64(l.opt.Patience(kind).Most)
 	}
 	f.id = l.mu.calls.add(c)
 	wake := l.enqueue(f)
@@ -78,10 +78,10 @@ func (l *link) receiveReply(f frame, at int64) error {
 	case framePong:
 		return nil
 	case frameGoodbye:
-		return l.part()
+		return l.receiveGoodbye()
 	case frameDelay:
 		l.mu.Lock()
-		l.mu.calls.delay(f.id, Delay(f.kind), at+int64(busyLasts))
+		l.mu.calls.recordDelay(f.id, Delay(f.kind), at+int64(busyExtension))
 		l.mu.Unlock()
 		return nil
 	case frameReply, frameFailure, frameRefusal, frameLost:
@@ -89,7 +89,7 @@ func (l *link) receiveReply(f frame, at int64) error {
 		return &ProtocolError{fmt.Sprintf("frame of type %d from the accepting end", f.typ)}
 	}
 	l.mu.Lock()
-	c, ok := l.mu.calls.take(f.id)
+	c, ok := l.mu.calls.remove(f.id)
 	l.mu.Unlock()
 	if !ok {
 		return nil // the call has timed out
@@ -105,23 +105,23 @@ func (l *link) receiveReply(f frame, at int64) error {
 	r.Delay = c.delay
 	c.done(r)
 	if l.leaving.Load() {
-		return l.parted()
+		return l.checkGoodbyeDone()
 	}
 	return nil
 }
 
-// part handles the other end's goodbye: no more requests are sent, and the connection is
+// receiveGoodbye handles the other end's goodbye: no more requests are sent, and the connection is
 // closed when all calls in flight are answered.
-func (l *link) part() error {
+func (l *link) receiveGoodbye() error {
 	l.leaving.Store(true)
 	l.mu.Lock()
 	l.mu.parting = true
 	l.mu.Unlock()
-	return l.parted()
+	return l.checkGoodbyeDone()
 }
 
-// parted returns errLeft if the other end said goodbye and no call is in flight, else nil.
-func (l *link) parted() error {
+// checkGoodbyeDone returns errLeft if the other end said goodbye and no call is in flight, else nil.
+func (l *link) checkGoodbyeDone() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.parting && l.mu.calls.n == 0 {

@@ -25,7 +25,7 @@ func CheckCertificate(own tls.Certificate, authorities *x509.CertPool, host stri
 	var errs []error
 	wrong := func(err error) {
 		if err != nil {
-			errs = append(errs, errors.New(flaw(leaf, err)))
+			errs = append(errs, errors.New(describeFlaw(leaf, err)))
 		}
 	}
 	verify := func(use x509.ExtKeyUsage) (chains [][]*x509.Certificate, err error) {
@@ -52,9 +52,9 @@ func ExpiresFirst(chain []*x509.Certificate) *x509.Certificate { return slices.M
 
 func byEnd(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 
-// flaw says why a node refuses a certificate, and what to do about it, as the end of a sentence
+// describeFlaw says why a node refuses a certificate, and what to do about it, as the end of a sentence
 // about the certificate.
-func flaw(c *x509.Certificate, err error) string {
+func describeFlaw(c *x509.Certificate, err error) string {
 	var host x509.HostnameError
 	var invalid x509.CertificateInvalidError
 	var stranger x509.UnknownAuthorityError
@@ -64,16 +64,16 @@ func flaw(c *x509.Certificate, err error) string {
 		if net.ParseIP(host.Host) != nil {
 			kind = "IP"
 		}
-		return fmt.Sprintf("is not valid for %s, the address of its node, but only for %s: make a new one with subjectAltName=%s:%s", host.Host, names(c), kind, host.Host)
+		return fmt.Sprintf("is not valid for %s, the address of its node, but only for %s: make a new one with subjectAltName=%s:%s", host.Host, subjectAltNames(c), kind, host.Host)
 	case errors.As(err, &invalid) && invalid.Reason == x509.Expired:
 		which := ""
 		if invalid.Cert != nil && !invalid.Cert.Equal(c) {
 			c, which = invalid.Cert, "comes from an authority ("+invalid.Cert.Subject.String()+") that "
 		}
 		if time.Now().Before(c.NotBefore) {
-			return fmt.Sprintf("%sis not valid before %s: is a clock wrong?", which, day(c.NotBefore))
+			return fmt.Sprintf("%sis not valid before %s: is a clock wrong?", which, formatMinute(c.NotBefore))
 		}
-		return fmt.Sprintf("%sexpired on %s: make a new one", which, day(c.NotAfter))
+		return fmt.Sprintf("%sexpired on %s: make a new one", which, formatMinute(c.NotAfter))
 	case errors.As(err, &invalid) && invalid.Reason == x509.IncompatibleUsage:
 		return "is not for both servers and clients, and a node is both: make a new one with extendedKeyUsage=serverAuth,clientAuth"
 	case errors.As(err, &stranger):
@@ -82,11 +82,11 @@ func flaw(c *x509.Certificate, err error) string {
 	return "is not accepted: " + strings.TrimPrefix(err.Error(), "x509: ")
 }
 
-// day prints a time as people write it in a calendar, with the hour, as it may be today.
-func day(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
+// formatMinute prints a time as people write it in a calendar, with the hour, as it may be today.
+func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
-// names returns the names and addresses that a certificate is valid for. Its common name is none.
-func names(c *x509.Certificate) string {
+// subjectAltNames returns the names and addresses that a certificate is valid for. Its common name is none.
+func subjectAltNames(c *x509.Certificate) string {
 	all := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {
 		all = append(all, ip.String())

@@ -20,7 +20,7 @@ func TestDelayed(t *testing.T) {
 		}{
 			{words: 19, why: Busy, took: 2 * time.Second, after: 2 * time.Second},
 			{words: 2, why: Busy, took: 2 * time.Second, want: ErrTimeout, after: deadline * time.Millisecond},
-			{words: 10, why: Busy, took: 2 * time.Second, want: ErrTimeout, after: time.Second + busyLasts},
+			{words: 10, why: Busy, took: 2 * time.Second, want: ErrTimeout, after: time.Second + busyExtension},
 			{words: 19, why: DiskHangs, took: 2 * time.Second, want: ErrTimeout, after: deadline * time.Millisecond},
 			{words: 3, why: DiskHangs, took: 400 * time.Millisecond, after: 400 * time.Millisecond},
 			{words: 39, why: Busy, took: 4 * time.Second, want: ErrTimeout, after: most},

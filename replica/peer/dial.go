@@ -27,8 +27,8 @@ func (p *Peers) dialAll(ctx context.Context, wg *sync.WaitGroup, failed <-chan e
 			if table[name] != d.remote {
 				delete(running, name)
 				d.cancel()
-				for i := range d.lanes {
-					if l := d.lanes[i].link.Load(); l != nil {
+				for i := range d.conns {
+					if l := d.conns[i].link.Load(); l != nil {
 						l.fail(errRemoved)
 					}
 				}
@@ -65,11 +65,11 @@ func cancelAll(running map[string]dialling) {
 // keepConnected dials until ctx ends: again at once when the peer has shown up
 // here, or else after a pause that doubles with every failure.
 func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
-	lane := &r.lanes[class]
+	lane := &r.conns[class]
 	pause := backoffMin
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	news := news{log: p.opt.Logger.With("peer", r.name, "addr", r.addr), quiet: class != Foreground}
+	news := dialLog{log: p.opt.Logger.With("peer", r.name, "addr", r.addr), quiet: class != Foreground}
 	for {
 		began := p.now()
 		connected, err := p.connect(ctx, r, class)
@@ -80,7 +80,7 @@ func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
 		lane.mu.dials++
 		lane.mu.lastErr = err
 		lane.mu.Unlock()
-		news.failed(connected, err, time.Duration(p.now()))
+		news.recordFailure(connected, err, time.Duration(p.now()))
 		if connected && p.now()-began > int64(backoffMax) {
 			pause = backoffMin
 		}
@@ -107,12 +107,12 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 	conn := raw
 	var who Identity
 	var v Version
-	err = within(dctx, raw, func() (err error) {
-		if conn, err = p.opt.secure(dctx, raw, r.addr, r.name); err != nil {
+	err = withHandshakeTimeout(dctx, raw, func() (err error) {
+		if conn, err = p.opt.wrapTLS(dctx, raw, r.addr, r.name); err != nil {
 			return err
 		}
-		if who, v, err = greet(conn, &p.opt, r.name, class); err != nil {
-			err = p.opt.explain(err, r.name)
+		if who, v, err = clientHandshake(conn, &p.opt, r.name, class); err != nil {
+			err = p.opt.explainTLS(err, r.name)
 		}
 		return err
 	})
@@ -122,18 +122,18 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 	}
 	l := newLink(conn, who, class, &p.opt, p.now)
 	l.version, l.receive, l.latency = v, l.receiveReply, &r.latency
-	if !p.add(l) {
+	if !p.register(l) {
 		raw.Close()
 		return false, errStopped
 	}
-	defer p.remove(l)
+	defer p.unregister(l)
 	var met sync.WaitGroup
 	defer met.Wait()
 	if p.opt.Meet != nil && class == Foreground {
-		l.unmet.Store(true)
-		met.Go(func() { p.meet(l) })
+		l.unverified.Store(true)
+		met.Go(func() { p.runOnConnect(l) })
 	}
-	lane := &r.lanes[class]
+	lane := &r.conns[class]
 	lane.connected(l)
 	defer lane.disconnected(l)
 	if ctx.Err() != nil { // whoever cancelled may have looked before the link was there
@@ -148,15 +148,15 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 // pokeDialler lets a dialler that pauses try now: its peer has just been here.
 func (p *Peers) pokeDialler(name string) {
 	if r := (*p.table.Load())[name]; r != nil {
-		for i := range r.lanes {
-			r.lanes[i].tryNow()
+		for i := range r.conns {
+			r.conns[i].tryNow()
 		}
 	}
 }
 
 // connected makes l the lane's link. It removes an earlier poke, which would otherwise
 // cancel the pause after the link ends.
-func (n *lane) connected(l *link) {
+func (n *outbound) connected(l *link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.link.Store(l)
@@ -168,7 +168,7 @@ func (n *lane) connected(l *link) {
 }
 
 // disconnected takes l from the lane, and keeps what outlasts a connection.
-func (n *lane) disconnected(l *link) {
+func (n *outbound) disconnected(l *link) {
 	var last Stats
 	l.describe(&last)
 	n.mu.Lock()
@@ -179,7 +179,7 @@ func (n *lane) disconnected(l *link) {
 }
 
 // tryNow ends the pause, or the next one, of a lane that is not connected.
-func (n *lane) tryNow() {
+func (n *outbound) tryNow() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.link.Load() == nil {
@@ -187,8 +187,8 @@ func (n *lane) tryNow() {
 	}
 }
 
-// meet calls Options.Meet for the other end of a new link, while run serves the link.
-func (p *Peers) meet(l *link) {
+// runOnConnect calls Options.Meet for the other end of a new link, while run serves the link.
+func (p *Peers) runOnConnect(l *link) {
 	ask := func(kind uint8, body []byte) ([]byte, error) {
 		answer := make(chan Reply, 1)
 		now := p.now()
@@ -197,37 +197,37 @@ func (p *Peers) meet(l *link) {
 		}); err != nil {
 			return nil, err
 		}
-		p.watch()
+		p.startSweeping()
 		r := <-answer
 		return r.Body, r.Err
 	}
-	if err := p.opt.Meet(l.who, l.version, ask); err != nil {
+	if err := p.opt.Meet(l.remoteID, l.version, ask); err != nil {
 		l.fail(fmt.Errorf("the peer was not what it has to be: %w", err))
 		return
 	}
-	l.unmet.Store(false)
+	l.unverified.Store(false)
 }
 
-// tellAfter is how long a peer that was not connected to yet may be silent before
+// logFailureAfter is how long a peer that was not connected to yet may be silent before
 // that is logged: nodes that are started together wait for each other.
-const tellAfter = 5 * time.Second
+const logFailureAfter = 5 * time.Second
 
-// news logs why there is no connection to a peer: each reason once. After it has logged
+// dialLog logs why there is no connection to a peer: each reason once. After it has logged
 // that a peer is gone, it does not log that this peer cannot be reached.
-type news struct {
+type dialLog struct {
 	log   *slog.Logger
 	quiet bool // only one of a peer's connections logs
 
-	gone  bool          // it was logged that the peer is gone
-	said  string        // the last reason
-	since time.Duration // of the first failure in a row; 0: none
+	gone       bool          // it was logged that the peer is gone
+	lastReason string        // the last reason
+	since      time.Duration // of the first failure in a row; 0: none
 }
 
-// failed takes in why a connection ended, or could not be made.
-func (n *news) failed(connected bool, err error, now time.Duration) {
+// recordFailure takes in why a connection ended, or could not be made.
+func (n *dialLog) recordFailure(connected bool, err error, now time.Duration) {
 	var refused *HandshakeError
 	if connected || n.since == 0 {
-		n.since, n.said = now, ""
+		n.since, n.lastReason = now, ""
 	}
 	switch {
 	case n.quiet:
@@ -237,9 +237,9 @@ func (n *news) failed(connected bool, err error, now time.Duration) {
 	case connected:
 		n.gone = true
 		n.log.Warn("lost the connection to another node, will try again", "err", err)
-	case err.Error() == n.said:
-	case errors.As(err, &refused), !n.gone && now-n.since >= tellAfter:
-		n.said = err.Error()
+	case err.Error() == n.lastReason:
+	case errors.As(err, &refused), !n.gone && now-n.since >= logFailureAfter:
+		n.lastReason = err.Error()
 		n.log.Warn("cannot connect to another node, will try again", "err", err)
 	}
 }

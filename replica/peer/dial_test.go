@@ -69,9 +69,9 @@ func TestNews(t *testing.T) {
 		{"back with another secret", []error{io.EOF, refused, secret, secret}, true, "lost the connection,cannot connect"},
 	} {
 		var b strings.Builder
-		n := news{log: slog.New(slog.NewTextHandler(&b, nil))}
+		n := dialLog{log: slog.New(slog.NewTextHandler(&b, nil))}
 		for i, err := range c.fails {
-			n.failed(c.lost && i == 0, err, time.Minute+time.Duration(2*i)*time.Second)
+			n.recordFailure(c.lost && i == 0, err, time.Minute+time.Duration(2*i)*time.Second)
 		}
 		lines := strings.Split(strings.TrimSuffix(b.String(), "\n"), "\n")
 		for i, want := range strings.Split(c.want, ",") {

@@ -32,7 +32,7 @@ func (p *Peers) sweep(ctx context.Context) {
 		clear(links) // do not hold on to closed links
 		select {
 		case <-timer.C:
-		case <-p.nudge:
+		case <-p.wakeSweeper:
 			continue
 		case <-ctx.Done():
 			return
@@ -49,16 +49,16 @@ func (p *Peers) sweep(ctx context.Context) {
 			}
 		}
 		if p.sweeping.Load() {
-			tick := min(now-expired, int64(maxTick))
+			tick := min(now-expired, int64(maxSweepStep))
 			expired = now
-			scratch = p.expire(now, tick, links, scratch)
+			scratch = p.expireCalls(now, tick, links, scratch)
 		}
 	}
 }
 
-// expire answers the calls whose deadline is over and notes when none is left
+// expireCalls answers the calls whose deadline is over and notes when none is left
 // in flight.
-func (p *Peers) expire(now, tick int64, links []*link, scratch []call) []call {
+func (p *Peers) expireCalls(now, tick int64, links []*link, scratch []call) []call {
 	if p.expireAll(now, tick, links, &scratch) {
 		return scratch
 	}
@@ -78,7 +78,7 @@ func (p *Peers) expireAll(now, tick int64, links []*link, scratch *[]call) (busy
 			continue
 		}
 		var more bool
-		more, *scratch = l.expire(now, tick, *scratch)
+		more, *scratch = l.expireCalls(now, tick, *scratch)
 		busy = busy || more
 	}
 	return busy
@@ -96,48 +96,48 @@ const (
 	// may be silent for longer, up to suspectLast.
 	suspectAfter = 300 * time.Millisecond
 	suspectLast  = time.Second
-	// maxTick is how much of the time between two checks counts. If this process itself was
+	// maxSweepStep is how much of the time between two checks counts. If this process itself was
 	// held up, it still has to read what the peer sent meanwhile.
-	maxTick = 2 * sweepEvery
+	maxSweepStep = 2 * sweepEvery
 )
 
-// silence is how long a peer has not been heard while calls wait for it. Only the sweeper
+// silenceTimer is how long a peer has not been heard while calls wait for it. Only the sweeper
 // uses it.
-type silence struct {
-	from   int64 // when the first call was sent since the peer was last heard
-	quiet  int64 // how long ago that was, as far as the time counts
-	usual  int64 // the longest that it took lately to answer a ping
-	pinged bool
-	ping   uint64 // where in the connection's stream the ping ends
-	wrote  int64  // when bytes were last written, at the last look
+type silenceTimer struct {
+	from      int64 // when the first call was sent since the peer was last heard
+	quiet     int64 // how long ago that was, as far as the time counts
+	pingDelay int64 // the longest that it took lately to answer a ping
+	pinged    bool
+	ping      uint64 // where in the connection's stream the ping ends
+	wrote     int64  // when bytes were last written, at the last look
 }
 
-// usualFades is in how many checks, some seconds' worth, usual loses more than half.
-const usualFades = 256
+// pingDelayDecay is in how many checks, some seconds' worth, usual loses more than half.
+const pingDelayDecay = 256
 
-// over notes that the peer has been heard.
-func (s *silence) over() {
-	s.usual = max(s.quiet-int64(pingAfter), s.usual-s.usual/usualFades)
+// reset notes that the peer has been heard.
+func (s *silenceTimer) reset() {
+	s.pingDelay = max(s.quiet-int64(pingAfter), s.pingDelay-s.pingDelay/pingDelayDecay)
 	s.quiet, s.pinged = 0, false
 }
 
-// most is how long the peer may be silent before it is taken for down.
-func (s *silence) most() int64 {
-	return min(max(int64(suspectAfter), int64(pingAfter)+3*s.usual), int64(suspectLast))
+// limit is how long the peer may be silent before it is taken for down.
+func (s *silenceTimer) limit() int64 {
+	return min(max(int64(suspectAfter), int64(pingAfter)+3*s.pingDelay), int64(suspectLast))
 }
 
-// listen pings a dialled peer that is silent, and suspects one that stays silent. inFlight
+// checkSilence pings a dialled peer that is silent, and suspects one that stays silent. inFlight
 // tells whether calls wait, timedOut whether a call timed out with nothing heard since it
 // was sent. listen reports whether it has to be called again soon.
-func (l *link) listen(now, tick int64, inFlight, timedOut bool) (again bool) {
-	asked := l.asked.Load()
+func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again bool) {
+	asked := l.firstAsked.Load()
 	l.mu.Lock()
 	written := l.mu.queued - uint64(len(l.mu.out)+l.mu.writing)
 	l.mu.Unlock()
 	s := &l.silence
-	if heard := l.heard.Load(); heard > asked {
-		if s.over(); inFlight { // these calls still wait: the next silence begins at once
-			l.asked.CompareAndSwap(asked, heard)
+	if heard := l.lastHeard.Load(); heard > asked {
+		if s.reset(); inFlight { // these calls still wait: the next silence begins at once
+			l.firstAsked.CompareAndSwap(asked, heard)
 		}
 		return inFlight
 	}
@@ -145,10 +145,10 @@ func (l *link) listen(now, tick int64, inFlight, timedOut bool) (again bool) {
 		return false
 	}
 	if s.from != asked { // it was heard in between
-		s.over()
+		s.reset()
 		s.from = asked
 	}
-	wrote := l.wrote.Load()
+	wrote := l.lastWrote.Load()
 	if s.pinged && s.ping > written && wrote != s.wrote {
 		tick = 0 // the ping still waits behind other bytes, which the connection takes in
 	}
@@ -158,11 +158,11 @@ func (l *link) listen(now, tick int64, inFlight, timedOut bool) (again bool) {
 	case l.suspect.Load():
 		s.pinged = false
 		return inFlight
-	case s.quiet >= int64(pingAfter) && l.unread():
-		s.over() // the peer has answered, but this process has not read it yet
+	case s.quiet >= int64(pingAfter) && l.hasUnread():
+		s.reset() // the peer has answered, but this process has not read it yet
 		return true
-	case s.quiet >= s.most(), timedOut && s.quiet >= int64(pingAfter)+s.usual:
-		l.doubt(asked)
+	case s.quiet >= s.limit(), timedOut && s.quiet >= int64(pingAfter)+s.pingDelay:
+		l.markSuspect(asked)
 		s.pinged = false
 		return inFlight
 	case !s.pinged && (timedOut || s.quiet >= int64(pingAfter)):
@@ -171,25 +171,25 @@ func (l *link) listen(now, tick int64, inFlight, timedOut bool) (again bool) {
 	return true
 }
 
-// doubt takes the peer for down, unless it has been heard since. It also pings the peer:
+// markSuspect takes the peer for down, unless it has been heard since. It also pings the peer:
 // whatever that answers, it is up again.
-func (l *link) doubt(since int64) {
+func (l *link) markSuspect(since int64) {
 	l.suspect.Store(true)
 	l.send(frame{typ: framePing})
-	if l.heard.Load() > since {
-		l.trust()
+	if l.lastHeard.Load() > since {
+		l.clearSuspicion()
 	}
 }
 
-// expire answers the calls whose deadline is over, with scratch as its buffer, and checks
+// expireCalls answers the calls whose deadline is over, with scratch as its buffer, and checks
 // whether the peer is silent. tick is how much of the time since the last check counts.
 // expire reports whether it has to be called again soon.
-func (l *link) expire(now, tick int64, scratch []call) (busy bool, _ []call) {
-	l.look(tick)
-	unread := sync.OnceValue(l.unread)
+func (l *link) expireCalls(now, tick int64, scratch []call) (busy bool, _ []call) {
+	l.updateActivity(tick)
+	unread := sync.OnceValue(l.hasUnread)
 	l.mu.Lock()
 	expired := l.mu.calls.expire(now, func(c *call) int64 {
-		if more := l.busy(c, now); more > 0 || !unread() {
+		if more := l.deadlineExtension(c, now); more > 0 || !unread() {
 			return more
 		}
 		return int64(sweepEvery) // the answer may have arrived
@@ -202,25 +202,25 @@ func (l *link) expire(now, tick int64, scratch []call) (busy bool, _ []call) {
 	for i := range expired {
 		c := &expired[i]
 		l.latency.observe(c.kind, now-c.sent)
-		silent = silent || l.heard.Load() <= c.sent
+		silent = silent || l.lastHeard.Load() <= c.sent
 		c.done(Reply{Err: ErrTimeout, Delay: c.delay})
 		c.done = nil
 	}
-	return l.listen(now, tick, busy, silent), expired
+	return l.checkSilence(now, tick, busy, silent), expired
 }
 
-// work is when a peer last answered a request of each kind. Only the sweeper uses it. It
+// replyActivity is when a peer last answered a request of each kind. Only the sweeper uses it. It
 // counts time as silence does: after this process itself was held up, answers are still to
 // be read.
-type work struct {
+type replyActivity struct {
 	now  int64
 	seen [latencyKinds]uint32 // of link.answers
 	at   [latencyKinds]int64
 	took [latencyKinds]int64 // how long the answers took on average
 }
 
-func (l *link) look(tick int64) {
-	w := &l.work
+func (l *link) updateActivity(tick int64) {
+	w := &l.activity
 	w.now += tick
 	for kind := range l.answers {
 		if n := l.answers[kind].Load(); n != w.seen[kind] {
@@ -232,23 +232,23 @@ func (l *link) look(tick int64) {
 // slowerBy is how many times as long as its usual answer a peer may be silent that has much to do.
 const slowerBy = 5
 
-// busy returns how much longer to wait for a call at its deadline. The wait ends when the
+// deadlineExtension returns how much longer to wait for a call at its deadline. The wait ends when the
 // peer has had this call for long without answering any of its kind, or says that its disk
 // hangs. A suspected peer gets no new requests, but is still waited for: it may only be
 // held up, and may have done what it was asked. A peer that has much to do gets more time,
 // because all of its goroutines wait for their turn.
-func (l *link) busy(c *call, now int64) int64 {
+func (l *link) deadlineExtension(c *call, now int64) int64 {
 	p := l.opt.Patience(c.kind)
 	if c.delay == DiskHangs {
 		return 0
 	}
 	kind := c.kind % latencyKinds
 	if p.Suspect > 0 && l.suspect.Load() {
-		most := min(max(int64(p.Suspect), slowerBy*l.work.took[kind]), int64(p.Idle))
-		return max(0, most-(now-max(l.heard.Load(), l.asked.Load())))
+		most := min(max(int64(p.Suspect), slowerBy*l.activity.took[kind]), int64(p.Idle))
+		return max(0, most-(now-max(l.lastHeard.Load(), l.firstAsked.Load())))
 	}
-	quiet := min(now-c.sent, l.work.now-l.work.at[kind])
-	more := max(0, int64(p.Idle)+4*l.silence.usual-quiet)
+	quiet := min(now-c.sent, l.activity.now-l.activity.at[kind])
+	more := max(0, int64(p.Idle)+4*l.silence.pingDelay-quiet)
 	if p.Suspect > 0 {
 		more = min(more, int64(sweepEvery)) // it may be suspected by then
 	}
@@ -269,7 +269,7 @@ func (l *link) keepAlive(now int64, mayFail bool) {
 		l.send(frame{typ: framePing})
 		return
 	}
-	if !l.accepted && now-l.wrote.Load() >= int64(keepAliveEvery) {
+	if !l.accepted && now-l.lastWrote.Load() >= int64(keepAliveEvery) {
 		l.send(frame{typ: framePing})
 	}
 }

@@ -99,37 +99,37 @@ func TestSilenceCounts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := New(Options{Self: Identity{Name: "a"}}, nil)
 		l := newLink(nil, Identity{}, Foreground, &p.opt, func() int64 { return 1 })
-		l.heard.Store(0)
+		l.lastHeard.Store(0)
 		now, last := int64(10), int64(0)
-		l.asked.Store(now)
+		l.firstAsked.Store(now)
 		counted, looks := int64(0), 0
 		for !l.suspect.Load() {
 			now += rapid.Int64Range(1, int64(time.Second)).Draw(t, "later")
 			if rapid.IntRange(0, 9).Draw(t, "heard") == 0 {
-				l.heard.Store(now)
-				l.listen(now, int64(maxTick), true, false)
+				l.lastHeard.Store(now)
+				l.checkSilence(now, int64(maxSweepStep), true, false)
 				now++
-				l.asked.Store(now)
+				l.firstAsked.Store(now)
 				counted, looks = 0, 0
 				last = now
 				continue
 			}
-			tick := min(now-last, int64(maxTick))
+			tick := min(now-last, int64(maxSweepStep))
 			last = now
-			counted += min(tick, now-l.asked.Load())
+			counted += min(tick, now-l.firstAsked.Load())
 			looks++
-			l.listen(now, tick, true, false)
+			l.checkSilence(now, tick, true, false)
 			if looks > int(suspectAfter/time.Millisecond) {
 				return
 			}
-			if down := l.suspect.Load(); down != (counted >= l.silence.most()) {
+			if down := l.suspect.Load(); down != (counted >= l.silence.limit()) {
 				t.Fatalf("down: %v, after %v in %d looks", down, time.Duration(counted), looks)
 			}
 		}
-		if looks < int(suspectAfter/maxTick) {
+		if looks < int(suspectAfter/maxSweepStep) {
 			t.Fatalf("down after %d looks", looks)
 		}
-		l.arrived(1)
+		l.recordArrival(1)
 		if l.suspect.Load() {
 			t.Fatal("heard, and down")
 		}
@@ -190,19 +190,19 @@ func TestUnread(t *testing.T) {
 	}
 	defer there.Close()
 	l := newLink(here, Identity{}, Foreground, &Options{}, func() int64 { return 1 })
-	if l.unread() {
+	if l.hasUnread() {
 		t.Error("something is unread, and nothing was sent")
 	}
 	if _, err := there.Write([]byte("x")); err != nil {
 		t.Fatal(err)
 	}
-	if !eventually(l.unread) {
+	if !eventually(l.hasUnread) {
 		t.Fatal("what was sent never arrives")
 	}
 	if n, err := here.Read(make([]byte, 9)); n != 1 || err != nil {
 		t.Errorf("%d bytes are left, %v", n, err)
 	}
-	if there.Close(); l.unread() {
+	if there.Close(); l.hasUnread() {
 		t.Error("the end of a connection is something to read")
 	}
 }
@@ -212,15 +212,15 @@ func TestUnread(t *testing.T) {
 func TestPingBehindABacklog(t *testing.T) {
 	p := New(Options{Self: Identity{Name: "a"}}, nil)
 	l := newLink(nil, Identity{}, Foreground, &p.opt, func() int64 { return 1 })
-	l.heard.Store(0)
-	l.asked.Store(1)
+	l.lastHeard.Store(0)
+	l.firstAsked.Store(1)
 	now := int64(1)
 	look := func(wrote bool) {
 		now += int64(sweepEvery)
 		if wrote {
-			l.wrote.Store(now)
+			l.lastWrote.Store(now)
 		}
-		l.listen(now, int64(sweepEvery), true, false)
+		l.checkSilence(now, int64(sweepEvery), true, false)
 	}
 	for range 100 {
 		look(true)

@@ -14,8 +14,8 @@ import (
 type Yielder struct{ after time.Time }
 
 const (
-	longYield = 10 * time.Millisecond // more than the system gives another process at a time
-	withoutIt = 5 * time.Second       // at most
+	longYield     = 10 * time.Millisecond // more than the system gives another process at a time
+	maxYieldPause = 5 * time.Second       // at most
 )
 
 // Yield returns once goroutines that could run have run, or at once.
@@ -27,7 +27,7 @@ func (y *Yielder) Yield() {
 	runtime.Gosched()
 	end := time.Now()
 	if took := end.Sub(began); took > longYield {
-		y.after = end.Add(min(100*took, withoutIt))
+		y.after = end.Add(min(100*took, maxYieldPause))
 	}
 }
 
@@ -37,7 +37,7 @@ func (l *link) flush() {
 	for range l.wake {
 		for {
 			others.Yield()
-			buf, err := l.swap()
+			buf, err := l.swapBuffers()
 			if err != nil {
 				l.fail(err)
 				return
@@ -53,9 +53,9 @@ func (l *link) flush() {
 	}
 }
 
-// swap takes what is queued. If that is nothing, it returns nil, and the flusher must be
+// swapBuffers takes what is queued. If that is nothing, it returns nil, and the flusher must be
 // woken again.
-func (l *link) swap() ([]byte, error) {
+func (l *link) swapBuffers() ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.err != nil {
@@ -83,7 +83,7 @@ func (l *link) swap() ([]byte, error) {
 // write writes frames. Each chunk has its own deadline: a slow peer may take its time for a
 // large frame, but not one that takes nothing at all.
 func (l *link) write(buf []byte) error {
-	seal(buf)
+	addChecksums(buf)
 	for rest := buf; len(rest) > 0; {
 		chunk := rest[:min(len(rest), writeChunk)]
 		rest = rest[len(chunk):]
@@ -93,15 +93,15 @@ func (l *link) write(buf []byte) error {
 		if _, err := l.conn.Write(chunk); err != nil {
 			return err
 		}
-		l.wrote.Store(l.now())
-		l.written(len(chunk), buf, len(rest) == 0)
+		l.lastWrote.Store(l.now())
+		l.recordWritten(len(chunk), buf, len(rest) == 0)
 	}
 	return nil
 }
 
-// written notes that n bytes of buf were written. It keeps buf for reuse when all of it is,
+// recordWritten notes that n bytes of buf were written. It keeps buf for reuse when all of it is,
 // and lets the reader go on if it waited for that.
-func (l *link) written(n int, buf []byte, whole bool) {
+func (l *link) recordWritten(n int, buf []byte, whole bool) {
 	l.mu.Lock()
 	l.mu.writing -= n
 	switch {
@@ -112,8 +112,8 @@ func (l *link) written(n int, buf []byte, whole bool) {
 		l.mu.spare = buf
 	}
 	resume := false
-	if l.over.Load() && len(l.mu.out)+l.mu.writing <= l.opt.MaxQueued/8 {
-		l.over.Store(false)
+	if l.backpressure.Load() && len(l.mu.out)+l.mu.writing <= l.opt.MaxQueued/8 {
+		l.backpressure.Store(false)
 		resume = l.mu.waiting
 	}
 	l.mu.Unlock()

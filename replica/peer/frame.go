@@ -69,8 +69,8 @@ func appendFrame(dst []byte, f frame) []byte {
 	return dst
 }
 
-// seal fills in the checksums of a run of whole frames.
-func seal(frames []byte) {
+// addChecksums fills in the checksums of a run of whole frames.
+func addChecksums(frames []byte) {
 	for len(frames) > 0 {
 		end := prefixLen + int(binary.LittleEndian.Uint32(frames))
 		binary.LittleEndian.PutUint32(frames[4:], checksum(frames[prefixLen:end]))

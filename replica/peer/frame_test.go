@@ -80,7 +80,7 @@ func TestFramesSurviveAnyChunking(t *testing.T) {
 		for _, f := range want {
 			stream = appendFrame(stream, f)
 		}
-		seal(stream)
+		addChecksums(stream)
 		sizes := rapid.SliceOfN(rapid.IntRange(1, 5000), 0, 100).Draw(t, "chunks")
 		got, err := readAll(&chunked{bytes: stream, sizes: sizes}, 1<<20)
 		if err != io.EOF {
@@ -101,7 +101,7 @@ func TestFramesSurviveAnyChunking(t *testing.T) {
 func TestDamageIsNoticed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := appendFrame(nil, drawFrame(t))
-		seal(b)
+		addChecksums(b)
 		bit := rapid.IntRange(8*4, 8*len(b)-1).Draw(t, "bit")
 		b[bit/8] ^= 1 << (bit % 8)
 		_, err := decodeFrame(b)
@@ -166,7 +166,7 @@ func TestWireForm(t *testing.T) {
 				typ: uint8(num("type")), kind: uint8(num("kind")), id: num("id"),
 				clock: version.Timestamp(num("clock")), body: []byte(d.Input),
 			})
-			seal(b)
+			addChecksums(b)
 			return fmt.Sprintf("%x\n", b)
 		case "hello":
 			h := hello{class: Class(num("class")), secret: d.HasArg("secret"), self: Identity{Cluster: num("cluster"), Actor: num("actor")}}
@@ -192,7 +192,7 @@ func FuzzFrames(f *testing.F) {
 	var run []byte
 	for i, body := range []string{"", "body", "\x00\xff"} {
 		b := appendFrame(nil, frame{typ: uint8(1 + i), kind: 7, id: 1 << (20 * i), clock: 1 << 40, body: []byte(body)})
-		seal(b)
+		addChecksums(b)
 		f.Add(b)
 		run = append(run, b...)
 	}
@@ -208,7 +208,7 @@ func FuzzFrames(f *testing.F) {
 			if err != nil || n == 0 || n > len(rest) {
 				break
 			}
-			seal(rest[:n])
+			addChecksums(rest[:n])
 			rest = rest[n:]
 		}
 		got, err := readAll(&chunked{bytes: b}, 1<<12)
@@ -219,7 +219,7 @@ func FuzzFrames(f *testing.F) {
 		for _, f := range got {
 			again = appendFrame(again, f)
 		}
-		seal(again)
+		addChecksums(again)
 		if !bytes.HasPrefix(b, again) {
 			t.Fatalf("read %x as %x", b, again)
 		}

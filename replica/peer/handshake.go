@@ -31,9 +31,9 @@ func prove(secret []byte, label string, dialler, acceptor []byte) []byte {
 	return m.Sum(nil)
 }
 
-// greet does the dialler's part of the handshake with whom. It returns the identity of the
+// clientHandshake does the dialler's part of the handshake with whom. It returns the identity of the
 // other end, and the version to speak.
-func greet(conn net.Conn, o *Options, whom string, class Class) (Identity, Version, error) {
+func clientHandshake(conn net.Conn, o *Options, whom string, class Class) (Identity, Version, error) {
 	secret := o.secrets()[0]
 	mine := hello{class: class, secret: len(secret) > 0, self: o.Self, nonce: newNonce(o.Speaks, o.Self.Start), whom: whom}
 	ours := mine.encode()
@@ -47,7 +47,7 @@ func greet(conn net.Conn, o *Options, whom string, class Class) (Identity, Versi
 	h, err := decodeHello(body)
 	var v Version
 	if err == nil {
-		v, err = o.accepts(&h)
+		v, err = o.checkHello(&h)
 	}
 	switch {
 	case err != nil:
@@ -72,9 +72,9 @@ func greet(conn net.Conn, o *Options, whom string, class Class) (Identity, Versi
 	return h.self, v, nil
 }
 
-// answer does the acceptor's part of the handshake. It returns what the
+// serverHandshake does the acceptor's part of the handshake. It returns what the
 // other end said of itself, and the version to speak.
-func answer(conn net.Conn, o *Options) (hello, Version, error) {
+func serverHandshake(conn net.Conn, o *Options) (hello, Version, error) {
 	theirs, body, err := readMessage(conn, msgHello)
 	if err != nil {
 		return hello{}, 0, refuse(conn, err)
@@ -82,7 +82,7 @@ func answer(conn net.Conn, o *Options) (hello, Version, error) {
 	h, err := decodeHello(body)
 	var v Version
 	if err == nil {
-		v, err = o.accepts(&h)
+		v, err = o.checkHello(&h)
 	}
 	switch {
 	case err != nil:
@@ -125,15 +125,15 @@ func (o *Options) secrets() [][]byte {
 	return [][]byte{nil}
 }
 
-// accepts does the checks of a hello that both ends make, and returns the version to speak.
-func (o *Options) accepts(h *hello) (Version, error) {
+// checkHello does the checks of a hello that both ends make, and returns the version to speak.
+func (o *Options) checkHello(h *hello) (Version, error) {
 	switch {
 	case h.self.Cluster != o.Self.Cluster:
 		return 0, &HandshakeError{Reason: ErrWrongCluster, Detail: fmt.Sprintf("node %q is not of this node's cluster", h.self.Name)}
 	case h.secret != (len(o.secrets()[0]) > 0):
 		return 0, &HandshakeError{Reason: ErrWrongSecret, Detail: "one node has a --cluster-secret, the other has none"}
 	}
-	return o.agree(h)
+	return o.negotiateVersion(h)
 }
 
 // refuse tells the other end why it is refused, as far as it may know, and returns err. It
@@ -148,9 +148,9 @@ func refuse(conn net.Conn, err error) error {
 	return err
 }
 
-// within runs a handshake on conn, bounded by connectTimeout and ctx. When it returns,
+// withHandshakeTimeout runs a handshake on conn, bounded by connectTimeout and ctx. When it returns,
 // nothing else sets conn's deadlines any more, so the caller can.
-func within(ctx context.Context, conn net.Conn, handshake func() error) error {
+func withHandshakeTimeout(ctx context.Context, conn net.Conn, handshake func() error) error {
 	conn.SetDeadline(time.Now().Add(connectTimeout))
 	aborted := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
@@ -177,10 +177,10 @@ func Namesake(ctx context.Context, o Options, addr string) bool {
 		return false
 	}
 	defer conn.Close()
-	return errors.Is(within(ctx, conn, func() error {
-		c, err := o.secure(ctx, conn, addr, o.Self.Name)
+	return errors.Is(withHandshakeTimeout(ctx, conn, func() error {
+		c, err := o.wrapTLS(ctx, conn, addr, o.Self.Name)
 		if err == nil {
-			_, _, err = greet(c, &o, o.Self.Name, Foreground)
+			_, _, err = clientHandshake(c, &o, o.Self.Name, Foreground)
 		}
 		return err
 	}), ErrNamesake)

@@ -80,16 +80,16 @@ func introduce(dialler, acceptor Options, whom string) (wire []byte, dialErr, ac
 	dialler, acceptor = dialler.withDefaults(), acceptor.withDefaults()
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		acceptErr = within(context.Background(), tb, func() error {
-			_, _, err := answer(tb, &acceptor)
+		acceptErr = withHandshakeTimeout(context.Background(), tb, func() error {
+			_, _, err := serverHandshake(tb, &acceptor)
 			return err
 		})
 		if acceptErr != nil {
 			b.Close()
 		}
 	})
-	dialErr = within(context.Background(), ta, func() error {
-		who, _, err := greet(ta, &dialler, whom, Bulk)
+	dialErr = withHandshakeTimeout(context.Background(), ta, func() error {
+		who, _, err := clientHandshake(ta, &dialler, whom, Bulk)
 		if err == nil && who != acceptor.Self {
 			return errors.New("greeted somebody else")
 		}
@@ -164,7 +164,7 @@ func TestHandshakeWithAnotherVersion(t *testing.T) {
 		b.Write(m)
 		io.Copy(io.Discard, b)
 	}()
-	_, _, err := answer(a, &o)
+	_, _, err := serverHandshake(a, &o)
 	if !errors.Is(err, ErrWrongVersion) {
 		t.Errorf("acceptor: %v", err)
 	}
@@ -205,7 +205,7 @@ func TestReflectionIsRefused(t *testing.T) {
 		b.Close()
 	}()
 	defer a.Close()
-	if _, _, err := greet(&buffered{Conn: a}, &o, "a", Foreground); err == nil {
+	if _, _, err := clientHandshake(&buffered{Conn: a}, &o, "a", Foreground); err == nil {
 		t.Fatal("the reflection was greeted")
 	}
 }
@@ -225,8 +225,8 @@ func TestHandshakeIsBounded(t *testing.T) {
 		a, b := net.Pipe()
 		defer b.Close()
 		began := time.Now()
-		err := within(t.Context(), a, func() error {
-			_, _, err := answer(a, &o)
+		err := withHandshakeTimeout(t.Context(), a, func() error {
+			_, _, err := serverHandshake(a, &o)
 			return err
 		})
 		a.Close()
@@ -265,10 +265,10 @@ func FuzzHandshake(f *testing.F) {
 	f.Add([]byte("GET / HTTP/1.1\r\n\r\n"))
 	o := Options{Self: Identity{Cluster: 1, Name: "a"}, Secrets: knows("secret")}.withDefaults()
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if _, _, err := answer(stream{Reader: bytes.NewReader(b)}, &o); err == nil {
+		if _, _, err := serverHandshake(stream{Reader: bytes.NewReader(b)}, &o); err == nil {
 			t.Error("the acceptor let somebody in")
 		}
-		if _, _, err := greet(stream{Reader: bytes.NewReader(b)}, &o, "b", Foreground); err == nil {
+		if _, _, err := clientHandshake(stream{Reader: bytes.NewReader(b)}, &o, "b", Foreground); err == nil {
 			t.Error("the dialler let somebody in")
 		}
 		if h, err := decodeHello(b); err == nil && !bytes.Equal(h.encode()[headLen:], b) {

@@ -4,26 +4,26 @@ import "math"
 
 // call is a request that waits for its reply.
 type call struct {
-	id       uint64 // of the last user of the slot; its low slotBits are the slot
-	done     func(Reply)
-	sent     int64  // when; this and deadline in ns since Peers.epoch
-	deadline int64  // when it is given up
-	first    int64  // the deadline that its caller has set
-	last     int64  // how far a busy peer may put off the deadline; 0: not at all
-	pos      uint64 // where in the connection's stream its frame begins
-	kind     uint8
-	delay    Delay
+	id             uint64 // of the last user of the slot; its low slotBits are the slot
+	done           func(Reply)
+	sent           int64  // when; this and deadline in ns since Peers.epoch
+	deadline       int64  // when it is given up
+	callerDeadline int64  // the deadline that its caller has set
+	maxDeadline    int64  // how far a busy peer may put off the deadline; 0: not at all
+	pos            uint64 // where in the connection's stream its frame begins
+	kind           uint8
+	delay          Delay
 }
 
 // slotBits bounds the requests in flight on a connection.
 const slotBits = 20
 
-// calls are the requests in flight on one connection: a table that is indexed
+// callTable are the requests in flight on one connection: a table that is indexed
 // by the low bits of the request's id, while its high bits count the uses of
 // the slot, so a late reply finds another id there and is ignored. Whoever
 // takes a call out of the table calls done; so it is called once. The
 // connection's mutex guards it.
-type calls struct {
+type callTable struct {
 	slots    []call // done == nil: free
 	free     []uint32
 	n        int
@@ -31,7 +31,7 @@ type calls struct {
 }
 
 // add stores c and returns its id.
-func (t *calls) add(c call) uint64 {
+func (t *callTable) add(c call) uint64 {
 	var slot uint32
 	if k := len(t.free); k > 0 {
 		slot = t.free[k-1]
@@ -45,14 +45,14 @@ func (t *calls) add(c call) uint64 {
 	}
 	t.n++
 	at := &t.slots[slot]
-	c.first = c.deadline
+	c.callerDeadline = c.deadline
 	c.id = at.id + 1<<slotBits // 44 bits of uses: never the same id twice
 	*at = c
 	return c.id
 }
 
-// take removes and returns the call that id names, if it is still in flight.
-func (t *calls) take(id uint64) (call, bool) {
+// remove removes and returns the call that id names, if it is still in flight.
+func (t *callTable) remove(id uint64) (call, bool) {
 	at := t.find(id)
 	if at == nil {
 		return call{}, false
@@ -62,25 +62,25 @@ func (t *calls) take(id uint64) (call, bool) {
 	return c, true
 }
 
-// delay notes why the call that id names takes long, if it is still in flight. If the peer
+// recordDelay notes why the call that id names takes long, if it is still in flight. If the peer
 // is busy, the call's deadline moves to then at least, but not beyond c.last. If its disk
 // hangs, the call is not put off any more.
-func (t *calls) delay(id uint64, why Delay, then int64) {
+func (t *callTable) recordDelay(id uint64, why Delay, then int64) {
 	c := t.find(id)
 	if c == nil {
 		return
 	}
 	switch c.delay = why; why {
 	case Busy:
-		c.deadline = max(c.deadline, min(then, c.last))
+		c.deadline = max(c.deadline, min(then, c.maxDeadline))
 	case DiskHangs:
-		c.deadline = min(c.deadline, c.first)
+		c.deadline = min(c.deadline, c.callerDeadline)
 		t.earliest = min(t.earliest, c.deadline)
 	}
 }
 
 // find returns the call that id names, nil if it is not in flight.
-func (t *calls) find(id uint64) *call {
+func (t *callTable) find(id uint64) *call {
 	slot := id & (1<<slotBits - 1)
 	if slot >= uint64(len(t.slots)) {
 		return nil
@@ -91,7 +91,7 @@ func (t *calls) find(id uint64) *call {
 	return nil
 }
 
-func (t *calls) release(slot uint32) {
+func (t *callTable) release(slot uint32) {
 	t.slots[slot].done = nil
 	t.free = append(t.free, slot)
 	t.n--
@@ -99,7 +99,7 @@ func (t *calls) release(slot uint32) {
 
 // expire moves the calls whose deadline is over to dst. It looks at them only if there may
 // be one. busy returns how much longer to wait for a call, 0 for not at all.
-func (t *calls) expire(now int64, busy func(c *call) int64, dst []call) []call {
+func (t *callTable) expire(now int64, busy func(c *call) int64, dst []call) []call {
 	if t.n == 0 || t.earliest > now {
 		return dst
 	}
@@ -107,7 +107,7 @@ func (t *calls) expire(now int64, busy func(c *call) int64, dst []call) []call {
 	for i := range t.slots {
 		switch c := &t.slots[i]; {
 		case c.done == nil:
-		case c.deadline > now, c.putOff(now, busy):
+		case c.deadline > now, c.extendDeadline(now, busy):
 			t.earliest = min(t.earliest, c.deadline)
 		default:
 			dst = append(dst, *c)
@@ -117,18 +117,18 @@ func (t *calls) expire(now int64, busy func(c *call) int64, dst []call) []call {
 	return dst
 }
 
-// putOff moves the deadline of a call if busy grants more time, and reports whether it did.
-func (c *call) putOff(now int64, busy func(c *call) int64) bool {
-	if c.last <= now {
+// extendDeadline moves the deadline of a call if busy grants more time, and reports whether it did.
+func (c *call) extendDeadline(now int64, busy func(c *call) int64) bool {
+	if c.maxDeadline <= now {
 		return false
 	}
 	more := busy(c)
-	c.deadline = min(c.last, now+more)
+	c.deadline = min(c.maxDeadline, now+more)
 	return more > 0
 }
 
-// takeAll empties the table.
-func (t *calls) takeAll() []call {
+// removeAll empties the table.
+func (t *callTable) removeAll() []call {
 	all := make([]call, 0, t.n)
 	for i := range t.slots {
 		if t.slots[i].done != nil {

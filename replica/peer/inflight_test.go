@@ -11,7 +11,7 @@ import (
 // and puts off, up to their last moment, the calls of kinds that are busy.
 func TestCallsTable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var table calls
+		var table callTable
 		model := map[uint64]call{}
 		var gone []uint64
 		ever := map[uint64]bool{}
@@ -25,8 +25,8 @@ func TestCallsTable(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) {
 				d := rapid.Int64Range(1, 100).Draw(t, "deadline")
-				c := call{done: func(Reply) {}, deadline: d, first: d, kind: uint8(rapid.IntRange(0, 1).Draw(t, "kind"))}
-				c.last = rapid.SampledFrom([]int64{0, d, d + 20}).Draw(t, "last")
+				c := call{done: func(Reply) {}, deadline: d, callerDeadline: d, kind: uint8(rapid.IntRange(0, 1).Draw(t, "kind"))}
+				c.maxDeadline = rapid.SampledFrom([]int64{0, d, d + 20}).Draw(t, "last")
 				id := table.add(c)
 				if ever[id] || id == 0 {
 					t.Fatalf("id %x was given before", id)
@@ -43,7 +43,7 @@ func TestCallsTable(t *testing.T) {
 						ids = append(ids, id)
 					}
 				}
-				c, ok := table.take(ids[rapid.IntRange(0, len(ids)-1).Draw(t, "which")])
+				c, ok := table.remove(ids[rapid.IntRange(0, len(ids)-1).Draw(t, "which")])
 				if !ok {
 					t.Fatal("it is not there")
 				}
@@ -57,7 +57,7 @@ func TestCallsTable(t *testing.T) {
 				if _, in := model[id]; in {
 					return
 				}
-				if _, ok := table.take(id); ok {
+				if _, ok := table.remove(id); ok {
 					t.Fatalf("%x was taken twice", id)
 				}
 			},
@@ -65,17 +65,17 @@ func TestCallsTable(t *testing.T) {
 				then := rapid.Int64Range(0, 130).Draw(t, "then")
 				why := rapid.SampledFrom([]Delay{Busy, DiskHangs}).Draw(t, "why")
 				for id, c := range model {
-					table.delay(id, why, then)
+					table.recordDelay(id, why, then)
 					if why == DiskHangs {
-						c.deadline = min(c.deadline, c.first)
+						c.deadline = min(c.deadline, c.callerDeadline)
 					} else {
-						c.deadline = max(c.deadline, min(then, c.last))
+						c.deadline = max(c.deadline, min(then, c.maxDeadline))
 					}
 					model[id] = c
 					break
 				}
 				if len(gone) > 0 {
-					table.delay(gone[0], why, then)
+					table.recordDelay(gone[0], why, then)
 				}
 			},
 			"expire": func(t *rapid.T) {
@@ -85,8 +85,8 @@ func TestCallsTable(t *testing.T) {
 				for id, c := range model {
 					switch {
 					case c.deadline > now:
-					case c.kind == 1 && more > 0 && c.last > now:
-						c.deadline = min(c.last, now+more)
+					case c.kind == 1 && more > 0 && c.maxDeadline > now:
+						c.deadline = min(c.maxDeadline, now+more)
 						model[id] = c
 					default:
 						want[id] = true
@@ -105,7 +105,7 @@ func TestCallsTable(t *testing.T) {
 			},
 			"all": func(t *rapid.T) {
 				if rapid.IntRange(0, 9).Draw(t, "rarely") == 0 {
-					for _, c := range table.takeAll() {
+					for _, c := range table.removeAll() {
 						forget(c)
 					}
 				}

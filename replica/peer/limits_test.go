@@ -107,7 +107,7 @@ func (n *network) raw(t *testing.T, to, name string, class Class) net.Conn {
 		t.Fatal(err)
 	}
 	o := Options{Self: Identity{Cluster: 1, Name: name, Actor: uint64(name[0])}}.withDefaults()
-	if _, _, err := greet(c, &o, to, class); err != nil {
+	if _, _, err := clientHandshake(c, &o, to, class); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })
@@ -136,7 +136,7 @@ func TestRepliesThatNobodyReads(t *testing.T) {
 		go func() {
 			for id := uint64(1); ; id++ {
 				f := appendFrame(nil, frame{typ: frameRequest, id: id})
-				seal(f)
+				addChecksums(f)
 				if _, err := c.Write(f); err != nil {
 					return
 				}
@@ -201,11 +201,11 @@ func TestProtocolErrorEndsOneConnection(t *testing.T) {
 	bad := map[string]func() []byte{
 		"garbage":  func() []byte { return []byte("GET / HTTP/1.1\r\nHost: b\r\n\r\n") },
 		"checksum": func() []byte { return appendFrame(nil, frame{typ: frameRequest, id: 1}) },
-		"a reply":  func() []byte { f := appendFrame(nil, frame{typ: frameReply, id: 1}); seal(f); return f },
-		"no type":  func() []byte { f := appendFrame(nil, frame{typ: 99, id: 1}); seal(f); return f },
+		"a reply":  func() []byte { f := appendFrame(nil, frame{typ: frameReply, id: 1}); addChecksums(f); return f },
+		"no type":  func() []byte { f := appendFrame(nil, frame{typ: 99, id: 1}); addChecksums(f); return f },
 		"clock": func() []byte {
 			f := appendFrame(nil, frame{typ: framePing, clock: version.MaxTimestamp})
-			seal(f)
+			addChecksums(f)
 			return f
 		},
 		"huge": func() []byte { return []byte{0, 0, 0, 0x7f, 1, 2, 3, 4} },
@@ -250,14 +250,14 @@ func TestProtocolErrorInReply(t *testing.T) {
 				if err != nil {
 					return
 				}
-				if _, _, err := answer(c, &o); err != nil {
+				if _, _, err := serverHandshake(c, &o); err != nil {
 					continue
 				}
 				go func() {
 					defer c.Close()
 					c.Read(make([]byte, 100))
 					f := appendFrame(nil, frame{typ: frameRequest, id: 1})
-					seal(f)
+					addChecksums(f)
 					c.Write(f)
 				}()
 			}

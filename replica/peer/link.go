@@ -14,7 +14,7 @@ import (
 // (run's own) and the flusher. Whatever ends one of them ends the other, through fail.
 type link struct {
 	conn     net.Conn
-	who      Identity // the other end, as its handshake proved
+	remoteID Identity // the other end, as its handshake proved
 	class    Class
 	version  Version // what both ends speak
 	accepted bool
@@ -31,24 +31,24 @@ type link struct {
 	// heard is when bytes last arrived. asked, if dialled, is when the first call after
 	// that was sent, or heard itself if earlier calls still wait. Bytes that arrive at the very
 	// time of that call count as heard after it: where time is virtual, answers come at once.
-	heard, asked atomic.Int64
+	lastHeard, firstAsked atomic.Int64
 
-	reading atomic.Int64 // since when the reader waits for bytes; 0: it has some
-	wrote   atomic.Int64 // when bytes were last written
-	suspect atomic.Bool  // nothing has arrived for too long since a call was sent
-	over    atomic.Bool  // too many bytes are queued: the reader has to wait
-	leaving atomic.Bool  // dialled: the other end is shutting down
-	unmet   atomic.Bool  // dialled: Options.Meet has not returned yet
+	reading      atomic.Int64 // since when the reader waits for bytes; 0: it has some
+	lastWrote    atomic.Int64 // when bytes were last written
+	suspect      atomic.Bool  // nothing has arrived for too long since a call was sent
+	backpressure atomic.Bool  // too many bytes are queued: the reader has to wait
+	leaving      atomic.Bool  // dialled: the other end is shutting down
+	unverified   atomic.Bool  // dialled: Options.Meet has not returned yet
 
 	framesIn, bytesIn atomic.Uint64
 
 	answers [latencyKinds]atomic.Uint32 // dialled: how many came, by the kind of request
 
-	silence silence   // dialled: used only by the sweeper
-	work    work      // likewise
-	latency *latency  // dialled: of the peer, whichever connection it is
-	handler Handler   // accepted
-	slab    []Request // accepted: the reader's next requests
+	silence  silenceTimer  // dialled: used only by the sweeper
+	activity replyActivity // likewise
+	latency  *latency      // dialled: of the peer, whichever connection it is
+	handler  Handler       // accepted
+	slab     []Request     // accepted: the reader's next requests
 
 	mu struct {
 		sync.Mutex
@@ -60,9 +60,9 @@ type link struct {
 		draining bool   // shutting down: nothing new, close when all is answered
 		parting  bool   // the accepting end has said goodbye
 		bye      version.Timestamp
-		err      error // why the link failed; nothing is queued any more
-		calls    calls // dialled: requests in flight
-		serving  int   // accepted: requests whose reply is due
+		err      error     // why the link failed; nothing is queued any more
+		calls    callTable // dialled: requests in flight
+		serving  int       // accepted: requests whose reply is due
 		// Positions in the stream: the end of out, and the end of what was handed to the
 		// connection. A call at or after handed was certainly not sent.
 		queued, handed uint64
@@ -73,11 +73,11 @@ type link struct {
 
 func newLink(conn net.Conn, who Identity, class Class, opt *Options, now func() int64) *link {
 	l := &link{
-		conn: conn, who: who, class: class, opt: opt, now: now, since: now(),
+		conn: conn, remoteID: who, class: class, opt: opt, now: now, since: now(),
 		wake: make(chan struct{}, 1), resume: make(chan struct{}, 1),
 	}
-	l.heard.Store(l.since)
-	l.wrote.Store(l.since)
+	l.lastHeard.Store(l.since)
+	l.lastWrote.Store(l.since)
 	return l
 }
 
@@ -102,7 +102,7 @@ func (l *link) fail(err error) {
 	}
 	l.mu.err = err
 	handed := l.mu.handed
-	inFlight := l.mu.calls.takeAll()
+	inFlight := l.mu.calls.removeAll()
 	l.mu.out, l.mu.spare = nil, nil
 	l.mu.Unlock()
 
@@ -147,25 +147,25 @@ func (l *link) enqueue(f frame) (wake bool) {
 	l.mu.queued += uint64(len(l.mu.out) - before)
 	l.mu.framesOut++
 	if l.accepted && len(l.mu.out)+l.mu.writing > l.opt.MaxQueued/4 {
-		l.over.Store(true)
+		l.backpressure.Store(true)
 	}
 	wake = !l.mu.flushing
 	l.mu.flushing = true
 	return wake
 }
 
-// full reports whether a body of n bytes is more than may be queued; the mutex is held. A
+// queueFull reports whether a body of n bytes is more than may be queued; the mutex is held. A
 // single frame is always allowed, or the largest could never be sent.
-func (l *link) full(n int) bool {
+func (l *link) queueFull(n int) bool {
 	queued := len(l.mu.out) + l.mu.writing
 	return queued > 0 && queued+maxOverhead+n > l.opt.MaxQueued
 }
 
-// pause holds the reader back while the other end does not read its replies.
-func (l *link) pause() error {
+// waitForBackpressure holds the reader back while the other end does not read its replies.
+func (l *link) waitForBackpressure() error {
 	for {
 		l.mu.Lock()
-		err, over := l.mu.err, l.over.Load()
+		err, over := l.mu.err, l.backpressure.Load()
 		l.mu.waiting = err == nil && over
 		l.mu.Unlock()
 		if err != nil || !over {
@@ -183,7 +183,7 @@ func (l *link) read() error {
 		l.reading.Store(l.now())
 		n, err := l.conn.Read(buf[w:])
 		l.reading.Store(0)
-		at := l.arrived(n)
+		at := l.recordArrival(n)
 		w += n
 		size := 0
 		for {
@@ -194,7 +194,7 @@ func (l *link) read() error {
 			if size == 0 || w-r < size {
 				break
 			}
-			if ferr := l.handle(buf[r:r+size], nil, at); ferr != nil {
+			if ferr := l.handleFrame(buf[r:r+size], nil, at); ferr != nil {
 				return ferr
 			}
 			r += size
@@ -225,7 +225,7 @@ func (l *link) readLarge(have []byte, size int) error {
 		l.reading.Store(l.now())
 		n, err := l.conn.Read(frame[len(frame):min(size, cap(frame))])
 		l.reading.Store(0)
-		l.arrived(n)
+		l.recordArrival(n)
 		frame = frame[:len(frame)+n]
 		if err != nil && len(frame) < size {
 			if err == io.EOF {
@@ -235,26 +235,26 @@ func (l *link) readLarge(have []byte, size int) error {
 		}
 	}
 	page.Bytes = frame
-	err := l.handle(frame, &page, l.now())
+	err := l.handleFrame(frame, &page, l.now())
 	page.Recycle()
 	return err
 }
 
-// arrived notes that n bytes have arrived, and returns the time.
-func (l *link) arrived(n int) int64 {
+// recordArrival notes that n bytes have arrived, and returns the time.
+func (l *link) recordArrival(n int) int64 {
 	at := l.now()
 	if n > 0 {
-		l.heard.Store(max(at, l.asked.Load()+1))
+		l.lastHeard.Store(max(at, l.firstAsked.Load()+1))
 		l.bytesIn.Add(uint64(n))
 		if l.suspect.Load() {
-			l.trust()
+			l.clearSuspicion()
 		}
 	}
 	return at
 }
 
-// trust ends a suspicion, unless the link has failed.
-func (l *link) trust() {
+// clearSuspicion ends a suspicion, unless the link has failed.
+func (l *link) clearSuspicion() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.err == nil {
@@ -262,8 +262,8 @@ func (l *link) trust() {
 	}
 }
 
-// handle decodes one frame, which is in a page if it is large, and passes it on.
-func (l *link) handle(b []byte, page **Page, at int64) error {
+// handleFrame decodes one frame, which is in a page if it is large, and passes it on.
+func (l *link) handleFrame(b []byte, page **Page, at int64) error {
 	f, err := decodeFrame(b)
 	if err != nil {
 		return err
@@ -271,8 +271,8 @@ func (l *link) handle(b []byte, page **Page, at int64) error {
 	f.page = page
 	l.framesIn.Add(1)
 	l.opt.Clock.Observe(f.clock)
-	if l.over.Load() {
-		if err := l.pause(); err != nil {
+	if l.backpressure.Load() {
+		if err := l.waitForBackpressure(); err != nil {
 			return err
 		}
 	}

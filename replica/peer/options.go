@@ -54,7 +54,7 @@ const (
 const (
 	readBuffer       = 128 << 10              // bytes; larger frames are read into a buffer of their own
 	writeChunk       = 1 << 20                // bytes handed to one Write
-	busyLasts        = 300 * time.Millisecond // a peer that says it is busy gets so much more time
+	busyExtension    = 300 * time.Millisecond // a peer that says it is busy gets so much more time
 	writeTimeout     = 4 * time.Second
 	connectTimeout   = 3 * time.Second // dial and handshake
 	drainTimeout     = time.Second     // shutdown waits so long for requests being served
@@ -66,7 +66,7 @@ const (
 	maxWait          = time.Minute           // bound of a call without a deadline
 	maxHandshakes    = 128                   // being accepted at once
 	maxRefusals      = 256                   // reasons to refuse somebody that are remembered, so as not to log them again
-	heardOut         = 64 << 10              // bytes read of who is refused, within connectTimeout
+	maxDiscard       = 64 << 10              // bytes read of who is refused, within connectTimeout
 	maxInbound       = 1024                  // accepted connections
 	maxFailureText   = 1024                  // bytes
 	maxInFlightLimit = 1 << slotBits

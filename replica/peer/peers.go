@@ -19,10 +19,10 @@ type Peers struct {
 	handler Handler
 	epoch   time.Time // what link times count from
 
-	table    atomic.Pointer[map[string]*remote] // by name; replaced whole by SetPeers
-	changed  chan struct{}                      // capacity 1: table was replaced
-	sweeping atomic.Bool                        // calls may be in flight
-	nudge    chan struct{}                      // capacity 1: the sweeper has something to do
+	table       atomic.Pointer[map[string]*remote] // by name; replaced whole by SetPeers
+	changed     chan struct{}                      // capacity 1: table was replaced
+	sweeping    atomic.Bool                        // calls may be in flight
+	wakeSweeper chan struct{}                      // capacity 1: the sweeper has something to do
 
 	mu struct {
 		sync.Mutex
@@ -40,11 +40,11 @@ type remote struct {
 	name, addr string
 	since      int64 // when it became a peer at this address
 	latency    latency
-	lanes      [classes]lane
+	conns      [classes]outbound
 }
 
-// lane holds a remote's connection of one class.
-type lane struct {
+// outbound holds a remote's connection of one class.
+type outbound struct {
 	link atomic.Pointer[link] // nil: not connected; set under the mutex
 	poke chan struct{}        // capacity 1: dial now; empty while link is set
 
@@ -64,7 +64,7 @@ type lane struct {
 func New(o Options, h Handler) *Peers {
 	p := &Peers{
 		opt: o.withDefaults(), handler: h, epoch: time.Now(),
-		changed: make(chan struct{}, 1), nudge: make(chan struct{}, 1),
+		changed: make(chan struct{}, 1), wakeSweeper: make(chan struct{}, 1),
 	}
 	p.table.Store(&map[string]*remote{})
 	p.mu.links = make(map[*link]struct{})
@@ -89,8 +89,8 @@ func (p *Peers) SetPeers(addrs map[string]string) {
 		r := old[name]
 		if r == nil || r.addr != addr {
 			r = &remote{name: name, addr: addr, since: p.now()}
-			for i := range r.lanes {
-				r.lanes[i].poke = make(chan struct{}, 1)
+			for i := range r.conns {
+				r.conns[i].poke = make(chan struct{}, 1)
 			}
 		}
 		table[name] = r
@@ -134,7 +134,7 @@ func (p *Peers) Call(to string, class Class, kind uint8, body []byte, deadline t
 		done(Reply{Err: err})
 		return
 	}
-	p.watch()
+	p.startSweeping()
 }
 
 func (p *Peers) link(name string, class Class) *link {
@@ -142,7 +142,7 @@ func (p *Peers) link(name string, class Class) *link {
 	if r == nil {
 		return nil
 	}
-	return r.lanes[class].link.Load()
+	return r.conns[class].link.Load()
 }
 
 // Up reports whether a peer can be expected to answer: its foreground connection is
@@ -151,7 +151,7 @@ func (p *Peers) link(name string, class Class) *link {
 // soon down, before its calls time out, and up again with the first byte it sends.
 func (p *Peers) Up(name string) bool {
 	l := p.link(name, Foreground)
-	return l != nil && !l.suspect.Load() && !l.leaving.Load() && !l.unmet.Load()
+	return l != nil && !l.suspect.Load() && !l.leaving.Load() && !l.unverified.Load()
 }
 
 // Left reports whether a peer has said that it is stopping, and has not been connected since.
@@ -160,7 +160,7 @@ func (p *Peers) Left(name string) bool {
 	if r == nil {
 		return false
 	}
-	lane := &r.lanes[Foreground]
+	lane := &r.conns[Foreground]
 	lane.mu.Lock()
 	defer lane.mu.Unlock()
 	if l := lane.link.Load(); l != nil {
@@ -240,16 +240,16 @@ func (p *Peers) Run(ctx context.Context) error {
 	p.mu.stopping = true
 	p.mu.Unlock()
 	// Requests being served may need other nodes, so the dialled connections end last.
-	p.finish(&inbound, true)
-	p.finish(&outbound, false)
+	p.drainLinks(&inbound, true)
+	p.drainLinks(&outbound, false)
 	stopSweeper()
 	sweeper.Wait()
 	return err
 }
 
-// finish drains the accepted, or the dialled, connections, fails those that
+// drainLinks drains the accepted, or the dialled, connections, fails those that
 // take too long, and joins their goroutines.
-func (p *Peers) finish(wg *sync.WaitGroup, accepted bool) {
+func (p *Peers) drainLinks(wg *sync.WaitGroup, accepted bool) {
 	links := slices.DeleteFunc(p.links(nil), func(l *link) bool { return l.accepted != accepted })
 	for _, l := range links {
 		l.drain()
@@ -272,9 +272,9 @@ func (p *Peers) finish(wg *sync.WaitGroup, accepted bool) {
 	<-joined
 }
 
-// add registers an open connection. It reports false if p is shutting down, or
+// register registers an open connection. It reports false if p is shutting down, or
 // too many are open.
-func (p *Peers) add(l *link) bool {
+func (p *Peers) register(l *link) bool {
 	p.mu.Lock()
 	if p.mu.stopping {
 		p.mu.Unlock()
@@ -285,7 +285,7 @@ func (p *Peers) add(l *link) bool {
 	for o := range p.mu.links {
 		if o.accepted && l.accepted {
 			inbound++
-			if o.who == l.who && o.class == l.class {
+			if o.remoteID == l.remoteID && o.class == l.class {
 				older = o
 			}
 		}
@@ -296,7 +296,7 @@ func (p *Peers) add(l *link) bool {
 	}
 	p.mu.links[l] = struct{}{}
 	p.mu.Unlock()
-	signal(p.nudge)
+	signal(p.wakeSweeper)
 	if older != nil {
 		// A node has one connection of each class: the older one is dead, even if nobody
 		// told this end.
@@ -305,7 +305,7 @@ func (p *Peers) add(l *link) bool {
 	return true
 }
 
-func (p *Peers) remove(l *link) {
+func (p *Peers) unregister(l *link) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.mu.links, l)
@@ -323,9 +323,9 @@ func (p *Peers) links(dst []*link) []*link {
 	return dst
 }
 
-// watch makes the sweeper check the deadlines of calls.
-func (p *Peers) watch() {
+// startSweeping makes the sweeper check the deadlines of calls.
+func (p *Peers) startSweeping() {
 	if !p.sweeping.Load() && p.sweeping.CompareAndSwap(false, true) {
-		signal(p.nudge)
+		signal(p.wakeSweeper)
 	}
 }

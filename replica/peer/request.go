@@ -53,7 +53,7 @@ const (
 )
 
 // Delayed tells the caller why the answer takes long. If the reason is Busy, the caller
-// waits for busyLasts more, beyond the deadline if need be. Delayed may be called at any
+// waits for busyExtension more, beyond the deadline if need be. Delayed may be called at any
 // time, and does nothing once the request is answered.
 func (r *Request) Delayed(why Delay) {
 	if r.link != nil && !r.answered.Load() {
@@ -81,7 +81,7 @@ func (l *link) answer(f frame, served bool) {
 	}
 	wake := false
 	if l.mu.err == nil {
-		if len(f.body) > l.maxBody() || len(f.body) > 0 && l.full(len(f.body)) {
+		if len(f.body) > l.maxBody() || len(f.body) > 0 && l.queueFull(len(f.body)) {
 			f.typ, f.kind, f.body = frameLost, 0, nil
 			l.mu.overloads++
 		}
@@ -127,7 +127,7 @@ func (l *link) receiveRequest(f frame, _ int64) error {
 	}
 	r := &l.slab[0]
 	l.slab = l.slab[1:]
-	r.From, r.Class, r.Kind, r.Body, r.Sent = l.who, l.class, f.kind, f.body, f.clock
+	r.From, r.Class, r.Kind, r.Body, r.Sent = l.remoteID, l.class, f.kind, f.body, f.clock
 	r.link, r.id = l, f.id
 	l.handler(r)
 	r.Body = nil // whoever keeps it would see it change

@@ -58,7 +58,7 @@ func (p *Peers) Stats() []Stats {
 	for name, r := range *p.table.Load() {
 		for class := range Class(classes) {
 			s := Stats{Name: name, Addr: r.addr, Class: class, Known: time.Duration(p.now() - r.since)}
-			r.lanes[class].describe(&s)
+			r.conns[class].describe(&s)
 			a := r.latency.overall()
 			s.Latency, s.LateAfter = time.Duration(a.mean), a.late()
 			all = append(all, s)
@@ -66,7 +66,7 @@ func (p *Peers) Stats() []Stats {
 	}
 	for _, l := range p.links(nil) {
 		if l.accepted {
-			s := Stats{Name: l.who.Name, Class: l.class, Accepted: true}
+			s := Stats{Name: l.remoteID.Name, Class: l.class, Accepted: true}
 			if a := l.conn.RemoteAddr(); a != nil {
 				s.Addr = a.String()
 			}
@@ -81,13 +81,13 @@ func (p *Peers) Stats() []Stats {
 }
 
 // describe fills in what a lane and its connection know.
-func (n *lane) describe(s *Stats) {
+func (n *outbound) describe(s *Stats) {
 	n.mu.Lock()
 	l, lastErr, left := n.link.Load(), n.mu.lastErr, n.mu.left
 	s.Dials, s.Met, s.AllTimeouts = n.mu.dials, n.mu.met, n.mu.timeouts
 	n.mu.Unlock()
 	if lastErr != nil {
-		s.LastError, s.Apart = lastErr.Error(), apart(lastErr)
+		s.LastError, s.Apart = lastErr.Error(), incompatibility(lastErr)
 	}
 	if l == nil {
 		s.OtherSecret = errors.Is(lastErr, ErrWrongSecret)
@@ -139,7 +139,7 @@ func cmpBool(a, b bool) int {
 
 // describe fills in what the connection itself knows.
 func (l *link) describe(s *Stats) {
-	s.Actor, s.Version = l.who.Actor, l.version
+	s.Actor, s.Version = l.remoteID.Actor, l.version
 	s.Connected, s.Suspect = true, l.suspect.Load() || l.leaving.Load()
 	s.For = time.Duration(l.now() - l.since)
 	s.FramesIn, s.BytesIn = l.framesIn.Load(), l.bytesIn.Load()

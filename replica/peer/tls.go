@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// secure wraps conn into TLS if that is asked for. addr is the address dialled, or empty on the
+// wrapTLS wraps conn into TLS if that is asked for. addr is the address dialled, or empty on the
 // accepting end. whom is the other end's name, or words for it.
-func (o *Options) secure(ctx context.Context, conn net.Conn, addr, whom string) (net.Conn, error) {
+func (o *Options) wrapTLS(ctx context.Context, conn net.Conn, addr, whom string) (net.Conn, error) {
 	if o.TLS == nil {
 		return conn, nil
 	}
@@ -25,7 +25,7 @@ func (o *Options) secure(ctx context.Context, conn net.Conn, addr, whom string) 
 	if err == nil {
 		return t, nil
 	}
-	err = o.explain(fmt.Errorf("tls: %w", err), whom)
+	err = o.explainTLS(fmt.Errorf("tls: %w", err), whom)
 	if addr == "" {
 		return nil, refuse(conn, err) // who speaks no TLS can read it
 	}
@@ -50,17 +50,17 @@ func clientConfig(c *tls.Config, addr string) *tls.Config {
 	return c
 }
 
-// explain returns err as a *HandshakeError in plain words if a certificate was refused, or if only
+// explainTLS returns err as a *HandshakeError in plain words if a certificate was refused, or if only
 // one end uses TLS. Otherwise it returns err. An end that dials learns only from its first read that
 // its own certificate was refused.
-func (o *Options) explain(err error, whom string) error {
+func (o *Options) explainTLS(err error, whom string) error {
 	var bad *tls.CertificateVerificationError
 	var header tls.RecordHeaderError
 	var alert *net.OpError
 	detail := ""
 	switch {
 	case errors.As(err, &bad):
-		detail = fmt.Sprintf("%s refuses the certificate of %s: it %s", o.Self.Name, whom, flaw(bad.UnverifiedCertificates[0], bad.Err))
+		detail = fmt.Sprintf("%s refuses the certificate of %s: it %s", o.Self.Name, whom, describeFlaw(bad.UnverifiedCertificates[0], bad.Err))
 	case errors.As(err, &header) && string(header.RecordHeader[:len(magic)]) == magic:
 		detail = fmt.Sprintf("%s uses TLS, and %s does not: %s", o.Self.Name, whom, allOrNone)
 	case errors.As(err, &alert) && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate"):

@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// unread reports whether something has arrived that the reader has not come to yet.
-func (l *link) unread() (some bool) {
+// hasUnread reports whether something has arrived that the reader has not come to yet.
+func (l *link) hasUnread() (some bool) {
 	conn := l.conn
 	if t, ok := conn.(*tls.Conn); ok {
 		conn = t.NetConn()

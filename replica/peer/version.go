@@ -47,8 +47,8 @@ func (r Range) Common(with Range) (Version, bool) {
 	return v, v >= max(r.Oldest, with.Oldest)
 }
 
-// first is what a node speaks if it says nothing about versions: it is of the first release.
-var first = Range{1, 1}
+// firstVersion is what a node speaks if it says nothing about versions: it is of the first release.
+var firstVersion = Range{1, 1}
 
 // A hello has no room for a range, as the first release refuses every hello that is not exactly
 // in its form, and would not tell its operator why. But it takes any nonce, so the last bytes of
@@ -81,7 +81,7 @@ func newNonce(r Range, start uint64) (n [nonceLen]byte) {
 // speaks returns what the sender of a hello speaks.
 func (h *hello) speaks() Range {
 	if binary.LittleEndian.Uint64(h.nonce[sumAt:]) != xxhash.Sum64(h.nonce[:sumAt]) {
-		return first
+		return firstVersion
 	}
 	return Range{Version(h.nonce[rangeAt]), Version(h.nonce[rangeAt+1])}
 }
@@ -89,8 +89,8 @@ func (h *hello) speaks() Range {
 // start returns which start of its process the sender of a hello says.
 func (h *hello) start() uint64 { return binary.LittleEndian.Uint64(h.nonce[startAt:]) }
 
-// agree returns the version to speak with the sender of h.
-func (o *Options) agree(h *hello) (Version, error) {
+// negotiateVersion returns the version to speak with the sender of h.
+func (o *Options) negotiateVersion(h *hello) (Version, error) {
 	theirs := h.speaks()
 	v, ok := o.Speaks.Common(theirs)
 	if !ok {
@@ -108,9 +108,9 @@ func TooFarApart(a string, speaks Range, b string, speaksToo Range) string {
 	return fmt.Sprintf("%s speaks protocol version %v, %s speaks %v: upgrade %s one release at a time, until they have one in common", a, speaks, b, speaksToo, a)
 }
 
-// apart returns what is to be done about a connection that fails, in plain words, if the reason is
+// incompatibility returns what is to be done about a connection that fails, in plain words, if the reason is
 // that the two nodes have no version in common, or refuse each other's certificates.
-func apart(err error) string {
+func incompatibility(err error) string {
 	var h *HandshakeError
 	if errors.As(err, &h) && (h.Reason == ErrWrongVersion || h.Reason == ErrTLS) {
 		return h.Detail
@@ -126,8 +126,8 @@ func apart(err error) string {
 // kind, and a node serves the kinds of all versions that it speaks.
 func (p *Peers) Speaks(name string, v Version) bool {
 	if r := (*p.table.Load())[name]; r != nil {
-		for i := range r.lanes {
-			if l := r.lanes[i].link.Load(); l != nil {
+		for i := range r.conns {
+			if l := r.conns[i].link.Load(); l != nil {
 				return l.version >= v
 			}
 		}

@@ -27,7 +27,7 @@ func TestNonceSaysWhatIsSpoken(t *testing.T) {
 		}
 		bit := rapid.IntRange(0, 8*nonceLen-1).Draw(t, "bit")
 		h.nonce[bit/8] ^= 1 << (bit % 8)
-		if got := h.speaks(); got != first {
+		if got := h.speaks(); got != firstVersion {
 			t.Fatalf("a nonce that only looks like it says %v", got)
 		}
 	})
@@ -74,8 +74,8 @@ func TestVersionsMeetOrSayWhyNot(t *testing.T) {
 // A node of the first version sends no range: its hello is the same as ever.
 func TestFirstVersionSaysNothing(t *testing.T) {
 	for range 100 {
-		h := hello{nonce: newNonce(first, 0)}
-		if h.speaks() != first {
+		h := hello{nonce: newNonce(firstVersion, 0)}
+		if h.speaks() != firstVersion {
 			t.Fatal("a random nonce passes for a range")
 		}
 	}
