@@ -47,7 +47,7 @@ func (p *Peers) accept(ctx context.Context, wg *sync.WaitGroup) error {
 	}
 }
 
-// serveInbound finds out who opened a connection, and serves it until it ends.
+// serveInbound runs the handshake on an accepted connection, and serves it until it ends.
 func (p *Peers) serveInbound(ctx context.Context, raw net.Conn, handshakes <-chan struct{}) {
 	conn := raw
 	var who hello
@@ -80,12 +80,12 @@ func (p *Peers) serveInbound(ctx context.Context, raw net.Conn, handshakes <-cha
 	p.opt.Logger.Debug("connection from peer ended", "peer", who.self.Name, "class", who.class, "error", err)
 }
 
-// discardInput reads what whoever was refused has sent meanwhile. Otherwise closing the connection could
-// reset it before the other end has read why.
+// discardInput reads what a refused peer has sent meanwhile. Otherwise closing the connection
+// could reset it before the peer has read the refusal.
 func discardInput(conn net.Conn) { _, _ = io.CopyN(io.Discard, conn, maxDiscard) }
 
-// logRefused logs that a connection was not accepted, each reason once a minute for each host. As
-// anybody can open connections, it logs at most once a second.
+// logRefused logs that a connection was not accepted, each reason once a minute for each host.
+// Anybody can open connections, so it also logs at most once a second.
 func (p *Peers) logRefused(from net.Addr, err error) {
 	now, what := p.now(), hostOf(from)+err.Error()
 	p.mu.Lock()
@@ -103,7 +103,7 @@ func (p *Peers) logRefused(from net.Addr, err error) {
 	}
 }
 
-// hostOf returns an address without its port, which is another one for every connection.
+// hostOf returns an address without its port, which differs for every connection.
 func hostOf(a net.Addr) string {
 	if host, _, err := net.SplitHostPort(a.String()); err == nil {
 		return host

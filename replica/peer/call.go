@@ -7,10 +7,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the dialling end of a link: it sends requests and is told how
-// they ended.
+// This file is the client side of a link: it sends requests and receives their replies.
 
-// Reply is how a call ended.
+// Reply is the result of a call.
 type Reply struct {
 	Body  []byte // valid only inside done
 	Err   error  // nil, or one of this package's call errors, or a *RemoteError
@@ -18,9 +17,9 @@ type Reply struct {
 	page  **Page // the reader's page, which holds the Body if it is large
 }
 
-// Keep, called inside done, returns the Body for use after done. If the Body takes much of
-// the page that it came in, Keep also returns that page, which the caller may Recycle when
-// it needs the Body no more. Otherwise the Body is a copy, and page is nil.
+// Keep, called inside done, returns the Body for use after done. If the Body fills much of the
+// page that it came in, Keep also returns that page, which the caller may Recycle when it no
+// longer needs the Body. Otherwise the Body is a copy, and page is nil.
 func (r *Reply) Keep() (body []byte, page *Page) {
 	if r.page == nil || len(r.Body) < pageSize/2 {
 		return bytes.Clone(r.Body), nil
@@ -29,8 +28,8 @@ func (r *Reply) Keep() (body []byte, page *Page) {
 	return r.Body, page
 }
 
-// call sends a request and keeps done until it is answered. It returns an
-// error, and forgets done, when the request certainly is not sent.
+// call queues a request, and keeps done until it is answered. If it returns an error, the
+// request was certainly not sent, and done is not called.
 func (l *link) call(kind uint8, body []byte, stamp version.Timestamp, now, deadline int64, done func(Reply)) error {
 	if len(body) > l.maxBody() {
 		return ErrTooLarge
@@ -110,8 +109,8 @@ func (l *link) receiveReply(f frame, at int64) error {
 	return nil
 }
 
-// receiveGoodbye handles the other end's goodbye: no more requests are sent, and the connection is
-// closed when all calls in flight are answered.
+// receiveGoodbye handles the other end's goodbye: no more requests are sent, and the connection
+// is closed when all calls in flight are answered.
 func (l *link) receiveGoodbye() error {
 	l.leaving.Store(true)
 	l.mu.Lock()
@@ -120,7 +119,7 @@ func (l *link) receiveGoodbye() error {
 	return l.checkGoodbyeDone()
 }
 
-// checkGoodbyeDone returns errLeft if the other end said goodbye and no call is in flight, else nil.
+// checkGoodbyeDone returns errLeft if the other end has said goodbye and no call is in flight.
 func (l *link) checkGoodbyeDone() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,7 +129,7 @@ func (l *link) checkGoodbyeDone() error {
 	return nil
 }
 
-// reply returns what a frame that ends a call tells its caller.
+// reply converts a frame that ends a call into the caller's Reply.
 func (f *frame) reply() Reply {
 	switch f.typ {
 	case frameReply:

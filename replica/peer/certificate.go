@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// CheckCertificate finds out whether other nodes will accept a node's certificate when they connect
-// to it at host, and when it connects to them. authorities are those that all nodes know. The error
-// names everything that is wrong, each as the end of a sentence about the certificate. Otherwise
-// CheckCertificate returns the chain from the certificate to its authority.
+// CheckCertificate checks whether other nodes will accept a node's certificate, both as a
+// server at host and as a client. authorities are the CAs that all nodes trust. The error names
+// everything that is wrong, each as the end of a sentence about the certificate. On success it
+// returns the chain from the certificate to its CA.
 func CheckCertificate(own tls.Certificate, authorities *x509.CertPool, host string) ([]*x509.Certificate, error) {
 	leaf, between := own.Leaf, x509.NewCertPool()
 	for _, der := range own.Certificate[1:] {
-		if c, err := x509.ParseCertificate(der); err == nil { // others skip what they cannot read, too
+		if c, err := x509.ParseCertificate(der); err == nil { // crypto/tls skips what it cannot parse, too
 			between.AddCert(c)
 		}
 	}
@@ -37,7 +37,7 @@ func CheckCertificate(own tls.Certificate, authorities *x509.CertPool, host stri
 		for _, use := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
 			if _, err := verify(use); err != nil {
 				wrong(err)
-				break // one cure for both
+				break // the advice is the same for both
 			}
 		}
 	}
@@ -47,13 +47,13 @@ func CheckCertificate(own tls.Certificate, authorities *x509.CertPool, host stri
 	return slices.MaxFunc(chains, func(a, b []*x509.Certificate) int { return byEnd(ExpiresFirst(a), ExpiresFirst(b)) }), nil
 }
 
-// ExpiresFirst returns the certificate of a chain after which the chain is of no use any more.
+// ExpiresFirst returns the certificate of a chain that expires first.
 func ExpiresFirst(chain []*x509.Certificate) *x509.Certificate { return slices.MinFunc(chain, byEnd) }
 
 func byEnd(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 
-// describeFlaw says why a node refuses a certificate, and what to do about it, as the end of a sentence
-// about the certificate.
+// describeFlaw says why a node refuses a certificate, and what to do about it, as the end of a
+// sentence about the certificate.
 func describeFlaw(c *x509.Certificate, err error) string {
 	var host x509.HostnameError
 	var invalid x509.CertificateInvalidError
@@ -82,10 +82,11 @@ func describeFlaw(c *x509.Certificate, err error) string {
 	return "is not accepted: " + strings.TrimPrefix(err.Error(), "x509: ")
 }
 
-// formatMinute prints a time as people write it in a calendar, with the hour, as it may be today.
+// formatMinute prints a date with the time of day, because the date may be today.
 func formatMinute(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") }
 
-// subjectAltNames returns the names and addresses that a certificate is valid for. Its common name is none.
+// subjectAltNames lists the names and addresses that a certificate is valid for. The common
+// name does not count.
 func subjectAltNames(c *x509.Certificate) string {
 	all := slices.Clone(c.DNSNames)
 	for _, ip := range c.IPAddresses {

@@ -11,14 +11,14 @@ import (
 	"time"
 )
 
-// dialling is a remote whose connections are being kept up.
+// dialling is a remote whose connections are being kept open.
 type dialling struct {
 	*remote
 	cancel context.CancelFunc
 }
 
-// dialAll keeps a connection of each class to each remote of the table, until
-// ctx ends or the listener failed.
+// dialAll keeps a connection of each class to each remote of the table, until ctx ends or the
+// listener fails.
 func (p *Peers) dialAll(ctx context.Context, wg *sync.WaitGroup, failed <-chan error) error {
 	running := make(map[string]dialling)
 	for {
@@ -62,8 +62,8 @@ func cancelAll(running map[string]dialling) {
 	}
 }
 
-// keepConnected dials until ctx ends: again at once when the peer has shown up
-// here, or else after a pause that doubles with every failure.
+// keepConnected dials until ctx ends. It retries with exponential backoff, or at once when the
+// peer has connected to this node.
 func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
 	lane := &r.conns[class]
 	pause := backoffMin
@@ -95,8 +95,8 @@ func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
 	}
 }
 
-// connect dials, introduces itself, and serves the connection until it ends.
-// It returns whether it was established, and why it is not any more.
+// connect dials, runs the handshake, and serves the connection until it ends. It returns
+// whether the connection was established, and why it ended.
 func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, error) {
 	dctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
@@ -136,7 +136,7 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 	lane := &r.conns[class]
 	lane.connected(l)
 	defer lane.disconnected(l)
-	if ctx.Err() != nil { // whoever cancelled may have looked before the link was there
+	if ctx.Err() != nil { // the canceller may have looked for the link before it was set
 		l.fail(errRemoved)
 	}
 	if class == Foreground {
@@ -145,7 +145,8 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 	return true, l.run()
 }
 
-// pokeDialler lets a dialler that pauses try now: its peer has just been here.
+// pokeDialler ends the backoff of a peer's diallers, because the peer has just connected to
+// this node.
 func (p *Peers) pokeDialler(name string) {
 	if r := (*p.table.Load())[name]; r != nil {
 		for i := range r.conns {
@@ -154,8 +155,8 @@ func (p *Peers) pokeDialler(name string) {
 	}
 }
 
-// connected makes l the lane's link. It removes an earlier poke, which would otherwise
-// cancel the pause after the link ends.
+// connected makes l the current link. It removes an earlier poke, which would otherwise cancel
+// the backoff after the link ends.
 func (n *outbound) connected(l *link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -167,7 +168,7 @@ func (n *outbound) connected(l *link) {
 	}
 }
 
-// disconnected takes l from the lane, and keeps what outlasts a connection.
+// disconnected clears the current link, and keeps the statistics that outlast it.
 func (n *outbound) disconnected(l *link) {
 	var last Stats
 	l.describe(&last)
@@ -178,7 +179,7 @@ func (n *outbound) disconnected(l *link) {
 	n.mu.timeouts += last.Timeouts
 }
 
-// tryNow ends the pause, or the next one, of a lane that is not connected.
+// tryNow ends the current or next backoff, unless there is a connection.
 func (n *outbound) tryNow() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -208,22 +209,22 @@ func (p *Peers) runOnConnect(l *link) {
 	l.unverified.Store(false)
 }
 
-// logFailureAfter is how long a peer that was not connected to yet may be silent before
-// that is logged: nodes that are started together wait for each other.
+// logFailureAfter is how long dialling a peer that was never connected may fail before that is
+// logged. Nodes that are started together wait for each other.
 const logFailureAfter = 5 * time.Second
 
-// dialLog logs why there is no connection to a peer: each reason once. After it has logged
-// that a peer is gone, it does not log that this peer cannot be reached.
+// dialLog logs why there is no connection to a peer, each reason once. After it has logged that
+// a peer is gone, it does not log that the peer is unreachable.
 type dialLog struct {
 	log   *slog.Logger
 	quiet bool // only one of a peer's connections logs
 
-	gone       bool          // it was logged that the peer is gone
-	lastReason string        // the last reason
+	gone       bool // it was logged that the peer is gone
+	lastReason string
 	since      time.Duration // of the first failure in a row; 0: none
 }
 
-// recordFailure takes in why a connection ended, or could not be made.
+// recordFailure records why a connection ended, or could not be made.
 func (n *dialLog) recordFailure(connected bool, err error, now time.Duration) {
 	var refused *HandshakeError
 	if connected || n.since == 0 {

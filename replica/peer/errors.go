@@ -4,9 +4,8 @@ import (
 	"errors"
 )
 
-// What a call's done function is told, to be compared with errors.Is. If [NotSent] reports
-// true, the request certainly had no effect. Otherwise it may have had one, and the caller
-// must not repeat it.
+// The errors of a call, to be compared with errors.Is. If [NotSent] reports true, the request
+// certainly had no effect. Otherwise it may have had one, and the caller must not repeat it.
 var (
 	// ErrUnreachable: no connection to the peer is up, or it went down before
 	// the request was handed to it, or the peer is shutting down.
@@ -16,8 +15,8 @@ var (
 	ErrOverloaded = errors.New("peer is overloaded")
 	// ErrTooLarge: the body does not fit into a frame ([Options].MaxFrame).
 	ErrTooLarge = errors.New("the message is larger than the limit between nodes of 516 MiB (128 MiB with a node of the previous release)")
-	// ErrLate: the deadline was over before the request was handed over. This process may
-	// have been held up.
+	// ErrLate: the deadline passed before the request was queued. This process may have been
+	// paused.
 	ErrLate = errors.New("the time for the request was over before it was sent")
 	// ErrLost: the connection, or the reply, was lost after the request had
 	// been handed over.
@@ -35,7 +34,7 @@ func NotSent(err error) bool {
 // transport only carries them.
 type Code uint8
 
-// RemoteError is a handler's answer by [Request.Fail].
+// RemoteError is the error that a handler returned with [Request.Fail].
 type RemoteError struct {
 	Code Code
 	Text string // at most 1024 bytes

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// sweep answers the calls whose deadline is over and keeps connections alive, until ctx
-// ends. It ticks only as often as necessary: every sweepEvery while calls are in flight,
-// every keepAliveEvery while there are connections, otherwise never. Calls do not delay
-// keepAlive, because the other end counts on hearing something in time.
+// sweep is the timer loop of the failure detector. It times calls out and keeps connections
+// alive, until ctx ends. It ticks only as often as necessary: every sweepEvery while calls are
+// in flight, every keepAliveEvery while there are connections, otherwise never. Calls do not
+// delay keepAlive, because the other end expects to hear something in time.
 func (p *Peers) sweep(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -40,8 +40,8 @@ func (p *Peers) sweep(ctx context.Context) {
 		links = p.links(links)
 		now := p.now()
 		if now-kept >= int64(keepAliveEvery) {
-			// If this node itself was held up, it still has to read what peers sent
-			// meanwhile, so they must not fail yet.
+			// If this process was paused, it has not yet read what peers sent meanwhile, so
+			// their connections must not fail yet.
 			punctual := now-kept < 2*int64(keepAliveEvery)
 			kept = now
 			for _, l := range links {
@@ -56,8 +56,8 @@ func (p *Peers) sweep(ctx context.Context) {
 	}
 }
 
-// expireCalls answers the calls whose deadline is over and notes when none is left
-// in flight.
+// expireCalls times out the calls of all links, and stops the fast ticks when none is in
+// flight.
 func (p *Peers) expireCalls(now, tick int64, links []*link, scratch []call) []call {
 	if p.expireAll(now, tick, links, &scratch) {
 		return scratch
@@ -84,51 +84,51 @@ func (p *Peers) expireAll(now, tick int64, links []*link, scratch *[]call) (busy
 	return busy
 }
 
-// Pings tell a peer that is down from one that takes its time, because every live process
-// answers them at once. Frozen processes, half-open connections and loss in one direction
-// all leave pings unanswered.
+// Pings distinguish a peer that is down from a slow one, because every live process answers
+// them at once. Frozen processes, half-open connections and loss in one direction all leave
+// pings unanswered.
 const (
-	// pingAfter is how long nothing may be heard from a peer after a call was sent, before
-	// the peer is pinged.
+	// pingAfter is how long a peer may be silent after a call was sent, before it is pinged.
 	pingAfter = 100 * time.Millisecond
-	// suspectAfter is the same before the peer is taken for down, though no call has timed
-	// out yet. A peer that was slow to answer pings, as on a machine with much else to do,
-	// may be silent for longer, up to suspectLast.
+	// suspectAfter is how long it may be silent before it is suspected, although no call has
+	// timed out. A peer that was slow to answer pings, as on an overloaded machine, gets up to
+	// suspectLast.
 	suspectAfter = 300 * time.Millisecond
 	suspectLast  = time.Second
-	// maxSweepStep is how much of the time between two checks counts. If this process itself was
-	// held up, it still has to read what the peer sent meanwhile.
+	// maxSweepStep bounds the time that counts between two sweeps. If this process was paused,
+	// it has not yet read what the peer sent meanwhile.
 	maxSweepStep = 2 * sweepEvery
 )
 
-// silenceTimer is how long a peer has not been heard while calls wait for it. Only the sweeper
-// uses it.
+// silenceTimer measures how long a peer has been silent while calls wait for it. Only the
+// sweeper uses it.
 type silenceTimer struct {
 	from      int64 // when the first call was sent since the peer was last heard
-	quiet     int64 // how long ago that was, as far as the time counts
-	pingDelay int64 // the longest that it took lately to answer a ping
+	quiet     int64 // how long ago that was, without pauses of this process
+	pingDelay int64 // the longest recent time to answer a ping
 	pinged    bool
 	ping      uint64 // where in the connection's stream the ping ends
-	wrote     int64  // when bytes were last written, at the last look
+	wrote     int64  // link.lastWrote at the last sweep
 }
 
-// pingDelayDecay is in how many checks, some seconds' worth, usual loses more than half.
+// pingDelayDecay is the number of sweeps, some seconds' worth, in which pingDelay loses more
+// than half.
 const pingDelayDecay = 256
 
-// reset notes that the peer has been heard.
+// reset records that the peer has been heard.
 func (s *silenceTimer) reset() {
 	s.pingDelay = max(s.quiet-int64(pingAfter), s.pingDelay-s.pingDelay/pingDelayDecay)
 	s.quiet, s.pinged = 0, false
 }
 
-// limit is how long the peer may be silent before it is taken for down.
+// limit is how long the peer may be silent before it is suspected.
 func (s *silenceTimer) limit() int64 {
 	return min(max(int64(suspectAfter), int64(pingAfter)+3*s.pingDelay), int64(suspectLast))
 }
 
-// checkSilence pings a dialled peer that is silent, and suspects one that stays silent. inFlight
-// tells whether calls wait, timedOut whether a call timed out with nothing heard since it
-// was sent. listen reports whether it has to be called again soon.
+// checkSilence pings a dialled peer that is silent, and suspects one that stays silent.
+// inFlight tells whether calls wait, timedOut whether a call timed out with nothing heard since
+// it was sent. It reports whether it has to be called again soon.
 func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again bool) {
 	asked := l.firstAsked.Load()
 	l.mu.Lock()
@@ -150,7 +150,7 @@ func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again boo
 	}
 	wrote := l.lastWrote.Load()
 	if s.pinged && s.ping > written && wrote != s.wrote {
-		tick = 0 // the ping still waits behind other bytes, which the connection takes in
+		tick = 0 // the ping is queued behind other bytes, which are still being written
 	}
 	s.wrote = wrote
 	s.quiet += max(0, min(tick, now-asked))
@@ -171,8 +171,8 @@ func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again boo
 	return true
 }
 
-// markSuspect takes the peer for down, unless it has been heard since. It also pings the peer:
-// whatever that answers, it is up again.
+// markSuspect suspects the peer, unless it has been heard since then. It also pings the peer:
+// any answer ends the suspicion.
 func (l *link) markSuspect(since int64) {
 	l.suspect.Store(true)
 	l.send(frame{typ: framePing})
@@ -181,9 +181,9 @@ func (l *link) markSuspect(since int64) {
 	}
 }
 
-// expireCalls answers the calls whose deadline is over, with scratch as its buffer, and checks
-// whether the peer is silent. tick is how much of the time since the last check counts.
-// expire reports whether it has to be called again soon.
+// expireCalls times out the link's overdue calls, using scratch as a buffer, and checks whether
+// the peer is silent. tick is how much of the time since the last sweep counts. It reports
+// whether it has to be called again soon.
 func (l *link) expireCalls(now, tick int64, scratch []call) (busy bool, _ []call) {
 	l.updateActivity(tick)
 	unread := sync.OnceValue(l.hasUnread)
@@ -209,9 +209,8 @@ func (l *link) expireCalls(now, tick int64, scratch []call) (busy bool, _ []call
 	return l.checkSilence(now, tick, busy, silent), expired
 }
 
-// replyActivity is when a peer last answered a request of each kind. Only the sweeper uses it. It
-// counts time as silence does: after this process itself was held up, answers are still to
-// be read.
+// replyActivity records when a peer last answered a request of each kind. Only the sweeper uses
+// it. Like silenceTimer, it does not count the time for which this process was paused.
 type replyActivity struct {
 	now  int64
 	seen [latencyKinds]uint32 // of link.answers
@@ -229,14 +228,14 @@ func (l *link) updateActivity(tick int64) {
 	}
 }
 
-// slowerBy is how many times as long as its usual answer a peer may be silent that has much to do.
+// slowerBy is how many times its average reply time a suspected peer may be silent.
 const slowerBy = 5
 
-// deadlineExtension returns how much longer to wait for a call at its deadline. The wait ends when the
-// peer has had this call for long without answering any of its kind, or says that its disk
-// hangs. A suspected peer gets no new requests, but is still waited for: it may only be
-// held up, and may have done what it was asked. A peer that has much to do gets more time,
-// because all of its goroutines wait for their turn.
+// deadlineExtension returns how much longer to wait for a call that has reached its deadline.
+// The wait ends when the peer has answered no call of this kind for too long, or says that its
+// disk hangs. A suspected peer gets no new requests, but is still waited for: it may only be
+// paused, and may have executed the request. An overloaded peer gets more time, because all of
+// its goroutines wait to be scheduled.
 func (l *link) deadlineExtension(c *call, now int64) int64 {
 	p := l.opt.Patience(c.kind)
 	if c.delay == DiskHangs {
@@ -255,13 +254,13 @@ func (l *link) deadlineExtension(c *call, now int64) int64 {
 	return more
 }
 
-// keepAlive pings a peer that has been quiet. If mayFail is set, it gives up a peer that
-// stays quiet. The dialler also pings when only it has been quiet, so each end hears
-// something once in keepAliveEvery or two.
+// keepAlive pings a peer that has been quiet. If mayFail is set, it closes the connection to a
+// peer that stays quiet. The dialler also pings when only it has been quiet, so each end hears
+// something every one or two keepAliveEvery.
 func (l *link) keepAlive(now int64, mayFail bool) {
 	since := l.reading.Load()
 	switch quiet := now - since; {
-	case since == 0: // the reader is busy, or holds back
+	case since == 0: // the reader is busy, or paused by backpressure
 	case quiet >= int64(deadAfter) && mayFail:
 		l.fail(errSilent)
 		return

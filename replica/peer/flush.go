@@ -7,18 +7,18 @@ import (
 
 // This file is the goroutine that writes a connection's frames.
 
-// Yielder lets goroutines that are about to add work do so before it is begun, so that more is
-// done at once: one write carries the frames of all, and one batch their cells. Where all
-// processors are busy a yield can take half a second, because Go prefers nearly all other
-// goroutines. Then the Yielder does without for a while.
+// Yielder improves batching: before a batch starts, it yields the processor to goroutines that
+// are about to add to it. So one write carries the frames of all of them, or one commit their
+// cells. Where all processors are busy a yield can take half a second, because the scheduler
+// prefers nearly all other goroutines. Then the Yielder stops yielding for a while.
 type Yielder struct{ after time.Time }
 
 const (
-	longYield     = 10 * time.Millisecond // more than the system gives another process at a time
-	maxYieldPause = 5 * time.Second       // at most
+	longYield     = 10 * time.Millisecond // more than the kernel's time slice
+	maxYieldPause = 5 * time.Second
 )
 
-// Yield returns once goroutines that could run have run, or at once.
+// Yield lets runnable goroutines run, unless yielding is paused.
 func (y *Yielder) Yield() {
 	began := time.Now()
 	if began.Before(y.after) {
@@ -53,8 +53,8 @@ func (l *link) flush() {
 	}
 }
 
-// swapBuffers takes what is queued. If that is nothing, it returns nil, and the flusher must be
-// woken again.
+// swapBuffers returns the queued frames, and leaves an empty buffer in their place. If nothing
+// is queued it returns nil, and the flusher must be woken again.
 func (l *link) swapBuffers() ([]byte, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -80,8 +80,8 @@ func (l *link) swapBuffers() ([]byte, error) {
 	return buf, nil
 }
 
-// write writes frames. Each chunk has its own deadline: a slow peer may take its time for a
-// large frame, but not one that takes nothing at all.
+// write writes frames. Each chunk has its own deadline: a slow peer may take long over a large
+// frame, but one that reads nothing times out.
 func (l *link) write(buf []byte) error {
 	addChecksums(buf)
 	for rest := buf; len(rest) > 0; {
@@ -99,8 +99,8 @@ func (l *link) write(buf []byte) error {
 	return nil
 }
 
-// recordWritten notes that n bytes of buf were written. It keeps buf for reuse when all of it is,
-// and lets the reader go on if it waited for that.
+// recordWritten accounts for n written bytes of buf. It keeps buf for reuse once all of it is
+// written, and resumes a reader that backpressure has paused.
 func (l *link) recordWritten(n int, buf []byte, whole bool) {
 	l.mu.Lock()
 	l.mu.writing -= n

@@ -56,8 +56,8 @@ type frame struct {
 	page      **Page // received: the reader's page, which holds the body if it is large
 }
 
-// appendFrame appends a frame without its checksum, which seal adds outside of
-// the connection's lock. The caller has checked that the body is not too large.
+// appendFrame appends a frame without its checksum, which addChecksums fills in outside of the
+// connection's lock. The caller has checked that the body is not too large.
 func appendFrame(dst []byte, f frame) []byte {
 	at := len(dst)
 	dst = slices.Grow(dst, maxOverhead+len(f.body))

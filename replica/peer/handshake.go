@@ -11,8 +11,7 @@ import (
 	"time"
 )
 
-// The two ends prove themselves under different labels, so that neither's
-// proof can be sent back to it as the other's.
+// The two ends compute their proofs under different labels, which prevents a reflection attack.
 const (
 	labelDialler  = "dynaring peer dialler"
 	labelAcceptor = "dynaring peer acceptor"
@@ -31,8 +30,8 @@ func prove(secret []byte, label string, dialler, acceptor []byte) []byte {
 	return m.Sum(nil)
 }
 
-// clientHandshake does the dialler's part of the handshake with whom. It returns the identity of the
-// other end, and the version to speak.
+// clientHandshake runs the dialler's side of the handshake with the node called whom. It
+// returns the identity of the other end, and the version to speak.
 func clientHandshake(conn net.Conn, o *Options, whom string, class Class) (Identity, Version, error) {
 	secret := o.secrets()[0]
 	mine := hello{class: class, secret: len(secret) > 0, self: o.Self, nonce: newNonce(o.Speaks, o.Self.Start), whom: whom}
@@ -72,8 +71,8 @@ func clientHandshake(conn net.Conn, o *Options, whom string, class Class) (Ident
 	return h.self, v, nil
 }
 
-// serverHandshake does the acceptor's part of the handshake. It returns what the
-// other end said of itself, and the version to speak.
+// serverHandshake runs the acceptor's side of the handshake. It returns the other end's hello,
+// and the version to speak.
 func serverHandshake(conn net.Conn, o *Options) (hello, Version, error) {
 	theirs, body, err := readMessage(conn, msgHello)
 	if err != nil {
@@ -114,8 +113,8 @@ func serverHandshake(conn net.Conn, o *Options) (hello, Version, error) {
 	return h, v, nil
 }
 
-// secrets returns the secrets that this node knows, the one to prove first; an empty one where there
-// is none.
+// secrets returns the secrets that this node knows, beginning with the one that it proves.
+// Without any, it returns one empty secret.
 func (o *Options) secrets() [][]byte {
 	if o.Secrets != nil {
 		if all := o.Secrets(); len(all) > 0 {
@@ -125,7 +124,8 @@ func (o *Options) secrets() [][]byte {
 	return [][]byte{nil}
 }
 
-// checkHello does the checks of a hello that both ends make, and returns the version to speak.
+// checkHello makes the checks of a hello that both ends share, and returns the version to
+// speak.
 func (o *Options) checkHello(h *hello) (Version, error) {
 	switch {
 	case h.self.Cluster != o.Self.Cluster:
@@ -136,8 +136,8 @@ func (o *Options) checkHello(h *hello) (Version, error) {
 	return o.negotiateVersion(h)
 }
 
-// refuse tells the other end why it is refused, as far as it may know, and returns err. It
-// does not matter if the message is lost: the connection is closed either way.
+// refuse sends the other end the reason of a HandshakeError, and returns err. It does not
+// matter if the message is lost: the connection is closed either way.
 func refuse(conn net.Conn, err error) error {
 	var h *HandshakeError
 	if errors.As(err, &h) {
@@ -148,8 +148,8 @@ func refuse(conn net.Conn, err error) error {
 	return err
 }
 
-// withHandshakeTimeout runs a handshake on conn, bounded by connectTimeout and ctx. When it returns,
-// nothing else sets conn's deadlines any more, so the caller can.
+// withHandshakeTimeout runs a handshake on conn, bounded by connectTimeout and ctx. When it
+// returns, nothing else sets conn's deadlines any more, so the caller can.
 func withHandshakeTimeout(ctx context.Context, conn net.Conn, handshake func() error) error {
 	conn.SetDeadline(time.Now().Add(connectTimeout))
 	aborted := make(chan struct{})
@@ -168,8 +168,8 @@ func withHandshakeTimeout(ctx context.Context, conn net.Conn, handshake func() e
 	return err
 }
 
-// Namesake reports whether a process at addr acts as the same member as this node, o.Self: in the same
-// cluster, under the same name. It asks no longer than ctx lasts; without an answer the result is false.
+// Namesake reports whether a process at addr claims to be the same member as o.Self: same
+// cluster, same name. Without an answer before ctx ends, the result is false.
 func Namesake(ctx context.Context, o Options, addr string) bool {
 	o = o.withDefaults()
 	conn, err := o.Dial(ctx, addr)

@@ -50,13 +50,13 @@ const (
 
 	flagSecret = 1
 
-	tlsHandshake = 22 // the first byte of whoever uses TLS; then comes its version, 3.x
+	tlsHandshake = 22 // the first byte of a TLS connection; its version, 3.x, follows
 )
 
 // reasons maps a refusal's reason byte, which is the index, to its sentinel.
 var reasons = [...]error{ErrNotPeer, ErrWrongVersion, ErrWrongCluster, ErrWrongName, ErrWrongSecret, ErrTLS, ErrNamesake}
 
-// hello is one end's half of the introduction.
+// hello is the first message of each end.
 type hello struct {
 	class  Class
 	secret bool
@@ -148,8 +148,8 @@ func readMessage(r io.Reader, want byte) (whole, body []byte, err error) {
 	return whole, body, nil
 }
 
-// refusal returns the message that tells the other end why it was refused, or
-// nil if it need not, or must not, be told.
+// refusal returns the message that tells the other end why it was refused, or nil if the
+// refusal came from there or has no reason code.
 func refusal(e *HandshakeError) []byte {
 	for i, r := range reasons {
 		if r == e.Reason && !e.Remote {
@@ -166,8 +166,8 @@ func decodeRefusal(b []byte) *HandshakeError {
 	return &HandshakeError{Reason: reasons[b[0]], Detail: printable(b[1:]), Remote: true}
 }
 
-// printable returns a text from the network with what could confuse a terminal
-// or a log replaced.
+// printable replaces the control characters in a text from the network, which could confuse a
+// terminal or a log.
 func printable(b []byte) string {
 	out := make([]rune, 0, len(b))
 	for _, r := range string(b) {

@@ -4,12 +4,12 @@ import "math"
 
 // call is a request that waits for its reply.
 type call struct {
-	id             uint64 // of the last user of the slot; its low slotBits are the slot
+	id             uint64 // its low slotBits are the index in the table
 	done           func(Reply)
-	sent           int64  // when; this and deadline in ns since Peers.epoch
-	deadline       int64  // when it is given up
+	sent           int64  // this and the deadlines are in ns since Peers.epoch
+	deadline       int64  // when it times out
 	callerDeadline int64  // the deadline that its caller has set
-	maxDeadline    int64  // how far a busy peer may put off the deadline; 0: not at all
+	maxDeadline    int64  // how far a busy peer may extend the deadline; 0: not at all
 	pos            uint64 // where in the connection's stream its frame begins
 	kind           uint8
 	delay          Delay
@@ -18,11 +18,10 @@ type call struct {
 // slotBits bounds the requests in flight on a connection.
 const slotBits = 20
 
-// callTable are the requests in flight on one connection: a table that is indexed
-// by the low bits of the request's id, while its high bits count the uses of
-// the slot, so a late reply finds another id there and is ignored. Whoever
-// takes a call out of the table calls done; so it is called once. The
-// connection's mutex guards it.
+// callTable holds the requests in flight on one connection. The low bits of a request's id
+// index the table, and the high bits count the uses of that entry, so a late reply finds
+// another id there and is ignored. Whoever removes a call from the table calls done, so done is
+// called once. The connection's mutex guards the table.
 type callTable struct {
 	slots    []call // done == nil: free
 	free     []uint32
@@ -62,9 +61,9 @@ func (t *callTable) remove(id uint64) (call, bool) {
 	return c, true
 }
 
-// recordDelay notes why the call that id names takes long, if it is still in flight. If the peer
-// is busy, the call's deadline moves to then at least, but not beyond c.last. If its disk
-// hangs, the call is not put off any more.
+// recordDelay records why a call that is still in flight takes long. If the peer is busy, the
+// call's deadline is extended to then, but not beyond maxDeadline. If the peer's disk hangs,
+// the extension is withdrawn.
 func (t *callTable) recordDelay(id uint64, why Delay, then int64) {
 	c := t.find(id)
 	if c == nil {
@@ -97,7 +96,7 @@ func (t *callTable) release(slot uint32) {
 	t.n--
 }
 
-// expire moves the calls whose deadline is over to dst. It looks at them only if there may
+// expire moves the calls whose deadline has passed to dst. It scans the table only if there may
 // be one. busy returns how much longer to wait for a call, 0 for not at all.
 func (t *callTable) expire(now int64, busy func(c *call) int64, dst []call) []call {
 	if t.n == 0 || t.earliest > now {
@@ -117,7 +116,8 @@ func (t *callTable) expire(now int64, busy func(c *call) int64, dst []call) []ca
 	return dst
 }
 
-// extendDeadline moves the deadline of a call if busy grants more time, and reports whether it did.
+// extendDeadline moves the deadline of a call if busy grants more time, and reports whether it
+// did.
 func (c *call) extendDeadline(now int64, busy func(c *call) int64) bool {
 	if c.maxDeadline <= now {
 		return false

@@ -5,16 +5,17 @@ import (
 	"time"
 )
 
-// latency follows a peer's reply times, all of them together and by the kind
-// of the request, with the mean and deviation that TCP keeps of its round trips
-// (Jacobson 1988; RFC 6298). A timeout counts with the time it took.
+// latency tracks a peer's reply times, overall and by kind of request, with the mean and
+// deviation that TCP keeps of its round trips (Jacobson 1988; RFC 6298). A timeout counts with
+// the time it took.
 type latency struct {
 	mu    sync.Mutex
 	all   average
 	kinds [latencyKinds]average
 }
 
-// latencyKinds is how many kinds are told apart; the others share by remainder.
+// latencyKinds is how many kinds are tracked separately. Kinds that are equal modulo
+// latencyKinds share an average.
 const latencyKinds = 16
 
 // average is an exponentially weighted mean and mean deviation, in ns; zero

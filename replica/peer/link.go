@@ -10,11 +10,11 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// link is one open connection, dialled or accepted. It has two goroutines, the reader
-// (run's own) and the flusher. Whatever ends one of them ends the other, through fail.
+// link is one open connection, dialled or accepted. It has two goroutines: the reader, on which
+// run is called, and the flusher. An error on either ends both, through fail.
 type link struct {
 	conn     net.Conn
-	remoteID Identity // the other end, as its handshake proved
+	remoteID Identity // the other end, as authenticated by the handshake
 	class    Class
 	version  Version // what both ends speak
 	accepted bool
@@ -28,9 +28,10 @@ type link struct {
 	wake   chan struct{} // capacity 1: the flusher has something to do
 	resume chan struct{} // capacity 1: the reader may go on
 
-	// heard is when bytes last arrived. asked, if dialled, is when the first call after
-	// that was sent, or heard itself if earlier calls still wait. Bytes that arrive at the very
-	// time of that call count as heard after it: where time is virtual, answers come at once.
+	// lastHeard is when bytes last arrived. firstAsked, on a dialled link, is when the first
+	// call after that was sent, or lastHeard itself if earlier calls still wait. Bytes that
+	// arrive at the very time of that call count as heard after it: in virtual time, answers
+	// come at once.
 	lastHeard, firstAsked atomic.Int64
 
 	reading      atomic.Int64 // since when the reader waits for bytes; 0: it has some
@@ -124,9 +125,9 @@ func (l *link) fail(err error) {
 	}
 }
 
-// drain ends the link once what is queued is written. An accepted link first answers the
-// requests being served, and then says goodbye. The other end closes the connection when
-// all its requests are answered, so a request that comes too late is refused, and not lost.
+// drain ends the link once everything queued is written. An accepted link first answers the
+// requests being served, and then says goodbye. The other end closes the connection when all
+// its requests are answered, so a request that comes too late is refused rather than lost.
 func (l *link) drain() {
 	bye := l.stamp()
 	l.mu.Lock()
@@ -154,14 +155,14 @@ func (l *link) enqueue(f frame) (wake bool) {
 	return wake
 }
 
-// queueFull reports whether a body of n bytes is more than may be queued; the mutex is held. A
-// single frame is always allowed, or the largest could never be sent.
+// queueFull reports whether a body of n bytes exceeds the limit of the queue; the mutex is
+// held. A single frame is always allowed, or the largest could never be sent.
 func (l *link) queueFull(n int) bool {
 	queued := len(l.mu.out) + l.mu.writing
 	return queued > 0 && queued+maxOverhead+n > l.opt.MaxQueued
 }
 
-// waitForBackpressure holds the reader back while the other end does not read its replies.
+// waitForBackpressure blocks the reader while the other end does not read its replies.
 func (l *link) waitForBackpressure() error {
 	for {
 		l.mu.Lock()
@@ -240,7 +241,7 @@ func (l *link) readLarge(have []byte, size int) error {
 	return err
 }
 
-// recordArrival notes that n bytes have arrived, and returns the time.
+// recordArrival records that n bytes have arrived, and returns the time.
 func (l *link) recordArrival(n int) int64 {
 	at := l.now()
 	if n > 0 {
@@ -253,7 +254,7 @@ func (l *link) recordArrival(n int) int64 {
 	return at
 }
 
-// clearSuspicion ends a suspicion, unless the link has failed.
+// clearSuspicion marks the peer as up again, unless the link has failed.
 func (l *link) clearSuspicion() {
 	l.mu.Lock()
 	defer l.mu.Unlock()

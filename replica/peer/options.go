@@ -17,11 +17,11 @@ type Identity struct {
 	Cluster uint64 // the cluster's id
 	Name    string // the node's name, 1 to 255 bytes
 	Actor   uint64 // the id of its data directory
-	Start   uint64 // names this start of the process; 0 of a node that does not say it
+	Start   uint64 // identifies this start of the process (package fencing)
 }
 
-// Class keeps small and urgent messages apart from large and patient ones:
-// each has its own connection.
+// Class separates small, urgent messages from large, slow ones, to avoid head-of-line blocking.
+// Each class has its own connection.
 type Class uint8
 
 const (
@@ -40,8 +40,8 @@ func (c Class) String() string {
 	return fmt.Sprintf("class %d", uint8(c))
 }
 
-// MaxFrame bounds a message, in bytes. It has room for the largest value, with what is sent beside it.
-// It stays below the number that "GET " spells, so that stray HTTP is refused at once.
+// MaxFrame bounds a message, in bytes. It has room for the largest value and its metadata. It
+// is less than "GET " read as a length, so that stray HTTP is refused at once.
 const MaxFrame = 516 << 20
 
 // Connections of a version before versionLargeFrames carry no more than oldMaxFrame.
@@ -50,7 +50,7 @@ const (
 	oldMaxFrame                = 128 << 20
 )
 
-// Limits that no one has had to change yet.
+// Limits that are not configurable.
 const (
 	readBuffer       = 128 << 10              // bytes; larger frames are read into a buffer of their own
 	writeChunk       = 1 << 20                // bytes handed to one Write
@@ -65,8 +65,8 @@ const (
 	deadAfter        = 5 * time.Second       // and closed when quiet for so long
 	maxWait          = time.Minute           // bound of a call without a deadline
 	maxHandshakes    = 128                   // being accepted at once
-	maxRefusals      = 256                   // reasons to refuse somebody that are remembered, so as not to log them again
-	maxDiscard       = 64 << 10              // bytes read of who is refused, within connectTimeout
+	maxRefusals      = 256                   // refusals remembered, so as not to log them again
+	maxDiscard       = 64 << 10              // bytes read from a refused peer, within connectTimeout
 	maxInbound       = 1024                  // accepted connections
 	maxFailureText   = 1024                  // bytes
 	maxInFlightLimit = 1 << slotBits
@@ -80,28 +80,29 @@ type Options struct {
 	// Dial opens a connection to a peer's address; nil: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
-	// Meet, if set, is called on every new Foreground connection that this node dialled,
-	// with the version to speak and a function that asks the other end. The peer is not Up
-	// until Meet has returned nil; an error closes the connection.
+	// Meet, if set, is called on every new Foreground connection that this node dialled, with
+	// the version to speak and a function that calls the other end. The peer is not Up until
+	// the hook has returned nil; an error closes the connection.
 	Meet func(who Identity, v Version, ask func(kind uint8, body []byte) ([]byte, error)) error
 
 	// Secrets, if not nil, returns the cluster secrets that this node knows now. It proves to
 	// others that it knows the first, and accepts a proof of any. None: both ends must have none.
 	Secrets func() [][]byte
 
-	// Speaks is what this node says that it speaks; zero: Oldest to Newest.
+	// Speaks is the range of protocol versions that this node announces; zero: Oldest to
+	// Newest.
 	Speaks Range
 
-	// TLS, if not nil, returns what every new connection is wrapped into TLS with, dialled or
-	// accepted. To verify both ends, it needs Certificates, RootCAs, ClientCAs and ClientAuth.
-	// An empty ServerName is taken from the address dialled.
+	// TLS, if not nil, returns the configuration for each new connection, dialled or accepted.
+	// To verify both ends, it needs Certificates, RootCAs, ClientCAs and ClientAuth. An empty
+	// ServerName is taken from the address dialled.
 	TLS func() *tls.Config
 
-	Clock  *version.Clock // sent in every frame and moved by every frame; nil: one of its own
+	Clock  *version.Clock // sent in every frame, and advanced by every frame; nil: a new one
 	Logger *slog.Logger   // nil: discard
 
-	// Patience returns how long requests of a kind are waited for after their deadline.
-	// nil: deadlines are final.
+	// Patience returns how far the deadline of a kind of request may be extended. nil:
+	// deadlines are final.
 	Patience func(kind uint8) Patience
 
 	MaxFrame    int // bytes of one message; 0: MaxFrame. The same on every node.
@@ -109,11 +110,12 @@ type Options struct {
 	MaxInFlight int // requests without a reply on one connection; 0: 65536
 }
 
-// Patience is how long requests of a kind are waited for although their deadline is
-// over: until Most after they were sent, while the peer says that it is busy
-// ([Request.Delayed]), or has answered others of the kind within Idle. Suspect, if it is set,
-// is for a peer that may be down: it is given up when nothing was heard of it for so long,
-// or, if its answers took long lately, for up to Idle.
+// Patience says how long a request is waited for beyond its deadline. The wait lasts up to Max
+// after the request was sent, while the peer says that it is busy ([Request.Delayed]) or has
+// answered another request of the kind within Idle.
+//
+// Suspect, if set, applies to a peer that may be down. Such a peer is given up after a silence
+// of Suspect or, if its answers were slow lately, of up to Idle.
 type Patience struct{ Most, Idle, Suspect time.Duration }
 
 // withDefaults fills in what was left out.

@@ -2,12 +2,11 @@ package peer
 
 import "sync"
 
-// pageSize is enough for one page of a transfer, with all that is around it.
+// pageSize is enough for one page of a rebalancing transfer, with its headers.
 const pageSize = 5 << 20
 
-// Page is a buffer for a frame that is too large for a connection's own buffer. Pages are
-// reused: new memory for each would cost more than filling it, because the system has to
-// map that memory first.
+// Page is a pooled buffer for a frame that is too large for a connection's own buffer. Fresh
+// memory for each frame would cost more than filling it, because of the page faults.
 type Page struct{ Bytes []byte }
 
 var pages = sync.Pool{New: func() any { return &Page{Bytes: make([]byte, 0, pageSize)} }}
@@ -15,8 +14,8 @@ var pages = sync.Pool{New: func() any { return &Page{Bytes: make([]byte, 0, page
 // NewPage returns an empty page. The caller may Recycle it after use.
 func NewPage() *Page { return pages.Get().(*Page) }
 
-// Recycle takes the page back; nobody may use its bytes any more. It does nothing if the
-// page has outgrown pageSize, or p is nil.
+// Recycle returns the page to the pool; its bytes must not be used any more. It does nothing if
+// the page has outgrown pageSize, or p is nil.
 func (p *Page) Recycle() {
 	if p != nil && cap(p.Bytes) == pageSize {
 		p.Bytes = p.Bytes[:0]

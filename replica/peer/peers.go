@@ -43,7 +43,7 @@ type remote struct {
 	conns      [classes]outbound
 }
 
-// outbound holds a remote's connection of one class.
+// outbound holds the dialled connection of one class to a remote.
 type outbound struct {
 	link atomic.Pointer[link] // nil: not connected; set under the mutex
 	poke chan struct{}        // capacity 1: dial now; empty while link is set
@@ -59,8 +59,8 @@ type outbound struct {
 	}
 }
 
-// New returns a Peers that does nothing until Run, which reports what is wrong
-// with the options. Requests of other nodes go to h.
+// New returns a Peers that does nothing until Run, which also validates the options. Requests
+// of other nodes go to h.
 func New(o Options, h Handler) *Peers {
 	p := &Peers{
 		opt: o.withDefaults(), handler: h, epoch: time.Now(),
@@ -74,10 +74,9 @@ func New(o Options, h Handler) *Peers {
 // now returns the time that links count in: ns since p was made, never 0.
 func (p *Peers) now() int64 { return int64(time.Since(p.epoch)) + 1 }
 
-// SetPeers sets which nodes there are, by name, and their addresses. These peers are
-// dialled from now on. This node's own name is skipped. A peer whose address changed is
-// disconnected and dialled at the new one at once; one that is left out is disconnected,
-// though it may still dial this node.
+// SetPeers sets the addresses of all nodes, by name, and dials them from now on. This node's
+// own name is skipped. A peer whose address changed is redialled at once. A peer that is left
+// out is disconnected, though it may still dial this node.
 func (p *Peers) SetPeers(addrs map[string]string) {
 	p.mu.Lock()
 	old := *p.table.Load()
@@ -102,13 +101,13 @@ func (p *Peers) SetPeers(addrs map[string]string) {
 	signal(p.changed)
 }
 
-// Call sends a request to a peer and never blocks. body is copied. done is
-// told, exactly once, how the call ended; it must not block. It runs on the
-// goroutine that reads the peer's replies or that watches the deadlines, or,
-// when the request certainly is not sent (see [NotSent]) or the deadline is
-// over already, on the caller's before Call returns. Calls of one class reach
-// the peer in the order they were made. A zero deadline means one minute.
-// Calling this node itself is a programming error and panics.
+// Call sends a request to a peer, and never blocks. body is copied. Calls of one class reach
+// the peer in the order they were made. A zero deadline means one minute. Calling this node
+// itself is a programming error and panics.
+//
+// done receives the result exactly once, and must not block. It runs on the goroutine that
+// reads the peer's replies, or on the one that checks deadlines. If the request is certainly
+// not sent (see [NotSent]), done may run on the caller's goroutine before Call returns.
 func (p *Peers) Call(to string, class Class, kind uint8, body []byte, deadline time.Time, done func(Reply)) {
 	if to == p.opt.Self.Name {
 		panic("peer: a node called itself")
@@ -146,15 +145,15 @@ func (p *Peers) link(name string, class Class) *link {
 }
 
 // Up reports whether a peer can be expected to answer: its foreground connection is
-// established, the peer is not shutting down, and it has been heard since calls were sent
-// to it, or these are too recent to tell. A silent peer is pinged. If it stays silent it is
-// soon down, before its calls time out, and up again with the first byte it sends.
+// established, it is not shutting down, and the failure detector does not suspect it. A peer
+// that ignores calls and pings is suspected before its calls time out, and is up again with the
+// first byte it sends.
 func (p *Peers) Up(name string) bool {
 	l := p.link(name, Foreground)
 	return l != nil && !l.suspect.Load() && !l.leaving.Load() && !l.unverified.Load()
 }
 
-// Left reports whether a peer has said that it is stopping, and has not been connected since.
+// Left reports whether a peer has announced its shutdown, and has not been connected since.
 func (p *Peers) Left(name string) bool {
 	r := (*p.table.Load())[name]
 	if r == nil {
@@ -178,8 +177,8 @@ func (p *Peers) Latency(name string) time.Duration {
 	return 0
 }
 
-// LateAfter returns the time after which a reply of a peer is later than most
-// (mean and two deviations, about the 95th percentile); 0 while unknown.
+// LateAfter returns about the 95th percentile of a peer's reply times (the mean plus two
+// deviations); 0 while unknown.
 func (p *Peers) LateAfter(name string) time.Duration {
 	if r := (*p.table.Load())[name]; r != nil {
 		return r.latency.overall().late()
@@ -197,11 +196,10 @@ func (p *Peers) KindLatency(name string, kind uint8) (mean, late time.Duration) 
 	return 0, 0
 }
 
-// Run accepts and dials until ctx ends. Then it takes no further requests,
-// gives those that are being served a second to be answered, answers the calls
-// in flight with ErrLost, closes the listener and every connection, and
-// returns nil when all that it started is done. It returns an error if the
-// options are wrong, if it is called twice, or if the listener fails.
+// Run accepts and dials until ctx ends. Then it refuses further requests, gives those being
+// served a second to be answered, fails the calls in flight with ErrLost, closes the listener
+// and every connection, and returns nil when all its goroutines have ended. It returns an error
+// if the options are invalid, if it is called twice, or if the listener fails.
 func (p *Peers) Run(ctx context.Context) error {
 	if err := p.opt.validate(); err != nil {
 		return err
@@ -247,8 +245,8 @@ func (p *Peers) Run(ctx context.Context) error {
 	return err
 }
 
-// drainLinks drains the accepted, or the dialled, connections, fails those that
-// take too long, and joins their goroutines.
+// drainLinks drains the accepted or the dialled connections, fails those that take too long,
+// and waits for their goroutines.
 func (p *Peers) drainLinks(wg *sync.WaitGroup, accepted bool) {
 	links := slices.DeleteFunc(p.links(nil), func(l *link) bool { return l.accepted != accepted })
 	for _, l := range links {
@@ -272,8 +270,8 @@ func (p *Peers) drainLinks(wg *sync.WaitGroup, accepted bool) {
 	<-joined
 }
 
-// register registers an open connection. It reports false if p is shutting down, or
-// too many are open.
+// register records an open connection. It reports false if p is shutting down, or too many are
+// open.
 func (p *Peers) register(l *link) bool {
 	p.mu.Lock()
 	if p.mu.stopping {
@@ -298,8 +296,8 @@ func (p *Peers) register(l *link) bool {
 	p.mu.Unlock()
 	signal(p.wakeSweeper)
 	if older != nil {
-		// A node has one connection of each class: the older one is dead, even if nobody
-		// told this end.
+		// A node has one connection of each class, so the older one is dead, even if this end
+		// has not noticed.
 		older.fail(errReplaced)
 	}
 	return true

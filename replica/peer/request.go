@@ -7,12 +7,11 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the accepting end of a link: it runs requests and sends what
-// their handler answers.
+// This file is the server side of a link: it runs requests and sends their handler's answers.
 
-// Request is what another node asks.
+// Request is a request from another node.
 type Request struct {
-	From  Identity // who asks, as its handshake proved
+	From  Identity // the caller, as authenticated by the handshake
 	Class Class
 	Kind  uint8
 	Body  []byte // valid only until the handler returns
@@ -52,9 +51,9 @@ const (
 	DiskHangs              // the answer waits for a disk that hangs
 )
 
-// Delayed tells the caller why the answer takes long. If the reason is Busy, the caller
-// waits for busyExtension more, beyond the deadline if need be. Delayed may be called at any
-// time, and does nothing once the request is answered.
+// Delayed tells the caller why the answer takes long. If the reason is Busy, the caller waits
+// for busyExtension more, beyond the deadline if need be. Delayed may be called at any time,
+// and does nothing once the request is answered.
 func (r *Request) Delayed(why Delay) {
 	if r.link != nil && !r.answered.Load() {
 		r.link.send(frame{typ: frameDelay, kind: uint8(why), id: r.id})
@@ -130,6 +129,6 @@ func (l *link) receiveRequest(f frame, _ int64) error {
 	r.From, r.Class, r.Kind, r.Body, r.Sent = l.remoteID, l.class, f.kind, f.body, f.clock
 	r.link, r.id = l, f.id
 	l.handler(r)
-	r.Body = nil // whoever keeps it would see it change
+	r.Body = nil // the reader reuses the buffer
 	return nil
 }

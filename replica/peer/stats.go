@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// Stats describes one connection: for each peer and class the one that this
-// node dials, up or not, and every one that it accepted.
+// Stats describes one connection. There is one for each peer and class that this node dials,
+// connected or not, and one for each accepted connection.
 type Stats struct {
 	Name     string
 	Actor    uint64 // as of the last handshake; 0 while not connected
@@ -20,7 +20,7 @@ type Stats struct {
 
 	Connected bool
 	Version   Version       // that both ends speak; 0 while not connected
-	Suspect   bool          // connected, but Peers.Up says no
+	Suspect   bool          // connected, but not Up
 	For       time.Duration // connected for so long
 
 	InFlight    int // dialled: calls without a reply; accepted: requests being served
@@ -28,15 +28,15 @@ type Stats struct {
 
 	FramesIn, FramesOut uint64 // of this connection
 	BytesIn, BytesOut   uint64
-	Writes              uint64 // by which FramesOut were written
+	Writes              uint64 // system calls that wrote FramesOut
 	Timeouts            uint64
 	Overloads           uint64 // requests refused, or replies dropped, for a limit
 
 	Dials     uint64 // dialled: attempts that failed, or whose connection has ended
 	LastError string // dialled: why the last one ended
-	Apart     string // dialled: what to do, if versions or certificates are why there is no connection
+	Apart     string // dialled: advice, if versions or certificates prevent the connection
 
-	// OtherSecret: dialled, and whoever is at the address has another cluster secret.
+	// OtherSecret: dialled, and the node at the address has another cluster secret.
 	OtherSecret bool
 	// Silent: dialled, and the peer neither answers nor refuses. Its process is frozen, its machine
 	// down, or the network cut. A process that has ended is not silent: its port refuses.
@@ -80,7 +80,7 @@ func (p *Peers) Stats() []Stats {
 	return all
 }
 
-// describe fills in what a lane and its connection know.
+// describe fills in the statistics of an outbound and its connection.
 func (n *outbound) describe(s *Stats) {
 	n.mu.Lock()
 	l, lastErr, left := n.link.Load(), n.mu.lastErr, n.mu.left
@@ -99,7 +99,8 @@ func (n *outbound) describe(s *Stats) {
 	s.Silent = l.suspect.Load()
 }
 
-// isSilence reports whether a connection ended, or could not be made, because nothing came back.
+// isSilence reports whether a connection ended, or could not be made, because nothing came
+// back, rather than a refusal.
 func isSilence(err error) bool {
 	var netErr net.Error
 	return errors.Is(err, errSilent) || errors.As(err, &netErr) && netErr.Timeout() ||
@@ -137,7 +138,7 @@ func cmpBool(a, b bool) int {
 	return 1
 }
 
-// describe fills in what the connection itself knows.
+// describe fills in the statistics of the connection.
 func (l *link) describe(s *Stats) {
 	s.Actor, s.Version = l.remoteID.Actor, l.version
 	s.Connected, s.Suspect = true, l.suspect.Load() || l.leaving.Load()

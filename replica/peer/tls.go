@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// wrapTLS wraps conn into TLS if that is asked for. addr is the address dialled, or empty on the
-// accepting end. whom is the other end's name, or words for it.
+// wrapTLS runs the TLS handshake on conn, if TLS is configured. addr is the address dialled, or
+// empty on the accepting end. whom names the other end in errors.
 func (o *Options) wrapTLS(ctx context.Context, conn net.Conn, addr, whom string) (net.Conn, error) {
 	if o.TLS == nil {
 		return conn, nil
@@ -27,7 +27,7 @@ func (o *Options) wrapTLS(ctx context.Context, conn net.Conn, addr, whom string)
 	}
 	err = o.explainTLS(fmt.Errorf("tls: %w", err), whom)
 	if addr == "" {
-		return nil, refuse(conn, err) // who speaks no TLS can read it
+		return nil, refuse(conn, err) // in plain text, for a peer without TLS
 	}
 	return nil, err
 }
@@ -43,15 +43,15 @@ func clientConfig(c *tls.Config, addr string) *tls.Config {
 		c.ServerName = host
 	}
 	if len(c.Certificates) > 0 {
-		// By default a certificate is not shown to a node that does not know its authority, and
-		// then that node could not say what is wrong with it.
+		// By default crypto/tls withholds a certificate from a server that does not trust its
+		// CA, and then that server could not say what is wrong with it.
 		c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &c.Certificates[0], nil }
 	}
 	return c
 }
 
-// explainTLS returns err as a *HandshakeError in plain words if a certificate was refused, or if only
-// one end uses TLS. Otherwise it returns err. An end that dials learns only from its first read that
+// explainTLS turns err into a readable *HandshakeError if a certificate was refused, or if only
+// one end uses TLS. Otherwise it returns err. A dialler learns only from its first read that
 // its own certificate was refused.
 func (o *Options) explainTLS(err error, whom string) error {
 	var bad *tls.CertificateVerificationError
@@ -71,5 +71,5 @@ func (o *Options) explainTLS(err error, whom string) error {
 	return &HandshakeError{Reason: ErrTLS, Detail: detail}
 }
 
-// allOrNone is what to do where only some nodes use TLS.
+// allOrNone is the advice when only some nodes use TLS.
 const allOrNone = "start all nodes with --tls-cert, or none"

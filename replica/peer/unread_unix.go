@@ -8,7 +8,7 @@ import (
 	"syscall"
 )
 
-// hasUnread reports whether something has arrived that the reader has not come to yet.
+// hasUnread reports whether bytes have arrived that the reader has not read yet.
 func (l *link) hasUnread() (some bool) {
 	conn := l.conn
 	if t, ok := conn.(*tls.Conn); ok {

@@ -9,19 +9,17 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Version is a version of what nodes tell each other: the kinds of requests,
-// what is in them and in their answers, and the codes of errors. It is raised
-// once for each release that changes any of it.
+// Version is a version of the protocol between nodes: the kinds of requests, the formats of
+// requests and replies, and the error codes. It is raised once for each release that changes
+// any of these.
 //
-// The two ends of a connection speak the highest version that both know. Before a node
-// sends something that older nodes do not understand, it checks for the version that
-// introduced it: with [Peers.Speaks] before a request, and with [Request.Speaks] before an
-// answer.
+// The two ends of a connection speak the highest version that both know. Before a node sends
+// something that older nodes do not understand, it checks for the version that introduced it:
+// with [Peers.Speaks] before a request, and with [Request.Speaks] before a reply.
 type Version uint8
 
-// What this program speaks: its own version and those of the releases before, so
-// that the nodes of a cluster can be upgraded one after the other. The last
-// release speaks 2 and 3.
+// The versions that this program speaks: its own and that of the last release, which allows a
+// rolling upgrade. A node without a version in this range is refused in the handshake.
 const (
 	Newest Version = 4
 	Oldest Version = 3
@@ -47,12 +45,13 @@ func (r Range) Common(with Range) (Version, bool) {
 	return v, v >= max(r.Oldest, with.Oldest)
 }
 
-// firstVersion is what a node speaks if it says nothing about versions: it is of the first release.
+// firstVersion is the range of a node whose nonce carries none. It is only used to refuse that
+// node with the right advice.
 var firstVersion = Range{1, 1}
 
-// A hello has no room for a range, as the first release refuses every hello that is not exactly
-// in its form, and would not tell its operator why. But it takes any nonce, so the last bytes of
-// a nonce say what its sender speaks:
+// The format of a hello is fixed, so that nodes of any two releases can tell each other why
+// they are incompatible. It has no field for versions, so the last bytes of the nonce carry
+// them:
 //
 //	0   random   14 bytes
 //	14  start    u64  Identity.Start
@@ -60,16 +59,15 @@ var firstVersion = Range{1, 1}
 //	23  newest   u8
 //	24  checksum u64  XXH64 over the bytes before
 //
-// By chance the checksum is right in one of 2^64 nonces of the first release.
-// The proofs cover the nonces: with a secret, nobody between two nodes can talk
-// them down to an older version.
+// A nonce of version 1 is all random, and has a right checksum once in 2^64. The proofs cover
+// the nonces, so with a secret there can be no downgrade attack.
 const (
 	startAt = nonceLen - 18
 	rangeAt = nonceLen - 10
 	sumAt   = nonceLen - 8
 )
 
-// newNonce returns a nonce that says what its sender speaks, and its start.
+// newNonce returns a nonce that carries its sender's versions and start.
 func newNonce(r Range, start uint64) (n [nonceLen]byte) {
 	rand.Read(n[:]) // never fails
 	binary.LittleEndian.PutUint64(n[startAt:], start)
@@ -78,7 +76,7 @@ func newNonce(r Range, start uint64) (n [nonceLen]byte) {
 	return n
 }
 
-// speaks returns what the sender of a hello speaks.
+// speaks returns the versions that the sender of a hello speaks.
 func (h *hello) speaks() Range {
 	if binary.LittleEndian.Uint64(h.nonce[sumAt:]) != xxhash.Sum64(h.nonce[:sumAt]) {
 		return firstVersion
@@ -86,7 +84,7 @@ func (h *hello) speaks() Range {
 	return Range{Version(h.nonce[rangeAt]), Version(h.nonce[rangeAt+1])}
 }
 
-// start returns which start of its process the sender of a hello says.
+// start returns the Identity.Start of the sender of a hello.
 func (h *hello) start() uint64 { return binary.LittleEndian.Uint64(h.nonce[startAt:]) }
 
 // negotiateVersion returns the version to speak with the sender of h.
@@ -99,8 +97,8 @@ func (o *Options) negotiateVersion(h *hello) (Version, error) {
 	return v, nil
 }
 
-// TooFarApart says of two nodes without a common version what each speaks, and
-// what to do about it. Both ends are told the same.
+// TooFarApart says what two nodes without a common version speak, and what to do about it. Both
+// ends get the same text.
 func TooFarApart(a string, speaks Range, b string, speaksToo Range) string {
 	if speaks.Newest > speaksToo.Newest {
 		a, speaks, b, speaksToo = b, speaksToo, a, speaks
@@ -108,8 +106,8 @@ func TooFarApart(a string, speaks Range, b string, speaksToo Range) string {
 	return fmt.Sprintf("%s speaks protocol version %v, %s speaks %v: upgrade %s one release at a time, until they have one in common", a, speaks, b, speaksToo, a)
 }
 
-// incompatibility returns what is to be done about a connection that fails, in plain words, if the reason is
-// that the two nodes have no version in common, or refuse each other's certificates.
+// incompatibility returns the advice in err if two nodes have no version in common or refuse
+// each other's certificates, and otherwise "".
 func incompatibility(err error) string {
 	var h *HandshakeError
 	if errors.As(err, &h) && (h.Reason == ErrWrongVersion || h.Reason == ErrTLS) {
@@ -118,11 +116,11 @@ func incompatibility(err error) string {
 	return ""
 }
 
-// Speaks reports whether a peer understands what version v introduced. While the peer is
-// not connected, that is only true of what every node understands that can be reached.
+// Speaks reports whether a peer understands what version v introduced. While the peer is not
+// connected, that is only true up to this node's oldest version.
 //
-// A peer may be replaced by an older or newer one between this and a [Peers.Call], so the
-// kind alone must tell what form a request and its answer have. A changed form needs a new
+// A peer may be replaced by an older or newer one between this and a [Peers.Call], so the kind
+// alone must determine the format of a request and its reply. A changed format needs a new
 // kind, and a node serves the kinds of all versions that it speaks.
 func (p *Peers) Speaks(name string, v Version) bool {
 	if r := (*p.table.Load())[name]; r != nil {
