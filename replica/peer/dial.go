@@ -203,7 +203,7 @@ func (p *Peers) runOnConnect(l *link) {
 		return r.Body, r.Err
 	}
 	if err := p.opt.Meet(l.remoteID, l.version, ask); err != nil {
-		l.fail(fmt.Errorf("the peer was not what it has to be: %w", err))
+		l.fail(fmt.Errorf("the peer failed the identity check: %w", err))
 		return
 	}
 	l.unverified.Store(false)

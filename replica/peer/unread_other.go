@@ -2,5 +2,5 @@
 
 package peer
 
-// unread cannot check without reading here, so a reader that is behind counts as silence.
-func (l *link) unread() bool { return false }
+// hasUnread cannot check without reading here, so a reader that is behind counts as silence.
+func (l *link) hasUnread() bool { return false }
