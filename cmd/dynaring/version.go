@@ -4,10 +4,13 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"runtime"
 	"runtime/debug"
 
 	"github.com/peterbourgon/ff/v3/ffcli"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
 )
 
 // version is set by the linker: -X main.version=….
@@ -24,17 +27,17 @@ func currentVersion() string {
 	return "devel"
 }
 
-func (a app) versionCommand() *ffcli.Command {
+func versionCommand(stdout io.Writer) *ffcli.Command {
 	return &ffcli.Command{
 		Name:       "version",
 		ShortUsage: "dynaring version",
 		ShortHelp:  "Print the version.",
 		FlagSet:    flag.NewFlagSet("dynaring version", flag.ContinueOnError),
 		Exec: func(_ context.Context, args []string) error {
-			if err := noArgs(args); err != nil {
+			if err := cli.NoArgs(args); err != nil {
 				return err
 			}
-			fmt.Fprintf(a.stdout, "dynaring %s (%s, %s/%s)\n", currentVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
+			fmt.Fprintf(stdout, "dynaring %s (%s, %s/%s)\n", currentVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 			return nil
 		},
 	}

@@ -1,0 +1,155 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/peterbourgon/ff/v3/ffcli"
+)
+
+// This file has the commands that change a cluster's members.
+
+// errNotConfirmed is the error of a change without --yes.
+var errNotConfirmed = errors.New("nothing was changed: say --yes to do it")
+
+// membersCommands returns the commands leave, remove, replace and set.
+func (a commands) membersCommands() []*ffcli.Command {
+	var force, cancel bool
+	var weight weightFlag
+	var zone string
+	forced := func(fs *flag.FlagSet) {
+		fs.BoolVar(&force, "force", false, "although fewer members stay than there are copies, or writes may be lost")
+	}
+	cancelled := func(fs *flag.FlagSet) {
+		fs.BoolVar(&cancel, "cancel", false, "take it back, before NEW has joined: OLD stays")
+	}
+	set := func(fs *flag.FlagSet) {
+		fs.Var(&weight, "weight", "`NUMBER` its share of the slots, beside the others'")
+		fs.StringVar(&zone, "zone", "", "`NAME` where it stands: copies are kept in different zones")
+	}
+	return []*ffcli.Command{
+		a.changeCommand(change{
+			name: "leave", args: []string{"NAME"}, flags: forced, gone: true,
+			help: "Have the others take over what a node owns; it stops then.",
+		}),
+		a.changeCommand(change{
+			name: "remove", args: []string{"NAME"}, flags: forced,
+			help: "Give up a node that is dead, with what it holds.",
+		}),
+		a.changeCommand(change{
+			name: "replace", args: []string{"OLD", "NEW"}, flags: cancelled, cancel: &cancel,
+			help: "Have a new node take the places of another, as soon as it joins.",
+		}),
+		a.changeCommand(change{
+			name: "set", args: []string{"NAME"}, options: " [--weight NUMBER] [--zone NAME]", flags: set,
+			help: "Change a node's weight or zone.",
+		}),
+	}
+}
+
+// change is one of these commands.
+type change struct {
+	name, help string
+	args       []string
+	options    string // at least one of these flags is needed
+	flags      func(*flag.FlagSet)
+	gone       bool  // the command waits until the node is no member any more
+	cancel     *bool // true: the change is taken back, and the last of args may be missing
+}
+
+func (a commands) changeCommand(c change) *ffcli.Command {
+	var yes bool
+	var wait time.Duration
+	command, t := nodeCommand(c.name, strings.Join(c.args, " ")+c.options+" [-a HOST:PORT] --yes", c.help)
+	fs := command.FlagSet
+	fs.BoolVar(&yes, "yes", false, "do it")
+	c.flags(fs)
+	if c.gone {
+		fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait until it has stopped; it goes on without")
+	}
+	command.Exec = func(ctx context.Context, args []string) error {
+		words, names, err := c.words(fs, args)
+		if err != nil {
+			return err
+		}
+		client := dial(t.addr, t.pass)
+		defer client.Close()
+		if !yes {
+			if err := a.plan(ctx, client, words); err != nil {
+				return t.withAddr(err)
+			}
+			return errNotConfirmed
+		}
+		if err := client.Do(ctx, append([]any{"DCLUSTER"}, words...)...).Err(); err != nil {
+			return t.withAddr(err)
+		}
+		if c.gone && wait > 0 {
+			client.Close() // a node that leaves waits for its clients
+			return a.awaitDeparture(ctx, *t, names[0], time.Now().Add(wait))
+		}
+		fmt.Fprintln(a.Stdout, "done: "+c.next(names))
+		return nil
+	}
+	return command
+}
+
+func (c change) usage() string { return "dynaring cluster " + c.name + " " + strings.Join(c.args, " ") }
+
+// words returns the change as arguments of DCLUSTER, and the names of the nodes in it.
+func (c change) words(fs *flag.FlagSet, args []string) (words []any, names []string, err error) {
+	if names, err = parseInterspersed(fs, args); err != nil {
+		return nil, nil, err
+	}
+	if c.cancelled() && len(names) == 1 {
+		names = append(names, names[0]) // a node that is to replace itself stays
+	}
+	if len(names) != len(c.args) || c.cancelled() && names[0] != names[1] {
+		return nil, nil, fmt.Errorf("say whom: %s", c.usage())
+	}
+	words = append(words, strings.ToUpper(c.name))
+	for _, n := range names {
+		words = append(words, n)
+	}
+	options := optionWords(fs)
+	if c.options != "" && len(options) == 0 {
+		return nil, nil, fmt.Errorf("say what to change: %s%s", c.usage(), c.options)
+	}
+	return append(words, options...), names, nil
+}
+
+func (c change) cancelled() bool { return c.cancel != nil && *c.cancel }
+
+// next says what comes after the change.
+func (c change) next(names []string) string {
+	switch {
+	case c.cancelled():
+		return names[0] + " stays, and nobody is to take its place any more"
+	case c.name == "replace":
+		return fmt.Sprintf("now start %s with --join, and it takes the place of %s", names[1], names[0])
+	}
+	return "data moves in the background, see dynaring cluster status"
+}
+
+// weightFlag is a flag of a node's weight; 0: the flag was not given.
+type weightFlag int
+
+func (v *weightFlag) String() string {
+	if *v == 0 {
+		return ""
+	}
+	return strconv.Itoa(int(*v))
+}
+
+func (v *weightFlag) Set(s string) error {
+	n, err := strconv.Atoi(strings.TrimSpace(s))
+	if err != nil || n < 1 {
+		return errors.New("write a whole number, 1 or more")
+	}
+	*v = weightFlag(n)
+	return nil
+}

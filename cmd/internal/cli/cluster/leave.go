@@ -1,0 +1,113 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+)
+
+// This file makes `cluster leave` wait until the node is no member any more, and its ports
+// are free.
+
+const (
+	// stopTime is how long a node that has left may take to stop.
+	stopTime = 10 * time.Second
+	// stopEvery is how often awaitPortsClosed checks whether the node has stopped.
+	stopEvery = 20 * time.Millisecond
+)
+
+// awaitDeparture waits until a node is no member any more, and has stopped. An error ends only
+// the waiting, not the change.
+func (a commands) awaitDeparture(ctx context.Context, t target, name string, until time.Time) error {
+	fmt.Fprintf(a.Stdout, "%s is leaving: the others take over what it owns\n", name)
+	var last status
+	var ports []string // the node's
+	findingFields := false
+	for time.Now().Before(until) {
+		s, err := last.refresh(ctx, t, name)
+		if err != nil {
+			return fmt.Errorf("%s goes on leaving, but %s does not answer: ask another node with dynaring cluster status: %w", name, t.addr, err)
+		}
+		at := slices.IndexFunc(s.members, func(m []pair) bool { return get(m, "name") == name })
+		if at < 0 {
+			awaitPortsClosed(ctx, ports)
+			fmt.Fprintf(a.Stdout, "%s has left and has stopped\n", name)
+			return nil
+		}
+		m := s.members[at]
+		if get(m, "leaving") == "" { // the two sides of a network partition have met
+			return fmt.Errorf("%s stays: by way of other members, another one has left or was removed meanwhile, and too few would be left without both: let another node join first, or say --force", name)
+		}
+		if isDown(m) && !findingFields {
+			findingFields = true
+			fmt.Fprintf(a.Stdout, "%s is down: the others take over what it owned, but it is a member until it is started again and leaves by itself. If it is gone for good: %s\n",
+				name, changeCommandLine(t.addr, "remove "+name))
+		}
+		last, ports = s, portsOf(m)
+		select {
+		case <-time.After(settledEvery):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return fmt.Errorf("%s is still leaving: see dynaring cluster status", name)
+}
+
+// refresh asks for the status once more. It opens a new connection each time, because a node
+// that leaves waits until its clients have gone. If the node at t.addr does not answer any
+// more, as it may be the one that leaves, again asks the other members.
+func (s status) refresh(ctx context.Context, t target, leaving string) (status, error) {
+	addrs := []string{t.addr}
+	for _, m := range s.members {
+		if get(m, "name") != leaving && get(m, "state") == "up" {
+			addrs = append(addrs, get(m, "addr"))
+		}
+	}
+	var failed error
+	for _, addr := range addrs {
+		client := dial(addr, t.pass)
+		now, err := fetchStatus(ctx, client)
+		client.Close()
+		if err == nil {
+			return now, nil
+		}
+		if failed == nil {
+			failed = err
+		}
+	}
+	return status{}, failed
+}
+
+// portsOf returns the addresses on which a member listens. Those that it closes last are at
+// the end.
+func portsOf(m []pair) (ports []string) {
+	for _, key := range []string{"addr", "http-addr", "cluster-addr", "gossip-addr", "peer-addr"} {
+		if addr := get(m, key); addr != "" {
+			ports = append(ports, addr)
+		}
+	}
+	return ports
+}
+
+// awaitPortsClosed waits until nobody listens on a stopping node's ports, as far as that can be
+// seen from this machine. Then the next program that is to use them can be started.
+func awaitPortsClosed(ctx context.Context, ports []string) {
+	ctx, cancel := context.WithTimeout(ctx, stopTime)
+	defer cancel()
+	for _, addr := range ports {
+		for {
+			conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", addr)
+			if err != nil {
+				break
+			}
+			conn.Close()
+			select {
+			case <-time.After(stopEvery):
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}

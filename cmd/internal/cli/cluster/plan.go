@@ -1,0 +1,141 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/peterbourgon/ff/v3/ffcli"
+	"github.com/redis/go-redis/v9"
+)
+
+// planCommand shows what a change of the members would do.
+func (a commands) planCommand() *ffcli.Command {
+	var weight weightFlag
+	var zone string
+	var force bool
+	c, t := nodeCommand("plan", "join|leave|remove|set NAME, or replace OLD NEW [-a HOST:PORT]",
+		"Show what a change of the members would move, and change nothing.")
+	fs := c.FlagSet
+	fs.Var(&weight, "weight", "`NUMBER` with join and set: its share of the slots, beside the others'")
+	fs.StringVar(&zone, "zone", "", "`NAME` with join and set: where it stands")
+	fs.BoolVar(&force, "force", false, "with leave and remove: although fewer members stay than there are copies")
+	c.Exec = func(ctx context.Context, args []string) error {
+		names, err := parseInterspersed(fs, args)
+		if err != nil {
+			return err
+		}
+		if len(names) < 2 {
+			return errors.New("say what to plan, as in: dynaring cluster plan leave n2")
+		}
+		var words []any
+		for _, n := range names {
+			words = append(words, n)
+		}
+		words = append(words, optionWords(fs)...)
+		client := dial(t.addr, t.pass)
+		defer client.Close()
+		if err := a.plan(ctx, client, words); err != nil {
+			return t.withAddr(err)
+		}
+		fmt.Fprintln(a.Stdout, "Nothing was changed.")
+		return nil
+	}
+	return c
+}
+
+// optionWords returns the flags of a change that were given, as arguments of DCLUSTER.
+func optionWords(fs *flag.FlagSet) (words []any) {
+	fs.Visit(func(f *flag.Flag) {
+		switch {
+		case f.Name == "weight" || f.Name == "zone":
+			words = append(words, strings.ToUpper(f.Name), f.Value.String())
+		case f.Name == "force" && f.Value.String() == "true":
+			words = append(words, "FORCE")
+		}
+	})
+	return words
+}
+
+// parseInterspersed returns the words of a command line that are no flags, and parses the flags.
+// Flags may come after a word.
+func parseInterspersed(fs *flag.FlagSet, args []string) (words []string, err error) {
+	for len(args) > 0 {
+		words = append(words, args[0])
+		if err := fs.Parse(args[1:]); err != nil {
+			return nil, err
+		}
+		args = fs.Args()
+	}
+	return words, nil
+}
+
+// plan prints what a change would do. words are the change as arguments of DCLUSTER.
+func (a commands) plan(ctx context.Context, client *redis.Client, words []any) error {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+	defer cancel()
+	reply, err := client.Do(ctx, append([]any{"DCLUSTER", "PLAN"}, words...)...).Result()
+	if err != nil {
+		return err
+	}
+	plan, err := pairs(reply)
+	if err != nil {
+		return err
+	}
+	return printPlan(a.Stdout, plan)
+}
+
+// printPlan prints who would own what, what would move, and what that takes.
+func printPlan(w io.Writer, plan []pair) error {
+	moves := 0
+	for _, part := range []string{"members", "moves"} {
+		rows, err := records(field(plan, part))
+		if err != nil {
+			return err
+		}
+		if part == "moves" {
+			if moves = len(rows); moves == 0 {
+				continue
+			}
+		}
+		for _, row := range rows {
+			for i, p := range row {
+				if p.key == "bytes" {
+					row[i].value = formatBytes(parseNumber(text(p.value)))
+				}
+			}
+		}
+		if err := table(w, rows); err != nil {
+			return err
+		}
+		fmt.Fprintln(w)
+	}
+	takes := ""
+	switch least := milliseconds(plan, "ms"); {
+	case get(plan, "ms") == unknown:
+	case least < time.Second:
+		takes = ", in less than a second"
+	default:
+		takes = fmt.Sprintf(", in %v at least, at the pace that background work has now", least.Round(time.Second))
+	}
+	switch bytes := parseNumber(get(plan, "bytes")); {
+	case moves == 0:
+		fmt.Fprintln(w, "Nothing would move.")
+	case bytes == 0:
+		fmt.Fprintln(w, "There is no data yet that would move.")
+	default:
+		fmt.Fprintf(w, "About %s would move%s.\n", formatBytes(bytes), takes)
+	}
+	if get(plan, "estimate") != "" {
+		fmt.Fprintln(w, "This is an estimate: the new node's tokens are drawn when it joins.")
+	}
+	fmt.Fprintf(w, "The fullest node would own %s times the mean of its weight (now %s).\n", get(plan, "balance-then"), get(plan, "balance-now"))
+	if now, then := get(plan, "zones-now"), get(plan, "zones-then"); now != "1" || then != "1" {
+		fmt.Fprintf(w, "Every key would be in %s or more (now %s).\n", plural(int(parseNumber(then)), "zone"), now)
+	}
+	return nil
+}

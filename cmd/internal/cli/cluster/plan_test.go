@@ -1,0 +1,93 @@
+package cluster
+
+import (
+	"bytes"
+	"flag"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestPrintPlan(t *testing.T) {
+	plan, err := pairs([]any{
+		"bytes", int64(3 << 20), "ms", int64(1400), "balance-now", "1.00", "balance-then", "1.02", "zones-now", int64(1), "zones-then", int64(2),
+		"moves", []any{[]any{"from", "n1", "to", "n2", "slots", int64(64), "bytes", int64(3 << 20)}},
+		"members", []any{[]any{"name", "n1", "zone", "a", "weight", int64(1), "slots-now", int64(128), "slots-then", int64(64)}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var b bytes.Buffer
+	if err := printPlan(&b, plan); err != nil {
+		t.Fatal(err)
+	}
+	want := `NAME  ZONE  WEIGHT  SLOTS-NOW  SLOTS-THEN
+n1    a     1       128        64
+
+FROM  TO  SLOTS  BYTES
+n1    n2  64     3.0 MiB
+
+About 3.0 MiB would move, in 1s at least, at the pace that background work has now.
+The fullest node would own 1.02 times the mean of its weight (now 1.00).
+Every key would be in 2 zones or more (now 1).
+`
+	if b.String() != want {
+		t.Errorf("got\n%swant\n%s", b.String(), want)
+	}
+}
+
+// If nothing would move, no empty table is printed, and nothing about data.
+func TestPrintPlanThatMovesNothing(t *testing.T) {
+	plan, err := pairs([]any{
+		"bytes", int64(0), "ms", int64(0), "balance-now", "1.00", "balance-then", "1.00", "zones-now", int64(1), "zones-then", int64(1),
+		"moves", []any{},
+		"members", []any{[]any{"name", "n1", "weight", int64(1), "slots-now", int64(128), "slots-then", int64(128)}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var b bytes.Buffer
+	if err := printPlan(&b, plan); err != nil {
+		t.Fatal(err)
+	}
+	want := `NAME  WEIGHT  SLOTS-NOW  SLOTS-THEN
+n1    1       128        128
+
+Nothing would move.
+The fullest node would own 1.00 times the mean of its weight (now 1.00).
+`
+	if b.String() != want {
+		t.Errorf("got\n%swant\n%s", b.String(), want)
+	}
+}
+
+// How long it takes is told where next to nothing moves, too, unless it is not known.
+func TestPrintPlanThatMovesLittle(t *testing.T) {
+	for ms, want := range map[int64]string{
+		-1:   "About 3.0 KiB would move.",
+		0:    "About 3.0 KiB would move, in less than a second.",
+		999:  "About 3.0 KiB would move, in less than a second.",
+		1000: "About 3.0 KiB would move, in 1s at least,",
+	} {
+		plan := []pair{{"bytes", int64(3 << 10)}, {"ms", ms}, {"moves", []any{[]any{"from", "n1", "to", "n2"}}}, {"members", []any{}}}
+		var b bytes.Buffer
+		if err := printPlan(&b, plan); err != nil || !strings.Contains(b.String(), want) {
+			t.Errorf("%d ms: %v, got\n%s", ms, err, b.String())
+		}
+	}
+}
+
+// Flags may stand before, between and behind the words.
+func TestWordsFirst(t *testing.T) {
+	for _, line := range [][]string{{"join", "n4", "--zone", "b"}, {"join", "--zone", "b", "n4"}, {"--zone", "b", "join", "n4"}} {
+		fs := flag.NewFlagSet("", flag.ContinueOnError)
+		zone := fs.String("zone", "", "")
+		if err := fs.Parse(line); err != nil {
+			t.Fatal(err)
+		}
+		words, err := parseInterspersed(fs, fs.Args())
+		if err != nil || !slices.Equal(words, []string{"join", "n4"}) || *zone != "b" {
+			t.Errorf("%v: words %v, zone %q, %v", line, words, *zone, err)
+		}
+	}
+}

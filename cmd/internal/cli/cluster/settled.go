@@ -1,0 +1,152 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/peterbourgon/ff/v3/ffcli"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+)
+
+// settledEvery is how often a cluster is asked whether it has settled.
+const settledEvery = 250 * time.Millisecond
+
+// errUnsettled is the command's error when the time is over. The reasons follow it.
+var errUnsettled = errors.New("the cluster is not at rest")
+
+// settledCommand waits until all owners of every key hold the same.
+func (a commands) settledCommand() *ffcli.Command {
+	var wait time.Duration
+	var busy bool
+	c, t := nodeCommand("settled", "[-a HOST:PORT] [--wait 30s] [--busy]", "Wait until all owners of every key hold the same.")
+	c.FlagSet.DurationVar(&wait, "wait", 0, "`DURATION` how long to wait for it; 0s: ask once")
+	c.FlagSet.BoolVar(&busy, "busy", false, "clients write on: wait only for what was written before now")
+	c.Exec = func(ctx context.Context, args []string) error {
+		if err := cli.NoArgs(args); err != nil {
+			return err
+		}
+		client := dial(t.addr, t.pass)
+		defer client.Close()
+		ask := settled
+		if busy {
+			ask = caughtUpTo(time.Now())
+		}
+		reasons, err := awaitSettled(ctx, client, ask, time.Now().Add(wait))
+		if err != nil {
+			return t.withAddr(err)
+		}
+		if len(reasons) > 0 && !busy {
+			reasons = append(reasons, "if clients are writing, add --busy")
+		}
+		if len(reasons) > 0 {
+			return fmt.Errorf("%w: %s", errUnsettled, strings.Join(reasons, "; "))
+		}
+		fmt.Fprintln(a.Stdout, "settled")
+		return nil
+	}
+	return c
+}
+
+// awaitSettled asks until the cluster is at rest or the time is over, and
+// returns why it is not. A node that cannot be asked yet may just be starting.
+func awaitSettled(ctx context.Context, client *redis.Client, ask settledCheck, until time.Time) ([]string, error) {
+	for {
+		once, cancel := context.WithTimeout(ctx, adminTimeout)
+		reasons, err := ask(once, client)
+		cancel()
+		if err == nil && len(reasons) == 0 || err != nil && !starting(err) || !time.Now().Before(until) {
+			return reasons, err
+		}
+		select {
+		case <-time.After(settledEvery):
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// starting reports whether a node that was asked may answer later: there was no
+// connection, or it is not a member yet.
+func starting(err error) bool {
+	var said redis.Error
+	return !errors.As(err, &said) || redis.HasErrorPrefix(err, "LOADING")
+}
+
+// settledCheck asks a node once, and returns why the cluster is not at rest.
+type settledCheck func(ctx context.Context, client *redis.Client) ([]string, error)
+
+// caughtUpTo returns the question whether everything that was written before moment is where
+// it belongs. While clients write, this is the only question that can get the answer yes.
+func caughtUpTo(moment time.Time) settledCheck {
+	return func(ctx context.Context, client *redis.Client) ([]string, error) {
+		age := time.Since(moment)
+		s, err := fetchStatus(ctx, client)
+		return s.backlog(age), err
+	}
+}
+
+// backlog returns what members have yet to get, or to hand over. It leaves out what was
+// written less than age ago.
+func (s status) backlog(age time.Duration) []string {
+	var out []string
+	say := func(m []pair, format string, args ...any) {
+		out = append(out, get(m, "name")+" "+fmt.Sprintf(format, args...))
+	}
+	older := func(m []pair, key string) bool {
+		ms, err := strconv.ParseInt(get(m, key), 10, 64)
+		return err != nil || time.Duration(ms)*time.Millisecond >= age
+	}
+	for _, m := range s.resyncs() {
+		out = append(out, m.node+" "+m.what)
+	}
+	for _, m := range s.members {
+		for _, one := range observations(m) {
+			if one.state != "up" {
+				say(m, "is not seen by %s", one.by)
+			}
+		}
+		switch {
+		case get(m, "state") != "up":
+			say(m, "is down")
+		case get(m, "lag") == unknown:
+			say(m, "does not answer")
+		case get(m, "coming") != "0":
+			say(m, "has yet to take over %s slots", get(m, "coming"))
+		case get(m, "strays") != "0":
+			say(m, "holds %s cells of other nodes' slots", get(m, "strays"))
+		case get(m, "hints") != "0" && older(m, "oldest-hint"):
+			say(m, "keeps %s cells for others", get(m, "hints"))
+		case get(m, "unstepped") != "0" && older(m, "lag"):
+			say(m, "is not known to be in step with all other owners, for %s", readable("lag", get(m, "lag")))
+		}
+	}
+	return out
+}
+
+// settled asks once, and returns why the cluster is not at rest.
+func settled(ctx context.Context, client *redis.Client) ([]string, error) {
+	reply, err := client.Do(ctx, "DCLUSTER", "SETTLED").Slice()
+	if err != nil {
+		return nil, err
+	}
+	if len(reply) == 0 {
+		return nil, errors.New("unexpected empty reply: is it a dynaring node of this version?")
+	}
+	if text(reply[0]) == "1" {
+		return nil, nil
+	}
+	var reasons []string
+	for _, r := range reply[1:] {
+		reasons = append(reasons, text(r))
+	}
+	if len(reasons) == 0 {
+		reasons = []string{"no reason was given"}
+	}
+	return reasons, nil
+}

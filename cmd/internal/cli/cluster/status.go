@@ -1,0 +1,244 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strconv"
+	"text/tabwriter"
+	"time"
+
+	"github.com/peterbourgon/ff/v3/ffcli"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+)
+
+// status is a node's answer to DCLUSTER STATUS.
+type status struct {
+	asked        string // the address of that node
+	about        []pair
+	members      [][]pair
+	incompatible []any // what is to be done about members that cannot work together
+}
+
+// These entries of a status hold lists; the others are about the node that
+// answered and its cluster.
+const (
+	membersKey      = "members"
+	incompatibleKey = "apart"
+)
+
+func fetchStatus(ctx context.Context, client *redis.Client) (status, error) {
+	reply, err := client.Do(ctx, "DCLUSTER", "STATUS").Result()
+	if err != nil {
+		return status{}, err
+	}
+	entries, err := pairs(reply)
+	if err != nil {
+		return status{}, err
+	}
+	s := status{asked: client.Options().Addr}
+	for _, p := range entries {
+		switch p.key {
+		case membersKey:
+			if s.members, err = records(p.value); err != nil {
+				return status{}, err
+			}
+		case incompatibleKey:
+			s.incompatible, _ = p.value.([]any)
+		default:
+			s.about = append(s.about, p)
+		}
+	}
+	return s, nil
+}
+
+// CheckServing returns nil if the node at addr sees at least the given number of members up, none of
+// them a pending owner. With 0, it checks only that the node belongs to a cluster.
+func CheckServing(ctx context.Context, addr, password string, members int) error {
+	client := dial(addr, password) // a new client: an old one remembers a refused connection for a second
+	defer client.Close()
+	s, err := fetchStatus(ctx, client)
+	if err != nil || members == 0 {
+		return err
+	}
+	return s.serving(members)
+}
+
+// serving returns nil if at least want members are known and up, and none of
+// them is still to take over slots; else what is missing.
+func (s status) serving(want int) error {
+	if len(s.members) < want {
+		return fmt.Errorf("knows %d of %d members", len(s.members), want)
+	}
+	up := 0
+	for _, m := range s.members {
+		if get(m, "state") != "up" {
+			continue
+		}
+		up++
+		if coming := get(m, "coming"); coming != "" && coming != "0" {
+			return fmt.Errorf("%s has yet to take over %s slots", get(m, "name"), coming)
+		}
+	}
+	if up < want {
+		return fmt.Errorf("sees %d of %d members up", up, want)
+	}
+	return nil
+}
+
+const (
+	// statusEvery is how often `status --watch` asks.
+	statusEvery = time.Second
+	// startTime is how long it gives nodes to start.
+	startTime = 5 * time.Second
+)
+
+func (a commands) statusCommand() *ffcli.Command {
+	var watch bool
+	c, t := nodeCommand("status", "[-a HOST:PORT] [--watch]", "Say whether all is well and what to do, and show the members.")
+	c.FlagSet.BoolVar(&watch, "watch", false, "while data moves, show how far it is, every second")
+	c.LongHelp = `The first line says whether all is well, and if not, what to do. So does the exit
+code:
+  0  all is well
+  1  the node could not be asked
+  2  nothing to do but wait: data is on its way to where it belongs
+  3  something is to be done`
+	c.Exec = func(ctx context.Context, args []string) error {
+		if err := cli.NoArgs(args); err != nil {
+			return err
+		}
+		if watch {
+			return a.watchStatus(ctx, *t)
+		}
+		client := dial(t.addr, t.pass)
+		defer client.Close()
+		v, err := a.showStatus(ctx, client, false)
+		return v.outcome(t.addr, err)
+	}
+	return c
+}
+
+// watchStatus shows a status every second until there is nothing to wait for. If a node is
+// down or does not answer, it waits for startTime, as the node may just be starting.
+func (a commands) watchStatus(ctx context.Context, t target) error {
+	var trouble time.Time // since when it is not enough to wait; zero: it is
+	for {
+		client := dial(t.addr, t.pass) // a new one: an old one remembers a refusal for a second
+		v, err := a.showStatus(ctx, client, true)
+		client.Close()
+		switch {
+		case err == nil && v == healthy:
+			return nil
+		case err == nil && v == converging:
+			trouble = time.Time{}
+		case trouble.IsZero():
+			trouble = time.Now()
+			if err != nil {
+				fmt.Fprintf(a.Stdout, "Waiting for %s: %v\n", t.addr, err)
+			}
+		case time.Since(trouble) >= startTime:
+			return v.outcome(t.addr, err)
+		}
+		select {
+		case <-time.After(statusEvery):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// showStatus asks once and prints the answer: all of it or, if brief, what is not well.
+func (a commands) showStatus(ctx context.Context, client *redis.Client, brief bool) (severity, error) {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+	defer cancel()
+	s, err := fetchStatus(ctx, client)
+	if err != nil {
+		return healthy, err
+	}
+	screen := isTerminal(a.Stdout)
+	found := s.findings(screen)
+	if brief && screen {
+		fmt.Fprint(a.Stdout, clearScreen)
+	}
+	fmt.Fprintln(a.Stdout, s.headline(found))
+	for _, f := range found[min(1, len(found)):] {
+		fmt.Fprintln(a.Stdout, "  and: "+f.text)
+	}
+	v := found.severity()
+	if brief {
+		return v, nil
+	}
+	fmt.Fprintln(a.Stdout)
+	return v, s.print(a.Stdout)
+}
+
+// clearScreen empties a terminal and begins at its top.
+const clearScreen = "\x1b[H\x1b[2J"
+
+// isTerminal reports whether w is a terminal.
+func isTerminal(w io.Writer) bool {
+	f, ok := w.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
+}
+
+// print prints the tables of a status.
+func (s status) print(w io.Writer) error {
+	tw := tabwriter.NewWriter(w, 0, 2, 2, ' ', 0)
+	for _, p := range s.about {
+		fmt.Fprintf(tw, "%s\t%s\n", p.key, text(p.value))
+	}
+	if err := tw.Flush(); err != nil {
+		return err
+	}
+	for _, rows := range [][][]pair{s.memberRows(), s.convergenceRows(), s.reachabilityRows(), s.hintRows()} {
+		if len(rows) == 0 {
+			continue
+		}
+		fmt.Fprintln(w)
+		if err := table(w, rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (a commands) historyCommand() *ffcli.Command {
+	c, t := nodeCommand("history", "[-a HOST:PORT]", "Show the events that the ring was made by.")
+	c.Exec = func(ctx context.Context, args []string) error {
+		if err := cli.NoArgs(args); err != nil {
+			return err
+		}
+		client := dial(t.addr, t.pass)
+		defer client.Close()
+		ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+		defer cancel()
+		return t.withAddr(printHistory(ctx, client, a.Stdout))
+	}
+	return c
+}
+
+func printHistory(ctx context.Context, client *redis.Client, w io.Writer) error {
+	reply, err := client.Do(ctx, "DCLUSTER", "HISTORY").Result()
+	if err != nil {
+		return err
+	}
+	events, err := records(reply)
+	if err != nil {
+		return err
+	}
+	for _, event := range events {
+		for i, p := range event {
+			if ms, err := strconv.ParseInt(text(p.value), 10, 64); p.key == "time" && err == nil {
+				event[i].value = time.UnixMilli(ms).UTC().Format("2006-01-02T15:04:05.000Z")
+			}
+		}
+	}
+	return table(w, events)
+}

@@ -1,0 +1,80 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+
+	"github.com/peterbourgon/ff/v3/ffcli"
+)
+
+// AddrFlag is -a, as in other tools that talk to a server.
+const AddrFlag = "a"
+
+// DefaultNode is the node that is asked without -a.
+const DefaultNode = "127.0.0.1:6379"
+
+// Output is where a command prints.
+type Output struct{ Stdout, Stderr io.Writer }
+
+// ExitCode is an error that ends the program with this exit code. The command has printed its
+// message already.
+type ExitCode int
+
+func (c ExitCode) Error() string { return "exit code " + strconv.Itoa(int(c)) }
+
+// Group returns a command that only holds others. path is its name after those above it.
+func Group(path, help string, subs ...*ffcli.Command) *ffcli.Command {
+	words := strings.Fields(path)
+	return &ffcli.Command{
+		Name:        words[len(words)-1],
+		ShortUsage:  path + " COMMAND [flags]",
+		ShortHelp:   help,
+		FlagSet:     flag.NewFlagSet(path, flag.ContinueOnError),
+		Subcommands: subs,
+		Exec: func(_ context.Context, args []string) error {
+			if len(args) > 0 {
+				return fmt.Errorf("there is no command %q here: see %s --help", args[0], path)
+			}
+			return flag.ErrHelp
+		},
+	}
+}
+
+// Prepare makes the command and those below it print their usage to w, and
+// leave errors to the caller.
+func Prepare(c *ffcli.Command, w io.Writer) {
+	c.FlagSet.SetOutput(w)
+	if c.UsageFunc == nil {
+		c.UsageFunc = func(c *ffcli.Command) string { return UsageText(c, nil) }
+	}
+	for _, sub := range c.Subcommands {
+		Prepare(sub, w)
+	}
+}
+
+// NoArgs refuses what is left of a command line after its flags.
+func NoArgs(args []string) error {
+	if len(args) > 0 {
+		return fmt.Errorf("%q is not understood: flags start with --, and nothing else is expected", args[0])
+	}
+	return nil
+}
+
+// Number is a flag of a whole number.
+type Number int
+
+func (v *Number) String() string { return strconv.Itoa(int(*v)) }
+
+func (v *Number) Set(s string) error {
+	n, err := strconv.Atoi(strings.TrimSpace(s))
+	if err != nil {
+		return errors.New("write a whole number")
+	}
+	*v = Number(n)
+	return nil
+}

@@ -1,0 +1,66 @@
+package cli
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/agnivade/levenshtein"
+)
+
+// wordings replace texts of the flag libraries about bad values. The better text begins with
+// the flag, variable or line as the user wrote it. The last ones replace errors of nodes, and
+// say which flag helps.
+var rewordings = []struct {
+	pattern *regexp.Regexp
+	better  string
+}{
+	{regexp.MustCompile(`invalid value ("(?s:.*)") for flag -([\w-]+): `), "--$2 $1: "},
+	{regexp.MustCompile(`error setting flag "[\w-]+" from environment variable "(\w+)": `), "$1: "},
+	{regexp.MustCompile(`error setting flag "([\w-]+)" from config file: `), "$1: "},
+	{regexp.MustCompile(`config file flag (".*") not defined in flag set`), "there is no flag $1"},
+	{regexp.MustCompile(`^open (.*): no such file or directory$`), "there is no file $1"},
+	{regexp.MustCompile(`^open (.*): permission denied$`), "this user may not read $1: start as its owner, or as root"},
+	{regexp.MustCompile(`NOAUTH Authentication required\.?`), "a password is needed: give it as DYNARING_PASS, or with --pass"},
+	{regexp.MustCompile(`(?i)ERR unknown command '?DCLUSTER.*`), "this is no node of dynaring: name one with -a HOST:PORT"},
+	{regexp.MustCompile(`: (EOF|redis: can't parse .*|read: connection reset by peer)$`), ": no answer to a client: is this the port of a node's --addr?"},
+	{regexp.MustCompile(`^` + regexp.QuoteMeta(DefaultNode) + `: .*connection refused$`),
+		"nobody answers at " + DefaultNode + ", which is asked unless -a HOST:PORT names another node"},
+	{regexp.MustCompile(`^(\S+): dial tcp \S+: connect: connection refused$`),
+		"$1: connection refused: no node runs there; ask another one with -a HOST:PORT"},
+	{regexp.MustCompile(`^(\S+:\d+): (?:(?:dial|read|write) tcp .*: )?(?:connect: )?(i/o timeout|context deadline exceeded|no route to host|network is unreachable)$`),
+		"$1: no answer ($2): the node may be frozen, its machine down, or the network cut; ask another one with -a HOST:PORT"},
+}
+
+// Explain returns the text of an error for a person at a terminal. Every line of a joined
+// error is on its own, and prefixes of the flag libraries are left out.
+func Explain(err error) string {
+	text := err.Error()
+	for _, noise := range []string{"error parsing commandline arguments: ", "error parsing environment variables: "} {
+		text = strings.TrimPrefix(text, noise)
+	}
+	text = strings.Replace(text, "flag provided but not defined: -", "there is no flag --", 1)
+	for _, w := range rewordings {
+		text = w.pattern.ReplaceAllString(text, w.better)
+	}
+	if lines := strings.Split(text, "\n"); len(lines) > 1 {
+		return "several things are wrong:\n  " + strings.Join(lines, "\n  ")
+	}
+	return text
+}
+
+// maxTypos is by how many letters a suggested flag may differ from what the user wrote.
+const maxTypos = 2
+
+// Suggest returns a question whether one of the names is meant, if name is nearly the same.
+func Suggest(name string, names []string, before string) string {
+	meant, typos := "", maxTypos+1
+	for _, other := range names {
+		if n := levenshtein.ComputeDistance(name, other); n < typos {
+			meant, typos = other, n
+		}
+	}
+	if meant == "" {
+		return ""
+	}
+	return ": did you mean " + before + meant + "?"
+}

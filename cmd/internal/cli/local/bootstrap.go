@@ -1,0 +1,73 @@
+package local
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/cluster"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+)
+
+// initIfNew founds the cluster if all its nodes are new. If one of them has a cluster
+// already, the others join it: a node whose folder was emptied must not found another one.
+func initIfNew(ctx context.Context, configs []config.Config, running func(name string) bool) error {
+	tick := time.NewTicker(pollEvery)
+	defer tick.Stop()
+	for {
+		isNew := 0
+		for _, c := range configs {
+			if !running(c.Name) {
+				return nil // comeUp reports it
+			}
+			err := cluster.CheckServing(ctx, c.Addr, c.RequirePass, 0)
+			if err == nil {
+				return nil
+			}
+			if redis.HasErrorPrefix(err, "LOADING") {
+				isNew++
+			}
+		}
+		if isNew == len(configs) {
+			return cluster.Init(ctx, configs[0].Addr, configs[0].RequirePass)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+	}
+}
+
+// nodeFolder matches the names of the nodes' folders.
+var nodeFolder = regexp.MustCompile(`^n[1-9][0-9]*$`)
+
+// checkNoNodeOmitted returns an error if dir has data of other nodes, but none of those that are to be
+// started. Then the user wants to start an old cluster again, not a new one.
+func checkNoNodeOmitted(dir string, configs []config.Config) error {
+	var names []string
+	entries, _ := os.ReadDir(dir) // there may be none yet
+	for _, e := range entries {
+		started := slices.ContainsFunc(configs, func(c config.Config) bool { return c.Name == e.Name() })
+		if e.IsDir() && nodeFolder.MatchString(e.Name()) && !started && hasData(config.Config{DataDir: filepath.Join(dir, e.Name())}) {
+			names = append(names, e.Name())
+		}
+	}
+	if len(names) == 0 || slices.ContainsFunc(configs, hasData) {
+		return nil
+	}
+	return fmt.Errorf("%s has the data of %s, nodes of a cluster that would not be started: start them too, with --nodes, or choose another --dir",
+		dir, strings.Join(names, ", "))
+}
+
+func hasData(c config.Config) bool {
+	entries, _ := os.ReadDir(c.DataDir)
+	return len(entries) > 0
+}

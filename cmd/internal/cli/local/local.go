@@ -1,0 +1,267 @@
+package local
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"github.com/peterbourgon/ff/v3/ffcli"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/serve"
+	"github.com/dynaring/dynaring/cmd/internal/cli/settings"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/ports"
+)
+
+// options are the values of the flags of `local`.
+type options struct {
+	nodes  int
+	port   int
+	dir    string
+	serve  settings.Settings
+	passed []string // environment lines of the flags that go to every node
+}
+
+const (
+	host = "127.0.0.1"
+	// maxNodes keeps the derived ports of the nodes apart: with more than 1000 nodes,
+	// the gossip port of one would be the RESP port of another.
+	maxNodes = 64
+	// readyTimeout bounds the wait for the cluster to answer.
+	readyTimeout = 60 * time.Second
+	pollEvery    = 100 * time.Millisecond
+	// stopTimeout bounds the wait for the nodes' clean stop.
+	stopTimeout = 30 * time.Second
+)
+
+// perNode are the flags of serve that local sets for each node itself.
+var perNode = []string{
+	"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr",
+	"advertise-host", "unixsocket", "unixsocketperm", "join", "data-dir", "weight", "zone",
+}
+
+// runner is one run of the command.
+type runner cli.Output
+
+// Command returns `dynaring local`.
+func Command(out cli.Output) *ffcli.Command {
+	a := runner(out)
+	o := options{nodes: 3, port: 7001}
+	fs := flag.NewFlagSet("dynaring local", flag.ContinueOnError)
+	fs.Var((*cli.Number)(&o.nodes), "nodes", "`NUMBER` nodes, named n1, n2, …")
+	fs.Var((*cli.Number)(&o.port), "port", "`PORT` n1's port for Redis clients; the others follow")
+	fs.StringVar(&o.dir, "dir", "dynaring-data", "`DIR` where the data is, one folder a node, and the logs")
+	serveFlags := flag.NewFlagSet("", flag.ContinueOnError)
+	o.serve.Register(serveFlags)
+	serveFlags.VisitAll(func(f *flag.Flag) {
+		if !slices.Contains(perNode, f.Name) {
+			fs.Var(f.Value, f.Name, f.Usage)
+		}
+	})
+	groups := append([]cli.FlagGroup{{Title: "This cluster", Flags: []string{"nodes", "port", "dir"}}}, settings.Groups[1:]...)
+	return &ffcli.Command{
+		Name:       "local",
+		ShortUsage: "dynaring local [--nodes 3] [--port 7001] [flags of serve]",
+		ShortHelp:  "Run a cluster on this machine, one process a node.",
+		LongHelp: `Starts the nodes, waits until the cluster answers, says how to connect, and later
+what goes wrong. A node that dies is started again; one that is asked to stop stays
+away. Each node's log is a file in --dir. Ctrl-C stops them all cleanly; started
+again on the same --dir, they go on with their data. Flags of serve are passed on to
+every node.`,
+		FlagSet:   fs,
+		Options:   o.serve.Sources(fs),
+		UsageFunc: func(c *ffcli.Command) string { return cli.UsageText(c, groups) },
+		Exec: func(ctx context.Context, args []string) error {
+			if err := cli.NoArgs(args); err != nil {
+				return err
+			}
+			fs.Visit(func(f *flag.Flag) {
+				if serveFlags.Lookup(f.Name) != nil && f.Name != "config" {
+					o.passed = append(o.passed, cli.EnvName(f.Name)+"="+f.Value.String())
+				}
+			})
+			return a.run(ctx, o)
+		},
+	}
+}
+
+// configs returns the settings of every node, n1 first.
+func (o options) configs() ([]config.Config, error) {
+	if o.nodes < 1 || o.nodes > maxNodes {
+		return nil, fmt.Errorf("--nodes %d: use 1 to %d", o.nodes, maxNodes)
+	}
+	if o.serve.Node.CacheBytes == settings.UnsetCache {
+		o.serve.Node.CacheBytes = settings.DefaultCache(settings.AvailableMemory(), o.nodes)
+	}
+	var all []config.Config
+	var gossip []string
+	for i := range o.nodes {
+		c := o.serve.Node
+		c.Name = fmt.Sprintf("n%d", i+1)
+		c.Addr, c.Also = loopbackAddrs(o.port + i)
+		c.DataDir = filepath.Join(o.dir, c.Name)
+		c, err := c.Complete()
+		if err != nil {
+			return nil, err
+		}
+		if err := c.Validate(); err != nil {
+			return nil, err
+		}
+		all, gossip = append(all, c), append(gossip, c.GossipAddr)
+	}
+	for i := range all {
+		all[i].Join = gossip
+	}
+	return all, nil
+}
+
+// loopbackAddrs returns the addresses of a port on this machine: clients take localhost for either.
+func loopbackAddrs(port int) (addr string, also []string) {
+	text := strconv.Itoa(port)
+	return net.JoinHostPort(host, text), []string{net.JoinHostPort("::1", text)}
+}
+
+// checkPortsFree returns an error that names the first address that is in use already. No node
+// may be started then: if another cluster has these ports, the new nodes would join it.
+func checkPortsFree(configs []config.Config) error {
+	for _, c := range configs {
+		_, port, _ := net.SplitHostPort(c.Addr)
+		for _, at := range c.Listeners() {
+			l, err := net.Listen("tcp", at.Addr)
+			if ports.NoLocalV6(at.Addr, err) {
+				continue
+			}
+			if err != nil {
+				return fmt.Errorf("%s's --%s: %w: does another cluster run on this machine, or a node that was started by hand? Stop it, for example with redis-cli -p %s SHUTDOWN, or choose another --port", c.Name, at.Flag, err, port)
+			}
+			l.Close()
+		}
+	}
+	return nil
+}
+
+// serveArgs returns the command line of one node. Every flag that differs
+// between nodes is set, so that nothing in the environment can make two nodes
+// the same.
+func serveArgs(c config.Config) []string {
+	return []string{
+		"serve",
+		"--name=" + c.Name,
+		"--addr=" + addrList(c),
+		"--cluster-addr=", // as --addr says
+		"--peer-addr=" + c.PeerAddr,
+		"--gossip-addr=" + c.GossipAddr,
+		"--http-addr=" + c.HTTPAddr,
+		"--advertise-host=" + c.AdvertiseHost,
+		"--unixsocket=",
+		"--unixsocketperm=",
+		"--join=" + strings.Join(c.Join, ","),
+		"--data-dir=" + c.DataDir,
+		"--cache=" + strconv.FormatInt(c.CacheBytes, 10),
+		"--weight=1",
+		"--zone=",
+		"--config=",
+	}
+}
+
+// addrList returns the value of a node's --addr.
+func addrList(c config.Config) string { return strings.Join(append([]string{c.Addr}, c.Also...), ",") }
+
+// childEnv returns the environment of a node: that of this process, with its settings
+// replaced by those in passed. These are no command line arguments, because passwords must
+// not be seen in the list of processes.
+func childEnv(env, passed []string) []string {
+	env = slices.DeleteFunc(slices.Clone(env), func(line string) bool {
+		return strings.HasPrefix(line, cli.EnvPrefix+"_") || strings.HasPrefix(line, "NOTIFY_SOCKET=") // a node is not the service
+	})
+	return append(env, passed...)
+}
+
+// child describes the process of one node.
+func (o options) child(c config.Config) *child {
+	words := slices.Clone(o.passed)
+	for i, line := range words {
+		name, value, _ := strings.Cut(line, "=")
+		if placeholder, ok := secretFlags[name]; ok {
+			value = placeholder
+		}
+		words[i] = name + "=" + shellQuote(value)
+	}
+	words = append(words, os.Args[0], "serve", "--name", c.Name, "--addr", addrList(c), "--data-dir", shellQuote(c.DataDir), "--join", strings.Join(c.Join, ","))
+	return &child{
+		name: c.Name, args: serveArgs(c), env: childEnv(os.Environ(), o.passed),
+		log: filepath.Join(o.dir, c.Name+".log"), manualCommand: strings.Join(words, " "),
+	}
+}
+
+// secretFlags are the environment variables of settings whose values are not printed, and what is printed instead.
+var secretFlags = map[string]string{
+	cli.EnvName("requirepass"): "PASSWORD", cli.EnvName("cluster-secret"): "SECRET", cli.EnvName("cluster-secret-also"): "SECRET",
+}
+
+// shellQuote quotes a word for a shell, if it needs that.
+func shellQuote(word string) string {
+	special := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_-./:,=", r)
+	}
+	if word != "" && strings.IndexFunc(word, special) < 0 {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+}
+
+// run runs the cluster until a signal stops it, or no node is left.
+func (a runner) run(ctx context.Context, o options) error {
+	configs, err := o.configs()
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(checkPortsFree(configs), checkNoNodeOmitted(o.dir, configs)); err != nil {
+		return err
+	}
+	exe, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("cannot find the program itself to start the nodes with: %w", err)
+	}
+	say := func(format string, args ...any) { fmt.Fprintf(a.Stdout, format+"\n", args...) }
+	later := func(format string, args ...any) { say(time.Now().Format(time.TimeOnly)+"  "+format, args...) }
+	nodes := newSupervisor(exe, later)
+	nodes.hangups, nodes.terminalGone = serve.Hangups()
+	ctx, stop := serve.UntilSignal(ctx, func(string) { say("\nStopping the nodes. The same command starts them again, with their data.") })
+	defer stop()
+	say("Starting %d nodes. Their data and their logs are in %s.\n", len(configs), o.dir)
+	for _, c := range configs {
+		if err := nodes.start(o.child(c)); err != nil {
+			return errors.Join(err, nodes.stop(stopTimeout))
+		}
+	}
+	return a.supervise(ctx, nodes, &watcher{configs: configs, nodes: nodes, say: say}, later, o)
+}
+
+// supervise keeps the nodes running until ctx ends, and meanwhile reports how they are.
+func (a runner) supervise(ctx context.Context, nodes *supervisor, w *watcher, later func(string, ...any), o options) error {
+	watching, end := context.WithCancel(ctx)
+	var done sync.WaitGroup
+	done.Go(func() {
+		err := w.awaitReady(watching)
+		if watching.Err() == nil {
+			a.printWelcome(w.configs, o, err)
+		}
+		w.say = later
+		w.watch(watching)
+	})
+	defer done.Wait()
+	defer end()
+	return nodes.supervise(ctx)
+}

@@ -1,0 +1,161 @@
+package local
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/cluster"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/health"
+)
+
+const (
+	// watchEvery is how often nodes that are up are asked whether they can serve.
+	watchEvery = time.Second
+	// troubleAfter is how often in a row a node must say no before the user is told.
+	troubleAfter = 3
+)
+
+// watcher tells the user how the nodes of `local` are, while the fleet keeps them running.
+type watcher struct {
+	configs []config.Config
+	nodes   *supervisor
+	say     func(format string, args ...any)
+	states  map[string]*nodeState
+}
+
+// nodeState is what the user was told last about a node.
+type nodeState struct {
+	starts int64 // how often it had been started when it was last up
+	bad    int   // how often in a row it has said no
+	told   bool  // whether the user knows that it cannot serve
+}
+
+// awaitReady reports each node as it comes up. It returns nil once all can be used, else the
+// reason why not.
+func (w *watcher) awaitReady(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
+	defer cancel()
+	w.states = map[string]*nodeState{}
+	if err := initIfNew(ctx, w.configs, w.nodes.supervised); err != nil {
+		return err
+	}
+	tick := time.NewTicker(pollEvery)
+	defer tick.Stop()
+	for {
+		var unready []string
+		for _, c := range w.configs {
+			if w.states[c.Name] != nil {
+				continue
+			}
+			if err := askReady(ctx, c); err != nil {
+				unready = append(unready, fmt.Sprintf("%s: %v", c.Name, err))
+				continue
+			}
+			w.states[c.Name] = &nodeState{starts: w.nodes.started(c.Name)}
+			w.say("  %s is up: %s", c.Name, c.Addr)
+		}
+		missing, gone := notReady(ctx, w.configs, w.nodes.supervised)
+		if len(missing) == 0 {
+			missing = unready
+		}
+		if len(missing) == 0 {
+			return nil
+		}
+		if gone || ctx.Err() != nil {
+			return notReadyError(missing, gone)
+		}
+		select {
+		case <-ctx.Done():
+			return notReadyError(missing, false)
+		case <-tick.C:
+		}
+	}
+}
+
+// watch reports when a node cannot serve, and when it can again, until ctx ends.
+func (w *watcher) watch(ctx context.Context) {
+	tick := time.NewTicker(watchEvery)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+		}
+		for _, c := range w.configs {
+			starts := w.nodes.started(c.Name)
+			if err := askReady(ctx, c); ctx.Err() == nil {
+				w.reportChange(c.Name, starts, err)
+			}
+		}
+	}
+}
+
+// reportChange handles a node's answer, and tells the user if something has changed. Nodes that
+// have died are reported by the fleet.
+func (w *watcher) reportChange(name string, starts int64, err error) {
+	s := w.states[name]
+	if s == nil {
+		s = &nodeState{}
+		w.states[name] = s
+	}
+	if err == nil {
+		if s.told || s.starts != starts {
+			w.say("%s is up again", name)
+		}
+		*s = nodeState{starts: starts}
+		return
+	}
+	if s.bad++; s.bad >= troubleAfter && !s.told && w.nodes.alive(name) {
+		s.told = true
+		w.say("%s cannot serve: %v", name, err)
+	}
+}
+
+// askReady returns why a node cannot serve, nil if it can.
+func askReady(ctx context.Context, c config.Config) error {
+	ctx, cancel := context.WithTimeout(ctx, watchEvery)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+c.HTTPAddr+"/ready", nil)
+	if err != nil {
+		return err
+	}
+	reply, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return fmt.Errorf("it does not answer: %w", err)
+	}
+	defer reply.Body.Close()
+	var said health.Condition
+	if err := json.NewDecoder(reply.Body).Decode(&said); err != nil {
+		return fmt.Errorf("unexpected answer to /ready: %w", err)
+	}
+	return said.Err()
+}
+
+// notReadyError returns the error for a cluster in which some nodes cannot be used.
+func notReadyError(missing []string, gone bool) error {
+	if gone {
+		return fmt.Errorf("not the whole cluster answers: %s", strings.Join(missing, "; "))
+	}
+	return fmt.Errorf("the cluster does not answer yet: %s", strings.Join(missing, "; "))
+}
+
+// notReady lists the nodes that cannot be used yet, each with the reason. gone means that
+// waiting will not help.
+func notReady(ctx context.Context, configs []config.Config, running func(name string) bool) (missing []string, gone bool) {
+	for _, c := range configs {
+		if !running(c.Name) {
+			missing, gone = append(missing, c.Name+" is not running"), true
+			continue
+		}
+		if err := cluster.CheckServing(ctx, c.Addr, c.RequirePass, len(configs)); err != nil {
+			missing = append(missing, fmt.Sprintf("%s: %v", c.Name, err))
+		}
+	}
+	return missing, gone
+}

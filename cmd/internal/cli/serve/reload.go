@@ -1,0 +1,116 @@
+package serve
+
+import (
+	"context"
+	"flag"
+	"io"
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/peterbourgon/ff/v3"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/settings"
+	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+)
+
+// reloadable are the flags whose new values a running node takes over. All others need a start.
+var reloadable = []string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag,
+	"cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca"}
+
+// flagValues returns the value of each flag as text.
+func flagValues(fs *flag.FlagSet) map[string]string {
+	all := map[string]string{}
+	fs.VisitAll(func(f *flag.Flag) { all[f.Name] = f.Value.String() })
+	return all
+}
+
+// reloader reads the settings again while the node runs, and keeps them for its next start in this process.
+type reloader struct {
+	args   []string // the command line, without the word serve
+	node   *node.Node
+	log    *slog.Logger
+	notify func(state string) // tells the supervisor
+
+	last   config.Config // as it was read last
+	notes  []string      // that were logged
+	values map[string]string
+}
+
+// runWithRestarts runs a node, and again if it has ended only to start again. The settings are then those that
+// were read last. If the process is told to stop before that start, this is no failure.
+func (r *reloader) runWithRestarts(ctx context.Context, run func() error) error {
+	for {
+		err := run()
+		switch {
+		case !identity.NeedsRestart(err):
+			return err
+		case ctx.Err() != nil:
+			r.log.Info("not starting again, as asked: " + err.Error())
+			return nil
+		}
+		r.log.Info("starting again: " + err.Error())
+	}
+}
+
+// run reloads the settings at each signal, until ctx ends.
+func (r *reloader) run(ctx context.Context, signals <-chan os.Signal) {
+	for {
+		select {
+		case <-signals:
+			r.notify(daemon.SdNotifyReloading + "\n" + daemon.SdNotifyMonotonicUsec())
+			r.reload()
+			r.notify(daemon.SdNotifyReady)
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// reload takes over what has changed in the configuration file since it was last read. If the
+// file has a mistake, everything stays as it is.
+func (r *reloader) reload() {
+	var next settings.Settings
+	fs := flag.NewFlagSet("dynaring serve", flag.ContinueOnError)
+	fs.SetOutput(io.Discard)
+	next.Register(fs)
+	err := ff.Parse(fs, r.args, next.Sources(fs)...)
+	if err == nil {
+		next.Resolve(fs)
+		err = next.Node.Validate()
+	}
+	if err != nil {
+		r.log.Error("SIGHUP: the settings stay as they are, because they have a mistake now: " + cli.Explain(err))
+		return
+	}
+	for _, note := range next.Notes {
+		if !slices.Contains(r.notes, note) {
+			r.log.Warn(note, "file", next.File)
+		}
+	}
+	r.notes = next.Notes
+	switch err := r.node.Reload(r.last, next.Node); {
+	case err != nil:
+		r.log.Error("SIGHUP: not everything could be reloaded: " + cli.Explain(err))
+	case next.File == "":
+		r.log.Info("SIGHUP: there is no --config to read again; certificates are taken up by themselves")
+	default:
+		r.log.Info("SIGHUP: the settings were reloaded", "file", next.File)
+	}
+	var later []string
+	for name, value := range flagValues(fs) {
+		if value != r.values[name] && !slices.Contains(reloadable, name) {
+			later = append(later, "--"+name)
+		}
+	}
+	if slices.Sort(later); len(later) > 0 {
+		r.log.Warn("these settings have changed too, and take effect when the node is started again: " + strings.Join(later, ", "))
+	}
+	next.Node.Version = r.last.Version // no flag
+	r.last, r.values = next.Node, flagValues(fs)
+}

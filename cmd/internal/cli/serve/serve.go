@@ -1,0 +1,126 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"sync"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+	"github.com/peterbourgon/ff/v3/ffcli"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/settings"
+	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// ExitDataGone is the exit code of a node whose data directory was removed, replaced or unmounted.
+// A supervisor should not restart that node: it would create an empty directory.
+const ExitDataGone = 4
+
+// server is one run of the command.
+type server struct {
+	stderr  io.Writer
+	args    []string // the command line after the word serve, which SIGHUP parses again
+	version string
+}
+
+// Command returns `dynaring serve`. args is the program's whole command line, without its name.
+func Command(stderr io.Writer, args []string, version string) *ffcli.Command {
+	a := server{stderr: stderr, args: args[min(1, len(args)):], version: version}
+	var s settings.Settings
+	fs := flag.NewFlagSet("dynaring serve", flag.ContinueOnError)
+	s.Register(fs)
+	return &ffcli.Command{
+		Name:       "serve",
+		ShortUsage: "dynaring serve [FILE] [flags]",
+		ShortHelp:  "Run one node.",
+		LongHelp: `A flag may also stand in the environment (--data-dir as DYNARING_DATA_DIR) or in
+FILE, which --config may name, too: a TOML file (data-dir = "…"), or the redis.conf
+of a Redis. The command line wins over the environment, the environment over the file.
+
+SIGTERM, SIGINT or a client's SHUTDOWN stops the node cleanly; a second SIGTERM or SIGINT
+stops it at once. SIGHUP makes it read the configuration file again.`,
+		FlagSet:   fs,
+		Options:   s.Sources(fs),
+		UsageFunc: func(c *ffcli.Command) string { return cli.UsageText(c, settings.Groups) },
+		Exec: func(ctx context.Context, args []string) error {
+			if err := cli.NoArgs(args); err != nil {
+				return err
+			}
+			s.Resolve(fs)
+			return a.serve(ctx, s, flagValues(fs))
+		},
+	}
+}
+
+// serve runs one node until a signal or a failure stops it. flags are the settings as text.
+func (a server) serve(ctx context.Context, s settings.Settings, flags map[string]string) error {
+	s.Node.Version = a.version
+	level := new(slog.LevelVar)
+	level.Set(s.Node.LogLevel)
+	log := slog.New(slog.NewTextHandler(a.stderr, &slog.HandlerOptions{Level: level}))
+	for _, note := range s.Notes {
+		log.Warn(note, "file", s.File)
+	}
+	if advice := settings.MemoryWarning(settings.AvailableMemory(), s.Node.CacheBytes); advice != "" {
+		log.Warn(advice)
+	}
+	ctx, stop := UntilSignal(ctx, func(text string) { log.Info(text) })
+	defer stop()
+	hangup, _ := Hangups()
+	reload := &reloader{args: a.args, log: log, notify: notify(log), last: s.Node, notes: s.Notes, values: flags}
+	err := reload.runWithRestarts(ctx, func() error {
+		s.Node = reload.last
+		return a.runNode(ctx, s, level, reload, hangup)
+	})
+	if gone := (*gossip.RemovedError)(nil); errors.As(err, &gone) && gone.Left() {
+		log.Info(gone.Error())
+		return nil
+	}
+	if errors.Is(err, storage.ErrGone) {
+		fmt.Fprintln(a.stderr, "dynaring: "+cli.Explain(err))
+		return cli.ExitCode(ExitDataGone)
+	}
+	if err != nil {
+		return err
+	}
+	log.Info("stopped cleanly")
+	return nil
+}
+
+// runNode runs a node until it ends.
+func (a server) runNode(ctx context.Context, s settings.Settings, level *slog.LevelVar, reload *reloader, hangup <-chan os.Signal) error {
+	n, err := node.NewWith(ctx, s.Node, node.Deps{OpenFiles: openFiles(), Process: s.Process(level), Notify: reload.notify}, reload.log)
+	if errors.Is(err, context.Canceled) {
+		return nil // told to stop before it had opened its data directory
+	}
+	if err != nil {
+		return err
+	}
+	var helpers sync.WaitGroup
+	running, end := context.WithCancel(ctx)
+	helpers.Go(func() { limitHeap(running, s.Node.CacheBytes) })
+	reload.node = n
+	helpers.Go(func() { reload.run(running, hangup) })
+	err = n.Run(ctx)
+	end()
+	helpers.Wait()
+	return err
+}
+
+// notify returns a function that tells systemd a state, if it has started the process and waits for
+// that (Type=notify).
+func notify(log *slog.Logger) func(state string) {
+	return func(state string) {
+		if _, err := daemon.SdNotify(false, state); err != nil {
+			log.Warn("systemd cannot be told how this node is", "state", state, "err", err)
+		}
+	}
+}

@@ -1,0 +1,151 @@
+package settings
+
+import (
+	"bytes"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+
+	"github.com/BurntSushi/toml"
+	"github.com/peterbourgon/ff/v3"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+)
+
+// maxConfigFile bounds a configuration file, in bytes.
+const maxConfigFile = 4 << 20
+
+// Sources are the places besides the command line that the flags in fs are read from, in the
+// order of their precedence.
+func (s *Settings) Sources(fs *flag.FlagSet) []ff.Option {
+	return []ff.Option{
+		ff.WithEnvVarPrefix(cli.EnvPrefix),
+		ff.WithConfigFileFlag("config"),
+		ff.WithConfigFileParser(func(r io.Reader, set func(name, value string) error) error {
+			text, err := readText(r)
+			switch {
+			case err != nil:
+				return fmt.Errorf("%s: %w", s.File, err)
+			case !isRedisConf(s.File, text):
+				return parseTOML(bytes.NewReader(text), s.noteOverrides(fs, set))
+			case fs.Lookup("data-dir") == nil:
+				return fmt.Errorf("%s is a redis.conf, and only dynaring serve takes one", s.File)
+			}
+			return s.applyRedisConf(fs, text, set)
+		}),
+	}
+}
+
+// noteOverrides returns set, which also notes lines of the file that have no effect, because the command
+// line or the environment says something else.
+func (s *Settings) noteOverrides(fs *flag.FlagSet, set func(name, value string) error) func(name, value string) error {
+	given := map[string]bool{}
+	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	return func(name, value string) error {
+		if given[name] && differsFromFlag(fs, name, value) {
+			s.Notes = append(s.Notes, "the line "+name+" has no effect: the command line, or "+cli.EnvPrefix+"_"+
+				strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+" in the environment, says something else")
+		}
+		return set(name, value)
+	}
+}
+
+// differsFromFlag reports whether a flag in fs has another value than a line of the file would give it.
+func differsFromFlag(fs *flag.FlagSet, name, value string) bool {
+	var line Settings
+	one := flag.NewFlagSet("", flag.ContinueOnError)
+	line.Register(one)
+	f := one.Lookup(name)
+	return f != nil && f.Value.Set(value) == nil && f.Value.String() != fs.Lookup(name).Value.String()
+}
+
+// dataFile matches the beginning of a snapshot of Redis or Valkey, and of an append-only file or its manifest.
+var dataFile = regexp.MustCompile(`^(REDIS\d{4}|VALKEY\d{3}|(#TS:\d+\r\n)?\*\d+\r\n\$\d+\r\n|file \S+ seq \d+ type )`)
+
+var (
+	errDataFile = errors.New("it holds the data of a Redis, which a node cannot load, and is no configuration file: " +
+		"start redis-server with it, and copy the keys as docs/moving-from-redis.md shows")
+	errBinary    = errors.New("it is a binary file, and no configuration file (TOML or redis.conf)")
+	errDirectory = errors.New("it is a directory, and no configuration file: a node's data directory is given with --data-dir")
+)
+
+// readText reads a file as editors save it: in UTF-8, or in UTF-16 with a byte order mark.
+func readText(r io.Reader) ([]byte, error) {
+	text, err := io.ReadAll(io.LimitReader(transform.NewReader(r, unicode.BOMOverride(transform.Nop)), maxConfigFile+1))
+	switch {
+	case errors.Is(err, syscall.EISDIR):
+		return nil, errDirectory
+	case err != nil:
+		return nil, err
+	case dataFile.Match(text):
+		return nil, errDataFile
+	case len(text) > maxConfigFile:
+		return nil, fmt.Errorf("it has more than %d MiB, which no configuration has", maxConfigFile>>20)
+	case bytes.IndexByte(text, 0) >= 0 && bytes.ContainsFunc(text, isControl):
+		return nil, errBinary // UTF-16 without a byte order mark has zero bytes too, but hardly other control characters
+	}
+	if at := bytes.IndexByte(text, 0); at >= 0 {
+		return nil, fmt.Errorf("line %d has a zero byte: save the file as UTF-8", bytes.Count(text[:at], []byte("\n"))+1)
+	}
+	return text, nil
+}
+
+// isControl reports whether r is a control character, other than 0, that no text has.
+func isControl(r rune) bool { return r > 0 && r < '\t' }
+
+// statementTOML matches how a statement of a TOML file begins: KEY = or [TABLE].
+var statementTOML = regexp.MustCompile(`^(\[|[\w.-]+\s*=|"[^"]*"\s*=|'[^']*'\s*=)`)
+
+// isRedisConf reports whether a configuration file is a redis.conf, and not TOML: its name or its
+// first statement tells.
+func isRedisConf(file string, text []byte) bool {
+	if strings.EqualFold(filepath.Ext(file), ".toml") {
+		return false
+	}
+	for line := range bytes.Lines(text) {
+		if line = bytes.TrimSpace(line); len(line) > 0 && line[0] != '#' {
+			return !statementTOML.Match(line)
+		}
+	}
+	return false
+}
+
+// parseTOML reads a flat TOML file: each key a flag, each value a string, a
+// number, a boolean or a list of strings.
+func parseTOML(r io.Reader, set func(name, value string) error) error {
+	var lines map[string]any
+	if _, err := toml.NewDecoder(r).Decode(&lines); err != nil {
+		return fmt.Errorf("the config file is no TOML: %w", err)
+	}
+	for name, value := range lines {
+		values, ok := value.([]any)
+		if !ok {
+			values = []any{value}
+		}
+		texts := make([]string, len(values))
+		for i, v := range values {
+			switch v.(type) {
+			case string, int64, float64, bool:
+				texts[i] = fmt.Sprint(v)
+			default:
+				return fmt.Errorf("config file: %s: write a string, a number, true or false, or a list of strings", name)
+			}
+		}
+		if name != RedisConfigFlag { // its lines may have commas
+			texts = []string{strings.Join(texts, ",")}
+		}
+		for _, text := range texts {
+			if err := set(name, text); err != nil {
+				return fmt.Errorf("config file: %w", err)
+			}
+		}
+	}
+	return nil
+}

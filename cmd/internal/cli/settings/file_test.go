@@ -1,0 +1,68 @@
+package settings
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dynaring/dynaring/resp/admin"
+)
+
+// A file that is no configuration is called what it is.
+func TestNoConfigFile(t *testing.T) {
+	t.Parallel()
+	const redisData = "holds the data of a Redis"
+	dir := t.TempDir()
+	for name, c := range map[string]struct{ content, want string }{
+		"dump.rdb":       {"REDIS0010\xfa\x09redis-ver\x067.0.15\xfe\x00\xff", redisData},
+		"large.rdb":      {"REDIS0012" + strings.Repeat("x", maxConfigFile), redisData},
+		"valkey.rdb":     {"VALKEY080\xfa\x00", redisData},
+		"appendonly.aof": {"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n", redisData},
+		"aof.manifest":   {"file appendonly.aof.1.base.rdb seq 1 type b\n", redisData},
+		"dump.rdb.gz":    {"\x1f\x8b\x08\x00\x00\x00", "it is a binary file"},
+	} {
+		path := filepath.Join(dir, name)
+		if err := os.WriteFile(path, []byte(c.content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if got := whatServeReads(dir, []string{"--config", path}); !strings.Contains(got, c.want) {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+	if got := whatServeReads("", []string{"--config", dir}); !strings.Contains(got, "--data-dir") {
+		t.Errorf("a directory: %s", got)
+	}
+}
+
+// Every line of a redis.conf becomes a flag, is handed to the node (which logs it if it has no effect),
+// is refused, or is named in a warning.
+func TestNoLineIsIgnoredSilently(t *testing.T) {
+	t.Parallel()
+	draft, err := admin.NewDraft()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	read := func(text string, args ...string) string {
+		path := filepath.Join(dir, "redis.conf")
+		if err := os.WriteFile(path, []byte("bind 127.0.0.1\n"+text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return whatServeReads(dir, append([]string{"--config", path}, args...))
+	}
+	names := draft.Names()
+	for name := range unsupportedLines {
+		names = append(names, name)
+	}
+	// With these flags, lines that are otherwise refused are accepted.
+	for _, args := range [][]string{nil, {"--requirepass", "x", "--join", "127.0.0.1:7379"}} {
+		without := read("", args...)
+		for _, name := range slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == "bind" }) {
+			if got := read(name+" 77", args...); got == without {
+				t.Errorf("%s 77, with the flags %q: nothing is set, and nothing is said", name, args)
+			}
+		}
+	}
+}

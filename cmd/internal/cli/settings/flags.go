@@ -1,0 +1,112 @@
+package settings
+
+import (
+	"flag"
+	"log/slog"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+)
+
+// Settings are the values of the flags of `serve`.
+type Settings struct {
+	Node  config.Config
+	File  string
+	Notes []string // on the file, for the log
+}
+
+// Groups arranges the help; every flag of serve is in one group.
+var Groups = []cli.FlagGroup{
+	{Title: "Who and where", Flags: []string{"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
+	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone"}},
+	{Title: "Data", Flags: []string{"durability", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
+	{Title: "Safety", Flags: []string{"requirepass", "protected-mode", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca"}},
+	{Title: "Limits (beyond them: a clear error)", Flags: []string{"timeout", "max-clients", "max-value", "max-key", "max-siblings", "databases"}},
+	{Title: "The process", Flags: []string{"config", "log-level", "redis-config"}},
+}
+
+// Register defines the flags of serve on fs, with their defaults.
+func (s *Settings) Register(fs *flag.FlagSet) {
+	s.Node = config.Default()
+	c := &s.Node
+	fs.StringVar(&c.Name, "name", c.Name, "`NAME` unique in the cluster (default: the one that its data have,\nelse the host name)")
+	c.Also = []string{"[::1]:6379"}
+	fs.Var(addresses{&c.Addr, &c.Also}, "addr", "`HOST:PORT,…` for Redis clients: any command for any key; the other\nnodes are told the first one")
+	fs.StringVar(&c.ClusterAddr, "cluster-addr", "", "`HOST:PORT` for cluster-aware clients: the node is one member\nof a Redis Cluster (default: --addr's port + 3000)")
+	fs.StringVar(&c.PeerAddr, "peer-addr", "", "`HOST:PORT` for the other nodes (default: --addr's port + 10000)")
+	fs.StringVar(&c.GossipAddr, "gossip-addr", "", "`HOST:PORT` for membership, TCP and UDP\n(default: --addr's port + 1000)")
+	fs.StringVar(&c.HTTPAddr, "http-addr", "", "`HOST:PORT` for metrics and health, or off\n(default: --addr's port + 2000)")
+	fs.StringVar(&c.AdvertiseHost, "advertise-host", "", "`HOST` what others are told (default: --addr's host)")
+	fs.StringVar(&c.UnixSocket, "unixsocket", "", "`FILE` a Unix socket for clients on this machine, beside --addr")
+	fs.Var((*permissions)(&c.UnixSocketPerm), "unixsocketperm", "`MODE` its permissions, such as 770 (default: by the umask)")
+	fs.StringVar(&c.DataDir, "data-dir", "", "`DIR` where the data is (default: ./dynaring-data/NAME,\nor without --name the one that is there)")
+
+	fs.Var((*list)(&c.Join), "join", "`HOST:PORT,…` gossip addresses of the cluster's nodes, the same\nlist on all of them; this node's own may be in it")
+	fs.Var((*cli.Number)(&c.N), "n", "`NUMBER` owners of a key")
+	fs.Var((*cli.Number)(&c.R), "r", "`NUMBER` replicas that a read waits for")
+	fs.Var((*cli.Number)(&c.W), "w", "`NUMBER` replicas that a write waits for")
+	fs.StringVar(&c.Placement, "placement", c.Placement, "`RULE` how the ring is shared out: equal, fixed or tokens")
+	fs.Var((*cli.Number)(&c.Partitions), "partitions", "`NUMBER` equal arcs of the ring, a power of two up to 16384; under tokens it is 16384 unless you say it")
+	fs.Var((*cli.Number)(&c.Tokens), "tokens", "`NUMBER` tokens of a node of weight 1, under fixed and tokens")
+	fs.Var((*cli.Number)(&c.Weight), "weight", "`NUMBER` share of the ring, relative to the others")
+	fs.StringVar(&c.Zone, "zone", c.Zone, "`NAME` failure domain: a key's owners are spread over zones")
+
+	fs.StringVar(&c.Durability, "durability", c.Durability, "`MODE` when a write is on disk: always, one or interval")
+	fs.Var((*cli.Number)(&c.ClockMax), "clock-max", "`NUMBER` pairs kept in a vector clock, the oldest is cut beyond it")
+	c.CacheBytes = UnsetCache // until it is known how many nodes share the machine
+	fs.Var((*cacheSize)(&c.CacheBytes), "cache", "`SIZE` caches in memory")
+	fs.Var((*size)(&c.MinFreeDisk), "min-free-disk", "`SIZE` disk space to be left: writes are refused below it")
+	fs.Var((*size)(&c.WholeLimit), "whole-limit", "`SIZE` of what a transaction on keys of several hash slots\nmay write and still take effect as a whole,\nand of what a script may write")
+	fs.Var((*size)(&c.HintLimit), "hint-limit", "`SIZE` kept for one other node while it cannot be reached;\nbeyond it the node fetches the rest from the others")
+	fs.Var(orOff{(*period)(&c.BackgroundP99), "write a time as 500us or 10ms, or off"}, "background-p99", "`TIME` that local reads may take, 99 in 100, before repairs and\ntransfers give way; off: they never do")
+	fs.Var(orOff{(*size)(&c.BackgroundRate), "write a size as 100MiB, or off"}, "background-rate", "`SIZE` that repairs and transfers move a second at most, or off")
+
+	fs.StringVar(&c.RequirePass, "requirepass", "", "`PASSWORD` the password that clients must give")
+	fs.Var((*yesNo)(&c.ProtectedMode), "protected-mode", "`yes|no` without a password, serve this machine's clients only")
+	fs.StringVar(&c.ClusterSecret, "cluster-secret", "", "`SECRET` shared by the nodes, demanded beyond loopback")
+	fs.StringVar(&c.SecretAlso, "cluster-secret-also", "", "`SECRET` that is accepted too, while the cluster changes its secret")
+	fs.StringVar(&c.TLSCert, "tls-cert", "", "`FILE` PEM: the node's certificate, for traffic between nodes")
+	fs.StringVar(&c.TLSKey, "tls-key", "", "`FILE` PEM: its key")
+	fs.StringVar(&c.TLSCA, "tls-ca", "", "`FILE` PEM: the authority of all nodes' certificates")
+
+	fs.Var((*period)(&c.Timeout), "timeout", "`TIME` bound of one request, as in 500ms or 2s")
+	fs.Var((*cli.Number)(&c.MaxClients), "max-clients", "`NUMBER` client connections")
+	fs.Var((*size)(&c.MaxValue), "max-value", "`SIZE` a value, field or member")
+	fs.Var((*size)(&c.MaxKey), "max-key", "`SIZE` a key")
+	fs.Var((*cli.Number)(&c.MaxSiblings), "max-siblings", "`NUMBER` versions that a write may leave in a key")
+	fs.Var((*cli.Number)(&c.Databases), "databases", "`NUMBER` databases that clients can SELECT, from 0 on; the same on\nall nodes. Cluster-aware clients have database 0 only")
+
+	fs.StringVar(&s.File, "config", "", "`FILE` a redis.conf, or TOML: every flag may be a line of it,\nwithout the --")
+	fs.Var((*parameters)(&c.RedisConfig), RedisConfigFlag, "`LINE` of redis.conf: a parameter of CONFIG SET that has no flag\n(may be repeated)")
+	fs.TextVar(&c.LogLevel, "log-level", slog.LevelInfo, "`LEVEL` of the log: debug, info, warn or error")
+}
+
+// Resolve notes which flags were set, on the command line, in the environment
+// or in the config file. A quorum that nobody set is no larger than N, and caches that nobody
+// set are as large as the machine allows.
+func (s *Settings) Resolve(fs *flag.FlagSet) {
+	c := &s.Node
+	c.Explicit = map[string]bool{}
+	fs.Visit(func(f *flag.Flag) { c.Explicit[f.Name] = true })
+	if c.CacheBytes == UnsetCache {
+		c.CacheBytes = DefaultCache(AvailableMemory(), 1)
+	}
+	if c.N < 1 {
+		return // a mistake that Validate reports
+	}
+	if !c.Explicit["r"] {
+		c.R = min(c.R, c.N)
+	}
+	if !c.Explicit["w"] {
+		c.W = min(c.W, c.N)
+	}
+}
+
+// RedisConfigFlag is the flag for parameters of CONFIG that have no flag of their own.
+const RedisConfigFlag = "redis-config"
+
+// parameterFlags maps parameters of CONFIG to their own flags, if they have one.
+var parameterFlags = map[string]string{
+	"requirepass": "requirepass", "maxclients": "max-clients", "loglevel": "log-level",
+	"protected-mode": "protected-mode", "proto-max-bulk-len": "max-value",
+}

@@ -1,0 +1,57 @@
+package settings
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/KimMachineGun/automemlimit/memlimit"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+)
+
+const (
+	// cacheShare is the part of the memory that the caches of all nodes on a machine take,
+	// if --cache is not set: one of so many.
+	cacheShare      = 8
+	minDefaultCache = 128 << 20 // of a node, where there is room for it
+)
+
+// AvailableMemory returns how much memory this process may use, or 0 if that is not known. A cgroup's
+// limit may be larger than the machine, so the smaller of the two counts.
+func AvailableMemory() int64 { return smallestLimit(memlimit.FromCgroup, memlimit.FromSystem) }
+
+// smallestLimit returns the smallest memory limit that a source reports, or 0 if none reports one.
+func smallestLimit(sources ...memlimit.Provider) int64 {
+	var smallest uint64
+	for _, source := range sources {
+		if limit, err := source(); err == nil && limit > 0 && (smallest == 0 || limit < smallest) {
+			smallest = limit
+		}
+	}
+	return int64(min(smallest, math.MaxInt64))
+}
+
+// DefaultCache returns the size of a node's caches where so many nodes share the memory.
+func DefaultCache(memory int64, nodes int) int64 {
+	if memory == 0 {
+		return minDefaultCache
+	}
+	each := memory / int64(nodes)
+	if cache := each / cacheShare >> 20 << 20; cache >= minDefaultCache {
+		return cache
+	}
+	return min(minDefaultCache, config.CacheFor(each))
+}
+
+// MemoryWarning returns a warning if a node with such caches may take more than the memory, else "".
+func MemoryWarning(memory, cache int64) string {
+	need := config.MemoryFor(cache)
+	if memory == 0 || need <= memory {
+		return ""
+	}
+	text := fmt.Sprintf("this node may need %d MiB of memory and has %d MiB, so the system may kill it: ", need>>20, memory>>20)
+	if fits := config.CacheFor(memory); fits < cache {
+		return text + fmt.Sprintf("start it with --cache %dMiB, or give it more memory", fits>>20)
+	}
+	return text + "give it more memory"
+}
