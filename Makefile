@@ -154,7 +154,7 @@ peers: ## Build etcd, for bench to compare with; bench leaves it out if it canno
 	@$(ETCD)/etcdload . && $(ETCD)/etcd go.etcd.io/etcd/server/v3 || echo "etcd cannot be built: bench will leave it out" >&2
 
 .PHONY: bench
-bench: deps peers build benchtool ## Compare with Redis and etcd, and all else in docs/BENCHMARKS.md (FILL keys, PASSED elements, JOIN MB, FIGURES 10m): three hours
+bench: deps peers build benchtool ## Compare with Redis and etcd, and all else in docs/reference/performance.md (FILL keys, PASSED elements, JOIN MB, FIGURES 10m): three hours
 	bin/bench -rounds $(ROUNDS)
 	bin/bench -rounds $(ROUNDS) -refill
 	bin/bench -fill $(FILL)
@@ -176,7 +176,7 @@ bench: deps peers build benchtool ## Compare with Redis and etcd, and all else i
 	go test ./antientropy -run '^$$' -bench Million
 
 .PHONY: scale
-scale: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/SCALE.md: takes 20 GB, and half an hour
+scale: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/design/ring.md: takes 20 GB, and half an hour
 	go test -vet=off -count=1 -v -timeout 3h -run '^TestScaleOfARing$$' ./ring/gossip -gossip.members $(or $(MEMBERS),1000) -gossip.partitions 16384
 	GOMEMLIMIT=19GiB GOGC=50 go test -vet=off -count=1 -v -timeout 3h -run '^TestScale$$' ./ring/gossip -gossip.members $(or $(MEMBERS),1000) -gossip.partitions 1024
 

@@ -23,7 +23,7 @@ const (
 	stringBytes = 400
 )
 
-// costExceptions are the commands that cost the size of a key although Redis's do not. docs/types.md repeats the list.
+// costExceptions are the commands that cost the size of a key although Redis's do not. docs/guide/types.md repeats the list.
 var costExceptions = map[string][]string{
 	"moving or copying a key": {"rename", "renamenx", "move", "copy"},
 	"changing a large string": {
@@ -249,7 +249,7 @@ func TestEveryCommandHasCostCase(t *testing.T) {
 
 func TestManualListsCostExceptions(t *testing.T) {
 	t.Parallel()
-	manual, err := os.ReadFile("../docs/types.md")
+	manual, err := os.ReadFile("../docs/guide/types.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -260,6 +260,6 @@ func TestManualListsCostExceptions(t *testing.T) {
 		listed[row[1]] = strings.Split(strings.ToLower(strings.ReplaceAll(row[2], "`", "")), ", ")
 	}
 	if !maps.EqualFunc(listed, costExceptions, slices.Equal) {
-		t.Errorf("docs/types.md lists the exceptions %q, want %q", listed, costExceptions)
+		t.Errorf("docs/guide/types.md lists the exceptions %q, want %q", listed, costExceptions)
 	}
 }

@@ -3,7 +3,7 @@ package ring
 import "slices"
 
 // arc is a run of neighbouring slots of one partition that changed together.
-// antientropy/DESIGN.md has the steps in which its owners change. Copies of an arc share
+// docs/design/anti-entropy.md has the steps in which its owners change. Copies of an arc share
 // the contents of its slices, so these are never changed in place.
 type arc struct {
 	lo, hi uint16

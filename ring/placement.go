@@ -5,7 +5,7 @@ import "slices"
 // layout says which members own each of Q equal partitions. Under placement `equal` a
 // change moves as little as possible, so each layout is a pure function of the one before.
 // The other placements use a walk. All arithmetic is on integers, so that every machine
-// gets the same result. DESIGN.md says how and why.
+// gets the same result. docs/design/ring.md says how and why.
 type layout struct {
 	n     int
 	table []int16 // n places for each partition, its first owner first

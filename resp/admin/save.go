@@ -40,7 +40,7 @@ func (s *saves) state() (last time.Time, took time.Duration, count int64, ok boo
 // not take long: acknowledged writes are there already, unless --durability allows a delay.
 func (a *Admin) save(text proto.Simple) any {
 	a.saves.warned.Do(func() {
-		a.opts.Logger.Warn("SAVE, BGSAVE and BGREWRITEAOF only sync the data directory, and write no file that could be a backup: docs/operations.md shows how to make one")
+		a.opts.Logger.Warn("SAVE, BGSAVE and BGREWRITEAOF only sync the data directory, and write no file that could be a backup: docs/operate/backup.md shows how to make one")
 	})
 	began := a.opts.Now()
 	var err error

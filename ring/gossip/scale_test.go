@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// `make scale` measures with these; docs/SCALE.md has the figures.
+// `make scale` measures with these; docs/design/ring.md has the figures.
 var (
 	scaleMembers    = flag.Int("gossip.members", 40, "how many members TestScale has")
 	scalePartitions = flag.Int("gossip.partitions", 256, "and into how many partitions their ring is divided")

@@ -32,7 +32,7 @@ func (a *aware) where() string                { return a.name }
 func (a *aware) ask(args ...any) (any, error) { return a.do(args...) }
 func (a *aware) close()                       {}
 
-// awareClients returns all cluster-aware clients, set up as docs/CLIENTS.md shows. They may
+// awareClients returns all cluster-aware clients, set up as docs/guide/clients.md shows. They may
 // start at any of the nodes.
 func awareClients(t *testing.T, nodes []*server) []*aware {
 	t.Helper()

@@ -25,7 +25,7 @@ func saveCopyTools(t *testing.T) copyTools {
 	t.Helper()
 	needClient(t, "redis-server", "--version")
 	tools := copyTools{t, t.TempDir(), needClient(t, "/usr/bin/python3", "-c", "import redis")}
-	for name, page := range map[string]string{"copy_keys.py": "docs/moving-from-redis.md", "backup.sh": "docs/operations.md"} {
+	for name, page := range map[string]string{"copy_keys.py": "docs/guide/moving-from-redis.md", "backup.sh": "docs/operate/backup.md"} {
 		if err := os.WriteFile(filepath.Join(tools.dir, name), []byte(blocks(t, page)[0].code), 0o600); err != nil {
 			t.Fatal(err)
 		}

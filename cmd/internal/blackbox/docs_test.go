@@ -23,16 +23,12 @@ type block struct {
 // runnable are the languages whose blocks are run, if their output follows in the document.
 var runnable = []string{"sh", "python", "javascript", "go", "php", "ruby", "c"}
 
-// blocks returns what a reader of the document can paste and compare.
+// blocks returns the runnable blocks of a document that are followed by their output.
 func blocks(t *testing.T, path string) []block {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, path))
-	if err != nil {
-		t.Fatal(err)
-	}
 	var out []block
 	var open *block
-	for i, line := range strings.Split(string(text), "\n") {
+	for i, line := range strings.Split(manualPage(t, path), "\n") {
 		fence, isFence := strings.CutPrefix(line, "```")
 		switch {
 		case isFence && open == nil:
@@ -51,13 +47,23 @@ func blocks(t *testing.T, path string) []block {
 	return slices.DeleteFunc(out, func(b block) bool { return b.prints == "" })
 }
 
+// manualPage returns the text of a page, given its path in the repository.
+func manualPage(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(root, path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
 // terminal makes redis-cli print as it does on a terminal, but not where its
 // output is taken by a script.
 const terminal = `set -e
 redis-cli() { if [ -f /dev/stdout ]; then command redis-cli --no-raw "$@"; else command redis-cli "$@"; fi; }
 `
 
-// run tries a block and returns what it printed.
+// run executes a block against the cluster, and returns its output.
 func (b block) run(t *testing.T, c *cluster) string {
 	t.Helper()
 	code := b.code
@@ -133,15 +139,21 @@ func normalised(text string) string {
 	return strings.Join(lines, "\n")
 }
 
-// TestDocuments tries what the documents tell a reader to paste.
+// pagesWithExamples are the pages whose examples need only a cluster of three nodes.
+var pagesWithExamples = []string{
+	"README.md", "docs/guide/types.md", "docs/guide/recipes.md", "docs/guide/siblings.md",
+	"docs/guide/transactions.md", "docs/guide/scripts.md", "docs/guide/clients.md",
+}
+
+// TestDocuments runs the examples of the manual, and compares their output with what it shows.
 func TestDocuments(t *testing.T) {
 	t.Parallel()
-	for _, path := range []string{"README.md", "docs/siblings.md", "docs/types.md", "docs/CLIENTS.md"} {
+	for _, path := range pagesWithExamples {
 		t.Run(path, func(t *testing.T) {
 			t.Parallel()
 			all := blocks(t, path)
 			if len(all) == 0 {
-				t.Fatal("nothing to try is found in it")
+				t.Fatal("the page has no runnable example")
 			}
 			c := startCluster(t, 3)
 			for _, b := range all {

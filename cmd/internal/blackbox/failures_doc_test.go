@@ -34,22 +34,18 @@ func tests(t *testing.T) map[string][]string {
 	return out
 }
 
-// TestFailuresAreShown: every row of docs/FAILURES.md that says what is lost
-// names a test, and every test that it names exists.
+// TestFailuresAreShown: every fault in docs/operate/failures.md names a test, and every named
+// test exists.
 func TestFailuresAreShown(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile(filepath.Join(root, "docs", "FAILURES.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	all := tests(t)
 	rows, inTable := 0, false
-	for i, line := range strings.Split(string(text), "\n") {
+	for i, line := range strings.Split(manualPage(t, "docs/operate/failures.md"), "\n") {
 		if !strings.HasPrefix(line, "|") {
 			inTable = false
 			continue
 		}
-		if strings.HasSuffix(line, "| shown by |") {
+		if strings.HasSuffix(line, "| Tests |") {
 			inTable = true
 			continue
 		}

@@ -6,8 +6,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -56,12 +54,12 @@ func wantSameNames(t *testing.T, what string, documented, shown []string) {
 	t.Helper()
 	for _, name := range documented {
 		if !slices.Contains(shown, name) {
-			t.Errorf("%s %s is in docs/operations.md, and an idle node does not have it", what, name)
+			t.Errorf("%s %s is in docs/reference/metrics.md, and an idle node does not have it", what, name)
 		}
 	}
 	for _, name := range shown {
 		if !slices.Contains(documented, name) {
-			t.Errorf("%s %s is not in docs/operations.md", what, name)
+			t.Errorf("%s %s is not in docs/reference/metrics.md", what, name)
 		}
 	}
 }
@@ -70,13 +68,9 @@ func wantSameNames(t *testing.T, what string, documented, shown []string) {
 // and INFO fields of the manual, and a metric is a counter exactly if its name says so.
 func TestMetricsAreAsDocumented(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile(filepath.Join(root, "docs", "operations.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	ofMetrics, ofInfo, found := strings.Cut(string(page), "| INFO | |")
+	ofMetrics, ofInfo, found := strings.Cut(manualPage(t, "docs/reference/metrics.md"), "## INFO dynaring")
 	if !found {
-		t.Fatal("docs/operations.md has no table of INFO's fields")
+		t.Fatal("docs/reference/metrics.md has no table of INFO's fields")
 	}
 	n1 := startCluster(t, 2).n(1)
 	got := n1.metrics()

@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
-// TestMovingFromRedis runs the program that docs/moving-from-redis.md shows.
+// TestMovingFromRedis runs the program that docs/guide/moving-from-redis.md shows.
 func TestMovingFromRedis(t *testing.T) {
 	t.Parallel()
 	dial := startRealRedis(t, fidelity.Needs{})
@@ -36,11 +36,11 @@ func TestMovingFromRedis(t *testing.T) {
 		}
 	}
 	c := startCluster(t, 1)
-	for _, b := range blocks(t, "docs/moving-from-redis.md") {
+	for _, b := range blocks(t, "docs/guide/moving-from-redis.md") {
 		b.code = strings.ReplaceAll(b.code, "redis://localhost:6379", "unix://"+socket)
 		for range 2 { // it can be repeated
 			if got := b.run(t, c); got != b.prints {
-				t.Errorf("docs/moving-from-redis.md:%d prints\n%s\nand the document says\n%s", b.line, got, b.prints)
+				t.Errorf("docs/guide/moving-from-redis.md:%d prints\n%s\nand the document says\n%s", b.line, got, b.prints)
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -8,33 +9,38 @@ import (
 	"testing"
 )
 
-// inSource are the places in the source that have texts for operators, and what
-// docs/operations.md has to contain for each text.
-var inSource = []struct {
-	what, files string
-	said        *regexp.Regexp
-	least       int // if said finds fewer texts than that, it is out of date
-	entry       func(said string) string
+const (
+	runbooksPage = "docs/operate/runbooks.md"
+	metricsPage  = "docs/reference/metrics.md"
+	statusPage   = "docs/reference/status.md"
+	errorsPage   = "docs/guide/consistency.md"
+)
+
+var errorCode = regexp.MustCompile(`(?:[fF]ault|Sprintf)\("([A-Z]{4,}) |return "([A-Z]{4,}) "|text := "([A-Z]{4,}) "`)
+
+// operatorTexts lists the kinds of text that a node can show to an operator: where the source
+// defines them, and which page must explain each.
+var operatorTexts = []struct {
+	what    string
+	dir     string // searched with its subfolders
+	pattern *regexp.Regexp
+	least   int // fewer matches mean that the pattern is out of date
+	page    string
+	entry   func(match string) string
 }{
-	{"a line of cluster status", "cmd/dynaring/*.go", regexp.MustCompile(`\b(?:do|wait)\("([^"]*[a-z][^"]*)"|\bwhat: +"([^"]+)"`), 18, fixedPart},
-	{"a metric", "cmd/internal/node/*.go", regexp.MustCompile(`\b(?:gauge|counter|desc)\("(\w+)"|NewDesc\("dynaring_(\w+)"`), 35,
-		func(name string) string { return "`dynaring_" + name + "`" }},
-	{"a metric", "cmd/internal/node/values.go", regexp.MustCompile(`\bnow\("(\w+)"`), 9,
-		func(name string) string { return "`dynaring_" + name + "`" }},
-	{"a metric", "cmd/internal/node/values.go", regexp.MustCompile(`\btotal\("(\w+)"`), 13,
-		func(name string) string { return "`dynaring_" + name + "_total`" }},
-	{"a field of INFO", "cmd/internal/node/values.go", regexp.MustCompile(`\b(?:now|total)\("(\w+)"|\bname: "(\w+)"`), 24,
-		func(name string) string { return "`dynaring_" + name + "`" }},
-	{"a field of INFO", "cmd/internal/node/info.go", regexp.MustCompile(`\bfield\("(?:dynaring_)?([a-z_]*[a-z])"`), 25,
-		func(name string) string { return "`dynaring_" + name + "`" }},
-	{"an error code", "resp/*.go", regexp.MustCompile(`(?:[fF]ault|Sprintf)\("([A-Z]{4,}) |return "([A-Z]{4,}) "|text := "([A-Z]{4,}) "`), 6,
-		func(code string) string { return "`" + code }},
-	{"an error code", "coordinator/*.go", regexp.MustCompile(`(?:[fF]ault|Sprintf)\("([A-Z]{4,}) |return "([A-Z]{4,}) "|text := "([A-Z]{4,}) "`), 4,
-		func(code string) string { return "`" + code }},
-	{"an error code", "coordinator/command/*.go", regexp.MustCompile(`(?:[fF]ault|Sprintf)\("([A-Z]{4,}) |return "([A-Z]{4,}) "|text := "([A-Z]{4,}) "`), 3,
-		func(code string) string { return "`" + code }},
-	{"a status of /ready", "cmd/internal/node/ready.go", regexp.MustCompile(`condition\w+ += "([a-z-]+)"`), 8, func(word string) string { return "`" + word + "`" }},
+	{"a line of cluster status", "cmd/dynaring", regexp.MustCompile(`\b(?:do|wait)\("([^"]*[a-z][^"]*)"|\bwhat: +"([^"]+)"`), 18, runbooksPage, fixedPart},
+	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:gauge|counter|desc)\("(\w+)"|NewDesc\("dynaring_(\w+)"`), 35, metricsPage, metricName},
+	{"a metric or INFO field", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:now|total)\("(\w+)"|\bname: "(\w+)"`), 24, metricsPage, metricName},
+	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\btotal\("(\w+)"`), 13, metricsPage,
+		func(name string) string { return metricName(name + "_total") }},
+	{"an INFO field", "cmd/internal/node/metrics", regexp.MustCompile(`\bfield\("(?:dynaring_)?([a-z_]*[a-z])"`), 25, metricsPage, metricName},
+	{"an error code", "resp", errorCode, 6, errorsPage, func(code string) string { return "`" + code }},
+	{"an error code", "coordinator", errorCode, 7, errorsPage, func(code string) string { return "`" + code }},
+	{"a status of /ready", "cmd/internal/node/health", regexp.MustCompile(`(?i:condition)\w+ += "([a-z-]+)"`), 8, statusPage,
+		func(word string) string { return "`" + word + "`" }},
 }
+
+func metricName(name string) string { return "`dynaring_" + name + "`" }
 
 // fixedPart returns the longest piece of a format that has no verb in it. It ignores the part
 // after the colon, which says what to do.
@@ -48,38 +54,40 @@ func fixedPart(format string) (longest string) {
 	return longest
 }
 
-// TestRunbookIsComplete: docs/operations.md has an entry for whatever the program can show
-// to an operator.
-func TestRunbookIsComplete(t *testing.T) {
-	t.Parallel()
-	text, err := os.ReadFile(filepath.Join(root, "docs", "operations.md"))
+// productSource returns all Go code below a folder, without tests.
+func productSource(t *testing.T, dir string) string {
+	t.Helper()
+	var all strings.Builder
+	err := filepath.WalkDir(filepath.Join(root, dir), func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
+			return err
+		}
+		source, err := os.ReadFile(path)
+		all.Write(source)
+		return err
+	})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range inSource {
-		files, err := filepath.Glob(filepath.Join(root, s.files))
-		if err != nil {
-			t.Fatal(err)
+	return all.String()
+}
+
+// TestRunbookIsComplete: the manual explains every status line, metric, error code and probe result
+// that the source defines.
+func TestRunbookIsComplete(t *testing.T) {
+	t.Parallel()
+	for _, kind := range operatorTexts {
+		entries := map[string]bool{}
+		for _, m := range kind.pattern.FindAllStringSubmatch(productSource(t, kind.dir), -1) {
+			entries[kind.entry(strings.Join(m[1:], ""))] = true
 		}
-		found := map[string]bool{}
-		for _, file := range files {
-			source, err := os.ReadFile(file)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if strings.HasSuffix(file, "_test.go") {
-				continue
-			}
-			for _, m := range s.said.FindAllStringSubmatch(string(source), -1) {
-				found[s.entry(strings.Join(m[1:], ""))] = true
-			}
+		if len(entries) < kind.least {
+			t.Errorf("%s: only %d were found in %s", kind.what, len(entries), kind.dir)
 		}
-		if len(found) < s.least {
-			t.Errorf("%s: only %d were found in %s", s.what, len(found), s.files)
-		}
-		for entry := range found {
-			if !strings.Contains(string(text), entry) {
-				t.Errorf("docs/operations.md does not explain %s: %s", s.what, entry)
+		page := manualPage(t, kind.page)
+		for entry := range entries {
+			if !strings.Contains(page, entry) {
+				t.Errorf("%s does not explain %s: %s", kind.page, kind.what, entry)
 			}
 		}
 	}

@@ -12,11 +12,11 @@ import (
 	"time"
 )
 
-// secretRounds returns what docs/security.md tells an operator to write into the configuration files,
+// secretRounds returns what docs/operate/security.md tells an operator to write into the configuration files,
 // round by round.
 func secretRounds(t *testing.T) (rounds []string) {
 	t.Helper()
-	doc, err := os.ReadFile(filepath.Join(root, "docs/security.md"))
+	doc, err := os.ReadFile(filepath.Join(root, "docs/operate/security.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -101,7 +101,7 @@ func TestLimitsAreDocumented(t *testing.T) {
 	t.Parallel()
 	const root = "../../.."
 	s := readSource(t, root)
-	page, err := os.ReadFile(filepath.Join(root, "docs/limits.md"))
+	page, err := os.ReadFile(filepath.Join(root, "docs/reference/limits.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -67,7 +67,7 @@ func TestEventsLikeRedis(t *testing.T) {
 	}
 }
 
-// eventsDiffer reports whether a command may be a SET of a value whose time is over (see CLIENTS.md), or an MSETNX that names
+// eventsDiffer reports whether a command may be a SET of a value whose time is over (see docs/guide/notifications.md), or an MSETNX that names
 // a key twice: here that is one change.
 func eventsDiffer(words []string) bool {
 	name := strings.ToLower(words[0])

@@ -38,7 +38,7 @@ func (n *Node) reloadSecrets(next [][]byte) error {
 	case len(now) == 0 || len(next) == 0:
 		return errors.New("--cluster-secret: nodes with a secret and nodes without do not work together: stop all nodes, and start them again")
 	case n.mesh.AnyPeerUp() && len(n.mesh.WithOtherSecret()) == 0 && !slices.ContainsFunc(next, func(s []byte) bool { return bytes.Equal(s, now[0]) }):
-		return errors.New("--cluster-secret stays as it was: the other nodes still use it, and this node would lose them. docs/security.md says how to change it in three steps")
+		return errors.New("--cluster-secret stays as it was: the other nodes still use it, and this node would lose them. docs/operate/security.md says how to change it in three steps")
 	}
 	n.secrets.Store(&next)
 	n.mesh.Gossip.SetSecrets(next[0], next[1:]...)

@@ -55,7 +55,7 @@ func TestScriptsLikeRedis(t *testing.T) {
 
 // someSteps returns random commands: those of the grammar, or of streams with groups, which the grammar seldom gets right.
 func (g *grammar) someSteps(seed uint64) []fidelity.Step {
-	steps := slices.DeleteFunc(g.script(seed).Steps, func(s fidelity.Step) bool { return isOneOf("flushdb flushall", s) }) // see EVAL in COMPATIBILITY.md
+	steps := slices.DeleteFunc(g.script(seed).Steps, func(s fidelity.Step) bool { return isOneOf("flushdb flushall", s) }) // see EVAL in docs/reference/commands.md
 	if seed%4 == 0 {
 		g.theme, steps = g.themeOf("stream"), streamSteps(g.Rand, likeThemeSteps)
 	}

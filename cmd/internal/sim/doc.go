@@ -15,7 +15,7 @@
 //	check.go      checks the laws on a history; reach.go: the invariant of write availability; audit.go: on the
 //	              disks, which disks.go reads; look.go: on reads in the end
 //
-// The scenarios are in testdata, as text. docs/TESTING.md says how to run
+// The scenarios are in testdata, as text. docs/design/testing.md says how to run
 // scenarios and seeds, what is checked, and how the tests themselves are
 // tested: testdata/mutations are ways to break the code.
 //

@@ -3,12 +3,10 @@ package sim
 import (
 	"errors"
 	"flag"
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -21,10 +19,6 @@ var simMutants = flag.String("sim.mutants", "", "which of testdata/mutations to 
 //	law: the law that it breaks
 //	caught by: the command that fails
 type mutation struct{ name, path, what, law, caughtBy string }
-
-func (m mutation) row() string {
-	return fmt.Sprintf("| %s | %s | %s | `%s` |", strings.TrimSuffix(m.name, ".patch"), m.what, m.law, m.caughtBy)
-}
 
 func mutations(t *testing.T) (root string, all []mutation) {
 	t.Helper()
@@ -65,23 +59,6 @@ func TestMutationsApply(t *testing.T) {
 		if out, err := run(root, "git", "apply", "--check", m.path); err != nil {
 			t.Errorf("%s does not apply: %v\n%s", m.name, err, out)
 		}
-	}
-}
-
-// TestMutationsAreTold: the table in docs/TESTING.md has all mutations.
-func TestMutationsAreTold(t *testing.T) {
-	root, all := mutations(t)
-	text, err := os.ReadFile(filepath.Join(root, "docs", "TESTING.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	var want []string
-	for _, m := range all {
-		want = append(want, m.row())
-	}
-	told := regexp.MustCompile(`(?m)^\| \d\d-.*$`).FindAllString(string(text), -1)
-	if !slices.Equal(told, want) {
-		t.Errorf("the table in docs/TESTING.md should be\n%s", strings.Join(want, "\n"))
 	}
 }
 

@@ -88,7 +88,7 @@ func (f Files) load() (*loaded, error) {
 	}
 	chain, err := peer.CheckCertificate(own, authorities, f.Host)
 	if err != nil {
-		return nil, fmt.Errorf("the other nodes would refuse the certificate in --tls-cert %s: it %s (docs/security.md has commands that make a good one)",
+		return nil, fmt.Errorf("the other nodes would refuse the certificate in --tls-cert %s: it %s (docs/operate/security.md has commands that make a good one)",
 			f.Cert, strings.ReplaceAll(err.Error(), "\n", "; and it "))
 	}
 	return &loaded{files: f, sum: sum, ends: peer.ExpiresFirst(chain), tls: &tls.Config{
@@ -123,7 +123,7 @@ func (t *loaded) warning(node string, now time.Time) string {
 		when = "has expired, so other nodes refuse new connections"
 	}
 	if !t.ends.Equal(t.tls.Certificates[0].Leaf) {
-		return fmt.Sprintf("the authority %q, which signed the certificate of %s, %s: docs/security.md says how to change to another one", t.ends.Subject, node, when)
+		return fmt.Sprintf("the authority %q, which signed the certificate of %s, %s: docs/operate/security.md says how to change to another one", t.ends.Subject, node, when)
 	}
 	return fmt.Sprintf("the certificate of %s %s: put a new one into %s, and %s takes it up by itself", node, when, t.files.Cert, node)
 }
