@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"sync/atomic"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // fault is the first fatal error of a store. It is never cleared or replaced.
@@ -105,27 +103,3 @@ type fatalError struct {
 
 func (e *fatalError) Error() string { return e.text }
 func (e *fatalError) Unwrap() error { return e.cause }
-
-// events are Pebble's events that matter to a store. A background error is a flush or a compaction
-// that could not read or write: Pebble would retry it for ever, and the store would stall in the end,
-// so it is fatal. It is not if a compaction had no room, or no file: that passes.
-func (s *Store) events() *pebble.EventListener {
-	f := &s.fault
-	return &pebble.EventListener{
-		BackgroundError: func(err error) {
-			if !errors.Is(err, pebble.ErrClosed) && !isShortage(err) {
-				f.set("background work", err)
-			}
-		},
-		CompactionBegin: func(pebble.CompactionInfo) { s.space.compacting.Add(1) },
-		CompactionEnd:   func(pebble.CompactionInfo) { s.space.compacting.Add(-1) },
-		DataCorruption: func(info pebble.DataCorruptionInfo) {
-			f.set("read", &damagedError{file: info.Path, cause: info.Details})
-		},
-		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
-			s.stalls.Add(1)
-			f.logger.Warn("writes wait for the disk", "reason", info.Reason)
-		},
-		WriteStallEnd: func() { f.logger.Info("writes go on") },
-	}
-}

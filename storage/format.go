@@ -2,7 +2,11 @@ package storage
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -100,3 +104,18 @@ func parseFormat(content []byte) (int, error) {
 }
 
 func formatLine(format int) string { return fmt.Sprintf("%s%d\n", formatPrefix, format) }
+
+// Find returns the names of the data directories in a folder, sorted. There are none if the folder
+// does not exist.
+func Find(folder string) (names []string, err error) {
+	entries, err := os.ReadDir(folder)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("cannot look for data directories: %w", err)
+	}
+	for _, e := range entries {
+		if _, err := os.Stat(filepath.Join(folder, e.Name(), formatFile)); err == nil {
+			names = append(names, e.Name())
+		}
+	}
+	return names, nil
+}

@@ -393,15 +393,6 @@ type syncMeter struct {
 	began atomic.Int64 // Unix nanoseconds, of the sync that is under way; 0: none is
 }
 
-// SyncPending returns for how long the log has been waiting for the disk to sync it; 0 if it is not.
-// Unlike Metrics, it does not ask Pebble, which may be waiting too.
-func (s *Store) SyncPending() time.Duration {
-	if began := s.guard.syncs.began.Load(); began != 0 {
-		return time.Since(time.Unix(0, began))
-	}
-	return 0
-}
-
 func (m *syncMeter) add(d time.Duration) {
 	m.count.Add(1)
 	m.total.Add(int64(d))

@@ -132,13 +132,3 @@ func (v *inventory) isLost(name string, id uint64) bool {
 func isAbsent(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) || errors.Is(err, syscall.ESTALE)
 }
-
-// verifyFiles fails the store if its directory is gone.
-func (s *Store) verifyFiles() {
-	if s.fault.err() != nil {
-		return
-	}
-	if err := s.files.verify(); err != nil {
-		s.fault.set("check its files", err)
-	}
-}

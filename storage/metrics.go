@@ -34,33 +34,3 @@ func (c *readCounts) add(rows, bytes int) {
 	c.rows.Add(uint64(rows))
 	c.bytes.Add(uint64(bytes))
 }
-
-// Metrics returns the store's numbers; it takes some microseconds. After Close
-// it returns the zero Metrics.
-func (s *Store) Metrics() Metrics {
-	if !s.gate.enter() {
-		return Metrics{}
-	}
-	defer s.gate.leave()
-	p := s.db.Metrics()
-	return Metrics{
-		DiskBytes:      p.DiskSpaceUsage(),
-		FreeBytes:      s.space.free.Load(),
-		DiskFull:       s.space.err(false) != nil,
-		RowsRead:       s.reads.rows.Load(),
-		BytesRead:      s.reads.bytes.Load(),
-		CacheBytes:     p.BlockCache.Size,
-		CacheHits:      p.BlockCache.Hits,
-		CacheMisses:    p.BlockCache.Misses,
-		BloomHits:      p.Filter.Hits,
-		BloomMisses:    p.Filter.Misses,
-		MemTableBytes:  p.MemTable.Size,
-		Syncs:          s.guard.syncs.count.Load(),
-		SyncTime:       time.Duration(s.guard.syncs.total.Load()),
-		LastSync:       time.Duration(s.guard.syncs.last.Load()),
-		Stalls:         s.stalls.Load(),
-		Compactions:    p.Compact.Count,
-		CompactionDebt: p.Compact.EstimatedDebt,
-		ReadAmp:        p.ReadAmp(),
-	}
-}

@@ -1,31 +1,15 @@
 package storage
 
 import (
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/storage/version"
-)
-
-// Files of a data directory beside Pebble's own. The format file is written
-// first, so a directory without it is not ours. The clean file is there only
-// between a clean stop and the next open; it names the actor that stopped and
-// seals Pebble's logs (see seal.go). The copied file marks a checkpoint that has
-// not been opened yet.
-const (
-	formatFile = "DYNARING"
-	copiedFile = "COPIED"
-	lockFile   = "LOCK" // Pebble's
-	tempSuffix = ".tmp"
-
-	maxMarkerBytes = 64 << 10
 )
 
 // Open opens the data directory o.Dir, which is made if it is absent or empty.
@@ -148,166 +132,171 @@ func (s *Store) openPebble(o Options, lock *pebble.Lock) (err error) {
 	return nil
 }
 
-// loadIdentity finds the actor under which this opening mints, and stores it
-// before anybody can mint.
-func (s *Store) loadIdentity(stopped string) error {
-	mark, err := readMarker(s.fs, s.dir, copiedFile)
+// events are Pebble's events that matter to a store. A background error is a flush or a compaction
+// that could not read or write: Pebble would retry it for ever, and the store would stall in the end,
+// so it is fatal. It is not if a compaction had no room, or no file: that passes.
+func (s *Store) events() *pebble.EventListener {
+	f := &s.fault
+	return &pebble.EventListener{
+		BackgroundError: func(err error) {
+			if !errors.Is(err, pebble.ErrClosed) && !isShortage(err) {
+				f.set("background work", err)
+			}
+		},
+		CompactionBegin: func(pebble.CompactionInfo) { s.space.compacting.Add(1) },
+		CompactionEnd:   func(pebble.CompactionInfo) { s.space.compacting.Add(-1) },
+		DataCorruption: func(info pebble.DataCorruptionInfo) {
+			f.set("read", &damagedError{file: info.Path, cause: info.Details})
+		},
+		WriteStallBegin: func(info pebble.WriteStallBeginInfo) {
+			s.stalls.Add(1)
+			f.logger.Warn("writes wait for the disk", "reason", info.Reason)
+		},
+		WriteStallEnd: func() { f.logger.Info("writes go on") },
+	}
+}
+
+// pebbleOptions are Pebble's options for s, with cache and lock to be closed by
+// the caller.
+func (s *Store) pebbleOptions(o Options, cache *pebble.Cache, lock *pebble.Lock) *pebble.Options {
+	po := &pebble.Options{
+		FS:                          s.guard,
+		Lock:                        lock,
+		Cache:                       cache,
+		MemTableSize:                uint64(o.MemTableBytes),
+		MemTableStopWritesThreshold: memTables,
+		MaxOpenFiles:                o.Tables,
+		L0CompactionThreshold:       l0Compact,
+		L0StopWritesThreshold:       l0Stop,
+		LBaseMaxBytes:               max(o.MemTableBytes, 64<<20),
+		FlushDelayDeleteRange:       o.Reclaim,
+		FormatMajorVersion:          formatMajor,
+		Logger:                      pebbleLogger{&s.fault},
+		EventListener:               s.events(),
+		CompactionConcurrencyRange:  s.space.compactions,
+	}
+	for i := range po.Levels {
+		po.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
+		po.Levels[i].BlockSize = blockBytes
+		po.Levels[i].IndexBlockSize = indexBytes
+	}
+	s.space.fit(po, diskSize(o))
+	return po
+}
+
+// Opening a directory writes to it: what is only in the log goes into tables, and there are new logs. Where
+// the disk has no room even for that, the directory is opened for reading alone: nothing is changed,
+// and all writes are refused. Once there is room, Run ends with ErrReopen.
+
+// openToRead opens for reading what openLocked had no room for; full is its error.
+func openToRead(o Options, lock *pebble.Lock, full error) (_ *Store, err error) {
+	copied, err := readMarker(o.FS, o.Dir, copiedFile)
+	if err != nil || copied != nil || o.Renew { // a copy must not act as its original
+		return nil, errors.Join(full, err)
+	}
+	s, err := readOnly(o, lock)
+	if err != nil {
+		return nil, full // there is nothing to read yet
+	}
+	if err := s.loadFormat(); err != nil {
+		return nil, errors.Join(err, s.db.Close())
+	}
+	s.lock, s.toRead = lock, true
+	id, found, err := s.readIdentity()
+	if err == nil && found {
+		err = errors.Join(s.loadFloors(), s.files.scan())
+	}
+	if err != nil || !found {
+		return nil, errors.Join(full, err, s.db.Close())
+	}
+	s.unrecorded = id.unrecorded
+	s.setActor(id.Actor)
+	s.space.waiters.Add(1) // for good: not even deletes are taken
+	s.space.check()
+	s.guard.impatient.Store(false)
+	s.fault.opened.Store(true)
+	s.logger.Error("the disk is so full that this node can only be read; it takes writes again, by itself, when there is room", "dir", s.dir)
+	return s, nil
+}
+
+// beginWrite is begin for a change that batches do not make.
+func (s *Store) beginWrite() error {
+	if s.toRead {
+		return s.space.err(true)
+	}
+	return s.begin()
+}
+
+// canReopen reports whether there is room to open the directory as usual.
+func (s *Store) canReopen() bool {
+	if !s.toRead {
+		return false
+	}
+	need := s.db.Metrics().MemTable.Size + max(s.space.last()/4, minReserve)
+	free, known := s.space.available()
+	return (!known || free >= need) && hasRoom(s.fs, s.dir, int64(need)) == nil
+}
+
+// hasRoom returns an error if there is no room for n more bytes, on the disk or in a quota.
+func hasRoom(fsys vfs.FS, dir string, n int64) error {
+	temp := fsys.PathJoin(dir, formatFile+tempSuffix)
+	f, err := fsys.Create(temp, vfs.WriteCategoryUnspecified)
+	if err == nil {
+		err = errors.Join(f.Preallocate(0, n), f.Close(), fsys.Remove(temp))
+	}
+	if isFull(err) {
+		return fmt.Errorf("%w; %s", err, adviceFull)
+	}
+	return nil // any other error comes again
+}
+
+// View is a data directory that is only looked at.
+type View struct{ s *Store }
+
+// Look opens the data directory o.Dir for look, and changes nothing in it. It does not call look
+// if there is no data yet. It fails with the errors of Open, to which a caller may leave them.
+func Look(o Options, look func(View) error) error {
+	o, err := o.withDefaults()
 	if err != nil {
 		return err
 	}
-	copied := mark != nil || s.renew
-	id, found, err := s.readIdentity()
-	s.unrecorded = id.unrecorded
-	actor := id.Actor
-	switch {
-	case err != nil:
-		return err
-	case !found, copied:
-		// A copy mints as somebody else: the original may be alive.
-		s.fresh = !found
-		actor = version.Actor{ID: newActorID()}
-	case stopped == actor.String():
-		if !id.older {
-			s.setActor(actor)
-			return nil
-		}
-	default:
-		actor.Inc++
-		s.logger.Warn("the last stop was not clean: this node goes on from its log, and numbers new writes under another name", "actor", actor)
-	}
-	if err := s.writeIdentity(actor); err != nil {
+	if content, err := readMarker(o.FS, o.Dir, formatFile); err != nil || content == nil {
 		return err
 	}
-	s.setActor(actor)
-	s.copied = copied
-	_, err = takeMarker(s.fs, s.dir, copiedFile)
-	return err
-}
-
-func (s *Store) setActor(a version.Actor) {
-	s.actorID = a.ID
-	s.incarnation.Store(a.Inc)
-}
-
-// identity is the content of the directory's one identity row:
-//
-//	id (8, big endian), incarnation (4), unrecorded (4)
-//
-// The last one is missing if a program that knew no records wrote the row.
-type identity struct {
-	version.Actor        // that last opened the directory
-	unrecorded    uint32 // the last incarnation that wrote rows without records
-	older         bool   // unrecorded is not stored yet
-}
-
-func (s *Store) readIdentity() (id identity, found bool, err error) {
-	v, _, err := s.read([]byte{kindIdentity})
-	if err != nil || v == nil {
-		return id, false, err
-	}
-	if len(v) != 12 && len(v) != 16 {
-		return id, false, fmt.Errorf("%w: the identity has %d bytes", ErrForeign, len(v))
-	}
-	id.ID = binary.BigEndian.Uint64(v)
-	id.Inc = binary.BigEndian.Uint32(v[8:])
-	if id.unrecorded, id.older = id.Inc, len(v) == 12; !id.older {
-		id.unrecorded = binary.BigEndian.Uint32(v[12:])
-	}
-	return id, true, nil
-}
-
-// writeIdentity stores actor durably.
-func (s *Store) writeIdentity(actor version.Actor) error {
-	v := binary.BigEndian.AppendUint64(nil, actor.ID)
-	v = binary.BigEndian.AppendUint32(v, actor.Inc)
-	v = binary.BigEndian.AppendUint32(v, s.unrecorded)
-	if err := s.db.Set([]byte{kindIdentity}, v, pebble.Sync); err != nil {
+	lock, err := lockDir(o)
+	if err != nil {
 		return err
 	}
-	return s.fault.err()
-}
-
-// newActorID returns 64 random bits, never 0.
-func newActorID() uint64 {
-	for {
-		var b [8]byte
-		rand.Read(b[:]) // never fails
-		if id := binary.BigEndian.Uint64(b[:]); id != 0 {
-			return id
-		}
+	s, err := readOnly(o, lock)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, pebble.ErrDBDoesNotExist) { // its first start was cut short
+		return lock.Close()
 	}
-}
-
-// makeDir makes dir and syncs the directories that hold the new names.
-func makeDir(fsys vfs.FS, dir string) error {
-	var parents []string
-	for path := dir; ; path = fsys.PathDir(path) {
-		if _, err := fsys.Stat(path); err == nil || fsys.PathDir(path) == path {
-			break
-		}
-		parents = append(parents, fsys.PathDir(path))
+	if err == nil {
+		err = errors.Join(look(View{s}), s.db.Close())
 	}
-	if err := fsys.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	for _, parent := range parents {
-		if err := syncDir(fsys, parent); err != nil {
-			return err
-		}
+	if err = errors.Join(err, lock.Close()); err != nil {
+		return fmt.Errorf("looking into data directory %s: %w", o.Dir, err)
 	}
 	return nil
 }
 
-func syncDir(fsys vfs.FS, dir string) error {
-	d, err := fsys.OpenDir(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
+// readOnly returns a store of which only the database is open, for reading. Nothing in the directory is
+// changed. The caller holds its lock.
+func readOnly(o Options, lock *pebble.Lock) (s *Store, err error) {
+	s = newStore(o)
+	cache := pebble.NewCache(o.CacheBytes)
+	defer cache.Unref()
+	po := s.pebbleOptions(o, cache, lock)
+	po.ReadOnly = true
+	s.db, err = pebble.Open(o.Dir, po)
+	return s, err
 }
 
-// readMarker returns a small file's content, nil if there is none.
-func readMarker(fsys vfs.FS, dir, name string) ([]byte, error) {
-	f, err := fsys.Open(fsys.PathJoin(dir, name))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, err
-	}
-	content, err := io.ReadAll(io.LimitReader(f, maxMarkerBytes))
-	return content, errors.Join(err, f.Close())
-}
+// GetMeta is Store.GetMeta.
+func (v View) GetMeta(key string) ([]byte, error) { return v.s.GetMeta(key) }
 
-// takeMarker removes a small file durably and returns its content, nil if there
-// was none.
-func takeMarker(fsys vfs.FS, dir, name string) ([]byte, error) {
-	content, err := readMarker(fsys, dir, name)
-	if err != nil || content == nil {
-		return nil, err
-	}
-	if err := fsys.Remove(fsys.PathJoin(dir, name)); err != nil {
-		return nil, err
-	}
-	return content, syncDir(fsys, dir)
-}
-
-// writeMarker writes a small file durably, whole or not at all.
-func writeMarker(fsys vfs.FS, dir, name, content string) error {
-	temp := fsys.PathJoin(dir, name+tempSuffix)
-	f, err := fsys.Create(temp, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return err
-	}
-	_, err = io.WriteString(f, content)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err := errors.Join(err, f.Close()); err != nil {
-		return err
-	}
-	if err := fsys.Rename(temp, fsys.PathJoin(dir, name)); err != nil {
-		return err
-	}
-	return syncDir(fsys, dir)
+// Actor returns the directory's actor, the zero one if it has none yet.
+func (v View) Actor() (version.Actor, error) {
+	id, _, err := v.s.readIdentity()
+	return id.Actor, err
 }

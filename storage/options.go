@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -111,65 +110,4 @@ func (o Options) withDefaults() (Options, error) {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	return o, nil
-}
-
-// pebbleOptions are Pebble's options for s, with cache and lock to be closed by
-// the caller.
-func (s *Store) pebbleOptions(o Options, cache *pebble.Cache, lock *pebble.Lock) *pebble.Options {
-	po := &pebble.Options{
-		FS:                          s.guard,
-		Lock:                        lock,
-		Cache:                       cache,
-		MemTableSize:                uint64(o.MemTableBytes),
-		MemTableStopWritesThreshold: memTables,
-		MaxOpenFiles:                o.Tables,
-		L0CompactionThreshold:       l0Compact,
-		L0StopWritesThreshold:       l0Stop,
-		LBaseMaxBytes:               max(o.MemTableBytes, 64<<20),
-		FlushDelayDeleteRange:       o.Reclaim,
-		FormatMajorVersion:          formatMajor,
-		Logger:                      pebbleLogger{&s.fault},
-		EventListener:               s.events(),
-		CompactionConcurrencyRange:  s.space.compactions,
-	}
-	for i := range po.Levels {
-		po.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
-		po.Levels[i].BlockSize = blockBytes
-		po.Levels[i].IndexBlockSize = indexBytes
-	}
-	s.space.fit(po, diskSize(o))
-	return po
-}
-
-// tableSizes are the largest sizes of tables, in bytes: in memory, and at the bottom level on disk.
-type tableSizes struct{ memTable, table int64 }
-
-const (
-	maxTable  = 16 << 20
-	largeDisk = 16 << 30 // on it no table has to be smaller than usual
-	// overlap is how many tables at the bottom a compaction takes at once, about: Pebble's levels grow tenfold.
-	overlap = 13
-)
-
-// fit has Pebble make smaller tables on a small disk. Compactions write new tables before they remove the
-// old ones, and each is to take a small part of the disk only. For that there also must be few tables at the top.
-func (t *tableSizes) fit(po *pebble.Options, disk int64) {
-	if int64(po.MemTableSize) > disk/200 {
-		po.MemTableSize = max(uint64(disk/200), minMemTableBytes)
-		po.L0CompactionThreshold = 4 // but writes are not stopped: where compactions find no room, deletes have to go on
-	}
-	t.memTable, t.table = int64(po.MemTableSize), min(maxTable, disk/800)
-	po.LBaseMaxBytes = min(po.LBaseMaxBytes, disk/50)
-	for i := range po.TargetFileSizes {
-		po.TargetFileSizes[i] = min(2<<20<<i, t.table) // Pebble's own sizes have no limit
-	}
-}
-
-// diskSize returns the size of the disk, at most largeDisk. If it is not known, it counts as large.
-func diskSize(o Options) int64 {
-	usage, err := o.FS.GetDiskUsage(o.Dir)
-	if err != nil || usage.TotalBytes == 0 {
-		return largeDisk
-	}
-	return int64(min(usage.TotalBytes, largeDisk))
 }

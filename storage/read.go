@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Get returns row's value, a copy that is the caller's; nil, nil if there is no
@@ -232,3 +234,36 @@ func metaRange(prefix string) (from, to []byte) {
 	from = metaRow(prefix)
 	return from, append(slices.Clone(from), 0xff)
 }
+
+// DecodeCell returns the cell that a row holds, never nil without an error. A row that holds no
+// valid cell is damaged, even if its checksum is right. The cell uses the memory of value, and
+// is valid only as long as that is.
+func DecodeCell(row, value []byte, damaged error) (*version.Cell, error) {
+	if damaged != nil {
+		return nil, damaged
+	}
+	cell, err := version.DecodeCell(value)
+	if err == nil && cell == nil {
+		err = version.ErrCorrupt
+	}
+	if err != nil {
+		return nil, DamagedRow(row, len(value), err.Error())
+	}
+	return cell, nil
+}
+
+// DecodeRow is DecodeCell for the rows of cells. A row that names no key is damaged too.
+func DecodeRow(row, value []byte, damaged error) (slot uint16, cell *version.Cell, err error) {
+	slot, _, _, err = ParseRow(row)
+	if err == nil && slot >= Slots {
+		err = ErrBadRow
+	}
+	if err != nil {
+		return 0, nil, DamagedRow(row, len(value), err.Error())
+	}
+	cell, err = DecodeCell(row, value, damaged)
+	return slot, cell, err
+}
+
+// Scanner is the Scan of a Store or of a Snapshot.
+type Scanner func(ctx context.Context, from, to []byte, limit int, fn Visit) error

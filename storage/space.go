@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -179,3 +180,36 @@ func (w *space) last() uint64 { return min(w.need, maxReserve) }
 
 // errSpared ends a compaction for which there is no room.
 var errSpared = fmt.Errorf("the rest of the disk is kept for deletes: %w", syscall.ENOSPC)
+
+// tableSizes are the largest sizes of tables, in bytes: in memory, and at the bottom level on disk.
+type tableSizes struct{ memTable, table int64 }
+
+const (
+	maxTable  = 16 << 20
+	largeDisk = 16 << 30 // on it no table has to be smaller than usual
+	// overlap is how many tables at the bottom a compaction takes at once, about: Pebble's levels grow tenfold.
+	overlap = 13
+)
+
+// fit has Pebble make smaller tables on a small disk. Compactions write new tables before they remove the
+// old ones, and each is to take a small part of the disk only. For that there also must be few tables at the top.
+func (t *tableSizes) fit(po *pebble.Options, disk int64) {
+	if int64(po.MemTableSize) > disk/200 {
+		po.MemTableSize = max(uint64(disk/200), minMemTableBytes)
+		po.L0CompactionThreshold = 4 // but writes are not stopped: where compactions find no room, deletes have to go on
+	}
+	t.memTable, t.table = int64(po.MemTableSize), min(maxTable, disk/800)
+	po.LBaseMaxBytes = min(po.LBaseMaxBytes, disk/50)
+	for i := range po.TargetFileSizes {
+		po.TargetFileSizes[i] = min(2<<20<<i, t.table) // Pebble's own sizes have no limit
+	}
+}
+
+// diskSize returns the size of the disk, at most largeDisk. If it is not known, it counts as large.
+func diskSize(o Options) int64 {
+	usage, err := o.FS.GetDiskUsage(o.Dir)
+	if err != nil || usage.TotalBytes == 0 {
+		return largeDisk
+	}
+	return int64(min(usage.TotalBytes, largeDisk))
+}

@@ -2,11 +2,9 @@ package storage
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -15,8 +13,6 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
-
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Slots is the number of slots, as in Redis Cluster. Each has a floor (see Store.Floor).
@@ -176,69 +172,6 @@ func (s *Store) Probe() error {
 	return s.syncLog()
 }
 
-// Actor is the actor under which dots are minted now: the directory's random id
-// and its incarnation, which counts unclean stops and calls of NextIncarnation.
-func (s *Store) Actor() version.Actor {
-	return version.Actor{ID: s.actorID, Inc: s.incarnation.Load()}
-}
-
-// Unrecorded is the last actor that wrote rows without records (see Minted). Their cells show
-// all dots that it minted there while it was in use.
-func (s *Store) Unrecorded() version.Actor {
-	return version.Actor{ID: s.actorID, Inc: s.unrecorded}
-}
-
-// NextIncarnation raises the incarnation of the directory's actor, durably, and returns the
-// actor that Actor answers from then on. It is for a replica that can no longer tell how far
-// the counters of the present actor have come (invariant: unique dots).
-func (s *Store) NextIncarnation() (version.Actor, error) { return s.raise(1) }
-
-// apart bounds how far SeparateIncarnation goes on.
-const apart = 1 << 16
-
-// SeparateIncarnation is NextIncarnation where a copy of the directory may do the same: the two will
-// hardly ever get the same incarnation.
-func (s *Store) SeparateIncarnation() (version.Actor, error) {
-	if s.incarnation.Load() > math.MaxUint32/2 {
-		return s.raise(1) // tens of thousands of starts on a directory: its numbers must not run out
-	}
-	return s.raise(2 + rand.Uint32N(apart))
-}
-
-// raise raises the incarnation by so much.
-func (s *Store) raise(by uint32) (version.Actor, error) {
-	if err := s.beginWrite(); err != nil {
-		return version.Actor{}, err
-	}
-	defer s.gate.leave()
-	s.raising <- struct{}{} // two at once could reach the disk in the wrong order
-	defer func() { <-s.raising }()
-	next := s.Actor()
-	next.Inc += by
-	if err := s.writeIdentity(next); err != nil {
-		return version.Actor{}, s.fault.set("store the incarnation", err)
-	}
-	s.incarnation.Store(next.Inc)
-	return next, nil
-}
-
-// Birth tells the data directory from its copies; "" if the file system cannot tell. Now and then it
-// changes without a copy, as when the directory gets another owner.
-func (s *Store) Birth() string {
-	info, err := s.fs.Stat(s.fs.PathJoin(s.dir, formatFile))
-	if err != nil {
-		return ""
-	}
-	return birth(info)
-}
-
-// Fresh reports whether the directory was made by this Open.
-func (s *Store) Fresh() bool { return s.fresh }
-
-// Copied reports whether this Open found a copy that Checkpoint made, or was told that the directory
-// is an old copy. Others may have deleted since what it has.
-func (s *Store) Copied() bool { return s.copied }
-
 // Durability returns the mode that the store was opened with.
 func (s *Store) Durability() Durability { return s.durability }
 
@@ -251,32 +184,64 @@ func (s *Store) Refuses() error {
 	return s.space.err(false)
 }
 
-// Floor returns the counter at or below which this actor may not mint in slot:
-// what Batch.SetFloor has raised it to, 0 if never.
-func (s *Store) Floor(slot uint16) uint64 { return s.floors[slot%Slots].Load() }
-
-// raiseFloor raises a floor in memory.
-func (s *Store) raiseFloor(f slotFloor) {
-	floor := &s.floors[f.slot%Slots]
-	for old := floor.Load(); old < f.counter; old = floor.Load() {
-		if floor.CompareAndSwap(old, f.counter) {
-			return
-		}
+// verifyFiles fails the store if its directory is gone.
+func (s *Store) verifyFiles() {
+	if s.fault.err() != nil {
+		return
+	}
+	if err := s.files.verify(); err != nil {
+		s.fault.set("check its files", err)
 	}
 }
 
-// loadFloors reads all floors.
-func (s *Store) loadFloors() error {
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kindFloor}, UpperBound: []byte{kindFloor + 1}})
+// SyncPending returns for how long the log has been waiting for the disk to sync it; 0 if it is not.
+// Unlike Metrics, it does not ask Pebble, which may be waiting too.
+func (s *Store) SyncPending() time.Duration {
+	if began := s.guard.syncs.began.Load(); began != 0 {
+		return time.Since(time.Unix(0, began))
+	}
+	return 0
+}
+
+// Metrics returns the store's numbers; it takes some microseconds. After Close
+// it returns the zero Metrics.
+func (s *Store) Metrics() Metrics {
+	if !s.gate.enter() {
+		return Metrics{}
+	}
+	defer s.gate.leave()
+	p := s.db.Metrics()
+	return Metrics{
+		DiskBytes:      p.DiskSpaceUsage(),
+		FreeBytes:      s.space.free.Load(),
+		DiskFull:       s.space.err(false) != nil,
+		RowsRead:       s.reads.rows.Load(),
+		BytesRead:      s.reads.bytes.Load(),
+		CacheBytes:     p.BlockCache.Size,
+		CacheHits:      p.BlockCache.Hits,
+		CacheMisses:    p.BlockCache.Misses,
+		BloomHits:      p.Filter.Hits,
+		BloomMisses:    p.Filter.Misses,
+		MemTableBytes:  p.MemTable.Size,
+		Syncs:          s.guard.syncs.count.Load(),
+		SyncTime:       time.Duration(s.guard.syncs.total.Load()),
+		LastSync:       time.Duration(s.guard.syncs.last.Load()),
+		Stalls:         s.stalls.Load(),
+		Compactions:    p.Compact.Count,
+		CompactionDebt: p.Compact.EstimatedDebt,
+		ReadAmp:        p.ReadAmp(),
+	}
+}
+
+// TempFile creates an empty scratch file. The caller has to close it.
+func (s *Store) TempFile() (*TempFile, error) {
+	name := s.fs.PathJoin(s.dir, fmt.Sprintf("scratch-%016x", rand.Uint64()))
+	file, err := s.fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	for ok := it.First(); ok; ok = it.Next() {
-		row, value := it.Key(), it.Value()
-		if len(row) != rowHeader || len(value) != 8 {
-			return errors.Join(fmt.Errorf("%w: bad floor row %x", ErrForeign, row), it.Close())
-		}
-		s.raiseFloor(slotFloor{binary.BigEndian.Uint16(row[1:]), binary.BigEndian.Uint64(value)})
+	if err := s.fs.Remove(name); err != nil {
+		return nil, errors.Join(err, file.Close())
 	}
-	return errors.Join(it.Error(), it.Close())
+	return &TempFile{file, &s.space}, nil
 }

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"sync"
@@ -379,4 +380,79 @@ func TestRunInBubble(t *testing.T) {
 		run.Wait()
 		closeStore(t, s)
 	})
+}
+
+// A range is removed whole, and nothing beside it.
+func TestDeleteRange(t *testing.T) {
+	s := opened(t, small(vfs.NewMem()))
+	b := s.NewBatch()
+	for seq := range uint64(10) {
+		for lane := range uint16(3) {
+			b.Set(AppendJournalRow(nil, lane, seq), []byte{1})
+		}
+	}
+	b.DeleteRange(AppendJournalRow(nil, 1, 0), AppendJournalRow(nil, 1, 7))
+	c, err := s.Apply(b, false)
+	if err == nil {
+		err = c.Wait()
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	from, to := JournalRows()
+	found := map[uint16]int{}
+	err = s.Scan(t.Context(), from, to, 0, func(row, _ []byte, _ error) (bool, error) {
+		lane, seq, err := ParseJournalRow(row)
+		if found[lane]++; lane == 1 && seq < 7 {
+			t.Errorf("row %d was not removed", seq)
+		}
+		return true, err
+	})
+	if err != nil || found[0] != 10 || found[1] != 3 || found[2] != 10 {
+		t.Fatalf("left: %v, %v", found, err)
+	}
+}
+
+// A snapshot shows what was there when it was taken, and Close waits for it.
+func TestSnapshot(t *testing.T) {
+	s := open(t, small(vfs.NewMem()))
+	put(t, s, "before", "1", false)
+	n, err := s.Snapshot()
+	if err != nil {
+		t.Fatal(err)
+	}
+	put(t, s, "after", "2", false)
+	rows := 0
+	err = n.Scan(t.Context(), RowSlotStart(nil, 0), RowSlotStart(nil, Slots), 0, func(row, value []byte, _ error) (bool, error) {
+		if rows++; string(value) != "1" {
+			t.Errorf("it shows %q", value)
+		}
+		return true, nil
+	})
+	if err != nil || rows != 1 {
+		t.Fatalf("%d rows, %v", rows, err)
+	}
+	closed := make(chan error)
+	go func() { closed <- s.Close() }()
+	for !s.gate.isShut() {
+		runtime.Gosched()
+	}
+	err = n.Scan(t.Context(), RowSlotStart(nil, 0), RowSlotStart(nil, Slots), 0, func([]byte, []byte, error) (bool, error) { return true, nil })
+	if !errors.Is(err, ErrClosed) {
+		t.Errorf("a scan while the store closes: %v", err)
+	}
+	select {
+	case err := <-closed:
+		t.Fatalf("the store closed under a snapshot: %v", err)
+	default:
+	}
+	if err := n.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if err := <-closed; err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.Snapshot(); !errors.Is(err, ErrClosed) {
+		t.Fatalf("a snapshot of a closed store: %v", err)
+	}
 }

@@ -22,7 +22,7 @@ type cellName struct {
 func drawName(t *rapid.T, label string) cellName {
 	part := rapid.SliceOfN(rapid.SampledFrom([]byte{0, 1, 2, 'a', 0xfe, 0xff}), 0, 5)
 	return cellName{
-		slot: rapid.SampledFrom([]uint16{0, 1, 255, 256, Slots - 1}).Draw(t, label+" slot"),
+		slot: rapid.SampledFrom([]uint16{0, 1, 255, 256, numSlots - 1}).Draw(t, label+" slot"),
 		db:   rapid.SampledFrom([]uint8{0, 0, 1, 2, 255}).Draw(t, label+" database"),
 		key:  part.Draw(t, label+" key"),
 	}
@@ -174,6 +174,70 @@ func FuzzParseRow(f *testing.F) {
 		}
 		if again := AppendRow(nil, slot, db, key); !bytes.Equal(again, row) {
 			t.Fatalf("%x was accepted, but is written as %x", row, again)
+		}
+	})
+}
+
+// Rows of leaves and of journals come back as they were written, sort with
+// what they name, and lie in their ranges, where nothing else does.
+func TestLeavesRows(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		slots := rapid.Uint16Range(0, numSlots-1)
+		a, b := slots.Draw(t, "a"), slots.Draw(t, "b")
+		row, other := AppendLeavesRow(nil, a), AppendLeavesRow(nil, b)
+		if got, mark, err := ParseLeavesRow(row); got != a || mark || err != nil {
+			t.Fatalf("slot %d came back as %d, %v, %v", a, got, mark, err)
+		}
+		if got := bytes.Compare(row, other); got != min(1, max(-1, int(a)-int(b))) {
+			t.Fatalf("rows of slots %d and %d compare as %d", a, b, got)
+		}
+		if bytes.Compare(AppendLeavesMark(nil), row) >= 0 {
+			t.Fatal("the mark is not first")
+		}
+		lane, seq := rapid.Uint16().Draw(t, "lane"), rapid.Uint64().Draw(t, "seq")
+		entry := AppendJournalRow(nil, lane, seq)
+		if l, s, err := ParseJournalRow(entry); l != lane || s != seq || err != nil {
+			t.Fatalf("lane %d, %d came back as %d, %d, %v", lane, seq, l, s, err)
+		}
+		if later := rapid.Uint64().Draw(t, "later"); later > seq && bytes.Compare(entry, AppendJournalRow(nil, lane, later)) >= 0 {
+			t.Fatalf("%d does not sort before %d", seq, later)
+		}
+		for _, r := range [][]byte{row, entry, drawName(t, "cell").row()} {
+			from, to := LeavesRows()
+			in := bytes.Compare(from, r) <= 0 && bytes.Compare(r, to) < 0
+			if _, _, err := ParseLeavesRow(r); in != (err == nil) {
+				t.Fatalf("%x among the leaves: %v, %v", r, in, err)
+			}
+			from, to = JournalRows()
+			in = bytes.Compare(from, r) <= 0 && bytes.Compare(r, to) < 0
+			if _, _, err := ParseJournalRow(r); in != (err == nil) {
+				t.Fatalf("%x in a journal: %v, %v", r, in, err)
+			}
+			_, db, _, err := ParseRow(r)
+			if IsCellRow(r) != (err == nil) || InMainDB(r) != (err == nil && db == 0) || err == nil && RowDB(r) != db {
+				t.Fatalf("%x as a cell's: %v, in database 0: %v, %v", r, IsCellRow(r), InMainDB(r), err)
+			}
+		}
+	})
+}
+
+// The parsers accept exactly what is written.
+func FuzzParseLeavesRow(f *testing.F) {
+	f.Add(AppendLeavesMark(nil))
+	f.Add(AppendLeavesRow(nil, 12182))
+	f.Add(AppendJournalRow(nil, 1, 1<<40))
+	f.Fuzz(func(t *testing.T, row []byte) {
+		if slot, mark, err := ParseLeavesRow(row); err == nil {
+			again := AppendLeavesRow(nil, slot)
+			if mark {
+				again = AppendLeavesMark(nil)
+			}
+			if !bytes.Equal(row, again) || slot >= numSlots {
+				t.Fatalf("%x was accepted, but is written as %x", row, again)
+			}
+		}
+		if lane, seq, err := ParseJournalRow(row); err == nil && !bytes.Equal(row, AppendJournalRow(nil, lane, seq)) {
+			t.Fatalf("%x was accepted", row)
 		}
 	})
 }

@@ -1,31 +1,12 @@
 package storage
 
-import (
-	"errors"
-	"fmt"
-	"math/rand/v2"
-
-	"github.com/cockroachdb/pebble/v2/vfs"
-)
+import "github.com/cockroachdb/pebble/v2/vfs"
 
 // TempFile is scratch space in the data directory. It has no name there, so its space comes back
 // when it is closed or the process ends, and nothing that happens to it fails the store.
 type TempFile struct {
 	file  vfs.File
 	space *space
-}
-
-// TempFile creates an empty scratch file. The caller has to close it.
-func (s *Store) TempFile() (*TempFile, error) {
-	name := s.fs.PathJoin(s.dir, fmt.Sprintf("scratch-%016x", rand.Uint64()))
-	file, err := s.fs.OpenReadWrite(name, vfs.WriteCategoryUnspecified)
-	if err != nil {
-		return nil, err
-	}
-	if err := s.fs.Remove(name); err != nil {
-		return nil, errors.Join(err, file.Close())
-	}
-	return &TempFile{file, &s.space}, nil
 }
 
 // Write appends to the file. Like a client's write, it fails with ErrDiskFull before the disk is.

@@ -1,0 +1,197 @@
+package storage
+
+import (
+	crand "crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+
+	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// loadIdentity finds the actor under which this opening mints, and stores it
+// before anybody can mint.
+func (s *Store) loadIdentity(stopped string) error {
+	mark, err := readMarker(s.fs, s.dir, copiedFile)
+	if err != nil {
+		return err
+	}
+	copied := mark != nil || s.renew
+	id, found, err := s.readIdentity()
+	s.unrecorded = id.unrecorded
+	actor := id.Actor
+	switch {
+	case err != nil:
+		return err
+	case !found, copied:
+		// A copy mints as somebody else: the original may be alive.
+		s.fresh = !found
+		actor = version.Actor{ID: newActorID()}
+	case stopped == actor.String():
+		if !id.older {
+			s.setActor(actor)
+			return nil
+		}
+	default:
+		actor.Inc++
+		s.logger.Warn("the last stop was not clean: this node goes on from its log, and numbers new writes under another name", "actor", actor)
+	}
+	if err := s.writeIdentity(actor); err != nil {
+		return err
+	}
+	s.setActor(actor)
+	s.copied = copied
+	_, err = takeMarker(s.fs, s.dir, copiedFile)
+	return err
+}
+
+func (s *Store) setActor(a version.Actor) {
+	s.actorID = a.ID
+	s.incarnation.Store(a.Inc)
+}
+
+// identity is the content of the directory's one identity row:
+//
+//	id (8, big endian), incarnation (4), unrecorded (4)
+//
+// The last one is missing if a program that knew no records wrote the row.
+type identity struct {
+	version.Actor        // that last opened the directory
+	unrecorded    uint32 // the last incarnation that wrote rows without records
+	older         bool   // unrecorded is not stored yet
+}
+
+func (s *Store) readIdentity() (id identity, found bool, err error) {
+	v, _, err := s.read([]byte{kindIdentity})
+	if err != nil || v == nil {
+		return id, false, err
+	}
+	if len(v) != 12 && len(v) != 16 {
+		return id, false, fmt.Errorf("%w: the identity has %d bytes", ErrForeign, len(v))
+	}
+	id.ID = binary.BigEndian.Uint64(v)
+	id.Inc = binary.BigEndian.Uint32(v[8:])
+	if id.unrecorded, id.older = id.Inc, len(v) == 12; !id.older {
+		id.unrecorded = binary.BigEndian.Uint32(v[12:])
+	}
+	return id, true, nil
+}
+
+// writeIdentity stores actor durably.
+func (s *Store) writeIdentity(actor version.Actor) error {
+	v := binary.BigEndian.AppendUint64(nil, actor.ID)
+	v = binary.BigEndian.AppendUint32(v, actor.Inc)
+	v = binary.BigEndian.AppendUint32(v, s.unrecorded)
+	if err := s.db.Set([]byte{kindIdentity}, v, pebble.Sync); err != nil {
+		return err
+	}
+	return s.fault.err()
+}
+
+// newActorID returns 64 random bits, never 0.
+func newActorID() uint64 {
+	for {
+		var b [8]byte
+		crand.Read(b[:]) // never fails
+		if id := binary.BigEndian.Uint64(b[:]); id != 0 {
+			return id
+		}
+	}
+}
+
+// Actor is the actor under which dots are minted now: the directory's random id
+// and its incarnation, which counts unclean stops and calls of NextIncarnation.
+func (s *Store) Actor() version.Actor {
+	return version.Actor{ID: s.actorID, Inc: s.incarnation.Load()}
+}
+
+// Unrecorded is the last actor that wrote rows without records (see Minted). Their cells show
+// all dots that it minted there while it was in use.
+func (s *Store) Unrecorded() version.Actor {
+	return version.Actor{ID: s.actorID, Inc: s.unrecorded}
+}
+
+// NextIncarnation raises the incarnation of the directory's actor, durably, and returns the
+// actor that Actor answers from then on. It is for a replica that can no longer tell how far
+// the counters of the present actor have come (invariant: unique dots).
+func (s *Store) NextIncarnation() (version.Actor, error) { return s.raise(1) }
+
+// apart bounds how far SeparateIncarnation goes on.
+const apart = 1 << 16
+
+// SeparateIncarnation is NextIncarnation where a copy of the directory may do the same: the two will
+// hardly ever get the same incarnation.
+func (s *Store) SeparateIncarnation() (version.Actor, error) {
+	if s.incarnation.Load() > math.MaxUint32/2 {
+		return s.raise(1) // tens of thousands of starts on a directory: its numbers must not run out
+	}
+	return s.raise(2 + rand.Uint32N(apart))
+}
+
+// raise raises the incarnation by so much.
+func (s *Store) raise(by uint32) (version.Actor, error) {
+	if err := s.beginWrite(); err != nil {
+		return version.Actor{}, err
+	}
+	defer s.gate.leave()
+	s.raising <- struct{}{} // two at once could reach the disk in the wrong order
+	defer func() { <-s.raising }()
+	next := s.Actor()
+	next.Inc += by
+	if err := s.writeIdentity(next); err != nil {
+		return version.Actor{}, s.fault.set("store the incarnation", err)
+	}
+	s.incarnation.Store(next.Inc)
+	return next, nil
+}
+
+// Birth tells the data directory from its copies; "" if the file system cannot tell. Now and then it
+// changes without a copy, as when the directory gets another owner.
+func (s *Store) Birth() string {
+	info, err := s.fs.Stat(s.fs.PathJoin(s.dir, formatFile))
+	if err != nil {
+		return ""
+	}
+	return birth(info)
+}
+
+// Fresh reports whether the directory was made by this Open.
+func (s *Store) Fresh() bool { return s.fresh }
+
+// Copied reports whether this Open found a copy that Checkpoint made, or was told that the directory
+// is an old copy. Others may have deleted since what it has.
+func (s *Store) Copied() bool { return s.copied }
+
+// Floor returns the counter at or below which this actor may not mint in slot:
+// what Batch.SetFloor has raised it to, 0 if never.
+func (s *Store) Floor(slot uint16) uint64 { return s.floors[slot%Slots].Load() }
+
+// raiseFloor raises a floor in memory.
+func (s *Store) raiseFloor(f slotFloor) {
+	floor := &s.floors[f.slot%Slots]
+	for old := floor.Load(); old < f.counter; old = floor.Load() {
+		if floor.CompareAndSwap(old, f.counter) {
+			return
+		}
+	}
+}
+
+// loadFloors reads all floors.
+func (s *Store) loadFloors() error {
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kindFloor}, UpperBound: []byte{kindFloor + 1}})
+	if err != nil {
+		return err
+	}
+	for ok := it.First(); ok; ok = it.Next() {
+		row, value := it.Key(), it.Value()
+		if len(row) != rowHeader || len(value) != 8 {
+			return errors.Join(fmt.Errorf("%w: bad floor row %x", ErrForeign, row), it.Close())
+		}
+		s.raiseFloor(slotFloor{binary.BigEndian.Uint16(row[1:]), binary.BigEndian.Uint64(value)})
+	}
+	return errors.Join(it.Error(), it.Close())
+}

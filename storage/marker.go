@@ -1,0 +1,139 @@
+package storage
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dynaring/dynaring/storage/seal"
+)
+
+// errSealBroken is the cause of the error for a file that does not match the seal.
+var errSealBroken = errors.New("it is not as the last clean stop has left it")
+
+// leaveSeal leaves the marker of a clean stop of actor. Pebble has been closed,
+// and what it wrote is synced.
+func leaveSeal(fsys vfs.FS, dir, actor string) error {
+	// Files that Pebble has removed must not come back after a power cut: the seal does not
+	// know them.
+	if err := syncDir(fsys, dir); err != nil {
+		return err
+	}
+	text, err := seal.Text(fsys, dir, actor)
+	if err != nil {
+		return err
+	}
+	return writeMarker(fsys, dir, seal.File, text)
+}
+
+// takeSeal removes the marker of a clean stop, durably, and returns the actor that stopped, ""
+// if there was none. If the files do not match the marker, the marker stays and the error is
+// ErrDamaged.
+func takeSeal(fsys vfs.FS, dir string) (actor string, err error) {
+	content, err := readMarker(fsys, dir, seal.File)
+	if err != nil || content == nil {
+		return "", err
+	}
+	actor, whole := seal.Actor(string(content))
+	if whole {
+		now, err := seal.Text(fsys, dir, actor)
+		if err != nil {
+			return "", err
+		}
+		if file := seal.Difference(string(content), now); file != "" {
+			return "", &damagedError{file: file, cause: errSealBroken}
+		}
+	}
+	_, err = takeMarker(fsys, dir, seal.File)
+	return actor, err
+}
+
+// Files of a data directory beside Pebble's own. The format file is written
+// first, so a directory without it is not ours. The clean file is there only
+// between a clean stop and the next open; it names the actor that stopped and
+// seals Pebble's logs (see seal.go). The copied file marks a checkpoint that has
+// not been opened yet.
+const (
+	formatFile = "DYNARING"
+	copiedFile = "COPIED"
+	lockFile   = "LOCK" // Pebble's
+	tempSuffix = ".tmp"
+
+	maxMarkerBytes = 64 << 10
+)
+
+// makeDir makes dir and syncs the directories that hold the new names.
+func makeDir(fsys vfs.FS, dir string) error {
+	var parents []string
+	for path := dir; ; path = fsys.PathDir(path) {
+		if _, err := fsys.Stat(path); err == nil || fsys.PathDir(path) == path {
+			break
+		}
+		parents = append(parents, fsys.PathDir(path))
+	}
+	if err := fsys.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	for _, parent := range parents {
+		if err := syncDir(fsys, parent); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func syncDir(fsys vfs.FS, dir string) error {
+	d, err := fsys.OpenDir(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}
+
+// readMarker returns a small file's content, nil if there is none.
+func readMarker(fsys vfs.FS, dir, name string) ([]byte, error) {
+	f, err := fsys.Open(fsys.PathJoin(dir, name))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	content, err := io.ReadAll(io.LimitReader(f, maxMarkerBytes))
+	return content, errors.Join(err, f.Close())
+}
+
+// takeMarker removes a small file durably and returns its content, nil if there
+// was none.
+func takeMarker(fsys vfs.FS, dir, name string) ([]byte, error) {
+	content, err := readMarker(fsys, dir, name)
+	if err != nil || content == nil {
+		return nil, err
+	}
+	if err := fsys.Remove(fsys.PathJoin(dir, name)); err != nil {
+		return nil, err
+	}
+	return content, syncDir(fsys, dir)
+}
+
+// writeMarker writes a small file durably, whole or not at all.
+func writeMarker(fsys vfs.FS, dir, name, content string) error {
+	temp := fsys.PathJoin(dir, name+tempSuffix)
+	f, err := fsys.Create(temp, vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	_, err = io.WriteString(f, content)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return err
+	}
+	if err := fsys.Rename(temp, fsys.PathJoin(dir, name)); err != nil {
+		return err
+	}
+	return syncDir(fsys, dir)
+}

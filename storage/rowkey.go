@@ -1,0 +1,376 @@
+package storage
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Rows are told apart by their first byte:
+//
+//	'c' slot(2, big endian) key"   → a cell, record, checksum (see checksum.go)
+//	'e' …                          → a field of a large collection, see row_field.go
+//	'f' slot(2, big endian)        → the slot's floor (8, big endian)
+//	'h' owner' slot(2) key"        → a cell kept for another node, checksum
+//	'i'                            → the identity of the directory, one row
+//	'j', 'l'                       → see row_leaves.go
+//	'm' name                       → a named setting (PutMeta)
+//	't' id                         → a transaction that was decided, checksum
+//
+// where owner' is the owner with each 0x00 written as 0x00 0xff, closed by 0x00 0x01, and key"
+// is key' in database 0, and 0x00 0x00 db(1) key' in any other. So the cells of a slot sort by
+// database, 0 last, and then by key; hints sort by owner before that.
+const (
+	kindCell     = 'c'
+	kindFloor    = 'f'
+	kindHint     = 'h'
+	kindIdentity = 'i'
+	kindMeta     = 'm'
+	kindRecord   = 't'
+)
+
+const (
+	escape     = 0x00
+	escaped00  = 0xff
+	terminator = 0x01
+	otherDB    = 0x00 // no name begins with escape, otherDB
+
+	rowHeader = 3     // kind and slot
+	numSlots  = 16384 // as in Redis Cluster
+)
+
+// ErrBadRow: bytes that are not the row of a cell.
+var ErrBadRow = errors.New("not a cell's row")
+
+// AppendRow appends the row of a key's cell to dst.
+func AppendRow(dst []byte, slot uint16, db uint8, key []byte) []byte {
+	dst = slices.Grow(dst, rowHeader+len(key)+2) // else one that is nil grows three times
+	return appendKey(append(dst, kindCell, byte(slot>>8), byte(slot)), db, key)
+}
+
+// AppendHintRow appends the row of a key's cell that is kept for owner to dst.
+func AppendHintRow(dst []byte, owner string, slot uint16, db uint8, key []byte) []byte {
+	dst = appendName(append(dst, kindHint), []byte(owner))
+	return appendKey(append(dst, byte(slot>>8), byte(slot)), db, key)
+}
+
+func appendKey(dst []byte, db uint8, key []byte) []byte {
+	if db > 0 {
+		dst = append(dst, escape, otherDB, db)
+	}
+	return appendName(dst, key)
+}
+
+// appendName appends a name in a form that marks its end.
+func appendName(dst, name []byte) []byte {
+	for {
+		i := bytes.IndexByte(name, escape)
+		if i < 0 {
+			return append(append(dst, name...), escape, terminator)
+		}
+		dst = append(append(dst, name[:i]...), escape, escaped00)
+		name = name[i+1:]
+	}
+}
+
+// RowSlotStart appends the lower bound of the cells of slot to dst; with slot+1
+// it is their upper bound.
+func RowSlotStart(dst []byte, slot uint16) []byte {
+	return append(dst, kindCell, byte(slot>>8), byte(slot))
+}
+
+// RowDBStart appends the lower bound of the cells of a database in slot to dst. Database 0 is a
+// slot's last; the others end where the next one starts.
+func RowDBStart(dst []byte, slot uint16, db uint8) []byte {
+	if dst = RowSlotStart(dst, slot); db == 0 {
+		return append(dst, escape, terminator)
+	}
+	return append(dst, escape, otherDB, db)
+}
+
+// HintRows returns the rows of all that is kept for owner, of every hint where
+// owner is empty: [from, to).
+func HintRows(owner string) (from, to []byte) {
+	if owner == "" {
+		return []byte{kindHint}, []byte{kindHint + 1}
+	}
+	from = appendName([]byte{kindHint}, []byte(owner))
+	to = append([]byte(nil), from...)
+	to[len(to)-1]++
+	return from, to
+}
+
+// RecordRow returns the row of what is kept of a transaction.
+func RecordRow(id []byte) []byte { return append([]byte{kindRecord}, id...) }
+
+// RecordRows returns the rows of all that is kept of transactions: [from, to).
+func RecordRows() (from, to []byte) { return []byte{kindRecord}, []byte{kindRecord + 1} }
+
+// ParseRow splits a cell's row. The key aliases row unless it holds 0x00. It accepts exactly what
+// AppendRow writes, else it answers ErrBadRow.
+func ParseRow(row []byte) (slot uint16, db uint8, key []byte, err error) {
+	if len(row) < rowHeader || row[0] != kindCell {
+		return 0, 0, nil, fmt.Errorf("%w: %d bytes", ErrBadRow, len(row))
+	}
+	db, key, err = parseKey(row[rowHeader:])
+	return binary.BigEndian.Uint16(row[1:]), db, key, err
+}
+
+// parseKey splits what appendKey wrote, to the end.
+func parseKey(b []byte) (db uint8, key []byte, err error) {
+	if !inMainDB(b) {
+		if len(b) < 3 || b[2] == 0 {
+			return 0, nil, fmt.Errorf("%w: no database", ErrBadRow)
+		}
+		db, b = b[2], b[3:]
+	}
+	key, rest, err := cutName(b)
+	if err == nil && len(rest) > 0 {
+		err = fmt.Errorf("%w: %d bytes after the key", ErrBadRow, len(rest))
+	}
+	if err != nil {
+		return 0, nil, err
+	}
+	return db, key, nil
+}
+
+// inMainDB reports whether what appendKey wrote is of database 0.
+func inMainDB(b []byte) bool { return len(b) < 2 || b[0] != escape || b[1] != otherDB }
+
+// ParseHintRow splits a hint's row as ParseRow does a cell's: it accepts
+// exactly what AppendHintRow writes.
+func ParseHintRow(row []byte) (owner string, slot uint16, db uint8, key []byte, err error) {
+	if len(row) == 0 || row[0] != kindHint {
+		return "", 0, 0, nil, fmt.Errorf("%w: %d bytes", ErrBadRow, len(row))
+	}
+	name, rest, err := cutName(row[1:])
+	if err == nil && len(rest) < 2 {
+		err = fmt.Errorf("%w: a hint without a slot", ErrBadRow)
+	}
+	if err == nil {
+		db, key, err = parseKey(rest[2:])
+	}
+	if err != nil {
+		return "", 0, 0, nil, err
+	}
+	return string(name), binary.BigEndian.Uint16(rest), db, key, nil
+}
+
+// cutName splits what appendName wrote from what follows it.
+func cutName(row []byte) (name, rest []byte, err error) {
+	for rest = row; ; {
+		i := bytes.IndexByte(rest, escape)
+		if i < 0 || i+1 == len(rest) {
+			return nil, nil, fmt.Errorf("%w: a name does not end", ErrBadRow)
+		}
+		switch rest[i+1] {
+		case terminator:
+			if name == nil {
+				name = rest[:i:i]
+			} else {
+				name = append(name, rest[:i]...)
+			}
+			return name, rest[i+2:], nil
+		case escaped00:
+			name = append(append(name, rest[:i]...), escape)
+			rest = rest[i+2:]
+		default:
+			return nil, nil, fmt.Errorf("%w: 0x00 0x%02x inside a name", ErrBadRow, rest[i+1])
+		}
+	}
+}
+
+// RowSlot returns the slot of a cell's row; ok is false for any other row.
+func RowSlot(row []byte) (slot uint16, ok bool) {
+	if len(row) < rowHeader || row[0] != kindCell {
+		return 0, false
+	}
+	return binary.BigEndian.Uint16(row[1:]), true
+}
+
+// SlotRows returns the rows of the cells of slots first to last: [from, to).
+func SlotRows(first, last uint16) (from, to []byte) {
+	return RowSlotStart(nil, first), RowSlotStart(nil, last+1)
+}
+
+// DBRows returns the rows of the cells of a database in a slot: [from, to).
+func DBRows(slot uint16, db uint8) (from, to []byte) {
+	if db == 0 { // the last one
+		return RowDBStart(nil, slot, 0), RowSlotStart(nil, slot+1)
+	}
+	return RowDBStart(nil, slot, db), RowDBStart(nil, slot, db+1)
+}
+
+// The fields of a large collection have rows of their own:
+//
+//	'e' slot(2) key" rows(4) place  → a cell with one field, checksum
+//	'e' slot(2) key" rows(4) order  → nothing but a checksum
+//
+// where rows is the number that the collection's cell names, and place the field's, in order. order is
+// the place of a sorted set's member by its score; it says no more than the fields do, and comes after all of
+// them. All rows of a collection are neighbours. If it is replaced, the new one has another number.
+// row_long.go says how rows with very long places are stored.
+
+const kindField = 'e'
+
+// AppendFieldRow appends the row of a field to dst; cell is the row of its collection. Without a
+// place, it is the lower bound of all of them.
+func AppendFieldRow(dst, cell []byte, rows uint32, place []byte) []byte {
+	dst = append(append(slices.Grow(dst, FieldRowPrefix(cell)+len(place)), kindField), cell[1:]...)
+	return append(binary.BigEndian.AppendUint32(dst, rows), place...)
+}
+
+// FieldRowPrefix returns how many bytes the rows beside a collection's cell have before their places.
+func FieldRowPrefix(cell []byte) int { return len(cell) + 4 }
+
+// FieldRows returns the rows of all fields of a collection: [from, to).
+func FieldRows(cell []byte, rows uint32) (from, to []byte) {
+	return AppendFieldRow(nil, cell, rows, nil), AppendFieldRow(nil, cell, rows, []byte{version.FirstOrder})
+}
+
+// OrderRows returns the rows that say in which order the members of a sorted set are: [from, to).
+func OrderRows(cell []byte, rows uint32) (from, to []byte) {
+	_, from = FieldRows(cell, rows)
+	return from, AppendFieldRow(nil, cell, rows+1, nil)
+}
+
+// IsFieldRow reports whether a row is beside a collection's cell: that of a field, or of an order.
+func IsFieldRow(row []byte) bool { return len(row) > 0 && row[0] == kindField }
+
+// IsOrderRow reports whether a row is one of these.
+func IsOrderRow(row []byte) bool {
+	rest, ok := behindKey(row)
+	return ok && len(rest) > 4 && rest[4] >= version.FirstOrder
+}
+
+// IsPlaced reports whether a row is found by where it is, and not by a name: one of an order, an element of a list, or an entry of a
+// stream.
+func IsPlaced(row []byte) bool {
+	rest, ok := behindKey(row)
+	return ok && len(rest) > 4 && (rest[4] >= version.FirstOrder || version.IsElement(rest[4:]))
+}
+
+// RowsBeside returns all rows of a collection with a number, but for the cell's: [from, to).
+func RowsBeside(cell []byte, rows uint32) (from, to []byte) {
+	return AppendFieldRow(nil, cell, rows, nil), AppendFieldRow(nil, cell, rows+1, nil)
+}
+
+// AllFieldRows returns the rows beside a collection's cell, whatever their number: [from, to).
+func AllFieldRows(cell []byte) (from, to []byte) {
+	return AppendFieldRow(nil, cell, 0, nil), AppendFieldRow(nil, cell, math.MaxUint32, nil)
+}
+
+// FieldSlotRows returns the rows of all fields in a slot: [from, to).
+func FieldSlotRows(slot uint16) (from, to []byte) {
+	from, to = RowSlotStart(nil, slot), RowSlotStart(nil, slot+1)
+	from[0], to[0] = kindField, kindField
+	return from, to
+}
+
+// CellOfField returns the row of the collection that a field's row belongs to; ok is false for any
+// other row.
+func CellOfField(row []byte) (cell []byte, ok bool) {
+	rest, ok := behindKey(row)
+	if !ok {
+		return nil, false
+	}
+	return append([]byte{kindCell}, row[1:len(row)-len(rest)]...), true
+}
+
+// behindKey returns what a field's row has behind the key: the number of its rows, and its place.
+func behindKey(row []byte) (rest []byte, ok bool) {
+	if len(row) < rowHeader || row[0] != kindField {
+		return nil, false
+	}
+	key := row[rowHeader:]
+	if !inMainDB(key) {
+		key = key[min(len(key), 3):]
+	}
+	_, rest, err := cutName(key)
+	return rest, err == nil
+}
+
+// SlotOfRow returns the slot of a row that holds a cell, or a field of one; ok is false for others.
+func SlotOfRow(row []byte) (slot uint16, ok bool) {
+	if len(row) < rowHeader || row[0] != kindCell && row[0] != kindField {
+		return 0, false
+	}
+	return binary.BigEndian.Uint16(row[1:]), true
+}
+
+// Rows of the "leaves", which package replica keeps about the cells of each slot, and of the
+// journal of their changes. Leaves sort by slot, and a lane's journal by sequence number:
+//
+//	'l'                                       → that leaves are kept, and how
+//	'l' slot(2, big endian)                   → the leaves of a slot
+//	'j' lane(2, big endian) seq(8, big endian) → changed leaves
+//
+// Only package replica knows what the values mean.
+const (
+	kindJournal = 'j'
+	kindLeaves  = 'l'
+
+	journalRow = 1 + 2 + 8
+)
+
+// IsCellRow reports whether row is the row of a cell.
+func IsCellRow(row []byte) bool { return len(row) > 0 && row[0] == kindCell }
+
+// RowDB returns the database of a cell's row.
+func RowDB(row []byte) uint8 {
+	if InMainDB(row) || len(row) < rowHeader+3 {
+		return 0
+	}
+	return row[rowHeader+2]
+}
+
+// InMainDB reports whether a cell's row is that of a key in database 0.
+func InMainDB(row []byte) bool {
+	return IsCellRow(row) && len(row) > rowHeader && inMainDB(row[rowHeader:])
+}
+
+// AppendLeavesMark appends the row that says that leaves are kept to dst. It
+// sorts before all rows of leaves.
+func AppendLeavesMark(dst []byte) []byte { return append(dst, kindLeaves) }
+
+// AppendLeavesRow appends the row of slot's leaves to dst.
+func AppendLeavesRow(dst []byte, slot uint16) []byte {
+	return append(dst, kindLeaves, byte(slot>>8), byte(slot))
+}
+
+// LeavesRows returns the rows of the mark and of all leaves: [from, to).
+func LeavesRows() (from, to []byte) { return []byte{kindLeaves}, []byte{kindLeaves + 1} }
+
+// ParseLeavesRow reads a row between LeavesRows: the mark's, or a slot's.
+func ParseLeavesRow(row []byte) (slot uint16, mark bool, err error) {
+	switch {
+	case len(row) == 1 && row[0] == kindLeaves:
+		return 0, true, nil
+	case len(row) == rowHeader && row[0] == kindLeaves && binary.BigEndian.Uint16(row[1:]) < numSlots:
+		return binary.BigEndian.Uint16(row[1:]), false, nil
+	}
+	return 0, false, fmt.Errorf("%w: %x as one of leaves", ErrBadRow, row)
+}
+
+// AppendJournalRow appends the row of the seq-th change of lane to dst. A
+// lane's rows sort by seq; those of seqs [0, n) lie before the row of n.
+func AppendJournalRow(dst []byte, lane uint16, seq uint64) []byte {
+	dst = append(dst, kindJournal, byte(lane>>8), byte(lane))
+	return binary.BigEndian.AppendUint64(dst, seq)
+}
+
+// JournalRows returns the rows of all lanes' journals: [from, to).
+func JournalRows() (from, to []byte) { return []byte{kindJournal}, []byte{kindJournal + 1} }
+
+// ParseJournalRow reads a row between JournalRows.
+func ParseJournalRow(row []byte) (lane uint16, seq uint64, err error) {
+	if len(row) != journalRow || row[0] != kindJournal {
+		return 0, 0, fmt.Errorf("%w: %x as one of a journal", ErrBadRow, row)
+	}
+	return binary.BigEndian.Uint16(row[1:]), binary.BigEndian.Uint64(row[3:]), nil
+}
