@@ -6,7 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"strings"
 	"sync/atomic"
+
+	"github.com/dynaring/dynaring/storage/inventory"
+	"github.com/dynaring/dynaring/storage/seal"
 )
 
 // fault is the first fatal error of a store. It is never cleared or replaced.
@@ -17,7 +21,7 @@ import (
 type fault struct {
 	dir     string
 	logger  *slog.Logger
-	files   *inventory
+	files   *inventory.Inventory
 	onFatal func(error) // may be nil
 	first   atomic.Pointer[error]
 	opened  atomic.Bool // Open has returned the store: from now on onFatal is told
@@ -38,8 +42,8 @@ func (f *fault) set(what string, cause error) error {
 	if err := f.err(); err != nil {
 		return err
 	}
-	if isAbsent(cause) { // Pebble may miss a file before the next check does
-		cause = cmp.Or(f.files.verify(), cause)
+	if inventory.IsAbsent(cause) { // Pebble may miss a file before the next check does
+		cause = cmp.Or(verifyInventory(f.files), cause)
 	}
 	cause = asDamage(cause)
 	err := fmt.Errorf("%w: %s: %s: %w; %s", ErrFailed, f.dir, what, cause, advice(cause))
@@ -103,3 +107,16 @@ type fatalError struct {
 
 func (e *fatalError) Error() string { return e.text }
 func (e *fatalError) Unwrap() error { return e.cause }
+
+// isVital reports whether the store loses data, or does not open, without the file of this name.
+func isVital(name string) bool {
+	return name == formatFile || strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".blob") || seal.Covers(name)
+}
+
+// verifyInventory returns an error that wraps ErrGone if a vital file is missing or was replaced.
+func verifyInventory(files *inventory.Inventory) error {
+	if err := files.Verify(); err != nil {
+		return fmt.Errorf("%w: %w", ErrGone, err)
+	}
+	return nil
+}

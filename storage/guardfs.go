@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/storage/inventory"
 	"github.com/dynaring/dynaring/storage/seal"
 )
 
@@ -39,7 +40,7 @@ type guardFS struct {
 	dir   string
 	fault *fault
 	space *space
-	files *inventory
+	files *inventory.Inventory
 	syncs syncMeter
 
 	shadow      *vfs.MemFS   // holds the files made on a frozen disk
@@ -172,7 +173,7 @@ func (g *guardFS) create(what, name string, c vfs.DiskWriteCategory, open func()
 	})
 	switch {
 	case done:
-		g.files.addOpen(name)
+		g.files.AddOpen(name)
 		return g.guard(f, name, short), nil
 	case short == yields && g.fault.err() == nil:
 		return nil, err
@@ -228,14 +229,14 @@ func (g *guardFS) OpenDir(name string) (vfs.File, error) {
 // forget drops a file from the inventory, before it is removed or renamed.
 func (g *guardFS) forget(name string) {
 	if g.owns(name) {
-		g.files.drop(name)
+		g.files.Drop(name)
 	}
 }
 
 // remember adds a file to the inventory, if the operation that was to make it has not failed.
 func (g *guardFS) remember(name string, err error) error {
 	if err == nil && g.owns(name) {
-		g.files.add(name)
+		g.files.Add(name)
 	}
 	return err
 }
@@ -376,7 +377,7 @@ func (f *guardFile) sync(op func() error) error {
 // Close reports a failed close of a file that was written like a failed sync: some file systems
 // report a failed write only then.
 func (f *guardFile) Close() error {
-	f.g.files.closing(f.name)
+	f.g.files.Closing(f.name)
 	err := f.File.Close()
 	if err == nil || f.short == yields && isShortage(err) {
 		return err

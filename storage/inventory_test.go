@@ -144,7 +144,7 @@ func TestInventoryFollowsPebble(t *testing.T) {
 	go func() {
 		var err error
 		for err == nil && !done.Load() {
-			err = s.files.verify()
+			err = verifyInventory(s.files)
 			runtime.Gosched()
 		}
 		alarm <- err
@@ -162,7 +162,7 @@ func TestInventoryFollowsPebble(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range names {
-		if _, known := s.files.snapshot()[name]; known != isVital(name) {
+		if _, known := s.files.Files()[name]; known != isVital(name) {
 			t.Errorf("%s: in the inventory: %v", name, known)
 		}
 	}

@@ -73,7 +73,7 @@ func openLocked(o Options, lock *pebble.Lock) (_ *Store, err error) {
 	}
 	stopped, err := takeSeal(o.FS, o.Dir)
 	if err == nil {
-		err = s.files.scan()
+		err = s.files.Scan()
 	}
 	if err == nil {
 		err = s.openPebble(o, lock)
@@ -204,7 +204,7 @@ func openToRead(o Options, lock *pebble.Lock, full error) (_ *Store, err error) 
 	s.lock, s.toRead = lock, true
 	id, found, err := s.readIdentity()
 	if err == nil && found {
-		err = errors.Join(s.loadFloors(), s.files.scan())
+		err = errors.Join(s.loadFloors(), s.files.Scan())
 	}
 	if err != nil || !found {
 		return nil, errors.Join(full, err, s.db.Close())

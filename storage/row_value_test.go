@@ -38,10 +38,10 @@ func drawMinted(t *rapid.T) (m Minted) {
 // and so is a missing end.
 func TestUnsealSeesEveryBit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		n := drawName(t, "cell")
-		r, m := n.row(), drawMinted(t)
+		slot, db, key := drawKey(t, "cell")
+		r, m := AppendRow(nil, slot, db, key), drawMinted(t)
 		if rapid.Bool().Draw(t, "hint") {
-			r, m = AppendHintRow(nil, "n2", n.slot, n.db, n.key), Minted{}
+			r, m = AppendHintRow(nil, "n2", slot, db, key), Minted{}
 		}
 		value := rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "value")
 		stored := sealedValue(r, value, m)
@@ -62,7 +62,8 @@ func TestUnsealSeesEveryBit(t *testing.T) {
 			stored[bit/8] ^= 1 << (bit % 8)
 		}
 		damaged(r, stored[:rapid.IntRange(0, len(stored)-1).Draw(t, "cut")], "cut off")
-		if other := drawName(t, "other").row(); !bytes.Equal(other, r) {
+		slot, db, key = drawKey(t, "other")
+		if other := AppendRow(nil, slot, db, key); !bytes.Equal(other, r) {
 			damaged(other, stored, "another's")
 		}
 	})
@@ -141,4 +142,11 @@ func TestDamagedRow(t *testing.T) {
 	if s.fault.err() != nil {
 		t.Fatal(s.fault.err())
 	}
+}
+
+// drawKey draws keys that are often equal, or differ in little.
+func drawKey(t *rapid.T, label string) (slot uint16, db uint8, key []byte) {
+	return rapid.SampledFrom([]uint16{0, 1, 255, 256, Slots - 1}).Draw(t, label+" slot"),
+		rapid.SampledFrom([]uint8{0, 0, 1, 2, 255}).Draw(t, label+" database"),
+		rapid.SliceOfN(rapid.SampledFrom([]byte{0, 1, 2, 'a', 0xfe, 0xff}), 0, 5).Draw(t, label+" key")
 }

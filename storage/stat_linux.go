@@ -21,11 +21,3 @@ func birth(info os.FileInfo) string {
 	}
 	return ""
 }
-
-// inode tells a file from another one of the same name; 0 if the file system cannot.
-func inode(info os.FileInfo) uint64 {
-	if s, ok := info.Sys().(*syscall.Stat_t); ok {
-		return s.Ino
-	}
-	return 0
-}

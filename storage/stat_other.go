@@ -9,6 +9,3 @@ func allocated(os.FileInfo) uint64 { return 0 }
 
 // birth would tell a file from its copies.
 func birth(os.FileInfo) string { return "" }
-
-// inode would tell a file from another one of the same name.
-func inode(os.FileInfo) uint64 { return 0 }

@@ -13,6 +13,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dynaring/dynaring/storage/inventory"
 )
 
 // Slots is the number of slots, as in Redis Cluster. Each has a floor (see Store.Floor).
@@ -33,7 +35,7 @@ type Store struct {
 	db    *pebble.DB
 	lock  *pebble.Lock
 	guard *guardFS
-	files inventory
+	files *inventory.Inventory
 	fault fault
 	space space
 	gate  gate
@@ -66,13 +68,13 @@ type Store struct {
 func newStore(o Options) *Store {
 	s := &Store{dir: o.Dir, fs: o.FS, logger: o.Logger, durability: o.Durability, renew: o.Renew, reclaimAfter: o.Reclaim}
 	s.fault.dir, s.fault.logger, s.fault.onFatal = o.Dir, o.Logger, o.OnFatal
-	s.files.fs, s.files.dir, s.files.files = o.FS, o.Dir, map[string]uint64{}
-	s.fault.files = &s.files
+	s.files = inventory.New(o.FS, o.Dir, isVital)
+	s.fault.files = s.files
 	s.space.fs, s.space.dir, s.space.need, s.space.logger = o.FS, o.Dir, o.MinFreeBytes, o.Logger
 	s.space.reserve = reserve{fs: o.FS, dir: o.Dir, part: s.space.last() / reserveParts, turn: make(chan struct{}, 1)}
 	s.gate.empty = make(chan struct{})
 	s.raising = make(chan struct{}, 1)
-	s.guard = &guardFS{FS: o.FS, dir: o.Dir, fault: &s.fault, space: &s.space, files: &s.files, shadow: vfs.NewMem()}
+	s.guard = &guardFS{FS: o.FS, dir: o.Dir, fault: &s.fault, space: &s.space, files: s.files, shadow: vfs.NewMem()}
 	s.guard.impatient.Store(true) // until it is open
 	s.batches.New = func() any { return new(Batch) }
 	return s
@@ -189,7 +191,7 @@ func (s *Store) verifyFiles() {
 	if s.fault.err() != nil {
 		return
 	}
-	if err := s.files.verify(); err != nil {
+	if err := verifyInventory(s.files); err != nil {
 		s.fault.set("check its files", err)
 	}
 }
@@ -244,4 +246,44 @@ func (s *Store) TempFile() (*TempFile, error) {
 		return nil, errors.Join(err, file.Close())
 	}
 	return &TempFile{file, &s.space}, nil
+}
+
+// gate counts the calls inside a store, so that Close can wait for them
+// without a lock that they would hold across I/O.
+type gate struct {
+	state atomic.Int64  // calls inside, plus gateShut
+	empty chan struct{} // closed when shut and nobody is inside
+	done  atomic.Bool   // empty has been closed
+}
+
+const gateShut = 1 << 62
+
+// enter admits a call, unless the gate is shut. An admitted call has to call leave.
+func (g *gate) enter() bool {
+	if g.state.Add(1) < gateShut {
+		return true
+	}
+	g.leave()
+	return false
+}
+
+func (g *gate) leave() {
+	if g.state.Add(-1) == gateShut && g.done.CompareAndSwap(false, true) {
+		close(g.empty)
+	}
+}
+
+// isShut reports whether no new call is admitted.
+func (g *gate) isShut() bool { return g.state.Load() >= gateShut }
+
+// shut admits nobody any more and waits until everybody has left. Only the
+// first call does so and reports true.
+func (g *gate) shut() bool {
+	if g.state.Or(gateShut)&gateShut != 0 {
+		return false
+	}
+	g.state.Add(1)
+	g.leave() // the last call to leave closes empty, and that may be this one
+	<-g.empty
+	return true
 }
