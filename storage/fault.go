@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 
+	"github.com/dynaring/dynaring/storage/cleanstop"
 	"github.com/dynaring/dynaring/storage/inventory"
-	"github.com/dynaring/dynaring/storage/seal"
 )
 
 // fault is the first fatal error of a store. It is never cleared or replaced.
@@ -110,7 +110,7 @@ func (e *fatalError) Unwrap() error { return e.cause }
 
 // isVital reports whether the store loses data, or does not open, without the file of this name.
 func isVital(name string) bool {
-	return name == formatFile || strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".blob") || seal.Covers(name)
+	return name == formatFile || strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".blob") || cleanstop.Covers(name)
 }
 
 // verifyInventory returns an error that wraps ErrGone if a vital file is missing or was replaced.

@@ -10,8 +10,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/storage/cleanstop"
 	"github.com/dynaring/dynaring/storage/inventory"
-	"github.com/dynaring/dynaring/storage/seal"
 )
 
 // guardFS stands between Pebble and the file system of the data directory.
@@ -140,7 +140,7 @@ func (g *guardFS) rest() {
 // failed: nothing where it cannot go on without the file. These are logs, MANIFESTs and the
 // markers that point to them, and the directory itself.
 func (g *guardFS) frozen(path string) error {
-	if path == g.dir || seal.Covers(g.FS.PathBase(path)) {
+	if path == g.dir || cleanstop.Covers(g.FS.PathBase(path)) {
 		return nil
 	}
 	return g.fault.err()
@@ -161,7 +161,7 @@ func (g *guardFS) create(what, name string, c vfs.DiskWriteCategory, open func()
 		g.rest()
 	}
 	done, err := g.do(what, name, short, func() (err error) {
-		if strings.HasPrefix(g.FS.PathBase(name), seal.MarkerPrefix) {
+		if strings.HasPrefix(g.FS.PathBase(name), cleanstop.MarkerPrefix) {
 			// The file that the marker will point to has to be on disk before the marker is.
 			// Pebble syncs the directory only after it has made the marker.
 			if err := syncDir(g.FS, g.dir); err != nil {

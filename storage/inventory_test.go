@@ -13,7 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
-	"github.com/dynaring/dynaring/storage/seal"
+	"github.com/dynaring/dynaring/storage/cleanstop"
 )
 
 // removeMatching returns a function that deletes the files of a directory that match a pattern.
@@ -115,7 +115,7 @@ func TestNoCleanStopWithoutFiles(t *testing.T) {
 	if err := s.Close(); !errors.Is(err, ErrGone) {
 		t.Errorf("Close: %v", err)
 	}
-	if _, err := os.Stat(filepath.Join(dir, seal.File)); err == nil {
+	if _, err := os.Stat(filepath.Join(dir, cleanstop.File)); err == nil {
 		t.Error("the stop is marked as clean")
 	}
 }

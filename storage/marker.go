@@ -7,7 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynaring/dynaring/storage/seal"
+	"github.com/dynaring/dynaring/storage/cleanstop"
 )
 
 // errSealBroken is the cause of the error for a file that does not match the seal.
@@ -21,32 +21,32 @@ func leaveSeal(fsys vfs.FS, dir, actor string) error {
 	if err := syncDir(fsys, dir); err != nil {
 		return err
 	}
-	text, err := seal.Text(fsys, dir, actor)
+	text, err := cleanstop.Text(fsys, dir, actor)
 	if err != nil {
 		return err
 	}
-	return writeMarker(fsys, dir, seal.File, text)
+	return writeMarker(fsys, dir, cleanstop.File, text)
 }
 
 // takeSeal removes the marker of a clean stop, durably, and returns the actor that stopped, ""
 // if there was none. If the files do not match the marker, the marker stays and the error is
 // ErrDamaged.
 func takeSeal(fsys vfs.FS, dir string) (actor string, err error) {
-	content, err := readMarker(fsys, dir, seal.File)
+	content, err := readMarker(fsys, dir, cleanstop.File)
 	if err != nil || content == nil {
 		return "", err
 	}
-	actor, whole := seal.Actor(string(content))
+	actor, whole := cleanstop.Actor(string(content))
 	if whole {
-		now, err := seal.Text(fsys, dir, actor)
+		now, err := cleanstop.Text(fsys, dir, actor)
 		if err != nil {
 			return "", err
 		}
-		if file := seal.Difference(string(content), now); file != "" {
+		if file := cleanstop.Difference(string(content), now); file != "" {
 			return "", &damagedError{file: file, cause: errSealBroken}
 		}
 	}
-	_, err = takeMarker(fsys, dir, seal.File)
+	_, err = takeMarker(fsys, dir, cleanstop.File)
 	return actor, err
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynaring/dynaring/storage/seal"
+	"github.com/dynaring/dynaring/storage/cleanstop"
 )
 
 // newest returns the path of the data directory's last file whose name begins
@@ -65,7 +65,7 @@ func TestDamageBehindACleanStop(t *testing.T) {
 		{"the log is gone", "", ".log", nil},
 		{"the MANIFEST lacks its last bytes", "MANIFEST-", "", cut(5)},
 		{"the MANIFEST's last bytes are others", "MANIFEST-", "", flip(5)},
-		{"the marker of the MANIFEST is gone", seal.MarkerPrefix + "manifest.", "", nil},
+		{"the marker of the MANIFEST is gone", cleanstop.MarkerPrefix + "manifest.", "", nil},
 	} {
 		t.Run(k.name, func(t *testing.T) {
 			fs := vfs.NewMem()
@@ -111,12 +111,12 @@ func TestSealThatIsNotWhole(t *testing.T) {
 	s := open(t, small(fs))
 	first := s.Actor()
 	closeStore(t, s)
-	path, sound := newest(t, fs, seal.File, "")
+	path, sound := newest(t, fs, cleanstop.File, "")
 	for at := range sound {
 		broken := slices.Clone(sound)
 		broken[at] ^= 1
 		for _, text := range []string{string(broken), string(sound[:at])} {
-			if actor, whole := seal.Actor(text); whole || actor != "" {
+			if actor, whole := cleanstop.Actor(text); whole || actor != "" {
 				t.Fatalf("%q is whole, of %q", text, actor)
 			}
 		}

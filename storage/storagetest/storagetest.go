@@ -10,7 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynaring/dynaring/storage/seal"
+	"github.com/dynaring/dynaring/storage/cleanstop"
 )
 
 // Damage changes one bit of the value stored with row in dir, which no store may have open. bit
@@ -34,7 +34,7 @@ func Change(fs vfs.FS, dir string, do func(*pebble.DB) error) error {
 	if err := changeOnly(fs, dir, do); err != nil {
 		return fmt.Errorf("damaging %s: %w", dir, err)
 	}
-	path := fs.PathJoin(dir, seal.File)
+	path := fs.PathJoin(dir, cleanstop.File)
 	f, err := fs.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil
@@ -46,11 +46,11 @@ func Change(fs vfs.FS, dir string, do func(*pebble.DB) error) error {
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	actor, whole := seal.Actor(string(sealed))
+	actor, whole := cleanstop.Actor(string(sealed))
 	if !whole {
 		return fmt.Errorf("%s is not whole: %q", path, sealed)
 	}
-	text, err := seal.Text(fs, dir, actor)
+	text, err := cleanstop.Text(fs, dir, actor)
 	if err != nil {
 		return err
 	}

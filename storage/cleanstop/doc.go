@@ -1,4 +1,4 @@
-// Package seal makes and reads the text of the marker that a clean stop leaves. The text
+// Package cleanstop makes and reads the text of the marker that a clean stop leaves. The text
 // describes the store's files.
 //
 // When Pebble cannot read the end of a log or a MANIFEST, it takes that for the last write
@@ -18,4 +18,4 @@
 // # What it must never do
 //
 // Write anything, or know of a store that is open.
-package seal
+package cleanstop
