@@ -131,7 +131,7 @@ func (c *Coordinator) lead(r *ring.Ring, slots []uint16, most time.Duration) (si
 			return 0, false
 		}
 		w := l.Want(who, slots, now.UnixMilli())
-		given, first := c.askForLead(r, &step{what: stepLead, slots: slices.Clone(slots), mark: uint64(who.Since)})
+		given, first := c.askForLead(r, &Step{Kind: stepLead, Slots: slices.Clone(slots), Mark: uint64(who.Since)})
 		if absent := l.absent.Load(); absent != nil {
 			first = false
 			for _, a := range *absent {
@@ -149,22 +149,22 @@ func (c *Coordinator) lead(r *ring.Ring, slots []uint16, most time.Duration) (si
 
 // askForLead asks all other owners for the lead of slots, and reports whether all have given it, and whether none
 // has had it. Those that cannot be reached do not count.
-func (c *Coordinator) askForLead(r *ring.Ring, s *step) (all, first bool) {
+func (c *Coordinator) askForLead(r *ring.Ring, s *Step) (all, first bool) {
 	type answer struct {
 		node         string
 		given, never bool
 	}
-	open := c.leading.others(c.opts.Self, r, s.slots)
+	open := c.leading.others(c.opts.Self, r, s.Slots)
 	answers := make(chan answer, len(open))
 	all, first = true, true
 	for _, node := range open {
 		own := *s
 		go func() {
-			a, err := c.step(node, &own)
-			answers <- answer{node, c.gives(node, a, err), err == nil && a.state == stepNeverLed}
+			a, err := c.RunStep(node, &own)
+			answers <- answer{node, c.gives(node, a, err), err == nil && a.State == stepNeverLed}
 		}()
 	}
-	tick := time.NewTicker(lookAgain)
+	tick := time.NewTicker(PollInterval)
 	defer tick.Stop()
 	for len(open) > 0 {
 		select {
@@ -185,16 +185,16 @@ func (c *Coordinator) askForLead(r *ring.Ring, s *step) (all, first bool) {
 }
 
 // gives reports whether a node's answer lets this one lead.
-func (c *Coordinator) gives(node string, a stepAnswer, err error) bool {
-	switch code := codeOf(err); {
+func (c *Coordinator) gives(node string, a StepAnswer, err error) bool {
+	switch code := CodeOf(err); {
 	case err == nil:
-		return a.state == locktable.Granted || a.state == stepNeverLed
+		return a.State == locktable.Granted || a.State == stepNeverLed
 	case code == wire.CodeUnknownKind: // it is of the previous release
 	case code != 0:
-		time.Sleep(lookAgain)
+		time.Sleep(PollInterval)
 		return false
 	case errors.Is(err, peer.ErrTimeout):
-		c.leading.miss(node, longGone)
+		c.leading.miss(node, LongOutage)
 	default:
 		c.leading.miss(node, 0)
 	}
@@ -218,10 +218,10 @@ func (l *leading) miss(node string, pause time.Duration) {
 }
 
 // giveLead answers another node that asks for the lead of slots: once it has it, or after a while that it has to wait.
-func (c *Coordinator) giveLead(node string, s *step, from answerer) {
-	say := func(state locktable.State) { from.Reply((&stepAnswer{state: state}).append(nil, &s.exec)) }
-	drop := c.leading.Ask(leadership.Who{Node: node, Since: int64(s.mark)}, s.slots, time.Now().UnixMilli(), func() {
-		if c.leading.HasLed(s.slots) || c.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
+func (c *Coordinator) giveLead(node string, s *Step, from Answerer) {
+	say := func(state locktable.State) { from.Reply((&StepAnswer{State: state}).append(nil, &s.Exec)) }
+	drop := c.leading.Ask(leadership.Who{Node: node, Since: int64(s.Mark)}, s.Slots, time.Now().UnixMilli(), func() {
+		if c.leading.HasLed(s.Slots) || c.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
 			say(locktable.Granted)
 		} else {
 			say(stepNeverLed)

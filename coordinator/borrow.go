@@ -25,8 +25,8 @@ import (
 // several scripts do so for longer: they meet others more often, and have more to lose.
 const crowdedFor = 50 * time.Millisecond
 
-// maxWait is how long a transaction waits for its turns. Others before it may be large.
-const maxWait = 20 * time.Second
+// MaxWait is how long a transaction waits for its turns. Others before it may be large.
+const MaxWait = 20 * time.Second
 
 // maxStepCommands bounds the commands of a step, so that the leader's lane gets to its other slots in between.
 const maxStepCommands = 4 * MaxCalls
@@ -36,7 +36,7 @@ const maxStepCommands = 4 * MaxCalls
 func (t *transaction) begin(ctx context.Context) error {
 	queue, now := &t.c.lending.queue, time.Now()
 	if len(t.leaders) > 1 && now.UnixNano()-queue.Load() > int64(crowdedFor)*int64(1+t.terms.Others) {
-		err := each(t.leaders, func(l *leader) error { return t.ask(l, stepNow) })
+		err := each(t.leaders, func(l *leader) error { return t.ask(l, StepNow) })
 		if err != errWaits {
 			return err
 		}
@@ -60,12 +60,12 @@ func (t *transaction) begin(ctx context.Context) error {
 
 // wait waits for a leader's turn, and has it try its first commands.
 func (t *transaction) wait(ctx context.Context, l *leader) error {
-	for what := stepBegin; ; what = stepOn {
+	for what := StepBegin; ; what = StepOn {
 		err := t.ask(l, what)
 		switch {
 		case err != errWaits:
 			return err
-		case time.Since(t.began) >= maxWait || ctx.Err() != nil:
+		case time.Since(t.began) >= MaxWait || ctx.Err() != nil:
 			return ErrBusy
 		}
 	}
@@ -76,9 +76,9 @@ func (t *transaction) wait(ctx context.Context, l *leader) error {
 func (t *transaction) more() error {
 	err := each(t.those(func(l *leader) bool { return l.locked < len(l.slots) }), func(l *leader) error {
 		if l.lends {
-			return t.ask(l, stepOn)
+			return t.ask(l, StepOn)
 		}
-		return t.ask(l, stepNow)
+		return t.ask(l, StepNow)
 	})
 	if err == errWaits {
 		return ErrRetry
@@ -89,7 +89,7 @@ func (t *transaction) more() error {
 // goOn has a leader try the rest of its commands.
 func (t *transaction) goOn(l *leader) error {
 	for l.done < len(l.exec.Commands) {
-		switch err := t.ask(l, stepOn); {
+		switch err := t.ask(l, StepOn); {
 		case err == errWaits: // an old message of the transaction was in the way
 			return ErrRetry
 		case err != nil:
@@ -103,47 +103,47 @@ func (t *transaction) goOn(l *leader) error {
 var errWaits = errors.New("others come first")
 
 // ask has a leader carry out a step on the next of its commands, as many as fit into a message.
-func (t *transaction) ask(l *leader, what stepKind) (err error) {
+func (t *transaction) ask(l *leader, what StepKind) (err error) {
 	now := time.Now()
-	s := &step{id: t.leases.id, what: what, mark: l.n + 1, slots: l.slots[l.locked:], exec: l.exec, left: t.c.opts.Timeout}
-	s.exec.Commands = l.exec.Commands[l.done:]
-	s.exec.Commands = s.exec.Commands[:InOneFrame(s.exec.Commands[:min(len(s.exec.Commands), maxStepCommands)])]
+	s := &Step{ID: t.leases.id, Kind: what, Mark: l.n + 1, Slots: l.slots[l.locked:], Exec: l.exec, Left: t.c.opts.Timeout}
+	s.Exec.Commands = l.exec.Commands[l.done:]
+	s.Exec.Commands = s.Exec.Commands[:InOneFrame(s.Exec.Commands[:min(len(s.Exec.Commands), maxStepCommands)])]
 	l.asked = true
 	if t.copies { // renewals tell others of a long copy, so they begin before the leader has answered
 		t.leases.note(l.node, time.Time{})
 	}
-	a, err := t.c.step(l.node, s)
+	a, err := t.c.RunStep(l.node, s)
 	switch {
-	case codeOf(err) == wire.CodeUnknownKind:
+	case CodeOf(err) == wire.CodeUnknownKind:
 		return ErrTooLarge
 	case err != nil:
 		return ErrRetry // it may be another one's turn to lead, or nobody's
-	case a.state == locktable.Waits:
+	case a.State == locktable.Waits:
 		return errWaits
-	case a.state == stepRefused:
-		return command.Fault(a.why)
-	case a.state == stepFailed:
-		return &NoQuorumError{Op: "turn", Need: 1, Why: a.why}
-	case a.state != locktable.Granted:
+	case a.State == StepRefused:
+		return command.Fault(a.Why)
+	case a.State == StepFailed:
+		return &NoQuorumError{Op: "turn", Need: 1, Why: a.Why}
+	case a.State != locktable.Granted:
 		return ErrRetry
 	}
 	l.n++
-	l.done += len(s.exec.Commands)
-	l.lends, l.locked, l.made = true, len(l.slots), append(l.made, a.made...)
+	l.done += len(s.Exec.Commands)
+	l.lends, l.locked, l.made = true, len(l.slots), append(l.made, a.Made...)
 	t.leases.note(l.node, now)
 	return nil
 }
 
-// step has a node carry out a step, "" is this one, and waits for the answer.
-func (c *Coordinator) step(node string, s *step) (a stepAnswer, err error) {
+// RunStep has a node carry out a step, "" is this one, and waits for the answer.
+func (c *Coordinator) RunStep(node string, s *Step) (a StepAnswer, err error) {
 	if node == "" {
 		return c.takeStep("", s), nil
 	}
-	if len(s.exec.Commands) > 0 {
+	if len(s.Exec.Commands) > 0 {
 		return c.stepWithCommands(node, s)
 	}
 	done := make(chan error, 1)
-	c.sendStep(node, s, func(answer stepAnswer, err error) {
+	c.SendStep(node, s, func(answer StepAnswer, err error) {
 		a = answer
 		done <- err
 	})
@@ -151,13 +151,13 @@ func (c *Coordinator) step(node string, s *step) (a stepAnswer, err error) {
 	return a, err
 }
 
-// sendStep has another node carry out a step without commands. done must not block.
-func (c *Coordinator) sendStep(node string, s *step, done func(stepAnswer, error)) {
-	c.peers.Call(node, peer.Foreground, wire.KindTxn, s.append(nil), time.Now().Add(turnPoll+s.left), func(r peer.Reply) {
+// SendStep has another node carry out a step without commands. done must not block.
+func (c *Coordinator) SendStep(node string, s *Step, done func(StepAnswer, error)) {
+	c.peers.Call(node, peer.Foreground, wire.KindTxn, s.Append(nil), time.Now().Add(turnPoll+s.Left), func(r peer.Reply) {
 		if r.Err != nil {
-			done(stepAnswer{}, r.Err)
+			done(StepAnswer{}, r.Err)
 		} else {
-			done(decodeAnswer(r.Body, &s.exec))
+			done(decodeAnswer(r.Body, &s.Exec))
 		}
 	})
 }
@@ -165,40 +165,40 @@ func (c *Coordinator) sendStep(node string, s *step, done func(stepAnswer, error
 // stepWithCommands has another node carry out a step, and waits for the answer. How long commands take depends on
 // their keys, which only the leader knows. So when the usual time is over, it waits for as long as the leader says
 // that the step is running.
-func (c *Coordinator) stepWithCommands(node string, s *step) (stepAnswer, error) {
-	all, size := make([]int32, len(s.exec.Commands)), 0
+func (c *Coordinator) stepWithCommands(node string, s *Step) (StepAnswer, error) {
+	all, size := make([]int32, len(s.Exec.Commands)), 0
 	for i := range all {
 		all[i] = int32(i)
-		size += execSize(&s.exec.Commands[i])
+		size += EncodedSize(&s.Exec.Commands[i])
 	}
-	c.tell(node, &s.exec, all)
-	s.exec.Cut = c.cutOff(nil, &s.exec, all, node)
-	s.left += allowance(size)
+	c.tell(node, &s.Exec, all)
+	s.Exec.Cut = c.cutOff(nil, &s.Exec, all, node)
+	s.Left += TransferTime(size)
 	replies := make(chan peer.Reply, 1)
-	c.peers.Call(node, peer.Foreground, wire.KindTxn, s.append(make([]byte, 0, 64+2*len(s.slots)+size)), time.Now().Add(maxWait), func(r peer.Reply) {
+	c.peers.Call(node, peer.Foreground, wire.KindTxn, s.Append(make([]byte, 0, 64+2*len(s.Slots)+size)), time.Now().Add(MaxWait), func(r peer.Reply) {
 		r.Body = bytes.Clone(r.Body) // it is decoded elsewhere: the connection must go on reading
 		replies <- r
 	})
-	usual := turnPoll + s.left + allowance(size)
+	usual := turnPoll + s.Left + TransferTime(size)
 	timer := time.NewTimer(usual)
 	defer timer.Stop()
 	for last := false; ; timer.Reset(usual) {
 		select {
 		case r := <-replies:
 			if r.Err != nil {
-				return stepAnswer{}, r.Err
+				return StepAnswer{}, r.Err
 			}
-			return decodeAnswer(r.Body, &s.exec)
+			return decodeAnswer(r.Body, &s.Exec)
 		case <-timer.C:
 		}
 		if last || !c.peers.Up(node) {
-			return stepAnswer{}, peer.ErrTimeout
+			return StepAnswer{}, peer.ErrTimeout
 		}
-		a, err := c.step(node, &step{id: s.id, what: stepOn, left: s.left})
+		a, err := c.RunStep(node, &Step{ID: s.ID, Kind: StepOn, Left: s.Left})
 		if err != nil && len(replies) == 0 {
-			return stepAnswer{}, err
+			return StepAnswer{}, err
 		}
-		last = a.state != locktable.Waits // then the answer is on its way, or lost
+		last = a.State != locktable.Waits // then the answer is on its way, or lost
 	}
 }
 
@@ -206,13 +206,13 @@ func (c *Coordinator) stepWithCommands(node string, s *step) (stepAnswer, error)
 // because of this turn: else it might refuse what the same client sends next.
 func (t *transaction) end(l *leader) {
 	l.asked = false
-	over := &step{id: t.leases.id, what: stepEnd}
+	over := &Step{ID: t.leases.id, Kind: StepEnd}
 	if l.node == "" {
 		t.c.takeStep("", over)
 		return
 	}
 	done := make(chan struct{})
-	t.c.peers.Call(l.node, peer.Foreground, wire.KindTxn, over.append(nil), time.Now().Add(turnLease), func(peer.Reply) { close(done) })
+	t.c.peers.Call(l.node, peer.Foreground, wire.KindTxn, over.Append(nil), time.Now().Add(TurnLease), func(peer.Reply) { close(done) })
 	if t.leases.refusal() != "" {
 		<-done
 	}
@@ -245,13 +245,13 @@ func (s *leases) note(node string, asked time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.timer == nil {
-		first := turnLease / 4
-		if !s.paused.IsZero() { // a copy: the writes that wait must get errCopying well before their time is over
-			first = 3 * turnLook / 2
+		first := TurnLease / 4
+		if !s.paused.IsZero() { // a copy: the writes that wait must get ErrCopying well before their time is over
+			first = 3 * TurnLook / 2
 		}
 		s.timer = time.AfterFunc(first, s.keep)
 	}
-	s.until[node] = later(s.until[node], asked.Add(turnLease))
+	s.until[node] = Later(s.until[node], asked.Add(TurnLease))
 }
 
 // last reports whether the turns of all leaders last for a while yet. A leader that has died has left its turn to others.
@@ -281,8 +281,8 @@ func (s *leases) refusal() command.Fault {
 	switch {
 	case cmp.Or(s.paused, time.Now()).Sub(s.began) >= s.holds.After && s.holds.Tell != "":
 		return s.holds.Tell
-	case s.retried && !s.paused.IsZero() && time.Since(s.paused) > turnLook:
-		return errCopying
+	case s.retried && !s.paused.IsZero() && time.Since(s.paused) > TurnLook:
+		return ErrCopying
 	}
 	return ""
 }
@@ -298,7 +298,7 @@ func (s *leases) pause() {
 func (s *leases) resume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if took := time.Since(s.paused); took > turnLook {
+	if took := time.Since(s.paused); took > TurnLook {
 		s.began = s.began.Add(took)
 	}
 	s.paused = time.Time{}
@@ -310,7 +310,7 @@ func (s *leases) keep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.over {
-		s.timer.Reset(turnLease / 4)
+		s.timer.Reset(TurnLease / 4)
 	}
 }
 
@@ -319,15 +319,15 @@ func (s *leases) renew() {
 	s.mu.Lock()
 	nodes := slices.Collect(maps.Keys(s.until))
 	s.mu.Unlock()
-	keep := step{id: s.id, what: stepKeep, why: string(s.refusal())}
+	keep := Step{ID: s.id, Kind: StepKeep, Why: string(s.refusal())}
 	var wg sync.WaitGroup
 	for _, node := range nodes {
 		wg.Go(func() {
 			now := time.Now()
 			own := keep
-			switch a, err := s.c.step(node, &own); {
+			switch a, err := s.c.RunStep(node, &own); {
 			case err != nil:
-			case a.state == locktable.Granted:
+			case a.State == locktable.Granted:
 				s.note(node, now)
 			default:
 				s.mu.Lock()

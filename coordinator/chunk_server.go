@@ -144,7 +144,7 @@ func (c *Coordinator) ServeChunk(req *peer.Request) bool {
 	return true
 }
 
-func (s *chunkServer) serve(body []byte, from answerer) {
+func (s *chunkServer) serve(body []byte, from Answerer) {
 	if len(body) != chunkRequestSize || body[0] > opClose {
 		from.Fail(wire.CodeMalformed, wire.ErrMalformed.Error())
 		return
@@ -171,7 +171,7 @@ func (s *chunkServer) serve(body []byte, from answerer) {
 }
 
 // pull answers the n-th pull of a reply.
-func (s *chunkServer) pull(r *openReply, n uint64, from answerer) {
+func (s *chunkServer) pull(r *openReply, n uint64, from Answerer) {
 	if n == 0 {
 		close(r.begin)
 	}

@@ -279,7 +279,7 @@ func TestLargeReadsAreDeferred(t *testing.T) {
 				return mostHeld
 			}
 			for _, n := range []*node{r.owner, r.outsider} {
-				if held := answer(r.plan(n, command.RESP2, lines...)); held > readBudget+size {
+				if held := answer(r.plan(n, command.RESP2, lines...)); held > ReadBudget+size {
 					t.Errorf("%s has held %d bytes at a time", n.name, held)
 				}
 			}

@@ -15,12 +15,12 @@ import (
 //
 // The copy is a transaction, even in one slot: its leader makes the copy beside the lanes, and all owners stage the
 // rows (package replica). That may keep the slots locked for longer than a write may wait at a leader. So the leader
-// refuses other writes to these slots with errCopying, and their clients' nodes send them again until the lock is gone.
+// refuses other writes to these slots with ErrCopying, and their clients' nodes send them again until the lock is gone.
 
-// versionCopying: nodes send a write again that gets errCopying.
+// versionCopying: nodes send a write again that gets ErrCopying.
 const versionCopying peer.Version = 4
 
-const errCopying = command.Fault("TRYAGAIN a very large key in the same hash slot is being renamed or copied: nothing was done")
+const ErrCopying = command.Fault("TRYAGAIN a very large key in the same hash slot is being renamed or copied: nothing was done")
 
 // maxCopyWait is for how long a write is sent again.
 const maxCopyWait = time.Minute
@@ -36,7 +36,7 @@ func copiesKey(c *command.Call) bool {
 
 // MayBeBulk reports whether a key is a very large collection, or this node cannot tell as it does not own the key.
 func (c *Coordinator) MayBeBulk(key wire.Key) bool {
-	if !c.owns(key.Slot) {
+	if !c.Owns(key.Slot) {
 		return true
 	}
 	head, _ := c.replica.Head(key) // what fails here fails again for the command
@@ -53,7 +53,7 @@ func (p *Pipeline) copiesBulk() bool {
 	return false
 }
 
-// isCopying reports whether writes to a slot are to be refused with errCopying. They are not even checked at their
+// isCopying reports whether writes to a slot are to be refused with ErrCopying. They are not even checked at their
 // quorum: other owners may have the copy before this one, and would be asked to run them.
 func (t *lending) isCopying(slot uint16) bool {
 	if t.copying.Load() == 0 {
@@ -62,7 +62,7 @@ func (t *lending) isCopying(slot uint16) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, l := range t.lent {
-		if l.refuses == string(errCopying) && t.desk.Holds(id, []uint16{slot}) {
+		if l.refuses == string(ErrCopying) && t.desk.Holds(id, []uint16{slot}) {
 			return true
 		}
 	}
@@ -71,28 +71,28 @@ func (t *lending) isCopying(slot uint16) bool {
 
 // setRefusal changes what others are told who want the slots of a turn. t.mu is held.
 func (t *lending) setRefusal(l *lent, why string) {
-	if l.refuses == string(errCopying) {
+	if l.refuses == string(ErrCopying) {
 		t.copying.Add(-1)
 	}
-	if l.refuses = why; why == string(errCopying) {
+	if l.refuses = why; why == string(ErrCopying) {
 		t.copying.Add(1)
 	}
 }
 
-// runPatiently runs a wave, and again those of its calls that get errCopying.
+// runPatiently runs a wave, and again those of its calls that get ErrCopying.
 func (p *Pipeline) runPatiently(ctx context.Context, wave int32) {
 	p.runRouted(ctx, wave)
-	for tries := 0; tries < int(maxCopyWait/lookAgain) && !p.PassedOn && p.reviveRefused(wave); tries++ {
-		time.Sleep(lookAgain)
+	for tries := 0; tries < int(maxCopyWait/PollInterval) && !p.PassedOn && p.reviveRefused(wave); tries++ {
+		time.Sleep(PollInterval)
 		p.runRouted(ctx, wave)
 	}
 }
 
-// reviveRefused has those calls of a wave run again that got errCopying, and reports whether there are any. A call keeps
+// reviveRefused has those calls of a wave run again that got ErrCopying, and reports whether there are any. A call keeps
 // the error if a later call on its key has run: the two would change places.
 func (p *Pipeline) reviveRefused(wave int32) (any bool) {
 	refused := func(i int) bool {
-		return p.spots[i].wave == wave && p.Calls[i+p.Calls[i].More].Failed() == errCopying
+		return p.spots[i].wave == wave && p.Calls[i+p.Calls[i].More].Failed() == ErrCopying
 	}
 	first := 0
 	for first < len(p.Calls) && !refused(first) {
@@ -101,10 +101,10 @@ func (p *Pipeline) reviveRefused(wave int32) (any bool) {
 	if first == len(p.Calls) {
 		return false
 	}
-	lastRun := map[readKey]int{}
+	lastRun := map[KeyID]int{}
 	for i := first; i < len(p.Calls); i++ {
 		if p.spots[i].wave == wave && !refused(i) {
-			lastRun[readKeyOf(p.Calls[i].Key)] = i
+			lastRun[KeyIDOf(p.Calls[i].Key)] = i
 		}
 	}
 	for i := first; i < len(p.Calls); i++ {
@@ -112,7 +112,7 @@ func (p *Pipeline) reviveRefused(wave int32) (any bool) {
 			continue
 		}
 		calls := p.Calls[i : i+1+p.Calls[i].More] // of one command
-		if !slices.ContainsFunc(calls, func(c command.Call) bool { return lastRun[readKeyOf(c.Key)] > i }) {
+		if !slices.ContainsFunc(calls, func(c command.Call) bool { return lastRun[KeyIDOf(c.Key)] > i }) {
 			for n := range calls {
 				calls[n].Reply, calls[n].Err, p.spots[i+n].done, any = command.Reply{}, nil, false, true
 			}

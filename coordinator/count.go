@@ -189,13 +189,13 @@ func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error)
 // *NoQuorumError where there are fewer.
 func (c *Coordinator) quorumOf(v *View, slot uint16, failed []string, op string) (owners []string, need int, err error) {
 	p := v.Ring.Lookup(slot)
-	owners = c.reachable(nil, v, c.others(v.Ring, p))
+	owners = c.AppendReachable(nil, v, c.RankedOwners(v.Ring, p))
 	if slices.Contains(p.Owners, c.opts.Self) {
 		owners = slices.Insert(owners, 0, "")
 	}
 	owners = slices.DeleteFunc(owners, func(n string) bool { return slices.Contains(failed, n) })
 	of := func(width int) int { return quorum(0, c.opts.R, width) }
-	if need = max(of(p.Width), p.Enough(of)); bereft(p, need) {
+	if need = max(of(p.Width), p.Enough(of)); QuorumLost(p, need) {
 		need = max(1, len(p.Owners)) // coming nodes cannot be asked
 	}
 	if len(owners) < need {

@@ -66,10 +66,10 @@ func (k *copies) unacknowledged(self string) (names []string) {
 // outlook is what the decisions ask about nodes.
 type outlook interface {
 	Standing(node string) Standing
-	crowded(node string) bool                        // this node's work waits for room there
-	stores(node string, now time.Time) bool          // it may be busy, but gets on with what it stores
-	lateAfter(node string, kind uint8) time.Duration // how long it may take to answer a request
-	lends(sender, node string) bool                  // requests to node can go through sender
+	Congested(node string) bool                       // this node's work waits for room there
+	Progressing(node string, now time.Time) bool      // it may be busy, but gets on with what it stores
+	HedgeDelay(node string, kind uint8) time.Duration // how long it may take to answer a request
+	CanProxy(sender, node string) bool                // requests to node can go through sender
 }
 
 // miss notes that an owner cannot be called. If this node stands in, its own copy covers for
@@ -107,9 +107,9 @@ func (k *copies) ask(pos int, now time.Time, o outlook) {
 	switch l := &k.legs[pos]; {
 	case len(k.waits) == 0:
 	case l.hint:
-		l.late = now.Add(o.lateAfter(l.node, wire.KindHint) + k.more)
+		l.late = now.Add(o.HedgeDelay(l.node, wire.KindHint) + k.more)
 	case l.through: // a longer way, and with a fallback's copy in its place the client's next command may miss the write
-		l.late = now.Add(maxLate + k.more)
+		l.late = now.Add(MaxHedgeDelay + k.more)
 	default:
 		l.late = now.Add(k.waits[pos] + k.more)
 	}
@@ -137,7 +137,7 @@ func (k *copies) cover(owner string, now time.Time, o outlook) bool {
 		return false
 	}
 	pos := 0
-	for pos == 0 && k.next < len(k.fallbacks) && len(k.legs) < maxOwners {
+	for pos == 0 && k.next < len(k.fallbacks) && len(k.legs) < MaxOwners {
 		n := k.fallbacks[k.next]
 		k.next++
 		stands := o.Standing(n)
@@ -176,10 +176,10 @@ func (k *copies) look(now, next time.Time, o outlook) time.Time {
 		switch l := &k.legs[pos]; {
 		case l.covered || l.owner == "" || l.late.IsZero():
 		case now.Before(l.late):
-			next = earlier(next, l.late)
+			next = Earlier(next, l.late)
 		case k.crowded(o): // more work for it would make everything later
-			l.late = now.Add(fairWait)
-			next = earlier(next, l.late)
+			l.late = now.Add(FairWait)
+			next = Earlier(next, l.late)
 		default:
 			l.late = time.Time{}
 			if !k.detour(pos, now, o) {
@@ -195,7 +195,7 @@ func (k *copies) look(now, next time.Time, o outlook) time.Time {
 func (k *copies) crowded(o outlook) bool {
 	for _, n := range k.fallbacks[k.next:] {
 		if n != k.legs[0].node && o.Standing(n) > PassedOver {
-			return o.crowded(n)
+			return o.Congested(n)
 		}
 	}
 	return false
@@ -205,7 +205,7 @@ func (k *copies) crowded(o outlook) bool {
 // process was held up, or the answer has moved its clock.
 func (k *copies) retry(pos int, err error, now time.Time, o outlook) bool {
 	l := &k.legs[pos]
-	late := codeOf(err) == wire.CodeStale || errors.Is(err, peer.ErrLate)
+	late := CodeOf(err) == wire.CodeStale || errors.Is(err, peer.ErrLate)
 	if !late || l.again || !now.Before(k.over) {
 		return false
 	}
@@ -219,7 +219,7 @@ func (k *copies) retry(pos int, err error, now time.Time, o outlook) bool {
 // reports whether that can be done.
 func (k *copies) detour(pos int, now time.Time, o outlook) bool {
 	l := &k.legs[pos]
-	if pos == 0 || l.hint || l.through || l.covered || l.owner == "" || !now.Before(k.over) || !o.lends(k.sender, l.owner) {
+	if pos == 0 || l.hint || l.through || l.covered || l.owner == "" || !now.Before(k.over) || !o.CanProxy(k.sender, l.owner) {
 		return false
 	}
 	l.through = true
@@ -231,10 +231,10 @@ func (k *copies) detour(pos int, now time.Time, o outlook) bool {
 // fail notes that a node has not stored its copy, and reports whether it may still get it, or a fallback covers.
 func (k *copies) fail(pos int, err error, now time.Time, o outlook) (covered bool) {
 	k.tally.answer(pos, false)
-	if codeOf(err) == 0 && k.detour(pos, now, o) {
+	if CodeOf(err) == 0 && k.detour(pos, now, o) {
 		return true
 	}
-	if l := &k.legs[pos]; l.hint && !l.must && codeOf(err) == wire.CodeHintsFull {
+	if l := &k.legs[pos]; l.hint && !l.must && CodeOf(err) == wire.CodeHintsFull {
 		k.reserve = append(k.reserve, pos)
 	}
 	return k.replace(pos, now, o)
@@ -266,15 +266,15 @@ func (k *copies) promising(now time.Time, o outlook) bool {
 	t := k.tally
 	for waiting := t.waiting(); waiting != 0; waiting &= waiting - 1 {
 		pos := bits.TrailingZeros64(waiting)
-		if l := &k.legs[pos]; pos > 0 && !l.hint || o.stores(l.node, now) {
+		if l := &k.legs[pos]; pos > 0 && !l.hint || o.Progressing(l.node, now) {
 			t.answer(pos, true)
 		}
 	}
 	return t.outcome() == enough
 }
 
-// codeOf returns the code of a failure that a node answered, else 0.
-func codeOf(err error) peer.Code {
+// CodeOf returns the code of a failure that a node answered, else 0.
+func CodeOf(err error) peer.Code {
 	if remote, ok := err.(*peer.RemoteError); ok {
 		return remote.Code
 	}

@@ -51,10 +51,10 @@ func (s *scripted) Standing(node string) Standing {
 	}
 	return Fit
 }
-func (s *scripted) crowded(node string) bool              { return s.full[node] }
-func (s *scripted) stores(node string, _ time.Time) bool  { return s.get[node] }
-func (s *scripted) lateAfter(string, uint8) time.Duration { return 20 * time.Millisecond }
-func (s *scripted) lends(sender, node string) bool        { return sender != "" && sender != node }
+func (s *scripted) Congested(node string) bool                { return s.full[node] }
+func (s *scripted) Progressing(node string, _ time.Time) bool { return s.get[node] }
+func (s *scripted) HedgeDelay(string, uint8) time.Duration    { return 20 * time.Millisecond }
+func (s *scripted) CanProxy(sender, node string) bool         { return sender != "" && sender != node }
 
 // nodesOf returns the nodes that an argument of a golden file lists.
 func nodesOf(d *datadriven.TestData, key string) []string {

@@ -24,7 +24,7 @@ func TestOverloadAddsNoWork(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			sent[kind]++
-			free[to] = later(free[to], time.Now()).Add(time.Millisecond)
+			free[to] = Later(free[to], time.Now()).Add(time.Millisecond)
 			return fate{delay: time.Until(free[to])}
 		})
 		var all sync.WaitGroup

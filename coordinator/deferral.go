@@ -12,13 +12,13 @@ import (
 )
 
 // This file bounds the memory that a batch of reads takes. Nobody knows how large the values are
-// before they are read. So each node reads until it holds readBudget bytes, and defers the reads
+// before they are read. So each node reads until it holds ReadBudget bytes, and defers the reads
 // after that. The caller sends the replies that it has, and then resumes the rest.
 //
 // A read is never deferred past a later write to its slot, which it would then see.
 
-// readBudget is how many bytes a batch loads on one node before it defers reads.
-const readBudget = 4 << 20
+// ReadBudget is how many bytes a batch loads on one node before it defers reads.
+const ReadBudget = 4 << 20
 
 // ErrDeferred is the outcome of a read that is left for [Pipeline.Resume].
 var ErrDeferred = errors.New("the read was deferred")
@@ -26,27 +26,27 @@ var ErrDeferred = errors.New("the read was deferred")
 // footprint returns what a cell counts against the read budget.
 func footprint(cell *version.Cell) int {
 	if cell.IsOverLimit() {
-		return readBudget / 8 // a snapshot takes no memory, but few should be open at a time
+		return ReadBudget / 8 // a snapshot takes no memory, but few should be open at a time
 	}
 	return cell.Footprint()
 }
 
-// slotSet is a set of hash slots.
-type slotSet [ring.Slots / 64]uint64
+// SlotSet is a set of hash slots.
+type SlotSet [ring.Slots / 64]uint64
 
-func (s *slotSet) add(slot uint16)      { s[slot/64] |= 1 << (slot % 64) }
-func (s *slotSet) has(slot uint16) bool { return s[slot/64]&(1<<(slot%64)) != 0 }
+func (s *SlotSet) Add(slot uint16)      { s[slot/64] |= 1 << (slot % 64) }
+func (s *SlotSet) Has(slot uint16) bool { return s[slot/64]&(1<<(slot%64)) != 0 }
 
 // RunBounded is Run within a bound of memory, for a caller that answers the calls in their order.
 // A read may end with ErrDeferred, or have its reply in Chunked. In a transaction it is Run.
 func (p *Pipeline) RunBounded(ctx context.Context) {
 	if p.trial == nil && !p.Together {
-		var written slotSet
+		var written SlotSet
 		for i := len(p.Calls) - 1; i >= 0; i-- {
 			if c := &p.Calls[i]; c.Class != Reading {
-				written.add(c.Key.Slot)
+				written.Add(c.Key.Slot)
 			} else {
-				c.MayChunk, c.MayDefer = true, !written.has(c.Key.Slot)
+				c.MayChunk, c.MayDefer = true, !written.Has(c.Key.Slot)
 			}
 		}
 	}
@@ -55,12 +55,12 @@ func (p *Pipeline) RunBounded(ctx context.Context) {
 
 // markDeferrable is the same rule for a frame of forwarded commands.
 func markDeferrable(commands []Command) {
-	var written slotSet
+	var written SlotSet
 	for i := len(commands) - 1; i >= 0; i-- {
 		if c := &commands[i]; c.Class != Reading {
-			written.add(c.Slot)
+			written.Add(c.Slot)
 		} else {
-			c.MayDefer = !written.has(c.Slot)
+			c.MayDefer = !written.Has(c.Slot)
 		}
 	}
 }
@@ -72,7 +72,7 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	defer func() { p.Calls = all }()
 	var again []command.Call
 	var places []int
-	for i, held := 0, 0; i < len(all) && held <= readBudget/4; i++ { // replies further on wait in memory already
+	for i, held := 0, 0; i < len(all) && held <= ReadBudget/4; i++ { // replies further on wait in memory already
 		switch c := &all[i]; {
 		case c.Err == ErrDeferred:
 			c.Release()
@@ -81,7 +81,7 @@ func (p *Pipeline) Resume(ctx context.Context) {
 		case len(again) == 0:
 			c.Release()
 		case c.Chunked != nil:
-			held += readBudget / 8
+			held += ReadBudget / 8
 		default:
 			held += len(c.Reply.Bytes())
 		}

@@ -9,36 +9,36 @@ import (
 	"github.com/dynaring/dynaring/replica/peer"
 )
 
-// driver is what the drivers of a batch have in common: a caller that waits
+// Driver is what the drivers of a batch have in common: a caller that waits
 // on one channel and one timer, and answers that may come after it has left.
 // Whoever may still touch the driver holds it; the last to let go recycles it. In its pool it is
 // held for the next caller.
-type driver struct {
+type Driver struct {
 	held  atomic.Int32
 	wake  chan struct{} // of one; a token means: look again
 	timer *time.Timer
 	whole interface{ reset() } // the driver that this one is a part of
 	pool  *sync.Pool           // where it goes
 	wants int                  // cost of the work that the caller waits for room for; its flow's mutex guards it
-	limits
+	Limits
 
-	mu    sync.Mutex // guards what the goroutines that bring answers use too
-	gone  bool       // the caller has left
+	Mu    sync.Mutex // guards what the goroutines that bring answers use too
+	Gone  bool       // the caller has left
 	inbox []int      // legs that have been answered, and that the caller has not looked at yet
 }
 
-// call is a request on its way to a node, and the answer.
-type call struct {
-	at    int // in its driver's legs
-	node  string
-	sent  time.Time
-	done  func(peer.Reply)
-	body  []byte
-	err   error
-	delay peer.Delay
+// Call is a request on its way to a node, and the answer.
+type Call struct {
+	Index int // in its driver's legs
+	Node  string
+	Sent  time.Time
+	Done  func(peer.Reply)
+	Body  []byte
+	Err   error
+	Delay peer.Delay
 }
 
-func (d *driver) init(whole interface{ reset() }, pool *sync.Pool) {
+func (d *Driver) Init(whole interface{ reset() }, pool *sync.Pool) {
 	d.wake = make(chan struct{}, 1)
 	d.timer = time.NewTimer(time.Hour)
 	d.timer.Stop()
@@ -46,32 +46,32 @@ func (d *driver) init(whole interface{ reset() }, pool *sync.Pool) {
 	d.held.Store(1)
 }
 
-func (d *driver) hold() { d.held.Add(1) }
+func (d *Driver) Hold() { d.held.Add(1) }
 
-// leave ends the caller's use of the driver.
-func (d *driver) leave() {
-	d.mu.Lock()
-	d.gone = true
-	d.mu.Unlock()
-	d.release()
+// Leave ends the caller's use of the driver.
+func (d *Driver) Leave() {
+	d.Mu.Lock()
+	d.Gone = true
+	d.Mu.Unlock()
+	d.Release()
 }
 
-// answered puts an answer into the inbox, on the goroutine that brings it.
-func (d *driver) answered(l *call, r peer.Reply) {
-	d.mu.Lock()
-	if !d.gone {
-		l.body, l.err, l.delay = append(l.body[:0], r.Body...), r.Err, r.Delay
-		d.inbox = append(d.inbox, l.at)
+// Deliver puts an answer into the inbox, on the goroutine that brings it.
+func (d *Driver) Deliver(l *Call, r peer.Reply) {
+	d.Mu.Lock()
+	if !d.Gone {
+		l.Body, l.Err, l.Delay = append(l.Body[:0], r.Body...), r.Err, r.Delay
+		d.inbox = append(d.inbox, l.Index)
 	}
-	d.mu.Unlock()
-	d.nudge()
-	d.release()
+	d.Mu.Unlock()
+	d.Wake()
+	d.Release()
 }
 
-// arrived takes the leg that was answered first out of the inbox, if there is one.
-func (d *driver) arrived() (leg int, ok bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+// NextAnswer takes the leg that was answered first out of the inbox, if there is one.
+func (d *Driver) NextAnswer() (leg int, ok bool) {
+	d.Mu.Lock()
+	defer d.Mu.Unlock()
 	if len(d.inbox) == 0 {
 		return 0, false
 	}
@@ -80,7 +80,7 @@ func (d *driver) arrived() (leg int, ok bool) {
 	return leg, true
 }
 
-func (d *driver) release() {
+func (d *Driver) Release() {
 	if d.held.Add(-1) > 0 {
 		return
 	}
@@ -89,13 +89,13 @@ func (d *driver) release() {
 	default:
 	}
 	d.held.Store(1)
-	d.gone, d.inbox = false, d.inbox[:0]
+	d.Gone, d.inbox = false, d.inbox[:0]
 	d.whole.reset()
 	d.pool.Put(d.whole)
 }
 
-// nudge wakes the caller, or keeps it from sleeping. It never blocks.
-func (d *driver) nudge() {
+// Wake wakes the caller, or keeps it from sleeping. It never blocks.
+func (d *Driver) Wake() {
 	select {
 	case d.wake <- struct{}{}:
 	default:
@@ -106,9 +106,9 @@ func (d *driver) nudge() {
 // answers that other nodes have sent may still have to be read.
 const heldUp = 20 * time.Millisecond
 
-// sleep waits for a nudge, until at most the given time. The zero time means
+// Sleep waits for a nudge, until at most the given time. The zero time means
 // for as long as it takes. It reports whether this process was held up meanwhile.
-func (d *driver) sleep(ctx context.Context, until time.Time) (late bool) {
+func (d *Driver) Sleep(ctx context.Context, until time.Time) (late bool) {
 	select {
 	case <-d.wake:
 		return false

@@ -74,7 +74,7 @@ func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []by
 		n := 1 + planned[0].More
 		c, cmd, from := command.Outcome(planned[:n]), &some[i], len(out)
 		planned = planned[n:]
-		if c.Err == ErrDeferred || cmd.MayDefer && len(out) > maxReplies {
+		if c.Err == ErrDeferred || cmd.MayDefer && len(out) > MaxReplyBytes {
 			cmd.Reply, cmd.Err = nil, ErrDeferred
 			continue
 		}

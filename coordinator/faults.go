@@ -48,7 +48,7 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 	case errors.Is(err, replica.ErrClosed), errors.Is(err, storage.ErrClosed):
 		return "ERR this node is shutting down, nothing was stored: connect to another one", true
 	case errors.Is(err, panics.ErrContained):
-		return containedText(err), true
+		return PanicReply(err), true
 	case errors.Is(err, storage.ErrFailed):
 		return "ERR this node's data directory failed, it serves nothing until it is started again: see its log", true
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
@@ -57,8 +57,8 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 	return "ERR this node could not carry out the command: see its log", false
 }
 
-// containedText answers a command that has panicked before anything of it was stored.
-func containedText(err error) string { return "ERR " + err.Error() + ": nothing was stored" }
+// PanicReply answers a command that has panicked before anything of it was stored.
+func PanicReply(err error) string { return "ERR " + err.Error() + ": nothing was stored" }
 
 // uncertainText names the dot as people know it: by its node.
 func uncertainText(e *UncertainError, name func(version.Actor) string) string {

@@ -33,10 +33,10 @@ const (
 // the same way whether or not there was room.
 const stuckAfter = 250 * time.Millisecond
 
-// flow is the work of one kind that this node has under way at another one, or in its own
+// Window is the work of one kind that this node has under way at another one, or in its own
 // replica. Its window adapts to how long work waits for its turn there, as TCP's window
 // adapts to what a network can take (RFC 5681).
-type flow struct {
+type Window struct {
 	slow time.Duration // work that waits longer for its turn makes the window smaller
 
 	answered atomic.Int64 // when some of it was last done, Unix ns
@@ -45,7 +45,7 @@ type flow struct {
 	mu     sync.Mutex
 	open   int       // cost of what is under way
 	window int       // the most that may be
-	queue  []*driver // who waits for room, in order
+	queue  []*Driver // who waits for room, in order
 	cut    time.Time // when the window was last made smaller
 	began  time.Time // when work last began while nothing else was under way
 	way    way
@@ -76,17 +76,17 @@ func (w *way) queued(took time.Duration, now time.Time) time.Duration {
 
 // fits reports whether there is room for work of a cost. Work that is larger than the whole
 // window is let in alone. f.mu is held.
-func (f *flow) fits(cost int) bool { return f.open == 0 || f.open+cost <= f.window }
+func (f *Window) fits(cost int) bool { return f.open == 0 || f.open+cost <= f.window }
 
 // hasQueue reports whether others wait for room.
-func (f *flow) hasQueue() bool {
+func (f *Window) hasQueue() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.queue) > 0 && !f.stuck(time.Now())
 }
 
 // begin notes work that is under way now. f.mu is held.
-func (f *flow) begin(cost int) {
+func (f *Window) begin(cost int) {
 	if f.open == 0 {
 		f.began = time.Now()
 	}
@@ -95,7 +95,7 @@ func (f *flow) begin(cost int) {
 
 // try begins work of a cost if there is room for it now. If not, d, unless it is
 // nil, stands in the queue from then on.
-func (f *flow) try(d *driver, cost int) bool {
+func (f *Window) try(d *Driver, cost int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.queue) == 0 && f.fits(cost) {
@@ -109,14 +109,14 @@ func (f *flow) try(d *driver, cost int) bool {
 	return false
 }
 
-// enter begins work of a cost once there is room for it, or once waiting is of no use: the
+// Admit begins work of a cost once there is room for it, or once waiting is of no use: the
 // caller has to check which. d must not be in use yet, because enter sleeps on it.
-func (f *flow) enter(ctx context.Context, d *driver, cost int) {
+func (f *Window) Admit(ctx context.Context, d *Driver, cost int) {
 	for in := f.try(d, cost); !in; {
-		late := d.sleep(ctx, time.Now().Add(stuckAfter))
+		late := d.Sleep(ctx, time.Now().Add(stuckAfter))
 		f.mu.Lock()
 		if d.wants > 0 && (!late && f.stuck(time.Now()) || ctx.Err() != nil || tooLate(ctx, time.Now())) {
-			f.queue = slices.DeleteFunc(f.queue, func(o *driver) bool { return o == d })
+			f.queue = slices.DeleteFunc(f.queue, func(o *Driver) bool { return o == d })
 			f.begin(cost)
 			d.wants = 0
 		}
@@ -125,9 +125,9 @@ func (f *flow) enter(ctx context.Context, d *driver, cost int) {
 	}
 }
 
-// leave ends work of a cost, and lets others in. took is how long the work took, without
+// Release ends work of a cost, and lets others in. took is how long the work took, without
 // the time that the disk took to sync; 0: the work was not done.
-func (f *flow) leave(cost int, took time.Duration) {
+func (f *Window) Release(cost int, took time.Duration) {
 	now := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -150,36 +150,36 @@ func (f *flow) leave(cost int, took time.Duration) {
 		d := f.queue[n]
 		f.begin(d.wants)
 		d.wants = 0
-		d.nudge()
+		d.Wake()
 	}
 	f.queue = slices.Delete(f.queue, 0, n)
 }
 
 // less returns a smaller window, in proportion to how much longer work has waited than it
 // should. By Little's law, half as much work waits half as long. f.mu is held.
-func (f *flow) less(waited time.Duration) int {
+func (f *Window) less(waited time.Duration) int {
 	return min(f.window*3/4, int(int64(f.window)*int64(2*f.slow)/int64(waited)))
 }
 
-// end notes that the node has done work that began at some time, and ends that work.
-func (f *flow) end(cost int, began time.Time) {
+// Complete notes that the node has done work that began at some time, and ends that work.
+func (f *Window) Complete(cost int, began time.Time) {
 	now := time.Now()
-	f.note(now)
-	f.leave(cost, now.Sub(began))
+	f.NoteProgress(now)
+	f.Release(cost, now.Sub(began))
 }
 
-// note notes that the node has done some of its work.
-func (f *flow) note(now time.Time) { f.answered.Store(now.UnixNano()) }
+// NoteProgress notes that the node has done some of its work.
+func (f *Window) NoteProgress(now time.Time) { f.answered.Store(now.UnixNano()) }
 
 // stuck reports whether the node has had work for stuckAfter, and done none of it. f.mu is
 // held.
-func (f *flow) stuck(now time.Time) bool {
+func (f *Window) stuck(now time.Time) bool {
 	return now.Sub(f.began) >= stuckAfter && !f.busy(now, stuckAfter)
 }
 
 // busy reports whether the node gets on with the work that it has: it has done
 // some of it within idle.
-func (f *flow) busy(now time.Time, idle time.Duration) bool {
+func (f *Window) busy(now time.Time, idle time.Duration) bool {
 	return now.UnixNano()-f.answered.Load() < int64(idle)
 }
 
@@ -190,7 +190,7 @@ const waitsFade = 64
 // stores reports whether a node that has yet to store something is only busy. Where work
 // waits long for its turn, as on a machine with much else to do, the node may also take
 // longer until it has done some.
-func (f *flow) stores(now time.Time) bool {
+func (f *Window) stores(now time.Time) bool {
 	return f.busy(now, wire.BusyDisk+2*time.Duration(f.waits.Load()))
 }
 
@@ -204,7 +204,7 @@ func (f *flow) stores(now time.Time) bool {
 type flows struct {
 	timeout time.Duration
 	mu      sync.Mutex // held to add a flow
-	all     atomic.Pointer[map[flowKey]*flow]
+	all     atomic.Pointer[map[flowKey]*Window]
 }
 
 type flowKey struct {
@@ -235,13 +235,13 @@ func sender(ctx context.Context) string {
 
 func (s *flows) init(timeout time.Duration) {
 	s.timeout = timeout
-	s.all.Store(&map[flowKey]*flow{})
+	s.all.Store(&map[flowKey]*Window{})
 }
 
 // of returns the flow of this node's own clients.
-func (s *flows) of(node string, kind uint8) *flow { return s.get(flowKey{node: node, kind: kind}) }
+func (s *flows) of(node string, kind uint8) *Window { return s.get(flowKey{node: node, kind: kind}) }
 
-func (s *flows) get(key flowKey) *flow {
+func (s *flows) get(key flowKey) *Window {
 	if f := (*s.all.Load())[key]; f != nil {
 		return f
 	}
@@ -252,7 +252,7 @@ func (s *flows) get(key flowKey) *flow {
 		if len(all) >= maxEstimates {
 			clear(all) // what is under way ends in the old flows, which nobody uses any more
 		}
-		f := &flow{window: minWindow, slow: s.timeout / 5}
+		f := &Window{window: minWindow, slow: s.timeout / 5}
 		if key.kind == wire.KindExec { // which waits for others' disks too
 			f.slow = s.timeout / 2
 		}
@@ -277,17 +277,17 @@ func (d *writeDriver) enter(ctx context.Context, writes []Write) {
 			}
 			cost += 1 + w.Bytes/costBytes
 		}
-		d.c.meet(ctx, p, (*ring.Preference).StandIns, quorum(writes[from-1].W, d.c.opts.W, p.Width))
+		d.c.AwaitReachable(ctx, p, (*ring.Preference).StandIns, quorum(writes[from-1].W, d.c.opts.W, p.Width))
 		d.claims.add(d.c, p.Owners, cost, passedOn(ctx))
 		d.claims.add(d.c, p.Coming, cost, passedOn(ctx))
 	}
-	d.claims.enter(ctx, &d.driver)
+	d.claims.enter(ctx, &d.Driver)
 }
 
 // claim is a batch's share of a node's work.
 type claim struct {
 	node string
-	flow *flow
+	flow *Window
 	cost int
 	legs int32 // sent and not answered, plus 1 until all is sent; 0: the claim has ended
 }
@@ -298,7 +298,7 @@ type claims []claim
 // add adds the cost of writes to the claims on the nodes.
 func (s *claims) add(c *Coordinator, nodes []string, cost int, passedOn bool) {
 	for _, n := range nodes {
-		at := c.peerName(n)
+		at := c.PeerName(n)
 		if i := slices.IndexFunc(*s, func(k claim) bool { return k.node == at }); i >= 0 {
 			(*s)[i].cost += cost
 		} else if c.health.passed(at) || at != "" && !c.peers.Up(at) {
@@ -311,10 +311,10 @@ func (s *claims) add(c *Coordinator, nodes []string, cost int, passedOn bool) {
 
 // enter waits for room at all nodes. All batches ask them in the same order, so
 // that no two wait for each other.
-func (s claims) enter(ctx context.Context, d *driver) {
+func (s claims) enter(ctx context.Context, d *Driver) {
 	slices.SortFunc(s, func(a, b claim) int { return cmp.Compare(a.node, b.node) })
 	for i := range s {
-		s[i].flow.enter(ctx, d, s[i].cost)
+		s[i].flow.Admit(ctx, d, s[i].cost)
 	}
 }
 
@@ -338,7 +338,7 @@ func (s claims) of(node string) *claim {
 // note notes that the node has done something of the batch.
 func (k *claim) note(now time.Time) {
 	if k != nil {
-		k.flow.note(now)
+		k.flow.NoteProgress(now)
 	}
 }
 
@@ -346,10 +346,10 @@ func (k *claim) note(now time.Time) {
 func (k *claim) sent() { k.count(1) }
 
 // done notes that the node has done something of the batch, or will not do it. took is as
-// in flow.leave.
+// in flow.Release.
 func (k *claim) done(took time.Duration) {
 	if k.count(-1) {
-		k.flow.leave(k.cost, took)
+		k.flow.Release(k.cost, took)
 	}
 }
 

@@ -24,15 +24,15 @@ func TestFlow(t *testing.T) {
 func checkFlow(t *rapid.T) {
 	costs := rapid.SliceOfN(rapid.SampledFrom([]int{1, 50, 200, 3000}), 1, 200).Draw(t, "costs")
 	each := time.Duration(rapid.IntRange(1, 60).Draw(t, "µs for one")) * time.Microsecond
-	f := &flow{window: minWindow, slow: 100 * time.Millisecond}
+	f := &Window{window: minWindow, slow: 100 * time.Millisecond}
 	turn := make(chan struct{}, 1) // one piece of work at a time
 	most, order := 0, []int{}
 	var all sync.WaitGroup
 	for i, cost := range costs {
-		var d driver
-		d.init(nil, nil)
+		var d Driver
+		d.Init(nil, nil)
 		all.Go(func() {
-			f.enter(context.Background(), &d, cost)
+			f.Admit(context.Background(), &d, cost)
 			began := time.Now()
 			turn <- struct{}{}
 			order = append(order, i)
@@ -43,8 +43,8 @@ func checkFlow(t *rapid.T) {
 			waited := time.Since(began)
 			time.Sleep(time.Duration(cost) * each)
 			<-turn
-			f.note(time.Now())
-			f.leave(cost, waited)
+			f.NoteProgress(time.Now())
+			f.Release(cost, waited)
 		})
 		synctest.Wait()
 	}
@@ -60,14 +60,14 @@ func checkFlow(t *rapid.T) {
 // Nobody waits for room at a node that has stopped answering.
 func TestStuckFlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &flow{window: minWindow, slow: time.Second}
+		f := &Window{window: minWindow, slow: time.Second}
 		if !f.try(nil, 2*minWindow) {
 			t.Fatal("work for an idle node waits")
 		}
-		var d driver
-		d.init(nil, nil)
+		var d Driver
+		d.Init(nil, nil)
 		began := time.Now()
-		f.enter(context.Background(), &d, 1)
+		f.Admit(context.Background(), &d, 1)
 		if took := time.Since(began); took < stuckAfter || took > 2*stuckAfter {
 			t.Errorf("waited for %v", took)
 		}
@@ -78,17 +78,17 @@ func TestStuckFlow(t *testing.T) {
 // it.
 func TestFarAwayIsNotBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &flow{window: minWindow, slow: 100 * time.Millisecond}
+		f := &Window{window: minWindow, slow: 100 * time.Millisecond}
 		var all sync.WaitGroup
 		for range 400 {
 			all.Go(func() {
-				var d driver
-				d.init(nil, nil)
+				var d Driver
+				d.Init(nil, nil)
 				for range 20 {
-					f.enter(context.Background(), &d, 50)
+					f.Admit(context.Background(), &d, 50)
 					time.Sleep(180 * time.Millisecond)
-					f.note(time.Now())
-					f.leave(50, 180*time.Millisecond)
+					f.NoteProgress(time.Now())
+					f.Release(50, 180*time.Millisecond)
 				}
 			})
 		}
@@ -113,7 +113,7 @@ func overload(r *rig, clients, writes int, each time.Duration) (failed int) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		free[to] = later(free[to], time.Now()).Add(each)
+		free[to] = Later(free[to], time.Now()).Add(each)
 		return fate{delay: time.Until(free[to])}
 	})
 	var all sync.WaitGroup

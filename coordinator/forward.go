@@ -21,23 +21,23 @@ func (c *Coordinator) Forward(ctx context.Context, node string, x *Exec) {
 	d.ctx, d.x = ctx, x
 	size := 0
 	for i := range x.Commands {
-		size += execSize(&x.Commands[i])
+		size += EncodedSize(&x.Commands[i])
 	}
 	f := c.flows.of(node, wire.KindExec)
-	f.enter(ctx, &d.driver, len(x.Commands))
+	f.Admit(ctx, &d.Driver, len(x.Commands))
 	now := time.Now()
-	defer f.end(len(x.Commands), now)
+	defer f.Complete(len(x.Commands), now)
 	// The data is carried twice: to the owner, and from there to the others.
-	d.limits = c.bounds(ctx, now)
-	d.last = d.last.Add(wire.MaxForwarded - wire.MaxBusy)
-	d.extend(2 * allowance(size))
+	d.Limits = c.Bounds(ctx, now)
+	d.Last = d.Last.Add(wire.MaxForwarded - wire.MaxBusy)
+	d.Extend(2 * TransferTime(size))
 	d.commands = slices.Grow(d.commands[:0], len(x.Commands))[:len(x.Commands)]
 	clear(d.commands)
 	d.open = len(x.Commands)
 	v := c.views.View()
 	for i := range x.Commands {
 		cmd := &x.Commands[i]
-		cmd.Reply, cmd.Chunked, cmd.Err, cmd.StandIn = nil, nil, nil, c.sendsStandIn(&v, cmd.Slot, node)
+		cmd.Reply, cmd.Chunked, cmd.Err, cmd.StandIn = nil, nil, nil, c.NeedsStandIn(&v, cmd.Slot, node)
 		d.todo = append(d.todo, int32(i))
 	}
 	c.counters.forwarded.Add(uint64(len(x.Commands)))
@@ -45,7 +45,7 @@ func (c *Coordinator) Forward(ctx context.Context, node string, x *Exec) {
 	d.todo = d.todo[:0]
 	d.run()
 	d.ctx, d.x, d.written = nil, nil, nil
-	d.leave()
+	d.Leave()
 }
 
 // InOneFrame returns how many of the commands, from the first on, travel in one
@@ -57,12 +57,12 @@ func InOneFrame(commands []Command) int {
 
 // framed is InOneFrame of the first n commands that command returns.
 func framed(n int, command func(i int) *Command) (k int) {
-	for size := 0; k < n && k < maxExecCommands; k++ {
+	for size := 0; k < n && k < MaxCommands; k++ {
 		cmd := command(k)
-		if full := size >= softFrame || cmd.Together && k >= MaxCalls; full && k > 0 && !(cmd.Together && cmd.Slot == command(k-1).Slot) {
+		if full := size >= SoftFrameBytes || cmd.Together && k >= MaxCalls; full && k > 0 && !(cmd.Together && cmd.Slot == command(k-1).Slot) {
 			break
 		}
-		size += execSize(cmd)
+		size += EncodedSize(cmd)
 	}
 	return k
 }
@@ -70,7 +70,7 @@ func framed(n int, command func(i int) *Command) (k int) {
 // forwardDriver passes on one batch of commands. All but the inbox belongs to
 // the caller.
 type forwardDriver struct {
-	driver
+	Driver
 	c        *Coordinator
 	ctx      context.Context // the caller's, while it waits
 	x        *Exec
@@ -97,35 +97,35 @@ type forwarded struct {
 
 // execLeg is one frame of commands on its way.
 type execLeg struct {
-	call
+	Call
 	idx  []int32
 	late time.Time // when its reads are asked of another owner; zero: never
 }
 
 func (c *Coordinator) newForwarder() any {
 	d := &forwardDriver{c: c}
-	d.init(d, &c.forwards)
+	d.Init(d, &c.forwards)
 	return d
 }
 
 func (d *forwardDriver) reset() {
 	for _, l := range d.legs {
-		l.body, l.err = nil, nil // replies alias the body: it is the caller's now
+		l.Body, l.Err = nil, nil // replies alias the body: it is the caller's now
 	}
 	clear(d.nodes)
-	d.legs, d.nodes, d.todo, d.buf, d.why = d.legs[:0], d.nodes[:0], d.todo[:0], keepSmall(d.buf), ""
+	d.legs, d.nodes, d.todo, d.buf, d.why = d.legs[:0], d.nodes[:0], d.todo[:0], KeepSmall(d.buf), ""
 }
 
 // run waits until every command has its outcome.
 func (d *forwardDriver) run() {
 	for d.open > 0 {
-		d.sleep(d.ctx, d.nextEvent())
+		d.Sleep(d.ctx, d.nextEvent())
 		d.collect()
 		now := time.Now()
-		if !now.Before(d.last) || d.ctx.Err() != nil {
+		if !now.Before(d.Last) || d.ctx.Err() != nil {
 			break
 		}
-		if !now.Before(d.deadline) {
+		if !now.Before(d.Deadline) {
 			if d.again(); len(d.todo) == 0 { // only commands at busy nodes are still waited for
 				continue
 			}
@@ -153,23 +153,23 @@ func (d *forwardDriver) send(node string, index []int32) {
 		}
 	}
 	now := time.Now()
-	d.deadline = d.atLeast(d.c.opts.Timeout/4, now)
+	d.Deadline = d.AtLeast(d.c.opts.Timeout/4, now)
 	for len(index) > 0 {
 		n := framed(len(index), func(i int) *Command { return &d.x.Commands[index[i]] })
 		l := d.leg()
-		l.node, l.sent = node, now
+		l.Node, l.Sent = node, now
 		l.idx = append(l.idx[:0], index[:n]...)
-		l.late = now.Add(d.c.lateAfter(node, wire.KindExec))
+		l.late = now.Add(d.c.HedgeDelay(node, wire.KindExec))
 		index = index[n:]
 		for _, i := range l.idx {
 			d.commands[i].pending++
 		}
 		d.c.tell(node, d.x, l.idx)
-		left := d.deadline.Sub(now)
-		d.x.Cut = d.c.cutOff(d.x.Cut, d.x, l.idx, l.node)
-		d.buf = appendExec(d.buf[:0], d.x, l.idx, left-left/8) // the answer has to arrive in time
-		d.hold()
-		d.c.peers.Call(node, peer.Foreground, wire.KindExec, d.buf, d.deadline, l.done)
+		left := d.Deadline.Sub(now)
+		d.x.Cut = d.c.cutOff(d.x.Cut, d.x, l.idx, l.Node)
+		d.buf = AppendExec(d.buf[:0], d.x, l.idx, left-left/8) // the answer has to arrive in time
+		d.Hold()
+		d.c.peers.Call(node, peer.Foreground, wire.KindExec, d.buf, d.Deadline, l.Done)
 	}
 }
 
@@ -188,17 +188,17 @@ func (d *forwardDriver) gets(node string, index []int32) {
 }
 
 func (d *forwardDriver) leg() *execLeg {
-	d.legs = grow(d.legs)
+	d.legs = Grow(d.legs)
 	l := d.legs[len(d.legs)-1]
 	if l == nil {
-		l = &execLeg{call: call{at: len(d.legs) - 1}}
-		l.done = func(r peer.Reply) {
+		l = &execLeg{Call: Call{Index: len(d.legs) - 1}}
+		l.Done = func(r peer.Reply) {
 			err := r.Err
 			if err == peer.ErrTimeout && r.Delay == peer.Busy {
 				err = nil // it says nothing about the node's disk
 			}
-			d.c.observe(l.node, wire.KindExec, l.sent, err)
-			d.answered(&l.call, r)
+			d.c.Observe(l.Node, wire.KindExec, l.Sent, err)
+			d.Deliver(&l.Call, r)
 		}
 		d.legs[len(d.legs)-1] = l
 	}
@@ -208,28 +208,28 @@ func (d *forwardDriver) leg() *execLeg {
 // collect takes in the answers that have arrived, and notes in todo what has
 // to be tried elsewhere.
 func (d *forwardDriver) collect() {
-	for n, ok := d.arrived(); ok; n, ok = d.arrived() {
+	for n, ok := d.NextAnswer(); ok; n, ok = d.NextAnswer() {
 		l := d.legs[n]
 		l.late = time.Time{}
 		d.noteSlow(l)
-		if l.delay == peer.Busy { // commands that it has not begun may take as long again
-			d.last = later(d.last, time.Now().Add(wire.MaxForwarded))
+		if l.Delay == peer.Busy { // commands that it has not begun may take as long again
+			d.Last = Later(d.Last, time.Now().Add(wire.MaxForwarded))
 		}
 		for _, i := range l.idx {
 			d.commands[i].pending--
 		}
-		if l.err == nil {
-			l.err = d.take(l)
+		if l.Err == nil {
+			l.Err = d.take(l)
 		}
-		if l.err == nil {
+		if l.Err == nil {
 			continue
 		}
 		for _, i := range l.idx {
-			if errors.Is(l.err, peer.ErrTooLarge) && !d.commands[i].done {
-				d.finish(int(i), nil, l.err) // they are too large for every other owner too
+			if errors.Is(l.Err, peer.ErrTooLarge) && !d.commands[i].done {
+				d.finish(int(i), nil, l.Err) // they are too large for every other owner too
 				continue
 			}
-			d.lost(int(i), notStarted(l.err))
+			d.lost(int(i), notStarted(l.Err))
 		}
 	}
 }
@@ -237,20 +237,20 @@ func (d *forwardDriver) collect() {
 // take fills in the replies of a frame.
 func (d *forwardDriver) take(l *execLeg) error {
 	again := d.batch[:0]
-	err := eachReply(l.body, len(l.idx), func(n int, st status, body []byte) {
+	err := eachReply(l.Body, len(l.idx), func(n int, st status, body []byte) {
 		i := int(l.idx[n])
 		switch {
 		case st == statusChunked:
-			d.takeChunked(i, l.node, body)
+			d.takeChunked(i, l.Node, body)
 		case d.commands[i].done:
 		case st == statusReply:
 			d.finish(i, body, nil)
 		case st == statusNotStarted:
 			if len(body) > 0 {
 				d.why = string(body)
-				d.c.passOver(l.node, errors.New(d.why))
+				d.c.Degrade(l.Node, errors.New(d.why))
 			}
-			if l.delay == peer.Busy {
+			if l.Delay == peer.Busy {
 				d.commands[i].sent-- // a command that got no turn there has not failed
 			}
 			d.lost(i, true)
@@ -264,7 +264,7 @@ func (d *forwardDriver) take(l *execLeg) error {
 	})
 	d.batch = again[:0]
 	if err == nil && len(again) > 0 {
-		d.send(l.node, again)
+		d.send(l.Node, again)
 	}
 	return err
 }
@@ -286,7 +286,7 @@ func (d *forwardDriver) takeChunked(i int, node string, id []byte) {
 // notStarted reports whether a frame's error says that none of its commands
 // was started.
 func notStarted(err error) bool {
-	switch codeOf(err) {
+	switch CodeOf(err) {
 	case wire.CodeLoading, wire.CodeMalformed, wire.CodeOverloaded, wire.CodeClosed, wire.CodeStale:
 		return true
 	}

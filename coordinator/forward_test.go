@@ -228,7 +228,7 @@ func TestForwardVerdict(t *testing.T) {
 func TestForwardBatch(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, p := r.outsider("k")
-		value := strings.Repeat("x", maxReplies*2/5)
+		value := strings.Repeat("x", MaxReplyBytes*2/5)
 		if _, err := r.nodes[p.Owners[0]].set("k", value); err != nil {
 			t.Fatal(err)
 		}
@@ -319,7 +319,7 @@ func TestServeBound(t *testing.T) {
 			x.Commands[0].Reply = []byte("done")
 		})
 		x := &Exec{Commands: []Command{{Args: [][]byte{[]byte("PING")}}}}
-		body := appendExec(nil, x, []int32{0}, time.Second)
+		body := AppendExec(nil, x, []int32{0}, time.Second)
 		answers := make(chan peer.Reply, 2*maxServed)
 		const sent = maxServed + 2*execWorkers
 		for range sent {
@@ -365,7 +365,7 @@ func TestServeStale(t *testing.T) {
 			ran++
 			x.Commands[0].Reply = []byte("done")
 		})
-		body := appendExec(nil, &Exec{Commands: []Command{{Args: [][]byte{[]byte("PING")}}}}, []int32{0}, time.Second)
+		body := AppendExec(nil, &Exec{Commands: []Command{{Args: [][]byte{[]byte("PING")}}}}, []int32{0}, time.Second)
 		for _, age := range []time.Duration{wire.MaxMessageAge, wire.MaxMessageAge + time.Millisecond} {
 			sent := version.TimestampAt(time.Now().Add(-age).UnixMilli())
 			answers := make(chan peer.Reply, 1)

@@ -17,9 +17,9 @@ const (
 	// probeEvery is how often a node that is passed over is asked whether its disk answers
 	// again, and how long it has to reply.
 	probeEvery = 250 * time.Millisecond
-	// fairWait is the least time that a call must have had before its timeout says anything
+	// FairWait is the least time that a call must have had before its timeout says anything
 	// about the node.
-	fairWait = maxLate
+	FairWait = MaxHedgeDelay
 )
 
 // health knows the nodes that can be called but cannot store, because their disk is full,
@@ -115,8 +115,8 @@ func (h *health) due(now time.Time) (probe []string, next time.Time) {
 	return probe, next
 }
 
-// peerName returns the name by which this node asks a node: "" is this node.
-func (c *Coordinator) peerName(node string) string {
+// PeerName returns the name by which this node asks a node: "" is this node.
+func (c *Coordinator) PeerName(node string) string {
 	if node == c.opts.Self {
 		return ""
 	}
@@ -124,29 +124,31 @@ func (c *Coordinator) peerName(node string) string {
 }
 
 // What the pure decisions ask (outlook, in cover.go).
-func (c *Coordinator) crowded(node string) bool               { return c.storing(node).hasQueue() }
-func (c *Coordinator) stores(node string, now time.Time) bool { return c.storing(node).stores(now) }
-func (c *Coordinator) lateAfter(node string, kind uint8) time.Duration {
+func (c *Coordinator) Congested(node string) bool { return c.WriteWindow(node).hasQueue() }
+func (c *Coordinator) Progressing(node string, now time.Time) bool {
+	return c.WriteWindow(node).stores(now)
+}
+func (c *Coordinator) HedgeDelay(node string, kind uint8) time.Duration {
 	e := c.late.usual(node, kind)
 	return e.late()
 }
 
-// storing returns the flow of what clients of this node store at a node.
-func (c *Coordinator) storing(node string) *flow {
-	return c.flows.of(c.peerName(node), wire.KindApply)
+// WriteWindow returns the flow of what clients of this node store at a node.
+func (c *Coordinator) WriteWindow(node string) *Window {
+	return c.flows.of(c.PeerName(node), wire.KindApply)
 }
 
-// observe notes how long a peer took to answer a request, and what a failure says about its
+// Observe notes how long a peer took to answer a request, and what a failure says about its
 // disk. A request that was never sent says nothing, nor does a timeout while this process was paused.
 // A silent peer is down anyway.
-func (c *Coordinator) observe(node string, kind uint8, sent time.Time, err error) {
+func (c *Coordinator) Observe(node string, kind uint8, sent time.Time, err error) {
 	if err != nil && (peer.NotSent(err) || errors.Is(err, peer.ErrTimeout) && c.pausedSince(sent)) {
 		return
 	}
 	took := time.Since(sent)
 	c.late.observe(node, kind, took)
 	if err != nil && kind != wire.KindRead && cannotStore(err, took) && c.peers.Up(node) {
-		c.passOver(node, err)
+		c.Degrade(node, err)
 	}
 }
 
@@ -157,20 +159,20 @@ func (c *Coordinator) pausedSince(t time.Time) bool {
 // cannotStore reports whether the failure of a request that stores something
 // says that its node cannot.
 func cannotStore(err error, took time.Duration) bool {
-	code := codeOf(err)
-	return code == wire.CodeRefused || code == wire.CodeFailed || errors.Is(err, peer.ErrTimeout) && took >= fairWait
+	code := CodeOf(err)
+	return code == wire.CodeRefused || code == wire.CodeFailed || errors.Is(err, peer.ErrTimeout) && took >= FairWait
 }
 
 // noteSlow passes over a node that has said that its disk held up a write that was passed
 // on to it. A node that runs a write may have to sync before it answers, so its own disk
 // delays the write the most.
 func (d *forwardDriver) noteSlow(l *execLeg) {
-	if l.delay == peer.DiskHangs && slices.ContainsFunc(l.idx, func(i int32) bool { return d.x.Commands[i].Class != Reading }) {
-		d.c.passOver(l.node, errSlowDisk)
+	if l.Delay == peer.DiskHangs && slices.ContainsFunc(l.idx, func(i int32) bool { return d.x.Commands[i].Class != Reading }) {
+		d.c.Degrade(l.Node, ErrSlowDisk)
 	}
 }
 
-func (c *Coordinator) passOver(node string, why error) {
+func (c *Coordinator) Degrade(node string, why error) {
 	if c.health.fail(node, time.Now()) && node != "" {
 		c.counters.timesPassed.Add(1)
 		c.log.Warn("a node cannot store and is passed over until it answers a probe", "node", node, "err", why)

@@ -78,8 +78,8 @@ func TestCannotStore(t *testing.T) {
 		took time.Duration
 		want bool
 	}{
-		{peer.ErrTimeout, fairWait, true},
-		{peer.ErrTimeout, fairWait - 1, false}, // it was not given the time
+		{peer.ErrTimeout, FairWait, true},
+		{peer.ErrTimeout, FairWait - 1, false}, // it was not given the time
 		{peer.ErrLost, time.Second, false},
 		{code(wire.CodeFailed), 0, true},
 		{code(wire.CodeRefused), 0, true},
@@ -101,7 +101,7 @@ func TestOwnPauseBlamesNobody(t *testing.T) {
 		bubble(t, 3, Options{PausedSince: func(time.Time) bool { return paused }}, func(r *rig) {
 			owners := r.list("k").Owners
 			n := r.nodes[owners[0]]
-			n.observe(owners[1], wire.KindApply, time.Now().Add(-time.Minute), peer.ErrTimeout)
+			n.Observe(owners[1], wire.KindApply, time.Now().Add(-time.Minute), peer.ErrTimeout)
 			if n.Passed(owners[1]) == paused {
 				t.Errorf("paused: %v, and the peer is passed over: %v", paused, paused)
 			}
@@ -201,7 +201,7 @@ func TestSlowCoordinatorIsPassedOver(t *testing.T) {
 		}
 		for range 10 {
 			began := time.Now()
-			if reply, err := n.incr("k"); err != nil || strings.HasPrefix(reply, "UNCERTAIN") || time.Since(began) > fairWait {
+			if reply, err := n.incr("k"); err != nil || strings.HasPrefix(reply, "UNCERTAIN") || time.Since(began) > FairWait {
 				t.Fatal(time.Since(began), reply, err)
 			}
 			time.Sleep(probeEvery)
@@ -278,7 +278,7 @@ func TestPassedOverIsBetterThanNobody(t *testing.T) {
 		p := r.list("k")
 		n := r.nodes[p.Owners[1]]
 		for _, name := range r.names {
-			n.passOver(n.peerName(name), errors.New("it is said to be full"))
+			n.Degrade(n.PeerName(name), errors.New("it is said to be full"))
 		}
 		if to, err := n.Route(key("k").Slot, RMW); to != p.Owners[0] || err != nil {
 			t.Fatal(to, err)

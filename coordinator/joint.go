@@ -21,7 +21,7 @@ type voters struct {
 // inEach returns how many votes a set of voters has, to be compared with t.need. It counts the
 // votes in the group that lacks most for its quorum.
 func (t *tally) inEach(set uint64) int {
-	least := len(*t.groups) * maxOwners
+	least := len(*t.groups) * MaxOwners
 	for _, g := range *t.groups {
 		n := bits.OnesCount64(set & (g.of | t.guests))
 		if t.loose {

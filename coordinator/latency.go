@@ -8,9 +8,9 @@ import (
 // When a peer is late. The bounds keep one noisy measurement from hedging
 // everything, and a slow peer from never being hedged.
 const (
-	minLate     = 2 * time.Millisecond
-	maxLate     = 100 * time.Millisecond
-	lateUnknown = 20 * time.Millisecond // of a peer that has not answered yet
+	minLate       = 2 * time.Millisecond
+	MaxHedgeDelay = 100 * time.Millisecond
+	lateUnknown   = 20 * time.Millisecond // of a peer that has not answered yet
 	// maxEstimates bounds the peers remembered: beyond, all are forgotten.
 	maxEstimates = 4096
 )
@@ -42,7 +42,7 @@ func (e *estimate) late() time.Duration {
 	if e == nil || e.mean == 0 {
 		return lateUnknown
 	}
-	return min(max(e.mean+3*e.dev, minLate), maxLate)
+	return min(max(e.mean+3*e.dev, minLate), MaxHedgeDelay)
 }
 
 // lateness holds the estimates of all peers, "" being this node's own disk.

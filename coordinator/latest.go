@@ -46,8 +46,8 @@ type outdoneWrite struct {
 // outdone returns those of the writes that have to get a later time. If one of a transaction has to, all have to on
 // its slot.
 func (d *writeDriver) outdone(writes []Write) (again []outdoneWrite) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
+	d.Mu.Lock()
+	defer d.Mu.Unlock()
 	if len(d.others) == 0 {
 		return nil
 	}
@@ -112,9 +112,9 @@ func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone
 	if len(outdone) == 0 {
 		return true
 	}
-	blind, last := t.blind, map[readKey]*wire.KeyedCell{}
+	blind, last := t.blind, map[KeyID]*wire.KeyedCell{}
 	for i := range cells {
-		last[readKeyOf(cells[i].Key)] = &cells[i]
+		last[KeyIDOf(cells[i].Key)] = &cells[i]
 	}
 	for _, o := range outdone {
 		t.c.replica.After(o.Time)
@@ -122,11 +122,11 @@ func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone
 	var again []command.Request
 	at := t.c.replica.Moment()
 	for _, o := range outdone {
-		if k := readKeyOf(o.Key); blind[k] && last[k] != nil {
+		if k := KeyIDOf(o.Key); blind[k] && last[k] != nil {
 			again, blind[k] = append(again, command.RestampRequest(last[k], at)), false
 		}
 	}
-	return t.c.send(ctx, again, Command{Class: RMW}, t.w) // at the leaders, which have it
+	return t.c.Send(ctx, again, Command{Class: RMW}, t.w) // at the leaders, which have it
 }
 
 // renewal replaces a value by itself, at a later time.
@@ -155,7 +155,7 @@ func (r *renewal) Run(tx *replica.Tx) error {
 
 // hear notes what an answer to a write says. d.mu is held.
 func (d *writeDriver) hear(answer []byte) {
-	if others, err := wire.DecodeShadowed(answer); err == nil && !d.gone {
+	if others, err := wire.DecodeShadowed(answer); err == nil && !d.Gone {
 		d.others = append(d.others, others...)
 	}
 }

@@ -23,18 +23,18 @@ const (
 // Standing returns how much this node counts on a node now.
 func (c *Coordinator) Standing(node string) Standing {
 	v := c.views.View()
-	return c.standing(&v, node, nil)
+	return c.HealthIn(&v, node, nil)
 }
 
-// standing is Standing, where nodes in tried are as good as unreachable.
-func (c *Coordinator) standing(v *View, node string, tried []string) Standing {
-	at := c.peerName(node)
+// HealthIn is Standing, where nodes in tried are as good as unreachable.
+func (c *Coordinator) HealthIn(v *View, node string, tried []string) Standing {
+	at := c.PeerName(node)
 	switch {
 	case slices.Contains(tried, at) || at != "" && !c.peers.Up(at):
 		return Unreachable
 	case c.health.passed(at):
 		return PassedOver
-	case at != "" && !v.alive(at):
+	case at != "" && !v.IsAlive(at):
 		return Suspected
 	}
 	return Fit
@@ -83,5 +83,5 @@ func lead(p *ring.Preference, owners []string, stand func(node string) Standing)
 
 // ownerReachable reports whether a present owner can be counted on.
 func (c *Coordinator) ownerReachable(v *View, p *ring.Preference) bool {
-	return slices.ContainsFunc(p.Owners, func(o string) bool { return c.standing(v, o, nil) > PassedOver })
+	return slices.ContainsFunc(p.Owners, func(o string) bool { return c.HealthIn(v, o, nil) > PassedOver })
 }

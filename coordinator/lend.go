@@ -21,13 +21,13 @@ import (
 // transact.go is the part of the node that the client has asked.
 
 const (
-	// turnLease is how long a transaction has a turn without asking again. It is less than
+	// TurnLease is how long a transaction has a turn without asking again. It is less than
 	// wire.MaxBusy, so that nobody who waits for a turn whose holder has died is given up.
-	turnLease = 2 * time.Second
+	TurnLease = 2 * time.Second
 	// turnPoll is how long a leader lets a transaction wait before it says that others come first.
 	turnPoll = 500 * time.Millisecond
-	// turnLook is how often it looks for turns whose time is over.
-	turnLook = 100 * time.Millisecond
+	// TurnLook is how often it looks for turns whose time is over.
+	TurnLook = 100 * time.Millisecond
 	// maxSteps bounds the steps of transactions that a leader works at, or lets wait.
 	maxSteps = 4096
 )
@@ -37,7 +37,7 @@ type lending struct {
 	steps   atomic.Int32
 	queue   atomic.Int64 // when a transaction of this node last met others that came first, Unix ns
 	held    atomic.Int32 // how many are lent
-	copying atomic.Int32 // how many of these refuse others with errCopying
+	copying atomic.Int32 // how many of these refuse others with ErrCopying
 	jobs    sync.WaitGroup
 	// settles has the records brought to their end that were left behind; finishOld closes what it gets.
 	settles chan chan struct{}
@@ -68,30 +68,30 @@ type lent struct {
 	since   int64    // when it got the last of these leads
 	refuses string   // what others are told who want its slots; "": they wait. lending.mu guards it
 
-	read   map[readKey]int       // at which R keys were read in this turn: it goes on with what it has seen of them
-	tried  *step                 // the last one whose commands were tried, with their replies
-	said   stepAnswer            // to it
+	read   map[KeyID]int         // at which R keys were read in this turn: it goes on with what it has seen of them
+	tried  *Step                 // the last one whose commands were tried, with their replies
+	said   StepAnswer            // to it
 	made   []wire.KeyedCell      // by all steps
 	failed atomic.Pointer[error] // why the transaction cannot go on
 }
 
 // enter has a transaction wait for its turn on its slots, for at most turnPoll. If it has it, its caller calls leave.
-func (c *Coordinator) enter(s *step) (*lent, locktable.State) {
+func (c *Coordinator) enter(s *Step) (*lent, locktable.State) {
 	t, woken := &c.lending, make(chan struct{}, 1)
 	t.mu.Lock()
-	if t.ended[s.id] || t.before[s.id] || (t.ending || c.opts.Serving != nil && !c.opts.Serving()) && t.lent[s.id] == nil {
+	if t.ended[s.ID] || t.before[s.ID] || (t.ending || c.opts.Serving != nil && !c.opts.Serving()) && t.lent[s.ID] == nil {
 		t.mu.Unlock()
 		return nil, locktable.Lost
 	}
-	state := t.desk.Ask(s.id, s.slots, s.what > stepNow, time.Now().Add(turnLease), func() { woken <- struct{}{} })
-	if state == locktable.Waits && s.what == stepNow {
-		t.desk.End(s.id)
+	state := t.desk.Ask(s.ID, s.Slots, s.Kind > StepNow, time.Now().Add(TurnLease), func() { woken <- struct{}{} })
+	if state == locktable.Waits && s.Kind == StepNow {
+		t.desk.End(s.ID)
 		t.mu.Unlock()
 		return nil, state
 	}
 	if !t.looks {
 		t.looks = true
-		time.AfterFunc(turnLook, c.endOld)
+		time.AfterFunc(TurnLook, c.endOld)
 	}
 	t.mu.Unlock()
 	if state == locktable.Waits {
@@ -108,18 +108,18 @@ func (c *Coordinator) enter(s *step) (*lent, locktable.State) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	l := t.lent[s.id]
+	l := t.lent[s.ID]
 	switch {
 	case l != nil && l.ends:
 		return nil, locktable.Lost
 	case l != nil && l.works:
 		return nil, locktable.Waits // the message came twice
 	case l == nil:
-		l = &lent{Txn: c.replica.NewTxn(), read: map[readKey]int{}}
+		l = &lent{Txn: c.replica.NewTxn(), read: map[KeyID]int{}}
 		if t.lent == nil {
 			t.lent = map[wire.TxnID]*lent{}
 		}
-		t.lent[s.id] = l
+		t.lent[s.ID] = l
 		t.held.Add(1)
 	}
 	l.works = true
@@ -127,11 +127,11 @@ func (c *Coordinator) enter(s *step) (*lent, locktable.State) {
 }
 
 // refusal returns why a step must not wait for its slots; "": it may.
-func (t *lending) refusal(s *step) string {
+func (t *lending) refusal(s *Step) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, l := range t.lent {
-		if l.refuses != "" && l.refuses != string(errCopying) && id != s.id && t.desk.Holds(id, s.slots) {
+		if l.refuses != "" && l.refuses != string(ErrCopying) && id != s.ID && t.desk.Holds(id, s.Slots) {
 			return l.refuses
 		}
 	}
@@ -146,14 +146,14 @@ func (c *Coordinator) keepTurn(id wire.TxnID, why string) locktable.State {
 		c.lending.setRefusal(l, why)
 		c.lending.jobs.Go(func() { l.Abort(command.Fault(why)) })
 	}
-	return c.lending.desk.Ask(id, nil, true, time.Now().Add(turnLease), nil)
+	return c.lending.desk.Ask(id, nil, true, time.Now().Add(TurnLease), nil)
 }
 
 // leave ends a step. From now on the transaction's time counts again.
 func (c *Coordinator) leave(id wire.TxnID, l *lent) {
 	c.lending.mu.Lock()
 	l.works = false
-	c.lending.desk.Ask(id, nil, true, time.Now().Add(turnLease), nil)
+	c.lending.desk.Ask(id, nil, true, time.Now().Add(TurnLease), nil)
 	drops := l.drops
 	c.lending.mu.Unlock()
 	if drops {
@@ -169,7 +169,7 @@ func (c *Coordinator) endOld() {
 	if t.looks = !t.closed && t.desk.Len() > 0; !t.looks {
 		return
 	}
-	time.AfterFunc(turnLook, c.endOld)
+	time.AfterFunc(TurnLook, c.endOld)
 	for _, id := range t.desk.Over(time.Now()) {
 		l := t.lent[id]
 		if l == nil {
@@ -185,7 +185,7 @@ func (c *Coordinator) endOld() {
 // anybody else has the turn.
 func (c *Coordinator) resolve(id wire.TxnID) {
 	if c.isDecided(id) {
-		c.storeTurn(id, 0, func(stepAnswer) {})
+		c.StoreTurn(id, 0, func(StepAnswer) {})
 	}
 	c.endTurn(id, true) // it may still be decided somewhere
 }
@@ -209,29 +209,29 @@ func (c *Coordinator) isDecided(id wire.TxnID) bool {
 			return false
 		}
 	}
-	return c.keepAgain(r).enough()
+	return c.keepAgain(r).Enough()
 }
 
-// storeTurn stores what was tried in a transaction's turn, as it was decided. Others have their turns as soon as they see
+// StoreTurn stores what was tried in a transaction's turn, as it was decided. Others have their turns as soon as they see
 // it. done is called when it is durable, and must not block. sum is that of what was decided, unless it is 0: if this node has
 // started anew, an old message may have had the commands tried once more.
-func (c *Coordinator) storeTurn(id wire.TxnID, sum uint64, done func(stepAnswer)) {
+func (c *Coordinator) StoreTurn(id wire.TxnID, sum uint64, done func(StepAnswer)) {
 	t := &c.lending
 	t.mu.Lock()
 	l := t.lent[id]
-	if l == nil || l.works || l.ends || sum != 0 && sum != sumOf(l.made) {
+	if l == nil || l.works || l.ends || sum != 0 && sum != SumOf(l.made) {
 		t.mu.Unlock()
-		done(stepAnswer{state: locktable.Lost})
+		done(StepAnswer{State: locktable.Lost})
 		return
 	}
 	l.ends = true
-	copying := l.refuses == string(errCopying) // then it takes a while yet
+	copying := l.refuses == string(ErrCopying) // then it takes a while yet
 	if !copying {
 		t.setRefusal(l, "")
 	}
 	t.jobs.Add(1)
 	t.mu.Unlock()
-	over := func(a stepAnswer) {
+	over := func(a StepAnswer) {
 		c.leading.End(l.led) // only now, as the other owners may get their parts a moment later
 		done(a)
 		t.jobs.Done()
@@ -247,18 +247,18 @@ func (c *Coordinator) storeTurn(id wire.TxnID, sum uint64, done func(stepAnswer)
 		}
 	}, func(err error) {
 		if err == nil {
-			over(stepAnswer{})
+			over(StepAnswer{})
 			return
 		}
 		t.jobs.Go(func() {
 			c.endLent(id, l, true)
-			over(stepAnswer{state: stepFailed, why: err.Error()})
+			over(StepAnswer{State: StepFailed, Why: err.Error()})
 		})
 	})
 }
 
-// sumOf returns a checksum of cells, never 0.
-func sumOf(cells []wire.KeyedCell) (sum uint64) {
+// SumOf returns a checksum of cells, never 0.
+func SumOf(cells []wire.KeyedCell) (sum uint64) {
 	for i := range cells {
 		sum += xxhash.Sum64(cells[i].Cell.Bytes())
 	}
@@ -314,8 +314,8 @@ func (c *Coordinator) closeTurns() {
 	t.mu.Lock()
 	t.ending = true
 	t.mu.Unlock()
-	for began := time.Now(); t.held.Load() > 0 && time.Since(began) < turnLease; {
-		time.Sleep(lookAgain)
+	for began := time.Now(); t.held.Load() > 0 && time.Since(began) < TurnLease; {
+		time.Sleep(PollInterval)
 	}
 	for range 2 { // what the jobs store may wait for a turn, and a turn for a job that works in it
 		t.mu.Lock()
@@ -339,15 +339,15 @@ func (c *Coordinator) ServeStep(req *peer.Request) bool {
 	return true
 }
 
-func (c *Coordinator) serveStep(node string, body []byte, stale bool, from answerer) {
+func (c *Coordinator) serveStep(node string, body []byte, stale bool, from Answerer) {
 	t := &c.lending
 	s, err := decodeStep(body)
-	if err == nil && !stale && s.what == stepLead { // also while this node stops: others are to go on
+	if err == nil && !stale && s.Kind == stepLead { // also while this node stops: others are to go on
 		c.giveLead(node, s, from)
 		return
 	}
-	if err == nil && !stale && s.what == stepStore { // at once: the parts of other slots come with it, and may share its batch
-		c.storeTurn(s.id, s.mark, func(a stepAnswer) { from.Reply(a.append(nil, &s.exec)) })
+	if err == nil && !stale && s.Kind == StepStore { // at once: the parts of other slots come with it, and may share its batch
+		c.StoreTurn(s.ID, s.Mark, func(a StepAnswer) { from.Reply(a.append(nil, &s.Exec)) })
 		return
 	}
 	t.mu.Lock()
@@ -365,39 +365,39 @@ func (c *Coordinator) serveStep(node string, body []byte, stale bool, from answe
 		t.steps.Add(1)
 		t.jobs.Go(func() {
 			defer t.steps.Add(-1)
-			c.noteCut(node, s.exec.Cut)
+			c.NoteUnreachable(node, s.Exec.Cut)
 			answer := c.takeStep(node, s)
-			from.Reply(answer.append(nil, &s.exec))
+			from.Reply(answer.append(nil, &s.Exec))
 		})
 	}
 }
 
 // takeStep carries out a step of a transaction that a node runs; "" is this one.
-func (c *Coordinator) takeStep(node string, s *step) (a stepAnswer) {
-	switch s.what {
-	case stepEnd:
-		c.endTurn(s.id, false)
+func (c *Coordinator) takeStep(node string, s *Step) (a StepAnswer) {
+	switch s.Kind {
+	case StepEnd:
+		c.endTurn(s.ID, false)
 		return a
-	case stepKeep:
-		return stepAnswer{state: c.keepTurn(s.id, s.why)}
+	case StepKeep:
+		return StepAnswer{State: c.keepTurn(s.ID, s.Why)}
 	case stepSeek:
-		return stepAnswer{made: c.recordOf(s.id)}
+		return StepAnswer{Made: c.recordOf(s.ID)}
 	case stepSettle:
 		c.settle()
 		return a
 	}
 	if why := c.lending.refusal(s); why != "" {
-		return stepAnswer{state: stepRefused, why: why}
+		return StepAnswer{State: StepRefused, Why: why}
 	}
 	l, state := c.enter(s)
 	if state != locktable.Granted {
-		return stepAnswer{state: state}
+		return StepAnswer{State: state}
 	}
-	defer c.leave(s.id, l)
-	if !c.leadTurn(l, s.slots) {
-		return stepAnswer{state: locktable.Lost}
+	defer c.leave(s.ID, l)
+	if !c.leadTurn(l, s.Slots) {
+		return StepAnswer{State: locktable.Lost}
 	}
-	if len(s.exec.Commands) == 0 {
+	if len(s.Exec.Commands) == 0 {
 		return a
 	}
 	return c.try(l, node, s)

@@ -23,7 +23,7 @@ func TestOrderAfterRefusal(t *testing.T) {
 				for _, n := range []*node{out, r.nodes[p.Owners[1]], r.nodes[p.Owners[2]]} {
 					run(n, "SET k old")
 					time.Sleep(time.Second)
-					n.others(n.View().Ring, p) // it prefers the last owner, and so tells it from the first in line
+					n.RankedOwners(n.View().Ring, p) // it prefers the last owner, and so tells it from the first in line
 					n.chooser.sets[p.Set].order = slices.DeleteFunc([]string{p.Owners[0], p.Owners[2], p.Owners[1]}, func(o string) bool { return o == n.name })
 					r.setFate(func(_, to string, kind uint8) fate {
 						switch {
@@ -91,7 +91,7 @@ func TestOrderAfterOwnRefusal(t *testing.T) {
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]
 		run(n, "SET k old")
-		n.others(n.View().Ring, p)
+		n.RankedOwners(n.View().Ring, p)
 		n.chooser.sets[p.Set].order = []string{p.Owners[2], p.Owners[1]}
 		r.setFate(only(p.Owners[1], wire.KindExec, fate{delay: 50 * time.Millisecond}))
 		r.setFull(n.name, true)
@@ -111,7 +111,7 @@ func TestLargeReadsBeforeWrite(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		run := r.pipelines(false)
 		out, _ := r.outsider("{k}")
-		value := strings.Repeat("x", maxReplies*2/3)
+		value := strings.Repeat("x", MaxReplyBytes*2/3)
 		for _, c := range run(out, "SET {k}a "+value, "SET {k}b "+value) {
 			if c.Err != nil {
 				t.Fatal(c.Err)

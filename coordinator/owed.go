@@ -96,8 +96,8 @@ func (o *owed) add(all []*unsure) {
 	})
 }
 
-// withOwed returns cells with what others have to get together with them.
-func (c *Coordinator) withOwed(cells []wire.KeyedCell) []wire.KeyedCell {
+// WithPiggyback returns cells with what others have to get together with them.
+func (c *Coordinator) WithPiggyback(cells []wire.KeyedCell) []wire.KeyedCell {
 	if c.owed.some.Load() == 0 {
 		return cells
 	}

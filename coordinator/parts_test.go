@@ -25,11 +25,11 @@ func TestEstimate(t *testing.T) {
 		}
 		for range rapid.IntRange(1, 50).Draw(t, "answers") {
 			e.observe(time.Duration(rapid.Int64Range(0, int64(time.Minute)).Draw(t, "took")))
-			if l := e.late(); l < minLate || l > maxLate {
+			if l := e.late(); l < minLate || l > MaxHedgeDelay {
 				t.Fatal(l)
 			}
 		}
-		usual := time.Duration(rapid.Int64Range(int64(minLate), int64(maxLate/2)).Draw(t, "usual"))
+		usual := time.Duration(rapid.Int64Range(int64(minLate), int64(MaxHedgeDelay/2)).Draw(t, "usual"))
 		for range 200 {
 			e.observe(usual)
 		}

@@ -12,26 +12,26 @@ import (
 // This file is about how long requests are waited for. Where the time of one is over: whether
 // it is worth waiting for longer, and whose fault it is.
 
-// limits say how long a request is waited for.
-type limits struct {
-	deadline time.Time
-	last     time.Time // the deadline while the nodes that it needs are busy; not before deadline
+// Limits say how long a request is waited for.
+type Limits struct {
+	Deadline time.Time
+	Last     time.Time // the deadline while the nodes that it needs are busy; not before deadline
 }
 
-// atLeast returns the deadline of a request that was held up: it still gets so much time
+// AtLeast returns the deadline of a request that was held up: it still gets so much time
 // from now on, but not beyond last.
-func (l limits) atLeast(left time.Duration, now time.Time) time.Time {
-	return later(l.deadline, earlier(l.last, now.Add(left)))
+func (l Limits) AtLeast(left time.Duration, now time.Time) time.Time {
+	return Later(l.Deadline, Earlier(l.Last, now.Add(left)))
 }
 
-// extend gives a request more time.
-func (l *limits) extend(by time.Duration) {
-	l.deadline = l.deadline.Add(by)
-	l.last = later(l.last, l.deadline)
+// Extend gives a request more time.
+func (l *Limits) Extend(by time.Duration) {
+	l.Deadline = l.Deadline.Add(by)
+	l.Last = Later(l.Last, l.Deadline)
 }
 
-// deadline returns when a request that starts now must be answered.
-func (c *Coordinator) deadline(ctx context.Context, now time.Time) time.Time {
+// Deadline returns when a request that starts now must be answered.
+func (c *Coordinator) Deadline(ctx context.Context, now time.Time) time.Time {
 	end := now.Add(c.opts.Timeout)
 	if t, ok := ctx.Deadline(); ok && t.Before(end) {
 		return t
@@ -39,18 +39,18 @@ func (c *Coordinator) deadline(ctx context.Context, now time.Time) time.Time {
 	return end
 }
 
-// bounds returns the limits of a request that starts now. One that was passed on, and has
+// Bounds returns the limits of a request that starts now. One that was passed on, and has
 // waited here for its turn, gets new time from now on: the node that waits for it was told
 // that this one is busy.
-func (c *Coordinator) bounds(ctx context.Context, now time.Time) limits {
-	l := limits{c.deadline(ctx, now), now.Add(wire.MaxBusy)}
+func (c *Coordinator) Bounds(ctx context.Context, now time.Time) Limits {
+	l := Limits{c.Deadline(ctx, now), now.Add(wire.MaxBusy)}
 	if u, ok := ctx.(until); ok {
-		l.last = earlier(l.last, u.last)
+		l.Last = Earlier(l.Last, u.last)
 		if u.end.Sub(now) < c.opts.Timeout/4 {
-			l.deadline = l.atLeast(c.opts.Timeout, now)
+			l.Deadline = l.AtLeast(c.opts.Timeout, now)
 		}
 	}
-	l.last = later(l.last, l.deadline)
+	l.Last = Later(l.Last, l.Deadline)
 	return l
 }
 
@@ -61,24 +61,24 @@ const (
 	smallRequest = 1 << 20  // bytes
 )
 
-// allowance returns how much longer a request of n bytes may take.
-func allowance(n int) time.Duration {
+// TransferTime returns how much longer a request of n bytes may take.
+func TransferTime(n int) time.Duration {
 	if n < smallRequest {
 		return 0
 	}
 	return time.Duration(n) * time.Second / slowestBytes
 }
 
-// earlier returns the earlier of two times.
-func earlier(a, b time.Time) time.Time {
+// Earlier returns the earlier of two times.
+func Earlier(a, b time.Time) time.Time {
 	if b.Before(a) {
 		return b
 	}
 	return a
 }
 
-// later returns the later of two times.
-func later(a, b time.Time) time.Time {
+// Later returns the later of two times.
+func Later(a, b time.Time) time.Time {
 	if a.Before(b) {
 		return b
 	}
@@ -86,19 +86,19 @@ func later(a, b time.Time) time.Time {
 }
 
 const (
-	// backSoon is how long a request waits for nodes that have just fallen silent, where
+	// ReconnectGrace is how long a request waits for nodes that have just fallen silent, where
 	// too few others are left: on a busy machine their messages may only be late.
-	backSoon  = 300 * time.Millisecond
-	lookAgain = 20 * time.Millisecond
-	// longGone is how long there may be too few nodes until requests stop waiting for them.
-	longGone = time.Second
+	ReconnectGrace = 300 * time.Millisecond
+	PollInterval   = 20 * time.Millisecond
+	// LongOutage is how long there may be too few nodes until requests stop waiting for them.
+	LongOutage = time.Second
 )
 
-// meet waits until so many of a slot's owners, and of the nodes that stand in for them, can
+// AwaitReachable waits until so many of a slot's owners, and of the nodes that stand in for them, can
 // be reached. It does not wait if requests have met too few of them for long.
-func (c *Coordinator) meet(ctx context.Context, p *ring.Preference, standIns func(*ring.Preference) []string, need int) {
+func (c *Coordinator) AwaitReachable(ctx context.Context, p *ring.Preference, standIns func(*ring.Preference) []string, need int) {
 	for began := time.Now(); ; {
-		if c.reach(need, p.Owners) >= need || c.reach(need, p.Owners, standIns(p)) >= need {
+		if c.CountReachable(need, p.Owners) >= need || c.CountReachable(need, p.Owners, standIns(p)) >= need {
 			if c.shortSince.Load() != 0 {
 				c.shortSince.Store(0)
 			}
@@ -106,24 +106,24 @@ func (c *Coordinator) meet(ctx context.Context, p *ring.Preference, standIns fun
 		}
 		now := time.Now()
 		c.shortSince.CompareAndSwap(0, now.UnixNano())
-		if now.Sub(began) >= backSoon || now.UnixNano()-c.shortSince.Load() >= int64(longGone) || ctx.Err() != nil {
+		if now.Sub(began) >= ReconnectGrace || now.UnixNano()-c.shortSince.Load() >= int64(LongOutage) || ctx.Err() != nil {
 			return
 		}
 		select {
-		case <-time.After(lookAgain):
+		case <-time.After(PollInterval):
 		case <-ctx.Done():
 		}
 	}
 }
 
-// reach counts the nodes that can answer, this one included, up to most.
-func (c *Coordinator) reach(most int, lists ...[]string) (n int) {
+// CountReachable counts the nodes that can answer, this one included, up to most.
+func (c *Coordinator) CountReachable(most int, lists ...[]string) (n int) {
 	for _, nodes := range lists {
 		for _, node := range nodes {
 			if n == most {
 				return n
 			}
-			if at := c.peerName(node); at == "" || c.peers.Up(at) {
+			if at := c.PeerName(node); at == "" || c.peers.Up(at) {
 				n++
 			}
 		}
@@ -147,22 +147,22 @@ func (d *writeDriver) promising(now time.Time) bool {
 
 // storesHere reports whether this node's replica is only busy, or lets work wait for a transaction's turn.
 func (c *Coordinator) storesHere(now time.Time) bool {
-	return c.stores("", now) || c.lending.held.Load() > 0
+	return c.Progressing("", now) || c.lending.held.Load() > 0
 }
 
 // blame makes this node pass itself over for a while if the caller has waited in vain for
-// its own replica: the batch has been stuck at a stage for at least fairWait, and the
+// its own replica: the batch has been stuck at a stage for at least FairWait, and the
 // replica is not busy with other work.
 func (d *writeDriver) blame(now time.Time, at stage, since time.Time, why error) {
-	d.mu.Lock()
-	own := d.stage == at && d.open > 0 && now.Sub(since) >= fairWait
-	d.mu.Unlock()
+	d.Mu.Lock()
+	own := d.stage == at && d.open > 0 && now.Sub(since) >= FairWait
+	d.Mu.Unlock()
 	if own && !d.c.storesHere(now) {
-		d.c.passOver("", why)
+		d.c.Degrade("", why)
 	}
 }
 
 var (
 	errOverdue  = errors.New("the local replica does not get to it")
-	errSlowDisk = errors.New("the disk does not answer in time")
+	ErrSlowDisk = errors.New("the disk does not answer in time")
 )

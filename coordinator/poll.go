@@ -40,7 +40,7 @@ func (p *poll) ask(now time.Time, o outlook) bool {
 	node := p.targets[p.next]
 	p.next++
 	p.tally.ask(p.next)
-	p.late = later(p.late, now.Add(o.lateAfter(node, wire.KindRead)))
+	p.late = Later(p.late, now.Add(o.HedgeDelay(node, wire.KindRead)))
 	return true
 }
 
@@ -48,14 +48,14 @@ func (p *poll) ask(now time.Time, o outlook) bool {
 // that can be done for any of them.
 func (p *poll) detour(owners uint64, now time.Time, o outlook) (any bool) {
 	for left := owners & p.owners &^ p.through &^ bit(0); left != 0; left &= left - 1 {
-		if pos := bits.TrailingZeros64(left); o.lends(p.sender, p.targets[pos-1]) {
+		if pos := bits.TrailingZeros64(left); o.CanProxy(p.sender, p.targets[pos-1]) {
 			p.through |= bit(pos)
 			p.tally.retry(pos)
 			any = true
 		}
 	}
 	if any {
-		p.late = later(p.late, now.Add(o.lateAfter(p.sender, wire.KindRead)))
+		p.late = Later(p.late, now.Add(o.HedgeDelay(p.sender, wire.KindRead)))
 	}
 	return any
 }
@@ -66,7 +66,7 @@ func (p *poll) widen(o outlook) {
 	for _, last := range [...]bool{false, true} {
 		for _, n := range p.fallbacks {
 			stands := o.Standing(n)
-			if n != p.self && stands != Unreachable && (stands == PassedOver) == last && len(p.targets) < maxOwners-1 {
+			if n != p.self && stands != Unreachable && (stands == PassedOver) == last && len(p.targets) < MaxOwners-1 {
 				p.targets = append(p.targets, n)
 				p.tally.admit(len(p.targets))
 			}
@@ -98,7 +98,7 @@ func (p *poll) look(now, half, next time.Time, o outlook) time.Time {
 	}
 	if !p.wide && len(p.fallbacks) > 0 {
 		if now.Before(half) {
-			next = earlier(next, half)
+			next = Earlier(next, half)
 		} else {
 			p.widen(o)
 			for n := p.tally.need - p.tally.acks(); n > 0 && p.ask(now, o); n-- {
@@ -112,7 +112,7 @@ func (p *poll) look(now, half, next time.Time, o outlook) time.Time {
 		}
 	}
 	if !p.late.IsZero() {
-		next = earlier(next, p.late)
+		next = Earlier(next, p.late)
 	}
 	return next
 }

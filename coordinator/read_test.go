@@ -96,7 +96,7 @@ func TestReadAsksR(t *testing.T) {
 				t.Fatalf("R=%d asked %d others", want+1, got)
 			}
 		}
-		first := n.others(n.View().Ring, n.View().Ring.Lookup(key("k").Slot))[0]
+		first := n.RankedOwners(n.View().Ring, n.View().Ring.Lookup(key("k").Slot))[0]
 		r.setFate(only(first, wire.KindRead, fate{cut: true}))
 		began := time.Now()
 		if _, err := n.read("k", 2); err != nil {
@@ -180,7 +180,7 @@ func TestReadHedge(t *testing.T) {
 			}
 		}
 		r.count(wire.KindRead)
-		first := n.others(n.View().Ring, n.View().Ring.Lookup(key("k").Slot))[0]
+		first := n.RankedOwners(n.View().Ring, n.View().Ring.Lookup(key("k").Slot))[0]
 		r.setFate(only(first, wire.KindRead, fate{delay: 200 * time.Millisecond}))
 		began := time.Now()
 		if _, err := n.read("k", 2); err != nil {
@@ -199,7 +199,7 @@ func TestReadHedge(t *testing.T) {
 			}
 			time.Sleep(30 * time.Millisecond)
 		}
-		if now := n.others(n.View().Ring, n.View().Ring.Lookup(key("k").Slot))[0]; now == first {
+		if now := n.RankedOwners(n.View().Ring, n.View().Ring.Lookup(key("k").Slot))[0]; now == first {
 			t.Fatalf("%s is still asked first", first)
 		}
 	})

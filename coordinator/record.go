@@ -21,14 +21,14 @@ const (
 	recordAge = 3 * time.Second
 	// settleWithin bounds how long that node waits.
 	settleWithin = 3 * time.Second
-	// forgetEvery is how often a node has the records of its transactions forgotten: their messages travel together.
-	forgetEvery = 20 * time.Millisecond
+	// ForgetEvery is how often a node has the records of its transactions forgotten: their messages travel together.
+	ForgetEvery = 20 * time.Millisecond
 	// recordTick is how often a node looks for such records.
 	recordTick = time.Second
 )
 
-// keeping is a record, and who keeps it.
-type keeping struct {
+// Keeping is a record, and who keeps it.
+type Keeping struct {
 	c      *Coordinator
 	record *wire.CommitRecord
 	need   int
@@ -40,31 +40,31 @@ type keeping struct {
 	over  bool     // it is to be forgotten
 }
 
-// keepers returns the other nodes that can keep a record, the best first: first those that have just answered. If they
+// Keepers returns the other nodes that can keep a record, the best first: first those that have just answered. If they
 // are too few, it waits for more, but not for long: their messages may only be late.
-func (c *Coordinator) keepers(answered []string, need int) []string {
-	for began := time.Now(); ; time.Sleep(lookAgain) {
+func (c *Coordinator) Keepers(answered []string, need int) []string {
+	for began := time.Now(); ; time.Sleep(PollInterval) {
 		v, nodes := c.views.View(), slices.Clone(answered)
 		for _, least := range []Standing{Fit, Suspected, PassedOver} {
 			for _, m := range v.Ring.Members() {
-				if m.Name != c.opts.Self && c.standing(&v, m.Name, nodes) == least {
+				if m.Name != c.opts.Self && c.HealthIn(&v, m.Name, nodes) == least {
 					nodes = append(nodes, m.Name)
 				}
 			}
 		}
-		if len(nodes) >= need-1 || time.Since(began) >= backSoon {
+		if len(nodes) >= need-1 || time.Since(began) >= ReconnectGrace {
 			return nodes
 		}
 	}
 }
 
-// keep has a record kept by this node and others, and waits until enough have it, or the time is over.
-func (c *Coordinator) keep(r *wire.CommitRecord, others []string, need int, until time.Time) *keeping {
-	k := &keeping{c: c, record: r, need: need, news: make(chan struct{}, 1)}
+// Keep has a record kept by this node and others, and waits until enough have it, or the time is over.
+func (c *Coordinator) Keep(r *wire.CommitRecord, others []string, need int, until time.Time) *Keeping {
+	k := &Keeping{c: c, record: r, need: need, news: make(chan struct{}, 1)}
 	k.open++
 	c.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { k.answered("", err) }})
 	body, more := wire.AppendCommitRecord(nil, r), 0
-	for !k.enough() && time.Now().Before(until) {
+	for !k.Enough() && time.Now().Before(until) {
 		for len(others) > 0 && k.asks(need+more) {
 			node := others[0]
 			others = others[1:]
@@ -73,7 +73,7 @@ func (c *Coordinator) keep(r *wire.CommitRecord, others []string, need int, unti
 		if k.isHopeless(len(others)) {
 			break
 		}
-		if !k.wait(min(maxLate, time.Until(until))) { // one more each time that it takes long
+		if !k.wait(min(MaxHedgeDelay, time.Until(until))) { // one more each time that it takes long
 			more++
 		}
 	}
@@ -81,9 +81,9 @@ func (c *Coordinator) keep(r *wire.CommitRecord, others []string, need int, unti
 }
 
 // keepAgain is keep for a record that was left behind: too few nodes may have it.
-func (c *Coordinator) keepAgain(r *wire.CommitRecord) *keeping {
+func (c *Coordinator) keepAgain(r *wire.CommitRecord) *Keeping {
 	need := quorum(0, c.opts.W, len(c.views.View().Ring.Members()))
-	return c.keep(r, c.keepers(nil, need), need, time.Now().Add(c.opts.Timeout+bulkTime(r.Cells)))
+	return c.Keep(r, c.Keepers(nil, need), need, time.Now().Add(c.opts.Timeout+bulkTime(r.Cells)))
 }
 
 // bulkTime returns how much longer cells may take to reach another node's disk, if some are very large collections.
@@ -95,7 +95,7 @@ func bulkTime(cells []wire.KeyedCell) time.Duration {
 }
 
 // asks reports whether another node has to be asked, so that n may keep the record.
-func (k *keeping) asks(n int) bool {
+func (k *Keeping) asks(n int) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if len(k.nodes)+k.open >= n {
@@ -106,14 +106,14 @@ func (k *keeping) asks(n int) bool {
 }
 
 // isHopeless reports whether too few will keep the record, even if so many more are asked.
-func (k *keeping) isHopeless(more int) bool {
+func (k *Keeping) isHopeless(more int) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return len(k.nodes)+k.open+more < k.need
 }
 
 // wait reports whether an answer comes within some time.
-func (k *keeping) wait(most time.Duration) bool {
+func (k *Keeping) wait(most time.Duration) bool {
 	timer := time.NewTimer(most)
 	defer timer.Stop()
 	select {
@@ -124,7 +124,7 @@ func (k *keeping) wait(most time.Duration) bool {
 	}
 }
 
-func (k *keeping) answered(node string, err error) {
+func (k *Keeping) answered(node string, err error) {
 	k.mu.Lock()
 	k.open--
 	if err == nil {
@@ -141,14 +141,14 @@ func (k *keeping) answered(node string, err error) {
 	}
 }
 
-func (k *keeping) enough() bool {
+func (k *Keeping) Enough() bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return len(k.nodes) >= k.need
 }
 
-// forget has all nodes forget the record: its parts are stored. Nobody waits for that.
-func (k *keeping) forget() {
+// Forget has all nodes forget the record: its parts are stored. Nobody waits for that.
+func (k *Keeping) Forget() {
 	k.mu.Lock()
 	k.over = true
 	nodes := slices.Clone(k.nodes)
@@ -161,7 +161,7 @@ func (k *keeping) forget() {
 	}
 }
 
-func (k *keeping) forgetAt(node string) {
+func (k *Keeping) forgetAt(node string) {
 	nothing := wire.CommitRecord{ID: k.record.ID}
 	k.c.peers.Call(node, peer.Foreground, wire.KindCommitRecord, wire.AppendCommitRecord(nil, &nothing), time.Now().Add(k.c.opts.Timeout), func(peer.Reply) {})
 }
@@ -171,17 +171,17 @@ func (x *Exec) allOK() bool {
 	return !slices.ContainsFunc(x.Commands, func(cmd Command) bool { return cmd.Err != nil || string(cmd.Reply) != "+OK\r\n" })
 }
 
-// store stores cells that a transaction has written, each at W of its owners, and reports whether they are.
-func (c *Coordinator) store(ctx context.Context, cells []wire.KeyedCell, w int) bool {
+// Store stores cells that a transaction has written, each at W of its owners, and reports whether they are.
+func (c *Coordinator) Store(ctx context.Context, cells []wire.KeyedCell, w int) bool {
 	parts := make([]command.Request, len(cells))
 	for i := range cells {
 		parts[i] = command.StoreCellRequest(&cells[i])
 	}
-	return c.send(ctx, parts, Command{Class: Blind, Together: true}, w)
+	return c.Send(ctx, parts, Command{Class: Blind, Together: true}, w)
 }
 
-// send has commands carried out that are all like one, but for their words, and reports whether all have answered OK.
-func (c *Coordinator) send(ctx context.Context, commands []command.Request, like Command, w int) bool {
+// Send has commands carried out that are all like one, but for their words, and reports whether all have answered OK.
+func (c *Coordinator) Send(ctx context.Context, commands []command.Request, like Command, w int) bool {
 	groups := map[string][]Command{}
 	for _, words := range commands {
 		like.Key = wire.Key{Slot: ring.Slot(words.Args[1]), DB: words.DB, Key: words.Args[1]}
@@ -196,7 +196,7 @@ func (c *Coordinator) send(ctx context.Context, commands []command.Request, like
 		x := Exec{Proto: command.RESP2, W: w, Commands: some}
 		if node == "" {
 			now := time.Now()
-			c.runLocal(until{Context: ctx, begin: now.Add(startWithin), end: now.Add(c.opts.Timeout), last: now.Add(endWithin)}, &x)
+			c.RunLocal(until{Context: ctx, begin: now.Add(startWithin), end: now.Add(c.opts.Timeout), last: now.Add(endWithin)}, &x)
 		} else {
 			c.Forward(ctx, node, &x)
 		}
@@ -233,11 +233,11 @@ func (c *Coordinator) finish(ctx context.Context, age time.Duration) {
 		}
 		if err != nil {
 			c.log.Error("a transaction's record is given up: other nodes keep it too", "err", err)
-			(&keeping{c: c, record: &r}).forget()
+			(&Keeping{c: c, record: &r}).Forget()
 			continue
 		}
-		if k := c.keepAgain(&r); k.enough() && c.store(ctx, r.Cells, 0) {
-			k.forget()
+		if k := c.keepAgain(&r); k.Enough() && c.Store(ctx, r.Cells, 0) {
+			k.Forget()
 		}
 	}
 }
@@ -261,7 +261,7 @@ func (c *Coordinator) settle() {
 // that, but not for long. A node does so before it takes commands, else its clients could see half of one, and when another
 // node falls silent, before it leads the slots of that one.
 func (c *Coordinator) Settle() {
-	c.askMembers(&step{what: stepSettle}, settleWithin, func(stepAnswer) bool { return false })
+	c.askMembers(&Step{Kind: stepSettle}, settleWithin, func(StepAnswer) bool { return false })
 }
 
 // recordOf returns what a transaction has written, if this node has its record.
@@ -275,15 +275,15 @@ func (c *Coordinator) recordOf(id wire.TxnID) []wire.KeyedCell {
 
 // seek returns what a transaction has written, if any node has its record.
 func (c *Coordinator) seek(id wire.TxnID) (cells []wire.KeyedCell) {
-	c.askMembers(&step{id: id, what: stepSeek}, c.opts.Timeout, func(a stepAnswer) bool {
-		cells = a.made
+	c.askMembers(&Step{ID: id, Kind: stepSeek}, c.opts.Timeout, func(a StepAnswer) bool {
+		cells = a.Made
 		return len(cells) > 0
 	})
 	return cells
 }
 
 // askMembers has all nodes that can be reached carry out a step, this one included, until take accepts an answer.
-func (c *Coordinator) askMembers(s *step, within time.Duration, take func(stepAnswer) bool) {
+func (c *Coordinator) askMembers(s *Step, within time.Duration, take func(StepAnswer) bool) {
 	r := c.views.View().Ring
 	if r == nil {
 		return
@@ -291,16 +291,16 @@ func (c *Coordinator) askMembers(s *step, within time.Duration, take func(stepAn
 	over := time.NewTimer(within)
 	defer over.Stop()
 	members := r.Members()
-	answers, asked := make(chan stepAnswer, len(members)), 0
+	answers, asked := make(chan StepAnswer, len(members)), 0
 	for _, m := range members {
-		node := c.peerName(m.Name)
+		node := c.PeerName(m.Name)
 		if node != "" && !c.peers.Up(node) {
 			continue
 		}
 		asked++
 		own := *s
 		go func() {
-			a, _ := c.step(node, &own)
+			a, _ := c.RunStep(node, &own)
 			answers <- a
 		}()
 	}

@@ -18,12 +18,12 @@ import (
 func (c *Coordinator) Refuse(req *peer.Request) bool {
 	switch req.Kind {
 	case wire.KindRead, wire.KindScan, wire.KindRows, wire.KindCount:
-		return c.refuse(req.Kind, req.Body, req)
+		return c.RefuseUnowned(req.Kind, req.Body, req)
 	}
 	return false
 }
 
-func (c *Coordinator) refuse(kind uint8, body []byte, from answerer) bool {
+func (c *Coordinator) RefuseUnowned(kind uint8, body []byte, from Answerer) bool {
 	r := c.views.View().Ring
 	if r == nil {
 		from.Fail(wire.CodeLoading, ErrLoading.Error())

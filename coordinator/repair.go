@@ -63,7 +63,7 @@ func (q *repairs) add(node string, key wire.Key, cell *version.Cell, read time.T
 	q.mu.Lock()
 	if at, ok := q.index[name]; ok {
 		old := &q.queue[at].cell
-		q.queue[at].read = earlier(q.queue[at].read, read)
+		q.queue[at].read = Earlier(q.queue[at].read, read)
 		q.bytes -= len(old.Cell.Bytes())
 		old.Cell = version.Merge(old.Cell, cell)
 		q.bytes += len(old.Cell.Bytes())
@@ -138,12 +138,12 @@ func (c *Coordinator) healAll(all []repair, deadline time.Time) {
 		until := deadline
 		rest := all[:0]
 		for _, r := range all {
-			if r.node != node || size > softFrame {
+			if r.node != node || size > SoftFrameBytes {
 				rest = append(rest, r)
 				continue
 			}
 			mine = append(mine, r.cell)
-			until = earlier(until, r.over())
+			until = Earlier(until, r.over())
 			size += len(r.cell.Key.Key) + len(r.cell.Cell.Bytes())
 		}
 		all = rest

@@ -51,12 +51,12 @@ func (d *writeDriver) applied() {
 		}
 	}
 	d.gather()
-	d.mu.Lock()
+	d.Mu.Lock()
 	d.born = time.Now()
 	// Where this node was slow, the others still get time to answer.
-	d.deadline = later(d.deadline, d.born.Add(d.c.opts.Timeout/4))
-	d.extend(allowance(size))
-	d.mu.Unlock()
+	d.Deadline = Later(d.Deadline, d.born.Add(d.c.opts.Timeout/4))
+	d.Extend(TransferTime(size))
+	d.Mu.Unlock()
 	for g := range d.groups {
 		d.replicate(g)
 	}
@@ -65,12 +65,12 @@ func (d *writeDriver) applied() {
 			k.done(0)
 		}
 	}
-	d.mu.Lock()
+	d.Mu.Lock()
 	d.stage = sent
 	if d.open == 0 || d.overdue {
-		d.nudge()
+		d.Wake()
 	}
-	d.mu.Unlock()
+	d.Mu.Unlock()
 }
 
 // delta is what one operation wrote to its key.
@@ -109,23 +109,23 @@ func merged(all []delta) *version.Cell {
 func (d *writeDriver) replicate(g int) {
 	group := &d.groups[g]
 	written := d.encode(group)
-	d.mu.Lock()
+	d.Mu.Lock()
 	if !written { // nothing has to be stored
 		group.result = enough
 		d.open--
-		d.mu.Unlock()
+		d.Mu.Unlock()
 		return
 	}
 	now, first := time.Now(), len(d.legs)
-	group.more, group.over = allowance(len(group.body)), d.born.Add(wire.OpLifetime)
+	group.more, group.over = TransferTime(len(group.body)), d.born.Add(wire.OpLifetime)
 	for _, u := range group.owed {
-		group.over = earlier(group.over, u.over)
+		group.over = Earlier(group.over, u.over)
 	}
 	d.c.counters.missed.Add(uint64(group.lost + group.start(now, d.c)))
 	d.awaitCounters(group)
 	d.prepare(g, now)
 	legs := d.legs[first:]
-	d.mu.Unlock()
+	d.Mu.Unlock()
 	d.send(legs)
 }
 
@@ -154,7 +154,7 @@ func (d *writeDriver) encode(g *writeGroup) bool {
 		to, size := from, 0
 		for ; to < len(d.cells); to++ {
 			more := len(d.cells[to].Cell.Bytes())
-			goesOn := size < softFrame || d.cells[to].Key.Slot == d.cells[to-1].Key.Slot && size+more <= maxTogetherBytes
+			goesOn := size < SoftFrameBytes || d.cells[to].Key.Slot == d.cells[to-1].Key.Slot && size+more <= maxTogetherBytes
 			if to > from && !goesOn {
 				break
 			}
@@ -172,7 +172,7 @@ func (d *writeDriver) encode(g *writeGroup) bool {
 func (d *writeDriver) prepare(g int, now time.Time) {
 	group := &d.groups[g]
 	for to := group.tally.unsent(); to != 0; to &= to - 1 {
-		d.legs = grow(d.legs)
+		d.legs = Grow(d.legs)
 		l := d.legs[len(d.legs)-1]
 		if l == nil {
 			l = &writeLeg{d: d}
@@ -181,9 +181,9 @@ func (d *writeDriver) prepare(g int, now time.Time) {
 		}
 		pos := bits.TrailingZeros64(to)
 		group.legs[pos].open++
-		*l = writeLeg{leg: group.legs[pos], d: d, group: g, pos: pos, sent: now, deadline: d.deadline, done: l.done, parts: len(group.ends)}
+		*l = writeLeg{leg: group.legs[pos], d: d, group: g, pos: pos, sent: now, deadline: d.Deadline, done: l.done, parts: len(group.ends)}
 		if l.hint || l.again || l.through { // a late copy still gets its time, unless it is too old
-			l.deadline = earlier(group.over, later(l.deadline, now.Add(d.c.opts.Timeout+group.more)))
+			l.deadline = Earlier(group.over, Later(l.deadline, now.Add(d.c.opts.Timeout+group.more)))
 		}
 		if l.hint && !l.again {
 			d.c.counters.hintsSent.Add(1)
@@ -204,9 +204,9 @@ func (d *writeDriver) send(legs []*writeLeg) {
 			if from = to; l.kind() == wire.KindHint {
 				body = wire.AppendHinted(make([]byte, 0, len(body)+maxHintHeader), l.owner, l.must, body)
 			}
-			d.hold()
+			d.Hold()
 			if l.through {
-				d.c.callThrough(g.sender, l.node, l.kind(), body, l.deadline, l.done)
+				d.c.CallProxied(g.sender, l.node, l.kind(), body, l.deadline, l.done)
 			} else {
 				d.c.peers.Call(l.node, peer.Foreground, l.kind(), body, l.deadline, l.done)
 			}
@@ -218,17 +218,17 @@ func (d *writeDriver) send(legs []*writeLeg) {
 // answered when all of its frames have their answers.
 func (l *writeLeg) answered(r peer.Reply) {
 	d := l.d
-	d.mu.Lock()
+	d.Mu.Lock()
 	if l.err == nil {
 		l.err = r.Err
 	}
 	d.hear(r.Body)
 	if l.parts--; l.parts > 0 {
-		d.mu.Unlock()
-		d.release()
+		d.Mu.Unlock()
+		d.Release()
 		return
 	}
-	now, err, late := time.Now(), l.err, d.gone
+	now, err, late := time.Now(), l.err, d.Gone
 	group := &d.groups[l.group]
 	first, watched := len(d.legs), len(group.waits) > 0 && !l.through
 	group.legs[l.pos].open--
@@ -245,34 +245,34 @@ func (l *writeLeg) answered(r peer.Reply) {
 		owed = group.unsure(d.born.Add(wire.OpLifetime))
 		group.owes, group.owed = true, append(group.owed, owed...)
 	}
-	d.mu.Unlock()
+	d.Mu.Unlock()
 	d.c.owed.add(owed)
 	if err == nil {
-		d.c.storing(l.node).note(now)
+		d.c.WriteWindow(l.node).NoteProgress(now)
 		d.claims.of(l.node).note(now)
 	}
 	d.claims.of(l.node).done(now.Sub(l.sent) - wire.SyncTime(r.Body))
 	if watched || err != nil && !l.through {
-		d.c.observe(l.node, l.kind(), l.sent, err)
+		d.c.Observe(l.node, l.kind(), l.sent, err)
 	}
 	if err == nil && late {
 		d.c.counters.stragglers.Add(1)
 	}
 	d.send(next)
 	if err != nil {
-		d.nudge() // the next fallback may be late too, or there is nothing left to wait for
+		d.Wake() // the next fallback may be late too, or there is nothing left to wait for
 	}
-	d.release()
+	d.Release()
 }
 
 // durable takes the local replica's own answer, on a lane or its syncer.
 func (d *writeDriver) durable(err error) {
-	defer d.release()
-	d.mu.Lock()
+	defer d.Release()
+	d.Mu.Lock()
 	if d.stage == queued { // it has refused the batch
 		d.stage, d.refusal, d.open = refused, err, 0
-		d.nudge()
-		d.mu.Unlock()
+		d.Wake()
+		d.Mu.Unlock()
 		d.claims.end()
 		return
 	}
@@ -285,10 +285,10 @@ func (d *writeDriver) durable(err error) {
 		}
 	}
 	next := d.legs[first:]
-	d.mu.Unlock()
+	d.Mu.Unlock()
 	own := d.claims.of("")
 	if err == nil {
-		d.c.storing("").note(now)
+		d.c.WriteWindow("").NoteProgress(now)
 		own.note(now)
 	}
 	own.done(d.born.Sub(d.began))
@@ -307,7 +307,7 @@ func (d *writeDriver) settle(g, pos int, err error, now time.Time) {
 		group.tally.answer(pos, true)
 	case group.retry(pos, err, now, d.c):
 	default:
-		if codeOf(err) == wire.CodeRefused {
+		if CodeOf(err) == wire.CodeRefused {
 			d.full = err.(*peer.RemoteError).Text
 		}
 		if group.legs[pos].hint {
@@ -348,6 +348,6 @@ func (d *writeDriver) decide(g int) {
 		}
 	}
 	if d.open--; d.open == 0 && d.stage != queued {
-		d.nudge()
+		d.Wake()
 	}
 }

@@ -11,8 +11,8 @@ import (
 // maxTries bounds how often a command is sent to some node.
 const maxTries = 8
 
-// sendsStandIn reports whether node is to run a command as a stand-in.
-func (c *Coordinator) sendsStandIn(v *View, slot uint16, node string) bool {
+// NeedsStandIn reports whether node is to run a command as a stand-in.
+func (c *Coordinator) NeedsStandIn(v *View, slot uint16, node string) bool {
 	if v.Ring == nil {
 		return false
 	}
@@ -62,8 +62,8 @@ func (d *forwardDriver) abandon(i int32) {
 // retry passes the commands in todo on to the next nodes. Where little time is left it
 // extends the deadline, because a busy node may say late that it has not begun.
 func (d *forwardDriver) retry(now time.Time) {
-	if timeout := d.c.opts.Timeout; len(d.todo) > 0 && d.deadline.Sub(now) < timeout*3/4 {
-		d.deadline = d.atLeast(timeout, now)
+	if timeout := d.c.opts.Timeout; len(d.todo) > 0 && d.Deadline.Sub(now) < timeout*3/4 {
+		d.Deadline = d.AtLeast(timeout, now)
 	}
 	for len(d.todo) > 0 {
 		to := d.next(func(i int32, err error) { d.finish(int(i), nil, err) })
@@ -88,7 +88,7 @@ func (d *forwardDriver) next(failed func(i int32, err error)) (to string) {
 	for _, i := range d.todo {
 		cmd, s := &d.x.Commands[i], slots[d.x.Commands[i].Slot]
 		if !s.routed {
-			s.node, s.standIn, s.err = d.c.route(cmd.Slot, s.class, d.triedBy(s.tried))
+			s.node, s.standIn, s.err = d.c.RouteAround(cmd.Slot, s.class, d.triedBy(s.tried))
 			s.routed = true
 		}
 		err := s.err
@@ -154,7 +154,7 @@ func (d *forwardDriver) runHere(index []int32) {
 	for _, i := range index {
 		sub.Commands = append(sub.Commands, d.x.Commands[i])
 	}
-	d.c.runLocal(until{Context: d.ctx, begin: d.last, end: d.deadline, last: d.last}, &sub)
+	d.c.RunLocal(until{Context: d.ctx, begin: d.Last, end: d.Deadline, last: d.Last}, &sub)
 	for n, i := range index {
 		cmd := &sub.Commands[n]
 		if cmd.Err != nil && NotStarted(cmd.Err) {
@@ -168,11 +168,11 @@ func (d *forwardDriver) runHere(index []int32) {
 
 // nextEvent returns when the driver has to look again without any answer.
 func (d *forwardDriver) nextEvent() time.Time {
-	next := d.last // a node that does not answer at all is given up by then
-	if !time.Now().Before(d.deadline) {
+	next := d.Last // a node that does not answer at all is given up by then
+	if !time.Now().Before(d.Deadline) {
 		return next
 	}
-	next = earlier(next, d.deadline)
+	next = Earlier(next, d.Deadline)
 	for _, l := range d.legs {
 		if !l.late.IsZero() && l.late.Before(next) {
 			next = l.late

@@ -311,4 +311,4 @@ func (c *always) Run(tx *replica.Tx) error { return tx.Change(replica.Change(*c)
 func changeOf(u replica.Update) *replica.Change { return (*replica.Change)(u.Operation.(*always)) }
 
 // Passed reports whether this node passes another one over, because it failed to store something.
-func (c *Coordinator) Passed(node string) bool { return c.health.passed(c.peerName(node)) }
+func (c *Coordinator) Passed(node string) bool { return c.health.passed(c.PeerName(node)) }

@@ -24,13 +24,13 @@ const (
 // StandIns that can be reached stands in. Route fails with *NoQuorumError where there is
 // nobody, and with ErrLoading.
 func (c *Coordinator) Route(slot uint16, class Class) (node string, err error) {
-	node, _, err = c.route(slot, class, nil)
+	node, _, err = c.RouteAround(slot, class, nil)
 	return node, err
 }
 
-// route is Route among the nodes that are not in tried, and says whether the
+// RouteAround is Route among the nodes that are not in tried, and says whether the
 // node stands in.
-func (c *Coordinator) route(slot uint16, class Class, tried []string) (node string, standIn bool, err error) {
+func (c *Coordinator) RouteAround(slot uint16, class Class, tried []string) (node string, standIn bool, err error) {
 	v := c.views.View()
 	if v.Ring == nil {
 		return "", false, ErrLoading
@@ -51,39 +51,39 @@ func (c *Coordinator) route(slot uint16, class Class, tried []string) (node stri
 func (c *Coordinator) choose(v *View, p *ring.Preference, class Class, tried []string) (node string, standIn bool, err error) {
 	owners := p.Owners
 	if class != RMW {
-		if slices.Contains(owners, c.opts.Self) && c.standing(v, c.opts.Self, tried) > PassedOver {
+		if slices.Contains(owners, c.opts.Self) && c.HealthIn(v, c.opts.Self, tried) > PassedOver {
 			return "", false, nil
 		}
-		owners = c.others(v.Ring, p)
+		owners = c.RankedOwners(v.Ring, p)
 	}
-	node, standIn, ok := lead(p, owners, func(n string) Standing { return c.standing(v, n, tried) })
+	node, standIn, ok := lead(p, owners, func(n string) Standing { return c.HealthIn(v, n, tried) })
 	if !ok {
 		return "", false, &NoQuorumError{Op: "route", Need: 1}
 	}
-	return c.peerName(node), standIn, nil
+	return c.PeerName(node), standIn, nil
 }
 
-// standsIn reports whether this node, which is no present owner, may carry out a write.
+// MayStandIn reports whether this node, which is no present owner, may carry out a write.
 // told says that the node that passed the write on wants that.
-func (c *Coordinator) standsIn(v *View, p *ring.Preference, told bool) bool {
+func (c *Coordinator) MayStandIn(v *View, p *ring.Preference, told bool) bool {
 	return p.Role(c.opts.Self) != ring.None && (told || !c.ownerReachable(v, p))
 }
 
-// alive reports whether the gossip believes the node to be alive.
-func (v *View) alive(node string) bool {
+// IsAlive reports whether the gossip believes the node to be alive.
+func (v *View) IsAlive(node string) bool {
 	return v.Alive == nil || v.Alive[node]
 }
 
-// reachable appends to dst those of nodes that can be called. Nodes that the gossip
+// AppendReachable appends to dst those of nodes that can be called. Nodes that the gossip
 // believes to be dead, or that are passed over, come last. One place in a tally is left for
 // this node.
-func (c *Coordinator) reachable(dst []string, v *View, nodes []string) []string {
+func (c *Coordinator) AppendReachable(dst []string, v *View, nodes []string) []string {
 	last := 0
 	for _, n := range nodes {
-		if !c.peers.Up(n) || len(dst) == maxOwners-1 {
+		if !c.peers.Up(n) || len(dst) == MaxOwners-1 {
 			continue
 		}
-		if v.alive(n) && !c.health.passed(n) {
+		if v.IsAlive(n) && !c.health.passed(n) {
 			dst = slices.Insert(dst, len(dst)-last, n)
 			continue
 		}
@@ -101,9 +101,9 @@ type chooser struct {
 	sets map[int]*ranking
 }
 
-// others returns the present owners of p without this node, in the order in which to ask
+// RankedOwners returns the present owners of p without this node, in the order in which to ask
 // them. The slice is not to be changed.
-func (c *Coordinator) others(r *ring.Ring, p *ring.Preference) []string {
+func (c *Coordinator) RankedOwners(r *ring.Ring, p *ring.Preference) []string {
 	now, h := time.Now(), &c.chooser
 	h.mu.Lock()
 	if h.ring != r {

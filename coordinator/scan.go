@@ -106,7 +106,7 @@ func (c *Coordinator) walk(ctx context.Context, w *walk, at Position) (next Posi
 	if v.Ring == nil {
 		return at, false, ErrLoading
 	}
-	deadline := c.deadline(ctx, time.Now())
+	deadline := c.Deadline(ctx, time.Now())
 	for range maxStretches {
 		last := stretch(v.Ring, at.Slot, w.to)
 		request := wire.ScanRequest{
@@ -189,7 +189,7 @@ func slotOf(row []byte, otherwise uint16) uint16 {
 func (c *Coordinator) scanStretch(ctx context.Context, v *View, s wire.ScanRequest, all bool, deadline time.Time) ([]wire.Page, error) {
 	p := v.Ring.Lookup(s.First)
 	need := quorum(0, c.opts.R, p.Width)
-	if bereft(p, need) {
+	if QuorumLost(p, need) {
 		need = max(1, len(p.Owners)) // coming nodes cannot be scanned
 	}
 	d := scanDriver{c: c, deadline: deadline, request: s, poll: c.poll(v, p, need, "", nil)}
@@ -250,7 +250,7 @@ func (a pageAnswer) page() (wire.Page, error) {
 // patient is the outlook of a scan: a page takes longer than a read.
 type patient struct{ *Coordinator }
 
-func (patient) lateAfter(string, uint8) time.Duration { return scanLate }
+func (patient) HedgeDelay(string, uint8) time.Duration { return scanLate }
 
 // send sends the request to the owners that are to be asked now.
 func (d *scanDriver) send() {
@@ -282,7 +282,7 @@ func (d *scanDriver) run(ctx context.Context, all bool) {
 		next := d.look(now, d.deadline, d.deadline, patient{d.c})
 		d.send()
 		if d.result != pending {
-			next = earlier(soon, d.deadline)
+			next = Earlier(soon, d.deadline)
 		}
 		if !now.Before(next) || d.result != pending && d.tally.waiting() == 0 || ctx.Err() != nil {
 			return

@@ -45,7 +45,7 @@ type served struct {
 
 // execJob is one frame being served, with memory that is used again.
 type execJob struct {
-	from  answerer
+	from  Answerer
 	node  string // the node that sent it
 	came  time.Time
 	until time.Time
@@ -55,8 +55,8 @@ type execJob struct {
 	args  [][]byte
 }
 
-// answerer is the part of a *peer.Request that answers it.
-type answerer interface {
+// Answerer is the part of a *peer.Request that answers it.
+type Answerer interface {
 	Reply(body []byte)
 	Fail(code peer.Code, text string)
 	Delayed(why peer.Delay)
@@ -75,7 +75,7 @@ func (c *Coordinator) ServeExec(req *peer.Request) bool {
 	return true
 }
 
-func (c *Coordinator) serveExec(node string, body []byte, sent version.Timestamp, from answerer) {
+func (c *Coordinator) serveExec(node string, body []byte, sent version.Timestamp, from Answerer) {
 	s := &c.served
 	if c.replica.Stale(sent) {
 		// The sender has long reported that these commands may have run. To run them now,
@@ -93,12 +93,12 @@ func (c *Coordinator) serveExec(node string, body []byte, sent version.Timestamp
 	}
 	j.from, j.node = from, node
 	j.body = append(j.body[:0], body...)
-	left, err := decodeExec(j.body, &j.exec, &j.args)
+	left, err := DecodeExec(j.body, &j.exec, &j.args)
 	if err != nil {
 		from.Fail(wire.CodeMalformed, err.Error())
 		return
 	}
-	c.noteCut(node, j.exec.Cut)
+	c.NoteUnreachable(node, j.exec.Cut)
 	j.came = time.Now()
 	j.until = j.came.Add(left)
 	if !s.push(j, c) {
@@ -189,27 +189,27 @@ func (s *served) work(c *Coordinator, worker int) {
 	for j := s.take(worker); j != nil; j = s.take(worker) {
 		c.counters.served.Add(uint64(len(j.exec.Commands)))
 		markDeferrable(j.exec.Commands)
-		c.runLocal(until{Context: context.Background(), begin: j.came.Add(startWithin), end: j.until, last: j.came.Add(endWithin), from: j.node}, &j.exec)
+		c.RunLocal(until{Context: context.Background(), begin: j.came.Add(startWithin), end: j.until, last: j.came.Add(endWithin), from: j.node}, &j.exec)
 		if c.chunks.publish(&j.exec) { // the chunked replies go on using the arguments
 			j.body, j.args = nil, nil
 		}
-		j.out = appendReplies(j.out[:0], &j.exec, maxReplies)
+		j.out = AppendReplies(j.out[:0], &j.exec, MaxReplyBytes)
 		if time.Since(j.came) >= explainAfter {
 			j.from.Delayed(c.delay())
 		}
 		j.from.Reply(j.out)
 		clear(j.exec.Commands)
 		clear(j.args)
-		j.body, j.out = keepSmall(j.body), keepSmall(j.out)
+		j.body, j.out = KeepSmall(j.body), KeepSmall(j.out)
 	}
 }
 
-// maxReplies bounds a frame of replies to reads, but for its first.
-const maxReplies = 4 << 20
+// MaxReplyBytes bounds a frame of replies to reads, but for its first.
+const MaxReplyBytes = 4 << 20
 
-// runLocal runs commands on this node. Where their time is over already they
+// RunLocal runs commands on this node. Where their time is over already they
 // are not started.
-func (c *Coordinator) runLocal(ctx until, x *Exec) {
+func (c *Coordinator) RunLocal(ctx until, x *Exec) {
 	exec := *c.served.executor.Load()
 	if exec == nil || tooLate(ctx, time.Now()) {
 		for i := range x.Commands {

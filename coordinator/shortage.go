@@ -56,7 +56,7 @@ func (c *Coordinator) Shortage() error {
 	all := standings{of: map[string]Standing{}, leaving: map[string]bool{}}
 	e := ShortageError{Passes: v.Ring.Changing(), In: map[ring.Range]bool{}}
 	for _, m := range v.Ring.Members() {
-		s := c.standing(&v, m.Name, nil)
+		s := c.HealthIn(&v, m.Name, nil)
 		all.add(m.Name, s, m.Leaving)
 		switch s {
 		case Unreachable:
@@ -133,7 +133,7 @@ func (a *standings) short(p *ring.Preference, r, w int) (op string, need, can in
 			reach--
 		}
 	}
-	if need = quorum(0, r, p.Width); bereft(p, need) && owners == len(p.Owners) {
+	if need = quorum(0, r, p.Width); QuorumLost(p, need) && owners == len(p.Owners) {
 		reach += coming
 	}
 	lost = reach < need || owners == 0

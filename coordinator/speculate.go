@@ -106,7 +106,7 @@ func (s *speculation) extend(ctx context.Context, x *Exec) error {
 	predicted := s.scratch != nil && s.c.predict(s.scratch, x)
 	s.log, s.next = append(s.log, x), s.next+1
 	s.unsent.commands, s.unsent.bytes = s.unsent.commands+len(x.Commands), s.unsent.bytes+bytesOf(x)
-	if predicted && s.unsent.commands < min(len(s.log)/2, MaxCalls) && s.unsent.bytes < softFrame {
+	if predicted && s.unsent.commands < min(len(s.log)/2, MaxCalls) && s.unsent.bytes < SoftFrameBytes {
 		return nil
 	}
 	if err := s.send(ctx, len(s.log)-1); err != nil {
@@ -124,7 +124,7 @@ func (s *speculation) extend(ctx context.Context, x *Exec) error {
 
 func bytesOf(x *Exec) (n int) {
 	for i := range x.Commands {
-		n += execSize(&x.Commands[i]) + len(x.Commands[i].Reply)
+		n += EncodedSize(&x.Commands[i]) + len(x.Commands[i].Reply)
 	}
 	return n
 }
@@ -231,7 +231,7 @@ func (c *Coordinator) newScratch(made []wire.KeyedCell) *lent {
 	done := make(chan error, 1)
 	b := &replica.UpdateBatch{Txn: l.Txn, Durable: func(err error) { done <- err }}
 	for _, kc := range made {
-		if c.owns(kc.Key.Slot) {
+		if c.Owns(kc.Key.Slot) {
 			b.Ops = append(b.Ops, replica.Update{Key: kc.Key, Operation: merge{kc.Cell}, Projection: version.Projection{Head: true}, Frees: true})
 		}
 	}
@@ -252,24 +252,24 @@ func (m merge) Run(tx *replica.Tx) error {
 // predict runs those commands of x on a scratch copy whose slots this node owns, and reports whether all commands
 // have replies now.
 func (c *Coordinator) predict(scratch *lent, x *Exec) bool {
-	own, isForeign := x, func(cmd Command) bool { return !c.owns(cmd.Slot) }
+	own, isForeign := x, func(cmd Command) bool { return !c.Owns(cmd.Slot) }
 	if slices.ContainsFunc(x.Commands, isForeign) {
 		own = &Exec{Proto: x.Proto, R: x.R, W: x.W, Commands: slices.DeleteFunc(slices.Clone(x.Commands), isForeign)}
 	}
 	if len(own.Commands) > 0 {
 		now := time.Now()
-		c.runLocal(until{Context: context.Background(), begin: now.Add(startWithin), end: now.Add(c.opts.Timeout), last: now.Add(endWithin), turn: scratch}, own)
+		c.RunLocal(until{Context: context.Background(), begin: now.Add(startWithin), end: now.Add(c.opts.Timeout), last: now.Add(endWithin), turn: scratch}, own)
 	}
 	return own == x && scratch.failed.Swap(nil) == nil && !slices.ContainsFunc(x.Commands, func(cmd Command) bool { return cmd.Err != nil })
 }
 
 // copiesBulk reports whether a call copies a collection that is large at this node.
 func (c *Coordinator) copiesBulk(u Use) bool {
-	return u.Copies && c.owns(u.Key.Slot) && c.MayBeBulk(u.Key)
+	return u.Copies && c.Owns(u.Key.Slot) && c.MayBeBulk(u.Key)
 }
 
-// owns reports whether this node is a present owner of a slot.
-func (c *Coordinator) owns(slot uint16) bool {
+// Owns reports whether this node is a present owner of a slot.
+func (c *Coordinator) Owns(slot uint16) bool {
 	r := c.views.View().Ring
 	return r != nil && slices.Contains(r.Lookup(slot).Owners, c.opts.Self)
 }

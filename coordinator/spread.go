@@ -53,7 +53,7 @@ type heard struct {
 
 // store has everything stored that was decided, and reports whether it is: at the leader of each slot, and at as many owners
 // as are needed. The record is forgotten once all owners have their parts.
-func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *keeping) bool {
+func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *Keeping) bool {
 	s := &spread{c: t.c, parts: map[uint16]*part{}, open: map[string]int{}, most: t.most(cells)}
 	for i := range cells {
 		if slot := cells[i].Key.Slot; s.parts[slot] == nil {
@@ -81,7 +81,7 @@ func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *k
 	s.await()
 	stored, outdone := s.short == 0, s.outdone
 	if !stored {
-		if !t.c.store(ctx, cells, t.w) {
+		if !t.c.Store(ctx, cells, t.w) {
 			return false
 		}
 		s.failed = false
@@ -90,9 +90,9 @@ func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *k
 		for len(s.open) > 0 {
 			s.take(<-s.answers)
 		}
-		if (!stored || !s.failed || t.c.store(context.Background(), cells, t.w)) && kept != nil {
-			time.Sleep(forgetEvery - time.Duration(time.Now().UnixNano())%forgetEvery)
-			kept.forget()
+		if (!stored || !s.failed || t.c.Store(context.Background(), cells, t.w)) && kept != nil {
+			time.Sleep(ForgetEvery - time.Duration(time.Now().UnixNano())%ForgetEvery)
+			kept.Forget()
 		}
 	})
 	return t.renew(ctx, cells, outdone)
@@ -110,7 +110,7 @@ func (s *spread) send(leaders bool) {
 
 // awaitAll waits until all nodes that were sent something have answered or are down, or their time is over.
 func (s *spread) awaitAll() {
-	tick := time.NewTicker(lookAgain)
+	tick := time.NewTicker(PollInterval)
 	defer tick.Stop()
 	isUp := func(node string) bool { return node == "" || s.c.peers.Up(node) }
 	for began := time.Now(); time.Since(began) < s.most && slices.ContainsFunc(slices.Collect(maps.Keys(s.open)), isUp); {
@@ -130,17 +130,17 @@ func (s *spread) lead(t *transaction) {
 			continue
 		}
 		s.messages = append(s.messages, message{l.node, slotsOf(l.made), true, func(done func(error, []wire.Shadowed)) {
-			store := &step{id: t.leases.id, what: stepStore, mark: sumOf(l.made), left: s.most}
-			stored := func(a stepAnswer, err error) {
-				if err == nil && a.state != locktable.Granted {
+			store := &Step{ID: t.leases.id, Kind: StepStore, Mark: SumOf(l.made), Left: s.most}
+			stored := func(a StepAnswer, err error) {
+				if err == nil && a.State != locktable.Granted {
 					err = ErrRetry // its turn is over
 				}
 				done(err, nil)
 			}
 			if l.node == "" {
-				s.c.storeTurn(store.id, store.mark, func(a stepAnswer) { stored(a, nil) })
+				s.c.StoreTurn(store.ID, store.Mark, func(a StepAnswer) { stored(a, nil) })
 			} else {
-				s.c.sendStep(l.node, store, stored)
+				s.c.SendStep(l.node, store, stored)
 			}
 		}})
 	}
@@ -152,7 +152,7 @@ func (s *spread) copy(t *transaction, cells []wire.KeyedCell) {
 	for _, kc := range cells {
 		leader := t.of[kc.Key.Slot]
 		for _, o := range r.Lookup(kc.Key.Slot).Owners {
-			switch o = s.c.peerName(o); {
+			switch o = s.c.PeerName(o); {
 			case leader != nil && leader.node == o:
 			case o != "" && !s.c.peers.Up(o):
 				s.failed = true // it gets them in another way
@@ -166,7 +166,7 @@ func (s *spread) copy(t *transaction, cells []wire.KeyedCell) {
 		slices.SortStableFunc(all, func(a, b wire.KeyedCell) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
 		for len(all) > 0 {
 			n := 0 // a slot's part is one message: it is stored at once, and counts as one acknowledgement
-			for size := 0; n < len(all) && (size < softFrame || all[n].Key.Slot == all[n-1].Key.Slot); n++ {
+			for size := 0; n < len(all) && (size < SoftFrameBytes || all[n].Key.Slot == all[n-1].Key.Slot); n++ {
 				size += len(all[n].Cell.Bytes())
 			}
 			some := all[:n]
@@ -198,7 +198,7 @@ func slotsOf(cells []wire.KeyedCell) (slots []uint16) {
 // most returns how long a node may take to store what the transaction has written. That may be longer than cells may
 // otherwise be under way, as its record counts as a hint (invariant: no resurrection).
 func (t *transaction) most(cells []wire.KeyedCell) time.Duration {
-	return wire.MaxBusy + 2*allowance(t.size+t.copied) + wire.StoreTime(cells)
+	return wire.MaxBusy + 2*TransferTime(t.size+t.copied) + wire.StoreTime(cells)
 }
 
 // await waits until all parts are stored at as many owners as are needed, or that cannot be expected any more.
@@ -213,7 +213,7 @@ func (s *spread) await() {
 			}
 		case now := <-timer.C:
 			for node := range s.open {
-				if !s.c.stores(node, now) {
+				if !s.c.Progressing(node, now) {
 					return
 				}
 			}
@@ -230,7 +230,7 @@ func (s *spread) take(a heard) {
 		s.failed = true
 		return
 	}
-	s.c.storing(a.of.node).note(time.Now())
+	s.c.WriteWindow(a.of.node).NoteProgress(time.Now())
 	s.outdone = append(s.outdone, a.outdone...)
 	for _, slot := range a.of.slots {
 		p := s.parts[slot]

@@ -21,25 +21,25 @@ import (
 //   - The slot is bereft. Then reads ask coming nodes too, and see the write.
 func (c *Coordinator) standIns(p *ring.Preference, need int) []string {
 	reading := quorum(0, c.opts.R, p.Width)
-	if len(p.Coming) == 0 || !bereft(p, reading) && c.reach(need, p.Owners, p.Fallbacks()) >= need {
+	if len(p.Coming) == 0 || !QuorumLost(p, reading) && c.CountReachable(need, p.Owners, p.Fallbacks()) >= need {
 		return p.Fallbacks()
 	}
 	return p.StandIns()
 }
 
-// bereft reports whether a slot has lost so many owners for good, because they were removed or lost
+// QuorumLost reports whether a slot has lost so many owners for good, because they were removed or lost
 // their disks, that the remaining ones are no quorum even if all of them answer. Then coming
 // nodes vote in place of the lost owners, and every remaining owner has to answer a read. So a read
 // sees what was acknowledged before the loss, if a copy is left, and also what was written after it.
-func bereft(p *ring.Preference, need int) bool { return p.Groups == nil && len(p.Owners) < need }
+func QuorumLost(p *ring.Preference, need int) bool { return p.Groups == nil && len(p.Owners) < need }
 
 // answering returns the nodes that answer a read where the owners of a preference's slots
 // are too few: the fallbacks, or, where the slots are bereft, preferably the coming nodes.
 func (c *Coordinator) answering(p *ring.Preference, need int) []string {
 	switch {
-	case !bereft(p, need):
+	case !QuorumLost(p, need):
 		return p.Fallbacks()
-	case c.reach(need, p.Owners, p.Coming) >= need:
+	case c.CountReachable(need, p.Owners, p.Coming) >= need:
 		return p.Coming
 	}
 	return p.StandIns()
@@ -48,7 +48,7 @@ func (c *Coordinator) answering(p *ring.Preference, need int) []string {
 // standIn prepares the reading of keys of which too few owners can be reached. If this node is
 // no owner, it is a stand-in itself, and what it keeps counts as an answer.
 func (d *readDriver) standIn(g *readGroup) {
-	if p := d.ring.Lookup(d.items[g.items[0]].key.Slot); bereft(p, g.tally.need) && bits.OnesCount64(g.owners) == len(p.Owners) {
+	if p := d.ring.Lookup(d.items[g.items[0]].key.Slot); QuorumLost(p, g.tally.need) && bits.OnesCount64(g.owners) == len(p.Owners) {
 		g.fallbacks, g.tally.must = d.c.answering(p, g.tally.need), g.owners
 	}
 	if !g.here() && d.keptHere(g) {

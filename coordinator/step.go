@@ -11,49 +11,49 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// step is what a transaction over several slots asks of a leader of some of them.
-type step struct {
-	id   wire.TxnID
-	what stepKind
-	// mark tells a step from an older one that comes once more. Steps with commands are counted from 1 on; stepStore has
+// Step is what a transaction over several slots asks of a leader of some of them.
+type Step struct {
+	ID   wire.TxnID
+	Kind StepKind
+	// Mark tells a step from an older one that comes once more. Steps with commands are counted from 1 on; StepStore has
 	// the sum of what is to be stored, stepLead the time since which the node wants the lead.
-	mark  uint64
-	slots []uint16 // that the transaction needs of this leader; none: those that it has
-	exec  Exec     // of commands on these slots; empty: there are none
-	left  time.Duration
+	Mark  uint64
+	Slots []uint16 // that the transaction needs of this leader; none: those that it has
+	Exec  Exec     // of commands on these slots; empty: there are none
+	Left  time.Duration
 	args  [][]byte
-	why   string // of stepKeep: others are not to wait for this turn any longer, but get this error
+	Why   string // of StepKeep: others are not to wait for this turn any longer, but get this error
 }
 
-type stepKind uint8
+type StepKind uint8
 
 const (
-	stepBegin  stepKind = iota // wait for the turn, and try the commands
-	stepNow                    // the same, if nobody has it or waits for it: else it is not begun
-	stepOn                     // keep the turn, or go on waiting for it; and try the commands
-	stepKeep                   // keep the turn
-	stepStore                  // store what was tried: it was decided
-	stepEnd                    // the turn ends: nothing was decided here
+	StepBegin  StepKind = iota // wait for the turn, and try the commands
+	StepNow                    // the same, if nobody has it or waits for it: else it is not begun
+	StepOn                     // keep the turn, or go on waiting for it; and try the commands
+	StepKeep                   // keep the turn
+	StepStore                  // store what was tried: it was decided
+	StepEnd                    // the turn ends: nothing was decided here
 	stepSeek                   // answer what the transaction has written, if you have its record
 	stepSettle                 // bring all old records to their end
 	stepLead                   // let this node lead the slots, as soon as the updates are over that run alone
 	stepKinds
 )
 
-// stepFailed says that the commands could not be tried.
-const stepFailed = locktable.Lost + 1
+// StepFailed says that the commands could not be tried.
+const StepFailed = locktable.Lost + 1
 
-// stepRefused says that another transaction has had the turn for too long to wait for it.
-const stepRefused = stepFailed + 1
+// StepRefused says that another transaction has had the turn for too long to wait for it.
+const StepRefused = StepFailed + 1
 
 // stepNeverLed gives the lead of slots, as Lent does, and says that this node has not led them.
-const stepNeverLed = stepRefused + 1
+const stepNeverLed = StepRefused + 1
 
-// stepAnswer is the leader's answer.
-type stepAnswer struct {
-	state locktable.State
-	why   string           // stepFailed, stepRefused
-	made  []wire.KeyedCell // all that the transaction has written here
+// StepAnswer is the leader's answer.
+type StepAnswer struct {
+	State locktable.State
+	Why   string           // StepFailed, StepRefused
+	Made  []wire.KeyedCell // all that the transaction has written here
 }
 
 // The wire forms of KindTurn.
@@ -62,69 +62,69 @@ type stepAnswer struct {
 //	answer   state 1; if that is Lent: bytes replies, and what was written, in the form of KindApply; else why
 var errBadStep = errors.New("malformed step of a transaction")
 
-func (s *step) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(append(append(dst, s.id[:]...), byte(s.what)), s.mark)
-	dst = binary.AppendUvarint(dst, uint64(len(s.slots)))
-	for _, slot := range s.slots {
+func (s *Step) Append(dst []byte) []byte {
+	dst = binary.AppendUvarint(append(append(dst, s.ID[:]...), byte(s.Kind)), s.Mark)
+	dst = binary.AppendUvarint(dst, uint64(len(s.Slots)))
+	for _, slot := range s.Slots {
 		dst = binary.LittleEndian.AppendUint16(dst, slot)
 	}
-	if s.what == stepKeep {
-		return append(dst, s.why...)
+	if s.Kind == StepKeep {
+		return append(dst, s.Why...)
 	}
-	if len(s.exec.Commands) > 0 {
-		all := make([]int32, len(s.exec.Commands))
+	if len(s.Exec.Commands) > 0 {
+		all := make([]int32, len(s.Exec.Commands))
 		for i := range all {
 			all[i] = int32(i)
 		}
-		dst = appendExec(dst, &s.exec, all, s.left)
+		dst = AppendExec(dst, &s.Exec, all, s.Left)
 	}
 	return dst
 }
 
-func decodeStep(b []byte) (*step, error) {
-	s := &step{}
-	if len(b) < len(s.id)+1 || b[len(s.id)] >= byte(stepKinds) {
+func decodeStep(b []byte) (*Step, error) {
+	s := &Step{}
+	if len(b) < len(s.ID)+1 || b[len(s.ID)] >= byte(stepKinds) {
 		return nil, errBadStep
 	}
 	d := codec.Read(append([]byte(nil), b...))
-	copy(s.id[:], d.Take(len(s.id)))
-	s.what, s.mark = stepKind(d.Byte()), d.Uint()
-	s.slots = make([]uint16, d.Count(2))
-	for i := range s.slots {
-		s.slots[i] = d.Uint16()
-		d.Check(s.slots[i] < ring.Slots)
+	copy(s.ID[:], d.Take(len(s.ID)))
+	s.Kind, s.Mark = StepKind(d.Byte()), d.Uint()
+	s.Slots = make([]uint16, d.Count(2))
+	for i := range s.Slots {
+		s.Slots[i] = d.Uint16()
+		d.Check(s.Slots[i] < ring.Slots)
 	}
 	if d.Bad {
 		return nil, errBadStep
 	}
-	if s.what == stepKeep {
-		s.why, d.Rest = string(d.Rest), nil
+	if s.Kind == StepKeep {
+		s.Why, d.Rest = string(d.Rest), nil
 	}
 	if len(d.Rest) == 0 {
 		return s, nil
 	}
 	var err error
-	s.left, err = decodeExec(d.Rest, &s.exec, &s.args)
+	s.Left, err = DecodeExec(d.Rest, &s.Exec, &s.args)
 	return s, err
 }
 
-func (a *stepAnswer) append(dst []byte, x *Exec) []byte {
-	if dst = append(dst, byte(a.state)); a.state != locktable.Granted {
-		return append(dst, a.why...)
+func (a *StepAnswer) append(dst []byte, x *Exec) []byte {
+	if dst = append(dst, byte(a.State)); a.State != locktable.Granted {
+		return append(dst, a.Why...)
 	}
 	var replies []byte
 	if len(x.Commands) > 0 {
-		replies = appendReplies(nil, x, maxReplies)
+		replies = AppendReplies(nil, x, MaxReplyBytes)
 	}
 	dst = binary.AppendUvarint(dst, uint64(len(replies)))
-	return wire.AppendApply(append(dst, replies...), a.made)
+	return wire.AppendApply(append(dst, replies...), a.Made)
 }
 
 // decodeAnswer reads the answer to a step, and gives its commands their replies.
-func decodeAnswer(b []byte, x *Exec) (a stepAnswer, err error) {
+func decodeAnswer(b []byte, x *Exec) (a StepAnswer, err error) {
 	d := codec.Read(b)
-	if a.state = locktable.State(d.Byte()); a.state != locktable.Granted {
-		a.why = string(d.Rest)
+	if a.State = locktable.State(d.Byte()); a.State != locktable.Granted {
+		a.Why = string(d.Rest)
 		return a, nil
 	}
 	replies := append([]byte(nil), d.Bytes()...)
@@ -136,7 +136,7 @@ func decodeAnswer(b []byte, x *Exec) (a stepAnswer, err error) {
 		})
 	}
 	if err == nil {
-		a.made, err = wire.DecodeApply(d.Rest)
+		a.Made, err = wire.DecodeApply(d.Rest)
 	}
 	if d.Bad {
 		err = errBadStep

@@ -228,7 +228,7 @@ func (c *Coordinator) pageFrom(ctx context.Context, node string, s wire.ScanRequ
 		return c.replica.Scan(ctx, s)
 	}
 	answer := make(chan pageAnswer, 1)
-	c.peers.Call(node, peer.Bulk, wire.KindScan, wire.AppendScan(nil, s), c.deadline(ctx, time.Now()), func(r peer.Reply) {
+	c.peers.Call(node, peer.Bulk, wire.KindScan, wire.AppendScan(nil, s), c.Deadline(ctx, time.Now()), func(r peer.Reply) {
 		answer <- pageAnswer{body: bytes.Clone(r.Body), err: r.Err}
 	})
 	return (<-answer).page()

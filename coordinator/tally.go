@@ -2,9 +2,9 @@ package coordinator
 
 import "math/bits"
 
-// maxOwners is the most nodes that a tally can tell apart: owners, coming nodes and
+// MaxOwners is the most nodes that a tally can tell apart: owners, coming nodes and
 // fallbacks. The N of a cluster is far below it.
-const maxOwners = 64
+const MaxOwners = 64
 
 // outcome is what a tally says of its request.
 type outcome uint8
@@ -16,7 +16,7 @@ const (
 )
 
 // tally counts the answers of the nodes of one request. It is a pure value.
-// Nodes are positions, 0 to maxOwners-1. Only present owners vote, and fallbacks
+// Nodes are positions, 0 to MaxOwners-1. Only present owners vote, and fallbacks
 // once they are asked to stand in; others may be asked, and their answers change
 // nothing. A node's first answer is the one that counts.
 type tally struct {

@@ -33,8 +33,8 @@ const versionThrough peer.Version = 3
 // further ones, and then fallbacks take the owners' places.
 const maxThrough = 4096
 
-// lends reports whether a request to node can go through sender.
-func (c *Coordinator) lends(sender, node string) bool {
+// CanProxy reports whether a request to node can go through sender.
+func (c *Coordinator) CanProxy(sender, node string) bool {
 	if sender == "" || sender == node || !c.peers.Up(sender) || !c.peers.Speaks(sender, versionThrough) {
 		return false
 	}
@@ -42,7 +42,7 @@ func (c *Coordinator) lends(sender, node string) bool {
 		return false
 	}
 	v := c.views.View()
-	return v.alive(node)
+	return v.IsAlive(node)
 }
 
 // cutOff returns the owners of the commands that this node cannot reach either, though the gossip believes
@@ -58,7 +58,7 @@ func (c *Coordinator) cutOff(dst []string, x *Exec, index []int32, to string) []
 			break
 		}
 		for _, o := range v.Ring.Lookup(x.Commands[i].Slot).Owners {
-			if o != c.opts.Self && o != to && !c.peers.Up(o) && len(dst) < maxOwners && !slices.Contains(dst, o) && v.alive(o) {
+			if o != c.opts.Self && o != to && !c.peers.Up(o) && len(dst) < MaxOwners && !slices.Contains(dst, o) && v.IsAlive(o) {
 				dst = append(dst, o)
 			}
 		}
@@ -66,8 +66,8 @@ func (c *Coordinator) cutOff(dst []string, x *Exec, index []int32, to string) []
 	return dst
 }
 
-// noteCut notes what a node that passes commands on says of owners that it cannot reach.
-func (c *Coordinator) noteCut(sender string, cut []string) {
+// NoteUnreachable notes what a node that passes commands on says of owners that it cannot reach.
+func (c *Coordinator) NoteUnreachable(sender string, cut []string) {
 	if len(cut) > 0 {
 		c.cut.Store(sender, slices.Clone(cut))
 	} else if _, noted := c.cut.Load(sender); noted {
@@ -75,27 +75,27 @@ func (c *Coordinator) noteCut(sender string, cut []string) {
 	}
 }
 
-// reachableThrough appends to dst those of nodes that only sender may reach. dst already has those that
+// AppendProxied appends to dst those of nodes that only sender may reach. dst already has those that
 // can be called directly.
-func (c *Coordinator) reachableThrough(dst []string, sender string, nodes []string) []string {
+func (c *Coordinator) AppendProxied(dst []string, sender string, nodes []string) []string {
 	if sender == "" || len(dst) == len(nodes) {
 		return dst
 	}
 	for _, n := range nodes {
-		if len(dst) < maxOwners-1 && !slices.Contains(dst, n) && c.lends(sender, n) {
+		if len(dst) < MaxOwners-1 && !slices.Contains(dst, n) && c.CanProxy(sender, n) {
 			dst = append(dst, n)
 		}
 	}
 	return dst
 }
 
-// callThrough is Peers.Call through sender, which passes the request on and returns the answer.
+// CallProxied is Peers.Call through sender, which passes the request on and returns the answer.
 //
 //	request  bytes node, kind 1, left, body
 //
 // left is how many µs after it was sent the request may still be passed on. It keeps cells from being
 // sent after they have become too old (invariant: no resurrection).
-func (c *Coordinator) callThrough(sender, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
+func (c *Coordinator) CallProxied(sender, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	out := codec.AppendBytes(make([]byte, 0, len(to)+len(body)+16), []byte(to))
 	out = binary.AppendUvarint(append(out, kind), uint64(max(0, time.Until(deadline).Microseconds())))
 	c.peers.Call(sender, peer.Foreground, wire.KindProxy, append(out, body...), deadline, done)
@@ -106,7 +106,7 @@ func (c *Coordinator) PassOn(req *peer.Request) bool {
 	if req.Kind != wire.KindProxy {
 		return false
 	}
-	c.passOn(req.Body, req.Sent, req)
+	c.ServeProxy(req.Body, req.Sent, req)
 	return true
 }
 
@@ -121,12 +121,12 @@ type detour struct {
 func decodeThrough(b []byte) (r detour, ok bool) {
 	d := codec.Read(b)
 	r.to, r.kind = string(d.Bytes()), d.Byte()
-	r.left = time.Duration(min(d.Uint(), uint64(maxLeft.Microseconds()))) * time.Microsecond
+	r.left = time.Duration(min(d.Uint(), uint64(MaxTimeLeft.Microseconds()))) * time.Microsecond
 	r.body = d.Rest
 	return r, !d.Bad && (r.kind == wire.KindRead || r.kind == wire.KindApply)
 }
 
-func (c *Coordinator) passOn(body []byte, sent version.Timestamp, from answerer) {
+func (c *Coordinator) ServeProxy(body []byte, sent version.Timestamp, from Answerer) {
 	now := time.Now() // before Age: if this process is frozen in between, the request is too old to be passed on
 	r, ok := decodeThrough(body)
 	switch {

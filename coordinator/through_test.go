@@ -85,11 +85,11 @@ func TestPassOnRefuses(t *testing.T) {
 		ask := func(to string, kind uint8, age time.Duration) peer.Code {
 			answered := make(chan peer.Reply, 1)
 			asker := capture{link{r, "n2"}, func(body []byte) {
-				n.passOn(body, version.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(rep peer.Reply) { answered <- rep }))
+				n.ServeProxy(body, version.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(rep peer.Reply) { answered <- rep }))
 			}}
 			c := &Coordinator{peers: asker}
-			c.callThrough("n1", to, kind, wire.AppendApply(nil, nil), time.Now().Add(time.Second), nil)
-			return codeOf((<-answered).Err)
+			c.CallProxied("n1", to, kind, wire.AppendApply(nil, nil), time.Now().Add(time.Second), nil)
+			return CodeOf((<-answered).Err)
 		}
 		r.setDown("n3", false)
 		for _, test := range []struct {

@@ -27,7 +27,7 @@ type turns struct {
 
 // maxTogether bounds a transaction's calls on one slot: with less than MaxCalls of other slots
 // before them they fit into one frame.
-const maxTogether = maxExecCommands - MaxCalls
+const maxTogether = MaxCommands - MaxCalls
 
 var errTooLong = command.Fault(fmt.Sprintf("ERR the transaction has more than %d commands on keys of one hash slot: nothing was done to them", maxTogether))
 

@@ -30,7 +30,7 @@ var (
 
 const (
 	// turnMargin is how much of its time a transaction has to have left when it is decided.
-	turnMargin = turnLease / 4
+	turnMargin = TurnLease / 4
 	// DefaultTxnBytes is the default of [Options.MaxTxnBytes].
 	DefaultTxnBytes = 32 << 20
 	// TxnBytesLimit bounds it: a record travels in one message.
@@ -68,12 +68,12 @@ type transaction struct {
 	w       int
 	began   time.Time
 	of      map[uint16]*leader
-	leaders []*leader        // in the order of their names, in which all transactions ask them
-	size    int              // bytes that it has written
-	grows   bool             // it needs more space than it frees
-	copies  bool             // it has copied keys, as RENAME does
-	copied  int              // bytes of large collections that it has written since then; they are not in size
-	blind   map[readKey]bool // of each key that it has used: its first use was a blind write
+	leaders []*leader      // in the order of their names, in which all transactions ask them
+	size    int            // bytes that it has written
+	grows   bool           // it needs more space than it frees
+	copies  bool           // it has copied keys, as RENAME does
+	copied  int            // bytes of large collections that it has written since then; they are not in size
+	blind   map[KeyID]bool // of each key that it has used: its first use was a blind write
 	leases  *leases
 	failed  error // why a Try has failed; a script may have caught that, and gone on
 	met     int64 // leading.met when it began
@@ -86,7 +86,7 @@ type Terms struct {
 	Others int  // how many more scripts, or pops, than one share it; each counts as a transaction
 	Exact  bool // no reply is predicted
 
-	retried bool // all members send writes again that get errCopying
+	retried bool // all members send writes again that get ErrCopying
 }
 
 // Holding is what others are told who want to write to the slots of a transaction, once it has had its turn for so long.
@@ -120,7 +120,7 @@ func (c *Coordinator) Begin(w int, terms Terms) Trial {
 	c.counters.tried.Add(uint64(1 + terms.Others))
 	t := &transaction{
 		c: c, terms: terms, leases: newLeases(c, terms), w: w, began: time.Now(), met: c.leading.met.Load(),
-		of: make(map[uint16]*leader, len(terms.Slots)), blind: map[readKey]bool{},
+		of: make(map[uint16]*leader, len(terms.Slots)), blind: map[KeyID]bool{},
 	}
 	if terms.Exact {
 		return t
@@ -170,8 +170,8 @@ func (t *transaction) Try(ctx context.Context, x *Exec) error {
 func (t *transaction) try(ctx context.Context, x *Exec) error {
 	t.grows = t.grows || x.Grows
 	for _, u := range x.Uses {
-		if _, used := t.blind[readKeyOf(u.Key)]; !used {
-			t.blind[readKeyOf(u.Key)] = u.Blind
+		if _, used := t.blind[KeyIDOf(u.Key)]; !used {
+			t.blind[KeyIDOf(u.Key)] = u.Blind
 		}
 		t.copies = t.copies || u.Copies
 	}
@@ -263,8 +263,8 @@ func (t *transaction) divide(x *Exec) error {
 		if err != nil {
 			return err
 		}
-		size += execSize(&cmd)
-		cmd.StandIn = t.c.sendsStandIn(&v, cmd.Slot, cmp.Or(l.node, t.c.opts.Self))
+		size += EncodedSize(&cmd)
+		cmd.StandIn = t.c.NeedsStandIn(&v, cmd.Slot, cmp.Or(l.node, t.c.opts.Self))
 		l.exec.Proto, l.exec.R, l.exec.W, l.exec.By = x.Proto, x.R, x.W, x.By
 		if cap(l.of) == 0 { // about its share
 			l.of, l.exec.Commands = make([]int, 0, 1+len(x.Commands)/2), make([]Command, 0, 1+len(x.Commands)/2)
@@ -339,7 +339,7 @@ func (t *transaction) finish(ctx context.Context, r *wire.CommitRecord, bySlot b
 		}
 	}
 	need := quorum(t.w, t.c.opts.W, len(t.c.views.View().Ring.Members()))
-	others := t.c.keepers(first, need)
+	others := t.c.Keepers(first, need)
 	if got := 1 + len(others); got < need {
 		return &NoQuorumError{Op: "write", Need: need, Got: got}
 	}
@@ -347,10 +347,10 @@ func (t *transaction) finish(ctx context.Context, r *wire.CommitRecord, bySlot b
 	if t.copied > 0 {
 		t.leases.pause()
 	}
-	var kept *keeping
-	if !bySlot && len(slotsOf(r.Cells)) > 1 || t.size+t.copied > softFrame { // else one short message brings an owner all that belongs together
-		kept = t.c.keep(r, others, need, time.Now().Add(t.most(r.Cells)))
-		if !kept.enough() {
+	var kept *Keeping
+	if !bySlot && len(slotsOf(r.Cells)) > 1 || t.size+t.copied > SoftFrameBytes { // else one short message brings an owner all that belongs together
+		kept = t.c.Keep(r, others, need, time.Now().Add(t.most(r.Cells)))
+		if !kept.Enough() {
 			return ErrUnsure // whoever keeps it brings it to its end
 		}
 	}

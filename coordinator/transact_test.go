@@ -224,7 +224,7 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Failed())
 			}
 		}
-		time.Sleep(2 * turnLease) // the leaders have found the only record
+		time.Sleep(2 * TurnLease) // the leaders have found the only record
 		for _, want := range []bool{false, true} {
 			for name, n := range r.nodes {
 				for _, k := range []string{"a", "b", "c"} {
@@ -330,13 +330,13 @@ func TestOldStepComesAgain(t *testing.T) {
 		n := r.nodes["n1"]
 		for _, number := range []uint64{1, 2, 2, 1} {
 			x := Exec{Commands: []Command{{Slot: key("k").Slot, Class: RMW, Args: bytes.Fields([]byte("incr k")), Together: true}}}
-			n.takeStep("", &step{what: stepBegin, mark: number, slots: []uint16{key("k").Slot}, exec: x, left: time.Second})
+			n.takeStep("", &Step{Kind: StepBegin, Mark: number, Slots: []uint16{key("k").Slot}, Exec: x, Left: time.Second})
 		}
-		stored := make(chan stepAnswer, 1)
-		for _, sum := range []uint64{sumOf(nil), 0} {
-			n.storeTurn(wire.TxnID{}, sum, func(a stepAnswer) { stored <- a })
-			if a := <-stored; (a.state == locktable.Lost) != (sum != 0) {
-				t.Errorf("it is told that the sum of the cells is %d, and answers %v", sum, a.state)
+		stored := make(chan StepAnswer, 1)
+		for _, sum := range []uint64{SumOf(nil), 0} {
+			n.StoreTurn(wire.TxnID{}, sum, func(a StepAnswer) { stored <- a })
+			if a := <-stored; (a.State == locktable.Lost) != (sum != 0) {
+				t.Errorf("it is told that the sum of the cells is %d, and answers %v", sum, a.State)
 			}
 		}
 		if got := r.number(n, "k"); got != 2 {

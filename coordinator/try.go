@@ -14,21 +14,21 @@ import (
 // This file is how a leader tries the commands of a transaction that has its turn (lend.go).
 
 // try tries the commands of a step that a node has sent.
-func (c *Coordinator) try(l *lent, node string, s *step) stepAnswer {
-	if l.tried != nil && l.tried.mark > s.mark { // an old message has come once more
-		return stepAnswer{state: locktable.Lost}
+func (c *Coordinator) try(l *lent, node string, s *Step) StepAnswer {
+	if l.tried != nil && l.tried.Mark > s.Mark { // an old message has come once more
+		return StepAnswer{State: locktable.Lost}
 	}
-	if l.tried != nil && l.tried.mark == s.mark { // the answer was lost
-		copy(s.exec.Commands, l.tried.exec.Commands)
+	if l.tried != nil && l.tried.Mark == s.Mark { // the answer was lost
+		copy(s.Exec.Commands, l.tried.Exec.Commands)
 		return l.said
 	}
 	now := time.Now()
-	c.runLocal(until{Context: context.Background(), begin: now.Add(startWithin), end: now.Add(s.left), last: now.Add(endWithin), from: node, turn: l}, &s.exec)
-	for i := range s.exec.Commands {
-		l.fail(s.exec.Commands[i].Err)
+	c.RunLocal(until{Context: context.Background(), begin: now.Add(startWithin), end: now.Add(s.Left), last: now.Add(endWithin), from: node, turn: l}, &s.Exec)
+	for i := range s.Exec.Commands {
+		l.fail(s.Exec.Commands[i].Err)
 	}
-	l.tried, l.said = s, stepAnswer{made: c.withOwed(l.Writes())}
-	l.made = append(l.made, l.said.made...)
+	l.tried, l.said = s, StepAnswer{Made: c.WithPiggyback(l.Writes())}
+	l.made = append(l.made, l.said.Made...)
 	if failed := l.failed.Load(); failed != nil {
 		l.said = failedStep(*failed)
 	}
@@ -47,17 +47,17 @@ func (d *writeDriver) try() {
 	}
 	for n := range d.units {
 		if u, key := &d.units[n], d.set.keys[n].key; u.r > 0 && u.err == nil && !u.apart {
-			d.turn.read[readKeyOf(key)] = u.r
+			d.turn.read[KeyIDOf(key)] = u.r
 		}
 	}
 }
 
-type readKey struct {
+type KeyID struct {
 	db  uint8
 	key string
 }
 
-func readKeyOf(k wire.Key) readKey { return readKey{k.DB, string(k.Key)} }
+func KeyIDOf(k wire.Key) KeyID { return KeyID{k.DB, string(k.Key)} }
 
 // isScratch reports whether the turn, which may be nil, only predicts replies.
 func (l *lent) isScratch() bool { return l != nil && l.scratch }
@@ -76,11 +76,11 @@ func (l *lent) fail(err error) {
 }
 
 // failedStep returns the answer to a step after which the transaction has to abort.
-func failedStep(err error) stepAnswer {
+func failedStep(err error) StepAnswer {
 	if errors.Is(err, panics.ErrContained) {
-		return stepAnswer{state: stepRefused, why: containedText(err)}
+		return StepAnswer{State: StepRefused, Why: PanicReply(err)}
 	}
-	return stepAnswer{state: stepFailed, why: whyFailed(err)}
+	return StepAnswer{State: StepFailed, Why: whyFailed(err)}
 }
 
 // whyFailed is what the client of a transaction is told that cannot go on. It may only have wanted to read.

@@ -238,7 +238,7 @@ func (c *Coordinator) sight() (s sight) {
 		return s
 	}
 	for _, m := range s.ring.Members() {
-		s.of = append(s.of, c.standing(&v, m.Name, nil))
+		s.of = append(s.of, c.HealthIn(&v, m.Name, nil))
 	}
 	return s
 }

@@ -101,7 +101,7 @@ func (c *Coordinator) ServeWait(req *peer.Request) bool {
 	return c.serveWait(req.From.Name, req.Kind, req.Body, req)
 }
 
-func (c *Coordinator) serveWait(node string, kind uint8, body []byte, from answerer) bool {
+func (c *Coordinator) serveWait(node string, kind uint8, body []byte, from Answerer) bool {
 	switch kind {
 	case wire.KindWait, wire.KindWaitSeen:
 		m, err := waitq.DecodeMessage(body)

@@ -39,7 +39,7 @@ func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) erro
 			terms.Exact, began = true, time.Now()
 		case err != ErrRetry:
 			return err
-		case time.Since(began) >= maxWait || ctx.Err() != nil:
+		case time.Since(began) >= MaxWait || ctx.Err() != nil:
 			return ErrBusy
 		}
 		terms.Slots = t.Slots()

@@ -243,7 +243,7 @@ func (untouched) Run(*replica.Tx) error { return nil }
 // are an ack.
 func TestWriteLarge(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
-		value := string(bytes.Repeat([]byte("x"), softFrame*2/3))
+		value := string(bytes.Repeat([]byte("x"), SoftFrameBytes*2/3))
 		var batch []Write
 		for i := range 4 {
 			batch = append(batch, put(fmt.Sprint("k", i), value))
