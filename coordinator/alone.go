@@ -234,36 +234,6 @@ func (c *Coordinator) giveLead(node string, s *Step, from Answerer) {
 	})
 }
 
-// alone has this node lead the slots of those writes that must run alone, and reports whether it does.
-func (d *writeDriver) alone(writes []Write) bool {
-	r := d.c.views.View().Ring
-	if d.turn != nil { // it leads them
-		d.c.leading.doubt(d.turn.since, writes)
-	}
-	if d.turn != nil || r == nil {
-		return true
-	}
-	for i := range writes {
-		w, slot := &writes[i], writes[i].Update.Key.Slot
-		if call, ok := w.Update.Operation.(*command.Call); ok && call.Name == command.StoreCell { // it was tried alone
-			continue
-		}
-		if (w.CheckFirst || w.Together) && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) && slices.Contains(r.Lookup(slot).Owners, d.c.opts.Self) {
-			d.led = append(d.led, slot)
-		}
-	}
-	if len(d.led) == 0 {
-		return true
-	}
-	since, ok := d.c.lead(r, d.led, leadWithin)
-	if !ok {
-		d.led = d.led[:0]
-		return false
-	}
-	d.c.leading.doubt(since, writes)
-	return true
-}
-
 // doubt drops what the senders of writes have said that they hold, if another node may have led their slots since they said
 // it. since is when this node got the lead.
 func (l *leading) doubt(since int64, writes []Write) {

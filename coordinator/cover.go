@@ -272,11 +272,3 @@ func (k *copies) promising(now time.Time, o outlook) bool {
 	}
 	return t.outcome() == enough
 }
-
-// CodeOf returns the code of a failure that a node answered, else 0.
-func CodeOf(err error) peer.Code {
-	if remote, ok := err.(*peer.RemoteError); ok {
-		return remote.Code
-	}
-	return 0
-}

@@ -2,13 +2,8 @@ package coordinator
 
 import (
 	"context"
-	"errors"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file bounds the memory that a batch of reads takes. Nobody knows how large the values are
@@ -16,26 +11,6 @@ import (
 // after that. The caller sends the replies that it has, and then resumes the rest.
 //
 // A read is never deferred past a later write to its slot, which it would then see.
-
-// ReadBudget is how many bytes a batch loads on one node before it defers reads.
-const ReadBudget = 4 << 20
-
-// ErrDeferred is the outcome of a read that is left for [Pipeline.Resume].
-var ErrDeferred = errors.New("the read was deferred")
-
-// footprint returns what a cell counts against the read budget.
-func footprint(cell *version.Cell) int {
-	if cell.IsOverLimit() {
-		return ReadBudget / 8 // a snapshot takes no memory, but few should be open at a time
-	}
-	return cell.Footprint()
-}
-
-// SlotSet is a set of hash slots.
-type SlotSet [ring.Slots / 64]uint64
-
-func (s *SlotSet) Add(slot uint16)      { s[slot/64] |= 1 << (slot % 64) }
-func (s *SlotSet) Has(slot uint16) bool { return s[slot/64]&(1<<(slot%64)) != 0 }
 
 // RunBounded is Run within a bound of memory, for a caller that answers the calls in their order.
 // A read may end with ErrDeferred, or have its reply in Chunked. In a transaction it is Run.
@@ -51,18 +26,6 @@ func (p *Pipeline) RunBounded(ctx context.Context) {
 		}
 	}
 	p.Run(ctx)
-}
-
-// markDeferrable is the same rule for a frame of forwarded commands.
-func markDeferrable(commands []Command) {
-	var written SlotSet
-	for i := len(commands) - 1; i >= 0; i-- {
-		if c := &commands[i]; c.Class != Reading {
-			written.Add(c.Slot)
-		} else {
-			c.MayDefer = !written.Has(c.Slot)
-		}
-	}
 }
 
 // Resume runs the first deferred call, and as many of the later ones as the budget allows. All calls
@@ -93,11 +56,6 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	}()
 	p.Calls = again
 	p.Run(ctx)
-}
-
-// Snapshot returns a key as the local replica holds it now.
-func (c *Coordinator) Snapshot(key wire.Key) (*replica.Snapshot, error) {
-	return c.replica.Snapshot(key)
 }
 
 // answerRead carries out a call on what was read for it.

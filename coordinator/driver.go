@@ -138,3 +138,20 @@ func quorum(asked, own, width int) int {
 	}
 	return max(1, min(asked, width))
 }
+
+// KeepSmall empties a buffer for reuse, or lets go of a large one.
+func KeepSmall(b []byte) []byte {
+	if cap(b) > SoftFrameBytes {
+		return nil
+	}
+	return b[:0]
+}
+
+// Grow lengthens s by one, keeping what the new element held before.
+func Grow[T any](s []T) []T {
+	if len(s) < cap(s) {
+		return s[:len(s)+1]
+	}
+	var zero T
+	return append(s, zero)
+}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -312,4 +313,49 @@ func (d *forwardDriver) giveUp(i int) {
 	}
 	d.c.counters.uncertain.Add(1)
 	d.finish(i, nil, &UncertainError{W: quorum(d.x.W, d.c.opts.W, width), Lost: true, Silent: []string{d.commands[i].node}})
+}
+
+// noteSlow passes over a node that has said that its disk held up a write that was passed
+// on to it. A node that runs a write may have to sync before it answers, so its own disk
+// delays the write the most.
+func (d *forwardDriver) noteSlow(l *execLeg) {
+	if l.Delay == peer.DiskHangs && slices.ContainsFunc(l.idx, func(i int32) bool { return d.x.Commands[i].Class != Reading }) {
+		d.c.Degrade(l.Node, ErrSlowDisk)
+	}
+}
+
+// cutOff returns the owners of the commands that this node cannot reach either, though the gossip believes
+// them to be alive: they may just have died. Who runs the commands must not count on them.
+func (c *Coordinator) cutOff(dst []string, x *Exec, index []int32, to string) []string {
+	dst = dst[:0]
+	if !c.peers.Speaks(to, versionThrough) {
+		return dst
+	}
+	v := c.views.View()
+	for _, i := range index {
+		if v.Ring == nil {
+			break
+		}
+		for _, o := range v.Ring.Lookup(x.Commands[i].Slot).Owners {
+			if o != c.opts.Self && o != to && !c.peers.Up(o) && len(dst) < MaxOwners && !slices.Contains(dst, o) && v.IsAlive(o) {
+				dst = append(dst, o)
+			}
+		}
+	}
+	return dst
+}
+
+// tell adds to the commands that are about to be passed on to a node what this one holds of their keys,
+// if its word counts, and it need not read its disk for that.
+func (c *Coordinator) tell(node string, x *Exec, index []int32) {
+	v, clocks := c.views.View(), c.peers.Speaks(node, wire.VersionClocks)
+	for _, i := range index {
+		cmd := &x.Commands[i]
+		cmd.Held = command.OriginState{}
+		if cmd.Class == RMW && v.Ring != nil && counts(v.Ring.Lookup(cmd.Slot), c.opts.Self) {
+			if cmd.Held.Digest, cmd.Held.Seen, cmd.Held.Known = c.replica.Digest(cmd.Key); !clocks {
+				cmd.Held.Seen = nil
+			}
+		}
+	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -161,15 +160,6 @@ func (c *Coordinator) pausedSince(t time.Time) bool {
 func cannotStore(err error, took time.Duration) bool {
 	code := CodeOf(err)
 	return code == wire.CodeRefused || code == wire.CodeFailed || errors.Is(err, peer.ErrTimeout) && took >= FairWait
-}
-
-// noteSlow passes over a node that has said that its disk held up a write that was passed
-// on to it. A node that runs a write may have to sync before it answers, so its own disk
-// delays the write the most.
-func (d *forwardDriver) noteSlow(l *execLeg) {
-	if l.Delay == peer.DiskHangs && slices.ContainsFunc(l.idx, func(i int32) bool { return d.x.Commands[i].Class != Reading }) {
-		d.c.Degrade(l.Node, ErrSlowDisk)
-	}
 }
 
 func (c *Coordinator) Degrade(node string, why error) {

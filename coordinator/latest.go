@@ -98,37 +98,6 @@ func (c *Coordinator) renew(ctx context.Context, writes []Write, outdone []outdo
 	}
 }
 
-// Use is a call's key, and whether the call writes it without a look at what was there.
-type Use struct {
-	Key   wire.Key
-	Blind bool
-	// Copies: the call reads all of the key, to make another key of it.
-	Copies bool
-}
-
-// renew is the same for a transaction over several slots that is stored, and reports whether it is done. If the transaction
-// has read a key first, the other write was made while it ran, and comes after it.
-func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone []wire.Shadowed) bool {
-	if len(outdone) == 0 {
-		return true
-	}
-	blind, last := t.blind, map[KeyID]*wire.KeyedCell{}
-	for i := range cells {
-		last[KeyIDOf(cells[i].Key)] = &cells[i]
-	}
-	for _, o := range outdone {
-		t.c.replica.After(o.Time)
-	}
-	var again []command.Request
-	at := t.c.replica.Moment()
-	for _, o := range outdone {
-		if k := KeyIDOf(o.Key); blind[k] && last[k] != nil {
-			again, blind[k] = append(again, command.RestampRequest(last[k], at)), false
-		}
-	}
-	return t.c.Send(ctx, again, Command{Class: RMW}, t.w) // at the leaders, which have it
-}
-
 // renewal replaces a value by itself, at a later time.
 type renewal struct {
 	dot  version.Dot

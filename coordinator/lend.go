@@ -402,3 +402,31 @@ func (c *Coordinator) takeStep(node string, s *Step) (a StepAnswer) {
 	}
 	return c.try(l, node, s)
 }
+
+const ErrCopying = command.Fault("TRYAGAIN a very large key in the same hash slot is being renamed or copied: nothing was done")
+
+// isCopying reports whether writes to a slot are to be refused with ErrCopying. They are not even checked at their
+// quorum: other owners may have the copy before this one, and would be asked to run them.
+func (t *lending) isCopying(slot uint16) bool {
+	if t.copying.Load() == 0 {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, l := range t.lent {
+		if l.refuses == string(ErrCopying) && t.desk.Holds(id, []uint16{slot}) {
+			return true
+		}
+	}
+	return false
+}
+
+// setRefusal changes what others are told who want the slots of a turn. t.mu is held.
+func (t *lending) setRefusal(l *lent, why string) {
+	if l.refuses == string(ErrCopying) {
+		t.copying.Add(-1)
+	}
+	if l.refuses = why; why == string(ErrCopying) {
+		t.copying.Add(1)
+	}
+}

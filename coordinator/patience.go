@@ -131,38 +131,10 @@ func (c *Coordinator) CountReachable(most int, lists ...[]string) (n int) {
 	return n
 }
 
-// promising reports whether the outcome may still come although the deadline is over. d.mu
-// is held.
-func (d *writeDriver) promising(now time.Time) bool {
-	if d.stage == queued {
-		return d.c.storesHere(now)
-	}
-	for i := range d.groups {
-		if !d.groups[i].promising(now, d.c) {
-			return false
-		}
-	}
-	return true
-}
-
-// storesHere reports whether this node's replica is only busy, or lets work wait for a transaction's turn.
-func (c *Coordinator) storesHere(now time.Time) bool {
-	return c.Progressing("", now) || c.lending.held.Load() > 0
-}
-
-// blame makes this node pass itself over for a while if the caller has waited in vain for
-// its own replica: the batch has been stuck at a stage for at least FairWait, and the
-// replica is not busy with other work.
-func (d *writeDriver) blame(now time.Time, at stage, since time.Time, why error) {
-	d.Mu.Lock()
-	own := d.stage == at && d.open > 0 && now.Sub(since) >= FairWait
-	d.Mu.Unlock()
-	if own && !d.c.storesHere(now) {
-		d.c.Degrade("", why)
-	}
-}
-
 var (
 	errOverdue  = errors.New("the local replica does not get to it")
 	ErrSlowDisk = errors.New("the disk does not answer in time")
 )
+
+// MaxTimeLeft bounds the time that another node may give this one for its request.
+const MaxTimeLeft = time.Hour

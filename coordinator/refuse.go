@@ -92,3 +92,10 @@ func (e *everything) of(r *ring.Ring, node string) bool {
 	}
 	return k.all
 }
+
+// Answerer is the part of a *peer.Request that answers it.
+type Answerer interface {
+	Reply(body []byte)
+	Fail(code peer.Code, text string)
+	Delayed(why peer.Delay)
+}

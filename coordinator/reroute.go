@@ -2,7 +2,6 @@ package coordinator
 
 import (
 	"errors"
-	"slices"
 	"time"
 )
 
@@ -10,15 +9,6 @@ import (
 
 // maxTries bounds how often a command is sent to some node.
 const maxTries = 8
-
-// NeedsStandIn reports whether node is to run a command as a stand-in.
-func (c *Coordinator) NeedsStandIn(v *View, slot uint16, node string) bool {
-	if v.Ring == nil {
-		return false
-	}
-	p := v.Ring.Lookup(slot)
-	return !slices.Contains(p.Owners, node) && !c.ownerReachable(v, p)
-}
 
 // lost decides what to do about a command whose frame failed, or that was
 // refused.

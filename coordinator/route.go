@@ -178,3 +178,38 @@ func (k *ranking) review(order []string, usual []time.Duration, now time.Time) {
 		}
 	}
 }
+
+// QuorumLost reports whether a slot has lost so many owners for good, because they were removed or lost
+// their disks, that the remaining ones are no quorum even if all of them answer. Then coming
+// nodes vote in place of the lost owners, and every remaining owner has to answer a read. So a read
+// sees what was acknowledged before the loss, if a copy is left, and also what was written after it.
+func QuorumLost(p *ring.Preference, need int) bool { return p.Groups == nil && len(p.Owners) < need }
+
+// NeedsStandIn reports whether node is to run a command as a stand-in.
+func (c *Coordinator) NeedsStandIn(v *View, slot uint16, node string) bool {
+	if v.Ring == nil {
+		return false
+	}
+	p := v.Ring.Lookup(slot)
+	return !slices.Contains(p.Owners, node) && !c.ownerReachable(v, p)
+}
+
+// Owns reports whether this node is a present owner of a slot.
+func (c *Coordinator) Owns(slot uint16) bool {
+	r := c.views.View().Ring
+	return r != nil && slices.Contains(r.Lookup(slot).Owners, c.opts.Self)
+}
+
+// Side returns this node's place among those that may add entries to a stream in a slot: 0 for the one that does as long as
+// nothing fails. So nodes that cannot reach each other make different ids.
+func (c *Coordinator) Side(slot uint16) int {
+	v := c.views.View()
+	if v.Ring == nil {
+		return 0
+	}
+	p := v.Ring.Lookup(slot)
+	if at := slices.Index(p.Owners, c.opts.Self); at >= 0 {
+		return at
+	}
+	return len(p.Owners) + max(0, slices.Index(p.StandIns(), c.opts.Self))
+}

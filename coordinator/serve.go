@@ -55,13 +55,6 @@ type execJob struct {
 	args  [][]byte
 }
 
-// Answerer is the part of a *peer.Request that answers it.
-type Answerer interface {
-	Reply(body []byte)
-	Fail(code peer.Code, text string)
-	Delayed(why peer.Delay)
-}
-
 func (s *served) init() { s.filled.L = &s.mu }
 
 // ServeExec takes a frame of commands that another node passed on, if req is
@@ -242,3 +235,15 @@ type until struct {
 }
 
 func (u until) Deadline() (time.Time, bool) { return u.end, true }
+
+// markDeferrable is the same rule for a frame of forwarded commands.
+func markDeferrable(commands []Command) {
+	var written SlotSet
+	for i := len(commands) - 1; i >= 0; i-- {
+		if c := &commands[i]; c.Class != Reading {
+			written.Add(c.Slot)
+		} else {
+			c.MayDefer = !written.Has(c.Slot)
+		}
+	}
+}

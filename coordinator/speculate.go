@@ -267,9 +267,3 @@ func (c *Coordinator) predict(scratch *lent, x *Exec) bool {
 func (c *Coordinator) copiesBulk(u Use) bool {
 	return u.Copies && c.Owns(u.Key.Slot) && c.MayBeBulk(u.Key)
 }
-
-// Owns reports whether this node is a present owner of a slot.
-func (c *Coordinator) Owns(slot uint16) bool {
-	r := c.views.View().Ring
-	return r != nil && slices.Contains(r.Lookup(slot).Owners, c.opts.Self)
-}

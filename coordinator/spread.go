@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
@@ -241,4 +242,27 @@ func (s *spread) take(a heard) {
 			s.short--
 		}
 	}
+}
+
+// renew is the same for a transaction over several slots that is stored, and reports whether it is done. If the transaction
+// has read a key first, the other write was made while it ran, and comes after it.
+func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone []wire.Shadowed) bool {
+	if len(outdone) == 0 {
+		return true
+	}
+	blind, last := t.blind, map[KeyID]*wire.KeyedCell{}
+	for i := range cells {
+		last[KeyIDOf(cells[i].Key)] = &cells[i]
+	}
+	for _, o := range outdone {
+		t.c.replica.After(o.Time)
+	}
+	var again []command.Request
+	at := t.c.replica.Moment()
+	for _, o := range outdone {
+		if k := KeyIDOf(o.Key); blind[k] && last[k] != nil {
+			again, blind[k] = append(again, command.RestampRequest(last[k], at)), false
+		}
+	}
+	return t.c.Send(ctx, again, Command{Class: RMW}, t.w) // at the leaders, which have it
 }

@@ -27,12 +27,6 @@ func (c *Coordinator) standIns(p *ring.Preference, need int) []string {
 	return p.StandIns()
 }
 
-// QuorumLost reports whether a slot has lost so many owners for good, because they were removed or lost
-// their disks, that the remaining ones are no quorum even if all of them answer. Then coming
-// nodes vote in place of the lost owners, and every remaining owner has to answer a read. So a read
-// sees what was acknowledged before the loss, if a copy is left, and also what was written after it.
-func QuorumLost(p *ring.Preference, need int) bool { return p.Groups == nil && len(p.Owners) < need }
-
 // answering returns the nodes that answer a read where the owners of a preference's slots
 // are too few: the fallbacks, or, where the slots are bereft, preferably the coming nodes.
 func (c *Coordinator) answering(p *ring.Preference, need int) []string {

@@ -1,11 +1,13 @@
 package coordinator
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/codec"
@@ -142,4 +144,75 @@ func decodeAnswer(b []byte, x *Exec) (a StepAnswer, err error) {
 		err = errBadStep
 	}
 	return a, err
+}
+
+// MaxWait is how long a transaction waits for its turns. Others before it may be large.
+const MaxWait = 20 * time.Second
+
+// RunStep has a node carry out a step, "" is this one, and waits for the answer.
+func (c *Coordinator) RunStep(node string, s *Step) (a StepAnswer, err error) {
+	if node == "" {
+		return c.takeStep("", s), nil
+	}
+	if len(s.Exec.Commands) > 0 {
+		return c.stepWithCommands(node, s)
+	}
+	done := make(chan error, 1)
+	c.SendStep(node, s, func(answer StepAnswer, err error) {
+		a = answer
+		done <- err
+	})
+	err = <-done
+	return a, err
+}
+
+// SendStep has another node carry out a step without commands. done must not block.
+func (c *Coordinator) SendStep(node string, s *Step, done func(StepAnswer, error)) {
+	c.peers.Call(node, peer.Foreground, wire.KindTxn, s.Append(nil), time.Now().Add(turnPoll+s.Left), func(r peer.Reply) {
+		if r.Err != nil {
+			done(StepAnswer{}, r.Err)
+		} else {
+			done(decodeAnswer(r.Body, &s.Exec))
+		}
+	})
+}
+
+// stepWithCommands has another node carry out a step, and waits for the answer. How long commands take depends on
+// their keys, which only the leader knows. So when the usual time is over, it waits for as long as the leader says
+// that the step is running.
+func (c *Coordinator) stepWithCommands(node string, s *Step) (StepAnswer, error) {
+	all, size := make([]int32, len(s.Exec.Commands)), 0
+	for i := range all {
+		all[i] = int32(i)
+		size += EncodedSize(&s.Exec.Commands[i])
+	}
+	c.tell(node, &s.Exec, all)
+	s.Exec.Cut = c.cutOff(nil, &s.Exec, all, node)
+	s.Left += TransferTime(size)
+	replies := make(chan peer.Reply, 1)
+	c.peers.Call(node, peer.Foreground, wire.KindTxn, s.Append(make([]byte, 0, 64+2*len(s.Slots)+size)), time.Now().Add(MaxWait), func(r peer.Reply) {
+		r.Body = bytes.Clone(r.Body) // it is decoded elsewhere: the connection must go on reading
+		replies <- r
+	})
+	usual := turnPoll + s.Left + TransferTime(size)
+	timer := time.NewTimer(usual)
+	defer timer.Stop()
+	for last := false; ; timer.Reset(usual) {
+		select {
+		case r := <-replies:
+			if r.Err != nil {
+				return StepAnswer{}, r.Err
+			}
+			return decodeAnswer(r.Body, &s.Exec)
+		case <-timer.C:
+		}
+		if last || !c.peers.Up(node) {
+			return StepAnswer{}, peer.ErrTimeout
+		}
+		a, err := c.RunStep(node, &Step{ID: s.ID, Kind: StepOn, Left: s.Left})
+		if err != nil && len(replies) == 0 {
+			return StepAnswer{}, err
+		}
+		last = a.State != locktable.Waits // then the answer is on its way, or lost
+	}
 }

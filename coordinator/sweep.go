@@ -1,19 +1,16 @@
 package coordinator
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -220,16 +217,4 @@ func (s *sweeper) keptPage(node string, scan wire.ScanRequest, at Position) (swe
 		}
 	}
 	return page, nil
-}
-
-// pageFrom reads a page of one node's scan.
-func (c *Coordinator) pageFrom(ctx context.Context, node string, s wire.ScanRequest) (wire.Page, error) {
-	if node == c.opts.Self {
-		return c.replica.Scan(ctx, s)
-	}
-	answer := make(chan pageAnswer, 1)
-	c.peers.Call(node, peer.Bulk, wire.KindScan, wire.AppendScan(nil, s), c.Deadline(ctx, time.Now()), func(r peer.Reply) {
-		answer <- pageAnswer{body: bytes.Clone(r.Body), err: r.Err}
-	})
-	return (<-answer).page()
 }

@@ -45,27 +45,6 @@ func (c *Coordinator) CanProxy(sender, node string) bool {
 	return v.IsAlive(node)
 }
 
-// cutOff returns the owners of the commands that this node cannot reach either, though the gossip believes
-// them to be alive: they may just have died. Who runs the commands must not count on them.
-func (c *Coordinator) cutOff(dst []string, x *Exec, index []int32, to string) []string {
-	dst = dst[:0]
-	if !c.peers.Speaks(to, versionThrough) {
-		return dst
-	}
-	v := c.views.View()
-	for _, i := range index {
-		if v.Ring == nil {
-			break
-		}
-		for _, o := range v.Ring.Lookup(x.Commands[i].Slot).Owners {
-			if o != c.opts.Self && o != to && !c.peers.Up(o) && len(dst) < MaxOwners && !slices.Contains(dst, o) && v.IsAlive(o) {
-				dst = append(dst, o)
-			}
-		}
-	}
-	return dst
-}
-
 // NoteUnreachable notes what a node that passes commands on says of owners that it cannot reach.
 func (c *Coordinator) NoteUnreachable(sender string, cut []string) {
 	if len(cut) > 0 {

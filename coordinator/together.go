@@ -105,23 +105,3 @@ func (t *turn) route(p *Pipeline) (group int32, err error) {
 func (w *Write) follows(before *Write) bool {
 	return w.Together && w.Update.Key.Slot == before.Update.Key.Slot
 }
-
-// agree fails all writes of a transaction on a slot if one of them cannot be carried out
-// because its key could not be read first.
-func (d *writeDriver) agree(writes []Write) {
-	if d.together = writes[0].Together; !d.together {
-		return
-	}
-	failed := map[uint16]error{}
-	for _, pl := range d.places {
-		w := &writes[pl.write]
-		if err := d.failed(w, pl); err != nil {
-			failed[w.Update.Key.Slot] = err
-		}
-	}
-	d.places = slices.DeleteFunc(d.places, func(pl place) bool {
-		w := &writes[pl.write]
-		w.Err = failed[w.Update.Key.Slot]
-		return w.Err != nil
-	})
-}

@@ -109,20 +109,6 @@ func (c *Coordinator) Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) 
 	return c.waits.keeper.Take(k, t, want, n)
 }
 
-// Side returns this node's place among those that may add entries to a stream in a slot: 0 for the one that does as long as
-// nothing fails. So nodes that cannot reach each other make different ids.
-func (c *Coordinator) Side(slot uint16) int {
-	v := c.views.View()
-	if v.Ring == nil {
-		return 0
-	}
-	p := v.Ring.Lookup(slot)
-	if at := slices.Index(p.Owners, c.opts.Self); at >= 0 {
-		return at
-	}
-	return len(p.Owners) + max(0, slices.Index(p.StandIns(), c.opts.Self))
-}
-
 // do has the goroutine do something.
 func (w *waits) do(job func()) { w.schedule(false, job) }
 
