@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/dynaring/dynaring/coordinator/route"
 )
 
 // While nodes find different leaders, as they do for a moment after each change, every client still gets an element of its
@@ -19,7 +21,7 @@ func TestNodesFindDifferentLeaders(t *testing.T) {
 			do(r.nodes["n1"], fmt.Sprint("RPUSH l e", i))
 		}
 		for name, n := range r.nodes { // each believes that it is alone
-			n.setView(View{Ring: n.View().Ring, Alive: map[string]bool{name: true}})
+			n.setView(route.View{Ring: n.View().Ring, Alive: map[string]bool{name: true}})
 		}
 		var mu sync.Mutex
 		var got, numbers []string

@@ -8,12 +8,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -41,7 +42,7 @@ func benchNode(b *testing.B, members ...string) *Coordinator {
 	}
 	rep := replica.New(replica.Options{Store: store})
 	same := wire.AppendAnswers(nil, make([]wire.Answer, benchBatch))
-	n := &node{view: View{Ring: settledRing(b, 3, members...)}}
+	n := &node{view: route.View{Ring: settledRing(b, 3, members...)}}
 	n.Coordinator = New(Options{Self: "n1"}, rep, agreeable{same}, n)
 	ctx, stop := context.WithCancel(context.Background())
 	var done sync.WaitGroup
@@ -59,20 +60,20 @@ func benchNode(b *testing.B, members ...string) *Coordinator {
 
 func BenchmarkRead(b *testing.B) {
 	c := benchNode(b, "n1", "n2", "n3")
-	writes := make([]Write, benchBatch)
+	writes := make([]quorum.Write, benchBatch)
 	for i := range writes {
 		writes[i] = put(fmt.Sprint("key", i), "value")
 	}
-	c.Write(context.Background(), writes)
+	c.Write(context.Background(), quorum.Request{}, writes)
 	for _, r := range []int{1, 2} {
 		b.Run(fmt.Sprint("R=", r), func(b *testing.B) {
-			reads := make([]Read, benchBatch)
+			reads := make([]quorum.Read, benchBatch)
 			for i := range reads {
-				reads[i] = Read{Key: key(fmt.Sprint("key", i)), R: r}
+				reads[i] = quorum.Read{Key: key(fmt.Sprint("key", i)), R: r}
 			}
 			b.ReportAllocs()
 			for b.Loop() {
-				c.Read(context.Background(), reads)
+				c.Read(context.Background(), quorum.Request{}, reads)
 			}
 			for i := range reads {
 				if reads[i].Err != nil || reads[i].Cell == nil {
@@ -94,17 +95,17 @@ func benchWrite(b *testing.B, c *Coordinator) {
 	var names []string // of keys that the node owns
 	for i := 0; len(names) < benchBatch; i++ {
 		name := fmt.Sprint("key", i)
-		if slices.Contains(c.views.View().Ring.Lookup(key(name).Slot).Owners, c.opts.Self) {
+		if slices.Contains(c.Ring().Lookup(key(name).Slot).Owners, c.opts.Self) {
 			names = append(names, name)
 		}
 	}
-	writes := make([]Write, benchBatch)
+	writes := make([]quorum.Write, benchBatch)
 	b.ReportAllocs()
 	for b.Loop() {
 		for i := range writes {
 			writes[i] = put(names[i], "value")
 		}
-		c.Write(context.Background(), writes)
+		c.Write(context.Background(), quorum.Request{}, writes)
 	}
 	for i := range writes {
 		if writes[i].Err != nil {

@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -30,9 +33,9 @@ const maxStepCommands = 4 * MaxCalls
 // begin borrows all turns, and has the leaders try their first commands. Mostly nobody else wants these slots. So it
 // asks all leaders at once, and only if one has to let it wait, one after the other.
 func (t *transaction) begin(ctx context.Context) error {
-	queue, now := &t.c.lending.queue, time.Now()
+	queue, now := &t.c.queue, time.Now()
 	if len(t.leaders) > 1 && now.UnixNano()-queue.Load() > int64(crowdedFor)*int64(1+t.terms.Others) {
-		err := each(t.leaders, func(l *leader) error { return t.ask(l, StepNow) })
+		err := each(t.leaders, func(l *leader) error { return t.ask(l, txn.StepNow) })
 		if err != errWaits {
 			return err
 		}
@@ -56,13 +59,13 @@ func (t *transaction) begin(ctx context.Context) error {
 
 // wait waits for a leader's turn, and has it try its first commands.
 func (t *transaction) wait(ctx context.Context, l *leader) error {
-	for what := StepBegin; ; what = StepOn {
+	for what := txn.StepBegin; ; what = txn.StepOn {
 		err := t.ask(l, what)
 		switch {
 		case err != errWaits:
 			return err
-		case time.Since(t.began) >= MaxWait || ctx.Err() != nil:
-			return ErrBusy
+		case time.Since(t.began) >= txn.MaxWait || ctx.Err() != nil:
+			return route.ErrBusy
 		}
 	}
 }
@@ -72,9 +75,9 @@ func (t *transaction) wait(ctx context.Context, l *leader) error {
 func (t *transaction) more() error {
 	err := each(t.those(func(l *leader) bool { return l.locked < len(l.slots) }), func(l *leader) error {
 		if l.lends {
-			return t.ask(l, StepOn)
+			return t.ask(l, txn.StepOn)
 		}
-		return t.ask(l, StepNow)
+		return t.ask(l, txn.StepNow)
 	})
 	if err == errWaits {
 		return ErrRetry
@@ -85,7 +88,7 @@ func (t *transaction) more() error {
 // goOn has a leader try the rest of its commands.
 func (t *transaction) goOn(l *leader) error {
 	for l.done < len(l.exec.Commands) {
-		switch err := t.ask(l, StepOn); {
+		switch err := t.ask(l, txn.StepOn); {
 		case err == errWaits: // an old message of the transaction was in the way
 			return ErrRetry
 		case err != nil:
@@ -99,27 +102,27 @@ func (t *transaction) goOn(l *leader) error {
 var errWaits = errors.New("others come first")
 
 // ask has a leader carry out a step on the next of its commands, as many as fit into a message.
-func (t *transaction) ask(l *leader, what StepKind) (err error) {
+func (t *transaction) ask(l *leader, what txn.StepKind) (err error) {
 	now := time.Now()
-	s := &Step{ID: t.leases.id, Kind: what, Mark: l.n + 1, Slots: l.slots[l.locked:], Exec: l.exec, Left: t.c.opts.Timeout}
+	s := &txn.Step{ID: t.leases.id, Kind: what, Mark: l.n + 1, Slots: l.slots[l.locked:], Exec: l.exec, Left: t.c.Timeout()}
 	s.Exec.Commands = l.exec.Commands[l.done:]
-	s.Exec.Commands = s.Exec.Commands[:InOneFrame(s.Exec.Commands[:min(len(s.Exec.Commands), maxStepCommands)])]
+	s.Exec.Commands = s.Exec.Commands[:forward.InOneFrame(s.Exec.Commands[:min(len(s.Exec.Commands), maxStepCommands)])]
 	l.asked = true
 	if t.copies { // renewals tell others of a long copy, so they begin before the leader has answered
 		t.leases.note(l.node, time.Time{})
 	}
 	a, err := t.c.RunStep(l.node, s)
 	switch {
-	case CodeOf(err) == wire.CodeUnknownKind:
+	case route.CodeOf(err) == wire.CodeUnknownKind:
 		return ErrTooLarge
 	case err != nil:
 		return ErrRetry // it may be another one's turn to lead, or nobody's
 	case a.State == locktable.Waits:
 		return errWaits
-	case a.State == StepRefused:
+	case a.State == txn.StepRefused:
 		return command.Fault(a.Why)
-	case a.State == StepFailed:
-		return &NoQuorumError{Op: "turn", Need: 1, Why: a.Why}
+	case a.State == txn.StepFailed:
+		return &route.NoQuorumError{Op: "turn", Need: 1, Why: a.Why}
 	case a.State != locktable.Granted:
 		return ErrRetry
 	}
@@ -134,13 +137,13 @@ func (t *transaction) ask(l *leader, what StepKind) (err error) {
 // because of this turn: else it might refuse what the same client sends next.
 func (t *transaction) end(l *leader) {
 	l.asked = false
-	over := &Step{ID: t.leases.id, Kind: StepEnd}
+	over := &txn.Step{ID: t.leases.id, Kind: txn.StepEnd}
 	if l.node == "" {
-		t.c.takeStep("", over)
+		_, _ = t.c.RunStep("", over) // a local step has no error
 		return
 	}
 	done := make(chan struct{})
-	t.c.peers.Call(l.node, peer.Foreground, wire.KindTxn, over.Append(nil), time.Now().Add(TurnLease), func(peer.Reply) { close(done) })
+	t.c.peers.Call(l.node, peer.Foreground, wire.KindTxn, over.Append(nil), time.Now().Add(txn.TurnLease), func(peer.Reply) { close(done) })
 	if t.leases.refusal() != "" {
 		<-done
 	}
@@ -173,13 +176,13 @@ func (s *leases) note(node string, asked time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.timer == nil {
-		first := TurnLease / 4
+		first := txn.TurnLease / 4
 		if !s.paused.IsZero() { // a copy: the writes that wait must get ErrCopying well before their time is over
-			first = 3 * TurnLook / 2
+			first = 3 * txn.TurnLook / 2
 		}
 		s.timer = time.AfterFunc(first, s.keep)
 	}
-	s.until[node] = Later(s.until[node], asked.Add(TurnLease))
+	s.until[node] = route.Later(s.until[node], asked.Add(txn.TurnLease))
 }
 
 // last reports whether the turns of all leaders last for a while yet. A leader that has died has left its turn to others.
@@ -209,8 +212,8 @@ func (s *leases) refusal() command.Fault {
 	switch {
 	case cmp.Or(s.paused, time.Now()).Sub(s.began) >= s.holds.After && s.holds.Tell != "":
 		return s.holds.Tell
-	case s.retried && !s.paused.IsZero() && time.Since(s.paused) > TurnLook:
-		return ErrCopying
+	case s.retried && !s.paused.IsZero() && time.Since(s.paused) > txn.TurnLook:
+		return txn.ErrCopying
 	}
 	return ""
 }
@@ -226,7 +229,7 @@ func (s *leases) pause() {
 func (s *leases) resume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if took := time.Since(s.paused); took > TurnLook {
+	if took := time.Since(s.paused); took > txn.TurnLook {
 		s.began = s.began.Add(took)
 	}
 	s.paused = time.Time{}
@@ -238,7 +241,7 @@ func (s *leases) keep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.over {
-		s.timer.Reset(TurnLease / 4)
+		s.timer.Reset(txn.TurnLease / 4)
 	}
 }
 
@@ -247,7 +250,7 @@ func (s *leases) renew() {
 	s.mu.Lock()
 	nodes := slices.Collect(maps.Keys(s.until))
 	s.mu.Unlock()
-	keep := Step{ID: s.id, Kind: StepKeep, Why: string(s.refusal())}
+	keep := txn.Step{ID: s.id, Kind: txn.StepKeep, Why: string(s.refusal())}
 	var wg sync.WaitGroup
 	for _, node := range nodes {
 		wg.Go(func() {

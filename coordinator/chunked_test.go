@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -75,9 +76,7 @@ func (r *reader) fill(begin, each string, n int) {
 func (r *rig) openReplies() (n int) {
 	synctest.Wait()
 	for _, node := range r.nodes {
-		node.chunks.mu.Lock()
-		n += len(node.chunks.replies)
-		node.chunks.mu.Unlock()
+		n += node.OpenReplies()
 	}
 	return n
 }
@@ -211,7 +210,7 @@ func TestChunkedReplyFailures(t *testing.T) {
 				r.setFate(func(_, _ string, kind uint8) fate { return map[uint8]fate{wire.KindChunk: f}[kind] })
 				return nil
 			}))
-			if !bytes.HasPrefix(want, got) || (err == nil) != (len(got) == len(want)) || err != nil && err != errOwnerLost {
+			if !bytes.HasPrefix(want, got) || (err == nil) != (len(got) == len(want)) || err != nil && !isOwnerLost(err) {
 				t.Errorf("%s: %d of %d bytes, %v", name, len(got), len(want), err)
 			}
 			reply.Close()
@@ -226,7 +225,7 @@ func TestChunkedReplyFailures(t *testing.T) {
 			r.nodes[name].stop()
 			<-r.nodes[name].stopped
 		}
-		if n, err := reply.WriteTo(io.Discard); n > 0 || err != errOwnerLost {
+		if n, err := reply.WriteTo(io.Discard); n > 0 || !isOwnerLost(err) {
 			t.Errorf("%d bytes, %v", n, err)
 		}
 	})
@@ -252,8 +251,8 @@ func TestChunkedReplyBeyondItsLimitIsRefusedAtOnce(t *testing.T) {
 // a read the write that comes after it.
 func TestLargeReadsAreDeferred(t *testing.T) {
 	t.Parallel()
-	for _, quorum := range []int{1, 2} {
-		bubble(t, 5, Options{R: quorum, W: 3}, func(rig *rig) {
+	for _, readQuorum := range []int{1, 2} {
+		bubble(t, 5, Options{R: readQuorum, W: 3}, func(rig *rig) {
 			const size, keys = 500_000, 20
 			r := rig.reader()
 			var lines []string
@@ -264,7 +263,7 @@ func TestLargeReadsAreDeferred(t *testing.T) {
 			answer := func(p *Pipeline) (mostHeld int) {
 				p.RunBounded(context.Background())
 				for i := range keys {
-					for p.Calls[i].Err == ErrDeferred {
+					for p.Calls[i].Err == quorum.ErrDeferred {
 						p.Resume(context.Background())
 					}
 					held := 0
@@ -279,11 +278,15 @@ func TestLargeReadsAreDeferred(t *testing.T) {
 				return mostHeld
 			}
 			for _, n := range []*node{r.owner, r.outsider} {
-				if held := answer(r.plan(n, command.RESP2, lines...)); held > ReadBudget+size {
+				if held := answer(r.plan(n, command.RESP2, lines...)); held > quorum.ReadBudget+size {
 					t.Errorf("%s has held %d bytes at a time", n.name, held)
 				}
 			}
 			answer(r.plan(r.outsider, command.RESP2, append(lines, fmt.Sprint("DEL {t}", keys-1))...))
 		})
 	}
+}
+
+func isOwnerLost(err error) bool {
+	return err == command.Fault("NOQUORUM the owner that was sending the reply no longer answers: try again")
 }

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -31,7 +32,7 @@ func TestWhoIsComingStandsIn(t *testing.T) {
 		}
 		left := slices.DeleteFunc(slices.Clone(r.names), func(n string) bool { return slices.Contains(owners[1:], n) })
 		for _, n := range left {
-			r.nodes[n].setView(View{Ring: table})
+			r.nodes[n].setView(route.View{Ring: table})
 		}
 		last := "before"
 		for _, down := range append(left, "") {
@@ -62,7 +63,7 @@ func TestWhoIsComingStandsIn(t *testing.T) {
 					t.Errorf("written at %s: %d copies", value, copies)
 				}
 				sole := slices.ContainsFunc(table.Ranges(), func(s ring.Stretch) bool { return slices.Equal(s.Preference.Owners, []string{down}) })
-				var short *ShortageError // of reads: nobody else knows what the owner has
+				var short *route.ShortageError // of reads: nobody else knows what the owner has
 				if err := r.nodes[n].Shortage(); errors.As(err, &short) != sole || short != nil && short.Op == "write" {
 					t.Errorf("%s without %s says %v", n, down, err)
 				}

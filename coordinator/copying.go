@@ -6,6 +6,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -54,8 +57,8 @@ func (p *Pipeline) copiesBulk() bool {
 // runPatiently runs a wave, and again those of its calls that get ErrCopying.
 func (p *Pipeline) runPatiently(ctx context.Context, wave int32) {
 	p.runRouted(ctx, wave)
-	for tries := 0; tries < int(maxCopyWait/PollInterval) && !p.PassedOn && p.reviveRefused(wave); tries++ {
-		time.Sleep(PollInterval)
+	for tries := 0; tries < int(maxCopyWait/route.PollInterval) && !p.PassedOn && p.reviveRefused(wave); tries++ {
+		time.Sleep(route.PollInterval)
 		p.runRouted(ctx, wave)
 	}
 }
@@ -64,7 +67,7 @@ func (p *Pipeline) runPatiently(ctx context.Context, wave int32) {
 // the error if a later call on its key has run: the two would change places.
 func (p *Pipeline) reviveRefused(wave int32) (any bool) {
 	refused := func(i int) bool {
-		return p.spots[i].wave == wave && p.Calls[i+p.Calls[i].More].Failed() == ErrCopying
+		return p.spots[i].wave == wave && p.Calls[i+p.Calls[i].More].Failed() == txn.ErrCopying
 	}
 	first := 0
 	for first < len(p.Calls) && !refused(first) {
@@ -73,10 +76,10 @@ func (p *Pipeline) reviveRefused(wave int32) (any bool) {
 	if first == len(p.Calls) {
 		return false
 	}
-	lastRun := map[KeyID]int{}
+	lastRun := map[quorum.KeyID]int{}
 	for i := first; i < len(p.Calls); i++ {
 		if p.spots[i].wave == wave && !refused(i) {
-			lastRun[KeyIDOf(p.Calls[i].Key)] = i
+			lastRun[quorum.KeyIDOf(p.Calls[i].Key)] = i
 		}
 	}
 	for i := first; i < len(p.Calls); i++ {
@@ -84,7 +87,7 @@ func (p *Pipeline) reviveRefused(wave int32) (any bool) {
 			continue
 		}
 		calls := p.Calls[i : i+1+p.Calls[i].More] // of one command
-		if !slices.ContainsFunc(calls, func(c command.Call) bool { return lastRun[KeyIDOf(c.Key)] > i }) {
+		if !slices.ContainsFunc(calls, func(c command.Call) bool { return lastRun[quorum.KeyIDOf(c.Key)] > i }) {
 			for n := range calls {
 				calls[n].Reply, calls[n].Err, p.spots[i+n].done, any = command.Reply{}, nil, false, true
 			}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -74,9 +76,9 @@ func TestSlowStep(t *testing.T) {
 		r.transactions()
 		n := r.follower("k")
 		leader := r.nodes[n.View().Ring.Lookup(key("k").Slot).Owners[0]]
-		execute := *leader.served.executor.Load()
-		leader.SetExecutor(func(ctx context.Context, x *Exec) {
-			execute(ctx, x)
+		execute := leader.executor
+		leader.SetExecutor(func(ctx context.Context, req quorum.Request, x *forward.Exec) {
+			execute(ctx, req, x)
 			time.Sleep(5 * time.Second)
 		})
 		if runs := r.script(n, func(call caller) { call("INCR k") }); runs != 1 || r.number(n, "k") != 1 {

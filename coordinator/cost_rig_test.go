@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
@@ -84,7 +85,7 @@ func newMeteredCluster(t *testing.T) *meteredCluster {
 		if err != nil {
 			t.Fatal(err)
 		}
-		n := &node{rig: r, name: name, store: store, view: View{Ring: settledRing(t, 3, r.names...)}}
+		n := &node{rig: r, name: name, store: store, view: route.View{Ring: settledRing(t, 3, r.names...)}}
 		n.replica = replica.New(replica.Options{Store: store, Clock: r.clock, CacheBytes: meteredCache})
 		n.Coordinator = New(Options{Self: name}, n.replica, meteredPeers{direct{r.nodes, name}, &c.sent}, n)
 		r.nodes[name], c.worlds[n] = n, r.world(n, table)

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -24,7 +27,7 @@ func TestOverloadAddsNoWork(t *testing.T) {
 			mu.Lock()
 			defer mu.Unlock()
 			sent[kind]++
-			free[to] = Later(free[to], time.Now()).Add(time.Millisecond)
+			free[to] = route.Later(free[to], time.Now()).Add(time.Millisecond)
 			return fate{delay: time.Until(free[to])}
 		})
 		var all sync.WaitGroup
@@ -33,17 +36,17 @@ func TestOverloadAddsNoWork(t *testing.T) {
 			var keys []wire.Key
 			for j := 0; len(keys) < 50; j++ {
 				k := key(fmt.Sprintf("%d:%d", i, j))
-				if to, err := n.Route(k.Slot, Blind); to == "" && err == nil {
+				if to, err := n.Route(k.Slot, command.Blind); to == "" && err == nil {
 					keys = append(keys, k)
 				}
 			}
 			all.Go(func() {
 				for range 3 {
-					batch := make([]Write, len(keys))
+					batch := make([]quorum.Write, len(keys))
 					for j, k := range keys {
 						batch[j].Update = replica.Update{Key: k, Operation: &always{Kind: replica.Put, Value: []byte("v")}}
 					}
-					n.Write(context.Background(), batch)
+					n.Write(context.Background(), quorum.Request{}, batch)
 					for j := range batch {
 						if batch[j].Err != nil {
 							t.Error(batch[j].Err)

@@ -9,6 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -62,18 +64,18 @@ func TestReadAroundDamage(t *testing.T) {
 			time.Sleep(time.Second)
 			r.nodes[damaged].damage("k")
 			for _, need := range []int{1, 2} {
-				var reads []Read
+				var reads []quorum.Read
 				for _, k := range keys {
-					reads = append(reads, Read{Key: key(k), R: need})
+					reads = append(reads, quorum.Read{Key: key(k), R: need})
 				}
-				reader.Read(context.Background(), reads)
+				reader.Read(context.Background(), quorum.Request{}, reads)
 				for i, k := range keys {
 					if got := text(reads[i].Cell); got != "value of "+k || reads[i].Err != nil {
 						t.Errorf("%s is damaged, R %d: %s is %q, %v", damaged, need, k, got, reads[i].Err)
 					}
 				}
 			}
-			var q *NoQuorumError
+			var q *route.NoQuorumError
 			if c, err := reader.read("k", 3); c != nil || !errors.As(err, &q) || q.Got != 2 {
 				t.Errorf("%s is damaged, R 3: %v, %v", damaged, c, err)
 			}
@@ -91,21 +93,21 @@ func TestReadAroundDamage(t *testing.T) {
 func TestDamageIsNotItsNeighbours(t *testing.T) {
 	uncached(t, 3, func(r *rig) {
 		n := r.nodes["n1"]
-		var reads []Read
+		var reads []quorum.Read
 		for i := range 6 {
 			k := fmt.Sprint("k", i)
 			if w := n.write(put(k, k)); w[0].Err != nil {
 				t.Fatal(w[0].Err)
 			}
-			reads = append(reads, Read{Key: key(k)})
+			reads = append(reads, quorum.Read{Key: key(k)})
 		}
 		time.Sleep(time.Second)
 		n.damage("k1")
 		n.damage("k4")
 		r.setDown("n3", true)
-		n.Read(context.Background(), reads)
+		n.Read(context.Background(), quorum.Request{}, reads)
 		for i := range reads {
-			var q *NoQuorumError
+			var q *route.NoQuorumError
 			if i == 1 || i == 4 {
 				if !errors.As(reads[i].Err, &q) || reads[i].Cell != nil {
 					t.Errorf("k%d: %v, %v", i, reads[i].Cell, reads[i].Err)
@@ -141,7 +143,7 @@ func TestWriteAroundDamage(t *testing.T) {
 		if _, err := first.set("k", "new"); err != nil {
 			t.Fatal(err)
 		}
-		if w := first.write(put("k", "here")); !errors.Is(w[0].Err, storage.ErrDamaged) || !NotStarted(w[0].Err) {
+		if w := first.write(put("k", "here")); !errors.Is(w[0].Err, storage.ErrDamaged) || !route.NotStarted(w[0].Err) {
 			t.Fatalf("it is written here: %v", w[0].Err)
 		}
 		time.Sleep(time.Second)
@@ -174,7 +176,7 @@ func TestDamagedAndAlone(t *testing.T) {
 		if _, err := n.set("k", "w"); !errors.Is(err, storage.ErrDamaged) {
 			t.Errorf("SET: %v", err)
 		}
-		var q *NoQuorumError
+		var q *route.NoQuorumError
 		if _, err := n.get("k"); !errors.As(err, &q) {
 			t.Errorf("GET: %v", err)
 		}

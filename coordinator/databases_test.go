@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -17,7 +18,7 @@ import (
 // keysIn returns the keys of a database as a scan from a node finds them.
 func (r *rig) keysIn(n *node, db uint8) (names []string) {
 	r.t.Helper()
-	for at := (Position{}); ; {
+	for at := (keyspace.Position{}); ; {
 		page, err := n.ScanPage(context.Background(), db, at, ring.Slots-1, 7)
 		if err != nil {
 			r.t.Fatal(err)

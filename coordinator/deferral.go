@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 )
 
 // This file bounds the memory that a batch of reads takes. Nobody knows how large the values are
@@ -16,9 +17,9 @@ import (
 // A read may end with ErrDeferred, or have its reply in Chunked. In a transaction it is Run.
 func (p *Pipeline) RunBounded(ctx context.Context) {
 	if p.trial == nil && !p.Together {
-		var written SlotSet
+		var written quorum.SlotSet
 		for i := len(p.Calls) - 1; i >= 0; i-- {
-			if c := &p.Calls[i]; c.Class != Reading {
+			if c := &p.Calls[i]; c.Class != command.Reading {
 				written.Add(c.Key.Slot)
 			} else {
 				c.MayChunk, c.MayDefer = true, !written.Has(c.Key.Slot)
@@ -35,16 +36,16 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	defer func() { p.Calls = all }()
 	var again []command.Call
 	var places []int
-	for i, held := 0, 0; i < len(all) && held <= ReadBudget/4; i++ { // replies further on wait in memory already
+	for i, held := 0, 0; i < len(all) && held <= quorum.ReadBudget/4; i++ { // replies further on wait in memory already
 		switch c := &all[i]; {
-		case c.Err == ErrDeferred:
+		case c.Err == quorum.ErrDeferred:
 			c.Release()
 			c.Err = nil
 			again, places = append(again, *c), append(places, i)
 		case len(again) == 0:
 			c.Release()
 		case c.Chunked != nil:
-			held += ReadBudget / 8
+			held += quorum.ReadBudget / 8
 		default:
 			held += len(c.Reply.Bytes())
 		}
@@ -59,7 +60,7 @@ func (p *Pipeline) Resume(ctx context.Context) {
 }
 
 // answerRead carries out a call on what was read for it.
-func (p *Pipeline) answerRead(c *command.Call, op *Read) {
+func (p *Pipeline) answerRead(c *command.Call, op *quorum.Read) {
 	switch {
 	case op.Err != nil:
 		c.Err = op.Err

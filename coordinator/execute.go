@@ -5,6 +5,9 @@ import (
 	"sync"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 )
 
 // errNotOneKey answers a node that passes on something that is not a command on one key.
@@ -30,11 +33,12 @@ func NewRunner(q Quorums, w *command.Env) *Runner { return &Runner{quorums: q, e
 
 // Execute is an [Executor]. It runs the commands here whatever the ring says: those that
 // this node may not coordinate come back as not started.
-func (r *Runner) Execute(ctx context.Context, x *Exec) {
+func (r *Runner) Execute(ctx context.Context, req quorum.Request, x *forward.Exec) {
 	p, _ := r.pipelines.Get().(*Pipeline)
 	if p == nil {
 		p = &Pipeline{Quorums: r.quorums, Env: r.env, PassedOn: true}
 	}
+	p.request = req
 	p.Proto, p.R, p.W, p.By = command.RESP2, x.R, x.W, x.By
 	if x.Proto == command.RESP3 {
 		p.Proto = command.RESP3
@@ -55,11 +59,12 @@ func (r *Runner) Execute(ctx context.Context, x *Exec) {
 		x.Commands[i].Reply = out[from:end:end]
 		from = end
 	}
+	p.request = quorum.Request{}
 	r.pipelines.Put(p) // not deferred: a panic leaves the pipeline in any state
 }
 
 // execute runs some of the commands, and appends their replies to out.
-func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []byte {
+func (p *Pipeline) execute(ctx context.Context, some []forward.Command, out []byte) []byte {
 	now := p.Env.Now().UnixMilli()
 	for i := range some {
 		cmd := &some[i]
@@ -74,11 +79,11 @@ func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []by
 		n := 1 + planned[0].More
 		c, cmd, from := command.Outcome(planned[:n]), &some[i], len(out)
 		planned = planned[n:]
-		if c.Err == ErrDeferred || cmd.MayDefer && len(out) > MaxReplyBytes {
-			cmd.Reply, cmd.Err = nil, ErrDeferred
+		if c.Err == quorum.ErrDeferred || cmd.MayDefer && len(out) > forward.MaxReplyBytes {
+			cmd.Reply, cmd.Err = nil, quorum.ErrDeferred
 			continue
 		}
-		if cmd.Err == nil && c.Err != nil && NotStarted(c.Err) {
+		if cmd.Err == nil && c.Err != nil && route.NotStarted(c.Err) {
 			cmd.Err = c.Err
 		} else {
 			cmd.Err = nil
@@ -94,7 +99,7 @@ func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []by
 		default:
 			out = c.Reply.Append(out, p.Proto)
 		}
-		if p.Together && c.Class == Reading && len(out) > maxTogetherReply {
+		if p.Together && c.Class == command.Reading && len(out) > maxTogetherReply {
 			out = command.AppendError(out[:from], ErrLargeReply.Error())
 		}
 		cmd.Reply = out[from:]
@@ -103,7 +108,7 @@ func (p *Pipeline) execute(ctx context.Context, some []Command, out []byte) []by
 }
 
 // plan makes a command's call, or its calls if it treats several keys together.
-func (p *Pipeline) plan(cmd *Command, now int64) error {
+func (p *Pipeline) plan(cmd *forward.Command, now int64) error {
 	c := p.Env.Commands.Find(cmd.Args)
 	if c == nil {
 		return errNotOneKey
@@ -125,7 +130,7 @@ func (p *Pipeline) plan(cmd *Command, now int64) error {
 
 // fault returns the reply to an error, and logs what clients are not told.
 func (p *Pipeline) fault(err error) string {
-	text, known := Fault(err, p.Env.ActorName)
+	text, known := route.Fault(err, p.Env.ActorName)
 	if !known {
 		p.Env.Log.Error("a command that another node has passed on failed", "err", err)
 	}

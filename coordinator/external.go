@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 )
 
 // This file has the reads of commands that run in bounded memory ([command.External]). No calls may
@@ -37,7 +38,7 @@ func (p *Pipeline) Open(ctx context.Context, reads []command.Request) (replies [
 		p.RunBounded(ctx)
 		for i := range p.Calls {
 			c := &p.Calls[i]
-			for c.Err == ErrDeferred {
+			for c.Err == quorum.ErrDeferred {
 				p.Resume(ctx)
 			}
 			if err := c.Failed(); err != nil {

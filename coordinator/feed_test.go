@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -32,16 +33,16 @@ func TestFeedKnowsOfReads(t *testing.T) {
 				t.Errorf("%s: %d weak and %d sloppy reads, not %d and %d (%v)", what, w, s, weak, sloppy, err)
 			}
 		}
-		read := func(quorum int) error {
-			reads := []Read{{Key: key("k"), R: quorum}}
-			n.Read(ctx, reads)
+		read := func(asked int) error {
+			reads := []quorum.Read{{Key: key("k"), R: asked}}
+			n.Read(ctx, quorum.Request{}, reads)
 			return reads[0].Err
 		}
 		_, err := n.incr("k")
 		was("an INCR at R = 2", err, 0, 0)
-		writes := []Write{incr("k")}
+		writes := []quorum.Write{incr("k")}
 		writes[0].R = 1
-		n.Write(ctx, writes)
+		n.Write(ctx, quorum.Request{}, writes)
 		was("an INCR at R = 1", writes[0].Err, 1, 0)
 		was("R = 1", read(1), 1, 0)
 		was("R = 2", read(2), 0, 0)

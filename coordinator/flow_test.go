@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -25,18 +27,18 @@ func overload(r *rig, clients, writes int, each time.Duration) (failed int) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		free[to] = Later(free[to], time.Now()).Add(each)
+		free[to] = route.Later(free[to], time.Now()).Add(each)
 		return fate{delay: time.Until(free[to])}
 	})
 	var all sync.WaitGroup
 	for i := range clients {
 		all.Go(func() {
-			batch := make([]Write, writes)
+			batch := make([]quorum.Write, writes)
 			for j := range batch {
 				k := key(fmt.Sprintf("%d:%d", i, j))
 				batch[j].Update = replica.Update{Key: k, Operation: &always{Kind: replica.Put, Value: []byte("v")}}
 			}
-			r.nodes[r.names[i%len(r.names)]].Write(context.Background(), batch)
+			r.nodes[r.names[i%len(r.names)]].Write(context.Background(), quorum.Request{}, batch)
 			mu.Lock()
 			defer mu.Unlock()
 			for j := range batch {

@@ -9,10 +9,13 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // outsider returns a node that owns nothing of the key, and the key's owners.
@@ -88,7 +91,7 @@ func TestForwardHere(t *testing.T) {
 func TestForwardNotOwner(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, p := r.outsider("k")
-		x := &Exec{Commands: []Command{{Slot: key("k").Slot, Class: Blind, Args: [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}}
+		x := &forward.Exec{Commands: []forward.Command{{Slot: key("k").Slot, Class: command.Blind, Args: [][]byte{[]byte("SET"), []byte("k"), []byte("v")}}}}
 		out.Forward(context.Background(), p.Fallbacks()[1], x)
 		if cmd := x.Commands[0]; cmd.Err != nil || string(cmd.Reply) != "OK" {
 			t.Fatal(cmd.Err, string(cmd.Reply))
@@ -107,11 +110,11 @@ func TestForwardLost(t *testing.T) {
 			r.setFate(only(p.Owners[0], wire.KindExec, f))
 			began := time.Now()
 			_, err := out.incr("k")
-			var u *UncertainError
+			var u *route.UncertainError
 			if !errors.As(err, &u) || !u.Lost || len(u.Silent) != 1 || u.Silent[0] == "" || u.W != 2 || u.K != 0 {
 				t.Fatal(what, err)
 			}
-			if took := time.Since(began); took > DefaultTimeout || what == "cut" && took > 100*time.Millisecond {
+			if took := time.Since(began); took > route.DefaultTimeout || what == "cut" && took > 100*time.Millisecond {
 				t.Fatal(what, took)
 			}
 			time.Sleep(time.Second)
@@ -136,7 +139,7 @@ func TestForwardRead(t *testing.T) {
 			if _, err := out.set("k", "v"); err != nil {
 				t.Fatal(err)
 			}
-			first, err := out.Route(key("k").Slot, Reading)
+			first, err := out.Route(key("k").Slot, command.Reading)
 			if err != nil || !strings.Contains(strings.Join(p.Owners, " "), first) {
 				t.Fatal(first, err)
 			}
@@ -156,11 +159,11 @@ func TestForwardRead(t *testing.T) {
 func TestForwardNobody(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, _ := r.outsider("k")
-		out.opts.Self, out.peers = "n9", link{r, "n9"} // no member yet: it stands in for nobody
+		out = out.variant("n9", out.replica, link{r, "n9"}) // no member yet: it stands in for nobody
 		for _, name := range r.names {
 			r.setDown(name, true)
 		}
-		for _, class := range []Class{Reading, Blind, RMW} {
+		for _, class := range []command.Class{command.Reading, command.Blind, command.RMW} {
 			_, err := out.Route(key("k").Slot, class)
 			quorumError(t, err, 1, 0)
 		}
@@ -182,7 +185,7 @@ func TestForwardBound(t *testing.T) {
 		began := time.Now()
 		_, err := out.get("k")
 		quorumError(t, err, 2, 0)
-		if took := time.Since(began); took > DefaultTimeout {
+		if took := time.Since(began); took > route.DefaultTimeout {
 			t.Fatal(took)
 		}
 	})
@@ -197,7 +200,7 @@ func TestWriteHeldUp(t *testing.T) {
 			var once sync.Once
 			r.setFate(func(_, _ string, k uint8) fate {
 				if k == kind {
-					once.Do(func() { time.Sleep(2 * DefaultTimeout) })
+					once.Do(func() { time.Sleep(2 * route.DefaultTimeout) })
 				}
 				return fate{}
 			})
@@ -228,14 +231,14 @@ func TestForwardVerdict(t *testing.T) {
 func TestForwardBatch(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, p := r.outsider("k")
-		value := strings.Repeat("x", MaxReplyBytes*2/5)
+		value := strings.Repeat("x", forward.MaxReplyBytes*2/5)
 		if _, err := r.nodes[p.Owners[0]].set("k", value); err != nil {
 			t.Fatal(err)
 		}
-		x := &Exec{}
+		x := &forward.Exec{}
 		for _, args := range [][]string{{"SET", "{k}s", value}, {"INCR", "{k}n"}, {"GET", "k"}, {"GET", "k"}, {"GET", "k"}, {"GET", "k"}} {
-			class := map[string]Class{"SET": Blind, "GET": Reading, "INCR": RMW}[args[0]]
-			cmd := Command{Slot: key("k").Slot, Class: class}
+			class := map[string]command.Class{"SET": command.Blind, "GET": command.Reading, "INCR": command.RMW}[args[0]]
+			cmd := forward.Command{Slot: key("k").Slot, Class: class}
 			for _, a := range args {
 				cmd.Args = append(cmd.Args, []byte(a))
 			}
@@ -260,32 +263,33 @@ func TestForwardBatch(t *testing.T) {
 func TestBusyOwnerIsWaitedFor(t *testing.T) {
 	bubbleOne(t, 5, func(r *rig) {
 		out, p := r.outsider("k")
-		owner, took := r.nodes[p.Owners[0]], 3*DefaultTimeout
-		run := *owner.served.executor.Load()
-		owner.SetExecutor(func(ctx context.Context, x *Exec) {
+		owner, took := r.nodes[p.Owners[0]], 3*route.DefaultTimeout
+		run := owner.executor
+		owner.SetExecutor(func(ctx context.Context, req quorum.Request, x *forward.Exec) {
 			time.Sleep(took)
-			run(until{Context: context.Background(), begin: time.Now().Add(DefaultTimeout), end: time.Now().Add(DefaultTimeout), last: time.Now().Add(wire.MaxBusy)}, x)
+			end := time.Now().Add(route.DefaultTimeout)
+			run(ctx, quorum.Request{Limits: route.Limits{StartBy: end, Deadline: end, Last: time.Now().Add(wire.MaxBusy)}}, x)
 		})
 		if v, err := out.incr("k"); v != "1" || err != nil || out.Passed(owner.name) {
 			t.Fatal(v, err, out.Passed(owner.name))
 		}
-		took = wire.MaxBusy + DefaultTimeout // its answer comes late
+		took = wire.MaxBusy + route.DefaultTimeout // its answer comes late
 		if v, err := out.incr("k"); v != "2" || err != nil || out.Passed(owner.name) {
 			t.Fatal(v, err, out.Passed(owner.name))
 		}
-		took = wire.MaxForwarded + DefaultTimeout // too late, but its disk is well
-		var uncertain *UncertainError
+		took = wire.MaxForwarded + route.DefaultTimeout // too late, but its disk is well
+		var uncertain *route.UncertainError
 		if v, err := out.incr("k"); !errors.As(err, &uncertain) || out.Passed(owner.name) {
 			t.Fatal(v, err, out.Passed(owner.name))
 		}
 		owner.SetExecutor(run)
 		time.Sleep(wire.MaxBusy)
-		took = 3 * DefaultTimeout
+		took = 3 * route.DefaultTimeout
 		r.setSync(owner.name, took)
 		began := time.Now()
 		reply, err := out.incr("k")
-		var lost *UncertainError // or the owner itself says so
-		if took := time.Since(began); !errors.As(err, &lost) && !strings.HasPrefix(reply, "UNCERTAIN") || took > DefaultTimeout+explainEvery {
+		var lost *route.UncertainError // or the owner itself says so
+		if took := time.Since(began); !errors.As(err, &lost) && !strings.HasPrefix(reply, "UNCERTAIN") || took > route.DefaultTimeout+explainEvery {
 			t.Fatalf("%s, %v after %v", reply, err, took)
 		}
 		if !out.Passed(owner.name) {
@@ -302,80 +306,9 @@ func TestForwardLoading(t *testing.T) {
 		if v, err := out.incr("k"); v != "1" || err != nil {
 			t.Fatal(v, err)
 		}
-		r.nodes[p.Owners[1]].setView(View{}) // it does not know the ring
+		r.nodes[p.Owners[1]].setView(route.View{}) // it does not know the ring
 		if v, err := out.incr("k"); v != "2" || err != nil {
 			t.Fatal(v, err)
-		}
-	})
-}
-
-// Commands beyond what may wait are refused, as not started.
-func TestServeBound(t *testing.T) {
-	bubble(t, 1, Options{}, func(r *rig) {
-		n := r.nodes["n1"]
-		hold := make(chan struct{})
-		n.SetExecutor(func(_ context.Context, x *Exec) {
-			<-hold
-			x.Commands[0].Reply = []byte("done")
-		})
-		x := &Exec{Commands: []Command{{Args: [][]byte{[]byte("PING")}}}}
-		body := AppendExec(nil, x, []int32{0}, time.Second)
-		answers := make(chan peer.Reply, 2*maxServed)
-		const sent = maxServed + 2*execWorkers
-		for range sent {
-			n.serveExec("", body, stamp(), answer(func(r peer.Reply) { answers <- r }))
-		}
-		time.Sleep(10 * time.Millisecond)
-		refused := len(answers)
-		for range refused {
-			if a := <-answers; !notStarted(a.Err) {
-				t.Fatal(a.Err)
-			}
-		}
-		if refused < execWorkers/2 || refused > 2*execWorkers {
-			t.Fatalf("%d of %d refused", refused, sent)
-		}
-		close(hold)
-		for range sent - refused {
-			if a := <-answers; a.Err != nil {
-				t.Fatal(a.Err)
-			}
-		}
-	})
-}
-
-// A frame that cannot be read is refused.
-func TestServeMalformed(t *testing.T) {
-	bubble(t, 1, Options{}, func(r *rig) {
-		r.nodes["n1"].serveExec("", []byte{1, 2}, stamp(), answer(func(a peer.Reply) {
-			if !notStarted(a.Err) {
-				t.Error(a.Err)
-			}
-		}))
-	})
-}
-
-// Commands that a process finds after it was frozen are not started: they would overwrite
-// what was written meanwhile.
-func TestServeStale(t *testing.T) {
-	bubble(t, 1, Options{}, func(r *rig) {
-		n := r.nodes["n1"]
-		ran := 0
-		n.SetExecutor(func(_ context.Context, x *Exec) {
-			ran++
-			x.Commands[0].Reply = []byte("done")
-		})
-		body := AppendExec(nil, &Exec{Commands: []Command{{Args: [][]byte{[]byte("PING")}}}}, []int32{0}, time.Second)
-		for _, age := range []time.Duration{wire.MaxMessageAge, wire.MaxMessageAge + time.Millisecond} {
-			sent := version.TimestampAt(time.Now().Add(-age).UnixMilli())
-			answers := make(chan peer.Reply, 1)
-			n.serveExec("", body, sent, answer(func(r peer.Reply) { answers <- r }))
-			if a := <-answers; (age > wire.MaxMessageAge) != (a.Err != nil && notStarted(a.Err)) {
-				t.Errorf("%v old: %v", age, a.Err)
-			}
-		}
-		if ran != 1 {
-			t.Errorf("run %d times, want once", ran)
 		}
 	})
 }

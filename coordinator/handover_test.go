@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -48,7 +50,7 @@ func TestWriteWhileASlotChangesOwners(t *testing.T) {
 		}
 		for i, writer := range p.Owners {
 			for _, n := range r.nodes {
-				n.setView(View{Ring: joint})
+				n.setView(route.View{Ring: joint})
 			}
 			r.setFate(func(_, to string, kind uint8) fate {
 				if kind == wire.KindApply && to != owners[0] && to != leaver {
@@ -57,15 +59,15 @@ func TestWriteWhileASlotChangesOwners(t *testing.T) {
 				return fate{}
 			})
 			value := fmt.Sprint("v", i)
-			writes := []Write{{Update: replica.Update{Key: key(k), Operation: &always{Kind: replica.Put, Value: []byte(value)}}}}
-			r.nodes[writer].Write(context.Background(), writes)
+			writes := []quorum.Write{{Update: replica.Update{Key: key(k), Operation: &always{Kind: replica.Put, Value: []byte(value)}}}}
+			r.nodes[writer].Write(context.Background(), quorum.Request{}, writes)
 			if writes[0].Err != nil {
 				t.Fatal(writes[0].Err)
 			}
 			for _, table := range []*ring.Ring{before, joint, after} {
 				for _, reader := range table.Lookup(key(k).Slot).Owners {
 					if slices.Contains(after.Lookup(key(k).Slot).Owners, reader) || table != after {
-						r.nodes[reader].setView(View{Ring: table})
+						r.nodes[reader].setView(route.View{Ring: table})
 						if c, err := r.nodes[reader].read(k, 2); text(c) != value || err != nil {
 							t.Errorf("written by %s, read by %s: %s, %v, want %s", writer, reader, text(c), err, value)
 						}

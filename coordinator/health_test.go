@@ -8,6 +8,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -41,7 +44,7 @@ func TestHangingDiskIsPassedOver(t *testing.T) {
 		if w := n.write(all); w[0].Err != nil { // covered for being late
 			t.Fatal(w[0].Err)
 		}
-		time.Sleep(DefaultTimeout)
+		time.Sleep(route.DefaultTimeout)
 		if s := n.Stats(); !n.Passed(sick) || s.PassedOver != 1 {
 			t.Fatalf("%+v", s)
 		}
@@ -53,7 +56,7 @@ func TestHangingDiskIsPassedOver(t *testing.T) {
 		if took := time.Since(began); took > 5*time.Millisecond || r.count(wire.KindApply) != 2 {
 			t.Fatalf("took %v", took)
 		}
-		if to, err := n.Route(key("k").Slot, RMW); to != "" || err != nil {
+		if to, err := n.Route(key("k").Slot, command.RMW); to != "" || err != nil {
 			t.Fatal("a node that cannot store orders changes", to, err)
 		}
 		if v, err := n.incr("{k}n"); v != "1" || err != nil {
@@ -71,7 +74,7 @@ func TestHangingDiskIsPassedOver(t *testing.T) {
 		if text(r.nodes[sick].holds("k")) != "v" {
 			t.Fatal("it was not sent what it is to have")
 		}
-		if to, err := n.Route(key("k").Slot, RMW); to != sick || err != nil {
+		if to, err := n.Route(key("k").Slot, command.RMW); to != sick || err != nil {
 			t.Fatal("it is not used again", to, err)
 		}
 	})
@@ -86,7 +89,7 @@ func TestPassedOverStaysSoWhileDown(t *testing.T) {
 		if w := n.write(put("k", "v")); w[0].Err != nil {
 			t.Fatal(w[0].Err)
 		}
-		time.Sleep(DefaultTimeout)
+		time.Sleep(route.DefaultTimeout)
 		r.setDown(sick, true)
 		time.Sleep(5 * probeEvery)
 		r.setDown(sick, false)
@@ -115,19 +118,19 @@ func TestSlowCoordinatorIsPassedOver(t *testing.T) {
 		if !n.Passed(sick.name) || !sick.Passed(sick.name) {
 			t.Fatal("it is not passed over", n.Passed(sick.name), sick.Passed(sick.name))
 		}
-		if to, err := sick.Route(key("k").Slot, RMW); to == "" || err != nil {
+		if to, err := sick.Route(key("k").Slot, command.RMW); to == "" || err != nil {
 			t.Fatal("it goes on by itself", to, err)
 		}
 		for range 10 {
 			began := time.Now()
-			if reply, err := n.incr("k"); err != nil || strings.HasPrefix(reply, "UNCERTAIN") || time.Since(began) > FairWait {
+			if reply, err := n.incr("k"); err != nil || strings.HasPrefix(reply, "UNCERTAIN") || time.Since(began) > route.FairWait {
 				t.Fatal(time.Since(began), reply, err)
 			}
 			time.Sleep(probeEvery)
 		}
 		r.setSync(sick.name, 0)
 		time.Sleep(5 * time.Second)
-		if to, err := n.Route(key("k").Slot, RMW); to != sick.name || err != nil {
+		if to, err := n.Route(key("k").Slot, command.RMW); to != sick.name || err != nil {
 			t.Fatal("it is not used again", to, err)
 		}
 	})
@@ -162,10 +165,10 @@ func TestFullDiskIsRoutedOver(t *testing.T) {
 			t.Fatal("nobody keeps it for the first owner")
 		}
 		r.setFull(first.name, false)
-		if to, err := out.Route(key("k").Slot, RMW); to != first.name || err != nil {
+		if to, err := out.Route(key("k").Slot, command.RMW); to != first.name || err != nil {
 			t.Fatal(to, err)
 		}
-		if to, err := first.Route(key("k").Slot, RMW); to != "" || err != nil {
+		if to, err := first.Route(key("k").Slot, command.RMW); to != "" || err != nil {
 			t.Fatal(to, err)
 		}
 		time.Sleep(time.Second)
@@ -181,9 +184,9 @@ func TestFullDisksAreNamed(t *testing.T) {
 		for range 3 {
 			for _, name := range r.names {
 				n := r.nodes[name]
-				x := Exec{Commands: []Command{{Slot: key("k").Slot, Class: RMW, Key: key("k"), Args: [][]byte{[]byte("INCR"), []byte("k")}}}}
+				x := forward.Exec{Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Key: key("k"), Args: [][]byte{[]byte("INCR"), []byte("k")}}}}
 				n.Forward(context.Background(), r.names[(slices.Index(r.names, name)+1)%3], &x)
-				if text, _ := Fault(x.Commands[0].Err, nil); !strings.HasPrefix(text, "NOQUORUM") || !strings.Contains(text, "disk full") {
+				if text, _ := route.Fault(x.Commands[0].Err, nil); !strings.HasPrefix(text, "NOQUORUM") || !strings.Contains(text, "disk full") {
 					t.Errorf("%s answers %s: %v", name, text, x.Commands[0].Err)
 				}
 			}
@@ -199,7 +202,7 @@ func TestPassedOverIsBetterThanNobody(t *testing.T) {
 		for _, name := range r.names {
 			n.Degrade(n.PeerName(name), errors.New("it is said to be full"))
 		}
-		if to, err := n.Route(key("k").Slot, RMW); to != p.Owners[0] || err != nil {
+		if to, err := n.Route(key("k").Slot, command.RMW); to != p.Owners[0] || err != nil {
 			t.Fatal(to, err)
 		}
 		if w := n.write(put("k", "v")); w[0].Err != nil {
@@ -207,7 +210,7 @@ func TestPassedOverIsBetterThanNobody(t *testing.T) {
 		}
 		r.setDown(p.Owners[0], true)
 		r.setDown(p.Owners[2], true)
-		if to, err := n.Route(key("k").Slot, RMW); to != "" || err != nil {
+		if to, err := n.Route(key("k").Slot, command.RMW); to != "" || err != nil {
 			t.Fatal(to, err)
 		}
 	})
@@ -226,13 +229,13 @@ func TestOwnHangIsRoutedOver(t *testing.T) {
 			return change, nil
 		})
 		go func() {
-			time.Sleep(2 * DefaultTimeout)
+			time.Sleep(2 * route.DefaultTimeout)
 			close(hold)
 		}()
 		done := make(chan error, 1)
 		go func() { done <- n.write(stuck)[0].Err }()
-		time.Sleep(DefaultTimeout + time.Millisecond)
-		for _, class := range []Class{Reading, Blind, RMW} {
+		time.Sleep(route.DefaultTimeout + time.Millisecond)
+		for _, class := range []command.Class{command.Reading, command.Blind, command.RMW} {
 			if to, err := n.Route(key("k").Slot, class); to == "" || err != nil {
 				t.Fatal(class, err)
 			}
@@ -241,7 +244,7 @@ func TestOwnHangIsRoutedOver(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(probeEvery)
-		if to, err := n.Route(key("k").Slot, Blind); to != "" || err != nil {
+		if to, err := n.Route(key("k").Slot, command.Blind); to != "" || err != nil {
 			t.Fatal(to, err)
 		}
 	})

@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -17,7 +19,7 @@ import (
 // slow delays requests that carry values for longer than the time limit of a small request.
 func slow(_, _ string, kind uint8) fate {
 	if kind == wire.KindApply || kind == wire.KindExec {
-		return fate{delay: DefaultTimeout * 6 / 10} // each way
+		return fate{delay: route.DefaultTimeout * 6 / 10} // each way
 	}
 	return fate{}
 }
@@ -29,7 +31,7 @@ func TestLargeWriteHasItsTime(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.setFate(slow)
 		n := r.nodes["n1"]
-		var u *UncertainError
+		var u *route.UncertainError
 		if w := n.write(put("small", "v")); !errors.As(w[0].Err, &u) {
 			t.Fatal(w[0].Err)
 		}
@@ -54,11 +56,11 @@ func TestUncertainCountsAfterRefusal(t *testing.T) {
 		op.W = 3
 		began := time.Now()
 		w := r.nodes["n1"].write(op)
-		var u *UncertainError
+		var u *route.UncertainError
 		if !errors.As(w[0].Err, &u) || u.K != 2 || u.W != 3 {
 			t.Fatal(w[0].Err)
 		}
-		if took := time.Since(began); took > DefaultTimeout/2 {
+		if took := time.Since(began); took > route.DefaultTimeout/2 {
 			t.Fatalf("took %v: nobody was left to be waited for", took)
 		}
 	})
@@ -73,7 +75,7 @@ func TestSmallWriteToLargeCellHasItsTime(t *testing.T) {
 			t.Fatal(w[0].Err)
 		}
 		time.Sleep(time.Second)
-		r.setFate(func(string, string, uint8) fate { return fate{delay: DefaultTimeout * 6 / 10} })
+		r.setFate(func(string, string, uint8) fate { return fate{delay: route.DefaultTimeout * 6 / 10} })
 		if _, err := n.read("k", 3); err != nil {
 			t.Fatal(err)
 		}
@@ -84,11 +86,11 @@ func TestSmallWriteToLargeCellHasItsTime(t *testing.T) {
 		}
 		r.setFate(func(_, _ string, kind uint8) fate {
 			if kind == wire.KindRead {
-				return fate{delay: DefaultTimeout * 6 / 10}
+				return fate{delay: route.DefaultTimeout * 6 / 10}
 			}
 			return fate{}
 		})
-		if w := n.write(Write{CheckFirst: true, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Delete}}}); w[0].Err != nil {
+		if w := n.write(quorum.Write{CheckFirst: true, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Delete}}}); w[0].Err != nil {
 			t.Fatal(w[0].Err)
 		}
 	})

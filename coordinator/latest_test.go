@@ -10,6 +10,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -44,7 +45,7 @@ func TestLawLastSetWins(t *testing.T) {
 					})
 				}
 				at := rapid.SliceOfNDistinct(rapid.SampledFrom(r.names), 1, 3, rapid.ID).Draw(rt, "at")
-				writes := make([]Write, len(at))
+				writes := make([]quorum.Write, len(at))
 				var all sync.WaitGroup
 				for n, node := range at { // at the same time: any of them may be the last
 					all.Go(func() { writes[n] = r.nodes[node].write(put(name, fmt.Sprint(i, node)))[0] })
@@ -125,7 +126,7 @@ func TestLastSetKeeps(t *testing.T) {
 		if string(s.Value) != "new" || s.Version.Expiry != end || s.Version.Dot.Counter != 2 {
 			t.Errorf("n3 shows %s, which ends at %d, not at %d", s.Value, s.Version.Expiry, end)
 		}
-		both := n.write(put("gone", "new"), Write{Update: replica.Update{Key: key("gone"), Operation: &always{Kind: replica.Delete}}})
+		both := n.write(put("gone", "new"), quorum.Write{Update: replica.Update{Key: key("gone"), Operation: &always{Kind: replica.Delete}}})
 		if both[0].Err != nil || len(n.holds("gone").Siblings(0)) > 0 {
 			t.Errorf("after its deletion, n3 has %v: %v", n.holds("gone").Siblings(0), both[0].Err)
 		}
@@ -146,7 +147,7 @@ func TestLastTransactionWins(t *testing.T) {
 			var all sync.WaitGroup
 			failed := false
 			for _, n := range r.nodes {
-				writes := make([]Write, len(keys))
+				writes := make([]quorum.Write, len(keys))
 				for i, name := range keys {
 					writes[i] = put(name, n.name)
 					writes[i].Together, writes[i].CheckFirst, writes[i].Latest = true, reads[i], !reads[i]

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -10,12 +11,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
 )
 
 // checkCluster checks a property on one cluster, in virtual time. Every check
@@ -81,7 +83,7 @@ func (r *rig) handOff(names ...string) {
 			for _, o := range r.list(name).Owners {
 				done := make(chan error, 1)
 				r.nodes[o].replica.Apply(&replica.ApplyBatch{
-					Cells: []wire.KeyedCell{{Key: cloneKey(key(name)), Cell: cell}},
+					Cells: []wire.KeyedCell{{Key: copyKey(key(name)), Cell: cell}},
 					Done:  func(err error) { done <- err },
 				})
 				if err := <-done; err != nil {
@@ -196,7 +198,7 @@ func TestLawMintOnce(t *testing.T) {
 			wg.Go(func() {
 				for range times {
 					reply, err := n.incr(k("k"))
-					var u *UncertainError
+					var u *route.UncertainError
 					mu.Lock()
 					switch {
 					case errors.As(err, &u) || strings.HasPrefix(reply, "UNCERTAIN"):
@@ -231,7 +233,7 @@ func TestLawVerdicts(t *testing.T) {
 		}
 		type verdict struct {
 			key string
-			w   Write
+			w   quorum.Write
 		}
 		var all []verdict
 		for i := range rapid.IntRange(1, 8).Draw(t, "writes") {
@@ -255,10 +257,10 @@ func TestLawVerdicts(t *testing.T) {
 					holders++
 				}
 			}
-			var q *NoQuorumError
-			var u *UncertainError
+			var q *route.NoQuorumError
+			var u *route.UncertainError
 			switch {
-			case errors.As(v.w.Err, &q), v.w.Err == ErrNotOwner:
+			case errors.As(v.w.Err, &q), v.w.Err == route.ErrNotOwner:
 				if holders != 0 {
 					t.Fatalf("%d hold %s after %v", holders, v.key, v.w.Err)
 				}
@@ -273,4 +275,9 @@ func TestLawVerdicts(t *testing.T) {
 			}
 		}
 	})
+}
+
+func copyKey(k wire.Key) wire.Key {
+	k.Key = bytes.Clone(k.Key)
+	return k
 }

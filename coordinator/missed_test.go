@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -18,7 +19,7 @@ func TestDeletionOfWhatWasMissed(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		change := func(node string, c replica.Change, seen *version.Context) {
 			t.Helper()
-			w := r.nodes[node].write(Write{Seen: seen, Update: replica.Update{Key: key("k"), Operation: (*always)(&c)}})
+			w := r.nodes[node].write(quorum.Write{Seen: seen, Update: replica.Update{Key: key("k"), Operation: (*always)(&c)}})
 			if w[0].Err != nil {
 				t.Fatal(w[0].Err)
 			}

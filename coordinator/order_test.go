@@ -6,8 +6,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // Commands on one key that a node has handed back keep their order wherever they are tried next, and those
@@ -23,8 +27,8 @@ func TestOrderAfterRefusal(t *testing.T) {
 				for _, n := range []*node{out, r.nodes[p.Owners[1]], r.nodes[p.Owners[2]]} {
 					run(n, "SET k old")
 					time.Sleep(time.Second)
-					n.RankedOwners(n.View().Ring, p) // it prefers the last owner, and so tells it from the first in line
-					n.chooser.sets[p.Set].order = slices.DeleteFunc([]string{p.Owners[0], p.Owners[2], p.Owners[1]}, func(o string) bool { return o == n.name })
+					// it prefers the last owner, and so tells it from the first in line
+					r.prefer(n, p, slices.DeleteFunc([]string{p.Owners[0], p.Owners[2], p.Owners[1]}, func(o string) bool { return o == n.name }))
 					r.setFate(func(_, to string, kind uint8) fate {
 						switch {
 						case kind == wire.KindExec && to == p.Owners[0]:
@@ -62,7 +66,7 @@ func TestReadBesideWrite(t *testing.T) {
 		want     string
 		fate     fate
 	}{
-		{[]string{"SET k new", "GET k"}, 1, "$3\r\nnew\r\n", fate{delay: DefaultTimeout / 4}},
+		{[]string{"SET k new", "GET k"}, 1, "$3\r\nnew\r\n", fate{delay: route.DefaultTimeout / 4}},
 		{[]string{"GET k", "SET k new"}, 0, "$3\r\nold\r\n", fate{delay: lateUnknown * 6 / 10}},
 		{[]string{"GET k", "SET k new"}, 0, "", fate{cut: true}}, // it cannot be known any more
 	} {
@@ -71,7 +75,7 @@ func TestReadBesideWrite(t *testing.T) {
 			out, p := r.outsider("k")
 			run(out, "SET k old")
 			time.Sleep(time.Second)
-			first, err := out.Route(key("k").Slot, Blind)
+			first, err := out.Route(key("k").Slot, command.Blind)
 			if err != nil || !slices.Contains(p.Owners, first) {
 				t.Fatal(first, err)
 			}
@@ -91,8 +95,7 @@ func TestOrderAfterOwnRefusal(t *testing.T) {
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]
 		run(n, "SET k old")
-		n.RankedOwners(n.View().Ring, p)
-		n.chooser.sets[p.Set].order = []string{p.Owners[2], p.Owners[1]}
+		r.prefer(n, p, []string{p.Owners[2], p.Owners[1]})
 		r.setFate(only(p.Owners[1], wire.KindExec, fate{delay: 50 * time.Millisecond}))
 		r.setFull(n.name, true)
 		for _, c := range run(n, "DEL k", "SET k v") {
@@ -111,7 +114,7 @@ func TestLargeReadsBeforeWrite(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		run := r.pipelines(false)
 		out, _ := r.outsider("{k}")
-		value := strings.Repeat("x", MaxReplyBytes*2/3)
+		value := strings.Repeat("x", forward.MaxReplyBytes*2/3)
 		for _, c := range run(out, "SET {k}a "+value, "SET {k}b "+value) {
 			if c.Err != nil {
 				t.Fatal(c.Err)
@@ -124,4 +127,19 @@ func TestLargeReadsBeforeWrite(t *testing.T) {
 			}
 		}
 	})
+}
+
+// prefer feeds n latencies until it ranks the other owners of p in the given order.
+func (r *rig) prefer(n *node, p *ring.Preference, order []string) {
+	r.t.Helper()
+	for began := time.Now(); !slices.Equal(n.RankedOwners(n.View().Ring, p), order); time.Sleep(50 * time.Millisecond) {
+		if time.Since(began) > time.Minute {
+			r.t.Fatalf("%s does not come to prefer %v", n.name, order)
+		}
+		for i, owner := range order {
+			sent := time.Now().Add(-lateUnknown << (2 * i))
+			n.Observe(owner, wire.KindExec, sent, nil)
+			n.Observe(owner, wire.KindRead, sent, nil)
+		}
+	}
 }

@@ -48,8 +48,8 @@ func TestOutlast(t *testing.T) {
 		if second := <-ended; second.Before(now) {
 			t.Error("it has waited for a later write")
 		}
-		if err := n.Outlast(context.Background()); err != nil || len(n.generations.past) > 0 {
-			t.Errorf("%v, %d generations are left", err, len(n.generations.past))
+		if err := n.Outlast(context.Background()); err != nil {
+			t.Error(err)
 		}
 	})
 }

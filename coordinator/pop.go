@@ -45,7 +45,7 @@ type pop struct {
 
 // do carries out a try of a command that removes what it answers. No calls may be planned.
 func (s *Pops) do(ctx context.Context, p *Pipeline, cmd *command.Command, t *command.Attempt) (command.Reply, error) {
-	if leader, _ := p.Quorums.Route(t.Key.Slot, RMW); leader != "" {
+	if leader, _ := p.Quorums.Route(t.Key.Slot, command.RMW); leader != "" {
 		own := &pop{cmd: cmd, words: t.Request, err: ErrTooLarge} // it stays so if another client's popAll panics
 		s.lines.Do(popKey{t.Key, p.Proto, p.R, p.W, p.By}, own, 1, func(all []*pop) { p.popAll(ctx, all) })
 		if own.err != ErrTooLarge {

@@ -3,6 +3,7 @@ package coordinator
 import (
 	"testing"
 
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -49,7 +50,7 @@ func TestReadComing(t *testing.T) {
 			t.Fatal(p)
 		}
 		for _, n := range r.nodes {
-			n.setView(View{Ring: table})
+			n.setView(route.View{Ring: table})
 		}
 		if _, err := r.nodes[p.Owners[0]].set("k", "v"); err != nil {
 			t.Fatal(err)
@@ -80,7 +81,7 @@ func TestReadWiped(t *testing.T) {
 		r.leaveBehind(holder.name, "k", "v", asker.name, wiped.name)
 		events := settledEvents(t, 3, r.names...)
 		events = append(events, ring.Event{Kind: ring.Join, Name: wiped.name, Actor: 999, Weight: 1})
-		wiped.setView(View{Ring: replay(t, events)})
+		wiped.setView(route.View{Ring: replay(t, events)})
 		if role := wiped.View().Ring.Lookup(key("k").Slot).Role(wiped.name); role != ring.Coming {
 			t.Fatal(role)
 		}
@@ -109,7 +110,7 @@ func TestReadWiped(t *testing.T) {
 				t.Fatal(stripped)
 			}
 		}
-		wiped.setView(View{})
+		wiped.setView(route.View{})
 		if _, err := asker.read("k", 3); err == nil {
 			t.Fatal("a node without a ring answered")
 		}

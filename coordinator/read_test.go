@@ -9,6 +9,10 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
@@ -16,8 +20,8 @@ import (
 
 // read reads one key at the coordinator itself, passing nothing on.
 func (n *node) read(name string, r int) (*version.Cell, error) {
-	reads := []Read{{Key: key(name), R: r}}
-	n.Read(context.Background(), reads)
+	reads := []quorum.Read{{Key: key(name), R: r}}
+	n.Read(context.Background(), quorum.Request{}, reads)
 	return reads[0].Cell, reads[0].Err
 }
 
@@ -42,9 +46,9 @@ func (r *rig) leaveBehind(writer, name, value string, stale ...string) {
 		}
 		return fate{}
 	})
-	writes := []Write{put(name, value)}
+	writes := []quorum.Write{put(name, value)}
 	writes[0].W = 1
-	r.nodes[writer].Write(context.Background(), writes)
+	r.nodes[writer].Write(context.Background(), quorum.Request{}, writes)
 	if writes[0].Err != nil {
 		r.t.Fatal(writes[0].Err)
 	}
@@ -57,7 +61,7 @@ func (r *rig) leaveBehind(writer, name, value string, stale ...string) {
 // quorumError checks that err is a NoQuorumError and what it says.
 func quorumError(t *testing.T, err error, need, got int) {
 	t.Helper()
-	var q *NoQuorumError
+	var q *route.NoQuorumError
 	if !errors.As(err, &q) || q.Need != need || q.Got != got {
 		t.Fatalf("%v, want no quorum: %d of %d", err, got, need)
 	}
@@ -142,8 +146,8 @@ func TestReadBound(t *testing.T) {
 		began = time.Now()
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 		defer cancel()
-		reads := []Read{{Key: key("k")}}
-		r.nodes["n1"].Read(ctx, reads)
+		reads := []quorum.Read{{Key: key("k")}}
+		r.nodes["n1"].Read(ctx, quorum.Request{}, reads)
 		quorumError(t, reads[0].Err, 2, 1)
 		if took := time.Since(began); took != 50*time.Millisecond {
 			t.Fatalf("took %v", took)
@@ -161,7 +165,7 @@ func TestReadHeldUp(t *testing.T) {
 		}
 		var once sync.Once
 		r.setFate(func(string, string, uint8) fate {
-			once.Do(func() { time.Sleep(2 * DefaultTimeout) })
+			once.Do(func() { time.Sleep(2 * route.DefaultTimeout) })
 			return fate{}
 		})
 		if c, err := out.read("k", 2); text(c) != "v" || err != nil {
@@ -269,7 +273,7 @@ func TestRepairDrain(t *testing.T) {
 func TestReadBatch(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		const n = 3*maxAnswered + 1
-		reads := make([]Read, n)
+		reads := make([]quorum.Read, n)
 		for i := range reads {
 			name := fmt.Sprint("k", i)
 			if i%4 != 0 {
@@ -278,7 +282,7 @@ func TestReadBatch(t *testing.T) {
 			reads[i].Key = key(name)
 		}
 		r.setDown("n2", true)
-		r.nodes["n3"].Read(context.Background(), reads)
+		r.nodes["n3"].Read(context.Background(), quorum.Request{}, reads)
 		for i := range reads {
 			want := fmt.Sprint("k", i)
 			if i%4 == 0 {
@@ -292,7 +296,7 @@ func TestReadBatch(t *testing.T) {
 			t.Fatalf("%d requests", got)
 		}
 		time.Sleep(time.Second)
-		r.nodes["n3"].Read(context.Background(), reads)
+		r.nodes["n3"].Read(context.Background(), quorum.Request{}, reads)
 		if got := r.count(wire.KindRead); got != 1 {
 			t.Fatalf("%d requests after the repair", got)
 		}
@@ -303,21 +307,21 @@ func TestReadBatch(t *testing.T) {
 func TestLoading(t *testing.T) {
 	bubble(t, 1, Options{}, func(r *rig) {
 		n := r.nodes["n1"]
-		n.setView(View{})
-		if _, err := n.read("k", 1); err != ErrLoading {
+		n.setView(route.View{})
+		if _, err := n.read("k", 1); err != route.ErrLoading {
 			t.Fatal(err)
 		}
-		writes := []Write{put("k", "v")}
-		if n.Write(context.Background(), writes); writes[0].Err != ErrLoading {
+		writes := []quorum.Write{put("k", "v")}
+		if n.Write(context.Background(), quorum.Request{}, writes); writes[0].Err != route.ErrLoading {
 			t.Fatal(writes[0].Err)
 		}
-		if _, err := n.Route(1, Reading); err != ErrLoading {
+		if _, err := n.Route(1, command.Reading); err != route.ErrLoading {
 			t.Fatal(err)
 		}
-		if _, err := n.Count(context.Background(), 0); err != ErrLoading {
+		if _, err := n.Count(context.Background(), 0); err != route.ErrLoading {
 			t.Fatal(err)
 		}
-		if _, err := n.ScanPage(context.Background(), 0, Position{}, 0, 10); err != ErrLoading {
+		if _, err := n.ScanPage(context.Background(), 0, keyspace.Position{}, 0, 10); err != route.ErrLoading {
 			t.Fatal(err)
 		}
 	})
@@ -327,14 +331,14 @@ func TestLoading(t *testing.T) {
 func TestReadMalformed(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		n := r.nodes["n1"]
-		n.peers = garbler{n.peers}
+		n = n.variant(n.name, n.replica, garbler{n.peers})
 		_, err := n.read("k", 2)
 		quorumError(t, err, 2, 1)
 	})
 }
 
 // garbler makes every reply unreadable.
-type garbler struct{ Peers }
+type garbler struct{ route.Peers }
 
 func (g garbler) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	g.Peers.Call(to, class, kind, body, deadline, func(r peer.Reply) {

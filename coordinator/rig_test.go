@@ -8,12 +8,15 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -65,17 +68,24 @@ type node struct {
 	stop    context.CancelFunc // of the coordinator alone
 	stopped chan struct{}
 
+	executor forward.Executor // the last one that was set
+
 	mu   sync.Mutex
-	view View
+	view route.View
 }
 
-func (n *node) View() View {
+func (n *node) View() route.View {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.view
 }
 
-func (n *node) setView(v View) {
+func (n *node) SetExecutor(x forward.Executor) {
+	n.executor = x
+	n.Coordinator.SetExecutor(x)
+}
+
+func (n *node) setView(v route.View) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.view = v
@@ -130,7 +140,7 @@ func (r *rig) start(ctx context.Context, name string, opts Options, table *ring.
 	if r.noCache {
 		cache = -1
 	}
-	n := &node{rig: r, name: name, disk: disk, store: store, view: View{Ring: table}, stopped: make(chan struct{})}
+	n := &node{rig: r, name: name, disk: disk, store: store, view: route.View{Ring: table}, stopped: make(chan struct{})}
 	clock := r.clock
 	if r.ahead != nil {
 		clock = version.NewClock(func() time.Time { return time.Now().Add(r.ahead[name]) })
@@ -148,6 +158,16 @@ func (r *rig) start(ctx context.Context, name string, opts Options, table *ring.
 		_ = n.Run(own)
 	}()
 	return n
+}
+
+// variant returns a node with n's view and options, but another name, replica or network. It does
+// no background work, and the other nodes cannot call it.
+func (n *node) variant(name string, r *replica.Replica, peers route.Peers) *node {
+	v, opts := &node{rig: n.rig, name: name, disk: n.disk, store: n.store, replica: r, view: n.View()}, n.opts
+	opts.Self = name
+	v.Coordinator = New(opts, r, peers, v)
+	v.SetExecutor(v.execute)
+	return v
 }
 
 func (r *rig) close() {
@@ -198,22 +218,22 @@ func (r *rig) count(kind uint8) int {
 }
 
 // execute is the rig's command table: GET, SET, INCR and WIPE, each of one key.
-func (n *node) execute(ctx context.Context, x *Exec) {
+func (n *node) execute(ctx context.Context, req quorum.Request, x *forward.Exec) {
 	for i := range x.Commands {
 		cmd := &x.Commands[i]
 		key := wire.Key{Slot: cmd.Slot, Key: cmd.Args[1]}
 		switch string(cmd.Args[0]) {
 		case "GET":
-			reads := []Read{{Key: key, R: x.R}}
-			n.Read(ctx, reads)
+			reads := []quorum.Read{{Key: key, R: x.R}}
+			n.Read(ctx, req, reads)
 			cmd.Reply, cmd.Err = []byte(text(reads[0].Cell)), reads[0].Err
 		case "SET":
-			writes := []Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Put, Value: cmd.Args[2]}}, W: x.W, StandIn: cmd.StandIn}}
-			n.Write(ctx, writes)
+			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Put, Value: cmd.Args[2]}}, W: x.W, StandIn: cmd.StandIn}}
+			n.Write(ctx, req, writes)
 			cmd.Reply, cmd.Err = []byte("OK"), writes[0].Err
 		case "INCR":
-			writes := []Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Incr, By: 1}}, R: x.R, W: x.W, CheckFirst: true, StandIn: cmd.StandIn, Held: cmd.Held}}
-			n.Write(ctx, writes)
+			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Incr, By: 1}}, R: x.R, W: x.W, CheckFirst: true, StandIn: cmd.StandIn, Held: cmd.Held}}
+			n.Write(ctx, req, writes)
 			cmd.Reply, cmd.Err = fmt.Append(nil, writes[0].Update.Number), writes[0].Err
 		}
 		if string(cmd.Args[0]) == "WIPE" {
@@ -221,14 +241,14 @@ func (n *node) execute(ctx context.Context, x *Exec) {
 			if err != nil {
 				n.rig.t.Error(err)
 			}
-			writes := []Write{{Update: replica.Update{Key: key, Operation: decide(func(cur *version.Cell, _ int64) (replica.Change, error) {
+			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: decide(func(cur *version.Cell, _ int64) (replica.Change, error) {
 				all := seen.Union(cur.Context())
 				return replica.Change{Kind: replica.Delete, Context: &all}, nil
 			})}, StandIn: cmd.StandIn}}
-			n.Write(ctx, writes)
+			n.Write(ctx, req, writes)
 			cmd.Reply, cmd.Err = []byte("OK"), writes[0].Err
 		}
-		if _, ok := cmd.Err.(*UncertainError); ok { // as RESP would: an error is a reply
+		if _, ok := cmd.Err.(*route.UncertainError); ok { // as RESP would: an error is a reply
 			cmd.Reply, cmd.Err = []byte("UNCERTAIN "+cmd.Err.Error()), nil
 		}
 	}
@@ -243,36 +263,36 @@ func text(c *version.Cell) string {
 }
 
 // run runs one command through n as a client would: here or elsewhere.
-func (n *node) run(class Class, args ...string) (string, error) {
+func (n *node) run(class command.Class, args ...string) (string, error) {
 	return n.runW(0, class, args...)
 }
 
 // runW is run at a W.
-func (n *node) runW(w int, class Class, args ...string) (string, error) {
-	cmd := Command{Slot: ring.Slot([]byte(args[1])), Class: class, Key: key(args[1])}
+func (n *node) runW(w int, class command.Class, args ...string) (string, error) {
+	cmd := forward.Command{Slot: ring.Slot([]byte(args[1])), Class: class, Key: key(args[1])}
 	for _, a := range args {
 		cmd.Args = append(cmd.Args, []byte(a))
 	}
-	x := &Exec{Proto: 2, W: w, Commands: []Command{cmd}}
+	x := &forward.Exec{Proto: 2, W: w, Commands: []forward.Command{cmd}}
 	for tries := 0; ; tries++ {
 		to, err := n.Route(cmd.Slot, class)
 		switch {
 		case err != nil:
 			return "", err
 		case to == "":
-			n.execute(context.Background(), x)
+			n.execute(context.Background(), quorum.Request{}, x)
 		default:
 			n.Forward(context.Background(), to, x)
 		}
-		if err := x.Commands[0].Err; err == nil || !NotStarted(err) || tries == 2 {
+		if err := x.Commands[0].Err; err == nil || !route.NotStarted(err) || tries == 2 {
 			return string(x.Commands[0].Reply), err
 		}
 	}
 }
 
-func (n *node) get(key string) (string, error)        { return n.run(Reading, "GET", key) }
-func (n *node) set(key, value string) (string, error) { return n.run(Blind, "SET", key, value) }
-func (n *node) incr(key string) (string, error)       { return n.run(RMW, "INCR", key) }
+func (n *node) get(key string) (string, error)        { return n.run(command.Reading, "GET", key) }
+func (n *node) set(key, value string) (string, error) { return n.run(command.Blind, "SET", key, value) }
+func (n *node) incr(key string) (string, error)       { return n.run(command.RMW, "INCR", key) }
 
 // key names a string key.
 func key(name string) wire.Key {
@@ -311,4 +331,4 @@ func (c *always) Run(tx *replica.Tx) error { return tx.Change(replica.Change(*c)
 func changeOf(u replica.Update) *replica.Change { return (*replica.Change)(u.Operation.(*always)) }
 
 // Passed reports whether this node passes another one over, because it failed to store something.
-func (c *Coordinator) Passed(node string) bool { return c.health.passed(c.PeerName(node)) }
+func (c *Coordinator) Passed(node string) bool { return c.IsDegraded(c.PeerName(node)) }

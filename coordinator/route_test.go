@@ -1,6 +1,11 @@
 package coordinator
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
+)
 
 // Reads and blind writes stay on an owner. A read-modify-write goes to the first owner that
 // can be reached, and to owners that the gossip believes to be dead only after the others.
@@ -8,7 +13,7 @@ func TestRoute(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, p := r.outsider("k")
 		slot := key("k").Slot
-		route := func(n *node, class Class) string {
+		routed := func(n *node, class command.Class) string {
 			to, err := n.Route(slot, class)
 			if err != nil {
 				t.Fatal(err)
@@ -17,35 +22,35 @@ func TestRoute(t *testing.T) {
 		}
 		first, second := r.nodes[p.Owners[0]], r.nodes[p.Owners[1]]
 		for _, n := range []*node{first, second} {
-			if route(n, Reading) != "" || route(n, Blind) != "" {
+			if routed(n, command.Reading) != "" || routed(n, command.Blind) != "" {
 				t.Fatal("an owner passes on what it can do")
 			}
 		}
-		if route(first, RMW) != "" || route(second, RMW) != first.name || route(out, RMW) != first.name {
+		if routed(first, command.RMW) != "" || routed(second, command.RMW) != first.name || routed(out, command.RMW) != first.name {
 			t.Fatal("not the first owner")
 		}
-		sticky := route(out, Reading)
+		sticky := routed(out, command.Reading)
 		for range 10 {
-			if route(out, Blind) != sticky {
+			if routed(out, command.Blind) != sticky {
 				t.Fatal("not sticky")
 			}
 		}
 		r.setDown(first.name, true)
-		if route(second, RMW) != "" || route(out, RMW) != second.name {
+		if routed(second, command.RMW) != "" || routed(out, command.RMW) != second.name {
 			t.Fatal("not the second owner")
 		}
 		r.setDown(first.name, false)
 		table := second.View().Ring
-		second.setView(View{Ring: table, Alive: map[string]bool{second.name: true}})
-		if route(second, RMW) != "" {
+		second.setView(route.View{Ring: table, Alive: map[string]bool{second.name: true}})
+		if routed(second, command.RMW) != "" {
 			t.Fatal("a node given up comes before this one")
 		}
-		out.setView(View{Ring: table, Alive: map[string]bool{p.Owners[2]: true}})
-		if route(out, RMW) != p.Owners[2] || route(out, Reading) != p.Owners[2] {
+		out.setView(route.View{Ring: table, Alive: map[string]bool{p.Owners[2]: true}})
+		if routed(out, command.RMW) != p.Owners[2] || routed(out, command.Reading) != p.Owners[2] {
 			t.Fatal("a node given up comes first")
 		}
-		out.setView(View{Ring: table, Alive: map[string]bool{}})
-		if route(out, RMW) != first.name {
+		out.setView(route.View{Ring: table, Alive: map[string]bool{}})
+		if routed(out, command.RMW) != first.name {
 			t.Fatal("a node that can be called is not, because of gossip")
 		}
 	})

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -17,7 +19,7 @@ func TestPageOverDeadKeys(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {
 		const keys = 5000
-		writes := []Write{put("{k}a", "v"), put("{k}z", "v")}
+		writes := []quorum.Write{put("{k}a", "v"), put("{k}z", "v")}
 		for i := range keys {
 			op := put(fmt.Sprint("{k}dead", i), "")
 			op.Update.Operation = &always{Kind: replica.Delete}
@@ -28,7 +30,7 @@ func TestPageOverDeadKeys(t *testing.T) {
 		for _, away := range []string{"", "n3"} {
 			r.setDown(away, true)
 			found, pages := 0, 0
-			for at, done := (Position{}), false; !done; pages++ {
+			for at, done := (keyspace.Position{}), false; !done; pages++ {
 				r.count(wire.KindScan)
 				page, err := r.nodes["n1"].ScanPage(context.Background(), 0, at, ring.Slots-1, 10)
 				if err != nil {

@@ -5,16 +5,16 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -56,7 +56,7 @@ func (n *node) scanAll(t *testing.T, limit int) map[string]bool {
 	t.Helper()
 	found := map[string]bool{}
 	var last []byte
-	for at := (Position{}); ; {
+	for at := (keyspace.Position{}); ; {
 		page, err := n.ScanPage(context.Background(), 0, at, ring.Slots-1, limit)
 		if err != nil {
 			t.Fatal(err)
@@ -97,11 +97,11 @@ func TestScan(t *testing.T) {
 		}
 		r.setDown("n1", true)
 		r.setDown("n2", true)
-		_, err := r.nodes["n3"].ScanPage(context.Background(), 0, Position{}, ring.Slots-1, 10)
+		_, err := r.nodes["n3"].ScanPage(context.Background(), 0, keyspace.Position{}, ring.Slots-1, 10)
 		if err == nil {
 			// The first stretch may have other owners.
-			for at := (Position{}); err == nil; {
-				var page KeyPage
+			for at := (keyspace.Position{}); err == nil; {
+				var page keyspace.KeyPage
 				if page, err = r.nodes["n3"].ScanPage(context.Background(), 0, at, ring.Slots-1, 10); page.Done {
 					t.Fatal("scanned without two of five nodes")
 				}
@@ -166,7 +166,7 @@ func TestScanSlow(t *testing.T) {
 			}
 		}
 		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindScan} })
-		_, err := r.nodes["n1"].ScanPage(context.Background(), 0, Position{}, ring.Slots-1, 10)
+		_, err := r.nodes["n1"].ScanPage(context.Background(), 0, keyspace.Position{}, ring.Slots-1, 10)
 		quorumError(t, err, 2, 1)
 	})
 }
@@ -193,10 +193,10 @@ func TestCount(t *testing.T) {
 			}
 		}
 		expiry := time.Now().Add(time.Hour).UnixMilli()
-		ops := []Write{{Update: replica.Update{Key: key("k1"), Operation: &always{
+		ops := []quorum.Write{{Update: replica.Update{Key: key("k1"), Operation: &always{
 			Kind: replica.Put, Value: []byte("v"), Expiry: expiry,
 		}}}}
-		if r.nodes["n2"].Write(context.Background(), ops); ops[0].Err != nil {
+		if r.nodes["n2"].Write(context.Background(), quorum.Request{}, ops); ops[0].Err != nil {
 			t.Fatal(ops[0].Err)
 		}
 		time.Sleep(time.Second)
@@ -247,10 +247,10 @@ func TestCountMissesNothing(t *testing.T) {
 		r.setFate(func(_, to string, kind uint8) fate {
 			return fate{loseRequest: to == "n1" && kind == wire.KindApply}
 		})
-		ops := []Write{put("new", "v"), put("k1", "v"), put("k2", "v")}
+		ops := []quorum.Write{put("new", "v"), put("k1", "v"), put("k2", "v")}
 		changeOf(ops[1].Update).Expiry = time.Now().Add(time.Hour).UnixMilli()
 		ops[2].Update.Operation = &always{Kind: replica.Delete}
-		if n2.Write(context.Background(), ops); ops[0].Err != nil || ops[1].Err != nil || ops[2].Err != nil {
+		if n2.Write(context.Background(), quorum.Request{}, ops); ops[0].Err != nil || ops[1].Err != nil || ops[2].Err != nil {
 			t.Fatal(ops)
 		}
 		count(wire.KeyCount{Live: 100, Expiring: 1})
@@ -270,57 +270,6 @@ func TestCountNeedsR(t *testing.T) {
 	})
 }
 
-// eachRow loses nothing: going on from its next row, page after page, gives each live key
-// of the union of the replicas once, in order.
-func TestEachRow(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		replicas := make([][]wire.KeyedCell, rapid.IntRange(1, 3).Draw(t, "replicas"))
-		want := map[string]bool{}
-		for i := range rapid.IntRange(0, 20).Draw(t, "keys") {
-			name := fmt.Sprintf("k%02d", i)
-			dead := rapid.Bool().Draw(t, "deleted")
-			cell := sampleCell(t, name, dead)
-			held := rapid.IntRange(1, 1<<len(replicas)-1).Draw(t, "held by")
-			for j := range replicas {
-				if held>>j&1 == 1 {
-					replicas[j] = append(replicas[j], wire.KeyedCell{Key: wire.Key{Slot: uint16(i / 3), Key: []byte(name)}, Cell: cell})
-				}
-			}
-			if !dead {
-				want[name] = true
-			}
-		}
-		var got []string
-		var after []byte
-		for {
-			var pages []wire.Page
-			for _, cells := range replicas {
-				pages = append(pages, pageOf(cells, after, rapid.IntRange(1, 4).Draw(t, "limit")))
-			}
-			next := eachRow(pages, func(key wire.Key, copies []*version.Cell) {
-				if _, alive := version.MergeAll(copies).Winner(0); alive {
-					got = append(got, string(key.Key))
-				}
-			})
-			if next == nil {
-				break
-			}
-			if bytes.Compare(next, after) <= 0 {
-				t.Fatalf("no progress from %q", after)
-			}
-			after = next
-		}
-		if len(got) != len(want) || !slices.IsSorted(got) {
-			t.Fatalf("%v of %v", got, want)
-		}
-		for _, name := range got {
-			if !want[name] {
-				t.Fatalf("%s is not alive", name)
-			}
-		}
-	})
-}
-
 func sampleCell(t rapid.TB, value string, dead bool) *version.Cell {
 	t.Helper()
 	var none *version.Cell
@@ -329,41 +278,6 @@ func sampleCell(t rapid.TB, value string, dead bool) *version.Cell {
 		t.Fatal(err)
 	}
 	return c
-}
-
-// pageOf is what a replica that holds cells answers.
-func pageOf(cells []wire.KeyedCell, after []byte, limit int) (p wire.Page) {
-	for _, kc := range cells {
-		row := storage.AppendRow(nil, kc.Key.Slot, 0, kc.Key.Key)
-		if bytes.Compare(row, after) <= 0 {
-			continue
-		}
-		if len(p.Cells) == limit {
-			last := p.Cells[limit-1].Key
-			p.Next = storage.AppendRow(nil, last.Slot, 0, last.Key)
-			break
-		}
-		p.Cells = append(p.Cells, kc)
-	}
-	return p
-}
-
-// A stretch is slots with the same owners, and the slots are covered.
-func TestStretch(t *testing.T) {
-	table := settledRing(t, 3, "n1", "n2", "n3", "n4", "n5")
-	n := 0
-	for lo := 0; lo < ring.Slots; n++ {
-		hi := int(stretch(table, uint16(lo), ring.Slots-1))
-		for s := lo; s <= hi; s++ {
-			if table.Lookup(uint16(s)).Set != table.Lookup(uint16(lo)).Set {
-				t.Fatal(s)
-			}
-		}
-		lo = hi + 1
-	}
-	if n < 2 || n > 16 {
-		t.Fatalf("%d stretches", n)
-	}
 }
 
 // What a scan costs depends on the keys that are there, and not on how many were deleted, also if an owner
@@ -379,7 +293,7 @@ func TestScanOverDeadKeys(t *testing.T) {
 					}
 					return fmt.Sprint("k", i)
 				}
-				var puts, deletes []Write
+				var puts, deletes []quorum.Write
 				for i := range keys {
 					puts = append(puts, put(name(i), "v"))
 					if i%1000 > 0 {

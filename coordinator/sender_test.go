@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -30,7 +32,7 @@ func TestAnOwnerSaysWhatItHolds(t *testing.T) {
 		}
 		time.Sleep(wire.MaxMessageAge)
 		incr("1", 0) // nobody has led the slot before
-		if err := other.write(Write{CheckFirst: true, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Incr, By: 0}}})[0].Err; err != nil {
+		if err := other.write(quorum.Write{CheckFirst: true, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Incr, By: 0}}})[0].Err; err != nil {
 			t.Fatal(err)
 		}
 		incr("2", 1) // another node has just led it: what was said may be too old
@@ -68,7 +70,7 @@ func TestAnIncrementDuringAHandover(t *testing.T) {
 		slot := key(k).Slot
 		all := func(table *ring.Ring) {
 			for _, n := range r.nodes {
-				n.setView(View{Ring: table})
+				n.setView(route.View{Ring: table})
 			}
 		}
 		all(before)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
@@ -127,8 +128,8 @@ func TestCountWhereReplicasDiffer(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		reads := []Read{{Key: key("k"), R: 3, Projection: version.Projection{Head: true}}}
-		r.nodes["n1"].Read(context.Background(), reads)
+		reads := []quorum.Read{{Key: key("k"), R: 3, Projection: version.Projection{Head: true}}}
+		r.nodes["n1"].Read(context.Background(), quorum.Request{}, reads)
 		if v, _ := reads[0].Cell.View(1); reads[0].Err != nil || v.Len() != 2 {
 			t.Errorf("there are %d members, %v", v.Len(), reads[0].Err)
 		}

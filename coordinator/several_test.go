@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
@@ -55,7 +56,7 @@ func (r *rig) client() func(n *node, line string) string {
 			err = replies[0].Fault()
 		}
 		if err != nil {
-			text, _ := Fault(err, version.Actor.String)
+			text, _ := route.Fault(err, version.Actor.String)
 			return text
 		}
 		return strings.ReplaceAll(strings.TrimSpace(string(replies[0].Append(nil, command.RESP2))), "\r\n", " ")

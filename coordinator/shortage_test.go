@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -50,7 +51,7 @@ func TestShortageIsWhatClientsSee(t *testing.T) {
 			if (err != nil) != (failed > 0) {
 				t.Errorf("away %04b: %d keys cannot be used, and the node says %v", away, failed, err)
 			}
-			var short *ShortageError
+			var short *route.ShortageError
 			if errors.As(err, &short) {
 				seen[short.Op] = true
 			}
@@ -69,20 +70,20 @@ func TestShortageNamesWhoIsMissing(t *testing.T) {
 		if err := n.Shortage(); err != nil {
 			t.Fatal(err)
 		}
-		n.health.fail("n3", time.Now())
+		n.Degrade("n3", route.ErrSlowDisk)
 		want := "n2 cannot be reached, n3 cannot store: for every key, 1 of the 2 nodes are left that a write needs"
 		if err := n.Shortage(); err == nil || err.Error() != want {
 			t.Errorf("%v, want %s", err, want)
 		}
-		n.setView(View{})
-		if err := n.Shortage(); !errors.Is(err, ErrLoading) {
+		n.setView(route.View{})
+		if err := n.Shortage(); !errors.Is(err, route.ErrLoading) {
 			t.Errorf("%v before the ring is known", err)
 		}
 	})
 }
 
 func TestShortageOfSomeKeys(t *testing.T) {
-	e := &ShortageError{Slots: 64, Op: "write", Need: 2, Can: 1, Away: []string{"n2", "n3"}}
+	e := &route.ShortageError{Slots: 64, Op: "write", Need: 2, Can: 1, Away: []string{"n2", "n3"}}
 	if got := e.Error(); !strings.Contains(got, "64 of 16384 slots") || !strings.Contains(got, "n2, n3 cannot") {
 		t.Error(got)
 	}
@@ -91,7 +92,7 @@ func TestShortageOfSomeKeys(t *testing.T) {
 // Where every member can be reached, the shortage names those that do not have their data
 // yet.
 func TestShortageWhileDataIsOnItsWay(t *testing.T) {
-	e := &ShortageError{Slots: ring.Slots, Op: "read", Need: 2, Can: 1, Coming: []string{"n2", "n3"}}
+	e := &route.ShortageError{Slots: ring.Slots, Op: "read", Need: 2, Can: 1, Coming: []string{"n2", "n3"}}
 	if got, want := e.Error(), "n2, n3 cannot be read yet: for every key, 1 of the 2 nodes are left that a read needs"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}

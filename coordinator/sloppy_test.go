@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -57,7 +57,7 @@ func TestLawAlwaysWritable(t *testing.T) {
 				before[n] += h.Cells
 			}
 		}
-		reply, err := r.nodes[at].runW(need, Blind, "SET", name, "v")
+		reply, err := r.nodes[at].runW(need, command.Blind, "SET", name, "v")
 		for _, n := range r.names {
 			r.setDown(n, false)
 		}

@@ -7,6 +7,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
@@ -49,9 +52,9 @@ const (
 // speculation is a Trial that predicts replies.
 type speculation struct {
 	*transaction
-	scratch *lent // nil: nothing is predicted at present
+	scratch *quorum.Lock // nil: nothing is predicted at present
 
-	log      []*Exec // all steps so far, with their replies
+	log      []*forward.Exec // all steps so far, with their replies
 	logBytes int
 	next     int    // the step that the present run makes next; less than len(log) during a replay
 	sent     int    // steps before this one have the leaders' replies
@@ -65,7 +68,7 @@ type speculation struct {
 
 type volume struct{ commands, bytes int }
 
-func (s *speculation) Try(ctx context.Context, x *Exec) error {
+func (s *speculation) Try(ctx context.Context, x *forward.Exec) error {
 	switch {
 	case s.ended != nil:
 	case s.next < len(s.log):
@@ -79,9 +82,9 @@ func (s *speculation) Try(ctx context.Context, x *Exec) error {
 }
 
 // replay answers a step from the log.
-func (s *speculation) replay(x *Exec) error {
+func (s *speculation) replay(x *forward.Exec) error {
 	was := s.log[s.next]
-	if !x.hasOptionsOf(was) || !slices.EqualFunc(x.Commands, was.Commands, func(a, b Command) bool {
+	if !sameOptions(x, was) || !slices.EqualFunc(x.Commands, was.Commands, func(a, b forward.Command) bool {
 		return a.DB == b.DB && slices.EqualFunc(a.Args, b.Args, bytes.Equal)
 	}) {
 		return errDiverged
@@ -91,12 +94,12 @@ func (s *speculation) replay(x *Exec) error {
 	return nil
 }
 
-func (x *Exec) hasOptionsOf(y *Exec) bool {
+func sameOptions(x, y *forward.Exec) bool {
 	return x.Proto == y.Proto && x.R == y.R && x.W == y.W && x.By == y.By
 }
 
 // extend adds a step to the log, and gives it predicted replies or real ones.
-func (s *speculation) extend(ctx context.Context, x *Exec) error {
+func (s *speculation) extend(ctx context.Context, x *forward.Exec) error {
 	if len(s.log) == exactSteps && s.size+s.copied < maxSeedBytes {
 		s.scratch = s.c.newScratch(s.made())
 	}
@@ -106,7 +109,7 @@ func (s *speculation) extend(ctx context.Context, x *Exec) error {
 	predicted := s.scratch != nil && s.c.predict(s.scratch, x)
 	s.log, s.next = append(s.log, x), s.next+1
 	s.unsent.commands, s.unsent.bytes = s.unsent.commands+len(x.Commands), s.unsent.bytes+bytesOf(x)
-	if predicted && s.unsent.commands < min(len(s.log)/2, MaxCalls) && s.unsent.bytes < SoftFrameBytes {
+	if predicted && s.unsent.commands < min(len(s.log)/2, MaxCalls) && s.unsent.bytes < route.SoftFrameBytes {
 		return nil
 	}
 	if err := s.send(ctx, len(s.log)-1); err != nil {
@@ -122,9 +125,9 @@ func (s *speculation) extend(ctx context.Context, x *Exec) error {
 	return nil
 }
 
-func bytesOf(x *Exec) (n int) {
+func bytesOf(x *forward.Exec) (n int) {
 	for i := range x.Commands {
-		n += EncodedSize(&x.Commands[i]) + len(x.Commands[i].Reply)
+		n += forward.EncodedSize(&x.Commands[i]) + len(x.Commands[i].Reply)
 	}
 	return n
 }
@@ -133,7 +136,7 @@ func bytesOf(x *Exec) (n int) {
 func (s *speculation) send(ctx context.Context, seen int) error {
 	for s.unsent = (volume{}); s.sent < len(s.log); {
 		steps := s.log[s.sent:]
-		if n := slices.IndexFunc(steps, func(x *Exec) bool { return !x.hasOptionsOf(steps[0]) }); n > 0 {
+		if n := slices.IndexFunc(steps, func(x *forward.Exec) bool { return !sameOptions(x, steps[0]) }); n > 0 {
 			steps = steps[:n]
 		}
 		batch := batchOf(steps)
@@ -162,10 +165,10 @@ func isLargeReply(reply []byte) bool {
 }
 
 // batchOf returns one step with the commands of several, which have the same options.
-func batchOf(steps []*Exec) *Exec {
+func batchOf(steps []*forward.Exec) *forward.Exec {
 	batch := *steps[0]
 	if len(steps) > 1 {
-		batch.Commands, batch.Uses = make([]Command, 0, len(steps)), make([]Use, 0, len(steps))
+		batch.Commands, batch.Uses = make([]forward.Command, 0, len(steps)), make([]forward.Use, 0, len(steps))
 		for _, x := range steps {
 			batch.Commands, batch.Uses = append(batch.Commands, x.Commands...), append(batch.Uses, x.Uses...)
 			batch.Grows = batch.Grows || x.Grows
@@ -226,8 +229,8 @@ func (s *speculation) dropScratch() {
 }
 
 // newScratch returns a scratch copy of this node's replica, with what a transaction has written so far.
-func (c *Coordinator) newScratch(made []wire.KeyedCell) *lent {
-	l := &lent{Txn: c.replica.NewScratch(), scratch: true}
+func (c *Coordinator) newScratch(made []wire.KeyedCell) *quorum.Lock {
+	l := &quorum.Lock{Txn: c.replica.NewScratch(), Scratch: true}
 	done := make(chan error, 1)
 	b := &replica.UpdateBatch{Txn: l.Txn, Durable: func(err error) { done <- err }}
 	for _, kc := range made {
@@ -251,19 +254,22 @@ func (m merge) Run(tx *replica.Tx) error {
 
 // predict runs those commands of x on a scratch copy whose slots this node owns, and reports whether all commands
 // have replies now.
-func (c *Coordinator) predict(scratch *lent, x *Exec) bool {
-	own, isForeign := x, func(cmd Command) bool { return !c.Owns(cmd.Slot) }
+func (c *Coordinator) predict(scratch *quorum.Lock, x *forward.Exec) bool {
+	own, isForeign := x, func(cmd forward.Command) bool { return !c.Owns(cmd.Slot) }
 	if slices.ContainsFunc(x.Commands, isForeign) {
-		own = &Exec{Proto: x.Proto, R: x.R, W: x.W, Commands: slices.DeleteFunc(slices.Clone(x.Commands), isForeign)}
+		own = &forward.Exec{Proto: x.Proto, R: x.R, W: x.W, Commands: slices.DeleteFunc(slices.Clone(x.Commands), isForeign)}
 	}
 	if len(own.Commands) > 0 {
-		now := time.Now()
-		c.RunLocal(until{Context: context.Background(), begin: now.Add(startWithin), end: now.Add(c.opts.Timeout), last: now.Add(endWithin), turn: scratch}, own)
+		c.RunLocal(context.Background(), quorum.Request{Limits: forward.LocalLimits(time.Now(), c.Timeout()), Lock: scratch}, own)
 	}
-	return own == x && scratch.failed.Swap(nil) == nil && !slices.ContainsFunc(x.Commands, func(cmd Command) bool { return cmd.Err != nil })
+	if own != x {
+		return false
+	}
+	defer scratch.ClearErr()
+	return scratch.Err() == nil && !slices.ContainsFunc(x.Commands, func(cmd forward.Command) bool { return cmd.Err != nil })
 }
 
 // copiesBulk reports whether a call copies a collection that is large at this node.
-func (c *Coordinator) copiesBulk(u Use) bool {
+func (c *Coordinator) copiesBulk(u forward.Use) bool {
 	return u.Copies && c.Owns(u.Key.Slot) && c.MayBeBulk(u.Key)
 }

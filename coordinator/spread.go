@@ -8,6 +8,10 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
@@ -54,12 +58,12 @@ type heard struct {
 
 // store has everything stored that was decided, and reports whether it is: at the leader of each slot, and at as many owners
 // as are needed. The record is forgotten once all owners have their parts.
-func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *Keeping) bool {
+func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *txn.Keeping) bool {
 	s := &spread{c: t.c, parts: map[uint16]*part{}, open: map[string]int{}, most: t.most(cells)}
 	for i := range cells {
 		if slot := cells[i].Key.Slot; s.parts[slot] == nil {
-			p := t.c.views.View().Ring.Lookup(slot)
-			s.parts[slot] = &part{need: quorum(t.w, t.c.opts.W, p.Width)}
+			p := t.c.Ring().Lookup(slot)
+			s.parts[slot] = &part{need: t.c.WriteQuorum(t.w, p.Width)}
 			if p.Changing() || len(p.Owners) < p.Width { // not only these owners count, or have to get it
 				s.parts[slot].need, s.failed = len(p.Owners)+1, true
 			}
@@ -87,12 +91,12 @@ func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *K
 		}
 		s.failed = false
 	}
-	t.c.lending.jobs.Go(func() {
+	t.c.Go(func() {
 		for len(s.open) > 0 {
 			s.take(<-s.answers)
 		}
 		if (!stored || !s.failed || t.c.Store(context.Background(), cells, t.w)) && kept != nil {
-			time.Sleep(ForgetEvery - time.Duration(time.Now().UnixNano())%ForgetEvery)
+			time.Sleep(txn.ForgetEvery - time.Duration(time.Now().UnixNano())%txn.ForgetEvery)
 			kept.Forget()
 		}
 	})
@@ -111,7 +115,7 @@ func (s *spread) send(leaders bool) {
 
 // awaitAll waits until all nodes that were sent something have answered or are down, or their time is over.
 func (s *spread) awaitAll() {
-	tick := time.NewTicker(PollInterval)
+	tick := time.NewTicker(route.PollInterval)
 	defer tick.Stop()
 	isUp := func(node string) bool { return node == "" || s.c.peers.Up(node) }
 	for began := time.Now(); time.Since(began) < s.most && slices.ContainsFunc(slices.Collect(maps.Keys(s.open)), isUp); {
@@ -131,15 +135,15 @@ func (s *spread) lead(t *transaction) {
 			continue
 		}
 		s.messages = append(s.messages, message{l.node, slotsOf(l.made), true, func(done func(error, []wire.Shadowed)) {
-			store := &Step{ID: t.leases.id, Kind: StepStore, Mark: SumOf(l.made), Left: s.most}
-			stored := func(a StepAnswer, err error) {
+			store := &txn.Step{ID: t.leases.id, Kind: txn.StepStore, Mark: txn.SumOf(l.made), Left: s.most}
+			stored := func(a txn.StepAnswer, err error) {
 				if err == nil && a.State != locktable.Granted {
 					err = ErrRetry // its turn is over
 				}
 				done(err, nil)
 			}
 			if l.node == "" {
-				s.c.StoreTurn(store.ID, store.Mark, func(a StepAnswer) { stored(a, nil) })
+				s.c.StoreTurn(store.ID, store.Mark, func(a txn.StepAnswer) { stored(a, nil) })
 			} else {
 				s.c.SendStep(l.node, store, stored)
 			}
@@ -149,7 +153,7 @@ func (s *spread) lead(t *transaction) {
 
 // copy sends the parts to the other owners.
 func (s *spread) copy(t *transaction, cells []wire.KeyedCell) {
-	r, others := s.c.views.View().Ring, map[string][]wire.KeyedCell{}
+	r, others := s.c.Ring(), map[string][]wire.KeyedCell{}
 	for _, kc := range cells {
 		leader := t.of[kc.Key.Slot]
 		for _, o := range r.Lookup(kc.Key.Slot).Owners {
@@ -167,7 +171,7 @@ func (s *spread) copy(t *transaction, cells []wire.KeyedCell) {
 		slices.SortStableFunc(all, func(a, b wire.KeyedCell) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
 		for len(all) > 0 {
 			n := 0 // a slot's part is one message: it is stored at once, and counts as one acknowledgement
-			for size := 0; n < len(all) && (size < SoftFrameBytes || all[n].Key.Slot == all[n-1].Key.Slot); n++ {
+			for size := 0; n < len(all) && (size < route.SoftFrameBytes || all[n].Key.Slot == all[n-1].Key.Slot); n++ {
 				size += len(all[n].Cell.Bytes())
 			}
 			some := all[:n]
@@ -199,12 +203,12 @@ func slotsOf(cells []wire.KeyedCell) (slots []uint16) {
 // most returns how long a node may take to store what the transaction has written. That may be longer than cells may
 // otherwise be under way, as its record counts as a hint (invariant: no resurrection).
 func (t *transaction) most(cells []wire.KeyedCell) time.Duration {
-	return wire.MaxBusy + 2*TransferTime(t.size+t.copied) + wire.StoreTime(cells)
+	return wire.MaxBusy + 2*route.TransferTime(t.size+t.copied) + wire.StoreTime(cells)
 }
 
 // await waits until all parts are stored at as many owners as are needed, or that cannot be expected any more.
 func (s *spread) await() {
-	timer := time.NewTimer(s.c.opts.Timeout + s.most - wire.MaxBusy)
+	timer := time.NewTimer(s.c.Timeout() + s.most - wire.MaxBusy)
 	defer timer.Stop()
 	for s.short > 0 && len(s.open) > 0 {
 		select {
@@ -218,7 +222,7 @@ func (s *spread) await() {
 					return
 				}
 			}
-			timer.Reset(s.c.opts.Timeout)
+			timer.Reset(s.c.Timeout())
 		}
 	}
 }
@@ -250,9 +254,9 @@ func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone
 	if len(outdone) == 0 {
 		return true
 	}
-	blind, last := t.blind, map[KeyID]*wire.KeyedCell{}
+	blind, last := t.blind, map[quorum.KeyID]*wire.KeyedCell{}
 	for i := range cells {
-		last[KeyIDOf(cells[i].Key)] = &cells[i]
+		last[quorum.KeyIDOf(cells[i].Key)] = &cells[i]
 	}
 	for _, o := range outdone {
 		t.c.replica.After(o.Time)
@@ -260,9 +264,9 @@ func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone
 	var again []command.Request
 	at := t.c.replica.Moment()
 	for _, o := range outdone {
-		if k := KeyIDOf(o.Key); blind[k] && last[k] != nil {
+		if k := quorum.KeyIDOf(o.Key); blind[k] && last[k] != nil {
 			again, blind[k] = append(again, command.RestampRequest(last[k], at)), false
 		}
 	}
-	return t.c.Send(ctx, again, Command{Class: RMW}, t.w) // at the leaders, which have it
+	return t.c.Send(ctx, again, forward.Command{Class: command.RMW}, t.w) // at the leaders, which have it
 }

@@ -1,19 +1,17 @@
 package coordinator
 
 import (
-	"sync/atomic"
-
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 )
 
 // Stats are a coordinator's numbers, counts since New.
 type Stats struct {
-	Reads     uint64             // keys read
-	Diverged  [maxCounted]uint64 // of them, those that had 2, 3 … versions, or maxCounted + 1 and more
-	Writes    uint64             // operations given to the local replica
-	NoQuorum  uint64             // groups of a batch that found too few owners
-	Uncertain uint64             // operations that ended in *UncertainError
-	Hedges    uint64             // further owners asked because one was late
+	Reads     uint64                        // keys read
+	Diverged  [quorum.SiblingBuckets]uint64 // of them, those that had 2, 3 … versions, or quorum.SiblingBuckets + 1 and more
+	Writes    uint64                        // operations given to the local replica
+	NoQuorum  uint64                        // groups of a batch that found too few owners
+	Uncertain uint64                        // operations that ended in *UncertainError
+	Hedges    uint64                        // further owners asked because one was late
 
 	Tried        uint64 // runs of transactions over several slots, scripts included
 	Transactions uint64 // of them, those that have taken effect
@@ -38,60 +36,36 @@ type Stats struct {
 	ServeRefused uint64 // frames of them refused because too many were queued
 }
 
-// maxCounted is how many numbers of versions Stats tells apart.
-const maxCounted = 3
-
-// counters hold the counts that Stats returns.
-type counters struct {
-	diverged [maxCounted]atomic.Uint64
-
-	reads, writes, noQuorum, uncertain, hedges                atomic.Uint64
-	tried, transactions                                       atomic.Uint64
-	stragglers, missed, timesPassed                           atomic.Uint64
-	hintsSent, hintsFailed, lateCovered, standIns             atomic.Uint64
-	repairsQueued, repairsDone, repairsFailed, repairsDropped atomic.Uint64
-	forwarded, rerouted, served, serveRefused                 atomic.Uint64
-}
-
-// found counts a cell that was read, if its versions have diverged (Dynamo, SOSP 2007,
-// section 6.3).
-func (n *counters) found(c *version.Cell) {
-	if c != nil && len(c.Versions) > 1 {
-		n.diverged[min(len(c.Versions)-1, maxCounted)-1].Add(1)
-	}
-}
-
-// Stats reads the numbers; each is right by itself, not all at one moment.
+// Stats reads the numbers. Each is right by itself, but they are not all of one moment.
 func (c *Coordinator) Stats() Stats {
-	n := &c.counters
-	var diverged [maxCounted]uint64
-	for i := range diverged {
-		diverged[i] = n.diverged[i].Load()
+	r, q, f := &c.Router.Counters, &c.Quorums.Counters, &c.Forwarder.Counters
+	s := Stats{
+		Reads:          q.Reads.Load(),
+		Writes:         q.Writes.Load(),
+		NoQuorum:       r.NoQuorum.Load() + q.NoQuorum.Load() + f.NoQuorum.Load(),
+		Uncertain:      q.Uncertain.Load() + f.Uncertain.Load(),
+		Hedges:         q.Hedges.Load() + f.Hedges.Load(),
+		Tried:          c.tried.Load(),
+		Transactions:   c.transactions.Load(),
+		PassedOver:     c.DegradedPeers(),
+		TimesPassed:    r.TimesDegraded.Load(),
+		Stragglers:     q.Stragglers.Load(),
+		Missed:         q.Missed.Load(),
+		HintsSent:      q.HintsSent.Load(),
+		HintsFailed:    q.HintsFailed.Load(),
+		LateCovered:    q.LateCovered.Load(),
+		StandIns:       q.StandIns.Load(),
+		RepairsQueued:  q.RepairsQueued.Load(),
+		RepairsDone:    q.RepairsDone.Load(),
+		RepairsFailed:  q.RepairsFailed.Load(),
+		RepairsDropped: q.RepairsDropped.Load(),
+		Forwarded:      f.Forwarded.Load(),
+		Rerouted:       f.Rerouted.Load(),
+		Served:         f.Served.Load(),
+		ServeRefused:   f.ServeRefused.Load(),
 	}
-	return Stats{
-		Diverged:       diverged,
-		Reads:          n.reads.Load(),
-		Writes:         n.writes.Load(),
-		NoQuorum:       n.noQuorum.Load(),
-		Uncertain:      n.uncertain.Load(),
-		Hedges:         n.hedges.Load(),
-		Tried:          n.tried.Load(),
-		Transactions:   n.transactions.Load(),
-		Stragglers:     n.stragglers.Load(),
-		Missed:         n.missed.Load(),
-		HintsSent:      n.hintsSent.Load(),
-		HintsFailed:    n.hintsFailed.Load(),
-		LateCovered:    n.lateCovered.Load(),
-		StandIns:       n.standIns.Load(),
-		PassedOver:     c.health.count(),
-		TimesPassed:    n.timesPassed.Load(),
-		RepairsQueued:  n.repairsQueued.Load(),
-		RepairsDone:    n.repairsDone.Load(),
-		RepairsFailed:  n.repairsFailed.Load(),
-		RepairsDropped: n.repairsDropped.Load(),
-		Forwarded:      n.forwarded.Load(),
-		Rerouted:       n.rerouted.Load(),
-		Served:         n.served.Load(),
-		ServeRefused:   n.serveRefused.Load(),
+	for i := range s.Diverged {
+		s.Diverged[i] = q.Diverged[i].Load()
 	}
+	return s
 }

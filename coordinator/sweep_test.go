@@ -9,11 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -22,7 +23,7 @@ import (
 func (n *node) wipe(cells []wire.KeyedCell) error {
 	for _, kc := range cells {
 		name := string(kc.Key.Key)
-		reply, err := n.run(Blind, "WIPE", name, kc.Cell.Context().Token(kc.Key.Key))
+		reply, err := n.run(command.Blind, "WIPE", name, kc.Cell.Context().Token(kc.Key.Key))
 		if err != nil || reply != "OK" {
 			return fmt.Errorf("%s: %s %w", name, reply, err)
 		}
@@ -169,7 +170,7 @@ func TestSweepFailures(t *testing.T) {
 		calls, seen := 0, map[string]bool{}
 		began := time.Now()
 		err := n.Sweep(context.Background(), wire.AllDBs, nil, func(cells []wire.KeyedCell) error {
-			time.Sleep(DefaultTimeout)
+			time.Sleep(route.DefaultTimeout)
 			if calls++; calls%3 != 0 {
 				return errors.New("not now")
 			}
@@ -178,7 +179,7 @@ func TestSweepFailures(t *testing.T) {
 			}
 			return nil
 		})
-		if err != nil || len(seen) != 100 || time.Since(began) < DefaultTimeout {
+		if err != nil || len(seen) != 100 || time.Since(began) < route.DefaultTimeout {
 			t.Fatal(err, len(seen))
 		}
 		never := errors.New("never")
@@ -201,36 +202,6 @@ func TestSweepFailures(t *testing.T) {
 		calls = 0
 		if err := n.Sweep(ctx, wire.AllDBs, nil, func([]wire.KeyedCell) error { calls++; return never }); calls > 2 {
 			t.Fatal(calls, err)
-		}
-	})
-}
-
-func TestHalves(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		var in []ring.Range
-		for lo := 0; lo < ring.Slots; {
-			hi := min(lo+rapid.IntRange(0, 9000).Draw(t, "length"), ring.Slots-1)
-			in = append(in, ring.Range{Lo: uint16(lo), Hi: uint16(hi)})
-			lo = hi + 2 + rapid.IntRange(0, 3000).Draw(t, "gap")
-		}
-		parts := halves(in)
-		var length [2]int
-		next := uint16(0)
-		for i, part := range parts {
-			for _, r := range part {
-				if r.Lo > r.Hi || r.Lo < next && next > 0 {
-					t.Fatal(in, parts)
-				}
-				next = r.Hi
-				length[i] += r.Len()
-			}
-		}
-		want := 0
-		for _, r := range in {
-			want += r.Len()
-		}
-		if length[0]+length[1] != want || length[1]-length[0] > 1 || length[0] > length[1] {
-			t.Fatal(length, want)
 		}
 	})
 }

@@ -5,8 +5,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // apart cuts the owners of a key from each other, and the fallbacks but one from all owners. It returns
@@ -23,13 +27,13 @@ func (r *rig) apart(name string) (first, second string, joint *node) {
 }
 
 // at runs a command at a node, passed on by another.
-func (n *node) at(owner string, class Class, args ...string) string {
+func (n *node) at(owner string, class command.Class, args ...string) string {
 	n.rig.t.Helper()
-	cmd := Command{Slot: key(args[1]).Slot, Class: class, Key: key(args[1])}
+	cmd := forward.Command{Slot: key(args[1]).Slot, Class: class, Key: key(args[1])}
 	for _, a := range args {
 		cmd.Args = append(cmd.Args, []byte(a))
 	}
-	x := &Exec{Proto: 2, Commands: []Command{cmd}}
+	x := &forward.Exec{Proto: 2, Commands: []forward.Command{cmd}}
 	n.Forward(context.Background(), owner, x)
 	if err := x.Commands[0].Err; err != nil {
 		n.rig.t.Fatal(args, err)
@@ -53,15 +57,15 @@ func TestOwnersSeeEachOtherThroughTheSender(t *testing.T) {
 						return fate{loseRequest: cuts[way]}
 					})
 				}
-				if got := joint.at(first, Blind, "SET", "k", "5"); got != "OK" {
+				if got := joint.at(first, command.Blind, "SET", "k", "5"); got != "OK" {
 					t.Fatal(got)
 				}
 				for i, want := range []string{"6", "7", "8"} {
-					if got := joint.at([]string{second, first}[i%2], RMW, "INCR", "k"); got != want {
+					if got := joint.at([]string{second, first}[i%2], command.RMW, "INCR", "k"); got != want {
 						t.Errorf("INCR: %s, want %s", got, want)
 					}
 				}
-				if got := joint.at(first, Reading, "GET", "k"); got != "8" {
+				if got := joint.at(first, command.Reading, "GET", "k"); got != "8" {
 					t.Errorf("GET: %s", got)
 				}
 				for _, n := range r.nodes {
@@ -92,10 +96,10 @@ func TestLateOwnerCountsAfterFailedDetour(t *testing.T) {
 			}
 			return fate{delay: 150 * time.Millisecond}
 		})
-		if got := joint.at(p.Owners[0], Blind, "SET", "k", "5"); got != "OK" {
+		if got := joint.at(p.Owners[0], command.Blind, "SET", "k", "5"); got != "OK" {
 			t.Errorf("SET: %s", got)
 		}
-		if got := joint.at(p.Owners[0], Reading, "GET", "k"); got != "5" {
+		if got := joint.at(p.Owners[0], command.Reading, "GET", "k"); got != "5" {
 			t.Errorf("GET: %s", got)
 		}
 	})
@@ -116,10 +120,56 @@ func TestSlowDetour(t *testing.T) {
 			}
 			return fate{loseRequest: from == first || to == first}
 		})
-		joint.at(second, Blind, "SET", "k", "5")
-		joint.at(first, Blind, "SET", "k", "6")
-		if got := joint.at(second, Reading, "GET", "k"); got != "6" {
+		joint.at(second, command.Blind, "SET", "k", "5")
+		joint.at(first, command.Blind, "SET", "k", "6")
+		if got := joint.at(second, command.Reading, "GET", "k"); got != "6" {
 			t.Errorf("GET: %s", got)
 		}
 	})
+}
+
+// A node passes on only reads and cells, to nodes that it reaches, and nothing that has become too old.
+func TestPassOnRefuses(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		n := r.nodes["n1"]
+		ask := func(to string, kind uint8, age time.Duration) peer.Code {
+			answered := make(chan peer.Reply, 1)
+			asker := capture{link{r, "n2"}, func(body []byte) {
+				n.ServeProxy(body, version.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(rep peer.Reply) { answered <- rep }))
+			}}
+			route.New(route.Options{}, nil, asker, n).CallProxied("n1", to, kind, wire.AppendApply(nil, nil), time.Now().Add(time.Second), nil)
+			return route.CodeOf((<-answered).Err)
+		}
+		r.setDown("n3", false)
+		for _, test := range []struct {
+			to   string
+			kind uint8
+			age  time.Duration
+			want peer.Code
+		}{
+			{"n3", wire.KindApply, 0, 0},
+			{"n3", wire.KindApply, 900 * time.Millisecond, 0},
+			{"n3", wire.KindApply, time.Second, wire.CodeNoAnswer},
+			{"n3", wire.KindExec, 0, wire.CodeMalformed},
+			{"n1", wire.KindApply, 0, wire.CodeNoAnswer},
+		} {
+			if got := ask(test.to, test.kind, test.age); got != test.want {
+				t.Errorf("%+v: %d", test, got)
+			}
+		}
+		r.setDown("n3", true)
+		if got := ask("n3", wire.KindApply, 0); got != wire.CodeNoAnswer {
+			t.Errorf("out of reach: %d", got)
+		}
+	})
+}
+
+// capture is a link that only shows what is sent.
+type capture struct {
+	link
+	see func(body []byte)
+}
+
+func (c capture) Call(_ string, _ peer.Class, _ uint8, body []byte, _ time.Time, _ func(peer.Reply)) {
+	c.see(body)
 }

@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 )
 
 // This file is transactions. A replica carries out all operations that a batch has on one
@@ -27,7 +29,7 @@ type turns struct {
 
 // maxTogether bounds a transaction's calls on one slot: with less than MaxCalls of other slots
 // before them they fit into one frame.
-const maxTogether = MaxCommands - MaxCalls
+const maxTogether = forward.MaxCommands - MaxCalls
 
 var errTooLong = command.Fault(fmt.Sprintf("ERR the transaction has more than %d commands on keys of one hash slot: nothing was done to them", maxTogether))
 
@@ -96,12 +98,12 @@ func (t *turn) route(p *Pipeline) (group int32, err error) {
 	}
 	if !t.routed {
 		t.routed = true
-		t.group, t.err = p.place(t.slot, RMW)
+		t.group, t.err = p.place(t.slot, command.RMW)
 	}
 	return t.group, t.err
 }
 
 // follows reports whether a write has to be in one call with the one before it.
-func (w *Write) follows(before *Write) bool {
+func follows(w, before *quorum.Write) bool {
 	return w.Together && w.Update.Key.Slot == before.Update.Key.Slot
 }

@@ -12,9 +12,10 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -121,7 +122,7 @@ func TestTransactionWithoutQuorum(t *testing.T) {
 		n := r.nodes[r.list("{t}").Owners[0]]
 		r.setDown(r.list("{t}").Owners[2], true)
 		for _, c := range run(n, "SET {t}a 1", "INCR {t}n") {
-			var none *NoQuorumError
+			var none *route.NoQuorumError
 			if !errors.As(c.Err, &none) {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Err)
 			}
@@ -180,8 +181,8 @@ func (r *rig) watched(n *node, table *command.Table, name string) string {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	reads := []Read{{Key: calls[0].Key, R: 2, Projection: calls[0].Projection()}}
-	if n.Read(context.Background(), reads); reads[0].Err != nil {
+	reads := []quorum.Read{{Key: calls[0].Key, R: 2, Projection: calls[0].Projection()}}
+	if n.Read(context.Background(), quorum.Request{}, reads); reads[0].Err != nil {
 		r.t.Fatal(reads[0].Err)
 	}
 	calls[0].Read(reads[0].Cell)
@@ -254,7 +255,7 @@ func TestNobodyGetsHalfATransaction(t *testing.T) {
 			}
 		}
 		r.count(wire.KindApply)
-		if run(lead, "INCR {t}a"); len(lead.owed.of(ring.Slot([]byte("{t}")))) > 0 {
+		if run(lead, "INCR {t}a"); len(lead.WithPiggyback([]wire.KeyedCell{{Key: key("{t}a")}})) > 1 {
 			t.Error("it is still sent along")
 		}
 	})

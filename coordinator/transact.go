@@ -8,6 +8,10 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -30,7 +34,7 @@ var (
 
 const (
 	// turnMargin is how much of its time a transaction has to have left when it is decided.
-	turnMargin = TurnLease / 4
+	turnMargin = txn.TurnLease / 4
 	// DefaultTxnBytes is the default of [Options.MaxTxnBytes].
 	DefaultTxnBytes = 32 << 20
 	// TxnBytesLimit bounds it: a record travels in one message.
@@ -46,7 +50,7 @@ const (
 type Trial interface {
 	// Try has commands tried out, and fills in their replies. They see what was tried before. If it
 	// fails, the transaction cannot be decided any more.
-	Try(ctx context.Context, x *Exec) error
+	Try(ctx context.Context, x *forward.Exec) error
 	// Verify ends a run of the transaction's body. If the run has seen a reply that was predicted wrongly
 	// (speculate.go), again is true: the body has to run once more, in the same Trial, and its outcome so far is void.
 	Verify(ctx context.Context) (again bool, err error)
@@ -68,12 +72,12 @@ type transaction struct {
 	w       int
 	began   time.Time
 	of      map[uint16]*leader
-	leaders []*leader      // in the order of their names, in which all transactions ask them
-	size    int            // bytes that it has written
-	grows   bool           // it needs more space than it frees
-	copies  bool           // it has copied keys, as RENAME does
-	copied  int            // bytes of large collections that it has written since then; they are not in size
-	blind   map[KeyID]bool // of each key that it has used: its first use was a blind write
+	leaders []*leader             // in the order of their names, in which all transactions ask them
+	size    int                   // bytes that it has written
+	grows   bool                  // it needs more space than it frees
+	copies  bool                  // it has copied keys, as RENAME does
+	copied  int                   // bytes of large collections that it has written since then; they are not in size
+	blind   map[quorum.KeyID]bool // of each key that it has used: its first use was a blind write
 	leases  *leases
 	failed  error // why a Try has failed; a script may have caught that, and gone on
 	met     int64 // leading.met when it began
@@ -111,16 +115,16 @@ type leader struct {
 
 	// Of one Try.
 	of   []int // its commands
-	exec Exec
+	exec forward.Exec
 	done int // how many of them have replies
 }
 
 // Begin begins a transaction, whose writes are to be stored at w nodes (0: the node's own W).
 func (c *Coordinator) Begin(w int, terms Terms) Trial {
-	c.counters.tried.Add(uint64(1 + terms.Others))
+	c.tried.Add(uint64(1 + terms.Others))
 	t := &transaction{
-		c: c, terms: terms, leases: newLeases(c, terms), w: w, began: time.Now(), met: c.leading.met.Load(),
-		of: make(map[uint16]*leader, len(terms.Slots)), blind: map[KeyID]bool{},
+		c: c, terms: terms, leases: newLeases(c, terms), w: w, began: time.Now(), met: c.Meetings(),
+		of: make(map[uint16]*leader, len(terms.Slots)), blind: map[quorum.KeyID]bool{},
 	}
 	if terms.Exact {
 		return t
@@ -160,18 +164,18 @@ func (t *transaction) Written(slot uint16) []wire.Key {
 	return l.written[slot]
 }
 
-func (t *transaction) Try(ctx context.Context, x *Exec) error {
+func (t *transaction) Try(ctx context.Context, x *forward.Exec) error {
 	if t.failed == nil {
 		t.failed = t.try(ctx, x)
 	}
 	return t.failed
 }
 
-func (t *transaction) try(ctx context.Context, x *Exec) error {
+func (t *transaction) try(ctx context.Context, x *forward.Exec) error {
 	t.grows = t.grows || x.Grows
 	for _, u := range x.Uses {
-		if _, used := t.blind[KeyIDOf(u.Key)]; !used {
-			t.blind[KeyIDOf(u.Key)] = u.Blind
+		if _, used := t.blind[quorum.KeyIDOf(u.Key)]; !used {
+			t.blind[quorum.KeyIDOf(u.Key)] = u.Blind
 		}
 		t.copies = t.copies || u.Copies
 	}
@@ -199,7 +203,7 @@ func (t *transaction) try(ctx context.Context, x *Exec) error {
 		for ; l.counted < len(l.made); l.counted++ {
 			t.count(l.made[l.counted].Cell)
 		}
-		l.of, l.exec, l.done = l.of[:0], Exec{Commands: l.exec.Commands[:0]}, 0
+		l.of, l.exec, l.done = l.of[:0], forward.Exec{Commands: l.exec.Commands[:0]}, 0
 	}
 	if err == nil && (t.size > t.c.opts.MaxTxnBytes || t.size+t.copied > maxCopied) {
 		return ErrTooLarge
@@ -248,8 +252,8 @@ func each(leaders []*leader, do func(*leader) error) (err error) {
 }
 
 // divide finds out who leads the commands' slots.
-func (t *transaction) divide(x *Exec) error {
-	v := t.c.views.View()
+func (t *transaction) divide(x *forward.Exec) error {
+	v := t.c.View()
 	for _, slot := range t.terms.Slots {
 		if _, err := t.leaderOf(slot); err != nil {
 			return err
@@ -263,11 +267,11 @@ func (t *transaction) divide(x *Exec) error {
 		if err != nil {
 			return err
 		}
-		size += EncodedSize(&cmd)
+		size += forward.EncodedSize(&cmd)
 		cmd.StandIn = t.c.NeedsStandIn(&v, cmd.Slot, cmp.Or(l.node, t.c.opts.Self))
 		l.exec.Proto, l.exec.R, l.exec.W, l.exec.By = x.Proto, x.R, x.W, x.By
 		if cap(l.of) == 0 { // about its share
-			l.of, l.exec.Commands = make([]int, 0, 1+len(x.Commands)/2), make([]Command, 0, 1+len(x.Commands)/2)
+			l.of, l.exec.Commands = make([]int, 0, 1+len(x.Commands)/2), make([]forward.Command, 0, 1+len(x.Commands)/2)
 		}
 		l.of, l.exec.Commands = append(l.of, i), append(l.exec.Commands, cmd)
 	}
@@ -284,7 +288,7 @@ func (t *transaction) leaderOf(slot uint16) (*leader, error) {
 	if l := t.of[slot]; l != nil {
 		return l, nil
 	}
-	node, err := t.c.Route(slot, RMW)
+	node, err := t.c.Route(slot, command.RMW)
 	if err != nil {
 		return nil, err
 	}
@@ -310,7 +314,7 @@ func (t *transaction) Drop() {
 func (t *transaction) Decide(ctx context.Context, bySlot bool) (err error) {
 	defer func() {
 		if err == nil {
-			t.c.counters.transactions.Add(uint64(1 + t.terms.Others))
+			t.c.transactions.Add(uint64(1 + t.terms.Others))
 		}
 	}()
 	r := wire.CommitRecord{ID: t.leases.id, Frees: !t.grows, Cells: t.made()}
@@ -321,7 +325,7 @@ func (t *transaction) Decide(ctx context.Context, bySlot bool) (err error) {
 		t.Drop()
 		return nil
 	}
-	if t.met != t.c.leading.met.Load() || !t.leases.last(t.leaders, turnMargin) { // a leader may have started anew
+	if t.met != t.c.Meetings() || !t.leases.last(t.leaders, turnMargin) { // a leader may have started anew
 		if t.leases.renew(); !t.leases.last(t.leaders, turnMargin) {
 			return ErrRetry
 		}
@@ -338,17 +342,17 @@ func (t *transaction) finish(ctx context.Context, r *wire.CommitRecord, bySlot b
 			first = append(first, l.node)
 		}
 	}
-	need := quorum(t.w, t.c.opts.W, len(t.c.views.View().Ring.Members()))
+	need := t.c.WriteQuorum(t.w, len(t.c.Ring().Members()))
 	others := t.c.Keepers(first, need)
 	if got := 1 + len(others); got < need {
-		return &NoQuorumError{Op: "write", Need: need, Got: got}
+		return &route.NoQuorumError{Op: "write", Need: need, Got: got}
 	}
 	defer t.leases.end()
 	if t.copied > 0 {
 		t.leases.pause()
 	}
-	var kept *Keeping
-	if !bySlot && len(slotsOf(r.Cells)) > 1 || t.size+t.copied > SoftFrameBytes { // else one short message brings an owner all that belongs together
+	var kept *txn.Keeping
+	if !bySlot && len(slotsOf(r.Cells)) > 1 || t.size+t.copied > route.SoftFrameBytes { // else one short message brings an owner all that belongs together
 		kept = t.c.Keep(r, others, need, time.Now().Add(t.most(r.Cells)))
 		if !kept.Enough() {
 			return ErrUnsure // whoever keeps it brings it to its end

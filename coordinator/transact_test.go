@@ -13,6 +13,10 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -20,8 +24,8 @@ import (
 
 // number returns what a node reads of a counter.
 func (r *rig) number(n *node, name string) int {
-	reads := []Read{{Key: key(name), R: 3}}
-	if n.Read(context.Background(), reads); reads[0].Err != nil {
+	reads := []quorum.Read{{Key: key(name), R: 3}}
+	if n.Read(context.Background(), quorum.Request{}, reads); reads[0].Err != nil {
 		r.t.Fatal(reads[0].Err)
 	}
 	if reads[0].Cell == nil {
@@ -94,8 +98,8 @@ func TestTransfers(t *testing.T) {
 func (r *rig) atRest() {
 	r.t.Helper()
 	for _, n := range r.nodes {
-		if turns, records := n.lending.held.Load(), n.replica.NumCommitRecords(); turns > 0 || records > 0 {
-			r.t.Errorf("%s still lends %d turns, and keeps %d records", n.name, turns, records)
+		if locked, records := n.AnyLocked(), n.replica.NumCommitRecords(); locked || records > 0 {
+			r.t.Errorf("%s has locked slots: %t, and keeps %d commit records", n.name, locked, records)
 		}
 	}
 }
@@ -184,7 +188,7 @@ func TestSetDuringATransaction(t *testing.T) {
 				do(r.nodes[n], "SET k old")
 				tx := r.nodes["n1"].Begin(0, Terms{})
 				try := func(line string) string {
-					x := Exec{Proto: command.RESP2, Commands: []Command{{Slot: key("k").Slot, Class: RMW, Args: bytes.Fields([]byte(line)), Together: true, Key: key("k")}}}
+					x := forward.Exec{Proto: command.RESP2, Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte(line)), Together: true, Key: key("k")}}}
 					if err := tx.Try(context.Background(), &x); err != nil {
 						t.Fatal(err)
 					}
@@ -224,7 +228,7 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Failed())
 			}
 		}
-		time.Sleep(2 * TurnLease) // the leaders have found the only record
+		time.Sleep(2 * txn.TurnLease) // the leaders have found the only record
 		for _, want := range []bool{false, true} {
 			for name, n := range r.nodes {
 				for _, k := range []string{"a", "b", "c"} {
@@ -282,8 +286,8 @@ func TestTransactionsAmongFaults(t *testing.T) {
 			sum, found, done := 0, map[string]int{}, 0
 			for a := range 4 {
 				sum += r.number(r.nodes["n1"], fmt.Sprint("a", a))
-				reads := []Read{{Key: key(fmt.Sprint("s", a)), R: 3}}
-				if r.nodes["n1"].Read(context.Background(), reads); reads[0].Err != nil {
+				reads := []quorum.Read{{Key: key(fmt.Sprint("s", a)), R: 3}}
+				if r.nodes["n1"].Read(context.Background(), quorum.Request{}, reads); reads[0].Err != nil {
 					t.Fatal(reads[0].Err)
 				}
 				v, _ := reads[0].Cell.View(time.Now().UnixMilli())
@@ -315,7 +319,7 @@ func TestReadingWithoutQuorum(t *testing.T) {
 		r.setDown("n3", true)
 		for _, other := range []string{"GET {a}b", "GET b"} {
 			for _, c := range run(r.nodes["n1"], "GET a", other) {
-				if text, _ := Fault(c.Err, nil); !strings.HasPrefix(text, "NOQUORUM") || strings.Contains(text, "write") {
+				if text, _ := route.Fault(c.Err, nil); !strings.HasPrefix(text, "NOQUORUM") || strings.Contains(text, "write") {
 					t.Errorf("with %s: %s", other, text)
 				}
 			}
@@ -329,12 +333,12 @@ func TestOldStepComesAgain(t *testing.T) {
 		r.transactions()
 		n := r.nodes["n1"]
 		for _, number := range []uint64{1, 2, 2, 1} {
-			x := Exec{Commands: []Command{{Slot: key("k").Slot, Class: RMW, Args: bytes.Fields([]byte("incr k")), Together: true}}}
-			n.takeStep("", &Step{Kind: StepBegin, Mark: number, Slots: []uint16{key("k").Slot}, Exec: x, Left: time.Second})
+			x := forward.Exec{Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte("incr k")), Together: true}}}
+			_, _ = n.RunStep("", &txn.Step{Kind: txn.StepBegin, Mark: number, Slots: []uint16{key("k").Slot}, Exec: x, Left: time.Second})
 		}
-		stored := make(chan StepAnswer, 1)
-		for _, sum := range []uint64{SumOf(nil), 0} {
-			n.StoreTurn(wire.TxnID{}, sum, func(a StepAnswer) { stored <- a })
+		stored := make(chan txn.StepAnswer, 1)
+		for _, sum := range []uint64{txn.SumOf(nil), 0} {
+			n.StoreTurn(wire.TxnID{}, sum, func(a txn.StepAnswer) { stored <- a })
 			if a := <-stored; (a.State == locktable.Lost) != (sum != 0) {
 				t.Errorf("it is told that the sum of the cells is %d, and answers %v", sum, a.State)
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -33,9 +34,9 @@ func (d direct) Call(to string, _ peer.Class, kind uint8, body []byte, _ time.Ti
 	n, a := d.nodes[to], speaking{answer(done)}
 	switch body = bytes.Clone(body); kind {
 	case wire.KindExec:
-		n.serveExec(d.from, body, stamp(), a)
+		n.Forwarder.ServeExec(d.from, body, stamp(), a)
 	case wire.KindTxn:
-		n.serveStep(d.from, body, false, a)
+		n.Participant.ServeStep(d.from, body, false, a)
 	default:
 		if !n.replica.Serve(kind, body, stamp(), a) {
 			done(peer.Reply{Err: peer.ErrUnreachable})
@@ -52,7 +53,7 @@ func benchCluster(b *testing.B) func(lines ...string) []command.Call {
 		if err != nil {
 			b.Fatal(err)
 		}
-		n := &node{rig: r, name: name, store: store, view: View{Ring: settledRing(b, 3, r.names...)}}
+		n := &node{rig: r, name: name, store: store, view: route.View{Ring: settledRing(b, 3, r.names...)}}
 		n.replica = replica.New(replica.Options{Store: store, Clock: r.clock})
 		n.Coordinator = New(Options{Self: name}, n.replica, direct{r.nodes, name}, n)
 		r.nodes[name] = n

@@ -192,7 +192,7 @@ func (w *Waiter) askExists(i int) command.Request {
 func (w *Waiter) stillDrained(ctx context.Context, p *Pipeline, all []int, questions []command.ProbeID) (bool, error) {
 	known := w.lines.Probes().empty.lookup(questions)
 	if len(known) == 0 {
-		if len(questions) > 1 && w.cmd.Class != Reading { // XREADGROUP would lock all their slots
+		if len(questions) > 1 && w.cmd.Class != command.Reading { // XREADGROUP would lock all their slots
 			return w.probeStreams(ctx, p, all, questions)
 		}
 		return false, nil

@@ -280,7 +280,7 @@ func TestWaitCostsLittle(t *testing.T) {
 		}
 		time.Sleep(10 * time.Second)
 		for _, n := range r.nodes {
-			if n.waits.keeper.Waits() {
+			if n.HasWaiters() {
 				t.Errorf("%s keeps a line of nobody", n.name)
 			}
 		}

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -39,8 +42,8 @@ func (p *Pipeline) Whole(ctx context.Context, terms Terms, do func() error) erro
 			terms.Exact, began = true, time.Now()
 		case err != ErrRetry:
 			return err
-		case time.Since(began) >= MaxWait || ctx.Err() != nil:
-			return ErrBusy
+		case time.Since(began) >= txn.MaxWait || ctx.Err() != nil:
+			return route.ErrBusy
 		}
 		terms.Slots = t.Slots()
 		time.Sleep(time.Millisecond)
@@ -95,14 +98,14 @@ func (p *Pipeline) Written(dbs wire.DBs, first, last uint16) (keys []wire.Key) {
 
 // try has the calls tried out, as a part of a transaction.
 func (p *Pipeline) try(ctx context.Context) {
-	x, of := Exec{Proto: p.Proto, R: p.R, W: p.W, By: p.By, Commands: make([]Command, 0, len(p.Calls))}, make([]int, 0, len(p.Calls))
+	x, of := forward.Exec{Proto: p.Proto, R: p.R, W: p.W, By: p.By, Commands: make([]forward.Command, 0, len(p.Calls))}, make([]int, 0, len(p.Calls))
 	x.Grows = slices.ContainsFunc(p.Calls, func(c command.Call) bool { return c.Grows() })
-	x.Uses = make([]Use, len(p.Calls))
+	x.Uses = make([]forward.Use, len(p.Calls))
 	for i := range p.Calls {
 		c := &p.Calls[i]
-		x.Uses[i] = Use{Key: c.Key, Blind: c.Class == Blind && c.Seen() == nil, Copies: copiesKey(c)}
+		x.Uses[i] = forward.Use{Key: c.Key, Blind: c.Class == command.Blind && c.Seen() == nil, Copies: copiesKey(c)}
 		if c.More == 0 { // the last call of a command stands for all of them
-			x.Commands = append(x.Commands, Command{Slot: c.Key.Slot, DB: c.DB, Class: RMW, Args: c.Args, Together: true, Key: c.Key})
+			x.Commands = append(x.Commands, forward.Command{Slot: c.Key.Slot, DB: c.DB, Class: command.RMW, Args: c.Args, Together: true, Key: c.Key})
 			of = append(of, i)
 		}
 	}
@@ -122,8 +125,8 @@ func (p *Pipeline) try(ctx context.Context) {
 }
 
 // changed reports whether a key has changed that the client watches.
-func changed(x *Exec) bool {
-	return slices.ContainsFunc(x.Commands, func(cmd Command) bool {
+func changed(x *forward.Exec) bool {
+	return slices.ContainsFunc(x.Commands, func(cmd forward.Command) bool {
 		return string(cmd.Args[0]) == command.Unchanged && (len(cmd.Reply) == 0 || cmd.Reply[0] == '-')
 	})
 }
@@ -146,7 +149,7 @@ func (p *Pipeline) runWhole(ctx context.Context) bool {
 		return nil
 	})
 	// A copy within one slot is a transaction only to spare other clients. If its leader cannot run it, another owner may.
-	var refused *NoQuorumError
+	var refused *route.NoQuorumError
 	if p.Undone = err; err == ErrTooLarge || errors.As(err, &refused) && p.inOneSlot() {
 		p.Undone = nil
 		for i := range p.Calls {

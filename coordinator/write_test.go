@@ -9,22 +9,24 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-func put(name, value string) Write {
-	return Write{Latest: true, Update: replica.Update{Key: key(name), Operation: &always{Kind: replica.Put, Value: []byte(value)}, Bytes: len(value)}}
+func put(name, value string) quorum.Write {
+	return quorum.Write{Latest: true, Update: replica.Update{Key: key(name), Operation: &always{Kind: replica.Put, Value: []byte(value)}, Bytes: len(value)}}
 }
 
-func incr(name string) Write {
-	return Write{CheckFirst: true, Update: replica.Update{Key: key(name), Operation: &always{Kind: replica.Incr, By: 1}}}
+func incr(name string) quorum.Write {
+	return quorum.Write{CheckFirst: true, Update: replica.Update{Key: key(name), Operation: &always{Kind: replica.Incr, By: 1}}}
 }
 
 // write carries out operations at n as one batch.
-func (n *node) write(writes ...Write) []Write {
-	n.Write(context.Background(), writes)
+func (n *node) write(writes ...quorum.Write) []quorum.Write {
+	n.Write(context.Background(), quorum.Request{}, writes)
 	return writes
 }
 
@@ -99,11 +101,11 @@ func TestWriteUncertain(t *testing.T) {
 			op.W = c.w
 			began := time.Now()
 			w := r.nodes["n1"].write(op)
-			var u *UncertainError
+			var u *route.UncertainError
 			if !errors.As(w[0].Err, &u) || u.K != c.k || u.W != c.w || u.Dot != w[0].Update.Dot || u.Dot.IsZero() || u.Lost {
 				t.Fatalf("%v of %+v", w[0].Err, c)
 			}
-			if took := time.Since(began); took > DefaultTimeout {
+			if took := time.Since(began); took > route.DefaultTimeout {
 				t.Fatalf("took %v", took)
 			}
 			time.Sleep(time.Second)
@@ -119,7 +121,7 @@ func TestWriteFailsFast(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.setFate(func(_, to string, _ uint8) fate { return fate{cut: true} })
 		began := time.Now()
-		var u *UncertainError
+		var u *route.UncertainError
 		if w := r.nodes["n1"].write(put("k", "v")); !errors.As(w[0].Err, &u) || u.K != 1 {
 			t.Fatal(w[0].Err)
 		}
@@ -150,19 +152,19 @@ func TestWriteComing(t *testing.T) {
 		}
 		p := table.Lookup(key(name).Slot)
 		for _, n := range r.nodes {
-			n.setView(View{Ring: table})
+			n.setView(route.View{Ring: table})
 		}
 		r.setFate(func(_, to string, _ uint8) fate {
 			return fate{loseRequest: to != "n4"}
 		})
-		var u *UncertainError
+		var u *route.UncertainError
 		if w := r.nodes[p.Owners[0]].write(put(name, "v")); !errors.As(w[0].Err, &u) || u.K != 1 || u.W != 2 {
 			t.Fatal(w[0].Err)
 		}
 		if text(r.nodes["n4"].holds(name)) != "v" {
 			t.Fatal("the coming owner does not hold it")
 		}
-		if w := r.nodes["n4"].write(put(name, "v")); w[0].Err != ErrNotOwner {
+		if w := r.nodes["n4"].write(put(name, "v")); w[0].Err != route.ErrNotOwner {
 			t.Fatal(w[0].Err)
 		}
 		r.setDown("n4", true)
@@ -179,7 +181,7 @@ func TestWriteComing(t *testing.T) {
 func TestWriteBatch(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		n := r.nodes["n1"]
-		asIs := Write{Update: replica.Update{Key: key("a"), Operation: decide(func(c *version.Cell, _ int64) (replica.Change, error) {
+		asIs := quorum.Write{Update: replica.Update{Key: key("a"), Operation: decide(func(c *version.Cell, _ int64) (replica.Change, error) {
 			if text(c) != "2" {
 				return replica.Change{}, fmt.Errorf("sees %s", text(c))
 			}
@@ -219,7 +221,7 @@ func TestWriteBatch(t *testing.T) {
 // another key, and an operation that writes nothing.
 func TestWriteScattered(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
-		nothing := Write{CheckFirst: true, Update: replica.Update{Key: key("c"), Operation: untouched{}}}
+		nothing := quorum.Write{CheckFirst: true, Update: replica.Update{Key: key("c"), Operation: untouched{}}}
 		for i, w := range r.nodes["n1"].write(put("a", "100"), put("b", "x"), incr("a"), nothing) {
 			if w.Err != nil {
 				t.Fatal(i, w.Err)
@@ -243,8 +245,8 @@ func (untouched) Run(*replica.Tx) error { return nil }
 // are an ack.
 func TestWriteLarge(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
-		value := string(bytes.Repeat([]byte("x"), SoftFrameBytes*2/3))
-		var batch []Write
+		value := string(bytes.Repeat([]byte("x"), route.SoftFrameBytes*2/3))
+		var batch []quorum.Write
 		for i := range 4 {
 			batch = append(batch, put(fmt.Sprint("k", i), value))
 		}
@@ -262,7 +264,7 @@ func TestWriteLarge(t *testing.T) {
 			return fate{loseRequest: n%2 == 0} // the second frame to both
 		})
 		for i, w := range r.nodes["n1"].write(batch...) {
-			var u *UncertainError
+			var u *route.UncertainError
 			if !errors.As(w.Err, &u) || u.K != 1 {
 				t.Fatal(i, w.Err)
 			}
@@ -310,7 +312,7 @@ func TestCheckFirstNoQuorum(t *testing.T) {
 func TestWriteNotOwner(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.nodes["n1"].View().Ring.Lookup(key("k").Slot)
-		if w := r.nodes[p.Fallbacks()[0]].write(put("k", "v"), incr("k")); w[0].Err != ErrNotOwner || w[1].Err != ErrNotOwner {
+		if w := r.nodes[p.Fallbacks()[0]].write(put("k", "v"), incr("k")); w[0].Err != route.ErrNotOwner || w[1].Err != route.ErrNotOwner {
 			t.Fatal(w[0].Err, w[1].Err)
 		}
 		r.nowhere("k")
@@ -327,7 +329,7 @@ func TestWriteRefused(t *testing.T) {
 		if err := closed.Run(ctx); err != nil {
 			t.Fatal(err)
 		}
-		n.Coordinator.replica = closed
+		n = n.variant(n.name, closed, n.peers)
 		if w := n.write(put("k", "v")); !errors.Is(w[0].Err, replica.ErrClosed) {
 			t.Fatal(w[0].Err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
@@ -24,13 +25,13 @@ type nothing struct {
 
 func (n *nothing) Route(uint16, coordinator.Class) (string, error) { return "", nil }
 
-func (n *nothing) Read(_ context.Context, ops []coordinator.Read) {
+func (n *nothing) Read(_ context.Context, _ quorum.Request, ops []coordinator.Read) {
 	for i := range ops {
 		ops[i].Cell = n.cell
 	}
 }
 
-func (n *nothing) Write(_ context.Context, ops []coordinator.Write) {
+func (n *nothing) Write(_ context.Context, _ quorum.Request, ops []coordinator.Write) {
 	for i := range ops {
 		ops[i].Err = ops[i].Update.Operation.(*command.Call).Write(noTurn{})
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -133,7 +134,7 @@ func (n *fakeNode) Route(slot uint16, class coordinator.Class) (string, error) {
 	return owner, nil
 }
 
-func (n *fakeNode) Read(_ context.Context, ops []coordinator.Read) {
+func (n *fakeNode) Read(_ context.Context, _ quorum.Request, ops []coordinator.Read) {
 	n.calls.Lock()
 	n.calls.reads++
 	n.calls.r = ops[len(ops)-1].R
@@ -146,7 +147,7 @@ func (n *fakeNode) Read(_ context.Context, ops []coordinator.Read) {
 	}
 }
 
-func (n *fakeNode) Write(_ context.Context, ops []coordinator.Write) {
+func (n *fakeNode) Write(_ context.Context, _ quorum.Request, ops []coordinator.Write) {
 	n.calls.Lock()
 	n.calls.writes++
 	n.calls.w = ops[len(ops)-1].W
@@ -229,7 +230,7 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *coordinator.Exec
 	}
 	for _, other := range n.nodes {
 		if other.name == node {
-			coordinator.NewRunner(other, other.server.Env()).Execute(ctx, &sent)
+			coordinator.NewRunner(other, other.server.Env()).Execute(ctx, quorum.Request{}, &sent)
 		}
 	}
 	for i := range sent.Commands {

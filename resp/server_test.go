@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 )
 
 // pipeListener accepts the connections that its method dial makes.
@@ -308,7 +309,7 @@ func TestExecute(t *testing.T) {
 	} {
 		x.Commands = append(x.Commands, coordinator.Command{Args: words(line)})
 	}
-	coordinator.NewRunner(n, n.server.Env()).Execute(t.Context(), x)
+	coordinator.NewRunner(n, n.server.Env()).Execute(t.Context(), quorum.Request{}, x)
 	const unknown = "-ERR the node that runs this command does not know it as one on a key: are all nodes of the same release?\r\n"
 	want := []string{
 		"+OK\r\n", "$1\r\n1\r\n", "_\r\n", "", ":2\r\n", "*1\r\n$1\r\n2\r\n", ":1\r\n",

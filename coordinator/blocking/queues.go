@@ -1,0 +1,261 @@
+package blocking
+
+import (
+	"context"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// This file has clients wait for keys, at this node and at others. Package waitq decides who is called, and when.
+
+const (
+	// waitTick is how often a node looks whether keys have expired or other nodes are lost, while somebody waits.
+	waitTick = 100 * time.Millisecond
+	// letterWindow is how long the news of an idle client waits for that of others, to share a message.
+	letterWindow = 2 * time.Millisecond
+	// ticksPerBeat: so often it tells the others that its clients still wait.
+	ticksPerBeat = 10
+	// beatsPerExpiry: so often it forgets the clients of nodes that have told it nothing for long.
+	beatsPerExpiry = 2
+)
+
+// Options configure Queues.
+type Options struct {
+	Now func() time.Time // cluster time, which expiries are compared with; required
+}
+
+// Queues is what a node knows of clients that wait. One goroutine, Run, does all work that may take time.
+type Queues struct {
+	opts    Options
+	router  *route.Router
+	peers   route.Peers
+	replica *replica.Replica
+
+	keeper waitq.LeaderSide // of the lines of keys that this node leads
+	number uint64           // of this node in tickets
+	due    chan struct{}
+
+	mu struct {
+		sync.Mutex
+		jobs  []func()            // for the goroutine
+		slots map[uint16]struct{} // that have changed
+	}
+
+	// What only the goroutine uses.
+	desk   waitq.ClientSide  // of this node's own clients
+	left   []chan struct{}   // to be closed when the keepers know which clients have left
+	failed map[string]uint64 // keepers that have not answered, and in which session
+	sight  sight             // when the desk last chose the keepers
+	ticks  int
+}
+
+// sight is what decides which node leads a slot.
+type sight struct {
+	ring *ring.Ring
+	of   []route.Health // of its members
+}
+
+// New returns the Queues of the node that has the replica r.
+func New(opts Options, router *route.Router, r *replica.Replica) *Queues {
+	w := &Queues{opts: opts, router: router, peers: router.Peers(), replica: r}
+	w.number, w.due = rand.Uint64(), make(chan struct{}, 1)
+	w.mu.slots, w.failed = map[uint16]struct{}{}, map[string]uint64{}
+	w.desk.Clock, w.desk.Route = w.replica.Moment, w.keeperOf
+	return w
+}
+
+// keeperOf returns the node that keeps the lines of a slot's keys; "": there is none now.
+func (w *Queues) keeperOf(slot uint16) string {
+	node, err := w.router.Route(slot, command.RMW)
+	switch {
+	case err != nil:
+		return ""
+	case node == "":
+		return w.router.Self()
+	}
+	return node
+}
+
+// Arrive is of [Lines].
+func (w *Queues) Arrive() waitq.Ticket {
+	return waitq.Ticket{Since: w.replica.Moment(), Node: w.number}
+}
+
+// Stay is of [Lines].
+func (w *Queues) Stay(client *waitq.Client, places []int, idle bool) {
+	w.schedule(idle, func() {
+		for _, i := range places {
+			w.desk.Stay(client, i)
+		}
+	})
+}
+
+// Leave is of [Lines].
+func (w *Queues) Leave(client *waitq.Client, idle bool) (told <-chan struct{}) {
+	done := make(chan struct{})
+	w.schedule(idle, func() {
+		w.desk.Leave(client)
+		w.left = append(w.left, done)
+	})
+	return done
+}
+
+// Take gives a client its share of a key that this node leads ([waitq.LeaderSide.Take]).
+func (w *Queues) Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int) {
+	return w.keeper.Take(k, t, want, n)
+}
+
+// do has the goroutine do something.
+func (w *Queues) do(job func()) { w.schedule(false, job) }
+
+// schedule is do, but a job that may wait does so for up to letterWindow. Jobs keep their order.
+func (w *Queues) schedule(mayWait bool, job func()) {
+	w.mu.Lock()
+	w.mu.jobs = append(w.mu.jobs, job)
+	first := len(w.mu.jobs) == 1 // else the goroutine is going to be woken already
+	w.mu.Unlock()
+	if !mayWait {
+		w.wake()
+	} else if first {
+		time.AfterFunc(letterWindow, w.wake)
+	}
+}
+
+func (w *Queues) wake() {
+	select {
+	case w.due <- struct{}{}:
+	default:
+	}
+}
+
+// note takes in that a row of a slot was stored. A lane calls it.
+func (w *Queues) note(slot uint16) {
+	if !w.keeper.Waited(slot) {
+		return
+	}
+	w.mu.Lock()
+	w.mu.slots[slot] = struct{}{}
+	w.mu.Unlock()
+	w.wake()
+}
+
+// take returns what is to be done.
+func (w *Queues) take() (jobs []func(), slots []uint16) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for s := range w.mu.slots {
+		slots = append(slots, s)
+	}
+	clear(w.mu.slots)
+	jobs, w.mu.jobs = w.mu.jobs, nil
+	return jobs, slots
+}
+
+// Run calls those who wait, until ctx ends. It does nothing while nobody waits.
+func (w *Queues) Run(ctx context.Context) {
+	timer := time.NewTimer(waitTick)
+	timer.Stop()
+	defer timer.Stop()
+	defer w.replica.Watch(nil)
+	for ticking := false; ; {
+		select {
+		case <-w.due:
+		case <-timer.C:
+			ticking = false
+			w.tickWaits()
+		case <-ctx.Done():
+			return
+		}
+		jobs, slots := w.take()
+		for _, job := range jobs {
+			job()
+		}
+		for _, s := range slots {
+			w.look(w.keeper.Changed(s))
+		}
+		w.write(w.desk.Letters(false), w.left...)
+		w.left = nil
+		kept := w.HasWaiters()
+		if !kept {
+			w.replica.Watch(nil)
+		}
+		if !ticking && (kept || w.desk.Waiting() > 0) {
+			timer.Reset(waitTick)
+			ticking = true
+		}
+	}
+}
+
+// tickWaits finds out whether keys have expired, and whether nodes were lost.
+func (w *Queues) tickWaits() {
+	w.look(w.keeper.Expired(w.opts.Now().UnixMilli()))
+	for node, session := range w.failed {
+		if w.peers.Up(node) { // else another one becomes the keeper
+			delete(w.failed, node)
+			w.desk.Lost(node, session)
+		}
+	}
+	for _, node := range w.keeper.Nodes() {
+		if node != w.router.Self() && !w.peers.Up(node) {
+			w.look(w.keeper.Forget(node))
+		}
+	}
+	if now := w.currentSight(); now.ring != w.sight.ring || !slices.Equal(now.of, w.sight.of) {
+		w.sight = now
+		w.desk.Review()
+	}
+	if w.ticks++; w.ticks%ticksPerBeat == 0 {
+		w.write(w.desk.Letters(true))
+	}
+	if w.ticks%(ticksPerBeat*beatsPerExpiry) == 0 {
+		w.look(w.keeper.Expire())
+	}
+}
+
+func (w *Queues) currentSight() (s sight) {
+	v := w.router.View()
+	if s.ring = v.Ring; s.ring == nil {
+		return s
+	}
+	for _, m := range s.ring.Members() {
+		s.of = append(s.of, w.router.HealthIn(&v, m.Name, nil))
+	}
+	return s
+}
+
+// look calls the clients for which there may be something in keys.
+func (w *Queues) look(keys []waitq.Key) {
+	if len(keys) == 0 {
+		return
+	}
+	w.replica.Watch(w.note) // before the keys are read, so that no change is missed
+	calls := map[string][]waitq.Call{}
+	for _, k := range keys {
+		key := wire.Key{Slot: k.Slot, DB: k.DB, Key: []byte(k.Name)}
+		cell, err := w.replica.Head(key)
+		if err == nil && !cell.IsLarge() {
+			cell, err = w.replica.Held(key)
+		}
+		if err != nil {
+			continue // whoever writes to it is told
+		}
+		for _, call := range w.keeper.Look(k, waitq.StateOf(cell, w.opts.Now().UnixMilli())) {
+			calls[call.Node] = append(calls[call.Node], call)
+		}
+	}
+	for node, all := range calls {
+		w.call(node, all)
+	}
+}
+
+// HasWaiters reports whether some client waits for a key that this node leads.
+func (w *Queues) HasWaiters() bool { return w.keeper.Waits() }

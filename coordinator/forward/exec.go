@@ -1,0 +1,319 @@
+package forward
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Exec is commands that are passed on whole to one owner, and their replies. The node that
+// gets them runs them itself and passes none on.
+type Exec struct {
+	Grows bool   // in a transaction: some commands need more space than they free
+	Uses  []Use  // in a transaction: of all calls
+	Proto int    // the session's RESP protocol: 2 or 3
+	R, W  int    // the session's; 0: the default of the node that runs them
+	By    uint64 // as in [replica.Update]
+	// Cut are owners that the node that passes the commands on cannot reach either, though the gossip
+	// believes them to be alive. Set by Forward.
+	Cut      []string
+	Commands []Command
+}
+
+// Command is one command on one key, and its outcome: a Reply or an Err.
+type Command struct {
+	Slot  uint16
+	DB    uint8 // the client's
+	Class command.Class
+	Args  [][]byte // with its name
+	// StandIn: the node that passes it on can reach no present owner, so the node that gets
+	// it runs it although it is no owner. Set by Forward.
+	StandIn bool
+	// Together: it is part of a transaction. Those on one slot travel together.
+	Together bool
+	// Key is set by the node that passes the command on, so that it can say in Held what it
+	// holds of the key.
+	Key  wire.Key
+	Held command.OriginState
+	// MayDefer and MayChunk are those of [command.Call].
+	MayDefer, MayChunk bool
+
+	// Reply is the RESP reply, whole, in the session's protocol.
+	Reply []byte
+	// Chunked, if set, is the reply instead. Whoever gets it closes it.
+	Chunked command.Chunked
+	// Err says that there is no reply. An Executor sets it to an error that NotStarted
+	// accepts where it has not started the command. Forward sets it to *NoQuorumError
+	// (nothing was started), *UncertainError (the owner that ran it was lost), or an error
+	// that trying another node does not help.
+	Err error
+}
+
+// Executor runs passed-on commands on this node, as the node's own command table says, and
+// fills in every command's Reply or Err. Commands on one key keep their order.
+// The arguments are only valid until it returns, and its chunked replies are closed.
+type Executor func(ctx context.Context, req quorum.Request, x *Exec)
+
+// The wire forms. Integers are unsigned varints unless a width is given.
+//
+//	request  format 1, proto, R, W, left (µs until the deadline), commands n,
+//	         n × (class 1, and 128 as a stand-in, 64 of a transaction, 32 with a digest, 16 with a
+//	              database, 8 with a clock, 4 if the reply may be chunked; slot, digest 8 of what the sender holds, its clock (length,
+//	              bytes), database 1, args n, n × (length, bytes)),
+//	         from version 3 on nothing, or by 8 and the names in Cut: n × (length, bytes)
+//	replies  format 1, n, n × (status 1, length, bytes)
+const (
+	formatExec   = 1
+	flagStandIn  = 128
+	flagTogether = 64
+	flagHeld     = 32
+	flagDB       = 16 // another one than 0
+	flagSeen     = 8  // since replica.VersionClocks
+	flagChunks   = 4  // since wire.VersionChunks
+	flagsExec    = flagChunks | flagStandIn | flagTogether | flagHeld | flagDB | flagSeen
+
+	// MaxCommands bounds the commands of a frame.
+	MaxCommands = 1 << 16
+	// SoftCommands is the number of commands at which a transaction's next slot begins a new frame.
+	SoftCommands = 1024
+)
+
+// status says what became of a passed-on command.
+type status uint8
+
+const (
+	statusReply      status = iota // bytes are its reply
+	statusNotStarted               // another node may run it; bytes are why this one cannot store it
+	statusLater                    // a read whose reply did not fit: ask again
+	statusFailed                   // not started, for the reason in bytes
+	statusChunked                  // bytes are the id of its reply (chunk_server.go); only with flagChunks
+	statusEnd
+)
+
+var errBadExec = errors.New("malformed frame of commands")
+
+// AppendExec appends the request that carries the commands at index.
+func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
+	dst = append(dst, formatExec)
+	dst = binary.AppendUvarint(dst, uint64(max(0, x.Proto)))
+	dst = binary.AppendUvarint(dst, uint64(max(0, x.R)))
+	dst = binary.AppendUvarint(dst, uint64(max(0, x.W)))
+	dst = binary.AppendUvarint(dst, uint64(max(0, left.Microseconds())))
+	dst = binary.AppendUvarint(dst, uint64(len(index)))
+	for _, i := range index {
+		cmd := &x.Commands[i]
+		class := byte(cmd.Class)
+		if cmd.StandIn {
+			class |= flagStandIn
+		}
+		if cmd.Together {
+			class |= flagTogether
+		}
+		if cmd.Held.Known {
+			class |= flagHeld
+		}
+		if cmd.DB > 0 {
+			class |= flagDB
+		}
+		if cmd.Held.Seen != nil {
+			class |= flagSeen
+		}
+		if cmd.MayChunk {
+			class |= flagChunks
+		}
+		dst = append(dst, class)
+		dst = binary.AppendUvarint(dst, uint64(cmd.Slot))
+		if cmd.Held.Known {
+			dst = binary.LittleEndian.AppendUint64(dst, cmd.Held.Digest)
+		}
+		if cmd.Held.Seen != nil {
+			dst = cmd.Held.Seen.Append(dst)
+		}
+		if cmd.DB > 0 {
+			dst = append(dst, cmd.DB)
+		}
+		dst = binary.AppendUvarint(dst, uint64(len(cmd.Args)))
+		for _, a := range cmd.Args {
+			dst = codec.AppendBytes(dst, a)
+		}
+	}
+	if x.By > 0 || len(x.Cut) > 0 {
+		dst = binary.LittleEndian.AppendUint64(dst, x.By)
+	}
+	for _, node := range x.Cut {
+		dst = codec.AppendBytes(dst, node)
+	}
+	return dst
+}
+
+// EncodedSize returns about how many bytes a command takes in a request.
+func EncodedSize(cmd *Command) int {
+	n := 16
+	for _, a := range cmd.Args {
+		n += 5 + len(a)
+	}
+	return n
+}
+
+// DecodeExec reads a request into x, reusing its memory; the arguments alias
+// b. left is the time until the request's deadline.
+func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err error) {
+	d := codec.Read(b)
+	if d.Byte() != formatExec {
+		return 0, errBadExec
+	}
+	x.Proto, x.R, x.W = small(&d), small(&d), small(&d)
+	micros := d.Uint()
+	n := count(&d, MaxCommands, 3)
+	x.Commands = slices.Grow(x.Commands[:0], n)
+	all := slices.Grow((*args)[:0], 2*n)
+	for range n {
+		class := d.Byte()
+		cmd := Command{
+			Class:   command.Class(class &^ flagsExec),
+			StandIn: class&flagStandIn != 0, Together: class&flagTogether != 0, MayChunk: class&flagChunks != 0,
+		}
+		slot := d.Uint()
+		if class&flagHeld != 0 {
+			cmd.Held = command.OriginState{Known: true, Digest: d.Uint64()}
+		}
+		if class&flagSeen != 0 {
+			seen, err := version.DecodeDotSet(d.Bytes())
+			d.Check(err == nil)
+			cmd.Held.Seen = seen
+		}
+		if class&flagDB != 0 {
+			cmd.DB = d.Byte()
+		}
+		argc := d.Count(1)
+		if d.Bad || cmd.Class > command.RMW || slot >= ring.Slots || argc == 0 {
+			return 0, errBadExec
+		}
+		cmd.Slot = uint16(slot)
+		from := len(all)
+		for range argc {
+			all = append(all, d.Bytes())
+		}
+		cmd.Args = all[from:len(all):len(all)]
+		x.Commands = append(x.Commands, cmd)
+	}
+	*args = all
+	if x.By = 0; len(d.Rest) > 0 {
+		x.By = d.Uint64()
+	}
+	for x.Cut = x.Cut[:0]; len(d.Rest) > 0 && len(x.Cut) < route.MaxOwners; {
+		x.Cut = append(x.Cut, string(d.Bytes()))
+	}
+	if !d.Whole() || n == 0 || micros > uint64(route.MaxTimeLeft.Microseconds()) {
+		return 0, errBadExec
+	}
+	return time.Duration(micros) * time.Microsecond, nil
+}
+
+// AppendReplies appends the reply frame. It always contains the replies to writes, and to reads
+// of slots that are written after them. Another read whose reply would make the frame longer than
+// limit has to be asked for again, but the first reply always fits.
+func AppendReplies(dst []byte, x *Exec, limit int) []byte {
+	size := 0
+	for i := range x.Commands {
+		if x.Commands[i].Class != command.Reading {
+			size += len(x.Commands[i].Reply)
+		}
+	}
+	dst = append(dst, formatExec)
+	dst = binary.AppendUvarint(dst, uint64(len(x.Commands)))
+	for i := range x.Commands {
+		cmd := &x.Commands[i]
+		st, body := statusReply, cmd.Reply
+		switch {
+		case cmd.Chunked != nil:
+			st = statusChunked
+		case cmd.Err == quorum.ErrDeferred:
+			st, body = statusLater, nil
+		case cmd.Err != nil && route.RefusedLocally(cmd.Err):
+			st, body = statusNotStarted, []byte(cmd.Err.Error())
+		case cmd.Err != nil && route.NotStarted(cmd.Err):
+			st, body = statusNotStarted, nil
+		case cmd.Err != nil:
+			st, body = statusFailed, []byte(cmd.Err.Error())
+		case cmd.Class == command.Reading && size > 0 && size+len(body) > limit && !writesTo(x.Commands[i:], cmd.Slot):
+			st, body = statusLater, nil
+		case cmd.Class == command.Reading:
+			size += len(body)
+		}
+		dst = codec.AppendBytes(append(dst, byte(st)), body)
+	}
+	return dst
+}
+
+func writesTo(commands []Command, slot uint16) bool {
+	for i := range commands {
+		if c := &commands[i]; c.Class != command.Reading && c.Slot == slot {
+			return true
+		}
+	}
+	return false
+}
+
+// eachReply calls fn with the status and bytes of each of the n replies, in
+// order. The bytes alias b. It calls fn only if the whole frame is sound.
+func eachReply(b []byte, n int, fn func(i int, st status, body []byte)) error {
+	for pass := range 2 {
+		d := codec.Read(b)
+		if d.Byte() != formatExec || count(&d, MaxCommands, 2) != n {
+			return errBadExec
+		}
+		for i := range n {
+			st := status(d.Byte())
+			body := d.Bytes()
+			if d.Bad || st >= statusEnd {
+				return errBadExec
+			}
+			if pass == 1 {
+				fn(i, st, body)
+			}
+		}
+		if len(d.Rest) != 0 {
+			return errBadExec
+		}
+	}
+	return nil
+}
+
+// small reads a quorum or a protocol number.
+func small(r *codec.Reader) int { return r.UpTo(route.MaxOwners) }
+
+// count reads how many things follow, each of at least size bytes.
+func count(r *codec.Reader, limit, size int) int {
+	n := r.Count(size)
+	r.Check(n <= limit)
+	return n
+}
+
+// Use is a call's key, and whether the call writes it without a look at what was there.
+type Use struct {
+	Key   wire.Key
+	Blind bool
+	// Copies: the call reads all of the key, to make another key of it.
+	Copies bool
+}
+
+// DecodeReplies gives each command of x its reply from a frame, or an error if the frame has
+// another status for it. The replies alias b.
+func DecodeReplies(b []byte, x *Exec) error {
+	return eachReply(b, len(x.Commands), func(i int, st status, body []byte) {
+		if x.Commands[i].Reply = body; st != statusReply {
+			x.Commands[i].Reply, x.Commands[i].Err = nil, errors.New(string(body))
+		}
+	})
+}

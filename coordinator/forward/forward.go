@@ -1,0 +1,364 @@
+package forward
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// Forward passes commands on to node, which Route named, and fills in every command's Reply
+// or Err. A command that was certainly not started there is tried on another node, or here
+// if this node is next in line. So is a read whose answer was lost. A read that is late is
+// also asked of a second owner. A write that may have been started is never tried again: it
+// ends in *UncertainError. The commands of one call have no order among each other.
+func (fw *Forwarder) Forward(ctx context.Context, node string, x *Exec) {
+	d := fw.forwards.Get().(*forwardDriver)
+	d.ctx, d.x = ctx, x
+	size := 0
+	for i := range x.Commands {
+		size += EncodedSize(&x.Commands[i])
+	}
+	f := fw.router.Window(node, wire.KindExec, false)
+	f.Admit(ctx, &d.Driver, len(x.Commands), route.Limits{})
+	now := time.Now()
+	defer f.Complete(len(x.Commands), now)
+	// The data is carried twice: to the owner, and from there to the others.
+	d.Limits = fw.router.Bounds(ctx, route.Limits{}, now)
+	d.Last = d.Last.Add(wire.MaxForwarded - wire.MaxBusy)
+	d.Extend(2 * route.TransferTime(size))
+	d.commands = slices.Grow(d.commands[:0], len(x.Commands))[:len(x.Commands)]
+	clear(d.commands)
+	d.open = len(x.Commands)
+	v := fw.router.View()
+	for i := range x.Commands {
+		cmd := &x.Commands[i]
+		cmd.Reply, cmd.Chunked, cmd.Err, cmd.StandIn = nil, nil, nil, fw.router.NeedsStandIn(&v, cmd.Slot, node)
+		d.todo = append(d.todo, int32(i))
+	}
+	fw.Counters.Forwarded.Add(uint64(len(x.Commands)))
+	d.send(node, d.todo)
+	d.todo = d.todo[:0]
+	d.run()
+	d.ctx, d.x, d.written = nil, nil, nil
+	d.Leave()
+}
+
+// InOneFrame returns how many of the commands, from the first on, travel in one
+// frame, and so are carried out in their order where they are on one key. A transaction's
+// commands on one slot always do.
+func InOneFrame(commands []Command) int {
+	return framed(len(commands), func(i int) *Command { return &commands[i] })
+}
+
+// framed is InOneFrame of the first n commands that command returns.
+func framed(n int, command func(i int) *Command) (k int) {
+	for size := 0; k < n && k < MaxCommands; k++ {
+		cmd := command(k)
+		if full := size >= route.SoftFrameBytes || cmd.Together && k >= SoftCommands; full && k > 0 && !(cmd.Together && cmd.Slot == command(k-1).Slot) {
+			break
+		}
+		size += EncodedSize(cmd)
+	}
+	return k
+}
+
+// forwardDriver passes on one batch of commands. All but the inbox belongs to
+// the caller.
+type forwardDriver struct {
+	route.Driver
+	fw       *Forwarder
+	ctx      context.Context // the caller's, while it waits
+	x        *Exec
+	commands []forwarded
+	open     int      // commands without an outcome
+	nodes    []string // that commands were sent to
+	legs     []*execLeg
+	todo     []int32         // commands to be tried elsewhere
+	written  map[string]bool // keys that the commands write to; nil: nobody has asked for them
+	batch    []int32
+	buf      []byte
+	why      string // what a node has said that cannot store anything
+}
+
+// forwarded is the state of one command.
+type forwarded struct {
+	done    bool
+	pending int    // legs that may still answer it
+	tried   uint64 // by index in nodes
+	sent    int    // how often it was sent anywhere
+	node    string // where it was sent last
+	refused bool   // the last node has answered that it has not begun it
+}
+
+// execLeg is one frame of commands on its way.
+type execLeg struct {
+	route.Call
+	idx  []int32
+	late time.Time // when its reads are asked of another owner; zero: never
+}
+
+func (fw *Forwarder) newForwarder() any {
+	d := &forwardDriver{fw: fw}
+	d.Init(d, &fw.forwards)
+	return d
+}
+
+func (d *forwardDriver) Reset() {
+	for _, l := range d.legs {
+		l.Body, l.Err = nil, nil // replies alias the body: it is the caller's now
+	}
+	clear(d.nodes)
+	d.legs, d.nodes, d.todo, d.buf, d.why = d.legs[:0], d.nodes[:0], d.todo[:0], route.KeepSmall(d.buf), ""
+}
+
+// run waits until every command has its outcome.
+func (d *forwardDriver) run() {
+	for d.open > 0 {
+		d.Sleep(d.ctx, d.nextEvent())
+		d.collect()
+		now := time.Now()
+		if !now.Before(d.Last) || d.ctx.Err() != nil {
+			break
+		}
+		if !now.Before(d.Deadline) {
+			if d.again(); len(d.todo) == 0 { // only commands at busy nodes are still waited for
+				continue
+			}
+		}
+		d.retry(now)
+		d.hedge(now)
+	}
+	for _, i := range d.todo {
+		d.abandon(i)
+	}
+	d.todo = d.todo[:0]
+	for i := range d.commands {
+		if !d.commands[i].done {
+			d.giveUp(i)
+		}
+	}
+}
+
+// send passes commands on to a node, in as few frames as their size allows.
+func (d *forwardDriver) send(node string, index []int32) {
+	d.gets(node, index)
+	if !d.fw.peers.Speaks(node, wire.VersionChunks) {
+		for _, i := range index {
+			d.x.Commands[i].MayChunk = false
+		}
+	}
+	now := time.Now()
+	d.Deadline = d.AtLeast(d.fw.router.Timeout()/4, now)
+	for len(index) > 0 {
+		n := framed(len(index), func(i int) *Command { return &d.x.Commands[index[i]] })
+		l := d.leg()
+		l.Node, l.Sent = node, now
+		l.idx = append(l.idx[:0], index[:n]...)
+		l.late = now.Add(d.fw.router.HedgeDelay(node, wire.KindExec))
+		index = index[n:]
+		for _, i := range l.idx {
+			d.commands[i].pending++
+		}
+		d.fw.Annotate(node, d.x, l.idx)
+		left := d.Deadline.Sub(now)
+		d.buf = AppendExec(d.buf[:0], d.x, l.idx, left-left/8) // the answer has to arrive in time
+		d.Hold()
+		d.fw.peers.Call(node, peer.Foreground, wire.KindExec, d.buf, d.Deadline, l.Done)
+	}
+}
+
+// gets notes that a node gets commands.
+func (d *forwardDriver) gets(node string, index []int32) {
+	at := slices.Index(d.nodes, node)
+	if at < 0 {
+		at = len(d.nodes)
+		d.nodes = append(d.nodes, node)
+	}
+	for _, i := range index {
+		d.commands[i].tried |= 1 << at
+		d.commands[i].sent++
+		d.commands[i].node = node
+	}
+}
+
+func (d *forwardDriver) leg() *execLeg {
+	d.legs = route.Grow(d.legs)
+	l := d.legs[len(d.legs)-1]
+	if l == nil {
+		l = &execLeg{Call: route.Call{Index: len(d.legs) - 1}}
+		l.Done = func(r peer.Reply) {
+			err := r.Err
+			if err == peer.ErrTimeout && r.Delay == peer.Busy {
+				err = nil // it says nothing about the node's disk
+			}
+			d.fw.router.Observe(l.Node, wire.KindExec, l.Sent, err)
+			d.Deliver(&l.Call, r)
+		}
+		d.legs[len(d.legs)-1] = l
+	}
+	return l
+}
+
+// collect takes in the answers that have arrived, and notes in todo what has
+// to be tried elsewhere.
+func (d *forwardDriver) collect() {
+	for n, ok := d.NextAnswer(); ok; n, ok = d.NextAnswer() {
+		l := d.legs[n]
+		l.late = time.Time{}
+		d.noteSlow(l)
+		if l.Delay == peer.Busy { // commands that it has not begun may take as long again
+			d.Last = route.Later(d.Last, time.Now().Add(wire.MaxForwarded))
+		}
+		for _, i := range l.idx {
+			d.commands[i].pending--
+		}
+		if l.Err == nil {
+			l.Err = d.take(l)
+		}
+		if l.Err == nil {
+			continue
+		}
+		for _, i := range l.idx {
+			if errors.Is(l.Err, peer.ErrTooLarge) && !d.commands[i].done {
+				d.finish(int(i), nil, l.Err) // they are too large for every other owner too
+				continue
+			}
+			d.lost(int(i), notStarted(l.Err))
+		}
+	}
+}
+
+// take fills in the replies of a frame.
+func (d *forwardDriver) take(l *execLeg) error {
+	again := d.batch[:0]
+	err := eachReply(l.Body, len(l.idx), func(n int, st status, body []byte) {
+		i := int(l.idx[n])
+		switch {
+		case st == statusChunked:
+			d.takeChunked(i, l.Node, body)
+		case d.commands[i].done:
+		case st == statusReply:
+			d.finish(i, body, nil)
+		case st == statusNotStarted:
+			if len(body) > 0 {
+				d.why = string(body)
+				d.fw.router.Degrade(l.Node, errors.New(d.why))
+			}
+			if l.Delay == peer.Busy {
+				d.commands[i].sent-- // a command that got no turn there has not failed
+			}
+			d.lost(i, true)
+		case st == statusLater && d.x.Commands[i].MayDefer:
+			d.finish(i, nil, quorum.ErrDeferred)
+		case st == statusLater:
+			again = append(again, int32(i))
+		default:
+			d.finish(i, nil, errors.New(string(body)))
+		}
+	})
+	d.batch = again[:0]
+	if err == nil && len(again) > 0 {
+		d.send(l.Node, again)
+	}
+	return err
+}
+
+// takeChunked ends the i-th command with the chunked reply that a node keeps for it.
+func (d *forwardDriver) takeChunked(i int, node string, id []byte) {
+	switch done := d.commands[i].done; {
+	case len(id) != 8 && !done:
+		d.finish(i, nil, errBadExec)
+	case len(id) != 8:
+	case done: // another owner was faster
+		openRemote(d.fw.peers, node, binary.LittleEndian.Uint64(id)).Close()
+	default:
+		d.finish(i, nil, nil)
+		d.x.Commands[i].Chunked = openRemote(d.fw.peers, node, binary.LittleEndian.Uint64(id))
+	}
+}
+
+// notStarted reports whether a frame's error says that none of its commands
+// was started.
+func notStarted(err error) bool {
+	switch route.CodeOf(err) {
+	case wire.CodeLoading, wire.CodeMalformed, wire.CodeOverloaded, wire.CodeClosed, wire.CodeStale:
+		return true
+	}
+	return peer.NotSent(err)
+}
+
+func (d *forwardDriver) finish(i int, reply []byte, err error) {
+	d.commands[i].done = true
+	d.open--
+	d.x.Commands[i].Reply, d.x.Commands[i].Err = reply, err
+}
+
+// giveUp ends a command that has no answer.
+func (d *forwardDriver) giveUp(i int) {
+	cmd, width := &d.x.Commands[i], 1
+	if r := d.fw.router.Ring(); r != nil {
+		width = r.Lookup(cmd.Slot).Width
+	}
+	if cmd.Class == command.Reading {
+		d.fw.Counters.NoQuorum.Add(1)
+		d.finish(i, nil, &route.NoQuorumError{Op: "read", Need: d.fw.router.ReadQuorum(d.x.R, width)})
+		return
+	}
+	d.fw.Counters.Uncertain.Add(1)
+	d.finish(i, nil, &route.UncertainError{W: d.fw.router.WriteQuorum(d.x.W, width), Lost: true, Silent: []string{d.commands[i].node}})
+}
+
+// noteSlow passes over a node that has said that its disk held up a write that was passed
+// on to it. A node that runs a write may have to sync before it answers, so its own disk
+// delays the write the most.
+func (d *forwardDriver) noteSlow(l *execLeg) {
+	if l.Delay == peer.DiskHangs && slices.ContainsFunc(l.idx, func(i int32) bool { return d.x.Commands[i].Class != command.Reading }) {
+		d.fw.router.Degrade(l.Node, route.ErrSlowDisk)
+	}
+}
+
+// cutOff returns the owners of the commands that this node cannot reach either, though the gossip believes
+// them to be alive: they may just have died. Who runs the commands must not count on them.
+func (fw *Forwarder) cutOff(dst []string, x *Exec, index []int32, to string) []string {
+	dst = dst[:0]
+	v := fw.router.View()
+	for _, i := range index {
+		if v.Ring == nil {
+			break
+		}
+		for _, o := range v.Ring.Lookup(x.Commands[i].Slot).Owners {
+			if o != fw.router.Self() && o != to && !fw.peers.Up(o) && len(dst) < route.MaxOwners && !slices.Contains(dst, o) && v.IsAlive(o) {
+				dst = append(dst, o)
+			}
+		}
+	}
+	return dst
+}
+
+// tell adds to the commands that are about to be passed on to a node what this one holds of their keys,
+// if its word counts, and it need not read its disk for that.
+func (fw *Forwarder) tell(x *Exec, index []int32) {
+	v := fw.router.View()
+	for _, i := range index {
+		cmd := &x.Commands[i]
+		cmd.Held = command.OriginState{}
+		if cmd.Class == command.RMW && v.Ring != nil && quorum.OriginCounts(v.Ring.Lookup(cmd.Slot), fw.router.Self()) {
+			cmd.Held.Digest, cmd.Held.Seen, cmd.Held.Known = fw.replica.Digest(cmd.Key)
+		}
+	}
+}
+
+// Annotate adds to the commands at index what node needs to know of this one, their origin: what it
+// holds of their keys, and which of their owners it cannot reach.
+func (fw *Forwarder) Annotate(node string, x *Exec, index []int32) {
+	fw.tell(x, index)
+	x.Cut = fw.cutOff(x.Cut, x, index, node)
+}

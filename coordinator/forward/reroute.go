@@ -1,0 +1,212 @@
+package forward
+
+import (
+	"errors"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+)
+
+// This file tries passed-on commands on other nodes, where the first one has not run them.
+
+// maxTries bounds how often a command is sent to some node.
+const maxTries = 8
+
+// lost decides what to do about a command whose frame failed, or that was
+// refused.
+func (d *forwardDriver) lost(i int, notStarted bool) {
+	cmd := &d.commands[i]
+	switch {
+	case cmd.done || cmd.pending > 0: // another leg may still answer
+	case notStarted || d.x.Commands[i].Class == command.Reading && !d.writes(int32(i)):
+		cmd.refused = notStarted
+		d.todo = append(d.todo, int32(i))
+	default:
+		d.giveUp(i)
+	}
+}
+
+// again is for when the deadline is over. Commands that were refused, because all nodes are
+// busy, get a full timeout once more, at any node. It ends the others.
+func (d *forwardDriver) again() {
+	rest := d.todo[:0]
+	for _, i := range d.todo {
+		if cmd := &d.commands[i]; cmd.refused {
+			cmd.tried = 0
+			rest = append(rest, i)
+		} else {
+			d.abandon(i)
+		}
+	}
+	d.todo = rest
+}
+
+// abandon ends a command that there is no time to try elsewhere.
+func (d *forwardDriver) abandon(i int32) {
+	if d.x.Commands[i].Class == command.Reading {
+		d.giveUp(int(i))
+		return
+	}
+	d.fw.Counters.NoQuorum.Add(1)
+	d.finish(int(i), nil, &route.NoQuorumError{Op: "route", Need: 1, Why: d.why})
+}
+
+// retry passes the commands in todo on to the next nodes. Where little time is left it
+// extends the deadline, because a busy node may say late that it has not begun.
+func (d *forwardDriver) retry(now time.Time) {
+	if timeout := d.fw.router.Timeout(); len(d.todo) > 0 && d.Deadline.Sub(now) < timeout*3/4 {
+		d.Deadline = d.AtLeast(timeout, now)
+	}
+	for len(d.todo) > 0 {
+		to := d.next(func(i int32, err error) { d.finish(int(i), nil, err) })
+		d.fw.Counters.Rerouted.Add(uint64(len(d.batch)))
+		switch {
+		case len(d.batch) == 0:
+		case to == "":
+			d.runHere(d.batch)
+		default:
+			d.send(to, d.batch)
+		}
+	}
+}
+
+// next moves the commands that go to one node from todo to batch, and returns
+// that node. Those that can go nowhere are given to failed. Commands on one slot go together:
+// apart, those on one key would lose their order, and a transaction would be torn.
+func (d *forwardDriver) next(failed func(i int32, err error)) (to string) {
+	d.batch = d.batch[:0]
+	rest := d.todo[:0]
+	slots := d.slotsToDo()
+	for _, i := range d.todo {
+		cmd, s := &d.x.Commands[i], slots[d.x.Commands[i].Slot]
+		if !s.routed {
+			s.node, s.standIn, s.err = d.fw.router.RouteAround(cmd.Slot, s.class, d.triedBy(s.tried))
+			s.routed = true
+		}
+		err := s.err
+		if err == nil && d.commands[i].sent >= maxTries {
+			err = &route.NoQuorumError{Op: "route", Need: 1}
+		}
+		if none := (*route.NoQuorumError)(nil); d.why != "" && errors.As(err, &none) {
+			err = &route.NoQuorumError{Op: none.Op, Need: none.Need, Why: d.why}
+		}
+		switch {
+		case err != nil:
+			failed(i, err)
+		case len(d.batch) == 0 || s.node == to:
+			to, cmd.StandIn = s.node, s.standIn
+			d.batch = append(d.batch, i)
+		default:
+			rest = append(rest, i)
+		}
+	}
+	d.todo = rest
+	return to
+}
+
+// slotToDo is what the commands in todo on one slot have in common.
+type slotToDo struct {
+	class   command.Class // the one that says most about who may run them
+	tried   uint64        // by index in nodes
+	routed  bool
+	node    string
+	standIn bool
+	err     error
+}
+
+func (d *forwardDriver) slotsToDo() map[uint16]*slotToDo {
+	slots := make(map[uint16]*slotToDo, 1)
+	for _, i := range d.todo {
+		cmd := &d.x.Commands[i]
+		s := slots[cmd.Slot]
+		if s == nil {
+			s = &slotToDo{class: cmd.Class}
+			slots[cmd.Slot] = s
+		}
+		s.class, s.tried = max(s.class, cmd.Class), s.tried|d.commands[i].tried
+	}
+	return slots
+}
+
+// triedBy lists the nodes with these indexes.
+func (d *forwardDriver) triedBy(set uint64) []string {
+	var tried []string
+	for at, n := range d.nodes {
+		if set&(1<<at) != 0 {
+			tried = append(tried, n)
+		}
+	}
+	return tried
+}
+
+// runHere runs commands on this node, which is the next in line.
+func (d *forwardDriver) runHere(index []int32) {
+	d.gets("", index)
+	sub := Exec{Proto: d.x.Proto, R: d.x.R, W: d.x.W, By: d.x.By}
+	for _, i := range index {
+		sub.Commands = append(sub.Commands, d.x.Commands[i])
+	}
+	d.fw.RunLocal(d.ctx, quorum.Request{Limits: route.Limits{StartBy: d.Last, Deadline: d.Deadline, Last: d.Last}}, &sub)
+	for n, i := range index {
+		cmd := &sub.Commands[n]
+		if cmd.Err != nil && route.NotStarted(cmd.Err) {
+			d.lost(int(i), true)
+			continue
+		}
+		d.finish(int(i), cmd.Reply, cmd.Err)
+		d.x.Commands[i].Chunked = cmd.Chunked
+	}
+}
+
+// nextEvent returns when the driver has to look again without any answer.
+func (d *forwardDriver) nextEvent() time.Time {
+	next := d.Last // a node that does not answer at all is given up by then
+	if !time.Now().Before(d.Deadline) {
+		return next
+	}
+	next = route.Earlier(next, d.Deadline)
+	for _, l := range d.legs {
+		if !l.late.IsZero() && l.late.Before(next) {
+			next = l.late
+		}
+	}
+	return next
+}
+
+// hedge asks other owners for the reads of a frame that is late.
+func (d *forwardDriver) hedge(now time.Time) {
+	for _, l := range d.legs {
+		if l.late.IsZero() || now.Before(l.late) {
+			continue
+		}
+		l.late = time.Time{}
+		for _, i := range l.idx {
+			if cmd := &d.commands[i]; d.x.Commands[i].Class == command.Reading && !cmd.done && cmd.pending == 1 && !d.writes(i) {
+				d.todo = append(d.todo, i)
+			}
+		}
+	}
+	for len(d.todo) > 0 {
+		to := d.next(func(int32, error) {}) // the late one may still answer
+		if to != "" {
+			d.fw.Counters.Hedges.Add(1)
+			d.send(to, d.batch)
+		}
+	}
+}
+
+// writes reports whether another of the commands writes to the i-th one's key. Then a read cannot be asked of a
+// second node: it might miss the write before it, or see the one after it.
+func (d *forwardDriver) writes(i int32) bool {
+	if d.written == nil {
+		d.written = make(map[string]bool)
+		for i := range d.x.Commands {
+			if cmd := &d.x.Commands[i]; cmd.Class != command.Reading {
+				d.written[string(cmd.Key.Key)] = true
+			}
+		}
+	}
+	return d.written[string(d.x.Commands[i].Key.Key)]
+}

@@ -1,0 +1,236 @@
+package forward
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+const (
+	// execWorkers is how many frames of passed-on commands run at a time.
+	// They mostly wait: for quorums and for the disk.
+	execWorkers = 128
+	// maxServed bounds the frames that wait for a worker.
+	maxServed = 16 << 10
+	// explainAfter is how old a frame is when its sender is first told why it takes long.
+	// The sender is told again every explainEvery.
+	explainAfter = 300 * time.Millisecond
+	explainEvery = 50 * time.Millisecond
+	// startWithin is how long commands may wait for their turn. After that they are given
+	// back, not started. endWithin leaves time for this node's answer to arrive: the sender
+	// goes on waiting while it is told that this node is busy.
+	startWithin = wire.MaxBusy / 4
+	endWithin   = wire.MaxBusy * 7 / 8
+)
+
+// served is the queue of frames of commands that other nodes passed on.
+type served struct {
+	executor atomic.Pointer[Executor]
+	pool     sync.Pool
+
+	mu     sync.Mutex
+	filled sync.Cond
+	jobs   []*execJob
+	closed bool
+
+	running  [execWorkers]*execJob
+	watching bool // explain will be called
+}
+
+// execJob is one frame being served, with memory that is used again.
+type execJob struct {
+	from route.Answerer
+	node string // the node that sent it
+	came time.Time
+	left time.Duration // of the request's time when it came
+	body []byte
+	out  []byte
+	exec Exec
+	args [][]byte
+}
+
+func (s *served) init() { s.filled.L = &s.mu }
+
+// ServeExec queues a frame of commands that a node has forwarded. It never blocks: a worker of Run
+// runs the commands, and beyond a bound they are refused.
+func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp, from route.Answerer) {
+	s := &fw.served
+	if fw.replica.Stale(sent) {
+		// The sender has long reported that these commands may have run. To run them now,
+		// after a process was frozen, would overwrite what was written since.
+		from.Fail(wire.CodeStale, "the commands were sent too long ago")
+		return
+	}
+	if *s.executor.Load() == nil {
+		from.Fail(wire.CodeLoading, route.ErrLoading.Error())
+		return
+	}
+	j, _ := s.pool.Get().(*execJob)
+	if j == nil {
+		j = new(execJob)
+	}
+	j.from, j.node = from, node
+	j.body = append(j.body[:0], body...)
+	left, err := DecodeExec(j.body, &j.exec, &j.args)
+	if err != nil {
+		from.Fail(wire.CodeMalformed, err.Error())
+		return
+	}
+	fw.router.NoteUnreachable(node, j.exec.Cut)
+	j.came = time.Now()
+	j.left = left
+	if !s.push(j, fw) {
+		fw.Counters.ServeRefused.Add(1)
+		from.Fail(wire.CodeOverloaded, "too many commands wait on this node")
+	}
+}
+
+func (s *served) push(j *execJob, fw *Forwarder) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed || len(s.jobs) >= maxServed {
+		return false
+	}
+	s.jobs = append(s.jobs, j)
+	s.filled.Signal()
+	if !s.watching {
+		s.watching = true
+		time.AfterFunc(explainAfter, func() { s.explain(fw) })
+	}
+	return true
+}
+
+// explain tells the senders of frames that have waited long why.
+func (s *served) explain(fw *Forwarder) {
+	why, now := fw.delay(), time.Now()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.watching = false
+	for _, jobs := range [][]*execJob{s.running[:], s.jobs} {
+		for _, j := range jobs {
+			if j == nil {
+				continue
+			}
+			s.watching = true
+			if now.Sub(j.came) >= explainAfter {
+				j.from.Delayed(why)
+			}
+		}
+	}
+	if s.watching {
+		time.AfterFunc(explainEvery, func() { s.explain(fw) })
+	}
+}
+
+// delay returns why commands take long here.
+func (fw *Forwarder) delay() peer.Delay {
+	waits := fw.router.WriteWindow("").QueueDelay()
+	if fw.replica.Hangs(2 * waits) {
+		return peer.DiskHangs
+	}
+	return peer.Busy
+}
+
+// take returns the next frame for a worker, which is done with the one before; nil: there
+// will be none.
+func (s *served) take(worker int) *execJob {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if j := s.running[worker]; j != nil {
+		s.running[worker] = nil
+		j.from = nil
+		s.pool.Put(j)
+	}
+	for len(s.jobs) == 0 {
+		if s.closed {
+			return nil
+		}
+		s.filled.Wait()
+	}
+	j := s.jobs[0]
+	s.jobs[0] = nil
+	s.jobs = s.jobs[1:]
+	s.running[worker] = j
+	return j
+}
+
+// close refuses further frames; those queued are still run.
+func (s *served) close() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.closed = true
+	s.filled.Broadcast()
+}
+
+// work runs frames until the queue is closed and drained.
+func (s *served) work(fw *Forwarder, worker int) {
+	for j := s.take(worker); j != nil; j = s.take(worker) {
+		fw.Counters.Served.Add(uint64(len(j.exec.Commands)))
+		markDeferrable(j.exec.Commands)
+		req := quorum.Request{Origin: j.node, Limits: LocalLimits(j.came, j.left)}
+		fw.RunLocal(context.Background(), req, &j.exec)
+		if fw.chunks.publish(&j.exec) { // the chunked replies go on using the arguments
+			j.body, j.args = nil, nil
+		}
+		j.out = AppendReplies(j.out[:0], &j.exec, MaxReplyBytes)
+		if time.Since(j.came) >= explainAfter {
+			j.from.Delayed(fw.delay())
+		}
+		j.from.Reply(j.out)
+		clear(j.exec.Commands)
+		clear(j.args)
+		j.body, j.out = route.KeepSmall(j.body), route.KeepSmall(j.out)
+	}
+}
+
+// MaxReplyBytes bounds a frame of replies to reads, but for its first.
+const MaxReplyBytes = 4 << 20
+
+// LocalLimits returns the limits of commands that reach their Executor at some time, with so much
+// of their request's time left.
+func LocalLimits(arrived time.Time, left time.Duration) route.Limits {
+	return route.Limits{StartBy: arrived.Add(startWithin), Deadline: arrived.Add(left), Last: arrived.Add(endWithin)}
+}
+
+// RunLocal runs commands on this node. Where their time is over already they
+// are not started.
+func (fw *Forwarder) RunLocal(ctx context.Context, req quorum.Request, x *Exec) {
+	exec := *fw.served.executor.Load()
+	if exec == nil || req.Limits.TooLate(time.Now()) {
+		for i := range x.Commands {
+			x.Commands[i].Err = route.ErrLoading
+		}
+		return
+	}
+	err := fw.opts.Panics.Catch(func() { exec(ctx, req, x) })
+	if err == nil {
+		return
+	}
+	if req.Lock != nil {
+		req.Lock.Fail(err)
+	}
+	reply := command.AppendError(nil, "UNCERTAIN "+err.Error()+": the command may have taken effect")
+	for i := range x.Commands {
+		x.Commands[i].Reply, x.Commands[i].Err = reply, nil
+	}
+}
+
+// markDeferrable is the same rule for a frame of forwarded commands.
+func markDeferrable(commands []Command) {
+	var written quorum.SlotSet
+	for i := len(commands) - 1; i >= 0; i-- {
+		if c := &commands[i]; c.Class != command.Reading {
+			written.Add(c.Slot)
+		} else {
+			c.MayDefer = !written.Has(c.Slot)
+		}
+	}
+}

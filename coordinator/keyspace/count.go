@@ -1,0 +1,302 @@
+package keyspace
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+const (
+	// countTimeout bounds counting where the caller's context does not.
+	countTimeout = 30 * time.Second
+	// countSlots is how many slots are compared at once, as long as their owners
+	// agree.
+	countSlots = 16
+	// countTries is how often the owners of a slot are asked until R of them agree.
+	// countPause gives writes that are on their way to them time to arrive.
+	countTries = 4
+	countPause = time.Millisecond
+)
+
+// block is neighbouring slots with the same owners. Each owner says how many keys it has in
+// them, and the hash of what it holds. Where R owners have the same hash they hold the same
+// cells, and their number is right.
+type block struct {
+	slots  ring.Range
+	owners []string        // "" is this node
+	need   int             // R of them
+	counts []*wire.Counted // nil: no answer yet
+}
+
+// agreed returns the count that R owners agree on.
+func (b *block) agreed() (n *wire.Counted, ok bool) {
+	for _, one := range b.counts {
+		same := 0
+		for _, other := range b.counts {
+			if one != nil && other != nil && one.Hash == other.Hash {
+				same++
+			}
+		}
+		if same >= b.need {
+			return one, true
+		}
+	}
+	return nil, false
+}
+
+// Count returns how many keys of a database are alive in ranges of slots, or in all, and how
+// long they live, as R owners of each slot know them: what was acknowledged
+// before is counted, and what was deleted is not. Keys that have expired a moment
+// ago may be. It fails with *NoQuorumError where fewer than R of a slot's owners
+// can be reached, as a read would, and with ErrLoading.
+//
+// The owners keep these numbers for database 0, so that no key is read; of other databases they
+// read all keys. Where they differ, a write is
+// nearly always on its way: all owners are asked again, slot by slot. Slots that R owners
+// still do not agree on are read and merged.
+func (sc *Scanner) Count(ctx context.Context, db uint8, in ...ring.Range) (n wire.KeyCount, err error) {
+	total, err := sc.count(ctx, wire.CountRequest{Others: db > 0, DB: db}, in)
+	for _, o := range total.Others {
+		n = o.KeyCount
+	}
+	n.Add(total.KeyCount)
+	return n, err
+}
+
+// CountOthers is Count of each database but 0 that has keys, in order.
+func (sc *Scanner) CountOthers(ctx context.Context) ([]wire.DBCount, error) {
+	total, err := sc.count(ctx, wire.CountRequest{Others: true}, nil)
+	return total.Others, err
+}
+
+func (sc *Scanner) count(ctx context.Context, what wire.CountRequest, in []ring.Range) (none wire.Counted, err error) {
+	v := sc.router.View()
+	if v.Ring == nil {
+		return none, route.ErrLoading
+	}
+	if _, ok := ctx.Deadline(); !ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, countTimeout)
+		defer cancel()
+	}
+	k := counter{sc: sc, v: &v, what: what}
+	apart, err := k.count(ctx, slices.Clone(orAllSlots(in)), countSlots)
+	for try := 1; err == nil && len(apart) > 0 && try < countTries; try++ {
+		if try > 1 {
+			time.Sleep(countPause * time.Duration(try-1))
+		}
+		apart, err = k.count(ctx, apart, 1)
+	}
+	for i := 0; err == nil && i < len(apart); i++ {
+		err = k.countMerged(ctx, apart[i])
+	}
+	if err != nil {
+		return none, err
+	}
+	return k.total, nil
+}
+
+// counter is one Count.
+type counter struct {
+	sc     *Scanner
+	v      *route.View
+	what   wire.CountRequest
+	failed []string // nodes that did not answer, for any slot
+	total  wire.Counted
+}
+
+func (k *counter) add(n *wire.Counted) {
+	k.total.Add(n.KeyCount)
+	for _, o := range n.Others {
+		k.total.Others = wire.AddDB(k.total.Others, o)
+	}
+}
+
+// count adds the keys of the slots that R owners agree on, and returns the other slots. It
+// compares size slots at once. Where that is 1 it asks all owners and not only R.
+func (k *counter) count(ctx context.Context, todo []ring.Range, size int) (apart []ring.Range, err error) {
+	for len(todo) > 0 {
+		blocks, err := k.blocks(todo, size)
+		if err != nil {
+			return nil, err
+		}
+		failed := k.countBlocks(ctx, blocks)
+		k.failed = append(k.failed, failed...)
+		todo = todo[:0]
+		for i := range blocks {
+			b := &blocks[i]
+			n, ok := b.agreed()
+			switch {
+			case ok:
+				k.add(n)
+			case slices.Contains(b.counts, nil):
+				todo = append(todo, b.slots)
+			default:
+				apart = appendRange(apart, b.slots)
+			}
+		}
+	}
+	return apart, nil
+}
+
+// appendRange appends a range of slots, or extends the last range if they are neighbours.
+func appendRange(to []ring.Range, r ring.Range) []ring.Range {
+	if n := len(to); n > 0 && to[n-1].Hi+1 == r.Lo {
+		to[n-1].Hi = r.Hi
+		return to
+	}
+	return append(to, r)
+}
+
+// orAllSlots returns ranges of slots, or, if there are none, all slots.
+func orAllSlots(in []ring.Range) []ring.Range {
+	if len(in) == 0 {
+		return []ring.Range{{Lo: 0, Hi: ring.Slots - 1}}
+	}
+	return in
+}
+
+// blocks cuts ranges of slots into blocks of at most so many, each with owners
+// that can be reached and have not failed, this node first.
+func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error) {
+	for _, r := range ranges {
+		for lo, hi := int(r.Lo), 0; lo <= int(r.Hi); lo = hi + 1 {
+			hi = int(stretch(k.v.Ring, uint16(lo), r.Hi))
+			owners, need, err := k.sc.quorumOf(k.v, uint16(lo), k.failed, "count")
+			if err != nil {
+				return nil, err
+			}
+			if size > 1 {
+				owners = owners[:need]
+			}
+			for first := lo; first <= hi; first += size {
+				last := min(first+size-1, hi)
+				slots := ring.Range{Lo: uint16(first), Hi: uint16(last)}
+				out = append(out, block{slots: slots, owners: owners, need: need, counts: make([]*wire.Counted, len(owners))})
+			}
+		}
+	}
+	return out, nil
+}
+
+// quorumOf returns the owners of a slot that can be reached and have not failed,
+// "", this node, first, and how many of them are needed: R. It fails with
+// *NoQuorumError where there are fewer.
+func (sc *Scanner) quorumOf(v *route.View, slot uint16, failed []string, op string) (owners []string, need int, err error) {
+	p := v.Ring.Lookup(slot)
+	owners = sc.router.AppendReachable(nil, v, sc.router.RankedOwners(v.Ring, p))
+	if slices.Contains(p.Owners, sc.router.Self()) {
+		owners = slices.Insert(owners, 0, "")
+	}
+	owners = slices.DeleteFunc(owners, func(n string) bool { return slices.Contains(failed, n) })
+	of := func(width int) int { return sc.router.ReadQuorum(0, width) }
+	if need = max(of(p.Width), p.Enough(of)); route.QuorumLost(p, need) {
+		need = max(1, len(p.Owners)) // coming nodes cannot be asked
+	}
+	if len(owners) < need {
+		sc.quorums.Counters.NoQuorum.Add(1)
+		return nil, need, &route.NoQuorumError{Op: op, Need: need, Got: len(owners)}
+	}
+	return owners, need, nil
+}
+
+// task is one request to a node about blocks: for their counts, or for their hashes.
+type task struct {
+	node   string
+	counts bool
+}
+
+// countBlocks asks all owners of each block at once, and returns the nodes that did not
+// answer. Where all owners have to agree, the first counts keys and the others send only
+// hashes.
+func (k *counter) countBlocks(ctx context.Context, blocks []block) (failed []string) {
+	sc := k.sc
+	tasks := map[task][]int{} // to the indexes of blocks
+	for i := range blocks {
+		for pos, node := range blocks[i].owners {
+			t := task{node, pos == 0 || len(blocks[i].owners) > blocks[i].need}
+			tasks[t] = append(tasks[t], i)
+		}
+	}
+	type answer struct {
+		task
+		counted []wire.Counted
+		err     error
+	}
+	now := sc.opts.Now().UnixMilli()
+	deadline, _ := ctx.Deadline()
+	answers := make(chan answer, len(tasks))
+	for t, of := range tasks {
+		if t.node == "" {
+			continue
+		}
+		request := t.request(blocks, of, now, k.what)
+		sc.peers.Call(t.node, peer.Bulk, wire.KindCount, wire.AppendCount(nil, request), deadline, func(r peer.Reply) {
+			counted, err := []wire.Counted(nil), r.Err
+			if err == nil {
+				counted, err = wire.DecodeCounted(r.Body, request)
+			}
+			answers <- answer{t, counted, err}
+		})
+	}
+	for t, of := range tasks {
+		if t.node == "" {
+			counted, err := sc.replica.Count(ctx, t.request(blocks, of, now, k.what))
+			answers <- answer{t, counted, err}
+		}
+	}
+	for range tasks {
+		a := <-answers
+		if a.err != nil {
+			failed = append(failed, a.node)
+			continue
+		}
+		for j, i := range tasks[a.task] {
+			b := &blocks[i]
+			b.counts[slices.Index(b.owners, a.node)] = &a.counted[j]
+		}
+	}
+	return failed
+}
+
+func (t task) request(blocks []block, of []int, now int64, n wire.CountRequest) wire.CountRequest {
+	n.Now, n.Hashes, n.Others = now, !t.counts, n.Others && t.counts
+	for _, i := range of {
+		n.Ranges = append(n.Ranges, wire.SlotRange{First: blocks[i].slots.Lo, Last: blocks[i].slots.Hi})
+	}
+	return n
+}
+
+// countMerged counts the keys of slots whose owners differ: what R of them hold
+// is merged.
+func (k *counter) countMerged(ctx context.Context, in ring.Range) (err error) {
+	now, dbs := k.sc.opts.Now().UnixMilli(), wire.OnlyDB(k.what.DB)
+	if k.what.Others && k.what.DB == 0 {
+		dbs = wire.AllDBs
+	}
+	var n wire.Counted
+	w := walk{dbs: dbs, to: in.Hi, live: now, left: func() int { return wire.MaxPage }} // there is no limit
+	w.found = func(key wire.Key, copies []*version.Cell) {
+		one := wire.DBCount{DB: key.DB}
+		switch one.See(copies[0], now); {
+		case one.Live == 0 || k.what.Others && key.DB == 0:
+		case key.DB == 0:
+			n.Add(one.KeyCount)
+		default:
+			n.Others = wire.AddDB(n.Others, one)
+		}
+	}
+	for at, done := (Position{Slot: in.Lo}), false; !done; {
+		if at, done, err = k.sc.walk(ctx, &w, at); err != nil {
+			return err
+		}
+	}
+	k.add(&n)
+	return nil
+}

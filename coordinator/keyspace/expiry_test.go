@@ -1,0 +1,93 @@
+package keyspace
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Each key that expires is told once, when its time has come, whatever was stored in between and however many there are.
+func TestEnds(t *testing.T) {
+	t.Parallel()
+	const apart = 20_000 // ms
+	rapid.Check(t, func(t *rapid.T) {
+		var e ends
+		e.set(true)
+		e.most = rapid.IntRange(2, 20).Draw(t, "most")
+		stored := map[string]int64{}
+		key := func(name string) *wire.Key { return &wire.Key{Slot: 7, DB: 3, Key: []byte(name)} }
+		now := int64(1_000_000)
+		tell := func() {
+			keys, scan := e.take(now)
+			if scan {
+				for name, at := range stored {
+					if at > now {
+						e.note(key(name), at, now)
+					}
+				}
+			}
+			for _, c := range keys {
+				k := c.Key
+				if at := stored[string(k.Key)]; at > now || at == 0 || c.To != uint64(at) || k.Slot != 7 || k.DB != 3 {
+					t.Fatalf("%+v is told at %d, and ends at %d", k, now, at)
+				}
+				delete(stored, string(k.Key))
+			}
+		}
+		tell()
+		t.Repeat(map[string]func(*rapid.T){
+			"store": func(t *rapid.T) {
+				n := rapid.Int64Range(0, 40).Draw(t, "key")
+				block := 41*(now/apart/41+rapid.Int64Range(1, 3).Draw(t, "ttl")) + n // few keys end at about the same time
+				name, at := fmt.Sprint(n), block*apart
+				if rapid.IntRange(0, 3).Draw(t, "kind") == 0 {
+					at = version.Forever
+				}
+				stored[name] = at
+				e.note(key(name), at, now)
+			},
+			"delete": func(t *rapid.T) {
+				name := fmt.Sprint(rapid.IntRange(0, 40).Draw(t, "key"))
+				delete(stored, name)
+				e.note(key(name), 0, now)
+			},
+			"wait": func(t *rapid.T) { now += rapid.Int64Range(1, 3000).Draw(t, "ms"); tell() },
+		})
+		for range 41 * 4 * apart / 10_000 { // the rest, however late
+			now += endMargin.Milliseconds()
+			tell()
+			tell()
+		}
+		for name, at := range stored {
+			if at != version.Forever && e.of[name] == 0 && at <= now {
+				t.Fatalf("nobody was told that %s has ended at %d", name, at)
+			}
+		}
+	})
+}
+
+// A key that was over long before this node has heard of it, as the node was away, is not told: others have told of it.
+func TestLateEnds(t *testing.T) {
+	t.Parallel()
+	const now = 1_000_000
+	var e ends
+	e.set(true)
+	for name, at := range map[string]int64{"long over": now - 5000, "just over": now - 100, "ends soon": now + 100} {
+		e.note(&wire.Key{Key: []byte(name)}, at, now)
+	}
+	e.note(&wire.Key{Key: []byte("known, and over by a repair")}, now+100, now)
+	e.note(&wire.Key{Key: []byte("known, and over by a repair")}, now-5000, now)
+	keys, _ := e.take(now + 200)
+	var told []string
+	for _, k := range keys {
+		told = append(told, string(k.Key.Key))
+	}
+	if want := []string{"just over", "ends soon"}; !slices.Equal(told, want) {
+		t.Errorf("%q are told, not %q", told, want)
+	}
+}

@@ -1,0 +1,216 @@
+package keyspace
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+const (
+	// maxStretches bounds how many stretches, slots in a row with the same owners, one page
+	// looks at.
+	maxStretches = 1024
+)
+
+// Position is a place in the order of the keyspace. After it come the rows of Slot behind
+// the row After, or all its rows if After is empty, and then the later slots.
+type Position struct {
+	Slot  uint16
+	After []byte
+}
+
+// KeyPage is a page of the keyspace. The next one begins at Next; Done says
+// that there is none.
+type KeyPage struct {
+	Keys  []wire.Key     // alive, by slot and key
+	Kinds []version.Kind // of each key
+	Next  Position
+	Done  bool
+	// Short: it ends before its limit, because there were many dead keys to pass over.
+	Short bool
+}
+
+// ScanPage returns about limit keys of a database from a position up to a slot, as R owners of each
+// slot know them: no key is missed that R of its owners hold. A page may have
+// fewer keys, or none, without being the last. It fails with *NoQuorumError if
+// it cannot even begin, and with ErrLoading.
+//
+// Owners pass over keys that their own copies show as dead. So a key that is there only because of what
+// two owners have apart, such as a DEL here and an INCR there, is found once they have met.
+func (sc *Scanner) ScanPage(ctx context.Context, db uint8, from Position, to uint16, limit int) (page KeyPage, err error) {
+	w := walk{dbs: wire.OnlyDB(db), to: to, live: sc.opts.Now().UnixMilli(), left: func() int { return limit - len(page.Keys) }}
+	w.found = func(key wire.Key, copies []*version.Cell) {
+		if shown, alive := copies[0].Winner(w.live); alive {
+			page.Keys, page.Kinds = append(page.Keys, key), append(page.Kinds, shown.Version.Kind())
+		}
+	}
+	page.Next, page.Done, err = sc.walk(ctx, &w, from)
+	page.Short = !page.Done && w.barren
+	if err != nil && len(page.Keys) == 0 {
+		return KeyPage{}, err
+	}
+	return page, nil // the next page meets the error again
+}
+
+// Seek returns the first row of a database in a slot for which is returns true, alive or not, on
+// whichever owner answers soon; nil: there is none. It fails as ScanPage does.
+func (sc *Scanner) Seek(ctx context.Context, db uint8, slot uint16, is func(row []byte) bool) (row []byte, err error) {
+	w := walk{dbs: wire.OnlyDB(db), to: slot, all: true}
+	w.left = func() int {
+		if row != nil {
+			return 0
+		}
+		return wire.MaxPage
+	}
+	w.found = func(key wire.Key, _ []*version.Cell) {
+		if row == nil {
+			if r := storage.AppendRow(nil, key.Slot, key.DB, key.Key); is(r) {
+				row = r
+			}
+		}
+	}
+	for at, done := (Position{Slot: slot}), false; row == nil && !done; {
+		if at, done, err = sc.walk(ctx, &w, at); err != nil {
+			return nil, err
+		}
+	}
+	return row, nil
+}
+
+// walk is a way through the cells of databases up to a slot.
+type walk struct {
+	dbs    wire.DBs
+	to     uint16
+	all    bool                            // asks all owners that answer soon, not only R
+	live   int64                           // if set: only keys that are there at this Unix time, in ms
+	left   func() int                      // how many more cells are wanted
+	found  func(wire.Key, []*version.Cell) // is called with each cell's copies, or with what R owners hold of a live one
+	barren bool                            // an owner has passed over as many dead cells as it may at a time
+}
+
+// walk reads cells from a position on, stretch by stretch, from R owners of each. It stops at the end,
+// when no more are wanted, at many dead cells, or when half of its time is over, and returns where.
+func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Position, done bool, err error) {
+	w.barren = false
+	v := sc.router.View()
+	if v.Ring == nil {
+		return at, false, route.ErrLoading
+	}
+	deadline := sc.router.Deadline(ctx, time.Now())
+	for range maxStretches {
+		last := stretch(v.Ring, at.Slot, w.to)
+		request := wire.ScanRequest{
+			First: at.Slot, Last: last, After: at.After, Limit: min(max(w.left(), 1), wire.MaxPage), Stripped: true, DBs: w.dbs, Live: w.live,
+		}
+		pages, err := sc.quorums.ScanOwners(ctx, &v, request, w.all, deadline)
+		if err != nil {
+			return at, false, err
+		}
+		var row []byte
+		if w.live > 0 {
+			row = sc.eachLive(ctx, pages, w)
+		} else {
+			row = eachRow(pages, w.found)
+		}
+		w.barren = slices.ContainsFunc(pages, func(p wire.Page) bool { return len(p.Next) > 0 && len(p.Cells) < request.Limit })
+		switch {
+		case len(row) > 0:
+			at = Position{slotOf(row, at.Slot), row}
+		case last == w.to:
+			return Position{Slot: last}, true, nil
+		default:
+			at = Position{Slot: last + 1}
+		}
+		if w.left() <= 0 || w.live > 0 && w.barren || time.Until(deadline) < sc.router.Timeout()/2 || ctx.Err() != nil {
+			break
+		}
+	}
+	return at, false, nil
+}
+
+// eachLive is eachRow for pages of live keys. An owner that does not send a key may know that it was
+// deleted, or not know it yet. Such keys are read.
+func (sc *Scanner) eachLive(ctx context.Context, pages []wire.Page, w *walk) (next []byte) {
+	var cells []wire.KeyedCell
+	var reads []quorum.Read
+	var doubts []int // of reads: the indexes in cells
+	next = eachRow(pages, func(key wire.Key, copies []*version.Cell) {
+		cell := version.MergeAll(copies)
+		if len(copies) < len(pages) && cell.End() > w.live { // nodes of the last release send dead ones too
+			reads, doubts = append(reads, quorum.Read{Key: key, Projection: version.Projection{Head: true}}), append(doubts, len(cells))
+		}
+		cells = append(cells, wire.KeyedCell{Key: key, Cell: cell})
+	})
+	if len(reads) > 0 {
+		sc.quorums.Read(ctx, quorum.Request{}, reads)
+	}
+	for i, at := range doubts {
+		if reads[i].Err == nil { // else it is better named once too often than not at all
+			cells[at].Cell = reads[i].Cell
+		}
+	}
+	for _, kc := range cells {
+		if kc.Cell.End() > w.live {
+			w.found(kc.Key, []*version.Cell{kc.Cell})
+		}
+	}
+	return next
+}
+
+// stretch returns the last slot, up to hi, that has the same owners as first
+// and all in between.
+func stretch(r *ring.Ring, first, hi uint16) uint16 {
+	set := r.Lookup(first).Set
+	for first < hi && r.Lookup(first+1).Set == set {
+		first++
+	}
+	return first
+}
+
+func slotOf(row []byte, otherwise uint16) uint16 {
+	if slot, _, _, err := storage.ParseRow(row); err == nil {
+		return slot
+	}
+	return otherwise
+}
+
+// eachRow calls found with the copies of each cell of pages, in order. All pages are of one
+// range of rows. It stops at the last row that all of them reach, and returns that row; it
+// is empty if all reach the end. The slice of copies is used again.
+func eachRow(pages []wire.Page, found func(key wire.Key, copies []*version.Cell)) (next []byte) {
+	type place struct {
+		row  []byte
+		cell *wire.KeyedCell
+	}
+	var all []place
+	for i := range pages {
+		if n := pages[i].Next; len(n) > 0 && (next == nil || bytes.Compare(n, next) < 0) {
+			next = n
+		}
+		for j := range pages[i].Cells {
+			kc := &pages[i].Cells[j]
+			all = append(all, place{storage.AppendRow(nil, kc.Key.Slot, kc.Key.DB, kc.Key.Key), kc})
+		}
+	}
+	slices.SortFunc(all, func(a, b place) int { return bytes.Compare(a.row, b.row) })
+	var copies []*version.Cell
+	for i := 0; i < len(all); {
+		row, key := all[i].row, all[i].cell.Key
+		if next != nil && bytes.Compare(row, next) > 0 {
+			break
+		}
+		for copies = copies[:0]; i < len(all) && bytes.Equal(all[i].row, row); i++ {
+			copies = append(copies, all[i].cell.Cell)
+		}
+		found(key, copies)
+	}
+	return next
+}

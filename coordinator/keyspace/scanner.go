@@ -1,0 +1,34 @@
+package keyspace
+
+import (
+	"log/slog"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica"
+)
+
+// Options configure a Scanner.
+type Options struct {
+	Now    func() time.Time // cluster time, which expiries are compared with; required
+	Feed   quorum.Feed      // is told of keys that expire; required if WatchEnds is called
+	Logger *slog.Logger     // required
+}
+
+// Scanner runs the operations that cover many slots, and notices keys that expire. Its methods
+// may be called from any goroutine.
+type Scanner struct {
+	opts    Options
+	log     *slog.Logger
+	router  *route.Router
+	quorums *quorum.Quorums
+	peers   route.Peers
+	replica *replica.Replica
+	ends    ends
+}
+
+// New returns the Scanner of the node that has the replica r.
+func New(opts Options, router *route.Router, quorums *quorum.Quorums, r *replica.Replica) *Scanner {
+	return &Scanner{opts: opts, log: opts.Logger, router: router, quorums: quorums, peers: router.Peers(), replica: r}
+}

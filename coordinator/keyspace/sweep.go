@@ -1,0 +1,221 @@
+package keyspace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+const (
+	sweepTries    = 8                      // of one page
+	sweepPause    = 100 * time.Millisecond // between them; where keys were read but not handled, each is twice as long
+	sweepPauseMax = 2 * time.Second        // a full disk needs seconds to give back the room of deleted keys
+)
+
+// Sweep calls handle with every cell of databases in ranges of slots, or in all, that has a live
+// copy on a node that can be reached. Cells come page by page, merged from their copies, without
+// their values, and maybe more than once. First come the cells that nodes keep for others,
+// then those of all present owners that answer, at least R: so cells that are handed over
+// meanwhile are not missed. A copy counts as alive for replica.ClockMargin after it has
+// expired, because clocks may differ.
+//
+// A page that cannot be read, or that handle fails on, is tried again a few times; only ctx
+// bounds the whole. Sweep fails with *NoQuorumError before it has begun where fewer than R
+// of a slot's owners can be reached, and with ErrLoading. Calls of handle do not overlap.
+func (sc *Scanner) Sweep(ctx context.Context, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
+	v := sc.router.View()
+	if v.Ring == nil {
+		return route.ErrLoading
+	}
+	s := sweeper{sc: sc, ctx: ctx, dbs: dbs, in: orAllSlots(in), handle: handle, turn: make(chan struct{}, 1)}
+	s.deadBy = sc.opts.Now().Add(-replica.ClockMargin).UnixMilli()
+	if err := sc.inReach(&v, s.in); err != nil {
+		return err
+	}
+	if err := s.kept(&v); err != nil {
+		return err
+	}
+	var g errgroup.Group
+	for _, part := range halves(s.in) {
+		g.Go(func() error { return s.ownedIn(part) })
+	}
+	return g.Wait()
+}
+
+// inReach fails with *NoQuorumError unless R owners of each slot can be reached.
+func (sc *Scanner) inReach(v *route.View, ranges []ring.Range) error {
+	for _, r := range ranges {
+		for lo := int(r.Lo); lo <= int(r.Hi); lo = int(stretch(v.Ring, uint16(lo), r.Hi)) + 1 {
+			if _, _, err := sc.quorumOf(v, uint16(lo), nil, "scan"); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// halves divides ranges in two: while a page of one is handled, one of the other
+// is read.
+func halves(in []ring.Range) (parts [2][]ring.Range) {
+	slots := 0
+	for _, r := range in {
+		slots += r.Len()
+	}
+	slots /= 2
+	for _, r := range in {
+		switch n := r.Len(); {
+		case slots >= n:
+			parts[0] = append(parts[0], r)
+		case slots > 0:
+			mid := r.Lo + uint16(slots)
+			parts[0] = append(parts[0], ring.Range{Lo: r.Lo, Hi: mid - 1})
+			parts[1] = append(parts[1], ring.Range{Lo: mid, Hi: r.Hi})
+		default:
+			parts[1] = append(parts[1], r)
+		}
+		slots -= min(slots, r.Len())
+	}
+	return parts
+}
+
+// sweeper is one Sweep.
+type sweeper struct {
+	sc     *Scanner
+	ctx    context.Context
+	dbs    wire.DBs
+	in     []ring.Range
+	deadBy int64 // Unix ms: what had expired by then is dead
+
+	handle func([]wire.KeyedCell) error
+	turn   chan struct{} // holds one while handle is called
+}
+
+// sweepPage is some cells of which a copy is alive.
+type sweepPage struct {
+	cells []wire.KeyedCell
+	next  Position
+	done  bool
+}
+
+// pages reads the pages from a position on, and has handle take each.
+func (s *sweeper) pages(at Position, read func(at Position) (sweepPage, error)) error {
+	for tries := 1; ; {
+		pause := sweepPause
+		page, err := read(at)
+		if err == nil && len(page.cells) > 0 {
+			s.turn <- struct{}{}
+			err = s.handle(page.cells)
+			<-s.turn
+			pause = min(sweepPause<<(tries-1), sweepPauseMax)
+		}
+		switch {
+		case err == nil && page.done:
+			return nil
+		case err == nil:
+			at, tries = page.next, 1
+			continue
+		case tries == sweepTries:
+			return err
+		}
+		tries++
+		select {
+		case <-time.After(pause):
+		case <-s.ctx.Done():
+			return err
+		}
+	}
+}
+
+func (s *sweeper) ownedIn(in []ring.Range) error {
+	for _, r := range in {
+		err := s.pages(Position{Slot: r.Lo}, func(at Position) (sweepPage, error) { return s.owned(at, r.Hi) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// owned reads a page from owners.
+func (s *sweeper) owned(at Position, to uint16) (page sweepPage, err error) {
+	w := walk{dbs: s.dbs, to: to, all: true, left: func() int { return wire.MaxPage - len(page.cells) }}
+	w.found = func(key wire.Key, copies []*version.Cell) {
+		if slices.ContainsFunc(copies, s.alive) {
+			page.cells = append(page.cells, wire.KeyedCell{Key: key, Cell: version.MergeAll(copies)})
+		}
+	}
+	page.next, page.done, err = s.sc.walk(s.ctx, &w, at)
+	if len(page.cells) > 0 {
+		return page, nil // the next page meets the error again
+	}
+	return page, err
+}
+
+func (s *sweeper) alive(c *version.Cell) bool { return len(c.Siblings(s.deadBy)) > 0 }
+
+// errUnheard: a node that keeps cells for others does not say which.
+var errUnheard = errors.New("what a node keeps for others cannot be read")
+
+// kept has handle take the cells that members keep for others. Members that cannot be
+// reached are left out: no quorum relies on what they keep.
+func (s *sweeper) kept(v *route.View) error {
+	var g errgroup.Group
+	for _, m := range v.Ring.Members() {
+		if m.Name != s.sc.router.Self() && !s.sc.peers.Up(m.Name) {
+			continue
+		}
+		g.Go(func() error {
+			err := s.keptBy(v, m.Name)
+			if errors.Is(err, errUnheard) {
+				s.sc.log.Warn("clearing goes on without what a node keeps for others", "node", m.Name, "err", err)
+				return nil
+			}
+			return err
+		})
+	}
+	return g.Wait()
+}
+
+func (s *sweeper) keptBy(v *route.View, node string) error {
+	scan := wire.ScanRequest{Last: ring.Slots - 1, Stripped: true, Of: wire.ScanHints, DBs: s.dbs}
+	err := s.pages(Position{}, func(at Position) (sweepPage, error) { return s.keptPage(node, scan, at) })
+	for slot := 0; err == nil && slot < ring.Slots; slot++ {
+		from := slot
+		for slot < ring.Slots && !slices.Contains(v.Ring.Lookup(uint16(slot)).Owners, node) {
+			slot++
+		}
+		if slot == from {
+			continue
+		}
+		scan = wire.ScanRequest{First: uint16(from), Last: uint16(slot - 1), Stripped: true, Of: wire.ScanStrays, DBs: s.dbs}
+		err = s.pages(Position{}, func(at Position) (sweepPage, error) { return s.keptPage(node, scan, at) })
+	}
+	return err
+}
+
+// keptPage reads the page of one node's scan that comes after a row.
+func (s *sweeper) keptPage(node string, scan wire.ScanRequest, at Position) (sweepPage, error) {
+	scan.After = at.After
+	got, err := s.sc.quorums.ScanNode(s.ctx, node, scan)
+	if err != nil {
+		return sweepPage{}, fmt.Errorf("%w: %w", errUnheard, err)
+	}
+	page := sweepPage{next: Position{After: got.Next}, done: len(got.Next) == 0}
+	for _, kc := range got.Cells {
+		in := slices.ContainsFunc(s.in, func(r ring.Range) bool { return r.Contains(kc.Key.Slot) })
+		if in && s.dbs.Has(kc.Key.DB) && s.alive(kc.Cell) {
+			page.cells = append(page.cells, kc)
+		}
+	}
+	return page, nil
+}

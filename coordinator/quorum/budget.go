@@ -1,0 +1,36 @@
+package quorum
+
+import (
+	"errors"
+
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// ReadBudget is how many bytes a batch loads on one node before it defers reads.
+const ReadBudget = 4 << 20
+
+// ErrDeferred is the outcome of a read that is left for [Pipeline.Resume].
+var ErrDeferred = errors.New("the read was deferred")
+
+// footprint returns what a cell counts against the read budget.
+func footprint(cell *version.Cell) int {
+	if cell.IsOverLimit() {
+		return ReadBudget / 8 // a snapshot takes no memory, but few should be open at a time
+	}
+	return cell.Footprint()
+}
+
+// SlotSet is a set of hash slots.
+type SlotSet [ring.Slots / 64]uint64
+
+func (s *SlotSet) Add(slot uint16) { s[slot/64] |= 1 << (slot % 64) }
+
+func (s *SlotSet) Has(slot uint16) bool { return s[slot/64]&(1<<(slot%64)) != 0 }
+
+// Snapshot returns a key as the local replica holds it now.
+func (q *Quorums) Snapshot(key wire.Key) (*replica.Snapshot, error) {
+	return q.replica.Snapshot(key)
+}

@@ -1,0 +1,150 @@
+package quorum
+
+import (
+	"context"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// check reads the keys of read-modify-writes at their R before any of them is carried out,
+// and merges into the local replica what it lacks. A key that cannot be read at R, or
+// brought up to date here, gets an error: nothing is then stored for its
+// read-modify-writes. A stand-in also merges the hints that it keeps of a key before any
+// other write, so that the write replaces them.
+func (d *writeDriver) check(ctx context.Context, v *route.View) {
+	rd, behind := d.checks(v)
+	if rd == nil && len(behind) == 0 {
+		return
+	}
+	// Some time is kept for the write: to find no quorum now is a better
+	// answer than to be uncertain later.
+	now := time.Now()
+	within := route.Limits{Deadline: d.Deadline.Add(-d.Deadline.Sub(now) / 4), Last: d.Last.Add(-d.Last.Sub(now) / 4)}
+	if rd == nil {
+		_ = d.q.catchUp(ctx, behind, now, within.Deadline, within.Deadline, false) // else the write is a sibling of the hints
+		return
+	}
+	rd.run(ctx, within)
+	for n := range rd.items {
+		it := &rd.items[n]
+		if q, ok := it.err.(*route.NoQuorumError); ok {
+			it.err = &route.NoQuorumError{Op: "check", Need: q.Need, Got: q.Got, Unknown: q.Unknown}
+		}
+		d.units[it.tag].err, d.units[it.tag].apart = it.err, it.apart
+		if it.behind {
+			behind = append(behind, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.lacks})
+		}
+	}
+	if err := d.q.catchUp(ctx, behind, rd.began, within.Deadline, within.Last, false); err != nil {
+		for n := range rd.items {
+			if it := &rd.items[n]; it.behind {
+				d.units[it.tag].err = err
+			}
+		}
+	}
+	rd.Leave()
+}
+
+// looks reports whether a blind write reads its key first. One that replaces a counter must have seen all
+// its increments, also those that have not reached this node yet, or they would be added to the new value,
+// or come back after a deletion. Whoever sets a number may begin a counter anew. If there is no quorum
+// for the read, it is written all the same.
+func (q *Quorums) looks(w *Write) bool {
+	key := w.Update.Key
+	if w.Number || q.replica.HasIncrements(key) {
+		return true
+	}
+	if w.Seen == nil {
+		return false
+	}
+	head, err := q.replica.Head(key)
+	return err == nil && !head.Knows(w.Seen)
+}
+
+// checks returns a reader of the keys that have to be read first, nil if there
+// are none, and the hints that a stand-in's other writes are to replace.
+func (d *writeDriver) checks(v *route.View) (rd *readDriver, kept []wire.KeyedCell) {
+	for u := range d.units {
+		k, r := &d.set.keys[u], d.units[u].r
+		owner, p := d.groups[k.group].owner, v.Ring.Lookup(k.key.Slot)
+		if r > 0 {
+			d.q.noteRead(k.key.Slot, r, p)
+		}
+		switch {
+		case owner && r == 0, owner && r == 1 && d.q.suffices(p): // this node's own replica is enough
+		case r > 0 && d.turn != nil && d.turn.read[KeyIDOf(k.key)] >= r:
+		case owner && r == 2 && d.agrees(p, u):
+		case r == 0:
+			kept = d.q.kept(kept, k.key)
+		default:
+			if rd == nil {
+				rd = d.q.readers.Get().(*readDriver)
+				rd.check, rd.sender = true, d.sender
+			}
+			rd.add(v, p, r, k.key, version.Projection{Names: d.units[u].names}, u)
+		}
+	}
+	return rd, kept
+}
+
+// kept appends the key's cell, merged with the hints that this node keeps of it, if its own
+// replica lacks a part of that.
+func (q *Quorums) kept(cells []wire.KeyedCell, key wire.Key) []wire.KeyedCell {
+	own, err := q.replica.Get(key)
+	if err != nil {
+		return cells
+	}
+	held, err := q.replica.Held(key)
+	if err != nil || held.Digest() == own.Digest() {
+		return cells
+	}
+	return append(cells, wire.KeyedCell{Key: cloneKey(key), Cell: held})
+}
+
+// catchUp merges the cells, the oldest of which was read at read, into the local replica,
+// and waits until they are as durable as others' writes or, if visible is set, until readers see them. It
+// waits beyond the deadline, until last, while the replica is busy with other work.
+func (q *Quorums) catchUp(ctx context.Context, cells []wire.KeyedCell, read, deadline, last time.Time, visible bool) error {
+	if len(cells) == 0 {
+		return nil
+	}
+	if time.Since(read) >= wire.OpLifetime {
+		return errNotCaughtUp // they may have been dropped everywhere since (invariant: no resurrection)
+	}
+	done, seen := make(chan error, 1), make(chan int, len(cells))
+	b := &replica.ApplyBatch{Cells: cells, Read: read, Done: func(err error) { done <- err }}
+	if visible {
+		b.Applied = func(cells int) { seen <- cells }
+	}
+	q.replica.Apply(b)
+	timer := time.NewTimer(time.Until(deadline))
+	defer timer.Stop()
+	for left := len(cells); left > 0; {
+		select {
+		case err := <-done:
+			return err
+		case n := <-seen:
+			left -= n
+			continue
+		case now := <-timer.C:
+			if now.Before(last) {
+				if !q.router.Progressing("", now) {
+					q.router.Degrade("", route.ErrStuck)
+					return route.ErrStuck
+				}
+				timer.Reset(min(route.PollInterval, last.Sub(now)))
+				continue
+			}
+		case <-ctx.Done():
+		}
+		return errNotCaughtUp
+	}
+	return nil
+}
+
+// errNotCaughtUp says that the local replica could not be brought up to date. Nothing was stored.
+var errNotCaughtUp = &route.NoQuorumError{Op: "check", Need: 1}

@@ -1,0 +1,188 @@
+package quorum
+
+import (
+	"fmt"
+	"math/bits"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// scripted is an outlook as a golden file sets it. Where it says nothing a node is Fit, has
+// room, and gets nothing done.
+type scripted struct {
+	stand     map[string]route.Health
+	full, get map[string]bool
+}
+
+func newScripted() *scripted {
+	return &scripted{map[string]route.Health{}, map[string]bool{}, map[string]bool{}}
+}
+
+// hear takes in what a line says of a node, and reports whether it does.
+func (s *scripted) hear(node, what string) bool {
+	switch what {
+	case "is down":
+		s.stand[node] = route.Unreachable
+	case "is passed over":
+		s.stand[node] = route.Degraded
+	case "is crowded":
+		s.full[node] = true
+	case "has room":
+		s.full[node] = false
+	case "is busy":
+		s.get[node] = true
+	default:
+		return false
+	}
+	return true
+}
+
+func (s *scripted) Health(node string) route.Health {
+	if stand, ok := s.stand[node]; ok {
+		return stand
+	}
+	return route.Healthy
+}
+func (s *scripted) Congested(node string) bool                { return s.full[node] }
+func (s *scripted) Progressing(node string, _ time.Time) bool { return s.get[node] }
+func (s *scripted) HedgeDelay(string, uint8) time.Duration    { return 20 * time.Millisecond }
+func (s *scripted) CanProxy(sender, node string) bool         { return sender != "" && sender != node }
+
+// nodesOf returns the nodes that an argument of a golden file lists.
+func nodesOf(d *datadriven.TestData, key string) []string {
+	for _, arg := range d.CmdArgs {
+		if arg.Key == key {
+			return arg.Vals
+		}
+	}
+	return nil
+}
+
+// TestCopies replays testdata/cover: a write that node n0 runs, then what happens, one
+// event a line, and to whom the cells are sent because of it. Owners are late after 10 ms,
+// and fallbacks after 20 ms.
+func TestCopies(t *testing.T) {
+	datadriven.RunTest(t, "testdata/cover", func(t *testing.T, d *datadriven.TestData) string {
+		present, coming, o := nodesOf(d, "owners"), nodesOf(d, "coming"), newScripted()
+		for _, n := range nodesOf(d, "passed-over") {
+			o.hear(n, "is passed over")
+		}
+		k := copies{fallbacks: nodesOf(d, "fallbacks"), legs: []leg{{node: "n0"}}}
+		if present[0] == "n0" {
+			present, k.legs[0].owner = present[1:], "n0"
+		}
+		for _, n := range present {
+			k.legs = append(k.legs, leg{node: n, owner: n})
+		}
+		for _, n := range coming {
+			k.legs = append(k.legs, leg{node: n})
+		}
+		if len(k.fallbacks) > 0 {
+			k.waits = slices.Repeat([]time.Duration{10 * time.Millisecond}, len(k.legs))
+		}
+		for _, n := range nodesOf(d, "missing") {
+			k.miss(n)
+		}
+		need := 0
+		d.ScanArgs(t, "need", &need)
+		d.MaybeScanArgs(t, "sender", &k.sender)
+		k.tally = newTally(need, bit(1+len(present))-1)
+		k.tally.loose = true
+		began := time.Unix(0, 0)
+		now := began
+		k.over = began.Add(wire.OpLifetime)
+
+		var out strings.Builder
+		say := func(what, more string) {
+			fmt.Fprintf(&out, "%s: %s%v, %d of %d%s\n", what, sentTo(&k), k.result, k.tally.acks(), k.tally.need, more)
+		}
+		more := ""
+		if lost := k.start(now, o); lost > 0 {
+			more = fmt.Sprintf(", nobody covers for %d", lost)
+		}
+		say("at first", more)
+		for line := range strings.Lines(d.Input) {
+			line = strings.TrimSpace(line)
+			who, what, _ := strings.Cut(line, " ")
+			if wait, err := time.ParseDuration(who); err == nil {
+				now = now.Add(wait)
+				last := now.Add(time.Second)
+				more := ""
+				if next := k.look(now, last, o); next != last {
+					more = fmt.Sprintf(", looks again after %v", next.Sub(now))
+				}
+				say(line, more)
+				continue
+			}
+			if line == "time is over" {
+				fmt.Fprintf(&out, "%s: promising %v\n", line, k.promising(now, o))
+				continue
+			}
+			if o.hear(who, what) {
+				continue
+			}
+			say(line, answerOf(t, d, &k, who, what, now, o))
+		}
+		return out.String()
+	})
+}
+
+// answerOf gives a node's answer to copies, as settle does.
+func answerOf(t *testing.T, d *datadriven.TestData, k *copies, node, what string, now time.Time, o outlook) (more string) {
+	pos := slices.IndexFunc(k.legs, func(l leg) bool { return l.node == node })
+	if pos < 0 {
+		d.Fatalf(t, "%s was sent nothing", node)
+	}
+	err := map[string]error{
+		"stores":                nil,
+		"fails":                 peer.ErrTimeout,
+		"refuses further hints": &peer.RemoteError{Code: wire.CodeHintsFull},
+		"gets it too late":      &peer.RemoteError{Code: wire.CodeStale},
+	}
+	failure, known := err[what]
+	switch {
+	case !known:
+		d.Fatalf(t, "%q?", what)
+	case failure == nil:
+		k.tally.answer(pos, true)
+	case k.retry(pos, failure, now, o):
+	case !k.fail(pos, failure, now, o):
+		more = ", nobody covers for it"
+	}
+	k.decide()
+	return more
+}
+
+// sentTo describes what is sent now.
+func sentTo(k *copies) string {
+	var all []string
+	for to := k.tally.unsent(); to != 0; to &= to - 1 {
+		l := k.legs[bits.TrailingZeros64(to)]
+		s := l.node
+		if l.hint {
+			s += " for " + l.owner
+		}
+		if l.through {
+			s += " through " + k.sender
+		}
+		if l.must {
+			s += " by all means"
+		}
+		if l.again {
+			s += " again"
+		}
+		all = append(all, s)
+	}
+	if len(all) == 0 {
+		return ""
+	}
+	return "to " + strings.Join(all, ", ") + "; "
+}

@@ -1,0 +1,49 @@
+package quorum
+
+import (
+	"math/bits"
+
+	"github.com/dynaring/dynaring/replica/changefeed"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// This file is what reads and writes owe to the change feed, by which clients that cache keys are told of each change once. A
+// change is announced when a majority of the owners have it, so the feed has to know of the reads that can miss a majority.
+
+// Feed is the change feed: *changefeed.Feed, which describes the methods.
+type Feed interface {
+	Report(*wire.ChangeBatch) (heard <-chan struct{})
+	WeakRead(slot uint16)
+	SloppyRead()
+}
+
+// noteRead is called before the local replica is read for a read at R = need.
+func (q *Quorums) noteRead(slot uint16, need int, p *ring.Preference) {
+	if changefeed.IsWeak(need, p.Width) && q.opts.Feed != nil {
+		q.opts.Feed.WeakRead(slot)
+	}
+}
+
+// noteAnswers is called when a group of reads has its quorum. What noteRead was told holds if this replica and enough other
+// owners have answered.
+func (d *readDriver) noteAnswers(g *readGroup) {
+	owners := g.tally.good & g.owners
+	answers := bits.OnesCount64(owners)
+	if answers >= g.tally.need && owners&bit(0) != 0 || d.q.opts.Feed == nil || len(g.items) == 0 {
+		return
+	}
+	if changefeed.IsWeak(answers, d.ring.Lookup(d.items[g.items[0]].key.Slot).Width) {
+		d.q.opts.Feed.SloppyRead()
+	}
+}
+
+// awaitFollowers waits until clients have been told of the batch's writes. Followers promise that only in their answer to the
+// replica that has made a write, and the quorum need not include that replica.
+func (d *writeDriver) awaitFollowers() {
+	for n := range d.batch.Ops {
+		if heard := d.batch.Ops[n].Heard; heard != nil {
+			<-heard
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package quorum
+
+import (
+	"math/bits"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// drawJoint draws a slot that changes hands: the positions of two groups of three,
+// and a quorum among them.
+func drawJoint(t *rapid.T) (y tally, groups [2]uint64) {
+	all := rapid.Permutation([]int{0, 1, 2, 3, 4, 5}).Draw(t, "positions")
+	shared := rapid.IntRange(0, 3).Draw(t, "in both groups")
+	for i := range 3 {
+		groups[0] |= bit(all[i])
+		groups[1] |= bit(all[i+3-shared])
+	}
+	need := rapid.IntRange(1, 3).Draw(t, "need")
+	y = newTally(need, groups[0]|groups[1])
+	y.groups = &[]voters{{need, 3, groups[0]}, {need, 3, groups[1]}}
+	return y, groups
+}
+
+// A quorum is there when it is in both groups. A tally says how many more nodes have to be
+// asked until it can be.
+func TestJointQuorumHoldsInEachGroup(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		y, groups := drawJoint(t)
+		for y.outcome() == pending {
+			if y.short() == 0 {
+				t.Fatalf("pending with %b good, and nobody to ask", y.good)
+			}
+			pos := bits.TrailingZeros64(y.open())
+			y.ask(pos)
+			y.answer(pos, rapid.Bool().Draw(t, "ok"))
+		}
+		for _, g := range groups {
+			acks, left := bits.OnesCount64(y.good&g), bits.OnesCount64(g&^y.bad)
+			if y.outcome() == enough && acks < y.need {
+				t.Fatalf("enough with %d of %d in group %b", acks, y.need, g)
+			}
+			if y.outcome() == failed && left >= y.need && bits.OnesCount64((groups[0]|groups[1])&^g&^y.bad) == 3 {
+				t.Fatalf("failed, and both groups could answer")
+			}
+		}
+	})
+}
+
+// A write succeeds with any W nodes, also while its slot changes hands (invariant: write availability): copies of
+// one group stand in for owners of the other that are gone.
+func TestJointWriteNeedsNoMoreNodes(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		y, groups := drawJoint(t)
+		y.loose = true
+		up := rapid.Uint64Range(0, 1<<6-1).Draw(t, "up") & (groups[0] | groups[1])
+		for pos := range 6 {
+			if (groups[0]|groups[1])&bit(pos) != 0 {
+				y.answer(pos, up&bit(pos) != 0)
+			}
+		}
+		if ok := bits.OnesCount64(up) >= y.need; ok != (y.outcome() == enough) {
+			t.Fatalf("%d nodes for a quorum of %d: %v", bits.OnesCount64(up), y.need, y.outcome())
+		}
+	})
+}

@@ -1,0 +1,154 @@
+package quorum
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// Request says on whose behalf a batch of reads or writes runs. The zero Request is that of one of
+// this node's own clients, outside a cross-slot transaction.
+type Request struct {
+	Origin string       // the node that forwarded the request; "": this node
+	Limits route.Limits // given by the origin; zero: the request's time begins once it is admitted
+	Lock   *Lock        // of the cross-slot transaction that the request belongs to; nil: none
+}
+
+// Lock is a cross-slot transaction's hold on some slots at their leader. A write under a Lock is
+// only prepared: its result stays in the replica.Txn, and is neither visible nor replicated.
+// A Lock serves one request at a time.
+type Lock struct {
+	*replica.Txn
+	// Scratch: the Txn only predicts replies, so no key is read at a quorum for it.
+	Scratch bool
+	// LeaderSince is when this node acquired the leadership of the last locked slot, Unix ms.
+	LeaderSince int64
+
+	read   map[KeyID]int // the R at which each key was read under the lock: it is not read again
+	failed atomic.Pointer[error]
+}
+
+// Leadership lets one node at a time run the read-modify-writes of a slot. Package txn provides it.
+type Leadership interface {
+	// AcquireLeadership waits until no other owner has read-modify-writes of the slots under way,
+	// and keeps it so until ReleaseLeadership. since is when this node became their leader, Unix
+	// ms. ok is false if the wait has timed out.
+	AcquireLeadership(r *ring.Ring, slots []uint16) (since int64, ok bool)
+	ReleaseLeadership(slots []uint16)
+	// LeaderChanged reports whether another node may have led a slot so recently that a message
+	// from that time can still arrive. since is as AcquireLeadership returns it.
+	LeaderChanged(since int64) bool
+}
+
+// SlotLocks are the locks that this node has granted to transactions. Package txn provides them.
+type SlotLocks interface {
+	// AnyLocked reports whether some slot is locked: the replica may then hold writes back.
+	AnyLocked() bool
+	// WriteRefusal returns the error of writes that must not wait for a slot's lock; mostly nil.
+	WriteRefusal(slot uint16) error
+}
+
+// Err returns why the transaction has to abort, or nil.
+func (l *Lock) Err() error {
+	if failed := l.failed.Load(); failed != nil {
+		return *failed
+	}
+	return nil
+}
+
+// ClearErr forgets the failure: a scratch transaction goes on after a failed prediction.
+func (l *Lock) ClearErr() { l.failed.Store(nil) }
+
+func (l *Lock) noteRead(key wire.Key, r int) {
+	if l.read == nil {
+		l.read = map[KeyID]int{}
+	}
+	l.read[KeyIDOf(key)] = r
+}
+
+func (d *writeDriver) releaseLeadership() {
+	if len(d.led) > 0 {
+		d.q.leadership.ReleaseLeadership(d.led)
+	}
+}
+
+// distrustOrigin ignores the digests that came with forwarded writes if the slots' leader has
+// changed lately: the digests may be older than the previous leader's last writes.
+func (d *writeDriver) distrustOrigin(since int64, writes []Write) {
+	if d.q.leadership.LeaderChanged(since) {
+		for i := range writes {
+			writes[i].Held = command.OriginState{}
+		}
+	}
+}
+
+// alone has this node lead the slots of those writes that must run alone, and reports whether it does.
+func (d *writeDriver) alone(writes []Write) bool {
+	r := d.q.router.Ring()
+	if d.turn != nil { // it leads them
+		d.distrustOrigin(d.turn.LeaderSince, writes)
+	}
+	if d.turn != nil || r == nil {
+		return true
+	}
+	for i := range writes {
+		w, slot := &writes[i], writes[i].Update.Key.Slot
+		if call, ok := w.Update.Operation.(*command.Call); ok && call.Name == command.StoreCell { // it was tried alone
+			continue
+		}
+		if (w.CheckFirst || w.Together) && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) && slices.Contains(r.Lookup(slot).Owners, d.q.router.Self()) {
+			d.led = append(d.led, slot)
+		}
+	}
+	if len(d.led) == 0 {
+		return true
+	}
+	since, ok := d.q.leadership.AcquireLeadership(r, d.led)
+	if !ok {
+		d.led = d.led[:0]
+		return false
+	}
+	d.distrustOrigin(since, writes)
+	return true
+}
+
+// try has the local replica try the batch out, in the turn of a transaction. Nobody else hears of it.
+func (d *writeDriver) try() {
+	done := make(chan error, 1)
+	d.q.replica.Update(&replica.UpdateBatch{Ops: d.batch.Ops, Txn: d.turn.Txn, Durable: func(err error) { done <- err }})
+	if d.refusal = <-done; d.refusal != nil {
+		d.stage = refused
+	}
+	for g := range d.groups {
+		d.groups[g].result = enough
+	}
+	for n := range d.units {
+		if u, key := &d.units[n], d.set.keys[n].key; u.r > 0 && u.err == nil && !u.apart {
+			d.turn.noteRead(key, u.r)
+		}
+	}
+}
+
+type KeyID struct {
+	db  uint8
+	key string
+}
+
+func KeyIDOf(k wire.Key) KeyID { return KeyID{k.DB, string(k.Key)} }
+
+// IsScratch reports whether the turn, which may be nil, only predicts replies.
+func (l *Lock) IsScratch() bool { return l != nil && l.Scratch }
+
+// Fail notes that the transaction cannot go on, unless the error is a command's own: that is a reply like others.
+func (l *Lock) Fail(err error) {
+	if none := (*route.NoQuorumError)(nil); err != nil && (route.NotStarted(err) || errors.As(err, &none) || errors.Is(err, panics.ErrContained)) {
+		l.failed.CompareAndSwap(nil, &err)
+	}
+}

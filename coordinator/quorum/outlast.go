@@ -1,0 +1,67 @@
+package quorum
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// This file lets a change of the owners wait for the writes before it. A write keeps to the
+// ring that it began with, so that the earlier owners alone may acknowledge it, long after
+// other nodes know the new owners.
+
+// generation is the writes that began between two changes.
+type generation struct{ open atomic.Int64 }
+
+func (g *generation) end() { g.open.Add(-1) }
+
+// generations are the present one, and earlier ones with writes that are not over.
+type generations struct {
+	now atomic.Pointer[generation]
+
+	mu   sync.Mutex
+	past []*generation
+}
+
+func (s *generations) init() { s.now.Store(new(generation)) }
+
+// begin notes a write, before it looks at the ring.
+func (s *generations) begin() *generation {
+	for {
+		g := s.now.Load()
+		g.open.Add(1)
+		if s.now.Load() == g {
+			return g
+		}
+		g.end() // Outlast may not wait for this generation any more
+	}
+}
+
+// turn begins a new generation, and returns all earlier ones.
+func (s *generations) turn() []*generation {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.past = append(s.past, s.now.Swap(new(generation)))
+	s.past = slices.DeleteFunc(s.past, func(g *generation) bool { return g.open.Load() == 0 })
+	return slices.Clone(s.past)
+}
+
+// outlastEvery is how often Outlast looks whether writes are over.
+const outlastEvery = 5 * time.Millisecond
+
+// Outlast returns once all writes that began before it are over. From then on no write is
+// acknowledged by an older ring than the present one. It fails if ctx ends first.
+func (q *Quorums) Outlast(ctx context.Context) error {
+	for _, g := range q.generations.turn() {
+		for g.open.Load() > 0 {
+			select {
+			case <-time.After(outlastEvery):
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,93 @@
+package quorum
+
+import (
+	"fmt"
+	"math/bits"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/cockroachdb/datadriven"
+)
+
+// TestPoll replays testdata/poll: a read that node n0 runs, then what happens, one event a
+// line, and who is asked because of it. Nodes are late after 20 ms, and owners have 100 ms
+// until fallbacks are asked.
+func TestPoll(t *testing.T) {
+	datadriven.RunTest(t, "testdata/poll", func(t *testing.T, d *datadriven.TestData) string {
+		o, owners, need := newScripted(), nodesOf(d, "owners"), 0
+		for _, n := range nodesOf(d, "passed-over") {
+			o.hear(n, "is passed over")
+		}
+		d.ScanArgs(t, "need", &need)
+		p := poll{self: "n0", targets: slices.Clone(owners), fallbacks: nodesOf(d, "fallbacks")}
+		p.owners = (bit(len(owners)) - 1) << 1
+		if here := slices.Index(owners, p.self); here >= 0 {
+			p.targets = slices.Delete(p.targets, here, here+1)
+			p.owners = bit(len(owners)) - 1
+		}
+		p.tally = newTally(need, p.owners)
+		d.MaybeScanArgs(t, "sender", &p.sender)
+
+		now := time.Unix(0, 0)
+		half, settled := now.Add(100*time.Millisecond), false
+		var out strings.Builder
+		say := func(what, more string) {
+			var asked []string
+			for to := p.tally.unsent(); to != 0; to &= to - 1 {
+				pos := bits.TrailingZeros64(to)
+				who := p.targets[pos-1]
+				if p.through&bit(pos) != 0 {
+					who += " through " + p.sender
+				}
+				asked = append(asked, who)
+			}
+			if len(asked) > 0 {
+				what += ": asks " + strings.Join(asked, ", ") + ";"
+			} else {
+				what += ":"
+			}
+			fmt.Fprintf(&out, "%s %v, %d of %d%s\n", what, p.result, p.tally.acks(), need, more)
+		}
+		if p.owners&bit(0) != 0 {
+			p.tally.ask(0)
+			p.tally.answer(0, true)
+			settled = true
+		}
+		p.advance(settled, now, o)
+		say("at first", "")
+		for line := range strings.Lines(d.Input) {
+			line = strings.TrimSpace(line)
+			who, what, _ := strings.Cut(line, " ")
+			if wait, err := time.ParseDuration(who); err == nil {
+				now = now.Add(wait)
+				last, more := now.Add(time.Second), ""
+				if next := p.look(now, half, last, o); next != last {
+					more = fmt.Sprintf(", looks again after %v", next.Sub(now))
+				}
+				say(line, more)
+				continue
+			}
+			if o.hear(who, what) {
+				continue
+			}
+			pos := 1 + slices.Index(p.targets, who)
+			switch what {
+			case "answers", "keeps a hint":
+				settled = true
+			case "keeps nothing", "fails":
+			case "breaks off":
+				p.detour(bit(pos), now, o)
+				say(line, "")
+				continue
+			default:
+				d.Fatalf(t, "%q?", line)
+			}
+			p.tally.answer(pos, what != "fails")
+			p.advance(settled, now, o)
+			say(line, "")
+		}
+		return out.String()
+	})
+}

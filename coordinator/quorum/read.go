@@ -1,0 +1,402 @@
+package quorum
+
+import (
+	"context"
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Read reads the cells at R and fills in what each found. If this node is a present owner,
+// its replica answers first, and R-1 other owners are asked whether their cells are the
+// same. Where they differ the answer is the merge, and owners that lack a part of it are
+// repaired in the background. Where fewer than R owners can be reached, or answer,
+// fallbacks are asked for what they keep for owners. Read returns within the request's time
+// limit, or ctx's if that is earlier. It waits longer, up to wire.MaxBusy, for nodes
+// that are busy with other work.
+func (q *Quorums) Read(ctx context.Context, req Request, reads []Read) {
+	f, began := q.router.Window("", wire.KindRead, req.Limits.Forwarded()), time.Now()
+	if !f.TryAdmit(len(reads)) {
+		d := q.readers.Get().(*readDriver)
+		f.Admit(ctx, &d.Driver, len(reads), req.Limits)
+		d.Leave()
+		began = time.Now()
+	}
+	defer f.Complete(len(reads), began)
+	q.read(ctx, &req, reads, began)
+}
+
+func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time.Time) {
+	if r := q.router.Ring(); r != nil && len(reads) > 0 {
+		p := r.Lookup(reads[0].Key.Slot)
+		need := q.router.ReadQuorum(reads[0].R, p.Width)
+		q.router.AwaitReachable(ctx, p, func(p *ring.Preference) []string { return q.answering(p, need) }, need)
+	}
+	v := q.router.View()
+	q.Counters.Reads.Add(uint64(len(reads)))
+	var d *readDriver
+	loaded := 0
+	for i := range reads {
+		r := &reads[i]
+		r.Cell, r.Err = nil, nil
+		if v.Ring == nil {
+			r.Err = route.ErrLoading
+			continue
+		}
+		p := v.Ring.Lookup(r.Key.Slot)
+		need := q.router.ReadQuorum(r.R, p.Width)
+		here := slices.Contains(p.Owners, q.router.Self())
+		q.noteRead(r.Key.Slot, need, p)
+		if need == 1 && here && q.suffices(p) && (len(reads) == 1 || !r.Projection.IsWhole() || r.Projection.Limit > 0) { // else readLarge may help
+			if r.MayDefer && loaded > ReadBudget {
+				r.Err = ErrDeferred
+				continue
+			}
+			if r.Cell, r.Err = q.replica.GetLimited(r.Key, r.Projection); r.Err == nil {
+				loaded += footprint(r.Cell)
+				q.Counters.countSiblings(r.Cell)
+				continue
+			}
+		}
+		if d == nil {
+			d = q.readers.Get().(*readDriver)
+			d.sender = req.Origin
+		}
+		d.add(&v, p, need, r.Key, r.Projection, i)
+		d.items[len(d.items)-1].mayDefer = r.MayDefer
+	}
+	if d == nil {
+		return
+	}
+	d.run(ctx, q.router.Bounds(ctx, req.Limits, now))
+	d.catchUp(ctx)
+	for n := range d.items {
+		it := &d.items[n]
+		reads[it.tag].Cell, reads[it.tag].Err = it.cell, it.err
+		q.Counters.countSiblings(it.cell)
+	}
+	d.Leave()
+}
+
+// catchUp has the local replica merge what it lacks. Parts of large collections that this may change are then read
+// again.
+func (d *readDriver) catchUp(ctx context.Context) {
+	var again []*readItem
+	var lacks []wire.KeyedCell
+	for n := range d.items {
+		switch it := &d.items[n]; {
+		case !it.behind || it.err != nil:
+		case it.local.IsLarge() && it.part.Meets(it.lacks):
+			again, lacks = append(again, it), append(lacks, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.lacks})
+		default:
+			d.q.repairs.add("", it.key, it.lacks, d.began)
+		}
+	}
+	err := d.q.catchUp(ctx, lacks, d.began, d.Deadline, d.Last, true)
+	if err != nil && route.RefusedLocally(err) {
+		d.q.router.Degrade("", err) // another owner can read
+	}
+	for _, it := range again {
+		if it.err = err; err == nil {
+			it.cell, it.err = d.q.replica.GetLimited(it.key, it.part)
+		}
+	}
+}
+
+// readDriver reads one batch of keys. All but the inbox belongs to the caller.
+type readDriver struct {
+	route.Driver
+	q       *Quorums
+	ring    *ring.Ring
+	sender  string    // the node that has passed the read on; "": none has
+	began   time.Time // the cells that it reads are as of then, or later
+	check   bool      // it reads for a write: a stand-in's own replica is brought up to date too
+	items   []readItem
+	groups  []readGroup
+	legs    []*readLeg // asked so far; the rest of its capacity is kept for reuse
+	open    int        // groups without an outcome
+	loaded  int        // bytes of the local replica, against ReadBudget
+	buf     []byte     // a request; encoded says which one
+	encoded encoded
+	asks    []wire.Ask
+	answers []wire.Answer
+}
+
+// readItem is one key.
+type readItem struct {
+	key      wire.Key
+	part     version.Projection // of it, that is read
+	tag      int                // the caller's number for it
+	local    *version.Cell      // what this node's replica holds, if it votes
+	kept     *version.Cell      // the same with the hints that it keeps, if it stands in
+	cell     *version.Cell      // the answer
+	behind   bool               // the local replica lacks a part of the answer, and is to have it
+	lacks    *version.Cell      // what it is to be sent, if it is behind
+	apart    bool               // another owner and this one lack much of each other's
+	mayDefer bool
+	err      error
+}
+
+// readGroup is the keys of a batch that have the same owners and the same R,
+// and, where fallbacks have to answer, the same fallbacks: as many as a frame
+// should hold.
+type readGroup struct {
+	poll
+	set     int
+	size    int  // of its request, about
+	short   bool // fewer owners than needed could be reached from the start
+	items   []int32
+	answers []*readLeg
+}
+
+func (q *Quorums) newReader() any {
+	d := &readDriver{q: q}
+	d.Init(d, &q.readers)
+	d.Reset()
+	return d
+}
+
+// Reset lets go of everything that is not the driver's own.
+func (d *readDriver) Reset() {
+	for i := range d.groups {
+		g := &d.groups[i]
+		clear(g.answers)
+		clear(g.targets)
+		g.answers, g.items, g.poll = g.answers[:0], g.items[:0], poll{targets: g.targets[:0]}
+	}
+	for _, l := range d.legs {
+		clear(l.got)
+		l.got, l.Body, l.Err = l.got[:0], route.KeepSmall(l.Body), nil
+	}
+	clear(d.items)
+	clear(d.asks)
+	clear(d.answers)
+	d.items, d.groups, d.legs = d.items[:0], d.groups[:0], d.legs[:0]
+	d.asks, d.answers, d.buf = d.asks[:0], d.answers[:0], route.KeepSmall(d.buf)
+	d.ring, d.sender, d.open, d.loaded, d.encoded, d.check = nil, "", 0, 0, encoded{group: -1}, false
+}
+
+// add puts a key into the batch, before run. tag is kept for the caller.
+func (d *readDriver) add(v *route.View, p *ring.Preference, need int, key wire.Key, part version.Projection, tag int) {
+	n := len(d.items)
+	d.ring = v.Ring
+	d.items = append(d.items, readItem{key: key, part: part, tag: tag})
+	size := askBytes + len(key.Key)
+	for i := range d.groups {
+		g := &d.groups[i]
+		if g.set == p.Set && g.tally.need == need && g.size+size <= route.SoftFrameBytes &&
+			(!g.short || slices.Equal(g.fallbacks, p.Fallbacks())) {
+			g.items = append(g.items, int32(n))
+			g.size += size
+			return
+		}
+	}
+	d.groups = route.Grow(d.groups)
+	g := &d.groups[len(d.groups)-1]
+	g.set, g.size, g.poll = p.Set, size, d.q.poll(v, p, need, d.sender, g.targets)
+	g.short = g.tally.outcome() == failed
+	g.items = append(g.items, int32(n))
+}
+
+// poll returns a poll of those owners of a preference's slots that can be called, also through
+// sender. It uses the memory of targets.
+func (q *Quorums) poll(v *route.View, p *ring.Preference, need int, sender string, targets []string) poll {
+	here, others := slices.Contains(p.Owners, q.router.Self()), q.router.RankedOwners(v.Ring, p)
+	if !here {
+		sender = "" // which reaches no owner either
+	}
+	targets = q.router.AppendReachable(targets, v, others)
+	direct := (bit(len(targets)) - 1) << 1
+	targets = q.router.AppendProxied(targets, sender, others)
+	owners := (bit(len(targets)) - 1) << 1
+	through := owners &^ direct
+	if here {
+		owners |= bit(0)
+	}
+	t := newTally(need, owners)
+	t.groups = q.joint(p, need, targets)
+	return poll{self: q.router.Self(), sender: sender, tally: t, owners: owners, through: through, targets: targets, fallbacks: p.Fallbacks()}
+}
+
+// askBytes is what an ask takes in a request beside its key.
+const askBytes = 20
+
+// run reads all items, and returns when each has its answer or the time is
+// over.
+func (d *readDriver) run(ctx context.Context, within route.Limits) {
+	now := time.Now()
+	d.began, d.Limits = now, within
+	d.open = len(d.groups)
+	d.readLarge()
+	for g := 0; g < len(d.groups); g++ { // readLocal may append some
+		if d.readLocal(g); len(d.groups[g].items) == 0 { // all are deferred
+			d.groups[g].result = enough
+			d.open--
+			continue
+		}
+		now = time.Now()
+		if timeout := d.q.router.Timeout(); now.Sub(d.began) > timeout/4 { // this node is busy
+			d.Deadline = d.AtLeast(timeout, now)
+		}
+		if d.groups[g].short {
+			d.standIn(&d.groups[g])
+		}
+		d.advance(g, now)
+	}
+	for {
+		d.collect()
+		now = time.Now()
+		if d.open == 0 || !now.Before(d.Last) || ctx.Err() != nil {
+			break
+		}
+		next := d.Last // nodes that do not answer at all are given up by then
+		for g := range d.groups {
+			next = d.look(g, now, next)
+		}
+		d.Sleep(ctx, next)
+	}
+	for g := range d.groups {
+		if len(d.groups[g].items) > 0 {
+			d.resolve(&d.groups[g])
+		}
+	}
+}
+
+// readLocal takes the local replica's answer.
+func (d *readDriver) readLocal(at int) {
+	g := &d.groups[at]
+	if !g.here() || g.tally.asked&bit(0) != 0 {
+		return
+	}
+	var err error
+	var damaged []int32
+	size := 0
+	for _, n := range g.items {
+		it := &d.items[n]
+		if it.mayDefer && d.loaded > ReadBudget {
+			it.err = ErrDeferred
+			continue
+		}
+		if err = nil; it.local == nil { // else readLarge was here
+			part := it.part
+			if d.check {
+				part = version.Projection{Head: true, Bytes: version.NoBytes} // a write only has to know whether others have more
+			}
+			it.local, err = d.q.replica.GetLimited(it.key, part)
+		}
+		if storage.IsDamagedRow(err) {
+			damaged = append(damaged, n)
+			continue
+		}
+		if err != nil {
+			break
+		}
+		_, omitted := it.local.Extent()
+		size += len(it.local.Bytes()) + omitted
+		d.loaded += footprint(it.local)
+	}
+	if d.loaded > ReadBudget {
+		g.items = slices.DeleteFunc(g.items, func(n int32) bool { return d.items[n].err == ErrDeferred })
+	}
+	if len(damaged) > 0 && len(damaged) < len(g.items) && (err == nil || storage.IsDamagedRow(err)) {
+		d.setAside(at, damaged)
+		g, err = &d.groups[at], nil
+	}
+	d.Extend(route.TransferTime(size)) // the others hold about as much
+	g.tally.ask(0)
+	g.tally.answer(0, err == nil)
+	if err == nil {
+		return
+	}
+	if !storage.IsDamagedRow(err) { // the replica logs those itself, once
+		d.q.log.Warn("the local replica cannot be read", "err", err)
+	}
+	for _, n := range g.items {
+		d.items[n].local = nil
+	}
+}
+
+// setAside moves the items whose rows are damaged here into a group of their own. For them,
+// and only for them, other owners answer in this node's place.
+func (d *readDriver) setAside(at int, items []int32) {
+	d.groups = route.Grow(d.groups)
+	g, n := &d.groups[at], &d.groups[len(d.groups)-1]
+	targets := append(n.targets, g.targets...)
+	n.set, n.size, n.poll = g.set, g.size, g.poll
+	n.targets = targets
+	n.tally.ask(0)
+	n.tally.answer(0, false)
+	n.short = n.tally.outcome() == failed
+	n.items = append(n.items[:0], items...)
+	g.items = slices.DeleteFunc(g.items, func(i int32) bool { return slices.Contains(items, i) })
+	d.open++
+}
+
+// advance asks those that a group is short of, and notes when it has its outcome.
+func (d *readDriver) advance(g int, now time.Time) {
+	group := &d.groups[g]
+	if group.result != pending {
+		return
+	}
+	group.advance(d.conclusive(group), now, d.q.router)
+	d.ask(g, now)
+	if group.result != pending {
+		d.open--
+	}
+}
+
+// look asks further nodes where it takes long. It returns when to look again, at the latest
+// at next.
+func (d *readDriver) look(g int, now, next time.Time) time.Time {
+	group := &d.groups[g]
+	wide := group.wide
+	next = group.look(now, d.began.Add(d.Deadline.Sub(d.began)/2), next, d.q.router)
+	if d.ask(g, now) && group.wide == wide {
+		d.q.Counters.Hedges.Add(1)
+	}
+	return next
+}
+
+// readLarge reads the large collections of a batch from the local replica side by side, where all of
+// their fields are needed, as for SINTER: each takes long. What fails is read again, by readLocal.
+func (d *readDriver) readLarge() {
+	if len(d.items) < 2 || d.check {
+		return
+	}
+	var large []*readItem
+	for i := range d.groups {
+		if !d.groups[i].here() {
+			continue
+		}
+		for _, n := range d.groups[i].items {
+			if it := &d.items[n]; it.part.IsWhole() && it.part.Limit == 0 {
+				head, err := d.q.replica.GetProjection(it.key, version.Projection{Head: true})
+				if err == nil && head.IsLarge() {
+					large = append(large, it)
+				}
+			}
+		}
+	}
+	if len(large) < 2 {
+		return
+	}
+	var readers panics.Group
+	room := make(chan struct{}, max(2, runtime.GOMAXPROCS(0)))
+	for _, it := range large {
+		room <- struct{}{}
+		readers.Go(func() {
+			defer func() { <-room }()
+			if cell, err := d.q.replica.GetProjection(it.key, it.part); err == nil {
+				it.local = cell
+			}
+		})
+	}
+	readers.Wait()
+}

@@ -1,0 +1,176 @@
+package quorum
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Bounds of the queue of repairs. What does not fit is dropped: another read, or the
+// comparison of replicas, finds it again.
+const (
+	maxRepairs     = 4096
+	maxRepairBytes = 32 << 20
+)
+
+// repairs is the queue of cells that a read found some replica to lack.
+type repairs struct {
+	ready chan struct{} // of one; a token means: there is something
+	stats *Counters
+
+	mu    sync.Mutex
+	queue []repair
+	index map[repairKey]int // where in queue
+	bytes int
+}
+
+// repairKey names a cell on its way to a node.
+type repairKey struct {
+	node string
+	slot uint16
+	db   uint8
+	key  string
+}
+
+// repair is one cell for one replica; "" is this node's own.
+type repair struct {
+	node string
+	cell wire.KeyedCell
+	read time.Time // when the oldest part of it was read
+}
+
+// over returns when a repair is too old to be made: by then its cell may have been dropped
+// everywhere (invariant: no resurrection).
+func (r *repair) over() time.Time { return r.read.Add(wire.OpLifetime) }
+
+func (q *repairs) init(stats *Counters) {
+	q.ready = make(chan struct{}, 1)
+	q.stats = stats
+	q.index = make(map[repairKey]int)
+}
+
+// add queues the cell for node, merged with one that already waits for the same node and
+// key. read is when the cell was read. It copies the key and never blocks.
+func (q *repairs) add(node string, key wire.Key, cell *version.Cell, read time.Time) {
+	name := repairKey{node, key.Slot, key.DB, string(key.Key)}
+	q.mu.Lock()
+	if at, ok := q.index[name]; ok {
+		old := &q.queue[at].cell
+		q.queue[at].read = route.Earlier(q.queue[at].read, read)
+		q.bytes -= len(old.Cell.Bytes())
+		old.Cell = version.Merge(old.Cell, cell)
+		q.bytes += len(old.Cell.Bytes())
+		q.mu.Unlock()
+		return
+	}
+	size := len(key.Key) + len(cell.Bytes())
+	if len(q.queue) >= maxRepairs || len(q.queue) > 0 && q.bytes+size > maxRepairBytes {
+		q.mu.Unlock()
+		q.stats.RepairsDropped.Add(1)
+		return
+	}
+	q.index[name] = len(q.queue)
+	q.queue = append(q.queue, repair{node, wire.KeyedCell{Key: cloneKey(key), Cell: cell}, read})
+	q.bytes += size
+	q.mu.Unlock()
+	q.stats.RepairsQueued.Add(1)
+	select {
+	case q.ready <- struct{}{}:
+	default:
+	}
+}
+
+func sameKey(a, b wire.Key) bool {
+	return a.Slot == b.Slot && bytes.Equal(a.Key, b.Key) && a.DB == b.DB
+}
+
+func cloneKey(k wire.Key) wire.Key {
+	k.Key = bytes.Clone(k.Key)
+	return k
+}
+
+// take empties the queue.
+func (q *repairs) take() []repair {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	all := q.queue
+	q.queue, q.bytes = nil, 0
+	clear(q.index)
+	return all
+}
+
+// Run repairs what is queued until ctx ends, and then what is left, for at most the time
+// limit of one more request.
+func (q *Quorums) Run(ctx context.Context) {
+	for {
+		select {
+		case <-q.repairs.ready:
+			q.healAll(q.repairs.take(), time.Now().Add(q.router.Timeout()))
+			continue
+		case <-ctx.Done():
+		}
+		break
+	}
+	deadline := time.Now().Add(q.router.Timeout())
+	for left := q.repairs.take(); len(left) > 0 && time.Now().Before(deadline); left = q.repairs.take() {
+		q.healAll(left, deadline)
+	}
+}
+
+// healAll sends each replica what it lacks, and waits until all have answered
+// or failed: no more than one round is ever on its way.
+func (q *Quorums) healAll(all []repair, deadline time.Time) {
+	var wg sync.WaitGroup
+	queued := len(all)
+	now := time.Now()
+	all = slices.DeleteFunc(all, func(r repair) bool { return !now.Before(r.over()) })
+	q.Counters.RepairsDropped.Add(uint64(queued - len(all)))
+	for len(all) > 0 {
+		node, size := all[0].node, 0
+		var mine []wire.KeyedCell
+		until := deadline
+		rest := all[:0]
+		for _, r := range all {
+			if r.node != node || size > route.SoftFrameBytes {
+				rest = append(rest, r)
+				continue
+			}
+			mine = append(mine, r.cell)
+			until = route.Earlier(until, r.over())
+			size += len(r.cell.Key.Key) + len(r.cell.Cell.Bytes())
+		}
+		all = rest
+		wg.Add(1)
+		done := func(err error) {
+			q.healed(node, len(mine), err)
+			wg.Done()
+		}
+		if node == "" {
+			q.replica.Apply(&replica.ApplyBatch{Cells: mine, Done: done})
+			continue
+		}
+		q.peers.Call(node, peer.Bulk, wire.KindApply, wire.AppendApply(nil, mine), until,
+			func(r peer.Reply) { done(r.Err) })
+	}
+	wg.Wait()
+}
+
+// healed counts repairs. One that failed is found again by the next read.
+func (q *Quorums) healed(node string, n int, err error) {
+	if err == nil {
+		q.Counters.RepairsDone.Add(uint64(n))
+		return
+	}
+	q.Counters.RepairsFailed.Add(uint64(n))
+	if node == "" {
+		q.log.Warn("the local replica could not be repaired", "cells", n, "err", err)
+	}
+}

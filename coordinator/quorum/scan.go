@@ -1,0 +1,143 @@
+package quorum
+
+import (
+	"bytes"
+	"context"
+	"math/bits"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// scanLate is how long a page may take until another owner is asked for it.
+const scanLate = 200 * time.Millisecond
+
+// ScanNode reads a page of one node's scan.
+func (q *Quorums) ScanNode(ctx context.Context, node string, s wire.ScanRequest) (wire.Page, error) {
+	if node == q.router.Self() {
+		return q.replica.Scan(ctx, s)
+	}
+	answer := make(chan pageAnswer, 1)
+	q.peers.Call(node, peer.Bulk, wire.KindScan, wire.AppendScan(nil, s), q.router.Deadline(ctx, time.Now()), func(r peer.Reply) {
+		answer <- pageAnswer{body: bytes.Clone(r.Body), err: r.Err}
+	})
+	return (<-answer).page()
+}
+
+// ScanOwners reads one page of slots that have the same owners, from R of
+// them, or from all that answer soon.
+func (q *Quorums) ScanOwners(ctx context.Context, v *route.View, s wire.ScanRequest, all bool, deadline time.Time) ([]wire.Page, error) {
+	p := v.Ring.Lookup(s.First)
+	need := q.router.ReadQuorum(0, p.Width)
+	if route.QuorumLost(p, need) {
+		need = max(1, len(p.Owners)) // coming nodes cannot be scanned
+	}
+	d := scanDriver{q: q, deadline: deadline, request: s, poll: q.poll(v, p, need, "", nil)}
+	d.answers = make(chan pageAnswer, len(d.targets))
+	d.wide = true // fallbacks cannot be scanned either
+	d.tally.loose = slices.ContainsFunc(p.Groups, func(g ring.Group) bool { return len(g.Owners) < need })
+	if d.here() {
+		d.tally.ask(0)
+	}
+	for all && d.ask(time.Now(), patient{q.router}) {
+	}
+	d.advance(true, time.Now(), patient{q.router})
+	d.send()
+	if d.here() {
+		page, err := q.replica.Scan(ctx, s)
+		d.take(0, page, err)
+	}
+	if d.run(ctx, all); d.result != enough {
+		q.Counters.NoQuorum.Add(1)
+		return nil, &route.NoQuorumError{Op: "scan", Need: d.tally.need, Got: d.tally.got()}
+	}
+	return d.pages, nil
+}
+
+// scanFor returns a request to a node. One of the last release sends dead keys too.
+func (q *Quorums) scanFor(node string, s wire.ScanRequest) []byte {
+	if !q.peers.Speaks(node, wire.VersionLive) {
+		s.Live = 0
+	}
+	return wire.AppendScan(nil, s)
+}
+
+// scanDriver reads one page from R owners.
+type scanDriver struct {
+	poll
+	q        *Quorums
+	deadline time.Time
+	request  wire.ScanRequest
+	answers  chan pageAnswer
+	pages    []wire.Page
+}
+
+// pageAnswer is one owner's answer to a scan.
+type pageAnswer struct {
+	pos  int
+	body []byte
+	err  error
+}
+
+// page takes the answer apart.
+func (a pageAnswer) page() (wire.Page, error) {
+	if a.err != nil {
+		return wire.Page{}, a.err
+	}
+	return wire.DecodePage(a.body)
+}
+
+// patient is the outlook of a scan: a page takes longer than a read.
+type patient struct{ *route.Router }
+
+func (patient) HedgeDelay(string, uint8) time.Duration { return scanLate }
+
+// send sends the request to the owners that are to be asked now.
+func (d *scanDriver) send() {
+	for to := d.tally.unsent(); to != 0; to &= to - 1 {
+		pos := bits.TrailingZeros64(to)
+		d.q.peers.Call(d.targets[pos-1], peer.Bulk, wire.KindScan, d.q.scanFor(d.targets[pos-1], d.request), d.deadline, func(r peer.Reply) {
+			d.answers <- pageAnswer{pos, bytes.Clone(r.Body), r.Err}
+		})
+	}
+}
+
+func (d *scanDriver) take(pos int, page wire.Page, err error) {
+	if d.tally.answer(pos, err == nil); err == nil {
+		d.pages = append(d.pages, page)
+	}
+}
+
+// run waits for R pages, or, for a while, for those of all that were asked.
+func (d *scanDriver) run(ctx context.Context, all bool) {
+	soon := time.Time{}
+	if all {
+		soon = time.Now().Add(scanLate)
+	}
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		now := time.Now()
+		d.advance(true, now, patient{d.q.router})
+		next := d.look(now, d.deadline, d.deadline, patient{d.q.router})
+		d.send()
+		if d.result != pending {
+			next = route.Earlier(soon, d.deadline)
+		}
+		if !now.Before(next) || d.result != pending && d.tally.waiting() == 0 || ctx.Err() != nil {
+			return
+		}
+		timer.Reset(next.Sub(now))
+		select {
+		case a := <-d.answers:
+			page, err := a.page()
+			d.take(a.pos, page, err)
+		case <-timer.C:
+		case <-ctx.Done():
+		}
+	}
+}

@@ -1,0 +1,97 @@
+package quorum
+
+import (
+	"math/bits"
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// This file is about the nodes that stand in for owners (paper, section 4.6). A cell that a
+// fallback keeps is as good as an owner's copy, but if the fallback keeps none, an owner may
+// still have one.
+
+// standIns returns the nodes that may keep a write in place of owners of a preference's slots,
+// if the write needs so many copies. Normally these are the fallbacks alone.
+//
+// Coming nodes are among them in two cases:
+//   - Too few owners and fallbacks can be reached. This is a last resort: reads do not ask coming
+//     nodes, which may not have received all cells yet. So a read may miss the write if only one
+//     owner and a coming node have it.
+//   - The slot is bereft. Then reads ask coming nodes too, and see the write.
+func (q *Quorums) standIns(p *ring.Preference, need int) []string {
+	reading := q.router.ReadQuorum(0, p.Width)
+	if len(p.Coming) == 0 || !route.QuorumLost(p, reading) && q.router.CountReachable(need, p.Owners, p.Fallbacks()) >= need {
+		return p.Fallbacks()
+	}
+	return p.StandIns()
+}
+
+// answering returns the nodes that answer a read where the owners of a preference's slots
+// are too few: the fallbacks, or, where the slots are bereft, preferably the coming nodes.
+func (q *Quorums) answering(p *ring.Preference, need int) []string {
+	switch {
+	case !route.QuorumLost(p, need):
+		return p.Fallbacks()
+	case q.router.CountReachable(need, p.Owners, p.Coming) >= need:
+		return p.Coming
+	}
+	return p.StandIns()
+}
+
+// standIn prepares the reading of keys of which too few owners can be reached. If this node is
+// no owner, it is a stand-in itself, and what it keeps counts as an answer.
+func (d *readDriver) standIn(g *readGroup) {
+	if p := d.ring.Lookup(d.items[g.items[0]].key.Slot); route.QuorumLost(p, g.tally.need) && bits.OnesCount64(g.owners) == len(p.Owners) {
+		g.fallbacks, g.tally.must = d.q.answering(p, g.tally.need), g.owners
+	}
+	if !g.here() && d.keptHere(g) {
+		g.tally.admit(0)
+		g.tally.ask(0)
+		g.tally.answer(0, true)
+	}
+	g.widen(d.q.router)
+}
+
+// keptHere reads what the local replica holds of a group's cells, its own and
+// hints, and reports whether it could.
+func (d *readDriver) keptHere(g *readGroup) bool {
+	p := d.ring.Lookup(d.items[g.items[0]].key.Slot)
+	if p.Role(d.q.router.Self()) == ring.None {
+		return false
+	}
+	for _, n := range g.items {
+		it := &d.items[n]
+		own, err := d.q.replica.Get(it.key)
+		if err == nil {
+			it.kept, err = d.q.replica.Held(it.key)
+		}
+		if err != nil {
+			d.q.log.Warn("the local replica cannot be read", "err", err)
+			return false
+		}
+		it.local = own
+	}
+	return true
+}
+
+// ownersSay reports whether a present owner has answered: only owners can say that there is
+// no cell.
+func (g *readGroup) ownersSay() bool { return g.tally.good&g.owners != 0 }
+
+// conclusive reports whether a group's answers settle each of its items: an owner has
+// answered, or some node holds a cell.
+func (d *readDriver) conclusive(g *readGroup) bool {
+	if g.ownersSay() {
+		return true
+	}
+	for at, n := range g.items {
+		it := &d.items[n]
+		if it.local == nil && it.kept == nil &&
+			!slices.ContainsFunc(g.answers, func(l *readLeg) bool { return !l.same && l.got[at].Cell != nil }) {
+			return false
+		}
+	}
+	return true
+}

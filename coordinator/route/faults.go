@@ -1,0 +1,70 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Fault returns the reply to an error; it is the only such table. name prints an actor.
+// known is false for an error that only the log may tell.
+func Fault(err error, name func(version.Actor) string) (text string, known bool) {
+	var f command.Fault
+	var uncertain *UncertainError
+	var noQuorum *NoQuorumError
+	switch {
+	case errors.As(err, &f):
+		return string(f), true
+	case errors.As(err, &noQuorum):
+		return "NOQUORUM " + noQuorum.Error(), true
+	case errors.As(err, &uncertain):
+		return uncertainText(uncertain, name), true
+	case errors.Is(err, ErrBusy):
+		return "NOQUORUM " + err.Error(), true
+	case errors.Is(err, ErrLoading), errors.Is(err, ErrNotOwner):
+		return "LOADING " + err.Error(), true
+	case errors.Is(err, version.ErrBadContext):
+		return "BADCONTEXT " + err.Error(), true
+	case errors.Is(err, version.ErrNotInteger):
+		return string(command.ErrNotInteger), true
+	case errors.Is(err, version.ErrOverflow):
+		return string(command.ErrOverflow), true
+	case errors.Is(err, version.ErrTooManySiblings):
+		return "ERR " + err.Error(), true
+	case errors.Is(err, storage.ErrDiskFull), errors.Is(err, storage.ErrBatchTooLarge):
+		return "ERR nothing was stored: " + err.Error(), true
+	case errors.Is(err, peer.ErrTooLarge):
+		return "ERR " + peer.ErrTooLarge.Error(), true
+	case storage.IsDamagedRow(err):
+		return "ERR this node's copy of the key is damaged, and is replaced as soon as enough of the other owners answer: nothing was stored, try again", true
+	case errors.Is(err, replica.ErrClosed), errors.Is(err, storage.ErrClosed):
+		return "ERR this node is shutting down, nothing was stored: connect to another one", true
+	case errors.Is(err, panics.ErrContained):
+		return PanicReply(err), true
+	case errors.Is(err, storage.ErrFailed):
+		return "ERR this node's data directory failed, it serves nothing until it is started again: see its log", true
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return "NOQUORUM the request's time was up before enough owners answered", true
+	}
+	return "ERR this node could not carry out the command: see its log", false
+}
+
+// PanicReply answers a command that has panicked before anything of it was stored.
+func PanicReply(err error) string { return "ERR " + err.Error() + ": nothing was stored" }
+
+// uncertainText names the dot as people know it: by its node.
+func uncertainText(e *UncertainError, name func(version.Actor) string) string {
+	text := "UNCERTAIN " + e.Error()
+	if !e.Dot.IsZero() && !e.Lost {
+		text = strings.Replace(text, e.Dot.String(), fmt.Sprintf("(%s,%d)", name(e.Dot.Actor), e.Dot.Counter), 1)
+	}
+	return text
+}

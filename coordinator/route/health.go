@@ -1,0 +1,221 @@
+package route
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+const (
+	// probeEvery is how often a node that is passed over is asked whether its disk answers
+	// again, and how long it has to reply.
+	probeEvery = 250 * time.Millisecond
+	// FairWait is the least time that a call must have had before its timeout says anything
+	// about the node.
+	FairWait = MaxHedgeDelay
+)
+
+// health knows the nodes that can be called but cannot store, because their disk is full,
+// fails or hangs. They are passed over until they answer a probe: they are neither chosen
+// to run commands nor counted on for a copy. Nodes that cannot be called are not kept here:
+// Peers.Up tells of those.
+//
+// This node, "", is among them for probeEvery after its replica refused a
+// batch: then it tries again.
+type health struct {
+	ill chan struct{} // of one; a token means: somebody is newly passed over
+
+	mu    sync.Mutex                           // held to replace nodes
+	nodes atomic.Pointer[map[string]time.Time] // passed over → when to probe
+}
+
+func (h *health) init() {
+	h.ill = make(chan struct{}, 1)
+	h.nodes.Store(&map[string]time.Time{})
+}
+
+// passed reports whether the node is passed over. It never blocks.
+func (h *health) passed(node string) bool {
+	nodes := *h.nodes.Load()
+	if len(nodes) == 0 {
+		return false
+	}
+	until, ok := nodes[node]
+	return ok && (node != "" || time.Now().Before(until))
+}
+
+// count returns how many other nodes are passed over.
+func (h *health) count() (n int) {
+	for node := range *h.nodes.Load() {
+		if node != "" {
+			n++
+		}
+	}
+	return n
+}
+
+// change replaces the nodes by what edit makes of a copy of them.
+func (h *health) change(edit func(map[string]time.Time)) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	nodes := maps.Clone(*h.nodes.Load())
+	edit(nodes)
+	h.nodes.Store(&nodes)
+}
+
+// fail notes that a node could not store something, and reports whether that
+// is news.
+func (h *health) fail(node string, now time.Time) (news bool) {
+	if _, known := (*h.nodes.Load())[node]; known && node != "" {
+		return false
+	}
+	h.change(func(nodes map[string]time.Time) {
+		_, known := nodes[node]
+		nodes[node], news = now.Add(probeEvery), !known
+	})
+	select {
+	case h.ill <- struct{}{}:
+	default:
+	}
+	return news
+}
+
+// well notes that a node can store again.
+func (h *health) well(node string) {
+	h.change(func(nodes map[string]time.Time) { delete(nodes, node) })
+}
+
+// due returns the nodes that are to be probed now, and when to look again: the
+// zero time where nobody is passed over.
+func (h *health) due(now time.Time) (probe []string, next time.Time) {
+	h.change(func(nodes map[string]time.Time) {
+		for node, at := range nodes {
+			over := !at.After(now)
+			if node == "" && over {
+				delete(nodes, node)
+				continue
+			}
+			if over {
+				probe = append(probe, node)
+				at = now.Add(probeEvery)
+				nodes[node] = at
+			}
+			if next.IsZero() || at.Before(next) {
+				next = at
+			}
+		}
+	})
+	return probe, next
+}
+
+// PeerName returns the name by which this node asks a node: "" is this node.
+func (rt *Router) PeerName(node string) string {
+	if node == rt.opts.Self {
+		return ""
+	}
+	return node
+}
+
+// What the pure decisions ask (outlook, in cover.go).
+func (rt *Router) Congested(node string) bool { return rt.WriteWindow(node).hasQueue() }
+func (rt *Router) Progressing(node string, now time.Time) bool {
+	return rt.WriteWindow(node).stores(now)
+}
+func (rt *Router) HedgeDelay(node string, kind uint8) time.Duration {
+	e := rt.late.usual(node, kind)
+	return e.late()
+}
+
+// WriteWindow returns the flow of what clients of this node store at a node.
+func (rt *Router) WriteWindow(node string) *Window {
+	return rt.flows.of(rt.PeerName(node), wire.KindApply)
+}
+
+// Observe notes how long a peer took to answer a request, and what a failure says about its
+// disk. A request that was never sent says nothing, nor does a timeout while this process was paused.
+// A silent peer is down anyway.
+func (rt *Router) Observe(node string, kind uint8, sent time.Time, err error) {
+	if err != nil && (peer.NotSent(err) || errors.Is(err, peer.ErrTimeout) && rt.pausedSince(sent)) {
+		return
+	}
+	took := time.Since(sent)
+	rt.late.observe(node, kind, took)
+	if err != nil && kind != wire.KindRead && cannotStore(err, took) && rt.peers.Up(node) {
+		rt.Degrade(node, err)
+	}
+}
+
+func (rt *Router) pausedSince(t time.Time) bool {
+	return rt.opts.PausedSince != nil && rt.opts.PausedSince(t)
+}
+
+// cannotStore reports whether the failure of a request that stores something
+// says that its node cannot.
+func cannotStore(err error, took time.Duration) bool {
+	code := CodeOf(err)
+	return code == wire.CodeRefused || code == wire.CodeFailed || errors.Is(err, peer.ErrTimeout) && took >= FairWait
+}
+
+func (rt *Router) Degrade(node string, why error) {
+	if rt.health.fail(node, time.Now()) && node != "" {
+		rt.Counters.TimesDegraded.Add(1)
+		rt.log.Warn("a node cannot store and is passed over until it answers a probe", "node", node, "err", why)
+	}
+}
+
+// Run asks the nodes that are passed over whether their disks answer again,
+// until ctx ends.
+func (rt *Router) Run(ctx context.Context) {
+	timer := time.NewTimer(time.Hour)
+	defer timer.Stop()
+	for {
+		next := rt.probeDue(time.Now())
+		if next.IsZero() {
+			timer.Stop()
+		} else {
+			timer.Reset(time.Until(next))
+		}
+		select {
+		case <-timer.C:
+		case <-rt.health.ill:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (rt *Router) probeDue(now time.Time) (next time.Time) {
+	nodes, next := rt.health.due(now)
+	for _, node := range nodes {
+		if !rt.peers.Up(node) { // probed when it is back; forgotten if it is no member
+			if _, member := rt.Ring().Member(node); !member {
+				rt.health.well(node)
+			}
+			continue
+		}
+		rt.peers.Call(node, peer.Foreground, wire.KindProbe, nil, now.Add(probeEvery), func(r peer.Reply) {
+			if r.Err == nil {
+				rt.health.well(node)
+				rt.log.Info("a node that was passed over can store again", "node", node)
+			}
+		})
+	}
+	return next
+}
+
+// IsDegraded reports whether a node is degraded; "" is this node. It never blocks.
+func (rt *Router) IsDegraded(node string) bool { return rt.health.passed(node) }
+
+// DegradedPeers returns how many other nodes are degraded.
+func (rt *Router) DegradedPeers() int { return rt.health.count() }
+
+// AppendHedgeDelays appends to dst the HedgeDelay of each of nodes.
+func (rt *Router) AppendHedgeDelays(dst []time.Duration, kind uint8, nodes ...string) []time.Duration {
+	return rt.late.lateEach(dst, kind, nodes...)
+}

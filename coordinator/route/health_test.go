@@ -1,0 +1,89 @@
+package route
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// health behaves like a model: a node is passed over from its failure until it is well
+// again, and probed about every probeEvery.
+func TestHealth(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var h health
+		h.init()
+		now := time.Now()
+		failed := map[string]bool{}
+		probed := map[string]time.Time{}
+		for range rapid.IntRange(1, 40).Draw(t, "steps") {
+			node := fmt.Sprint("n", rapid.IntRange(1, 3).Draw(t, "node"))
+			switch rapid.IntRange(0, 2).Draw(t, "what") {
+			case 0:
+				if news := h.fail(node, now); news == failed[node] {
+					t.Fatalf("%s failed, news: %v", node, news)
+				}
+				if !failed[node] {
+					failed[node], probed[node] = true, now
+				}
+			case 1:
+				h.well(node)
+				delete(failed, node)
+			default:
+				now = now.Add(time.Duration(rapid.Int64Range(0, int64(probeEvery)).Draw(t, "later")))
+				nodes, next := h.due(now)
+				for _, n := range nodes {
+					if !failed[n] || now.Sub(probed[n]) < probeEvery {
+						t.Fatalf("%s is probed after %v", n, now.Sub(probed[n]))
+					}
+					probed[n] = now
+				}
+				if next.IsZero() != (len(failed) == 0) || next.Sub(now) > probeEvery {
+					t.Fatalf("next after %v, %v failed", next.Sub(now), failed)
+				}
+				for n := range failed {
+					if now.Sub(probed[n]) >= probeEvery {
+						t.Fatalf("%s was not probed for %v", n, now.Sub(probed[n]))
+					}
+				}
+			}
+			for i := range 4 {
+				if n := fmt.Sprint("n", i); h.passed(n) != failed[n] {
+					t.Fatalf("%s: passed over %v", n, h.passed(n))
+				}
+			}
+			if h.count() != len(failed) {
+				t.Fatal(h.count(), failed)
+			}
+		}
+	})
+}
+
+// What says that a node cannot store, and what does not.
+func TestCannotStore(t *testing.T) {
+	code := func(c peer.Code) error { return &peer.RemoteError{Code: c} }
+	for _, c := range []struct {
+		err  error
+		took time.Duration
+		want bool
+	}{
+		{peer.ErrTimeout, FairWait, true},
+		{peer.ErrTimeout, FairWait - 1, false}, // it was not given the time
+		{peer.ErrLost, time.Second, false},
+		{code(wire.CodeFailed), 0, true},
+		{code(wire.CodeRefused), 0, true},
+		{code(wire.CodeOverloaded), 0, false},
+		{code(wire.CodeStale), 0, false},
+		{code(wire.CodeHintsFull), 0, false},
+		{code(wire.CodeClosed), 0, false},
+		{code(wire.CodeLoading), 0, false},
+	} {
+		if got := cannotStore(c.err, c.took); got != c.want {
+			t.Errorf("%v after %v: %v", c.err, c.took, got)
+		}
+	}
+}

@@ -1,0 +1,124 @@
+package route
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file lets an owner that runs a command for another node, its sender, reach further owners
+// through that sender.
+//
+// A client's commands all go to one node, but that node may have a SET run by one owner and the DEL
+// after it by another. If the network is cut between these two owners, each of them would make up its
+// quorum with fallbacks on its own side, and the DEL would not see the SET. The client's node reaches
+// both sides. So each owner sends through it what it cannot send directly. Then both quorums consist
+// of owners, and two such quorums always have an owner in common. No node has to remember anything.
+//
+// A request goes through the sender
+//   - if the connection to its owner is down, although the gossip believes that owner to be alive;
+//   - once more, if the owner is late, or the connection breaks.
+//
+// Fallbacks take the place of an owner only if that does not help either.
+
+// maxThrough is how many requests of other nodes this node passes on at the same time. It refuses
+// further ones, and then fallbacks take the owners' places.
+const maxThrough = 4096
+
+// CanProxy reports whether a request to node can go through sender.
+func (rt *Router) CanProxy(sender, node string) bool {
+	if sender == "" || sender == node || !rt.peers.Up(sender) {
+		return false
+	}
+	if cut, _ := rt.cut.Load(sender); cut != nil && slices.Contains(cut.([]string), node) {
+		return false
+	}
+	v := rt.View()
+	return v.IsAlive(node)
+}
+
+// NoteUnreachable notes what a node that passes commands on says of owners that it cannot reach.
+func (rt *Router) NoteUnreachable(sender string, cut []string) {
+	if len(cut) > 0 {
+		rt.cut.Store(sender, slices.Clone(cut))
+	} else if _, noted := rt.cut.Load(sender); noted {
+		rt.cut.Delete(sender)
+	}
+}
+
+// AppendProxied appends to dst those of nodes that only sender may reach. dst already has those that
+// can be called directly.
+func (rt *Router) AppendProxied(dst []string, sender string, nodes []string) []string {
+	if sender == "" || len(dst) == len(nodes) {
+		return dst
+	}
+	for _, n := range nodes {
+		if len(dst) < MaxOwners-1 && !slices.Contains(dst, n) && rt.CanProxy(sender, n) {
+			dst = append(dst, n)
+		}
+	}
+	return dst
+}
+
+// CallProxied is Peers.Call through sender, which passes the request on and returns the answer.
+//
+//	request  bytes node, kind 1, left, body
+//
+// left is how many µs after it was sent the request may still be passed on. It keeps cells from being
+// sent after they have become too old (invariant: no resurrection).
+func (rt *Router) CallProxied(sender, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
+	out := codec.AppendBytes(make([]byte, 0, len(to)+len(body)+16), []byte(to))
+	out = binary.AppendUvarint(append(out, kind), uint64(max(0, time.Until(deadline).Microseconds())))
+	rt.peers.Call(sender, peer.Foreground, wire.KindProxy, append(out, body...), deadline, done)
+}
+
+// detour is a request that is to be passed on.
+type detour struct {
+	to   string
+	kind uint8
+	left time.Duration
+	body []byte
+}
+
+func decodeThrough(b []byte) (r detour, ok bool) {
+	d := codec.Read(b)
+	r.to, r.kind = string(d.Bytes()), d.Byte()
+	r.left = time.Duration(min(d.Uint(), uint64(MaxTimeLeft.Microseconds()))) * time.Microsecond
+	r.body = d.Rest
+	return r, !d.Bad && (r.kind == wire.KindRead || r.kind == wire.KindApply)
+}
+
+// ServeProxy sends the request in a wire.KindProxy message to its target, and returns the answer.
+// It never blocks.
+func (rt *Router) ServeProxy(body []byte, sent version.Timestamp, from Answerer) {
+	now := time.Now() // before Age: if this process is frozen in between, the request is too old to be passed on
+	r, ok := decodeThrough(body)
+	switch {
+	case !ok:
+		from.Fail(wire.CodeMalformed, "a request that is to be passed on cannot be read")
+		return
+	case r.to == rt.opts.Self || !rt.peers.Up(r.to):
+		from.Fail(wire.CodeNoAnswer, r.to+" cannot be reached from here either")
+		return
+	case rt.through.Add(1) > maxThrough:
+		rt.through.Add(-1)
+		from.Fail(wire.CodeNoAnswer, "this node passes on too many requests already")
+		return
+	}
+	rt.peers.Call(r.to, peer.Foreground, r.kind, r.body, now.Add(r.left-rt.replica.Age(sent)), func(reply peer.Reply) {
+		rt.through.Add(-1)
+		switch err := reply.Err.(type) {
+		case nil:
+			from.Reply(reply.Body)
+		case *peer.RemoteError:
+			from.Fail(err.Code, err.Text)
+		default:
+			from.Fail(wire.CodeNoAnswer, r.to+": "+err.Error())
+		}
+	})
+}

@@ -1,0 +1,40 @@
+package route
+
+import (
+	"testing"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+func FuzzPassOn(f *testing.F) {
+	f.Add([]byte("\x02n2\x01\x05"))
+	f.Fuzz(func(t *testing.T, body []byte) {
+		if r, ok := decodeThrough(body); ok && (r.left < 0 || len(r.body) > len(body)) {
+			t.Errorf("%+v", r)
+		}
+	})
+}
+
+// reachable are peers that are all up, and must not be called.
+type reachable struct{ Peers }
+
+func (reachable) Up(string) bool { return true }
+
+// failure records the code with which a request is failed.
+type failure struct {
+	Answerer
+	code peer.Code
+}
+
+func (f *failure) Fail(code peer.Code, _ string) { f.code = code }
+
+func TestProxyRefusesBeyondItsLimit(t *testing.T) {
+	rt := New(Options{Self: "n1"}, nil, reachable{}, nil)
+	rt.through.Store(maxThrough)
+	var answer failure
+	rt.ServeProxy([]byte{2, 'n', '3', wire.KindApply, 100}, 0, &answer)
+	if answer.code != wire.CodeNoAnswer || rt.through.Load() != maxThrough {
+		t.Errorf("code %d, with %d requests under way", answer.code, rt.through.Load())
+	}
+}

@@ -1,0 +1,93 @@
+package route
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// RefuseUnowned fails a request for cells of slots that this node is no present owner of, and
+// reports whether it did; the replica answers all others. A node that knows an older ring
+// may ask for cells that this one has lost since, or has not received yet, and would
+// believe that they do not exist. Reads without values are let through: they count for no
+// quorum, and show what a pending owner holds. So are reads that ask a stand-in: they do not
+// take its "absent" for an answer. It never blocks.
+func (rt *Router) RefuseUnowned(kind uint8, body []byte, from Answerer) bool {
+	r := rt.Ring()
+	if r == nil {
+		from.Fail(wire.CodeLoading, ErrLoading.Error())
+		return true
+	}
+	if rt.allMine.of(r, rt.opts.Self) || rt.answersFor(r, kind, body) {
+		return false
+	}
+	from.Fail(wire.CodeNotOwner, "this node is not a present owner of all the slots it was asked about")
+	return true
+}
+
+// answersFor reports whether this node is a present owner of all slots that a request is
+// about. A malformed request is left to the replica.
+func (rt *Router) answersFor(r *ring.Ring, kind uint8, body []byte) bool {
+	switch kind {
+	case wire.KindRead:
+		asks, stripped, err := wire.DecodeRead(body)
+		return err != nil || stripped || wire.StandsIn(body) || !slices.ContainsFunc(asks, func(a wire.Ask) bool {
+			return !slices.Contains(r.Lookup(a.Key.Slot).Owners, rt.opts.Self)
+		})
+	case wire.KindScan:
+		s, err := wire.DecodeScan(body)
+		return err != nil || s.Of != wire.ScanOwned || ownsAll(r, rt.opts.Self, s.First, s.Last)
+	case wire.KindRows:
+		first, last, _, err := wire.DecodeRowsRequest(body)
+		return err != nil || ownsAll(r, rt.opts.Self, first, last)
+	default:
+		n, err := wire.DecodeCount(body)
+		return err != nil || !slices.ContainsFunc(n.Ranges, func(s wire.SlotRange) bool {
+			return !ownsAll(r, rt.opts.Self, s.First, s.Last)
+		})
+	}
+}
+
+// ownsAll reports whether a node is a present owner of all slots of a range.
+func ownsAll(r *ring.Ring, node string, first, last uint16) bool {
+	var owned *ring.Preference
+	for slot := int(first); slot <= int(last); slot++ {
+		p := r.Lookup(uint16(slot))
+		if p == owned {
+			continue
+		}
+		if !slices.Contains(p.Owners, node) {
+			return false
+		}
+		owned = p
+	}
+	return true
+}
+
+// everything remembers whether a node is a present owner of every slot of the
+// latest ring: in a cluster of N nodes that settles all requests at once.
+type everything struct{ known atomic.Pointer[ownership] }
+
+type ownership struct {
+	ring *ring.Ring
+	all  bool
+}
+
+func (e *everything) of(r *ring.Ring, node string) bool {
+	k := e.known.Load()
+	if k == nil || k.ring != r {
+		k = &ownership{r, ownsAll(r, node, 0, ring.Slots-1)}
+		e.known.Store(k)
+	}
+	return k.all
+}
+
+// Answerer is the part of a *peer.Request that answers it.
+type Answerer interface {
+	Reply(body []byte)
+	Fail(code peer.Code, text string)
+	Delayed(why peer.Delay)
+}

@@ -1,0 +1,60 @@
+package route
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// RelayRead is Relay for a body that stays valid. If the owner does not answer in time, itself is called, which
+// has this node answer.
+func (rt *Router) RelayRead(asker string, body []byte, from Answerer, itself func()) bool {
+	owner := rt.ownerFor(asker, body)
+	if owner == "" {
+		return false
+	}
+	within := rt.opts.Timeout / relayShare
+	late := time.AfterFunc(within, itself) // a call may take longer than its deadline
+	rt.peers.Call(owner, peer.Foreground, wire.KindRead, wire.AskingOwner(body), time.Now().Add(within), func(r peer.Reply) {
+		switch inTime := late.Stop(); {
+		case !inTime:
+		case r.Err != nil:
+			itself()
+		default:
+			from.Reply(r.Body)
+		}
+	})
+	return true
+}
+
+// relayShare: the owner has to answer within this part of a request's time limit, here an eighth.
+const relayShare = 8
+
+// ownerFor returns an owner that can answer a read in this node's place, "" if there is none. Each fallback
+// chooses another owner, so that a node that asks several fallbacks gets the answers of several owners.
+func (rt *Router) ownerFor(asker string, body []byte) string {
+	v := rt.View()
+	asks, _, err := wire.DecodeRead(body)
+	if v.Ring == nil || err != nil || len(asks) == 0 {
+		return ""
+	}
+	for i := range asks {
+		if digest, _, known := rt.replica.Digest(asks[i].Key); !known || digest != 0 {
+			return "" // what is kept here may be newer than what the owner has
+		}
+	}
+	p := v.Ring.Lookup(asks[0].Key.Slot) // the others have the same owners
+	if p.Role(rt.opts.Self) != ring.Fallback || QuorumLost(p, rt.ReadQuorum(0, p.Width)) {
+		return ""
+	}
+	owners := slices.DeleteFunc(slices.Clone(p.Owners), func(o string) bool {
+		return rt.HealthIn(&v, o, []string{asker}) <= Degraded
+	})
+	if len(owners) == 0 {
+		return ""
+	}
+	return owners[slices.Index(p.Fallbacks(), rt.opts.Self)%len(owners)]
+}

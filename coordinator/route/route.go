@@ -1,0 +1,216 @@
+package route
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// The owner that is asked first changes slowly, so that noise does not scatter one key's
+// writes over several actors.
+const (
+	reviewEvery = 50 * time.Millisecond // between two looks at how fast they are
+	settleFor   = time.Second           // how long another has to be faster
+	clearlyBy   = 2                     // how many times faster
+)
+
+// Route returns the node that should run a command on a key of the slot; "" is this node.
+// Reads and blind writes stay here if this node is a present owner, and go to the owner
+// that has been answering fastest if not. A read-modify-write goes to the first present
+// owner that can be reached. Where no owner can be reached, the first of the preference's
+// StandIns that can be reached stands in. Route fails with *NoQuorumError where there is
+// nobody, and with ErrLoading.
+func (rt *Router) Route(slot uint16, class command.Class) (node string, err error) {
+	node, _, err = rt.RouteAround(slot, class, nil)
+	return node, err
+}
+
+// RouteAround is Route among the nodes that are not in tried, and says whether the
+// node stands in.
+func (rt *Router) RouteAround(slot uint16, class command.Class, tried []string) (node string, standIn bool, err error) {
+	v := rt.View()
+	if v.Ring == nil {
+		return "", false, ErrLoading
+	}
+	if class != command.Reading && rt.replica.DamagedIn(slot) {
+		others := append(slices.Clone(tried), "") // another owner mints, if there is one
+		if node, standIn, err = rt.choose(&v, v.Ring.Lookup(slot), class, others); err == nil {
+			return node, standIn, nil
+		}
+	}
+	node, standIn, err = rt.choose(&v, v.Ring.Lookup(slot), class, tried)
+	if err != nil {
+		rt.Counters.NoQuorum.Add(1)
+	}
+	return node, standIn, err
+}
+
+func (rt *Router) choose(v *View, p *ring.Preference, class command.Class, tried []string) (node string, standIn bool, err error) {
+	owners := p.Owners
+	if class != command.RMW {
+		if slices.Contains(owners, rt.opts.Self) && rt.HealthIn(v, rt.opts.Self, tried) > Degraded {
+			return "", false, nil
+		}
+		owners = rt.RankedOwners(v.Ring, p)
+	}
+	node, standIn, ok := lead(p, owners, func(n string) Health { return rt.HealthIn(v, n, tried) })
+	if !ok {
+		return "", false, &NoQuorumError{Op: "route", Need: 1}
+	}
+	return rt.PeerName(node), standIn, nil
+}
+
+// MayStandIn reports whether this node, which is no present owner, may carry out a write.
+// told says that the node that passed the write on wants that.
+func (rt *Router) MayStandIn(v *View, p *ring.Preference, told bool) bool {
+	return p.Role(rt.opts.Self) != ring.None && (told || !rt.ownerReachable(v, p))
+}
+
+// IsAlive reports whether the gossip believes the node to be alive.
+func (v *View) IsAlive(node string) bool {
+	return v.Alive == nil || v.Alive[node]
+}
+
+// AppendReachable appends to dst those of nodes that can be called. Nodes that the gossip
+// believes to be dead, or that are passed over, come last. One place in a tally is left for
+// this node.
+func (rt *Router) AppendReachable(dst []string, v *View, nodes []string) []string {
+	last := 0
+	for _, n := range nodes {
+		if !rt.peers.Up(n) || len(dst) == MaxOwners-1 {
+			continue
+		}
+		if v.IsAlive(n) && !rt.IsDegraded(n) {
+			dst = slices.Insert(dst, len(dst)-last, n)
+			continue
+		}
+		dst = append(dst, n)
+		last++
+	}
+	return dst
+}
+
+// chooser keeps, for each set of owners, the order in which this node asks
+// the others.
+type chooser struct {
+	mu   sync.Mutex
+	ring *ring.Ring // whose Sets these are
+	sets map[int]*ranking
+}
+
+// RankedOwners returns the present owners of p without this node, in the order in which to ask
+// them. The slice is not to be changed.
+func (rt *Router) RankedOwners(r *ring.Ring, p *ring.Preference) []string {
+	now, h := time.Now(), &rt.chooser
+	h.mu.Lock()
+	if h.ring != r {
+		h.ring, h.sets = r, make(map[int]*ranking)
+	}
+	k := h.sets[p.Set]
+	if k == nil {
+		k = newRanking(p.Owners, rt.opts.Self)
+		h.sets[p.Set] = k
+	}
+	due := len(k.order) > 1 && now.Sub(k.reviewed) >= reviewEvery
+	if due {
+		k.reviewed = now
+	}
+	order := k.order
+	h.mu.Unlock()
+	if !due {
+		return order
+	}
+	kind := wire.KindExec // what this node asks of them, if it is no owner
+	if slices.Contains(p.Owners, rt.opts.Self) {
+		kind = wire.KindRead
+	}
+	usual := make([]time.Duration, len(order))
+	for i, n := range order {
+		usual[i] = rt.late.usual(n, kind).mean
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	k.review(order, usual, now)
+	return k.order
+}
+
+// ranking is the order of one set's owners. order is replaced, never changed.
+type ranking struct {
+	order    []string
+	since    []time.Time // since when order[i+1] has been clearly faster than order[i]
+	reviewed time.Time
+}
+
+// newRanking starts with the order of the list, from self's place on, so that
+// the nodes of a cluster begin by asking different ones.
+func newRanking(owners []string, self string) *ranking {
+	at := slices.Index(owners, self) + 1
+	k := &ranking{order: make([]string, 0, len(owners))}
+	for i := range owners {
+		if o := owners[(at+i)%len(owners)]; o != self {
+			k.order = append(k.order, o)
+		}
+	}
+	k.since = make([]time.Time, len(k.order))
+	return k
+}
+
+// review moves a node one place forward if it has been clearly faster than the one before
+// it for a while. usual is how long each node in order usually takes, 0 where unknown.
+func (k *ranking) review(order []string, usual []time.Duration, now time.Time) {
+	if !slices.Equal(order, k.order) {
+		return // another review has come in between
+	}
+	for i := range len(order) - 1 {
+		switch a, b := usual[i], usual[i+1]; {
+		case a == 0 || b == 0 || b*clearlyBy >= a:
+			k.since[i] = time.Time{}
+		case k.since[i].IsZero():
+			k.since[i] = now
+		case now.Sub(k.since[i]) >= settleFor:
+			k.order = slices.Clone(order)
+			k.order[i], k.order[i+1] = order[i+1], order[i]
+			clear(k.since)
+			return
+		}
+	}
+}
+
+// QuorumLost reports whether a slot has lost so many owners for good, because they were removed or lost
+// their disks, that the remaining ones are no quorum even if all of them answer. Then coming
+// nodes vote in place of the lost owners, and every remaining owner has to answer a read. So a read
+// sees what was acknowledged before the loss, if a copy is left, and also what was written after it.
+func QuorumLost(p *ring.Preference, need int) bool { return p.Groups == nil && len(p.Owners) < need }
+
+// NeedsStandIn reports whether node is to run a command as a stand-in.
+func (rt *Router) NeedsStandIn(v *View, slot uint16, node string) bool {
+	if v.Ring == nil {
+		return false
+	}
+	p := v.Ring.Lookup(slot)
+	return !slices.Contains(p.Owners, node) && !rt.ownerReachable(v, p)
+}
+
+// Owns reports whether this node is a present owner of a slot.
+func (rt *Router) Owns(slot uint16) bool {
+	r := rt.Ring()
+	return r != nil && slices.Contains(r.Lookup(slot).Owners, rt.opts.Self)
+}
+
+// Side returns this node's place among those that may add entries to a stream in a slot: 0 for the one that does as long as
+// nothing fails. So nodes that cannot reach each other make different ids.
+func (rt *Router) Side(slot uint16) int {
+	v := rt.View()
+	if v.Ring == nil {
+		return 0
+	}
+	p := v.Ring.Lookup(slot)
+	if at := slices.Index(p.Owners, rt.opts.Self); at >= 0 {
+		return at
+	}
+	return len(p.Owners) + max(0, slices.Index(p.StandIns(), rt.opts.Self))
+}

@@ -1,0 +1,136 @@
+package route
+
+import (
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// Peers are the other nodes, as peer.Peers reaches them. The coordinator
+// never calls its own node.
+type Peers interface {
+	// Call sends a request and returns at once. done is called exactly once, must not
+	// block, and may use the reply's body only until it returns.
+	Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply))
+	// Up reports whether a call has a chance now. It never blocks.
+	Up(name string) bool
+	// Speaks reports whether a peer understands what a version brought.
+	Speaks(name string, v peer.Version) bool
+}
+
+// View is the cluster as this node knows it: immutable.
+type View struct {
+	Ring *ring.Ring // nil: not known yet
+	// Alive tells which members the gossip believes to be alive; nil: all. It only puts the
+	// others last: whether a peer can be asked is for Peers.Up to say.
+	Alive map[string]bool
+}
+
+// Views gives the current View: one atomic load.
+type Views interface{ View() View }
+
+// Defaults of Options.
+const (
+	DefaultTimeout = 500 * time.Millisecond
+	DefaultQuorum  = 2 // R and W
+)
+
+// SoftFrameBytes is the size at which a request, or a batch of cells, continues in another
+// frame. It is far below any transport's limit, and far above what one pipeline needs.
+const SoftFrameBytes = 1 << 20
+
+// MaxOwners is the most nodes that one request can involve: owners, pending owners and
+// fallbacks. The N of a cluster is far below it.
+const MaxOwners = 64
+
+// Options configure a Router.
+type Options struct {
+	Self    string        // this node's name
+	R, W    int           // quorums of requests that set none; 0: DefaultQuorum
+	Timeout time.Duration // one request's time limit; 0: DefaultTimeout
+	// PausedSince reports whether this process was paused between a moment and now; nil: never.
+	PausedSince func(time.Time) bool
+	Logger      *slog.Logger // nil: discard
+}
+
+// Counters count a Router's events since New.
+type Counters struct {
+	NoQuorum      atomic.Uint64 // commands for which no node could be found
+	TimesDegraded atomic.Uint64 // how often a peer became degraded
+}
+
+// Router is what this node knows about reaching the others: which node runs a command, how healthy
+// and how fast each peer is, and how much work it may be given. Its methods may be called from any
+// goroutine.
+type Router struct {
+	Counters Counters
+
+	opts    Options
+	log     *slog.Logger
+	replica *replica.Replica
+	peers   Peers
+	views   Views
+
+	chooser    chooser
+	late       lateness
+	health     health
+	flows      flows
+	shortSince atomic.Int64 // when requests first met too few nodes, Unix ns; 0: the last one met enough
+	allMine    everything
+	through    atomic.Int64 // requests that this node is proxying
+	cut        sync.Map     // what NoteUnreachable has noted, by origin: []string
+}
+
+// New returns the router of the node that has the replica r.
+func New(opts Options, r *replica.Replica, peers Peers, views Views) *Router {
+	if opts.R <= 0 {
+		opts.R = DefaultQuorum
+	}
+	if opts.W <= 0 {
+		opts.W = DefaultQuorum
+	}
+	if opts.Timeout <= 0 {
+		opts.Timeout = DefaultTimeout
+	}
+	if opts.Logger == nil {
+		opts.Logger = slog.New(slog.DiscardHandler)
+	}
+	rt := &Router{opts: opts, log: opts.Logger, replica: r, peers: peers, views: views}
+	rt.health.init()
+	rt.flows.init(opts.Timeout)
+	return rt
+}
+
+// Self returns this node's name.
+func (rt *Router) Self() string { return rt.opts.Self }
+
+// Timeout returns the time limit of one request.
+func (rt *Router) Timeout() time.Duration { return rt.opts.Timeout }
+
+// Peers returns the connections to the other nodes.
+func (rt *Router) Peers() Peers { return rt.peers }
+
+// View returns the cluster as this node knows it now.
+func (rt *Router) View() View { return rt.views.View() }
+
+// Ring returns the current ring; nil: it is not known yet.
+func (rt *Router) Ring() *ring.Ring { return rt.views.View().Ring }
+
+// ReadQuorum returns the R of a request that asks for so many answers (0: this node's R), capped
+// by the width of its preference list.
+func (rt *Router) ReadQuorum(asked, width int) int { return quorumSize(asked, rt.opts.R, width) }
+
+// WriteQuorum is ReadQuorum for W.
+func (rt *Router) WriteQuorum(asked, width int) int { return quorumSize(asked, rt.opts.W, width) }
+
+func quorumSize(asked, own, width int) int {
+	if asked <= 0 {
+		asked = own
+	}
+	return max(1, min(asked, width))
+}

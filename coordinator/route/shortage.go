@@ -1,0 +1,150 @@
+package route
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/ring"
+)
+
+// ShortageError says that commands on some slots are answered NOQUORUM now,
+// because too few nodes can be reached, or can store.
+type ShortageError struct {
+	Slots     int      // how many slots these are
+	Op        string   // "read" or "write"
+	Need, Can int      // nodes needed for it, and those that could take part: the fewest of any slot
+	Away      []string // members that cannot be reached
+	Full      []string // members that can be reached, and could not store lately
+	Coming    []string // members that have yet to get the data of these slots
+	Passes    bool     // it is over when Coming have the data: nobody has to do anything
+
+	In map[ring.Range]bool // the ranges of these slots, and whether reads have no quorum there either
+}
+
+// Error says who is missing, and for what.
+func (e *ShortageError) Error() string {
+	where := "every key"
+	if e.Slots < ring.Slots {
+		where = fmt.Sprintf("the keys of %d of %d slots", e.Slots, ring.Slots)
+	}
+	var why []string
+	if len(e.Away) > 0 {
+		why = append(why, strings.Join(e.Away, ", ")+" cannot be reached")
+	}
+	if len(e.Full) > 0 {
+		why = append(why, strings.Join(e.Full, ", ")+" cannot store")
+	}
+	if len(e.Coming) > 0 {
+		why = append(why, strings.Join(e.Coming, ", ")+" cannot be read yet")
+	}
+	short := fmt.Sprintf("for %s, %d of the %d nodes are left that a %s needs", where, e.Can, e.Need, e.Op)
+	if len(why) == 0 {
+		return short
+	}
+	return strings.Join(why, ", ") + ": " + short
+}
+
+// Shortage returns a *ShortageError where this node could not serve every key now,
+// ErrLoading before it knows the ring, else nil. It asks no other node, and goes by what
+// this one knows of them.
+func (rt *Router) Shortage() error {
+	v := rt.View()
+	if v.Ring == nil {
+		return ErrLoading
+	}
+	all := standings{of: map[string]Health{}, leaving: map[string]bool{}}
+	e := ShortageError{Passes: v.Ring.Changing(), In: map[ring.Range]bool{}}
+	for _, m := range v.Ring.Members() {
+		s := rt.HealthIn(&v, m.Name, nil)
+		all.add(m.Name, s, m.Leaving)
+		switch s {
+		case Unreachable:
+			e.Away = append(e.Away, m.Name)
+		case Degraded:
+			e.Full = append(e.Full, m.Name)
+		}
+	}
+	for _, s := range v.Ring.Ranges() {
+		op, need, can, lost := all.short(s.Preference, rt.opts.R, rt.opts.W)
+		if op == "" {
+			continue
+		}
+		e.In[s.Range] = lost
+		e.Slots += s.Range.Len()
+		for _, n := range slices.Concat(s.Preference.Owners, s.Preference.Coming) {
+			e.Passes = e.Passes && all.of[n] > Degraded
+		}
+		for _, n := range s.Preference.Coming {
+			if op != "write" && all.of[n] != Unreachable && !slices.Contains(e.Coming, n) {
+				e.Coming = append(e.Coming, n)
+			}
+		}
+		if e.Op == "" || can < e.Can {
+			e.Op, e.Need, e.Can = op, need, can
+		}
+	}
+	if e.Slots == 0 {
+		return nil
+	}
+	slices.Sort(e.Coming)
+	return &e
+}
+
+// standings are how this node stands with all members.
+type standings struct {
+	of           map[string]Health
+	leaving      map[string]bool
+	reach, store int // members that stay and can be reached, or can store
+}
+
+func (a *standings) add(member string, s Health, leaves bool) {
+	a.of[member], a.leaving[member] = s, leaves
+	if s != Unreachable && !leaves {
+		a.reach++
+	}
+	if s > Degraded && !leaves {
+		a.store++
+	}
+}
+
+// short returns the operation that has no quorum in a preference's slots, "" if all have one, and
+// whether reads have none. Fallbacks, which are all other members that stay, count in place of
+// owners that are away, but only an owner can say that there is no such key.
+func (a *standings) short(p *ring.Preference, r, w int) (op string, need, can int, lost bool) {
+	owners, reach, coming, store := 0, a.reach, 0, a.store
+	for _, n := range p.Owners {
+		if a.of[n] != Unreachable {
+			owners++
+		}
+		if a.of[n] != Unreachable && a.leaving[n] {
+			reach++
+		}
+		if a.of[n] > Degraded && a.leaving[n] {
+			store++
+		}
+	}
+	for _, n := range p.Coming { // they may lack cells that exist
+		if a.of[n] == Unreachable {
+			continue
+		}
+		coming++
+		if !a.leaving[n] {
+			reach--
+		}
+	}
+	if need = quorumSize(0, r, p.Width); QuorumLost(p, need) && owners == len(p.Owners) {
+		reach += coming
+	}
+	lost = reach < need || owners == 0
+	if writes := quorumSize(0, w, p.Width); store < writes {
+		return "write", writes, store, lost
+	}
+	if reach < need {
+		return "read", need, reach, lost
+	}
+	if owners == 0 {
+		return "read of a new key", 1, 0, lost
+	}
+	return "", 0, 0, false
+}
