@@ -123,7 +123,7 @@ func (p *Pipeline) plan(cmd *forward.Command, now int64) error {
 		calls[i].StandIn = cmd.StandIn
 	}
 	if n == 1 {
-		calls[0].Origin, calls[0].MayDefer, calls[0].MayChunk = cmd.Held, cmd.MayDefer, cmd.MayChunk
+		calls[0].Origin, calls[0].MayDefer, calls[0].MayChunk = cmd.OriginState, cmd.MayDefer, cmd.MayChunk
 	}
 	return err
 }

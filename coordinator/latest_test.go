@@ -150,7 +150,7 @@ func TestLastTransactionWins(t *testing.T) {
 				writes := make([]quorum.Write, len(keys))
 				for i, name := range keys {
 					writes[i] = put(name, n.name)
-					writes[i].Together, writes[i].CheckFirst, writes[i].Latest = true, reads[i], !reads[i]
+					writes[i].InTxn, writes[i].ReadFirst, writes[i].Restamp = true, reads[i], !reads[i]
 				}
 				all.Go(func() {
 					n.write(writes...)

@@ -32,7 +32,7 @@ func TestAnOwnerSaysWhatItHolds(t *testing.T) {
 		}
 		time.Sleep(wire.MaxMessageAge)
 		incr("1", 0) // nobody has led the slot before
-		if err := other.write(quorum.Write{CheckFirst: true, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Incr, By: 0}}})[0].Err; err != nil {
+		if err := other.write(quorum.Write{ReadFirst: true, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Incr, By: 0}}})[0].Err; err != nil {
 			t.Fatal(err)
 		}
 		incr("2", 1) // another node has just led it: what was said may be too old

@@ -105,5 +105,5 @@ func (t *turn) route(p *Pipeline) (group int32, err error) {
 
 // follows reports whether a write has to be in one call with the one before it.
 func follows(w, before *quorum.Write) bool {
-	return w.Together && w.Update.Key.Slot == before.Update.Key.Slot
+	return w.InTxn && w.Update.Key.Slot == before.Update.Key.Slot
 }

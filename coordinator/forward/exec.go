@@ -24,10 +24,10 @@ type Exec struct {
 	Proto int    // the session's RESP protocol: 2 or 3
 	R, W  int    // the session's; 0: the default of the node that runs them
 	By    uint64 // as in [replica.Update]
-	// Cut are owners that the node that passes the commands on cannot reach either, though the gossip
+	// Unreachable are owners that the node that passes the commands on cannot reach either, though the gossip
 	// believes them to be alive. Set by Forward.
-	Cut      []string
-	Commands []Command
+	Unreachable []string
+	Commands    []Command
 }
 
 // Command is one command on one key, and its outcome: a Reply or an Err.
@@ -43,8 +43,8 @@ type Command struct {
 	Together bool
 	// Key is set by the node that passes the command on, so that it can say in Held what it
 	// holds of the key.
-	Key  wire.Key
-	Held command.OriginState
+	Key         wire.Key
+	OriginState command.OriginState
 	// MayDefer and MayChunk are those of [command.Call].
 	MayDefer, MayChunk bool
 
@@ -119,13 +119,13 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 		if cmd.Together {
 			class |= flagTogether
 		}
-		if cmd.Held.Known {
+		if cmd.OriginState.Known {
 			class |= flagHeld
 		}
 		if cmd.DB > 0 {
 			class |= flagDB
 		}
-		if cmd.Held.Seen != nil {
+		if cmd.OriginState.Seen != nil {
 			class |= flagSeen
 		}
 		if cmd.MayChunk {
@@ -133,11 +133,11 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 		}
 		dst = append(dst, class)
 		dst = binary.AppendUvarint(dst, uint64(cmd.Slot))
-		if cmd.Held.Known {
-			dst = binary.LittleEndian.AppendUint64(dst, cmd.Held.Digest)
+		if cmd.OriginState.Known {
+			dst = binary.LittleEndian.AppendUint64(dst, cmd.OriginState.Digest)
 		}
-		if cmd.Held.Seen != nil {
-			dst = cmd.Held.Seen.Append(dst)
+		if cmd.OriginState.Seen != nil {
+			dst = cmd.OriginState.Seen.Append(dst)
 		}
 		if cmd.DB > 0 {
 			dst = append(dst, cmd.DB)
@@ -147,10 +147,10 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 			dst = codec.AppendBytes(dst, a)
 		}
 	}
-	if x.By > 0 || len(x.Cut) > 0 {
+	if x.By > 0 || len(x.Unreachable) > 0 {
 		dst = binary.LittleEndian.AppendUint64(dst, x.By)
 	}
-	for _, node := range x.Cut {
+	for _, node := range x.Unreachable {
 		dst = codec.AppendBytes(dst, node)
 	}
 	return dst
@@ -185,12 +185,12 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 		}
 		slot := d.Uint()
 		if class&flagHeld != 0 {
-			cmd.Held = command.OriginState{Known: true, Digest: d.Uint64()}
+			cmd.OriginState = command.OriginState{Known: true, Digest: d.Uint64()}
 		}
 		if class&flagSeen != 0 {
 			seen, err := version.DecodeDotSet(d.Bytes())
 			d.Check(err == nil)
-			cmd.Held.Seen = seen
+			cmd.OriginState.Seen = seen
 		}
 		if class&flagDB != 0 {
 			cmd.DB = d.Byte()
@@ -211,8 +211,8 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 	if x.By = 0; len(d.Rest) > 0 {
 		x.By = d.Uint64()
 	}
-	for x.Cut = x.Cut[:0]; len(d.Rest) > 0 && len(x.Cut) < route.MaxOwners; {
-		x.Cut = append(x.Cut, string(d.Bytes()))
+	for x.Unreachable = x.Unreachable[:0]; len(d.Rest) > 0 && len(x.Unreachable) < route.MaxOwners; {
+		x.Unreachable = append(x.Unreachable, string(d.Bytes()))
 	}
 	if !d.Whole() || n == 0 || micros > uint64(route.MaxTimeLeft.Microseconds()) {
 		return 0, errBadExec

@@ -27,12 +27,12 @@ func drawExec(t *rapid.T) *Exec {
 			held.Digest = rapid.Uint64().Draw(t, "digest")
 		}
 		x.Commands = append(x.Commands, Command{
-			DB:    rapid.SampledFrom([]uint8{0, 1, 255}).Draw(t, "database"),
-			Slot:  uint16(rapid.IntRange(0, ring.Slots-1).Draw(t, "slot")),
-			Class: command.Class(rapid.IntRange(0, int(command.RMW)).Draw(t, "class")),
-			Args:  rapid.SliceOfN(bytes, 1, 4).Draw(t, "args"),
-			Held:  held,
-			Reply: bytes.Draw(t, "reply"),
+			DB:          rapid.SampledFrom([]uint8{0, 1, 255}).Draw(t, "database"),
+			Slot:        uint16(rapid.IntRange(0, ring.Slots-1).Draw(t, "slot")),
+			Class:       command.Class(rapid.IntRange(0, int(command.RMW)).Draw(t, "class")),
+			Args:        rapid.SliceOfN(bytes, 1, 4).Draw(t, "args"),
+			OriginState: held,
+			Reply:       bytes.Draw(t, "reply"),
 		})
 	}
 	return x
@@ -60,7 +60,7 @@ func TestExecCodec(t *testing.T) {
 		}
 		for n, i := range index {
 			a, b := &got.Commands[n], &x.Commands[i]
-			if a.Slot != b.Slot || a.DB != b.DB || a.Class != b.Class || !reflect.DeepEqual(a.Held, b.Held) || len(a.Args) != len(b.Args) {
+			if a.Slot != b.Slot || a.DB != b.DB || a.Class != b.Class || !reflect.DeepEqual(a.OriginState, b.OriginState) || len(a.Args) != len(b.Args) {
 				t.Fatal(a, b)
 			}
 			for j := range a.Args {

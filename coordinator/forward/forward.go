@@ -349,9 +349,9 @@ func (fw *Forwarder) tell(x *Exec, index []int32) {
 	v := fw.router.View()
 	for _, i := range index {
 		cmd := &x.Commands[i]
-		cmd.Held = command.OriginState{}
+		cmd.OriginState = command.OriginState{}
 		if cmd.Class == command.RMW && v.Ring != nil && quorum.OriginCounts(v.Ring.Lookup(cmd.Slot), fw.router.Self()) {
-			cmd.Held.Digest, cmd.Held.Seen, cmd.Held.Known = fw.replica.Digest(cmd.Key)
+			cmd.OriginState.Digest, cmd.OriginState.Seen, cmd.OriginState.Known = fw.replica.Digest(cmd.Key)
 		}
 	}
 }
@@ -360,5 +360,5 @@ func (fw *Forwarder) tell(x *Exec, index []int32) {
 // holds of their keys, and which of their owners it cannot reach.
 func (fw *Forwarder) Annotate(node string, x *Exec, index []int32) {
 	fw.tell(x, index)
-	x.Cut = fw.cutOff(x.Cut, x, index, node)
+	x.Unreachable = fw.cutOff(x.Unreachable, x, index, node)
 }

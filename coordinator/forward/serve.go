@@ -84,7 +84,7 @@ func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp,
 		from.Fail(wire.CodeMalformed, err.Error())
 		return
 	}
-	fw.router.NoteUnreachable(node, j.exec.Cut)
+	fw.router.NoteUnreachable(node, j.exec.Unreachable)
 	j.came = time.Now()
 	j.left = left
 	if !s.push(j, fw) {

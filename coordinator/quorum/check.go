@@ -55,7 +55,7 @@ func (d *writeDriver) check(ctx context.Context, v *route.View) {
 // for the read, it is written all the same.
 func (q *Quorums) looks(w *Write) bool {
 	key := w.Update.Key
-	if w.Number || q.replica.HasIncrements(key) {
+	if w.SetsNumber || q.replica.HasIncrements(key) {
 		return true
 	}
 	if w.Seen == nil {

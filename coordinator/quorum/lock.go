@@ -84,7 +84,7 @@ func (d *writeDriver) releaseLeadership() {
 func (d *writeDriver) distrustOrigin(since int64, writes []Write) {
 	if d.q.leadership.LeaderChanged(since) {
 		for i := range writes {
-			writes[i].Held = command.OriginState{}
+			writes[i].OriginState = command.OriginState{}
 		}
 	}
 }
@@ -103,7 +103,7 @@ func (d *writeDriver) alone(writes []Write) bool {
 		if call, ok := w.Update.Operation.(*command.Call); ok && call.Name == command.StoreCell { // it was tried alone
 			continue
 		}
-		if (w.CheckFirst || w.Together) && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) && slices.Contains(r.Lookup(slot).Owners, d.q.router.Self()) {
+		if (w.ReadFirst || w.InTxn) && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) && slices.Contains(r.Lookup(slot).Owners, d.q.router.Self()) {
 			d.led = append(d.led, slot)
 		}
 	}

@@ -99,28 +99,28 @@ type Read struct {
 type Write struct {
 	Update replica.Update // its key and closures are used until Coordinator.Write returns
 	R, W   int            // 0: the node's own; capped by the preference list's width
-	// CheckFirst reads the key at R before the operation, as a
+	// ReadFirst reads the key at R before the operation, as a
 	// read-modify-write must: what is newer elsewhere is merged into the
 	// local replica first.
-	CheckFirst bool
-	// Number: the write sets a number. The key is read first for it, too: it may be a counter elsewhere.
-	Number bool
+	ReadFirst bool
+	// SetsNumber: the write sets a number. The key is read first for it, too: it may be a counter elsewhere.
+	SetsNumber bool
 	// Seen is what the client had seen of the key, if it says so. Where this node lacks some of that, the
 	// key is read first, too: it may lack more that the write is to remove.
 	Seen *version.Context
-	// Latest: once the write is acknowledged, plain reads show it, and none that was acknowledged before it
+	// Restamp: once the write is acknowledged, plain reads show it, and none that was acknowledged before it
 	// began, whatever the clocks say. Others keep the place that their time gives them.
-	Latest bool
+	Restamp bool
 	// StandIn lets a node carry the write out although it is no present owner, because the
 	// node that passed the write on can reach no owner.
 	StandIn bool
-	// Held is what the owner that has passed the write on held of the key. It counts as that
+	// OriginState is what the owner that has passed the write on held of the key. It counts as that
 	// owner's answer where the key is read first.
-	Held command.OriginState
-	// Together marks the writes of a transaction. Those on one slot are next to each other
+	OriginState command.OriginState
+	// InTxn marks the writes of a transaction. Those on one slot are next to each other
 	// in the call, and are carried out in one turn, or not at all.
-	Together bool
-	Bytes    int // approximate size of what it carries
+	InTxn bool
+	Bytes int // approximate size of what it carries
 
 	// Err is nil where W nodes stored it, or there was nothing to store. Else it is
 	// Update.Err (refused, nothing stored), *NoQuorumError, ErrNotOwner, ErrLoading or

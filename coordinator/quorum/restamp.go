@@ -23,7 +23,7 @@ import (
 // readTogether has all keys that a transaction writes in a slot read first, if some are. If only the others got a
 // later time, reads could show a part of this transaction and a part of another one.
 func (d *writeDriver) readTogether(writes []Write) {
-	if !writes[0].Together {
+	if !writes[0].InTxn {
 		return
 	}
 	most := map[uint16]int{}
@@ -54,11 +54,11 @@ func (d *writeDriver) outdone(writes []Write) (again []outdoneWrite) {
 	}
 	for n, pl := range d.ops {
 		w, u, by := &writes[pl.write], &d.units[pl.unit], version.Timestamp(0)
-		if !w.Latest || w.Err != nil || u.r > 0 && u.err == nil { // who has read first has seen all that was acknowledged
+		if !w.Restamp || w.Err != nil || u.r > 0 && u.err == nil { // who has read first has seen all that was acknowledged
 			continue
 		}
 		for _, o := range d.others {
-			if sameKey(o.Key, w.Update.Key) || w.Together && o.Key.Slot == w.Update.Key.Slot {
+			if sameKey(o.Key, w.Update.Key) || w.InTxn && o.Key.Slot == w.Update.Key.Slot {
 				by = max(by, o.Time)
 			}
 		}
@@ -79,13 +79,13 @@ func (q *Quorums) renew(ctx context.Context, req *Request, writes []Write, outdo
 		w := &writes[o.at]
 		q.replica.After(o.by)
 		op := &renewal{dot: o.dot}
-		if w.Together {
+		if w.InTxn {
 			if times[w.Update.Key.Slot] == nil {
 				times[w.Update.Key.Slot] = new(version.Timestamp)
 			}
 			op.time = times[w.Update.Key.Slot]
 		}
-		again[i] = Write{W: w.W, Together: w.Together, Bytes: w.Bytes, Update: replica.Update{
+		again[i] = Write{W: w.W, InTxn: w.InTxn, Bytes: w.Bytes, Update: replica.Update{
 			Key: w.Update.Key, Operation: op, Bytes: w.Update.Bytes, Frees: true, Projection: o.part, By: w.Update.By,
 		}}
 	}

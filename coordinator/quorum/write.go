@@ -247,14 +247,14 @@ func (d *writeDriver) add(v *route.View, w *Write, i int) error {
 	at, isNew := d.set.add(int32(n), u.Key)
 	names := u.Projection.Names
 	if isNew {
-		d.units = append(d.units, unit{names: slices.Clip(names), held: w.Held})
+		d.units = append(d.units, unit{names: slices.Clip(names), held: w.OriginState})
 		d.groups[n].units = append(d.groups[n].units, at)
 	} else if unit := &d.units[at]; unit.names != nil && names != nil {
 		unit.names = append(unit.names, names...)
 	} else {
 		unit.names = nil
 	}
-	if !d.turn.IsScratch() && (w.CheckFirst || owner && q.looks(w)) {
+	if !d.turn.IsScratch() && (w.ReadFirst || owner && q.looks(w)) {
 		d.units[at].r = max(d.units[at].r, q.router.ReadQuorum(w.R, p.Width))
 	}
 	d.places = append(d.places, place{i, at})
@@ -335,7 +335,7 @@ func (d *writeDriver) count(g *writeGroup, p *ring.Preference, need, present int
 // failed returns why a write is not carried out after its key was read, or could not be; nil: it is. If another
 // node is to carry out some, it does so with all writes to the key, in their order.
 func (d *writeDriver) failed(w *Write, pl place) error {
-	if err := d.units[pl.unit].err; err != nil && (w.CheckFirst || route.NotStarted(err)) {
+	if err := d.units[pl.unit].err; err != nil && (w.ReadFirst || route.NotStarted(err)) {
 		return err
 	}
 	return nil
@@ -454,7 +454,7 @@ func (d *writeDriver) blame(now time.Time, at stage, since time.Time, why error)
 // agree fails all writes of a transaction on a slot if one of them cannot be carried out
 // because its key could not be read first.
 func (d *writeDriver) agree(writes []Write) {
-	if d.together = writes[0].Together; !d.together {
+	if d.together = writes[0].InTxn; !d.together {
 		return
 	}
 	failed := map[uint16]error{}

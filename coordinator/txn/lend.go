@@ -351,7 +351,7 @@ func (c *Participant) ServeStep(node string, body []byte, stale bool, from route
 		t.steps.Add(1)
 		t.jobs.Go(func() {
 			defer t.steps.Add(-1)
-			c.router.NoteUnreachable(node, s.Exec.Cut)
+			c.router.NoteUnreachable(node, s.Exec.Unreachable)
 			answer := c.takeStep(node, s)
 			from.Reply(answer.append(nil, &s.Exec))
 		})

@@ -184,7 +184,7 @@ func (c *Participant) stepWithCommands(node string, s *Step) (StepAnswer, error)
 		all[i] = int32(i)
 		size += forward.EncodedSize(&s.Exec.Commands[i])
 	}
-	s.Exec.Cut = nil
+	s.Exec.Unreachable = nil
 	c.forwarder.Annotate(node, &s.Exec, all)
 	s.Left += route.TransferTime(size)
 	replies := make(chan peer.Reply, 1)
