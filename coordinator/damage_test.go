@@ -82,7 +82,7 @@ func TestReadAroundDamage(t *testing.T) {
 			if c, err := reader.read("l", 3); text(c) != "value of l" || err != nil {
 				t.Errorf("%s is damaged, its neighbour: %v, %v", damaged, c, err)
 			}
-			if p := reader.Stats().PassedOver; p != 0 {
+			if p := reader.Stats().Degraded; p != 0 {
 				t.Errorf("%d nodes are passed over", p)
 			}
 		})
@@ -147,7 +147,7 @@ func TestWriteAroundDamage(t *testing.T) {
 			t.Fatalf("it is written here: %v", w[0].Err)
 		}
 		time.Sleep(time.Second)
-		if first.Stats().PassedOver+out.Stats().PassedOver != 0 || out.Passed(first.name) {
+		if first.Stats().Degraded+out.Stats().Degraded != 0 || out.Passed(first.name) {
 			t.Error("a node with a damaged row is passed over for all others")
 		}
 		c := r.nodes[p.Owners[1]].holds("k")

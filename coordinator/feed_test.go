@@ -75,8 +75,8 @@ func TestExpiryOfDeliveredHint(t *testing.T) {
 		p := r.list("k")
 		for node, want := range map[string]int32{p.Owners[0]: 1, p.Fallbacks()[0]: 0} {
 			n := r.nodes[node]
-			n.WatchEnds(true)
-			n.NoteEnds(&wire.ChangeBatch{Changes: []wire.Change{{Key: key("k"), End: time.Now().Add(time.Second).UnixMilli()}}})
+			n.WatchExpiry(true)
+			n.NoteExpiry(&wire.ChangeBatch{Changes: []wire.Change{{Key: key("k"), End: time.Now().Add(time.Second).UnixMilli()}}})
 			time.Sleep(2 * time.Second)
 			if got := feed.changes.Swap(0); got != want {
 				t.Errorf("%s reports %d expiries, not %d", node, got, want)

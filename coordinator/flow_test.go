@@ -65,7 +65,7 @@ func TestOverload(t *testing.T) {
 			t.Errorf("it took %v: that is no overload", took)
 		}
 		for _, n := range r.nodes {
-			if s := n.Stats(); s.TimesPassed+s.Uncertain+s.NoQuorum > 0 {
+			if s := n.Stats(); s.TimesDegraded+s.Uncertain+s.NoQuorum > 0 {
 				t.Errorf("%s: %+v", n.name, s)
 			}
 		}

@@ -45,7 +45,7 @@ func TestHangingDiskIsPassedOver(t *testing.T) {
 			t.Fatal(w[0].Err)
 		}
 		time.Sleep(route.DefaultTimeout)
-		if s := n.Stats(); !n.Passed(sick) || s.PassedOver != 1 {
+		if s := n.Stats(); !n.Passed(sick) || s.Degraded != 1 {
 			t.Fatalf("%+v", s)
 		}
 		r.count(wire.KindApply)
@@ -68,7 +68,7 @@ func TestHangingDiskIsPassedOver(t *testing.T) {
 		}
 		r.setSync(sick, 0)
 		time.Sleep(5 * time.Second)
-		if n.Passed(sick) || n.Stats().PassedOver != 0 {
+		if n.Passed(sick) || n.Stats().Degraded != 0 {
 			t.Fatal("it is still passed over")
 		}
 		if text(r.nodes[sick].holds("k")) != "v" {

@@ -31,14 +31,14 @@ func TestOutlast(t *testing.T) {
 		time.Sleep(slow / 2)
 		soon, cancel := context.WithTimeout(context.Background(), slow/10)
 		defer cancel()
-		if err := n.Outlast(soon); err == nil {
+		if err := n.DrainWrites(soon); err == nil {
 			t.Error("it does not wait for a write")
 		}
 		go func() {
 			time.Sleep(slow / 2) // while the next call waits
 			write()
 		}()
-		if err := n.Outlast(context.Background()); err != nil {
+		if err := n.DrainWrites(context.Background()); err != nil {
 			t.Error(err)
 		}
 		now := time.Now()
@@ -48,7 +48,7 @@ func TestOutlast(t *testing.T) {
 		if second := <-ended; second.Before(now) {
 			t.Error("it has waited for a later write")
 		}
-		if err := n.Outlast(context.Background()); err != nil {
+		if err := n.DrainWrites(context.Background()); err != nil {
 			t.Error(err)
 		}
 	})

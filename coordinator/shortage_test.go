@@ -83,7 +83,7 @@ func TestShortageNamesWhoIsMissing(t *testing.T) {
 }
 
 func TestShortageOfSomeKeys(t *testing.T) {
-	e := &route.ShortageError{Slots: 64, Op: "write", Need: 2, Can: 1, Away: []string{"n2", "n3"}}
+	e := &route.ShortageError{Slots: 64, Op: "write", Need: 2, Can: 1, Unreachable: []string{"n2", "n3"}}
 	if got := e.Error(); !strings.Contains(got, "64 of 16384 slots") || !strings.Contains(got, "n2, n3 cannot") {
 		t.Error(got)
 	}
@@ -92,11 +92,11 @@ func TestShortageOfSomeKeys(t *testing.T) {
 // Where every member can be reached, the shortage names those that do not have their data
 // yet.
 func TestShortageWhileDataIsOnItsWay(t *testing.T) {
-	e := &route.ShortageError{Slots: ring.Slots, Op: "read", Need: 2, Can: 1, Coming: []string{"n2", "n3"}}
+	e := &route.ShortageError{Slots: ring.Slots, Op: "read", Need: 2, Can: 1, Pending: []string{"n2", "n3"}}
 	if got, want := e.Error(), "n2, n3 cannot be read yet: for every key, 1 of the 2 nodes are left that a read needs"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
-	e.Coming = nil
+	e.Pending = nil
 	if got, want := e.Error(), "for every key, 1 of the 2 nodes are left that a read needs"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}

@@ -158,7 +158,7 @@ func TestLateOwnerIsCovered(t *testing.T) {
 			t.Fatalf("took %v", took)
 		}
 		time.Sleep(time.Second)
-		if s := n.Stats(); s.LateCovered != 2 || s.Stragglers < 2 || s.Missed != 0 || s.Uncertain != 0 || s.PassedOver != 0 {
+		if s := n.Stats(); s.LateCovered != 2 || s.Stragglers < 2 || s.Missed != 0 || s.Uncertain != 0 || s.Degraded != 0 {
 			t.Fatalf("%+v", s)
 		}
 		if got := r.holders("k", w[0].Update.Dot); got != 5 {

@@ -16,14 +16,14 @@ type Stats struct {
 	Tried        uint64 // runs of transactions over several slots, scripts included
 	Transactions uint64 // of them, those that have taken effect
 
-	Stragglers  uint64 // acks of writes that came after the answer
-	Missed      uint64 // batches of cells that neither an owner nor a fallback for it is known to have stored
-	HintsSent   uint64 // batches of cells sent to fallbacks
-	HintsFailed uint64 // of them, those that the fallback did not keep
-	LateCovered uint64 // of them, those for a node that was late
-	StandIns    uint64 // operations carried out in place of owners that cannot be reached
-	PassedOver  int    // nodes that are passed over now, because they cannot store
-	TimesPassed uint64 // how often a node was passed over
+	Stragglers    uint64 // acks of writes that came after the answer
+	Missed        uint64 // batches of cells that neither an owner nor a fallback for it is known to have stored
+	HintsSent     uint64 // batches of cells sent to fallbacks
+	HintsFailed   uint64 // of them, those that the fallback did not keep
+	LateCovered   uint64 // of them, those for a node that was late
+	StandIns      uint64 // operations carried out in place of owners that cannot be reached
+	Degraded      int    // nodes that are passed over now, because they cannot store
+	TimesDegraded uint64 // how often a node was passed over
 
 	RepairsQueued  uint64 // cells
 	RepairsDone    uint64
@@ -47,8 +47,8 @@ func (c *Coordinator) Stats() Stats {
 		Hedges:         q.Hedges.Load() + f.Hedges.Load(),
 		Tried:          c.tried.Load(),
 		Transactions:   c.transactions.Load(),
-		PassedOver:     c.DegradedPeers(),
-		TimesPassed:    r.TimesDegraded.Load(),
+		Degraded:       c.DegradedPeers(),
+		TimesDegraded:  r.TimesDegraded.Load(),
 		Stragglers:     q.Stragglers.Load(),
 		Missed:         q.Missed.Load(),
 		HintsSent:      q.HintsSent.Load(),

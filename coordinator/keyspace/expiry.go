@@ -133,11 +133,11 @@ func (e *ends) take(now int64) (expired []wire.Change, scan bool) {
 	return expired, scan
 }
 
-// WatchEnds has this node notice when its keys expire, or no longer.
-func (sc *Scanner) WatchEnds(on bool) { sc.ends.set(on) }
+// WatchExpiry has this node notice when its keys expire, or no longer.
+func (sc *Scanner) WatchExpiry(on bool) { sc.ends.set(on) }
 
-// NoteEnds notes when keys end that were just stored here.
-func (sc *Scanner) NoteEnds(n *wire.ChangeBatch) {
+// NoteExpiry notes when keys end that were just stored here.
+func (sc *Scanner) NoteExpiry(n *wire.ChangeBatch) {
 	now := sc.opts.Now().UnixMilli()
 	for i := range n.Changes {
 		sc.ends.note(&n.Changes[i].Key, n.Changes[i].End, now)

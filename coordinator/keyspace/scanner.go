@@ -12,7 +12,7 @@ import (
 // Options configure a Scanner.
 type Options struct {
 	Now    func() time.Time // cluster time, which expiries are compared with; required
-	Feed   quorum.Feed      // is told of keys that expire; required if WatchEnds is called
+	Feed   quorum.Feed      // is told of keys that expire; required if WatchExpiry is called
 	Logger *slog.Logger     // required
 }
 

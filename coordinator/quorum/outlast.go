@@ -51,9 +51,9 @@ func (s *generations) turn() []*generation {
 // outlastEvery is how often Outlast looks whether writes are over.
 const outlastEvery = 5 * time.Millisecond
 
-// Outlast returns once all writes that began before it are over. From then on no write is
+// DrainWrites returns once all writes that began before it are over. From then on no write is
 // acknowledged by an older ring than the present one. It fails if ctx ends first.
-func (q *Quorums) Outlast(ctx context.Context) error {
+func (q *Quorums) DrainWrites(ctx context.Context) error {
 	for _, g := range q.generations.turn() {
 		for g.open.Load() > 0 {
 			select {

@@ -11,13 +11,13 @@ import (
 // ShortageError says that commands on some slots are answered NOQUORUM now,
 // because too few nodes can be reached, or can store.
 type ShortageError struct {
-	Slots     int      // how many slots these are
-	Op        string   // "read" or "write"
-	Need, Can int      // nodes needed for it, and those that could take part: the fewest of any slot
-	Away      []string // members that cannot be reached
-	Full      []string // members that can be reached, and could not store lately
-	Coming    []string // members that have yet to get the data of these slots
-	Passes    bool     // it is over when Coming have the data: nobody has to do anything
+	Slots       int      // how many slots these are
+	Op          string   // "read" or "write"
+	Need, Can   int      // nodes needed for it, and those that could take part: the fewest of any slot
+	Unreachable []string // members that cannot be reached
+	Degraded    []string // members that can be reached, and could not store lately
+	Pending     []string // members that have yet to get the data of these slots
+	Transient   bool     // it is over when Coming have the data: nobody has to do anything
 
 	In map[ring.Range]bool // the ranges of these slots, and whether reads have no quorum there either
 }
@@ -29,14 +29,14 @@ func (e *ShortageError) Error() string {
 		where = fmt.Sprintf("the keys of %d of %d slots", e.Slots, ring.Slots)
 	}
 	var why []string
-	if len(e.Away) > 0 {
-		why = append(why, strings.Join(e.Away, ", ")+" cannot be reached")
+	if len(e.Unreachable) > 0 {
+		why = append(why, strings.Join(e.Unreachable, ", ")+" cannot be reached")
 	}
-	if len(e.Full) > 0 {
-		why = append(why, strings.Join(e.Full, ", ")+" cannot store")
+	if len(e.Degraded) > 0 {
+		why = append(why, strings.Join(e.Degraded, ", ")+" cannot store")
 	}
-	if len(e.Coming) > 0 {
-		why = append(why, strings.Join(e.Coming, ", ")+" cannot be read yet")
+	if len(e.Pending) > 0 {
+		why = append(why, strings.Join(e.Pending, ", ")+" cannot be read yet")
 	}
 	short := fmt.Sprintf("for %s, %d of the %d nodes are left that a %s needs", where, e.Can, e.Need, e.Op)
 	if len(why) == 0 {
@@ -54,15 +54,15 @@ func (rt *Router) Shortage() error {
 		return ErrLoading
 	}
 	all := standings{of: map[string]Health{}, leaving: map[string]bool{}}
-	e := ShortageError{Passes: v.Ring.Changing(), In: map[ring.Range]bool{}}
+	e := ShortageError{Transient: v.Ring.Changing(), In: map[ring.Range]bool{}}
 	for _, m := range v.Ring.Members() {
 		s := rt.HealthIn(&v, m.Name, nil)
 		all.add(m.Name, s, m.Leaving)
 		switch s {
 		case Unreachable:
-			e.Away = append(e.Away, m.Name)
+			e.Unreachable = append(e.Unreachable, m.Name)
 		case Degraded:
-			e.Full = append(e.Full, m.Name)
+			e.Degraded = append(e.Degraded, m.Name)
 		}
 	}
 	for _, s := range v.Ring.Ranges() {
@@ -73,11 +73,11 @@ func (rt *Router) Shortage() error {
 		e.In[s.Range] = lost
 		e.Slots += s.Range.Len()
 		for _, n := range slices.Concat(s.Preference.Owners, s.Preference.Coming) {
-			e.Passes = e.Passes && all.of[n] > Degraded
+			e.Transient = e.Transient && all.of[n] > Degraded
 		}
 		for _, n := range s.Preference.Coming {
-			if op != "write" && all.of[n] != Unreachable && !slices.Contains(e.Coming, n) {
-				e.Coming = append(e.Coming, n)
+			if op != "write" && all.of[n] != Unreachable && !slices.Contains(e.Pending, n) {
+				e.Pending = append(e.Pending, n)
 			}
 		}
 		if e.Op == "" || can < e.Can {
@@ -87,7 +87,7 @@ func (rt *Router) Shortage() error {
 	if e.Slots == 0 {
 		return nil
 	}
-	slices.Sort(e.Coming)
+	slices.Sort(e.Pending)
 	return &e
 }
 

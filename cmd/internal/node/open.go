@@ -251,12 +251,12 @@ func (n *Node) stableOwners(slot uint16) []string {
 
 // watchChanges has fn told of all that is stored here, and of keys that expire; nil: nobody wants to know.
 func (n *Node) watchChanges(fn func(*wire.ChangeBatch) (heard <-chan struct{})) {
-	if n.coordinator.WatchEnds(fn != nil); fn == nil {
+	if n.coordinator.WatchExpiry(fn != nil); fn == nil {
 		n.replica.Report(nil)
 		return
 	}
 	n.replica.Report(func(news *wire.ChangeBatch) <-chan struct{} {
-		n.coordinator.NoteEnds(news)
+		n.coordinator.NoteExpiry(news)
 		return fn(news)
 	})
 }

@@ -91,7 +91,7 @@ func (h *Checker) Condition() Condition {
 		return not(conditionSecret, fmt.Sprintf("%s has another --cluster-secret than %s, or none: start it again with theirs", h.Mesh.Self, strings.Join(otherSecret, ", ")))
 	case err != nil:
 		return not(conditionFull, err.Error())
-	case errors.As(short, &shortage) && shortage.Passes:
+	case errors.As(short, &shortage) && shortage.Transient:
 		return not(conditionTakingOver, short.Error())
 	case short != nil:
 		return not(conditionNoQuorum, short.Error())

@@ -32,8 +32,8 @@ func (m *Collector) Info() []admin.Section {
 		field("uncertain", stats.Uncertain),
 		field("hints_sent", stats.HintsSent),
 		field("stand_ins", stats.StandIns),
-		field("passed_over", stats.PassedOver),
-		field("passed_over_total", stats.TimesPassed),
+		field("passed_over", stats.Degraded),
+		field("passed_over_total", stats.TimesDegraded),
 		field("takeover_cells", p.Cells),
 		field("takeover_bytes", p.Bytes),
 	}}
