@@ -6,7 +6,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 )
 
 // The names in this file have moved to other packages. It goes once resp and node use them there.
@@ -43,11 +42,3 @@ var (
 	InOneFrame  = forward.InOneFrame
 	Lead        = route.Leader
 )
-
-func (c *Coordinator) Standing(node string) route.Health { return c.Health(node) }
-func (c *Coordinator) Refuse(req *peer.Request) bool     { return c.Serve(req) }
-func (c *Coordinator) Relay(*peer.Request) bool          { return false }
-func (c *Coordinator) PassOn(*peer.Request) bool         { return false }
-func (c *Coordinator) ServeWait(*peer.Request) bool      { return false }
-func (c *Coordinator) ServeStep(*peer.Request) bool      { return false }
-func (c *Coordinator) ServeChunk(*peer.Request) bool     { return false }

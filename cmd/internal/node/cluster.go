@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp"
@@ -57,8 +58,8 @@ func (c cluster) Members() int {
 
 // Loading reports whether the node cannot serve its data yet.
 func (c cluster) Loading() bool {
-	_, err := c.n.coordinator.Route(0, coordinator.Reading)
-	return errors.Is(err, coordinator.ErrLoading) || errors.Is(err, coordinator.ErrNotOwner)
+	_, err := c.n.coordinator.Route(0, command.Reading)
+	return errors.Is(err, route.ErrLoading) || errors.Is(err, route.ErrNotOwner)
 }
 
 // The remaining methods are implemented by the node's components.

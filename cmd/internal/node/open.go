@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
@@ -223,9 +224,9 @@ func (n *Node) meta() gossip.Meta {
 // views gives the coordinator the ring and who is alive in it.
 type views struct{ gossip *gossip.Gossip }
 
-func (v views) View() coordinator.View {
+func (v views) View() route.View {
 	now := v.gossip.View()
-	return coordinator.View{Ring: now.Ring, Alive: now.Alive}
+	return route.View{Ring: now.Ring, Alive: now.Alive}
 }
 
 func (n *Node) newFeed() *changefeed.Feed {

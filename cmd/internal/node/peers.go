@@ -9,7 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -74,10 +74,10 @@ func (n *Node) greet(who peer.Identity, _ peer.Version, ask mesh.AskFunc) error 
 func (n *Node) servePeer(req *peer.Request) {
 	switch {
 	case n.membership.RefuseRemoved(req):
-	case n.coordinator.Refuse(req), n.coordinator.Relay(req), n.coordinator.PassOn(req), n.coordinator.ServeWait(req), n.coordinator.ServeStep(req), n.coordinator.ServeChunk(req), n.feed.Serve(req):
+	case n.coordinator.Serve(req), n.feed.Serve(req):
 	case n.replica.Serve(req.Kind, req.Body, req.Sent, req):
 	case req.Kind == wire.KindExec && !n.phase.Serving.Load(): // see meetOthers: another owner runs them
-		req.Fail(wire.CodeLoading, coordinator.ErrLoading.Error())
+		req.Fail(wire.CodeLoading, route.ErrLoading.Error())
 	case req.Kind == wire.KindExec:
 		n.coordinator.ServeExec(req)
 	case req.Kind == wire.KindHistory:

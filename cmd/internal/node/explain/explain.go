@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -120,7 +120,7 @@ func (e *Explainer) Explain(ctx context.Context, key wire.Key, field []byte) (an
 	}
 	v := e.mesh.View()
 	if v.Ring == nil {
-		return nil, coordinator.ErrLoading
+		return nil, route.ErrLoading
 	}
 	p := v.Ring.Lookup(key.Slot)
 	names := slices.Concat(p.Owners, p.Coming, p.Fallbacks())

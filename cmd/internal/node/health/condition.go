@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -75,13 +76,13 @@ func (h *Checker) Condition() Condition {
 	}
 	otherSecret := h.Mesh.WithOtherSecret()
 	err := h.Store.Refuses()
-	short, shortage := h.Coordinator.Shortage(), (*coordinator.ShortageError)(nil)
+	short, shortage := h.Coordinator.Shortage(), (*route.ShortageError)(nil)
 	switch {
 	case errors.Is(err, storage.ErrFailed):
 		return not(conditionFailed, err.Error())
 	case h.Phase.Stopping.Load():
 		return not(conditionStopping, "the node is shutting down")
-	case errors.Is(short, coordinator.ErrLoading):
+	case errors.Is(short, route.ErrLoading):
 		return not(conditionLoading, h.Mesh.LoadingError().Error())
 	case !h.Phase.Serving.Load():
 		return not(conditionLoading, "the node has started and is about to take commands")

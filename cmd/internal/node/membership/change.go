@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -61,7 +62,7 @@ func (m *Manager) Init(ctx context.Context) (any, error) {
 // Change carries out a change of the members that an operator asks for.
 func (m *Manager) Change(ctx context.Context, change gossip.Change) error {
 	if m.opt.Mesh.View().Ring == nil {
-		return coordinator.ErrLoading
+		return route.ErrLoading
 	}
 	change.W = m.opt.W
 	err := m.opt.Mesh.Gossip.Change(change)

@@ -8,7 +8,7 @@ import (
 	"strconv"
 
 	"github.com/dynaring/dynaring/antientropy"
-	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
@@ -19,7 +19,7 @@ import (
 func (m *Manager) Plan(ctx context.Context, change gossip.Change) (any, error) {
 	v := m.opt.Mesh.View()
 	if v.Ring == nil {
-		return nil, coordinator.ErrLoading
+		return nil, route.ErrLoading
 	}
 	events, err := m.plannedEvents(v.Ring, change)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -124,20 +124,20 @@ func (m *Mesh) Broadcast(message []byte) (answers func() [][]byte) {
 	}
 }
 
-// waitingError is a coordinator.ErrLoading that says what this node waits for.
+// waitingError is a route.ErrLoading that says what this node waits for.
 type waitingError string
 
 func (e waitingError) Error() string { return string(e) }
 
-// Is reports that it is a coordinator.ErrLoading.
-func (e waitingError) Is(target error) bool { return target == coordinator.ErrLoading }
+// Is reports that it is a route.ErrLoading.
+func (e waitingError) Is(target error) bool { return target == route.ErrLoading }
 
 // LoadingError returns the error of a node that is not a member yet.
 func (m *Mesh) LoadingError() error {
 	if text := m.Gossip.Waiting(); text != "" {
 		return waitingError(text)
 	}
-	return coordinator.ErrLoading
+	return route.ErrLoading
 }
 
 // TrackAddresses tells the peers where the members are.

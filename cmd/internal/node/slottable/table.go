@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -31,7 +32,7 @@ func New(m *mesh.Mesh, c *coordinator.Coordinator) *Builder { return &Builder{me
 // cachedTable is the latest slot table, with the view and the standings that it is made from.
 type cachedTable struct {
 	view   *gossip.View
-	health []coordinator.Standing
+	health []route.Health
 	table  *resp.SlotTable
 }
 
@@ -61,7 +62,7 @@ func (b *Builder) Table() *resp.SlotTable {
 	}
 	health := b.memberHealth(v)
 	if last == nil || last.view != v || !slices.Equal(last.health, health) {
-		var short *coordinator.ShortageError
+		var short *route.ShortageError
 		errors.As(b.coordinator.Shortage(), &short)
 		last = &cachedTable{v, health, newSlotTable(v, b.mesh.Self, health, short)}
 		b.latest.Store(last)
@@ -70,11 +71,11 @@ func (b *Builder) Table() *resp.SlotTable {
 }
 
 // memberHealth returns the standing of every member, in the order of the ring's members.
-func (b *Builder) memberHealth(v *gossip.View) []coordinator.Standing {
+func (b *Builder) memberHealth(v *gossip.View) []route.Health {
 	members := v.Ring.Members()
-	health := make([]coordinator.Standing, len(members))
+	health := make([]route.Health, len(members))
 	for i, m := range members {
-		health[i] = b.coordinator.Standing(m.Name)
+		health[i] = b.coordinator.Health(m.Name)
 	}
 	return health
 }
@@ -93,7 +94,7 @@ func (b *Builder) Drain() bool {
 	}
 	health := b.memberHealth(v)
 	self := slices.IndexFunc(v.Ring.Members(), func(m ring.Member) bool { return m.Name == b.mesh.Self })
-	health[self] = coordinator.Unreachable
+	health[self] = route.Unreachable
 	table := newSlotTable(v, b.mesh.Self, health, nil)
 	if len(table.Led(self)) > 0 {
 		return false
@@ -105,16 +106,16 @@ func (b *Builder) Drain() bool {
 // newSlotTable makes the slot table of self, a member, from the standings that it sees. For
 // slots that nobody can lead, the table names self, which tells clients why it cannot serve. short
 // says which slots have no quorum; nil: all have one.
-func newSlotTable(v *gossip.View, self string, health []coordinator.Standing, short *coordinator.ShortageError) *resp.SlotTable {
+func newSlotTable(v *gossip.View, self string, health []route.Health, short *route.ShortageError) *resp.SlotTable {
 	index := map[string]int{}
 	for i, m := range v.Ring.Members() {
 		index[m.Name] = i
 	}
-	healthOf := func(name string) coordinator.Standing { return health[index[name]] }
+	healthOf := func(name string) route.Health { return health[index[name]] }
 	nodes := slotNodes(v, health)
 	var ranges []resp.SlotRange
 	for _, s := range v.Ring.Ranges() {
-		leader, ok := coordinator.Lead(s.Preference, healthOf)
+		leader, ok := route.Leader(s.Preference, healthOf)
 		if !ok {
 			leader = self
 		}
@@ -122,13 +123,13 @@ func newSlotTable(v *gossip.View, self string, health []coordinator.Standing, sh
 		if short != nil {
 			lost, some := short.In[s.Range]
 			r.Short = some
-			if away := slices.IndexFunc(s.Preference.Owners, func(o string) bool { return healthOf(o) == coordinator.Unreachable }); lost && away >= 0 {
+			if away := slices.IndexFunc(s.Preference.Owners, func(o string) bool { return healthOf(o) == route.Unreachable }); lost && away >= 0 {
 				r.Lost = &nodes[index[s.Preference.Owners[away]]]
 			}
 		}
 		nodes[index[leader]].Up = true
 		for _, o := range s.Preference.Owners {
-			if o != leader && healthOf(o) == coordinator.Fit {
+			if o != leader && healthOf(o) == route.Healthy {
 				r.Nodes = append(r.Nodes, index[o])
 			}
 		}
@@ -142,7 +143,7 @@ func newSlotTable(v *gossip.View, self string, health []coordinator.Standing, sh
 }
 
 // slotNodes describes the members, as far as can be said without the ranges.
-func slotNodes(v *gossip.View, health []coordinator.Standing) []resp.SlotNode {
+func slotNodes(v *gossip.View, health []route.Health) []resp.SlotNode {
 	joins := joinOrder(v.History)
 	var nodes []resp.SlotNode
 	for i, m := range v.Ring.Members() {
@@ -151,7 +152,7 @@ func slotNodes(v *gossip.View, health []coordinator.Standing) []resp.SlotNode {
 		_, peer := hostPort(meta.PeerAddr)
 		nodes = append(nodes, resp.SlotNode{
 			Name: m.Name, ID: nodeID(v.Ring.Config().Cluster, m.Actor), Host: host, Port: port, PeerPort: peer,
-			Up: health[i] == coordinator.Fit || health[i] == coordinator.PassedOver, Epoch: joins[m.Name],
+			Up: health[i] == route.Healthy || health[i] == route.Degraded, Epoch: joins[m.Name],
 		})
 	}
 	return nodes

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -19,15 +19,15 @@ func TestSlotTableCoversAllSlots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := drawView(t)
 		members := v.Ring.Members()
-		states := make([]coordinator.Standing, len(members))
+		states := make([]route.Health, len(members))
 		for i, m := range members {
-			states[i] = coordinator.Standing(rapid.IntRange(0, int(coordinator.Fit)).Draw(t, "stand"))
-			if states[i] == coordinator.Unreachable && rapid.Bool().Draw(t, "never heard of") {
+			states[i] = route.Health(rapid.IntRange(0, int(route.Healthy)).Draw(t, "stand"))
+			if states[i] == route.Unreachable && rapid.Bool().Draw(t, "never heard of") {
 				delete(v.Members, m.Name)
 			}
 		}
 		self := rapid.IntRange(0, len(members)-1).Draw(t, "self")
-		states[self] = max(states[self], coordinator.PassedOver)
+		states[self] = max(states[self], route.Degraded)
 		v.Members[members[self].Name] = gossip.Meta{ClusterAddr: "10.0.0.1:1", PeerAddr: "10.0.0.1:2"}
 
 		table := newSlotTable(v, members[self].Name, states, nil)
@@ -52,13 +52,13 @@ func TestSlotTableCoversAllSlots(t *testing.T) {
 
 // checkRange fails the test unless nodes are those that the table must show for the slots of
 // the preference.
-func checkRange(t *rapid.T, table *resp.SlotTable, nodes []int, p *ring.Preference, states []coordinator.Standing) {
+func checkRange(t *rapid.T, table *resp.SlotTable, nodes []int, p *ring.Preference, states []route.Health) {
 	var fit, reachable []int
 	for _, o := range p.Owners {
 		switch i := placeOf(table, o); {
-		case states[i] == coordinator.Fit:
+		case states[i] == route.Healthy:
 			fit = append(fit, i)
-		case states[i] == coordinator.Suspected:
+		case states[i] == route.Suspected:
 			reachable = append(reachable, i)
 		}
 	}
