@@ -66,11 +66,12 @@ redis-cli() { if [ -f /dev/stdout ]; then command redis-cli --no-raw "$@"; else 
 // run executes a block against the cluster, and returns its output.
 func (b block) run(t *testing.T, c *cluster) string {
 	t.Helper()
-	code := b.code
+	// All ports are replaced in one pass, because a node's real port may be one that the manual uses.
+	var ports []string
 	for i, s := range c.nodes {
-		code = strings.ReplaceAll(code, strconv.Itoa(7001+i), strconv.Itoa(s.port))
-		code = strings.ReplaceAll(code, strconv.Itoa(10001+i), strconv.Itoa(s.port+3000))
+		ports = append(ports, strconv.Itoa(7001+i), strconv.Itoa(s.port), strconv.Itoa(10001+i), strconv.Itoa(s.port+3000))
 	}
+	code := strings.NewReplacer(ports...).Replace(b.code)
 	dir := t.TempDir()
 	var cmd *exec.Cmd
 	switch b.language {
