@@ -23,8 +23,8 @@ func (m *node) recordOf(id ID) cells {
 	return cells{}
 }
 
-// note keeps a record, or forgets it if it has written nothing.
-func (m *node) note(id ID, wrote cells) {
+// writeRecord keeps a record, or forgets it if it has written nothing.
+func (m *node) writeRecord(id ID, wrote cells) {
 	if m.records = slices.DeleteFunc(m.records, func(r record) bool { return r.id == id }); m.w.has("hint") {
 		m.touched = m.w.now
 	}
@@ -33,13 +33,13 @@ func (m *node) note(id ID, wrote cells) {
 	}
 }
 
-// keep has a record kept by this node and others. It returns those that were asked; nil if too few have answered.
-func (p *process) keep(id ID, wrote cells) (asked []*reply[bool]) {
+// replicateRecord has a record kept by this node and others. It returns those that were asked; nil if too few have answered.
+func (p *process) replicateRecord(id ID, wrote cells) (asked []*reply[bool]) {
 	enough := func() bool { return count(asked) >= quorum }
 	for i := range p.w.nodes {
 		m := p.w.nodes[(p.name+i)%len(p.w.nodes)]
 		asked = append(asked, ask(p.node, m, "record", func(answer func(bool)) {
-			m.note(id, wrote)
+			m.writeRecord(id, wrote)
 			m.durable(func() { answer(true) })
 		}))
 		if i > 0 && p.await(100*ms, enough) {
@@ -52,27 +52,27 @@ func (p *process) keep(id ID, wrote cells) (asked []*reply[bool]) {
 	return asked
 }
 
-// forget tells each node only when it has answered, so that this does not overtake the record.
-func (n *node) forget(id ID, asked []*reply[bool]) {
+// deleteRecord tells each node only when it has answered, so that this does not overtake the record.
+func (n *node) deleteRecord(id ID, asked []*reply[bool]) {
 	for _, r := range asked {
 		n.start(func(p *process) {
 			if p.await(maxAge, func() bool { return r.is }) {
-				n.post(r.from, "forget", func() { r.from.note(id, cells{}) })
+				n.send(r.from, "forget", func() { r.from.writeRecord(id, cells{}) })
 			}
 		})
 	}
 }
 
-// finishOld brings the records to their end that nobody has looked after.
-func (n *node) finishOld() {
+// recoverStale brings the records to their end that nobody has looked after.
+func (n *node) recoverStale() {
 	for i, r := range n.records {
-		if n.w.now-r.since < oldAfter || !n.w.has("old") {
+		if n.w.now-r.since < recoverAfter || !n.w.has("old") {
 			continue
 		}
 		n.records[i].since, n.w.leftBehind = n.w.now, true
 		n.start(func(p *process) {
-			if kept := p.keep(r.id, r.wrote); (kept != nil || !n.w.has("anew")) && p.spread(r.wrote, nil) {
-				n.forget(r.id, kept)
+			if kept := p.replicateRecord(r.id, r.wrote); (kept != nil || !n.w.has("anew")) && p.replicate(r.wrote, nil) {
+				n.deleteRecord(r.id, kept)
 			}
 		})
 	}

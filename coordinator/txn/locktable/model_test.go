@@ -12,10 +12,10 @@ import (
 // Not modelled are owners that change, fallbacks, the read before a write, and who may lead a slot (package leadership).
 
 const (
-	lease    = 2 * time.Second
-	poll     = 500 * ms
-	oldAfter = 3 * time.Second
-	patience = 20 * time.Second
+	lease        = 2 * time.Second
+	lockWait     = 500 * ms
+	recoverAfter = 3 * time.Second
+	patience     = 20 * time.Second
 )
 
 // op adds to a counter, pushes to a list (by > 0), or deletes the list.
@@ -29,8 +29,8 @@ type work struct {
 	used  [keys]bool
 }
 
-// turn is a transaction's at a leader.
-type turn struct {
+// txnLock is a transaction's at a leader.
+type txnLock struct {
 	work
 	id     ID
 	slots  []uint16
@@ -39,8 +39,8 @@ type turn struct {
 	seeks  bool
 }
 
-// do carries out commands on top of what was done before (replica/turn.go).
-func (f *node) do(t *turn, ops []op) {
+// execute carries out commands on top of what was done before (replica/turn.go).
+func (f *node) execute(t *txnLock, ops []op) {
 	w := f.w
 	for _, o := range ops {
 		k, seen, delta := o.key, f.cells, cells{}
@@ -67,79 +67,79 @@ func (f *node) do(t *turn, ops []op) {
 
 // The leader: lend.go and try.go.
 
-type step struct {
-	id          ID
-	n           int
-	slots       []uint16
-	ops         []op
-	now, goesOn bool
+type request struct {
+	id                ID
+	n                 int
+	slots             []uint16
+	ops               []op
+	noWait, continues bool
 }
 
-type answer struct {
+type response struct {
 	state State
 	work
 }
 
 func (w *world) time(after time.Duration) time.Time { return time.Unix(0, int64(w.now+after)) }
 
-func (f *node) turnOf(id ID) *turn {
-	if at := slices.IndexFunc(f.turns, func(t *turn) bool { return t.id == id }); at >= 0 {
-		return f.turns[at]
+func (f *node) lockOf(id ID) *txnLock {
+	if at := slices.IndexFunc(f.locks, func(t *txnLock) bool { return t.id == id }); at >= 0 {
+		return f.locks[at]
 	}
 	return nil
 }
 
-func (f *node) isLent(slot uint16) bool {
-	return slices.ContainsFunc(f.turns, func(t *turn) bool { return slices.Contains(t.slots, slot) })
+func (f *node) isLocked(slot uint16) bool {
+	return slices.ContainsFunc(f.locks, func(t *txnLock) bool { return slices.Contains(t.slots, slot) })
 }
 
-func (p *process) takeStep(s step) answer {
+func (p *process) handle(s request) response {
 	w, woken := p.w, false
 	if p.ended[s.id] {
-		return answer{state: Lost}
+		return response{state: Lost}
 	}
 	wanted := s.slots
 	if !w.has("alone") {
 		wanted = nil
 	}
-	state := p.desk.Ask(s.id, wanted, s.goesOn, w.time(lease), func() { woken = true })
-	p.after(lease, p.endOld)
-	if state == Waits && s.now {
-		p.desk.End(s.id)
-	} else if state == Waits && p.await(poll, func() bool { return woken }) {
-		state = p.desk.Ask(s.id, nil, true, w.time(lease), nil)
-		p.after(lease, p.endOld)
+	state := p.table.Ask(s.id, wanted, s.continues, w.time(lease), func() { woken = true })
+	p.after(lease, p.expireLeases)
+	if state == Waits && s.noWait {
+		p.table.End(s.id)
+	} else if state == Waits && p.await(lockWait, func() bool { return woken }) {
+		state = p.table.Ask(s.id, nil, true, w.time(lease), nil)
+		p.after(lease, p.expireLeases)
 	}
 	if state != Granted {
-		return answer{state: state}
+		return response{state: state}
 	}
-	t := p.turnOf(s.id)
+	t := p.lockOf(s.id)
 	if t == nil {
-		t = &turn{id: s.id}
-		p.turns = append(p.turns, t)
+		t = &txnLock{id: s.id}
+		p.locks = append(p.locks, t)
 	}
 	if t.slots = append(t.slots, s.slots...); s.n > t.n || s.n != t.n && !w.has("older") || !w.has("once") {
 		t.n = s.n
-		p.do(t, s.ops)
+		p.execute(t, s.ops)
 	}
-	return answer{Granted, t.work}
+	return response{Granted, t.work}
 }
 
-// endOld ends the turns whose time is over. If some node has the record, the leader stores its part first.
-func (f *node) endOld() {
-	over := f.desk.Over(f.w.time(0))
+// expireLeases ends the turns whose time is over. If some node has the record, the leader stores its part first.
+func (f *node) expireLeases() {
+	over := f.table.Over(f.w.time(0))
 	slices.SortFunc(over, func(a, b ID) int { return bytes.Compare(a[:], b[:]) })
 	for _, id := range over {
-		if t := f.turnOf(id); t == nil {
-			f.desk.End(id)
+		if t := f.lockOf(id); t == nil {
+			f.table.End(id)
 		} else if !t.seeks {
 			t.seeks, f.w.leftBehind = true, true
-			f.start(func(p *process) { p.resolve(t) })
+			f.start(func(p *process) { p.resolveInDoubt(t) })
 		}
 	}
 }
 
-func (p *process) resolve(t *turn) {
+func (p *process) resolveInDoubt(t *txnLock) {
 	var found []*reply[cells]
 	for _, m := range p.w.nodes {
 		found = append(found, ask(p.node, m, "seek", func(answer func(cells)) { answer(m.recordOf(t.id)) }))
@@ -148,53 +148,53 @@ func (p *process) resolve(t *turn) {
 	if p.await(time.Second, func() bool { return slices.ContainsFunc(found, has) }) {
 		wrote := found[slices.IndexFunc(found, has)].is
 		both := wrote
-		if both.merge(t.wrote); both == wrote && (!p.w.has("sought") || p.keep(t.id, wrote) != nil) {
-			p.storeTurn(t.id)
+		if both.merge(t.wrote); both == wrote && (!p.w.has("sought") || p.replicateRecord(t.id, wrote) != nil) {
+			p.commitPrepared(t.id)
 		}
 	}
-	if p.endTurn(t.id) && p.w.has("next") {
+	if p.unlock(t.id) && p.w.has("next") {
 		p.incarnation++
 	}
 }
 
-func (f *node) storeTurn(id ID) bool {
-	if t := f.turnOf(id); t != nil {
+func (f *node) commitPrepared(id ID) bool {
+	if t := f.lockOf(id); t != nil {
 		f.store(t)
 	}
-	return f.endTurn(id)
+	return f.unlock(id)
 }
 
-func (f *node) store(t *turn) {
+func (f *node) store(t *txnLock) {
 	f.cells.merge(t.wrote)
 	for k := 0; k < keys && f.w.has("note"); k++ {
 		f.minted[k] = max(f.minted[k], t.minted[k])
 	}
 }
 
-func (f *node) endTurn(id ID) (had bool) {
-	t := f.turnOf(id)
-	if f.desk.End(id); t != nil {
-		f.turns, f.ended[id] = slices.DeleteFunc(f.turns, func(o *turn) bool { return o == t }), true
+func (f *node) unlock(id ID) (had bool) {
+	t := f.lockOf(id)
+	if f.table.End(id); t != nil {
+		f.locks, f.ended[id] = slices.DeleteFunc(f.locks, func(o *txnLock) bool { return o == t }), true
 	}
 	return t != nil
 }
 
 // command is a command on one key: it waits until nobody has the turn.
 func (p *process) command(o op) (r *run, ok bool) {
-	if !p.await(patience, func() bool { return !p.isLent(slotOf(o.key)) || !p.w.has("lent") }) {
+	if !p.await(patience, func() bool { return !p.isLocked(slotOf(o.key)) || !p.w.has("lent") }) {
 		return nil, false
 	}
-	t := new(turn)
-	p.do(t, []op{o})
+	t := new(txnLock)
+	p.execute(t, []op{o})
 	p.store(t)
-	return p.w.decide(t.work, [][]op{{o}}), p.spread(t.wrote, nil)
+	return p.w.recordCommit(t.work, [][]op{{o}}), p.replicate(t.wrote, nil)
 }
 
 // The node that the client has asked: transact.go and borrow.go.
 
-// loan is what a transaction has of a leader.
-type loan struct {
-	step
+// participant is what a transaction has of a leader.
+type participant struct {
+	request
 	leader *node
 	until  time.Duration // 0: it has not lent its turn
 	work   work
@@ -203,10 +203,10 @@ type loan struct {
 
 type attempt struct {
 	*process
-	id    ID
-	loans []*loan
-	of    [slots]*loan
-	over  bool
+	id           ID
+	participants []*participant
+	of           [slots]*participant
+	over         bool
 }
 
 func (x *node) leader(slot uint16) *node {
@@ -225,16 +225,16 @@ func (p *process) transact(rounds [][]op) (r *run, ok bool) {
 		p.w.attempts++
 		a := &attempt{process: p, id: ID{byte(p.w.attempts), byte(p.w.attempts >> 8)}}
 		for _, slot := range known {
-			a.loanOf(slot)
+			a.participantFor(slot)
 		}
-		a.renew()
-		if all, ok := a.try(rounds, atOnce, end); ok {
+		a.renewLeases()
+		if all, ok := a.prepare(rounds, atOnce, end); ok {
 			defer func() { a.over = true }()
-			return p.w.decide(all, rounds), a.finish(all.wrote)
+			return p.w.recordCommit(all, rounds), a.commit(all.wrote)
 		}
 		a.over, known = true, nil
-		for _, l := range a.loans {
-			p.post(l.leader, "end", func() { l.leader.endTurn(a.id) })
+		for _, l := range a.participants {
+			p.send(l.leader, "end", func() { l.leader.unlock(a.id) })
 			if p.w.has("learn") {
 				known = append(known, l.slots...)
 			}
@@ -244,32 +244,32 @@ func (p *process) transact(rounds [][]op) (r *run, ok bool) {
 	return nil, false
 }
 
-func (a *attempt) loanOf(slot uint16) *loan {
+func (a *attempt) participantFor(slot uint16) *participant {
 	if a.of[slot] == nil {
 		f := a.leader(slot)
-		at := slices.IndexFunc(a.loans, func(l *loan) bool { return l.leader == f })
+		at := slices.IndexFunc(a.participants, func(l *participant) bool { return l.leader == f })
 		if at < 0 {
-			at, a.loans = len(a.loans), append(a.loans, &loan{step: step{id: a.id}, leader: f})
+			at, a.participants = len(a.participants), append(a.participants, &participant{request: request{id: a.id}, leader: f})
 		}
-		l := a.loans[at]
+		l := a.participants[at]
 		a.of[slot], l.slots, l.isNew = l, append(slices.Clip(l.slots), slot), true
 	}
 	return a.of[slot]
 }
 
-func (a *attempt) try(rounds [][]op, atOnce bool, end time.Duration) (all work, ok bool) {
+func (a *attempt) prepare(rounds [][]op, atOnce bool, end time.Duration) (all work, ok bool) {
 	for n, ops := range rounds {
 		for _, o := range ops {
-			l := a.loanOf(slotOf(o.key))
+			l := a.participantFor(slotOf(o.key))
 			l.ops = append(l.ops, o)
 		}
-		if slices.SortFunc(a.loans, func(a, b *loan) int { return a.leader.name - b.leader.name }); !a.w.has("order") && a.id[0]%2 == 0 {
-			slices.Reverse(a.loans)
+		if slices.SortFunc(a.participants, func(a, b *participant) int { return a.leader.name - b.leader.name }); !a.w.has("order") && a.id[0]%2 == 0 {
+			slices.Reverse(a.participants)
 		}
-		for _, l := range a.loans {
-			l.now, l.goesOn = n == 0 && atOnce || n > 0 && a.w.has("now"), l.until > 0
-			for state := Waits; (l.isNew || l.ops != nil) && state != Granted; l.goesOn = true {
-				if state = a.ask(l); state != Granted && (state != Waits || l.now || a.w.now > end) {
+		for _, l := range a.participants {
+			l.noWait, l.continues = n == 0 && atOnce || n > 0 && a.w.has("now"), l.until > 0
+			for state := Waits; (l.isNew || l.ops != nil) && state != Granted; l.continues = true {
+				if state = a.lockAndPrepare(l); state != Granted && (state != Waits || l.noWait || a.w.now > end) {
 					return all, false
 				}
 			}
@@ -277,7 +277,7 @@ func (a *attempt) try(rounds [][]op, atOnce bool, end time.Duration) (all work, 
 		}
 		a.sleep(a.w.slow)
 	}
-	for _, l := range a.loans {
+	for _, l := range a.participants {
 		if l.until-a.w.now < lease/4 {
 			return all, false
 		}
@@ -291,11 +291,11 @@ func (a *attempt) try(rounds [][]op, atOnce bool, end time.Duration) (all work, 
 	return all, true
 }
 
-func (a *attempt) ask(l *loan) State {
-	s, asked := l.step, a.w.now
+func (a *attempt) lockAndPrepare(l *participant) State {
+	s, asked := l.request, a.w.now
 	s.n++
-	r := ask(a.node, l.leader, "step", func(give func(answer)) { l.leader.start(func(p *process) { give(p.takeStep(s)) }) })
-	if !a.await(poll+time.Second, func() bool { return r.came }) {
+	r := ask(a.node, l.leader, "step", func(give func(response)) { l.leader.start(func(p *process) { give(p.handle(s)) }) })
+	if !a.await(lockWait+time.Second, func() bool { return r.came }) {
 		return Lost
 	}
 	if r.is.state == Granted {
@@ -304,51 +304,51 @@ func (a *attempt) ask(l *loan) State {
 	return r.is.state
 }
 
-func (a *attempt) renew() {
+func (a *attempt) renewLeases() {
 	a.after(lease/4, func() {
-		for _, l := range a.loans {
+		for _, l := range a.participants {
 			if f, asked := l.leader, a.w.now; !a.over && l.until > 0 && a.w.has("renew") {
-				a.post(f, "renew", func() {
-					if f.after(lease, f.endOld); f.desk.Ask(a.id, nil, true, a.w.time(lease), nil) == Granted {
-						f.post(a.node, "answer", func() { l.until = max(l.until, asked+lease) })
+				a.send(f, "renew", func() {
+					if f.after(lease, f.expireLeases); f.table.Ask(a.id, nil, true, a.w.time(lease), nil) == Granted {
+						f.send(a.node, "answer", func() { l.until = max(l.until, asked+lease) })
 					}
 				})
 			}
 		}
 		if !a.over {
-			a.renew()
+			a.renewLeases()
 		}
 	})
 }
 
-// finish has stored what was decided (spread.go). What is in one slot needs no record.
-func (a *attempt) finish(wrote cells) bool {
+// commit has stored what was decided (spread.go). What is in one slot needs no record.
+func (a *attempt) commit(wrote cells) bool {
 	var kept []*reply[bool]
-	if slices.ContainsFunc(a.loans, func(l *loan) bool { return len(a.loans) > 1 || len(l.slots) > 1 }) {
-		if kept = a.keep(a.id, wrote); kept == nil && a.w.has("keep") {
+	if slices.ContainsFunc(a.participants, func(l *participant) bool { return len(a.participants) > 1 || len(l.slots) > 1 }) {
+		if kept = a.replicateRecord(a.id, wrote); kept == nil && a.w.has("keep") {
 			return false
 		}
 	}
 	if !a.w.has("done") {
-		a.forget(a.id, kept)
+		a.deleteRecord(a.id, kept)
 	}
 	var led []*reply[bool]
-	for _, l := range a.loans {
+	for _, l := range a.participants {
 		led = append(led, ask(a.node, l.leader, "store", func(answer func(bool)) {
-			t := l.leader.turnOf(a.id)
-			stored := t != nil && (t.wrote == l.work.wrote || !a.w.has("same")) && l.leader.storeTurn(a.id)
+			t := l.leader.lockOf(a.id)
+			stored := t != nil && (t.wrote == l.work.wrote || !a.w.has("same")) && l.leader.commitPrepared(a.id)
 			l.leader.durable(func() { answer(stored) })
 		}))
 	}
-	ok := a.spread(wrote, func(slot uint16) *reply[bool] { return led[slices.Index(a.loans, a.of[slot])] }) || a.spread(wrote, nil)
+	ok := a.replicate(wrote, func(slot uint16) *reply[bool] { return led[slices.Index(a.participants, a.of[slot])] }) || a.replicate(wrote, nil)
 	if ok && a.w.has("forget") {
-		a.forget(a.id, kept)
+		a.deleteRecord(a.id, kept)
 	}
 	return ok
 }
 
-// spread brings cells to a quorum of the owners of each slot, among them its leader if that was asked to store them.
-func (p *process) spread(wrote cells, led func(uint16) *reply[bool]) bool {
+// replicate brings cells to a quorum of the owners of each slot, among them its leader if that was asked to store them.
+func (p *process) replicate(wrote cells, led func(uint16) *reply[bool]) bool {
 	var asked [slots][]*reply[bool]
 	for slot, owners := range p.w.owners {
 		var part cells

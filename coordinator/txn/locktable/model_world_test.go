@@ -72,8 +72,8 @@ type node struct {
 	touched     time.Duration // when it last started, or a record came or went
 	waiting     []*process
 
-	desk  Table
-	turns []*turn
+	table Table
+	locks []*txnLock
 	ended map[ID]bool
 }
 
@@ -100,7 +100,7 @@ type world struct {
 	dots      [keys][]dot // by bit
 	values    [keys][64]int
 	collected [keys]uint64
-	book
+	history
 }
 
 func (w *world) has(clause string) bool { return clause != w.without }
@@ -128,24 +128,24 @@ func (w *world) run(until time.Duration) {
 			e.do()
 			continue
 		}
-		switch n.strike(); {
+		switch n.injectFault(); {
 		case n.frozen > w.now:
 			w.at(n.frozen-w.now, e)
 		case n.up && (e.life == 0 || e.life == n.life):
 			e.do()
-			n.stir()
+			n.wakeProcesses()
 		}
 	}
 }
 
-// strike lets something happen to a node before its next step.
-func (n *node) strike() {
+// injectFault lets something happen to a node before its next step.
+func (n *node) injectFault() {
 	switch w := n.w; {
 	case !n.up || w.faults == nil:
 	case w.happens("freeze"):
 		n.frozen = w.now + 3*time.Second
 	case w.happens("restart"):
-		if n.sync(); len(n.turns) > 0 && w.has("stop") {
+		if n.sync(); len(n.locks) > 0 && w.has("stop") {
 			n.incarnation++
 		}
 		n.stop(100 * ms)
@@ -171,12 +171,12 @@ func (n *node) stop(down time.Duration) {
 
 func (n *node) boot() {
 	n.up, n.touched, n.disk = true, n.w.now, n.synced
-	n.desk, n.turns, n.ended = Table{}, nil, map[ID]bool{}
+	n.table, n.locks, n.ended = Table{}, nil, map[ID]bool{}
 	if n.records = slices.Clone(n.records); !n.w.has("load") {
 		n.records = nil
 	}
-	n.every(time.Second, n.finishOld)
-	n.every(1500*ms, n.exchange)
+	n.every(time.Second, n.recoverStale)
+	n.every(1500*ms, n.antiEntropy)
 }
 
 func (n *node) every(d time.Duration, do func()) {
@@ -227,7 +227,7 @@ func (p *process) await(most time.Duration, is func() bool) bool {
 
 func (p *process) sleep(d time.Duration) { p.await(d, func() bool { return false }) }
 
-func (n *node) stir() {
+func (n *node) wakeProcesses() {
 	for i := 0; i < len(n.waiting); i++ {
 		if p := n.waiting[i]; p.ready() {
 			n.waiting, i = slices.Delete(n.waiting, i, i+1), -1
@@ -236,8 +236,8 @@ func (n *node) stir() {
 	}
 }
 
-// post sends a message. It may be lost, late, repeated or overtaken.
-func (n *node) post(to *node, kind string, arrives func()) {
+// send sends a message. It may be lost, late, repeated or overtaken.
+func (n *node) send(to *node, kind string, arrives func()) {
 	w, sent := n.w, n.w.now
 	delays := []time.Duration{[]time.Duration{ms, 2 * ms, 10 * ms, 50 * ms}[w.IntN(4)]}
 	switch cut := &w.cut[min(n.name, to.name)][max(n.name, to.name)]; {
@@ -271,9 +271,9 @@ type reply[T any] struct {
 
 func ask[T any](n, to *node, kind string, serve func(answer func(T))) *reply[T] {
 	r := &reply[T]{from: to}
-	n.post(to, kind, func() {
+	n.send(to, kind, func() {
 		serve(func(is T) {
-			to.post(n, "answer", func() {
+			to.send(n, "answer", func() {
 				if !r.came {
 					r.came, r.is = true, is
 				}
@@ -291,8 +291,8 @@ func (n *node) apply(to *node, some cells) *reply[bool] {
 	})
 }
 
-// exchange stands for all that brings owners into step: repair, hints and the comparison.
-func (n *node) exchange() {
+// antiEntropy stands for all that brings owners into step: repair, hints and the comparison.
+func (n *node) antiEntropy() {
 	for _, o := range n.w.nodes {
 		merged := o.cells
 		if merged.merge(n.cells.of(o)); merged != o.cells {
@@ -308,7 +308,7 @@ func (w *world) collect(key int, first cell) {
 	for _, n := range w.nodes {
 		hinted := slices.ContainsFunc(n.records, func(r record) bool { return r.wrote[key].past != 0 }) && w.has("hint")
 		certain = certain && n.up && !hinted && (n.cells[key] == now || !slices.Contains(w.owners[slotOf(key)], n))
-		certain = certain && !slices.ContainsFunc(n.turns, func(t *turn) bool { return t.wrote[key].past != 0 })
+		certain = certain && !slices.ContainsFunc(n.locks, func(t *txnLock) bool { return t.wrote[key].past != 0 })
 		quiet = quiet && w.now-n.touched >= quietFor
 	}
 	if certain && quiet {

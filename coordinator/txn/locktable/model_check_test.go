@@ -18,8 +18,8 @@ type run struct {
 	acked bool
 }
 
-// book is what the judge knows.
-type book struct {
+// history is what the judge knows.
+type history struct {
 	runs       []*run
 	wrong      []string
 	attempts   int
@@ -28,7 +28,7 @@ type book struct {
 	slow       time.Duration // how long scripts think between their commands
 }
 
-func (w *world) decide(all work, rounds [][]op) *run {
+func (w *world) recordCommit(all work, rounds [][]op) *run {
 	r := &run{work: all}
 	for _, o := range slices.Concat(rounds...) {
 		r.added[o.key] += o.by
@@ -44,11 +44,11 @@ func (w *world) decide(all work, rounds [][]op) *run {
 	return r
 }
 
-// judge says what has to be true once all has healed, whatever has happened.
-func (w *world) judge() {
+// checkInvariants says what has to be true once all has healed, whatever has happened.
+func (w *world) checkInvariants() {
 	var final cells
 	for _, n := range w.nodes {
-		if final.merge(n.cells); len(n.records)+len(n.turns)+n.desk.Len() > 0 {
+		if final.merge(n.cells); len(n.records)+len(n.locks)+n.table.Len() > 0 {
 			w.fail("node %d has not come to rest", n.name)
 		}
 	}
@@ -77,9 +77,9 @@ func (w *world) judge() {
 	}
 }
 
-// judgeCalm says what has to be true where nothing has failed: all get their answers soon, and the runs might have been one
+// checkSerializable says what has to be true where nothing has failed: all get their answers soon, and the runs might have been one
 // after the other.
-func (w *world) judgeCalm(clients int) {
+func (w *world) checkSerializable(clients int) {
 	if w.unanswered > 0 || w.leftBehind || w.attempts > 3*clients {
 		w.fail("%d clients got no answer, %d needed %d attempts; something was left behind: %v", w.unanswered, clients, w.attempts, w.leftBehind)
 	}
@@ -148,7 +148,7 @@ var faults = []struct {
 }
 
 // Faults that do harm only together, so that chance alone would seldom find it.
-var together = []map[string]float64{
+var combinedFaults = []map[string]float64{
 	{"lost record": 1, "disk": 0.03, "lost apply": 0.6, "lost store": 0.5, "lost": 0.1},
 	{"lost record": 1, "disk": 0.02, "lost apply": 0.7, "lost seek": 1},
 	{"twice": 1, "restart": 0.05},
@@ -177,7 +177,7 @@ func play(seed uint64, without string) []string {
 	if calm && w.IntN(4) == 0 {
 		w.slow, clients = lease+100*ms, 2
 	} else if seed%4 == 1 {
-		w.faults, clients = together[w.IntN(len(together))], 1+w.IntN(4)
+		w.faults, clients = combinedFaults[w.IntN(len(combinedFaults))], 1+w.IntN(4)
 	} else if !calm {
 		w.faults = map[string]float64{}
 		for range 2 + w.IntN(3) {
@@ -195,8 +195,8 @@ func play(seed uint64, without string) []string {
 	w.run(12 * time.Second)
 	w.faults = nil
 	w.run(55 * time.Second)
-	if w.judge(); calm {
-		w.judgeCalm(clients)
+	if w.checkInvariants(); calm {
+		w.checkSerializable(clients)
 	}
 	return w.wrong
 }

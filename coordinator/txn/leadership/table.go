@@ -13,21 +13,21 @@ import (
 type Table struct {
 	// slots say of each slot, from the lowest bit on: how many updates are under way, whether the node has the lead,
 	// whether it has ever had it, and the time when that last changed.
-	slots  [ring.Slots]atomic.Uint64
-	open   atomic.Int32 // len(asks)
-	forgot atomic.Int64 // leads count only if they are newer
+	slots     [ring.Slots]atomic.Uint64
+	pending   atomic.Int32 // len(asks)
+	revokedAt atomic.Int64 // leads count only if they are newer
 
-	mu    sync.Mutex
-	last  int64 // time of a change; each has its own
-	wants []*Want
-	asks  []*ask
+	mu       sync.Mutex
+	last     int64 // time of a change; each has its own
+	claims   []*Want
+	requests []*request
 }
 
 const (
-	usesBits = 20
-	hasLead  = 1 << usesBits
-	hadLead  = hasLead << 1
-	timeAt   = usesBits + 2
+	activeBits = 20
+	isLeader   = 1 << activeBits
+	wasLeader  = isLeader << 1
+	timeShift  = activeBits + 2
 )
 
 // Who is a node that wants the lead of some slots, and since when, in Unix ms.
@@ -42,25 +42,25 @@ func (w Who) before(o Who) bool {
 
 // Want is an attempt of this node to get the lead of some slots.
 type Want struct {
-	who   Who
+	by    Who
 	slots []uint16
 	began int64
 }
 
-// ask is another node's question for the lead.
-type ask struct {
+// request is another node's question for the lead.
+type request struct {
 	Want
-	give func()
+	grant func()
 }
 
-func (w *Want) meets(slots []uint16) bool {
+func (w *Want) overlaps(slots []uint16) bool {
 	return slices.ContainsFunc(w.slots, func(s uint16) bool { return slices.Contains(slots, s) })
 }
 
 // Use begins an update of slots, if the node leads all of them. since is when it got the last of these leads, in Unix ms.
 func (t *Table) Use(slots []uint16) (since int64, ok bool) {
 	for n, slot := range slots {
-		at, ok := t.use(slot)
+		at, ok := t.enterSlot(slot)
 		if !ok {
 			t.End(slots[:n])
 			return 0, false
@@ -70,11 +70,11 @@ func (t *Table) Use(slots []uint16) (since int64, ok bool) {
 	return since, true
 }
 
-func (t *Table) use(slot uint16) (since int64, ok bool) {
+func (t *Table) enterSlot(slot uint16) (since int64, ok bool) {
 	for s := &t.slots[slot]; ; {
 		was := s.Load()
-		since = int64(was >> timeAt)
-		if was&hasLead == 0 || since <= t.forgot.Load() {
+		since = int64(was >> timeShift)
+		if was&isLeader == 0 || since <= t.revokedAt.Load() {
 			return 0, false
 		}
 		if s.CompareAndSwap(was, was+1) {
@@ -88,9 +88,9 @@ func (t *Table) End(slots []uint16) {
 	for _, slot := range slots {
 		t.slots[slot].Add(^uint64(0))
 	}
-	if t.open.Load() > 0 {
+	if t.pending.Load() > 0 {
 		t.mu.Lock()
-		defer t.settle()
+		defer t.grantAndUnlock()
 	}
 }
 
@@ -98,8 +98,8 @@ func (t *Table) End(slots []uint16) {
 func (t *Table) Want(who Who, slots []uint16, now int64) *Want {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	w := &Want{who, slots, t.tick(now)}
-	t.wants = append(t.wants, w)
+	w := &Want{who, slots, t.nextTime(now)}
+	t.claims = append(t.claims, w)
 	return w
 }
 
@@ -107,18 +107,18 @@ func (t *Table) Want(who Who, slots []uint16, now int64) *Want {
 // has it, and an update has begun. Else it has to try again.
 func (t *Table) Take(w *Want, given bool, now int64) (ok bool) {
 	t.mu.Lock()
-	defer t.settle()
-	t.wants = slices.DeleteFunc(t.wants, func(o *Want) bool { return o == w })
-	if !given || t.forgot.Load() >= w.began || slices.ContainsFunc(w.slots, func(slot uint16) bool {
+	defer t.grantAndUnlock()
+	t.claims = slices.DeleteFunc(t.claims, func(o *Want) bool { return o == w })
+	if !given || t.revokedAt.Load() >= w.began || slices.ContainsFunc(w.slots, func(slot uint16) bool {
 		s := t.slots[slot].Load()
-		return s&hasLead == 0 && int64(s>>timeAt) > w.began
+		return s&isLeader == 0 && int64(s>>timeShift) > w.began
 	}) {
 		return false
 	}
-	at := t.tick(now)
+	at := t.nextTime(now)
 	for _, slot := range w.slots {
-		if _, has := t.use(slot); !has {
-			t.change(slot, at, hasLead|hadLead)
+		if _, has := t.enterSlot(slot); !has {
+			t.setState(slot, at, isLeader|wasLeader)
 			t.slots[slot].Add(1)
 		}
 	}
@@ -129,63 +129,63 @@ func (t *Table) Take(w *Want, given bool, now int64) (ok bool) {
 // reports whether it was in time.
 func (t *Table) Ask(who Who, slots []uint16, now int64, give func()) (drop func() bool) {
 	t.mu.Lock()
-	defer t.settle()
-	a := &ask{Want{who, slots, t.tick(now)}, give}
-	t.asks = append(t.asks, a)
-	t.open.Store(int32(len(t.asks)))
+	defer t.grantAndUnlock()
+	a := &request{Want{who, slots, t.nextTime(now)}, give}
+	t.requests = append(t.requests, a)
+	t.pending.Store(int32(len(t.requests)))
 	return func() bool {
 		t.mu.Lock()
-		defer t.settle()
-		had := len(t.asks)
-		t.asks = slices.DeleteFunc(t.asks, func(o *ask) bool { return o == a })
-		return len(t.asks) < had
+		defer t.grantAndUnlock()
+		had := len(t.requests)
+		t.requests = slices.DeleteFunc(t.requests, func(o *request) bool { return o == a })
+		return len(t.requests) < had
 	}
 }
 
 // HasLed reports whether the node has ever led one of the slots.
 func (t *Table) HasLed(slots []uint16) bool {
-	return slices.ContainsFunc(slots, func(slot uint16) bool { return t.slots[slot].Load()&hadLead != 0 })
+	return slices.ContainsFunc(slots, func(slot uint16) bool { return t.slots[slot].Load()&wasLeader != 0 })
 }
 
 // Forget has the node lead nothing any more: others may have got its leads without asking it.
 func (t *Table) Forget(now int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.forgot.Store(t.tick(now))
+	t.revokedAt.Store(t.nextTime(now))
 }
 
-func (t *Table) tick(now int64) int64 {
+func (t *Table) nextTime(now int64) int64 {
 	t.last = max(t.last+1, now)
 	return t.last
 }
 
-// change notes since when this node has the lead, or has given it away.
-func (t *Table) change(slot uint16, at int64, has uint64) {
+// setState notes since when this node has the lead, or has given it away.
+func (t *Table) setState(slot uint16, at int64, has uint64) {
 	for s := &t.slots[slot]; ; {
 		was := s.Load()
-		if s.CompareAndSwap(was, uint64(at)<<timeAt|has|was&(hadLead|(hasLead-1))) {
+		if s.CompareAndSwap(was, uint64(at)<<timeShift|has|was&(wasLeader|(isLeader-1))) {
 			return
 		}
 	}
 }
 
-// settle gives other nodes the leads that they can have, and unlocks t.mu.
-func (t *Table) settle() {
+// grantAndUnlock gives other nodes the leads that they can have, and unlocks t.mu.
+func (t *Table) grantAndUnlock() {
 	var given []func()
-	t.asks = slices.DeleteFunc(t.asks, func(a *ask) bool {
-		if slices.ContainsFunc(t.wants, func(w *Want) bool { return w.who.before(a.who) && w.meets(a.slots) }) {
+	t.requests = slices.DeleteFunc(t.requests, func(a *request) bool {
+		if slices.ContainsFunc(t.claims, func(w *Want) bool { return w.by.before(a.by) && w.overlaps(a.slots) }) {
 			return false
 		}
 		for _, slot := range a.slots { // from now on no further update begins
-			t.change(slot, t.tick(0), 0)
+			t.setState(slot, t.nextTime(0), 0)
 		}
-		if slices.ContainsFunc(a.slots, func(slot uint16) bool { return t.slots[slot].Load()&(hasLead-1) > 0 }) {
+		if slices.ContainsFunc(a.slots, func(slot uint16) bool { return t.slots[slot].Load()&(isLeader-1) > 0 }) {
 			return false
 		}
-		given = append(given, a.give)
+		given = append(given, a.grant)
 		return true
 	})
-	t.open.Store(int32(len(t.asks)))
+	t.pending.Store(int32(len(t.requests)))
 	t.mu.Unlock()
 	for _, give := range given {
 		give()
