@@ -1,10 +1,12 @@
-// Package leadership sees to it that updates that must run alone do so: an INCR, an LPOP or a transaction depends on what
-// is there, so two nodes must not carry out two of them on one slot at the same time.
+// Package leadership is distributed mutual exclusion for slots: only one node at a time runs a
+// slot's read-modify-writes, such as INCR, LPOP and transactions.
 //
-// Each node looks by itself who is to lead a slot, and for a moment after every change two may find different nodes.
-// So a node that is sent such an update first asks the slot's other owners for the lead. They give it as soon as the
-// updates that they have begun are over. From then on nobody has to be asked, until another node wants the lead. If
-// two want it at the same time, the one that has waited for longer gets it first (Ricart and Agrawala, 1981).
+// Each node routes such updates to the slot leader by its own view of the cluster, and for a
+// moment after every change two views may differ. So before a node acts as leader, it requests
+// leadership from the slot's other owners. An owner grants the request as soon as its own
+// updates of the slot have finished. The node then stays leader, without further messages,
+// until another node requests the slot. Leadership is not a lease: it has no expiry. Of two
+// competing claims the older one wins (Ricart and Agrawala, 1981).
 //
-// The package must never do I/O, wait, or know who owns a slot.
+// The package must never do I/O, block, or know who owns a slot.
 package leadership

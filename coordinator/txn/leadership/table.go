@@ -9,16 +9,17 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Table is the leads that one node has. The zero value has none. Its methods may be called from any goroutine.
+// Table records which slots one node leads. The zero value leads none. A Table is safe for
+// concurrent use.
 type Table struct {
-	// slots say of each slot, from the lowest bit on: how many updates are under way, whether the node has the lead,
-	// whether it has ever had it, and the time when that last changed.
+	// slots holds one word per slot. From the lowest bit: the number of active updates,
+	// isLeader, wasLeader, and the time at which isLeader last changed.
 	slots     [ring.Slots]atomic.Uint64
-	pending   atomic.Int32 // len(asks)
-	revokedAt atomic.Int64 // leads count only if they are newer
+	pending   atomic.Int32 // len(requests)
+	revokedAt atomic.Int64 // leadership acquired at or before this time is void
 
 	mu       sync.Mutex
-	last     int64 // time of a change; each has its own
+	last     int64 // the latest time handed out; see nextTime
 	claims   []*Want
 	requests []*request
 }
@@ -30,34 +31,36 @@ const (
 	timeShift  = activeBits + 2
 )
 
-// Who is a node that wants the lead of some slots, and since when, in Unix ms.
+// Candidate is a node that wants to lead, and since when, in Unix ms. The older candidate has
+// priority.
 type Who struct {
 	Node  string
 	Since int64
 }
 
-func (w Who) before(o Who) bool {
-	return cmp.Or(cmp.Compare(w.Since, o.Since), cmp.Compare(w.Node, o.Node)) < 0
+func (c Who) before(o Who) bool {
+	return cmp.Or(cmp.Compare(c.Since, o.Since), cmp.Compare(c.Node, o.Node)) < 0
 }
 
-// Want is an attempt of this node to get the lead of some slots.
+// Claim is an attempt of this node to become the leader of some slots.
 type Want struct {
 	by    Who
 	slots []uint16
 	began int64
 }
 
-// request is another node's question for the lead.
+// request is another node's claim that this node has not granted yet.
 type request struct {
 	Want
 	grant func()
 }
 
-func (w *Want) overlaps(slots []uint16) bool {
-	return slices.ContainsFunc(w.slots, func(s uint16) bool { return slices.Contains(slots, s) })
+func (c *Want) overlaps(slots []uint16) bool {
+	return slices.ContainsFunc(c.slots, func(s uint16) bool { return slices.Contains(slots, s) })
 }
 
-// Use begins an update of slots, if the node leads all of them. since is when it got the last of these leads, in Unix ms.
+// Enter begins an update of slots, if the node leads all of them. since is when the node became
+// leader of the last one, in Unix ms. Enter takes no lock.
 func (t *Table) Use(slots []uint16) (since int64, ok bool) {
 	for n, slot := range slots {
 		at, ok := t.enterSlot(slot)
@@ -83,7 +86,7 @@ func (t *Table) enterSlot(slot uint16) (since int64, ok bool) {
 	}
 }
 
-// End ends an update that Use or Take has begun.
+// Exit ends an update that Enter or FinishClaim has begun.
 func (t *Table) End(slots []uint16) {
 	for _, slot := range slots {
 		t.slots[slot].Add(^uint64(0))
@@ -94,30 +97,31 @@ func (t *Table) End(slots []uint16) {
 	}
 }
 
-// Want begins an attempt to get the lead of slots. All other owners are to be asked after it.
+// BeginClaim registers a claim to slots. The caller then requests them from all other owners.
 func (t *Table) Want(who Who, slots []uint16, now int64) *Want {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	w := &Want{who, slots, t.nextTime(now)}
-	t.claims = append(t.claims, w)
-	return w
+	c := &Want{who, slots, t.nextTime(now)}
+	t.claims = append(t.claims, c)
+	return c
 }
 
-// Take ends an attempt. If all others have given the lead, and nobody has got it back since the attempt began, the node
-// has it, and an update has begun. Else it has to try again.
-func (t *Table) Take(w *Want, given bool, now int64) (ok bool) {
+// FinishClaim ends a claim. If all other owners have granted it, and this node has neither
+// granted one of the slots away nor resigned in the meantime, the node becomes leader and an
+// update begins, as with Enter. Otherwise the caller has to claim again.
+func (t *Table) Take(c *Want, granted bool, now int64) (ok bool) {
 	t.mu.Lock()
 	defer t.grantAndUnlock()
-	t.claims = slices.DeleteFunc(t.claims, func(o *Want) bool { return o == w })
-	if !given || t.revokedAt.Load() >= w.began || slices.ContainsFunc(w.slots, func(slot uint16) bool {
+	t.claims = slices.DeleteFunc(t.claims, func(o *Want) bool { return o == c })
+	if !granted || t.revokedAt.Load() >= c.began || slices.ContainsFunc(c.slots, func(slot uint16) bool {
 		s := t.slots[slot].Load()
-		return s&isLeader == 0 && int64(s>>timeShift) > w.began
+		return s&isLeader == 0 && int64(s>>timeShift) > c.began
 	}) {
 		return false
 	}
 	at := t.nextTime(now)
-	for _, slot := range w.slots {
-		if _, has := t.enterSlot(slot); !has {
+	for _, slot := range c.slots {
+		if _, leads := t.enterSlot(slot); !leads {
 			t.setState(slot, at, isLeader|wasLeader)
 			t.slots[slot].Add(1)
 		}
@@ -125,69 +129,72 @@ func (t *Table) Take(w *Want, given bool, now int64) (ok bool) {
 	return true
 }
 
-// Ask is another node's question for the lead. give is called once it has it, unless drop is called before: that
-// reports whether it was in time.
-func (t *Table) Ask(who Who, slots []uint16, now int64, give func()) (drop func() bool) {
+// Request queues another node's claim. grant is called once this node has no older claim to the
+// slots and no active update on them. cancel withdraws the request, and reports whether it was
+// still ungranted.
+func (t *Table) Ask(who Who, slots []uint16, now int64, grant func()) (cancel func() bool) {
 	t.mu.Lock()
 	defer t.grantAndUnlock()
-	a := &request{Want{who, slots, t.nextTime(now)}, give}
-	t.requests = append(t.requests, a)
+	r := &request{Want{who, slots, t.nextTime(now)}, grant}
+	t.requests = append(t.requests, r)
 	t.pending.Store(int32(len(t.requests)))
 	return func() bool {
 		t.mu.Lock()
 		defer t.grantAndUnlock()
 		had := len(t.requests)
-		t.requests = slices.DeleteFunc(t.requests, func(o *request) bool { return o == a })
+		t.requests = slices.DeleteFunc(t.requests, func(o *request) bool { return o == r })
 		return len(t.requests) < had
 	}
 }
 
-// HasLed reports whether the node has ever led one of the slots.
+// HasLed reports whether the node has ever led any of the slots.
 func (t *Table) HasLed(slots []uint16) bool {
 	return slices.ContainsFunc(slots, func(slot uint16) bool { return t.slots[slot].Load()&wasLeader != 0 })
 }
 
-// Forget has the node lead nothing any more: others may have got its leads without asking it.
+// ResignAll gives up all slots, because another node may have claimed them without reaching
+// this one.
 func (t *Table) Forget(now int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.revokedAt.Store(t.nextTime(now))
 }
 
+// nextTime returns a time that is at least now, and later than any that it returned before.
 func (t *Table) nextTime(now int64) int64 {
 	t.last = max(t.last+1, now)
 	return t.last
 }
 
-// setState notes since when this node has the lead, or has given it away.
-func (t *Table) setState(slot uint16, at int64, has uint64) {
+// setState records that the node became, or stopped being, the slot's leader at a time.
+func (t *Table) setState(slot uint16, at int64, state uint64) {
 	for s := &t.slots[slot]; ; {
 		was := s.Load()
-		if s.CompareAndSwap(was, uint64(at)<<timeShift|has|was&(wasLeader|(isLeader-1))) {
+		if s.CompareAndSwap(was, uint64(at)<<timeShift|state|was&(wasLeader|(isLeader-1))) {
 			return
 		}
 	}
 }
 
-// grantAndUnlock gives other nodes the leads that they can have, and unlocks t.mu.
+// grantAndUnlock grants every request that can be granted, and unlocks t.mu.
 func (t *Table) grantAndUnlock() {
-	var given []func()
-	t.requests = slices.DeleteFunc(t.requests, func(a *request) bool {
-		if slices.ContainsFunc(t.claims, func(w *Want) bool { return w.by.before(a.by) && w.overlaps(a.slots) }) {
+	var granted []func()
+	t.requests = slices.DeleteFunc(t.requests, func(r *request) bool {
+		if slices.ContainsFunc(t.claims, func(c *Want) bool { return c.by.before(r.by) && c.overlaps(r.slots) }) {
 			return false
 		}
-		for _, slot := range a.slots { // from now on no further update begins
+		for _, slot := range r.slots { // no new update begins from here on
 			t.setState(slot, t.nextTime(0), 0)
 		}
-		if slices.ContainsFunc(a.slots, func(slot uint16) bool { return t.slots[slot].Load()&(isLeader-1) > 0 }) {
+		if slices.ContainsFunc(r.slots, func(slot uint16) bool { return t.slots[slot].Load()&(isLeader-1) > 0 }) {
 			return false
 		}
-		given = append(given, a.grant)
+		granted = append(granted, r.grant)
 		return true
 	})
 	t.pending.Store(int32(len(t.requests)))
 	t.mu.Unlock()
-	for _, give := range given {
-		give()
+	for _, grant := range granted {
+		grant()
 	}
 }

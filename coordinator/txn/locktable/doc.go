@@ -1,9 +1,11 @@
-// Package locktable decides which transaction has the turn on which slots of the node that leads them.
+// Package locktable is a slot leader's table of exclusive slot locks, with FIFO wait queues and
+// leases.
 //
-// A transaction asks for all slots that it needs of one leader at once, and gets them together. Until it gives
-// them back, or its time is over, nobody else has one of them. Those who wait get their turn in the order in which
-// they came, and nobody is passed over by one who needs fewer slots. A transaction that already has a turn may add
-// further slots to it only if nobody has or waits for them: it is told at once, so that no two wait for each other.
+// A transaction requests all slots that it needs from one leader at once, and is granted all of
+// them together. It holds them until it releases them or its lease expires. Waiters are served
+// in order of arrival: a transaction that needs fewer slots never overtakes an earlier one. A
+// lock holder may add slots only if no other transaction holds or awaits them. The holder never
+// waits for added slots, because waiting out of lock order could deadlock.
 //
-// The package must never wait, read a clock, or know what the transactions do.
+// The package must never block, read a clock, or know what the transactions do.
 package locktable

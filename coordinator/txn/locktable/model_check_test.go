@@ -8,23 +8,26 @@ import (
 	"time"
 )
 
-// clauses are what the protocol cannot do without.
-const clauses = "alone order renew now learn lent note once older same keep sought done forget old anew load next stop hint"
+// clauses are the rules that the protocol cannot do without.
+const clauses = `
+	locks lock-order renew-lease try-lock learn-slots writes-wait high-water-mark deduplicate
+	reject-old checksum record-quorum quorum-before-resolve delete-last delete-record
+	recover quorum-before-recover load-records incarnation-on-expiry incarnation-on-stop pin-slots`
 
-// run is a transaction that was decided, or a command.
+// run is a committed transaction, or a single command.
 type run struct {
 	work
 	added [keys]int
 	acked bool
 }
 
-// history is what the judge knows.
+// history is what the checks know about a simulation.
 type history struct {
 	runs       []*run
 	wrong      []string
 	attempts   int
 	unanswered int
-	leftBehind bool          // a turn or a record
+	leftBehind bool          // a lock or a commit record needed recovery
 	slow       time.Duration // how long scripts think between their commands
 }
 
@@ -44,7 +47,7 @@ func (w *world) recordCommit(all work, rounds [][]op) *run {
 	return r
 }
 
-// checkInvariants says what has to be true once all has healed, whatever has happened.
+// checkInvariants checks atomicity, durability and no resurrection once all faults have healed.
 func (w *world) checkInvariants() {
 	var final cells
 	for _, n := range w.nodes {
@@ -77,8 +80,8 @@ func (w *world) checkInvariants() {
 	}
 }
 
-// checkSerializable says what has to be true where nothing has failed: all get their answers soon, and the runs might have been one
-// after the other.
+// checkSerializable checks a simulation without faults: every client gets a prompt answer, and
+// the runs have a serial order.
 func (w *world) checkSerializable(clients int) {
 	if w.unanswered > 0 || w.leftBehind || w.attempts > 3*clients {
 		w.fail("%d clients got no answer, %d needed %d attempts; something was left behind: %v", w.unanswered, clients, w.attempts, w.leftBehind)
@@ -138,24 +141,25 @@ func (w *world) client(kind byte) {
 	})
 }
 
-// Faults, and how likely each is at most, at each chance. Each run has some of them.
+// faults lists each fault with its highest probability per opportunity. A simulation draws a
+// few.
 var faults = []struct {
 	name string
 	most float64
 }{
-	{"crash", 0.02}, {"crash of a keeper", 0.1}, {"restart", 0.03}, {"freeze", 0.02}, {"disk", 0.2}, {"doubt", 0.2}, {"cut", 0.05},
+	{"crash", 0.02}, {"crash of a record holder", 0.1}, {"restart", 0.03}, {"freeze", 0.02}, {"disk", 0.2}, {"wrong leader", 0.2}, {"cut", 0.05},
 	{"lost", 0.2}, {"late", 0.1}, {"twice", 0.9}, {"lost record", 1}, {"lost apply", 0.9}, {"lost store", 1}, {"lost forget", 1},
 }
 
-// Faults that do harm only together, so that chance alone would seldom find it.
+// combinedFaults do harm only in combination, which random draws would seldom produce.
 var combinedFaults = []map[string]float64{
 	{"lost record": 1, "disk": 0.03, "lost apply": 0.6, "lost store": 0.5, "lost": 0.1},
 	{"lost record": 1, "disk": 0.02, "lost apply": 0.7, "lost seek": 1},
 	{"twice": 1, "restart": 0.05},
-	{"keeper cut off": 0.03, "lost forget": 1}, // while lists are deleted
+	{"record holder cut off": 0.03, "lost forget": 1}, // while lists are deleted
 }
 
-// play plays a random run, and returns what is wrong with it. In one of four nothing fails.
+// play runs one random simulation, and returns its violations. One in four has no faults.
 func play(seed uint64, without string) []string {
 	w := &world{Rand: rand.New(rand.NewPCG(seed, 29)), without: without}
 	defer func() {
@@ -186,7 +190,7 @@ func play(seed uint64, without string) []string {
 		}
 	}
 	kinds, within := []string{"itospd", "its", "s", "t", "pd"}[w.IntN(5)], []time.Duration{100 * ms, 6 * time.Second}[w.IntN(2)]
-	if w.faults["keeper cut off"] > 0 {
+	if w.faults["record holder cut off"] > 0 {
 		kinds, clients = "pd", 4
 	}
 	for range clients {
@@ -201,8 +205,8 @@ func play(seed uint64, without string) []string {
 	return w.wrong
 }
 
-// Each transaction takes effect as a whole or not at all, and those that were acknowledged do, whatever fails. While nothing
-// does, they run one after the other.
+// Under any faults, every transaction is atomic and every acknowledged one is durable. Without
+// faults, transactions are serializable.
 func TestModel(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(10_000)
@@ -216,11 +220,11 @@ func TestModel(t *testing.T) {
 	}
 }
 
-// The judge notices each clause that is left out.
+// Leaving out any one clause makes the checks fail.
 func TestModelNeedsItsClauses(t *testing.T) {
 	t.Parallel()
 	for clause := range strings.FieldsSeq(clauses) {
-		seed := map[string]uint64{"older": 675, "anew": 873, "hint": 1167}[clause] // where it was found last
+		seed := map[string]uint64{"reject-old": 675, "quorum-before-recover": 873, "pin-slots": 1167}[clause] // seeds known to find it
 		for ; play(seed, clause) == nil; seed++ {
 			if seed == 5000 {
 				t.Errorf("nothing is wrong without %q", clause)

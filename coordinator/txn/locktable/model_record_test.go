@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// This file is the model's records (record.go in packages coordinator and replica).
+// This file models commit records and their recovery (commit_record.go and recover.go in
+// package txn).
 
 func count(all []*reply[bool]) (n int) {
 	for _, r := range all {
@@ -23,9 +24,9 @@ func (m *node) recordOf(id ID) cells {
 	return cells{}
 }
 
-// writeRecord keeps a record, or forgets it if it has written nothing.
+// writeRecord stores a commit record, or deletes the record if wrote is empty.
 func (m *node) writeRecord(id ID, wrote cells) {
-	if m.records = slices.DeleteFunc(m.records, func(r record) bool { return r.id == id }); m.w.has("hint") {
+	if m.records = slices.DeleteFunc(m.records, func(r record) bool { return r.id == id }); m.w.has("pin-slots") {
 		m.touched = m.w.now
 	}
 	if wrote != (cells{}) {
@@ -33,7 +34,8 @@ func (m *node) writeRecord(id ID, wrote cells) {
 	}
 }
 
-// replicateRecord has a record kept by this node and others. It returns those that were asked; nil if too few have answered.
+// replicateRecord stores a commit record on a quorum of nodes. It returns the requests that it
+// sent, or nil if too few nodes acknowledged.
 func (p *process) replicateRecord(id ID, wrote cells) (asked []*reply[bool]) {
 	enough := func() bool { return count(asked) >= quorum }
 	for i := range p.w.nodes {
@@ -52,7 +54,8 @@ func (p *process) replicateRecord(id ID, wrote cells) (asked []*reply[bool]) {
 	return asked
 }
 
-// deleteRecord tells each node only when it has answered, so that this does not overtake the record.
+// deleteRecord sends a node the deletion only after that node's acknowledgement, so that the
+// deletion cannot overtake the record.
 func (n *node) deleteRecord(id ID, asked []*reply[bool]) {
 	for _, r := range asked {
 		n.start(func(p *process) {
@@ -63,15 +66,15 @@ func (n *node) deleteRecord(id ID, asked []*reply[bool]) {
 	}
 }
 
-// recoverStale brings the records to their end that nobody has looked after.
+// recoverStale completes the transactions whose commit records are stale.
 func (n *node) recoverStale() {
 	for i, r := range n.records {
-		if n.w.now-r.since < recoverAfter || !n.w.has("old") {
+		if n.w.now-r.since < recoverAfter || !n.w.has("recover") {
 			continue
 		}
 		n.records[i].since, n.w.leftBehind = n.w.now, true
 		n.start(func(p *process) {
-			if kept := p.replicateRecord(r.id, r.wrote); (kept != nil || !n.w.has("anew")) && p.replicate(r.wrote, nil) {
+			if kept := p.replicateRecord(r.id, r.wrote); (kept != nil || !n.w.has("quorum-before-recover")) && p.replicate(r.wrote, nil) {
 				n.deleteRecord(r.id, kept)
 			}
 		})

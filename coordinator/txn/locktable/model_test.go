@@ -6,10 +6,11 @@ import (
 	"time"
 )
 
-// This file is a model of transactions over several slots, as package coordinator carries them out, with the real Desk. The
-// comments name the files that it follows. Each w.has asks for a clause: model_judge_test.go leaves them out one by one.
+// This file models the two-phase commit of package txn, on the real Table. Each call of w.has
+// guards one clause of the protocol: model_check_test.go leaves the clauses out one by one.
 //
-// Not modelled are owners that change, fallbacks, the read before a write, and who may lead a slot (package leadership).
+// The model omits changes of owners, fallbacks, the quorum read before a write, and slot
+// leadership (package leadership has its own model).
 
 const (
 	lease        = 2 * time.Second
@@ -21,25 +22,25 @@ const (
 // op adds to a counter, pushes to a list (by > 0), or deletes the list.
 type op struct{ key, by int }
 
-// work is what commands have done at one leader, or at all.
+// work is what commands have done at one participant, or at all participants.
 type work struct {
 	wrote cells
-	dots  [keys]uint64 // that they have minted
-	read  [keys]uint64 // that they have seen first
+	dots  [keys]uint64 // the dots that the commands minted
+	read  [keys]uint64 // the dots that they saw on first use of each key
 	used  [keys]bool
 }
 
-// txnLock is a transaction's at a leader.
+// txnLock is a transaction's state at a participant.
 type txnLock struct {
 	work
 	id     ID
 	slots  []uint16
 	minted [keys]int
-	n      int // of the last step that was tried
+	n      int // the number of the last prepared request
 	seeks  bool
 }
 
-// execute carries out commands on top of what was done before (replica/turn.go).
+// execute prepares commands on top of the transaction's earlier writes.
 func (f *node) execute(t *txnLock, ops []op) {
 	w := f.w
 	for _, o := range ops {
@@ -65,7 +66,7 @@ func (f *node) execute(t *txnLock, ops []op) {
 	}
 }
 
-// The leader: lend.go and try.go.
+// The participant (lock.go and prepare.go in package txn).
 
 type request struct {
 	id                ID
@@ -99,7 +100,7 @@ func (p *process) handle(s request) response {
 		return response{state: Lost}
 	}
 	wanted := s.slots
-	if !w.has("alone") {
+	if !w.has("locks") {
 		wanted = nil
 	}
 	state := p.table.Ask(s.id, wanted, s.continues, w.time(lease), func() { woken = true })
@@ -118,14 +119,15 @@ func (p *process) handle(s request) response {
 		t = &txnLock{id: s.id}
 		p.locks = append(p.locks, t)
 	}
-	if t.slots = append(t.slots, s.slots...); s.n > t.n || s.n != t.n && !w.has("older") || !w.has("once") {
+	if t.slots = append(t.slots, s.slots...); s.n > t.n || s.n != t.n && !w.has("reject-old") || !w.has("deduplicate") {
 		t.n = s.n
 		p.execute(t, s.ops)
 	}
 	return response{Granted, t.work}
 }
 
-// expireLeases ends the turns whose time is over. If some node has the record, the leader stores its part first.
+// expireLeases releases expired locks. If any node has the commit record, the participant
+// commits first.
 func (f *node) expireLeases() {
 	over := f.table.Over(f.w.time(0))
 	slices.SortFunc(over, func(a, b ID) int { return bytes.Compare(a[:], b[:]) })
@@ -148,11 +150,11 @@ func (p *process) resolveInDoubt(t *txnLock) {
 	if p.await(time.Second, func() bool { return slices.ContainsFunc(found, has) }) {
 		wrote := found[slices.IndexFunc(found, has)].is
 		both := wrote
-		if both.merge(t.wrote); both == wrote && (!p.w.has("sought") || p.replicateRecord(t.id, wrote) != nil) {
+		if both.merge(t.wrote); both == wrote && (!p.w.has("quorum-before-resolve") || p.replicateRecord(t.id, wrote) != nil) {
 			p.commitPrepared(t.id)
 		}
 	}
-	if p.unlock(t.id) && p.w.has("next") {
+	if p.unlock(t.id) && p.w.has("incarnation-on-expiry") {
 		p.incarnation++
 	}
 }
@@ -166,7 +168,7 @@ func (f *node) commitPrepared(id ID) bool {
 
 func (f *node) store(t *txnLock) {
 	f.cells.merge(t.wrote)
-	for k := 0; k < keys && f.w.has("note"); k++ {
+	for k := 0; k < keys && f.w.has("high-water-mark"); k++ {
 		f.minted[k] = max(f.minted[k], t.minted[k])
 	}
 }
@@ -179,9 +181,9 @@ func (f *node) unlock(id ID) (had bool) {
 	return t != nil
 }
 
-// command is a command on one key: it waits until nobody has the turn.
+// command runs a command on one key, as soon as its slot is unlocked.
 func (p *process) command(o op) (r *run, ok bool) {
-	if !p.await(patience, func() bool { return !p.isLocked(slotOf(o.key)) || !p.w.has("lent") }) {
+	if !p.await(patience, func() bool { return !p.isLocked(slotOf(o.key)) || !p.w.has("writes-wait") }) {
 		return nil, false
 	}
 	t := new(txnLock)
@@ -190,13 +192,13 @@ func (p *process) command(o op) (r *run, ok bool) {
 	return p.w.recordCommit(t.work, [][]op{{o}}), p.replicate(t.wrote, nil)
 }
 
-// The node that the client has asked: transact.go and borrow.go.
+// The coordinator (acquire.go and commit.go in package txn).
 
-// participant is what a transaction has of a leader.
+// participant is the coordinator's view of one slot leader.
 type participant struct {
 	request
 	leader *node
-	until  time.Duration // 0: it has not lent its turn
+	until  time.Duration // the end of the lease; 0: no locks yet
 	work   work
 	isNew  bool
 }
@@ -211,14 +213,15 @@ type attempt struct {
 
 func (x *node) leader(slot uint16) *node {
 	for _, o := range x.w.owners[slot] {
-		if o.up && !x.w.happens("doubt") {
+		if o.up && !x.w.happens("wrong leader") {
 			return o
 		}
 	}
 	return x.w.owners[slot][0]
 }
 
-// transact runs commands, some at a time, until they are decided. Only the slots of the first ones are declared.
+// transact prepares rounds of commands and commits them, with retries. Only the first round's
+// slots are declared.
 func (p *process) transact(rounds [][]op) (r *run, ok bool) {
 	var known []uint16
 	for end, atOnce := p.w.now+patience, true; p.w.now < end; atOnce = false {
@@ -235,7 +238,7 @@ func (p *process) transact(rounds [][]op) (r *run, ok bool) {
 		a.over, known = true, nil
 		for _, l := range a.participants {
 			p.send(l.leader, "end", func() { l.leader.unlock(a.id) })
-			if p.w.has("learn") {
+			if p.w.has("learn-slots") {
 				known = append(known, l.slots...)
 			}
 		}
@@ -263,11 +266,11 @@ func (a *attempt) prepare(rounds [][]op, atOnce bool, end time.Duration) (all wo
 			l := a.participantFor(slotOf(o.key))
 			l.ops = append(l.ops, o)
 		}
-		if slices.SortFunc(a.participants, func(a, b *participant) int { return a.leader.name - b.leader.name }); !a.w.has("order") && a.id[0]%2 == 0 {
+		if slices.SortFunc(a.participants, func(a, b *participant) int { return a.leader.name - b.leader.name }); !a.w.has("lock-order") && a.id[0]%2 == 0 {
 			slices.Reverse(a.participants)
 		}
 		for _, l := range a.participants {
-			l.noWait, l.continues = n == 0 && atOnce || n > 0 && a.w.has("now"), l.until > 0
+			l.noWait, l.continues = n == 0 && atOnce || n > 0 && a.w.has("try-lock"), l.until > 0
 			for state := Waits; (l.isNew || l.ops != nil) && state != Granted; l.continues = true {
 				if state = a.lockAndPrepare(l); state != Granted && (state != Waits || l.noWait || a.w.now > end) {
 					return all, false
@@ -307,7 +310,7 @@ func (a *attempt) lockAndPrepare(l *participant) State {
 func (a *attempt) renewLeases() {
 	a.after(lease/4, func() {
 		for _, l := range a.participants {
-			if f, asked := l.leader, a.w.now; !a.over && l.until > 0 && a.w.has("renew") {
+			if f, asked := l.leader, a.w.now; !a.over && l.until > 0 && a.w.has("renew-lease") {
 				a.send(f, "renew", func() {
 					if f.after(lease, f.expireLeases); f.table.Ask(a.id, nil, true, a.w.time(lease), nil) == Granted {
 						f.send(a.node, "answer", func() { l.until = max(l.until, asked+lease) })
@@ -321,33 +324,35 @@ func (a *attempt) renewLeases() {
 	})
 }
 
-// commit has stored what was decided (spread.go). What is in one slot needs no record.
+// commit replicates the commit record and then the writes. A transaction in one slot needs no
+// record.
 func (a *attempt) commit(wrote cells) bool {
 	var kept []*reply[bool]
 	if slices.ContainsFunc(a.participants, func(l *participant) bool { return len(a.participants) > 1 || len(l.slots) > 1 }) {
-		if kept = a.replicateRecord(a.id, wrote); kept == nil && a.w.has("keep") {
+		if kept = a.replicateRecord(a.id, wrote); kept == nil && a.w.has("record-quorum") {
 			return false
 		}
 	}
-	if !a.w.has("done") {
+	if !a.w.has("delete-last") {
 		a.deleteRecord(a.id, kept)
 	}
 	var led []*reply[bool]
 	for _, l := range a.participants {
 		led = append(led, ask(a.node, l.leader, "store", func(answer func(bool)) {
 			t := l.leader.lockOf(a.id)
-			stored := t != nil && (t.wrote == l.work.wrote || !a.w.has("same")) && l.leader.commitPrepared(a.id)
+			stored := t != nil && (t.wrote == l.work.wrote || !a.w.has("checksum")) && l.leader.commitPrepared(a.id)
 			l.leader.durable(func() { answer(stored) })
 		}))
 	}
 	ok := a.replicate(wrote, func(slot uint16) *reply[bool] { return led[slices.Index(a.participants, a.of[slot])] }) || a.replicate(wrote, nil)
-	if ok && a.w.has("forget") {
+	if ok && a.w.has("delete-record") {
 		a.deleteRecord(a.id, kept)
 	}
 	return ok
 }
 
-// replicate brings cells to a quorum of the owners of each slot, among them its leader if that was asked to store them.
+// replicate stores cells on a quorum of each slot's owners. If led is set, the quorum must
+// include the slot's leader.
 func (p *process) replicate(wrote cells, led func(uint16) *reply[bool]) bool {
 	var asked [slots][]*reply[bool]
 	for slot, owners := range p.w.owners {

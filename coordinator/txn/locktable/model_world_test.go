@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// This file is the world of the model (model_test.go): time, nodes that crash, messages that are lost, and what the rest of
-// the server does with cells.
+// This file is the environment of the model (model_test.go): virtual time, crashing nodes, a
+// lossy network, anti-entropy and tombstone collection.
 
 const (
 	slots    = 3
@@ -26,7 +26,7 @@ func slotOf(key int) uint16 { return uint16(key / 2) }
 // cell is the dots that a node has seen of a key, and those of them that are live: a bit each.
 type cell struct{ live, past uint64 }
 
-// cells are a node's, or what was written.
+// cells are a node's data, or a transaction's writes.
 type cells [keys]cell
 
 func (a *cells) merge(other cells) {
@@ -68,7 +68,7 @@ type node struct {
 	up          bool
 	life        int // raised by each stop
 	incarnation int
-	frozen      time.Duration // until then
+	frozen      time.Duration // until this time
 	touched     time.Duration // when it last started, or a record came or went
 	waiting     []*process
 
@@ -80,7 +80,7 @@ type node struct {
 type event struct {
 	at   time.Duration
 	node *node // nil: it happens whatever becomes of the nodes
-	life int   // 0: in any of the node's
+	life int   // the node's life in which it happens; 0: any
 	do   func()
 }
 
@@ -138,21 +138,21 @@ func (w *world) run(until time.Duration) {
 	}
 }
 
-// injectFault lets something happen to a node before its next step.
+// injectFault may crash, freeze or cut off a node before its next event.
 func (n *node) injectFault() {
 	switch w := n.w; {
 	case !n.up || w.faults == nil:
 	case w.happens("freeze"):
 		n.frozen = w.now + 3*time.Second
 	case w.happens("restart"):
-		if n.sync(); len(n.locks) > 0 && w.has("stop") {
+		if n.sync(); len(n.locks) > 0 && w.has("incarnation-on-stop") {
 			n.incarnation++
 		}
 		n.stop(100 * ms)
-	case w.happens("crash") || len(n.records) > 0 && w.happens("crash of a keeper"):
+	case w.happens("crash") || len(n.records) > 0 && w.happens("crash of a record holder"):
 		n.incarnation++
 		n.stop([]time.Duration{500 * ms, 12 * time.Second}[w.IntN(2)])
-	case len(n.records) > 0 && w.happens("keeper cut off"):
+	case len(n.records) > 0 && w.happens("record holder cut off"):
 		for o := range w.nodes {
 			w.cut[min(n.name, o)][max(n.name, o)] = w.now + 25*time.Second
 		}
@@ -172,7 +172,7 @@ func (n *node) stop(down time.Duration) {
 func (n *node) boot() {
 	n.up, n.touched, n.disk = true, n.w.now, n.synced
 	n.table, n.locks, n.ended = Table{}, nil, map[ID]bool{}
-	if n.records = slices.Clone(n.records); !n.w.has("load") {
+	if n.records = slices.Clone(n.records); !n.w.has("load-records") {
 		n.records = nil
 	}
 	n.every(time.Second, n.recoverStale)
@@ -213,7 +213,8 @@ func (n *node) start(f func(*process)) {
 	next()
 }
 
-// await waits until something is true, but not for longer than most, and reports whether it is.
+// await waits for a condition, for at most the given time, and reports whether the condition
+// holds.
 func (p *process) await(most time.Duration, is func() bool) bool {
 	if until := p.w.now + most; !is() {
 		p.after(most, func() {})
@@ -262,7 +263,7 @@ func (n *node) send(to *node, kind string, arrives func()) {
 	}
 }
 
-// reply is what comes of a question, later or never.
+// reply is the answer to a request. It may never come.
 type reply[T any] struct {
 	from *node
 	came bool
@@ -291,7 +292,7 @@ func (n *node) apply(to *node, some cells) *reply[bool] {
 	})
 }
 
-// antiEntropy stands for all that brings owners into step: repair, hints and the comparison.
+// antiEntropy stands for read repair, hinted handoff and the Merkle tree exchange.
 func (n *node) antiEntropy() {
 	for _, o := range n.w.nodes {
 		merged := o.cells
@@ -306,7 +307,7 @@ func (w *world) collect(key int, first cell) {
 	now := w.owners[slotOf(key)][0].cells[key]
 	certain, quiet := now.live == 0, now == first
 	for _, n := range w.nodes {
-		hinted := slices.ContainsFunc(n.records, func(r record) bool { return r.wrote[key].past != 0 }) && w.has("hint")
+		hinted := slices.ContainsFunc(n.records, func(r record) bool { return r.wrote[key].past != 0 }) && w.has("pin-slots")
 		certain = certain && n.up && !hinted && (n.cells[key] == now || !slices.Contains(w.owners[slotOf(key)], n))
 		certain = certain && !slices.ContainsFunc(n.locks, func(t *txnLock) bool { return t.wrote[key].past != 0 })
 		quiet = quiet && w.now-n.touched >= quietFor
@@ -325,7 +326,7 @@ func (w *world) collect(key int, first cell) {
 	}
 }
 
-// bit returns that of a dot.
+// bit returns the bit that stands for a dot.
 func (w *world) bit(key int, d dot) int {
 	if !slices.Contains(w.dots[key], d) {
 		w.dots[key] = append(w.dots[key], d)

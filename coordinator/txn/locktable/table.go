@@ -5,53 +5,55 @@ import (
 	"time"
 )
 
-// ID names a transaction.
+// ID identifies a transaction.
 type ID = [16]byte
 
-// State is how a transaction stands with a leader.
+// State is the outcome of a lock request.
 type State uint8
 
 // The states.
 const (
-	Granted State = iota // it has the turn
-	Waits                // others come first
-	Taken                // others have or wait for the slots that it wants in addition: it still has what it had
-	Lost                 // it has no turn any more, or never had one
+	Granted State = iota // the transaction holds its locks
+	Waits                // it is queued behind other transactions
+	Taken                // the added slots are held or awaited by others; it keeps the locks it had
+	Lost                 // it is unknown here: released, expired or never seen
 )
 
-// Table is the turns on the slots that one node leads. The zero value has none. It is used by one goroutine at a time.
+// Table is the locks on the slots that one node leads. The zero value is empty. A Table is not
+// safe for concurrent use.
 type Table struct {
 	entries map[ID]*entry
-	queues  map[uint16][]*entry // who has or wants a slot, in the order in which they came
+	queues  map[uint16][]*entry // per slot: the holder, then the waiters in order of arrival
 }
 
 type entry struct {
-	slots   []uint16 // each once
+	slots   []uint16 // without duplicates
 	granted bool
-	expires time.Time // when its time is over, unless it asks again
-	wake    func()    // called once it has its turn, if it waits
+	expires time.Time // the end of the lease, unless it is renewed
+	wake    func()    // called when a waiting transaction is granted its locks
 }
 
-// Ask has a transaction wait for its turn on slots, or go on with the turn that it has, until some time. wake is called
-// if it gets its turn later, by whichever method lets it have it; nil keeps the one before. continues says that it has asked before: if
-// it is not known any more, it does not begin anew.
-func (d *Table) Ask(id ID, slots []uint16, goesOn bool, until time.Time, wake func()) State {
-	e := d.entries[id]
+// Acquire requests locks on slots for a transaction, and extends its lease to until. With no
+// slots it only renews the lease. If the result is Waiting, a later Release calls wake when it
+// grants the locks; a nil wake keeps the previous function. continues says that the transaction
+// has called before: if the table no longer knows it, the result is Lost.
+func (t *Table) Ask(id ID, slots []uint16, continues bool, until time.Time, wake func()) State {
+	e := t.entries[id]
 	switch {
-	case e == nil && goesOn:
+	case e == nil && continues:
 		return Lost
 	case e == nil:
-		if e = new(entry); d.entries == nil {
-			d.entries, d.queues = map[ID]*entry{}, map[uint16][]*entry{}
+		if e = new(entry); t.entries == nil {
+			t.entries, t.queues = map[ID]*entry{}, map[uint16][]*entry{}
 		}
-		d.entries[id] = e
-		d.enqueue(e, slots)
-		e.granted = d.isFirstInQueues(e)
+		t.entries[id] = e
+		t.enqueue(e, slots)
+		e.granted = t.isFirstInQueues(e)
 	case e.granted:
-		if slices.ContainsFunc(slots, func(s uint16) bool { return len(d.queues[s]) > 0 && d.queues[s][0] != e }) {
+		if slices.ContainsFunc(slots, func(s uint16) bool { return len(t.queues[s]) > 0 && t.queues[s][0] != e }) {
 			return Taken
 		}
-		d.enqueue(e, slots)
+		t.enqueue(e, slots)
 	}
 	if e.expires = until; wake != nil {
 		e.wake = wake
@@ -62,17 +64,18 @@ func (d *Table) Ask(id ID, slots []uint16, goesOn bool, until time.Time, wake fu
 	return Granted
 }
 
-// End forgets a transaction, and reports whether it had the turn.
-func (d *Table) End(id ID) (had bool) {
-	e := d.entries[id]
+// Release removes a transaction, whether it holds locks or waits, and grants the locks that
+// become free. It reports whether the transaction held its locks.
+func (t *Table) End(id ID) (held bool) {
+	e := t.entries[id]
 	if e == nil {
 		return false
 	}
-	delete(d.entries, id)
+	delete(t.entries, id)
 	for _, s := range e.slots {
-		if d.queues[s] = slices.DeleteFunc(d.queues[s], func(o *entry) bool { return o == e }); len(d.queues[s]) == 0 {
-			delete(d.queues, s)
-		} else if o := d.queues[s][0]; !o.granted && d.isFirstInQueues(o) {
+		if t.queues[s] = slices.DeleteFunc(t.queues[s], func(o *entry) bool { return o == e }); len(t.queues[s]) == 0 {
+			delete(t.queues, s)
+		} else if o := t.queues[s][0]; !o.granted && t.isFirstInQueues(o) {
 			o.granted = true
 			o.wake()
 		}
@@ -80,34 +83,34 @@ func (d *Table) End(id ID) (had bool) {
 	return e.granted
 }
 
-// Holds reports whether a transaction has the turn on one of the slots.
-func (d *Table) Holds(id ID, slots []uint16) bool {
-	e := d.entries[id]
-	return e != nil && e.granted && slices.ContainsFunc(slots, func(s uint16) bool { return len(d.queues[s]) > 0 && d.queues[s][0] == e })
+// Holds reports whether a transaction holds the lock on any of the slots.
+func (t *Table) Holds(id ID, slots []uint16) bool {
+	e := t.entries[id]
+	return e != nil && e.granted && slices.ContainsFunc(slots, func(s uint16) bool { return len(t.queues[s]) > 0 && t.queues[s][0] == e })
 }
 
-// Over returns the transactions whose time is over.
-func (d *Table) Over(now time.Time) (over []ID) {
-	for id, e := range d.entries {
+// Expired returns the holders and waiters whose leases have expired. It does not release them.
+func (t *Table) Over(now time.Time) (ids []ID) {
+	for id, e := range t.entries {
 		if !now.Before(e.expires) {
-			over = append(over, id)
+			ids = append(ids, id)
 		}
 	}
-	return over
+	return ids
 }
 
-// Len returns how many transactions have a turn, or wait for one.
-func (d *Table) Len() int { return len(d.entries) }
+// Len returns how many transactions hold or await locks.
+func (t *Table) Len() int { return len(t.entries) }
 
-// isFirstInQueues reports whether nobody who came before has, or waits for, one of its slots.
-func (d *Table) isFirstInQueues(e *entry) bool {
-	return !slices.ContainsFunc(e.slots, func(s uint16) bool { return d.queues[s][0] != e })
+// isFirstInQueues reports whether e is at the head of the queue of each of its slots.
+func (t *Table) isFirstInQueues(e *entry) bool {
+	return !slices.ContainsFunc(e.slots, func(s uint16) bool { return t.queues[s][0] != e })
 }
 
-func (d *Table) enqueue(e *entry, slots []uint16) {
+func (t *Table) enqueue(e *entry, slots []uint16) {
 	for _, s := range slots {
-		if !slices.Contains(d.queues[s], e) {
-			e.slots, d.queues[s] = append(e.slots, s), append(d.queues[s], e)
+		if !slices.Contains(t.queues[s], e) {
+			e.slots, t.queues[s] = append(e.slots, s), append(t.queues[s], e)
 		}
 	}
 }
