@@ -36,29 +36,29 @@ type Participant struct {
 
 // NewParticipant returns the Participant of the node that has the replica r.
 func NewParticipant(opts Options, router *route.Router, quorums *quorum.Quorums, forwarder *forward.Forwarder, r *replica.Replica) *Participant {
-	c := &Participant{opts: opts, log: opts.Logger, router: router, quorums: quorums, forwarder: forwarder, peers: router.Peers(), replica: r}
-	c.lending.settles = make(chan chan struct{})
-	return c
+	p := &Participant{opts: opts, log: opts.Logger, router: router, quorums: quorums, forwarder: forwarder, peers: router.Peers(), replica: r}
+	p.lending.settles = make(chan chan struct{})
+	return p
 }
 
 // Run recovers in-doubt transactions until ctx ends, and then releases all locks.
-func (c *Participant) Run(ctx context.Context) {
+func (p *Participant) Run(ctx context.Context) {
 	var recovery sync.WaitGroup
-	recovery.Go(func() { c.finishOld(ctx) })
+	recovery.Go(func() { p.finishOld(ctx) })
 	<-ctx.Done()
-	c.closeTurns()
+	p.closeTurns()
 	recovery.Wait()
 }
 
 // Go runs job in the background. Run waits for it before it returns.
-func (c *Participant) Go(job func()) { c.lending.jobs.Go(job) }
+func (p *Participant) Go(job func()) { p.lending.jobs.Go(job) }
 
 // AnyLocked implements [quorum.SlotLocks].
-func (c *Participant) AnyLocked() bool { return c.lending.held.Load() > 0 }
+func (p *Participant) AnyLocked() bool { return p.lending.held.Load() > 0 }
 
 // WriteRefusal implements [quorum.SlotLocks].
-func (c *Participant) WriteRefusal(slot uint16) error {
-	if c.lending.isCopying(slot) {
+func (p *Participant) WriteRefusal(slot uint16) error {
+	if p.lending.isCopying(slot) {
 		return ErrCopying
 	}
 	return nil

@@ -32,7 +32,7 @@ const (
 
 // Keeping is a record, and who keeps it.
 type Keeping struct {
-	c      *Participant
+	p      *Participant
 	record *wire.CommitRecord
 	need   int
 	news   chan struct{} // of one: somebody has answered
@@ -45,12 +45,12 @@ type Keeping struct {
 
 // Keepers returns the other nodes that can keep a record, the best first: first those that have just answered. If they
 // are too few, it waits for more, but not for long: their messages may only be late.
-func (c *Participant) Keepers(answered []string, need int) []string {
+func (p *Participant) Keepers(answered []string, need int) []string {
 	for began := time.Now(); ; time.Sleep(route.PollInterval) {
-		v, nodes := c.router.View(), slices.Clone(answered)
+		v, nodes := p.router.View(), slices.Clone(answered)
 		for _, least := range []route.Health{route.Healthy, route.Suspected, route.Degraded} {
 			for _, m := range v.Ring.Members() {
-				if m.Name != c.router.Self() && c.router.HealthIn(&v, m.Name, nodes) == least {
+				if m.Name != p.router.Self() && p.router.HealthIn(&v, m.Name, nodes) == least {
 					nodes = append(nodes, m.Name)
 				}
 			}
@@ -62,16 +62,16 @@ func (c *Participant) Keepers(answered []string, need int) []string {
 }
 
 // Keep has a record kept by this node and others, and waits until enough have it, or the time is over.
-func (c *Participant) Keep(r *wire.CommitRecord, others []string, need int, until time.Time) *Keeping {
-	k := &Keeping{c: c, record: r, need: need, news: make(chan struct{}, 1)}
+func (p *Participant) Keep(r *wire.CommitRecord, others []string, need int, until time.Time) *Keeping {
+	k := &Keeping{p: p, record: r, need: need, news: make(chan struct{}, 1)}
 	k.open++
-	c.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { k.answered("", err) }})
+	p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { k.answered("", err) }})
 	body, more := wire.AppendCommitRecord(nil, r), 0
 	for !k.Enough() && time.Now().Before(until) {
 		for len(others) > 0 && k.asks(need+more) {
 			node := others[0]
 			others = others[1:]
-			c.peers.Call(node, peer.Foreground, wire.KindCommitRecord, body, until, func(r peer.Reply) { k.answered(node, r.Err) })
+			p.peers.Call(node, peer.Foreground, wire.KindCommitRecord, body, until, func(r peer.Reply) { k.answered(node, r.Err) })
 		}
 		if k.isHopeless(len(others)) {
 			break
@@ -84,9 +84,9 @@ func (c *Participant) Keep(r *wire.CommitRecord, others []string, need int, unti
 }
 
 // keepAgain is keep for a record that was left behind: too few nodes may have it.
-func (c *Participant) keepAgain(r *wire.CommitRecord) *Keeping {
-	need := c.router.WriteQuorum(0, len(c.router.Ring().Members()))
-	return c.Keep(r, c.Keepers(nil, need), need, time.Now().Add(c.router.Timeout()+bulkTime(r.Cells)))
+func (p *Participant) keepAgain(r *wire.CommitRecord) *Keeping {
+	need := p.router.WriteQuorum(0, len(p.router.Ring().Members()))
+	return p.Keep(r, p.Keepers(nil, need), need, time.Now().Add(p.router.Timeout()+bulkTime(r.Cells)))
 }
 
 // bulkTime returns how much longer cells may take to reach another node's disk, if some are very large collections.
@@ -156,7 +156,7 @@ func (k *Keeping) Forget() {
 	k.over = true
 	nodes := slices.Clone(k.nodes)
 	k.mu.Unlock()
-	k.c.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: k.record.ID}, Done: func(error) {}})
+	k.p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: k.record.ID}, Done: func(error) {}})
 	for _, node := range nodes {
 		if node != "" {
 			k.forgetAt(node)
@@ -166,30 +166,25 @@ func (k *Keeping) Forget() {
 
 func (k *Keeping) forgetAt(node string) {
 	nothing := wire.CommitRecord{ID: k.record.ID}
-	k.c.peers.Call(node, peer.Foreground, wire.KindCommitRecord, wire.AppendCommitRecord(nil, &nothing), time.Now().Add(k.c.router.Timeout()), func(peer.Reply) {})
-}
-
-// allOK reports whether all commands were answered with OK.
-func allOK(x *forward.Exec) bool {
-	return !slices.ContainsFunc(x.Commands, func(cmd forward.Command) bool { return cmd.Err != nil || string(cmd.Reply) != "+OK\r\n" })
+	k.p.peers.Call(node, peer.Foreground, wire.KindCommitRecord, wire.AppendCommitRecord(nil, &nothing), time.Now().Add(k.p.router.Timeout()), func(peer.Reply) {})
 }
 
 // Store stores cells that a transaction has written, each at W of its owners, and reports whether they are.
-func (c *Participant) Store(ctx context.Context, cells []wire.KeyedCell, w int) bool {
+func (p *Participant) Store(ctx context.Context, cells []wire.KeyedCell, w int) bool {
 	parts := make([]command.Request, len(cells))
 	for i := range cells {
 		parts[i] = command.StoreCellRequest(&cells[i])
 	}
-	return c.Send(ctx, parts, forward.Command{Class: command.Blind, Together: true}, w)
+	return p.Send(ctx, parts, forward.Command{Class: command.Blind, Together: true}, w)
 }
 
 // Send has commands carried out that are all like one, but for their words, and reports whether all have answered OK.
-func (c *Participant) Send(ctx context.Context, commands []command.Request, like forward.Command, w int) bool {
+func (p *Participant) Send(ctx context.Context, commands []command.Request, like forward.Command, w int) bool {
 	groups := map[string][]forward.Command{}
 	for _, words := range commands {
 		like.Key = wire.Key{Slot: ring.Slot(words.Args[1]), DB: words.DB, Key: words.Args[1]}
 		like.Slot, like.DB, like.Args = like.Key.Slot, words.DB, words.Args
-		node, err := c.router.Route(like.Slot, like.Class)
+		node, err := p.router.Route(like.Slot, like.Class)
 		if err != nil {
 			return false
 		}
@@ -198,9 +193,9 @@ func (c *Participant) Send(ctx context.Context, commands []command.Request, like
 	for node, some := range groups {
 		x := forward.Exec{Proto: command.RESP2, W: w, Commands: some}
 		if node == "" {
-			c.forwarder.RunLocal(ctx, quorum.Request{Limits: forward.LocalLimits(time.Now(), c.router.Timeout())}, &x)
+			p.forwarder.RunLocal(ctx, quorum.Request{Limits: forward.LocalLimits(time.Now(), p.router.Timeout())}, &x)
 		} else {
-			c.forwarder.Forward(ctx, node, &x)
+			p.forwarder.Forward(ctx, node, &x)
 		}
 		if !allOK(&x) {
 			return false
@@ -210,15 +205,15 @@ func (c *Participant) Send(ctx context.Context, commands []command.Request, like
 }
 
 // finishOld brings old records to their end, until ctx ends.
-func (c *Participant) finishOld(ctx context.Context) {
+func (p *Participant) finishOld(ctx context.Context) {
 	tick := time.NewTicker(recordTick)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
-			c.finish(ctx, recordAge)
-		case done := <-c.lending.settles:
-			c.finish(ctx, time.Millisecond)
+			p.finish(ctx, recordAge)
+		case done := <-p.lending.settles:
+			p.finish(ctx, time.Millisecond)
 			close(done)
 		case <-ctx.Done():
 			return
@@ -227,29 +222,29 @@ func (c *Participant) finishOld(ctx context.Context) {
 }
 
 // finish brings records to their end that nobody has looked after for so long.
-func (c *Participant) finish(ctx context.Context, age time.Duration) {
-	for began := time.Now(); c.router.Ring() != nil && ctx.Err() == nil; {
-		r, ok, err := c.replica.ClaimStaleCommitRecord(age + time.Since(began)) // not those that it has tried already
+func (p *Participant) finish(ctx context.Context, age time.Duration) {
+	for began := time.Now(); p.router.Ring() != nil && ctx.Err() == nil; {
+		r, ok, err := p.replica.ClaimStaleCommitRecord(age + time.Since(began)) // not those that it has tried already
 		if !ok {
 			return
 		}
 		if err != nil {
-			c.log.Error("a transaction's record is given up: other nodes keep it too", "err", err)
-			(&Keeping{c: c, record: &r}).Forget()
+			p.log.Error("a transaction's record is given up: other nodes keep it too", "err", err)
+			(&Keeping{p: p, record: &r}).Forget()
 			continue
 		}
-		if k := c.keepAgain(&r); k.Enough() && c.Store(ctx, r.Cells, 0) {
+		if k := p.keepAgain(&r); k.Enough() && p.Store(ctx, r.Cells, 0) {
 			k.Forget()
 		}
 	}
 }
 
 // settle has this node bring the records to their end that were left behind, and waits for that.
-func (c *Participant) settle() {
+func (p *Participant) settle() {
 	done, over := make(chan struct{}), time.NewTimer(settleWithin)
 	defer over.Stop()
 	select {
-	case c.lending.settles <- done:
+	case p.lending.settles <- done:
 	case <-over.C:
 		return
 	}
@@ -262,22 +257,22 @@ func (c *Participant) settle() {
 // Settle has all nodes that can be reached bring the transactions to their end that were left behind, and waits for
 // that, but not for long. A node does so before it takes commands, else its clients could see half of one, and when another
 // node falls silent, before it leads the slots of that one.
-func (c *Participant) Settle() {
-	c.askMembers(&Step{Kind: stepSettle}, settleWithin, func(StepAnswer) bool { return false })
+func (p *Participant) Settle() {
+	p.askMembers(&Step{Kind: stepSettle}, settleWithin, func(StepAnswer) bool { return false })
 }
 
 // recordOf returns what a transaction has written, if this node has its record.
-func (c *Participant) recordOf(id wire.TxnID) []wire.KeyedCell {
-	r, err := c.replica.CommitRecord(id)
+func (p *Participant) recordOf(id wire.TxnID) []wire.KeyedCell {
+	r, err := p.replica.CommitRecord(id)
 	if err != nil {
-		c.log.Error("a transaction's record cannot be read", "err", err)
+		p.log.Error("a transaction's record cannot be read", "err", err)
 	}
 	return r.Cells
 }
 
 // seek returns what a transaction has written, if any node has its record.
-func (c *Participant) seek(id wire.TxnID) (cells []wire.KeyedCell) {
-	c.askMembers(&Step{ID: id, Kind: stepSeek}, c.router.Timeout(), func(a StepAnswer) bool {
+func (p *Participant) seek(id wire.TxnID) (cells []wire.KeyedCell) {
+	p.askMembers(&Step{ID: id, Kind: stepSeek}, p.router.Timeout(), func(a StepAnswer) bool {
 		cells = a.Made
 		return len(cells) > 0
 	})
@@ -285,8 +280,8 @@ func (c *Participant) seek(id wire.TxnID) (cells []wire.KeyedCell) {
 }
 
 // askMembers has all nodes that can be reached carry out a step, this one included, until take accepts an answer.
-func (c *Participant) askMembers(s *Step, within time.Duration, take func(StepAnswer) bool) {
-	r := c.router.Ring()
+func (p *Participant) askMembers(s *Step, within time.Duration, take func(StepAnswer) bool) {
+	r := p.router.Ring()
 	if r == nil {
 		return
 	}
@@ -295,14 +290,14 @@ func (c *Participant) askMembers(s *Step, within time.Duration, take func(StepAn
 	members := r.Members()
 	answers, asked := make(chan StepAnswer, len(members)), 0
 	for _, m := range members {
-		node := c.router.PeerName(m.Name)
-		if node != "" && !c.peers.Up(node) {
+		node := p.router.PeerName(m.Name)
+		if node != "" && !p.peers.Up(node) {
 			continue
 		}
 		asked++
 		own := *s
 		go func() {
-			a, _ := c.RunStep(node, &own)
+			a, _ := p.RunStep(node, &own)
 			answers <- a
 		}()
 	}

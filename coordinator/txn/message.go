@@ -144,19 +144,16 @@ func decodeAnswer(b []byte, x *forward.Exec) (a StepAnswer, err error) {
 	return a, err
 }
 
-// MaxWait is how long a transaction waits for its turns. Others before it may be large.
-const MaxWait = 20 * time.Second
-
 // RunStep has a node carry out a step, "" is this one, and waits for the answer.
-func (c *Participant) RunStep(node string, s *Step) (a StepAnswer, err error) {
+func (p *Participant) RunStep(node string, s *Step) (a StepAnswer, err error) {
 	if node == "" {
-		return c.takeStep("", s), nil
+		return p.takeStep("", s), nil
 	}
 	if len(s.Exec.Commands) > 0 {
-		return c.stepWithCommands(node, s)
+		return p.stepWithCommands(node, s)
 	}
 	done := make(chan error, 1)
-	c.SendStep(node, s, func(answer StepAnswer, err error) {
+	p.SendStep(node, s, func(answer StepAnswer, err error) {
 		a = answer
 		done <- err
 	})
@@ -165,8 +162,8 @@ func (c *Participant) RunStep(node string, s *Step) (a StepAnswer, err error) {
 }
 
 // SendStep has another node carry out a step without commands. done must not block.
-func (c *Participant) SendStep(node string, s *Step, done func(StepAnswer, error)) {
-	c.peers.Call(node, peer.Foreground, wire.KindTxn, s.Append(nil), time.Now().Add(turnPoll+s.Left), func(r peer.Reply) {
+func (p *Participant) SendStep(node string, s *Step, done func(StepAnswer, error)) {
+	p.peers.Call(node, peer.Foreground, wire.KindTxn, s.Append(nil), time.Now().Add(turnPoll+s.Left), func(r peer.Reply) {
 		if r.Err != nil {
 			done(StepAnswer{}, r.Err)
 		} else {
@@ -178,17 +175,17 @@ func (c *Participant) SendStep(node string, s *Step, done func(StepAnswer, error
 // stepWithCommands has another node carry out a step, and waits for the answer. How long commands take depends on
 // their keys, which only the leader knows. So when the usual time is over, it waits for as long as the leader says
 // that the step is running.
-func (c *Participant) stepWithCommands(node string, s *Step) (StepAnswer, error) {
+func (p *Participant) stepWithCommands(node string, s *Step) (StepAnswer, error) {
 	all, size := make([]int32, len(s.Exec.Commands)), 0
 	for i := range all {
 		all[i] = int32(i)
 		size += forward.EncodedSize(&s.Exec.Commands[i])
 	}
 	s.Exec.Unreachable = nil
-	c.forwarder.Annotate(node, &s.Exec, all)
+	p.forwarder.Annotate(node, &s.Exec, all)
 	s.Left += route.TransferTime(size)
 	replies := make(chan peer.Reply, 1)
-	c.peers.Call(node, peer.Foreground, wire.KindTxn, s.Append(make([]byte, 0, 64+2*len(s.Slots)+size)), time.Now().Add(MaxWait), func(r peer.Reply) {
+	p.peers.Call(node, peer.Foreground, wire.KindTxn, s.Append(make([]byte, 0, 64+2*len(s.Slots)+size)), time.Now().Add(MaxWait), func(r peer.Reply) {
 		r.Body = bytes.Clone(r.Body) // it is decoded elsewhere: the connection must go on reading
 		replies <- r
 	})
@@ -204,10 +201,10 @@ func (c *Participant) stepWithCommands(node string, s *Step) (StepAnswer, error)
 			return decodeAnswer(r.Body, &s.Exec)
 		case <-timer.C:
 		}
-		if last || !c.peers.Up(node) {
+		if last || !p.peers.Up(node) {
 			return StepAnswer{}, peer.ErrTimeout
 		}
-		a, err := c.RunStep(node, &Step{ID: s.ID, Kind: StepOn, Left: s.Left})
+		a, err := p.RunStep(node, &Step{ID: s.ID, Kind: StepOn, Left: s.Left})
 		if err != nil && len(replies) == 0 {
 			return StepAnswer{}, err
 		}

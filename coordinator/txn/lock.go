@@ -71,10 +71,10 @@ type lent struct {
 }
 
 // enter has a transaction wait for its turn on its slots, for at most turnPoll. If it has it, its caller calls leave.
-func (c *Participant) enter(s *Step) (*lent, locktable.State) {
-	t, woken := &c.lending, make(chan struct{}, 1)
+func (p *Participant) enter(s *Step) (*lent, locktable.State) {
+	t, woken := &p.lending, make(chan struct{}, 1)
 	t.mu.Lock()
-	if t.ended[s.ID] || t.before[s.ID] || (t.ending || c.opts.Serving != nil && !c.opts.Serving()) && t.lent[s.ID] == nil {
+	if t.ended[s.ID] || t.before[s.ID] || (t.ending || p.opts.Serving != nil && !p.opts.Serving()) && t.lent[s.ID] == nil {
 		t.mu.Unlock()
 		return nil, locktable.Lost
 	}
@@ -86,7 +86,7 @@ func (c *Participant) enter(s *Step) (*lent, locktable.State) {
 	}
 	if !t.looks {
 		t.looks = true
-		time.AfterFunc(TurnLook, c.endOld)
+		time.AfterFunc(TurnLook, p.endOld)
 	}
 	t.mu.Unlock()
 	if state == locktable.Waits {
@@ -110,7 +110,7 @@ func (c *Participant) enter(s *Step) (*lent, locktable.State) {
 	case l != nil && l.works:
 		return nil, locktable.Waits // the message came twice
 	case l == nil:
-		l = &lent{Lock: quorum.Lock{Txn: c.replica.NewTxn()}}
+		l = &lent{Lock: quorum.Lock{Txn: p.replica.NewTxn()}}
 		if t.lent == nil {
 			t.lent = map[wire.TxnID]*lent{}
 		}
@@ -134,68 +134,68 @@ func (t *lending) refusal(s *Step) string {
 }
 
 // keepTurn has a transaction have its turn for longer. If there is a why, others get that as an error, and do not wait.
-func (c *Participant) keepTurn(id wire.TxnID, why string) locktable.State {
-	c.lending.mu.Lock()
-	defer c.lending.mu.Unlock()
-	if l := c.lending.lent[id]; l != nil && !l.ends && why != "" && l.refuses != why {
-		c.lending.setRefusal(l, why)
-		c.lending.jobs.Go(func() { l.Abort(command.Fault(why)) })
+func (p *Participant) keepTurn(id wire.TxnID, why string) locktable.State {
+	p.lending.mu.Lock()
+	defer p.lending.mu.Unlock()
+	if l := p.lending.lent[id]; l != nil && !l.ends && why != "" && l.refuses != why {
+		p.lending.setRefusal(l, why)
+		p.lending.jobs.Go(func() { l.Abort(command.Fault(why)) })
 	}
-	return c.lending.desk.Ask(id, nil, true, time.Now().Add(TurnLease), nil)
+	return p.lending.desk.Ask(id, nil, true, time.Now().Add(TurnLease), nil)
 }
 
 // leave ends a step. From now on the transaction's time counts again.
-func (c *Participant) leave(id wire.TxnID, l *lent) {
-	c.lending.mu.Lock()
+func (p *Participant) leave(id wire.TxnID, l *lent) {
+	p.lending.mu.Lock()
 	l.works = false
-	c.lending.desk.Ask(id, nil, true, time.Now().Add(TurnLease), nil)
+	p.lending.desk.Ask(id, nil, true, time.Now().Add(TurnLease), nil)
 	drops := l.drops
-	c.lending.mu.Unlock()
+	p.lending.mu.Unlock()
 	if drops {
-		c.endTurn(id, false)
+		p.endTurn(id, false)
 	}
 }
 
 // endOld ends the turns whose time is over.
-func (c *Participant) endOld() {
-	t := &c.lending
+func (p *Participant) endOld() {
+	t := &p.lending
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.looks = !t.closed && t.desk.Len() > 0; !t.looks {
 		return
 	}
-	time.AfterFunc(TurnLook, c.endOld)
+	time.AfterFunc(TurnLook, p.endOld)
 	for _, id := range t.desk.Over(time.Now()) {
 		l := t.lent[id]
 		if l == nil {
 			t.desk.End(id)
 		} else if !l.works && !l.seeks && !l.ends {
 			l.seeks = true
-			t.jobs.Go(func() { c.resolve(id) })
+			t.jobs.Go(func() { p.resolve(id) })
 		}
 	}
 }
 
 // resolve ends a turn whose transaction does not answer any more. If it was decided, this node stores its part before
 // anybody else has the turn.
-func (c *Participant) resolve(id wire.TxnID) {
-	if c.isDecided(id) {
-		c.StoreTurn(id, 0, func(StepAnswer) {})
+func (p *Participant) resolve(id wire.TxnID) {
+	if p.isDecided(id) {
+		p.StoreTurn(id, 0, func(StepAnswer) {})
 	}
-	c.endTurn(id, true) // it may still be decided somewhere
+	p.endTurn(id, true) // it may still be decided somewhere
 }
 
 // isDecided reports whether what was tried in a turn is in its transaction's record, and W nodes keep that. Before, nobody
 // may see a part of it.
-func (c *Participant) isDecided(id wire.TxnID) bool {
-	t := &c.lending
+func (p *Participant) isDecided(id wire.TxnID) bool {
+	t := &p.lending
 	t.mu.Lock()
 	l := t.lent[id]
 	t.mu.Unlock()
 	if l == nil || len(l.made) == 0 {
 		return false
 	}
-	r, in := &wire.CommitRecord{ID: id, Cells: c.seek(id)}, map[string]bool{}
+	r, in := &wire.CommitRecord{ID: id, Cells: p.seek(id)}, map[string]bool{}
 	for i := range r.Cells {
 		in[string(wire.AppendApply(nil, r.Cells[i:i+1]))] = true
 	}
@@ -204,14 +204,14 @@ func (c *Participant) isDecided(id wire.TxnID) bool {
 			return false
 		}
 	}
-	return c.keepAgain(r).Enough()
+	return p.keepAgain(r).Enough()
 }
 
 // StoreTurn stores what was tried in a transaction's turn, as it was decided. Others have their turns as soon as they see
 // it. done is called when it is durable, and must not block. sum is that of what was decided, unless it is 0: if this node has
 // started anew, an old message may have had the commands tried once more.
-func (c *Participant) StoreTurn(id wire.TxnID, sum uint64, done func(StepAnswer)) {
-	t := &c.lending
+func (p *Participant) StoreTurn(id wire.TxnID, sum uint64, done func(StepAnswer)) {
+	t := &p.lending
 	t.mu.Lock()
 	l := t.lent[id]
 	if l == nil || l.works || l.ends || sum != 0 && sum != SumOf(l.made) {
@@ -227,7 +227,7 @@ func (c *Participant) StoreTurn(id wire.TxnID, sum uint64, done func(StepAnswer)
 	t.jobs.Add(1)
 	t.mu.Unlock()
 	over := func(a StepAnswer) {
-		c.leading.End(l.led) // only now, as the other owners may get their parts a moment later
+		p.leading.End(l.led) // only now, as the other owners may get their parts a moment later
 		done(a)
 		t.jobs.Done()
 	}
@@ -236,9 +236,9 @@ func (c *Participant) StoreTurn(id wire.TxnID, sum uint64, done func(StepAnswer)
 	}
 	l.Commit(func() {
 		if l.Holds() {
-			t.jobs.Go(func() { c.endLent(id, l, false) })
+			t.jobs.Go(func() { p.endLent(id, l, false) })
 		} else {
-			c.endLent(id, l, false)
+			p.endLent(id, l, false)
 		}
 	}, func(err error) {
 		if err == nil {
@@ -246,7 +246,7 @@ func (c *Participant) StoreTurn(id wire.TxnID, sum uint64, done func(StepAnswer)
 			return
 		}
 		t.jobs.Go(func() {
-			c.endLent(id, l, true)
+			p.endLent(id, l, true)
 			over(StepAnswer{State: StepFailed, Why: err.Error()})
 		})
 	})
@@ -261,8 +261,8 @@ func SumOf(cells []wire.KeyedCell) (sum uint64) {
 }
 
 // endTurn ends a transaction's turn, or its waiting. lost is as in [replica.Txn.Close].
-func (c *Participant) endTurn(id wire.TxnID, lost bool) {
-	t := &c.lending
+func (p *Participant) endTurn(id wire.TxnID, lost bool) {
+	t := &p.lending
 	t.mu.Lock()
 	l := t.lent[id]
 	switch {
@@ -277,17 +277,17 @@ func (c *Participant) endTurn(id wire.TxnID, lost bool) {
 	}
 	t.mu.Unlock()
 	if l != nil {
-		c.endLent(id, l, lost)
-		c.leading.End(l.led)
+		p.endLent(id, l, lost)
+		p.leading.End(l.led)
 	}
 }
 
 // endLent lets others have the turn. Its caller has set ends.
-func (c *Participant) endLent(id wire.TxnID, l *lent, lost bool) {
+func (p *Participant) endLent(id wire.TxnID, l *lent, lost bool) {
 	if err := l.Close(lost); err != nil {
-		c.log.Error("this node cannot store the end of a transaction's turn", "err", err)
+		p.log.Error("this node cannot store the end of a transaction's turn", "err", err)
 	}
-	t := &c.lending
+	t := &p.lending
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.lent[id] == l {
@@ -304,8 +304,8 @@ func (c *Participant) endLent(id wire.TxnID, l *lent, lost bool) {
 
 // closeTurns waits until all turns are over, but not for long, and ends the rest. What was tried in those may have been
 // decided.
-func (c *Participant) closeTurns() {
-	t := &c.lending
+func (p *Participant) closeTurns() {
+	t := &p.lending
 	t.mu.Lock()
 	t.ending = true
 	t.mu.Unlock()
@@ -318,22 +318,22 @@ func (c *Participant) closeTurns() {
 		left := slices.Collect(maps.Keys(t.lent))
 		t.mu.Unlock()
 		for _, id := range left {
-			c.endTurn(id, true)
+			p.endTurn(id, true)
 		}
 		t.jobs.Wait()
 	}
 }
 
 // ServeStep carries out a step of a transaction that another node runs. It never blocks.
-func (c *Participant) ServeStep(node string, body []byte, stale bool, from route.Answerer) {
-	t := &c.lending
+func (p *Participant) ServeStep(node string, body []byte, stale bool, from route.Answerer) {
+	t := &p.lending
 	s, err := decodeStep(body)
 	if err == nil && !stale && s.Kind == stepLead { // also while this node stops: others are to go on
-		c.giveLead(node, s, from)
+		p.giveLead(node, s, from)
 		return
 	}
 	if err == nil && !stale && s.Kind == StepStore { // at once: the parts of other slots come with it, and may share its batch
-		c.StoreTurn(s.ID, s.Mark, func(a StepAnswer) { from.Reply(a.append(nil, &s.Exec)) })
+		p.StoreTurn(s.ID, s.Mark, func(a StepAnswer) { from.Reply(a.append(nil, &s.Exec)) })
 		return
 	}
 	t.mu.Lock()
@@ -351,42 +351,42 @@ func (c *Participant) ServeStep(node string, body []byte, stale bool, from route
 		t.steps.Add(1)
 		t.jobs.Go(func() {
 			defer t.steps.Add(-1)
-			c.router.NoteUnreachable(node, s.Exec.Unreachable)
-			answer := c.takeStep(node, s)
+			p.router.NoteUnreachable(node, s.Exec.Unreachable)
+			answer := p.takeStep(node, s)
 			from.Reply(answer.append(nil, &s.Exec))
 		})
 	}
 }
 
 // takeStep carries out a step of a transaction that a node runs; "" is this one.
-func (c *Participant) takeStep(node string, s *Step) (a StepAnswer) {
+func (p *Participant) takeStep(node string, s *Step) (a StepAnswer) {
 	switch s.Kind {
 	case StepEnd:
-		c.endTurn(s.ID, false)
+		p.endTurn(s.ID, false)
 		return a
 	case StepKeep:
-		return StepAnswer{State: c.keepTurn(s.ID, s.Why)}
+		return StepAnswer{State: p.keepTurn(s.ID, s.Why)}
 	case stepSeek:
-		return StepAnswer{Made: c.recordOf(s.ID)}
+		return StepAnswer{Made: p.recordOf(s.ID)}
 	case stepSettle:
-		c.settle()
+		p.settle()
 		return a
 	}
-	if why := c.lending.refusal(s); why != "" {
+	if why := p.lending.refusal(s); why != "" {
 		return StepAnswer{State: StepRefused, Why: why}
 	}
-	l, state := c.enter(s)
+	l, state := p.enter(s)
 	if state != locktable.Granted {
 		return StepAnswer{State: state}
 	}
-	defer c.leave(s.ID, l)
-	if !c.leadTurn(l, s.Slots) {
+	defer p.leave(s.ID, l)
+	if !p.leadTurn(l, s.Slots) {
 		return StepAnswer{State: locktable.Lost}
 	}
 	if len(s.Exec.Commands) == 0 {
 		return a
 	}
-	return c.try(l, node, s)
+	return p.try(l, node, s)
 }
 
 const ErrCopying = command.Fault("TRYAGAIN a very large key in the same hash slot is being renamed or copied: nothing was done")

@@ -15,7 +15,7 @@ import (
 // This file is how a leader tries the commands of a transaction that has its turn (lend.go).
 
 // try tries the commands of a step that a node has sent.
-func (c *Participant) try(l *lent, node string, s *Step) StepAnswer {
+func (p *Participant) try(l *lent, node string, s *Step) StepAnswer {
 	if l.tried != nil && l.tried.Mark > s.Mark { // an old message has come once more
 		return StepAnswer{State: locktable.Lost}
 	}
@@ -24,11 +24,11 @@ func (c *Participant) try(l *lent, node string, s *Step) StepAnswer {
 		return l.said
 	}
 	req := quorum.Request{Origin: node, Limits: forward.LocalLimits(time.Now(), s.Left), Lock: &l.Lock}
-	c.forwarder.RunLocal(context.Background(), req, &s.Exec)
+	p.forwarder.RunLocal(context.Background(), req, &s.Exec)
 	for i := range s.Exec.Commands {
 		l.Fail(s.Exec.Commands[i].Err)
 	}
-	l.tried, l.said = s, StepAnswer{Made: c.quorums.WithPiggyback(l.Writes())}
+	l.tried, l.said = s, StepAnswer{Made: p.quorums.WithPiggyback(l.Writes())}
 	l.made = append(l.made, l.said.Made...)
 	if err := l.Err(); err != nil {
 		l.said = failedStep(err)

@@ -51,9 +51,9 @@ type leftovers struct {
 	over  chan struct{} // closed once they were brought to their end
 }
 
-func (l *leftovers) settle(c *Participant) {
+func (l *leftovers) settle(p *Participant) {
 	if l.begun.CompareAndSwap(false, true) {
-		c.Settle()
+		p.Settle()
 		close(l.over)
 	}
 	<-l.over
@@ -66,16 +66,16 @@ type earlierRing struct {
 }
 
 // Met notes that another node can be reached again, or for the first time. It may lead slots that this node has led.
-func (c *Participant) Met() {
-	c.leading.met.Add(1)
-	c.leading.Forget(time.Now().UnixMilli())
+func (p *Participant) Met() {
+	p.leading.met.Add(1)
+	p.leading.Forget(time.Now().UnixMilli())
 }
 
 // follow has this node lead nothing any more if the owners have changed, or if a node is back.
-func (l *leading) follow(c *Participant, r *ring.Ring) {
+func (l *leading) follow(p *Participant, r *ring.Ring) {
 	absent, back := l.absent.Load(), false
 	if absent != nil {
-		back = slices.ContainsFunc(*absent, func(a absence) bool { return !time.Now().Before(a.until) && c.peers.Up(a.node) })
+		back = slices.ContainsFunc(*absent, func(a absence) bool { return !time.Now().Before(a.until) && p.peers.Up(a.node) })
 	}
 	if l.ring.Load() == r && !back {
 		return
@@ -120,10 +120,10 @@ func (l *leading) others(self string, r *ring.Ring, slots []uint16) (nodes []str
 
 // lead begins updates of slots that must run alone. It waits until no other owner has such updates under way, but no
 // longer than most. since is when this node got the lead. The caller ends them with leading.End.
-func (c *Participant) lead(r *ring.Ring, slots []uint16, most time.Duration) (since int64, ok bool) {
-	l, now := &c.leading, time.Now()
-	for who, until := (leadership.Who{Node: c.router.Self(), Since: now.UnixMilli()}), now.Add(most); ; now = time.Now() {
-		l.follow(c, r)
+func (p *Participant) lead(r *ring.Ring, slots []uint16, most time.Duration) (since int64, ok bool) {
+	l, now := &p.leading, time.Now()
+	for who, until := (leadership.Who{Node: p.router.Self(), Since: now.UnixMilli()}), now.Add(most); ; now = time.Now() {
+		l.follow(p, r)
 		if since, ok = l.Use(slots); ok {
 			return since, true
 		}
@@ -131,11 +131,11 @@ func (c *Participant) lead(r *ring.Ring, slots []uint16, most time.Duration) (si
 			return 0, false
 		}
 		w := l.Want(who, slots, now.UnixMilli())
-		given, first := c.askForLead(r, &Step{Kind: stepLead, Slots: slices.Clone(slots), Mark: uint64(who.Since)})
+		given, first := p.askForLead(r, &Step{Kind: stepLead, Slots: slices.Clone(slots), Mark: uint64(who.Since)})
 		if absent := l.absent.Load(); absent != nil {
 			first = false
 			for _, a := range *absent {
-				a.left.settle(c)
+				a.left.settle(p)
 			}
 		}
 		if now = time.Now(); !first {
@@ -149,19 +149,19 @@ func (c *Participant) lead(r *ring.Ring, slots []uint16, most time.Duration) (si
 
 // askForLead asks all other owners for the lead of slots, and reports whether all have given it, and whether none
 // has had it. Those that cannot be reached do not count.
-func (c *Participant) askForLead(r *ring.Ring, s *Step) (all, first bool) {
+func (p *Participant) askForLead(r *ring.Ring, s *Step) (all, first bool) {
 	type answer struct {
 		node         string
 		given, never bool
 	}
-	open := c.leading.others(c.router.Self(), r, s.Slots)
+	open := p.leading.others(p.router.Self(), r, s.Slots)
 	answers := make(chan answer, len(open))
 	all, first = true, true
 	for _, node := range open {
 		own := *s
 		go func() {
-			a, err := c.RunStep(node, &own)
-			answers <- answer{node, c.gives(node, a, err), err == nil && a.State == stepNeverLed}
+			a, err := p.RunStep(node, &own)
+			answers <- answer{node, p.gives(node, a, err), err == nil && a.State == stepNeverLed}
 		}()
 	}
 	tick := time.NewTicker(route.PollInterval)
@@ -173,9 +173,9 @@ func (c *Participant) askForLead(r *ring.Ring, s *Step) (all, first bool) {
 			all, first = all && a.given, first && a.never
 		case <-tick.C:
 			open = slices.DeleteFunc(open, func(o string) bool {
-				gone := !c.peers.Up(o)
+				gone := !p.peers.Up(o)
 				if first = first && !gone; gone {
-					c.leading.miss(o, 0)
+					p.leading.miss(o, 0)
 				}
 				return gone
 			})
@@ -185,7 +185,7 @@ func (c *Participant) askForLead(r *ring.Ring, s *Step) (all, first bool) {
 }
 
 // gives reports whether a node's answer lets this one lead.
-func (c *Participant) gives(node string, a StepAnswer, err error) bool {
+func (p *Participant) gives(node string, a StepAnswer, err error) bool {
 	switch code := route.CodeOf(err); {
 	case err == nil:
 		return a.State == locktable.Granted || a.State == stepNeverLed
@@ -194,9 +194,9 @@ func (c *Participant) gives(node string, a StepAnswer, err error) bool {
 		time.Sleep(route.PollInterval)
 		return false
 	case errors.Is(err, peer.ErrTimeout):
-		c.leading.miss(node, route.LongOutage)
+		p.leading.miss(node, route.LongOutage)
 	default:
-		c.leading.miss(node, 0)
+		p.leading.miss(node, 0)
 	}
 	return true
 }
@@ -218,10 +218,10 @@ func (l *leading) miss(node string, pause time.Duration) {
 }
 
 // giveLead answers another node that asks for the lead of slots: once it has it, or after a while that it has to wait.
-func (c *Participant) giveLead(node string, s *Step, from route.Answerer) {
+func (p *Participant) giveLead(node string, s *Step, from route.Answerer) {
 	say := func(state locktable.State) { from.Reply((&StepAnswer{State: state}).append(nil, &s.Exec)) }
-	drop := c.leading.Ask(leadership.Who{Node: node, Since: int64(s.Mark)}, s.Slots, time.Now().UnixMilli(), func() {
-		if c.leading.HasLed(s.Slots) || c.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
+	drop := p.leading.Ask(leadership.Who{Node: node, Since: int64(s.Mark)}, s.Slots, time.Now().UnixMilli(), func() {
+		if p.leading.HasLed(s.Slots) || p.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
 			say(locktable.Granted)
 		} else {
 			say(stepNeverLed)
@@ -235,17 +235,17 @@ func (c *Participant) giveLead(node string, s *Step, from route.Answerer) {
 }
 
 // leadTurn has this node lead the slots of a transaction's turn alone, until the turn ends, and reports whether it does.
-func (c *Participant) leadTurn(l *lent, slots []uint16) bool {
-	r := c.router.Ring()
+func (p *Participant) leadTurn(l *lent, slots []uint16) bool {
+	r := p.router.Ring()
 	if r == nil {
 		return false
 	}
 	// A slot may come twice, with a step that is repeated. Then it is counted twice, and ended twice.
-	slots = slices.DeleteFunc(slices.Clone(slots), func(slot uint16) bool { return !slices.Contains(r.Lookup(slot).Owners, c.router.Self()) })
+	slots = slices.DeleteFunc(slices.Clone(slots), func(slot uint16) bool { return !slices.Contains(r.Lookup(slot).Owners, p.router.Self()) })
 	if len(slots) == 0 {
 		return true
 	}
-	since, ok := c.lead(r, slots, leadPoll)
+	since, ok := p.lead(r, slots, leadPoll)
 	if ok {
 		l.led, l.LeaderSince = append(l.led, slots...), max(l.LeaderSince, since)
 	}
@@ -253,17 +253,17 @@ func (c *Participant) leadTurn(l *lent, slots []uint16) bool {
 }
 
 // AcquireLeadership implements [quorum.Leadership].
-func (c *Participant) AcquireLeadership(r *ring.Ring, slots []uint16) (since int64, ok bool) {
-	return c.lead(r, slots, leadWithin)
+func (p *Participant) AcquireLeadership(r *ring.Ring, slots []uint16) (since int64, ok bool) {
+	return p.lead(r, slots, leadWithin)
 }
 
 // ReleaseLeadership implements [quorum.Leadership].
-func (c *Participant) ReleaseLeadership(slots []uint16) { c.leading.End(slots) }
+func (p *Participant) ReleaseLeadership(slots []uint16) { p.leading.End(slots) }
 
 // LeaderChanged implements [quorum.Leadership].
-func (c *Participant) LeaderChanged(since int64) bool {
-	return time.Now().UnixMilli()-min(since, c.leading.second.Load()) < wire.MaxMessageAge.Milliseconds()
+func (p *Participant) LeaderChanged(since int64) bool {
+	return time.Now().UnixMilli()-min(since, p.leading.second.Load()) < wire.MaxMessageAge.Milliseconds()
 }
 
 // Meetings returns how often Met was called.
-func (c *Participant) Meetings() int64 { return c.leading.met.Load() }
+func (p *Participant) Meetings() int64 { return p.leading.met.Load() }
