@@ -61,7 +61,7 @@ func TestDataDirectoryGone(t *testing.T) {
 		t.Errorf("with one node that can store, SET answers %v", reply)
 	}
 	c.n(2).start()
-	if err := n3.cmd.Process.Signal(syscall.SIGTERM); err != nil || n3.wait() != 1 {
+	if err := n3.cmd.Process.Signal(syscall.SIGTERM); err != nil || n3.wait() != 4 {
 		t.Errorf("after SIGTERM: %v, %v", n3.cmd.ProcessState, err)
 	}
 	wantLastWords(t, n3, why, n3.dataDir(), "--join")

@@ -27,7 +27,8 @@ type ExitCode int
 
 func (c ExitCode) Error() string { return "exit code " + strconv.Itoa(int(c)) }
 
-// Group returns a command that only holds others. path is its name after those above it.
+// Group returns a command that only holds subcommands. path is its full name, as in "dynaring
+// cluster".
 func Group(path, help string, subs ...*ffcli.Command) *ffcli.Command {
 	words := strings.Fields(path)
 	return &ffcli.Command{
@@ -45,8 +46,8 @@ func Group(path, help string, subs ...*ffcli.Command) *ffcli.Command {
 	}
 }
 
-// Prepare makes the command and those below it print their usage to w, and
-// leave errors to the caller.
+// Prepare makes the command and its subcommands print their usage to w, and leave errors to the
+// caller.
 func Prepare(c *ffcli.Command, w io.Writer) {
 	c.FlagSet.SetOutput(w)
 	if c.UsageFunc == nil {
@@ -57,7 +58,7 @@ func Prepare(c *ffcli.Command, w io.Writer) {
 	}
 }
 
-// NoArgs refuses what is left of a command line after its flags.
+// NoArgs refuses positional arguments.
 func NoArgs(args []string) error {
 	if len(args) > 0 {
 		return fmt.Errorf("%q is not understood: flags start with --, and nothing else is expected", args[0])

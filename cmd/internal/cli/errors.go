@@ -7,9 +7,9 @@ import (
 	"github.com/agnivade/levenshtein"
 )
 
-// wordings replace texts of the flag libraries about bad values. The better text begins with
-// the flag, variable or line as the user wrote it. The last ones replace errors of nodes, and
-// say which flag helps.
+// rewordings replace the texts of libraries. Errors about bad values are made to begin with the
+// flag, variable or line as the user wrote it. Errors from talking to a node are made to name
+// the flag that helps.
 var rewordings = []struct {
 	pattern *regexp.Regexp
 	better  string
@@ -48,10 +48,11 @@ func Explain(err error) string {
 	return text
 }
 
-// maxTypos is by how many letters a suggested flag may differ from what the user wrote.
+// maxTypos is the largest edit distance at which a name is suggested.
 const maxTypos = 2
 
-// Suggest returns a question whether one of the names is meant, if name is nearly the same.
+// Suggest returns ": did you mean …?" with the closest of names, prefixed with before; "" if
+// none is close.
 func Suggest(name string, names []string, before string) string {
 	meant, typos := "", maxTypos+1
 	for _, other := range names {

@@ -52,14 +52,14 @@ func (a commands) membersCommands() []*ffcli.Command {
 	}
 }
 
-// change is one of these commands.
+// change describes one of the commands that change the membership.
 type change struct {
 	name, help string
 	args       []string
 	options    string // at least one of these flags is needed
 	flags      func(*flag.FlagSet)
 	gone       bool  // the command waits until the node is no member any more
-	cancel     *bool // true: the change is taken back, and the last of args may be missing
+	cancel     *bool // true: --cancel was given, and the last of args may be missing
 }
 
 func (a commands) changeCommand(c change) *ffcli.Command {
@@ -106,7 +106,7 @@ func (c change) words(fs *flag.FlagSet, args []string) (words []any, names []str
 		return nil, nil, err
 	}
 	if c.cancelled() && len(names) == 1 {
-		names = append(names, names[0]) // a node that is to replace itself stays
+		names = append(names, names[0]) // replacing a node by itself cancels the replacement
 	}
 	if len(names) != len(c.args) || c.cancelled() && names[0] != names[1] {
 		return nil, nil, fmt.Errorf("say whom: %s", c.usage())
@@ -124,7 +124,7 @@ func (c change) words(fs *flag.FlagSet, args []string) (words []any, names []str
 
 func (c change) cancelled() bool { return c.cancel != nil && *c.cancel }
 
-// next says what comes after the change.
+// next returns what the operator should expect, or do, after the change.
 func (c change) next(names []string) string {
 	switch {
 	case c.cancelled():
@@ -135,7 +135,7 @@ func (c change) next(names []string) string {
 	return "data moves in the background, see dynaring cluster status"
 }
 
-// weightFlag is a flag of a node's weight; 0: the flag was not given.
+// weightFlag is the flag for a node's weight; 0: not given.
 type weightFlag int
 
 func (v *weightFlag) String() string {

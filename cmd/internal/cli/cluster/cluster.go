@@ -13,7 +13,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 )
 
-// adminTimeout bounds a question to a node.
+// adminTimeout bounds a request to a node.
 const adminTimeout = 5 * time.Second
 
 // target is the node that an admin command talks to.
@@ -22,7 +22,7 @@ type target struct {
 	pass string
 }
 
-// withAddr returns an error of talking to the node, with its address; nil if err is nil.
+// withAddr prefixes an error with the node's address; nil stays nil.
 func (t *target) withAddr(err error) error {
 	if err == nil {
 		return nil
@@ -30,8 +30,8 @@ func (t *target) withAddr(err error) error {
 	return fmt.Errorf("%s: %w", t.addr, err)
 }
 
-// changeCommandLine returns a command line for a person to copy. The command asks the node at addr
-// to change the members.
+// changeCommandLine returns a command line, for the operator to copy, that makes a membership
+// change through the node at addr.
 func changeCommandLine(addr, words string) string {
 	if addr != "" && addr != cli.DefaultNode {
 		words += " -" + cli.AddrFlag + " " + addr
@@ -39,7 +39,7 @@ func changeCommandLine(addr, words string) string {
 	return "dynaring cluster " + words + " --yes"
 }
 
-// discardLogger drops what the client library would print beside its errors.
+// discardLogger drops the client library's own log output.
 type discardLogger struct{}
 
 func (discardLogger) Printf(context.Context, string, ...any) {}
@@ -47,7 +47,7 @@ func (discardLogger) Printf(context.Context, string, ...any) {}
 // dial returns a connection to one node. It connects when it is used.
 func dial(addr, pass string) *redis.Client { return dialFor(addr, pass, adminTimeout) }
 
-// dialFor is dial for a question that may take longer to answer.
+// dialFor is dial with another timeout for replies.
 func dialFor(addr, pass string, timeout time.Duration) *redis.Client {
 	redis.SetLogger(discardLogger{})
 	return redis.NewClient(&redis.Options{

@@ -10,17 +10,18 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 )
 
-// verdict is the state of a cluster, as the exit code of `cluster status`. Exit code 1 means
+// severity is the state of a cluster, and the exit code of `cluster status`. Exit code 1 means
 // that the node could not be asked.
 type severity int
 
 const (
 	healthy      severity = 0
-	converging   severity = 2 // the cluster is at work on it: nothing to do but wait
-	actionNeeded severity = 3 // somebody has to act
+	converging   severity = 2 // the cluster repairs it by itself
+	actionNeeded severity = 3 // an operator has to act
 )
 
-// outcome returns what a command returns: the verdict, nil if all is well; or err, if set.
+// outcome returns the command's result: err if set, nil if healthy, else the severity as an
+// exit code.
 func (v severity) outcome(addr string, err error) error {
 	switch {
 	case err != nil:
@@ -35,19 +36,19 @@ const (
 	// slowHint is the age from which hints for a node that is up are reported. Usually they
 	// are delivered within a second after the node has come back.
 	slowHint = 5 * time.Second
-	// slowSync is the age from which writes that may not be at every owner are reported.
-	// While clients write, such writes are up to half a minute old at times.
+	// slowSync is the age from which writes that may not have reached every owner are reported.
+	// Under write load, such writes are up to half a minute old at times.
 	slowSync = time.Minute
 )
 
-// finding is one thing that is not well, and what to do about it.
+// finding is one problem, with advice.
 type finding struct {
 	severity severity
 	outage   bool // clients get errors
 	text     string
 }
 
-// findings are all findings about a cluster. sort puts the graver ones first.
+// findings are all problems of a cluster.
 type findings []finding
 
 func (f *findings) do(format string, args ...any) {
@@ -58,7 +59,7 @@ func (f *findings) wait(format string, args ...any) {
 	*f = append(*f, finding{severity: converging, text: fmt.Sprintf(format, args...)})
 }
 
-// sort puts outages first, then findings on which somebody has to act.
+// sort puts outages first, then the findings that need action.
 func (f findings) sort() {
 	slices.SortStableFunc(f, func(a, b finding) int {
 		if a.outage != b.outage {
@@ -71,7 +72,7 @@ func (f findings) sort() {
 	})
 }
 
-// severity returns the gravest verdict of the findings.
+// severity returns the highest severity of the findings.
 func (f findings) severity() severity {
 	v := healthy
 	for _, one := range f {
@@ -80,8 +81,8 @@ func (f findings) severity() severity {
 	return v
 }
 
-// findings returns all that is not well, sorted. It leaves out problems that exist only
-// because a node is down, as that node is a finding itself. bars adds progress bars to moves.
+// findings returns the cluster's problems, sorted. It leaves out the consequences of a node
+// being down, as that node is a finding itself. bars adds progress bars to transfers.
 func (s status) findings(bars bool) findings {
 	var out findings
 	s.addOutages(&out)
@@ -119,7 +120,8 @@ func (s status) findings(bars bool) findings {
 	return out
 }
 
-// addAbsent adds the members that are missed. To start one again is the right advice only if its process has ended.
+// addAbsent adds the missing members. It advises a restart only if the member's process has
+// ended.
 func (s status) addAbsent(missed []string, out *findings) {
 	var ended, silent []string
 	for _, m := range s.members {
@@ -174,8 +176,9 @@ func (s status) addOutages(out *findings) {
 	}
 }
 
-// down returns the members that are down, and those of them that are missed. A member that
-// is being replaced is not missed, nor is one that leaves while others take over its slots.
+// down returns the members that are down, and those of them that the cluster needs back. It
+// does not need a member that is being replaced, or that is leaving while its slots are
+// transferred.
 func (s status) down() (down, missed []string) {
 	return s.membersWhere(isDown), s.membersWhere(func(m []pair) bool {
 		return isDown(m) && get(m, "heir") == "" && (get(m, "leaving") == "" || !s.anyTransfer())
@@ -192,7 +195,8 @@ func (s status) membersWhere(is func(m []pair) bool) (names []string) {
 	return names
 }
 
-// addCondition adds what a member says about itself, and which others do not reach it.
+// addCondition adds the problems that a member reports itself, and the members that cannot
+// reach it.
 func (s status) addCondition(m []pair, out *findings) {
 	name := get(m, "name")
 	switch get(m, "condition") {
@@ -207,7 +211,7 @@ func (s status) addCondition(m []pair, out *findings) {
 	}
 	for _, what := range []string{"disk", "certificate", "clock"} {
 		if why := get(m, what); why != "" && !slices.ContainsFunc(*out, func(f finding) bool { return f.text == why }) {
-			out.do("%s", why) // several members may say the same of all clocks
+			out.do("%s", why) // several members may report the same clock skew
 		}
 	}
 	if isNewlySilent(m) {
@@ -230,7 +234,7 @@ func (s status) addDeparture(m []pair, missed bool, out *findings) {
 		switch most := int(parseNumber(get(s.about, "n")) - parseNumber(get(s.about, "w"))); {
 		case len(gone) <= most || !s.anyTransfer():
 			out.wait("%s is leaving, and is down: the others take over what it owned", get(m, "name"))
-		case gone[0] == get(m, "name"): // said once for all
+		case gone[0] == get(m, "name"): // one finding for all of them
 			out.do("%s are leaving, and are down: what only they have cannot be taken over. Start one of them again; if they are gone for good, give that up: %s",
 				strings.Join(gone, ", "), s.command("remove "+gone[0]+" --force"))
 		}
@@ -242,18 +246,17 @@ func (s status) addDeparture(m []pair, missed bool, out *findings) {
 	}
 }
 
-// downAndLeaving returns those who are leaving, and are down.
+// downAndLeaving returns the members that are leaving and are down.
 func (s status) downAndLeaving() []string {
 	return s.membersWhere(func(m []pair) bool { return isDown(m) && get(m, "leaving") != "" })
 }
 
-// downPendingOwners returns those who are down and are to take slots over.
+// downPendingOwners returns the pending owners that are down.
 func (s status) downPendingOwners() []string {
 	return s.membersWhere(func(m []pair) bool { return isDown(m) && parseNumber(get(m, "coming")) > 0 })
 }
 
-// addBacklog adds the writes that a member has been comparing for long, and keys that it has to
-// give back to their owners.
+// addBacklog adds a member's anti-entropy lag, and the strays that it has yet to return.
 func addBacklog(m []pair, out *findings) {
 	if parseNumber(get(m, "unstepped")) > 0 && milliseconds(m, "lag") >= slowSync {
 		out.wait("%s compares with the other owners what was written up to %v ago", get(m, "name"), milliseconds(m, "lag").Round(time.Second))
@@ -263,13 +266,13 @@ func addBacklog(m []pair, out *findings) {
 	}
 }
 
-// anyTransfer reports whether anybody who is up takes over slots.
+// anyTransfer reports whether any member that is up is a pending owner.
 func (s status) anyTransfer() bool {
 	return slices.ContainsFunc(s.members, func(m []pair) bool { return parseNumber(get(m, "coming")) > 0 && !isDown(m) })
 }
 
-// removalCommand returns the command for members that do not come back. Where fewer would be
-// left than there are copies of a key, others have to take their places.
+// removalCommand returns the command for members that will not come back: remove, or replace if
+// fewer than N members would be left.
 func (s status) removalCommand(name string, down int) string {
 	if int64(len(s.members)-down) < parseNumber(get(s.about, "n")) {
 		return s.command("replace " + name + " NEW")
@@ -277,7 +280,8 @@ func (s status) removalCommand(name string, down int) string {
 	return s.command("remove " + name)
 }
 
-// command returns the command line of a change of the members, for the node that was asked.
+// command returns the command line of a membership change, addressed to the node that was
+// asked.
 func (s status) command(words string) string { return changeCommandLine(s.asked, words) }
 
 // headline says in a line whether all is well, and, if not, what to do.
@@ -312,7 +316,8 @@ func count(n int, one, many string) string {
 	return fmt.Sprintf("%d %s", n, many)
 }
 
-// parseNumber reads a number of a reply. It returns 0 for unknown, and for what is no number.
+// parseNumber reads a number of a reply. It returns 0 for unknown and for anything that is not
+// a number.
 func parseNumber(text string) int64 {
 	n, err := strconv.ParseInt(text, 10, 64)
 	if err != nil || text == unknown {

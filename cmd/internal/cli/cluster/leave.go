@@ -8,8 +8,7 @@ import (
 	"time"
 )
 
-// This file makes `cluster leave` wait until the node is no member any more, and its ports
-// are free.
+// This file makes `cluster leave` wait until the node has left, and its ports are free.
 
 const (
 	// stopTime is how long a node that has left may take to stop.
@@ -18,8 +17,8 @@ const (
 	stopEvery = 20 * time.Millisecond
 )
 
-// awaitDeparture waits until a node is no member any more, and has stopped. An error ends only
-// the waiting, not the change.
+// awaitDeparture waits until a node has left and stopped. An error ends only the wait, not the
+// departure.
 func (a commands) awaitDeparture(ctx context.Context, t target, name string, until time.Time) error {
 	fmt.Fprintf(a.Stdout, "%s is leaving: the others take over what it owns\n", name)
 	var last status
@@ -37,7 +36,7 @@ func (a commands) awaitDeparture(ctx context.Context, t target, name string, unt
 			return nil
 		}
 		m := s.members[at]
-		if get(m, "leaving") == "" { // the two sides of a network partition have met
+		if get(m, "leaving") == "" { // overruled by a concurrent change, after a network partition healed
 			return fmt.Errorf("%s stays: by way of other members, another one has left or was removed meanwhile, and too few would be left without both: let another node join first, or say --force", name)
 		}
 		if isDown(m) && !findingFields {
@@ -55,9 +54,9 @@ func (a commands) awaitDeparture(ctx context.Context, t target, name string, unt
 	return fmt.Errorf("%s is still leaving: see dynaring cluster status", name)
 }
 
-// refresh asks for the status once more. It opens a new connection each time, because a node
-// that leaves waits until its clients have gone. If the node at t.addr does not answer any
-// more, as it may be the one that leaves, again asks the other members.
+// refresh fetches the status again. It opens a new connection each time, because a leaving node
+// waits for its clients to disconnect. If the node at t.addr no longer answers, as it may be
+// the leaving one, refresh asks the other members.
 func (s status) refresh(ctx context.Context, t target, leaving string) (status, error) {
 	addrs := []string{t.addr}
 	for _, m := range s.members {
@@ -91,8 +90,8 @@ func portsOf(m []pair) (ports []string) {
 	return ports
 }
 
-// awaitPortsClosed waits until nobody listens on a stopping node's ports, as far as that can be
-// seen from this machine. Then the next program that is to use them can be started.
+// awaitPortsClosed waits until a stopping node's ports refuse connections, as seen from this
+// machine, so that the next program can use them.
 func awaitPortsClosed(ctx context.Context, ports []string) {
 	ctx, cancel := context.WithTimeout(ctx, stopTime)
 	defer cancel()

@@ -13,7 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// planCommand shows what a change of the members would do.
+// planCommand shows what a membership change would do.
 func (a commands) planCommand() *ffcli.Command {
 	var weight weightFlag
 	var zone string
@@ -61,8 +61,8 @@ func optionWords(fs *flag.FlagSet) (words []any) {
 	return words
 }
 
-// parseInterspersed returns the words of a command line that are no flags, and parses the flags.
-// Flags may come after a word.
+// parseInterspersed parses flags that may follow positional arguments, and returns those
+// arguments.
 func parseInterspersed(fs *flag.FlagSet, args []string) (words []string, err error) {
 	for len(args) > 0 {
 		words = append(words, args[0])
@@ -89,7 +89,8 @@ func (a commands) plan(ctx context.Context, client *redis.Client, words []any) e
 	return printPlan(a.Stdout, plan)
 }
 
-// printPlan prints who would own what, what would move, and what that takes.
+// printPlan prints the resulting ownership, the transfers, and their estimated size and
+// duration.
 func printPlan(w io.Writer, plan []pair) error {
 	moves := 0
 	for _, part := range []string{"members", "moves"} {

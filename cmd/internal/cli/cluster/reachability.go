@@ -5,16 +5,16 @@ import (
 	"slices"
 )
 
-// How one member may see another that is neither up nor down.
+// States, besides up and down, in which one member may see another.
 const (
 	connecting   = "connecting"   // one of the two has only just started, or joined
-	otherSecret  = "other-secret" // whoever is at its address has another cluster secret
+	otherSecret  = "other-secret" // the node at that address has another cluster secret
 	incompatible = "apart"        // the two have no version in common, or refuse each other's certificates
 	// otherSecretCondition is a member's own condition if all others have another secret.
 	otherSecretCondition = "secret"
 )
 
-// isDown reports whether a member is down for all who look at it.
+// isDown reports whether all observers consider a member down.
 func isDown(m []pair) bool {
 	if get(m, "state") == "up" || answered(m) {
 		return false
@@ -38,7 +38,7 @@ func isNewlySilent(m []pair) bool {
 		!slices.ContainsFunc(seen, func(s observation) bool { return s.state != "up" })
 }
 
-// answered reports whether a member has said how it is.
+// answered reports whether a member has reported its own status.
 func answered(m []pair) bool { return get(m, "condition") != "" }
 
 // unreachableFrom returns the members that do not see m although it is up, and are not connecting to
@@ -62,10 +62,10 @@ func (s status) seenUp(m []pair) bool {
 	return get(m, "state") == "up" || slices.ContainsFunc(observations(m), func(s observation) bool { return s.state == "up" })
 }
 
-// observation is how one node sees another.
+// observation is the state in which the member by sees another.
 type observation struct{ by, state string }
 
-// observations returns how the others see a member.
+// observations returns how the other members see m.
 func observations(m []pair) (out []observation) {
 	seen, _ := field(m, seenByField).([]any)
 	for _, one := range seen {
@@ -93,14 +93,15 @@ func (s status) links(state string) (out []link) {
 	return out
 }
 
-// linkGroup is a member, and the others with which it has bonds.
+// linkGroup is a member and the other ends of its links.
 type linkGroup struct {
 	who    string
 	others []string
 }
 
-// groupLinks groups bonds by the members that have the most of them. For example, a member that
-// has just come back has a bond with each of the others, which have none with each other.
+// groupLinks groups links by the members that have the most, so that one message covers them.
+// For example, a restarted member is connecting to each of the others, which are connected to
+// each other.
 func groupLinks(links []link) (out []linkGroup) {
 	for len(links) > 0 {
 		others := map[string][]string{}

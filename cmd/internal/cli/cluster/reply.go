@@ -14,7 +14,7 @@ type pair struct {
 	value any
 }
 
-// pairs reads a reply that RESP3 calls a map: keys and values in turn.
+// pairs reads a map reply, which in RESP2 is alternating keys and values.
 func pairs(reply any) ([]pair, error) {
 	items, ok := reply.([]any)
 	if !ok || len(items)%2 != 0 {
@@ -76,8 +76,8 @@ func text(value any) string {
 	return fmt.Sprint(value)
 }
 
-// wideCell is the length of a cell from which its column comes last, so that it does not
-// push the other columns out of sight.
+// wideCell is the cell width from which a column is moved to the end, so that it does not push
+// the other columns out of sight.
 const wideCell = 48
 
 // table prints each record as a row. The columns are in the order of the record that has

@@ -20,7 +20,7 @@ const settledEvery = 250 * time.Millisecond
 // errUnsettled is the command's error when the time is over. The reasons follow it.
 var errUnsettled = errors.New("the cluster is not at rest")
 
-// settledCommand waits until all owners of every key hold the same.
+// settledCommand waits until the replicas of every key have converged.
 func (a commands) settledCommand() *ffcli.Command {
 	var wait time.Duration
 	var busy bool
@@ -53,8 +53,8 @@ func (a commands) settledCommand() *ffcli.Command {
 	return c
 }
 
-// awaitSettled asks until the cluster is at rest or the time is over, and
-// returns why it is not. A node that cannot be asked yet may just be starting.
+// awaitSettled polls until the cluster has converged or the time is over, and returns the
+// reasons why it has not. A node that does not answer yet may just be starting.
 func awaitSettled(ctx context.Context, client *redis.Client, ask settledCheck, until time.Time) ([]string, error) {
 	for {
 		once, cancel := context.WithTimeout(ctx, adminTimeout)
@@ -78,11 +78,11 @@ func starting(err error) bool {
 	return !errors.As(err, &said) || redis.HasErrorPrefix(err, "LOADING")
 }
 
-// settledCheck asks a node once, and returns why the cluster is not at rest.
+// settledCheck asks a node once, and returns the reasons why the cluster has not converged.
 type settledCheck func(ctx context.Context, client *redis.Client) ([]string, error)
 
-// caughtUpTo returns the question whether everything that was written before moment is where
-// it belongs. While clients write, this is the only question that can get the answer yes.
+// caughtUpTo returns a check that every write before moment has reached its owners. While
+// clients write, only this check can succeed.
 func caughtUpTo(moment time.Time) settledCheck {
 	return func(ctx context.Context, client *redis.Client) ([]string, error) {
 		age := time.Since(moment)
@@ -91,8 +91,7 @@ func caughtUpTo(moment time.Time) settledCheck {
 	}
 }
 
-// backlog returns what members have yet to get, or to hand over. It leaves out what was
-// written less than age ago.
+// backlog lists what members have yet to receive or hand off, ignoring writes younger than age.
 func (s status) backlog(age time.Duration) []string {
 	var out []string
 	say := func(m []pair, format string, args ...any) {
@@ -129,7 +128,7 @@ func (s status) backlog(age time.Duration) []string {
 	return out
 }
 
-// settled asks once, and returns why the cluster is not at rest.
+// settled is the check for full convergence.
 func settled(ctx context.Context, client *redis.Client) ([]string, error) {
 	reply, err := client.Do(ctx, "DCLUSTER", "SETTLED").Slice()
 	if err != nil {

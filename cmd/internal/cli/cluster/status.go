@@ -20,7 +20,7 @@ type status struct {
 	asked        string // the address of that node
 	about        []pair
 	members      [][]pair
-	incompatible []any // what is to be done about members that cannot work together
+	incompatible []any // messages about members that cannot work together
 }
 
 // These entries of a status hold lists; the others are about the node that
@@ -67,8 +67,8 @@ func CheckServing(ctx context.Context, addr, password string, members int) error
 	return s.serving(members)
 }
 
-// serving returns nil if at least want members are known and up, and none of
-// them is still to take over slots; else what is missing.
+// serving returns nil if at least want members are up, and none is a pending owner; else an
+// error that says what is missing.
 func (s status) serving(want int) error {
 	if len(s.members) < want {
 		return fmt.Errorf("knows %d of %d members", len(s.members), want)
@@ -92,7 +92,7 @@ func (s status) serving(want int) error {
 const (
 	// statusEvery is how often `status --watch` asks.
 	statusEvery = time.Second
-	// startTime is how long it gives nodes to start.
+	// startTime is how long `status --watch` gives nodes to start.
 	startTime = 5 * time.Second
 )
 
@@ -124,9 +124,9 @@ code:
 // watchStatus shows a status every second until there is nothing to wait for. If a node is
 // down or does not answer, it waits for startTime, as the node may just be starting.
 func (a commands) watchStatus(ctx context.Context, t target) error {
-	var trouble time.Time // since when it is not enough to wait; zero: it is
+	var trouble time.Time // since when action seems needed; zero: it does not
 	for {
-		client := dial(t.addr, t.pass) // a new one: an old one remembers a refusal for a second
+		client := dial(t.addr, t.pass) // a new client: an old one remembers a refused connection for a second
 		v, err := a.showStatus(ctx, client, true)
 		client.Close()
 		switch {
@@ -150,7 +150,7 @@ func (a commands) watchStatus(ctx context.Context, t target) error {
 	}
 }
 
-// showStatus asks once and prints the answer: all of it or, if brief, what is not well.
+// showStatus fetches the status once and prints it: in full or, if brief, only the findings.
 func (a commands) showStatus(ctx context.Context, client *redis.Client, brief bool) (severity, error) {
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
@@ -175,7 +175,7 @@ func (a commands) showStatus(ctx context.Context, client *redis.Client, brief bo
 	return v, s.print(a.Stdout)
 }
 
-// clearScreen empties a terminal and begins at its top.
+// clearScreen clears a terminal and moves the cursor to the top.
 const clearScreen = "\x1b[H\x1b[2J"
 
 // isTerminal reports whether w is a terminal.

@@ -10,11 +10,11 @@ import (
 // unknown stands for a number that a member did not report.
 const unknown = "-1"
 
-// convergenceFields are a member's fields about the work that makes all owners hold the same.
-// The other fields say what the member is, and where.
+// convergenceFields are a member's fields about hints, anti-entropy and tombstone collection.
+// They have a table of their own.
 var convergenceFields = []string{"hints", "hint-bytes", "oldest-hint", "strays", "unstepped", "lag", "last-full", "collected", "lost", "held-up"}
 
-// findingFields are the fields that are shown in the lines above the tables.
+// findingFields are shown as findings above the tables, and not as columns.
 var findingFields = []string{"certificate", "clock", "disk", "condition", "reason", "silent", "failure", "pulled", "pull-rate", "pull-left", "stray-rate"}
 
 // nested fields have tables of their own.
@@ -24,7 +24,7 @@ const (
 	resyncsField = "reunions"
 )
 
-// memberRows returns what the members are and where.
+// memberRows returns each member's identity, slots and addresses.
 func (s status) memberRows() [][]pair {
 	var out [][]pair
 	for _, m := range s.members {
@@ -35,7 +35,7 @@ func (s status) memberRows() [][]pair {
 	return out
 }
 
-// convergenceRows returns the convergenceFields of each member. A node of an older version has none.
+// convergenceRows returns the convergenceFields of each member.
 func (s status) convergenceRows() [][]pair {
 	var out [][]pair
 	for _, m := range s.members {
@@ -52,7 +52,7 @@ func (s status) convergenceRows() [][]pair {
 	return out
 }
 
-// readable prints times as people read them, and nothing for what is unknown.
+// readable formats times and durations, and shows unknown values as empty.
 func readable(key, value string) string {
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil {
@@ -71,8 +71,8 @@ func readable(key, value string) string {
 	return value
 }
 
-// reachabilityRows returns who sees whom: a row for each member, a column for each that
-// looks at it.
+// reachabilityRows returns the reachability matrix: a row for each member, a column for each
+// observer.
 func (s status) reachabilityRows() [][]pair {
 	var out [][]pair
 	for _, m := range s.members {
@@ -94,7 +94,7 @@ func (s status) reachabilityRows() [][]pair {
 	return out
 }
 
-// hintRows returns what the members keep for each other.
+// hintRows returns the hints that each member keeps for each owner.
 func (s status) hintRows() [][]pair {
 	var out [][]pair
 	for _, m := range s.members {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// move is data on its way to a node.
+// transfer is data on its way to or from a node.
 type transfer struct {
 	node string
 	what string        // what the node does, as in "takes over 3 slots"
@@ -17,7 +17,7 @@ type transfer struct {
 	left time.Duration // 0: not known
 }
 
-// transfers returns the moves to members that are up, in the members' order.
+// transfers returns the transfers to members that are up, in the members' order.
 func (s status) transfers() []transfer {
 	var out []transfer
 	for _, m := range s.members {
@@ -34,11 +34,11 @@ func (s status) transfers() []transfer {
 	return append(out, s.resyncs()...)
 }
 
-// resyncs describes members that have come back. Until they have compared all data with
-// the others, each side may lack writes of the other.
+// resyncs describes members that have reconnected. Until they have compared all data, each side
+// may lack writes of the other.
 func (s status) resyncs() (out []transfer) {
 	found := map[link][2]int64{} // slots that are compared, and all slots
-	coming := map[string]bool{}  // members that take over slots, which moves describes already
+	coming := map[string]bool{}  // pending owners, which slotTransfer describes already
 	for _, m := range s.members {
 		coming[get(m, "name")] = parseNumber(get(m, "coming")) > 0
 	}
@@ -70,7 +70,7 @@ func (s status) resyncs() (out []transfer) {
 	return out
 }
 
-// slotTransfer describes a member that is coming to own slots.
+// slotTransfer describes a pending owner's progress.
 func slotTransfer(m []pair, coming int64) transfer {
 	pulled := parseNumber(get(m, "pulled"))
 	if pulled >= coming {
@@ -83,8 +83,7 @@ func slotTransfer(m []pair, coming int64) transfer {
 	return t
 }
 
-// hintedHandoff describes a member that is being given the hints that others keep for it, if
-// that takes long.
+// hintedHandoff describes the handoff of hints to a member, if it takes long.
 func (s status) hintedHandoff(name string) (transfer, bool) {
 	var cells int64
 	var rate float64
@@ -114,7 +113,7 @@ func (s status) hintedHandoff(name string) (transfer, bool) {
 	return h, true
 }
 
-// strayReturn describes a member that gives back keys which other nodes own.
+// strayReturn describes a member that returns strays to their owners.
 func strayReturn(m []pair, strays int64) transfer {
 	l := transfer{node: get(m, "name"), what: "lets go of " + plural(int(strays), "key") + " that other nodes own", done: -1}
 	if rate := parseNumber(get(m, "stray-rate")); rate > 0 {
@@ -124,7 +123,7 @@ func strayReturn(m []pair, strays int64) transfer {
 	return l
 }
 
-// numbers says how far a move is.
+// numbers formats a transfer's progress.
 func (m transfer) numbers() string {
 	var out []string
 	if m.done >= 0 {
@@ -142,7 +141,7 @@ func (m transfer) numbers() string {
 // barWidth is how many characters a bar has.
 const barWidth = 30
 
-// line describes a move, with a bar for a terminal.
+// line describes a transfer, with a progress bar for a terminal.
 func (m transfer) line(bars bool) string {
 	line := m.node + " " + m.what
 	if bars && m.done >= 0 {

@@ -25,7 +25,7 @@ func initIfNew(ctx context.Context, configs []config.Config, running func(name s
 		isNew := 0
 		for _, c := range configs {
 			if !running(c.Name) {
-				return nil // comeUp reports it
+				return nil // awaitReady reports it
 			}
 			err := cluster.CheckServing(ctx, c.Addr, c.RequirePass, 0)
 			if err == nil {

@@ -126,7 +126,8 @@ func (o options) configs() ([]config.Config, error) {
 	return all, nil
 }
 
-// loopbackAddrs returns the addresses of a port on this machine: clients take localhost for either.
+// loopbackAddrs returns the IPv4 and IPv6 loopback addresses of a port: clients resolve
+// localhost to either.
 func loopbackAddrs(port int) (addr string, also []string) {
 	text := strconv.Itoa(port)
 	return net.JoinHostPort(host, text), []string{net.JoinHostPort("::1", text)}
@@ -178,12 +179,12 @@ func serveArgs(c config.Config) []string {
 // addrList returns the value of a node's --addr.
 func addrList(c config.Config) string { return strings.Join(append([]string{c.Addr}, c.Also...), ",") }
 
-// childEnv returns the environment of a node: that of this process, with its settings
-// replaced by those in passed. These are no command line arguments, because passwords must
-// not be seen in the list of processes.
+// childEnv returns a node's environment: that of this process, with its settings replaced by
+// those in passed. Settings go through the environment because passwords must not appear in the
+// process list.
 func childEnv(env, passed []string) []string {
 	env = slices.DeleteFunc(slices.Clone(env), func(line string) bool {
-		return strings.HasPrefix(line, cli.EnvPrefix+"_") || strings.HasPrefix(line, "NOTIFY_SOCKET=") // a node is not the service
+		return strings.HasPrefix(line, cli.EnvPrefix+"_") || strings.HasPrefix(line, "NOTIFY_SOCKET=") // systemd supervises this process, not its children
 	})
 	return append(env, passed...)
 }

@@ -26,8 +26,9 @@ const (
 	restartLimit = 5
 )
 
-// supervisor is the child processes of `local`. Only the goroutine that starts them may use it.
-// Once all are started, other goroutines may call given, alive and started.
+// supervisor starts, restarts and stops the child processes. Only the goroutine that starts
+// them may use it. Once all are started, other goroutines may call supervised, alive and
+// started.
 type supervisor struct {
 	exe          string
 	say          func(format string, args ...any)
@@ -36,7 +37,7 @@ type supervisor struct {
 	ended        chan *child // has room for all, as a child has one process at a time
 	waits        sync.WaitGroup
 	hangups      <-chan os.Signal // nil: none
-	terminalGone func() bool      // whether a hangup means that nobody can stop the nodes any more
+	terminalGone func() bool      // whether a SIGHUP means that the terminal was closed
 }
 
 // child is one node, and what it takes to start it again.
@@ -49,19 +50,19 @@ type child struct {
 	cmd     *exec.Cmd
 	began   time.Time
 	crashes int       // in a row, each soon after a start
-	why     string    // the reason of its last death
+	why     string    // the reason of its last crash
 	due     time.Time // when to start it again; zero: not at all
 
 	starts  atomic.Int64 // how often it was started
 	alive   atomic.Bool  // it runs
-	givenUp atomic.Bool  // nobody will start it again
+	givenUp atomic.Bool  // it will not be restarted
 }
 
 func newSupervisor(exe string, say func(format string, args ...any)) *supervisor {
 	return &supervisor{exe: exe, say: say, pause: restartMin, ended: make(chan *child, maxNodes)}
 }
 
-// start runs one more node. Like attend, it must be called on a goroutine that is locked to
+// start runs one more node. Like supervise, it must be called on a goroutine that is locked to
 // its thread: on Linux, the child ends when that thread ends.
 func (f *supervisor) start(c *child) error {
 	f.children = append(f.children, c)
@@ -139,8 +140,8 @@ func (f *supervisor) restartDue(now time.Time) (next time.Time, left bool) {
 	return next, left
 }
 
-// handleExit reports a node that has ended, and plans its next start. A node that ended cleanly
-// is not started again: somebody else than `local` has asked it to stop.
+// handleExit reports a node that has ended, and schedules its restart. A node that exited
+// cleanly is not restarted: something other than `local` has asked it to stop.
 func (f *supervisor) handleExit(c *child, now time.Time) {
 	c.alive.Store(false)
 	state := c.cmd.ProcessState
@@ -153,7 +154,7 @@ func (f *supervisor) handleExit(c *child, now time.Time) {
 		f.say("%s was asked to stop, and has. This starts it again, on its own: SHUTDOWN stops it then, not Ctrl-C here.\n  %s", c.name, c.manualCommand)
 		return
 	}
-	if state.ExitCode() == serve.ExitDataGone { // a start would make an empty one
+	if state.ExitCode() == serve.ExitDataGone { // a restart would create an empty directory
 		c.givenUp.Store(true)
 		f.say("%s has stopped, as its data directory is gone. Put it back if you can. This starts %[1]s again, if need be with an empty one:\n  %s", c.name, c.manualCommand)
 		return
@@ -179,7 +180,8 @@ func (f *supervisor) handleExit(c *child, now time.Time) {
 		c.name, c.crashes, c.log, lastLines(c.log, shownLines), c.manualCommand)
 }
 
-// scheduleRestart plans a node's next start, unless it has died too often.
+// scheduleRestart schedules a restart with exponential backoff, unless the node has crashed too
+// often.
 func (f *supervisor) scheduleRestart(c *child, now time.Time) bool {
 	c.due = time.Time{}
 	if c.crashes++; c.crashes > restartLimit {

@@ -16,11 +16,11 @@ import (
 const (
 	// watchEvery is how often nodes that are up are asked whether they can serve.
 	watchEvery = time.Second
-	// troubleAfter is how often in a row a node must say no before the user is told.
+	// troubleAfter is how many readiness checks in a row must fail before the user is told.
 	troubleAfter = 3
 )
 
-// watcher tells the user how the nodes of `local` are, while the fleet keeps them running.
+// watcher polls the nodes' readiness and reports changes to the user.
 type watcher struct {
 	configs []config.Config
 	nodes   *supervisor
@@ -31,7 +31,7 @@ type watcher struct {
 // nodeState is what the user was told last about a node.
 type nodeState struct {
 	starts int64 // how often it had been started when it was last up
-	bad    int   // how often in a row it has said no
+	bad    int   // consecutive failed checks
 	told   bool  // whether the user knows that it cannot serve
 }
 
@@ -96,8 +96,8 @@ func (w *watcher) watch(ctx context.Context) {
 	}
 }
 
-// reportChange handles a node's answer, and tells the user if something has changed. Nodes that
-// have died are reported by the fleet.
+// reportChange handles the result of a readiness check, and reports a change. The supervisor
+// reports nodes that have died.
 func (w *watcher) reportChange(name string, starts int64, err error) {
 	s := w.states[name]
 	if s == nil {

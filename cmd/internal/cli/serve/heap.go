@@ -17,8 +17,8 @@ const (
 	// heapShare is how many times --cache the heap may take, garbage included. Near this
 	// limit, garbage is collected earlier. GOMEMLIMIT overrides it.
 	heapShare = 2
-	// liveShare times the live data is the limit instead if that is more, as with very
-	// many clients: to collect all the time would free nothing.
+	// If liveShare times the live heap is more, that is the limit instead, as with very many
+	// clients: collecting all the time would free nothing.
 	liveShare = 1.5
 
 	heapCheckEvery = time.Second

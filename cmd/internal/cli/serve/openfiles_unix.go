@@ -7,8 +7,8 @@ import (
 	"syscall"
 )
 
-// openFiles returns how many files this process may have open; 0: nobody knows. Go has raised the
-// limit as far as it can.
+// openFiles returns the limit of open files; 0: unknown. The Go runtime has already raised it
+// as far as it can.
 func openFiles() int {
 	var l syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &l); err != nil {

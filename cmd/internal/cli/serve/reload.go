@@ -19,7 +19,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 )
 
-// reloadable are the flags whose new values a running node takes over. All others need a start.
+// reloadable are the flags that SIGHUP applies. All others need a restart.
 var reloadable = []string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag,
 	"cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca"}
 
@@ -30,7 +30,8 @@ func flagValues(fs *flag.FlagSet) map[string]string {
 	return all
 }
 
-// reloader reads the settings again while the node runs, and keeps them for its next start in this process.
+// reloader reloads the settings while the node runs, and keeps them for a restart within this
+// process.
 type reloader struct {
 	args   []string // the command line, without the word serve
 	node   *node.Node
@@ -42,8 +43,8 @@ type reloader struct {
 	values map[string]string
 }
 
-// runWithRestarts runs a node, and again if it has ended only to start again. The settings are then those that
-// were read last. If the process is told to stop before that start, this is no failure.
+// runWithRestarts runs a node, and runs it again with the latest settings if it stopped in
+// order to restart. A signal that arrives before that restart is a clean stop.
 func (r *reloader) runWithRestarts(ctx context.Context, run func() error) error {
 	for {
 		err := run()
@@ -72,8 +73,8 @@ func (r *reloader) run(ctx context.Context, signals <-chan os.Signal) {
 	}
 }
 
-// reload takes over what has changed in the configuration file since it was last read. If the
-// file has a mistake, everything stays as it is.
+// reload applies what has changed in the configuration file since it was last read. If the file
+// is invalid, nothing changes.
 func (r *reloader) reload() {
 	var next settings.Settings
 	fs := flag.NewFlagSet("dynaring serve", flag.ContinueOnError)

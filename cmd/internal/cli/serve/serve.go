@@ -115,8 +115,8 @@ func (a server) runNode(ctx context.Context, s settings.Settings, level *slog.Le
 	return err
 }
 
-// notify returns a function that tells systemd a state, if it has started the process and waits for
-// that (Type=notify).
+// notify returns a function that sends a state to systemd, if the process runs as a service of
+// Type=notify.
 func notify(log *slog.Logger) func(state string) {
 	return func(state string) {
 		if _, err := daemon.SdNotify(false, state); err != nil {

@@ -12,8 +12,8 @@ import (
 // exitForced is the exit code after a second signal.
 const exitForced = 130
 
-// duplicateSignalWindow is how long after the first signal another one does not count as a second: `timeout`
-// and terminals signal both a process and its group, which has the process again.
+// duplicateSignalWindow is how long after the first signal another one counts as a duplicate:
+// `timeout` and terminals signal both a process and its group, so the process gets it twice.
 const duplicateSignalWindow = time.Second
 
 // ParentGone is the signal that the kernel sends a child of `local` when its parent is gone.
@@ -59,8 +59,9 @@ func UntilSignal(ctx context.Context, say func(string)) (_ context.Context, stop
 	}
 }
 
-// Hangups returns a channel that gets SIGHUP, which no longer ends the process from then on, and a
-// function that says whether the terminal is gone from which it was started. With nohup it may go.
+// Hangups returns a channel that receives SIGHUP, which no longer ends the process, and a
+// function that reports whether the controlling terminal is gone. Under nohup, that function
+// always returns false.
 func Hangups() (<-chan os.Signal, func() bool) {
 	terminal := func() bool {
 		tty, err := os.Open("/dev/tty")
@@ -70,7 +71,7 @@ func Hangups() (<-chan os.Signal, func() bool) {
 		return err == nil
 	}
 	needed := terminal() && !signal.Ignored(syscall.SIGHUP)
-	c := make(chan os.Signal, 1) // several at once are one
+	c := make(chan os.Signal, 1) // signals coalesce
 	signal.Notify(c, syscall.SIGHUP)
 	return c, func() bool { return needed && !terminal() }
 }

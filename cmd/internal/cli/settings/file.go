@@ -22,8 +22,8 @@ import (
 // maxConfigFile bounds a configuration file, in bytes.
 const maxConfigFile = 4 << 20
 
-// Sources are the places besides the command line that the flags in fs are read from, in the
-// order of their precedence.
+// Sources returns the options that read the flags in fs from the environment and the
+// configuration file, in that order of precedence.
 func (s *Settings) Sources(fs *flag.FlagSet) []ff.Option {
 	return []ff.Option{
 		ff.WithEnvVarPrefix(cli.EnvPrefix),
@@ -43,8 +43,8 @@ func (s *Settings) Sources(fs *flag.FlagSet) []ff.Option {
 	}
 }
 
-// noteOverrides returns set, which also notes lines of the file that have no effect, because the command
-// line or the environment says something else.
+// noteOverrides wraps set so that it notes the lines of the file that the command line or the
+// environment overrides.
 func (s *Settings) noteOverrides(fs *flag.FlagSet, set func(name, value string) error) func(name, value string) error {
 	given := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })

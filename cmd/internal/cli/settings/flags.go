@@ -12,7 +12,7 @@ import (
 type Settings struct {
 	Node  config.Config
 	File  string
-	Notes []string // on the file, for the log
+	Notes []string // warnings about the file, for the log
 }
 
 // Groups arranges the help; every flag of serve is in one group.
@@ -81,9 +81,9 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.TextVar(&c.LogLevel, "log-level", slog.LevelInfo, "`LEVEL` of the log: debug, info, warn or error")
 }
 
-// Resolve notes which flags were set, on the command line, in the environment
-// or in the config file. A quorum that nobody set is no larger than N, and caches that nobody
-// set are as large as the machine allows.
+// Resolve records which flags were set, on the command line, in the environment or in the file,
+// and derives the dependent defaults: quorums are capped at N, and the cache size follows the
+// machine's memory.
 func (s *Settings) Resolve(fs *flag.FlagSet) {
 	c := &s.Node
 	c.Explicit = map[string]bool{}
@@ -92,7 +92,7 @@ func (s *Settings) Resolve(fs *flag.FlagSet) {
 		c.CacheBytes = DefaultCache(AvailableMemory(), 1)
 	}
 	if c.N < 1 {
-		return // a mistake that Validate reports
+		return // Validate reports it
 	}
 	if !c.Explicit["r"] {
 		c.R = min(c.R, c.N)

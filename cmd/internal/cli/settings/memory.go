@@ -10,10 +10,10 @@ import (
 )
 
 const (
-	// cacheShare is the part of the memory that the caches of all nodes on a machine take,
-	// if --cache is not set: one of so many.
+	// Without --cache, the caches of all nodes on a machine together take 1/cacheShare of its
+	// memory.
 	cacheShare      = 8
-	minDefaultCache = 128 << 20 // of a node, where there is room for it
+	minDefaultCache = 128 << 20 // per node, if there is room for it
 )
 
 // AvailableMemory returns how much memory this process may use, or 0 if that is not known. A cgroup's
@@ -31,7 +31,7 @@ func smallestLimit(sources ...memlimit.Provider) int64 {
 	return int64(min(smallest, math.MaxInt64))
 }
 
-// DefaultCache returns the size of a node's caches where so many nodes share the memory.
+// DefaultCache returns a node's cache size if the given number of nodes share the memory.
 func DefaultCache(memory int64, nodes int) int64 {
 	if memory == 0 {
 		return minDefaultCache

@@ -27,14 +27,14 @@ type redisConf struct {
 	flags *flag.FlagSet
 	set   func(flag, value string) error
 	draft *admin.Draft
-	// last holds the lines that count: in Redis, the last one of each parameter.
+	// last holds the effective lines: as in Redis, the last one of each parameter.
 	last    map[string]redisLine
 	unknown []string
-	notes   []string // what somebody who moves in from Redis may not expect
+	notes   []string // warnings about behaviour that differs from Redis
 	errs    errorList
 }
 
-// applyRedisConf sets what a redis.conf says, except where a flag says it already.
+// applyRedisConf applies a redis.conf, except for flags that are set already.
 func (s *Settings) applyRedisConf(fs *flag.FlagSet, text []byte, set func(flag, value string) error) error {
 	given := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
@@ -48,7 +48,7 @@ func (s *Settings) applyRedisConf(fs *flag.FlagSet, text []byte, set func(flag, 
 	s.Node.RedisConfig = append(c.applyParameters(), s.Node.RedisConfig...)
 	c.noteIgnored()
 	s.Notes = c.notes
-	if len(c.errs) > 0 { // then what the node would refuse next is named at once, too
+	if len(c.errs) > 0 { // also report what validation would refuse next
 		next := *s
 		next.Resolve(fs)
 		c.errs = append(c.errs, next.Node.Validate())
@@ -75,7 +75,7 @@ func readRedisConf(file string, text []byte, given map[string]bool) (*redisConf,
 	return c, nil
 }
 
-// valkeyNames are what Valkey calls parameters that act here.
+// valkeyNames maps Valkey's names of supported parameters to Redis's.
 var valkeyNames = map[string]string{
 	"commandlog-execution-slower-than": "slowlog-log-slower-than", "commandlog-slow-execution-max-len": "slowlog-max-len",
 }
@@ -83,8 +83,8 @@ var valkeyNames = map[string]string{
 // plainName matches the names of parameters. Every release of Redis and Valkey has some new ones.
 var plainName = regexp.MustCompile(`^[a-z][a-z0-9]*([._-][a-z0-9]+)*$`)
 
-// addLine takes a line into account, or notes what is wrong with it. Parameters that cannot be set
-// while Redis runs are not checked: those that mean something here have a flag, which does.
+// addLine applies a line, or records what is wrong with it. Parameters that Redis cannot change
+// at run time are not validated here: those that matter become flags, which validate them.
 func (c *redisConf) addLine(l redisLine) {
 	name, settable := c.draft.Find(cmp.Or(valkeyNames[l.name], l.name))
 	r, refused := unsupportedLines[cmp.Or(name, l.name)]
@@ -119,7 +119,7 @@ func (c *redisConf) setParameter(l redisLine, name string) {
 	}
 }
 
-// misspelt returns which parameter may be meant, of those that matter here.
+// misspelt suggests the supported parameter that a name may be a typo of.
 func misspelt(name string) string {
 	matter := []string{"appendfsync", "appendonly", "bind", "databases", "include", "port", "dir"}
 	for parameter := range parameterFlags {
@@ -128,9 +128,9 @@ func misspelt(name string) string {
 	return cli.Suggest(name, matter, "")
 }
 
-// unsupported is why a node cannot do what a line asks for.
+// unsupported explains why a node cannot do what a line asks for.
 type unsupported struct {
-	flag string // does it in another way: with this flag, the line is accepted
+	flag string // the flag that replaces the line: if it is set, the line only causes a warning
 	why  string
 }
 
@@ -147,8 +147,8 @@ var unsupportedLines = map[string]unsupported{
 	"user": {"requirepass", "there is one user here, default, who may do everything: give it a password with requirepass, or --requirepass"},
 }
 
-// enables reports whether a line asks for what its name stands for, and counts. name is that of the
-// parameter, if it is one.
+// enables reports whether a line is effective and turns its feature on. name is the canonical
+// name of the parameter, if it is one.
 func (c *redisConf) enables(l redisLine, name string) bool {
 	if name != "" && c.last[name].at != l.at || l.name == "user" && c.isDefaultUser(l) {
 		return false
@@ -158,8 +158,9 @@ func (c *redisConf) enables(l redisLine, name string) bool {
 
 var allPermissions = regexp.MustCompile(`^ on (nopass |(skip-)?sanitize-payload |#[0-9a-f]{64} |~\* |&\* )*\+@all $`)
 
-// isDefaultUser reports whether a line describes the user who is here, as CONFIG REWRITE of Redis does
-// at the end of every file. Its password is then in the line requirepass, too.
+// isDefaultUser reports whether a `user` line only describes the default user with all
+// permissions. Redis's CONFIG REWRITE appends such a line to every file; the password is then
+// also in requirepass.
 func (c *redisConf) isDefaultUser(l redisLine) bool {
 	rules := " " + strings.Join(l.words[1:], " ") + " "
 	return l.words[0] == "default" && allPermissions.MatchString(rules) &&
@@ -176,10 +177,10 @@ func (c *redisConf) setFlag(l redisLine, flag, value string) {
 	}
 }
 
-// applyAddresses sets the addresses. Redis without a line bind serves all networks.
+// applyAddresses sets the address flags. Without a bind line, Redis listens on all interfaces.
 func (c *redisConf) applyAddresses() {
 	if c.given["addr"] {
-		c.noteOverridden(c.last["bind"], "addr") // it may have kept other networks out
+		c.noteOverridden(c.last["bind"], "addr") // the line may have restricted access
 		return
 	}
 	bind, port := c.last["bind"], cmp.Or(c.last["port"].value(), "6379")
@@ -201,13 +202,13 @@ func (c *redisConf) applyAddresses() {
 	if c.given["join"] || c.given["cluster-secret"] || host == "localhost" || ip != nil && ip.IsLoopback() {
 		return
 	}
-	// Only clients come from elsewhere: the node has no others to work with.
+	// A single node: only clients need to reach it from other machines.
 	alone, err := config.Config{Name: "alone", Addr: net.JoinHostPort(loopbackHost, port)}.Complete()
 	if err != nil {
 		c.errs.add(c.last["port"].at, "port %s: %w", port, err)
 		return
 	}
-	var implied redisLine // no line asks for these, so a flag overrules none
+	var implied redisLine // no line sets these, so overriding them needs no warning
 	c.setFlag(implied, "peer-addr", alone.PeerAddr)
 	c.setFlag(implied, "gossip-addr", alone.GossipAddr)
 	c.setFlag(implied, "http-addr", alone.HTTPAddr)
@@ -216,8 +217,8 @@ func (c *redisConf) applyAddresses() {
 	}
 }
 
-// bindHosts returns what a line bind names. A - stands before an address that the machine may lack; the
-// node itself knows that of ::1.
+// bindHosts returns the hosts of a bind line. The prefix - marks an address that the machine
+// may lack; the node itself treats ::1 that way.
 func bindHosts(bind redisLine) (all []string) {
 	everywhere := []string{""} // by IPv4 and IPv6
 	if bind.at == "" {
@@ -247,7 +248,7 @@ func isLocalAddress(host string) bool {
 	return err == nil
 }
 
-// applyDataDir sets where the data are: in a folder of their own, beside the files of Redis.
+// applyDataDir sets the data directory: a folder of its own inside Redis's dir.
 func (c *redisConf) applyDataDir() {
 	line := c.last["dir"]
 	if line.at == "" || c.given["data-dir"] {
@@ -302,11 +303,11 @@ func (c *redisConf) applyParameters() (others []admin.Parameter) {
 	return others
 }
 
-// startupParameters are the parameters that are only set at a start, and that this file turns into flags.
+// startupParameters can be set only at startup, and become flags.
 var startupParameters = []string{"bind", "port", "dir", "databases", "unixsocket", "unixsocketperm"}
 
-// noteIgnored notes the lines without effect that the node itself does not get to see. The node logs the
-// others, as it does for CONFIG SET.
+// noteIgnored warns of the ineffective lines that the node never sees. The node logs the other
+// ineffective lines itself, as it does for CONFIG SET.
 func (c *redisConf) noteIgnored() {
 	var inert []string
 	for _, name := range slices.Sorted(maps.Keys(c.last)) {

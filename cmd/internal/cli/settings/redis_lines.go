@@ -32,7 +32,7 @@ type redisLines struct {
 	errs  errorList
 }
 
-// errorList are errors in a file, each with its place.
+// errorList collects errors, each with its file and line.
 type errorList []error
 
 func (m *errorList) add(at, format string, args ...any) {

@@ -11,8 +11,8 @@ import (
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
-// rewriteRedis returns a redis.conf that gives the parameters their values. Where it does not yet, a line takes the place of the last
-// one of its parameter, unless a file that is included after it might say something else.
+// rewriteRedis returns a redis.conf with the given parameter values. A changed parameter
+// replaces its last line, or is appended if a later include might override that line.
 func rewriteRedis(file string, old []byte, set []admin.Parameter) ([]byte, error) {
 	now, err := readRedisConf(file, old, nil)
 	if err != nil {
@@ -52,7 +52,8 @@ func rewriteRedis(file string, old []byte, set []admin.Parameter) ([]byte, error
 	return bytes.Join(lines, nil), nil
 }
 
-// severalWords are the parameters whose values are several words, and not one that may have blanks.
+// severalWords are the parameters whose values are lists of words, which must not be quoted as
+// one.
 var severalWords = []string{"client-output-buffer-limit", "latency-tracking-info-percentiles", "oom-score-adj-values", "save"}
 
 var needsNoQuotes = regexp.MustCompile(`^[\w.:/*-]+$`)

@@ -18,7 +18,8 @@ import (
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
-// Process is what clients may ask of this process.
+// Process returns the process-level operations for CONFIG: the log level, and rewriting the
+// file.
 func (s *Settings) Process(level *slog.LevelVar) admin.Process {
 	p := admin.Process{Level: level}
 	if s.File == "" {
@@ -30,8 +31,8 @@ func (s *Settings) Process(level *slog.LevelVar) admin.Process {
 	return p
 }
 
-// rewriteFile writes changed parameters to the node's configuration file, all of them or
-// none. The rest of the file stays as it is.
+// rewriteFile atomically writes changed parameters to the node's configuration file. The rest
+// of the file stays as it is.
 func rewriteFile(file string, start, changed []admin.Parameter) error {
 	old, err := os.ReadFile(file)
 	if err != nil {
@@ -55,7 +56,7 @@ func rewriteFile(file string, start, changed []admin.Parameter) error {
 	if err := writeSynced(next, text, info.Mode().Perm()); err != nil {
 		return err
 	}
-	if was, ok := info.Sys().(*syscall.Stat_t); ok { // only root can; others are the owner
+	if was, ok := info.Sys().(*syscall.Stat_t); ok { // only root may chown; any other user owns the file already
 		_ = os.Chown(next, int(was.Uid), int(was.Gid))
 	}
 	return os.Rename(next, file)

@@ -133,7 +133,7 @@ func (v addresses) Set(s string) error {
 	return nil
 }
 
-// size is a flag of bytes: a number, or a number with a unit of 1024 steps.
+// size is a flag of bytes: a number, optionally with a binary unit.
 type size int64
 
 // units are sorted so that the first that divides a size is printed.

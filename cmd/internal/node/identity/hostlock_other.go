@@ -4,7 +4,7 @@ package identity
 
 import "net"
 
-// hold returns nothing: this system has no names that go with the process that has them.
+// ListenAbstract returns no lock: this system has no abstract sockets.
 func ListenAbstract(string) (net.Listener, error) { return nil, nil }
 
 func lockHolder(string) string { return "" }
