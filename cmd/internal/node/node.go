@@ -82,10 +82,10 @@ type Node struct {
 	shutdown         chan struct{}    // receives a value when a client sends SHUTDOWN
 }
 
-// NewWith opens a node's data directory and its ports, with dependencies of the caller's
+// New opens a node's data directory and its ports, with dependencies of the caller's
 // choice. Run serves; a node that is not run must be closed. If another process acts as the node,
-// NewWith waits for its end, but no longer than ctx lasts.
-func NewWith(ctx context.Context, cfg config.Config, deps Deps, log *slog.Logger) (*Node, error) {
+// New waits for its end, but no longer than ctx lasts.
+func New(ctx context.Context, cfg config.Config, deps Deps, log *slog.Logger) (*Node, error) {
 	cfg, err := cfg.Complete()
 	if err != nil {
 		return nil, err

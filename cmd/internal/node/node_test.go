@@ -44,7 +44,7 @@ func (l launcher) run(t *testing.T, cfg config.Config) *Node {
 		t.Fatal(err)
 	}
 	cfg.MinFreeDisk = 0
-	n, err := NewWith(t.Context(), cfg, Deps{FS: vfs.NewMem(), CrashOnPanic: l.log == nil}, l.log)
+	n, err := New(t.Context(), cfg, Deps{FS: vfs.NewMem(), CrashOnPanic: l.log == nil}, l.log)
 	if err != nil {
 		t.Fatal(err)
 	}

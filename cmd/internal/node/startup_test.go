@@ -40,7 +40,7 @@ func TestFailedStartsLeaveNoTrace(t *testing.T) {
 		*addr = "127.0.0.1:0"
 	}
 	deps := Deps{FS: vfs.NewMem()}
-	n, err := NewWith(t.Context(), cfg, deps, nil)
+	n, err := New(t.Context(), cfg, deps, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -56,7 +56,7 @@ func TestFailedStartsLeaveNoTrace(t *testing.T) {
 
 	wrong := cfg
 	wrong.N, wrong.Explicit = 5, map[string]bool{"n": true}
-	if _, err := NewWith(t.Context(), wrong, deps, nil); err == nil {
+	if _, err := New(t.Context(), wrong, deps, nil); err == nil {
 		t.Fatal("it starts with another --n")
 	}
 	if after := starts(t, deps.FS, cfg.DataDir); len(after) != 1 {

@@ -177,7 +177,7 @@ func (c *Cluster) run(n *Node) error {
 
 		CrashOnPanic: true,
 	}
-	made, err := node.NewWith(context.Background(), cfg, deps, log)
+	made, err := node.New(context.Background(), cfg, deps, log)
 	if err != nil {
 		return fmt.Errorf("%s: %w", n.Name, err)
 	}
@@ -188,7 +188,7 @@ func (c *Cluster) run(n *Node) error {
 		err := made.Run(ctx)
 		for identity.NeedsRestart(err) && ctx.Err() == nil {
 			n.Disk.SetSyncDelay(0, 0) // some syncs of an opening happen with locks held
-			if made, err = node.NewWith(context.Background(), cfg, deps, log); err == nil {
+			if made, err = node.New(context.Background(), cfg, deps, log); err == nil {
 				n.Disk.SetSyncDelay(c.opts.SyncLow, c.opts.SyncHigh)
 				err = made.Run(ctx)
 			}

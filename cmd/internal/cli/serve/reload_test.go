@@ -38,7 +38,7 @@ func TestReloadLasts(t *testing.T) {
 			}
 			return nil
 		}
-		if r.node, err = node.NewWith(t.Context(), c, node.Deps{}, nil); err != nil {
+		if r.node, err = node.New(t.Context(), c, node.Deps{}, nil); err != nil {
 			return err
 		}
 		r.reload()

@@ -97,7 +97,7 @@ func (a server) serve(ctx context.Context, s settings.Settings, flags map[string
 
 // runNode runs a node until it ends.
 func (a server) runNode(ctx context.Context, s settings.Settings, level *slog.LevelVar, reload *reloader, hangup <-chan os.Signal) error {
-	n, err := node.NewWith(ctx, s.Node, node.Deps{OpenFiles: openFiles(), Process: s.Process(level), Notify: reload.notify}, reload.log)
+	n, err := node.New(ctx, s.Node, node.Deps{OpenFiles: openFiles(), Process: s.Process(level), Notify: reload.notify}, reload.log)
 	if errors.Is(err, context.Canceled) {
 		return nil // told to stop before it had opened its data directory
 	}

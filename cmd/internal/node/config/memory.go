@@ -6,31 +6,31 @@ import "github.com/dynaring/dynaring/resp/lua"
 // keys; what clients send, and have not read yet, comes on top.
 
 const (
-	// cacheTimes is how many times Config.CacheBytes the heap may take, garbage included.
-	cacheTimes = 2
+	// heapPerCache is how many times Config.CacheBytes the heap may take, garbage included.
+	heapPerCache = 2
 	// fixedMemory is what a node takes besides its caches and the tables that it writes.
 	fixedMemory = 128 << 20
-	// writtenTables is how many tables of writes the store has in memory, and largestTable the usual
+	// memTables is how many tables of writes the store has in memory, and maxMemTable the usual
 	// size of one. With small caches they are smaller: the caches by cachePerTable.
-	writtenTables = 4
-	largestTable  = 16 << 20
+	memTables     = 4
+	maxMemTable   = 16 << 20
 	cachePerTable = 8
 )
 
 // MemTableBytes returns the size of a table that the store writes in memory.
-func MemTableBytes(cache int64) int64 { return min(largestTable, cache/cachePerTable) }
+func MemTableBytes(cache int64) int64 { return min(maxMemTable, cache/cachePerTable) }
 
 // MemoryFor returns how much memory a node with caches of this size may take.
 func MemoryFor(cache int64) int64 {
-	return cacheTimes*cache + writtenTables*MemTableBytes(cache) + fixedMemory
+	return heapPerCache*cache + memTables*MemTableBytes(cache) + fixedMemory
 }
 
 // CacheFor returns the size of the caches with which a node stays within so much memory; the
 // smallest size that is allowed if nothing is small enough.
 func CacheFor(memory int64) int64 {
-	cache := (memory - fixedMemory) * cachePerTable / (cacheTimes*cachePerTable + writtenTables)
-	if MemTableBytes(cache) == largestTable {
-		cache = (memory - fixedMemory - writtenTables*largestTable) / cacheTimes
+	cache := (memory - fixedMemory) * cachePerTable / (heapPerCache*cachePerTable + memTables)
+	if MemTableBytes(cache) == maxMemTable {
+		cache = (memory - fixedMemory - memTables*maxMemTable) / heapPerCache
 	}
 	return max(MinCache, cache>>20<<20)
 }

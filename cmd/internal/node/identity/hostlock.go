@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,8 @@ import (
 	"net"
 	"syscall"
 	"time"
+
+	"github.com/dynaring/dynaring/replica/peer"
 )
 
 // This file notices another process that acts as the same member where no other member can tell: there
@@ -73,4 +76,39 @@ func (l *HostLock) Hold(ctx context.Context, cluster uint64, name, addr string) 
 		io.WriteString(c, addr)
 		c.Close()
 	}
+}
+
+// lockHost takes this member's place on this machine. It waits for another process that has it.
+func (c *check) lockHost(dir dirState) (err error) {
+	lock := lockName(dir.self.Cluster, dir.self.Name)
+	for {
+		err = c.opt.Lock.tryLock(lock)
+		if !errors.Is(err, syscall.EADDRINUSE) {
+			return c.ctx.Err() // any other error: the system has no such names
+		}
+		if err := c.waitForOtherProcess(cmp.Or(lockHolder(lock), dir.was.Addr)); err != nil {
+			return err
+		}
+		c.pause(lockPoll)
+	}
+}
+
+// probeOriginal asks where the directory was reached last whether the original still runs there, and waits
+// for its end.
+func (c *check) probeOriginal(dir dirState) error {
+	if dir.was.PeerAddr == "" || dir.was.PeerAddr == c.opt.PeerAddr {
+		return nil
+	}
+	there := func() bool {
+		ctx, cancel := context.WithTimeout(c.ctx, checkTimeout)
+		defer cancel()
+		return peer.Namesake(ctx, c.opt.PeerOptions(dir.self), dir.was.PeerAddr)
+	}
+	for there() {
+		if err := c.waitForOtherProcess(dir.was.Addr); err != nil {
+			return err
+		}
+		c.pause(lockPoll)
+	}
+	return c.ctx.Err()
 }

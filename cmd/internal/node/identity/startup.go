@@ -2,14 +2,12 @@ package identity
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"maps"
 	"slices"
 	"sync"
-	"syscall"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
@@ -198,7 +196,7 @@ func (c *check) decide(s *Startup, found *answers, p *peer.Peers, others int, pa
 		}
 		switch {
 		case taken > 0:
-			if err := c.forOtherProcess(by.Addr); err != nil {
+			if err := c.waitForOtherProcess(by.Addr); err != nil {
 				return err
 			}
 			continue
@@ -218,37 +216,61 @@ func (c *check) decide(s *Startup, found *answers, p *peer.Peers, others int, pa
 	return c.ctx.Err()
 }
 
-// lockHost takes this member's place on this machine. It waits for another process that has it.
-func (c *check) lockHost(dir dirState) (err error) {
-	lock := lockName(dir.self.Cluster, dir.self.Name)
-	for {
-		err = c.opt.Lock.tryLock(lock)
-		if !errors.Is(err, syscall.EADDRINUSE) {
-			return c.ctx.Err() // any other error: the system has no such names
-		}
-		if err := c.forOtherProcess(cmp.Or(lockHolder(lock), dir.was.Addr)); err != nil {
-			return err
-		}
-		c.pause(lockPoll)
+// check is the time before a node may open its data directory. If it is long, clients are answered
+// meanwhile.
+type check struct {
+	opt    CheckOptions
+	name   string // of the member
+	alone  bool   // it has no others to ask
+	ctx    context.Context
+	began  time.Time
+	logged bool // of another process
+
+	answers sync.WaitGroup
+	stop    context.CancelFunc // ends them; nil: clients are not answered yet
+}
+
+// waitForOtherProcess says that another process still acts as this member, at addr. It returns an error when that has
+// lasted for too long, or ctx has ended.
+func (c *check) waitForOtherProcess(addr string) error {
+	if time.Since(c.began) >= takeoverGrace {
+		return &CopyError{Name: c.name, Dir: c.opt.Storage.Dir, Addr: addr, Alone: c.alone}
+	}
+	if !c.logged {
+		c.logged = true
+		c.opt.Logger.Warn("another process is this node already: waiting for it to end", "name", c.name, "addr", addr, "at most", takeoverGrace)
+	}
+	c.answerClients()
+	return c.ctx.Err()
+}
+
+// pause waits for d, or until ctx ends.
+func (c *check) pause(d time.Duration) { pause(c.ctx, d) }
+
+// pause waits for d. It returns false if ctx ends before.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
-// probeOriginal asks where the directory was reached last whether the original still runs there, and waits
-// for its end.
-func (c *check) probeOriginal(dir dirState) error {
-	if dir.was.PeerAddr == "" || dir.was.PeerAddr == c.opt.PeerAddr {
-		return nil
+// end ends the answers: from now on clients wait in the listeners.
+func (c *check) end() {
+	if c.stop != nil {
+		c.stop()
+		c.answers.Wait()
 	}
-	there := func() bool {
-		ctx, cancel := context.WithTimeout(c.ctx, checkTimeout)
-		defer cancel()
-		return peer.Namesake(ctx, c.opt.PeerOptions(dir.self), dir.was.PeerAddr)
+}
+
+// answerClients starts answering clients and health checks, unless it has started already.
+func (c *check) answerClients() {
+	if c.stop != nil {
+		return
 	}
-	for there() {
-		if err := c.forOtherProcess(dir.was.Addr); err != nil {
-			return err
-		}
-		c.pause(lockPoll)
-	}
-	return c.ctx.Err()
+	ctx, cancel := context.WithCancel(context.Background())
+	c.stop = cancel
+	c.answers.Go(func() { c.opt.AnswerClients(ctx, c.name) })
 }

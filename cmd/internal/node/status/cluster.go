@@ -114,7 +114,7 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 	s, answered := found[m.Name]
 	var hints, reunions any = proto.NullArray{}, proto.NullArray{}
 	if answered {
-		hints, reunions = hintsFor(&s), reunionsOf(&s)
+		hints, reunions = hintsFor(&s), resyncsOf(&s)
 	}
 	meta := v.Members[m.Name]
 	silent, failure := whyAbsent(m.Name, found)
@@ -189,9 +189,9 @@ func hintsFor(s *antientropy.Status) (out []any) {
 	return out
 }
 
-// reunionsOf returns the nodes that a member can reach again, and how far it has compared its
+// resyncsOf returns the nodes that a member can reach again, and how far it has compared its
 // slots with each of them.
-func reunionsOf(s *antientropy.Status) (out []any) {
+func resyncsOf(s *antientropy.Status) (out []any) {
 	for _, name := range slices.Sorted(maps.Keys(s.Reunions)) {
 		r := s.Reunions[name]
 		out = append(out, proto.Map{"with", name, "slots", r.Slots, "done", r.Done})
