@@ -19,10 +19,10 @@ func TestAsk(t *testing.T) {
 			c := newFake(t, nodes, Options{})
 			n := c.nodes[0]
 			ss := n.client()
-			ss.proto = protocol
-			b := n.server.take(context.Background(), ss)
+			ss.Protocol = protocol
+			b := n.server.getBatch(context.Background(), ss)
 			b.buf = append(b.buf, []byte("+before\r\n")...)
-			answers, err := b.ask(
+			answers, err := b.Ask(
 				words("set a 1 px 1000"), words("incr a"), words("dget a"),
 				words("get none"), words("dynaring.cell none"), words("set b x"), words("dget b"))
 			if err != nil {
@@ -62,12 +62,12 @@ func show(a command.Reply) string {
 // TestAskMany asks for more commands than one batch takes.
 func TestAskMany(t *testing.T) {
 	n := newFake(t, 2, Options{}).nodes[0]
-	b := n.server.take(context.Background(), n.client())
+	b := n.server.getBatch(context.Background(), n.client())
 	var commands [][][]byte
 	for i := range 2*coordinator.MaxCalls + 3 {
 		commands = append(commands, words(fmt.Sprintf("incrby k%d %d", i, i)))
 	}
-	answers, err := b.ask(commands...)
+	answers, err := b.Ask(commands...)
 	if err != nil || len(answers) != len(commands) {
 		t.Fatalf("%d answers, %v", len(answers), err)
 	}
@@ -83,15 +83,15 @@ func TestAskMany(t *testing.T) {
 func TestAskFails(t *testing.T) {
 	c := newFake(t, 2, Options{})
 	n := c.nodes[0]
-	b := n.server.take(context.Background(), n.client())
-	if _, err := b.ask(words("set a x"), words("incr a")); err == nil || !strings.HasPrefix(err.Error(), "ERR value is not an integer") {
+	b := n.server.getBatch(context.Background(), n.client())
+	if _, err := b.Ask(words("set a x"), words("incr a")); err == nil || !strings.HasPrefix(err.Error(), "ERR value is not an integer") {
 		t.Errorf("%v", err)
 	}
 	for _, node := range c.nodes {
 		node.fault = func(string, []byte) error { return &coordinator.NoQuorumError{Op: "read", Need: 2, Got: 1} }
 	}
 	for _, k := range []string{"a", "b", "c", "d"} {
-		if _, err := b.ask(words("dynaring.cell " + k)); !faultIs(err, "NOQUORUM") {
+		if _, err := b.Ask(words("dynaring.cell " + k)); !faultIs(err, "NOQUORUM") {
 			t.Errorf("%s: %v", k, err)
 		}
 	}

@@ -49,8 +49,8 @@ func (b *batch) subscribers(name string, channel []byte) int64 {
 	if name == "spublish" {
 		op = tellShardCount
 	}
-	own := int64(b.s.hub.count(kindOf(op), channel))
-	if b.ss.view == ClusterView {
+	own := int64(b.s.Hub.count(kindOf(op), channel))
+	if b.ss.View == ClusterView {
 		return own
 	}
 	key := string(append([]byte{op}, channel...))

@@ -16,20 +16,20 @@ import (
 // and answers the commands in order.
 type batch struct {
 	buf   []byte // the replies that are not sent yet
-	proto int    // their protocol
+	Proto int    // their protocol
 
-	s    *Server
-	ss   *Session
-	ctx  context.Context
-	now  int64   // Unix ms, of the batch
-	out  *outbox // to which replies are sent early; nil: they are kept
-	sent int     // bytes of replies that are no longer in buf
+	s       *Server
+	ss      *Session
+	Context context.Context
+	Now     int64   // Unix ms, of the batch
+	out     *outbox // to which replies are sent early; nil: they are kept
+	sent    int     // bytes of replies that are no longer in buf
 
 	sendsEarly bool // the present reply is certain to stay, so a part of it may be sent (chunked.go)
 
-	special bool         // see special.go
+	hooked  bool         // see special.go
 	wipes   bool         // it deletes all keys
-	last    *commandSpec // the latest command
+	Command *commandSpec // the latest command
 
 	jobs  []*job // scripts that come before all steps, and have not run yet (script_line.go)
 	steps []step
@@ -60,7 +60,7 @@ type step struct {
 func (b *batch) run(reqs []proto.Request) (n int) {
 	defer b.work.CloseChunked() // after a panic
 	for ; n < len(reqs); n++ {
-		if b.ss.closed || b.ss.waiting != nil {
+		if b.ss.Closed || b.ss.waiting != nil {
 			break
 		}
 		b.add(&reqs[n])
@@ -82,14 +82,14 @@ func (b *batch) add(req *proto.Request) {
 		b.steps = append(b.steps, step{err: fault(req.Refused)})
 		return
 	}
-	row, err := b.s.table.lookup(req.Args)
-	if err == nil && !b.ss.authed && !row.noAuth {
+	row, err := b.s.Table.Lookup(req.Args)
+	if err == nil && !b.ss.Authenticated && !row.NoAuth {
 		err = errNoAuth
 	}
-	if err == nil && b.ss.view == ClusterView {
-		if row.at != nil {
+	if err == nil && b.ss.View == ClusterView {
+		if row.KeyRanges != nil {
 			err = b.redirect(row, req.Args)
-		} else if b.s.parted.Load() && row.shares() {
+		} else if b.s.redirecting.Load() && row.shares() {
 			b.runNow(row, req.Args, hangUp)
 			return
 		}
@@ -97,19 +97,19 @@ func (b *batch) add(req *proto.Request) {
 	if len(b.jobs) > 0 && (err != nil || row.finds == nil) {
 		b.runJobs()
 	}
-	if b.ss.tracks {
+	if b.ss.Tracking {
 		b.nextCaching(row)
 	}
 	if err == nil {
-		b.last = row
-		if b.special {
+		b.Command = row
+		if b.hooked {
 			err = b.beforeCommand(row, req.Args)
 		}
 	}
 	switch {
-	case err != nil && row != nil && row.name == "exec":
+	case err != nil && row != nil && row.Name == "exec":
 		err = b.abort(err)
-	case b.ss.multi != nil && (err != nil || row.queued):
+	case b.ss.multi != nil && (err != nil || row.Queued):
 		if err = b.queue(row, req.Args, err); err == nil {
 			return
 		}
@@ -120,22 +120,22 @@ func (b *batch) add(req *proto.Request) {
 		return
 	case row.writesSlots(req.Args):
 		b.runNow(row, req.Args, func(b *batch, args [][]byte) any { return b.asWhole(row, args) })
-	case row.on != nil && row.on.Merge != command.MergeNone && len(req.Args) > coordinator.MaxCalls:
+	case row.OnKeys != nil && row.OnKeys.Merge != command.MergeNone && len(req.Args) > coordinator.MaxCalls:
 		b.runNow(row, req.Args, func(b *batch, args [][]byte) any { return b.large(row, args) })
-	case row.on != nil && command.TrimsAll(req.Args):
+	case row.OnKeys != nil && command.TrimsAll(req.Args):
 		b.runNow(row, req.Args, (*batch).trim)
-	case row.on != nil && row.on.MayBlock(req.Args):
+	case row.OnKeys != nil && row.OnKeys.MayBlock(req.Args):
 		b.beginWait(row, req.Args)
-	case row.start != nil:
+	case row.Start != nil:
 		b.start(row, req.Args)
-	case row.exec == nil:
+	case row.Run == nil:
 		b.plan(row, req.Args)
-	case row.finds != nil && !b.special:
+	case row.finds != nil && !b.hooked:
 		b.gather(row, req.Args)
 	default:
-		b.runNow(row, req.Args, row.exec)
+		b.runNow(row, req.Args, row.Run)
 	}
-	if b.special {
+	if b.hooked {
 		b.feedMonitors(row, req.Args)
 	}
 }
@@ -144,13 +144,13 @@ func (b *batch) add(req *proto.Request) {
 // If the command pushes a message to its own client, that comes after the earlier replies
 // and before the command's own reply.
 func (b *batch) start(r *commandSpec, args [][]byte) {
-	if len(b.work.Calls) > 0 || b.ss.subscribed {
+	if len(b.work.Calls) > 0 || b.ss.Subscribed {
 		b.flush()
 	}
-	if b.ss.subscribed {
+	if b.ss.Subscribed {
 		b.sendNow()
 	}
-	b.steps = append(b.steps, step{row: r, args: args, later: r.start(b, args)})
+	b.steps = append(b.steps, step{row: r, args: args, later: r.Start(b, args)})
 }
 
 // runNow carries out a command by itself, after all earlier commands are answered.
@@ -169,12 +169,12 @@ func (b *batch) runNow(r *commandSpec, args [][]byte, exec handler) {
 // plan adds a command's calls, to be run by flush.
 func (b *batch) plan(r *commandSpec, args [][]byte) {
 	st := step{row: r, args: args, calls: len(b.work.Calls)}
-	words := command.Request{DB: b.ss.db, Args: args}
-	if r.on.Blocks() { // it does not, in a transaction
-		words, st.err = b.atOnce(r.on, words)
+	words := command.Request{DB: b.ss.DB, Args: args}
+	if r.OnKeys.Blocks() { // it does not, in a transaction
+		words, st.err = b.atOnce(r.OnKeys, words)
 	}
 	if st.err == nil {
-		st.n, st.err = b.work.Add(r.on, words, b.now)
+		st.n, st.err = b.work.Add(r.OnKeys, words, b.Now)
 	}
 	b.steps = append(b.steps, st)
 }
@@ -205,7 +205,7 @@ func (b *batch) answerAll() {
 		}
 		b.steps[i].failed = b.answered(start)
 	}
-	b.ss.answered(len(b.steps), replies)
+	b.ss.adaptBatchLimit(len(b.steps), replies)
 	b.measure(took)
 	b.forget()
 }
@@ -220,62 +220,62 @@ func (b *batch) forget() {
 // runCalls runs the planned calls.
 func (b *batch) runCalls() {
 	b.quorums()
-	b.work.Run(b.ctx)
+	b.work.Run(b.Context)
 }
 
 // runBounded is runCalls where the calls are answered in order, by part.
 func (b *batch) runBounded() {
 	b.quorums()
-	b.work.RunBounded(b.ctx)
+	b.work.RunBounded(b.Context)
 }
 
 // quorums tells the calls what the session wants.
 func (b *batch) quorums() {
-	b.work.Proto, b.work.R, b.work.W = b.proto, b.ss.r, b.ss.w
+	b.work.Proto, b.work.R, b.work.W = b.Proto, b.ss.R, b.ss.W
 	switch b.work.By = 0; {
 	case b.wipes:
 		b.work.By = wire.Wiped
-	case b.ss.tracks:
+	case b.ss.Tracking:
 		b.work.By = b.s.by(b.ss.client)
 	}
 }
 
-// ask runs commands on keys of the client's database for one that needs their replies.
-func (b *batch) ask(commands ...[][]byte) ([]command.Reply, error) {
+// Ask runs commands on keys of the client's database for one that needs their replies.
+func (b *batch) Ask(commands ...[][]byte) ([]command.Reply, error) {
 	words := make([]command.Request, len(commands))
 	for i, args := range commands {
-		words[i] = command.Request{DB: b.ss.db, Args: args}
+		words[i] = command.Request{DB: b.ss.DB, Args: args}
 	}
-	return b.askIn(words...)
+	return b.AskIn(words...)
 }
 
-// askIn is ask in any databases ([coordinator.Pipeline.Ask]).
-func (b *batch) askIn(commands ...command.Request) ([]command.Reply, error) {
+// AskIn is ask in any databases ([coordinator.Pipeline.Ask]).
+func (b *batch) AskIn(commands ...command.Request) ([]command.Reply, error) {
 	b.quorums()
-	return b.work.Ask(b.ctx, commands...)
+	return b.work.Ask(b.Context, commands...)
 }
 
 // several carries out a command on several keys together.
 func (b *batch) several(c *command.Command, args [][]byte) any {
 	b.quorums()
-	words, run := command.Request{DB: b.ss.db, Args: args}, b.work.Several
+	words, run := command.Request{DB: b.ss.DB, Args: args}, b.work.Several
 	if c.RunsExternally(args) && !b.work.IsTrial() {
 		run = b.work.SeveralIfSmall
 	}
-	r, err := run(b.ctx, c, words)
+	r, err := run(b.Context, c, words)
 	if err == command.ErrLargeCopy {
 		if result, ok := b.runExternally(c, words); ok {
 			return result
 		}
-		r, err = b.work.Several(b.ctx, c, words)
+		r, err = b.work.Several(b.Context, c, words)
 	}
 	if err != nil {
 		return err
 	}
-	if large := r.Chunked(b.proto); large != nil {
+	if large := r.Chunked(b.Proto); large != nil {
 		return large
 	}
-	b.buf = r.Append(b.buf, b.proto)
+	b.buf = r.Append(b.buf, b.Proto)
 	return done{}
 }
 
@@ -288,9 +288,9 @@ func (b *batch) answered(start int) (failed bool) {
 	if start < len(b.buf) && b.buf[start] == '-' {
 		failed = true
 		b.failed++
-		b.s.errors.add(b.buf[start:])
+		b.s.errors.Add(b.buf[start:])
 	}
-	if b.ss.mute != muteNone {
+	if b.ss.ReplyMode != muteNone {
 		b.muted(start)
 	}
 	if b.out != nil && len(b.buf) >= replyFlush {
@@ -308,7 +308,7 @@ func (b *batch) answer(st *step) {
 		b.buf = append(b.buf, st.said...)
 	case st.later != nil:
 		st.later(b)
-	case st.row.on.Merge == command.MergeNone:
+	case st.row.OnKeys.Merge == command.MergeNone:
 		b.part(command.Outcome(b.work.Calls[st.calls : st.calls+st.n]))
 	default:
 		m := b.beginMerge(st.row, st.n)
@@ -325,7 +325,7 @@ func (b *batch) part(c *command.Call) {
 	case c.Chunked != nil:
 		b.chunked(c.Chunked)
 	default:
-		b.buf = c.Reply.Append(b.buf, b.proto)
+		b.buf = c.Reply.Append(b.buf, b.Proto)
 	}
 }
 
@@ -333,7 +333,7 @@ func (b *batch) part(c *command.Call) {
 func (b *batch) fail(err error) {
 	text, known := faultOf(err, b.s.opts.Cluster.ActorName)
 	if !known && err != coordinator.ErrRetry && err != coordinator.ErrTooLarge { // these end a script's run, and no client sees them
-		b.s.log.Error("a command failed", "err", err)
+		b.s.Log.Error("a command failed", "err", err)
 	}
 	b.buf = proto.AppendError(b.buf, text)
 }

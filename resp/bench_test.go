@@ -84,7 +84,7 @@ func BenchmarkBatch(b *testing.B) {
 	for _, bench := range benchmarks {
 		b.Run(bench.name, func(b *testing.B) {
 			s, in := newNothing(b), pipeline(bench.format)
-			f, ss := proto.NewFramer(s.settings().MaxValue), s.newSession("", "")
+			f, ss := proto.NewFramer(s.Settings().MaxValue), s.newSession("", "")
 			b.ReportAllocs()
 			for b.Loop() {
 				f.Wrote(copy(f.Space(), in))
@@ -92,12 +92,12 @@ func BenchmarkBatch(b *testing.B) {
 				if len(reqs) != 16 || err != nil {
 					b.Fatal(len(reqs), err)
 				}
-				batch := s.take(context.Background(), ss)
+				batch := s.getBatch(context.Background(), ss)
 				batch.run(reqs)
 				if len(batch.buf) != 16*len(bench.reply) {
 					b.Fatalf("%q", batch.buf)
 				}
-				s.give(batch)
+				s.putBatch(batch)
 			}
 		})
 	}

@@ -101,36 +101,36 @@ func (w *waiting) wakeUp() (called bool, reason *fault) {
 func (b *batch) beginWait(r *commandSpec, args [][]byte) {
 	b.flush()
 	w := &waiting{row: r, args: args}
-	wait, err := b.work.Env.ParseBlocking(r.on, command.Request{DB: b.ss.db, Args: args})
+	wait, err := b.work.Env.ParseBlocking(r.OnKeys, command.Request{DB: b.ss.DB, Args: args})
 	if err != nil {
 		b.steps = append(b.steps, step{row: r, args: args, err: err})
 		b.flush()
 		return
 	}
-	w.setTimeout(wait.Timeout, b.s.stats.waiting.Load())
-	w.Waiter = coordinator.NewWaiter(b.s.opts.Backend, r.on, &wait, func() { w.wake(nil) })
+	w.setTimeout(wait.Timeout, b.s.stats.Waiting.Load())
+	w.Waiter = coordinator.NewWaiter(b.s.opts.Backend, r.OnKeys, &wait, func() { w.wake(nil) })
 	w.Idle = w.coalesced && time.Since(b.ss.timedOut) < timerSlack
 	if b.try(w, false); w.done {
 		b.endWait(w)
 		return
 	}
 	b.ss.waiting = w
-	b.ss.client.waiting.Store(w)
-	b.s.stats.waiting.Add(1)
+	b.ss.client.Blocked.Store(w)
+	b.s.stats.Waiting.Add(1)
 }
 
 // try has a client look for something. If it was woken, a key that has become another one is nothing to it.
 func (b *batch) try(w *waiting, woken bool) {
 	b.quorums()
-	reply, ok, err := w.Try(b.ctx, &b.work)
+	reply, ok, err := w.Try(b.Context, &b.work)
 	switch {
 	case err != nil:
 		w.reply, w.done = err, true
-	case ok && woken && hungUp(b.ss.sock):
-		if err := w.GiveBack(b.ctx, &b.work, &reply); err != nil {
-			b.s.log.Error("what a client has got that has left meanwhile could not be put back", "err", err)
+	case ok && woken && hungUp(b.ss.Socket):
+		if err := w.GiveBack(b.Context, &b.work, &reply); err != nil {
+			b.s.Log.Error("what a client has got that has left meanwhile could not be put back", "err", err)
 		}
-		b.ss.closed = true
+		b.ss.Closed = true
 	case ok:
 		w.reply, w.done = b.encoded(w.Told(&reply)), true
 	}
@@ -138,11 +138,11 @@ func (b *batch) try(w *waiting, woken bool) {
 
 // endWait answers a client that has waited.
 func (b *batch) endWait(w *waiting) {
-	w.Leave(b.ctx)
+	w.Leave(b.Context)
 	if b.ss.waiting == w {
 		b.ss.waiting = nil
-		b.ss.client.waiting.Store(nil)
-		b.s.stats.waiting.Add(-1)
+		b.ss.client.Blocked.Store(nil)
+		b.s.stats.Waiting.Add(-1)
 	}
 	if w.done {
 		b.runNow(w.row, w.args, func(*batch, [][]byte) any { return w.reply })
@@ -157,14 +157,14 @@ func (b *batch) atOnce(c *command.Command, words command.Request) (command.Reque
 
 // tryAtOnce carries out such a command in a transaction where its keys are in several slots.
 func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
-	wait, err := b.work.Env.ParseBlocking(c, command.Request{DB: b.ss.db, Args: args})
+	wait, err := b.work.Env.ParseBlocking(c, command.Request{DB: b.ss.DB, Args: args})
 	if err != nil {
 		return err
 	}
 	var reply command.Reply
 	for i := range wait.Keys() {
 		b.quorums()
-		reply, err = b.work.Several(b.ctx, c, wait.Attempt(i, waitq.Ticket{}).Request)
+		reply, err = b.work.Several(b.Context, c, wait.Attempt(i, waitq.Ticket{}).Request)
 		if err == nil {
 			reply, err = reply.Decoded()
 		}
@@ -178,13 +178,13 @@ func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
 	return b.encoded(reply)
 }
 
-func (b *batch) encoded(r command.Reply) proto.Encoded { return proto.Encoded(r.Append(nil, b.proto)) }
+func (b *batch) encoded(r command.Reply) proto.Encoded { return proto.Encoded(r.Append(nil, b.Proto)) }
 
 // forsake ends the waiting of a client whose connection ends.
 func (c *conn) forsake(w *waiting) {
-	b := c.s.take(c.ctx, c.session)
+	b := c.s.getBatch(c.ctx, c.session)
 	b.endWait(w)
-	c.s.give(b)
+	c.s.putBatch(b)
 }
 
 // await waits until the session's waiting client has its reply. It returns false if the connection ends before.
@@ -200,13 +200,13 @@ func (c *conn) await(w *waiting) bool {
 			w.reply, w.done = proto.NullArray{}, true
 			return true
 		case called:
-			b := c.s.take(c.ctx, c.session)
-			if b.special {
-				b.s.pause.wait(b.ctx, b.ss.client.gone, w.row.writes)
+			b := c.s.getBatch(c.ctx, c.session)
+			if b.hooked {
+				b.s.Pause.Wait(b.Context, b.ss.client.Gone, w.row.Writes)
 			}
 			b.try(w, true)
-			c.s.give(b)
-			if c.session.closed {
+			c.s.putBatch(b)
+			if c.session.Closed {
 				return false
 			}
 		case errors.Is(err, os.ErrDeadlineExceeded) && !w.until.IsZero() && !time.Now().Before(w.until):
@@ -238,7 +238,7 @@ func (c *conn) sleep(w *waiting) error {
 		}
 		n, err := c.Conn.Read(c.framer.Space())
 		c.framer.Wrote(n)
-		c.s.stats.in.Add(int64(n))
+		c.s.stats.BytesIn.Add(int64(n))
 		if err != nil {
 			return err
 		}

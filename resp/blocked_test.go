@@ -112,8 +112,8 @@ func TestTimeoutsAreCoalesced(t *testing.T) {
 // A worker that comes again right after a coalesced timeout shares its probe, and still finds what is there, or comes later.
 func TestIdleWorkerMissesNothing(t *testing.T) {
 	blocked(t, func(t *testing.T, n *fakeNode, a, b *talker) {
-		n.server.stats.waiting.Add(minCoalescing)
-		defer n.server.stats.waiting.Add(-minCoalescing)
+		n.server.stats.Waiting.Add(minCoalescing)
+		defer n.server.stats.Waiting.Add(-minCoalescing)
 		a.asks("BLPOP high low 1", "*-1")
 		b.asks("RPUSH low x", ":1")
 		b.asks("RPUSH high y", ":1")

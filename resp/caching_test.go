@@ -72,7 +72,7 @@ func changeDuring(t *testing.T, before []string, pipeline string, own bool, want
 			once.Do(func() {
 				by := uint64(0)
 				if own {
-					by = s.by(s.clients.all()[0])
+					by = s.by(s.Clients.All()[0])
 				}
 				s.Learn(newsOf("k", by))
 			})
@@ -107,7 +107,7 @@ func TestNoLoopAfterError(t *testing.T) {
 		s, client := c.nodes[0].server, newTalker(t, ls[0].dial("127.0.0.1"))
 		defer client.Close()
 		client.say(noloop...)
-		by := s.by(s.clients.all()[0])
+		by := s.by(s.Clients.All()[0])
 		client.say("GET k")
 		s.Learn(newsOf("k", by))
 		if got := client.hear(); got != invalidate("k") {

@@ -34,15 +34,15 @@ func (p *partialReply) Write(piece []byte) (int, error) {
 func (p *partialReply) send() error {
 	b := p.b
 	switch {
-	case b.ss.closed:
+	case b.ss.Closed:
 		return errClientGone
 	case !b.sendsEarly || b.out == nil || len(b.buf) < replyFlush:
-	case b.ss.mute != muteNone:
+	case b.ss.ReplyMode != muteNone:
 		b.buf = b.buf[:p.start-b.sent+1] // the first byte tells whether it was an error
 	default:
 		if !p.holding {
 			p.holding = true
-			b.out.hold()
+			b.out.HoldPushes()
 		}
 		b.sendNow()
 	}
@@ -54,7 +54,7 @@ func (p *partialReply) end() {
 	if p.holding {
 		p.holding = false
 		p.b.sendNow()
-		p.b.out.release()
+		p.b.out.ReleasePushes()
 	}
 }
 
@@ -66,11 +66,11 @@ func (p *partialReply) withdraw(why error) {
 		b.buf = b.buf[:p.start-b.sent]
 		return
 	}
-	if !b.ss.closed {
-		b.s.log.Warn("a large reply failed after a part of it was sent: its connection is closed", "id", b.ss.id, "addr", b.ss.addr, "err", why)
+	if !b.ss.Closed {
+		b.s.Log.Warn("a large reply failed after a part of it was sent: its connection is closed", "id", b.ss.ID, "addr", b.ss.Addr, "err", why)
 	}
-	b.ss.closed = true
-	b.ss.client.kill()
+	b.ss.Closed = true
+	b.ss.client.Kill()
 }
 
 // chunked appends a chunked reply, and closes it.
@@ -87,10 +87,10 @@ func (b *batch) chunked(r command.Chunked) {
 // resume runs a call if it was deferred. All calls before it must be answered.
 func (b *batch) resume(c *command.Call) {
 	for c.Err == coordinator.ErrDeferred {
-		if b.ss.closed {
+		if b.ss.Closed {
 			c.Err = errClientGone
 			return
 		}
-		b.work.Resume(b.ctx)
+		b.work.Resume(b.Context)
 	}
 }

@@ -29,10 +29,10 @@ func TestLongMGetIsRefusedEarly(t *testing.T) {
 	t.Parallel()
 	for _, n := range newFake(t, 2, Options{}).nodes {
 		ss := n.client()
-		n.server.maxReply = 3 * maxReadSize
+		n.server.MaxReply = 3 * maxReadSize
 		n.do(ss, words("SET k "+strings.Repeat("v", 3*maxReadSize/1000)))
 		for _, keys := range []int{1001, 3 * coordinator.MaxCalls} {
-			b := n.server.take(t.Context(), ss)
+			b := n.server.getBatch(t.Context(), ss)
 			b.run([]proto.Request{{Args: words("MGET" + strings.Repeat(" k", keys))}, {Args: words("PING")}})
 			want := "-ERR the reply is larger than the limit of 25165824 bytes: ask for fewer keys at a time\r\n+PONG\r\n"
 			if string(b.buf) != want || cap(b.buf) > 2*maxReadSize {
@@ -62,7 +62,7 @@ func TestLongReplyWaitsForItsReader(t *testing.T) {
 			if unread := n.server.Stats().Unread; unread == 0 || unread > maxReadSize+2*mebibyte {
 				t.Errorf("%s: %d bytes wait", name, unread)
 			}
-			settings := *n.server.settings() // a push to a client that takes all room would cut it off
+			settings := *n.server.Settings() // a push to a client that takes all room would cut it off
 			settings.Unread = 1 << 30
 			n.server.opts.Settings.Store(&settings)
 			if got := other.say("PUBLISH news hello"); got[0] != ":1\r\n" {
@@ -157,7 +157,7 @@ func TestLongKeysReplyWaitsOnDisk(t *testing.T) {
 			t.Errorf("room for %d bytes: %d of %d bytes, %d on disk, closed: %v", room, len(got), len(want), len(file.data), file.closed)
 		}
 	}
-	file, n.server.maxReply = &smallDisk{}, 2*spoolMemory
+	file, n.server.MaxReply = &smallDisk{}, 2*spoolMemory
 	if got := n.do(ss, words("KEYS *")); !bytes.HasPrefix(got, []byte("-ERR the reply is larger than the limit of 2097152 bytes")) || !file.closed {
 		t.Errorf("without a disk, beyond the limit: %.100q", got)
 	}

@@ -12,23 +12,23 @@ import (
 // client is the part of a connection that other connections may use: CLIENT LIST
 // shows it, and others can push messages to it or end it.
 type client struct {
-	id          int64
-	addr, local string   // the client's address; the address that it connected to
-	sock        net.Conn // nil in tests that need no socket
-	since       int64    // Unix ms
-	view        View     // of its listener
-	gone        chan struct{}
-	out         *outbox
+	ID              int64
+	Addr, LocalAddr string   // the client's address; the address that it connected to
+	Socket          net.Conn // nil in tests that need no socket
+	ConnectedAt     int64    // Unix ms
+	View            View     // of its listener
+	Gone            chan struct{}
+	Out             *outbox
 
 	// The connection's goroutine updates these, once a batch.
-	turn    atomic.Uint64 // odd while a batch is carried out
-	active  atomic.Int64  // Unix ms
-	last    atomic.Pointer[commandSpec]
-	unread  atomic.Uint64 // bytes of an unfinished command, and free room: see framer.unread
-	waiting atomic.Pointer[waiting]
-	multi   atomic.Int64 // 1 + the commands queued since MULTI; 0: not in a transaction
+	Epoch       atomic.Uint64 // odd while a batch is carried out
+	LastActive  atomic.Int64  // Unix ms
+	LastCommand atomic.Pointer[commandSpec]
+	Input       atomic.Uint64 // bytes of an unfinished command, and free room: see framer.unread
+	Blocked     atomic.Pointer[waiting]
+	Queued      atomic.Int64 // 1 + the commands queued since MULTI; 0: not in a transaction
 
-	cache cache
+	Cache cache
 
 	mu struct {
 		sync.Mutex
@@ -39,18 +39,18 @@ type client struct {
 
 // profile is what a client has told about itself, as far as others may see it.
 type profile struct {
-	name    string
-	libs    [2]string // lib-name, lib-ver
-	proto   int
-	db      uint8
-	noEvict bool
-	noTouch bool
-	monitor bool
+	Name     string
+	Library  [2]string // lib-name, lib-ver
+	Protocol int
+	DB       uint8
+	NoEvict  bool
+	NoTouch  bool
+	Monitor  bool
 }
 
-// kill ends the connection at once: nothing more is written to it. Its goroutine
+// Kill ends the connection at once: nothing more is written to it. Its goroutine
 // ends when it finds the socket closed.
-func (c *client) kill() {
+func (c *client) Kill() {
 	c.mu.Lock()
 	again := c.mu.killed
 	c.mu.killed = true
@@ -58,34 +58,34 @@ func (c *client) kill() {
 	if again {
 		return
 	}
-	close(c.gone)
-	c.out.abandon()
-	if c.sock != nil {
-		c.sock.Close()
+	close(c.Gone)
+	c.Out.Abandon()
+	if c.Socket != nil {
+		c.Socket.Close()
 	}
 }
 
-// shown returns the profile that the connection last published with show.
-func (c *client) shown() profile {
+// Published returns the profile that the connection last published with show.
+func (c *client) Published() profile {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.profile
 }
 
-// show publishes the connection's profile to others.
-func (c *client) show(p profile) {
+// publish publishes the connection's profile to others.
+func (c *client) publish(p profile) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.mu.profile = p
 }
 
 // subscriptions returns how many subscriptions of each kind the client has.
-func (c *client) subscriptions() [channelKinds]int { return c.out.counts() }
+func (c *client) subscriptions() [channelKinds]int { return c.Out.SubscriptionCounts() }
 
-// fd returns the connection's file descriptor, -1 if it has none.
-func (c *client) fd() int {
+// FD returns the connection's file descriptor, -1 if it has none.
+func (c *client) FD() int {
 	fd := -1
-	if s, ok := c.sock.(syscall.Conn); ok {
+	if s, ok := c.Socket.(syscall.Conn); ok {
 		if raw, err := s.SyscallConn(); err == nil {
 			raw.Control(func(n uintptr) { fd = int(n) }) // not called if the socket is closed
 		}
@@ -99,36 +99,36 @@ type clients struct {
 	byID map[int64]*client
 }
 
-func (cs *clients) add(c *client) {
+func (cs *clients) Add(c *client) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if cs.byID == nil {
 		cs.byID = map[int64]*client{}
 	}
-	cs.byID[c.id] = c
+	cs.byID[c.ID] = c
 }
 
-func (cs *clients) remove(c *client) {
+func (cs *clients) Remove(c *client) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	delete(cs.byID, c.id)
+	delete(cs.byID, c.ID)
 }
 
-// get returns a connection, nil if there is none with the id.
-func (cs *clients) get(id int64) *client {
+// Get returns a connection, nil if there is none with the id.
+func (cs *clients) Get(id int64) *client {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	return cs.byID[id]
 }
 
-// all returns the connections, the oldest first.
-func (cs *clients) all() []*client {
+// All returns the connections, the oldest first.
+func (cs *clients) All() []*client {
 	cs.mu.Lock()
 	all := make([]*client, 0, len(cs.byID))
 	for _, c := range cs.byID {
 		all = append(all, c)
 	}
 	cs.mu.Unlock()
-	slices.SortFunc(all, func(a, b *client) int { return cmp.Compare(a.id, b.id) })
+	slices.SortFunc(all, func(a, b *client) int { return cmp.Compare(a.ID, b.ID) })
 	return all
 }

@@ -161,7 +161,7 @@ func TestMonitor(t *testing.T) {
 			i++
 		}
 		synctest.Wait()
-		if c.nodes[0].server.monitors.on.Load() {
+		if c.nodes[0].server.Monitors.active.Load() {
 			t.Error("the monitor has left, and still is one")
 		}
 		stop()

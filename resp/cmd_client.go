@@ -7,21 +7,21 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-func clientID(b *batch, _ [][]byte) any { return b.ss.id }
+func clientID(b *batch, _ [][]byte) any { return b.ss.ID }
 
 func clientGetName(b *batch, _ [][]byte) any {
-	if b.ss.name == "" {
+	if b.ss.Name == "" {
 		return nil
 	}
-	return b.ss.name
+	return b.ss.Name
 }
 
 func clientSetName(b *batch, args [][]byte) any {
 	if !clientName(args[2]) {
 		return errClientName
 	}
-	b.ss.name = string(args[2])
-	b.ss.client.show(b.ss.profile)
+	b.ss.Name = string(args[2])
+	b.ss.client.publish(b.ss.profile)
 	return proto.OK
 }
 
@@ -36,9 +36,9 @@ func clientSetInfo(b *batch, args [][]byte) any {
 		if !clientName(args[3]) {
 			return fault("ERR " + names[i] + " cannot contain spaces, newlines or special characters.")
 		}
-		b.ss.libs[i] = string(args[3])
+		b.ss.Library[i] = string(args[3])
 		b.remind()
-		b.ss.client.show(b.ss.profile)
+		b.ss.client.publish(b.ss.profile)
 		return proto.OK
 	}
 	return fault(fmt.Sprintf("ERR Unrecognized option '%s'", quoteAll(args[2])))
@@ -46,8 +46,8 @@ func clientSetInfo(b *batch, args [][]byte) any {
 
 // clientNoEvict and clientNoTouch (of Redis 7.2) only store the flag for CLIENT LIST: no
 // client is ever evicted, and the time of a key's last use is not kept.
-func clientNoEvict(b *batch, args [][]byte) any { return b.onOff(args[2], &b.ss.noEvict) }
-func clientNoTouch(b *batch, args [][]byte) any { return b.onOff(args[2], &b.ss.noTouch) }
+func clientNoEvict(b *batch, args [][]byte) any { return b.onOff(args[2], &b.ss.NoEvict) }
+func clientNoTouch(b *batch, args [][]byte) any { return b.onOff(args[2], &b.ss.NoTouch) }
 
 func (b *batch) onOff(arg []byte, flag *bool) any {
 	on := is(arg, "ON")
@@ -55,21 +55,21 @@ func (b *batch) onOff(arg []byte, flag *bool) any {
 		return errSyntax
 	}
 	*flag = on
-	b.ss.client.show(b.ss.profile)
+	b.ss.client.publish(b.ss.profile)
 	return proto.OK
 }
 
 func clientReply(b *batch, args [][]byte) any {
 	switch arg := args[2]; {
 	case is(arg, "ON"):
-		b.ss.mute = muteNone
+		b.ss.ReplyMode = muteNone
 		return proto.OK
 	case is(arg, "OFF"):
-		b.ss.mute = muteAll
+		b.ss.ReplyMode = muteAll
 	case !is(arg, "SKIP"):
 		return errSyntax
-	case b.ss.mute != muteAll:
-		b.ss.mute = muteSkip
+	case b.ss.ReplyMode != muteAll:
+		b.ss.ReplyMode = muteSkip
 	}
 	return done{}
 }
@@ -87,13 +87,13 @@ func clientPause(b *batch, args [][]byte) any {
 	case ms < 0:
 		return errNegative
 	}
-	b.s.pause.begin(time.Now(), time.Duration(min(ms, maxPause.Milliseconds()))*time.Millisecond, all)
-	b.special = b.isSpecial()
+	b.s.Pause.Begin(time.Now(), time.Duration(min(ms, maxPause.Milliseconds()))*time.Millisecond, all)
+	b.hooked = b.needsHooks()
 	return proto.OK
 }
 
 func clientUnpause(b *batch, _ [][]byte) any {
-	b.s.pause.end()
+	b.s.Pause.End()
 	return proto.OK
 }
 
@@ -108,11 +108,11 @@ func clientUnblock(b *batch, args [][]byte) any {
 	case err != nil:
 		return err
 	}
-	c := b.s.clients.get(id)
+	c := b.s.Clients.Get(id)
 	if c == nil {
 		return 0
 	}
-	w := c.waiting.Load()
+	w := c.Blocked.Load()
 	if w == nil {
 		return 0
 	}

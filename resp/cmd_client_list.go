@@ -26,13 +26,13 @@ func clientInfo(b *batch, _ [][]byte) any { return proto.Text(b.describe(b.ss.cl
 func (b *batch) listed(args [][]byte) (all []*client, err error) {
 	switch {
 	case len(args) == 0:
-		return b.s.clients.all(), nil
+		return b.s.Clients.All(), nil
 	case len(args) == 2 && is(args[0], "TYPE"):
 		typ, err := clientType(args[1])
 		if err != nil {
 			return nil, err
 		}
-		for _, c := range b.s.clients.all() {
+		for _, c := range b.s.Clients.All() {
 			if c.is(typ) {
 				all = append(all, c)
 			}
@@ -44,7 +44,7 @@ func (b *batch) listed(args [][]byte) (all []*client, err error) {
 			if err != nil {
 				return nil, errClientID
 			}
-			if c := b.s.clients.get(id); c != nil {
+			if c := b.s.Clients.Get(id); c != nil {
 				all = append(all, c)
 			}
 		}
@@ -86,16 +86,16 @@ func (c *client) is(typ string) bool {
 // describe returns a client's line of CLIENT LIST. The last two fields are of Redis 7.2,
 // and only shown if the client has set them with CLIENT SETINFO.
 func (b *batch) describe(c *client) string {
-	p, subs, unread := c.shown(), c.subscriptions(), c.unread.Load()
-	last := c.last.Load()
+	p, subs, unread := c.Published(), c.subscriptions(), c.Input.Load()
+	last := c.LastCommand.Load()
 	if c == b.ss.client {
-		last = b.last
+		last = b.Command
 	}
 	cmd := "NULL"
 	if last != nil {
-		cmd = last.name
+		cmd = last.Name
 	}
-	waiting, pieces := c.out.sizes()
+	waiting, pieces := c.Out.Backlog()
 	events := "r"
 	if waiting > 0 {
 		events = "rw"
@@ -103,11 +103,11 @@ func (b *batch) describe(c *client) string {
 	read, room := int(unread>>32), int(uint32(unread))
 	line := fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d "+
 		"qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d",
-		c.id, c.addr, c.local, c.fd(), p.name, (b.now-c.since)/1000, (b.now-c.active.Load())/1000, c.flags(p, subs), p.db,
-		subs[plainChannel], subs[channelPattern], subs[shardChannel], c.multi.Load()-1,
-		read, room, pieces, waiting, read+room+waiting, events, cmd, defaultUser, c.redirect(), p.proto)
-	if p.libs != [2]string{} {
-		line += " lib-name=" + p.libs[0] + " lib-ver=" + p.libs[1]
+		c.ID, c.Addr, c.LocalAddr, c.FD(), p.Name, (b.Now-c.ConnectedAt)/1000, (b.Now-c.LastActive.Load())/1000, c.flags(p, subs), p.DB,
+		subs[plainChannel], subs[channelPattern], subs[shardChannel], c.Queued.Load()-1,
+		read, room, pieces, waiting, read+room+waiting, events, cmd, defaultUser, c.redirect(), p.Protocol)
+	if p.Library != [2]string{} {
+		line += " lib-name=" + p.Library[0] + " lib-ver=" + p.Library[1]
 	}
 	return line + "\n"
 }
@@ -119,16 +119,16 @@ func (c *client) flags(p profile, subs [channelKinds]int) (flags string) {
 		is     bool
 		letter string
 	}{
-		{p.monitor, "O"},
+		{p.Monitor, "O"},
 		{subs != [channelKinds]int{}, "P"},
-		{c.multi.Load() > 0, "x"},
-		{c.waiting.Load() != nil, "b"},
+		{c.Queued.Load() > 0, "x"},
+		{c.Blocked.Load() != nil, "b"},
 		{t != nil, "t"},
 		{c.brokenRedirect(), "R"},
-		{t != nil && t.bcast, "B"},
-		{c.sock != nil && c.sock.LocalAddr().Network() == "unix", "U"},
-		{p.noEvict, "e"},
-		{p.noTouch, "T"},
+		{t != nil && t.Broadcast, "B"},
+		{c.Socket != nil && c.Socket.LocalAddr().Network() == "unix", "U"},
+		{p.NoEvict, "e"},
+		{p.NoTouch, "T"},
 	} {
 		if f.is {
 			flags += f.letter
@@ -196,26 +196,26 @@ func (f *killFilter) parse(args [][]byte) (err error) {
 }
 
 func (f *killFilter) fits(c *client) bool {
-	return (f.id == 0 || c.id == f.id) &&
+	return (f.id == 0 || c.ID == f.id) &&
 		(f.typ == "" || c.is(f.typ)) &&
-		(f.addr == nil || string(f.addr) == c.addr) &&
-		(f.local == nil || string(f.local) == c.local)
+		(f.addr == nil || string(f.addr) == c.Addr) &&
+		(f.local == nil || string(f.local) == c.LocalAddr)
 }
 
 // kill ends the connections that match the filter, and returns how many. The client's own
 // connection ends only after the reply.
 func (b *batch) kill(f *killFilter) (n int64) {
-	for _, c := range b.s.clients.all() {
+	for _, c := range b.s.Clients.All() {
 		switch {
 		case !f.fits(c):
 			continue
 		case c != b.ss.client:
-			b.s.clients.remove(c) // at once, though its goroutine may end later
-			c.kill()
+			b.s.Clients.Remove(c) // at once, though its goroutine may end later
+			c.Kill()
 		case !f.me:
 			continue
 		default:
-			b.ss.closed = true
+			b.ss.Closed = true
 		}
 		n++
 	}

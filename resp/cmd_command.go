@@ -9,7 +9,7 @@ import (
 )
 
 // commandAll answers COMMAND: every command's row.
-func commandAll(b *batch, _ [][]byte) any { return []any(shown(b.s.table.rows)) }
+func commandAll(b *batch, _ [][]byte) any { return []any(shown(b.s.Table.Rows)) }
 
 func shown(rows []*commandSpec) proto.Set {
 	all := make(proto.Set, len(rows))
@@ -19,7 +19,7 @@ func shown(rows []*commandSpec) proto.Set {
 	return all
 }
 
-func commandCount(b *batch, _ [][]byte) any { return len(b.s.table.rows) }
+func commandCount(b *batch, _ [][]byte) any { return len(b.s.Table.Rows) }
 
 func commandInfo(b *batch, args [][]byte) any {
 	if len(args) == 2 {
@@ -27,7 +27,7 @@ func commandInfo(b *batch, args [][]byte) any {
 	}
 	all := make([]any, len(args)-2)
 	for i, name := range args[2:] {
-		if r := b.s.table.named(name, nil); r != nil {
+		if r := b.s.Table.Named(name, nil); r != nil {
 			all[i] = r.shown()
 		}
 	}
@@ -36,13 +36,13 @@ func commandInfo(b *batch, args [][]byte) any {
 
 // shown returns a command as COMMAND INFO shows it.
 func (r *commandSpec) shown() []any {
-	keys := make(proto.Set, len(r.info.Keys))
-	for i := range r.info.Keys {
-		keys[i] = keySpec(&r.info.Keys[i])
+	keys := make(proto.Set, len(r.Info.Keys))
+	for i := range r.Info.Keys {
+		keys[i] = keySpec(&r.Info.Keys[i])
 	}
 	return []any{
-		r.name, r.arity, setOf[proto.Simple](r.info.Flags), r.first, r.last, r.step, setOf[proto.Simple](r.info.Categories),
-		setOf[string](r.info.Tips), keys, shown(r.subs),
+		r.Name, r.Arity, setOf[proto.Simple](r.Info.Flags), r.FirstKey, r.LastKey, r.KeyStep, setOf[proto.Simple](r.Info.Categories),
+		setOf[string](r.Info.Tips), keys, shown(r.Subcommands),
 	}
 }
 
@@ -89,15 +89,15 @@ func commandList(b *batch, args [][]byte) any {
 		wants = func(r *commandSpec) bool { return contains(r.cats, category) }
 	case is(args[3], "PATTERN"):
 		p := command.AppendLower(nil, args[4])
-		wants = func(r *commandSpec) bool { return command.Glob(p, []byte(r.name)) }
+		wants = func(r *commandSpec) bool { return command.Glob(p, []byte(r.Name)) }
 	default:
 		return errSyntax
 	}
 	names := []string{}
-	for _, r := range b.s.table.rows {
-		for _, r := range append([]*commandSpec{r}, r.subs...) {
+	for _, r := range b.s.Table.Rows {
+		for _, r := range append([]*commandSpec{r}, r.Subcommands...) {
 			if wants(r) {
-				names = append(names, r.name)
+				names = append(names, r.Name)
 			}
 		}
 	}
@@ -109,19 +109,19 @@ func commandGetKeys(b *batch, args [][]byte) any { return b.keysOf(args[2:], fal
 func commandGetKeysAndFlags(b *batch, args [][]byte) any { return b.keysOf(args[2:], true) }
 
 func (b *batch) keysOf(args [][]byte, flags bool) any {
-	r := b.s.table.find(args)
+	r := b.s.Table.Find(args)
 	switch {
 	case r == nil:
 		return fault("ERR Invalid command specified")
-	case r.at == nil:
+	case r.KeyRanges == nil:
 		return fault("ERR The command has no key arguments")
-	case !r.takes(len(args)):
+	case !r.Takes(len(args)):
 		return fault("ERR Invalid number of arguments specified for command")
-	case !r.isScript() && slices.ContainsFunc(r.at, func(k keyRange) bool { return k.isEmpty(args) }): // a script needs no keys
+	case !r.isScript() && slices.ContainsFunc(r.KeyRanges, func(k keyRange) bool { return k.IsEmpty(args) }): // a script needs no keys
 		return fault("ERR Invalid arguments specified for command") // as for PFMERGE without sources
 	}
 	var keys []any
-	for at, access := range r.each(args) {
+	for at, access := range r.Keys(args) {
 		if flags {
 			keys = append(keys, []any{args[at], setOf[proto.Simple](strings.Fields(accessOf(r, access, args)))})
 		} else {
@@ -138,9 +138,9 @@ func accessOf(r *commandSpec, access string, args [][]byte) string {
 	switch {
 	case !contains(access, "variable_flags"):
 		return access
-	case r.name == "bitfield" && onlyGets(args[2:]):
+	case r.Name == "bitfield" && onlyGets(args[2:]):
 		return "RO access"
-	case r.name == "bitfield":
+	case r.Name == "bitfield":
 		return changes
 	case slices.ContainsFunc(args[3:], func(a []byte) bool { return is(a, "GET") }):
 		return changes

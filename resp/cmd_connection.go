@@ -10,7 +10,7 @@ import (
 
 func ping(b *batch, args [][]byte) any {
 	switch {
-	case len(args) < 3 && b.ss.subscribed && b.proto < proto.RESP3:
+	case len(args) < 3 && b.ss.Subscribed && b.Proto < proto.RESP3:
 		return []any{"pong", bytes.Join(args[1:], nil)}
 	case len(args) == 1:
 		return proto.Simple("PONG")
@@ -25,54 +25,54 @@ func echo(b *batch, args [][]byte) any {
 }
 
 func quit(b *batch, _ [][]byte) any {
-	b.ss.closed = true
+	b.ss.Closed = true
 	return proto.OK
 }
 
 func reset(b *batch, _ [][]byte) any {
-	b.s.silence(b.ss.out)
+	b.s.silence(b.ss.Out)
 	b.s.trackNoMore(b.ss.client)
-	b.ss.reset(b.s.settings().Password == "")
+	b.ss.reset(b.s.Settings().Password == "")
 	b.setProto(proto.RESP2)
 	return proto.Simple("RESET")
 }
 
 func selectDB(b *batch, args [][]byte) any {
-	if n, err := parseInt32(args[1]); err == nil && n != 0 && b.ss.view == ClusterView {
+	if n, err := parseInt32(args[1]); err == nil && n != 0 && b.ss.View == ClusterView {
 		return command.ErrNotInCluster("SELECT")
 	}
 	db, err := b.work.Env.ParseDB(args[1])
 	if err != nil {
 		return err
 	}
-	b.ss.use(db)
+	b.ss.SelectDB(db)
 	return proto.OK
 }
 
-// use makes a database the one of the client's next commands.
-func (ss *Session) use(db uint8) {
-	ss.db = db
-	ss.client.show(ss.profile)
+// SelectDB makes a database the one of the client's next commands.
+func (ss *Session) SelectDB(db uint8) {
+	ss.DB = db
+	ss.client.publish(ss.profile)
 }
 
 func auth(b *batch, args [][]byte) any {
 	switch {
 	case len(args) > 3:
 		return errSyntax
-	case len(args) == 2 && b.s.settings().Password == "":
+	case len(args) == 2 && b.s.Settings().Password == "":
 		return errNoPassword
 	case len(args) == 2 && !b.authenticate(args, defaultUser, args[1]),
 		len(args) == 3 && !b.authenticate(args, string(args[1]), args[2]):
 		return errWrongPass
 	}
-	b.ss.authed = true
+	b.ss.Authenticated = true
 	return proto.OK
 }
 
 // hello negotiates the protocol, authenticates and names the connection. If a later option
 // fails, the connection stays authenticated and keeps its new name, as in Redis.
 func hello(b *batch, args [][]byte) any {
-	protocol := b.ss.proto
+	protocol := b.ss.Protocol
 	if len(args) > 1 {
 		n, err := parseInt(args[1])
 		switch {
@@ -89,35 +89,35 @@ func hello(b *batch, args [][]byte) any {
 			if !b.authenticate(args, string(args[i+1]), args[i+2]) {
 				return errWrongPass
 			}
-			b.ss.authed = true
+			b.ss.Authenticated = true
 			i += 2
 		case is(args[i], "SETNAME") && more >= 1:
 			if !clientName(args[i+1]) {
 				return errClientName
 			}
 			i++
-			b.ss.name = string(args[i])
-			b.ss.client.show(b.ss.profile)
+			b.ss.Name = string(args[i])
+			b.ss.client.publish(b.ss.profile)
 		default:
 			return fault(fmt.Sprintf("ERR Syntax error in HELLO option '%s'", quoteAll(args[i])))
 		}
 	}
-	if !b.ss.authed {
+	if !b.ss.Authenticated {
 		return errHelloNoAuth
 	}
 	b.setProto(protocol)
 	return proto.Map{
-		"server", "redis", "version", RedisVersion, "proto", protocol, "id", b.ss.id, "mode", b.ss.view.Mode(), "role", "master", "modules", []any{},
+		"server", "redis", "version", RedisVersion, "proto", protocol, "id", b.ss.ID, "mode", b.ss.View.Mode(), "role", "master", "modules", []any{},
 	}
 }
 
-// setProto sets the protocol of all later replies and pushes to the client.
+// SetProtocol sets the protocol of all later replies and pushes to the client.
 func (b *batch) setProto(protocol int) {
-	if b.ss.tracks {
-		b.ss.client.cache.awaitReplies()
+	if b.ss.Tracking {
+		b.ss.client.Cache.HoldUntilReplies()
 	}
-	b.ss.proto, b.proto = protocol, protocol
-	b.ss.out.setProto(protocol)
+	b.ss.Protocol, b.Proto = protocol, protocol
+	b.ss.Out.SetProtocol(protocol)
 	b.modeChanged()
 }
 

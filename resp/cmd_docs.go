@@ -7,11 +7,11 @@ import (
 
 // commandDocs answers COMMAND DOCS, from which redis-cli makes its hints.
 func commandDocs(b *batch, args [][]byte) any {
-	rows := b.s.table.rows
+	rows := b.s.Table.Rows
 	if len(args) > 2 {
 		rows = nil
 		for _, name := range args[2:] {
-			if r := b.s.table.named(name, nil); r != nil {
+			if r := b.s.Table.Named(name, nil); r != nil {
 				rows = append(rows, r)
 			}
 		}
@@ -21,7 +21,7 @@ func commandDocs(b *batch, args [][]byte) any {
 
 func docs(rows []*commandSpec) (all proto.Map) {
 	for _, r := range rows {
-		all = append(all, r.name, r.doc())
+		all = append(all, r.Name, r.doc())
 	}
 	return all
 }
@@ -34,7 +34,7 @@ func addIf(m *proto.Map, is bool, name string, value any) {
 }
 
 func (r *commandSpec) doc() proto.Map {
-	i := r.info
+	i := r.Info
 	history := make(proto.Set, len(i.History))
 	for at, h := range i.History {
 		history[at] = []string{h[0], h[1]}
@@ -46,7 +46,7 @@ func (r *commandSpec) doc() proto.Map {
 	addIf(&d, i.ReplacedBy != "", "replaced_by", i.ReplacedBy)
 	addIf(&d, len(history) > 0, "history", history)
 	addIf(&d, len(i.Arguments) > 0, "arguments", arguments(i.Arguments))
-	addIf(&d, len(r.subs) > 0, "subcommands", docs(r.subs))
+	addIf(&d, len(r.Subcommands) > 0, "subcommands", docs(r.Subcommands))
 	return d
 }
 

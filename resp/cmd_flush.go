@@ -10,11 +10,11 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-func flushDB(b *batch, args [][]byte) any { return b.flushKeys(args, wire.OnlyDB(b.ss.db)) }
+func flushDB(b *batch, args [][]byte) any { return b.flushKeys(args, wire.OnlyDB(b.ss.DB)) }
 
 // flushAll is FLUSHALL. Clients of the cluster view, who see only database 0, delete only that.
 func flushAll(b *batch, args [][]byte) any {
-	if b.ss.view == ClusterView {
+	if b.ss.View == ClusterView {
 		return flushDB(b, args)
 	}
 	return b.flushKeys(args, wire.AllDBs)
@@ -26,7 +26,7 @@ func (b *batch) flushKeys(args [][]byte, dbs wire.DBs) any {
 	if len(args) > 2 || len(args) == 2 && !is(args[1], "ASYNC") && !is(args[1], "SYNC") {
 		return errSyntax
 	}
-	if mine := b.mine(); mine == nil || len(mine) > 0 {
+	if mine := b.LedSlots(); mine == nil || len(mine) > 0 {
 		b.allChange(wire.Readers) // so they are not told of each key
 		b.wipes = true
 		err := b.sweep(dbs, mine)
@@ -40,10 +40,10 @@ func (b *batch) flushKeys(args [][]byte, dbs wire.DBs) any {
 
 // sweep deletes all keys in some slots.
 func (b *batch) sweep(dbs wire.DBs, in []ring.Range) error {
-	if _, err := b.askIn(onEach("del", b.written(dbs))...); err != nil {
+	if _, err := b.AskIn(onEach("del", b.written(dbs))...); err != nil {
 		return err
 	}
-	ctx, stop := context.WithCancel(b.ctx)
+	ctx, stop := context.WithCancel(b.Context)
 	defer stop()
 	var undone error
 	err := b.s.opts.Backend.Sweep(ctx, dbs, in, func(cells []wire.KeyedCell) error {
@@ -81,7 +81,7 @@ func (b *batch) wipe(cells []wire.KeyedCell) error {
 	if err := b.deleteCounted(counted); err != nil {
 		return err
 	}
-	_, err := b.askIn(append(kept, commands...)...)
+	_, err := b.AskIn(append(kept, commands...)...)
 	return err
 }
 
@@ -90,9 +90,9 @@ func (b *batch) wipe(cells []wire.KeyedCell) error {
 func (b *batch) deleteCounted(commands []command.Request) error {
 	b.quorums()
 	b.work.R, _, _ = b.s.opts.Cluster.Quorum()
-	_, err := b.work.Ask(b.ctx, commands...)
+	_, err := b.work.Ask(b.Context, commands...)
 	if err != nil {
-		_, err = b.askIn(commands...)
+		_, err = b.AskIn(commands...)
 	}
 	return err
 }

@@ -28,16 +28,16 @@ func functionCommands() []*commandSpec {
 	return []*commandSpec{
 		scriptRow("fcall", callFunction, partlyLong),
 		scriptRow("fcall_ro", callFunction, ""),
-		{name: "function"},
-		{name: "function|load", exec: loadFunctions},
-		{name: "function|delete", exec: deleteFunctions},
-		{name: "function|flush", exec: flushFunctions},
-		{name: "function|list", exec: listFunctions},
-		{name: "function|dump", exec: dumpFunctions},
-		{name: "function|restore", exec: restoreFunctions},
-		{name: "function|stats", exec: functionStats},
-		{name: "function|kill", exec: func(b *batch, _ [][]byte) any { return b.killRunning(true) }, partly: partlyKill},
-		{name: "function|help", exec: says(functionHelp)},
+		{Name: "function"},
+		{Name: "function|load", Run: loadFunctions},
+		{Name: "function|delete", Run: deleteFunctions},
+		{Name: "function|flush", Run: flushFunctions},
+		{Name: "function|list", Run: listFunctions},
+		{Name: "function|dump", Run: dumpFunctions},
+		{Name: "function|restore", Run: restoreFunctions},
+		{Name: "function|stats", Run: functionStats},
+		{Name: "function|kill", Run: func(b *batch, _ [][]byte) any { return b.killRunning(true) }, Partly: partlyKill},
+		{Name: "function|help", Run: says(functionHelp)},
 	}
 }
 

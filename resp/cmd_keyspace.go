@@ -71,7 +71,7 @@ func randomKey(b *batch, _ [][]byte) any {
 
 // swapDB only swaps a database with itself.
 func swapDB(b *batch, args [][]byte) any {
-	if b.ss.view == ClusterView {
+	if b.ss.View == ClusterView {
 		return command.ErrNotInCluster("SWAPDB")
 	}
 	for i, malformed := range []error{errFirstDB, errSecondDB} {

@@ -123,14 +123,14 @@ func migrate(b *batch, args [][]byte) any {
 	for i, k := range m.keys {
 		usage[i] = [][]byte{[]byte("memory"), []byte("usage"), k}
 	}
-	sizes, err := b.ask(usage...)
+	sizes, err := b.Ask(usage...)
 	if err != nil {
 		return err
 	}
 	if !slices.ContainsFunc(sizes, func(r command.Reply) bool { return !r.IsNull() }) {
 		return proto.Simple("NOKEY")
 	}
-	if m.to, err = b.s.connect(b.ctx, args[1], args[2], m.timeout); err != nil {
+	if m.to, err = b.s.connect(b.Context, args[1], args[2], m.timeout); err != nil {
 		return err
 	}
 	defer m.to.close()
@@ -203,18 +203,18 @@ func (m *migration) move(keys [][]byte, held bool) (err error) {
 	slots = slices.Compact(slots)
 	var values []command.Reply
 	m.b.quorums()
-	whole := func(do func() error) error { return m.b.work.Whole(m.b.ctx, coordinator.Terms{Slots: slots}, do) }
+	whole := func(do func() error) error { return m.b.work.Whole(m.b.Context, coordinator.Terms{Slots: slots}, do) }
 	if held {
 		err = whole(func() error {
-			if values, err = m.b.ask(ask...); err == nil && !m.copies {
-				_, err = m.b.ask(m.send(keys, values)...)
+			if values, err = m.b.Ask(ask...); err == nil && !m.copies {
+				_, err = m.b.Ask(m.send(keys, values)...)
 			}
 			return err
 		})
-	} else if values, err = m.b.ask(ask...); err == nil && !m.copies {
+	} else if values, err = m.b.Ask(ask...); err == nil && !m.copies {
 		gone := m.send(keys, values)
 		err = whole(func() error {
-			_, err := m.b.ask(gone...)
+			_, err := m.b.Ask(gone...)
 			return err
 		})
 	}

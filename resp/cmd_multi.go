@@ -30,11 +30,11 @@ const partlyMulti = "a command on all keys, such as DBSIZE, divides a transactio
 
 func transactionCommands() []*commandSpec {
 	return []*commandSpec{
-		{name: "multi", exec: multi},
-		{name: "exec", exec: execMulti, partly: partlyMulti},
-		{name: "discard", exec: discard},
-		{name: "watch", exec: watch},
-		{name: "unwatch", exec: unwatch},
+		{Name: "multi", Run: multi},
+		{Name: "exec", Run: execMulti, Partly: partlyMulti},
+		{Name: "discard", Run: discard},
+		{Name: "watch", Run: watch},
+		{Name: "unwatch", Run: unwatch},
 	}
 }
 
@@ -46,8 +46,8 @@ type transaction struct {
 }
 
 type queuedCommand struct {
-	row  *commandSpec
-	args [][]byte
+	Command *commandSpec
+	args    [][]byte
 }
 
 // watched is a watched key, and its state when the client began to watch it.
@@ -66,14 +66,14 @@ func multi(b *batch, _ [][]byte) any {
 		return fault("ERR MULTI calls can not be nested")
 	}
 	b.ss.multi = new(transaction)
-	b.ss.client.multi.Store(1)
+	b.ss.client.Queued.Store(1)
 	return proto.OK
 }
 
 // endMulti forgets the transaction and the watched keys.
 func (ss *Session) endMulti() {
 	ss.multi, ss.watched = nil, nil
-	ss.client.multi.Store(0)
+	ss.client.Queued.Store(0)
 }
 
 // queue keeps a command until EXEC. If the command is refused, by the given error or by
@@ -81,14 +81,14 @@ func (ss *Session) endMulti() {
 func (b *batch) queue(r *commandSpec, args [][]byte, refused error) error {
 	t := b.ss.multi
 	if refused == nil {
-		most := max(leastTransaction, min(maxTransaction, b.s.settings().Unread/2))
+		most := max(leastTransaction, min(maxTransaction, b.s.Settings().Unread/2))
 		refused = t.add(r, args, int(most))
 	}
 	if refused != nil {
 		t.broken = true
 		return refused
 	}
-	b.ss.client.multi.Add(1)
+	b.ss.client.Queued.Add(1)
 	b.steps = append(b.steps, step{later: sayQueued})
 	return nil
 }
@@ -97,7 +97,7 @@ func sayQueued(b *batch) { b.buf = proto.AppendSimple(b.buf, "QUEUED") }
 
 // add adds a command to the transaction.
 func (t *transaction) add(r *commandSpec, args [][]byte, most int) error {
-	if contains(r.flags, "no_multi") || r.subscriber && r.name != "ping" || r.name == "monitor" {
+	if contains(r.flags, "no_multi") || r.WhileSubscribed && r.Name != "ping" || r.Name == "monitor" {
 		return errNoMulti
 	}
 	size := 0
@@ -136,7 +136,7 @@ func watch(b *batch, args [][]byte) any {
 	}
 	keys := make([]watched, len(args)-1)
 	for i, k := range args[1:] { // copied, as they would keep the memory of their whole batch
-		keys[i] = watched{db: b.ss.db, key: bytes.Clone(k)}
+		keys[i] = watched{db: b.ss.DB, key: bytes.Clone(k)}
 	}
 	states, err := b.states(keys)
 	if err != nil {
@@ -163,21 +163,21 @@ func execMulti(b *batch, _ [][]byte) any {
 	switch {
 	case t.broken:
 		return errExecAbort
-	case b.ss.view == ClusterView && len(t.slots(false)) > 1:
+	case b.ss.View == ClusterView && len(t.slots(false)) > 1:
 		return errCrossSlot
 	}
-	if b.ss.tracks {
+	if b.ss.Tracking {
 		for i := range t.commands {
-			b.noteReads(t.commands[i].row, t.commands[i].args)
+			b.TrackReads(t.commands[i].Command, t.commands[i].args)
 		}
 	}
 	// No part of the reply is sent early if it is muted, as that is done as a whole, or if messages or
 	// lines of MONITOR could come between the parts.
-	out, mute := b.out, b.ss.mute
-	if mute != muteNone || b.ss.subscribed || b.ss.monitor || b.ss.tracks {
-		b.out, b.ss.mute = nil, muteNone
+	out, mute := b.out, b.ss.ReplyMode
+	if mute != muteNone || b.ss.Subscribed || b.ss.Monitor || b.ss.Tracking {
+		b.out, b.ss.ReplyMode = nil, muteNone
 	}
-	defer func() { b.out, b.ss.mute = out, mute }()
+	defer func() { b.out, b.ss.ReplyMode = out, mute }()
 	slots := t.slots(false)
 	for _, k := range keys {
 		slots[ring.Slot(k.key)] = true
@@ -224,10 +224,10 @@ func (t *transaction) slots(first bool) map[uint16]bool {
 	all := map[uint16]bool{}
 	for i := range t.commands {
 		c := &t.commands[i]
-		if first && c.row.needsOwnTurn(c.args) {
+		if first && c.Command.needsOwnTurn(c.args) {
 			break
 		}
-		for at := range c.row.each(c.args) {
+		for at := range c.Command.Keys(c.args) {
 			all[ring.Slot(c.args[at])] = true
 		}
 	}
@@ -236,7 +236,7 @@ func (t *transaction) slots(first bool) map[uint16]bool {
 
 // hasScripts reports whether some commands run scripts, which may use any keys.
 func (t *transaction) hasScripts() bool {
-	return slices.ContainsFunc(t.commands, func(c queuedCommand) bool { return c.row.isScript() })
+	return slices.ContainsFunc(t.commands, func(c queuedCommand) bool { return c.Command.isScript() })
 }
 
 func (r *commandSpec) isScript() bool { return r.finds != nil }
@@ -248,16 +248,18 @@ func (t *transaction) readsTwice() bool {
 
 // readsAll reports whether some commands are on all keys.
 func (t *transaction) readsAll() bool {
-	return slices.ContainsFunc(t.commands, func(c queuedCommand) bool { return c.row.on == nil && !c.row.isScript() && c.row.needsOwnTurn(c.args) })
+	return slices.ContainsFunc(t.commands, func(c queuedCommand) bool {
+		return c.Command.OnKeys == nil && !c.Command.isScript() && c.Command.needsOwnTurn(c.args)
+	})
 }
 
 // needsOwnTurn reports whether a command of a transaction runs by itself, after those before it. It
 // has to if it needs to see what they did to keys, but is not on the keys of one slot.
 func (r *commandSpec) needsOwnTurn(args [][]byte) bool {
-	if r.on != nil {
-		return r.on.IsMultiKey() && (!r.on.InOneSlot(args) || command.ReadsTwice(args))
+	if r.OnKeys != nil {
+		return r.OnKeys.IsMultiKey() && (!r.OnKeys.InOneSlot(args) || command.ReadsTwice(args))
 	}
-	return len(r.at) > 0 || contains(r.cats, "@keyspace") || contains(r.flags, "write")
+	return len(r.KeyRanges) > 0 || contains(r.cats, "@keyspace") || contains(r.flags, "write")
 }
 
 // unchanged reports whether watched keys have not changed since the client began to watch
@@ -281,15 +283,15 @@ func (b *batch) states(keys []watched) ([]command.Reply, error) {
 	for i, k := range keys {
 		commands[i] = command.Request{DB: k.db, Args: [][]byte{[]byte(command.Watch), k.key}}
 	}
-	return b.askIn(commands...)
+	return b.AskIn(commands...)
 }
 
 // transact carries out a transaction, and appends its reply.
 func (b *batch) transact(t *transaction, keys []watched) {
-	start, db := len(b.buf), b.ss.db
+	start, db := len(b.buf), b.ss.DB
 	for i := range keys { // these calls come first in the turn of the slot
 		words := command.Request{DB: keys[i].db, Args: [][]byte{[]byte(command.Unchanged), keys[i].key, keys[i].state}}
-		if _, err := b.work.Add(b.s.world.Commands.Named(command.Unchanged), words, b.now); err != nil {
+		if _, err := b.work.Add(b.s.env.Commands.Named(command.Unchanged), words, b.Now); err != nil {
 			b.fail(err)
 			return
 		}
@@ -299,39 +301,39 @@ func (b *batch) transact(t *transaction, keys []watched) {
 	for i := range t.commands {
 		c := &t.commands[i]
 		var selected any
-		if c.row.name == "select" { // at once: the commands after it are planned for that database
+		if c.Command.Name == "select" { // at once: the commands after it are planned for that database
 			selected = selectDB(b, c.args)
 		}
-		if b.special && !b.ss.monitor {
-			b.feedMonitors(c.row, c.args)
+		if b.hooked && !b.ss.Monitor {
+			b.feedMonitors(c.Command, c.args)
 		}
 		switch {
-		case c.row.needsOwnTurn(c.args):
+		case c.Command.needsOwnTurn(c.args):
 			if !b.together(watching, start) {
-				b.ss.use(db)
+				b.ss.SelectDB(db)
 				return
 			}
 			watching = false
-			c.row.carryOut(b, c.args)
-		case c.row.on != nil:
-			b.plan(c.row, c.args)
+			c.Command.carryOut(b, c.args)
+		case c.Command.OnKeys != nil:
+			b.plan(c.Command, c.args)
 		case selected != nil:
-			b.steps = append(b.steps, step{row: c.row, args: c.args, later: func(b *batch) { b.value(selected) }})
+			b.steps = append(b.steps, step{row: c.Command, args: c.args, later: func(b *batch) { b.value(selected) }})
 		default:
-			b.steps = append(b.steps, step{row: c.row, args: c.args, later: func(b *batch) { c.row.carryOut(b, c.args) }})
+			b.steps = append(b.steps, step{row: c.Command, args: c.args, later: func(b *batch) { c.Command.carryOut(b, c.args) }})
 		}
 	}
 	if !b.together(watching, start) {
-		b.ss.use(db)
+		b.ss.SelectDB(db)
 	}
 }
 
 func (r *commandSpec) carryOut(b *batch, args [][]byte) {
-	if r.start != nil {
-		r.start(b, args)(b)
+	if r.Start != nil {
+		r.Start(b, args)(b)
 		return
 	}
-	b.value(r.exec(b, args))
+	b.value(r.Run(b, args))
 }
 
 // together runs the planned calls as a transaction and answers their commands. watching says
@@ -353,7 +355,7 @@ func (b *batch) together(watching bool, start int) bool {
 	if err != nil {
 		b.buf = b.buf[:start]
 		if err == command.ErrChanged {
-			b.buf = proto.AppendNullArray(b.buf, b.proto)
+			b.buf = proto.AppendNullArray(b.buf, b.Proto)
 		} else {
 			b.fail(err)
 		}

@@ -15,11 +15,11 @@ var letterOf = [channelKinds]string{plainChannel: "", channelPattern: "p", shard
 // the confirmation for each channel before any message of the channel.
 func subscribe(kind channelKind) handler {
 	return func(b *batch, args [][]byte) any {
-		o := b.ss.out
-		o.hold()
+		o := b.ss.Out
+		o.HoldPushes()
 		for _, name := range args[1:] {
-			if o.subscribe(kind, string(name)) {
-				b.s.hub.add(kind, string(name), o)
+			if o.Subscribe(kind, string(name)) {
+				b.s.Hub.add(kind, string(name), o)
 				if hearsEvents(kind, string(name)) {
 					b.s.opts.News.Begin(wire.Subscription{Events: b.s.wantedEvents()})
 				}
@@ -27,7 +27,7 @@ func subscribe(kind channelKind) handler {
 			b.subscription("subscribe", name, kind)
 		}
 		b.sendNow()
-		o.release()
+		o.ReleasePushes()
 		b.modeChanged()
 		return done{}
 	}
@@ -37,15 +37,15 @@ func subscribe(kind channelKind) handler {
 // kind if none is named.
 func unsubscribe(kind channelKind) handler {
 	return func(b *batch, args [][]byte) any {
-		o, names := b.ss.out, args[1:]
+		o, names := b.ss.Out, args[1:]
 		if len(names) == 0 {
-			for _, name := range o.subscriptions(kind) {
+			for _, name := range o.Subscriptions(kind) {
 				names = append(names, []byte(name))
 			}
 		}
 		for _, name := range names {
-			if o.unsubscribe(kind, string(name)) {
-				b.s.hub.remove(kind, string(name), o)
+			if o.Unsubscribe(kind, string(name)) {
+				b.s.Hub.remove(kind, string(name), o)
 			}
 			b.subscription("unsubscribe", name, kind)
 		}
@@ -76,13 +76,13 @@ func (b *batch) subscription(verb string, name []byte, kind channelKind) {
 
 // silence ends MONITOR and all subscriptions, without confirmations.
 func (s *Server) silence(o *outbox) {
-	if o.setMonitor(false) {
-		s.monitors.remove(o)
+	if o.SetMonitor(false) {
+		s.Monitors.remove(o)
 	}
 	for kind := range channelKinds {
-		for _, name := range o.subscriptions(kind) {
-			if o.unsubscribe(kind, name) {
-				s.hub.remove(kind, name, o)
+		for _, name := range o.Subscriptions(kind) {
+			if o.Unsubscribe(kind, name) {
+				s.Hub.remove(kind, name, o)
 			}
 		}
 	}
@@ -96,10 +96,10 @@ func (s *Server) silence(o *outbox) {
 func publish(op byte) func(*batch, [][]byte) func(*batch) {
 	return func(b *batch, args [][]byte) func(*batch) {
 		answers := b.s.opts.Cluster.Broadcast(appendParts([]byte{op}, args[1], args[2]))
-		n := b.s.hub.publish(kindOf(op), args[1], args[2])
+		n := b.s.Hub.publishLocally(kindOf(op), args[1], args[2])
 		return func(b *batch) {
 			others := answers()
-			if b.ss.view == ClusterView {
+			if b.ss.View == ClusterView {
 				others = nil
 			}
 			for _, answer := range others {

@@ -27,18 +27,18 @@ func scriptCommands() []*commandSpec {
 		scriptRow("eval_ro", eval, ""),
 		scriptRow("evalsha", evalSHA, partlyScripts),
 		scriptRow("evalsha_ro", evalSHA, ""),
-		{name: "script"},
-		{name: "script|load", exec: loadScript},
-		{name: "script|exists", exec: scriptsExist},
-		{name: "script|flush", exec: flushScripts},
-		{name: "script|kill", exec: func(b *batch, _ [][]byte) any { return b.killRunning(false) }, partly: partlyKill},
-		{name: "script|debug", refused: errNoDebugger},
-		{name: "script|help", exec: says(scriptHelp)},
+		{Name: "script"},
+		{Name: "script|load", Run: loadScript},
+		{Name: "script|exists", Run: scriptsExist},
+		{Name: "script|flush", Run: flushScripts},
+		{Name: "script|kill", Run: func(b *batch, _ [][]byte) any { return b.killRunning(false) }, Partly: partlyKill},
+		{Name: "script|debug", Refused: errNoDebugger},
+		{Name: "script|help", Run: says(scriptHelp)},
 	}
 }
 
 func eval(b *batch, args [][]byte) (*job, error) {
-	return evaluate(args, func(text string) (*lua.Script, error) { return b.s.scripts.compile(b.ctx, text) })
+	return evaluate(args, func(text string) (*lua.Script, error) { return b.s.scripts.compile(b.Context, text) })
 }
 
 func evalSHA(b *batch, args [][]byte) (*job, error) {
@@ -46,7 +46,7 @@ func evalSHA(b *batch, args [][]byte) (*job, error) {
 		return nil, errNoScript
 	}
 	return evaluate(args, func(sha string) (*lua.Script, error) {
-		if s := b.s.scripts.find(b.ctx, strings.ToLower(sha)); s != nil {
+		if s := b.s.scripts.find(b.Context, strings.ToLower(sha)); s != nil {
 			return s, nil
 		}
 		return nil, errNoScript
@@ -89,7 +89,7 @@ func scriptKeys(args [][]byte, notNumber error) (keys, rest [][]byte, err error)
 }
 
 func loadScript(b *batch, args [][]byte) any {
-	s, err := b.s.scripts.compile(b.ctx, string(args[2]))
+	s, err := b.s.scripts.compile(b.Context, string(args[2]))
 	if err != nil {
 		return scriptFault(err)
 	}
@@ -103,7 +103,7 @@ func scriptsExist(b *batch, args [][]byte) any {
 	found := make([]any, len(args)-2)
 	for i, name := range args[2:] {
 		found[i] = int64(0)
-		if b.s.scripts.find(b.ctx, strings.ToLower(string(name))) != nil {
+		if b.s.scripts.find(b.Context, strings.ToLower(string(name))) != nil {
 			found[i] = int64(1)
 		}
 	}

@@ -6,20 +6,20 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// countKeys counts the keys of a database that the client sees: on the cluster view, those that this
+// CountKeys counts the keys of a database that the client sees: on the cluster view, those that this
 // node leads.
-func (b *batch) countKeys(ctx context.Context, db uint8) (wire.KeyCount, error) {
-	mine := b.mine()
+func (b *batch) CountKeys(ctx context.Context, db uint8) (wire.KeyCount, error) {
+	mine := b.LedSlots()
 	if mine != nil && len(mine) == 0 {
 		return wire.KeyCount{}, nil
 	}
 	return b.s.opts.Backend.Count(ctx, db, mine...)
 }
 
-// keyspace counts the keys that the client sees in each database that has some, in order.
-func (b *batch) keyspace(ctx context.Context) (all []wire.DBCount, err error) {
-	main, err := b.countKeys(ctx, 0)
-	if err == nil && b.ss.view == PlainView && b.s.opts.Databases > 1 {
+// Keyspace counts the keys that the client sees in each database that has some, in order.
+func (b *batch) Keyspace(ctx context.Context) (all []wire.DBCount, err error) {
+	main, err := b.CountKeys(ctx, 0)
+	if err == nil && b.ss.View == PlainView && b.s.opts.Databases > 1 {
 		all, err = b.s.opts.Backend.CountOthers(ctx)
 	}
 	if err == nil && main.Live > 0 {
@@ -29,7 +29,7 @@ func (b *batch) keyspace(ctx context.Context) (all []wire.DBCount, err error) {
 }
 
 func dbSize(b *batch, _ [][]byte) any {
-	k, err := b.countKeys(b.ctx, b.ss.db)
+	k, err := b.CountKeys(b.Context, b.ss.DB)
 	if err != nil {
 		return err
 	}
@@ -57,8 +57,8 @@ func waitTimeout(arg []byte) error {
 // acknowledged.
 func (b *batch) copies() int64 {
 	_, _, w := b.s.opts.Cluster.Quorum()
-	if b.ss.w > 0 {
-		w = b.ss.w
+	if b.ss.W > 0 {
+		w = b.ss.W
 	}
 	return int64(min(w, b.s.opts.Cluster.Members()))
 }

@@ -10,9 +10,9 @@ import (
 func dquorum(b *batch, args [][]byte) any {
 	if len(args) == 1 {
 		n, r, w := b.s.opts.Cluster.Quorum()
-		return proto.Map{"R", cmp.Or(b.ss.r, r), "W", cmp.Or(b.ss.w, w), "N", n}
+		return proto.Map{"R", cmp.Or(b.ss.R, r), "W", cmp.Or(b.ss.W, w), "N", n}
 	}
-	r, w := b.ss.r, b.ss.w
+	r, w := b.ss.R, b.ss.W
 	for i := 1; i < len(args); i += 2 {
 		set, name := &r, "R"
 		switch {
@@ -25,12 +25,12 @@ func dquorum(b *batch, args [][]byte) any {
 		if i+1 == len(args) {
 			return errSyntax
 		}
-		n, err := b.s.world.ParseQuorum(name, args[i+1])
+		n, err := b.s.env.ParseQuorum(name, args[i+1])
 		if err != nil {
 			return err
 		}
 		*set = n
 	}
-	b.ss.r, b.ss.w = r, w
+	b.ss.R, b.ss.W = r, w
 	return proto.OK
 }

@@ -49,7 +49,7 @@ func clusterShards(_ *batch, t *SlotTable, _ [][]byte) any {
 			continue
 		}
 		var led []any
-		for _, r := range t.served(i) {
+		for _, r := range t.Served(i) {
 			led = append(led, int(r.Lo), int(r.Hi))
 		}
 		nodes := []any{t.Nodes[i].inShard("master")}
@@ -94,14 +94,14 @@ func (t *SlotTable) line(i int, now int64) string {
 		flags += ",noaddr"
 	}
 	s := fmt.Sprintf("%s %s@%d %s - 0 %d %d %s", n.ID, n.Addr(), n.PeerPort, flags, heard, n.Epoch, link)
-	for _, r := range t.served(i) {
+	for _, r := range t.Served(i) {
 		s += " " + r.String()
 	}
 	return s
 }
 
 func clusterInfo(b *batch, t *SlotTable, _ [][]byte) any {
-	size, epoch, state, short := 0, 0, "ok", t.short()
+	size, epoch, state, short := 0, 0, "ok", t.ShortSlots()
 	if short > 0 {
 		state = "fail"
 	}
@@ -137,7 +137,7 @@ func clusterCountKeysInSlot(b *batch, args [][]byte) any {
 	slot, err := parseSlot(args[2])
 	var k wire.KeyCount
 	if err == nil {
-		k, err = b.s.opts.Backend.Count(b.ctx, 0, ring.Range{Lo: slot, Hi: slot})
+		k, err = b.s.opts.Backend.Count(b.Context, 0, ring.Range{Lo: slot, Hi: slot})
 	}
 	if err != nil {
 		return err
@@ -159,7 +159,7 @@ func clusterGetKeysInSlot(b *batch, args [][]byte) any {
 	}
 	var keys [][]byte
 	for at, done := (Position{Slot: uint16(n)}), most == 0; !done && int64(len(keys)) < most; {
-		page, err := b.s.opts.Backend.ScanPage(b.ctx, 0, at, uint16(n), int(min(most-int64(len(keys)), keysPage)))
+		page, err := b.s.opts.Backend.ScanPage(b.Context, 0, at, uint16(n), int(min(most-int64(len(keys)), keysPage)))
 		if err != nil {
 			return err
 		}
@@ -177,7 +177,7 @@ func clusterLinks(b *batch, t *SlotTable, _ [][]byte) any {
 	for i, n := range t.Nodes {
 		if n.Up && i != t.Self {
 			links = append(links, proto.Map{
-				"direction", "to", "node", n.ID, "create-time", b.s.started.UnixMilli(), "events", "rw", "send-buffer-allocated", 0, "send-buffer-used", 0,
+				"direction", "to", "node", n.ID, "create-time", b.s.Started.UnixMilli(), "events", "rw", "send-buffer-allocated", 0, "send-buffer-used", 0,
 			})
 		}
 	}
@@ -189,7 +189,7 @@ func errUnknownNode(id []byte) fault { return fault("ERR Unknown node " + quote(
 // clusterFailureReports answers how many members report that a node is down. It only counts
 // this node: 1 or 0.
 func clusterFailureReports(_ *batch, t *SlotTable, args [][]byte) any {
-	at := t.find(args[2])
+	at := t.FindNode(args[2])
 	if at < 0 {
 		return errUnknownNode(args[2])
 	}
@@ -199,7 +199,7 @@ func clusterFailureReports(_ *batch, t *SlotTable, args [][]byte) any {
 // clusterReplicas answers the replicas of a node: none, because every member leads slots of
 // its own, and none is only a replica.
 func clusterReplicas(_ *batch, t *SlotTable, args [][]byte) any {
-	if t.find(args[2]) < 0 {
+	if t.FindNode(args[2]) < 0 {
 		return errUnknownNode(args[2])
 	}
 	return []any{}

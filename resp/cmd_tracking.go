@@ -13,10 +13,10 @@ import (
 
 // tracking is what a client has asked for with CLIENT TRACKING. It never changes.
 type tracking struct {
-	bcast, optin, optout, noloop bool
+	Broadcast, OptIn, OptOut, NoLoop bool
 
-	redirect int64    // the client that gets the messages; 0: this one
-	prefixes []string // with bcast, in order
+	Redirect int64    // the client that gets the messages; 0: this one
+	Prefixes []string // with bcast, in order
 }
 
 // clientTracking is CLIENT TRACKING. It checks the options in Redis's order.
@@ -29,35 +29,35 @@ func clientTracking(b *batch, args [][]byte) any {
 	switch {
 	case is(args[2], "OFF"):
 		b.s.trackNoMore(b.ss.client)
-		b.ss.tracks, b.ss.caching = false, false
-		b.special = b.isSpecial()
+		b.ss.Tracking, b.ss.CachingNext = false, false
+		b.hooked = b.needsHooks()
 		return proto.OK
 	case !is(args[2], "ON"):
 		return errSyntax
 	}
 	old := b.ss.client.tracking()
-	if err := t.check(old, prefixes); err != nil {
+	if err := t.Check(old, prefixes); err != nil {
 		return err
 	}
 	if !b.s.opts.Cluster.Upgraded(command.VersionLists) {
 		return errTrackingNodes
 	}
-	if t.bcast {
+	if t.Broadcast {
 		if len(prefixes) == 0 {
 			prefixes = append(prefixes, nil)
 		}
 		for _, p := range prefixes {
-			t.prefixes = append(t.prefixes, string(p))
+			t.Prefixes = append(t.Prefixes, string(p))
 		}
 		if old != nil {
-			t.prefixes = append(t.prefixes, old.prefixes...)
+			t.Prefixes = append(t.Prefixes, old.Prefixes...)
 		}
-		slices.Sort(t.prefixes)
-		t.prefixes = slices.Compact(t.prefixes)
+		slices.Sort(t.Prefixes)
+		t.Prefixes = slices.Compact(t.Prefixes)
 	}
 	b.s.track(b.ss.client, &t)
-	b.ss.tracks = true
-	b.special = b.isSpecial()
+	b.ss.Tracking = true
+	b.hooked = b.needsHooks()
 	return proto.OK
 }
 
@@ -67,23 +67,23 @@ func (t *tracking) parse(s *Server, args [][]byte) (prefixes [][]byte, err error
 		switch {
 		case is(args[i], "REDIRECT") && more:
 			i++
-			if t.redirect != 0 {
+			if t.Redirect != 0 {
 				return nil, errRedirects
 			}
-			if t.redirect, err = parseInt(args[i]); err != nil {
+			if t.Redirect, err = parseInt(args[i]); err != nil {
 				return nil, err
 			}
-			if s.clients.get(t.redirect) == nil {
+			if s.Clients.Get(t.Redirect) == nil {
 				return nil, errRedirectTo
 			}
 		case is(args[i], "BCAST"):
-			t.bcast = true
+			t.Broadcast = true
 		case is(args[i], "OPTIN"):
-			t.optin = true
+			t.OptIn = true
 		case is(args[i], "OPTOUT"):
-			t.optout = true
+			t.OptOut = true
 		case is(args[i], "NOLOOP"):
-			t.noloop = true
+			t.NoLoop = true
 		case is(args[i], "PREFIX") && more:
 			i++
 			prefixes = append(prefixes, args[i])
@@ -94,24 +94,24 @@ func (t *tracking) parse(s *Server, args [][]byte) (prefixes [][]byte, err error
 	return prefixes, nil
 }
 
-// check returns an error if some options do not go together, or not with those that the client had before; old is nil
+// Check returns an error if some options do not go together, or not with those that the client had before; old is nil
 // if it had none.
-func (t *tracking) check(old *tracking, prefixes [][]byte) error {
+func (t *tracking) Check(old *tracking, prefixes [][]byte) error {
 	switch {
-	case !t.bcast && len(prefixes) > 0:
+	case !t.Broadcast && len(prefixes) > 0:
 		return errPrefixAlone
-	case old != nil && old.bcast != t.bcast:
+	case old != nil && old.Broadcast != t.Broadcast:
 		return errSwitchBcast
-	case t.bcast && (t.optin || t.optout):
+	case t.Broadcast && (t.OptIn || t.OptOut):
 		return errBcastAndOpt
-	case t.optin && t.optout:
+	case t.OptIn && t.OptOut:
 		return errInAndOut
-	case old != nil && (t.optin && old.optout || t.optout && old.optin):
+	case old != nil && (t.OptIn && old.OptOut || t.OptOut && old.OptIn):
 		return errSwitchOpt
 	}
 	for i, p := range prefixes {
 		if old != nil {
-			for _, q := range old.prefixes {
+			for _, q := range old.Prefixes {
 				if overlap(p, []byte(q)) {
 					return errOverlap(p, "an existing", []byte(q))
 				}
@@ -139,17 +139,17 @@ func clientCaching(b *batch, args [][]byte) any {
 	case t == nil:
 		return errCaching
 	case is(args[2], "YES"):
-		if !t.optin {
+		if !t.OptIn {
 			return errCachingYes
 		}
 	case is(args[2], "NO"):
-		if !t.optout {
+		if !t.OptOut {
 			return errCachingNo
 		}
 	default:
 		return errSyntax
 	}
-	b.ss.caching = true
+	b.ss.CachingNext = true
 	return proto.OK
 }
 
@@ -164,20 +164,20 @@ func clientTrackingInfo(b *batch, _ [][]byte) any {
 		is   bool
 		name string
 	}{
-		{t.bcast, "bcast"},
-		{t.optin, "optin"}, {t.optin && b.ss.caching, "caching-yes"},
-		{t.optout, "optout"}, {t.optout && b.ss.caching, "caching-no"},
-		{t.noloop, "noloop"},
+		{t.Broadcast, "bcast"},
+		{t.OptIn, "optin"}, {t.OptIn && b.ss.CachingNext, "caching-yes"},
+		{t.OptOut, "optout"}, {t.OptOut && b.ss.CachingNext, "caching-no"},
+		{t.NoLoop, "noloop"},
 		{broken, "broken_redirect"},
 	} {
 		if f.is {
 			flags = append(flags, f.name)
 		}
 	}
-	for _, p := range t.prefixes {
+	for _, p := range t.Prefixes {
 		prefixes = append(prefixes, p)
 	}
-	return proto.Map{"flags", flags, "redirect", t.redirect, "prefixes", prefixes}
+	return proto.Map{"flags", flags, "redirect", t.Redirect, "prefixes", prefixes}
 }
 
 func clientGetRedir(b *batch, _ [][]byte) any { return b.ss.client.redirect() }
@@ -185,7 +185,7 @@ func clientGetRedir(b *batch, _ [][]byte) any { return b.ss.client.redirect() }
 // redirect returns which client gets the messages of this one, as Redis shows it: 0 for itself, -1 if there are none.
 func (c *client) redirect() int64 {
 	if t := c.tracking(); t != nil {
-		return t.redirect
+		return t.Redirect
 	}
 	return -1
 }

@@ -57,7 +57,7 @@ type Caller struct {
 
 // Value returns the value of a key as a plain read sees it, or an error if there is none.
 func (c *Caller) Value(key []byte) ([]byte, error) {
-	v, err := c.b.ask([][]byte{[]byte("get"), key})
+	v, err := c.b.Ask([][]byte{[]byte("get"), key})
 	if err == nil && v[0].IsNull() {
 		err = command.ErrNoKey
 	}
@@ -69,14 +69,14 @@ func (c *Caller) Value(key []byte) ([]byte, error) {
 
 // Keyspace counts the keys that the client sees in each database that has some, in order. On the
 // cluster view these are those that the node leads.
-func (c *Caller) Keyspace(ctx context.Context) ([]wire.DBCount, error) { return c.b.keyspace(ctx) }
+func (c *Caller) Keyspace(ctx context.Context) ([]wire.DBCount, error) { return c.b.Keyspace(ctx) }
 
 // rowsOf makes rows of commands of other packages.
 func rowsOf(commands []Command) (rows []*commandSpec) {
 	for _, c := range commands {
-		rows = append(rows, &commandSpec{name: c.Name, refused: c.Refused, partly: c.Partly, exec: func(b *batch, args [][]byte) any {
+		rows = append(rows, &commandSpec{Name: c.Name, Refused: c.Refused, Partly: c.Partly, Run: func(b *batch, args [][]byte) any {
 			return c.Run(&Caller{
-				Context: b.ctx, Server: b.s, ID: b.ss.id, Addr: b.ss.addr, Local: b.ss.local, View: b.ss.view, Proto: b.proto, DB: b.ss.db, b: b,
+				Context: b.Context, Server: b.s, ID: b.ss.ID, Addr: b.ss.Addr, Local: b.ss.LocalAddr, View: b.ss.View, Proto: b.Proto, DB: b.ss.DB, b: b,
 			}, args)
 		}})
 	}
@@ -100,11 +100,11 @@ func (b *batch) value(v any) {
 			b.value(element)
 		}
 	case HangUp:
-		b.ss.closed = true
+		b.ss.Closed = true
 	case HangUpLast:
-		b.ss.closed, b.ss.stays = true, true
+		b.ss.Closed, b.ss.closeLast = true, true
 	default:
-		b.buf = proto.AppendValue(b.buf, v, b.proto)
+		b.buf = proto.AppendValue(b.buf, v, b.Proto)
 	}
 }
 

@@ -31,8 +31,8 @@ func TestRepliesOfOtherPackages(t *testing.T) {
 		}}).nodes[0]
 		for protocol, want := range map[int]string{proto.RESP2: c.old, proto.RESP3: c.newer} {
 			ss := n.client()
-			ss.proto = protocol
-			if got := string(n.do(ss, words("LOLWUT"))); got != want || ss.closed != (want == "") {
+			ss.Protocol = protocol
+			if got := string(n.do(ss, words("LOLWUT"))); got != want || ss.Closed != (want == "") {
 				t.Errorf("%#v in RESP%d: %q, want %q", c.value, protocol, got, want)
 			}
 		}

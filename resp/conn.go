@@ -51,24 +51,24 @@ func (c *conn) run() {
 func (c *conn) fill() error {
 	for {
 		limit := maxBatch
-		if !c.session.authed {
+		if !c.session.Authenticated {
 			limit = 1
 		}
-		c.batch, c.broken = c.framer.Next(limit, !c.session.authed)
+		c.batch, c.broken = c.framer.Next(limit, !c.session.Authenticated)
 		if len(c.batch) > 0 || c.broken != nil {
 			return nil
 		}
-		c.session.unread.Store(uint64(c.framer.Buffered())<<32 | uint64(uint32(c.framer.Free())))
+		c.session.Input.Store(uint64(c.framer.Buffered())<<32 | uint64(uint32(c.framer.Free())))
 		c.setIdleDeadline()
 		n, err := c.Conn.Read(c.framer.Space())
 		c.framer.Wrote(n)
-		c.s.stats.in.Add(int64(n))
-		c.s.stats.reads.Add(1)
+		c.s.stats.BytesIn.Add(int64(n))
+		c.s.stats.Reads.Add(1)
 		switch _, draining := c.draining(); {
 		case n > 0 || draining && arrived(c.Conn):
 		case draining:
 			return io.EOF
-		case errors.Is(err, os.ErrDeadlineExceeded) && c.session.out.readsOn(c.s.settings().Idle):
+		case errors.Is(err, os.ErrDeadlineExceeded) && c.session.Out.ReadWithin(c.s.Settings().Idle):
 		case err != nil:
 			return err
 		}
@@ -90,17 +90,17 @@ func (c *conn) serve() bool {
 
 // carryOut carries out the batch, or as much of it as need not wait, and reports whether the connection goes on.
 func (c *conn) carryOut() bool {
-	c.session.turn.Add(1)
-	defer c.session.turn.Add(1)
-	b := c.s.take(c.ctx, c.session)
-	c.session.active.Store(b.now)
-	b.out = c.session.out
+	c.session.Epoch.Add(1)
+	defer c.session.Epoch.Add(1)
+	b := c.s.getBatch(c.ctx, c.session)
+	c.session.LastActive.Store(b.Now)
+	b.out = c.session.Out
 	if w := c.session.waiting; w != nil {
 		b.endWait(w)
 	}
 	ran := b.run(c.batch)
 	waits := c.session.waiting != nil
-	if c.broken != nil && !c.session.closed && !waits {
+	if c.broken != nil && !c.session.Closed && !waits {
 		b.buf = proto.AppendError(b.buf, c.broken.Error())
 	}
 	c.s.stats.add(b, ran)
@@ -108,22 +108,22 @@ func (c *conn) carryOut() bool {
 	if last {
 		cork(c.Conn)
 	}
-	if c.session.client.cache.used {
+	if c.session.client.Cache.used {
 		b.sendCached()
 	} else {
 		b.sendNow()
 	}
 	c.batch = c.batch[ran:]
-	c.s.give(b)
-	return (c.broken == nil || waits) && !c.session.closed && !last
+	c.s.putBatch(b)
+	return (c.broken == nil || waits) && !c.session.Closed && !last
 }
 
 // setIdleDeadline sets the deadline of the next read: the client may be silent for as long as
 // the parameter timeout says.
 func (c *conn) setIdleDeadline() {
 	defer c.hurry()
-	idle := c.s.settings().Idle
-	if c.session.subscribed || c.session.monitor { // it only listens, and need not send anything
+	idle := c.s.Settings().Idle
+	if c.session.Subscribed || c.session.Monitor { // it only listens, and need not send anything
 		idle = 0
 	}
 	if idle == 0 && !c.bounded {
@@ -139,17 +139,17 @@ func (c *conn) setIdleDeadline() {
 // Close writes what is still queued, closes the connection, and removes it from the
 // server's lists of clients, monitors and subscribers.
 func (c *conn) Close() error {
-	o := c.session.out
-	o.finish()
+	o := c.session.Out
+	o.Drain()
 	var err error
-	if c.session.stays {
-		c.s.staying.add(c.Conn)
+	if c.session.closeLast {
+		c.s.lastSockets.add(c.Conn)
 	} else {
 		c.linger()
 		err = c.Conn.Close()
 	}
 	o.writer.Wait()
-	c.s.clients.remove(c.session.client)
+	c.s.Clients.Remove(c.session.client)
 	c.s.silence(o)
 	c.s.trackNoMore(c.session.client)
 	return err

@@ -71,7 +71,7 @@ func (f cursorFormat) decode(cursor uint64) (slot uint16, hash uint64, ok bool) 
 
 // cursorFormats returns the formats that a client's cursor may have. New cursors get the first one.
 func (b *batch) cursorFormats() []cursorFormat {
-	if b.s.world.ShortCursors() {
+	if b.s.env.ShortCursors() {
 		return []cursorFormat{shortCursor, longCursor}
 	}
 	return []cursorFormat{longCursor}
@@ -94,7 +94,7 @@ func (b *batch) seek(cursor uint64) (at Position, ok bool, err error) {
 		if hash == 0 {
 			break
 		}
-		after, err := b.s.opts.Backend.Seek(b.ctx, b.ss.db, slot, func(after []byte) bool { return f.hash(after) == hash })
+		after, err := b.s.opts.Backend.Seek(b.Context, b.ss.DB, slot, func(after []byte) bool { return f.hash(after) == hash })
 		if after != nil || err != nil {
 			return Position{Slot: slot, After: after}, true, err
 		}

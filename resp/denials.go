@@ -26,8 +26,8 @@ type Denial struct {
 	ClientInfo string // of the last failure, as CLIENT INFO shows it
 }
 
-// add logs a failure, and drops the oldest entries beyond most.
-func (d *Denials) add(e Denial, most int64) {
+// Add logs a failure, and drops the oldest entries beyond most.
+func (d *Denials) Add(e Denial, most int64) {
 	e.Count = 1
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -39,7 +39,7 @@ func (d *Denials) add(e Denial, most int64) {
 		}
 	}
 	d.mu.entries = append(d.mu.entries, e)
-	d.cut(most)
+	d.trim(most)
 }
 
 // authenticate checks the user and the password that a client gives in a command, and logs
@@ -48,9 +48,9 @@ func (b *batch) authenticate(command [][]byte, user string, password []byte) boo
 	if b.s.authenticate(user, password) {
 		return true
 	}
-	b.s.Denials.add(Denial{
-		Word: string(command[0]), User: user[:min(len(user), deniedName)], At: b.now,
+	b.s.Denials.Add(Denial{
+		Word: string(command[0]), User: user[:min(len(user), deniedName)], At: b.Now,
 		ClientInfo: strings.TrimSuffix(b.describe(b.ss.client), "\n"),
-	}, b.s.settings().DeniedMost)
+	}, b.s.Settings().DeniedMost)
 	return false
 }

@@ -31,11 +31,11 @@ func (b *batch) runExternally(c *command.Command, words command.Request) (result
 }
 
 func (x *external) Ask(reads []command.Request) ([]command.Reply, error) {
-	return x.b.work.Look(x.b.ctx, reads)
+	return x.b.work.Look(x.b.Context, reads)
 }
 
 func (x *external) Open(reads []command.Request) ([]command.Chunked, error) {
-	replies, err := x.b.work.Open(x.b.ctx, reads)
+	replies, err := x.b.work.Open(x.b.Context, reads)
 	for _, r := range replies {
 		x.open = append(x.open, r)
 	}

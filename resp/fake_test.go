@@ -417,10 +417,10 @@ func (n *fakeNode) do(ss *Session, commands ...[][]byte) []byte {
 	for i := range reqs {
 		reqs[i].Args = commands[i]
 	}
-	b := n.server.take(context.Background(), ss)
+	b := n.server.getBatch(context.Background(), ss)
 	b.run(reqs)
 	out := bytes.Clone(b.buf)
-	n.server.give(b)
+	n.server.putBatch(b)
 	return out
 }
 

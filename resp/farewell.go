@@ -35,7 +35,7 @@ const (
 // drain makes the connection end after the next reply, or soon if no command comes.
 func (c *conn) drain(now time.Time) {
 	wait := lastLook
-	if c.s.opts.Now().UnixMilli()-c.session.active.Load() < busyFor.Milliseconds() {
+	if c.s.opts.Now().UnixMilli()-c.session.LastActive.Load() < busyFor.Milliseconds() {
 		wait = busyFor
 	}
 	c.until.Store(now.Add(wait).UnixNano())
@@ -69,8 +69,8 @@ func (c *conn) draining() (until time.Time, ok bool) {
 // goes on, since a client that introduces itself will send another command.
 func (c *conn) last(b *batch) bool {
 	_, draining := c.draining()
-	greeting := b.last != nil && b.last.info.Group == "connection" && b.last.name != "ping"
-	return draining && !greeting && !c.session.subscribed && !c.session.monitor && c.silent()
+	greeting := b.Command != nil && b.Command.Info.Group == "connection" && b.Command.Name != "ping"
+	return draining && !greeting && !c.session.Subscribed && !c.session.Monitor && c.silent()
 }
 
 // linger lets the client read its last replies if the server ends the connection while the client may still be
@@ -78,7 +78,7 @@ func (c *conn) last(b *batch) bool {
 func (c *conn) linger() {
 	stopping := func() bool { _, draining := c.draining(); return draining }
 	most := discardBytesUnauth
-	if c.session.authed {
+	if c.session.Authenticated {
 		most = discardBytes
 	}
 	if c.broken != nil || stopping() {
@@ -131,10 +131,10 @@ func (s *staying) add(socket net.Conn) {
 
 // Ended closes the connections that [HangUpLast] has left open. Call it when the node has let go of its directory and its ports.
 func (s *Server) Ended() {
-	s.staying.mu.Lock()
-	sockets := s.staying.sockets
-	s.staying.sockets, s.staying.ended = nil, true
-	s.staying.mu.Unlock()
+	s.lastSockets.mu.Lock()
+	sockets := s.lastSockets.sockets
+	s.lastSockets.sockets, s.lastSockets.ended = nil, true
+	s.lastSockets.mu.Unlock()
 	for _, socket := range sockets {
 		socket.Close()
 	}

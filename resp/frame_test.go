@@ -153,7 +153,7 @@ var configured = sync.OnceValue(func() *Server {
 func received(t interface{ Fatalf(string, ...any) }, data []byte, next func(int) int, unauth bool) (reqs []proto.Request, err error) {
 	c := &conn{
 		Conn: &chunked{data: data, next: next}, s: configured(), framer: proto.NewFramer(testMaxValue),
-		session: &Session{client: &client{}, authed: !unauth},
+		session: &Session{client: &client{}, Authenticated: !unauth},
 	}
 	for err == nil && c.fill() == nil {
 		if unauth && len(c.batch) > 1 {

@@ -88,7 +88,7 @@ func (s *Server) functions() *libraries {
 		if lib == nil || lib.Text != it.Text {
 			var err error
 			if lib, err = s.load(it.Text); err != nil {
-				s.log.Error("a function library cannot be loaded", "name", it.Name, "err", err)
+				s.Log.Error("a function library cannot be loaded", "name", it.Name, "err", err)
 				continue
 			}
 		}
@@ -113,8 +113,8 @@ func (b *batch) changeFunctions(with func(*libraries) ([]scriptstore.Item, error
 		return errFunctionNodes
 	}
 	b.quorums()
-	return b.work.Whole(b.ctx, coordinator.Terms{}, func() error {
-		if _, err := b.ask([][]byte{[]byte("exists"), []byte(functionsTurn)}); err != nil {
+	return b.work.Whole(b.Context, coordinator.Terms{}, func() error {
+		if _, err := b.Ask([][]byte{[]byte("exists"), []byte(functionsTurn)}); err != nil {
 			return err
 		}
 		items, err := with(b.s.functions())

@@ -49,8 +49,8 @@ func (h *hub) remove(kind channelKind, name string, o *outbox) {
 	}
 }
 
-// sizes returns how many names of each kind have subscribers.
-func (h *hub) sizes() (n [channelKinds]int) {
+// Sizes returns how many names of each kind have subscribers.
+func (h *hub) Sizes() (n [channelKinds]int) {
 	h.mu.RLock()
 	defer h.mu.RUnlock()
 	for kind := range n {
@@ -85,9 +85,9 @@ func (h *hub) find(kind channelKind, channel []byte) (all []found) {
 	return all
 }
 
-// publish delivers a message to this node's subscribers, and returns for how many
+// publishLocally delivers a message to this node's subscribers, and returns for how many
 // subscriptions. It never waits for a subscriber.
-func (h *hub) publish(kind channelKind, channel, message []byte) (n int64) {
+func (h *hub) publishLocally(kind channelKind, channel, message []byte) (n int64) {
 	return h.publishTo(func(*outbox) bool { return true }, kind, channel, message)
 }
 
@@ -104,7 +104,7 @@ func (h *hub) publishTo(to func(*outbox) bool, kind channelKind, channel, messag
 			p.parts = [][]byte{[]byte("pmessage"), []byte(f.name), channel, message}
 		}
 		for _, o := range f.out {
-			if to(o) && o.deliver(&p, f.kind, f.name) {
+			if to(o) && o.Deliver(&p, f.kind, f.name) {
 				n++
 			}
 		}

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp/track"
+	trk "github.com/dynaring/dynaring/resp/tracking"
 )
 
 // This file tells clients that cache keys what they have to forget. Package changefeed announces each change once, and says why no
@@ -44,7 +44,7 @@ func (s *Server) Learn(n *wire.ChangeBatch) {
 	}
 	for _, heard := range s.tracked.Prefixes(has) {
 		for _, id := range heard.Clients {
-			if c := s.clients.get(id); c != nil {
+			if c := s.Clients.Get(id); c != nil {
 				s.broadcast(c, heard.Prefix, n.Changes)
 			}
 		}
@@ -59,29 +59,29 @@ func (s *Server) invalidateAll(who wire.Audience, by uint64) {
 	if s.tracking.Load() == 0 {
 		return
 	}
-	for _, c := range s.clients.all() {
+	for _, c := range s.Clients.All() {
 		t := c.tracking()
-		if t != nil && (t.bcast && who&wire.Listeners != 0 || !t.bcast && who&wire.Readers != 0) {
+		if t != nil && (t.Broadcast && who&wire.Listeners != 0 || !t.Broadcast && who&wire.Readers != 0) {
 			s.invalidate(c, invalidation{}, by, nil)
 		}
 	}
 }
 
 // evicted has clients forget the keys that the table has given up.
-func (s *Server) evicted(all []track.Dropped) {
+func (s *Server) evicted(all []trk.Dropped) {
 	for _, gone := range all {
 		s.invalidateKey(gone.Key, gone.Readers, 0)
 	}
 }
 
 // invalidateKey has clients forget a key that they may have read. by is the client that has changed it.
-func (s *Server) invalidateKey(key string, readers []track.Reader, by uint64) {
+func (s *Server) invalidateKey(key string, readers []trk.Reader, by uint64) {
 	for _, r := range readers {
-		c := s.clients.get(r.Client)
+		c := s.Clients.Get(r.Client)
 		if c == nil {
 			continue
 		}
-		if t := c.tracking(); t != nil && !t.bcast && s.invalidate(c, invalidation{keys: []string{key}}, by, &r) {
+		if t := c.tracking(); t != nil && !t.Broadcast && s.invalidate(c, invalidation{keys: []string{key}}, by, &r) {
 			s.tracked.Add([]byte(key), r, 0) // the read may come after the write, so the next change has to be told
 		}
 	}
@@ -110,22 +110,22 @@ func (s *Server) broadcast(c *client, prefix string, changes []wire.Change) {
 
 // invalidate has a client forget what the client by has changed. read is its entry in the table, if there is one. The result says that
 // NOLOOP has left out a key which the client is reading.
-func (s *Server) invalidate(c *client, m invalidation, by uint64, read *track.Reader) (skipped bool) {
-	h, now := &c.cache, false
+func (s *Server) invalidate(c *client, m invalidation, by uint64, read *trk.Reader) (skipped bool) {
+	h, now := &c.Cache, false
 	h.mu.Lock()
-	t, own, batch := h.tracking, by == s.by(c), &h.present
+	t, own, batch := h.mode, by == s.by(c), &h.current
 	reading, isReading := batch.reading(m)
 	switch {
 	case t == nil:
-	case own && t.noloop && m.keys != nil:
+	case own && t.NoLoop && m.keys != nil:
 		if skipped = isReading; skipped {
 			batch.skipped.add(reading)
 		}
 	case own, batch.quiet, isReading && read != nil && read.Since == h.batch.Load() && !batch.replied: // it cannot have cached the key yet
-		batch.behind.add(m)
+		batch.deferred.add(m)
 	default:
 		if now = true; isReading {
-			batch.behind.add(reading)
+			batch.deferred.add(reading)
 		}
 	}
 	h.mu.Unlock()
@@ -183,14 +183,14 @@ func (q *invalidations) add(m invalidation) {
 // send sends a message to the client, or to the one that is to get its messages.
 func (s *Server) send(c *client, t *tracking, m invalidation) {
 	to := c
-	if t.redirect != 0 {
-		if to = s.clients.get(t.redirect); to == nil {
-			c.cache.mu.Lock()
-			c.cache.broken = true
-			c.cache.mu.Unlock()
-			c.out.sayBroken(t.redirect)
+	if t.Redirect != 0 {
+		if to = s.Clients.Get(t.Redirect); to == nil {
+			c.Cache.mu.Lock()
+			c.Cache.broken = true
+			c.Cache.mu.Unlock()
+			c.Out.sayBroken(t.Redirect)
 			return
 		}
 	}
-	to.out.sayForget(m.keys, t.redirect != 0)
+	to.Out.sayForget(m.keys, t.Redirect != 0)
 }

@@ -42,8 +42,8 @@ type LatencyEvent struct {
 
 type LatencySample struct{ At, Millis int64 } // At: Unix seconds
 
-// add adds a sample: an event that ended now and took d.
-func (l *LatencyEvents) add(name string, now time.Time, d time.Duration) {
+// Add adds a sample: an event that ended now and took d.
+func (l *LatencyEvents) Add(name string, now time.Time, d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e := l.mu.byName[name]

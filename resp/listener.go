@@ -72,12 +72,12 @@ func (l *listener) accept() (*conn, error) {
 		case errors.Is(err, net.ErrClosed):
 			return nil, err
 		default:
-			l.s.log.Warn("accepting a client failed", "err", err)
+			l.s.Log.Warn("accepting a client failed", "err", err)
 			time.Sleep(acceptPause)
 			continue
 		}
 		if no := l.refusal(c); no != "" {
-			l.s.stats.rejected.Add(1)
+			l.s.stats.Rejected.Add(1)
 			c.SetWriteDeadline(time.Now().Add(refusalTime))
 			c.Write(proto.AppendError(nil, string(no)))
 			c.Close()
@@ -92,9 +92,9 @@ func (l *listener) accept() (*conn, error) {
 
 // refusal says why a client may not stay, or "".
 func (l *listener) refusal(c net.Conn) fault {
-	set := l.s.settings()
+	set := l.s.Settings()
 	switch {
-	case l.s.stats.clients.Load() >= min(set.MaxClients, int64(l.s.opts.MostClients)):
+	case l.s.stats.Clients.Load() >= min(set.MaxClients, int64(l.s.opts.MostClients)):
 		return errMaxClients
 	case set.Password == "" && !set.Unprotected && !loopback(c.RemoteAddr()):
 		return protectedMode
@@ -111,24 +111,24 @@ func loopback(a net.Addr) bool {
 
 // admit makes the conn of an accepted client; nil if the listener has been closed meanwhile.
 func (l *listener) admit(socket net.Conn) *conn {
-	c := &conn{Conn: socket, s: l.s, ctx: l.work, framer: proto.NewFramer(l.s.settings().MaxValue)}
+	c := &conn{Conn: socket, s: l.s, ctx: l.work, framer: proto.NewFramer(l.s.Settings().MaxValue)}
 	c.session = l.s.newSession(socket.RemoteAddr().String(), socket.LocalAddr().String())
-	c.session.client.sock, c.session.out.direct, c.session.view, c.session.client.view = socket, newSender(socket), l.view, l.view
+	c.session.client.Socket, c.session.Out.direct, c.session.View, c.session.client.View = socket, newSender(socket), l.view, l.view
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.closed {
 		return nil
 	}
-	l.s.stats.connections.Add(1)
-	l.s.stats.clients.Add(1)
+	l.s.stats.Connections.Add(1)
+	l.s.stats.Clients.Add(1)
 	l.mu.conns[c] = struct{}{}
-	l.s.clients.add(c.session.client)
+	l.s.Clients.Add(c.session.client)
 	return c
 }
 
 // left is called when a client's connection has ended.
 func (l *listener) left(c *conn) {
-	l.s.stats.clients.Add(-1)
+	l.s.stats.Clients.Add(-1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.mu.conns, c)
@@ -164,7 +164,7 @@ func (l *listener) shut(limit time.Duration) {
 	l.mu.Lock()
 	l.mu.shutting = true
 	l.mu.Unlock()
-	l.s.pause.end()
+	l.s.Pause.End()
 	// Do not close the listener yet: that would reset clients that have connected but are
 	// not accepted. When the deadline has passed, Accept fails, and accept closes it.
 	if d, ok := l.Listener.(interface{ SetDeadline(time.Time) error }); !ok || d.SetDeadline(time.Now().Add(lastCall)) != nil {

@@ -15,8 +15,8 @@ type meter struct {
 	latency          atomic.Pointer[Histogram]
 }
 
-// reset sets all counts to 0.
-func (m *meter) reset() {
+// Reset sets all counts to 0.
+func (m *meter) Reset() {
 	m.calls.Store(0)
 	m.nanos.Store(0)
 	m.rejected.Store(0)
@@ -118,8 +118,8 @@ const (
 	maxErrorCode  = 64  // bytes of a code that are looked at
 )
 
-// add counts an error reply, which begins with "-CODE".
-func (e *errorCodes) add(reply []byte) {
+// Add counts an error reply, which begins with "-CODE".
+func (e *errorCodes) Add(reply []byte) {
 	n := 1
 	for n < len(reply) && n <= maxErrorCode && reply[n] != ' ' && reply[n] != '\r' {
 		n++
@@ -129,12 +129,12 @@ func (e *errorCodes) add(reply []byte) {
 	c := e.mu.counts[string(code)]
 	e.mu.RUnlock()
 	if c == nil {
-		c = e.begin(string(code))
+		c = e.newCounter(string(code))
 	}
 	c.Add(1)
 }
 
-func (e *errorCodes) begin(code string) *atomic.Int64 {
+func (e *errorCodes) newCounter(code string) *atomic.Int64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.mu.counts == nil {
@@ -151,14 +151,14 @@ func (e *errorCodes) begin(code string) *atomic.Int64 {
 	return c
 }
 
-func (e *errorCodes) reset() {
+func (e *errorCodes) Reset() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.mu.counts = nil
 }
 
-// all returns the counts, by code.
-func (e *errorCodes) all() map[string]int64 {
+// Counts returns the counts, by code.
+func (e *errorCodes) Counts() map[string]int64 {
 	e.mu.RLock()
 	defer e.mu.RUnlock()
 	all := make(map[string]int64, len(e.mu.counts))

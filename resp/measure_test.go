@@ -57,7 +57,7 @@ func slowNode(t *testing.T, takes time.Duration) (*fakeNode, *Session) {
 		return nil
 	}
 	ss := n.client()
-	ss.name = "joe"
+	ss.Name = "joe"
 	return n, ss
 }
 
@@ -164,9 +164,9 @@ func TestOpsPerSecond(t *testing.T) {
 	n := newFake(t, 1, Options{}).nodes[0]
 	s, ss := n.server, n.client()
 	for range 40 { // 4 s of 100 commands a second
-		b := s.take(context.Background(), ss)
+		b := s.getBatch(context.Background(), ss)
 		s.stats.add(b, 10)
-		s.give(b)
+		s.putBatch(b)
 		n.sleep(100 * time.Millisecond)
 	}
 	rate := func() float64 { return s.Stats().CommandsPerSecond }

@@ -27,7 +27,7 @@ type merging struct {
 // beginMerge begins the reply to a command of n keys.
 func (b *batch) beginMerge(r *commandSpec, n int) merging {
 	m := merging{partialReply: b.beginPartial(), row: r}
-	if r.on.Merge == command.MergeList {
+	if r.OnKeys.Merge == command.MergeList {
 		b.buf = proto.AppendArray(b.buf, n)
 	}
 	return m
@@ -55,7 +55,7 @@ func (m *merging) addFirst(calls []command.Call) error {
 	if err := c.Failed(); err != nil {
 		return err
 	}
-	switch m.row.on.Merge {
+	switch m.row.OnKeys.Merge {
 	case command.MergeSum:
 		if c.Reply.IsEncoded() {
 			m.sum += integerReply(c.Reply.Bytes())
@@ -63,7 +63,7 @@ func (m *merging) addFirst(calls []command.Call) error {
 			m.sum += c.Reply.Int()
 		}
 	case command.MergeList:
-		if size := b.offset() - m.start; !m.measured && size+c.Reply.Size() > min(maxReadSize, b.s.maxReply) {
+		if size := b.offset() - m.start; !m.measured && size+c.Reply.Size() > min(maxReadSize, b.s.MaxReply) {
 			if err := m.measure(calls, size); err != nil {
 				return err
 			}
@@ -71,7 +71,7 @@ func (m *merging) addFirst(calls []command.Call) error {
 		if c.Reply.IsEncoded() { // an array of one, from another node
 			b.buf = append(b.buf, listOfOne(c.Reply.Bytes())...)
 		} else {
-			b.buf = c.Reply.Append(b.buf, b.proto)
+			b.buf = c.Reply.Append(b.buf, b.Proto)
 		}
 		if m.measured {
 			return m.send()
@@ -83,7 +83,7 @@ func (m *merging) addFirst(calls []command.Call) error {
 // measure returns an error if the replies to the calls and to the later keys, behind size bytes,
 // would pass the limit, or if one of them is an error. It keeps no value that it reads for that.
 func (m *merging) measure(calls []command.Call, size int) error {
-	b, left := m.b, m.b.s.maxReply-size
+	b, left := m.b, m.b.s.MaxReply-size
 	var deferred [][]byte
 	for i := range calls {
 		switch c := &calls[i]; {
@@ -103,7 +103,7 @@ func (m *merging) measure(calls []command.Call, size int) error {
 		left -= n
 	}
 	if left < 0 {
-		return fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes: ask for fewer keys at a time", b.s.maxReply))
+		return fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes: ask for fewer keys at a time", b.s.MaxReply))
 	}
 	m.measured = true
 	return nil
@@ -115,23 +115,23 @@ func (b *batch) lengths(keys [][]byte, most int) (sum int, err error) {
 	const framing = len("$12345\r\n\r\n")
 	world := *b.work.Env
 	world.Missed = nil // the command itself reports the keys that it misses
-	p := coordinator.Pipeline{Quorums: b.work.Quorums, Env: &world, Proto: b.proto, R: b.ss.r}
+	p := coordinator.Pipeline{Quorums: b.work.Quorums, Env: &world, Proto: b.Proto, R: b.ss.R}
 	strlen, name := world.Commands.Named("strlen"), []byte("strlen")
 	for some := range slices.Chunk(keys, coordinator.MaxCalls) {
 		p.Reset()
 		for _, key := range some {
-			if _, err := p.Add(strlen, command.Request{DB: b.ss.db, Args: [][]byte{name, key}}, b.now); err != nil {
+			if _, err := p.Add(strlen, command.Request{DB: b.ss.DB, Args: [][]byte{name, key}}, b.Now); err != nil {
 				return 0, err
 			}
 		}
-		p.RunBounded(b.ctx)
+		p.RunBounded(b.Context)
 		for i := range p.Calls {
 			if sum > most {
 				return sum, nil
 			}
 			c := &p.Calls[i]
 			for c.Err == coordinator.ErrDeferred {
-				p.Resume(b.ctx)
+				p.Resume(b.Context)
 			}
 			if err := c.Failed(); err != nil && err != command.ErrWrongType {
 				return 0, err
@@ -147,9 +147,9 @@ func (b *batch) lengths(keys [][]byte, most int) (sum int, err error) {
 func (m *merging) end() {
 	switch {
 	case m.failed:
-	case m.row.on.Merge == command.MergeSum:
+	case m.row.OnKeys.Merge == command.MergeSum:
 		m.b.buf = proto.AppendInt(m.b.buf, m.sum)
-	case m.row.on.Merge == command.MergeOK:
+	case m.row.OnKeys.Merge == command.MergeOK:
 		m.b.buf = proto.AppendOK(m.b.buf)
 	}
 	m.partialReply.end()
@@ -158,21 +158,21 @@ func (m *merging) end() {
 // large carries out a command of very many keys in pieces, so that the memory it needs
 // does not grow with their number. The batch must have no other planned calls.
 func (b *batch) large(r *commandSpec, args [][]byte) any {
-	keys := args[r.first:]
-	if len(keys)%r.step != 0 {
-		return errArity(r.name)
+	keys := args[r.FirstKey:]
+	if len(keys)%r.KeyStep != 0 {
+		return errArity(r.Name)
 	}
-	for i := 0; i < len(keys); i += r.step {
-		if err := b.s.world.CheckKey(keys[i]); err != nil {
+	for i := 0; i < len(keys); i += r.KeyStep {
+		if err := b.s.env.CheckKey(keys[i]); err != nil {
 			return err
 		}
 	}
 	b.sendsEarly = true
-	m := b.beginMerge(r, len(keys)/r.step)
-	piece := make([][]byte, 0, r.first+coordinator.MaxCalls*r.step)
-	for len(keys) > 0 && !(m.failed && r.on.Merge == command.MergeList) { // writes do not stop
-		n := min(coordinator.MaxCalls*r.step, len(keys))
-		piece = append(append(piece[:0], args[:r.first]...), keys[:n]...)
+	m := b.beginMerge(r, len(keys)/r.KeyStep)
+	piece := make([][]byte, 0, r.FirstKey+coordinator.MaxCalls*r.KeyStep)
+	for len(keys) > 0 && !(m.failed && r.OnKeys.Merge == command.MergeList) { // writes do not stop
+		n := min(coordinator.MaxCalls*r.KeyStep, len(keys))
+		piece = append(append(piece[:0], args[:r.FirstKey]...), keys[:n]...)
 		b.plan(r, piece)
 		b.runBounded()
 		keys = keys[n:]
@@ -188,7 +188,7 @@ func (b *batch) large(r *commandSpec, args [][]byte) any {
 func (b *batch) trim(args [][]byte) any {
 	some, gone := append([][]byte{[]byte(command.TrimSome)}, args[1:]...), int64(0)
 	for {
-		replies, err := b.ask(some)
+		replies, err := b.Ask(some)
 		if err != nil {
 			return err
 		}
@@ -205,15 +205,15 @@ const maxWholeKeys = 1 << 16
 // writesSlots reports whether a command writes to keys of several slots, each by itself. All of that takes effect
 // as a whole.
 func (r *commandSpec) writesSlots(args [][]byte) bool {
-	if r.on == nil || r.on.Merge == command.MergeNone || r.on.Class == command.Reading || len(args) <= r.first+r.step {
+	if r.OnKeys == nil || r.OnKeys.Merge == command.MergeNone || r.OnKeys.Class == command.Reading || len(args) <= r.FirstKey+r.KeyStep {
 		return false
 	}
-	return !r.on.InOneSlot(args) && len(args)/r.step <= maxWholeKeys
+	return !r.OnKeys.InOneSlot(args) && len(args)/r.KeyStep <= maxWholeKeys
 }
 
 // asWhole carries out such a command.
 func (b *batch) asWhole(r *commandSpec, args [][]byte) any {
-	n, err := b.work.Add(r.on, command.Request{DB: b.ss.db, Args: args}, b.now)
+	n, err := b.work.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: args}, b.Now)
 	if err != nil {
 		return err
 	}

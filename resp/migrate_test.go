@@ -119,7 +119,7 @@ func TestMigrate(t *testing.T) {
 	} {
 		other := &otherServer{answer: c.answer}
 		n := newFake(t, 1, Options{Dial: other.dial}).nodes[0]
-		ss := &Session{authed: true}
+		ss := &Session{Authenticated: true}
 		n.do(ss, words("mset a x b x c x"))
 		got := strings.TrimSpace(string(n.do(ss, words(c.command))))
 		var left []string
@@ -143,7 +143,7 @@ func TestMigrateWithinCluster(t *testing.T) {
 	for id, want := range map[int]string{2: "-" + errMigrateWithin.Error(), 4: "+OK"} {
 		other := &otherServer{answer: func(string) string { return "+OK" }, id: fmt.Sprintf("$40\r\n%040x", id)}
 		n := newFake(t, 3, Options{Dial: other.dial}).nodes[0]
-		if got := n.do(&Session{authed: true}, words("set a x"), words("migrate h 1 a 1 0")); string(got) != "+OK\r\n"+want+"\r\n" {
+		if got := n.do(&Session{Authenticated: true}, words("set a x"), words("migrate h 1 a 1 0")); string(got) != "+OK\r\n"+want+"\r\n" {
 			t.Errorf("to node %d of 3: %q", id, got)
 		}
 	}
@@ -158,12 +158,12 @@ func TestMigrateWhileOthersWrite(t *testing.T) {
 	other.answer = func(asked string) string {
 		if strings.HasPrefix(asked, "RESTORE") && writes > 0 {
 			writes--
-			n.do(&Session{authed: true}, words("set a y"))
+			n.do(&Session{Authenticated: true}, words("set a y"))
 		}
 		return "+OK"
 	}
 	n = newFake(t, 1, Options{Dial: other.dial}).nodes[0]
-	ss := &Session{authed: true}
+	ss := &Session{Authenticated: true}
 	if got := n.do(ss, words("set a x"), words("migrate h 1 a 0 0"), words("exists a")); string(got) != "+OK\r\n+OK\r\n:0\r\n" {
 		t.Errorf("%q", got)
 	}
@@ -184,12 +184,12 @@ func TestMigrateLargeWhileOthersWrite(t *testing.T) {
 		var once sync.Once
 		other := &otherServer{answer: func(asked string) string {
 			if strings.HasPrefix(asked, "RESTORE") {
-				once.Do(func() { n.do(&Session{authed: true}, words(meanwhile)) })
+				once.Do(func() { n.do(&Session{Authenticated: true}, words(meanwhile)) })
 			}
 			return "+OK"
 		}}
 		n = newFake(t, 1, Options{Dial: other.dial}).nodes[0]
-		ss := &Session{authed: true}
+		ss := &Session{Authenticated: true}
 		n.do(ss, words(fmt.Sprintf("setrange a %d x", maxHeld)))
 		if got := n.do(ss, words("migrate h 1 a 0 60000"), words("exists a")); string(got) != want+"\r\n:0\r\n" {
 			t.Errorf("%s: %q", meanwhile, got)
@@ -212,7 +212,7 @@ func TestMigrateTimeout(t *testing.T) {
 	}{{silent.dial, errReading}, {refuses, errWriting}, {late, errConnecting}} {
 		n := newFake(t, 1, Options{Dial: c.dial}).nodes[0]
 		began := time.Now()
-		got := n.do(&Session{authed: true}, words("set a x"), words("migrate h 1 a 0 10"), words(`migrate "" 1 a 0 10`), words("get a"))
+		got := n.do(&Session{Authenticated: true}, words("set a x"), words("migrate h 1 a 0 10"), words(`migrate "" 1 a 0 10`), words("get a"))
 		if string(got) != fmt.Sprintf("+OK\r\n-%s\r\n-%s\r\n$1\r\nx\r\n", c.want, errConnecting) || time.Since(began) > 5*time.Second {
 			t.Errorf("%q after %v", got, time.Since(began))
 		}

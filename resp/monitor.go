@@ -12,23 +12,23 @@ import (
 
 // monitors are the clients that watch all commands, with MONITOR.
 type monitors struct {
-	on  atomic.Bool // there is at least one
-	mu  sync.Mutex
-	out []*outbox // the slice is replaced, never changed
+	active atomic.Bool // there is at least one
+	mu     sync.Mutex
+	out    []*outbox // the slice is replaced, never changed
 }
 
 func (m *monitors) add(o *outbox) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.out = append(m.out[:len(m.out):len(m.out)], o)
-	m.on.Store(true)
+	m.active.Store(true)
 }
 
 func (m *monitors) remove(o *outbox) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.out = slices.DeleteFunc(slices.Clone(m.out), func(other *outbox) bool { return other == o })
-	m.on.Store(len(m.out) > 0)
+	m.active.Store(len(m.out) > 0)
 }
 
 // feed shows a command to all monitors.
@@ -39,9 +39,9 @@ func (m *monitors) feed(now time.Time, ss *Session, args [][]byte) {
 	if len(out) == 0 {
 		return
 	}
-	p := push{line: monitorLine(now, ss.db, ss.addr, args)}
+	p := push{line: monitorLine(now, ss.DB, ss.Addr, args)}
 	for _, o := range out {
-		o.show(&p)
+		o.DeliverToMonitor(&p)
 	}
 }
 
@@ -92,17 +92,17 @@ func secrets(args [][]byte) (from, to int) {
 // monitor shows this client all later commands of this node's clients. As in Redis, a second
 // MONITOR of the same client gets no reply.
 func monitor(b *batch, _ [][]byte) any {
-	if b.ss.monitor {
+	if b.ss.Monitor {
 		return done{}
 	}
-	o := b.ss.out
-	o.hold() // the client gets its reply before the first line
-	o.setMonitor(true)
-	b.s.monitors.add(o)
+	o := b.ss.Out
+	o.HoldPushes() // the client gets its reply before the first line
+	o.SetMonitor(true)
+	b.s.Monitors.add(o)
 	b.buf = proto.AppendOK(b.buf)
 	b.sendNow()
-	o.release()
-	b.ss.monitor = true
+	o.ReleasePushes()
+	b.ss.Monitor = true
 	b.modeChanged()
 	return done{}
 }

@@ -26,11 +26,11 @@ func TestMonitorFromItsReplyOn(t *testing.T) {
 		return newTalker(t, c)
 	}
 	monitor, other := dial(), dial()
-	s.monitors.mu.Lock() // the client cannot become a monitor yet
+	s.Monitors.mu.Lock() // the client cannot become a monitor yet
 	monitor.Write([]byte("MONITOR\r\n"))
 	monitor.SetDeadline(time.Now().Add(50 * time.Millisecond))
 	early, _ := monitor.r.Peek(1)
-	s.monitors.mu.Unlock()
+	s.Monitors.mu.Unlock()
 	if len(early) > 0 {
 		t.Error("it has its reply, and would miss what is asked now")
 	}

@@ -33,8 +33,8 @@ func hearsEvents(kind channelKind, name string) bool {
 
 // wantedEvents returns the classes of events that this node's subscribers get.
 func (s *Server) wantedEvents() wire.Events {
-	classes := s.settings().Events
-	if s.hub.events.Load() == 0 || classes&(command.EventKeyspace|command.EventKeyevent) == 0 {
+	classes := s.Settings().Events
+	if s.Hub.events.Load() == 0 || classes&(command.EventKeyspace|command.EventKeyevent) == 0 {
 		return 0
 	}
 	return classes &^ (command.EventKeyspace | command.EventKeyevent)
@@ -43,18 +43,18 @@ func (s *Server) wantedEvents() wire.Events {
 // publishEvent delivers an event to this node's subscribers. Those of the cluster view get it only if this node leads the key, as in a
 // Redis Cluster, where each node publishes the events of its own keys.
 func (s *Server) publishEvent(e *wire.Event) {
-	classes := s.settings().Events
+	classes := s.Settings().Events
 	if classes&e.Class == 0 {
 		return
 	}
 	leads := s.leads(e.Key.Slot)
-	to := func(o *outbox) bool { return leads || o.client.view == PlainView }
+	to := func(o *outbox) bool { return leads || o.client.View == PlainView }
 	db := strconv.Itoa(int(e.Key.DB)) + "__:"
 	if classes&command.EventKeyspace != 0 {
-		s.hub.publishTo(to, plainChannel, append([]byte(keyspaceChannel+db), e.Key.Key...), []byte(e.Name))
+		s.Hub.publishTo(to, plainChannel, append([]byte(keyspaceChannel+db), e.Key.Key...), []byte(e.Name))
 	}
 	if classes&command.EventKeyevent != 0 {
-		s.hub.publishTo(to, plainChannel, []byte(keyeventChannel+db+e.Name), e.Key.Key)
+		s.Hub.publishTo(to, plainChannel, []byte(keyeventChannel+db+e.Name), e.Key.Key)
 	}
 }
 
@@ -73,6 +73,6 @@ func (s *Server) leads(slot uint16) bool {
 
 // SettingsChanged is called when an administrator has changed the settings.
 func (s *Server) SettingsChanged() {
-	s.evicted(s.tracked.Trim(int(s.settings().TrackedKeys)))
+	s.evicted(s.tracked.Trim(int(s.Settings().TrackedKeys)))
 	s.opts.News.Begin(s.Wants())
 }

@@ -63,40 +63,40 @@ func newOutbox(s *Server, c *client) *outbox {
 	return o
 }
 
-// reply sends p, which holds replies to the client's own commands. It returns the buffer for
+// Send sends p, which holds replies to the client's own commands. It returns the buffer for
 // the next replies: that of p, or nil if p now waits in the queue.
-func (o *outbox) reply(p []byte) (free []byte, err error) {
-	if !o.claim() {
-		o.awaitRoom()
-		return o.add(p)
+func (o *outbox) Send(p []byte) (free []byte, err error) {
+	if !o.claimSocket() {
+		o.awaitCapacity()
+		return o.queueReplies(p)
 	}
 	n, err := o.direct.write(p)
-	o.s.stats.wrote(n)
+	o.s.stats.AddWrite(n)
 	if err == nil && n < len(p) {
-		n, err = o.writeFast(p, n)
+		n, err = o.writeWhileFast(p, n)
 	}
-	return o.settle(p, n, err)
+	return o.releaseSocket(p, n, err)
 }
 
-// writeFast writes p from its byte n on, as long as the client reads fast. So the buffer of a large
+// writeWhileFast writes p from its byte n on, as long as the client reads fast. So the buffer of a large
 // reply is soon free for the next one. It returns how many bytes of p are written.
-func (o *outbox) writeFast(p []byte, n int) (_ int, err error) {
+func (o *outbox) writeWhileFast(p []byte, n int) (_ int, err error) {
 	for n < len(p) && err == nil {
-		o.client.sock.SetWriteDeadline(time.Now().Add(fastTime))
+		o.client.Socket.SetWriteDeadline(time.Now().Add(fastTime))
 		var m int
-		m, err = o.client.sock.Write(p[n:min(n+fastBytes, len(p))])
-		o.s.stats.wrote(m)
+		m, err = o.client.Socket.Write(p[n:min(n+fastBytes, len(p))])
+		o.s.stats.AddWrite(m)
 		n += m
 	}
-	o.client.sock.SetWriteDeadline(time.Time{})
+	o.client.Socket.SetWriteDeadline(time.Time{})
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		err = nil
 	}
 	return n, err
 }
 
-// claim makes the caller the one who writes, if nobody does. Then nothing waits.
-func (o *outbox) claim() bool {
+// claimSocket makes the caller the one who writes, if nobody does. Then nothing waits.
+func (o *outbox) claimSocket() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.mu.writing || o.mu.broken {
@@ -106,13 +106,13 @@ func (o *outbox) claim() bool {
 	return true
 }
 
-// settle ends what claim has begun: the system has taken n bytes of p. The rest comes before
+// releaseSocket ends what claim has begun: the system has taken n bytes of p. The rest comes before
 // everything that was queued meanwhile.
-func (o *outbox) settle(p []byte, n int, err error) (free []byte, _ error) {
+func (o *outbox) releaseSocket(p []byte, n int, err error) (free []byte, _ error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.mu.taken += n; err != nil {
-		o.drop()
+		o.dropQueue()
 	}
 	if o.mu.broken {
 		o.mu.writing = false
@@ -123,10 +123,10 @@ func (o *outbox) settle(p []byte, n int, err error) (free []byte, _ error) {
 		var rest []byte
 		rest, free = keep(p, n)
 		o.mu.queue = slices.Insert(o.mu.queue, 0, rest)
-		o.count(len(rest))
+		o.addWaiting(len(rest))
 	}
 	if o.mu.writing = len(o.mu.queue) > 0; o.mu.writing {
-		o.writer.Go(o.write)
+		o.writer.Go(o.writeQueue)
 	}
 	return free, nil
 }
@@ -140,9 +140,9 @@ func keep(p []byte, n int) (rest, free []byte) {
 	return rest, nil
 }
 
-// add queues replies, and returns the buffer for the next ones. It cuts the client off if that
+// queueReplies queues replies, and returns the buffer for the next ones. It cuts the client off if that
 // passes the limit of the class normal.
-func (o *outbox) add(p []byte) (free []byte, err error) {
+func (o *outbox) queueReplies(p []byte) (free []byte, err error) {
 	o.mu.Lock()
 	if o.mu.broken {
 		o.mu.Unlock()
@@ -150,61 +150,61 @@ func (o *outbox) add(p []byte) (free []byte, err error) {
 	}
 	if last := len(o.mu.queue) - 1; last >= 0 && o.mu.own && len(o.mu.queue[last])+len(p) <= pieceSize {
 		o.mu.queue[last] = append(o.mu.queue[last], p...)
-		o.count(len(p))
+		o.addWaiting(len(p))
 		free = p[:0]
 	} else {
 		p, free = keep(p, 0)
-		o.queue(p)
+		o.enqueue(p)
 		o.mu.own = true
 	}
 	over, limit := 0, ""
 	if !o.subscribed() {
-		over, limit = o.check(false)
+		over, limit = o.enforceLimits(false)
 	}
 	o.mu.Unlock()
 	if over > 0 {
-		o.cutOff(over, limit)
+		o.evict(over, limit)
 		return nil, net.ErrClosed
 	}
 	return free, nil
 }
 
-// queue queues a piece, and sees to it that somebody writes it. The lock is held.
-func (o *outbox) queue(p []byte) {
+// enqueue queues a piece, and sees to it that somebody writes it. The lock is held.
+func (o *outbox) enqueue(p []byte) {
 	o.mu.queue = append(o.mu.queue, p)
 	o.mu.own = false
-	o.count(len(p))
+	o.addWaiting(len(p))
 	if !o.mu.writing {
 		o.mu.writing = true
-		o.writer.Go(o.write)
+		o.writer.Go(o.writeQueue)
 	}
 }
 
-// write writes what is queued, until nothing is left.
-func (o *outbox) write() {
+// writeQueue writes what is queued, until nothing is left.
+func (o *outbox) writeQueue() {
 	for {
-		pieces, size := o.next()
+		pieces, size := o.nextWrite()
 		if size == 0 {
 			return
 		}
-		n, err := pieces.WriteTo(o.client.sock)
-		o.s.stats.wrote(int(n))
+		n, err := pieces.WriteTo(o.client.Socket)
+		o.s.stats.AddWrite(int(n))
 		o.mu.Lock()
 		o.mu.taken += int(n)
 		o.mu.last = time.Now()
 		if !o.mu.broken {
-			o.count(-size)
+			o.addWaiting(-size)
 		}
 		if err != nil {
-			o.drop()
+			o.dropQueue()
 		}
 		o.mu.Unlock()
 		o.signal()
 	}
 }
 
-// next returns what the next write takes. If there is nothing, the writer has to end.
-func (o *outbox) next() (pieces net.Buffers, size int) {
+// nextWrite returns what the next write takes. If there is nothing, the writer has to end.
+func (o *outbox) nextWrite() (pieces net.Buffers, size int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for len(o.mu.queue) > 0 && size < writeChunk {
@@ -232,37 +232,37 @@ func (o *outbox) signal() {
 	}
 }
 
-// drop empties the queue, and closes it for good. The lock is held.
-func (o *outbox) drop() {
-	o.count(-o.mu.waiting)
+// dropQueue empties the queue, and closes it for good. The lock is held.
+func (o *outbox) dropQueue() {
+	o.addWaiting(-o.mu.waiting)
 	o.mu.queue, o.mu.behind, o.mu.broken = nil, nil, true
 	o.signal()
 }
 
-// abandon drops what is queued, and everything that comes later. Any goroutine may call it.
-func (o *outbox) abandon() {
+// Abandon drops what is queued, and everything that comes later. Any goroutine may call it.
+func (o *outbox) Abandon() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.drop()
+	o.dropQueue()
 }
 
-// finish takes no more pushes, and waits until the client has been sent everything, or is cut off.
-func (o *outbox) finish() {
+// Drain takes no more pushes, and waits until the client has been sent everything, or is cut off.
+func (o *outbox) Drain() {
 	o.mu.Lock()
 	o.mu.ending = true
 	o.mu.Unlock()
 	o.await(func() bool { return !o.mu.writing })
 }
 
-// sizes returns the bytes that wait and the number of pieces. Any goroutine may call it.
-func (o *outbox) sizes() (waiting, pieces int) {
+// Backlog returns the bytes that wait and the number of pieces. Any goroutine may call it.
+func (o *outbox) Backlog() (waiting, pieces int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.mu.waiting, len(o.mu.queue) + len(o.mu.behind)
 }
 
-// readsOn reports whether the client has lately read what waits for it.
-func (o *outbox) readsOn(lately time.Duration) bool {
+// ReadWithin reports whether the client has lately read what waits for it.
+func (o *outbox) ReadWithin(lately time.Duration) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return time.Since(o.mu.last) < lately

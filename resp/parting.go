@@ -22,11 +22,11 @@ const (
 // node owns no slots any more, and others lead them. Part returns when all commands that
 // began earlier have been answered, or after Options.Drain.
 func (s *Server) Part() {
-	s.parted.Store(true)
+	s.redirecting.Store(true)
 	until := time.Now().Add(s.opts.Drain)
-	for _, c := range s.clients.all() {
-		turn := c.turn.Load()
-		for turn%2 == 1 && c.turn.Load() == turn && time.Now().Before(until) {
+	for _, c := range s.Clients.All() {
+		turn := c.Epoch.Load()
+		for turn%2 == 1 && c.Epoch.Load() == turn && time.Now().Before(until) {
 			time.Sleep(partPoll / 10)
 		}
 	}
@@ -51,7 +51,7 @@ func (l *listener) asked() (clients int, turns uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := range l.mu.conns {
-		turns += uint64(c.session.id) + c.session.turn.Load()
+		turns += uint64(c.session.ID) + c.session.Epoch.Load()
 	}
 	return len(l.mu.conns), turns
 }
@@ -59,7 +59,7 @@ func (l *listener) asked() (clients int, turns uint64) {
 // shares reports whether a command is about the node's share of all keys, or needs the other
 // nodes. A node that has parted cannot serve such a command.
 func (r *commandSpec) shares() bool {
-	return strings.Contains(r.cats, "@keyspace") || r.name == "publish"
+	return strings.Contains(r.cats, "@keyspace") || r.Name == "publish"
 }
 
 // hangUp ends the connection without a reply, as if this node were gone already.

@@ -22,9 +22,9 @@ type pause struct {
 // maxPause bounds a pause, so that the time of its end does not overflow.
 const maxPause = 100 * 365 * 24 * time.Hour
 
-// begin pauses clients. If there is a pause already, begin may make it longer, or extend it
+// Begin pauses clients. If there is a pause already, begin may make it longer, or extend it
 // to all commands, but never the reverse.
-func (p *pause) begin(now time.Time, d time.Duration, all bool) {
+func (p *pause) Begin(now time.Time, d time.Duration, all bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.on.Load() || !now.Before(p.mu.until) {
@@ -37,8 +37,8 @@ func (p *pause) begin(now time.Time, d time.Duration, all bool) {
 	p.on.Store(true)
 }
 
-// end ends the pause.
-func (p *pause) end() {
+// End ends the pause.
+func (p *pause) End() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.on.Swap(false) {
@@ -47,9 +47,9 @@ func (p *pause) end() {
 	}
 }
 
-// left returns how long a command has to wait, and a channel that is closed if the pause
+// remaining returns how long a command has to wait, and a channel that is closed if the pause
 // ends earlier.
-func (p *pause) left(now time.Time, writes bool) (time.Duration, chan struct{}) {
+func (p *pause) remaining(now time.Time, writes bool) (time.Duration, chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.on.Load() {
@@ -66,11 +66,11 @@ func (p *pause) left(now time.Time, writes bool) (time.Duration, chan struct{}) 
 	return d, p.mu.changed
 }
 
-// wait waits until no pause holds the command back any more, or until ctx ends or gone is
+// Wait waits until no pause holds the command back any more, or until ctx ends or gone is
 // closed.
-func (p *pause) wait(ctx context.Context, gone <-chan struct{}, writes bool) {
+func (p *pause) Wait(ctx context.Context, gone <-chan struct{}, writes bool) {
 	for {
-		d, changed := p.left(time.Now(), writes)
+		d, changed := p.remaining(time.Now(), writes)
 		if d <= 0 {
 			return
 		}

@@ -109,7 +109,7 @@ func TestMessagesReachEveryNode(t *testing.T) {
 		all.Wait()
 		synctest.Wait()
 		for _, n := range c.nodes {
-			if h := &n.server.hub; len(h.by[plainChannel])+len(h.by[channelPattern]) > 0 || len(n.server.clients.all()) > 0 {
+			if h := &n.server.Hub; len(h.by[plainChannel])+len(h.by[channelPattern]) > 0 || len(n.server.Clients.All()) > 0 {
 				t.Errorf("%s still knows subscribers that have left: %v", n.name, h.by)
 			}
 		}
@@ -152,7 +152,7 @@ func TestWhoCountsSubscribers(t *testing.T) {
 			for i, n := range c.nodes {
 				for view, want := range map[View]string{PlainView: q.plain, ClusterView: q.cluster[i]} {
 					ss := n.client()
-					ss.view = view
+					ss.View = view
 					if got := strings.Join(strings.Fields(string(n.do(ss, words(q.command)))), " "); got != want {
 						t.Errorf("%s on the %s view of %s: %q, want %q", q.command, view.Mode(), n.name, got, want)
 					}
@@ -341,7 +341,7 @@ func TestSubscribersEnd(t *testing.T) {
 			t.Errorf("after CLIENT KILL: %q", got)
 		}
 		synctest.Wait()
-		if n := len(n.server.clients.all()); n != 2 {
+		if n := len(n.server.Clients.All()); n != 2 {
 			t.Errorf("%d clients are left", n)
 		}
 		came := make(chan string, 1)

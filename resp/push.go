@@ -19,10 +19,10 @@ const (
 	channelKinds
 )
 
-// deliver queues a message for a subscription, and reports whether the client has
+// Deliver queues a message for a subscription, and reports whether the client has
 // that subscription. As in Redis, the result is true even if this message passes the
 // limit, so that the client is cut off.
-func (o *outbox) deliver(p *push, kind channelKind, name string) bool {
+func (o *outbox) Deliver(p *push, kind channelKind, name string) bool {
 	o.mu.Lock()
 	_, has := o.mu.subs[kind][name]
 	has = has && !o.mu.broken && !o.mu.ending
@@ -32,13 +32,13 @@ func (o *outbox) deliver(p *push, kind channelKind, name string) bool {
 	}
 	o.mu.Unlock()
 	if over > 0 {
-		o.cutOff(over, limit)
+		o.evict(over, limit)
 	}
 	return has
 }
 
-// show queues a line of MONITOR, if the client is still a monitor.
-func (o *outbox) show(p *push) {
+// DeliverToMonitor queues a line of MONITOR, if the client is still a monitor.
+func (o *outbox) DeliverToMonitor(p *push) {
 	o.mu.Lock()
 	over, limit := 0, ""
 	if o.mu.monitor {
@@ -46,7 +46,7 @@ func (o *outbox) show(p *push) {
 	}
 	o.mu.Unlock()
 	if over > 0 {
-		o.cutOff(over, limit)
+		o.evict(over, limit)
 	}
 }
 
@@ -58,42 +58,42 @@ func (o *outbox) push(p *push) (over int, limit string) {
 	piece := p.bytes(o.mu.proto)
 	if o.mu.held {
 		o.mu.behind = append(o.mu.behind, piece)
-		o.count(len(piece))
+		o.addWaiting(len(piece))
 	} else {
-		o.queue(piece)
+		o.enqueue(piece)
 	}
-	return o.check(true)
+	return o.enforceLimits(true)
 }
 
-// hold keeps pushes back until release, so that the replies of the meantime are sent
+// HoldPushes keeps pushes back until release, so that the replies of the meantime are sent
 // before them.
-func (o *outbox) hold() {
+func (o *outbox) HoldPushes() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.mu.held = true
 }
 
-func (o *outbox) release() {
+func (o *outbox) ReleasePushes() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	behind := o.mu.behind
 	o.mu.held, o.mu.behind = false, nil
 	for _, piece := range behind {
-		o.count(-len(piece))
-		o.queue(piece)
+		o.addWaiting(-len(piece))
+		o.enqueue(piece)
 	}
 }
 
-// setProto sets the protocol of later pushes.
-func (o *outbox) setProto(protocol int) {
+// SetProtocol sets the protocol of later pushes.
+func (o *outbox) SetProtocol(protocol int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	o.mu.proto = protocol
 }
 
-// subscribe and unsubscribe return whether they changed anything. They only decide which
+// Subscribe and unsubscribe return whether they changed anything. They only decide which
 // messages this outbox takes; the hub has to know of the subscription too.
-func (o *outbox) subscribe(kind channelKind, name string) bool {
+func (o *outbox) Subscribe(kind channelKind, name string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	subs := o.mu.subs[kind]
@@ -108,7 +108,7 @@ func (o *outbox) subscribe(kind channelKind, name string) bool {
 	return true
 }
 
-func (o *outbox) unsubscribe(kind channelKind, name string) bool {
+func (o *outbox) Unsubscribe(kind channelKind, name string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	_, has := o.mu.subs[kind][name]
@@ -116,8 +116,8 @@ func (o *outbox) unsubscribe(kind channelKind, name string) bool {
 	return has
 }
 
-// subscriptions returns the names of one kind, in no order.
-func (o *outbox) subscriptions(kind channelKind) []string {
+// Subscriptions returns the names of one kind, in no order.
+func (o *outbox) Subscriptions(kind channelKind) []string {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return slices.Collect(maps.Keys(o.mu.subs[kind]))
@@ -128,8 +128,8 @@ func (o *outbox) subscribed() bool {
 	return len(o.mu.subs[plainChannel])+len(o.mu.subs[channelPattern])+len(o.mu.subs[shardChannel]) > 0
 }
 
-// counts returns how many subscriptions of each kind there are.
-func (o *outbox) counts() (n [channelKinds]int) {
+// SubscriptionCounts returns how many subscriptions of each kind there are.
+func (o *outbox) SubscriptionCounts() (n [channelKinds]int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for kind, subs := range o.mu.subs {
@@ -138,8 +138,8 @@ func (o *outbox) counts() (n [channelKinds]int) {
 	return n
 }
 
-// setMonitor sets whether the outbox takes lines of MONITOR, and returns whether it did before.
-func (o *outbox) setMonitor(on bool) (was bool) {
+// SetMonitor sets whether the outbox takes lines of MONITOR, and returns whether it did before.
+func (o *outbox) SetMonitor(on bool) (was bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	was, o.mu.monitor = o.mu.monitor, on
@@ -183,17 +183,17 @@ func (o *outbox) sayForget(keys []string, ofOther bool) {
 	}
 	p.made[proto.RESP2] = proto.AppendValue(nil, proto.Push{"message", "__redis__:invalidate", which}, proto.RESP2)
 	p.made[proto.RESP3] = proto.AppendValue(nil, proto.Push{"invalidate", which}, proto.RESP3)
-	o.inform(&p, func() bool { return o.mu.proto == proto.RESP3 || ofOther && o.subscribed() })
+	o.pushIf(&p, func() bool { return o.mu.proto == proto.RESP3 || ofOther && o.subscribed() })
 }
 
 // sayBroken queues the message that the client which was to get this one's messages has gone.
 func (o *outbox) sayBroken(redirect int64) {
 	line := proto.AppendValue(nil, proto.Push{"tracking-redir-broken", redirect}, proto.RESP3)
-	o.inform(&push{line: line}, func() bool { return o.mu.proto == proto.RESP3 })
+	o.pushIf(&push{line: line}, func() bool { return o.mu.proto == proto.RESP3 })
 }
 
-// inform queues p if the client takes it, which takes is asked while the lock is held.
-func (o *outbox) inform(p *push, takes func() bool) {
+// pushIf queues p if the client takes it, which takes is asked while the lock is held.
+func (o *outbox) pushIf(p *push, takes func() bool) {
 	o.mu.Lock()
 	over, limit := 0, ""
 	if takes() {
@@ -201,6 +201,6 @@ func (o *outbox) inform(p *push, takes func() bool) {
 	}
 	o.mu.Unlock()
 	if over > 0 {
-		o.cutOff(over, limit)
+		o.evict(over, limit)
 	}
 }

@@ -43,10 +43,10 @@ const (
 // unreadLimit is the parameter that sets the memory for all clients.
 const unreadLimit = "maxmemory-clients"
 
-// count notes that n more bytes wait; fewer if n is negative. The lock is held.
-func (o *outbox) count(n int) {
+// addWaiting notes that n more bytes wait; fewer if n is negative. The lock is held.
+func (o *outbox) addWaiting(n int) {
 	o.mu.waiting += n
-	o.s.stats.unread.Add(int64(n))
+	o.s.stats.Unread.Add(int64(n))
 	if l, _ := o.limit(); l.Soft == 0 || o.mu.waiting <= l.Soft {
 		o.mu.since = time.Time{}
 	} else if o.mu.since.IsZero() {
@@ -56,46 +56,46 @@ func (o *outbox) count(n int) {
 
 // limit returns the client's own limit, and the parameter that sets it. The lock is held.
 func (o *outbox) limit() (l OutputLimit, name string) {
-	set := o.s.settings()
+	set := o.s.Settings()
 	if o.subscribed() {
 		return set.PushLimit, "client-output-buffer-limit pubsub"
 	}
 	return set.ReplyLimit, "client-output-buffer-limit normal"
 }
 
-// check drops the queue if a limit is passed, and returns that limit and how many bytes were
-// waiting. The caller then has to call cutOff, without the lock, which is held here. pushed says
+// enforceLimits drops the queue if a limit is passed, and returns that limit and how many bytes were
+// waiting. The caller then has to call evict, without the lock, which is held here. pushed says
 // that the last piece was a push.
-func (o *outbox) check(pushed bool) (over int, limit string) {
+func (o *outbox) enforceLimits(pushed bool) (over int, limit string) {
 	l, limit := o.limit()
 	switch over = o.mu.waiting; {
 	case l.Hard > 0 && over > l.Hard:
 	case !o.mu.since.IsZero() && time.Since(o.mu.since) > l.SoftFor:
-	case pushed && o.crowded():
+	case pushed && o.overFairShare():
 		limit = unreadLimit
 	default:
 		return 0, ""
 	}
-	o.drop()
+	o.dropQueue()
 	return over, limit
 }
 
-// crowded reports whether more waits for this client than its share of the memory for all. The
+// overFairShare reports whether more waits for this client than its share of the memory for all. The
 // lock is held.
-func (o *outbox) crowded() bool {
-	free := o.s.settings().Unread - o.s.stats.unread.Load()
+func (o *outbox) overFairShare() bool {
+	free := o.s.Settings().Unread - o.s.stats.Unread.Load()
 	return o.mu.waiting > leastRoom && int64(o.mu.waiting)/shareOfFree > free // free may be near MaxInt64
 }
 
-// awaitRoom waits until more replies to the client's own commands may be queued.
-func (o *outbox) awaitRoom() {
+// awaitCapacity waits until more replies to the client's own commands may be queued.
+func (o *outbox) awaitCapacity() {
 	o.await(func() bool {
 		if o.mu.held && !o.mu.writing { // only release can make room now
 			return true
 		}
 		l, _ := o.limit()
 		most := l.forReplies()
-		return !o.crowded() && (!o.subscribed() || most == 0 || o.mu.waiting <= most)
+		return !o.overFairShare() && (!o.subscribed() || most == 0 || o.mu.waiting <= most)
 	})
 }
 
@@ -110,10 +110,10 @@ func (o *outbox) await(done func() bool) {
 		if over {
 			return
 		}
-		if n := taken - unacknowledged(o.client.sock); n != read {
+		if n := taken - unacknowledged(o.client.Socket); n != read {
 			read, since = n, time.Now()
 		} else if time.Since(since) >= patience {
-			o.cutOff(waiting, unreadLimit)
+			o.evict(waiting, unreadLimit)
 			return
 		}
 		select {
@@ -123,8 +123,8 @@ func (o *outbox) await(done func() bool) {
 	}
 }
 
-// cutOff ends the client's connection at once.
-func (o *outbox) cutOff(waiting int, limit string) {
-	o.s.log.Warn("a client that reads too slowly was cut off", "id", o.client.id, "addr", o.client.addr, "waiting", waiting, "limit", limit)
-	o.client.kill()
+// evict ends the client's connection at once.
+func (o *outbox) evict(waiting int, limit string) {
+	o.s.Log.Warn("a client that reads too slowly was cut off", "id", o.client.ID, "addr", o.client.Addr, "waiting", waiting, "limit", limit)
+	o.client.Kill()
 }

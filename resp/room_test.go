@@ -13,7 +13,7 @@ import (
 func TestRepliesAreBounded(t *testing.T) {
 	const limit, size = 10_000, 900
 	n := newFake(t, 2, Options{}).nodes[0]
-	n.server.maxReply = limit
+	n.server.MaxReply = limit
 	ss := n.client()
 	n.do(ss, words("SET k "+strings.Repeat("x", size)))
 	for keys, fits := range map[int]bool{1: true, 10: true, 12: false, coordinator.MaxCalls: false, 3 * coordinator.MaxCalls: false} {

@@ -19,29 +19,29 @@ import (
 // that waits for the answers and appends the reply. All others have exec; so do commands that
 // treat several keys together, beside on.
 type commandSpec struct {
-	name string // lower case; a subcommand's follows its container's: "client|id"
+	Name string // lower case; a subcommand's follows its container's: "client|id"
 
-	refused fault // the reply of a command that is always refused; "": it is carried out
-	exec    handler
-	start   func(b *batch, args [][]byte) func(*batch)
-	on      *command.Command                            // carries it out on each of its keys
+	Refused fault // the reply of a command that is always refused; "": it is carried out
+	Run     handler
+	Start   func(b *batch, args [][]byte) func(*batch)
+	OnKeys  *command.Command                            // carries it out on each of its keys
 	finds   func(b *batch, args [][]byte) (*job, error) // what exec runs, if that is a script or a function
 
-	partly string // how the command differs from Redis's, and why, for people
+	Partly string // how the command differs from Redis's, and why, for people
 
-	where func(args [][]byte) (first, last int) // finds all its keys; nil: its documentation says where they are
+	FindKeys func(args [][]byte) (first, last int) // finds all its keys; nil: its documentation says where they are
 
-	arity             int // arguments with the name; negative: at least that many
-	first, last, step int // positions of keys, as in COMMAND INFO; 0: none
+	Arity                      int // arguments with the name; negative: at least that many
+	FirstKey, LastKey, KeyStep int // positions of keys, as in COMMAND INFO; 0: none
 
-	info                            *command.Info
-	flags, cats                     string     // as COMMAND INFO lists them
-	at                              []keyRange // where its keys are; shard channels are not keys
-	subs                            []*commandSpec
-	noAuth, writes, subscriber, sub bool  // derived from flags and name
-	reads                           bool  // a client may cache what it answers
-	queued                          bool  // kept until EXEC if it comes after MULTI
-	meter                           meter // its calls and errors, for INFO
+	Info                                 *command.Info
+	flags, cats                          string     // as COMMAND INFO lists them
+	KeyRanges                            []keyRange // where its keys are; shard channels are not keys
+	Subcommands                          []*commandSpec
+	NoAuth, Writes, WhileSubscribed, sub bool  // derived from flags and name
+	Cacheable                            bool  // a client may cache what it answers
+	Queued                               bool  // kept until EXEC if it comes after MULTI
+	Meter                                meter // its calls and errors, for INFO
 }
 
 // handler carries a command out, and returns the reply: see Command.Run.
@@ -63,14 +63,14 @@ func (k keyRange) Range(args [][]byte) (first, last, step int) {
 	return k.KeySpec.Range(args)
 }
 
-func (k keyRange) isEmpty(args [][]byte) bool {
+func (k keyRange) IsEmpty(args [][]byte) bool {
 	first, last, _ := k.Range(args)
 	return last < first && !k.Unknown() && !k.Optional()
 }
 
 // table is every command by its lower-case name, and in order.
 type table struct {
-	rows    []*commandSpec          // without subcommands
+	Rows    []*commandSpec          // without subcommands
 	byName  map[string]*commandSpec // subcommands too, by their full names
 	longest int
 }
@@ -83,46 +83,46 @@ func newTable(groups ...[]*commandSpec) (*table, error) {
 		return nil, err
 	}
 	for _, r := range slices.Concat(groups...) {
-		if r.info = known[r.name]; r.info == nil {
-			return nil, fmt.Errorf("resp: the command %s is not in coordinator/command/docs", r.name)
+		if r.Info = known[r.Name]; r.Info == nil {
+			return nil, fmt.Errorf("resp: the command %s is not in coordinator/command/docs", r.Name)
 		}
 		r.complete()
-		t.byName[r.name] = r
-		t.longest = max(t.longest, len(r.name))
+		t.byName[r.Name] = r
+		t.longest = max(t.longest, len(r.Name))
 		if !r.sub {
-			t.rows = append(t.rows, r)
+			t.Rows = append(t.Rows, r)
 			continue
 		}
-		of, _, _ := strings.Cut(r.name, "|")
+		of, _, _ := strings.Cut(r.Name, "|")
 		container := t.byName[of]
 		if container == nil {
-			return nil, fmt.Errorf("resp: the command %s comes before its container", r.name)
+			return nil, fmt.Errorf("resp: the command %s comes before its container", r.Name)
 		}
-		container.subs = append(container.subs, r)
+		container.Subcommands = append(container.Subcommands, r)
 	}
 	return t, nil
 }
 
 // complete fills in what follows from the command's documentation.
 func (r *commandSpec) complete() {
-	i := r.info
-	r.arity, r.sub = i.Arity, i.Container != ""
+	i := r.Info
+	r.Arity, r.sub = i.Arity, i.Container != ""
 	r.flags, r.cats = strings.Join(i.Flags, " "), strings.Join(i.Categories, " ")
-	r.noAuth = contains(r.flags, "no_auth")
-	r.reads = contains(r.flags, "readonly") && !contains(r.cats, "@pubsub") && !contains(r.cats, "@scripting")
-	r.writes = contains(r.flags, "write") || contains(replicated, r.name)
-	r.subscriber = contains(subscriberCommands, r.name)
-	r.queued = !contains(neverQueued, r.name)
+	r.NoAuth = contains(r.flags, "no_auth")
+	r.Cacheable = contains(r.flags, "readonly") && !contains(r.cats, "@pubsub") && !contains(r.cats, "@scripting")
+	r.Writes = contains(r.flags, "write") || contains(replicated, r.Name)
+	r.WhileSubscribed = contains(subscriberCommands, r.Name)
+	r.Queued = !contains(neverQueued, r.Name)
 	for n := range i.Keys {
 		k := &i.Keys[n]
 		if !k.Counted() && !k.Unknown() && !k.Named() {
-			r.last = k.Last()
+			r.LastKey = k.Last()
 			if n == 0 {
-				r.first, r.step = k.First(), k.Step()
+				r.FirstKey, r.KeyStep = k.First(), k.Step()
 			}
 		}
-		if !slices.Contains(k.Flags, "not_key") && (r.where == nil || r.at == nil) {
-			r.at = append(r.at, keyRange{k, strings.Join(k.Flags, " "), r.where})
+		if !slices.Contains(k.Flags, "not_key") && (r.FindKeys == nil || r.KeyRanges == nil) {
+			r.KeyRanges = append(r.KeyRanges, keyRange{k, strings.Join(k.Flags, " "), r.FindKeys})
 		}
 	}
 }
@@ -147,20 +147,20 @@ func contains(s, w string) bool {
 	return false
 }
 
-// find returns the row of a command or subcommand, nil if there is none.
-func (t *table) find(args [][]byte) *commandSpec {
-	r := t.named(args[0], nil)
+// Find returns the row of a command or subcommand, nil if there is none.
+func (t *table) Find(args [][]byte) *commandSpec {
+	r := t.Named(args[0], nil)
 	switch {
 	case r == nil || r.sub:
 		return nil
-	case r.subs == nil || len(args) < 2:
+	case r.Subcommands == nil || len(args) < 2:
 		return r
 	}
-	return t.named(args[0], args[1])
+	return t.Named(args[0], args[1])
 }
 
-// named returns the row with a name, or with a name and a subcommand, in upper or lower case.
-func (t *table) named(name, sub []byte) *commandSpec {
+// Named returns the row with a name, or with a name and a subcommand, in upper or lower case.
+func (t *table) Named(name, sub []byte) *commandSpec {
 	var room [64]byte
 	if len(name)+1+len(sub) > min(t.longest+1, len(room)) {
 		return nil
@@ -186,11 +186,11 @@ type Known struct {
 
 // Commands returns all commands of the server. Subcommands follow their container.
 func (s *Server) Commands() (all []Known) {
-	for _, r := range s.table.rows {
-		for _, r := range append([]*commandSpec{r}, r.subs...) {
-			m := &r.meter
+	for _, r := range s.Table.Rows {
+		for _, r := range append([]*commandSpec{r}, r.Subcommands...) {
+			m := &r.Meter
 			all = append(all, Known{
-				r.info, r.partly, m.calls.Load(), m.failed.Load(), m.rejected.Load(), time.Duration(m.nanos.Load()), m.latency.Load(),
+				r.Info, r.Partly, m.calls.Load(), m.failed.Load(), m.rejected.Load(), time.Duration(m.nanos.Load()), m.latency.Load(),
 			})
 		}
 	}
@@ -199,39 +199,39 @@ func (s *Server) Commands() (all []Known) {
 
 // Find returns the command or subcommand that a client's words begin with, nil if there is none.
 func (s *Server) Find(words [][]byte) *command.Info {
-	if r := s.table.find(words); r != nil {
-		return r.info
+	if r := s.Table.Find(words); r != nil {
+		return r.Info
 	}
 	return nil
 }
 
-// lookup finds the row of a command and checks its arity. Its errors are Redis's. If
+// Lookup finds the row of a command and checks its arity. Its errors are Redis's. If
 // the command exists, lookup returns the row together with the error.
-func (t *table) lookup(args [][]byte) (*commandSpec, error) {
-	r := t.find(args)
+func (t *table) Lookup(args [][]byte) (*commandSpec, error) {
+	r := t.Find(args)
 	switch {
-	case r == nil && t.find(args[:1]) != nil:
+	case r == nil && t.Find(args[:1]) != nil:
 		return nil, errUnknownSubcommand(args)
 	case r == nil:
 		return nil, errUnknownCommand(args)
-	case !r.takes(len(args)):
-		return r, errArity(r.name)
-	case r.refused != "":
-		return r, r.refused
+	case !r.Takes(len(args)):
+		return r, errArity(r.Name)
+	case r.Refused != "":
+		return r, r.Refused
 	}
 	return r, nil
 }
 
-// takes reports whether a command may have n arguments, its name included.
-func (r *commandSpec) takes(n int) bool { return command.Takes(r.arity, n) }
+// Takes reports whether a command may have n arguments, its name included.
+func (r *commandSpec) Takes(n int) bool { return command.Takes(r.Arity, n) }
 
-// each yields the position of each key among a command's words, and what the command does to it.
-func (r *commandSpec) each(args [][]byte) iter.Seq2[int, string] {
+// Keys yields the position of each key among a command's words, and what the command does to it.
+func (r *commandSpec) Keys(args [][]byte) iter.Seq2[int, string] {
 	return func(yield func(at int, access string) bool) {
-		for i := range r.at {
-			first, last, step := r.at[i].Range(args)
+		for i := range r.KeyRanges {
+			first, last, step := r.KeyRanges[i].Range(args)
 			for at := first; at <= last; at += step {
-				if !yield(at, r.at[i].access) {
+				if !yield(at, r.KeyRanges[i].access) {
 					return
 				}
 			}

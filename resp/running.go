@@ -121,8 +121,8 @@ func (b *batch) killRunning(functions bool) any {
 			return errBusyScript
 		case what == killsOther:
 			return errBusyFunction
-		case b.ctx.Err() != nil:
-			return b.ctx.Err()
+		case b.Context.Err() != nil:
+			return b.Context.Err()
 		}
 	}
 }

@@ -38,7 +38,7 @@ type program struct {
 // job is a client's command that runs a program, and its outcome.
 type job struct {
 	program
-	row        *commandSpec
+	Command    *commandSpec
 	args       [][]byte
 	keys, rest [][]byte // among args
 	slots      []uint16 // of keys
@@ -48,7 +48,7 @@ type job struct {
 
 	reply []byte
 	after [][][]byte // commands that it leaves for when it has taken effect
-	err   error
+	Err   error
 }
 
 // scriptRun is one run of a job: the lua.Caller of its commands.
@@ -67,8 +67,8 @@ type scriptRun struct {
 
 // scriptRow returns the row of a command that runs the program that find returns.
 func scriptRow(name string, find func(*batch, [][]byte) (*job, error), partly string) *commandSpec {
-	r := &commandSpec{name: name, finds: find, partly: partly}
-	r.exec = func(b *batch, args [][]byte) any {
+	r := &commandSpec{Name: name, finds: find, Partly: partly}
+	r.Run = func(b *batch, args [][]byte) any {
 		j, err := b.jobOf(r, args)
 		if err != nil {
 			return err
@@ -84,14 +84,14 @@ func (b *batch) jobOf(r *commandSpec, args [][]byte) (*job, error) {
 	if err != nil {
 		return nil, err
 	}
-	readOnly := strings.HasSuffix(r.name, "_ro")
-	if err := j.mayRun(b.ss.view, readOnly); err != nil {
+	readOnly := strings.HasSuffix(r.Name, "_ro")
+	if err := j.mayRun(b.ss.View, readOnly); err != nil {
 		return nil, err
 	}
 	if !b.s.opts.Cluster.Upgraded(command.VersionLists) {
 		return nil, errScriptNodes
 	}
-	j.row, j.args, j.proto, j.readOnly = r, args, b.proto, readOnly || j.Has("no-writes")
+	j.Command, j.args, j.proto, j.readOnly = r, args, b.Proto, readOnly || j.Has("no-writes")
 	for _, k := range j.keys {
 		j.slots = append(j.slots, ring.Slot(k))
 	}
@@ -129,13 +129,13 @@ func (p *program) mayRun(view View, readOnly bool) error {
 // runScript carries out a job by itself.
 func (b *batch) runScript(j *job) any {
 	if b.out != nil {
-		b.ss.last.Store(b.last) // CLIENT LIST shows who runs a script that takes long
+		b.ss.LastCommand.Store(b.Command) // CLIENT LIST shows who runs a script that takes long
 	}
-	ctx, now, stop := b.s.scripts.begin(b.ctx, &j.program, j.args)
+	ctx, now, stop := b.s.scripts.begin(b.Context, &j.program, j.args)
 	defer stop()
-	db := b.ss.db
+	db := b.ss.DB
 	b.quorums()
-	err := b.work.Whole(b.ctx, coordinator.Terms{Slots: j.slots, Holds: b.holding(j.function != nil)}, func() (err error) {
+	err := b.work.Whole(b.Context, coordinator.Terms{Slots: j.slots, Holds: b.holding(j.function != nil)}, func() (err error) {
 		b.forget()
 		now.wrote.Store(false)
 		run := &scriptRun{job: j, s: b.s, b: b, running: now}
@@ -146,8 +146,8 @@ func (b *batch) runScript(j *job) any {
 		if run.took += time.Since(began); j.seemsSlow && run.took > quickFor {
 			run.wasSlow()
 		}
-		b.ss.use(db)
-		b.proto = j.proto
+		b.ss.SelectDB(db)
+		b.Proto = j.proto
 		return cmp.Or(run.failed, err)
 	})
 	b.forget()
@@ -163,7 +163,7 @@ func (b *batch) runScript(j *job) any {
 
 // holding says what others are told who want to write to the keys of a script or function that takes long.
 func (b *batch) holding(function bool) (h coordinator.Holding) {
-	if h.After = b.s.settings().Busy; h.After > 0 { // 0 turns it off, as in Redis
+	if h.After = b.s.Settings().Busy; h.After > 0 { // 0 turns it off, as in Redis
 		if h.Tell = errBusyScript; function {
 			h.Tell = errBusyFunction
 		}
@@ -177,7 +177,7 @@ func (b *batch) runAfter() {
 	b.after = nil
 	for _, args := range after {
 		start := len(b.buf)
-		b.s.table.find(args).carryOut(b, args)
+		b.s.Table.Find(args).carryOut(b, args)
 		b.buf = b.buf[:start]
 	}
 }
@@ -185,19 +185,19 @@ func (b *batch) runAfter() {
 // Do is redis.call.
 func (r *scriptRun) Do(protocol int, args [][]byte) []byte {
 	b := r.b
-	b.proto = protocol
+	b.Proto = protocol
 	row, reply := r.call(args)
 	if reply != nil {
 		return reply
 	}
-	if row.writes && contains(row.flags, "write") {
+	if row.Writes && contains(row.flags, "write") {
 		r.running.wrote.Store(true)
 	}
-	if b.ss.tracks && row.reads {
-		b.noteReads(row, args)
+	if b.ss.Tracking && row.Cacheable {
+		b.TrackReads(row, args)
 		if !r.hasRead { // as in Redis 7.0, the declared keys count as read
 			r.hasRead = true
-			b.noteKeys(r.keys)
+			b.TrackKeys(r.keys)
 		}
 	}
 	asked := time.Now()
@@ -223,29 +223,29 @@ func (r *scriptRun) call(args [][]byte) (*commandSpec, []byte) {
 	switch {
 	case err != nil:
 		return nil, proto.AppendError(nil, err.Error())
-	case row.name == "publish" || row.name == "spublish":
+	case row.Name == "publish" || row.Name == "spublish":
 		r.after = append(r.after, args)
-		return nil, proto.AppendInt(nil, r.b.subscribers(row.name, args[1]))
+		return nil, proto.AppendInt(nil, r.b.subscribers(row.Name, args[1]))
 	}
 	return row, nil
 }
 
 // find returns the command that a script calls, or why it may not.
 func (r *scriptRun) find(args [][]byte) (*commandSpec, error) {
-	row, err := r.s.table.lookup(args)
+	row, err := r.s.Table.Lookup(args)
 	switch {
 	case row == nil:
 		return nil, fault("ERR Unknown Redis command called from script")
-	case err != nil && !row.takes(len(args)):
+	case err != nil && !row.Takes(len(args)):
 		return nil, fault("ERR Wrong number of args calling Redis command from script")
-	case contains(row.flags, "noscript") || row.exec == nil && row.start == nil && row.on == nil || row.subscriber && row.name != "ping":
+	case contains(row.flags, "noscript") || row.Run == nil && row.Start == nil && row.OnKeys == nil || row.WhileSubscribed && row.Name != "ping":
 		return nil, fault("ERR This Redis command is not allowed from script")
 	case err != nil:
 		return nil, err
-	case r.readOnly && row.writes:
+	case r.readOnly && row.Writes:
 		return nil, fault("ERR Write commands are not allowed from read-only scripts.")
 	}
-	if row.on != nil && row.on.Kind == version.Stream && row.on.MayBlock(args) {
+	if row.OnKeys != nil && row.OnKeys.Kind == version.Stream && row.OnKeys.MayBlock(args) {
 		return nil, fault("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
 	}
 	return row, nil
@@ -254,14 +254,14 @@ func (r *scriptRun) find(args [][]byte) (*commandSpec, error) {
 // mayReach returns why a program must not use a command's keys. On the cluster view this node has to own them. All have to
 // be in one slot if the program has flags, but not allow-cross-slot-keys.
 func (r *scriptRun) mayReach(row *commandSpec, args [][]byte) error {
-	if r.b.ss.view != ClusterView {
+	if r.b.ss.View != ClusterView {
 		return nil
 	}
 	oneSlot := r.Declared && !r.Has("allow-cross-slot-keys")
 	if r.reached == 0 && len(r.slots) > 0 { // this view lets only keys of one slot be declared
 		r.reached = r.slots[0] + 1
 	}
-	for at := range row.each(args) {
+	for at := range row.Keys(args) {
 		slot := ring.Slot(args[at])
 		switch {
 		case !r.s.opts.Cluster.Owns(slot):
@@ -276,11 +276,11 @@ func (r *scriptRun) mayReach(row *commandSpec, args [][]byte) error {
 
 // Allows is redis.acl_check_cmd: there is only one user, who may do everything.
 func (r *scriptRun) Allows(args [][]byte) (allowed, known bool) {
-	known = r.s.table.find(args) != nil
+	known = r.s.Table.Find(args) != nil
 	return known, known
 }
 
 // Log is redis.log.
 func (r *scriptRun) Log(level int, text string) {
-	r.s.log.Log(r.ctx, [...]slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelInfo, slog.LevelWarn}[level], "a script says: "+text)
+	r.s.Log.Log(r.ctx, [...]slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelInfo, slog.LevelWarn}[level], "a script says: "+text)
 }

@@ -28,13 +28,13 @@ func (b *batch) withWritten(page *coordinator.KeyPage, at Position, last uint16)
 	if !page.Done {
 		last = page.Next.Slot
 	}
-	written := slices.DeleteFunc(b.work.Written(wire.OnlyDB(b.ss.db), at.Slot, last), func(k wire.Key) bool {
+	written := slices.DeleteFunc(b.work.Written(wire.OnlyDB(b.ss.DB), at.Slot, last), func(k wire.Key) bool {
 		return !isBehind(k, at) || !page.Done && isBehind(k, page.Next)
 	})
 	if len(written) == 0 {
 		return nil
 	}
-	types, err := b.askIn(onEach("type", written)...)
+	types, err := b.AskIn(onEach("type", written)...)
 	if err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func isBehind(k wire.Key, at Position) bool {
 
 // written returns those of the keys that the session sees which its transaction has written.
 func (b *batch) written(dbs wire.DBs) (keys []wire.Key) {
-	mine := b.mine()
+	mine := b.LedSlots()
 	if mine == nil {
 		return b.work.Written(dbs, 0, slots-1)
 	}
@@ -77,16 +77,16 @@ func (b *batch) written(dbs wire.DBs) (keys []wire.Key) {
 
 // addedKeys returns how many more keys the session's database has for its transaction than for everybody else.
 func (b *batch) addedKeys() (n int64, err error) {
-	exist := onEach("exists", b.written(wire.OnlyDB(b.ss.db)))
+	exist := onEach("exists", b.written(wire.OnlyDB(b.ss.DB)))
 	if len(exist) == 0 {
 		return 0, nil
 	}
-	now, err := b.askIn(exist...)
+	now, err := b.AskIn(exist...)
 	if err != nil {
 		return 0, err
 	}
-	others := coordinator.Pipeline{Quorums: b.work.Quorums, Env: b.work.Env, Proto: b.proto, R: b.ss.r}
-	before, err := others.Ask(b.ctx, exist...)
+	others := coordinator.Pipeline{Quorums: b.work.Quorums, Env: b.work.Env, Proto: b.Proto, R: b.ss.R}
+	before, err := others.Ask(b.Context, exist...)
 	for i := range before {
 		n += now[i].Int() - before[i].Int()
 	}

@@ -38,7 +38,7 @@ func (b *batch) runJobs() {
 	own := &party{jobs: b.jobs}
 	b.jobs = nil
 	if b.out != nil {
-		b.ss.last.Store(b.last) // CLIENT LIST shows who waits
+		b.ss.LastCommand.Store(b.Command) // CLIENT LIST shows who waits
 	}
 	if key, ok := b.lineOf(own.jobs); ok {
 		b.s.scripts.lines.Do(key, own, len(own.jobs), b.runParties)
@@ -47,7 +47,7 @@ func (b *batch) runJobs() {
 	}
 	for _, j := range own.jobs {
 		if own.done {
-			b.steps = append(b.steps, step{row: j.row, args: j.args, err: j.err, later: j.answer})
+			b.steps = append(b.steps, step{row: j.Command, args: j.args, err: j.Err, later: j.answer})
 		} else {
 			b.runAlone(j)
 		}
@@ -56,7 +56,7 @@ func (b *batch) runJobs() {
 }
 
 func (b *batch) runAlone(j *job) {
-	b.runNow(j.row, j.args, func(b *batch, _ [][]byte) any { return b.runScript(j) })
+	b.runNow(j.Command, j.args, func(b *batch, _ [][]byte) any { return b.runScript(j) })
 }
 
 // runParties has the jobs of several clients share a transaction. The first one is the batch's own.
@@ -81,7 +81,7 @@ func (b *batch) lineOf(jobs []*job) (key lineKey, ok bool) {
 	if slices.ContainsFunc(jobs, func(j *job) bool { return len(j.slots) == 0 || j.slots[0] != jobs[0].slots[0] }) {
 		return key, false
 	}
-	return lineKey{slot: jobs[0].slots[0], db: b.ss.db, view: b.ss.view, r: b.ss.r, w: b.ss.w}, true
+	return lineKey{slot: jobs[0].slots[0], db: b.ss.DB, view: b.ss.View, r: b.ss.R, w: b.ss.W}, true
 }
 
 // lineKey is what clients have in common whose scripts may share a transaction.

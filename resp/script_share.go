@@ -68,11 +68,11 @@ type sharedRun struct {
 
 // share carries out jobs in one transaction, and gives each its outcome. If it returns false, it has done nothing.
 func (b *batch) share(jobs []*job) bool {
-	whole, protocol := b.ctx, b.proto
+	whole, protocol := b.Context, b.Proto
 	ctx, cancel := context.WithTimeout(whole, shareFor)
 	defer cancel()
-	b.ctx, b.proto = ctx, proto.RESP2
-	defer func() { b.ctx, b.proto = whole, protocol }()
+	b.Context, b.Proto = ctx, proto.RESP2
+	defer func() { b.Context, b.Proto = whole, protocol }()
 	slots := make([]uint16, 0, 2*len(jobs))
 	for _, j := range jobs {
 		slots = append(slots, j.slots...)
@@ -82,14 +82,14 @@ func (b *batch) share(jobs []*job) bool {
 	err := b.work.Whole(whole, coordinator.Terms{Slots: slots, Others: len(jobs) - 1}, func() error { return s.run(jobs) })
 	b.forget()
 	for _, j := range jobs {
-		j.err = err
+		j.Err = err
 	}
 	return err == nil || err == coordinator.ErrUnsure
 }
 
 // run runs all scripts to their ends.
 func (s *sharing) run(jobs []*job) (err error) {
-	if s.b.ctx.Err() != nil {
+	if s.b.Context.Err() != nil {
 		return errNotPlain
 	}
 	ctx, end := context.WithCancelCause(context.Background())
@@ -179,14 +179,14 @@ func (s *sharing) waits(i int) bool {
 
 // inOrder notes a call of the n-th script, and reports whether no later script has been in its way.
 func (s *sharing) inOrder(n int, call queuedCommand) bool {
-	for at := range call.row.each(call.args) {
+	for at := range call.Command.Keys(call.args) {
 		r, slot := &s.runs[n-1], ring.Slot(call.args[at])+1
 		r.slot, r.spans = slot, r.spans || r.slot > 0 && r.slot != slot
 		last := s.used[string(call.args[at])]
-		if last.written > n || call.row.writes && last.read > n {
+		if last.written > n || call.Command.Writes && last.read > n {
 			return false
 		}
-		if last.read = max(last.read, n); call.row.writes {
+		if last.read = max(last.read, n); call.Command.Writes {
 			last.written = n
 		}
 		s.used[string(call.args[at])] = last
@@ -237,7 +237,7 @@ func (r *sharedRun) Do(protocol int, args [][]byte) []byte {
 
 // isPlain reports whether a command uses no keys but those that it names, and changes nothing else.
 func (r *commandSpec) isPlain(args [][]byte) bool {
-	return r.on != nil && !r.on.ReadsUndeclaredKeys(args) || r.name == "time"
+	return r.OnKeys != nil && !r.OnKeys.ReadsUndeclaredKeys(args) || r.Name == "time"
 }
 
 // meets reports whether two jobs have declared a common key.

@@ -13,11 +13,11 @@ type Session struct {
 	*client
 	profile
 
-	view   View // of its listener
-	authed bool
-	r, w   int  // set by DQUORUM; 0: the node's own
-	closed bool // the connection ends, as after QUIT: later commands are not served
-	stays  bool // closed, but the socket stays open: see HangUpLast
+	View          View // of its listener
+	Authenticated bool
+	R, W          int  // set by DQUORUM; 0: the node's own
+	Closed        bool // the connection ends, as after QUIT: later commands are not served
+	closeLast     bool // closed, but the socket stays open: see HangUpLast
 
 	window int // how many commands may run together; 0: firstOps
 
@@ -26,26 +26,26 @@ type Session struct {
 	waiting  *waiting  // for a key, with the rest of its commands behind; nil: it does not wait
 	timedOut time.Time // when its last wait has, if its timeout was coalesced
 
-	known *SlotTable // the slots that the client is believed to know: see remind; nil: not tracked
+	KnownSlots *SlotTable // the slots that the client is believed to know: see remind; nil: not tracked
 
-	tracks   bool // it caches keys, and is told of changes (caching.go)
-	caching  bool // since CLIENT CACHING
-	mayCache bool // caching, for the present command
+	Tracking    bool // it caches keys, and is told of changes (caching.go)
+	CachingNext bool // since CLIENT CACHING
+	CachingNow  bool // caching, for the present command
 
-	mute       mute
-	subscribed bool // it has a subscription of any kind
+	ReplyMode  mute
+	Subscribed bool // it has a subscription of any kind
 }
 
 // newSession returns the session of a client that has just connected.
 func (s *Server) newSession(addr, local string) *Session {
 	c := &client{
-		id: s.lastID.Add(1), addr: addr, local: local,
-		since: s.opts.Now().UnixMilli(), gone: make(chan struct{}),
+		ID: s.lastID.Add(1), Addr: addr, LocalAddr: local,
+		ConnectedAt: s.opts.Now().UnixMilli(), Gone: make(chan struct{}),
 	}
-	c.out = newOutbox(s, c)
-	c.active.Store(c.since)
-	c.mu.profile.proto = proto.RESP2
-	return &Session{client: c, profile: profile{proto: proto.RESP2}, authed: s.settings().Password == ""}
+	c.Out = newOutbox(s, c)
+	c.LastActive.Store(c.ConnectedAt)
+	c.mu.profile.Protocol = proto.RESP2
+	return &Session{client: c, profile: profile{Protocol: proto.RESP2}, Authenticated: s.Settings().Password == ""}
 }
 
 // batchLimit returns how many commands may run together. There is a limit because the values
@@ -57,9 +57,9 @@ func (ss *Session) batchLimit() int {
 	return ss.window
 }
 
-// answered decides how many commands may run together next. It expects their replies to be
+// adaptBatchLimit decides how many commands may run together next. It expects their replies to be
 // as large as those to the last commands, which took size bytes together.
-func (ss *Session) answered(commands, size int) {
+func (ss *Session) adaptBatchLimit(commands, size int) {
 	const growth = 4
 	fits := maxReadSize / max(size/commands, 1)
 	ss.window = min(max(fits, leastOps), growth*ss.batchLimit(), coordinator.MaxCalls)
@@ -69,14 +69,14 @@ func (ss *Session) answered(commands, size int) {
 func (ss *Session) reset(authed bool) {
 	ss.endMulti()
 	*ss = Session{
-		client: ss.client, view: ss.view, authed: authed,
-		profile: profile{proto: proto.RESP2, libs: ss.libs, noEvict: ss.noEvict, noTouch: ss.noTouch},
+		client: ss.client, View: ss.View, Authenticated: authed,
+		profile: profile{Protocol: proto.RESP2, Library: ss.Library, NoEvict: ss.NoEvict, NoTouch: ss.NoTouch},
 	}
 }
 
 // authenticate checks a user's name and password. There is only one user, "default".
 func (s *Server) authenticate(user string, password []byte) bool {
-	want := s.settings().Password
+	want := s.Settings().Password
 	return user == defaultUser && (want == "" || subtle.ConstantTimeCompare(password, []byte(want)) == 1)
 }
 

@@ -33,5 +33,5 @@ type Settings struct {
 	Histograms bool          // keep a histogram of each command's latency
 }
 
-// settings returns the current settings.
-func (s *Server) settings() *Settings { return s.opts.Settings.Load() }
+// Settings returns the current settings.
+func (s *Server) Settings() *Settings { return s.opts.Settings.Load() }

@@ -19,7 +19,7 @@ func with(change func(*Settings)) *atomic.Pointer[Settings] {
 
 // set changes the settings of a node, as CONFIG SET does.
 func (n *fakeNode) set(change func(*Settings)) {
-	s := *n.server.settings()
+	s := *n.server.Settings()
 	change(&s)
 	n.server.opts.Settings.Store(&s)
 }

@@ -76,17 +76,17 @@ func NewSlotTable(nodes []SlotNode, self int, ranges []SlotRange) *SlotTable {
 			t.at[s] = uint16(i)
 		}
 	}
-	t.shown = t.introduce()
+	t.shown = t.leadersFirst()
 	return t
 }
 
-// introduce returns the ranges in an order in which every leader appears as a leader
+// leadersFirst returns the ranges in an order in which every leader appears as a leader
 // before it appears as a replica. redis-py and node-redis remember the role in which
 // they first see a node, and would leave out a leader first seen as a replica when they
 // ask all masters. If no range of a leader can come first, because its replicas are
 // leaders not yet seen, introduce splits off one slot of a range, and shows it without
 // these replicas. With many partitions and N reachable owners, that happens to N-1 slots.
-func (t *SlotTable) introduce() (out []SlotRange) {
+func (t *SlotTable) leadersFirst() (out []SlotRange) {
 	leads, met := make([]bool, len(t.Nodes)), make([]bool, len(t.Nodes))
 	for _, r := range t.Ranges {
 		leads[r.Nodes[0]] = true
@@ -135,8 +135,8 @@ func (t *SlotTable) Leader(slot uint16) *SlotNode {
 	return &t.Nodes[t.Ranges[t.at[slot%slots]].Nodes[0]]
 }
 
-// short returns how many slots cannot be used as they should.
-func (t *SlotTable) short() (n int) {
+// ShortSlots returns how many slots cannot be used as they should.
+func (t *SlotTable) ShortSlots() (n int) {
 	for _, r := range t.Ranges {
 		if r.Short {
 			n += r.Len()
@@ -145,9 +145,9 @@ func (t *SlotTable) short() (n int) {
 	return n
 }
 
-// served returns the slots that belong to a node for people and tools who ask whether all is well.
+// Served returns the slots that belong to a node for people and tools who ask whether all is well.
 // Those that it leads without being able to serve them belong to an owner that is down.
-func (t *SlotTable) served(node int) (out []ring.Range) {
+func (t *SlotTable) Served(node int) (out []ring.Range) {
 	for _, r := range t.Ranges {
 		if r.Lost == &t.Nodes[node] || r.Lost == nil && r.Nodes[0] == node {
 			out = append(out, r.Range)
@@ -187,8 +187,8 @@ func (t *SlotTable) Followers(node int) (out []int) {
 	return out
 }
 
-// find returns the place of the node with an id; -1: there is none.
-func (t *SlotTable) find(id []byte) int {
+// FindNode returns the place of the node with an id; -1: there is none.
+func (t *SlotTable) FindNode(id []byte) int {
 	for i := range t.Nodes {
 		if t.Nodes[i].ID == string(id) {
 			return i
@@ -204,7 +204,7 @@ const errCrossSlot = command.ErrCrossSlot
 func (b *batch) redirect(r *commandSpec, args [][]byte) error {
 	var slot uint16
 	some := false
-	for at := range r.each(args) {
+	for at := range r.Keys(args) {
 		switch s := ring.Slot(args[at]); {
 		case !some:
 			slot, some = s, true
@@ -216,7 +216,7 @@ func (b *batch) redirect(r *commandSpec, args [][]byte) error {
 		return nil
 	}
 	owns := b.s.opts.Cluster.Owns(slot)
-	if owns && b.ss.known == nil {
+	if owns && b.ss.KnownSlots == nil {
 		return nil
 	}
 	t := b.s.opts.Cluster.Slots()
@@ -239,25 +239,25 @@ const forgetful = "node-redis"
 // remind marks a client of such a library: redirect sends it a MOVED when a node is gone,
 // so that it asks for the slots again.
 func (b *batch) remind() {
-	if b.ss.view == ClusterView && strings.HasPrefix(b.ss.libs[0], forgetful) {
-		b.ss.known = b.s.opts.Cluster.Slots()
+	if b.ss.View == ClusterView && strings.HasPrefix(b.ss.Library[0], forgetful) {
+		b.ss.KnownSlots = b.s.opts.Cluster.Slots()
 	}
 }
 
 // outdated reports whether the client has to ask for the slots again, because a node is gone
 // that led some of them. It reports this once for each change.
 func (b *batch) outdated(t *SlotTable) bool {
-	before := b.ss.known
-	b.ss.known = t
+	before := b.ss.KnownSlots
+	b.ss.KnownSlots = t
 	return before != t && slices.ContainsFunc(before.Ranges, func(r SlotRange) bool {
-		i := t.find([]byte(before.Nodes[r.Nodes[0]].ID))
+		i := t.FindNode([]byte(before.Nodes[r.Nodes[0]].ID))
 		return i < 0 || !t.Nodes[i].Up
 	})
 }
 
-// mine returns the slots that commands without a key are about; nil means all.
-func (b *batch) mine() []ring.Range {
-	if b.ss.view == PlainView {
+// LedSlots returns the slots that commands without a key are about; nil means all.
+func (b *batch) LedSlots() []ring.Range {
+	if b.ss.View == PlainView {
 		return nil
 	}
 	t := b.s.opts.Cluster.Slots()
@@ -273,7 +273,7 @@ func (b *batch) mine() []ring.Range {
 
 // scanPage returns a page of the keys that the session sees.
 func (b *batch) scanPage(at Position, limit int) (coordinator.KeyPage, error) {
-	mine := b.mine()
+	mine := b.LedSlots()
 	if mine == nil {
 		return b.pageUpTo(at, slots-1, limit)
 	}
@@ -295,7 +295,7 @@ func (b *batch) scanPage(at Position, limit int) (coordinator.KeyPage, error) {
 
 // pageUpTo returns a page of keys that ends in slot last at the latest.
 func (b *batch) pageUpTo(at Position, last uint16, limit int) (coordinator.KeyPage, error) {
-	page, err := b.s.opts.Backend.ScanPage(b.ctx, b.ss.db, at, last, limit)
+	page, err := b.s.opts.Backend.ScanPage(b.Context, b.ss.DB, at, last, limit)
 	if err == nil {
 		err = b.withWritten(&page, at, last)
 	}

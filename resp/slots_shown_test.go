@@ -25,7 +25,7 @@ func TestSlotsShown(t *testing.T) {
 			return ""
 		case "send":
 			ss := n.server.newSession("", "")
-			ss.view = ClusterView
+			ss.View = ClusterView
 			var out strings.Builder
 			for line := range strings.Lines(d.Input) {
 				fmt.Fprintf(&out, "%s\n", (&transcript{}).printable(n.do(ss, words(line))))

@@ -22,8 +22,8 @@ type latest[T any] struct {
 	}
 }
 
-// cut drops the oldest entries beyond most. The mutex is held.
-func (l *latest[T]) cut(most int64) {
+// trim drops the oldest entries beyond most. The mutex is held.
+func (l *latest[T]) trim(most int64) {
 	if over := int64(len(l.mu.entries)) - most; over > 0 {
 		l.mu.entries = slices.Delete(l.mu.entries, 0, int(over))
 	}
@@ -33,7 +33,7 @@ func (l *latest[T]) cut(most int64) {
 func (l *latest[T]) Shrink(most int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.cut(most)
+	l.trim(most)
 }
 
 // Reset drops all entries.
@@ -70,20 +70,20 @@ type SlowEntry struct {
 	Addr, Name string   // the client's
 }
 
-// add appends an entry, and drops the oldest ones beyond most.
-func (l *SlowLog) add(e SlowEntry, most int64) {
+// Add appends an entry, and drops the oldest ones beyond most.
+func (l *SlowLog) Add(e SlowEntry, most int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	e.ID = l.next
 	l.next++
 	l.mu.entries = append(l.mu.entries, e)
-	l.cut(most)
+	l.trim(most)
 }
 
 // slowEntry makes the entry of a command. more is how many commands of its pipeline ran with
 // it and have no entry of their own.
 func (b *batch) slowEntry(st *step, took time.Duration, more int) SlowEntry {
-	e := SlowEntry{At: b.mark.Unix(), Took: took, Addr: b.ss.addr, Name: b.ss.name}
+	e := SlowEntry{At: b.mark.Unix(), Took: took, Addr: b.ss.Addr, Name: b.ss.Name}
 	args := withoutSecrets(st.row, st.args)
 	for i, a := range args {
 		if i == slowArgs-1 && len(args) > slowArgs {
@@ -108,14 +108,14 @@ var secretParameters = []string{"REQUIREPASS", "MASTERAUTH", "MASTERUSER", "TLS-
 // withoutSecrets returns a command's arguments without passwords.
 func withoutSecrets(r *commandSpec, args [][]byte) [][]byte {
 	from, to := secrets(args)
-	if from == to && r.name != "config|set" {
+	if from == to && r.Name != "config|set" {
 		return args
 	}
 	args = slices.Clone(args)
 	for i := from; i < min(to, len(args)); i++ {
 		args[i] = redacted
 	}
-	if r.name == "config|set" {
+	if r.Name == "config|set" {
 		for i := 2; i+1 < len(args); i += 2 {
 			if slices.Contains(secretParameters, upper(args[i])) {
 				args[i+1] = redacted

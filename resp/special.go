@@ -10,31 +10,31 @@ import "github.com/dynaring/dynaring/resp/proto"
 // changed. It publishes the new profile, and decides again whether the batch is special.
 func (b *batch) modeChanged() {
 	n := b.ss.client.subscriptions()
-	b.ss.subscribed = n[plainChannel]+n[channelPattern]+n[shardChannel] > 0
-	b.ss.client.show(b.ss.profile)
-	b.special = b.isSpecial()
+	b.ss.Subscribed = n[plainChannel]+n[channelPattern]+n[shardChannel] > 0
+	b.ss.client.publish(b.ss.profile)
+	b.hooked = b.needsHooks()
 }
 
-func (b *batch) isSpecial() bool {
-	return b.ss.tracks || b.ss.subscribed || b.ss.monitor || b.s.monitors.on.Load() || b.s.pause.on.Load()
+func (b *batch) needsHooks() bool {
+	return b.ss.Tracking || b.ss.Subscribed || b.ss.Monitor || b.s.Monitors.active.Load() || b.s.Pause.on.Load()
 }
 
 // beforeCommand runs before each command of a special batch. It returns an error if the client
 // may not use the command now, and waits while clients are paused.
 func (b *batch) beforeCommand(r *commandSpec, args [][]byte) error {
 	switch {
-	case b.ss.subscribed && b.proto < proto.RESP3 && !r.subscriber:
-		return fault("ERR Can't execute '" + r.name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
-	case b.ss.monitor && (r.writes || contains(r.flags, "readonly")):
+	case b.ss.Subscribed && b.Proto < proto.RESP3 && !r.WhileSubscribed:
+		return fault("ERR Can't execute '" + r.Name + "': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context")
+	case b.ss.Monitor && (r.Writes || contains(r.flags, "readonly")):
 		return errMonitorKeys
-	case !b.ss.monitor && b.s.pause.on.Load():
+	case !b.ss.Monitor && b.s.Pause.on.Load():
 		b.flush()
 		b.sendNow()
-		b.s.pause.wait(b.ctx, b.ss.client.gone, r.writes)
-		b.special = b.isSpecial()
+		b.s.Pause.Wait(b.Context, b.ss.client.Gone, r.Writes)
+		b.hooked = b.needsHooks()
 	}
-	if b.ss.tracks && (b.ss.multi == nil || !r.queued) {
-		b.noteReads(r, args)
+	if b.ss.Tracking && (b.ss.multi == nil || !r.Queued) {
+		b.TrackReads(r, args)
 	}
 	return nil
 }
@@ -42,20 +42,20 @@ func (b *batch) beforeCommand(r *commandSpec, args [][]byte) error {
 // feedMonitors runs for each command of a special batch, when it has been planned or carried out,
 // and shows it to the monitors. They do not see administrative commands.
 func (b *batch) feedMonitors(r *commandSpec, args [][]byte) {
-	if !b.s.monitors.on.Load() || contains(r.flags, "admin") {
+	if !b.s.Monitors.active.Load() || contains(r.flags, "admin") {
 		return
 	}
-	if b.ss.monitor { // this client gets its reply before the line of MONITOR
+	if b.ss.Monitor { // this client gets its reply before the line of MONITOR
 		b.flush()
 		b.sendNow()
 	}
-	b.s.monitors.feed(b.s.opts.Now(), b.ss, args)
+	b.s.Monitors.feed(b.s.opts.Now(), b.ss, args)
 }
 
 // sendNow sends the replies so far, if the batch has a client to send them to.
 func (b *batch) sendNow() {
-	if b.writeReplies() && b.ss.tracks {
-		b.ss.client.cache.noteReplies()
+	if b.writeReplies() && b.ss.Tracking {
+		b.ss.client.Cache.RepliesSent()
 	}
 }
 
@@ -66,14 +66,14 @@ func (b *batch) writeReplies() bool {
 	}
 	// Set this before the client can have the reply: it may then ask for CLIENT LIST,
 	// which shows the last command.
-	b.ss.last.Store(b.last)
+	b.ss.LastCommand.Store(b.Command)
 	if len(b.buf) == 0 {
 		return false
 	}
 	b.sent += len(b.buf)
-	free, err := b.out.reply(b.buf)
+	free, err := b.out.Send(b.buf)
 	if err != nil {
-		b.ss.closed = true
+		b.ss.Closed = true
 	}
 	b.buf = free
 	return true
@@ -91,11 +91,11 @@ const (
 
 // muted drops the reply that begins at start, and moves on to the next state of mute.
 func (b *batch) muted(start int) {
-	switch b.ss.mute {
+	switch b.ss.ReplyMode {
 	case muteSkip:
-		b.ss.mute = muteNext
+		b.ss.ReplyMode = muteNext
 	case muteNext:
-		b.ss.mute = muteNone
+		b.ss.ReplyMode = muteNone
 	}
 	b.buf = b.buf[:min(start, len(b.buf))]
 }

@@ -34,7 +34,7 @@ type spool struct {
 }
 
 func (b *batch) newSpool(isSet bool) *spool {
-	return &spool{s: b.s, isSet: isSet, protocol: b.proto}
+	return &spool{s: b.s, isSet: isSet, protocol: b.Proto}
 }
 
 // Add is of [command.Spool].
@@ -43,9 +43,9 @@ func (p *spool) Add(part command.Reply) error {
 	if p.n++; len(p.tail) >= spoolMemory && p.noFile == nil {
 		p.noFile = p.spill()
 	}
-	if p.noFile != nil && len(p.tail) > p.s.maxReply {
-		p.s.log.Warn("a large reply cannot wait in a temporary file", "err", p.noFile)
-		return fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes, and the node cannot write it to its disk: scan instead", p.s.maxReply))
+	if p.noFile != nil && len(p.tail) > p.s.MaxReply {
+		p.s.Log.Warn("a large reply cannot wait in a temporary file", "err", p.noFile)
+		return fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes, and the node cannot write it to its disk: scan instead", p.s.MaxReply))
 	}
 	return nil
 }

@@ -88,16 +88,16 @@ func (s *Server) ReceiveBroadcast(message []byte) (answer []byte) {
 	}
 	switch op := message[0]; {
 	case (op == tellPublish || op == tellShardPublish) && len(parts) == 2:
-		return appendNumber(nil, s.hub.publish(kindOf(op), parts[0], parts[1]))
+		return appendNumber(nil, s.Hub.publishLocally(kindOf(op), parts[0], parts[1]))
 	case op == tellChannels || op == tellShardChannels || op == tellPatterns:
-		for _, name := range s.hub.names(kindOf(op)) {
+		for _, name := range s.Hub.names(kindOf(op)) {
 			if len(parts) == 0 || command.Glob(parts[0], []byte(name)) {
 				answer = appendParts(answer, []byte(name))
 			}
 		}
 	case op == tellCount || op == tellShardCount:
 		for _, channel := range parts {
-			answer = appendNumber(answer, int64(s.hub.count(kindOf(op), channel)))
+			answer = appendNumber(answer, int64(s.Hub.count(kindOf(op), channel)))
 		}
 	case op == tellScript && len(parts) == 1:
 		if text, known := s.scripts.text(string(parts[0])); known {
@@ -105,7 +105,7 @@ func (s *Server) ReceiveBroadcast(message []byte) (answer []byte) {
 		}
 	case (op == tellKillScripts || op == tellKillFunctions) && len(parts) == 1:
 		since := time.Duration(number(parts[0])) * time.Microsecond
-		answer = appendNumber(answer, int64(s.scripts.kill(op == tellKillFunctions, since, s.settings().Busy)))
+		answer = appendNumber(answer, int64(s.scripts.kill(op == tellKillFunctions, since, s.Settings().Busy)))
 	case op == tellRunning:
 		answer = appendParts(answer, s.scripts.longest()...)
 	}
@@ -133,7 +133,7 @@ func (b *batch) askSubscriptions(op byte, parts [][]byte, each func(answer [][]b
 // Cluster, where clients ask every node and add up the answers.
 func (b *batch) tellAll(message []byte, each func(answer [][]byte)) {
 	var answers [][]byte
-	if b.ss.view == PlainView {
+	if b.ss.View == PlainView {
 		answers = b.s.opts.Cluster.Broadcast(message)()
 	}
 	for _, answer := range append(answers, b.s.ReceiveBroadcast(message)) {

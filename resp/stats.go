@@ -26,55 +26,55 @@ type Stats struct {
 }
 
 type stats struct {
-	waiting                                                                 atomic.Int64 // clients
-	connections, rejected, clients, commands, errors, hits, misses, in, out atomic.Int64
-	reads, writes                                                           atomic.Int64 // of sockets
-	unread                                                                  atomic.Int64 // bytes that wait for all clients
+	Waiting                                                                           atomic.Int64 // clients
+	Connections, Rejected, Clients, Commands, Errors, Hits, Misses, BytesIn, BytesOut atomic.Int64
+	Reads, Writes                                                                     atomic.Int64 // of sockets
+	Unread                                                                            atomic.Int64 // bytes that wait for all clients
 
-	pace pace
+	rates pace
 }
 
-// reset sets all counts to 0, except that of connected clients.
-func (c *stats) reset() {
+// Reset sets all counts to 0, except that of connected clients.
+func (c *stats) Reset() {
 	for _, n := range []*atomic.Int64{
-		&c.connections, &c.rejected, &c.commands, &c.errors, &c.hits, &c.misses, &c.in, &c.out, &c.reads, &c.writes,
+		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.Hits, &c.Misses, &c.BytesIn, &c.BytesOut, &c.Reads, &c.Writes,
 	} {
 		n.Store(0)
 	}
 }
 
-// wrote counts a write of n bytes.
-func (c *stats) wrote(n int) {
-	c.out.Add(int64(n))
-	c.writes.Add(1)
+// AddWrite counts a write of n bytes.
+func (c *stats) AddWrite(n int) {
+	c.BytesOut.Add(int64(n))
+	c.Writes.Add(1)
 }
 
 // add counts a client's batch when it has been carried out.
 func (c *stats) add(b *batch, commands int) {
-	c.pace.note(c, b.now)
-	c.commands.Add(int64(commands))
+	c.rates.sample(c, b.Now)
+	c.Commands.Add(int64(commands))
 	if b.failed > 0 {
-		c.errors.Add(b.failed)
+		c.Errors.Add(b.failed)
 	}
 	if n := b.work.Found; n > 0 {
-		c.hits.Add(n)
+		c.Hits.Add(n)
 	}
 	if n := b.work.Missed; n > 0 {
-		c.misses.Add(n)
+		c.Misses.Add(n)
 	}
 }
 
 // Stats returns the counts. It may be called from any goroutine.
 func (s *Server) Stats() Stats {
 	c := &s.stats
-	commands, in, out := c.pace.perSecond(c, s.opts.Now().UnixMilli())
-	subscribed := s.hub.sizes()
+	commands, in, out := c.rates.perSecond(c, s.opts.Now().UnixMilli())
+	subscribed := s.Hub.Sizes()
 	keys, items, prefixes := s.tracked.Sizes()
 	return Stats{
-		Connections: c.connections.Load(), Rejected: c.rejected.Load(), Clients: c.clients.Load(), Waiting: c.waiting.Load(),
-		Commands: c.commands.Load(), Errors: c.errors.Load(),
-		Hits: c.hits.Load(), Misses: c.misses.Load(),
-		BytesIn: c.in.Load(), BytesOut: c.out.Load(), Reads: c.reads.Load(), Writes: c.writes.Load(), Unread: c.unread.Load(),
+		Connections: c.Connections.Load(), Rejected: c.Rejected.Load(), Clients: c.Clients.Load(), Waiting: c.Waiting.Load(),
+		Commands: c.Commands.Load(), Errors: c.Errors.Load(),
+		Hits: c.Hits.Load(), Misses: c.Misses.Load(),
+		BytesIn: c.BytesIn.Load(), BytesOut: c.BytesOut.Load(), Reads: c.Reads.Load(), Writes: c.Writes.Load(), Unread: c.Unread.Load(),
 		CommandsPerSecond: commands, InPerSecond: in, OutPerSecond: out,
 		Channels: subscribed[plainChannel], Patterns: subscribed[channelPattern], ShardChannels: subscribed[shardChannel],
 		Tracking: s.tracking.Load(), Tracked: keys, Items: items, Prefixes: prefixes,
@@ -82,14 +82,14 @@ func (s *Server) Stats() Stats {
 }
 
 // ErrorCodes returns how many replies were errors, by their codes.
-func (s *Server) ErrorCodes() map[string]int64 { return s.errors.all() }
+func (s *Server) ErrorCodes() map[string]int64 { return s.errors.Counts() }
 
 // ResetStats sets all counts to 0, those of single commands too.
 func (s *Server) ResetStats() {
-	s.stats.reset()
-	s.errors.reset()
-	for _, r := range s.table.byName {
-		r.meter.reset()
+	s.stats.Reset()
+	s.errors.Reset()
+	for _, r := range s.Table.byName {
+		r.Meter.Reset()
 	}
 }
 
@@ -107,16 +107,16 @@ type pace struct {
 	marks [rateMarks]struct{ slice, commands, in, out atomic.Int64 }
 }
 
-// note has to be called before anything is counted. now is in Unix ms.
-func (p *pace) note(c *stats, now int64) {
+// sample has to be called before anything is counted. now is in Unix ms.
+func (p *pace) sample(c *stats, now int64) {
 	slice, last := now/rateSlice.Milliseconds(), p.last.Load()
 	if slice == last || !p.last.CompareAndSwap(last, slice) {
 		return
 	}
 	m := &p.marks[uint64(slice)%uint64(rateMarks)]
-	m.commands.Store(c.commands.Load())
-	m.in.Store(c.in.Load())
-	m.out.Store(c.out.Load())
+	m.commands.Store(c.Commands.Load())
+	m.in.Store(c.BytesIn.Load())
+	m.out.Store(c.BytesOut.Load())
 	m.slice.Store(slice)
 }
 
@@ -136,5 +136,5 @@ func (p *pace) perSecond(c *stats, now int64) (commands, in, out float64) {
 	each := func(now, then *atomic.Int64) float64 {
 		return float64(max(now.Load()-then.Load(), 0)) / rateWindow.Seconds()
 	}
-	return each(&c.commands, &m.commands), each(&c.in, &m.in), each(&c.out, &m.out)
+	return each(&c.Commands, &m.commands), each(&c.BytesIn, &m.in), each(&c.BytesOut, &m.out)
 }

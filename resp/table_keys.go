@@ -12,11 +12,11 @@ func keyCommands(t *command.Table) (rows []*commandSpec) {
 		if c.Internal {
 			continue
 		}
-		r := &commandSpec{name: c.Name, on: c, partly: c.Partly}
+		r := &commandSpec{Name: c.Name, OnKeys: c, Partly: c.Partly}
 		if c.Blocks() && c.Kind != version.Stream {
-			r.exec = func(b *batch, args [][]byte) any { return b.tryAtOnce(c, args) }
+			r.Run = func(b *batch, args [][]byte) any { return b.tryAtOnce(c, args) }
 		} else if c.IsMultiKey() {
-			r.exec = func(b *batch, args [][]byte) any { return b.several(c, args) }
+			r.Run = func(b *batch, args [][]byte) any { return b.several(c, args) }
 		}
 		rows = append(rows, r)
 	}
@@ -26,16 +26,16 @@ func keyCommands(t *command.Table) (rows []*commandSpec) {
 // keyspaceCommands are the commands on all keys, and on databases.
 func keyspaceCommands() []*commandSpec {
 	return []*commandSpec{
-		{name: "scan", exec: scan},
-		{name: "keys", exec: keys},
-		{name: "randomkey", exec: randomKey},
-		{name: "swapdb", exec: swapDB, partly: "refused, unless both are the same database"},
-		{name: "migrate", exec: migrate, where: migrateKeys, partly: partlyMigrate},
-		{name: "object"},
-		{name: "object|help", exec: says(objectHelp)},
-		{name: "xgroup"},
-		{name: "xgroup|help", exec: says(groupHelp)},
-		{name: "xinfo"},
-		{name: "xinfo|help", exec: says(streamHelp)},
+		{Name: "scan", Run: scan},
+		{Name: "keys", Run: keys},
+		{Name: "randomkey", Run: randomKey},
+		{Name: "swapdb", Run: swapDB, Partly: "refused, unless both are the same database"},
+		{Name: "migrate", Run: migrate, FindKeys: migrateKeys, Partly: partlyMigrate},
+		{Name: "object"},
+		{Name: "object|help", Run: says(objectHelp)},
+		{Name: "xgroup"},
+		{Name: "xgroup|help", Run: says(groupHelp)},
+		{Name: "xinfo"},
+		{Name: "xinfo|help", Run: says(streamHelp)},
 	}
 }

@@ -44,9 +44,9 @@ func (s *Server) connect(ctx context.Context, host, port []byte, timeout time.Du
 	if len(host) == 0 || bytes.IndexByte(host, 0) >= 0 {
 		return nil, errConnecting // without a host, it would be this machine
 	}
-	secure, err := s.settings().MigrateTLS.config(string(host))
+	secure, err := s.Settings().MigrateTLS.config(string(host))
 	if err != nil {
-		s.log.Warn("MIGRATE cannot use the files of tls-ca-cert-file, tls-cert-file and tls-key-file", "err", err)
+		s.Log.Warn("MIGRATE cannot use the files of tls-ca-cert-file, tls-cert-file and tls-key-file", "err", err)
 		return nil, errTLSFiles
 	}
 	within, cancel := context.WithTimeout(ctx, timeout)

@@ -10,13 +10,13 @@ import "time"
 func (b *batch) timed() time.Duration {
 	now := b.s.opts.Now()
 	d := max(now.Sub(b.mark), 0)
-	b.mark, b.now = now, now.UnixMilli() // what comes later in a pipeline must not go by the time of its beginning
+	b.mark, b.Now = now, now.UnixMilli() // what comes later in a pipeline must not go by the time of its beginning
 	return d
 }
 
 // measure counts the commands of the batch's steps, which together took some time.
 func (b *batch) measure(took time.Duration) {
-	set := b.s.settings()
+	set := b.s.Settings()
 	var run struct{ calls, failed int64 } // of neighbouring steps with the same row
 	share := took / time.Duration(len(b.steps))
 	for i := range b.steps {
@@ -25,7 +25,7 @@ func (b *batch) measure(took time.Duration) {
 			continue
 		}
 		if st.rejected {
-			st.row.meter.rejected.Add(1)
+			st.row.Meter.rejected.Add(1)
 			continue
 		}
 		run.calls++
@@ -33,20 +33,20 @@ func (b *batch) measure(took time.Duration) {
 			run.failed++
 		}
 		if i+1 == len(b.steps) || b.steps[i+1].row != st.row || b.steps[i+1].rejected {
-			st.row.meter.add(run.calls, run.failed, share, set.Histograms)
+			st.row.Meter.Record(run.calls, run.failed, share, set.Histograms)
 			run.calls, run.failed = 0, 0
 		}
 	}
 	if set.Spike > 0 && took >= set.Spike {
-		b.s.Latency.add(eventOf(b.steps), b.mark, took)
+		b.s.Latency.Add(eventOf(b.steps), b.mark, took)
 	}
 	if set.SlowerThan >= 0 && took >= set.SlowerThan {
 		b.logSlow(set, took, share)
 	}
 }
 
-// add counts calls, each of which took some time.
-func (m *meter) add(calls, failed int64, each time.Duration, latency bool) {
+// Record counts calls, each of which took some time.
+func (m *meter) Record(calls, failed int64, each time.Duration, latency bool) {
 	m.calls.Add(calls)
 	m.nanos.Add(calls * int64(each))
 	if failed > 0 {
@@ -67,9 +67,9 @@ func (b *batch) logSlow(set *Settings, took, share time.Duration) {
 			continue
 		}
 		if !each {
-			b.s.SlowLog.add(b.slowEntry(st, took, len(b.steps)-i-1), set.SlowMost)
+			b.s.SlowLog.Add(b.slowEntry(st, took, len(b.steps)-i-1), set.SlowMost)
 			return
 		}
-		b.s.SlowLog.add(b.slowEntry(st, share, 0), set.SlowMost)
+		b.s.SlowLog.Add(b.slowEntry(st, share, 0), set.SlowMost)
 	}
 }

@@ -93,7 +93,7 @@ func (x *transcript) converse(t *testing.T, d *datadriven.TestData) string {
 	d.MaybeScanArgs(t, "save", &save)
 	n, ss := x.session(conn, node)
 	if d.HasArg("view") {
-		ss.view = ClusterView
+		ss.View = ClusterView
 	}
 	var replies [][]byte
 	var all [][][]byte
@@ -117,7 +117,7 @@ func (x *transcript) converse(t *testing.T, d *datadriven.TestData) string {
 	for _, r := range replies {
 		fmt.Fprintf(&out, "%s\n", x.printable(r))
 	}
-	if ss.closed {
+	if ss.Closed {
 		out.WriteString("(closed)\n")
 	}
 	return out.String()

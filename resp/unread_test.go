@@ -258,13 +258,13 @@ func TestFastReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ss := newFake(t, 1, Options{}).nodes[0].client()
 		client, server := net.Pipe()
-		ss.sock, ss.out.direct = server, newSender(server)
+		ss.Socket, ss.Out.direct = server, newSender(server)
 		go io.Copy(io.Discard, client)
 		reply := make([]byte, 10<<20)
-		if free, err := ss.out.reply(reply); err != nil || cap(free) != cap(reply) {
+		if free, err := ss.Out.Send(reply); err != nil || cap(free) != cap(reply) {
 			t.Errorf("%d bytes are free, %v", cap(free), err)
 		}
-		ss.out.finish()
+		ss.Out.Drain()
 		server.Close()
 	})
 }

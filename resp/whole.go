@@ -16,15 +16,15 @@ import (
 // transactWhole carries out a transaction. slots are those of all its keys, and of those that are watched. If it returns
 // false, it has done nothing, as some nodes are too old for it.
 func (b *batch) transactWhole(t *transaction, keys []watched, slots map[uint16]bool) (reply any, ok bool) {
-	db := b.ss.db
+	db := b.ss.DB
 	var steps []step // with the replies of commands on keys
 	b.quorums()
 	terms := coordinator.Terms{Slots: slices.Collect(maps.Keys(slots))}
 	if t.hasScripts() {
 		terms.Holds = b.holding(false)
 	}
-	err := b.work.Whole(b.ctx, terms, func() (err error) {
-		b.ss.use(db)
+	err := b.work.Whole(b.Context, terms, func() (err error) {
+		b.ss.SelectDB(db)
 		b.forget()
 		b.after = nil
 		steps, err = b.tryAll(t, keys)
@@ -32,7 +32,7 @@ func (b *batch) transactWhole(t *transaction, keys []watched, slots map[uint16]b
 	})
 	if err != nil {
 		b.forget()
-		b.ss.use(db)
+		b.ss.SelectDB(db)
 		b.after = nil
 	}
 	switch err {
@@ -46,7 +46,7 @@ func (b *batch) transactWhole(t *transaction, keys []watched, slots map[uint16]b
 	}
 	b.buf = proto.AppendArray(b.buf, len(steps))
 	for i := range steps {
-		if b.special && !b.ss.monitor {
+		if b.hooked && !b.ss.Monitor {
 			b.feedMonitors(steps[i].row, steps[i].args)
 		}
 	}
@@ -60,32 +60,32 @@ func (b *batch) transactWhole(t *transaction, keys []watched, slots map[uint16]b
 func (b *batch) tryAll(t *transaction, keys []watched) (steps []step, err error) {
 	for i := range keys {
 		words := command.Request{DB: keys[i].db, Args: [][]byte{[]byte(command.Unchanged), keys[i].key, keys[i].state}}
-		if _, err := b.work.Add(b.s.world.Commands.Named(command.Unchanged), words, b.now); err != nil {
+		if _, err := b.work.Add(b.s.env.Commands.Named(command.Unchanged), words, b.Now); err != nil {
 			return nil, err
 		}
 	}
 	for i := range t.commands {
 		c := &t.commands[i]
 		switch {
-		case c.row.name == "select": // at once: the commands after it are planned for that database
+		case c.Command.Name == "select": // at once: the commands after it are planned for that database
 			selected := selectDB(b, c.args)
-			b.steps = append(b.steps, step{row: c.row, args: c.args, later: func(b *batch) { b.value(selected) }})
-		case c.row.on == nil && !c.row.isScript() && c.row.name != "migrate":
-			b.steps = append(b.steps, step{row: c.row, args: c.args, later: func(b *batch) { c.row.carryOut(b, c.args) }})
-		case c.row.needsOwnTurn(c.args):
+			b.steps = append(b.steps, step{row: c.Command, args: c.args, later: func(b *batch) { b.value(selected) }})
+		case c.Command.OnKeys == nil && !c.Command.isScript() && c.Command.Name != "migrate":
+			b.steps = append(b.steps, step{row: c.Command, args: c.args, later: func(b *batch) { c.Command.carryOut(b, c.args) }})
+		case c.Command.needsOwnTurn(c.args):
 			if steps, err = b.tried(steps); err != nil {
 				return nil, err
 			}
 			start := len(b.buf)
-			reply := c.row.exec(b, c.args)
+			reply := c.Command.Run(b, c.args)
 			if b.work.Undone != nil { // it runs again
 				b.buf = b.buf[:start]
 				return nil, b.work.Undone
 			}
 			b.value(reply)
-			steps = append(steps, b.cut(start, c.row, c.args))
+			steps = append(steps, b.cut(start, c.Command, c.args))
 		default:
-			b.plan(c.row, c.args)
+			b.plan(c.Command, c.args)
 		}
 	}
 	return b.tried(steps)

@@ -3,4 +3,4 @@
 // keys that begin with them. It is bounded: beyond its limit it gives up keys, whose clients then have to forget them.
 //
 // The package never sends anything, and does not know whether a client is still there.
-package track
+package tracking
