@@ -36,8 +36,8 @@ func TestAsk(t *testing.T) {
 			if s := strings.Join(got, " "); s != want {
 				t.Errorf("RESP%d, %d nodes: %s, want %s", protocol, nodes, s, want)
 			}
-			if string(b.buf) != "+before\r\n" || len(b.work.Calls) > 0 || len(b.steps) > 0 {
-				t.Errorf("asking left %q, %d calls, %d steps", b.buf, len(b.work.Calls), len(b.steps))
+			if string(b.buf) != "+before\r\n" || len(b.Keys.Calls) > 0 || len(b.steps) > 0 {
+				t.Errorf("asking left %q, %d calls, %d steps", b.buf, len(b.Keys.Calls), len(b.steps))
 			}
 		}
 	}
@@ -95,8 +95,8 @@ func TestAskFails(t *testing.T) {
 			t.Errorf("%s: %v", k, err)
 		}
 	}
-	if len(b.buf) > 0 || len(b.work.Calls) > 0 || len(b.steps) > 0 {
-		t.Errorf("asking left %q, %d calls, %d steps", b.buf, len(b.work.Calls), len(b.steps))
+	if len(b.buf) > 0 || len(b.Keys.Calls) > 0 || len(b.steps) > 0 {
+		t.Errorf("asking left %q, %d calls, %d steps", b.buf, len(b.Keys.Calls), len(b.steps))
 	}
 }
 

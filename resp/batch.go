@@ -1,13 +1,21 @@
 package resp
 
 import (
-	"context"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/script"
+	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/topology"
+)
+
+// Errors in the words of Redis 7.
+const (
+	errNoAuth = command.Fault("NOAUTH Authentication required.")
 )
 
 // batch carries out a client's pipeline; a single command is a batch of one. It
@@ -15,25 +23,20 @@ import (
 // them or a command comes that is not on keys. Then it runs the calls together,
 // and answers the commands in order.
 type batch struct {
-	buf   []byte // the replies that are not sent yet
-	Proto int    // their protocol
+	dispatch.Caller // what handlers see of the batch
 
-	s       *Server
-	ss      *Session
-	Context context.Context
-	Now     int64   // Unix ms, of the batch
-	out     *outbox // to which replies are sent early; nil: they are kept
-	sent    int     // bytes of replies that are no longer in buf
+	s    *Server
+	ss   *connState
+	buf  []byte         // the replies that are not sent yet
+	out  *output.Outbox // to which replies are sent early; nil: they are kept
+	sent int            // bytes of replies that are no longer in buf
 
 	sendsEarly bool // the present reply is certain to stay, so a part of it may be sent (chunked.go)
 
-	hooked  bool         // see special.go
-	wipes   bool         // it deletes all keys
-	Command *commandSpec // the latest command
+	hooked bool // see special.go
 
-	jobs  []*job // scripts that come before all steps, and have not run yet (script_line.go)
+	jobs  []*script.Job // scripts that come before all steps, and have not run yet (script_line.go)
 	steps []step
-	work  coordinator.Pipeline
 
 	failed int64 // replies that are errors
 
@@ -45,7 +48,7 @@ type batch struct {
 // step is one command that is not answered yet: its calls have still to run, or it has
 // failed.
 type step struct {
-	row      *commandSpec
+	row      *dispatch.Command
 	args     [][]byte // the whole command
 	calls, n int      // work.Calls[calls : calls+n]
 	err      error
@@ -58,13 +61,13 @@ type step struct {
 // run carries out commands and appends their replies. It stops after a command that
 // closes the session, or whose client has to wait, and returns how many it has begun.
 func (b *batch) run(reqs []proto.Request) (n int) {
-	defer b.work.CloseChunked() // after a panic
+	defer b.Keys.CloseChunked() // after a panic
 	for ; n < len(reqs); n++ {
 		if b.ss.Closed || b.ss.waiting != nil {
 			break
 		}
 		b.add(&reqs[n])
-		if most := b.ss.batchLimit(); len(b.work.Calls) >= most || len(b.steps) >= most {
+		if most := b.ss.batchLimit(); len(b.Keys.Calls) >= most || len(b.steps) >= most {
 			b.flush()
 		}
 	}
@@ -79,22 +82,22 @@ func (b *batch) add(req *proto.Request) {
 		if b.ss.multi != nil {
 			b.ss.multi.broken = true
 		}
-		b.steps = append(b.steps, step{err: fault(req.Refused)})
+		b.steps = append(b.steps, step{err: command.Fault(req.Refused)})
 		return
 	}
 	row, err := b.s.Table.Lookup(req.Args)
 	if err == nil && !b.ss.Authenticated && !row.NoAuth {
 		err = errNoAuth
 	}
-	if err == nil && b.ss.View == ClusterView {
+	if err == nil && b.ss.View == topology.ClusterView {
 		if row.KeyRanges != nil {
-			err = b.redirect(row, req.Args)
-		} else if b.s.redirecting.Load() && row.shares() {
-			b.runNow(row, req.Args, hangUp)
+			err = redirect(b, row, req.Args)
+		} else if b.s.redirecting.Load() && needsCluster(row) {
+			b.runNow(row, req.Args, dispatch.Always(dispatch.HangUp{}))
 			return
 		}
 	}
-	if len(b.jobs) > 0 && (err != nil || row.finds == nil) {
+	if len(b.jobs) > 0 && (err != nil || !row.IsScript) {
 		b.runJobs()
 	}
 	if b.ss.Tracking {
@@ -118,20 +121,20 @@ func (b *batch) add(req *proto.Request) {
 	case err != nil:
 		b.steps = append(b.steps, step{row: row, err: err, rejected: true})
 		return
-	case row.writesSlots(req.Args):
-		b.runNow(row, req.Args, func(b *batch, args [][]byte) any { return b.asWhole(row, args) })
+	case writesSlots(row, req.Args):
+		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.asWhole(row, args) })
 	case row.OnKeys != nil && row.OnKeys.Merge != command.MergeNone && len(req.Args) > coordinator.MaxCalls:
-		b.runNow(row, req.Args, func(b *batch, args [][]byte) any { return b.large(row, args) })
+		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.large(row, args) })
 	case row.OnKeys != nil && command.TrimsAll(req.Args):
-		b.runNow(row, req.Args, (*batch).trim)
+		b.runNow(row, req.Args, onBatch((*batch).trim))
 	case row.OnKeys != nil && row.OnKeys.MayBlock(req.Args):
 		b.beginWait(row, req.Args)
 	case row.Start != nil:
 		b.start(row, req.Args)
 	case row.Run == nil:
 		b.plan(row, req.Args)
-	case row.finds != nil && !b.hooked:
-		b.gather(row, req.Args)
+	case row.IsScript && !b.hooked:
+		b.gatherScript(row, req.Args)
 	default:
 		b.runNow(row, req.Args, row.Run)
 	}
@@ -143,38 +146,40 @@ func (b *batch) add(req *proto.Request) {
 // start begins a command, whose reply is appended when all commands before it are done.
 // If the command pushes a message to its own client, that comes after the earlier replies
 // and before the command's own reply.
-func (b *batch) start(r *commandSpec, args [][]byte) {
-	if len(b.work.Calls) > 0 || b.ss.Subscribed {
+func (b *batch) start(r *dispatch.Command, args [][]byte) {
+	if len(b.Keys.Calls) > 0 || b.ss.Subscribed {
 		b.flush()
 	}
 	if b.ss.Subscribed {
 		b.sendNow()
 	}
-	b.steps = append(b.steps, step{row: r, args: args, later: r.Start(b, args)})
+	wait := r.Start(&b.Caller, args)
+	b.steps = append(b.steps, step{row: r, args: args, later: func(b *batch) { b.value(wait()) }})
 }
 
 // runNow carries out a command by itself, after all earlier commands are answered.
-func (b *batch) runNow(r *commandSpec, args [][]byte, exec handler) {
+func (b *batch) runNow(r *dispatch.Command, args [][]byte, run dispatch.Handler) {
 	b.flush()
 	start := b.offset()
-	result := exec(b, args)
+	result := run(&b.Caller, args)
+	b.hooked = b.needsHooks() // the command may have paused clients, or turned tracking on or off
 	b.sendsEarly = true
 	b.value(result)
 	b.sendsEarly = false
 	b.steps = append(b.steps, step{row: r, args: args, failed: b.answered(start)})
 	b.measure(b.timed())
-	b.forget()
+	b.Reset()
 }
 
 // plan adds a command's calls, to be run by flush.
-func (b *batch) plan(r *commandSpec, args [][]byte) {
-	st := step{row: r, args: args, calls: len(b.work.Calls)}
+func (b *batch) plan(r *dispatch.Command, args [][]byte) {
+	st := step{row: r, args: args, calls: len(b.Keys.Calls)}
 	words := command.Request{DB: b.ss.DB, Args: args}
 	if r.OnKeys.Blocks() { // it does not, in a transaction
 		words, st.err = b.atOnce(r.OnKeys, words)
 	}
 	if st.err == nil {
-		st.n, st.err = b.work.Add(r.OnKeys, words, b.Now)
+		st.n, st.err = b.Keys.Add(r.OnKeys, words, b.Now)
 	}
 	b.steps = append(b.steps, st)
 }
@@ -207,67 +212,39 @@ func (b *batch) answerAll() {
 	}
 	b.ss.adaptBatchLimit(len(b.steps), replies)
 	b.measure(took)
-	b.forget()
+	b.Reset()
 }
 
 // forget drops the steps that are answered, and their calls.
-func (b *batch) forget() {
+func (b *batch) Reset() {
 	clear(b.steps)
 	b.steps = b.steps[:0]
-	b.work.Reset()
+	b.Keys.Reset()
 }
 
 // runCalls runs the planned calls.
 func (b *batch) runCalls() {
-	b.quorums()
-	b.work.Run(b.Context)
+	b.Pipeline().Run(b.Context)
 }
 
 // runBounded is runCalls where the calls are answered in order, by part.
 func (b *batch) runBounded() {
-	b.quorums()
-	b.work.RunBounded(b.Context)
-}
-
-// quorums tells the calls what the session wants.
-func (b *batch) quorums() {
-	b.work.Proto, b.work.R, b.work.W = b.Proto, b.ss.R, b.ss.W
-	switch b.work.By = 0; {
-	case b.wipes:
-		b.work.By = wire.Wiped
-	case b.ss.Tracking:
-		b.work.By = b.s.by(b.ss.client)
-	}
-}
-
-// Ask runs commands on keys of the client's database for one that needs their replies.
-func (b *batch) Ask(commands ...[][]byte) ([]command.Reply, error) {
-	words := make([]command.Request, len(commands))
-	for i, args := range commands {
-		words[i] = command.Request{DB: b.ss.DB, Args: args}
-	}
-	return b.AskIn(words...)
-}
-
-// AskIn is ask in any databases ([coordinator.Pipeline.Ask]).
-func (b *batch) AskIn(commands ...command.Request) ([]command.Reply, error) {
-	b.quorums()
-	return b.work.Ask(b.Context, commands...)
+	b.Pipeline().RunBounded(b.Context)
 }
 
 // several carries out a command on several keys together.
 func (b *batch) several(c *command.Command, args [][]byte) any {
-	b.quorums()
-	words, run := command.Request{DB: b.ss.DB, Args: args}, b.work.Several
-	if c.RunsExternally(args) && !b.work.IsTrial() {
-		run = b.work.SeveralIfSmall
+	b.Pipeline()
+	words, run := command.Request{DB: b.ss.DB, Args: args}, b.Keys.Several
+	if c.RunsExternally(args) && !b.Keys.IsTrial() {
+		run = b.Keys.SeveralIfSmall
 	}
 	r, err := run(b.Context, c, words)
 	if err == command.ErrLargeCopy {
 		if result, ok := b.runExternally(c, words); ok {
 			return result
 		}
-		r, err = b.work.Several(b.Context, c, words)
+		r, err = b.Keys.Several(b.Context, c, words)
 	}
 	if err != nil {
 		return err
@@ -276,7 +253,7 @@ func (b *batch) several(c *command.Command, args [][]byte) any {
 		return large
 	}
 	b.buf = r.Append(b.buf, b.Proto)
-	return done{}
+	return dispatch.NoReply{}
 }
 
 // answered ends a command's reply, which begins at the offset start, and reports whether it is
@@ -288,9 +265,9 @@ func (b *batch) answered(start int) (failed bool) {
 	if start < len(b.buf) && b.buf[start] == '-' {
 		failed = true
 		b.failed++
-		b.s.errors.Add(b.buf[start:])
+		b.s.Errors.Add(b.buf[start:])
 	}
-	if b.ss.ReplyMode != muteNone {
+	if b.ss.ReplyMode != session.ReplyOn {
 		b.muted(start)
 	}
 	if b.out != nil && len(b.buf) >= replyFlush {
@@ -309,10 +286,10 @@ func (b *batch) answer(st *step) {
 	case st.later != nil:
 		st.later(b)
 	case st.row.OnKeys.Merge == command.MergeNone:
-		b.part(command.Outcome(b.work.Calls[st.calls : st.calls+st.n]))
+		b.part(command.Outcome(b.Keys.Calls[st.calls : st.calls+st.n]))
 	default:
 		m := b.beginMerge(st.row, st.n)
-		m.add(b.work.Calls[st.calls : st.calls+st.n])
+		m.add(b.Keys.Calls[st.calls : st.calls+st.n])
 		m.end()
 	}
 }
@@ -329,11 +306,12 @@ func (b *batch) part(c *command.Call) {
 	}
 }
 
-// fail answers with an error, and logs it if clients may not see its text.
-func (b *batch) fail(err error) {
-	text, known := faultOf(err, b.s.opts.Cluster.ActorName)
-	if !known && err != coordinator.ErrRetry && err != coordinator.ErrTooLarge { // these end a script's run, and no client sees them
-		b.s.Log.Error("a command failed", "err", err)
+// call carries out a command that is not planned as calls, and returns its reply.
+func (b *batch) call(r *dispatch.Command, args [][]byte) any {
+	if r.Start != nil {
+		return r.Start(&b.Caller, args)()
 	}
-	b.buf = proto.AppendError(b.buf, text)
+	reply := r.Run(&b.Caller, args)
+	b.hooked = b.needsHooks()
+	return reply
 }

@@ -13,7 +13,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -52,7 +54,7 @@ func newNothing(b *testing.B) *Server {
 	if err != nil {
 		b.Fatal(err)
 	}
-	s, err := New(Options{Backend: &nothing{fake, cell}, Cluster: fake, Settings: with(func(*Settings) {})})
+	s, err := New(Options{Backend: &nothing{fake, cell}, Cluster: fake, Settings: with(func(*dispatch.Settings) {})})
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -114,7 +116,7 @@ func BenchmarkServer(b *testing.B) {
 			ctx, stop := context.WithCancel(context.Background())
 			ended := make(chan error, 1)
 			s := newNothing(b)
-			go func() { ended <- s.Serve(ctx, ln, PlainView) }()
+			go func() { ended <- s.Serve(ctx, ln, topology.PlainView) }()
 			c, err := net.Dial("unix", ln.Addr().String())
 			if err != nil {
 				b.Fatal(err)

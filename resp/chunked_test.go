@@ -15,8 +15,13 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
 )
+
+// spoolMemory is how many bytes an output.Spool keeps in memory.
+const spoolMemory = 1 << 20
 
 const mebibyte = 1 << 20
 
@@ -51,7 +56,7 @@ func TestLongReplyWaitsForItsReader(t *testing.T) {
 		"HMGET": "HMGET h" + strings.Repeat(" f", 40),
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l, n, stop := begin(t, Options{Settings: with(func(s *Settings) { s.Unread, s.PushLimit = 2*mebibyte, OutputLimit{} })})
+			l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.Unread, s.PushLimit = 2*mebibyte, output.Limit{} })})
 			value := strings.Repeat("v", mebibyte)
 			n.do(n.client(), words("SET k "+value), words("HSET h f "+value))
 			c, other := newTalker(t, l.dial("127.0.0.1")), newTalker(t, l.dial("127.0.0.1"))
@@ -144,7 +149,7 @@ func TestLongKeysReplyWaitsOnDisk(t *testing.T) {
 	t.Parallel()
 	const keys, length = 50, 50_000
 	var file *smallDisk
-	n := newFake(t, 1, Options{TempFile: func() (TempFile, error) { return file, nil }}).nodes[0]
+	n := newFake(t, 1, Options{TempFile: func() (output.TempFile, error) { return file, nil }}).nodes[0]
 	ss, want := n.client(), fmt.Sprintf("*%d\r\n", keys)
 	for i := range keys {
 		key := fmt.Sprintf("{k}%0*d", length-3, i)

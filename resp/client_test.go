@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
 // TestPause: commands wait for the end of a pause: those that write, or all. A client that is
@@ -128,7 +130,7 @@ func TestClientList(t *testing.T) {
 // order.
 func TestMonitor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		ls, c, stop := serveAll(t, 2, Options{Settings: with(func(s *Settings) { s.Password = "secret" })})
+		ls, c, stop := serveAll(t, 2, Options{Settings: with(func(s *dispatch.Settings) { s.Password = "secret" })})
 		m, a, far := newTalker(t, ls[0].dial("127.0.0.1")), newTalker(t, ls[0].dial("127.0.0.3")), newTalker(t, ls[1].dial("127.0.0.1"))
 		if got := m.say("MONITOR", "AUTH secret", "MONITOR"); !strings.HasPrefix(got[0], "-NOAUTH") || got[2] != "+OK\r\n" {
 			t.Fatalf("%q", got)
@@ -161,7 +163,7 @@ func TestMonitor(t *testing.T) {
 			i++
 		}
 		synctest.Wait()
-		if c.nodes[0].server.Monitors.active.Load() {
+		if c.nodes[0].server.Monitors.Active() {
 			t.Error("the monitor has left, and still is one")
 		}
 		stop()

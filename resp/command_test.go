@@ -3,6 +3,8 @@ package resp
 import (
 	"testing"
 
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -13,7 +15,7 @@ func TestRepliesOfOtherPackages(t *testing.T) {
 		old, newer string // in RESP2, in RESP3
 	}{
 		{nil, "$-1\r\n", "_\r\n"},
-		{errSyntax, "-ERR syntax error\r\n", "-ERR syntax error\r\n"},
+		{command.ErrSyntax, "-ERR syntax error\r\n", "-ERR syntax error\r\n"},
 		{errDisk, "-ERR this node could not carry out the command: see its log\r\n", "-ERR this node could not carry out the command: see its log\r\n"},
 		{7, ":7\r\n", ":7\r\n"},
 		{int64(-7), ":-7\r\n", ":-7\r\n"},
@@ -24,10 +26,10 @@ func TestRepliesOfOtherPackages(t *testing.T) {
 		{proto.Map{"a", 1}, "*2\r\n$1\r\na\r\n:1\r\n", "%1\r\n$1\r\na\r\n:1\r\n"},
 		{proto.Set{"a"}, "*1\r\n$1\r\na\r\n", "~1\r\n$1\r\na\r\n"},
 		{proto.Encoded("#t\r\n"), "#t\r\n", "#t\r\n"},
-		{HangUp{}, "", ""},
+		{dispatch.HangUp{}, "", ""},
 	} {
-		n := newFake(t, 1, Options{Commands: []Command{
-			{Name: "lolwut", Run: func(*Caller, [][]byte) any { return c.value }},
+		n := newFake(t, 1, Options{Commands: []dispatch.Command{
+			{Name: "lolwut", Run: func(*dispatch.Caller, [][]byte) any { return c.value }},
 		}}).nodes[0]
 		for protocol, want := range map[int]string{proto.RESP2: c.old, proto.RESP3: c.newer} {
 			ss := n.client()

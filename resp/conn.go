@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -22,7 +23,7 @@ type conn struct {
 	net.Conn
 	s       *Server
 	ctx     context.Context // of its commands
-	session *Session
+	session *connState
 	framer  proto.Framer
 
 	batch  []proto.Request // the commands to be carried out next
@@ -58,14 +59,14 @@ func (c *conn) fill() error {
 		if len(c.batch) > 0 || c.broken != nil {
 			return nil
 		}
-		c.session.Input.Store(uint64(c.framer.Buffered())<<32 | uint64(uint32(c.framer.Free())))
+		c.session.SetInput(c.framer.Buffered(), c.framer.Free())
 		c.setIdleDeadline()
 		n, err := c.Conn.Read(c.framer.Space())
 		c.framer.Wrote(n)
-		c.s.stats.BytesIn.Add(int64(n))
-		c.s.stats.Reads.Add(1)
+		c.s.Counters.BytesIn.Add(int64(n))
+		c.s.Counters.Reads.Add(1)
 		switch _, draining := c.draining(); {
-		case n > 0 || draining && arrived(c.Conn):
+		case n > 0 || draining && output.HasInput(c.Conn):
 		case draining:
 			return io.EOF
 		case errors.Is(err, os.ErrDeadlineExceeded) && c.session.Out.ReadWithin(c.s.Settings().Idle):
@@ -103,13 +104,13 @@ func (c *conn) carryOut() bool {
 	if c.broken != nil && !c.session.Closed && !waits {
 		b.buf = proto.AppendError(b.buf, c.broken.Error())
 	}
-	c.s.stats.add(b, ran)
+	c.s.Counters.AddBatch(b.Now, int64(ran), b.failed, b.Keys.Found, b.Keys.Missed)
 	last := !waits && c.last(b)
 	if last {
-		cork(c.Conn)
+		output.Cork(c.Conn)
 	}
-	if c.session.client.Cache.used {
-		b.sendCached()
+	if cache := c.session.Cache; cache.EverTracked() {
+		c.s.Tracker.FinishBatch(cache, b.failed > 0, func() { b.writeReplies() })
 	} else {
 		b.sendNow()
 	}
@@ -148,9 +149,8 @@ func (c *conn) Close() error {
 		c.linger()
 		err = c.Conn.Close()
 	}
-	o.writer.Wait()
-	c.s.Clients.Remove(c.session.client)
-	c.s.silence(o)
-	c.s.trackNoMore(c.session.client)
+	o.Wait()
+	c.s.Clients.Remove(c.session.Client)
+	c.s.stopPushes(c.session.Client)
 	return err
 }

@@ -9,35 +9,12 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-func TestCursorsAreBounded(t *testing.T) {
-	var c cursors
-	c.init()
-	var first, last uint64
-	for i := range 3 * cursorsMax {
-		last = c.save(Position{Slot: 7, After: fmt.Appendf(nil, "key%d", i)}, shortCursor)
-		if i == 0 {
-			first = last
-		}
-	}
-	if len(c.byCursor) != cursorsMax || c.order.Len() != cursorsMax {
-		t.Errorf("%d cursors are kept", len(c.byCursor))
-	}
-	if at, ok := c.known(last); !ok || at.Slot != 7 || string(at.After) != fmt.Sprintf("key%d", 3*cursorsMax-1) {
-		t.Errorf("the last is %+v", at)
-	}
-	if at, ok := c.known(first); ok {
-		t.Errorf("the first is %+v", at)
-	}
-	for range 4 {
-		c.save(Position{Slot: 1, After: make([]byte, cursorBytesMax/2)}, shortCursor)
-	}
-	if c.bytes > cursorBytesMax {
-		t.Errorf("%d bytes are kept", c.bytes)
-	}
-	if c.save(Position{}, shortCursor) == 0 || c.save(Position{}, longCursor) == 0 {
-		t.Error("a cursor must not say that all is done")
-	}
-}
+const (
+	// scanSlotMax is how many more keys a SCAN reads to reach the end of a slot.
+	scanSlotMax = 1024
+	// The bits of a cursor below its slot, in both formats.
+	shortCursor, longCursor = 32, 39
+)
 
 // TestScanOfOneSlotAnywhere: every call of a SCAN may go to another node, or to
 // one that has restarted. This also works inside a slot with many keys, some of which are
@@ -57,7 +34,7 @@ func TestScanOfOneSlotAnywhere(t *testing.T) {
 				t.Fatalf("the scan does not end; %d keys seen", len(seen))
 			}
 			n := c.nodes[calls%nodes]
-			n.server.cursors.init() // as if the node had restarted
+			n.restart(t) // as if the node had restarted
 			reply := bulks(n.do(n.client(), words("SCAN "+cursor+" COUNT 10")))
 			cursor = reply[0]
 			at, err := strconv.ParseFloat(cursor, 64)
@@ -93,7 +70,7 @@ func TestScanCursorOfNothing(t *testing.T) {
 			t.Errorf("%d: %q", cursor, got)
 		}
 	}
-	for _, cursor := range []uint64{(slot + 1) << longCursor, slot + 1, math.MaxUint64, math.MaxInt64, slots << longCursor} {
+	for _, cursor := range []uint64{(slot + 1) << longCursor, slot + 1, math.MaxUint64, math.MaxInt64, ring.Slots << longCursor} {
 		if got := bulks(n.do(n.client(), words(fmt.Sprintf("SCAN %d", cursor)))); len(got) != 1 || got[0] != "0" {
 			t.Errorf("%d: %q", cursor, got)
 		}
@@ -132,7 +109,7 @@ func TestCursorsAcrossAnUpgrade(t *testing.T) {
 				if n.speaks = 4; upgrading {
 					n.speaks = 3
 				}
-				n.server.cursors.init()
+				n.restart(t)
 				reply := bulks(n.do(n.client(), words(fmt.Sprintf(scan, cursor)+" MATCH e*")))
 				cursor = reply[0]
 				if number, _ := strconv.ParseFloat(cursor, 64); upgrading && number > 0 && number < 1<<32 ||

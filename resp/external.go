@@ -23,7 +23,7 @@ func (b *batch) runExternally(c *command.Command, words command.Request) (result
 			}
 		}
 	}()
-	reply, err := b.work.Env.RunExternally(c, words, x)
+	reply, err := b.Keys.Env.RunExternally(c, words, x)
 	if err != nil {
 		return err, true
 	}
@@ -31,11 +31,11 @@ func (b *batch) runExternally(c *command.Command, words command.Request) (result
 }
 
 func (x *external) Ask(reads []command.Request) ([]command.Reply, error) {
-	return x.b.work.Look(x.b.Context, reads)
+	return x.b.Keys.Look(x.b.Context, reads)
 }
 
 func (x *external) Open(reads []command.Request) ([]command.Chunked, error) {
-	replies, err := x.b.work.Open(x.b.Context, reads)
+	replies, err := x.b.Keys.Open(x.b.Context, reads)
 	for _, r := range replies {
 		x.open = append(x.open, r)
 	}
@@ -43,7 +43,7 @@ func (x *external) Open(reads []command.Request) ([]command.Chunked, error) {
 }
 
 func (x *external) Spool(isSet bool) command.Spool {
-	p := x.b.newSpool(isSet)
+	p := x.b.NewSpool(isSet)
 	x.open = append(x.open, p)
 	return p
 }

@@ -18,8 +18,10 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/scriptstore"
+	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -49,11 +51,11 @@ type fakeNode struct {
 	// operation is carried out.
 	fault   func(op string, key []byte) error
 	down    bool // Slots leaves the node out: it has parted, or the others cannot reach it
-	table   *SlotTable
+	table   *topology.SlotTable
 	tableOf string
 	// scanFault, if set, returns the error of ScanPage at a position. If that is nil, it
 	// returns a page.
-	scanFault func(at Position) error
+	scanFault func(at coordinator.Position) error
 	// owner, if set, overrides which node a slot belongs to.
 	owner func(slot uint16, class coordinator.Class) string
 	calls struct {
@@ -93,7 +95,7 @@ func newFake(t testing.TB, nodes int, opts Options) *fakeCluster {
 			o.Now = c.time
 		}
 		if o.Settings == nil {
-			o.Settings = with(func(*Settings) {})
+			o.Settings = with(func(*dispatch.Settings) {})
 		}
 		s, err := New(o)
 		if err != nil {
@@ -347,7 +349,7 @@ func (n *fakeNode) liveIn(dbs wire.DBs, in []ring.Range) []wire.Key {
 	})
 }
 
-func (n *fakeNode) ScanPage(_ context.Context, db uint8, from Position, last uint16, limit int) (coordinator.KeyPage, error) {
+func (n *fakeNode) ScanPage(_ context.Context, db uint8, from coordinator.Position, last uint16, limit int) (coordinator.KeyPage, error) {
 	page := coordinator.KeyPage{Next: from}
 	if n.scanFault != nil {
 		if err := n.scanFault(from); err != nil {
@@ -365,7 +367,7 @@ func (n *fakeNode) ScanPage(_ context.Context, db uint8, from Position, last uin
 			return page, nil
 		}
 		page.Keys, page.Kinds = append(page.Keys, k), append(page.Kinds, version.String)
-		page.Next = Position{Slot: k.Slot, After: k.Key}
+		page.Next = coordinator.Position{Slot: k.Slot, After: k.Key}
 	}
 	page.Done = true
 	return page, nil
@@ -409,10 +411,12 @@ func (n *fakeNode) Broadcast(message []byte) func() [][]byte {
 }
 
 // client returns a new session with the node, like that of a connection.
-func (n *fakeNode) client() *Session { return n.server.newSession("127.0.0.1:50000", "127.0.0.1:6379") }
+func (n *fakeNode) client() *connState {
+	return n.server.newSession("127.0.0.1:50000", "127.0.0.1:6379")
+}
 
 // do runs commands as one pipeline and returns the bytes of their replies.
-func (n *fakeNode) do(ss *Session, commands ...[][]byte) []byte {
+func (n *fakeNode) do(ss *connState, commands ...[][]byte) []byte {
 	reqs := make([]proto.Request, len(commands))
 	for i := range reqs {
 		reqs[i].Args = commands[i]
@@ -440,6 +444,54 @@ func faultIs(err error, code string) bool {
 	if err == nil {
 		return false
 	}
-	text, _ := faultOf(err, version.Actor.String)
+	text, _ := dispatch.ErrorText(err, version.Actor.String)
 	return strings.HasPrefix(text, code+" ")
+}
+
+func (n *fakeNode) Owns(slot uint16) bool {
+	node, err := n.Route(slot, coordinator.RMW)
+	return err == nil && node == "" && !n.down
+}
+
+// Slots returns a table in which every slot is a range of its own, and has two owners that
+// follow each other. Nodes that are down are left out.
+func (n *fakeNode) Slots() *topology.SlotTable {
+	down := ""
+	for _, m := range n.nodes {
+		down += fmt.Sprint(m.down)
+	}
+	if n.table != nil && n.tableOf == down {
+		return n.table
+	}
+	var nodes []topology.SlotNode
+	self := 0
+	for i, m := range n.nodes {
+		if m == n {
+			self = i
+		}
+		nodes = append(nodes, topology.SlotNode{
+			Name: m.name, ID: fmt.Sprintf("%040x", i+1), Host: "10.0.0.1", Port: 9000 + i, PeerPort: 16000 + i,
+			Up: !m.down, Epoch: i + 1,
+		})
+	}
+	var ranges []topology.SlotRange
+	for s := range ring.Slots {
+		r := topology.SlotRange{Range: ring.Range{Lo: uint16(s), Hi: uint16(s)}}
+		for k := range min(2, len(nodes)) {
+			if i := (s + k) % len(nodes); nodes[i].Up {
+				r.Nodes = append(r.Nodes, i)
+			}
+		}
+		ranges = append(ranges, r)
+	}
+	n.table, n.tableOf = topology.NewSlotTable(nodes, self, ranges), down
+	return n.table
+}
+
+// restart replaces the node's server with one that remembers nothing.
+func (n *fakeNode) restart(t testing.TB) {
+	var err error
+	if n.server, err = New(n.server.opts); err != nil {
+		t.Fatal(err)
+	}
 }

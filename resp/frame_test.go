@@ -14,7 +14,9 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -145,7 +147,7 @@ func (c *chunked) Close() error                    { return nil }
 
 // configured returns a server that has only settings.
 var configured = sync.OnceValue(func() *Server {
-	return &Server{opts: Options{Settings: with(func(*Settings) {})}}
+	return &Server{Server: dispatch.Server{Current: with(func(*dispatch.Settings) {})}}
 })
 
 // received reads a connection to its end, and returns the commands that the server would
@@ -153,7 +155,7 @@ var configured = sync.OnceValue(func() *Server {
 func received(t interface{ Fatalf(string, ...any) }, data []byte, next func(int) int, unauth bool) (reqs []proto.Request, err error) {
 	c := &conn{
 		Conn: &chunked{data: data, next: next}, s: configured(), framer: proto.NewFramer(testMaxValue),
-		session: &Session{client: &client{}, Authenticated: !unauth},
+		session: &connState{Session: &session.Session{Client: &session.Client{}, Authenticated: !unauth}},
 	}
 	for err == nil && c.fill() == nil {
 		if unauth && len(c.batch) > 1 {

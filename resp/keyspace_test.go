@@ -6,7 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/ring"
 )
+
+// keysPage is how many keys KEYS reads in one step.
+const keysPage = 512
 
 // TestRandomKeyReachesAll: RANDOMKEY returns every key at times, and none far more often than
 // others, even if the keys are spread unevenly over the slots.
@@ -42,8 +48,8 @@ func TestKeysIsAllOrNothing(t *testing.T) {
 	if got := bulks(n.do(ss, words("KEYS k*"))); len(got) != 3*keysPage {
 		t.Errorf("%d keys", len(got))
 	}
-	n.scanFault = func(at Position) error {
-		if at.Slot > slots/2 {
+	n.scanFault = func(at coordinator.Position) error {
+		if at.Slot > ring.Slots/2 {
 			return errors.New("lost")
 		}
 		return nil

@@ -7,15 +7,30 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/topology"
 )
+
+// Errors in the words of Redis 7.
+const (
+	errMaxClients = command.Fault("ERR max number of clients reached")
+)
+
+// protectedMode refuses clients from other machines while there is no password. The
+// first two sentences are Redis's; the solutions are dynaring's.
+const protectedMode = command.Fault("DENIED Redis is running in protected mode because protected mode is enabled and no password is set for the default user. " +
+	"In this mode connections are only accepted from the loopback interface. " +
+	"If you want to connect from external computers you may adopt one of the following solutions: " +
+	"1) Start dynaring with --requirepass and authenticate. " +
+	"2) Start it with --protected-mode no, if you are SURE that it is not publicly accessible from internet.")
 
 // listener accepts or refuses clients. When the server stops, it waits for the clients'
 // last commands.
 type listener struct {
 	net.Listener
 	s    *Server
-	view View
+	view topology.View
 	work context.Context // of the clients' commands: it ends later than the accepting
 
 	mu struct {
@@ -32,7 +47,7 @@ const (
 	acceptPause = 10 * time.Millisecond  // after a failed accept: there may be too many open files
 )
 
-func newListener(s *Server, ln net.Listener, view View, work context.Context) *listener {
+func newListener(s *Server, ln net.Listener, view topology.View, work context.Context) *listener {
 	l := &listener{Listener: ln, s: s, view: view, work: work}
 	l.mu.conns = make(map[*conn]struct{})
 	l.mu.empty = make(chan struct{})
@@ -77,7 +92,7 @@ func (l *listener) accept() (*conn, error) {
 			continue
 		}
 		if no := l.refusal(c); no != "" {
-			l.s.stats.Rejected.Add(1)
+			l.s.Counters.Rejected.Add(1)
 			c.SetWriteDeadline(time.Now().Add(refusalTime))
 			c.Write(proto.AppendError(nil, string(no)))
 			c.Close()
@@ -91,10 +106,10 @@ func (l *listener) accept() (*conn, error) {
 }
 
 // refusal says why a client may not stay, or "".
-func (l *listener) refusal(c net.Conn) fault {
+func (l *listener) refusal(c net.Conn) command.Fault {
 	set := l.s.Settings()
 	switch {
-	case l.s.stats.Clients.Load() >= min(set.MaxClients, int64(l.s.opts.MostClients)):
+	case l.s.Counters.Clients.Load() >= min(set.MaxClients, int64(l.s.opts.MostClients)):
 		return errMaxClients
 	case set.Password == "" && !set.Unprotected && !loopback(c.RemoteAddr()):
 		return protectedMode
@@ -113,22 +128,23 @@ func loopback(a net.Addr) bool {
 func (l *listener) admit(socket net.Conn) *conn {
 	c := &conn{Conn: socket, s: l.s, ctx: l.work, framer: proto.NewFramer(l.s.Settings().MaxValue)}
 	c.session = l.s.newSession(socket.RemoteAddr().String(), socket.LocalAddr().String())
-	c.session.client.Socket, c.session.Out.direct, c.session.View, c.session.client.View = socket, newSender(socket), l.view, l.view
+	c.session.Socket, c.session.View = socket, l.view
+	c.session.Out.Attach(socket)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.closed {
 		return nil
 	}
-	l.s.stats.Connections.Add(1)
-	l.s.stats.Clients.Add(1)
+	l.s.Counters.Connections.Add(1)
+	l.s.Counters.Clients.Add(1)
 	l.mu.conns[c] = struct{}{}
-	l.s.Clients.Add(c.session.client)
+	l.s.Clients.Add(c.session.Client)
 	return c
 }
 
 // left is called when a client's connection has ended.
 func (l *listener) left(c *conn) {
-	l.s.stats.Clients.Add(-1)
+	l.s.Counters.Clients.Add(-1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.mu.conns, c)

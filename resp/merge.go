@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -17,7 +18,7 @@ import (
 // rest is looked up: the command is then refused, or the list is sent while it is made.
 type merging struct {
 	partialReply
-	row      *commandSpec
+	row      *dispatch.Command
 	later    [][]byte // keys that have no calls yet
 	sum      int64
 	failed   bool
@@ -25,7 +26,7 @@ type merging struct {
 }
 
 // beginMerge begins the reply to a command of n keys.
-func (b *batch) beginMerge(r *commandSpec, n int) merging {
+func (b *batch) beginMerge(r *dispatch.Command, n int) merging {
 	m := merging{partialReply: b.beginPartial(), row: r}
 	if r.OnKeys.Merge == command.MergeList {
 		b.buf = proto.AppendArray(b.buf, n)
@@ -103,7 +104,7 @@ func (m *merging) measure(calls []command.Call, size int) error {
 		left -= n
 	}
 	if left < 0 {
-		return fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes: ask for fewer keys at a time", b.s.MaxReply))
+		return command.Fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes: ask for fewer keys at a time", b.s.MaxReply))
 	}
 	m.measured = true
 	return nil
@@ -113,9 +114,9 @@ func (m *merging) measure(calls []command.Call, size int) error {
 // more than most.
 func (b *batch) lengths(keys [][]byte, most int) (sum int, err error) {
 	const framing = len("$12345\r\n\r\n")
-	world := *b.work.Env
+	world := *b.Keys.Env
 	world.Missed = nil // the command itself reports the keys that it misses
-	p := coordinator.Pipeline{Quorums: b.work.Quorums, Env: &world, Proto: b.Proto, R: b.ss.R}
+	p := coordinator.Pipeline{Quorums: b.Keys.Quorums, Env: &world, Proto: b.Proto, R: b.ss.R}
 	strlen, name := world.Commands.Named("strlen"), []byte("strlen")
 	for some := range slices.Chunk(keys, coordinator.MaxCalls) {
 		p.Reset()
@@ -157,10 +158,10 @@ func (m *merging) end() {
 
 // large carries out a command of very many keys in pieces, so that the memory it needs
 // does not grow with their number. The batch must have no other planned calls.
-func (b *batch) large(r *commandSpec, args [][]byte) any {
+func (b *batch) large(r *dispatch.Command, args [][]byte) any {
 	keys := args[r.FirstKey:]
 	if len(keys)%r.KeyStep != 0 {
-		return errArity(r.Name)
+		return command.ErrArity(r.Name)
 	}
 	for i := 0; i < len(keys); i += r.KeyStep {
 		if err := b.s.env.CheckKey(keys[i]); err != nil {
@@ -177,11 +178,11 @@ func (b *batch) large(r *commandSpec, args [][]byte) any {
 		b.runBounded()
 		keys = keys[n:]
 		m.later = keys
-		m.add(b.work.Calls)
-		b.forget()
+		m.add(b.Keys.Calls)
+		b.Reset()
 	}
 	m.end()
-	return done{}
+	return dispatch.NoReply{}
 }
 
 // trim carries out an XTRIM in pieces: however many entries go, no write is large.
@@ -204,7 +205,7 @@ const maxWholeKeys = 1 << 16
 
 // writesSlots reports whether a command writes to keys of several slots, each by itself. All of that takes effect
 // as a whole.
-func (r *commandSpec) writesSlots(args [][]byte) bool {
+func writesSlots(r *dispatch.Command, args [][]byte) bool {
 	if r.OnKeys == nil || r.OnKeys.Merge == command.MergeNone || r.OnKeys.Class == command.Reading || len(args) <= r.FirstKey+r.KeyStep {
 		return false
 	}
@@ -212,19 +213,19 @@ func (r *commandSpec) writesSlots(args [][]byte) bool {
 }
 
 // asWhole carries out such a command.
-func (b *batch) asWhole(r *commandSpec, args [][]byte) any {
-	n, err := b.work.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: args}, b.Now)
+func (b *batch) asWhole(r *dispatch.Command, args [][]byte) any {
+	n, err := b.Keys.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: args}, b.Now)
 	if err != nil {
 		return err
 	}
-	b.work.Together = true
+	b.Keys.Together = true
 	b.runCalls()
-	b.work.Together = false
+	b.Keys.Together = false
 	m := b.beginMerge(r, n)
-	m.add(b.work.Calls)
-	b.forget()
+	m.add(b.Keys.Calls)
+	b.Reset()
 	m.end()
-	return done{}
+	return dispatch.NoReply{}
 }
 
 // integerReply returns n of the reply ":n\r\n".

@@ -14,6 +14,19 @@ import (
 	"time"
 )
 
+// Limits and errors of package migrate.
+const (
+	targetLine = 1024
+	maxHeld    = 8 << 20
+
+	errMigrateWithin  = "ERR the target is a node of this cluster, which has the keys already: nothing was done"
+	errMigrateChanges = "ERR others change a key again and again while it is under way: it is still here, and the target instance has an older value"
+	errMigrateGone    = "ERR a key was deleted here while it was under way: the target instance still has it"
+	errReading        = "IOERR error or timeout reading to target instance"
+	errWriting        = "IOERR error or timeout writing to target instance"
+	errConnecting     = "IOERR error or timeout connecting to the client"
+)
+
 // otherServer is the target of a MIGRATE. answer returns its reply to some words; "": it hangs up.
 type otherServer struct {
 	answer func(words string) string
@@ -119,7 +132,7 @@ func TestMigrate(t *testing.T) {
 	} {
 		other := &otherServer{answer: c.answer}
 		n := newFake(t, 1, Options{Dial: other.dial}).nodes[0]
-		ss := &Session{Authenticated: true}
+		ss := n.client()
 		n.do(ss, words("mset a x b x c x"))
 		got := strings.TrimSpace(string(n.do(ss, words(c.command))))
 		var left []string
@@ -140,10 +153,10 @@ func TestMigrate(t *testing.T) {
 // Keys do not move within a cluster, from database to database either.
 func TestMigrateWithinCluster(t *testing.T) {
 	t.Parallel()
-	for id, want := range map[int]string{2: "-" + errMigrateWithin.Error(), 4: "+OK"} {
+	for id, want := range map[int]string{2: "-" + errMigrateWithin, 4: "+OK"} {
 		other := &otherServer{answer: func(string) string { return "+OK" }, id: fmt.Sprintf("$40\r\n%040x", id)}
 		n := newFake(t, 3, Options{Dial: other.dial}).nodes[0]
-		if got := n.do(&Session{Authenticated: true}, words("set a x"), words("migrate h 1 a 1 0")); string(got) != "+OK\r\n"+want+"\r\n" {
+		if got := n.do(n.client(), words("set a x"), words("migrate h 1 a 1 0")); string(got) != "+OK\r\n"+want+"\r\n" {
 			t.Errorf("to node %d of 3: %q", id, got)
 		}
 	}
@@ -158,12 +171,12 @@ func TestMigrateWhileOthersWrite(t *testing.T) {
 	other.answer = func(asked string) string {
 		if strings.HasPrefix(asked, "RESTORE") && writes > 0 {
 			writes--
-			n.do(&Session{Authenticated: true}, words("set a y"))
+			n.do(n.client(), words("set a y"))
 		}
 		return "+OK"
 	}
 	n = newFake(t, 1, Options{Dial: other.dial}).nodes[0]
-	ss := &Session{Authenticated: true}
+	ss := n.client()
 	if got := n.do(ss, words("set a x"), words("migrate h 1 a 0 0"), words("exists a")); string(got) != "+OK\r\n+OK\r\n:0\r\n" {
 		t.Errorf("%q", got)
 	}
@@ -171,7 +184,7 @@ func TestMigrateWhileOthersWrite(t *testing.T) {
 		t.Error(got)
 	}
 	writes = 1000
-	if got := n.do(ss, words("set a x"), words("migrate h 1 a 0 0"), words("get a")); string(got) != "+OK\r\n-"+string(errMigrateChanges)+"\r\n$1\r\ny\r\n" {
+	if got := n.do(ss, words("set a x"), words("migrate h 1 a 0 0"), words("get a")); string(got) != "+OK\r\n-"+errMigrateChanges+"\r\n$1\r\ny\r\n" {
 		t.Errorf("%q", got)
 	}
 }
@@ -179,17 +192,17 @@ func TestMigrateWhileOthersWrite(t *testing.T) {
 // Nobody waits for a large key. What they do to it meanwhile reaches the other server, or the client is told that it has not.
 func TestMigrateLargeWhileOthersWrite(t *testing.T) {
 	t.Parallel()
-	for meanwhile, want := range map[string]string{"set a y": "+OK", "del a": "-" + errMigrateGone.Error()} {
+	for meanwhile, want := range map[string]string{"set a y": "+OK", "del a": "-" + errMigrateGone} {
 		var n *fakeNode
 		var once sync.Once
 		other := &otherServer{answer: func(asked string) string {
 			if strings.HasPrefix(asked, "RESTORE") {
-				once.Do(func() { n.do(&Session{Authenticated: true}, words(meanwhile)) })
+				once.Do(func() { n.do(n.client(), words(meanwhile)) })
 			}
 			return "+OK"
 		}}
 		n = newFake(t, 1, Options{Dial: other.dial}).nodes[0]
-		ss := &Session{Authenticated: true}
+		ss := n.client()
 		n.do(ss, words(fmt.Sprintf("setrange a %d x", maxHeld)))
 		if got := n.do(ss, words("migrate h 1 a 0 60000"), words("exists a")); string(got) != want+"\r\n:0\r\n" {
 			t.Errorf("%s: %q", meanwhile, got)
@@ -208,11 +221,11 @@ func TestMigrateTimeout(t *testing.T) {
 	late := func(ctx context.Context, _ string) (net.Conn, error) { <-ctx.Done(); return nil, errors.New("late") }
 	for _, c := range []struct {
 		dial func(context.Context, string) (net.Conn, error)
-		want fault
+		want string
 	}{{silent.dial, errReading}, {refuses, errWriting}, {late, errConnecting}} {
 		n := newFake(t, 1, Options{Dial: c.dial}).nodes[0]
 		began := time.Now()
-		got := n.do(&Session{Authenticated: true}, words("set a x"), words("migrate h 1 a 0 10"), words(`migrate "" 1 a 0 10`), words("get a"))
+		got := n.do(n.client(), words("set a x"), words("migrate h 1 a 0 10"), words(`migrate "" 1 a 0 10`), words("get a"))
 		if string(got) != fmt.Sprintf("+OK\r\n-%s\r\n-%s\r\n$1\r\nx\r\n", c.want, errConnecting) || time.Since(began) > 5*time.Second {
 			t.Errorf("%q after %v", got, time.Since(began))
 		}

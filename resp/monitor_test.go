@@ -2,7 +2,6 @@ package resp
 
 import (
 	"net"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -11,30 +10,17 @@ import (
 // TestMonitorFromItsReplyOn: a client that has the reply to MONITOR sees every later command.
 func TestMonitorFromItsReplyOn(t *testing.T) {
 	t.Parallel()
-	ln, err := net.Listen("unix", filepath.Join(t.TempDir(), "ours.sock"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := newFake(t, 1, Options{Now: time.Now}).nodes[0].server
-	serveUntilEnd(t, s, ln, PlainView)
-	dial := func() *talker {
-		c, err := net.Dial("unix", ln.Addr().String())
-		if err != nil {
-			t.Fatal(err)
+	l, n, stop := begin(t, Options{Now: time.Now})
+	defer stop()
+	ours, theirs := net.Pipe()
+	l.conns <- beforeWrite{theirs, func() {
+		if !n.server.Monitors.Active() {
+			t.Error("the client gets its reply before it is a monitor, and would miss what is asked now")
 		}
-		t.Cleanup(func() { c.Close() })
-		return newTalker(t, c)
-	}
-	monitor, other := dial(), dial()
-	s.Monitors.mu.Lock() // the client cannot become a monitor yet
-	monitor.Write([]byte("MONITOR\r\n"))
-	monitor.SetDeadline(time.Now().Add(50 * time.Millisecond))
-	early, _ := monitor.r.Peek(1)
-	s.Monitors.mu.Unlock()
-	if len(early) > 0 {
-		t.Error("it has its reply, and would miss what is asked now")
-	}
+	}}
+	monitor, other := newTalker(t, ours), newTalker(t, l.dial("127.0.0.1"))
 	monitor.SetDeadline(time.Now().Add(10 * time.Second))
+	monitor.Write([]byte("MONITOR\r\n"))
 	if got := monitor.hear(); got != "+OK\r\n" {
 		t.Fatalf("MONITOR answers %q", got)
 	}
@@ -42,4 +28,15 @@ func TestMonitorFromItsReplyOn(t *testing.T) {
 	if got := monitor.hear(); !strings.Contains(got, `"ECHO" "x"`) {
 		t.Errorf("it shows %q", got)
 	}
+}
+
+// beforeWrite is a connection that calls check before each write.
+type beforeWrite struct {
+	net.Conn
+	check func()
+}
+
+func (c beforeWrite) Write(p []byte) (int, error) {
+	c.check()
+	return c.Conn.Write(p)
 }

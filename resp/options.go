@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
+	"github.com/dynaring/dynaring/resp/output"
 )
 
 // Defaults of Options.
@@ -30,16 +32,16 @@ const RedisVersion = "7.0.15"
 
 // Options configure a Server.
 type Options struct {
-	Backend Backend // needed
-	Cluster Cluster // needed
+	Backend dispatch.Backend // needed
+	Cluster dispatch.Cluster // needed
 
-	News News // needed
+	News dispatch.ChangeFeed // needed
 
 	// Commands are added to those of this package.
-	Commands []Command
+	Commands []dispatch.Command
 
 	// Settings may be replaced at any time. Needed.
-	Settings *atomic.Pointer[Settings]
+	Settings *atomic.Pointer[dispatch.Settings]
 
 	// MostClients can connect whatever the settings say, as the process has no more files; 0: no limit.
 	MostClients int
@@ -59,7 +61,7 @@ type Options struct {
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
 	// TempFile creates scratch space for a large reply; nil: such replies wait in memory.
-	TempFile func() (TempFile, error)
+	TempFile func() (output.TempFile, error)
 
 	Now    func() time.Time // the wall clock; nil: time.Now
 	Logger *slog.Logger     // nil: discard
@@ -83,7 +85,7 @@ func (o *Options) check() error {
 		o.Dial = func(context.Context, string) (net.Conn, error) { return nil, net.ErrClosed }
 	}
 	if o.TempFile == nil {
-		o.TempFile = func() (TempFile, error) { return nil, errors.ErrUnsupported }
+		o.TempFile = func() (output.TempFile, error) { return nil, errors.ErrUnsupported }
 	}
 	if o.Now == nil {
 		o.Now = time.Now

@@ -103,7 +103,7 @@ func TestVeryManyKeys(t *testing.T) {
 	mget[3000] = bytes.Repeat([]byte("x"), DefaultMaxKey+1)
 	send(mget, "-ERR key of 65537 bytes is longer than the limit of 65536 bytes (--max-key)\r\n")
 	send(del, fmt.Sprintf(":%d\r\n", keys))
-	if most := cap(n.server.getBatch(t.Context(), ss).work.Calls); most > 4*coordinator.MaxCalls {
+	if most := cap(n.server.getBatch(t.Context(), ss).Keys.Calls); most > 4*coordinator.MaxCalls {
 		t.Errorf("%d calls were needed", most)
 	}
 }

@@ -15,7 +15,11 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/resp/broadcast"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // talker is a client's end of a connection.
@@ -55,7 +59,7 @@ func serveAll(t *testing.T, nodes int, opts Options) (ls []*pipeListener, c *fak
 		l := newPipeListener()
 		ls = append(ls, l)
 		ended.Go(func() {
-			if err := n.server.Serve(ctx, l, PlainView); err != nil {
+			if err := n.server.Serve(ctx, l, topology.PlainView); err != nil {
 				t.Error(err)
 			}
 		})
@@ -109,8 +113,8 @@ func TestMessagesReachEveryNode(t *testing.T) {
 		all.Wait()
 		synctest.Wait()
 		for _, n := range c.nodes {
-			if h := &n.server.Hub; len(h.by[plainChannel])+len(h.by[channelPattern]) > 0 || len(n.server.Clients.All()) > 0 {
-				t.Errorf("%s still knows subscribers that have left: %v", n.name, h.by)
+			if names := n.server.Hub.Sizes(); names[output.Channel]+names[output.Pattern] > 0 || len(n.server.Clients.All()) > 0 {
+				t.Errorf("%s still knows subscribers that have left: %v", n.name, names)
 			}
 		}
 		stop()
@@ -150,7 +154,7 @@ func TestWhoCountsSubscribers(t *testing.T) {
 			{"PUBSUB NUMPAT", ":1", [3]string{":1", ":1", ":0"}},
 		} {
 			for i, n := range c.nodes {
-				for view, want := range map[View]string{PlainView: q.plain, ClusterView: q.cluster[i]} {
+				for view, want := range map[topology.View]string{topology.PlainView: q.plain, topology.ClusterView: q.cluster[i]} {
 					ss := n.client()
 					ss.View = view
 					if got := strings.Join(strings.Fields(string(n.do(ss, words(q.command)))), " "); got != want {
@@ -221,7 +225,7 @@ func TestSubscribedBeforeMessages(t *testing.T) {
 // TestSlowSubscriber: a subscriber that does not read is cut off at the hard or the soft limit.
 // It never slows down publishers or other subscribers.
 func TestSlowSubscriber(t *testing.T) {
-	limit := OutputLimit{Hard: 1 << 20, Soft: 64 << 10, SoftFor: time.Second}
+	limit := output.Limit{Hard: 1 << 20, Soft: 64 << 10, SoftFor: time.Second}
 	payload := strings.Repeat("m", 1<<10)
 	for _, c := range []struct {
 		name  string
@@ -236,7 +240,7 @@ func TestSlowSubscriber(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var log bytes.Buffer
-				ls, fake, stop := serveAll(t, 2, Options{Settings: with(func(s *Settings) { s.PushLimit = limit }), Logger: slog.New(slog.NewTextHandler(&log, nil))})
+				ls, fake, stop := serveAll(t, 2, Options{Settings: with(func(s *dispatch.Settings) { s.PushLimit = limit }), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 				slow, fast, pub := newTalker(t, ls[0].dial("127.0.0.1")), newTalker(t, ls[0].dial("127.0.0.1")), newTalker(t, ls[1].dial("127.0.0.1"))
 				slow.say("SUBSCRIBE x")
 				fast.say("SUBSCRIBE x")
@@ -278,7 +282,7 @@ func TestSlowSubscriber(t *testing.T) {
 // larger than the soft limit.
 func TestLargeMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, _, stop := begin(t, Options{Settings: with(func(s *Settings) { s.PushLimit = OutputLimit{1 << 20, 1 << 10, time.Minute} })})
+		l, _, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.PushLimit = output.Limit{1 << 20, 1 << 10, time.Minute} })})
 		sub, pub := newTalker(t, l.dial("127.0.0.1")), newTalker(t, l.dial("127.0.0.1"))
 		sub.say("SUBSCRIBE x")
 		text := strings.Repeat("m", 10<<10)
@@ -299,14 +303,14 @@ func TestLargeMessages(t *testing.T) {
 // it would be cut off. Its next commands wait until it reads.
 func TestRepliesLeaveRoomForMessages(t *testing.T) {
 	const room = 1 << 20
-	t.Run("soft", func(t *testing.T) { testRoomForMessages(t, room, OutputLimit{4 * room, room, time.Minute}) })
-	t.Run("hard", func(t *testing.T) { testRoomForMessages(t, room, OutputLimit{Hard: 2 * room}) })
+	t.Run("soft", func(t *testing.T) { testRoomForMessages(t, room, output.Limit{4 * room, room, time.Minute}) })
+	t.Run("hard", func(t *testing.T) { testRoomForMessages(t, room, output.Limit{Hard: 2 * room}) })
 }
 
-func testRoomForMessages(t *testing.T, room int64, limit OutputLimit) {
+func testRoomForMessages(t *testing.T, room int64, limit output.Limit) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 200 << 10
-		l, n, stop := begin(t, Options{Settings: with(func(s *Settings) { s.PushLimit = limit })})
+		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.PushLimit = limit })})
 		n.do(n.client(), words("SET big "+strings.Repeat("v", size)))
 		c := newTalker(t, l.dial("127.0.0.1"))
 		c.say("HELLO 3", "SUBSCRIBE x")
@@ -365,23 +369,23 @@ func TestHear(t *testing.T) {
 			t.Errorf("%q is answered with %q", m, got)
 		}
 	}
-	if parts, ok := splitParts(s.ReceiveBroadcast(appendParts([]byte{tellCount}, []byte("a"), nil))); !ok || len(parts) != 2 || number(parts[0]) != 0 {
+	if parts, ok := broadcast.SplitParts(s.ReceiveBroadcast(broadcast.AppendParts([]byte{broadcast.Subscribers}, []byte("a"), nil))); !ok || len(parts) != 2 || broadcast.Number(parts[0]) != 0 {
 		t.Errorf("%q, %v", parts, ok)
 	}
 }
 
 func FuzzHear(f *testing.F) {
-	f.Add(appendParts([]byte{tellPublish}, []byte("channel"), []byte("message")))
-	f.Add(appendParts([]byte{tellChannels}, []byte("c*")))
-	f.Add(appendParts([]byte{tellShardCount}, []byte("a"), []byte("b")))
-	f.Add([]byte{tellPatterns})
+	f.Add(broadcast.AppendParts([]byte{broadcast.Publish}, []byte("channel"), []byte("message")))
+	f.Add(broadcast.AppendParts([]byte{broadcast.Channels}, []byte("c*")))
+	f.Add(broadcast.AppendParts([]byte{broadcast.ShardSubscribers}, []byte("a"), []byte("b")))
+	f.Add([]byte{broadcast.Patterns})
 	s := newFake(f, 1, Options{}).nodes[0].server
 	f.Fuzz(func(t *testing.T, m []byte) {
 		answer := s.ReceiveBroadcast(m)
-		if _, ok := splitParts(answer); !ok {
+		if _, ok := broadcast.SplitParts(answer); !ok {
 			t.Errorf("%q is answered with %q", m, answer)
 		}
-		if parts, ok := splitParts(m); ok && !bytes.Equal(appendParts(nil, parts...), m) && !hasLongVarint(m) {
+		if parts, ok := broadcast.SplitParts(m); ok && !bytes.Equal(broadcast.AppendParts(nil, parts...), m) && !hasLongVarint(m) {
 			t.Errorf("%q is parts %q", m, parts)
 		}
 	})

@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 func unixDial(socket string) fidelity.Dial {
@@ -45,7 +47,7 @@ func TestProtocolLikeRedis(t *testing.T) {
 		password string
 		inputs   []string
 	}{{"", open}, {"secret", append(unauth, open...)}} {
-		real, ours := startRedis(t, mode.password), startOurs(t, Options{Settings: with(func(s *Settings) { s.Password = mode.password })})
+		real, ours := startRedis(t, mode.password), startOurs(t, Options{Settings: with(func(s *dispatch.Settings) { s.Password = mode.password })})
 		for _, in := range mode.inputs {
 			compare(t, real, ours, []byte(in+"PING\r\n"))
 		}
@@ -79,12 +81,12 @@ func startOurs(t *testing.T, opts Options) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	serveUntilEnd(t, n.server, ln, PlainView)
+	serveUntilEnd(t, n.server, ln, topology.PlainView)
 	return socket
 }
 
 // serveUntilEnd serves a listener until the test ends.
-func serveUntilEnd(t *testing.T, s *Server, ln net.Listener, view View) {
+func serveUntilEnd(t *testing.T, s *Server, ln net.Listener, view topology.View) {
 	ctx, stop := context.WithCancel(context.Background())
 	ended := make(chan error, 1)
 	go func() { ended <- s.Serve(ctx, ln, view) }()

@@ -2,19 +2,23 @@ package resp
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 )
+
+const errTooLate = "ERR the script has run for more than 1m0s, and was ended: nothing that it did is kept"
 
 // TestEndlessScript: a script that does not end is ended, whatever it catches.
 func TestEndlessScript(t *testing.T) {
 	t.Parallel()
 	n := newFake(t, 1, Options{}).nodes[0]
-	n.server.scripts.most = 50 * time.Millisecond
+	n.server.scripts.Timeout = 50 * time.Millisecond
 	ss := n.client()
 	for _, text := range []string{"while true do end", "while true do pcall(function() while true do end end) end", "while true do redis.call('PING') end"} {
-		if got := string(n.do(ss, [][]byte{[]byte("EVAL"), []byte(text), []byte("0")})); got != "-"+errTooLate.Error()+"\r\n" {
+		if got := string(n.do(ss, [][]byte{[]byte("EVAL"), []byte(text), []byte("0")})); got != "-"+errTooLate+"\r\n" {
 			t.Errorf("%s: %q", text, got)
 		}
 	}
@@ -24,7 +28,7 @@ func TestEndlessScript(t *testing.T) {
 func TestWhoRunsScript(t *testing.T) {
 	t.Parallel()
 	l, n, stop := begin(t, Options{})
-	n.server.scripts.most = 500 * time.Millisecond
+	n.server.scripts.Timeout = 500 * time.Millisecond
 	a, b := newTalker(t, l.dial("127.0.0.1")), newTalker(t, l.dial("127.0.0.2"))
 	fmt.Fprint(a, "EVAL 'while true do end' 0\r\n")
 	for began := time.Now(); !strings.Contains(b.say("CLIENT LIST")[0], " cmd=eval "); time.Sleep(time.Millisecond) {
@@ -32,7 +36,7 @@ func TestWhoRunsScript(t *testing.T) {
 			t.Fatal("it does not")
 		}
 	}
-	if got := a.hear(); got != "-"+errTooLate.Error()+"\r\n" {
+	if got := a.hear(); got != "-"+errTooLate+"\r\n" {
 		t.Errorf("%q", got)
 	}
 	if err := stop(); err != nil {
@@ -50,17 +54,21 @@ func TestOnlySlowScriptsAreKeptApart(t *testing.T) {
 		{"return redis.call('GET', 'k')", true},
 		{"for i = 1, 200 do redis.call('GET', 'k') end", false},
 	} {
-		n := newFake(t, 1, Options{}).nodes[0]
-		script, err := n.server.scripts.compile(t.Context(), c.text)
-		if err != nil {
-			t.Fatal(err)
-		}
-		heldUp := scriptRun{job: &job{program: program{name: script.SHA}}, s: n.server, took: 2 * quickFor}
-		heldUp.wasSlow()
-		eval := [][]byte{[]byte("EVAL"), []byte(c.text), []byte("0")}
+		n := newFake(t, 1, Options{Logger: slog.New(slog.NewTextHandler(new(stallsOnce), nil))}).nodes[0]
+		text := "redis.log(redis.LOG_WARNING, 'x') " + c.text
+		sha := bulks(n.do(n.client(), [][]byte{[]byte("SCRIPT"), []byte("LOAD"), []byte(text)}))[0]
+		eval := [][]byte{[]byte("EVAL"), []byte(text), []byte("0")}
 		replies := n.do(n.client(), eval, eval)
-		if got := n.server.scripts.loners.mayShare(script.SHA); got != c.shares {
+		if got := n.server.scripts.MayShare(sha); got != c.shares {
 			t.Errorf("%s has answered %q, and may share: %v", c.text, replies, got)
 		}
 	}
+}
+
+// stallsOnce is a log that holds up the first script which writes to it, as a busy machine may.
+type stallsOnce struct{ once sync.Once }
+
+func (s *stallsOnce) Write(line []byte) (int, error) {
+	s.once.Do(func() { time.Sleep(50 * time.Millisecond) })
+	return len(line), nil
 }

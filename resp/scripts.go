@@ -1,87 +1,71 @@
 package resp
 
 import (
-	"context"
-	"sync"
-	"time"
-
-	"github.com/dynaring/dynaring/coordinator/batcher"
-	"github.com/dynaring/dynaring/resp/lua"
-	"github.com/dynaring/dynaring/resp/scriptstore"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/script"
 )
 
-// scripts are the scripts that this node knows, and those that it runs. What SCRIPT LOAD loads is kept by all nodes
-// (Cluster.ScriptStore). What EVAL brings is in this node's memory only; but whoever is asked for a script that it does not
-// know asks the others. So EVALSHA works at every node.
-type scripts struct {
-	engine    *lua.Engine
-	sharing   *lua.Engine // runs those that share a transaction, with less memory each
-	lines     batcher.Batcher[lineKey, *party]
-	loners    loners
-	cluster   Cluster
-	functions functions
-	audiences audiences
-	most      time.Duration // the constant maxScript, but shorter in tests
-
-	mu      sync.Mutex
-	cleared scriptstore.Stamp // the last SCRIPT FLUSH that the engine knows of
-	running map[*running]bool
+// gatherScript keeps a command that runs a script until a command of another kind comes or the batch
+// ends, so that consecutive scripts can share a transaction.
+func (b *batch) gatherScript(r *dispatch.Command, args [][]byte) {
+	j, err := b.s.scripts.Prepare(&b.Caller, r, args)
+	if err != nil {
+		b.runJobs()
+		b.steps = append(b.steps, step{row: r, args: args, err: err})
+		return
+	}
+	if !b.s.scripts.MayShare(j.Name()) {
+		b.runAlone(j)
+		return
+	}
+	if len(b.steps) > 0 || len(b.jobs) >= min(script.MaxBatch, b.ss.batchLimit()) {
+		b.flush()
+	}
+	b.jobs = append(b.jobs, j)
 }
 
-func newScripts(c Cluster, memory int) *scripts {
-	return &scripts{
-		engine: lua.New(memory), sharing: lua.New(memory / maxShared),
-		lines:   batcher.Batcher[lineKey, *party]{Most: maxShared, Patience: shareFor},
-		cluster: c, most: maxScript, running: map[*running]bool{},
+// runJobs runs and answers the scripts that gatherScript has kept. No steps are planned meanwhile.
+func (b *batch) runJobs() {
+	if len(b.jobs) == 0 {
+		return
+	}
+	jobs := b.jobs
+	b.jobs = nil
+	for _, j := range b.s.scripts.RunBatch(&b.Caller, jobs, b.runAlone) {
+		b.steps = append(b.steps, step{row: j.Command, args: j.Args, later: func(b *batch) { b.value(j.Finish(&b.Caller)) }})
+	}
+	b.flush()
+}
+
+// runAlone runs and answers a script in a transaction of its own.
+func (b *batch) runAlone(j *script.Job) {
+	b.runNow(j.Command, j.Args, func(c *dispatch.Caller, _ [][]byte) any { return b.s.scripts.Run(c, j) })
+}
+
+// Execute is of [dispatch.Batch].
+func (b *batch) Execute(commands []dispatch.Invocation, replies [][]byte) error {
+	steps, err := b.tryAll(&transaction{commands: commands}, nil)
+	if err != nil {
+		return err
+	}
+	for i := range steps {
+		replies[i] = b.replyTo(&steps[i])
+	}
+	return b.Keys.Undone // commands on all keys have run only now
+}
+
+// AfterCommit is of [dispatch.Batch].
+func (b *batch) AfterCommit(commands [][][]byte) {
+	if b.after = append(b.after, commands...); !b.Keys.IsTrial() {
+		b.runAfter()
 	}
 }
 
-// current has the engine forget what SCRIPT FLUSH has deleted, and returns what all nodes keep.
-func (s *scripts) current() *scriptstore.Store {
-	kept := s.cluster.ScriptStore(scriptstore.Scripts)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.cleared != kept.Cleared() {
-		s.cleared = kept.Cleared()
-		s.engine.Flush()
+// runAfter runs the commands that scripts have deferred until the commit.
+func (b *batch) runAfter() {
+	after := b.after
+	b.after = nil
+	for _, args := range after {
+		b.call(b.s.Table.Find(args), args)
 	}
-	return kept
-}
-
-func (s *scripts) compile(ctx context.Context, text string) (*lua.Script, error) {
-	s.current()
-	return s.engine.Compile(ctx, text)
-}
-
-// find returns the script with a SHA1 in lower case, nil if no node knows it.
-func (s *scripts) find(ctx context.Context, sha string) *lua.Script {
-	text, known := s.text(sha)
-	if found := s.engine.Script(sha); found != nil {
-		return found
-	}
-	texts := [][]byte{[]byte(text)}
-	if !known && len(sha) == shaLength {
-		for _, answer := range s.cluster.Broadcast(appendParts([]byte{tellScript}, []byte(sha)))() {
-			if parts, ok := splitParts(answer); ok {
-				texts = append(texts, parts...)
-			}
-		}
-	}
-	for _, text := range texts {
-		if found, err := s.engine.Compile(ctx, string(text)); err == nil && found.SHA == sha {
-			return found
-		}
-	}
-	return nil
-}
-
-const shaLength = 40
-
-// text returns the text of a script, if this node knows it.
-func (s *scripts) text(sha string) (text string, known bool) {
-	kept := s.current()
-	if found := s.engine.Script(sha); found != nil {
-		return found.Text, true
-	}
-	return kept.Text(sha)
 }

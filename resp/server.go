@@ -2,47 +2,37 @@ package resp
 
 import (
 	"context"
-	"log/slog"
-	"math/rand/v2"
 	"net"
 	"sync"
 	"sync/atomic"
-	"time"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
-	trk "github.com/dynaring/dynaring/resp/tracking"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/broadcast"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/handlers"
+	"github.com/dynaring/dynaring/resp/migrate"
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/pubsub"
+	"github.com/dynaring/dynaring/resp/script"
+	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/resp/tracking"
 )
 
 // Server serves Redis clients. Its methods may be called from any goroutine.
 type Server struct {
-	opts        Options
-	Log         *slog.Logger
-	Table       *table
-	env         *command.Env // of the plain view, and of commands that other nodes pass on
-	clusterEnv  *command.Env // of the cluster view
-	cursors     cursors
-	Started     time.Time
+	dispatch.Server // the state that handlers see
+
+	opts       Options
+	env        *command.Env // of the plain view, and of commands that other nodes forward
+	clusterEnv *command.Env // of the cluster view
+	scripts    *script.Runner
+	outboxes   output.Options
+
 	lastID      atomic.Int64 // of clients
-	Clients     clients
+	redirecting atomic.Bool  // see Part
 	lastSockets staying
-	Hub         hub
-	Monitors    monitors
-	Pause       pause
-	tracked     trk.Table    // what clients cache
-	tracking    atomic.Int64 // clients that do
-	byBase      uint64       // see by
-	scripts     *scripts
-
-	// What went wrong or took long, for administrators.
-	SlowLog SlowLog
-	Latency LatencyEvents
-	Denials Denials
-
-	stats       stats
-	errors      errorCodes
-	MaxReply    int         // the constant MaxReply, but smaller in tests
-	redirecting atomic.Bool // see Part
 
 	batches sync.Pool // not global, because a synctest bubble must share nothing with other tests
 }
@@ -53,14 +43,27 @@ func New(o Options) (*Server, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
-	s := &Server{byBase: rand.Uint64(), opts: o, Log: o.Logger, Started: o.Now(), MaxReply: maxReply}
+	s := &Server{opts: o, Server: dispatch.Server{
+		Backend: o.Backend, Cluster: o.Cluster, Feed: o.News, Log: o.Logger, Now: o.Now,
+		Current: o.Settings, Started: o.Now(), TempFile: o.TempFile, MaxReply: maxReply,
+		Hub: pubsub.NewHub(o.Cluster),
+	}}
+	s.Tracker = tracking.New(tracking.Options{
+		Client: s.Clients.Cache, Clients: s.Clients.Caches, Subscribe: o.News.Begin,
+		MaxKeys: func() int { return int(s.Settings().TrackedKeys) },
+	})
+	s.outboxes = output.Options{Counters: &s.Counters, Limits: func() output.Limits {
+		set := s.Settings()
+		return output.Limits{Subscriber: set.PushLimit, Normal: set.ReplyLimit, Total: set.Unread}
+	}}
+	s.scripts = script.New(&s.Server, o.ScriptMemory)
 	onKeys, err := command.NewTable()
 	if err != nil {
 		return nil, err
 	}
-	if s.Table, err = newTable(
-		connectionCommands(), serverCommands(), rowsOf(o.Commands),
-		keyspaceCommands(), keyCommands(onKeys), slotCommands(), pubsubCommands(), transactionCommands(), scriptCommands(), functionCommands(),
+	if s.Table, err = dispatch.NewTable(
+		sessionCommands(), handlers.Commands(handlers.Options{OnDisk: o.OnDisk, AllOnDisk: o.AllOnDisk}), o.Commands,
+		keyCommands(onKeys), []dispatch.Command{migrate.Command(o.Dial)}, transactionCommands(), s.scripts.Commands(),
 	); err != nil {
 		return nil, err
 	}
@@ -68,14 +71,12 @@ func New(o Options) (*Server, error) {
 		Commands: onKeys, Now: o.Now, Log: o.Logger, LocalCell: o.Cluster.Local, MaxKey: o.MaxKey,
 		MaxValue:  func() int { return s.Settings().MaxValue },
 		Owners:    func() int { n, _, _ := o.Cluster.Quorum(); return n },
-		ActorName: o.Cluster.ActorName, Seen: o.Cluster.Seen, Events: o.News.Events, Missed: s.keyMissed, Databases: o.Databases,
+		ActorName: o.Cluster.ActorName, Seen: o.Cluster.Seen, Events: o.News.Events, Missed: s.reportKeyMiss, Databases: o.Databases,
 		Gate: o.Cluster, Take: o.Backend.Take, Side: o.Backend.Side,
 	}
-	member := *s.env
-	member.Cluster = true
-	s.clusterEnv = &member
-	s.cursors.init()
-	s.scripts = newScripts(o.Cluster, o.ScriptMemory)
+	clusterEnv := *s.env
+	clusterEnv.Cluster = true
+	s.clusterEnv = &clusterEnv
 	return s, nil
 }
 
@@ -83,13 +84,13 @@ func New(o Options) (*Server, error) {
 // view says how these clients see the node. When ctx ends, Serve stops accepting, gives
 // the connections up to Options.Drain to end cleanly (farewell.go), and returns nil when
 // every client's goroutine has ended. It may be called for several listeners.
-func (s *Server) Serve(ctx context.Context, ln net.Listener, view View) error {
+func (s *Server) Serve(ctx context.Context, ln net.Listener, view topology.View) error {
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	l := newListener(s, ln, view, work)
 	shut := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
-		if view == ClusterView && s.redirecting.Load() {
+		if view == topology.ClusterView && s.redirecting.Load() {
 			l.seeOff()
 		}
 		l.shut(s.opts.Drain)
@@ -108,15 +109,16 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, view View) error {
 func (s *Server) Env() *command.Env { return s.env }
 
 // getBatch returns an empty batch for a session. It reuses an old one if it can.
-func (s *Server) getBatch(ctx context.Context, ss *Session) *batch {
+func (s *Server) getBatch(ctx context.Context, ss *connState) *batch {
 	b, _ := s.batches.Get().(*batch)
 	if b == nil {
-		b = &batch{s: s, work: coordinator.Pipeline{Quorums: s.opts.Backend}}
+		b = &batch{s: s}
+		b.Server, b.Keys.Quorums, b.Batch = &s.Server, s.Backend, b
 	}
-	if b.work.Env = s.env; ss.View == ClusterView {
-		b.work.Env = s.clusterEnv
+	if b.Keys.Env = s.env; ss.View == topology.ClusterView {
+		b.Keys.Env = s.clusterEnv
 	}
-	b.Context, b.ss, b.Proto, b.mark = ctx, ss, ss.Protocol, s.opts.Now()
+	b.Context, b.ss, b.Session, b.Proto, b.mark = ctx, ss, ss.Session, ss.Protocol, s.Now()
 	b.Now = b.mark.UnixMilli()
 	b.hooked = b.needsHooks()
 	return b
@@ -124,8 +126,8 @@ func (s *Server) getBatch(ctx context.Context, ss *Session) *batch {
 
 // putBatch takes a batch back for reuse. It drops buffers that have grown too large.
 func (s *Server) putBatch(b *batch) {
-	b.Context, b.ss, b.out, b.Command = nil, nil, nil, nil
-	b.failed, b.sent, b.work.Found, b.work.Missed = 0, 0, 0, 0
+	b.Context, b.ss, b.Session, b.out, b.Command = nil, nil, nil, nil, nil
+	b.failed, b.sent, b.Keys.Found, b.Keys.Missed = 0, 0, 0, 0
 	b.buf = b.buf[:0]
 	if cap(b.buf) > replyKeep {
 		b.buf = nil
@@ -134,4 +136,50 @@ func (s *Server) putBatch(b *batch) {
 		return
 	}
 	s.batches.Put(b)
+}
+
+// newSession returns the state of a client that has just connected.
+func (s *Server) newSession(addr, local string) *connState {
+	client := &session.Client{ID: s.lastID.Add(1), Addr: addr, LocalAddr: local, ConnectedAt: s.Now().UnixMilli()}
+	ss := session.New(client, &s.outboxes, s.Log)
+	ss.Authenticated = s.Settings().Password == ""
+	return &connState{Session: ss}
+}
+
+// stopPushes ends a client's MONITOR, subscriptions and tracking, without confirmations.
+func (s *Server) stopPushes(c *session.Client) {
+	s.Monitors.Remove(c.Out)
+	s.Hub.UnsubscribeAll(c.Subscriber())
+	s.Tracker.Disable(c.Cache)
+}
+
+// ReceiveBroadcast handles a message that another node has sent ([broadcast.Peers]), and returns the
+// answer. It never waits, and keeps nothing of the message.
+func (s *Server) ReceiveBroadcast(message []byte) (answer []byte) {
+	return broadcast.Receive(message, s.Hub, s.scripts)
+}
+
+// Learn handles changes from the change feed of some node: it invalidates what clients have cached,
+// and publishes keyspace notifications. It never waits, and keeps nothing of the batch.
+func (s *Server) Learn(changes *wire.ChangeBatch) {
+	if changes.All != 0 {
+		s.Tracker.InvalidateAll(changes.All, changes.By)
+	}
+	for i := range changes.Events {
+		s.Hub.PublishEvent(&changes.Events[i], s.Settings().Events, s.leadsSlot)
+	}
+	s.Tracker.InvalidateChanges(changes)
+}
+
+// leadsSlot reports whether this node leads a slot.
+func (s *Server) leadsSlot(slot uint16) bool {
+	t := s.Cluster.Slots()
+	return t == nil || t.Leads(slot)
+}
+
+// reportKeyMiss emits the keyspace event for a read that has found no key.
+func (s *Server) reportKeyMiss(k wire.Key) {
+	if s.Feed.Events()&command.EventMissed != 0 {
+		s.Feed.Report(&wire.ChangeBatch{Events: []wire.Event{{Class: command.EventMissed, Name: "keymiss", Key: k}}})
+	}
 }

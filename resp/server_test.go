@@ -16,6 +16,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // pipeListener accepts the connections that its method dial makes.
@@ -80,7 +82,7 @@ func begin(t *testing.T, opts Options) (l *pipeListener, n *fakeNode, stop func(
 	l = newPipeListener()
 	ctx, cancel := context.WithCancel(t.Context())
 	ended := make(chan error, 1)
-	go func() { ended <- n.server.Serve(ctx, l, PlainView) }()
+	go func() { ended <- n.server.Serve(ctx, l, topology.PlainView) }()
 	return l, n, func() error {
 		cancel()
 		return <-ended
@@ -135,9 +137,9 @@ func TestShutdownCutsWhoDoesNotRead(t *testing.T) {
 }
 
 func TestClientLimit(t *testing.T) {
-	set := Options{Settings: with(func(s *Settings) { s.MaxClients = 2 })}
+	set := Options{Settings: with(func(s *dispatch.Settings) { s.MaxClients = 2 })}
 	t.Run("as set", func(t *testing.T) { testClientLimit(t, set) })
-	files := Options{Settings: with(func(s *Settings) { s.MaxClients = 100 }), MostClients: 2}
+	files := Options{Settings: with(func(s *dispatch.Settings) { s.MaxClients = 100 }), MostClients: 2}
 	t.Run("too few files", func(t *testing.T) { testClientLimit(t, files) })
 }
 
@@ -165,20 +167,20 @@ func testClientLimit(t *testing.T, o Options) {
 
 func TestProtectedMode(t *testing.T) {
 	for _, c := range []struct {
-		set    Settings
+		set    dispatch.Settings
 		ip     string
 		denied bool
 	}{
-		{Settings{}, "192.0.2.1", true},
-		{Settings{}, "2001:db8::1", true},
-		{Settings{}, "127.0.0.2", false},
-		{Settings{}, "::1", false},
-		{Settings{}, "::ffff:127.0.0.1", false},
-		{Settings{Password: "x"}, "192.0.2.1", false},
-		{Settings{Unprotected: true}, "192.0.2.1", false},
+		{dispatch.Settings{}, "192.0.2.1", true},
+		{dispatch.Settings{}, "2001:db8::1", true},
+		{dispatch.Settings{}, "127.0.0.2", false},
+		{dispatch.Settings{}, "::1", false},
+		{dispatch.Settings{}, "::ffff:127.0.0.1", false},
+		{dispatch.Settings{Password: "x"}, "192.0.2.1", false},
+		{dispatch.Settings{Unprotected: true}, "192.0.2.1", false},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l, _, stop := begin(t, Options{Settings: with(func(s *Settings) { s.Password, s.Unprotected = c.set.Password, c.set.Unprotected })})
+			l, _, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.Password, s.Unprotected = c.set.Password, c.set.Unprotected })})
 			conn := l.dial(c.ip)
 			go fmt.Fprint(conn, "PING\r\n")
 			got, _ := readReply(bufio.NewReader(conn))
@@ -220,7 +222,7 @@ func TestPipelineIsOneBatch(t *testing.T) {
 // If an argument is beyond the limit, its command fails, but the connection goes on.
 func TestTooLargeValue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, _, stop := begin(t, Options{Settings: with(func(s *Settings) { s.MaxValue = 1000 })})
+		l, _, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.MaxValue = 1000 })})
 		c := l.dial("127.0.0.1")
 		go fmt.Fprintf(c, "SET a 1\r\n*3\r\n$3\r\nSET\r\n$1\r\na\r\n$100000\r\n%s\r\nGET a\r\n", strings.Repeat("x", 100000))
 		r := bufio.NewReader(c)
@@ -271,7 +273,7 @@ func TestManyClients(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		serveUntilEnd(t, n.server, ln, PlainView)
+		serveUntilEnd(t, n.server, ln, topology.PlainView)
 		done.Go(func() {
 			for round := range rounds {
 				in := fmt.Sprintf("SET own%d %d\nINCR shared\nGET own%d\nMSET x%d 1 y%d 2\nMGET x%d y%d\n", i, round, i, i, i, i, i)

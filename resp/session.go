@@ -2,55 +2,44 @@ package resp
 
 import (
 	"crypto/subtle"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/metrics"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// Session is the state of a client's connection. Only the connection's goroutine uses it.
-type Session struct {
-	*client
-	profile
+// Errors in the words of Redis 7.
+const (
+	errWrongPass   = command.Fault("WRONGPASS invalid username-password pair or user is disabled.")
+	errNoPassword  = command.Fault("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+	errNoProto     = command.Fault("NOPROTO unsupported protocol version")
+	errProtoNumber = command.Fault("ERR Protocol version is not an integer or out of range")
+	errHelloNoAuth = command.Fault("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
+)
 
-	View          View // of its listener
-	Authenticated bool
-	R, W          int  // set by DQUORUM; 0: the node's own
-	Closed        bool // the connection ends, as after QUIT: later commands are not served
-	closeLast     bool // closed, but the socket stays open: see HangUpLast
+// connState is a client's session, with the state that only this package needs. Only the
+// connection's goroutine uses it.
+type connState struct {
+	*session.Session
 
-	window int // how many commands may run together; 0: firstOps
+	closeLast bool // the session is closed, but the socket stays open: see dispatch.HangUpLast
+	window    int  // how many commands may run together; 0: firstOps
 
 	multi    *transaction // since MULTI; nil: none
 	watched  []watched
 	waiting  *waiting  // for a key, with the rest of its commands behind; nil: it does not wait
-	timedOut time.Time // when its last wait has, if its timeout was coalesced
-
-	KnownSlots *SlotTable // the slots that the client is believed to know: see remind; nil: not tracked
-
-	Tracking    bool // it caches keys, and is told of changes (caching.go)
-	CachingNext bool // since CLIENT CACHING
-	CachingNow  bool // caching, for the present command
-
-	ReplyMode  mute
-	Subscribed bool // it has a subscription of any kind
-}
-
-// newSession returns the session of a client that has just connected.
-func (s *Server) newSession(addr, local string) *Session {
-	c := &client{
-		ID: s.lastID.Add(1), Addr: addr, LocalAddr: local,
-		ConnectedAt: s.opts.Now().UnixMilli(), Gone: make(chan struct{}),
-	}
-	c.Out = newOutbox(s, c)
-	c.LastActive.Store(c.ConnectedAt)
-	c.mu.profile.Protocol = proto.RESP2
-	return &Session{client: c, profile: profile{Protocol: proto.RESP2}, Authenticated: s.Settings().Password == ""}
+	timedOut time.Time // when its last wait timed out, if that timeout was coalesced
 }
 
 // batchLimit returns how many commands may run together. There is a limit because the values
 // that they read are in memory at the same time.
-func (ss *Session) batchLimit() int {
+func (ss *connState) batchLimit() int {
 	if ss.window == 0 {
 		return firstOps
 	}
@@ -59,25 +48,107 @@ func (ss *Session) batchLimit() int {
 
 // adaptBatchLimit decides how many commands may run together next. It expects their replies to be
 // as large as those to the last commands, which took size bytes together.
-func (ss *Session) adaptBatchLimit(commands, size int) {
+func (ss *connState) adaptBatchLimit(commands, size int) {
 	const growth = 4
 	fits := maxReadSize / max(size/commands, 1)
 	ss.window = min(max(fits, leastOps), growth*ss.batchLimit(), coordinator.MaxCalls)
 }
 
-// reset returns the session to its beginning, as RESET does.
-func (ss *Session) reset(authed bool) {
-	ss.endMulti()
-	*ss = Session{
-		client: ss.client, View: ss.View, Authenticated: authed,
-		profile: profile{Protocol: proto.RESP2, Library: ss.Library, NoEvict: ss.NoEvict, NoTouch: ss.NoTouch},
+func reset(b *batch, _ [][]byte) any {
+	b.s.stopPushes(b.ss.Client)
+	b.ss.endMulti()
+	b.ss.Reset(b.s.Settings().Password == "")
+	*b.ss = connState{Session: b.ss.Session}
+	setProtocol(b, proto.RESP2)
+	return proto.Simple("RESET")
+}
+
+func selectDB(b *batch, args [][]byte) any {
+	if n, err := command.ParseInt32(args[1]); err == nil && n != 0 && b.ss.View == topology.ClusterView {
+		return command.ErrNotInCluster("SELECT")
+	}
+	db, err := b.Keys.Env.ParseDB(args[1])
+	if err != nil {
+		return err
+	}
+	b.ss.SelectDB(db)
+	return proto.OK
+}
+
+func auth(b *batch, args [][]byte) any {
+	switch {
+	case len(args) > 3:
+		return command.ErrSyntax
+	case len(args) == 2 && b.s.Settings().Password == "":
+		return errNoPassword
+	case len(args) == 2 && !authenticate(b, args, session.DefaultUser, args[1]),
+		len(args) == 3 && !authenticate(b, args, string(args[1]), args[2]):
+		return errWrongPass
+	}
+	b.ss.Authenticated = true
+	return proto.OK
+}
+
+// hello negotiates the protocol, authenticates and names the connection. If a later option
+// fails, the connection stays authenticated and keeps its new name, as in Redis.
+func hello(b *batch, args [][]byte) any {
+	protocol := b.ss.Protocol
+	if len(args) > 1 {
+		n, err := command.ParseInt(args[1])
+		switch {
+		case err != nil:
+			return errProtoNumber
+		case n != proto.RESP2 && n != proto.RESP3:
+			return errNoProto
+		}
+		protocol = int(n)
+	}
+	for i := 2; i < len(args); i++ {
+		switch more := len(args) - 1 - i; {
+		case command.Is(args[i], "AUTH") && more >= 2:
+			if !authenticate(b, args, string(args[i+1]), args[i+2]) {
+				return errWrongPass
+			}
+			b.ss.Authenticated = true
+			i += 2
+		case command.Is(args[i], "SETNAME") && more >= 1:
+			i++
+			if err := b.ss.SetName(args[i]); err != nil {
+				return err
+			}
+		default:
+			return command.Fault(fmt.Sprintf("ERR Syntax error in HELLO option '%s'", command.Quote(args[i])))
+		}
+	}
+	if !b.ss.Authenticated {
+		return errHelloNoAuth
+	}
+	setProtocol(b, protocol)
+	return proto.Map{
+		"server", "redis", "version", RedisVersion, "proto", protocol, "id", b.ss.ID, "mode", b.ss.View.Mode(), "role", "master", "modules", []any{},
 	}
 }
 
-// authenticate checks a user's name and password. There is only one user, "default".
-func (s *Server) authenticate(user string, password []byte) bool {
-	want := s.Settings().Password
-	return user == defaultUser && (want == "" || subtle.ConstantTimeCompare(password, []byte(want)) == 1)
+// SetProtocol sets the protocol of all later replies and pushes to the client.
+func setProtocol(b *batch, protocol int) {
+	if b.ss.Tracking {
+		b.ss.Cache.HoldUntilReplies()
+	}
+	b.ss.Protocol, b.Proto = protocol, protocol
+	b.ss.Out.SetProtocol(protocol)
+	b.modeChanged()
 }
 
-const defaultUser = "default"
+// authenticate checks the user and the password that a client has given in a command, and logs a
+// failure. There is only one user.
+func authenticate(b *batch, args [][]byte, user string, password []byte) bool {
+	settings := b.s.Settings()
+	want := settings.Password
+	if user == session.DefaultUser && (want == "" || subtle.ConstantTimeCompare(password, []byte(want)) == 1) {
+		return true
+	}
+	b.s.Denials.Add(metrics.Denial{
+		Word: string(args[0]), User: user, At: b.Now, ClientInfo: strings.TrimSuffix(b.Describe(b.ss.Client), "\n"),
+	}, settings.DeniedMost)
+	return false
+}

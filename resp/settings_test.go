@@ -3,22 +3,25 @@ package resp
 import (
 	"sync/atomic"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/output"
 )
 
 // with returns Redis's settings, but with some changed.
-func with(change func(*Settings)) *atomic.Pointer[Settings] {
-	s := &Settings{
-		MaxClients: 10000, MaxValue: 64 << 20, PushLimit: OutputLimit{32 << 20, 8 << 20, time.Minute}, Unread: 128 << 20,
+func with(change func(*dispatch.Settings)) *atomic.Pointer[dispatch.Settings] {
+	s := &dispatch.Settings{
+		MaxClients: 10000, MaxValue: 64 << 20, PushLimit: output.Limit{32 << 20, 8 << 20, time.Minute}, Unread: 128 << 20,
 		SlowerThan: 10 * time.Millisecond, SlowMost: 128, DeniedMost: 128, Histograms: true,
 	}
 	change(s)
-	p := new(atomic.Pointer[Settings])
+	p := new(atomic.Pointer[dispatch.Settings])
 	p.Store(s)
 	return p
 }
 
 // set changes the settings of a node, as CONFIG SET does.
-func (n *fakeNode) set(change func(*Settings)) {
+func (n *fakeNode) set(change func(*dispatch.Settings)) {
 	s := *n.server.Settings()
 	change(&s)
 	n.server.opts.Settings.Store(&s)

@@ -1,6 +1,11 @@
 package resp
 
-import "time"
+import (
+	"time"
+
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/metrics"
+)
 
 // Nobody can tell how long each of several commands took that ran together. So each counts
 // as an equal share of their time: the sum is the time that was really spent. Whether they
@@ -8,7 +13,7 @@ import "time"
 
 // timed returns how long the batch has worked since the last call.
 func (b *batch) timed() time.Duration {
-	now := b.s.opts.Now()
+	now := b.s.Now()
 	d := max(now.Sub(b.mark), 0)
 	b.mark, b.Now = now, now.UnixMilli() // what comes later in a pipeline must not go by the time of its beginning
 	return d
@@ -25,7 +30,7 @@ func (b *batch) measure(took time.Duration) {
 			continue
 		}
 		if st.rejected {
-			st.row.Meter.rejected.Add(1)
+			st.row.Meter.Reject()
 			continue
 		}
 		run.calls++
@@ -45,21 +50,9 @@ func (b *batch) measure(took time.Duration) {
 	}
 }
 
-// Record counts calls, each of which took some time.
-func (m *meter) Record(calls, failed int64, each time.Duration, latency bool) {
-	m.calls.Add(calls)
-	m.nanos.Add(calls * int64(each))
-	if failed > 0 {
-		m.failed.Add(failed)
-	}
-	if latency {
-		m.histogram()[bucket(each)].Add(calls)
-	}
-}
-
 // logSlow adds commands that ran together to the slow log. If their shares of the time are
 // long enough, each gets an entry of its own; else one entry stands for all.
-func (b *batch) logSlow(set *Settings, took, share time.Duration) {
+func (b *batch) logSlow(set *dispatch.Settings, took, share time.Duration) {
 	each := share >= set.SlowerThan
 	for i := range b.steps {
 		st := &b.steps[i]
@@ -72,4 +65,20 @@ func (b *batch) logSlow(set *Settings, took, share time.Duration) {
 		}
 		b.s.SlowLog.Add(b.slowEntry(st, share, 0), set.SlowMost)
 	}
+}
+
+// eventOf returns the event that steps which ran together count for.
+func eventOf(steps []step) string {
+	for i := range steps {
+		if r := steps[i].row; r != nil && !r.HasFlag("fast") {
+			return metrics.EventCommand
+		}
+	}
+	return metrics.EventFastCommand
+}
+
+// slowEntry returns the slow log's entry for a command. more is how many commands of its pipeline ran
+// with it and have no entry of their own.
+func (b *batch) slowEntry(st *step, took time.Duration, more int) metrics.SlowEntry {
+	return metrics.SlowEntry{At: b.mark.Unix(), Took: took, Args: metrics.Abbreviate(st.args, more), Addr: b.ss.Addr, Name: b.ss.Name}
 }

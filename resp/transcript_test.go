@@ -14,6 +14,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -39,7 +41,7 @@ func TestTranscripts(t *testing.T) {
 				nodes, password := 1, ""
 				d.MaybeScanArgs(t, "nodes", &nodes)
 				d.MaybeScanArgs(t, "requirepass", &password)
-				x.c = newFake(t, nodes, Options{MaxKey: 100, Settings: with(func(s *Settings) { s.Password, s.MaxValue = password, 1000 })})
+				x.c = newFake(t, nodes, Options{MaxKey: 100, Settings: with(func(s *dispatch.Settings) { s.Password, s.MaxValue = password, 1000 })})
 				x.begin()
 				return ""
 			case "sleep":
@@ -67,15 +69,15 @@ func TestTranscripts(t *testing.T) {
 // transcript is the state of one file.
 type transcript struct {
 	c     *fakeCluster
-	conns map[string]*Session
+	conns map[string]*connState
 	saved map[string]string
 }
 
 func (x *transcript) begin() {
-	x.conns, x.saved = map[string]*Session{}, map[string]string{}
+	x.conns, x.saved = map[string]*connState{}, map[string]string{}
 }
 
-func (x *transcript) session(conn, node string) (*fakeNode, *Session) {
+func (x *transcript) session(conn, node string) (*fakeNode, *connState) {
 	i := slices.IndexFunc(x.c.nodes, func(n *fakeNode) bool { return n.name == node })
 	n := x.c.nodes[i]
 	ss := x.conns[conn+"@"+node]
@@ -93,7 +95,7 @@ func (x *transcript) converse(t *testing.T, d *datadriven.TestData) string {
 	d.MaybeScanArgs(t, "save", &save)
 	n, ss := x.session(conn, node)
 	if d.HasArg("view") {
-		ss.View = ClusterView
+		ss.View = topology.ClusterView
 	}
 	var replies [][]byte
 	var all [][][]byte

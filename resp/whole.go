@@ -7,7 +7,9 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/script"
 )
 
 // This file is transactions whose keys are in several slots. Their commands are tried out, perhaps several times, until
@@ -18,20 +20,20 @@ import (
 func (b *batch) transactWhole(t *transaction, keys []watched, slots map[uint16]bool) (reply any, ok bool) {
 	db := b.ss.DB
 	var steps []step // with the replies of commands on keys
-	b.quorums()
+	b.Pipeline()
 	terms := coordinator.Terms{Slots: slices.Collect(maps.Keys(slots))}
 	if t.hasScripts() {
-		terms.Holds = b.holding(false)
+		terms.Holds = script.Holding(&b.Caller, false)
 	}
-	err := b.work.Whole(b.Context, terms, func() (err error) {
+	err := b.Keys.Whole(b.Context, terms, func() (err error) {
 		b.ss.SelectDB(db)
-		b.forget()
+		b.Reset()
 		b.after = nil
 		steps, err = b.tryAll(t, keys)
 		return err
 	})
 	if err != nil {
-		b.forget()
+		b.Reset()
 		b.ss.SelectDB(db)
 		b.after = nil
 	}
@@ -53,14 +55,14 @@ func (b *batch) transactWhole(t *transaction, keys []watched, slots map[uint16]b
 	b.steps = steps
 	b.answerAll()
 	b.runAfter()
-	return done{}, true
+	return dispatch.NoReply{}, true
 }
 
 // tryAll has all commands tried out, and returns them as steps that are still to be answered.
 func (b *batch) tryAll(t *transaction, keys []watched) (steps []step, err error) {
 	for i := range keys {
 		words := command.Request{DB: keys[i].db, Args: [][]byte{[]byte(command.Unchanged), keys[i].key, keys[i].state}}
-		if _, err := b.work.Add(b.s.env.Commands.Named(command.Unchanged), words, b.Now); err != nil {
+		if _, err := b.Keys.Add(b.s.env.Commands.Named(command.Unchanged), words, b.Now); err != nil {
 			return nil, err
 		}
 	}
@@ -68,24 +70,24 @@ func (b *batch) tryAll(t *transaction, keys []watched) (steps []step, err error)
 		c := &t.commands[i]
 		switch {
 		case c.Command.Name == "select": // at once: the commands after it are planned for that database
-			selected := selectDB(b, c.args)
-			b.steps = append(b.steps, step{row: c.Command, args: c.args, later: func(b *batch) { b.value(selected) }})
-		case c.Command.OnKeys == nil && !c.Command.isScript() && c.Command.Name != "migrate":
-			b.steps = append(b.steps, step{row: c.Command, args: c.args, later: func(b *batch) { c.Command.carryOut(b, c.args) }})
-		case c.Command.needsOwnTurn(c.args):
+			selected := selectDB(b, c.Args)
+			b.steps = append(b.steps, step{row: c.Command, args: c.Args, later: func(b *batch) { b.value(selected) }})
+		case c.Command.OnKeys == nil && !c.Command.IsScript && c.Command.Name != "migrate":
+			b.steps = append(b.steps, step{row: c.Command, args: c.Args, later: func(b *batch) { b.value(b.call(c.Command, c.Args)) }})
+		case needsOwnTurn(c.Command, c.Args):
 			if steps, err = b.tried(steps); err != nil {
 				return nil, err
 			}
 			start := len(b.buf)
-			reply := c.Command.Run(b, c.args)
-			if b.work.Undone != nil { // it runs again
+			reply := b.call(c.Command, c.Args)
+			if b.Keys.Undone != nil { // it runs again
 				b.buf = b.buf[:start]
-				return nil, b.work.Undone
+				return nil, b.Keys.Undone
 			}
 			b.value(reply)
-			steps = append(steps, b.cut(start, c.Command, c.args))
+			steps = append(steps, b.cut(start, c.Command, c.Args))
 		default:
-			b.plan(c.Command, c.args)
+			b.plan(c.Command, c.Args)
 		}
 	}
 	return b.tried(steps)
@@ -93,9 +95,9 @@ func (b *batch) tryAll(t *transaction, keys []watched) (steps []step, err error)
 
 // tried has the planned calls tried out, and appends their commands to steps, with their replies.
 func (b *batch) tried(steps []step) ([]step, error) {
-	defer b.forget()
-	if b.runCalls(); b.work.Undone != nil {
-		return nil, b.work.Undone
+	defer b.Reset()
+	if b.runCalls(); b.Keys.Undone != nil {
+		return nil, b.Keys.Undone
 	}
 	steps = slices.Grow(steps, len(b.steps))
 	for _, st := range b.steps {
@@ -110,7 +112,7 @@ func (b *batch) tried(steps []step) ([]step, error) {
 }
 
 // cut takes back the reply that begins at start, and returns a step that gives it later.
-func (b *batch) cut(start int, r *commandSpec, args [][]byte) step {
+func (b *batch) cut(start int, r *dispatch.Command, args [][]byte) step {
 	return step{row: r, args: args, said: b.takeBack(start)}
 }
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -42,7 +42,7 @@ func (a *Admin) passwordHashes() []string {
 	return []string{hex.EncodeToString(sum[:])}
 }
 
-func (a *Admin) aclList(*resp.Caller, [][]byte) any {
+func (a *Admin) aclList(*dispatch.Caller, [][]byte) any {
 	secret := "nopass"
 	if h := a.passwordHashes(); len(h) > 0 {
 		secret = "#" + h[0]
@@ -50,7 +50,7 @@ func (a *Admin) aclList(*resp.Caller, [][]byte) any {
 	return []string{fmt.Sprintf("user %s on %s %s %s %s", theUser, secret, allKeys, allChannels, allCommands)}
 }
 
-func (a *Admin) aclGetUser(_ *resp.Caller, args [][]byte) any {
+func (a *Admin) aclGetUser(_ *dispatch.Caller, args [][]byte) any {
 	if string(args[2]) != theUser {
 		return nil
 	}
@@ -62,13 +62,13 @@ func (a *Admin) aclGetUser(_ *resp.Caller, args [][]byte) any {
 }
 
 // aclCat answers the categories, or the commands of one category.
-func aclCat(c *resp.Caller, args [][]byte) any {
+func aclCat(c *dispatch.Caller, args [][]byte) any {
 	switch len(args) {
 	case 2:
 		return categories
 	case 3:
 	default:
-		return resp.ErrSubcommand(args)
+		return dispatch.ErrSubcommand(args)
 	}
 	category := strings.ToLower(string(args[2]))
 	if !slices.Contains(categories, category) {
@@ -84,7 +84,7 @@ func aclCat(c *resp.Caller, args [][]byte) any {
 }
 
 // aclGenPass answers random bits in hex, 256 by default.
-func aclGenPass(_ *resp.Caller, args [][]byte) any {
+func aclGenPass(_ *dispatch.Caller, args [][]byte) any {
 	const byDefault, most, perDigit = 256, 4096, 4
 	bits, err := optionalNumber(args, byDefault)
 	if err != nil {
@@ -100,7 +100,7 @@ func aclGenPass(_ *resp.Caller, args [][]byte) any {
 }
 
 // aclDryRun answers whether the user may send a command, without carrying it out.
-func aclDryRun(c *resp.Caller, args [][]byte) any {
+func aclDryRun(c *dispatch.Caller, args [][]byte) any {
 	if string(args[2]) != theUser {
 		return faultf("ERR User '%s' not found", command.Quote(args[2]))
 	}
@@ -114,7 +114,7 @@ func aclDryRun(c *resp.Caller, args [][]byte) any {
 	return proto.OK
 }
 
-func aclDelUser(_ *resp.Caller, args [][]byte) any {
+func aclDelUser(_ *dispatch.Caller, args [][]byte) any {
 	for _, name := range args[2:] {
 		if string(name) == theUser {
 			return errDeleteUser
@@ -124,7 +124,7 @@ func aclDelUser(_ *resp.Caller, args [][]byte) any {
 }
 
 // aclLog answers the latest failed authentications, ten by default.
-func (a *Admin) aclLog(c *resp.Caller, args [][]byte) any {
+func (a *Admin) aclLog(c *dispatch.Caller, args [][]byte) any {
 	const byDefault = 10
 	if len(args) == 3 && command.Is(args[2], "RESET") {
 		c.Server.Denials.Reset()
@@ -144,7 +144,7 @@ func (a *Admin) aclLog(c *resp.Caller, args [][]byte) any {
 	return entries
 }
 
-var aclHelp = resp.Help("ACL",
+var aclHelp = dispatch.Help("ACL",
 	"CAT [<category>]",
 	"    List all commands that belong to <category>, or all command categories",
 	"    when no category is specified.",

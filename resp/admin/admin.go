@@ -8,7 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // Options configure an Admin.
@@ -65,7 +66,7 @@ type Admin struct {
 	config   *config
 	saves    saves
 	memory   memoryUse
-	keyspace [resp.ClusterView + 1]keyspaceCount // by view
+	keyspace [topology.ClusterView + 1]keyspaceCount // by view
 }
 
 // New returns an Admin, or an error if a parameter is wrong.
@@ -80,4 +81,4 @@ func New(o Options) (*Admin, error) {
 }
 
 // Settings returns what CONFIG changes of the server, for resp.Options.
-func (a *Admin) Settings() *atomic.Pointer[resp.Settings] { return &a.config.now }
+func (a *Admin) Settings() *atomic.Pointer[dispatch.Settings] { return &a.config.now }

@@ -11,8 +11,9 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
@@ -21,7 +22,7 @@ import (
 func TestCluster(t *testing.T) {
 	datadriven.RunTest(t, "testdata/cluster", func(t *testing.T, d *datadriven.TestData) string {
 		var proto string
-		s := serve(t, resp.PlainView, Options{})
+		s := serve(t, topology.PlainView, Options{})
 		d.ScanArgs(t, "nodes", &s.nodes)
 		d.ScanArgs(t, "proto", &proto)
 		rest := []byte(s.say(append([]string{"HELLO " + proto}, strings.Split(d.Input, "\n")...)...))
@@ -53,7 +54,7 @@ func (o operator) Status(context.Context) (any, error) {
 // Plan answers what it was asked for.
 func (o operator) Plan(_ context.Context, c gossip.Change) (any, error) {
 	if c.Name == "n1" {
-		return nil, resp.Refusal{Err: errors.New(c.Name + " is a member already")}
+		return nil, dispatch.Refusal{Err: errors.New(c.Name + " is a member already")}
 	}
 	zone := "as it is"
 	if c.Zone != nil {
@@ -64,7 +65,7 @@ func (o operator) Plan(_ context.Context, c gossip.Change) (any, error) {
 
 func (o operator) Init(context.Context) (any, error) {
 	if o.nodes == 1 {
-		return nil, resp.Refusal{Err: errors.New("too few nodes\nagreed")}
+		return nil, dispatch.Refusal{Err: errors.New("too few nodes\nagreed")}
 	}
 	return "the cluster c1 is there: n1, n2, n3", nil
 }
@@ -73,7 +74,7 @@ func (o operator) Settled(context.Context) (any, error) { return []any{0, "n2 do
 
 func (o operator) Change(_ context.Context, m gossip.Change) error {
 	if m.Name != "n1" {
-		return resp.Refusal{Err: errors.New(m.Name + " is no member")}
+		return dispatch.Refusal{Err: errors.New(m.Name + " is no member")}
 	}
 	return nil
 }

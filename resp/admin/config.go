@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
 // Parameter is a parameter of CONFIG and its value.
@@ -127,7 +127,7 @@ func (p *parameter) choose(text string) string {
 type config struct {
 	byName map[string]*parameter // by name and by alias
 	all    []*parameter
-	now    atomic.Pointer[resp.Settings] // follows from the values
+	now    atomic.Pointer[dispatch.Settings] // follows from the values
 
 	syncsEveryWrite bool // Process.SyncsEveryWrite
 

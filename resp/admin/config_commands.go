@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -57,7 +57,7 @@ func (a *Admin) set(list []Parameter) (news []*parameter, err error) {
 
 // configGet answers the parameters whose name or alias matches one of the patterns. If both
 // match, it answers the parameter under both.
-func (a *Admin) configGet(_ *resp.Caller, args [][]byte) any {
+func (a *Admin) configGet(_ *dispatch.Caller, args [][]byte) any {
 	c := a.config
 	var names []string
 	for _, arg := range args[2:] {
@@ -86,7 +86,7 @@ func (a *Admin) configGet(_ *resp.Caller, args [][]byte) any {
 }
 
 // configSet sets all of the given parameters, or none.
-func (a *Admin) configSet(c *resp.Caller, args [][]byte) any {
+func (a *Admin) configSet(c *dispatch.Caller, args [][]byte) any {
 	if len(args)%2 != 0 {
 		return command.ErrSyntax
 	}
@@ -102,7 +102,7 @@ func (a *Admin) configSet(c *resp.Caller, args [][]byte) any {
 		return err
 	}
 	if a.config.named("requirepass") != password {
-		a.opts.Logger.Warn("CONFIG SET requirepass has changed the password of this node alone: every other node serves the same keys under its own", "client", c.Addr)
+		a.opts.Logger.Warn("CONFIG SET requirepass has changed the password of this node alone: every other node serves the same keys under its own", "client", c.Session.Addr)
 	}
 	c.Server.SettingsChanged()
 	c.Server.SlowLog.Shrink(a.config.now.Load().SlowMost)
@@ -117,7 +117,7 @@ func opensTLSPort(p Parameter) bool {
 }
 
 // configRewrite writes the parameters that CONFIG SET changed to the configuration file.
-func (a *Admin) configRewrite(*resp.Caller, [][]byte) any {
+func (a *Admin) configRewrite(*dispatch.Caller, [][]byte) any {
 	rewrite := a.opts.Process.Rewrite
 	if rewrite == nil {
 		return fault("ERR The server is running without a config file")
@@ -129,12 +129,12 @@ func (a *Admin) configRewrite(*resp.Caller, [][]byte) any {
 }
 
 // configResetStat resets the counts that INFO shows.
-func configResetStat(c *resp.Caller, _ [][]byte) any {
+func configResetStat(c *dispatch.Caller, _ [][]byte) any {
 	c.Server.ResetStats()
 	return proto.OK
 }
 
-var configHelp = resp.Help("CONFIG",
+var configHelp = dispatch.Help("CONFIG",
 	"GET <pattern>",
 	"    Return parameters matching the glob-like <pattern> and their values.",
 	"SET <directive> <value>",

@@ -10,8 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // logged returns an Admin, and its log.
@@ -122,7 +123,7 @@ func TestSafeguardWarnings(t *testing.T) {
 
 func TestTLSPortIsRefused(t *testing.T) {
 	t.Parallel()
-	s := serve(t, resp.PlainView, Options{})
+	s := serve(t, topology.PlainView, Options{})
 	s.expect("CONFIG SET timeout 100 TLS-port 7443", "-ERR CONFIG SET failed (possibly related to argument 'tls-port') - "+noClientTLS+"\r\n")
 	s.expect("CONFIG GET timeout", "*2\r\n$7\r\ntimeout\r\n$1\r\n0\r\n")
 	s.expect("CONFIG SET tls-port 0", "+OK\r\n")
@@ -142,7 +143,7 @@ func TestSaveSaysThatItIsNoBackup(t *testing.T) {
 func TestPasswordOfOneNode(t *testing.T) {
 	t.Parallel()
 	a, log := logged(t, Options{})
-	caller := &resp.Caller{Server: serve(t, resp.PlainView, Options{}).server}
+	caller := &dispatch.Caller{Server: &serve(t, topology.PlainView, Options{}).server.Server}
 	if reply := a.configSet(caller, bytes.Fields([]byte("CONFIG SET requirepass hunter2"))); reply != proto.OK {
 		t.Fatal(reply)
 	}

@@ -11,13 +11,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // Parameters that a client can see the effect of do have that effect.
 func TestParametersAct(t *testing.T) {
 	level := new(slog.LevelVar)
-	s := serve(t, resp.PlainView, Options{Process: Process{Level: level}})
+	s := serve(t, topology.PlainView, Options{Process: Process{Level: level}})
 	ask := func(in string) string { return s.say(in) }
 	if out := ask("CONFIG SET loglevel warning"); out != "+OK\r\n" || level.Level() != slog.LevelWarn {
 		t.Errorf("%q, the level is %v", out, level.Level())
@@ -83,7 +83,7 @@ func eventually(t *testing.T, done func() bool) {
 func TestConfigRewrite(t *testing.T) {
 	var got []Parameter
 	var fails error
-	s := serve(t, resp.PlainView, Options{
+	s := serve(t, topology.PlainView, Options{
 		Parameters: []Parameter{{"hz", "20"}},
 		Process:    Process{Rewrite: func(p []Parameter) error { got = p; return fails }},
 	})

@@ -2,7 +2,7 @@
 
 package admin
 
-import "github.com/dynaring/dynaring/resp"
+import "github.com/dynaring/dynaring/resp/dispatch"
 
 // infoCPU returns nothing on systems that do not tell the CPU time of a process.
-func (*Admin) infoCPU(*resp.Caller) []Field { return nil }
+func (*Admin) infoCPU(*dispatch.Caller) []Field { return nil }

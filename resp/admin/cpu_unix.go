@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"syscall"
 
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
-func (*Admin) infoCPU(*resp.Caller) []Field {
+func (*Admin) infoCPU(*dispatch.Caller) []Field {
 	var self, children syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &self) != nil || syscall.Getrusage(syscall.RUSAGE_CHILDREN, &children) != nil {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -19,8 +19,8 @@ const (
 )
 
 // debug is DEBUG, for tests of client libraries.
-func (a *Admin) debug(c *resp.Caller, args [][]byte) any {
-	host, _, err := net.SplitHostPort(c.Addr)
+func (a *Admin) debug(c *dispatch.Caller, args [][]byte) any {
+	host, _, err := net.SplitHostPort(c.Session.Addr)
 	if ip := net.ParseIP(host); err == nil && ip != nil && !ip.IsLoopback() {
 		return errDebug
 	}
@@ -50,11 +50,11 @@ func (a *Admin) debug(c *resp.Caller, args [][]byte) any {
 		}
 		return errProtocol
 	}
-	return resp.ErrSubcommand(args)
+	return dispatch.ErrSubcommand(args)
 }
 
 // sleep makes only this connection wait. In Redis the whole server waits.
-func sleep(c *resp.Caller, text string) {
+func sleep(c *dispatch.Caller, text string) {
 	seconds, _ := strconv.ParseFloat(text, 64)
 	timer := time.NewTimer(time.Duration(max(seconds, 0) * float64(time.Second)))
 	defer timer.Stop()
@@ -65,7 +65,7 @@ func sleep(c *resp.Caller, text string) {
 }
 
 // describeObject answers how Redis would store a value.
-func describeObject(c *resp.Caller, key []byte) any {
+func describeObject(c *dispatch.Caller, key []byte) any {
 	v, err := c.Value(key)
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ var samples = map[string]any{
 	"push":     proto.Push{"server-cpu-usage", 42},
 }
 
-var debugHelp = resp.Help("DEBUG",
+var debugHelp = dispatch.Help("DEBUG",
 	"CHANGE-REPL-ID",
 	"    Does nothing here: there is no replication id.",
 	"ERROR <string>",

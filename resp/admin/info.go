@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -21,7 +21,7 @@ var infoSections = []infoSection{
 	{name: "Stats", fields: (*Admin).infoStats},
 	{name: "Replication", fields: (*Admin).infoReplication},
 	{name: "CPU", fields: (*Admin).infoCPU},
-	{name: "Modules", fields: func(*Admin, *resp.Caller) []Field { return nil }},
+	{name: "Modules", fields: func(*Admin, *dispatch.Caller) []Field { return nil }},
 	{name: "Commandstats", fields: (*Admin).infoCommandStats, rare: true},
 	{name: "Errorstats", fields: (*Admin).infoErrorStats},
 	{name: "Latencystats", fields: (*Admin).infoLatencyStats, rare: true},
@@ -31,9 +31,9 @@ var infoSections = []infoSection{
 
 type infoSection struct {
 	name   string
-	fields func(*Admin, *resp.Caller) []Field
-	named  func(*Admin, *resp.Caller) []Field // replaces fields if the client names the section
-	rare   bool                               // not shown by default
+	fields func(*Admin, *dispatch.Caller) []Field
+	named  func(*Admin, *dispatch.Caller) []Field // replaces fields if the client names the section
+	rare   bool                                   // not shown by default
 }
 
 // infoWish is the sections that an INFO asks for.
@@ -67,7 +67,7 @@ func (w *infoWish) wants(s *infoSection) bool {
 
 // info answers the sections that the client asks for. The node adds fields and sections of
 // its own, which are shown by default.
-func (a *Admin) info(c *resp.Caller, args [][]byte) any {
+func (a *Admin) info(c *dispatch.Caller, args [][]byte) any {
 	wish := newInfoWish(args)
 	more := a.opts.Node.Info()
 	var parts []string
@@ -130,14 +130,14 @@ func zeros(names ...string) []Field {
 }
 
 // byName returns the server's commands, sorted by name.
-func byName(c *resp.Caller) []resp.Known {
+func byName(c *dispatch.Caller) []dispatch.Known {
 	all := c.Server.Commands()
-	slices.SortFunc(all, func(a, b resp.Known) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b dispatch.Known) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 
 // infoCommandStats returns a line for each command and subcommand that clients have sent.
-func (*Admin) infoCommandStats(c *resp.Caller) (out []Field) {
+func (*Admin) infoCommandStats(c *dispatch.Caller) (out []Field) {
 	for _, k := range byName(c) {
 		if k.Calls == 0 && k.Rejected == 0 && k.Failed == 0 {
 			continue
@@ -149,15 +149,15 @@ func (*Admin) infoCommandStats(c *resp.Caller) (out []Field) {
 	return out
 }
 
-func (*Admin) infoErrorStats(c *resp.Caller) (out []Field) {
-	codes := c.Server.ErrorCodes()
+func (*Admin) infoErrorStats(c *dispatch.Caller) (out []Field) {
+	codes := c.Server.Errors.Counts()
 	for _, code := range slices.Sorted(maps.Keys(codes)) {
 		out = append(out, Field{"errorstat_" + code, fmt.Sprintf("count=%d", codes[code])})
 	}
 	return out
 }
 
-func (a *Admin) infoLatencyStats(c *resp.Caller) (out []Field) {
+func (a *Admin) infoLatencyStats(c *dispatch.Caller) (out []Field) {
 	if !a.config.now.Load().Histograms {
 		return nil
 	}
@@ -170,4 +170,4 @@ func (a *Admin) infoLatencyStats(c *resp.Caller) (out []Field) {
 	return out
 }
 
-func (*Admin) infoCluster(*resp.Caller) []Field { return []Field{line("cluster_enabled", 1)} }
+func (*Admin) infoCluster(*dispatch.Caller) []Field { return []Field{line("cluster_enabled", 1)} }

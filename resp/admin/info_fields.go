@@ -11,13 +11,14 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
 // The fields of each section have Redis's names and order. Fields about things that do not
 // exist here are 0, as in a Redis that does not use them.
 
-func (a *Admin) infoServer(c *resp.Caller) []Field {
-	_, port, _ := net.SplitHostPort(c.Local)
+func (a *Admin) infoServer(c *dispatch.Caller) []Field {
+	_, port, _ := net.SplitHostPort(c.Session.LocalAddr)
 	now, p := a.opts.Now(), &a.opts.Process
 	up := int64(now.Sub(a.started) / time.Second)
 	hz := a.config.named("hz")
@@ -28,7 +29,7 @@ func (a *Admin) infoServer(c *resp.Caller) []Field {
 		line("redis_git_sha1", "00000000"),
 		line("redis_git_dirty", 0),
 		line("redis_build_id", 0),
-		line("redis_mode", c.View.Mode()),
+		line("redis_mode", c.Session.View.Mode()),
 		line("os", runtime.GOOS+" "+runtime.GOARCH),
 		line("arch_bits", 32<<(^uint(0)>>63)),
 		line("monotonic_clock", "Go runtime"),
@@ -51,7 +52,7 @@ func (a *Admin) infoServer(c *resp.Caller) []Field {
 	}
 }
 
-func (a *Admin) infoClients(c *resp.Caller) []Field {
+func (a *Admin) infoClients(c *dispatch.Caller) []Field {
 	s := c.Server.Stats()
 	return []Field{
 		line("connected_clients", s.Clients),
@@ -65,7 +66,7 @@ func (a *Admin) infoClients(c *resp.Caller) []Field {
 	}
 }
 
-func (a *Admin) infoMemory(c *resp.Caller) []Field {
+func (a *Admin) infoMemory(c *dispatch.Caller) []Field {
 	m := a.memory.read()
 	size := func(name string, n uint64) []Field {
 		return []Field{line(name, n), line(name+"_human", humanBytes(n))}
@@ -124,7 +125,7 @@ func humanBytes(n uint64) string {
 	return fmt.Sprintf("%.2f%c", f, "KMGT"[unit])
 }
 
-func (a *Admin) infoPersistence(c *resp.Caller) []Field {
+func (a *Admin) infoPersistence(c *dispatch.Caller) []Field {
 	loading := 0
 	if a.opts.Node.Loading() {
 		loading = 1
@@ -159,7 +160,7 @@ func (a *Admin) infoPersistence(c *resp.Caller) []Field {
 	)
 }
 
-func (a *Admin) infoStats(c *resp.Caller) []Field {
+func (a *Admin) infoStats(c *dispatch.Caller) []Field {
 	s := c.Server.Stats()
 	const kilo = 1024
 	return slices.Concat(
@@ -197,7 +198,7 @@ func (a *Admin) infoStats(c *resp.Caller) []Field {
 // noReplication is the replication id that Redis shows if there is none.
 var noReplication = strings.Repeat("0", 40)
 
-func (a *Admin) infoReplication(c *resp.Caller) []Field {
+func (a *Admin) infoReplication(c *dispatch.Caller) []Field {
 	return []Field{
 		line("role", "master"),
 		line("connected_slaves", 0),

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // expect compares the replies to commands, each on a connection of its own.
@@ -19,7 +19,7 @@ func (s *served) expect(pairs ...string) {
 
 // The node adds sections to INFO, and fields to those of Redis.
 func TestInfoSections(t *testing.T) {
-	s := serve(t, resp.PlainView, Options{})
+	s := serve(t, topology.PlainView, Options{})
 	s.expect(
 		"INFO cluster", "$30\r\n# Cluster\r\ncluster_enabled:1\r\n\r\n",
 		"INFO nothing", "$0\r\n\r\n",
@@ -31,7 +31,7 @@ func TestInfoSections(t *testing.T) {
 }
 
 func TestCommandStats(t *testing.T) {
-	s := serve(t, resp.PlainView, Options{})
+	s := serve(t, topology.PlainView, Options{})
 	s.took.Store(2)
 	s.say("DBSIZE", "DBSIZE", "DBSIZE x", "nope", "AUTH x")
 	s.expect(
@@ -61,8 +61,8 @@ func TestCommandStats(t *testing.T) {
 // INFO always counts the keys if the client names the section Keyspace. Otherwise it may show
 // an older count.
 func TestKeyspace(t *testing.T) {
-	for view, line := range map[resp.View]string{
-		resp.PlainView: "db0:keys=16384,expires=0,avg_ttl=0\r\ndb3:keys=5,expires=2,avg_ttl=4\r\n", resp.ClusterView: "db0:keys=4096,expires=0,avg_ttl=0\r\n",
+	for view, line := range map[topology.View]string{
+		topology.PlainView: "db0:keys=16384,expires=0,avg_ttl=0\r\ndb3:keys=5,expires=2,avg_ttl=4\r\n", topology.ClusterView: "db0:keys=4096,expires=0,avg_ttl=0\r\n",
 	} {
 		s := serve(t, view, Options{})
 		for i, step := range []struct {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
 // Bounds of the count of keys that INFO shows when nobody asked for the section Keyspace.
@@ -49,10 +49,10 @@ func (c *keyspaceCount) end(k []wire.DBCount, err error, now time.Time, took tim
 }
 
 // infoKeyspace returns the last count of the keys, and counts again only if that is cheap.
-func (a *Admin) infoKeyspace(c *resp.Caller) []Field { return keyspaceLines(a.lastCount(c)) }
+func (a *Admin) infoKeyspace(c *dispatch.Caller) []Field { return keyspaceLines(a.lastCount(c)) }
 
 // infoKeyspaceNow always counts the keys again.
-func (a *Admin) infoKeyspaceNow(c *resp.Caller) []Field {
+func (a *Admin) infoKeyspaceNow(c *dispatch.Caller) []Field {
 	k, err := c.Keyspace(c.Context)
 	if err != nil {
 		return nil
@@ -61,8 +61,8 @@ func (a *Admin) infoKeyspaceNow(c *resp.Caller) []Field {
 }
 
 // lastCount returns how many keys the client sees, as of the last count if that is not long ago.
-func (a *Admin) lastCount(c *resp.Caller) []wire.DBCount {
-	last := &a.keyspace[c.View]
+func (a *Admin) lastCount(c *dispatch.Caller) []wire.DBCount {
+	last := &a.keyspace[c.Session.View]
 	k, count := last.begin(a.opts.Now())
 	if !count {
 		return k

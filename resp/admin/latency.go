@@ -8,11 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/metrics"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-func latencyLatest(c *resp.Caller, _ [][]byte) any {
+func latencyLatest(c *dispatch.Caller, _ [][]byte) any {
 	latest, events := []any{}, c.Server.Latency.All()
 	for _, name := range slices.Sorted(maps.Keys(events)) {
 		e := events[name]
@@ -22,7 +23,7 @@ func latencyLatest(c *resp.Caller, _ [][]byte) any {
 	return latest
 }
 
-func latencyHistory(c *resp.Caller, args [][]byte) any {
+func latencyHistory(c *dispatch.Caller, args [][]byte) any {
 	samples := []any{}
 	for _, s := range c.Server.Latency.All()[string(args[2])].Samples {
 		samples = append(samples, []any{s.At, s.Millis})
@@ -30,7 +31,7 @@ func latencyHistory(c *resp.Caller, args [][]byte) any {
 	return samples
 }
 
-func latencyReset(c *resp.Caller, args [][]byte) any {
+func latencyReset(c *dispatch.Caller, args [][]byte) any {
 	var names []string
 	for _, a := range args[2:] {
 		names = append(names, string(a))
@@ -38,7 +39,7 @@ func latencyReset(c *resp.Caller, args [][]byte) any {
 	return c.Server.Latency.Reset(names...)
 }
 
-func (a *Admin) latencyGraph(c *resp.Caller, args [][]byte) any {
+func (a *Admin) latencyGraph(c *dispatch.Caller, args [][]byte) any {
 	name := string(args[2])
 	e, ok := c.Server.Latency.All()[name]
 	if !ok {
@@ -51,7 +52,7 @@ func (a *Admin) latencyGraph(c *resp.Caller, args [][]byte) any {
 }
 
 // latencyDoctor tells what was slow, and where to look for the cause.
-func (a *Admin) latencyDoctor(c *resp.Caller, _ [][]byte) any {
+func (a *Admin) latencyDoctor(c *dispatch.Caller, _ [][]byte) any {
 	if a.config.now.Load().Spike == 0 {
 		return proto.Text("The latency monitor is off, so there is nothing to tell. CONFIG SET latency-monitor-threshold <milliseconds> turns it on.\n")
 	}
@@ -77,8 +78,8 @@ func (a *Admin) latencyDoctor(c *resp.Caller, _ [][]byte) any {
 
 // latencyHistogram answers how the durations of commands are distributed: for the named
 // commands, or for all that were used if none is named.
-func latencyHistogram(c *resp.Caller, args [][]byte) any {
-	all := slices.DeleteFunc(c.Server.Commands(), func(k resp.Known) bool { return k.Latency == nil || k.Latency.Total() == 0 })
+func latencyHistogram(c *dispatch.Caller, args [][]byte) any {
+	all := slices.DeleteFunc(c.Server.Commands(), func(k dispatch.Known) bool { return k.Latency == nil || k.Latency.Total() == 0 })
 	found := all
 	if len(args) > 2 {
 		found = nil
@@ -100,13 +101,13 @@ func latencyHistogram(c *resp.Caller, args [][]byte) any {
 }
 
 // isOrHolds reports whether a name is that of a command, or of its container.
-func isOrHolds(name string, k resp.Known) bool {
+func isOrHolds(name string, k dispatch.Known) bool {
 	return name != "" && (strings.EqualFold(name, k.Name) || strings.EqualFold(name, k.Container))
 }
 
 // percentilesOf prints a histogram's percentiles for INFO, in µs. which are the percentiles, as in
 // "50 99 99.9".
-func percentilesOf(h *resp.Histogram, which string) string {
+func percentilesOf(h *metrics.Histogram, which string) string {
 	var parts []string
 	for text := range strings.FieldsSeq(which) {
 		p, _ := strconv.ParseFloat(text, 64) // CONFIG SET has checked it
@@ -115,7 +116,7 @@ func percentilesOf(h *resp.Histogram, which string) string {
 	return strings.Join(parts, ",")
 }
 
-var latencyHelp = resp.Help("LATENCY",
+var latencyHelp = dispatch.Help("LATENCY",
 	"DOCTOR",
 	"    Return a human readable latency analysis report.",
 	"GRAPH <event>",

@@ -5,12 +5,12 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // DBSIZE is a fast command, and FLUSHALL is not.
 func TestLatency(t *testing.T) {
-	s := serve(t, resp.PlainView, Options{})
+	s := serve(t, topology.PlainView, Options{})
 	s.took.Store(20)
 	s.say("DBSIZE")
 	s.expect("LATENCY LATEST", "*0\r\n")
@@ -36,7 +36,7 @@ func TestLatency(t *testing.T) {
 }
 
 func TestSlowLog(t *testing.T) {
-	s := serve(t, resp.PlainView, Options{})
+	s := serve(t, topology.PlainView, Options{})
 	s.took.Store(20)
 	for range 3 {
 		s.say("DBSIZE")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -17,13 +18,13 @@ const (
 )
 
 // lolwut draws a ring, with the id of this connection as a key on it.
-func lolwut(c *resp.Caller, args [][]byte) any {
+func lolwut(c *dispatch.Caller, args [][]byte) any {
 	if len(args) >= 3 && command.Is(args[1], "VERSION") {
 		if _, err := command.ParseInt(args[2]); err != nil {
 			return err
 		}
 	}
-	return proto.Text(drawRing(int(c.ID%ringMarks)) + "\nWalk clockwise: the first three you meet have your key.\n\nRedis ver. " + resp.RedisVersion + "\n")
+	return proto.Text(drawRing(int(c.Session.ID%ringMarks)) + "\nWalk clockwise: the first three you meet have your key.\n\nRedis ver. " + resp.RedisVersion + "\n")
 }
 
 // drawRing draws a ring with a key (K) and, clockwise from it, three owners (A, B, C).

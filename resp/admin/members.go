@@ -7,7 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -31,8 +31,8 @@ type Operator interface {
 }
 
 // asks returns the handler of a command without arguments that the node answers.
-func asks(node func(context.Context) (any, error)) func(*resp.Caller, [][]byte) any {
-	return func(c *resp.Caller, _ [][]byte) any { return either(node(c.Context)) }
+func asks(node func(context.Context) (any, error)) func(*dispatch.Caller, [][]byte) any {
+	return func(c *dispatch.Caller, _ [][]byte) any { return either(node(c.Context)) }
 }
 
 // either returns the error as the reply, if there is one.
@@ -44,7 +44,7 @@ func either(reply any, err error) any {
 }
 
 // dexplain shows where a key lives, and what each of its replicas holds of it, or of one field.
-func (a *Admin) dexplain(c *resp.Caller, args [][]byte) any {
+func (a *Admin) dexplain(c *dispatch.Caller, args [][]byte) any {
 	var field []byte
 	if len(args) > 2 {
 		if len(args) != 4 || !command.Is(args[2], "FIELD") {
@@ -52,7 +52,7 @@ func (a *Admin) dexplain(c *resp.Caller, args [][]byte) any {
 		}
 		field = append([]byte{}, args[3]...) // not nil
 	}
-	return either(a.opts.Node.Explain(c.Context, wire.Key{Slot: ring.Slot(args[1]), DB: c.DB, Key: args[1]}, field))
+	return either(a.opts.Node.Explain(c.Context, wire.Key{Slot: ring.Slot(args[1]), DB: c.Session.DB, Key: args[1]}, field))
 }
 
 // changes are the changes of the members that clients may ask for, or plan.
@@ -89,7 +89,7 @@ func readChange(args [][]byte) (gossip.Change, error) {
 				return c, err
 			}
 			if n < 1 { // Weight 0 would mean unchanged
-				return c, resp.Refusal{Err: fmt.Errorf("the weight is %d, must be 1 or more: a node that is to own nothing has to leave the cluster, with DCLUSTER LEAVE", n)}
+				return c, dispatch.Refusal{Err: fmt.Errorf("the weight is %d, must be 1 or more: a node that is to own nothing has to leave the cluster, with DCLUSTER LEAVE", n)}
 			}
 			c.Weight = int(n)
 		case command.Is(rest[0], "ZONE"):
@@ -104,7 +104,7 @@ func readChange(args [][]byte) (gossip.Change, error) {
 
 // dclusterChange changes the members. It answers OK as soon as the change is on this
 // node's disk. The cluster then carries the change out by itself.
-func (a *Admin) dclusterChange(c *resp.Caller, args [][]byte) any {
+func (a *Admin) dclusterChange(c *dispatch.Caller, args [][]byte) any {
 	change, err := readChange(args[1:])
 	if err == nil {
 		err = a.opts.Node.Change(c.Context, change)
@@ -113,7 +113,7 @@ func (a *Admin) dclusterChange(c *resp.Caller, args [][]byte) any {
 }
 
 // dclusterPlan shows what a change of the members would do.
-func (a *Admin) dclusterPlan(c *resp.Caller, args [][]byte) any {
+func (a *Admin) dclusterPlan(c *dispatch.Caller, args [][]byte) any {
 	change, err := readChange(args[2:])
 	if err != nil {
 		return err
@@ -121,7 +121,7 @@ func (a *Admin) dclusterPlan(c *resp.Caller, args [][]byte) any {
 	return either(a.opts.Node.Plan(c.Context, change))
 }
 
-var dclusterHelp = resp.Help("DCLUSTER",
+var dclusterHelp = dispatch.Help("DCLUSTER",
 	"HISTORY",
 	"    Return the events that made the ring, the oldest first.",
 	"LEAVE <name> [FORCE]",

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -85,7 +85,7 @@ func ratio(n, of uint64) float64 {
 }
 
 // memoryStats answers the same facts as INFO memory, as a map of numbers.
-func (a *Admin) memoryStats(c *resp.Caller, _ [][]byte) any {
+func (a *Admin) memoryStats(c *dispatch.Caller, _ [][]byte) any {
 	m, keys := a.memory.read(), int64(0)
 	for _, n := range a.lastCount(c) {
 		keys += int64(n.Live)
@@ -110,7 +110,7 @@ func (a *Admin) memoryStats(c *resp.Caller, _ [][]byte) any {
 }
 
 // memoryDoctor tells whether the memory is used well.
-func (a *Admin) memoryDoctor(*resp.Caller, [][]byte) any {
+func (a *Admin) memoryDoctor(*dispatch.Caller, [][]byte) any {
 	const small, wasteful = 64 << 20, 2.0
 	m := a.memory.read()
 	switch {
@@ -124,7 +124,7 @@ func (a *Admin) memoryDoctor(*resp.Caller, [][]byte) any {
 }
 
 // memoryMallocStats shows the Go runtime's metrics of memory and garbage collection.
-func memoryMallocStats(*resp.Caller, [][]byte) any {
+func memoryMallocStats(*dispatch.Caller, [][]byte) any {
 	var out strings.Builder
 	out.WriteString("___ Begin Go runtime statistics (" + runtime.Version() + ") ___\n")
 	var samples []metrics.Sample
@@ -147,12 +147,12 @@ func memoryMallocStats(*resp.Caller, [][]byte) any {
 }
 
 // memoryPurge gives unused memory back to the system.
-func memoryPurge(*resp.Caller, [][]byte) any {
+func memoryPurge(*dispatch.Caller, [][]byte) any {
 	debug.FreeOSMemory()
 	return proto.OK
 }
 
-var memoryHelp = resp.Help("MEMORY",
+var memoryHelp = dispatch.Help("MEMORY",
 	"DOCTOR",
 	"    Return memory problems reports.",
 	"MALLOC-STATS",

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -58,20 +58,20 @@ func (a *Admin) save(text proto.Simple) any {
 	return text
 }
 
-func (a *Admin) saveNow(*resp.Caller, [][]byte) any { return a.save(proto.OK) }
+func (a *Admin) saveNow(*dispatch.Caller, [][]byte) any { return a.save(proto.OK) }
 
-func (a *Admin) bgSave(_ *resp.Caller, args [][]byte) any {
+func (a *Admin) bgSave(_ *dispatch.Caller, args [][]byte) any {
 	if len(args) > 2 || len(args) == 2 && !command.Is(args[1], "SCHEDULE") {
 		return command.ErrSyntax
 	}
 	return a.save("Background saving started")
 }
 
-func (a *Admin) bgRewriteAOF(*resp.Caller, [][]byte) any {
+func (a *Admin) bgRewriteAOF(*dispatch.Caller, [][]byte) any {
 	return a.save("Background append only file rewriting started")
 }
 
-func (a *Admin) lastSave(*resp.Caller, [][]byte) any {
+func (a *Admin) lastSave(*dispatch.Caller, [][]byte) any {
 	last, _, _, _ := a.saves.state()
 	return last.Unix()
 }
@@ -83,7 +83,7 @@ const (
 
 // shutdown stops this node cleanly. As in Redis, the client gets no reply: its connection
 // ends.
-func (a *Admin) shutdown(c *resp.Caller, args [][]byte) any {
+func (a *Admin) shutdown(c *dispatch.Caller, args [][]byte) any {
 	given := map[string]bool{}
 	for _, arg := range args[1:] {
 		option := string(command.AppendLower(nil, arg))
@@ -101,7 +101,7 @@ func (a *Admin) shutdown(c *resp.Caller, args [][]byte) any {
 	case stop == nil:
 		return errNoStop
 	}
-	a.opts.Logger.Info(fmt.Sprintf("stopping, as asked by %s with SHUTDOWN", c.Addr))
+	a.opts.Logger.Info(fmt.Sprintf("stopping, as asked by %s with SHUTDOWN", c.Session.Addr))
 	stop()
-	return resp.HangUpLast{}
+	return dispatch.HangUpLast{}
 }

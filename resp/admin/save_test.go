@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // SHUTDOWN stops the process, and closes the connection without a reply. SAVE, BGSAVE and
@@ -14,7 +14,7 @@ import (
 func TestShutdownAndSave(t *testing.T) {
 	stops, syncs := 0, 0
 	var fails error
-	s := serve(t, resp.PlainView, Options{Process: Process{
+	s := serve(t, topology.PlainView, Options{Process: Process{
 		Stop: func() { stops++ }, Sync: func() error { syncs++; return fails },
 	}})
 	s.now.Add(time.Minute.Milliseconds())

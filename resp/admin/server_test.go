@@ -14,14 +14,16 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 )
 
 // standIn is a node whose replicas hold nothing. It claims a key for each slot, and its clock only
 // moves while it counts or looks through them.
 type standIn struct {
-	resp.Backend
-	resp.Cluster
+	dispatch.Backend
+	dispatch.Cluster
 	operator
 	now, took atomic.Int64 // Unix ms; ms that counting and looking take
 	counts    int
@@ -51,8 +53,8 @@ func (n *standIn) Sweep(context.Context, wire.DBs, []ring.Range, func([]wire.Key
 }
 
 // Slots returns a table in which this node leads the first quarter of the slots.
-func (n *standIn) Slots() *resp.SlotTable {
-	return resp.NewSlotTable([]resp.SlotNode{{Name: "n1", ID: "1"}, {Name: "n2", ID: "2"}}, 0, []resp.SlotRange{
+func (n *standIn) Slots() *topology.SlotTable {
+	return topology.NewSlotTable([]topology.SlotNode{{Name: "n1", ID: "1"}, {Name: "n2", ID: "2"}}, 0, []topology.SlotRange{
 		{Range: ring.Range{Lo: 0, Hi: ring.Slots/4 - 1}, Nodes: []int{0}}, {Range: ring.Range{Lo: ring.Slots / 4, Hi: ring.Slots - 1}, Nodes: []int{1}},
 	})
 }
@@ -81,7 +83,7 @@ type served struct {
 }
 
 // serve serves a view of a node until the test ends.
-func serve(t *testing.T, view resp.View, o Options) *served {
+func serve(t *testing.T, view topology.View, o Options) *served {
 	t.Helper()
 	n := &standIn{}
 	n.now.Store(1_700_000_000_000)

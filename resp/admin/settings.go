@@ -10,7 +10,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/output"
 )
 
 // logLevels are the values of the parameter loglevel.
@@ -36,7 +37,7 @@ func LevelName(l slog.Level) string {
 
 // newSettings makes the server's settings from the values of the parameters, each of which has
 // been checked already.
-func newSettings(value func(name string) string) (*resp.Settings, error) {
+func newSettings(value func(name string) string) (*dispatch.Settings, error) {
 	var err error
 	number := func(name string) int64 {
 		n, e := strconv.ParseInt(value(name), 10, 64)
@@ -45,7 +46,7 @@ func newSettings(value func(name string) string) (*resp.Settings, error) {
 		}
 		return n
 	}
-	s := &resp.Settings{
+	s := &dispatch.Settings{
 		Password: value("requirepass"), Unprotected: value("protected-mode") == no,
 		MaxClients: number("maxclients"), MaxValue: int(min(number("proto-max-bulk-len"), command.MaxBulk)),
 		Idle:       time.Duration(number("timeout")) * time.Second,
@@ -57,7 +58,7 @@ func newSettings(value func(name string) string) (*resp.Settings, error) {
 		Unread:     clientMemory(value("maxmemory-clients"), value("maxmemory")),
 	}
 	if value("tls-cluster") == yes {
-		s.MigrateTLS = &resp.TLSFiles{
+		s.MigrateTLS = &dispatch.TLSFiles{
 			CA:   value("tls-ca-cert-file"),
 			Cert: cmp.Or(value("tls-client-cert-file"), value("tls-cert-file")), Key: cmp.Or(value("tls-client-key-file"), value("tls-key-file")),
 		}
@@ -81,7 +82,7 @@ func atMost(n int64, unit time.Duration) time.Duration {
 }
 
 // outputLimit returns the limit of a class in client-output-buffer-limit.
-func outputLimit(text, class string) (l resp.OutputLimit, err error) {
+func outputLimit(text, class string) (l output.Limit, err error) {
 	const each = 4 // class, hard, soft, seconds
 	var n [each - 1]int
 	for i, number := range strings.Fields(text)[each*bufferClasses[class]+1:][:len(n)] {
@@ -91,7 +92,7 @@ func outputLimit(text, class string) (l resp.OutputLimit, err error) {
 		}
 		n[i] = int(min(v, math.MaxInt))
 	}
-	return resp.OutputLimit{Hard: n[0], Soft: n[1], SoftFor: time.Duration(n[2]) * time.Second}, nil
+	return output.Limit{Hard: n[0], Soft: n[1], SoftFor: time.Duration(n[2]) * time.Second}, nil
 }
 
 // clientMemory returns how many bytes maxmemory-clients allows. As in Redis, it may be a share of

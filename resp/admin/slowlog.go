@@ -1,17 +1,17 @@
 package admin
 
 import (
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
 const errCount = fault("ERR count should be greater than or equal to -1")
 
 // slowlogGet answers the latest entries, ten by default.
-func slowlogGet(c *resp.Caller, args [][]byte) any {
+func slowlogGet(c *dispatch.Caller, args [][]byte) any {
 	const byDefault = 10
 	if len(args) > 3 {
-		return resp.ErrSubcommand(args)
+		return dispatch.ErrSubcommand(args)
 	}
 	n, err := optionalNumber(args, byDefault)
 	if err != nil || n < -1 {
@@ -24,14 +24,14 @@ func slowlogGet(c *resp.Caller, args [][]byte) any {
 	return entries
 }
 
-func slowlogLen(c *resp.Caller, _ [][]byte) any { return len(c.Server.SlowLog.Latest(-1)) }
+func slowlogLen(c *dispatch.Caller, _ [][]byte) any { return len(c.Server.SlowLog.Latest(-1)) }
 
-func slowlogReset(c *resp.Caller, _ [][]byte) any {
+func slowlogReset(c *dispatch.Caller, _ [][]byte) any {
 	c.Server.SlowLog.Reset()
 	return proto.OK
 }
 
-var slowlogHelp = resp.Help("SLOWLOG",
+var slowlogHelp = dispatch.Help("SLOWLOG",
 	"GET [<count>]",
 	"    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
 	"    Entries are made of:",

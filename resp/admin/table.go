@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
 // errReplicaOf refuses to make the node a replica of another: every node takes writes.
@@ -16,9 +16,9 @@ const errReplicaOf = fault("ERR REPLICAOF not allowed in cluster mode.")
 const errReplConf = fault("ERR a redis-server cannot be a replica of this node: copy keys with DUMP and RESTORE, or with MIGRATE")
 
 // Commands returns the commands of this package, for resp.Options.
-func (a *Admin) Commands() []resp.Command {
+func (a *Admin) Commands() []dispatch.Command {
 	const noModules = "refused, as Redis does by default: a module is a C library that works on the memory of one redis-server"
-	return []resp.Command{
+	return []dispatch.Command{
 		{Name: "info", Run: a.info, Partly: "Redis's fields, 0 where what they count does not exist here, and a section of its own, dynaring; Keyspace is the whole cluster's and, unless asked for by name, counted at most once a second and for at most a twentieth of the time; expired_keys are those collected on this node's initiative"},
 		{Name: "lastsave", Run: a.lastSave},
 		{Name: "save", Run: a.saveNow, Partly: "everything is on disk already, or within a second with --durability interval: SAVE syncs what is not"},
@@ -26,25 +26,25 @@ func (a *Admin) Commands() []resp.Command {
 		{Name: "bgrewriteaof", Run: a.bgRewriteAOF, Partly: "as SAVE; done when it answers"},
 		{Name: "shutdown", Run: a.shutdown, Partly: "stops this node, and ends the connection when it can be started again; there is nothing to abort and nothing to save first"},
 		{Name: "memory|doctor", Run: a.memoryDoctor, Partly: "words of its own"},
-		{Name: "memory|help", Run: always(memoryHelp)},
+		{Name: "memory|help", Run: dispatch.Always(memoryHelp)},
 		{Name: "memory|malloc-stats", Run: memoryMallocStats, Partly: "of Go's runtime"},
 		{Name: "memory|purge", Run: memoryPurge},
 		{Name: "memory|stats", Run: a.memoryStats, Partly: "of the process; the data is on disk"},
 		{Name: "config"},
 		{Name: "config|get", Run: a.configGet},
-		{Name: "config|help", Run: always(configHelp)},
+		{Name: "config|help", Run: dispatch.Always(configHelp)},
 		{Name: "config|resetstat", Run: configResetStat},
 		{Name: "config|rewrite", Run: a.configRewrite, Partly: "changes the file that the node was started with: a redis.conf or TOML"},
 		{Name: "config|set", Run: a.configSet, Partly: "parameters that mean nothing here are checked, kept and echoed; port and bind are set at the start only"},
 		{Name: "slowlog"},
 		{Name: "slowlog|get", Run: slowlogGet, Partly: "commands of a pipeline that ran together are one entry, if together they were slow"},
-		{Name: "slowlog|help", Run: always(slowlogHelp)},
+		{Name: "slowlog|help", Run: dispatch.Always(slowlogHelp)},
 		{Name: "slowlog|len", Run: slowlogLen},
 		{Name: "slowlog|reset", Run: slowlogReset},
 		{Name: "latency"},
 		{Name: "latency|doctor", Run: a.latencyDoctor, Partly: "words of its own"},
 		{Name: "latency|graph", Run: a.latencyGraph},
-		{Name: "latency|help", Run: always(latencyHelp)},
+		{Name: "latency|help", Run: dispatch.Always(latencyHelp)},
 		{Name: "latency|histogram", Run: latencyHistogram, Partly: "commands of a pipeline that ran together took equal shares of its time"},
 		{Name: "latency|history", Run: latencyHistory},
 		{Name: "latency|latest", Run: latencyLatest, Partly: "events are command and fast-command"},
@@ -55,14 +55,14 @@ func (a *Admin) Commands() []resp.Command {
 		{Name: "acl|dryrun", Run: aclDryRun},
 		{Name: "acl|genpass", Run: aclGenPass},
 		{Name: "acl|getuser", Run: a.aclGetUser},
-		{Name: "acl|help", Run: always(aclHelp)},
+		{Name: "acl|help", Run: dispatch.Always(aclHelp)},
 		{Name: "acl|list", Run: a.aclList, Partly: "there is one user, default"},
-		{Name: "acl|load", Run: always(errACLFile), Partly: "no ACL file"},
+		{Name: "acl|load", Run: dispatch.Always(errACLFile), Partly: "no ACL file"},
 		{Name: "acl|log", Run: a.aclLog, Partly: "failed authentications: nothing else is denied to the one user"},
-		{Name: "acl|save", Run: always(errACLFile), Partly: "no ACL file"},
-		{Name: "acl|setuser", Run: always(errOneUser), Partly: "refused: there is one user, default"},
-		{Name: "acl|users", Run: always([]string{theUser})},
-		{Name: "acl|whoami", Run: always(theUser)},
+		{Name: "acl|save", Run: dispatch.Always(errACLFile), Partly: "no ACL file"},
+		{Name: "acl|setuser", Run: dispatch.Always(errOneUser), Partly: "refused: there is one user, default"},
+		{Name: "acl|users", Run: dispatch.Always([]string{theUser})},
+		{Name: "acl|whoami", Run: dispatch.Always(theUser)},
 		{Name: "dexplain", Run: a.dexplain},
 		{Name: "dcluster"},
 		{Name: "dcluster|status", Run: asks(a.opts.Node.Status)},
@@ -70,18 +70,18 @@ func (a *Admin) Commands() []resp.Command {
 		{Name: "dcluster|init", Run: asks(a.opts.Node.Init)},
 		{Name: "dcluster|settled", Run: asks(a.opts.Node.Settled)},
 		{Name: "dcluster|plan", Run: a.dclusterPlan},
-		{Name: "dcluster|help", Run: always(dclusterHelp)},
+		{Name: "dcluster|help", Run: dispatch.Always(dclusterHelp)},
 		{Name: "dcluster|leave", Run: a.dclusterChange},
 		{Name: "dcluster|remove", Run: a.dclusterChange},
 		{Name: "dcluster|replace", Run: a.dclusterChange},
 		{Name: "dcluster|set", Run: a.dclusterChange},
-		{Name: "role", Run: always([]any{"master", 0, []any{}})}, // without replicas, since every node takes writes
-		{Name: "replicaof", Run: always(errReplicaOf), Partly: "refused as a member of a Redis Cluster refuses it: every node takes writes"},
-		{Name: "slaveof", Run: always(errReplicaOf), Partly: "as REPLICAOF"},
-		{Name: "replconf", Run: always(errReplConf), Partly: "an error that says how keys are copied: no redis-server can be a replica"},
+		{Name: "role", Run: dispatch.Always([]any{"master", 0, []any{}})}, // without replicas, since every node takes writes
+		{Name: "replicaof", Run: dispatch.Always(errReplicaOf), Partly: "refused as a member of a Redis Cluster refuses it: every node takes writes"},
+		{Name: "slaveof", Run: dispatch.Always(errReplicaOf), Partly: "as REPLICAOF"},
+		{Name: "replconf", Run: dispatch.Always(errReplConf), Partly: "an error that says how keys are copied: no redis-server can be a replica"},
 		{Name: "module"},
-		{Name: "module|help", Run: always(moduleHelp)},
-		{Name: "module|list", Run: always([]any{})},
+		{Name: "module|help", Run: dispatch.Always(moduleHelp)},
+		{Name: "module|list", Run: dispatch.Always([]any{})},
 		{Name: "module|load", Refused: errModules, Partly: noModules},
 		{Name: "module|loadex", Refused: errModules, Partly: noModules},
 		{Name: "module|unload", Refused: errModules, Partly: noModules},
@@ -91,12 +91,7 @@ func (a *Admin) Commands() []resp.Command {
 	}
 }
 
-// always returns a handler that always gives the same reply.
-func always(reply any) func(*resp.Caller, [][]byte) any {
-	return func(*resp.Caller, [][]byte) any { return reply }
-}
-
-func (a *Admin) time(*resp.Caller, [][]byte) any {
+func (a *Admin) time(*dispatch.Caller, [][]byte) any {
 	now := a.opts.Now()
 	return []string{strconv.FormatInt(now.Unix(), 10), strconv.Itoa(now.Nanosecond() / int(time.Microsecond))}
 }
@@ -109,7 +104,7 @@ func optionalNumber(args [][]byte, byDefault int64) (int64, error) {
 	case 3:
 		return command.ParseInt(args[2])
 	}
-	return 0, resp.ErrSubcommand(args)
+	return 0, dispatch.ErrSubcommand(args)
 }
 
 // fault is an error whose text is sent to clients as it is.

@@ -1,6 +1,10 @@
-// Package track remembers which clients may have which keys in their caches, as the tracking table of Redis does: by the key's
-// name alone, whatever its database, and by the client's number. It also knows the prefixes of clients that hear of all
-// keys that begin with them. It is bounded: beyond its limit it gives up keys, whose clients then have to forget them.
+// Package tracking is the server's side of client-side caching (CLIENT TRACKING).
 //
-// The package never sends anything, and does not know whether a client is still there.
+// The [Tracker] keeps a tracking table, as Redis does: which clients may have cached which keys,
+// by the key's name alone, whatever its database; and which clients listen to which prefixes. It
+// learns of writes on any node from the change feed, and pushes invalidations. The table is
+// bounded: a key that is evicted from it is invalidated.
+//
+// A client is never left with a stale value. An invalidation that could overtake the reply with the
+// old value is sent after that reply, or both before and after it.
 package tracking

@@ -8,34 +8,34 @@ import (
 
 // Table is the keys that clients may have cached, and the prefixes that clients have named. The zero Table is empty, and its
 // methods may be called from any goroutine.
-type Table struct {
+type table struct {
 	mu       sync.RWMutex
-	keys     map[string][]Reader // the slices are never empty
+	keys     map[string][]reader // the slices are never empty
 	items    int                 // how long they are together
 	prefixes map[string][]int64
 }
 
 // Reader is a client that may have cached a key.
-type Reader struct {
+type reader struct {
 	Client int64
 	Since  uint64 // the client's batch of commands that has read the key first
 }
 
 // Dropped is a key that the table has given up, and the clients that may have it.
-type Dropped struct {
+type evictedKey struct {
 	Key     string
-	Readers []Reader
+	Readers []reader
 }
 
 // Add notes that a client may cache a key, unless that is known. Then it gives up other keys until there are most; 0: no limit.
-func (t *Table) Add(key []byte, r Reader, most int) []Dropped {
+func (t *table) Add(key []byte, r reader, most int) []evictedKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.keys == nil {
-		t.keys = map[string][]Reader{}
+		t.keys = map[string][]reader{}
 	}
 	all := t.keys[string(key)]
-	if !slices.ContainsFunc(all, func(known Reader) bool { return known.Client == r.Client }) {
+	if !slices.ContainsFunc(all, func(known reader) bool { return known.Client == r.Client }) {
 		t.keys[string(key)] = append(all, r)
 		t.items++
 	}
@@ -43,19 +43,19 @@ func (t *Table) Add(key []byte, r Reader, most int) []Dropped {
 }
 
 // Trim gives up keys until there are most; 0: no limit.
-func (t *Table) Trim(most int) []Dropped {
+func (t *table) Trim(most int) []evictedKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.evict(most, func(string) bool { return false })
 }
 
-func (t *Table) evict(most int, spare func(key string) bool) (dropped []Dropped) {
+func (t *table) evict(most int, spare func(key string) bool) (dropped []evictedKey) {
 	for key, readers := range t.keys { // in no order, so any key may have to go
 		if most <= 0 || len(t.keys) <= most {
 			break
 		}
 		if !spare(key) {
-			dropped = append(dropped, Dropped{key, readers})
+			dropped = append(dropped, evictedKey{key, readers})
 			t.drop(key)
 		}
 	}
@@ -63,7 +63,7 @@ func (t *Table) evict(most int, spare func(key string) bool) (dropped []Dropped)
 }
 
 // Take returns the clients that may have a key, which has changed, and forgets that they do.
-func (t *Table) Take(key []byte) []Reader {
+func (t *table) Take(key []byte) []reader {
 	t.mu.RLock()
 	readers := t.keys[string(key)]
 	t.mu.RUnlock()
@@ -77,20 +77,20 @@ func (t *Table) Take(key []byte) []Reader {
 	return readers
 }
 
-func (t *Table) drop(key string) {
+func (t *table) drop(key string) {
 	t.items -= len(t.keys[key])
 	delete(t.keys, key)
 }
 
 // Clear forgets all keys, but no prefix.
-func (t *Table) Clear() {
+func (t *table) Clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.keys, t.items = nil, 0
 }
 
 // Listen has a client hear of all keys with a prefix.
-func (t *Table) Listen(prefix string, client int64) {
+func (t *table) Listen(prefix string, client int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.prefixes == nil {
@@ -102,7 +102,7 @@ func (t *Table) Listen(prefix string, client int64) {
 }
 
 // Leave ends what Listen has begun.
-func (t *Table) Leave(prefix string, client int64) {
+func (t *table) Leave(prefix string, client int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	all := slices.DeleteFunc(slices.Clone(t.prefixes[prefix]), func(c int64) bool { return c == client })
@@ -114,26 +114,26 @@ func (t *Table) Leave(prefix string, client int64) {
 }
 
 // Heard is a prefix, and the clients that hear of its keys.
-type Heard struct {
+type prefixClients struct {
 	Prefix  string
 	Clients []int64
 }
 
 // Prefixes returns the prefixes that some keys have, in order.
-func (t *Table) Prefixes(has func(prefix string) bool) (all []Heard) {
+func (t *table) Prefixes(has func(prefix string) bool) (all []prefixClients) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	for prefix, clients := range t.prefixes {
 		if has(prefix) {
-			all = append(all, Heard{prefix, clients})
+			all = append(all, prefixClients{prefix, clients})
 		}
 	}
-	slices.SortFunc(all, func(a, b Heard) int { return strings.Compare(a.Prefix, b.Prefix) })
+	slices.SortFunc(all, func(a, b prefixClients) int { return strings.Compare(a.Prefix, b.Prefix) })
 	return all
 }
 
 // Sizes returns how many keys there are, how many clients these have together, and how many prefixes there are.
-func (t *Table) Sizes() (keys, items, prefixes int) {
+func (t *table) Sizes() (keys, items, prefixes int) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
 	return len(t.keys), t.items, len(t.prefixes)

@@ -13,12 +13,12 @@ import (
 func TestTable(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		var table Table
-		cached := map[string][]Reader{}
+		var table table
+		cached := map[string][]reader{}
 		most := rapid.IntRange(0, 5).Draw(t, "most")
 		key := rapid.SampledFrom([]string{"", "a", "ab", "b", "c", "d", "e", "f"})
 		client := rapid.Int64Range(1, 4)
-		same := func(what, key string, got []Reader) {
+		same := func(what, key string, got []reader) {
 			want := cached[key]
 			if !slices.Equal(got, want) {
 				t.Fatalf("%s %q: told clients %v, not %v", what, key, got, want)
@@ -28,8 +28,8 @@ func TestTable(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"add": func(t *rapid.T) {
 				k, c := key.Draw(t, "key"), client.Draw(t, "client")
-				r := Reader{c, rapid.Uint64().Draw(t, "batch")}
-				if !slices.ContainsFunc(cached[k], func(known Reader) bool { return known.Client == c }) {
+				r := reader{c, rapid.Uint64().Draw(t, "batch")}
+				if !slices.ContainsFunc(cached[k], func(known reader) bool { return known.Client == c }) {
 					cached[k] = append(cached[k], r)
 				}
 				for _, d := range table.Add([]byte(k), r, most) {
@@ -62,7 +62,7 @@ func TestTable(t *testing.T) {
 
 func TestPrefixes(t *testing.T) {
 	t.Parallel()
-	var table Table
+	var table table
 	table.Listen("a", 1)
 	table.Listen("a", 2)
 	table.Listen("a", 2)

@@ -1,0 +1,212 @@
+package resp
+
+import (
+	"errors"
+	"os"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/session"
+)
+
+// This file is clients that wait for a key, as BLPOP has them do. A waiting client takes no more than any idle one: its
+// goroutine reads from the connection, and so notices when the client leaves. The commands that the client sends
+// meanwhile are kept until it has its reply.
+
+// waiting is a client that waits.
+type waiting struct {
+	*coordinator.Waiter
+	row       *dispatch.Command
+	args      [][]byte
+	until     time.Time // zero: for ever
+	coalesced bool      // with the timeouts of other clients
+
+	reply any  // for the client, once it is known
+	done  bool // it is
+
+	wakeup session.Wakeup
+}
+
+// maxBehind is how many bytes a client may send behind the command that it waits for, before the server stops to read
+// them. Then the client is woken up to behindPause late.
+const (
+	maxBehind   = 1 << 20
+	behindPause = 10 * time.Millisecond
+)
+
+// While minCoalescing clients or more wait at a node, a timeout of at least minCoalesced ends at a multiple of timerSlack:
+// up to that much late, as in Redis, whose timer ticks ten times a second. This is timer coalescing. Idle workers time
+// out and come again together, and so share the wake-ups of the nodes and the messages between them.
+const (
+	minCoalescing = 16
+	minCoalesced  = time.Second
+	timerSlack    = 100 * time.Millisecond
+)
+
+// setTimeout sets when the wait ends, at a node where so many others wait.
+func (w *waiting) setTimeout(timeout time.Duration, others int64) {
+	if timeout == 0 {
+		return
+	}
+	w.until, w.coalesced = time.Now().Add(timeout), timeout >= minCoalesced && others >= minCoalescing
+	if past := time.Duration(w.until.Nanosecond()) % timerSlack; w.coalesced && past > 0 {
+		w.until = w.until.Add(timerSlack - past)
+	}
+}
+
+const errUnblocked = command.Fault("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+
+var errStopping = errors.New("the server stops")
+
+// beginWait carries out a command whose client may have to wait.
+func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
+	b.flush()
+	w := &waiting{row: r, args: args}
+	wait, err := b.Keys.Env.ParseBlocking(r.OnKeys, command.Request{DB: b.ss.DB, Args: args})
+	if err != nil {
+		b.steps = append(b.steps, step{row: r, args: args, err: err})
+		b.flush()
+		return
+	}
+	w.setTimeout(wait.Timeout, b.s.Counters.Waiting.Load())
+	w.Waiter = coordinator.NewWaiter(b.s.Backend, r.OnKeys, &wait, func() { w.wakeup.Wake(session.NotUnblocked) })
+	w.Idle = w.coalesced && time.Since(b.ss.timedOut) < timerSlack
+	if b.try(w, false); w.done {
+		b.endWait(w)
+		return
+	}
+	b.ss.waiting = w
+	b.ss.Blocked.Store(&w.wakeup)
+	b.s.Counters.Waiting.Add(1)
+}
+
+// try has a client look for something. If it was woken, a key that has become another one is nothing to it.
+func (b *batch) try(w *waiting, woken bool) {
+	b.Pipeline()
+	reply, ok, err := w.Try(b.Context, &b.Keys)
+	switch {
+	case err != nil:
+		w.reply, w.done = err, true
+	case ok && woken && output.HungUp(b.ss.Socket):
+		if err := w.GiveBack(b.Context, &b.Keys, &reply); err != nil {
+			b.s.Log.Error("what a client has got that has left meanwhile could not be put back", "err", err)
+		}
+		b.ss.Closed = true
+	case ok:
+		w.reply, w.done = b.encoded(w.Told(&reply)), true
+	}
+}
+
+// endWait answers a client that has waited.
+func (b *batch) endWait(w *waiting) {
+	w.Leave(b.Context)
+	if b.ss.waiting == w {
+		b.ss.waiting = nil
+		b.ss.Blocked.Store(nil)
+		b.s.Counters.Waiting.Add(-1)
+	}
+	if w.done {
+		b.runNow(w.row, w.args, dispatch.Always(w.reply))
+	}
+}
+
+// atOnce returns the words of a command that does not wait, as it is in a transaction.
+func (b *batch) atOnce(c *command.Command, words command.Request) (command.Request, error) {
+	wait, err := b.Keys.Env.ParseBlocking(c, words)
+	return wait.NonBlocking, err
+}
+
+// tryAtOnce carries out such a command in a transaction where its keys are in several slots.
+func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
+	wait, err := b.Keys.Env.ParseBlocking(c, command.Request{DB: b.ss.DB, Args: args})
+	if err != nil {
+		return err
+	}
+	var reply command.Reply
+	for i := range wait.Keys() {
+		b.Pipeline()
+		reply, err = b.Keys.Several(b.Context, c, wait.Attempt(i, waitq.Ticket{}).Request)
+		if err == nil {
+			reply, err = reply.Decoded()
+		}
+		if err != nil {
+			return err
+		}
+		if !reply.IsNothing() {
+			break
+		}
+	}
+	return b.encoded(reply)
+}
+
+func (b *batch) encoded(r command.Reply) proto.Encoded { return proto.Encoded(r.Append(nil, b.Proto)) }
+
+// forsake ends the waiting of a client whose connection ends.
+func (c *conn) forsake(w *waiting) {
+	b := c.s.getBatch(c.ctx, c.session)
+	b.endWait(w)
+	c.s.putBatch(b)
+}
+
+// await waits until the session's waiting client has its reply. It returns false if the connection ends before.
+func (c *conn) await(w *waiting) bool {
+	for !w.done {
+		err := c.sleep(w)
+		woken, unblock := w.wakeup.Disarm()
+		switch {
+		case unblock == session.UnblockError:
+			w.reply, w.done = errUnblocked, true
+			return true
+		case unblock == session.UnblockTimeout:
+			w.reply, w.done = proto.NullArray{}, true
+			return true
+		case woken:
+			b := c.s.getBatch(c.ctx, c.session)
+			if b.hooked {
+				b.s.Pause.Wait(b.Context, b.ss.Gone, w.row.Writes)
+			}
+			b.try(w, true)
+			c.s.putBatch(b)
+			if c.session.Closed {
+				return false
+			}
+		case errors.Is(err, os.ErrDeadlineExceeded) && !w.until.IsZero() && !time.Now().Before(w.until):
+			w.reply, w.done = proto.NullArray{}, true
+			if w.Idle = w.coalesced; w.Idle {
+				c.session.timedOut = time.Now()
+			}
+		case err != nil && !errors.Is(err, os.ErrDeadlineExceeded):
+			return false
+		}
+	}
+	return true
+}
+
+// sleep returns when the client is called, has left, or has waited long enough. What it sends meanwhile is kept.
+func (c *conn) sleep(w *waiting) error {
+	c.bounded = true
+	for {
+		c.SetReadDeadline(w.until)
+		if _, draining := c.draining(); draining {
+			return errStopping
+		}
+		if !w.wakeup.Arm(c.Conn) {
+			return nil
+		}
+		if c.framer.Buffered() >= maxBehind {
+			time.Sleep(behindPause)
+			return os.ErrDeadlineExceeded
+		}
+		n, err := c.Conn.Read(c.framer.Space())
+		c.framer.Wrote(n)
+		c.s.Counters.BytesIn.Add(int64(n))
+		if err != nil {
+			return err
+		}
+	}
+}

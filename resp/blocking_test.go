@@ -1,0 +1,254 @@
+package resp
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// send sends inline commands.
+func (c *talker) send(lines ...string) {
+	c.t.Helper()
+	if _, err := fmt.Fprint(c, strings.Join(lines, "\r\n")+"\r\n"); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// hears checks the next replies.
+func (c *talker) hears(want ...string) {
+	c.t.Helper()
+	for _, w := range want {
+		got, err := readReply(c.r)
+		if got = strings.Join(strings.Fields(got), " "); got != w || err != nil {
+			c.t.Errorf("heard %q, %v, want %q", got, err, w)
+		}
+	}
+}
+
+func (c *talker) asks(line, want string) {
+	c.t.Helper()
+	c.send(line)
+	c.hears(want)
+}
+
+// blocked runs a test with a server and two clients, in virtual time.
+func blocked(t *testing.T, test func(t *testing.T, n *fakeNode, a, b *talker)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, n, stop := begin(t, Options{Now: time.Now})
+		n.wall = true
+		a, b := newTalker(t, l.dial("127.0.0.1")), newTalker(t, l.dial("127.0.0.1"))
+		test(t, n, a, b)
+		a.Close()
+		b.Close()
+		if err := stop(); err != nil {
+			t.Error(err)
+		}
+		time.Sleep(2 * leaveTakes)
+		synctest.Wait()
+		if n.keeper.Waits() || n.server.Stats().Waiting != 0 {
+			t.Error("somebody still waits")
+		}
+	})
+}
+
+// A client waits for its element, and the commands behind wait for it.
+func TestBlocked(t *testing.T) {
+	blocked(t, func(t *testing.T, n *fakeNode, a, b *talker) {
+		a.send("SET k 1", "BLPOP l m 0", "INCR k")
+		a.hears("+OK")
+		synctest.Wait()
+		a.send("INCR k")
+		synctest.Wait()
+		b.asks("GET k", "$1 1")
+		if got := n.server.Stats().Waiting; got != 1 {
+			t.Errorf("%d clients wait", got)
+		}
+		b.asks("RPUSH m x y", ":2")
+		a.hears("*2 $1 m $1 x", ":2", ":3")
+		b.asks("BLMPOP 0 2 l m LEFT COUNT 5", "*2 $1 m *1 $1 y")
+		b.asks("LLEN m", ":0")
+	})
+}
+
+func TestBlockedFor(t *testing.T) {
+	blocked(t, func(t *testing.T, _ *fakeNode, a, _ *talker) {
+		for _, line := range []string{"BLPOP l 1.5", "BRPOP l 1.5", "BLMOVE l m LEFT LEFT 1.5", "BRPOPLPUSH l m 1.5", "BLMPOP 1.5 1 l LEFT"} {
+			began := time.Now()
+			a.asks(line, "*-1")
+			if took := time.Since(began); took != 1500*time.Millisecond+leaveTakes {
+				t.Errorf("%s took %v", line, took)
+			}
+		}
+		a.asks("PING", "+PONG")
+	})
+}
+
+// Among many waiting clients, long timeouts end together: never early, and less than timerSlack late.
+func TestTimeoutsAreCoalesced(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(30 * time.Millisecond)
+		for _, c := range []struct {
+			timeout, want time.Duration
+			others        int64
+		}{
+			{2 * time.Second, 2070 * time.Millisecond, minCoalescing},
+			{2070 * time.Millisecond, 2070 * time.Millisecond, minCoalescing},
+			{2 * time.Second, 2 * time.Second, minCoalescing - 1},
+			{time.Second / 2, time.Second / 2, 1000},
+		} {
+			var w waiting
+			if w.setTimeout(c.timeout, c.others); time.Until(w.until) != c.want {
+				t.Errorf("a timeout of %v among %d others ends after %v, want %v", c.timeout, c.others, time.Until(w.until), c.want)
+			}
+		}
+	})
+}
+
+// A worker that comes again right after a coalesced timeout shares its probe, and still finds what is there, or comes later.
+func TestIdleWorkerMissesNothing(t *testing.T) {
+	blocked(t, func(t *testing.T, n *fakeNode, a, b *talker) {
+		n.server.Counters.Waiting.Add(minCoalescing)
+		defer n.server.Counters.Waiting.Add(-minCoalescing)
+		a.asks("BLPOP high low 1", "*-1")
+		b.asks("RPUSH low x", ":1")
+		b.asks("RPUSH high y", ":1")
+		a.asks("BLPOP high low 1", "*2 $4 high $1 y")
+		a.asks("BLPOP high 1", "*-1")
+		a.send("BLPOP high 1")
+		time.Sleep(time.Second / 2)
+		b.asks("RPUSH high z", ":1")
+		a.hears("*2 $4 high $1 z")
+		b.asks("SET high v", "+OK")
+		a.asks("BLPOP high 1", "-WRONGTYPE Operation against a key holding the wrong kind of value")
+	})
+}
+
+func TestFlushEndsTheWaitOfAGroup(t *testing.T) {
+	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
+		for _, flush := range []string{"FLUSHDB", "FLUSHALL"} {
+			b.asks("XGROUP CREATE s g $ MKSTREAM", "+OK")
+			a.send("XREADGROUP GROUP g c BLOCK 0 STREAMS s >")
+			synctest.Wait()
+			b.asks(flush, "+OK")
+			a.hears("-UNBLOCKED the stream key no longer exists")
+		}
+	})
+}
+
+// What comes after a client has waited in vain is for its next command.
+func TestBlockedInVain(t *testing.T) {
+	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
+		a.asks("BLPOP l 1", "*-1")
+		b.asks("RPUSH l x y", ":2")
+		a.asks("BLPOP l 1", "*2 $1 l $1 x")
+		a.send("BLPOP m l n 1")
+		a.hears("*2 $1 l $1 y")
+		a.send("BLPOP m l n 1")
+		synctest.Wait()
+		b.asks("RPUSH l z", ":1")
+		a.hears("*2 $1 l $1 z")
+		b.asks("RPUSH m x y", ":2")
+		a.asks("BLPOP m 1", "*2 $1 m $1 x")
+	})
+}
+
+// CLIENT UNBLOCK ends the waiting, and nothing else.
+func TestUnblock(t *testing.T) {
+	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
+		for how, want := range map[string]string{"": "*-1", " TIMEOUT": "*-1", " ERROR": "-" + string(errUnblocked)} {
+			a.asks("CLIENT ID", ":1")
+			b.asks("CLIENT UNBLOCK 1"+how, ":0")
+			a.send("BLPOP l 0", "PING")
+			synctest.Wait()
+			b.send("CLIENT LIST ID 1")
+			if got, _ := readReply(b.r); !strings.Contains(got, " flags=b ") || !strings.Contains(got, " cmd=blpop ") {
+				t.Errorf("the client is shown as %q", got)
+			}
+			b.asks("CLIENT UNBLOCK 1"+how, ":1")
+			a.hears(want, "+PONG")
+		}
+	})
+}
+
+// Nothing is taken for a client that has left, or was killed.
+func TestBlockedAndGone(t *testing.T) {
+	blocked(t, func(t *testing.T, n *fakeNode, a, b *talker) {
+		a.send("BLPOP l 0", "INCR k")
+		synctest.Wait()
+		a.Close()
+		synctest.Wait()
+		b.asks("RPUSH l x", ":1")
+		b.asks("LLEN l", ":1")
+		b.asks("GET k", "$-1")
+	})
+}
+
+func TestBlockedAndKilled(t *testing.T) {
+	blocked(t, func(t *testing.T, n *fakeNode, a, b *talker) {
+		a.send("BLPOP l 0")
+		synctest.Wait()
+		b.asks("CLIENT KILL ID 1", ":1")
+		b.asks("RPUSH l x", ":1")
+		b.asks("LLEN l", ":1")
+		if rest, err := io.ReadAll(a.r); len(rest) > 0 || err != nil {
+			t.Errorf("the client got %q, %v", rest, err)
+		}
+	})
+}
+
+// A stop does not wait for clients that wait, and answers them nothing.
+func TestBlockedAtShutdown(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, _, stop := begin(t, Options{Now: time.Now})
+		a := newTalker(t, l.dial("127.0.0.1"))
+		a.send("BLPOP l 0")
+		time.Sleep(time.Minute)
+		began := time.Now()
+		if err := stop(); err != nil {
+			t.Fatal(err)
+		}
+		if took := time.Since(began); took > busyFor {
+			t.Errorf("the stop took %v", took)
+		}
+		if rest, err := io.ReadAll(a.r); len(rest) > 0 || err != nil {
+			t.Errorf("the client got %q, %v", rest, err)
+		}
+	})
+}
+
+// In a transaction nobody waits.
+func TestBlockedInMulti(t *testing.T) {
+	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
+		b.send("BLPOP {l}1 0")
+		synctest.Wait()
+		a.send("MULTI", "BLPOP {l}1 0", "BLPOP {l}1 x", "RPUSH {l}2 x y", "BRPOP {l}1 {l}2 0", "BLMOVE {l}2 {l}3 LEFT LEFT 0", "BLPOP one two three 0", "EXEC")
+		a.hears("+OK", "+QUEUED", "+QUEUED", "+QUEUED", "+QUEUED", "+QUEUED", "+QUEUED",
+			"*6 *-1 -ERR timeout is not a float or out of range :2 *2 $4 {l}2 $1 y $1 x *-1")
+	})
+}
+
+// A client that sends much behind the command that it waits for is served all the same.
+func TestBlockedWithMuchBehind(t *testing.T) {
+	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
+		value := strings.Repeat("v", 32<<10)
+		const sets = 64
+		go func() {
+			a.send("BLPOP l 0")
+			for range sets {
+				a.send("SET k " + value)
+			}
+		}()
+		time.Sleep(time.Second)
+		b.asks("RPUSH l x", ":1")
+		a.hears("*2 $1 l $1 x")
+		for range sets {
+			a.hears("+OK")
+		}
+	})
+}

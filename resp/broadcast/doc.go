@@ -1,0 +1,9 @@
+// Package broadcast encodes the messages that one node's Redis server sends to all others:
+// published messages, questions about subscriptions, and requests about scripts.
+//
+// A message is one byte, the [Op], followed by parts. A part is its length as an unsigned varint,
+// followed by its bytes. An answer has only parts.
+//
+// Delivery is at most once: a node that cannot be reached misses the message. So nothing that must
+// not be lost may be sent this way.
+package broadcast

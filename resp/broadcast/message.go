@@ -1,0 +1,117 @@
+package broadcast
+
+import "encoding/binary"
+
+// Op says what a message asks for. The values are part of the peer protocol.
+//
+//	op  parts             answer
+//	p   channel, message  number     of subscriptions that got the message
+//	s   channel, message  number     the same for a shard channel
+//	c   pattern?          channels   that have subscribers
+//	h   pattern?          channels   the same for shard channels
+//	n   channels          numbers    of subscribers, one for each channel
+//	m   channels          numbers    the same for shard channels
+//	a                     patterns   that have subscribers
+//	e   SHA1              text       of a script, if the node knows it
+//	k   µs                outcome    of killing the scripts that have been running for so long
+//	j   µs                outcome    the same for functions
+//	r                     ms, name, arguments   of the function that has run for the longest time
+type Op = byte
+
+// The operations.
+const (
+	Publish          Op = 'p'
+	ShardPublish     Op = 's'
+	Channels         Op = 'c'
+	ShardChannels    Op = 'h'
+	Subscribers      Op = 'n'
+	ShardSubscribers Op = 'm'
+	Patterns         Op = 'a'
+	ScriptText       Op = 'e'
+	KillScripts      Op = 'k'
+	KillFunctions    Op = 'j'
+	RunningFunction  Op = 'r'
+)
+
+// Peers are the other nodes of the cluster.
+type Peers interface {
+	// Broadcast sends a message to all other live nodes at once. Each of them receives the
+	// messages of one caller in the order in which they were sent. Broadcast returns a function
+	// that waits a short time for the answers, and leaves out those that come later. The caller may
+	// reuse the message's memory when Broadcast returns.
+	Broadcast(message []byte) (answers func() [][]byte)
+}
+
+// Responder answers the messages of some operations on this node.
+type Responder interface {
+	// Respond returns the answer to a message: nil if the operation is not the responder's, or the
+	// parts do not fit it. Respond never waits, and keeps none of the parts.
+	Respond(op Op, parts [][]byte) (answer []byte)
+}
+
+// Message encodes a message.
+func Message(op Op, parts ...[]byte) []byte { return AppendParts([]byte{op}, parts...) }
+
+// Receive returns the answer of the first responder that has one. The answer is empty if the message
+// cannot be read, as one from a newer release may not be.
+func Receive(message []byte, responders ...Responder) []byte {
+	if len(message) == 0 {
+		return nil
+	}
+	parts, ok := SplitParts(message[1:])
+	if !ok {
+		return nil
+	}
+	for _, r := range responders {
+		if answer := r.Respond(message[0], parts); answer != nil {
+			return answer
+		}
+	}
+	return nil
+}
+
+// Sum adds up the answers that consist of one number.
+func Sum(answers [][]byte) (sum int64) {
+	for _, answer := range answers {
+		if parts, ok := SplitParts(answer); ok && len(parts) == 1 {
+			sum += Number(parts[0])
+		}
+	}
+	return sum
+}
+
+// AppendParts appends parts to a message or an answer.
+func AppendParts(dst []byte, parts ...[]byte) []byte {
+	for _, p := range parts {
+		dst = append(binary.AppendUvarint(dst, uint64(len(p))), p...)
+	}
+	return dst
+}
+
+// AppendNumber appends a part that holds a number.
+func AppendNumber(dst []byte, n int64) []byte {
+	var room [binary.MaxVarintLen64]byte
+	return AppendParts(dst, binary.AppendUvarint(room[:0], uint64(n)))
+}
+
+// SplitParts returns the parts of b, which share its memory; ok is false if b is malformed.
+func SplitParts(b []byte) (parts [][]byte, ok bool) {
+	for len(b) > 0 {
+		n, w := binary.Uvarint(b)
+		if w <= 0 || n > uint64(len(b)-w) {
+			return nil, false
+		}
+		parts = append(parts, b[w:w+int(n)])
+		b = b[w+int(n):]
+	}
+	return parts, true
+}
+
+// Number returns the number in a part, or 0 if the part is malformed.
+func Number(part []byte) int64 {
+	n, w := binary.Uvarint(part)
+	if w <= 0 || w != len(part) {
+		return 0
+	}
+	return int64(n)
+}

@@ -1,0 +1,184 @@
+package dispatch
+
+import (
+	"context"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/broadcast"
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// Caller is what a handler is given: the client that has sent the command, its server, and the way
+// to the keys. It is valid only until the handler returns, and only on the handler's goroutine.
+type Caller struct {
+	Context context.Context
+	Server  *Server
+	Session *session.Session
+	Command *Command // the client's latest command; inside a transaction or script, that is EXEC or EVAL
+	Proto   int      // of the reply: the session's, unless a script has chosen another
+	Now     int64    // Unix ms, when the command or the commands before it ran
+
+	// Keys runs commands on keys. Use Ask or Pipeline, which apply the session's quorums first.
+	Keys coordinator.Pipeline
+	// Flushing marks writes as those of FLUSHDB or FLUSHALL, so that caches are not invalidated key
+	// by key.
+	Flushing bool
+
+	Batch Batch
+}
+
+// Batch is the connection's batch of commands, as far as scripts need it.
+type Batch interface {
+	// Execute runs commands in the current transaction, and puts their encoded replies into replies,
+	// which is as long as commands. After an error the attempt of the transaction must end.
+	Execute(commands []Invocation, replies [][]byte) error
+	// Reset drops what an attempt of a transaction has left planned.
+	Reset()
+	// AfterCommit runs commands whose effects cannot be rolled back, such as PUBLISH, once the
+	// current transaction has committed; outside of a transaction at once. Their replies are dropped.
+	AfterCommit(commands [][][]byte)
+}
+
+// Invocation is a command with its arguments, which begin with its name.
+type Invocation struct {
+	Command *Command
+	Args    [][]byte
+}
+
+// Pipeline returns Keys, set up with the session's protocol, quorums and writer id.
+func (c *Caller) Pipeline() *coordinator.Pipeline {
+	p := &c.Keys
+	p.Proto, p.R, p.W = c.Proto, c.Session.R, c.Session.W
+	switch p.By = 0; {
+	case c.Flushing:
+		p.By = wire.Wiped
+	case c.Session.Tracking:
+		p.By = c.Server.Tracker.WriterID(c.Session.Cache)
+	}
+	return p
+}
+
+// Ask runs commands on keys of the client's database, and returns their replies or the first error.
+func (c *Caller) Ask(commands ...[][]byte) ([]command.Reply, error) {
+	requests := make([]command.Request, len(commands))
+	for i, args := range commands {
+		requests[i] = command.Request{DB: c.Session.DB, Args: args}
+	}
+	return c.AskIn(requests...)
+}
+
+// AskIn is Ask in any databases ([coordinator.Pipeline.Ask]).
+func (c *Caller) AskIn(requests ...command.Request) ([]command.Reply, error) {
+	return c.Pipeline().Ask(c.Context, requests...)
+}
+
+// Value returns the value of a key as a plain read sees it, or an error if there is none.
+func (c *Caller) Value(key []byte) ([]byte, error) {
+	v, err := c.Ask([][]byte{[]byte("get"), key})
+	if err == nil && v[0].IsNull() {
+		err = command.ErrNoKey
+	}
+	if err != nil {
+		return nil, err
+	}
+	return v[0].Bytes(), nil
+}
+
+// LedSlots returns the slots that commands without a key are about; nil means all.
+func (c *Caller) LedSlots() []ring.Range {
+	if c.Session.View == topology.PlainView {
+		return nil
+	}
+	t := c.Server.Cluster.Slots()
+	if t == nil {
+		return nil
+	}
+	led := t.Led(t.Self)
+	if led == nil {
+		led = []ring.Range{}
+	}
+	return led
+}
+
+// CountKeys counts the keys of a database that the client sees: on the cluster view, those that this
+// node leads.
+func (c *Caller) CountKeys(ctx context.Context, db uint8) (wire.KeyCount, error) {
+	mine := c.LedSlots()
+	if mine != nil && len(mine) == 0 {
+		return wire.KeyCount{}, nil
+	}
+	return c.Server.Backend.Count(ctx, db, mine...)
+}
+
+// Keyspace counts the keys that the client sees in each database that has some, in order.
+func (c *Caller) Keyspace(ctx context.Context) (all []wire.DBCount, err error) {
+	main, err := c.CountKeys(ctx, 0)
+	if err == nil && c.Session.View == topology.PlainView && c.Keys.Env.Databases > 1 {
+		all, err = c.Server.Backend.CountOthers(ctx)
+	}
+	if err == nil && main.Live > 0 {
+		all = wire.AddDB(all, wire.DBCount{KeyCount: main})
+	}
+	return all, err
+}
+
+// NewSpool returns an empty array or set for a reply that may be too large for memory.
+func (c *Caller) NewSpool(isSet bool) *output.Spool {
+	s := c.Server
+	return output.NewSpool(output.SpoolOptions{TempFile: s.TempFile, MaxMemory: s.MaxReply, Log: s.Log}, isSet, c.Proto)
+}
+
+// AskNodes sends a message to the nodes that the client sees, and calls each with the parts of every
+// answer. local answers for this node. On the plain view the answers of the other nodes count if they
+// come in time. On the cluster view only this node is asked, as in a Redis Cluster, where clients ask
+// every node and add up the answers.
+func (c *Caller) AskNodes(local broadcast.Responder, message []byte, each func(parts [][]byte)) {
+	var answers [][]byte
+	if c.Session.View == topology.PlainView {
+		answers = c.Server.Cluster.Broadcast(message)()
+	}
+	for _, answer := range append(answers, broadcast.Receive(message, local)) {
+		if parts, ok := broadcast.SplitParts(answer); ok {
+			each(parts)
+		}
+	}
+}
+
+// TrackReads records the keys that a command is about to read, if the client may cache them.
+func (c *Caller) TrackReads(r *Command, args [][]byte) {
+	if r.Cacheable {
+		var keys [][]byte
+		for at := range r.Keys(args) {
+			keys = append(keys, args[at])
+		}
+		c.TrackKeys(keys)
+	}
+}
+
+// TrackKeys records keys that are about to be read, if the client may cache them.
+func (c *Caller) TrackKeys(keys [][]byte) {
+	c.Server.Tracker.RecordReads(c.Session.Cache, keys, c.Session.CachingNow)
+}
+
+// PublishCommand lets other connections see the client's latest command in CLIENT LIST.
+func (c *Caller) PublishCommand() { c.Session.LastCommand.Store(c.commandName()) }
+
+// Describe returns the line of CLIENT LIST for a client, which may be the caller.
+func (c *Caller) Describe(client *session.Client) string {
+	if client == c.Session.Client {
+		return client.Describe(c.Now, c.commandName())
+	}
+	return client.Describe(c.Now, client.LastCommand.Load())
+}
+
+func (c *Caller) commandName() *string {
+	if c.Command == nil {
+		return nil
+	}
+	return &c.Command.Name
+}

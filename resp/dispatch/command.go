@@ -1,0 +1,158 @@
+package dispatch
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/metrics"
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// Command is a row of the command table. The package that implements the command fills in the first
+// group of fields. [NewTable] derives the others from the command's documentation.
+//
+// A command on keys has OnKeys. A command that waits for other nodes has Start, so that several of a
+// pipeline can be under way at once. All others have Run, and so does a multi-key command, beside
+// OnKeys. A container of subcommands has none of the three.
+type Command struct {
+	Name    string        // lower case; a subcommand's follows its container's: "client|id"
+	Partly  string        // how the command differs from Redis's, and why, for people; "": it does not
+	Refused command.Fault // the reply of a command that is always refused; "": it is carried out
+
+	Run    Handler
+	Start  func(c *Caller, args [][]byte) (wait func() any) // begins the command; wait returns the reply
+	OnKeys *command.Command
+
+	IsScript bool                                  // Run runs a script or a function
+	FindKeys func(args [][]byte) (first, last int) // nil: the documentation says where the keys are
+
+	Info                       *command.Info
+	Arity                      int        // arguments with the name; negative: at least that many
+	FirstKey, LastKey, KeyStep int        // as in COMMAND INFO; 0: no keys
+	KeyRanges                  []KeyRange // shard channels are not keys
+	Subcommands                []*Command
+	NoAuth                     bool // allowed before authentication
+	Writes                     bool // held back by CLIENT PAUSE WRITE, and refused in read-only scripts
+	WhileSubscribed            bool // allowed in RESP2 while the client is subscribed
+	Cacheable                  bool // a client may cache its reply
+	Queued                     bool // queued until EXEC if it comes after MULTI
+	Meter                      *metrics.Meter
+}
+
+// Handler carries a command out. args begin with the command's name. The reply is a Go value:
+//
+//	what [proto.AppendValue] takes
+//	error             if clients may not see its text, it is logged, and they get a general one
+//	command.Chunked   a large reply, which is encoded while it is sent
+//	NoReply, HangUp, HangUpLast
+type Handler func(c *Caller, args [][]byte) any
+
+// What a handler returns in place of a reply.
+type (
+	// NoReply sends nothing.
+	NoReply struct{}
+	// HangUp ends the connection.
+	HangUp struct{}
+	// HangUpLast is HangUp, but the socket stays open until the node has stopped.
+	HangUpLast struct{}
+)
+
+// Always returns a handler that always gives the same reply.
+func Always(reply any) Handler { return func(*Caller, [][]byte) any { return reply } }
+
+// Help is the reply to a container's HELP, in Redis's form.
+func Help(name string, lines ...proto.Simple) []proto.Simple {
+	all := append([]proto.Simple{proto.Simple(name + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")}, lines...)
+	return append(all, "HELP", "    Prints this help.")
+}
+
+// HasFlag reports whether COMMAND INFO lists a flag for the command.
+func (r *Command) HasFlag(flag string) bool { return slices.Contains(r.Info.Flags, flag) }
+
+// InCategory reports whether the command is in an ACL category, such as "@keyspace".
+func (r *Command) InCategory(category string) bool {
+	return slices.Contains(r.Info.Categories, category)
+}
+
+// keyRange tells where some of a command's keys are, and what the command does to them.
+type KeyRange struct {
+	*command.KeySpec
+	access string
+	where  func(args [][]byte) (first, last int) // row.where
+}
+
+// Range is as in [command.KeySpec].
+func (k KeyRange) Range(args [][]byte) (first, last, step int) {
+	if k.where != nil {
+		first, last = k.where(args)
+		return first, last, 1
+	}
+	return k.KeySpec.Range(args)
+}
+
+func (k KeyRange) IsEmpty(args [][]byte) bool {
+	first, last, _ := k.Range(args)
+	return last < first && !k.Unknown() && !k.Optional()
+}
+
+// complete fills in what follows from the command's documentation.
+func (r *Command) complete() {
+	i := r.Info
+	r.Arity, r.Meter = i.Arity, new(metrics.Meter)
+	r.NoAuth = r.HasFlag("no_auth")
+	r.Cacheable = r.HasFlag("readonly") && !r.InCategory("@pubsub") && !r.InCategory("@scripting")
+	r.Writes = r.HasFlag("write") || containsWord(replicated, r.Name)
+	r.WhileSubscribed = containsWord(subscriberCommands, r.Name)
+	r.Queued = !containsWord(neverQueued, r.Name)
+	for n := range i.Keys {
+		k := &i.Keys[n]
+		if !k.Counted() && !k.Unknown() && !k.Named() {
+			r.LastKey = k.Last()
+			if n == 0 {
+				r.FirstKey, r.KeyStep = k.First(), k.Step()
+			}
+		}
+		if !slices.Contains(k.Flags, "not_key") && (r.FindKeys == nil || r.KeyRanges == nil) {
+			r.KeyRanges = append(r.KeyRanges, KeyRange{k, strings.Join(k.Flags, " "), r.FindKeys})
+		}
+	}
+}
+
+// Commands that Redis treats as writes, since it replicates them, although they do not have
+// the flag "write".
+const replicated = "publish spublish pfcount eval evalsha fcall"
+
+// Commands that a client may still send in RESP2 while it is subscribed.
+const subscriberCommands = "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe ping quit reset"
+
+// Commands that are carried out at once, even after MULTI.
+const neverQueued = "multi exec discard watch quit reset"
+
+// contains reports whether w is one of the words of s.
+func containsWord(s, w string) bool {
+	for f := range strings.FieldsSeq(s) {
+		if f == w {
+			return true
+		}
+	}
+	return false
+}
+
+// Takes reports whether a command may have n arguments, its name included.
+func (r *Command) Takes(n int) bool { return command.Takes(r.Arity, n) }
+
+// Keys yields the position of each key among a command's words, and what the command does to it.
+func (r *Command) Keys(args [][]byte) iter.Seq2[int, string] {
+	return func(yield func(at int, access string) bool) {
+		for i := range r.KeyRanges {
+			first, last, step := r.KeyRanges[i].Range(args)
+			for at := first; at <= last; at += step {
+				if !yield(at, r.KeyRanges[i].access) {
+					return
+				}
+			}
+		}
+	}
+}

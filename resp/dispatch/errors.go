@@ -1,0 +1,60 @@
+package dispatch
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Refusal is an error whose text clients may see.
+type Refusal struct{ Err error }
+
+func (r Refusal) Error() string { return r.Err.Error() }
+
+// Unwrap returns what was wrong.
+func (r Refusal) Unwrap() error { return r.Err }
+
+// How many bytes of a client's own words an error quotes, as in Redis.
+const (
+	MaxQuoted  = 128
+	quotedArgs = 128
+)
+
+func errUnknownCommand(args [][]byte) command.Fault {
+	var b strings.Builder
+	fmt.Fprintf(&b, "ERR unknown command '%s', with args beginning with: ", Quote(args[0], MaxQuoted))
+	for n, i := 0, 1; i < len(args) && n < quotedArgs; i++ {
+		arg := "'" + Quote(args[i], quotedArgs-n) + "' "
+		b.WriteString(arg)
+		n += len(arg)
+	}
+	return command.Fault(b.String())
+}
+
+func errUnknownSubcommand(args [][]byte) command.Fault {
+	return command.Fault(fmt.Sprintf("ERR unknown subcommand '%s'. Try %s HELP.",
+		Quote(args[1], MaxQuoted), strings.ToUpper(Quote(args[0], MaxQuoted))))
+}
+
+// ErrSubcommand is Redis's error for a subcommand with too many arguments.
+func ErrSubcommand(args [][]byte) command.Fault {
+	return command.Fault(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.",
+		Quote(args[1], MaxQuoted), strings.ToUpper(Quote(args[0], MaxQuoted))))
+}
+
+// quote returns the first n bytes of b, but, like Redis, nothing after a zero byte.
+func Quote(b []byte, n int) string { return command.Quote(b[:min(n, len(b))]) }
+
+// faultOf returns the text that a client is told about an error. name returns the name of
+// an actor. known is false if the client may not see the error itself: log it then.
+func ErrorText(err error, name func(version.Actor) string) (text string, known bool) {
+	var refusal Refusal
+	if errors.As(err, &refusal) {
+		return "ERR " + strings.ReplaceAll(refusal.Error(), "\n", " "), true
+	}
+	return coordinator.Fault(err, name)
+}

@@ -1,0 +1,103 @@
+package dispatch
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/metrics"
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/pubsub"
+	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/tracking"
+)
+
+// Server is the state that all connections of a server share, as handlers see it. Its fields are
+// set before the first client connects, and its methods may be called from any goroutine.
+type Server struct {
+	// The rest of the node.
+	Backend Backend
+	Cluster Cluster
+	Feed    ChangeFeed
+	Log     *slog.Logger
+	Now     func() time.Time // the wall clock
+
+	// Configuration.
+	Table    *Table
+	Current  *atomic.Pointer[Settings] // see Settings
+	Started  time.Time
+	TempFile func() (output.TempFile, error)
+	MaxReply int // bytes of a reply that is put together in memory
+
+	// Clients.
+	Clients  session.Registry
+	Pause    session.Pause
+	Hub      *pubsub.Hub
+	Monitors pubsub.Monitors
+	Tracker  *tracking.Tracker
+
+	// Statistics and logs.
+	Counters metrics.Counters
+	Errors   metrics.ErrorCodes
+	SlowLog  metrics.SlowLog
+	Latency  metrics.LatencyEvents
+	Denials  metrics.Denials
+}
+
+// Settings returns the current settings.
+func (s *Server) Settings() *Settings { return s.Current.Load() }
+
+// SettingsChanged applies settings that an administrator has changed.
+func (s *Server) SettingsChanged() {
+	s.Tracker.Trim()
+	s.Feed.Begin(s.Wants())
+}
+
+// Wants returns what the server needs from the change feed now.
+func (s *Server) Wants() wire.Subscription {
+	_, keys, _, prefixes := s.Tracker.Sizes()
+	return wire.Subscription{Changes: keys+prefixes > 0, Events: s.Hub.WantedEvents(s.Settings().Events)}
+}
+
+// Stats returns the server's counts.
+func (s *Server) Stats() metrics.Stats {
+	stats, subscribed := s.Counters.Snapshot(s.Now().UnixMilli()), s.Hub.Sizes()
+	stats.Channels, stats.Patterns, stats.ShardChannels = subscribed[output.Channel], subscribed[output.Pattern], subscribed[output.ShardChannel]
+	stats.Tracking, stats.Tracked, stats.Items, stats.Prefixes = s.Tracker.Sizes()
+	return stats
+}
+
+// ResetStats sets all counts to 0, those of single commands too.
+func (s *Server) ResetStats() {
+	s.Counters.Reset()
+	s.Errors.Reset()
+	for r := range s.Table.All() {
+		r.Meter.Reset()
+	}
+}
+
+// Known is a command that a server knows, with its documentation, and how clients have used it
+// since the start or the last ResetStats.
+type Known struct {
+	*command.Info
+	Partly string // see Command
+	metrics.Usage
+}
+
+// Commands returns all commands of the server. Subcommands follow their container.
+func (s *Server) Commands() (all []Known) {
+	for r := range s.Table.All() {
+		all = append(all, Known{r.Info, r.Partly, r.Meter.Usage()})
+	}
+	return all
+}
+
+// Find returns the command or subcommand that args begin with, nil if there is none.
+func (s *Server) Find(args [][]byte) *command.Info {
+	if r := s.Table.Find(args); r != nil {
+		return r.Info
+	}
+	return nil
+}

@@ -1,0 +1,142 @@
+package resp
+
+import (
+	"io"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// This file is how connections end when the server stops, so that no command is lost. A
+// connection ends right after a reply: the reply and the end of the connection are one
+// packet, so that the client has no time to send another command. If a client is silent,
+// its connection ends after a moment. Clients check whether a connection is closed before
+// they use it again, and then open another one, to another node.
+
+const (
+	// busyFor is how long the server waits for another command of a busy client: one that
+	// has sent a command within the last busyFor.
+	busyFor = 250 * time.Millisecond
+	// lastLook is how long the server waits for a command of any other client.
+	lastLook = 2 * time.Millisecond
+	// lingers is how long a client may take to notice that its connection has ended.
+	lingers = 250 * time.Millisecond
+	// After a protocol error, input is discarded until the client pauses for discardPause, and for maxDiscard at most.
+	discardPause = time.Second
+	maxDiscard   = 30 * time.Second
+	// So many bytes are discarded of a client that has authenticated, and of one that has not.
+	discardBytes, discardBytesUnauth = 2 * proto.MaxCommand, 1 << 20
+	// lastCall is how long the server still accepts clients that have connected already.
+	lastCall = 5 * time.Millisecond
+)
+
+// drain makes the connection end after the next reply, or soon if no command comes.
+func (c *conn) drain(now time.Time) {
+	wait := lastLook
+	if c.s.Now().UnixMilli()-c.session.LastActive.Load() < busyFor.Milliseconds() {
+		wait = busyFor
+	}
+	c.until.Store(now.Add(wait).UnixNano())
+	c.Conn.SetReadDeadline(now.Add(wait))
+}
+
+// hurry sets a short deadline for the next read if the server stops.
+func (c *conn) hurry() {
+	until, draining := c.draining()
+	if !draining {
+		return
+	}
+	wait := lastLook
+	if c.framer.Buffered() > 0 { // a part of a command: the rest is on its way
+		wait = busyFor
+	}
+	if soon := time.Now().Add(wait); until.Before(soon) {
+		until = soon
+	}
+	c.Conn.SetReadDeadline(until)
+}
+
+// draining reports whether the server stops, and until when the client is waited for.
+func (c *conn) draining() (until time.Time, ok bool) {
+	ns := c.until.Load()
+	return time.Unix(0, ns), ns != 0
+}
+
+// last reports whether the connection ends after the replies to a batch: the server stops,
+// and the client has sent nothing more. After a command such as HELLO or AUTH the connection
+// goes on, since a client that introduces itself will send another command.
+func (c *conn) last(b *batch) bool {
+	_, draining := c.draining()
+	greeting := b.Command != nil && b.Command.Info.Group == "connection" && b.Command.Name != "ping"
+	return draining && !greeting && !c.session.Subscribed && !c.session.Monitor && c.silent()
+}
+
+// linger lets the client read its last replies if the server ends the connection while the client may still be
+// sending: because the server stops, or after a protocol error.
+func (c *conn) linger() {
+	stopping := func() bool { _, draining := c.draining(); return draining }
+	most := discardBytesUnauth
+	if c.session.Authenticated {
+		most = discardBytes
+	}
+	if c.broken != nil || stopping() {
+		discardInput(c.Conn, most, stopping)
+	}
+}
+
+// discardInput is a lingering close: it closes a socket for writing, then reads and drops what the client still
+// sends. Closing a socket with unread input resets the connection, so that the client's send fails and it never
+// reads the reply. discardInput returns when the client closes or pauses, after most bytes or maxDiscard,
+// or soon once stopping reports true.
+func discardInput(socket net.Conn, most int, stopping func() bool) {
+	if half, ok := socket.(interface{ CloseWrite() error }); !ok || half.CloseWrite() != nil {
+		return
+	}
+	buf := make([]byte, 4<<10)
+	for end := time.Now().Add(maxDiscard); !stopping(); {
+		socket.SetReadDeadline(time.Now().Add(discardPause))
+		n, err := socket.Read(buf)
+		if most -= n; err != nil || most < 0 || time.Now().After(end) {
+			return
+		}
+	}
+	socket.SetReadDeadline(time.Now().Add(lingers))
+	_, _ = io.Copy(io.Discard, socket)
+}
+
+// silent reports whether the server has served everything that the client has sent.
+func (c *conn) silent() bool { return c.framer.Buffered() == 0 && !output.HasInput(c.Conn) }
+
+// staying are the sockets of clients that have asked for the stop. They take the end of their connection for the end of the
+// node, and may start another one in its place at once.
+type staying struct {
+	mu      sync.Mutex
+	sockets []net.Conn
+	ended   bool
+}
+
+func (s *staying) add(socket net.Conn) {
+	s.mu.Lock()
+	ended := s.ended
+	if !ended {
+		s.sockets = append(s.sockets, socket)
+	}
+	s.mu.Unlock()
+	if ended {
+		socket.Close()
+	}
+}
+
+// Ended closes the connections that [HangUpLast] has left open. Call it when the node has let go of its directory and its ports.
+func (s *Server) Ended() {
+	s.lastSockets.mu.Lock()
+	sockets := s.lastSockets.sockets
+	s.lastSockets.sockets, s.lastSockets.ended = nil, true
+	s.lastSockets.mu.Unlock()
+	for _, socket := range sockets {
+		socket.Close()
+	}
+}

@@ -1,0 +1,198 @@
+package handlers
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/topology"
+)
+
+// Errors in the words of Redis 7.
+const (
+	errPauseMode = command.Fault("ERR CLIENT PAUSE mode must be WRITE or ALL")
+	errTimeout   = command.Fault("ERR timeout is not an integer or out of range")
+	errNegative  = command.Fault("ERR timeout is negative")
+	errUnblock   = command.Fault("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
+)
+
+func clientID(c *dispatch.Caller, _ [][]byte) any { return c.Session.ID }
+
+func clientGetName(c *dispatch.Caller, _ [][]byte) any {
+	if c.Session.Name == "" {
+		return nil
+	}
+	return c.Session.Name
+}
+
+func clientSetName(c *dispatch.Caller, args [][]byte) any {
+	if err := c.Session.SetName(args[2]); err != nil {
+		return err
+	}
+	return proto.OK
+}
+
+// clientSetInfo is a command of Redis 7.2, by which client libraries tell their name and
+// version.
+func clientSetInfo(c *dispatch.Caller, args [][]byte) any {
+	names := [...]string{"lib-name", "lib-ver"}
+	for i, w := range [...]string{"LIB-NAME", "LIB-VER"} {
+		if !command.Is(args[2], w) {
+			continue
+		}
+		if !session.ValidName(args[3]) {
+			return command.Fault("ERR " + names[i] + " cannot contain spaces, newlines or special characters.")
+		}
+		c.Session.Library[i] = string(args[3])
+		remind(c)
+		c.Session.PublishProfile()
+		return proto.OK
+	}
+	return command.Fault(fmt.Sprintf("ERR Unrecognized option '%s'", command.Quote(args[2])))
+}
+
+// clientNoEvict and clientNoTouch (of Redis 7.2) only store the flag for CLIENT LIST: no
+// client is ever evicted, and the time of a key's last use is not kept.
+func clientNoEvict(c *dispatch.Caller, args [][]byte) any {
+	return onOff(c, args[2], &c.Session.NoEvict)
+}
+func clientNoTouch(c *dispatch.Caller, args [][]byte) any {
+	return onOff(c, args[2], &c.Session.NoTouch)
+}
+
+func onOff(c *dispatch.Caller, arg []byte, flag *bool) any {
+	on := command.Is(arg, "ON")
+	if !on && !command.Is(arg, "OFF") {
+		return command.ErrSyntax
+	}
+	*flag = on
+	c.Session.PublishProfile()
+	return proto.OK
+}
+
+func clientReply(c *dispatch.Caller, args [][]byte) any {
+	switch arg := args[2]; {
+	case command.Is(arg, "ON"):
+		c.Session.ReplyMode = session.ReplyOn
+		return proto.OK
+	case command.Is(arg, "OFF"):
+		c.Session.ReplyMode = session.ReplyOff
+	case !command.Is(arg, "SKIP"):
+		return command.ErrSyntax
+	case c.Session.ReplyMode != session.ReplyOff:
+		c.Session.ReplyMode = session.ReplySkip
+	}
+	return dispatch.NoReply{}
+}
+
+func clientPause(c *dispatch.Caller, args [][]byte) any {
+	all := len(args) < 4 || command.Is(args[3], "ALL")
+	ms, err := command.ParseInt(args[2])
+	switch {
+	case len(args) > 4:
+		return dispatch.ErrSubcommand(args)
+	case !all && !command.Is(args[3], "WRITE"):
+		return errPauseMode
+	case err != nil:
+		return errTimeout
+	case ms < 0:
+		return errNegative
+	}
+	c.Server.Pause.Begin(time.Now(), time.Duration(min(ms, session.MaxPause.Milliseconds()))*time.Millisecond, all)
+	return proto.OK
+}
+
+func clientUnpause(c *dispatch.Caller, _ [][]byte) any {
+	c.Server.Pause.End()
+	return proto.OK
+}
+
+// clientUnblock answers 1 if the client waits for a key.
+func clientUnblock(c *dispatch.Caller, args [][]byte) any {
+	id, err := command.ParseInt(args[2])
+	switch {
+	case len(args) > 4:
+		return dispatch.ErrSubcommand(args)
+	case len(args) == 4 && !command.Is(args[3], "TIMEOUT") && !command.Is(args[3], "ERROR"):
+		return errUnblock
+	case err != nil:
+		return err
+	}
+	cl := c.Server.Clients.Get(id)
+	if cl == nil {
+		return 0
+	}
+	w := cl.Blocked.Load()
+	if w == nil {
+		return 0
+	}
+	how := session.UnblockTimeout
+	if len(args) == 4 && command.Is(args[3], "ERROR") {
+		how = session.UnblockError
+	}
+	w.Wake(how)
+	return 1
+}
+
+var clientHelp = dispatch.Help("CLIENT",
+	"CACHING (YES|NO)",
+	"    Enable/disable tracking of the keys for next command in OPTIN/OPTOUT modes.",
+	"GETREDIR",
+	"    Return the client ID we are redirecting to when tracking is enabled.",
+	"GETNAME",
+	"    Return the name of the current connection.",
+	"ID",
+	"    Return the ID of the current connection.",
+	"INFO",
+	"    Return information about the current client connection.",
+	"KILL <ip:port>",
+	"    Kill connection made from <ip:port>.",
+	"KILL <option> <value> [<option> <value> [...]]",
+	"    Kill connections. Options are:",
+	"    * ADDR (<ip:port>|<unixsocket>:0)",
+	"      Kill connections made from the specified address",
+	"    * LADDR (<ip:port>|<unixsocket>:0)",
+	"      Kill connections made to specified local address",
+	"    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
+	"      Kill connections by type.",
+	"    * USER <username>",
+	"      Kill connections authenticated by <username>.",
+	"    * SKIPME (YES|NO)",
+	"      Skip killing current connection (default: yes).",
+	"LIST [options ...]",
+	"    Return information about client connections. Options:",
+	"    * TYPE (NORMAL|MASTER|REPLICA|PUBSUB)",
+	"      Return clients of specified type.",
+	"UNPAUSE",
+	"    Stop the current client pause, resuming traffic.",
+	"PAUSE <timeout> [WRITE|ALL]",
+	"    Suspend all, or just write, clients for <timeout> milliseconds.",
+	"REPLY (ON|OFF|SKIP)",
+	"    Control the replies sent to the current connection.",
+	"SETNAME <name>",
+	"    Assign the name <name> to the current connection.",
+	"UNBLOCK <clientid> [TIMEOUT|ERROR]",
+	"    Unblock the specified blocked client.",
+	"TRACKING (ON|OFF) [REDIRECT <id>] [BCAST] [PREFIX <prefix> [...]]",
+	"         [OPTIN] [OPTOUT] [NOLOOP]",
+	"    Control server assisted client side caching.",
+	"TRACKINGINFO",
+	"    Report tracking status for the current connection.",
+	"NO-EVICT (ON|OFF)",
+	"    Protect current client connection from eviction.")
+
+// forgetful is how the names of some client libraries begin, which ask for the slots again
+// only after a MOVED. If a node is gone, their commands for it wait until it comes back.
+const forgetful = "node-redis"
+
+// remind marks a client of such a library: redirect sends it a MOVED when a node is gone,
+// so that it asks for the slots again.
+func remind(c *dispatch.Caller) {
+	if c.Session.View == topology.ClusterView && strings.HasPrefix(c.Session.Library[0], forgetful) {
+		c.Session.KnownSlots = c.Server.Cluster.Slots()
+	}
+}

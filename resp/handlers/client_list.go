@@ -1,0 +1,177 @@
+package handlers
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/session"
+)
+
+// Errors in the words of Redis 7.
+const (
+	errNoClient = command.Fault("ERR No such client")
+	errClientID = command.Fault("ERR Invalid client ID")
+	errKillID   = command.Fault("ERR client-id should be greater than 0")
+)
+
+// clientList lists this node's connections, the oldest first.
+func clientList(c *dispatch.Caller, args [][]byte) any {
+	all, err := listed(c, args[2:])
+	if err != nil {
+		return err
+	}
+	var text strings.Builder
+	for _, cl := range all {
+		text.WriteString(c.Describe(cl))
+	}
+	return proto.Text(text.String())
+}
+
+func clientInfo(c *dispatch.Caller, _ [][]byte) any { return proto.Text(c.Describe(c.Session.Client)) }
+
+// listed returns the connections that the arguments of a CLIENT LIST select.
+func listed(c *dispatch.Caller, args [][]byte) (all []*session.Client, err error) {
+	switch {
+	case len(args) == 0:
+		return c.Server.Clients.All(), nil
+	case len(args) == 2 && command.Is(args[0], "TYPE"):
+		typ, err := clientType(args[1])
+		if err != nil {
+			return nil, err
+		}
+		for _, cl := range c.Server.Clients.All() {
+			if hasType(cl, typ) {
+				all = append(all, cl)
+			}
+		}
+		return all, nil
+	case len(args) > 1 && command.Is(args[0], "ID"):
+		for _, arg := range args[1:] {
+			id, err := command.ParseInt(arg)
+			if err != nil {
+				return nil, errClientID
+			}
+			if cl := c.Server.Clients.Get(id); cl != nil {
+				all = append(all, cl)
+			}
+		}
+		return all, nil
+	}
+	return nil, command.ErrSyntax
+}
+
+// Types of clients.
+const (
+	typeNormal  = "normal"
+	typePubsub  = "pubsub"
+	typeReplica = "replica" // no client has this type
+	typeMaster  = "master"  // no client has this type
+)
+
+func clientType(name []byte) (string, error) {
+	switch {
+	case command.Is(name, "NORMAL"):
+		return typeNormal, nil
+	case command.Is(name, "PUBSUB"):
+		return typePubsub, nil
+	case command.Is(name, "REPLICA"), command.Is(name, "SLAVE"):
+		return typeReplica, nil
+	case command.Is(name, "MASTER"):
+		return typeMaster, nil
+	}
+	return "", command.Fault(fmt.Sprintf("ERR Unknown client type '%s'", command.Quote(name)))
+}
+
+// hasType reports whether the client is of a type.
+func hasType(cl *session.Client, typ string) bool {
+	if cl.Out.SubscriptionCounts() != ([output.ChannelKinds]int{}) {
+		return typ == typePubsub
+	}
+	return typ == typeNormal
+}
+
+// clientKill ends connections of this node: the one from an address, or all that match
+// every filter.
+func clientKill(c *dispatch.Caller, args [][]byte) any {
+	if len(args) == 3 {
+		if kill(c, &killFilter{addr: args[2], me: true}) == 0 {
+			return errNoClient
+		}
+		return proto.OK
+	}
+	var f killFilter
+	if err := f.parse(args[2:]); err != nil {
+		return err
+	}
+	return kill(c, &f)
+}
+
+// killFilter selects the connections that CLIENT KILL ends.
+type killFilter struct {
+	id          int64  // 0: any
+	typ         string // "": any
+	addr, local []byte // nil: any
+	me          bool   // the client's own connection too
+}
+
+func (f *killFilter) parse(args [][]byte) (err error) {
+	for ; len(args) > 0; args = args[2:] {
+		if len(args) < 2 {
+			return command.ErrSyntax
+		}
+		switch value := args[1]; {
+		case command.Is(args[0], "ID"):
+			if f.id, err = command.ParseInt(value); err != nil || f.id < 1 {
+				return errKillID
+			}
+		case command.Is(args[0], "TYPE"):
+			if f.typ, err = clientType(value); err != nil {
+				return err
+			}
+		case command.Is(args[0], "ADDR"):
+			f.addr = value
+		case command.Is(args[0], "LADDR"):
+			f.local = value
+		case command.Is(args[0], "USER"):
+			if string(value) != session.DefaultUser {
+				return command.Fault(fmt.Sprintf("ERR No such user '%s'", command.Quote(value)))
+			}
+		case command.Is(args[0], "SKIPME") && (command.Is(value, "YES") || command.Is(value, "NO")):
+			f.me = command.Is(value, "NO")
+		default:
+			return command.ErrSyntax
+		}
+	}
+	return nil
+}
+
+func (f *killFilter) fits(cl *session.Client) bool {
+	return (f.id == 0 || cl.ID == f.id) &&
+		(f.typ == "" || hasType(cl, f.typ)) &&
+		(f.addr == nil || string(f.addr) == cl.Addr) &&
+		(f.local == nil || string(f.local) == cl.LocalAddr)
+}
+
+// kill ends the connections that match the filter, and returns how many. The client's own
+// connection ends only after the reply.
+func kill(c *dispatch.Caller, f *killFilter) (n int64) {
+	for _, cl := range c.Server.Clients.All() {
+		switch {
+		case !f.fits(cl):
+			continue
+		case cl != c.Session.Client:
+			c.Server.Clients.Remove(cl) // at once, though its goroutine may end later
+			cl.Kill()
+		case !f.me:
+			continue
+		default:
+			c.Session.Closed = true
+		}
+		n++
+	}
+	return n
+}

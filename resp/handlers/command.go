@@ -1,0 +1,184 @@
+package handlers
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// commandAll answers COMMAND: every command's row.
+func commandAll(c *dispatch.Caller, _ [][]byte) any { return []any(shown(c.Server.Table.Rows)) }
+
+func shown(rows []*dispatch.Command) proto.Set {
+	all := make(proto.Set, len(rows))
+	for i, r := range rows {
+		all[i] = shownOf(r)
+	}
+	return all
+}
+
+func commandCount(c *dispatch.Caller, _ [][]byte) any { return len(c.Server.Table.Rows) }
+
+func commandInfo(c *dispatch.Caller, args [][]byte) any {
+	if len(args) == 2 {
+		return commandAll(c, args)
+	}
+	all := make([]any, len(args)-2)
+	for i, name := range args[2:] {
+		if r := c.Server.Table.Named(name, nil); r != nil {
+			all[i] = shownOf(r)
+		}
+	}
+	return all
+}
+
+// shown returns a command as COMMAND INFO shows it.
+func shownOf(r *dispatch.Command) []any {
+	keys := make(proto.Set, len(r.Info.Keys))
+	for i := range r.Info.Keys {
+		keys[i] = keySpec(&r.Info.Keys[i])
+	}
+	return []any{
+		r.Name, r.Arity, setOf[proto.Simple](r.Info.Flags), r.FirstKey, r.LastKey, r.KeyStep, setOf[proto.Simple](r.Info.Categories),
+		setOf[string](r.Info.Tips), keys, shown(r.Subcommands),
+	}
+}
+
+// setOf returns a set of words: of simple strings, or of others.
+func setOf[T ~string](words []string) proto.Set {
+	set := make(proto.Set, len(words))
+	for i, w := range words {
+		set[i] = T(w)
+	}
+	return set
+}
+
+func keySpec(k *command.KeySpec) proto.Map {
+	var spec proto.Map
+	if k.Notes != "" {
+		spec = proto.Map{"notes", k.Notes}
+	}
+	if k.Unknown() {
+		nowhere := proto.Map{"type", "unknown", "spec", proto.Map{}}
+		return append(spec, "flags", setOf[proto.Simple](k.Flags), "begin_search", nowhere, "find_keys", nowhere)
+	}
+	find := proto.Map{"type", "range", "spec", proto.Map{"lastkey", k.FindKeys.Range.LastKey, "keystep", k.Step(), "limit", k.FindKeys.Range.Limit}}
+	if by := k.FindKeys.Keynum; k.Counted() {
+		find = proto.Map{"type", "keynum", "spec", proto.Map{"keynumidx", by.KeyNumIdx, "firstkey", by.FirstKey, "keystep", by.Step}}
+	}
+	begin := proto.Map{"type", "index", "spec", proto.Map{"index", k.First()}}
+	if by := k.BeginSearch.Keyword; k.Named() {
+		begin = proto.Map{"type", "keyword", "spec", proto.Map{"keyword", by.Keyword, "startfrom", by.StartFrom}}
+	}
+	return append(spec, "flags", setOf[proto.Simple](k.Flags), "begin_search", begin, "find_keys", find)
+}
+
+// commandList answers the names of commands and their subcommands.
+func commandList(c *dispatch.Caller, args [][]byte) any {
+	wants := func(*dispatch.Command) bool { return true }
+	switch {
+	case len(args) == 2:
+	case len(args) != 5 || !command.Is(args[2], "FILTERBY"):
+		return command.ErrSyntax
+	case command.Is(args[3], "MODULE"):
+		wants = func(*dispatch.Command) bool { return false }
+	case command.Is(args[3], "ACLCAT"):
+		category := "@" + strings.ToLower(string(args[4]))
+		wants = func(r *dispatch.Command) bool { return r.InCategory(category) }
+	case command.Is(args[3], "PATTERN"):
+		p := command.AppendLower(nil, args[4])
+		wants = func(r *dispatch.Command) bool { return command.Glob(p, []byte(r.Name)) }
+	default:
+		return command.ErrSyntax
+	}
+	names := []string{}
+	for r := range c.Server.Table.All() {
+		if wants(r) {
+			names = append(names, r.Name)
+		}
+	}
+	return names
+}
+
+func commandGetKeys(c *dispatch.Caller, args [][]byte) any { return keysOf(c, args[2:], false) }
+
+func commandGetKeysAndFlags(c *dispatch.Caller, args [][]byte) any { return keysOf(c, args[2:], true) }
+
+func keysOf(c *dispatch.Caller, args [][]byte, flags bool) any {
+	r := c.Server.Table.Find(args)
+	switch {
+	case r == nil:
+		return command.Fault("ERR Invalid command specified")
+	case r.KeyRanges == nil:
+		return command.Fault("ERR The command has no key arguments")
+	case !r.Takes(len(args)):
+		return command.Fault("ERR Invalid number of arguments specified for command")
+	case !r.IsScript && slices.ContainsFunc(r.KeyRanges, func(k dispatch.KeyRange) bool { return k.IsEmpty(args) }): // a script needs no keys
+		return command.Fault("ERR Invalid arguments specified for command") // as for PFMERGE without sources
+	}
+	var keys []any
+	for at, access := range r.Keys(args) {
+		if flags {
+			keys = append(keys, []any{args[at], setOf[proto.Simple](strings.Fields(accessOf(r, access, args)))})
+		} else {
+			keys = append(keys, args[at])
+		}
+	}
+	return keys
+}
+
+// accessOf returns the flags that say what a command does to its key. For SET and BITFIELD
+// they depend on the options.
+func accessOf(r *dispatch.Command, access string, args [][]byte) string {
+	const replaces, changes = "OW update", "RW access update"
+	switch {
+	case !strings.Contains(access, "variable_flags"):
+		return access
+	case r.Name == "bitfield" && onlyGets(args[2:]):
+		return "RO access"
+	case r.Name == "bitfield":
+		return changes
+	case slices.ContainsFunc(args[3:], func(a []byte) bool { return command.Is(a, "GET") }):
+		return changes
+	default:
+		return replaces
+	}
+}
+
+// onlyGets reports whether a BITFIELD with these operations changes nothing.
+func onlyGets(ops [][]byte) bool {
+	for len(ops) > 0 {
+		switch {
+		case command.Is(ops[0], "GET") && len(ops) > 2:
+			ops = ops[3:]
+		case command.Is(ops[0], "OVERFLOW") && len(ops) > 1:
+			ops = ops[2:]
+		default:
+			return false
+		}
+	}
+	return true
+}
+
+var commandHelp = dispatch.Help("COMMAND",
+	"(no subcommand)",
+	"    Return details about all Redis commands.",
+	"COUNT",
+	"    Return the total number of commands in this Redis server.",
+	"LIST",
+	"    Return a list of all commands in this Redis server.",
+	"INFO [<command-name> ...]",
+	"    Return details about multiple Redis commands.",
+	"    If no command names are given, documentation details for all",
+	"    commands are returned.",
+	"DOCS [<command-name> ...]",
+	"    Return documentation details about multiple Redis commands.",
+	"    If no command names are given, documentation details for all",
+	"    commands are returned.",
+	"GETKEYS <full-command>",
+	"    Return the keys from a full Redis command.",
+	"GETKEYSANDFLAGS <full-command>",
+	"    Return the keys and the access flags from a full Redis command.")

@@ -1,0 +1,163 @@
+package handlers
+
+import (
+	"container/list"
+	"sync"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// Limits of the cursors that a node remembers for SCAN.
+const (
+	cursorsMax     = 4096
+	cursorBytesMax = 16 << 20
+)
+
+// A cursor of SCAN means the same on every node, and after a restart. It holds a slot and the hash of a position in
+// that slot. The cursor 0 is both the start and the end of a scan. The node that gave out a cursor remembers its
+// position; any other node searches the slot for the position with that hash. If there is none any more, the scan goes
+// on at the start of the slot: it may return keys again, but misses none.
+//
+// A cursor inside a slot is only needed where the slot has more than 1,000 keys. If two of them have the
+// same hash, and the node that is asked does not know the cursor, the search may find the wrong one. If that is the later
+// one, as the other one was deleted and collected since, the keys between them are missed. In a slot of a million
+// keys, that is one in 8,000 such cases. To exclude it, rows would have to be in the order of a hash, as the fields of
+// a collection are, and not of their keys.
+
+// cursorFormat is how many low bits of a cursor hold the hash; the 14 bits of the slot are above them.
+type cursorFormat uint
+
+const (
+	// shortCursor has 46 bits, so it has at most the 14 digits that Lua prints of a number. The start of a slot is the
+	// slot's number.
+	shortCursor cursorFormat = 32
+	// longCursor has 53 bits. It is the format of the last release, and is handed out until all members understand short
+	// cursors. The start of a slot has the hash 0.
+	longCursor cursorFormat = 39
+)
+
+// hash returns the hash of a position in a slot. No cursor with that hash is the start of a slot, in either format.
+func (f cursorFormat) hash(after []byte) uint64 {
+	hash := xxhash.Sum64(after) & (1<<f - 1)
+	if f == shortCursor && hash < ring.Slots {
+		return hash + ring.Slots
+	}
+	return max(hash, 1)
+}
+
+// encode returns the cursor of a position. It is never 0.
+func (f cursorFormat) encode(at coordinator.Position) uint64 {
+	switch {
+	case len(at.After) > 0 || at.Slot == 0:
+		return uint64(at.Slot)<<f | f.hash(at.After)
+	case f == shortCursor:
+		return uint64(at.Slot)
+	}
+	return uint64(at.Slot) << f
+}
+
+// decode takes a cursor apart. The hash is 0 at the start of a slot; ok is false for a number that is no cursor of this format.
+func (f cursorFormat) decode(cursor uint64) (slot uint16, hash uint64, ok bool) {
+	if f == shortCursor && cursor < ring.Slots {
+		return uint16(cursor), 0, true
+	}
+	slot, hash = uint16(cursor>>f), cursor&(1<<f-1)
+	ok = cursor>>f < ring.Slots && (f == longCursor || hash >= ring.Slots)
+	if hash == f.hash(nil) {
+		hash = 0
+	}
+	return slot, hash, ok
+}
+
+// cursorFormats returns the formats that a client's cursor may have. New cursors get the first one.
+func cursorFormats(c *dispatch.Caller) []cursorFormat {
+	if c.Keys.Env.ShortCursors() {
+		return []cursorFormat{shortCursor, longCursor}
+	}
+	return []cursorFormat{longCursor}
+}
+
+// seek returns the position of a cursor; ok is false for a cursor that no node gave out. A long cursor inside one of the
+// first 128 slots looks like a short one: there the format whose position exists is the right one.
+func (saved *cursors) seek(c *dispatch.Caller, cursor uint64) (at coordinator.Position, ok bool, err error) {
+	if at, ok := saved.known(cursor); ok {
+		return at, true, nil
+	}
+	for _, f := range cursorFormats(c) {
+		slot, hash, valid := f.decode(cursor)
+		if !valid {
+			continue
+		}
+		if !ok {
+			at, ok = coordinator.Position{Slot: slot}, true
+		}
+		if hash == 0 {
+			break
+		}
+		after, err := c.Server.Backend.Seek(c.Context, c.Session.DB, slot, func(after []byte) bool { return f.hash(after) == hash })
+		if after != nil || err != nil {
+			return coordinator.Position{Slot: slot, After: after}, true, err
+		}
+	}
+	return at, ok, nil
+}
+
+// cursors remembers the positions at which SCANs stopped inside a slot. When it is full,
+// it forgets the least recently used one.
+type cursors struct {
+	mu       sync.Mutex
+	byCursor map[uint64]*list.Element
+	order    *list.List // of *savedCursor, the latest first
+	bytes    int
+}
+
+type savedCursor struct {
+	cursor uint64
+	at     coordinator.Position
+}
+
+func newCursors() *cursors {
+	return &cursors{byCursor: make(map[uint64]*list.Element), order: list.New()}
+}
+
+// known returns the position of a cursor, if it is remembered.
+func (saved *cursors) known(cursor uint64) (at coordinator.Position, ok bool) {
+	saved.mu.Lock()
+	defer saved.mu.Unlock()
+	e := saved.byCursor[cursor]
+	if e == nil {
+		return at, false
+	}
+	saved.order.MoveToFront(e)
+	return e.Value.(*savedCursor).at, true
+}
+
+// save remembers a position, and returns its cursor.
+func (saved *cursors) save(at coordinator.Position, f cursorFormat) uint64 {
+	cursor := f.encode(at)
+	if len(at.After) == 0 {
+		return cursor
+	}
+	saved.mu.Lock()
+	defer saved.mu.Unlock()
+	if e := saved.byCursor[cursor]; e != nil {
+		saved.remove(e)
+	}
+	saved.byCursor[cursor] = saved.order.PushFront(&savedCursor{cursor, at})
+	saved.bytes += len(at.After)
+	for saved.order.Len() > cursorsMax || saved.bytes > cursorBytesMax && saved.order.Len() > 1 {
+		saved.remove(saved.order.Back())
+	}
+	return cursor
+}
+
+// remove forgets a cursor. c.mu is held.
+func (saved *cursors) remove(e *list.Element) {
+	old := saved.order.Remove(e).(*savedCursor)
+	delete(saved.byCursor, old.cursor)
+	saved.bytes -= len(old.at.After)
+}

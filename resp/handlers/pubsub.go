@@ -1,0 +1,86 @@
+package handlers
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/dynaring/dynaring/resp/broadcast"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/topology"
+)
+
+// publish returns the command that publishes on channels of a kind. It answers how many
+// subscriptions got the message: on the cluster view those of this node, on the plain view also those
+// of the nodes that answer in time. It waits for their answers on both views: that is the
+// backpressure which keeps a client from publishing faster than the nodes deliver.
+func publish(kind output.ChannelKind) func(*dispatch.Caller, [][]byte) func() any {
+	return func(c *dispatch.Caller, args [][]byte) func() any {
+		local, remote := c.Server.Hub.Publish(kind, args[1], args[2])
+		return func() any {
+			if n := remote(); c.Session.View == topology.PlainView {
+				return local + n
+			}
+			return local
+		}
+	}
+}
+
+// pubsubChannels returns the command that lists the channels of a kind which have subscribers.
+func pubsubChannels(op byte) dispatch.Handler {
+	return func(c *dispatch.Caller, args [][]byte) any {
+		if len(args) > 3 {
+			return dispatch.ErrSubcommand(args)
+		}
+		return subscribedNames(c, op, args[2:])
+	}
+}
+
+// subscribedNames returns the names that the nodes answer to a question, sorted and each
+// only once.
+func subscribedNames(c *dispatch.Caller, op byte, parts [][]byte) []string {
+	seen := map[string]struct{}{}
+	c.AskNodes(c.Server.Hub, broadcast.Message(op, parts...), func(names [][]byte) {
+		for _, name := range names {
+			seen[string(name)] = struct{}{}
+		}
+	})
+	return slices.Sorted(maps.Keys(seen))
+}
+
+// pubsubNumSub returns the command that counts the subscribers of channels of a kind.
+func pubsubNumSub(op byte) dispatch.Handler {
+	return func(c *dispatch.Caller, args [][]byte) any {
+		channels := args[2:]
+		reply := make([]any, 2*len(channels))
+		sums := make([]int64, len(channels))
+		if len(channels) > 0 {
+			c.AskNodes(c.Server.Hub, broadcast.Message(op, channels...), func(counts [][]byte) {
+				for i := range min(len(counts), len(sums)) {
+					sums[i] += broadcast.Number(counts[i])
+				}
+			})
+		}
+		for i, c := range channels {
+			reply[2*i], reply[2*i+1] = c, sums[i]
+		}
+		return reply
+	}
+}
+
+func pubsubNumPat(c *dispatch.Caller, _ [][]byte) any {
+	return len(subscribedNames(c, broadcast.Patterns, nil))
+}
+
+var pubsubHelp = dispatch.Help("PUBSUB",
+	"CHANNELS [<pattern>]",
+	"    Return the currently active channels matching a <pattern> (default: '*').",
+	"NUMPAT",
+	"    Return number of subscriptions to patterns.",
+	"NUMSUB [<channel> ...]",
+	"    Return the number of subscribers for the specified channels, excluding",
+	"    pattern subscriptions(default: no channels).",
+	"SHARDCHANNELS [<pattern>]",
+	"    Return the currently active shard level channels matching a <pattern> (default: '*').",
+	"SHARDNUMSUB [<shardchannel> ...]",
+	"    Return the number of subscribers for the specified shard level channel(s)")

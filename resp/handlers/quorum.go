@@ -1,0 +1,100 @@
+package handlers
+
+import (
+	"cmp"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// waitTimeout checks the timeout of WAIT, which has no effect: WAIT never has to wait,
+// because the number that it answers does not grow with time.
+func waitTimeout(arg []byte) error {
+	n, err := command.ParseInt(arg)
+	switch {
+	case err != nil:
+		return command.Fault("ERR timeout is not an integer or out of range")
+	case n < 0:
+		return command.Fault("ERR timeout is negative")
+	}
+	return nil
+}
+
+// copies returns how many nodes have a write of this connection when the write is
+// acknowledged.
+func copies(c *dispatch.Caller) int64 {
+	_, _, w := c.Server.Cluster.Quorum()
+	if c.Session.W > 0 {
+		w = c.Session.W
+	}
+	return int64(min(w, c.Server.Cluster.Members()))
+}
+
+// wait answers how many nodes besides the first have acknowledged this
+// connection's writes.
+func wait(c *dispatch.Caller, args [][]byte) any {
+	_, err := command.ParseInt(args[1])
+	if err == nil {
+		err = waitTimeout(args[2])
+	}
+	if err != nil {
+		return err
+	}
+	return max(copies(c)-1, 0)
+}
+
+// waitAOF, a command of Redis 7.2, answers whether this node has the connection's writes on
+// disk, and how many other nodes have.
+func (o Options) waitAOF(c *dispatch.Caller, args [][]byte) any {
+	local, err := command.ParseInt(args[1])
+	if err == nil && (local < 0 || local > 1) {
+		err = command.Fault("ERR value is out of range, must be between 0 and 1")
+	}
+	if err == nil {
+		var others int64
+		if others, err = command.ParseInt(args[2]); err == nil && others < 0 {
+			err = command.Fault("ERR value is out of range, must be positive")
+		}
+	}
+	if err == nil {
+		err = waitTimeout(args[3])
+	}
+	if err != nil {
+		return err
+	}
+	others := int64(0)
+	if o.AllOnDisk {
+		others = max(copies(c)-1, 0)
+	}
+	return []any{o.OnDisk, others}
+}
+
+// dquorum sets the session's quorums, or answers them if it has no arguments.
+func dquorum(c *dispatch.Caller, args [][]byte) any {
+	if len(args) == 1 {
+		n, r, w := c.Server.Cluster.Quorum()
+		return proto.Map{"R", cmp.Or(c.Session.R, r), "W", cmp.Or(c.Session.W, w), "N", n}
+	}
+	r, w := c.Session.R, c.Session.W
+	for i := 1; i < len(args); i += 2 {
+		set, name := &r, "R"
+		switch {
+		case command.Is(args[i], "R"):
+		case command.Is(args[i], "W"):
+			set, name = &w, "W"
+		default:
+			return command.ErrSyntax
+		}
+		if i+1 == len(args) {
+			return command.ErrSyntax
+		}
+		n, err := c.Keys.Env.ParseQuorum(name, args[i+1])
+		if err != nil {
+			return err
+		}
+		*set = n
+	}
+	c.Session.R, c.Session.W = r, w
+	return proto.OK
+}

@@ -1,0 +1,164 @@
+package handlers
+
+import (
+	"bytes"
+	"slices"
+	"strconv"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+const (
+	scanCount    = 10   // keys that a SCAN looks at by default
+	scanCountMax = 4096 // keys that a SCAN looks at, at most
+	scanPages    = 16   // most pages that a SCAN reads, even if all are empty
+	scanSlotMax  = 1024 // more keys that a SCAN looks at to reach the end of a slot
+	scanSlotPage = 64   // how many of these it reads at a time
+)
+
+// scanOptions are the options of a SCAN.
+type scanOptions struct {
+	cursor  uint64
+	pattern []byte // nil: all
+	count   int
+	typ     []byte // nil: all
+}
+
+// scan answers the next keys of the cluster. If the end of a slot is near, it goes on until
+// there, because every node can continue from the start of a slot without a search.
+func (saved *cursors) scan(c *dispatch.Caller, args [][]byte) any {
+	o, err := parseScan(args)
+	if err != nil {
+		return err
+	}
+	at, ok, err := saved.seek(c, o.cursor)
+	if err != nil {
+		return err
+	}
+	var keys [][]byte
+	var next uint64
+	if ok {
+		var done bool
+		if keys, at, done, err = scanKeys(c, &o, at); err != nil {
+			return err
+		}
+		if !done {
+			next = saved.save(at, cursorFormats(c)[0])
+		}
+	}
+	return []any{strconv.FormatUint(next, 10), keys}
+}
+
+// scanKeys looks at the keys from a position on, and returns those that match the options,
+// and the position at which it stopped. done means that there are no more keys.
+func scanKeys(c *dispatch.Caller, o *scanOptions, at coordinator.Position) (keys [][]byte, _ coordinator.Position, done bool, err error) {
+	for looked := 0; ; {
+		limit, rest := o.count-looked, looked >= o.count
+		if rest {
+			limit = scanSlotPage
+		}
+		page, err := scanPage(c, at, limit)
+		if err != nil {
+			return nil, at, false, err
+		}
+		if rest {
+			cut(&page, at.Slot)
+		}
+		for i, k := range page.Keys {
+			if o.wants(k.Key, page.Kinds[i]) {
+				keys = append(keys, k.Key)
+			}
+		}
+		looked += max(len(page.Keys), (o.count+scanPages-1)/scanPages) // an empty page counts too
+		at = page.Next
+		if page.Done || page.Short || looked >= o.count && (len(at.After) == 0 || looked >= o.count+scanSlotMax) {
+			return keys, at, page.Done, nil
+		}
+	}
+}
+
+// cut removes the keys after a slot from a page.
+func cut(p *coordinator.KeyPage, slot uint16) {
+	i := slices.IndexFunc(p.Keys, func(k wire.Key) bool { return k.Slot > slot })
+	if i < 0 && p.Next.Slot <= slot {
+		return
+	}
+	if i >= 0 {
+		p.Keys = p.Keys[:i]
+	}
+	if p.Done && i < 0 {
+		return
+	}
+	p.Next, p.Done = coordinator.Position{Slot: slot + 1}, slot == ring.Slots-1
+}
+
+// wants reports whether a key fits the options.
+func (o *scanOptions) wants(key []byte, kind version.Kind) bool {
+	return (o.typ == nil || bytes.EqualFold(o.typ, []byte(kind.String()))) && (o.pattern == nil || command.Glob(o.pattern, key))
+}
+
+func parseScan(args [][]byte) (o scanOptions, err error) {
+	if o.cursor, err = command.ParseCursor(args[1]); err != nil {
+		return o, err
+	}
+	o.count = scanCount
+	for i := 2; i < len(args); i += 2 {
+		if i+1 == len(args) {
+			return o, command.ErrSyntax
+		}
+		switch arg := args[i+1]; {
+		case command.Is(args[i], "MATCH"):
+			o.pattern = arg
+		case command.Is(args[i], "TYPE"):
+			o.typ = arg
+		case command.Is(args[i], "COUNT"):
+			n, err := command.ParseInt(arg)
+			if err != nil {
+				return o, err
+			}
+			if n < 1 {
+				return o, command.ErrSyntax
+			}
+			o.count = int(min(n, scanCountMax))
+		default:
+			return o, command.ErrSyntax
+		}
+	}
+	return o, nil
+}
+
+// scanPage returns a page of the keys that the session sees.
+func scanPage(c *dispatch.Caller, at coordinator.Position, limit int) (coordinator.KeyPage, error) {
+	mine := c.LedSlots()
+	if mine == nil {
+		return pageUpTo(c, at, ring.Slots-1, limit)
+	}
+	for i, r := range mine {
+		if r.Hi < at.Slot {
+			continue
+		}
+		if at.Slot < r.Lo {
+			at = coordinator.Position{Slot: r.Lo}
+		}
+		page, err := pageUpTo(c, at, r.Hi, limit)
+		if page.Done && i+1 < len(mine) {
+			page.Done, page.Next = false, coordinator.Position{Slot: mine[i+1].Lo}
+		}
+		return page, err
+	}
+	return coordinator.KeyPage{Done: true}, nil
+}
+
+// pageUpTo returns a page of keys that ends in slot last at the latest.
+func pageUpTo(c *dispatch.Caller, at coordinator.Position, last uint16, limit int) (coordinator.KeyPage, error) {
+	page, err := c.Server.Backend.ScanPage(c.Context, c.Session.DB, at, last, limit)
+	if err == nil {
+		err = withWritten(c, &page, at, last)
+	}
+	return page, err
+}

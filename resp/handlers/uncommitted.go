@@ -1,0 +1,96 @@
+package handlers
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file has commands on all keys, such as KEYS, see what their own script has written. They look at what is stored, and
+// that is nothing of a transaction before it ends. So they ask once more for each key that it has written.
+
+// onEach returns one command for each key.
+func onEach(name string, keys []wire.Key) []command.Request {
+	commands := make([]command.Request, len(keys))
+	for i, k := range keys {
+		commands[i] = command.Request{DB: k.DB, Args: [][]byte{[]byte(name), k.Key}}
+	}
+	return commands
+}
+
+// withWritten corrects a page of the stored keys, which begins at a position and ends in slot last at the latest.
+func withWritten(c *dispatch.Caller, page *coordinator.KeyPage, at coordinator.Position, last uint16) error {
+	if !page.Done {
+		last = page.Next.Slot
+	}
+	written := slices.DeleteFunc(c.Keys.Written(wire.OnlyDB(c.Session.DB), at.Slot, last), func(k wire.Key) bool {
+		return !isBehind(k, at) || !page.Done && isBehind(k, page.Next)
+	})
+	if len(written) == 0 {
+		return nil
+	}
+	types, err := c.AskIn(onEach("type", written)...)
+	if err != nil {
+		return err
+	}
+	var now coordinator.KeyPage
+	stored := 0 // keys of the page that are in now, or left out
+	keep := func(until int) {
+		now.Keys, now.Kinds = append(now.Keys, page.Keys[stored:until]...), append(now.Kinds, page.Kinds[stored:until]...)
+		stored = until
+	}
+	for i, k := range written {
+		before, found := slices.BinarySearchFunc(page.Keys, k, wire.CompareKeys)
+		if keep(before); found {
+			stored++
+		}
+		if kind, exists := version.KindNamed(string(types[i].Bytes())); exists {
+			now.Keys, now.Kinds = append(now.Keys, k), append(now.Kinds, kind)
+		}
+	}
+	keep(len(page.Keys))
+	page.Keys, page.Kinds = now.Keys, now.Kinds
+	return nil
+}
+
+// isBehind reports whether a scan from a position on comes to a key.
+func isBehind(k wire.Key, at coordinator.Position) bool {
+	return k.Slot > at.Slot || k.Slot == at.Slot && bytes.Compare(storage.AppendRow(nil, k.Slot, k.DB, k.Key), at.After) > 0
+}
+
+// written returns those of the keys that the session sees which its transaction has written.
+func written(c *dispatch.Caller, dbs wire.DBs) (keys []wire.Key) {
+	mine := c.LedSlots()
+	if mine == nil {
+		return c.Keys.Written(dbs, 0, ring.Slots-1)
+	}
+	for _, r := range mine {
+		keys = append(keys, c.Keys.Written(dbs, r.Lo, r.Hi)...)
+	}
+	return keys
+}
+
+// addedKeys returns how many more keys the session's database has for its transaction than for everybody else.
+func addedKeys(c *dispatch.Caller) (n int64, err error) {
+	exist := onEach("exists", written(c, wire.OnlyDB(c.Session.DB)))
+	if len(exist) == 0 {
+		return 0, nil
+	}
+	now, err := c.AskIn(exist...)
+	if err != nil {
+		return 0, err
+	}
+	others := coordinator.Pipeline{Quorums: c.Keys.Quorums, Env: c.Keys.Env, Proto: c.Proto, R: c.Session.R}
+	before, err := others.Ask(c.Context, exist...)
+	for i := range before {
+		n += now[i].Int() - before[i].Int()
+	}
+	return n, err
+}

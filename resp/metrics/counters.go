@@ -1,0 +1,78 @@
+package metrics
+
+import "sync/atomic"
+
+// Stats counts what clients did since the server was made.
+type Stats struct {
+	Connections, Rejected int64 // accepted; refused by the client limit or protected mode
+	Clients               int64 // connected now
+	Waiting               int64 // of them, those that wait for a key
+	Commands, Errors      int64 // carried out for clients; answered with an error
+	Hits, Misses          int64 // keys that reads found; keys that they did not find
+	BytesIn, BytesOut     int64
+	Reads, Writes         int64 // of sockets
+	Unread                int64 // bytes that wait now for clients that do not read
+
+	// Rates of the last 1.6 seconds.
+	CommandsPerSecond, InPerSecond, OutPerSecond float64
+
+	Channels, Patterns, ShardChannels int // that have subscribers on this node
+
+	Tracking                 int64 // clients that cache keys
+	Tracked, Items, Prefixes int   // keys that they may have cached, for how many clients together; prefixes that they listen to
+}
+
+// Counters count what all clients of a server do. Stats says what each of them counts.
+type Counters struct {
+	Connections, Rejected atomic.Int64
+	Clients, Waiting      atomic.Int64
+	Commands, Errors      atomic.Int64
+	Hits, Misses          atomic.Int64
+	BytesIn, BytesOut     atomic.Int64
+	Reads, Writes         atomic.Int64
+	Unread                atomic.Int64
+
+	rates rates
+}
+
+// Reset sets all counts to 0, except that of connected clients.
+func (c *Counters) Reset() {
+	for _, n := range []*atomic.Int64{
+		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.Hits, &c.Misses, &c.BytesIn, &c.BytesOut, &c.Reads, &c.Writes,
+	} {
+		n.Store(0)
+	}
+}
+
+// AddWrite counts a write of n bytes.
+func (c *Counters) AddWrite(n int) {
+	c.BytesOut.Add(int64(n))
+	c.Writes.Add(1)
+}
+
+// AddBatch counts a client's batch of commands when it has been carried out. now is in Unix ms.
+func (c *Counters) AddBatch(now, commands, failed, hits, misses int64) {
+	c.rates.sample(c, now)
+	c.Commands.Add(commands)
+	if failed > 0 {
+		c.Errors.Add(failed)
+	}
+	if hits > 0 {
+		c.Hits.Add(hits)
+	}
+	if misses > 0 {
+		c.Misses.Add(misses)
+	}
+}
+
+// Snapshot returns the counts; those of subscriptions and tracking are left at 0. now is in Unix ms.
+func (c *Counters) Snapshot(now int64) Stats {
+	commands, in, out := c.rates.perSecond(c, now)
+	return Stats{
+		Connections: c.Connections.Load(), Rejected: c.Rejected.Load(), Clients: c.Clients.Load(), Waiting: c.Waiting.Load(),
+		Commands: c.Commands.Load(), Errors: c.Errors.Load(),
+		Hits: c.Hits.Load(), Misses: c.Misses.Load(),
+		BytesIn: c.BytesIn.Load(), BytesOut: c.BytesOut.Load(), Reads: c.Reads.Load(), Writes: c.Writes.Load(), Unread: c.Unread.Load(),
+		CommandsPerSecond: commands, InPerSecond: in, OutPerSecond: out,
+	}
+}

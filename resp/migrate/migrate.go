@@ -1,0 +1,274 @@
+package migrate
+
+import (
+	"context"
+	"math"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// This file is MIGRATE, which moves keys to another server (target.go). It is a transaction, so most others wait that want to
+// change a key which is under way. A key is deleted here only once the other server has said that it has it, and if
+// nobody has changed it meanwhile: a SET does not wait where another owner takes it. If the answer is lost, both servers have
+// the key. A large key is sent without a transaction: then nobody waits for it.
+
+const (
+	// maxTransfer is how long keys may be under way together: others wait for them.
+	maxTransfer = 20 * time.Second
+	// maxMigrated is how many keys may be under way together.
+	maxMigrated = 256
+	// maxHeld is how many bytes they may have: more may take longer to read than a turn lasts.
+	maxHeld = 8 << 20
+	// migrateTimeout is what Redis takes for a timeout of 0 or less.
+	migrateTimeout = time.Second
+	// maxResent is how often keys are sent again that others have changed meanwhile.
+	maxResent = 20
+
+	errMigrateKeys    = command.Fault("ERR When using MIGRATE KEYS option, the key argument must be set to the empty string")
+	errMigrateChanges = command.Fault("ERR others change a key again and again while it is under way: it is still here, and the target instance has an older value")
+	errMigrateGone    = command.Fault("ERR a key was deleted here while it was under way: the target instance still has it")
+	errMigrateWithin  = command.Fault("ERR the target is a node of this cluster, which has the keys already: nothing was done")
+	errMigrateScripts = command.Fault("ERR in a script MIGRATE needs REPLACE, as a script may run several times: nothing was done")
+
+	partlyMigrate = "in scripts only with REPLACE, as a script may run several times"
+)
+
+// migration is one MIGRATE.
+type migration struct {
+	c        *dispatch.Caller
+	keys     [][]byte
+	db       int64 // of the other server
+	timeout  time.Duration
+	copies   bool // the keys stay here
+	replaces bool
+	inScript bool
+	auth     [][]byte // the words of AUTH; none: it is not needed
+
+	to      *target
+	has     map[string]bool // keys under way that the other server has
+	refused error           // the first error that it has answered to a key
+	broken  error           // why it cannot be asked any more
+}
+
+// migrateKeys returns where MIGRATE's keys are: there is one, unless KEYS is among the options.
+func migrateKeys(args [][]byte) (first, last int) {
+	for i := 6; i < len(args); i++ {
+		switch {
+		case command.Is(args[i], "KEYS") && len(args[3]) > 0:
+			return 1, 0 // an error
+		case command.Is(args[i], "KEYS"):
+			return i + 1, len(args) - 1
+		case command.Is(args[i], "AUTH"):
+			i++
+		case command.Is(args[i], "AUTH2"):
+			i += 2
+		}
+	}
+	return 3, 3
+}
+
+func parseMigrate(c *dispatch.Caller, args [][]byte) (*migration, error) {
+	m := &migration{c: c, keys: args[3:4], has: map[string]bool{}, inScript: c.Keys.IsTrial()}
+	for i := 6; i < len(args); i++ {
+		left := len(args) - 1 - i
+		switch {
+		case command.Is(args[i], "COPY"):
+			m.copies = true
+		case command.Is(args[i], "REPLACE"):
+			m.replaces = true
+		case command.Is(args[i], "AUTH") && left >= 1:
+			m.auth = args[i+1 : i+2]
+			i++
+		case command.Is(args[i], "AUTH2") && left >= 2:
+			m.auth = args[i+1 : i+3]
+			i += 2
+		case command.Is(args[i], "KEYS") && len(args[3]) > 0:
+			return nil, errMigrateKeys
+		case command.Is(args[i], "KEYS"):
+			m.keys, i = args[i+1:], len(args)
+		default:
+			return nil, command.ErrSyntax
+		}
+	}
+	timeout, err := command.ParseInt(args[5])
+	if err == nil {
+		m.db, err = command.ParseInt(args[4])
+	}
+	if m.timeout = time.Duration(min(timeout, math.MaxInt32)) * time.Millisecond; timeout <= 0 {
+		m.timeout = migrateTimeout
+	}
+	return m, err
+}
+
+// Dialer connects to another server.
+type Dialer func(ctx context.Context, addr string) (net.Conn, error)
+
+// Command returns the row of MIGRATE.
+func Command(dial Dialer) dispatch.Command {
+	run := func(c *dispatch.Caller, args [][]byte) any { return migrate(c, dial, args) }
+	return dispatch.Command{Name: "migrate", Run: run, FindKeys: migrateKeys, Partly: partlyMigrate}
+}
+
+func migrate(c *dispatch.Caller, dial Dialer, args [][]byte) any {
+	m, err := parseMigrate(c, args)
+	switch {
+	case err != nil:
+		return err
+	case m.inScript && !m.replaces:
+		return errMigrateScripts
+	}
+	if err := c.Keys.StopPredicting(); err != nil {
+		return err
+	}
+	usage := make([][][]byte, len(m.keys))
+	for i, k := range m.keys {
+		usage[i] = [][]byte{[]byte("memory"), []byte("usage"), k}
+	}
+	sizes, err := c.Ask(usage...)
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(sizes, func(r command.Reply) bool { return !r.IsNull() }) {
+		return proto.Simple("NOKEY")
+	}
+	if m.to, err = connect(c.Context, c.Server, dial, args[1], args[2], m.timeout); err != nil {
+		return err
+	}
+	defer m.to.close()
+	if err := m.greet(); err != nil {
+		return err
+	}
+	for most, again := 1, 0; len(m.keys) > 0 && m.broken == nil; {
+		n, size := 1, sizes[0].Int()
+		for ; n < min(most, len(m.keys)) && size+sizes[n].Int() <= maxHeld; n++ {
+			size += sizes[n].Int()
+		}
+		switch err := m.move(m.keys[:n], size <= maxHeld || m.inScript); {
+		case err == command.ErrChanged && again < maxResent:
+			again++
+			most = (n + 1) / 2
+			continue
+		case err == command.ErrChanged:
+			return errMigrateChanges
+		case err != nil:
+			return err
+		}
+		for _, k := range m.keys[:n] {
+			delete(m.has, string(k))
+		}
+		m.keys, sizes, again, most = m.keys[n:], sizes[n:], 0, min(4*n, maxMigrated)
+	}
+	switch {
+	case m.refused != nil:
+		return m.refused
+	case m.broken != nil:
+		return m.broken
+	}
+	return proto.OK
+}
+
+// greet authenticates, selects the database, and makes sure that the other server is none of this cluster: its keys are the same,
+// and to change them would have to wait until they have left.
+func (m *migration) greet() error {
+	if len(m.auth) > 0 {
+		m.to.add(append([][]byte{[]byte("AUTH")}, m.auth...)...)
+	}
+	m.to.add([]byte("SELECT"), strconv.AppendInt(nil, m.db, 10))
+	refused, err := m.to.send(true)
+	for _, r := range refused {
+		if err == nil {
+			err = r
+		}
+	}
+	if err != nil {
+		return err
+	}
+	id, err := m.to.id()
+	if t := m.c.Server.Cluster.Slots(); err == nil && t != nil && slices.ContainsFunc(t.Nodes, func(n topology.SlotNode) bool { return n.ID == id }) {
+		return errMigrateWithin
+	}
+	return err
+}
+
+// move moves some keys together; if they are held, others wait for them. An error says that no key has been deleted.
+func (m *migration) move(keys [][]byte, held bool) (err error) {
+	var ask [][][]byte
+	var slots []uint16
+	for _, k := range keys {
+		for _, name := range []string{command.Watch, "dump", "pttl"} {
+			ask = append(ask, [][]byte{[]byte(name), k})
+		}
+		slots = append(slots, ring.Slot(k))
+	}
+	slices.Sort(slots)
+	slots = slices.Compact(slots)
+	var values []command.Reply
+	whole := func(do func() error) error {
+		return m.c.Pipeline().Whole(m.c.Context, coordinator.Terms{Slots: slots}, do)
+	}
+	if held {
+		err = whole(func() error {
+			if values, err = m.c.Ask(ask...); err == nil && !m.copies {
+				_, err = m.c.Ask(m.send(keys, values)...)
+			}
+			return err
+		})
+	} else if values, err = m.c.Ask(ask...); err == nil && !m.copies {
+		gone := m.send(keys, values)
+		err = whole(func() error {
+			_, err := m.c.Ask(gone...)
+			return err
+		})
+	}
+	if err == nil && m.copies {
+		m.send(keys, values)
+	}
+	return err
+}
+
+// send sends keys to the other server. It returns commands that delete those which that server has from now on.
+func (m *migration) send(keys [][]byte, values []command.Reply) (gone [][][]byte) {
+	if m.broken != nil {
+		return nil
+	}
+	var sent, states [][]byte
+	for i, k := range keys {
+		state, value, ttl := values[3*i].Bytes(), &values[3*i+1], values[3*i+2].Int()
+		if value.IsNull() || ttl == -2 { // it has expired
+			if m.has[string(k)] && m.refused == nil { // it is not deleted there: another MIGRATE may have moved it
+				m.refused = errMigrateGone
+			}
+			continue
+		}
+		words := [][]byte{[]byte("RESTORE"), k, strconv.AppendInt(nil, max(ttl, 0), 10), value.Bytes()}
+		if m.replaces || m.has[string(k)] { // the transaction may begin again
+			words = append(words, []byte("REPLACE"))
+		}
+		m.to.add(words...)
+		sent, states = append(sent, k), append(states, state)
+	}
+	refused, err := m.to.send(m.c.Keys.IsTrial())
+	m.broken = err
+	for i, r := range refused {
+		switch {
+		case r == nil:
+			m.has[string(sent[i])] = true
+			if !m.inScript { // a script cannot send it again, but a SET that it has not seen comes after it
+				gone = append(gone, [][]byte{[]byte(command.Unchanged), sent[i], states[i]})
+			}
+			gone = append(gone, [][]byte{[]byte("del"), sent[i]})
+		case m.refused == nil:
+			m.refused = r
+		}
+	}
+	return gone
+}

@@ -1,0 +1,183 @@
+package migrate
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"syscall"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// target is the other server of a MIGRATE. It is asked in words whose replies have one line.
+type target struct {
+	conn    net.Conn
+	r       *bufio.Reader
+	timeout time.Duration // within which it has to take or say something
+	stop    func() bool
+
+	out   []byte // words that are not sent yet
+	asked int    // how many
+}
+
+const (
+	targetLine  = 1024     // bytes of a reply
+	targetChunk = 64 << 10 // bytes that it has to take at a time
+
+	errConnecting = command.Fault("IOERR error or timeout connecting to the client")
+	errWriting    = command.Fault("IOERR error or timeout writing to target instance")
+	errReading    = command.Fault("IOERR error or timeout reading to target instance")
+	errTLSFiles   = command.Fault("ERR tls-cluster is set, but the files of the certificates are of no use: see the log of this node")
+)
+
+// connect connects to another server.
+func connect(ctx context.Context, s *dispatch.Server, dial Dialer, host, port []byte, timeout time.Duration) (*target, error) {
+	n, _ := strconv.ParseUint(string(port), 10, 16)
+	if len(host) == 0 || bytes.IndexByte(host, 0) >= 0 {
+		return nil, errConnecting // without a host, it would be this machine
+	}
+	secure, err := tlsConfig(s.Settings().MigrateTLS, string(host))
+	if err != nil {
+		s.Log.Warn("MIGRATE cannot use the files of tls-ca-cert-file, tls-cert-file and tls-key-file", "err", err)
+		return nil, errTLSFiles
+	}
+	within, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	conn, err := dial(within, net.JoinHostPort(string(host), strconv.FormatUint(n, 10)))
+	switch {
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return nil, errWriting // as in Redis, which notices it then
+	case err != nil:
+		return nil, errConnecting
+	}
+	socket := conn
+	if secure != nil {
+		over := tls.Client(socket, secure)
+		if err := over.HandshakeContext(within); err != nil {
+			socket.Close()
+			return nil, errConnecting + command.Fault(" with TLS: "+command.Quote([]byte(err.Error())))
+		}
+		conn = over
+	}
+	t := &target{conn: conn, r: bufio.NewReaderSize(conn, targetLine), timeout: timeout}
+	t.stop = context.AfterFunc(ctx, func() { socket.Close() })
+	return t, nil
+}
+
+// tlsConfig reads the files, so a new certificate needs no restart. If f is nil, there is no TLS.
+func tlsConfig(f *dispatch.TLSFiles, host string) (*tls.Config, error) {
+	if f == nil {
+		return nil, nil
+	}
+	c := &tls.Config{ServerName: host}
+	if f.CA != "" {
+		text, err := os.ReadFile(f.CA)
+		if err != nil {
+			return nil, err
+		}
+		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%s holds no PEM certificate", f.CA)
+		}
+	}
+	if f.Cert != "" {
+		own, err := tls.LoadX509KeyPair(f.Cert, f.Key)
+		if err != nil {
+			return nil, err
+		}
+		c.Certificates = []tls.Certificate{own}
+	}
+	return c, nil
+}
+
+func (t *target) close() {
+	t.stop()
+	t.conn.Close()
+}
+
+// add adds words to those that send sends.
+func (t *target) add(words ...[]byte) {
+	t.out = proto.AppendCommand(t.out, words...)
+	t.asked++
+}
+
+// line reads a line of a reply.
+func (t *target) line(until time.Time) ([]byte, error) {
+	t.conn.SetReadDeadline(until)
+	line, err := t.r.ReadSlice('\n')
+	line, whole := bytes.CutSuffix(line, []byte(proto.CRLF))
+	if err != nil || !whole || len(line) == 0 {
+		return nil, errReading
+	}
+	return line, nil
+}
+
+// id returns the other server's id in its cluster; "": it is in none.
+func (t *target) id() (string, error) {
+	until := time.Now().Add(t.timeout)
+	t.add([]byte("CLUSTER"), []byte("MYID"))
+	t.asked = 0
+	if err := t.write(func() time.Time { return until }); err != nil {
+		return "", err
+	}
+	line, err := t.line(until)
+	if err != nil || line[0] != '$' {
+		return "", err
+	}
+	line, err = t.line(until)
+	return string(line), err
+}
+
+// write sends what was added.
+func (t *target) write(until func() time.Time) error {
+	out := t.out
+	t.out = nil
+	for len(out) > 0 {
+		t.conn.SetWriteDeadline(until())
+		n, err := t.conn.Write(out[:min(len(out), targetChunk)])
+		if out = out[n:]; err != nil {
+			return errWriting
+		}
+	}
+	return nil
+}
+
+// send sends what was added, and returns the replies: nil is OK. If some are missing, err says why. If others wait, it
+// takes no longer than maxTransfer.
+func (t *target) send(othersWait bool) (replies []error, err error) {
+	last := time.Now().Add(maxTransfer)
+	until := func() time.Time {
+		if next := time.Now().Add(t.timeout); next.Before(last) || !othersWait {
+			return next
+		}
+		return last
+	}
+	asked := t.asked
+	t.asked = 0
+	if err := t.write(until); err != nil {
+		return nil, err
+	}
+	for range asked {
+		line, err := t.line(until())
+		switch {
+		case err != nil:
+			return replies, err
+		case string(line) == "+OK":
+			replies = append(replies, nil)
+		case line[0] == '-':
+			replies = append(replies, command.Fault("ERR Target instance replied with error: "+command.Quote(line[1:])))
+		default:
+			return replies, errReading // it is no server that knows RESTORE
+		}
+	}
+	return replies, nil
+}

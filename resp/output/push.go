@@ -1,0 +1,187 @@
+package output
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// This file is what others send to a client: messages of its subscriptions, and lines of MONITOR.
+
+// channelKind tells the three namespaces of subscriptions.
+type ChannelKind uint8
+
+const (
+	Channel ChannelKind = iota
+	Pattern
+	ShardChannel
+	ChannelKinds
+)
+
+// Deliver queues a message for a subscription, and reports whether the client has
+// that subscription. As in Redis, the result is true even if this message passes the
+// limit, so that the client is cut off.
+func (o *Outbox) Deliver(p *Message, kind ChannelKind, name string) bool {
+	o.mu.Lock()
+	_, has := o.mu.subs[kind][name]
+	has = has && !o.mu.broken && !o.mu.ending
+	over, limit := 0, ""
+	if has {
+		over, limit = o.push(p)
+	}
+	o.mu.Unlock()
+	if over > 0 {
+		o.evicted(over, limit)
+	}
+	return has
+}
+
+// DeliverToMonitor queues a line of MONITOR, if the client is still a monitor.
+func (o *Outbox) DeliverToMonitor(m *Message) { o.pushIf(m, func() bool { return o.mu.monitor }) }
+
+// push queues a message or a line of MONITOR, and returns what check does. The lock is held.
+func (o *Outbox) push(p *Message) (over int, limit string) {
+	if o.mu.broken || o.mu.ending {
+		return 0, ""
+	}
+	piece := p.bytes(o.mu.proto)
+	if o.mu.held {
+		o.mu.behind = append(o.mu.behind, piece)
+		o.addWaiting(len(piece))
+	} else {
+		o.enqueue(piece)
+	}
+	return o.enforceLimits(true)
+}
+
+// HoldPushes keeps pushes back until release, so that the replies of the meantime are sent
+// before them.
+func (o *Outbox) HoldPushes() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.mu.held = true
+}
+
+func (o *Outbox) ReleasePushes() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	behind := o.mu.behind
+	o.mu.held, o.mu.behind = false, nil
+	for _, piece := range behind {
+		o.addWaiting(-len(piece))
+		o.enqueue(piece)
+	}
+}
+
+// SetProtocol sets the protocol of later pushes.
+func (o *Outbox) SetProtocol(protocol int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	o.mu.proto = protocol
+}
+
+// Subscribe and unsubscribe return whether they changed anything. They only decide which
+// messages this outbox takes; the hub has to know of the subscription too.
+func (o *Outbox) Subscribe(kind ChannelKind, name string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	subs := o.mu.subs[kind]
+	if _, has := subs[name]; has {
+		return false
+	}
+	if subs == nil {
+		subs = map[string]struct{}{}
+		o.mu.subs[kind] = subs
+	}
+	subs[name] = struct{}{}
+	return true
+}
+
+func (o *Outbox) Unsubscribe(kind ChannelKind, name string) bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	_, has := o.mu.subs[kind][name]
+	delete(o.mu.subs[kind], name)
+	return has
+}
+
+// Subscriptions returns the names of one kind, in no order.
+func (o *Outbox) Subscriptions(kind ChannelKind) []string {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return slices.Collect(maps.Keys(o.mu.subs[kind]))
+}
+
+// subscribed reports whether there is any subscription. The lock is held.
+func (o *Outbox) subscribed() bool {
+	return len(o.mu.subs[Channel])+len(o.mu.subs[Pattern])+len(o.mu.subs[ShardChannel]) > 0
+}
+
+// SubscriptionCounts returns how many subscriptions of each kind there are.
+func (o *Outbox) SubscriptionCounts() (n [ChannelKinds]int) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for kind, subs := range o.mu.subs {
+		n[kind] = len(subs)
+	}
+	return n
+}
+
+// SetMonitor sets whether the outbox takes lines of MONITOR, and returns whether it did before.
+func (o *Outbox) SetMonitor(on bool) (was bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	was, o.mu.monitor = o.mu.monitor, on
+	return was
+}
+
+// Message is a push for one or more clients, who may speak different protocols. One goroutine uses
+// it at a time.
+type Message struct {
+	parts [][]byte                // bulk strings
+	made  [proto.RESP3 + 1][]byte // the encoded message, by protocol
+}
+
+// NewMessage returns a push of bulk strings. It is encoded once for each protocol that needs it.
+func NewMessage(parts ...[]byte) *Message { return &Message{parts: parts} }
+
+// EncodedMessage returns a push that is already encoded.
+func EncodedMessage(resp2, resp3 []byte) *Message {
+	return &Message{made: [...][]byte{proto.RESP2: resp2, proto.RESP3: resp3}}
+}
+
+// bytes returns the push as encoded for a protocol. It encodes the push only once.
+func (p *Message) bytes(protocol int) []byte {
+	if p.made[protocol] == nil {
+		size := 16
+		for _, part := range p.parts {
+			size += len(part) + 16
+		}
+		buf := proto.AppendPush(make([]byte, 0, size), len(p.parts), protocol)
+		for _, part := range p.parts {
+			buf = proto.AppendBulk(buf, part)
+		}
+		p.made[protocol] = buf
+	}
+	return p.made[protocol]
+}
+
+// pushIf queues p if the client takes it, which takes is asked while the lock is held.
+func (o *Outbox) pushIf(p *Message, takes func() bool) {
+	o.mu.Lock()
+	over, limit := 0, ""
+	if takes() {
+		over, limit = o.push(p)
+	}
+	o.mu.Unlock()
+	if over > 0 {
+		o.evicted(over, limit)
+	}
+}
+
+// Push queues a message that needs no subscription, if the client's protocol has pushes. With
+// orSubscribed, a RESP2 client gets the message too while it has any subscription.
+func (o *Outbox) Push(m *Message, orSubscribed bool) {
+	o.pushIf(m, func() bool { return o.mu.proto == proto.RESP3 || orSubscribed && o.subscribed() })
+}

@@ -1,0 +1,119 @@
+package output
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// spoolMemory is how many bytes a spool keeps in memory before it moves them to its file.
+const spoolMemory = 1 << 20
+
+// TempFile is scratch space on disk, which is given back when it is closed.
+type TempFile interface {
+	io.WriteCloser
+	io.ReaderAt
+}
+
+// spool is a [command.Spool]: a reply of strings whose number is known only at the end. The
+// protocol wants that number first, so the strings wait in a temporary file meanwhile. Where
+// no file can be written, as on a full disk, they wait in memory, up to the limit of a reply.
+type Spool struct {
+	opts     SpoolOptions
+	isSet    bool // else the reply is an array
+	protocol int
+	n        int
+	file     TempFile
+	inFile   int64  // bytes
+	tail     []byte // what comes after these
+	noFile   error  // why nothing more goes to the file
+}
+
+// SpoolOptions configure a Spool.
+type SpoolOptions struct {
+	TempFile  func() (TempFile, error)
+	MaxMemory int // bytes that may wait in memory if no file can be written
+	Log       *slog.Logger
+}
+
+// NewSpool returns an empty array, or an empty set. The caller has to close it.
+func NewSpool(opts SpoolOptions, isSet bool, protocol int) *Spool {
+	return &Spool{opts: opts, isSet: isSet, protocol: protocol}
+}
+
+// Add is of [command.Spool].
+func (p *Spool) Add(part command.Reply) error {
+	p.tail = part.Append(p.tail, p.protocol)
+	if p.n++; len(p.tail) >= spoolMemory && p.noFile == nil {
+		p.noFile = p.spill()
+	}
+	if p.noFile != nil && len(p.tail) > p.opts.MaxMemory {
+		p.opts.Log.Warn("a large reply cannot wait in a temporary file", "err", p.noFile)
+		return command.Fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes, and the node cannot write it to its disk: scan instead", p.opts.MaxMemory))
+	}
+	return nil
+}
+
+// Flush is of [command.Spool].
+func (p *Spool) Flush() {
+	if p.noFile == nil && len(p.tail) > command.ChunkSize {
+		p.noFile = p.spill()
+	}
+	p.tail = bytes.Clone(p.tail)
+}
+
+func (p *Spool) spill() error {
+	if p.file == nil {
+		file, err := p.opts.TempFile()
+		if err != nil {
+			return err
+		}
+		p.file = file
+	}
+	if _, err := p.file.Write(p.tail); err != nil {
+		return err
+	}
+	p.inFile += int64(len(p.tail))
+	p.tail = p.tail[:0]
+	return nil
+}
+
+// WriteTo is of [command.Chunked].
+func (p *Spool) WriteTo(w io.Writer) (written int64, err error) {
+	write := func(chunk []byte) {
+		if err == nil {
+			var n int
+			n, err = w.Write(chunk)
+			written += int64(n)
+		}
+	}
+	header := proto.AppendArray(nil, p.n)
+	if p.isSet {
+		header = proto.AppendSet(nil, p.n, p.protocol)
+	}
+	if write(header); err == nil && p.inFile > 0 {
+		var n int64
+		n, err = io.CopyBuffer(w, io.NewSectionReader(p.file, 0, p.inFile), make([]byte, command.ChunkSize))
+		if written += n; err == nil && n < p.inFile {
+			err = io.ErrUnexpectedEOF
+		}
+	}
+	for chunk := range slices.Chunk(p.tail, command.ChunkSize) {
+		write(chunk)
+	}
+	return written, err
+}
+
+// Close is of [command.Chunked].
+func (p *Spool) Close() error {
+	file := p.file
+	if p.file = nil; file == nil {
+		return nil
+	}
+	return file.Close()
+}

@@ -1,0 +1,166 @@
+package pubsub
+
+import (
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/broadcast"
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/topology"
+)
+
+// hub knows which clients of this node subscribed to which channels. A message is delivered
+// after the lock is released, so a subscriber that was found may have left meanwhile: its
+// outbox then ignores the message.
+type Hub struct {
+	peers  broadcast.Peers
+	counts countCache
+	events atomic.Int32 // subscriptions that may be to events of keys
+
+	mu sync.RWMutex
+	by [output.ChannelKinds]map[string][]Subscriber // the slices are replaced, never changed
+}
+
+// Subscriber is a client of this node.
+type Subscriber struct {
+	Out  *output.Outbox
+	View topology.View
+}
+
+// NewHub returns a hub without subscribers.
+func NewHub(peers broadcast.Peers) *Hub { return &Hub{peers: peers} }
+
+// Subscribe subscribes a client to a channel or pattern, and reports whether the subscription is new.
+func (h *Hub) Subscribe(s Subscriber, kind output.ChannelKind, name string) bool {
+	isNew := s.Out.Subscribe(kind, name)
+	if isNew {
+		h.add(kind, name, s)
+	}
+	return isNew
+}
+
+// Unsubscribe ends a subscription, if the client has it.
+func (h *Hub) Unsubscribe(s Subscriber, kind output.ChannelKind, name string) {
+	if s.Out.Unsubscribe(kind, name) {
+		h.remove(kind, name, s)
+	}
+}
+
+// UnsubscribeAll ends all subscriptions of a client.
+func (h *Hub) UnsubscribeAll(s Subscriber) {
+	for kind := range output.ChannelKinds {
+		for _, name := range s.Out.Subscriptions(kind) {
+			h.Unsubscribe(s, kind, name)
+		}
+	}
+}
+
+func (h *Hub) add(kind output.ChannelKind, name string, o Subscriber) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.by[kind] == nil {
+		h.by[kind] = map[string][]Subscriber{}
+	}
+	old := h.by[kind][name]
+	h.by[kind][name] = append(old[:len(old):len(old)], o)
+	if MatchesEvents(kind, name) {
+		h.events.Add(1)
+	}
+}
+
+func (h *Hub) remove(kind output.ChannelKind, name string, o Subscriber) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	old := h.by[kind][name]
+	at := slices.Index(old, o)
+	if at >= 0 && MatchesEvents(kind, name) {
+		h.events.Add(-1)
+	}
+	switch {
+	case at < 0:
+	case len(old) == 1:
+		delete(h.by[kind], name)
+	default:
+		h.by[kind][name] = slices.Concat(old[:at], old[at+1:])
+	}
+}
+
+// Sizes returns how many names of each kind have subscribers.
+func (h *Hub) Sizes() (n [output.ChannelKinds]int) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	for kind := range n {
+		n[kind] = len(h.by[kind])
+	}
+	return n
+}
+
+// found is the subscribers of one channel or pattern.
+type match struct {
+	kind output.ChannelKind
+	name string
+	out  []Subscriber
+}
+
+// find returns the subscribers of a channel: first those that named it, then those of
+// patterns that match it.
+func (h *Hub) find(kind output.ChannelKind, channel []byte) (all []match) {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	if out := h.by[kind][string(channel)]; out != nil {
+		all = append(all, match{kind, string(channel), out})
+	}
+	if kind == output.ShardChannel {
+		return all
+	}
+	for pattern, out := range h.by[output.Pattern] {
+		if command.Glob([]byte(pattern), channel) {
+			all = append(all, match{output.Pattern, pattern, out})
+		}
+	}
+	return all
+}
+
+// publishLocally delivers a message to this node's subscribers, and returns for how many
+// subscriptions. It never waits for a subscriber.
+func (h *Hub) publishLocally(kind output.ChannelKind, channel, message []byte) (n int64) {
+	return h.publishTo(func(Subscriber) bool { return true }, kind, channel, message)
+}
+
+// publishTo is publish for some of the subscribers.
+func (h *Hub) publishTo(to func(Subscriber) bool, kind output.ChannelKind, channel, message []byte) (n int64) {
+	for _, f := range h.find(kind, channel) {
+		var p *output.Message
+		switch f.kind {
+		case output.Channel:
+			p = output.NewMessage([]byte("message"), channel, message)
+		case output.ShardChannel:
+			p = output.NewMessage([]byte("smessage"), channel, message)
+		default:
+			p = output.NewMessage([]byte("pmessage"), []byte(f.name), channel, message)
+		}
+		for _, o := range f.out {
+			if to(o) && o.Out.Deliver(p, f.kind, f.name) {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// names returns the channels or patterns that have subscribers, in no order.
+func (h *Hub) names(kind output.ChannelKind) []string {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return slices.Collect(maps.Keys(h.by[kind]))
+}
+
+// count returns how many clients subscribed to a channel by its name.
+func (h *Hub) count(kind output.ChannelKind, name []byte) int {
+	h.mu.RLock()
+	defer h.mu.RUnlock()
+	return len(h.by[kind][string(name)])
+}

@@ -1,0 +1,168 @@
+package resp
+
+import (
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/session"
+)
+
+// value appends a reply that is a Go value: see Command.Run.
+func (b *batch) value(v any) {
+	switch v := v.(type) {
+	case dispatch.NoReply:
+	case command.Chunked:
+		b.chunked(v)
+	case error:
+		b.fail(v)
+	case []any: // its elements may be errors
+		b.buf = proto.AppendArray(b.buf, len(v))
+		for _, element := range v {
+			b.value(element)
+		}
+	case dispatch.HangUp:
+		b.ss.Closed = true
+	case dispatch.HangUpLast:
+		b.ss.Closed, b.ss.closeLast = true, true
+	default:
+		b.buf = proto.AppendValue(b.buf, v, b.Proto)
+	}
+}
+
+// fail answers with an error, and logs it if clients may not see its text.
+func (b *batch) fail(err error) {
+	text, known := dispatch.ErrorText(err, b.s.Cluster.ActorName)
+	if !known && err != coordinator.ErrRetry && err != coordinator.ErrTooLarge { // these end a script's run, and no client sees them
+		b.s.Log.Error("a command failed", "err", err)
+	}
+	b.buf = proto.AppendError(b.buf, text)
+}
+
+// sendNow sends the replies so far, if the batch has a client to send them to.
+func (b *batch) sendNow() {
+	if b.writeReplies() && b.ss.Tracking {
+		b.ss.Cache.RepliesSent()
+	}
+}
+
+// writeReplies is sendNow for the last replies of a batch, and reports whether there were any.
+func (b *batch) writeReplies() bool {
+	if b.out == nil {
+		return false
+	}
+	// Set this before the client can have the reply: it may then ask for CLIENT LIST,
+	// which shows the last command.
+	b.PublishCommand()
+	if len(b.buf) == 0 {
+		return false
+	}
+	b.sent += len(b.buf)
+	free, err := b.out.Send(b.buf)
+	if err != nil {
+		b.ss.Closed = true
+	}
+	b.buf = free
+	return true
+}
+
+// muted drops the reply that begins at start, and moves on to the next state of mute.
+func (b *batch) muted(start int) {
+	switch b.ss.ReplyMode {
+	case session.ReplySkip:
+		b.ss.ReplyMode = session.ReplySkipNext
+	case session.ReplySkipNext:
+		b.ss.ReplyMode = session.ReplyOn
+	}
+	b.buf = b.buf[:min(start, len(b.buf))]
+}
+
+// This file sends a large reply while it is made. The outbox is the backpressure (room.go): when
+// it has no room, the connection's goroutine waits in the middle of the reply. It holds no lock
+// then, at most a snapshot.
+
+// errClientGone ends a reply that nobody will read.
+const errClientGone = command.Fault("ERR the connection is closed")
+
+// partialReply is a reply whose beginning may be sent before its end is made.
+type partialReply struct {
+	b       *batch
+	start   int  // the batch's offset at its beginning
+	holding bool // pushes are kept back, as they must not land inside the reply
+}
+
+func (b *batch) beginPartial() partialReply { return partialReply{b: b, start: b.offset()} }
+
+// offset returns how many bytes of replies the batch has made.
+func (b *batch) offset() int { return b.sent + len(b.buf) }
+
+// Write appends a piece of the reply.
+func (p *partialReply) Write(piece []byte) (int, error) {
+	p.b.buf = append(p.b.buf, piece...)
+	return len(piece), p.send()
+}
+
+// send sends what there is of the reply, if that is allowed and worth a write.
+func (p *partialReply) send() error {
+	b := p.b
+	switch {
+	case b.ss.Closed:
+		return errClientGone
+	case !b.sendsEarly || b.out == nil || len(b.buf) < replyFlush:
+	case b.ss.ReplyMode != session.ReplyOn:
+		b.buf = b.buf[:p.start-b.sent+1] // the first byte tells whether it was an error
+	default:
+		if !p.holding {
+			p.holding = true
+			b.out.HoldPushes()
+		}
+		b.sendNow()
+	}
+	return nil
+}
+
+// end completes the reply.
+func (p *partialReply) end() {
+	if p.holding {
+		p.holding = false
+		p.b.sendNow()
+		p.b.out.ReleasePushes()
+	}
+}
+
+// withdraw takes the reply back, so that an error can be answered in its place. If a part is sent
+// already, it closes the connection: the client would take whatever comes next for the rest.
+func (p *partialReply) withdraw(why error) {
+	b := p.b
+	if p.start >= b.sent {
+		b.buf = b.buf[:p.start-b.sent]
+		return
+	}
+	if !b.ss.Closed {
+		b.s.Log.Warn("a large reply failed after a part of it was sent: its connection is closed", "id", b.ss.ID, "addr", b.ss.Addr, "err", why)
+	}
+	b.ss.Closed = true
+	b.ss.Kill()
+}
+
+// chunked appends a chunked reply, and closes it.
+func (b *batch) chunked(r command.Chunked) {
+	defer r.Close()
+	p := b.beginPartial()
+	if _, err := r.WriteTo(&p); err != nil {
+		p.withdraw(err)
+		b.fail(err)
+	}
+	p.end()
+}
+
+// resume runs a call if it was deferred. All calls before it must be answered.
+func (b *batch) resume(c *command.Call) {
+	for c.Err == coordinator.ErrDeferred {
+		if b.ss.Closed {
+			c.Err = errClientGone
+			return
+		}
+		b.Keys.Resume(b.Context)
+	}
+}

@@ -1,0 +1,7 @@
+// Package script runs Lua scripts and functions: EVAL, EVALSHA, FCALL, SCRIPT and FUNCTION. The
+// language is in package lua; this package binds it to commands and transactions.
+//
+// A script is one transaction. Its commands see its own writes, and all writes commit together when
+// it ends. After a conflict the script runs again, so an effect that cannot be rolled back, such as
+// PUBLISH, never leaves the node before the commit. Short scripts may share a transaction (share.go).
+package script

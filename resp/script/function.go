@@ -1,0 +1,263 @@
+package script
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/lua"
+	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/scriptstore"
+)
+
+// This file is the commands about functions. functions.go knows which there are, and script.go runs them.
+
+const (
+	errNoFunction      = command.Fault("ERR Function not found")
+	errNoLibrary       = command.Fault("ERR Library not found")
+	errFunctionKeys    = command.Fault("ERR Bad number of keys provided")
+	errFunctionFlush   = command.Fault("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
+	errNoFunctionCode  = command.Fault("ERR Function code is missing")
+	errNoLibraryName   = command.Fault("ERR library name argument was not given")
+	errRestorePolicy   = command.Fault("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
+	errRestoreChecksum = command.Fault("ERR DUMP payload version or checksum are wrong")
+)
+
+func (s *Runner) functionCommands() []dispatch.Command {
+	return []dispatch.Command{
+		s.scriptRow("fcall", partlyLong),
+		s.scriptRow("fcall_ro", ""),
+		{Name: "function"},
+		{Name: "function|load", Run: s.loadFunctions},
+		{Name: "function|delete", Run: s.deleteFunctions},
+		{Name: "function|flush", Run: s.flushFunctions},
+		{Name: "function|list", Run: s.listFunctions},
+		{Name: "function|dump", Run: s.dumpFunctions},
+		{Name: "function|restore", Run: s.restoreFunctions},
+		{Name: "function|stats", Run: s.functionStats},
+		{Name: "function|kill", Run: func(c *dispatch.Caller, _ [][]byte) any { return s.killRunning(c, true) }, Partly: partlyKill},
+		{Name: "function|help", Run: dispatch.Always(functionHelp)},
+	}
+}
+
+func (s *Runner) callFunction(args [][]byte) (*Job, error) {
+	f := s.functions().byName[strings.ToLower(string(args[1]))]
+	if f == nil {
+		return nil, errNoFunction
+	}
+	keys, rest, err := scriptKeys(args, errFunctionKeys)
+	if err != nil {
+		return nil, err
+	}
+	return &Job{program: program{name: f.Name, Flags: f.Flags, function: f}, keys: keys, rest: rest}, nil
+}
+
+func (s *Runner) loadFunctions(c *dispatch.Caller, args [][]byte) any {
+	text, replace := string(args[len(args)-1]), false
+	for _, option := range args[2 : len(args)-1] {
+		if !command.Is(option, "REPLACE") {
+			return command.Fault("ERR Unknown option given: " + command.Quote(option))
+		}
+		replace = true
+	}
+	if len(args) > 3 && !replace {
+		return errNoFunctionCode
+	}
+	name, err := lua.LibraryName(text)
+	if err != nil {
+		return scriptFault(err)
+	}
+	err = s.changeFunctions(c, func(now *libraries) ([]scriptstore.Item, error) {
+		if now.library(name) != nil && !replace {
+			return nil, command.Fault("ERR Library '" + name + "' already exists")
+		}
+		lib, err := s.load(text)
+		if err != nil {
+			return nil, err
+		}
+		if _, err := now.join([]*lua.Library{lib}, true); err != nil {
+			return nil, err
+		}
+		return []scriptstore.Item{{Name: name, Text: text}}, nil
+	})
+	if err != nil {
+		return err
+	}
+	return []byte(name)
+}
+
+func (s *Runner) deleteFunctions(c *dispatch.Caller, args [][]byte) any {
+	name := string(args[2])
+	return orOK(s.changeFunctions(c, func(now *libraries) ([]scriptstore.Item, error) {
+		if now.library(name) == nil {
+			return nil, errNoLibrary
+		}
+		return []scriptstore.Item{{Name: name, Gone: true}}, nil
+	}))
+}
+
+// orOK returns the reply to a command that says no more than whether it has succeeded.
+func orOK(err error) any {
+	if err != nil {
+		return err
+	}
+	return proto.OK
+}
+
+func (s *Runner) flushFunctions(c *dispatch.Caller, args [][]byte) any {
+	switch {
+	case len(args) > 3:
+		return dispatch.ErrSubcommand(args)
+	case len(args) == 3 && !command.Is(args[2], "SYNC") && !command.Is(args[2], "ASYNC"):
+		return errFunctionFlush
+	}
+	return orOK(s.changeFunctions(c, func(*libraries) ([]scriptstore.Item, error) {
+		return []scriptstore.Item{{Name: scriptstore.Everything, Gone: true}}, nil
+	}))
+}
+
+func (s *Runner) listFunctions(c *dispatch.Caller, args [][]byte) any {
+	var pattern []byte
+	code := false
+	for i := 2; i < len(args); i++ {
+		switch {
+		case !code && command.Is(args[i], "WITHCODE"):
+			code = true
+		case pattern == nil && command.Is(args[i], "LIBRARYNAME"):
+			if i++; i == len(args) {
+				return errNoLibraryName
+			}
+			pattern = []byte(strings.ToLower(string(args[i])))
+		default:
+			return command.Fault("ERR Unknown argument " + command.Quote(args[i]))
+		}
+	}
+	list := []any{}
+	for _, lib := range s.functions().all {
+		if pattern != nil && !command.Glob(pattern, []byte(strings.ToLower(lib.Name))) {
+			continue
+		}
+		functions := make([]any, len(lib.Functions))
+		for i, f := range lib.Functions {
+			var description any
+			if f.Description != "" {
+				description = f.Description
+			}
+			flags := proto.Set{}
+			for _, name := range f.Names {
+				flags = append(flags, proto.Simple(name))
+			}
+			functions[i] = proto.Map{"name", f.Name, "description", description, "flags", flags}
+		}
+		about := proto.Map{"library_name", lib.Name, "engine", "LUA", "functions", functions}
+		if code {
+			about = append(about, "library_code", lib.Text)
+		}
+		list = append(list, about)
+	}
+	return list
+}
+
+func (s *Runner) dumpFunctions(c *dispatch.Caller, _ [][]byte) any {
+	var texts []string
+	for _, lib := range s.functions().all {
+		texts = append(texts, lib.Text)
+	}
+	return rdb.AppendLibraries(nil, texts)
+}
+
+func (s *Runner) restoreFunctions(c *dispatch.Caller, args [][]byte) any {
+	flush, replace := false, false
+	switch {
+	case len(args) > 4:
+		return dispatch.ErrSubcommand(args)
+	case len(args) == 3 || command.Is(args[3], "APPEND"):
+	case command.Is(args[3], "FLUSH"):
+		flush = true
+	case command.Is(args[3], "REPLACE"):
+		replace = true
+	default:
+		return errRestorePolicy
+	}
+	texts, err := rdb.ParseLibraries(args[2], maxLibraries)
+	switch {
+	case errors.Is(err, rdb.ErrChecksum):
+		return errRestoreChecksum
+	case err != nil:
+		return command.Fault("ERR " + err.Error())
+	}
+	var items []scriptstore.Item
+	if flush {
+		items = append(items, scriptstore.Item{Name: scriptstore.Everything, Gone: true})
+	}
+	given := newLibraries()
+	for _, text := range texts {
+		lib, err := s.load(text)
+		if err != nil {
+			return err
+		}
+		if given.library(lib.Name) != nil {
+			return command.Fault("ERR Library '" + lib.Name + "' already exists")
+		}
+		if given, err = given.join([]*lua.Library{lib}, false); err != nil {
+			return err
+		}
+		items = append(items, scriptstore.Item{Name: lib.Name, Text: text})
+	}
+	return orOK(s.changeFunctions(c, func(now *libraries) ([]scriptstore.Item, error) {
+		if flush {
+			now = newLibraries()
+		}
+		_, err := now.join(given.all, replace)
+		return items, err
+	}))
+}
+
+func (s *Runner) functionStats(c *dispatch.Caller, _ [][]byte) any {
+	all := s.functions()
+	return proto.Map{
+		"running_script", s.runningFunction(c),
+		"engines", proto.Map{"LUA", proto.Map{"libraries_count", len(all.all), "functions_count", len(all.byName)}},
+	}
+}
+
+var functionHelp = dispatch.Help("FUNCTION",
+	"LOAD [REPLACE] <FUNCTION CODE>",
+	"    Create a new library with the given library name and code.",
+	"DELETE <LIBRARY NAME>",
+	"    Delete the given library.",
+	"LIST [LIBRARYNAME PATTERN] [WITHCODE]",
+	"    Return general information on all the libraries:",
+	"    * Library name",
+	"    * The engine used to run the Library",
+	"    * Library description",
+	"    * Functions list",
+	"    * Library code (if WITHCODE is given)",
+	"    It also possible to get only function that matches a pattern using LIBRARYNAME argument.",
+	"STATS",
+	"    Return information about the current function running:",
+	"    * Function name",
+	"    * Command used to run the function",
+	"    * Duration in MS that the function is running",
+	"    If no function is running, return nil",
+	"    In addition, returns a list of available engines.",
+	"KILL",
+	"    Kill the current running function.",
+	"FLUSH [ASYNC|SYNC]",
+	"    Delete all the libraries.",
+	"    When called without the optional mode argument, the behavior is determined by the",
+	"    lazyfree-lazy-user-flush configuration directive. Valid modes are:",
+	"    * ASYNC: Asynchronously flush the libraries.",
+	"    * SYNC: Synchronously flush the libraries.",
+	"DUMP",
+	"    Return a serialized payload representing the current libraries, can be restored using FUNCTION RESTORE command",
+	"RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]",
+	"    Restore the libraries represented by the given payload, it is possible to give a restore policy to",
+	"    control how to handle existing libraries (default APPEND):",
+	"    * FLUSH: delete all existing libraries.",
+	"    * APPEND: appends the restored libraries to the existing libraries. On collision, abort.",
+	"    * REPLACE: appends the restored libraries to the existing libraries, On collision, replace the old",
+	"      libraries with the new libraries (notice that even on this option there is a chance of failure",
+	"      in case of functions name collision with another library).")

@@ -1,0 +1,150 @@
+package script
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"sync"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/lua"
+	"github.com/dynaring/dynaring/resp/scriptstore"
+)
+
+// This file is the function libraries that this node has loaded: those of Cluster.ScriptStore. cmd_function.go changes them.
+
+const (
+	// maxLibraries is how many bytes the texts of all libraries may have together.
+	maxLibraries = 16 << 20
+	// functionsTurn is the name whose hash slot those borrow who change libraries: one after the other. It stands for no key.
+	functionsTurn = "functions"
+)
+
+const (
+	errLibrariesLarge = command.Fault("ERR the function libraries would be larger than 16 MiB together: delete some first")
+)
+
+// functions are loaded libraries.
+type functions struct {
+	mu  sync.Mutex
+	of  *scriptstore.Store
+	now *libraries
+}
+
+// libraries are loaded from one state of the shelf. They never change.
+type libraries struct {
+	all    []*lua.Library           // the oldest first
+	byName map[string]*lua.Function // in lower case, as clients may call them in either
+}
+
+// library returns the library with a name; nil: there is none.
+func (l *libraries) library(name string) *lua.Library {
+	for _, lib := range l.all {
+		if lib.Name == name {
+			return lib
+		}
+	}
+	return nil
+}
+
+// add adds a library. Two of them can have a function of the same name only if they were loaded at nodes that did not
+// know of each other. Then the newer one has it.
+func (l *libraries) add(lib *lua.Library) {
+	l.all = append(l.all, lib)
+	for _, f := range lib.Functions {
+		l.byName[strings.ToLower(f.Name)] = f
+	}
+}
+
+// without returns the libraries without one of them.
+func (l *libraries) without(name string) *libraries {
+	left := newLibraries()
+	for _, lib := range l.all {
+		if lib.Name != name {
+			left.add(lib)
+		}
+	}
+	return left
+}
+
+func newLibraries() *libraries { return &libraries{byName: map[string]*lua.Function{}} }
+
+// functions returns the libraries as they are now.
+func (s *Runner) functions() *libraries {
+	f, of := &s.loaded, s.server.Cluster.ScriptStore(scriptstore.Libraries)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.of == of {
+		return f.now
+	}
+	now := newLibraries()
+	for _, it := range of.Texts() {
+		var lib *lua.Library
+		if f.now != nil {
+			lib = f.now.library(it.Name)
+		}
+		if lib == nil || lib.Text != it.Text {
+			var err error
+			if lib, err = s.load(it.Text); err != nil {
+				s.server.Log.Error("a function library cannot be loaded", "name", it.Name, "err", err)
+				continue
+			}
+		}
+		now.add(lib)
+	}
+	f.of, f.now = of, now
+	return now
+}
+
+func (s *Runner) load(text string) (*lua.Library, error) {
+	lib, err := s.engine.Load(context.Background(), text, &scriptRun{s: s})
+	if err != nil {
+		return nil, scriptFault(err)
+	}
+	return lib, nil
+}
+
+// changeFunctions changes the libraries, while nobody else does. with returns what is different then, or why nothing is. It may be
+// called several times.
+func (s *Runner) changeFunctions(c *dispatch.Caller, with func(*libraries) ([]scriptstore.Item, error)) error {
+	return c.Pipeline().Whole(c.Context, coordinator.Terms{}, func() error {
+		if _, err := c.Ask([][]byte{[]byte("exists"), []byte(functionsTurn)}); err != nil {
+			return err
+		}
+		items, err := with(s.functions())
+		if err != nil {
+			return err
+		}
+		return c.Server.Cluster.StoreScripts(scriptstore.Libraries, items...)
+	})
+}
+
+// join returns the libraries with more of them. Those with the names of others replace them, or are refused.
+func (l *libraries) join(more []*lua.Library, replace bool) (*libraries, error) {
+	for _, lib := range more {
+		if l.library(lib.Name) != nil {
+			if !replace {
+				return nil, command.Fault(fmt.Sprintf("ERR Library %s already exists", lib.Name))
+			}
+			l = l.without(lib.Name)
+		}
+	}
+	joined := l.without("")
+	for _, lib := range more {
+		for _, f := range lib.Functions {
+			if joined.byName[strings.ToLower(f.Name)] != nil {
+				return nil, command.Fault(fmt.Sprintf("ERR Function %s already exists", f.Name))
+			}
+		}
+		joined.add(lib)
+	}
+	size := 0
+	for _, lib := range joined.all {
+		if size += len(lib.Text); size > maxLibraries {
+			return nil, errLibrariesLarge
+		}
+	}
+	return joined, nil
+}

@@ -1,0 +1,283 @@
+package script
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/lua"
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file runs a script. It is one transaction: the commands that it calls are tried out, and take effect together when
+// it ends. It may run several times, until nothing is in its way. So nothing that cannot be taken back, such as PUBLISH,
+// leaves the node before it has taken effect.
+
+const (
+	errScriptSize = command.Fault("ERR the script writes more than --whole-limit allows: nothing was done")
+)
+
+// noFurther answers the call of a script that does not go on.
+var noFurther = proto.AppendError(nil, "ERR ")
+
+// program is a script or a function.
+type program struct {
+	name string // a script's SHA1, or the function's own
+	lua.Flags
+	script   *lua.Script
+	function *lua.Function // one of both
+}
+
+// job is a client's command that runs a program, and its outcome.
+type Job struct {
+	program
+	Command    *dispatch.Command
+	Args       [][]byte
+	keys, rest [][]byte // among args
+	slots      []uint16 // of keys
+	readOnly   bool
+	proto      int
+	seemsSlow  bool // in a transaction that it has shared
+
+	reply proto.Encoded
+	after [][][]byte // commands that it leaves for when it has taken effect
+	Err   error
+}
+
+// scriptRun is one run of a job: the lua.Caller of its commands.
+type scriptRun struct {
+	*Job
+	s       *Runner
+	c       *dispatch.Caller // nil while a library is loaded, which calls no commands
+	ctx     context.Context
+	end     context.CancelCauseFunc // of ctx
+	running *running
+	calling [1]dispatch.Invocation // the current call
+	answer  [1][]byte              // its reply
+	failed  error                  // why it cannot go on
+	took    time.Duration          // for itself: see quickFor
+	hasRead bool                   // it has called a command whose reply a client may cache
+	reached uint16                 // on the cluster view: the slot of the last key that it has declared or used, plus 1
+}
+
+// scriptRow returns the row of a command that runs a script or a function.
+func (s *Runner) scriptRow(name, partly string) dispatch.Command {
+	run := func(c *dispatch.Caller, args [][]byte) any {
+		j, err := s.Prepare(c, s.server.Table.Find(args), args)
+		if err != nil {
+			return err
+		}
+		return s.Run(c, j)
+	}
+	return dispatch.Command{Name: name, IsScript: true, Run: run, Partly: partly}
+}
+
+// Prepare returns what a command is to run, or why it must not.
+func (s *Runner) Prepare(c *dispatch.Caller, r *dispatch.Command, args [][]byte) (j *Job, err error) {
+	switch strings.TrimSuffix(r.Name, "_ro") {
+	case "eval":
+		j, err = s.eval(c, args)
+	case "evalsha":
+		j, err = s.evalSHA(c, args)
+	default:
+		j, err = s.callFunction(args)
+	}
+	if err != nil {
+		return nil, err
+	}
+	readOnly := strings.HasSuffix(r.Name, "_ro")
+	if err := j.mayRun(c.Session.View, readOnly); err != nil {
+		return nil, err
+	}
+	j.Command, j.Args, j.proto, j.readOnly = r, args, c.Proto, readOnly || j.Has("no-writes")
+	for _, k := range j.keys {
+		j.slots = append(j.slots, ring.Slot(k))
+	}
+	return j, nil
+}
+
+func (j *Job) run(ctx context.Context, e *lua.Engine, c lua.Caller) ([]byte, error) {
+	if j.after = nil; j.function != nil {
+		return e.Call(ctx, j.function, j.keys, j.rest, j.proto, c)
+	}
+	return e.Run(ctx, j.script, j.keys, j.rest, j.proto, c)
+}
+
+// Finish returns the reply of a job that has run, after it has handed the commands that the script
+// has deferred to the caller's batch.
+func (j *Job) Finish(c *dispatch.Caller) any {
+	if j.Err != nil {
+		return j.Err
+	}
+	c.Batch.AfterCommit(j.after)
+	return &j.reply
+}
+
+// mayRun returns why a program must not run, by what it says of itself. One without flags may do everything.
+func (p *program) mayRun(view topology.View, readOnly bool) error {
+	switch {
+	case !p.Declared:
+		return nil
+	case view == topology.ClusterView && p.Has("no-cluster"):
+		return command.Fault("ERR Can not run script on cluster, 'no-cluster' flag is set.")
+	case readOnly && !p.Has("no-writes"):
+		return command.Fault("ERR Can not execute a script with write flag using *_ro command.")
+	}
+	return nil
+}
+
+// Run carries out a job by itself.
+func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
+	c.PublishCommand() // CLIENT LIST shows who runs a script that takes long
+	ctx, now, stop := s.begin(c.Context, &j.program, j.Args)
+	defer stop()
+	db := c.Session.DB
+	err := c.Pipeline().Whole(c.Context, coordinator.Terms{Slots: j.slots, Holds: Holding(c, j.function != nil)}, func() (err error) {
+		c.Batch.Reset()
+		now.wrote.Store(false)
+		run := &scriptRun{Job: j, s: s, c: c, running: now}
+		run.ctx, run.end = context.WithCancelCause(ctx)
+		defer run.end(nil)
+		began := time.Now()
+		j.reply, err = j.run(run.ctx, s.engine, run)
+		if run.took += time.Since(began); j.seemsSlow && run.took > quickFor {
+			run.wasSlow()
+		}
+		c.Session.SelectDB(db)
+		c.Proto = j.proto
+		return cmp.Or(run.failed, err)
+	})
+	c.Batch.Reset()
+	if err == coordinator.ErrTooLarge {
+		return errScriptSize
+	}
+	if err != nil {
+		return scriptFault(err)
+	}
+	j.Err = nil
+	return j.Finish(c)
+}
+
+// Holding says what others are told who want to write to the keys of a script or function that takes long.
+func Holding(c *dispatch.Caller, function bool) (h coordinator.Holding) {
+	if h.After = c.Server.Settings().Busy; h.After > 0 { // 0 turns it off, as in Redis
+		if h.Tell = errBusyScript; function {
+			h.Tell = errBusyFunction
+		}
+	}
+	return h
+}
+
+// Do is redis.call.
+func (r *scriptRun) Do(protocol int, args [][]byte) []byte {
+	c := r.c
+	c.Proto = protocol
+	row, reply := r.call(args)
+	if reply != nil {
+		return reply
+	}
+	if row.Writes && row.HasFlag("write") {
+		r.running.wrote.Store(true)
+	}
+	if c.Session.Tracking && row.Cacheable {
+		c.TrackReads(row, args)
+		if !r.hasRead { // as in Redis 7.0, the declared keys count as read
+			r.hasRead = true
+			c.TrackKeys(r.keys)
+		}
+	}
+	asked := time.Now()
+	r.calling[0] = dispatch.Invocation{Command: row, Args: args}
+	err := c.Batch.Execute(r.calling[:], r.answer[:])
+	r.took += callTime - time.Since(asked)
+	if err != nil {
+		r.failed = err
+		r.end(err)
+		return noFurther
+	}
+	return r.answer[0]
+}
+
+// call returns the command that a script calls, or else its reply, if nothing has to be tried for that.
+func (r *scriptRun) call(args [][]byte) (*dispatch.Command, []byte) {
+	row, err := r.find(args)
+	if err == nil {
+		err = r.mayReach(row, args)
+	}
+	switch {
+	case err != nil:
+		return nil, proto.AppendError(nil, err.Error())
+	case row.Name == "publish" || row.Name == "spublish":
+		r.after = append(r.after, args)
+		kind := output.Channel
+		if row.Name == "spublish" {
+			kind = output.ShardChannel
+		}
+		return nil, proto.AppendInt(nil, r.s.server.Hub.EstimateSubscribers(kind, args[1], r.c.Session.View))
+	}
+	return row, nil
+}
+
+// find returns the command that a script calls, or why it may not.
+func (r *scriptRun) find(args [][]byte) (*dispatch.Command, error) {
+	row, err := r.s.server.Table.Lookup(args)
+	switch {
+	case row == nil:
+		return nil, command.Fault("ERR Unknown Redis command called from script")
+	case err != nil && !row.Takes(len(args)):
+		return nil, command.Fault("ERR Wrong number of args calling Redis command from script")
+	case row.HasFlag("noscript") || row.Run == nil && row.Start == nil && row.OnKeys == nil || row.WhileSubscribed && row.Name != "ping":
+		return nil, command.Fault("ERR This Redis command is not allowed from script")
+	case err != nil:
+		return nil, err
+	case r.readOnly && row.Writes:
+		return nil, command.Fault("ERR Write commands are not allowed from read-only scripts.")
+	}
+	if row.OnKeys != nil && row.OnKeys.Kind == version.Stream && row.OnKeys.MayBlock(args) {
+		return nil, command.Fault("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
+	}
+	return row, nil
+}
+
+// mayReach returns why a program must not use a command's keys. On the cluster view this node has to own them. All have to
+// be in one slot if the program has flags, but not allow-cross-slot-keys.
+func (r *scriptRun) mayReach(row *dispatch.Command, args [][]byte) error {
+	if r.c.Session.View != topology.ClusterView {
+		return nil
+	}
+	oneSlot := r.Declared && !r.Has("allow-cross-slot-keys")
+	if r.reached == 0 && len(r.slots) > 0 { // this view lets only keys of one slot be declared
+		r.reached = r.slots[0] + 1
+	}
+	for at := range row.Keys(args) {
+		slot := ring.Slot(args[at])
+		switch {
+		case !r.s.server.Cluster.Owns(slot):
+			return command.Fault("ERR Script attempted to access a non local key in a cluster node")
+		case oneSlot && r.reached > 0 && r.reached != slot+1:
+			return command.Fault("ERR Script attempted to access keys that do not hash to the same slot")
+		}
+		r.reached = slot + 1
+	}
+	return nil
+}
+
+// Allows is redis.acl_check_cmd: there is only one user, who may do everything.
+func (r *scriptRun) Allows(args [][]byte) (allowed, known bool) {
+	known = r.s.server.Table.Find(args) != nil
+	return known, known
+}
+
+// Log is redis.log.
+func (r *scriptRun) Log(level int, text string) {
+	r.s.server.Log.Log(r.ctx, [...]slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelInfo, slog.LevelWarn}[level], "a script says: "+text)
+}

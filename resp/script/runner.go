@@ -1,0 +1,112 @@
+package script
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/batcher"
+	"github.com/dynaring/dynaring/resp/broadcast"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/lua"
+	"github.com/dynaring/dynaring/resp/scriptstore"
+)
+
+// scripts are the scripts that this node knows, and those that it runs. What SCRIPT LOAD loads is kept by all nodes
+// (Cluster.ScriptStore). What EVAL brings is in this node's memory only; but whoever is asked for a script that it does not
+// know asks the others. So EVALSHA works at every node.
+type Runner struct {
+	engine  *lua.Engine
+	sharing *lua.Engine // runs those that share a transaction, with less memory each
+	lines   batcher.Batcher[lineKey, *party]
+	loners  loners
+	server  *dispatch.Server
+	loaded  functions
+
+	// Timeout is how long a script may run. Only tests change it.
+	Timeout time.Duration
+
+	mu      sync.Mutex
+	cleared scriptstore.Stamp // the last SCRIPT FLUSH that the engine knows of
+	running map[*running]bool
+}
+
+// New returns the runner of a server. A script may hold so many bytes of memory.
+func New(server *dispatch.Server, memory int) *Runner {
+	return &Runner{
+		engine: lua.New(memory), sharing: lua.New(memory / maxShared),
+		lines:  batcher.Batcher[lineKey, *party]{Most: maxShared, Patience: shareFor},
+		server: server, Timeout: maxScript, running: map[*running]bool{},
+	}
+}
+
+// Commands returns the commands of this package.
+func (s *Runner) Commands() []dispatch.Command {
+	return append(s.scriptCommands(), s.functionCommands()...)
+}
+
+// Respond is of [broadcast.Responder]: it answers another node's request about scripts.
+func (s *Runner) Respond(op broadcast.Op, parts [][]byte) (answer []byte) {
+	switch {
+	case op == broadcast.ScriptText && len(parts) == 1:
+		if text, known := s.text(string(parts[0])); known {
+			answer = broadcast.AppendParts(answer, []byte(text))
+		}
+	case (op == broadcast.KillScripts || op == broadcast.KillFunctions) && len(parts) == 1:
+		since := time.Duration(broadcast.Number(parts[0])) * time.Microsecond
+		answer = broadcast.AppendNumber(answer, int64(s.kill(op == broadcast.KillFunctions, since, s.server.Settings().Busy)))
+	case op == broadcast.RunningFunction:
+		answer = broadcast.AppendParts(answer, s.longest()...)
+	}
+	return answer
+}
+
+// current has the engine forget what SCRIPT FLUSH has deleted, and returns what all nodes keep.
+func (s *Runner) current() *scriptstore.Store {
+	kept := s.server.Cluster.ScriptStore(scriptstore.Scripts)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cleared != kept.Cleared() {
+		s.cleared = kept.Cleared()
+		s.engine.Flush()
+	}
+	return kept
+}
+
+func (s *Runner) compile(ctx context.Context, text string) (*lua.Script, error) {
+	s.current()
+	return s.engine.Compile(ctx, text)
+}
+
+// find returns the script with a SHA1 in lower case, nil if no node knows it.
+func (s *Runner) find(ctx context.Context, sha string) *lua.Script {
+	text, known := s.text(sha)
+	if found := s.engine.Script(sha); found != nil {
+		return found
+	}
+	texts := [][]byte{[]byte(text)}
+	if !known && len(sha) == shaLength {
+		for _, answer := range s.server.Cluster.Broadcast(broadcast.Message(broadcast.ScriptText, []byte(sha)))() {
+			if parts, ok := broadcast.SplitParts(answer); ok {
+				texts = append(texts, parts...)
+			}
+		}
+	}
+	for _, text := range texts {
+		if found, err := s.engine.Compile(ctx, string(text)); err == nil && found.SHA == sha {
+			return found
+		}
+	}
+	return nil
+}
+
+const shaLength = 40
+
+// text returns the text of a script, if this node knows it.
+func (s *Runner) text(sha string) (text string, known bool) {
+	kept := s.current()
+	if found := s.engine.Script(sha); found != nil {
+		return found.Text, true
+	}
+	return kept.Text(sha)
+}

@@ -1,0 +1,163 @@
+package script
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/broadcast"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// This file is the scripts and functions that run now: how long they may, and how clients end them.
+//
+// Redis answers BUSY to everybody while a script runs for longer than busy-reply-threshold. Here only those get it who
+// want to write to the hash slots that the script has used (coordinator.Holding). As in Redis, only such a script can be
+// killed, and only if it has not written anything.
+
+// maxScript is how long a script may run. Then it is ended.
+const maxScript = time.Minute
+
+const (
+	errBusyScript     = command.Fault("BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.")
+	errBusyFunction   = command.Fault("BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE.")
+	errNotBusy        = command.Fault("NOTBUSY No scripts in execution right now.")
+	errUnkillable     = command.Fault("UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command.")
+	errKilled         = command.Fault("ERR Script killed by user with SCRIPT KILL.")
+	errKilledFunction = command.Fault("ERR Script killed by user with FUNCTION KILL.")
+)
+
+// errTooLate is why a script is ended that takes too long.
+var errTooLate = command.Fault(fmt.Sprintf("ERR the script has run for more than %v, and was ended: nothing that it did is kept", maxScript))
+
+// running is a script or function that runs.
+type running struct {
+	*program
+	args  [][]byte // the client's command
+	began time.Time
+	wrote atomic.Bool
+	end   context.CancelCauseFunc
+}
+
+// begin notes that a program runs. It has to end with the function that begin returns.
+func (s *Runner) begin(ctx context.Context, p *program, args [][]byte) (context.Context, *running, func()) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	ctx, stop := context.WithTimeoutCause(ctx, s.Timeout, errTooLate)
+	r := &running{program: p, args: args, began: time.Now(), end: cancel}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running[r] = true
+	return ctx, r, func() {
+		stop()
+		cancel(nil)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		delete(s.running, r)
+	}
+}
+
+// killing is what has come of a wish to kill a script; what matters most is the highest.
+type killing int64
+
+const (
+	killsNone   killing = iota // none has been running since then
+	killsOther                 // there is a function where a script was to be killed, or the other way round
+	killsLater                 // one runs, but is not busy yet
+	killsNotNow                // it has written
+	killed
+)
+
+// kill ends the scripts, or the functions, that are busy, and have been running since a client wanted that.
+func (s *Runner) kill(functions bool, wanted time.Duration, busy time.Duration) (what killing) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for r := range s.running {
+		age := time.Since(r.began)
+		switch isFunction := r.function != nil; {
+		case age < wanted:
+		case age < busy:
+			what = max(what, killsLater)
+		case isFunction != functions:
+			what = max(what, killsOther)
+		case r.wrote.Load():
+			what = max(what, killsNotNow)
+		case functions:
+			r.end(errKilledFunction)
+			what = killed
+		default:
+			r.end(errKilled)
+			what = killed
+		}
+	}
+	return what
+}
+
+// pollRunning is how often a client who wants to kill a script looks whether it is busy.
+const pollRunning = 20 * time.Millisecond
+
+// killRunning is SCRIPT KILL and FUNCTION KILL. As in Redis, which does not listen earlier, the answer comes when a script
+// is busy, or has ended.
+func (s *Runner) killRunning(c *dispatch.Caller, functions bool) any {
+	for came := time.Now(); ; time.Sleep(pollRunning) {
+		message := broadcast.AppendNumber([]byte{broadcast.KillScripts}, time.Since(came).Microseconds())
+		if functions {
+			message[0] = broadcast.KillFunctions
+		}
+		what := killing(0)
+		c.AskNodes(s, message, func(parts [][]byte) {
+			if len(parts) == 1 {
+				what = max(what, killing(broadcast.Number(parts[0])))
+			}
+		})
+		switch {
+		case what == killed:
+			return proto.OK
+		case what == killsNotNow:
+			return errUnkillable
+		case what == killsNone:
+			return errNotBusy
+		case what == killsOther && functions:
+			return errBusyScript
+		case what == killsOther:
+			return errBusyFunction
+		case c.Context.Err() != nil:
+			return c.Context.Err()
+		}
+	}
+}
+
+// longest returns the function that has been running for the longest time: how long, its name, and the command. It returns
+// nothing if there is none.
+func (s *Runner) longest() (parts [][]byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var found *running
+	for r := range s.running {
+		if r.function != nil && (found == nil || r.began.Before(found.began)) {
+			found = r
+		}
+	}
+	if found == nil {
+		return nil
+	}
+	age := binary.AppendUvarint(nil, uint64(time.Since(found.began).Milliseconds()))
+	return append([][]byte{age, []byte(found.name)}, found.args...)
+}
+
+// runningFunction is what FUNCTION STATS shows of the function that has been running for the longest time.
+func (s *Runner) runningFunction(c *dispatch.Caller) any {
+	var found [][]byte
+	c.AskNodes(s, []byte{broadcast.RunningFunction}, func(parts [][]byte) {
+		if len(parts) > 2 && (found == nil || broadcast.Number(parts[0]) > broadcast.Number(found[0])) {
+			found = parts
+		}
+	})
+	if found == nil {
+		return nil
+	}
+	return proto.Map{"name", found[1], "command", found[2:], "duration_ms", broadcast.Number(found[0])}
+}

@@ -1,0 +1,102 @@
+package session
+
+import (
+	"net"
+	"sync"
+	"sync/atomic"
+	"syscall"
+
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/pubsub"
+	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/resp/tracking"
+)
+
+// Client is the part of a connection that other goroutines may use: CLIENT LIST shows it, and
+// others can push messages to it, unblock it or kill it.
+type Client struct {
+	ID              int64
+	Addr, LocalAddr string        // the client's address; the address that it connected to
+	Socket          net.Conn      // nil in tests that need no socket
+	ConnectedAt     int64         // Unix ms
+	View            topology.View // of its listener
+	Gone            chan struct{} // closed by Kill
+	Out             *output.Outbox
+	Cache           *tracking.Client
+
+	// The connection's goroutine updates these, once for each batch of commands.
+	Epoch       atomic.Uint64          // counts the starts and ends of batches: odd during one
+	LastActive  atomic.Int64           // Unix ms
+	LastCommand atomic.Pointer[string] // its name
+	Blocked     atomic.Pointer[Wakeup] // while the client waits for a key
+	Queued      atomic.Int64           // 1 + the commands queued since MULTI; 0: no MULTI
+	input       atomic.Uint64          // see SetInput
+
+	mu struct {
+		sync.Mutex
+		profile Profile
+		killed  bool
+	}
+}
+
+// Subscriber returns the client as publish/subscribe knows it.
+func (c *Client) Subscriber() pubsub.Subscriber { return pubsub.Subscriber{Out: c.Out, View: c.View} }
+
+// SetInput publishes how many bytes of an unfinished command the read buffer holds, and how many
+// more fit into it.
+func (c *Client) SetInput(buffered, free int) {
+	c.input.Store(uint64(buffered)<<32 | uint64(uint32(free)))
+}
+
+// profile is what a client has told about itself, as far as others may see it.
+type Profile struct {
+	Name     string
+	Library  [2]string // lib-name, lib-ver
+	Protocol int
+	DB       uint8
+	NoEvict  bool
+	NoTouch  bool
+	Monitor  bool
+}
+
+// Kill ends the connection at once: nothing more is written to it. Its goroutine
+// ends when it finds the socket closed.
+func (c *Client) Kill() {
+	c.mu.Lock()
+	again := c.mu.killed
+	c.mu.killed = true
+	c.mu.Unlock()
+	if again {
+		return
+	}
+	close(c.Gone)
+	c.Out.Abandon()
+	if c.Socket != nil {
+		c.Socket.Close()
+	}
+}
+
+// Published returns the profile that the connection last published with show.
+func (c *Client) Published() Profile {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.profile
+}
+
+// publish publishes the connection's profile to others.
+func (c *Client) publish(p Profile) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.mu.profile = p
+}
+
+// FD returns the connection's file descriptor, -1 if it has none.
+func (c *Client) FD() int {
+	fd := -1
+	if s, ok := c.Socket.(syscall.Conn); ok {
+		if raw, err := s.SyscallConn(); err == nil {
+			raw.Control(func(n uintptr) { fd = int(n) }) // not called if the socket is closed
+		}
+	}
+	return fd
+}

@@ -1,0 +1,188 @@
+package topology
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dynaring/dynaring/ring"
+)
+
+// SlotTable tells who leads and who owns every slot, as this node sees it. A table never
+// changes: when the cluster changes, there is a new one.
+type SlotTable struct {
+	Nodes  []SlotNode // by name
+	Self   int        // this node's place in Nodes
+	Ranges []SlotRange
+
+	at    [ring.Slots]uint16 // places in Ranges
+	shown []SlotRange        // as CLUSTER SLOTS has them
+}
+
+// SlotNode is a member as Redis Cluster's clients know it.
+type SlotNode struct {
+	Name     string
+	ID       string // 40 hex digits, the same for as long as the node keeps its data directory
+	Host     string // "": not known, since this node has not heard of it yet; it is not up
+	Port     int    // of its cluster view
+	PeerPort int
+	Up       bool
+	Epoch    int // 1 for the first node that joined, 2 for the second …
+}
+
+// Addr returns the address of the node's cluster view.
+func (n *SlotNode) Addr() string { return fmt.Sprintf("%s:%d", n.Host, n.Port) }
+
+// SlotRange is a range of slots with the same nodes. Nodes are places in SlotTable.Nodes.
+// The first one leads the slots: it is the first owner that can be reached, or, if there
+// is none, a node that stands in for the owners. The others are the other owners that can
+// be reached.
+type SlotRange struct {
+	ring.Range
+	Nodes []int
+
+	Short bool      // some commands on these slots are answered NOQUORUM
+	Lost  *SlotNode // nearly all are, as this owner and others are down; nil: reads are served
+}
+
+// NewSlotTable makes a table. The ranges must be in order and cover all slots.
+func NewSlotTable(nodes []SlotNode, self int, ranges []SlotRange) *SlotTable {
+	t := &SlotTable{Nodes: nodes, Self: self, Ranges: ranges}
+	for i, r := range ranges {
+		for s := int(r.Lo); s <= int(r.Hi); s++ {
+			t.at[s] = uint16(i)
+		}
+	}
+	t.shown = t.leadersFirst()
+	return t
+}
+
+// leadersFirst returns the ranges in an order in which every leader appears as a leader
+// before it appears as a replica. redis-py and node-redis remember the role in which
+// they first see a node, and would leave out a leader first seen as a replica when they
+// ask all masters. If no range of a leader can come first, because its replicas are
+// leaders not yet seen, introduce splits off one slot of a range, and shows it without
+// these replicas. With many partitions and N reachable owners, that happens to N-1 slots.
+func (t *SlotTable) leadersFirst() (out []SlotRange) {
+	leads, met := make([]bool, len(t.Nodes)), make([]bool, len(t.Nodes))
+	for _, r := range t.Ranges {
+		leads[r.Nodes[0]] = true
+	}
+	stranger := func(n int) bool { return leads[n] && !met[n] }
+	rest := slices.Clone(t.Ranges)
+	for node := range t.Nodes {
+		best, fewest := -1, 0
+		for i, r := range rest {
+			if r.Nodes[0] != node {
+				continue
+			}
+			if n := count(r.Nodes[1:], stranger); best < 0 || n < fewest {
+				best, fewest = i, n
+			}
+		}
+		if best < 0 {
+			continue
+		}
+		first := rest[best]
+		if fewest == 0 || first.Len() == 1 {
+			rest = slices.Delete(rest, best, best+1)
+		} else {
+			rest[best].Lo++
+			first.Hi = first.Lo
+		}
+		first.Nodes = slices.Concat(first.Nodes[:1], slices.DeleteFunc(slices.Clone(first.Nodes[1:]), stranger))
+		met[node] = true
+		out = append(out, first)
+	}
+	return append(out, rest...)
+}
+
+// count returns how many of the nodes match.
+func count(nodes []int, match func(int) bool) (n int) {
+	for _, i := range nodes {
+		if match(i) {
+			n++
+		}
+	}
+	return n
+}
+
+// Leader returns who leads a slot.
+func (t *SlotTable) Leader(slot uint16) *SlotNode {
+	return &t.Nodes[t.Ranges[t.at[slot%ring.Slots]].Nodes[0]]
+}
+
+// ShortSlots returns how many slots cannot be used as they should.
+func (t *SlotTable) ShortSlots() (n int) {
+	for _, r := range t.Ranges {
+		if r.Short {
+			n += r.Len()
+		}
+	}
+	return n
+}
+
+// Served returns the slots that belong to a node for people and tools who ask whether all is well.
+// Those that it leads without being able to serve them belong to an owner that is down.
+func (t *SlotTable) Served(node int) (out []ring.Range) {
+	for _, r := range t.Ranges {
+		if r.Lost == &t.Nodes[node] || r.Lost == nil && r.Nodes[0] == node {
+			out = append(out, r.Range)
+		}
+	}
+	return ring.JoinRanges(out)
+}
+
+// Led returns the slots that a node leads, in as few ranges as possible.
+func (t *SlotTable) Led(node int) (out []ring.Range) {
+	for _, r := range t.Ranges {
+		if r.Nodes[0] == node {
+			out = append(out, r.Range)
+		}
+	}
+	return ring.JoinRanges(out)
+}
+
+// Followers returns the other nodes that own every slot that a node leads.
+func (t *SlotTable) Followers(node int) (out []int) {
+	slotsOf := make([]int, len(t.Nodes))
+	led := 0
+	for _, r := range t.Ranges {
+		if r.Nodes[0] != node {
+			continue
+		}
+		led += r.Len()
+		for _, n := range r.Nodes[1:] {
+			slotsOf[n] += r.Len()
+		}
+	}
+	for n, owned := range slotsOf {
+		if led > 0 && owned == led {
+			out = append(out, n)
+		}
+	}
+	return out
+}
+
+// FindNode returns the place of the node with an id; -1: there is none.
+func (t *SlotTable) FindNode(id []byte) int {
+	for i := range t.Nodes {
+		if t.Nodes[i].ID == string(id) {
+			return i
+		}
+	}
+	return -1
+}
+
+// Shown returns the ranges as CLUSTER SLOTS lists them. The caller must not change them.
+func (t *SlotTable) Shown() []SlotRange { return t.shown }
+
+// Leads reports whether this node leads a slot.
+func (t *SlotTable) Leads(slot uint16) bool { return t.Leader(slot) == &t.Nodes[t.Self] }
+
+// LostLeaderSince reports whether a node that led slots in an earlier table is now down or gone.
+func (t *SlotTable) LostLeaderSince(before *SlotTable) bool {
+	return before != t && slices.ContainsFunc(before.Ranges, func(r SlotRange) bool {
+		i := t.FindNode([]byte(before.Nodes[r.Nodes[0]].ID))
+		return i < 0 || !t.Nodes[i].Up
+	})
+}

@@ -1,0 +1,205 @@
+package tracking
+
+import (
+	"bytes"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// This file tells clients that cache keys what they have to forget. Package changefeed announces each change once, and says why no
+// client misses one. What is left to decide here is when a client is told:
+//
+//   - of another client's change at once, if it may have the key in its cache;
+//   - behind the replies if it is reading the key, as a reply may have the old value;
+//   - of its own change only behind the replies, as in Redis, and under NOLOOP not at all.
+
+// invalidation is one message: keys that the client has to forget.
+type invalidation struct {
+	keys   []string // nil: all
+	prefix *string  // that they have; nil: the client has read them
+}
+
+// Learn takes in what is new on some node. It never blocks, and keeps nothing of n.
+func (t *Tracker) InvalidateChanges(n *wire.ChangeBatch) {
+	if len(n.Changes) == 0 {
+		return
+	}
+	for i := range n.Changes {
+		change := &n.Changes[i]
+		if readers := t.table.Take(change.Key.Key); readers != nil {
+			t.invalidateKey(string(change.Key.Key), readers, change.By)
+		}
+	}
+	has := func(prefix string) bool {
+		return slices.ContainsFunc(n.Changes, func(c wire.Change) bool { return c.By != wire.Wiped && strings.HasPrefix(string(c.Key.Key), prefix) })
+	}
+	for _, heard := range t.table.Prefixes(has) {
+		for _, id := range heard.Clients {
+			if c := t.opts.Client(id); c != nil {
+				t.invalidatePrefix(c, heard.Prefix, n.Changes)
+			}
+		}
+	}
+}
+
+// invalidateAll has clients forget everything; by is the client that has deleted all keys.
+func (t *Tracker) InvalidateAll(who wire.Audience, by uint64) {
+	if who&wire.Readers != 0 {
+		t.table.Clear()
+	}
+	if t.clients.Load() == 0 {
+		return
+	}
+	for _, c := range t.opts.Clients() {
+		mode := c.Mode()
+		if mode != nil && (mode.Broadcast && who&wire.Listeners != 0 || !mode.Broadcast && who&wire.Readers != 0) {
+			t.invalidate(c, invalidation{}, by, nil)
+		}
+	}
+}
+
+// evicted has clients forget the keys that the table has given up.
+func (t *Tracker) invalidateEvicted(all []evictedKey) {
+	for _, gone := range all {
+		t.invalidateKey(gone.Key, gone.Readers, 0)
+	}
+}
+
+// invalidateKey has clients forget a key that they may have read. by is the client that has changed it.
+func (t *Tracker) invalidateKey(key string, readers []reader, by uint64) {
+	for _, r := range readers {
+		c := t.opts.Client(r.Client)
+		if c == nil {
+			continue
+		}
+		if mode := c.Mode(); mode != nil && !mode.Broadcast && t.invalidate(c, invalidation{keys: []string{key}}, by, &r) {
+			t.table.Add([]byte(key), r, 0) // the read may come after the write, so the next change has to be told
+		}
+	}
+}
+
+// broadcast tells a client which keys with a prefix have changed.
+func (t *Tracker) invalidatePrefix(c *Client, prefix string, changes []wire.Change) {
+	self := t.WriterID(c)
+	var own, others []string
+	for i := range changes {
+		switch ch := &changes[i]; {
+		case ch.By == wire.Wiped || !bytes.HasPrefix(ch.Key.Key, []byte(prefix)):
+		case ch.By == self:
+			own = append(own, string(ch.Key.Key))
+		default:
+			others = append(others, string(ch.Key.Key))
+		}
+	}
+	if others != nil {
+		t.invalidate(c, invalidation{others, &prefix}, 0, nil)
+	}
+	if own != nil {
+		t.invalidate(c, invalidation{own, &prefix}, self, nil)
+	}
+}
+
+// invalidate has a client forget what the client by has changed. read is its entry in the table, if there is one. The result says that
+// NOLOOP has left out a key which the client is reading.
+func (t *Tracker) invalidate(c *Client, m invalidation, by uint64, read *reader) (skipped bool) {
+	now := false
+	c.mu.Lock()
+	mode, own, batch := c.mode, by == t.WriterID(c), &c.current
+	reading, isReading := batch.reading(m)
+	switch {
+	case mode == nil:
+	case own && mode.NoLoop && m.keys != nil:
+		if skipped = isReading; skipped {
+			batch.skipped.add(reading)
+		}
+	case own, batch.quiet, isReading && read != nil && read.Since == c.batch.Load() && !batch.replied: // it cannot have cached the key yet
+		batch.deferred.add(m)
+	default:
+		if now = true; isReading {
+			batch.deferred.add(reading)
+		}
+	}
+	c.mu.Unlock()
+	if now {
+		t.send(c, mode, m)
+	}
+	return skipped
+}
+
+// reading returns what of m the batch reads; ok is false if that is nothing.
+func (b *batchState) reading(m invalidation) (some invalidation, ok bool) {
+	if m.keys == nil {
+		return m, len(b.reads) > 0
+	}
+	some.prefix = m.prefix
+	for _, k := range m.keys {
+		if _, ok := b.reads[k]; ok {
+			some.keys = append(some.keys, k)
+		}
+	}
+	return some, some.keys != nil
+}
+
+// invalidations are messages in order. They name each key once, and the keys of one prefix in one message.
+type invalidations struct {
+	all      []invalidation
+	keys     map[string]bool
+	byPrefix map[string]int // index in all
+	wiped    bool           // one of them is about all keys
+}
+
+func (q *invalidations) add(m invalidation) {
+	if m.keys == nil && !q.wiped {
+		q.all, q.wiped = append(q.all, m), true
+	}
+	for _, key := range m.keys {
+		if q.keys[key] {
+			continue
+		}
+		if q.keys == nil {
+			q.keys, q.byPrefix = map[string]bool{}, map[string]int{}
+		}
+		q.keys[key] = true
+		if m.prefix != nil {
+			if at, ok := q.byPrefix[*m.prefix]; ok {
+				q.all[at].keys = append(q.all[at].keys, key)
+				continue
+			}
+			q.byPrefix[*m.prefix] = len(q.all)
+		}
+		q.all = append(q.all, invalidation{[]string{key}, m.prefix})
+	}
+}
+
+// send sends a message to the client, or to the one that is to get its messages.
+func (t *Tracker) send(c *Client, mode *Mode, m invalidation) {
+	to := c
+	if mode.Redirect != 0 {
+		if to = t.opts.Client(mode.Redirect); to == nil {
+			c.mu.Lock()
+			c.broken = true
+			c.mu.Unlock()
+			line := proto.AppendValue(nil, proto.Push{"tracking-redir-broken", mode.Redirect}, proto.RESP3)
+			c.out.Push(output.EncodedMessage(nil, line), false)
+			return
+		}
+	}
+	to.out.Push(m.encode(), mode.Redirect != 0)
+}
+
+// encode returns the message as a push. In RESP2 it is a message on a channel, which only a client
+// gets that another client redirects to.
+func (m invalidation) encode() *output.Message {
+	var keys any
+	if m.keys != nil {
+		keys = m.keys
+	}
+	return output.EncodedMessage(
+		proto.AppendValue(nil, proto.Push{"message", "__redis__:invalidate", keys}, proto.RESP2),
+		proto.AppendValue(nil, proto.Push{"invalidate", keys}, proto.RESP3),
+	)
+}

@@ -1,0 +1,129 @@
+package tracking
+
+import (
+	"math/rand/v2"
+	"sync/atomic"
+
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// Options configure a Tracker.
+type Options struct {
+	Client  func(id int64) *Client // nil: no such client is connected
+	Clients func() []*Client
+	MaxKeys func() int // in the tracking table; 0: no limit
+
+	// Subscribe returns once the change feeds of all nodes deliver what is wanted.
+	Subscribe func(wanted wire.Subscription)
+}
+
+// Tracker records which keys the clients of a server may cache, and invalidates those keys when
+// they change. A key is recorded before it is read, so no change after the read is missed.
+type Tracker struct {
+	opts       Options
+	table      table
+	clients    atomic.Int64 // whose tracking is on
+	writerBase uint64       // random, so that the writer ids of different nodes differ
+}
+
+// New returns a tracker without clients.
+func New(opts Options) *Tracker { return &Tracker{opts: opts, writerBase: rand.Uint64()} }
+
+// WriterID returns the id that marks the writes of a client's current batch in the change feed. A
+// write that is stored after its batch was answered with an error counts as another client's: the
+// client may have read the old value since.
+func (t *Tracker) WriterID(c *Client) uint64 { return t.writerBase + uint64(c.id) + c.batch.Load()<<40 }
+
+// track begins to tell a client what to forget. The client's own goroutine calls it, while it carries out a batch.
+func (t *Tracker) Enable(c *Client, mode *Mode) {
+	c.used = true
+	c.mu.Lock()
+	old := c.mode
+	c.mode, c.broken = mode, false
+	c.current.quiet = c.current.quiet || old == nil
+	c.mu.Unlock()
+	if old == nil {
+		t.clients.Add(1)
+	}
+	for _, p := range mode.Prefixes {
+		t.table.Listen(p, c.id)
+	}
+	if mode.Broadcast {
+		t.opts.Subscribe(wire.Subscription{Changes: true})
+	}
+}
+
+// trackNoMore ends what track has begun.
+func (t *Tracker) Disable(c *Client) {
+	c.mu.Lock()
+	old := c.mode
+	c.mode, c.broken = nil, false
+	c.mu.Unlock()
+	if old == nil {
+		return
+	}
+	for _, p := range old.Prefixes {
+		t.table.Leave(p, c.id)
+	}
+	if t.clients.Add(-1) == 0 {
+		t.table.Clear()
+	}
+}
+
+// RecordReads records keys that a client is about to read, if it may cache them. caching says that
+// CLIENT CACHING applies to the command.
+func (t *Tracker) RecordReads(c *Client, keys [][]byte, caching bool) {
+	mode := c.Mode()
+	if len(keys) == 0 || mode == nil || mode.OptIn && !caching || mode.OptOut && caching {
+		return
+	}
+	c.mu.Lock()
+	if c.current.reads == nil {
+		c.current.reads = make(map[string]struct{}, len(keys))
+	}
+	for _, key := range keys {
+		c.current.reads[string(key)] = struct{}{}
+	}
+	c.mu.Unlock()
+	if mode.Broadcast {
+		return
+	}
+	r, most := reader{Client: c.id, Since: c.batch.Load()}, t.opts.MaxKeys()
+	for _, key := range keys {
+		t.invalidateEvicted(t.table.Add(key, r, most))
+	}
+	t.opts.Subscribe(wire.Subscription{Changes: true})
+}
+
+// FinishBatch ends a client's batch of commands. It calls sendReplies, and then sends the
+// invalidations that were deferred until after the replies. failed says that some reply is an error.
+func (t *Tracker) FinishBatch(c *Client, failed bool, sendReplies func()) {
+	c.out.HoldPushes()
+	c.mu.Lock()
+	mode, ended := c.mode, c.current
+	c.batch.Add(1)
+	c.current = batchState{}
+	c.mu.Unlock()
+	sendReplies()
+	if failed { // a write that has failed may have been stored after a later read
+		for _, m := range ended.skipped.all {
+			ended.deferred.add(m)
+		}
+	}
+	if mode != nil {
+		for _, m := range ended.deferred.all {
+			t.send(c, mode, m)
+		}
+	}
+	c.out.ReleasePushes()
+}
+
+// Trim evicts keys from the table until it is within its limit, which may have been lowered.
+func (t *Tracker) Trim() { t.invalidateEvicted(t.table.Trim(t.opts.MaxKeys())) }
+
+// Sizes returns how many clients have tracking on, how many keys the table has, how many pairs of
+// a key and a client, and how many prefixes.
+func (t *Tracker) Sizes() (clients int64, keys, items, prefixes int) {
+	keys, items, prefixes = t.table.Sizes()
+	return t.clients.Load(), keys, items, prefixes
+}

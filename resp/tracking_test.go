@@ -1,0 +1,185 @@
+package resp
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/dispatch"
+)
+
+func invalidate(key string) string {
+	return fmt.Sprintf(">2\r\n$10\r\ninvalidate\r\n*1\r\n$%d\r\n%s\r\n", len(key), key)
+}
+
+// A client whose reply may have the old value is told of the change behind that reply. If it may have cached the key before, it is
+// also told at once.
+func TestChangeDuringRead(t *testing.T) {
+	twice := []string{invalidate("k"), "_\r\n", invalidate("k")}
+	for _, test := range []struct {
+		mode, before string
+		want         []string
+	}{
+		{"", "GET k", twice}, {"NOLOOP", "GET k", twice}, {"BCAST", "PING", twice},
+		{"", "PING", twice[1:]}, {"NOLOOP", "PING", twice[1:]},
+	} {
+		mode := test.mode
+		synctest.Test(t, func(t *testing.T) {
+			ls, c, stop := serveAll(t, 2, Options{})
+			defer stop()
+			reader, writer := newTalker(t, ls[0].dial("127.0.0.1")), newTalker(t, ls[1].dial("127.0.0.1"))
+			defer reader.Close()
+			defer writer.Close()
+			reader.say("HELLO 3", "CLIENT TRACKING ON "+mode)
+			reader.say(test.before)
+			reads, changed := make(chan bool), make(chan bool)
+			c.nodes[0].fault = func(op string, key []byte) error {
+				if op == "read" {
+					reads <- true
+					<-changed
+				}
+				return nil
+			}
+			c.nodes[1].fault = c.nodes[0].fault
+			fmt.Fprint(reader, "GET k\r\n")
+			<-reads
+			c.nodes[0].server.Learn(newsOf("k", 0))
+			close(changed)
+			for _, want := range test.want {
+				if got := reader.hear(); got != want {
+					t.Errorf("%s: %q, not %q", mode, got, want)
+				}
+			}
+			if got := reader.say("PING"); got[0] != "+PONG\r\n" {
+				t.Errorf("%s: %q", mode, got)
+			}
+		})
+	}
+}
+
+// changeDuring sends a pipeline, has k change while its first read runs, and checks what the client gets.
+func changeDuring(t *testing.T, before []string, pipeline string, own bool, want ...string) {
+	synctest.Test(t, func(t *testing.T) {
+		ls, c, stop := serveAll(t, 1, Options{})
+		defer stop()
+		s, client := c.nodes[0].server, newTalker(t, ls[0].dial("127.0.0.1"))
+		defer client.Close()
+		client.say(before...)
+		var once sync.Once
+		c.nodes[0].fault = func(op string, _ []byte) error {
+			once.Do(func() {
+				by := uint64(0)
+				if own {
+					by = s.Tracker.WriterID(s.Clients.All()[0].Cache)
+				}
+				s.Learn(newsOf("k", by))
+			})
+			return nil
+		}
+		fmt.Fprint(client, pipeline)
+		for _, prefix := range want {
+			if got := client.hear(); !strings.HasPrefix(got, prefix) {
+				t.Errorf("%q: %q, not %q", pipeline, got, prefix)
+			}
+		}
+		if got := client.say("PING"); got[0] != "+PONG\r\n" {
+			t.Errorf("%q: %q in the end", pipeline, got)
+		}
+	})
+}
+
+// No message overtakes the reply by which a client knows that it gets any, and in which protocol.
+func TestMessageAfterHandshake(t *testing.T) {
+	changeDuring(t, []string{"PING"}, "HELLO 3\r\nCLIENT TRACKING ON BCAST\r\nGET x\r\n", false, "%", "+OK", "_", invalidate("k"))
+	changeDuring(t, []string{"CLIENT TRACKING ON BCAST"}, "HELLO 3\r\nGET x\r\n", false, "%", "_", invalidate("k"))
+}
+
+// A write that has failed may take effect after the client has read the key again. So NOLOOP does not hold for it.
+func TestNoLoopAfterError(t *testing.T) {
+	noloop := []string{"HELLO 3", "CLIENT TRACKING ON NOLOOP"}
+	changeDuring(t, noloop, "GET k\r\n", true, "_")
+	changeDuring(t, noloop, "GET k\r\nNOSUCH\r\n", true, "_", "-ERR", invalidate("k"))
+	synctest.Test(t, func(t *testing.T) {
+		ls, c, stop := serveAll(t, 1, Options{})
+		defer stop()
+		s, client := c.nodes[0].server, newTalker(t, ls[0].dial("127.0.0.1"))
+		defer client.Close()
+		client.say(noloop...)
+		by := s.Tracker.WriterID(s.Clients.All()[0].Cache)
+		client.say("GET k")
+		s.Learn(newsOf("k", by))
+		if got := client.hear(); got != invalidate("k") {
+			t.Errorf("a write of a batch that has been answered: %q", got)
+		}
+	})
+}
+
+// A lower limit of tracked keys holds at once.
+func TestLimitLowered(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ls, c, stop := serveAll(t, 1, Options{})
+		defer stop()
+		client := newTalker(t, ls[0].dial("127.0.0.1"))
+		defer client.Close()
+		client.say("HELLO 3", "CLIENT TRACKING ON", "MGET a b")
+		c.nodes[0].set(func(s *dispatch.Settings) { s.TrackedKeys = 1 })
+		c.nodes[0].server.SettingsChanged()
+		if got := client.hear(); got != invalidate("a") && got != invalidate("b") {
+			t.Errorf("%q", got)
+		}
+		if got := client.say("PING"); got[0] != "+PONG\r\n" {
+			t.Errorf("%q", got)
+		}
+	})
+}
+
+// Another connection gets the messages, in the protocol that it speaks. If it goes, the client is told.
+func TestRedirectedMessages(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ls, c, stop := serveAll(t, 1, Options{})
+		defer stop()
+		s := c.nodes[0].server
+		cached, listens := newTalker(t, ls[0].dial("127.0.0.1")), newTalker(t, ls[0].dial("127.0.0.1"))
+		defer cached.Close()
+		id := strings.Trim(listens.say("CLIENT ID")[0], ":\r\n")
+		cached.say("HELLO 3", "CLIENT TRACKING ON REDIRECT "+id, "GET k")
+		s.Learn(newsOf("k", 0)) // it has not subscribed: nobody hears of it
+		listens.say("SUBSCRIBE __redis__:invalidate")
+		cached.say("GET k")
+		s.Learn(newsOf("k", 0))
+		if got := listens.hear(); got != "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n*1\r\n$1\r\nk\r\n" {
+			t.Errorf("%q", got)
+		}
+		cached.say("GET k")
+		listens.Close()
+		synctest.Wait()
+		s.Learn(newsOf("k", 0))
+		if got := cached.hear(); got != ">2\r\n$21\r\ntracking-redir-broken\r\n:"+id+"\r\n" {
+			t.Errorf("%q", got)
+		}
+		if got := cached.say("CLIENT TRACKINGINFO")[0]; !strings.Contains(got, "broken_redirect") {
+			t.Errorf("%q", got)
+		}
+	})
+}
+
+// fakeNews tells the servers of all nodes at once what is new.
+type fakeNews struct{ *fakeCluster }
+
+func (fakeNews) Begin(wire.Subscription) {}
+func (fakeNews) Events() wire.Events     { return 0 }
+
+func (f fakeNews) Report(n *wire.ChangeBatch) <-chan struct{} {
+	for _, node := range f.nodes {
+		node.server.Learn(n)
+	}
+	return nil
+}
+
+// newsOf says that a client has changed a key.
+func newsOf(key string, by uint64) *wire.ChangeBatch {
+	return &wire.ChangeBatch{Changes: []wire.Change{{Key: wire.Key{Key: []byte(key)}, By: by}}}
+}
