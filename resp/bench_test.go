@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
@@ -25,15 +24,15 @@ type nothing struct {
 	cell *version.Cell
 }
 
-func (n *nothing) Route(uint16, coordinator.Class) (string, error) { return "", nil }
+func (n *nothing) Route(uint16, command.Class) (string, error) { return "", nil }
 
-func (n *nothing) Read(_ context.Context, _ quorum.Request, ops []coordinator.Read) {
+func (n *nothing) Read(_ context.Context, _ quorum.Request, ops []quorum.Read) {
 	for i := range ops {
 		ops[i].Cell = n.cell
 	}
 }
 
-func (n *nothing) Write(_ context.Context, _ quorum.Request, ops []coordinator.Write) {
+func (n *nothing) Write(_ context.Context, _ quorum.Request, ops []quorum.Write) {
 	for i := range ops {
 		ops[i].Err = ops[i].Update.Operation.(*command.Call).Write(noTurn{})
 	}

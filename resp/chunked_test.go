@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -104,7 +105,7 @@ func TestLongReplyIsNeverTorn(t *testing.T) {
 		var reads atomic.Int32
 		n.fault = func(_ string, key []byte) error {
 			if string(key) == "last" && reads.Add(1) == failsAtRead {
-				return &coordinator.NoQuorumError{Op: "read", Need: 2}
+				return &route.NoQuorumError{Op: "read", Need: 2}
 			}
 			return nil
 		}

@@ -14,7 +14,10 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -55,9 +58,9 @@ type fakeNode struct {
 	tableOf string
 	// scanFault, if set, returns the error of ScanPage at a position. If that is nil, it
 	// returns a page.
-	scanFault func(at coordinator.Position) error
+	scanFault func(at keyspace.Position) error
 	// owner, if set, overrides which node a slot belongs to.
-	owner func(slot uint16, class coordinator.Class) string
+	owner func(slot uint16, class command.Class) string
 	calls struct {
 		sync.Mutex
 		reads, writes, forwards int
@@ -122,7 +125,7 @@ func (c *fakeCluster) sleep(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-func (n *fakeNode) Route(slot uint16, class coordinator.Class) (string, error) {
+func (n *fakeNode) Route(slot uint16, class command.Class) (string, error) {
 	owner := n.nodes[int(slot)%len(n.nodes)].name
 	if n.owner != nil {
 		owner = n.owner(slot, class)
@@ -131,12 +134,12 @@ func (n *fakeNode) Route(slot uint16, class coordinator.Class) (string, error) {
 		return "", nil
 	}
 	if owner == "" {
-		return "", &coordinator.NoQuorumError{Op: "route", Need: 1}
+		return "", &route.NoQuorumError{Op: "route", Need: 1}
 	}
 	return owner, nil
 }
 
-func (n *fakeNode) Read(_ context.Context, _ quorum.Request, ops []coordinator.Read) {
+func (n *fakeNode) Read(_ context.Context, _ quorum.Request, ops []quorum.Read) {
 	n.calls.Lock()
 	n.calls.reads++
 	n.calls.r = ops[len(ops)-1].R
@@ -149,7 +152,7 @@ func (n *fakeNode) Read(_ context.Context, _ quorum.Request, ops []coordinator.R
 	}
 }
 
-func (n *fakeNode) Write(_ context.Context, _ quorum.Request, ops []coordinator.Write) {
+func (n *fakeNode) Write(_ context.Context, _ quorum.Request, ops []quorum.Write) {
 	n.calls.Lock()
 	n.calls.writes++
 	n.calls.w = ops[len(ops)-1].W
@@ -214,21 +217,21 @@ func (t *fakeTurn) Change(c replica.Change) (err error) {
 
 // Forward runs the commands on the other node, and then overwrites the copies of the
 // arguments that it gave to that node, which may not use them any longer.
-func (n *fakeNode) Forward(ctx context.Context, node string, x *coordinator.Exec) {
-	if coordinator.InOneFrame(x.Commands) < len(x.Commands) {
+func (n *fakeNode) Forward(ctx context.Context, node string, x *forward.Exec) {
+	if forward.InOneFrame(x.Commands) < len(x.Commands) {
 		panic("commands of more than one frame, which have no order")
 	}
 	n.calls.Lock()
 	n.calls.forwards++
 	n.calls.Unlock()
-	var sent coordinator.Exec
+	var sent forward.Exec
 	sent.Proto, sent.R, sent.W = x.Proto, x.R, x.W
 	for _, cmd := range x.Commands {
 		args := make([][]byte, len(cmd.Args))
 		for i, a := range cmd.Args {
 			args[i] = bytes.Clone(a)
 		}
-		sent.Commands = append(sent.Commands, coordinator.Command{Slot: cmd.Slot, DB: cmd.DB, Class: cmd.Class, Args: args, Together: cmd.Together})
+		sent.Commands = append(sent.Commands, forward.Command{Slot: cmd.Slot, DB: cmd.DB, Class: cmd.Class, Args: args, Together: cmd.Together})
 	}
 	for _, other := range n.nodes {
 		if other.name == node {
@@ -256,9 +259,9 @@ type fakeTrial struct {
 	n *fakeNode
 }
 
-func (t fakeTrial) Try(ctx context.Context, x *coordinator.Exec) error {
+func (t fakeTrial) Try(ctx context.Context, x *forward.Exec) error {
 	for i := range x.Commands {
-		node, err := t.n.Route(x.Commands[i].Slot, coordinator.RMW)
+		node, err := t.n.Route(x.Commands[i].Slot, command.RMW)
 		if err != nil {
 			return err
 		}
@@ -349,8 +352,8 @@ func (n *fakeNode) liveIn(dbs wire.DBs, in []ring.Range) []wire.Key {
 	})
 }
 
-func (n *fakeNode) ScanPage(_ context.Context, db uint8, from coordinator.Position, last uint16, limit int) (coordinator.KeyPage, error) {
-	page := coordinator.KeyPage{Next: from}
+func (n *fakeNode) ScanPage(_ context.Context, db uint8, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error) {
+	page := keyspace.KeyPage{Next: from}
 	if n.scanFault != nil {
 		if err := n.scanFault(from); err != nil {
 			return page, err
@@ -367,7 +370,7 @@ func (n *fakeNode) ScanPage(_ context.Context, db uint8, from coordinator.Positi
 			return page, nil
 		}
 		page.Keys, page.Kinds = append(page.Keys, k), append(page.Kinds, version.String)
-		page.Next = coordinator.Position{Slot: k.Slot, After: k.Key}
+		page.Next = keyspace.Position{Slot: k.Slot, After: k.Key}
 	}
 	page.Done = true
 	return page, nil
@@ -449,7 +452,7 @@ func faultIs(err error, code string) bool {
 }
 
 func (n *fakeNode) Owns(slot uint16) bool {
-	node, err := n.Route(slot, coordinator.RMW)
+	node, err := n.Route(slot, command.RMW)
 	return err == nil && node == "" && !n.down
 }
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -48,7 +48,7 @@ func TestKeysIsAllOrNothing(t *testing.T) {
 	if got := bulks(n.do(ss, words("KEYS k*"))); len(got) != 3*keysPage {
 		t.Errorf("%d keys", len(got))
 	}
-	n.scanFault = func(at coordinator.Position) error {
+	n.scanFault = func(at keyspace.Position) error {
 		if at.Slot > ring.Slots/2 {
 			return errors.New("lost")
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
@@ -88,7 +89,7 @@ func (m *merging) measure(calls []command.Call, size int) error {
 	var deferred [][]byte
 	for i := range calls {
 		switch c := &calls[i]; {
-		case c.Err == coordinator.ErrDeferred:
+		case c.Err == quorum.ErrDeferred:
 			deferred = append(deferred, c.Key.Key)
 		case c.Failed() != nil:
 			return c.Failed()
@@ -131,7 +132,7 @@ func (b *batch) lengths(keys [][]byte, most int) (sum int, err error) {
 				return sum, nil
 			}
 			c := &p.Calls[i]
-			for c.Err == coordinator.ErrDeferred {
+			for c.Err == quorum.ErrDeferred {
 				p.Resume(b.Context)
 			}
 			if err := c.Failed(); err != nil && err != command.ErrWrongType {

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/metrics"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // uses tells how often a command was carried out, failed, and was rejected before it began.
@@ -124,13 +124,13 @@ func TestLatencyEvents(t *testing.T) {
 	n.set(func(s *dispatch.Settings) { s.Spike = 60 * time.Millisecond })
 	n.do(ss, words("SET a 1"))
 	const first = 1700000000
-	want := map[string]metrics.LatencyEvent{
-		metrics.EventCommand: {[]metrics.LatencySample{{first, 20}, {first + 5, 50}}, 50}, metrics.EventFastCommand: {[]metrics.LatencySample{{first, 20}}, 20},
+	want := map[string]stats.LatencyEvent{
+		stats.EventCommand: {[]stats.LatencySample{{first, 20}, {first + 5, 50}}, 50}, stats.EventFastCommand: {[]stats.LatencySample{{first, 20}}, 20},
 	}
 	if got := events.All(); !reflect.DeepEqual(got, want) {
 		t.Errorf("%v\nwant %v", got, want)
 	}
-	if n := events.Reset(metrics.EventFastCommand, "nope"); n != 1 || len(events.All()) != 1 {
+	if n := events.Reset(stats.EventFastCommand, "nope"); n != 1 || len(events.All()) != 1 {
 		t.Errorf("%d reset, left %v", n, events.All())
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -31,7 +33,7 @@ func TestPipelineLikeOneByOne(t *testing.T) {
 		one, many := newFake(t, 1, Options{}).nodes[0], newFake(t, 3, Options{}).nodes[1]
 		split := rapid.Bool().Draw(rt, "reads elsewhere")
 		for _, n := range many.nodes {
-			n.owner = func(slot uint16, class coordinator.Class) string {
+			n.owner = func(slot uint16, class command.Class) string {
 				if split {
 					slot += uint16(class) // each class to another node
 				}
@@ -89,7 +91,7 @@ func TestVeryManyKeys(t *testing.T) {
 	send(mset[:len(mset)-1], "-ERR wrong number of arguments for 'mset' command\r\n")
 	n.fault = func(op string, key []byte) error {
 		if string(key) == "k0" || string(key) == "k2000" {
-			return &coordinator.NoQuorumError{Op: op, Need: 2, Got: 1}
+			return &route.NoQuorumError{Op: op, Need: 2, Got: 1}
 		}
 		return nil
 	}
@@ -113,7 +115,7 @@ func TestReroute(t *testing.T) {
 	c := newFake(t, 2, Options{})
 	n := c.nodes[0]
 	moved := false
-	n.owner = func(uint16, coordinator.Class) string {
+	n.owner = func(uint16, command.Class) string {
 		if moved {
 			return "n2"
 		}
@@ -121,7 +123,7 @@ func TestReroute(t *testing.T) {
 	}
 	n.fault = func(string, []byte) error {
 		moved = true
-		return coordinator.ErrNotOwner
+		return route.ErrNotOwner
 	}
 	if got := n.do(n.client(), words("SET k v"), words("GET k")); string(got) != "+OK\r\n$1\r\nv\r\n" {
 		t.Errorf("%q", got)
@@ -135,7 +137,7 @@ func TestReroute(t *testing.T) {
 func TestEmptyForwardedReply(t *testing.T) {
 	c := newFake(t, 1, Options{})
 	n := c.nodes[0]
-	n.owner = func(uint16, coordinator.Class) string { return "nobody" }
+	n.owner = func(uint16, command.Class) string { return "nobody" }
 	if got := n.do(n.client(), words("GET k")); string(got) != "-"+"ERR this node could not carry out the command: see its log"+"\r\n" {
 		t.Errorf("%q", got)
 	}
@@ -221,8 +223,8 @@ func TestLargeCommandsKeepTheirOrder(t *testing.T) {
 // A transaction that is one SET does not need its key's leader. Celery stores its results so.
 func TestOneSetInTransactionStaysHere(t *testing.T) {
 	n := newFake(t, 2, Options{}).nodes[0]
-	n.owner = func(_ uint16, class coordinator.Class) string {
-		if class == coordinator.RMW {
+	n.owner = func(_ uint16, class command.Class) string {
+		if class == command.RMW {
 			return "n2"
 		}
 		return "n1"

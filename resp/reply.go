@@ -3,6 +3,7 @@ package resp
 import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/session"
@@ -158,7 +159,7 @@ func (b *batch) chunked(r command.Chunked) {
 
 // resume runs a call if it was deferred. All calls before it must be answered.
 func (b *batch) resume(c *command.Call) {
-	for c.Err == coordinator.ErrDeferred {
+	for c.Err == quorum.ErrDeferred {
 		if b.ss.Closed {
 			c.Err = errClientGone
 			return

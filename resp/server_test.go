@@ -15,7 +15,10 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/topology"
 )
@@ -298,18 +301,18 @@ func TestManyClients(t *testing.T) {
 func TestExecute(t *testing.T) {
 	c := newFake(t, 3, Options{})
 	n := c.nodes[1]
-	n.owner = func(uint16, coordinator.Class) string { panic("a passed-on command must not be routed") }
+	n.owner = func(uint16, command.Class) string { panic("a passed-on command must not be routed") }
 	n.fault = func(op string, key []byte) error {
 		if string(key) == "moved" {
-			return coordinator.ErrNotOwner
+			return route.ErrNotOwner
 		}
 		return nil
 	}
-	x := &coordinator.Exec{Proto: 3, R: 1, W: 3}
+	x := &forward.Exec{Proto: 3, R: 1, W: 3}
 	for _, line := range []string{
 		"SET a 1", "GET a", "GET none", "SET moved 1", "INCR a", "MGET a", "DEL a", "SET a", "FLUSHALL", "GET moved", "nonsense",
 	} {
-		x.Commands = append(x.Commands, coordinator.Command{Args: words(line)})
+		x.Commands = append(x.Commands, forward.Command{Args: words(line)})
 	}
 	coordinator.NewRunner(n, n.server.Env()).Execute(t.Context(), quorum.Request{}, x)
 	const unknown = "-ERR the node that runs this command does not know it as one on a key: are all nodes of the same release?\r\n"
@@ -319,7 +322,7 @@ func TestExecute(t *testing.T) {
 	}
 	for i, cmd := range x.Commands {
 		switch {
-		case want[i] == "" && cmd.Err != coordinator.ErrNotOwner, want[i] != "" && cmd.Err != nil:
+		case want[i] == "" && cmd.Err != route.ErrNotOwner, want[i] != "" && cmd.Err != nil:
 			t.Errorf("%s: %v", cmd.Args, cmd.Err)
 		case want[i] != "" && string(cmd.Reply) != want[i]:
 			t.Errorf("%s: %q, want %q", cmd.Args, cmd.Reply, want[i])

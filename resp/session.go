@@ -8,9 +8,9 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp/metrics"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
@@ -147,7 +147,7 @@ func authenticate(b *batch, args [][]byte, user string, password []byte) bool {
 	if user == session.DefaultUser && (want == "" || subtle.ConstantTimeCompare(password, []byte(want)) == 1) {
 		return true
 	}
-	b.s.Denials.Add(metrics.Denial{
+	b.s.Denials.Add(stats.Denial{
 		Word: string(args[0]), User: user, At: b.Now, ClientInfo: strings.TrimSuffix(b.Describe(b.ss.Client), "\n"),
 	}, settings.DeniedMost)
 	return false

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/metrics"
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // Nobody can tell how long each of several commands took that ran together. So each counts
@@ -71,14 +71,14 @@ func (b *batch) logSlow(set *dispatch.Settings, took, share time.Duration) {
 func eventOf(steps []step) string {
 	for i := range steps {
 		if r := steps[i].row; r != nil && !r.HasFlag("fast") {
-			return metrics.EventCommand
+			return stats.EventCommand
 		}
 	}
-	return metrics.EventFastCommand
+	return stats.EventFastCommand
 }
 
 // slowEntry returns the slow log's entry for a command. more is how many commands of its pipeline ran
 // with it and have no entry of their own.
-func (b *batch) slowEntry(st *step, took time.Duration, more int) metrics.SlowEntry {
-	return metrics.SlowEntry{At: b.mark.Unix(), Took: took, Args: metrics.Abbreviate(st.args, more), Addr: b.ss.Addr, Name: b.ss.Name}
+func (b *batch) slowEntry(st *step, took time.Duration, more int) stats.SlowEntry {
+	return stats.SlowEntry{At: b.mark.Unix(), Took: took, Args: stats.Abbreviate(st.args, more), Addr: b.ss.Addr, Name: b.ss.Name}
 }

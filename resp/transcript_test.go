@@ -12,8 +12,8 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/storage"
@@ -163,11 +163,11 @@ func failWith(t *testing.T, c *fakeCluster, d *datadriven.TestData) string {
 	d.MaybeScanArgs(t, "key", &key)
 	err, ok := map[string]error{
 		"nothing":     nil,
-		"noquorum":    &coordinator.NoQuorumError{Op: op, Need: 2, Got: 1},
-		"uncertain":   &coordinator.UncertainError{K: 1, W: 2, Dot: version.Dot{Actor: version.Actor{ID: 1, Inc: 2}, Counter: 7}},
-		"lost":        &coordinator.UncertainError{W: 2, Lost: true},
-		"loading":     coordinator.ErrLoading,
-		"notowner":    coordinator.ErrNotOwner,
+		"noquorum":    &route.NoQuorumError{Op: op, Need: 2, Got: 1},
+		"uncertain":   &route.UncertainError{K: 1, W: 2, Dot: version.Dot{Actor: version.Actor{ID: 1, Inc: 2}, Counter: 7}},
+		"lost":        &route.UncertainError{W: 2, Lost: true},
+		"loading":     route.ErrLoading,
+		"notowner":    route.ErrNotOwner,
 		"disk-full":   &storage.DiskFullError{Dir: "/data", Free: 1, Need: 2},
 		"disk-failed": fmt.Errorf("%w: sync", storage.ErrFailed),
 		"internal":    errDisk,

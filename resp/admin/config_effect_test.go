@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
@@ -143,7 +144,7 @@ func TestSaveSaysThatItIsNoBackup(t *testing.T) {
 func TestPasswordOfOneNode(t *testing.T) {
 	t.Parallel()
 	a, log := logged(t, Options{})
-	caller := &dispatch.Caller{Server: &serve(t, topology.PlainView, Options{}).server.Server}
+	caller := &dispatch.Caller{Server: &serve(t, topology.PlainView, Options{}).server.Server, Session: &session.Session{Client: &session.Client{}}}
 	if reply := a.configSet(caller, bytes.Fields([]byte("CONFIG SET requirepass hunter2"))); reply != proto.OK {
 		t.Fatal(reply)
 	}

@@ -5,7 +5,7 @@ import (
 	"math"
 	"strings"
 
-	"github.com/dynaring/dynaring/resp/metrics"
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // summary sums up the samples of an event.
@@ -14,7 +14,7 @@ type summary struct {
 	period                     float64 // mean seconds between two samples
 }
 
-func summarize(samples []metrics.LatencySample, now int64) (s summary) {
+func summarize(samples []stats.LatencySample, now int64) (s summary) {
 	if len(samples) == 0 {
 		return s
 	}
@@ -41,7 +41,7 @@ const (
 
 // graph draws samples as columns, the latest on the right. Below each column stands how
 // long ago the sample was.
-func graph(samples []metrics.LatencySample, now int64) string {
+func graph(samples []stats.LatencySample, now int64) string {
 	samples = samples[max(0, len(samples)-graphWidth):]
 	s := summarize(samples, now)
 	columns := make([]string, len(samples))

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/metrics"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 func latencyLatest(c *dispatch.Caller, _ [][]byte) any {
@@ -107,7 +107,7 @@ func isOrHolds(name string, k dispatch.Known) bool {
 
 // percentilesOf prints a histogram's percentiles for INFO, in µs. which are the percentiles, as in
 // "50 99 99.9".
-func percentilesOf(h *metrics.Histogram, which string) string {
+func percentilesOf(h *stats.Histogram, which string) string {
 	var parts []string
 	for text := range strings.FieldsSeq(which) {
 		p, _ := strconv.ParseFloat(text, 64) // CONFIG SET has checked it

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/broadcast"
@@ -31,7 +32,7 @@ type Backend interface {
 	CountOthers(ctx context.Context) ([]wire.DBCount, error)
 	// ScanPage returns a page of a database's live keys, from a position to the end of the slot last.
 	// It may have fewer than limit keys, or none, although more keys follow.
-	ScanPage(ctx context.Context, db uint8, from coordinator.Position, last uint16, limit int) (coordinator.KeyPage, error)
+	ScanPage(ctx context.Context, db uint8, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error)
 	// Seek returns the After of a database's first position in a slot for which is returns
 	// true; nil if there is none.
 	Seek(ctx context.Context, db uint8, slot uint16, is func(after []byte) bool) (after []byte, err error)

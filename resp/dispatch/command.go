@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp/metrics"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // Command is a row of the command table. The package that implements the command fills in the first
@@ -38,7 +38,7 @@ type Command struct {
 	WhileSubscribed            bool // allowed in RESP2 while the client is subscribed
 	Cacheable                  bool // a client may cache its reply
 	Queued                     bool // queued until EXEC if it comes after MULTI
-	Meter                      *metrics.Meter
+	Meter                      *stats.Meter
 }
 
 // Handler carries a command out. args begin with the command's name. The reply is a Go value:
@@ -100,7 +100,7 @@ func (k KeyRange) IsEmpty(args [][]byte) bool {
 // complete fills in what follows from the command's documentation.
 func (r *Command) complete() {
 	i := r.Info
-	r.Arity, r.Meter = i.Arity, new(metrics.Meter)
+	r.Arity, r.Meter = i.Arity, new(stats.Meter)
 	r.NoAuth = r.HasFlag("no_auth")
 	r.Cacheable = r.HasFlag("readonly") && !r.InCategory("@pubsub") && !r.InCategory("@scripting")
 	r.Writes = r.HasFlag("write") || containsWord(replicated, r.Name)

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -56,5 +56,5 @@ func ErrorText(err error, name func(version.Actor) string) (text string, known b
 	if errors.As(err, &refusal) {
 		return "ERR " + strings.ReplaceAll(refusal.Error(), "\n", " "), true
 	}
-	return coordinator.Fault(err, name)
+	return route.Fault(err, name)
 }

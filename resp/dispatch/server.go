@@ -7,10 +7,10 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp/metrics"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/pubsub"
 	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/tracking"
 )
 
@@ -39,11 +39,11 @@ type Server struct {
 	Tracker  *tracking.Tracker
 
 	// Statistics and logs.
-	Counters metrics.Counters
-	Errors   metrics.ErrorCodes
-	SlowLog  metrics.SlowLog
-	Latency  metrics.LatencyEvents
-	Denials  metrics.Denials
+	Counters stats.Counters
+	Errors   stats.ErrorCodes
+	SlowLog  stats.SlowLog
+	Latency  stats.LatencyEvents
+	Denials  stats.Denials
 }
 
 // Settings returns the current settings.
@@ -62,11 +62,11 @@ func (s *Server) Wants() wire.Subscription {
 }
 
 // Stats returns the server's counts.
-func (s *Server) Stats() metrics.Stats {
-	stats, subscribed := s.Counters.Snapshot(s.Now().UnixMilli()), s.Hub.Sizes()
-	stats.Channels, stats.Patterns, stats.ShardChannels = subscribed[output.Channel], subscribed[output.Pattern], subscribed[output.ShardChannel]
-	stats.Tracking, stats.Tracked, stats.Items, stats.Prefixes = s.Tracker.Sizes()
-	return stats
+func (s *Server) Stats() stats.Snapshot {
+	all, subscribed := s.Counters.Snapshot(s.Now().UnixMilli()), s.Hub.Sizes()
+	all.Channels, all.Patterns, all.ShardChannels = subscribed[output.Channel], subscribed[output.Pattern], subscribed[output.ShardChannel]
+	all.Tracking, all.Tracked, all.Items, all.Prefixes = s.Tracker.Sizes()
+	return all
 }
 
 // ResetStats sets all counts to 0, those of single commands too.
@@ -83,7 +83,7 @@ func (s *Server) ResetStats() {
 type Known struct {
 	*command.Info
 	Partly string // see Command
-	metrics.Usage
+	stats.Usage
 }
 
 // Commands returns all commands of the server. Subcommands follow their container.

@@ -4,8 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -24,7 +25,7 @@ func onSlots(run func(c *dispatch.Caller, t *topology.SlotTable, args [][]byte) 
 		if t := c.Server.Cluster.Slots(); t != nil {
 			return run(c, t, args)
 		}
-		return coordinator.ErrLoading
+		return route.ErrLoading
 	}
 }
 
@@ -163,7 +164,7 @@ func clusterGetKeysInSlot(c *dispatch.Caller, args [][]byte) any {
 		return err
 	}
 	var keys [][]byte
-	for at, done := (coordinator.Position{Slot: uint16(n)}), most == 0; !done && int64(len(keys)) < most; {
+	for at, done := (keyspace.Position{Slot: uint16(n)}), most == 0; !done && int64(len(keys)) < most; {
 		page, err := c.Server.Backend.ScanPage(c.Context, 0, at, uint16(n), int(min(most-int64(len(keys)), keysPage)))
 		if err != nil {
 			return err

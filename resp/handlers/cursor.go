@@ -6,7 +6,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -50,7 +50,7 @@ func (f cursorFormat) hash(after []byte) uint64 {
 }
 
 // encode returns the cursor of a position. It is never 0.
-func (f cursorFormat) encode(at coordinator.Position) uint64 {
+func (f cursorFormat) encode(at keyspace.Position) uint64 {
 	switch {
 	case len(at.After) > 0 || at.Slot == 0:
 		return uint64(at.Slot)<<f | f.hash(at.After)
@@ -83,7 +83,7 @@ func cursorFormats(c *dispatch.Caller) []cursorFormat {
 
 // seek returns the position of a cursor; ok is false for a cursor that no node gave out. A long cursor inside one of the
 // first 128 slots looks like a short one: there the format whose position exists is the right one.
-func (saved *cursors) seek(c *dispatch.Caller, cursor uint64) (at coordinator.Position, ok bool, err error) {
+func (saved *cursors) seek(c *dispatch.Caller, cursor uint64) (at keyspace.Position, ok bool, err error) {
 	if at, ok := saved.known(cursor); ok {
 		return at, true, nil
 	}
@@ -93,14 +93,14 @@ func (saved *cursors) seek(c *dispatch.Caller, cursor uint64) (at coordinator.Po
 			continue
 		}
 		if !ok {
-			at, ok = coordinator.Position{Slot: slot}, true
+			at, ok = keyspace.Position{Slot: slot}, true
 		}
 		if hash == 0 {
 			break
 		}
 		after, err := c.Server.Backend.Seek(c.Context, c.Session.DB, slot, func(after []byte) bool { return f.hash(after) == hash })
 		if after != nil || err != nil {
-			return coordinator.Position{Slot: slot, After: after}, true, err
+			return keyspace.Position{Slot: slot, After: after}, true, err
 		}
 	}
 	return at, ok, nil
@@ -117,7 +117,7 @@ type cursors struct {
 
 type savedCursor struct {
 	cursor uint64
-	at     coordinator.Position
+	at     keyspace.Position
 }
 
 func newCursors() *cursors {
@@ -125,7 +125,7 @@ func newCursors() *cursors {
 }
 
 // known returns the position of a cursor, if it is remembered.
-func (saved *cursors) known(cursor uint64) (at coordinator.Position, ok bool) {
+func (saved *cursors) known(cursor uint64) (at keyspace.Position, ok bool) {
 	saved.mu.Lock()
 	defer saved.mu.Unlock()
 	e := saved.byCursor[cursor]
@@ -137,7 +137,7 @@ func (saved *cursors) known(cursor uint64) (at coordinator.Position, ok bool) {
 }
 
 // save remembers a position, and returns its cursor.
-func (saved *cursors) save(at coordinator.Position, f cursorFormat) uint64 {
+func (saved *cursors) save(at keyspace.Position, f cursorFormat) uint64 {
 	cursor := f.encode(at)
 	if len(at.After) == 0 {
 		return cursor

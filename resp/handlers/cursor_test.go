@@ -4,14 +4,14 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/keyspace"
 )
 
 func TestCursorsAreBounded(t *testing.T) {
 	c := newCursors()
 	var first, last uint64
 	for i := range 3 * cursorsMax {
-		last = c.save(coordinator.Position{Slot: 7, After: fmt.Appendf(nil, "key%d", i)}, shortCursor)
+		last = c.save(keyspace.Position{Slot: 7, After: fmt.Appendf(nil, "key%d", i)}, shortCursor)
 		if i == 0 {
 			first = last
 		}
@@ -26,12 +26,12 @@ func TestCursorsAreBounded(t *testing.T) {
 		t.Errorf("the first is %+v", at)
 	}
 	for range 4 {
-		c.save(coordinator.Position{Slot: 1, After: make([]byte, cursorBytesMax/2)}, shortCursor)
+		c.save(keyspace.Position{Slot: 1, After: make([]byte, cursorBytesMax/2)}, shortCursor)
 	}
 	if c.bytes > cursorBytesMax {
 		t.Errorf("%d bytes are kept", c.bytes)
 	}
-	if c.save(coordinator.Position{}, shortCursor) == 0 || c.save(coordinator.Position{}, longCursor) == 0 {
+	if c.save(keyspace.Position{}, shortCursor) == 0 || c.save(keyspace.Position{}, longCursor) == 0 {
 		t.Error("a cursor must not say that all is done")
 	}
 }

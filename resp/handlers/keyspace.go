@@ -3,8 +3,8 @@ package handlers
 import (
 	"math/rand/v2"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
@@ -26,7 +26,7 @@ const keysPage = 512
 func keys(c *dispatch.Caller, args [][]byte) any {
 	all := len(args[1]) == 1 && args[1][0] == '*'
 	return spooled(c, func(found *output.Spool) error {
-		for at, done := (coordinator.Position{}), false; !done; {
+		for at, done := (keyspace.Position{}), false; !done; {
 			page, err := scanPage(c, at, keysPage)
 			for i := 0; i < len(page.Keys) && err == nil; i++ {
 				if key := page.Keys[i].Key; all || command.Glob(args[1], key) {
@@ -46,7 +46,7 @@ func keys(c *dispatch.Caller, args [][]byte) any {
 // If all keys fit into a page, each has the same chance. If there are more, choosing from a
 // whole page makes sure that a key after a gap is not chosen more often than its neighbours.
 func randomKey(c *dispatch.Caller, _ [][]byte) any {
-	start := coordinator.Position{Slot: uint16(rand.IntN(ring.Slots))}
+	start := keyspace.Position{Slot: uint16(rand.IntN(ring.Slots))}
 	var some []wire.Key
 	for at, wrapped := start, false; len(some) < keysPage; {
 		page, err := scanPage(c, at, keysPage-len(some))
@@ -65,7 +65,7 @@ func randomKey(c *dispatch.Caller, _ [][]byte) any {
 			if wrapped {
 				break
 			}
-			at, wrapped = coordinator.Position{}, true
+			at, wrapped = keyspace.Position{}, true
 		}
 	}
 	if len(some) == 0 {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
@@ -56,7 +56,7 @@ func (saved *cursors) scan(c *dispatch.Caller, args [][]byte) any {
 
 // scanKeys looks at the keys from a position on, and returns those that match the options,
 // and the position at which it stopped. done means that there are no more keys.
-func scanKeys(c *dispatch.Caller, o *scanOptions, at coordinator.Position) (keys [][]byte, _ coordinator.Position, done bool, err error) {
+func scanKeys(c *dispatch.Caller, o *scanOptions, at keyspace.Position) (keys [][]byte, _ keyspace.Position, done bool, err error) {
 	for looked := 0; ; {
 		limit, rest := o.count-looked, looked >= o.count
 		if rest {
@@ -83,7 +83,7 @@ func scanKeys(c *dispatch.Caller, o *scanOptions, at coordinator.Position) (keys
 }
 
 // cut removes the keys after a slot from a page.
-func cut(p *coordinator.KeyPage, slot uint16) {
+func cut(p *keyspace.KeyPage, slot uint16) {
 	i := slices.IndexFunc(p.Keys, func(k wire.Key) bool { return k.Slot > slot })
 	if i < 0 && p.Next.Slot <= slot {
 		return
@@ -94,7 +94,7 @@ func cut(p *coordinator.KeyPage, slot uint16) {
 	if p.Done && i < 0 {
 		return
 	}
-	p.Next, p.Done = coordinator.Position{Slot: slot + 1}, slot == ring.Slots-1
+	p.Next, p.Done = keyspace.Position{Slot: slot + 1}, slot == ring.Slots-1
 }
 
 // wants reports whether a key fits the options.
@@ -133,7 +133,7 @@ func parseScan(args [][]byte) (o scanOptions, err error) {
 }
 
 // scanPage returns a page of the keys that the session sees.
-func scanPage(c *dispatch.Caller, at coordinator.Position, limit int) (coordinator.KeyPage, error) {
+func scanPage(c *dispatch.Caller, at keyspace.Position, limit int) (keyspace.KeyPage, error) {
 	mine := c.LedSlots()
 	if mine == nil {
 		return pageUpTo(c, at, ring.Slots-1, limit)
@@ -143,19 +143,19 @@ func scanPage(c *dispatch.Caller, at coordinator.Position, limit int) (coordinat
 			continue
 		}
 		if at.Slot < r.Lo {
-			at = coordinator.Position{Slot: r.Lo}
+			at = keyspace.Position{Slot: r.Lo}
 		}
 		page, err := pageUpTo(c, at, r.Hi, limit)
 		if page.Done && i+1 < len(mine) {
-			page.Done, page.Next = false, coordinator.Position{Slot: mine[i+1].Lo}
+			page.Done, page.Next = false, keyspace.Position{Slot: mine[i+1].Lo}
 		}
 		return page, err
 	}
-	return coordinator.KeyPage{Done: true}, nil
+	return keyspace.KeyPage{Done: true}, nil
 }
 
 // pageUpTo returns a page of keys that ends in slot last at the latest.
-func pageUpTo(c *dispatch.Caller, at coordinator.Position, last uint16, limit int) (coordinator.KeyPage, error) {
+func pageUpTo(c *dispatch.Caller, at keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error) {
 	page, err := c.Server.Backend.ScanPage(c.Context, c.Session.DB, at, last, limit)
 	if err == nil {
 		err = withWritten(c, &page, at, last)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
@@ -26,7 +27,7 @@ func onEach(name string, keys []wire.Key) []command.Request {
 }
 
 // withWritten corrects a page of the stored keys, which begins at a position and ends in slot last at the latest.
-func withWritten(c *dispatch.Caller, page *coordinator.KeyPage, at coordinator.Position, last uint16) error {
+func withWritten(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Position, last uint16) error {
 	if !page.Done {
 		last = page.Next.Slot
 	}
@@ -40,7 +41,7 @@ func withWritten(c *dispatch.Caller, page *coordinator.KeyPage, at coordinator.P
 	if err != nil {
 		return err
 	}
-	var now coordinator.KeyPage
+	var now keyspace.KeyPage
 	stored := 0 // keys of the page that are in now, or left out
 	keep := func(until int) {
 		now.Keys, now.Kinds = append(now.Keys, page.Keys[stored:until]...), append(now.Kinds, page.Kinds[stored:until]...)
@@ -61,7 +62,7 @@ func withWritten(c *dispatch.Caller, page *coordinator.KeyPage, at coordinator.P
 }
 
 // isBehind reports whether a scan from a position on comes to a key.
-func isBehind(k wire.Key, at coordinator.Position) bool {
+func isBehind(k wire.Key, at keyspace.Position) bool {
 	return k.Slot > at.Slot || k.Slot == at.Slot && bytes.Compare(storage.AppendRow(nil, k.Slot, k.DB, k.Key), at.After) > 0
 }
 

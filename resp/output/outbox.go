@@ -9,8 +9,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/resp/metrics"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 const (
@@ -62,7 +62,7 @@ type Outbox struct {
 // Options are what all outboxes of a server share.
 type Options struct {
 	Limits   func() Limits // the current ones
-	Counters *metrics.Counters
+	Counters *stats.Counters
 }
 
 // New returns the outbox of a client. If the client reads too slowly, evicted is called with the

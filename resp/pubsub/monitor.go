@@ -7,9 +7,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/resp/metrics"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // monitors are the clients that watch all commands, with MONITOR.
@@ -62,7 +62,7 @@ func (m *Monitors) Feed(now time.Time, db uint8, addr string, args [][]byte) {
 //	+1339518083.107412 [0 127.0.0.1:60866] "keys" "*"
 func monitorLine(now time.Time, db uint8, addr string, args [][]byte) []byte {
 	line := fmt.Appendf(nil, "%d.%06d [%d %s]", now.Unix(), now.Nanosecond()/1000, db, addr)
-	for _, a := range metrics.Redact(args) {
+	for _, a := range stats.Redact(args) {
 		line = proto.AppendQuoted(append(line, ' '), a)
 	}
 	return proto.AppendSimpleBytes(nil, line)

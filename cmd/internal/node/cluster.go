@@ -8,9 +8,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/scriptstore"
+	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage/version"
@@ -64,8 +64,8 @@ func (c cluster) Loading() bool {
 
 // The remaining methods are implemented by the node's components.
 
-func (c cluster) Owns(slot uint16) bool  { return c.n.slots.Owns(slot) }
-func (c cluster) Slots() *resp.SlotTable { return c.n.slots.Table() }
+func (c cluster) Owns(slot uint16) bool      { return c.n.slots.Owns(slot) }
+func (c cluster) Slots() *topology.SlotTable { return c.n.slots.Table() }
 
 func (c cluster) Upgraded(v peer.Version) bool { return c.n.gate.Upgraded(v) }
 func (c cluster) Require(v peer.Version)       { c.n.gate.Require(v) }

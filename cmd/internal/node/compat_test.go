@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
@@ -51,7 +52,7 @@ func TestCompatibilityPage(t *testing.T) {
 	n, _ := runServing(t)
 	theirs := redisCommands(t)
 	for _, c := range theirs {
-		known := slices.ContainsFunc(n.resp.Commands(), func(own resp.Known) bool { return own.Name == c.name })
+		known := slices.ContainsFunc(n.resp.Commands(), func(own dispatch.Known) bool { return own.Name == c.name })
 		if why := notYet[c.name]; known == (why != "") {
 			t.Errorf("%s: known: %v, why not: %q", c.name, known, why)
 		}
@@ -138,8 +139,8 @@ func redisCommands(t *testing.T) (all []redisCommand) {
 	return all
 }
 
-func compatibility(ours []resp.Known, commands []redisCommand, scripts []fidelity.Script) []byte {
-	byName := map[string]resp.Known{}
+func compatibility(ours []dispatch.Known, commands []redisCommand, scripts []fidelity.Script) []byte {
+	byName := map[string]dispatch.Known{}
 	for _, c := range ours {
 		byName[c.Name] = c
 	}

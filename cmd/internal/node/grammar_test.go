@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
@@ -110,7 +111,7 @@ func newGrammar(s *resp.Server) *grammar {
 	g := &grammar{server: s}
 	tokens := map[string]bool{}
 	all := s.Commands()
-	slices.SortFunc(all, func(a, b resp.Known) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(all, func(a, b dispatch.Known) int { return strings.Compare(a.Name, b.Name) })
 	for _, c := range all {
 		if c.Since == sinceOurs || isUnlike(c.Info) {
 			continue

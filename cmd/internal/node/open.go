@@ -24,7 +24,7 @@ import (
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage"
@@ -157,7 +157,7 @@ func (n *Node) openOperations() {
 	}
 	n.metrics = &metrics.Collector{
 		Status: n.status, Pauses: &n.pauses, Panics: n.panics, Durability: n.cfg.Durability,
-		RESPStats: func() resp.Stats { return n.resp.Stats() },
+		RESPStats: func() stats.Snapshot { return n.resp.Stats() },
 	}
 	n.membership = membership.New(membership.Options{
 		Mesh: &n.mesh, Coordinator: n.coordinator, Actor: n.store.Actor().ID, Join: n.cfg.Join, W: n.cfg.W,

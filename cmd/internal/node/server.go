@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -28,7 +29,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 		Backend: n.coordinator, Cluster: cluster{n}, News: n.feed, Commands: a.Commands(), Settings: a.Settings(),
 		MostClients: n.maxClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases, ScriptMemory: config.ScriptMemory(n.cfg.CacheBytes),
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
-		TempFile: func() (resp.TempFile, error) { return n.store.TempFile() },
+		TempFile: func() (output.TempFile, error) { return n.store.TempFile() },
 		Dial:     n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics,
 	})
 }

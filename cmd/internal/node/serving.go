@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // This file decides when the node begins to serve clients, and when it ends.
@@ -44,7 +45,7 @@ func (n *Node) serveRESP(ctx context.Context) error {
 		}
 		return nil
 	})
-	g.Go(func() error { return n.serveAt(ctx, n.ports.Plain, resp.PlainView) })
+	g.Go(func() error { return n.serveAt(ctx, n.ports.Plain, topology.PlainView) })
 	g.Go(func() error {
 		if await(ctx, n.mesh.Gossip.Joined()) { // until then clients are told LOADING
 			n.log.Info("taking commands", "addr", n.ports.Plain[0].Addr(), "cluster-addr", n.ports.Cluster[0].Addr())
@@ -62,7 +63,7 @@ func (n *Node) serveRESP(ctx context.Context) error {
 }
 
 // serveAt serves the clients of several listeners, until ctx ends or one of them fails.
-func (n *Node) serveAt(ctx context.Context, at []net.Listener, view resp.View) error {
+func (n *Node) serveAt(ctx context.Context, at []net.Listener, view topology.View) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, ln := range at {
 		g.Go(func() error { return n.resp.Serve(ctx, ln, view) })
@@ -85,7 +86,7 @@ func (n *Node) serveClusterView(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(view.alone, cancel)()
-		return n.serveAt(ctx, n.ports.Cluster, resp.ClusterView)
+		return n.serveAt(ctx, n.ports.Cluster, topology.ClusterView)
 	case <-ctx.Done():
 		return nil
 	}

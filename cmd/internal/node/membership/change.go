@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
@@ -45,7 +45,7 @@ func (m *Manager) Init(ctx context.Context) (any, error) {
 	if err := m.opt.Mesh.Gossip.Init(ctx); errors.Is(err, gossip.ErrNotRunning) {
 		return nil, m.opt.Mesh.LoadingError()
 	} else if err != nil {
-		return nil, resp.Refusal{Err: err}
+		return nil, dispatch.Refusal{Err: err}
 	}
 	v := m.opt.Mesh.View()
 	names := v.Ring.Names()
@@ -104,7 +104,7 @@ func (m *Manager) checkCancel(ctx context.Context, name string) error {
 // refusal makes sure that a client is told why its change was refused.
 func refusal(err error) error {
 	if refused := (*gossip.RefusedError)(nil); errors.As(err, &refused) {
-		return resp.Refusal{Err: refused}
+		return dispatch.Refusal{Err: refused}
 	}
 	return err
 }

@@ -9,7 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -31,7 +31,7 @@ func (m *Manager) Plan(ctx context.Context, change gossip.Change) (any, error) {
 	}
 	then, err := ring.Outlook(v.History, events...)
 	if err != nil {
-		return nil, resp.Refusal{Err: err}
+		return nil, dispatch.Refusal{Err: err}
 	}
 	return estimate(now, then, v.Ring, m.opt.Statuses(ctx, v.Ring), change.Kind), nil
 }
@@ -42,7 +42,7 @@ func (m *Manager) plannedEvents(r *ring.Ring, change gossip.Change) ([]ring.Even
 	join := ring.Event{Kind: ring.Join, Name: change.Name, Actor: max(rand.Uint64(), 1), Weight: max(change.Weight, 1)}
 	if change.Kind == ring.Join {
 		if _, ok := r.Member(change.Name); ok {
-			return nil, resp.Refusal{Err: fmt.Errorf("%s is a member already", change.Name)}
+			return nil, dispatch.Refusal{Err: fmt.Errorf("%s is a member already", change.Name)}
 		}
 		if change.Zone != nil {
 			join.Zone = *change.Zone

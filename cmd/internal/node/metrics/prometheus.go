@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/panics"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // metrics turns the counts of all layers into Prometheus metrics at each scrape.
@@ -20,7 +20,7 @@ type Collector struct {
 	Status     *status.Reporter
 	Pauses     *health.PauseMonitor
 	Panics     *panics.Guard
-	RESPStats  func() resp.Stats
+	RESPStats  func() stats.Snapshot
 	Durability string // the value of --durability
 }
 

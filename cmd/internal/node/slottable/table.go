@@ -13,7 +13,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
@@ -23,7 +23,7 @@ type Builder struct {
 	mesh        *mesh.Mesh
 	coordinator *coordinator.Coordinator
 	latest      atomic.Pointer[cachedTable]
-	draining    atomic.Pointer[resp.SlotTable] // the table that clients get while the node stops
+	draining    atomic.Pointer[topology.SlotTable] // the table that clients get while the node stops
 }
 
 // New returns a Builder that takes the members' health from c.
@@ -33,7 +33,7 @@ func New(m *mesh.Mesh, c *coordinator.Coordinator) *Builder { return &Builder{me
 type cachedTable struct {
 	view   *gossip.View
 	health []route.Health
-	table  *resp.SlotTable
+	table  *topology.SlotTable
 }
 
 // Owns reports whether this node is an owner of the slot, or is about to become one. In the
@@ -49,7 +49,7 @@ func (b *Builder) Owns(slot uint16) bool {
 
 // Table returns who leads and owns every slot; nil before the node is a member.
 // It makes a new table only when the members or their standings have changed.
-func (b *Builder) Table() *resp.SlotTable {
+func (b *Builder) Table() *topology.SlotTable {
 	if t := b.draining.Load(); t != nil {
 		return t
 	}
@@ -106,20 +106,20 @@ func (b *Builder) Drain() bool {
 // newSlotTable makes the slot table of self, a member, from the standings that it sees. For
 // slots that nobody can lead, the table names self, which tells clients why it cannot serve. short
 // says which slots have no quorum; nil: all have one.
-func newSlotTable(v *gossip.View, self string, health []route.Health, short *route.ShortageError) *resp.SlotTable {
+func newSlotTable(v *gossip.View, self string, health []route.Health, short *route.ShortageError) *topology.SlotTable {
 	index := map[string]int{}
 	for i, m := range v.Ring.Members() {
 		index[m.Name] = i
 	}
 	healthOf := func(name string) route.Health { return health[index[name]] }
 	nodes := slotNodes(v, health)
-	var ranges []resp.SlotRange
+	var ranges []topology.SlotRange
 	for _, s := range v.Ring.Ranges() {
 		leader, ok := route.Leader(s.Preference, healthOf)
 		if !ok {
 			leader = self
 		}
-		r := resp.SlotRange{Range: s.Range, Nodes: []int{index[leader]}}
+		r := topology.SlotRange{Range: s.Range, Nodes: []int{index[leader]}}
 		if short != nil {
 			lost, some := short.In[s.Range]
 			r.Short = some
@@ -139,18 +139,18 @@ func newSlotTable(v *gossip.View, self string, health []route.Health, short *rou
 		}
 		ranges = append(ranges, r)
 	}
-	return resp.NewSlotTable(nodes, index[self], ranges)
+	return topology.NewSlotTable(nodes, index[self], ranges)
 }
 
 // slotNodes describes the members, as far as can be said without the ranges.
-func slotNodes(v *gossip.View, health []route.Health) []resp.SlotNode {
+func slotNodes(v *gossip.View, health []route.Health) []topology.SlotNode {
 	joins := joinOrder(v.History)
-	var nodes []resp.SlotNode
+	var nodes []topology.SlotNode
 	for i, m := range v.Ring.Members() {
 		meta := v.Members[m.Name]
 		host, port := hostPort(meta.ClusterAddr)
 		_, peer := hostPort(meta.PeerAddr)
-		nodes = append(nodes, resp.SlotNode{
+		nodes = append(nodes, topology.SlotNode{
 			Name: m.Name, ID: nodeID(v.Ring.Config().Cluster, m.Actor), Host: host, Port: port, PeerPort: peer,
 			Up: health[i] == route.Healthy || health[i] == route.Degraded, Epoch: joins[m.Name],
 		})

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
@@ -52,7 +52,7 @@ func TestSlotTableCoversAllSlots(t *testing.T) {
 
 // checkRange fails the test unless nodes are those that the table must show for the slots of
 // the preference.
-func checkRange(t *rapid.T, table *resp.SlotTable, nodes []int, p *ring.Preference, states []route.Health) {
+func checkRange(t *rapid.T, table *topology.SlotTable, nodes []int, p *ring.Preference, states []route.Health) {
 	var fit, reachable []int
 	for _, o := range p.Owners {
 		switch i := placeOf(table, o); {
@@ -75,8 +75,8 @@ func checkRange(t *rapid.T, table *resp.SlotTable, nodes []int, p *ring.Preferen
 	}
 }
 
-func placeOf(table *resp.SlotTable, name string) int {
-	return slices.IndexFunc(table.Nodes, func(n resp.SlotNode) bool { return n.Name == name })
+func placeOf(table *topology.SlotTable, name string) int {
+	return slices.IndexFunc(table.Nodes, func(n topology.SlotNode) bool { return n.Name == name })
 }
 
 // drawView draws a cluster in which some of the members are still coming.

@@ -1,9 +1,9 @@
-package metrics
+package stats
 
 import "sync/atomic"
 
-// Stats counts what clients did since the server was made.
-type Stats struct {
+// Snapshot counts what clients did since the server was made.
+type Snapshot struct {
 	Connections, Rejected int64 // accepted; refused by the client limit or protected mode
 	Clients               int64 // connected now
 	Waiting               int64 // of them, those that wait for a key
@@ -22,7 +22,7 @@ type Stats struct {
 	Tracked, Items, Prefixes int   // keys that they may have cached, for how many clients together; prefixes that they listen to
 }
 
-// Counters count what all clients of a server do. Stats says what each of them counts.
+// Counters count what all clients of a server do. Snapshot says what each of them counts.
 type Counters struct {
 	Connections, Rejected atomic.Int64
 	Clients, Waiting      atomic.Int64
@@ -66,9 +66,9 @@ func (c *Counters) AddBatch(now, commands, failed, hits, misses int64) {
 }
 
 // Snapshot returns the counts; those of subscriptions and tracking are left at 0. now is in Unix ms.
-func (c *Counters) Snapshot(now int64) Stats {
+func (c *Counters) Snapshot(now int64) Snapshot {
 	commands, in, out := c.rates.perSecond(c, now)
-	return Stats{
+	return Snapshot{
 		Connections: c.Connections.Load(), Rejected: c.Rejected.Load(), Clients: c.Clients.Load(), Waiting: c.Waiting.Load(),
 		Commands: c.Commands.Load(), Errors: c.Errors.Load(),
 		Hits: c.Hits.Load(), Misses: c.Misses.Load(),
