@@ -35,7 +35,7 @@ const maxStepCommands = 4 * MaxCalls
 func (t *transaction) begin(ctx context.Context) error {
 	queue, now := &t.c.queue, time.Now()
 	if len(t.leaders) > 1 && now.UnixNano()-queue.Load() > int64(crowdedFor)*int64(1+t.terms.Others) {
-		err := each(t.leaders, func(l *leader) error { return t.ask(l, txn.StepNow) })
+		err := each(t.leaders, func(l *leader) error { return t.ask(l, txn.MsgTryLock) })
 		if err != errWaits {
 			return err
 		}
@@ -59,7 +59,7 @@ func (t *transaction) begin(ctx context.Context) error {
 
 // wait waits for a leader's turn, and has it try its first commands.
 func (t *transaction) wait(ctx context.Context, l *leader) error {
-	for what := txn.StepBegin; ; what = txn.StepOn {
+	for what := txn.MsgLock; ; what = txn.MsgContinue {
 		err := t.ask(l, what)
 		switch {
 		case err != errWaits:
@@ -75,9 +75,9 @@ func (t *transaction) wait(ctx context.Context, l *leader) error {
 func (t *transaction) more() error {
 	err := each(t.those(func(l *leader) bool { return l.locked < len(l.slots) }), func(l *leader) error {
 		if l.lends {
-			return t.ask(l, txn.StepOn)
+			return t.ask(l, txn.MsgContinue)
 		}
-		return t.ask(l, txn.StepNow)
+		return t.ask(l, txn.MsgTryLock)
 	})
 	if err == errWaits {
 		return ErrRetry
@@ -88,7 +88,7 @@ func (t *transaction) more() error {
 // goOn has a leader try the rest of its commands.
 func (t *transaction) goOn(l *leader) error {
 	for l.done < len(l.exec.Commands) {
-		switch err := t.ask(l, txn.StepOn); {
+		switch err := t.ask(l, txn.MsgContinue); {
 		case err == errWaits: // an old message of the transaction was in the way
 			return ErrRetry
 		case err != nil:
@@ -102,33 +102,33 @@ func (t *transaction) goOn(l *leader) error {
 var errWaits = errors.New("others come first")
 
 // ask has a leader carry out a step on the next of its commands, as many as fit into a message.
-func (t *transaction) ask(l *leader, what txn.StepKind) (err error) {
+func (t *transaction) ask(l *leader, what txn.MessageKind) (err error) {
 	now := time.Now()
-	s := &txn.Step{ID: t.leases.id, Kind: what, Mark: l.n + 1, Slots: l.slots[l.locked:], Exec: l.exec, Left: t.c.Timeout()}
+	s := &txn.Message{ID: t.leases.id, Kind: what, Mark: l.n + 1, Slots: l.slots[l.locked:], Exec: l.exec, Timeout: t.c.Timeout()}
 	s.Exec.Commands = l.exec.Commands[l.done:]
 	s.Exec.Commands = s.Exec.Commands[:forward.InOneFrame(s.Exec.Commands[:min(len(s.Exec.Commands), maxStepCommands)])]
 	l.asked = true
 	if t.copies { // renewals tell others of a long copy, so they begin before the leader has answered
 		t.leases.note(l.node, time.Time{})
 	}
-	a, err := t.c.RunStep(l.node, s)
+	a, err := t.c.Call(l.node, s)
 	switch {
 	case route.CodeOf(err) == wire.CodeUnknownKind:
 		return ErrTooLarge
 	case err != nil:
 		return ErrRetry // it may be another one's turn to lead, or nobody's
-	case a.State == locktable.Waits:
+	case a.State == locktable.Waiting:
 		return errWaits
-	case a.State == txn.StepRefused:
-		return command.Fault(a.Why)
-	case a.State == txn.StepFailed:
-		return &route.NoQuorumError{Op: "turn", Need: 1, Why: a.Why}
+	case a.State == txn.StateRefused:
+		return command.Fault(a.Reason)
+	case a.State == txn.StateFailed:
+		return &route.NoQuorumError{Op: "turn", Need: 1, Why: a.Reason}
 	case a.State != locktable.Granted:
 		return ErrRetry
 	}
 	l.n++
 	l.done += len(s.Exec.Commands)
-	l.lends, l.locked, l.made = true, len(l.slots), append(l.made, a.Made...)
+	l.lends, l.locked, l.made = true, len(l.slots), append(l.made, a.Writes...)
 	t.leases.note(l.node, now)
 	return nil
 }
@@ -137,13 +137,13 @@ func (t *transaction) ask(l *leader, what txn.StepKind) (err error) {
 // because of this turn: else it might refuse what the same client sends next.
 func (t *transaction) end(l *leader) {
 	l.asked = false
-	over := &txn.Step{ID: t.leases.id, Kind: txn.StepEnd}
+	over := &txn.Message{ID: t.leases.id, Kind: txn.MsgAbort}
 	if l.node == "" {
-		_, _ = t.c.RunStep("", over) // a local step has no error
+		_, _ = t.c.Call("", over) // a local step has no error
 		return
 	}
 	done := make(chan struct{})
-	t.c.peers.Call(l.node, peer.Foreground, wire.KindTxn, over.Append(nil), time.Now().Add(txn.TurnLease), func(peer.Reply) { close(done) })
+	t.c.peers.Call(l.node, peer.Foreground, wire.KindTxn, over.Append(nil), time.Now().Add(txn.LockLease), func(peer.Reply) { close(done) })
 	if t.leases.refusal() != "" {
 		<-done
 	}
@@ -176,13 +176,13 @@ func (s *leases) note(node string, asked time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.timer == nil {
-		first := txn.TurnLease / 4
+		first := txn.LockLease / 4
 		if !s.paused.IsZero() { // a copy: the writes that wait must get ErrCopying well before their time is over
-			first = 3 * txn.TurnLook / 2
+			first = 3 * txn.LeaseCheckInterval / 2
 		}
 		s.timer = time.AfterFunc(first, s.keep)
 	}
-	s.until[node] = route.Later(s.until[node], asked.Add(txn.TurnLease))
+	s.until[node] = route.Later(s.until[node], asked.Add(txn.LockLease))
 }
 
 // last reports whether the turns of all leaders last for a while yet. A leader that has died has left its turn to others.
@@ -212,7 +212,7 @@ func (s *leases) refusal() command.Fault {
 	switch {
 	case cmp.Or(s.paused, time.Now()).Sub(s.began) >= s.holds.After && s.holds.Tell != "":
 		return s.holds.Tell
-	case s.retried && !s.paused.IsZero() && time.Since(s.paused) > txn.TurnLook:
+	case s.retried && !s.paused.IsZero() && time.Since(s.paused) > txn.LeaseCheckInterval:
 		return txn.ErrCopying
 	}
 	return ""
@@ -229,7 +229,7 @@ func (s *leases) pause() {
 func (s *leases) resume() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if took := time.Since(s.paused); took > txn.TurnLook {
+	if took := time.Since(s.paused); took > txn.LeaseCheckInterval {
 		s.began = s.began.Add(took)
 	}
 	s.paused = time.Time{}
@@ -241,7 +241,7 @@ func (s *leases) keep() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.over {
-		s.timer.Reset(txn.TurnLease / 4)
+		s.timer.Reset(txn.LockLease / 4)
 	}
 }
 
@@ -250,13 +250,13 @@ func (s *leases) renew() {
 	s.mu.Lock()
 	nodes := slices.Collect(maps.Keys(s.until))
 	s.mu.Unlock()
-	keep := txn.Step{ID: s.id, Kind: txn.StepKeep, Why: string(s.refusal())}
+	keep := txn.Message{ID: s.id, Kind: txn.MsgRenew, Refusal: string(s.refusal())}
 	var wg sync.WaitGroup
 	for _, node := range nodes {
 		wg.Go(func() {
 			now := time.Now()
 			own := keep
-			switch a, err := s.c.RunStep(node, &own); {
+			switch a, err := s.c.Call(node, &own); {
 			case err != nil:
 			case a.State == locktable.Granted:
 				s.note(node, now)

@@ -58,7 +58,7 @@ type heard struct {
 
 // store has everything stored that was decided, and reports whether it is: at the leader of each slot, and at as many owners
 // as are needed. The record is forgotten once all owners have their parts.
-func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *txn.Keeping) bool {
+func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *txn.RecordCopies) bool {
 	s := &spread{c: t.c, parts: map[uint16]*part{}, open: map[string]int{}, most: t.most(cells)}
 	for i := range cells {
 		if slot := cells[i].Key.Slot; s.parts[slot] == nil {
@@ -86,7 +86,7 @@ func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *t
 	s.await()
 	stored, outdone := s.short == 0, s.outdone
 	if !stored {
-		if !t.c.Store(ctx, cells, t.w) {
+		if !t.c.StoreWrites(ctx, cells, t.w) {
 			return false
 		}
 		s.failed = false
@@ -95,9 +95,9 @@ func (t *transaction) store(ctx context.Context, cells []wire.KeyedCell, kept *t
 		for len(s.open) > 0 {
 			s.take(<-s.answers)
 		}
-		if (!stored || !s.failed || t.c.Store(context.Background(), cells, t.w)) && kept != nil {
-			time.Sleep(txn.ForgetEvery - time.Duration(time.Now().UnixNano())%txn.ForgetEvery)
-			kept.Forget()
+		if (!stored || !s.failed || t.c.StoreWrites(context.Background(), cells, t.w)) && kept != nil {
+			time.Sleep(txn.RecordDeleteInterval - time.Duration(time.Now().UnixNano())%txn.RecordDeleteInterval)
+			kept.Delete()
 		}
 	})
 	return t.renew(ctx, cells, outdone)
@@ -135,17 +135,17 @@ func (s *spread) lead(t *transaction) {
 			continue
 		}
 		s.messages = append(s.messages, message{l.node, slotsOf(l.made), true, func(done func(error, []wire.Shadowed)) {
-			store := &txn.Step{ID: t.leases.id, Kind: txn.StepStore, Mark: txn.SumOf(l.made), Left: s.most}
-			stored := func(a txn.StepAnswer, err error) {
+			store := &txn.Message{ID: t.leases.id, Kind: txn.MsgCommit, Mark: txn.WritesChecksum(l.made), Timeout: s.most}
+			stored := func(a txn.Response, err error) {
 				if err == nil && a.State != locktable.Granted {
 					err = ErrRetry // its turn is over
 				}
 				done(err, nil)
 			}
 			if l.node == "" {
-				s.c.StoreTurn(store.ID, store.Mark, func(a txn.StepAnswer) { stored(a, nil) })
+				s.c.CommitPrepared(store.ID, store.Mark, func(a txn.Response) { stored(a, nil) })
 			} else {
-				s.c.SendStep(l.node, store, stored)
+				s.c.CallAsync(l.node, store, stored)
 			}
 		}})
 	}
@@ -268,5 +268,5 @@ func (t *transaction) renew(ctx context.Context, cells []wire.KeyedCell, outdone
 			again, blind[k] = append(again, command.RestampRequest(last[k], at)), false
 		}
 	}
-	return t.c.Send(ctx, again, forward.Command{Class: command.RMW}, t.w) // at the leaders, which have it
+	return t.c.RunInternal(ctx, again, forward.Command{Class: command.RMW}, t.w) // at the leaders, which have it
 }

@@ -34,7 +34,7 @@ var (
 
 const (
 	// turnMargin is how much of its time a transaction has to have left when it is decided.
-	turnMargin = txn.TurnLease / 4
+	turnMargin = txn.LockLease / 4
 	// DefaultTxnBytes is the default of [Options.MaxTxnBytes].
 	DefaultTxnBytes = 32 << 20
 	// TxnBytesLimit bounds it: a record travels in one message.
@@ -80,7 +80,7 @@ type transaction struct {
 	blind   map[quorum.KeyID]bool // of each key that it has used: its first use was a blind write
 	leases  *leases
 	failed  error // why a Try has failed; a script may have caught that, and gone on
-	met     int64 // leading.met when it began
+	met     int64 // leading.connects when it began
 }
 
 // Terms is what is known of a transaction before it begins.
@@ -123,7 +123,7 @@ type leader struct {
 func (c *Coordinator) Begin(w int, terms Terms) Trial {
 	c.tried.Add(uint64(1 + terms.Others))
 	t := &transaction{
-		c: c, terms: terms, leases: newLeases(c, terms), w: w, began: time.Now(), met: c.Meetings(),
+		c: c, terms: terms, leases: newLeases(c, terms), w: w, began: time.Now(), met: c.Connects(),
 		of: make(map[uint16]*leader, len(terms.Slots)), blind: map[quorum.KeyID]bool{},
 	}
 	if terms.Exact {
@@ -325,7 +325,7 @@ func (t *transaction) Decide(ctx context.Context, bySlot bool) (err error) {
 		t.Drop()
 		return nil
 	}
-	if t.met != t.c.Meetings() || !t.leases.last(t.leaders, turnMargin) { // a leader may have started anew
+	if t.met != t.c.Connects() || !t.leases.last(t.leaders, turnMargin) { // a leader may have started anew
 		if t.leases.renew(); !t.leases.last(t.leaders, turnMargin) {
 			return ErrRetry
 		}
@@ -343,7 +343,7 @@ func (t *transaction) finish(ctx context.Context, r *wire.CommitRecord, bySlot b
 		}
 	}
 	need := t.c.WriteQuorum(t.w, len(t.c.Ring().Members()))
-	others := t.c.Keepers(first, need)
+	others := t.c.RecordHolders(first, need)
 	if got := 1 + len(others); got < need {
 		return &route.NoQuorumError{Op: "write", Need: need, Got: got}
 	}
@@ -351,10 +351,10 @@ func (t *transaction) finish(ctx context.Context, r *wire.CommitRecord, bySlot b
 	if t.copied > 0 {
 		t.leases.pause()
 	}
-	var kept *txn.Keeping
+	var kept *txn.RecordCopies
 	if !bySlot && len(slotsOf(r.Cells)) > 1 || t.size+t.copied > route.SoftFrameBytes { // else one short message brings an owner all that belongs together
-		kept = t.c.Keep(r, others, need, time.Now().Add(t.most(r.Cells)))
-		if !kept.Enough() {
+		kept = t.c.ReplicateRecord(r, others, need, time.Now().Add(t.most(r.Cells)))
+		if !kept.HasQuorum() {
 			return ErrUnsure // whoever keeps it brings it to its end
 		}
 	}

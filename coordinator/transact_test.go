@@ -228,7 +228,7 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Failed())
 			}
 		}
-		time.Sleep(2 * txn.TurnLease) // the leaders have found the only record
+		time.Sleep(2 * txn.LockLease) // the leaders have found the only record
 		for _, want := range []bool{false, true} {
 			for name, n := range r.nodes {
 				for _, k := range []string{"a", "b", "c"} {
@@ -334,11 +334,11 @@ func TestOldStepComesAgain(t *testing.T) {
 		n := r.nodes["n1"]
 		for _, number := range []uint64{1, 2, 2, 1} {
 			x := forward.Exec{Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte("incr k")), Together: true}}}
-			_, _ = n.RunStep("", &txn.Step{Kind: txn.StepBegin, Mark: number, Slots: []uint16{key("k").Slot}, Exec: x, Left: time.Second})
+			_, _ = n.Call("", &txn.Message{Kind: txn.MsgLock, Mark: number, Slots: []uint16{key("k").Slot}, Exec: x, Timeout: time.Second})
 		}
-		stored := make(chan txn.StepAnswer, 1)
-		for _, sum := range []uint64{txn.SumOf(nil), 0} {
-			n.StoreTurn(wire.TxnID{}, sum, func(a txn.StepAnswer) { stored <- a })
+		stored := make(chan txn.Response, 1)
+		for _, sum := range []uint64{txn.WritesChecksum(nil), 0} {
+			n.CommitPrepared(wire.TxnID{}, sum, func(a txn.Response) { stored <- a })
 			if a := <-stored; (a.State == locktable.Lost) != (sum != 0) {
 				t.Errorf("it is told that the sum of the cells is %d, and answers %v", sum, a.State)
 			}

@@ -36,7 +36,7 @@ func (d direct) Call(to string, _ peer.Class, kind uint8, body []byte, _ time.Ti
 	case wire.KindExec:
 		n.Forwarder.ServeExec(d.from, body, stamp(), a)
 	case wire.KindTxn:
-		n.Participant.ServeStep(d.from, body, false, a)
+		n.Participant.ServeTxn(d.from, body, false, a)
 	default:
 		if !n.replica.Serve(kind, body, stamp(), a) {
 			done(peer.Reply{Err: peer.ErrUnreachable})

@@ -19,23 +19,23 @@ import (
 // slot (package leadership). Most are sent to the node that lead.go names, but after each change nodes may name different ones
 // for a moment.
 
-// leadWithin is how long an update waits until it may run alone: another node may be busy, or lend its turn.
-const leadWithin = wire.MaxBusy / 2
+// leadershipTimeout is how long an update waits until it may run alone: another node may be busy, or lend its turn.
+const leadershipTimeout = wire.MaxBusy / 2
 
-// leadPoll is after how long a node that asks for the lead is told that it has to wait. A transaction then begins again, as
+// leadershipWait is after how long a node that asks for the lead is told that it has to wait. A transaction then begins again, as
 // two may wait for each other where nodes find different leaders.
-const leadPoll = 100 * time.Millisecond
+const leadershipWait = 100 * time.Millisecond
 
-// leading is the slots that this node leads.
-type leading struct {
+// leaderState is the slots that this node leads.
+type leaderState struct {
 	leadership.Table
-	ring   atomic.Pointer[ring.Ring] // that the leads belong to
-	absent atomic.Pointer[[]absence] // nodes that could not be asked for the lead of some slot; nil: none
-	second atomic.Int64              // when it last got a lead that another node may have had just before, Unix ms
-	met    atomic.Int64              // how often this node has met others
+	ring         atomic.Pointer[ring.Ring] // that the leads belong to
+	absent       atomic.Pointer[[]absence] // nodes that could not be asked for the lead of some slot; nil: none
+	lastHandover atomic.Int64              // when it last got a lead that another node may have had just before, Unix ms
+	connects     atomic.Int64              // how often this node has met others
 
-	mu     sync.Mutex
-	before []earlierRing
+	mu           sync.Mutex
+	earlierRings []earlierRing
 }
 
 // absence is a node that could not be reached. It is not asked again until some time.
@@ -65,14 +65,14 @@ type earlierRing struct {
 	until time.Time
 }
 
-// Met notes that another node can be reached again, or for the first time. It may lead slots that this node has led.
-func (p *Participant) Met() {
-	p.leading.met.Add(1)
-	p.leading.Forget(time.Now().UnixMilli())
+// PeerConnected notes that another node can be reached again, or for the first time. It may lead slots that this node has led.
+func (p *Participant) PeerConnected() {
+	p.leading.connects.Add(1)
+	p.leading.ResignAll(time.Now().UnixMilli())
 }
 
-// follow has this node lead nothing any more if the owners have changed, or if a node is back.
-func (l *leading) follow(p *Participant, r *ring.Ring) {
+// resignIfChanged has this node lead nothing any more if the owners have changed, or if a node is back.
+func (l *leaderState) resignIfChanged(p *Participant, r *ring.Ring) {
 	absent, back := l.absent.Load(), false
 	if absent != nil {
 		back = slices.ContainsFunc(*absent, func(a absence) bool { return !time.Now().Before(a.until) && p.peers.Up(a.node) })
@@ -84,19 +84,19 @@ func (l *leading) follow(p *Participant, r *ring.Ring) {
 	defer l.mu.Unlock()
 	now, was := time.Now(), l.ring.Load()
 	if was != r && was != nil {
-		l.before = slices.DeleteFunc(l.before, func(e earlierRing) bool { return now.After(e.until) })
-		l.before = append(l.before, earlierRing{was, now.Add(wire.MaxMessageAge)})
+		l.earlierRings = slices.DeleteFunc(l.earlierRings, func(e earlierRing) bool { return now.After(e.until) })
+		l.earlierRings = append(l.earlierRings, earlierRing{was, now.Add(wire.MaxMessageAge)})
 	}
 	l.absent.Store(nil)
-	l.Forget(now.UnixMilli())
+	l.ResignAll(now.UnixMilli())
 	l.ring.Store(r)
 }
 
-// others returns the other nodes that may lead slots.
-func (l *leading) others(self string, r *ring.Ring, slots []uint16) (nodes []string) {
+// rivals returns the other nodes that may lead slots.
+func (l *leaderState) rivals(self string, r *ring.Ring, slots []uint16) (nodes []string) {
 	l.mu.Lock()
 	rings, now := []*ring.Ring{r}, time.Now()
-	for _, e := range l.before {
+	for _, e := range l.earlierRings {
 		if now.Before(e.until) {
 			rings = append(rings, e.Ring)
 		}
@@ -118,20 +118,20 @@ func (l *leading) others(self string, r *ring.Ring, slots []uint16) (nodes []str
 	return nodes
 }
 
-// lead begins updates of slots that must run alone. It waits until no other owner has such updates under way, but no
+// leadSlots begins updates of slots that must run alone. It waits until no other owner has such updates under way, but no
 // longer than most. since is when this node got the lead. The caller ends them with leading.End.
-func (p *Participant) lead(r *ring.Ring, slots []uint16, most time.Duration) (since int64, ok bool) {
+func (p *Participant) leadSlots(r *ring.Ring, slots []uint16, most time.Duration) (since int64, ok bool) {
 	l, now := &p.leading, time.Now()
-	for who, until := (leadership.Who{Node: p.router.Self(), Since: now.UnixMilli()}), now.Add(most); ; now = time.Now() {
-		l.follow(p, r)
-		if since, ok = l.Use(slots); ok {
+	for who, until := (leadership.Candidate{Node: p.router.Self(), Since: now.UnixMilli()}), now.Add(most); ; now = time.Now() {
+		l.resignIfChanged(p, r)
+		if since, ok = l.Enter(slots); ok {
 			return since, true
 		}
 		if !now.Before(until) {
 			return 0, false
 		}
-		w := l.Want(who, slots, now.UnixMilli())
-		given, first := p.askForLead(r, &Step{Kind: stepLead, Slots: slices.Clone(slots), Mark: uint64(who.Since)})
+		w := l.BeginClaim(who, slots, now.UnixMilli())
+		given, first := p.requestLeadership(r, &Message{Kind: msgLead, Slots: slices.Clone(slots), Mark: uint64(who.Since)})
 		if absent := l.absent.Load(); absent != nil {
 			first = false
 			for _, a := range *absent {
@@ -139,29 +139,29 @@ func (p *Participant) lead(r *ring.Ring, slots []uint16, most time.Duration) (si
 			}
 		}
 		if now = time.Now(); !first {
-			l.second.Store(now.UnixMilli())
+			l.lastHandover.Store(now.UnixMilli())
 		}
-		if l.Take(w, given, now.UnixMilli()) {
+		if l.FinishClaim(w, given, now.UnixMilli()) {
 			return now.UnixMilli(), true
 		}
 	}
 }
 
-// askForLead asks all other owners for the lead of slots, and reports whether all have given it, and whether none
+// requestLeadership asks all other owners for the lead of slots, and reports whether all have given it, and whether none
 // has had it. Those that cannot be reached do not count.
-func (p *Participant) askForLead(r *ring.Ring, s *Step) (all, first bool) {
+func (p *Participant) requestLeadership(r *ring.Ring, s *Message) (all, first bool) {
 	type answer struct {
 		node         string
 		given, never bool
 	}
-	open := p.leading.others(p.router.Self(), r, s.Slots)
+	open := p.leading.rivals(p.router.Self(), r, s.Slots)
 	answers := make(chan answer, len(open))
 	all, first = true, true
 	for _, node := range open {
 		own := *s
 		go func() {
-			a, err := p.RunStep(node, &own)
-			answers <- answer{node, p.gives(node, a, err), err == nil && a.State == stepNeverLed}
+			a, err := p.Call(node, &own)
+			answers <- answer{node, p.isGranted(node, a, err), err == nil && a.State == stateNeverLed}
 		}()
 	}
 	tick := time.NewTicker(route.PollInterval)
@@ -175,7 +175,7 @@ func (p *Participant) askForLead(r *ring.Ring, s *Step) (all, first bool) {
 			open = slices.DeleteFunc(open, func(o string) bool {
 				gone := !p.peers.Up(o)
 				if first = first && !gone; gone {
-					p.leading.miss(o, 0)
+					p.leading.markAbsent(o, 0)
 				}
 				return gone
 			})
@@ -184,25 +184,25 @@ func (p *Participant) askForLead(r *ring.Ring, s *Step) (all, first bool) {
 	return all, first
 }
 
-// gives reports whether a node's answer lets this one lead.
-func (p *Participant) gives(node string, a StepAnswer, err error) bool {
+// isGranted reports whether a node's answer lets this one lead.
+func (p *Participant) isGranted(node string, a Response, err error) bool {
 	switch code := route.CodeOf(err); {
 	case err == nil:
-		return a.State == locktable.Granted || a.State == stepNeverLed
+		return a.State == locktable.Granted || a.State == stateNeverLed
 	case code == wire.CodeUnknownKind: // it is of the previous release
 	case code != 0:
 		time.Sleep(route.PollInterval)
 		return false
 	case errors.Is(err, peer.ErrTimeout):
-		p.leading.miss(node, route.LongOutage)
+		p.leading.markAbsent(node, route.LongOutage)
 	default:
-		p.leading.miss(node, 0)
+		p.leading.markAbsent(node, 0)
 	}
 	return true
 }
 
-// miss notes that a node could not be asked, and is not to be asked for so long.
-func (l *leading) miss(node string, pause time.Duration) {
+// markAbsent notes that a node could not be asked, and is not to be asked for so long.
+func (l *leaderState) markAbsent(node string, pause time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var all []absence
@@ -217,25 +217,25 @@ func (l *leading) miss(node string, pause time.Duration) {
 	l.absent.Store(&all)
 }
 
-// giveLead answers another node that asks for the lead of slots: once it has it, or after a while that it has to wait.
-func (p *Participant) giveLead(node string, s *Step, from route.Answerer) {
-	say := func(state locktable.State) { from.Reply((&StepAnswer{State: state}).append(nil, &s.Exec)) }
-	drop := p.leading.Ask(leadership.Who{Node: node, Since: int64(s.Mark)}, s.Slots, time.Now().UnixMilli(), func() {
+// grantLeadership answers another node that asks for the lead of slots: once it has it, or after a while that it has to wait.
+func (p *Participant) grantLeadership(node string, s *Message, from route.Answerer) {
+	say := func(state locktable.State) { from.Reply((&Response{State: state}).append(nil, &s.Exec)) }
+	drop := p.leading.Request(leadership.Candidate{Node: node, Since: int64(s.Mark)}, s.Slots, time.Now().UnixMilli(), func() {
 		if p.leading.HasLed(s.Slots) || p.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
 			say(locktable.Granted)
 		} else {
-			say(stepNeverLed)
+			say(stateNeverLed)
 		}
 	})
-	time.AfterFunc(leadPoll, func() {
+	time.AfterFunc(leadershipWait, func() {
 		if drop() {
-			say(locktable.Waits)
+			say(locktable.Waiting)
 		}
 	})
 }
 
-// leadTurn has this node lead the slots of a transaction's turn alone, until the turn ends, and reports whether it does.
-func (p *Participant) leadTurn(l *lent, slots []uint16) bool {
+// leadLockedSlots has this node lead the slots of a transaction's turn alone, until the turn ends, and reports whether it does.
+func (p *Participant) leadLockedSlots(l *lockHolder, slots []uint16) bool {
 	r := p.router.Ring()
 	if r == nil {
 		return false
@@ -245,25 +245,25 @@ func (p *Participant) leadTurn(l *lent, slots []uint16) bool {
 	if len(slots) == 0 {
 		return true
 	}
-	since, ok := p.lead(r, slots, leadPoll)
+	since, ok := p.leadSlots(r, slots, leadershipWait)
 	if ok {
-		l.led, l.LeaderSince = append(l.led, slots...), max(l.LeaderSince, since)
+		l.ledSlots, l.LeaderSince = append(l.ledSlots, slots...), max(l.LeaderSince, since)
 	}
 	return ok
 }
 
 // AcquireLeadership implements [quorum.Leadership].
 func (p *Participant) AcquireLeadership(r *ring.Ring, slots []uint16) (since int64, ok bool) {
-	return p.lead(r, slots, leadWithin)
+	return p.leadSlots(r, slots, leadershipTimeout)
 }
 
 // ReleaseLeadership implements [quorum.Leadership].
-func (p *Participant) ReleaseLeadership(slots []uint16) { p.leading.End(slots) }
+func (p *Participant) ReleaseLeadership(slots []uint16) { p.leading.Exit(slots) }
 
 // LeaderChanged implements [quorum.Leadership].
 func (p *Participant) LeaderChanged(since int64) bool {
-	return time.Now().UnixMilli()-min(since, p.leading.second.Load()) < wire.MaxMessageAge.Milliseconds()
+	return time.Now().UnixMilli()-min(since, p.leading.lastHandover.Load()) < wire.MaxMessageAge.Milliseconds()
 }
 
-// Meetings returns how often Met was called.
-func (p *Participant) Meetings() int64 { return p.leading.met.Load() }
+// Connects returns how often Met was called.
+func (p *Participant) Connects() int64 { return p.leading.connects.Load() }

@@ -20,7 +20,7 @@ type Table struct {
 
 	mu       sync.Mutex
 	last     int64 // the latest time handed out; see nextTime
-	claims   []*Want
+	claims   []*Claim
 	requests []*request
 }
 
@@ -33,39 +33,39 @@ const (
 
 // Candidate is a node that wants to lead, and since when, in Unix ms. The older candidate has
 // priority.
-type Who struct {
+type Candidate struct {
 	Node  string
 	Since int64
 }
 
-func (c Who) before(o Who) bool {
+func (c Candidate) before(o Candidate) bool {
 	return cmp.Or(cmp.Compare(c.Since, o.Since), cmp.Compare(c.Node, o.Node)) < 0
 }
 
 // Claim is an attempt of this node to become the leader of some slots.
-type Want struct {
-	by    Who
+type Claim struct {
+	by    Candidate
 	slots []uint16
 	began int64
 }
 
 // request is another node's claim that this node has not granted yet.
 type request struct {
-	Want
+	Claim
 	grant func()
 }
 
-func (c *Want) overlaps(slots []uint16) bool {
+func (c *Claim) overlaps(slots []uint16) bool {
 	return slices.ContainsFunc(c.slots, func(s uint16) bool { return slices.Contains(slots, s) })
 }
 
 // Enter begins an update of slots, if the node leads all of them. since is when the node became
 // leader of the last one, in Unix ms. Enter takes no lock.
-func (t *Table) Use(slots []uint16) (since int64, ok bool) {
+func (t *Table) Enter(slots []uint16) (since int64, ok bool) {
 	for n, slot := range slots {
 		at, ok := t.enterSlot(slot)
 		if !ok {
-			t.End(slots[:n])
+			t.Exit(slots[:n])
 			return 0, false
 		}
 		since = max(since, at)
@@ -87,7 +87,7 @@ func (t *Table) enterSlot(slot uint16) (since int64, ok bool) {
 }
 
 // Exit ends an update that Enter or FinishClaim has begun.
-func (t *Table) End(slots []uint16) {
+func (t *Table) Exit(slots []uint16) {
 	for _, slot := range slots {
 		t.slots[slot].Add(^uint64(0))
 	}
@@ -98,10 +98,10 @@ func (t *Table) End(slots []uint16) {
 }
 
 // BeginClaim registers a claim to slots. The caller then requests them from all other owners.
-func (t *Table) Want(who Who, slots []uint16, now int64) *Want {
+func (t *Table) BeginClaim(who Candidate, slots []uint16, now int64) *Claim {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	c := &Want{who, slots, t.nextTime(now)}
+	c := &Claim{who, slots, t.nextTime(now)}
 	t.claims = append(t.claims, c)
 	return c
 }
@@ -109,10 +109,10 @@ func (t *Table) Want(who Who, slots []uint16, now int64) *Want {
 // FinishClaim ends a claim. If all other owners have granted it, and this node has neither
 // granted one of the slots away nor resigned in the meantime, the node becomes leader and an
 // update begins, as with Enter. Otherwise the caller has to claim again.
-func (t *Table) Take(c *Want, granted bool, now int64) (ok bool) {
+func (t *Table) FinishClaim(c *Claim, granted bool, now int64) (ok bool) {
 	t.mu.Lock()
 	defer t.grantAndUnlock()
-	t.claims = slices.DeleteFunc(t.claims, func(o *Want) bool { return o == c })
+	t.claims = slices.DeleteFunc(t.claims, func(o *Claim) bool { return o == c })
 	if !granted || t.revokedAt.Load() >= c.began || slices.ContainsFunc(c.slots, func(slot uint16) bool {
 		s := t.slots[slot].Load()
 		return s&isLeader == 0 && int64(s>>timeShift) > c.began
@@ -132,10 +132,10 @@ func (t *Table) Take(c *Want, granted bool, now int64) (ok bool) {
 // Request queues another node's claim. grant is called once this node has no older claim to the
 // slots and no active update on them. cancel withdraws the request, and reports whether it was
 // still ungranted.
-func (t *Table) Ask(who Who, slots []uint16, now int64, grant func()) (cancel func() bool) {
+func (t *Table) Request(who Candidate, slots []uint16, now int64, grant func()) (cancel func() bool) {
 	t.mu.Lock()
 	defer t.grantAndUnlock()
-	r := &request{Want{who, slots, t.nextTime(now)}, grant}
+	r := &request{Claim{who, slots, t.nextTime(now)}, grant}
 	t.requests = append(t.requests, r)
 	t.pending.Store(int32(len(t.requests)))
 	return func() bool {
@@ -154,7 +154,7 @@ func (t *Table) HasLed(slots []uint16) bool {
 
 // ResignAll gives up all slots, because another node may have claimed them without reaching
 // this one.
-func (t *Table) Forget(now int64) {
+func (t *Table) ResignAll(now int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.revokedAt.Store(t.nextTime(now))
@@ -180,7 +180,7 @@ func (t *Table) setState(slot uint16, at int64, state uint64) {
 func (t *Table) grantAndUnlock() {
 	var granted []func()
 	t.requests = slices.DeleteFunc(t.requests, func(r *request) bool {
-		if slices.ContainsFunc(t.claims, func(c *Want) bool { return c.by.before(r.by) && c.overlaps(r.slots) }) {
+		if slices.ContainsFunc(t.claims, func(c *Claim) bool { return c.by.before(r.by) && c.overlaps(r.slots) }) {
 			return false
 		}
 		for _, slot := range r.slots { // no new update begins from here on

@@ -27,9 +27,9 @@ type site struct {
 
 // job is an update that waits, or is under way.
 type job struct {
-	who    Who
+	who    Candidate
 	slots  []uint16
-	want   *Want
+	want   *Claim
 	answer map[*site]bool // of those that were asked
 	runs   bool
 }
@@ -38,11 +38,11 @@ func (w *world) send(m func()) { w.messages = append(w.messages, m) }
 
 // begin has a node try to begin an update.
 func (w *world) begin(n *site, j *job) {
-	if _, ok := n.Use(j.slots); ok {
+	if _, ok := n.Enter(j.slots); ok {
 		w.run(n, j)
 		return
 	}
-	want, answer := n.Want(j.who, j.slots, w.now), map[*site]bool{}
+	want, answer := n.BeginClaim(j.who, j.slots, w.now), map[*site]bool{}
 	j.want, j.answer = want, answer
 	for _, o := range w.nodes {
 		if o == n {
@@ -51,7 +51,7 @@ func (w *world) begin(n *site, j *job) {
 		answer[o] = false
 		w.send(func() {
 			if slices.Contains(w.nodes, o) { // else it is dead, and n notices
-				o.Ask(j.who, j.slots, w.now, func() { w.send(func() { answer[o] = true }) })
+				o.Request(j.who, j.slots, w.now, func() { w.send(func() { answer[o] = true }) })
 			}
 		})
 	}
@@ -72,7 +72,7 @@ func (w *world) run(n *site, j *job) {
 func (w *world) look(n *site, j *job) bool {
 	if j.runs {
 		n.jobs = slices.DeleteFunc(n.jobs, func(o *job) bool { return o == j })
-		n.End(j.slots)
+		n.Exit(j.slots)
 		w.done++
 		return true
 	}
@@ -81,7 +81,7 @@ func (w *world) look(n *site, j *job) bool {
 			return false
 		}
 	}
-	if n.Take(j.want, true, w.now) {
+	if n.FinishClaim(j.want, true, w.now) {
 		w.run(n, j)
 	} else {
 		w.begin(n, j)
@@ -106,7 +106,7 @@ func TestOneLeads(t *testing.T) {
 				begun -= len(n.jobs)
 				w.nodes[at] = &site{name: n.name}
 			case what < 5:
-				j := &job{who: Who{n.name, w.now}, slots: slots.Draw(t, "slots")}
+				j := &job{who: Candidate{n.name, w.now}, slots: slots.Draw(t, "slots")}
 				n.jobs = append(n.jobs, j)
 				begun++
 				w.begin(n, j)

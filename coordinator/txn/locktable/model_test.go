@@ -103,12 +103,12 @@ func (p *process) handle(s request) response {
 	if !w.has("locks") {
 		wanted = nil
 	}
-	state := p.table.Ask(s.id, wanted, s.continues, w.time(lease), func() { woken = true })
+	state := p.table.Acquire(s.id, wanted, s.continues, w.time(lease), func() { woken = true })
 	p.after(lease, p.expireLeases)
-	if state == Waits && s.noWait {
-		p.table.End(s.id)
-	} else if state == Waits && p.await(lockWait, func() bool { return woken }) {
-		state = p.table.Ask(s.id, nil, true, w.time(lease), nil)
+	if state == Waiting && s.noWait {
+		p.table.Release(s.id)
+	} else if state == Waiting && p.await(lockWait, func() bool { return woken }) {
+		state = p.table.Acquire(s.id, nil, true, w.time(lease), nil)
 		p.after(lease, p.expireLeases)
 	}
 	if state != Granted {
@@ -129,11 +129,11 @@ func (p *process) handle(s request) response {
 // expireLeases releases expired locks. If any node has the commit record, the participant
 // commits first.
 func (f *node) expireLeases() {
-	over := f.table.Over(f.w.time(0))
+	over := f.table.Expired(f.w.time(0))
 	slices.SortFunc(over, func(a, b ID) int { return bytes.Compare(a[:], b[:]) })
 	for _, id := range over {
 		if t := f.lockOf(id); t == nil {
-			f.table.End(id)
+			f.table.Release(id)
 		} else if !t.seeks {
 			t.seeks, f.w.leftBehind = true, true
 			f.start(func(p *process) { p.resolveInDoubt(t) })
@@ -175,7 +175,7 @@ func (f *node) store(t *txnLock) {
 
 func (f *node) unlock(id ID) (had bool) {
 	t := f.lockOf(id)
-	if f.table.End(id); t != nil {
+	if f.table.Release(id); t != nil {
 		f.locks, f.ended[id] = slices.DeleteFunc(f.locks, func(o *txnLock) bool { return o == t }), true
 	}
 	return t != nil
@@ -271,8 +271,8 @@ func (a *attempt) prepare(rounds [][]op, atOnce bool, end time.Duration) (all wo
 		}
 		for _, l := range a.participants {
 			l.noWait, l.continues = n == 0 && atOnce || n > 0 && a.w.has("try-lock"), l.until > 0
-			for state := Waits; (l.isNew || l.ops != nil) && state != Granted; l.continues = true {
-				if state = a.lockAndPrepare(l); state != Granted && (state != Waits || l.noWait || a.w.now > end) {
+			for state := Waiting; (l.isNew || l.ops != nil) && state != Granted; l.continues = true {
+				if state = a.lockAndPrepare(l); state != Granted && (state != Waiting || l.noWait || a.w.now > end) {
 					return all, false
 				}
 			}
@@ -312,7 +312,7 @@ func (a *attempt) renewLeases() {
 		for _, l := range a.participants {
 			if f, asked := l.leader, a.w.now; !a.over && l.until > 0 && a.w.has("renew-lease") {
 				a.send(f, "renew", func() {
-					if f.after(lease, f.expireLeases); f.table.Ask(a.id, nil, true, a.w.time(lease), nil) == Granted {
+					if f.after(lease, f.expireLeases); f.table.Acquire(a.id, nil, true, a.w.time(lease), nil) == Granted {
 						f.send(a.node, "answer", func() { l.until = max(l.until, asked+lease) })
 					}
 				})

@@ -13,10 +13,10 @@ type State uint8
 
 // The states.
 const (
-	Granted State = iota // the transaction holds its locks
-	Waits                // it is queued behind other transactions
-	Taken                // the added slots are held or awaited by others; it keeps the locks it had
-	Lost                 // it is unknown here: released, expired or never seen
+	Granted  State = iota // the transaction holds its locks
+	Waiting               // it is queued behind other transactions
+	Conflict              // the added slots are held or awaited by others; it keeps the locks it had
+	Lost                  // it is unknown here: released, expired or never seen
 )
 
 // Table is the locks on the slots that one node leads. The zero value is empty. A Table is not
@@ -37,7 +37,7 @@ type entry struct {
 // slots it only renews the lease. If the result is Waiting, a later Release calls wake when it
 // grants the locks; a nil wake keeps the previous function. continues says that the transaction
 // has called before: if the table no longer knows it, the result is Lost.
-func (t *Table) Ask(id ID, slots []uint16, continues bool, until time.Time, wake func()) State {
+func (t *Table) Acquire(id ID, slots []uint16, continues bool, until time.Time, wake func()) State {
 	e := t.entries[id]
 	switch {
 	case e == nil && continues:
@@ -51,7 +51,7 @@ func (t *Table) Ask(id ID, slots []uint16, continues bool, until time.Time, wake
 		e.granted = t.isFirstInQueues(e)
 	case e.granted:
 		if slices.ContainsFunc(slots, func(s uint16) bool { return len(t.queues[s]) > 0 && t.queues[s][0] != e }) {
-			return Taken
+			return Conflict
 		}
 		t.enqueue(e, slots)
 	}
@@ -59,14 +59,14 @@ func (t *Table) Ask(id ID, slots []uint16, continues bool, until time.Time, wake
 		e.wake = wake
 	}
 	if !e.granted {
-		return Waits
+		return Waiting
 	}
 	return Granted
 }
 
 // Release removes a transaction, whether it holds locks or waits, and grants the locks that
 // become free. It reports whether the transaction held its locks.
-func (t *Table) End(id ID) (held bool) {
+func (t *Table) Release(id ID) (held bool) {
 	e := t.entries[id]
 	if e == nil {
 		return false
@@ -90,7 +90,7 @@ func (t *Table) Holds(id ID, slots []uint16) bool {
 }
 
 // Expired returns the holders and waiters whose leases have expired. It does not release them.
-func (t *Table) Over(now time.Time) (ids []ID) {
+func (t *Table) Expired(now time.Time) (ids []ID) {
 	for id, e := range t.entries {
 		if !now.Before(e.expires) {
 			ids = append(ids, id)

@@ -31,7 +31,7 @@ func TestTable(t *testing.T) {
 			slots := rapid.SliceOfN(rapid.Uint16Range(0, 4), 0, 3).Draw(t, "slots")
 			until := now.Add(time.Duration(rapid.IntRange(1, 5).Draw(t, "time")))
 			ask := func(a *client, continues bool) State {
-				return d.Ask(a.id, slots, continues, until, func() {
+				return d.Acquire(a.id, slots, continues, until, func() {
 					if a.granted {
 						t.Fatal("called twice")
 					}
@@ -58,29 +58,29 @@ func TestTable(t *testing.T) {
 				more := &client{slots: slices.DeleteFunc(slices.Clone(slots), func(s uint16) bool { return slices.Contains(a.slots, s) })}
 				taken := slices.ContainsFunc(all, func(o *client) bool { return o.conflicts(more) })
 				state := ask(a, true)
-				if want := map[bool]State{true: Granted, false: Waits}[a.granted]; state != want && !(a.granted && taken && state == Taken) {
+				if want := map[bool]State{true: Granted, false: Waiting}[a.granted]; state != want && !(a.granted && taken && state == Conflict) {
 					t.Fatalf("granted: %v, the added slots are in use: %v, answer %v", a.granted, taken, state)
 				}
 				if state == Granted {
 					a.slots = append(a.slots, slots...)
 				}
-				if state != Taken {
+				if state != Conflict {
 					a.expires = until
 				}
 			case 2:
 				all = slices.DeleteFunc(all, func(o *client) bool { return o == a })
-				if d.End(a.id) != a.granted || d.End(a.id) {
+				if d.Release(a.id) != a.granted || d.Release(a.id) {
 					t.Fatal("Release misreports whether the locks were held")
 				}
 			case 3:
 				now = now.Add(1)
-				for _, id := range d.Over(now) {
+				for _, id := range d.Expired(now) {
 					at := slices.IndexFunc(all, func(o *client) bool { return o.id == id })
 					if now.Before(all[at].expires) {
 						t.Fatal("its lease has not expired")
 					}
 					all = slices.Delete(all, at, at+1)
-					d.End(id)
+					d.Release(id)
 				}
 				if slices.ContainsFunc(all, func(o *client) bool { return !now.Before(o.expires) }) {
 					t.Fatal("an expired lease was not reported")
