@@ -53,7 +53,7 @@ type leftovers struct {
 
 func (l *leftovers) settle(p *Participant) {
 	if l.begun.CompareAndSwap(false, true) {
-		p.Settle()
+		p.Recover()
 		close(l.over)
 	}
 	<-l.over

@@ -102,10 +102,10 @@ func (p *Participant) recoverLocal() {
 	}
 }
 
-// Settle has all nodes that can be reached bring the transactions to their end that were left behind, and waits for
+// Recover has all nodes that can be reached bring the transactions to their end that were left behind, and waits for
 // that, but not for long. A node does so before it takes commands, else its clients could see half of one, and when another
 // node falls silent, before it leads the slots of that one.
-func (p *Participant) Settle() {
+func (p *Participant) Recover() {
 	p.broadcast(&Message{Kind: msgRecover}, recoverTimeout, func(Response) bool { return false })
 }
 
