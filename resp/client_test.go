@@ -189,3 +189,28 @@ func TestClientListInTransaction(t *testing.T) {
 		}
 	})
 }
+
+// CLIENT PAUSE WRITE holds back what may write, as redis-server does: also the EXEC of commands that
+// were queued before the pause, but not a script that declares no-writes.
+func TestPauseOfWrites(t *testing.T) {
+	for line, waits := range map[string]bool{
+		"SET k v": true, "PUBLISH c m": true, "PFCOUNT h": true, "EVAL 'return 1' 0": true, `EVAL "#!lua\nreturn 1" 0`: true,
+		"GET k": false, "EVAL_RO 'return 1' 0": false, `EVAL "#!lua flags=no-writes\nreturn 1" 0`: false,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			l, _, stop := begin(t, Options{})
+			defer stop()
+			admin, c := newTalker(t, l.dial("127.0.0.1")), newTalker(t, l.dial("127.0.0.1"))
+			check := func(send string) {
+				admin.say("CLIENT UNPAUSE", "CLIENT PAUSE 1000 WRITE")
+				began := time.Now()
+				if got := c.say(send); (time.Since(began) == time.Second) != waits {
+					t.Errorf("%s: %s has answered %q after %v", line, send, got, time.Since(began))
+				}
+			}
+			c.say("MULTI", line)
+			check("EXEC")
+			check(line)
+		})
+	}
+}

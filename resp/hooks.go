@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -41,13 +42,24 @@ func (b *batch) beforeCommand(r *dispatch.Command, args [][]byte) error {
 	case !b.ss.Monitor && b.s.Pause.Active():
 		b.flush()
 		b.sendNow()
-		b.s.Pause.Wait(b.Context, b.ss.Gone, r.Writes)
+		b.s.Pause.Wait(b.Context, b.ss.Gone, b.mayWrite(r, args))
 		b.hooked = b.needsHooks()
 	}
 	if b.ss.Tracking && (b.ss.multi == nil || !r.Queued) {
 		b.TrackReads(r, args)
 	}
 	return nil
+}
+
+// mayWrite reports whether CLIENT PAUSE WRITE holds a command back.
+func (b *batch) mayWrite(r *dispatch.Command, args [][]byte) bool {
+	switch {
+	case r.Name == "exec" && b.ss.multi != nil:
+		return slices.ContainsFunc(b.ss.multi.commands, func(c dispatch.Invocation) bool { return b.mayWrite(c.Command, c.Args) })
+	case r.IsScript && r.Writes:
+		return !b.s.scripts.DeclaresNoWrites(&b.Caller, r, args)
+	}
+	return r.Writes
 }
 
 // feedMonitors runs for each command of a special batch, when it has been planned or carried out,

@@ -110,3 +110,9 @@ func (s *Runner) text(sha string) (text string, known bool) {
 	}
 	return kept.Text(sha)
 }
+
+// DeclaresNoWrites reports whether a command runs a script or function with the flag no-writes.
+func (s *Runner) DeclaresNoWrites(c *dispatch.Caller, r *dispatch.Command, args [][]byte) bool {
+	j, err := s.Prepare(c, r, args)
+	return err == nil && j.Has("no-writes")
+}
