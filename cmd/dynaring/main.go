@@ -55,7 +55,7 @@ func rootCommand(out cli.Output, args []string) *ffcli.Command {
 		serve.Command(out.Stderr, args, currentVersion()),
 		local.Command(out),
 		cluster.Command(out),
-		cli.Group("dynaring ring", "Compare ways to share the ring out.", simulate.Command(out.Stdout)),
+		cli.Group("dynaring ring", "Compare ways to assign the ring to nodes.", simulate.Command(out.Stdout)),
 		fork.Command(out.Stdout),
 		versionCommand(out.Stdout),
 	)

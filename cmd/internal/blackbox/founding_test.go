@@ -61,7 +61,7 @@ func TestInitAtOnce(t *testing.T) {
 	for _, s := range c.nodes {
 		s.start()
 	}
-	const taking = "taking commands"
+	const taking = "ready to accept commands"
 	for _, s := range c.nodes {
 		eventually(t, s.name+" waits", s.waits)
 		if strings.Contains(s.log(), taking) {

@@ -62,7 +62,7 @@ func TestHangUp(t *testing.T) {
 	}
 
 	write("log-level = \"loud\"\n")
-	s.hangUp("SIGHUP: the settings stay as they are")
+	s.hangUp("SIGHUP: invalid configuration, keeping the current settings")
 	want("loglevel", "debug")
 
 	write("log-level = \"error\"\nredis-config = [\"slowlog-max-len 7\"]\n")

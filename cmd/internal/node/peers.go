@@ -65,7 +65,7 @@ func (n *Node) greet(who peer.Identity, _ peer.Version, ask mesh.AskFunc) error 
 	}
 	n.clockSync.SampleNewPeer(who, ask)
 	if err := n.scripts.Pull(ask); err != nil { // its Run tries again
-		n.log.Debug("scripts and functions cannot be compared", "with", who.Name, "err", err)
+		n.log.Debug("cannot synchronize scripts and functions", "with", who.Name, "err", err)
 	}
 	return n.membership.PullHistory(ask)
 }

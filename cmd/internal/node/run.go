@@ -115,6 +115,6 @@ func (n *Node) abandon(s *stack, why error) error {
 		}
 		return errors.Join(why, err)
 	case <-time.After(abandonAfter):
-		return errors.Join(why, fmt.Errorf("the data directory did not let go within %v", abandonAfter))
+		return errors.Join(why, fmt.Errorf("the data directory did not close within %v", abandonAfter))
 	}
 }

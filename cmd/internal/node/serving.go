@@ -48,7 +48,7 @@ func (n *Node) serveRESP(ctx context.Context) error {
 	g.Go(func() error { return n.serveAt(ctx, n.ports.Plain, topology.PlainView) })
 	g.Go(func() error {
 		if await(ctx, n.mesh.Gossip.Joined()) { // until then clients are told LOADING
-			n.log.Info("taking commands", "addr", n.ports.Plain[0].Addr(), "cluster-addr", n.ports.Cluster[0].Addr())
+			n.log.Info("ready to accept commands", "addr", n.ports.Plain[0].Addr(), "cluster-addr", n.ports.Cluster[0].Addr())
 		}
 		<-ctx.Done()
 		if n.slots.Drain() {

@@ -30,7 +30,7 @@ func (a commands) membersCommands() []*ffcli.Command {
 	}
 	set := func(fs *flag.FlagSet) {
 		fs.Var(&weight, "weight", "`NUMBER` its share of the slots, beside the others'")
-		fs.StringVar(&zone, "zone", "", "`NAME` where it stands: copies are kept in different zones")
+		fs.StringVar(&zone, "zone", "", "`NAME` its failure domain: copies are kept in different zones")
 	}
 	return []*ffcli.Command{
 		a.changeCommand(change{
@@ -43,7 +43,7 @@ func (a commands) membersCommands() []*ffcli.Command {
 		}),
 		a.changeCommand(change{
 			name: "replace", args: []string{"OLD", "NEW"}, flags: cancelled, cancel: &cancel,
-			help: "Have a new node take the places of another, as soon as it joins.",
+			help: "Have a new node take over the slots of another, as soon as it joins.",
 		}),
 		a.changeCommand(change{
 			name: "set", args: []string{"NAME"}, options: " [--weight NUMBER] [--zone NAME]", flags: set,
@@ -109,7 +109,7 @@ func (c change) words(fs *flag.FlagSet, args []string) (words []any, names []str
 		names = append(names, names[0]) // replacing a node by itself cancels the replacement
 	}
 	if len(names) != len(c.args) || c.cancelled() && names[0] != names[1] {
-		return nil, nil, fmt.Errorf("say whom: %s", c.usage())
+		return nil, nil, fmt.Errorf("name the node: %s", c.usage())
 	}
 	words = append(words, strings.ToUpper(c.name))
 	for _, n := range names {

@@ -99,7 +99,7 @@ func TestFindings(t *testing.T) {
 		"comparing":                {three(t, "n3", "coming", int64(100), "n3", "pulled", int64(100)), converging, "Nothing to do but wait: n3 compares with the present owners", nil},
 		"back":                     {three(t, "n1", "hints-for", kept(9000), "n3", "hints-for", kept(10)), converging, "Nothing to do but wait: n2 is given 600 writes that it has missed: 200/s, about 3s left", nil},
 		"just back":                {three(t, "n1", "hints-for", kept(10)), healthy, "All is well", nil},
-		"letting go":               {three(t, "n1", "strays", int64(4000), "n1", "stray-rate", int64(800)), converging, "Nothing to do but wait: n1 lets go of 4000 keys that other nodes own: 800/s, about 5s left", nil},
+		"strays":                   {three(t, "n1", "strays", int64(4000), "n1", "stray-rate", int64(800)), converging, "Nothing to do but wait: n1 returns 4000 keys that other nodes own: 800/s, about 5s left", nil},
 		"behind":                   {three(t, "n1", "lag", int64(99_000)), converging, "Nothing to do but wait: n1 compares", nil},
 		"dead, and to be replaced": {three(t, "n2", "heir", "n7", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen),
 			actionNeeded, "To do: n7 is to take the place of n2: start it with --join", nil},

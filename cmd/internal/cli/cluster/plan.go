@@ -22,7 +22,7 @@ func (a commands) planCommand() *ffcli.Command {
 		"Show what a change of the members would move, and change nothing.")
 	fs := c.FlagSet
 	fs.Var(&weight, "weight", "`NUMBER` with join and set: its share of the slots, beside the others'")
-	fs.StringVar(&zone, "zone", "", "`NAME` with join and set: where it stands")
+	fs.StringVar(&zone, "zone", "", "`NAME` with join and set: its failure domain")
 	fs.BoolVar(&force, "force", false, "with leave and remove: although fewer members stay than there are copies")
 	c.Exec = func(ctx context.Context, args []string) error {
 		names, err := parseInterspersed(fs, args)

@@ -24,9 +24,9 @@ var errUnsettled = errors.New("the cluster is not at rest")
 func (a commands) settledCommand() *ffcli.Command {
 	var wait time.Duration
 	var busy bool
-	c, t := nodeCommand("settled", "[-a HOST:PORT] [--wait 30s] [--busy]", "Wait until all owners of every key hold the same.")
+	c, t := nodeCommand("settled", "[-a HOST:PORT] [--wait 30s] [--busy]", "Wait until all replicas have converged.")
 	c.FlagSet.DurationVar(&wait, "wait", 0, "`DURATION` how long to wait for it; 0s: ask once")
-	c.FlagSet.BoolVar(&busy, "busy", false, "clients write on: wait only for what was written before now")
+	c.FlagSet.BoolVar(&busy, "busy", false, "clients keep writing: wait only for what was written before now")
 	c.Exec = func(ctx context.Context, args []string) error {
 		if err := cli.NoArgs(args); err != nil {
 			return err
@@ -122,7 +122,7 @@ func (s status) backlog(age time.Duration) []string {
 		case get(m, "hints") != "0" && older(m, "oldest-hint"):
 			say(m, "keeps %s cells for others", get(m, "hints"))
 		case get(m, "unstepped") != "0" && older(m, "lag"):
-			say(m, "is not known to be in step with all other owners, for %s", readable("lag", get(m, "lag")))
+			say(m, "is not known to be in sync with all other owners, for %s", readable("lag", get(m, "lag")))
 		}
 	}
 	return out

@@ -60,7 +60,7 @@ func TestBehind(t *testing.T) {
 		want   string
 	}{
 		{member(), ""},
-		{member("lag", int64(1000)), "n1 is not known to be in step with all other owners, for 1s"},
+		{member("lag", int64(1000)), "n1 is not known to be in sync with all other owners, for 1s"},
 		{member("lag", int64(5000), "unstepped", int64(0)), ""},
 		{member("oldest-hint", int64(1000)), "n1 keeps 3 cells for others"},
 		{member("oldest-hint", int64(1000), "hints", int64(0)), ""},

@@ -210,7 +210,7 @@ func (s status) print(w io.Writer) error {
 }
 
 func (a commands) historyCommand() *ffcli.Command {
-	c, t := nodeCommand("history", "[-a HOST:PORT]", "Show the events that the ring was made by.")
+	c, t := nodeCommand("history", "[-a HOST:PORT]", "Show the membership history.")
 	c.Exec = func(ctx context.Context, args []string) error {
 		if err := cli.NoArgs(args); err != nil {
 			return err

@@ -115,7 +115,7 @@ func (s status) hintedHandoff(name string) (transfer, bool) {
 
 // strayReturn describes a member that returns strays to their owners.
 func strayReturn(m []pair, strays int64) transfer {
-	l := transfer{node: get(m, "name"), what: "lets go of " + plural(int(strays), "key") + " that other nodes own", done: -1}
+	l := transfer{node: get(m, "name"), what: "returns " + plural(int(strays), "key") + " that other nodes own", done: -1}
 	if rate := parseNumber(get(m, "stray-rate")); rate > 0 {
 		l.rate = fmt.Sprintf("%d/s", rate)
 		l.left = time.Duration(strays) * time.Second / time.Duration(rate)

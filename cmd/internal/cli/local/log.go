@@ -26,7 +26,7 @@ func openLog(path string) (*os.File, error) {
 	}
 	if info, err := os.Stat(path); err == nil && info.Size() > maxLog {
 		if err := os.Rename(path, path+".old"); err != nil {
-			return nil, fmt.Errorf("a log that is full cannot be put aside: %w", err)
+			return nil, fmt.Errorf("cannot rotate a full log: %w", err)
 		}
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)

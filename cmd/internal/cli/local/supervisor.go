@@ -173,10 +173,10 @@ func (f *supervisor) handleExit(c *child, now time.Time) {
 		f.say("%s has died (%s) and is started again", c.name, why)
 		return
 	case again:
-		f.say("%s has died again, likewise", c.name)
+		f.say("%s has died again, for the same reason", c.name)
 		return
 	}
-	f.say("%s has died %d times in a row, soon after its start, and is left alone. Its log, %s, ends:\n%s\nWhen the reason is gone, this starts it again:\n  %s",
+	f.say("%s has died %d times in a row, soon after its start, and is not restarted. Its log, %s, ends:\n%s\nWhen the reason is gone, this starts it again:\n  %s",
 		c.name, c.crashes, c.log, lastLines(c.log, shownLines), c.manualCommand)
 }
 

@@ -52,10 +52,10 @@ func (r *reloader) runWithRestarts(ctx context.Context, run func() error) error 
 		case !identity.NeedsRestart(err):
 			return err
 		case ctx.Err() != nil:
-			r.log.Info("not starting again, as asked: " + err.Error())
+			r.log.Info("not restarting, because a stop was requested: " + err.Error())
 			return nil
 		}
-		r.log.Info("starting again: " + err.Error())
+		r.log.Info("restarting: " + err.Error())
 	}
 }
 
@@ -86,7 +86,7 @@ func (r *reloader) reload() {
 		err = next.Node.Validate()
 	}
 	if err != nil {
-		r.log.Error("SIGHUP: the settings stay as they are, because they have a mistake now: " + cli.Explain(err))
+		r.log.Error("SIGHUP: invalid configuration, keeping the current settings: " + cli.Explain(err))
 		return
 	}
 	for _, note := range next.Notes {
@@ -99,7 +99,7 @@ func (r *reloader) reload() {
 	case err != nil:
 		r.log.Error("SIGHUP: not everything could be reloaded: " + cli.Explain(err))
 	case next.File == "":
-		r.log.Info("SIGHUP: there is no --config to read again; certificates are taken up by themselves")
+		r.log.Info("SIGHUP: there is no --config to reload; certificates are reloaded automatically")
 	default:
 		r.log.Info("SIGHUP: the settings were reloaded", "file", next.File)
 	}
@@ -110,7 +110,7 @@ func (r *reloader) reload() {
 		}
 	}
 	if slices.Sort(later); len(later) > 0 {
-		r.log.Warn("these settings have changed too, and take effect when the node is started again: " + strings.Join(later, ", "))
+		r.log.Warn("these changed settings take effect only after a restart: " + strings.Join(later, ", "))
 	}
 	next.Node.Version = r.last.Version // no flag
 	r.last, r.values = next.Node, flagValues(fs)

@@ -120,7 +120,7 @@ func (a server) runNode(ctx context.Context, s settings.Settings, level *slog.Le
 func notify(log *slog.Logger) func(state string) {
 	return func(state string) {
 		if _, err := daemon.SdNotify(false, state); err != nil {
-			log.Warn("systemd cannot be told how this node is", "state", state, "err", err)
+			log.Warn("cannot notify systemd", "state", state, "err", err)
 		}
 	}
 }

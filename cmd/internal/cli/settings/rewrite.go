@@ -167,11 +167,11 @@ func onlyChanged(old, now []byte, set map[string]any) error {
 		return err
 	}
 	if err := toml.Unmarshal(now, &got); err != nil {
-		return fmt.Errorf("cannot be changed without a person: %w", err)
+		return fmt.Errorf("cannot be rewritten automatically: %w", err)
 	}
 	maps.Copy(want, set)
 	if !reflect.DeepEqual(want, got) {
-		return fmt.Errorf("cannot be changed without a person: write %v into it", set)
+		return fmt.Errorf("cannot be rewritten automatically: write %v into it", set)
 	}
 	return nil
 }

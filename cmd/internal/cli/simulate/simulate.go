@@ -26,7 +26,7 @@ func Command(stdout io.Writer) *ffcli.Command {
 	fs.Var((*cli.Number)(&o.Partitions), "partitions", "`NUMBER` under placement fixed")
 	fs.Float64Var(&o.Zipf, "zipf", o.Zipf, "`EXPONENT` of the skewed load: 0 is even")
 	fs.Var((*cli.Number)(&o.Rounds), "rounds", "`NUMBER` rings and sets of keys that the figures are means of")
-	fs.Uint64Var(&o.Seed, "seed", o.Seed, "`NUMBER` that chance begins with: the same gives the same")
+	fs.Uint64Var(&o.Seed, "seed", o.Seed, "`NUMBER` of the random generator: the same seed gives the same results")
 	fs.StringVar(&format, "format", format, "`FORMAT` table, csv or svg")
 	return &ffcli.Command{
 		Name:       "simulate",

@@ -125,7 +125,7 @@ func (t *loaded) warning(node string, now time.Time) string {
 	if !t.ends.Equal(t.tls.Certificates[0].Leaf) {
 		return fmt.Sprintf("the authority %q, which signed the certificate of %s, %s: docs/operate/security.md says how to change to another one", t.ends.Subject, node, when)
 	}
-	return fmt.Sprintf("the certificate of %s %s: put a new one into %s, and %s takes it up by itself", node, when, t.files.Cert, node)
+	return fmt.Sprintf("the certificate of %s %s: put a new one into %s, and %s reloads it automatically", node, when, t.files.Cert, node)
 }
 
 // Reloader are a node's, as they are now.
@@ -204,7 +204,7 @@ func (c *Reloader) Run(ctx context.Context) error {
 		if sum != t.sum && sum != bad && sum == before {
 			if err := c.Reload(t.files); err != nil {
 				bad = sum
-				c.log.Error("the files of the certificates have changed, and are of no use: this node goes on with what they held before", "err", err)
+				c.log.Error("the certificate files have changed but are invalid: keeping the previous certificates", "err", err)
 			} else {
 				reminded = time.Time{}
 			}

@@ -112,7 +112,7 @@ func (s *Syncer) correct(others []string) {
 		return
 	}
 	if text == "" {
-		s.log.Info("the clock is right again")
+		s.log.Info("clock skew has ended")
 	} else {
 		s.log.Warn(text)
 	}
@@ -120,15 +120,15 @@ func (s *Syncer) correct(others []string) {
 
 // skewWarning says what is wrong with a node's clock, and what to do; "" if nothing is.
 func skewWarning(name string, v clustertime.Verdict) string {
-	const cure = "set the clock, and have it kept right (NTP)"
+	const cure = "set the clock and check NTP"
 	off := v.Off.Abs().Round(time.Second)
 	switch {
 	case v.Off > 0:
-		return fmt.Sprintf("the clock of %s is %v ahead of most others: %s. Until then, keys expire by the others' time", name, off, cure)
+		return fmt.Sprintf("the clock of %s is %v ahead of the majority: %s. Until then, keys expire by the majority's time", name, off, cure)
 	case v.Off < 0:
-		return fmt.Sprintf("the clock of %s is %v behind most others: %s. Until then, keys expire by the others' time", name, off, cure)
+		return fmt.Sprintf("the clock of %s is %v behind the majority: %s. Until then, keys expire by the majority's time", name, off, cure)
 	case v.Apart > 0:
-		return fmt.Sprintf("the clocks of the nodes are %v apart, and no time is that of most: %s on each of them. Until then, keys expire earlier at some nodes", v.Apart.Round(time.Second), cure)
+		return fmt.Sprintf("clock skew of %v between the nodes, and no majority agrees on the time: %s on every node. Until then, keys expire earlier at some nodes", v.Apart.Round(time.Second), cure)
 	}
 	return ""
 }

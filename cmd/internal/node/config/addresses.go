@@ -100,7 +100,7 @@ func (c Config) validateAddresses() error {
 		}
 	}
 	if host, _, _ := net.SplitHostPort(c.Addr); wildcard(c.AdvertiseHost) && !wildcard(host) {
-		m.add("--advertise-host %s is no place where others could find this node: name one of its addresses", c.AdvertiseHost)
+		m.add("--advertise-host %s is not an address at which other nodes could reach this one: name one of its addresses", c.AdvertiseHost)
 	} else if wildcard(c.AdvertiseHost) {
 		m.add("--addr %s listens on every interface, so the other nodes cannot be told where this one is: set --advertise-host", c.Addr)
 	}

@@ -44,7 +44,7 @@ func (c Config) reachable(find lookup, own func() []net.IP) error {
 			}
 			what := fmt.Sprintf("the other nodes would look for this one at %s", c.AdvertiseHost)
 			if net.ParseIP(c.AdvertiseHost) == nil {
-				what += fmt.Sprintf(", which this machine takes for %s (see /etc/hosts)", ips[0])
+				what += fmt.Sprintf(", which resolves to %s here (see /etc/hosts)", ips[0])
 			}
 			return fmt.Errorf("%s: only this machine itself can reach that, and %s of --join is on another one. Set --addr to an address that this machine has in the network%s", what, host, exampleAddress(own()))
 		}
@@ -83,7 +83,7 @@ func (c Config) CheckReachable(log *slog.Logger) error {
 	}
 	host, _, _ := net.SplitHostPort(c.Addr)
 	if ips := find(host); net.ParseIP(host) == nil && host != "localhost" && len(ips) > 0 && ips[0].IsLoopback() {
-		log.Warn(fmt.Sprintf("this machine takes its name %s for %s, so clients on other machines cannot connect: if they are to, set --addr to an address that this machine has in the network%s",
+		log.Warn(fmt.Sprintf("%s resolves to the loopback address %s, so clients on other machines cannot connect: to allow them, set --addr to an address that this machine has in the network%s",
 			host, ips[0], AddressHint()))
 	}
 	return nil

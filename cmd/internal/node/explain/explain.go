@@ -75,13 +75,13 @@ type job struct {
 func (e *Explainer) Serve(req *peer.Request) {
 	asks, _, err := wire.DecodeRead(slices.Clone(req.Body))
 	if err != nil || len(asks) != 1 {
-		req.Fail(wire.CodeMalformed, "not a question about one key")
+		req.Fail(wire.CodeMalformed, "expected a request for one key")
 		return
 	}
 	select {
 	case e.jobs <- job{req, asks[0]}:
 	default:
-		req.Fail(wire.CodeOverloaded, "too many are asked of this node already")
+		req.Fail(wire.CodeOverloaded, "too many DEXPLAIN requests are queued")
 	}
 }
 

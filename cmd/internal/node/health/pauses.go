@@ -33,7 +33,7 @@ func (m *PauseMonitor) Run(ctx context.Context, log *slog.Logger) error {
 			return nil
 		}
 		if d := m.tick(time.Now()); d > 0 {
-			log.Warn("this node was paused, and answered nobody: timeouts and lost connections around this line are its own fault. "+
+			log.Warn("this node was paused: timeouts and lost connections around this time were caused by the pause, not by its peers. "+
 				"Look for SIGSTOP, a suspended virtual machine, swapping, or a lack of CPU", "for", d.Round(100*time.Millisecond))
 		}
 	}

@@ -77,7 +77,7 @@ func ServeLoading(ctx context.Context, ln net.Listener, c health.Condition, log 
 	srv := &http.Server{Handler: mux, ReadTimeout: httpTimeout}
 	defer context.AfterFunc(ctx, func() { srv.Close() })()
 	if err := srv.Serve(keepOpen{l}); !errors.Is(err, http.ErrServerClosed) {
-		log.Debug("nobody is told over HTTP that this node waits", "err", err)
+		log.Debug("cannot serve HTTP during the startup check", "err", err)
 	}
 	l.SetDeadline(time.Time{})
 }

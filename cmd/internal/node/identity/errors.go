@@ -17,10 +17,10 @@ type CopyError struct {
 func (e *CopyError) Error() string {
 	lacks, fork := "", "in a cluster of its own: run dynaring fork WORD %s for the copies of all nodes, with the same word, and start them with their own --join"
 	if e.Alone {
-		lacks, fork = ". This one lacks what was written to the other one since they were copied", "as a database of its own: run dynaring fork WORD %s, and start it again"
+		lacks, fork = ". This directory lacks what was written to the other since the copy was made", "as a database of its own: run dynaring fork WORD %s, and start it again"
 	}
-	return fmt.Sprintf("%s is a copy of the data directory of %s, which runs at %s. Or that one is the copy, and was started while this node was down. "+
-		"Only one of them can run. To have this one run, stop the other one, and start this one again%s. If this is the copy, it can also run "+fork,
+	return fmt.Sprintf("%s is a copy of the data directory of %s, which runs at %s. Or that directory is the copy, and was started while this node was down. "+
+		"Only one of the two can run. To run this one, stop the other process and restart this node%s. If this directory is the copy, it can also run "+fork,
 		e.Dir, e.Name, e.Addr, lacks, e.Dir)
 }
 
@@ -29,7 +29,7 @@ func (e *CopyError) Error() string {
 type OutdatedError struct{ Name string }
 
 func (e *OutdatedError) Error() string {
-	return "the data directory of " + e.Name + " is older than what other members have seen of it"
+	return "the data directory of " + e.Name + " is a stale copy: other members have seen a later state of it"
 }
 
 // NeedsRestart reports whether a node has ended with an error after which it is to be started again at once,

@@ -122,7 +122,7 @@ func (s *Fence) Withdraw() {
 		return
 	}
 	if err := s.opt.Store.PutMeta(recordKey, s.before.Encode()); err != nil {
-		s.opt.Logger.Debug("a start that nobody has heard of is remembered", "err", err)
+		s.opt.Logger.Debug("cannot remove the record of a failed start", "err", err)
 	}
 }
 
@@ -176,7 +176,7 @@ func (s *Fence) update(do func(*knowledge)) {
 	do(next)
 	if !maps.Equal(old.book, next.book) {
 		if err := s.opt.Store.PutMeta(bookKey, next.book.Encode()); err != nil {
-			s.opt.Logger.Debug("this node may forget whom it has met", "err", err)
+			s.opt.Logger.Debug("cannot persist the fencing state", "err", err)
 		}
 	}
 	s.now.Store(next)
@@ -223,7 +223,7 @@ func (s *Fence) Introduce(who peer.Identity, ask mesh.AskFunc) error {
 		m.register(who.Actor, book)
 	})
 	if answer.Refused {
-		return fmt.Errorf("%s was met elsewhere, or with newer data: it has to show itself first", who.Name)
+		return fmt.Errorf("%s was last seen at another address or with newer data: waiting for its identity claim", who.Name)
 	}
 	return nil
 }
@@ -252,7 +252,7 @@ func presentClaim(past fencing.History, c fencing.Claim, ask mesh.AskFunc) (fenc
 			return verdict, a, err
 		}
 		if again && c.After == a.Met {
-			return 0, a, errors.New("the member does not know what it has met")
+			return 0, a, errors.New("the member gives inconsistent answers to the identity claim")
 		}
 		c.After = a.Met
 	}
@@ -285,7 +285,7 @@ func (s *Fence) yield(actor uint64, a fencing.Answer) error {
 func (s *Fence) Serve(req *peer.Request) {
 	c, err := fencing.DecodeClaim(req.Body)
 	if err != nil || uint64(c.Start) != req.From.Start {
-		req.Fail(wire.CodeMalformed, "a claim that cannot be read")
+		req.Fail(wire.CodeMalformed, "malformed identity claim")
 		return
 	}
 	from := req.From.Actor

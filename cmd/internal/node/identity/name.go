@@ -23,7 +23,7 @@ func NodeName(store *storage.Store, member string, log *slog.Logger) (string, er
 		return host, err
 	}
 	if name != host {
-		log.Info("this node keeps the name that it has in its data directory, though the host is called otherwise", "name", name, "host", host)
+		log.Info("using the node name stored in the data directory, which differs from the host name", "name", name, "host", host)
 	}
 	return name, nil
 }

@@ -69,6 +69,6 @@ func DropStaleData(ctx context.Context, store *storage.Store, m *mesh.Mesh, r *r
 	if err := antientropy.DropRestoredData(ctx, m.View().Ring, m.Self, r); err != nil {
 		return err
 	}
-	log.Info("what an old copy of a data directory held is forgotten where others have the present state")
+	log.Info("dropped the stale data of a copied data directory, in slots where other owners have the current data")
 	return store.PutMeta(staleKey, nil)
 }

@@ -81,7 +81,7 @@ func CheckStartup(ctx context.Context, o CheckOptions) (Startup, error) {
 		err = c.probeOriginal(dir)
 	}
 	if err == nil && c.logged {
-		c.opt.Logger.Warn("the other process has ended: this one is the node from now on", "name", s.Name)
+		c.opt.Logger.Warn("the other process with this identity has ended: continuing startup", "name", s.Name)
 	}
 	return s, err
 }
@@ -147,7 +147,7 @@ func readDirState(v storage.View) (dirState, error) {
 }
 
 // errAsked ends a connection that was only made for a question.
-var errAsked = errors.New("the question is answered")
+var errAsked = errors.New("the startup check is done with this connection")
 
 func (f *answers) collect(past fencing.History, c fencing.Claim, who peer.Identity, ask mesh.AskFunc) error {
 	verdict, a, err := presentClaim(past, c, ask)
@@ -202,12 +202,12 @@ func (c *check) decide(s *Startup, found *answers, p *peer.Peers, others int, pa
 			continue
 		case passed > 0 || fencing.Renews(older, others):
 			s.Stale = true
-			c.opt.Logger.Warn("this data directory is older than what the others have seen of it: it takes its place again as one that was lost, and gets the present data from them")
+			c.opt.Logger.Warn("this data directory is a stale copy: rejoining as if the disk had been lost, and fetching the current data from the other members")
 		case older > 0 && fencing.Renews(older+others-all, others) && late < takeoverGrace:
 			continue // those who have not answered yet may decide it
 		case older > 0:
 			s.insist = true
-			c.opt.Logger.Warn("this data directory may be older than what others have seen of it. Too few of them can be asked, so it keeps what it has: keys that were deleted since may come back")
+			c.opt.Logger.Warn("this data directory may be a stale copy, but too few members answer to confirm it: keeping its data, so deleted keys may come back")
 		case silent && late < patience:
 			continue
 		}
@@ -238,7 +238,7 @@ func (c *check) waitForOtherProcess(addr string) error {
 	}
 	if !c.logged {
 		c.logged = true
-		c.opt.Logger.Warn("another process is this node already: waiting for it to end", "name", c.name, "addr", addr, "at most", takeoverGrace)
+		c.opt.Logger.Warn("another process has this node's identity: waiting for it to end", "name", c.name, "addr", addr, "at most", takeoverGrace)
 	}
 	c.answerClients()
 	return c.ctx.Err()

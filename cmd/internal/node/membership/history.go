@@ -73,7 +73,7 @@ func (m *Manager) ServeHistory(req *peer.Request) {
 		ctx, cancel := context.WithTimeout(context.Background(), wire.MaxBusy+m.opt.Timeout)
 		defer cancel()
 		if err := m.opt.Coordinator.DrainWrites(ctx); err != nil {
-			req.Fail(codeHistory, "a write by an older history goes on")
+			req.Fail(codeHistory, "a write under an older membership history is still in progress")
 			return
 		}
 		req.Reply(nil)

@@ -42,9 +42,9 @@ func (l LateWrites) Save(why error) {
 	writes, err := l.writeFile(file, gone.At.UnixMilli())
 	switch {
 	case err != nil:
-		l.Logger.Error("what this node took in after it was removed cannot be written down: keep its data directory", "file", file, "err", err)
+		l.Logger.Error("cannot save the writes that this node accepted after its removal: keep its data directory", "file", file, "err", err)
 	case writes > 0:
-		l.Logger.Warn("this node took in writes after it was removed, and the cluster does not have them: look at the file, and repeat what is still wanted with redis-cli --pipe",
+		l.Logger.Warn("this node accepted writes after its removal, and the cluster does not have them: review the file, and replay what is still wanted with redis-cli --pipe",
 			"keys", writes, "file", file)
 	}
 }

@@ -46,17 +46,17 @@ func (m *Collector) Collect(out chan<- prometheus.Metric) {
 	c := m.Status.Coordinator.Stats()
 	counter("coordinator_reads_total", "Keys read by this coordinator.", c.Reads)
 	counter("coordinator_writes_total", "Writes coordinated here.", c.Writes)
-	counter("coordinator_noquorum_total", "Groups of a batch that found too few owners.", c.NoQuorum)
+	counter("coordinator_noquorum_total", "Requests that failed for lack of a quorum.", c.NoQuorum)
 	counter("coordinator_uncertain_total", "Writes answered UNCERTAIN.", c.Uncertain)
-	counter("coordinator_hedges_total", "Reads that asked a further owner.", c.Hedges)
+	counter("coordinator_hedges_total", "Hedged reads: reads that asked a further owner.", c.Hedges)
 	counter("coordinator_hints_total", "Batches of cells sent to fallbacks, to be kept for owners.", c.HintsSent)
-	counter("coordinator_hints_failed_total", "Of them, those that the fallback did not keep.", c.HintsFailed)
-	counter("coordinator_late_covered_total", "Of them, those for an owner that was late.", c.LateCovered)
+	counter("coordinator_hints_failed_total", "Batches of hints that the fallback did not store.", c.HintsFailed)
+	counter("coordinator_late_covered_total", "Batches of hints sent because an owner was slow.", c.LateCovered)
 	counter("coordinator_standins_total", "Writes coordinated here in place of owners that could not be reached.", c.StandIns)
-	gauge("peers_passed_over", "Nodes that are passed over because they cannot store.", float64(c.Degraded))
-	counter("peers_passed_over_total", "How often a node was passed over.", c.TimesDegraded)
-	counter("coordinator_forwarded_total", "Commands passed on to an owner.", c.Forwarded)
-	counter("coordinator_served_total", "Commands that other nodes passed on.", c.Served)
+	gauge("peers_passed_over", "Peers marked as degraded because they cannot store writes.", float64(c.Degraded))
+	counter("peers_passed_over_total", "How often a peer was marked as degraded.", c.TimesDegraded)
+	counter("coordinator_forwarded_total", "Commands forwarded to an owner.", c.Forwarded)
+	counter("coordinator_served_total", "Commands that other nodes forwarded to this one.", c.Served)
 	counter("read_repairs_total", "Cells repaired on stale replicas.", c.RepairsDone)
 	counter("read_repairs_failed_total", "Repairs of cells that failed.", c.RepairsFailed)
 	counter("read_repairs_dropped_total", "Repairs given up because too many waited.", c.RepairsDropped)
@@ -67,7 +67,7 @@ func (m *Collector) Collect(out chan<- prometheus.Metric) {
 	}
 	pauses, paused := m.Pauses.Stats()
 	counter("pauses_total", "How often this process did not run for a second or more.", pauses)
-	send(prometheus.CounterValue, "paused_seconds_total", "For how long it did not.", paused.Seconds())
+	send(prometheus.CounterValue, "paused_seconds_total", "Total length of this process's pauses.", paused.Seconds())
 	m.collectPeers(out)
 	m.collectBatches(counter)
 	gauge("ready", "Whether the node can serve every key, as /ready says.", oneIf(m.Status.Health.Condition().Err() == nil))
@@ -112,12 +112,12 @@ func (m *Collector) collectPeers(out chan<- prometheus.Metric) {
 // second number of each pair should grow faster than the first.
 func (m *Collector) collectBatches(counter func(name, help string, v uint64)) {
 	s, sent := m.Status.Replica.Stats(), m.Status.Mesh.Peers.Sent()
-	counter("replica_groups_total", "Batches that this node's replica has stored or looked at.", s.Groups)
-	counter("replica_updates_total", "Operations of clients in them.", s.Updates)
-	counter("replica_applies_total", "Cells from other nodes in them.", s.Applies)
+	counter("replica_groups_total", "Batches that this node's replica has processed.", s.Groups)
+	counter("replica_updates_total", "Client operations in the replica's batches.", s.Updates)
+	counter("replica_applies_total", "Cells from other nodes in the replica's batches.", s.Applies)
 	counter("peer_writes_total", "Writes to the connections with other nodes.", sent.Writes)
-	counter("peer_frames_total", "Messages in them: requests and answers.", sent.Frames)
-	counter("peer_sent_bytes_total", "Bytes in them.", sent.Bytes)
+	counter("peer_frames_total", "Requests and replies sent to other nodes.", sent.Frames)
+	counter("peer_sent_bytes_total", "Bytes sent to other nodes.", sent.Bytes)
 	counter("context_switches_total", "How often a thread of this process gave up its processor, or lost it.", contextSwitches())
 }
 
@@ -133,7 +133,7 @@ func (m *Collector) collectAntiEntropy(out chan<- prometheus.Metric, send func(k
 		send(kind, v.metric(), v.help, v.n)
 	}
 	gauge("damaged_now", "Damaged cells that wait to be replaced; the same as dynaring_damaged_rows.", float64(s.Damage.Now))
-	gauge("unstepped_seconds", "For how long the oldest pair that is not in step has been so.", s.Lag.Seconds())
+	gauge("unstepped_seconds", "Age of the oldest change that is not known to be in sync with another owner.", s.Lag.Seconds())
 	gauge("collection_held_up", "Whether a member that does not answer, or a hint, keeps dead cells from being collected.", oneIf(s.Collect.HeldUp != ""))
 	m.collectHints(out, &s)
 }
@@ -146,11 +146,11 @@ func (m *Collector) collectHints(out chan<- prometheus.Metric, s *antientropy.St
 		return prometheus.NewDesc("dynaring_"+name, help, []string{"owner"}, nil)
 	}
 	cells := desc("hints", "Cells kept for a node until it can be reached.")
-	bytes := desc("hint_bytes", "Bytes of them.")
-	age := desc("hint_age_seconds", "Age of the oldest write among them.")
-	full := desc("hints_full", "Whether their bound was reached, so that the node has to compare everything.")
+	bytes := desc("hint_bytes", "Bytes of the hints kept for a node.")
+	age := desc("hint_age_seconds", "Age of the oldest hint kept for a node.")
+	full := desc("hints_full", "Whether the hint limit for a node was reached, so that it needs a full anti-entropy exchange.")
 	delivered := desc("handoff_cells_total", "Cells handed over to a node, or to others in its place.")
-	rate := desc("handoff_rate", "Of them, lately, cells a second.")
+	rate := desc("handoff_rate", "Recent rate of hinted handoff, in cells per second.")
 	owners := map[string]hint.Stats{s.Node: {}}
 	for _, owner := range slices.Concat(slices.Collect(maps.Keys(s.Peers)), slices.Collect(maps.Keys(s.Handoff.Owners))) {
 		owners[owner] = hint.Stats{}

@@ -63,7 +63,7 @@ func Open(o Options) (*Syncer, error) {
 			return nil, err
 		}
 		if bad != nil {
-			s.opt.Logger.Warn("some scripts or functions in the data directory are damaged: the other nodes have them", "err", bad)
+			s.opt.Logger.Warn("some scripts or functions in the data directory are damaged: they will be fetched from the other nodes", "err", bad)
 		}
 		now, _ := scriptstore.New(k).With(all...)
 		s.now[k].Store(now)
@@ -222,7 +222,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 			return r.Body, r.Err
 		})
 		if err != nil {
-			s.opt.Logger.Debug("scripts and functions cannot be compared", "with", name, "err", err)
+			s.opt.Logger.Debug("cannot synchronize scripts and functions", "with", name, "err", err)
 		}
 	}
 }
