@@ -49,7 +49,7 @@ func blocked(t *testing.T, test func(t *testing.T, n *fakeNode, a, b *talker)) {
 		}
 		time.Sleep(2 * leaveTakes)
 		synctest.Wait()
-		if n.keeper.Waits() || n.server.Stats().Waiting != 0 {
+		if n.keeper.HasWaiters() || n.server.Stats().Waiting != 0 {
 			t.Error("somebody still waits")
 		}
 	})

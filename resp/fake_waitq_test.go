@@ -29,7 +29,7 @@ func (l *fakeLines) Arrive() waitq.Ticket { return waitq.Ticket{Since: l.c.clock
 func (l *fakeLines) Stay(c *waitq.Client, places []int, _ bool) {
 	l.do(func() {
 		for _, i := range places {
-			l.desk.Stay(c, i)
+			l.desk.Join(c, i)
 		}
 	})
 }
@@ -60,15 +60,15 @@ func (l *fakeLines) Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (s
 func (l *fakeLines) changed(slot uint16) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.look(l.keeper.Changed(slot))
+	l.look(l.keeper.SlotChanged(slot))
 }
 
 func (l *fakeLines) do(change func()) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change()
-	for _, letter := range l.desk.Letters(false) {
-		look, _ := l.keeper.Hear(letter.To, &letter.Message)
+	for _, letter := range l.desk.TakeUpdates(false) {
+		look, _ := l.keeper.ApplyMessage(letter.To, &letter.Message)
 		l.look(look)
 	}
 }
@@ -78,8 +78,8 @@ func (l *fakeLines) look(keys []waitq.Key) {
 		key := keyOf(k.Name)
 		key.Slot, key.DB = ring.Slot(key.Key), k.DB
 		cell, _ := l.c.nodes[0].Local(key)
-		for _, call := range l.keeper.Look(k, waitq.StateOf(cell, l.c.time().UnixMilli())) {
-			l.desk.Called(call)
+		for _, call := range l.keeper.Wakeups(k, waitq.StateOf(cell, l.c.time().UnixMilli())) {
+			l.desk.WakeClient(call)
 		}
 	}
 }

@@ -11,31 +11,31 @@ type Batcher[K comparable, T any] struct {
 	Most     int           // how much work is done together, unless one has more by itself
 	Patience time.Duration // how long others wait for a convoy; then each does its own work
 
-	mu sync.Mutex
-	of map[K]*line[T]
+	mu     sync.Mutex
+	queues map[K]*queue[T]
 }
 
-// line is those who wait while a convoy is under way.
-type line[T any] struct {
+// queue is those who wait while a convoy is under way.
+type queue[T any] struct {
 	since   time.Time // when it began
-	waiting []*rider[T]
+	waiting []*request[T]
 }
 
-type rider[T any] struct {
+type request[T any] struct {
 	work T
 	size int
-	// called gets the riders whose work it is to do, itself first; or nil, when another one has done that.
-	called chan []*rider[T]
+	// ready gets the riders whose work it is to do, itself first; or nil, when another one has done that.
+	ready chan []*request[T]
 }
 
 // Do returns when work, which has a size, was given to some call of do: to this one, where it comes first, or to that of
 // another caller with the same key. Work is in the order in which it came.
 func (s *Batcher[K, T]) Do(key K, work T, size int, do func(all []T)) {
-	riders, l := s.enter(key, &rider[T]{work: work, size: size})
+	riders, l := s.awaitBatch(key, &request[T]{work: work, size: size})
 	if len(riders) == 0 {
 		return
 	}
-	defer s.leave(key, l, riders[1:])
+	defer s.finishBatch(key, l, riders[1:])
 	all := make([]T, len(riders))
 	for i, r := range riders {
 		all[i] = r.work
@@ -43,38 +43,38 @@ func (s *Batcher[K, T]) Do(key K, work T, size int, do func(all []T)) {
 	do(all)
 }
 
-// enter waits until a rider has to do its work, and returns it with those that have waited with it, and the line that it
+// awaitBatch waits until a rider has to do its work, and returns it with those that have waited with it, and the line that it
 // leads then, if any. It returns none if another one has done it.
-func (s *Batcher[K, T]) enter(key K, r *rider[T]) ([]*rider[T], *line[T]) {
+func (s *Batcher[K, T]) awaitBatch(key K, r *request[T]) ([]*request[T], *queue[T]) {
 	s.mu.Lock()
-	l := s.of[key]
+	l := s.queues[key]
 	if l == nil {
-		if s.of == nil {
-			s.of = map[K]*line[T]{}
+		if s.queues == nil {
+			s.queues = map[K]*queue[T]{}
 		}
-		l = &line[T]{since: time.Now()}
-		s.of[key] = l
+		l = &queue[T]{since: time.Now()}
+		s.queues[key] = l
 		s.mu.Unlock()
-		return []*rider[T]{r}, l
+		return []*request[T]{r}, l
 	}
-	r.called = make(chan []*rider[T], 1)
+	r.ready = make(chan []*request[T], 1)
 	l.waiting = append(l.waiting, r)
 	timer := time.NewTimer(s.Patience - time.Since(l.since))
 	defer timer.Stop()
 	s.mu.Unlock()
 	select {
-	case riders := <-r.called:
+	case riders := <-r.ready:
 		return riders, l
 	case <-timer.C:
 	}
-	if s.giveUp(l, r) {
-		return []*rider[T]{r}, nil
+	if s.dequeue(l, r) {
+		return []*request[T]{r}, nil
 	}
-	return <-r.called, l
+	return <-r.ready, l
 }
 
-// giveUp takes a rider out of its line, unless it has been called.
-func (s *Batcher[K, T]) giveUp(l *line[T], r *rider[T]) bool {
+// dequeue takes a rider out of its line, unless it has been called.
+func (s *Batcher[K, T]) dequeue(l *queue[T], r *request[T]) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	at := slices.Index(l.waiting, r)
@@ -84,10 +84,10 @@ func (s *Batcher[K, T]) giveUp(l *line[T], r *rider[T]) bool {
 	return at >= 0
 }
 
-// leave lets those go whose work is done, and calls those who are next in the line.
-func (s *Batcher[K, T]) leave(key K, l *line[T], done []*rider[T]) {
+// finishBatch lets those go whose work is done, and calls those who are next in the line.
+func (s *Batcher[K, T]) finishBatch(key K, l *queue[T], done []*request[T]) {
 	for _, r := range done {
-		r.called <- nil
+		r.ready <- nil
 	}
 	if l == nil {
 		return
@@ -95,7 +95,7 @@ func (s *Batcher[K, T]) leave(key K, l *line[T], done []*rider[T]) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(l.waiting) == 0 {
-		delete(s.of, key)
+		delete(s.queues, key)
 		return
 	}
 	n := 1
@@ -106,5 +106,5 @@ func (s *Batcher[K, T]) leave(key K, l *line[T], done []*rider[T]) {
 	}
 	next := l.waiting[:n:n]
 	l.waiting, l.since = l.waiting[n:], time.Now()
-	next[0].called <- next
+	next[0].ready <- next
 }

@@ -49,8 +49,8 @@ func TestConvoys(t *testing.T) {
 				time.Sleep(time.Millisecond)
 			}
 			riders.Wait()
-			if got, took := fmt.Sprint(convoys), time.Since(began); got != c.want || len(s.of) > 0 || took > c.takes+patience {
-				t.Errorf("%s: %s within %v, and %d lines are left", c.name, got, took, len(s.of))
+			if got, took := fmt.Sprint(convoys), time.Since(began); got != c.want || len(s.queues) > 0 || took > c.takes+patience {
+				t.Errorf("%s: %s within %v, and %d lines are left", c.name, got, took, len(s.queues))
 			}
 		})
 	}

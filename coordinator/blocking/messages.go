@@ -14,8 +14,8 @@ import (
 // This file is what nodes tell each other of clients that wait: a client's node tells the keepers of lines, and a
 // keeper calls clients.
 
-// waitAnswer bounds the wait for another node's answer.
-const waitAnswer = time.Second
+// callTimeout bounds the wait for another node's answer.
+const callTimeout = time.Second
 
 // What a keeper answers to a message.
 var (
@@ -23,27 +23,27 @@ var (
 	isUnknown = []byte{0} // it needs to be told everything
 )
 
-// call calls clients of one node.
-func (w *Queues) call(node string, all []waitq.Call) {
+// sendWakeups calls clients of one node.
+func (w *Queues) sendWakeups(node string, all []waitq.Wakeup) {
 	if node == w.router.Self() {
-		w.called(all)
+		w.wakeClients(all)
 		return
 	}
-	w.peers.Call(node, peer.Foreground, wire.KindWake, waitq.AppendCalls(nil, all), time.Now().Add(waitAnswer), func(r peer.Reply) {
+	w.peers.Call(node, peer.Foreground, wire.KindWake, waitq.AppendWakeups(nil, all), time.Now().Add(callTimeout), func(r peer.Reply) {
 		if r.Err != nil { // if the node is there, it soon tells of its clients again
-			w.do(func() { w.look(w.keeper.Forget(node)) })
+			w.enqueue(func() { w.checkKeys(w.leader.Forget(node)) })
 		}
 	})
 }
 
-func (w *Queues) called(all []waitq.Call) {
+func (w *Queues) wakeClients(all []waitq.Wakeup) {
 	for _, call := range all {
-		w.desk.Called(call)
+		w.clients.WakeClient(call)
 	}
 }
 
-// write tells keepers of this node's clients. It closes told when all have answered, or are late.
-func (w *Queues) write(letters []waitq.Update, told ...chan struct{}) {
+// sendUpdates tells keepers of this node's clients. It closes told when all have answered, or are late.
+func (w *Queues) sendUpdates(letters []waitq.Update, told ...chan struct{}) {
 	var open atomic.Int32
 	open.Store(int32(len(letters)) + 1)
 	answered := func() {
@@ -56,28 +56,28 @@ func (w *Queues) write(letters []waitq.Update, told ...chan struct{}) {
 	defer answered()
 	for _, l := range letters {
 		if l.To == w.router.Self() {
-			if !w.hear(l.To, &l.Message) {
-				w.do(func() { w.desk.Lost(l.To, l.Session) })
+			if !w.applyUpdate(l.To, &l.Message) {
+				w.enqueue(func() { w.clients.SessionLost(l.To, l.Session) })
 			}
 			answered()
 			continue
 		}
-		kind, body := w.encodeLetter(&l)
-		w.peers.Call(l.To, peer.Foreground, kind, body, time.Now().Add(waitAnswer), func(r peer.Reply) {
+		kind, body := w.encodeUpdate(&l)
+		w.peers.Call(l.To, peer.Foreground, kind, body, time.Now().Add(callTimeout), func(r peer.Reply) {
 			defer answered()
 			switch {
 			case r.Err != nil:
-				w.do(func() { w.failed[l.To] = l.Session })
+				w.enqueue(func() { w.failed[l.To] = l.Session })
 			case string(r.Body) != string(isKnown):
-				w.do(func() { w.desk.Lost(l.To, l.Session) })
+				w.enqueue(func() { w.clients.SessionLost(l.To, l.Session) })
 			}
 		})
 	}
 }
 
-// encodeLetter returns a letter's request. A keeper of the last release is not told what readers have seen, and so calls
+// encodeUpdate returns a letter's request. A keeper of the last release is not told what readers have seen, and so calls
 // each of them once.
-func (w *Queues) encodeLetter(l *waitq.Update) (kind uint8, body []byte) {
+func (w *Queues) encodeUpdate(l *waitq.Update) (kind uint8, body []byte) {
 	if w.peers.Speaks(l.To, command.VersionProbes) {
 		return wire.KindWaitSeen, l.Append(nil)
 	}
@@ -87,11 +87,11 @@ func (w *Queues) encodeLetter(l *waitq.Update) (kind uint8, body []byte) {
 	return wire.KindWait, l.Append(nil)
 }
 
-// hear takes in what a node tells of its clients, and reports whether it knows what came before.
-func (w *Queues) hear(node string, m *waitq.Message) (known bool) {
-	look, known := w.keeper.Hear(node, m)
+// applyUpdate takes in what a node tells of its clients, and reports whether it knows what came before.
+func (w *Queues) applyUpdate(node string, m *waitq.Message) (known bool) {
+	look, known := w.leader.ApplyMessage(node, m)
 	if len(look) > 0 {
-		w.do(func() { w.look(look) })
+		w.enqueue(func() { w.checkKeys(look) })
 	}
 	return known
 }
@@ -104,18 +104,18 @@ func (w *Queues) ServeWait(node string, kind uint8, body []byte, from route.Answ
 		switch {
 		case err != nil:
 			from.Fail(wire.CodeMalformed, err.Error())
-		case w.hear(node, &m):
+		case w.applyUpdate(node, &m):
 			from.Reply(isKnown)
 		default:
 			from.Reply(isUnknown)
 		}
 	case wire.KindWake:
-		calls, err := waitq.DecodeCalls(body)
+		calls, err := waitq.DecodeWakeups(body)
 		if err != nil {
 			from.Fail(wire.CodeMalformed, err.Error())
 			break
 		}
-		w.do(func() { w.called(calls) })
+		w.enqueue(func() { w.wakeClients(calls) })
 		from.Reply(nil)
 	default:
 		return false

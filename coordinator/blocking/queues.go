@@ -18,14 +18,14 @@ import (
 // This file has clients wait for keys, at this node and at others. Package waitq decides who is called, and when.
 
 const (
-	// waitTick is how often a node looks whether keys have expired or other nodes are lost, while somebody waits.
-	waitTick = 100 * time.Millisecond
-	// letterWindow is how long the news of an idle client waits for that of others, to share a message.
-	letterWindow = 2 * time.Millisecond
-	// ticksPerBeat: so often it tells the others that its clients still wait.
-	ticksPerBeat = 10
-	// beatsPerExpiry: so often it forgets the clients of nodes that have told it nothing for long.
-	beatsPerExpiry = 2
+	// tick is how often a node looks whether keys have expired or other nodes are lost, while somebody waits.
+	tick = 100 * time.Millisecond
+	// coalesceWindow is how long the news of an idle client waits for that of others, to share a message.
+	coalesceWindow = 2 * time.Millisecond
+	// ticksPerHeartbeat: so often it tells the others that its clients still wait.
+	ticksPerHeartbeat = 10
+	// heartbeatsPerExpiry: so often it forgets the clients of nodes that have told it nothing for long.
+	heartbeatsPerExpiry = 2
 )
 
 // Options configure Queues.
@@ -40,8 +40,8 @@ type Queues struct {
 	peers   route.Peers
 	replica *replica.Replica
 
-	keeper waitq.LeaderSide // of the lines of keys that this node leads
-	number uint64           // of this node in tickets
+	leader waitq.LeaderSide // of the lines of keys that this node leads
+	nodeID uint64           // of this node in tickets
 	due    chan struct{}
 
 	mu struct {
@@ -51,30 +51,30 @@ type Queues struct {
 	}
 
 	// What only the goroutine uses.
-	desk   waitq.ClientSide  // of this node's own clients
-	left   []chan struct{}   // to be closed when the keepers know which clients have left
-	failed map[string]uint64 // keepers that have not answered, and in which session
-	sight  sight             // when the desk last chose the keepers
-	ticks  int
+	clients waitq.ClientSide  // of this node's own clients
+	left    []chan struct{}   // to be closed when the keepers know which clients have left
+	failed  map[string]uint64 // keepers that have not answered, and in which session
+	routing routingState      // when the desk last chose the keepers
+	ticks   int
 }
 
-// sight is what decides which node leads a slot.
-type sight struct {
-	ring *ring.Ring
-	of   []route.Health // of its members
+// routingState is what decides which node leads a slot.
+type routingState struct {
+	ring   *ring.Ring
+	health []route.Health // of its members
 }
 
 // New returns the Queues of the node that has the replica r.
 func New(opts Options, router *route.Router, r *replica.Replica) *Queues {
 	w := &Queues{opts: opts, router: router, peers: router.Peers(), replica: r}
-	w.number, w.due = rand.Uint64(), make(chan struct{}, 1)
+	w.nodeID, w.due = rand.Uint64(), make(chan struct{}, 1)
 	w.mu.slots, w.failed = map[uint16]struct{}{}, map[string]uint64{}
-	w.desk.Clock, w.desk.Route = w.replica.Moment, w.keeperOf
+	w.clients.Clock, w.clients.Route = w.replica.Moment, w.leaderOf
 	return w
 }
 
-// keeperOf returns the node that keeps the lines of a slot's keys; "": there is none now.
-func (w *Queues) keeperOf(slot uint16) string {
+// leaderOf returns the node that keeps the lines of a slot's keys; "": there is none now.
+func (w *Queues) leaderOf(slot uint16) string {
 	node, err := w.router.Route(slot, command.RMW)
 	switch {
 	case err != nil:
@@ -87,14 +87,14 @@ func (w *Queues) keeperOf(slot uint16) string {
 
 // Arrive is of [Lines].
 func (w *Queues) Arrive() waitq.Ticket {
-	return waitq.Ticket{Since: w.replica.Moment(), Node: w.number}
+	return waitq.Ticket{Since: w.replica.Moment(), Node: w.nodeID}
 }
 
 // Stay is of [Lines].
 func (w *Queues) Stay(client *waitq.Client, places []int, idle bool) {
 	w.schedule(idle, func() {
 		for _, i := range places {
-			w.desk.Stay(client, i)
+			w.clients.Join(client, i)
 		}
 	})
 }
@@ -103,7 +103,7 @@ func (w *Queues) Stay(client *waitq.Client, places []int, idle bool) {
 func (w *Queues) Leave(client *waitq.Client, idle bool) (told <-chan struct{}) {
 	done := make(chan struct{})
 	w.schedule(idle, func() {
-		w.desk.Leave(client)
+		w.clients.Leave(client)
 		w.left = append(w.left, done)
 	})
 	return done
@@ -111,13 +111,13 @@ func (w *Queues) Leave(client *waitq.Client, idle bool) (told <-chan struct{}) {
 
 // Take gives a client its share of a key that this node leads ([waitq.LeaderSide.Take]).
 func (w *Queues) Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int) {
-	return w.keeper.Take(k, t, want, n)
+	return w.leader.Take(k, t, want, n)
 }
 
-// do has the goroutine do something.
-func (w *Queues) do(job func()) { w.schedule(false, job) }
+// enqueue has the goroutine do something.
+func (w *Queues) enqueue(job func()) { w.schedule(false, job) }
 
-// schedule is do, but a job that may wait does so for up to letterWindow. Jobs keep their order.
+// schedule is do, but a job that may wait does so for up to coalesceWindow. Jobs keep their order.
 func (w *Queues) schedule(mayWait bool, job func()) {
 	w.mu.Lock()
 	w.mu.jobs = append(w.mu.jobs, job)
@@ -126,7 +126,7 @@ func (w *Queues) schedule(mayWait bool, job func()) {
 	if !mayWait {
 		w.wake()
 	} else if first {
-		time.AfterFunc(letterWindow, w.wake)
+		time.AfterFunc(coalesceWindow, w.wake)
 	}
 }
 
@@ -137,9 +137,9 @@ func (w *Queues) wake() {
 	}
 }
 
-// note takes in that a row of a slot was stored. A lane calls it.
-func (w *Queues) note(slot uint16) {
-	if !w.keeper.Waited(slot) {
+// slotChanged takes in that a row of a slot was stored. A lane calls it.
+func (w *Queues) slotChanged(slot uint16) {
+	if !w.leader.HasWaitersIn(slot) {
 		return
 	}
 	w.mu.Lock()
@@ -148,8 +148,8 @@ func (w *Queues) note(slot uint16) {
 	w.wake()
 }
 
-// take returns what is to be done.
-func (w *Queues) take() (jobs []func(), slots []uint16) {
+// takeWork returns what is to be done.
+func (w *Queues) takeWork() (jobs []func(), slots []uint16) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for s := range w.mu.slots {
@@ -162,7 +162,7 @@ func (w *Queues) take() (jobs []func(), slots []uint16) {
 
 // Run calls those who wait, until ctx ends. It does nothing while nobody waits.
 func (w *Queues) Run(ctx context.Context) {
-	timer := time.NewTimer(waitTick)
+	timer := time.NewTimer(tick)
 	timer.Stop()
 	defer timer.Stop()
 	defer w.replica.Watch(nil)
@@ -171,74 +171,74 @@ func (w *Queues) Run(ctx context.Context) {
 		case <-w.due:
 		case <-timer.C:
 			ticking = false
-			w.tickWaits()
+			w.onTick()
 		case <-ctx.Done():
 			return
 		}
-		jobs, slots := w.take()
+		jobs, slots := w.takeWork()
 		for _, job := range jobs {
 			job()
 		}
 		for _, s := range slots {
-			w.look(w.keeper.Changed(s))
+			w.checkKeys(w.leader.SlotChanged(s))
 		}
-		w.write(w.desk.Letters(false), w.left...)
+		w.sendUpdates(w.clients.TakeUpdates(false), w.left...)
 		w.left = nil
 		kept := w.HasWaiters()
 		if !kept {
 			w.replica.Watch(nil)
 		}
-		if !ticking && (kept || w.desk.Waiting() > 0) {
-			timer.Reset(waitTick)
+		if !ticking && (kept || w.clients.Waiting() > 0) {
+			timer.Reset(tick)
 			ticking = true
 		}
 	}
 }
 
-// tickWaits finds out whether keys have expired, and whether nodes were lost.
-func (w *Queues) tickWaits() {
-	w.look(w.keeper.Expired(w.opts.Now().UnixMilli()))
+// onTick finds out whether keys have expired, and whether nodes were lost.
+func (w *Queues) onTick() {
+	w.checkKeys(w.leader.ExpiredKeys(w.opts.Now().UnixMilli()))
 	for node, session := range w.failed {
 		if w.peers.Up(node) { // else another one becomes the keeper
 			delete(w.failed, node)
-			w.desk.Lost(node, session)
+			w.clients.SessionLost(node, session)
 		}
 	}
-	for _, node := range w.keeper.Nodes() {
+	for _, node := range w.leader.Nodes() {
 		if node != w.router.Self() && !w.peers.Up(node) {
-			w.look(w.keeper.Forget(node))
+			w.checkKeys(w.leader.Forget(node))
 		}
 	}
-	if now := w.currentSight(); now.ring != w.sight.ring || !slices.Equal(now.of, w.sight.of) {
-		w.sight = now
-		w.desk.Review()
+	if now := w.currentRouting(); now.ring != w.routing.ring || !slices.Equal(now.health, w.routing.health) {
+		w.routing = now
+		w.clients.Reroute()
 	}
-	if w.ticks++; w.ticks%ticksPerBeat == 0 {
-		w.write(w.desk.Letters(true))
+	if w.ticks++; w.ticks%ticksPerHeartbeat == 0 {
+		w.sendUpdates(w.clients.TakeUpdates(true))
 	}
-	if w.ticks%(ticksPerBeat*beatsPerExpiry) == 0 {
-		w.look(w.keeper.Expire())
+	if w.ticks%(ticksPerHeartbeat*heartbeatsPerExpiry) == 0 {
+		w.checkKeys(w.leader.ForgetSilentNodes())
 	}
 }
 
-func (w *Queues) currentSight() (s sight) {
+func (w *Queues) currentRouting() (s routingState) {
 	v := w.router.View()
 	if s.ring = v.Ring; s.ring == nil {
 		return s
 	}
 	for _, m := range s.ring.Members() {
-		s.of = append(s.of, w.router.HealthIn(&v, m.Name, nil))
+		s.health = append(s.health, w.router.HealthIn(&v, m.Name, nil))
 	}
 	return s
 }
 
-// look calls the clients for which there may be something in keys.
-func (w *Queues) look(keys []waitq.Key) {
+// checkKeys calls the clients for which there may be something in keys.
+func (w *Queues) checkKeys(keys []waitq.Key) {
 	if len(keys) == 0 {
 		return
 	}
-	w.replica.Watch(w.note) // before the keys are read, so that no change is missed
-	calls := map[string][]waitq.Call{}
+	w.replica.Watch(w.slotChanged) // before the keys are read, so that no change is missed
+	calls := map[string][]waitq.Wakeup{}
 	for _, k := range keys {
 		key := wire.Key{Slot: k.Slot, DB: k.DB, Key: []byte(k.Name)}
 		cell, err := w.replica.Head(key)
@@ -248,14 +248,14 @@ func (w *Queues) look(keys []waitq.Key) {
 		if err != nil {
 			continue // whoever writes to it is told
 		}
-		for _, call := range w.keeper.Look(k, waitq.StateOf(cell, w.opts.Now().UnixMilli())) {
+		for _, call := range w.leader.Wakeups(k, waitq.StateOf(cell, w.opts.Now().UnixMilli())) {
 			calls[call.Node] = append(calls[call.Node], call)
 		}
 	}
 	for node, all := range calls {
-		w.call(node, all)
+		w.sendWakeups(node, all)
 	}
 }
 
 // HasWaiters reports whether some client waits for a key that this node leads.
-func (w *Queues) HasWaiters() bool { return w.keeper.Waits() }
+func (w *Queues) HasWaiters() bool { return w.leader.HasWaiters() }

@@ -41,7 +41,7 @@ func openRemote(peers route.Peers, node string, id uint64) *remoteReply {
 	r := &remoteReply{peers: peers, node: node, id: id}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.renewal = time.AfterFunc(renewEvery, r.renew)
+	r.renewal = time.AfterFunc(renewEvery, r.renewLease)
 	return r
 }
 
@@ -50,7 +50,7 @@ func (r *remoteReply) call(op byte, n uint64, done func(peer.Reply)) {
 	r.peers.Call(r.node, peer.Foreground, wire.KindChunk, body, time.Now().Add(chunkTimeout), done)
 }
 
-func (r *remoteReply) renew() {
+func (r *remoteReply) renewLease() {
 	r.mu.Lock()
 	open := r.renewal != nil
 	if open {

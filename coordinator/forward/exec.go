@@ -73,14 +73,14 @@ type Executor func(ctx context.Context, req quorum.Request, x *Exec)
 //	         from version 3 on nothing, or by 8 and the names in Cut: n × (length, bytes)
 //	replies  format 1, n, n × (status 1, length, bytes)
 const (
-	formatExec   = 1
-	flagStandIn  = 128
-	flagTogether = 64
-	flagHeld     = 32
-	flagDB       = 16 // another one than 0
-	flagSeen     = 8  // since replica.VersionClocks
-	flagChunks   = 4  // since wire.VersionChunks
-	flagsExec    = flagChunks | flagStandIn | flagTogether | flagHeld | flagDB | flagSeen
+	formatExec  = 1
+	flagStandIn = 128
+	flagInTxn   = 64
+	flagDigest  = 32
+	flagDB      = 16 // another one than 0
+	flagSeen    = 8  // since replica.VersionClocks
+	flagChunks  = 4  // since wire.VersionChunks
+	flagsExec   = flagChunks | flagStandIn | flagInTxn | flagDigest | flagDB | flagSeen
 
 	// MaxCommands bounds the commands of a frame.
 	MaxCommands = 1 << 16
@@ -117,10 +117,10 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 			class |= flagStandIn
 		}
 		if cmd.Together {
-			class |= flagTogether
+			class |= flagInTxn
 		}
 		if cmd.OriginState.Known {
-			class |= flagHeld
+			class |= flagDigest
 		}
 		if cmd.DB > 0 {
 			class |= flagDB
@@ -172,19 +172,19 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 	if d.Byte() != formatExec {
 		return 0, errBadExec
 	}
-	x.Proto, x.R, x.W = small(&d), small(&d), small(&d)
+	x.Proto, x.R, x.W = readSmall(&d), readSmall(&d), readSmall(&d)
 	micros := d.Uint()
-	n := count(&d, MaxCommands, 3)
+	n := readCount(&d, MaxCommands, 3)
 	x.Commands = slices.Grow(x.Commands[:0], n)
 	all := slices.Grow((*args)[:0], 2*n)
 	for range n {
 		class := d.Byte()
 		cmd := Command{
 			Class:   command.Class(class &^ flagsExec),
-			StandIn: class&flagStandIn != 0, Together: class&flagTogether != 0, MayChunk: class&flagChunks != 0,
+			StandIn: class&flagStandIn != 0, Together: class&flagInTxn != 0, MayChunk: class&flagChunks != 0,
 		}
 		slot := d.Uint()
-		if class&flagHeld != 0 {
+		if class&flagDigest != 0 {
 			cmd.OriginState = command.OriginState{Known: true, Digest: d.Uint64()}
 		}
 		if class&flagSeen != 0 {
@@ -270,7 +270,7 @@ func writesTo(commands []Command, slot uint16) bool {
 func eachReply(b []byte, n int, fn func(i int, st status, body []byte)) error {
 	for pass := range 2 {
 		d := codec.Read(b)
-		if d.Byte() != formatExec || count(&d, MaxCommands, 2) != n {
+		if d.Byte() != formatExec || readCount(&d, MaxCommands, 2) != n {
 			return errBadExec
 		}
 		for i := range n {
@@ -290,11 +290,11 @@ func eachReply(b []byte, n int, fn func(i int, st status, body []byte)) error {
 	return nil
 }
 
-// small reads a quorum or a protocol number.
-func small(r *codec.Reader) int { return r.UpTo(route.MaxOwners) }
+// readSmall reads a quorum or a protocol number.
+func readSmall(r *codec.Reader) int { return r.UpTo(route.MaxOwners) }
 
-// count reads how many things follow, each of at least size bytes.
-func count(r *codec.Reader, limit, size int) int {
+// readCount reads how many things follow, each of at least size bytes.
+func readCount(r *codec.Reader, limit, size int) int {
 	n := r.Count(size)
 	r.Check(n <= limit)
 	return n

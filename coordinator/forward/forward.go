@@ -20,7 +20,7 @@ import (
 // also asked of a second owner. A write that may have been started is never tried again: it
 // ends in *UncertainError. The commands of one call have no order among each other.
 func (fw *Forwarder) Forward(ctx context.Context, node string, x *Exec) {
-	d := fw.forwards.Get().(*forwardDriver)
+	d := fw.drivers.Get().(*forwardDriver)
 	d.ctx, d.x = ctx, x
 	size := 0
 	for i := range x.Commands {
@@ -44,7 +44,7 @@ func (fw *Forwarder) Forward(ctx context.Context, node string, x *Exec) {
 		d.todo = append(d.todo, int32(i))
 	}
 	fw.Counters.Forwarded.Add(uint64(len(x.Commands)))
-	d.send(node, d.todo)
+	d.sendTo(node, d.todo)
 	d.todo = d.todo[:0]
 	d.run()
 	d.ctx, d.x, d.written = nil, nil, nil
@@ -55,11 +55,11 @@ func (fw *Forwarder) Forward(ctx context.Context, node string, x *Exec) {
 // frame, and so are carried out in their order where they are on one key. A transaction's
 // commands on one slot always do.
 func InOneFrame(commands []Command) int {
-	return framed(len(commands), func(i int) *Command { return &commands[i] })
+	return commandsInFrame(len(commands), func(i int) *Command { return &commands[i] })
 }
 
-// framed is InOneFrame of the first n commands that command returns.
-func framed(n int, command func(i int) *Command) (k int) {
+// commandsInFrame is InOneFrame of the first n commands that command returns.
+func commandsInFrame(n int, command func(i int) *Command) (k int) {
 	for size := 0; k < n && k < MaxCommands; k++ {
 		cmd := command(k)
 		if full := size >= route.SoftFrameBytes || cmd.Together && k >= SoftCommands; full && k > 0 && !(cmd.Together && cmd.Slot == command(k-1).Slot) {
@@ -85,7 +85,7 @@ type forwardDriver struct {
 	written  map[string]bool // keys that the commands write to; nil: nobody has asked for them
 	batch    []int32
 	buf      []byte
-	why      string // what a node has said that cannot store anything
+	refusal  string // what a node has said that cannot store anything
 }
 
 // forwarded is the state of one command.
@@ -101,13 +101,13 @@ type forwarded struct {
 // execLeg is one frame of commands on its way.
 type execLeg struct {
 	route.Call
-	idx  []int32
-	late time.Time // when its reads are asked of another owner; zero: never
+	idx     []int32
+	hedgeAt time.Time // when its reads are asked of another owner; zero: never
 }
 
-func (fw *Forwarder) newForwarder() any {
+func (fw *Forwarder) newDriver() any {
 	d := &forwardDriver{fw: fw}
-	d.Init(d, &fw.forwards)
+	d.Init(d, &fw.drivers)
 	return d
 }
 
@@ -116,24 +116,24 @@ func (d *forwardDriver) Reset() {
 		l.Body, l.Err = nil, nil // replies alias the body: it is the caller's now
 	}
 	clear(d.nodes)
-	d.legs, d.nodes, d.todo, d.buf, d.why = d.legs[:0], d.nodes[:0], d.todo[:0], route.KeepSmall(d.buf), ""
+	d.legs, d.nodes, d.todo, d.buf, d.refusal = d.legs[:0], d.nodes[:0], d.todo[:0], route.KeepSmall(d.buf), ""
 }
 
 // run waits until every command has its outcome.
 func (d *forwardDriver) run() {
 	for d.open > 0 {
 		d.Sleep(d.ctx, d.nextEvent())
-		d.collect()
+		d.collectAnswers()
 		now := time.Now()
 		if !now.Before(d.Last) || d.ctx.Err() != nil {
 			break
 		}
 		if !now.Before(d.Deadline) {
-			if d.again(); len(d.todo) == 0 { // only commands at busy nodes are still waited for
+			if d.retryRefused(); len(d.todo) == 0 { // only commands at busy nodes are still waited for
 				continue
 			}
 		}
-		d.retry(now)
+		d.reroute(now)
 		d.hedge(now)
 	}
 	for _, i := range d.todo {
@@ -147,9 +147,9 @@ func (d *forwardDriver) run() {
 	}
 }
 
-// send passes commands on to a node, in as few frames as their size allows.
-func (d *forwardDriver) send(node string, index []int32) {
-	d.gets(node, index)
+// sendTo passes commands on to a node, in as few frames as their size allows.
+func (d *forwardDriver) sendTo(node string, index []int32) {
+	d.markSent(node, index)
 	if !d.fw.peers.Speaks(node, wire.VersionChunks) {
 		for _, i := range index {
 			d.x.Commands[i].MayChunk = false
@@ -158,11 +158,11 @@ func (d *forwardDriver) send(node string, index []int32) {
 	now := time.Now()
 	d.Deadline = d.AtLeast(d.fw.router.Timeout()/4, now)
 	for len(index) > 0 {
-		n := framed(len(index), func(i int) *Command { return &d.x.Commands[index[i]] })
-		l := d.leg()
+		n := commandsInFrame(len(index), func(i int) *Command { return &d.x.Commands[index[i]] })
+		l := d.newLeg()
 		l.Node, l.Sent = node, now
 		l.idx = append(l.idx[:0], index[:n]...)
-		l.late = now.Add(d.fw.router.HedgeDelay(node, wire.KindExec))
+		l.hedgeAt = now.Add(d.fw.router.HedgeDelay(node, wire.KindExec))
 		index = index[n:]
 		for _, i := range l.idx {
 			d.commands[i].pending++
@@ -175,8 +175,8 @@ func (d *forwardDriver) send(node string, index []int32) {
 	}
 }
 
-// gets notes that a node gets commands.
-func (d *forwardDriver) gets(node string, index []int32) {
+// markSent notes that a node gets commands.
+func (d *forwardDriver) markSent(node string, index []int32) {
 	at := slices.Index(d.nodes, node)
 	if at < 0 {
 		at = len(d.nodes)
@@ -189,7 +189,7 @@ func (d *forwardDriver) gets(node string, index []int32) {
 	}
 }
 
-func (d *forwardDriver) leg() *execLeg {
+func (d *forwardDriver) newLeg() *execLeg {
 	d.legs = route.Grow(d.legs)
 	l := d.legs[len(d.legs)-1]
 	if l == nil {
@@ -207,13 +207,13 @@ func (d *forwardDriver) leg() *execLeg {
 	return l
 }
 
-// collect takes in the answers that have arrived, and notes in todo what has
+// collectAnswers takes in the answers that have arrived, and notes in todo what has
 // to be tried elsewhere.
-func (d *forwardDriver) collect() {
+func (d *forwardDriver) collectAnswers() {
 	for n, ok := d.NextAnswer(); ok; n, ok = d.NextAnswer() {
 		l := d.legs[n]
-		l.late = time.Time{}
-		d.noteSlow(l)
+		l.hedgeAt = time.Time{}
+		d.degradeSlowDisk(l)
 		if l.Delay == peer.Busy { // commands that it has not begun may take as long again
 			d.Last = route.Later(d.Last, time.Now().Add(wire.MaxForwarded))
 		}
@@ -221,23 +221,23 @@ func (d *forwardDriver) collect() {
 			d.commands[i].pending--
 		}
 		if l.Err == nil {
-			l.Err = d.take(l)
+			l.Err = d.takeReplies(l)
 		}
 		if l.Err == nil {
 			continue
 		}
 		for _, i := range l.idx {
 			if errors.Is(l.Err, peer.ErrTooLarge) && !d.commands[i].done {
-				d.finish(int(i), nil, l.Err) // they are too large for every other owner too
+				d.finishCommand(int(i), nil, l.Err) // they are too large for every other owner too
 				continue
 			}
-			d.lost(int(i), notStarted(l.Err))
+			d.retryOrGiveUp(int(i), notStarted(l.Err))
 		}
 	}
 }
 
-// take fills in the replies of a frame.
-func (d *forwardDriver) take(l *execLeg) error {
+// takeReplies fills in the replies of a frame.
+func (d *forwardDriver) takeReplies(l *execLeg) error {
 	again := d.batch[:0]
 	err := eachReply(l.Body, len(l.idx), func(n int, st status, body []byte) {
 		i := int(l.idx[n])
@@ -246,27 +246,27 @@ func (d *forwardDriver) take(l *execLeg) error {
 			d.takeChunked(i, l.Node, body)
 		case d.commands[i].done:
 		case st == statusReply:
-			d.finish(i, body, nil)
+			d.finishCommand(i, body, nil)
 		case st == statusNotStarted:
 			if len(body) > 0 {
-				d.why = string(body)
-				d.fw.router.Degrade(l.Node, errors.New(d.why))
+				d.refusal = string(body)
+				d.fw.router.Degrade(l.Node, errors.New(d.refusal))
 			}
 			if l.Delay == peer.Busy {
 				d.commands[i].sent-- // a command that got no turn there has not failed
 			}
-			d.lost(i, true)
+			d.retryOrGiveUp(i, true)
 		case st == statusLater && d.x.Commands[i].MayDefer:
-			d.finish(i, nil, quorum.ErrDeferred)
+			d.finishCommand(i, nil, quorum.ErrDeferred)
 		case st == statusLater:
 			again = append(again, int32(i))
 		default:
-			d.finish(i, nil, errors.New(string(body)))
+			d.finishCommand(i, nil, errors.New(string(body)))
 		}
 	})
 	d.batch = again[:0]
 	if err == nil && len(again) > 0 {
-		d.send(l.Node, again)
+		d.sendTo(l.Node, again)
 	}
 	return err
 }
@@ -275,12 +275,12 @@ func (d *forwardDriver) take(l *execLeg) error {
 func (d *forwardDriver) takeChunked(i int, node string, id []byte) {
 	switch done := d.commands[i].done; {
 	case len(id) != 8 && !done:
-		d.finish(i, nil, errBadExec)
+		d.finishCommand(i, nil, errBadExec)
 	case len(id) != 8:
 	case done: // another owner was faster
 		openRemote(d.fw.peers, node, binary.LittleEndian.Uint64(id)).Close()
 	default:
-		d.finish(i, nil, nil)
+		d.finishCommand(i, nil, nil)
 		d.x.Commands[i].Chunked = openRemote(d.fw.peers, node, binary.LittleEndian.Uint64(id))
 	}
 }
@@ -295,7 +295,7 @@ func notStarted(err error) bool {
 	return peer.NotSent(err)
 }
 
-func (d *forwardDriver) finish(i int, reply []byte, err error) {
+func (d *forwardDriver) finishCommand(i int, reply []byte, err error) {
 	d.commands[i].done = true
 	d.open--
 	d.x.Commands[i].Reply, d.x.Commands[i].Err = reply, err
@@ -309,25 +309,25 @@ func (d *forwardDriver) giveUp(i int) {
 	}
 	if cmd.Class == command.Reading {
 		d.fw.Counters.NoQuorum.Add(1)
-		d.finish(i, nil, &route.NoQuorumError{Op: "read", Need: d.fw.router.ReadQuorum(d.x.R, width)})
+		d.finishCommand(i, nil, &route.NoQuorumError{Op: "read", Need: d.fw.router.ReadQuorum(d.x.R, width)})
 		return
 	}
 	d.fw.Counters.Uncertain.Add(1)
-	d.finish(i, nil, &route.UncertainError{W: d.fw.router.WriteQuorum(d.x.W, width), Lost: true, Silent: []string{d.commands[i].node}})
+	d.finishCommand(i, nil, &route.UncertainError{W: d.fw.router.WriteQuorum(d.x.W, width), Lost: true, Silent: []string{d.commands[i].node}})
 }
 
-// noteSlow passes over a node that has said that its disk held up a write that was passed
+// degradeSlowDisk passes over a node that has said that its disk held up a write that was passed
 // on to it. A node that runs a write may have to sync before it answers, so its own disk
 // delays the write the most.
-func (d *forwardDriver) noteSlow(l *execLeg) {
+func (d *forwardDriver) degradeSlowDisk(l *execLeg) {
 	if l.Delay == peer.DiskHangs && slices.ContainsFunc(l.idx, func(i int32) bool { return d.x.Commands[i].Class != command.Reading }) {
 		d.fw.router.Degrade(l.Node, route.ErrSlowDisk)
 	}
 }
 
-// cutOff returns the owners of the commands that this node cannot reach either, though the gossip believes
+// unreachableOwners returns the owners of the commands that this node cannot reach either, though the gossip believes
 // them to be alive: they may just have died. Who runs the commands must not count on them.
-func (fw *Forwarder) cutOff(dst []string, x *Exec, index []int32, to string) []string {
+func (fw *Forwarder) unreachableOwners(dst []string, x *Exec, index []int32, to string) []string {
 	dst = dst[:0]
 	v := fw.router.View()
 	for _, i := range index {
@@ -343,9 +343,9 @@ func (fw *Forwarder) cutOff(dst []string, x *Exec, index []int32, to string) []s
 	return dst
 }
 
-// tell adds to the commands that are about to be passed on to a node what this one holds of their keys,
+// addOriginStates adds to the commands that are about to be passed on to a node what this one holds of their keys,
 // if its word counts, and it need not read its disk for that.
-func (fw *Forwarder) tell(x *Exec, index []int32) {
+func (fw *Forwarder) addOriginStates(x *Exec, index []int32) {
 	v := fw.router.View()
 	for _, i := range index {
 		cmd := &x.Commands[i]
@@ -359,6 +359,6 @@ func (fw *Forwarder) tell(x *Exec, index []int32) {
 // Annotate adds to the commands at index what node needs to know of this one, their origin: what it
 // holds of their keys, and which of their owners it cannot reach.
 func (fw *Forwarder) Annotate(node string, x *Exec, index []int32) {
-	fw.tell(x, index)
-	x.Unreachable = fw.cutOff(x.Unreachable, x, index, node)
+	fw.addOriginStates(x, index)
+	x.Unreachable = fw.unreachableOwners(x.Unreachable, x, index, node)
 }

@@ -34,33 +34,33 @@ type Forwarder struct {
 	peers   route.Peers
 	replica *replica.Replica
 
-	served   served
-	chunks   chunkServer
-	forwards sync.Pool // of drivers; not global, because they belong to the synctest bubble of one test
+	queue   jobQueue
+	chunks  chunkServer
+	drivers sync.Pool // of drivers; not global, because they belong to the synctest bubble of one test
 }
 
 // New returns the Forwarder of the node that has the replica r.
 func New(opts Options, router *route.Router, r *replica.Replica) *Forwarder {
 	fw := &Forwarder{opts: opts, router: router, peers: router.Peers(), replica: r}
-	fw.served.init()
+	fw.queue.init()
 	fw.chunks.log, fw.chunks.panics = opts.Logger, opts.Panics
-	fw.forwards.New = fw.newForwarder
+	fw.drivers.New = fw.newDriver
 	fw.SetExecutor(nil)
 	return fw
 }
 
 // SetExecutor sets what runs forwarded commands. Until it is set, they are refused as loading.
-func (fw *Forwarder) SetExecutor(x Executor) { fw.served.executor.Store(&x) }
+func (fw *Forwarder) SetExecutor(x Executor) { fw.queue.executor.Store(&x) }
 
 // Run serves forwarded commands until ctx ends. Then it runs those that are still queued, and
 // closes all chunked replies.
 func (fw *Forwarder) Run(ctx context.Context) {
 	var workers sync.WaitGroup
 	for i := range execWorkers {
-		workers.Go(func() { fw.served.work(fw, i) })
+		workers.Go(func() { fw.queue.work(fw, i) })
 	}
 	<-ctx.Done()
-	fw.served.close()
+	fw.queue.close()
 	workers.Wait()
 	fw.chunks.close()
 }

@@ -14,13 +14,13 @@ import (
 // maxTries bounds how often a command is sent to some node.
 const maxTries = 8
 
-// lost decides what to do about a command whose frame failed, or that was
+// retryOrGiveUp decides what to do about a command whose frame failed, or that was
 // refused.
-func (d *forwardDriver) lost(i int, notStarted bool) {
+func (d *forwardDriver) retryOrGiveUp(i int, notStarted bool) {
 	cmd := &d.commands[i]
 	switch {
 	case cmd.done || cmd.pending > 0: // another leg may still answer
-	case notStarted || d.x.Commands[i].Class == command.Reading && !d.writes(int32(i)):
+	case notStarted || d.x.Commands[i].Class == command.Reading && !d.keyIsWritten(int32(i)):
 		cmd.refused = notStarted
 		d.todo = append(d.todo, int32(i))
 	default:
@@ -28,9 +28,9 @@ func (d *forwardDriver) lost(i int, notStarted bool) {
 	}
 }
 
-// again is for when the deadline is over. Commands that were refused, because all nodes are
+// retryRefused is for when the deadline is over. Commands that were refused, because all nodes are
 // busy, get a full timeout once more, at any node. It ends the others.
-func (d *forwardDriver) again() {
+func (d *forwardDriver) retryRefused() {
 	rest := d.todo[:0]
 	for _, i := range d.todo {
 		if cmd := &d.commands[i]; cmd.refused {
@@ -50,35 +50,35 @@ func (d *forwardDriver) abandon(i int32) {
 		return
 	}
 	d.fw.Counters.NoQuorum.Add(1)
-	d.finish(int(i), nil, &route.NoQuorumError{Op: "route", Need: 1, Why: d.why})
+	d.finishCommand(int(i), nil, &route.NoQuorumError{Op: "route", Need: 1, Why: d.refusal})
 }
 
-// retry passes the commands in todo on to the next nodes. Where little time is left it
+// reroute passes the commands in todo on to the next nodes. Where little time is left it
 // extends the deadline, because a busy node may say late that it has not begun.
-func (d *forwardDriver) retry(now time.Time) {
+func (d *forwardDriver) reroute(now time.Time) {
 	if timeout := d.fw.router.Timeout(); len(d.todo) > 0 && d.Deadline.Sub(now) < timeout*3/4 {
 		d.Deadline = d.AtLeast(timeout, now)
 	}
 	for len(d.todo) > 0 {
-		to := d.next(func(i int32, err error) { d.finish(int(i), nil, err) })
+		to := d.nextBatch(func(i int32, err error) { d.finishCommand(int(i), nil, err) })
 		d.fw.Counters.Rerouted.Add(uint64(len(d.batch)))
 		switch {
 		case len(d.batch) == 0:
 		case to == "":
 			d.runHere(d.batch)
 		default:
-			d.send(to, d.batch)
+			d.sendTo(to, d.batch)
 		}
 	}
 }
 
-// next moves the commands that go to one node from todo to batch, and returns
+// nextBatch moves the commands that go to one node from todo to batch, and returns
 // that node. Those that can go nowhere are given to failed. Commands on one slot go together:
 // apart, those on one key would lose their order, and a transaction would be torn.
-func (d *forwardDriver) next(failed func(i int32, err error)) (to string) {
+func (d *forwardDriver) nextBatch(failed func(i int32, err error)) (to string) {
 	d.batch = d.batch[:0]
 	rest := d.todo[:0]
-	slots := d.slotsToDo()
+	slots := d.slotRoutes()
 	for _, i := range d.todo {
 		cmd, s := &d.x.Commands[i], slots[d.x.Commands[i].Slot]
 		if !s.routed {
@@ -89,8 +89,8 @@ func (d *forwardDriver) next(failed func(i int32, err error)) (to string) {
 		if err == nil && d.commands[i].sent >= maxTries {
 			err = &route.NoQuorumError{Op: "route", Need: 1}
 		}
-		if none := (*route.NoQuorumError)(nil); d.why != "" && errors.As(err, &none) {
-			err = &route.NoQuorumError{Op: none.Op, Need: none.Need, Why: d.why}
+		if none := (*route.NoQuorumError)(nil); d.refusal != "" && errors.As(err, &none) {
+			err = &route.NoQuorumError{Op: none.Op, Need: none.Need, Why: d.refusal}
 		}
 		switch {
 		case err != nil:
@@ -106,8 +106,8 @@ func (d *forwardDriver) next(failed func(i int32, err error)) (to string) {
 	return to
 }
 
-// slotToDo is what the commands in todo on one slot have in common.
-type slotToDo struct {
+// slotRoute is what the commands in todo on one slot have in common.
+type slotRoute struct {
 	class   command.Class // the one that says most about who may run them
 	tried   uint64        // by index in nodes
 	routed  bool
@@ -116,13 +116,13 @@ type slotToDo struct {
 	err     error
 }
 
-func (d *forwardDriver) slotsToDo() map[uint16]*slotToDo {
-	slots := make(map[uint16]*slotToDo, 1)
+func (d *forwardDriver) slotRoutes() map[uint16]*slotRoute {
+	slots := make(map[uint16]*slotRoute, 1)
 	for _, i := range d.todo {
 		cmd := &d.x.Commands[i]
 		s := slots[cmd.Slot]
 		if s == nil {
-			s = &slotToDo{class: cmd.Class}
+			s = &slotRoute{class: cmd.Class}
 			slots[cmd.Slot] = s
 		}
 		s.class, s.tried = max(s.class, cmd.Class), s.tried|d.commands[i].tried
@@ -143,7 +143,7 @@ func (d *forwardDriver) triedBy(set uint64) []string {
 
 // runHere runs commands on this node, which is the next in line.
 func (d *forwardDriver) runHere(index []int32) {
-	d.gets("", index)
+	d.markSent("", index)
 	sub := Exec{Proto: d.x.Proto, R: d.x.R, W: d.x.W, By: d.x.By}
 	for _, i := range index {
 		sub.Commands = append(sub.Commands, d.x.Commands[i])
@@ -152,10 +152,10 @@ func (d *forwardDriver) runHere(index []int32) {
 	for n, i := range index {
 		cmd := &sub.Commands[n]
 		if cmd.Err != nil && route.NotStarted(cmd.Err) {
-			d.lost(int(i), true)
+			d.retryOrGiveUp(int(i), true)
 			continue
 		}
-		d.finish(int(i), cmd.Reply, cmd.Err)
+		d.finishCommand(int(i), cmd.Reply, cmd.Err)
 		d.x.Commands[i].Chunked = cmd.Chunked
 	}
 }
@@ -168,8 +168,8 @@ func (d *forwardDriver) nextEvent() time.Time {
 	}
 	next = route.Earlier(next, d.Deadline)
 	for _, l := range d.legs {
-		if !l.late.IsZero() && l.late.Before(next) {
-			next = l.late
+		if !l.hedgeAt.IsZero() && l.hedgeAt.Before(next) {
+			next = l.hedgeAt
 		}
 	}
 	return next
@@ -178,28 +178,28 @@ func (d *forwardDriver) nextEvent() time.Time {
 // hedge asks other owners for the reads of a frame that is late.
 func (d *forwardDriver) hedge(now time.Time) {
 	for _, l := range d.legs {
-		if l.late.IsZero() || now.Before(l.late) {
+		if l.hedgeAt.IsZero() || now.Before(l.hedgeAt) {
 			continue
 		}
-		l.late = time.Time{}
+		l.hedgeAt = time.Time{}
 		for _, i := range l.idx {
-			if cmd := &d.commands[i]; d.x.Commands[i].Class == command.Reading && !cmd.done && cmd.pending == 1 && !d.writes(i) {
+			if cmd := &d.commands[i]; d.x.Commands[i].Class == command.Reading && !cmd.done && cmd.pending == 1 && !d.keyIsWritten(i) {
 				d.todo = append(d.todo, i)
 			}
 		}
 	}
 	for len(d.todo) > 0 {
-		to := d.next(func(int32, error) {}) // the late one may still answer
+		to := d.nextBatch(func(int32, error) {}) // the late one may still answer
 		if to != "" {
 			d.fw.Counters.Hedges.Add(1)
-			d.send(to, d.batch)
+			d.sendTo(to, d.batch)
 		}
 	}
 }
 
-// writes reports whether another of the commands writes to the i-th one's key. Then a read cannot be asked of a
+// keyIsWritten reports whether another of the commands writes to the i-th one's key. Then a read cannot be asked of a
 // second node: it might miss the write before it, or see the one after it.
-func (d *forwardDriver) writes(i int32) bool {
+func (d *forwardDriver) keyIsWritten(i int32) bool {
 	if d.written == nil {
 		d.written = make(map[string]bool)
 		for i := range d.x.Commands {

@@ -18,12 +18,12 @@ const (
 	// execWorkers is how many frames of passed-on commands run at a time.
 	// They mostly wait: for quorums and for the disk.
 	execWorkers = 128
-	// maxServed bounds the frames that wait for a worker.
-	maxServed = 16 << 10
-	// explainAfter is how old a frame is when its sender is first told why it takes long.
-	// The sender is told again every explainEvery.
-	explainAfter = 300 * time.Millisecond
-	explainEvery = 50 * time.Millisecond
+	// maxQueuedJobs bounds the frames that wait for a worker.
+	maxQueuedJobs = 16 << 10
+	// reportDelayAfter is how old a frame is when its sender is first told why it takes long.
+	// The sender is told again every reportDelayEvery.
+	reportDelayAfter = 300 * time.Millisecond
+	reportDelayEvery = 50 * time.Millisecond
 	// startWithin is how long commands may wait for their turn. After that they are given
 	// back, not started. endWithin leaves time for this node's answer to arrive: the sender
 	// goes on waiting while it is told that this node is busy.
@@ -31,8 +31,8 @@ const (
 	endWithin   = wire.MaxBusy * 7 / 8
 )
 
-// served is the queue of frames of commands that other nodes passed on.
-type served struct {
+// jobQueue is the queue of frames of commands that other nodes passed on.
+type jobQueue struct {
 	executor atomic.Pointer[Executor]
 	pool     sync.Pool
 
@@ -47,22 +47,22 @@ type served struct {
 
 // execJob is one frame being served, with memory that is used again.
 type execJob struct {
-	from route.Answerer
-	node string // the node that sent it
-	came time.Time
-	left time.Duration // of the request's time when it came
-	body []byte
-	out  []byte
-	exec Exec
-	args [][]byte
+	from    route.Answerer
+	origin  string // the node that sent it
+	arrived time.Time
+	left    time.Duration // of the request's time when it came
+	body    []byte
+	out     []byte
+	exec    Exec
+	args    [][]byte
 }
 
-func (s *served) init() { s.filled.L = &s.mu }
+func (s *jobQueue) init() { s.filled.L = &s.mu }
 
 // ServeExec queues a frame of commands that a node has forwarded. It never blocks: a worker of Run
 // runs the commands, and beyond a bound they are refused.
 func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp, from route.Answerer) {
-	s := &fw.served
+	s := &fw.queue
 	if fw.replica.Stale(sent) {
 		// The sender has long reported that these commands may have run. To run them now,
 		// after a process was frozen, would overwrite what was written since.
@@ -77,7 +77,7 @@ func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp,
 	if j == nil {
 		j = new(execJob)
 	}
-	j.from, j.node = from, node
+	j.from, j.origin = from, node
 	j.body = append(j.body[:0], body...)
 	left, err := DecodeExec(j.body, &j.exec, &j.args)
 	if err != nil {
@@ -85,7 +85,7 @@ func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp,
 		return
 	}
 	fw.router.NoteUnreachable(node, j.exec.Unreachable)
-	j.came = time.Now()
+	j.arrived = time.Now()
 	j.left = left
 	if !s.push(j, fw) {
 		fw.Counters.ServeRefused.Add(1)
@@ -93,24 +93,24 @@ func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp,
 	}
 }
 
-func (s *served) push(j *execJob, fw *Forwarder) bool {
+func (s *jobQueue) push(j *execJob, fw *Forwarder) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.closed || len(s.jobs) >= maxServed {
+	if s.closed || len(s.jobs) >= maxQueuedJobs {
 		return false
 	}
 	s.jobs = append(s.jobs, j)
 	s.filled.Signal()
 	if !s.watching {
 		s.watching = true
-		time.AfterFunc(explainAfter, func() { s.explain(fw) })
+		time.AfterFunc(reportDelayAfter, func() { s.reportDelays(fw) })
 	}
 	return true
 }
 
-// explain tells the senders of frames that have waited long why.
-func (s *served) explain(fw *Forwarder) {
-	why, now := fw.delay(), time.Now()
+// reportDelays tells the senders of frames that have waited long why.
+func (s *jobQueue) reportDelays(fw *Forwarder) {
+	why, now := fw.delayReason(), time.Now()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.watching = false
@@ -120,18 +120,18 @@ func (s *served) explain(fw *Forwarder) {
 				continue
 			}
 			s.watching = true
-			if now.Sub(j.came) >= explainAfter {
+			if now.Sub(j.arrived) >= reportDelayAfter {
 				j.from.Delayed(why)
 			}
 		}
 	}
 	if s.watching {
-		time.AfterFunc(explainEvery, func() { s.explain(fw) })
+		time.AfterFunc(reportDelayEvery, func() { s.reportDelays(fw) })
 	}
 }
 
-// delay returns why commands take long here.
-func (fw *Forwarder) delay() peer.Delay {
+// delayReason returns why commands take long here.
+func (fw *Forwarder) delayReason() peer.Delay {
 	waits := fw.router.WriteWindow("").QueueDelay()
 	if fw.replica.Hangs(2 * waits) {
 		return peer.DiskHangs
@@ -139,9 +139,9 @@ func (fw *Forwarder) delay() peer.Delay {
 	return peer.Busy
 }
 
-// take returns the next frame for a worker, which is done with the one before; nil: there
+// nextJob returns the next frame for a worker, which is done with the one before; nil: there
 // will be none.
-func (s *served) take(worker int) *execJob {
+func (s *jobQueue) nextJob(worker int) *execJob {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if j := s.running[worker]; j != nil {
@@ -163,7 +163,7 @@ func (s *served) take(worker int) *execJob {
 }
 
 // close refuses further frames; those queued are still run.
-func (s *served) close() {
+func (s *jobQueue) close() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.closed = true
@@ -171,18 +171,18 @@ func (s *served) close() {
 }
 
 // work runs frames until the queue is closed and drained.
-func (s *served) work(fw *Forwarder, worker int) {
-	for j := s.take(worker); j != nil; j = s.take(worker) {
+func (s *jobQueue) work(fw *Forwarder, worker int) {
+	for j := s.nextJob(worker); j != nil; j = s.nextJob(worker) {
 		fw.Counters.Served.Add(uint64(len(j.exec.Commands)))
 		markDeferrable(j.exec.Commands)
-		req := quorum.Request{Origin: j.node, Limits: LocalLimits(j.came, j.left)}
+		req := quorum.Request{Origin: j.origin, Limits: LocalLimits(j.arrived, j.left)}
 		fw.RunLocal(context.Background(), req, &j.exec)
 		if fw.chunks.publish(&j.exec) { // the chunked replies go on using the arguments
 			j.body, j.args = nil, nil
 		}
 		j.out = AppendReplies(j.out[:0], &j.exec, MaxReplyBytes)
-		if time.Since(j.came) >= explainAfter {
-			j.from.Delayed(fw.delay())
+		if time.Since(j.arrived) >= reportDelayAfter {
+			j.from.Delayed(fw.delayReason())
 		}
 		j.from.Reply(j.out)
 		clear(j.exec.Commands)
@@ -203,7 +203,7 @@ func LocalLimits(arrived time.Time, left time.Duration) route.Limits {
 // RunLocal runs commands on this node. Where their time is over already they
 // are not started.
 func (fw *Forwarder) RunLocal(ctx context.Context, req quorum.Request, x *Exec) {
-	exec := *fw.served.executor.Load()
+	exec := *fw.queue.executor.Load()
 	if exec == nil || req.Limits.TooLate(time.Now()) {
 		for i := range x.Commands {
 			x.Commands[i].Err = route.ErrLoading

@@ -30,8 +30,8 @@ func TestServeBound(t *testing.T) {
 		})
 		x := &Exec{Commands: []Command{{Args: [][]byte{[]byte("PING")}}}}
 		body := AppendExec(nil, x, []int32{0}, time.Second)
-		answers := make(chan peer.Reply, 2*maxServed)
-		const sent = maxServed + 2*execWorkers
+		answers := make(chan peer.Reply, 2*maxQueuedJobs)
+		const sent = maxQueuedJobs + 2*execWorkers
 		for range sent {
 			fw.ServeExec("", body, version.TimestampAt(time.Now().UnixMilli()), answer(func(r peer.Reply) { answers <- r }))
 		}
@@ -108,7 +108,7 @@ func startForwarder(t *testing.T) *Forwarder {
 	running.Go(func() { fw.Run(t.Context()) })
 	t.Cleanup(func() {
 		running.Wait()
-		time.Sleep(explainAfter) // the last timer fires
+		time.Sleep(reportDelayAfter) // the last timer fires
 	})
 	return fw
 }

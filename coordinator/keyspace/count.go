@@ -86,12 +86,12 @@ func (sc *Scanner) count(ctx context.Context, what wire.CountRequest, in []ring.
 		defer cancel()
 	}
 	k := counter{sc: sc, v: &v, what: what}
-	apart, err := k.count(ctx, slices.Clone(orAllSlots(in)), countSlots)
+	apart, err := k.countAgreed(ctx, slices.Clone(orAllSlots(in)), countSlots)
 	for try := 1; err == nil && len(apart) > 0 && try < countTries; try++ {
 		if try > 1 {
 			time.Sleep(countPause * time.Duration(try-1))
 		}
-		apart, err = k.count(ctx, apart, 1)
+		apart, err = k.countAgreed(ctx, apart, 1)
 	}
 	for i := 0; err == nil && i < len(apart); i++ {
 		err = k.countMerged(ctx, apart[i])
@@ -118,9 +118,9 @@ func (k *counter) add(n *wire.Counted) {
 	}
 }
 
-// count adds the keys of the slots that R owners agree on, and returns the other slots. It
+// countAgreed adds the keys of the slots that R owners agree on, and returns the other slots. It
 // compares size slots at once. Where that is 1 it asks all owners and not only R.
-func (k *counter) count(ctx context.Context, todo []ring.Range, size int) (apart []ring.Range, err error) {
+func (k *counter) countAgreed(ctx context.Context, todo []ring.Range, size int) (apart []ring.Range, err error) {
 	for len(todo) > 0 {
 		blocks, err := k.blocks(todo, size)
 		if err != nil {
@@ -167,8 +167,8 @@ func orAllSlots(in []ring.Range) []ring.Range {
 func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error) {
 	for _, r := range ranges {
 		for lo, hi := int(r.Lo), 0; lo <= int(r.Hi); lo = hi + 1 {
-			hi = int(stretch(k.v.Ring, uint16(lo), r.Hi))
-			owners, need, err := k.sc.quorumOf(k.v, uint16(lo), k.failed, "count")
+			hi = int(spanEnd(k.v.Ring, uint16(lo), r.Hi))
+			owners, need, err := k.sc.countingOwners(k.v, uint16(lo), k.failed, "count")
 			if err != nil {
 				return nil, err
 			}
@@ -185,10 +185,10 @@ func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error)
 	return out, nil
 }
 
-// quorumOf returns the owners of a slot that can be reached and have not failed,
+// countingOwners returns the owners of a slot that can be reached and have not failed,
 // "", this node, first, and how many of them are needed: R. It fails with
 // *NoQuorumError where there are fewer.
-func (sc *Scanner) quorumOf(v *route.View, slot uint16, failed []string, op string) (owners []string, need int, err error) {
+func (sc *Scanner) countingOwners(v *route.View, slot uint16, failed []string, op string) (owners []string, need int, err error) {
 	p := v.Ring.Lookup(slot)
 	owners = sc.router.AppendReachable(nil, v, sc.router.RankedOwners(v.Ring, p))
 	if slices.Contains(p.Owners, sc.router.Self()) {
@@ -281,7 +281,7 @@ func (k *counter) countMerged(ctx context.Context, in ring.Range) (err error) {
 		dbs = wire.AllDBs
 	}
 	var n wire.Counted
-	w := walk{dbs: dbs, to: in.Hi, live: now, left: func() int { return wire.MaxPage }} // there is no limit
+	w := walk{dbs: dbs, to: in.Hi, live: now, wanted: func() int { return wire.MaxPage }} // there is no limit
 	w.found = func(key wire.Key, copies []*version.Cell) {
 		one := wire.DBCount{DB: key.DB}
 		switch one.See(copies[0], now); {

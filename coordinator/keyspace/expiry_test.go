@@ -16,18 +16,18 @@ func TestEnds(t *testing.T) {
 	t.Parallel()
 	const apart = 20_000 // ms
 	rapid.Check(t, func(t *rapid.T) {
-		var e ends
-		e.set(true)
-		e.most = rapid.IntRange(2, 20).Draw(t, "most")
+		var e expiryIndex
+		e.enable(true)
+		e.limit = rapid.IntRange(2, 20).Draw(t, "most")
 		stored := map[string]int64{}
 		key := func(name string) *wire.Key { return &wire.Key{Slot: 7, DB: 3, Key: []byte(name)} }
 		now := int64(1_000_000)
 		tell := func() {
-			keys, scan := e.take(now)
+			keys, scan := e.takeExpired(now)
 			if scan {
 				for name, at := range stored {
 					if at > now {
-						e.note(key(name), at, now)
+						e.record(key(name), at, now)
 					}
 				}
 			}
@@ -49,22 +49,22 @@ func TestEnds(t *testing.T) {
 					at = version.Forever
 				}
 				stored[name] = at
-				e.note(key(name), at, now)
+				e.record(key(name), at, now)
 			},
 			"delete": func(t *rapid.T) {
 				name := fmt.Sprint(rapid.IntRange(0, 40).Draw(t, "key"))
 				delete(stored, name)
-				e.note(key(name), 0, now)
+				e.record(key(name), 0, now)
 			},
 			"wait": func(t *rapid.T) { now += rapid.Int64Range(1, 3000).Draw(t, "ms"); tell() },
 		})
 		for range 41 * 4 * apart / 10_000 { // the rest, however late
-			now += endMargin.Milliseconds()
+			now += rescanMargin.Milliseconds()
 			tell()
 			tell()
 		}
 		for name, at := range stored {
-			if at != version.Forever && e.of[name] == 0 && at <= now {
+			if at != version.Forever && e.byKey[name] == 0 && at <= now {
 				t.Fatalf("nobody was told that %s has ended at %d", name, at)
 			}
 		}
@@ -75,14 +75,14 @@ func TestEnds(t *testing.T) {
 func TestLateEnds(t *testing.T) {
 	t.Parallel()
 	const now = 1_000_000
-	var e ends
-	e.set(true)
+	var e expiryIndex
+	e.enable(true)
 	for name, at := range map[string]int64{"long over": now - 5000, "just over": now - 100, "ends soon": now + 100} {
-		e.note(&wire.Key{Key: []byte(name)}, at, now)
+		e.record(&wire.Key{Key: []byte(name)}, at, now)
 	}
-	e.note(&wire.Key{Key: []byte("known, and over by a repair")}, now+100, now)
-	e.note(&wire.Key{Key: []byte("known, and over by a repair")}, now-5000, now)
-	keys, _ := e.take(now + 200)
+	e.record(&wire.Key{Key: []byte("known, and over by a repair")}, now+100, now)
+	e.record(&wire.Key{Key: []byte("known, and over by a repair")}, now-5000, now)
+	keys, _ := e.takeExpired(now + 200)
 	var told []string
 	for _, k := range keys {
 		told = append(told, string(k.Key.Key))

@@ -15,9 +15,9 @@ import (
 )
 
 const (
-	// maxStretches bounds how many stretches, slots in a row with the same owners, one page
+	// maxSpans bounds how many stretches, slots in a row with the same owners, one page
 	// looks at.
-	maxStretches = 1024
+	maxSpans = 1024
 )
 
 // Position is a place in the order of the keyspace. After it come the rows of Slot behind
@@ -46,14 +46,14 @@ type KeyPage struct {
 // Owners pass over keys that their own copies show as dead. So a key that is there only because of what
 // two owners have apart, such as a DEL here and an INCR there, is found once they have met.
 func (sc *Scanner) ScanPage(ctx context.Context, db uint8, from Position, to uint16, limit int) (page KeyPage, err error) {
-	w := walk{dbs: wire.OnlyDB(db), to: to, live: sc.opts.Now().UnixMilli(), left: func() int { return limit - len(page.Keys) }}
+	w := walk{dbs: wire.OnlyDB(db), to: to, live: sc.opts.Now().UnixMilli(), wanted: func() int { return limit - len(page.Keys) }}
 	w.found = func(key wire.Key, copies []*version.Cell) {
 		if shown, alive := copies[0].Winner(w.live); alive {
 			page.Keys, page.Kinds = append(page.Keys, key), append(page.Kinds, shown.Version.Kind())
 		}
 	}
 	page.Next, page.Done, err = sc.walk(ctx, &w, from)
-	page.Short = !page.Done && w.barren
+	page.Short = !page.Done && w.manyDead
 	if err != nil && len(page.Keys) == 0 {
 		return KeyPage{}, err
 	}
@@ -63,8 +63,8 @@ func (sc *Scanner) ScanPage(ctx context.Context, db uint8, from Position, to uin
 // Seek returns the first row of a database in a slot for which is returns true, alive or not, on
 // whichever owner answers soon; nil: there is none. It fails as ScanPage does.
 func (sc *Scanner) Seek(ctx context.Context, db uint8, slot uint16, is func(row []byte) bool) (row []byte, err error) {
-	w := walk{dbs: wire.OnlyDB(db), to: slot, all: true}
-	w.left = func() int {
+	w := walk{dbs: wire.OnlyDB(db), to: slot, askAll: true}
+	w.wanted = func() int {
 		if row != nil {
 			return 0
 		}
@@ -87,30 +87,30 @@ func (sc *Scanner) Seek(ctx context.Context, db uint8, slot uint16, is func(row 
 
 // walk is a way through the cells of databases up to a slot.
 type walk struct {
-	dbs    wire.DBs
-	to     uint16
-	all    bool                            // asks all owners that answer soon, not only R
-	live   int64                           // if set: only keys that are there at this Unix time, in ms
-	left   func() int                      // how many more cells are wanted
-	found  func(wire.Key, []*version.Cell) // is called with each cell's copies, or with what R owners hold of a live one
-	barren bool                            // an owner has passed over as many dead cells as it may at a time
+	dbs      wire.DBs
+	to       uint16
+	askAll   bool                            // asks all owners that answer soon, not only R
+	live     int64                           // if set: only keys that are there at this Unix time, in ms
+	wanted   func() int                      // how many more cells are wanted
+	found    func(wire.Key, []*version.Cell) // is called with each cell's copies, or with what R owners hold of a live one
+	manyDead bool                            // an owner has passed over as many dead cells as it may at a time
 }
 
 // walk reads cells from a position on, stretch by stretch, from R owners of each. It stops at the end,
 // when no more are wanted, at many dead cells, or when half of its time is over, and returns where.
 func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Position, done bool, err error) {
-	w.barren = false
+	w.manyDead = false
 	v := sc.router.View()
 	if v.Ring == nil {
 		return at, false, route.ErrLoading
 	}
 	deadline := sc.router.Deadline(ctx, time.Now())
-	for range maxStretches {
-		last := stretch(v.Ring, at.Slot, w.to)
+	for range maxSpans {
+		last := spanEnd(v.Ring, at.Slot, w.to)
 		request := wire.ScanRequest{
-			First: at.Slot, Last: last, After: at.After, Limit: min(max(w.left(), 1), wire.MaxPage), Stripped: true, DBs: w.dbs, Live: w.live,
+			First: at.Slot, Last: last, After: at.After, Limit: min(max(w.wanted(), 1), wire.MaxPage), Stripped: true, DBs: w.dbs, Live: w.live,
 		}
-		pages, err := sc.quorums.ScanOwners(ctx, &v, request, w.all, deadline)
+		pages, err := sc.quorums.ScanOwners(ctx, &v, request, w.askAll, deadline)
 		if err != nil {
 			return at, false, err
 		}
@@ -120,7 +120,7 @@ func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Positio
 		} else {
 			row = eachRow(pages, w.found)
 		}
-		w.barren = slices.ContainsFunc(pages, func(p wire.Page) bool { return len(p.Next) > 0 && len(p.Cells) < request.Limit })
+		w.manyDead = slices.ContainsFunc(pages, func(p wire.Page) bool { return len(p.Next) > 0 && len(p.Cells) < request.Limit })
 		switch {
 		case len(row) > 0:
 			at = Position{slotOf(row, at.Slot), row}
@@ -129,7 +129,7 @@ func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Positio
 		default:
 			at = Position{Slot: last + 1}
 		}
-		if w.left() <= 0 || w.live > 0 && w.barren || time.Until(deadline) < sc.router.Timeout()/2 || ctx.Err() != nil {
+		if w.wanted() <= 0 || w.live > 0 && w.manyDead || time.Until(deadline) < sc.router.Timeout()/2 || ctx.Err() != nil {
 			break
 		}
 	}
@@ -165,9 +165,9 @@ func (sc *Scanner) eachLive(ctx context.Context, pages []wire.Page, w *walk) (ne
 	return next
 }
 
-// stretch returns the last slot, up to hi, that has the same owners as first
+// spanEnd returns the last slot, up to hi, that has the same owners as first
 // and all in between.
-func stretch(r *ring.Ring, first, hi uint16) uint16 {
+func spanEnd(r *ring.Ring, first, hi uint16) uint16 {
 	set := r.Lookup(first).Set
 	for first < hi && r.Lookup(first+1).Set == set {
 		first++

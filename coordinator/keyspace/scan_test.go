@@ -97,7 +97,7 @@ func TestStretch(t *testing.T) {
 	table := foundedRing(t, "n1", "n2", "n3", "n4", "n5")
 	n := 0
 	for lo := 0; lo < ring.Slots; n++ {
-		hi := int(stretch(table, uint16(lo), ring.Slots-1))
+		hi := int(spanEnd(table, uint16(lo), ring.Slots-1))
 		for s := lo; s <= hi; s++ {
 			if table.Lookup(uint16(s)).Set != table.Lookup(uint16(lo)).Set {
 				t.Fatal(s)

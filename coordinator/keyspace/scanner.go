@@ -19,13 +19,13 @@ type Options struct {
 // Scanner runs the operations that cover many slots, and notices keys that expire. Its methods
 // may be called from any goroutine.
 type Scanner struct {
-	opts    Options
-	log     *slog.Logger
-	router  *route.Router
-	quorums *quorum.Quorums
-	peers   route.Peers
-	replica *replica.Replica
-	ends    ends
+	opts     Options
+	log      *slog.Logger
+	router   *route.Router
+	quorums  *quorum.Quorums
+	peers    route.Peers
+	replica  *replica.Replica
+	expiries expiryIndex
 }
 
 // New returns the Scanner of the node that has the replica r.

@@ -37,26 +37,26 @@ func (sc *Scanner) Sweep(ctx context.Context, dbs wire.DBs, in []ring.Range, han
 	if v.Ring == nil {
 		return route.ErrLoading
 	}
-	s := sweeper{sc: sc, ctx: ctx, dbs: dbs, in: orAllSlots(in), handle: handle, turn: make(chan struct{}, 1)}
+	s := sweeper{sc: sc, ctx: ctx, dbs: dbs, in: orAllSlots(in), handle: handle, handling: make(chan struct{}, 1)}
 	s.deadBy = sc.opts.Now().Add(-replica.ClockMargin).UnixMilli()
-	if err := sc.inReach(&v, s.in); err != nil {
+	if err := sc.checkReachable(&v, s.in); err != nil {
 		return err
 	}
-	if err := s.kept(&v); err != nil {
+	if err := s.sweepHandoffs(&v); err != nil {
 		return err
 	}
 	var g errgroup.Group
 	for _, part := range halves(s.in) {
-		g.Go(func() error { return s.ownedIn(part) })
+		g.Go(func() error { return s.sweepOwned(part) })
 	}
 	return g.Wait()
 }
 
-// inReach fails with *NoQuorumError unless R owners of each slot can be reached.
-func (sc *Scanner) inReach(v *route.View, ranges []ring.Range) error {
+// checkReachable fails with *NoQuorumError unless R owners of each slot can be reached.
+func (sc *Scanner) checkReachable(v *route.View, ranges []ring.Range) error {
 	for _, r := range ranges {
-		for lo := int(r.Lo); lo <= int(r.Hi); lo = int(stretch(v.Ring, uint16(lo), r.Hi)) + 1 {
-			if _, _, err := sc.quorumOf(v, uint16(lo), nil, "scan"); err != nil {
+		for lo := int(r.Lo); lo <= int(r.Hi); lo = int(spanEnd(v.Ring, uint16(lo), r.Hi)) + 1 {
+			if _, _, err := sc.countingOwners(v, uint16(lo), nil, "scan"); err != nil {
 				return err
 			}
 		}
@@ -96,8 +96,8 @@ type sweeper struct {
 	in     []ring.Range
 	deadBy int64 // Unix ms: what had expired by then is dead
 
-	handle func([]wire.KeyedCell) error
-	turn   chan struct{} // holds one while handle is called
+	handle   func([]wire.KeyedCell) error
+	handling chan struct{} // holds one while handle is called
 }
 
 // sweepPage is some cells of which a copy is alive.
@@ -107,15 +107,15 @@ type sweepPage struct {
 	done  bool
 }
 
-// pages reads the pages from a position on, and has handle take each.
-func (s *sweeper) pages(at Position, read func(at Position) (sweepPage, error)) error {
+// eachPage reads the pages from a position on, and has handle take each.
+func (s *sweeper) eachPage(at Position, read func(at Position) (sweepPage, error)) error {
 	for tries := 1; ; {
 		pause := sweepPause
 		page, err := read(at)
 		if err == nil && len(page.cells) > 0 {
-			s.turn <- struct{}{}
+			s.handling <- struct{}{}
 			err = s.handle(page.cells)
-			<-s.turn
+			<-s.handling
 			pause = min(sweepPause<<(tries-1), sweepPauseMax)
 		}
 		switch {
@@ -136,9 +136,9 @@ func (s *sweeper) pages(at Position, read func(at Position) (sweepPage, error)) 
 	}
 }
 
-func (s *sweeper) ownedIn(in []ring.Range) error {
+func (s *sweeper) sweepOwned(in []ring.Range) error {
 	for _, r := range in {
-		err := s.pages(Position{Slot: r.Lo}, func(at Position) (sweepPage, error) { return s.owned(at, r.Hi) })
+		err := s.eachPage(Position{Slot: r.Lo}, func(at Position) (sweepPage, error) { return s.ownedPage(at, r.Hi) })
 		if err != nil {
 			return err
 		}
@@ -146,9 +146,9 @@ func (s *sweeper) ownedIn(in []ring.Range) error {
 	return nil
 }
 
-// owned reads a page from owners.
-func (s *sweeper) owned(at Position, to uint16) (page sweepPage, err error) {
-	w := walk{dbs: s.dbs, to: to, all: true, left: func() int { return wire.MaxPage - len(page.cells) }}
+// ownedPage reads a page from owners.
+func (s *sweeper) ownedPage(at Position, to uint16) (page sweepPage, err error) {
+	w := walk{dbs: s.dbs, to: to, askAll: true, wanted: func() int { return wire.MaxPage - len(page.cells) }}
 	w.found = func(key wire.Key, copies []*version.Cell) {
 		if slices.ContainsFunc(copies, s.alive) {
 			page.cells = append(page.cells, wire.KeyedCell{Key: key, Cell: version.MergeAll(copies)})
@@ -163,20 +163,20 @@ func (s *sweeper) owned(at Position, to uint16) (page sweepPage, err error) {
 
 func (s *sweeper) alive(c *version.Cell) bool { return len(c.Siblings(s.deadBy)) > 0 }
 
-// errUnheard: a node that keeps cells for others does not say which.
-var errUnheard = errors.New("what a node keeps for others cannot be read")
+// errHandoffsUnread: a node that keeps cells for others does not say which.
+var errHandoffsUnread = errors.New("what a node keeps for others cannot be read")
 
-// kept has handle take the cells that members keep for others. Members that cannot be
+// sweepHandoffs has handle take the cells that members keep for others. Members that cannot be
 // reached are left out: no quorum relies on what they keep.
-func (s *sweeper) kept(v *route.View) error {
+func (s *sweeper) sweepHandoffs(v *route.View) error {
 	var g errgroup.Group
 	for _, m := range v.Ring.Members() {
 		if m.Name != s.sc.router.Self() && !s.sc.peers.Up(m.Name) {
 			continue
 		}
 		g.Go(func() error {
-			err := s.keptBy(v, m.Name)
-			if errors.Is(err, errUnheard) {
+			err := s.sweepHandoffsOf(v, m.Name)
+			if errors.Is(err, errHandoffsUnread) {
 				s.sc.log.Warn("clearing goes on without what a node keeps for others", "node", m.Name, "err", err)
 				return nil
 			}
@@ -186,9 +186,9 @@ func (s *sweeper) kept(v *route.View) error {
 	return g.Wait()
 }
 
-func (s *sweeper) keptBy(v *route.View, node string) error {
+func (s *sweeper) sweepHandoffsOf(v *route.View, node string) error {
 	scan := wire.ScanRequest{Last: ring.Slots - 1, Stripped: true, Of: wire.ScanHints, DBs: s.dbs}
-	err := s.pages(Position{}, func(at Position) (sweepPage, error) { return s.keptPage(node, scan, at) })
+	err := s.eachPage(Position{}, func(at Position) (sweepPage, error) { return s.handoffPage(node, scan, at) })
 	for slot := 0; err == nil && slot < ring.Slots; slot++ {
 		from := slot
 		for slot < ring.Slots && !slices.Contains(v.Ring.Lookup(uint16(slot)).Owners, node) {
@@ -198,17 +198,17 @@ func (s *sweeper) keptBy(v *route.View, node string) error {
 			continue
 		}
 		scan = wire.ScanRequest{First: uint16(from), Last: uint16(slot - 1), Stripped: true, Of: wire.ScanStrays, DBs: s.dbs}
-		err = s.pages(Position{}, func(at Position) (sweepPage, error) { return s.keptPage(node, scan, at) })
+		err = s.eachPage(Position{}, func(at Position) (sweepPage, error) { return s.handoffPage(node, scan, at) })
 	}
 	return err
 }
 
-// keptPage reads the page of one node's scan that comes after a row.
-func (s *sweeper) keptPage(node string, scan wire.ScanRequest, at Position) (sweepPage, error) {
+// handoffPage reads the page of one node's scan that comes after a row.
+func (s *sweeper) handoffPage(node string, scan wire.ScanRequest, at Position) (sweepPage, error) {
 	scan.After = at.After
 	got, err := s.sc.quorums.ScanNode(s.ctx, node, scan)
 	if err != nil {
-		return sweepPage{}, fmt.Errorf("%w: %w", errUnheard, err)
+		return sweepPage{}, fmt.Errorf("%w: %w", errHandoffsUnread, err)
 	}
 	page := sweepPage{next: Position{After: got.Next}, done: len(got.Next) == 0}
 	for _, kc := range got.Cells {

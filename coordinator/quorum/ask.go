@@ -20,36 +20,36 @@ type readLeg struct {
 	group   int
 	pos     int
 	owner   bool // a present owner; else a fallback
-	through bool // it is asked through the node that has passed the read on
+	proxied bool // it is asked through the node that has passed the read on
 
 	asked []int32       // items of the group that the request on its way asks for
 	got   []wire.Answer // one for each item of the group
 	same  bool          // all of them are the same as the local ones
 }
 
-// ask sends a group's request to the nodes that are to be asked now, and reports whether
+// sendRequests sends a group's request to the nodes that are to be asked now, and reports whether
 // there are any.
-func (d *readDriver) ask(g int, now time.Time) bool {
+func (d *readDriver) sendRequests(g int, now time.Time) bool {
 	group := &d.groups[g]
-	to := group.tally.unsent()
+	to := group.tally.takeUnsent()
 	for left := to; left != 0; left &= left - 1 {
-		l := d.leg(len(group.items))
+		l := d.newLeg(len(group.items))
 		l.group, l.pos = g, bits.TrailingZeros64(left)
 		l.Node, l.owner = group.targets[l.pos-1], group.owners&bit(l.pos) != 0
-		l.through = group.through&bit(l.pos) != 0
-		d.encode(l)
-		d.send(l, now)
+		l.proxied = group.proxied&bit(l.pos) != 0
+		d.encodeRequest(l)
+		d.sendLeg(l, now)
 	}
 	return to != 0
 }
 
-// send sends the request.
-func (d *readDriver) send(l *readLeg, now time.Time) {
+// sendLeg sends the request.
+func (d *readDriver) sendLeg(l *readLeg, now time.Time) {
 	l.Sent = now
 	d.Hold()
 	deadline := d.AtLeast(d.q.router.Timeout()/4, now)
-	if l.through {
-		d.q.router.CallProxied(d.sender, l.Node, wire.KindRead, d.buf, deadline, l.Done)
+	if l.proxied {
+		d.q.router.CallProxied(d.origin, l.Node, wire.KindRead, d.buf, deadline, l.Done)
 		return
 	}
 	d.q.peers.Call(l.Node, peer.Foreground, wire.KindRead, d.buf, deadline, l.Done)
@@ -62,9 +62,9 @@ type encoded struct {
 	owner bool
 }
 
-// encode makes the request of a leg: the keys that it asks for, and what the
+// encodeRequest makes the request of a leg: the keys that it asks for, and what the
 // local replica holds of them.
-func (d *readDriver) encode(l *readLeg) {
+func (d *readDriver) encodeRequest(l *readLeg) {
 	g := &d.groups[l.group]
 	whole := encoded{-1, false}
 	if len(l.asked) == len(g.items) {
@@ -76,7 +76,7 @@ func (d *readDriver) encode(l *readLeg) {
 	d.encoded = whole
 	d.asks = d.asks[:0]
 	for _, at := range l.asked {
-		d.asks = append(d.asks, d.items[g.items[at]].ask(g.here(), d.began.UnixMilli()-quiet))
+		d.asks = append(d.asks, d.items[g.items[at]].request(g.selfIsOwner(), d.began.UnixMilli()-quietMillis))
 	}
 	if l.owner {
 		d.buf = wire.AppendRead(d.buf[:0], d.asks, false)
@@ -85,33 +85,33 @@ func (d *readDriver) encode(l *readLeg) {
 	}
 }
 
-// quiet is for how long, in ms, a small collection was not written if replicas nearly always have the same.
+// quietMillis is for how long, in ms, a small collection was not written if replicas nearly always have the same.
 // A digest costs less than a clock.
-const quiet = 1000
+const quietMillis = 1000
 
-// ask returns the question about an item. here: this node is an owner. Small collections that were written
+// request returns the question about an item. here: this node is an owner. Small collections that were written
 // after the Unix time recent, in ms, are compared by their clocks too.
-func (it *readItem) ask(here bool, recent int64) wire.Ask {
+func (it *readItem) request(here bool, recent int64) wire.Ask {
 	a := wire.Ask{Key: it.key, Digest: it.local.Digest()}
 	if it.local.IsLarge() || it.local.IsCollection() && it.local.WrittenAfter(recent) {
 		a.Seen = it.local.Settled()
 	}
-	if !here || it.apart {
-		a.Names = it.part.Names
+	if !here || it.diverged {
+		a.Names = it.projection.Names
 	} else {
-		a.Runs = it.local.IsCollection() || len(it.part.Names) > 0
+		a.Runs = it.local.IsCollection() || len(it.projection.Names) > 0
 	}
 	return a
 }
 
-// leg returns a leg that asks for all n items of its group.
-func (d *readDriver) leg(n int) *readLeg {
+// newLeg returns a leg that asks for all n items of its group.
+func (d *readDriver) newLeg(n int) *readLeg {
 	d.legs = route.Grow(d.legs)
 	l := d.legs[len(d.legs)-1]
 	if l == nil {
 		l = &readLeg{Call: route.Call{Index: len(d.legs) - 1}}
 		l.Done = func(r peer.Reply) {
-			if !l.through {
+			if !l.proxied {
 				d.q.router.Observe(l.Node, wire.KindRead, l.Sent, r.Err)
 			}
 			d.Deliver(&l.Call, r)
@@ -127,38 +127,38 @@ func (d *readDriver) leg(n int) *readLeg {
 	return l
 }
 
-// collect counts the answers that have arrived.
-func (d *readDriver) collect() {
+// collectAnswers counts the answers that have arrived.
+func (d *readDriver) collectAnswers() {
 	for n, ok := d.NextAnswer(); ok; n, ok = d.NextAnswer() {
 		l := d.legs[n]
 		g := &d.groups[l.group]
 		if l.Err == nil {
-			l.Err = d.parse(g, l)
+			l.Err = d.parseAnswer(g, l)
 		}
 		now := time.Now()
 		if l.Err == nil && len(l.asked) > 0 || errors.Is(l.Err, peer.ErrLate) && now.Before(d.Last) {
-			d.encode(l)
-			d.send(l, now)
+			d.encodeRequest(l)
+			d.sendLeg(l, now)
 			continue
 		}
 		switch {
 		case l.Err == nil:
 			g.answers = append(g.answers, l)
-		case g.twice&bit(l.pos) != 0:
-			g.twice &^= bit(l.pos) // the same question may still be answered on its other way
+		case g.askedTwice&bit(l.pos) != 0:
+			g.askedTwice &^= bit(l.pos) // the same question may still be answered on its other way
 			continue
-		case route.CodeOf(l.Err) == 0 && g.detour(bit(l.pos), now, d.q.router):
-			d.ask(l.group, now)
+		case route.CodeOf(l.Err) == 0 && g.retryProxied(bit(l.pos), now, d.q.router):
+			d.sendRequests(l.group, now)
 			continue
 		}
-		g.tally.answer(l.pos, l.Err == nil)
+		g.tally.recordAnswer(l.pos, l.Err == nil)
 		d.advance(l.group, now)
 	}
 }
 
-// parse takes an answer apart. It leaves in l.asked the items that the answer
+// parseAnswer takes an answer apart. It leaves in l.asked the items that the answer
 // had no room for.
-func (d *readDriver) parse(g *readGroup, l *readLeg) (err error) {
+func (d *readDriver) parseAnswer(g *readGroup, l *readLeg) (err error) {
 	d.answers, err = wire.DecodeAnswers(d.answers[:0], l.Body, len(l.asked))
 	if err != nil {
 		return err
@@ -168,8 +168,8 @@ func (d *readDriver) parse(g *readGroup, l *readLeg) (err error) {
 		it, a := &d.items[g.items[at]], d.answers[i]
 		if a.Status == wire.Apart || a.IsAhead() && (!l.owner || d.q.router.Health(l.Node) <= route.Degraded) {
 			// That node cannot run the command instead. It is asked for what the command needs, if that can be said.
-			it.apart, d.encoded.group, a.Status = true, -1, wire.Later
-			if len(it.part.Names) == 0 && !it.part.IsWhole() && (it.local.IsLarge() || !it.part.Lazy) {
+			it.diverged, d.encoded.group, a.Status = true, -1, wire.Later
+			if len(it.projection.Names) == 0 && !it.projection.IsWhole() && (it.local.IsLarge() || !it.projection.Lazy) {
 				a.Status = wire.Same
 			}
 		}

@@ -10,13 +10,13 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// check reads the keys of read-modify-writes at their R before any of them is carried out,
+// readFirst reads the keys of read-modify-writes at their R before any of them is carried out,
 // and merges into the local replica what it lacks. A key that cannot be read at R, or
 // brought up to date here, gets an error: nothing is then stored for its
 // read-modify-writes. A stand-in also merges the hints that it keeps of a key before any
 // other write, so that the write replaces them.
-func (d *writeDriver) check(ctx context.Context, v *route.View) {
-	rd, behind := d.checks(v)
+func (d *writeDriver) readFirst(ctx context.Context, v *route.View) {
+	rd, behind := d.planReads(v)
 	if rd == nil && len(behind) == 0 {
 		return
 	}
@@ -34,26 +34,26 @@ func (d *writeDriver) check(ctx context.Context, v *route.View) {
 		if q, ok := it.err.(*route.NoQuorumError); ok {
 			it.err = &route.NoQuorumError{Op: "check", Need: q.Need, Got: q.Got, Unknown: q.Unknown}
 		}
-		d.units[it.tag].err, d.units[it.tag].apart = it.err, it.apart
+		d.states[it.tag].err, d.states[it.tag].diverged = it.err, it.diverged
 		if it.behind {
-			behind = append(behind, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.lacks})
+			behind = append(behind, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
 		}
 	}
 	if err := d.q.catchUp(ctx, behind, rd.began, within.Deadline, within.Last, false); err != nil {
 		for n := range rd.items {
 			if it := &rd.items[n]; it.behind {
-				d.units[it.tag].err = err
+				d.states[it.tag].err = err
 			}
 		}
 	}
 	rd.Leave()
 }
 
-// looks reports whether a blind write reads its key first. One that replaces a counter must have seen all
+// mustReadFirst reports whether a blind write reads its key first. One that replaces a counter must have seen all
 // its increments, also those that have not reached this node yet, or they would be added to the new value,
 // or come back after a deletion. Whoever sets a number may begin a counter anew. If there is no quorum
 // for the read, it is written all the same.
-func (q *Quorums) looks(w *Write) bool {
+func (q *Quorums) mustReadFirst(w *Write) bool {
 	key := w.Update.Key
 	if w.SetsNumber || q.replica.HasIncrements(key) {
 		return true
@@ -65,35 +65,35 @@ func (q *Quorums) looks(w *Write) bool {
 	return err == nil && !head.Knows(w.Seen)
 }
 
-// checks returns a reader of the keys that have to be read first, nil if there
+// planReads returns a reader of the keys that have to be read first, nil if there
 // are none, and the hints that a stand-in's other writes are to replace.
-func (d *writeDriver) checks(v *route.View) (rd *readDriver, kept []wire.KeyedCell) {
-	for u := range d.units {
-		k, r := &d.set.keys[u], d.units[u].r
+func (d *writeDriver) planReads(v *route.View) (rd *readDriver, kept []wire.KeyedCell) {
+	for u := range d.states {
+		k, r := &d.keys.keys[u], d.states[u].r
 		owner, p := d.groups[k.group].owner, v.Ring.Lookup(k.key.Slot)
 		if r > 0 {
-			d.q.noteRead(k.key.Slot, r, p)
+			d.q.reportWeakRead(k.key.Slot, r, p)
 		}
 		switch {
-		case owner && r == 0, owner && r == 1 && d.q.suffices(p): // this node's own replica is enough
-		case r > 0 && d.turn != nil && d.turn.read[KeyIDOf(k.key)] >= r:
-		case owner && r == 2 && d.agrees(p, u):
+		case owner && r == 0, owner && r == 1 && d.q.selfIsQuorum(p): // this node's own replica is enough
+		case r > 0 && d.lock != nil && d.lock.read[KeyIDOf(k.key)] >= r:
+		case owner && r == 2 && d.coversOrigin(p, u):
 		case r == 0:
-			kept = d.q.kept(kept, k.key)
+			kept = d.q.appendHinted(kept, k.key)
 		default:
 			if rd == nil {
 				rd = d.q.readers.Get().(*readDriver)
-				rd.check, rd.sender = true, d.sender
+				rd.beforeWrite, rd.origin = true, d.origin
 			}
-			rd.add(v, p, r, k.key, version.Projection{Names: d.units[u].names}, u)
+			rd.addKey(v, p, r, k.key, version.Projection{Names: d.states[u].fields}, u)
 		}
 	}
 	return rd, kept
 }
 
-// kept appends the key's cell, merged with the hints that this node keeps of it, if its own
+// appendHinted appends the key's cell, merged with the hints that this node keeps of it, if its own
 // replica lacks a part of that.
-func (q *Quorums) kept(cells []wire.KeyedCell, key wire.Key) []wire.KeyedCell {
+func (q *Quorums) appendHinted(cells []wire.KeyedCell, key wire.Key) []wire.KeyedCell {
 	own, err := q.replica.Get(key)
 	if err != nil {
 		return cells
@@ -105,7 +105,7 @@ func (q *Quorums) kept(cells []wire.KeyedCell, key wire.Key) []wire.KeyedCell {
 	return append(cells, wire.KeyedCell{Key: cloneKey(key), Cell: held})
 }
 
-// catchUp merges the cells, the oldest of which was read at read, into the local replica,
+// repairLocal merges the cells, the oldest of which was read at read, into the local replica,
 // and waits until they are as durable as others' writes or, if visible is set, until readers see them. It
 // waits beyond the deadline, until last, while the replica is busy with other work.
 func (q *Quorums) catchUp(ctx context.Context, cells []wire.KeyedCell, read, deadline, last time.Time, visible bool) error {

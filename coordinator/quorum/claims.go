@@ -15,8 +15,8 @@ import (
 // costBytes of a value count as much against an admission window as one operation.
 const costBytes = 4 << 10
 
-// enter waits until the nodes that get copies have room for the writes.
-func (d *writeDriver) enter(ctx context.Context, given route.Limits, writes []Write) {
+// admit waits until the nodes that get copies have room for the writes.
+func (d *writeDriver) admit(ctx context.Context, given route.Limits, writes []Write) {
 	r := d.q.router.Ring()
 	if r == nil {
 		return
@@ -34,7 +34,7 @@ func (d *writeDriver) enter(ctx context.Context, given route.Limits, writes []Wr
 		d.claims.add(d.q, p.Owners, cost, given.Forwarded())
 		d.claims.add(d.q, p.Coming, cost, given.Forwarded())
 	}
-	d.claims.enter(ctx, &d.Driver, given)
+	d.claims.admit(ctx, &d.Driver, given)
 }
 
 // claim is a batch's share of a node's work.
@@ -62,24 +62,24 @@ func (s *claims) add(q *Quorums, nodes []string, cost int, passedOn bool) {
 	}
 }
 
-// enter waits for room at all nodes. All batches ask them in the same order, so
+// admit waits for room at all nodes. All batches ask them in the same order, so
 // that no two wait for each other.
-func (s claims) enter(ctx context.Context, d *route.Driver, given route.Limits) {
+func (s claims) admit(ctx context.Context, d *route.Driver, given route.Limits) {
 	slices.SortFunc(s, func(a, b claim) int { return cmp.Compare(a.node, b.node) })
 	for i := range s {
 		s[i].flow.Admit(ctx, d, s[i].cost, given)
 	}
 }
 
-// end ends all claims: nothing is to be done.
-func (s claims) end() {
+// releaseAll ends all claims: nothing is to be done.
+func (s claims) releaseAll() {
 	for i := range s {
-		s[i].done(0)
+		s[i].finishLeg(0)
 	}
 }
 
-// of returns the claim on a node, nil if there is none.
-func (s claims) of(node string) *claim {
+// forNode returns the claim on a node, nil if there is none.
+func (s claims) forNode(node string) *claim {
 	for i := range s {
 		if s[i].node == node {
 			return &s[i]
@@ -88,27 +88,27 @@ func (s claims) of(node string) *claim {
 	return nil
 }
 
-// note notes that the node has done something of the batch.
-func (k *claim) note(now time.Time) {
+// noteProgress notes that the node has done something of the batch.
+func (k *claim) noteProgress(now time.Time) {
 	if k != nil {
 		k.flow.NoteProgress(now)
 	}
 }
 
-// sent notes that the node is sent something more of the batch.
-func (k *claim) sent() { k.count(1) }
+// addLeg notes that the node is sent something more of the batch.
+func (k *claim) addLeg() { k.addLegs(1) }
 
-// done notes that the node has done something of the batch, or will not do it. took is as
+// finishLeg notes that the node has done something of the batch, or will not do it. took is as
 // in flow.Release.
-func (k *claim) done(took time.Duration) {
-	if k.count(-1) {
+func (k *claim) finishLeg(took time.Duration) {
+	if k.addLegs(-1) {
 		k.flow.Release(k.cost, took)
 	}
 }
 
-// count changes the number of legs, unless the claim has ended, and reports
+// addLegs changes the number of legs, unless the claim has ended, and reports
 // whether it has now.
-func (k *claim) count(by int32) (ended bool) {
+func (k *claim) addLegs(by int32) (ended bool) {
 	if k == nil {
 		return false
 	}

@@ -86,19 +86,19 @@ func TestCopies(t *testing.T) {
 			k.legs = append(k.legs, leg{node: n})
 		}
 		if len(k.fallbacks) > 0 {
-			k.waits = slices.Repeat([]time.Duration{10 * time.Millisecond}, len(k.legs))
+			k.hedgeDelays = slices.Repeat([]time.Duration{10 * time.Millisecond}, len(k.legs))
 		}
 		for _, n := range nodesOf(d, "missing") {
-			k.miss(n)
+			k.addMissingOwner(n)
 		}
 		need := 0
 		d.ScanArgs(t, "need", &need)
-		d.MaybeScanArgs(t, "sender", &k.sender)
+		d.MaybeScanArgs(t, "sender", &k.origin)
 		k.tally = newTally(need, bit(1+len(present))-1)
 		k.tally.loose = true
 		began := time.Unix(0, 0)
 		now := began
-		k.over = began.Add(wire.OpLifetime)
+		k.expires = began.Add(wire.OpLifetime)
 
 		var out strings.Builder
 		say := func(what, more string) {
@@ -116,14 +116,14 @@ func TestCopies(t *testing.T) {
 				now = now.Add(wait)
 				last := now.Add(time.Second)
 				more := ""
-				if next := k.look(now, last, o); next != last {
+				if next := k.hedge(now, last, o); next != last {
 					more = fmt.Sprintf(", looks again after %v", next.Sub(now))
 				}
 				say(line, more)
 				continue
 			}
 			if line == "time is over" {
-				fmt.Fprintf(&out, "%s: promising %v\n", line, k.promising(now, o))
+				fmt.Fprintf(&out, "%s: promising %v\n", line, k.mayStillSucceed(now, o))
 				continue
 			}
 			if o.hear(who, what) {
@@ -136,7 +136,7 @@ func TestCopies(t *testing.T) {
 }
 
 // answerOf gives a node's answer to copies, as settle does.
-func answerOf(t *testing.T, d *datadriven.TestData, k *copies, node, what string, now time.Time, o outlook) (more string) {
+func answerOf(t *testing.T, d *datadriven.TestData, k *copies, node, what string, now time.Time, o peerState) (more string) {
 	pos := slices.IndexFunc(k.legs, func(l leg) bool { return l.node == node })
 	if pos < 0 {
 		d.Fatalf(t, "%s was sent nothing", node)
@@ -152,31 +152,31 @@ func answerOf(t *testing.T, d *datadriven.TestData, k *copies, node, what string
 	case !known:
 		d.Fatalf(t, "%q?", what)
 	case failure == nil:
-		k.tally.answer(pos, true)
-	case k.retry(pos, failure, now, o):
-	case !k.fail(pos, failure, now, o):
+		k.tally.recordAnswer(pos, true)
+	case k.retryLate(pos, failure, now, o):
+	case !k.recordFailure(pos, failure, now, o):
 		more = ", nobody covers for it"
 	}
-	k.decide()
+	k.decideResult()
 	return more
 }
 
 // sentTo describes what is sent now.
 func sentTo(k *copies) string {
 	var all []string
-	for to := k.tally.unsent(); to != 0; to &= to - 1 {
+	for to := k.tally.takeUnsent(); to != 0; to &= to - 1 {
 		l := k.legs[bits.TrailingZeros64(to)]
 		s := l.node
 		if l.hint {
 			s += " for " + l.owner
 		}
-		if l.through {
-			s += " through " + k.sender
+		if l.proxied {
+			s += " through " + k.origin
 		}
-		if l.must {
+		if l.force {
 			s += " by all means"
 		}
-		if l.again {
+		if l.retried {
 			s += " again"
 		}
 		all = append(all, s)

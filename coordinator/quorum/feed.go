@@ -18,17 +18,17 @@ type Feed interface {
 	SloppyRead()
 }
 
-// noteRead is called before the local replica is read for a read at R = need.
-func (q *Quorums) noteRead(slot uint16, need int, p *ring.Preference) {
+// reportWeakRead is called before the local replica is read for a read at R = need.
+func (q *Quorums) reportWeakRead(slot uint16, need int, p *ring.Preference) {
 	if changefeed.IsWeak(need, p.Width) && q.opts.Feed != nil {
 		q.opts.Feed.WeakRead(slot)
 	}
 }
 
-// noteAnswers is called when a group of reads has its quorum. What noteRead was told holds if this replica and enough other
+// reportSloppyRead is called when a group of reads has its quorum. What reportWeakRead was told holds if this replica and enough other
 // owners have answered.
-func (d *readDriver) noteAnswers(g *readGroup) {
-	owners := g.tally.good & g.owners
+func (d *readDriver) reportSloppyRead(g *readGroup) {
+	owners := g.tally.succeeded & g.owners
 	answers := bits.OnesCount64(owners)
 	if answers >= g.tally.need && owners&bit(0) != 0 || d.q.opts.Feed == nil || len(g.items) == 0 {
 		return

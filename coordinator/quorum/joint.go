@@ -12,51 +12,51 @@ import (
 // ones another. Some nodes may still know only one of them. So each request needs a quorum in both
 // groups: then any two requests have an owner in common, whichever groups their nodes know.
 
-// voters are the owners in one group that can be called.
-type voters struct {
-	need  int
-	width int    // how many owners the group has
-	of    uint64 // their positions
+// ownerGroup are the owners in one group that can be called.
+type ownerGroup struct {
+	need    int
+	width   int    // how many owners the group has
+	members uint64 // their positions
 }
 
-// inEach returns how many votes a set of voters has, to be compared with t.need. It counts the
+// jointVotes returns how many votes a set of voters has, to be compared with t.need. It counts the
 // votes in the group that lacks most for its quorum.
-func (t *tally) inEach(set uint64) int {
+func (t *tally) jointVotes(set uint64) int {
 	least := len(*t.groups) * route.MaxOwners
 	for _, g := range *t.groups {
-		n := bits.OnesCount64(set & (g.of | t.guests))
+		n := bits.OnesCount64(set & (g.members | t.fallbacks))
 		if t.loose {
 			// A copy outside the group makes up for an owner that is gone.
-			gone := g.width - bits.OnesCount64(g.of&^t.bad)
-			n += min(gone, bits.OnesCount64(set&^(g.of|t.guests)))
+			gone := g.width - bits.OnesCount64(g.members&^t.failed)
+			n += min(gone, bits.OnesCount64(set&^(g.members|t.fallbacks)))
 		}
 		least = min(least, n-g.need)
 	}
 	return t.need + least
 }
 
-// joint returns the groups of a preference's slots for a quorum of need: position 0
+// jointGroups returns the groups of a preference's slots for a quorum of need: position 0
 // is this node, i+1 is others[i]. It is nil where the slots do not change hands.
-func (q *Quorums) joint(p *ring.Preference, need int, others []string) *[]voters {
+func (q *Quorums) jointGroups(p *ring.Preference, need int, others []string) *[]ownerGroup {
 	if p.Groups == nil {
 		return nil
 	}
-	groups := make([]voters, len(p.Groups))
+	groups := make([]ownerGroup, len(p.Groups))
 	for i, g := range p.Groups {
-		groups[i] = voters{need: min(need, g.Width), width: g.Width}
+		groups[i] = ownerGroup{need: min(need, g.Width), width: g.Width}
 		if slices.Contains(g.Owners, q.router.Self()) {
-			groups[i].of = bit(0)
+			groups[i].members = bit(0)
 		}
 		for at, o := range others {
 			if slices.Contains(g.Owners, o) {
-				groups[i].of |= bit(at + 1)
+				groups[i].members |= bit(at + 1)
 			}
 		}
 	}
 	return &groups
 }
 
-// suffices reports whether this node's own replica is a quorum of one.
-func (q *Quorums) suffices(p *ring.Preference) bool {
+// selfIsQuorum reports whether this node's own replica is a quorum of one.
+func (q *Quorums) selfIsQuorum(p *ring.Preference) bool {
 	return !slices.ContainsFunc(p.Groups, func(g ring.Group) bool { return !slices.Contains(g.Owners, q.router.Self()) })
 }

@@ -18,7 +18,7 @@ func drawJoint(t *rapid.T) (y tally, groups [2]uint64) {
 	}
 	need := rapid.IntRange(1, 3).Draw(t, "need")
 	y = newTally(need, groups[0]|groups[1])
-	y.groups = &[]voters{{need, 3, groups[0]}, {need, 3, groups[1]}}
+	y.groups = &[]ownerGroup{{need, 3, groups[0]}, {need, 3, groups[1]}}
 	return y, groups
 }
 
@@ -28,19 +28,19 @@ func TestJointQuorumHoldsInEachGroup(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		y, groups := drawJoint(t)
 		for y.outcome() == pending {
-			if y.short() == 0 {
-				t.Fatalf("pending with %b good, and nobody to ask", y.good)
+			if y.shortfall() == 0 {
+				t.Fatalf("pending with %b good, and nobody to ask", y.succeeded)
 			}
 			pos := bits.TrailingZeros64(y.open())
-			y.ask(pos)
-			y.answer(pos, rapid.Bool().Draw(t, "ok"))
+			y.markAsked(pos)
+			y.recordAnswer(pos, rapid.Bool().Draw(t, "ok"))
 		}
 		for _, g := range groups {
-			acks, left := bits.OnesCount64(y.good&g), bits.OnesCount64(g&^y.bad)
-			if y.outcome() == enough && acks < y.need {
+			acks, left := bits.OnesCount64(y.succeeded&g), bits.OnesCount64(g&^y.failed)
+			if y.outcome() == quorumMet && acks < y.need {
 				t.Fatalf("enough with %d of %d in group %b", acks, y.need, g)
 			}
-			if y.outcome() == failed && left >= y.need && bits.OnesCount64((groups[0]|groups[1])&^g&^y.bad) == 3 {
+			if y.outcome() == quorumMissed && left >= y.need && bits.OnesCount64((groups[0]|groups[1])&^g&^y.failed) == 3 {
 				t.Fatalf("failed, and both groups could answer")
 			}
 		}
@@ -56,10 +56,10 @@ func TestJointWriteNeedsNoMoreNodes(t *testing.T) {
 		up := rapid.Uint64Range(0, 1<<6-1).Draw(t, "up") & (groups[0] | groups[1])
 		for pos := range 6 {
 			if (groups[0]|groups[1])&bit(pos) != 0 {
-				y.answer(pos, up&bit(pos) != 0)
+				y.recordAnswer(pos, up&bit(pos) != 0)
 			}
 		}
-		if ok := bits.OnesCount64(up) >= y.need; ok != (y.outcome() == enough) {
+		if ok := bits.OnesCount64(up) >= y.need; ok != (y.outcome() == quorumMet) {
 			t.Fatalf("%d nodes for a quorum of %d: %v", bits.OnesCount64(up), y.need, y.outcome())
 		}
 	})

@@ -89,13 +89,13 @@ func (d *writeDriver) distrustOrigin(since int64, writes []Write) {
 	}
 }
 
-// alone has this node lead the slots of those writes that must run alone, and reports whether it does.
-func (d *writeDriver) alone(writes []Write) bool {
+// acquireLeadership has this node lead the slots of those writes that must run alone, and reports whether it does.
+func (d *writeDriver) acquireLeadership(writes []Write) bool {
 	r := d.q.router.Ring()
-	if d.turn != nil { // it leads them
-		d.distrustOrigin(d.turn.LeaderSince, writes)
+	if d.lock != nil { // it leads them
+		d.distrustOrigin(d.lock.LeaderSince, writes)
 	}
-	if d.turn != nil || r == nil {
+	if d.lock != nil || r == nil {
 		return true
 	}
 	for i := range writes {
@@ -119,19 +119,19 @@ func (d *writeDriver) alone(writes []Write) bool {
 	return true
 }
 
-// try has the local replica try the batch out, in the turn of a transaction. Nobody else hears of it.
-func (d *writeDriver) try() {
+// prepareLocked has the local replica try the batch out, in the turn of a transaction. Nobody else hears of it.
+func (d *writeDriver) prepareLocked() {
 	done := make(chan error, 1)
-	d.q.replica.Update(&replica.UpdateBatch{Ops: d.batch.Ops, Txn: d.turn.Txn, Durable: func(err error) { done <- err }})
+	d.q.replica.Update(&replica.UpdateBatch{Ops: d.batch.Ops, Txn: d.lock.Txn, Durable: func(err error) { done <- err }})
 	if d.refusal = <-done; d.refusal != nil {
 		d.stage = refused
 	}
 	for g := range d.groups {
-		d.groups[g].result = enough
+		d.groups[g].result = quorumMet
 	}
-	for n := range d.units {
-		if u, key := &d.units[n], d.set.keys[n].key; u.r > 0 && u.err == nil && !u.apart {
-			d.turn.noteRead(key, u.r)
+	for n := range d.states {
+		if u, key := &d.states[n], d.keys.keys[n].key; u.r > 0 && u.err == nil && !u.diverged {
+			d.lock.noteRead(key, u.r)
 		}
 	}
 }

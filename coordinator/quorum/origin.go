@@ -26,26 +26,26 @@ func OriginCounts(p *ring.Preference, node string) bool {
 	return len(p.Groups) == 0 && len(p.StandIns()) == 0 && slices.Contains(p.Owners, node)
 }
 
-// agrees reports whether this node now has all that the owner that has passed the writes on held of a key.
+// coversOrigin reports whether this node now has all that the owner that has passed the writes on held of a key.
 // Then nobody else has to be asked: at most one owner lacks a write that was acknowledged before. So at
 // least one of these two has it, and therefore this one does.
-func (d *writeDriver) agrees(p *ring.Preference, u int) bool {
-	held := d.units[u].held
-	if !held.Known || !OriginCounts(p, d.sender) {
+func (d *writeDriver) coversOrigin(p *ring.Preference, u int) bool {
+	held := d.states[u].origin
+	if !held.Known || !OriginCounts(p, d.origin) {
 		return false
 	}
-	own, err := d.q.replica.Head(d.set.keys[u].key)
+	own, err := d.q.replica.Head(d.keys.keys[u].key)
 	return err == nil && (own.Digest() == held.Digest || len(held.Seen) > 0 && len(held.Seen.Without(own.Settled())) == 0)
 }
 
-// senderWait bounds that wait, and so does half of the request's time.
-const senderWait = 100 * time.Millisecond
+// originWait bounds that wait, and so does half of the request's time.
+const originWait = 100 * time.Millisecond
 
-// awaited returns, as a set, the position of the owner that has passed the writes on. It is
+// awaitedOrigin returns, as a set, the position of the owner that has passed the writes on. It is
 // empty where that node is no present owner, or W needs no other node.
-func (d *writeDriver) awaited(owners []string, need int) uint64 {
-	i := slices.Index(owners, d.sender)
-	if i < 0 || need < 2 || d.q.router.IsDegraded(d.sender) {
+func (d *writeDriver) awaitedOrigin(owners []string, need int) uint64 {
+	i := slices.Index(owners, d.origin)
+	if i < 0 || need < 2 || d.q.router.IsDegraded(d.origin) {
 		return 0
 	}
 	return bit(i + 1)
@@ -65,11 +65,11 @@ func (d *writeDriver) awaitCounters(g *writeGroup) {
 	}
 }
 
-// awaitSender ends that wait once it has been long enough. It returns when to look again,
+// limitExtraWait ends that wait once it has been long enough. It returns when to look again,
 // at the latest at next. d.mu is held.
-func (d *writeDriver) awaitSender(now, next time.Time) time.Time {
+func (d *writeDriver) limitExtraWait(now, next time.Time) time.Time {
 	if d.stage == queued {
-		return route.Earlier(next, now.Add(senderWait))
+		return route.Earlier(next, now.Add(originWait))
 	}
 	awaited := uint64(0)
 	for g := range d.groups {
@@ -78,13 +78,13 @@ func (d *writeDriver) awaitSender(now, next time.Time) time.Time {
 	if awaited == 0 {
 		return next
 	}
-	end := d.born.Add(min(senderWait, d.Deadline.Sub(d.born)/2))
+	end := d.appliedAt.Add(min(originWait, d.Deadline.Sub(d.appliedAt)/2))
 	if now.Before(end) {
 		return route.Earlier(next, end)
 	}
 	for g := range d.groups {
 		d.groups[g].awaited = 0
-		d.decide(g)
+		d.decideGroup(g)
 	}
 	return next
 }

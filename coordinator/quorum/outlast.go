@@ -19,45 +19,45 @@ func (g *generation) end() { g.open.Add(-1) }
 
 // generations are the present one, and earlier ones with writes that are not over.
 type generations struct {
-	now atomic.Pointer[generation]
+	current atomic.Pointer[generation]
 
 	mu   sync.Mutex
 	past []*generation
 }
 
-func (s *generations) init() { s.now.Store(new(generation)) }
+func (s *generations) init() { s.current.Store(new(generation)) }
 
 // begin notes a write, before it looks at the ring.
 func (s *generations) begin() *generation {
 	for {
-		g := s.now.Load()
+		g := s.current.Load()
 		g.open.Add(1)
-		if s.now.Load() == g {
+		if s.current.Load() == g {
 			return g
 		}
 		g.end() // Outlast may not wait for this generation any more
 	}
 }
 
-// turn begins a new generation, and returns all earlier ones.
-func (s *generations) turn() []*generation {
+// advance begins a new generation, and returns all earlier ones.
+func (s *generations) advance() []*generation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.past = append(s.past, s.now.Swap(new(generation)))
+	s.past = append(s.past, s.current.Swap(new(generation)))
 	s.past = slices.DeleteFunc(s.past, func(g *generation) bool { return g.open.Load() == 0 })
 	return slices.Clone(s.past)
 }
 
-// outlastEvery is how often Outlast looks whether writes are over.
-const outlastEvery = 5 * time.Millisecond
+// drainPoll is how often Outlast looks whether writes are over.
+const drainPoll = 5 * time.Millisecond
 
 // DrainWrites returns once all writes that began before it are over. From then on no write is
 // acknowledged by an older ring than the present one. It fails if ctx ends first.
 func (q *Quorums) DrainWrites(ctx context.Context) error {
-	for _, g := range q.generations.turn() {
+	for _, g := range q.generations.advance() {
 		for g.open.Load() > 0 {
 			select {
-			case <-time.After(outlastEvery):
+			case <-time.After(drainPoll):
 			case <-ctx.Done():
 				return ctx.Err()
 			}

@@ -8,11 +8,11 @@ func TestFinishedGenerationsAreForgotten(t *testing.T) {
 	var all generations
 	all.init()
 	write := all.begin()
-	if open := all.turn(); len(open) != 1 || open[0] != write {
+	if open := all.advance(); len(open) != 1 || open[0] != write {
 		t.Fatalf("%d generations are open, want that of the write", len(open))
 	}
 	write.end()
-	if all.turn(); len(all.past) > 0 {
+	if all.advance(); len(all.past) > 0 {
 		t.Errorf("%d generations are left", len(all.past))
 	}
 }

@@ -28,18 +28,18 @@ func TestPoll(t *testing.T) {
 			p.owners = bit(len(owners)) - 1
 		}
 		p.tally = newTally(need, p.owners)
-		d.MaybeScanArgs(t, "sender", &p.sender)
+		d.MaybeScanArgs(t, "sender", &p.origin)
 
 		now := time.Unix(0, 0)
 		half, settled := now.Add(100*time.Millisecond), false
 		var out strings.Builder
 		say := func(what, more string) {
 			var asked []string
-			for to := p.tally.unsent(); to != 0; to &= to - 1 {
+			for to := p.tally.takeUnsent(); to != 0; to &= to - 1 {
 				pos := bits.TrailingZeros64(to)
 				who := p.targets[pos-1]
-				if p.through&bit(pos) != 0 {
-					who += " through " + p.sender
+				if p.proxied&bit(pos) != 0 {
+					who += " through " + p.origin
 				}
 				asked = append(asked, who)
 			}
@@ -51,8 +51,8 @@ func TestPoll(t *testing.T) {
 			fmt.Fprintf(&out, "%s %v, %d of %d%s\n", what, p.result, p.tally.acks(), need, more)
 		}
 		if p.owners&bit(0) != 0 {
-			p.tally.ask(0)
-			p.tally.answer(0, true)
+			p.tally.markAsked(0)
+			p.tally.recordAnswer(0, true)
 			settled = true
 		}
 		p.advance(settled, now, o)
@@ -63,7 +63,7 @@ func TestPoll(t *testing.T) {
 			if wait, err := time.ParseDuration(who); err == nil {
 				now = now.Add(wait)
 				last, more := now.Add(time.Second), ""
-				if next := p.look(now, half, last, o); next != last {
+				if next := p.hedge(now, half, last, o); next != last {
 					more = fmt.Sprintf(", looks again after %v", next.Sub(now))
 				}
 				say(line, more)
@@ -78,13 +78,13 @@ func TestPoll(t *testing.T) {
 				settled = true
 			case "keeps nothing", "fails":
 			case "breaks off":
-				p.detour(bit(pos), now, o)
+				p.retryProxied(bit(pos), now, o)
 				say(line, "")
 				continue
 			default:
 				d.Fatalf(t, "%q?", line)
 			}
-			p.tally.answer(pos, what != "fails")
+			p.tally.recordAnswer(pos, what != "fails")
 			p.advance(settled, now, o)
 			say(line, "")
 		}

@@ -35,8 +35,8 @@ type Quorums struct {
 	locks      SlotLocks
 
 	generations generations
-	repairs     repairs
-	owed        owed
+	repairs     repairQueue
+	piggyback   piggyback
 
 	// The pools of drivers are not global, because a driver's timer and channel belong to the
 	// synctest bubble of one test.

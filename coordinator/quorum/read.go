@@ -37,7 +37,7 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 	if r := q.router.Ring(); r != nil && len(reads) > 0 {
 		p := r.Lookup(reads[0].Key.Slot)
 		need := q.router.ReadQuorum(reads[0].R, p.Width)
-		q.router.AwaitReachable(ctx, p, func(p *ring.Preference) []string { return q.answering(p, need) }, need)
+		q.router.AwaitReachable(ctx, p, func(p *ring.Preference) []string { return q.readFallbacks(p, need) }, need)
 	}
 	v := q.router.View()
 	q.Counters.Reads.Add(uint64(len(reads)))
@@ -53,8 +53,8 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 		p := v.Ring.Lookup(r.Key.Slot)
 		need := q.router.ReadQuorum(r.R, p.Width)
 		here := slices.Contains(p.Owners, q.router.Self())
-		q.noteRead(r.Key.Slot, need, p)
-		if need == 1 && here && q.suffices(p) && (len(reads) == 1 || !r.Projection.IsWhole() || r.Projection.Limit > 0) { // else readLarge may help
+		q.reportWeakRead(r.Key.Slot, need, p)
+		if need == 1 && here && q.selfIsQuorum(p) && (len(reads) == 1 || !r.Projection.IsWhole() || r.Projection.Limit > 0) { // else readLarge may help
 			if r.MayDefer && loaded > ReadBudget {
 				r.Err = ErrDeferred
 				continue
@@ -67,16 +67,16 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 		}
 		if d == nil {
 			d = q.readers.Get().(*readDriver)
-			d.sender = req.Origin
+			d.origin = req.Origin
 		}
-		d.add(&v, p, need, r.Key, r.Projection, i)
+		d.addKey(&v, p, need, r.Key, r.Projection, i)
 		d.items[len(d.items)-1].mayDefer = r.MayDefer
 	}
 	if d == nil {
 		return
 	}
 	d.run(ctx, q.router.Bounds(ctx, req.Limits, now))
-	d.catchUp(ctx)
+	d.repairLocal(ctx)
 	for n := range d.items {
 		it := &d.items[n]
 		reads[it.tag].Cell, reads[it.tag].Err = it.cell, it.err
@@ -85,18 +85,18 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 	d.Leave()
 }
 
-// catchUp has the local replica merge what it lacks. Parts of large collections that this may change are then read
+// repairLocal has the local replica merge what it lacks. Parts of large collections that this may change are then read
 // again.
-func (d *readDriver) catchUp(ctx context.Context) {
+func (d *readDriver) repairLocal(ctx context.Context) {
 	var again []*readItem
 	var lacks []wire.KeyedCell
 	for n := range d.items {
 		switch it := &d.items[n]; {
 		case !it.behind || it.err != nil:
-		case it.local.IsLarge() && it.part.Meets(it.lacks):
-			again, lacks = append(again, it), append(lacks, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.lacks})
+		case it.local.IsLarge() && it.projection.Meets(it.missing):
+			again, lacks = append(again, it), append(lacks, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
 		default:
-			d.q.repairs.add("", it.key, it.lacks, d.began)
+			d.q.repairs.add("", it.key, it.missing, d.began)
 		}
 	}
 	err := d.q.catchUp(ctx, lacks, d.began, d.Deadline, d.Last, true)
@@ -105,7 +105,7 @@ func (d *readDriver) catchUp(ctx context.Context) {
 	}
 	for _, it := range again {
 		if it.err = err; err == nil {
-			it.cell, it.err = d.q.replica.GetLimited(it.key, it.part)
+			it.cell, it.err = d.q.replica.GetLimited(it.key, it.projection)
 		}
 	}
 }
@@ -113,35 +113,35 @@ func (d *readDriver) catchUp(ctx context.Context) {
 // readDriver reads one batch of keys. All but the inbox belongs to the caller.
 type readDriver struct {
 	route.Driver
-	q       *Quorums
-	ring    *ring.Ring
-	sender  string    // the node that has passed the read on; "": none has
-	began   time.Time // the cells that it reads are as of then, or later
-	check   bool      // it reads for a write: a stand-in's own replica is brought up to date too
-	items   []readItem
-	groups  []readGroup
-	legs    []*readLeg // asked so far; the rest of its capacity is kept for reuse
-	open    int        // groups without an outcome
-	loaded  int        // bytes of the local replica, against ReadBudget
-	buf     []byte     // a request; encoded says which one
-	encoded encoded
-	asks    []wire.Ask
-	answers []wire.Answer
+	q           *Quorums
+	ring        *ring.Ring
+	origin      string    // the node that has passed the read on; "": none has
+	began       time.Time // the cells that it reads are as of then, or later
+	beforeWrite bool      // it reads for a write: a stand-in's own replica is brought up to date too
+	items       []readItem
+	groups      []readGroup
+	legs        []*readLeg // asked so far; the rest of its capacity is kept for reuse
+	open        int        // groups without an outcome
+	loaded      int        // bytes of the local replica, against ReadBudget
+	buf         []byte     // a request; encoded says which one
+	encoded     encoded
+	asks        []wire.Ask
+	answers     []wire.Answer
 }
 
 // readItem is one key.
 type readItem struct {
-	key      wire.Key
-	part     version.Projection // of it, that is read
-	tag      int                // the caller's number for it
-	local    *version.Cell      // what this node's replica holds, if it votes
-	kept     *version.Cell      // the same with the hints that it keeps, if it stands in
-	cell     *version.Cell      // the answer
-	behind   bool               // the local replica lacks a part of the answer, and is to have it
-	lacks    *version.Cell      // what it is to be sent, if it is behind
-	apart    bool               // another owner and this one lack much of each other's
-	mayDefer bool
-	err      error
+	key        wire.Key
+	projection version.Projection // of it, that is read
+	tag        int                // the caller's number for it
+	local      *version.Cell      // what this node's replica holds, if it votes
+	withHints  *version.Cell      // the same with the hints that it keeps, if it stands in
+	cell       *version.Cell      // the answer
+	behind     bool               // the local replica lacks a part of the answer, and is to have it
+	missing    *version.Cell      // what it is to be sent, if it is behind
+	diverged   bool               // another owner and this one lack much of each other's
+	mayDefer   bool
+	err        error
 }
 
 // readGroup is the keys of a batch that have the same owners and the same R,
@@ -149,11 +149,11 @@ type readItem struct {
 // should hold.
 type readGroup struct {
 	poll
-	set     int
-	size    int  // of its request, about
-	short   bool // fewer owners than needed could be reached from the start
-	items   []int32
-	answers []*readLeg
+	set          int
+	size         int  // of its request, about
+	tooFewOwners bool // fewer owners than needed could be reached from the start
+	items        []int32
+	answers      []*readLeg
 }
 
 func (q *Quorums) newReader() any {
@@ -180,19 +180,19 @@ func (d *readDriver) Reset() {
 	clear(d.answers)
 	d.items, d.groups, d.legs = d.items[:0], d.groups[:0], d.legs[:0]
 	d.asks, d.answers, d.buf = d.asks[:0], d.answers[:0], route.KeepSmall(d.buf)
-	d.ring, d.sender, d.open, d.loaded, d.encoded, d.check = nil, "", 0, 0, encoded{group: -1}, false
+	d.ring, d.origin, d.open, d.loaded, d.encoded, d.beforeWrite = nil, "", 0, 0, encoded{group: -1}, false
 }
 
-// add puts a key into the batch, before run. tag is kept for the caller.
-func (d *readDriver) add(v *route.View, p *ring.Preference, need int, key wire.Key, part version.Projection, tag int) {
+// addKey puts a key into the batch, before run. tag is kept for the caller.
+func (d *readDriver) addKey(v *route.View, p *ring.Preference, need int, key wire.Key, part version.Projection, tag int) {
 	n := len(d.items)
 	d.ring = v.Ring
-	d.items = append(d.items, readItem{key: key, part: part, tag: tag})
+	d.items = append(d.items, readItem{key: key, projection: part, tag: tag})
 	size := askBytes + len(key.Key)
 	for i := range d.groups {
 		g := &d.groups[i]
 		if g.set == p.Set && g.tally.need == need && g.size+size <= route.SoftFrameBytes &&
-			(!g.short || slices.Equal(g.fallbacks, p.Fallbacks())) {
+			(!g.tooFewOwners || slices.Equal(g.fallbacks, p.Fallbacks())) {
 			g.items = append(g.items, int32(n))
 			g.size += size
 			return
@@ -200,14 +200,14 @@ func (d *readDriver) add(v *route.View, p *ring.Preference, need int, key wire.K
 	}
 	d.groups = route.Grow(d.groups)
 	g := &d.groups[len(d.groups)-1]
-	g.set, g.size, g.poll = p.Set, size, d.q.poll(v, p, need, d.sender, g.targets)
-	g.short = g.tally.outcome() == failed
+	g.set, g.size, g.poll = p.Set, size, d.q.newPoll(v, p, need, d.origin, g.targets)
+	g.tooFewOwners = g.tally.outcome() == quorumMissed
 	g.items = append(g.items, int32(n))
 }
 
-// poll returns a poll of those owners of a preference's slots that can be called, also through
+// newPoll returns a poll of those owners of a preference's slots that can be called, also through
 // sender. It uses the memory of targets.
-func (q *Quorums) poll(v *route.View, p *ring.Preference, need int, sender string, targets []string) poll {
+func (q *Quorums) newPoll(v *route.View, p *ring.Preference, need int, sender string, targets []string) poll {
 	here, others := slices.Contains(p.Owners, q.router.Self()), q.router.RankedOwners(v.Ring, p)
 	if !here {
 		sender = "" // which reaches no owner either
@@ -221,8 +221,8 @@ func (q *Quorums) poll(v *route.View, p *ring.Preference, need int, sender strin
 		owners |= bit(0)
 	}
 	t := newTally(need, owners)
-	t.groups = q.joint(p, need, targets)
-	return poll{self: q.router.Self(), sender: sender, tally: t, owners: owners, through: through, targets: targets, fallbacks: p.Fallbacks()}
+	t.groups = q.jointGroups(p, need, targets)
+	return poll{self: q.router.Self(), origin: sender, tally: t, owners: owners, proxied: through, targets: targets, fallbacks: p.Fallbacks()}
 }
 
 // askBytes is what an ask takes in a request beside its key.
@@ -237,7 +237,7 @@ func (d *readDriver) run(ctx context.Context, within route.Limits) {
 	d.readLarge()
 	for g := 0; g < len(d.groups); g++ { // readLocal may append some
 		if d.readLocal(g); len(d.groups[g].items) == 0 { // all are deferred
-			d.groups[g].result = enough
+			d.groups[g].result = quorumMet
 			d.open--
 			continue
 		}
@@ -245,26 +245,26 @@ func (d *readDriver) run(ctx context.Context, within route.Limits) {
 		if timeout := d.q.router.Timeout(); now.Sub(d.began) > timeout/4 { // this node is busy
 			d.Deadline = d.AtLeast(timeout, now)
 		}
-		if d.groups[g].short {
-			d.standIn(&d.groups[g])
+		if d.groups[g].tooFewOwners {
+			d.useStandIns(&d.groups[g])
 		}
 		d.advance(g, now)
 	}
 	for {
-		d.collect()
+		d.collectAnswers()
 		now = time.Now()
 		if d.open == 0 || !now.Before(d.Last) || ctx.Err() != nil {
 			break
 		}
 		next := d.Last // nodes that do not answer at all are given up by then
 		for g := range d.groups {
-			next = d.look(g, now, next)
+			next = d.hedge(g, now, next)
 		}
 		d.Sleep(ctx, next)
 	}
 	for g := range d.groups {
 		if len(d.groups[g].items) > 0 {
-			d.resolve(&d.groups[g])
+			d.resolveGroup(&d.groups[g])
 		}
 	}
 }
@@ -272,7 +272,7 @@ func (d *readDriver) run(ctx context.Context, within route.Limits) {
 // readLocal takes the local replica's answer.
 func (d *readDriver) readLocal(at int) {
 	g := &d.groups[at]
-	if !g.here() || g.tally.asked&bit(0) != 0 {
+	if !g.selfIsOwner() || g.tally.asked&bit(0) != 0 {
 		return
 	}
 	var err error
@@ -285,8 +285,8 @@ func (d *readDriver) readLocal(at int) {
 			continue
 		}
 		if err = nil; it.local == nil { // else readLarge was here
-			part := it.part
-			if d.check {
+			part := it.projection
+			if d.beforeWrite {
 				part = version.Projection{Head: true, Bytes: version.NoBytes} // a write only has to know whether others have more
 			}
 			it.local, err = d.q.replica.GetLimited(it.key, part)
@@ -306,12 +306,12 @@ func (d *readDriver) readLocal(at int) {
 		g.items = slices.DeleteFunc(g.items, func(n int32) bool { return d.items[n].err == ErrDeferred })
 	}
 	if len(damaged) > 0 && len(damaged) < len(g.items) && (err == nil || storage.IsDamagedRow(err)) {
-		d.setAside(at, damaged)
+		d.splitDamaged(at, damaged)
 		g, err = &d.groups[at], nil
 	}
 	d.Extend(route.TransferTime(size)) // the others hold about as much
-	g.tally.ask(0)
-	g.tally.answer(0, err == nil)
+	g.tally.markAsked(0)
+	g.tally.recordAnswer(0, err == nil)
 	if err == nil {
 		return
 	}
@@ -323,17 +323,17 @@ func (d *readDriver) readLocal(at int) {
 	}
 }
 
-// setAside moves the items whose rows are damaged here into a group of their own. For them,
+// splitDamaged moves the items whose rows are damaged here into a group of their own. For them,
 // and only for them, other owners answer in this node's place.
-func (d *readDriver) setAside(at int, items []int32) {
+func (d *readDriver) splitDamaged(at int, items []int32) {
 	d.groups = route.Grow(d.groups)
 	g, n := &d.groups[at], &d.groups[len(d.groups)-1]
 	targets := append(n.targets, g.targets...)
 	n.set, n.size, n.poll = g.set, g.size, g.poll
 	n.targets = targets
-	n.tally.ask(0)
-	n.tally.answer(0, false)
-	n.short = n.tally.outcome() == failed
+	n.tally.markAsked(0)
+	n.tally.recordAnswer(0, false)
+	n.tooFewOwners = n.tally.outcome() == quorumMissed
 	n.items = append(n.items[:0], items...)
 	g.items = slices.DeleteFunc(g.items, func(i int32) bool { return slices.Contains(items, i) })
 	d.open++
@@ -346,19 +346,19 @@ func (d *readDriver) advance(g int, now time.Time) {
 		return
 	}
 	group.advance(d.conclusive(group), now, d.q.router)
-	d.ask(g, now)
+	d.sendRequests(g, now)
 	if group.result != pending {
 		d.open--
 	}
 }
 
-// look asks further nodes where it takes long. It returns when to look again, at the latest
+// hedge asks further nodes where it takes long. It returns when to look again, at the latest
 // at next.
-func (d *readDriver) look(g int, now, next time.Time) time.Time {
+func (d *readDriver) hedge(g int, now, next time.Time) time.Time {
 	group := &d.groups[g]
-	wide := group.wide
-	next = group.look(now, d.began.Add(d.Deadline.Sub(d.began)/2), next, d.q.router)
-	if d.ask(g, now) && group.wide == wide {
+	wide := group.sloppy
+	next = group.hedge(now, d.began.Add(d.Deadline.Sub(d.began)/2), next, d.q.router)
+	if d.sendRequests(g, now) && group.sloppy == wide {
 		d.q.Counters.Hedges.Add(1)
 	}
 	return next
@@ -367,16 +367,16 @@ func (d *readDriver) look(g int, now, next time.Time) time.Time {
 // readLarge reads the large collections of a batch from the local replica side by side, where all of
 // their fields are needed, as for SINTER: each takes long. What fails is read again, by readLocal.
 func (d *readDriver) readLarge() {
-	if len(d.items) < 2 || d.check {
+	if len(d.items) < 2 || d.beforeWrite {
 		return
 	}
 	var large []*readItem
 	for i := range d.groups {
-		if !d.groups[i].here() {
+		if !d.groups[i].selfIsOwner() {
 			continue
 		}
 		for _, n := range d.groups[i].items {
-			if it := &d.items[n]; it.part.IsWhole() && it.part.Limit == 0 {
+			if it := &d.items[n]; it.projection.IsWhole() && it.projection.Limit == 0 {
 				head, err := d.q.replica.GetProjection(it.key, version.Projection{Head: true})
 				if err == nil && head.IsLarge() {
 					large = append(large, it)
@@ -393,7 +393,7 @@ func (d *readDriver) readLarge() {
 		room <- struct{}{}
 		readers.Go(func() {
 			defer func() { <-room }()
-			if cell, err := d.q.replica.GetProjection(it.key, it.part); err == nil {
+			if cell, err := d.q.replica.GetProjection(it.key, it.projection); err == nil {
 				it.local = cell
 			}
 		})

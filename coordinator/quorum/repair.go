@@ -21,8 +21,8 @@ const (
 	maxRepairBytes = 32 << 20
 )
 
-// repairs is the queue of cells that a read found some replica to lack.
-type repairs struct {
+// repairQueue is the queue of cells that a read found some replica to lack.
+type repairQueue struct {
 	ready chan struct{} // of one; a token means: there is something
 	stats *Counters
 
@@ -47,11 +47,11 @@ type repair struct {
 	read time.Time // when the oldest part of it was read
 }
 
-// over returns when a repair is too old to be made: by then its cell may have been dropped
+// expires returns when a repair is too old to be made: by then its cell may have been dropped
 // everywhere (invariant: no resurrection).
-func (r *repair) over() time.Time { return r.read.Add(wire.OpLifetime) }
+func (r *repair) expires() time.Time { return r.read.Add(wire.OpLifetime) }
 
-func (q *repairs) init(stats *Counters) {
+func (q *repairQueue) init(stats *Counters) {
 	q.ready = make(chan struct{}, 1)
 	q.stats = stats
 	q.index = make(map[repairKey]int)
@@ -59,7 +59,7 @@ func (q *repairs) init(stats *Counters) {
 
 // add queues the cell for node, merged with one that already waits for the same node and
 // key. read is when the cell was read. It copies the key and never blocks.
-func (q *repairs) add(node string, key wire.Key, cell *version.Cell, read time.Time) {
+func (q *repairQueue) add(node string, key wire.Key, cell *version.Cell, read time.Time) {
 	name := repairKey{node, key.Slot, key.DB, string(key.Key)}
 	q.mu.Lock()
 	if at, ok := q.index[name]; ok {
@@ -97,8 +97,8 @@ func cloneKey(k wire.Key) wire.Key {
 	return k
 }
 
-// take empties the queue.
-func (q *repairs) take() []repair {
+// takeAll empties the queue.
+func (q *repairQueue) takeAll() []repair {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	all := q.queue
@@ -113,25 +113,25 @@ func (q *Quorums) Run(ctx context.Context) {
 	for {
 		select {
 		case <-q.repairs.ready:
-			q.healAll(q.repairs.take(), time.Now().Add(q.router.Timeout()))
+			q.sendRepairs(q.repairs.takeAll(), time.Now().Add(q.router.Timeout()))
 			continue
 		case <-ctx.Done():
 		}
 		break
 	}
 	deadline := time.Now().Add(q.router.Timeout())
-	for left := q.repairs.take(); len(left) > 0 && time.Now().Before(deadline); left = q.repairs.take() {
-		q.healAll(left, deadline)
+	for left := q.repairs.takeAll(); len(left) > 0 && time.Now().Before(deadline); left = q.repairs.takeAll() {
+		q.sendRepairs(left, deadline)
 	}
 }
 
-// healAll sends each replica what it lacks, and waits until all have answered
+// sendRepairs sends each replica what it lacks, and waits until all have answered
 // or failed: no more than one round is ever on its way.
-func (q *Quorums) healAll(all []repair, deadline time.Time) {
+func (q *Quorums) sendRepairs(all []repair, deadline time.Time) {
 	var wg sync.WaitGroup
 	queued := len(all)
 	now := time.Now()
-	all = slices.DeleteFunc(all, func(r repair) bool { return !now.Before(r.over()) })
+	all = slices.DeleteFunc(all, func(r repair) bool { return !now.Before(r.expires()) })
 	q.Counters.RepairsDropped.Add(uint64(queued - len(all)))
 	for len(all) > 0 {
 		node, size := all[0].node, 0
@@ -144,13 +144,13 @@ func (q *Quorums) healAll(all []repair, deadline time.Time) {
 				continue
 			}
 			mine = append(mine, r.cell)
-			until = route.Earlier(until, r.over())
+			until = route.Earlier(until, r.expires())
 			size += len(r.cell.Key.Key) + len(r.cell.Cell.Bytes())
 		}
 		all = rest
 		wg.Add(1)
 		done := func(err error) {
-			q.healed(node, len(mine), err)
+			q.countRepairs(node, len(mine), err)
 			wg.Done()
 		}
 		if node == "" {
@@ -163,8 +163,8 @@ func (q *Quorums) healAll(all []repair, deadline time.Time) {
 	wg.Wait()
 }
 
-// healed counts repairs. One that failed is found again by the next read.
-func (q *Quorums) healed(node string, n int, err error) {
+// countRepairs counts repairs. One that failed is found again by the next read.
+func (q *Quorums) countRepairs(node string, n int, err error) {
 	if err == nil {
 		q.Counters.RepairsDone.Add(uint64(n))
 		return

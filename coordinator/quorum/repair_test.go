@@ -26,7 +26,7 @@ import (
 // The queue of repairs merges repairs of the same key on the same node, keeps others apart,
 // copies its keys, and has bounds.
 func TestRepairQueue(t *testing.T) {
-	var q repairs
+	var q repairQueue
 	var stats Counters
 	q.init(&stats)
 	a := sampleCell(t, "a", false)
@@ -41,7 +41,7 @@ func TestRepairQueue(t *testing.T) {
 	q.add("n1", wire.Key{Key: name}, a, read)
 	q.add("n2", wire.Key{Key: name}, a, read)
 	name[0] = 'x'
-	all := q.take()
+	all := q.takeAll()
 	if len(all) != 2 || len(all[0].cell.Cell.Versions) != 2 || !bytes.Equal(all[0].cell.Key.Key, []byte("key")) {
 		t.Fatal(all)
 	}
@@ -51,14 +51,14 @@ func TestRepairQueue(t *testing.T) {
 	for i := range 2 * maxRepairs {
 		q.add("n1", wire.Key{Key: fmt.Append(nil, i)}, a, read)
 	}
-	if got := len(q.take()); got != maxRepairs || stats.RepairsDropped.Load() != maxRepairs {
+	if got := len(q.takeAll()); got != maxRepairs || stats.RepairsDropped.Load() != maxRepairs {
 		t.Fatal(got)
 	}
 	large := sampleCell(t, strings.Repeat("x", maxRepairBytes/2), false)
 	for i := range 5 {
 		q.add("n1", wire.Key{Key: fmt.Append(nil, i)}, large, read)
 	}
-	if got := len(q.take()); got != 1 || q.bytes != 0 {
+	if got := len(q.takeAll()); got != 1 || q.bytes != 0 {
 		t.Fatal(got, q.bytes)
 	}
 }

@@ -27,8 +27,8 @@ type writeLeg struct {
 	done     func(peer.Reply)
 
 	// Guarded by d.mu.
-	parts int // frames without an answer
-	err   error
+	unanswered int // frames without an answer
+	err        error
 }
 
 func (l *writeLeg) kind() uint8 {
@@ -47,27 +47,27 @@ func (d *writeDriver) applied() {
 	size := 0
 	for n := range d.batch.Ops {
 		if op := &d.batch.Ops[n]; op.Err == nil && op.Delta != nil {
-			d.deltas = append(d.deltas, delta{d.ops[n].unit, op.Delta})
+			d.deltas = append(d.deltas, delta{d.ops[n].key, op.Delta})
 			size += len(op.Next.Bytes()) + op.Delta.NumFields()*fieldCost // every owner reads and stores that
 		}
 	}
-	d.gather()
+	d.mergeDeltas()
 	d.Mu.Lock()
-	d.born = time.Now()
+	d.appliedAt = time.Now()
 	// Where this node was slow, the others still get time to answer.
-	d.Deadline = route.Later(d.Deadline, d.born.Add(d.q.router.Timeout()/4))
+	d.Deadline = route.Later(d.Deadline, d.appliedAt.Add(d.q.router.Timeout()/4))
 	d.Extend(route.TransferTime(size))
 	d.Mu.Unlock()
 	for g := range d.groups {
-		d.replicate(g)
+		d.replicateGroup(g)
 	}
 	for i := range d.claims {
 		if k := &d.claims[i]; k.node != "" { // all that it gets has been sent
-			k.done(0)
+			k.finishLeg(0)
 		}
 	}
 	d.Mu.Lock()
-	d.stage = sent
+	d.stage = applied
 	if d.open == 0 || d.overdue {
 		d.Wake()
 	}
@@ -76,77 +76,77 @@ func (d *writeDriver) applied() {
 
 // delta is what one operation wrote to its key.
 type delta struct {
-	unit int32
+	key  int32
 	cell *version.Cell
 }
 
-// gather merges what was written to each key.
-func (d *writeDriver) gather() {
-	byUnit := func(a, b delta) int { return cmp.Compare(a.unit, b.unit) }
+// mergeDeltas merges what was written to each key.
+func (d *writeDriver) mergeDeltas() {
+	byUnit := func(a, b delta) int { return cmp.Compare(a.key, b.key) }
 	if !slices.IsSortedFunc(d.deltas, byUnit) {
 		slices.SortStableFunc(d.deltas, byUnit)
 	}
 	for left := d.deltas; len(left) > 0; {
-		unit, n := left[0].unit, 1
-		for n < len(left) && left[n].unit == unit {
+		unit, n := left[0].key, 1
+		for n < len(left) && left[n].key == unit {
 			n++
 		}
-		d.units[unit].cell = merged(left[:n])
+		d.states[unit].cell = mergeAll(left[:n])
 		left = left[n:]
 	}
 }
 
-// merged merges halves. One by one, thousands of fields of a hash would each be copied thousands of times.
-func merged(all []delta) *version.Cell {
+// mergeAll merges halves. One by one, thousands of fields of a hash would each be copied thousands of times.
+func mergeAll(all []delta) *version.Cell {
 	if len(all) == 1 {
 		return all[0].cell
 	}
 	half := len(all) / 2
-	return version.Merge(merged(all[:half]), merged(all[half:]))
+	return version.Merge(mergeAll(all[:half]), mergeAll(all[half:]))
 }
 
-// replicate sends a group's cells to the other owners, and to fallbacks for those that are
+// replicateGroup sends a group's cells to the other owners, and to fallbacks for those that are
 // missing.
-func (d *writeDriver) replicate(g int) {
+func (d *writeDriver) replicateGroup(g int) {
 	group := &d.groups[g]
-	written := d.encode(group)
+	written := d.encodeGroup(group)
 	d.Mu.Lock()
 	if !written { // nothing has to be stored
-		group.result = enough
+		group.result = quorumMet
 		d.open--
 		d.Mu.Unlock()
 		return
 	}
 	now, first := time.Now(), len(d.legs)
-	group.more, group.over = route.TransferTime(len(group.body)), d.born.Add(wire.OpLifetime)
-	for _, u := range group.owed {
-		group.over = route.Earlier(group.over, u.over)
+	group.transferTime, group.expires = route.TransferTime(len(group.body)), d.appliedAt.Add(wire.OpLifetime)
+	for _, u := range group.piggybacked {
+		group.expires = route.Earlier(group.expires, u.expires)
 	}
-	d.q.Counters.Missed.Add(uint64(group.lost + group.start(now, d.q.router)))
+	d.q.Counters.Missed.Add(uint64(group.lostPending + group.start(now, d.q.router)))
 	d.awaitCounters(group)
-	d.prepare(g, now)
+	d.makeLegs(g, now)
 	legs := d.legs[first:]
 	d.Mu.Unlock()
-	d.send(legs)
+	d.sendLegs(legs)
 }
 
-// maxTogetherBytes bounds the cells of one slot in a frame. It is well below what the transport
+// maxSlotFrameBytes bounds the cells of one slot in a frame. It is well below what the transport
 // carries.
-const maxTogetherBytes = 64 << 20
+const maxSlotFrameBytes = 64 << 20
 
-// encode puts a group's cells into frames, and reports whether there are any. Cells of one
+// encodeGroup puts a group's cells into frames, and reports whether there are any. Cells of one
 // slot that follow each other are in one frame, and so in one batch on each replica: they may
 // be of a transaction. Only a very large one needs several.
-func (d *writeDriver) encode(g *writeGroup) bool {
+func (d *writeDriver) encodeGroup(g *writeGroup) bool {
 	d.cells = d.cells[:0]
-	for _, u := range g.units {
-		cell, key := d.units[u].cell, d.set.keys[u].key
+	for _, u := range g.keys {
+		cell, key := d.states[u].cell, d.keys.keys[u].key
 		if cell == nil {
 			continue
 		}
 		if n := len(d.cells); n == 0 || d.cells[n-1].Key.Slot != key.Slot {
-			for _, u := range d.q.owed.of(key.Slot) {
-				g.owed, d.cells = append(g.owed, u), append(d.cells, u.cells...)
+			for _, u := range d.q.piggyback.forSlot(key.Slot) {
+				g.piggybacked, d.cells = append(g.piggybacked, u), append(d.cells, u.cells...)
 			}
 		}
 		d.cells = append(d.cells, wire.KeyedCell{Key: key, Cell: cell})
@@ -155,7 +155,7 @@ func (d *writeDriver) encode(g *writeGroup) bool {
 		to, size := from, 0
 		for ; to < len(d.cells); to++ {
 			more := len(d.cells[to].Cell.Bytes())
-			goesOn := size < route.SoftFrameBytes || d.cells[to].Key.Slot == d.cells[to-1].Key.Slot && size+more <= maxTogetherBytes
+			goesOn := size < route.SoftFrameBytes || d.cells[to].Key.Slot == d.cells[to-1].Key.Slot && size+more <= maxSlotFrameBytes
 			if to > from && !goesOn {
 				break
 			}
@@ -168,11 +168,11 @@ func (d *writeDriver) encode(g *writeGroup) bool {
 	return len(g.ends) > 0
 }
 
-// prepare makes the legs to those nodes of a group that are to be sent the cells now. d.mu
+// makeLegs makes the legs to those nodes of a group that are to be sent the cells now. d.mu
 // is held. The caller sends them once it has released d.mu.
-func (d *writeDriver) prepare(g int, now time.Time) {
+func (d *writeDriver) makeLegs(g int, now time.Time) {
 	group := &d.groups[g]
-	for to := group.tally.unsent(); to != 0; to &= to - 1 {
+	for to := group.tally.takeUnsent(); to != 0; to &= to - 1 {
 		d.legs = route.Grow(d.legs)
 		l := d.legs[len(d.legs)-1]
 		if l == nil {
@@ -182,11 +182,11 @@ func (d *writeDriver) prepare(g int, now time.Time) {
 		}
 		pos := bits.TrailingZeros64(to)
 		group.legs[pos].open++
-		*l = writeLeg{leg: group.legs[pos], d: d, group: g, pos: pos, sent: now, deadline: d.Deadline, done: l.done, parts: len(group.ends)}
-		if l.hint || l.again || l.through { // a late copy still gets its time, unless it is too old
-			l.deadline = route.Earlier(group.over, route.Later(l.deadline, now.Add(d.q.router.Timeout()+group.more)))
+		*l = writeLeg{leg: group.legs[pos], d: d, group: g, pos: pos, sent: now, deadline: d.Deadline, done: l.done, unanswered: len(group.ends)}
+		if l.hint || l.retried || l.proxied { // a late copy still gets its time, unless it is too old
+			l.deadline = route.Earlier(group.expires, route.Later(l.deadline, now.Add(d.q.router.Timeout()+group.transferTime)))
 		}
-		if l.hint && !l.again {
+		if l.hint && !l.retried {
 			d.q.Counters.HintsSent.Add(1)
 		}
 	}
@@ -195,19 +195,19 @@ func (d *writeDriver) prepare(g int, now time.Time) {
 // maxHintHeader is the most bytes that a hint has before its cells.
 const maxHintHeader = 272
 
-// send sends the cells of legs to their nodes.
-func (d *writeDriver) send(legs []*writeLeg) {
+// sendLegs sends the cells of legs to their nodes.
+func (d *writeDriver) sendLegs(legs []*writeLeg) {
 	for _, l := range legs {
-		d.claims.of(l.node).sent()
+		d.claims.forNode(l.node).addLeg()
 		g, from := &d.groups[l.group], 0
 		for _, to := range g.ends {
 			body := g.body[from:to]
 			if from = to; l.kind() == wire.KindHint {
-				body = wire.AppendHinted(make([]byte, 0, len(body)+maxHintHeader), l.owner, l.must, body)
+				body = wire.AppendHinted(make([]byte, 0, len(body)+maxHintHeader), l.owner, l.force, body)
 			}
 			d.Hold()
-			if l.through {
-				d.q.router.CallProxied(g.sender, l.node, l.kind(), body, l.deadline, l.done)
+			if l.proxied {
+				d.q.router.CallProxied(g.origin, l.node, l.kind(), body, l.deadline, l.done)
 			} else {
 				d.q.peers.Call(l.node, peer.Foreground, l.kind(), body, l.deadline, l.done)
 			}
@@ -223,43 +223,43 @@ func (l *writeLeg) answered(r peer.Reply) {
 	if l.err == nil {
 		l.err = r.Err
 	}
-	d.hear(r.Body)
-	if l.parts--; l.parts > 0 {
+	d.noteShadowed(r.Body)
+	if l.unanswered--; l.unanswered > 0 {
 		d.Mu.Unlock()
 		d.Release()
 		return
 	}
 	now, err, late := time.Now(), l.err, d.Gone
 	group := &d.groups[l.group]
-	first, watched := len(d.legs), len(group.waits) > 0 && !l.through
+	first, watched := len(d.legs), len(group.hedgeDelays) > 0 && !l.proxied
 	group.legs[l.pos].open--
 	switch {
 	case err == nil || group.legs[l.pos].open == 0:
-		d.settle(l.group, l.pos, err, now)
-	case l.through && group.result == pending: // the copy that was sent directly may still arrive, but is late
-		group.replace(l.pos, now, d.q.router)
-		d.prepare(l.group, now)
+		d.recordAnswer(l.group, l.pos, err, now)
+	case l.proxied && group.result == pending: // the copy that was sent directly may still arrive, but is late
+		group.replaceOwner(l.pos, now, d.q.router)
+		d.makeLegs(l.group, now)
 	}
 	next := d.legs[first:]
-	var owed []*unsure
-	if err != nil && d.together && !group.owes && group.result != enough {
-		owed = group.unsure(d.born.Add(wire.OpLifetime))
-		group.owes, group.owed = true, append(group.owed, owed...)
+	var owed []*unconfirmed
+	if err != nil && d.inTxn && !group.piggybacks && group.result != quorumMet {
+		owed = group.unconfirmedCells(d.appliedAt.Add(wire.OpLifetime))
+		group.piggybacks, group.piggybacked = true, append(group.piggybacked, owed...)
 	}
 	d.Mu.Unlock()
-	d.q.owed.add(owed)
+	d.q.piggyback.add(owed)
 	if err == nil {
 		d.q.router.WriteWindow(l.node).NoteProgress(now)
-		d.claims.of(l.node).note(now)
+		d.claims.forNode(l.node).noteProgress(now)
 	}
-	d.claims.of(l.node).done(now.Sub(l.sent) - wire.SyncTime(r.Body))
-	if watched || err != nil && !l.through {
+	d.claims.forNode(l.node).finishLeg(now.Sub(l.sent) - wire.SyncTime(r.Body))
+	if watched || err != nil && !l.proxied {
 		d.q.router.Observe(l.node, l.kind(), l.sent, err)
 	}
 	if err == nil && late {
 		d.q.Counters.Stragglers.Add(1)
 	}
-	d.send(next)
+	d.sendLegs(next)
 	if err != nil {
 		d.Wake() // the next fallback may be late too, or there is nothing left to wait for
 	}
@@ -274,61 +274,61 @@ func (d *writeDriver) durable(err error) {
 		d.stage, d.refusal, d.open = refused, err, 0
 		d.Wake()
 		d.Mu.Unlock()
-		d.claims.end()
+		d.claims.releaseAll()
 		return
 	}
-	d.stage = settled
+	d.stage = durable
 	now, first, watched := time.Now(), len(d.legs), false
 	for g := range d.groups {
 		if group := &d.groups[g]; len(group.ends) > 0 {
-			watched = watched || len(group.waits) > 0
-			d.settle(g, 0, err, now)
+			watched = watched || len(group.hedgeDelays) > 0
+			d.recordAnswer(g, 0, err, now)
 		}
 	}
 	next := d.legs[first:]
 	d.Mu.Unlock()
-	own := d.claims.of("")
+	own := d.claims.forNode("")
 	if err == nil {
 		d.q.router.WriteWindow("").NoteProgress(now)
-		own.note(now)
+		own.noteProgress(now)
 	}
-	own.done(d.born.Sub(d.began))
-	d.send(next)
+	own.finishLeg(d.appliedAt.Sub(d.began))
+	d.sendLegs(next)
 	if watched {
-		d.q.router.Observe("", wire.KindApply, d.born, nil)
+		d.q.router.Observe("", wire.KindApply, d.appliedAt, nil)
 	}
 }
 
-// settle takes in a node's answer, and prepares what has to be sent because of it. d.mu is
+// recordAnswer takes in a node's answer, and prepares what has to be sent because of it. d.mu is
 // held.
-func (d *writeDriver) settle(g, pos int, err error, now time.Time) {
+func (d *writeDriver) recordAnswer(g, pos int, err error, now time.Time) {
 	group := &d.groups[g]
 	switch {
-	case err == nil || group.tally.good&bit(pos) != 0:
-		group.tally.answer(pos, true)
-	case group.retry(pos, err, now, d.q.router):
+	case err == nil || group.tally.succeeded&bit(pos) != 0:
+		group.tally.recordAnswer(pos, true)
+	case group.retryLate(pos, err, now, d.q.router):
 	default:
 		if route.CodeOf(err) == wire.CodeRefused {
-			d.full = err.(*peer.RemoteError).Text
+			d.diskFull = err.(*peer.RemoteError).Text
 		}
 		if group.legs[pos].hint {
 			d.q.Counters.HintsFailed.Add(1)
 		}
-		if !group.fail(pos, err, now, d.q.router) {
+		if !group.recordFailure(pos, err, now, d.q.router) {
 			d.q.Counters.Missed.Add(1)
 		}
 	}
-	d.prepare(g, now)
-	d.decide(g)
+	d.makeLegs(g, now)
+	d.decideGroup(g)
 }
 
-// coverLate has fallbacks cover for nodes that are late, and prepares the legs to them. It
+// hedge has fallbacks cover for nodes that are late, and prepares the legs to them. It
 // returns when to look again, at the latest at next. d.mu is held.
-func (d *writeDriver) coverLate(now, next time.Time) time.Time {
+func (d *writeDriver) hedge(now, next time.Time) time.Time {
 	first := len(d.legs)
 	for g := range d.groups {
-		next = d.groups[g].look(now, next, d.q.router)
-		d.prepare(g, now)
+		next = d.groups[g].hedge(now, next, d.q.router)
+		d.makeLegs(g, now)
 	}
 	for _, l := range d.legs[first:] {
 		if l.hint { // else it goes to the owner once more, through the sender
@@ -338,14 +338,14 @@ func (d *writeDriver) coverLate(now, next time.Time) time.Time {
 	return next
 }
 
-// decide notes when a group has its outcome. d.mu is held.
-func (d *writeDriver) decide(g int) {
-	if !d.groups[g].decide() {
+// decideGroup notes when a group has its outcome. d.mu is held.
+func (d *writeDriver) decideGroup(g int) {
+	if !d.groups[g].decideResult() {
 		return
 	}
-	if d.groups[g].result == enough {
-		for _, u := range d.groups[g].owed {
-			u.safe.Store(true)
+	if d.groups[g].result == quorumMet {
+		for _, u := range d.groups[g].piggybacked {
+			u.confirmed.Store(true)
 		}
 	}
 	if d.open--; d.open == 0 && d.stage != queued {

@@ -11,17 +11,17 @@ import (
 // This file makes the outcome of a read from what the replicas have answered, and finds which of them lack
 // a part of it.
 
-// resolve fills in the items of a group.
-func (d *readDriver) resolve(g *readGroup) {
-	if g.tally.outcome() != enough {
+// resolveGroup fills in the items of a group.
+func (d *readDriver) resolveGroup(g *readGroup) {
+	if g.tally.outcome() != quorumMet {
 		d.q.Counters.NoQuorum.Add(1)
-		err := &route.NoQuorumError{Op: "read", Need: g.tally.need, Got: g.tally.got()}
+		err := &route.NoQuorumError{Op: "read", Need: g.tally.need, Got: g.tally.reportedVotes()}
 		for _, n := range g.items {
 			d.items[n].err = err
 		}
 		return
 	}
-	d.noteAnswers(g)
+	d.reportSloppyRead(g)
 	same := !slices.ContainsFunc(g.answers, func(l *readLeg) bool { return !l.same })
 	for at, n := range g.items {
 		it := &d.items[n]
@@ -37,26 +37,26 @@ func (d *readDriver) resolve(g *readGroup) {
 			continue
 		}
 		if it.cell = it.local; it.local.IsLarge() {
-			it.lacks, it.behind = news, news != nil // the local replica merges it, and is read again
+			it.missing, it.behind = news, news != nil // the local replica merges it, and is read again
 			continue
 		}
-		it.cell = version.Merge(version.Merge(it.cell, it.kept), news)
-		if it.cell == nil && !g.ownersSay() {
+		it.cell = version.Merge(version.Merge(it.cell, it.withHints), news)
+		if it.cell == nil && !g.ownerAnswered() {
 			d.q.Counters.NoQuorum.Add(1)
 			it.err = &route.NoQuorumError{Op: "read", Need: g.tally.need, Unknown: true}
 		}
-		if !same || it.kept != nil {
-			d.repair(g, it, at)
+		if !same || it.withHints != nil {
+			d.queueRepairs(g, it, at)
 		}
 	}
 }
 
-// repair finds which owners lack a part of the answer. It queues repairs for the other
+// queueRepairs finds which owners lack a part of the answer. It queues repairs for the other
 // nodes, and leaves the local replica to the caller. It does not repair fallbacks: they
 // only keep hints of the cell.
-func (d *readDriver) repair(g *readGroup, it *readItem, at int) {
-	mine := g.here() && g.tally.good&bit(0) != 0 || !g.here() && d.check
-	it.lacks, it.behind = it.cell, mine && it.local.Digest() != it.cell.Digest()
+func (d *readDriver) queueRepairs(g *readGroup, it *readItem, at int) {
+	mine := g.selfIsOwner() && g.tally.succeeded&bit(0) != 0 || !g.selfIsOwner() && d.beforeWrite
+	it.missing, it.behind = it.cell, mine && it.local.Digest() != it.cell.Digest()
 	for _, l := range g.answers {
 		held := it.local
 		switch status := l.got[at].Status; {
@@ -66,7 +66,7 @@ func (d *readDriver) repair(g *readGroup, it *readItem, at int) {
 			held = l.got[at].Cell
 		}
 		if held.Digest() != it.cell.Digest() {
-			d.q.repairs.add(l.Node, it.key, it.lacks, d.began)
+			d.q.repairs.add(l.Node, it.key, it.missing, d.began)
 		}
 	}
 }

@@ -20,19 +20,19 @@ import (
 // Once is enough: whoever is told of still another write then has been writing at the same time, and either of
 // the two may be the last.
 
-// readTogether has all keys that a transaction writes in a slot read first, if some are. If only the others got a
+// readSlotsTogether has all keys that a transaction writes in a slot read first, if some are. If only the others got a
 // later time, reads could show a part of this transaction and a part of another one.
-func (d *writeDriver) readTogether(writes []Write) {
+func (d *writeDriver) readSlotsTogether(writes []Write) {
 	if !writes[0].InTxn {
 		return
 	}
 	most := map[uint16]int{}
-	for u := range d.units {
-		slot := d.set.keys[u].key.Slot
-		most[slot] = max(most[slot], d.units[u].r)
+	for u := range d.states {
+		slot := d.keys.keys[u].key.Slot
+		most[slot] = max(most[slot], d.states[u].r)
 	}
-	for u := range d.units {
-		d.units[u].r = most[d.set.keys[u].key.Slot]
+	for u := range d.states {
+		d.states[u].r = most[d.keys.keys[u].key.Slot]
 	}
 }
 
@@ -49,15 +49,15 @@ type outdoneWrite struct {
 func (d *writeDriver) outdone(writes []Write) (again []outdoneWrite) {
 	d.Mu.Lock()
 	defer d.Mu.Unlock()
-	if len(d.others) == 0 {
+	if len(d.shadowed) == 0 {
 		return nil
 	}
 	for n, pl := range d.ops {
-		w, u, by := &writes[pl.write], &d.units[pl.unit], version.Timestamp(0)
+		w, u, by := &writes[pl.write], &d.states[pl.key], version.Timestamp(0)
 		if !w.Restamp || w.Err != nil || u.r > 0 && u.err == nil { // who has read first has seen all that was acknowledged
 			continue
 		}
-		for _, o := range d.others {
+		for _, o := range d.shadowed {
 			if sameKey(o.Key, w.Update.Key) || w.InTxn && o.Key.Slot == w.Update.Key.Slot {
 				by = max(by, o.Time)
 			}
@@ -78,7 +78,7 @@ func (q *Quorums) renew(ctx context.Context, req *Request, writes []Write, outdo
 	for i, o := range outdone {
 		w := &writes[o.at]
 		q.replica.After(o.by)
-		op := &renewal{dot: o.dot}
+		op := &restampOp{dot: o.dot}
 		if w.InTxn {
 			if times[w.Update.Key.Slot] == nil {
 				times[w.Update.Key.Slot] = new(version.Timestamp)
@@ -99,14 +99,14 @@ func (q *Quorums) renew(ctx context.Context, req *Request, writes []Write, outdo
 	}
 }
 
-// renewal replaces a value by itself, at a later time.
-type renewal struct {
+// restampOp replaces a value by itself, at a later time.
+type restampOp struct {
 	dot  version.Dot
 	time *version.Timestamp // of all of a transaction's writes to the slot; nil: it is alone
 }
 
 // Run does nothing if the value was replaced meanwhile.
-func (r *renewal) Run(tx *replica.Tx) error {
+func (r *restampOp) Run(tx *replica.Tx) error {
 	change, ok := command.Restamped(tx.Cell(), r.dot)
 	if !ok {
 		return nil
@@ -123,9 +123,9 @@ func (r *renewal) Run(tx *replica.Tx) error {
 	return nil
 }
 
-// hear notes what an answer to a write says. d.mu is held.
-func (d *writeDriver) hear(answer []byte) {
+// noteShadowed notes what an answer to a write says. d.mu is held.
+func (d *writeDriver) noteShadowed(answer []byte) {
 	if others, err := wire.DecodeShadowed(answer); err == nil && !d.Gone {
-		d.others = append(d.others, others...)
+		d.shadowed = append(d.shadowed, others...)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// scanLate is how long a page may take until another owner is asked for it.
-const scanLate = 200 * time.Millisecond
+// scanHedgeDelay is how long a page may take until another owner is asked for it.
+const scanHedgeDelay = 200 * time.Millisecond
 
 // ScanNode reads a page of one node's scan.
 func (q *Quorums) ScanNode(ctx context.Context, node string, s wire.ScanRequest) (wire.Page, error) {
@@ -36,24 +36,24 @@ func (q *Quorums) ScanOwners(ctx context.Context, v *route.View, s wire.ScanRequ
 	if route.QuorumLost(p, need) {
 		need = max(1, len(p.Owners)) // coming nodes cannot be scanned
 	}
-	d := scanDriver{q: q, deadline: deadline, request: s, poll: q.poll(v, p, need, "", nil)}
+	d := scanDriver{q: q, deadline: deadline, request: s, poll: q.newPoll(v, p, need, "", nil)}
 	d.answers = make(chan pageAnswer, len(d.targets))
-	d.wide = true // fallbacks cannot be scanned either
+	d.sloppy = true // fallbacks cannot be scanned either
 	d.tally.loose = slices.ContainsFunc(p.Groups, func(g ring.Group) bool { return len(g.Owners) < need })
-	if d.here() {
-		d.tally.ask(0)
+	if d.selfIsOwner() {
+		d.tally.markAsked(0)
 	}
-	for all && d.ask(time.Now(), patient{q.router}) {
+	for all && d.askNext(time.Now(), scanPeerState{q.router}) {
 	}
-	d.advance(true, time.Now(), patient{q.router})
-	d.send()
-	if d.here() {
+	d.advance(true, time.Now(), scanPeerState{q.router})
+	d.sendRequests()
+	if d.selfIsOwner() {
 		page, err := q.replica.Scan(ctx, s)
-		d.take(0, page, err)
+		d.recordPage(0, page, err)
 	}
-	if d.run(ctx, all); d.result != enough {
+	if d.run(ctx, all); d.result != quorumMet {
 		q.Counters.NoQuorum.Add(1)
-		return nil, &route.NoQuorumError{Op: "scan", Need: d.tally.need, Got: d.tally.got()}
+		return nil, &route.NoQuorumError{Op: "scan", Need: d.tally.need, Got: d.tally.reportedVotes()}
 	}
 	return d.pages, nil
 }
@@ -91,14 +91,14 @@ func (a pageAnswer) page() (wire.Page, error) {
 	return wire.DecodePage(a.body)
 }
 
-// patient is the outlook of a scan: a page takes longer than a read.
-type patient struct{ *route.Router }
+// scanPeerState is the outlook of a scan: a page takes longer than a read.
+type scanPeerState struct{ *route.Router }
 
-func (patient) HedgeDelay(string, uint8) time.Duration { return scanLate }
+func (scanPeerState) HedgeDelay(string, uint8) time.Duration { return scanHedgeDelay }
 
-// send sends the request to the owners that are to be asked now.
-func (d *scanDriver) send() {
-	for to := d.tally.unsent(); to != 0; to &= to - 1 {
+// sendRequests sends the request to the owners that are to be asked now.
+func (d *scanDriver) sendRequests() {
+	for to := d.tally.takeUnsent(); to != 0; to &= to - 1 {
 		pos := bits.TrailingZeros64(to)
 		d.q.peers.Call(d.targets[pos-1], peer.Bulk, wire.KindScan, d.q.scanFor(d.targets[pos-1], d.request), d.deadline, func(r peer.Reply) {
 			d.answers <- pageAnswer{pos, bytes.Clone(r.Body), r.Err}
@@ -106,8 +106,8 @@ func (d *scanDriver) send() {
 	}
 }
 
-func (d *scanDriver) take(pos int, page wire.Page, err error) {
-	if d.tally.answer(pos, err == nil); err == nil {
+func (d *scanDriver) recordPage(pos int, page wire.Page, err error) {
+	if d.tally.recordAnswer(pos, err == nil); err == nil {
 		d.pages = append(d.pages, page)
 	}
 }
@@ -116,15 +116,15 @@ func (d *scanDriver) take(pos int, page wire.Page, err error) {
 func (d *scanDriver) run(ctx context.Context, all bool) {
 	soon := time.Time{}
 	if all {
-		soon = time.Now().Add(scanLate)
+		soon = time.Now().Add(scanHedgeDelay)
 	}
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
 		now := time.Now()
-		d.advance(true, now, patient{d.q.router})
-		next := d.look(now, d.deadline, d.deadline, patient{d.q.router})
-		d.send()
+		d.advance(true, now, scanPeerState{d.q.router})
+		next := d.hedge(now, d.deadline, d.deadline, scanPeerState{d.q.router})
+		d.sendRequests()
 		if d.result != pending {
 			next = route.Earlier(soon, d.deadline)
 		}
@@ -135,7 +135,7 @@ func (d *scanDriver) run(ctx context.Context, all bool) {
 		select {
 		case a := <-d.answers:
 			page, err := a.page()
-			d.take(a.pos, page, err)
+			d.recordPage(a.pos, page, err)
 		case <-timer.C:
 		case <-ctx.Done():
 		}

@@ -12,7 +12,7 @@ import (
 // fallback keeps is as good as an owner's copy, but if the fallback keeps none, an owner may
 // still have one.
 
-// standIns returns the nodes that may keep a write in place of owners of a preference's slots,
+// writeFallbacks returns the nodes that may keep a write in place of owners of a preference's slots,
 // if the write needs so many copies. Normally these are the fallbacks alone.
 //
 // Coming nodes are among them in two cases:
@@ -20,7 +20,7 @@ import (
 //     nodes, which may not have received all cells yet. So a read may miss the write if only one
 //     owner and a coming node have it.
 //   - The slot is bereft. Then reads ask coming nodes too, and see the write.
-func (q *Quorums) standIns(p *ring.Preference, need int) []string {
+func (q *Quorums) writeFallbacks(p *ring.Preference, need int) []string {
 	reading := q.router.ReadQuorum(0, p.Width)
 	if len(p.Coming) == 0 || !route.QuorumLost(p, reading) && q.router.CountReachable(need, p.Owners, p.Fallbacks()) >= need {
 		return p.Fallbacks()
@@ -28,9 +28,9 @@ func (q *Quorums) standIns(p *ring.Preference, need int) []string {
 	return p.StandIns()
 }
 
-// answering returns the nodes that answer a read where the owners of a preference's slots
+// readFallbacks returns the nodes that answer a read where the owners of a preference's slots
 // are too few: the fallbacks, or, where the slots are bereft, preferably the coming nodes.
-func (q *Quorums) answering(p *ring.Preference, need int) []string {
+func (q *Quorums) readFallbacks(p *ring.Preference, need int) []string {
 	switch {
 	case !route.QuorumLost(p, need):
 		return p.Fallbacks()
@@ -40,23 +40,23 @@ func (q *Quorums) answering(p *ring.Preference, need int) []string {
 	return p.StandIns()
 }
 
-// standIn prepares the reading of keys of which too few owners can be reached. If this node is
+// useStandIns prepares the reading of keys of which too few owners can be reached. If this node is
 // no owner, it is a stand-in itself, and what it keeps counts as an answer.
-func (d *readDriver) standIn(g *readGroup) {
+func (d *readDriver) useStandIns(g *readGroup) {
 	if p := d.ring.Lookup(d.items[g.items[0]].key.Slot); route.QuorumLost(p, g.tally.need) && bits.OnesCount64(g.owners) == len(p.Owners) {
-		g.fallbacks, g.tally.must = d.q.answering(p, g.tally.need), g.owners
+		g.fallbacks, g.tally.required = d.q.readFallbacks(p, g.tally.need), g.owners
 	}
-	if !g.here() && d.keptHere(g) {
-		g.tally.admit(0)
-		g.tally.ask(0)
-		g.tally.answer(0, true)
+	if !g.selfIsOwner() && d.readLocalHints(g) {
+		g.tally.addFallback(0)
+		g.tally.markAsked(0)
+		g.tally.recordAnswer(0, true)
 	}
-	g.widen(d.q.router)
+	g.addFallbacks(d.q.router)
 }
 
-// keptHere reads what the local replica holds of a group's cells, its own and
+// readLocalHints reads what the local replica holds of a group's cells, its own and
 // hints, and reports whether it could.
-func (d *readDriver) keptHere(g *readGroup) bool {
+func (d *readDriver) readLocalHints(g *readGroup) bool {
 	p := d.ring.Lookup(d.items[g.items[0]].key.Slot)
 	if p.Role(d.q.router.Self()) == ring.None {
 		return false
@@ -65,7 +65,7 @@ func (d *readDriver) keptHere(g *readGroup) bool {
 		it := &d.items[n]
 		own, err := d.q.replica.Get(it.key)
 		if err == nil {
-			it.kept, err = d.q.replica.Held(it.key)
+			it.withHints, err = d.q.replica.Held(it.key)
 		}
 		if err != nil {
 			d.q.log.Warn("the local replica cannot be read", "err", err)
@@ -76,19 +76,19 @@ func (d *readDriver) keptHere(g *readGroup) bool {
 	return true
 }
 
-// ownersSay reports whether a present owner has answered: only owners can say that there is
+// ownerAnswered reports whether a present owner has answered: only owners can say that there is
 // no cell.
-func (g *readGroup) ownersSay() bool { return g.tally.good&g.owners != 0 }
+func (g *readGroup) ownerAnswered() bool { return g.tally.succeeded&g.owners != 0 }
 
 // conclusive reports whether a group's answers settle each of its items: an owner has
 // answered, or some node holds a cell.
 func (d *readDriver) conclusive(g *readGroup) bool {
-	if g.ownersSay() {
+	if g.ownerAnswered() {
 		return true
 	}
 	for at, n := range g.items {
 		it := &d.items[n]
-		if it.local == nil && it.kept == nil &&
+		if it.local == nil && it.withHints == nil &&
 			!slices.ContainsFunc(g.answers, func(l *readLeg) bool { return !l.same && l.got[at].Cell != nil }) {
 			return false
 		}

@@ -35,7 +35,7 @@ func TestTally(t *testing.T) {
 		say := func(what string) {
 			fmt.Fprintf(&out, "%s: %v, %d of %d", what, y.outcome(), y.acks(), y.need)
 			if y.outcome() == pending {
-				fmt.Fprintf(&out, ", %d more to ask", y.short())
+				fmt.Fprintf(&out, ", %d more to ask", y.shortfall())
 			}
 			out.WriteByte('\n')
 		}
@@ -48,15 +48,15 @@ func TestTally(t *testing.T) {
 			}
 			switch what {
 			case "is asked":
-				y.ask(pos)
+				y.markAsked(pos)
 			case "stands in", "is asked once more":
-				y.admit(pos)
-				y.retry(pos)
-				y.ask(pos)
+				y.addFallback(pos)
+				y.resetAnswer(pos)
+				y.markAsked(pos)
 			case "acks":
-				y.answer(pos, true)
+				y.recordAnswer(pos, true)
 			case "fails":
-				y.answer(pos, false)
+				y.recordAnswer(pos, false)
 			default:
 				d.Fatalf(t, "%q?", what)
 			}
@@ -67,7 +67,7 @@ func TestTally(t *testing.T) {
 }
 
 // open returns the set of voters that have not been asked yet.
-func (t *tally) open() uint64 { return t.voters &^ (t.asked | t.good | t.bad) }
+func (t *tally) open() uint64 { return t.voters &^ (t.asked | t.succeeded | t.failed) }
 
 // drawTally draws a quorum and one answer for each of some of its owners.
 func drawTally(t *rapid.T) (y tally, answers []answered) {
@@ -89,7 +89,7 @@ type answered struct {
 
 func (y tally) after(answers []answered) tally {
 	for _, a := range answers {
-		y.answer(a.pos, a.ok)
+		y.recordAnswer(a.pos, a.ok)
 	}
 	return y
 }
@@ -128,9 +128,9 @@ func TestTallyCounts(t *testing.T) {
 		want := pending
 		switch {
 		case acks >= y.need:
-			want = enough
+			want = quorumMet
 		case possible < y.need:
-			want = failed
+			want = quorumMissed
 		}
 		if got.outcome() != want || got.acks() != acks {
 			t.Fatalf("%v with %d acks, want %v with %d", got.outcome(), got.acks(), want, acks)
@@ -144,7 +144,7 @@ func TestTallyDecidesOnce(t *testing.T) {
 		y, answers := drawTally(t)
 		decided := y.outcome()
 		for _, a := range answers {
-			o := y.answer(a.pos, a.ok)
+			o := y.recordAnswer(a.pos, a.ok)
 			if decided != pending && o != decided {
 				t.Fatalf("%v became %v", decided, o)
 			}
@@ -159,18 +159,18 @@ func TestTallyShort(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		y, _ := drawTally(t)
 		for y.outcome() == pending {
-			ask := y.short()
+			ask := y.shortfall()
 			if ask == 0 || bits.OnesCount64(y.open()) < ask {
 				t.Fatalf("pending with %d to ask of %b, nobody waited for", ask, y.open())
 			}
 			for range ask {
-				y.ask(bits.TrailingZeros64(y.open()))
+				y.markAsked(bits.TrailingZeros64(y.open()))
 			}
-			if y.short() != 0 {
-				t.Fatalf("short by %d after asking", y.short())
+			if y.shortfall() != 0 {
+				t.Fatalf("short by %d after asking", y.shortfall())
 			}
 			for w := y.waiting(); w != 0; w &= w - 1 {
-				y.answer(bits.TrailingZeros64(w), rapid.Bool().Draw(t, "ok"))
+				y.recordAnswer(bits.TrailingZeros64(w), rapid.Bool().Draw(t, "ok"))
 			}
 		}
 	})
@@ -181,9 +181,9 @@ func TestTallyShort(t *testing.T) {
 func TestTallyMust(t *testing.T) {
 	with := func(answers ...int) outcome { // positions that answer well, below 0 badly: -1 is 0
 		tl := newTally(2, 7)
-		tl.must = bit(0)
+		tl.required = bit(0)
 		for _, a := range answers {
-			tl.answer(max(a, -1-a), a >= 0)
+			tl.recordAnswer(max(a, -1-a), a >= 0)
 		}
 		return tl.outcome()
 	}
@@ -191,8 +191,8 @@ func TestTallyMust(t *testing.T) {
 		answers []int
 		want    outcome
 	}{
-		{[]int{1, 2}, pending}, {[]int{1, 2, 0}, enough}, {[]int{0, 1}, enough}, {[]int{0}, pending},
-		{[]int{1, 2, -1}, failed}, {[]int{-1}, failed}, {[]int{0, -2, -3}, failed},
+		{[]int{1, 2}, pending}, {[]int{1, 2, 0}, quorumMet}, {[]int{0, 1}, quorumMet}, {[]int{0}, pending},
+		{[]int{1, 2, -1}, quorumMissed}, {[]int{-1}, quorumMissed}, {[]int{0, -2, -3}, quorumMissed},
 	} {
 		if got := with(c.answers...); got != c.want {
 			t.Errorf("%v: %v, want %v", c.answers, got, c.want)

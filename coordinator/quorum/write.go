@@ -33,11 +33,11 @@ import (
 func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 	defer panics.Escalate()
 	d := q.writers.Get().(*writeDriver)
-	d.sender, d.turn = req.Origin, req.Lock
-	if d.turn == nil { // nobody waits for room while others wait for its turn
-		d.enter(ctx, req.Limits, writes)
+	d.origin, d.lock = req.Origin, req.Lock
+	if d.lock == nil { // nobody waits for room while others wait for its turn
+		d.admit(ctx, req.Limits, writes)
 	}
-	first := d.alone(writes)
+	first := d.acquireLeadership(writes)
 	defer q.generations.begin().end()
 	v, now := q.router.View(), time.Now()
 	d.Limits = q.router.Bounds(ctx, req.Limits, now)
@@ -49,12 +49,12 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 		d.refuseAll(writes, refusal)
 		return
 	}
-	if d.fill(writes) {
-		if !d.turn.IsScratch() {
+	if d.fillBatch(writes) {
+		if !d.lock.IsScratch() {
 			q.Counters.Writes.Add(uint64(len(d.batch.Ops)))
 		}
-		if d.turn != nil {
-			d.try()
+		if d.lock != nil {
+			d.prepareLocked()
 		} else {
 			d.run(ctx)
 		}
@@ -65,14 +65,14 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 			w.Err = d.outcome(n)
 		}
 	} else {
-		d.claims.end()
+		d.claims.releaseAll()
 	}
 	for i := range writes {
 		if err := writes[i].Err; err != nil && route.RefusedLocally(err) {
 			q.router.Degrade("", err)
 		}
-		if d.turn != nil {
-			d.turn.Fail(writes[i].Err)
+		if d.lock != nil {
+			d.lock.Fail(writes[i].Err)
 		}
 	}
 	d.awaitFollowers()
@@ -85,14 +85,14 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 // plan sorts the writes into groups, and reads the keys that have to be read first. It stores
 // nothing of the writes.
 func (d *writeDriver) plan(ctx context.Context, v *route.View, writes []Write) {
-	d.set.reset(len(writes))
+	d.keys.reset(len(writes))
 	for i := range writes {
 		w := &writes[i]
-		w.Err = d.add(v, w, i)
+		w.Err = d.addWrite(v, w, i)
 	}
-	d.readTogether(writes)
-	d.check(ctx, v)
-	d.agree(writes)
+	d.readSlotsTogether(writes)
+	d.readFirst(ctx, v)
+	d.failSlotsTogether(writes)
 }
 
 // refuseAll ends a batch of which nothing was begun.
@@ -100,10 +100,10 @@ func (d *writeDriver) refuseAll(writes []Write, err error) {
 	for i := range writes {
 		writes[i].Err = err
 	}
-	if d.turn != nil {
-		d.turn.Fail(err)
+	if d.lock != nil {
+		d.lock.Fail(err)
 	}
-	d.claims.end()
+	d.claims.releaseAll()
 	d.releaseLeadership()
 	d.Leave()
 }
@@ -112,32 +112,32 @@ func (d *writeDriver) refuseAll(writes []Write, err error) {
 // the replica's lanes.
 type writeDriver struct {
 	route.Driver
-	q        *Quorums
-	sender   string // the node that has passed the writes on; "": this node's clients sent them
-	turn     *Lock  // of the transaction over several slots that the writes belong to; nil: they belong to none
-	claims   claims
-	led      []uint16 // slots that this node leads alone until the writes are over
-	set      keyset
-	places   []place // of the writes that are not refused yet
-	ops      []place // of the batch's operations
-	units    []unit  // by number in set
-	groups   []writeGroup
-	nodes    []string // of the group that is being made: the others that can be called, present owners first
-	batch    replica.UpdateBatch
-	cells    []wire.KeyedCell
-	deltas   []delta
-	together bool          // the writes are a transaction's
-	look     time.Duration // no owner is late before; 0: there is no fallback to cover for one
-	began    time.Time     // when the batch was given to the local replica
-	born     time.Time     // when it was applied there
+	q          *Quorums
+	origin     string // the node that has passed the writes on; "": this node's clients sent them
+	lock       *Lock  // of the transaction over several slots that the writes belong to; nil: they belong to none
+	claims     claims
+	led        []uint16 // slots that this node leads alone until the writes are over
+	keys       keyset
+	places     []place    // of the writes that are not refused yet
+	ops        []place    // of the batch's operations
+	states     []keyState // by number in set
+	groups     []writeGroup
+	nodes      []string // of the group that is being made: the others that can be called, present owners first
+	batch      replica.UpdateBatch
+	cells      []wire.KeyedCell
+	deltas     []delta
+	inTxn      bool          // the writes are a transaction's
+	firstHedge time.Duration // no owner is late before; 0: there is no fallback to cover for one
+	began      time.Time     // when the batch was given to the local replica
+	appliedAt  time.Time     // when it was applied there
 	// Guarded by mu, as limits are from run on.
-	legs    []*writeLeg
-	stage   stage
-	refusal error           // of the whole batch
-	full    string          // what a node said whose disk is full
-	others  []wire.Shadowed // the writes that other nodes show instead of those of the batch
-	open    int             // groups without an outcome
-	overdue bool            // the caller's time is over: it only waits until stage is no longer queued
+	legs     []*writeLeg
+	stage    stage
+	refusal  error           // of the whole batch
+	diskFull string          // what a node said whose disk is full
+	shadowed []wire.Shadowed // the writes that other nodes show instead of those of the batch
+	open     int             // groups without an outcome
+	overdue  bool            // the caller's time is over: it only waits until stage is no longer queued
 }
 
 // stage is how far the local replica is with the batch.
@@ -145,45 +145,45 @@ type stage uint8
 
 const (
 	queued  stage = iota // nothing is known yet
-	sent                 // applied here, and sent to the others
-	settled              // durable here, or known not to be
+	applied              // applied here, and sent to the others
+	durable              // durable here, or known not to be
 	refused              // nothing was stored
 )
 
 // place is where one operation belongs.
 type place struct {
 	write int   // the caller's number
-	unit  int32 // its key within its group
+	key   int32 // its key within its group
 }
 
-// unit is one key of one group: however many operations a batch has on it,
+// keyState is one key of one group: however many operations a batch has on it,
 // one cell carries them to the other owners.
-type unit struct {
+type keyState struct {
 	cell *version.Cell
 	r    int // the R to read it at before the write; 0: it is not read
-	// names are the fields that its operations need to know; nil: all.
-	names [][]byte
-	held  command.OriginState
-	apart bool  // only these were compared
-	err   error // why its checked operations cannot be carried out
+	// fields are the fields that its operations need to know; nil: all.
+	fields   [][]byte
+	origin   command.OriginState
+	diverged bool  // only these were compared
+	err      error // why its checked operations cannot be carried out
 }
 
 // writeGroup is the operations of a batch that have the same owners and W, and,
 // where some owner is missing, the same fallbacks.
 type writeGroup struct {
-	copies  // from run on writeDriver.mu guards them
-	set     int
-	owner   bool // this node is a present owner; else it stands in
-	whole   bool // all owners can be called: no fallback is needed yet, and their order does not matter
-	lost    int  // coming owners that cannot be called
-	reached int  // nodes that can be, up to the W of them that are needed
-	units   []int32
+	copies      // from run on writeDriver.mu guards them
+	set         int
+	owner       bool // this node is a present owner; else it stands in
+	allOwnersUp bool // all owners can be called: no fallback is needed yet, and their order does not matter
+	lostPending int  // coming owners that cannot be called
+	reached     int  // nodes that can be, up to the W of them that are needed
+	keys        []int32
 
 	// body is the frames to send, in the format of KindApply. Each ends at one of ends.
-	body []byte
-	ends []int
-	owed []*unsure // what these take along, and, if owes is set, themselves
-	owes bool
+	body        []byte
+	ends        []int
+	piggybacked []*unconfirmed // what these take along, and, if owes is set, themselves
+	piggybacks  bool
 }
 
 func (q *Quorums) newWriter() any {
@@ -199,30 +199,30 @@ func (d *writeDriver) Reset() {
 	for i := range d.groups {
 		g := &d.groups[i]
 		clear(g.legs)
-		g.units, g.body, g.ends = g.units[:0], route.KeepSmall(g.body), g.ends[:0]
-		g.owed, g.owes = nil, false
-		g.copies = copies{legs: g.legs[:0], waits: g.waits[:0]}
+		g.keys, g.body, g.ends = g.keys[:0], route.KeepSmall(g.body), g.ends[:0]
+		g.piggybacked, g.piggybacks = nil, false
+		g.copies = copies{legs: g.legs[:0], hedgeDelays: g.hedgeDelays[:0]}
 	}
-	clear(d.units)
+	clear(d.states)
 	clear(d.batch.Ops)
 	clear(d.cells)
 	clear(d.deltas)
 	clear(d.nodes)
-	d.set.reset(0)
-	d.places, d.ops, d.units, d.groups = d.places[:0], d.ops[:0], d.units[:0], d.groups[:0]
+	d.keys.reset(0)
+	d.places, d.ops, d.states, d.groups = d.places[:0], d.ops[:0], d.states[:0], d.groups[:0]
 	d.batch.Ops, d.cells, d.deltas, d.legs, d.claims = d.batch.Ops[:0], d.cells[:0], d.deltas[:0], d.legs[:0], d.claims[:0]
-	d.others, d.turn, d.led = nil, nil, d.led[:0]
-	d.together, d.look, d.stage, d.refusal, d.full, d.open, d.overdue = false, 0, queued, nil, "", 0, false
+	d.shadowed, d.lock, d.led = nil, nil, d.led[:0]
+	d.inTxn, d.firstHedge, d.stage, d.refusal, d.diskFull, d.open, d.overdue = false, 0, queued, nil, "", 0, false
 }
 
-// add puts a write into the batch, unless it cannot be carried out here and
+// addWrite puts a write into the batch, unless it cannot be carried out here and
 // now.
-func (d *writeDriver) add(v *route.View, w *Write, i int) error {
+func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	if v.Ring == nil {
 		return route.ErrLoading
 	}
 	q, u := d.q, &w.Update
-	if d.turn == nil {
+	if d.lock == nil {
 		if err := q.locks.WriteRefusal(u.Key.Slot); err != nil {
 			return err
 		}
@@ -233,7 +233,7 @@ func (d *writeDriver) add(v *route.View, w *Write, i int) error {
 		return route.ErrNotOwner
 	}
 	need := q.router.WriteQuorum(w.W, p.Width)
-	n := d.group(v, p, need, owner)
+	n := d.groupFor(v, p, need, owner)
 	if g := &d.groups[n]; g.reached < need {
 		q.Counters.NoQuorum.Add(1)
 		if call, ok := u.Operation.(*command.Call); ok && call.Class == command.Reading { // in a transaction
@@ -244,46 +244,46 @@ func (d *writeDriver) add(v *route.View, w *Write, i int) error {
 	if !owner {
 		q.Counters.StandIns.Add(1)
 	}
-	at, isNew := d.set.add(int32(n), u.Key)
+	at, isNew := d.keys.add(int32(n), u.Key)
 	names := u.Projection.Names
 	if isNew {
-		d.units = append(d.units, unit{names: slices.Clip(names), held: w.OriginState})
-		d.groups[n].units = append(d.groups[n].units, at)
-	} else if unit := &d.units[at]; unit.names != nil && names != nil {
-		unit.names = append(unit.names, names...)
+		d.states = append(d.states, keyState{fields: slices.Clip(names), origin: w.OriginState})
+		d.groups[n].keys = append(d.groups[n].keys, at)
+	} else if unit := &d.states[at]; unit.fields != nil && names != nil {
+		unit.fields = append(unit.fields, names...)
 	} else {
-		unit.names = nil
+		unit.fields = nil
 	}
-	if !d.turn.IsScratch() && (w.ReadFirst || owner && q.looks(w)) {
-		d.units[at].r = max(d.units[at].r, q.router.ReadQuorum(w.R, p.Width))
+	if !d.lock.IsScratch() && (w.ReadFirst || owner && q.mustReadFirst(w)) {
+		d.states[at].r = max(d.states[at].r, q.router.ReadQuorum(w.R, p.Width))
 	}
 	d.places = append(d.places, place{i, at})
 	return nil
 }
 
-// group returns the number of the group for writes to p at W = need.
-func (d *writeDriver) group(v *route.View, p *ring.Preference, need int, owner bool) int {
+// groupFor returns the number of the group for writes to p at W = need.
+func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, owner bool) int {
 	q := d.q
 	for i := range d.groups {
 		g := &d.groups[i]
-		if g.set == p.Set && g.tally.need == need && (g.whole || slices.Equal(g.fallbacks, q.standIns(p, need))) {
+		if g.set == p.Set && g.tally.need == need && (g.allOwnersUp || slices.Equal(g.fallbacks, q.writeFallbacks(p, need))) {
 			return i
 		}
 	}
 	d.groups = route.Grow(d.groups)
 	g := &d.groups[len(d.groups)-1]
-	g.set, g.lost, g.owner, g.fallbacks = p.Set, 0, owner, q.standIns(p, need)
+	g.set, g.lostPending, g.owner, g.fallbacks = p.Set, 0, owner, q.writeFallbacks(p, need)
 	g.legs = append(g.legs, leg{node: q.router.Self()})
 	if owner { // a stand-in's sender reaches no owner either
-		g.legs[0].owner, g.sender = q.router.Self(), d.sender
+		g.legs[0].owner, g.origin = q.router.Self(), d.origin
 	}
 	others := q.router.RankedOwners(v.Ring, p)
 	d.nodes = q.router.AppendReachable(d.nodes[:0], v, others)
 	direct := len(d.nodes)
-	d.nodes = q.router.AppendProxied(d.nodes, g.sender, others)
+	d.nodes = q.router.AppendProxied(d.nodes, g.origin, others)
 	present := len(d.nodes)
 	for i, o := range d.nodes {
-		g.legs = append(g.legs, leg{node: o, owner: o, through: i >= direct})
+		g.legs = append(g.legs, leg{node: o, owner: o, proxied: i >= direct})
 	}
 	for _, o := range p.Coming {
 		switch {
@@ -292,39 +292,39 @@ func (d *writeDriver) group(v *route.View, p *ring.Preference, need int, owner b
 			d.nodes = append(d.nodes, o)
 			g.legs = append(g.legs, leg{node: o})
 		default:
-			g.lost++
+			g.lostPending++
 		}
 	}
 	for _, o := range others {
 		if !slices.Contains(d.nodes[:present], o) {
-			g.miss(o)
+			g.addMissingOwner(o)
 		}
 	}
 	// W may count an owner that lost its data and is coming again (ring.Preference.Width).
 	// Where W needs more than the present owners, a fallback covers for it.
 	for i := 0; i < need-len(p.Owners) && i < len(p.Coming); i++ {
-		g.miss(p.Coming[i])
+		g.addMissingOwner(p.Coming[i])
 	}
-	g.whole = owner && len(g.legs) == 1+len(d.nodes)
-	d.count(g, p, need, present)
+	g.allOwnersUp = owner && len(g.legs) == 1+len(d.nodes)
+	d.initTally(g, p, need, present)
 	return len(d.groups) - 1
 }
 
-// count makes a group's tally, in which this node and the first of the others vote, and
+// initTally makes a group's tally, in which this node and the first of the others vote, and
 // counts the nodes that can be reached.
-func (d *writeDriver) count(g *writeGroup, p *ring.Preference, need, present int) {
+func (d *writeDriver) initTally(g *writeGroup, p *ring.Preference, need, present int) {
 	q := d.q
 	g.tally = newTally(need, bit(1+present)-1)
-	g.tally.groups, g.tally.loose = q.joint(p, need, d.nodes[:present]), true
+	g.tally.groups, g.tally.loose = q.jointGroups(p, need, d.nodes[:present]), true
 	if q.replica.OnlyCoordinatorSyncs() {
-		g.tally.must = bit(0)
+		g.tally.required = bit(0)
 	}
-	g.awaited = d.awaited(d.nodes[:present], need)
+	g.awaited = d.awaitedOrigin(d.nodes[:present], need)
 	if len(g.fallbacks) > 0 {
-		g.waits = q.router.AppendHedgeDelays(g.waits, wire.KindApply, "")
-		g.waits = q.router.AppendHedgeDelays(g.waits, wire.KindApply, d.nodes...)
-		if late := slices.Min(g.waits); d.look == 0 || late < d.look {
-			d.look = late
+		g.hedgeDelays = q.router.AppendHedgeDelays(g.hedgeDelays, wire.KindApply, "")
+		g.hedgeDelays = q.router.AppendHedgeDelays(g.hedgeDelays, wire.KindApply, d.nodes...)
+		if late := slices.Min(g.hedgeDelays); d.firstHedge == 0 || late < d.firstHedge {
+			d.firstHedge = late
 		}
 	}
 	if g.reached = 1 + present; g.reached < need {
@@ -332,26 +332,26 @@ func (d *writeDriver) count(g *writeGroup, p *ring.Preference, need, present int
 	}
 }
 
-// failed returns why a write is not carried out after its key was read, or could not be; nil: it is. If another
+// readFirstError returns why a write is not carried out after its key was read, or could not be; nil: it is. If another
 // node is to carry out some, it does so with all writes to the key, in their order.
-func (d *writeDriver) failed(w *Write, pl place) error {
-	if err := d.units[pl.unit].err; err != nil && (w.ReadFirst || route.NotStarted(err)) {
+func (d *writeDriver) readFirstError(w *Write, pl place) error {
+	if err := d.states[pl.key].err; err != nil && (w.ReadFirst || route.NotStarted(err)) {
 		return err
 	}
 	return nil
 }
 
-// fill makes the batch of those writes that have no error yet, and reports whether there
+// fillBatch makes the batch of those writes that have no error yet, and reports whether there
 // are any.
-func (d *writeDriver) fill(writes []Write) bool {
+func (d *writeDriver) fillBatch(writes []Write) bool {
 	for _, pl := range d.places {
 		w := &writes[pl.write]
-		if w.Err = d.failed(w, pl); w.Err != nil {
+		if w.Err = d.readFirstError(w, pl); w.Err != nil {
 			continue
 		}
 		d.ops = append(d.ops, pl)
 		d.batch.Ops = append(d.batch.Ops, w.Update)
-		d.batch.Ops[len(d.batch.Ops)-1].Owner = d.groups[d.set.keys[pl.unit].group].owner
+		d.batch.Ops[len(d.batch.Ops)-1].Owner = d.groups[d.keys.keys[pl.key].group].owner
 	}
 	return len(d.ops) > 0
 }
@@ -369,32 +369,32 @@ func (d *writeDriver) run(ctx context.Context) {
 		next := d.Deadline
 		late := ctx.Err() != nil || !now.Before(d.Last)
 		if !late && !now.Before(d.Deadline) {
-			late, next = !heldUp && !d.promising(now), route.Earlier(d.Last, now.Add(route.FairWait))
+			late, next = !heldUp && !d.mayStillSucceed(now), route.Earlier(d.Last, now.Add(route.FairWait))
 		}
-		next = d.awaitSender(now, next)
+		next = d.limitExtraWait(now, next)
 		decided := d.stage != queued
 		done := decided && (d.open == 0 || late)
 		d.overdue = late && !decided
 		first := len(d.legs)
 		switch {
-		case late || d.look == 0:
+		case late || d.firstHedge == 0:
 		case decided:
-			next = d.coverLate(now, next)
+			next = d.hedge(now, next)
 		default:
-			next = route.Earlier(next, now.Add(d.look))
+			next = route.Earlier(next, now.Add(d.firstHedge))
 		}
 		covers := d.legs[first:]
 		d.Mu.Unlock()
-		d.send(covers)
+		d.sendLegs(covers)
 		switch {
 		case done:
 			if late {
-				d.blame(now, sent, d.born, route.ErrSlowDisk)
+				d.degradeIfStuck(now, applied, d.appliedAt, route.ErrSlowDisk)
 			}
 			return
 		case len(covers) > 0: // look again at once: the new legs have times of their own
 		case late:
-			d.blame(now, queued, d.began, errOverdue)
+			d.degradeIfStuck(now, queued, d.began, errOverdue)
 			d.Sleep(ctx, time.Time{}) // the replica still uses the operations
 		default:
 			heldUp = d.Sleep(ctx, next)
@@ -407,60 +407,60 @@ func (d *writeDriver) outcome(n int) error {
 	d.Mu.Lock()
 	defer d.Mu.Unlock()
 	op := &d.batch.Ops[n]
-	group := &d.groups[d.set.keys[d.ops[n].unit].group]
+	group := &d.groups[d.keys.keys[d.ops[n].key].group]
 	switch {
 	case d.stage == refused:
 		return d.refusal
 	case op.Err != nil:
 		return op.Err
-	case op.Delta == nil || group.result == enough:
+	case op.Delta == nil || group.result == quorumMet:
 		return nil
 	}
 	d.q.Counters.Uncertain.Add(1)
-	return &route.UncertainError{K: group.tally.acks(), W: group.tally.need, Dot: op.Dot, Silent: group.unacknowledged(d.q.router.Self()), Why: d.full}
+	return &route.UncertainError{K: group.tally.acks(), W: group.tally.need, Dot: op.Dot, Silent: group.unacknowledged(d.q.router.Self()), Why: d.diskFull}
 }
 
-// promising reports whether the outcome may still come although the deadline is over. d.mu
+// mayStillSucceed reports whether the outcome may still come although the deadline is over. d.mu
 // is held.
-func (d *writeDriver) promising(now time.Time) bool {
+func (d *writeDriver) mayStillSucceed(now time.Time) bool {
 	if d.stage == queued {
-		return d.q.storesHere(now)
+		return d.q.replicaProgressing(now)
 	}
 	for i := range d.groups {
-		if !d.groups[i].promising(now, d.q.router) {
+		if !d.groups[i].mayStillSucceed(now, d.q.router) {
 			return false
 		}
 	}
 	return true
 }
 
-// storesHere reports whether this node's replica is only busy, or lets work wait for a transaction's turn.
-func (q *Quorums) storesHere(now time.Time) bool {
+// replicaProgressing reports whether this node's replica is only busy, or lets work wait for a transaction's turn.
+func (q *Quorums) replicaProgressing(now time.Time) bool {
 	return q.router.Progressing("", now) || q.locks.AnyLocked()
 }
 
-// blame makes this node pass itself over for a while if the caller has waited in vain for
+// degradeIfStuck makes this node pass itself over for a while if the caller has waited in vain for
 // its own replica: the batch has been stuck at a stage for at least FairWait, and the
 // replica is not busy with other work.
-func (d *writeDriver) blame(now time.Time, at stage, since time.Time, why error) {
+func (d *writeDriver) degradeIfStuck(now time.Time, at stage, since time.Time, why error) {
 	d.Mu.Lock()
 	own := d.stage == at && d.open > 0 && now.Sub(since) >= route.FairWait
 	d.Mu.Unlock()
-	if own && !d.q.storesHere(now) {
+	if own && !d.q.replicaProgressing(now) {
 		d.q.router.Degrade("", why)
 	}
 }
 
-// agree fails all writes of a transaction on a slot if one of them cannot be carried out
+// failSlotsTogether fails all writes of a transaction on a slot if one of them cannot be carried out
 // because its key could not be read first.
-func (d *writeDriver) agree(writes []Write) {
-	if d.together = writes[0].InTxn; !d.together {
+func (d *writeDriver) failSlotsTogether(writes []Write) {
+	if d.inTxn = writes[0].InTxn; !d.inTxn {
 		return
 	}
 	failed := map[uint16]error{}
 	for _, pl := range d.places {
 		w := &writes[pl.write]
-		if err := d.failed(w, pl); err != nil {
+		if err := d.readFirstError(w, pl); err != nil {
 			failed[w.Update.Key.Slot] = err
 		}
 	}

@@ -33,34 +33,34 @@ const stuckAfter = 250 * time.Millisecond
 // replica. Its window adapts to how long work waits for its turn there, as TCP's window
 // adapts to what a network can take (RFC 5681).
 type Window struct {
-	slow time.Duration // work that waits longer for its turn makes the window smaller
+	targetDelay time.Duration // work that waits longer for its turn makes the window smaller
 
-	answered atomic.Int64 // when some of it was last done, Unix ns
-	waits    atomic.Int64 // the longest that work has waited for its turn lately, in ns
+	lastProgress atomic.Int64 // when some of it was last done, Unix ns
+	queueDelay   atomic.Int64 // the longest that work has waited for its turn lately, in ns
 
-	mu     sync.Mutex
-	open   int       // cost of what is under way
-	window int       // the most that may be
-	queue  []*Driver // who waits for room, in order
-	cut    time.Time // when the window was last made smaller
-	began  time.Time // when work last began while nothing else was under way
-	way    way
+	mu         sync.Mutex
+	inFlight   int       // cost of what is under way
+	size       int       // the most that may be
+	queue      []*Driver // who waits for room, in order
+	lastShrunk time.Time // when the window was last made smaller
+	began      time.Time // when work last began while nothing else was under way
+	baseRTT    baseRTT
 }
 
-// way is the least time that any work took lately. That much is lost on the way to a node,
+// baseRTT is the least time that any work took lately. That much is lost on the way to a node,
 // however little the node has to do.
-type way struct {
+type baseRTT struct {
 	least, before time.Duration // of this period, and of the one before
 	since         time.Time
 }
 
-// wayPeriod is how long a period of way is.
-const wayPeriod = 10 * time.Second
+// baseRTTPeriod is how long a period of way is.
+const baseRTTPeriod = 10 * time.Second
 
-// queued returns how much of the time that work took was spent in waiting for its turn, and
+// queueDelay returns how much of the time that work took was spent in waiting for its turn, and
 // not on the way.
-func (w *way) queued(took time.Duration, now time.Time) time.Duration {
-	if now.Sub(w.since) >= wayPeriod {
+func (w *baseRTT) queueDelay(took time.Duration, now time.Time) time.Duration {
+	if now.Sub(w.since) >= baseRTTPeriod {
 		if w.before = took; !w.since.IsZero() {
 			w.before = w.least
 		}
@@ -72,7 +72,7 @@ func (w *way) queued(took time.Duration, now time.Time) time.Duration {
 
 // fits reports whether there is room for work of a cost. Work that is larger than the whole
 // window is let in alone. f.mu is held.
-func (f *Window) fits(cost int) bool { return f.open == 0 || f.open+cost <= f.window }
+func (f *Window) fits(cost int) bool { return f.inFlight == 0 || f.inFlight+cost <= f.size }
 
 // hasQueue reports whether others wait for room.
 func (f *Window) hasQueue() bool {
@@ -83,21 +83,21 @@ func (f *Window) hasQueue() bool {
 
 // begin notes work that is under way now. f.mu is held.
 func (f *Window) begin(cost int) {
-	if f.open == 0 {
+	if f.inFlight == 0 {
 		f.began = time.Now()
 	}
-	f.open += cost
+	f.inFlight += cost
 }
 
 // TryAdmit begins work of a cost if the window has room for it now.
-func (f *Window) TryAdmit(cost int) bool { return f.try(nil, cost) }
+func (f *Window) TryAdmit(cost int) bool { return f.admitOrQueue(nil, cost) }
 
 // QueueDelay returns the longest that work has been queued at the node lately.
-func (f *Window) QueueDelay() time.Duration { return time.Duration(f.waits.Load()) }
+func (f *Window) QueueDelay() time.Duration { return time.Duration(f.queueDelay.Load()) }
 
-// try begins work of a cost if there is room for it now. If not, d, unless it is
+// admitOrQueue begins work of a cost if there is room for it now. If not, d, unless it is
 // nil, stands in the queue from then on.
-func (f *Window) try(d *Driver, cost int) bool {
+func (f *Window) admitOrQueue(d *Driver, cost int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.queue) == 0 && f.fits(cost) {
@@ -114,7 +114,7 @@ func (f *Window) try(d *Driver, cost int) bool {
 // Admit begins work of a cost once there is room for it, or once waiting is of no use: the
 // caller has to check which. d must not be in use yet, because enter sleeps on it.
 func (f *Window) Admit(ctx context.Context, d *Driver, cost int, given Limits) {
-	for in := f.try(d, cost); !in; {
+	for in := f.admitOrQueue(d, cost); !in; {
 		late := d.Sleep(ctx, time.Now().Add(stuckAfter))
 		f.mu.Lock()
 		if d.wants > 0 && (!late && f.stuck(time.Now()) || ctx.Err() != nil || given.TooLate(time.Now())) {
@@ -133,19 +133,19 @@ func (f *Window) Release(cost int, took time.Duration) {
 	now := time.Now()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.open -= cost
+	f.inFlight -= cost
 	waited := time.Duration(0)
 	if took > 0 {
-		waited = f.way.queued(took, now)
-		f.waits.Store(max(int64(waited), f.waits.Load()-f.waits.Load()/waitsFade))
+		waited = f.baseRTT.queueDelay(took, now)
+		f.queueDelay.Store(max(int64(waited), f.queueDelay.Load()-f.queueDelay.Load()/queueDelayFade))
 	}
 	switch {
-	case waited > f.slow:
-		if now.Sub(f.cut) > waited { // only once for work that was under way together
-			f.window, f.cut = max(minWindow, f.less(waited)), now
+	case waited > f.targetDelay:
+		if now.Sub(f.lastShrunk) > waited { // only once for work that was under way together
+			f.size, f.lastShrunk = max(minWindow, f.shrunkSize(waited)), now
 		}
 	case len(f.queue) > 0:
-		f.window = min(maxWindow, f.window+max(1, windowStep*cost/f.window))
+		f.size = min(maxWindow, f.size+max(1, windowStep*cost/f.size))
 	}
 	n := 0
 	for ; n < len(f.queue) && f.fits(f.queue[n].wants); n++ {
@@ -157,10 +157,10 @@ func (f *Window) Release(cost int, took time.Duration) {
 	f.queue = slices.Delete(f.queue, 0, n)
 }
 
-// less returns a smaller window, in proportion to how much longer work has waited than it
+// shrunkSize returns a smaller window, in proportion to how much longer work has waited than it
 // should. By Little's law, half as much work waits half as long. f.mu is held.
-func (f *Window) less(waited time.Duration) int {
-	return min(f.window*3/4, int(int64(f.window)*int64(2*f.slow)/int64(waited)))
+func (f *Window) shrunkSize(waited time.Duration) int {
+	return min(f.size*3/4, int(int64(f.size)*int64(2*f.targetDelay)/int64(waited)))
 }
 
 // Complete notes that the node has done work that began at some time, and ends that work.
@@ -171,59 +171,61 @@ func (f *Window) Complete(cost int, began time.Time) {
 }
 
 // NoteProgress notes that the node has done some of its work.
-func (f *Window) NoteProgress(now time.Time) { f.answered.Store(now.UnixNano()) }
+func (f *Window) NoteProgress(now time.Time) { f.lastProgress.Store(now.UnixNano()) }
 
 // stuck reports whether the node has had work for stuckAfter, and done none of it. f.mu is
 // held.
 func (f *Window) stuck(now time.Time) bool {
-	return now.Sub(f.began) >= stuckAfter && !f.busy(now, stuckAfter)
+	return now.Sub(f.began) >= stuckAfter && !f.progressedWithin(now, stuckAfter)
 }
 
-// busy reports whether the node gets on with the work that it has: it has done
+// progressedWithin reports whether the node gets on with the work that it has: it has done
 // some of it within idle.
-func (f *Window) busy(now time.Time, idle time.Duration) bool {
-	return now.UnixNano()-f.answered.Load() < int64(idle)
+func (f *Window) progressedWithin(now time.Time, idle time.Duration) bool {
+	return now.UnixNano()-f.lastProgress.Load() < int64(idle)
 }
 
-// waitsFade is how many pieces of work have to be done until waits has lost about two
+// queueDelayFade is how many pieces of work have to be done until waits has lost about two
 // thirds.
-const waitsFade = 64
+const queueDelayFade = 64
 
-// stores reports whether a node that has yet to store something is only busy. Where work
+// progressing reports whether a node that has yet to store something is only busy. Where work
 // waits long for its turn, as on a machine with much else to do, the node may also take
 // longer until it has done some.
-func (f *Window) stores(now time.Time) bool {
-	return f.busy(now, wire.BusyDisk+2*time.Duration(f.waits.Load()))
+func (f *Window) progressing(now time.Time) bool {
+	return f.progressedWithin(now, wire.BusyDisk+2*time.Duration(f.queueDelay.Load()))
 }
 
-// flows are all flows, by node and kind of request. "" is this node: there
+// windows are all flows, by node and kind of request. "" is this node: there
 // wire.KindApply is the writes to its own replica, and wire.KindRead all reads that
 // it does for clients.
 //
 // Requests that other nodes have passed on have already waited there, and their time has
 // begun. So they have a queue of their own, apart from this node's clients, who may wait
 // for longer.
-type flows struct {
+type windows struct {
 	timeout time.Duration
 	mu      sync.Mutex // held to add a flow
-	all     atomic.Pointer[map[flowKey]*Window]
+	all     atomic.Pointer[map[windowKey]*Window]
 }
 
-type flowKey struct {
-	node     string
-	kind     uint8
-	passedOn bool
+type windowKey struct {
+	node      string
+	kind      uint8
+	forwarded bool
 }
 
-func (s *flows) init(timeout time.Duration) {
+func (s *windows) init(timeout time.Duration) {
 	s.timeout = timeout
-	s.all.Store(&map[flowKey]*Window{})
+	s.all.Store(&map[windowKey]*Window{})
 }
 
-// of returns the flow of this node's own clients.
-func (s *flows) of(node string, kind uint8) *Window { return s.get(flowKey{node: node, kind: kind}) }
+// forClients returns the flow of this node's own clients.
+func (s *windows) forClients(node string, kind uint8) *Window {
+	return s.get(windowKey{node: node, kind: kind})
+}
 
-func (s *flows) get(key flowKey) *Window {
+func (s *windows) get(key windowKey) *Window {
 	if f := (*s.all.Load())[key]; f != nil {
 		return f
 	}
@@ -234,9 +236,9 @@ func (s *flows) get(key flowKey) *Window {
 		if len(all) >= maxEstimates {
 			clear(all) // what is under way ends in the old flows, which nobody uses any more
 		}
-		f := &Window{window: minWindow, slow: s.timeout / 5}
+		f := &Window{size: minWindow, targetDelay: s.timeout / 5}
 		if key.kind == wire.KindExec { // which waits for others' disks too
-			f.slow = s.timeout / 2
+			f.targetDelay = s.timeout / 2
 		}
 		all[key] = f
 		s.all.Store(&all)
@@ -246,5 +248,5 @@ func (s *flows) get(key flowKey) *Window {
 
 // Window returns the admission window for requests of a kind to a node; "" is this node.
 func (rt *Router) Window(node string, kind uint8, forwarded bool) *Window {
-	return rt.flows.get(flowKey{node, kind, forwarded})
+	return rt.windows.get(windowKey{node, kind, forwarded})
 }

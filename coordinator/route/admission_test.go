@@ -19,7 +19,7 @@ func TestFlow(t *testing.T) {
 func checkFlow(t *rapid.T) {
 	costs := rapid.SliceOfN(rapid.SampledFrom([]int{1, 50, 200, 3000}), 1, 200).Draw(t, "costs")
 	each := time.Duration(rapid.IntRange(1, 60).Draw(t, "µs for one")) * time.Microsecond
-	f := &Window{window: minWindow, slow: 100 * time.Millisecond}
+	f := &Window{size: minWindow, targetDelay: 100 * time.Millisecond}
 	turn := make(chan struct{}, 1) // one piece of work at a time
 	most, order := 0, []int{}
 	var all sync.WaitGroup
@@ -31,8 +31,8 @@ func checkFlow(t *rapid.T) {
 			began := time.Now()
 			turn <- struct{}{}
 			order = append(order, i)
-			if f.mu.Lock(); f.open != cost {
-				most = max(most, f.open)
+			if f.mu.Lock(); f.inFlight != cost {
+				most = max(most, f.inFlight)
 			}
 			f.mu.Unlock()
 			waited := time.Since(began)
@@ -44,8 +44,8 @@ func checkFlow(t *rapid.T) {
 		synctest.Wait()
 	}
 	all.Wait()
-	if f.open != 0 || len(f.queue) != 0 || len(order) != len(costs) {
-		t.Fatalf("%d under way, %d waiting, %d of %d done", f.open, len(f.queue), len(order), len(costs))
+	if f.inFlight != 0 || len(f.queue) != 0 || len(order) != len(costs) {
+		t.Fatalf("%d under way, %d waiting, %d of %d done", f.inFlight, len(f.queue), len(order), len(costs))
 	}
 	if most > maxWindow {
 		t.Fatalf("%d were under way at once", most)
@@ -55,8 +55,8 @@ func checkFlow(t *rapid.T) {
 // Nobody waits for room at a node that has stopped answering.
 func TestStuckFlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &Window{window: minWindow, slow: time.Second}
-		if !f.try(nil, 2*minWindow) {
+		f := &Window{size: minWindow, targetDelay: time.Second}
+		if !f.admitOrQueue(nil, 2*minWindow) {
 			t.Fatal("work for an idle node waits")
 		}
 		var d Driver
@@ -73,7 +73,7 @@ func TestStuckFlow(t *testing.T) {
 // it.
 func TestFarAwayIsNotBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &Window{window: minWindow, slow: 100 * time.Millisecond}
+		f := &Window{size: minWindow, targetDelay: 100 * time.Millisecond}
 		var all sync.WaitGroup
 		for range 400 {
 			all.Go(func() {
@@ -88,8 +88,8 @@ func TestFarAwayIsNotBusy(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if f.window < 4*minWindow {
-			t.Errorf("the window is %d", f.window)
+		if f.size < 4*minWindow {
+			t.Errorf("the window is %d", f.size)
 		}
 	})
 }

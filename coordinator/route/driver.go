@@ -14,10 +14,10 @@ import (
 // Whoever may still touch the driver holds it; the last to let go recycles it. In its pool it is
 // held for the next caller.
 type Driver struct {
-	held  atomic.Int32
+	refs  atomic.Int32
 	wake  chan struct{} // of one; a token means: look again
 	timer *time.Timer
-	whole interface{ Reset() } // the driver that this one is a part of
+	outer interface{ Reset() } // the driver that this one is a part of
 	pool  *sync.Pool           // where it goes
 	wants int                  // cost of the work that the caller waits for room for; its flow's mutex guards it
 	Limits
@@ -42,11 +42,11 @@ func (d *Driver) Init(whole interface{ Reset() }, pool *sync.Pool) {
 	d.wake = make(chan struct{}, 1)
 	d.timer = time.NewTimer(time.Hour)
 	d.timer.Stop()
-	d.whole, d.pool = whole, pool
-	d.held.Store(1)
+	d.outer, d.pool = whole, pool
+	d.refs.Store(1)
 }
 
-func (d *Driver) Hold() { d.held.Add(1) }
+func (d *Driver) Hold() { d.refs.Add(1) }
 
 // Leave ends the caller's use of the driver.
 func (d *Driver) Leave() {
@@ -81,17 +81,17 @@ func (d *Driver) NextAnswer() (leg int, ok bool) {
 }
 
 func (d *Driver) Release() {
-	if d.held.Add(-1) > 0 {
+	if d.refs.Add(-1) > 0 {
 		return
 	}
 	select { // a token from after the caller left
 	case <-d.wake:
 	default:
 	}
-	d.held.Store(1)
+	d.refs.Store(1)
 	d.Gone, d.inbox = false, d.inbox[:0]
-	d.whole.Reset()
-	d.pool.Put(d.whole)
+	d.outer.Reset()
+	d.pool.Put(d.outer)
 }
 
 // Wake wakes the caller, or keeps it from sleeping. It never blocks.
@@ -102,9 +102,9 @@ func (d *Driver) Wake() {
 	}
 }
 
-// heldUp is how late a timer may fire. If it fires later, this process was held up, and
+// maxTimerLag is how late a timer may fire. If it fires later, this process was held up, and
 // answers that other nodes have sent may still have to be read.
-const heldUp = 20 * time.Millisecond
+const maxTimerLag = 20 * time.Millisecond
 
 // Sleep waits for a nudge, until at most the given time. The zero time means
 // for as long as it takes. It reports whether this process was held up meanwhile.
@@ -123,7 +123,7 @@ func (d *Driver) Sleep(ctx context.Context, until time.Time) (late bool) {
 	select {
 	case <-d.wake:
 	case <-d.timer.C:
-		late = until.After(began) && time.Since(until) > heldUp
+		late = until.After(began) && time.Since(until) > maxTimerLag
 	case <-ctx.Done():
 	}
 	d.timer.Stop()

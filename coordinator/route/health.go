@@ -21,27 +21,27 @@ const (
 	FairWait = MaxHedgeDelay
 )
 
-// health knows the nodes that can be called but cannot store, because their disk is full,
+// degradedSet knows the nodes that can be called but cannot store, because their disk is full,
 // fails or hangs. They are passed over until they answer a probe: they are neither chosen
 // to run commands nor counted on for a copy. Nodes that cannot be called are not kept here:
 // Peers.Up tells of those.
 //
 // This node, "", is among them for probeEvery after its replica refused a
 // batch: then it tries again.
-type health struct {
-	ill chan struct{} // of one; a token means: somebody is newly passed over
+type degradedSet struct {
+	added chan struct{} // of one; a token means: somebody is newly passed over
 
 	mu    sync.Mutex                           // held to replace nodes
 	nodes atomic.Pointer[map[string]time.Time] // passed over → when to probe
 }
 
-func (h *health) init() {
-	h.ill = make(chan struct{}, 1)
+func (h *degradedSet) init() {
+	h.added = make(chan struct{}, 1)
 	h.nodes.Store(&map[string]time.Time{})
 }
 
-// passed reports whether the node is passed over. It never blocks.
-func (h *health) passed(node string) bool {
+// contains reports whether the node is passed over. It never blocks.
+func (h *degradedSet) contains(node string) bool {
 	nodes := *h.nodes.Load()
 	if len(nodes) == 0 {
 		return false
@@ -51,7 +51,7 @@ func (h *health) passed(node string) bool {
 }
 
 // count returns how many other nodes are passed over.
-func (h *health) count() (n int) {
+func (h *degradedSet) count() (n int) {
 	for node := range *h.nodes.Load() {
 		if node != "" {
 			n++
@@ -60,8 +60,8 @@ func (h *health) count() (n int) {
 	return n
 }
 
-// change replaces the nodes by what edit makes of a copy of them.
-func (h *health) change(edit func(map[string]time.Time)) {
+// update replaces the nodes by what edit makes of a copy of them.
+func (h *degradedSet) update(edit func(map[string]time.Time)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	nodes := maps.Clone(*h.nodes.Load())
@@ -69,32 +69,32 @@ func (h *health) change(edit func(map[string]time.Time)) {
 	h.nodes.Store(&nodes)
 }
 
-// fail notes that a node could not store something, and reports whether that
+// add notes that a node could not store something, and reports whether that
 // is news.
-func (h *health) fail(node string, now time.Time) (news bool) {
+func (h *degradedSet) add(node string, now time.Time) (news bool) {
 	if _, known := (*h.nodes.Load())[node]; known && node != "" {
 		return false
 	}
-	h.change(func(nodes map[string]time.Time) {
+	h.update(func(nodes map[string]time.Time) {
 		_, known := nodes[node]
 		nodes[node], news = now.Add(probeEvery), !known
 	})
 	select {
-	case h.ill <- struct{}{}:
+	case h.added <- struct{}{}:
 	default:
 	}
 	return news
 }
 
-// well notes that a node can store again.
-func (h *health) well(node string) {
-	h.change(func(nodes map[string]time.Time) { delete(nodes, node) })
+// remove notes that a node can store again.
+func (h *degradedSet) remove(node string) {
+	h.update(func(nodes map[string]time.Time) { delete(nodes, node) })
 }
 
-// due returns the nodes that are to be probed now, and when to look again: the
+// dueProbes returns the nodes that are to be probed now, and when to look again: the
 // zero time where nobody is passed over.
-func (h *health) due(now time.Time) (probe []string, next time.Time) {
-	h.change(func(nodes map[string]time.Time) {
+func (h *degradedSet) dueProbes(now time.Time) (probe []string, next time.Time) {
+	h.update(func(nodes map[string]time.Time) {
 		for node, at := range nodes {
 			over := !at.After(now)
 			if node == "" && over {
@@ -125,16 +125,16 @@ func (rt *Router) PeerName(node string) string {
 // What the pure decisions ask (outlook, in cover.go).
 func (rt *Router) Congested(node string) bool { return rt.WriteWindow(node).hasQueue() }
 func (rt *Router) Progressing(node string, now time.Time) bool {
-	return rt.WriteWindow(node).stores(now)
+	return rt.WriteWindow(node).progressing(now)
 }
 func (rt *Router) HedgeDelay(node string, kind uint8) time.Duration {
-	e := rt.late.usual(node, kind)
-	return e.late()
+	e := rt.latencies.get(node, kind)
+	return e.hedgeDelay()
 }
 
 // WriteWindow returns the flow of what clients of this node store at a node.
 func (rt *Router) WriteWindow(node string) *Window {
-	return rt.flows.of(rt.PeerName(node), wire.KindApply)
+	return rt.windows.forClients(rt.PeerName(node), wire.KindApply)
 }
 
 // Observe notes how long a peer took to answer a request, and what a failure says about its
@@ -145,7 +145,7 @@ func (rt *Router) Observe(node string, kind uint8, sent time.Time, err error) {
 		return
 	}
 	took := time.Since(sent)
-	rt.late.observe(node, kind, took)
+	rt.latencies.observe(node, kind, took)
 	if err != nil && kind != wire.KindRead && cannotStore(err, took) && rt.peers.Up(node) {
 		rt.Degrade(node, err)
 	}
@@ -163,7 +163,7 @@ func cannotStore(err error, took time.Duration) bool {
 }
 
 func (rt *Router) Degrade(node string, why error) {
-	if rt.health.fail(node, time.Now()) && node != "" {
+	if rt.degraded.add(node, time.Now()) && node != "" {
 		rt.Counters.TimesDegraded.Add(1)
 		rt.log.Warn("a node cannot store and is passed over until it answers a probe", "node", node, "err", why)
 	}
@@ -183,7 +183,7 @@ func (rt *Router) Run(ctx context.Context) {
 		}
 		select {
 		case <-timer.C:
-		case <-rt.health.ill:
+		case <-rt.degraded.added:
 		case <-ctx.Done():
 			return
 		}
@@ -191,17 +191,17 @@ func (rt *Router) Run(ctx context.Context) {
 }
 
 func (rt *Router) probeDue(now time.Time) (next time.Time) {
-	nodes, next := rt.health.due(now)
+	nodes, next := rt.degraded.dueProbes(now)
 	for _, node := range nodes {
 		if !rt.peers.Up(node) { // probed when it is back; forgotten if it is no member
 			if _, member := rt.Ring().Member(node); !member {
-				rt.health.well(node)
+				rt.degraded.remove(node)
 			}
 			continue
 		}
 		rt.peers.Call(node, peer.Foreground, wire.KindProbe, nil, now.Add(probeEvery), func(r peer.Reply) {
 			if r.Err == nil {
-				rt.health.well(node)
+				rt.degraded.remove(node)
 				rt.log.Info("a node that was passed over can store again", "node", node)
 			}
 		})
@@ -210,12 +210,12 @@ func (rt *Router) probeDue(now time.Time) (next time.Time) {
 }
 
 // IsDegraded reports whether a node is degraded; "" is this node. It never blocks.
-func (rt *Router) IsDegraded(node string) bool { return rt.health.passed(node) }
+func (rt *Router) IsDegraded(node string) bool { return rt.degraded.contains(node) }
 
 // DegradedPeers returns how many other nodes are degraded.
-func (rt *Router) DegradedPeers() int { return rt.health.count() }
+func (rt *Router) DegradedPeers() int { return rt.degraded.count() }
 
 // AppendHedgeDelays appends to dst the HedgeDelay of each of nodes.
 func (rt *Router) AppendHedgeDelays(dst []time.Duration, kind uint8, nodes ...string) []time.Duration {
-	return rt.late.lateEach(dst, kind, nodes...)
+	return rt.latencies.appendHedgeDelays(dst, kind, nodes...)
 }

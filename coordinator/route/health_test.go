@@ -15,7 +15,7 @@ import (
 // again, and probed about every probeEvery.
 func TestHealth(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		var h health
+		var h degradedSet
 		h.init()
 		now := time.Now()
 		failed := map[string]bool{}
@@ -24,18 +24,18 @@ func TestHealth(t *testing.T) {
 			node := fmt.Sprint("n", rapid.IntRange(1, 3).Draw(t, "node"))
 			switch rapid.IntRange(0, 2).Draw(t, "what") {
 			case 0:
-				if news := h.fail(node, now); news == failed[node] {
+				if news := h.add(node, now); news == failed[node] {
 					t.Fatalf("%s failed, news: %v", node, news)
 				}
 				if !failed[node] {
 					failed[node], probed[node] = true, now
 				}
 			case 1:
-				h.well(node)
+				h.remove(node)
 				delete(failed, node)
 			default:
 				now = now.Add(time.Duration(rapid.Int64Range(0, int64(probeEvery)).Draw(t, "later")))
-				nodes, next := h.due(now)
+				nodes, next := h.dueProbes(now)
 				for _, n := range nodes {
 					if !failed[n] || now.Sub(probed[n]) < probeEvery {
 						t.Fatalf("%s is probed after %v", n, now.Sub(probed[n]))
@@ -52,8 +52,8 @@ func TestHealth(t *testing.T) {
 				}
 			}
 			for i := range 4 {
-				if n := fmt.Sprint("n", i); h.passed(n) != failed[n] {
-					t.Fatalf("%s: passed over %v", n, h.passed(n))
+				if n := fmt.Sprint("n", i); h.contains(n) != failed[n] {
+					t.Fatalf("%s: passed over %v", n, h.contains(n))
 				}
 			}
 			if h.count() != len(failed) {

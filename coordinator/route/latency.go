@@ -8,9 +8,9 @@ import (
 // When a peer is late. The bounds keep one noisy measurement from hedging
 // everything, and a slow peer from never being hedged.
 const (
-	minLate       = 2 * time.Millisecond
-	MaxHedgeDelay = 100 * time.Millisecond
-	lateUnknown   = 20 * time.Millisecond // of a peer that has not answered yet
+	minHedgeDelay     = 2 * time.Millisecond
+	MaxHedgeDelay     = 100 * time.Millisecond
+	defaultHedgeDelay = 20 * time.Millisecond // of a peer that has not answered yet
 	// maxEstimates bounds the peers remembered: beyond, all are forgotten.
 	maxEstimates = 4096
 )
@@ -35,29 +35,29 @@ func (e *estimate) observe(d time.Duration) {
 	e.mean = max(1, e.mean+(d-e.mean)/8)
 }
 
-// late returns how long an answer may take: about 19 of 20 take less. For exponential
+// hedgeDelay returns how long an answer may take: about 19 of 20 take less. For exponential
 // answer times the mean deviation is 2/e of the mean, so that mean and three deviations are
 // the 96th percentile.
-func (e *estimate) late() time.Duration {
+func (e *estimate) hedgeDelay() time.Duration {
 	if e == nil || e.mean == 0 {
-		return lateUnknown
+		return defaultHedgeDelay
 	}
-	return min(max(e.mean+3*e.dev, minLate), MaxHedgeDelay)
+	return min(max(e.mean+3*e.dev, minHedgeDelay), MaxHedgeDelay)
 }
 
-// lateness holds the estimates of all peers, "" being this node's own disk.
-type lateness struct {
+// latencies holds the estimates of all peers, "" being this node's own disk.
+type latencies struct {
 	mu    sync.Mutex
-	peers map[string]*[lateKinds]estimate // by kind of request
+	peers map[string]*[requestKinds]estimate // by kind of request
 }
 
-// lateKinds is more than the kinds of requests that there are.
-const lateKinds = 16
+// requestKinds is more than the kinds of requests that there are.
+const requestKinds = 16
 
-// of returns an estimate, nil if there is none of the node. l.mu is held.
-func (l *lateness) of(node string, kind uint8) *estimate {
+// find returns an estimate, nil if there is none of the node. l.mu is held.
+func (l *latencies) find(node string, kind uint8) *estimate {
 	if of := l.peers[node]; of != nil {
-		return &of[kind%lateKinds]
+		return &of[kind%requestKinds]
 	}
 	return nil
 }
@@ -65,36 +65,36 @@ func (l *lateness) of(node string, kind uint8) *estimate {
 // observe notes that node took d to answer a request of kind, or to fail it.
 // Requests that wait for the disk and those that do not are of different
 // kinds, which is why a peer's average over all of them is no use here.
-func (l *lateness) observe(node string, kind uint8, d time.Duration) {
+func (l *latencies) observe(node string, kind uint8, d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	e := l.of(node, kind)
+	e := l.find(node, kind)
 	if e == nil {
 		if l.peers == nil || len(l.peers) >= maxEstimates {
-			l.peers = make(map[string]*[lateKinds]estimate)
+			l.peers = make(map[string]*[requestKinds]estimate)
 		}
-		l.peers[node] = new([lateKinds]estimate)
-		e = l.of(node, kind)
+		l.peers[node] = new([requestKinds]estimate)
+		e = l.find(node, kind)
 	}
 	e.observe(d)
 }
 
-// usual returns the estimate of how long node takes to answer a request of kind.
-func (l *lateness) usual(node string, kind uint8) (e estimate) {
+// get returns the estimate of how long node takes to answer a request of kind.
+func (l *latencies) get(node string, kind uint8) (e estimate) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if known := l.of(node, kind); known != nil {
+	if known := l.find(node, kind); known != nil {
 		e = *known
 	}
 	return e
 }
 
-// lateEach appends to dst after how long each of nodes is late.
-func (l *lateness) lateEach(dst []time.Duration, kind uint8, nodes ...string) []time.Duration {
+// appendHedgeDelays appends to dst after how long each of nodes is late.
+func (l *latencies) appendHedgeDelays(dst []time.Duration, kind uint8, nodes ...string) []time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, n := range nodes {
-		dst = append(dst, l.of(n, kind).late())
+		dst = append(dst, l.find(n, kind).hedgeDelay())
 	}
 	return dst
 }

@@ -13,20 +13,20 @@ import (
 func TestEstimate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var e estimate
-		if e.late() != lateUnknown {
-			t.Fatal(e.late())
+		if e.hedgeDelay() != defaultHedgeDelay {
+			t.Fatal(e.hedgeDelay())
 		}
 		for range rapid.IntRange(1, 50).Draw(t, "answers") {
 			e.observe(time.Duration(rapid.Int64Range(0, int64(time.Minute)).Draw(t, "took")))
-			if l := e.late(); l < minLate || l > MaxHedgeDelay {
+			if l := e.hedgeDelay(); l < minHedgeDelay || l > MaxHedgeDelay {
 				t.Fatal(l)
 			}
 		}
-		usual := time.Duration(rapid.Int64Range(int64(minLate), int64(MaxHedgeDelay/2)).Draw(t, "usual"))
+		usual := time.Duration(rapid.Int64Range(int64(minHedgeDelay), int64(MaxHedgeDelay/2)).Draw(t, "usual"))
 		for range 200 {
 			e.observe(usual)
 		}
-		if l := e.late(); l < usual || l > usual+usual/2+time.Millisecond {
+		if l := e.hedgeDelay(); l < usual || l > usual+usual/2+time.Millisecond {
 			t.Fatalf("late after %v, usual is %v", l, usual)
 		}
 	})
@@ -34,14 +34,14 @@ func TestEstimate(t *testing.T) {
 
 // Estimates are a bounded number.
 func TestLatenessBound(t *testing.T) {
-	var l lateness
+	var l latencies
 	for i := range 3 * maxEstimates {
 		l.observe(fmt.Sprint(i), 1, time.Millisecond)
 	}
 	if len(l.peers) > maxEstimates {
 		t.Fatal(len(l.peers))
 	}
-	if l.usual("nobody", 1) != (estimate{}) {
+	if l.get("nobody", 1) != (estimate{}) {
 		t.Fatal("an estimate of nobody")
 	}
 }

@@ -50,13 +50,13 @@ func (rt *Router) HealthIn(v *View, node string, tried []string) Health {
 //
 // ok is false if the list is empty.
 func Leader(p *ring.Preference, stand func(node string) Health) (node string, ok bool) {
-	node, _, ok = lead(p, p.Owners, stand)
+	node, _, ok = pickLeader(p, p.Owners, stand)
 	return node, ok
 }
 
-// lead is Lead with the owners in the order in which they are preferred, and
+// pickLeader is Lead with the owners in the order in which they are preferred, and
 // says whether the node stands in.
-func lead(p *ring.Preference, owners []string, stand func(node string) Health) (node string, standIn, ok bool) {
+func pickLeader(p *ring.Preference, owners []string, stand func(node string) Health) (node string, standIn, ok bool) {
 	for _, o := range owners {
 		switch s := stand(o); {
 		case s == Healthy:

@@ -26,16 +26,16 @@ import (
 //
 // Fallbacks take the place of an owner only if that does not help either.
 
-// maxThrough is how many requests of other nodes this node passes on at the same time. It refuses
+// maxProxied is how many requests of other nodes this node passes on at the same time. It refuses
 // further ones, and then fallbacks take the owners' places.
-const maxThrough = 4096
+const maxProxied = 4096
 
 // CanProxy reports whether a request to node can go through sender.
 func (rt *Router) CanProxy(sender, node string) bool {
 	if sender == "" || sender == node || !rt.peers.Up(sender) {
 		return false
 	}
-	if cut, _ := rt.cut.Load(sender); cut != nil && slices.Contains(cut.([]string), node) {
+	if cut, _ := rt.unreachable.Load(sender); cut != nil && slices.Contains(cut.([]string), node) {
 		return false
 	}
 	v := rt.View()
@@ -45,9 +45,9 @@ func (rt *Router) CanProxy(sender, node string) bool {
 // NoteUnreachable notes what a node that passes commands on says of owners that it cannot reach.
 func (rt *Router) NoteUnreachable(sender string, cut []string) {
 	if len(cut) > 0 {
-		rt.cut.Store(sender, slices.Clone(cut))
-	} else if _, noted := rt.cut.Load(sender); noted {
-		rt.cut.Delete(sender)
+		rt.unreachable.Store(sender, slices.Clone(cut))
+	} else if _, noted := rt.unreachable.Load(sender); noted {
+		rt.unreachable.Delete(sender)
 	}
 }
 
@@ -77,15 +77,15 @@ func (rt *Router) CallProxied(sender, to string, kind uint8, body []byte, deadli
 	rt.peers.Call(sender, peer.Foreground, wire.KindProxy, append(out, body...), deadline, done)
 }
 
-// detour is a request that is to be passed on.
-type detour struct {
+// proxyRequest is a request that is to be passed on.
+type proxyRequest struct {
 	to   string
 	kind uint8
 	left time.Duration
 	body []byte
 }
 
-func decodeThrough(b []byte) (r detour, ok bool) {
+func decodeProxy(b []byte) (r proxyRequest, ok bool) {
 	d := codec.Read(b)
 	r.to, r.kind = string(d.Bytes()), d.Byte()
 	r.left = time.Duration(min(d.Uint(), uint64(MaxTimeLeft.Microseconds()))) * time.Microsecond
@@ -97,7 +97,7 @@ func decodeThrough(b []byte) (r detour, ok bool) {
 // It never blocks.
 func (rt *Router) ServeProxy(body []byte, sent version.Timestamp, from Answerer) {
 	now := time.Now() // before Age: if this process is frozen in between, the request is too old to be passed on
-	r, ok := decodeThrough(body)
+	r, ok := decodeProxy(body)
 	switch {
 	case !ok:
 		from.Fail(wire.CodeMalformed, "a request that is to be passed on cannot be read")
@@ -105,13 +105,13 @@ func (rt *Router) ServeProxy(body []byte, sent version.Timestamp, from Answerer)
 	case r.to == rt.opts.Self || !rt.peers.Up(r.to):
 		from.Fail(wire.CodeNoAnswer, r.to+" cannot be reached from here either")
 		return
-	case rt.through.Add(1) > maxThrough:
-		rt.through.Add(-1)
+	case rt.proxying.Add(1) > maxProxied:
+		rt.proxying.Add(-1)
 		from.Fail(wire.CodeNoAnswer, "this node passes on too many requests already")
 		return
 	}
 	rt.peers.Call(r.to, peer.Foreground, r.kind, r.body, now.Add(r.left-rt.replica.Age(sent)), func(reply peer.Reply) {
-		rt.through.Add(-1)
+		rt.proxying.Add(-1)
 		switch err := reply.Err.(type) {
 		case nil:
 			from.Reply(reply.Body)

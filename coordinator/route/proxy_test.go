@@ -10,7 +10,7 @@ import (
 func FuzzPassOn(f *testing.F) {
 	f.Add([]byte("\x02n2\x01\x05"))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		if r, ok := decodeThrough(body); ok && (r.left < 0 || len(r.body) > len(body)) {
+		if r, ok := decodeProxy(body); ok && (r.left < 0 || len(r.body) > len(body)) {
 			t.Errorf("%+v", r)
 		}
 	})
@@ -31,10 +31,10 @@ func (f *failure) Fail(code peer.Code, _ string) { f.code = code }
 
 func TestProxyRefusesBeyondItsLimit(t *testing.T) {
 	rt := New(Options{Self: "n1"}, nil, reachable{}, nil)
-	rt.through.Store(maxThrough)
+	rt.proxying.Store(maxProxied)
 	var answer failure
 	rt.ServeProxy([]byte{2, 'n', '3', wire.KindApply, 100}, 0, &answer)
-	if answer.code != wire.CodeNoAnswer || rt.through.Load() != maxThrough {
-		t.Errorf("code %d, with %d requests under way", answer.code, rt.through.Load())
+	if answer.code != wire.CodeNoAnswer || rt.proxying.Load() != maxProxied {
+		t.Errorf("code %d, with %d requests under way", answer.code, rt.proxying.Load())
 	}
 }

@@ -21,7 +21,7 @@ func (rt *Router) RefuseUnowned(kind uint8, body []byte, from Answerer) bool {
 		from.Fail(wire.CodeLoading, ErrLoading.Error())
 		return true
 	}
-	if rt.allMine.of(r, rt.opts.Self) || rt.answersFor(r, kind, body) {
+	if rt.ownership.ownsEverySlot(r, rt.opts.Self) || rt.answersFor(r, kind, body) {
 		return false
 	}
 	from.Fail(wire.CodeNotOwner, "this node is not a present owner of all the slots it was asked about")
@@ -67,16 +67,16 @@ func ownsAll(r *ring.Ring, node string, first, last uint16) bool {
 	return true
 }
 
-// everything remembers whether a node is a present owner of every slot of the
+// ownershipCache remembers whether a node is a present owner of every slot of the
 // latest ring: in a cluster of N nodes that settles all requests at once.
-type everything struct{ known atomic.Pointer[ownership] }
+type ownershipCache struct{ known atomic.Pointer[ownership] }
 
 type ownership struct {
 	ring *ring.Ring
 	all  bool
 }
 
-func (e *everything) of(r *ring.Ring, node string) bool {
+func (e *ownershipCache) ownsEverySlot(r *ring.Ring, node string) bool {
 	k := e.known.Load()
 	if k == nil || k.ring != r {
 		k = &ownership{r, ownsAll(r, node, 0, ring.Slots-1)}

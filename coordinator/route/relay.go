@@ -12,7 +12,7 @@ import (
 // RelayRead is Relay for a body that stays valid. If the owner does not answer in time, itself is called, which
 // has this node answer.
 func (rt *Router) RelayRead(asker string, body []byte, from Answerer, itself func()) bool {
-	owner := rt.ownerFor(asker, body)
+	owner := rt.relayTarget(asker, body)
 	if owner == "" {
 		return false
 	}
@@ -33,9 +33,9 @@ func (rt *Router) RelayRead(asker string, body []byte, from Answerer, itself fun
 // relayShare: the owner has to answer within this part of a request's time limit, here an eighth.
 const relayShare = 8
 
-// ownerFor returns an owner that can answer a read in this node's place, "" if there is none. Each fallback
+// relayTarget returns an owner that can answer a read in this node's place, "" if there is none. Each fallback
 // chooses another owner, so that a node that asks several fallbacks gets the answers of several owners.
-func (rt *Router) ownerFor(asker string, body []byte) string {
+func (rt *Router) relayTarget(asker string, body []byte) string {
 	v := rt.View()
 	asks, _, err := wire.DecodeRead(body)
 	if v.Ring == nil || err != nil || len(asks) == 0 {

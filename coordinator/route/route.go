@@ -13,9 +13,9 @@ import (
 // The owner that is asked first changes slowly, so that noise does not scatter one key's
 // writes over several actors.
 const (
-	reviewEvery = 50 * time.Millisecond // between two looks at how fast they are
-	settleFor   = time.Second           // how long another has to be faster
-	clearlyBy   = 2                     // how many times faster
+	rankEvery = 50 * time.Millisecond // between two looks at how fast they are
+	fasterFor = time.Second           // how long another has to be faster
+	fasterBy  = 2                     // how many times faster
 )
 
 // Route returns the node that should run a command on a key of the slot; "" is this node.
@@ -38,18 +38,18 @@ func (rt *Router) RouteAround(slot uint16, class command.Class, tried []string) 
 	}
 	if class != command.Reading && rt.replica.DamagedIn(slot) {
 		others := append(slices.Clone(tried), "") // another owner mints, if there is one
-		if node, standIn, err = rt.choose(&v, v.Ring.Lookup(slot), class, others); err == nil {
+		if node, standIn, err = rt.chooseNode(&v, v.Ring.Lookup(slot), class, others); err == nil {
 			return node, standIn, nil
 		}
 	}
-	node, standIn, err = rt.choose(&v, v.Ring.Lookup(slot), class, tried)
+	node, standIn, err = rt.chooseNode(&v, v.Ring.Lookup(slot), class, tried)
 	if err != nil {
 		rt.Counters.NoQuorum.Add(1)
 	}
 	return node, standIn, err
 }
 
-func (rt *Router) choose(v *View, p *ring.Preference, class command.Class, tried []string) (node string, standIn bool, err error) {
+func (rt *Router) chooseNode(v *View, p *ring.Preference, class command.Class, tried []string) (node string, standIn bool, err error) {
 	owners := p.Owners
 	if class != command.RMW {
 		if slices.Contains(owners, rt.opts.Self) && rt.HealthIn(v, rt.opts.Self, tried) > Degraded {
@@ -57,7 +57,7 @@ func (rt *Router) choose(v *View, p *ring.Preference, class command.Class, tried
 		}
 		owners = rt.RankedOwners(v.Ring, p)
 	}
-	node, standIn, ok := lead(p, owners, func(n string) Health { return rt.HealthIn(v, n, tried) })
+	node, standIn, ok := pickLeader(p, owners, func(n string) Health { return rt.HealthIn(v, n, tried) })
 	if !ok {
 		return "", false, &NoQuorumError{Op: "route", Need: 1}
 	}
@@ -94,9 +94,9 @@ func (rt *Router) AppendReachable(dst []string, v *View, nodes []string) []strin
 	return dst
 }
 
-// chooser keeps, for each set of owners, the order in which this node asks
+// rankings keeps, for each set of owners, the order in which this node asks
 // the others.
-type chooser struct {
+type rankings struct {
 	mu   sync.Mutex
 	ring *ring.Ring // whose Sets these are
 	sets map[int]*ranking
@@ -105,7 +105,7 @@ type chooser struct {
 // RankedOwners returns the present owners of p without this node, in the order in which to ask
 // them. The slice is not to be changed.
 func (rt *Router) RankedOwners(r *ring.Ring, p *ring.Preference) []string {
-	now, h := time.Now(), &rt.chooser
+	now, h := time.Now(), &rt.rankings
 	h.mu.Lock()
 	if h.ring != r {
 		h.ring, h.sets = r, make(map[int]*ranking)
@@ -115,9 +115,9 @@ func (rt *Router) RankedOwners(r *ring.Ring, p *ring.Preference) []string {
 		k = newRanking(p.Owners, rt.opts.Self)
 		h.sets[p.Set] = k
 	}
-	due := len(k.order) > 1 && now.Sub(k.reviewed) >= reviewEvery
+	due := len(k.order) > 1 && now.Sub(k.updated) >= rankEvery
 	if due {
-		k.reviewed = now
+		k.updated = now
 	}
 	order := k.order
 	h.mu.Unlock()
@@ -130,19 +130,19 @@ func (rt *Router) RankedOwners(r *ring.Ring, p *ring.Preference) []string {
 	}
 	usual := make([]time.Duration, len(order))
 	for i, n := range order {
-		usual[i] = rt.late.usual(n, kind).mean
+		usual[i] = rt.latencies.get(n, kind).mean
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	k.review(order, usual, now)
+	k.update(order, usual, now)
 	return k.order
 }
 
 // ranking is the order of one set's owners. order is replaced, never changed.
 type ranking struct {
-	order    []string
-	since    []time.Time // since when order[i+1] has been clearly faster than order[i]
-	reviewed time.Time
+	order   []string
+	since   []time.Time // since when order[i+1] has been clearly faster than order[i]
+	updated time.Time
 }
 
 // newRanking starts with the order of the list, from self's place on, so that
@@ -159,19 +159,19 @@ func newRanking(owners []string, self string) *ranking {
 	return k
 }
 
-// review moves a node one place forward if it has been clearly faster than the one before
+// update moves a node one place forward if it has been clearly faster than the one before
 // it for a while. usual is how long each node in order usually takes, 0 where unknown.
-func (k *ranking) review(order []string, usual []time.Duration, now time.Time) {
+func (k *ranking) update(order []string, usual []time.Duration, now time.Time) {
 	if !slices.Equal(order, k.order) {
 		return // another review has come in between
 	}
 	for i := range len(order) - 1 {
 		switch a, b := usual[i], usual[i+1]; {
-		case a == 0 || b == 0 || b*clearlyBy >= a:
+		case a == 0 || b == 0 || b*fasterBy >= a:
 			k.since[i] = time.Time{}
 		case k.since[i].IsZero():
 			k.since[i] = now
-		case now.Sub(k.since[i]) >= settleFor:
+		case now.Sub(k.since[i]) >= fasterFor:
 			k.order = slices.Clone(order)
 			k.order[i], k.order[i+1] = order[i+1], order[i]
 			clear(k.since)

@@ -35,7 +35,7 @@ func TestRanking(t *testing.T) {
 				d.Fatalf(t, "%v", err)
 			}
 			end := now.Add(long)
-			for ; now.Before(end); now = now.Add(reviewEvery) {
+			for ; now.Before(end); now = now.Add(rankEvery) {
 				usual := make([]time.Duration, len(k.order))
 				for _, a := range d.CmdArgs[1:] {
 					ms, err := strconv.Atoi(a.Vals[0])
@@ -46,7 +46,7 @@ func TestRanking(t *testing.T) {
 						usual[i] = time.Duration(ms) * time.Millisecond
 					}
 				}
-				k.review(k.order, usual, now)
+				k.update(k.order, usual, now)
 			}
 		}
 		return fmt.Sprintln(strings.Join(k.order, " "))

@@ -76,14 +76,14 @@ type Router struct {
 	peers   Peers
 	views   Views
 
-	chooser    chooser
-	late       lateness
-	health     health
-	flows      flows
-	shortSince atomic.Int64 // when requests first met too few nodes, Unix ns; 0: the last one met enough
-	allMine    everything
-	through    atomic.Int64 // requests that this node is proxying
-	cut        sync.Map     // what NoteUnreachable has noted, by origin: []string
+	rankings    rankings
+	latencies   latencies
+	degraded    degradedSet
+	windows     windows
+	shortSince  atomic.Int64 // when requests first met too few nodes, Unix ns; 0: the last one met enough
+	ownership   ownershipCache
+	proxying    atomic.Int64 // requests that this node is proxying
+	unreachable sync.Map     // what NoteUnreachable has noted, by origin: []string
 }
 
 // New returns the router of the node that has the replica r.
@@ -101,8 +101,8 @@ func New(opts Options, r *replica.Replica, peers Peers, views Views) *Router {
 		opts.Logger = slog.New(slog.DiscardHandler)
 	}
 	rt := &Router{opts: opts, log: opts.Logger, replica: r, peers: peers, views: views}
-	rt.health.init()
-	rt.flows.init(opts.Timeout)
+	rt.degraded.init()
+	rt.windows.init(opts.Timeout)
 	return rt
 }
 

@@ -53,7 +53,7 @@ func (rt *Router) Shortage() error {
 	if v.Ring == nil {
 		return ErrLoading
 	}
-	all := standings{of: map[string]Health{}, leaving: map[string]bool{}}
+	all := clusterHealth{of: map[string]Health{}, leaving: map[string]bool{}}
 	e := ShortageError{Transient: v.Ring.Changing(), In: map[ring.Range]bool{}}
 	for _, m := range v.Ring.Members() {
 		s := rt.HealthIn(&v, m.Name, nil)
@@ -66,7 +66,7 @@ func (rt *Router) Shortage() error {
 		}
 	}
 	for _, s := range v.Ring.Ranges() {
-		op, need, can, lost := all.short(s.Preference, rt.opts.R, rt.opts.W)
+		op, need, can, lost := all.missingQuorum(s.Preference, rt.opts.R, rt.opts.W)
 		if op == "" {
 			continue
 		}
@@ -91,28 +91,28 @@ func (rt *Router) Shortage() error {
 	return &e
 }
 
-// standings are how this node stands with all members.
-type standings struct {
-	of           map[string]Health
-	leaving      map[string]bool
-	reach, store int // members that stay and can be reached, or can store
+// clusterHealth are how this node stands with all members.
+type clusterHealth struct {
+	of                  map[string]Health
+	leaving             map[string]bool
+	reachable, writable int // members that stay and can be reached, or can store
 }
 
-func (a *standings) add(member string, s Health, leaves bool) {
+func (a *clusterHealth) add(member string, s Health, leaves bool) {
 	a.of[member], a.leaving[member] = s, leaves
 	if s != Unreachable && !leaves {
-		a.reach++
+		a.reachable++
 	}
 	if s > Degraded && !leaves {
-		a.store++
+		a.writable++
 	}
 }
 
-// short returns the operation that has no quorum in a preference's slots, "" if all have one, and
+// missingQuorum returns the operation that has no quorum in a preference's slots, "" if all have one, and
 // whether reads have none. Fallbacks, which are all other members that stay, count in place of
 // owners that are away, but only an owner can say that there is no such key.
-func (a *standings) short(p *ring.Preference, r, w int) (op string, need, can int, lost bool) {
-	owners, reach, coming, store := 0, a.reach, 0, a.store
+func (a *clusterHealth) missingQuorum(p *ring.Preference, r, w int) (op string, need, can int, lost bool) {
+	owners, reach, coming, store := 0, a.reachable, 0, a.writable
 	for _, n := range p.Owners {
 		if a.of[n] != Unreachable {
 			owners++

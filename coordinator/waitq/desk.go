@@ -20,7 +20,7 @@ type Place struct {
 	Key Key
 	Want
 	Seen   Fingerprint // as in a [Change]
-	keeper string
+	leader string
 }
 
 // ClientSide knows the clients that wait at this node, and what the keepers of lines were told of them. It is used by
@@ -31,13 +31,13 @@ type ClientSide struct {
 	// Clock returns a timestamp that is later than all before it.
 	Clock func() version.Timestamp
 
-	clients map[Ticket]*Client
-	keepers map[string]*told
+	clients  map[Ticket]*Client
+	sessions map[string]*leaderSession
 }
 
-// told is what a keeper was told.
-type told struct {
-	session uint64
+// leaderSession is what a keeper was told.
+type leaderSession struct {
+	id      uint64
 	lost    bool // the keeper may have missed something: it has to be told everything
 	places  int  // that it keeps for this desk
 	changes []Change
@@ -53,45 +53,45 @@ type Update struct {
 // Waiting returns how many clients wait.
 func (d *ClientSide) Waiting() int { return len(d.clients) }
 
-// Stay takes a client's i-th place, or keeps it if the client was called and has found nothing.
-func (d *ClientSide) Stay(c *Client, i int) {
+// Join takes a client's i-th place, or keeps it if the client was called and has found nothing.
+func (d *ClientSide) Join(c *Client, i int) {
 	if d.clients == nil {
-		d.clients, d.keepers = map[Ticket]*Client{}, map[string]*told{}
+		d.clients, d.sessions = map[Ticket]*Client{}, map[string]*leaderSession{}
 	}
 	d.clients[c.Ticket] = c
-	if p := &c.Places[i]; p.keeper == "" {
-		d.place(c, p)
+	if p := &c.Places[i]; p.leader == "" {
+		d.addPlace(c, p)
 	} else {
-		d.keepers[p.keeper].tell(c, p, false)
+		d.sessions[p.leader].addChange(c, p, false)
 	}
 }
 
-// place tells of a place that no keeper knows yet.
-func (d *ClientSide) place(c *Client, p *Place) {
-	if p.keeper = d.Route(p.Key.Slot); p.keeper == "" {
+// addPlace tells of a place that no keeper knows yet.
+func (d *ClientSide) addPlace(c *Client, p *Place) {
+	if p.leader = d.Route(p.Key.Slot); p.leader == "" {
 		return
 	}
-	k := d.keepers[p.keeper]
+	k := d.sessions[p.leader]
 	if k == nil {
-		k = &told{lost: true}
-		d.keepers[p.keeper] = k
+		k = &leaderSession{lost: true}
+		d.sessions[p.leader] = k
 	}
 	k.places++
-	k.tell(c, p, false)
+	k.addChange(c, p, false)
 }
 
-// leave gives a place up.
-func (d *ClientSide) leave(c *Client, p *Place) {
-	if p.keeper != "" {
-		k := d.keepers[p.keeper]
+// removePlace gives a place up.
+func (d *ClientSide) removePlace(c *Client, p *Place) {
+	if p.leader != "" {
+		k := d.sessions[p.leader]
 		k.places--
 		p.Seen = 0 // the next keeper may lack writes, and so be in that state although the stream is not
-		k.tell(c, p, true)
-		p.keeper = ""
+		k.addChange(c, p, true)
+		p.leader = ""
 	}
 }
 
-func (k *told) tell(c *Client, p *Place, left bool) {
+func (k *leaderSession) addChange(c *Client, p *Place, left bool) {
 	if !k.lost {
 		if k.changes == nil {
 			k.changes = make([]Change, 0, k.sent)
@@ -107,24 +107,24 @@ func (d *ClientSide) Leave(c *Client) {
 	}
 	delete(d.clients, c.Ticket)
 	for i := range c.Places {
-		d.leave(c, &c.Places[i])
+		d.removePlace(c, &c.Places[i])
 	}
 }
 
-// Review moves places whose lines are kept by other nodes now.
-func (d *ClientSide) Review() {
+// Reroute moves places whose lines are kept by other nodes now.
+func (d *ClientSide) Reroute() {
 	for _, c := range d.clients {
 		for i := range c.Places {
-			if p := &c.Places[i]; p.keeper != d.Route(p.Key.Slot) {
-				d.leave(c, p)
-				d.place(c, p)
+			if p := &c.Places[i]; p.leader != d.Route(p.Key.Slot) {
+				d.removePlace(c, p)
+				d.addPlace(c, p)
 			}
 		}
 	}
 }
 
-// Called wakes the client that a keeper has called, if it still waits.
-func (d *ClientSide) Called(call Call) {
+// WakeClient wakes the client that a keeper has called, if it still waits.
+func (d *ClientSide) WakeClient(call Wakeup) {
 	c := d.clients[call.Ticket]
 	if c == nil {
 		return
@@ -134,23 +134,23 @@ func (d *ClientSide) Called(call Call) {
 	}
 }
 
-// Lost is called when a keeper has not understood a message of a session, or has not answered it.
-func (d *ClientSide) Lost(keeper string, session uint64) {
-	if k := d.keepers[keeper]; k != nil && k.session == session {
+// SessionLost is called when a keeper has not understood a message of a session, or has not answered it.
+func (d *ClientSide) SessionLost(keeper string, session uint64) {
+	if k := d.sessions[keeper]; k != nil && k.id == session {
 		k.lost = true
 	}
 }
 
-// Letters returns what the keepers have to be told. If all is set, that is a message for each of them, so that they
+// TakeUpdates returns what the keepers have to be told. If all is set, that is a message for each of them, so that they
 // notice what they have missed, and know that this node is there.
-func (d *ClientSide) Letters(all bool) (letters []Update) {
-	for name, k := range d.keepers {
+func (d *ClientSide) TakeUpdates(all bool) (letters []Update) {
+	for name, k := range d.sessions {
 		first := k.lost
 		if first {
-			k.session, k.lost, k.changes = uint64(d.Clock()), false, d.placesAt(name)
+			k.id, k.lost, k.changes = uint64(d.Clock()), false, d.placesAt(name)
 		}
 		if first || len(k.changes) > 0 || all && k.places > 0 {
-			letters = append(letters, Update{name, Message{k.session, first, k.changes}})
+			letters = append(letters, Update{name, Message{k.id, first, k.changes}})
 			k.changes, k.sent = nil, len(k.changes)
 		}
 	}
@@ -161,7 +161,7 @@ func (d *ClientSide) Letters(all bool) (letters []Update) {
 func (d *ClientSide) placesAt(keeper string) (changes []Change) {
 	for _, c := range d.clients {
 		for i := range c.Places {
-			if p := &c.Places[i]; p.keeper == keeper {
+			if p := &c.Places[i]; p.leader == keeper {
 				changes = append(changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want, Seen: p.Seen})
 			}
 		}

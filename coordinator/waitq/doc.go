@@ -7,8 +7,8 @@
 // tells the keepers of them.
 //
 //	client's node                     keeper's node
-//	ClientSide.Stay   ── Message ────────▶  LeaderSide.Hear
-//	                                  a push: LeaderSide.Changed, LeaderSide.Look
+//	ClientSide.Join   ── Message ────────▶  LeaderSide.ApplyMessage
+//	                                  a push: LeaderSide.SlotChanged, LeaderSide.Wakeups
 //	Client.Wake ◀── Call ───────────
 //	the client's command, as any ──▶  LeaderSide.Take, on the key's lane
 //

@@ -14,56 +14,56 @@ type LeaderSide struct {
 	mu sync.Mutex
 	// slots has the slots in which somebody waits.
 	slots map[uint16]map[Key]*queue
-	nodes map[string]*guest
+	nodes map[string]*clientNode
 	bits  [ring.Slots / 64]atomic.Uint64 // one for each of slots
 
 	nextExpiry int64 // Unix ms before which no key with a line expires; 0: none does
 }
 
-// guest is a node whose clients wait.
-type guest struct {
-	name     string
-	session  uint64
-	heard    bool // since the last Expire
-	silences int  // how often Expire has not heard of it, one after the other
+// clientNode is a node whose clients wait.
+type clientNode struct {
+	name         string
+	session      uint64
+	heard        bool // since the last Expire
+	missedChecks int  // how often Expire has not heard of it, one after the other
 }
 
-// Call is a call to a client: there may be something for it in a key.
-type Call struct {
+// Wakeup is a call to a client: there may be something for it in a key.
+type Wakeup struct {
 	Node string
 	Ticket
 	Key Key
 }
 
-// Hear takes in what a node tells of its clients. It returns the keys that are to be looked at, as if they
+// ApplyMessage takes in what a node tells of its clients. It returns the keys that are to be looked at, as if they
 // had changed. known is false if the keeper has not heard the beginning of the session: then the node has to
 // begin a new one.
-func (l *LeaderSide) Hear(node string, m *Message) (look []Key, known bool) {
+func (l *LeaderSide) ApplyMessage(node string, m *Message) (look []Key, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := l.nodes[node]
 	switch {
 	case m.First:
-		look = l.forget(node)
+		look = l.forgetNode(node)
 		if l.nodes == nil {
-			l.nodes, l.slots = map[string]*guest{}, map[uint16]map[Key]*queue{}
+			l.nodes, l.slots = map[string]*clientNode{}, map[uint16]map[Key]*queue{}
 		}
-		g = &guest{name: node, session: m.Session}
+		g = &clientNode{name: node, session: m.Session}
 		l.nodes[node] = g
 	case g == nil || g.session != m.Session:
 		return nil, false
 	}
 	g.heard = true
 	for i := range m.Changes {
-		if c := &m.Changes[i]; l.take(g, c) {
+		if c := &m.Changes[i]; l.applyChange(g, c) {
 			look = append(look, c.Key)
 		}
 	}
 	return look, true
 }
 
-// take takes in one change, and reports whether somebody may have to be called.
-func (l *LeaderSide) take(g *guest, c *Change) (look bool) {
+// applyChange takes in one change, and reports whether somebody may have to be called.
+func (l *LeaderSide) applyChange(g *clientNode, c *Change) (look bool) {
 	q := l.slots[c.Key.Slot][c.Key]
 	if q == nil {
 		if c.Left {
@@ -86,7 +86,7 @@ func (l *LeaderSide) take(g *guest, c *Change) (look bool) {
 	}
 	w := &q.waiting[at]
 	wasIdle := q.idle(w)
-	q.uncall(w)
+	q.clearWoken(w)
 	if !c.Left { // it has found nothing, but another one may
 		w.served = false
 		return true
@@ -112,10 +112,10 @@ func (l *LeaderSide) dropEmpty(k Key, q *queue) {
 func (l *LeaderSide) Forget(node string) (look []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.forget(node)
+	return l.forgetNode(node)
 }
 
-func (l *LeaderSide) forget(node string) (look []Key) {
+func (l *LeaderSide) forgetNode(node string) (look []Key) {
 	g := l.nodes[node]
 	if g == nil {
 		return nil
@@ -126,7 +126,7 @@ func (l *LeaderSide) forget(node string) (look []Key) {
 			before := len(q.waiting)
 			q.waiting = slices.DeleteFunc(q.waiting, func(w waiter) bool {
 				if w.from == g {
-					q.uncall(&w)
+					q.clearWoken(&w)
 				}
 				return w.from == g
 			})
@@ -140,20 +140,20 @@ func (l *LeaderSide) forget(node string) (look []Key) {
 	return look
 }
 
-// maxSilences is how often Expire may not hear of a node before its clients are forgotten.
-const maxSilences = 3
+// maxMissedChecks is how often Expire may not hear of a node before its clients are forgotten.
+const maxMissedChecks = 3
 
-// Expire forgets the clients of nodes that have told nothing for long. It is called from time to time,
+// ForgetSilentNodes forgets the clients of nodes that have told nothing for long. It is called from time to time,
 // less often than desks tell that nothing has changed.
-func (l *LeaderSide) Expire() (look []Key) {
+func (l *LeaderSide) ForgetSilentNodes() (look []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for name, g := range l.nodes {
-		if g.silences++; g.heard {
-			g.heard, g.silences = false, 0
+		if g.missedChecks++; g.heard {
+			g.heard, g.missedChecks = false, 0
 		}
-		if g.silences >= maxSilences {
-			look = append(look, l.forget(name)...)
+		if g.missedChecks >= maxMissedChecks {
+			look = append(look, l.forgetNode(name)...)
 		}
 	}
 	return look
@@ -169,18 +169,20 @@ func (l *LeaderSide) Nodes() (names []string) {
 	return names
 }
 
-// Waits reports whether anybody waits.
-func (l *LeaderSide) Waits() bool {
+// HasWaiters reports whether anybody waits.
+func (l *LeaderSide) HasWaiters() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.slots) > 0
 }
 
-// Waited reports whether anybody waits for a key in a slot. It is fast.
-func (l *LeaderSide) Waited(slot uint16) bool { return l.bits[slot/64].Load()&(1<<(slot%64)) != 0 }
+// HasWaitersIn reports whether anybody waits for a key in a slot. It is fast.
+func (l *LeaderSide) HasWaitersIn(slot uint16) bool {
+	return l.bits[slot/64].Load()&(1<<(slot%64)) != 0
+}
 
-// Changed notes that something was stored in a slot, and returns the keys there that somebody waits for.
-func (l *LeaderSide) Changed(slot uint16) (look []Key) {
+// SlotChanged notes that something was stored in a slot, and returns the keys there that somebody waits for.
+func (l *LeaderSide) SlotChanged(slot uint16) (look []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for k, q := range l.slots[slot] {
@@ -190,9 +192,9 @@ func (l *LeaderSide) Changed(slot uint16) (look []Key) {
 	return look
 }
 
-// Expired returns the keys that are to be looked at because they have expired by now, in Unix ms. Nothing is stored when a
+// ExpiredKeys returns the keys that are to be looked at because they have expired by now, in Unix ms. Nothing is stored when a
 // key expires, so Changed does not hear of it.
-func (l *LeaderSide) Expired(now int64) (look []Key) {
+func (l *LeaderSide) ExpiredKeys(now int64) (look []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.nextExpiry == 0 || now < l.nextExpiry {
@@ -217,8 +219,8 @@ func (l *LeaderSide) expiresAt(at int64) {
 	}
 }
 
-// Look takes in the state of a key, and returns whom to call to it.
-func (l *LeaderSide) Look(k Key, s State) (calls []Call) {
+// Wakeups takes in the state of a key, and returns whom to call to it.
+func (l *LeaderSide) Wakeups(k Key, s State) (calls []Wakeup) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	q := l.slots[k.Slot][k]
@@ -228,11 +230,11 @@ func (l *LeaderSide) Look(k Key, s State) (calls []Call) {
 	q.state = s
 	l.expiresAt(s.Expiry)
 	call := func(w *waiter) {
-		w.called = true
-		calls = append(calls, Call{Node: w.from.name, Ticket: w.Ticket, Key: k})
+		w.woken = true
+		calls = append(calls, Wakeup{Node: w.from.name, Ticket: w.Ticket, Key: k})
 	}
-	q.callTakers(call)
-	q.callReaders(call)
+	q.wakeConsumers(call)
+	q.wakeReaders(call)
 	return calls
 }
 
@@ -262,7 +264,7 @@ func (l *LeaderSide) Take(k Key, t Ticket, want Want, n int) (skip, most int) {
 		return 0, 0
 	}
 	if at, found := q.find(t); found {
-		q.uncall(&q.waiting[at])
+		q.clearWoken(&q.waiting[at])
 		q.waiting[at].served = true
 	}
 	return skip, min(n, int(want.Most))

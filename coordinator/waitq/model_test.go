@@ -44,7 +44,7 @@ type modelNode struct {
 type mail struct {
 	from, to *modelNode
 	letter   *Update
-	calls    []Call
+	calls    []Wakeup
 	late     bool // its connection was lost, so the sender believes that it has not arrived
 }
 
@@ -101,15 +101,15 @@ func (m *model) notice(n *modelNode) {
 	for i, changed := range n.changed {
 		if changed {
 			n.changed[i] = false
-			m.look(n, n.keeper.Changed(uint16(i)))
+			m.look(n, n.keeper.SlotChanged(uint16(i)))
 		}
 	}
 }
 
 func (m *model) look(n *modelNode, keys []Key) {
 	for _, k := range keys {
-		byNode := map[string][]Call{}
-		for _, c := range n.keeper.Look(k, State{Kind: version.Set, Len: len(m.lists[k.Slot]), Fingerprint: 2}) {
+		byNode := map[string][]Wakeup{}
+		for _, c := range n.keeper.Wakeups(k, State{Kind: version.Set, Len: len(m.lists[k.Slot]), Fingerprint: 2}) {
 			byNode[c.Node] = append(byNode[c.Node], c)
 		}
 		for _, to := range m.nodes {
@@ -121,7 +121,7 @@ func (m *model) look(n *modelNode, keys []Key) {
 }
 
 func (m *model) write(n *modelNode, all bool) {
-	for _, l := range n.desk.Letters(all) {
+	for _, l := range n.desk.TakeUpdates(all) {
 		m.sent++
 		for _, to := range m.nodes {
 			if nodeName(to.number) == l.To {
@@ -148,7 +148,7 @@ func (m *model) arrive(i int, lost, answerLost bool) {
 	}
 	if p.letter == nil {
 		for _, c := range p.calls {
-			p.to.desk.Called(c)
+			p.to.desk.WakeClient(c)
 		}
 		return
 	}
@@ -156,7 +156,7 @@ func (m *model) arrive(i int, lost, answerLost bool) {
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	look, known := p.to.keeper.Hear(nodeName(p.from.number), &sent)
+	look, known := p.to.keeper.ApplyMessage(nodeName(p.from.number), &sent)
 	m.look(p.to, look)
 	if !known || answerLost || p.late {
 		m.undelivered(p)
@@ -169,7 +169,7 @@ func (m *model) undelivered(p mail) {
 		return
 	}
 	if p.letter != nil {
-		p.from.desk.Lost(p.letter.To, p.letter.Session)
+		p.from.desk.SessionLost(p.letter.To, p.letter.Session)
 		return
 	}
 	m.look(p.from, p.from.keeper.Forget(nodeName(p.to.number)))
@@ -210,7 +210,7 @@ func (m *model) try(c *modelClient) {
 			m.change(int(p.Key.Slot))
 			return // it learns that later
 		}
-		c.at.desk.Stay(&c.Client, i)
+		c.at.desk.Join(&c.Client, i)
 	}
 }
 
@@ -250,7 +250,7 @@ func (m *model) step(t *rapid.T) {
 	case 10:
 		m.leads[n.number][draw("list", modelLists)] = draw("lead", modelNodes)
 	case 11:
-		n.desk.Review()
+		n.desk.Reroute()
 	case 12:
 		if draw("settle", 4) == 3 {
 			m.settle()
@@ -260,7 +260,7 @@ func (m *model) step(t *rapid.T) {
 		case 0:
 			m.kill(n.number)
 		case 1:
-			m.look(n, n.keeper.Expire())
+			m.look(n, n.keeper.ForgetSilentNodes())
 		case 2: // another client takes an element, without waiting
 			if list := draw("list", modelLists); len(m.lists[list]) > 0 {
 				m.lists[list] = m.lists[list][1:]
@@ -304,14 +304,14 @@ func TestNobodyWaitsForWhatIsThere(t *testing.T) {
 			m.step(t)
 		}
 		m.leads = [modelNodes][modelLists]int{}
-		for range maxSilences + 1 {
+		for range maxMissedChecks + 1 {
 			for _, n := range m.nodes {
-				n.desk.Review()
+				n.desk.Reroute()
 				m.write(n, true)
 			}
 			m.settle()
 			for _, n := range m.nodes {
-				m.look(n, n.keeper.Expire())
+				m.look(n, n.keeper.ForgetSilentNodes())
 			}
 			m.settle()
 		}
@@ -342,8 +342,8 @@ func (m *model) isTidy() {
 	for _, n := range m.nodes {
 		for _, keys := range n.keeper.slots {
 			for k, q := range keys {
-				if places -= len(q.waiting); q.spoken != 0 {
-					m.t.Fatalf("%v: %d elements are kept for clients that were called", k, q.spoken)
+				if places -= len(q.waiting); q.reserved != 0 {
+					m.t.Fatalf("%v: %d elements are kept for clients that were called", k, q.reserved)
 				}
 			}
 		}

@@ -172,8 +172,8 @@ func DecodeMessage(b []byte) (m Message, err error) {
 // MaxMost bounds how many elements a client is counted for.
 const MaxMost = 1 << 30
 
-// AppendCalls appends the wire form of calls to clients of one node: n, n × a place, as above.
-func AppendCalls(dst []byte, calls []Call) []byte {
+// AppendWakeups appends the wire form of calls to clients of one node: n, n × a place, as above.
+func AppendWakeups(dst []byte, calls []Wakeup) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(calls)))
 	for i := range calls {
 		dst = appendPlace(dst, calls[i].Ticket, &calls[i].Key)
@@ -181,10 +181,10 @@ func AppendCalls(dst []byte, calls []Call) []byte {
 	return dst
 }
 
-// DecodeCalls reads what AppendCalls has written.
-func DecodeCalls(b []byte) ([]Call, error) {
+// DecodeWakeups reads what AppendWakeups has written.
+func DecodeWakeups(b []byte) ([]Wakeup, error) {
 	r := codec.Read(b)
-	calls := make([]Call, r.Count(minPlace))
+	calls := make([]Wakeup, r.Count(minPlace))
 	for i := range calls {
 		calls[i].Ticket, calls[i].Key = readPlace(&r)
 	}

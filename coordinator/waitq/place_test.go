@@ -23,26 +23,26 @@ func TestWire(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := Message{Session: rapid.Uint64().Draw(t, "session"), First: rapid.Bool().Draw(t, "first"), Changes: []Change{}}
-		calls := []Call{}
+		calls := []Wakeup{}
 		for range rapid.IntRange(0, 3).Draw(t, "changes") {
 			m.Changes = append(m.Changes, Change{
 				Key: drawKey(t), Ticket: drawTicket(t), Left: rapid.Bool().Draw(t, "left"), Seen: Fingerprint(rapid.Uint64().Draw(t, "seen")),
 				Want: Want{version.Kind(rapid.Byte().Draw(t, "kind")), rapid.Bool().Draw(t, "last"), rapid.Uint32Range(0, MaxMost).Draw(t, "most"), rapid.Uint32().Draw(t, "group")},
 			})
-			calls = append(calls, Call{Ticket: drawTicket(t), Key: drawKey(t)})
+			calls = append(calls, Wakeup{Ticket: drawTicket(t), Key: drawKey(t)})
 		}
 		b := m.Append(nil)
 		if got, err := DecodeMessage(b); err != nil || !reflect.DeepEqual(got, m) {
 			t.Fatalf("%+v is understood as %+v, %v", m, got, err)
 		}
-		c := AppendCalls(nil, calls)
-		if got, err := DecodeCalls(c); err != nil || !reflect.DeepEqual(got, calls) {
+		c := AppendWakeups(nil, calls)
+		if got, err := DecodeWakeups(c); err != nil || !reflect.DeepEqual(got, calls) {
 			t.Fatalf("%+v are understood as %+v, %v", calls, got, err)
 		}
 		if _, err := DecodeMessage(b[:rapid.IntRange(0, len(b)-1).Draw(t, "cut")]); err == nil {
 			t.Fatal("a message without its end is understood")
 		}
-		if _, err := DecodeCalls(c[:rapid.IntRange(0, len(c)-1).Draw(t, "cut")]); err == nil {
+		if _, err := DecodeWakeups(c[:rapid.IntRange(0, len(c)-1).Draw(t, "cut")]); err == nil {
 			t.Fatal("calls without their end are understood")
 		}
 	})
@@ -65,9 +65,9 @@ func TestTicketIsAWord(t *testing.T) {
 func FuzzDecode(f *testing.F) {
 	m := Message{Session: 1, Changes: []Change{{Key: Key{Name: "k"}}}}
 	f.Add(m.Append(nil))
-	f.Add(AppendCalls(nil, []Call{{Key: Key{Name: "k"}}}))
+	f.Add(AppendWakeups(nil, []Wakeup{{Key: Key{Name: "k"}}}))
 	f.Fuzz(func(_ *testing.T, b []byte) {
 		DecodeMessage(b)
-		DecodeCalls(b)
+		DecodeWakeups(b)
 	})
 }

@@ -8,9 +8,9 @@ import (
 
 // queue is a key's line. It is never empty.
 type queue struct {
-	waiting []waiter // in the order of their tickets
-	changes uint64   // how often there may have been something new for those who wait
-	spoken  int      // elements that clients were called for, who have not come yet
+	waiting  []waiter // in the order of their tickets
+	changes  uint64   // how often there may have been something new for those who wait
+	reserved int      // elements that clients were called for, who have not come yet
 
 	// state is the key as it was last looked at; zero: a look is due. Each change of the key brings another look, at all
 	// waiters. So a waiter that state has nothing for can join and leave without one.
@@ -21,9 +21,9 @@ type queue struct {
 type waiter struct {
 	Ticket
 	Want
-	called bool
+	woken  bool
 	served bool // it has its element, and is about to leave
-	from   *guest
+	from   *clientNode
 	tried  uint64      // 1 + its line's changes when it was called; 0: it never was
 	seen   Fingerprint // of a reader: the state in which it was called, or in which the stream had nothing for it
 }
@@ -31,7 +31,7 @@ type waiter struct {
 // idle reports whether the key is known to have nothing for w.
 func (q *queue) idle(w *waiter) bool {
 	switch {
-	case q.state.Fingerprint == 0 || w.called || w.served:
+	case q.state.Fingerprint == 0 || w.woken || w.served:
 		return false
 	case w.Kind == version.Stream:
 		return w.seen == q.state.Fingerprint
@@ -64,10 +64,10 @@ func (q *queue) remove(at int) {
 	q.waiting = q.waiting[1:]
 }
 
-func (q *queue) uncall(w *waiter) {
-	if w.called {
-		w.called = false
-		q.spoken -= int(w.Most)
+func (q *queue) clearWoken(w *waiter) {
+	if w.woken {
+		w.woken = false
+		q.reserved -= int(w.Most)
 	}
 }
 
@@ -75,24 +75,24 @@ func (q *queue) uncall(w *waiter) {
 // from the first ones of a list, however long that is.
 const MaxCalled = 32
 
-// callTakers calls the clients that take elements: those who have waited longest, and no more than there are elements
+// wakeConsumers calls the clients that take elements: those who have waited longest, and no more than there are elements
 // that nobody was called for yet. A client that has found nothing is not called again before something changes.
-func (q *queue) callTakers(call func(*waiter)) {
+func (q *queue) wakeConsumers(call func(*waiter)) {
 	if q.state.Kind == version.Stream {
 		return
 	}
-	for i, n := 0, min(q.state.Len, MaxCalled); i < len(q.waiting) && q.spoken < n; i++ {
-		if w := &q.waiting[i]; !w.called && !w.served && w.Kind == q.state.Kind && w.tried <= q.changes {
+	for i, n := 0, min(q.state.Len, MaxCalled); i < len(q.waiting) && q.reserved < n; i++ {
+		if w := &q.waiting[i]; !w.woken && !w.served && w.Kind == q.state.Kind && w.tried <= q.changes {
 			w.tried = q.changes + 1
-			q.spoken += int(w.Most)
+			q.reserved += int(w.Most)
 			call(w)
 		}
 	}
 }
 
-// callReaders calls the clients that read a stream, whatever the key has become. Nobody is called twice for one state. Of
+// wakeReaders calls the clients that read a stream, whatever the key has become. Nobody is called twice for one state. Of
 // each consumer group only the member is called that has waited longest: if it finds nothing, the others have nothing either.
-func (q *queue) callReaders(call func(*waiter)) {
+func (q *queue) wakeReaders(call func(*waiter)) {
 	now := q.state.Fingerprint
 	var first map[uint32]*waiter // of each group
 	for i := range q.waiting {
@@ -112,7 +112,7 @@ func (q *queue) callReaders(call func(*waiter)) {
 			}
 			first[w.Group] = w
 		}
-		if !w.called && w.seen != now {
+		if !w.woken && w.seen != now {
 			w.seen = now
 			call(w)
 		}

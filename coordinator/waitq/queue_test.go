@@ -15,8 +15,8 @@ func TestIdleClientsNeedNoLook(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var l LeaderSide
 		key, state := Key{Name: "k"}, State{Kind: version.Stream, Len: 3, Fingerprint: 7}
-		l.Hear("n1", &Message{First: true, Changes: []Change{{Key: key, Want: Want{Kind: version.List, Most: 1}}}})
-		l.Look(key, state)
+		l.ApplyMessage("n1", &Message{First: true, Changes: []Change{{Key: key, Want: Want{Kind: version.List, Most: 1}}}})
+		l.Wakeups(key, state)
 		want := []version.Timestamp{0}
 		for range 300 {
 			since := version.Timestamp(rapid.IntRange(1, 1000).Draw(t, "since"))
@@ -25,7 +25,7 @@ func TestIdleClientsNeedNoLook(t *testing.T) {
 			if since%2 == 0 {
 				c.Want, c.Seen = Want{Kind: version.Stream, Group: uint32(since % 3)}, state.Fingerprint
 			}
-			if look, _ := l.Hear("n1", &Message{Changes: []Change{c}}); len(look) > 0 {
+			if look, _ := l.ApplyMessage("n1", &Message{Changes: []Change{c}}); len(look) > 0 {
 				t.Fatalf("%+v needs a look", c)
 			}
 			if waits {
