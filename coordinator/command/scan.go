@@ -72,7 +72,7 @@ func scanCollection(tx *Tx, c *Call) Reply {
 		if isSmall {
 			inOrder(v, found)
 		} else {
-			next = clientCursor(tx.env, v.Scan(c.Cursor, count, found))
+			next = clientCursor(c.Env, v.Scan(c.Cursor, count, found))
 		}
 	}
 	return Array(Bulk(strconv.AppendUint(nil, next, 10)), Array(list...))

@@ -62,7 +62,7 @@ func dget(tx *Tx, c *Call) Reply {
 	var values []Reply
 	for _, s := range tx.Cell().Siblings(tx.Now) {
 		if s.Version.Kind() == version.String { // others are hidden by the newest one
-			values = append(values, siblingReply(c, Bulk(s.Value), s.Version, expiryOf(s, tx.Now)))
+			values = append(values, siblingReply(c, Bulk(s.Value), s.Version, ExpiryOf(s, tx.Now)))
 		}
 	}
 	seen := c.Env.Seen(c.Key, tx.Cell())

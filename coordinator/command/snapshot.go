@@ -149,15 +149,3 @@ func (r *zRangeArgs) inSnapshot(f Snapshot) (found iter.Seq[version.Member], n i
 	return f.Rows.MembersFrom(s.At, false), s.N
 }
 
-// xRangeChunks walks the range twice: the number of entries comes first in the reply.
-func xRangeChunks(f Snapshot, c *Call) (Sequence, error) {
-	r, _ := parseXRangeArgs(c.Args) // checked before
-	s, n := streamView{f.View}, 0
-	s.eachEntry(r.from, r.to, r.back, func(entry) bool {
-		n++
-		return int64(n) != r.count
-	})
-	return ArraySeq(n, func(yield func(Reply) bool) {
-		s.eachEntry(r.from, r.to, r.back, func(e entry) bool { return yield(e.reply()) })
-	}), nil
-}

@@ -95,7 +95,7 @@ func (tx *Tx) Expiry() int64 {
 	case k != version.String:
 		return tx.View().Expiry()
 	}
-	return expiryOf(tx.winner, tx.Now)
+	return ExpiryOf(tx.winner, tx.Now)
 }
 
 // Expire gives the key another end, in Unix ms; 0: it does not expire.
@@ -153,9 +153,9 @@ func (tx *Tx) Apply(c replica.Change) {
 	}
 }
 
-// expiryOf returns the Unix ms at which a value that is read now expires; 0:
+// ExpiryOf returns the Unix ms at which a value that is read now expires; 0:
 // never. Increments that outlived their version have no expiry.
-func expiryOf(s version.Sibling, now int64) int64 {
+func ExpiryOf(s version.Sibling, now int64) int64 {
 	if s.Version.Dead(now) {
 		return 0
 	}

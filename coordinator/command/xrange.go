@@ -134,3 +134,16 @@ func xRange(tx *Tx, c *Call) Reply {
 	}
 	return Array(s.rangeReplies(r.interval, r.back, r.count)...)
 }
+
+// xRangeChunks walks the range twice: the number of entries comes first in the reply.
+func xRangeChunks(f Snapshot, c *Call) (Sequence, error) {
+	r, _ := parseXRangeArgs(c.Args) // checked before
+	s, n := streamView{f.View}, 0
+	s.eachEntry(r.from, r.to, r.back, func(entry) bool {
+		n++
+		return int64(n) != r.count
+	})
+	return ArraySeq(n, func(yield func(Reply) bool) {
+		s.eachEntry(r.from, r.to, r.back, func(e entry) bool { return yield(e.reply()) })
+	}), nil
+}
