@@ -30,8 +30,8 @@ func leadingInt(b []byte) int {
 	return int(int32(n))
 }
 
-// ParseCursor reads the cursor of a SCAN as Redis does, by C's strtoul: an empty text is 0, and
-// negative numbers are there too.
+// ParseCursor parses a SCAN cursor as Redis does, with C's strtoul: the empty string is 0, and
+// negative numbers wrap around.
 func ParseCursor(b []byte) (uint64, error) {
 	text := Quote(string(b))
 	if text == "" {
@@ -51,17 +51,17 @@ func ParseCursor(b []byte) (uint64, error) {
 	return n, nil
 }
 
-// Is reports whether an option's word is w, given in upper case.
+// Is reports whether an argument is the keyword w, ignoring case. w is given in upper case.
 func Is(arg []byte, w string) bool {
 	return len(arg) == len(w) && strings.EqualFold(string(arg), w)
 }
 
-// OneOf returns which of some words, given in upper case, an argument is; -1: none.
+// OneOf returns the index of the keyword that an argument is, ignoring case; -1 if it is none.
 func OneOf(arg []byte, words ...string) int {
 	return slices.IndexFunc(words, func(w string) bool { return Is(arg, w) })
 }
 
-// TimeUnit is how an expiry is given.
+// TimeUnit is the form of an expiry argument: relative or absolute, in seconds or milliseconds.
 type TimeUnit uint8
 
 const (
@@ -71,19 +71,19 @@ const (
 	atMilli
 )
 
-// TimeUnits are those of the commands whose names say them.
+// TimeUnits has the unit of each command whose name implies one.
 var TimeUnits = map[string]TimeUnit{
 	"expire": inSeconds, "pexpire": inMillis, "expireat": atSecond, "pexpireat": atMilli, "setex": inSeconds, "psetex": inMillis,
 }
 
-// TimeUnitOf returns the unit that a word of SET or DPUT names.
+// TimeUnitOf returns the unit that the option EX, PX, EXAT or PXAT names.
 func TimeUnitOf(arg []byte) (TimeUnit, bool) {
 	u := OneOf(arg, "EX", "PX", "EXAT", "PXAT")
 	return TimeUnit(u), u >= 0
 }
 
-// ParseExpiry reads the expiry of a write as SET does: in Unix ms, and
-// positive before the present is added.
+// ParseExpiry parses an expiry argument as SET does: the number must be positive. It returns
+// Unix ms. name is the command's, for the error.
 func ParseExpiry(name string, arg []byte, unit TimeUnit, now int64) (int64, error) {
 	n, err := ParseInt(arg)
 	switch {
@@ -95,7 +95,7 @@ func ParseExpiry(name string, arg []byte, unit TimeUnit, now int64) (int64, erro
 	return UnixMillis(name, n, unit, now)
 }
 
-// UnixMillis returns the Unix ms that a command's number of some unit stands for.
+// UnixMillis converts an expiry of n in a unit to Unix ms, and fails on overflow.
 func UnixMillis(name string, n int64, unit TimeUnit, now int64) (int64, error) {
 	if unit == inSeconds || unit == atSecond {
 		if n > math.MaxInt64/1000 || n < math.MinInt64/1000 {
@@ -112,7 +112,7 @@ func UnixMillis(name string, n int64, unit TimeUnit, now int64) (int64, error) {
 	return n, nil
 }
 
-// Quote returns a client's word for a message, cut at the first zero byte, as C does.
+// Quote returns an argument for use in an error message: cut at the first zero byte, as in C.
 func Quote[T string | []byte](word T) string {
 	s, _, _ := strings.Cut(string(word), "\x00")
 	return s
@@ -130,10 +130,10 @@ func ParseInt32(b []byte) (int64, error) {
 	return n, nil
 }
 
-// Takes reports whether a command of an arity may have n arguments, its name included.
+// Takes reports whether an arity allows n arguments, including the command's name.
 func Takes(arity, n int) bool { return n == arity || arity < 0 && n >= -arity }
 
-// AppendLower appends a client's word in lower case.
+// AppendLower appends s with its ASCII letters in lower case.
 func AppendLower(dst, s []byte) []byte {
 	for _, c := range s {
 		if c >= 'A' && c <= 'Z' {

@@ -27,8 +27,7 @@ const (
 	fieldIncr
 )
 
-// overflow is what becomes of a number that its field cannot hold, in the order in which
-// parseFields names them.
+// overflow is the OVERFLOW policy. The order is that of the keywords in parseFields.
 type overflow uint8
 
 const (
@@ -96,8 +95,8 @@ func parseFieldType(arg []byte) (signed bool, width int64, err error) {
 	return signed, width, nil
 }
 
-// run carries the operation out on a value that is long enough for its writes, and
-// answers null where its field cannot hold the number.
+// run applies the operation to a value that is long enough for it. The reply is null on an
+// overflow under the policy FAIL.
 func (op *fieldOp) run(value []byte) Reply {
 	old := op.load(value)
 	if op.kind == fieldGet {
@@ -126,7 +125,7 @@ func (op *fieldOp) load(value []byte) int64 {
 	return op.extend(u)
 }
 
-// extend reads the lowest bits of u as the field's number.
+// extend returns the lowest width bits of u, sign-extended if the field is signed.
 func (op *fieldOp) extend(u uint64) int64 {
 	shift := 64 - op.width
 	if op.signed {
@@ -166,7 +165,7 @@ func (op *fieldOp) fit(n, by int64) (_ int64, ok bool) {
 	return lowest, true
 }
 
-// bitFieldRO answers operations that only read.
+// bitFieldRO handles BITFIELD_RO.
 func bitFieldRO(tx *Tx, c *Call) Reply {
 	ops, err := parseFields(c.Args, true)
 	if err != nil {
@@ -191,7 +190,7 @@ func parseBitField(c *Call) error {
 	return c.Env.CheckLength(fieldsEnd(ops))
 }
 
-// fieldsEnd returns how many bytes a value needs for those operations that write; 0: all
+// fieldsEnd returns the length in bytes that the writing operations need; 0 if all operations
 // only read.
 func fieldsEnd(ops []fieldOp) (size int64) {
 	for i := range ops {
@@ -215,8 +214,7 @@ func bitField(tx *Tx, c *Call) Reply {
 	return results
 }
 
-// runFields carries operations out one after the other, each on what the one before it
-// has left.
+// runFields applies the operations to v in order.
 func runFields(ops []fieldOp, v []byte) Reply {
 	results := make([]Reply, len(ops))
 	for i := range ops {
@@ -225,7 +223,8 @@ func runFields(ops []fieldOp, v []byte) Reply {
 	return Array(results...)
 }
 
-// bitFieldBytes names the bytes from the first field to the last, unless the command writes.
+// bitFieldBytes returns the byte range that covers all fields; nil (the whole string) if the
+// command writes.
 func bitFieldBytes(c *Call) version.ByteRange {
 	ops, _ := parseFields(c.Args, false)
 	switch {

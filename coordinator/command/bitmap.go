@@ -75,11 +75,11 @@ func setBit(tx *Tx, c *Call) Reply {
 
 // bitRange is a range of BITCOUNT and BITPOS.
 type bitRange struct {
-	from, to int64 // from the end where they are negative
-	inBits   bool  // or else in bytes
+	from, to int64 // negative: counted from the end
+	inBits   bool  // the unit is bits, not bytes
 }
 
-// unit reads the word for what a range is in.
+// unit parses the keyword BYTE or BIT.
 func (r *bitRange) unit(arg []byte) error {
 	switch {
 	case Is(arg, "BIT"):
@@ -122,8 +122,8 @@ func parseCountRange(args [][]byte) (r bitRange, ok bool, err error) {
 	return r, err == nil, err
 }
 
-// bitCount counts bits that are set. Redis looks for the key before it looks at
-// the other arguments.
+// bitCount handles BITCOUNT. Like Redis, it checks for the key before it checks the other
+// arguments.
 func bitCount(tx *Tx, c *Call) Reply {
 	v, found := tx.Excerpt()
 	if !found {
@@ -153,7 +153,8 @@ func countBits(value []byte, first, last int64) int64 {
 	return int64(n)
 }
 
-// parsePosRange reads BITPOS's range, the unit before the end, as Redis does.
+// parsePosRange parses the range of BITPOS. Like Redis, it checks the unit before the end
+// position.
 func parsePosRange(args [][]byte) (r bitRange, err error) {
 	r.to = -1
 	if len(args) > 3 {
@@ -171,8 +172,8 @@ func parsePosRange(args [][]byte) (r bitRange, err error) {
 	return r, err
 }
 
-// bitPos finds the first bit that is set, or clear. Behind the end of a value
-// all bits are clear, unless the range has an end.
+// bitPos handles BITPOS. Bits beyond the end of the value count as clear, unless the client
+// gave an end position.
 func bitPos(tx *Tx, c *Call) Reply {
 	want, err := ParseInt(c.Args[2])
 	if err == nil && want&^1 != 0 {
@@ -202,9 +203,9 @@ func bitPos(tx *Tx, c *Call) Reply {
 	return Int(-1)
 }
 
-// findBit returns the position of the first such bit from first to last; -1: there is none.
+// findBit returns the first position in [first, last] that holds bit; -1 if there is none.
 func findBit(value []byte, bit byte, first, last int64) int64 {
-	without := ^uint64(0) // a word without such a bit
+	without := ^uint64(0) // 64 bits that can be skipped
 	if bit != 0 {
 		without = 0
 	}

@@ -7,7 +7,7 @@ import (
 
 const errBitOpNot = Fault("ERR BITOP NOT must be called with a single source key.")
 
-// bitwise is an operation of BITOP, in the order in which parseBitOp names them.
+// bitwise is an operation of BITOP. The order is that of the keywords in parseBitOp.
 type bitwise uint8
 
 const (

@@ -10,24 +10,27 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is commands whose client waits until a key has something for it, such as BLPOP. The command itself
-// never waits: where there is nothing, it answers null. Package resp has the client wait, and tries again.
+// This file supports blocking commands, such as BLPOP. A handler never blocks: if there is
+// nothing to pop, it answers null. The caller then puts the client in a wait queue (package
+// waitq), and makes another attempt when the client is woken.
 //
-// What nodes pass on has the client's ticket in place of the timeout, so that whoever came first is served first. In
-// a transaction there is no ticket, and the command takes what it finds.
+// An attempt carries the client's ticket in place of the timeout argument, so that clients are
+// served first come, first served. Inside a transaction there is no ticket, and the command
+// takes whatever it finds.
 
 const (
 	errTimeout         = Fault("ERR timeout is not a float or out of range")
 	errNegativeTimeout = Fault("ERR timeout is negative")
 )
 
-// BlockPolicy says how a command waits.
+// BlockPolicy describes how a command blocks.
 type BlockPolicy struct {
-	// TimeoutFirst: the timeout is the first word after the name, and not the last.
+	// TimeoutFirst is set if the timeout is the first argument rather than the last.
 	TimeoutFirst bool
-	// Want returns what the client wants of its keys, or, if the command moves elements, of the first one.
+	// Want returns what the client waits for in its keys; for a move, in the source key.
 	Want func(args [][]byte) waitq.Want
-	// OneKey returns the words of the same command on one of its keys; nil: it needs all of them.
+	// OneKey rewrites the command for one of its keys. It is nil if the command needs all of
+	// its keys.
 	OneKey func(args [][]byte, key []byte) [][]byte
 }
 
@@ -38,17 +41,18 @@ func (w *BlockPolicy) timeoutAt(args [][]byte) int {
 	return len(args) - 1
 }
 
-// withTicket returns the words with a ticket in place of the timeout.
+// withTicket returns a copy of args with a ticket in place of the timeout.
 func (w *BlockPolicy) withTicket(args [][]byte, ticket []byte) [][]byte {
 	args = slices.Clone(args)
 	args[w.timeoutAt(args)] = ticket
 	return args
 }
 
-// Blocks reports whether clients of the command may wait.
+// Blocks reports whether this is a blocking command.
 func (c *Command) Blocks() bool { return c.BlockPolicy != nil }
 
-// MayBlock reports whether a client may wait that sends these words.
+// MayBlock reports whether the command may block with these arguments. XREAD does only with
+// BLOCK.
 func (c *Command) MayBlock(args [][]byte) bool {
 	if c.BlockPolicy != BlockOnStreams {
 		return c.BlockPolicy != nil
@@ -57,57 +61,58 @@ func (c *Command) MayBlock(args [][]byte) bool {
 	return err == nil && r.timeoutAt > 0
 }
 
-// Blocking is a command whose client may wait.
+// Blocking is a parsed blocking command.
 type Blocking struct {
-	NonBlocking Request       // the same command, but it does not wait
-	Timeout     time.Duration // 0: for ever
+	NonBlocking Request       // the same command without its timeout
+	Timeout     time.Duration // 0: forever
 	cmd         *Command
-	keys        [][]byte  // that the client waits for
+	keys        [][]byte  // the keys that the client waits on
 	read        XReadArgs // of XREAD and XREADGROUP
 }
 
-// Attempt is what a client tries on one of its keys.
+// Attempt is one non-blocking try of a blocked client, on one of its keys.
 type Attempt struct {
 	Request Request
 	Key     waitq.Key
 }
 
-// ParseBlocking reads a command whose client may wait.
-func (w *Env) ParseBlocking(cmd *Command, words Request) (a Blocking, err error) {
+// ParseBlocking parses and validates a blocking command.
+func (env *Env) ParseBlocking(cmd *Command, req Request) (a Blocking, err error) {
 	if cmd.BlockPolicy == BlockOnStreams {
-		return w.parseBlockingXRead(cmd, words)
+		return env.parseBlockingXRead(cmd, req)
 	}
-	a.cmd, a.NonBlocking = cmd, Request{words.DB, cmd.BlockPolicy.withTicket(words.Args, nil)}
-	if a.keys, err = w.checkBlocking(cmd, a.NonBlocking); err != nil {
+	a.cmd, a.NonBlocking = cmd, Request{req.DB, cmd.BlockPolicy.withTicket(req.Args, nil)}
+	if a.keys, err = env.checkBlocking(cmd, a.NonBlocking); err != nil {
 		return a, err
 	}
 	if cmd.BlockPolicy.OneKey == nil {
 		a.keys = a.keys[:1]
 	}
-	a.Timeout, err = parseTimeout(words.Args[cmd.BlockPolicy.timeoutAt(words.Args)])
+	a.Timeout, err = parseTimeout(req.Args[cmd.BlockPolicy.timeoutAt(req.Args)])
 	return a, err
 }
 
-// checkBlocking checks the words of a command that waits, and returns its keys.
-func (w *Env) checkBlocking(cmd *Command, words Request) (keys [][]byte, err error) {
-	if err := cmd.Parse(&Call{Command: cmd, Request: words, Env: w}); err != nil {
+// checkBlocking validates the arguments of a blocking command, and returns its keys.
+func (env *Env) checkBlocking(cmd *Command, req Request) (keys [][]byte, err error) {
+	if err := cmd.Parse(&Call{Command: cmd, Request: req, Env: env}); err != nil {
 		return nil, err
 	}
-	positions := cmd.KeyPositions(words.Args)
+	positions := cmd.KeyPositions(req.Args)
 	keys = make([][]byte, len(positions))
 	for i, at := range positions {
-		keys[i] = words.Args[at]
-		if err := w.CheckKey(keys[i]); err != nil {
+		keys[i] = req.Args[at]
+		if err := env.CheckKey(keys[i]); err != nil {
 			return nil, err
 		}
 	}
 	return keys, nil
 }
 
-// maxTimeout is as good as for ever.
+// maxTimeout caps timeouts so that they cannot overflow.
 const maxTimeout = 100 * 365 * 24 * time.Hour
 
-// parseTimeout reads a number of seconds, and rounds it up to milliseconds. One that is too large is negative, as in Redis.
+// parseTimeout parses seconds, and rounds up to milliseconds. As in Redis, a timeout that
+// overflows is reported as negative.
 func parseTimeout(word []byte) (time.Duration, error) {
 	f, err := ParseFloat(word)
 	if err != nil {
@@ -127,7 +132,8 @@ func parseTimeout(word []byte) (time.Duration, error) {
 // Keys returns how many keys the client waits for.
 func (a *Blocking) Keys() int { return len(a.keys) }
 
-// Places returns the client's place at each of its keys, in the order in which it tries them.
+// Places returns the wait queue entry for each of the client's keys, in the order of its
+// attempts.
 func (a *Blocking) Places() []waitq.Place {
 	want := waitq.Want{Kind: version.Stream, Group: a.read.groupHash()}
 	if !a.ReadsStreams() {
@@ -144,7 +150,7 @@ func (a *Blocking) key(i int) waitq.Key {
 	return waitq.Key{Slot: ring.Slot(a.keys[i]), DB: a.NonBlocking.DB, Name: string(a.keys[i])}
 }
 
-// Attempt returns what a client with a ticket tries on its i-th key.
+// Attempt returns the attempt on the i-th key, for the client that holds ticket.
 func (a *Blocking) Attempt(i int, ticket waitq.Ticket) Attempt {
 	w, args := a.cmd.BlockPolicy, a.NonBlocking.Args
 	switch {
@@ -158,7 +164,8 @@ func (a *Blocking) Attempt(i int, ticket waitq.Ticket) Attempt {
 	return Attempt{Request: Request{a.NonBlocking.DB, args}, Key: a.key(i)}
 }
 
-// WithTicket wraps the parse of a command that waits.
+// WithTicket returns [Command.Parse] for a blocking command: it parses the ticket, and then
+// calls then, which may be nil.
 func WithTicket(then func(*Call) error) func(*Call) error {
 	return func(c *Call) (err error) {
 		if c.ticket, err = waitq.ParseTicket(c.Args[c.BlockPolicy.timeoutAt(c.Args)]); err == nil && then != nil {
@@ -168,8 +175,9 @@ func WithTicket(then func(*Call) error) func(*Call) error {
 	}
 }
 
-// Share returns which of a key's n elements the client may take, seen from the end from which it takes them: after
-// skip others it may take most. The others are for clients that have waited longer.
+// Share returns the client's fair share of the n elements in one of the command's keys. Counted
+// from the end at which the client pops, the first skip elements are reserved for clients that
+// have waited longer, and the client may take up to most after them.
 func (s *MultiKey) Share(c *Call, key, n int) (skip, most int) {
 	k, want := &s.keys[s.index[key]], c.BlockPolicy.Want(c.Args)
 	if c.Env.Take == nil {
@@ -178,9 +186,11 @@ func (s *MultiKey) Share(c *Call, key, n int) (skip, most int) {
 	return c.Env.Take(waitq.Key{Slot: k.Slot, DB: k.DB, Name: string(k.Key)}, c.ticket, want, n)
 }
 
-// BlockingPop is the commands that remove elements from the first key that has some for the client. take removes up to
-// most of them, after those that are skipped, and returns what the client is told beside the key, and where the elements
-// were. This is answered too if the client has a ticket.
+// BlockingPop returns the handler of a blocking pop, which pops from the first key in which the
+// client has a share. take removes that share. It returns the reply's parts after the key's
+// name, and the places of the removed list elements. If the client has a ticket, the reply is a
+// pair of the client's reply and these places, so that the pop can be undone
+// ([GiveBackRequest]).
 func BlockingPop(take func(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply)) func(*MultiKey, *Call) (Reply, error) {
 	return func(s *MultiKey, c *Call) (Reply, error) {
 		for n := range s.Keys() {
@@ -204,12 +214,13 @@ func BlockingPop(take func(tx *Tx, c *Call, skip, most int) (told []Reply, place
 	}
 }
 
-// GiveBackRequest returns the command that puts back what a client has got, but could not be told. reply is that to a try;
-// ok is false if there is nothing to put back, as the element is in another list.
-func GiveBackRequest(db uint8, reply *Reply) (words Request, ok bool) {
+// GiveBackRequest returns the request that undoes a successful attempt whose reply could not be
+// delivered. ok is false after a move, which is not undone: the element is safe in the other
+// list.
+func GiveBackRequest(db uint8, reply *Reply) (req Request, ok bool) {
 	l := reply.List()
 	if len(l) < 2 {
-		return words, false
+		return req, false
 	}
 	key, got, places := l[0].List()[0].Bytes(), l[0].List()[1:], l[1].List()
 	if len(places) == 0 {
@@ -225,10 +236,10 @@ func GiveBackRequest(db uint8, reply *Reply) (words Request, ok bool) {
 	return Request{db, args}, true
 }
 
-// IsNothing reports whether the reply to a try says that there is nothing yet.
+// IsNothing reports whether the reply to an attempt means that the client has to keep waiting.
 func (r *Reply) IsNothing() bool { return r.kind == null || r.kind == nullArray }
 
-// ClientReply returns what the client is told of the reply to its try.
+// ClientReply returns the part of an attempt's reply that goes to the client.
 func (r *Reply) ClientReply() Reply {
 	if l := r.List(); len(l) == 2 {
 		return l[0]
@@ -236,8 +247,8 @@ func (r *Reply) ClientReply() Reply {
 	return *r
 }
 
-// giveBackMembers returns the command that puts back what popZSetShare has told a client. A member that has another score
-// meanwhile keeps it.
+// giveBackMembers returns the ZADD that restores popped members. With NX, a member that was
+// added again meanwhile keeps its new score.
 func giveBackMembers(key []byte, told []Reply) [][]byte {
 	words := [][]byte{[]byte("zadd"), key, []byte("NX")}
 	if nested := told[0].List(); nested == nil {
@@ -249,8 +260,8 @@ func giveBackMembers(key []byte, told []Reply) [][]byte {
 	return words
 }
 
-// EndsOf returns from which end of a list LMOVE or RPOPLPUSH takes an element, and to which end of the
-// other one it adds it: LEFT or RIGHT.
+// EndsOf returns the end (LEFT or RIGHT) from which LMOVE or RPOPLPUSH pops, and the end to
+// which it pushes.
 func EndsOf(args [][]byte) (from, to []byte) {
 	if len(args) < 5 {
 		return []byte("RIGHT"), []byte("LEFT")

@@ -18,43 +18,43 @@ import (
 const (
 	// ChunkSize is about how many bytes a chunked reply writes at a time.
 	ChunkSize = 128 << 10
-	// MaxUnchunked is how many bytes a read may load of a large collection, or its reply may have,
-	// before the reply is chunked.
+	// MaxUnchunked is the size in bytes above which a reply, or the data that a read would load
+	// for it, is streamed in chunks.
 	MaxUnchunked = 1 << 20
 )
 
-// Chunked is an encoded reply that is made while it is written. The writer may block: that is the
-// backpressure of a slow client. If WriteTo fails after it has written something, the reply is torn.
-// WriteTo is called once at most; Close has to be called in any case, and may be called again. The
-// command's arguments must not change until then.
+// Chunked is an encoded reply that is produced while it is written. The writer may block, which
+// is backpressure from a slow client. If WriteTo fails after it has written something, the
+// reply is torn. WriteTo is called at most once. Close must always be called, and is
+// idempotent. The command's arguments must not change before Close.
 type Chunked interface {
 	io.WriterTo
 	io.Closer
 }
 
-// Sequence is an aggregate reply whose parts are made one at a time. A part is valid only until
-// the next one is made.
+// Sequence is an aggregate reply whose parts are produced one at a time. A part is valid only
+// until the next is produced.
 type Sequence struct {
 	kind  kind
-	Len   int // parts; those beyond it are not asked for
+	Len   int // the number of parts; Parts is not asked for more
 	Parts iter.Seq[Reply]
 }
 
-// Snapshot is a large collection in a snapshot. Of its View only what the head says can be used, and
-// what goes through a [version.Source].
+// Snapshot is a large collection in a storage snapshot. Its View can answer only from the
+// collection's head, and through a [version.Source].
 type Snapshot struct {
 	version.View
 	Rows *replica.Snapshot
 }
 
-// chunked is a Chunked that this node makes.
+// chunked is a Chunked that is produced on this node.
 type chunked struct {
 	proto int
-	plan  func() (Sequence, error) // may take long: it runs in WriteTo
-	rows  *replica.Snapshot        // that the parts are read from; nil: they are in memory
+	plan  func() (Sequence, error) // may be slow, so it runs in WriteTo
+	rows  *replica.Snapshot        // the source of the parts; nil if they are in memory
 }
 
-// WriteTo is of [Chunked].
+// WriteTo implements [Chunked].
 func (c *chunked) WriteTo(w io.Writer) (int64, error) {
 	e := chunkEncoder{w: w, proto: c.proto, buf: make([]byte, 0, ChunkSize+ChunkSize/8)}
 	s, err := c.plan()
@@ -75,7 +75,7 @@ func (c *chunked) readErr() error {
 	return c.rows.Err()
 }
 
-// Close is of [Chunked].
+// Close implements [Chunked].
 func (c *chunked) Close() error {
 	if c.rows == nil {
 		return nil
@@ -87,7 +87,7 @@ func (c *chunked) Close() error {
 type chunkEncoder struct {
 	w       io.Writer
 	proto   int
-	rows    *replica.Snapshot // nothing is written after it has failed; may be nil
+	rows    *replica.Snapshot // may be nil; once it has failed, nothing more is written
 	buf     []byte
 	written int64
 	err     error
@@ -144,7 +144,7 @@ func (e *chunkEncoder) flush() {
 
 func (r *Reply) sequence() Sequence { return Sequence{r.kind, len(r.list), slices.Values(r.list)} }
 
-// Size returns about how many bytes the reply has when it is encoded.
+// Size estimates the length of the encoded reply.
 func (r *Reply) Size() int {
 	const framing = 8
 	n := framing + len(r.b)
@@ -154,8 +154,8 @@ func (r *Reply) Size() int {
 	return n
 }
 
-// Chunked returns the reply as one that is encoded chunk by chunk, if it is a large aggregate;
-// else nil. Such a reply may be far larger than what is in memory, as it can repeat an element.
+// Chunked returns a large aggregate as a chunked reply, and nil for any other reply. The
+// encoding may be far larger than the reply in memory, because an element can be repeated.
 func (r *Reply) Chunked(proto int) Chunked {
 	if len(r.list) == 0 || r.Size() <= MaxUnchunked {
 		return nil
@@ -164,7 +164,8 @@ func (r *Reply) Chunked(proto int) Chunked {
 	return &chunked{proto: proto, plan: func() (Sequence, error) { return s, nil }}
 }
 
-// LoadLimit returns the Limit of the call's Part; 0: it has to be loaded, however large it is.
+// LoadLimit returns the Limit for the call's projection: beyond it, the call reads from a
+// snapshot. 0 means that the projection must be loaded, however large it is.
 func (c *Call) LoadLimit() int {
 	isOne := c.Window > 0 && len(c.Args) == 2 // a single random element is no aggregate
 	if c.MayChunk && (c.ChunkHandler != nil && !isOne || c.Name == Cell) {
@@ -173,19 +174,20 @@ func (c *Call) LoadLimit() int {
 	return 0
 }
 
-// ReadChunked is Read, after which a large reply is in c.Chunked if the call allows that.
+// ReadChunked is Read, but leaves a large reply in c.Chunked if c.MayChunk is set.
 func (c *Call) ReadChunked(cell *version.Cell, proto int) {
 	if c.Read(cell); !c.MayChunk || c.Err != nil {
 		return
 	}
-	if own, ok := c.Chunked.(*chunked); ok { // the command has made it
+	if own, ok := c.Chunked.(*chunked); ok { // from ReplyLazily
 		own.proto = proto
 	} else {
 		c.Chunked = c.Reply.Chunked(proto)
 	}
 }
 
-// detached returns what a chunked reply needs of the call, whose own memory is used again.
+// detached copies what a chunked reply needs of the call, because the pipeline reuses the
+// call's memory.
 func (c *Call) detached() *Call {
 	return &Call{Command: c.Command, Request: c.Request, Options: c.Options, Amount: c.Amount}
 }
@@ -203,8 +205,8 @@ type inMemory struct{ *bytes.Reader }
 
 func (inMemory) Close() error { return nil }
 
-// ReadSnapshot is Read where the call's part was over its LoadLimit. It takes over the snapshot.
-// The reply is in c.Chunked, unless the key has meanwhile become something that needs no chunks.
+// ReadSnapshot is Read for a projection that exceeds LoadLimit. It takes ownership of the
+// snapshot. The reply is in c.Chunked, unless the key has meanwhile shrunk or changed its type.
 func (c *Call) ReadSnapshot(s *replica.Snapshot, proto int) {
 	reply := &chunked{proto: proto, rows: s}
 	c.Chunked = reply // from here on the pipeline closes the snapshot, also after a panic
@@ -212,7 +214,7 @@ func (c *Call) ReadSnapshot(s *replica.Snapshot, proto int) {
 	c.tx = Tx{Now: c.Now, cell: cell, env: c.Env}
 	switch v := c.tx.Collection(c.Kind); {
 	case !cell.IsLarge() || v.Len() == 0: // the command needs no fields
-	case cell.HidesSome(c.Now): // the head does not know how many there are
+	case cell.HidesSome(c.Now): // the head's element count is not exact
 		cell, c.Err = s.Whole()
 	default:
 		call := c.detached()
@@ -225,10 +227,10 @@ func (c *Call) ReadSnapshot(s *replica.Snapshot, proto int) {
 	}
 }
 
-// Release drops the reply, and all that the call has read.
+// Release drops the reply and everything that the call has read.
 func (c *Call) Release() {
 	if c.Chunked != nil {
-		_ = c.Chunked.Close() // only a store that has failed reports an error, and that is logged there
+		_ = c.Chunked.Close() // fails only if the store has failed, which the store logs
 	}
 	c.Chunked, c.Reply, c.tx = nil, Reply{}, Tx{}
 }

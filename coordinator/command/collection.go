@@ -21,7 +21,7 @@ func nameReplies(tx *Tx, c *Call) []Reply {
 	return list
 }
 
-// boundedReply returns a reply unless it is too long.
+// boundedReply returns r, or fails the command if r exceeds the limit on replies.
 func boundedReply(tx *Tx, r Reply) Reply {
 	size := 0
 	for i := range r.List() {
@@ -31,6 +31,8 @@ func boundedReply(tx *Tx, r Reply) Reply {
 	}
 	return r
 }
+
+// The functions below are values of NeedsNames: they pick element names from the arguments.
 
 func oneName(args [][]byte) [][]byte { return args[2:3] }
 

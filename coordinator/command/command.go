@@ -8,83 +8,102 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Class says what a command does to its key, which decides who runs it and
-// whether it may be tried again.
+// Class says how a command accesses its key. It decides which owner runs the command, and whether
+// the command may be retried.
 type Class uint8
 
 const (
-	// Reading changes nothing: any owner runs it, more than one may.
+	// Reading changes nothing: any owner may run it, any number of times.
 	Reading Class = iota
-	// Blind writes without reading: any owner runs it, once.
+	// Blind writes without reading: any owner may run it, once.
 	Blind
-	// RMW reads, then writes: the first owner that can be reached runs it,
-	// once, so that without failures one node orders a key's changes.
+	// RMW is a read-modify-write: the first reachable owner runs it, once, so that without
+	// failures one node orders all changes of a key.
 	RMW
 )
 
-// Command is a command on a key, or on several, each by itself.
+// Command is the row of a command on keys. Most rows need only the spec, a Handler, and for a write
+// the Class.
 type Command struct {
-	Name  string
-	Class Class        // unless parse decides
-	Kind  version.Kind // of key that it is on; String too if it is on all kinds
-	// NeedsNames returns the elements of a collection that the command needs to know; nil: none.
-	NeedsNames    func(args [][]byte) [][]byte
-	NeedsAll      bool // it needs to know all elements
-	LoadsOperands bool // it loads what it needs of each key itself (operands.go)
-	// NeedsRanks returns which elements of a list it needs to know; nil: see all.
-	NeedsRanks   func(c *Call) []version.Ranks
-	OrOtherRanks bool // it needs to know these, or all others
-	// NeedsMatches returns which elements of a list it looks for; nil: none.
-	NeedsMatches func(c *Call) *version.Find
-	// Needs returns what it needs to know, where none of the above says it.
-	Needs func(c *Call) version.Projection
-	// NeedsBytes returns which bytes of a string it needs; nil, or a nil range: all. It then looks at the string by Tx.Excerpt alone.
-	NeedsBytes func(c *Call) version.ByteRange
-	// Parse reads the options, before anything is done; optional.
-	Parse func(c *Call) error
-	// Handler carries the command out on one key. It sees and changes the key's cell by tx
-	// alone, and must not wait for anything.
-	Handler func(tx *Tx, c *Call) Reply
-	// ChunkHandler is run for a part of a large collection that is too large to be loaded; optional.
-	ChunkHandler func(f Snapshot, c *Call) (Sequence, error)
-	Merge        Merge
-	// MultiHandler carries the command out instead, if it treats its keys together. If it fails, it
-	// must not have written anything.
-	MultiHandler func(s *MultiKey, c *Call) (Reply, error)
-	// Replaces says which of its keys it replaces, of which it only needs to know whether it exists.
-	Replaces        Target
-	UndeclaredKeys  func(args [][]byte) bool
-	ExternalHandler func(w *Env, req Request, x External) (Spool, error)
-	Event           func(c *Call, key int) string
-	EventsReversed  bool
-	BlockPolicy     *BlockPolicy // its client may wait
-	CrossesDBs      bool         // its one key is two keys: in the client's database, and in another
-	// Partly says what is missing, or differs from Redis, and why, for people.
+	Name   string
 	Partly string
-	// Internal: nodes use it for parts of other commands, and clients do not see it.
-	Internal bool
-	// MayGrow: it may store more than there was, so a full disk refuses it. Those that only remove
-	// something, or say when it ends, are the ones that Redis allows when it is out of memory.
-	// RENAME and its like are refused: they store what they move before they remove it.
+
+	Class Class        // Parse may override it for one call
+	Kind  version.Kind // the type of its keys; String also stands for any type
+
+	// Parse validates the arguments before any key is touched, and may store results in the
+	// Call. It is optional.
+	Parse func(c *Call) error
+	// Handler runs the command on one key. It accesses the key only through tx, and must not block.
+	Handler func(tx *Tx, c *Call) Reply
+	// Merge is set if the command takes many keys and treats each independently, as MGET does.
+	// Handler then runs once for each key.
+	Merge Merge
+	// MultiHandler replaces Handler for a multi-key command, which needs its keys together, as
+	// RENAME does. If it fails, it must not have written anything.
+	MultiHandler func(s *MultiKey, c *Call) (Reply, error)
+	// ChunkHandler streams the reply from a snapshot if too much would have to be loaded for
+	// Handler. It is optional.
+	ChunkHandler func(f Snapshot, c *Call) (Sequence, error)
+	// ExternalHandler runs a multi-key read in bounded memory: see [Env.RunExternally]. It is
+	// optional.
+	ExternalHandler func(env *Env, req Request, x External) (Spool, error)
+
+	// The Needs fields declare the projection: what is loaded of a large collection before the
+	// handler runs. A row sets at most one of them. With none, only the collection's head is
+	// loaded, which has its type, length and expiry.
+	NeedsAll      bool                             // every element
+	NeedsNames    func(args [][]byte) [][]byte     // the elements with these names
+	NeedsRanks    func(c *Call) []version.Ranks    // the elements at these ranks
+	OrOtherRanks  bool                             // with NeedsRanks: or all others, if those are fewer
+	NeedsMatches  func(c *Call) *version.Find      // the list elements with a value
+	Needs         func(c *Call) version.Projection // anything else
+	LoadsOperands bool                             // the handler calls [MultiKey.Operands]
+	// NeedsBytes limits what is loaded of a long string; nil, or a nil range, means all of it. The
+	// handler must then read the string with [Tx.Excerpt].
+	NeedsBytes func(c *Call) version.ByteRange
+
+	// Replaces names the key that a multi-key command overwrites. Only its head is loaded.
+	Replaces Target
+	// CrossesDBs is set if the one key argument stands for two keys: one in the client's database,
+	// and one in Call.TargetDB.
+	CrossesDBs bool
+	// UndeclaredKeys reports whether the handler may use [Lookups] with these arguments.
+	UndeclaredKeys func(args [][]byte) bool
+	// BlockPolicy is set for a blocking command.
+	BlockPolicy *BlockPolicy
+
+	// Event names the keyspace event for a change to the key-th key; "" suppresses the event. By
+	// default the event has the command's name.
+	Event func(c *Call, key int) string
+	// EventsReversed publishes the event of the last key first.
+	EventsReversed bool
+
+	// MayGrow marks a command that can need more disk space, and so is refused on a full disk.
+	// NewTable sets it for commands with the flag "denyoom", and for writes that replace a key:
+	// RENAME stores the new key before it removes the old one.
 	MayGrow bool
+	// Internal marks a command that only nodes send. Its spec has only a name and an arity, and its
+	// key is the first argument.
+	Internal bool
 
-	eventClass wire.Events // of the events that it causes
-
-	arity, first, step int       // of an internal command; the others' are in docs
-	keys               []KeySpec // where the keys are, by docs
+	eventClass  wire.Events
+	arity       int
+	keys        []KeySpec
+	first, step int // the position of the first key, and the distance to the next
 }
 
-// Merge says how the replies of a command's keys make one.
+// Merge says how the replies for a command's keys combine into one.
 type Merge uint8
 
 const (
 	MergeNone Merge = iota // one key only
-	MergeList              // an array of the parts, in order
+	MergeList              // an array of the replies, in order
 	MergeSum               // the sum of numbers
 	MergeOK                // OK, if all are
 )
 
-// Target is which one of its keys a command replaces.
+// Target names the key that a command replaces.
 type Target uint8
 
 const (
@@ -93,7 +112,7 @@ const (
 	LastKey
 )
 
-// Grows reports whether the command may store more than there was.
+// Grows reports whether the command can need more disk space.
 func (c *Command) Grows() bool { return c.MayGrow }
 
 // IsMultiKey reports whether the command treats its keys together, and not one by one.
@@ -105,7 +124,7 @@ func (c *Command) InOneSlot(args [][]byte) bool {
 	return !c.ReadsUndeclaredKeys(args) && !slices.ContainsFunc(at, func(i int) bool { return ring.Slot(args[i]) != ring.Slot(args[at[0]]) })
 }
 
-// OnlyReads reports whether a command with these words changes nothing.
+// OnlyReads reports whether the command with these arguments changes nothing.
 func (c *Command) OnlyReads(args [][]byte) bool {
 	return c.Class == Reading || c.Replaces == LastKey && len(c.KeyPositions(args)) == 1 // SORT or GEORADIUS without STORE
 }
@@ -115,7 +134,7 @@ func (c *Command) ReadsUndeclaredKeys(args [][]byte) bool {
 	return c.UndeclaredKeys != nil && c.UndeclaredKeys(args)
 }
 
-// KeyPositions returns where the keys are among a command's words.
+// KeyPositions returns the positions of the keys in args.
 func (c *Command) KeyPositions(args [][]byte) (at []int) {
 	for i := range c.keys {
 		first, last, step := c.keys[i].Range(args)
@@ -129,4 +148,5 @@ func (c *Command) KeyPositions(args [][]byte) (at []int) {
 	return at
 }
 
+// NoBytes is [Command.NeedsBytes] for a command that reads no bytes of a long string.
 func NoBytes(*Call) version.ByteRange { return version.NoBytes }

@@ -7,7 +7,7 @@ import (
 
 const errDecrOverflow = Fault("ERR decrement would overflow")
 
-// incrementOf returns the parse of a command that always adds the same.
+// incrementOf returns the parser of INCR or DECR, whose increment is fixed.
 func incrementOf(n int64) func(*Call) error {
 	return func(c *Call) error {
 		c.Amount = n

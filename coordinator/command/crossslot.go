@@ -8,23 +8,27 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// CrossSlot is a command on keys of several slots, or one that only reads. It runs on copies of their cells, and its changes
-// are sent to where the keys are. First carry out the commands that Reads returns, then call Run with their replies. As long
-// as Wanted returns commands, carry them out and call RunAgain with their replies. Then carry out Writes.
+// CrossSlot runs a multi-key command whose keys are in several slots, or one that only reads.
+// The handler runs on copies of the keys' cells, and its changes become requests to the keys'
+// owners. The caller drives it:
+//
+//  1. Run the requests of Reads, and pass their replies to Run.
+//  2. While Wanted returns requests, run them and pass their replies to RunAgain.
+//  3. Run the requests of Writes.
 type CrossSlot struct {
 	*MultiKey
 	call    Call
 	changes []deferredWrite
-	partial bool // its copies may be partial (copies.go)
+	partial bool // all members can serve partial copies (partialcopy.go)
 }
 
-// PlanCrossSlot plans a command.
-func (w *Env) PlanCrossSlot(cmd *Command, words Request, now int64) (*CrossSlot, error) {
-	c, err := w.planMultiKey(cmd, words, now)
-	return &CrossSlot{MultiKey: c.multi, call: c, partial: w.Upgraded(versionPartialCopies)}, err
+// PlanCrossSlot parses a multi-key command for a cross-slot run.
+func (env *Env) PlanCrossSlot(cmd *Command, req Request, now int64) (*CrossSlot, error) {
+	c, err := env.planMultiKey(cmd, req, now)
+	return &CrossSlot{MultiKey: c.multi, call: c, partial: env.Upgraded(versionPartialCopies)}, err
 }
 
-// Reads returns the commands that read the keys.
+// Reads returns the requests that copy the keys.
 func (a *CrossSlot) Reads() (commands []Request) {
 	for i, k := range a.keys {
 		commands = append(commands, Request{k.DB, a.firstRead(i)})
@@ -32,7 +36,7 @@ func (a *CrossSlot) Reads() (commands []Request) {
 	return commands
 }
 
-// cellOf answers a key's cell; null if there is no key.
+// cellOf handles [Cell]: it answers the key's encoded cell, or null if there is no key.
 func cellOf(tx *Tx, _ *Call) Reply {
 	if !tx.Exists() {
 		return Reply{}
@@ -40,7 +44,8 @@ func cellOf(tx *Tx, _ *Call) Reply {
 	return Bulk(tx.cell.Whole().Bytes())
 }
 
-// deferredWrite is a turn that notes its change.
+// deferredWrite is the [CellAccess] to a copy of a key. It records a change instead of applying
+// it.
 type deferredWrite struct {
 	a      *CrossSlot
 	key    int
@@ -58,7 +63,7 @@ func (l *deferredWrite) Change(c replica.Change) error {
 	return nil
 }
 
-// Run carries the command out on what was read of the keys.
+// Run runs the handler, given the replies to Reads.
 func (a *CrossSlot) Run(read []Reply) (Reply, error) {
 	a.txs, a.copies, a.Lookups.found = make([]Tx, len(read)), make([]keyCopy, len(read)), nil
 	source := a.selectedKey()
@@ -77,7 +82,7 @@ func (a *CrossSlot) Run(read []Reply) (Reply, error) {
 	return a.RunAgain(nil)
 }
 
-// RunAgain carries the command out when what it has looked for is known, too.
+// RunAgain runs the handler again, given the replies to Wanted.
 func (a *CrossSlot) RunAgain(found []Reply) (Reply, error) {
 	found = a.Lookups.Resolve(found)
 	for i, f := range a.fetches {
@@ -90,8 +95,8 @@ func (a *CrossSlot) RunAgain(found []Reply) (Reply, error) {
 	return a.call.Reply, err
 }
 
-// Wanted returns the commands that read what Run has looked for in vain. If there are any, it has done
-// nothing.
+// Wanted returns the further reads that the handler needs. If there are any, the last run has
+// neither a reply nor changes.
 func (a *CrossSlot) Wanted() (commands []Request) {
 	commands = a.Lookups.Requests()
 	for _, f := range a.fetches {
@@ -100,9 +105,9 @@ func (a *CrossSlot) Wanted() (commands []Request) {
 	return commands
 }
 
-// Writes returns the commands that write what the command has changed. Outside of a transaction the first one has to be
-// carried out before the others. If it answers null, a key has appeared that the command did not find: then nothing was
-// written, and the command has to begin again.
+// Writes returns the requests that apply the handler's changes. Outside a transaction the first
+// request must complete before the others are sent. If it answers null, a key has appeared that
+// the handler found missing: nothing was written, and the command must start over.
 func (a *CrossSlot) Writes() (commands []Request) {
 	for i, l := range a.changes {
 		tx, to, event := &a.txs[l.key], a.keys[l.key], ""
@@ -110,13 +115,13 @@ func (a *CrossSlot) Writes() (commands []Request) {
 			event = a.call.eventName(slices.Index(a.index, int32(l.key)))
 		}
 		missed := i == 0 && tx.resolved && !tx.found
-		if l.change.Kind == replica.Delete && !a.copies[l.key].complete { // an outline does not say all that was seen
+		if l.change.Kind == replica.Delete && !a.copies[l.key].complete { // an outline lacks the full causal context
 			commands = append(commands, Request{to.DB, [][]byte{[]byte("del"), to.Key}})
 			continue
 		}
 		kind, expiry, content := version.String, l.change.Expiry, [][]byte{l.change.Value}
 		switch l.change.Kind {
-		case replica.Edit: // it replaces the key: SMOVE and LMOVE are not carried out this way
+		case replica.Edit: // always replaces the key: SMOVE and LMOVE do not run cross-slot
 			kind, expiry, content = l.change.Edit.Kind, l.change.Edit.Expiry, elementsOf(l.change.Edit)
 		case replica.Delete:
 			seen := tx.cell.Context()
@@ -127,12 +132,13 @@ func (a *CrossSlot) Writes() (commands []Request) {
 	return commands
 }
 
-// noKind is what a change makes of a key that it deletes.
+// noKind is the kind with which [Change] deletes a key.
 const noKind version.Kind = 0xff
 
-// changeArgs returns the first words of the command that makes a key one of a kind. Its content follows: a string's value,
-// a collection's elements, or what was seen of a key that is deleted. With nx, it answers null where a key exists. event is
-// what subscribers hear of it.
+// changeArgs returns the first arguments of a [Change], which replaces a key by a value of a
+// kind. The content follows them: a string, a collection's elements, or the causal context of a
+// deletion. With nx, Change answers null if the key exists. event is the keyspace event to
+// publish.
 func changeArgs(key []byte, kind version.Kind, nx bool, event string, expiry int64) [][]byte {
 	how := append([]byte{byte(kind), 0}, event...)
 	if nx {
@@ -186,5 +192,5 @@ func change(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-// eventOfChange returns the event of the client's command.
+// eventOfChange returns the keyspace event of the client's command that a [Change] is part of.
 func eventOfChange(c *Call, _ int) string { return string(c.Args[2][2:]) }

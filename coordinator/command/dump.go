@@ -11,7 +11,8 @@ import (
 
 const errBusyKey = Fault("BUSYKEY Target key name already exists.")
 
-// dump refuses what RESTORE would: a copy that cannot be restored is no copy.
+// dump handles DUMP. It refuses a value that RESTORE would refuse, so that every payload can be
+// restored.
 func dump(tx *Tx, c *Call) Reply {
 	v := dumpValue(tx)
 	size, _ := v.Size()
@@ -54,7 +55,7 @@ func dumpValue(tx *Tx) (v rdb.Value) {
 	return v
 }
 
-// putRestored makes the key what a payload had.
+// putRestored replaces the key by the value of a payload.
 func putRestored(tx *Tx, v *rdb.Value, expiry int64) {
 	e := Replacement(version.Set, expiry)
 	switch v.Kind {
@@ -148,11 +149,11 @@ func restoredValue(c *Call) (v rdb.Value, expiry int64, err error) {
 	return v, ttl, err
 }
 
-// parsePayload returns the value in a payload, if it is within the limits that other writes have.
-func parsePayload(w *Env, payload []byte) (rdb.Value, error) {
-	limit, of := w.CollectionLimit(), "for a collection"
+// parsePayload decodes a payload, and applies the same size limits as to other writes.
+func parsePayload(env *Env, payload []byte) (rdb.Value, error) {
+	limit, of := env.CollectionLimit(), "for a collection"
 	if rdb.HoldsString(payload) {
-		limit, of = w.MaxValue(), "(--max-value)"
+		limit, of = env.MaxValue(), "(--max-value)"
 	}
 	v, err := rdb.Parse(payload, limit)
 	var size *rdb.SizeError
@@ -163,8 +164,8 @@ func parsePayload(w *Env, payload []byte) (rdb.Value, error) {
 		return v, Fault("ERR Bad data format")
 	case err != nil:
 		return v, Fault("ERR " + err.Error())
-	case longest > w.MaxValue():
-		return v, Fault(fmt.Sprintf("ERR the value has an element of %d bytes, longer than the limit of %d bytes (--max-value)", longest, w.MaxValue()))
+	case longest > env.MaxValue():
+		return v, Fault(fmt.Sprintf("ERR the value has an element of %d bytes, longer than the limit of %d bytes (--max-value)", longest, env.MaxValue()))
 	}
 	return v, nil
 }

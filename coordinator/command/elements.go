@@ -6,10 +6,10 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is what commands on all kinds of collections share.
+// This file has the edits that are common to all collection types, and their size limits.
 
-// SetElements sets elements of a collection, and returns how many of them are new. Of one that is named
-// twice the last value counts.
+// SetElements sets elements of a collection, and returns how many are new. values is nil for a
+// set. If a name is repeated, its last value wins.
 func (tx *Tx) SetElements(kind version.Kind, names, values [][]byte) (added int) {
 	v := tx.Collection(kind)
 	if tx.err != nil {
@@ -28,7 +28,7 @@ func (tx *Tx) SetElements(kind version.Kind, names, values [][]byte) (added int)
 			e.Changes[j].Value = value
 			continue
 		}
-		old, known := v.Get(name) // it is written all the same: it may have been removed elsewhere
+		old, known := v.Get(name) // written even if known: the add must win over a concurrent removal
 		if grows += len(value) - len(old); !known {
 			grows += len(name) + ElementBytes
 			added++
@@ -49,7 +49,8 @@ func (tx *Tx) SetElements(kind version.Kind, names, values [][]byte) (added int)
 	return added
 }
 
-// newNameIndex returns a map for the names of an edit that were there already; nil for a single name.
+// newNameIndex returns a map to detect repeated names; nil for a single name, to save the
+// allocation.
 func newNameIndex(names [][]byte) map[string]int {
 	if len(names) < 2 {
 		return nil
@@ -57,12 +58,13 @@ func newNameIndex(names [][]byte) map[string]int {
 	return make(map[string]int, len(names))
 }
 
-// ElementBytes is about what an element takes beside its name and value.
+// ElementBytes estimates the storage overhead of an element, beyond its name and value.
 const ElementBytes = 16
 
-// CheckLimits returns the error of an edit that sets a name which some node would refuse, adds several elements that are
-// larger together than a value may be, or makes the collection too long as a whole. grows is by how many bytes; where the
-// collection does not grow, it may be too long already.
+// CheckLimits checks an edit that adds grows bytes to a collection. It fails if a name is too
+// long for an older member, if several new elements together exceed the limit on a value, or if
+// the collection would exceed its limit. An edit that does not grow the collection is allowed
+// even if the collection is already too large.
 func (tx *Tx) CheckLimits(e *version.Edit, grows int) error {
 	if err := tx.env.checkNames(e); err != nil {
 		return err
@@ -80,7 +82,8 @@ func (tx *Tx) CheckLimits(e *version.Edit, grows int) error {
 	return nil
 }
 
-// addsSeveral reports whether an edit brings more than one element. A single one is bounded as its arguments are.
+// addsSeveral reports whether an edit adds more than one element. A single element is already
+// bounded by the limit on arguments.
 func addsSeveral(e *version.Edit) bool {
 	if e.Push != nil {
 		return len(e.Push.Values) > 1
@@ -88,8 +91,8 @@ func addsSeveral(e *version.Edit) bool {
 	return e.Kind != version.Stream && len(e.Changes) > 1 // XADD adds one entry, whatever else it changes
 }
 
-// StoreResult makes the key what a command on several keys has found: n elements of some bytes. If there are none, the key is
-// deleted. It answers their number.
+// StoreResult replaces the key by the result of a ...STORE command, which has n elements of so
+// many bytes in all, and answers n. An empty result deletes the key.
 func (tx *Tx) StoreResult(e version.Edit, n, bytes int) (Reply, error) {
 	if err := tx.CheckLimits(&e, bytes); err != nil {
 		return Reply{}, err
@@ -102,7 +105,7 @@ func (tx *Tx) StoreResult(e version.Edit, n, bytes int) (Reply, error) {
 	return Int(int64(n)), nil
 }
 
-// ElementNoun returns what an element of a collection is called.
+// ElementNoun returns what error messages call an element of a collection.
 func ElementNoun(k version.Kind) string {
 	switch k {
 	case version.Hash:
@@ -135,13 +138,13 @@ func (tx *Tx) RemoveElements(kind version.Kind, names [][]byte) (removed int) {
 	return len(e.Changes)
 }
 
-// Bounds of replies that may show an element more than once.
+// Limits for replies that can repeat an element, and so be larger than the key.
 const (
-	PartBytes = 64 // of a reply's part, beside its text
+	PartBytes = 64 // the overhead of a reply's part, beyond its bytes
 	MaxParts  = MaxBulk / PartBytes
 )
 
-// Removals returns the changes that remove some fields.
+// Removals returns the changes that remove the named fields.
 func Removals(names [][]byte) []version.FieldChange {
 	changes := make([]version.FieldChange, len(names))
 	for i, name := range names {

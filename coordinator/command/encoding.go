@@ -12,7 +12,7 @@ const (
 // EncodingWindow is how many elements [Encoding] needs: beyond that, the number alone decides.
 const EncodingWindow = max(maxIntset, maxPacked) + 1
 
-// Encoding returns how Redis 7.0 would keep a collection.
+// Encoding returns the encoding that Redis 7.0 would use for a collection.
 func Encoding(v version.View) string {
 	switch v.Kind {
 	case version.List:
@@ -45,7 +45,8 @@ func Encoding(v version.View) string {
 	return "listpack"
 }
 
-// isPacked reports whether Redis would keep a collection as one string.
+// isPacked reports whether Redis would use a compact encoding, which its SCAN returns in one
+// step.
 func isPacked(v version.View) bool {
 	encoding := Encoding(v)
 	return encoding == "listpack" || encoding == "intset"

@@ -11,46 +11,55 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Limits of values, as in Redis 7.
-const MaxBulk = 512 << 20 // bytes of one, by the protocol
+// MaxBulk is the longest string that the protocol allows, in bytes, as in Redis 7.
+const MaxBulk = 512 << 20
 
-// Env is what commands have to know of the node that they run on. Its functions may be
-// called from any goroutine.
+// Env is what commands need to know about the node that they run on. Its functions may be called
+// from any goroutine.
 type Env struct {
 	Commands *Table
 	Now      func() time.Time
 	Log      *slog.Logger
-	// LocalCell returns the cell as this node's own replica holds it, hints included; nil:
-	// it holds nothing.
+	Gate     Gate // nil: all members speak this node's version
+
+	MaxKey        int        // bytes
+	MaxValue      func() int // bytes
+	MaxCollection int        // bytes of a whole collection; 0: MaxBulk
+	Databases     int        // the number of databases
+	Owners        func() int // the replication factor N
+	Cluster       bool       // the cluster view: clients see a Redis Cluster, with only database 0
+
+	// LocalCell returns the cell in this node's own replica, including hints; nil if there is none.
 	LocalCell func(wire.Key) (*version.Cell, error)
-	MaxKey    int        // bytes
-	MaxValue  func() int // bytes
-	// MaxCollection is how many bytes a hash or set may have as a whole; 0: MaxBulk.
-	MaxCollection int
-	Owners        func() int                                                      // of a key: the cluster's N
-	ActorName     func(version.Actor) string                                      // of an actor: "n1", "n1/2"
-	Databases     int                                                             // how many there are
-	Gate          Gate                                                            // nil: all members run this release
-	Cluster       bool                                                            // clients see a member of a Redis Cluster, which has database 0 only
-	Events        func() wire.Events                                              // that anybody wants to hear of; nil: none
-	Missed        func(wire.Key)                                                  // tells that a read has found no key; nil: nobody wants to know
-	Seen          func(wire.Key, *version.Cell) version.Context                   // what a reader of the cell, never nil, has seen
-	Side          func(slot uint16) int                                           // of this node where it adds entries to a stream ([stream.ID.After]); nil: 0
-	Take          func(waitq.Key, waitq.Ticket, waitq.Want, int) (skip, most int) // [waitq.LeaderSide.Take]; nil: nobody waits
+	// ActorName names an actor for clients: "n1", "n1/2".
+	ActorName func(version.Actor) string
+	// Seen returns the causal context for a client that has read a cell, which is never nil.
+	Seen func(wire.Key, *version.Cell) version.Context
+
+	// The remaining functions may be nil.
+
+	// Events returns the enabled classes of keyspace events.
+	Events func() wire.Events
+	// Missed reports that a read has found no key.
+	Missed func(wire.Key)
+	// Side returns this node's side for the stream IDs that it generates in a slot: see package stream.
+	Side func(slot uint16) int
+	// Take is [waitq.LeaderSide.Take].
+	Take func(waitq.Key, waitq.Ticket, waitq.Want, int) (skip, most int)
 }
 
 // CheckKey returns the error of a key that is too long.
-func (w *Env) CheckKey(k []byte) error {
-	if len(k) > w.MaxKey {
-		return Fault(fmt.Sprintf("ERR key of %d bytes is longer than the limit of %d bytes (--max-key)", len(k), w.MaxKey))
+func (env *Env) CheckKey(k []byte) error {
+	if len(k) > env.MaxKey {
+		return Fault(fmt.Sprintf("ERR key of %d bytes is longer than the limit of %d bytes (--max-key)", len(k), env.MaxKey))
 	}
 	return nil
 }
 
 // CheckLength returns an error if a write would make a value of n bytes and that is too
 // long. Beyond Redis's own limit it is Redis's error, beyond this node's limit our own.
-func (w *Env) CheckLength(n int64) error {
-	switch limit := int64(w.MaxValue()); {
+func (env *Env) CheckLength(n int64) error {
+	switch limit := int64(env.MaxValue()); {
 	case n > MaxBulk:
 		return ErrTooLong
 	case n > limit:
@@ -63,14 +72,14 @@ func (w *Env) CheckLength(n int64) error {
 const MaxPayload = MaxBulk + 16
 
 // CollectionLimit returns how many bytes a collection may have as a whole.
-func (w *Env) CollectionLimit() int { return cmp.Or(w.MaxCollection, MaxBulk) }
+func (env *Env) CollectionLimit() int { return cmp.Or(env.MaxCollection, MaxBulk) }
 
 // ParseDB reads the number of a database that clients may use.
-func (w *Env) ParseDB(arg []byte) (uint8, error) {
+func (env *Env) ParseDB(arg []byte) (uint8, error) {
 	switch n, err := ParseInt32(arg); {
 	case err != nil:
 		return 0, err
-	case n < 0 || n >= int64(w.Databases):
+	case n < 0 || n >= int64(env.Databases):
 		return 0, ErrDBIndex
 	default:
 		return uint8(n), nil
@@ -83,12 +92,12 @@ func ErrNotInCluster(command string) Fault {
 }
 
 // ParseQuorum reads an R or W. name says which of them, for the error.
-func (w *Env) ParseQuorum(name string, arg []byte) (int, error) {
+func (env *Env) ParseQuorum(name string, arg []byte) (int, error) {
 	n, err := ParseInt(arg)
 	if err != nil {
 		return 0, err
 	}
-	if most := w.Owners(); n < 1 || n > int64(most) {
+	if most := env.Owners(); n < 1 || n > int64(most) {
 		return 0, Fault(fmt.Sprintf("ERR %s must be between 1 and N, which is %d", name, most))
 	}
 	return int(n), nil

@@ -8,9 +8,10 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file says which events commands cause, for clients that subscribe to __keyspace@0__:key or __keyevent@0__:name. A
-// change is an event with the command's name, unless eventNames has another one. What follows from the change alone is
-// the same for all commands: that a key is new, or has gone with its last element.
+// This file produces keyspace notifications, for subscribers of __keyspace@0__:key and
+// __keyevent@0__:name. A write causes an event with the command's name, unless [Command.Event]
+// gives another. The events "new" and "del" are derived from the change itself, in the same way
+// for all commands.
 
 // Classes of events, in the order of eventLetters.
 const (
@@ -21,12 +22,12 @@ const (
 	eventHash
 	eventSortedSet
 	EventExpired // a key has expired
-	eventEvicted // none ever is
+	eventEvicted // never occurs: keys are not evicted
 	eventStream
-	eventModule // there are none
+	eventModule // never occurs: there are no modules
 	eventNew
 	EventMissed // a read has found no key
-	// Where events are published.
+	// The channels on which events are published.
 	EventKeyspace
 	EventKeyevent
 )
@@ -44,33 +45,34 @@ func EventsOf(letters string) (classes wire.Events) {
 	return classes
 }
 
-// groupEvents are the classes of the events of commands, by their group in docs.
+// groupEvents maps the group of a command to the class of its events.
 var groupEvents = map[string]wire.Events{
 	"string": eventString, "bitmap": eventString, "hyperloglog": eventString, "generic": eventGeneric, "list": eventList, "set": eventSet,
 	"hash": eventHash, "sorted-set": eventSortedSet, "geo": eventSortedSet, "stream": eventStream,
 }
 
-// kindEvents are those of what a command has made of a key.
+// kindEvents maps the type of a key to an event class, for internal commands, which have no
+// group.
 var kindEvents = map[version.Kind]wire.Events{
 	version.String: eventString, version.List: eventList, version.Set: eventSet, version.Hash: eventHash, version.SortedSet: eventSortedSet,
 	version.Stream: eventStream,
 }
 
-// genericEvents are the events that do not belong to the type of a key, whatever command causes them.
+// genericEvents are in the generic class, whichever command causes them.
 var genericEvents = []string{"del", "expire", "persist", "rename_from", "rename_to", "copy_to", "move_from", "move_to", "restore"}
 
-// recreatingEvents are the events of commands that make a key new also where they replace another one.
+// recreatingEvents are preceded by "new" even if the key existed.
 var recreatingEvents = []string{"rename_to", "copy_to", "restore"}
 
-// wantedEvents returns the classes of events that anybody wants to hear of.
-func (w *Env) wantedEvents() wire.Events {
-	if w.Events == nil {
+// wantedEvents returns the event classes that are enabled.
+func (env *Env) wantedEvents() wire.Events {
+	if env.Events == nil {
 		return 0
 	}
-	return w.Events()
+	return env.Events()
 }
 
-// eventName returns the event of what the command does to its n-th key.
+// eventName returns the event for the command's change to its n-th key.
 func (c *Call) eventName(n int) string {
 	if c.Event != nil {
 		return c.Event(c, n)
@@ -78,12 +80,12 @@ func (c *Call) eventName(n int) string {
 	return strings.Replace(c.Name, "|", "-", 1) // xgroup-create
 }
 
-// publishEvents notes the events of what a command has done to its keys.
+// publishEvents queues the events for the changes of a multi-key command.
 func (s *MultiKey) publishEvents(c *Call) {
 	if c.Env.wantedEvents() == 0 {
 		return
 	}
-	first := slices.IndexFunc(s.txs, func(tx Tx) bool { return tx.wrote }) // which tells of all, so that they stay in order
+	first := slices.IndexFunc(s.txs, func(tx Tx) bool { return tx.wrote }) // one sink takes all events, to keep their order
 	if first < 0 {
 		return
 	}
@@ -99,15 +101,15 @@ func (s *MultiKey) publishEvents(c *Call) {
 	}
 }
 
-// eventSink is what a Tx has become, if its turn can say so.
+// eventSink is a [CellAccess] that can publish keyspace events.
 type eventSink interface {
 	// Next returns the cell after the change.
 	Next() *version.Cell
-	// Tell notes an event, which is told when the change is stored.
+	// Tell queues an event, which is published once the change is stored.
 	Tell(wire.Event)
 }
 
-// publishEvents has a turn tell the events of what the command has done to its n-th key.
+// publishEvents queues in to the events for the command's change to its n-th key.
 func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	wanted := c.Env.wantedEvents()
 	turn, ok := tx.access.(eventSink)
@@ -123,7 +125,7 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 		}
 	}
 	name, class := c.eventName(n), c.eventClass
-	if class == 0 { // a part of a client's command
+	if class == 0 { // an internal command
 		class = kindEvents[turn.Next().Kind()]
 	}
 	before, after := tx.Exists(), turn.Next().End() > tx.Now

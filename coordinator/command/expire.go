@@ -7,8 +7,9 @@ const (
 	errGTAndLT     = Fault("ERR GT and LT options at the same time are not compatible")
 )
 
-// ttl returns the command that answers the time to live, or the Unix time at which it ends, in
-// units of so many ms: -1 if it does not end, -2 without the key.
+// ttl returns the handler of TTL, EXPIRETIME and their millisecond forms. It answers the
+// remaining time, or with unix the time of expiry, in units of so many ms: -1 without an
+// expiry, -2 without the key.
 func ttl(unit int64, unix bool) func(*Tx, *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
 		if !tx.Exists() {
@@ -25,7 +26,7 @@ func ttl(unit int64, unix bool) func(*Tx, *Call) Reply {
 	}
 }
 
-// Flags of EXPIRE, in the order in which parseExpire names them.
+// Options of EXPIRE, in the order of the keywords in parseExpire.
 const (
 	expireNX uint16 = 1 << iota
 	expireXX
@@ -33,8 +34,8 @@ const (
 	expireLT
 )
 
-// parseExpire reads the arguments of EXPIRE and its kin, options first as Redis
-// does. A time in the past is allowed: it deletes.
+// parseExpire parses EXPIRE and its variants. Like Redis, it checks the options before the
+// time. A time in the past is valid, and deletes the key.
 func parseExpire(c *Call) error {
 	for _, arg := range c.Args[3:] {
 		flag := OneOf(arg, "NX", "XX", "GT", "LT")
@@ -69,8 +70,8 @@ func expire(tx *Tx, c *Call) Reply {
 	return Bool(true)
 }
 
-// expireAllowed reports whether EXPIRE's options let the new expiry replace
-// the current one; none counts as infinite.
+// expireAllowed reports whether NX, XX, GT and LT allow the new expiry. A current expiry of 0
+// counts as infinite.
 func expireAllowed(c *Call, current int64) bool {
 	switch {
 	case c.Options&expireNX != 0 && current != 0,

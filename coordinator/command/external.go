@@ -1,24 +1,25 @@
 package command
 
-// This file runs SUNION, SINTER and SDIFF on sets that are too large to be copied into memory
-// ([CrossSlot]): it merges their chunked replies to SMEMBERS, which all have the same order.
-// external_sort.go does the like for SORT.
+// This file has two ways for a handler to read more than the cells of its keys. [External]
+// streams keys that are too large to be copied into memory, for the external merges of SUNION,
+// SINTER, SDIFF and SORT. [Lookups] reads keys that the command does not name.
 
-// ErrLargeCopy answers the command Cell where its caller would rather not have a large collection.
+// ErrLargeCopy answers a [Cell] request for a large collection, if the caller prefers to run
+// its command externally.
 const ErrLargeCopy = Fault("ERR the key is too large to be copied")
 
-// External is what a command needs to run in bounded memory. It closes whatever it has returned
-// when the command is answered.
+// External provides the reads and temporary files with which a command runs in bounded memory.
+// Once the command is answered, it closes everything that it has returned.
 type External interface {
-	// Ask runs reads, and returns their replies. That for a key of another kind is null.
+	// Ask runs reads, and returns their replies. A key of the wrong type yields null.
 	Ask(reads []Request) ([]Reply, error)
-	// Open runs reads whose replies are arrays.
+	// Open runs reads whose replies are arrays, and streams the replies.
 	Open(reads []Request) ([]Chunked, error)
 	// Spool returns an empty array, or set.
 	Spool(isSet bool) Spool
 }
 
-// Spool is an aggregate reply that waits on disk.
+// Spool is an aggregate reply that is buffered on disk.
 type Spool interface {
 	Chunked
 	Add(Reply) error
@@ -26,15 +27,15 @@ type Spool interface {
 	Flush()
 }
 
-// RunsExternally reports whether RunExternally takes the command.
+// RunsExternally reports whether RunExternally supports the command with these arguments.
 func (c *Command) RunsExternally(args [][]byte) bool {
 	return c.ExternalHandler != nil && c.OnlyReads(args)
 }
 
-// RunExternally carries out a command, whose words are valid, in bounded memory. It returns nil
-// and no error where the command has to run as usual.
-func (w *Env) RunExternally(cmd *Command, words Request, x External) (Spool, error) {
-	return cmd.ExternalHandler(w, words, x)
+// RunExternally runs a command with valid arguments in bounded memory. It returns nil and no
+// error if the command has to run in the usual way.
+func (env *Env) RunExternally(cmd *Command, req Request, x External) (Spool, error) {
+	return cmd.ExternalHandler(env, req, x)
 }
 
 // Lookups are reads of keys that a command does not name, such as those of SORT's BY and GET. A
@@ -51,7 +52,7 @@ type Lookups struct {
 type lookup struct{ key, field string }
 
 // NewLookups returns empty lookups in a database.
-func (w *Env) NewLookups(db uint8) Lookups { return Lookups{env: w, db: db} }
+func (env *Env) NewLookups(db uint8) Lookups { return Lookups{env: env, db: db} }
 
 // Get returns the value of a string key, or of a field of a hash if field is not empty. A value
 // that has not been read yet counts as missing, and becomes pending.

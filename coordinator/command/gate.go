@@ -7,40 +7,42 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Versions of the protocol between nodes that brought something for clients. During a rolling upgrade, a
-// feature is refused until all members speak its version.
+// Peer protocol versions that introduced a feature for clients. During a rolling upgrade, the
+// feature is refused until all members speak that version.
 const (
 	VersionLists     peer.Version = 3 // lists, sorted sets, streams, scripts, tracking, transactions over several slots
 	VersionLongNames peer.Version = 4 // members and fields that are longer than a key
 )
 
-// Gate tells which features a cluster of several releases may use. Its methods must not block.
+// Gate is the version gate: it decides which features a mixed-version cluster may use. Its
+// methods must not block.
 type Gate interface {
 	// Upgraded reports whether all members speak a version.
 	Upgraded(v peer.Version) bool
-	// Require is called before something is stored that only nodes of that version can hold. From then on
-	// no older node can join.
+	// Require is called before data is stored that only nodes of version v can hold. From then
+	// on, no older node can join.
 	Require(v peer.Version)
 }
 
 // Upgraded reports whether all members speak a version.
-func (w *Env) Upgraded(v peer.Version) bool { return w.Gate == nil || w.Gate.Upgraded(v) }
+func (env *Env) Upgraded(v peer.Version) bool { return env.Gate == nil || env.Gate.Upgraded(v) }
 
 // MayStore reports whether all members speak a version, and if so keeps older nodes from joining.
-func (w *Env) MayStore(v peer.Version) bool {
-	ok := w.Upgraded(v)
-	if ok && w.Gate != nil {
-		w.Gate.Require(v)
+func (env *Env) MayStore(v peer.Version) bool {
+	ok := env.Upgraded(v)
+	if ok && env.Gate != nil {
+		env.Gate.Require(v)
 	}
 	return ok
 }
 
-// checkNames returns the error of an edit that sets a name which nodes of the previous release would refuse.
-func (w *Env) checkNames(e *version.Edit) error {
+// checkNames refuses an element name that is longer than a key while any member speaks version
+// 3, which cannot store it.
+func (env *Env) checkNames(e *version.Edit) error {
 	for i := range e.Changes {
-		if n := len(e.Changes[i].Name); n > w.MaxKey && !w.MayStore(VersionLongNames) {
+		if n := len(e.Changes[i].Name); n > env.MaxKey && !env.MayStore(VersionLongNames) {
 			return Fault(fmt.Sprintf("ERR %s of %d bytes is longer than the limit of %d bytes (--max-key), "+
-				"which holds until all nodes of the cluster run this release: upgrade the others first", ElementNoun(e.Kind), n, w.MaxKey))
+				"which holds until all nodes of the cluster run this release: upgrade the others first", ElementNoun(e.Kind), n, env.MaxKey))
 		}
 	}
 	return nil
@@ -49,6 +51,7 @@ func (w *Env) checkNames(e *version.Edit) error {
 // versionShortCursors is the version from which nodes understand short cursors.
 const versionShortCursors peer.Version = 4
 
-// ShortCursors reports whether this node hands out short cursors: whether every member can continue them.
-// A node that takes a short cursor for a long one goes back in the scan, so it repeats elements and misses none.
-func (w *Env) ShortCursors() bool { return w.Upgraded(versionShortCursors) }
+// ShortCursors reports whether this node hands out 32-bit scan cursors, which it does once
+// every member can continue them. A node that mistakes a short cursor for a long one goes back
+// in the scan: it repeats elements, but misses none.
+func (env *Env) ShortCursors() bool { return env.Upgraded(versionShortCursors) }

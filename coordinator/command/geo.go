@@ -9,11 +9,12 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the commands on positions that a client names. They are the scores of a sorted set.
+// This file has the GEO commands on named members. A position is stored as the score of a
+// sorted set's member (package geo).
 
 const errUnit = Fault("ERR unsupported unit provided. please use M, KM, FT, MI")
 
-// parseUnit returns how many meters a unit has.
+// parseUnit returns the length of a unit in meters.
 func parseUnit(word []byte) (float64, error) {
 	i := OneOf(word, "M", "KM", "FT", "MI")
 	if i < 0 {
@@ -33,7 +34,7 @@ func parsePosition(words [][]byte) (p geo.Position, err error) {
 	return p, err
 }
 
-// degrees is how C prints a number in an error.
+// degrees formats a coordinate for an error message, as C's %f does.
 func degrees(f float64) string {
 	if math.IsInf(f, 0) {
 		return string(AppendScore(nil, f))
@@ -41,7 +42,7 @@ func degrees(f float64) string {
 	return fmt.Sprintf("%f", f)
 }
 
-// parseGeoAdd makes the command a ZADD.
+// parseGeoAdd rewrites the call's arguments to those of a ZADD.
 func parseGeoAdd(c *Call) error {
 	words, rest, options := [][]byte{[]byte("zadd"), c.Args[1]}, c.Args[2:], 0
 	for ; len(rest) > 0; rest = rest[1:] {
@@ -65,7 +66,8 @@ func parseGeoAdd(c *Call) error {
 	return parseZAdd(c)
 }
 
-// mapPositions calls fn for each member that the command names. ok is false if it is not there.
+// mapPositions answers an array with fn's reply for each named member. ok is false for a
+// missing member.
 func mapPositions(tx *Tx, names [][]byte, fn func(p geo.Position, ok bool) Reply) Reply {
 	v := tx.Collection(version.SortedSet)
 	list := make([]Reply, len(names))
@@ -115,7 +117,7 @@ func geoDistMembers(args [][]byte) [][]byte { return args[2:4] }
 func geoDist(tx *Tx, c *Call) Reply {
 	unit := 1.
 	if len(c.Args) == 5 {
-		unit, _ = parseUnit(c.Args[4]) // checked before
+		unit, _ = parseUnit(c.Args[4]) // validated by Parse
 	}
 	var ends []geo.Position
 	mapPositions(tx, geoDistMembers(c.Args), func(p geo.Position, ok bool) Reply {
@@ -130,7 +132,7 @@ func geoDist(tx *Tx, c *Call) Reply {
 	return distanceReply(geo.Distance(ends[0], ends[1]) / unit)
 }
 
-// distanceReply answers a distance with four digits behind the point.
+// distanceReply answers a distance with four decimal places.
 func distanceReply(d float64) Reply {
 	n := int64(math.RoundToEven(d * 10_000))
 	return Bulk(fmt.Appendf(nil, "%d.%04d", n/10_000, n%10_000))

@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is GEOSEARCH, GEORADIUS and their like.
+// This file has GEOSEARCH, GEORADIUS and their variants.
 
 const (
 	errNoPosition  = Fault("ERR could not decode requested zset member")
@@ -22,10 +22,10 @@ const (
 	errAnyCount    = Fault("ERR the ANY argument requires COUNT argument")
 )
 
-// geoQuery is what a client looks for, and how it wants to see it.
+// geoQuery is a parsed search.
 type geoQuery struct {
 	call *Call
-	// locate returns where a member is; nil: there is no key, and then no member is looked for.
+	// locate returns a member's position. It is nil if the key does not exist.
 	locate func(member []byte) (geo.Position, bool)
 
 	from   origin
@@ -37,10 +37,10 @@ type geoQuery struct {
 	withDist, withHash, withCoord bool
 
 	count     int64 // 0: all
-	any       bool  // not the nearest ones, but those that are found first
-	order     int   // 1: the nearest one comes first; -1: the farthest
-	storeAt   int   // the place of a key among the words; 0: the result is answered
-	storeDist bool  // as scores
+	any       bool  // ANY: the first matches rather than the nearest
+	order     int   // 1: nearest first; -1: farthest first; 0: unsorted
+	storeAt   int   // the position of the destination key in Args; 0: none
+	storeDist bool  // store distances as the scores
 }
 
 type origin uint8
@@ -57,7 +57,8 @@ const (
 	byBox
 )
 
-// parseGeoSearch reads a command. Its errors come in Redis's order, which asks for members on the way.
+// parseGeoSearch parses a search. It locates FROMMEMBER while it parses, so that errors come in
+// the same order as in Redis.
 func parseGeoSearch(c *Call, locate func(member []byte) (geo.Position, bool)) (s geoQuery, err error) {
 	s = geoQuery{call: c, locate: locate}
 	words := c.Args[2:]
@@ -70,7 +71,7 @@ func parseGeoSearch(c *Call, locate func(member []byte) (geo.Position, bool)) (s
 		}
 		words = words[4:]
 	case "georadiusbymember":
-		if err = s.setMember(words[0]); err == nil && locate != nil { // else Redis does not look at the radius
+		if err = s.setMember(words[0]); err == nil && locate != nil { // without a key, Redis ignores the radius
 			err = s.setCircle(words[1:])
 		}
 		words = words[3:]
@@ -138,7 +139,7 @@ func (s *geoQuery) setBox(words [][]byte) error {
 	return err
 }
 
-// parseFlag reads a word that stands for itself.
+// parseFlag parses a keyword that takes no value, and reports whether word is one.
 func (s *geoQuery) parseFlag(word []byte) bool {
 	switch OneOf(word, "WITHDIST", "WITHHASH", "WITHCOORD", "ANY", "ASC", "DESC") {
 	case 0:
@@ -159,7 +160,7 @@ func (s *geoQuery) parseFlag(word []byte) bool {
 	return true
 }
 
-// parseOption reads an option, and returns how many words it has with those behind it.
+// parseOption parses an option, and returns how many arguments it takes, including the keyword.
 func (s *geoQuery) parseOption(word []byte, rest [][]byte) (taken int, err error) {
 	isFree := strings.HasPrefix(s.call.Name, "geosearch")
 	mayStore := s.call.Name == "georadius" || s.call.Name == "georadiusbymember"
@@ -206,7 +207,7 @@ func (s *geoQuery) check() error {
 	return nil
 }
 
-// scoreRanges returns where the members in the area are, and others around it.
+// scoreRanges returns score ranges that cover the area, and some of its surroundings.
 func (s *geoQuery) scoreRanges() (all []version.Among) {
 	area := s.area(s.center)
 	for _, r := range area.Scores() {
@@ -215,7 +216,7 @@ func (s *geoQuery) scoreRanges() (all []version.Among) {
 	return all
 }
 
-// geoSearchProjection is what a search has to know of the sorted set.
+// geoSearchProjection loads the members in the score ranges of a search.
 func geoSearchProjection(c *Call) version.Projection {
 	var member []byte
 	s, err := parseGeoSearch(c, func(name []byte) (geo.Position, bool) {
@@ -245,7 +246,7 @@ type nearby struct {
 	meters float64
 }
 
-// runSearch carries out a search.
+// runSearch parses and runs a search.
 func runSearch(tx *Tx, c *Call) (s geoQuery, found []nearby, err error) {
 	v := tx.Collection(version.SortedSet)
 	if tx.Err() != nil {
@@ -284,7 +285,7 @@ func (s *geoQuery) membersInArea(m version.Members) (found []nearby) {
 	return found
 }
 
-// results returns the members that the client is to get, in their order.
+// results returns the matches, sorted and cut to COUNT.
 func (s *geoQuery) results(m version.Members) []nearby {
 	found := s.membersInArea(m)
 	if s.order != 0 || s.count > 0 && !s.any {
@@ -301,7 +302,7 @@ func (s *geoQuery) results(m version.Members) []nearby {
 	return found
 }
 
-// reply answers what was found.
+// reply formats the matches, with the details that the WITH options ask for.
 func (s *geoQuery) reply(found []nearby) Reply {
 	list := make([]Reply, len(found))
 	for i := range found {
@@ -331,7 +332,7 @@ func geoSearch(tx *Tx, c *Call) Reply {
 	return s.reply(found)
 }
 
-// geoStore is a search whose result may become a sorted set.
+// geoStore handles the searches that can store their result.
 func geoStore(of *MultiKey, c *Call) (Reply, error) {
 	src := 0
 	if c.Name == "geosearchstore" {
@@ -344,7 +345,7 @@ func geoStore(of *MultiKey, c *Call) (Reply, error) {
 		return Reply{}, err
 	case s.storeAt == 0:
 		return s.reply(found), nil
-	case dst < 0: // STORE is there twice
+	case dst < 0: // STORE was given twice
 		return Reply{}, ErrSyntax
 	}
 	members := make([]version.Member, len(found))

@@ -1,8 +1,7 @@
 package command
 
-// Glob reports whether s matches a pattern of Redis's KEYS and SCAN: *, ?, [a-z], [^a-z],
-// and \ before a character that stands for itself. It takes at most len(pattern)*len(s)
-// steps.
+// Glob reports whether s matches a pattern as KEYS and SCAN take it: *, ?, [a-z], [^a-z], and \
+// to escape a character. It takes at most len(pattern)*len(s) steps.
 func Glob(pattern, s []byte) bool {
 	p, star, from := 0, -1, 0
 	for i := 0; i < len(s); {

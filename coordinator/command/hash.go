@@ -13,7 +13,7 @@ const (
 	errByInfinite  = Fault("ERR value is NaN or Infinity")
 )
 
-// parseHSet is that of HSET and HMSET.
+// parseHSet checks that HSET or HMSET has a value for each field.
 func parseHSet(c *Call) error {
 	if len(c.Args)%2 != 0 {
 		return ErrArity(c.Name)
@@ -89,7 +89,7 @@ func parseHIncrBy(c *Call) (err error) {
 
 func hIncrBy(tx *Tx, c *Call) Reply { return Int(incrField(tx, c.Args[2], c.Amount)) }
 
-// incrField adds to the number in a field of a hash, and returns what it comes to.
+// incrField adds to the integer in a hash field, and returns the sum.
 func incrField(tx *Tx, name []byte, by int64) int64 {
 	n, grows := int64(0), 0
 	old, known := tx.Collection(version.Hash).Get(name)
@@ -106,7 +106,8 @@ func incrField(tx *Tx, name []byte, by int64) int64 {
 		tx.Fail(ErrOverflow)
 		return 0
 	}
-	// It adds, instead of setting the sum, so that concurrent increments all count.
+	// Store the increment rather than the sum, as a counter CRDT does, so that concurrent
+	// increments all count.
 	e := version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: name, Add: true, By: by}}}
 	if err := tx.CheckLimits(&e, grows); err != nil {
 		tx.Fail(err)
@@ -132,7 +133,7 @@ func hIncrByFloat(tx *Tx, c *Call) Reply {
 			return tx.Fail(errHashFloat)
 		}
 	}
-	by, _ := ParseFloat(c.Args[3]) // checked before
+	by, _ := ParseFloat(c.Args[3]) // validated by Parse
 	sum, err := AddFloats(current, by)
 	if err != nil {
 		return tx.Fail(err)

@@ -11,8 +11,8 @@ const (
 	errHyperLogLog    = Fault("INVALIDOBJ Corrupted HLL object detected")
 )
 
-// parseSketch reads a value that has to be a HyperLogLog. ok is false where there is no value:
-// the sketch is then empty.
+// parseSketch parses a value as a HyperLogLog. If the key is missing (ok is false), the sketch
+// is empty.
 func parseSketch(value []byte, ok bool) (*hyperloglog.Sketch, error) {
 	if !ok {
 		return hyperloglog.New(), nil
@@ -21,7 +21,7 @@ func parseSketch(value []byte, ok bool) (*hyperloglog.Sketch, error) {
 	return s, sketchFault(err)
 }
 
-// sketchFault returns an error of a HyperLogLog in Redis's words.
+// sketchFault translates an error of package hyperloglog to Redis's error reply.
 func sketchFault(err error) error {
 	switch {
 	case errors.Is(err, hyperloglog.ErrNotSketch):
@@ -66,8 +66,7 @@ func parseSketches(s *MultiKey) (all []*hyperloglog.Sketch, err error) {
 	return all, nil
 }
 
-// pfCount answers about how many different elements were added to a key, or to several keys
-// together.
+// pfCount estimates the cardinality of the union of its keys.
 func pfCount(s *MultiKey, _ *Call) (Reply, error) {
 	sketches, err := parseSketches(s)
 	if err != nil {
@@ -98,7 +97,7 @@ func pfMerge(s *MultiKey, _ *Call) (Reply, error) {
 	return OK(), err
 }
 
-// storeMerged merges HyperLogLogs into the first one, and writes that.
+// storeMerged merges all sketches into the first, and stores the result.
 func storeMerged(tx *Tx, all []*hyperloglog.Sketch) error {
 	err := all[0].Merge(all[1:]...)
 	if err == nil {

@@ -10,25 +10,26 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// What nodes ask of each other for parts of commands. Clients cannot send it.
+// The internal commands: steps of client commands that nodes send to each other. Clients cannot
+// send them. Their names and arguments are part of the peer protocol, and must not change.
 const (
-	// Of commands on keys of several slots.
+	// Steps of cross-slot commands (crossslot.go, partialcopy.go).
 	Cell    = "dynaring.cell"
 	Outline = "dynaring.outline"
 	Probe   = "dynaring.probe"
 	Select  = "dynaring.select"
 	Change  = "dynaring.change"
 
-	// Of FLUSHDB and FLUSHALL.
+	// Steps of FLUSHDB and FLUSHALL.
 	Drop = "dynaring.drop"
 	Wipe = "dynaring.wipe"
 
-	// Of clients that wait.
+	// Steps of blocking commands, and of a long XTRIM.
 	GiveBack = "dynaring.giveback"
 	LastID   = "dynaring.lastid"
 	TrimSome = "dynaring.trimsome"
 
-	// Of transactions.
+	// Steps of transactions.
 	MayRead   = "dynaring.mayread"
 	Watch     = "dynaring.watch"
 	Unchanged = "dynaring.unchanged"
@@ -36,7 +37,8 @@ const (
 	Restamp   = "dynaring.renew"
 )
 
-// StoreCellRequest returns the command that stores what a transaction has written to a key. It may be carried out again.
+// StoreCellRequest returns the request that applies a committed transaction's write to one key.
+// It is idempotent.
 func StoreCellRequest(kc *wire.KeyedCell) Request {
 	return Request{kc.Key.DB, [][]byte{[]byte(StoreCell), kc.Key.Key, kc.Cell.Bytes()}}
 }
@@ -50,7 +52,8 @@ func storeCell(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-// RestampRequest returns the command that gives a later time to what a transaction has written to a key.
+// RestampRequest returns the request that gives a transaction's write to one key a later
+// timestamp, so that a concurrent write does not shadow it.
 func RestampRequest(kc *wire.KeyedCell, at version.Timestamp) Request {
 	return Request{kc.Key.DB, [][]byte{[]byte(Restamp), kc.Key.Key, kc.Cell.Bytes(), strconv.AppendInt(nil, int64(at), 10)}}
 }
@@ -67,12 +70,13 @@ func restamp(tx *Tx, c *Call) Reply {
 	if change, ok := Restamped(tx.cell, made.Versions[0].Dot); ok {
 		change.Time = version.Timestamp(at)
 		tx.Apply(change)
-		tx.wrote = false // subscribers have heard of it
+		tx.wrote = false // the keyspace event was published with the original write
 	}
 	return OK()
 }
 
-// Restamped returns the change that replaces a value, or a deletion, by itself. ok is false if it was replaced meanwhile.
+// Restamped returns the change that replaces the value or tombstone with a dot by a copy of
+// itself. ok is false if that version has been superseded.
 func Restamped(cell *version.Cell, dot version.Dot) (c replica.Change, ok bool) {
 	for i := 0; cell != nil && i < len(cell.Versions); i++ {
 		if v := &cell.Versions[i]; v.Dot == dot && v.Kind() == version.String {
@@ -94,7 +98,8 @@ func (c *Call) parseContextAt(word int) error {
 	return err
 }
 
-// contextArgs says what was seen of a key: a context, and what was added to the fields of its cell.
+// contextArgs encodes what a deletion has seen: a causal context, and the counters in the
+// cell's fields.
 func contextArgs(seen []byte, cell *version.Cell) [][]byte {
 	if numbers := cell.Numbers(); numbers != nil {
 		return [][]byte{seen, numbers.Bytes()}
@@ -102,19 +107,20 @@ func contextArgs(seen []byte, cell *version.Cell) [][]byte {
 	return [][]byte{seen}
 }
 
-// DropArgs returns the command that deletes what was seen of a key.
+// DropArgs returns the [Drop] command that deletes the versions of a key in the causal context
+// seen.
 func DropArgs(key, seen []byte, cell *version.Cell) [][]byte {
 	return append([][]byte{[]byte(Drop), key}, contextArgs(seen, cell)...)
 }
 
 func drop(tx *Tx, c *Call) Reply { return tx.deleteSeen(c.Context, c.Args[3:]) }
 
-// deleteSeen deletes what a context has seen, unless there is a value that the context has not
-// seen. Such a value may also be on its way here. So the delete is older than it: else a plain read would not
-// show that value any more. Increments and elements of collections that the context has not seen survive a
-// delete anyway.
+// deleteSeen deletes the versions in a causal context, unless the key has a live string outside
+// that context. Such a string may also still be in flight. So the tombstone gets a timestamp
+// just above those in the context: with the current time it would shadow the string for plain
+// reads. Increments and collection elements outside the context survive a deletion anyway.
 func (tx *Tx) deleteSeen(seen *version.Context, numbers [][]byte) Reply {
-	var here []version.Version // there may be none: owners that answer now may lack what was seen
+	var here []version.Version // may be empty: the owners that answer now may lack what was seen
 	if tx.cell != nil {
 		here = tx.cell.Versions
 	}
@@ -134,18 +140,19 @@ func (tx *Tx) deleteSeen(seen *version.Context, numbers [][]byte) Reply {
 	return OK()
 }
 
-// wipe deletes what a context has seen, and all that is there. It writes even where nothing
-// is alive, because other replicas may hold something that is.
+// wipe deletes the versions in a causal context and all versions that are here. It writes a
+// tombstone even if nothing is live here, because other replicas may hold a live version.
 func wipe(tx *Tx, c *Call) Reply {
 	all := c.Context.Union(tx.cell.Context())
 	tx.Apply(replica.Change{Kind: replica.Delete, Context: &all})
 	return OK()
 }
 
-// Token returns a context in the form that clients and nodes send. It is only valid for the key.
+// Token encodes a causal context for clients and peers. The token is valid only for key k.
 func Token(seen *version.Context, k wire.Key) string { return seen.Token(ContextScope(k)) }
 
-// ContextScope returns what a key's contexts are bound to: its name, and its database unless that is 0.
+// ContextScope returns the bytes that a key's context tokens are bound to: the key, and its
+// database unless that is 0.
 func ContextScope(k wire.Key) []byte {
 	if k.DB == 0 {
 		return k.Key
@@ -153,14 +160,14 @@ func ContextScope(k wire.Key) []byte {
 	return append([]byte{0, 0, k.DB}, k.Key...)
 }
 
-// FieldContextScope returns what a field's contexts are bound to. No key's contexts are bound to the same:
-// where those begin with two zeros, a database other than 0 follows.
+// FieldContextScope is ContextScope for one field. It cannot equal the scope of a key in
+// another database than 0, whose third byte is not zero.
 func FieldContextScope(k wire.Key, kind version.Kind, name []byte) []byte {
 	b := binary.AppendUvarint([]byte{0, 0, 0, k.DB, byte(kind)}, uint64(len(k.Key)))
 	return append(append(b, k.Key...), name...)
 }
 
-// MemberToken returns the context of someone who has seen nothing of a member of a set.
+// MemberToken returns the token of the empty causal context for a member of a set.
 func MemberToken(k wire.Key, member []byte) string {
 	return (version.Context{}).Token(FieldContextScope(k, version.Set, member))
 }

@@ -2,7 +2,7 @@ package command
 
 import "github.com/dynaring/dynaring/storage/version"
 
-// This file is the commands that move and copy values between keys.
+// This file has the commands that test, delete, move and copy whole keys.
 
 const (
 	errSameObject = Fault("ERR source and destination objects are the same")
@@ -10,7 +10,7 @@ const (
 	errCopyInCluster = Fault("ERR Copying to another database is not allowed in cluster mode")
 )
 
-// rename is RENAME and RENAMENX.
+// rename handles RENAME and RENAMENX.
 func rename(s *MultiKey, c *Call) (Reply, error) {
 	src, dst, nx := s.Key(0), s.Key(1), Is(c.Args[0], "RENAMENX")
 	if !src.Exists() {
@@ -62,7 +62,7 @@ func copyKey(s *MultiKey, c *Call) (Reply, error) {
 	return Bool(ok), nil
 }
 
-// parseTargetDB reads the database that a key goes to.
+// parseTargetDB parses the destination database of COPY or MOVE.
 func parseTargetDB(c *Call, arg []byte) (err error) {
 	c.TargetDB, err = c.Env.ParseDB(arg)
 	return err
@@ -79,7 +79,7 @@ func parseMove(c *Call) error {
 	return err
 }
 
-// move moves a key to another database, unless there is one of its name.
+// move handles MOVE, which does nothing if the key exists in the destination database.
 func move(s *MultiKey, _ *Call) (Reply, error) {
 	src, dst := s.Key(0), s.Key(1)
 	does := src.Exists() && !dst.Exists()
@@ -90,7 +90,7 @@ func move(s *MultiKey, _ *Call) (Reply, error) {
 	return Bool(does), nil
 }
 
-// copyValue makes the key what another one is, which expires at a Unix ms, or never: 0.
+// copyValue replaces the key of tx by the value of from. expiry is in Unix ms; 0: never.
 func copyValue(tx *Tx, from *Tx, expiry int64) {
 	k, _ := from.Kind()
 	if k == version.String {

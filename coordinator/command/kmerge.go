@@ -52,10 +52,11 @@ func mergeSorted[T any](sources []iter.Seq2[T, error], compare func(a, b T) int,
 	return nil
 }
 
-// errEnough stops a producer whose consumer wants no more.
+// errEnough stops a producer whose consumer needs no more items.
 var errEnough = errors.New("no more is wanted")
 
-// partsOf decodes an array of strings and nulls while it is written. A part is valid until the next one comes.
+// partsOf decodes a streamed array of strings and nulls. A part is valid only until the next is
+// yielded.
 func partsOf(reply Chunked) iter.Seq2[Reply, error] {
 	return func(yield func(Reply, error) bool) {
 		d := partDecoder{yield: yield}
@@ -71,8 +72,8 @@ func partsOf(reply Chunked) iter.Seq2[Reply, error] {
 
 type partDecoder struct {
 	yield   func(Reply, error) bool
-	rest    []byte // of a part that is not whole yet
-	begun   bool   // the array's header is over
+	rest    []byte // the bytes of an incomplete part
+	begun   bool   // the array's header has been consumed
 	stopped bool
 }
 

@@ -87,11 +87,11 @@ func matchesReply(all []lcsMatch, length int, o lcsOptions) Reply {
 	return Map(Bulk([]byte("matches")), Array(list...), Bulk([]byte("len")), Int(int64(length)))
 }
 
-// lcsTable keeps what trace needs to find the longest common subsequence (LCS) of x and y.
-// The usual table has the length of the LCS for each pair of a prefix of x and a prefix of
-// y. To go back through the table, trace has to know one thing about a pair whose last bytes
-// differ: whether its LCS is longer without the last byte of x than without that of y. So
-// lcsTable has one bit for each pair, and newLCSTable keeps only one row of the lengths.
+// lcsTable is the dynamic programming table for the longest common subsequence (LCS) of x and
+// y, in compressed form. The usual table holds the LCS length for each pair of prefixes. To
+// trace back through it, one bit for each pair is enough: whether, if the last bytes differ,
+// the LCS is longer without the last byte of x than without that of y. So lcsTable stores these
+// bits, and newLCSTable keeps only one row of lengths.
 type lcsTable struct {
 	x, y   []byte
 	length int
@@ -102,10 +102,10 @@ type lcsTable struct {
 // lcsMatch is n equal bytes, at offset x of one value and offset y of the other.
 type lcsMatch struct{ x, y, n int }
 
-// newLCSTable finds the length of the LCS, and, if way is set, the bits for trace.
+// newLCSTable computes the length of the LCS, and, if way is set, the bits for trace.
 func newLCSTable(x, y []byte, way bool) *lcsTable {
 	w := &lcsTable{x: x, y: y, width: (len(y) + 7) / 8}
-	next := 0 // without a way, all rows use the same memory
+	next := 0 // without trace bits, all rows share their memory
 	if way {
 		next = w.width
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the commands on one list. Its elements are fields, whose names say where in the list they
-// are: their places.
+// This file has the commands on one list. An element is a field of the cell, and the field's
+// name, its "place", determines its position in the list.
 
 const (
 	errIndex         = Fault("ERR index out of range")
@@ -18,14 +18,14 @@ const (
 	errMaxLen        = Fault("ERR MAXLEN can't be negative")
 )
 
-// push is LPUSH and RPUSH. Both answer how long the list is then.
+// push returns the handler of LPUSH or RPUSH, which answers the new length.
 func push(left bool) func(*Tx, *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
 		return Int(pushElements(tx, version.Push{Values: c.Args[2:], Left: left}))
 	}
 }
 
-// pushExisting is LPUSHX and RPUSHX: they create no list.
+// pushExisting returns the handler of LPUSHX or RPUSHX, which never creates a list.
 func pushExisting(left bool) func(*Tx, *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
 		if !tx.Exists() {
@@ -35,8 +35,8 @@ func pushExisting(left bool) func(*Tx, *Call) Reply {
 	}
 }
 
-// pushElements adds elements to a list, and returns how many it has then. The same edit removes those in some
-// places.
+// pushElements adds elements to a list, and returns its new length. The same edit removes the
+// elements at the places removed.
 func pushElements(tx *Tx, p version.Push, removed ...[]byte) int64 {
 	v := tx.Collection(version.List)
 	if tx.Err() != nil {
@@ -70,7 +70,7 @@ func parsePop(c *Call) (err error) {
 	return ErrArity(c.Name)
 }
 
-// pop is LPOP and RPOP. They answer one element, or with a count an array of them.
+// pop returns the handler of LPOP or RPOP, which answers one element, or with a count an array.
 func pop(left bool) func(*Tx, *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
 		list := popElements(tx, left, c.Amount)
@@ -106,7 +106,8 @@ func elementFromEnd(v version.View, left bool, i int) (place, value []byte) {
 	return v.At(i)
 }
 
-// elementByIndex returns the element whose number a client gives: if it is negative, it counts from the right end.
+// elementByIndex returns the element at an index argument. A negative index counts from the
+// right end.
 func elementByIndex(v version.View, number []byte) (place, value []byte, ok bool, err error) {
 	i, err := ParseInt(number)
 	if i < 0 {
@@ -119,7 +120,7 @@ func elementByIndex(v version.View, number []byte) (place, value []byte, ok bool
 	return place, value, true, nil
 }
 
-// lIndex looks at the index only if there is a list.
+// lIndex handles LINDEX. Like Redis, it checks the index only if the list exists.
 func lIndex(tx *Tx, c *Call) Reply {
 	v := tx.Collection(version.List)
 	if v.Len() == 0 {
@@ -135,7 +136,7 @@ func lIndex(tx *Tx, c *Call) Reply {
 func lSet(tx *Tx, c *Call) Reply {
 	v := tx.Collection(version.List)
 	if v.Len() == 0 {
-		return tx.Fail(ErrNoKey) // unless it has failed before
+		return tx.Fail(ErrNoKey) // an earlier WRONGTYPE takes precedence
 	}
 	place, old, ok, err := elementByIndex(v, c.Args[2])
 	switch {
@@ -152,7 +153,7 @@ func lSet(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-// parseRange refuses indexes of LRANGE and LTRIM that are no numbers.
+// parseRange checks the indexes of LRANGE and LTRIM.
 func parseRange(c *Call) error {
 	_, _, err := parseIndexes(c.Args)
 	return err
@@ -165,9 +166,9 @@ func parseIndexes(args [][]byte) (from, to int64, err error) {
 	return from, to, err
 }
 
-// coveredRange returns which of a list's n elements a command's range covers: from first on, before end.
+// coveredRange resolves the call's indexes in a list of n elements to the range [first, end).
 func coveredRange(c *Call, n int64) (first, end int) {
-	from, to, _ := parseIndexes(c.Args) // checked before
+	from, to, _ := parseIndexes(c.Args) // validated by Parse
 	if from < 0 {
 		from = max(0, n+from)
 	}
@@ -191,7 +192,8 @@ func lRange(tx *Tx, c *Call) Reply {
 	return Array(list...)
 }
 
-// lTrim removes all elements but those in the range. If these are fewer, the list becomes another one that has only them.
+// lTrim handles LTRIM. If fewer elements stay than go, it replaces the list instead of removing
+// elements, which is cheaper.
 func lTrim(tx *Tx, c *Call) Reply {
 	v := tx.Collection(version.List)
 	first, end := coveredRange(c, int64(v.Len()))
@@ -235,7 +237,7 @@ func parseLInsert(c *Call) error {
 	return nil
 }
 
-// lInsert answers -1 where the list has no such element.
+// lInsert handles LINSERT, which answers -1 if the pivot is missing.
 func lInsert(tx *Tx, c *Call) Reply {
 	v := tx.Collection(version.List)
 	for _, place := range equalTo(v, c.Args[3], true, 0) {
@@ -244,8 +246,8 @@ func lInsert(tx *Tx, c *Call) Reply {
 	return Int(int64(-min(1, v.Len())))
 }
 
-// equalTo yields the elements that are equal to one, seen from an end of the list: their indexes, which count
-// from the left, and their places. It looks at so many elements, or at all: 0.
+// equalTo yields the index and place of each element that equals wanted, scanning from the left
+// or from the right. Indexes count from the left. It examines at most most elements; 0: all.
 func equalTo(v version.View, wanted []byte, left bool, most int64) iter.Seq2[int, []byte] {
 	return func(yield func(int, []byte) bool) {
 		v := v.Dense()
@@ -269,8 +271,8 @@ func parseLRem(c *Call) (err error) {
 	return err
 }
 
-// lRem removes elements that are equal to one: so many from the left, from the right if the count is
-// negative, or all if it is 0.
+// lRem handles LREM. A positive count removes matches from the left, a negative one from the
+// right, and 0 removes all.
 func lRem(tx *Tx, c *Call) Reply {
 	var places [][]byte
 	for _, place := range equalTo(tx.Collection(version.List), c.Args[3], c.Amount >= 0, 0) {
@@ -282,10 +284,10 @@ func lRem(tx *Tx, c *Call) Reply {
 	return Int(int64(len(places)))
 }
 
-// posOptions are those of LPOS.
+// posOptions are the options of LPOS.
 type posOptions struct {
-	rank   int64 // of the match that comes first; negative: seen from the right
-	count  int64 // 0: all; -1: one, which is answered alone
+	rank   int64 // the first match to report; negative: from the right
+	count  int64 // 0: all; -1: one, not wrapped in an array
 	maxLen int64 // elements to look at; 0: all
 }
 
@@ -325,9 +327,9 @@ func parsePosOptions(words [][]byte) (o posOptions, err error) {
 }
 
 func lPos(tx *Tx, c *Call) Reply {
-	o, _ := parsePosOptions(c.Args[3:]) // checked before
+	o, _ := parsePosOptions(c.Args[3:]) // validated by Parse
 	var list []Reply
-	rank := max(o.rank, -o.rank) // negative for the lowest number, which has no opposite
+	rank := max(o.rank, -o.rank) // stays negative for the lowest int64
 	for i := range equalTo(tx.Collection(version.List), c.Args[2], o.rank > 0, o.maxLen) {
 		if rank > 1 {
 			rank--
@@ -358,16 +360,16 @@ func ranksFromEnd(left bool, n int64) []version.Ranks {
 }
 
 func indexRanks(c *Call) []version.Ranks {
-	i, _ := ParseInt(c.Args[2]) // if it is no number, the command fails
+	i, _ := ParseInt(c.Args[2]) // the handler reports a bad index
 	return []version.Ranks{{From: int(i), To: int(i)}}
 }
 
 func rangeRanks(c *Call) []version.Ranks {
-	from, to, _ := parseIndexes(c.Args) // checked before
+	from, to, _ := parseIndexes(c.Args) // validated by Parse
 	return []version.Ranks{{From: int(from), To: int(to)}}
 }
 
-// trimmedRanks are the elements that LTRIM removes.
+// trimmedRanks returns the ranks that LTRIM removes.
 func trimmedRanks(c *Call) (ranks []version.Ranks) {
 	from, to, _ := parseIndexes(c.Args)
 	if from != 0 && from != math.MinInt64 {
@@ -386,7 +388,7 @@ func findRemoved(c *Call) *version.Find {
 }
 
 func findPositions(c *Call) *version.Find {
-	o, _ := parsePosOptions(c.Args[3:]) // checked before
+	o, _ := parsePosOptions(c.Args[3:]) // validated by Parse
 	f := &version.Find{Value: c.Args[2], Back: o.rank < 0, Look: findLimit(o.maxLen)}
 	if rank := max(o.rank, -o.rank); o.count != 0 && o.count < math.MaxInt32 && rank < math.MaxInt32 {
 		f.Most = findLimit(rank - 1 + max(o.count, 1))
@@ -394,7 +396,8 @@ func findPositions(c *Call) *version.Find {
 	return f
 }
 
-// findLimit returns a count of elements; 0, which is all, for one that no list has.
+// findLimit converts a count to a limit of [version.Find]. A count beyond any list's length
+// becomes 0: no limit.
 func findLimit(n int64) int {
 	if n < 0 || n > math.MaxInt32 {
 		return 0

@@ -6,7 +6,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the commands that may take elements from several lists, or move them between two.
+// This file has the multi-key list commands: LMOVE and LMPOP.
 
 const errCount = Fault("ERR count should be greater than 0")
 
@@ -19,14 +19,14 @@ func parseLMove(c *Call) error {
 	return nil
 }
 
-// lMove is LMOVE and RPOPLPUSH.
+// lMove handles LMOVE, RPOPLPUSH and their blocking forms.
 func lMove(s *MultiKey, c *Call) (Reply, error) {
 	src, dst := s.Key(0), s.Key(1)
 	if !src.Exists() {
-		return Reply{}, nil // whatever the other key is
+		return Reply{}, nil // whatever type the destination has
 	}
 	v := src.Collection(version.List)
-	dst.Collection(version.List) // fails if it is no list
+	dst.Collection(version.List) // fails on another type
 	if err := s.Err(); err != nil {
 		return Reply{}, err
 	}
@@ -51,7 +51,7 @@ func lMove(s *MultiKey, c *Call) (Reply, error) {
 
 func parseLMPop(c *Call) error { return parseMPop(c, "LEFT", "RIGHT") }
 
-// parseMPop reads the words of LMPOP or ZMPOP, where one of two words says from which end elements are removed.
+// parseMPop parses LMPOP or ZMPOP. first and last are the keywords for the two ends.
 func parseMPop(c *Call, first, last string) error {
 	keys, err := ParseInt(c.Args[1])
 	switch {
@@ -79,10 +79,10 @@ func parseMPop(c *Call, first, last string) error {
 	}
 }
 
-// popsFrom reports whether LMPOP or ZMPOP removes elements from the end that a word stands for.
+// popsFrom reports whether LMPOP or ZMPOP names the keyword end.
 func popsFrom(c *Call, end string) bool { return Is(c.Args[2+c.NumKeys()], end) }
 
-// lMPop removes elements from the first key that exists. It answers its name and an array of them.
+// lMPop pops from the first key that exists, and answers the key and an array of elements.
 func lMPop(s *MultiKey, c *Call) (Reply, error) {
 	for n := range s.Keys() {
 		if tx := s.Key(n); tx.Exists() {

@@ -8,33 +8,31 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// MultiKey is how a command on several keys together sees and changes them: by a Tx for each.
-// The command changes a key once at most, and deletes only what Get has found.
+// MultiKey gives the handler of a multi-key command a [Tx] for each key. The handler changes a
+// key at most once, and deletes only a key that it has found to exist.
 //
-// If all keys are in one slot, the command has a call for each key, and these calls have one
-// turn (Together). The last one carries the command out, with the turns of all of them: so
-// nobody sees it half done. If the keys are in several slots, the command works on copies
-// of their cells ([CrossSlot]).
+// If all keys are in one slot, the command has one call for each key, and the calls run as a
+// single-slot transaction ([SlotTxn]). The last call runs the handler with access to all cells,
+// so the command is atomic. Otherwise the handler runs on copies of the cells ([CrossSlot]).
 type MultiKey struct {
-	txs   []Tx // of the different keys
+	txs   []Tx // one for each distinct key
 	keys  []wire.Key
-	index []int32 // the place in txs of each key that the command names
+	index []int32 // for each key argument, its index in txs
 	size  int     // each key's share of the command, in bytes
 
 	Lookups Lookups
-	copies  []keyCopy  // of each of txs, in an Across; else nil
-	fetches []keyFetch // more of these that has to be read before the command can be carried out
+	copies  []keyCopy  // parallel to txs in a CrossSlot; nil otherwise
+	fetches []keyFetch // further reads that the handler needs before it can finish
 }
 
-// Key returns the access to the n-th key that the command names. It is the same where the
-// command names a key twice.
+// Key returns the Tx of the n-th key argument. A repeated key has the same Tx each time.
 func (s *MultiKey) Key(n int) *Tx { return &s.txs[s.index[n]] }
 
-// Keys returns how many keys the command names.
+// Keys returns the number of key arguments.
 func (s *MultiKey) Keys() int { return len(s.index) }
 
 const (
-	// ErrCrossSlot answers a command on keys of several slots where they have to be in one.
+	// ErrCrossSlot answers a command whose keys have to be in one slot, but are not.
 	ErrCrossSlot = Fault("CROSSSLOT Keys in request don't hash to the same slot")
 	errLostKey   = Fault("ERR one of the keys cannot be read: nothing was done")
 )
@@ -48,7 +46,8 @@ func (s *MultiKey) onlyReplaces(c *Call) bool {
 	return at == len(s.keys)-1-c.More && !read
 }
 
-// replacedKey returns which of the different keys a command replaces, -1 for none, and whether it also reads that key.
+// replacedKey returns the index in s.keys of the key that the command replaces, or -1, and
+// whether the command also reads that key.
 func (s *MultiKey) replacedKey(cmd *Command) (key int, read bool) {
 	if cmd.Replaces == NoKey || len(s.index) == 1 { // SORT or GEORADIUS without STORE
 		return -1, false
@@ -60,10 +59,11 @@ func (s *MultiKey) replacedKey(cmd *Command) (key int, read bool) {
 	return int(at), slices.Contains(others, at)
 }
 
-// planMultiKey returns a command's call, for no key yet, with the access to its keys, without any Tx.
-func (w *Env) planMultiKey(cmd *Command, words Request, now int64) (c Call, err error) {
-	s, args := &MultiKey{Lookups: w.NewLookups(words.DB)}, words.Args
-	c = Call{Command: cmd, Request: words, TargetDB: words.DB, Class: cmd.Class, Env: w, Now: now, multi: s}
+// planMultiKey parses a multi-key command, and finds its distinct keys. The call that it
+// returns has no Key yet, and its MultiKey has no Txs.
+func (env *Env) planMultiKey(cmd *Command, req Request, now int64) (c Call, err error) {
+	s, args := &MultiKey{Lookups: env.NewLookups(req.DB)}, req.Args
+	c = Call{Command: cmd, Request: req, TargetDB: req.DB, Class: cmd.Class, Env: env, Now: now, multi: s}
 	if cmd.Parse != nil {
 		if err := cmd.Parse(&c); err != nil {
 			return c, err
@@ -77,7 +77,7 @@ func (w *Env) planMultiKey(cmd *Command, words Request, now int64) (c Call, err 
 	named := cmd.KeyPositions(args)
 	for n, i := range named {
 		k, db := args[i], c.DB
-		if err := w.CheckKey(k); err != nil {
+		if err := env.CheckKey(k); err != nil {
 			return c, err
 		}
 		if n == len(named)-1 {
@@ -98,13 +98,13 @@ func (w *Env) planMultiKey(cmd *Command, words Request, now int64) (c Call, err 
 	return c, nil
 }
 
-// multiKeyCalls appends the calls of a command on several keys of one slot.
-func (w *Env) multiKeyCalls(dst []Call, cmd *Command, words Request, now int64) ([]Call, error) {
-	c, err := w.planMultiKey(cmd, words, now)
+// multiKeyCalls appends one call for each distinct key of a multi-key command in one slot.
+func (env *Env) multiKeyCalls(dst []Call, cmd *Command, req Request, now int64) ([]Call, error) {
+	c, err := env.planMultiKey(cmd, req, now)
 	if err != nil {
 		return dst, err
 	}
-	if !cmd.InOneSlot(words.Args) {
+	if !cmd.InOneSlot(req.Args) {
 		return dst, ErrCrossSlot
 	}
 	for i, k := range c.multi.keys {
@@ -115,7 +115,8 @@ func (w *Env) multiKeyCalls(dst []Call, cmd *Command, words Request, now int64) 
 	return dst, nil
 }
 
-// Outcome returns the one of a command's calls that has its reply, or that failed.
+// Outcome returns the call that holds a command's result: the first that failed, or else the
+// last.
 func Outcome(calls []Call) *Call {
 	for i := range calls {
 		if calls[i].Err != nil {
@@ -125,12 +126,12 @@ func Outcome(calls []Call) *Call {
 	return &calls[len(calls)-1]
 }
 
-// addKey takes the turn of a call's key. With the last one it carries the command out.
-func (s *MultiKey) addKey(c *Call, turn CellAccess) error {
+// addKey adds the cell of a call's key. The call of the last key runs the handler.
+func (s *MultiKey) addKey(c *Call, access CellAccess) error {
 	if c.More == len(s.keys)-1 {
 		s.txs = s.txs[:0]
 	}
-	s.txs = append(s.txs, Tx{Now: turn.Now(), cell: turn.Cell(), access: turn, txn: c.SlotTxn, multi: s, env: c.Env})
+	s.txs = append(s.txs, Tx{Now: access.Now(), cell: access.Cell(), access: access, txn: c.SlotTxn, multi: s, env: c.Env})
 	switch {
 	case c.More > 0:
 		return nil
@@ -149,7 +150,7 @@ func (s *MultiKey) run(c *Call) (err error) {
 	return cmp.Or(err, s.Err())
 }
 
-// Err returns the first error of a key. After it, nothing is written.
+// Err returns the first error of any key. Once there is one, no Tx writes.
 func (s *MultiKey) Err() error {
 	for i := range s.txs {
 		if s.txs[i].err != nil {

@@ -17,17 +17,17 @@ const (
 	errInfinite = Fault("ERR increment would produce NaN or Infinity")
 )
 
-// A float is what C's long double is on the machines that Redis mostly runs on:
-// 64 bits of mantissa, exponents of 15 bits.
+// The floats of INCRBYFLOAT emulate the x86 long double that Redis uses: a mantissa of 64 bits,
+// and an exponent of 15 bits.
 const (
 	floatBits        = 64
 	floatMaxExponent = 16384
-	floatExponent    = 6          // digits of an exponent: no allowed mantissa makes up for more
-	floatDigits      = 17         // behind the point, as they are printed
-	floatText        = 5*1024 - 1 // bytes of one, at most
+	floatExponent    = 6          // digits of an exponent; no valid mantissa can offset more
+	floatDigits      = 17         // decimal places in the output
+	floatText        = 5*1024 - 1 // the longest input, in bytes
 )
 
-// floatNothing is the highest number that is rounded to zero: half of the lowest one.
+// floatNothing is the largest number that underflows to zero: half of the smallest subnormal.
 var floatNothing = new(big.Float).SetMantExp(big.NewFloat(1), -16446)
 
 // floatForm is a number as strtold reads it, hexadecimal ones included.
@@ -35,7 +35,7 @@ var floatForm = regexp.MustCompile(`^[+-]?(?:(?:(\d+\.?\d*|\.\d+)(?:[eE]([+-]?\d
 
 var infiniteForm = regexp.MustCompile(`^(?i)[+-]?inf(inity)?$`)
 
-// ParseFloat reads a float. A nil one, without an error, is infinite.
+// ParseFloat parses a long double. For infinity it returns nil and no error.
 func ParseFloat(b []byte) (*big.Float, error) {
 	if len(b) > floatText {
 		return nil, errNotFloat
@@ -64,8 +64,7 @@ func ParseFloat(b []byte) (*big.Float, error) {
 	return f, nil
 }
 
-// FormatFloat prints a float as Redis does for people: without an exponent,
-// without trailing zeros.
+// FormatFloat formats a float as INCRBYFLOAT does: without an exponent or trailing zeros.
 func FormatFloat(f *big.Float) []byte {
 	s := f.Text('f', floatDigits)
 	s = strings.TrimRight(strings.TrimRight(s, "0"), ".")
@@ -75,8 +74,8 @@ func FormatFloat(f *big.Float) []byte {
 	return []byte(s)
 }
 
-// parseDouble reads a number as C's strtod does, hexadecimal ones included: it has to be the whole text. Where a double
-// has no place for it, rounded is true, and the number infinite, zero, or the closest one with fewer digits.
+// parseDouble parses the whole text as C's strtod does, including hexadecimal numbers. rounded
+// reports an overflow or underflow: f is then infinite, zero or subnormal.
 func parseDouble(text string) (f float64, rounded, ok bool) {
 	digits, isHex := strings.CutPrefix(strings.ToLower(strings.TrimLeft(text, "+-")), "0x")
 	exponent := "e"
@@ -93,11 +92,12 @@ func parseDouble(text string) (f float64, rounded, ok bool) {
 	return f, isTooLarge || isTooSmall, (err == nil || isTooLarge) && !math.IsNaN(f) && !strings.Contains(text, "_")
 }
 
-// smallestNormal is the lowest positive number that has all digits.
+// smallestNormal is the smallest positive double with full precision.
 const smallestNormal = 0x1p-1022
 
-// ParseLooseDouble is parseDouble where the text ends at the first zero byte. Spaces before the number do not count, and
-// nothing is 0.
+// ParseLooseDouble parses a double as Redis does for score ranges and SORT: the text ends at
+// the first zero byte, leading spaces are ignored, and the empty string is 0. rounded reports
+// an overflow or underflow.
 func ParseLooseDouble(word []byte) (f float64, rounded, ok bool) {
 	text := Quote(string(word))
 	if text == "" {
@@ -106,7 +106,8 @@ func ParseLooseDouble(word []byte) (f float64, rounded, ok bool) {
 	return parseDouble(strings.TrimLeft(text, " \t\n\v\f\r"))
 }
 
-// AddFloats returns the sum of two floats, either of which may be infinite, as it is printed.
+// AddFloats returns the formatted sum of two results of ParseFloat. It fails if an operand or
+// the sum is infinite.
 func AddFloats(a, b *big.Float) ([]byte, error) {
 	if a == nil || b == nil {
 		return nil, errInfinite
@@ -127,7 +128,7 @@ func ParseScore(word []byte) (float64, error) {
 	return f, nil
 }
 
-// AppendScore appends a score with 17 digits, as C prints it.
+// AppendScore appends a score as C's %.17g does.
 func AppendScore(dst []byte, f float64) []byte {
 	switch {
 	case math.IsInf(f, 1):
@@ -135,7 +136,7 @@ func AppendScore(dst []byte, f float64) []byte {
 	case math.IsInf(f, -1):
 		return append(dst, "-inf"...)
 	}
-	if n, whole := version.Whole(f); whole && n != 0 { // the same digits, with less work; 0 may have a sign
+	if n, whole := version.Whole(f); whole && n != 0 { // a faster way to the same digits; 0 may have a sign
 		return strconv.AppendInt(dst, n, 10)
 	}
 	return strconv.AppendFloat(dst, f, 'g', 17, 64)

@@ -5,16 +5,16 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Limits by which Redis chooses how to keep a value.
+// The limits by which Redis chooses the encoding of a string.
 const (
-	embedded    = 44    // bytes of a string that lies beside its header
-	sharedBelow = 10000 // integers from 0 on that all keys share
+	embedded    = 44    // the longest "embstr", in bytes
+	sharedBelow = 10000 // integers from 0 up to this are shared objects
 	sharedCount = 1<<31 - 1
 
 	errNoFreq = Fault("ERR access frequency is not tracked, whatever the maxmemory-policy: this server evicts no keys")
 )
 
-// EncodingOf returns how Redis would keep a value.
+// EncodingOf returns the encoding that Redis would use for a string.
 func EncodingOf(value []byte) string {
 	_, number := version.ParseInteger(value)
 	switch {
@@ -26,7 +26,7 @@ func EncodingOf(value []byte) string {
 	return "raw"
 }
 
-// ifExists returns the command that answers null if there is no key, and else what run does.
+// ifExists wraps a handler so that it answers null for a missing key.
 func ifExists(run func(*Tx, *Call) Reply) func(*Tx, *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
 		if !tx.Exists() {
@@ -36,7 +36,7 @@ func ifExists(run func(*Tx, *Call) Reply) func(*Tx, *Call) Reply {
 	}
 }
 
-// parseEncoding asks for as many elements as matter: how Redis keeps more follows from their number.
+// parseEncoding limits the load to as many elements as can affect the encoding.
 func parseEncoding(c *Call) error {
 	c.Window = EncodingWindow
 	return nil
@@ -63,14 +63,12 @@ func objectRefCount(tx *Tx, _ *Call) Reply {
 	return Int(1)
 }
 
-// objectIdleTime answers 0: reads leave no trace here, so a key that is asked
-// about has just been read.
+// objectIdleTime answers 0: access times are not recorded, and the key has just been read.
 func objectIdleTime(*Tx, *Call) Reply { return Int(0) }
 
 func objectFreq(tx *Tx, _ *Call) Reply { return tx.Fail(errNoFreq) }
 
-// parseMemoryUsage reads how many nested values to look at, which changes nothing: there
-// are none.
+// parseMemoryUsage validates the option SAMPLES, which has no effect here.
 func parseMemoryUsage(c *Call) error {
 	for i := 3; i < len(c.Args); i += 2 {
 		if !Is(c.Args[i], "SAMPLES") || i+1 == len(c.Args) {

@@ -2,24 +2,28 @@ package command
 
 import "github.com/dynaring/dynaring/storage/version"
 
-// This file loads the operands of an intersection or a difference. Every member of the result is in one of them, the driver: the
-// smallest, or the first. So a much larger operand is not read, but probed for the driver's members, as in an index join.
+// This file loads the operands of an intersection or a difference. One operand, the driver,
+// contains every member of the result: the smallest, or the first. A much larger operand is
+// therefore not read, but probed for the driver's members, as in an index nested-loop join.
 
 const (
-	// probeRatio is how many times larger than the driver an operand has to be: a probe costs as much as so many rows of a scan.
+	// probeRatio is how many times larger than the driver an operand must be to be probed: one
+	// probe costs about as much as scanning so many rows.
 	probeRatio = 4
-	// maxProbeBytes bounds a driver whose members are probed for: they may have to go to another node in one command.
+	// maxProbeBytes limits the size of a driver that is used for probing, because its members
+	// may have to go to another node in one request.
 	maxProbeBytes = 16 << 20
 )
 
-// loader is a Turn that can load more of its key than the command's part ([version.Projection.Lazy]).
+// loader is a [CellAccess] that can load more of its key on demand ([version.Projection.Lazy]).
 type loader interface {
-	// Load makes Cell show a part. A copy of a key ([CrossSlot]) only notes that the part is wanted.
+	// Load makes Cell include a projection. For a copy of a key ([CrossSlot]) it only records
+	// that the projection is wanted.
 	Load(part version.Projection) error
 }
 
 func (tx *Tx) loadProjection(part version.Projection) {
-	if l, ok := tx.access.(loader); ok && tx.err == nil { // else the cell is whole
+	if l, ok := tx.access.(loader); ok && tx.err == nil { // without a loader the cell is complete
 		tx.err = l.Load(part)
 		tx.cell, tx.resolved = tx.access.Cell(), false
 		tx.Kind()
@@ -32,8 +36,10 @@ type Operand struct {
 	Size         int // of the whole collection
 }
 
-// Operands returns the keys from the n-th on, with what an operation needs of them. With scored, they may be sorted sets. ready is
-// false if a key has failed, or more has to be read first: then the command ends without a reply or a change.
+// Operands loads the keys from the n-th on as operands. driver picks the driver by the
+// operands' sizes; it is nil for a union. With scored, operands may be sorted sets. ready is
+// false if a key has failed or more has to be read: the handler must then return without a
+// reply or a change.
 func (s *MultiKey) Operands(n int, driver func(sizes []int) int, scored bool) (sets []Operand, ready bool) {
 	view := func(i int) version.View {
 		tx := s.Key(n + i)
@@ -57,7 +63,8 @@ func (s *MultiKey) Operands(n int, driver func(sizes []int) int, scored bool) (s
 	return sets, s.Err() == nil && len(s.fetches) == 0
 }
 
-// loadOperands loads the driver of the keys from the n-th on, and what the others have of its members.
+// loadOperands loads the driver. Each other operand is loaded too, or probed for the driver's
+// members.
 func (s *MultiKey) loadOperands(n, driver int, sizes []int) {
 	if sizes[driver] == 0 {
 		return
@@ -88,7 +95,8 @@ func (s *MultiKey) loadOperands(n, driver int, sizes []int) {
 	}
 }
 
-// operandProjection is the part of a command that loads its operands itself. One key alone is its own driver.
+// operandProjection is the initial projection of a command with LoadsOperands: only the heads.
+// A single key is its own driver, and is loaded at once.
 func operandProjection(c *Call) version.Projection {
 	if len(c.multi.keys) == 1 {
 		return version.Projection{}

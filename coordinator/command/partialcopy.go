@@ -8,33 +8,35 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is how a command on keys of several slots ([CrossSlot]) reads no more of large keys than it needs:
+// This file lets a [CrossSlot] command copy only what it needs of large keys, with three
+// internal commands:
 //
-//	Outline  of a key that it only replaces or tests, or whose size decides what it loads (operands.go)
-//	Probe    for some members of a set or sorted set
-//	Select   has the node with the source of ZRANGESTORE or a GEO search find the members that are to be stored
+//	Outline  for a key that is only replaced or tested, or whose size decides what is loaded
+//	Probe    for some members of a set or sorted set (operands.go)
+//	Select   runs ZRANGESTORE or a GEO search at the source key, and returns the members to store
 //
-// Outline and Probe answer as Cell does, or with an array that has the cell without values and fields: the outline.
+// Outline and Probe answer either as Cell does, or with an array that holds an outline: the
+// cell without its values and fields.
 
-// versionPartialCopies brings these three commands.
+// versionPartialCopies is the peer protocol version that introduced these three commands.
 const versionPartialCopies peer.Version = 4
 
 // maxOutlineBytes is the size up to which Outline answers the whole cell, which saves a second read.
 const maxOutlineBytes = 64 << 10
 
-// keyCopy is what is known of a key besides its Tx.
+// keyCopy describes the copy of a key.
 type keyCopy struct {
-	size     int  // of its collection when it was first read. The choice of a driver must not change between two runs
-	complete bool // the cell has all that the command needs; else it is an outline
+	size     int  // elements at the first read; fixed, so that every run picks the same driver
+	complete bool // the cell has all that the handler needs; otherwise it is an outline
 }
 
-// keyFetch is a command that reads more of a key.
+// keyFetch is a request that reads more of a key.
 type keyFetch struct {
 	Request
 	key int
 }
 
-// firstRead returns the command that reads a key first.
+// firstRead returns the command for the first read of a key.
 func (a *CrossSlot) firstRead(key int) [][]byte {
 	c, name := &a.call, Cell
 	replaced, alsoRead := a.replacedKey(c.Command)
@@ -48,7 +50,7 @@ func (a *CrossSlot) firstRead(key int) [][]byte {
 	return [][]byte{[]byte(name), a.keys[key].Key}
 }
 
-// setCopy makes the copy of a key what a read has answered.
+// setCopy decodes the reply to a read into the copy of a key.
 func (a *CrossSlot) setCopy(key int, read *Reply) (err error) {
 	tx := Tx{Now: a.call.Now, access: &deferredWrite{a: a, key: key}, multi: a.MultiKey, env: a.call.Env}
 	a.copies[key].complete = true
@@ -64,7 +66,7 @@ func (a *CrossSlot) setCopy(key int, read *Reply) (err error) {
 	return err
 }
 
-// Load is of loader.
+// Load implements loader.
 func (l *deferredWrite) Load(part version.Projection) error {
 	if l.a.copies[l.key].complete {
 		return nil
@@ -89,7 +91,7 @@ func outlineOf(tx *Tx, c *Call) Reply {
 
 func (tx *Tx) outline() Reply { return Array(Bulk(tx.cell.Stripped().Bytes())) }
 
-// parseProbe checks the words of Probe: a key, its kind, and names.
+// parseProbe checks the arguments of Probe: a key, its kind, and member names.
 func parseProbe(c *Call) error {
 	if k := c.Args[2]; len(k) != 1 || version.Kind(k[0]) != version.Set && version.Kind(k[0]) != version.SortedSet {
 		return ErrSyntax
@@ -101,8 +103,8 @@ func probeProjection(c *Call) version.Projection {
 	return version.Projection{Kind: version.Kind(c.Args[2][0]), Names: c.Args[3:]}
 }
 
-// probe answers a new cell with those of the named members that the key has; null if it has none. If the key has become another
-// kind, it answers the outline.
+// probe answers a new cell with those of the named members that exist, or null if none does. If
+// the key's type has changed, it answers the outline.
 func probe(tx *Tx, c *Call) Reply {
 	kind, exists := tx.Kind()
 	if exists && kind != version.Kind(c.Args[2][0]) {
@@ -124,7 +126,8 @@ func probe(tx *Tx, c *Call) Reply {
 	return Bulk(found.Bytes())
 }
 
-// sourceKey returns the key of which a command stores a range in its one other key; -1: it is no such command.
+// sourceKey returns the source of a command that stores a range of one key in another; -1 for
+// any other command.
 func (s *MultiKey) sourceKey(cmd *Command) int {
 	if replaced, _ := s.replacedKey(cmd); replaced >= 0 && cmd.Needs != nil && len(s.index) == 2 && len(s.keys) == 2 {
 		return 1 - replaced
@@ -132,7 +135,7 @@ func (s *MultiKey) sourceKey(cmd *Command) int {
 	return -1
 }
 
-// selectedKey returns the key that is read by Select; -1: none is.
+// selectedKey returns the key that is read with Select; -1 if there is none.
 func (a *CrossSlot) selectedKey() int {
 	if !a.partial {
 		return -1
@@ -140,7 +143,7 @@ func (a *CrossSlot) selectedKey() int {
 	return a.sourceKey(a.call.Command)
 }
 
-// planSelect plans the client's command, whose words follow the key of Select.
+// planSelect parses the client's command, which follows the key in the arguments of Select.
 func planSelect(c *Call) (*CrossSlot, error) {
 	cmd := c.Env.Commands.Find(c.Args[2:])
 	if cmd == nil || !cmd.IsMultiKey() {
@@ -159,7 +162,7 @@ func parseSelect(c *Call) error {
 }
 
 func selectProjection(c *Call) version.Projection {
-	a, _ := planSelect(c) // checked before
+	a, _ := planSelect(c) // validated by Parse
 	return a.call.Needs(&a.call)
 }
 
@@ -182,7 +185,7 @@ func selectMembers(tx *Tx, c *Call) Reply {
 	return Array(list...)
 }
 
-// storeSelected makes the key a sorted set of what Select has answered.
+// storeSelected replaces the key by the sorted set in a reply to Select.
 func (tx *Tx) storeSelected(words []Reply) (Reply, error) {
 	e, size := Replacement(version.SortedSet, 0), 0
 	for ; len(words) > 1; words = words[2:] {

@@ -7,7 +7,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// blockForOne is how clients wait for BLPOP and its like.
+// blockForOne returns the policy of BLPOP, BRPOP, BZPOPMIN or BZPOPMAX, which wait for one
+// element.
 func blockForOne(of version.Kind, last bool) *BlockPolicy {
 	return &BlockPolicy{
 		Want:   func([][]byte) waitq.Want { return waitq.Want{Kind: of, Last: last, Most: 1} },
@@ -15,8 +16,8 @@ func blockForOne(of version.Kind, last bool) *BlockPolicy {
 	}
 }
 
-// blockForMany is how they wait for BLMPOP and BZMPOP: but for the timeout, the words are those of LMPOP or ZMPOP. last is the
-// word for the last elements.
+// blockForMany returns the policy of BLMPOP or BZMPOP. After the timeout, their arguments are
+// those of LMPOP or ZMPOP, which parse checks. last is the keyword for the right or high end.
 func blockForMany(of version.Kind, parse func(*Call) error, last string) *BlockPolicy {
 	return &BlockPolicy{
 		TimeoutFirst: true,
@@ -34,13 +35,14 @@ func blockForMany(of version.Kind, parse func(*Call) error, last string) *BlockP
 	}
 }
 
-// blockForMove is how they wait for BLMOVE and BRPOPLPUSH.
+// blockForMove is the policy of BLMOVE and BRPOPLPUSH.
 var blockForMove = &BlockPolicy{Want: func(args [][]byte) waitq.Want {
 	from, _ := EndsOf(args)
 	return waitq.Want{Kind: version.List, Last: !Is(from, "LEFT"), Most: 1}
 }}
 
-// parseAfterTimeout is the parse of a command whose words, but for the timeout before them, are those of another one.
+// parseAfterTimeout adapts the parser of LMPOP or ZMPOP to the blocking form, which has a
+// timeout first.
 func parseAfterTimeout(parse func(*Call) error) func(*Call) error {
 	return func(c *Call) error {
 		plain := Call{Request: Request{Args: c.Args[1:]}}
@@ -54,13 +56,14 @@ func numKeys(arg []byte) int64 {
 	return n
 }
 
-// blockedRanks returns the elements that the client may get: those before them are for clients that came earlier.
+// blockedRanks loads the elements that the client may get, and those before them that may be
+// reserved for earlier clients.
 func blockedRanks(c *Call) []version.Ranks {
 	want := c.BlockPolicy.Want(c.Args)
 	return ranksFromEnd(!want.Last, int64(want.Most)+waitq.MaxCalled)
 }
 
-// popListShare is BLPOP, BRPOP and BLMPOP.
+// popListShare pops the client's share of a list: see [command.BlockingPop].
 func popListShare(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply) {
 	v := tx.Collection(version.List).Dense()
 	var values, at []Reply
@@ -76,7 +79,7 @@ func popListShare(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply) 
 	return values, Array(at...)
 }
 
-// popZSetShare is BZPOPMIN, BZPOPMAX and BZMPOP.
+// popZSetShare pops the client's share of a sorted set: see [command.BlockingPop].
 func popZSetShare(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply) {
 	taken := membersAtEnd(tx.Collection(version.SortedSet).Members(), c.BlockPolicy.Want(c.Args).Last, skip, most)
 	removeMembers(tx, taken)
@@ -86,13 +89,13 @@ func popZSetShare(tx *Tx, c *Call, skip, most int) (told []Reply, places Reply) 
 	return []Reply{Bulk(taken[0].Name), Score(taken[0].Score)}, Reply{}
 }
 
-// giveBack puts elements of a list back to where they were: places and values by turns.
+// giveBack restores popped list elements. Its arguments are pairs of a place and a value.
 func giveBack(tx *Tx, c *Call) Reply {
 	e := version.Edit{Kind: version.List}
 	for i := 2; i+1 < len(c.Args); i += 2 {
 		e.Changes = append(e.Changes, version.FieldChange{Name: c.Args[i], Value: c.Args[i+1]})
 	}
-	if tx.Collection(version.List); tx.err == nil {
+	if tx.Collection(version.List); tx.Err() == nil {
 		tx.Edit(e)
 	}
 	return OK()

@@ -7,26 +7,28 @@ import (
 	"github.com/dynaring/dynaring/replica/peer"
 )
 
-// This file is probes: plain reads by which a blocking command finds out that it has to wait, without the locks and
-// transactions of the command itself.
+// This file has probes: plain reads with which a blocking command finds out that it has to
+// wait, without the locks and the transaction of a real attempt.
 
-// VersionProbes is the version of the peer protocol that brings probes, and fingerprints in wait queues.
+// VersionProbes is the peer protocol version that introduced probes, and fingerprints in wait
+// queues.
 const VersionProbes peer.Version = 4
 
 const (
 	probeKey    = "dynaring.fingerprint" // key: answers the key's fingerprint
-	ProbeStream = "dynaring.drained"     // key id [group]: see peekStream
+	ProbeStream = "dynaring.drained"     // key id [group]: answers as [Reply.Drained] reads it
 )
 
 var probeKeyWord = []byte(probeKey)
 
-// ProbeID identifies what a client asks of one key. Equal questions get the same answer in the same state of the key.
+// ProbeID identifies what a client waits for in one key. Probes with the same ID get the same
+// answer as long as the key does not change.
 type ProbeID struct {
 	key, group, id uint64 // hashes
 	db             uint8
 }
 
-// ProbeID returns what the client asks of its i-th key. Call it before SetLast.
+// ProbeID returns the ID of the probe for the i-th key. Call it before SetLast.
 func (a *Blocking) ProbeID(i int) ProbeID {
 	q := ProbeID{key: xxhash.Sum64(a.keys[i]), db: a.NonBlocking.DB}
 	if a.ReadsStreams() {
@@ -54,7 +56,7 @@ func (a *Blocking) ProbeStream(i int) Request {
 	return Request{a.NonBlocking.DB, args}
 }
 
-// Drained is a state of a stream in which a question finds no entry.
+// Drained is a state of a stream in which a probe found no entry.
 type Drained struct {
 	Fingerprint waitq.Fingerprint
 	Last        []byte // the stream's last id in that state

@@ -7,7 +7,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is how commands choose elements of a collection at random.
+// This file has the commands that sample a collection at random.
 
 const (
 	errRandomRange = Fault("ERR value is out of range, value must between -9223372036854775807 and 9223372036854775807")
@@ -33,7 +33,7 @@ func randomOne(v version.View) Reply {
 	return Bulk(name)
 }
 
-// eachRandom calls fn with n different elements that are chosen at random, or with all if there are no more.
+// eachRandom calls fn with n distinct random elements, or with all if there are no more than n.
 func eachRandom(v version.View, n int64, fn func(name, value []byte)) {
 	v = v.Given()
 	size := int64(v.Len())
@@ -73,7 +73,8 @@ func parseRandomPairs(option string) func(*Call) error {
 	}
 }
 
-// randomElements is SRANDMEMBER, HRANDFIELD and ZRANDMEMBER. They answer an element, or with a count an array of them.
+// randomElements handles SRANDMEMBER, HRANDFIELD and ZRANDMEMBER. It answers one element, or
+// with a count an array.
 func randomElements(tx *Tx, c *Call) Reply {
 	v := tx.Collection(c.Kind)
 	switch {
@@ -94,8 +95,8 @@ func randomElements(tx *Tx, c *Call) Reply {
 	return Array(list...)
 }
 
-// sample calls fn with n different elements in random order. It shuffles the list of all places,
-// but only its first n, and notes only those that have moved.
+// sample calls fn with n distinct elements in random order. It is a partial Fisher-Yates
+// shuffle, which stores only the positions that were swapped.
 func sample(v version.View, n int, fn func(name, value []byte)) {
 	moved := make(map[int]int, n)
 	at := func(i int) int {
@@ -112,10 +113,12 @@ func sample(v version.View, n int, fn func(name, value []byte)) {
 	}
 }
 
-// chooseWindow has the command choose its n elements from a window of neighbours that begins at a random place. Their order has nothing
-// to do with their names. The window has several elements for each that is chosen, as the places are not evenly spread.
+// chooseWindow makes the call load only a window of the collection to choose n elements from.
+// The window starts at a random cursor; elements are in hash order, so neighbours are
+// unrelated. It holds several elements for each one chosen, because the hashes are not evenly
+// spaced.
 func chooseWindow(c *Call, n int64) {
-	if n = max(n, -n, 1); n <= MaxParts { // else it is all of the collection, or too long a reply
+	if n = max(n, -n, 1); n <= MaxParts { // otherwise load everything, or fail with too long a reply
 		c.Cursor, c.Window = rand.Uint64(), int(max(min(n*wideWindow, wideWindowMax), n*narrowWindow))
 	}
 }

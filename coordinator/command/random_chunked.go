@@ -12,10 +12,10 @@ import (
 // This file answers SRANDMEMBER, HRANDFIELD and ZRANDMEMBER where the count is too large for the
 // reply to be built in memory.
 
-// sampler yields elements that are chosen with a source of random numbers: the same ones for the same source.
+// sampler yields random elements. The same source of random numbers yields the same elements.
 type sampler func(*rand.Rand) iter.Seq2[[]byte, []byte]
 
-// drawnSequence returns the reply of the first n draws. Its parts are the same each time.
+// drawnSequence returns the first n draws as a reply. Every iteration yields the same parts.
 func drawnSequence(c *Call, n int64, draw sampler) Sequence {
 	seed := rand.Uint64()
 	s := ArraySeq(int(n), func(yield func(Reply) bool) {
@@ -32,8 +32,8 @@ func drawnSequence(c *Call, n int64, draw sampler) Sequence {
 	return s
 }
 
-// drawnWithRepeats is drawn for a negative count. A dry run finds whether the reply would pass the
-// limit, unless elements of the average size stay far below it.
+// drawnWithRepeats is drawnSequence for a negative count. It measures the reply in a dry run
+// first, unless the average element size puts it far below the limit.
 func drawnWithRepeats(c *Call, average int, draw sampler) (Sequence, error) {
 	if c.Amount < -MaxParts {
 		return Sequence{}, errLongReply
@@ -83,7 +83,7 @@ func randomWithRepeats(tx *Tx, c *Call, v version.View) Reply {
 	return s.Collect()
 }
 
-// randomChunks chooses from neighbours that begin at a random place, as chooseWindow does.
+// randomChunks samples a snapshot from a window at a random cursor, as chooseWindow does.
 func randomChunks(f Snapshot, c *Call) (Sequence, error) {
 	size := int64(f.Len())
 	if c.Amount < 0 {
@@ -111,8 +111,8 @@ func selectionSample(f Snapshot, n, window int64) sampler {
 	}
 }
 
-// poissonSample draws with replacement, for ever. It goes round the collection, takes each element
-// as often as a Poisson process of a rate says, and shuffles as many as fit into memory.
+// poissonSample draws with replacement, without end. It cycles through the collection, takes
+// each element a Poisson-distributed number of times, and shuffles as many as fit in memory.
 func poissonSample(f Snapshot, rate float64) sampler {
 	return func(random *rand.Rand) iter.Seq2[[]byte, []byte] {
 		return func(yield func(name, value []byte) bool) {

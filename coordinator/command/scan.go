@@ -6,30 +6,33 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the cursors of HSCAN, SSCAN and ZSCAN. Inside a node, a cursor is the first 53 bits of a field's hash
-// ([version.View.Scan]). Clients get a short cursor, the first 32 of these bits, because Lua prints only 14 digits of
-// a number. The last release hands out all 53 bits, a long cursor, and understands nothing else.
+// This file has HSCAN, SSCAN and ZSCAN. Inside a node, a cursor is the first 53 bits of a
+// field's hash ([version.View.Scan]). Clients get a short cursor, the first 32 of these bits,
+// because Lua prints only 14 digits of a number. Nodes of peer version 3 hand out all 53 bits,
+// a long cursor, and understand nothing else.
 //
-// A number below 2^32 is read as a short cursor, any other as a long one. So a scan that spans the end of an
-// upgrade goes on where it was, unless it is within the first two-millionth of its collection at that moment.
+// A number below 2^32 is read as a short cursor, any other as a long one. So a scan that spans
+// the end of an upgrade continues where it was, unless it is within the first two-millionth of
+// its collection at that moment.
 
 // clientCursor returns the form in which a client gets a cursor.
-func clientCursor(w *Env, cursor uint64) uint64 {
-	if cursor%version.CursorStep == 0 && w.ShortCursors() {
+func clientCursor(env *Env, cursor uint64) uint64 {
+	if cursor%version.CursorStep == 0 && env.ShortCursors() {
 		return cursor / version.CursorStep
 	}
 	return cursor
 }
 
 // scanCursor is the inverse of clientCursor.
-func scanCursor(w *Env, sent uint64) uint64 {
-	if sent <= version.LastCursor/version.CursorStep && w.ShortCursors() {
+func scanCursor(env *Env, sent uint64) uint64 {
+	if sent <= version.LastCursor/version.CursorStep && env.ShortCursors() {
 		return sent * version.CursorStep
 	}
 	return sent
 }
 
-// parseScan reads the cursor of HSCAN, SSCAN or ZSCAN. The options count only if there is a key.
+// parseScan parses the cursor. Errors in the options are left to the handler: Redis reports
+// them only if the key exists.
 func parseScan(c *Call) error {
 	sent, err := ParseCursor(c.Args[2])
 	if err != nil {
@@ -42,12 +45,12 @@ func parseScan(c *Call) error {
 	return nil
 }
 
-// scanCount is how many elements a scan looks at unless the client says it.
+// scanCount is the default COUNT.
 const scanCount = 10
 
-// scanCollection is HSCAN, SSCAN and ZSCAN. It answers a small collection as a whole, as Redis does, so that
-// clients need one call for most. What is small may change between two calls: then elements come
-// again, but none is missed.
+// scanCollection handles HSCAN, SSCAN and ZSCAN. Like Redis, it returns a small collection in
+// one step. If a collection becomes small during a scan, elements are repeated, but none is
+// missed.
 func scanCollection(tx *Tx, c *Call) Reply {
 	v := tx.Collection(c.Kind)
 	var list []Reply
@@ -78,7 +81,7 @@ func scanCollection(tx *Tx, c *Call) Reply {
 	return Array(Bulk(strconv.AppendUint(nil, next, 10)), Array(list...))
 }
 
-// inOrder calls fn with all elements: with those of a sorted set in their order.
+// inOrder calls fn with every element; for a sorted set, in order of score.
 func inOrder(v version.View, fn func(name, value []byte)) {
 	if v.Kind != version.SortedSet {
 		for name, value := range v.All() {

@@ -8,14 +8,14 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is how scores of sorted sets are read and shown.
+// This file parses the bounds of ranges in sorted sets, and formats scores.
 
 const (
 	errScoreRange = Fault("ERR min or max is not a float")
 	errNameRange  = Fault("ERR min or max not valid string range item")
 )
 
-// scoreReply answers the score that the value of a sorted set's field is.
+// scoreReply answers the score in the value of a sorted set's field; null if ok is false.
 func scoreReply(value []byte, ok bool) Reply {
 	if !ok {
 		return Reply{}
@@ -24,7 +24,8 @@ func scoreReply(value []byte, ok bool) Reply {
 	return Score(score)
 }
 
-// scannedScore returns a score as ZSCAN shows it. Redis keeps those of small sets as whole numbers where it can.
+// scannedScore formats a score for ZSCAN. Redis stores the scores of a small sorted set as
+// integers where it can, and so prints them without an exponent.
 func scannedScore(value []byte, isSmall bool) []byte {
 	score, _ := version.ParseScore(value)
 	if isSmall && score == math.Trunc(score) && math.Abs(score) <= math.MaxInt64/2+1 {
@@ -33,7 +34,7 @@ func scannedScore(value []byte, isSmall bool) []byte {
 	return AppendScore(nil, score)
 }
 
-// scoreBound reads one end of a range of scores. After a bracket, the score itself is not meant.
+// scoreBound parses one end of a score range. A leading "(" makes it exclusive.
 func scoreBound(word []byte) (b version.Bound, err error) {
 	var ok bool
 	word, b.Open = bytes.CutPrefix(word, []byte("("))
@@ -43,7 +44,8 @@ func scoreBound(word []byte) (b version.Bound, err error) {
 	return b, err
 }
 
-// nameBound reads one end of a range of names: after a bracket, or "-" and "+" for the ends of all names.
+// nameBound parses one end of a lexicographic range: "[name" is inclusive, "(name" exclusive,
+// and "-" and "+" are unbounded.
 func nameBound(word []byte) (b version.Bound, err error) {
 	switch text := Quote(string(word)); {
 	case text == "-" || text == "+":

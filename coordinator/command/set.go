@@ -39,7 +39,7 @@ func parseSPop(c *Call) (err error) {
 	return ErrSyntax
 }
 
-// sPop removes members that are chosen at random. It answers one, or with a count a set of them.
+// sPop handles SPOP. It answers one member, or with a count a set.
 func sPop(tx *Tx, c *Call) Reply {
 	e := version.Edit{Kind: version.Set}
 	var list []Reply

@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the commands on several sets.
+// This file has the multi-key set commands: SMOVE, and union, intersection and difference.
 
 const (
 	errNumKeys  = Fault("ERR numkeys should be greater than 0")
@@ -20,23 +20,24 @@ const (
 func sMove(s *MultiKey, c *Call) (Reply, error) {
 	src, dst, member := s.Key(0), s.Key(1), c.Args[3:4]
 	if !src.Exists() {
-		return Bool(false), nil // whatever the other key is
+		return Bool(false), nil // whatever type the destination has
 	}
 	from := src.Collection(version.Set)
-	dst.Collection(version.Set) // fails if it is no set, even if nothing moves
+	dst.Collection(version.Set) // fails on another type, even if nothing moves
 	_, known := from.Get(member[0])
 	if known && src != dst {
-		// It is written even if it is there: whoever moves it away from there now has not seen that.
+		// Write the member even if the destination has it, so that this add wins over a
+		// concurrent move out of the destination.
 		dst.SetElements(version.Set, member, [][]byte{{}})
 		src.RemoveElements(version.Set, member)
 	}
 	return Bool(known), nil
 }
 
-// operation makes one set of several.
+// operation is a union, an intersection or a difference.
 type operation struct {
-	members func(sets []Operand) iter.Seq[[]byte] // each once
-	driver  func(sizes []int) int                 // which operand has all of them (operands.go); nil: none
+	members func(sets []Operand) iter.Seq[[]byte] // yields each member of the result once
+	driver  func(sizes []int) int                 // see [command.MultiKey.Operands]
 }
 
 var (
@@ -79,7 +80,7 @@ func inAny(sets []Operand) iter.Seq[[]byte] {
 func onlyInFirst(sets []Operand) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		others := map[string]bool{}
-		for _, v := range sets[1:] { // one at a time, to go through the smaller set of each pair
+		for _, v := range sets[1:] { // pairwise, so that the smaller set of each pair is iterated
 			for name := range inAll([]Operand{sets[0], v}) {
 				others[string(name)] = true
 			}
@@ -92,13 +93,14 @@ func onlyInFirst(sets []Operand) iter.Seq[[]byte] {
 	}
 }
 
-// setMembers yields the members that an operation makes of the sets from the n-th key on; ready is as of operands.
+// setMembers yields the result of an operation on the keys from the n-th on. For ready, see
+// [command.MultiKey.Operands].
 func setMembers(s *MultiKey, n int, op *operation) (names iter.Seq[[]byte], ready bool) {
 	sets, ready := s.Operands(n, op.driver, false)
 	return op.members(sets), ready
 }
 
-// combine is SINTER, SUNION and SDIFF.
+// combine returns the handler of SINTER, SUNION or SDIFF.
 func combine(op *operation) func(*MultiKey, *Call) (Reply, error) {
 	return func(s *MultiKey, _ *Call) (Reply, error) {
 		names, ready := setMembers(s, 0, op)
@@ -113,7 +115,8 @@ func combine(op *operation) func(*MultiKey, *Call) (Reply, error) {
 	}
 }
 
-// combineInto is SINTERSTORE, SUNIONSTORE and SDIFFSTORE. The first key may hold anything before.
+// combineInto returns the handler of SINTERSTORE, SUNIONSTORE or SDIFFSTORE. The destination
+// may have any type.
 func combineInto(op *operation) func(*MultiKey, *Call) (Reply, error) {
 	return func(s *MultiKey, _ *Call) (Reply, error) {
 		names, ready := setMembers(s, 1, op)
@@ -156,7 +159,7 @@ func sInterCard(s *MultiKey, c *Call) (Reply, error) {
 	return countUpTo(c.Amount, names), nil
 }
 
-// countUpTo answers how many names there are, and stops at a limit; 0: there is none.
+// countUpTo counts names, and stops at limit unless that is 0.
 func countUpTo(limit int64, names iter.Seq[[]byte]) Reply {
 	n := int64(0)
 	for range names {

@@ -7,11 +7,11 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// mergeRatio is how many times larger than the result can be a set may be for a merge. Probing it
-// for single members costs less beyond that.
+// mergeRatio limits a merge to sets that are at most so many times larger than the largest
+// possible result. Beyond that, probing a set for single members is cheaper.
 const mergeRatio = 32
 
-// hashedMember is a member of a set, with what orders it.
+// hashedMember is a member of a set, with the hash that orders it in a reply to SMEMBERS.
 type hashedMember struct {
 	hash uint64
 	name []byte
@@ -27,17 +27,19 @@ func (a hashedMember) compare(b hashedMember) int {
 	return bytes.Compare(a.name, b.name)
 }
 
-func mergeSets(_ *Env, words Request, x External) (Spool, error) {
-	op := string(AppendLower(nil, words.Args[0]))
+// mergeSets runs SUNION, SINTER or SDIFF in bounded memory, as a k-way merge of the streamed replies
+// to SMEMBERS, which all have the same order.
+func mergeSets(_ *Env, req Request, x External) (Spool, error) {
+	op := string(AppendLower(nil, req.Args[0]))
 	var sizes, reads []Request
 	named, firstAgain := map[string]bool{}, false
-	for _, key := range words.Args[1:] { // a key that is named twice still has one state
+	for _, key := range req.Args[1:] { // a repeated key is read once, so it has one state
 		if named[string(key)] {
-			firstAgain = firstAgain || bytes.Equal(key, words.Args[1])
+			firstAgain = firstAgain || bytes.Equal(key, req.Args[1])
 			continue
 		}
 		named[string(key)] = true
-		sizes, reads = append(sizes, readRequest(words.DB, "scard", key)), append(reads, readRequest(words.DB, "smembers", key))
+		sizes, reads = append(sizes, readRequest(req.DB, "scard", key)), append(reads, readRequest(req.DB, "smembers", key))
 	}
 	if found, err := x.Ask(sizes); err != nil || !suitsMerge(op, found) {
 		return nil, err
@@ -51,7 +53,7 @@ func mergeSets(_ *Env, words Request, x External) (Spool, error) {
 		sources[i] = membersOf(set)
 	}
 	out := x.Spool(true)
-	var member hashedMember // the present one, which so many sets have; first is the first of these
+	var member hashedMember // the current member: count sets have it, beginning with set number first
 	count, first := 0, 0
 	end := func() error {
 		if count > 0 && (op == "sunion" || op == "sinter" && count == len(sets) || op == "sdiff" && count == 1 && first == 0 && !firstAgain) {
@@ -74,7 +76,7 @@ func mergeSets(_ *Env, words Request, x External) (Spool, error) {
 	return out, end()
 }
 
-// suitsMerge reports whether reading all of the sets, which have these sizes, is in proportion to an operation.
+// suitsMerge reports whether sets of these sizes are better merged than probed.
 func suitsMerge(op string, sizes []Reply) bool {
 	least, most := sizes[0].Int(), int64(0)
 	for i := range sizes {

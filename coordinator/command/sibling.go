@@ -11,7 +11,7 @@ import (
 // Flags of DGET.
 const (
 	dgetClocks uint16 = 1 << iota // WITHCLOCKS
-	dgetID                        // Call.FieldAt is that of ID, not of FIELD
+	dgetID                        // Call.FieldAt is the value of ID, not of FIELD
 )
 
 const (
@@ -47,7 +47,7 @@ func parseDGet(c *Call) (err error) {
 	return nil
 }
 
-// dget answers the context and all live values.
+// dget answers the key's causal context and all live siblings.
 func dget(tx *Tx, c *Call) Reply {
 	switch {
 	case tx.Cell() == nil:
@@ -61,7 +61,7 @@ func dget(tx *Tx, c *Call) Reply {
 	}
 	var values []Reply
 	for _, s := range tx.Cell().Siblings(tx.Now) {
-		if s.Version.Kind() == version.String { // others are hidden by the newest one
+		if s.Version.Kind() == version.String { // skip collections, which the newest string hides
 			values = append(values, siblingReply(c, Bulk(s.Value), s.Version, ExpiryOf(s, tx.Now)))
 		}
 	}
@@ -69,7 +69,7 @@ func dget(tx *Tx, c *Call) Reply {
 	return Array(contextReply(&seen, c), Array(values...))
 }
 
-// siblingReply answers a value, with its version's clock, time and ttl if the client wants them.
+// siblingReply answers one sibling. WITHCLOCKS adds its vector clock, timestamp and TTL.
 func siblingReply(c *Call, value Reply, v *version.Version, expiry int64) Reply {
 	if c.Options&dgetClocks == 0 {
 		return value
@@ -81,7 +81,7 @@ func siblingReply(c *Call, value Reply, v *version.Version, expiry int64) Reply 
 	return Array(value, clockReply(v, c.Env.ActorName), Int(v.Time.Millis()), Int(left))
 }
 
-// contextReply answers a context.
+// contextReply answers the token of a causal context.
 func contextReply(seen *version.Context, c *Call) Reply { return Bulk([]byte(Token(seen, c.Key))) }
 
 // clockReply answers a version's vector clock: pairs of a node's name and a
@@ -109,12 +109,12 @@ func clockReply(v *version.Version, name func(version.Actor) string) Reply {
 	return Array(out...)
 }
 
-// parseWriteOptions reads the options of DPUT and DDEL from c.Args[from:]. A write without a
-// context has seen nothing.
+// parseWriteOptions parses the options of DPUT and DDEL in c.Args[from:]. Without CONTEXT the
+// causal context is empty.
 func parseWriteOptions(c *Call, from int, expiries bool) (err error) {
 	c.Context = &version.Context{}
 	if c.FieldAt = findOption(c, "FIELD", from); c.FieldAt > 0 {
-		c.Class = RMW // of which kind the key is decides what is written
+		c.Class = RMW // what is written depends on the key's type
 	}
 	expires := false
 	for i := from; i < len(c.Args); i++ {
@@ -144,7 +144,8 @@ func parseWriteOptions(c *Call, from int, expiries bool) (err error) {
 	return nil
 }
 
-// findOption returns where in c.Args the value of an option is, of those that begin at from; 0: nowhere.
+// findOption returns the position of an option's value among the options that begin at from; 0
+// if it is not given.
 func findOption(c *Call, name string, from int) (at int) {
 	for i := from; i+1 < len(c.Args); i += 2 {
 		if Is(c.Args[i], name) {
@@ -156,7 +157,7 @@ func findOption(c *Call, name string, from int) (at int) {
 
 func parseDPut(c *Call) error { return parseWriteOptions(c, 3, true) }
 
-// parseDDel needs a context: a delete that has seen nothing deletes nothing.
+// parseDDel requires CONTEXT, because a deletion with an empty context would delete nothing.
 func parseDDel(c *Call) error {
 	if err := parseWriteOptions(c, 2, false); err != nil {
 		return err
@@ -171,7 +172,7 @@ func dput(tx *Tx, c *Call) Reply {
 	switch {
 	case c.FieldAt > 0:
 		return dputField(tx, c, c.Args[2])
-	case isCollection(tx): // it would be hidden, though the client has not seen it
+	case isCollection(tx): // the write would hide a collection that the client has not seen
 		return tx.Fail(errNeedsField(tx, "write", "DPUT key value FIELD"))
 	}
 	return writeWithContext(tx, c, replica.Change{Kind: replica.Put, Value: c.Args[2], Expiry: c.Expiry, Context: c.Context})
@@ -184,7 +185,7 @@ func ddel(tx *Tx, c *Call) Reply {
 	return writeWithContext(tx, c, replica.Change{Kind: replica.Delete, Context: c.Context})
 }
 
-// writeWithContext writes, and answers what the writer has seen then.
+// writeWithContext applies a change, and answers the writer's new causal context.
 func writeWithContext(tx *Tx, c *Call, change replica.Change) Reply {
 	if tx.Apply(change); tx.Err() != nil {
 		return Reply{}

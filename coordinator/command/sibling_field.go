@@ -7,15 +7,16 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is DGET, DPUT and DDEL with FIELD: on the siblings of one field of a hash, or of one
-// member of a set, which has an empty value, or of a sorted set, which has its score. With ID, DGET reads those of a stream's entry.
+// This file has DGET, DPUT and DDEL with FIELD. They work on the siblings of one hash field,
+// one set member (whose value is empty) or one sorted set member (whose value is its score).
+// With ID, DGET reads the siblings of a stream entry.
 
 const errMemberValue = Fault("ERR a member of a set has no value: write an empty one")
 
 // isCollection reports whether plain commands see a collection.
 func isCollection(tx *Tx) bool {
 	if !tx.Cell().IsCollection() {
-		return false // nearly always, and then nothing has to be looked for
+		return false // the common case, without resolving the winner
 	}
 	k, _ := tx.Kind()
 	return k != version.String
@@ -52,10 +53,10 @@ func dgetField(tx *Tx, c *Call) Reply {
 	return Array(fieldToken(c, &seen, k), Array(values...))
 }
 
-// dgetEntry answers all entries of a stream that have one id, as clients on both sides of a partition may have chosen it. There
-// is no context: nobody can write to an entry.
+// dgetEntry answers all stream entries with one ID, which clients on both sides of a network
+// partition may have chosen. It answers no context, because entries cannot be overwritten.
 func dgetEntry(tx *Tx, c *Call) Reply {
-	id, _ := ParseID(c.Args[c.FieldAt]) // checked before
+	id, _ := ParseID(c.Args[c.FieldAt]) // validated by Parse
 	var values []Reply
 	for _, s := range EntrySiblings(tx, id) {
 		values = append(values, siblingReply(c, PairsReply(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, tx.Expiry()))
@@ -63,8 +64,8 @@ func dgetEntry(tx *Tx, c *Call) Reply {
 	return Array(Reply{}, Array(values...))
 }
 
-// fieldPart is what a command with FIELD or ID needs of a collection.
-func fieldPart(c *Call) version.Projection {
+// siblingProjection returns the projection of DGET, DPUT and DDEL: the element that FIELD or ID names.
+func siblingProjection(c *Call) version.Projection {
 	switch {
 	case c.FieldAt == 0:
 		return version.Projection{Head: true}
@@ -75,8 +76,9 @@ func fieldPart(c *Call) version.Projection {
 	return version.Projection{Names: c.Args[c.FieldAt : c.FieldAt+1]}
 }
 
-// dputField writes a field, or removes it if value is nil, with what the client has seen as its past.
-// If there is no key, it becomes a hash, unless the client has seen a set.
+// dputField writes a field, or removes it if value is nil, superseding the versions in the
+// client's context. A missing key gets the type that the context was read from, or else its
+// last type, or else becomes a hash.
 func dputField(tx *Tx, c *Call, value []byte) Reply {
 	k, ok := tx.Kind()
 	switch {
@@ -108,13 +110,14 @@ func dputField(tx *Tx, c *Call, value []byte) Reply {
 	return fieldToken(c, contextAfterWrite(tx, c), k)
 }
 
-// fieldToken answers a context of a field. It is only valid for the field, and for the kind that the
-// key had: the hash's field and the set's member of one name are not the same.
+// fieldToken answers the token of a field's causal context. The token is bound to the field and
+// to the key's type, because a hash field and a set member of the same name are different
+// elements.
 func fieldToken(c *Call, seen *version.Context, k version.Kind) Reply {
 	return Bulk([]byte(seen.Token(FieldContextScope(c.Key, k, c.Args[c.FieldAt]))))
 }
 
-// parseContext reads what the client has seen of its key, or of the field that it names.
+// parseContext parses the option CONTEXT, for the key or for the named field.
 func parseContext(c *Call, token string) (err error) {
 	if c.FieldAt == 0 {
 		*c.Context, err = version.ParseContext(token, ContextScope(c.Key))

@@ -7,21 +7,21 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// SlotTxn is what the calls of a transaction on the keys of one slot have in common. They
-// have one turn. Where a key that the client watches has changed, none of them is carried
-// out. All that they write has the same time. So where two concurrent transactions have
-// written the same keys, plain reads of these keys all show the same transaction.
+// SlotTxn is the state that the calls of a single-slot transaction share. The replica runs
+// these calls without any other write to the slot in between. If a watched key has changed,
+// none of them runs. All their writes get the same timestamp, so that if two concurrent
+// transactions write the same keys, plain reads show the same transaction in all of these keys.
 type SlotTxn struct {
 	changed bool
 	time    version.Timestamp // 0: nothing was written yet
 }
 
-// ErrChanged answers the calls that are not carried out because a watched key has changed.
-// Clients are told in Redis's way: EXEC answers null.
+// ErrChanged answers the calls that are skipped because a watched key has changed. The client
+// sees EXEC answer null.
 const ErrChanged = Fault("ERR a watched key has changed: nothing was done to the keys of this hash slot")
 
-// watchState is what WATCH remembers of a key: which writes it has, and whether it exists. A key that
-// expires has changed.
+// watchState is what WATCH remembers of a key: a digest of its writes, and whether it exists,
+// so that expiry counts as a change.
 func (tx *Tx) watchState() []byte {
 	b := binary.BigEndian.AppendUint64(nil, tx.cell.Mark())
 	if tx.Exists() {
@@ -30,10 +30,11 @@ func (tx *Tx) watchState() []byte {
 	return append(b, 0)
 }
 
-// watch answers a key's state.
+// watch handles [Watch]: it answers the key's watchState.
 func watch(tx *Tx, _ *Call) Reply { return Bulk(tx.watchState()) }
 
-// unchanged ends the transaction on its slot unless the key's state is still the same.
+// unchanged handles [Unchanged]: it aborts the single-slot transaction unless the key's
+// watchState equals the argument.
 func unchanged(tx *Tx, c *Call) Reply {
 	if bytes.Equal(tx.watchState(), c.Args[2]) {
 		return OK()

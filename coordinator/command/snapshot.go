@@ -6,14 +6,13 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file has the commands that read many elements of a large collection, in the form that
-// takes the elements from a snapshot one at a time (Command.ChunkHandler). Each answers exactly what
-// the command's run function does.
+// This file has the chunk handlers ([command.Command.ChunkHandler]), which stream the elements
+// of a large collection from a snapshot. Each answers exactly what its command's Handler would.
 
 // snapshotFields returns the names and values of a hash, set or sorted set, as [version.View.All] does.
 func snapshotFields(f Snapshot) iter.Seq2[[]byte, []byte] { return snapshotFieldsFrom(f, 0) }
 
-// snapshotFieldsFrom is all, but begins at a cursor and wraps round.
+// snapshotFieldsFrom is snapshotFields, but begins at a cursor and wraps around.
 func snapshotFieldsFrom(f Snapshot, cursor uint64) iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		for field := range f.Rows.Fields(f.Kind, cursor) {
@@ -34,7 +33,7 @@ func memberNames(f Snapshot) iter.Seq[Reply] {
 	}
 }
 
-// snapshotField is [version.View.Get].
+// snapshotField is [version.View.Get] for a snapshot.
 func snapshotField(f Snapshot, name []byte) (value []byte, ok bool) {
 	wanted := version.Projection{Kind: f.Kind, Names: [][]byte{name}}.Fields()
 	if field := f.Rows.Has(&wanted[0]); field != nil {
@@ -71,7 +70,8 @@ func hGetAllChunks(f Snapshot, _ *Call) (Sequence, error) {
 	}), nil
 }
 
-// hMGetChunks reads the fields twice: a reply beyond the limit is refused before any of it is written.
+// hMGetChunks reads the fields twice, so that it can refuse too long a reply before any of it
+// is written.
 func hMGetChunks(f Snapshot, c *Call) (Sequence, error) {
 	names, size := c.Args[2:], 0
 	long := map[string]int{} // lengths, so that a long value is read once however often it is named
@@ -108,7 +108,7 @@ func lRangeChunks(f Snapshot, c *Call) (Sequence, error) {
 }
 
 func zRangeChunks(f Snapshot, c *Call) (Sequence, error) {
-	r, _ := parseZRangeArgs(c) // checked before
+	r, _ := parseZRangeArgs(c) // validated by Parse
 	found, n := r.inSnapshot(f)
 	s := ArraySeq(n, func(yield func(Reply) bool) {
 		var score []byte
@@ -129,7 +129,8 @@ func zRangeChunks(f Snapshot, c *Call) (Sequence, error) {
 	return s, nil
 }
 
-// inSnapshot returns the members from the beginning of the range on, and how many the range has.
+// inSnapshot returns the members from the start of the range on, and how many of them are in
+// the range.
 func (r *zRangeArgs) inSnapshot(f Snapshot) (found iter.Seq[version.Member], n int) {
 	if r.by != byRank {
 		found = f.Rows.MembersAmong(&r.among)
@@ -148,4 +149,3 @@ func (r *zRangeArgs) inSnapshot(f Snapshot) (found iter.Seq[version.Member], n i
 	}
 	return f.Rows.MembersFrom(s.At, false), s.N
 }
-

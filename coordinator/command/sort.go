@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is SORT and SORT_RO.
+// This file has SORT and SORT_RO, in memory. For large collections see sort_external.go.
 
 const (
 	errSortBy    = Fault("ERR BY option of SORT denied in cluster mode.")
@@ -19,15 +19,15 @@ const (
 
 const partlySort = "the keys that BY and GET name are read before, and not in one step with the others"
 
-// sortArgs is what a client wants to be sorted, and how.
+// sortArgs are the parsed arguments of SORT.
 type sortArgs struct {
-	by          []byte   // the pattern of the weights; nil: the elements are their own
-	get         [][]byte // the patterns of what is answered; nil: the elements are
-	from, count int64    // of the sorted elements; a negative count: all that follow
-	noSort      bool     // in its order
+	by          []byte   // the pattern of BY; nil: sort by the elements
+	get         [][]byte // the patterns of GET; nil: answer the elements
+	from, count int64    // LIMIT; a negative count: no limit
+	noSort      bool     // keep the collection's own order
 	alpha, desc bool
-	storeAt     int   // the place of a key among the words; 0: the result is answered
-	denied      Fault // what a member of a Redis Cluster answers, as other keys may be read; "": none are
+	storeAt     int   // the position of the destination key in Args; 0: none
+	denied      Fault // set if other keys may be read: the error for the cluster view
 }
 
 func parseSort(c *Call) error {
@@ -38,7 +38,7 @@ func parseSort(c *Call) error {
 	return err
 }
 
-// parseSortArgs reads the words of SORT and SORT_RO up to the first error.
+// parseSortArgs parses the arguments of SORT and SORT_RO up to the first error.
 func parseSortArgs(args [][]byte) (o sortArgs, err error) {
 	o.count = -1
 	for i := 2; i < len(args) && err == nil; i++ {
@@ -73,7 +73,7 @@ func parseSortArgs(args [][]byte) (o sortArgs, err error) {
 	return o, err
 }
 
-// addBy: a pattern that is the same for all elements says that they stay in their order.
+// addBy records a BY pattern. A pattern without "*" turns sorting off.
 func (o *sortArgs) addBy(pattern []byte) {
 	if o.by = pattern; strings.Contains(Quote(string(pattern)), "*") {
 		o.denied = cmp.Or(o.denied, errSortBy)
@@ -82,9 +82,10 @@ func (o *sortArgs) addBy(pattern []byte) {
 	}
 }
 
-// sortKey begins again when what it has looked for is there ([MultiKey.look]).
+// sortKey handles SORT and SORT_RO. While keys of BY or GET are pending it returns nothing, and
+// is run again ([command.Lookups]).
 func sortKey(s *MultiKey, c *Call) (Reply, error) {
-	o, _ := parseSortArgs(c.Args) // checked before
+	o, _ := parseSortArgs(c.Args) // validated by Parse
 	elements, err := sortableElements(s.Key(0))
 	if err != nil {
 		return Reply{}, err
@@ -120,7 +121,8 @@ func sortKey(s *MultiKey, c *Call) (Reply, error) {
 	return boundedReply(s.Key(0), Array(list...)), nil
 }
 
-// sortableElements returns those of a list, of a set, or of a sorted set: in their order.
+// sortableElements returns the elements of a list, set or sorted set, in the collection's
+// order.
 func sortableElements(tx *Tx) (all [][]byte, err error) {
 	k, ok := tx.Kind()
 	switch {
@@ -155,7 +157,7 @@ func (o *sortArgs) applyLimit(elements [][]byte) [][]byte {
 	return elements
 }
 
-// storeList makes the last key a list of what SORT would answer, with empty elements in place of nulls.
+// storeList replaces the destination by a list of SORT's result. Nulls become empty strings.
 func storeList(s *MultiKey, list []Reply) (Reply, error) {
 	dst, e, size := s.Key(s.Keys()-1), Replacement(version.List, 0), 0
 	e.Push = &version.Push{}
@@ -166,10 +168,10 @@ func storeList(s *MultiKey, list []Reply) (Reply, error) {
 	return dst.StoreResult(e, len(list), size)
 }
 
-// sortItem is an element and what it is sorted by.
+// sortItem is an element and its weight.
 type sortItem struct {
 	element, by []byte
-	known       bool // there is a by
+	known       bool // the weight exists
 	score       float64
 }
 
@@ -192,7 +194,7 @@ func (o *sortArgs) sort(s *MultiKey, elements [][]byte) error {
 	return nil
 }
 
-// score reads the number that an element is sorted by, if it is sorted by one.
+// score parses the weight of an item, unless the sort is alphabetic.
 func (o *sortArgs) score(w *sortItem) error {
 	if !o.alpha && w.known {
 		var rounded, ok bool
@@ -209,7 +211,7 @@ func (o *sortArgs) compare(a, b sortItem) (order int) {
 		order = cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.element, b.element))
 	case a.known && b.known && o.storeAt > 0:
 		order = bytes.Compare(a.by, b.by)
-	case a.known && b.known: // as C does
+	case a.known && b.known: // compared as C strings
 		order = cmp.Compare(Quote(string(a.by)), Quote(string(b.by)))
 	case a.known:
 		order = 1
@@ -222,8 +224,8 @@ func (o *sortArgs) compare(a, b sortItem) (order int) {
 	return order
 }
 
-// look returns the value that a pattern of SORT stands for, with the element in place of the star: of a key, or
-// of a field of a hash. What is not known yet is wanted: then the command is carried out again.
+// lookUpPattern resolves a BY or GET pattern for an element: "#" is the element itself, "*" is
+// replaced by the element, and a suffix "->field" names a field of a hash.
 func lookUpPattern(l *Lookups, pattern, element []byte) (value []byte, ok bool) {
 	text := Quote(string(pattern))
 	if text == "#" {

@@ -10,18 +10,19 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is SORT as an external merge sort: runs that fit into memory are sorted and spooled,
+// This file has SORT as an external merge sort: runs that fit in memory are sorted and spooled,
 // and then merged.
 
 const (
-	// sortRun is how many bytes of elements are sorted in memory at a time. Each counts sortItemBytes more.
+	// sortRun is the size of a run in bytes. Each element counts sortItemBytes more than its
+	// length.
 	sortRun       = 16 << 20
 	sortItemBytes = 96
-	// sortLookups is for how many elements the keys of BY and GET are read at a time.
+	// sortLookups is the number of elements whose BY and GET keys are read in one batch.
 	sortLookups = 256
 )
 
-// externalSort is one SORT.
+// externalSort is the state of one SORT.
 type externalSort struct {
 	sortArgs
 	x   External
@@ -38,22 +39,22 @@ type externalSort struct {
 	pending [][]byte // sorted elements that are not in out yet
 }
 
-func sortExternally(w *Env, words Request, x External) (Spool, error) {
-	key := words.Args[1]
-	s := &externalSort{x: x, env: w, db: words.DB}
-	s.sortArgs, _ = parseSortArgs(words.Args) // checked before
-	found, err := x.Ask([]Request{readRequest(words.DB, "type", key)})
+func sortExternally(env *Env, req Request, x External) (Spool, error) {
+	key := req.Args[1]
+	s := &externalSort{x: x, env: env, db: req.DB}
+	s.sortArgs, _ = parseSortArgs(req.Args) // validated by Parse
+	found, err := x.Ask([]Request{readRequest(req.DB, "type", key)})
 	if err != nil {
 		return nil, err
 	}
-	read := readRequest(words.DB, "lrange", key, []byte("0"), []byte("-1"))
+	read := readRequest(req.DB, "lrange", key, []byte("0"), []byte("-1"))
 	switch kind, _ := version.KindNamed(string(found[0].Bytes())); kind {
 	case version.List:
 	case version.SortedSet:
 		read.Args[0] = []byte("zrange")
 	case version.Set:
-		read, s.desc = readRequest(words.DB, "smembers", key), s.desc && !s.noSort
-	case version.String: // or nothing: it was replaced a moment ago
+		read, s.desc = readRequest(req.DB, "smembers", key), s.desc && !s.noSort
+	case version.String: // or missing: the key was replaced a moment ago
 		return nil, nil
 	default:
 		return nil, ErrWrongType
@@ -68,7 +69,8 @@ func sortExternally(w *Env, words Request, x External) (Spool, error) {
 	return s.out, err
 }
 
-// makeRuns cuts the elements into sorted runs. Where they are to stay in their order, their number is their weight.
+// makeRuns cuts the elements into sorted runs. If they are not to be sorted, an element's
+// position is its weight.
 func (s *externalSort) makeRuns(elements Chunked) error {
 	if s.noSort {
 		s.alpha, s.by = false, nil
@@ -113,7 +115,7 @@ func (s *externalSort) loadWeights() error {
 	}
 	for i := range fresh {
 		if s.by != nil {
-			fresh[i].by = bytes.Clone(fresh[i].by) // or it would keep all that was read with it
+			fresh[i].by = bytes.Clone(fresh[i].by) // or it would pin the whole batch in memory
 			s.size += len(fresh[i].by)
 		}
 		if err := s.score(&fresh[i]); err != nil {
@@ -123,7 +125,7 @@ func (s *externalSort) loadWeights() error {
 	return nil
 }
 
-// withLookups calls use, and once more when the keys that it has looked for are read.
+// withLookups calls use. If that leaves lookups pending, it reads them and calls use again.
 func (s *externalSort) withLookups(use func(keys *Lookups)) error {
 	keys := s.env.NewLookups(s.db)
 	if use(&keys); !keys.Pending() {
@@ -211,7 +213,7 @@ func (s *externalSort) mergeRuns() error {
 	return s.emitPending()
 }
 
-// emitPending answers what GET names for some elements.
+// emitPending resolves the GET patterns for the pending elements, and emits the values.
 func (s *externalSort) emitPending() error {
 	var list []Reply
 	err := s.withLookups(func(keys *Lookups) {

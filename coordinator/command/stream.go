@@ -8,24 +8,25 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the commands on the entries of a stream. What belongs to it is in its fields (package stream).
+// This file has the view through which handlers read a stream. Entries, groups and consumers
+// are all fields of the stream's cell (package stream).
 //
-// A large stream is not read as a whole. So a command's part ([Command.Needs]) looks at everything at which the command itself
-// looks, and at all fields that it changes.
+// A large stream is never loaded whole. A command's projection is a dry run: the fields that it
+// reads are loaded. So it must read every field that the handler reads or changes.
 
 const errStreamID = Fault("ERR Invalid stream ID specified as stream command argument")
 
-// streamView are a stream as a command sees it.
+// streamView reads the entries and groups of a stream.
 type streamView struct{ version.View }
 
 func streamOf(tx *Tx) streamView { return streamView{tx.Collection(version.Stream)} }
 
-// dryRun returns a part that has what look looks at.
+// dryRun returns the projection that loads the fields which look reads.
 func dryRun(look func(s streamView)) version.Projection {
 	return version.Projection{DryRun: func(v version.View) { look(streamView{v}) }}
 }
 
-// entry is one entry.
+// entry is a stream entry with its sibling versions. Shown is nil for a missing entry.
 type entry struct {
 	id stream.ID
 	version.Shown
@@ -36,7 +37,8 @@ func (e *entry) decoded() stream.Entry { return stream.DecodeEntry(e.Value()) }
 // reply answers the entry: its id, and names and values.
 func (e *entry) reply() Reply { return Array(Bulk(e.id.Text()), PairsReply(e.Value())) }
 
-// eachEntry calls fn with the entries from one id to another, both included, or back, until it returns false.
+// eachEntry calls fn with the entries in [from, to], in reverse if back is set, until fn
+// returns false.
 func (s streamView) eachEntry(from, to stream.ID, back bool, fn func(e entry) bool) {
 	if s.View.NumEntries() == 0 || from.Compare(to) > 0 {
 		return
@@ -45,7 +47,7 @@ func (s streamView) eachEntry(from, to stream.ID, back bool, fn func(e entry) bo
 	s.Walk(first, behind, back, func(name []byte, v version.Shown) bool { return fn(entry{stream.IDOf(name), v}) })
 }
 
-// edgeEntry returns the first entry, or the last one; it has no versions if there is none.
+// edgeEntry returns the first or the last entry.
 func (s streamView) edgeEntry(last bool) (found entry) {
 	s.eachEntry(stream.ID{}, stream.Last, last, func(e entry) bool {
 		found = e
@@ -54,7 +56,7 @@ func (s streamView) edgeEntry(last bool) (found entry) {
 	return found
 }
 
-// entryByID returns an entry; it has no versions if there is none.
+// entryByID returns the entry with an ID.
 func (s streamView) entryByID(id stream.ID) entry {
 	if s.NumEntries() == 0 {
 		return entry{}
@@ -62,7 +64,7 @@ func (s streamView) entryByID(id stream.ID) entry {
 	return entry{id, s.Look(stream.EntryKey(id))}
 }
 
-// state returns what is known of the whole stream, and its last entry.
+// state returns the stream's last ID and counters, and its last entry.
 func (s streamView) state() (now stream.State, last entry) {
 	if s.Len() == 0 {
 		return now, last
@@ -74,12 +76,12 @@ func (s streamView) state() (now stream.State, last entry) {
 	return now, last
 }
 
-// stateChange returns the change that sets what is known of a stream.
+// stateChange returns the change that stores a stream's state.
 func stateChange(s stream.State) version.FieldChange {
 	return version.FieldChange{Name: stream.StateKey, Value: s.Value()}
 }
 
-// ParseID reads an id of which the second number may be missing.
+// ParseID parses an entry ID. Its sequence number defaults to 0.
 func ParseID(word []byte) (stream.ID, error) {
 	id, err := stream.Parse(word, 0)
 	if err != nil {
@@ -100,7 +102,7 @@ func parseIDs(words [][]byte) (ids []stream.ID, err error) {
 
 func stateProjection(*Call) version.Projection { return dryRun(func(s streamView) { s.state() }) }
 
-// runs returns a function that returns the runs of the stream.
+// runs returns a function that reads the stream's runs ([stream.Run]) on first use.
 func (s streamView) runs() func() []stream.Run {
 	return sync.OnceValue(func() (all []stream.Run) {
 		from, to := stream.Runs()
@@ -114,7 +116,7 @@ func (s streamView) runs() func() []stream.Run {
 	})
 }
 
-// PairsReply answers the names and values in the field of a stream's entry.
+// PairsReply answers the names and values in an encoded entry.
 func PairsReply(value []byte) Reply {
 	pairs := stream.DecodeEntry(value).Pairs()
 	words := make([]Reply, len(pairs))
@@ -140,7 +142,7 @@ func (s streamView) group(name []byte) version.Shown {
 	return s.Look(stream.GroupKey(name))
 }
 
-// extent returns how far the stream reaches.
+// extent returns the stream's length and bounds, and its last entry.
 func (s streamView) extent() (x stream.Extent, last entry) {
 	x.State, last = s.state()
 	if x.Len = s.NumEntries(); x.Len > 0 {
@@ -149,7 +151,8 @@ func (s streamView) extent() (x stream.Extent, last entry) {
 	return x, last
 }
 
-// groupMark returns what a group knows that has all entries up to an id.
+// groupMark returns the mark of a group that has read all entries up to an ID that are known
+// here.
 func (s streamView) groupMark(id stream.ID, last entry) stream.Mark {
 	m := stream.Mark{ID: id, Known: s.Taken()}
 	if last.Shown != nil {
@@ -158,14 +161,15 @@ func (s streamView) groupMark(id stream.ID, last entry) stream.Mark {
 	return m
 }
 
-// touchConsumer returns the change that says that a consumer was there. If it is new, it is created.
+// touchConsumer returns the change that sets a consumer's last-seen time, and creates the
+// consumer if it is new.
 func (s streamView) touchConsumer(group, consumer []byte, now int64) version.FieldChange {
 	key := stream.ConsumerKey(group, consumer)
 	s.Look(key)
 	return version.FieldChange{Name: key, Value: stream.Seen(now)}
 }
 
-// eachPending calls fn with the entries from one id to another that consumers of a group have not acknowledged, until it returns false.
+// eachPending calls fn with a group's pending entries in an interval, until fn returns false.
 func (s streamView) eachPending(group []byte, i interval, fn func(id stream.ID, p stream.Pending) bool) {
 	if i.from.Compare(i.to) > 0 {
 		return
@@ -176,7 +180,7 @@ func (s streamView) eachPending(group []byte, i interval, fn func(id stream.ID, 
 	})
 }
 
-// eachPendingOf is pending for one consumer.
+// eachPendingOf is eachPending for one consumer.
 func (s streamView) eachPendingOf(group, consumer []byte, i interval, fn func(id stream.ID, p stream.Pending) bool) {
 	if i.from.Compare(i.to) > 0 {
 		return
@@ -187,7 +191,7 @@ func (s streamView) eachPendingOf(group, consumer []byte, i interval, fn func(id
 	})
 }
 
-// cString returns what Redis shows of a name in an error: C's strings end with a zero.
+// cString cuts a name at the first zero byte, as Redis's error messages do.
 func cString(name []byte) []byte {
 	name, _, _ = bytes.Cut(name, []byte{0})
 	return name

@@ -6,7 +6,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// dumped returns all that belongs to the stream. It has to be at hand.
+// Dump converts a fully loaded stream to the value of a DUMP payload.
 func Dump(v version.View) *rdb.StreamData {
 	s := streamView{v}
 	now, _ := s.state()
@@ -52,7 +52,7 @@ func (s streamView) dumpedGroup(name []byte, of stream.Group) rdb.Group {
 	return g
 }
 
-// Restore returns the changes that make an empty stream what a payload had.
+// Restore returns the changes that fill an empty stream from the value of a DUMP payload.
 func Restore(d *rdb.StreamData) []version.FieldChange {
 	changes := []version.FieldChange{
 		stateChange(stream.State{Last: stream.ID(d.Last), MaxDeleted: stream.ID(d.MaxDeleted), Added: d.Added}),
@@ -78,7 +78,7 @@ func Restore(d *rdb.StreamData) []version.FieldChange {
 	return changes
 }
 
-// copied returns the changes that make an empty stream the same as this one.
+// Copy returns the changes that fill an empty stream with a copy of v.
 func Copy(v version.View) (changes []version.FieldChange) {
 	s := streamView{v}
 	known, runs := s.Taken(), s.runs()

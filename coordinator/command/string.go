@@ -13,7 +13,7 @@ const (
 
 func get(tx *Tx, _ *Call) Reply { return BulkOrNull(tx.Get()) }
 
-// mget is one key's share of MGET: null for a key of another kind.
+// mget handles one key of MGET. A key of another type yields null.
 func mget(tx *Tx, _ *Call) Reply {
 	if k, _ := tx.Kind(); k != version.String {
 		return Reply{}
@@ -59,7 +59,7 @@ func parseSet(c *Call) error {
 	return nil
 }
 
-// setFlag returns the flag of an option's word, and those that exclude it.
+// setFlag returns the option bit of a keyword, and the bits that conflict with it.
 func setFlag(arg []byte) (flag, other uint16) {
 	switch {
 	case Is(arg, "NX"):
@@ -123,7 +123,7 @@ func getDel(tx *Tx, _ *Call) Reply {
 	return BulkOrNull(old, ok)
 }
 
-// mset is one key's share of MSET.
+// mset handles one key of MSET.
 func mset(tx *Tx, c *Call) Reply {
 	tx.Put(c.Args[2], 0)
 	return OK()
@@ -140,7 +140,7 @@ func appendTo(tx *Tx, c *Call) Reply {
 	return Int(int64(size))
 }
 
-// setBytes: SET NX leaves a string as it is, and does not look at it.
+// setBytes spares SET NX from loading the old string, which it neither reads nor changes.
 func setBytes(c *Call) version.ByteRange {
 	if c.Options&(setNX|setGet) == setNX {
 		return version.NoBytes
@@ -163,7 +163,7 @@ const (
 	getExPersist
 )
 
-// parseGetEX reads GETEX's option, which may be there more than once.
+// parseGetEX parses the option of GETEX, which may be repeated.
 func parseGetEX(c *Call) error {
 	var unit TimeUnit
 	for i := 2; i < len(c.Args); i++ {
@@ -182,8 +182,7 @@ func parseGetEX(c *Call) error {
 	return nil
 }
 
-// getEX answers a value and writes it anew with another expiry. A wrong expiry is an error
-// only if there is a value.
+// getEX handles GETEX. Like Redis, it reports an invalid expiry only if the key exists.
 func getEX(tx *Tx, c *Call) Reply {
 	v, ok := tx.Get()
 	var expiry int64
@@ -219,7 +218,7 @@ func parseMSetNX(c *Call) error {
 	return nil
 }
 
-// msetNX sets keys if none of them exists. Of a key that is named twice the last value counts.
+// msetNX handles MSETNX. If a key is repeated, its last value wins.
 func msetNX(s *MultiKey, c *Call) (Reply, error) {
 	for i := range s.Keys() {
 		if s.Key(i).Exists() {

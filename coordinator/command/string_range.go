@@ -4,7 +4,7 @@ import "github.com/dynaring/dynaring/storage/version"
 
 const errOffset = Fault("ERR offset is out of range")
 
-// getRange is GETRANGE and SUBSTR.
+// getRange handles GETRANGE and SUBSTR.
 func getRange(tx *Tx, c *Call) Reply {
 	from, err := ParseInt(c.Args[2])
 	if err != nil {
@@ -22,8 +22,8 @@ func getRange(tx *Tx, c *Call) Reply {
 	return Bulk(v.Bytes[first-v.Offset : last+1-v.Offset])
 }
 
-// clampRange returns the first and last of n places that a range covers. An end that is negative
-// counts from the end of the value. ok is false where the range is empty.
+// clampRange resolves a range in a value of length n to its first and last position. Negative
+// positions count from the end. ok is false if the range is empty.
 func clampRange(from, to, n int64) (first, last int64, ok bool) {
 	if from < 0 {
 		from = max(0, n+from)
@@ -35,9 +35,8 @@ func clampRange(from, to, n int64) (first, last int64, ok bool) {
 	return from, to, from <= to
 }
 
-// isReversed reports whether both ends of a range count from the end of the value, and the
-// first lies behind the last. Most commands treat that as empty. If it were cut to the
-// length of the value, it could become the first byte.
+// isReversed reports whether both positions count from the end, and from is after to. Most
+// commands treat such a range as empty, although clamping could turn it into the first byte.
 func isReversed(from, to int64) bool { return from < 0 && to < 0 && from > to }
 
 func parseSetRange(c *Call) (err error) {
@@ -48,7 +47,7 @@ func parseSetRange(c *Call) (err error) {
 	return err
 }
 
-// setRange overwrites a part of a value, which grows by zeros if need be.
+// setRange handles SETRANGE. It pads the value with zeros if needed.
 func setRange(tx *Tx, c *Call) Reply {
 	offset, part := c.Amount, c.Args[3]
 	old, _ := tx.Get()
@@ -64,14 +63,15 @@ func setRange(tx *Tx, c *Call) Reply {
 	return Int(int64(len(v)))
 }
 
-// grown returns a copy of a value with zeros behind it up to a size.
+// grown returns a copy of a value, padded with zeros to at least size bytes.
 func grown(value []byte, size int) []byte {
 	out := make([]byte, max(len(value), size))
 	copy(out, value)
 	return out
 }
 
-// bytesOf returns the bytes that a range covers. If a command's words are wrong, it reads none, and the range does not matter.
+// bytesOf returns the bytes to load for a range. If the command's arguments are invalid, the
+// range does not matter, because the handler fails.
 func bytesOf(r bitRange) version.ByteRange {
 	return func(length int) (from, to int) {
 		first, last, ok := r.bits(int64(length))

@@ -6,27 +6,29 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Tx is how a command sees its key's cell, and changes it. If a change fails, its error is
-// answered instead of the command's reply.
+// Tx is a handler's access to one key: it reads the key's cell, and applies at most one change. If
+// the change fails, its error replaces the handler's reply. Values that a Tx returns are shared, and
+// must not be modified.
 type Tx struct {
 	Now      int64 // Unix ms
 	cell     *version.Cell
-	access   CellAccess // nil: the command only reads
-	winner   version.Sibling
-	found    bool // shown is what plain commands see
-	resolved bool // whether it was looked for yet
+	access   CellAccess      // nil for a read
+	winner   version.Sibling // what plain reads see, if found
+	found    bool
+	resolved bool // winner and found are computed
 	err      error
 
-	// For events: it has written the key; deleted it; only written once more what was there.
-	wrote, deleted, NoEvent bool
-	ExtraEvent              string // a second event
+	wrote, deleted bool
+	NoEvent        bool   // set by a handler whose write left the value as it was
+	ExtraEvent     string // set by a handler that causes a second keyspace event
 
-	txn   *SlotTxn  // of its transaction
-	multi *MultiKey // of a command on several keys
+	txn   *SlotTxn  // nil outside a transaction
+	multi *MultiKey // nil unless the command is multi-key
 	env   *Env
 }
 
-// Fail ends the command with an error, unless it has failed before. Nothing must have been written.
+// Fail makes err the command's result, unless the command has already failed. A handler must
+// not call it after it has written.
 func (tx *Tx) Fail(err error) Reply {
 	if tx.err == nil {
 		tx.err = err
@@ -37,8 +39,8 @@ func (tx *Tx) Fail(err error) Reply {
 // Cell returns all versions of the key; nil: there are none.
 func (tx *Tx) Cell() *version.Cell { return tx.cell }
 
-// Kind returns what kind of key plain commands see, as it was before this one; ok is false if
-// there is no key.
+// Kind returns the type of the key as plain reads see it, before this command's change. ok is
+// false if there is no key.
 func (tx *Tx) Kind() (k version.Kind, ok bool) {
 	if !tx.resolved {
 		tx.winner, tx.found = winner(tx.cell, tx.Now)
@@ -56,8 +58,8 @@ func (tx *Tx) Exists() bool {
 	return ok
 }
 
-// Get returns the string that plain commands see. If the key is of another kind, the command
-// fails, and cannot write any more.
+// Get returns the key's string. If the key has another type, the command fails with WRONGTYPE,
+// and its writes are ignored.
 func (tx *Tx) Get() (value []byte, ok bool) {
 	switch k, ok := tx.Kind(); {
 	case !ok:
@@ -69,8 +71,8 @@ func (tx *Tx) Get() (value []byte, ok bool) {
 	return tx.winner.Value, true
 }
 
-// Collection returns the collection that plain commands see; an empty one if there is no key. If
-// the key is of another kind, the command fails, and cannot write any more.
+// Collection returns the key's collection, which is empty if there is no key. If the key has
+// another type, the command fails with WRONGTYPE, and its writes are ignored.
 func (tx *Tx) Collection(kind version.Kind) version.View {
 	k, ok := tx.Kind()
 	if ok && k != kind {
@@ -82,12 +84,13 @@ func (tx *Tx) Collection(kind version.Kind) version.View {
 	return tx.View()
 }
 
+// View returns the key's collection, whatever its type.
 func (tx *Tx) View() version.View {
 	v, _ := tx.cell.View(tx.Now)
 	return v
 }
 
-// Expiry returns the Unix ms at which the key expires; 0: never, or there is none.
+// Expiry returns the key's expiry in Unix ms; 0 if it has none, or if there is no key.
 func (tx *Tx) Expiry() int64 {
 	switch k, ok := tx.Kind(); {
 	case !ok:
@@ -98,13 +101,13 @@ func (tx *Tx) Expiry() int64 {
 	return ExpiryOf(tx.winner, tx.Now)
 }
 
-// Expire gives the key another end, in Unix ms; 0: it does not expire.
+// Expire sets the key's expiry in Unix ms; 0 removes it.
 func (tx *Tx) Expire(at int64) {
 	if k, _ := tx.Kind(); k != version.String {
 		tx.Edit(version.Edit{Kind: k, Expires: true, Expiry: at})
 		return
 	}
-	tx.Put(tx.winner.Value, at) // a counter's number becomes its value
+	tx.Put(tx.winner.Value, at) // this folds a counter's increments into its value
 }
 
 // Edit changes a collection. An element without a value is removed; values must not be nil.
@@ -112,31 +115,33 @@ func (tx *Tx) Edit(e version.Edit) {
 	tx.Apply(replica.Change{Kind: replica.Edit, Edit: &e})
 }
 
-// Replacement returns the edit that makes a key an empty collection, which expires at a Unix ms, or never: 0.
+// Replacement returns the edit that replaces a key by an empty collection. expiry is in Unix
+// ms; 0: never.
 func Replacement(k version.Kind, expiry int64) version.Edit {
 	return version.Edit{Kind: k, Replace: true, Expires: expiry != 0, Expiry: expiry}
 }
 
-// Put writes a value, which expires at a Unix ms, or never: 0.
+// Put replaces the key by a string. expiry is in Unix ms; 0: never.
 func (tx *Tx) Put(value []byte, expiry int64) {
 	tx.Apply(replica.Change{Kind: replica.Put, Value: value, Expiry: expiry})
 }
 
-// Replace writes a value that keeps the expiry of the one before.
+// Replace is Put, but keeps the key's expiry.
 func (tx *Tx) Replace(value []byte) { tx.Put(value, tx.Expiry()) }
 
 // Delete deletes the key.
 func (tx *Tx) Delete() { tx.Apply(replica.Change{Kind: replica.Delete}) }
 
-// Incr adds to the key's number and returns what it comes to.
+// Incr adds to the key's counter, and returns the sum. Concurrent increments all count.
 func (tx *Tx) Incr(by int64) int64 {
 	if tx.cell != nil && tx.cell.Collection != nil {
-		tx.Get() // fails if it still is one
+		tx.Get() // fails if the collection is still live
 	}
 	tx.Apply(replica.Change{Kind: replica.Incr, By: by})
 	return tx.access.Number()
 }
 
+// Apply changes the key, unless the command has failed. Put, Delete, Edit and Incr are its usual forms.
 func (tx *Tx) Apply(c replica.Change) {
 	if tx.err != nil || tx.multi != nil && tx.multi.Err() != nil {
 		return
@@ -153,8 +158,8 @@ func (tx *Tx) Apply(c replica.Change) {
 	}
 }
 
-// ExpiryOf returns the Unix ms at which a value that is read now expires; 0:
-// never. Increments that outlived their version have no expiry.
+// ExpiryOf returns the expiry of a sibling in Unix ms; 0: never. Increments that have outlived
+// their version do not expire.
 func ExpiryOf(s version.Sibling, now int64) int64 {
 	if s.Version.Dead(now) {
 		return 0
@@ -162,9 +167,9 @@ func ExpiryOf(s version.Sibling, now int64) int64 {
 	return s.Version.Expiry
 }
 
-// winner returns what plain commands see of a cell: its newest version. Where that is a
-// HyperLogLog, siblings that are HyperLogLogs too are merged into it, so that elements
-// added at the same time all count.
+// winner returns the sibling that plain reads see: the newest (last writer wins). If that is a
+// HyperLogLog, the other HyperLogLog siblings are merged into it, as a CRDT, so that
+// concurrently added elements all count.
 func winner(c *version.Cell, now int64) (version.Sibling, bool) {
 	s, ok := c.Winner(now)
 	if !ok || len(c.Versions) == 1 || !hyperloglog.Is(s.Value) {
@@ -183,7 +188,7 @@ func winner(c *version.Cell, now int64) (version.Sibling, bool) {
 			continue
 		}
 		if err := sketch.Merge(other); err != nil {
-			return s, ok // damaged: left as it is, and commands that count it say so
+			return s, ok // damaged: PFCOUNT will report it
 		}
 	}
 	s.Value = sketch.Bytes()
@@ -196,8 +201,7 @@ func (tx *Tx) Err() error { return tx.err }
 // Written returns the version that the command's change has created.
 func (tx *Tx) Written() *version.Version { return tx.access.Written() }
 
-// CellAccess is a command's turn on its key, in which it sees and changes the cell. *replica.Tx
-// is one.
+// CellAccess is exclusive access to a key's cell, for one command. *replica.Tx implements it.
 type CellAccess interface {
 	Now() int64 // Unix ms
 	Cell() *version.Cell
@@ -206,14 +210,14 @@ type CellAccess interface {
 	Written() *version.Version // by a Put or Delete
 }
 
-// Excerpt is a string of which only the bytes are sure to be at hand that the command has named ([Command.NeedsBytes]).
+// Excerpt is a string of which only the range in [Command.NeedsBytes] is sure to be loaded.
 type Excerpt struct {
 	Bytes  []byte
-	Offset int64 // of these in the string
-	Length int64 // of the string
+	Offset int64 // of Bytes in the string
+	Length int64 // of the whole string
 }
 
-// Excerpt is Get for a command that names the bytes that it needs.
+// Excerpt is Get for a command with NeedsBytes.
 func (tx *Tx) Excerpt() (e Excerpt, ok bool) {
 	e.Bytes, ok = tx.Get()
 	e.Length = int64(len(e.Bytes))
@@ -224,8 +228,8 @@ func (tx *Tx) Excerpt() (e Excerpt, ok bool) {
 	return e, ok
 }
 
-// Bit returns where a bit of the string is in the bytes at hand.
+// Bit converts a bit offset in the string to one in Bytes.
 func (e *Excerpt) Bit(at int64) int64 { return at - 8*e.Offset }
 
-// IsShort reports whether the string has at most a page. Such a one is always at hand.
+// IsShort reports whether the string fits in one page. A short string is always loaded whole.
 func (e *Excerpt) IsShort() bool { return e.Length <= version.PageBytes }

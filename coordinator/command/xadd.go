@@ -15,7 +15,7 @@ const (
 	errAddedSmall = Fault("ERR entries_added must be positive")
 )
 
-// xAddArgs is XADD's words.
+// xAddArgs are the parsed arguments of XADD.
 type xAddArgs struct {
 	trimArgs
 	noCreate bool
@@ -89,7 +89,7 @@ func sideOf(c *Call) int {
 }
 
 func xAddProjection(c *Call) version.Projection {
-	a, _ := parseXAddArgs(c.Args) // checked before
+	a, _ := parseXAddArgs(c.Args) // validated by Parse
 	return dryRun(func(s streamView) {
 		if now, _ := s.state(); a.byLen || a.byID {
 			id, _ := a.next(now.Last, c.Now, sideOf(c))
@@ -117,7 +117,7 @@ func xAdd(tx *Tx, c *Call) Reply {
 	}
 	gone, all := a.victims(s, id, now.Added)
 	e.Changes = Removals(gone)
-	if all { // the new one, too
+	if all { // the trim removes the new entry too
 		e.Changes = append(e.Changes, stateChange(now))
 	} else {
 		value := stream.AppendEntry(make([]byte, 0, grows+4*len(a.pairs)), now.Added, a.pairs)
@@ -133,7 +133,8 @@ func xAdd(tx *Tx, c *Call) Reply {
 	return Bulk(id.Text())
 }
 
-// appendRunStart appends the change that says that a node has begun to add entries, unless it has added the last one.
+// appendRunStart appends the change that starts a new run ([stream.Run]), which takes effect
+// unless this node added the last entry too.
 func appendRunStart(changes []version.FieldChange, id stream.ID, last entry) []version.FieldChange {
 	c := version.FieldChange{Name: stream.RunKey(id), Value: []byte{}}
 	if last.Shown != nil {
@@ -158,7 +159,7 @@ func xDelProjection(c *Call) version.Projection {
 func xDel(tx *Tx, c *Call) Reply {
 	s := streamOf(tx)
 	if !tx.Exists() {
-		return Int(0) // whatever the ids are
+		return Int(0) // before the IDs are checked, as in Redis
 	}
 	ids, err := parseIDs(c.Args[2:])
 	if err != nil {
@@ -179,10 +180,10 @@ func xDel(tx *Tx, c *Call) Reply {
 	return Int(int64(len(done)))
 }
 
-// xSetIDArgs is the words of XSETID.
+// xSetIDArgs are the parsed arguments of XSETID.
 type xSetIDArgs struct {
 	last, deleted stream.ID
-	added         int64 // -1: as it is
+	added         int64 // -1: unchanged
 }
 
 func parseXSetIDArgs(args [][]byte) (w xSetIDArgs, err error) {
@@ -219,7 +220,7 @@ func parseXSetID(c *Call) error {
 }
 
 func xSetID(tx *Tx, c *Call) Reply {
-	w, _ := parseXSetIDArgs(c.Args) // checked before
+	w, _ := parseXSetIDArgs(c.Args) // validated by Parse
 	s := streamOf(tx)
 	if !tx.Exists() {
 		return tx.Fail(ErrNoKey)

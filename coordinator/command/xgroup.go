@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the commands that make and remove consumer groups, and their consumers, and XACK.
+// This file has XGROUP and XACK.
 
 const (
 	errNoStream   = Fault("ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.")
@@ -21,9 +21,9 @@ func errSubcommand(args [][]byte) Fault {
 	return Fault(fmt.Sprintf("ERR unknown subcommand or wrong number of arguments for '%s'. Try %s HELP.", args[1], bytes.ToUpper(args[0])))
 }
 
-// xGroupArgs is the words of XGROUP CREATE or SETID.
+// xGroupArgs are the parsed options of XGROUP CREATE or SETID.
 type xGroupArgs struct {
-	create bool // the stream, if there is none
+	create bool // MKSTREAM
 	read   int64
 }
 
@@ -58,7 +58,7 @@ func errNoGroup(args [][]byte) Fault {
 	return Fault(fmt.Sprintf("NOGROUP No such consumer group '%s' for key name '%s'", cString(args[3]), cString(args[2])))
 }
 
-// groupProjection is for the commands that only change a group or a consumer.
+// groupProjection loads the stream's state, the named group and the named consumer.
 func groupProjection(c *Call) version.Projection {
 	return dryRun(func(s streamView) {
 		s.state()
@@ -69,9 +69,9 @@ func groupProjection(c *Call) version.Projection {
 	})
 }
 
-// xGroupSet is XGROUP CREATE and SETID.
+// xGroupSet handles XGROUP CREATE and SETID.
 func xGroupSet(tx *Tx, c *Call) Reply {
-	g, _ := parseXGroupArgs(c.Args) // checked before
+	g, _ := parseXGroupArgs(c.Args) // validated by Parse
 	creates := Is(c.Args[1], "CREATE")
 	s := streamOf(tx)
 	if tx.Err() != nil {
@@ -115,7 +115,7 @@ func xGroupSet(tx *Tx, c *Call) Reply {
 	return OK()
 }
 
-// removeAll returns the changes that remove all fields from one name up to another.
+// removeAll returns the changes that remove all fields with names in [from, to).
 func (s streamView) removeAll(from, to []byte) (changes []version.FieldChange) {
 	s.Walk(from, to, false, func(name []byte, _ version.Shown) bool {
 		changes = append(changes, version.FieldChange{Name: name})
@@ -154,7 +154,8 @@ func xGroupDestroy(tx *Tx, c *Call) Reply {
 	return Int(1)
 }
 
-// findConsumer finds the consumer that a subcommand of XGROUP names; nil: there is none.
+// findConsumer returns the consumer that an XGROUP subcommand names; nil if there is none. It
+// fails the command if the stream or the group is missing.
 func findConsumer(tx *Tx, c *Call) (s streamView, known version.Shown) {
 	s = streamOf(tx)
 	switch {
@@ -224,7 +225,7 @@ func ackProjection(c *Call) version.Projection {
 func xAck(tx *Tx, c *Call) Reply {
 	s := streamOf(tx)
 	if tx.Err() != nil || s.group(c.Args[2]) == nil {
-		return Int(0) // whatever the ids are
+		return Int(0) // before the IDs are checked, as in Redis
 	}
 	ids, err := parseIDs(c.Args[3:])
 	if err != nil {

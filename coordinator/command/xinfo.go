@@ -8,9 +8,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is XINFO.
-
-// fullCount is how many entries XINFO STREAM FULL shows, unless the client says it.
+// fullCount is the default COUNT of XINFO STREAM FULL.
 const fullCount = 10
 
 // parseXInfoArgs reads the options of XINFO STREAM.
@@ -29,12 +27,12 @@ func parseXInfoArgs(args [][]byte) (full bool, count int64, err error) {
 	return true, count, err
 }
 
-// infoProjection looks at what the command answers.
+// infoProjection loads what an XINFO subcommand reads, by a dry run of it.
 func infoProjection(answer func(s streamView, c *Call) (Reply, error)) func(c *Call) version.Projection {
 	return func(c *Call) version.Projection { return dryRun(func(s streamView) { _, _ = answer(s, c) }) }
 }
 
-// xInfo wraps an answer about a stream.
+// xInfo returns the handler of an XINFO subcommand, which fails if the stream is missing.
 func xInfo(answer func(s streamView, c *Call) (Reply, error)) func(tx *Tx, c *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
 		s := streamOf(tx)
@@ -54,7 +52,7 @@ func xInfo(answer func(s streamView, c *Call) (Reply, error)) func(tx *Tx, c *Ca
 
 func field(name string) Reply { return Bulk([]byte(name)) }
 
-// radix returns about how many keys and nodes Redis's tree of a stream would have.
+// radix estimates the keys and nodes in the radix tree that Redis would use for a stream.
 func radix(entries int) (keys, nodes int64) {
 	keys = int64((entries + trimChunk - 1) / trimChunk)
 	return keys, keys + 1
@@ -114,16 +112,17 @@ func orNull(n int64) Reply {
 	return Int(n)
 }
 
-// consumer is one of a group's.
+// consumer is a consumer as XINFO shows it.
 type consumer struct {
 	name    []byte
 	seen    int64
-	pending []Reply // the first ones
+	pending []Reply // its first pending entries, of n
 	n       int64
 }
 
-// consumers returns a group's consumers, in the order of their names, and what is pending: up to count entries of each, as XINFO
-// STREAM FULL shows them; a negative number: all.
+// consumers returns a group's consumers by name, its first pending entries, and the number of
+// all pending entries. It lists up to count pending entries for the group and for each
+// consumer; all if count is negative.
 func (s streamView) consumers(group []byte, count int64) (all []consumer, pending []Reply, n int64) {
 	from, to := stream.Consumers(group)
 	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
@@ -136,7 +135,7 @@ func (s streamView) consumers(group []byte, count int64) (all []consumer, pendin
 	index := stream.ByConsumer(group)
 	for _, c := range s.Counts(index) {
 		at, found := find(c.Key)
-		if !found { // removed on the other side of a partition
+		if !found { // deleted on the other side of a network partition
 			all = slices.Insert(all, at, consumer{name: c.Key, seen: stream.DecodePending(s.Look(c.First).Value()).Time})
 		}
 		all[at].n = int64(c.N)

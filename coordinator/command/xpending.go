@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is XPENDING, XCLAIM and XAUTOCLAIM.
+// This file has the commands on pending entries: XPENDING, XCLAIM and XAUTOCLAIM.
 
 const errClaimCount = Fault("ERR COUNT must be > 0")
 
@@ -19,7 +19,7 @@ func errNoKeyGroup(args [][]byte) Fault {
 	return Fault(fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s'", cString(args[1]), cString(args[2])))
 }
 
-// xPendingArgs is the words of XPENDING.
+// xPendingArgs are the parsed arguments of XPENDING.
 type xPendingArgs struct {
 	interval
 	summary  bool // no range: the answer is a summary
@@ -61,7 +61,7 @@ func parseXPending(c *Call) error {
 }
 
 func pendingProjection(c *Call) version.Projection {
-	o, _ := parseXPendingArgs(c.Args) // checked before
+	o, _ := parseXPendingArgs(c.Args) // validated by Parse
 	return dryRun(func(s streamView) {
 		switch {
 		case s.group(c.Args[2]) == nil:
@@ -73,7 +73,7 @@ func pendingProjection(c *Call) version.Projection {
 	})
 }
 
-// eachMatch calls fn with the pending entries that the client wants to know.
+// eachMatch calls fn with the pending entries that match the arguments.
 func (o *xPendingArgs) eachMatch(s streamView, c *Call, fn func(id stream.ID, p stream.Pending)) {
 	left := o.count
 	visit := func(id stream.ID, p stream.Pending) bool {
@@ -128,17 +128,17 @@ func pendingSummary(counts []version.KeyCount) Reply {
 	return Array(Int(int64(n)), Bulk(first.Text()), Bulk(last.Text()), Array(consumers...))
 }
 
-// claimArgs is the words of XCLAIM or XAUTOCLAIM.
+// claimArgs are the parsed arguments of XCLAIM or XAUTOCLAIM.
 type claimArgs struct {
 	idle    int64
 	ids     []stream.ID
 	time    int64 // of the delivery, Unix ms; -1: now
-	retries int64 // -1: one more than before
+	retries int64 // the new delivery count; -1: increment it
 	force   bool
 	justID  bool
 	last    stream.ID
-	from    stream.ID // XAUTOCLAIM looks at all from this one on,
-	count   int64     // and claims so many
+	from    stream.ID // XAUTOCLAIM: where its scan starts
+	count   int64     // XAUTOCLAIM: the most entries to claim
 }
 
 func parseXClaimArgs(args [][]byte, now int64) (w claimArgs, err error) {
@@ -187,7 +187,8 @@ func parseXClaimArgs(args [][]byte, now int64) (w claimArgs, err error) {
 	return w, err
 }
 
-// claimEntry returns the change that gives a pending entry to a consumer; ok is false if it has not been idle for so long.
+// claimEntry returns the change that assigns a pending entry to the consumer. ok is false if
+// the entry has not been idle long enough.
 func (w *claimArgs) claimEntry(c *Call, id stream.ID, p stream.Pending) (change version.FieldChange, ok bool) {
 	if p.Consumer != nil && w.idle > 0 && c.Now-p.Time < w.idle {
 		return change, false
@@ -214,14 +215,14 @@ func claimProjection(c *Call) version.Projection {
 	return dryRun(func(s streamView) { w.claimByID(s, c) })
 }
 
-// claimByID returns what the client gets, and what changes.
+// claimByID computes the reply and the changes of XCLAIM.
 func (w *claimArgs) claimByID(s streamView, c *Call) (list []Reply, changes []version.FieldChange) {
 	known := s.group(c.Args[2])
 	if known == nil {
 		return nil, nil
 	}
 	seen := s.touchConsumer(c.Args[2], c.Args[3], c.Now)
-	changed := map[stream.ID]int{} // where in changes: an id may be named twice
+	changed := map[stream.ID]int{} // index in changes: an ID may be repeated
 	for _, id := range w.ids {
 		key := stream.PendingKey(c.Args[2], id)
 		v, e := s.Look(key), s.entryByID(id)
@@ -312,12 +313,12 @@ func parseXAutoClaim(c *Call) error {
 }
 
 func autoClaimProjection(c *Call) version.Projection {
-	w, _ := parseXAutoClaimArgs(c.Args) // checked before
+	w, _ := parseXAutoClaimArgs(c.Args) // validated by Parse
 	w.time = c.Now
 	return dryRun(func(s streamView) { w.claimByScan(s, c) })
 }
 
-// claimByScan returns what XAUTOCLAIM answers, and what changes.
+// claimByScan computes the reply and the changes of XAUTOCLAIM.
 func (w *claimArgs) claimByScan(s streamView, c *Call) (reply Reply, changes []version.FieldChange) {
 	if s.group(c.Args[2]) == nil {
 		return reply, nil
@@ -365,7 +366,8 @@ func xAutoClaim(tx *Tx, c *Call) Reply {
 	return reply
 }
 
-// storeClaims stores what XCLAIM or XAUTOCLAIM changes. There is an event only if that makes the consumer.
+// storeClaims applies the changes of XCLAIM or XAUTOCLAIM. They cause a keyspace event only if
+// they create the consumer.
 func storeClaims(tx *Tx, s streamView, c *Call, changes []version.FieldChange) {
 	if len(changes) == 0 {
 		return

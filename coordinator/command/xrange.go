@@ -7,17 +7,17 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is how clients read ranges of a stream's entries.
+// This file has XRANGE and XREVRANGE, and the ID intervals that other commands use too.
 
 const (
 	errFromID = Fault("ERR invalid start ID for the interval")
 	errToID   = Fault("ERR invalid end ID for the interval")
 )
 
-// interval is a range of ids, as XRANGE names it.
+// interval is an inclusive range of entry IDs.
 type interval struct{ from, to stream.ID }
 
-// parseIDBound reads one end of an interval.
+// parseIDBound parses one end of an interval. missing is the default sequence number.
 func parseIDBound(word []byte, missing uint64) (id stream.ID, open bool, err error) {
 	if open = len(word) > 1 && word[0] == '('; open {
 		word = word[1:]
@@ -65,7 +65,7 @@ func parseInterval(from, to []byte) (i interval, err error) {
 	return i, err
 }
 
-// xRangeArgs is the words of XRANGE or XREVRANGE.
+// xRangeArgs are the parsed arguments of XRANGE or XREVRANGE.
 type xRangeArgs struct {
 	interval
 	back  bool
@@ -98,7 +98,7 @@ func parseXRange(c *Call) error {
 	return err
 }
 
-// rangeReplies returns up to so many entries of a range; a negative number: all.
+// rangeReplies returns up to count entries of an interval; all if count is negative.
 func (s streamView) rangeReplies(i interval, back bool, count int64) (list []Reply) {
 	if count == 0 {
 		return nil
@@ -110,7 +110,7 @@ func (s streamView) rangeReplies(i interval, back bool, count int64) (list []Rep
 	return list
 }
 
-// touchRange looks at the entries that take returns.
+// touchRange reads the same entries as rangeReplies, for a dry run.
 func (s streamView) touchRange(i interval, back bool, count int64) {
 	if count == 0 {
 		return
@@ -122,7 +122,7 @@ func (s streamView) touchRange(i interval, back bool, count int64) {
 }
 
 func xRangeProjection(c *Call) version.Projection {
-	r, _ := parseXRangeArgs(c.Args) // checked before
+	r, _ := parseXRangeArgs(c.Args) // validated by Parse
 	return dryRun(func(s streamView) { s.touchRange(r.interval, r.back, r.count) })
 }
 
@@ -137,7 +137,7 @@ func xRange(tx *Tx, c *Call) Reply {
 
 // xRangeChunks walks the range twice: the number of entries comes first in the reply.
 func xRangeChunks(f Snapshot, c *Call) (Sequence, error) {
-	r, _ := parseXRangeArgs(c.Args) // checked before
+	r, _ := parseXRangeArgs(c.Args) // validated by Parse
 	s, n := streamView{f.View}, 0
 	s.eachEntry(r.from, r.to, r.back, func(entry) bool {
 		n++

@@ -8,7 +8,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is XREAD and XREADGROUP.
+// This file has XREAD and XREADGROUP. Their arguments are parsed in package command, which also
+// blocks and splits them.
 
 const (
 	errDollar  = Fault("ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.")
@@ -25,12 +26,12 @@ func (r *reader) noGroup(key []byte) Fault {
 	return Fault(fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option", cString(key), cString(r.Group)))
 }
 
-// xReadProjection is what XREAD or XREADGROUP looks at in one of its keys.
+// xReadProjection loads what XREAD or XREADGROUP reads of one of its keys.
 func xReadProjection(c *Call) version.Projection {
 	r := newReader(c)
 	return dryRun(func(s streamView) {
 		if r.Group != nil {
-			s.group(r.Group) // also if the id is wrong
+			s.group(r.Group) // needed even if the ID is invalid
 		}
 		for i, key := range r.Keys {
 			if bytes.Equal(key, c.Key.Key) {
@@ -40,14 +41,15 @@ func xReadProjection(c *Call) version.Projection {
 	})
 }
 
-// readStream returns the entries that the client gets of a stream, and what changes. No list: the client gets nothing of it.
+// readStream returns the entries to deliver from one stream, and the changes to its group. If
+// list is nil, the stream is left out of the reply.
 func (r *reader) readStream(s streamView, id []byte, c *Call) (list []Reply, changes []version.FieldChange, err error) {
 	switch {
 	case r.Group != nil && string(id) == ">":
 		list, changes = r.readNew(s, c.Now)
 		return list, changes, nil
 	case string(id) == "$" && r.Group == nil:
-		return nil, nil, nil // there is nothing behind the last entry
+		return nil, nil, nil // nothing comes after the last entry
 	case string(id) == "$":
 		return nil, nil, errDollar
 	case string(id) == ">":
@@ -58,7 +60,7 @@ func (r *reader) readStream(s streamView, id []byte, c *Call) (list []Reply, cha
 		return nil, nil, err
 	}
 	from, ok := after.Next()
-	if r.Group != nil && !ok { // Redis takes the highest id for >
+	if r.Group != nil && !ok { // Redis treats the highest ID as ">"
 		list, changes = r.readNew(s, c.Now)
 		return list, changes, nil
 	}
@@ -76,7 +78,8 @@ func (r *reader) readStream(s streamView, id []byte, c *Call) (list []Reply, cha
 	return s.rangeReplies(interval{from, stream.Last}, false, count), nil, nil
 }
 
-// xRead answers all keys that have something for the client, each with its entries.
+// xRead handles XREAD and XREADGROUP. It answers each key that has entries for the client, with
+// these entries.
 func xRead(s *MultiKey, c *Call) (Reply, error) {
 	r := newReader(c)
 	var found []Reply
@@ -90,7 +93,7 @@ func xRead(s *MultiKey, c *Call) (Reply, error) {
 		if r.Group != nil && v.group(r.Group) == nil {
 			return Reply{}, r.noGroup(key)
 		}
-		if r.Group != nil && s.Repeats(n) { // see ReadsTwice
+		if r.Group != nil && s.Repeats(n) { // see command.ReadsTwice
 			return Reply{}, errTwice
 		}
 		list, made, err := r.readStream(v, r.IDs[n], c)
@@ -112,7 +115,8 @@ func xRead(s *MultiKey, c *Call) (Reply, error) {
 	return Keyed(found...), nil
 }
 
-// readNew is for the entries that the group has not read.
+// readNew delivers the entries that the group has not read, including late ones with lower IDs
+// (see package stream).
 func (r *reader) readNew(s streamView, now int64) (list []Reply, changes []version.FieldChange) {
 	known := s.group(r.Group)
 	if known == nil || s.NumEntries() == 0 {
@@ -133,7 +137,7 @@ func (r *reader) readNew(s streamView, now int64) (list []Reply, changes []versi
 		case g.Has(e.id, e.Shown[0].Dot):
 			return true
 		case full:
-			late = true // and left for the next time
+			late = true // a late entry is left for the next read
 			return false
 		}
 		if list == nil {
@@ -159,7 +163,7 @@ func (r *reader) readNew(s streamView, now int64) (list []Reply, changes []versi
 	}
 	mark := s.groupMark(reached, last)
 	for _, by := range given {
-		if !mark.Known.Contains(by) { // something before it is missing here
+		if !mark.Known.Contains(by) { // an earlier write of its actor is missing here
 			mark.Known = mark.Known.With(by, 0)
 		}
 	}
@@ -167,7 +171,7 @@ func (r *reader) readNew(s streamView, now int64) (list []Reply, changes []versi
 	return list, append(changes, s.touchConsumer(r.Group, r.Consumer, now), version.FieldChange{Name: stream.GroupKey(r.Group), Value: g.Value()})
 }
 
-// readPending is for what a consumer has got before, and not acknowledged.
+// readPending redelivers a consumer's pending entries.
 func (r *reader) readPending(s streamView, from stream.ID, now int64) (list []Reply, changes []version.FieldChange) {
 	if s.group(r.Group) == nil {
 		return nil, nil
@@ -175,7 +179,7 @@ func (r *reader) readPending(s streamView, from stream.ID, now int64) (list []Re
 	list = []Reply{}
 	changes = append(changes, s.touchConsumer(r.Group, r.Consumer, now))
 	s.eachPendingOf(r.Group, r.Consumer, interval{from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
-		if e := s.entryByID(id); e.Shown == nil { // it was removed
+		if e := s.entryByID(id); e.Shown == nil { // the entry was deleted
 			list = append(list, Array(Bulk(id.Text()), NullArray()))
 		} else {
 			p.Time, p.Count = now, p.Count+1
@@ -191,7 +195,8 @@ func mayReadProjection(c *Call) version.Projection {
 	return dryRun(func(s streamView) { s.group(c.Args[2]) })
 }
 
-// mayRead is one of XReadGroupChecks: its words are a key, a group and an id.
+// mayRead handles [command.MayRead], whose arguments are a key, a group and an ID. It fails if
+// XREADGROUP would.
 func mayRead(tx *Tx, c *Call) Reply {
 	r, s, id := reader{XReadArgs{Group: c.Args[2]}}, streamOf(tx), c.Args[3]
 	switch _, err := ParseID(id); {
@@ -210,7 +215,7 @@ func mayRead(tx *Tx, c *Call) Reply {
 type reader struct{ XReadArgs }
 
 func newReader(c *Call) reader {
-	args, _ := ParseXReadArgs(c.Args) // Parse has accepted them
+	args, _ := ParseXReadArgs(c.Args) // validated by Parse
 	return reader{args}
 }
 

@@ -18,14 +18,15 @@ const (
 	errMillis      = Fault("ERR timeout is not an integer or out of range")
 )
 
-// XReadArgs is the words of XREAD or XREADGROUP.
+// XReadArgs are the parsed arguments of XREAD or XREADGROUP. The core needs them to block these
+// commands and to split them by key.
 type XReadArgs struct {
 	Group, Consumer []byte // nil: XREAD
 	Count           int64  // 0: all
-	timeoutAt       int    // where the timeout is among the words; 0: the client does not wait
+	timeoutAt       int    // the position of BLOCK's value; 0: does not block
 	NoAck           bool
 	Keys, IDs       [][]byte
-	keysAt          int // where the first key is
+	keysAt          int // the position of the first key
 }
 
 func ParseXReadArgs(args [][]byte) (r XReadArgs, err error) {
@@ -79,32 +80,33 @@ func (r *XReadArgs) oneKeyArgs(args [][]byte, i int) [][]byte {
 	return words
 }
 
-// SplitXRead returns the commands that read the keys of an XREAD or XREADGROUP one by one.
-func SplitXRead(words Request) (all []Request) {
-	r, err := ParseXReadArgs(words.Args)
+// SplitXRead splits an XREAD or XREADGROUP into one request for each key.
+func SplitXRead(req Request) (all []Request) {
+	r, err := ParseXReadArgs(req.Args)
 	if err != nil {
 		return nil
 	}
 	for i := range r.Keys {
-		all = append(all, Request{words.DB, r.oneKeyArgs(words.Args, i)})
+		all = append(all, Request{req.DB, r.oneKeyArgs(req.Args, i)})
 	}
 	return all
 }
 
-// XReadGroupChecks returns commands that change nothing, and fail as an XREADGROUP would. Of other commands it returns none.
-func XReadGroupChecks(words Request) (all []Request) {
-	if !Is(words.Args[0], "XREADGROUP") {
+// XReadGroupChecks returns read-only requests that fail if an XREADGROUP would; none for other
+// commands.
+func XReadGroupChecks(req Request) (all []Request) {
+	if !Is(req.Args[0], "XREADGROUP") {
 		return nil
 	}
-	r, _ := ParseXReadArgs(words.Args)
+	r, _ := ParseXReadArgs(req.Args)
 	for i := range r.Keys {
-		all = append(all, Request{words.DB, [][]byte{[]byte(MayRead), r.Keys[i], r.Group, r.IDs[i]}})
+		all = append(all, Request{req.DB, [][]byte{[]byte(MayRead), r.Keys[i], r.Group, r.IDs[i]}})
 	}
 	return all
 }
 
-// ReadsTwice reports whether a command is an XREADGROUP that names a key twice. Then it has to read its keys one by one: the second
-// time, what it has got the first time is not new any more.
+// ReadsTwice reports whether a command is an XREADGROUP that repeats a key. Such a command must
+// be split by key, because its second read must not deliver the entries of its first again.
 func ReadsTwice(args [][]byte) bool {
 	if !Is(args[0], "XREADGROUP") {
 		return false
@@ -120,7 +122,8 @@ func ReadsTwice(args [][]byte) bool {
 	return len(named) < len(r.Keys)
 }
 
-// StreamsOf returns what XREAD answers of some keys, by turns with these: whichever node has encoded it.
+// StreamsOf flattens a reply to XREAD, whether local or decoded from RESP2 or RESP3, to
+// alternating keys and entry lists.
 func (r *Reply) StreamsOf() (all []Reply) {
 	if r.kind == keyed || len(r.list) == 0 || r.list[0].list == nil {
 		return r.list
@@ -131,25 +134,26 @@ func (r *Reply) StreamsOf() (all []Reply) {
 	return all
 }
 
-// BlockOnStreams is how they wait.
+// BlockOnStreams is the policy of XREAD and XREADGROUP: a change of a stream wakes its clients,
+// and each reads again.
 var BlockOnStreams = &BlockPolicy{}
 
-// Errors of clients who wait for a group.
+// Errors for a client that is blocked in XREADGROUP.
 const (
 	errGroupGone  = Fault("NOGROUP the consumer group this client was blocked on no longer exists")
 	errStreamGone = Fault("UNBLOCKED the stream key no longer exists")
 )
 
-func (w *Env) parseBlockingXRead(cmd *Command, words Request) (a Blocking, err error) {
-	a.cmd, a.NonBlocking = cmd, words
-	a.NonBlocking.Args = slices.Clone(words.Args) // SetLast changes them
-	if a.keys, err = w.checkBlocking(cmd, words); err != nil {
+func (env *Env) parseBlockingXRead(cmd *Command, req Request) (a Blocking, err error) {
+	a.cmd, a.NonBlocking = cmd, req
+	a.NonBlocking.Args = slices.Clone(req.Args) // SetLast changes them
+	if a.keys, err = env.checkBlocking(cmd, req); err != nil {
 		return a, err
 	}
 	if a.read, _ = ParseXReadArgs(a.NonBlocking.Args); a.read.timeoutAt == 0 {
 		return a, nil
 	}
-	ms, err := ParseInt(words.Args[a.read.timeoutAt])
+	ms, err := ParseInt(req.Args[a.read.timeoutAt])
 	switch {
 	case err != nil:
 		return a, errMillis
@@ -160,10 +164,10 @@ func (w *Env) parseBlockingXRead(cmd *Command, words Request) (a Blocking, err e
 	return a, nil
 }
 
-// maxWoken is how many entries a client gets at most that has waited, and has not said how many it wants; as in Redis.
+// maxWoken is the default COUNT for a client that has blocked, as in Redis.
 const maxWoken = 1000
 
-// readOne returns the words with which the client reads its i-th stream when that has changed.
+// readOne returns the command with which a woken client reads its i-th stream.
 func (a *Blocking) readOne(i int) [][]byte {
 	words := a.read.oneKeyArgs(a.NonBlocking.Args, i)
 	if a.read.Count == 0 {
@@ -172,7 +176,7 @@ func (a *Blocking) readOne(i int) [][]byte {
 	return words
 }
 
-// groupHash returns a number for the group that the client names.
+// groupHash returns a non-zero hash of the group's name; 0 for XREAD.
 func (r *XReadArgs) groupHash() uint32 {
 	if r.Group == nil {
 		return 0
@@ -180,25 +184,27 @@ func (r *XReadArgs) groupHash() uint32 {
 	return uint32(xxhash.Sum64(r.Group)) | 1
 }
 
-// ReadsStreams reports whether the client waits to read streams: then it looks at all of its keys together first.
+// ReadsStreams reports whether the command is XREAD or XREADGROUP, which first try all of their
+// keys together.
 func (a *Blocking) ReadsStreams() bool { return a.cmd.BlockPolicy == BlockOnStreams }
 
 // FromLast reports whether the client reads its i-th stream from $, and SetLast has not replaced that yet.
 func (a *Blocking) FromLast(i int) bool { return a.read.Group == nil && string(a.read.IDs[i]) == "$" }
 
-// AskLast returns the command that says which id $ is in the i-th stream.
+// AskLast returns the request that resolves "$" in the i-th stream to an ID.
 func (a *Blocking) AskLast(i int) Request {
 	return Request{a.NonBlocking.DB, [][]byte{[]byte(LastID), a.keys[i]}}
 }
 
-// SetLast puts an id in place of $, if the client reads its i-th stream from there.
+// SetLast replaces "$" by an ID for the i-th stream, if the client gave "$".
 func (a *Blocking) SetLast(i int, id []byte) {
 	if a.FromLast(i) {
 		a.read.IDs[i] = id
 	}
 }
 
-// WakeError returns the error for a client who was called, and then got err; nil: it goes on waiting.
+// WakeError translates the error of a woken client's attempt to the error for the client; nil
+// if the client keeps waiting.
 func (a *Blocking) WakeError(err error, exists bool) error {
 	ofGroup := a.cmd.Class != Reading
 	switch {

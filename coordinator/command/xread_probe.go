@@ -9,8 +9,10 @@ func probeStreamProjection(c *Call) version.Projection {
 	return dryRun(func(s streamView) { drained(s, c) })
 }
 
-// peekStream answers the fingerprint and the last id of a stream that has nothing for a reader, and else null. The
-// fingerprint is that of the very cell that has nothing: with two reads it could be a later state's, and a wake-up be lost.
+// peekStream handles [command.ProbeStream]. If the stream has nothing for the reader, it
+// answers the stream's fingerprint and last ID, and otherwise null. One read yields both the
+// verdict and the fingerprint: with two reads, the fingerprint could be that of a later state,
+// and a wake-up could be lost.
 func peekStream(tx *Tx, c *Call) Reply {
 	state := waitq.FingerprintOf(tx.Cell(), tx.Now)
 	v, _ := tx.Cell().View(tx.Now)

@@ -5,7 +5,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is how XADD and XTRIM remove the first entries of a stream.
+// This file has XTRIM, and the trimming that XADD shares with it.
 
 const (
 	errTwoTrims   = Fault("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
@@ -16,24 +16,25 @@ const (
 	errLimitExact = Fault("ERR syntax error, LIMIT cannot be used without the special ~ option")
 )
 
-// trimChunk is how many entries are removed together where that need not be exact, as in Redis.
+// trimChunk is the granularity of approximate trimming (~), as in Redis.
 const trimChunk = 100
 
-// MaxTrim is how many entries [TrimSome] removes at most: a write that removes a million would take too long.
+// MaxTrim is the most entries that one [command.TrimSome] removes: a single write that removed
+// a million would take too long.
 const MaxTrim = 100 * trimChunk
 
-// trimArgs is what a client says of the entries that are to go.
+// trimArgs are the parsed trimming options of XADD or XTRIM.
 type trimArgs struct {
 	byLen, byID bool
-	maxLen      int64     // entries that stay
-	minID       stream.ID // of those that stay
-	approximate bool      // only whole chunks go
-	limit       int64     // of entries that go; 0: none
-	stepwise    bool      // up to MaxTrim of them, and the others later
+	maxLen      int64     // MAXLEN
+	minID       stream.ID // MINID
+	approximate bool      // ~: remove only whole chunks
+	limit       int64     // the most entries to remove; 0: no limit
+	stepwise    bool      // remove at most MaxTrim entries; the caller repeats
 }
 
-// parse reads the words of XADD or XTRIM up to the one that other says is the last: its place is returned. Where a word is none
-// of these options, other is asked.
+// parse parses the trimming options. It passes the position of any other argument to other, and
+// stops when other reports done. It returns the position at which it stopped.
 func (t *trimArgs) parse(args [][]byte, other func(i int) (taken, done bool, err error)) (at int, err error) {
 	limited := false
 	for at = 2; at < len(args); at++ {
@@ -67,7 +68,8 @@ func (t *trimArgs) parse(args [][]byte, other func(i int) (taken, done bool, err
 	return at, t.check(limited)
 }
 
-// parseStrategy reads MAXLEN or MINID, at a place, and returns that of its last word.
+// parseStrategy parses MAXLEN or MINID at a position, and returns the position of its last
+// argument.
 func (t *trimArgs) parseStrategy(args [][]byte, at int) (last int, err error) {
 	if t.byLen || t.byID {
 		return at, errTwoTrims
@@ -101,22 +103,23 @@ func (t *trimArgs) check(limited bool) error {
 	return nil
 }
 
-// victims returns the names of the fields that go. all says that nothing stays. Of an XADD, id is that of the new entry, which is
-// the number-th one ever, and goes too if nothing stays; else these are zero.
+// victims returns the names of the fields to remove, and whether no entry stays. For XADD, id
+// is the new entry's ID and number its ordinal among all entries ever added; if no entry stays,
+// the new one goes too. For XTRIM both are zero.
 func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][]byte, all bool) {
 	n := s.NumEntries()
 	total := n
 	if !id.IsZero() {
 		total++
 	}
-	most := 0 // that may go
+	most := 0 // entries that may be removed
 	switch {
 	case t.byLen:
 		most = int(max(int64(total)-t.maxLen, 0))
 		all = most == total
 	case t.byID && !id.IsZero() && id.Compare(t.minID) < 0:
 		most, all = total, true
-	case t.byID && !(t.approximate && number%trimChunk > 0): // it takes a look at the entries
+	case t.byID && !(t.approximate && number%trimChunk > 0): // only the entries can tell
 		most = n
 	}
 	if t.approximate && t.limit > 0 && int64(most) > t.limit {
@@ -128,7 +131,7 @@ func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][
 	if t.approximate && !all && t.byLen {
 		most -= most % trimChunk
 	}
-	if most == 0 { // nearly always: then no entry is looked at
+	if most == 0 { // the common case, which reads no entry
 		return nil, false
 	}
 	var kept entry
@@ -149,10 +152,11 @@ func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][
 	return names, all
 }
 
-// runRetention is for how long, in ms, writes may be on their way that began with an earlier run of the same node.
+// runRetention is how long, in ms, writes from an earlier run of a node may still be in flight.
 const runRetention = 3_600_000
 
-// oldRuns returns the names of the runs that do not matter any more if no entry is left before one.
+// oldRuns returns the names of the runs that are obsolete once first is the stream's first
+// entry.
 func (s streamView) oldRuns(first entry) (names [][]byte) {
 	if first.Shown == nil {
 		return nil
@@ -182,7 +186,8 @@ func parseXTrimArgs(args [][]byte) (t trimArgs, err error) {
 	return t, err
 }
 
-// TrimsAll reports whether a command is an XTRIM that removes all that is too much, however many entries that are.
+// TrimsAll reports whether a command is an XTRIM without a limit on the entries that it
+// removes.
 func TrimsAll(args [][]byte) bool {
 	if !Is(args[0], "XTRIM") {
 		return false
@@ -197,7 +202,7 @@ func parseXTrim(c *Call) error {
 }
 
 func xTrimProjection(c *Call) version.Projection {
-	t, _ := parseXTrimArgs(c.Args) // checked before
+	t, _ := parseXTrimArgs(c.Args) // validated by Parse
 	return dryRun(func(s streamView) {
 		s.state()
 		t.victims(s, stream.ID{}, 0)

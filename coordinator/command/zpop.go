@@ -2,7 +2,7 @@ package command
 
 import "github.com/dynaring/dynaring/storage/version"
 
-// This file is the commands that take the lowest or the highest members of a sorted set.
+// This file has the commands that pop the lowest or highest members of a sorted set.
 
 func parseZPop(c *Call) (err error) {
 	switch c.Amount = 1; len(c.Args) {
@@ -17,7 +17,8 @@ func parseZPop(c *Call) (err error) {
 	return ErrSyntax
 }
 
-// zPop is ZPOPMIN and ZPOPMAX. With a count, RESP3 shows each member with its score as a pair.
+// zPop handles ZPOPMIN and ZPOPMAX. With a count, RESP3 shows each member and its score as a
+// pair.
 func zPop(tx *Tx, c *Call) Reply {
 	m := tx.Collection(version.SortedSet).Members()
 	taken := membersAtEnd(m, c.Name == "zpopmax", 0, int(min(c.Amount, int64(m.Len()))))
@@ -29,7 +30,7 @@ func zPop(tx *Tx, c *Call) Reply {
 	return reply
 }
 
-// membersAtEnd returns n members, the lowest or the highest ones, after those that are skipped.
+// membersAtEnd returns n members from the low or the high end, after skipping skip.
 func membersAtEnd(m version.Members, highest bool, skip, n int) []version.Member {
 	found := make([]version.Member, n)
 	for i := range found {
@@ -42,7 +43,7 @@ func membersAtEnd(m version.Members, highest bool, skip, n int) []version.Member
 	return found
 }
 
-// nestedMembersReply answers members, each with its score as an array, in RESP2 too.
+// nestedMembersReply answers an array of [member, score] arrays, in RESP2 too.
 func nestedMembersReply(members []version.Member) Reply {
 	list := make([]Reply, 0, len(members))
 	for _, m := range members {
@@ -53,7 +54,7 @@ func nestedMembersReply(members []version.Member) Reply {
 
 func parseZMPop(c *Call) error { return parseMPop(c, "MIN", "MAX") }
 
-// zMPop removes members of the first key that exists. It answers its name and an array of them.
+// zMPop pops from the first key that exists, and answers the key and an array of members.
 func zMPop(s *MultiKey, c *Call) (Reply, error) {
 	for n := range s.Keys() {
 		if tx := s.Key(n); tx.Exists() {

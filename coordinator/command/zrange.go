@@ -2,14 +2,14 @@ package command
 
 import "github.com/dynaring/dynaring/storage/version"
 
-// This file is the commands on the members of a sorted set between two bounds.
+// This file has the commands on a range of a sorted set: by rank, by score or by name.
 
 const (
 	errLimitByRank  = Fault("ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX")
 	errScoresByName = Fault("ERR syntax error, WITHSCORES not supported in combination with BYLEX")
 )
 
-// rangeOrder is what the bounds of a range are.
+// rangeOrder says what the bounds of a range refer to.
 type rangeOrder uint8
 
 const (
@@ -18,13 +18,13 @@ const (
 	byName
 )
 
-// rangeForm is how a command names a range.
+// rangeForm is what a command's name implies about its range.
 type rangeForm struct {
 	by     rangeOrder
-	back   bool // it begins with the highest members, and its first bound is the upper one
-	free   bool // options may say both
-	stores bool // the key of the result comes first
-	counts bool // only their number matters
+	back   bool // descending: the first bound is the upper one
+	free   bool // the options BYSCORE, BYLEX and REV may set by and back
+	stores bool // the first argument is a destination key
+	counts bool // only the number of members is needed
 }
 
 var rangeForms = map[string]rangeForm{
@@ -42,13 +42,13 @@ var rangeForms = map[string]rangeForm{
 	"zremrangebylex":   {by: byName},
 }
 
-// zRangeArgs is a range that a client has named.
+// zRangeArgs is a parsed range.
 type zRangeArgs struct {
 	rangeForm
 	withScores bool
-	ranks      [1]version.Ranks // from the lowest member on
-	among      version.Among    // if it is not by rank
-	isEmpty    bool             // whatever members there are
+	ranks      [1]version.Ranks // ascending ranks, if the range is by rank
+	among      version.Among    // otherwise
+	isEmpty    bool             // the bounds alone make the range empty
 }
 
 func parseZRange(c *Call) error {
@@ -118,7 +118,7 @@ func (r *zRangeArgs) parseOptions(words [][]byte) (offset, limit int64, err erro
 	return offset, limit, nil
 }
 
-// setRanks reads a range by rank. Those of a range that begins with the highest member are turned round.
+// setRanks parses a range by rank, and converts descending ranks to ascending ones.
 func (r *zRangeArgs) setRanks(first, last []byte) error {
 	from, err := ParseInt(first)
 	to := int64(0)
@@ -132,9 +132,9 @@ func (r *zRangeArgs) setRanks(first, last []byte) error {
 	return err
 }
 
-// zRangeProjection is what a command has to know of the sorted set for its range.
+// zRangeProjection loads the members in the command's range.
 func zRangeProjection(c *Call) version.Projection {
-	switch r, _ := parseZRangeArgs(c); { // checked before
+	switch r, _ := parseZRangeArgs(c); { // validated by Parse
 	case r.isEmpty:
 		return version.Projection{Head: true}
 	case r.by == byRank:
@@ -164,9 +164,9 @@ func (r *zRangeArgs) membersIn(m version.Members) (found []version.Member) {
 	return found
 }
 
-// zRange is ZRANGE and its older forms.
+// zRange handles ZRANGE and its older forms.
 func zRange(tx *Tx, c *Call) Reply {
-	r, _ := parseZRangeArgs(c) // checked before
+	r, _ := parseZRangeArgs(c) // validated by Parse
 	return membersReply(r.membersIn(tx.Collection(version.SortedSet).Members()), r.withScores)
 }
 
@@ -184,9 +184,9 @@ func membersReply(members []version.Member, withScores bool) Reply {
 	return Array(list...)
 }
 
-// zCount is ZCOUNT and ZLEXCOUNT.
+// zCount handles ZCOUNT and ZLEXCOUNT.
 func zCount(tx *Tx, c *Call) Reply {
-	r, _ := parseZRangeArgs(c) // checked before
+	r, _ := parseZRangeArgs(c) // validated by Parse
 	m := tx.Collection(version.SortedSet).Members()
 	if r.isEmpty {
 		return Int(0)
@@ -194,9 +194,9 @@ func zCount(tx *Tx, c *Call) Reply {
 	return Int(int64(m.Count(&r.among)))
 }
 
-// zRemRange is ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX.
+// zRemRange handles ZREMRANGEBYRANK, ZREMRANGEBYSCORE and ZREMRANGEBYLEX.
 func zRemRange(tx *Tx, c *Call) Reply {
-	r, _ := parseZRangeArgs(c) // checked before
+	r, _ := parseZRangeArgs(c) // validated by Parse
 	return Int(int64(removeMembers(tx, r.membersIn(tx.Collection(version.SortedSet).Members()))))
 }
 
@@ -208,13 +208,13 @@ func removeMembers(tx *Tx, members []version.Member) (removed int) {
 	return tx.RemoveElements(version.SortedSet, names)
 }
 
-// zRangeStore makes the first key what the second one has in a range.
+// zRangeStore handles ZRANGESTORE.
 func zRangeStore(s *MultiKey, c *Call) (Reply, error) {
-	r, _ := parseZRangeArgs(c) // checked before
+	r, _ := parseZRangeArgs(c) // validated by Parse
 	return storeMembers(s.Key(0), r.membersIn(s.Key(1).Collection(version.SortedSet).Members()))
 }
 
-// storeMembers makes the key a sorted set, whatever it was, and answers how many members it has.
+// storeMembers replaces the key by a sorted set of members, and answers their number.
 func storeMembers(tx *Tx, members []version.Member) (Reply, error) {
 	e, size := Replacement(version.SortedSet, 0), 0
 	for _, m := range members {

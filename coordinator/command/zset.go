@@ -6,7 +6,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the commands on some members of a sorted set, by their names.
+// This file has the commands on named members of a sorted set.
 
 const (
 	errNXAndXX   = Fault("ERR XX and NX options at the same time are not compatible")
@@ -15,7 +15,7 @@ const (
 	errNaN       = Fault("ERR resulting score is not a number (NaN)")
 )
 
-// The options of ZADD, as flags of its call.
+// The options of ZADD, as bits of Call.Options.
 const (
 	ifNew uint16 = 1 << iota
 	ifKnown
@@ -25,7 +25,8 @@ const (
 	addsUp
 )
 
-// splitZAddArgs returns the scores and members that ZADD or ZINCRBY names, by turns, and the options before them.
+// splitZAddArgs returns the alternating scores and members of ZADD, and the options before
+// them.
 func splitZAddArgs(args [][]byte) (pairs [][]byte, flags uint16) {
 	for pairs = args[2:]; len(pairs) > 0; pairs = pairs[1:] {
 		option := OneOf(pairs[0], "NX", "XX", "GT", "LT", "CH", "INCR")
@@ -66,7 +67,8 @@ func parseZAdd(c *Call) error {
 	return nil
 }
 
-// zAddAllows reports whether a member may get a score. known says that it has one: old.
+// zAddAllows reports whether NX, XX, GT and LT allow a new score. known says that the member
+// exists, with the score old.
 func zAddAllows(c *Call, old, score float64, known bool) bool {
 	switch {
 	case !known:
@@ -79,19 +81,20 @@ func zAddAllows(c *Call, old, score float64, known bool) bool {
 	return c.Options&ifNew == 0
 }
 
-// zAdd answers how many members are new; with CH, how many are new or have another score.
+// zAdd handles ZADD and GEOADD. It answers the number of new members; with CH, of new or
+// changed ones.
 func zAdd(tx *Tx, c *Call) Reply {
 	pairs, _ := splitZAddArgs(c.Args)
 	if c.Options&addsUp != 0 {
 		return incrScore(tx, c, pairs)
 	}
 	v := tx.Collection(version.SortedSet)
-	scores := map[string]float64{} // that the command itself has given
+	scores := map[string]float64{} // set by earlier pairs of this command
 	var names, values [][]byte
 	changed := 0
 	for i := 0; i < len(pairs); i += 2 {
 		name := pairs[i+1]
-		score, _ := ParseScore(pairs[i]) // checked before
+		score, _ := ParseScore(pairs[i]) // validated by Parse
 		old, known := scores[string(name)]
 		if !known {
 			var value []byte
@@ -124,9 +127,10 @@ func parseZIncrBy(c *Call) error {
 
 func zIncrBy(tx *Tx, c *Call) Reply { return incrScore(tx, c, c.Args[2:]) }
 
-// incrScore adds to the score of a member, and answers what it comes to; null if an option does not allow it.
+// incrScore adds to a member's score, and answers the sum; null if an option forbids the
+// change.
 func incrScore(tx *Tx, c *Call, pair [][]byte) Reply {
-	by, _ := ParseScore(pair[0]) // checked before
+	by, _ := ParseScore(pair[0]) // validated by Parse
 	name := pair[1]
 	value, known := tx.Collection(version.SortedSet).Get(name)
 	old, _ := version.ParseScore(value)
@@ -158,8 +162,9 @@ func incrScore(tx *Tx, c *Call, pair [][]byte) Reply {
 	return Score(sum)
 }
 
-// integerIncrement returns what is added to a score, if all numbers are whole: then concurrent increments all count. Otherwise
-// the sum is set.
+// integerIncrement returns the increment as an integer if it, the old score and the sum are all
+// integers. Such increments are stored as in a counter CRDT, so that concurrent ones all count.
+// Otherwise the caller stores the sum.
 func integerIncrement(old, by float64) (n int64, ok bool) {
 	for _, number := range []float64{old, old + by, by} {
 		if n, ok = version.Whole(number); !ok {
@@ -184,7 +189,7 @@ func zMScore(tx *Tx, c *Call) Reply {
 
 func rankProjection(c *Call) version.Projection { return version.Projection{RankOf: c.Args[2]} }
 
-// zRank is ZRANK and ZREVRANK.
+// zRank returns the handler of ZRANK or ZREVRANK.
 func zRank(back bool) func(*Tx, *Call) Reply {
 	return func(tx *Tx, c *Call) Reply {
 		m := tx.Collection(version.SortedSet).Members()

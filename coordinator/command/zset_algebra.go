@@ -10,17 +10,18 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the commands that make one sorted set of several. They take plain sets, too, whose members have the score 1.
+// This file has the union, intersection and difference of sorted sets. Operands may also be
+// plain sets, whose members have the score 1.
 
 const errWeight = Fault("ERR weight value is not a float")
 
-// combination is what a command makes of several sets.
+// combination is what a command's name implies.
 type combination struct {
 	op     *operation
-	weighs bool // it makes one score of those that a member has; else that of the first set stays
+	weighs bool // scores are weighted and aggregated; otherwise the first set's score stays
 	unites bool // members need not be in all sets
-	stores bool // the key of the result comes first
-	counts bool // only the number of members matters
+	stores bool // the first argument is a destination key
+	counts bool // only the number of members is needed
 }
 
 var combinations = map[string]combination{
@@ -37,14 +38,15 @@ var combinations = map[string]combination{
 type combineArgs struct {
 	combination
 	weights    []float64 // of each key
-	aggregate  int       // one of the words in aggregates
+	aggregate  int       // an index in aggregates
 	withScores bool
-	limit      int64 // to count to; 0: none
+	limit      int64 // LIMIT; 0: none
 }
 
 var aggregates = []string{"SUM", "MIN", "MAX"}
 
-// parseZCombine checks only the number of keys: errors in options come after those of the keys, as in Redis.
+// parseZCombine checks only the number of keys, because Redis reports a key's wrong type before
+// errors in the options.
 func parseZCombine(c *Call) error {
 	words := combinedArgs(c)
 	keys, err := ParseInt(words[0])
@@ -59,7 +61,7 @@ func parseZCombine(c *Call) error {
 	return nil
 }
 
-// combinedArgs returns the number of sets, their keys, and the options.
+// combinedArgs returns the arguments from numkeys on.
 func combinedArgs(c *Call) [][]byte {
 	if combinations[c.Name].stores {
 		return c.Args[2:]
@@ -70,7 +72,7 @@ func combinedArgs(c *Call) [][]byte {
 func parseCombineArgs(c *Call) (o combineArgs, err error) {
 	o.combination = combinations[c.Name]
 	words := combinedArgs(c)
-	n, _ := ParseInt(words[0]) // checked before
+	n, _ := ParseInt(words[0]) // validated by Parse
 	o.weights = slices.Repeat([]float64{1}, int(n))
 	for words = words[1+n:]; len(words) > 0; words = words[1:] {
 		switch word := words[0]; {
@@ -114,8 +116,9 @@ func (w *weighted) score(name []byte) (score float64, ok bool) {
 	return score * w.weight, ok
 }
 
-// combineSortedSets returns the names that a command makes of the sets from the n-th key on, and the sets. There are none if the command
-// has to end first ([MultiKey.Operands]).
+// combineSortedSets loads the keys from the n-th on, and returns the names in the result and
+// the weighted operands. sets is nil if the handler has to return first
+// ([command.MultiKey.Operands]).
 func combineSortedSets(s *MultiKey, c *Call, n int) (o combineArgs, names iter.Seq[[]byte], sets []weighted, err error) {
 	operands, ready := s.Operands(n, combinations[c.Name].op.driver, true)
 	if !ready {
@@ -130,8 +133,8 @@ func combineSortedSets(s *MultiKey, c *Call, n int) (o combineArgs, names iter.S
 	return o, o.op.members(operands), sets, nil
 }
 
-// members returns the members with these names, in their order. Redis joins their scores in the order of the sets' sizes, which
-// matters to fractions.
+// members computes the scores of the named members, and sorts them. Like Redis, it aggregates
+// from the smallest set to the largest, which affects rounding.
 func (o *combineArgs) members(names iter.Seq[[]byte], sets []weighted) (out []version.Member) {
 	if o.weighs {
 		slices.SortStableFunc(sets, func(a, b weighted) int { return cmp.Compare(a.Size, b.Size) })
@@ -156,7 +159,7 @@ func (o *combineArgs) members(names iter.Seq[[]byte], sets []weighted) (out []ve
 	return out
 }
 
-// orZero returns 0 for what is no number, such as an infinite score times 0.
+// orZero maps NaN, such as an infinite score times 0, to 0.
 func orZero(score float64) float64 {
 	if math.IsNaN(score) {
 		return 0
@@ -164,7 +167,7 @@ func orZero(score float64) float64 {
 	return score
 }
 
-// aggregateScores makes one score of two.
+// aggregateScores applies AGGREGATE to two scores.
 func (o *combineArgs) aggregateScores(a, b float64) float64 {
 	if o.unites {
 		b = orZero(b)
@@ -178,7 +181,7 @@ func (o *combineArgs) aggregateScores(a, b float64) float64 {
 	return a
 }
 
-// zCombine is ZUNION, ZINTER and ZDIFF.
+// zCombine handles ZUNION, ZINTER and ZDIFF.
 func zCombine(s *MultiKey, c *Call) (Reply, error) {
 	o, names, sets, err := combineSortedSets(s, c, 0)
 	if sets == nil {
@@ -187,7 +190,8 @@ func zCombine(s *MultiKey, c *Call) (Reply, error) {
 	return membersReply(o.members(names, sets), o.withScores), nil
 }
 
-// zCombineInto is ZUNIONSTORE, ZINTERSTORE and ZDIFFSTORE. The first key may hold anything before.
+// zCombineInto handles ZUNIONSTORE, ZINTERSTORE and ZDIFFSTORE. The destination may have any
+// type.
 func zCombineInto(s *MultiKey, c *Call) (Reply, error) {
 	o, names, sets, err := combineSortedSets(s, c, 1)
 	if sets == nil {

@@ -10,7 +10,7 @@ type Area struct {
 	isBox         bool
 }
 
-// Circle returns all that is so near to a position.
+// Circle returns the area within a radius of a position.
 func Circle(center Position, radius float64) Area { return Area{center, radius, radius, radius, false} }
 
 // Box returns a box around a position.
@@ -29,7 +29,7 @@ func (a *Area) Distance(p Position) (meters float64, ok bool) {
 	return meters, a.isBox || !(meters > a.reach)
 }
 
-// Range is the scores from Min on, and below Max.
+// Range is the scores in [Min, Max).
 type Range struct{ Min, Max float64 }
 
 // bounds are the sides of an area in degrees. They may lie beyond those of the map.
@@ -49,7 +49,7 @@ func (a *Area) bounds() bounds {
 // half of Mercator's equator, in meters
 const mercator = 20037726.37
 
-// step returns how fine the cells may be if nine of them are to cover the area.
+// step returns the finest geohash precision at which nine cells cover the area.
 func (a *Area) step() int {
 	if a.reach == 0 {
 		return finest
@@ -87,7 +87,7 @@ func (a *Area) Scores() (all []Range) {
 			continue
 		}
 		r := c.next(to.east, to.north).scores()
-		if n := len(all); n == 0 || all[n-1] != r { // cells that are half of the map have the same one on both sides
+		if n := len(all); n == 0 || all[n-1] != r { // at the coarsest step, both neighbors are the same cell
 			all = append(all, r)
 		}
 	}

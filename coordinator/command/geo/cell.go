@@ -1,9 +1,9 @@
 package geo
 
-// finest is how often each axis is halved, to make the cells of scores.
+// finest is the precision of scores: the number of bits for each axis.
 const finest = 26
 
-// cell is one of the parts into which the map is cut, 2^step in each direction.
+// cell is a geohash cell: one square of a grid with 2^step squares on each axis.
 type cell struct {
 	longitude, latitude uint32 // from the west, from the south
 	step                int
@@ -13,7 +13,7 @@ func cellOf(p Position, step int) cell {
 	return cell{longitudes.index(p.Longitude, step), latitudes.index(p.Latitude, step), step}
 }
 
-// bits returns the bits of both numbers by turns.
+// bits interleaves the bits of both coordinates (Morton order).
 func (c cell) bits() uint64 { return spread(c.longitude)<<1 | spread(c.latitude) }
 
 // scores returns the scores of all positions in the cell.
@@ -22,7 +22,7 @@ func (c cell) scores() Range {
 	return Range{float64(bits << shift), float64((bits + 1) << shift)}
 }
 
-// next returns the cell so many to the east and to the north. Behind the last one comes the first.
+// next returns the cell at an offset to the east and north, wrapping around.
 func (c cell) next(east, north int) cell {
 	last := uint32(1)<<c.step - 1
 	if east != 0 {

@@ -10,8 +10,8 @@ const degree = float64(math.Pi) / 180
 func radians(degrees float64) float64 { return degrees * degree }
 func degrees(radians float64) float64 { return radians / degree }
 
-// Distance returns the meters between two positions, on a sphere, by the haversine formula. (The conversions
-// keep processors from adding before they have rounded: all nodes get the same digits.)
+// Distance returns the great-circle distance in meters, by the haversine formula. The explicit
+// conversions prevent fused multiply-add, so that all nodes get the same digits.
 func Distance(a, b Position) float64 {
 	v := sin((float64(radians(b.Longitude)) - float64(radians(a.Longitude))) / 2)
 	if v == 0 {

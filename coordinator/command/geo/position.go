@@ -12,7 +12,7 @@ type axis struct{ min, max float64 }
 var (
 	longitudes   = axis{-180, 180}
 	latitudes    = axis{-85.05112878, 85.05112878}
-	allLatitudes = axis{-90, 90} // of the geohashes that others know
+	allLatitudes = axis{-90, 90} // of standard geohashes
 )
 
 func (a axis) has(x float64) bool { return x >= a.min && x <= a.max }
@@ -22,8 +22,8 @@ func (a axis) index(x float64, step int) uint32 {
 	return uint32((x - a.min) / (a.max - a.min) * float64(uint64(1)<<step))
 }
 
-// edge returns where a part begins. (The conversion keeps processors from adding before they have rounded:
-// all nodes get the same digits.)
+// edge returns where a part begins. The explicit conversion prevents fused multiply-add, so
+// that all nodes get the same digits.
 func (a axis) edge(i uint32, step int) float64 {
 	return a.min + float64(float64(i)/float64(uint64(1)<<step)*(a.max-a.min))
 }
@@ -39,8 +39,8 @@ func (p Position) IsOnMap() bool { return longitudes.has(p.Longitude) && latitud
 // Score returns the score that stands for a position.
 func (p Position) Score() float64 { return float64(cellOf(p, finest).bits()) }
 
-// At returns the position that a score stands for: the middle of its cell, a few decimeters wide. Scores that
-// Score never returns stand for what they do in Redis on a PC.
+// At returns the position that a score stands for: the middle of its cell, which is a few
+// decimeters wide. Scores that Score never returns decode as they do in Redis on x86.
 func At(score float64) Position {
 	var bits uint64
 	switch {
@@ -57,7 +57,7 @@ func At(score float64) Position {
 
 const digits = "0123456789bcdefghjkmnpqrstuvwxyz"
 
-// Hash returns the geohash that others know (https://en.wikipedia.org/wiki/Geohash). The last of its 11
+// Hash returns the standard geohash (https://en.wikipedia.org/wiki/Geohash). The last of its 11
 // characters is always 0, as a score has bits for 10.
 func (p Position) Hash() string {
 	bits := cell{longitudes.index(p.Longitude, finest), allLatitudes.index(p.Latitude, finest), finest}.bits()

@@ -6,15 +6,17 @@ import (
 	"sync"
 )
 
-// STOREDIST keeps distances with all their digits. A third of them would differ from Redis's in the last one
-// if they were computed with math.Sin and its like. Those here are rounded correctly, as C's nearly always are.
+// This file has correctly rounded trigonometric functions, as those of C nearly always are.
+// STOREDIST stores distances with all their digits, and with package math a third of them would
+// differ from Redis's in the last digit.
 
-// known is the sine and the cosine of an angle, each as a float and what that lacks.
+// known is a table entry: the sine and cosine of an angle, each as a float and its rounding
+// error.
 type known struct{ sin, sinRest, cos, cosRest float64 }
 
 const perRadian = 64
 
-// angles returns the multiples of 1/perRadian from 0 to pi.
+// angles returns the table for the multiples of 1/perRadian from 0 to pi.
 var angles = sync.OnceValue(func() []known {
 	number := func(x float64) *big.Float { return new(big.Float).SetPrec(160).SetFloat64(x) }
 	product := func(a, b *big.Float) *big.Float { return number(0).Mul(a, b) }
@@ -42,14 +44,14 @@ var angles = sync.OnceValue(func() []known {
 	return all
 })
 
-// near returns the known angle that is nearest to x, which is from 0 to pi, and what x has beyond it.
+// near returns the table entry nearest to x, which is in [0, pi], and the remainder of x.
 func near(x float64) (known, float64) {
 	i := math.Round(x * perRadian)
 	return angles()[int(i)], x - i/perRadian
 }
 
-// sineOf returns the sine of an angle that is larger by r than one whose sine is s and whose cosine is c. As r is
-// small, a few terms do.
+// sineOf returns sin(a+r), given s = sin(a) and c = cos(a). r is small, so a few terms of the
+// series suffice.
 func sineOf(s, sRest, c, cRest, r float64) (sine, rest float64) {
 	part := float64(c * r)
 	sine = s + part
@@ -65,14 +67,14 @@ func sin(x float64) float64 {
 	return math.Copysign(s+rest, x)
 }
 
-// cos is the sine of what is a quarter of a turn further.
+// cos computes the cosine as the sine of x + pi/2.
 func cos(x float64) float64 {
 	k, r := near(math.Abs(x))
 	c, rest := sineOf(k.cos, k.cosRest, -k.sin, -k.sinRest, r)
 	return c + rest
 }
 
-// asin takes a sine from 0 to 1. It mends the last digits of math's.
+// asin refines the last digits of math.Asin, for x in [0, 1].
 func asin(x float64) float64 {
 	y := math.Asin(x)
 	if x == 1 {

@@ -22,18 +22,18 @@ const (
 
 var magic = []byte("HYLL")
 
-// Errors of values that are none, or damaged.
+// Errors for values that are not sketches, or are damaged.
 var (
 	ErrNotSketch = errors.New("not a valid HyperLogLog string value")
 	ErrCorrupted = errors.New("corrupted HyperLogLog")
 )
 
-// Sketch is a HyperLogLog. Its zero value is not one: New or Parse.
+// Sketch is a HyperLogLog. The zero value is invalid: use New or Parse.
 type Sketch struct {
 	b []byte
 }
 
-// New returns a sketch of nothing.
+// New returns an empty sketch.
 func New() *Sketch {
 	b := make([]byte, headerSize, headerSize+2)
 	copy(b, magic)
@@ -41,7 +41,7 @@ func New() *Sketch {
 	return &Sketch{append(b, 0x40|(registers-1)>>8, (registers-1)&0xff)}
 }
 
-// Is reports whether a value looks like a sketch: its header does.
+// Is reports whether a value has the header of a sketch.
 func Is(b []byte) bool {
 	if len(b) < headerSize || string(b[:len(magic)]) != string(magic) || b[4] > encodingSparse {
 		return false
@@ -49,8 +49,8 @@ func Is(b []byte) bool {
 	return b[4] == encodingSparse || len(b) == denseSize
 }
 
-// Parse returns the sketch in a copy of b. Errors: ErrNotSketch. Damage inside
-// a sparse one is found by those who read it (ErrCorrupted).
+// Parse returns the sketch in a copy of b, or ErrNotSketch. Damage inside a sparse sketch is
+// reported as ErrCorrupted only when it is read.
 func Parse(b []byte) (*Sketch, error) {
 	if !Is(b) {
 		return nil, ErrNotSketch
@@ -120,7 +120,7 @@ func setDense(r []byte, index int, rank uint8) {
 	}
 }
 
-// Registers are a sketch's, one a byte.
+// Registers are the registers of a sketch, one in each byte.
 type Registers [registers]uint8
 
 // Merge raises the registers to those of a sketch.

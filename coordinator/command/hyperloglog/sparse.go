@@ -8,7 +8,8 @@ const (
 	mergeWithin = 5  // runs behind a change that are looked at for equal neighbours
 )
 
-// run is one run: n registers of a rank, in size bytes; size 0: damaged.
+// runAt decodes the run at the start of b: n registers of a rank, in size bytes. size is 0 if
+// the run is damaged.
 func runAt(b []byte) (rank uint8, n, size int) {
 	switch c := b[0]; {
 	case c&0x80 != 0:
@@ -52,8 +53,8 @@ func (s *Sketch) makeDense() error {
 	return nil
 }
 
-// raiseSparse raises a register in the sparse form; done is false where it has
-// to become dense for that.
+// raiseSparse raises a register in the sparse form. done is false if the sketch has to become
+// dense first.
 func (s *Sketch) raiseSparse(index int, rank uint8) (changed, done bool, err error) {
 	if rank > maxRank {
 		return false, false, nil
@@ -93,7 +94,8 @@ func (s *Sketch) raiseSparse(index int, rank uint8) (changed, done bool, err err
 	return true, true, nil
 }
 
-// joinRuns makes one run of equal neighbours, where that fits, near a change.
+// joinRuns merges neighbouring runs of equal rank near a change, where the result fits in one
+// run.
 func (s *Sketch) joinRuns(at int) {
 	for looked := 0; at < len(s.b) && looked < mergeWithin; looked++ {
 		rank, n, size := runAt(s.b[at:])

@@ -83,7 +83,7 @@ func (r *reader) value() (Value, error) {
 	}
 }
 
-// newer reads the types that mean something else in Redis and in Valkey.
+// newer reads the type codes on whose meaning Redis and Valkey disagree.
 func (r *reader) newer(t byte) (Value, error) {
 	switch redis := r.version < valkey; {
 	case redis && (t == typeStream4 || t == typeStream5):
@@ -114,7 +114,7 @@ func (r *reader) list(all iter.Seq[[]byte]) Value {
 	return v
 }
 
-// take makes n bytes less room, if there are so many.
+// take charges n bytes to the size limit, and reports whether they fit.
 func (r *reader) take(n int) bool {
 	if !r.fits(uint64(n), r.room) {
 		return false
@@ -146,8 +146,8 @@ func (r *reader) sorted(all iter.Seq2[[]byte, float64]) Value {
 	return v
 }
 
-// collect gathers the strings of a collection. The first of each group is a member or a field.
-// As in Redis, one that is there twice makes the payload bad, and so does an empty collection.
+// collect gathers the strings of a collection, in groups whose first string is a member or
+// field name. As in Redis, a duplicate name or an empty collection makes the payload invalid.
 func (r *reader) collect(group int, all iter.Seq[[]byte]) (out [][]byte) {
 	seen := map[string]struct{}{}
 	for s := range all {
@@ -165,8 +165,8 @@ func (r *reader) collect(group int, all iter.Seq[[]byte]) (out [][]byte) {
 	return out
 }
 
-// untimed leaves out when each field expires, which follows its value. It ends at the first one
-// that does: an expiry must not be lost silently.
+// untimed drops the expiry that follows each field's value. It refuses the payload at the first
+// field that does expire: an expiry must not be lost silently.
 func (r *reader) untimed(all iter.Seq[[]byte]) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		const group = 3
@@ -184,7 +184,7 @@ func (r *reader) untimed(all iter.Seq[[]byte]) iter.Seq[[]byte] {
 	}
 }
 
-// number reads how many things follow. Each takes a byte or more.
+// number reads a count of items, each of which takes at least one byte.
 func (r *reader) number() uint64 {
 	n, form := r.length()
 	if r.Check(form == 0 && n <= uint64(len(r.Rest))); r.Bad {
@@ -193,7 +193,7 @@ func (r *reader) number() uint64 {
 	return n
 }
 
-// table reads the strings that follow their number, which counts groups of them.
+// table reads a count, and then that many groups of strings.
 func (r *reader) table(group uint64) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for range r.number() * group {
@@ -204,7 +204,7 @@ func (r *reader) table(group uint64) iter.Seq[[]byte] {
 	}
 }
 
-// nodes reads a list that is kept in several parts. They may be empty, but not all of them.
+// nodes reads the nodes of a quicklist. Some may be empty, but not all.
 func (r *reader) nodes(node iter.Seq[[]byte]) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for n := r.number(); n > 0 && !r.Bad; n-- {
@@ -234,7 +234,7 @@ func (r *reader) node(yield func([]byte) bool) {
 	}
 }
 
-// Scores of typeSorted are texts behind their lengths, or one of these in place of a length.
+// In typeSorted a score is a length and a text, or one of these bytes in place of the length.
 const (
 	scoreNaN      = 253
 	scoreInf      = 254
@@ -277,7 +277,7 @@ func (r *reader) float(text []byte) float64 {
 	return f
 }
 
-// scored reads members, each with its score behind it.
+// scored reads members, each followed by its score.
 func (r *reader) scored(score func() float64) iter.Seq2[[]byte, float64] {
 	return func(yield func([]byte, float64) bool) {
 		for range r.number() {
@@ -289,7 +289,7 @@ func (r *reader) scored(score func() float64) iter.Seq2[[]byte, float64] {
 	}
 }
 
-// pairs makes members and scores of strings that are both by turns.
+// pairs converts alternating member and score strings to scored members.
 func (r *reader) pairs(all iter.Seq[[]byte]) iter.Seq2[[]byte, float64] {
 	return func(yield func([]byte, float64) bool) {
 		var member []byte

@@ -6,16 +6,16 @@ import (
 )
 
 const (
-	end       = 0xff   // behind the last entry of a zipmap, a ziplist and a listpack
-	uncounted = 0xffff // entries: too many for the header of a ziplist or a listpack
+	end       = 0xff   // follows the last entry of a zipmap, ziplist or listpack
+	uncounted = 0xffff // in a header: too many entries to count
 	longForm  = 0xfe   // in place of a length of one byte: four bytes follow
 )
 
-// inside reads a compact encoding, which is kept in one string.
+// inside reads a compact encoding, which is wrapped in one string.
 func (r *reader) inside(encoding iter.Seq[[]byte]) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
-		// No encoding spends much more on a string than the overhead that it counts for. A longer
-		// one, which a few bytes of LZF can stand for, is not unpacked.
+		// No encoding spends much more on a string than the overhead that is charged for it. So
+		// a longer wrapper, which a few bytes of LZF could stand for, is not decompressed.
 		s := r.str(r.room + r.room/4 + 64)
 		if !r.Bad {
 			after := r.Rest

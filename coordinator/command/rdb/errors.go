@@ -5,18 +5,18 @@ import (
 	"fmt"
 )
 
-// Errors of payloads that no server has written.
+// Errors for malformed payloads.
 var (
 	ErrChecksum = errors.New("DUMP payload version or checksum are wrong")
 	ErrFormat   = errors.New("bad data format")
 )
 
-// Unsupported says what a payload holds that has no equal here.
+// Unsupported is the error for a payload with something that dynaring cannot represent.
 type Unsupported string
 
 func (e Unsupported) Error() string { return "the payload holds " + string(e) }
 
-// What can be copied in another way.
+// Unsupported content that can be copied in another way.
 const (
 	ErrExpiringFields Unsupported = "a hash with fields that expire, which is not possible here: copy it with HSCAN and HSET"
 	ErrReleased       Unsupported = "a stream with entries that XNACK has released, which is not possible here: XCLAIM or XACK them first"
@@ -38,7 +38,7 @@ func moduleError(id uint64) error {
 	return unsupported(fmt.Sprintf("a value of a Redis module (%s)", name[:]))
 }
 
-// SizeError is a value that is longer than its reader takes.
+// SizeError is the error for a value that exceeds the caller's limit.
 type SizeError struct {
 	Size    uint64 // see Value.Size
 	AtLeast bool   // it may be even longer

@@ -7,16 +7,17 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// A payload of FUNCTION DUMP has the texts of libraries: for each f5 and a string. Its end is like that of a value.
+// A FUNCTION DUMP payload has the byte f5 and a string for the source of each library, and then
+// the same footer as a value.
 const (
 	libraryMark      = 0xf5
 	librariesWritten = 10 // Redis has functions since this version
 )
 
-// ErrNoFunction: there is something else in a payload than function libraries.
+// ErrNoFunction reports a payload with something other than function libraries.
 var ErrNoFunction = errors.New("given type is not a function")
 
-// ErrLibrary: a function library in a payload cannot be read.
+// ErrLibrary reports a function library that cannot be decoded.
 var ErrLibrary = errors.New("failed loading the given functions payload")
 
 // AppendLibraries appends the payload of FUNCTION DUMP.

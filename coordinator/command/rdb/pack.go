@@ -49,7 +49,7 @@ func (p *pack) number(n uint64) {
 	p.ends(from)
 }
 
-// ends closes the entry that begins at from.
+// ends appends the back-length of the entry that begins at from.
 func (p *pack) ends(from int) {
 	n := len(p.b) - from
 	p.b, p.ambiguous = appendBackLength(p.b, n), p.ambiguous || isAmbiguous(n)
@@ -73,7 +73,7 @@ func backLengthSize(n int) int { return max(1, (bits.Len(uint(n))+6)/7) }
 // before these three, Redis 8.8 and Valkey 9.1 do not, and each server crashes on the other form.
 func isAmbiguous(n int) bool { return n == 1<<14-1 || n == 1<<21-1 || n == 1<<28-1 }
 
-// whole returns the listpack.
+// whole returns the finished listpack.
 func (p *pack) whole() []byte {
 	b := make([]byte, 0, len(p.b)+7)
 	b = binary.LittleEndian.AppendUint32(b, uint32(len(p.b)+7))

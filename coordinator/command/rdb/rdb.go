@@ -9,8 +9,8 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// Versions of payloads. All are read: a type never gets another encoding, new encodings get new
-// types. Redis and Valkey agree on the types up to 21; the later ones mean something else in each.
+// RDB versions. Every version is accepted, because a type code never changes its encoding.
+// Redis and Valkey agree on the type codes up to 21, and disagree on the later ones.
 const (
 	written = 6  // all Redis from 2.6 on read it, and the oldest of them read no other
 	streams = 10 // Redis 7.0, which is the first to know what we write of a stream
@@ -44,11 +44,12 @@ type Value struct {
 	Stream   *StreamData
 }
 
-// overhead is what each string of a collection counts beside its bytes. Without it, a few packed bytes could stand for
-// any number of empty strings.
+// overhead is charged for each string of a collection, beyond its bytes. Without it, a few
+// compressed bytes could stand for any number of empty strings.
 const overhead = 8
 
-// Size returns what the limit of Parse bounds, and the length of the longest string.
+// Size returns the size that Parse compares with its limit, and the length of the longest
+// string.
 func (v *Value) Size() (size, longest int) {
 	if v.Kind == String {
 		return len(v.String), len(v.String)
@@ -110,8 +111,8 @@ func Append(dst []byte, v Value) []byte {
 	return appendFooter(dst, from, written)
 }
 
-// Parse returns the value in a payload, whose memory it may share, unless its [Value.Size] is beyond a limit.
-// Errors: ErrChecksum, ErrFormat, Unsupported, *SizeError.
+// Parse decodes a payload, unless its [Value.Size] exceeds limit. The value may share the
+// payload's memory. Errors: ErrChecksum, ErrFormat, Unsupported, *SizeError.
 func Parse(payload []byte, limit int) (Value, error) {
 	if !checkFooter(payload) {
 		return Value{}, ErrChecksum
@@ -133,16 +134,16 @@ func Parse(payload []byte, limit int) (Value, error) {
 	return v, nil
 }
 
-// reader takes a payload apart.
+// reader decodes a payload.
 type reader struct {
 	codec.Reader
 	version uint16
-	room    uint64 // for the bytes of more strings
-	excess  uint64 // by how much a string was too long, which has made the reader Bad
-	refusal error  // what was met that cannot be restored, which has made the reader Bad
+	room    uint64 // what is left of the size limit
+	excess  uint64 // set with Bad: by how much a string exceeded the limit
+	refusal error  // set with Bad: the content that cannot be restored
 }
 
-// refuse ends the reading of a payload that is well-formed so far.
+// refuse stops decoding a payload that is well-formed so far.
 func (r *reader) refuse(why error) {
 	if !r.Bad {
 		r.refusal = why
@@ -150,7 +151,7 @@ func (r *reader) refuse(why error) {
 	}
 }
 
-// fits reports whether n bytes can be read, of which there may be at most so many.
+// fits reports whether n bytes can be read within the limit most.
 func (r *reader) fits(n, most uint64) bool {
 	if n > most && !r.Bad {
 		r.excess = n - most

@@ -9,11 +9,11 @@ import (
 	"strconv"
 )
 
-// StreamData is what belongs to a stream.
+// StreamData is the content of a stream.
 type StreamData struct {
 	Entries    []Entry // in the order of their ids
 	Last       ID      // no entry ever had a higher one
-	MaxDeleted ID      // the highest id that was deleted by name
+	MaxDeleted ID      // the highest ID that XDEL has removed
 	Added      uint64  // entries, ever
 	Groups     []Group
 }
@@ -38,21 +38,22 @@ type Group struct {
 	Pending   []Pending // in the order of their ids
 }
 
-// Consumer is one of a group.
+// Consumer is a consumer in a group.
 type Consumer struct {
 	Name []byte
 	Seen int64 // Unix ms
 }
 
-// Pending is an entry that a consumer has got and not acknowledged. It may not be in the stream any more.
+// Pending is an entry that was delivered and not acknowledged. It may have been deleted from
+// the stream since.
 type Pending struct {
 	ID
-	Consumer  int   // its place in Group.Consumers
+	Consumer  int   // an index in Group.Consumers
 	Delivered int64 // Unix ms, the last time
 	Times     uint64
 }
 
-// Types of streams: of Redis from 5.0 on, 7.0, 7.2, 8.6 and 8.8. Each has all that those before it have.
+// The type codes of streams in Redis 5.0, 7.0, 7.2, 8.6 and 8.8. Each extends the one before.
 const (
 	typeStream  = 15
 	typeStream2 = 19
@@ -67,7 +68,7 @@ const (
 	entrySameFields = 2 // its names are those of the node
 )
 
-// A node is closed once it has so many entries, or bytes. Redis does the same, unless it is configured otherwise.
+// A listpack node is closed at so many entries or bytes, as in Redis's default configuration.
 const (
 	nodeEntries = 100
 	nodeBytes   = 4096
@@ -159,8 +160,8 @@ func appendNumber(dst []byte, n uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, 0x81), n)
 }
 
-// packNode returns a listpack of the first entries, and how many they are. It begins with the names of the first one, which
-// most others share.
+// packNode packs the first entries into one listpack node, and returns how many it took. The
+// node begins with the first entry's field names, which most other entries share.
 func packNode(all []Entry) (p pack, n int) {
 	var names [][]byte
 	for i := 0; i < len(all[0].Pairs); i += 2 {
@@ -182,7 +183,7 @@ func packNode(all []Entry) (p pack, n int) {
 	return p, n
 }
 
-// entry appends an entry, whose id is told as the difference from the node's.
+// entry appends an entry. Its ID is encoded relative to the node's.
 func (p *pack) entry(e Entry, first ID, names [][]byte) {
 	same := len(e.Pairs) == 2*len(names)
 	for i := range names {
@@ -270,7 +271,7 @@ func (r *reader) entriesOf(s *StreamData, first ID) {
 		return uint64(n)
 	}
 	var names [][]byte
-	all := number() + number() // those that are there, and deleted ones
+	all := number() + number() // live and deleted entries
 	for n := number(); n > 0 && !r.Bad; n-- {
 		names = append(names, word())
 		r.fits(uint64(len(names))*overhead, r.room)
@@ -294,7 +295,7 @@ func (r *reader) entriesOf(s *StreamData, first ID) {
 			size += len(name) + len(value) + 2*overhead
 			e.Pairs = append(e.Pairs, name, value)
 		}
-		number() // how many words it was
+		number() // the entry's length in listpack items
 		if flags&entryDeleted == 0 && !r.Bad && r.take(size) {
 			r.Check(len(s.Entries) == 0 || s.Entries[len(s.Entries)-1].compare(e.ID) < 0)
 			s.Entries = append(s.Entries, e)
@@ -321,7 +322,7 @@ func (r *reader) group(kind byte) (g Group) {
 	for n := r.number(); n > 0 && !r.Bad; n-- {
 		c := Consumer{Name: r.name(), Seen: r.signed(8)}
 		if kind >= typeStream3 {
-			r.signed(8) // when it last got something
+			r.signed(8) // the consumer's active time
 		}
 		for range r.number() {
 			id := r.id()

@@ -26,7 +26,7 @@ func appendString(dst, s []byte) []byte {
 	return append(appendLength(dst, len(s)), s...)
 }
 
-// integer reads a value that an integer of 32 bits stands for.
+// integer parses a string that can be encoded as a 32-bit integer.
 func integer(value []byte) (int32, bool) {
 	if len(value) > maxIntegerDigits {
 		return 0, false
@@ -109,19 +109,19 @@ func (r *reader) length() (n uint64, form byte) {
 	return 0, 0
 }
 
-// Bounds of LZF: a control byte below maxLiteral is followed by so many bytes
-// and one more; else its upper bits are a copy's length, its lower ones the
-// upper bits of how far back it begins.
+// Limits of LZF. A control byte c below maxLiteral is followed by c+1 literal bytes. Otherwise
+// its upper bits are the length of a back-reference, and its lower bits the high bits of the
+// distance.
 const (
 	maxLiteral = 1 << 5
 	longCopy   = 7
 	minCopy    = 2
 )
 
-// unpack undoes LZF. What comes out must have the size.
+// unpack decompresses LZF. The output must have exactly size bytes.
 func (r *reader) unpack(in []byte, size uint64) []byte {
-	// A copy of three bytes can stand for 264: no size costs more memory than
-	// its input could fill.
+	// A back-reference of three bytes yields at most 264, so never allocate more than the input
+	// could fill.
 	if r.Bad || size == 0 || size > uint64(len(in))*100 {
 		r.Check(false)
 		return nil
@@ -143,7 +143,7 @@ func (r *reader) unpack(in []byte, size uint64) []byte {
 			break
 		}
 		for i := range n {
-			out = append(out, out[from+i]) // it may overlap what it makes
+			out = append(out, out[from+i]) // the source may overlap the output
 		}
 	}
 	if r.Check(!p.Bad && uint64(len(out)) == size); r.Bad {

@@ -1,9 +1,11 @@
-// Package stream is what a stream consists of: entries with their ids, consumer groups, and what these have read.
+// Package stream is the data model of a stream: entries with their IDs, consumer groups, and
+// what the groups have read. Each of these is one field of the stream's cell (package version),
+// and so merges independently, as in a CRDT map. fields.go has the layout.
 //
-// Each of these is a field of the stream's cell (package version), so it merges by itself. fields.go says how the
-// fields are named. Without failures, ids and groups are as in Redis. If nodes cannot reach each other for a while, entries may be
-// added on both sides. Ids then differ, and once the nodes see each other again, each group is still given what it has not
-// read, even if the ids of that are lower than those that it has (group.go).
+// Without failures, IDs and groups behave as in Redis. During a network partition, both sides
+// may add entries. Their IDs never collide (id.go), and after the partition heals each group is
+// still given every entry that it has not read, even one with a lower ID than entries that it
+// has read (group.go).
 //
 // The package is pure: it knows nothing of nodes, and reads no clock.
 package stream

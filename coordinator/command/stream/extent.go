@@ -1,13 +1,13 @@
 package stream
 
-// Extent is how far a stream reaches.
+// Extent is a stream's length and bounds.
 type Extent struct {
 	State
 	Len   int // entries
 	First ID  // of the first entry; zero: there is none
 }
 
-// lacksSince reports whether XDEL may have removed an entry behind an id.
+// lacksSince reports whether XDEL may have removed an entry after an ID.
 func (x *Extent) lacksSince(id ID) bool {
 	return x.Len > 0 && !x.MaxDeleted.IsZero() && x.First.Compare(x.MaxDeleted) <= 0 && id.Compare(x.MaxDeleted) <= 0
 }
@@ -31,7 +31,8 @@ func (x *Extent) NumberOf(id ID) int64 {
 	return Unknown
 }
 
-// ReadOn returns how many entries a group has read after it has got one that is behind all before, where it was read before.
+// ReadOn returns a group's count of entries read after it is given the entry with an ID above
+// all earlier ones. read is the count before.
 func (x *Extent) ReadOn(read int64, id ID) int64 {
 	if read != Unknown && !x.lacksSince(id) {
 		return read + 1
@@ -39,7 +40,8 @@ func (x *Extent) ReadOn(read int64, id ID) int64 {
 	return x.NumberOf(id)
 }
 
-// Lag returns how many entries a group has not read, which was given the last one with an id; Unknown if that cannot be told.
+// Lag returns how many entries a group has not read yet, given its count of entries read and
+// its last delivered ID; Unknown if that cannot be told.
 func (x *Extent) Lag(read int64, id ID) int64 {
 	if x.Added == 0 {
 		return 0

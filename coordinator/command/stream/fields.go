@@ -75,10 +75,11 @@ func (e Entry) Pairs() (all [][]byte) {
 // StateKey is the name of the field that has the State.
 var StateKey = []byte{stateName}
 
-// State is what the entries do not say: what has been there. It is only written when entries are removed, or a client sets it.
+// State is what cannot be derived from the remaining entries. It is written only when entries
+// are removed, or by XSETID.
 type State struct {
-	Last       ID     // no entry got a higher id until then
-	Added      uint64 // entries until then
+	Last       ID     // the highest ID at that time
+	Added      uint64 // entries ever added at that time
 	MaxDeleted ID     // by XDEL
 }
 
@@ -87,7 +88,8 @@ func (s State) Value() []byte {
 	return binary.AppendUvarint(appendID(appendID(nil, s.Last), s.MaxDeleted), s.Added)
 }
 
-// DecodeState reads the state. Where both sides of a partition have written one, the highest of each counts.
+// DecodeState decodes the state. Siblings from a network partition merge by the maximum of each
+// field.
 func DecodeState(all version.Shown) (s State) {
 	for i := range all {
 		r := codec.Read(all[i].Value)
@@ -97,10 +99,10 @@ func DecodeState(all version.Shown) (s State) {
 	return s
 }
 
-// RunKey returns the name of the field that says that a node has begun to add entries.
+// RunKey returns the name of the field for a [Run] that begins at an ID.
 func RunKey(id ID) []byte { return appendID([]byte{runName}, id) }
 
-// IsRun reports whether a field is such a one.
+// IsRun reports whether a field is a run.
 func IsRun(name []byte) bool { return name[0] == runName }
 
 // Runs returns the names of all runs: [from, to).
@@ -120,7 +122,8 @@ func ofGroup(kind byte, group []byte) []byte {
 	return codec.AppendBytes(append(name, kind), group)
 }
 
-// behind returns the first name behind all that begin with a prefix, whose first byte is below 255.
+// behind returns the first name after all names with a prefix, whose first byte must be below
+// 255.
 func behind(prefix []byte) []byte {
 	next := append([]byte(nil), prefix...)
 	for next[len(next)-1] == 255 {
@@ -141,7 +144,7 @@ func Consumers(group []byte) (from, to []byte) {
 	return from, behind(from)
 }
 
-// ConsumerOf returns the name of the consumer whose field's name is given; group is its group's.
+// ConsumerOf extracts a consumer's name from the name of its field.
 func ConsumerOf(group, name []byte) []byte { return name[len(ofGroup(consumerName, group)):] }
 
 // Seen encodes when a consumer was last seen, in Unix ms.
@@ -153,7 +156,7 @@ func SeenAt(value []byte) int64 {
 	return int64(r.Uint())
 }
 
-// Pending is an entry that a consumer has got and not acknowledged.
+// Pending is an entry that was delivered to a consumer and not acknowledged.
 type Pending struct {
 	Consumer []byte
 	Time     int64 // of its last delivery, Unix ms

@@ -8,48 +8,51 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// A group reads entries in the order of their ids. As long as one node leads the stream, each new entry has a higher id than
-// those that were read, and one id says what is left. But an entry that comes from the other side of a partition may have a
-// lower one. So a group also remembers which writes its reader knew: an entry was read if its id is not above the mark, and
-// its write was known then.
+// A group reads entries in ID order. As long as one node leads the stream, each new entry has a
+// higher ID than those already read, so one ID would do as the group's position. But a late
+// entry, from the other side of a network partition, may have a lower ID. So a group's
+// position, a Mark, also has a causal context: an entry counts as read if its ID is not above
+// the mark's, and the context contains the write that added it.
 //
-// To find such late entries without looking at all of them, the stream says from which ids on each node has added entries: its
-// runs. A node makes ids that grow. So what one of its writes has added that the reader did not know has an id that is not below
-// the run's.
+// To find late entries without a full scan, the stream records each run: the ID from which a
+// node began to add entries. A node's IDs only grow, so an entry that the context lacks has an
+// ID no lower than the start of its run.
 
-// Mark says that a group has all entries up to an id whose writes were known.
+// Mark says that a group has read every entry up to ID whose write is in Known.
 type Mark struct {
 	ID
 	Known version.DotSet
-	// By is the write that has made the mark. Its node knew all that it had added before, and what it has added since then has higher
-	// ids. Zero: the write of the field that the mark is in.
+	// By is the write that made the mark. Its node knew all entries that it had added before,
+	// and those that it adds later have higher IDs. Zero stands for the write of the field that
+	// holds the mark.
 	By version.Dot
-	// Top is the write that had added the last entry then: what its node has added since has higher ids, too.
+	// Top is the write that had added the last entry at that time. Entries that its node adds
+	// later have higher IDs too.
 	Top version.Dot
 }
 
-// has reports whether an entry was read that was added by a write.
+// has reports whether the entry with an ID, added by a write, counts as read.
 func (m *Mark) has(id ID, by version.Dot) bool {
 	return id.Compare(m.ID) <= 0 && (by == m.By || m.Known.Contains(by))
 }
 
-// Run says that a write has begun to add entries, from an id on.
+// Run records that a node began to add entries at ID, with the write By.
 type Run struct {
 	ID
 	By version.Dot
 }
 
-// Group is a consumer group. An entry was read if any of the marks says so: there are several if both sides of a partition have
-// read, or if late entries are left.
+// Group is a consumer group. An entry counts as read if any mark says so. There are several
+// marks if both sides of a network partition have read, or while late entries remain.
 type Group struct {
 	Marks []Mark
-	Read  int64 // entries that were read, as Redis counts them; Unknown
+	Read  int64 // the number of entries read, as Redis counts them, or Unknown
 }
 
-// Unknown is the number of entries that a group has read if that is not known.
+// Unknown stands for a count that cannot be determined.
 const Unknown = -1
 
-// At returns a new group that has what a mark says.
+// At returns a new group at a mark.
 func At(m Mark, read int64) Group { return Group{Marks: []Mark{m}, Read: read} }
 
 // Last returns the highest id that the group has read.
@@ -60,12 +63,13 @@ func (g *Group) Last() (last ID) {
 	return last
 }
 
-// Has reports whether an entry was read that was added by a write.
+// Has reports whether the entry with an ID, added by a write, counts as read.
 func (g *Group) Has(id ID, by version.Dot) bool {
 	return slices.ContainsFunc(g.Marks, func(m Mark) bool { return m.has(id, by) })
 }
 
-// Begin returns an id up to which the group has all entries. The writes that are known now may have added others.
+// Begin returns an ID up to which the group has read every entry that the writes in known have
+// added.
 func (g *Group) Begin(known version.DotSet, runs func() []Run) (begin ID) {
 	for i := range g.Marks {
 		m := &g.Marks[i]
@@ -77,7 +81,7 @@ func (g *Group) Begin(known version.DotSet, runs func() []Run) (begin ID) {
 func (m *Mark) begin(known version.DotSet, runs func() []Run) ID {
 	begin := m.ID
 	for _, p := range known.Without(m.Known) {
-		first := p.Lowest() // that was not known
+		first := p.Lowest() // the actor's first write that the mark lacks
 		if p.Actor == m.By.Actor || p.Actor == m.Top.Actor && first > m.Top.Counter {
 			continue
 		}
@@ -88,8 +92,8 @@ func (m *Mark) begin(known version.DotSet, runs func() []Run) ID {
 	return begin
 }
 
-// runOf returns an id that no entry is below that was added by a write or by later ones of its node; ok is false if there is no
-// such entry.
+// runOf returns a lower bound for the IDs of entries that were added by a write or by later
+// writes of its actor. ok is false if there can be no such entry.
 func runOf(runs []Run, by version.Dot) (from ID, ok bool) {
 	before := version.Dot{}
 	for _, r := range runs {
@@ -107,7 +111,7 @@ func runOf(runs []Run, by version.Dot) (from ID, ok bool) {
 	return from, ok
 }
 
-// Advance adds a mark. Those that say no more go.
+// Advance adds a mark, and drops the marks that it subsumes.
 func (g *Group) Advance(now Mark) {
 	left := slices.DeleteFunc(slices.Clone(g.Marks), func(m Mark) bool {
 		return m.ID.Compare(now.ID) <= 0 && len(m.Known.Without(now.Known)) == 0 && now.Known.Contains(m.By)
@@ -115,8 +119,8 @@ func (g *Group) Advance(now Mark) {
 	g.Marks = append(left, now)
 }
 
-// Copied returns the group in a copy of its stream, all of which one write makes. If late entries are left, the copy
-// begins with them.
+// Copied returns the group for a copy of its stream, whose entries all come from one write. If
+// late entries remain, the copied group is positioned before them.
 func (g Group) Copied(known version.DotSet, runs func() []Run) Group {
 	copied := At(Mark{ID: g.Last()}, g.Read)
 	if begin := g.Begin(known, runs); begin.Compare(g.Last()) < 0 {
@@ -154,7 +158,8 @@ func dotIn(r *codec.Reader) (d version.Dot) {
 // minMark is the least number of bytes that a mark takes.
 const minMark = idSize + 3
 
-// DecodeGroup reads a group. If both sides of a partition have read, it has the marks of both.
+// DecodeGroup decodes a group. Siblings from a network partition merge by the union of their
+// marks.
 func DecodeGroup(all version.Shown) (g Group) {
 	g.Read = Unknown
 	for i := range all {

@@ -59,16 +59,16 @@ func (id ID) Text() []byte {
 
 func (id ID) String() string { return string(id.Text()) }
 
-// Two nodes that cannot reach each other may both add entries to a stream. So that they never make the same id, each has a
-// side: a number below Sides, 0 for the node that leads the stream as long as nothing fails. The second number of an id that
-// a node makes belongs to its side: seen without the lowest sideBits bits, the side is the remainder of its division by Sides.
+// Both sides of a network partition may add entries to a stream. To keep their IDs distinct,
+// each node has a side: a number below Sides, which is 0 for the slot leader as long as nothing
+// fails. A node generates only sequence numbers with (seq >> sideBits) % Sides == side.
 const (
 	Sides    = 64
 	sideBits = 32
 )
 
-// After returns the id that a node gives the next entry of a stream at a Unix time in ms, where last is the highest id
-// so far. ok is false if there is none.
+// After returns the ID that a node of a side generates at a Unix time in ms, when last is the
+// highest ID so far. ok is false if the IDs are exhausted.
 func (last ID) After(ms uint64, side int) (next ID, ok bool) {
 	if ms > last.Ms {
 		return ID{ms, uint64(side) << sideBits}, true
@@ -79,7 +79,7 @@ func (last ID) After(ms uint64, side int) (next ID, ok bool) {
 	return ID{last.Ms + 1, uint64(side) << sideBits}, true
 }
 
-// Beside returns the next id with the same time.
+// Beside returns the side's next ID in the same millisecond.
 func (last ID) Beside(side int) (next ID, ok bool) {
 	if last.Seq == math.MaxUint64 {
 		return ID{}, false
@@ -92,16 +92,16 @@ func (last ID) Beside(side int) (next ID, ok bool) {
 	return next, true
 }
 
-// First returns the first id with a time.
+// First returns the side's first ID in a millisecond.
 func First(ms uint64, side int) ID { return ID{ms, uint64(side) << sideBits} }
 
-// ErrID says that a word is no id.
+// ErrID reports a malformed ID.
 var ErrID = errors.New("this is no id of a stream")
 
-// maxID is how long an id may be that a client writes, in bytes.
+// maxID is the longest text of an ID that is accepted, in bytes.
 const maxID = 127
 
-// Parse reads an id. If it has only one number, the second one is missing.
+// Parse parses an ID. missing is the default for its sequence number.
 func Parse(word []byte, missing uint64) (id ID, err error) {
 	ms, seq, both := bytes.Cut(word, []byte("-"))
 	id.Seq = missing
@@ -133,15 +133,15 @@ func parseNumber(word []byte) (uint64, error) {
 	return n, nil
 }
 
-// appendID appends an id so that the order of bytes is that of ids.
+// appendID appends an ID in big endian, so that byte order equals ID order.
 func appendID(dst []byte, id ID) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(dst, id.Ms), id.Seq)
 }
 
-// idSize is what appendID appends.
+// idSize is the length of an encoded ID.
 const idSize = 16
 
-// idIn reads the last bytes of a name that ends with an id.
+// idIn decodes the ID at the end of a field's name.
 func idIn(name []byte) ID {
 	if len(name) < idSize {
 		return ID{}
