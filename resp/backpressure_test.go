@@ -48,7 +48,7 @@ func dialTCP(t *testing.T, n *fakeNode) func() *talker {
 // many libraries do. It gets every reply, whole and in order.
 func TestSendAllThenRead(t *testing.T) {
 	t.Parallel()
-	n := newFake(t, 1, Options{Settings: with(func(s *dispatch.Settings) { s.Unread = 256 << 20 })}).nodes[0]
+	n := newFake(t, 1, Options{Settings: with(func(s *dispatch.Settings) { s.TotalOutputLimit = 256 << 20 })}).nodes[0]
 	c := dialTCP(t, n)()
 	text := strings.Repeat("0123456789abcdef", 100_000/16)
 	sizes := make([]int, 1000)
@@ -76,7 +76,7 @@ func TestSendAllThenRead(t *testing.T) {
 func TestLargeTransaction(t *testing.T) {
 	t.Parallel()
 	const size, asked, limit = 1 << 20, 60, 8 << 20
-	n := newFake(t, 1, Options{Settings: with(func(s *dispatch.Settings) { s.Unread = limit })}).nodes[0]
+	n := newFake(t, 1, Options{Settings: with(func(s *dispatch.Settings) { s.TotalOutputLimit = limit })}).nodes[0]
 	n.do(n.client(), words("SET big "+strings.Repeat("v", size)))
 	c := dialTCP(t, n)()
 	fmt.Fprint(c, "WATCH none\r\nMULTI\r\n"+strings.Repeat("GET big\r\nINCR n\r\n", asked)+"EXEC\r\nPING\r\n")
@@ -147,7 +147,7 @@ func TestAllUnreadIsBounded(t *testing.T) {
 		const limit, size, asked = 20 << 20, 100 << 10, 1000
 		var log bytes.Buffer
 		l, n, stop := begin(t, Options{
-			Settings: with(func(s *dispatch.Settings) { s.Unread = limit }), Logger: slog.New(slog.NewTextHandler(&log, nil)),
+			Settings: with(func(s *dispatch.Settings) { s.TotalOutputLimit = limit }), Logger: slog.New(slog.NewTextHandler(&log, nil)),
 		})
 		n.do(n.client(), words("SET big "+strings.Repeat("v", size)))
 		ask := func() *talker {
@@ -192,7 +192,7 @@ func TestAllUnreadIsBounded(t *testing.T) {
 func TestNormalLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit = 1 << 20
-		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.ReplyLimit = output.Limit{Hard: limit} })})
+		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.NormalLimit = output.Limit{Hard: limit} })})
 		c := l.dial("127.0.0.1")
 		value := strings.Repeat("v", limit/100)
 		go func() {
@@ -215,7 +215,7 @@ func TestNormalLimit(t *testing.T) {
 func TestWhoMayBeSilent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const idle = 10 * time.Second
-		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.Idle = idle })})
+		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.IdleTimeout = idle })})
 		dial := func(command string) *talker {
 			c := newTalker(t, l.dial("127.0.0.1"))
 			c.say(command)
@@ -250,7 +250,7 @@ func TestWhoMayBeSilent(t *testing.T) {
 func TestNoLimitOfAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size, asked = 100 << 10, 100
-		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.Unread = math.MaxInt64 })})
+		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.TotalOutputLimit = math.MaxInt64 })})
 		n.do(n.client(), words("SET big "+strings.Repeat("v", size)))
 		c := l.dial("127.0.0.1")
 		fmt.Fprint(c, strings.Repeat("GET big\r\n", asked))

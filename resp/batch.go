@@ -42,7 +42,7 @@ type batch struct {
 
 	after [][][]byte // commands that scripts leave for when their transaction has taken effect
 
-	mark time.Time // time before this is already counted (timing.go)
+	lapStart time.Time // time before this is already counted (timing.go)
 }
 
 // step is one command that is not answered yet: its calls have still to run, or it has
@@ -63,7 +63,7 @@ type step struct {
 func (b *batch) run(reqs []proto.Request) (n int) {
 	defer b.Keys.CloseChunked() // after a panic
 	for ; n < len(reqs); n++ {
-		if b.ss.Closed || b.ss.waiting != nil {
+		if b.ss.Closed || b.ss.blocked != nil {
 			break
 		}
 		b.add(&reqs[n])
@@ -101,7 +101,7 @@ func (b *batch) add(req *proto.Request) {
 		b.runJobs()
 	}
 	if b.ss.Tracking {
-		b.nextCaching(row)
+		b.advanceCaching(row)
 	}
 	if err == nil {
 		b.Command = row
@@ -151,7 +151,7 @@ func (b *batch) start(r *dispatch.Command, args [][]byte) {
 		b.flush()
 	}
 	if b.ss.Subscribed {
-		b.sendNow()
+		b.sendReplies()
 	}
 	wait := r.Start(&b.Caller, args)
 	b.steps = append(b.steps, step{row: r, args: args, later: func(b *batch) { b.value(wait()) }})
@@ -167,7 +167,7 @@ func (b *batch) runNow(r *dispatch.Command, args [][]byte, run dispatch.Handler)
 	b.value(result)
 	b.sendsEarly = false
 	b.steps = append(b.steps, step{row: r, args: args, failed: b.answered(start)})
-	b.measure(b.timed())
+	b.recordStats(b.lap())
 	b.Reset()
 }
 
@@ -200,18 +200,18 @@ func (b *batch) answerAll() {
 	if len(b.steps) == 0 { // a transaction may be empty
 		return
 	}
-	took := b.timed()
+	took := b.lap()
 	replies := 0
 	for i := range b.steps {
 		start := b.offset()
 		b.answer(&b.steps[i])
 		if replies += b.offset() - start; start < b.sent { // most of its work was done while it was sent
-			took += b.timed()
+			took += b.lap()
 		}
 		b.steps[i].failed = b.answered(start)
 	}
 	b.ss.adaptBatchLimit(len(b.steps), replies)
-	b.measure(took)
+	b.recordStats(took)
 	b.Reset()
 }
 
@@ -268,10 +268,10 @@ func (b *batch) answered(start int) (failed bool) {
 		b.s.Errors.Add(b.buf[start:])
 	}
 	if b.ss.ReplyMode != session.ReplyOn {
-		b.muted(start)
+		b.dropMutedReply(start)
 	}
-	if b.out != nil && len(b.buf) >= replyFlush {
-		b.sendNow()
+	if b.out != nil && len(b.buf) >= flushThreshold {
+		b.sendReplies()
 	}
 	return failed
 }

@@ -18,12 +18,12 @@ import (
 // goroutine reads from the connection, and so notices when the client leaves. The commands that the client sends
 // meanwhile are kept until it has its reply.
 
-// waiting is a client that waits.
-type waiting struct {
+// blockedClient is a client that waits.
+type blockedClient struct {
 	*coordinator.Waiter
-	row       *dispatch.Command
+	command   *dispatch.Command
 	args      [][]byte
-	until     time.Time // zero: for ever
+	deadline  time.Time // zero: for ever
 	coalesced bool      // with the timeouts of other clients
 
 	reply any  // for the client, once it is known
@@ -32,11 +32,11 @@ type waiting struct {
 	wakeup session.Wakeup
 }
 
-// maxBehind is how many bytes a client may send behind the command that it waits for, before the server stops to read
-// them. Then the client is woken up to behindPause late.
+// maxPendingInput is how many bytes a client may send behind the command that it waits for, before the server stops to read
+// them. Then the client is woken up to pendingInputPoll late.
 const (
-	maxBehind   = 1 << 20
-	behindPause = 10 * time.Millisecond
+	maxPendingInput  = 1 << 20
+	pendingInputPoll = 10 * time.Millisecond
 )
 
 // While minCoalescing clients or more wait at a node, a timeout of at least minCoalesced ends at a multiple of timerSlack:
@@ -49,13 +49,13 @@ const (
 )
 
 // setTimeout sets when the wait ends, at a node where so many others wait.
-func (w *waiting) setTimeout(timeout time.Duration, others int64) {
+func (w *blockedClient) setTimeout(timeout time.Duration, others int64) {
 	if timeout == 0 {
 		return
 	}
-	w.until, w.coalesced = time.Now().Add(timeout), timeout >= minCoalesced && others >= minCoalescing
-	if past := time.Duration(w.until.Nanosecond()) % timerSlack; w.coalesced && past > 0 {
-		w.until = w.until.Add(timerSlack - past)
+	w.deadline, w.coalesced = time.Now().Add(timeout), timeout >= minCoalesced && others >= minCoalescing
+	if past := time.Duration(w.deadline.Nanosecond()) % timerSlack; w.coalesced && past > 0 {
+		w.deadline = w.deadline.Add(timerSlack - past)
 	}
 }
 
@@ -66,7 +66,7 @@ var errStopping = errors.New("the server stops")
 // beginWait carries out a command whose client may have to wait.
 func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
 	b.flush()
-	w := &waiting{row: r, args: args}
+	w := &blockedClient{command: r, args: args}
 	wait, err := b.Keys.Env.ParseBlocking(r.OnKeys, command.Request{DB: b.ss.DB, Args: args})
 	if err != nil {
 		b.steps = append(b.steps, step{row: r, args: args, err: err})
@@ -76,17 +76,17 @@ func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
 	w.setTimeout(wait.Timeout, b.s.Counters.Waiting.Load())
 	w.Waiter = coordinator.NewWaiter(b.s.Backend, r.OnKeys, &wait, func() { w.wakeup.Wake(session.NotUnblocked) })
 	w.Idle = w.coalesced && time.Since(b.ss.timedOut) < timerSlack
-	if b.try(w, false); w.done {
+	if b.tryBlocked(w, false); w.done {
 		b.endWait(w)
 		return
 	}
-	b.ss.waiting = w
+	b.ss.blocked = w
 	b.ss.Blocked.Store(&w.wakeup)
 	b.s.Counters.Waiting.Add(1)
 }
 
-// try has a client look for something. If it was woken, a key that has become another one is nothing to it.
-func (b *batch) try(w *waiting, woken bool) {
+// tryBlocked has a client look for something. If it was woken, a key that has become another one is nothing to it.
+func (b *batch) tryBlocked(w *blockedClient, woken bool) {
 	b.Pipeline()
 	reply, ok, err := w.Try(b.Context, &b.Keys)
 	switch {
@@ -103,15 +103,15 @@ func (b *batch) try(w *waiting, woken bool) {
 }
 
 // endWait answers a client that has waited.
-func (b *batch) endWait(w *waiting) {
+func (b *batch) endWait(w *blockedClient) {
 	w.Leave(b.Context)
-	if b.ss.waiting == w {
-		b.ss.waiting = nil
+	if b.ss.blocked == w {
+		b.ss.blocked = nil
 		b.ss.Blocked.Store(nil)
 		b.s.Counters.Waiting.Add(-1)
 	}
 	if w.done {
-		b.runNow(w.row, w.args, dispatch.Always(w.reply))
+		b.runNow(w.command, w.args, dispatch.Always(w.reply))
 	}
 }
 
@@ -146,15 +146,15 @@ func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
 
 func (b *batch) encoded(r command.Reply) proto.Encoded { return proto.Encoded(r.Append(nil, b.Proto)) }
 
-// forsake ends the waiting of a client whose connection ends.
-func (c *conn) forsake(w *waiting) {
+// abandonWait ends the waiting of a client whose connection ends.
+func (c *conn) abandonWait(w *blockedClient) {
 	b := c.s.getBatch(c.ctx, c.session)
 	b.endWait(w)
 	c.s.putBatch(b)
 }
 
-// await waits until the session's waiting client has its reply. It returns false if the connection ends before.
-func (c *conn) await(w *waiting) bool {
+// awaitUnblock waits until the session's waiting client has its reply. It returns false if the connection ends before.
+func (c *conn) awaitUnblock(w *blockedClient) bool {
 	for !w.done {
 		err := c.sleep(w)
 		woken, unblock := w.wakeup.Disarm()
@@ -168,14 +168,14 @@ func (c *conn) await(w *waiting) bool {
 		case woken:
 			b := c.s.getBatch(c.ctx, c.session)
 			if b.hooked {
-				b.s.Pause.Wait(b.Context, b.ss.Gone, w.row.Writes)
+				b.s.Pause.Wait(b.Context, b.ss.Gone, w.command.Writes)
 			}
-			b.try(w, true)
+			b.tryBlocked(w, true)
 			c.s.putBatch(b)
 			if c.session.Closed {
 				return false
 			}
-		case errors.Is(err, os.ErrDeadlineExceeded) && !w.until.IsZero() && !time.Now().Before(w.until):
+		case errors.Is(err, os.ErrDeadlineExceeded) && !w.deadline.IsZero() && !time.Now().Before(w.deadline):
 			w.reply, w.done = proto.NullArray{}, true
 			if w.Idle = w.coalesced; w.Idle {
 				c.session.timedOut = time.Now()
@@ -188,18 +188,18 @@ func (c *conn) await(w *waiting) bool {
 }
 
 // sleep returns when the client is called, has left, or has waited long enough. What it sends meanwhile is kept.
-func (c *conn) sleep(w *waiting) error {
-	c.bounded = true
+func (c *conn) sleep(w *blockedClient) error {
+	c.hasDeadline = true
 	for {
-		c.SetReadDeadline(w.until)
+		c.SetReadDeadline(w.deadline)
 		if _, draining := c.draining(); draining {
 			return errStopping
 		}
 		if !w.wakeup.Arm(c.Conn) {
 			return nil
 		}
-		if c.framer.Buffered() >= maxBehind {
-			time.Sleep(behindPause)
+		if c.framer.Buffered() >= maxPendingInput {
+			time.Sleep(pendingInputPoll)
 			return os.ErrDeadlineExceeded
 		}
 		n, err := c.Conn.Read(c.framer.Space())

@@ -101,9 +101,9 @@ func TestTimeoutsAreCoalesced(t *testing.T) {
 			{2 * time.Second, 2 * time.Second, minCoalescing - 1},
 			{time.Second / 2, time.Second / 2, 1000},
 		} {
-			var w waiting
-			if w.setTimeout(c.timeout, c.others); time.Until(w.until) != c.want {
-				t.Errorf("a timeout of %v among %d others ends after %v, want %v", c.timeout, c.others, time.Until(w.until), c.want)
+			var w blockedClient
+			if w.setTimeout(c.timeout, c.others); time.Until(w.deadline) != c.want {
+				t.Errorf("a timeout of %v among %d others ends after %v, want %v", c.timeout, c.others, time.Until(w.deadline), c.want)
 			}
 		}
 	})
@@ -213,7 +213,7 @@ func TestBlockedAtShutdown(t *testing.T) {
 		if err := stop(); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); took > busyFor {
+		if took := time.Since(began); took > activeWindow {
 			t.Errorf("the stop took %v", took)
 		}
 		if rest, err := io.ReadAll(a.r); len(rest) > 0 || err != nil {

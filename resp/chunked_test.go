@@ -57,7 +57,7 @@ func TestLongReplyWaitsForItsReader(t *testing.T) {
 		"HMGET": "HMGET h" + strings.Repeat(" f", 40),
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.Unread, s.PushLimit = 2*mebibyte, output.Limit{} })})
+			l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.TotalOutputLimit, s.SubscriberLimit = 2*mebibyte, output.Limit{} })})
 			value := strings.Repeat("v", mebibyte)
 			n.do(n.client(), words("SET k "+value), words("HSET h f "+value))
 			c, other := newTalker(t, l.dial("127.0.0.1")), newTalker(t, l.dial("127.0.0.1"))
@@ -69,7 +69,7 @@ func TestLongReplyWaitsForItsReader(t *testing.T) {
 				t.Errorf("%s: %d bytes wait", name, unread)
 			}
 			settings := *n.server.Settings() // a push to a client that takes all room would cut it off
-			settings.Unread = 1 << 30
+			settings.TotalOutputLimit = 1 << 30
 			n.server.opts.Settings.Store(&settings)
 			if got := other.say("PUBLISH news hello"); got[0] != ":1\r\n" {
 				t.Errorf("%s: another client got %q", name, got)

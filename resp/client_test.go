@@ -77,7 +77,7 @@ func TestPause(t *testing.T) {
 			ended <- string(b)
 		}()
 		began = time.Now()
-		if err := stop(); err != nil || time.Since(began) > busyFor {
+		if err := stop(); err != nil || time.Since(began) > activeWindow {
 			t.Errorf("a shutdown during a pause took %v, %v", time.Since(began), err)
 		}
 		if got := <-ended; got != "+OK\r\n" {

@@ -61,7 +61,7 @@ func parseTable(t *testing.T, text string) *topology.SlotTable {
 			t.Fatal(err)
 		}
 		for i, name := range w[1:] {
-			if r.Short = name == "short" || name == "lost"; r.Short {
+			if r.Degraded = name == "short" || name == "lost"; r.Degraded {
 				if name == "lost" {
 					r.Lost = &nodes[place[w[i+2]]]
 				}

@@ -26,37 +26,37 @@ type conn struct {
 	session *connState
 	framer  proto.Framer
 
-	batch  []proto.Request // the commands to be carried out next
-	broken error           // the protocol error that follows these commands; nothing is read after it
+	batch       []proto.Request // the commands to be carried out next
+	protocolErr error           // the protocol error that follows these commands; nothing is read after it
 
-	bounded bool // the next read has a deadline
+	hasDeadline bool // the next read has a deadline
 
-	until atomic.Int64 // Unix ns until which a stopping server waits for the client; 0: not set
+	drainUntil atomic.Int64 // Unix ns until which a stopping server waits for the client; 0: not set
 }
 
 // run serves the client until the client or the server ends the connection. A panic ends
 // the connection too, without an error reply: the client may have got half of another reply.
 func (c *conn) run() {
 	c.s.opts.Panics.Catch(func() {
-		for c.fill() == nil && c.serve() {
+		for c.readBatch() == nil && c.serve() {
 		}
 	})
-	if w := c.session.waiting; w != nil {
-		c.s.opts.Panics.Catch(func() { c.forsake(w) })
+	if w := c.session.blocked; w != nil {
+		c.s.opts.Panics.Catch(func() { c.abandonWait(w) })
 	}
 	c.Close()
 }
 
-// fill waits for a batch of whole commands. While a client has not authenticated, a
+// readBatch waits for a batch of whole commands. While a client has not authenticated, a
 // batch is one command: if that is AUTH, the next command has higher limits.
-func (c *conn) fill() error {
+func (c *conn) readBatch() error {
 	for {
 		limit := maxBatch
 		if !c.session.Authenticated {
 			limit = 1
 		}
-		c.batch, c.broken = c.framer.Next(limit, !c.session.Authenticated)
-		if len(c.batch) > 0 || c.broken != nil {
+		c.batch, c.protocolErr = c.framer.Next(limit, !c.session.Authenticated)
+		if len(c.batch) > 0 || c.protocolErr != nil {
 			return nil
 		}
 		c.session.SetInput(c.framer.Buffered(), c.framer.Free())
@@ -69,7 +69,7 @@ func (c *conn) fill() error {
 		case n > 0 || draining && output.HasInput(c.Conn):
 		case draining:
 			return io.EOF
-		case errors.Is(err, os.ErrDeadlineExceeded) && c.session.Out.ReadWithin(c.s.Settings().Idle):
+		case errors.Is(err, os.ErrDeadlineExceeded) && c.session.Out.ReadWithin(c.s.Settings().IdleTimeout):
 		case err != nil:
 			return err
 		}
@@ -79,59 +79,59 @@ func (c *conn) fill() error {
 // serve carries out the batch, and reports whether the connection goes on. Where a command's client has to wait,
 // the commands behind it wait too.
 func (c *conn) serve() bool {
-	goesOn := c.carryOut()
-	for w := c.session.waiting; w != nil; w = c.session.waiting {
-		if !c.await(w) {
+	goesOn := c.runBatch()
+	for w := c.session.blocked; w != nil; w = c.session.blocked {
+		if !c.awaitUnblock(w) {
 			return false
 		}
-		goesOn = c.carryOut()
+		goesOn = c.runBatch()
 	}
 	return goesOn
 }
 
-// carryOut carries out the batch, or as much of it as need not wait, and reports whether the connection goes on.
-func (c *conn) carryOut() bool {
+// runBatch carries out the batch, or as much of it as need not wait, and reports whether the connection goes on.
+func (c *conn) runBatch() bool {
 	c.session.Epoch.Add(1)
 	defer c.session.Epoch.Add(1)
 	b := c.s.getBatch(c.ctx, c.session)
 	c.session.LastActive.Store(b.Now)
 	b.out = c.session.Out
-	if w := c.session.waiting; w != nil {
+	if w := c.session.blocked; w != nil {
 		b.endWait(w)
 	}
 	ran := b.run(c.batch)
-	waits := c.session.waiting != nil
-	if c.broken != nil && !c.session.Closed && !waits {
-		b.buf = proto.AppendError(b.buf, c.broken.Error())
+	waits := c.session.blocked != nil
+	if c.protocolErr != nil && !c.session.Closed && !waits {
+		b.buf = proto.AppendError(b.buf, c.protocolErr.Error())
 	}
 	c.s.Counters.AddBatch(b.Now, int64(ran), b.failed, b.Keys.Found, b.Keys.Missed)
-	last := !waits && c.last(b)
+	last := !waits && c.endsAfter(b)
 	if last {
 		output.Cork(c.Conn)
 	}
 	if cache := c.session.Cache; cache.EverTracked() {
 		c.s.Tracker.FinishBatch(cache, b.failed > 0, func() { b.writeReplies() })
 	} else {
-		b.sendNow()
+		b.sendReplies()
 	}
 	c.batch = c.batch[ran:]
 	c.s.putBatch(b)
-	return (c.broken == nil || waits) && !c.session.Closed && !last
+	return (c.protocolErr == nil || waits) && !c.session.Closed && !last
 }
 
 // setIdleDeadline sets the deadline of the next read: the client may be silent for as long as
 // the parameter timeout says.
 func (c *conn) setIdleDeadline() {
-	defer c.hurry()
-	idle := c.s.Settings().Idle
+	defer c.applyDrainDeadline()
+	idle := c.s.Settings().IdleTimeout
 	if c.session.Subscribed || c.session.Monitor { // it only listens, and need not send anything
 		idle = 0
 	}
-	if idle == 0 && !c.bounded {
+	if idle == 0 && !c.hasDeadline {
 		return
 	}
 	var until time.Time
-	if c.bounded = idle > 0; c.bounded {
+	if c.hasDeadline = idle > 0; c.hasDeadline {
 		until = time.Now().Add(idle)
 	}
 	c.SetReadDeadline(until)
@@ -143,8 +143,8 @@ func (c *conn) Close() error {
 	o := c.session.Out
 	o.Drain()
 	var err error
-	if c.session.closeLast {
-		c.s.lastSockets.add(c.Conn)
+	if c.session.holdSocket {
+		c.s.held.add(c.Conn)
 	} else {
 		c.linger()
 		err = c.Conn.Close()

@@ -17,41 +17,41 @@ import (
 // they use it again, and then open another one, to another node.
 
 const (
-	// busyFor is how long the server waits for another command of a busy client: one that
-	// has sent a command within the last busyFor.
-	busyFor = 250 * time.Millisecond
-	// lastLook is how long the server waits for a command of any other client.
-	lastLook = 2 * time.Millisecond
-	// lingers is how long a client may take to notice that its connection has ended.
-	lingers = 250 * time.Millisecond
+	// activeWindow is how long the server waits for another command of a busy client: one that
+	// has sent a command within the last activeWindow.
+	activeWindow = 250 * time.Millisecond
+	// idleGrace is how long the server waits for a command of any other client.
+	idleGrace = 2 * time.Millisecond
+	// lingerTimeout is how long a client may take to notice that its connection has ended.
+	lingerTimeout = 250 * time.Millisecond
 	// After a protocol error, input is discarded until the client pauses for discardPause, and for maxDiscard at most.
 	discardPause = time.Second
 	maxDiscard   = 30 * time.Second
 	// So many bytes are discarded of a client that has authenticated, and of one that has not.
 	discardBytes, discardBytesUnauth = 2 * proto.MaxCommand, 1 << 20
-	// lastCall is how long the server still accepts clients that have connected already.
-	lastCall = 5 * time.Millisecond
+	// acceptGrace is how long the server still accepts clients that have connected already.
+	acceptGrace = 5 * time.Millisecond
 )
 
 // drain makes the connection end after the next reply, or soon if no command comes.
 func (c *conn) drain(now time.Time) {
-	wait := lastLook
-	if c.s.Now().UnixMilli()-c.session.LastActive.Load() < busyFor.Milliseconds() {
-		wait = busyFor
+	wait := idleGrace
+	if c.s.Now().UnixMilli()-c.session.LastActive.Load() < activeWindow.Milliseconds() {
+		wait = activeWindow
 	}
-	c.until.Store(now.Add(wait).UnixNano())
+	c.drainUntil.Store(now.Add(wait).UnixNano())
 	c.Conn.SetReadDeadline(now.Add(wait))
 }
 
-// hurry sets a short deadline for the next read if the server stops.
-func (c *conn) hurry() {
+// applyDrainDeadline sets a short deadline for the next read if the server stops.
+func (c *conn) applyDrainDeadline() {
 	until, draining := c.draining()
 	if !draining {
 		return
 	}
-	wait := lastLook
+	wait := idleGrace
 	if c.framer.Buffered() > 0 { // a part of a command: the rest is on its way
-		wait = busyFor
+		wait = activeWindow
 	}
 	if soon := time.Now().Add(wait); until.Before(soon) {
 		until = soon
@@ -61,17 +61,17 @@ func (c *conn) hurry() {
 
 // draining reports whether the server stops, and until when the client is waited for.
 func (c *conn) draining() (until time.Time, ok bool) {
-	ns := c.until.Load()
+	ns := c.drainUntil.Load()
 	return time.Unix(0, ns), ns != 0
 }
 
-// last reports whether the connection ends after the replies to a batch: the server stops,
+// endsAfter reports whether the connection ends after the replies to a batch: the server stops,
 // and the client has sent nothing more. After a command such as HELLO or AUTH the connection
 // goes on, since a client that introduces itself will send another command.
-func (c *conn) last(b *batch) bool {
+func (c *conn) endsAfter(b *batch) bool {
 	_, draining := c.draining()
 	greeting := b.Command != nil && b.Command.Info.Group == "connection" && b.Command.Name != "ping"
-	return draining && !greeting && !c.session.Subscribed && !c.session.Monitor && c.silent()
+	return draining && !greeting && !c.session.Subscribed && !c.session.Monitor && c.inputDrained()
 }
 
 // linger lets the client read its last replies if the server ends the connection while the client may still be
@@ -82,7 +82,7 @@ func (c *conn) linger() {
 	if c.session.Authenticated {
 		most = discardBytes
 	}
-	if c.broken != nil || stopping() {
+	if c.protocolErr != nil || stopping() {
 		discardInput(c.Conn, most, stopping)
 	}
 }
@@ -103,22 +103,22 @@ func discardInput(socket net.Conn, most int, stopping func() bool) {
 			return
 		}
 	}
-	socket.SetReadDeadline(time.Now().Add(lingers))
+	socket.SetReadDeadline(time.Now().Add(lingerTimeout))
 	_, _ = io.Copy(io.Discard, socket)
 }
 
-// silent reports whether the server has served everything that the client has sent.
-func (c *conn) silent() bool { return c.framer.Buffered() == 0 && !output.HasInput(c.Conn) }
+// inputDrained reports whether the server has served everything that the client has sent.
+func (c *conn) inputDrained() bool { return c.framer.Buffered() == 0 && !output.HasInput(c.Conn) }
 
-// staying are the sockets of clients that have asked for the stop. They take the end of their connection for the end of the
+// heldSockets are the sockets of clients that have asked for the stop. They take the end of their connection for the end of the
 // node, and may start another one in its place at once.
-type staying struct {
+type heldSockets struct {
 	mu      sync.Mutex
 	sockets []net.Conn
 	ended   bool
 }
 
-func (s *staying) add(socket net.Conn) {
+func (s *heldSockets) add(socket net.Conn) {
 	s.mu.Lock()
 	ended := s.ended
 	if !ended {
@@ -130,13 +130,59 @@ func (s *staying) add(socket net.Conn) {
 	}
 }
 
-// Ended closes the connections that [HangUpLast] has left open. Call it when the node has let go of its directory and its ports.
-func (s *Server) Ended() {
-	s.lastSockets.mu.Lock()
-	sockets := s.lastSockets.sockets
-	s.lastSockets.sockets, s.lastSockets.ended = nil, true
-	s.lastSockets.mu.Unlock()
+// CloseHeldSockets closes the connections that [HangUpLast] has left open. Call it when the node has let go of its directory and its ports.
+func (s *Server) CloseHeldSockets() {
+	s.held.mu.Lock()
+	sockets := s.held.sockets
+	s.held.sockets, s.held.ended = nil, true
+	s.held.mu.Unlock()
 	for _, socket := range sockets {
 		socket.Close()
 	}
+}
+
+const (
+	// The connections stay open until no client has sent a command for redirectQuiet, at most
+	// for maxRedirectWait.
+	redirectQuiet   = 250 * time.Millisecond
+	maxRedirectWait = time.Second
+	redirectPoll    = 10 * time.Millisecond
+)
+
+// StartRedirecting redirects clients of the cluster view to other nodes from now on. Call it when this
+// node owns no slots any more, and others lead them. Part returns when all commands that
+// began earlier have been answered, or after Options.Drain.
+func (s *Server) StartRedirecting() {
+	s.redirecting.Store(true)
+	until := time.Now().Add(s.opts.Drain)
+	for _, c := range s.Clients.All() {
+		turn := c.Epoch.Load()
+		for turn%2 == 1 && c.Epoch.Load() == turn && time.Now().Before(until) {
+			time.Sleep(redirectPoll / 10)
+		}
+	}
+}
+
+// awaitRedirects waits until the listener's clients have found the other nodes.
+func (l *listener) awaitRedirects() {
+	begun, quiet := time.Now(), time.Now()
+	clients, turns := l.activity()
+	for clients > 0 && time.Since(quiet) < redirectQuiet && time.Since(begun) < maxRedirectWait {
+		time.Sleep(redirectPoll)
+		before := turns
+		if clients, turns = l.activity(); turns != before {
+			quiet = time.Now()
+		}
+	}
+}
+
+// activity returns how many clients there are, and a number that changes when a client comes,
+// goes, or sends a command.
+func (l *listener) activity() (clients int, turns uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for c := range l.mu.conns {
+		turns += uint64(c.session.ID) + c.session.Epoch.Load()
+	}
+	return len(l.mu.conns), turns
 }

@@ -93,7 +93,7 @@ func newFake(t testing.TB, nodes int, opts Options) *fakeCluster {
 	for i := range nodes {
 		n := &fakeNode{fakeCluster: c, name: fmt.Sprintf("n%d", i+1), actor: version.Actor{ID: uint64(i + 1)}}
 		o := opts
-		o.Backend, o.Cluster, o.News = n, n, fakeNews{c}
+		o.Backend, o.Cluster, o.Feed = n, n, fakeNews{c}
 		if o.Now == nil {
 			o.Now = c.time
 		}

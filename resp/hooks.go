@@ -41,7 +41,7 @@ func (b *batch) beforeCommand(r *dispatch.Command, args [][]byte) error {
 		return errMonitorKeys
 	case !b.ss.Monitor && b.s.Pause.Active():
 		b.flush()
-		b.sendNow()
+		b.sendReplies()
 		b.s.Pause.Wait(b.Context, b.ss.Gone, b.mayWrite(r, args))
 		b.hooked = b.needsHooks()
 	}
@@ -70,14 +70,14 @@ func (b *batch) feedMonitors(r *dispatch.Command, args [][]byte) {
 	}
 	if b.ss.Monitor { // this client gets its reply before the line of MONITOR
 		b.flush()
-		b.sendNow()
+		b.sendReplies()
 	}
 	b.s.Monitors.Feed(b.s.Now(), b.ss.DB, b.ss.Addr, args)
 }
 
-// nextCaching decides whether CLIENT CACHING is about this command. It is about the next one that is not CLIENT, or about a
+// advanceCaching decides whether CLIENT CACHING is about this command. It is about the next one that is not CLIENT, or about a
 // whole transaction.
-func (b *batch) nextCaching(r *dispatch.Command) {
+func (b *batch) advanceCaching(r *dispatch.Command) {
 	b.ss.CachingNow = b.ss.CachingNext
 	if r == nil || !strings.HasPrefix(r.Name, "client") && r.Name != "multi" && (b.ss.multi == nil || !r.Queued) {
 		b.ss.CachingNext = false

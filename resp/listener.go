@@ -31,7 +31,7 @@ type listener struct {
 	net.Listener
 	s    *Server
 	view topology.View
-	work context.Context // of the clients' commands: it ends later than the accepting
+	ctx  context.Context // of the clients' commands: it ends later than the accepting
 
 	mu struct {
 		sync.Mutex
@@ -43,12 +43,12 @@ type listener struct {
 }
 
 const (
-	refusalTime = 100 * time.Millisecond // for writing a refusal
-	acceptPause = 10 * time.Millisecond  // after a failed accept: there may be too many open files
+	refusalTimeout = 100 * time.Millisecond // for writing a refusal
+	acceptPause    = 10 * time.Millisecond  // after a failed accept: there may be too many open files
 )
 
 func newListener(s *Server, ln net.Listener, view topology.View, work context.Context) *listener {
-	l := &listener{Listener: ln, s: s, view: view, work: work}
+	l := &listener{Listener: ln, s: s, view: view, ctx: work}
 	l.mu.conns = make(map[*conn]struct{})
 	l.mu.empty = make(chan struct{})
 	return l
@@ -61,15 +61,15 @@ func (l *listener) serve() error {
 	for {
 		c, err := l.accept()
 		if err != nil {
-			if l.shutting() {
+			if l.isStopping() {
 				return nil
 			}
-			l.cut()
+			l.closeConns()
 			return err
 		}
 		clients.Go(func() {
 			c.run()
-			l.left(c)
+			l.removeConn(c)
 		})
 	}
 }
@@ -80,9 +80,9 @@ func (l *listener) accept() (*conn, error) {
 		c, err := l.Listener.Accept()
 		switch {
 		case err == nil:
-		case l.shutting():
+		case l.isStopping():
 			l.Listener.Close()
-			l.close()
+			l.stopAccepting()
 			return nil, net.ErrClosed
 		case errors.Is(err, net.ErrClosed):
 			return nil, err
@@ -93,12 +93,12 @@ func (l *listener) accept() (*conn, error) {
 		}
 		if no := l.refusal(c); no != "" {
 			l.s.Counters.Rejected.Add(1)
-			c.SetWriteDeadline(time.Now().Add(refusalTime))
+			c.SetWriteDeadline(time.Now().Add(refusalTimeout))
 			c.Write(proto.AppendError(nil, string(no)))
 			c.Close()
 			continue
 		}
-		if own := l.admit(c); own != nil {
+		if own := l.addConn(c); own != nil {
 			return own, nil
 		}
 		c.Close() // the listener was closed meanwhile
@@ -109,7 +109,7 @@ func (l *listener) accept() (*conn, error) {
 func (l *listener) refusal(c net.Conn) command.Fault {
 	set := l.s.Settings()
 	switch {
-	case l.s.Counters.Clients.Load() >= min(set.MaxClients, int64(l.s.opts.MostClients)):
+	case l.s.Counters.Clients.Load() >= min(set.MaxClients, int64(l.s.opts.MaxClients)):
 		return errMaxClients
 	case set.Password == "" && !set.Unprotected && !loopback(c.RemoteAddr()):
 		return protectedMode
@@ -124,9 +124,9 @@ func loopback(a net.Addr) bool {
 	return !ok || tcp.IP.IsLoopback()
 }
 
-// admit makes the conn of an accepted client; nil if the listener has been closed meanwhile.
-func (l *listener) admit(socket net.Conn) *conn {
-	c := &conn{Conn: socket, s: l.s, ctx: l.work, framer: proto.NewFramer(l.s.Settings().MaxValue)}
+// addConn makes the conn of an accepted client; nil if the listener has been closed meanwhile.
+func (l *listener) addConn(socket net.Conn) *conn {
+	c := &conn{Conn: socket, s: l.s, ctx: l.ctx, framer: proto.NewFramer(l.s.Settings().MaxValue)}
 	c.session = l.s.newSession(socket.RemoteAddr().String(), socket.LocalAddr().String())
 	c.session.Socket, c.session.View = socket, l.view
 	c.session.Out.Attach(socket)
@@ -142,8 +142,8 @@ func (l *listener) admit(socket net.Conn) *conn {
 	return c
 }
 
-// left is called when a client's connection has ended.
-func (l *listener) left(c *conn) {
+// removeConn is called when a client's connection has ended.
+func (l *listener) removeConn(c *conn) {
 	l.s.Counters.Clients.Add(-1)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -153,15 +153,15 @@ func (l *listener) left(c *conn) {
 	}
 }
 
-func (l *listener) shutting() bool {
+func (l *listener) isStopping() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.shutting
 }
 
-// close accepts no more clients, and makes the connections end soon. A client that then
+// stopAccepting accepts no more clients, and makes the connections end soon. A client that then
 // connects again is refused, and goes to another node.
-func (l *listener) close() {
+func (l *listener) stopAccepting() {
 	now := time.Now()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -174,16 +174,16 @@ func (l *listener) close() {
 	}
 }
 
-// shut stops accepting, and makes the clients' connections end between two replies
+// shutdown stops accepting, and makes the clients' connections end between two replies
 // (farewell.go). After limit it cuts off those that are left.
-func (l *listener) shut(limit time.Duration) {
+func (l *listener) shutdown(limit time.Duration) {
 	l.mu.Lock()
 	l.mu.shutting = true
 	l.mu.Unlock()
 	l.s.Pause.End()
 	// Do not close the listener yet: that would reset clients that have connected but are
 	// not accepted. When the deadline has passed, Accept fails, and accept closes it.
-	if d, ok := l.Listener.(interface{ SetDeadline(time.Time) error }); !ok || d.SetDeadline(time.Now().Add(lastCall)) != nil {
+	if d, ok := l.Listener.(interface{ SetDeadline(time.Time) error }); !ok || d.SetDeadline(time.Now().Add(acceptGrace)) != nil {
 		l.Listener.Close()
 	}
 	timer := time.NewTimer(limit)
@@ -191,12 +191,12 @@ func (l *listener) shut(limit time.Duration) {
 	select {
 	case <-l.mu.empty:
 	case <-timer.C:
-		l.cut()
+		l.closeConns()
 	}
 }
 
-// cut closes the connections that are left.
-func (l *listener) cut() {
+// closeConns closes the connections that are left.
+func (l *listener) closeConns() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := range l.mu.conns {

@@ -115,13 +115,13 @@ func TestLatencyEvents(t *testing.T) {
 	if all := events.All(); len(all) > 0 {
 		t.Errorf("off: %v", all)
 	}
-	n.set(func(s *dispatch.Settings) { s.Spike = 20 * time.Millisecond })
+	n.set(func(s *dispatch.Settings) { s.LatencyThreshold = 20 * time.Millisecond })
 	n.do(ss, words("SET a 1"))
 	n.do(ss, words("APPEND a 1"))
 	n.sleep(5 * time.Second)
 	n.fault = func(string, []byte) error { n.sleep(50 * time.Millisecond); return nil }
 	n.do(ss, words("SET a 1"))
-	n.set(func(s *dispatch.Settings) { s.Spike = 60 * time.Millisecond })
+	n.set(func(s *dispatch.Settings) { s.LatencyThreshold = 60 * time.Millisecond })
 	n.do(ss, words("SET a 1"))
 	const first = 1700000000
 	want := map[string]stats.LatencyEvent{

@@ -67,7 +67,7 @@ func (ss *connState) endMulti() {
 func (b *batch) queue(r *dispatch.Command, args [][]byte, refused error) error {
 	t := b.ss.multi
 	if refused == nil {
-		most := max(leastTransaction, min(maxTransaction, b.s.Settings().Unread/2))
+		most := max(leastTransaction, min(maxTransaction, b.s.Settings().TotalOutputLimit/2))
 		refused = t.add(r, args, int(most))
 	}
 	if refused != nil {

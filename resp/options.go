@@ -35,7 +35,7 @@ type Options struct {
 	Backend dispatch.Backend // needed
 	Cluster dispatch.Cluster // needed
 
-	News dispatch.ChangeFeed // needed
+	Feed dispatch.ChangeFeed // needed
 
 	// Commands are added to those of this package.
 	Commands []dispatch.Command
@@ -43,8 +43,8 @@ type Options struct {
 	// Settings may be replaced at any time. Needed.
 	Settings *atomic.Pointer[dispatch.Settings]
 
-	// MostClients can connect whatever the settings say, as the process has no more files; 0: no limit.
-	MostClients int
+	// MaxClients can connect whatever the settings say, as the process has no more files; 0: no limit.
+	MaxClients int
 
 	// ScriptMemory is how many bytes a script may hold; 0: lua.DefaultMemory.
 	ScriptMemory int
@@ -70,12 +70,12 @@ type Options struct {
 
 // check sets defaults, and returns an error if the options are invalid.
 func (o *Options) check() error {
-	if o.Backend == nil || o.Cluster == nil || o.News == nil || o.Settings == nil {
-		return errors.New("resp: Backend, Cluster, News and Settings are needed")
+	if o.Backend == nil || o.Cluster == nil || o.Feed == nil || o.Settings == nil {
+		return errors.New("resp: Backend, Cluster, Feed and Settings are needed")
 	}
 	o.MaxKey = cmp.Or(o.MaxKey, DefaultMaxKey)
 	o.ScriptMemory = cmp.Or(o.ScriptMemory, lua.DefaultMemory)
-	o.MostClients = cmp.Or(o.MostClients, math.MaxInt)
+	o.MaxClients = cmp.Or(o.MaxClients, math.MaxInt)
 	o.Drain = cmp.Or(o.Drain, DefaultDrain)
 	o.Databases = cmp.Or(o.Databases, DefaultDatabases)
 	if o.MaxKey < 0 || o.Drain < 0 || o.Databases < 0 || o.Databases > MaxDatabases {

@@ -240,7 +240,7 @@ func TestSlowSubscriber(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var log bytes.Buffer
-				ls, fake, stop := serveAll(t, 2, Options{Settings: with(func(s *dispatch.Settings) { s.PushLimit = limit }), Logger: slog.New(slog.NewTextHandler(&log, nil))})
+				ls, fake, stop := serveAll(t, 2, Options{Settings: with(func(s *dispatch.Settings) { s.SubscriberLimit = limit }), Logger: slog.New(slog.NewTextHandler(&log, nil))})
 				slow, fast, pub := newTalker(t, ls[0].dial("127.0.0.1")), newTalker(t, ls[0].dial("127.0.0.1")), newTalker(t, ls[1].dial("127.0.0.1"))
 				slow.say("SUBSCRIBE x")
 				fast.say("SUBSCRIBE x")
@@ -282,7 +282,7 @@ func TestSlowSubscriber(t *testing.T) {
 // larger than the soft limit.
 func TestLargeMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, _, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.PushLimit = output.Limit{1 << 20, 1 << 10, time.Minute} })})
+		l, _, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.SubscriberLimit = output.Limit{1 << 20, 1 << 10, time.Minute} })})
 		sub, pub := newTalker(t, l.dial("127.0.0.1")), newTalker(t, l.dial("127.0.0.1"))
 		sub.say("SUBSCRIBE x")
 		text := strings.Repeat("m", 10<<10)
@@ -310,7 +310,7 @@ func TestRepliesLeaveRoomForMessages(t *testing.T) {
 func testRoomForMessages(t *testing.T, room int64, limit output.Limit) {
 	synctest.Test(t, func(t *testing.T) {
 		const size = 200 << 10
-		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.PushLimit = limit })})
+		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.SubscriberLimit = limit })})
 		n.do(n.client(), words("SET big "+strings.Repeat("v", size)))
 		c := newTalker(t, l.dial("127.0.0.1"))
 		c.say("HELLO 3", "SUBSCRIBE x")
@@ -399,7 +399,7 @@ func hasLongVarint(m []byte) bool {
 // TestMessageDuringTransaction: no message comes between the replies of one EXEC.
 func TestMessageDuringTransaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const size, asked = 2 * replyFlush, 10
+		const size, asked = 2 * flushThreshold, 10
 		l, n, stop := begin(t, Options{})
 		n.do(n.client(), words("SET big "+strings.Repeat("v", size)))
 		c := newTalker(t, l.dial("127.0.0.1"))

@@ -2,7 +2,6 @@ package resp
 
 import (
 	"fmt"
-	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -62,49 +61,3 @@ func needsCluster(r *dispatch.Command) bool {
 // command that reaches a connection while it is being closed is lost, and many clients leave
 // it to the application to send the command again. So a node first redirects its clients to
 // the nodes that go on, and only then ends the connections (farewell.go).
-
-const (
-	// The connections stay open until no client has sent a command for partQuiet, at most
-	// for partLongest.
-	partQuiet   = 250 * time.Millisecond
-	partLongest = time.Second
-	partPoll    = 10 * time.Millisecond
-)
-
-// Part redirects clients of the cluster view to other nodes from now on. Call it when this
-// node owns no slots any more, and others lead them. Part returns when all commands that
-// began earlier have been answered, or after Options.Drain.
-func (s *Server) Part() {
-	s.redirecting.Store(true)
-	until := time.Now().Add(s.opts.Drain)
-	for _, c := range s.Clients.All() {
-		turn := c.Epoch.Load()
-		for turn%2 == 1 && c.Epoch.Load() == turn && time.Now().Before(until) {
-			time.Sleep(partPoll / 10)
-		}
-	}
-}
-
-// seeOff waits until the listener's clients have found the other nodes.
-func (l *listener) seeOff() {
-	begun, quiet := time.Now(), time.Now()
-	clients, turns := l.asked()
-	for clients > 0 && time.Since(quiet) < partQuiet && time.Since(begun) < partLongest {
-		time.Sleep(partPoll)
-		before := turns
-		if clients, turns = l.asked(); turns != before {
-			quiet = time.Now()
-		}
-	}
-}
-
-// asked returns how many clients there are, and a number that changes when a client comes,
-// goes, or sends a command.
-func (l *listener) asked() (clients int, turns uint64) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for c := range l.mu.conns {
-		turns += uint64(c.session.ID) + c.session.Epoch.Load()
-	}
-	return len(l.mu.conns), turns
-}

@@ -21,7 +21,7 @@ func TestLastWord(t *testing.T) {
 		c := l.dial("127.0.0.1")
 		stopped := make(chan error)
 		go func() { stopped <- stop() }()
-		time.Sleep(busyFor / 2)
+		time.Sleep(activeWindow / 2)
 		began := time.Now()
 		go fmt.Fprint(c, "SET k v\r\n")
 		if got, err := io.ReadAll(c); string(got) != "+OK\r\n" || err != nil {
@@ -57,7 +57,7 @@ func TestParting(t *testing.T) {
 		synctest.Wait()
 		began := time.Now()
 		n.down = true
-		n.server.Part()
+		n.server.StartRedirecting()
 		if took := time.Since(began).Round(time.Second / 10); took != time.Second {
 			t.Errorf("it parted after %v, a command needed a second", took)
 		}
@@ -75,12 +75,12 @@ func TestParting(t *testing.T) {
 					t.Errorf("%q, %v, want %q", got, err, want)
 				}
 			}
-			time.Sleep(partQuiet / 2)
+			time.Sleep(redirectQuiet / 2)
 		}
 		if rest, err := io.ReadAll(r); len(rest) > 0 || err != nil {
 			t.Errorf("%q, %v", rest, err)
 		}
-		if took := time.Since(began); took < partQuiet*3/2 || took > partLongest {
+		if took := time.Since(began); took < redirectQuiet*3/2 || took > maxRedirectWait {
 			t.Errorf("the connection ended after %v", took)
 		}
 		if err := <-ended; err != nil {
@@ -100,7 +100,7 @@ func TestPartedSharesNothing(t *testing.T) {
 			ended := make(chan error, 1)
 			go func() { ended <- n.server.Serve(ctx, l, topology.ClusterView) }()
 			n.down = true
-			n.server.Part()
+			n.server.StartRedirecting()
 			c := l.dial("127.0.0.1")
 			go fmt.Fprint(c, strings.Join([]string{"PING", command, "PING", ""}, "\r\n"))
 			if got, err := io.ReadAll(c); string(got) != "+PONG\r\n" || err != nil {

@@ -25,7 +25,7 @@ func (b *batch) value(v any) {
 	case dispatch.HangUp:
 		b.ss.Closed = true
 	case dispatch.HangUpLast:
-		b.ss.Closed, b.ss.closeLast = true, true
+		b.ss.Closed, b.ss.holdSocket = true, true
 	default:
 		b.buf = proto.AppendValue(b.buf, v, b.Proto)
 	}
@@ -40,14 +40,14 @@ func (b *batch) fail(err error) {
 	b.buf = proto.AppendError(b.buf, text)
 }
 
-// sendNow sends the replies so far, if the batch has a client to send them to.
-func (b *batch) sendNow() {
+// sendReplies sends the replies so far, if the batch has a client to send them to.
+func (b *batch) sendReplies() {
 	if b.writeReplies() && b.ss.Tracking {
 		b.ss.Cache.RepliesSent()
 	}
 }
 
-// writeReplies is sendNow for the last replies of a batch, and reports whether there were any.
+// writeReplies is sendReplies for the last replies of a batch, and reports whether there were any.
 func (b *batch) writeReplies() bool {
 	if b.out == nil {
 		return false
@@ -67,8 +67,8 @@ func (b *batch) writeReplies() bool {
 	return true
 }
 
-// muted drops the reply that begins at start, and moves on to the next state of mute.
-func (b *batch) muted(start int) {
+// dropMutedReply drops the reply that begins at start, and moves on to the next state of mute.
+func (b *batch) dropMutedReply(start int) {
 	switch b.ss.ReplyMode {
 	case session.ReplySkip:
 		b.ss.ReplyMode = session.ReplySkipNext
@@ -109,7 +109,7 @@ func (p *partialReply) send() error {
 	switch {
 	case b.ss.Closed:
 		return errClientGone
-	case !b.sendsEarly || b.out == nil || len(b.buf) < replyFlush:
+	case !b.sendsEarly || b.out == nil || len(b.buf) < flushThreshold:
 	case b.ss.ReplyMode != session.ReplyOn:
 		b.buf = b.buf[:p.start-b.sent+1] // the first byte tells whether it was an error
 	default:
@@ -117,7 +117,7 @@ func (p *partialReply) send() error {
 			p.holding = true
 			b.out.HoldPushes()
 		}
-		b.sendNow()
+		b.sendReplies()
 	}
 	return nil
 }
@@ -126,7 +126,7 @@ func (p *partialReply) send() error {
 func (p *partialReply) end() {
 	if p.holding {
 		p.holding = false
-		p.b.sendNow()
+		p.b.sendReplies()
 		p.b.out.ReleasePushes()
 	}
 }

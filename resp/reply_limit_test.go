@@ -47,7 +47,7 @@ func TestLargeRepliesRunApart(t *testing.T) {
 		key             string
 		commands, reads int
 	}{
-		{"large", firstOps + 3*9, 1 + 3},
+		{"large", initialBatchLimit + 3*9, 1 + 3},
 		{"small", 9 + 36 + 144 + 576 + coordinator.MaxCalls, 5},
 		{"small", 2 * coordinator.MaxCalls, 2},
 	} {

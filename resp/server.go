@@ -32,7 +32,7 @@ type Server struct {
 
 	lastID      atomic.Int64 // of clients
 	redirecting atomic.Bool  // see Part
-	lastSockets staying
+	held        heldSockets
 
 	batches sync.Pool // not global, because a synctest bubble must share nothing with other tests
 }
@@ -44,17 +44,17 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	s := &Server{opts: o, Server: dispatch.Server{
-		Backend: o.Backend, Cluster: o.Cluster, Feed: o.News, Log: o.Logger, Now: o.Now,
-		Current: o.Settings, Started: o.Now(), TempFile: o.TempFile, MaxReply: maxReply,
+		Backend: o.Backend, Cluster: o.Cluster, Feed: o.Feed, Log: o.Logger, Now: o.Now,
+		CurrentSettings: o.Settings, Started: o.Now(), TempFile: o.TempFile, MaxReply: maxReply,
 		Hub: pubsub.NewHub(o.Cluster),
 	}}
 	s.Tracker = tracking.New(tracking.Options{
-		Client: s.Clients.Cache, Clients: s.Clients.Caches, Subscribe: o.News.Begin,
+		Client: s.Clients.Cache, Clients: s.Clients.Caches, Subscribe: o.Feed.Begin,
 		MaxKeys: func() int { return int(s.Settings().TrackedKeys) },
 	})
 	s.outboxes = output.Options{Counters: &s.Counters, Limits: func() output.Limits {
 		set := s.Settings()
-		return output.Limits{Subscriber: set.PushLimit, Normal: set.ReplyLimit, Total: set.Unread}
+		return output.Limits{Subscriber: set.SubscriberLimit, Normal: set.NormalLimit, Total: set.TotalOutputLimit}
 	}}
 	s.scripts = script.New(&s.Server, o.ScriptMemory)
 	onKeys, err := command.NewTable()
@@ -71,7 +71,7 @@ func New(o Options) (*Server, error) {
 		Commands: onKeys, Now: o.Now, Log: o.Logger, LocalCell: o.Cluster.Local, MaxKey: o.MaxKey,
 		MaxValue:  func() int { return s.Settings().MaxValue },
 		Owners:    func() int { n, _, _ := o.Cluster.Quorum(); return n },
-		ActorName: o.Cluster.ActorName, Seen: o.Cluster.Seen, Events: o.News.Events, Missed: s.reportKeyMiss, Databases: o.Databases,
+		ActorName: o.Cluster.ActorName, Seen: o.Cluster.Seen, Events: o.Feed.Events, Missed: s.reportKeyMiss, Databases: o.Databases,
 		Gate: o.Cluster, Take: o.Backend.Take, Side: o.Backend.Side,
 	}
 	clusterEnv := *s.env
@@ -91,9 +91,9 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, view topology.View)
 	shut := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		if view == topology.ClusterView && s.redirecting.Load() {
-			l.seeOff()
+			l.awaitRedirects()
 		}
-		l.shut(s.opts.Drain)
+		l.shutdown(s.opts.Drain)
 		cancel() // commands that are still running have had their time
 		close(shut)
 	})
@@ -118,8 +118,8 @@ func (s *Server) getBatch(ctx context.Context, ss *connState) *batch {
 	if b.Keys.Env = s.env; ss.View == topology.ClusterView {
 		b.Keys.Env = s.clusterEnv
 	}
-	b.Context, b.ss, b.Session, b.Proto, b.mark = ctx, ss, ss.Session, ss.Protocol, s.Now()
-	b.Now = b.mark.UnixMilli()
+	b.Context, b.ss, b.Session, b.Proto, b.lapStart = ctx, ss, ss.Session, ss.Protocol, s.Now()
+	b.Now = b.lapStart.UnixMilli()
 	b.hooked = b.needsHooks()
 	return b
 }
@@ -129,10 +129,10 @@ func (s *Server) putBatch(b *batch) {
 	b.Context, b.ss, b.Session, b.out, b.Command = nil, nil, nil, nil, nil
 	b.failed, b.sent, b.Keys.Found, b.Keys.Missed = 0, 0, 0, 0
 	b.buf = b.buf[:0]
-	if cap(b.buf) > replyKeep {
+	if cap(b.buf) > maxKeptBuffer {
 		b.buf = nil
 	}
-	if cap(b.steps) > batchKeep {
+	if cap(b.steps) > maxKeptSteps {
 		return
 	}
 	s.batches.Put(b)
@@ -159,9 +159,9 @@ func (s *Server) ReceiveBroadcast(message []byte) (answer []byte) {
 	return broadcast.Receive(message, s.Hub, s.scripts)
 }
 
-// Learn handles changes from the change feed of some node: it invalidates what clients have cached,
+// HandleChanges handles changes from the change feed of some node: it invalidates what clients have cached,
 // and publishes keyspace notifications. It never waits, and keeps nothing of the batch.
-func (s *Server) Learn(changes *wire.ChangeBatch) {
+func (s *Server) HandleChanges(changes *wire.ChangeBatch) {
 	if changes.All != 0 {
 		s.Tracker.InvalidateAll(changes.All, changes.By)
 	}

@@ -142,7 +142,7 @@ func TestShutdownCutsWhoDoesNotRead(t *testing.T) {
 func TestClientLimit(t *testing.T) {
 	set := Options{Settings: with(func(s *dispatch.Settings) { s.MaxClients = 2 })}
 	t.Run("as set", func(t *testing.T) { testClientLimit(t, set) })
-	files := Options{Settings: with(func(s *dispatch.Settings) { s.MaxClients = 100 }), MostClients: 2}
+	files := Options{Settings: with(func(s *dispatch.Settings) { s.MaxClients = 100 }), MaxClients: 2}
 	t.Run("too few files", func(t *testing.T) { testClientLimit(t, files) })
 }
 

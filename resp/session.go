@@ -28,20 +28,20 @@ const (
 type connState struct {
 	*session.Session
 
-	closeLast bool // the session is closed, but the socket stays open: see dispatch.HangUpLast
-	window    int  // how many commands may run together; 0: firstOps
+	holdSocket bool // the session is closed, but the socket stays open: see dispatch.HangUpLast
+	window     int  // how many commands may run together; 0: initialBatchLimit
 
 	multi    *transaction // since MULTI; nil: none
 	watched  []watched
-	waiting  *waiting  // for a key, with the rest of its commands behind; nil: it does not wait
-	timedOut time.Time // when its last wait timed out, if that timeout was coalesced
+	blocked  *blockedClient // for a key, with the rest of its commands behind; nil: it does not wait
+	timedOut time.Time      // when its last wait timed out, if that timeout was coalesced
 }
 
 // batchLimit returns how many commands may run together. There is a limit because the values
 // that they read are in memory at the same time.
 func (ss *connState) batchLimit() int {
 	if ss.window == 0 {
-		return firstOps
+		return initialBatchLimit
 	}
 	return ss.window
 }
@@ -51,7 +51,7 @@ func (ss *connState) batchLimit() int {
 func (ss *connState) adaptBatchLimit(commands, size int) {
 	const growth = 4
 	fits := maxReadSize / max(size/commands, 1)
-	ss.window = min(max(fits, leastOps), growth*ss.batchLimit(), coordinator.MaxCalls)
+	ss.window = min(max(fits, minBatchLimit), growth*ss.batchLimit(), coordinator.MaxCalls)
 }
 
 func reset(b *batch, _ [][]byte) any {
@@ -148,7 +148,7 @@ func authenticate(b *batch, args [][]byte, user string, password []byte) bool {
 		return true
 	}
 	b.s.Denials.Add(stats.Denial{
-		Word: string(args[0]), User: user, At: b.Now, ClientInfo: strings.TrimSuffix(b.Describe(b.ss.Client), "\n"),
-	}, settings.DeniedMost)
+		Command: string(args[0]), User: user, At: b.Now, ClientInfo: strings.TrimSuffix(b.Describe(b.ss.Client), "\n"),
+	}, settings.DenialLogLength)
 	return false
 }

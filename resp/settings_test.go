@@ -11,8 +11,8 @@ import (
 // with returns Redis's settings, but with some changed.
 func with(change func(*dispatch.Settings)) *atomic.Pointer[dispatch.Settings] {
 	s := &dispatch.Settings{
-		MaxClients: 10000, MaxValue: 64 << 20, PushLimit: output.Limit{32 << 20, 8 << 20, time.Minute}, Unread: 128 << 20,
-		SlowerThan: 10 * time.Millisecond, SlowMost: 128, DeniedMost: 128, Histograms: true,
+		MaxClients: 10000, MaxValue: 64 << 20, SubscriberLimit: output.Limit{32 << 20, 8 << 20, time.Minute}, TotalOutputLimit: 128 << 20,
+		SlowerThan: 10 * time.Millisecond, SlowLogLength: 128, DenialLogLength: 128, Histograms: true,
 	}
 	change(s)
 	p := new(atomic.Pointer[dispatch.Settings])

@@ -8,8 +8,8 @@ import (
 	"github.com/dynaring/dynaring/resp/pubsub"
 )
 
-// letterOf begins the names of the commands on channels of a kind.
-var letterOf = [output.ChannelKinds]string{output.Channel: "", output.Pattern: "p", output.ShardChannel: "s"}
+// commandPrefix begins the names of the commands on channels of a kind.
+var commandPrefix = [output.ChannelKinds]string{output.Channel: "", output.Pattern: "p", output.ShardChannel: "s"}
 
 // subscribe returns the command that subscribes the client to channels of a kind. The client gets
 // the confirmation for each channel before any message of the channel.
@@ -23,7 +23,7 @@ func subscribe(kind output.ChannelKind) func(*batch, [][]byte) any {
 			}
 			confirmSubscription(b, "subscribe", name, kind)
 		}
-		b.sendNow()
+		b.sendReplies()
 		o.ReleasePushes()
 		b.modeChanged()
 		return dispatch.NoReply{}
@@ -47,7 +47,7 @@ func unsubscribe(kind output.ChannelKind) func(*batch, [][]byte) any {
 		if len(names) == 0 {
 			confirmSubscription(b, "unsubscribe", nil, kind)
 		}
-		b.sendNow()
+		b.sendReplies()
 		b.modeChanged()
 		return dispatch.NoReply{}
 	}
@@ -66,7 +66,7 @@ func confirmSubscription(b *batch, verb string, name []byte, kind output.Channel
 	if kind == output.ShardChannel {
 		count = n[output.ShardChannel]
 	}
-	b.value(proto.Push{letterOf[kind] + verb, channel, count})
+	b.value(proto.Push{commandPrefix[kind] + verb, channel, count})
 }
 
 // monitor shows this client all later commands of this node's clients. As in Redis, a second
@@ -79,7 +79,7 @@ func monitor(b *batch, _ [][]byte) any {
 	o.HoldPushes() // the client gets its reply before the first line
 	b.s.Monitors.Add(o)
 	b.buf = proto.AppendOK(b.buf)
-	b.sendNow()
+	b.sendReplies()
 	o.ReleasePushes()
 	b.ss.Monitor = true
 	b.modeChanged()

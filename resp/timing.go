@@ -11,16 +11,16 @@ import (
 // as an equal share of their time: the sum is the time that was really spent. Whether they
 // were slow is decided by the whole time.
 
-// timed returns how long the batch has worked since the last call.
-func (b *batch) timed() time.Duration {
+// lap returns how long the batch has worked since the last call.
+func (b *batch) lap() time.Duration {
 	now := b.s.Now()
-	d := max(now.Sub(b.mark), 0)
-	b.mark, b.Now = now, now.UnixMilli() // what comes later in a pipeline must not go by the time of its beginning
+	d := max(now.Sub(b.lapStart), 0)
+	b.lapStart, b.Now = now, now.UnixMilli() // what comes later in a pipeline must not go by the time of its beginning
 	return d
 }
 
-// measure counts the commands of the batch's steps, which together took some time.
-func (b *batch) measure(took time.Duration) {
+// recordStats counts the commands of the batch's steps, which together took some time.
+func (b *batch) recordStats(took time.Duration) {
 	set := b.s.Settings()
 	var run struct{ calls, failed int64 } // of neighbouring steps with the same row
 	share := took / time.Duration(len(b.steps))
@@ -42,8 +42,8 @@ func (b *batch) measure(took time.Duration) {
 			run.calls, run.failed = 0, 0
 		}
 	}
-	if set.Spike > 0 && took >= set.Spike {
-		b.s.Latency.Add(eventOf(b.steps), b.mark, took)
+	if set.LatencyThreshold > 0 && took >= set.LatencyThreshold {
+		b.s.Latency.Add(eventOf(b.steps), b.lapStart, took)
 	}
 	if set.SlowerThan >= 0 && took >= set.SlowerThan {
 		b.logSlow(set, took, share)
@@ -60,10 +60,10 @@ func (b *batch) logSlow(set *dispatch.Settings, took, share time.Duration) {
 			continue
 		}
 		if !each {
-			b.s.SlowLog.Add(b.slowEntry(st, took, len(b.steps)-i-1), set.SlowMost)
+			b.s.SlowLog.Add(b.slowEntry(st, took, len(b.steps)-i-1), set.SlowLogLength)
 			return
 		}
-		b.s.SlowLog.Add(b.slowEntry(st, share, 0), set.SlowMost)
+		b.s.SlowLog.Add(b.slowEntry(st, share, 0), set.SlowLogLength)
 	}
 }
 
@@ -80,5 +80,5 @@ func eventOf(steps []step) string {
 // slowEntry returns the slow log's entry for a command. more is how many commands of its pipeline ran
 // with it and have no entry of their own.
 func (b *batch) slowEntry(st *step, took time.Duration, more int) stats.SlowEntry {
-	return stats.SlowEntry{At: b.mark.Unix(), Took: took, Args: stats.Abbreviate(st.args, more), Addr: b.ss.Addr, Name: b.ss.Name}
+	return stats.SlowEntry{At: b.lapStart.Unix(), Took: took, Args: stats.Abbreviate(st.args, more), Addr: b.ss.Addr, Name: b.ss.Name}
 }

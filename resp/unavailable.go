@@ -9,12 +9,12 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// mostPutOff is how many clients PutOff answers at a time. Others wait until it is their turn.
-const mostPutOff = 256
+// maxUnavailableClients is how many clients ServeUnavailable answers at a time. Others wait until it is their turn.
+const maxUnavailableClients = 256
 
-// PutOff answers every command of a listener's clients with an error, until ctx ends. It is for a node
+// ServeUnavailable answers every command of a listener's clients with an error, until ctx ends. It is for a node
 // that has to wait before it may open its data. The listener stays open, for Serve.
-func PutOff(ctx context.Context, ln net.Listener, text string) {
+func ServeUnavailable(ctx context.Context, ln net.Listener, text string) {
 	l, ok := ln.(interface{ SetDeadline(time.Time) error })
 	if !ok {
 		return // its Accept could not be ended
@@ -25,7 +25,7 @@ func PutOff(ctx context.Context, ln net.Listener, text string) {
 		close(ended)
 	})
 	var clients sync.WaitGroup
-	places := make(chan struct{}, mostPutOff)
+	places := make(chan struct{}, maxUnavailableClients)
 	for ctx.Err() == nil {
 		places <- struct{}{}
 		c, err := ln.Accept()
@@ -35,7 +35,7 @@ func PutOff(ctx context.Context, ln net.Listener, text string) {
 			continue
 		}
 		clients.Go(func() {
-			putOff(ctx, c, text)
+			answerUnavailable(ctx, c, text)
 			<-places
 		})
 	}
@@ -44,10 +44,10 @@ func PutOff(ctx context.Context, ln net.Listener, text string) {
 	l.SetDeadline(time.Time{})
 }
 
-// putOff answers one client.
-func putOff(ctx context.Context, c net.Conn, text string) {
+// answerUnavailable answers one client.
+func answerUnavailable(ctx context.Context, c net.Conn, text string) {
 	defer c.Close()
-	defer context.AfterFunc(ctx, func() { c.SetDeadline(time.Now().Add(refusalTime)) })()
+	defer context.AfterFunc(ctx, func() { c.SetDeadline(time.Now().Add(refusalTimeout)) })()
 	f := proto.NewFramer(-1) // it keeps nothing of what the client sends
 	for {
 		n, err := c.Read(f.Space())

@@ -22,7 +22,7 @@ func TestPutOff(t *testing.T) {
 		ctx, end := context.WithCancel(t.Context())
 		ended := make(chan struct{})
 		go func() {
-			PutOff(ctx, ln, "LOADING wait")
+			ServeUnavailable(ctx, ln, "LOADING wait")
 			close(ended)
 		}()
 		c, err := net.Dial("tcp", ln.Addr().String())

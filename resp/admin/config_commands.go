@@ -105,7 +105,7 @@ func (a *Admin) configSet(c *dispatch.Caller, args [][]byte) any {
 		a.opts.Logger.Warn("CONFIG SET requirepass has changed the password of this node alone: every other node serves the same keys under its own", "client", c.Session.Addr)
 	}
 	c.Server.SettingsChanged()
-	c.Server.SlowLog.Shrink(a.config.now.Load().SlowMost)
+	c.Server.SlowLog.Shrink(a.config.now.Load().SlowLogLength)
 	return proto.OK
 }
 

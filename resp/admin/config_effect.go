@@ -38,7 +38,7 @@ const noClientTLS = "clients' connections are not encrypted: let a proxy such as
 var safeguards = []safeguard{
 	{names: "maxmemory maxmemory-policy", warning: "no keys are evicted, and no writes are refused: data are on disk, " +
 		"--cache sizes the memory, and --min-free-disk bounds the disk; give the entries of a cache an expiry"},
-	{names: "maxmemory-clients", warning: "a share of maxmemory 0 sets no limit at all: give a size", unmet: isShareOfNothing},
+	{names: "maxmemory-clients", warning: "a share of maxmemory 0 sets no limit at all: give a size", unmet: isPercentOfUnlimited},
 	{names: "client-output-buffer-limit", warning: "its class replica is ignored: --hint-limit bounds what is kept for other nodes", unmet: limitsReplicas},
 	{names: "proto-max-bulk-len", warning: "a value has 512 MiB at most", unmet: exceedsMaxBulk},
 	{names: "client-query-buffer-limit", warning: "--max-value and the limit on the size of one command bound what a client sends"},
@@ -73,7 +73,7 @@ var safeguards = []safeguard{
 	{names: "daemonize logfile pidfile syslog-* crash-log-enabled", warning: "the process stays in the foreground, writes no pid file, and logs everything to stderr"},
 }
 
-func isShareOfNothing(c *config, p *parameter) bool {
+func isPercentOfUnlimited(c *config, p *parameter) bool {
 	return strings.HasSuffix(c.named(p.name), "%") && c.named("maxmemory") == "0"
 }
 
@@ -92,7 +92,7 @@ func syncsTooRarely(c *config, p *parameter) bool {
 	return c.named(p.name) == "always" && !c.syncsEveryWrite
 }
 
-func isUnusedFile(c *config, p *parameter) bool { return c.named(p.name) != "" && !c.acts(p) }
+func isUnusedFile(c *config, p *parameter) bool { return c.named(p.name) != "" && !c.takesEffect(p) }
 
 // safeguardOf returns the safeguard that a parameter belongs to, or nil.
 func safeguardOf(name string) *safeguard {
@@ -115,8 +115,8 @@ func (c *config) warning(p *parameter) string {
 	return p.name + " does not do here what it does in Redis: " + s.warning
 }
 
-// acts reports whether the server acts on p now.
-func (c *config) acts(p *parameter) bool {
+// takesEffect reports whether the server acts on p now.
+func (c *config) takesEffect(p *parameter) bool {
 	return slices.Contains(effective, p.name) || c.named("tls-cluster") == yes && slices.Contains(migrateFiles, p.name)
 }
 
@@ -131,7 +131,7 @@ func (c *config) logIgnored(log *slog.Logger, params []*parameter) {
 		case p.name == "appendonly" || p.name == "appendfsync": // in a redis.conf they have had an effect
 			log.Info("writes are always logged to disk, and the start of the node decides when they are synced: by --durability, or by redis.conf",
 				"parameter", p.name, "every write is synced", c.syncsEveryWrite)
-		case !c.acts(p):
+		case !c.takesEffect(p):
 			inert = append(inert, p.name)
 		}
 	}

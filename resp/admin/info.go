@@ -36,13 +36,13 @@ type infoSection struct {
 	rare   bool                                   // not shown by default
 }
 
-// infoWish is the sections that an INFO asks for.
-type infoWish struct {
+// infoRequest is the sections that an INFO asks for.
+type infoRequest struct {
 	names          []string // lower case
 	byDefault, all bool
 }
 
-func newInfoWish(args [][]byte) (w infoWish) {
+func parseInfoRequest(args [][]byte) (w infoRequest) {
 	w.byDefault = len(args) == 1
 	for _, a := range args[1:] {
 		switch name := string(command.AppendLower(nil, a)); name {
@@ -59,16 +59,16 @@ func newInfoWish(args [][]byte) (w infoWish) {
 	return w
 }
 
-func (w *infoWish) named(name string) bool { return slices.Contains(w.names, strings.ToLower(name)) }
+func (w *infoRequest) named(name string) bool { return slices.Contains(w.names, strings.ToLower(name)) }
 
-func (w *infoWish) wants(s *infoSection) bool {
+func (w *infoRequest) wants(s *infoSection) bool {
 	return w.all || w.byDefault && !s.rare || w.named(s.name)
 }
 
 // info answers the sections that the client asks for. The node adds fields and sections of
 // its own, which are shown by default.
 func (a *Admin) info(c *dispatch.Caller, args [][]byte) any {
-	wish := newInfoWish(args)
+	wish := parseInfoRequest(args)
 	more := a.opts.Node.Info()
 	var parts []string
 	for i := range infoSections {

@@ -53,7 +53,7 @@ func (a *Admin) latencyGraph(c *dispatch.Caller, args [][]byte) any {
 
 // latencyDoctor tells what was slow, and where to look for the cause.
 func (a *Admin) latencyDoctor(c *dispatch.Caller, _ [][]byte) any {
-	if a.config.now.Load().Spike == 0 {
+	if a.config.now.Load().LatencyThreshold == 0 {
 		return proto.Text("The latency monitor is off, so there is nothing to tell. CONFIG SET latency-monitor-threshold <milliseconds> turns it on.\n")
 	}
 	events := c.Server.Latency.All()
@@ -85,7 +85,7 @@ func latencyHistogram(c *dispatch.Caller, args [][]byte) any {
 		found = nil
 		for _, name := range args[2:] {
 			for _, k := range all {
-				if isOrHolds(string(name), k) && !slices.Contains(found, k) {
+				if isOrContains(string(name), k) && !slices.Contains(found, k) {
 					found = append(found, k)
 				}
 			}
@@ -100,8 +100,8 @@ func latencyHistogram(c *dispatch.Caller, args [][]byte) any {
 	return reply
 }
 
-// isOrHolds reports whether a name is that of a command, or of its container.
-func isOrHolds(name string, k dispatch.Known) bool {
+// isOrContains reports whether a name is that of a command, or of its container.
+func isOrContains(name string, k dispatch.Known) bool {
 	return name != "" && (strings.EqualFold(name, k.Name) || strings.EqualFold(name, k.Container))
 }
 

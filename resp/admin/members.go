@@ -30,13 +30,13 @@ type Operator interface {
 	Explain(ctx context.Context, key wire.Key, field []byte) (any, error)
 }
 
-// asks returns the handler of a command without arguments that the node answers.
-func asks(node func(context.Context) (any, error)) func(*dispatch.Caller, [][]byte) any {
-	return func(c *dispatch.Caller, _ [][]byte) any { return either(node(c.Context)) }
+// askNode returns the handler of a command without arguments that the node answers.
+func askNode(node func(context.Context) (any, error)) func(*dispatch.Caller, [][]byte) any {
+	return func(c *dispatch.Caller, _ [][]byte) any { return replyOrError(node(c.Context)) }
 }
 
-// either returns the error as the reply, if there is one.
-func either(reply any, err error) any {
+// replyOrError returns the error as the reply, if there is one.
+func replyOrError(reply any, err error) any {
 	if err != nil {
 		return err
 	}
@@ -52,7 +52,7 @@ func (a *Admin) dexplain(c *dispatch.Caller, args [][]byte) any {
 		}
 		field = append([]byte{}, args[3]...) // not nil
 	}
-	return either(a.opts.Node.Explain(c.Context, wire.Key{Slot: ring.Slot(args[1]), DB: c.Session.DB, Key: args[1]}, field))
+	return replyOrError(a.opts.Node.Explain(c.Context, wire.Key{Slot: ring.Slot(args[1]), DB: c.Session.DB, Key: args[1]}, field))
 }
 
 // changes are the changes of the members that clients may ask for, or plan.
@@ -109,7 +109,7 @@ func (a *Admin) dclusterChange(c *dispatch.Caller, args [][]byte) any {
 	if err == nil {
 		err = a.opts.Node.Change(c.Context, change)
 	}
-	return either(proto.OK, err)
+	return replyOrError(proto.OK, err)
 }
 
 // dclusterPlan shows what a change of the members would do.
@@ -118,7 +118,7 @@ func (a *Admin) dclusterPlan(c *dispatch.Caller, args [][]byte) any {
 	if err != nil {
 		return err
 	}
-	return either(a.opts.Node.Plan(c.Context, change))
+	return replyOrError(a.opts.Node.Plan(c.Context, change))
 }
 
 var dclusterHelp = dispatch.Help("DCLUSTER",

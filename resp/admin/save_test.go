@@ -31,7 +31,7 @@ func TestShutdownAndSave(t *testing.T) {
 	if got := s.say("INFO persistence"); !strings.Contains(got, "rdb_last_bgsave_status:err\r\n") {
 		t.Errorf("%s", got)
 	}
-	s.server.Ended() // else the connections stay open
+	s.server.CloseHeldSockets() // else the connections stay open
 	for _, line := range []string{"SHUTDOWN", "SHUTDOWN NOSAVE", "shutdown save now force"} {
 		if got := s.say("PING", line, "PING"); got != "+PONG\r\n" {
 			t.Errorf("%s: %q", line, got)

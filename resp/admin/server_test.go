@@ -92,7 +92,7 @@ func serve(t *testing.T, view topology.View, o Options) *served {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := resp.New(resp.Options{Backend: n, Cluster: n, News: noNews{}, Commands: a.Commands(), Settings: a.Settings(), Now: n.time})
+	s, err := resp.New(resp.Options{Backend: n, Cluster: n, Feed: noNews{}, Commands: a.Commands(), Settings: a.Settings(), Now: n.time})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -49,13 +49,13 @@ func newSettings(value func(name string) string) (*dispatch.Settings, error) {
 	s := &dispatch.Settings{
 		Password: value("requirepass"), Unprotected: value("protected-mode") == no,
 		MaxClients: number("maxclients"), MaxValue: int(min(number("proto-max-bulk-len"), command.MaxBulk)),
-		Idle:       time.Duration(number("timeout")) * time.Second,
-		Busy:       atMost(number("busy-reply-threshold"), time.Millisecond),
-		SlowerThan: atMost(number("slowlog-log-slower-than"), time.Microsecond), SlowMost: number("slowlog-max-len"),
-		DeniedMost: number("acllog-max-len"), Events: command.EventsOf(value("notify-keyspace-events")), TrackedKeys: number("tracking-table-max-keys"),
-		Spike:      atMost(number("latency-monitor-threshold"), time.Millisecond),
-		Histograms: value("latency-tracking") == yes,
-		Unread:     clientMemory(value("maxmemory-clients"), value("maxmemory")),
+		IdleTimeout:   time.Duration(number("timeout")) * time.Second,
+		BusyThreshold: atMost(number("busy-reply-threshold"), time.Millisecond),
+		SlowerThan:    atMost(number("slowlog-log-slower-than"), time.Microsecond), SlowLogLength: number("slowlog-max-len"),
+		DenialLogLength: number("acllog-max-len"), Events: command.EventsOf(value("notify-keyspace-events")), TrackedKeys: number("tracking-table-max-keys"),
+		LatencyThreshold: atMost(number("latency-monitor-threshold"), time.Millisecond),
+		Histograms:       value("latency-tracking") == yes,
+		TotalOutputLimit: clientMemory(value("maxmemory-clients"), value("maxmemory")),
 	}
 	if value("tls-cluster") == yes {
 		s.MigrateTLS = &dispatch.TLSFiles{
@@ -64,10 +64,10 @@ func newSettings(value func(name string) string) (*dispatch.Settings, error) {
 		}
 	}
 	if err == nil {
-		s.PushLimit, err = outputLimit(value("client-output-buffer-limit"), "pubsub")
+		s.SubscriberLimit, err = outputLimit(value("client-output-buffer-limit"), "pubsub")
 	}
 	if err == nil {
-		s.ReplyLimit, err = outputLimit(value("client-output-buffer-limit"), "normal")
+		s.NormalLimit, err = outputLimit(value("client-output-buffer-limit"), "normal")
 	}
 	return s, err
 }

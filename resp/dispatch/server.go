@@ -25,11 +25,11 @@ type Server struct {
 	Now     func() time.Time // the wall clock
 
 	// Configuration.
-	Table    *Table
-	Current  *atomic.Pointer[Settings] // see Settings
-	Started  time.Time
-	TempFile func() (output.TempFile, error)
-	MaxReply int // bytes of a reply that is put together in memory
+	Table           *Table
+	CurrentSettings *atomic.Pointer[Settings] // see Settings
+	Started         time.Time
+	TempFile        func() (output.TempFile, error)
+	MaxReply        int // bytes of a reply that is put together in memory
 
 	// Clients.
 	Clients  session.Registry
@@ -47,7 +47,7 @@ type Server struct {
 }
 
 // Settings returns the current settings.
-func (s *Server) Settings() *Settings { return s.Current.Load() }
+func (s *Server) Settings() *Settings { return s.CurrentSettings.Load() }
 
 // SettingsChanged applies settings that an administrator has changed.
 func (s *Server) SettingsChanged() {

@@ -14,24 +14,24 @@ type Settings struct {
 	// Unprotected serves clients from beyond loopback although there is no password.
 	Unprotected bool
 
-	MaxClients int64         // connected at a time
-	MaxValue   int           // bytes of an argument; at most 512 MiB
-	Idle       time.Duration // how long a client may be silent; 0: for ever
+	MaxClients  int64         // connected at a time
+	MaxValue    int           // bytes of an argument; at most 512 MiB
+	IdleTimeout time.Duration // how long a client may be silent; 0: for ever
 
-	PushLimit  output.Limit // of each subscriber
-	ReplyLimit output.Limit // of each other client
-	Unread     int64        // bytes that may wait for all clients together, who do not read them
+	SubscriberLimit  output.Limit // of each subscriber
+	NormalLimit      output.Limit // of each other client
+	TotalOutputLimit int64        // bytes that may wait for all clients together, who do not read them
 
-	TrackedKeys int64         // most keys that clients may cache; 0: no limit
-	Busy        time.Duration // a script is busy from then on: see running.go; 0: nobody is told
-	Events      wire.Events   // what notify-keyspace-events says
-	MigrateTLS  *TLSFiles     // nil: MIGRATE uses no TLS
+	TrackedKeys   int64         // most keys that clients may cache; 0: no limit
+	BusyThreshold time.Duration // a script is busy from then on: see running.go; 0: nobody is told
+	Events        wire.Events   // what notify-keyspace-events says
+	MigrateTLS    *TLSFiles     // nil: MIGRATE uses no TLS
 
-	SlowerThan time.Duration // the slow log takes commands from this duration on; negative: none
-	SlowMost   int64         // most entries of the slow log
-	DeniedMost int64         // most entries of the log of failed authentications
-	Spike      time.Duration // the latency monitor takes latencies from this one on; 0: none
-	Histograms bool          // keep a histogram of each command's latency
+	SlowerThan       time.Duration // the slow log takes commands from this duration on; negative: none
+	SlowLogLength    int64         // most entries of the slow log
+	DenialLogLength  int64         // most entries of the log of failed authentications
+	LatencyThreshold time.Duration // the latency monitor takes latencies from this one on; 0: none
+	Histograms       bool          // keep a histogram of each command's latency
 }
 
 // TLSFiles are the PEM files with which MIGRATE talks TLS.

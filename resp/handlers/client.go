@@ -48,7 +48,7 @@ func clientSetInfo(c *dispatch.Caller, args [][]byte) any {
 			return command.Fault("ERR " + names[i] + " cannot contain spaces, newlines or special characters.")
 		}
 		c.Session.Library[i] = string(args[3])
-		remind(c)
+		trackKnownSlots(c)
 		c.Session.PublishProfile()
 		return proto.OK
 	}
@@ -185,14 +185,14 @@ var clientHelp = dispatch.Help("CLIENT",
 	"NO-EVICT (ON|OFF)",
 	"    Protect current client connection from eviction.")
 
-// forgetful is how the names of some client libraries begin, which ask for the slots again
+// needsMovedPrefix is how the names of some client libraries begin, which ask for the slots again
 // only after a MOVED. If a node is gone, their commands for it wait until it comes back.
-const forgetful = "node-redis"
+const needsMovedPrefix = "node-redis"
 
-// remind marks a client of such a library: redirect sends it a MOVED when a node is gone,
+// trackKnownSlots marks a client of such a library: redirect sends it a MOVED when a node is gone,
 // so that it asks for the slots again.
-func remind(c *dispatch.Caller) {
-	if c.Session.View == topology.ClusterView && strings.HasPrefix(c.Session.Library[0], forgetful) {
+func trackKnownSlots(c *dispatch.Caller) {
+	if c.Session.View == topology.ClusterView && strings.HasPrefix(c.Session.Library[0], needsMovedPrefix) {
 		c.Session.KnownSlots = c.Server.Cluster.Slots()
 	}
 }

@@ -20,7 +20,7 @@ const (
 
 // clientList lists this node's connections, the oldest first.
 func clientList(c *dispatch.Caller, args [][]byte) any {
-	all, err := listed(c, args[2:])
+	all, err := selectClients(c, args[2:])
 	if err != nil {
 		return err
 	}
@@ -33,8 +33,8 @@ func clientList(c *dispatch.Caller, args [][]byte) any {
 
 func clientInfo(c *dispatch.Caller, _ [][]byte) any { return proto.Text(c.Describe(c.Session.Client)) }
 
-// listed returns the connections that the arguments of a CLIENT LIST select.
-func listed(c *dispatch.Caller, args [][]byte) (all []*session.Client, err error) {
+// selectClients returns the connections that the arguments of a CLIENT LIST select.
+func selectClients(c *dispatch.Caller, args [][]byte) (all []*session.Client, err error) {
 	switch {
 	case len(args) == 0:
 		return c.Server.Clients.All(), nil
@@ -98,7 +98,7 @@ func hasType(cl *session.Client, typ string) bool {
 // every filter.
 func clientKill(c *dispatch.Caller, args [][]byte) any {
 	if len(args) == 3 {
-		if kill(c, &killFilter{addr: args[2], me: true}) == 0 {
+		if killClients(c, &killFilter{addr: args[2], me: true}) == 0 {
 			return errNoClient
 		}
 		return proto.OK
@@ -107,7 +107,7 @@ func clientKill(c *dispatch.Caller, args [][]byte) any {
 	if err := f.parse(args[2:]); err != nil {
 		return err
 	}
-	return kill(c, &f)
+	return killClients(c, &f)
 }
 
 // killFilter selects the connections that CLIENT KILL ends.
@@ -149,19 +149,19 @@ func (f *killFilter) parse(args [][]byte) (err error) {
 	return nil
 }
 
-func (f *killFilter) fits(cl *session.Client) bool {
+func (f *killFilter) matches(cl *session.Client) bool {
 	return (f.id == 0 || cl.ID == f.id) &&
 		(f.typ == "" || hasType(cl, f.typ)) &&
 		(f.addr == nil || string(f.addr) == cl.Addr) &&
 		(f.local == nil || string(f.local) == cl.LocalAddr)
 }
 
-// kill ends the connections that match the filter, and returns how many. The client's own
+// killClients ends the connections that match the filter, and returns how many. The client's own
 // connection ends only after the reply.
-func kill(c *dispatch.Caller, f *killFilter) (n int64) {
+func killClients(c *dispatch.Caller, f *killFilter) (n int64) {
 	for _, cl := range c.Server.Clients.All() {
 		switch {
-		case !f.fits(cl):
+		case !f.matches(cl):
 			continue
 		case cl != c.Session.Client:
 			c.Server.Clients.Remove(cl) // at once, though its goroutine may end later

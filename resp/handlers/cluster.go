@@ -105,7 +105,7 @@ func nodeLine(t *topology.SlotTable, i int, now int64) string {
 }
 
 func clusterInfo(c *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
-	size, epoch, state, short := 0, 0, "ok", t.ShortSlots()
+	size, epoch, state, short := 0, 0, "ok", t.DegradedSlots()
 	if short > 0 {
 		state = "fail"
 	}
@@ -213,8 +213,8 @@ func clusterReplicas(_ *dispatch.Caller, t *topology.SlotTable, args [][]byte) a
 	return []any{}
 }
 
-// clusterFixed refuses the subcommands that change a Redis Cluster.
-func clusterFixed(c *dispatch.Caller, args [][]byte) any {
+// refuseClusterChange refuses the subcommands that change a Redis Cluster.
+func refuseClusterChange(c *dispatch.Caller, args [][]byte) any {
 	return command.Fault("ERR CLUSTER " + strings.ToUpper(dispatch.Quote(args[1], dispatch.MaxQuoted)) +
 		" is not how this cluster is changed: nodes join it with --join, see `dynaring cluster --help`")
 }

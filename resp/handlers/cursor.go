@@ -84,7 +84,7 @@ func cursorFormats(c *dispatch.Caller) []cursorFormat {
 // seek returns the position of a cursor; ok is false for a cursor that no node gave out. A long cursor inside one of the
 // first 128 slots looks like a short one: there the format whose position exists is the right one.
 func (saved *cursors) seek(c *dispatch.Caller, cursor uint64) (at keyspace.Position, ok bool, err error) {
-	if at, ok := saved.known(cursor); ok {
+	if at, ok := saved.lookup(cursor); ok {
 		return at, true, nil
 	}
 	for _, f := range cursorFormats(c) {
@@ -124,8 +124,8 @@ func newCursors() *cursors {
 	return &cursors{byCursor: make(map[uint64]*list.Element), order: list.New()}
 }
 
-// known returns the position of a cursor, if it is remembered.
-func (saved *cursors) known(cursor uint64) (at keyspace.Position, ok bool) {
+// lookup returns the position of a cursor, if it is remembered.
+func (saved *cursors) lookup(cursor uint64) (at keyspace.Position, ok bool) {
 	saved.mu.Lock()
 	defer saved.mu.Unlock()
 	e := saved.byCursor[cursor]

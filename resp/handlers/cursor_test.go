@@ -19,10 +19,10 @@ func TestCursorsAreBounded(t *testing.T) {
 	if len(c.byCursor) != cursorsMax || c.order.Len() != cursorsMax {
 		t.Errorf("%d cursors are kept", len(c.byCursor))
 	}
-	if at, ok := c.known(last); !ok || at.Slot != 7 || string(at.After) != fmt.Sprintf("key%d", 3*cursorsMax-1) {
+	if at, ok := c.lookup(last); !ok || at.Slot != 7 || string(at.After) != fmt.Sprintf("key%d", 3*cursorsMax-1) {
 		t.Errorf("the last is %+v", at)
 	}
-	if at, ok := c.known(first); ok {
+	if at, ok := c.lookup(first); ok {
 		t.Errorf("the first is %+v", at)
 	}
 	for range 4 {

@@ -31,27 +31,27 @@ func flushKeys(c *dispatch.Caller, args [][]byte, dbs wire.DBs) any {
 		return command.ErrSyntax
 	}
 	if mine := c.LedSlots(); mine == nil || len(mine) > 0 {
-		allChange(c, wire.Readers) // so they are not told of each key
+		invalidateAll(c, wire.Readers) // so they are not told of each key
 		c.Flushing = true
-		err := sweep(c, dbs, mine)
+		err := deleteAll(c, dbs, mine)
 		c.Flushing = false
-		if allChange(c, wire.Listeners); err != nil {
+		if invalidateAll(c, wire.Listeners); err != nil {
 			return err
 		}
 	}
 	return proto.OK
 }
 
-// sweep deletes all keys in some slots.
-func sweep(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
-	if _, err := c.AskIn(onEach("del", written(c, dbs))...); err != nil {
+// deleteAll deletes all keys in some slots.
+func deleteAll(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
+	if _, err := c.AskIn(onEach("del", uncommittedKeys(c, dbs))...); err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(c.Context)
 	defer stop()
 	var undone error
 	err := c.Server.Backend.Sweep(ctx, dbs, in, func(cells []wire.KeyedCell) error {
-		err := wipe(c, cells)
+		err := deleteCells(c, cells)
 		if undone = c.Keys.Undone; undone != nil { // the script has to begin again, and holds others up until then
 			stop()
 		}
@@ -60,15 +60,15 @@ func sweep(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
 	return cmp.Or(undone, err)
 }
 
-// allChange tells clients that cache keys, at all nodes, that all keys change.
-func allChange(c *dispatch.Caller, who wire.Audience) {
+// invalidateAll tells clients that cache keys, at all nodes, that all keys change.
+func invalidateAll(c *dispatch.Caller, who wire.Audience) {
 	if heard := c.Server.Feed.Report(&wire.ChangeBatch{All: who, By: c.Server.Tracker.WriterID(c.Session.Cache)}); heard != nil {
 		<-heard
 	}
 }
 
-// wipe deletes the keys of cells, with all versions that were found of them.
-func wipe(c *dispatch.Caller, cells []wire.KeyedCell) error {
+// deleteCells deletes the keys of cells, with all versions that were found of them.
+func deleteCells(c *dispatch.Caller, cells []wire.KeyedCell) error {
 	var counted, kept []command.Request
 	commands := make([]command.Request, len(cells))
 	for i := range cells {

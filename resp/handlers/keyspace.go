@@ -102,7 +102,7 @@ func dbSize(c *dispatch.Caller, _ [][]byte) any {
 	if err != nil {
 		return err
 	}
-	added, err := addedKeys(c)
+	added, err := uncommittedKeyDelta(c)
 	if err != nil {
 		return err
 	}

@@ -21,9 +21,9 @@ func waitTimeout(arg []byte) error {
 	return nil
 }
 
-// copies returns how many nodes have a write of this connection when the write is
+// ackedReplicas returns how many nodes have a write of this connection when the write is
 // acknowledged.
-func copies(c *dispatch.Caller) int64 {
+func ackedReplicas(c *dispatch.Caller) int64 {
 	_, _, w := c.Server.Cluster.Quorum()
 	if c.Session.W > 0 {
 		w = c.Session.W
@@ -41,7 +41,7 @@ func wait(c *dispatch.Caller, args [][]byte) any {
 	if err != nil {
 		return err
 	}
-	return max(copies(c)-1, 0)
+	return max(ackedReplicas(c)-1, 0)
 }
 
 // waitAOF, a command of Redis 7.2, answers whether this node has the connection's writes on
@@ -65,7 +65,7 @@ func (o Options) waitAOF(c *dispatch.Caller, args [][]byte) any {
 	}
 	others := int64(0)
 	if o.AllOnDisk {
-		others = max(copies(c)-1, 0)
+		others = max(ackedReplicas(c)-1, 0)
 	}
 	return []any{o.OnDisk, others}
 }

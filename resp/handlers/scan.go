@@ -67,10 +67,10 @@ func scanKeys(c *dispatch.Caller, o *scanOptions, at keyspace.Position) (keys []
 			return nil, at, false, err
 		}
 		if rest {
-			cut(&page, at.Slot)
+			truncatePage(&page, at.Slot)
 		}
 		for i, k := range page.Keys {
-			if o.wants(k.Key, page.Kinds[i]) {
+			if o.matches(k.Key, page.Kinds[i]) {
 				keys = append(keys, k.Key)
 			}
 		}
@@ -82,8 +82,8 @@ func scanKeys(c *dispatch.Caller, o *scanOptions, at keyspace.Position) (keys []
 	}
 }
 
-// cut removes the keys after a slot from a page.
-func cut(p *keyspace.KeyPage, slot uint16) {
+// truncatePage removes the keys after a slot from a page.
+func truncatePage(p *keyspace.KeyPage, slot uint16) {
 	i := slices.IndexFunc(p.Keys, func(k wire.Key) bool { return k.Slot > slot })
 	if i < 0 && p.Next.Slot <= slot {
 		return
@@ -97,8 +97,8 @@ func cut(p *keyspace.KeyPage, slot uint16) {
 	p.Next, p.Done = keyspace.Position{Slot: slot + 1}, slot == ring.Slots-1
 }
 
-// wants reports whether a key fits the options.
-func (o *scanOptions) wants(key []byte, kind version.Kind) bool {
+// matches reports whether a key fits the options.
+func (o *scanOptions) matches(key []byte, kind version.Kind) bool {
 	return (o.typ == nil || bytes.EqualFold(o.typ, []byte(kind.String()))) && (o.pattern == nil || command.Glob(o.pattern, key))
 }
 
@@ -158,7 +158,7 @@ func scanPage(c *dispatch.Caller, at keyspace.Position, limit int) (keyspace.Key
 func pageUpTo(c *dispatch.Caller, at keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error) {
 	page, err := c.Server.Backend.ScanPage(c.Context, c.Session.DB, at, last, limit)
 	if err == nil {
-		err = withWritten(c, &page, at, last)
+		err = mergeUncommitted(c, &page, at, last)
 	}
 	return page, err
 }

@@ -26,13 +26,13 @@ func onEach(name string, keys []wire.Key) []command.Request {
 	return commands
 }
 
-// withWritten corrects a page of the stored keys, which begins at a position and ends in slot last at the latest.
-func withWritten(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Position, last uint16) error {
+// mergeUncommitted corrects a page of the stored keys, which begins at a position and ends in slot last at the latest.
+func mergeUncommitted(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Position, last uint16) error {
 	if !page.Done {
 		last = page.Next.Slot
 	}
 	written := slices.DeleteFunc(c.Keys.Written(wire.OnlyDB(c.Session.DB), at.Slot, last), func(k wire.Key) bool {
-		return !isBehind(k, at) || !page.Done && isBehind(k, page.Next)
+		return !isAfter(k, at) || !page.Done && isAfter(k, page.Next)
 	})
 	if len(written) == 0 {
 		return nil
@@ -61,13 +61,13 @@ func withWritten(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Positio
 	return nil
 }
 
-// isBehind reports whether a scan from a position on comes to a key.
-func isBehind(k wire.Key, at keyspace.Position) bool {
+// isAfter reports whether a scan from a position on comes to a key.
+func isAfter(k wire.Key, at keyspace.Position) bool {
 	return k.Slot > at.Slot || k.Slot == at.Slot && bytes.Compare(storage.AppendRow(nil, k.Slot, k.DB, k.Key), at.After) > 0
 }
 
-// written returns those of the keys that the session sees which its transaction has written.
-func written(c *dispatch.Caller, dbs wire.DBs) (keys []wire.Key) {
+// uncommittedKeys returns those of the keys that the session sees which its transaction has written.
+func uncommittedKeys(c *dispatch.Caller, dbs wire.DBs) (keys []wire.Key) {
 	mine := c.LedSlots()
 	if mine == nil {
 		return c.Keys.Written(dbs, 0, ring.Slots-1)
@@ -78,9 +78,9 @@ func written(c *dispatch.Caller, dbs wire.DBs) (keys []wire.Key) {
 	return keys
 }
 
-// addedKeys returns how many more keys the session's database has for its transaction than for everybody else.
-func addedKeys(c *dispatch.Caller) (n int64, err error) {
-	exist := onEach("exists", written(c, wire.OnlyDB(c.Session.DB)))
+// uncommittedKeyDelta returns how many more keys the session's database has for its transaction than for everybody else.
+func uncommittedKeyDelta(c *dispatch.Caller) (n int64, err error) {
+	exist := onEach("exists", uncommittedKeys(c, wire.OnlyDB(c.Session.DB)))
 	if len(exist) == 0 {
 		return 0, nil
 	}

@@ -180,9 +180,9 @@ func migrate(c *dispatch.Caller, dial Dialer, args [][]byte) any {
 // and to change them would have to wait until they have left.
 func (m *migration) greet() error {
 	if len(m.auth) > 0 {
-		m.to.add(append([][]byte{[]byte("AUTH")}, m.auth...)...)
+		m.to.queueCommand(append([][]byte{[]byte("AUTH")}, m.auth...)...)
 	}
-	m.to.add([]byte("SELECT"), strconv.AppendInt(nil, m.db, 10))
+	m.to.queueCommand([]byte("SELECT"), strconv.AppendInt(nil, m.db, 10))
 	refused, err := m.to.send(true)
 	for _, r := range refused {
 		if err == nil {
@@ -192,7 +192,7 @@ func (m *migration) greet() error {
 	if err != nil {
 		return err
 	}
-	id, err := m.to.id()
+	id, err := m.to.clusterID()
 	if t := m.c.Server.Cluster.Slots(); err == nil && t != nil && slices.ContainsFunc(t.Nodes, func(n topology.SlotNode) bool { return n.ID == id }) {
 		return errMigrateWithin
 	}
@@ -253,7 +253,7 @@ func (m *migration) send(keys [][]byte, values []command.Reply) (gone [][][]byte
 		if m.replaces || m.has[string(k)] { // the transaction may begin again
 			words = append(words, []byte("REPLACE"))
 		}
-		m.to.add(words...)
+		m.to.queueCommand(words...)
 		sent, states = append(sent, k), append(states, state)
 	}
 	refused, err := m.to.send(m.c.Keys.IsTrial())

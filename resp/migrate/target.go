@@ -26,8 +26,8 @@ type target struct {
 	timeout time.Duration // within which it has to take or say something
 	stop    func() bool
 
-	out   []byte // words that are not sent yet
-	asked int    // how many
+	out     []byte // words that are not sent yet
+	pending int    // how many
 }
 
 const (
@@ -104,14 +104,14 @@ func (t *target) close() {
 	t.conn.Close()
 }
 
-// add adds words to those that send sends.
-func (t *target) add(words ...[]byte) {
+// queueCommand adds words to those that send sends.
+func (t *target) queueCommand(words ...[]byte) {
 	t.out = proto.AppendCommand(t.out, words...)
-	t.asked++
+	t.pending++
 }
 
-// line reads a line of a reply.
-func (t *target) line(until time.Time) ([]byte, error) {
+// readLine reads a line of a reply.
+func (t *target) readLine(until time.Time) ([]byte, error) {
 	t.conn.SetReadDeadline(until)
 	line, err := t.r.ReadSlice('\n')
 	line, whole := bytes.CutSuffix(line, []byte(proto.CRLF))
@@ -121,24 +121,24 @@ func (t *target) line(until time.Time) ([]byte, error) {
 	return line, nil
 }
 
-// id returns the other server's id in its cluster; "": it is in none.
-func (t *target) id() (string, error) {
+// clusterID returns the other server's id in its cluster; "": it is in none.
+func (t *target) clusterID() (string, error) {
 	until := time.Now().Add(t.timeout)
-	t.add([]byte("CLUSTER"), []byte("MYID"))
-	t.asked = 0
-	if err := t.write(func() time.Time { return until }); err != nil {
+	t.queueCommand([]byte("CLUSTER"), []byte("MYID"))
+	t.pending = 0
+	if err := t.flush(func() time.Time { return until }); err != nil {
 		return "", err
 	}
-	line, err := t.line(until)
+	line, err := t.readLine(until)
 	if err != nil || line[0] != '$' {
 		return "", err
 	}
-	line, err = t.line(until)
+	line, err = t.readLine(until)
 	return string(line), err
 }
 
-// write sends what was added.
-func (t *target) write(until func() time.Time) error {
+// flush sends what was added.
+func (t *target) flush(until func() time.Time) error {
 	out := t.out
 	t.out = nil
 	for len(out) > 0 {
@@ -161,13 +161,13 @@ func (t *target) send(othersWait bool) (replies []error, err error) {
 		}
 		return last
 	}
-	asked := t.asked
-	t.asked = 0
-	if err := t.write(until); err != nil {
+	asked := t.pending
+	t.pending = 0
+	if err := t.flush(until); err != nil {
 		return nil, err
 	}
 	for range asked {
-		line, err := t.line(until())
+		line, err := t.readLine(until())
 		switch {
 		case err != nil:
 			return replies, err

@@ -46,8 +46,8 @@ const (
 	pollInterval = 100 * time.Millisecond
 )
 
-// unreadLimit is the parameter that sets the memory for all clients.
-const unreadLimit = "maxmemory-clients"
+// totalLimitName is the parameter that sets the memory for all clients.
+const totalLimitName = "maxmemory-clients"
 
 // addWaiting notes that n more bytes wait; fewer if n is negative. The lock is held.
 func (o *Outbox) addWaiting(n int) {
@@ -78,7 +78,7 @@ func (o *Outbox) enforceLimits(pushed bool) (over int, limit string) {
 	case l.Hard > 0 && over > l.Hard:
 	case !o.mu.since.IsZero() && time.Since(o.mu.since) > l.SoftFor:
 	case pushed && o.overFairShare():
-		limit = unreadLimit
+		limit = totalLimitName
 	default:
 		return 0, ""
 	}
@@ -119,7 +119,7 @@ func (o *Outbox) await(done func() bool) {
 		if n := taken - unacknowledged(o.socket); n != read {
 			read, since = n, time.Now()
 		} else if time.Since(since) >= stallTimeout {
-			o.evicted(waiting, unreadLimit)
+			o.evicted(waiting, totalLimitName)
 			return
 		}
 		select {

@@ -46,7 +46,7 @@ type Framer struct {
 	skip    int    // bytes of an argument being thrown away
 	refused string // why the command is being thrown away
 
-	marks []span          // arguments of the batch and of the command being read
+	spans []span          // arguments of the batch and of the command being read
 	done  []framedCommand // the batch's commands
 	first int             // how many marks belong to the batch, not to the command being read
 
@@ -145,7 +145,7 @@ func (f *Framer) step(unauth bool) (more bool, err error) {
 		if f.r+end > f.w {
 			return false, nil
 		}
-		f.marks = append(f.marks, span{uint32(f.pos), uint32(f.bulk)})
+		f.spans = append(f.spans, span{uint32(f.pos), uint32(f.bulk)})
 		f.pos = end // like Redis, do not check that the last two bytes are "\r\n"
 		f.endArgument()
 		return true, nil
@@ -161,7 +161,7 @@ func (f *Framer) step(unauth bool) (more bool, err error) {
 func (f *Framer) endArgument() {
 	f.bulk = -1
 	if f.left--; f.left == 0 {
-		f.endCommand(framedCommand{first: f.first, n: len(f.marks) - f.first, refused: f.refused})
+		f.endCommand(framedCommand{first: f.first, n: len(f.spans) - f.first, refused: f.refused})
 	}
 }
 
@@ -170,7 +170,7 @@ func (f *Framer) endCommand(c framedCommand) {
 	if c.n > 0 || len(c.inline) > 0 || c.refused != "" {
 		f.done = append(f.done, c)
 	}
-	f.start, f.first, f.refused = f.pos, len(f.marks), ""
+	f.start, f.first, f.refused = f.pos, len(f.spans), ""
 }
 
 // line returns the bytes from pos to the next end byte, and moves past that and the
@@ -248,7 +248,7 @@ func (f *Framer) bulkHeader(unauth bool) (more bool, err error) {
 // atPayload reports whether the next argument is the payload of a RESTORE. A payload is longer than its value, and may
 // hold many values, so the command bounds what is in it.
 func (f *Framer) atPayload() bool {
-	args := f.marks[f.first:]
+	args := f.spans[f.first:]
 	has := func(i int, word string) bool {
 		arg := f.buf[f.r+int(args[i].off):][:args[i].len]
 		return len(arg) == len(word) && strings.EqualFold(string(arg), word)
@@ -263,11 +263,11 @@ func (f *Framer) beginArgument(n int) {
 		switch {
 		case n > f.maxValue && !f.atPayload():
 			f.refused = fmt.Sprintf("ERR argument of %d bytes is larger than the limit of %d bytes (--max-value)", n, f.maxValue)
-		case f.pos-f.start+n > MaxCommand+commandOverlap:
+		case f.pos-f.start+n > MaxCommand+headerAllowance:
 			f.refused = fmt.Sprintf("ERR command is larger than the limit of %d bytes", MaxCommand)
 		}
 		if f.refused != "" {
-			f.marks = f.marks[:f.first]
+			f.spans = f.spans[:f.first]
 		}
 	}
 	if f.refused != "" {
@@ -313,7 +313,7 @@ func (f *Framer) takeBatch() []Request {
 // buildRequests fills reqs. raw is the batch's bytes. A small batch is copied; a large one
 // keeps the buffer, and the framer takes a new buffer.
 func (f *Framer) buildRequests(raw []byte) {
-	if len(raw) < handOver {
+	if len(raw) < handOverSize {
 		raw = bytes.Clone(raw)
 	} else {
 		rest := f.buf[f.r+len(raw) : f.w]
@@ -321,7 +321,7 @@ func (f *Framer) buildRequests(raw []byte) {
 		f.r, f.w = -len(raw), copy(f.buf, rest) // r+start is the new buffer's first byte
 	}
 	args := make([][]byte, f.first)
-	for i, m := range f.marks[:f.first] {
+	for i, m := range f.spans[:f.first] {
 		args[i] = raw[m.off : m.off+m.len : m.off+m.len]
 	}
 	for _, c := range f.done {
@@ -338,16 +338,16 @@ func (f *Framer) discardTaken() {
 	taken := f.start
 	f.r += taken
 	f.start, f.pos = 0, f.pos-taken
-	f.marks = f.marks[:copy(f.marks, f.marks[f.first:])]
+	f.spans = f.spans[:copy(f.spans, f.spans[f.first:])]
 	if taken > 0 {
-		for i := range f.marks {
-			f.marks[i].off -= uint32(taken)
+		for i := range f.spans {
+			f.spans[i].off -= uint32(taken)
 		}
 	}
 	clear(f.done)
 	f.done, f.first = f.done[:0], 0
-	if len(f.marks) == 0 && cap(f.marks) > marksKeep {
-		f.marks = nil
+	if len(f.spans) == 0 && cap(f.spans) > maxKeptSpans {
+		f.spans = nil
 	}
 	if rest := f.w - f.r; len(f.buf) > 2*readBufferMax && rest <= readBufferMax {
 		buf := make([]byte, readBufferMax)

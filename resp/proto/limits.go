@@ -14,10 +14,10 @@ const (
 	// MaxCommand is the size of the largest command. A larger one is refused, and not buffered.
 	MaxCommand = 512 << 20
 
-	maxInline      = 64 << 10      // bytes of an inline command, and of a header line
-	maxArgs        = math.MaxInt32 // arguments that a header may announce
-	maxArgsUnauth  = 10            // maxArgs for a client that has not authenticated
-	commandOverlap = 64 << 10      // bytes that headers may add to MaxCommand
+	maxInline       = 64 << 10      // bytes of an inline command, and of a header line
+	maxArgs         = math.MaxInt32 // arguments that a header may announce
+	maxArgsUnauth   = 10            // maxArgs for a client that has not authenticated
+	headerAllowance = 64 << 10      // bytes that headers may add to MaxCommand
 
 	// Besides its own bytes, an argument takes argOverhead bytes of memory: a span and a slice
 	// header. MaxCommand bounds that memory too, so a command with more than maxKeptArgs arguments
@@ -30,6 +30,6 @@ const (
 const (
 	readBufferMin = 4 << 10  // size of a new read buffer
 	readBufferMax = 64 << 10 // size that the buffer may grow to, unless a single command is larger
-	handOver      = 64 << 10 // a batch of this size or more takes over the buffer, uncopied
-	marksKeep     = 4096     // most spans that a framer keeps memory for between batches
+	handOverSize  = 64 << 10 // a batch of this size or more takes over the buffer, uncopied
+	maxKeptSpans  = 4096     // most spans that a framer keeps memory for between batches
 )

@@ -116,7 +116,7 @@ func flushScripts(c *dispatch.Caller, args [][]byte) any {
 	if len(args) > 3 || len(args) == 3 && !bytes.EqualFold(args[2], []byte("SYNC")) && !bytes.EqualFold(args[2], []byte("ASYNC")) {
 		return errFlushMode
 	}
-	return orOK(c.Server.Cluster.StoreScripts(scriptstore.Scripts, scriptstore.Item{Name: scriptstore.Everything, Gone: true}))
+	return orOK(c.Server.Cluster.StoreScripts(scriptstore.Scripts, scriptstore.Item{Name: scriptstore.Everything, Deleted: true}))
 }
 
 var scriptHelp = dispatch.Help("SCRIPT",

@@ -94,7 +94,7 @@ func (s *Runner) deleteFunctions(c *dispatch.Caller, args [][]byte) any {
 		if now.library(name) == nil {
 			return nil, errNoLibrary
 		}
-		return []scriptstore.Item{{Name: name, Gone: true}}, nil
+		return []scriptstore.Item{{Name: name, Deleted: true}}, nil
 	}))
 }
 
@@ -114,7 +114,7 @@ func (s *Runner) flushFunctions(c *dispatch.Caller, args [][]byte) any {
 		return errFunctionFlush
 	}
 	return orOK(s.changeFunctions(c, func(*libraries) ([]scriptstore.Item, error) {
-		return []scriptstore.Item{{Name: scriptstore.Everything, Gone: true}}, nil
+		return []scriptstore.Item{{Name: scriptstore.Everything, Deleted: true}}, nil
 	}))
 }
 
@@ -190,7 +190,7 @@ func (s *Runner) restoreFunctions(c *dispatch.Caller, args [][]byte) any {
 	}
 	var items []scriptstore.Item
 	if flush {
-		items = append(items, scriptstore.Item{Name: scriptstore.Everything, Gone: true})
+		items = append(items, scriptstore.Item{Name: scriptstore.Everything, Deleted: true})
 	}
 	given := newLibraries()
 	for _, text := range texts {

@@ -18,8 +18,8 @@ import (
 const (
 	// maxLibraries is how many bytes the texts of all libraries may have together.
 	maxLibraries = 16 << 20
-	// functionsTurn is the name whose hash slot those borrow who change libraries: one after the other. It stands for no key.
-	functionsTurn = "functions"
+	// librariesLockKey is the name whose hash slot those borrow who change libraries: one after the other. It stands for no key.
+	librariesLockKey = "functions"
 )
 
 const (
@@ -28,9 +28,9 @@ const (
 
 // functions are loaded libraries.
 type functions struct {
-	mu  sync.Mutex
-	of  *scriptstore.Store
-	now *libraries
+	mu        sync.Mutex
+	store     *scriptstore.Store
+	libraries *libraries
 }
 
 // libraries are loaded from one state of the shelf. They never change.
@@ -76,14 +76,14 @@ func (s *Runner) functions() *libraries {
 	f, of := &s.loaded, s.server.Cluster.ScriptStore(scriptstore.Libraries)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.of == of {
-		return f.now
+	if f.store == of {
+		return f.libraries
 	}
 	now := newLibraries()
 	for _, it := range of.Texts() {
 		var lib *lua.Library
-		if f.now != nil {
-			lib = f.now.library(it.Name)
+		if f.libraries != nil {
+			lib = f.libraries.library(it.Name)
 		}
 		if lib == nil || lib.Text != it.Text {
 			var err error
@@ -94,7 +94,7 @@ func (s *Runner) functions() *libraries {
 		}
 		now.add(lib)
 	}
-	f.of, f.now = of, now
+	f.store, f.libraries = of, now
 	return now
 }
 
@@ -110,7 +110,7 @@ func (s *Runner) load(text string) (*lua.Library, error) {
 // called several times.
 func (s *Runner) changeFunctions(c *dispatch.Caller, with func(*libraries) ([]scriptstore.Item, error)) error {
 	return c.Pipeline().Whole(c.Context, coordinator.Terms{}, func() error {
-		if _, err := c.Ask([][]byte{[]byte("exists"), []byte(functionsTurn)}); err != nil {
+		if _, err := c.Ask([][]byte{[]byte("exists"), []byte(librariesLockKey)}); err != nil {
 			return err
 		}
 		items, err := with(s.functions())

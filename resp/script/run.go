@@ -138,7 +138,7 @@ func (p *program) mayRun(view topology.View, readOnly bool) error {
 // Run carries out a job by itself.
 func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
 	c.PublishCommand() // CLIENT LIST shows who runs a script that takes long
-	ctx, now, stop := s.begin(c.Context, &j.program, j.Args)
+	ctx, now, stop := s.register(c.Context, &j.program, j.Args)
 	defer stop()
 	db := c.Session.DB
 	err := c.Pipeline().Whole(c.Context, coordinator.Terms{Slots: j.slots, Holds: Holding(c, j.function != nil)}, func() (err error) {
@@ -169,7 +169,7 @@ func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
 
 // Holding says what others are told who want to write to the keys of a script or function that takes long.
 func Holding(c *dispatch.Caller, function bool) (h coordinator.Holding) {
-	if h.After = c.Server.Settings().Busy; h.After > 0 { // 0 turns it off, as in Redis
+	if h.After = c.Server.Settings().BusyThreshold; h.After > 0 { // 0 turns it off, as in Redis
 		if h.Tell = errBusyScript; function {
 			h.Tell = errBusyFunction
 		}

@@ -54,15 +54,15 @@ func (s *Runner) Respond(op broadcast.Op, parts [][]byte) (answer []byte) {
 		}
 	case (op == broadcast.KillScripts || op == broadcast.KillFunctions) && len(parts) == 1:
 		since := time.Duration(broadcast.Number(parts[0])) * time.Microsecond
-		answer = broadcast.AppendNumber(answer, int64(s.kill(op == broadcast.KillFunctions, since, s.server.Settings().Busy)))
+		answer = broadcast.AppendNumber(answer, int64(s.kill(op == broadcast.KillFunctions, since, s.server.Settings().BusyThreshold)))
 	case op == broadcast.RunningFunction:
-		answer = broadcast.AppendParts(answer, s.longest()...)
+		answer = broadcast.AppendParts(answer, s.longestFunction()...)
 	}
 	return answer
 }
 
-// current has the engine forget what SCRIPT FLUSH has deleted, and returns what all nodes keep.
-func (s *Runner) current() *scriptstore.Store {
+// syncWithStore has the engine forget what SCRIPT FLUSH has deleted, and returns what all nodes keep.
+func (s *Runner) syncWithStore() *scriptstore.Store {
 	kept := s.server.Cluster.ScriptStore(scriptstore.Scripts)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,7 +74,7 @@ func (s *Runner) current() *scriptstore.Store {
 }
 
 func (s *Runner) compile(ctx context.Context, text string) (*lua.Script, error) {
-	s.current()
+	s.syncWithStore()
 	return s.engine.Compile(ctx, text)
 }
 
@@ -104,7 +104,7 @@ const shaLength = 40
 
 // text returns the text of a script, if this node knows it.
 func (s *Runner) text(sha string) (text string, known bool) {
-	kept := s.current()
+	kept := s.syncWithStore()
 	if found := s.engine.Script(sha); found != nil {
 		return found.Text, true
 	}

@@ -31,8 +31,8 @@ const (
 	errKilledFunction = command.Fault("ERR Script killed by user with FUNCTION KILL.")
 )
 
-// errTooLate is why a script is ended that takes too long.
-var errTooLate = command.Fault(fmt.Sprintf("ERR the script has run for more than %v, and was ended: nothing that it did is kept", maxScript))
+// errTimeout is why a script is ended that takes too long.
+var errTimeout = command.Fault(fmt.Sprintf("ERR the script has run for more than %v, and was ended: nothing that it did is kept", maxScript))
 
 // running is a script or function that runs.
 type running struct {
@@ -43,10 +43,10 @@ type running struct {
 	end   context.CancelCauseFunc
 }
 
-// begin notes that a program runs. It has to end with the function that begin returns.
-func (s *Runner) begin(ctx context.Context, p *program, args [][]byte) (context.Context, *running, func()) {
+// register notes that a program runs. It has to end with the function that begin returns.
+func (s *Runner) register(ctx context.Context, p *program, args [][]byte) (context.Context, *running, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	ctx, stop := context.WithTimeoutCause(ctx, s.Timeout, errTooLate)
+	ctx, stop := context.WithTimeoutCause(ctx, s.Timeout, errTimeout)
 	r := &running{program: p, args: args, began: time.Now(), end: cancel}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -60,19 +60,19 @@ func (s *Runner) begin(ctx context.Context, p *program, args [][]byte) (context.
 	}
 }
 
-// killing is what has come of a wish to kill a script; what matters most is the highest.
-type killing int64
+// killOutcome is what has come of a wish to kill a script; what matters most is the highest.
+type killOutcome int64
 
 const (
-	killsNone   killing = iota // none has been running since then
-	killsOther                 // there is a function where a script was to be killed, or the other way round
-	killsLater                 // one runs, but is not busy yet
-	killsNotNow                // it has written
+	noneRunning   killOutcome = iota // none has been running since then
+	otherKindBusy                    // there is a function where a script was to be killed, or the other way round
+	notBusyYet                       // one runs, but is not busy yet
+	unkillable                       // it has written
 	killed
 )
 
 // kill ends the scripts, or the functions, that are busy, and have been running since a client wanted that.
-func (s *Runner) kill(functions bool, wanted time.Duration, busy time.Duration) (what killing) {
+func (s *Runner) kill(functions bool, wanted time.Duration, busy time.Duration) (what killOutcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for r := range s.running {
@@ -80,11 +80,11 @@ func (s *Runner) kill(functions bool, wanted time.Duration, busy time.Duration) 
 		switch isFunction := r.function != nil; {
 		case age < wanted:
 		case age < busy:
-			what = max(what, killsLater)
+			what = max(what, notBusyYet)
 		case isFunction != functions:
-			what = max(what, killsOther)
+			what = max(what, otherKindBusy)
 		case r.wrote.Load():
-			what = max(what, killsNotNow)
+			what = max(what, unkillable)
 		case functions:
 			r.end(errKilledFunction)
 			what = killed
@@ -107,22 +107,22 @@ func (s *Runner) killRunning(c *dispatch.Caller, functions bool) any {
 		if functions {
 			message[0] = broadcast.KillFunctions
 		}
-		what := killing(0)
+		what := killOutcome(0)
 		c.AskNodes(s, message, func(parts [][]byte) {
 			if len(parts) == 1 {
-				what = max(what, killing(broadcast.Number(parts[0])))
+				what = max(what, killOutcome(broadcast.Number(parts[0])))
 			}
 		})
 		switch {
 		case what == killed:
 			return proto.OK
-		case what == killsNotNow:
+		case what == unkillable:
 			return errUnkillable
-		case what == killsNone:
+		case what == noneRunning:
 			return errNotBusy
-		case what == killsOther && functions:
+		case what == otherKindBusy && functions:
 			return errBusyScript
-		case what == killsOther:
+		case what == otherKindBusy:
 			return errBusyFunction
 		case c.Context.Err() != nil:
 			return c.Context.Err()
@@ -130,9 +130,9 @@ func (s *Runner) killRunning(c *dispatch.Caller, functions bool) any {
 	}
 }
 
-// longest returns the function that has been running for the longest time: how long, its name, and the command. It returns
+// longestFunction returns the function that has been running for the longest time: how long, its name, and the command. It returns
 // nothing if there is none.
-func (s *Runner) longest() (parts [][]byte) {
+func (s *Runner) longestFunction() (parts [][]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var found *running

@@ -19,9 +19,9 @@ var ErrBad = errors.New("malformed scripts or functions")
 func AppendItems(dst []byte, items ...Item) []byte {
 	for i := range items {
 		it := &items[i]
-		dst = it.appendMark(dst)
+		dst = it.appendStamp(dst)
 		gone := byte(0)
-		if it.Gone {
+		if it.Deleted {
 			gone = 1
 		}
 		dst = codec.AppendBytes(append(dst, gone), it.Text)
@@ -29,13 +29,13 @@ func AppendItems(dst []byte, items ...Item) []byte {
 	return dst
 }
 
-func (it *Item) appendMark(dst []byte) []byte {
+func (it *Item) appendStamp(dst []byte) []byte {
 	dst = codec.AppendBytes(dst, it.Name)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(it.Time))
 	return binary.LittleEndian.AppendUint64(dst, it.By)
 }
 
-func readMark(r *codec.Reader) (it Item) {
+func readStamp(r *codec.Reader) (it Item) {
 	it.Name = string(r.Bytes())
 	it.Time = version.Timestamp(r.Uint64())
 	it.By = r.Uint64()
@@ -46,9 +46,9 @@ func readMark(r *codec.Reader) (it Item) {
 // DecodeItems reads what AppendItems has appended. It fails with ErrBad.
 func DecodeItems(b []byte) (items []Item, err error) {
 	for r := codec.Read(b); len(r.Rest) > 0 || r.Bad; {
-		it := readMark(&r)
-		it.Gone, it.Text = r.Byte() != 0, string(r.Bytes())
-		r.Check(it.Gone || it.Name != Everything)
+		it := readStamp(&r)
+		it.Deleted, it.Text = r.Byte() != 0, string(r.Bytes())
+		r.Check(it.Deleted || it.Name != Everything)
 		if r.Bad {
 			return nil, ErrBad
 		}
@@ -57,20 +57,20 @@ func DecodeItems(b []byte) (items []Item, err error) {
 	return items, nil
 }
 
-// Marks says which items the shelf has, without their texts.
-func (s *Store) Marks() (marks []byte) {
+// Summary says which items the shelf has, without their texts.
+func (s *Store) Summary() (marks []byte) {
 	for _, it := range s.items {
-		marks = it.appendMark(marks)
+		marks = it.appendStamp(marks)
 	}
 	return marks
 }
 
-// Lacking returns the items that the shelf with these marks lacks, or has only in an older state: the oldest first, and
+// MissingFrom returns the items that the shelf with these marks lacks, or has only in an older state: the oldest first, and
 // no more than about limit bytes. It fails with ErrBad.
-func (s *Store) Lacking(marks []byte, limit int) (items []Item, err error) {
+func (s *Store) MissingFrom(marks []byte, limit int) (items []Item, err error) {
 	other := map[string]Stamp{}
 	for r := codec.Read(marks); len(r.Rest) > 0 || r.Bad; {
-		it := readMark(&r)
+		it := readStamp(&r)
 		if r.Bad {
 			return nil, ErrBad
 		}

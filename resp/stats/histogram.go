@@ -12,7 +12,7 @@ const (
 	histogramBits  = 8
 	histogramExact = 1 << histogramBits
 	histogramStep  = histogramExact / 2
-	histogramMost  = time.Second // longer times are counted as this one
+	histogramMax   = time.Second // longer times are counted as this one
 	histogramSize  = histogramStep * (30 - histogramBits + 2)
 )
 
@@ -21,7 +21,7 @@ type Histogram [histogramSize]atomic.Int64
 
 // bucket returns the number of the bucket that counts a duration.
 func bucket(d time.Duration) int {
-	v := uint64(min(max(d, 1), histogramMost))
+	v := uint64(min(max(d, 1), histogramMax))
 	if v < histogramExact {
 		return int(v)
 	}
@@ -54,7 +54,7 @@ func (h *Histogram) At(p float64) int64 {
 			return bucketTop(i)
 		}
 	}
-	return int64(histogramMost)
+	return int64(histogramMax)
 }
 
 // Doublings calls fn with upper bounds (µs), each about twice the one before, and with how
@@ -71,7 +71,7 @@ func (h *Histogram) Doublings(fn func(micros, n int64)) {
 		if n > before {
 			fn(bucketTop(top)/int64(time.Microsecond), n)
 		}
-		if top == bucket(histogramMost) {
+		if top == bucket(histogramMax) {
 			return
 		}
 	}

@@ -40,8 +40,8 @@ type SlotRange struct {
 	ring.Range
 	Nodes []int
 
-	Short bool      // some commands on these slots are answered NOQUORUM
-	Lost  *SlotNode // nearly all are, as this owner and others are down; nil: reads are served
+	Degraded bool      // some commands on these slots are answered NOQUORUM
+	Lost     *SlotNode // nearly all are, as this owner and others are down; nil: reads are served
 }
 
 // NewSlotTable makes a table. The ranges must be in order and cover all slots.
@@ -111,10 +111,10 @@ func (t *SlotTable) Leader(slot uint16) *SlotNode {
 	return &t.Nodes[t.Ranges[t.at[slot%ring.Slots]].Nodes[0]]
 }
 
-// ShortSlots returns how many slots cannot be used as they should.
-func (t *SlotTable) ShortSlots() (n int) {
+// DegradedSlots returns how many slots cannot be used as they should.
+func (t *SlotTable) DegradedSlots() (n int) {
 	for _, r := range t.Ranges {
-		if r.Short {
+		if r.Degraded {
 			n += r.Len()
 		}
 	}

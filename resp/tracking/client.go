@@ -28,7 +28,7 @@ func NewClient(id int64, out *output.Outbox) *Client { return &Client{id: id, ou
 type batchState struct {
 	reads    map[string]struct{} // keys that the commands read, and the client may cache
 	replied  bool                // some replies have been sent
-	quiet    bool                // the client does not expect messages before it has the next replies
+	holdAll  bool                // the client does not expect messages before it has the next replies
 	deferred invalidations       // what it is told behind the replies
 	skipped  invalidations       // its own changes to reads, which NOLOOP leaves out unless a command fails
 }
@@ -65,12 +65,12 @@ func (c *Client) RedirectBroken() bool {
 func (c *Client) HoldUntilReplies() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.current.quiet = true
+	c.current.holdAll = true
 }
 
 // RepliesSent notes that the batch's replies so far have been sent.
 func (c *Client) RepliesSent() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.current.replied, c.current.quiet = true, false
+	c.current.replied, c.current.holdAll = true, false
 }

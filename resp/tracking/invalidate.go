@@ -30,7 +30,7 @@ func (t *Tracker) InvalidateChanges(n *wire.ChangeBatch) {
 	}
 	for i := range n.Changes {
 		change := &n.Changes[i]
-		if readers := t.table.Take(change.Key.Key); readers != nil {
+		if readers := t.table.TakeReaders(change.Key.Key); readers != nil {
 			t.invalidateKey(string(change.Key.Key), readers, change.By)
 		}
 	}
@@ -109,14 +109,14 @@ func (t *Tracker) invalidate(c *Client, m invalidation, by uint64, read *reader)
 	now := false
 	c.mu.Lock()
 	mode, own, batch := c.mode, by == t.WriterID(c), &c.current
-	reading, isReading := batch.reading(m)
+	reading, isReading := batch.filterReads(m)
 	switch {
 	case mode == nil:
 	case own && mode.NoLoop && m.keys != nil:
 		if skipped = isReading; skipped {
 			batch.skipped.add(reading)
 		}
-	case own, batch.quiet, isReading && read != nil && read.Since == c.batch.Load() && !batch.replied: // it cannot have cached the key yet
+	case own, batch.holdAll, isReading && read != nil && read.Since == c.batch.Load() && !batch.replied: // it cannot have cached the key yet
 		batch.deferred.add(m)
 	default:
 		if now = true; isReading {
@@ -130,8 +130,8 @@ func (t *Tracker) invalidate(c *Client, m invalidation, by uint64, read *reader)
 	return skipped
 }
 
-// reading returns what of m the batch reads; ok is false if that is nothing.
-func (b *batchState) reading(m invalidation) (some invalidation, ok bool) {
+// filterReads returns what of m the batch reads; ok is false if that is nothing.
+func (b *batchState) filterReads(m invalidation) (some invalidation, ok bool) {
 	if m.keys == nil {
 		return m, len(b.reads) > 0
 	}
@@ -149,12 +149,12 @@ type invalidations struct {
 	all      []invalidation
 	keys     map[string]bool
 	byPrefix map[string]int // index in all
-	wiped    bool           // one of them is about all keys
+	hasFlush bool           // one of them is about all keys
 }
 
 func (q *invalidations) add(m invalidation) {
-	if m.keys == nil && !q.wiped {
-		q.all, q.wiped = append(q.all, m), true
+	if m.keys == nil && !q.hasFlush {
+		q.all, q.hasFlush = append(q.all, m), true
 	}
 	for _, key := range m.keys {
 		if q.keys[key] {

@@ -56,14 +56,14 @@ func (t *table) evict(most int, spare func(key string) bool) (dropped []evictedK
 		}
 		if !spare(key) {
 			dropped = append(dropped, evictedKey{key, readers})
-			t.drop(key)
+			t.deleteKey(key)
 		}
 	}
 	return dropped
 }
 
-// Take returns the clients that may have a key, which has changed, and forgets that they do.
-func (t *table) Take(key []byte) []reader {
+// TakeReaders returns the clients that may have a key, which has changed, and forgets that they do.
+func (t *table) TakeReaders(key []byte) []reader {
 	t.mu.RLock()
 	readers := t.keys[string(key)]
 	t.mu.RUnlock()
@@ -73,11 +73,11 @@ func (t *table) Take(key []byte) []reader {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	readers = t.keys[string(key)]
-	t.drop(string(key))
+	t.deleteKey(string(key))
 	return readers
 }
 
-func (t *table) drop(key string) {
+func (t *table) deleteKey(key string) {
 	t.items -= len(t.keys[key])
 	delete(t.keys, key)
 }
@@ -89,8 +89,8 @@ func (t *table) Clear() {
 	t.keys, t.items = nil, 0
 }
 
-// Listen has a client hear of all keys with a prefix.
-func (t *table) Listen(prefix string, client int64) {
+// AddPrefix has a client hear of all keys with a prefix.
+func (t *table) AddPrefix(prefix string, client int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.prefixes == nil {
@@ -101,8 +101,8 @@ func (t *table) Listen(prefix string, client int64) {
 	}
 }
 
-// Leave ends what Listen has begun.
-func (t *table) Leave(prefix string, client int64) {
+// RemovePrefix ends what Listen has begun.
+func (t *table) RemovePrefix(prefix string, client int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	all := slices.DeleteFunc(slices.Clone(t.prefixes[prefix]), func(c int64) bool { return c == client })

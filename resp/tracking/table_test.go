@@ -45,7 +45,7 @@ func TestTable(t *testing.T) {
 					same("trimmed", d.Key, d.Readers)
 				}
 			},
-			"take":  func(t *rapid.T) { k := key.Draw(t, "key"); same("taken", k, table.Take([]byte(k))) },
+			"take":  func(t *rapid.T) { k := key.Draw(t, "key"); same("taken", k, table.TakeReaders([]byte(k))) },
 			"clear": func(t *rapid.T) { table.Clear(); clear(cached) },
 			"": func(t *rapid.T) {
 				items := 0
@@ -63,20 +63,20 @@ func TestTable(t *testing.T) {
 func TestPrefixes(t *testing.T) {
 	t.Parallel()
 	var table table
-	table.Listen("a", 1)
-	table.Listen("a", 2)
-	table.Listen("a", 2)
-	table.Listen("", 3)
-	table.Listen("b", 1)
+	table.AddPrefix("a", 1)
+	table.AddPrefix("a", 2)
+	table.AddPrefix("a", 2)
+	table.AddPrefix("", 3)
+	table.AddPrefix("b", 1)
 	of := func(key string) string {
 		return fmt.Sprint(table.Prefixes(func(prefix string) bool { return strings.HasPrefix(key, prefix) }))
 	}
 	if got := of("ab"); got != "[{ [3]} {a [1 2]}]" {
 		t.Error(got)
 	}
-	table.Leave("a", 1)
-	table.Leave("", 3)
-	table.Leave("", 3)
+	table.RemovePrefix("a", 1)
+	table.RemovePrefix("", 3)
+	table.RemovePrefix("", 3)
 	if got := of("ab"); got != "[{a [2]}]" {
 		t.Error(got)
 	}

@@ -40,13 +40,13 @@ func (t *Tracker) Enable(c *Client, mode *Mode) {
 	c.mu.Lock()
 	old := c.mode
 	c.mode, c.broken = mode, false
-	c.current.quiet = c.current.quiet || old == nil
+	c.current.holdAll = c.current.holdAll || old == nil
 	c.mu.Unlock()
 	if old == nil {
 		t.clients.Add(1)
 	}
 	for _, p := range mode.Prefixes {
-		t.table.Listen(p, c.id)
+		t.table.AddPrefix(p, c.id)
 	}
 	if mode.Broadcast {
 		t.opts.Subscribe(wire.Subscription{Changes: true})
@@ -63,7 +63,7 @@ func (t *Tracker) Disable(c *Client) {
 		return
 	}
 	for _, p := range old.Prefixes {
-		t.table.Leave(p, c.id)
+		t.table.RemovePrefix(p, c.id)
 	}
 	if t.clients.Add(-1) == 0 {
 		t.table.Clear()

@@ -233,7 +233,7 @@ func (n *Node) newFeed() *changefeed.Feed {
 	return changefeed.New(changefeed.Options{
 		Self: n.cfg.Name, Peers: &n.mesh.Peers, Owners: n.stableOwners, Report: n.watchChanges,
 		Others: func() []string { return n.mesh.Others(n.mesh.Gossip.View().Ring) },
-		Hear:   func(news *wire.ChangeBatch) { n.resp.Learn(news) },
+		Hear:   func(news *wire.ChangeBatch) { n.resp.HandleChanges(news) },
 		Wants:  func() wire.Subscription { return n.resp.Wants() },
 	})
 }

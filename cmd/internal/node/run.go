@@ -22,7 +22,7 @@ import (
 // clean stop. A node that has left the cluster stops too, with a *gossip.RemovedError. A node whose
 // data directory is gone stops serving at once, but Run returns only when ctx ends.
 func (n *Node) Run(ctx context.Context) (err error) {
-	defer n.resp.Ended()
+	defer n.resp.CloseHeldSockets()
 	probes := newStack() // outlasts all other parts, so that /ready can say why the node stops
 	defer func() { err = errors.Join(err, probes.stop()) }()
 	if n.ports.HTTP != nil {

@@ -52,7 +52,7 @@ func (n *Node) serveRESP(ctx context.Context) error {
 		}
 		<-ctx.Done()
 		if n.slots.Drain() {
-			n.resp.Part()
+			n.resp.StartRedirecting()
 		} else {
 			cut()
 			<-view.ended
@@ -100,7 +100,7 @@ const waitingText = "this node has to wait for others before it opens its data d
 func (n *Node) answerLoading(ctx context.Context, name string) {
 	var servers sync.WaitGroup
 	for _, ln := range slices.Concat(n.ports.Plain, n.ports.Cluster) {
-		servers.Go(func() { resp.PutOff(ctx, ln, "LOADING "+waitingText) })
+		servers.Go(func() { resp.ServeUnavailable(ctx, ln, "LOADING "+waitingText) })
 	}
 	if n.ports.HTTP != nil {
 		servers.Go(func() { httpapi.ServeLoading(ctx, n.ports.HTTP, health.Loading(name, waitingText), n.log) })
@@ -121,7 +121,7 @@ func (n *Node) refuseClients(ctx context.Context, why error) {
 	n.deps.Notify("STATUS=" + why.Error())
 	if ln, err := n.deps.Listen(n.ports.Plain[0].Addr().String()); err == nil { // else clients are refused by the system
 		defer ln.Close()
-		resp.PutOff(ctx, ln, goneText)
+		resp.ServeUnavailable(ctx, ln, goneText)
 	}
 	<-ctx.Done()
 }

@@ -85,7 +85,7 @@ func (s *Syncer) merge(k scriptstore.Kind, items []scriptstore.Item) error {
 	}
 	b := s.opt.Store.NewBatch()
 	b.Frees() // mostly: they are small, and there is a limit
-	for _, name := range now.Lost(old) {
+	for _, name := range now.EvictedSince(old) {
 		b.ForgetMeta(itemKey(k, name))
 	}
 	for _, it := range added {
@@ -150,7 +150,7 @@ func (s *Syncer) Serve(req *peer.Request, body []byte) {
 			req.Reply([]byte{1})
 		}
 	case opLacking:
-		items, err := now.Lacking(rest, messageBytes)
+		items, err := now.MissingFrom(rest, messageBytes)
 		if err != nil {
 			req.Fail(wire.CodeMalformed, err.Error())
 			return
@@ -175,7 +175,7 @@ func (s *Syncer) Pull(ask mesh.AskFunc) error {
 		differs, err := ask(wire.KindScriptStore, binary.LittleEndian.AppendUint64([]byte{opDigest, byte(k)}, s.now[k].Load().Digest()))
 		for err == nil && len(differs) > 0 {
 			var answer []byte
-			if answer, err = ask(wire.KindScriptStore, append([]byte{opLacking, byte(k)}, s.now[k].Load().Marks()...)); err != nil {
+			if answer, err = ask(wire.KindScriptStore, append([]byte{opLacking, byte(k)}, s.now[k].Load().Summary()...)); err != nil {
 				break
 			}
 			var items []scriptstore.Item

@@ -122,7 +122,7 @@ func newSlotTable(v *gossip.View, self string, health []route.Health, short *rou
 		r := topology.SlotRange{Range: s.Range, Nodes: []int{index[leader]}}
 		if short != nil {
 			lost, some := short.In[s.Range]
-			r.Short = some
+			r.Degraded = some
 			if away := slices.IndexFunc(s.Preference.Owners, func(o string) bool { return healthOf(o) == route.Unreachable }); lost && away >= 0 {
 				r.Lost = &nodes[index[s.Preference.Owners[away]]]
 			}
@@ -133,7 +133,7 @@ func newSlotTable(v *gossip.View, self string, health []route.Health, short *rou
 				r.Nodes = append(r.Nodes, index[o])
 			}
 		}
-		if n := len(ranges); n > 0 && slices.Equal(ranges[n-1].Nodes, r.Nodes) && ranges[n-1].Short == r.Short && ranges[n-1].Lost == r.Lost {
+		if n := len(ranges); n > 0 && slices.Equal(ranges[n-1].Nodes, r.Nodes) && ranges[n-1].Degraded == r.Degraded && ranges[n-1].Lost == r.Lost {
 			ranges[n-1].Hi = r.Hi
 			continue
 		}

@@ -11,12 +11,12 @@ import (
 
 func anyItems(t *rapid.T) (items []Item) {
 	for time := range rapid.IntRange(1, 12).Draw(t, "items") {
-		it := Item{Name: rapid.SampledFrom([]string{"a", "b", "c", Everything}).Draw(t, "name"), Gone: rapid.Bool().Draw(t, "gone")}
+		it := Item{Name: rapid.SampledFrom([]string{"a", "b", "c", Everything}).Draw(t, "name"), Deleted: rapid.Bool().Draw(t, "gone")}
 		it.Time, it.By = 1+7*7, uint64(time) // often only the actor decides
 		if rapid.Bool().Draw(t, "later") {
 			it.Time += 7
 		}
-		if it.Gone = it.Gone || it.Name == Everything; !it.Gone {
+		if it.Deleted = it.Deleted || it.Name == Everything; !it.Deleted {
 			it.Text = fmt.Sprint("text ", time)
 		}
 		items = append(items, it)
@@ -52,7 +52,7 @@ func TestLackingIsEnough(t *testing.T) {
 		two, _ := New(Scripts).With(items[other:]...)
 		pull := func(to, from *Store) *Store {
 			for to.Digest() != from.Digest() {
-				lacks, err := from.Lacking(to.Marks(), rapid.IntRange(0, 4*itemCost).Draw(t, "limit"))
+				lacks, err := from.MissingFrom(to.Summary(), rapid.IntRange(0, 4*itemCost).Draw(t, "limit"))
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -89,14 +89,14 @@ func TestForgetsTheOldest(t *testing.T) {
 		}
 		_, first := s.Text("0")
 		_, last := s.Text("39")
-		if n := len(s.Texts()); first != (k == Libraries) || !last || k == Scripts && n != Room>>20-1 {
+		if n := len(s.Texts()); first != (k == Libraries) || !last || k == Scripts && n != MaxEvictable>>20-1 {
 			t.Errorf("kind %d: %d are left, the first %v, the last %v", k, n, first, last)
 		}
 	}
 }
 
 func FuzzDecode(f *testing.F) {
-	f.Add(AppendItems(nil, Item{Name: "a", Text: "b"}, Item{Gone: true}))
+	f.Add(AppendItems(nil, Item{Name: "a", Text: "b"}, Item{Deleted: true}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if items, err := DecodeItems(b); err == nil {
 			again, err := DecodeItems(AppendItems(nil, items...))
@@ -104,6 +104,6 @@ func FuzzDecode(f *testing.F) {
 				t.Fatal(items, again, err)
 			}
 		}
-		_, _ = New(Scripts).Lacking(b, 1)
+		_, _ = New(Scripts).MissingFrom(b, 1)
 	})
 }

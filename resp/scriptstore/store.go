@@ -25,9 +25,9 @@ const (
 )
 
 const (
-	// Room is how many bytes a shelf keeps of what it may forget: scripts, which their clients then send again, and the
+	// MaxEvictable is how many bytes a shelf keeps of what it may forget: scripts, which their clients then send again, and the
 	// names of what is gone. The oldest go first.
-	Room = 16 << 20
+	MaxEvictable = 16 << 20
 	// itemCost is what an item takes besides its text.
 	itemCost = 1 << 10
 )
@@ -46,8 +46,8 @@ func (s Stamp) compare(o Stamp) int {
 type Item struct {
 	Name string
 	Stamp
-	Gone bool
-	Text string
+	Deleted bool
+	Text    string
 }
 
 // Store is the items by their names. It never changes: With returns another one.
@@ -79,7 +79,7 @@ func (s *Store) With(items ...Item) (with *Store, news []Item) {
 		with.items[it.Name] = it
 	}
 	if news != nil {
-		with.forget()
+		with.evict()
 		for _, it := range with.items {
 			with.digest ^= it.digest()
 		}
@@ -87,22 +87,22 @@ func (s *Store) With(items ...Item) (with *Store, news []Item) {
 	return with, news
 }
 
-// forget makes room. What is left depends on the items only, and not on their order.
-func (s *Store) forget() {
+// evict makes room. What is left depends on the items only, and not on their order.
+func (s *Store) evict() {
 	var old []Item
 	size := 0
 	for _, it := range s.items {
-		if it.Name != Everything && (it.Gone || s.kind == Scripts) {
+		if it.Name != Everything && (it.Deleted || s.kind == Scripts) {
 			old = append(old, it)
 			size += itemCost + len(it.Text)
 		}
 	}
-	if size <= Room {
+	if size <= MaxEvictable {
 		return
 	}
 	slices.SortFunc(old, func(a, b Item) int { return a.compare(b.Stamp) })
 	for _, it := range old {
-		if size <= Room {
+		if size <= MaxEvictable {
 			break
 		}
 		delete(s.items, it.Name)
@@ -121,19 +121,19 @@ func (s *Store) Digest() uint64 { return s.digest }
 // Text returns the text with a name; ok is false if there is none.
 func (s *Store) Text(name string) (text string, ok bool) {
 	it, ok := s.items[name]
-	return it.Text, ok && !it.Gone
+	return it.Text, ok && !it.Deleted
 }
 
 // Texts returns what is there, the oldest first.
 func (s *Store) Texts() []Item {
-	return s.sorted(func(it Item) bool { return !it.Gone })
+	return s.sorted(func(it Item) bool { return !it.Deleted })
 }
 
 // Cleared returns when everything was deleted that was there.
 func (s *Store) Cleared() Stamp { return s.items[Everything].Stamp }
 
-// Lost returns the names of what an older shelf has that this one does not know any more.
-func (s *Store) Lost(old *Store) (names []string) {
+// EvictedSince returns the names of what an older shelf has that this one does not know any more.
+func (s *Store) EvictedSince(old *Store) (names []string) {
 	for name := range old.items {
 		if _, ok := s.items[name]; !ok {
 			names = append(names, name)

@@ -147,7 +147,7 @@ func (c *chunked) Close() error                    { return nil }
 
 // configured returns a server that has only settings.
 var configured = sync.OnceValue(func() *Server {
-	return &Server{Server: dispatch.Server{Current: with(func(*dispatch.Settings) {})}}
+	return &Server{Server: dispatch.Server{CurrentSettings: with(func(*dispatch.Settings) {})}}
 })
 
 // received reads a connection to its end, and returns the commands that the server would
@@ -157,11 +157,11 @@ func received(t interface{ Fatalf(string, ...any) }, data []byte, next func(int)
 		Conn: &chunked{data: data, next: next}, s: configured(), framer: proto.NewFramer(testMaxValue),
 		session: &connState{Session: &session.Session{Client: &session.Client{}, Authenticated: !unauth}},
 	}
-	for err == nil && c.fill() == nil {
+	for err == nil && c.readBatch() == nil {
 		if unauth && len(c.batch) > 1 {
 			t.Fatalf("%d commands at once before AUTH", len(c.batch))
 		}
-		reqs, err = append(reqs, c.batch...), c.broken
+		reqs, err = append(reqs, c.batch...), c.protocolErr
 	}
 	return reqs, err
 }
