@@ -161,6 +161,9 @@ func (i *Info) complete(name string) {
 			words[n] = strings.ToLower(w)
 		}
 	}
+	if i.Name == "sort" {
+		i.Keys[2].Find = sortDestination
+	}
 	for k := range i.Keys {
 		for n, w := range i.Keys[k].Flags {
 			if len(w) > len("RW") {
