@@ -14,12 +14,12 @@ const MaxBatchBytes = 1 << 30
 // Batch collects changes that are applied together or not at all. It is not
 // for concurrent use, and ends with exactly one of: Apply, Close.
 type Batch struct {
-	s      *Store
-	p      *pebble.Batch
-	floors []slotFloor
-	large  bool // beyond MaxBatchBytes, nothing more is taken
-	frees  bool
-	short  bool // the keys of long rows are truncated: see row_long.go
+	s            *Store
+	p            *pebble.Batch
+	floors       []slotFloor
+	tooLarge     bool // beyond MaxBatchBytes, nothing more is taken
+	frees        bool
+	truncateKeys bool // the keys of long rows are truncated: see row_long.go
 
 	garbage []garbageDelta
 }
@@ -33,7 +33,7 @@ type slotFloor struct {
 // NewBatch returns an empty batch.
 func (s *Store) NewBatch() *Batch {
 	b := s.batches.Get().(*Batch)
-	b.s, b.short = s, s.Format() >= formatLongRows
+	b.s, b.truncateKeys = s, s.Format() >= formatLongRows
 	b.p = s.db.NewBatch()
 	return b
 }
@@ -43,20 +43,20 @@ func (b *Batch) Set(row, value []byte) { b.SetCell(row, value, Minted{}) }
 
 // SetCell is Set for the row of a cell that has a record.
 func (b *Batch) SetCell(row, value []byte, m Minted) {
-	if !sealed(row) {
+	if !hasChecksum(row) {
 		if b.fits(len(row) + len(value)) {
 			_ = b.p.Set(row, value, nil) // fails on indexed batches only
 		}
 		return
 	}
-	if b.short && isLong(row) {
+	if b.truncateKeys && isLong(row) {
 		b.setLong(row, value)
 		return
 	}
 	var room [maxTail]byte
 	tail := room[:0]
 	if row[0] == kindCell {
-		tail = m.tail(tail)
+		tail = m.appendTail(tail)
 	}
 	n := len(value) + len(tail) + checksumBytes
 	if !b.fits(len(row) + n) {
@@ -64,18 +64,18 @@ func (b *Batch) SetCell(row, value []byte, m Minted) {
 	}
 	op := b.p.SetDeferred(len(row), n)
 	copy(op.Key, row)
-	sealRow(op.Value, row, value, tail)
+	encodeValue(op.Value, row, value, tail)
 	_ = op.Finish() // likewise
 }
 
 // Delete removes row.
 func (b *Batch) Delete(row []byte) {
-	if b.short && isLong(row) {
+	if b.truncateKeys && isLong(row) {
 		b.deleteLong(row)
 	} else if b.fits(len(row)) {
 		_ = b.p.Delete(row, nil)
 		if IsCellRow(row) {
-			b.s.marks.now[binary.BigEndian.Uint16(row[1:])%Slots].Add(1)
+			b.s.tombstones.now[binary.BigEndian.Uint16(row[1:])%Slots].Add(1)
 		}
 	}
 }
@@ -121,9 +121,9 @@ func (b *Batch) Frees() { b.frees = true }
 // fits reports whether n more bytes may be added.
 func (b *Batch) fits(n int) bool {
 	if b.p.Len()+n > MaxBatchBytes {
-		b.large = true
+		b.tooLarge = true
 	}
-	return !b.large
+	return !b.tooLarge
 }
 
 // Close drops a batch that will not be applied. It gives it back to its store's pool.
@@ -155,8 +155,8 @@ func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 		b.Close()
 		return Commit{}, err
 	}
-	defer s.gate.leave()
-	s.space.use(b.Size())
+	defer s.refs.release()
+	s.space.consume(b.Size())
 	s.written.Add(int64(b.Size()))
 	s.garbage.Add(s.counts.add(b.garbage))
 	for _, f := range b.floors {
@@ -184,7 +184,7 @@ func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 // admit enters the gate if b may be applied.
 func (s *Store) admit(b *Batch) error {
 	switch {
-	case b.large:
+	case b.tooLarge:
 		return fmt.Errorf("%w: what it stores is larger than the limit of %s", ErrBatchTooLarge, formatBytes(MaxBatchBytes))
 	case s.fault.err() != nil:
 		return s.fault.err()
@@ -192,7 +192,7 @@ func (s *Store) admit(b *Batch) error {
 	if err := s.space.admit(b.frees); err != nil {
 		return err
 	}
-	if !s.gate.enter() {
+	if !s.refs.acquire() {
 		return ErrClosed
 	}
 	return nil

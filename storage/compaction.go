@@ -15,8 +15,8 @@ import (
 // pieceTables is how many tables one piece is about. A compaction takes a multiple of it for a while.
 const pieceTables = 4
 
-// reclaim gives back room, and removes the marks of deleted rows, until ctx ends.
-func (s *Store) reclaim(ctx context.Context) {
+// runCompactions gives back room, and removes the marks of deleted rows, until ctx ends.
+func (s *Store) runCompactions(ctx context.Context) {
 	s.garbage.Store(math.MaxInt64 / 2) // nobody knows what the last process has left
 	var v *vacuum
 	if s.reclaimAfter > 0 {
@@ -32,7 +32,7 @@ func (s *Store) reclaim(ctx context.Context) {
 		case <-tick.C:
 		}
 		if s.space.err(false) == nil {
-			err := s.tidy(ctx)
+			err := s.compactTombstones(ctx)
 			if err == nil && v != nil {
 				err = v.round(ctx, time.Now())
 			}
@@ -41,7 +41,7 @@ func (s *Store) reclaim(ctx context.Context) {
 			}
 			continue
 		}
-		if s.garbage.Load() <= s.space.worthwhile() || !s.space.spares(0) {
+		if s.garbage.Load() <= s.space.minGarbage() || !s.space.mayCompact(0) {
 			continue
 		}
 		var err error
@@ -72,29 +72,29 @@ func (s *Store) compactAll(ctx context.Context, piece int) (next int, err error)
 				}
 				to = math.MaxUint16
 			}
-			if err := s.compact(ctx, []byte{kind, byte(from >> 8), byte(from)}, []byte{kind, byte(to >> 8), byte(to)}); err != nil {
+			if err := s.compactRange(ctx, []byte{kind, byte(from >> 8), byte(from)}, []byte{kind, byte(to >> 8), byte(to)}); err != nil {
 				return piece, err
 			}
 		}
 		s.garbage.Add(-share)
-		if s.space.check(); s.space.roomy() {
+		if s.space.check(); s.space.hasPlenty() {
 			break
 		}
 	}
 	return piece, nil
 }
 
-func (s *Store) compact(ctx context.Context, from, to []byte) error {
+func (s *Store) compactRange(ctx context.Context, from, to []byte) error {
 	if err := s.begin(); err != nil {
 		return err
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	return s.db.Compact(ctx, from, to, false)
 }
 
-// work returns the working room: how many bytes more flushes take for a while, and the largest compaction that may
+// workingSpace returns the working room: how many bytes more flushes take for a while, and the largest compaction that may
 // come. That is one of the upper levels, or of a table at the bottom with those above and beside it.
-func (s *Store) work() uint64 {
+func (s *Store) workingSpace() uint64 {
 	m := s.db.Metrics()
 	upper, all := min(m.Levels[0].TablesSize, int64(m.Levels[0].Sublevels)*s.space.memTable), m.Total().TablesSize
 	for _, l := range m.Levels[1:] {
@@ -112,7 +112,7 @@ func (s *Store) diskUsage(from, to []byte) (int64, error) {
 	if err := s.begin(); err != nil {
 		return 0, err
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	size, err := s.db.EstimateDiskUsage(from, to)
 	return int64(size), err
 }
@@ -122,29 +122,29 @@ func (s *Store) diskUsage(from, to []byte) (int64, error) {
 // So the store compacts a slot after many deletes.
 
 const (
-	// fewMarks do not hold up a scan.
-	fewMarks = 4096
-	// manyMarks are removed while more come; fewer only once no more do, as that rewrites the slot.
-	manyMarks = 64 << 10
+	// Fewer do not hold up a scan.
+	Fewer = 4096
+	// At are removed while more come; fewer only once no more do, as that rewrites the slot.
+	At = 64 << 10
 )
 
-// marks counts the rows of cells that were deleted in a slot since it was last compacted.
-type marks struct {
+// pebbleTombstones counts the rows of cells that were deleted in a slot since it was last compacted.
+type pebbleTombstones struct {
 	now  [Slots]atomic.Uint32
 	last [Slots]uint32 // at the last look
 }
 
-// tidy compacts the slots that have too many marks.
-func (s *Store) tidy(ctx context.Context) error {
+// compactTombstones compacts the slots that have too many marks.
+func (s *Store) compactTombstones(ctx context.Context) error {
 	for slot := range uint16(Slots) {
-		n := s.marks.now[slot].Load()
-		grows := n != s.marks.last[slot]
-		if s.marks.last[slot] = n; n < fewMarks || grows && n < manyMarks {
+		n := s.tombstones.now[slot].Load()
+		grows := n != s.tombstones.last[slot]
+		if s.tombstones.last[slot] = n; n < Fewer || grows && n < At {
 			continue
 		}
-		s.marks.now[slot].Add(-n)
-		s.marks.last[slot] = 0
-		if err := s.compact(ctx, RowSlotStart(nil, slot), RowSlotStart(nil, slot+1)); err != nil {
+		s.tombstones.now[slot].Add(-n)
+		s.tombstones.last[slot] = 0
+		if err := s.compactRange(ctx, RowSlotStart(nil, slot), RowSlotStart(nil, slot+1)); err != nil {
 			return err
 		}
 	}

@@ -17,7 +17,7 @@ func TestTidy(t *testing.T) {
 	s := opened(t, o)
 	const slot = 7
 	steps := func() int {
-		it, err := s.db.NewIter(bounds(RowSlotStart(nil, slot), RowSlotStart(nil, slot+1)))
+		it, err := s.db.NewIter(iterBounds(RowSlotStart(nil, slot), RowSlotStart(nil, slot+1)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +33,7 @@ func TestTidy(t *testing.T) {
 	}
 	apply := func(change func(b *Batch, row []byte)) {
 		b := s.NewBatch()
-		for i := range fewMarks {
+		for i := range Fewer {
 			change(b, AppendRow(nil, slot, 0, fmt.Append(nil, "k", i)))
 		}
 		c, err := s.Apply(b, false)
@@ -49,10 +49,10 @@ func TestTidy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // it does not begin while the marks grow
-		if n := steps(); n < fewMarks {
+		if n := steps(); n < Fewer {
 			t.Errorf("a scan passes over %d entries: something has removed the marks", n)
 		}
-		if err := s.tidy(t.Context()); err != nil {
+		if err := s.compactTombstones(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 	}

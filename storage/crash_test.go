@@ -316,7 +316,7 @@ func TestIncarnations(t *testing.T) {
 	closeStore(t, s)
 	// The marker of a clean stop does not count if it names another incarnation, as in an older
 	// copy.
-	if err := leaveSeal(fs, testDir, first.String()); err != nil {
+	if err := writeCleanStop(fs, testDir, first.String()); err != nil {
 		t.Fatal(err)
 	}
 	s = opened(t, small(fs))

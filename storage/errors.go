@@ -148,4 +148,4 @@ func isOutOfFiles(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-func isShortage(err error) bool { return isFull(err) || isOutOfFiles(err) }
+func isExhausted(err error) bool { return isFull(err) || isOutOfFiles(err) }

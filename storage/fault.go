@@ -19,13 +19,13 @@ import (
 // more reach the disk: the disk stays as a power cut at that moment would have left it, and the
 // next Open can go on from that.
 type fault struct {
-	dir     string
-	logger  *slog.Logger
-	files   *inventory.Inventory
-	onFatal func(error) // may be nil
-	first   atomic.Pointer[error]
-	opened  atomic.Bool // Open has returned the store: from now on onFatal is told
-	told    atomic.Bool
+	dir      string
+	logger   *slog.Logger
+	files    *inventory.Inventory
+	onFatal  func(error) // may be nil
+	first    atomic.Pointer[error]
+	opened   atomic.Bool // Open has returned the store: from now on onFatal is told
+	notified atomic.Bool
 }
 
 // err returns the sticky error, nil while all is well.
@@ -53,15 +53,15 @@ func (f *fault) set(what string, cause error) error {
 	if f.first.CompareAndSwap(nil, &err) {
 		f.logger.Error("the data directory failed", "dir", f.dir, "during", what, "error", cause)
 	}
-	f.tell()
+	f.notifyOnce()
 	return f.err()
 }
 
-// tell tells onFatal of the fault, once, on a goroutine of its own: the caller may be Pebble
+// notifyOnce tells onFatal of the fault, once, on a goroutine of its own: the caller may be Pebble
 // holding its locks, and onFatal may well close the store. Errors inside Open are returned by
 // Open instead.
-func (f *fault) tell() {
-	if f.onFatal != nil && f.opened.Load() && f.err() != nil && f.told.CompareAndSwap(false, true) {
+func (f *fault) notifyOnce() {
+	if f.onFatal != nil && f.opened.Load() && f.err() != nil && f.notified.CompareAndSwap(false, true) {
 		go f.onFatal(f.err())
 	}
 }

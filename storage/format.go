@@ -20,10 +20,10 @@ import (
 const (
 	formatPrefix = "dynaring data directory, format "
 
-	formatUnsealed   = 1 // rows have no checksums; refused
-	formatUnrecorded = 2 // rows have no records (minted.go); raised when it is opened
-	formatPrevious   = 3 // of the previous release; kept until RaiseFormat
-	formatLongRows   = 4 // row_long.go
+	formatNoChecksums = 1 // rows have no checksums; refused
+	formatNoHighWater = 2 // rows have no records (minted.go); raised when it is opened
+	formatPrevious    = 3 // of the previous release; kept until RaiseFormat
+	formatLongRows    = 4 // row_long.go
 
 	// Format is the newest format, which new directories have.
 	Format = formatLongRows
@@ -32,9 +32,9 @@ const (
 		"and wait until DCLUSTER SETTLED says 1; or start the version of dynaring that wrote it"
 )
 
-// strangers are files that may lie in an empty directory: what file systems
+// harmlessFiles are files that may lie in an empty directory: what file systems
 // and an interrupted first open leave there.
-var strangers = []string{lockFile, formatFile + tempSuffix, "lost+found"}
+var harmlessFiles = []string{lockFile, formatFile + tempSuffix, "lost+found"}
 
 // Format returns the format of the directory.
 func (s *Store) Format() int { return int(s.format.Load()) }
@@ -46,7 +46,7 @@ func (s *Store) RaiseFormat() error {
 	if err := s.beginWrite(); err != nil {
 		return err
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	return s.writeFormat(Format)
 }
 
@@ -79,7 +79,7 @@ func (s *Store) loadFormat() error {
 func checkEmpty(fsys vfs.FS, dir string) error {
 	names, err := fsys.List(dir)
 	for _, name := range names {
-		if !slices.Contains(strangers, name) {
+		if !slices.Contains(harmlessFiles, name) {
 			return fmt.Errorf("%w: it holds %s but no %s file; give an empty directory", ErrForeign, name, formatFile)
 		}
 	}
@@ -93,12 +93,12 @@ func parseFormat(content []byte) (int, error) {
 	switch {
 	case !ok:
 		return 0, fmt.Errorf("%w: its %s file says %.40q", ErrForeign, formatFile, content)
-	case format == formatUnsealed:
+	case format == formatNoChecksums:
 		return 0, fmt.Errorf("%w: it is in format %d, whose rows have no checksums, and this program reads formats %d to %d; %s",
-			ErrFormat, format, formatUnrecorded, Format, adviceOlder)
-	case err != nil || format < formatUnrecorded || format > Format:
+			ErrFormat, format, formatNoHighWater, Format, adviceOlder)
+	case err != nil || format < formatNoHighWater || format > Format:
 		return 0, fmt.Errorf("%w: it is in format %.20s and this program reads formats %d to %d; start the version of dynaring that wrote it, or a newer one",
-			ErrFormat, number, formatUnrecorded, Format)
+			ErrFormat, number, formatNoHighWater, Format)
 	}
 	return format, nil
 }

@@ -46,8 +46,8 @@ type guardFS struct {
 	shadow      *vfs.MemFS   // holds the files made on a frozen disk
 	shadowFiles atomic.Int32 // how many, at most maxShadowFiles
 
-	failed    atomic.Int64 // when a compaction last found no room, in Unix nanoseconds
-	impatient atomic.Bool  // do not wait for a full disk: the store opens or closes
+	compactionFailed atomic.Int64 // when a compaction last found no room, in Unix nanoseconds
+	noWait           atomic.Bool  // do not wait for a full disk: the store opens or closes
 }
 
 const (
@@ -72,74 +72,74 @@ func (g *guardFS) owns(path string) bool {
 	return ok && (rest == "" || rest[0] == '/' || rest[0] == '\\')
 }
 
-// patience says what becomes of a change for which there is no room.
-type patience uint8
+// fullPolicy says what becomes of a change for which there is no room.
+type fullPolicy uint8
 
 const (
-	waits  patience = iota // it is tried again until there is some
-	fails                  // it ends the store: a failed sync cannot be repeated
-	yields                 // it fails, and the store goes on: it belongs to a compaction
+	retryWhenFull fullPolicy = iota // it is tried again until there is some
+	failWhenFull                    // it ends the store: a failed sync cannot be repeated
+	abortWhenFull                   // it fails, and the store goes on: it belongs to a compaction
 )
 
-// do runs op, which changes path, and returns the error that Pebble is to get. It reports done=false
+// guardOp runs op, which changes path, and returns the error that Pebble is to get. It reports done=false
 // if op did not happen.
-func (g *guardFS) do(what, path string, short patience, op func() error) (done bool, err error) {
+func (g *guardFS) guardOp(what, path string, short fullPolicy, op func() error) (done bool, err error) {
 	if g.fault.err() != nil {
-		return false, g.frozen(path)
+		return false, g.frozenResult(path)
 	}
 	err = op()
-	for short != fails && isFull(err) && !errors.Is(err, errSpared) && g.space.reserve.release() {
+	for short != failWhenFull && isFull(err) && !errors.Is(err, errReservedForDeletes) && g.space.reserve.release() {
 		err = op()
 	}
-	if short == yields && isShortage(err) {
-		g.failed.Store(time.Now().UnixNano())
+	if short == abortWhenFull && isExhausted(err) {
+		g.compactionFailed.Store(time.Now().UnixNano())
 		return false, err
 	}
-	if short == waits && isShortage(err) {
-		err = g.outwait(err, op)
+	if short == retryWhenFull && isExhausted(err) {
+		err = g.retryUntilAvailable(err, op)
 	}
 	if err != nil {
 		g.fault.set(what+" "+g.FS.PathBase(path), err)
-		return false, g.frozen(path)
+		return false, g.frozenResult(path)
 	}
 	return true, nil
 }
 
-// outwait repeats op, which failed with err for lack of room or files, until there is some, or the
+// retryUntilAvailable repeats op, which failed with err for lack of room or files, until there is some, or the
 // store closes or fails.
-func (g *guardFS) outwait(err error, op func() error) error {
+func (g *guardFS) retryUntilAvailable(err error, op func() error) error {
 	full := false
-	for isShortage(err) && !g.impatient.Load() && g.fault.err() == nil {
+	for isExhausted(err) && !g.noWait.Load() && g.fault.err() == nil {
 		pause := filesRetry
 		if isFull(err) {
 			if pause = spaceRetry; !full {
 				full = true
 				g.space.waiters.Add(1)
 			}
-			g.space.look()
+			g.space.checkDisk()
 		}
 		time.Sleep(pause)
 		err = op()
 	}
 	if full {
 		g.space.waiters.Add(-1)
-		g.space.look()
+		g.space.checkDisk()
 	}
 	return err
 }
 
-// rest holds up a compaction, before it has written anything, if the last one has found no room: Pebble
+// delayCompaction holds up a compaction, before it has written anything, if the last one has found no room: Pebble
 // begins the next one at once.
-func (g *guardFS) rest() {
-	if ago := time.Since(time.Unix(0, g.failed.Load())); ago < spaceRetry && !g.impatient.Load() {
+func (g *guardFS) delayCompaction() {
+	if ago := time.Since(time.Unix(0, g.compactionFailed.Load())); ago < spaceRetry && !g.noWait.Load() {
 		time.Sleep(spaceRetry - ago)
 	}
 }
 
-// frozen returns what Pebble is told of a change that does not happen because the store has
+// frozenResult returns what Pebble is told of a change that does not happen because the store has
 // failed: nothing where it cannot go on without the file. These are logs, MANIFESTs and the
 // markers that point to them, and the directory itself.
-func (g *guardFS) frozen(path string) error {
+func (g *guardFS) frozenResult(path string) error {
 	if path == g.dir || cleanstop.Covers(g.FS.PathBase(path)) {
 		return nil
 	}
@@ -155,12 +155,12 @@ func (g *guardFS) create(what, name string, c vfs.DiskWriteCategory, open func()
 		return open()
 	}
 	var f vfs.File
-	short := waits
+	short := retryWhenFull
 	if c == compaction {
-		short = yields
-		g.rest()
+		short = abortWhenFull
+		g.delayCompaction()
 	}
-	done, err := g.do(what, name, short, func() (err error) {
+	done, err := g.guardOp(what, name, short, func() (err error) {
 		if strings.HasPrefix(g.FS.PathBase(name), cleanstop.MarkerPrefix) {
 			// The file that the marker will point to has to be on disk before the marker is.
 			// Pebble syncs the directory only after it has made the marker.
@@ -174,11 +174,11 @@ func (g *guardFS) create(what, name string, c vfs.DiskWriteCategory, open func()
 	switch {
 	case done:
 		g.files.AddOpen(name)
-		return g.guard(f, name, short), nil
-	case short == yields && g.fault.err() == nil:
+		return g.wrapFile(f, name, short), nil
+	case short == abortWhenFull && g.fault.err() == nil:
 		return nil, err
 	case err == nil: // frozen and vital: its writes will be swallowed
-		return g.guard(vfs.NewMemFile(nil), name, waits), nil
+		return g.wrapFile(vfs.NewMemFile(nil), name, retryWhenFull), nil
 	case g.shadowFiles.Add(1) > maxShadowFiles:
 		time.Sleep(frozenPause)
 		return nil, err
@@ -201,8 +201,8 @@ func (g *guardFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return f, err
 }
 
-func (g *guardFS) guard(f vfs.File, name string, short patience) vfs.File {
-	return &guardFile{File: f, g: g, name: name, short: short, meter: strings.HasSuffix(name, ".log")}
+func (g *guardFS) wrapFile(f vfs.File, name string, short fullPolicy) vfs.File {
+	return &guardFile{File: f, g: g, name: name, policy: short, meter: strings.HasSuffix(name, ".log")}
 }
 
 func (g *guardFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
@@ -214,7 +214,7 @@ func (g *guardFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vf
 }
 
 func (g *guardFS) ReuseForWrite(oldname, newname string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	g.forget(oldname)
+	g.dropFromInventory(oldname)
 	return g.create("reuse", newname, c, func() (vfs.File, error) { return g.FS.ReuseForWrite(oldname, newname, c) })
 }
 
@@ -223,18 +223,18 @@ func (g *guardFS) OpenDir(name string) (vfs.File, error) {
 	if err != nil || !g.owns(name) {
 		return f, err
 	}
-	return g.guard(f, name, waits), nil
+	return g.wrapFile(f, name, retryWhenFull), nil
 }
 
-// forget drops a file from the inventory, before it is removed or renamed.
-func (g *guardFS) forget(name string) {
+// dropFromInventory drops a file from the inventory, before it is removed or renamed.
+func (g *guardFS) dropFromInventory(name string) {
 	if g.owns(name) {
 		g.files.Drop(name)
 	}
 }
 
-// remember adds a file to the inventory, if the operation that was to make it has not failed.
-func (g *guardFS) remember(name string, err error) error {
+// addToInventory adds a file to the inventory, if the operation that was to make it has not failed.
+func (g *guardFS) addToInventory(name string, err error) error {
 	if err == nil && g.owns(name) {
 		g.files.Add(name)
 	}
@@ -245,7 +245,7 @@ func (g *guardFS) change(what, name string, op func() error) error {
 	if !g.owns(name) {
 		return op()
 	}
-	_, err := g.do(what, name, waits, op)
+	_, err := g.guardOp(what, name, retryWhenFull, op)
 	return err
 }
 
@@ -255,7 +255,7 @@ var errNoLink = errors.New("files cannot be linked here")
 func (g *guardFS) Link(oldname, newname string) error {
 	var errLink error
 	err := g.change("link", newname, func() error {
-		if errLink = g.remember(newname, g.FS.Link(oldname, newname)); isShortage(errLink) {
+		if errLink = g.addToInventory(newname, g.FS.Link(oldname, newname)); isExhausted(errLink) {
 			return errLink
 		}
 		return nil
@@ -270,8 +270,8 @@ func (g *guardFS) Link(oldname, newname string) error {
 }
 
 func (g *guardFS) Rename(oldname, newname string) error {
-	g.forget(oldname)
-	return g.change("rename", newname, func() error { return g.remember(newname, g.FS.Rename(oldname, newname)) })
+	g.dropFromInventory(oldname)
+	return g.change("rename", newname, func() error { return g.addToInventory(newname, g.FS.Rename(oldname, newname)) })
 }
 
 // Remove never sets the fault: a file that stays only takes space, and Pebble tries again at
@@ -283,13 +283,13 @@ func (g *guardFS) Remove(name string) error {
 	if g.fault.err() != nil {
 		return nil
 	}
-	g.forget(name)
+	g.dropFromInventory(name)
 	info, err := g.FS.Stat(name)
 	if err == nil {
 		err = g.FS.Remove(name)
 	}
 	if err == nil && strings.HasSuffix(name, ".sst") {
-		g.space.returned(info.Size())
+		g.space.tableRemoved(info.Size())
 	}
 	return err
 }
@@ -310,22 +310,22 @@ func (g *guardFS) Unwrap() vfs.FS { return g.FS }
 // guardFile is a file (or directory) of the data directory opened for writing.
 type guardFile struct {
 	vfs.File
-	g     *guardFS
-	name  string
-	short patience // of its writes
-	meter bool     // measure its syncs
+	g      *guardFS
+	name   string
+	policy fullPolicy // of its writes
+	meter  bool       // measure its syncs
 }
 
 func (f *guardFile) Write(p []byte) (int, error) {
 	written := 0
-	_, err := f.g.do("write", f.name, f.short, func() error {
-		if f.short == yields && !f.g.space.spares(len(p)) {
-			return errSpared
+	_, err := f.g.guardOp("write", f.name, f.policy, func() error {
+		if f.policy == abortWhenFull && !f.g.space.mayCompact(len(p)) {
+			return errReservedForDeletes
 		}
 		n, err := f.File.Write(p[written:])
 		written += n // a short write is continued behind what it has written
-		if f.short == yields {
-			f.g.space.lent.Add(int64(n))
+		if f.policy == abortWhenFull {
+			f.g.space.compactionBytes.Add(int64(n))
 		}
 		return err
 	})
@@ -336,7 +336,7 @@ func (f *guardFile) Write(p []byte) (int, error) {
 }
 
 func (f *guardFile) WriteAt(p []byte, off int64) (int, error) {
-	if _, err := f.g.do("write", f.name, f.short, func() error {
+	if _, err := f.g.guardOp("write", f.name, f.policy, func() error {
 		_, err := f.File.WriteAt(p, off)
 		return err
 	}); err != nil {
@@ -359,15 +359,15 @@ func (f *guardFile) SyncTo(length int64) (full bool, err error) {
 
 // sync runs one sync and never a second for the same data: see guardFS.
 func (f *guardFile) sync(op func() error) error {
-	begin, short := time.Now(), fails
-	if f.short == yields { // nobody reads the table yet, and it is removed
-		short = yields
+	begin, short := time.Now(), failWhenFull
+	if f.policy == abortWhenFull { // nobody reads the table yet, and it is removed
+		short = abortWhenFull
 	}
 	if f.meter {
 		f.g.syncs.began.Store(begin.UnixNano())
 		defer f.g.syncs.began.CompareAndSwap(begin.UnixNano(), 0) // unless the next log's sync has begun
 	}
-	_, err := f.g.do("sync", f.name, short, op)
+	_, err := f.g.guardOp("sync", f.name, short, op)
 	if f.meter && err == nil {
 		f.g.syncs.add(time.Since(begin))
 	}
@@ -379,11 +379,11 @@ func (f *guardFile) sync(op func() error) error {
 func (f *guardFile) Close() error {
 	f.g.files.Closing(f.name)
 	err := f.File.Close()
-	if err == nil || f.short == yields && isShortage(err) {
+	if err == nil || f.policy == abortWhenFull && isExhausted(err) {
 		return err
 	}
 	f.g.fault.set("close "+f.g.FS.PathBase(f.name), err)
-	return f.g.frozen(f.name)
+	return f.g.frozenResult(f.name)
 }
 
 // syncMeter measures the log's syncs.

@@ -20,7 +20,7 @@ func older(t *testing.T, fs vfs.FS, key, value string) {
 		s.db.Set(row(key), sealedValue(row(key), []byte(value), Minted{Unrecorded: true}), pebble.Sync),
 	)
 	closeStore(t, s)
-	if err := errors.Join(err, writeMarker(fs, testDir, formatFile, formatLine(formatUnrecorded))); err != nil {
+	if err := errors.Join(err, writeMarker(fs, testDir, formatFile, formatLine(formatNoHighWater))); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -65,7 +65,7 @@ func TestOlderFormat(t *testing.T) {
 			older(t, fs, "k", "v")
 			crashed := name != "stopped"
 			if crashed {
-				if _, err := takeMarker(fs, testDir, "CLEAN"); err != nil {
+				if _, err := consumeMarker(fs, testDir, "CLEAN"); err != nil {
 					t.Fatal(err)
 				}
 			}

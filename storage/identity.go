@@ -20,9 +20,9 @@ func (s *Store) loadIdentity(stopped string) error {
 	if err != nil {
 		return err
 	}
-	copied := mark != nil || s.renew
+	copied := mark != nil || s.newActor
 	id, found, err := s.readIdentity()
-	s.unrecorded = id.unrecorded
+	s.legacyInc = id.legacyInc
 	actor := id.Actor
 	switch {
 	case err != nil:
@@ -32,7 +32,7 @@ func (s *Store) loadIdentity(stopped string) error {
 		s.fresh = !found
 		actor = version.Actor{ID: newActorID()}
 	case stopped == actor.String():
-		if !id.older {
+		if !id.noLegacyInc {
 			s.setActor(actor)
 			return nil
 		}
@@ -45,7 +45,7 @@ func (s *Store) loadIdentity(stopped string) error {
 	}
 	s.setActor(actor)
 	s.copied = copied
-	_, err = takeMarker(s.fs, s.dir, copiedFile)
+	_, err = consumeMarker(s.fs, s.dir, copiedFile)
 	return err
 }
 
@@ -61,8 +61,8 @@ func (s *Store) setActor(a version.Actor) {
 // The last one is missing if a program that knew no records wrote the row.
 type identity struct {
 	version.Actor        // that last opened the directory
-	unrecorded    uint32 // the last incarnation that wrote rows without records
-	older         bool   // unrecorded is not stored yet
+	legacyInc     uint32 // the last incarnation that wrote rows without records
+	noLegacyInc   bool   // unrecorded is not stored yet
 }
 
 func (s *Store) readIdentity() (id identity, found bool, err error) {
@@ -75,8 +75,8 @@ func (s *Store) readIdentity() (id identity, found bool, err error) {
 	}
 	id.ID = binary.BigEndian.Uint64(v)
 	id.Inc = binary.BigEndian.Uint32(v[8:])
-	if id.unrecorded, id.older = id.Inc, len(v) == 12; !id.older {
-		id.unrecorded = binary.BigEndian.Uint32(v[12:])
+	if id.legacyInc, id.noLegacyInc = id.Inc, len(v) == 12; !id.noLegacyInc {
+		id.legacyInc = binary.BigEndian.Uint32(v[12:])
 	}
 	return id, true, nil
 }
@@ -85,7 +85,7 @@ func (s *Store) readIdentity() (id identity, found bool, err error) {
 func (s *Store) writeIdentity(actor version.Actor) error {
 	v := binary.BigEndian.AppendUint64(nil, actor.ID)
 	v = binary.BigEndian.AppendUint32(v, actor.Inc)
-	v = binary.BigEndian.AppendUint32(v, s.unrecorded)
+	v = binary.BigEndian.AppendUint32(v, s.legacyInc)
 	if err := s.db.Set([]byte{kindIdentity}, v, pebble.Sync); err != nil {
 		return err
 	}
@@ -112,32 +112,32 @@ func (s *Store) Actor() version.Actor {
 // Unrecorded is the last actor that wrote rows without records (see Minted). Their cells show
 // all dots that it minted there while it was in use.
 func (s *Store) Unrecorded() version.Actor {
-	return version.Actor{ID: s.actorID, Inc: s.unrecorded}
+	return version.Actor{ID: s.actorID, Inc: s.legacyInc}
 }
 
 // NextIncarnation raises the incarnation of the directory's actor, durably, and returns the
 // actor that Actor answers from then on. It is for a replica that can no longer tell how far
 // the counters of the present actor have come (invariant: unique dots).
-func (s *Store) NextIncarnation() (version.Actor, error) { return s.raise(1) }
+func (s *Store) NextIncarnation() (version.Actor, error) { return s.raiseIncarnation(1) }
 
-// apart bounds how far SeparateIncarnation goes on.
-const apart = 1 << 16
+// maxIncarnationJump bounds how far SeparateIncarnation goes on.
+const maxIncarnationJump = 1 << 16
 
 // SeparateIncarnation is NextIncarnation where a copy of the directory may do the same: the two will
 // hardly ever get the same incarnation.
 func (s *Store) SeparateIncarnation() (version.Actor, error) {
 	if s.incarnation.Load() > math.MaxUint32/2 {
-		return s.raise(1) // tens of thousands of starts on a directory: its numbers must not run out
+		return s.raiseIncarnation(1) // tens of thousands of starts on a directory: its numbers must not run out
 	}
-	return s.raise(2 + rand.Uint32N(apart))
+	return s.raiseIncarnation(2 + rand.Uint32N(maxIncarnationJump))
 }
 
-// raise raises the incarnation by so much.
-func (s *Store) raise(by uint32) (version.Actor, error) {
+// raiseIncarnation raises the incarnation by so much.
+func (s *Store) raiseIncarnation(by uint32) (version.Actor, error) {
 	if err := s.beginWrite(); err != nil {
 		return version.Actor{}, err
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	s.raising <- struct{}{} // two at once could reach the disk in the wrong order
 	defer func() { <-s.raising }()
 	next := s.Actor()
@@ -156,7 +156,7 @@ func (s *Store) Birth() string {
 	if err != nil {
 		return ""
 	}
-	return birth(info)
+	return fingerprint(info)
 }
 
 // Fresh reports whether the directory was made by this Open.

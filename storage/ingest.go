@@ -20,7 +20,7 @@ type Table struct {
 	path string
 	w    *sstable.Writer
 
-	sealed []byte // SetField's buffer
+	buf []byte // SetField's buffer
 }
 
 // tableName is the form of the files' names. When Pebble opens the directory, it removes files
@@ -38,7 +38,7 @@ func (s *Store) NewTable() (*Table, error) {
 	t := &Table{s: s, path: s.guard.PathJoin(s.dir, fmt.Sprintf(tableName, s.tables.Add(1)))}
 	f, err := s.guard.Create(t.path, "transfer")
 	if err != nil {
-		s.gate.leave()
+		s.refs.release()
 		return nil, s.fault.set("create a table", err)
 	}
 	t.w = sstable.NewWriter(objstorageprovider.NewFileWritable(f), s.tableOptions)
@@ -51,9 +51,9 @@ func (t *Table) Set(row, stored []byte) error { return t.w.Set(row, stored) }
 
 // SetField is Set for a row beside a collection's cell, whose value it seals as [Batch.Set] does.
 func (t *Table) SetField(row, value []byte) error {
-	t.sealed = slices.Grow(t.sealed[:0], len(value)+checksumBytes)[:len(value)+checksumBytes]
-	sealRow(t.sealed, row, value, nil)
-	return t.w.Set(row, t.sealed)
+	t.buf = slices.Grow(t.buf[:0], len(value)+checksumBytes)[:len(value)+checksumBytes]
+	encodeValue(t.buf, row, value, nil)
+	return t.w.Set(row, t.buf)
 }
 
 // Finish puts the table on disk. The store does not have its rows yet.
@@ -70,7 +70,7 @@ func (t *Table) Finish() error {
 
 // Drop removes a table that will not be ingested.
 func (t *Table) Drop() {
-	defer t.s.gate.leave()
+	defer t.s.refs.release()
 	_ = t.Finish()
 	_ = t.s.guard.Remove(t.path) // if it stays, the next Open removes it
 }
@@ -89,7 +89,7 @@ func (s *Store) Ingest(tables []*Table) error {
 		if err != nil {
 			_ = s.guard.Remove(t.path)
 		}
-		s.gate.leave()
+		s.refs.release()
 	}
 	return err
 }
@@ -122,12 +122,12 @@ func (s *Store) Rows(from, to []byte, fn func(row []byte) (more bool)) error {
 	if err := s.begin(); err != nil {
 		return err
 	}
-	defer s.gate.leave()
-	it, err := s.db.NewIter(bounds(from, to))
+	defer s.refs.release()
+	it, err := s.db.NewIter(iterBounds(from, to))
 	if err != nil {
-		return s.unreadable(err)
+		return s.readError(err)
 	}
 	for ok := it.First(); ok && fn(it.Key()); ok = it.Next() {
 	}
-	return errors.Join(s.unreadable(it.Error()), it.Close())
+	return errors.Join(s.readError(it.Error()), it.Close())
 }

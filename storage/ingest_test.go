@@ -183,7 +183,7 @@ func TestNoTablesOnAFullDisk(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.space.need = 2
+	s.space.minFree = 2
 	s.space.check()
 	if err := s.Ingest([]*Table{table}); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("Ingest: %v", err)

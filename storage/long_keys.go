@@ -35,7 +35,7 @@ func cutLong(row []byte) (stem, suffix []byte) {
 	if len(row) <= maxPlace {
 		return row, nil
 	}
-	rest, ok := behindKey(row)
+	rest, ok := afterKey(row)
 	if over := len(rest) - 4 - maxPlace; ok && over > 0 {
 		end := len(row) - over
 		return row[:end:end], row[end:]
@@ -94,7 +94,7 @@ func (s *Store) hasUntruncated(row []byte) (bool, error) {
 	if err := s.begin(); err != nil {
 		return false, err
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	stored, closer, err := s.db.Get(row)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return false, nil
@@ -121,7 +121,7 @@ func decodeLong(key, stored []byte) longRow {
 		}
 	}
 	_, suffix := cutLong(key)
-	value, _, damaged := unseal(key, stored)
+	value, _, damaged := decodeValue(key, stored)
 	return longRow{suffix, value, damaged}
 }
 
@@ -131,13 +131,13 @@ func (s *Store) readLong(it *pebble.Iterator, row []byte) ([]byte, error) {
 	for _, key := range [][]byte{truncatedKey(row), row} {
 		if !it.SeekPrefixGE(key) {
 			if err := it.Error(); err != nil {
-				return nil, s.unreadable(err)
+				return nil, s.readError(err)
 			}
 			continue
 		}
 		stored, err := it.ValueAndErr()
 		if err != nil {
-			return nil, s.unreadable(err)
+			return nil, s.readError(err)
 		}
 		s.reads.add(1, len(stored))
 		switch r := decodeLong(key, stored); {
@@ -165,8 +165,8 @@ func keyBounds(from, to []byte) (lower, upper []byte) {
 	return lower, upper
 }
 
-// within returns a Visit that passes on only the rows in [from, to), and damaged ones, whose place is unknown.
-func within(from, to []byte, fn Visit) Visit {
+// filterRange returns a Visit that passes on only the rows in [from, to), and damaged ones, whose place is unknown.
+func filterRange(from, to []byte, fn Visit) Visit {
 	return func(row, value []byte, damaged error) (bool, error) {
 		if damaged == nil && (bytes.Compare(row, from) < 0 || len(to) > 0 && bytes.Compare(row, to) >= 0) {
 			return true, nil
@@ -188,14 +188,14 @@ func (s *Store) visitStem(it *pebble.Iterator, back bool, fn Visit) (more bool, 
 	for ok := true; ok && len(it.Key()) > len(stem) && bytes.HasPrefix(it.Key(), stem); ok = next() {
 		stored, err := it.ValueAndErr()
 		if err != nil {
-			return false, s.unreadable(err)
+			return false, s.readError(err)
 		}
 		s.reads.add(1, len(stored))
 		r := decodeLong(it.Key(), stored)
 		rows = append(rows, longRow{bytes.Clone(r.suffix), bytes.Clone(r.value), r.damaged})
 	}
 	if err := it.Error(); err != nil {
-		return false, s.unreadable(err)
+		return false, s.readError(err)
 	}
 	slices.SortFunc(rows, func(a, b longRow) int { return bytes.Compare(a.suffix, b.suffix) })
 	if back {

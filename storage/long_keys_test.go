@@ -80,7 +80,7 @@ func wantScan(t *rapid.T, s *Store, model map[string]string, from, to []byte) {
 // fieldKeys returns the keys that Pebble has for fields.
 func fieldKeys(t *testing.T, s *Store) (keys [][]byte) {
 	t.Helper()
-	it, err := s.db.NewIter(bounds([]byte{kindField}, []byte{kindField + 1}))
+	it, err := s.db.NewIter(iterBounds([]byte{kindField}, []byte{kindField + 1}))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,12 +10,12 @@ import (
 	"github.com/dynaring/dynaring/storage/cleanstop"
 )
 
-// errSealBroken is the cause of the error for a file that does not match the seal.
-var errSealBroken = errors.New("it is not as the last clean stop has left it")
+// errMarkerMismatch is the cause of the error for a file that does not match the seal.
+var errMarkerMismatch = errors.New("it is not as the last clean stop has left it")
 
-// leaveSeal leaves the marker of a clean stop of actor. Pebble has been closed,
+// writeCleanStop leaves the marker of a clean stop of actor. Pebble has been closed,
 // and what it wrote is synced.
-func leaveSeal(fsys vfs.FS, dir, actor string) error {
+func writeCleanStop(fsys vfs.FS, dir, actor string) error {
 	// Files that Pebble has removed must not come back after a power cut: the seal does not
 	// know them.
 	if err := syncDir(fsys, dir); err != nil {
@@ -28,10 +28,10 @@ func leaveSeal(fsys vfs.FS, dir, actor string) error {
 	return writeMarker(fsys, dir, cleanstop.File, text)
 }
 
-// takeSeal removes the marker of a clean stop, durably, and returns the actor that stopped, ""
+// consumeCleanStop removes the marker of a clean stop, durably, and returns the actor that stopped, ""
 // if there was none. If the files do not match the marker, the marker stays and the error is
 // ErrDamaged.
-func takeSeal(fsys vfs.FS, dir string) (actor string, err error) {
+func consumeCleanStop(fsys vfs.FS, dir string) (actor string, err error) {
 	content, err := readMarker(fsys, dir, cleanstop.File)
 	if err != nil || content == nil {
 		return "", err
@@ -43,10 +43,10 @@ func takeSeal(fsys vfs.FS, dir string) (actor string, err error) {
 			return "", err
 		}
 		if file := cleanstop.Difference(string(content), now); file != "" {
-			return "", &damagedError{file: file, cause: errSealBroken}
+			return "", &damagedError{file: file, cause: errMarkerMismatch}
 		}
 	}
-	_, err = takeMarker(fsys, dir, cleanstop.File)
+	_, err = consumeMarker(fsys, dir, cleanstop.File)
 	return actor, err
 }
 
@@ -105,9 +105,9 @@ func readMarker(fsys vfs.FS, dir, name string) ([]byte, error) {
 	return content, errors.Join(err, f.Close())
 }
 
-// takeMarker removes a small file durably and returns its content, nil if there
+// consumeMarker removes a small file durably and returns its content, nil if there
 // was none.
-func takeMarker(fsys vfs.FS, dir, name string) ([]byte, error) {
+func consumeMarker(fsys vfs.FS, dir, name string) ([]byte, error) {
 	content, err := readMarker(fsys, dir, name)
 	if err != nil || content == nil {
 		return nil, err

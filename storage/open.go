@@ -35,7 +35,7 @@ func Open(o Options) (*Store, error) {
 	}
 	s, err := openLocked(o, lock)
 	if isFull(err) {
-		s, err = openToRead(o, lock, err)
+		s, err = openReadOnly(o, lock, err)
 	}
 	if err != nil {
 		err = errors.Join(err, lock.Close())
@@ -60,10 +60,10 @@ func lockDir(o Options) (*pebble.Lock, error) {
 func openLocked(o Options, lock *pebble.Lock) (_ *Store, err error) {
 	s := newStore(o)
 	s.lock = lock
-	s.space.reserve.find()
-	err = hasRoom(o.FS, o.Dir, minReserve)
+	s.space.reserve.load()
+	err = checkSpace(o.FS, o.Dir, minReserve)
 	for err != nil && s.space.reserve.release() {
-		err = hasRoom(o.FS, o.Dir, minReserve)
+		err = checkSpace(o.FS, o.Dir, minReserve)
 	}
 	if err != nil {
 		return nil, err // before anything has changed
@@ -71,7 +71,7 @@ func openLocked(o Options, lock *pebble.Lock) (_ *Store, err error) {
 	if err := s.loadFormat(); err != nil {
 		return nil, err
 	}
-	stopped, err := takeSeal(o.FS, o.Dir)
+	stopped, err := consumeCleanStop(o.FS, o.Dir)
 	if err == nil {
 		err = s.files.Scan()
 	}
@@ -100,11 +100,11 @@ func openLocked(o Options, lock *pebble.Lock) (_ *Store, err error) {
 		}
 		return nil, err
 	}
-	s.space.work = s.work
+	s.space.workingSpace = s.workingSpace
 	s.space.check()
-	s.guard.impatient.Store(false)
+	s.guard.noWait.Store(false)
 	s.fault.opened.Store(true)
-	s.fault.tell() // in case background work failed just now
+	s.fault.notifyOnce() // in case background work failed just now
 	return s, nil
 }
 
@@ -139,7 +139,7 @@ func (s *Store) events() *pebble.EventListener {
 	f := &s.fault
 	return &pebble.EventListener{
 		BackgroundError: func(err error) {
-			if !errors.Is(err, pebble.ErrClosed) && !isShortage(err) {
+			if !errors.Is(err, pebble.ErrClosed) && !isExhausted(err) {
 				f.set("background work", err)
 			}
 		},
@@ -173,14 +173,14 @@ func (s *Store) pebbleOptions(o Options, cache *pebble.Cache, lock *pebble.Lock)
 		FormatMajorVersion:          formatMajor,
 		Logger:                      pebbleLogger{&s.fault},
 		EventListener:               s.events(),
-		CompactionConcurrencyRange:  s.space.compactions,
+		CompactionConcurrencyRange:  s.space.compactionConcurrency,
 	}
 	for i := range po.Levels {
 		po.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
 		po.Levels[i].BlockSize = blockBytes
 		po.Levels[i].IndexBlockSize = indexBytes
 	}
-	s.space.fit(po, diskSize(o))
+	s.space.fitToDisk(po, diskSize(o))
 	return po
 }
 
@@ -188,20 +188,20 @@ func (s *Store) pebbleOptions(o Options, cache *pebble.Cache, lock *pebble.Lock)
 // the disk has no room even for that, the directory is opened for reading alone: nothing is changed,
 // and all writes are refused. Once there is room, Run ends with ErrReopen.
 
-// openToRead opens for reading what openLocked had no room for; full is its error.
-func openToRead(o Options, lock *pebble.Lock, full error) (_ *Store, err error) {
+// openReadOnly opens for reading what openLocked had no room for; full is its error.
+func openReadOnly(o Options, lock *pebble.Lock, full error) (_ *Store, err error) {
 	copied, err := readMarker(o.FS, o.Dir, copiedFile)
 	if err != nil || copied != nil || o.Renew { // a copy must not act as its original
 		return nil, errors.Join(full, err)
 	}
-	s, err := readOnly(o, lock)
+	s, err := newReadOnlyStore(o, lock)
 	if err != nil {
 		return nil, full // there is nothing to read yet
 	}
 	if err := s.loadFormat(); err != nil {
 		return nil, errors.Join(err, s.db.Close())
 	}
-	s.lock, s.toRead = lock, true
+	s.lock, s.readOnly = lock, true
 	id, found, err := s.readIdentity()
 	if err == nil && found {
 		err = errors.Join(s.loadFloors(), s.files.Scan())
@@ -209,11 +209,11 @@ func openToRead(o Options, lock *pebble.Lock, full error) (_ *Store, err error) 
 	if err != nil || !found {
 		return nil, errors.Join(full, err, s.db.Close())
 	}
-	s.unrecorded = id.unrecorded
+	s.legacyInc = id.legacyInc
 	s.setActor(id.Actor)
 	s.space.waiters.Add(1) // for good: not even deletes are taken
 	s.space.check()
-	s.guard.impatient.Store(false)
+	s.guard.noWait.Store(false)
 	s.fault.opened.Store(true)
 	s.logger.Error("the disk is so full that this node can only be read; it takes writes again, by itself, when there is room", "dir", s.dir)
 	return s, nil
@@ -221,7 +221,7 @@ func openToRead(o Options, lock *pebble.Lock, full error) (_ *Store, err error) 
 
 // beginWrite is begin for a change that batches do not make.
 func (s *Store) beginWrite() error {
-	if s.toRead {
+	if s.readOnly {
 		return s.space.err(true)
 	}
 	return s.begin()
@@ -229,16 +229,16 @@ func (s *Store) beginWrite() error {
 
 // canReopen reports whether there is room to open the directory as usual.
 func (s *Store) canReopen() bool {
-	if !s.toRead {
+	if !s.readOnly {
 		return false
 	}
-	need := s.db.Metrics().MemTable.Size + max(s.space.last()/4, minReserve)
+	need := s.db.Metrics().MemTable.Size + max(s.space.reserveBytes()/4, minReserve)
 	free, known := s.space.available()
-	return (!known || free >= need) && hasRoom(s.fs, s.dir, int64(need)) == nil
+	return (!known || free >= need) && checkSpace(s.fs, s.dir, int64(need)) == nil
 }
 
-// hasRoom returns an error if there is no room for n more bytes, on the disk or in a quota.
-func hasRoom(fsys vfs.FS, dir string, n int64) error {
+// checkSpace returns an error if there is no room for n more bytes, on the disk or in a quota.
+func checkSpace(fsys vfs.FS, dir string, n int64) error {
 	temp := fsys.PathJoin(dir, formatFile+tempSuffix)
 	f, err := fsys.Create(temp, vfs.WriteCategoryUnspecified)
 	if err == nil {
@@ -267,7 +267,7 @@ func Look(o Options, look func(View) error) error {
 	if err != nil {
 		return err
 	}
-	s, err := readOnly(o, lock)
+	s, err := newReadOnlyStore(o, lock)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, pebble.ErrDBDoesNotExist) { // its first start was cut short
 		return lock.Close()
 	}
@@ -280,9 +280,9 @@ func Look(o Options, look func(View) error) error {
 	return nil
 }
 
-// readOnly returns a store of which only the database is open, for reading. Nothing in the directory is
+// newReadOnlyStore returns a store of which only the database is open, for reading. Nothing in the directory is
 // changed. The caller holds its lock.
-func readOnly(o Options, lock *pebble.Lock) (s *Store, err error) {
+func newReadOnlyStore(o Options, lock *pebble.Lock) (s *Store, err error) {
 	s = newStore(o)
 	cache := pebble.NewCache(o.CacheBytes)
 	defer cache.Unref()

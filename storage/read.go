@@ -24,7 +24,7 @@ func (s *Store) GetCell(row []byte) (value []byte, m Minted, err error) {
 	if err := s.begin(); err != nil {
 		return nil, Minted{}, err
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	return s.read(row)
 }
 
@@ -33,22 +33,22 @@ func (s *Store) begin() error {
 	if err := s.fault.err(); err != nil {
 		return err
 	}
-	if !s.gate.enter() {
+	if !s.refs.acquire() {
 		return ErrClosed
 	}
 	return nil
 }
 
-// filtered makes a read use the Bloom filters of the bottom level's tables too, where most rows
+// useL6Filters makes a read use the Bloom filters of the bottom level's tables too, where most rows
 // are. Pebble's own Get does not: it would read a block for each row that is absent, and every
 // write of a new key looks for such a row.
-var filtered = &pebble.IterOptions{UseL6Filters: true}
+var useL6Filters = &pebble.IterOptions{UseL6Filters: true}
 
 // read is GetCell for those inside the gate.
 func (s *Store) read(row []byte) (value []byte, m Minted, err error) {
-	it, err := s.db.NewIter(filtered)
+	it, err := s.db.NewIter(useL6Filters)
 	if err != nil {
-		return nil, m, s.unreadable(err)
+		return nil, m, s.readError(err)
 	}
 	defer func() { err = errors.Join(err, it.Close()) }()
 	if isLong(row) {
@@ -57,14 +57,14 @@ func (s *Store) read(row []byte) (value []byte, m Minted, err error) {
 	}
 	if !it.SeekPrefixGE(row) {
 		s.reads.add(1, 0)
-		return nil, m, s.unreadable(it.Error())
+		return nil, m, s.readError(it.Error())
 	}
 	stored, err := it.ValueAndErr()
 	if err != nil {
-		return nil, m, s.unreadable(err)
+		return nil, m, s.readError(err)
 	}
 	s.reads.add(1, len(stored))
-	if stored, m, err = unseal(row, stored); err != nil {
+	if stored, m, err = decodeValue(row, stored); err != nil {
 		return nil, m, err
 	}
 	value = make([]byte, len(stored))
@@ -84,8 +84,8 @@ func (s *Store) Scan(ctx context.Context, from, to []byte, limit int, fn Visit) 
 	if err := s.begin(); err != nil {
 		return err
 	}
-	defer s.gate.leave()
-	return s.scan(ctx, s.db, single(from, to), limit, false, fn)
+	defer s.refs.release()
+	return s.scan(ctx, s.db, singleRange(from, to), limit, false, fn)
 }
 
 // ScanBack is Scan from the last row to the first.
@@ -93,8 +93,8 @@ func (s *Store) ScanBack(ctx context.Context, from, to []byte, limit int, fn Vis
 	if err := s.begin(); err != nil {
 		return err
 	}
-	defer s.gate.leave()
-	return s.scan(ctx, s.db, single(from, to), limit, true, fn)
+	defer s.refs.release()
+	return s.scan(ctx, s.db, singleRange(from, to), limit, true, fn)
 }
 
 // ScanRanges is Scan of several ranges of rows, which must be in order. All rows are of one
@@ -103,16 +103,16 @@ func (s *Store) ScanRanges(ctx context.Context, ranges iter.Seq2[[]byte, []byte]
 	if err := s.begin(); err != nil {
 		return err
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	return s.scan(ctx, s.db, ranges, 0, false, fn)
 }
 
-func single(from, to []byte) iter.Seq2[[]byte, []byte] {
+func singleRange(from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(from, to []byte) bool) { yield(from, to) }
 }
 
-// bounds are an iterator's over [from, to).
-func bounds(from, to []byte) *pebble.IterOptions {
+// iterBounds are an iterator's over [from, to).
+func iterBounds(from, to []byte) *pebble.IterOptions {
 	if len(to) == 0 {
 		to = nil
 	}
@@ -130,14 +130,14 @@ func (s *Store) scan(ctx context.Context, in pebble.Reader, ranges iter.Seq2[[]b
 		fn = atMost(limit, fn)
 	}
 	for from, to := range ranges {
-		if o := bounds(keyBounds(from, to)); it != nil {
+		if o := iterBounds(keyBounds(from, to)); it != nil {
 			it.SetBounds(o.LowerBound, o.UpperBound)
 		} else if it, err = in.NewIter(o); err != nil {
 			return err
 		}
 		visit := fn
 		if isLong(from) || isLong(to) {
-			visit = within(from, to, fn)
+			visit = filterRange(from, to, fn)
 		}
 		if more, err := s.visitAll(ctx, it, back, visit); err != nil || !more {
 			return err
@@ -167,7 +167,7 @@ func (s *Store) visitAll(ctx context.Context, it *pebble.Iterator, back bool, fn
 		if err := ctx.Err(); err != nil {
 			return false, err
 		}
-		if s.gate.isShut() {
+		if s.refs.isClosed() {
 			return false, ErrClosed
 		}
 		if isLong(it.Key()) {
@@ -179,21 +179,21 @@ func (s *Store) visitAll(ctx context.Context, it *pebble.Iterator, back bool, fn
 		}
 		stored, err := it.ValueAndErr()
 		if err != nil {
-			return false, s.unreadable(err)
+			return false, s.readError(err)
 		}
 		n, size = n+1, size+len(stored)
-		value, _, damaged := unseal(it.Key(), stored)
+		value, _, damaged := decodeValue(it.Key(), stored)
 		if more, err := fn(it.Key(), value, damaged); err != nil || !more {
 			return false, err
 		}
 		ok = next()
 	}
-	return true, s.unreadable(it.Error())
+	return true, s.readError(it.Error())
 }
 
-// unreadable returns the error of a read. If it says that the files are damaged, the store
+// readError returns the error of a read. If it says that the files are damaged, the store
 // fails.
-func (s *Store) unreadable(err error) error {
+func (s *Store) readError(err error) error {
 	if err = asDamage(err); errors.Is(err, ErrDamaged) {
 		return s.fault.set("read", err)
 	}
@@ -206,7 +206,7 @@ func (s *Store) PutMeta(key string, value []byte) error {
 	if err := s.beginWrite(); err != nil {
 		return err
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	if err := s.db.Set(metaRow(key), value, pebble.Sync); err != nil {
 		return s.fault.set("store "+key, err)
 	}

@@ -24,77 +24,77 @@ const (
 //
 // They are several so that somebody who goes on filling the disk gets little of it each time.
 type reserve struct {
-	fs    vfs.FS
-	dir   string
-	part  uint64        // bytes that a file takes; 0: there are none
-	turn  chan struct{} // holds a token while files are made or removed
-	files int           // that are there; whoever has the turn may use it
+	fs       vfs.FS
+	dir      string
+	fileSize uint64        // bytes that a file takes; 0: there are none
+	token    chan struct{} // holds a token while files are made or removed
+	files    int           // that are there; whoever has the turn may use it
 
-	held  atomic.Uint64 // bytes that they take; 0 where a file system cannot promise room
-	whole atomic.Bool   // all are there
+	held     atomic.Uint64 // bytes that they take; 0 where a file system cannot promise room
+	complete atomic.Bool   // all are there
 }
 
-func (r *reserve) path(i int) string { return r.fs.PathJoin(r.dir, fmt.Sprint(reserveFile, i)) }
+func (r *reserve) filePath(i int) string { return r.fs.PathJoin(r.dir, fmt.Sprint(reserveFile, i)) }
 
-// find looks for the files that the last process has left.
-func (r *reserve) find() {
+// load looks for the files that the last process has left.
+func (r *reserve) load() {
 	for i := range reserveFiles {
-		info, err := r.fs.Stat(r.path(i))
+		info, err := r.fs.Stat(r.filePath(i))
 		if err != nil {
 			continue
 		}
-		if n := allocated(info); r.part > 0 && n >= r.part && n < 2*r.part && r.files == i {
+		if n := allocated(info); r.fileSize > 0 && n >= r.fileSize && n < 2*r.fileSize && r.files == i {
 			r.files++
 			r.held.Add(n)
 		} else { // --min-free-disk was another, or it is a copy
-			_ = r.fs.Remove(r.path(i))
+			_ = r.fs.Remove(r.filePath(i))
 		}
 	}
 }
 
-// keep makes the files that are missing while there is room: free bytes, if known.
-func (r *reserve) keep(free uint64, known bool) {
-	if r.part == 0 || r.whole.Load() {
+// refill makes the files that are missing while there is room: free bytes, if known.
+func (r *reserve) refill(free uint64, known bool) {
+	if r.fileSize == 0 || r.complete.Load() {
 		return
 	}
-	r.turn <- struct{}{}
-	defer func() { <-r.turn }()
-	for ; r.files < reserveFiles && (!known || free >= 2*r.part); free -= r.part {
-		if isShortage(r.make()) {
+	r.token <- struct{}{}
+	defer func() { <-r.token }()
+	for ; r.files < reserveFiles && (!known || free >= 2*r.fileSize); free -= r.fileSize {
+		if isExhausted(r.createFile()) {
 			return
 		}
 		r.files++
 	}
-	r.whole.Store(r.files == reserveFiles)
+	r.complete.Store(r.files == reserveFiles)
 }
 
-// make makes the next file. What it takes counts before it does: see space.look.
-func (r *reserve) make() error {
-	f, err := r.fs.Create(r.path(r.files), vfs.WriteCategoryUnspecified)
+// createFile makes the next file. What it takes counts before it does: see space.checkDisk.
+func (r *reserve) createFile() error {
+	f, err := r.fs.Create(r.filePath(r.files), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return err
 	}
-	r.held.Add(r.part)
-	err = f.Preallocate(0, int64(r.part))
+	r.held.Add(r.fileSize)
+	err = f.Preallocate(0, int64(r.fileSize))
 	info, failed := f.Stat()
-	if err != nil || failed != nil || allocated(info) < r.part {
-		r.held.Add(-r.part)
+	if err != nil || failed != nil || allocated(info) < r.fileSize {
+		r.held.Add(-r.fileSize)
 	}
-	if err = errors.Join(err, f.Close()); isShortage(err) {
-		_ = r.fs.Remove(r.path(r.files))
+	if err = errors.Join(err, f.Close()); isExhausted(err) {
+		_ = r.fs.Remove(r.filePath(r.files))
 	}
 	return err
 }
 
 // release removes a file for whoever writes now, and reports false if there is none.
 func (r *reserve) release() bool {
-	r.turn <- struct{}{}
-	defer func() { <-r.turn }()
-	if r.held.Load() == 0 || r.fs.Remove(r.path(r.files-1)) != nil {
+	r.token <- struct{}{}
+	defer func() { <-r.token }()
+	if r.held.Load() == 0 || r.fs.Remove(r.filePath(r.files-1)) != nil {
 		return false
 	}
 	r.files--
-	r.whole.Store(false)
-	r.held.Add(-r.part)
+	r.complete.Store(false)
+	r.held.Add(-r.fileSize)
 	return true
 }

@@ -27,9 +27,9 @@ import (
 // under another row's key counts as damaged.
 const checksumBytes = 8
 
-// sealed reports whether values of such rows have a checksum.
-func sealed(row []byte) bool {
-	return len(row) > 0 && (row[0] == kindCell || row[0] == kindHint || row[0] == kindField || row[0] == kindRecord)
+// hasChecksum reports whether values of such rows have a checksum.
+func hasChecksum(row []byte) bool {
+	return len(row) > 0 && (row[0] == kindCell || row[0] == kindHint || row[0] == kindField || row[0] == kindCommitRecord)
 }
 
 func checksum(row, value []byte) uint64 {
@@ -40,9 +40,9 @@ func checksum(row, value []byte) uint64 {
 	return d.Sum64()
 }
 
-// sealRow fills dst with what is stored with row: value, tail and a checksum. tail is
-// that of a cell's row (see Minted.tail), empty for a hint's.
-func sealRow(dst, row, value, tail []byte) {
+// encodeValue fills dst with what is stored with row: value, tail and a checksum. tail is
+// that of a cell's row (see Minted.appendTail), empty for a hint's.
+func encodeValue(dst, row, value, tail []byte) {
 	n := copy(dst, value)
 	n += copy(dst[n:], tail)
 	sum := checksum(row, dst[:n])
@@ -59,27 +59,27 @@ const SealedExtra = 1 + checksumBytes
 // form is the same on every node, so nodes send it to each other.
 func AppendSealed(dst, row, value []byte) []byte {
 	var room [maxTail]byte
-	tail := Minted{}.tail(room[:0])
+	tail := Minted{}.appendTail(room[:0])
 	n := len(value) + len(tail) + checksumBytes
 	dst = slices.Grow(dst, n)
-	sealRow(dst[len(dst):len(dst)+n], row, value, tail)
+	encodeValue(dst[len(dst):len(dst)+n], row, value, tail)
 	return dst[:len(dst)+n]
 }
 
 // Unseal returns the value in what AppendSealed has made for a cell's row. The value aliases
 // sealed. If sealed is not what was written, the error is a *DamagedRowError.
 func Unseal(row, sealed []byte) ([]byte, error) {
-	value, m, err := unseal(row, sealed)
+	value, m, err := decodeValue(row, sealed)
 	if err == nil && (m != Minted{} || !IsCellRow(row)) {
 		err = DamagedRow(row, len(sealed), "it is not in the form that travels")
 	}
 	return value, err
 }
 
-// unseal returns the value and the record that are stored with row. The value aliases stored.
+// decodeValue returns the value and the record that are stored with row. The value aliases stored.
 // If stored is not what was written, the error is a *DamagedRowError.
-func unseal(row, stored []byte) (value []byte, m Minted, err error) {
-	if !sealed(row) {
+func decodeValue(row, stored []byte) (value []byte, m Minted, err error) {
+	if !hasChecksum(row) {
 		return stored, Minted{}, nil
 	}
 	n := len(stored) - checksumBytes
@@ -93,7 +93,7 @@ func unseal(row, stored []byte) (value []byte, m Minted, err error) {
 	case binary.LittleEndian.Uint64(stored[n:]) != ^sum || row[0] != kindCell:
 		return nil, Minted{}, DamagedRow(row, n, "its checksum is not that of its bytes")
 	}
-	return cutMinted(row, value)
+	return cutHighWater(row, value)
 }
 
 // DamagedRowError says that one row is not what was written. It says nothing against other
@@ -159,8 +159,8 @@ type Minted struct {
 // maxTail bounds the record of a row with its length.
 const maxTail = 2*binary.MaxVarintLen64 + 1
 
-// tail appends the record of a cell's row, and its length, to dst.
-func (m Minted) tail(dst []byte) []byte {
+// appendTail appends the record of a cell's row, and its length, to dst.
+func (m Minted) appendTail(dst []byte) []byte {
 	at := len(dst)
 	if m.Counter > 0 {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(m.Incarnation)), m.Counter)
@@ -168,9 +168,9 @@ func (m Minted) tail(dst []byte) []byte {
 	return append(dst, byte(len(dst)-at))
 }
 
-// cutMinted splits sealed into the value and the record of a cell's row. The record's length
+// cutHighWater splits sealed into the value and the record of a cell's row. The record's length
 // comes last.
-func cutMinted(row, sealed []byte) (value []byte, m Minted, err error) {
+func cutHighWater(row, sealed []byte) (value []byte, m Minted, err error) {
 	end := len(sealed) - 1
 	if end < 0 || int(sealed[end]) > end {
 		return nil, Minted{}, DamagedRow(row, len(sealed), "it ends before its record")

@@ -18,9 +18,9 @@ func sealedValue(row, value []byte, m Minted) []byte {
 	if row[0] != kindCell || m.Unrecorded {
 		return binary.LittleEndian.AppendUint64(bytes.Clone(value), checksum(row, value))
 	}
-	tail := m.tail(nil)
+	tail := m.appendTail(nil)
 	stored := make([]byte, len(value)+len(tail)+checksumBytes)
-	sealRow(stored, row, value, tail)
+	encodeValue(stored, row, value, tail)
 	return stored
 }
 
@@ -45,12 +45,12 @@ func TestUnsealSeesEveryBit(t *testing.T) {
 		}
 		value := rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "value")
 		stored := sealedValue(r, value, m)
-		if got, record, err := unseal(r, stored); err != nil || !bytes.Equal(got, value) || record != m {
+		if got, record, err := decodeValue(r, stored); err != nil || !bytes.Equal(got, value) || record != m {
 			t.Fatalf("%x, %+v came back as %x, %+v, %v", value, m, got, record, err)
 		}
 		damaged := func(row, stored []byte, what string) {
 			t.Helper()
-			got, _, err := unseal(row, stored)
+			got, _, err := decodeValue(row, stored)
 			row0 := new(DamagedRowError)
 			if !errors.Is(err, ErrDamaged) || !errors.As(err, &row0) || got != nil || !bytes.Equal(row0.Row, row) {
 				t.Fatalf("%s: %x, %v", what, got, err)
@@ -76,9 +76,9 @@ func FuzzUnseal(f *testing.F) {
 	f.Add([]byte("m"), []byte("123"))
 	f.Add([]byte{}, []byte{})
 	f.Fuzz(func(t *testing.T, row, stored []byte) {
-		value, m, err := unseal(row, stored)
+		value, m, err := decodeValue(row, stored)
 		switch {
-		case !sealed(row):
+		case !hasChecksum(row):
 			if err != nil || !bytes.Equal(value, stored) {
 				t.Fatalf("a row without a checksum: %x, %v", value, err)
 			}

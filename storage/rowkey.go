@@ -26,12 +26,12 @@ import (
 // is key' in database 0, and 0x00 0x00 db(1) key' in any other. So the cells of a slot sort by
 // database, 0 last, and then by key; hints sort by owner before that.
 const (
-	kindCell     = 'c'
-	kindFloor    = 'f'
-	kindHint     = 'h'
-	kindIdentity = 'i'
-	kindMeta     = 'm'
-	kindRecord   = 't'
+	kindCell         = 'c'
+	kindFloor        = 'f'
+	kindHint         = 'h'
+	kindIdentity     = 'i'
+	kindMeta         = 'm'
+	kindCommitRecord = 't'
 )
 
 const (
@@ -106,10 +106,10 @@ func HintRows(owner string) (from, to []byte) {
 }
 
 // RecordRow returns the row of what is kept of a transaction.
-func RecordRow(id []byte) []byte { return append([]byte{kindRecord}, id...) }
+func RecordRow(id []byte) []byte { return append([]byte{kindCommitRecord}, id...) }
 
 // RecordRows returns the rows of all that is kept of transactions: [from, to).
-func RecordRows() (from, to []byte) { return []byte{kindRecord}, []byte{kindRecord + 1} }
+func RecordRows() (from, to []byte) { return []byte{kindCommitRecord}, []byte{kindCommitRecord + 1} }
 
 // ParseRow splits a cell's row. The key aliases row unless it holds 0x00. It accepts exactly what
 // AppendRow writes, else it answers ErrBadRow.
@@ -244,14 +244,14 @@ func IsFieldRow(row []byte) bool { return len(row) > 0 && row[0] == kindField }
 
 // IsOrderRow reports whether a row is one of these.
 func IsOrderRow(row []byte) bool {
-	rest, ok := behindKey(row)
+	rest, ok := afterKey(row)
 	return ok && len(rest) > 4 && rest[4] >= version.FirstOrder
 }
 
 // IsPlaced reports whether a row is found by where it is, and not by a name: one of an order, an element of a list, or an entry of a
 // stream.
 func IsPlaced(row []byte) bool {
-	rest, ok := behindKey(row)
+	rest, ok := afterKey(row)
 	return ok && len(rest) > 4 && (rest[4] >= version.FirstOrder || version.IsElement(rest[4:]))
 }
 
@@ -275,15 +275,15 @@ func FieldSlotRows(slot uint16) (from, to []byte) {
 // CellOfField returns the row of the collection that a field's row belongs to; ok is false for any
 // other row.
 func CellOfField(row []byte) (cell []byte, ok bool) {
-	rest, ok := behindKey(row)
+	rest, ok := afterKey(row)
 	if !ok {
 		return nil, false
 	}
 	return append([]byte{kindCell}, row[1:len(row)-len(rest)]...), true
 }
 
-// behindKey returns what a field's row has behind the key: the number of its rows, and its place.
-func behindKey(row []byte) (rest []byte, ok bool) {
+// afterKey returns what a field's row has behind the key: the number of its rows, and its place.
+func afterKey(row []byte) (rest []byte, ok bool) {
 	if len(row) < rowHeader || row[0] != kindField {
 		return nil, false
 	}

@@ -27,7 +27,7 @@ func (n *Snapshot) Scan(ctx context.Context, from, to []byte, limit int, fn Visi
 	if err := n.s.fault.err(); err != nil {
 		return err
 	}
-	return n.s.scan(ctx, n.p, single(from, to), limit, false, fn)
+	return n.s.scan(ctx, n.p, singleRange(from, to), limit, false, fn)
 }
 
 // ScanBack is [Store.ScanBack] over the rows of the snapshot.
@@ -35,12 +35,12 @@ func (n *Snapshot) ScanBack(ctx context.Context, from, to []byte, limit int, fn 
 	if err := n.s.fault.err(); err != nil {
 		return err
 	}
-	return n.s.scan(ctx, n.p, single(from, to), limit, true, fn)
+	return n.s.scan(ctx, n.p, singleRange(from, to), limit, true, fn)
 }
 
 // Close lets go of the snapshot.
 func (n *Snapshot) Close() error {
-	defer n.s.gate.leave()
+	defer n.s.refs.release()
 	return n.p.Close()
 }
 
@@ -53,7 +53,7 @@ func (s *Store) Checkpoint(dir string) error {
 	if err := s.begin(); err != nil {
 		return err
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	dir = s.fs.PathJoin(dir)
 	if s.guard.owns(dir) {
 		return fmt.Errorf("checkpoint into %s: it lies in the data directory", dir)

@@ -16,7 +16,7 @@ import (
 // disk can always be emptied by deletes:
 //
 //   - Clients, and other nodes with their copies, leave Options.MinFreeBytes and the working room: as much
-//     as the largest compaction may take for a while (Store.work). That is little, as the tables are small on a small
+//     as the largest compaction may take for a while (Store.workingSpace). That is little, as the tables are small on a small
 //     disk (tableSizes).
 //   - What they leave others may take, such as other programs. The last of it, the reserve, is therefore in files
 //     (reserve.go), and has two halves. Neither side takes the other's.
@@ -29,7 +29,7 @@ import (
 type space struct {
 	fs      vfs.FS
 	dir     string
-	need    uint64 // Options.MinFreeBytes
+	minFree uint64 // Options.MinFreeBytes
 	reserve reserve
 	logger  *slog.Logger
 	waiters atomic.Int32 // writes that a full disk holds up
@@ -37,11 +37,11 @@ type space struct {
 	full    atomic.Pointer[DiskFullError] // nil while there is space
 
 	tableSizes
-	work func() uint64 // the working room, in bytes; nil: the store is not open yet
-	room atomic.Uint64 // what it said last
+	workingSpace func() uint64 // the working room, in bytes; nil: the store is not open yet
+	working      atomic.Uint64 // what it said last
 
-	lent       atomic.Int64 // bytes that compactions have written, and not yet removed elsewhere
-	compacting atomic.Int32 // compactions that run now
+	compactionBytes atomic.Int64 // bytes that compactions have written, and not yet removed elsewhere
+	compacting      atomic.Int32 // compactions that run now
 
 	credit atomic.Int64 // bytes that may be applied until the next look at the disk
 }
@@ -50,9 +50,9 @@ const (
 	// minReserve is the reserve in force while a write waits for space.
 	minReserve = 1 << 20
 
-	// patienceForRoom is how long a delete waits for compactions, and roomRetry how often it looks. Requests have
+	// deleteWait is how long a delete waits for compactions, and deleteRetry how often it looks. Requests have
 	// half a second in all.
-	patienceForRoom, roomRetry = 400 * time.Millisecond, 10 * time.Millisecond
+	deleteWait, deleteRetry = 400 * time.Millisecond, 10 * time.Millisecond
 
 	// minCredit is the least that is applied between two looks at the disk.
 	minCredit = 1 << 20
@@ -75,36 +75,36 @@ func (w *space) available() (free uint64, known bool) {
 // check looks at the disk and at Pebble, and refuses or admits batches from now on.
 func (w *space) check() {
 	if w.compacting.Load() == 0 {
-		w.lent.Store(0) // it was nearly that
+		w.compactionBytes.Store(0) // it was nearly that
 	}
-	if w.work != nil && w.need > 0 && w.waiters.Load() == 0 {
-		w.room.Store(w.work() >> 20 << 20)
-		w.reserve.keep(w.available())
+	if w.workingSpace != nil && w.minFree > 0 && w.waiters.Load() == 0 {
+		w.working.Store(w.workingSpace() >> 20 << 20)
+		w.reserve.refill(w.available())
 	}
-	w.look()
+	w.checkDisk()
 }
 
-// look looks only at the disk. It is for whoever writes: Pebble does not say how busy it is before its
+// checkDisk looks only at the disk. It is for whoever writes: Pebble does not say how busy it is before its
 // MANIFEST is written, and that may be what waits for room.
-func (w *space) look() {
+func (w *space) checkDisk() {
 	held := w.reserve.held.Load()
 	beside, known := w.available()
 	held = max(held, w.reserve.held.Load()) // files may come and go meanwhile
-	free := beside + held + uint64(w.lent.Load())
+	free := beside + held + uint64(w.compactionBytes.Load())
 	waiting, old := w.waiters.Load() > 0, w.full.Load()
-	need := w.need + w.room.Load()
+	need := w.minFree + w.working.Load()
 	if old != nil { // writes do not begin again for a moment only
-		need += uint64(w.worthwhile())
+		need += uint64(w.minGarbage())
 	}
 	w.credit.Store(int64(max(minCredit, (free-min(free, need))/2)))
-	if !waiting && (!known || free >= need) && (w.reserve.part == 0 || w.reserve.whole.Load()) {
+	if !waiting && (!known || free >= need) && (w.reserve.fileSize == 0 || w.reserve.complete.Load()) {
 		if w.full.Swap(nil) != nil {
 			w.logger.Info("there is disk space again, writes go on", "dir", w.dir, "free", free)
 		}
 		return
 	}
 	full := &DiskFullError{Dir: w.dir, Free: beside, Need: max(need-min(held, need), minReserve)}
-	full.Spent = waiting || known && free < w.last()/2
+	full.Spent = waiting || known && free < w.reserveBytes()/2
 	w.full.Store(full)
 	if old == nil || full.Spent && !old.Spent {
 		w.logger.Error("writes are refused", "error", full)
@@ -116,7 +116,7 @@ func (w *space) err(frees bool) error {
 	if full := w.full.Load(); full == nil || frees && !full.Spent {
 		return nil
 	}
-	w.look() // a second ago is long ago for somebody who reads the error, or has made room
+	w.checkDisk() // a second ago is long ago for somebody who reads the error, or has made room
 	if full := w.full.Load(); full != nil && (full.Spent || !frees) {
 		return full
 	}
@@ -127,59 +127,59 @@ func (w *space) err(frees bool) error {
 // room wait a moment for it.
 func (w *space) admit(frees bool) error {
 	err := w.err(frees)
-	for range patienceForRoom / roomRetry {
+	for range deleteWait / deleteRetry {
 		if err == nil || !frees || w.waiters.Load() > 0 {
 			break
 		}
-		time.Sleep(roomRetry)
+		time.Sleep(deleteRetry)
 		err = w.err(frees)
 	}
 	return err
 }
 
-// worthwhile is the least garbage for which all rows are compacted: less does not end the shortage.
-func (w *space) worthwhile() int64 { return int64(w.room.Load() / 2) }
+// minGarbage is the least garbage for which all rows are compacted: less does not end the shortage.
+func (w *space) minGarbage() int64 { return int64(w.working.Load() / 2) }
 
-// roomy reports whether there is twice the room that is needed.
-func (w *space) roomy() bool {
-	return w.full.Load() == nil && w.free.Load() >= 2*(w.need+w.room.Load())
+// hasPlenty reports whether there is twice the room that is needed.
+func (w *space) hasPlenty() bool {
+	return w.full.Load() == nil && w.free.Load() >= 2*(w.minFree+w.working.Load())
 }
 
-// use notes that n bytes are applied, and looks at the disk if that may make it full.
-func (w *space) use(n int) {
+// consume notes that n bytes are applied, and looks at the disk if that may make it full.
+func (w *space) consume(n int) {
 	if w.credit.Add(-int64(n)) < 0 {
-		w.look()
+		w.checkDisk()
 	}
 }
 
-// spares reports whether a compaction may write n bytes.
-func (w *space) spares(n int) bool {
+// mayCompact reports whether a compaction may write n bytes.
+func (w *space) mayCompact(n int) bool {
 	beside, known := w.available()
-	free, lent, half := int64(beside+w.reserve.held.Load()), w.lent.Load(), int64(w.last()/2)
+	free, lent, half := int64(beside+w.reserve.held.Load()), w.compactionBytes.Load(), int64(w.reserveBytes()/2)
 	deletes := min(half, free+lent-half) // what they have left
 	return !known || free-int64(n) >= max(deletes, half/8)
 }
 
-// returned notes that a table of n bytes was removed.
-func (w *space) returned(n int64) {
-	for lent := w.lent.Load(); lent > 0 && !w.lent.CompareAndSwap(lent, max(0, lent-n)); {
-		lent = w.lent.Load()
+// tableRemoved notes that a table of n bytes was removed.
+func (w *space) tableRemoved(n int64) {
+	for lent := w.compactionBytes.Load(); lent > 0 && !w.compactionBytes.CompareAndSwap(lent, max(0, lent-n)); {
+		lent = w.compactionBytes.Load()
 	}
 }
 
-// compactions is how many may run at once: from, to. The working room is for one.
-func (w *space) compactions() (from, to int) {
+// compactionConcurrency is how many may run at once: from, to. The working room is for one.
+func (w *space) compactionConcurrency() (from, to int) {
 	if w.full.Load() != nil {
 		return 1, 1
 	}
 	return 1, 2
 }
 
-// last is the reserve, in bytes.
-func (w *space) last() uint64 { return min(w.need, maxReserve) }
+// reserveBytes is the reserve, in bytes.
+func (w *space) reserveBytes() uint64 { return min(w.minFree, maxReserve) }
 
-// errSpared ends a compaction for which there is no room.
-var errSpared = fmt.Errorf("the rest of the disk is kept for deletes: %w", syscall.ENOSPC)
+// errReservedForDeletes ends a compaction for which there is no room.
+var errReservedForDeletes = fmt.Errorf("the rest of the disk is kept for deletes: %w", syscall.ENOSPC)
 
 // tableSizes are the largest sizes of tables, in bytes: in memory, and at the bottom level on disk.
 type tableSizes struct{ memTable, table int64 }
@@ -191,9 +191,9 @@ const (
 	overlap = 13
 )
 
-// fit has Pebble make smaller tables on a small disk. Compactions write new tables before they remove the
+// fitToDisk has Pebble make smaller tables on a small disk. Compactions write new tables before they remove the
 // old ones, and each is to take a small part of the disk only. For that there also must be few tables at the top.
-func (t *tableSizes) fit(po *pebble.Options, disk int64) {
+func (t *tableSizes) fitToDisk(po *pebble.Options, disk int64) {
 	if int64(po.MemTableSize) > disk/200 {
 		po.MemTableSize = max(uint64(disk/200), minMemTableBytes)
 		po.L0CompactionThreshold = 4 // but writes are not stopped: where compactions find no room, deletes have to go on

@@ -14,8 +14,8 @@ func allocated(info os.FileInfo) uint64 {
 	return 0
 }
 
-// birth tells a file from its copies. It changes with the file's attributes too.
-func birth(info os.FileInfo) string {
+// fingerprint tells a file from its copies. It changes with the file's attributes too.
+func fingerprint(info os.FileInfo) string {
 	if s, ok := info.Sys().(*syscall.Stat_t); ok {
 		return fmt.Sprintf("%d %d.%09d", s.Ino, s.Ctim.Sec, s.Ctim.Nsec)
 	}

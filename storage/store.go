@@ -38,44 +38,44 @@ type Store struct {
 	files *inventory.Inventory
 	fault fault
 	space space
-	gate  gate
+	refs  refCount
 
 	format      atomic.Int32 // as on disk
 	actorID     uint64
 	incarnation atomic.Uint32 // as on disk
 	raising     chan struct{} // holds a token while an incarnation is on its way to the disk
-	unrecorded  uint32        // the last incarnation that wrote rows without records
+	legacyInc   uint32        // the last incarnation that wrote rows without records
 	fresh       bool
-	renew       bool // Options.Renew
+	newActor    bool // Options.Renew
 	copied      bool
-	toRead      bool // see toread.go
+	readOnly    bool // see toread.go
 
 	tableOptions sstable.WriterOptions
 
-	marks    marks
-	reads    readCounts
-	counts   garbageCounts        // for the vacuum
-	garbage  atomic.Int64         // bytes of rows that were replaced or deleted since a full disk was last compacted
-	written  atomic.Int64         // bytes of all batches
-	unsynced atomic.Bool          // something was applied without a sync since the last one
-	stalls   atomic.Uint64        // times that writes had to wait for flushes or compactions
-	batches  sync.Pool            // of *Batch
-	tables   atomic.Uint64        // made since Open
-	floors   [Slots]atomic.Uint64 // as stored, or about to be
+	tombstones pebbleTombstones
+	reads      readCounts
+	counts     garbageCounts        // for the vacuum
+	garbage    atomic.Int64         // bytes of rows that were replaced or deleted since a full disk was last compacted
+	written    atomic.Int64         // bytes of all batches
+	unsynced   atomic.Bool          // something was applied without a sync since the last one
+	stalls     atomic.Uint64        // times that writes had to wait for flushes or compactions
+	batches    sync.Pool            // of *Batch
+	tables     atomic.Uint64        // made since Open
+	floors     [Slots]atomic.Uint64 // as stored, or about to be
 }
 
 // newStore returns a store that is not open yet.
 func newStore(o Options) *Store {
-	s := &Store{dir: o.Dir, fs: o.FS, logger: o.Logger, durability: o.Durability, renew: o.Renew, reclaimAfter: o.Reclaim}
+	s := &Store{dir: o.Dir, fs: o.FS, logger: o.Logger, durability: o.Durability, newActor: o.Renew, reclaimAfter: o.Reclaim}
 	s.fault.dir, s.fault.logger, s.fault.onFatal = o.Dir, o.Logger, o.OnFatal
 	s.files = inventory.New(o.FS, o.Dir, isVital)
 	s.fault.files = s.files
-	s.space.fs, s.space.dir, s.space.need, s.space.logger = o.FS, o.Dir, o.MinFreeBytes, o.Logger
-	s.space.reserve = reserve{fs: o.FS, dir: o.Dir, part: s.space.last() / reserveParts, turn: make(chan struct{}, 1)}
-	s.gate.empty = make(chan struct{})
+	s.space.fs, s.space.dir, s.space.minFree, s.space.logger = o.FS, o.Dir, o.MinFreeBytes, o.Logger
+	s.space.reserve = reserve{fs: o.FS, dir: o.Dir, fileSize: s.space.reserveBytes() / reserveParts, token: make(chan struct{}, 1)}
+	s.refs.empty = make(chan struct{})
 	s.raising = make(chan struct{}, 1)
 	s.guard = &guardFS{FS: o.FS, dir: o.Dir, fault: &s.fault, space: &s.space, files: s.files, shadow: vfs.NewMem()}
-	s.guard.impatient.Store(true) // until it is open
+	s.guard.noWait.Store(true) // until it is open
 	s.batches.New = func() any { return new(Batch) }
 	return s
 }
@@ -84,8 +84,8 @@ func newStore(o Options) *Store {
 // leaves the marker of a clean stop. Calls that are under way are waited for;
 // commits may still be waited on afterwards. A second Close does nothing.
 func (s *Store) Close() error {
-	s.guard.impatient.Store(true)
-	if !s.gate.shut() {
+	s.guard.noWait.Store(true)
+	if !s.refs.close() {
 		return nil
 	}
 	s.verifyFiles() // a directory that lacks files must not get the marker
@@ -93,12 +93,12 @@ func (s *Store) Close() error {
 	if fault := s.fault.err(); fault != nil {
 		err = fault
 	}
-	if err == nil && !s.toRead {
-		err = leaveSeal(s.fs, s.dir, s.Actor().String())
+	if err == nil && !s.readOnly {
+		err = writeCleanStop(s.fs, s.dir, s.Actor().String())
 		for isFull(err) && s.space.reserve.release() {
-			err = leaveSeal(s.fs, s.dir, s.Actor().String())
+			err = writeCleanStop(s.fs, s.dir, s.Actor().String())
 		}
-		s.space.reserve.keep(s.space.available()) // for the next start
+		s.space.reserve.refill(s.space.available()) // for the next start
 	}
 	if err := errors.Join(err, s.lock.Close()); err != nil {
 		return fmt.Errorf("closing data directory %s: %w", s.dir, err)
@@ -107,7 +107,7 @@ func (s *Store) Close() error {
 }
 
 // Hurry ends the wait of writes for a full disk, as Close does. They fail, and with them the store.
-func (s *Store) Hurry() { s.guard.impatient.Store(true) }
+func (s *Store) Hurry() { s.guard.noWait.Store(true) }
 
 // Run syncs batches that were applied without a sync, watches the free space, and verifies that
 // the files are still there, once a second, until ctx is done or the store closed (nil), or the
@@ -117,8 +117,8 @@ func (s *Store) Run(ctx context.Context) error {
 	defer reclaiming.Wait()
 	ctx, end := context.WithCancel(ctx)
 	defer end()
-	if !s.toRead {
-		reclaiming.Go(func() { s.reclaim(ctx) })
+	if !s.readOnly {
+		reclaiming.Go(func() { s.runCompactions(ctx) })
 	}
 	tick := time.NewTicker(syncEvery)
 	defer tick.Stop()
@@ -149,7 +149,7 @@ func (s *Store) Sync() error {
 	if err := s.begin(); err != nil {
 		return err
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	if !s.unsynced.Swap(false) {
 		return nil
 	}
@@ -170,7 +170,7 @@ func (s *Store) Probe() error {
 	if err := s.beginWrite(); err != nil {
 		return err
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	return s.syncLog()
 }
 
@@ -208,10 +208,10 @@ func (s *Store) SyncPending() time.Duration {
 // Metrics returns the store's numbers; it takes some microseconds. After Close
 // it returns the zero Metrics.
 func (s *Store) Metrics() Metrics {
-	if !s.gate.enter() {
+	if !s.refs.acquire() {
 		return Metrics{}
 	}
-	defer s.gate.leave()
+	defer s.refs.release()
 	p := s.db.Metrics()
 	return Metrics{
 		DiskBytes:      p.DiskSpaceUsage(),
@@ -248,42 +248,42 @@ func (s *Store) TempFile() (*TempFile, error) {
 	return &TempFile{file, &s.space}, nil
 }
 
-// gate counts the calls inside a store, so that Close can wait for them
+// refCount counts the calls inside a store, so that Close can wait for them
 // without a lock that they would hold across I/O.
-type gate struct {
-	state atomic.Int64  // calls inside, plus gateShut
+type refCount struct {
+	state atomic.Int64  // calls inside, plus refsClosed
 	empty chan struct{} // closed when shut and nobody is inside
 	done  atomic.Bool   // empty has been closed
 }
 
-const gateShut = 1 << 62
+const refsClosed = 1 << 62
 
-// enter admits a call, unless the gate is shut. An admitted call has to call leave.
-func (g *gate) enter() bool {
-	if g.state.Add(1) < gateShut {
+// acquire admits a call, unless the gate is shut. An admitted call has to call leave.
+func (g *refCount) acquire() bool {
+	if g.state.Add(1) < refsClosed {
 		return true
 	}
-	g.leave()
+	g.release()
 	return false
 }
 
-func (g *gate) leave() {
-	if g.state.Add(-1) == gateShut && g.done.CompareAndSwap(false, true) {
+func (g *refCount) release() {
+	if g.state.Add(-1) == refsClosed && g.done.CompareAndSwap(false, true) {
 		close(g.empty)
 	}
 }
 
-// isShut reports whether no new call is admitted.
-func (g *gate) isShut() bool { return g.state.Load() >= gateShut }
+// isClosed reports whether no new call is admitted.
+func (g *refCount) isClosed() bool { return g.state.Load() >= refsClosed }
 
-// shut admits nobody any more and waits until everybody has left. Only the
+// close admits nobody any more and waits until everybody has left. Only the
 // first call does so and reports true.
-func (g *gate) shut() bool {
-	if g.state.Or(gateShut)&gateShut != 0 {
+func (g *refCount) close() bool {
+	if g.state.Or(refsClosed)&refsClosed != 0 {
 		return false
 	}
 	g.state.Add(1)
-	g.leave() // the last call to leave closes empty, and that may be this one
+	g.release() // the last call to leave closes empty, and that may be this one
 	<-g.empty
 	return true
 }

@@ -200,7 +200,7 @@ func TestCloseWaitsForCalls(t *testing.T) {
 func TestBatchTooLarge(t *testing.T) {
 	s := opened(t, small(vfs.NewMem()))
 	b := s.NewBatch()
-	b.large = true // as the first change beyond MaxBatchBytes makes it
+	b.tooLarge = true // as the first change beyond MaxBatchBytes makes it
 	b.Set(row("k"), []byte("v"))
 	if _, err := s.Apply(b, true); !errors.Is(err, ErrBatchTooLarge) {
 		t.Fatal(err)
@@ -434,7 +434,7 @@ func TestSnapshot(t *testing.T) {
 	}
 	closed := make(chan error)
 	go func() { closed <- s.Close() }()
-	for !s.gate.isShut() {
+	for !s.refs.isClosed() {
 		runtime.Gosched()
 	}
 	err = n.Scan(t.Context(), RowSlotStart(nil, 0), RowSlotStart(nil, Slots), 0, func([]byte, []byte, error) (bool, error) { return true, nil })

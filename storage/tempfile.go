@@ -11,7 +11,7 @@ type TempFile struct {
 
 // Write appends to the file. Like a client's write, it fails with ErrDiskFull before the disk is.
 func (f *TempFile) Write(p []byte) (int, error) {
-	f.space.use(len(p))
+	f.space.consume(len(p))
 	if err := f.space.err(false); err != nil {
 		return 0, err
 	}

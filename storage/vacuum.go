@@ -13,10 +13,10 @@ const (
 	garbageShare = 8
 	// busyBytes per second are written to a store that counts as busy.
 	busyBytes = 256 << 10
-	// busyRest is how many times as long as it has compacted the vacuum of a busy store rests.
-	busyRest = 4
-	// maxPutOff is how many rounds the vacuum waits for a run of deletes to end.
-	maxPutOff = 10
+	// On is how many times as long as it has compacted the vacuum of a busy store rests.
+	On = 4
+	// maxDeferrals is how many rounds the vacuum waits for a run of deletes to end.
+	maxDeferrals = 10
 
 	garbageMeta = "garbage" // the name under which the counts are stored
 )
@@ -27,24 +27,24 @@ const (
 // expiring caches is left to Pebble, whose compactions meet it anyway. On an idle store, where none come, all
 // garbage counts. A compaction takes its garbage off the counts, so the work ends when the writes do.
 type vacuum struct {
-	s      *Store
-	period time.Duration // between two rounds
-	least  int64         // bytes of garbage that are worth a round
+	s          *Store
+	period     time.Duration // between two rounds
+	minGarbage int64         // bytes of garbage that are worth a round
 
-	counts   garbage   // as of this round
-	next     time.Time // of the next round
-	last     time.Time // of the last one
-	written  int64     // Store.written at that time
-	shrunk   int64     // the sum of the counts at that time
-	putOff   int       // rounds that have waited for deletes to end
-	snapshot uint64    // the oldest snapshot at the last round; 0: none
-	declined int64     // the garbage at the last round that found no range worth compacting
-	saved    int64     // the sum of the counts when they were last stored
+	counts    garbage   // as of this round
+	next      time.Time // of the next round
+	last      time.Time // of the last one
+	written   int64     // Store.written at that time
+	shrunk    int64     // the sum of the counts at that time
+	deferrals int       // rounds that have waited for deletes to end
+	snapshot  uint64    // the oldest snapshot at the last round; 0: none
+	declined  int64     // the garbage at the last round that found no range worth compacting
+	saved     int64     // the sum of the counts when they were last stored
 }
 
 // newVacuum returns the vacuum of a store, with the counts that the last process has stored.
 func newVacuum(s *Store, period time.Duration) *vacuum {
-	v := &vacuum{s: s, period: period, least: s.space.memTable, last: time.Now()}
+	v := &vacuum{s: s, period: period, minGarbage: s.space.memTable, last: time.Now()}
 	stored, _ := s.GetMeta(garbageMeta) // without it, space comes back when Pebble compacts
 	s.counts.load(stored)
 	s.counts.read(&v.counts)
@@ -63,10 +63,10 @@ func (v *vacuum) round(ctx context.Context, now time.Time) error {
 	v.save()
 	counts, budget, busy := v.counts.replaced[:], 4*v.period, v.busy(now)
 	if busy {
-		counts, budget = v.counts.shrunk[:], v.period/busyRest
+		counts, budget = v.counts.shrunk[:], v.period/On
 	}
 	deleting, pinned, total := v.deleting(), v.pinned(), sum(counts)
-	if deleting || pinned || total < v.least || abs(total-v.declined) < v.least/4 {
+	if deleting || pinned || total < v.minGarbage || abs(total-v.declined) < v.minGarbage/4 {
 		return nil
 	}
 	spans, err := v.plan(nil, counts, span{0, regions})
@@ -75,16 +75,16 @@ func (v *vacuum) round(ctx context.Context, now time.Time) error {
 	}
 	began := time.Now()
 	for _, in := range spans {
-		if err = v.s.compact(ctx, regionStart(in.from), regionStart(in.to)); err != nil {
+		if err = v.s.compactRange(ctx, regionStart(in.from), regionStart(in.to)); err != nil {
 			break
 		}
-		v.s.counts.remove(&v.counts, in)
-		if time.Since(began) > budget || !busy && v.s.written.Load()-v.written > v.least || v.s.space.full.Load() != nil {
+		v.s.counts.subtract(&v.counts, in)
+		if time.Since(began) > budget || !busy && v.s.written.Load()-v.written > v.minGarbage || v.s.space.full.Load() != nil {
 			break
 		}
 	}
 	if took := time.Since(began); busy {
-		v.next = now.Add(max(v.period, (1+busyRest)*took))
+		v.next = now.Add(max(v.period, (1+On)*took))
 	}
 	return err
 }
@@ -101,11 +101,11 @@ func (v *vacuum) busy(now time.Time) bool {
 func (v *vacuum) deleting() bool {
 	was := v.shrunk
 	if v.shrunk = sum(v.counts.shrunk[:]); v.shrunk-was <= v.shrunk/16 {
-		v.putOff = 0
+		v.deferrals = 0
 		return false
 	}
-	v.putOff++
-	return v.putOff <= maxPutOff
+	v.deferrals++
+	return v.deferrals <= maxDeferrals
 }
 
 // pinned reports whether a snapshot has been open since the last round. A compaction would keep the garbage that the
@@ -114,7 +114,7 @@ func (v *vacuum) pinned() bool {
 	if v.s.begin() != nil {
 		return true
 	}
-	defer v.s.gate.leave()
+	defer v.s.refs.release()
 	was, open := v.snapshot, v.s.db.Metrics().Snapshots
 	if v.snapshot = 0; open.Count > 0 {
 		v.snapshot = uint64(open.EarliestSeqNum)
@@ -125,7 +125,7 @@ func (v *vacuum) pinned() bool {
 // plan appends the parts of a span that are worth compacting. It halves the span until a part has about pieceTables tables.
 func (v *vacuum) plan(dst []span, counts []int64, in span) (_ []span, err error) {
 	garbage := sum(counts[in.from:in.to])
-	if garbage < v.least/16 {
+	if garbage < v.minGarbage/16 {
 		return dst, nil
 	}
 	size, err := v.s.diskUsage(regionStart(in.from), regionStart(in.to))
@@ -148,7 +148,7 @@ func (v *vacuum) plan(dst []span, counts []int64, in span) (_ []span, err error)
 func (v *vacuum) save() {
 	v.s.counts.read(&v.counts)
 	total := v.total()
-	if abs(total-v.saved) < v.least {
+	if abs(total-v.saved) < v.minGarbage {
 		return
 	}
 	b := v.s.NewBatch()
@@ -249,8 +249,8 @@ func (g *garbageCounts) read(into *garbage) {
 	}
 }
 
-// remove takes the garbage of a copy off the counts of some regions, which were compacted since the copy was made.
-func (g *garbageCounts) remove(was *garbage, in span) {
+// subtract takes the garbage of a copy off the counts of some regions, which were compacted since the copy was made.
+func (g *garbageCounts) subtract(was *garbage, in span) {
 	for r := in.from; r < in.to; r++ {
 		g.replaced[r].Add(-was.replaced[r])
 		g.shrunk[r].Add(-was.shrunk[r])

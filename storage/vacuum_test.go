@@ -30,7 +30,7 @@ func newVacuumRig(t *testing.T) *vacuumRig {
 	r.open()
 	t.Cleanup(func() { closeStore(t, r.s) })
 	r.write(1, 0, rigValue)
-	if err := r.s.compact(t.Context(), regionStart(0), regionStart(regions)); err != nil {
+	if err := r.s.compactRange(t.Context(), regionStart(0), regionStart(regions)); err != nil {
 		t.Fatal(err)
 	}
 	r.rounds(2, false)

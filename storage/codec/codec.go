@@ -26,11 +26,11 @@ func (r *Reader) Uint() uint64 {
 		r.Rest = r.Rest[1:]
 		return uint64(n)
 	}
-	return r.long()
+	return r.longUint()
 }
 
-// long is Uint for a number of more than one byte, or a missing one.
-func (r *Reader) long() uint64 {
+// longUint is Uint for a number of more than one byte, or a missing one.
+func (r *Reader) longUint() uint64 {
 	n, w := binary.Uvarint(r.Rest)
 	if w <= 0 {
 		r.Check(false)
