@@ -17,9 +17,9 @@ type Batch struct {
 	s            *Store
 	p            *pebble.Batch
 	floors       []slotFloor
-	tooLarge     bool // beyond MaxBatchBytes, nothing more is taken
+	tooLarge     bool // beyond MaxBatchBytes: further changes are ignored
 	frees        bool
-	truncateKeys bool // the keys of long rows are truncated: see row_long.go
+	truncateKeys bool // the keys of long rows are truncated: see long_keys.go
 
 	garbage []garbageDelta
 }
@@ -41,7 +41,7 @@ func (s *Store) NewBatch() *Batch {
 // Set sets the value of row. Both are copied. Rows of cells and of hints get a checksum.
 func (b *Batch) Set(row, value []byte) { b.SetCell(row, value, Minted{}) }
 
-// SetCell is Set for the row of a cell that has a record.
+// SetCell is Set for the row of a cell, with its high-water mark.
 func (b *Batch) SetCell(row, value []byte, m Minted) {
 	if !hasChecksum(row) {
 		if b.fits(len(row) + len(value)) {
@@ -80,13 +80,13 @@ func (b *Batch) Delete(row []byte) {
 	}
 }
 
-// SetMeta stores value under a name as [Store.PutMeta] does, with the batch.
+// SetMeta is [Store.PutMeta] as part of the batch.
 func (b *Batch) SetMeta(key string, value []byte) { b.Set(metaRow(key), value) }
 
-// ForgetMeta removes everything that has a name with this prefix.
+// ForgetMeta deletes all named values whose name has this prefix.
 func (b *Batch) ForgetMeta(prefix string) { b.DeleteRange(metaRange(prefix)) }
 
-// DeleteRange removes all rows in [from, to). Neither bound may be a long row (row_long.go).
+// DeleteRange removes all rows in [from, to). Neither bound may be a long row (long_keys.go).
 func (b *Batch) DeleteRange(from, to []byte) {
 	if b.fits(len(from) + len(to)) {
 		_ = b.p.DeleteRange(from, to, nil)
@@ -114,8 +114,8 @@ func (b *Batch) Len() int { return int(b.p.Count()) }
 // Size returns the bytes that the batch takes in the log.
 func (b *Batch) Size() int { return b.p.Len() }
 
-// Frees says that the batch takes no more room in the end: it deletes, or replaces what is there. So
-// it may use the reserve (see space.go).
+// Frees declares that the batch needs no more space in the end: it deletes, or replaces what is
+// there. So it may use the reserve (see space.go).
 func (b *Batch) Frees() { b.frees = true }
 
 // fits reports whether n more bytes may be added.
@@ -126,7 +126,7 @@ func (b *Batch) fits(n int) bool {
 	return !b.tooLarge
 }
 
-// Close drops a batch that will not be applied. It gives it back to its store's pool.
+// Close discards a batch that will not be applied, and returns it to its store's pool.
 func (b *Batch) Close() {
 	s := b.s
 	_ = b.p.Close() // fails if closed twice only
@@ -142,14 +142,15 @@ type Commit struct {
 }
 
 // Apply applies b atomically. b must not be used afterwards, even if Apply fails. On return the
-// batch is visible to reads. If sync is set, the batch and all those applied before it are on
-// disk once [Commit.Wait] has returned nil. Otherwise they are on disk within about a second,
-// while Run runs. A crash before that can only take the last of the applied batches, each as a
-// whole.
+// batch is visible to reads. If sync is set, the batch and all earlier ones are on disk once
+// [Commit.Wait] has returned nil. Otherwise they are on disk within about a second, while Run
+// runs. A crash before that can only lose a suffix of the applied batches.
 //
-// It blocks only for back-pressure: flushes that fall behind, too many
-// commits under way, or on a full disk compactions that are giving back room. Errors: DiskFullError, ErrFailed, ErrClosed,
-// ErrBatchTooLarge; then nothing was stored and there is nothing to wait for.
+// Apply blocks only for backpressure: flushes that fall behind, too many commits in progress,
+// or compactions that are freeing space on a full disk.
+//
+// Errors: DiskFullError, ErrFailed, ErrClosed, ErrBatchTooLarge; then nothing was stored and
+// there is nothing to wait for.
 func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 	if err := s.admit(b); err != nil {
 		b.Close()
@@ -181,7 +182,7 @@ func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 	return Commit{b: b, sync: sync}, nil
 }
 
-// admit enters the gate if b may be applied.
+// admit checks that b may be applied, and if so takes a reference to the store.
 func (s *Store) admit(b *Batch) error {
 	switch {
 	case b.tooLarge:
@@ -207,9 +208,9 @@ func (s *Store) Write(b *Batch) error {
 	return err
 }
 
-// Wait waits for the sync, if one was asked for, and closes the batch. Only a
-// nil error means that the batch is as safe as Apply was asked to make it: with
-// an error (ErrFailed) it may be stored or not.
+// Wait waits for the sync, if one was asked for, and closes the batch. Only a nil error means
+// that the batch is as durable as Apply was asked to make it. With an error (ErrFailed) it may
+// be stored or not.
 func (c Commit) Wait() error {
 	if c.b == nil {
 		return nil // Apply has failed
@@ -220,8 +221,8 @@ func (c Commit) Wait() error {
 	}
 	s := c.b.s
 	c.b.Close()
-	// The fault is asked after the sync: it is set before a sync that did not
-	// happen is reported to Pebble as done (see guardFS).
+	// Check the fault after the sync: guardFS sets it before it reports a skipped sync to
+	// Pebble as done.
 	if fault := s.fault.err(); fault != nil {
 		return fault
 	}

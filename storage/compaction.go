@@ -8,16 +8,18 @@ import (
 	"time"
 )
 
-// Pebble gives back the room of a row that was replaced or deleted when a compaction next meets it,
-// which may be never if nothing more is written. So the store asks for compactions: while there is room, of the
-// ranges with much garbage (vacuum.go); on a full disk of all rows, piece by piece, until there is room again.
+// Pebble frees the space of a replaced or deleted row only when a compaction reaches it, which
+// may be never if nothing more is written. So the store triggers manual compactions: normally
+// of the ranges with much garbage (vacuum.go), and on a full disk of all rows, piece by piece,
+// until there is space again.
 
-// pieceTables is how many tables one piece is about. A compaction takes a multiple of it for a while.
+// pieceTables is about how many tables one manual compaction covers. It temporarily needs a
+// multiple of their size.
 const pieceTables = 4
 
-// runCompactions gives back room, and removes the marks of deleted rows, until ctx ends.
+// runCompactions frees disk space and removes Pebble's tombstones, until ctx ends.
 func (s *Store) runCompactions(ctx context.Context) {
-	s.garbage.Store(math.MaxInt64 / 2) // nobody knows what the last process has left
+	s.garbage.Store(math.MaxInt64 / 2) // unknown after a restart: assume much
 	var v *vacuum
 	if s.reclaimAfter > 0 {
 		v = newVacuum(s, s.reclaimAfter/4)
@@ -56,8 +58,8 @@ func (s *Store) runCompactions(ctx context.Context) {
 	}
 }
 
-// compactAll compacts one piece after the other, from the given one on, until there is twice the room that is
-// needed, or all are done. It returns the piece with which to go on.
+// compactAll compacts one piece after the other, from the given one on, until twice the needed
+// space is free or all pieces are done. It returns the piece with which to go on.
 func (s *Store) compactAll(ctx context.Context, piece int) (next int, err error) {
 	pieces := min(1+int(s.Metrics().DiskBytes/uint64(pieceTables*s.space.table)), Slots)
 	share := s.garbage.Load() / int64(pieces)
@@ -92,8 +94,9 @@ func (s *Store) compactRange(ctx context.Context, from, to []byte) error {
 	return s.db.Compact(ctx, from, to, false)
 }
 
-// workingSpace returns the working room: how many bytes more flushes take for a while, and the largest compaction that may
-// come. That is one of the upper levels, or of a table at the bottom with those above and beside it.
+// workingSpace returns how many bytes flushes and the largest possible compaction may
+// temporarily take. That compaction is one of the upper levels, or of a bottom table with the
+// tables that overlap it.
 func (s *Store) workingSpace() uint64 {
 	m := s.db.Metrics()
 	upper, all := min(m.Levels[0].TablesSize, int64(m.Levels[0].Sublevels)*s.space.memTable), m.Total().TablesSize
@@ -103,7 +106,8 @@ func (s *Store) workingSpace() uint64 {
 			break
 		}
 	}
-	// Not of the table that is written to now. There may be very many small ones, but together they are not larger.
+	// Without the mutable memtable. There may be very many small ones, but together they are no
+	// larger.
 	flushes := (min(m.MemTable.Count, memTables) - 1) * s.space.memTable
 	return uint64(flushes + min(all, max(upper, overlap*s.space.table)))
 }
@@ -117,24 +121,26 @@ func (s *Store) diskUsage(from, to []byte) (int64, error) {
 	return int64(size), err
 }
 
-// Pebble keeps a mark for each row that was deleted, until a compaction meets it. A scan passes over all of
-// them at once, so half a million marks in one slot would hold up a SCAN for a tenth of a second and more.
-// So the store compacts a slot after many deletes.
+// Pebble keeps a tombstone of its own for each deleted row, until a compaction reaches it. A
+// scan has to skip them all, so half a million in one slot would delay a SCAN by a tenth of a
+// second and more. So the store compacts a slot after many deletes.
 
 const (
-	// Fewer do not hold up a scan.
+	// Fewer than minTombstones do not delay a scan.
 	Fewer = 4096
-	// At are removed while more come; fewer only once no more do, as that rewrites the slot.
+	// At maxTombstones a slot is compacted even while deletes go on. Below that the store waits
+	// for the deletes to end, because a compaction rewrites the slot.
 	At = 64 << 10
 )
 
-// pebbleTombstones counts the rows of cells that were deleted in a slot since it was last compacted.
+// pebbleTombstones counts the cell rows that were deleted in each slot since it was last
+// compacted.
 type pebbleTombstones struct {
 	now  [Slots]atomic.Uint32
-	last [Slots]uint32 // at the last look
+	last [Slots]uint32 // at the last check
 }
 
-// compactTombstones compacts the slots that have too many marks.
+// compactTombstones compacts the slots that have too many of Pebble's tombstones.
 func (s *Store) compactTombstones(ctx context.Context) error {
 	for slot := range uint16(Slots) {
 		n := s.tombstones.now[slot].Load()

@@ -1,58 +1,59 @@
 // Package storage keeps a node's rows on disk, in one Pebble database under one data directory:
-// the node's own cells and those that it keeps for others, how far its own counters have come
-// in each cell and slot, what else is kept of slots, and a few named settings.
+// the node's own cells, its hints, the high-water marks and floors of its dots, Merkle leaves,
+// commit records, and a few named settings. Package rowkey has the layout of the keys, and
+// row_value.go that of the values.
 //
-// It knows rows, batches and what a crash may take away; it never looks into a cell. It
-// promises, in this order:
+// It knows about rows, batches and crashes; it never interprets a cell. It guarantees, in this
+// order:
 //
-//   - nothing is acknowledged that is not stored as the caller asked
-//     ([Commit.Wait]), and after the first error of the disk nothing is
-//     acknowledged any more;
-//   - a batch is whole or absent, and a crash can only take the last of the applied batches,
-//     never one out of the middle ([Store.Apply]). Whole tables that are added ([Store.Ingest])
-//     are on disk with everything before them;
-//   - the actor under which a node mints its dots is never one that may have
-//     minted dots which the disk has forgotten ([Store.Actor],
-//     [Store.NextIncarnation]).
+//   - Nothing is acknowledged before it is as durable as the caller asked ([Commit.Wait]). After
+//     the first error of the disk, nothing is acknowledged any more.
+//   - A batch is atomic, and a crash can only lose a suffix of the applied batches
+//     ([Store.Apply]). Ingested tables ([Store.Ingest]) are on disk with everything before them.
+//   - A node never mints under an actor whose earlier dots the disk may have lost ([Store.Actor],
+//     [Store.NextIncarnation]; invariant: unique dots).
 //
-// # What a crash can take
+// # What a crash can lose
 //
-// From one replica, of what it has acknowledged:
+// Of the writes that one replica has acknowledged, by [Durability]:
 //
 //	always    nothing
 //	one       nothing that it coordinated; of what others coordinated, about
-//	          the last second (on their coordinators' disks it is safe)
+//	          the last second (which is safe on their coordinators' disks)
 //	interval  about the last second
 //
-// where "about the last second" is what was applied since [Store.Run] last
-// synced. A crash of the process and one of the machine are alike here: the log
-// is written to the file system in blocks.
+// "About the last second" is what was applied since [Store.Run] last synced. A crash of the
+// process and one of the machine are alike here, because the log is written to the file system
+// in blocks.
 //
-// # When a row is damaged
+// # Damaged rows
 //
-// Each row of a cell or a hint has a checksum (checksum.go). Reading a row that does not match
+// Each row of a cell or a hint has a checksum (row_value.go). Reading a row that does not match
 // its checksum gives a [DamagedRowError], and the store goes on. Writing the row again repairs
 // it.
 //
-// # When the disk fails
+// # Disk failures
 //
-// While the disk is full, the store refuses new batches ([DiskFullError]) but for those that free
-// space (space.go), and gives back the room of deleted rows (reclaim.go, vacuum.go). A directory on a disk without
-// any room can still be read (toread.go). All this ends by itself when there is space. So does the
-// wait for a file where too many are open. Any other failed write or sync, damaged
-// data, or a Pebble that cannot go on, ends the store: every call answers [ErrFailed], nothing
-// more is written (see guardFS for why it has to be so), and Options.OnFatal is told once, so
-// that the node can say why and stop with an exit code. The next start goes on from what a
-// power cut at the moment of the failure would have left, under a new incarnation.
+// While the disk is full, the store refuses new batches ([DiskFullError]) except those that
+// free space (space.go), and compacts deleted rows away (compaction.go, vacuum.go). A directory
+// on a disk without any space is opened read-only (open.go). All this ends by itself when there
+// is space. So does the wait for a file descriptor when too many files are open.
 //
-// The store also ends if another program removes, replaces or unmounts the directory, or deletes
-// files in it ([ErrGone]): [Store.Run] compares it with an inventory once a second.
+// Any other failed write or sync, damaged files, or a fatal error of Pebble fails the store
+// (fault.go): every call returns [ErrFailed], nothing more is written (guardfs.go says why),
+// and Options.OnFatal is called once, so that the node can say why and exit. The next start
+// recovers as from a power cut at the moment of the failure, under a new incarnation.
 //
-// Damaged files are never used. Open answers [ErrDamaged] if it finds some, or if something is
-// missing of what a clean stop has left (see seal.go). A read that finds some ends the store.
+// The store also fails if another program removes, replaces or unmounts the directory, or
+// deletes files in it ([ErrGone]): [Store.Run] compares the directory with an inventory once a
+// second.
+//
+// Damaged files are never used. Open returns [ErrDamaged] if it finds some, or if the files do
+// not match the marker of the last clean stop (package cleanstop). A read that finds some fails
+// the store.
 //
 // # What it must never do
 //
-// End the process, decide what a write means, hold a lock across I/O, or start
-// a goroutine outside [Store.Run] (the one that tells OnFatal excepted).
+// End the process, decide what a write means, hold a lock across I/O, or start a goroutine
+// outside [Store.Run] (except the one that calls OnFatal).
 package storage

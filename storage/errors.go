@@ -17,14 +17,14 @@ var (
 	ErrClosed = errors.New("the store is closed")
 	// ErrInUse: another process (or store) holds the data directory.
 	ErrInUse = errors.New("the data directory is in use")
-	// ErrForeign: the directory holds something else than dynaring's data.
+	// ErrForeign: the directory holds something other than dynaring's data.
 	ErrForeign = errors.New("not a dynaring data directory")
 	// ErrFormat: the data is of a format that this program does not read.
 	ErrFormat = errors.New("data format not supported")
 	// ErrDiskFull: free space is short, writes are refused until it is back.
 	ErrDiskFull = errors.New("disk full")
-	// ErrReopen: the disk was so full that the directory could only be read. There is room now: close
-	// the store, and open it again.
+	// ErrReopen: the disk was so full that the directory was opened read-only. There is space
+	// now: close the store, and open it again.
 	ErrReopen = errors.New("there is room on the disk again")
 	// ErrFailed: the disk failed; nothing is read, written or acknowledged
 	// any more until the process is started again.
@@ -42,11 +42,11 @@ type DiskFullError struct {
 	Dir  string
 	Free uint64 // bytes available to this process
 	Need uint64 // bytes that have to stay available (Options.MinFreeBytes)
-	// Spent: the reserve is used up, too. Batches that only free space are also refused.
+	// Spent: the reserve is used up too, so even batches that free space are refused.
 	Spent bool
 }
 
-// Error says what is short and what to do.
+// Error says how much space is missing, and what to do.
 func (e *DiskFullError) Error() string {
 	help := "delete keys, free some space or enlarge the disk"
 	if e.Spent {
@@ -79,7 +79,7 @@ func formatBytes(n uint64) string {
 // other error is about the data directory's files, none of which can be trusted then.
 var ErrDamaged = errors.New("its files are damaged")
 
-// What to do about a store that cannot go on.
+// Advice for the operator of a store that has failed.
 const (
 	adviceDamaged = "move the directory away and start the node with an empty one, under its name and with --join: the other nodes give it back what they hold"
 	adviceGone    = "stop the node with SIGTERM; if the directory was only moved or unmounted, put it back and start the node again, " +
@@ -90,7 +90,7 @@ const (
 )
 
 // damagedError names the file that is damaged. It prints only the first line of Pebble's own
-// error: the rest is the stacks of all functions that passed it on.
+// error: the rest is stack traces.
 type damagedError struct {
 	file  string // "": unknown
 	cause error
@@ -137,10 +137,10 @@ func advice(cause error) string {
 	return adviceFailed
 }
 
-// A shortage is an error that passes when somebody makes room. It says nothing bad about the disk,
-// and what is stored is still there.
+// A lack of disk space or of file descriptors is temporary. It does not mean that the disk is
+// faulty, and what is stored is still there.
 
-// isFull reports whether err says that there is no room left, on the disk or in a quota.
+// isFull reports whether err says that there is no space left, on the disk or in a quota.
 func isFull(err error) bool { return vfs.IsNoSpaceError(err) || errors.Is(err, syscall.EDQUOT) }
 
 // isOutOfFiles reports whether err says that this process, or the machine, has too many open files.

@@ -13,18 +13,18 @@ import (
 	"github.com/dynaring/dynaring/storage/inventory"
 )
 
-// fault is the first fatal error of a store. It is never cleared or replaced.
+// fault is the first fatal error of a store. It is sticky: never cleared or replaced.
 //
 // Once it is set nothing is read, written or acknowledged any more, and guardFS lets nothing
-// more reach the disk: the disk stays as a power cut at that moment would have left it, and the
-// next Open can go on from that.
+// more reach the disk. The disk stays as a power cut at that moment would have left it, and the
+// next Open can recover from that.
 type fault struct {
 	dir      string
 	logger   *slog.Logger
 	files    *inventory.Inventory
 	onFatal  func(error) // may be nil
 	first    atomic.Pointer[error]
-	opened   atomic.Bool // Open has returned the store: from now on onFatal is told
+	opened   atomic.Bool // Open has returned the store: from now on onFatal is called
 	notified atomic.Bool
 }
 
@@ -57,8 +57,8 @@ func (f *fault) set(what string, cause error) error {
 	return f.err()
 }
 
-// notifyOnce tells onFatal of the fault, once, on a goroutine of its own: the caller may be Pebble
-// holding its locks, and onFatal may well close the store. Errors inside Open are returned by
+// notifyOnce calls onFatal with the fault, once, on a goroutine of its own: the caller may be
+// Pebble holding its locks, and onFatal may close the store. Errors inside Open are returned by
 // Open instead.
 func (f *fault) notifyOnce() {
 	if f.onFatal != nil && f.opened.Load() && f.err() != nil && f.notified.CompareAndSwap(false, true) {

@@ -21,9 +21,9 @@ const (
 	formatPrefix = "dynaring data directory, format "
 
 	formatNoChecksums = 1 // rows have no checksums; refused
-	formatNoHighWater = 2 // rows have no records (minted.go); raised when it is opened
-	formatPrevious    = 3 // of the previous release; kept until RaiseFormat
-	formatLongRows    = 4 // row_long.go
+	formatNoHighWater = 2 // rows have no high-water marks; raised when it is opened
+	formatPrevious    = 3 // kept until RaiseFormat, so that a rolling upgrade can be rolled back
+	formatLongRows    = 4 // long_keys.go
 
 	// Format is the newest format, which new directories have.
 	Format = formatLongRows
@@ -32,16 +32,16 @@ const (
 		"and wait until DCLUSTER SETTLED says 1; or start the version of dynaring that wrote it"
 )
 
-// harmlessFiles are files that may lie in an empty directory: what file systems
-// and an interrupted first open leave there.
+// harmlessFiles may lie in a directory that counts as empty: file systems and an interrupted
+// first Open leave them there.
 var harmlessFiles = []string{lockFile, formatFile + tempSuffix, "lost+found"}
 
 // Format returns the format of the directory.
 func (s *Store) Format() int { return int(s.format.Load()) }
 
-// RaiseFormat gives the directory the newest format, durably. Until then the store writes only what
-// the previous release can read, so that a rolling upgrade can be rolled back. It must not be called
-// concurrently with itself.
+// RaiseFormat durably gives the directory the newest format. Until then the store writes only
+// what a program of the directory's format can read, so that a rolling upgrade can be rolled
+// back. It must not be called concurrently with itself.
 func (s *Store) RaiseFormat() error {
 	if err := s.beginWrite(); err != nil {
 		return err

@@ -14,27 +14,28 @@ import (
 	"github.com/dynaring/dynaring/storage/inventory"
 )
 
-// guardFS stands between Pebble and the file system of the data directory.
+// guardFS is the file system that Pebble sees. It intercepts errors of the data directory.
 //
 // Pebble's commit pipeline panics with its locks held when it cannot write or rotate its log,
-// and calls Fatalf when it cannot write its MANIFEST; the code above Pebble can recover from
-// neither. So the guard sees every error first:
+// and calls Fatalf when it cannot write its MANIFEST. The code above Pebble can recover from
+// neither. So guardFS handles every error first:
 //
-//   - On a full disk, or quota, the files of the reserve make room (reserve.go). If that is not enough, it
-//     is waited out: the write is tried again every spaceRetry while the store refuses new batches. The sync after it just takes long. So are too many open files.
-//   - Compactions do not wait: they would keep the room that their unfinished tables take. They
-//     fail before they have used up the reserve (space.go), and Pebble removes these tables.
+//   - When the disk or a quota is full, it deletes files of the reserve (reserve.go). If that is
+//     not enough, it retries the write every spaceRetry, while the store refuses new batches. To
+//     Pebble the write is merely slow. Too many open files are waited out in the same way.
+//   - Compactions do not wait, because their unfinished tables would keep taking space. They fail
+//     before they have used up the reserve (space.go), and Pebble removes those tables.
 //   - Any other error of a write or a sync sets the fault *before* it returns, and from then on
-//     the disk is frozen: nothing is written, created, renamed or removed. Pebble does not
-//     learn this, so that it can be closed in good order and no call hangs in it: its log and
-//     its MANIFEST seem to go on working, and new tables live in memory. Callers of the store
-//     are not deceived, since every acknowledgement checks the fault first (see Commit.Wait).
+//     the disk is frozen: nothing is written, created, renamed or removed. Pebble is not told, so
+//     that it can be closed in good order and no call hangs in it: its log and its MANIFEST seem
+//     to go on working, and new tables live in memory. Callers of the store are not deceived,
+//     because every acknowledgement checks the fault first (see Commit.Wait).
 //
-// A retried fsync may report success for pages that an earlier failed one has
-// dropped, which is why a failed sync is never tried again.
+// A failed sync is never retried: a second fsync may report success for pages that the first
+// one has dropped.
 //
-// Reads pass through, and so does all that lies outside the data directory
-// (checkpoints). Where files cannot be linked, Pebble is told to copy them.
+// Reads pass through, and so does everything outside the data directory (checkpoints). Where
+// files cannot be linked, Pebble is told to copy them.
 type guardFS struct {
 	vfs.FS
 	dir   string
@@ -46,15 +47,15 @@ type guardFS struct {
 	shadow      *vfs.MemFS   // holds the files made on a frozen disk
 	shadowFiles atomic.Int32 // how many, at most maxShadowFiles
 
-	compactionFailed atomic.Int64 // when a compaction last found no room, in Unix nanoseconds
+	compactionFailed atomic.Int64 // when a compaction last ran out of space, in Unix nanoseconds
 	noWait           atomic.Bool  // do not wait for a full disk: the store opens or closes
 }
 
 const (
 	// spaceRetry is how long a write waits before it tries a full disk again.
 	spaceRetry = time.Second
-	// filesRetry is the same where too many files are open. readTries is how often a file is then
-	// opened for reading, before whoever reads gets the error.
+	// filesRetry is the same pause when too many files are open. readTries is how often opening
+	// a file for reading is then tried, before the reader gets the error.
 	filesRetry = 50 * time.Millisecond
 	readTries  = 20
 	// maxShadowFiles bounds what Pebble can make on a frozen disk: enough to
@@ -72,17 +73,17 @@ func (g *guardFS) owns(path string) bool {
 	return ok && (rest == "" || rest[0] == '/' || rest[0] == '\\')
 }
 
-// fullPolicy says what becomes of a change for which there is no room.
+// fullPolicy says what happens to a write for which there is no space.
 type fullPolicy uint8
 
 const (
-	retryWhenFull fullPolicy = iota // it is tried again until there is some
-	failWhenFull                    // it ends the store: a failed sync cannot be repeated
+	retryWhenFull fullPolicy = iota // it is retried until there is space
+	failWhenFull                    // it fails the store: a failed sync cannot be repeated
 	abortWhenFull                   // it fails, and the store goes on: it belongs to a compaction
 )
 
-// guardOp runs op, which changes path, and returns the error that Pebble is to get. It reports done=false
-// if op did not happen.
+// guardOp runs op, which changes path, and returns the error that Pebble is to get. done is
+// false if op did not happen.
 func (g *guardFS) guardOp(what, path string, short fullPolicy, op func() error) (done bool, err error) {
 	if g.fault.err() != nil {
 		return false, g.frozenResult(path)
@@ -105,8 +106,8 @@ func (g *guardFS) guardOp(what, path string, short fullPolicy, op func() error) 
 	return true, nil
 }
 
-// retryUntilAvailable repeats op, which failed with err for lack of room or files, until there is some, or the
-// store closes or fails.
+// retryUntilAvailable repeats op, which failed with err for lack of space or file descriptors,
+// until it gets past that, or the store closes or fails.
 func (g *guardFS) retryUntilAvailable(err error, op func() error) error {
 	full := false
 	for isExhausted(err) && !g.noWait.Load() && g.fault.err() == nil {
@@ -128,16 +129,16 @@ func (g *guardFS) retryUntilAvailable(err error, op func() error) error {
 	return err
 }
 
-// delayCompaction holds up a compaction, before it has written anything, if the last one has found no room: Pebble
-// begins the next one at once.
+// delayCompaction delays a new compaction if the last one ran out of space, because Pebble
+// retries at once.
 func (g *guardFS) delayCompaction() {
 	if ago := time.Since(time.Unix(0, g.compactionFailed.Load())); ago < spaceRetry && !g.noWait.Load() {
 		time.Sleep(spaceRetry - ago)
 	}
 }
 
-// frozenResult returns what Pebble is told of a change that does not happen because the store has
-// failed: nothing where it cannot go on without the file. These are logs, MANIFESTs and the
+// frozenResult returns the error that Pebble gets for a change that is skipped because the
+// store has failed. It is nil for files without which Pebble cannot go on: logs, MANIFESTs, the
 // markers that point to them, and the directory itself.
 func (g *guardFS) frozenResult(path string) error {
 	if path == g.dir || cleanstop.Covers(g.FS.PathBase(path)) {
@@ -226,14 +227,14 @@ func (g *guardFS) OpenDir(name string) (vfs.File, error) {
 	return g.wrapFile(f, name, retryWhenFull), nil
 }
 
-// dropFromInventory drops a file from the inventory, before it is removed or renamed.
+// dropFromInventory is called before a file is removed or renamed.
 func (g *guardFS) dropFromInventory(name string) {
 	if g.owns(name) {
 		g.files.Drop(name)
 	}
 }
 
-// addToInventory adds a file to the inventory, if the operation that was to make it has not failed.
+// addToInventory adds a file unless err says that creating it failed. It returns err.
 func (g *guardFS) addToInventory(name string, err error) error {
 	if err == nil && g.owns(name) {
 		g.files.Add(name)

@@ -13,8 +13,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// loadIdentity finds the actor under which this opening mints, and stores it
-// before anybody can mint.
+// loadIdentity determines the actor under which this Open mints dots, and stores it before
+// anybody can mint. stopped is the actor in the marker of a clean stop, "" after a crash.
 func (s *Store) loadIdentity(stopped string) error {
 	mark, err := readMarker(s.fs, s.dir, copiedFile)
 	if err != nil {
@@ -28,7 +28,7 @@ func (s *Store) loadIdentity(stopped string) error {
 	case err != nil:
 		return err
 	case !found, copied:
-		// A copy mints as somebody else: the original may be alive.
+		// A copy gets a new actor, because the original may still be running.
 		s.fresh = !found
 		actor = version.Actor{ID: newActorID()}
 	case stopped == actor.String():
@@ -56,13 +56,13 @@ func (s *Store) setActor(a version.Actor) {
 
 // identity is the content of the directory's one identity row:
 //
-//	id (8, big endian), incarnation (4), unrecorded (4)
+//	id (8, big endian), incarnation (4), legacy incarnation (4)
 //
-// The last one is missing if a program that knew no records wrote the row.
+// The last field is missing in format 2.
 type identity struct {
 	version.Actor        // that last opened the directory
-	legacyInc     uint32 // the last incarnation that wrote rows without records
-	noLegacyInc   bool   // unrecorded is not stored yet
+	legacyInc     uint32 // the last incarnation that wrote rows without high-water marks
+	noLegacyInc   bool   // legacyInc is not stored yet
 }
 
 func (s *Store) readIdentity() (id identity, found bool, err error) {
@@ -109,22 +109,22 @@ func (s *Store) Actor() version.Actor {
 	return version.Actor{ID: s.actorID, Inc: s.incarnation.Load()}
 }
 
-// Unrecorded is the last actor that wrote rows without records (see Minted). Their cells show
-// all dots that it minted there while it was in use.
+// Unrecorded is the last actor that wrote rows without high-water marks (format 2). The cells
+// of those rows show all dots that it minted there while it was in use.
 func (s *Store) Unrecorded() version.Actor {
 	return version.Actor{ID: s.actorID, Inc: s.legacyInc}
 }
 
-// NextIncarnation raises the incarnation of the directory's actor, durably, and returns the
-// actor that Actor answers from then on. It is for a replica that can no longer tell how far
-// the counters of the present actor have come (invariant: unique dots).
+// NextIncarnation durably raises the incarnation of the directory's actor, and returns the new
+// actor. It is for a replica that no longer knows the highest counters of the current actor
+// (invariant: unique dots).
 func (s *Store) NextIncarnation() (version.Actor, error) { return s.raiseIncarnation(1) }
 
-// maxIncarnationJump bounds how far SeparateIncarnation goes on.
+// maxIncarnationJump bounds the random step of SeparateIncarnation.
 const maxIncarnationJump = 1 << 16
 
-// SeparateIncarnation is NextIncarnation where a copy of the directory may do the same: the two will
-// hardly ever get the same incarnation.
+// SeparateIncarnation is NextIncarnation with a random step, for when a copy of the directory
+// may do the same. The two will hardly ever get the same incarnation.
 func (s *Store) SeparateIncarnation() (version.Actor, error) {
 	if s.incarnation.Load() > math.MaxUint32/2 {
 		return s.raiseIncarnation(1) // tens of thousands of starts on a directory: its numbers must not run out
@@ -132,7 +132,7 @@ func (s *Store) SeparateIncarnation() (version.Actor, error) {
 	return s.raiseIncarnation(2 + rand.Uint32N(maxIncarnationJump))
 }
 
-// raiseIncarnation raises the incarnation by so much.
+// raiseIncarnation durably raises the incarnation by the given step.
 func (s *Store) raiseIncarnation(by uint32) (version.Actor, error) {
 	if err := s.beginWrite(); err != nil {
 		return version.Actor{}, err
@@ -149,8 +149,8 @@ func (s *Store) raiseIncarnation(by uint32) (version.Actor, error) {
 	return next, nil
 }
 
-// Birth tells the data directory from its copies; "" if the file system cannot tell. Now and then it
-// changes without a copy, as when the directory gets another owner.
+// Birth returns a text that distinguishes the data directory from its copies; "" if the file
+// system cannot. It may also change without a copy, as when the directory gets another owner.
 func (s *Store) Birth() string {
 	info, err := s.fs.Stat(s.fs.PathJoin(s.dir, formatFile))
 	if err != nil {
@@ -162,8 +162,8 @@ func (s *Store) Birth() string {
 // Fresh reports whether the directory was made by this Open.
 func (s *Store) Fresh() bool { return s.fresh }
 
-// Copied reports whether this Open found a copy that Checkpoint made, or was told that the directory
-// is an old copy. Others may have deleted since what it has.
+// Copied reports whether this Open found a copy that Checkpoint made, or was told that the
+// directory is an old copy. The copy may hold data that the cluster has deleted since.
 func (s *Store) Copied() bool { return s.copied }
 
 // Floor returns the counter at or below which this actor may not mint in slot:

@@ -11,10 +11,10 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// Table is a file of its own, into which rows are written in order. [Store.Ingest] adds the
-// file with its rows to the store. So what another node hands over is written once, and not to
-// the log and again by each flush and compaction. It is not for concurrent use, and ends with
-// exactly one of: Ingest, Drop.
+// Table is an sstable that is being built from sorted rows. [Store.Ingest] links the file into
+// the store. So data from another node is written once, instead of to the log and again by each
+// flush and compaction. A Table is not for concurrent use, and ends with exactly one of:
+// Ingest, Drop.
 type Table struct {
 	s    *Store
 	path string
@@ -49,7 +49,8 @@ func (s *Store) NewTable() (*Table, error) {
 // for the row of a cell it has the form of [AppendSealed].
 func (t *Table) Set(row, stored []byte) error { return t.w.Set(row, stored) }
 
-// SetField is Set for a row beside a collection's cell, whose value it seals as [Batch.Set] does.
+// SetField is Set for a field row of a large collection. It adds the checksum, as [Batch.Set]
+// does.
 func (t *Table) SetField(row, value []byte) error {
 	t.buf = slices.Grow(t.buf[:0], len(value)+checksumBytes)[:len(value)+checksumBytes]
 	encodeValue(t.buf, row, value, nil)

@@ -10,19 +10,20 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// The row of a field ends with the field's name, which may be as large as a value. Pebble is not
-// made for such keys: it copies them into index blocks and into the manifest, and keeps two of each
-// table in memory. So the key of a long row is truncated, and the rest overflows into the value:
+// The row of a field ends with the field's name, which may be as large as a value. Pebble is
+// not made for such keys: it copies them into index blocks and into the manifest, and keeps two
+// of each table in memory. So the key of a long row is truncated, and the rest overflows into
+// the value:
 //
 //	row    stem, suffix              the stem ends maxPlace bytes into the place
 //	key    stem, SHA-256 of the suffix
 //	value  suffix, value, length of the suffix (4), checksum, inverted
 //
 // Callers see whole rows only, in their true order. Rows with the same stem are neighbours in
-// Pebble, but ordered by hash, so a scan that meets one reads and sorts all of them.
+// Pebble, but ordered by hash, so a scan that reaches one reads and sorts all of them.
 //
-// Format 3 has no truncated keys. Its long rows are read where they are, and move when they are
-// next written. The inverted checksum tells the two forms apart.
+// Format 3 has no truncated keys. Its long rows are read where they are, and are migrated when
+// they are next written. The inverted checksum distinguishes the two forms.
 
 // maxPlace is a little more than the place of a name of 64 KiB. A shorter stem would save space, but
 // a scan would have to sort all members that share a score and a shorter prefix.
@@ -82,8 +83,8 @@ func (b *Batch) deleteLong(row []byte) {
 	}
 }
 
-// deleteUntruncated deletes a long row as format 3 has stored it. It looks first, as the tombstone
-// would be a long key too; if it cannot look, it deletes.
+// deleteUntruncated deletes a long row as format 3 has stored it. It first checks that the row
+// exists, because Pebble's tombstone would be a long key too. If the check fails, it deletes.
 func (b *Batch) deleteUntruncated(row []byte) {
 	if has, err := b.s.hasUntruncated(row); (has || err != nil) && b.fits(len(row)) {
 		_ = b.p.Delete(row, nil)
@@ -165,7 +166,8 @@ func keyBounds(from, to []byte) (lower, upper []byte) {
 	return lower, upper
 }
 
-// filterRange returns a Visit that passes on only the rows in [from, to), and damaged ones, whose place is unknown.
+// filterRange returns a Visit that passes on only the rows in [from, to), and damaged rows,
+// whose position is unknown.
 func filterRange(from, to []byte, fn Visit) Visit {
 	return func(row, value []byte, damaged error) (bool, error) {
 		if damaged == nil && (bytes.Compare(row, from) < 0 || len(to) > 0 && bytes.Compare(row, to) >= 0) {

@@ -10,14 +10,15 @@ import (
 	"github.com/dynaring/dynaring/storage/cleanstop"
 )
 
-// errMarkerMismatch is the cause of the error for a file that does not match the seal.
+// errMarkerMismatch is the cause of the error for a file that does not match the marker of a
+// clean stop.
 var errMarkerMismatch = errors.New("it is not as the last clean stop has left it")
 
-// writeCleanStop leaves the marker of a clean stop of actor. Pebble has been closed,
-// and what it wrote is synced.
+// writeCleanStop writes the marker of a clean stop of actor. Pebble must be closed, and its
+// files synced.
 func writeCleanStop(fsys vfs.FS, dir, actor string) error {
-	// Files that Pebble has removed must not come back after a power cut: the seal does not
-	// know them.
+	// Files that Pebble has removed must not come back after a power cut: the marker does not
+	// list them.
 	if err := syncDir(fsys, dir); err != nil {
 		return err
 	}
@@ -28,9 +29,9 @@ func writeCleanStop(fsys vfs.FS, dir, actor string) error {
 	return writeMarker(fsys, dir, cleanstop.File, text)
 }
 
-// consumeCleanStop removes the marker of a clean stop, durably, and returns the actor that stopped, ""
-// if there was none. If the files do not match the marker, the marker stays and the error is
-// ErrDamaged.
+// consumeCleanStop durably removes the marker of a clean stop, and returns the actor that
+// stopped, "" if there was no marker. If the files do not match the marker, the marker stays
+// and the error is ErrDamaged.
 func consumeCleanStop(fsys vfs.FS, dir string) (actor string, err error) {
 	content, err := readMarker(fsys, dir, cleanstop.File)
 	if err != nil || content == nil {
@@ -50,11 +51,9 @@ func consumeCleanStop(fsys vfs.FS, dir string) (actor string, err error) {
 	return actor, err
 }
 
-// Files of a data directory beside Pebble's own. The format file is written
-// first, so a directory without it is not ours. The clean file is there only
-// between a clean stop and the next open; it names the actor that stopped and
-// seals Pebble's logs (see seal.go). The copied file marks a checkpoint that has
-// not been opened yet.
+// Files of a data directory beside Pebble's own. The format file is written first, so a
+// directory without it is not ours. The copied file marks a checkpoint that has not been opened
+// yet. Package cleanstop describes one more marker.
 const (
 	formatFile = "DYNARING"
 	copiedFile = "COPIED"
@@ -105,8 +104,7 @@ func readMarker(fsys vfs.FS, dir, name string) ([]byte, error) {
 	return content, errors.Join(err, f.Close())
 }
 
-// consumeMarker removes a small file durably and returns its content, nil if there
-// was none.
+// consumeMarker durably removes a small file and returns its content, nil if there was none.
 func consumeMarker(fsys vfs.FS, dir, name string) ([]byte, error) {
 	content, err := readMarker(fsys, dir, name)
 	if err != nil || content == nil {
@@ -118,7 +116,7 @@ func consumeMarker(fsys vfs.FS, dir, name string) ([]byte, error) {
 	return content, syncDir(fsys, dir)
 }
 
-// writeMarker writes a small file durably, whole or not at all.
+// writeMarker writes a small file durably and atomically.
 func writeMarker(fsys vfs.FS, dir, name, content string) error {
 	temp := fsys.PathJoin(dir, name+tempSuffix)
 	f, err := fsys.Create(temp, vfs.WriteCategoryUnspecified)

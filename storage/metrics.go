@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// Metrics are numbers of a store since it was opened, or of now.
+// Metrics are the counters of a store since it was opened, and its gauges.
 type Metrics struct {
 	DiskBytes uint64 // on disk, logs included
 	FreeBytes uint64 // available on the file system, the reserve included; 0 if not known

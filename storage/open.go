@@ -12,15 +12,15 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Open opens the data directory o.Dir, which is made if it is absent or empty.
-// It holds the directory until Close.
+// Open opens the data directory o.Dir, which is initialised if it is absent or empty. It locks
+// the directory until Close.
 //
-// Before anything can be written, Open checks the seal of a clean stop and
-// removes it; if there was none, the incarnation of the directory's actor is
-// raised, on disk, before Open returns (invariant: unique dots).
+// Before anything can be written, Open verifies the marker of a clean stop and removes it. If
+// there was none, the incarnation of the directory's actor is durably raised before Open
+// returns (invariant: unique dots).
 //
-// Errors: ErrInUse, ErrForeign, ErrFormat, ErrDamaged, and those of the file
-// system, all naming the directory.
+// Errors: ErrInUse, ErrForeign, ErrFormat, ErrDamaged, and those of the file system, all naming
+// the directory.
 func Open(o Options) (*Store, error) {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -108,9 +108,9 @@ func openLocked(o Options, lock *pebble.Lock) (_ *Store, err error) {
 	return s, nil
 }
 
-// openPebble opens the database twice. The first time only puts what the log holds into tables,
-// without compactions. Otherwise Pebble would begin to compact these tables before it has
-// opened everything, and the compaction would panic if the rest of Open failed.
+// openPebble opens the database twice. The first time only replays the log into tables, without
+// compactions. Otherwise Pebble would begin to compact these tables before it has opened
+// everything, and the compaction would panic if the rest of Open failed.
 func (s *Store) openPebble(o Options, lock *pebble.Lock) (err error) {
 	cache := pebble.NewCache(o.CacheBytes)
 	defer cache.Unref() // Pebble holds its own reference
@@ -132,9 +132,10 @@ func (s *Store) openPebble(o Options, lock *pebble.Lock) (err error) {
 	return nil
 }
 
-// events are Pebble's events that matter to a store. A background error is a flush or a compaction
-// that could not read or write: Pebble would retry it for ever, and the store would stall in the end,
-// so it is fatal. It is not if a compaction had no room, or no file: that passes.
+// events returns the store's listener for Pebble's events. A background error is a flush or a
+// compaction that could not read or write. Pebble would retry it for ever, and the store would
+// stall in the end, so it is fatal. The exception is a lack of space or of file descriptors,
+// which is temporary.
 func (s *Store) events() *pebble.EventListener {
 	f := &s.fault
 	return &pebble.EventListener{
@@ -184,11 +185,11 @@ func (s *Store) pebbleOptions(o Options, cache *pebble.Cache, lock *pebble.Lock)
 	return po
 }
 
-// Opening a directory writes to it: what is only in the log goes into tables, and there are new logs. Where
-// the disk has no room even for that, the directory is opened for reading alone: nothing is changed,
-// and all writes are refused. Once there is room, Run ends with ErrReopen.
+// Opening a directory writes to it: the log is replayed into tables, and new logs are created.
+// If the disk has no space even for that, the directory is opened read-only: nothing is
+// changed, and all writes are refused. Once there is space, Run ends with ErrReopen.
 
-// openReadOnly opens for reading what openLocked had no room for; full is its error.
+// openReadOnly opens a directory for which openLocked had no space; full is openLocked's error.
 func openReadOnly(o Options, lock *pebble.Lock, full error) (_ *Store, err error) {
 	copied, err := readMarker(o.FS, o.Dir, copiedFile)
 	if err != nil || copied != nil || o.Renew { // a copy must not act as its original
@@ -211,7 +212,7 @@ func openReadOnly(o Options, lock *pebble.Lock, full error) (_ *Store, err error
 	}
 	s.legacyInc = id.legacyInc
 	s.setActor(id.Actor)
-	s.space.waiters.Add(1) // for good: not even deletes are taken
+	s.space.waiters.Add(1) // permanently: even deletes are refused
 	s.space.check()
 	s.guard.noWait.Store(false)
 	s.fault.opened.Store(true)
@@ -219,7 +220,7 @@ func openReadOnly(o Options, lock *pebble.Lock, full error) (_ *Store, err error
 	return s, nil
 }
 
-// beginWrite is begin for a change that batches do not make.
+// beginWrite is begin for a write that is not a batch.
 func (s *Store) beginWrite() error {
 	if s.readOnly {
 		return s.space.err(true)
@@ -227,7 +228,7 @@ func (s *Store) beginWrite() error {
 	return s.begin()
 }
 
-// canReopen reports whether there is room to open the directory as usual.
+// canReopen reports whether there is space to open a read-only directory for writing.
 func (s *Store) canReopen() bool {
 	if !s.readOnly {
 		return false
@@ -237,7 +238,7 @@ func (s *Store) canReopen() bool {
 	return (!known || free >= need) && checkSpace(s.fs, s.dir, int64(need)) == nil
 }
 
-// checkSpace returns an error if there is no room for n more bytes, on the disk or in a quota.
+// checkSpace returns an error if there is no space for n more bytes, on the disk or in a quota.
 func checkSpace(fsys vfs.FS, dir string, n int64) error {
 	temp := fsys.PathJoin(dir, formatFile+tempSuffix)
 	f, err := fsys.Create(temp, vfs.WriteCategoryUnspecified)
@@ -247,14 +248,15 @@ func checkSpace(fsys vfs.FS, dir string, n int64) error {
 	if isFull(err) {
 		return fmt.Errorf("%w; %s", err, adviceFull)
 	}
-	return nil // any other error comes again
+	return nil // any other error will recur, and is reported then
 }
 
-// View is a data directory that is only looked at.
+// View is a data directory that is open for inspection only.
 type View struct{ s *Store }
 
-// Look opens the data directory o.Dir for look, and changes nothing in it. It does not call look
-// if there is no data yet. It fails with the errors of Open, to which a caller may leave them.
+// Look opens the data directory o.Dir read-only, and calls look with it, unless there is no
+// data yet. It fails with the errors of Open, so a caller that opens the directory afterwards
+// may ignore them.
 func Look(o Options, look func(View) error) error {
 	o, err := o.withDefaults()
 	if err != nil {
@@ -280,8 +282,8 @@ func Look(o Options, look func(View) error) error {
 	return nil
 }
 
-// newReadOnlyStore returns a store of which only the database is open, for reading. Nothing in the directory is
-// changed. The caller holds its lock.
+// newReadOnlyStore returns a store of which only the database is open, for reading. Nothing in
+// the directory is changed. The caller holds its lock.
 func newReadOnlyStore(o Options, lock *pebble.Lock) (s *Store, err error) {
 	s = newStore(o)
 	cache := pebble.NewCache(o.CacheBytes)

@@ -45,21 +45,21 @@ type Options struct {
 	FS  vfs.FS // nil: the operating system's
 
 	CacheBytes    int64 // blocks read from tables; 0: 64 MiB
-	Tables        int   // files of rows that may be open at a time; 0: 1000
-	MemTableBytes int64 // one of up to memTables tables in memory; 0: 16 MiB
+	Tables        int   // sstables that may be open at a time; 0: 1000
+	MemTableBytes int64 // the size of each of up to memTables memtables; 0: 16 MiB
 
-	// Reclaim is about how long after the deletion of many rows the store begins to give their space back (vacuum.go);
-	// 0: only when enough else is written, or the disk is full.
+	// Reclaim is about how long after a mass deletion the store begins to free its space
+	// (vacuum.go); 0: only when enough else is written, or the disk is full.
 	Reclaim time.Duration
 
-	// Renew gives the directory a new actor, as an old copy needs it: see Store.Copied.
+	// Renew gives the directory a new actor, which an old copy needs: see Store.Copied.
 	Renew bool
 
 	Durability   Durability
 	MinFreeBytes uint64 // below it batches are refused; 0: only when a write fails
 
 	Logger  *slog.Logger // nil: discard
-	OnFatal func(error)  // told once, on a goroutine of its own, that the store has failed
+	OnFatal func(error)  // called once, on a goroutine of its own, when the store has failed
 }
 
 const (
@@ -67,13 +67,13 @@ const (
 	defaultMemTableBytes = 16 << 20
 	minMemTableBytes     = 256 << 10
 
-	memTables     = 4  // in memory, the one written to included; then writes wait
+	memTables     = 4  // the mutable one included; beyond that, writes stall
 	bloomBits     = 10 // for each key of a table: 1% of absent rows still cost a read
 	defaultTables = 1000
 	blockBytes    = 16 << 10
 	indexBytes    = 256 << 10 // one level of index for all but the largest tables
-	l0Compact     = 12        // overlapping flushes before a compaction; with fewer, each rewrites more
-	l0Stop        = 64        // overlapping flushes at which writes wait
+	l0Compact     = 12        // L0 sublevels before a compaction; fewer mean more write amplification
+	l0Stop        = 64        // L0 sublevels at which writes stall
 
 	// formatMajor is Pebble's own format; raising it makes the directory
 	// unreadable to older programs, so Format has to be raised too.

@@ -19,7 +19,7 @@ func (s *Store) Get(row []byte) ([]byte, error) {
 	return value, err
 }
 
-// GetCell is Get for the row of a cell, with its record.
+// GetCell is Get for the row of a cell, with its high-water mark.
 func (s *Store) GetCell(row []byte) (value []byte, m Minted, err error) {
 	if err := s.begin(); err != nil {
 		return nil, Minted{}, err
@@ -28,7 +28,8 @@ func (s *Store) GetCell(row []byte) (value []byte, m Minted, err error) {
 	return s.read(row)
 }
 
-// begin enters the gate, unless the store has failed.
+// begin takes a reference to the store, unless it has failed or is closed. The caller must
+// release it.
 func (s *Store) begin() error {
 	if err := s.fault.err(); err != nil {
 		return err
@@ -44,7 +45,7 @@ func (s *Store) begin() error {
 // write of a new key looks for such a row.
 var useL6Filters = &pebble.IterOptions{UseL6Filters: true}
 
-// read is GetCell for those inside the gate.
+// read is GetCell for callers that hold a reference.
 func (s *Store) read(row []byte) (value []byte, m Minted, err error) {
 	it, err := s.db.NewIter(useL6Filters)
 	if err != nil {
@@ -77,9 +78,9 @@ func (s *Store) read(row []byte) (value []byte, m Minted, err error) {
 type Visit func(row, value []byte, damaged error) (more bool, err error)
 
 // Scan calls fn with the rows in [from, to) in order, at most limit of them (0: all), as they
-// were when it began, until fn says that it wants no more. If to is empty the scan has no upper
-// bound. It ends early with ctx's error, fn's, or ErrClosed. A scan holds on to old data, so
-// long ones are better cut into pages.
+// were when the scan began, until fn returns false. If to is empty the scan has no upper bound.
+// It ends early with ctx's error, fn's, or ErrClosed. A scan pins old data, so long ones should
+// be cut into pages.
 func (s *Store) Scan(ctx context.Context, from, to []byte, limit int, fn Visit) error {
 	if err := s.begin(); err != nil {
 		return err
@@ -97,8 +98,8 @@ func (s *Store) ScanBack(ctx context.Context, from, to []byte, limit int, fn Vis
 	return s.scan(ctx, s.db, singleRange(from, to), limit, true, fn)
 }
 
-// ScanRanges is Scan of several ranges of rows, which must be in order. All rows are of one
-// moment, and a range costs less than a scan of its own.
+// ScanRanges is Scan over several sorted ranges. All rows are from one snapshot, and a range
+// costs less than a scan of its own.
 func (s *Store) ScanRanges(ctx context.Context, ranges iter.Seq2[[]byte, []byte], fn Visit) error {
 	if err := s.begin(); err != nil {
 		return err
@@ -111,7 +112,7 @@ func singleRange(from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(from, to []byte) bool) { yield(from, to) }
 }
 
-// iterBounds are an iterator's over [from, to).
+// iterBounds returns the options of an iterator over [from, to).
 func iterBounds(from, to []byte) *pebble.IterOptions {
 	if len(to) == 0 {
 		to = nil
@@ -146,7 +147,7 @@ func (s *Store) scan(ctx context.Context, in pebble.Reader, ranges iter.Seq2[[]b
 	return nil
 }
 
-// atMost returns a Visit that wants no more after n rows.
+// atMost returns a Visit that stops after n rows.
 func atMost(n int, fn Visit) Visit {
 	return func(row, value []byte, damaged error) (bool, error) {
 		more, err := fn(row, value, damaged)
@@ -191,7 +192,7 @@ func (s *Store) visitAll(ctx context.Context, it *pebble.Iterator, back bool, fn
 	return true, s.readError(it.Error())
 }
 
-// readError returns the error of a read. If it says that the files are damaged, the store
+// readError returns the error of a read. If the error says that files are damaged, the store
 // fails.
 func (s *Store) readError(err error) error {
 	if err = asDamage(err); errors.Is(err, ErrDamaged) {
@@ -200,8 +201,8 @@ func (s *Store) readError(err error) error {
 	return err
 }
 
-// PutMeta stores value under a name of the node's own (ring history, members); it is on disk on
-// return. It works even while batches are refused because the disk is full.
+// PutMeta durably stores a named value of the node, such as the ring history or the members. It
+// works even while batches are refused because the disk is full.
 func (s *Store) PutMeta(key string, value []byte) error {
 	if err := s.beginWrite(); err != nil {
 		return err
@@ -213,7 +214,8 @@ func (s *Store) PutMeta(key string, value []byte) error {
 	return s.fault.err()
 }
 
-// EachMeta calls fn with everything that has a name with this prefix, in order. value is valid only until fn returns.
+// EachMeta calls fn with all named values whose name has this prefix, in order. value is valid
+// only until fn returns.
 func (s *Store) EachMeta(prefix string, fn func(key string, value []byte)) error {
 	from, to := metaRange(prefix)
 	return s.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {

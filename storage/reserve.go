@@ -9,34 +9,36 @@ import (
 )
 
 const (
-	// reserveFile begins the names of the reserve's files. Neither Pebble nor older programs care about them.
+	// reserveFile is the prefix of the reserve's file names. Pebble and older programs ignore
+	// these files.
 	reserveFile = "RESERVE"
 	// The reserve has so many parts, and so many of them are in files.
 	reserveParts, reserveFiles = 8, 7
-	// maxReserve bounds the reserve. Who wants more to be left free wants it for other programs.
+	// maxReserve bounds the reserve. A larger --min-free-disk is meant for other programs.
 	maxReserve = 128 << 20
 )
 
-// reserve is room that only the store can use. Anybody's files can take what is free on a disk, or in a
-// quota, to the last byte. So most of the reserve (space.go) is in files, which have no content and only
-// take their room. When the store finds no room for what it writes, it removes one file after the other
-// (guardFS). They come back once a second if there is room for them.
+// reserve is disk space that only the store can use. Other programs can fill a disk, or a
+// quota, to the last byte. So most of the reserve (space.go) is held in preallocated ballast
+// files. When a write finds no space, guardFS removes one file after the other. Once a second
+// they are recreated if there is space.
 //
-// They are several so that somebody who goes on filling the disk gets little of it each time.
+// There are several files, so that a program that keeps filling the disk gets only a little
+// each time.
 type reserve struct {
 	fs       vfs.FS
 	dir      string
 	fileSize uint64        // bytes that a file takes; 0: there are none
-	token    chan struct{} // holds a token while files are made or removed
-	files    int           // that are there; whoever has the turn may use it
+	token    chan struct{} // a semaphore, held while files are made or removed
+	files    int           // how many exist; guarded by token
 
-	held     atomic.Uint64 // bytes that they take; 0 where a file system cannot promise room
+	held     atomic.Uint64 // bytes that they take; 0 if the file system cannot preallocate
 	complete atomic.Bool   // all are there
 }
 
 func (r *reserve) filePath(i int) string { return r.fs.PathJoin(r.dir, fmt.Sprint(reserveFile, i)) }
 
-// load looks for the files that the last process has left.
+// load adopts the files that the last process has left.
 func (r *reserve) load() {
 	for i := range reserveFiles {
 		info, err := r.fs.Stat(r.filePath(i))
@@ -46,13 +48,13 @@ func (r *reserve) load() {
 		if n := allocated(info); r.fileSize > 0 && n >= r.fileSize && n < 2*r.fileSize && r.files == i {
 			r.files++
 			r.held.Add(n)
-		} else { // --min-free-disk was another, or it is a copy
+		} else { // --min-free-disk has changed, or the directory is a copy
 			_ = r.fs.Remove(r.filePath(i))
 		}
 	}
 }
 
-// refill makes the files that are missing while there is room: free bytes, if known.
+// refill creates the missing files while there is space. free is the free space, if known.
 func (r *reserve) refill(free uint64, known bool) {
 	if r.fileSize == 0 || r.complete.Load() {
 		return
@@ -68,7 +70,8 @@ func (r *reserve) refill(free uint64, known bool) {
 	r.complete.Store(r.files == reserveFiles)
 }
 
-// createFile makes the next file. What it takes counts before it does: see space.checkDisk.
+// createFile creates the next file. Its size is counted before it is allocated: see
+// space.checkDisk.
 func (r *reserve) createFile() error {
 	f, err := r.fs.Create(r.filePath(r.files), vfs.WriteCategoryUnspecified)
 	if err != nil {
@@ -86,7 +89,8 @@ func (r *reserve) createFile() error {
 	return err
 }
 
-// release removes a file for whoever writes now, and reports false if there is none.
+// release removes a file to make space for the current write, and reports false if there is
+// none.
 func (r *reserve) release() bool {
 	r.token <- struct{}{}
 	defer func() { <-r.token }()

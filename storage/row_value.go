@@ -10,24 +10,24 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// The stored value of a row ends with a checksum: xxhash64 of the row and of all bytes before
-// the checksum (8, little endian). The stored value of a cell's row is
+// The stored value of a row ends with a checksum: xxhash64 of the row's key and of all bytes
+// before the checksum (8, little endian). The stored value of a cell's row is
 //
-//	cell, record (see minted.go), the record's length (1), checksum, inverted
+//	cell, high-water mark, the mark's length (1), checksum, inverted
 //
-// and that of the row of a hint or a transaction is
+// and that of a hint, a field or a commit record is
 //
-//	cell, checksum
+//	value, checksum
 //
-// Cells' rows from before there were records have the second form too. The first form is known
-// by its inverted checksum.
+// Cell rows of format 2 have the second form too. The first form is recognised by its inverted
+// checksum.
 //
-// Pebble's own checksums cover blocks on the disk. This one protects a row from when the store
-// receives it until the store returns it. It covers the row's key too, so a value that is found
-// under another row's key counts as damaged.
+// Pebble's own checksums cover blocks on the disk. This one is end to end: it protects a row
+// from when the store receives it until the store returns it. It covers the key too, so a value
+// that is found under another key counts as damaged.
 const checksumBytes = 8
 
-// hasChecksum reports whether values of such rows have a checksum.
+// hasChecksum reports whether the values of this kind of row have a checksum.
 func hasChecksum(row []byte) bool {
 	return len(row) > 0 && (row[0] == kindCell || row[0] == kindHint || row[0] == kindField || row[0] == kindCommitRecord)
 }
@@ -40,8 +40,8 @@ func checksum(row, value []byte) uint64 {
 	return d.Sum64()
 }
 
-// encodeValue fills dst with what is stored with row: value, tail and a checksum. tail is
-// that of a cell's row (see Minted.appendTail), empty for a hint's.
+// encodeValue fills dst with the stored form of a row's value: value, tail and a checksum. tail
+// is the encoded high-water mark of a cell's row, and empty for other rows.
 func encodeValue(dst, row, value, tail []byte) {
 	n := copy(dst, value)
 	n += copy(dst[n:], tail)
@@ -55,8 +55,8 @@ func encodeValue(dst, row, value, tail []byte) {
 // SealedExtra is how many bytes AppendSealed appends besides the value.
 const SealedExtra = 1 + checksumBytes
 
-// AppendSealed appends to dst what is stored with the row of a cell that has no record. This
-// form is the same on every node, so nodes send it to each other.
+// AppendSealed appends to dst the stored form of a cell without a high-water mark. This form is
+// the same on every node, so nodes send it to each other.
 func AppendSealed(dst, row, value []byte) []byte {
 	var room [maxTail]byte
 	tail := Minted{}.appendTail(room[:0])
@@ -66,8 +66,8 @@ func AppendSealed(dst, row, value []byte) []byte {
 	return dst[:len(dst)+n]
 }
 
-// Unseal returns the value in what AppendSealed has made for a cell's row. The value aliases
-// sealed. If sealed is not what was written, the error is a *DamagedRowError.
+// Unseal verifies what [AppendSealed] has made for a cell's row, and returns the value, which
+// aliases sealed. If the checksum is wrong, the error is a *DamagedRowError.
 func Unseal(row, sealed []byte) ([]byte, error) {
 	value, m, err := decodeValue(row, sealed)
 	if err == nil && (m != Minted{} || !IsCellRow(row)) {
@@ -76,8 +76,8 @@ func Unseal(row, sealed []byte) ([]byte, error) {
 	return value, err
 }
 
-// decodeValue returns the value and the record that are stored with row. The value aliases stored.
-// If stored is not what was written, the error is a *DamagedRowError.
+// decodeValue returns the value and the high-water mark that are stored with row. The value
+// aliases stored. If the checksum is wrong, the error is a *DamagedRowError.
 func decodeValue(row, stored []byte) (value []byte, m Minted, err error) {
 	if !hasChecksum(row) {
 		return stored, Minted{}, nil
@@ -96,21 +96,21 @@ func decodeValue(row, stored []byte) (value []byte, m Minted, err error) {
 	return cutHighWater(row, value)
 }
 
-// DamagedRowError says that one row is not what was written. It says nothing against other
-// rows. errors.Is takes it for ErrDamaged.
+// DamagedRowError says that one row is not what was written. Other rows are not affected. It
+// matches ErrDamaged.
 type DamagedRowError struct {
 	Row   []byte
 	Bytes int // of the value, as it is now
 	why   string
 }
 
-// DamagedRow returns the error for a row whose value, of so many bytes, is not a cell's. why is
-// the reason. DamagedRow copies row.
+// DamagedRow returns the error for a row with an invalid value of so many bytes. why is the
+// reason. DamagedRow copies row.
 func DamagedRow(row []byte, bytes int, why string) *DamagedRowError {
 	return &DamagedRowError{Row: append([]byte(nil), row...), Bytes: bytes, why: why}
 }
 
-// Error names the key, and says what becomes of it.
+// Error names the key, and says what happens to it.
 func (e *DamagedRowError) Error() string {
 	const fate = "it is not answered from, and replaced by what the other owners hold; if it happens again look for a failing disk or memory"
 	if owner, slot, db, key, err := ParseHintRow(e.Row); err == nil {
@@ -142,24 +142,25 @@ func IsDamagedRow(err error) bool {
 // Is makes errors.Is(err, ErrDamaged) true.
 func (e *DamagedRowError) Is(target error) bool { return target == ErrDamaged }
 
-// Minted is what a row records for this node's own use: the highest dot that the node has
-// minted there, and under which incarnation of its actor (invariant: unique dots). The zero Minted means that
-// there is no record. It belongs to the row, not to the cell: no other node ever gets it, and
-// no digest covers it.
+// Minted is the high-water mark of a cell's row: the highest dot that this node has minted
+// there, and under which incarnation of its actor (invariant: unique dots). The zero value
+// means that there is none. It belongs to the row, not to the cell: no other node ever gets it,
+// and no digest covers it.
 //
-//	record  nothing, or the incarnation and the counter, as unsigned varints
+// It is encoded as nothing, or as the incarnation and the counter, both unsigned varints.
 type Minted struct {
 	Counter     uint64
 	Incarnation uint32
-	// Unrecorded: the row was written before there were records, by the incarnation that
-	// Store.Unrecorded names or an earlier one. Only the dots that its cell shows are known.
+	// Unrecorded: the row is of format 2, which had no high-water marks. It was written by the
+	// incarnation that [Store.Unrecorded] names or an earlier one. Only the dots that its cell
+	// shows are known.
 	Unrecorded bool
 }
 
-// maxTail bounds the record of a row with its length.
+// maxTail bounds an encoded high-water mark with its length.
 const maxTail = 2*binary.MaxVarintLen64 + 1
 
-// appendTail appends the record of a cell's row, and its length, to dst.
+// appendTail appends the high-water mark, and its length, to dst.
 func (m Minted) appendTail(dst []byte) []byte {
 	at := len(dst)
 	if m.Counter > 0 {
@@ -168,8 +169,8 @@ func (m Minted) appendTail(dst []byte) []byte {
 	return append(dst, byte(len(dst)-at))
 }
 
-// cutHighWater splits sealed into the value and the record of a cell's row. The record's length
-// comes last.
+// cutHighWater splits the stored bytes of a cell's row into the value and the high-water mark,
+// whose length comes last.
 func cutHighWater(row, sealed []byte) (value []byte, m Minted, err error) {
 	end := len(sealed) - 1
 	if end < 0 || int(sealed[end]) > end {

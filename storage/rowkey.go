@@ -13,14 +13,14 @@ import (
 
 // Rows are told apart by their first byte:
 //
-//	'c' slot(2, big endian) key"   → a cell, record, checksum (see checksum.go)
-//	'e' …                          → a field of a large collection, see row_field.go
+//	'c' slot(2, big endian) key"   → a cell, its high-water mark, checksum
+//	'e' …                          → a field of a large collection, see kindField
 //	'f' slot(2, big endian)        → the slot's floor (8, big endian)
-//	'h' owner' slot(2) key"        → a cell kept for another node, checksum
+//	'h' owner' slot(2) key"        → a hint, checksum
 //	'i'                            → the identity of the directory, one row
-//	'j', 'l'                       → see row_leaves.go
-//	'm' name                       → a named setting (PutMeta)
-//	't' id                         → a transaction that was decided, checksum
+//	'j', 'l'                       → Merkle leaves and their journal, see kindLeaves
+//	'm' name                       → a named value (Store.PutMeta)
+//	't' id                         → a commit record, checksum
 //
 // where owner' is the owner with each 0x00 written as 0x00 0xff, closed by 0x00 0x01, and key"
 // is key' in database 0, and 0x00 0x00 db(1) key' in any other. So the cells of a slot sort by
@@ -49,11 +49,11 @@ var ErrBadRow = errors.New("not a cell's row")
 
 // AppendRow appends the row of a key's cell to dst.
 func AppendRow(dst []byte, slot uint16, db uint8, key []byte) []byte {
-	dst = slices.Grow(dst, rowHeader+len(key)+2) // else one that is nil grows three times
+	dst = slices.Grow(dst, rowHeader+len(key)+2) // otherwise a nil dst grows three times
 	return appendKey(append(dst, kindCell, byte(slot>>8), byte(slot)), db, key)
 }
 
-// AppendHintRow appends the row of a key's cell that is kept for owner to dst.
+// AppendHintRow appends the row of a key's hint for owner to dst.
 func AppendHintRow(dst []byte, owner string, slot uint16, db uint8, key []byte) []byte {
 	dst = appendName(append(dst, kindHint), []byte(owner))
 	return appendKey(append(dst, byte(slot>>8), byte(slot)), db, key)
@@ -66,7 +66,7 @@ func appendKey(dst []byte, db uint8, key []byte) []byte {
 	return appendName(dst, key)
 }
 
-// appendName appends a name in a form that marks its end.
+// appendName appends a name, escaped and terminated so that the order of names is kept.
 func appendName(dst, name []byte) []byte {
 	for {
 		i := bytes.IndexByte(name, escape)
@@ -93,8 +93,8 @@ func RowDBStart(dst []byte, slot uint16, db uint8) []byte {
 	return append(dst, escape, otherDB, db)
 }
 
-// HintRows returns the rows of all that is kept for owner, of every hint where
-// owner is empty: [from, to).
+// HintRows returns the rows of all hints for owner, or of all hints if owner is empty: [from,
+// to).
 func HintRows(owner string) (from, to []byte) {
 	if owner == "" {
 		return []byte{kindHint}, []byte{kindHint + 1}
@@ -105,10 +105,10 @@ func HintRows(owner string) (from, to []byte) {
 	return from, to
 }
 
-// RecordRow returns the row of what is kept of a transaction.
+// RecordRow returns the row of a transaction's commit record.
 func RecordRow(id []byte) []byte { return append([]byte{kindCommitRecord}, id...) }
 
-// RecordRows returns the rows of all that is kept of transactions: [from, to).
+// RecordRows returns the rows of all commit records: [from, to).
 func RecordRows() (from, to []byte) { return []byte{kindCommitRecord}, []byte{kindCommitRecord + 1} }
 
 // ParseRow splits a cell's row. The key aliases row unless it holds 0x00. It accepts exactly what
@@ -211,10 +211,11 @@ func DBRows(slot uint16, db uint8) (from, to []byte) {
 //	'e' slot(2) key" rows(4) place  → a cell with one field, checksum
 //	'e' slot(2) key" rows(4) order  → nothing but a checksum
 //
-// where rows is the number that the collection's cell names, and place the field's, in order. order is
-// the place of a sorted set's member by its score; it says no more than the fields do, and comes after all of
-// them. All rows of a collection are neighbours. If it is replaced, the new one has another number.
-// row_long.go says how rows with very long places are stored.
+// rows is the generation number that the collection's head names: a collection that replaces it
+// has another one. place is the field's sort key. The order rows are a secondary index of a
+// sorted set by score; they hold nothing that the fields do not, and sort after all of them.
+// All rows of a collection are neighbours. Package storage truncates rows with very long places
+// (long_keys.go).
 
 const kindField = 'e'
 
@@ -225,7 +226,7 @@ func AppendFieldRow(dst, cell []byte, rows uint32, place []byte) []byte {
 	return append(binary.BigEndian.AppendUint32(dst, rows), place...)
 }
 
-// FieldRowPrefix returns how many bytes the rows beside a collection's cell have before their places.
+// FieldRowPrefix returns the length of the common prefix of a collection's field rows.
 func FieldRowPrefix(cell []byte) int { return len(cell) + 4 }
 
 // FieldRows returns the rows of all fields of a collection: [from, to).
@@ -233,34 +234,36 @@ func FieldRows(cell []byte, rows uint32) (from, to []byte) {
 	return AppendFieldRow(nil, cell, rows, nil), AppendFieldRow(nil, cell, rows, []byte{version.FirstOrder})
 }
 
-// OrderRows returns the rows that say in which order the members of a sorted set are: [from, to).
+// OrderRows returns the rows of a sorted set's index by score: [from, to).
 func OrderRows(cell []byte, rows uint32) (from, to []byte) {
 	_, from = FieldRows(cell, rows)
 	return from, AppendFieldRow(nil, cell, rows+1, nil)
 }
 
-// IsFieldRow reports whether a row is beside a collection's cell: that of a field, or of an order.
+// IsFieldRow reports whether a row is a field row or an order row of a large collection.
 func IsFieldRow(row []byte) bool { return len(row) > 0 && row[0] == kindField }
 
-// IsOrderRow reports whether a row is one of these.
+// IsOrderRow reports whether a row belongs to a sorted set's index by score.
 func IsOrderRow(row []byte) bool {
 	rest, ok := afterKey(row)
 	return ok && len(rest) > 4 && rest[4] >= version.FirstOrder
 }
 
-// IsPlaced reports whether a row is found by where it is, and not by a name: one of an order, an element of a list, or an entry of a
-// stream.
+// IsPlaced reports whether a row is found by position rather than by name: an order row, an
+// element of a list, or an entry of a stream.
 func IsPlaced(row []byte) bool {
 	rest, ok := afterKey(row)
 	return ok && len(rest) > 4 && (rest[4] >= version.FirstOrder || version.IsElement(rest[4:]))
 }
 
-// RowsBeside returns all rows of a collection with a number, but for the cell's: [from, to).
+// RowsBeside returns the field rows and order rows of one generation of a collection: [from,
+// to).
 func RowsBeside(cell []byte, rows uint32) (from, to []byte) {
 	return AppendFieldRow(nil, cell, rows, nil), AppendFieldRow(nil, cell, rows+1, nil)
 }
 
-// AllFieldRows returns the rows beside a collection's cell, whatever their number: [from, to).
+// AllFieldRows returns the field rows and order rows of all generations of a collection: [from,
+// to).
 func AllFieldRows(cell []byte) (from, to []byte) {
 	return AppendFieldRow(nil, cell, 0, nil), AppendFieldRow(nil, cell, math.MaxUint32, nil)
 }
@@ -282,7 +285,7 @@ func CellOfField(row []byte) (cell []byte, ok bool) {
 	return append([]byte{kindCell}, row[1:len(row)-len(rest)]...), true
 }
 
-// afterKey returns what a field's row has behind the key: the number of its rows, and its place.
+// afterKey returns what follows the key in a field's row: the generation number and the place.
 func afterKey(row []byte) (rest []byte, ok bool) {
 	if len(row) < rowHeader || row[0] != kindField {
 		return nil, false
@@ -303,11 +306,11 @@ func SlotOfRow(row []byte) (slot uint16, ok bool) {
 	return binary.BigEndian.Uint16(row[1:]), true
 }
 
-// Rows of the "leaves", which package replica keeps about the cells of each slot, and of the
-// journal of their changes. Leaves sort by slot, and a lane's journal by sequence number:
+// Rows of the Merkle leaves, which package replica keeps for each slot, and of the journal of
+// their changes. Leaves sort by slot, and a lane's journal by sequence number:
 //
-//	'l'                                       → that leaves are kept, and how
-//	'l' slot(2, big endian)                   → the leaves of a slot
+//	'l'                                        → that leaves are kept, and how
+//	'l' slot(2, big endian)                    → the leaves of a slot
 //	'j' lane(2, big endian) seq(8, big endian) → changed leaves
 //
 // Only package replica knows what the values mean.

@@ -7,8 +7,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Snapshot is the store as it was at one moment. Close has to be called: the
-// store's own Close waits for it, and what it shows cannot be compacted away.
+// Snapshot is the store as it was at one moment. It must be closed: the store's own Close waits
+// for it, and it keeps compactions from freeing what it can see.
 type Snapshot struct {
 	s *Store
 	p *pebble.Snapshot
@@ -38,17 +38,16 @@ func (n *Snapshot) ScanBack(ctx context.Context, from, to []byte, limit int, fn 
 	return n.s.scan(ctx, n.p, singleRange(from, to), limit, true, fn)
 }
 
-// Close lets go of the snapshot.
+// Close releases the snapshot.
 func (n *Snapshot) Close() error {
 	defer n.s.refs.release()
 	return n.p.Close()
 }
 
-// Checkpoint writes a copy of the store, as it is now, into the new directory
-// dir, which must not exist nor lie in the data directory. Tables are linked
-// where the file system allows, else copied. A copy that was not finished is
-// refused by Open; one that is opened gets an actor id of its own, since its
-// original may be alive (invariant: unique dots).
+// Checkpoint writes a copy of the store, as it is now, into the new directory dir, which must
+// neither exist nor lie in the data directory. Tables are hard-linked where the file system
+// allows, and otherwise copied. Open refuses an unfinished copy. A copy that is opened gets an
+// actor of its own, because its original may still be running (invariant: unique dots).
 func (s *Store) Checkpoint(dir string) error {
 	if err := s.begin(); err != nil {
 		return err

@@ -12,54 +12,54 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// space watches the free space of a data directory, and says who may use how much of it, so that a full
-// disk can always be emptied by deletes:
+// space is admission control by free disk space. It makes sure that a full disk can always be
+// emptied by deletes:
 //
-//   - Clients, and other nodes with their copies, leave Options.MinFreeBytes and the working room: as much
-//     as the largest compaction may take for a while (Store.workingSpace). That is little, as the tables are small on a small
-//     disk (tableSizes).
-//   - What they leave others may take, such as other programs. The last of it, the reserve, is therefore in files
-//     (reserve.go), and has two halves. Neither side takes the other's.
-//   - One half is for batches that free space ([Batch.Frees]): a delete is written, too.
-//   - The other half is for compactions. They give back what was deleted, but write new tables before
-//     they remove the old ones. So they return all that they take, and it does not count as used (lent).
-//     One that needs more ends, and Pebble removes what it has written.
+//   - Writes of clients and of other nodes must leave Options.MinFreeBytes free, and the working
+//     space: what the largest compaction may temporarily take (Store.workingSpace). That is little,
+//     because the tables are small on a small disk (tableSizes).
+//   - Other programs could take that free space. So its last part, the reserve, is held in files
+//     (reserve.go). The reserve has two halves, and neither user may take the other's.
+//   - One half is for batches that free space ([Batch.Frees]), because a delete is a write, too.
+//   - The other half is for compactions, which write new tables before they remove the old ones.
+//     They return all that they take, so it does not count as used (compactionBytes). A compaction
+//     that needs more fails, and Pebble removes what it has written.
 //
-// The log, flushes of what is in memory, and the node's own settings use whatever is there.
+// The log, memtable flushes and the node's named values use whatever space there is.
 type space struct {
 	fs      vfs.FS
 	dir     string
 	minFree uint64 // Options.MinFreeBytes
 	reserve reserve
 	logger  *slog.Logger
-	waiters atomic.Int32 // writes that a full disk holds up
+	waiters atomic.Int32 // writes that wait for space
 	free    atomic.Uint64
 	full    atomic.Pointer[DiskFullError] // nil while there is space
 
 	tableSizes
-	workingSpace func() uint64 // the working room, in bytes; nil: the store is not open yet
-	working      atomic.Uint64 // what it said last
+	workingSpace func() uint64 // in bytes; nil: the store is not open yet
+	working      atomic.Uint64 // the last result of workingSpace
 
 	compactionBytes atomic.Int64 // bytes that compactions have written, and not yet removed elsewhere
 	compacting      atomic.Int32 // compactions that run now
 
-	credit atomic.Int64 // bytes that may be applied until the next look at the disk
+	credit atomic.Int64 // bytes that may be applied before the next checkDisk
 }
 
 const (
 	// minReserve is the reserve in force while a write waits for space.
 	minReserve = 1 << 20
 
-	// deleteWait is how long a delete waits for compactions, and deleteRetry how often it looks. Requests have
-	// half a second in all.
+	// deleteWait is how long a delete waits for compactions to free space, and deleteRetry how
+	// often it checks. Requests have half a second in all.
 	deleteWait, deleteRetry = 400 * time.Millisecond, 10 * time.Millisecond
 
-	// minCredit is the least that is applied between two looks at the disk.
+	// minCredit is the least that is applied between two calls of checkDisk.
 	minCredit = 1 << 20
 )
 
-// available returns the free space beside the reserve's files. known is false if the file system does not
-// know it (one in memory): then it counts as having enough.
+// available returns the free space, not counting the reserve's files. known is false if the
+// file system does not report it (one in memory), which counts as having enough.
 func (w *space) available() (free uint64, known bool) {
 	usage, err := w.fs.GetDiskUsage(w.dir)
 	if err != nil {
@@ -72,10 +72,11 @@ func (w *space) available() (free uint64, known bool) {
 	return usage.AvailBytes, true
 }
 
-// check looks at the disk and at Pebble, and refuses or admits batches from now on.
+// check updates the working space, refills the reserve, and decides whether batches are
+// admitted.
 func (w *space) check() {
 	if w.compacting.Load() == 0 {
-		w.compactionBytes.Store(0) // it was nearly that
+		w.compactionBytes.Store(0) // drop the accumulated error
 	}
 	if w.workingSpace != nil && w.minFree > 0 && w.waiters.Load() == 0 {
 		w.working.Store(w.workingSpace() >> 20 << 20)
@@ -84,8 +85,9 @@ func (w *space) check() {
 	w.checkDisk()
 }
 
-// checkDisk looks only at the disk. It is for whoever writes: Pebble does not say how busy it is before its
-// MANIFEST is written, and that may be what waits for room.
+// checkDisk decides whether batches are admitted, without asking Pebble. Writers must use it:
+// Pebble does not report its metrics while it writes its MANIFEST, and that may be the write
+// that waits for space.
 func (w *space) checkDisk() {
 	held := w.reserve.held.Load()
 	beside, known := w.available()
@@ -93,7 +95,7 @@ func (w *space) checkDisk() {
 	free := beside + held + uint64(w.compactionBytes.Load())
 	waiting, old := w.waiters.Load() > 0, w.full.Load()
 	need := w.minFree + w.working.Load()
-	if old != nil { // writes do not begin again for a moment only
+	if old != nil { // hysteresis
 		need += uint64(w.minGarbage())
 	}
 	w.credit.Store(int64(max(minCredit, (free-min(free, need))/2)))
@@ -111,20 +113,21 @@ func (w *space) checkDisk() {
 	}
 }
 
-// err returns the reason for which batches are refused, or nil. frees: those that free space.
+// err returns the reason for which batches are refused, or nil. If frees is set, it answers for
+// batches that free space.
 func (w *space) err(frees bool) error {
 	if full := w.full.Load(); full == nil || frees && !full.Spent {
 		return nil
 	}
-	w.checkDisk() // a second ago is long ago for somebody who reads the error, or has made room
+	w.checkDisk() // the last check may be a second old, and space may have been freed
 	if full := w.full.Load(); full != nil && (full.Spent || !frees) {
 		return full
 	}
 	return nil
 }
 
-// admit is err for a batch that is to be applied. Deletes that come faster than compactions give back their
-// room wait a moment for it.
+// admit is err for a batch that is about to be applied. Deletes that outrun the compactions
+// wait a moment for them.
 func (w *space) admit(frees bool) error {
 	err := w.err(frees)
 	for range deleteWait / deleteRetry {
@@ -137,15 +140,16 @@ func (w *space) admit(frees bool) error {
 	return err
 }
 
-// minGarbage is the least garbage for which all rows are compacted: less does not end the shortage.
+// minGarbage is the least garbage for which all rows are compacted: less would not let writes
+// resume.
 func (w *space) minGarbage() int64 { return int64(w.working.Load() / 2) }
 
-// hasPlenty reports whether there is twice the room that is needed.
+// hasPlenty reports whether twice the needed space is free.
 func (w *space) hasPlenty() bool {
 	return w.full.Load() == nil && w.free.Load() >= 2*(w.minFree+w.working.Load())
 }
 
-// consume notes that n bytes are applied, and looks at the disk if that may make it full.
+// consume records that n bytes are applied, and checks the disk if that may fill it.
 func (w *space) consume(n int) {
 	if w.credit.Add(-int64(n)) < 0 {
 		w.checkDisk()
@@ -156,18 +160,19 @@ func (w *space) consume(n int) {
 func (w *space) mayCompact(n int) bool {
 	beside, known := w.available()
 	free, lent, half := int64(beside+w.reserve.held.Load()), w.compactionBytes.Load(), int64(w.reserveBytes()/2)
-	deletes := min(half, free+lent-half) // what they have left
+	deletes := min(half, free+lent-half) // what is left of their half
 	return !known || free-int64(n) >= max(deletes, half/8)
 }
 
-// tableRemoved notes that a table of n bytes was removed.
+// tableRemoved records that a table of n bytes was removed.
 func (w *space) tableRemoved(n int64) {
 	for lent := w.compactionBytes.Load(); lent > 0 && !w.compactionBytes.CompareAndSwap(lent, max(0, lent-n)); {
 		lent = w.compactionBytes.Load()
 	}
 }
 
-// compactionConcurrency is how many may run at once: from, to. The working room is for one.
+// compactionConcurrency returns the range of how many compactions may run at once. The working
+// space is enough for one.
 func (w *space) compactionConcurrency() (from, to int) {
 	if w.full.Load() != nil {
 		return 1, 1
@@ -175,28 +180,30 @@ func (w *space) compactionConcurrency() (from, to int) {
 	return 1, 2
 }
 
-// reserveBytes is the reserve, in bytes.
+// reserveBytes is the size of the reserve.
 func (w *space) reserveBytes() uint64 { return min(w.minFree, maxReserve) }
 
-// errReservedForDeletes ends a compaction for which there is no room.
+// errReservedForDeletes ends a compaction for which there is no space.
 var errReservedForDeletes = fmt.Errorf("the rest of the disk is kept for deletes: %w", syscall.ENOSPC)
 
-// tableSizes are the largest sizes of tables, in bytes: in memory, and at the bottom level on disk.
+// tableSizes are the largest sizes, in bytes, of a memtable and of a table at the bottom level.
 type tableSizes struct{ memTable, table int64 }
 
 const (
 	maxTable  = 16 << 20
 	largeDisk = 16 << 30 // on it no table has to be smaller than usual
-	// overlap is how many tables at the bottom a compaction takes at once, about: Pebble's levels grow tenfold.
+	// overlap is about how many bottom tables one compaction takes: Pebble's levels grow
+	// tenfold.
 	overlap = 13
 )
 
-// fitToDisk has Pebble make smaller tables on a small disk. Compactions write new tables before they remove the
-// old ones, and each is to take a small part of the disk only. For that there also must be few tables at the top.
+// fitToDisk makes Pebble's tables smaller on a small disk. Compactions write new tables before
+// they remove the old ones, so each must cover only a small part of the disk. That also needs
+// few tables in L0.
 func (t *tableSizes) fitToDisk(po *pebble.Options, disk int64) {
 	if int64(po.MemTableSize) > disk/200 {
 		po.MemTableSize = max(uint64(disk/200), minMemTableBytes)
-		po.L0CompactionThreshold = 4 // but writes are not stopped: where compactions find no room, deletes have to go on
+		po.L0CompactionThreshold = 4 // but no earlier stall: deletes must go on while compactions lack space
 	}
 	t.memTable, t.table = int64(po.MemTableSize), min(maxTable, disk/800)
 	po.LBaseMaxBytes = min(po.LBaseMaxBytes, disk/50)

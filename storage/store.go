@@ -20,8 +20,7 @@ import (
 // Slots is the number of slots, as in Redis Cluster. Each has a floor (see Store.Floor).
 const Slots = 16384
 
-// syncEvery is how often Run syncs what was applied without a sync, and looks
-// at the free space and the files.
+// syncEvery is how often Run syncs the log, and checks the free space and the files.
 const syncEvery = time.Second
 
 // Store is an open data directory. It may be used concurrently.
@@ -43,12 +42,12 @@ type Store struct {
 	format      atomic.Int32 // as on disk
 	actorID     uint64
 	incarnation atomic.Uint32 // as on disk
-	raising     chan struct{} // holds a token while an incarnation is on its way to the disk
-	legacyInc   uint32        // the last incarnation that wrote rows without records
+	raising     chan struct{} // a semaphore, held while an incarnation is being written
+	legacyInc   uint32        // the last incarnation that wrote rows without high-water marks
 	fresh       bool
 	newActor    bool // Options.Renew
 	copied      bool
-	readOnly    bool // see toread.go
+	readOnly    bool // the disk was full: see openReadOnly
 
 	tableOptions sstable.WriterOptions
 
@@ -80,9 +79,9 @@ func newStore(o Options) *Store {
 	return s
 }
 
-// Close syncs everything, closes the directory and then, if nothing has failed,
-// leaves the marker of a clean stop. Calls that are under way are waited for;
-// commits may still be waited on afterwards. A second Close does nothing.
+// Close syncs everything, closes the directory and then, if nothing has failed, writes the
+// marker of a clean stop. It waits for calls in progress; commits may still be waited on
+// afterwards. A second Close does nothing.
 func (s *Store) Close() error {
 	s.guard.noWait.Store(true)
 	if !s.refs.close() {
@@ -106,7 +105,8 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// Hurry ends the wait of writes for a full disk, as Close does. They fail, and with them the store.
+// Hurry ends the wait of writes on a full disk, as Close does. They fail, and with them the
+// store.
 func (s *Store) Hurry() { s.guard.noWait.Store(true) }
 
 // Run syncs batches that were applied without a sync, watches the free space, and verifies that
@@ -164,8 +164,8 @@ func (s *Store) syncLog() error {
 	return s.fault.err()
 }
 
-// Probe writes to the log for no other purpose, and returns when the disk has synced that. If
-// it takes long, the disk is slow or hangs.
+// Probe writes an empty entry to the log, and returns when the disk has synced it. If that
+// takes long, the disk is slow or hangs.
 func (s *Store) Probe() error {
 	if err := s.beginWrite(); err != nil {
 		return err
@@ -248,17 +248,17 @@ func (s *Store) TempFile() (*TempFile, error) {
 	return &TempFile{file, &s.space}, nil
 }
 
-// refCount counts the calls inside a store, so that Close can wait for them
-// without a lock that they would hold across I/O.
+// refCount counts the calls in progress in a store, so that Close can wait for them without a
+// lock that they would hold across I/O.
 type refCount struct {
-	state atomic.Int64  // calls inside, plus refsClosed
-	empty chan struct{} // closed when shut and nobody is inside
+	state atomic.Int64  // calls in progress, plus refsClosed
+	empty chan struct{} // closed when the count is closed and zero
 	done  atomic.Bool   // empty has been closed
 }
 
 const refsClosed = 1 << 62
 
-// acquire admits a call, unless the gate is shut. An admitted call has to call leave.
+// acquire takes a reference, unless the count is closed. The caller must release it.
 func (g *refCount) acquire() bool {
 	if g.state.Add(1) < refsClosed {
 		return true
@@ -273,17 +273,17 @@ func (g *refCount) release() {
 	}
 }
 
-// isClosed reports whether no new call is admitted.
+// isClosed reports whether acquire fails.
 func (g *refCount) isClosed() bool { return g.state.Load() >= refsClosed }
 
-// close admits nobody any more and waits until everybody has left. Only the
-// first call does so and reports true.
+// close makes acquire fail, and waits until all references are released. Only the first call
+// does so, and reports true.
 func (g *refCount) close() bool {
 	if g.state.Or(refsClosed)&refsClosed != 0 {
 		return false
 	}
 	g.state.Add(1)
-	g.release() // the last call to leave closes empty, and that may be this one
+	g.release() // the last release closes empty, and that may be this one
 	<-g.empty
 	return true
 }

@@ -8,12 +8,12 @@ import (
 )
 
 const (
-	// garbageShare: a range is compacted when at least this fraction (1/n) of its tables is garbage. So a byte that
-	// comes back costs at most n bytes of rewriting.
+	// garbageShare: a range is compacted when at least this fraction (1/n) of its tables is
+	// garbage. So freeing a byte costs at most n bytes of rewriting.
 	garbageShare = 8
-	// busyBytes per second are written to a store that counts as busy.
+	// busyBytes is the write rate, in bytes a second, above which a store counts as busy.
 	busyBytes = 256 << 10
-	// On is how many times as long as it has compacted the vacuum of a busy store rests.
+	// On a busy store the vacuum pauses busyRest times as long as it has compacted.
 	On = 4
 	// maxDeferrals is how many rounds the vacuum waits for a run of deletes to end.
 	maxDeferrals = 10
@@ -21,11 +21,13 @@ const (
 	garbageMeta = "garbage" // the name under which the counts are stored
 )
 
-// vacuum gives back disk space while the disk is not full, by compacting the ranges that have much garbage (garbage.go).
+// vacuum frees disk space while the disk is not full, by compacting the ranges that have much
+// garbage (see garbageCounts).
 //
-// On a busy store it goes only by how much the live data has shrunk: the garbage of steady overwrites, queues and
-// expiring caches is left to Pebble, whose compactions meet it anyway. On an idle store, where none come, all
-// garbage counts. A compaction takes its garbage off the counts, so the work ends when the writes do.
+// On a busy store it counts only how much the live data has shrunk. The garbage of steady
+// overwrites, queues and expiring caches is left to Pebble, whose own compactions reach it
+// anyway. An idle store has no such compactions, so there all garbage counts. A compaction
+// subtracts its garbage from the counts, so the work ends when the writes do.
 type vacuum struct {
 	s          *Store
 	period     time.Duration // between two rounds
@@ -45,7 +47,7 @@ type vacuum struct {
 // newVacuum returns the vacuum of a store, with the counts that the last process has stored.
 func newVacuum(s *Store, period time.Duration) *vacuum {
 	v := &vacuum{s: s, period: period, minGarbage: s.space.memTable, last: time.Now()}
-	stored, _ := s.GetMeta(garbageMeta) // without it, space comes back when Pebble compacts
+	stored, _ := s.GetMeta(garbageMeta) // without them, space is freed when Pebble compacts
 	s.counts.load(stored)
 	s.counts.read(&v.counts)
 	v.saved = v.total()
@@ -97,7 +99,8 @@ func (v *vacuum) busy(now time.Time) bool {
 	return busy
 }
 
-// deleting reports whether a run of deletes is still going on. To wait for its end saves rewriting rows that are about to go.
+// deleting reports whether a run of deletes is still going on. Waiting for its end saves
+// rewriting rows that are about to be deleted.
 func (v *vacuum) deleting() bool {
 	was := v.shrunk
 	if v.shrunk = sum(v.counts.shrunk[:]); v.shrunk-was <= v.shrunk/16 {
@@ -108,8 +111,9 @@ func (v *vacuum) deleting() bool {
 	return v.deferrals <= maxDeferrals
 }
 
-// pinned reports whether a snapshot has been open since the last round. A compaction would keep the garbage that the
-// snapshot can see, and move it to the bottom level, where no later one meets it.
+// pinned reports whether a snapshot has been open since the last round. A compaction would keep
+// the garbage that the snapshot can see, and move it to the bottom level, where no later
+// compaction reaches it.
 func (v *vacuum) pinned() bool {
 	if v.s.begin() != nil {
 		return true
@@ -159,8 +163,9 @@ func (v *vacuum) save() {
 
 func abs(n int64) int64 { return max(n, -n) }
 
-// This file counts garbage: the bytes of replaced and deleted rows that may still be in Pebble's tables. Pebble cannot
-// tell: a deleted key is first overwritten by a tombstone of ours, which to Pebble is a value like any other.
+// The rest of this file counts garbage: the bytes of replaced and deleted rows that may still
+// be in Pebble's tables. Pebble cannot estimate that: a deleted key is first overwritten by one
+// of our tombstones, which to Pebble is a value like any other.
 
 // Garbage is counted by region: a range of rows. Regions are numbered in the order of their rows: first those of
 // cells, then those of fields, then one for all other rows.
@@ -208,10 +213,11 @@ type garbageDelta struct {
 	replaced, shrunk int64
 }
 
-// Replaces notes that the batch overwrites or deletes n bytes of rows, at or beside row.
+// Replaces records that the batch overwrites or deletes n bytes of rows, at or near row.
 func (b *Batch) Replaces(row []byte, n int) { b.delta(row).replaced += int64(n) }
 
-// Resizes notes that the batch changes the size of live data, at or beside row, from old to new bytes.
+// Resizes records that the batch changes the size of live data, at or near row, from old to new
+// bytes.
 func (b *Batch) Resizes(row []byte, old, new int) { b.delta(row).shrunk += int64(old - new) }
 
 func (b *Batch) delta(row []byte) *garbageDelta {
@@ -249,7 +255,8 @@ func (g *garbageCounts) read(into *garbage) {
 	}
 }
 
-// subtract takes the garbage of a copy off the counts of some regions, which were compacted since the copy was made.
+// subtract takes the garbage of a copy off the counts of some regions, which were compacted
+// since the copy was made.
 func (g *garbageCounts) subtract(was *garbage, in span) {
 	for r := in.from; r < in.to; r++ {
 		g.replaced[r].Add(-was.replaced[r])

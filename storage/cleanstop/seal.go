@@ -18,8 +18,8 @@ const File = "CLEAN"
 // current ones.
 const MarkerPrefix = "marker."
 
-// Covers reports whether a file, by its name, is under the seal: Pebble cannot
-// go on without it, and does not check all of it.
+// Covers reports whether the marker lists the file of this name: Pebble cannot go on without
+// it, and does not check all of it.
 func Covers(name string) bool {
 	return strings.HasSuffix(name, ".log") || strings.HasPrefix(name, "MANIFEST-") ||
 		strings.HasPrefix(name, MarkerPrefix)
@@ -54,7 +54,7 @@ const sumBytes = 17
 // sum is the last line of the marker that begins with text.
 func sum(text string) string { return fmt.Sprintf("%016x\n", xxhash.Sum64String(text)) }
 
-// Actor returns the actor that a marker names, "" if it is not whole.
+// Actor returns the actor that a marker names, "" if the marker is incomplete.
 func Actor(text string) (actor string, whole bool) {
 	at := max(len(text)-sumBytes, 0)
 	if text[at:] != sum(text[:at]) {
@@ -64,8 +64,8 @@ func Actor(text string) (actor string, whole bool) {
 	return actor, whole
 }
 
-// Difference returns the first file that two whole markers describe differently, "" if there is
-// none.
+// Difference returns the first file that two complete markers describe differently, "" if there
+// is none.
 func Difference(sealed, now string) string {
 	a, b := strings.Split(sealed[:len(sealed)-sumBytes], "\n"), strings.Split(now[:len(now)-sumBytes], "\n")
 	only := func(a, b []string) []string {

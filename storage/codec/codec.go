@@ -72,7 +72,7 @@ func (r *Reader) Count(size int) int {
 	return int(n)
 }
 
-// Take reads n bytes, which share the memory of what is read.
+// Take reads n bytes. The result aliases the input.
 func (r *Reader) Take(n int) []byte {
 	if n < 0 || n > len(r.Rest) {
 		r.Check(false)

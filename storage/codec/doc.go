@@ -1,8 +1,6 @@
-// Package codec takes apart bytes from a disk or another node. All encodings of dynaring
-// consist of the same few parts: unsigned varints, numbers of a fixed width, little-endian, and
-// bytes behind their length.
+// Package codec decodes untrusted bytes from a disk or another node. All encodings of dynaring
+// consist of the same few parts: varints, little-endian numbers of a fixed width, and
+// length-prefixed bytes.
 //
-// # What it must never do
-//
-// Panic, or allocate more than there are bytes for, whatever the bytes are.
+// It must never panic, or allocate more than the input has bytes for, whatever the input is.
 package codec

@@ -1,11 +1,13 @@
-// Package listpos names the places of a list's elements. It is pure.
+// Package listpos generates the position identifiers of a list CRDT (fractional indexing, as in
+// Logoot). It is pure.
 //
-// The order of places, as bytes, is the order of the elements. Whoever pushes to an end needs to know only that
-// end, and there is always room between two neighbours. So nodes that cannot reach each other may all write to a
-// list: afterwards it has the same order everywhere.
+// The byte order of positions is the order of the elements. A push needs to know only the
+// position at that end, and there is always a position between two neighbours. So nodes that
+// cannot reach each other may all write to a list, and afterwards it has the same order
+// everywhere.
 //
-//	place   block 8, maker 8, and where there was no room between two others: block, maker, …
+//	position   block 8, writer 8; where two neighbours left no gap: block, writer, …
 //
-// The block of an element that was pushed to the right end is the time of the push above the middle, and to the left
-// end below it. The maker is who pushed: so no two have the same place.
+// The block of a pushed element is the middle of the range plus the time of the push for the
+// right end, and minus that time for the left end. The writer's id makes positions unique.
 package listpos

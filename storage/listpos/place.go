@@ -11,16 +11,18 @@ const (
 	middle = 1 << 63
 )
 
-// Right returns the place of an element that is pushed to the right end, behind last; nil: there is none.
+// Right returns the position of an element that is pushed to the right end, behind last (nil:
+// the list is empty).
 func Right(last []byte, time, maker uint64) []byte {
 	block := middle + time
 	if end := blockOf(last); len(last) > 0 && block <= end {
-		block = end + 1 // of one write, or a clock went back
+		block = end + 1 // several elements of one write, or a clock went back
 	}
 	return appendTo(nil, block, maker)
 }
 
-// Left returns the place of an element that is pushed to the left end, before first; nil: there is none.
+// Left returns the position of an element that is pushed to the left end, before first (nil:
+// the list is empty).
 func Left(first []byte, time, maker uint64) []byte {
 	block := middle - time
 	if end := blockOf(first); len(first) > 0 && block >= end {
@@ -29,11 +31,11 @@ func Left(first []byte, time, maker uint64) []byte {
 	return appendTo(nil, block, maker)
 }
 
-// Between returns a place between two neighbours, a and b.
+// Between returns a position between two neighbours, a and b.
 //
-// Whoever inserts often at one spot does so beside what was inserted last, nearly always on the same side. So where
-// there is much room, the new place is close to the newer neighbour: that leaves room for a billion more. Where there
-// is little room, or there are no neighbours yet, the middle is best.
+// Repeated inserts at one spot are nearly always on the same side of the element that was
+// inserted last. So in a wide gap the new position is close to the newer neighbour, which
+// leaves space for a billion more. In a narrow gap, or without neighbours, the middle is best.
 func Between(a, b []byte, bIsNewer bool, maker uint64) (place []byte) {
 	for at := 0; ; at += size {
 		lo, low := blockAt(a, at, 0)
@@ -49,7 +51,7 @@ func Between(a, b []byte, bIsNewer bool, maker uint64) (place []byte) {
 			return appendTo(place, lo+step, maker)
 		}
 		if lo != hi || low != high {
-			b = nil // all that begins as a does is less than b
+			b = nil // everything with a's prefix is less than b
 		}
 		place = appendTo(place, lo, low)
 	}
@@ -59,13 +61,14 @@ func appendTo(place []byte, block, maker uint64) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(place, block), maker)
 }
 
-// blockOf returns a place's first block; 0 for none.
+// blockOf returns a position's first block; 0 for none.
 func blockOf(place []byte) uint64 {
 	block, _ := blockAt(place, 0, 0)
 	return block
 }
 
-// blockAt returns what a place has at an offset; end where it has ended.
+// blockAt returns the block and writer at an offset of a position, or end for both if the
+// position is shorter.
 func blockAt(place []byte, at int, end uint64) (block, maker uint64) {
 	if len(place) < at+size {
 		return end, end

@@ -1,3 +1,3 @@
-// Package storagetest changes rows of a data directory without their checksums, as memory or a
-// disk that fails unnoticed does. It is for tests, and never part of a node.
+// Package storagetest corrupts rows of a data directory without updating their checksums, as
+// faulty memory or a faulty disk does. It is for tests, and never part of a node.
 package storagetest

@@ -28,8 +28,8 @@ func Damage(fs vfs.FS, dir string, row []byte, bit int) error {
 	})
 }
 
-// Change opens the database without a store. If the last stop was clean it seals the files
-// again, so that the store cannot notice the change.
+// Change opens the database without a store. If the last stop was clean it rewrites the marker,
+// so that the store cannot notice the change.
 func Change(fs vfs.FS, dir string, do func(*pebble.DB) error) error {
 	if err := changeOnly(fs, dir, do); err != nil {
 		return fmt.Errorf("damaging %s: %w", dir, err)
