@@ -39,7 +39,7 @@ func (s *Store) runCompactions(ctx context.Context) {
 				err = v.round(ctx, time.Now())
 			}
 			if err != nil && ctx.Err() == nil {
-				s.logger.Info("deleted rows stay on disk for now", "because", err.Error())
+				s.logger.Info("cannot compact deleted rows yet", "because", err.Error())
 			}
 			continue
 		}
@@ -52,7 +52,7 @@ func (s *Store) runCompactions(ctx context.Context) {
 			return
 		}
 		if err != nil && !failed {
-			s.logger.Info("room cannot be given back yet", "because", err.Error())
+			s.logger.Info("cannot free disk space yet", "because", err.Error())
 		}
 		failed = err != nil
 	}

@@ -112,7 +112,7 @@ func (s *Store) ingest(tables []*Table) error {
 		return err
 	}
 	if err := s.db.Ingest(context.Background(), paths); err != nil {
-		return s.fault.set("take tables in", err)
+		return s.fault.set("ingest tables", err)
 	}
 	return s.fault.err()
 }

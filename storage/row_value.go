@@ -71,7 +71,7 @@ func AppendSealed(dst, row, value []byte) []byte {
 func Unseal(row, sealed []byte) ([]byte, error) {
 	value, m, err := decodeValue(row, sealed)
 	if err == nil && (m != Minted{} || !IsCellRow(row)) {
-		err = DamagedRow(row, len(sealed), "it is not in the form that travels")
+		err = DamagedRow(row, len(sealed), "it is not in the transfer format")
 	}
 	return value, err
 }
@@ -91,7 +91,7 @@ func decodeValue(row, stored []byte) (value []byte, m Minted, err error) {
 	case binary.LittleEndian.Uint64(stored[n:]) == sum:
 		return value, Minted{Unrecorded: row[0] == kindCell}, nil
 	case binary.LittleEndian.Uint64(stored[n:]) != ^sum || row[0] != kindCell:
-		return nil, Minted{}, DamagedRow(row, n, "its checksum is not that of its bytes")
+		return nil, Minted{}, DamagedRow(row, n, "checksum mismatch")
 	}
 	return cutHighWater(row, value)
 }
@@ -112,9 +112,9 @@ func DamagedRow(row []byte, bytes int, why string) *DamagedRowError {
 
 // Error names the key, and says what happens to it.
 func (e *DamagedRowError) Error() string {
-	const fate = "it is not answered from, and replaced by what the other owners hold; if it happens again look for a failing disk or memory"
+	const fate = "it is not served, and is repaired from the other owners; if it happens again look for a failing disk or memory"
 	if owner, slot, db, key, err := ParseHintRow(e.Row); err == nil {
-		return fmt.Sprintf("what is kept of key %.128q in slot %d%s for %s is damaged: %s; %s has to compare everything", key, slot, ofDB(db), owner, e.why, owner)
+		return fmt.Sprintf("the hint of key %.128q in slot %d%s for %s is damaged: %s; %s will run a full anti-entropy comparison", key, slot, ofDB(db), owner, e.why, owner)
 	}
 	if slot, db, key, err := ParseRow(e.Row); err == nil {
 		return fmt.Sprintf("the copy of key %.128q in slot %d%s is damaged: %s; %s", key, slot, ofDB(db), e.why, fate)
@@ -174,7 +174,7 @@ func (m Minted) appendTail(dst []byte) []byte {
 func cutHighWater(row, sealed []byte) (value []byte, m Minted, err error) {
 	end := len(sealed) - 1
 	if end < 0 || int(sealed[end]) > end {
-		return nil, Minted{}, DamagedRow(row, len(sealed), "it ends before its record")
+		return nil, Minted{}, DamagedRow(row, len(sealed), "it ends before its high-water mark")
 	}
 	at := end - int(sealed[end])
 	value, record := sealed[:at:at], sealed[at:end]
@@ -184,7 +184,7 @@ func cutHighWater(row, sealed []byte) (value []byte, m Minted, err error) {
 	incarnation, n := binary.Uvarint(record)
 	counter, k := binary.Uvarint(record[max(n, 0):])
 	if n <= 0 || k <= 0 || n+k != len(record) || counter == 0 || incarnation > math.MaxUint32 {
-		return nil, Minted{}, DamagedRow(row, len(sealed), "its record is none")
+		return nil, Minted{}, DamagedRow(row, len(sealed), "its high-water mark is malformed")
 	}
 	return value, Minted{Counter: counter, Incarnation: uint32(incarnation)}, nil
 }
