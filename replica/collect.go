@@ -164,9 +164,9 @@ func (b *CollectBatch) run(g *group, n int) error {
 		// above the floor.
 		now := g.now - ClockMargin.Milliseconds()
 		if p.cell.IsLarge() && len(p.cell.Siblings(now)) > 0 { // only a part is dead
-			whole, err := g.join(b.keys[n], p.cell)
+			whole, err := g.loadWhole(b.keys[n], a.Key.Slot, p.cell)
 			if err == nil {
-				err = g.keep(b.keys[n], a.Key.Slot, whole.WithoutDead(now))
+				err = g.writeCollection(b.keys[n], a.Key.Slot, nil, whole.WithoutDead(now))
 			}
 			b.Collected[n] = err == nil
 			return err

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -60,15 +61,6 @@ func (r *Replica) WriteCommitRecord(b *CommitRecordBatch) {
 		w.bytes += len(b.row)
 	}
 	r.push(r.laneIndex(b.slot(0)), w)
-}
-
-func (r *Replica) serveCommitRecord(body []byte, sent version.Timestamp, a answerer) {
-	record, err := wire.DecodeCommitRecord(body)
-	if err != nil {
-		r.fail(a, err)
-		return
-	}
-	r.WriteCommitRecord(&CommitRecordBatch{CommitRecord: record, sent: sent, Done: func(err error) { r.reply(a, nil, err) }})
 }
 
 // slot maps the transaction ID to a slot, so that one lane handles all changes to a record.
@@ -127,7 +119,7 @@ func (s *commitRecords) add(b *CommitRecordBatch, now time.Duration) error {
 		return nil
 	}
 	if s.bytes+len(b.row) > maxCommitRecordBytes {
-		return errOverloaded
+		return serve.ErrOverloaded
 	}
 	b.isNew = true
 	s.insert(b.ID, &commitRecordInfo{slots: slotsOf(b.Cells), bytes: len(b.row), touched: now + wire.StoreTime(b.Cells)})

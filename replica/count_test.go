@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -23,7 +24,7 @@ func (g *rig) count(t testing.TB) wire.KeyCount {
 // again.
 func TestExpiredKeysAreNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const each = countedRows // one slot has too many rows to be read by a count
+		const each = scan.MaxCountedRows // one slot has too many rows to be read by a count
 		back := time.Duration(0)
 		g := startRig(t, storage.Options{Durability: storage.Interval}, Options{Now: func() time.Time { return time.Now().Add(-back) }})
 		defer g.close()

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/rank"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -210,7 +210,7 @@ func TestMiddleOfLongList(t *testing.T) {
 		t.Fatal(err)
 	}
 	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
-	from, before, ok := g.ranks.Seek(listName(row, head.Rows), head.Digest(), n/2)
+	from, before, ok := g.indexes.Ranks().Seek(collection.RowPrefix(row, head.Rows), head.Digest(), n/2)
 	if !ok || from == nil || n/2-before > 4*rank.Apart {
 		t.Errorf("to element %d one would have to walk from element %d (%v)", n/2, before, ok)
 	}

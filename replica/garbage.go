@@ -23,10 +23,10 @@ func (p *pending) countGarbage(b *storage.Batch) {
 	case !p.stored.IsLarge():
 	case !p.cell.IsLarge() || p.cell.Rows != p.stored.Rows: // one range deletion takes them all
 		b.Replaces(fields, fieldBytes(p.stored))
-	case p.changes != nil && p.changes.removed > 0: // the rows of elements are not loaded, so their sizes are estimated
+	case p.changes != nil && p.changes.RemovedElements > 0: // the rows of elements are not loaded, so their sizes are estimated
 		v, _ := p.stored.View(0)
 		usual := fieldBytes(p.stored) / max(v.Len(), 1)
-		b.Replaces(fields, max(p.changes.removed*usual, fieldBytes(p.stored)-fieldBytes(p.cell)))
+		b.Replaces(fields, max(p.changes.RemovedElements*usual, fieldBytes(p.stored)-fieldBytes(p.cell)))
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/recent"
@@ -15,33 +16,34 @@ import (
 // group is the work that a lane does as one storage batch: the cells that it has touched,
 // each as the operations so far have left it. The lane reuses the group.
 type group struct {
-	r       *Replica
-	actor   version.Actor // under which dots are minted
-	sure    bool          // nobody else mints under it
-	now     int64         // Unix ms
-	uptime  time.Duration // the replica's
-	pending []pending
-	index   map[uint64]int32     // a row's hash, or the next free number after it → index in pending
-	floors  map[uint16]uint64    // slots whose floor has to rise with this group
-	tree    *merkle.Writer       // the lane's
-	left    [][2][]byte          // rows of fields that no head names any more: [from, to)
-	orphans [][2][]byte          // rows of fields whose heads were lost: they go before others are written
-	dirty   int                  // pending cells that differ from the store's
-	updated bool                 // an UpdateBatch has written
-	by      uint64               // Update.By of the present operation
-	since   version.Timestamp    // when its transaction has first seen the key; 0: there is none
-	records []*CommitRecordBatch // that come or go
-	made    []recent.Change      // to large collections
-	heads   bool                 // heads have changed
-	changes []*changes           // to the rows of large collections
-	cuts    int                  // how many of these the group has cut
-	moves   []move               // in the order of one, by the present operation
-	full    error                // the disk is: only what frees space is stored
-	rows    version.FieldArena   // of lists' elements
-	writes  *perSlot             // see unite
-	staged  []*staged            // by the present task
-	adopted []*staged            // those that have become pending
-	tx      Tx                   // of the operation that is being carried out
+	r          *Replica
+	actor      version.Actor // under which dots are minted
+	sure       bool          // nobody else mints under it
+	now        int64         // Unix ms
+	uptime     time.Duration // the replica's
+	pending    []pending
+	index      map[uint64]int32      // a row's hash, or the next free number after it → index in pending
+	floors     map[uint16]uint64     // slots whose floor has to rise with this group
+	tree       *merkle.Writer        // the lane's
+	left       [][2][]byte           // rows of fields that no head names any more: [from, to)
+	orphans    [][2][]byte           // rows of fields whose heads were lost: they go before others are written
+	dirty      int                   // pending cells that differ from the store's
+	updated    bool                  // an UpdateBatch has written
+	by         uint64                // Update.By of the present operation
+	since      version.Timestamp     // when its transaction has first seen the key; 0: there is none
+	records    []*CommitRecordBatch  // that come or go
+	made       []recent.Change       // to large collections
+	heads      bool                  // heads have changed
+	changes    []*collection.Changes // to the rows of large collections
+	splits     int                   // how many of these the group has cut
+	loader     collection.Loader     // see loaderFor
+	loaderRows groupRows
+	full       error              // the disk is: only what frees space is stored
+	arena      version.FieldArena // of lists' elements
+	writes     *perSlot           // see unite
+	staged     []*staged          // by the present task
+	adopted    []*staged          // those that have become pending
+	tx         Tx                 // of the operation that is being carried out
 
 	// A trial is a transaction's own group (trial.go). It is never stored, and leaves the cache alone.
 	trial    bool
@@ -55,13 +57,12 @@ type pending struct {
 	cell    *version.Cell
 	noted   *version.Cell // the last head that came of a write: see group.made
 	minted  storage.Minted
-	owner   *hint.Owner // whose hint it is; nil: the replica's own
-	dirty   bool        // the store has to be told
-	learn   bool        // the cache has to be told
-	by      uint64      // Update.By of all that have changed it; 0: they differ
-	lost    bool        // the row is damaged, and its cell is lost: a write treats it as absent
-	number  int32       // in group.pending
-	changes *changes    // to the rows beside it, if it is a head
+	owner   *hint.Owner         // whose hint it is; nil: the replica's own
+	dirty   bool                // the store has to be told
+	learn   bool                // the cache has to be told
+	by      uint64              // Update.By of all that have changed it; 0: they differ
+	lost    bool                // the row is damaged, and its cell is lost: a write treats it as absent
+	changes *collection.Changes // to the rows beside it, if it is a head
 }
 
 // begin reads the clocks, and the actor again, as its incarnation may have been raised.
@@ -77,18 +78,19 @@ func (g *group) reset() {
 	if len(g.pending) > maxKeptRows {
 		// One enormous batch: clearing its table for every group after it
 		// would cost more than a new one.
-		g.pending, g.index, g.moves = nil, make(map[uint64]int32), nil
+		g.pending, g.index = nil, make(map[uint64]int32)
 	}
 	clear(g.pending)
 	g.pending = g.pending[:0]
 	clear(g.index)
 	clear(g.floors)
 	g.left, g.orphans = g.left[:0], g.orphans[:0]
-	g.rows.Reset()
+	g.arena.Reset()
+	g.loader, g.loaderRows = collection.Loader{}, groupRows{}
 	clear(g.made)
 	g.made = g.made[:0]
 	clear(g.changes)
-	g.changes, g.cuts, g.staged, g.adopted = g.changes[:0], 0, nil, nil
+	g.changes, g.splits, g.staged, g.adopted = g.changes[:0], 0, nil, nil
 	g.dirty, g.updated, g.heads, g.records = 0, false, false, nil
 }
 
@@ -110,8 +112,8 @@ func (g *group) load(key cache.Key, slot uint16) (*pending, error) {
 	}
 	if !ok {
 		var err error
-		row, err = g.read(key)
-		if lost = storage.IsDamagedRow(err) && g.r.damage.isLost(key.Row); err != nil && !lost {
+		row, err = g.readRow(key)
+		if lost = storage.IsDamagedRow(err) && g.r.damage.IsLost(key.Row); err != nil && !lost {
 			if !g.trial {
 				g.r.cache.Shut(key, cache.Content{}, false)
 			}
@@ -135,8 +137,7 @@ func (g *group) seek(key cache.Key) (at uint64, p *pending) {
 }
 
 func (g *group) add(at uint64, p pending) *pending {
-	p.number = int32(len(g.pending))
-	g.index[at] = p.number
+	g.index[at] = int32(len(g.pending))
 	g.pending = append(g.pending, p)
 	return &g.pending[len(g.pending)-1]
 }
@@ -151,12 +152,16 @@ func (g *group) write(p *pending, next *version.Cell) {
 			p.owner.Hold(p.slot)
 		}
 	case next == nil:
-		g.floors[p.slot] = max(g.floors[p.slot], p.reached(g.actor))
+		g.floors[p.slot] = max(g.floors[p.slot], p.highestCounter(g.actor))
 		p.minted = storage.Minted{}
 	}
-	g.leave(p, next)
+	g.retireRowSet(p, next)
 	g.set(p, next)
 }
+
+// maxHintBytes bounds the hint of a collection, which is never split. Further writes are merged into
+// this replica's own cell, which can be split, and which reaches the owners too.
+const maxHintBytes = 32 << 10
 
 // merge merges one cell from elsewhere into the replica's own, or into the hint
 // kept for o. It returns the cell afterwards.
@@ -174,7 +179,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 	}
 	head, mine, cell := p.cell, p.cell, kc.Cell
 	if head.IsLarge() {
-		if mine, err = g.ready(key, kc.Key.Slot, mine, cell); err != nil {
+		if mine, err = g.loadForMerge(key, kc.Key.Slot, mine, cell); err != nil {
 			return nil, err
 		}
 		if !g.trial {
@@ -188,8 +193,8 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 	switch {
 	case merged == mine:
 		return merged, nil
-	case o == nil && isLong(merged) || head.IsLarge():
-		return merged, g.keepWrite(key, kc.Key.Slot, mine, kc.Cell, merged)
+	case o == nil && collection.NeedsFieldRows(merged) || head.IsLarge():
+		return merged, g.writeMerged(key, kc.Key.Slot, mine, kc.Cell, merged)
 	}
 	g.write(p, merged)
 	return merged, nil
@@ -213,7 +218,7 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 	for _, rows := range g.orphans {
 		b.DeleteRange(rows[0], rows[1])
 	}
-	g.putChanges(b)
+	g.writeChanges(b)
 	for i := range g.pending {
 		p := &g.pending[i]
 		if !p.dirty {
@@ -240,7 +245,10 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 	for slot, floor := range g.floors {
 		b.SetFloor(slot, floor)
 	}
-	if g.sweep(b); g.full != nil {
+	for _, rows := range g.left { // last, after what the group has written to these rows
+		b.DeleteRange(rows[0], rows[1])
+	}
+	if g.full != nil {
 		b.Frees()
 	}
 	g.unite()
@@ -253,8 +261,7 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 // cells.
 func (g *group) shut(stored bool) {
 	if stored {
-		g.remember()
-		g.rank()
+		g.publishLarge()
 		for _, s := range g.adopted {
 			s.adopted = true
 		}
@@ -272,11 +279,23 @@ func (g *group) shut(stored bool) {
 			p.owner.Release(p.slot)
 		}
 		if p.lost && p.dirty && stored {
-			g.r.damage.forget(string(p.key.Row))
+			g.r.damage.Forget(string(p.key.Row))
 		}
 		if p.key.Once {
 			continue // the cache does not know the row
 		}
 		g.r.cache.Shut(p.key, cache.Content{Cell: p.cell, Minted: p.minted}, stored && p.learn)
 	}
+}
+
+// readRow returns the content of a row that is neither pending nor cached.
+func (g *group) readRow(key cache.Key) (cache.Content, error) {
+	if c := g.splitOf(key.Row); c != nil {
+		return cache.Content{Cell: c.SplitField(key.Row)}, nil
+	}
+	if g.snapshot != nil {
+		cell, err := collection.ReadCell(g.snapshot, key.Row)
+		return cache.Content{Cell: cell}, err
+	}
+	return g.r.readRow(key)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -32,6 +33,8 @@ const (
 	DefaultMinTableBytes = 256 << 10
 	// maxBuilt is how often a table is built before its rows are merged after all.
 	maxBuilt = 3
+	// yieldEvery is after how many rows a build lets the goroutines that serve clients run.
+	yieldEvery = 64
 )
 
 // incoming is one row that is handed over, and what the tree needs to know of its cell.
@@ -56,26 +59,26 @@ type intake struct {
 // are as durable as those of an ApplyBatch. Rows that were read longer than OpLifetime ago
 // are refused with ErrStale.
 func (r *Replica) TakeIn(p *wire.Rows, read time.Time) error {
-	rows, err := r.incoming(p)
+	rows, err := r.intakes.incoming(p)
 	if err != nil {
 		return err
 	}
 	var merge []incoming
 	for built := 0; len(rows) > 0; built++ {
 		var known []incoming
-		if rows, known, err = r.tellApart(rows); err != nil {
+		if rows, known, err = r.intakes.tellApart(rows); err != nil {
 			return err
 		}
 		merge = append(merge, known...)
-		if built == maxBuilt || bytesOf(rows) < r.minTable {
+		if built == maxBuilt || bytesOf(rows) < r.intakes.minTable {
 			merge, rows = append(merge, rows...), nil
 			break
 		}
 		t := &intake{rows: rows, read: read}
-		if err := r.build(t); err != nil {
+		if err := r.intakes.build(t); err != nil {
 			return err
 		}
-		r.link(t)
+		r.intakes.link(t)
 		if t.err != nil {
 			return t.err
 		}
@@ -83,7 +86,7 @@ func (r *Replica) TakeIn(p *wire.Rows, read time.Time) error {
 			break
 		}
 	}
-	return r.mergeRows(merge, read)
+	return r.intakes.mergeRows(merge, read)
 }
 
 func bytesOf(rows []incoming) (n int) {
@@ -94,7 +97,7 @@ func bytesOf(rows []incoming) (n int) {
 }
 
 // incoming checks the rows, and computes what the tree needs to know of them.
-func (r *Replica) incoming(p *wire.Rows) ([]incoming, error) {
+func (ig *intakes) incoming(p *wire.Rows) ([]incoming, error) {
 	out := make([]incoming, len(p.List))
 	for i, s := range p.List {
 		value, err := storage.Unseal(s.Row, s.Sealed)
@@ -102,15 +105,15 @@ func (r *Replica) incoming(p *wire.Rows) ([]incoming, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: a row that was handed over: %w", wire.ErrMalformed, err)
 		}
-		out[i] = incoming{SealedRow: s, Item: merkle.ItemOf(s.Row, cell), key: r.cache.Key(s.Row), slot: slot}
+		out[i] = incoming{SealedRow: s, Item: merkle.ItemOf(s.Row, cell), key: ig.r.cache.Key(s.Row), slot: slot}
 	}
 	return out, nil
 }
 
 // tellApart splits rows into those that the store does not have and those that it has.
-func (r *Replica) tellApart(rows []incoming) (fresh, known []incoming, err error) {
+func (ig *intakes) tellApart(rows []incoming) (fresh, known []incoming, err error) {
 	here := make(map[int]bool)
-	if err := r.here(rows, func(i int) { here[i] = true }); err != nil || len(here) == 0 {
+	if err := ig.here(rows, func(i int) { here[i] = true }); err != nil || len(here) == 0 {
 		return rows, nil, err
 	}
 	fresh = make([]incoming, 0, len(rows))
@@ -125,10 +128,10 @@ func (r *Replica) tellApart(rows []incoming) (fresh, known []incoming, err error
 }
 
 // here calls fn with the indexes of those rows that the store has.
-func (r *Replica) here(rows []incoming, fn func(i int)) error {
+func (ig *intakes) here(rows []incoming, fn func(i int)) error {
 	to := append(bytes.Clone(rows[len(rows)-1].Row), 0)
 	left := rows
-	return r.store.Rows(rows[0].Row, to, func(row []byte) bool {
+	return ig.r.store.Rows(rows[0].Row, to, func(row []byte) bool {
 		i, found := slices.BinarySearchFunc(left, row, func(in incoming, row []byte) int { return bytes.Compare(in.Row, row) })
 		if left = left[i:]; found {
 			fn(len(rows) - len(left))
@@ -138,13 +141,13 @@ func (r *Replica) here(rows []incoming, fn func(i int)) error {
 }
 
 // build writes the rows into a table of their own.
-func (r *Replica) build(t *intake) error {
-	table, err := r.store.NewTable()
+func (ig *intakes) build(t *intake) error {
+	table, err := ig.r.store.NewTable()
 	if err != nil {
 		return err
 	}
 	for i := range t.rows {
-		if i%rowsAtOnce == 0 {
+		if i%yieldEvery == 0 {
 			runtime.Gosched()
 		}
 		if err = table.Set(t.rows[i].Row, t.rows[i].Sealed); err != nil {
@@ -161,25 +164,25 @@ func (r *Replica) build(t *intake) error {
 
 // mergeRows merges rows through ApplyBatches. These are small, so that clients' writes do
 // not wait for long.
-func (r *Replica) mergeRows(rows []incoming, read time.Time) error {
+func (ig *intakes) mergeRows(rows []incoming, read time.Time) error {
 	for some := range slices.Chunk(rows, maxGroupOps) {
-		if err := r.mergeSome(some, read); err != nil {
+		if err := ig.mergeSome(some, read); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (r *Replica) mergeSome(rows []incoming, read time.Time) error {
+func (ig *intakes) mergeSome(rows []incoming, read time.Time) error {
 	b := &ApplyBatch{Read: read, Cells: make([]wire.KeyedCell, len(rows))}
 	for i := range rows {
 		value, err := storage.Unseal(rows[i].Row, rows[i].Sealed)
-		if b.Cells[i], err = scanned(rows[i].Row, value, err, false, 0); err != nil {
+		if b.Cells[i], err = scan.DecodeRow(rows[i].Row, value, err, false, 0); err != nil {
 			return err
 		}
 	}
 	done := make(chan error, 1)
 	b.Done = func(err error) { done <- err }
-	r.Apply(b)
+	ig.r.Apply(b)
 	return <-done
 }

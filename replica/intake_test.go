@@ -10,12 +10,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/scan"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -178,23 +178,23 @@ func TestTableWithNewRow(t *testing.T) {
 	o, p := taken(t, 50, 10)
 	g := startRig(t, storage.Options{}, Options{Lanes: 2})
 	defer g.close()
-	rows, err := g.incoming(p)
+	rows, err := g.intakes.incoming(p)
 	if err != nil {
 		t.Fatal(err)
 	}
 	late, in := &intake{rows: rows[:20], read: time.Now()}, &intake{rows: rows[20:], read: time.Now()}
-	if err := errors.Join(g.build(late), g.build(in)); err != nil {
+	if err := errors.Join(g.intakes.build(late), g.intakes.build(in)); err != nil {
 		t.Fatal(err)
 	}
-	kc, err := scanned(rows[7].Row, o.cells[0].Bytes(), nil, false, 0)
+	kc, err := scan.DecodeRow(rows[7].Row, o.cells[0].Bytes(), nil, false, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
 	if err := g.apply(kc); err != nil {
 		t.Fatal(err)
 	}
-	g.link(late)
-	g.link(in)
+	g.intakes.link(late)
+	g.intakes.link(in)
 	if late.err != nil || !late.hasKnownRow || in.err != nil || in.hasKnownRow {
 		t.Fatalf("%+v %+v", late.err, in.err)
 	}

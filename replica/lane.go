@@ -200,7 +200,7 @@ func (l *lane) sync() {
 		took := time.Since(f.began)
 		if f.synced {
 			l.landing.Store(0)
-			l.r.syncs.note(took, time.Now())
+			l.r.syncs.Add(took, time.Now())
 		}
 		if f.heard != nil {
 			<-f.heard

@@ -1,265 +1,305 @@
 package replica
 
 import (
-	"context"
-	"errors"
+	"bytes"
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/cache"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// A collection whose cell has become large is cut: its fields are stored in rows of their own, and
-// the key's row keeps the head (package version). So a write costs the same however large the
-// collection is. Heads do not leave the replica: whoever reads a cell gets a whole one, or one that
-// has the fields that were asked for.
+// This file reads and writes large collections in a group (see package collection). The head and
+// the named fields are pending rows like any other; the rest is in the head's [collection.Changes].
 
-// fieldKey returns the key of a field's row; cell is the row of its collection.
-func (r *Replica) fieldKey(cell []byte, rows uint32, f *version.Field) cache.Key {
-	var room [128]byte
-	k := r.cache.Key(storage.AppendFieldRow(nil, cell, rows, f.AppendPosition(room[:0])))
-	k.Once = f.IsElement()
-	return k
+// groupRows is the [collection.Rows] of one slot in a group.
+type groupRows struct {
+	g    *group
+	slot uint16
 }
 
-// give returns a head with those of the fields that are stored. row is the collection's.
-func (g *group) give(row cache.Key, slot uint16, head *version.Cell, fields []version.Field) (*version.Cell, error) {
-	var known []version.Field
-	walked := false
-	for i := 0; i < len(fields); i++ {
-		if !walked && len(fields)-i >= manyElements && fields[i].IsElement() && !head.IsAtEnd(&fields[i]) {
-			some, n := g.neighbours(row, head, fields[i:])
-			known, i, walked = append(known, some...), i+n-1, true
-			continue
-		}
-		f, err := g.field(row, slot, head, &fields[i])
-		if err != nil {
-			if head, err = g.forgo(row, slot, err); err != nil || !head.IsLarge() {
-				return head, err
-			}
-			return g.give(row, slot, head, fields)
-		}
-		if f != nil {
-			known = append(known, *f)
-		}
+// Walk visits the rows without the group's changes, which the Loader applies itself.
+func (s *groupRows) Walk(from, to []byte, back bool, fn storage.Visit) error {
+	if s.g.snapshot != nil {
+		return collection.StoredRows{From: s.g.snapshot}.Walk(from, to, back, fn)
 	}
-	if len(known) == 0 { // as for each push: no copy is needed
-		return head.WithoutLoaded(), nil
-	}
-	return head.With(known), nil
+	return collection.StoredRows{From: s.g.r.store}.Walk(from, to, back, fn)
 }
 
-// field returns a field of a head as it is in the group; nil: it has no row.
-func (g *group) field(row cache.Key, slot uint16, head *version.Cell, f *version.Field) (*version.Field, error) {
-	if head.IsAtEnd(f) {
-		return head.AtEnd(f), nil
-	}
-	key := g.r.fieldKey(row.Row, head.Rows, f)
+// Field returns a field's cell with the group's changes. The row becomes pending, unless it is an
+// element's.
+func (s *groupRows) Field(row []byte, rowSet uint32, f *version.Field) (*version.Cell, error) {
+	g, key := s.g, s.g.r.fieldKey(row, rowSet, f)
 	if key.Once {
 		if _, p := g.seek(key); p != nil {
-			return fieldOf(p.cell, nil)
+			return p.cell, nil
 		}
-		row, err := g.read(key)
-		return fieldOf(row.Cell, err)
+		content, err := g.readRow(key)
+		return content.Cell, err
 	}
-	p, err := g.load(key, slot)
-	if err != nil {
-		return nil, err
-	}
-	return fieldOf(p.cell, nil)
-}
-
-// fieldOf returns the field in the cell of its row, which has just been read; nil: there is no such row.
-func fieldOf(c *version.Cell, err error) (*version.Field, error) {
-	if c == nil || err != nil {
-		return nil, err
-	}
-	return &c.Fields[0], nil
-}
-
-// join returns the whole cell of a head.
-func (g *group) join(row cache.Key, head *version.Cell) (*version.Cell, error) {
-	from, to := storage.FieldRows(row.Row, head.Rows)
-	var fields []version.Field
-	err := g.walk(from, to, false, func(at, value []byte, damaged error) (bool, error) {
-		f, err := storedField(at, value, damaged)
-		fields = append(fields, f)
-		return true, err
-	})
-	if err != nil {
-		slot, _ := storage.RowSlot(row.Row)
-		if head, err = g.forgo(row, slot, err); err != nil || !head.IsLarge() {
-			return head, err
-		}
-		return g.join(row, head)
-	}
-	return head.Join(fields), nil
-}
-
-// fieldsIn returns the fields in some rows, limit at most (0: all).
-func fieldsIn(scan storage.Scanner, from, to []byte, limit int) (fields []version.Field, err error) {
-	err = scan(context.Background(), from, to, limit, func(row, value []byte, damaged error) (bool, error) {
-		f, err := storedField(row, value, damaged)
-		fields = append(fields, f)
-		return true, err
-	})
-	return fields, err
-}
-
-// storedField returns the field that a row holds.
-func storedField(row, value []byte, damaged error) (version.Field, error) {
-	if damaged != nil {
-		return version.Field{}, damaged
-	}
-	f, err := version.DecodeField(slices.Clone(value))
-	if err != nil {
-		return f, storage.DamagedRow(row, len(value), err.Error())
-	}
-	return f, nil
-}
-
-// giveNear returns a head with fields of a part with a Count, as they are in the group.
-func (g *group) giveNear(row cache.Key, slot uint16, head *version.Cell, part version.Projection) (*version.Cell, error) {
-	found, err := window(g.scan, row.Row, head, part, g.now)
-	if err != nil {
-		return nil, err
-	}
-	return head.With(found), nil
-}
-
-// restore replaces a large collection of whose fields some have damaged rows: by what the other owners
-// hold, and the fields that are left here. If nobody else holds it, other is nil, and the damaged ones
-// are gone.
-func (g *group) restore(row cache.Key, slot uint16, other *version.Cell) error {
-	p, err := g.load(row, slot)
-	if err != nil || !p.cell.IsLarge() {
-		return err
-	}
-	head := p.cell
-	from, to := storage.FieldRows(row.Row, head.Rows)
-	var left []version.Field
-	err = g.walk(from, to, false, func(at, value []byte, damaged error) (bool, error) {
-		if f, err := storedField(at, value, damaged); err == nil {
-			left = append(left, f)
-		}
-		return true, nil
-	})
-	if err != nil {
-		return err
-	}
-	if other == nil {
-		return g.keep(row, slot, head.Join(left))
-	}
-	return g.keep(row, slot, version.Merge(other, head.With(left).Given(nil)))
-}
-
-// forgo gives up the damaged fields of a collection that no other owner holds, as it is written to, and
-// returns what it is then. err is why it could not be read, and is returned if that is not the reason.
-func (g *group) forgo(row cache.Key, slot uint16, err error) (*version.Cell, error) {
-	if !storage.IsDamagedRow(err) || !g.r.damage.isLost(row.Row) {
-		g.r.damage.note(err)
-		return nil, err
-	}
-	if err := g.restore(row, slot, nil); err != nil {
-		return nil, err
-	}
-	p, err := g.load(row, slot)
+	p, err := g.load(key, s.slot)
 	if err != nil {
 		return nil, err
 	}
 	return p.cell, nil
 }
 
-// ready returns the pending cell of a key for a merge with c.
-func (g *group) ready(key cache.Key, slot uint16, head, c *version.Cell) (*version.Cell, error) {
-	fields, all := head.Names(c)
-	if all {
-		return g.join(key, head)
+// loaderFor returns a loader for head, which is a state of the pending row p. The group has only one
+// loader, so that no write allocates one: the result is valid until the next call.
+func (g *group) loaderFor(p *pending, head *version.Cell) *collection.Loader {
+	g.loaderRows = groupRows{g, p.slot}
+	g.loader = collection.Loader{
+		Row: p.key.Row, Head: head, Stored: p.stored, Rows: &g.loaderRows, Changes: p.changesTo(head),
+		Indexes: &g.r.indexes, Now: g.now, ForWrite: true,
 	}
-	return g.give(key, slot, head, fields)
+	return &g.loader
 }
 
-// wholeCell returns the cell of a key with all of its fields.
-func (r *Replica) wholeCell(k wire.Key) (*version.Cell, error) {
-	head, fields, err := r.cut(k)
-	if err != nil || !head.IsLarge() {
-		return head, err
+// changesTo returns the group's changes to the row set of head, or nil.
+func (p *pending) changesTo(head *version.Cell) *collection.Changes {
+	if c := p.changes; c != nil && head.IsLarge() && c.RowSet == head.Rows {
+		return c
 	}
-	return head.Join(fields), nil
+	return nil
 }
 
-// headIn returns the cell in a key's row, as it was at a moment.
-func headIn(moment *storage.Snapshot, row []byte) (head *version.Cell, err error) {
-	err = moment.Scan(context.Background(), row, append(slices.Clone(row), 0), 1, func(at, value []byte, damaged error) (_ bool, err error) {
-		head, err = storage.DecodeCell(at, slices.Clone(value), damaged)
-		return false, err
-	})
-	return head, err
-}
-
-// cut returns the head of a key and all of its fields, as they are at one moment.
-func (r *Replica) cut(k wire.Key) (head *version.Cell, fields []version.Field, err error) {
-	moment, err := r.store.Snapshot()
-	if err != nil {
-		return nil, nil, err
-	}
-	defer func() { err = errors.Join(err, moment.Close()) }()
-	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
-	head, err = headIn(moment, row)
-	if err == nil && head.IsLarge() {
-		from, to := storage.FieldRows(row, head.Rows)
-		fields, err = fieldsIn(moment.Scan, from, to, 0)
-	}
-	return head, fields, err
-}
-
-// wholeRow returns the encoding of the whole cell that belongs to a row.
-func (r *Replica) wholeRow(row []byte) ([]byte, error) {
-	slot, db, key, err := storage.ParseRow(row)
-	if err != nil {
-		return nil, err
-	}
-	cell, err := r.wholeCell(wire.Key{Slot: slot, DB: db, Key: key})
-	return cell.Bytes(), err
-}
-
-// merged returns the fields of a large collection that a merge of c is likely to need one by one: none
-// if c replaces all of it.
-func merged(head, c *version.Cell) []version.Field {
-	if !head.IsLarge() || len(c.Fields) < cutFields {
-		return c.Fields
-	}
-	fields, all := head.Names(c)
-	if all {
-		return nil // they are read together
-	}
-	return fields
-}
-
-// lacks reports whether a merge of c would have to read fields of a large collection from the store.
-func (r *Replica) lacks(row cache.Key, c *version.Cell) bool {
-	head, _ := r.cache.Held(row)
-	if !head.Cell.IsLarge() {
-		return false
-	}
-	return slices.ContainsFunc(merged(head.Cell, c), func(f version.Field) bool {
-		if f.IsElement() {
-			return false // the cache does not keep it
+// loadLarge runs load on the head of a key. If load meets damaged fields that no other owner holds,
+// loadLarge drops these fields and tries again.
+func (g *group) loadLarge(key cache.Key, slot uint16, head *version.Cell, load func(*collection.Loader) (*version.Cell, error)) (*version.Cell, error) {
+	for retry := false; ; retry = true {
+		p, err := g.load(key, slot)
+		if err != nil {
+			return nil, err
 		}
-		ok, _, _ := r.cache.Peek(r.fieldKey(row.Row, head.Cell.Rows, &f))
-		return !ok
-	})
+		if retry {
+			if head = p.cell; !head.IsLarge() {
+				return head, nil
+			}
+		}
+		cell, err := load(g.loaderFor(p, head))
+		if err == nil {
+			return cell, nil
+		}
+		if !storage.IsDamagedRow(err) || !g.r.damage.IsLost(key.Row) {
+			g.r.damage.Note(err)
+			return nil, err
+		}
+		if err := g.rebuild(key, slot, nil); err != nil {
+			return nil, err
+		}
+	}
 }
 
-// warmFields brings the fields that work needs into the cache, on the caller's goroutine.
-func (r *Replica) warmFields(row cache.Key, fields []version.Field) {
-	if head, ok := r.cache.Held(row); ok && head.Cell.IsLarge() {
-		for i := range fields {
-			if !fields[i].IsElement() { // else the cache does not keep it
-				r.warm(r.fieldKey(row.Row, head.Cell.Rows, &fields[i]))
-			}
+// loadWhole returns the whole cell of a pending head.
+func (g *group) loadWhole(key cache.Key, slot uint16, head *version.Cell) (*version.Cell, error) {
+	return g.loadLarge(key, slot, head, (*collection.Loader).Whole)
+}
+
+// loadForMerge returns a pending head with the fields that a merge with c needs.
+func (g *group) loadForMerge(key cache.Key, slot uint16, head, c *version.Cell) (*version.Cell, error) {
+	fields, all := head.Names(c)
+	if all {
+		return g.loadWhole(key, slot, head)
+	}
+	return g.loadLarge(key, slot, head, func(l *collection.Loader) (*version.Cell, error) { return l.LoadFields(fields) })
+}
+
+// rebuild rewrites a large collection from its intact fields, merged with other, which is what the
+// other owners hold. If other is nil, the damaged fields are gone.
+func (g *group) rebuild(key cache.Key, slot uint16, other *version.Cell) error {
+	p, err := g.load(key, slot)
+	if err != nil || !p.cell.IsLarge() {
+		return err
+	}
+	head := p.cell
+	intact, err := g.loaderFor(p, head).IntactFields()
+	if err != nil {
+		return err
+	}
+	if other == nil {
+		return g.writeCollection(key, slot, nil, head.Join(intact))
+	}
+	return g.writeCollection(key, slot, nil, version.Merge(other, head.With(intact).Given(nil)))
+}
+
+// writeCollection makes next the pending cell of a key that is or was a collection, and splits it if
+// it is large. was is the cell that next was made from, or nil; if it is a head, it has the earlier
+// state of the fields that changed.
+func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.Cell) error {
+	p, err := g.load(key, slot)
+	switch {
+	case err != nil:
+		return err
+	case next.IsLarge():
+		if p.changesTo(next) == nil {
+			g.addChanges(p, &collection.Changes{Row: p.key.Row, Slot: p.slot, RowSet: next.Rows})
+		}
+		stream := g.r.indexes.BeginStreamWrite(key.Row, next)
+		if err := g.setFields(p.changes, stream, was, next); err != nil {
+			return err
+		}
+		if p, err = g.load(key, slot); err != nil {
+			return err
+		}
+		stream.End(p.stored, p.cell)
+	case collection.ShouldSplit(next):
+		c := g.adoptStaged(p, next)
+		if c == nil {
+			c = collection.Split(p.key.Row, p.slot, g.r.rowSets.Next(p.stored), next)
+		}
+		g.addChanges(p, c)
+		g.splits++
+		next = c.SplitHead()
+	}
+	if next.IsLarge() {
+		l := g.loaderFor(p, next)
+		next, err = l.FillEnds(version.EndCacheRefill)
+		g.r.damage.Note(err)
+		next = p.changes.ApplyMoves(p.cell, next, l.Rows)
+	}
+	g.write(p, next)
+	return nil
+}
+
+func (g *group) addChanges(p *pending, c *collection.Changes) {
+	p.changes, g.changes = c, append(g.changes, c)
+}
+
+// writeMerged is writeCollection for the result of merging delta into from. It also adds delta to
+// the log of recent writes.
+func (g *group) writeMerged(key cache.Key, slot uint16, from, delta, next *version.Cell) error {
+	p, err := g.load(key, slot)
+	if err != nil {
+		return err
+	}
+	was := p.cell
+	if err := g.writeCollection(key, slot, from, next); err != nil || !was.IsLarge() || g.trial {
+		return err
+	}
+	if p, err = g.load(key, slot); err == nil {
+		g.made = append(g.made, recent.Change{Row: key.Row, Hash: key.Hash, Was: was, Write: delta, Now: p.cell})
+		p.noted = p.cell
+	}
+	return err
+}
+
+// setFields takes the loaded fields out of the head next, and makes the changed ones pending.
+func (g *group) setFields(c *collection.Changes, stream *collection.StreamWrite, was, next *version.Cell) error {
+	fields := next.Unload()
+	g.pending = slices.Grow(g.pending, len(fields))
+	for i := range fields {
+		f, key := &fields[i], g.r.fieldKey(c.Row, next.Rows, &fields[i])
+		if key.Once {
+			g.setElement(c, key, was, f)
+			continue
+		}
+		p, err := g.load(key, c.Slot)
+		if err != nil {
+			return err
+		}
+		if cell := version.FieldCell(*f); cell.Digest() != p.cell.Digest() {
+			c.MoveMember(next, p.cell, cell)
+			stream.ChangeField(f, p.cell, cell)
+			g.setField(c, p, cell)
+		}
+	}
+	return nil
+}
+
+// storedElement stands for an element's stored row, of which only the existence matters.
+var storedElement = new(version.Cell)
+
+// setElement makes f the pending content of an element's row. It does not read the row, and the
+// cache does not keep it: was, the head that the write began with, tells whether the row exists.
+func (g *group) setElement(c *collection.Changes, key cache.Key, was *version.Cell, f *version.Field) {
+	at, p := g.seek(key)
+	if p == nil {
+		var known *version.Field
+		if was.IsLarge() {
+			known = was.Has(f)
+		}
+		if known.SameLive(f) {
+			return
+		}
+		if p = g.add(at, pending{key: key, slot: c.Slot}); known != nil && len(known.Live) > 0 {
+			p.stored = storedElement
+		}
+	}
+	g.setField(c, p, g.arena.Cell(*f))
+}
+
+// setField makes next the pending content of a field's row.
+func (g *group) setField(c *collection.Changes, p *pending, next *version.Cell) {
+	if p.stored == storedElement && !p.dirty {
+		c.RemovedElements++
+	}
+	g.set(p, next)
+	c.SetField(p.key.Row, next, p.stored != nil)
+}
+
+// splitOf returns the changes that have split the collection of a field's row in this group, or nil.
+func (g *group) splitOf(fieldRow []byte) *collection.Changes {
+	if g.splits == 0 {
+		return nil
+	}
+	row, ok := storage.CellOfField(fieldRow)
+	if !ok {
+		return nil
+	}
+	_, p := g.seek(g.r.cache.Key(row))
+	if p == nil || p.changes == nil || !p.changes.IsNew() || !bytes.HasPrefix(fieldRow, collection.RowPrefix(row, p.changes.RowSet)) {
+		return nil
+	}
+	return p.changes
+}
+
+// retireRowSet schedules the deletion of the field rows that p no longer needs once it holds next.
+func (g *group) retireRowSet(p *pending, next *version.Cell) {
+	g.heads = g.heads || p.cell.IsLarge()
+	if p.lost && !p.dirty && storage.IsCellRow(p.key.Row) { // the lost head's fields may still be there
+		from, to := storage.AllFieldRows(p.key.Row)
+		g.orphans = append(g.orphans, [2][]byte{from, to})
+	}
+	if p.owner == nil && p.cell.IsLarge() && !(next.IsLarge() && next.Rows == p.cell.Rows) {
+		from, to := storage.RowsBeside(p.key.Row, p.cell.Rows)
+		g.left = append(g.left, [2][]byte{from, to})
+		g.r.rowSets.Retire(p.cell.Rows)
+		g.r.indexes.ForgetStream(p.key.Row)
+		if g.r.damage.InFields(p.key.Row) {
+			g.r.damage.Forget(string(p.key.Row))
+		}
+	}
+}
+
+// writeChanges adds the rows that are not pending cells to b: split fields and order rows. Pending
+// fields are newer, and must follow in b.
+func (g *group) writeChanges(b *storage.Batch) {
+	for _, c := range g.changes {
+		c.WriteBatch(b, func(row []byte) { g.r.filters.Add(c.Slot, g.r.cache.Key(row).Hash) })
+	}
+	g.commitAdopted(b)
+}
+
+// publishLarge updates the log of recent writes and the rank index once the group is stored. It runs
+// before anybody can see or acknowledge the writes, so the log covers every acknowledged write.
+func (g *group) publishLarge() {
+	if !g.heads {
+		return
+	}
+	g.r.recent.Add(g.made)
+	hasRanks := !g.r.indexes.Ranks().Empty()
+	for i := range g.pending {
+		p := &g.pending[i]
+		if !p.dirty {
+			continue
+		}
+		if p.cell != p.noted && p.cell.IsLarge() || p.stored.IsLarge() && !p.cell.IsLarge() {
+			g.r.recent.Forget(p.key.Hash) // it has changed in a way that the log cannot replay
+		}
+		if hasRanks && p.owner == nil && p.stored.IsLarge() {
+			g.r.indexes.UpdateRanks(p.key.Row, p.stored, p.cell, p.changesTo(p.cell))
 		}
 	}
 }

@@ -5,12 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -192,7 +192,7 @@ func TestMembersWhileWritten(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m, ok := version.ParseScorePosition(head.FirstPosition()); !ok || int(m.Score) < passed-lookedFor {
+		if m, ok := version.ParseScorePosition(head.FirstPosition()); !ok || int(m.Score) < passed-collection.FirstPositionEvery {
 			t.Errorf("the first member is said to be at %x, after %d have gone", head.FirstPosition(), passed)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -60,17 +61,17 @@ func (r *Replica) mendSlot(ctx context.Context, m *Remedy) (mended int, err erro
 		// This is done in the lane, so that later work finds the new incarnation and the
 		// mark.
 		for i := range m.Lost {
-			r.damage.lose(&m.Lost[i])
+			r.damage.MarkLost(&m.Lost[i])
 		}
 		for row, cell := range cells {
-			if !r.damage.inFields([]byte(row)) {
+			if !r.damage.InFields([]byte(row)) {
 				continue
 			}
-			if err := l.group.restore(r.cache.Key([]byte(row)), m.Slot, cell); err != nil && !storage.IsDamagedRow(err) {
+			if err := l.group.rebuild(r.cache.Key([]byte(row)), m.Slot, cell); err != nil && !storage.IsDamagedRow(err) {
 				return err
 			}
-			r.damage.forget(row)
-			r.damage.mended.Add(1)
+			r.damage.Forget(row)
+			r.damage.CountRepaired(1)
 			restored++
 		}
 		s, err := l.mend(ctx, m.Slot, cells)
@@ -89,7 +90,7 @@ func (r *Replica) mendSlot(ctx context.Context, m *Remedy) (mended int, err erro
 // remembered, and are in no leaf.
 func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.Cell) (s Scrubbed, err error) {
 	r := l.r
-	f, err := merkle.ScanSlot(ctx, r.store.Scan, slot, maxDamaged)
+	f, err := merkle.ScanSlot(ctx, r.store.Scan, slot, damage.MaxRows)
 	if err != nil {
 		return s, err
 	}
@@ -104,7 +105,7 @@ func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.
 		}
 		if good.Cell == nil {
 			still[string(row)] = true
-			r.damage.note(damaged)
+			r.damage.Note(damaged)
 			continue
 		}
 		if !good.Cell.IsLarge() { // if there was a head, nobody knows its fields' rows any more
@@ -125,10 +126,10 @@ func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.
 	}
 	r.cache.Forget(storage.RowSlotStart(nil, slot))
 	r.filters.Doubt(slot)
-	r.damage.mended.Add(uint64(s.RowsRepaired))
+	r.damage.CountRepaired(s.RowsRepaired)
 	l.counts.writes.Add(uint64(s.RowsRepaired)) // makes the next search for changed slots start
-	if len(f.Damaged) < maxDamaged {            // otherwise some damaged rows were not seen
-		r.damage.keep(slot, still)
+	if len(f.Damaged) < damage.MaxRows {        // otherwise some damaged rows were not seen
+		r.damage.ForgetSlot(slot, still)
 	}
 	return s, nil
 }
@@ -145,7 +146,7 @@ func (r *Replica) keepHints(ctx context.Context) {
 		case <-r.hints.Due():
 			save()
 			continue
-		case <-r.damage.hintsDue:
+		case <-r.damage.HintsDue():
 		case <-ctx.Done():
 			select {
 			case <-r.hints.Due():
@@ -154,11 +155,11 @@ func (r *Replica) keepHints(ctx context.Context) {
 			}
 			return
 		}
-		for _, row := range r.damage.which(func(d *damagedRow) bool { return d.hint }) {
+		for _, row := range r.damage.HintRows() {
 			if err := r.giveUp([]byte(row)); err != nil {
 				r.log.Warn("a damaged hint is still there", "err", err)
 			}
-			r.damage.forget(row) // if it is still there, the next read notes it again
+			r.damage.Forget(row) // if it is still there, the next read notes it again
 		}
 	}
 }
@@ -175,7 +176,7 @@ func (r *Replica) giveUp(row []byte) error {
 		return err
 	}
 	return r.inLane(slot, func(*lane) error {
-		_, err := r.read(r.cache.Key(row))
+		_, err := r.readRow(r.cache.Key(row))
 		var damaged *storage.DamagedRowError
 		if !errors.As(err, &damaged) {
 			return err // it has been written anew, or is gone
@@ -189,7 +190,19 @@ func (r *Replica) giveUp(row []byte) error {
 		r.cache.Forget(row)
 		r.hints.Touch(slot, r.Uptime())
 		o.Lose(slot, len(row)+damaged.Bytes)
-		r.damage.hints.Add(1)
+		r.damage.CountDroppedHints(1)
 		return nil
 	})
 }
+
+// DamageDue has a token when new damaged cells were found.
+func (r *Replica) DamageDue() <-chan struct{} { return r.damage.CellsDue() }
+
+// Damaged returns the damaged cells in row order: the lost ones, or else those that await repair.
+func (r *Replica) Damaged(lost bool) []wire.Key { return r.damage.Keys(lost) }
+
+// DamagedIn reports whether a cell of the slot awaits repair. It is free while no row is damaged.
+func (r *Replica) DamagedIn(slot uint16) bool { return r.damage.InSlot(slot) }
+
+// DamageStats counts the damaged rows.
+func (r *Replica) DamageStats() damage.Stats { return r.damage.Stats() }

@@ -314,7 +314,7 @@ func (o *ownership) step() {
 		c := o.g.get(keyOf(1))
 		x := c.Context()
 		if o.owner {
-			x = o.g.whole(keyOf(1), c, x)
+			x = o.g.fillGaps(keyOf(1), c, x)
 			o.filled = o.filled || x.Token(nil) != c.Context().Token(nil)
 		}
 		o.check("a reader", x.Past, o.of(c))

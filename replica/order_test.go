@@ -12,11 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -49,11 +49,11 @@ func (g *rig) checkOrders() {
 				}
 			}
 		}
-		if !head.IsLarge() || !bytes.Equal(name, listName(cell, head.Rows)) {
+		if !head.IsLarge() || !bytes.Equal(name, collection.RowPrefix(cell, head.Rows)) {
 			return true, nil // it belongs to no head
 		}
-		f, err := storedField(row, value, nil)
-		if at := orderRow(cell, head, version.FieldCell(f)); at != nil {
+		f, err := collection.DecodeField(row, value, nil)
+		if at := collection.OrderRow(cell, head, version.FieldCell(f)); at != nil {
 			want[string(at)] = true
 			if place := at[len(name):]; bytes.Compare(place, head.FirstPosition()) < 0 {
 				g.t.Errorf("%q lies before the first member, which is said to be at %q", at, head.FirstPosition())
@@ -374,7 +374,7 @@ func TestOrderIsMended(t *testing.T) {
 	if err := mine.store.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	mine.ranks.Forget(orderName(row, head.Rows)) // it holds them in memory
+	mine.indexes.Ranks().Forget(collection.OrderPrefix(row, head.Rows)) // it holds them in memory
 	if _, err := mine.GetProjection(k, ask.Projection); !errors.Is(err, storage.ErrDamaged) {
 		t.Fatalf("members are missing, and a reader gets %v", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -56,16 +57,16 @@ func TestTransfersArePaced(t *testing.T) {
 		mu.Unlock()
 
 		began := time.Now()
-		held := make(chan time.Duration, pacedWorkers)
-		for range pacedWorkers {
+		held := make(chan time.Duration, serve.PacedWorkers)
+		for range serve.PacedWorkers {
 			go func() { scan(false); held <- time.Since(began) }()
 		}
 		synctest.Wait()
 		if scan(true); time.Since(began) != 0 {
 			t.Error("a client's scan waits for transfers")
 		}
-		for range pacedWorkers {
-			if d := <-held; d != maxHeldBack {
+		for range serve.PacedWorkers {
+			if d := <-held; d != serve.MaxThrottle {
 				t.Errorf("a transfer was held back for %v", d)
 			}
 		}

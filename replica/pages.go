@@ -162,14 +162,9 @@ func (t *taking) run(g *group, _ int) error {
 	}
 	theirs, s := t.next()
 	from, to := t.stored(s)
-	var mine []version.Field
-	err = g.walk(from, to, false, func(at, value []byte, damaged error) (bool, error) {
-		f, err := storedField(at, value, damaged)
-		mine = append(mine, f)
-		return len(mine) < maxGroupOps, err
-	})
+	mine, err := g.loaderFor(p, head).FieldsIn(from, to, maxGroupOps)
 	if err != nil {
-		g.r.damage.note(err)
+		g.r.damage.Note(err)
 		return err
 	}
 	if len(mine) == maxGroupOps { // there may be more
@@ -177,7 +172,7 @@ func (t *taking) run(g *group, _ int) error {
 		theirs = s.Of(theirs)
 	}
 	if next := head.TakeIn(t.theirs, s, mine, theirs); next != head {
-		if err = g.keepWrite(t.row, t.key.Slot, head.With(mine), nil, next); err != nil {
+		if err = g.writeMerged(t.row, t.key.Slot, head.With(mine), nil, next); err != nil {
 			return err
 		}
 	}
@@ -189,7 +184,7 @@ func (t *taking) run(g *group, _ int) error {
 		return err
 	}
 	if next := p.cell.FinishTransfer(t.theirs); next != p.cell {
-		err = g.keep(t.row, t.key.Slot, next)
+		err = g.writeCollection(t.row, t.key.Slot, nil, next)
 	}
 	return err
 }
@@ -213,8 +208,8 @@ func (t *taking) begin(g *group) error {
 		return ErrLifetimes
 	default:
 		var fields []version.Field
-		head, fields = head.Cut(g.r.rows.next(p.stored))
-		err = g.keep(t.row, t.key.Slot, head.With(fields))
+		head, fields = head.Cut(g.r.rowSets.Next(p.stored))
+		err = g.writeCollection(t.row, t.key.Slot, nil, head.With(fields))
 	}
 	t.rows = head.Rows
 	return err

@@ -22,7 +22,7 @@ import (
 func pagesOf(g *rig, k wire.Key, most int, meanwhile func()) func(context.Context, uint32, []byte) (wire.FieldsPage, error) {
 	return func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error) {
 		meanwhile()
-		body, err := g.appendFields(ctx, nil, k, rows, after, most)
+		body, err := g.AppendFields(ctx, nil, k, rows, after, most)
 		if err != nil {
 			return wire.FieldsPage{}, err
 		}
@@ -166,7 +166,7 @@ func TestForgetAbsorbed(t *testing.T) {
 	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
 	b := g.store.NewBatch()
 	b.Set(storage.AppendFieldRow(nil, row, 7, []byte{byte(version.Hash), 1}), []byte("field"))
-	b.SetMeta(metaAbsorbed, binary.LittleEndian.AppendUint32(codec.AppendBytes(nil, row), 7))
+	b.SetMeta(metaHeadlessRows, binary.LittleEndian.AppendUint32(codec.AppendBytes(nil, row), 7))
 	if err := g.store.Write(b); err != nil {
 		t.Fatal(err)
 	}

@@ -12,13 +12,16 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/damage"
+	"github.com/dynaring/dynaring/replica/disktime"
 	"github.com/dynaring/dynaring/replica/filter"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/panics"
-	"github.com/dynaring/dynaring/replica/rank"
 	"github.com/dynaring/dynaring/replica/recent"
-	"github.com/dynaring/dynaring/replica/secondary"
+	"github.com/dynaring/dynaring/replica/scan"
+	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -78,32 +81,32 @@ type Replica struct {
 	sure     atomic.Bool   // nobody else mints under the store's actor
 	settling chan struct{} // holds a token while a lane finds out
 
-	*merkle.Tree // of the replica's own cells
-	keeper       *merkle.Maintainer
+	*merkle.Tree  // over the replica's own cells
+	*scan.Scanner // of the replica's rows
+	keeper        *merkle.Maintainer
+	server        *serve.Server
 
-	hints   *hint.Accounts
-	damage  damage
-	probes  probes
-	syncs   syncs
+	lanes   []*lane
 	cache   *cache.Cache
 	filters *filter.Filters
-	reads   readTimes
-	lanes   []*lane
-	point   pool // reads and applies that need the disk
-	bulk    pool // clients' scans and counts
-	paced   paced
-	intakes intakes
-	rows    rowNumbers
+	hints   *hint.Accounts
+	damage  *damage.Tracker
 	records commitRecords
-	recent  recent.Log
-	pages   pages
-	ranks   rank.Index      // of the elements of large lists
-	indexes secondary.Cache // of the pending entries of large streams
-	watched atomic.Pointer[watcher]
-	// reported hears of what was stored, before those who have written it are answered.
-	reported atomic.Pointer[reporter]
+	reads   disktime.Reads
+	syncs   disktime.Syncs
 
-	minTable int
+	// Large collections:
+	collections *collection.Reader
+	indexes     collection.Indexes
+	rowSets     collection.RowSets
+	recent      recent.Log
+	stager      stager
+
+	// Transfers from other replicas:
+	intakes intakes
+	pages   pages
+
+	hooks hooks
 }
 
 // New returns a replica over o.Store and loads what it keeps in memory. The replica accepts
@@ -126,9 +129,7 @@ func New(o Options) *Replica {
 		log:         o.Logger,
 		panics:      o.Panics,
 		cache:       cache.New(cmp.Or(o.CacheBytes, cache.DefaultBytes)),
-		intakes:     intakes{turn: make(chan struct{}, 1)},
 		pages:       pages{turn: make(chan struct{}, 1)},
-		minTable:    cmp.Or(o.MinTableBytes, DefaultMinTableBytes),
 		alone:       o.IsOnlyCopy,
 		settling:    make(chan struct{}, 1),
 	}
@@ -136,30 +137,33 @@ func New(o Options) *Replica {
 	if o.Now != nil {
 		r.now = func() int64 { return o.Now().UnixMilli() }
 	}
-	r.point.init()
-	r.bulk.init()
-	r.paced.init()
-	r.paced.wait = o.Pace
-	r.damage.init(o.Logger)
+	r.stager, r.damage = stager{r}, damage.NewTracker(o.Logger)
+	r.intakes = intakes{r: r, minTable: cmp.Or(o.MinTableBytes, DefaultMinTableBytes), turn: make(chan struct{}, 1)}
+	r.collections = &collection.Reader{Store: o.Store, Cache: rowCache{r}, Indexes: &r.indexes, Damage: r.damage, Now: func() int64 { return r.now() }}
 	between := func(slot uint16, do func() error) error { return r.inLane(slot, func(*lane) error { return do() }) }
 	keeper, err := merkle.Open(context.Background(), merkle.Options{
-		Store: o.Store, Lanes: o.Lanes, Now: r.now, Damaged: r.damage.note, Log: o.Logger,
+		Store: o.Store, Lanes: o.Lanes, Now: r.now, Damaged: r.damage.Note, Log: o.Logger,
 		InLane: between,
 	})
 	r.keeper, r.Tree = keeper, keeper.Tree
+	r.Scanner = scan.New(r.Tree, r.collections)
+	r.server = serve.New(serve.Options{
+		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, ErrorCode: errorCode,
+		Pace: o.Pace, Log: o.Logger, Panics: o.Panics,
+	})
 	for i := range o.Lanes {
 		r.lanes = append(r.lanes, newLane(r, r.keeper.Writer(i)))
 	}
 	hints, lost, failed := hint.Open(o.Store, bound(o.HintLimit, hint.DefaultLimit), r.now(), o.Logger)
 	r.hints = hints
-	r.damage.found.Add(uint64(lost))
-	r.damage.hints.Add(uint64(lost))
+	r.damage.CountFound(lost)
+	r.damage.CountDroppedHints(lost)
 	var unread error
 	r.filters, unread = filter.New(filter.Options{
-		Store: o.Store, Key: r.cache.Key, InLane: between, Rest: r.paced.rest, Log: o.Logger,
+		Store: o.Store, Key: r.cache.Key, InLane: between, Rest: r.server.Throttle, Log: o.Logger,
 		Cells: func(slot uint16) int { return int(r.Slot(slot).Cells) },
 	})
-	if err = errors.Join(err, failed, unread, r.forgetAbsorbed(), r.loadCommitRecords(), r.unstageAll()); err != nil {
+	if err = errors.Join(err, failed, unread, deleteLegacyHeadlessRows(o.Store), r.loadCommitRecords(), r.stager.deleteLeftovers()); err != nil {
 		r.unfit = fmt.Errorf("loading what is kept of the cells: %w", err)
 	}
 	return r
@@ -187,22 +191,11 @@ func (r *Replica) Run(ctx context.Context) error {
 		lanes.Go(l.run)
 		lanes.Go(l.sync)
 	}
-	for range pointWorkers {
-		workers.Go(func() { r.point.work(ctx) })
-	}
-	for range bulkWorkers {
-		workers.Go(func() { r.bulk.work(ctx) })
-	}
-	for range pacedWorkers {
-		workers.Go(func() { r.paced.work(ctx) })
-	}
+	workers.Go(func() { r.server.Run(ctx) })
 	workers.Go(func() { r.keeper.Run(ctx) })
 	workers.Go(func() { r.filters.Run(ctx) })
 	workers.Go(func() { r.keepHints(ctx) })
 	<-ctx.Done()
-	r.point.close()
-	r.bulk.close()
-	r.paced.close()
 	workers.Wait() // first, as they may still send work to the lanes
 	for _, l := range r.lanes {
 		l.queue.close()
@@ -213,9 +206,7 @@ func (r *Replica) Run(ctx context.Context) error {
 
 // refuseAll ends the queues without doing any work.
 func (r *Replica) refuseAll() {
-	r.point.close()
-	r.bulk.close()
-	r.paced.close()
+	r.server.Close()
 	for _, l := range r.lanes {
 		l.queue.close()
 		for works := l.queue.take(nil); len(works) > 0; works = l.queue.take(nil) {
@@ -250,10 +241,12 @@ func (r *Replica) Update(b *UpdateBatch) {
 	for i := range b.Ops {
 		u := &b.Ops[i]
 		u.row = r.rowKey(&b.rows, nil, &u.Key)
-		if large := r.warm(u.row); large && len(u.Projection.Names) > 0 {
-			r.warmFields(u.row, u.Projection.Fields())
+		if large := r.prefetch(u.row); large && len(u.Projection.Names) > 0 {
+			r.prefetchFields(u.row, u.Projection.Fields())
 		} else if large && len(u.Projection.Ranks) > 0 {
-			r.warmElements(u)
+			if row, ok := r.cache.Held(u.row); ok && row.Cell.IsLarge() {
+				r.collections.WarmRanks(u.Key, row.Cell, u.Projection)
+			}
 		}
 		w.bytes += opBytes + len(u.row.Row) + u.Bytes
 	}
@@ -270,7 +263,7 @@ func (r *Replica) Apply(b *ApplyBatch) {
 		return
 	}
 	if b.owner == nil && AnyStaged(b.Cells) {
-		r.inWorker(func() { r.applyStaged(b, w) })
+		r.stager.apply(b, w)
 		return
 	}
 	r.submit(w, &b.places)
@@ -287,7 +280,7 @@ func (r *Replica) prepareApply(b *ApplyBatch) (w work, err error) {
 	for i := range b.Cells {
 		c := b.Cells[i].Cell
 		if w.bytes += len(c.Bytes()); c.IsCollection() && b.large && b.owner == nil && !b.cold {
-			b.cold = r.lacks(b.keys[i], c)
+			b.cold = r.mergeNeedsStore(b.keys[i], c)
 		}
 	}
 	return w, nil
@@ -312,13 +305,13 @@ func (r *Replica) place(t task, p *places, o *hint.Owner, n int, key func(int) *
 func (r *Replica) submit(w work, p *places) {
 	if p.cold {
 		for _, key := range p.keys {
-			r.warm(key)
+			r.prefetch(key)
 		}
 		if b, ok := w.task.(*ApplyBatch); ok && b.owner == nil {
 			for i := range b.Cells {
 				if c := b.Cells[i].Cell; c.IsCollection() {
 					head, _ := r.cache.Held(p.keys[i])
-					r.warmFields(p.keys[i], merged(head.Cell, c))
+					r.prefetchFields(p.keys[i], fieldsToPrefetch(head.Cell, c))
 				}
 			}
 		}
@@ -372,3 +365,59 @@ func (r *Replica) push(lane int, w work) {
 		w.refused(ErrClosed)
 	}
 }
+
+// Stale reports whether a message that was sent at the time sent, by the sender's clock, is
+// too old to be accepted.
+func (r *Replica) Stale(sent version.Timestamp) bool {
+	return tooOld(sent, r.clock.Now().Millis())
+}
+
+// Age returns how long ago a message was sent that was sent at the time sent, by the sender's clock.
+func (r *Replica) Age(sent version.Timestamp) time.Duration {
+	return time.Duration(r.clock.Now().Millis()-sent.Millis()) * time.Millisecond
+}
+
+func tooOld(sent version.Timestamp, now int64) bool {
+	return now-sent.Millis() > wire.MaxMessageAge.Milliseconds()
+}
+
+// HintStats returns the numbers of what is kept for other nodes, by owner.
+func (r *Replica) HintStats() []hint.Stats { return r.hints.Stats() }
+
+// ClearFull removes the mark of owner, which has been compared in full.
+func (r *Replica) ClearFull(owner string) { r.hints.ClearFull(owner) }
+
+// Serve handles a peer's request if its kind is one of the replica's, and reports whether it is. sent
+// is the sender's timestamp on the request. It is meant to run on the connection's reader: see
+// package serve.
+func (r *Replica) Serve(kind uint8, body []byte, sent version.Timestamp, to serve.Responder) bool {
+	return r.server.Serve(kind, body, sent, to)
+}
+
+// ReadP99 returns the 99th percentile of the latency of point reads from the store over about the
+// last two seconds, or 0 if there was none. It shows how much of the disk is left for background
+// work. The window is short, so that background work speeds up soon after the disk is free.
+func (r *Replica) ReadP99() time.Duration { return r.reads.P99(r.Uptime()) }
+
+// Hangs reports whether a sync of the disk is overdue by more than extra, or has just been.
+func (r *Replica) Hangs(extra time.Duration) bool {
+	now := time.Now()
+	limit, hung := r.syncs.Limit(now, extra)
+	for _, l := range r.lanes {
+		since := l.landing.Load()
+		hung = hung || since > 0 && now.UnixNano()-since > int64(limit)
+	}
+	return hung
+}
+
+// Snapshot and DamageStats are the types that the replica's methods of the same names return.
+type (
+	Snapshot    = collection.Snapshot
+	DamageStats = damage.Stats
+)
+
+// Moment returns a timestamp that is later than all that this node has seen.
+func (r *Replica) Moment() version.Timestamp { return r.clock.Now() }
+
+// After has every later write be newer than t.
+func (r *Replica) After(t version.Timestamp) { r.clock.Observe(t) }

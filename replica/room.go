@@ -53,7 +53,7 @@ func (g *group) refuses(w *work) error {
 		}
 		here := p.cell
 		if here.IsLarge() {
-			if here, err = g.ready(key, kc.Key.Slot, here, kc.Cell); err != nil {
+			if here, err = g.loadForMerge(key, kc.Key.Slot, here, kc.Cell); err != nil {
 				return err
 			}
 		}

@@ -3,6 +3,7 @@ package replica
 import (
 	"testing"
 
+	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -11,11 +12,11 @@ import (
 func BenchmarkScanOverDeadKeys(b *testing.B) {
 	g := startRig(b, storage.Options{Durability: storage.Interval}, Options{})
 	defer g.close()
-	ops := make([]Update, maxPassed)
+	ops := make([]Update, scan.MaxSkipped)
 	for i := range ops {
 		ops[i] = Update{Key: inSlot(1, i), Operation: &always{Kind: Delete}}
 	}
-	if _, err := g.update(append(ops, put(inSlot(1, maxPassed), "v"))...); err != nil {
+	if _, err := g.update(append(ops, put(inSlot(1, scan.MaxSkipped), "v"))...); err != nil {
 		b.Fatal(err)
 	}
 	for b.Loop() {
@@ -23,5 +24,5 @@ func BenchmarkScanOverDeadKeys(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*maxPassed), "ns/key")
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N*scan.MaxSkipped), "ns/key")
 }

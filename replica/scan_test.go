@@ -8,10 +8,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/scan"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -123,7 +123,7 @@ func TestScanOfLiveKeys(t *testing.T) {
 		g := startRig(t, storage.Options{Durability: storage.Interval}, Options{})
 		defer g.close()
 		var deleted, expired []Update
-		for i := range maxPassed {
+		for i := range scan.MaxSkipped {
 			deleted = append(deleted, Update{Key: inSlot(1, i), Operation: &always{Kind: Delete}})
 			expired = append(expired, put(inSlot(2, i), "v"))
 			changeOf(expired[i]).Expiry = g.now() + 100
@@ -151,7 +151,7 @@ func TestScanOfLiveKeys(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		synctest.Wait()
 		pages("looked at", 1)
-		if _, err := g.update(put(inSlot(1, maxPassed), "v"), Update{Key: inSlot(3, 0), Operation: &always{Kind: Delete}}); err != nil {
+		if _, err := g.update(put(inSlot(1, scan.MaxSkipped), "v"), Update{Key: inSlot(3, 0), Operation: &always{Kind: Delete}}); err != nil {
 			t.Fatal(err)
 		}
 		pages("a slot with a key", 2)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -59,15 +60,9 @@ func (r *Replica) lookAt(ctx context.Context, slot uint16) (kept merkle.Summary,
 	if err != nil {
 		return kept, f, nil, err
 	}
-	f, err = merkle.ScanSlot(ctx, moment.Scan, slot, maxDamaged)
+	f, err = merkle.ScanSlot(ctx, moment.Scan, slot, damage.MaxRows)
 	if err == nil {
-		o := orderCheck{r: r, moment: moment}
-		from, to := storage.FieldSlotRows(slot)
-		err = moment.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
-			r.damage.note(damaged)
-			return true, o.see(row, value, damaged)
-		})
-		astray = o.end()
+		astray, err = r.collections.ScrubSlot(ctx, moment, slot)
 	}
 	return kept, f, astray, errors.Join(err, moment.Close())
 }
@@ -82,4 +77,16 @@ func (r *Replica) inLane(slot uint16, fn func(*lane) error) error {
 		done <- err
 	}})
 	return <-done
+}
+
+// mendOrders stores sorted sets anew whose order was wrong.
+func (r *Replica) mendOrders(slot uint16, rows [][]byte) error {
+	for _, row := range rows {
+		r.log.Error("the order of a sorted set was not that of its members; it is made anew", "row", string(row))
+		err := r.inLane(slot, func(l *lane) error { return l.group.rebuild(r.cache.Key(row), slot, nil) })
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }

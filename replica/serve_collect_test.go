@@ -4,10 +4,10 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/replica/serve"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -62,7 +62,7 @@ func TestProbe(t *testing.T) {
 			slow := func() error { <-release; return nil }
 			fs.syncs.Store(&slow)
 			var asked []answers
-			for range 2 * pointWorkers {
+			for range 2 * serve.PointWorkers {
 				a := newAnswers()
 				g.Serve(wire.KindProbe, nil, 0, a)
 				asked = append(asked, a)
@@ -100,7 +100,7 @@ func TestProbesAreBounded(t *testing.T) {
 	g.Replica = New(Options{Store: g.store}) // not running
 	last := newAnswers()
 	var waiting []answers
-	for range maxJobs {
+	for range serve.MaxJobs {
 		a := newAnswers()
 		g.Serve(wire.KindProbe, nil, 0, a)
 		waiting = append(waiting, a)

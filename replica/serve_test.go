@@ -11,12 +11,12 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/serve"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -144,7 +144,7 @@ func TestServeLater(t *testing.T) {
 	defer g.close()
 	const n = 5
 	asks := make([]wire.Ask, n)
-	value := strings.Repeat("x", maxAnswerBytes/3)
+	value := strings.Repeat("x", serve.MaxAnswerBytes/3)
 	for i := range asks {
 		asks[i].Key = keyOf(i)
 		if _, err := g.update(put(keyOf(i), value)); err != nil {
@@ -217,29 +217,6 @@ func TestServeRefuses(t *testing.T) {
 			t.Fatal(err)
 		}
 		expect("without a store", g.ask(wire.KindRead, wire.AppendRead(nil, []wire.Ask{{Key: keyOf(1)}}, false)), wire.CodeClosed)
-	})
-}
-
-// TestPool: jobs beyond the bound are refused, and all queued ones are done.
-func TestPool(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var p pool
-		p.init()
-		done := 0
-		for i := range maxJobs + 1 {
-			if ok := p.try(func(context.Context) { done++ }); ok != (i < maxJobs) {
-				t.Errorf("job %d: %v", i, ok)
-			}
-		}
-		go p.work(t.Context())
-		synctest.Wait()
-		if done != maxJobs || len(p.jobs) != 0 {
-			t.Errorf("%d jobs done, %d left", done, len(p.jobs))
-		}
-		p.close()
-		if p.try(func(context.Context) {}) {
-			t.Error("a closed pool takes jobs")
-		}
 	})
 }
 

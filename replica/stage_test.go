@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -75,7 +76,7 @@ func TestStagedRowsAreNotLeftBehind(t *testing.T) {
 	defer g.close()
 	k := keyOf(1)
 	var crashed vfs.FS
-	g.withStaged([]wire.KeyedCell{newForeign(7, 0).edit(t, addMembers(k, stagedFields))}, func([]*staged) {
+	g.stager.withStaged([]wire.KeyedCell{newForeign(7, 0).edit(t, addMembers(k, stagedFields))}, func([]*staged) {
 		if rows, markers := g.leftovers(k); rows != 2*stagedFields || markers != 1 || g.get(k) != nil {
 			t.Errorf("%d rows are staged with %d markers, and the key is %v", rows, markers, g.get(k))
 		}
@@ -96,7 +97,7 @@ func TestLargeMessage(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
 	k := keyOf(1)
-	cells := []wire.KeyedCell{{Key: k, Cell: newCell(t, strings.Repeat("x", longDecode))}}
+	cells := []wire.KeyedCell{{Key: k, Cell: newCell(t, strings.Repeat("x", serve.LargeMessage))}}
 	old := newAnswers()
 	if g.Serve(wire.KindApply, wire.AppendApply(nil, cells), 1, old); (<-old.ch).code != wire.CodeStale || g.get(k) != nil {
 		t.Error("an old message is accepted")

@@ -30,6 +30,6 @@ func (r *Replica) Stats() Stats {
 		s.Refused += l.counts.refused.Load()
 	}
 	s.Ingested = r.intakes.cells.Load()
-	s.Jobs = len(r.point.jobs) + len(r.bulk.jobs) + len(r.paced.jobs)
+	s.Jobs = r.server.QueuedJobs()
 	return s
 }

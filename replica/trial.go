@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -146,7 +147,7 @@ func (t *trial) current(k *touched, slot uint16) (*pending, error) {
 		if !p.stored.IsLarge() || !p.cell.IsLarge() || p.cell.Rows != p.stored.Rows {
 			return p, nil
 		}
-		now, err := g.r.current(k.row)
+		now, err := g.r.getCurrent(k.row)
 		if err != nil || now.IsLarge() && now.Rows == p.stored.Rows && now.Digest() == p.stored.Digest() {
 			return p, err
 		}
@@ -173,7 +174,7 @@ func (g *group) forget(cell []byte) {
 			g.pending[i] = pending{}
 		}
 	}
-	g.changes = slices.DeleteFunc(g.changes, func(c *changes) bool { return bytes.Equal(c.cell, cell) })
+	g.changes = slices.DeleteFunc(g.changes, func(c *collection.Changes) bool { return bytes.Equal(c.Row, cell) })
 }
 
 // run carries out the operations of w, whose keys are loaded.

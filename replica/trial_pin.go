@@ -3,6 +3,7 @@ package replica
 import (
 	"slices"
 
+	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -43,7 +44,7 @@ func (t *trial) restorePinned(k *touched, p *pending) error {
 	if k.pin == nil || k.pin.digest == p.cell.Digest() {
 		return nil
 	}
-	first, err := headIn(k.pin.snapshot, k.row.Row)
+	first, err := collection.ReadCell(k.pin.snapshot, k.row.Row)
 	if err != nil {
 		t.group.forget(k.row.Row)
 		return err

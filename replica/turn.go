@@ -81,7 +81,7 @@ func (t *Txn) Commit(applied func(), durable func(error)) {
 	b.left.Store(int32(w.ops))
 	var bulk []wire.KeyedCell
 	for i := range b.tried {
-		if u := &b.tried[i]; isStaged(u.Delta) {
+		if u := &b.tried[i]; needsStaging(u.Delta) {
 			bulk = append(bulk, wire.KeyedCell{Key: u.Key, Cell: u.Delta})
 		}
 	}
@@ -89,10 +89,10 @@ func (t *Txn) Commit(applied func(), durable func(error)) {
 		t.r.enqueue(w)
 		return
 	}
-	t.r.inWorker(func() {
+	t.r.server.Offload(func() {
 		stored := make(chan error, 1)
 		var err error
-		t.r.withStaged(bulk, func(all []*staged) {
+		t.r.stager.withStaged(bulk, func(all []*staged) {
 			b.staged, b.durable = all, func(err error) { stored <- err }
 			t.r.enqueue(w)
 			err = <-stored

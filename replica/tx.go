@@ -2,8 +2,8 @@ package replica
 
 import (
 	"cmp"
-	"math/rand/v2"
 
+	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -53,7 +53,7 @@ func (tx *Tx) Change(c Change) error {
 		}
 	}
 	if tx.cell.NeedsAll(g.now, c.Edit, c.Context) {
-		whole, err := g.join(u.row, tx.cell)
+		whole, err := g.loadWhole(u.row, u.Key.Slot, tx.cell)
 		if err != nil {
 			return err
 		}
@@ -71,11 +71,11 @@ func (tx *Tx) Change(c Change) error {
 		p.minted = storage.Minted{Incarnation: g.actor.Inc, Counter: made[0].Dot.Counter}
 	}
 	u.Next, g.updated = next, true
-	if !isLong(next) {
+	if !collection.NeedsFieldRows(next) {
 		g.write(p, next)
 		return nil
 	}
-	if err := g.keepWrite(u.row, u.Key.Slot, tx.cell, u.Delta, next); err != nil {
+	if err := g.writeMerged(u.row, u.Key.Slot, tx.cell, u.Delta, next); err != nil {
 		return err
 	}
 	if next.IsLarge() {
@@ -99,40 +99,11 @@ func (tx *Tx) look() error {
 		return nil // nothing has changed since
 	}
 	tx.from = p.cell
-	switch tx.cell = p.cell; {
-	case !tx.cell.IsLarge():
-	case isReadWhole(tx.cell, u.Projection, g.now):
-		tx.cell, err = g.join(u.row, tx.cell)
-	case u.Projection.Head:
-	case u.Projection.SelectsMembers() && tx.cell.IsSortedSet():
-		tx.cell, err = g.members(u.row, u.Key.Slot, tx.cell, u.Projection)
-	case u.Projection.DryRun != nil:
-		tx.cell, err = g.looked(u.row, u.Key.Slot, tx.cell, u.Projection)
-	case u.Projection.SelectsElements():
-		tx.cell, err = g.elements(u.row, u.Key.Slot, tx.cell, u.Projection)
-	case u.Projection.Count > 0:
-		tx.cell, err = g.giveNear(u.row, u.Key.Slot, tx.cell, u.Projection)
-	case u.Projection.IsWhole():
-		tx.cell, err = g.join(u.row, tx.cell)
-	default:
-		fields := u.Projection.Fields()
-		if tx.cell.HasExpiredFields() { // an edit forgets those that it meets
-			var some []version.Field
-			some, err = near(g.scan, u.row.Row, tx.cell.Rows, version.Projection{Kind: u.Projection.Kind, From: rand.Uint64(), Count: metAtOnce})
-			fields = version.Sorted(append(fields, some...))
-		}
-		if err == nil {
-			tx.cell, err = g.give(u.row, u.Key.Slot, tx.cell, fields)
-		}
-	}
-	if err == nil && (u.Projection.Head || u.Projection.SelectsElements() || u.Projection.DryRun != nil) && tx.cell.HasEnds() && tx.cell.HasExpiredFields() {
-		tx.cell, err = g.meet(u.row.Row, tx.cell)
+	if tx.cell = p.cell; tx.cell.IsLarge() {
+		tx.cell, err = g.loadLarge(u.row, u.Key.Slot, tx.cell, func(l *collection.Loader) (*version.Cell, error) { return l.Load(u.Projection) })
 	}
 	return err
 }
-
-// metAtOnce is how many fields, hidden or not, an edit of a large collection meets by chance.
-const metAtOnce = 4
 
 // Number returns the result of an Incr.
 func (tx *Tx) Number() int64 { return tx.u.Number }
@@ -162,7 +133,7 @@ func (g *group) update(u *Update) {
 func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (next *version.Cell, err error) {
 	r := g.r
 	if !g.sure {
-		if err := g.makeSure(); err != nil {
+		if err := g.confirmActor(); err != nil {
 			return nil, err
 		}
 	}
@@ -172,7 +143,7 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 	}
 	m := version.Mint{
 		Actor:       g.actor,
-		HighWater:   r.mintedBy(p.minted),
+		HighWater:   highWaterDot(r.store, p.minted),
 		Floor:       max(r.store.Floor(p.slot), g.floors[p.slot]),
 		Whole:       u.Owner,
 		Time:        cmp.Or(at, r.clock.Now()),
@@ -187,11 +158,25 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 		next, u.Delta, u.Dot, err = cell.Put(m, version.Write{Tombstone: true, Context: change.Context, Numbers: change.Numbers})
 	case Incr:
 		next, u.Delta, u.Number, err = cell.Increment(m, change.By)
-		u.Dot = version.Dot{Actor: g.actor, Counter: countOf(next, g.actor)}
+		u.Dot = version.Dot{Actor: g.actor, Counter: incrementsOf(next, g.actor)}
 	case Edit:
 		next, u.Delta, u.Dot, err = cell.Edit(m, *change.Edit)
 	default:
 		err = ErrBadChange
 	}
 	return next, err
+}
+
+// lookAtExcerpt gives an operation an excerpt of a long string that the group has not loaded, and reports whether it has. If the
+// operation changes the key after all, the whole cell is loaded then.
+func (tx *Tx) lookAtExcerpt() bool {
+	g, u := tx.g, tx.u
+	if _, p := g.seek(u.row); p != nil || g.r.cache.Outline(u.row) == nil {
+		return false
+	}
+	cell, err := g.r.getExcerpt(u.Key, u.Projection.Bytes)
+	if err == nil { // else the load reports it
+		tx.cell, tx.kept = cell, true
+	}
+	return err == nil
 }

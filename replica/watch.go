@@ -3,11 +3,18 @@ package replica
 import (
 	"bytes"
 	"iter"
+	"sync/atomic"
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
+
+// hooks are the callbacks that hear of stored writes.
+type hooks struct {
+	watched  atomic.Pointer[watcher]
+	reported atomic.Pointer[reporter]
+}
 
 // watcher is called with the slots of rows that were stored.
 type watcher = func(slot uint16)
@@ -16,15 +23,15 @@ type watcher = func(slot uint16)
 // slot, and as soon as readers find it. fn must not block. nil: nobody watches, which costs nothing.
 func (r *Replica) Watch(fn func(slot uint16)) {
 	if fn == nil {
-		r.watched.Store(nil)
+		r.hooks.watched.Store(nil)
 		return
 	}
-	r.watched.Store(&fn)
+	r.hooks.watched.Store(&fn)
 }
 
 // tell tells the watcher what the group has stored.
 func (g *group) tell() {
-	fn := g.r.watched.Load()
+	fn := g.r.hooks.watched.Load()
 	if fn == nil {
 		return
 	}
@@ -36,11 +43,11 @@ func (g *group) tell() {
 }
 
 // tellTaken tells the watcher and the reporter of rows that were taken in as tables.
-func (r *Replica) tellTaken(all []*intake) {
-	if fn := r.watched.Load(); fn != nil {
+func (h *hooks) tellTaken(all []*intake) {
+	if fn := h.watched.Load(); fn != nil {
 		eachRow(all, func(in *incoming) { (*fn)(in.slot) })
 	}
-	fn := r.reported.Load()
+	fn := h.reported.Load()
 	if fn == nil {
 		return
 	}
@@ -68,15 +75,15 @@ type reporter = func(*wire.ChangeBatch) (heard <-chan struct{})
 // keep what it is given. nil: nobody wants to know, which costs nothing.
 func (r *Replica) Report(fn func(*wire.ChangeBatch) (heard <-chan struct{})) {
 	if fn == nil {
-		r.reported.Store(nil)
+		r.hooks.reported.Store(nil)
 		return
 	}
-	r.reported.Store(&fn)
+	r.hooks.reported.Store(&fn)
 }
 
 // report tells the reporter what the group has stored. What it drops, others have.
 func (g *group) report(works []work) (heard <-chan struct{}) {
-	fn := g.r.reported.Load()
+	fn := g.r.hooks.reported.Load()
 	if fn == nil || g.dirty == 0 {
 		return nil
 	}
@@ -161,9 +168,3 @@ func keyOfRow(row []byte) (k wire.Key, ok bool) {
 	}
 	return k, err == nil
 }
-
-// Moment returns a timestamp that is later than all that this node has seen.
-func (r *Replica) Moment() version.Timestamp { return r.clock.Now() }
-
-// After has every later write be newer than t.
-func (r *Replica) After(t version.Timestamp) { r.clock.Observe(t) }

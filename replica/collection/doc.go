@@ -1,0 +1,31 @@
+// Package collection reads and changes large hashes, sets, lists, sorted sets and streams, so that
+// a command costs what it touches and not what the collection holds.
+//
+// A small collection is one cell in one row. A large one is split (split.go): the key's row keeps
+// the head, and each field gets a row of its own.
+//
+//	key's row                       head: versions, field counts, expiry, row set number
+//	key, row set, kind, position    one row per field
+//	key, row set, score, member     one empty row per member of a sorted set (order.go)
+//
+// A row set is all rows that belong to one head. A collection that is replaced gets a new row set
+// number, so one range deletion removes the old rows.
+//
+// # Reading
+//
+// A [Loader] loads a [version.Projection] into a head from any [Rows]. It is the one read path:
+//
+//   - A [Reader] runs a Loader on committed data, for commands that only read.
+//   - A lane runs a Loader on its uncommitted [Changes], so that it reads its own writes.
+//   - A [Snapshot] iterates over a collection that is too large to load.
+//
+// list.go, zset.go and stream.go answer the queries of each type, helped by the in-memory [Indexes].
+//
+// # Writing
+//
+// A lane records its writes in a [Changes], which adds them to the lane's storage batch. The package
+// never commits a batch, and knows nothing of lanes, hints or peers.
+//
+// A head must never be sent to another node or merged as if it were a whole cell. A loaded field
+// may be newer than its head, but never older: such a pair would remove a write on other replicas.
+package collection

@@ -1,0 +1,272 @@
+package collection
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dynaring/dynaring/replica/overlay"
+	"github.com/dynaring/dynaring/replica/rank"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file reads the elements of large lists. The head caches the elements at both ends. Others
+// are found by walking the rows, from the nearer end or from a mark in the rank index.
+
+// loadElements returns the head with the elements that p selects.
+func (l *Loader) loadElements(p *version.Projection) (*version.Cell, error) {
+	if p.Find != nil {
+		return l.findElements(p.Find)
+	}
+	wanted := l.Head.Elements(*p)
+	if found := l.Head.AtEnds(wanted); found != nil {
+		return found, nil
+	}
+	var fields []version.Field
+	walk := budgetOf(p).meter(l.walk)
+	for _, s := range wanted {
+		some, err := l.elementsAt(walk, s)
+		if err != nil {
+			return nil, err
+		}
+		fields = append(fields, some...)
+	}
+	return l.Head.WithElements(wanted, fields), nil
+}
+
+// elementsAt returns consecutive elements, and teaches the rank index the ranks that it passes.
+func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []version.Field, err error) {
+	index, state := &l.Indexes.ranks, l.Stored.Digest()
+	from, to := elementRows(l.Row, l.Head)
+	name, n := RowPrefix(l.Row, l.Head.Rows), l.Head.NumElements()
+	skip, skipBack := s.At, n-s.At-s.N
+	switch {
+	case !isFarFromEnds(l.Head, s) || l.Head.HasInvisibleRows():
+	case l.Changes != nil:
+		if ranks := l.listRanker(); ranks != nil {
+			row, err := ranks.Select(skip)
+			if err != nil {
+				return nil, err
+			}
+			if row != nil {
+				from, skip = row, 0
+			}
+		}
+	default:
+		at, before, known := index.Seek(name, state, skip)
+		switch {
+		case known && at != nil:
+			from, skip = append(slices.Clip(name), at...), skip-before
+		case known || l.walksFar():
+		case index.Knows(name):
+			return nil, errIndexBehind
+		default:
+			index.Begin(name, state, n)
+		}
+	}
+	var marks []rank.Mark
+	if skipBack < skip {
+		fields, err = visibleElements(walk, l.Head, from, to, true, skipBack, s.N, func(row []byte, skipped int) {
+			marks = append(marks, rank.Mark{Place: bytes.Clone(row[len(name):]), Rank: n - skipped})
+		})
+		slices.Reverse(fields)
+		slices.Reverse(marks)
+	} else {
+		fields, err = visibleElements(walk, l.Head, from, to, false, skip, s.N, func(row []byte, skipped int) {
+			marks = append(marks, rank.Mark{Place: bytes.Clone(row[len(name):]), Rank: s.At - skip + skipped - 1})
+		})
+	}
+	if len(marks) > 0 && l.Changes == nil {
+		index.Learn(name, state, marks)
+	}
+	return fields, err
+}
+
+// isFarFromEnds reports whether elements lie so far from both ends that the rank index pays off.
+func isFarFromEnds(head *version.Cell, s version.Interval) bool {
+	return min(s.At, head.NumElements()-s.At-s.N) > 2*rank.Apart
+}
+
+// WarmRanks makes the first, long walk through a list on the caller's goroutine, so that the lane
+// that needs p finds the list in the rank index.
+func (r *Reader) WarmRanks(k wire.Key, head *version.Cell, p version.Projection) {
+	if !slices.ContainsFunc(head.Elements(p), func(s version.Interval) bool { return isFarFromEnds(head, s) }) {
+		return
+	}
+	if row := rowOf(k); !head.HasRanks(p) && !head.IsSortedSet() && !r.Indexes.ranks.Knows(RowPrefix(row, head.Rows)) {
+		_, _ = r.query(row, head, &p) // the lane meets and reports the same error
+	}
+}
+
+// visibleElements skips skip visible elements from the start of [from, to), or back from its end,
+// and returns the next n. It calls mark with every [rank.Apart]-th row that it skips.
+func visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, back bool, skip, n int, mark func(row []byte, skipped int)) (fields []version.Field, err error) {
+	allVisible, skipped := !head.HasInvisibleRows(), 0
+	fields = make([]version.Field, 0, min(n, head.NumElements()))
+	err = walk(from, to, back, func(row, value []byte, damaged error) (bool, error) {
+		if skipped < skip && allVisible {
+			if skipped++; skipped%rank.Apart == 0 {
+				mark(row, skipped)
+			}
+			return true, nil
+		}
+		f, err := DecodeField(row, value, damaged)
+		if err != nil {
+			return false, err
+		}
+		switch _, ok := head.Shown(&f); {
+		case !ok:
+			return true, nil
+		case skipped < skip:
+			skipped++
+			return true, nil
+		}
+		fields = append(fields, f)
+		return len(fields) < n, nil
+	})
+	return fields, err
+}
+
+// elementRows returns the range of rows that holds the visible elements of a list or stream.
+func elementRows(row []byte, head *version.Cell) (from, to []byte) {
+	from, to = head.VisiblePositions()
+	return storage.AppendFieldRow(nil, row, head.Rows, from), storage.AppendFieldRow(nil, row, head.Rows, to)
+}
+
+// FillEnds returns the head of a list or stream with n elements in each end cache that was empty.
+// The head is usable even with an error: a damaged element only fails the commands that need it.
+func (l *Loader) FillEnds(n int) (*version.Cell, error) {
+	head := l.Head
+	for side := range 2 {
+		if !head.LacksEnd(side) {
+			continue
+		}
+		from, to := elementRows(l.Row, head)
+		fields, err := visibleElements(l.walk, head, from, to, side == 1, 0, n, nil)
+		if err != nil {
+			return head, err
+		}
+		head = head.WithEnd(side, fields)
+	}
+	return head, nil
+}
+
+// minElementRun is the number of adjacent elements from which one walk beats single reads.
+const minElementRun = 8
+
+// elementRun reads the first n of the wanted elements with one walk, for as long as they lie close
+// together, as those of a trim do. wanted is sorted. It stops at a row that cannot be read, and
+// leaves the error to the single read that follows.
+func (l *Loader) elementRun(wanted []version.Field) (found []version.Field, n int) {
+	last := len(wanted) - 1
+	for !wanted[last].IsElement() || wanted[last].Name[0] != wanted[0].Name[0] {
+		last--
+	}
+	wanted = wanted[:last+1]
+	unwanted, prefix := 0, storage.FieldRowPrefix(l.Row)
+	found = make([]version.Field, 0, len(wanted))
+	_ = l.walk(l.rowAt(wanted[0].Name), append(l.rowAt(wanted[last].Name), 0), false, func(row, value []byte, damaged error) (bool, error) {
+		position := row[prefix:]
+		for n < len(wanted) && bytes.Compare(wanted[n].Name, position) < 0 {
+			n++ // the element does not exist
+		}
+		if n == len(wanted) || !bytes.Equal(wanted[n].Name, position) {
+			unwanted++
+			return n < len(wanted) && unwanted < minElementRun, nil
+		}
+		f, err := DecodeField(row, value, damaged)
+		if err == nil {
+			found, n, unwanted = append(found, f), n+1, 0
+		}
+		return n < len(wanted), err
+	})
+	return found, n
+}
+
+// withExpiredElements adds to a head a few elements of an expired generation, for the edit to
+// remove. It samples both ends of the rows, which is where such elements lie if the list is always
+// pushed to at one end.
+func (l *Loader) withExpiredElements(head *version.Cell) (*version.Cell, error) {
+	first, end := head.ElementPositions()
+	var sample []version.Field
+	for _, back := range []bool{false, true} {
+		n := 0
+		err := l.walk(l.rowAt(first), l.rowAt(end), back, func(row, value []byte, damaged error) (bool, error) {
+			f, err := DecodeField(row, value, damaged)
+			sample = append(sample, f)
+			n++
+			return n < expirySample/2, err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return head.Met(sample), nil
+}
+
+// valueSearch is a linear search for the list elements that equal a value.
+type valueSearch struct {
+	*version.Find
+	head    *version.Cell
+	matches int
+	scanned int // visible elements, matching or not
+
+	at     []version.Interval // the indexes of fields
+	fields []version.Field
+
+	prevRow, prevValue []byte // the previous element, if neighbours are wanted
+}
+
+// findElements returns the head with the elements that f finds.
+func (l *Loader) findElements(f *version.Find) (*version.Cell, error) {
+	s := &valueSearch{Find: f, head: l.Head, at: []version.Interval{}}
+	from, to := elementRows(l.Row, l.Head)
+	if err := l.walk(from, to, f.Back, s.visitRow); err != nil {
+		return nil, err
+	}
+	if f.Back {
+		slices.Reverse(s.at)
+		slices.Reverse(s.fields)
+	}
+	return l.Head.WithElements(s.at, s.fields), nil
+}
+
+func (s *valueSearch) visitRow(row, value []byte, damaged error) (more bool, err error) {
+	afterMatch := s.Beside && s.matches > 0
+	if damaged != nil || afterMatch || s.head.HasInvisibleRows() || bytes.Contains(value, s.Value) {
+		f, err := DecodeField(row, value, damaged)
+		if err != nil {
+			return false, err
+		}
+		visible, ok := s.head.Shown(&f)
+		switch {
+		case !ok:
+			return true, nil
+		case afterMatch:
+			s.addElement(f, s.scanned)
+			return false, nil
+		case bytes.Equal(visible, s.Value):
+			if s.matches++; s.Beside && s.scanned > 0 {
+				prev, err := DecodeField(s.prevRow, s.prevValue, nil)
+				if err != nil {
+					return false, err
+				}
+				s.addElement(prev, s.scanned-1)
+			}
+			s.addElement(f, s.scanned)
+		}
+	}
+	if s.scanned++; s.Beside {
+		s.prevRow, s.prevValue = append(s.prevRow[:0], row...), append(s.prevValue[:0], value...)
+	}
+	return (s.Look == 0 || s.scanned < s.Look) && (s.Beside || s.Most == 0 || s.matches < s.Most), nil
+}
+
+// addElement adds the i-th scanned element to the result.
+func (s *valueSearch) addElement(f version.Field, i int) {
+	if s.Back {
+		i = s.head.NumElements() - 1 - i
+	}
+	s.at, s.fields = append(s.at, version.Interval{At: i, N: 1}), append(s.fields, f)
+}

@@ -1,0 +1,238 @@
+package collection
+
+import (
+	"errors"
+	"math/rand/v2"
+
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Loader loads fields into the head of one large collection.
+type Loader struct {
+	Row     []byte        // the key's row
+	Head    *version.Cell // the state to read
+	Stored  *version.Cell // the committed head: the state that the rank index describes
+	Rows    Rows
+	Changes *Changes // uncommitted writes on top of Rows; nil: none
+	Indexes *Indexes
+	Now     int64 // Unix ms
+
+	// ForWrite marks a lane's load. It also loads the fields that an edit needs beyond the
+	// projection, and never fails because an index is behind.
+	ForWrite bool
+
+	memoryOnly  bool // fail with errNotInMemory rather than walk rows
+	ignoreIndex bool // walk any distance rather than fail with errIndexBehind
+}
+
+var (
+	// errIndexBehind means that a write is visible, but has not reached the rank index yet.
+	errIndexBehind = errors.New("the rank index is at another state of the collection")
+	// errNotInMemory means that a query has to read rows.
+	errNotInMemory = errors.New("the fields are not in memory")
+)
+
+// plan is the way in which a projection is loaded.
+type plan uint8
+
+const (
+	joinAll  plan = iota // all fields, although the projection asks for fewer
+	headOnly             // no field
+	byScore              // sorted set members, through the order rows
+	byDryRun             // the stream fields that a dry run of the command reads
+	byIndex              // list elements by index or by value
+	byCursor             // a page of fields from a cursor on
+	allRows              // all fields
+	byName               // named fields
+)
+
+// maxJoinedBytes bounds the collections that are loaded whole when a cursor page may consist of
+// invisible rows alone.
+const maxJoinedBytes = 1 << 20
+
+func planFor(head *version.Cell, p *version.Projection, now int64) plan {
+	switch {
+	case head.HidesSome(now) || p.Count > 0 && head.HasInvisibleRows() && head.Size() <= maxJoinedBytes:
+		return joinAll // a few fields would not tell what is visible
+	case p.Head:
+		return headOnly
+	case p.SelectsMembers() && head.IsSortedSet():
+		return byScore
+	case p.DryRun != nil:
+		return byDryRun
+	case p.SelectsElements():
+		return byIndex
+	case p.Count > 0:
+		return byCursor
+	case p.IsWhole():
+		return allRows
+	}
+	return byName
+}
+
+// Load returns the head with the fields that p selects, or the whole cell.
+func (l *Loader) Load(p version.Projection) (*version.Cell, error) {
+	cell, err := l.run(planFor(l.Head, &p, l.Now), &p)
+	if err == nil && l.ForWrite && (p.Head || p.SelectsElements() || p.DryRun != nil) && cell.HasEnds() && cell.HasExpiredFields() {
+		return l.withExpiredElements(cell)
+	}
+	return cell, err
+}
+
+func (l *Loader) run(how plan, p *version.Projection) (*version.Cell, error) {
+	switch how {
+	case joinAll, allRows:
+		return l.Whole()
+	case headOnly:
+		return l.Head, nil
+	case byScore:
+		return l.loadMembers(p)
+	case byDryRun:
+		return l.loadByDryRun(p)
+	case byIndex:
+		return l.loadElements(p)
+	case byCursor:
+		fields, err := l.visiblePage(*p)
+		if err != nil {
+			return nil, err
+		}
+		return l.Head.With(fields), nil
+	}
+	fields := p.Fields()
+	if l.ForWrite && l.Head.HasExpiredFields() { // an edit removes the expired fields that it has loaded
+		sample, err := l.page(p.Kind, rand.Uint64(), expirySample)
+		if err != nil {
+			return nil, err
+		}
+		fields = version.Sorted(append(fields, sample...))
+	}
+	return l.LoadFields(fields)
+}
+
+// expirySample is how many fields an edit samples in order to remove the expired ones among them.
+const expirySample = 4
+
+// Whole returns the whole cell.
+func (l *Loader) Whole() (*version.Cell, error) {
+	fields, err := l.allFields()
+	if err != nil {
+		return nil, err
+	}
+	return l.Head.Join(fields), nil
+}
+
+func (l *Loader) allFields() ([]version.Field, error) {
+	from, to := storage.FieldRows(l.Row, l.Head.Rows)
+	return l.FieldsIn(from, to, 0)
+}
+
+// IntactFields returns all fields but those whose rows are damaged.
+func (l *Loader) IntactFields() (fields []version.Field, err error) {
+	from, to := storage.FieldRows(l.Row, l.Head.Rows)
+	err = l.walk(from, to, false, func(row, value []byte, damaged error) (bool, error) {
+		if f, err := DecodeField(row, value, damaged); err == nil {
+			fields = append(fields, f)
+		}
+		return true, nil
+	})
+	return fields, err
+}
+
+// FieldsIn returns the first limit fields in the rows [from, to). A limit of 0 means all.
+func (l *Loader) FieldsIn(from, to []byte, limit int) (fields []version.Field, err error) {
+	err = l.walk(from, to, false, func(row, value []byte, damaged error) (bool, error) {
+		f, err := DecodeField(row, value, damaged)
+		fields = append(fields, f)
+		return len(fields) != limit, err
+	})
+	return fields, err
+}
+
+// LoadFields returns the head with those of the wanted fields that exist. wanted is sorted.
+func (l *Loader) LoadFields(wanted []version.Field) (*version.Cell, error) {
+	found, err := l.namedFields(wanted, nil)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(found) == 0: // as for every push: no copy is needed
+		return l.Head.WithoutLoaded(), nil
+	}
+	return l.Head.With(found), nil
+}
+
+// namedFields returns those of the wanted fields that exist. wanted is sorted.
+func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found []version.Field, err error) {
+	mayWalk := l.ForWrite
+	for i := 0; i < len(wanted); i++ {
+		f := &wanted[i]
+		switch {
+		case l.Head.IsAtEnd(f):
+			if f = l.Head.AtEnd(f); f != nil {
+				found = append(found, *f)
+			}
+		case mayWalk && len(wanted)-i >= minElementRun && f.IsElement():
+			run, n := l.elementRun(wanted[i:])
+			found, i, mayWalk = append(found, run...), i+n-1, false
+		default:
+			cell, err := l.Rows.Field(l.Row, l.Head.Rows, f)
+			if err == nil {
+				err = budget.spend(len(cell.Bytes()))
+			}
+			if err != nil {
+				return nil, err
+			}
+			if cell != nil {
+				found = append(found, cell.Fields[0])
+			}
+		}
+	}
+	return found, nil
+}
+
+// visiblePage returns the page that p selects. It grows the page until p.Shown of its fields are
+// visible, or the page holds all fields.
+func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
+	for ; ; p.Count *= 4 {
+		found, err := l.page(p.Kind, p.From, p.Count)
+		if err != nil || len(found) < p.Count || p.Shown == 0 {
+			return found, err
+		}
+		if v, _ := l.Head.With(found).View(l.Now); v.Kind != p.Kind || v.Given().Len() >= min(p.Shown, v.Len()) {
+			return found, nil
+		}
+	}
+}
+
+// page returns count fields from a cursor on, wrapping around at the end. The result is sorted.
+func (l *Loader) page(kind version.Kind, cursor uint64, count int) ([]version.Field, error) {
+	start := l.rowAt(version.AppendStart(nil, kind, cursor&version.LastCursor))
+	_, end := storage.FieldRows(l.Row, l.Head.Rows)
+	found, err := l.FieldsIn(start, end, count)
+	if left := count - len(found); err == nil && left > 0 {
+		var wrapped []version.Field
+		wrapped, err = l.FieldsIn(l.rowAt(version.AppendStart(nil, kind, 0)), start, left)
+		found = append(wrapped, found...)
+	}
+	return found, err
+}
+
+// walk visits the field rows with the uncommitted changes applied.
+func (l *Loader) walk(from, to []byte, back bool, fn storage.Visit) error {
+	switch c := l.Changes; {
+	case c == nil:
+		return l.Rows.Walk(from, to, back, fn)
+	case c.IsNew():
+		return c.fieldOverlay().Over(noRows)(from, to, back, fn)
+	default:
+		return c.fieldOverlay().Over(l.Rows.Walk)(from, to, back, fn)
+	}
+}
+
+// rowAt returns the row of a position.
+func (l *Loader) rowAt(position []byte) []byte {
+	return storage.AppendFieldRow(nil, l.Row, l.Head.Rows, position)
+}
+
+// walksFar reports whether a query walks any distance when the rank index cannot help.
+func (l *Loader) walksFar() bool { return l.ForWrite || l.ignoreIndex }

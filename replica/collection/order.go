@@ -1,0 +1,248 @@
+package collection
+
+import (
+	"bytes"
+	"context"
+	"hash/maphash"
+	"slices"
+
+	"github.com/dynaring/dynaring/replica/damage"
+	"github.com/dynaring/dynaring/replica/overlay"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file maintains the order rows of large sorted sets: a local secondary index with one empty
+// row per visible member, keyed by score and name. Order rows are derived data. No other replica
+// gets them, no digest covers them, and they are written in the same batch as their members.
+
+// OrderPrefix returns the prefix of a set's order rows. It also names the set in the rank index.
+func OrderPrefix(row []byte, rowSet uint32) []byte {
+	from, _ := storage.OrderRows(row, rowSet)
+	return from
+}
+
+// OrderRow returns the order row for the cell in a member's row, or nil if the member is not visible.
+func OrderRow(row []byte, head, member *version.Cell) []byte {
+	if member == nil {
+		return nil
+	}
+	var buf [128]byte
+	position := head.AppendScorePosition(buf[:0], &member.Fields[0])
+	if position == nil {
+		return nil
+	}
+	return storage.AppendFieldRow(nil, row, head.Rows, position)
+}
+
+// orderMove adds or removes an order row.
+type orderMove struct {
+	row   []byte
+	added bool
+}
+
+// MoveMember records that a field's row changes from was to now in an operation that ends with the
+// head next. It does nothing for fields that are not members of a sorted set.
+func (c *Changes) MoveMember(next, was, now *version.Cell) {
+	from, to := OrderRow(c.Row, next, was), OrderRow(c.Row, next, now)
+	if bytes.Equal(from, to) {
+		return
+	}
+	if from != nil {
+		c.moves = append(c.moves, orderMove{row: from})
+	}
+	if to != nil {
+		c.moves = append(c.moves, orderMove{row: to, added: true})
+	}
+}
+
+// ApplyMoves ends an operation that turns the cell prev into the head next. It applies the moves to
+// the order, and returns next with its first position brought up to date.
+func (c *Changes) ApplyMoves(prev, next *version.Cell, stored Rows) *version.Cell {
+	moves := c.moves
+	c.moves = c.moves[:0]
+	sameRows := prev.IsLarge() && prev.Rows == next.Rows
+	newGeneration := sameRows && !prev.SameGeneration(next) // no earlier member is visible any more
+	if len(moves) == 0 && !newGeneration {
+		return next
+	}
+	if newGeneration {
+		c.order, c.orderCleared, c.splitInOrder = overlay.Overlay{}, true, true
+	}
+	for _, m := range moves {
+		c.orderOverlay().Put(overlay.Change{Row: m.row, Present: m.added, Stored: !m.added})
+	}
+	first, prefix := next.FirstPosition(), storage.FieldRowPrefix(c.Row)
+	switch {
+	case (!sameRows || newGeneration) && len(moves) > 0:
+		first = allTo // all members are added now
+	case sameRows && isLowerBound(first) && len(next.Versions) > 0 && next.Versions[0].Dot.Counter%FirstPositionEvery == 0:
+		first = c.findFirstPosition(stored, first)
+	}
+	for _, m := range moves {
+		switch position := m.row[prefix:]; {
+		case m.added && bytes.Compare(position, first) < 0:
+			first = position
+		case !m.added && bytes.Equal(position, first):
+			first = append(slices.Clip(position), 0)
+		}
+	}
+	if !bytes.Equal(first, next.FirstPosition()) {
+		return next.WithFirstPosition(first)
+	}
+	return next
+}
+
+// isLowerBound reports whether a head's first position may lie before the first member's. That
+// happens when the first member is removed, and when a long position is truncated.
+func isLowerBound(first []byte) bool {
+	return len(first) == 1 || first[len(first)-1] == 0 || len(first) == version.MaxFirstPosition
+}
+
+// FirstPositionEvery is the interval, in writes, at which a set whose first position is only a lower
+// bound looks up the exact one.
+const FirstPositionEvery = 64
+
+// findFirstPosition returns the position of the first member, given a lower bound.
+func (c *Changes) findFirstPosition(stored Rows, first []byte) []byte {
+	from, to := storage.AppendFieldRow(nil, c.Row, c.RowSet, first), storage.AppendFieldRow(nil, c.Row, c.RowSet, allTo)
+	walk := overlay.Walker(stored.Walk)
+	if c.orderCleared || c.IsNew() {
+		walk = noRows
+	}
+	_ = c.orderOverlay().Over(walk)(from, to, false, func(row, _ []byte, _ error) (bool, error) {
+		first = bytes.Clone(row[storage.FieldRowPrefix(c.Row):])
+		return false, nil
+	}) // readers meet and report the same error
+	return first
+}
+
+// withFirstPosition returns a head that was just split, with the position of its first member if
+// it has members.
+func (c *Changes) withFirstPosition(head *version.Cell) *version.Cell {
+	var first []byte
+	c.eachSplitOrderRow(func(row []byte) {
+		if first == nil || bytes.Compare(row, first) < 0 {
+			first = append(first[:0], row...)
+		}
+	})
+	if first == nil {
+		return head
+	}
+	return head.WithFirstPosition(first[storage.FieldRowPrefix(c.Row):])
+}
+
+// eachSplitOrderRow calls fn with the order row of each split member. row is valid only during the call.
+func (c *Changes) eachSplitOrderRow(fn func(row []byte)) {
+	prefix := append(make([]byte, 0, 256), RowPrefix(c.Row, c.RowSet)...)
+	for i := range c.split {
+		if row := c.splitHead.AppendScorePosition(prefix, &c.split[i]); row != nil {
+			fn(row)
+		}
+	}
+}
+
+// orderOverlay returns the overlay of the order rows.
+func (c *Changes) orderOverlay() *overlay.Overlay {
+	if c.IsNew() && !c.splitInOrder {
+		c.splitInOrder = true
+		c.eachSplitOrderRow(func(row []byte) { c.order.Put(overlay.Change{Row: bytes.Clone(row), Present: true}) })
+	}
+	return &c.order
+}
+
+// writeOrder adds the changed order rows to b.
+func (c *Changes) writeOrder(b *storage.Batch) {
+	if c.orderCleared {
+		b.DeleteRange(storage.OrderRows(c.Row, c.RowSet))
+	}
+	if c.IsNew() && !c.splitInOrder && !c.staged {
+		c.eachSplitOrderRow(func(row []byte) { b.Set(row, nil) })
+	}
+	for change := range c.order.Changes() {
+		switch {
+		case change.Present == change.Stored && !c.staged:
+		case change.Present:
+			b.Set(change.Row, nil)
+		default:
+			b.Delete(change.Row)
+		}
+	}
+}
+
+// ScrubSlot reads all field rows of a slot in a snapshot, and reports damaged ones to r.Damage. It
+// returns the rows of the sorted sets whose order rows do not match their members.
+func (r *Reader) ScrubSlot(ctx context.Context, snapshot *storage.Snapshot, slot uint16) (misordered [][]byte, err error) {
+	o := orderCheck{damage: r.Damage, snapshot: snapshot, seed: maphash.MakeSeed()}
+	from, to := storage.FieldSlotRows(slot)
+	err = snapshot.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+		r.Damage.Note(damaged)
+		return true, o.visitRow(row, value, damaged)
+	})
+	o.endCollection()
+	return o.misordered, err
+}
+
+// orderCheck compares order rows with members while the rows of a slot stream by.
+type orderCheck struct {
+	damage   *damage.Tracker
+	snapshot *storage.Snapshot
+	seed     maphash.Seed
+
+	// The present collection:
+	prefix []byte
+	row    []byte
+	head   *version.Cell // nil: it is no sorted set, or cannot be checked
+	sum    uint64        // XOR of the hashes of the actual and the expected order rows; 0 if they match
+
+	misordered [][]byte
+}
+
+func (o *orderCheck) visitRow(row, value []byte, damaged error) (err error) {
+	if o.prefix == nil || !bytes.HasPrefix(row, o.prefix) {
+		if err = o.beginCollection(row); err != nil {
+			return err
+		}
+	}
+	switch {
+	case o.head == nil:
+	case damaged != nil:
+		o.head = nil // the whole collection will be repaired
+	case storage.IsOrderRow(row):
+		o.sum ^= maphash.Bytes(o.seed, row)
+	default:
+		f, err := DecodeField(row, value, nil)
+		if err != nil {
+			o.head = nil
+			o.damage.Note(err)
+		} else if at := OrderRow(o.row, o.head, version.FieldCell(f)); at != nil {
+			o.sum ^= maphash.Bytes(o.seed, at)
+		}
+	}
+	return nil
+}
+
+// beginCollection moves on to the collection that a field row belongs to.
+func (o *orderCheck) beginCollection(fieldRow []byte) error {
+	o.endCollection()
+	row, ok := storage.CellOfField(fieldRow)
+	if !ok {
+		return nil
+	}
+	head, err := ReadCell(o.snapshot, row)
+	if err != nil && !storage.IsDamagedRow(err) {
+		return err
+	}
+	o.row, o.prefix = row, bytes.Clone(fieldRow[:storage.FieldRowPrefix(row)])
+	if err == nil && head.IsSortedSet() && bytes.Equal(o.prefix, RowPrefix(row, head.Rows)) {
+		o.head = head
+	}
+	return nil
+}
+
+func (o *orderCheck) endCollection() {
+	if o.head != nil && o.sum != 0 {
+		o.misordered = append(o.misordered, o.row)
+	}
+	o.head, o.sum, o.prefix = nil, 0, nil
+}

@@ -1,0 +1,108 @@
+package collection
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/dynaring/dynaring/replica/overlay"
+	"github.com/dynaring/dynaring/replica/rank"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file ranks rows that a lane has changed but not committed. The rank index knows only stored
+// rows; package overlay adds the changes to its answers.
+
+// storedRanker is the [overlay.Ranker] of a list's stored elements, or a sorted set's stored order.
+type storedRanker struct {
+	index    *rank.Index
+	name     []byte // of the collection in the index
+	state    uint64
+	prefix   []byte // of the row set
+	from, to []byte
+	walk     overlay.Walker
+}
+
+// emptyRanker is the [overlay.Ranker] of a collection that the store does not have.
+type emptyRanker struct{}
+
+func (emptyRanker) Rank([]byte) (int, error)   { return 0, nil }
+func (emptyRanker) Select(int) ([]byte, error) { return nil, nil }
+
+func (s *storedRanker) Rank(row []byte) (int, error) {
+	position, before, _ := s.index.Near(s.name, s.state, row[len(s.prefix):])
+	return s.countRows(position, before, func(_ int, at []byte) bool { return bytes.Compare(at, row) < 0 })
+}
+
+func (s *storedRanker) Select(n int) (row []byte, err error) {
+	position, before, _ := s.index.Seek(s.name, s.state, n)
+	_, err = s.countRows(position, before, func(i int, at []byte) bool {
+		if i == n {
+			row = bytes.Clone(at)
+		}
+		return i < n
+	})
+	return row, err
+}
+
+// countRows walks on from a position of rank n while more returns true, and returns the rank at
+// which it stopped. It teaches the index the ranks that it passes.
+func (s *storedRanker) countRows(position []byte, n int, more func(rank int, row []byte) bool) (int, error) {
+	from, begin := slices.Concat(s.prefix, position), n
+	if bytes.Compare(from, s.from) < 0 {
+		from = s.from
+	}
+	if bytes.Compare(from, s.to) >= 0 {
+		return n, nil
+	}
+	var marks []rank.Mark
+	err := s.walk(from, s.to, false, func(row, _ []byte, damaged error) (bool, error) {
+		if damaged != nil || !more(n, row) {
+			return false, damaged
+		}
+		if n > begin && (n-begin)%rank.Apart == 0 {
+			marks = append(marks, rank.Mark{Place: bytes.Clone(row[len(s.prefix):]), Rank: n})
+		}
+		n++
+		return true, nil
+	})
+	if len(marks) > 0 {
+		s.index.Learn(s.name, s.state, marks)
+	}
+	return n, err
+}
+
+// listRanker ranks a list's elements with l.Changes applied. It returns nil if some stored rows are
+// invisible, so that counting rows does not give ranks.
+func (l *Loader) listRanker() overlay.Ranker {
+	c, stored, index := l.Changes, l.Stored, &l.Indexes.ranks
+	prefix := RowPrefix(c.Row, c.RowSet)
+	var base overlay.Ranker = emptyRanker{}
+	if !c.IsNew() {
+		if !stored.IsLarge() || stored.Rows != c.RowSet || stored.Kind() != version.List || stored.HasInvisibleRows() {
+			return nil
+		}
+		if !index.Knows(prefix) {
+			index.Begin(prefix, stored.Digest(), stored.NumElements())
+		}
+		from, to := elementRows(c.Row, stored)
+		base = &storedRanker{index: index, name: prefix, state: stored.Digest(), prefix: prefix, from: from, to: to, walk: l.Rows.Walk}
+	}
+	return c.fieldOverlay().Ranks(base, slices.Concat(prefix, []byte{byte(version.List)}), slices.Concat(prefix, []byte{byte(version.List) + 1}))
+}
+
+// ranker ranks a sorted set's order rows with o.Changes applied.
+func (o *scoreOrder) ranker() overlay.Ranker {
+	var base overlay.Ranker = emptyRanker{}
+	if o.hasStoredOrder() {
+		base = &storedRanker{
+			index: o.index, name: o.name, state: o.Stored.Digest(), prefix: o.prefix,
+			from: o.orderRowAt(o.Stored.FirstPosition()), to: o.orderRowAt(allTo), walk: o.walkStored,
+		}
+	}
+	return o.Changes.orderOverlay().Ranks(base, o.orderRowAt(allFrom), o.orderRowAt(allTo))
+}
+
+// hasStoredOrder reports whether stored order rows still count underneath o.Changes.
+func (o *scoreOrder) hasStoredOrder() bool {
+	return !o.Changes.orderCleared && o.Stored.IsLarge() && o.Stored.Rows == o.Head.Rows
+}

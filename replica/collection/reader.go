@@ -1,0 +1,187 @@
+package collection
+
+import (
+	"errors"
+	"runtime"
+	"slices"
+
+	"github.com/dynaring/dynaring/replica/damage"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Cache reads single rows through the replica's cache. Each result is at least as new as any row
+// that the caller has read before.
+type Cache interface {
+	CurrentCell(row []byte) (*version.Cell, error)
+	CurrentField(row []byte, rowSet uint32, f *version.Field) (*version.Cell, error)
+}
+
+// Reader reads the committed state of large collections while lanes go on writing. It takes no
+// lock: it reads a snapshot, or checks afterwards that the collection was not replaced.
+type Reader struct {
+	Store   *storage.Store
+	Cache   Cache
+	Indexes *Indexes
+	Damage  *damage.Tracker
+	Now     func() int64 // Unix ms
+}
+
+// liveRows reads single fields through the cache, and ranges from the store as it is at that time.
+type liveRows struct{ r *Reader }
+
+func (l liveRows) Walk(from, to []byte, back bool, fn storage.Visit) error {
+	return StoredRows{From: l.r.Store}.Walk(from, to, back, fn)
+}
+
+func (l liveRows) Field(row []byte, rowSet uint32, f *version.Field) (*version.Cell, error) {
+	return l.r.Cache.CurrentField(row, rowSet, f)
+}
+
+func (r *Reader) loader(row []byte, head *version.Cell, rows Rows) Loader {
+	return Loader{Row: row, Head: head, Stored: head, Rows: rows, Indexes: r.Indexes, Now: r.Now()}
+}
+
+func rowOf(k wire.Key) []byte { return storage.AppendRow(nil, k.Slot, k.DB, k.Key) }
+
+// inSnapshot runs load on a snapshot of a key. If the key is no large collection in the snapshot,
+// inSnapshot returns the key's cell instead.
+func (r *Reader) inSnapshot(row []byte, load func(*Loader) (*version.Cell, error)) (_ *version.Cell, err error) {
+	snapshot, err := r.Store.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer func() { err = errors.Join(err, snapshot.Close()) }()
+	head, err := ReadCell(snapshot, row)
+	if err != nil || !head.IsLarge() {
+		return head, err
+	}
+	l := r.loader(row, head, StoredRows{snapshot})
+	return load(&l)
+}
+
+// Whole returns a key's cell with all of its fields.
+func (r *Reader) Whole(k wire.Key) (*version.Cell, error) {
+	return r.inSnapshot(rowOf(k), (*Loader).Whole)
+}
+
+// Load returns head, or a later state of its key, with the fields that p selects.
+func (r *Reader) Load(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
+	switch how := planFor(head, &p, r.Now()); {
+	case how == headOnly || how == byIndex && head.HasRanks(p):
+		return head, nil
+	case how == joinAll:
+		return r.Whole(k)
+	case how == allRows:
+		return r.inSnapshot(rowOf(k), func(l *Loader) (*version.Cell, error) {
+			fields, err := l.allFields()
+			if err != nil {
+				return nil, err
+			}
+			return l.Head.With(fields), nil // cheaper than a join, which encodes all fields again
+		})
+	case how == byCursor || how == byName:
+		return r.loadLive(rowOf(k), head, &p, p.Fields())
+	}
+	return r.query(rowOf(k), head, &p)
+}
+
+// LoadWithinLimit is Load for a projection with a Limit. If loading would exceed the limit, it
+// returns the head alone ([version.Cell.IsOverLimit]); the caller then reads from a [Snapshot].
+func (r *Reader) LoadWithinLimit(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
+	if minLoadedBytes(head, &p, r.Now()) <= p.Limit {
+		if cell, err := r.Load(k, head, p); !errors.Is(err, errOverLimit) {
+			return cell, err
+		}
+	}
+	if r.Damage.InFields(rowOf(k)) {
+		p.Limit = 0 // fail now, while another owner can still answer, and not in the middle of the reply
+		return r.Load(k, head, p)
+	}
+	return head.OverLimit(), nil
+}
+
+// maxRetries is how often a query waits for the rank index before it walks the whole distance.
+const maxRetries = 10
+
+// query answers a projection that needs one consistent state: from memory if it can, and else from
+// a snapshot.
+func (r *Reader) query(row []byte, head *version.Cell, p *version.Projection) (*version.Cell, error) {
+	for retries := 0; ; retries++ {
+		l := r.loader(row, head, liveRows{r})
+		l.memoryOnly = true
+		how := planFor(head, p, l.Now)
+		found, err := (*version.Cell)(nil), errNotInMemory
+		if how == byScore || how == byDryRun {
+			found, err = l.run(how, p)
+		}
+		if errors.Is(err, errNotInMemory) || errors.Is(err, errIndexBehind) {
+			found, err = r.inSnapshot(row, func(l *Loader) (*version.Cell, error) {
+				l.ignoreIndex = retries >= maxRetries
+				return l.Load(*p)
+			})
+		}
+		if !errors.Is(err, errIndexBehind) {
+			r.Damage.Note(err)
+			return found, err
+		}
+		runtime.Gosched()
+		if head, err = r.Cache.CurrentCell(row); err != nil || !head.IsLarge() {
+			return head, err
+		}
+	}
+}
+
+// loadLive loads a cursor page, or the named fields, without a snapshot. The fields may therefore
+// be newer than the head. They are never older: a head that has observed a write, together with a
+// field from before that write, would remove the write on other replicas.
+func (r *Reader) loadLive(row []byte, head *version.Cell, p *version.Projection, named []version.Field) (*version.Cell, error) {
+	for {
+		l := r.loader(row, head, liveRows{r})
+		var found []version.Field
+		var err error
+		if p.Count > 0 {
+			found, err = l.visiblePage(*p)
+		} else {
+			found, err = l.namedFields(named, budgetOf(p))
+		}
+		if err != nil {
+			return nil, err
+		}
+		if p.Count == 0 && len(found) == len(named) {
+			return head.With(found), nil
+		}
+		// If the collection was replaced meanwhile, its rows may have been deleted before they were read.
+		now, err := r.Cache.CurrentCell(row)
+		if err != nil || !now.IsLarge() {
+			return now, err
+		}
+		if now.Rows == head.Rows {
+			return head.With(found), nil
+		}
+		head = now
+	}
+}
+
+// kindSample is how many rows are searched for one live field. Removed counters have rows too.
+const kindSample = 64
+
+// LoadForPeer loads the named fields, plus one live field of each kind, from which the peer learns
+// the key's type. It also returns all fields that it has tried to load.
+func (r *Reader) LoadForPeer(k wire.Key, head *version.Cell, names [][]byte) (*version.Cell, []version.Field, error) {
+	p, row := version.Projection{Names: names}, rowOf(k)
+	l, fields := r.loader(row, head, liveRows{r}), p.Fields()
+	for kind := version.String + 1; kind <= version.LastKind; kind++ {
+		sample, err := l.page(kind, 0, kindSample)
+		if err != nil {
+			return nil, nil, err
+		}
+		if i := slices.IndexFunc(sample, func(f version.Field) bool { return f.Alive() && version.Kind(f.Name[0]) == kind }); i >= 0 {
+			fields = append(fields, sample[i])
+		}
+	}
+	fields = version.Sorted(fields)
+	cell, err := r.loadLive(row, head, &p, fields)
+	return cell, fields, err
+}

@@ -1,0 +1,61 @@
+package collection
+
+import (
+	"sync/atomic"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// A collection is split once it has both a minimum size and a minimum number of fields.
+const (
+	splitBytes  = 8 << 10
+	splitFields = 64
+	// From wideBytes on, two fields are enough.
+	wideBytes = 64 << 10
+	// Sorted sets are split earlier: to read a few members in order from an unsplit cell, a
+	// command has to sort all of them.
+	sortedBytes = 4 << 10
+	// Lists and streams are split earlier still, because their heads cache both ends.
+	orderedBytes  = 2 << 10
+	orderedFields = version.EndCacheLen
+)
+
+// splitThreshold returns the size and the number of fields from which a cell of c's kind is split.
+func splitThreshold(c *version.Cell) (bytes, fields int) {
+	switch c.Kind() {
+	case version.SortedSet:
+		return sortedBytes, splitFields
+	case version.List, version.Stream:
+		return orderedBytes, orderedFields
+	}
+	return splitBytes, splitFields
+}
+
+// ShouldSplit reports whether the fields of a whole cell should move to rows of their own.
+func ShouldSplit(c *version.Cell) bool {
+	n := len(c.Bytes())
+	bytes, fields := splitThreshold(c)
+	return n >= bytes && c.CanSplit() && (len(c.Fields) >= fields || n >= wideBytes && len(c.Fields) > 1)
+}
+
+// NeedsFieldRows reports whether a cell is a head, or is about to be split.
+func NeedsFieldRows(c *version.Cell) bool { return c.IsCollection() && (c.IsLarge() || ShouldSplit(c)) }
+
+// RowSets allocates row set numbers. A key never gets the same number twice while the process
+// runs, because the cache may still hold rows of a deleted row set.
+type RowSets struct{ last atomic.Uint32 }
+
+// Retire records that a row set, perhaps one from before this start, is being deleted.
+func (n *RowSets) Retire(rowSet uint32) {
+	for last := n.last.Load(); last < rowSet && !n.last.CompareAndSwap(last, rowSet); last = n.last.Load() {
+	}
+}
+
+// Next returns a number for a key whose present cell is now.
+func (n *RowSets) Next(now *version.Cell) uint32 {
+	for {
+		if rowSet := n.last.Add(1) + 1; rowSet > 1 && rowSet+1 > rowSet && (!now.IsLarge() || now.Rows != rowSet) {
+			return rowSet
+		}
+	}
+}

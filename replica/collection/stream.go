@@ -1,0 +1,149 @@
+package collection
+
+import (
+	"bytes"
+	"iter"
+
+	"github.com/dynaring/dynaring/replica/overlay"
+	"github.com/dynaring/dynaring/replica/secondary"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file loads fields of large streams. Which fields a stream command needs depends on what it
+// finds on its way, so the command makes a dry run ([version.Projection.DryRun]), and the fields
+// that the dry run reads are loaded.
+
+// dryRun is the [version.Source] of a dry run. It records every field that it returns.
+type dryRun struct {
+	*Loader
+	rows overlay.Walker
+	read []version.Field
+	err  error
+
+	counts     map[string][]version.KeyCount // read from secondary indexes, by prefix
+	last       *secondary.Snapshot           // the index that was used last
+	lastPrefix []byte
+}
+
+var _ version.IndexSource = (*dryRun)(nil)
+
+// loadByDryRun returns the head with all fields that p's dry run reads.
+func (l *Loader) loadByDryRun(p *version.Projection) (*version.Cell, error) {
+	d := &dryRun{Loader: l, rows: budgetOf(p).meter(l.walk)}
+	if v, ok := l.Head.View(l.Now); ok {
+		p.DryRun(v.From(d))
+	}
+	if d.err != nil {
+		return nil, d.err
+	}
+	found := l.Head.With(version.Sorted(d.read))
+	if d.counts != nil {
+		found = found.WithResult(&version.QueryResult{Counts: d.counts})
+	}
+	return found, nil
+}
+
+// Has implements [version.Source].
+func (d *dryRun) Has(f *version.Field) *version.Field {
+	switch {
+	case d.err != nil:
+		return nil
+	case d.Head.IsAtEnd(f):
+		return d.recordField(d.Head.AtEnd(f))
+	case !d.mayReadRows():
+		return nil
+	}
+	f, d.err = fieldOf(d.Rows.Field(d.Row, d.Head.Rows, f))
+	return d.recordField(f)
+}
+
+// mayReadRows reports whether the dry run may go on to read rows. If not, d.err says why.
+func (d *dryRun) mayReadRows() bool {
+	if d.err == nil && d.memoryOnly {
+		d.err = errNotInMemory
+	}
+	return d.err == nil
+}
+
+func (d *dryRun) recordField(f *version.Field) *version.Field {
+	if f != nil {
+		d.read = append(d.read, *f)
+	}
+	return f
+}
+
+// Walk implements [version.Source].
+func (d *dryRun) Walk(from, to []byte, back bool, fn func(*version.Field) bool) {
+	if d.err != nil {
+		return
+	}
+	visit := func(f *version.Field) bool { return fn(d.recordField(f)) }
+	from, to, done := d.Head.WalkEnds(from, to, back, visit)
+	if done || bytes.Compare(from, to) >= 0 {
+		return
+	}
+	if d.memoryOnly {
+		d.err = errNotInMemory
+		return
+	}
+	d.err = d.rows(d.rowAt(from), d.rowAt(to), back, func(row, value []byte, damaged error) (bool, error) {
+		f, err := DecodeField(row, value, damaged)
+		return err == nil && visit(&f), err
+	})
+}
+
+// Counts implements [version.IndexSource].
+func (d *dryRun) Counts(x version.Index) []version.KeyCount {
+	s := d.index(x)
+	if s == nil {
+		return nil
+	}
+	if d.counts == nil {
+		d.counts = map[string][]version.KeyCount{}
+	}
+	counts := s.Counts()
+	d.counts[string(x.Prefix)] = counts
+	return counts
+}
+
+// Names implements [version.IndexSource].
+func (d *dryRun) Names(x version.Index, key, from []byte) iter.Seq[[]byte] {
+	if s := d.index(x); s != nil {
+		return s.Names(key, from)
+	}
+	return func(func([]byte) bool) {}
+}
+
+// index returns a secondary index in the state of the head, and builds it if necessary. If it
+// returns nil, d.err says why.
+func (d *dryRun) index(x version.Index) *secondary.Snapshot {
+	if !d.mayReadRows() {
+		return nil
+	}
+	if d.last != nil && bytes.Equal(d.lastPrefix, x.Prefix) { // even if it is too large for the cache
+		return d.last
+	}
+	s := d.Indexes.streams.Get(d.Row, x, d.Head.Digest())
+	if s == nil {
+		if s, d.err = d.buildIndex(x); d.err != nil {
+			return nil
+		}
+		d.Indexes.streams.Put(d.Row, s)
+	}
+	d.last, d.lastPrefix = s, x.Prefix
+	return s
+}
+
+func (d *dryRun) buildIndex(x version.Index) (*secondary.Snapshot, error) {
+	s, kind := secondary.NewSnapshot(x, d.Head.Digest()), []byte{byte(d.Head.Kind())}
+	return s, d.rows(append(d.rowAt(kind), x.Prefix...), append(d.rowAt(kind), x.End()...), false, func(row, value []byte, damaged error) (bool, error) {
+		f, err := DecodeField(row, value, damaged)
+		if err != nil {
+			return false, err
+		}
+		if value, ok := d.Head.Shown(&f); ok {
+			s.Add(f.Name[1:], value)
+		}
+		return true, nil
+	})
+}

@@ -1,0 +1,75 @@
+package disktime
+
+import (
+	"math/bits"
+	"sync/atomic"
+	"time"
+)
+
+// The window of P99 is readSlices slices of readSlice each; the oldest is reused.
+const (
+	readSlice  = 400 * time.Millisecond
+	readSlices = 5
+
+	readUnit    = 128 // nanoseconds; smaller differences are not recorded
+	readBuckets = 4 * 28
+)
+
+// Reads is a histogram of the recent reads' times: four buckets to a
+// doubling, so a percentile is at most a quarter too high.
+type Reads struct {
+	slices [readSlices]struct {
+		number atomic.Int64 // of the slice since New, from 1 on
+		counts [readBuckets]atomic.Uint32
+	}
+}
+
+func readBucket(d time.Duration) int {
+	n := uint64(max(d, 0))/readUnit + 4
+	octave := bits.Len64(n) - 3
+	return min(4*octave+int(n>>octave)-4, readBuckets-1)
+}
+
+// readBound returns the time that all reads of a bucket are shorter than.
+func readBound(bucket int) time.Duration {
+	return time.Duration(((4+uint64(bucket)%4+1)<<(bucket/4) - 4) * readUnit)
+}
+
+// Add counts a read that ended at the uptime now. Reads that end while a slice is being
+// reused may not be counted.
+func (t *Reads) Add(now, d time.Duration) {
+	number := int64(now/readSlice) + 1
+	s := &t.slices[number%readSlices]
+	if old := s.number.Load(); old != number && s.number.CompareAndSwap(old, number) {
+		for i := range s.counts {
+			s.counts[i].Store(0)
+		}
+	}
+	s.counts[readBucket(d)].Add(1)
+}
+
+// P99 returns the time that 99 of 100 reads were not longer than, 0 if there
+// was none in the window that ends at the uptime now.
+func (t *Reads) P99(now time.Duration) time.Duration {
+	var counts [readBuckets]uint64
+	var total uint64
+	oldest := int64(now/readSlice) + 1 - readSlices
+	for i := range t.slices {
+		s := &t.slices[i]
+		if s.number.Load() <= oldest {
+			continue
+		}
+		for b := range counts {
+			n := uint64(s.counts[b].Load())
+			counts[b] += n
+			total += n
+		}
+	}
+	var longer uint64 // reads in this bucket and above
+	for b := readBuckets - 1; b >= 0; b-- {
+		if longer += counts[b]; longer*100 > total {
+			return readBound(b)
+		}
+	}
+	return 0
+}

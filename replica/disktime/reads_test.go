@@ -1,0 +1,52 @@
+package disktime
+
+import (
+	"testing"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// TestReadTimes: the percentile is not below the true one of the latest reads, and, apart
+// from rounding to readUnit, at most a quarter above it. Old reads do not count.
+func TestReadTimes(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		var r Reads
+		now := rapid.Custom(func(t *rapid.T) time.Duration {
+			return time.Duration(rapid.Int64Range(0, int64(time.Hour)).Draw(t, "now"))
+		}).Draw(t, "begin")
+		for range rapid.IntRange(0, 50).Draw(t, "old") {
+			r.Add(now, time.Hour)
+		}
+		now += readSlices * readSlice
+		if p := r.P99(now); p != 0 {
+			t.Fatalf("of nothing recent: %v", p)
+		}
+		typical := time.Duration(rapid.Int64Range(0, int64(100*time.Second)).Draw(t, "typical"))
+		n := rapid.IntRange(1, 400).Draw(t, "reads")
+		slow := rapid.IntRange(0, n/100).Draw(t, "slow")
+		for i := range n {
+			d := typical
+			if i < slow {
+				d = 10 * typical
+			}
+			r.Add(now+time.Duration(i)*(readSlice*(readSlices-1)/400), d)
+		}
+		p := r.P99(now + readSlice*(readSlices-1))
+		if p < typical || p > typical+typical/4+4*readUnit {
+			t.Fatalf("%v for reads of %v, %d of %d slower", p, typical, slow, n)
+		}
+	})
+}
+
+// TestReadBuckets: the bounds rise, and every time is below the bound of its bucket.
+func TestReadBuckets(t *testing.T) {
+	for b := range readBuckets - 1 {
+		if readBound(b) >= readBound(b+1) || readBucket(readBound(b)) != b+1 || readBucket(readBound(b)-1) != b {
+			t.Fatalf("bucket %d ends at %v, the next at %v", b, readBound(b), readBound(b+1))
+		}
+	}
+	if readBucket(-1) != 0 || readBucket(1<<62) != readBuckets-1 {
+		t.Error("the ends")
+	}
+}

@@ -1,0 +1,82 @@
+package replica
+
+import (
+	"encoding/binary"
+
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file keeps dots unique across deletes and restarts (invariant: unique dots).
+//
+// Each row stores a high-water mark: since this node has had the row, its actor has minted no higher
+// dot for the key. The next dot continues from the mark, whatever the slot's floor is by then.
+//
+//   - A row that came from another node has no mark. This node may have had the key before and
+//     dropped it, so counters begin above the floor, which covers every dot of a dropped row.
+//   - A mark of an earlier incarnation proves that the present incarnation has minted nothing for
+//     the key, because the row was not dropped in between. So counters begin at 1.
+//   - A copied data directory continues under a new actor, which has minted nothing yet. So the old
+//     actor's marks are upper bounds for the new actor too.
+
+// confirmActor runs before the first dot after a start is minted. It makes sure that no other copy of
+// this data directory mints under the same actor: either the other members confirm that, or the node
+// moves to an incarnation that no copy has.
+func (g *group) confirmActor() error {
+	r := g.r
+	r.settling <- struct{}{} // another lane may be confirming it
+	defer func() { <-r.settling }()
+	if !r.sure.Load() && !r.alone() {
+		if _, err := r.store.SeparateIncarnation(); err != nil {
+			return err
+		}
+	}
+	r.sure.Store(true)
+	g.actor, g.sure = r.store.Actor(), true
+	return nil
+}
+
+// highWaterDot returns a mark as a dot of the actor that it belongs to.
+func highWaterDot(store *storage.Store, m storage.Minted) version.Dot {
+	if m.Counter == 0 {
+		return version.Dot{}
+	}
+	return version.Dot{Actor: version.Actor{ID: store.Actor().ID, Inc: m.Incarnation}, Counter: m.Counter}
+}
+
+// highestCounter returns the highest counter of a, for dots or increments, that the row shows.
+func (p *pending) highestCounter(a version.Actor) uint64 {
+	high := max(p.cell.Highest(a), p.cell.Counted(a))
+	if p.minted.Incarnation == a.Inc {
+		high = max(high, p.minted.Counter)
+	}
+	return high
+}
+
+// inferHighWater returns the mark of a row in the old data format, which stored none. If the actor
+// that wrote the row is still in use, it may have dropped the key earlier; the floor covers those
+// dots, so the mark is at least the floor. If a crash has ended that actor, it may have minted more
+// than the disk shows, but it mints no more.
+func inferHighWater(store *storage.Store, row []byte, c *version.Cell) storage.Minted {
+	writer := store.Unrecorded()
+	high := c.Highest(writer)
+	if high == 0 {
+		return storage.Minted{}
+	}
+	if writer == store.Actor() {
+		high = max(high, store.Floor(binary.BigEndian.Uint16(row[1:])))
+	}
+	return storage.Minted{Incarnation: writer.Inc, Counter: high}
+}
+
+// incrementsOf returns the count in a's contribution to the cell's counter.
+func incrementsOf(c *version.Cell, a version.Actor) uint64 {
+	if c != nil {
+		for _, t := range c.Totals {
+			if t.Actor == a {
+				return t.Count
+			}
+		}
+	}
+	return 0
+}

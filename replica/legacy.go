@@ -1,0 +1,48 @@
+package replica
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Older data directories may hold a row set without a head: older releases received a peer's large
+// collection into a new row set, and wrote the head last. This file deletes what an unclean stop has
+// left of that.
+
+// metaHeadlessRows is the store's row that names the last such row set.
+const metaHeadlessRows = "fields without a head"
+
+// deleteLegacyHeadlessRows deletes that row set, unless a head names it by now.
+func deleteLegacyHeadlessRows(store *storage.Store) error {
+	b, err := store.GetMeta(metaHeadlessRows)
+	if err != nil || len(b) == 0 {
+		return err
+	}
+	m := codec.Read(b)
+	row := m.Bytes()
+	if len(m.Rest) != 4 || !storage.IsCellRow(row) {
+		return fmt.Errorf("row %s: %w", metaHeadlessRows, wire.ErrMalformed)
+	}
+	rowSet := binary.LittleEndian.Uint32(m.Rest)
+	value, _, err := store.GetCell(row)
+	if err != nil {
+		return nil // the row is damaged, and its fields are not touched
+	}
+	if head, err := version.DecodeCell(value); err == nil && head.IsLarge() && head.Rows == rowSet {
+		return nil
+	}
+	left := store.NewBatch()
+	left.Frees()
+	left.DeleteRange(storage.RowsBeside(row, rowSet))
+	left.SetMeta(metaHeadlessRows, nil)
+	if err = store.Write(left); errors.Is(err, storage.ErrDiskFull) {
+		return nil // the next start tries again
+	}
+	return err
+}

@@ -1,0 +1,154 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/serve"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// forPeers is the replica as package serve sees it: it turns peers' requests into batches for the
+// lanes, and answers their reads from the cache.
+type forPeers struct{ *Replica }
+
+// errorCode returns the code with which an error is reported to a peer.
+func errorCode(err error) peer.Code {
+	switch {
+	case errors.Is(err, wire.ErrMalformed):
+		return wire.CodeMalformed
+	case errors.Is(err, storage.ErrDiskFull):
+		return wire.CodeRefused
+	case errors.Is(err, serve.ErrOverloaded):
+		return wire.CodeOverloaded
+	case errors.Is(err, hint.ErrFull):
+		return wire.CodeHintsFull
+	case errors.Is(err, ErrStale):
+		return wire.CodeStale
+	case storage.IsDamagedRow(err):
+		return wire.CodeDamaged
+	case errors.Is(err, ErrClosed), errors.Is(err, storage.ErrClosed), errors.Is(err, context.Canceled):
+		return wire.CodeClosed
+	}
+	return wire.CodeFailed
+}
+
+func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, must bool, sent version.Timestamp, reply serve.Reply) {
+	b := &ApplyBatch{Cells: cells, For: owner, Must: must, sent: sent}
+	b.Done = func(err error) { reply.Send(wire.AppendApplied(nil, time.Duration(b.syncing.Load()), b.Shadowed), err) }
+	switch w, err := r.prepareApply(b); {
+	case err != nil:
+		reply.Fail(err)
+	case b.owner == nil && AnyStaged(b.Cells):
+		r.stager.apply(b, w)
+	default:
+		r.submitAsync(w, &b.places)
+	}
+}
+
+func (r forPeers) WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply serve.Reply) {
+	r.WriteCommitRecord(&CommitRecordBatch{CommitRecord: record, sent: sent, Done: func(err error) { reply.Send(nil, err) }})
+}
+
+func (r forPeers) InspectForPeer(queries []wire.Ask, reply serve.Reply) {
+	b := &InspectBatch{Asks: queries}
+	b.Done = func(err error) { reply.Send(wire.AppendInspected(nil, b.Found), err) }
+	r.submitAsync(r.prepareInspect(b), &b.places)
+}
+
+func (r forPeers) CollectForPeer(queries []wire.Ask, reply serve.Reply) {
+	b := &CollectBatch{Asks: queries}
+	b.Done = func(err error) { reply.Send(wire.AppendCollected(nil, b.Collected), err) }
+	r.submitAsync(r.prepareCollect(b), &b.places)
+}
+
+// submitAsync is submit for the goroutine that reads a connection: a worker reads the cells that are
+// not cached.
+func (r forPeers) submitAsync(w work, p *places) {
+	if p.cold {
+		r.server.Offload(func() { r.submit(w, p) })
+		return
+	}
+	r.submit(w, p)
+}
+
+func (r forPeers) PinSlots(slots []uint16) (unpin func()) {
+	for _, slot := range slots {
+		r.records.pins[slot].Add(1)
+	}
+	return func() {
+		for _, slot := range slots {
+			r.hints.Touch(slot, r.Uptime())
+			r.records.pins[slot].Add(-1)
+		}
+	}
+}
+
+func (r forPeers) AnswerQuery(q wire.Ask, stripped, onlyCached bool) (a wire.Answer, known bool, err error) {
+	var cell *version.Cell
+	if onlyCached {
+		cell, known = r.cachedWithHints(q.Key)
+	}
+	if !known && r.hasSameString(&q) {
+		return wire.Answer{Status: wire.Same}, true, nil
+	}
+	if !onlyCached {
+		cell, err = r.headWithHints(q.Key)
+		known = true
+	}
+	switch {
+	case err != nil || !known:
+		return wire.Answer{}, known, err
+	case q.IsUpToDate(cell):
+		return wire.Answer{Status: wire.Same}, true, nil
+	case stripped:
+		return answerWith(cell.Stripped()), true, nil
+	case !cell.IsLarge():
+		return answerWith(cell), true, nil
+	}
+	if q.Seen != nil {
+		if writes, now, ok := r.Lacking(q.Key, q.Seen); ok {
+			return wire.Answer{Status: wire.Writes, Cell: writes, Seen: now.Settled()}, true, nil
+		}
+	}
+	switch {
+	case (q.Both || q.Runs) && cell.Size() >= wire.WholeBytes:
+		if q.Runs && !q.IsBehind(cell) {
+			return wire.Answer{Status: wire.Apart}, true, nil
+		}
+		return wire.Answer{Status: wire.Writes}, true, nil
+	case onlyCached:
+		return wire.Answer{}, false, nil
+	case len(q.Names) > 0 && cell.HasFields():
+		cell, fields, err := r.collections.LoadForPeer(q.Key, cell, q.Names)
+		if err != nil || !cell.IsLarge() {
+			return answerWith(cell), true, err
+		}
+		return wire.Answer{Status: wire.Writes, Cell: cell.Given(fields), Seen: cell.Settled()}, true, nil
+	}
+	cell, err = r.collections.Whole(q.Key)
+	return answerWith(cell), true, err
+}
+
+func answerWith(cell *version.Cell) wire.Answer {
+	if cell == nil {
+		return wire.Answer{Status: wire.Absent}
+	}
+	return wire.Answer{Status: wire.Found, Cell: cell}
+}
+
+// hasSameString reports whether the cache shows that this replica has exactly the peer's version of
+// a long string, and no hint that could add to it.
+func (r forPeers) hasSameString(q *wire.Ask) bool {
+	if r.hasHints(q.Key.Slot) {
+		return false
+	}
+	var buf [128]byte
+	outline := r.cache.Outline(r.cache.Key(storage.AppendRow(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key)))
+	return outline != nil && outline.Digest() == q.Digest
+}

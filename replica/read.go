@@ -1,0 +1,342 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file reads cells. Reads need no lane: cells are immutable, and come from the cache or else
+// from the store.
+
+// Get returns this replica's own cell, or nil if the cell was never written or was dropped. If its
+// row is damaged, the error is [storage.ErrDamaged]: there may be a cell, but its content is unknown.
+func (r *Replica) Get(k wire.Key) (*version.Cell, error) {
+	cell, err := r.get(nil, k)
+	if err == nil && cell.IsLarge() {
+		return r.collections.Whole(k)
+	}
+	return cell, err
+}
+
+// Head is Get, but returns only the head of a large collection. A head must not be merged.
+func (r *Replica) Head(k wire.Key) (*version.Cell, error) { return r.get(nil, k) }
+
+// GetProjection is Get for a reader that needs only the projection p. For a large collection it may
+// return a head with some fields loaded, and for a long string an excerpt. Both are only to be read:
+// merged with another cell, they would lose what was not loaded.
+func (r *Replica) GetProjection(k wire.Key, p version.Projection) (*version.Cell, error) {
+	cell, err := r.getExcerpt(k, p.Bytes)
+	if err == nil && cell.IsLarge() {
+		return r.collections.Load(k, cell, p)
+	}
+	return cell, err
+}
+
+// GetLimited is GetProjection for a projection that may have a Limit. If loading would exceed the
+// limit, it returns the head alone ([version.Cell.IsOverLimit]); the caller then reads the fields
+// from a [Replica.Snapshot].
+func (r *Replica) GetLimited(k wire.Key, p version.Projection) (*version.Cell, error) {
+	if p.Limit == 0 {
+		return r.GetProjection(k, p)
+	}
+	head, err := r.Head(k)
+	if err != nil || !head.IsLarge() {
+		return head, err
+	}
+	return r.collections.LoadWithinLimit(k, head, p)
+}
+
+// Snapshot returns a key as it is now. The caller has to close the snapshot.
+func (r *Replica) Snapshot(k wire.Key) (*collection.Snapshot, error) {
+	return r.collections.Snapshot(k)
+}
+
+// Held returns all that this replica knows of a cell: its own copy, merged with its hints.
+func (r *Replica) Held(k wire.Key) (*version.Cell, error) {
+	cell, err := r.headWithHints(k)
+	if err == nil && cell.IsLarge() {
+		return r.collections.Whole(k)
+	}
+	return cell, err
+}
+
+// Digest returns the digest of what [Replica.Held] returns, 0 for no cell, and the cell's
+// [version.Cell.Heard]. It never reads the store: known is false if it would have to.
+func (r *Replica) Digest(k wire.Key) (digest uint64, dots version.DotSet, known bool) {
+	cell, known := r.cachedWithHints(k)
+	return cell.Digest(), cell.Heard(), known
+}
+
+// HasIncrements reports whether the cached cell holds increments. It never reads the store.
+func (r *Replica) HasIncrements(k wire.Key) bool {
+	var buf [128]byte
+	row, _ := r.cache.Held(r.cache.Key(storage.AppendRow(buf[:0], k.Slot, k.DB, k.Key)))
+	return row.Cell != nil && len(row.Cell.Totals) > 0
+}
+
+// PendingHints returns for how many owners this replica keeps a hint of the cell.
+func (r *Replica) PendingHints(k wire.Key) int {
+	n := 0
+	for _, o := range r.hints.All() {
+		if o.Has(k.Slot) {
+			// A hint that cannot be read counts too.
+			if hint, err := r.get(o, k); hint != nil || err != nil {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// Lacking returns the recent writes to a large collection that a replica lacks if it has observed
+// the given dots: a delta to merge, or nil. now is this replica's head. ok is false if the log of
+// recent writes cannot tell; the replicas then have to compare the whole collection.
+func (r *Replica) Lacking(k wire.Key, observed version.DotSet) (delta, now *version.Cell, ok bool) {
+	if r.hasHints(k.Slot) {
+		return nil, nil, false // the log does not cover hints
+	}
+	key := r.cache.Key(storage.AppendRow(nil, k.Slot, k.DB, k.Key))
+	return r.recent.Since(key.Row, key.Hash, observed)
+}
+
+// maxGaps is how many gaps in one actor's counters a context may keep. A few gaps are writes that
+// the reader has missed, and cost nothing. Many gaps come from rows without a high-water mark.
+const maxGaps = 8
+
+// Seen returns the causal context of a reader that has read c as the whole cell of k. This node must
+// be a present owner of the slot. If c is also what this replica holds, the gaps in this node's own
+// counters are not missed writes (see Update.Owner), so Seen fills them if there are many. DPUT uses
+// the context as its clock, so the gaps then disappear from the cell too.
+func (r *Replica) Seen(k wire.Key, c *version.Cell) version.Context {
+	x := c.Context()
+	if !slices.ContainsFunc(x.Past, func(p version.Pair) bool { return len(p.Extra) > maxGaps }) {
+		return x
+	}
+	return r.fillGaps(k, c, x)
+}
+
+func (r *Replica) fillGaps(k wire.Key, c *version.Cell, x version.Context) version.Context {
+	key := r.cache.Key(storage.AppendRow(nil, k.Slot, k.DB, k.Key))
+	own, ok := r.cache.Held(key)
+	if !ok {
+		var err error
+		if own, err = r.readRow(key); err != nil {
+			return x // a read of the cell itself reports the error
+		}
+	}
+	if own.Cell.Digest() != c.Digest() {
+		return x
+	}
+	return x.Whole(highWaterDot(r.store, own.Minted))
+}
+
+// get returns this replica's own cell or head if o is nil, and otherwise the hint for o.
+func (r *Replica) get(o *hint.Owner, k wire.Key) (*version.Cell, error) {
+	var buf [128]byte
+	key := r.cache.Key(o.AppendRow(buf[:0], &k))
+	cell, ok, ticket := r.cache.Get(key)
+	if ok {
+		return cell, nil
+	}
+	// Build the row again: if buf went to the store, it would escape to the heap on hits too.
+	return r.fetch(cache.Key{Row: o.AppendRow(nil, &k), Hash: key.Hash}, ticket)
+}
+
+// getCached is get without reading the store. ok is false if it would have to.
+func (r *Replica) getCached(o *hint.Owner, k wire.Key) (cell *version.Cell, ok bool) {
+	var buf [128]byte
+	key := r.cache.Key(o.AppendRow(buf[:0], &k))
+	cell, ok, _ = r.cache.Get(key)
+	return cell, ok || r.filters.Absent(key)
+}
+
+// getExcerpt is get for a reader that needs only some bytes of a string; nil means all. For a string
+// that is too long for the cache, it may return an excerpt.
+func (r *Replica) getExcerpt(k wire.Key, wanted version.ByteRange) (*version.Cell, error) {
+	if wanted == nil {
+		return r.get(nil, k)
+	}
+	if cell, ok := r.getCached(nil, k); ok {
+		return cell, nil
+	}
+	key := r.cache.Key(storage.AppendRow(nil, k.Slot, k.DB, k.Key))
+	if excerpt := r.cache.Excerpt(key, wanted); excerpt != nil {
+		return excerpt, nil
+	}
+	cell, err := r.get(nil, k)
+	if err == nil {
+		r.cache.FillPages(key, cell, wanted)
+	}
+	return cell, err
+}
+
+// hasHints reports whether hints of a slot may be kept for any owner.
+func (r *Replica) hasHints(slot uint16) bool {
+	return slices.ContainsFunc(r.hints.All(), func(o *hint.Owner) bool { return o.Has(slot) })
+}
+
+// headWithHints is [Replica.Held], but returns only the head of a large collection without hints.
+func (r *Replica) headWithHints(k wire.Key) (*version.Cell, error) {
+	cell, err := r.get(nil, k)
+	for _, o := range r.hints.All() {
+		if err == nil && o.Has(k.Slot) {
+			var hint *version.Cell
+			if hint, err = r.get(o, k); storage.IsDamagedRow(err) {
+				err = nil // a damaged hint will be deleted: it counts as absent
+			}
+			if hint != nil && cell.IsLarge() {
+				cell, err = r.collections.Whole(k)
+			}
+			cell = version.Merge(cell, hint)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return cell, nil
+}
+
+// cachedWithHints is headWithHints without reading the store. ok is false if it would have to.
+func (r *Replica) cachedWithHints(k wire.Key) (cell *version.Cell, ok bool) {
+	cell, ok = r.getCached(nil, k)
+	for _, o := range r.hints.All() {
+		if ok && o.Has(k.Slot) {
+			var hint *version.Cell
+			if hint, ok = r.getCached(o, k); hint != nil && cell.IsLarge() {
+				return nil, false
+			}
+			cell = version.Merge(cell, hint)
+		}
+	}
+	return cell, ok
+}
+
+// getCurrent returns the cell in a row, at least as new as any row that the caller has read before.
+func (r *Replica) getCurrent(key cache.Key) (*version.Cell, error) {
+	cell, ok, ticket := r.cache.Current(key)
+	if ok {
+		return cell, nil
+	}
+	return r.fetch(key, ticket)
+}
+
+// rowCache is the replica's [collection.Cache].
+type rowCache struct{ r *Replica }
+
+func (c rowCache) CurrentCell(row []byte) (*version.Cell, error) {
+	return c.r.getCurrent(c.r.cache.Key(row))
+}
+
+func (c rowCache) CurrentField(row []byte, rowSet uint32, f *version.Field) (*version.Cell, error) {
+	return c.r.getCurrent(c.r.fieldKey(row, rowSet, f))
+}
+
+// fieldKey returns the cache key of a field's row. row is the collection's own row.
+func (r *Replica) fieldKey(row []byte, rowSet uint32, f *version.Field) cache.Key {
+	var buf [128]byte
+	k := r.cache.Key(storage.AppendFieldRow(nil, row, rowSet, f.AppendPosition(buf[:0])))
+	k.Once = f.IsElement()
+	return k
+}
+
+// fetch reads a row after a cache miss, and caches it.
+func (r *Replica) fetch(key cache.Key, ticket uint32) (*version.Cell, error) {
+	row, err := r.readRow(key)
+	if err == nil {
+		r.cache.Fill(key, row, ticket)
+	}
+	return row.Cell, err
+}
+
+// readRow reads a row from the store, unless the Bloom filter rules it out.
+func (r *Replica) readRow(key cache.Key) (cache.Content, error) {
+	if r.filters.Absent(key) {
+		return cache.Content{}, nil
+	}
+	row := key.Row
+	begin := r.Uptime()
+	b, mark, err := r.store.GetCell(row)
+	end := r.Uptime()
+	r.reads.Add(end, end-begin)
+	if b == nil && err == nil {
+		r.filters.Missed(row)
+		return cache.Content{}, nil
+	}
+	var cell *version.Cell
+	if err == nil {
+		cell, err = storage.DecodeCell(row, b, nil)
+	}
+	if err != nil {
+		r.damage.Note(err)
+		return cache.Content{}, fmt.Errorf("reading a cell: %w", err)
+	}
+	if mark.Unrecorded {
+		mark = inferHighWater(r.store, row, cell)
+	}
+	if cell.HasEnds() {
+		l := collection.Loader{Row: row, Head: cell, Rows: collection.StoredRows{From: r.store}}
+		cell, err = l.FillEnds(version.EndCacheLen)
+		r.damage.Note(err)
+	}
+	return cache.Content{Cell: cell, Minted: mark}, nil
+}
+
+// prefetch brings a cell that is about to be written into the cache, on the caller's goroutine, so
+// that its lane need not wait for the disk. It ignores errors: the lane meets and reports them. It
+// returns whether the cell is a head.
+func (r *Replica) prefetch(key cache.Key) (large bool) {
+	ok, large, ticket := r.cache.Peek(key)
+	if !ok && !r.filters.Absent(key) && r.cache.Outline(key) == nil { // else the cache would not keep it
+		cell, _ := r.fetch(key, ticket)
+		large = cell.IsLarge()
+	}
+	return large
+}
+
+// prefetchFields is prefetch for fields of the large collection in row.
+func (r *Replica) prefetchFields(row cache.Key, fields []version.Field) {
+	if head, ok := r.cache.Held(row); ok && head.Cell.IsLarge() {
+		for i := range fields {
+			if !fields[i].IsElement() { // the cache does not keep elements
+				r.prefetch(r.fieldKey(row.Row, head.Cell.Rows, &fields[i]))
+			}
+		}
+	}
+}
+
+// mergeNeedsStore reports whether merging c into the large collection in row needs uncached fields.
+func (r *Replica) mergeNeedsStore(row cache.Key, c *version.Cell) bool {
+	head, _ := r.cache.Held(row)
+	if !head.Cell.IsLarge() {
+		return false
+	}
+	return slices.ContainsFunc(fieldsToPrefetch(head.Cell, c), func(f version.Field) bool {
+		if f.IsElement() {
+			return false // the cache does not keep elements
+		}
+		ok, _, _ := r.cache.Peek(r.fieldKey(row.Row, head.Cell.Rows, &f))
+		return !ok
+	})
+}
+
+// maxBlindPrefetch is the number of fields from which it pays to check whether a merge reads them.
+const maxBlindPrefetch = 64
+
+// fieldsToPrefetch returns the fields that a merge of c into head is likely to read one by one.
+func fieldsToPrefetch(head, c *version.Cell) []version.Field {
+	if !head.IsLarge() || len(c.Fields) < maxBlindPrefetch {
+		return c.Fields
+	}
+	fields, all := head.Names(c)
+	if all {
+		return nil // one walk reads them all
+	}
+	return fields
+}

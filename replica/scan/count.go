@@ -1,0 +1,138 @@
+package scan
+
+import (
+	"context"
+	"fmt"
+	"iter"
+
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+)
+
+const (
+	// MaxCountedRows bounds the rows that one Count reads to leave out keys that have expired
+	// since the last look at their slots. Beyond this bound such keys are counted.
+	MaxCountedRows = 4096
+	// countedSlot is what reading a slot costs besides its rows, as a number of rows.
+	countedSlot = 16
+)
+
+// Count returns how many keys of each range are alive on this replica, and how long they
+// live. The time it takes does not grow with the number of keys, so keys that have expired a
+// moment ago may be counted. Only for other databases than 0 it reads all keys.
+func (sc *Scanner) Count(ctx context.Context, c wire.CountRequest) (out []wire.Counted, err error) {
+	out = make([]wire.Counted, len(c.Ranges))
+	now, left := sc.now(), MaxCountedRows
+	for i, s := range c.Ranges {
+		out[i].Hash = sc.tree.RangeHash(s.First, s.Last)
+		if c.Hashes || out[i].Hash == 0 { // nothing is there
+			continue
+		}
+		if c.Others {
+			if out[i].Others, err = sc.countOthers(ctx, s, c.DB, c.Now); err != nil {
+				return nil, err
+			}
+			continue
+		}
+		for slot := int(s.First); slot <= int(s.Last); slot++ {
+			n, err := sc.countSlot(ctx, uint16(slot), now, c.Now, &left)
+			if err != nil {
+				return nil, err
+			}
+			out[i].Add(n)
+		}
+	}
+	return out, nil
+}
+
+// countSlot counts the live keys of a slot. It reads the slot's rows only if some may
+// have expired and left allows that many.
+func (sc *Scanner) countSlot(ctx context.Context, slot uint16, now, from int64, left *int) (wire.KeyCount, error) {
+	n, sure := sc.tree.Keys(slot, now, from)
+	rows := int(sc.tree.Slot(slot).Cells) + countedSlot
+	if sure || rows > *left {
+		return n, nil
+	}
+	*left -= rows
+	return sc.countRows(ctx, slot, from)
+}
+
+func (sc *Scanner) countRows(ctx context.Context, slot uint16, now int64) (n wire.KeyCount, err error) {
+	from, to := storage.DBRows(slot, 0)
+	err = sc.store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+		cell, err := storage.DecodeCell(row, value, damaged)
+		if err != nil {
+			return sc.damage.SkipInScan(row, fmt.Errorf("counting cells: %w", err))
+		}
+		n.See(cell, now)
+		return true, nil
+	})
+	return n, err
+}
+
+// Most keys are in database 0. A slot counts the cells of all the others together ([merkle.Summary]), so
+// that a scan or a count need not look for them in slots that have none.
+
+// ranges yields the rows of databases in slots first to last, in as few ranges as possible:
+// [from, to). The ranges of database 0 may include rows that were written to another database
+// meanwhile. If live is set, slots of database 0 are left out that have no key at that Unix time,
+// in ms.
+func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2[[]byte, []byte] {
+	empty := func(slot int) bool { return live > 0 && sc.tree.NoKeys(uint16(slot), live) }
+	return func(yield func(from, to []byte) bool) {
+		if of == wire.AllDBs {
+			yield(storage.SlotRows(first, last))
+			return
+		}
+		for at := int(first); at <= int(last); at++ {
+			slot, db := uint16(at), uint8(of-1)
+			if db > 0 {
+				if sc.tree.HasOthers(slot) && !yield(storage.DBRows(slot, db)) {
+					return
+				}
+				continue
+			}
+			if empty(at) {
+				continue
+			}
+			for at < int(last) && !sc.tree.HasOthers(uint16(at+1)) && !empty(at+1) {
+				at++
+			}
+			if !yield(storage.RowDBStart(nil, slot, 0), storage.RowSlotStart(nil, uint16(at+1))) {
+				return
+			}
+		}
+	}
+}
+
+// otherRanges yields the rows of all databases but 0.
+func (sc *Scanner) otherRanges(first, last uint16) iter.Seq2[[]byte, []byte] {
+	return func(yield func(from, to []byte) bool) {
+		for slot := int(first); slot <= int(last); slot++ {
+			if at := uint16(slot); sc.tree.HasOthers(at) && !yield(storage.RowSlotStart(nil, at), storage.RowDBStart(nil, at, 0)) {
+				return
+			}
+		}
+	}
+}
+
+// countOthers counts the live keys of slots in a database, or, if that is 0, in all but 0. It
+// reads the rows: what the lanes count (tree/keys.go) is database 0.
+func (sc *Scanner) countOthers(ctx context.Context, s wire.SlotRange, db uint8, now int64) (out []wire.DBCount, err error) {
+	ranges := sc.otherRanges(s.First, s.Last)
+	if db > 0 {
+		ranges = sc.ranges(s.First, s.Last, wire.OnlyDB(db), 0)
+	}
+	err = sc.store.ScanRanges(ctx, ranges, func(row, value []byte, damaged error) (bool, error) {
+		n := wire.DBCount{DB: storage.RowDB(row)}
+		cell, err := storage.DecodeCell(row, value, damaged)
+		if err != nil {
+			return sc.damage.SkipInScan(row, fmt.Errorf("counting cells: %w", err))
+		}
+		if n.See(cell, now); n.Live > 0 {
+			out = wire.AddDB(out, n)
+		}
+		return true, nil
+	})
+	return out, err
+}

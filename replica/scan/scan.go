@@ -1,0 +1,283 @@
+package scan
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"iter"
+	"runtime"
+
+	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/damage"
+	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+const (
+	// maxPageBytes bounds what a page holds; the cell that exceeds it is its last.
+	maxPageBytes = 4 << 20
+	// MaxSkipped bounds how many dead cells a page passes over, if it is of live ones only. That
+	// takes about a millisecond.
+	MaxSkipped = 1024
+)
+
+// Scanner scans the rows of one replica. It may be used concurrently.
+type Scanner struct {
+	store       *storage.Store
+	tree        *merkle.Tree
+	collections *collection.Reader
+	damage      *damage.Tracker
+	now         func() int64 // Unix ms
+}
+
+// New returns a scanner of the store that collections reads. tree is the store's Merkle tree.
+func New(tree *merkle.Tree, collections *collection.Reader) *Scanner {
+	return &Scanner{store: collections.Store, tree: tree, collections: collections, damage: collections.Damage, now: collections.Now}
+}
+
+// Scan returns one page of this replica's cells, including tombstones unless only live ones are asked
+// for. A page shows one moment; the next one may show a later moment.
+func (sc *Scanner) Scan(ctx context.Context, s wire.ScanRequest) (wire.Page, error) {
+	if s.Of == wire.ScanHints {
+		return sc.hintPage(ctx, "", s)
+	}
+	return sc.page(ctx, sc.ranges(s.First, s.Last, s.DBs, s.Live), s)
+}
+
+// Hints returns one page of the cells that are kept for owner, as Scan does.
+func (sc *Scanner) Hints(ctx context.Context, owner string, after []byte, limit int) (wire.Page, error) {
+	return sc.hintPage(ctx, owner, wire.ScanRequest{Last: storage.Slots - 1, After: after, Limit: limit, Of: wire.ScanHints})
+}
+
+func (sc *Scanner) hintPage(ctx context.Context, owner string, s wire.ScanRequest) (wire.Page, error) {
+	return sc.page(ctx, func(yield func(from, to []byte) bool) { yield(storage.HintRows(owner)) }, s)
+}
+
+// page returns cells of ranges of rows that a scan asks for.
+func (sc *Scanner) page(ctx context.Context, ranges iter.Seq2[[]byte, []byte], s wire.ScanRequest) (wire.Page, error) {
+	limit := s.Limit
+	if limit <= 0 || limit > wire.MaxPage {
+		limit = wire.MaxPage
+	}
+	var p wire.Page
+	var last []byte
+	size, skipped := 0, 0
+	visit := func(row, value []byte, damaged error) (bool, error) {
+		if len(p.Cells) == limit || size >= maxPageBytes {
+			p.Next = last
+			return false, nil
+		}
+		kc, err := DecodeRow(row, value, damaged, s.Stripped, s.Live)
+		if err != nil {
+			return sc.damage.SkipInScan(row, err)
+		}
+		if kc.Cell == nil {
+			last = append(last[:0], row...)
+			if skipped++; skipped == MaxSkipped {
+				p.Next = last
+			}
+			return skipped < MaxSkipped, nil
+		}
+		if kc.Key.Slot < s.First || kc.Key.Slot > s.Last || !s.DBs.Has(kc.Key.DB) {
+			return true, nil // a hint, or a new key of another database
+		}
+		if kc.Cell.IsLarge() && !s.Stripped && !(s.Heads && kc.Cell.Size() >= wire.WholeBytes) {
+			if kc.Cell, err = sc.collections.Whole(kc.Key); err != nil {
+				return sc.damage.SkipInScan(row, err)
+			}
+		}
+		p.Cells = append(p.Cells, kc)
+		size += len(row) + len(kc.Cell.Bytes())
+		last = append(last[:0], row...)
+		return true, nil
+	}
+	left := func(yield func(from, to []byte) bool) {
+		for from, to := range ranges {
+			if from = beyond(s.After, from); bytes.Compare(from, to) < 0 && !yield(from, to) {
+				return
+			}
+		}
+	}
+	if err := sc.store.ScanRanges(ctx, left, visit); err != nil {
+		return wire.Page{}, err
+	}
+	return p, nil
+}
+
+// beyond returns the first row of a page: the least one beyond the row after, but not below
+// from.
+func beyond(after, from []byte) []byte {
+	if next := append(bytes.Clone(after), 0); len(after) > 0 && bytes.Compare(next, from) > 0 {
+		return next
+	}
+	return from
+}
+
+// DecodeRow decodes a row. If live is set, it returns no cell for a key that is not there at that time. It
+// copies what it keeps, as the row is valid only during the call.
+func DecodeRow(row, value []byte, damaged error, stripped bool, live int64) (wire.KeyedCell, error) {
+	slot, db, key, err := storage.ParseRow(row)
+	if err != nil {
+		_, slot, db, key, err = storage.ParseHintRow(row)
+	}
+	if err != nil {
+		return wire.KeyedCell{}, fmt.Errorf("scanning cells: %w", err)
+	}
+	if !stripped {
+		value = bytes.Clone(value)
+	}
+	cell, err := storage.DecodeCell(row, value, damaged)
+	if err != nil {
+		return wire.KeyedCell{}, fmt.Errorf("scanning cells: %w", err)
+	}
+	if live > 0 && cell.End() <= live {
+		return wire.KeyedCell{}, nil
+	}
+	kc := wire.KeyedCell{Key: wire.Key{Slot: slot, DB: db, Key: bytes.Clone(key)}, Cell: cell}
+	if stripped && (storage.IsCellRow(row) || !kc.Cell.HasNumbers()) { // only who keeps them knows what was added
+		kc.Cell = kc.Cell.Stripped()
+	}
+	return kc, nil
+}
+
+const (
+	// maxPageRows bounds a page of small rows: lanes are stopped while the leaves and
+	// filters are updated for the rows of a page.
+	maxPageRows = 16 << 10
+	// rowsAtOnce is after how many rows a goroutine lets those that serve clients run.
+	rowsAtOnce = 64
+)
+
+// AppendRows appends the answer to a KindRows request to dst: the rows of the range that
+// come after the row after, or its first rows if after is empty.
+func (sc *Scanner) AppendRows(ctx context.Context, dst []byte, first, last uint16, after []byte) ([]byte, error) {
+	from, to := storage.SlotRows(first, last)
+	from = beyond(after, from)
+	begin, rows, more := len(dst), 0, false
+	err := sc.store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+		if rows == maxPageRows || len(dst)-begin >= maxPageBytes {
+			more = true
+			return false, nil
+		}
+		if damaged != nil {
+			return sc.damage.SkipInScan(row, damaged)
+		}
+		if rows++; rows%rowsAtOnce == 0 {
+			runtime.Gosched()
+		}
+		if version.IsHead(value) { // its fields are in other rows
+			head, err := storage.DecodeCell(row, bytes.Clone(value), nil)
+			if err == nil && head.Size() >= wire.WholeBytes {
+				return true, nil
+			}
+			if err == nil {
+				value, err = sc.wholeRow(row)
+			}
+			if err != nil {
+				return sc.damage.SkipInScan(row, err)
+			}
+		}
+		dst = wire.AppendRow(dst, row, value)
+		return true, nil
+	})
+	return wire.AppendEnd(dst, more), err
+}
+
+// wholeRow returns the encoding of the whole cell whose head is in row.
+func (sc *Scanner) wholeRow(row []byte) ([]byte, error) {
+	slot, db, key, err := storage.ParseRow(row)
+	if err != nil {
+		return nil, err
+	}
+	cell, err := sc.collections.Whole(wire.Key{Slot: slot, DB: db, Key: key})
+	return cell.Bytes(), err
+}
+
+// AppendFields appends the answer to a KindFields request to dst, of about maxBytes bytes.
+func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, rowSet uint32, after []byte, maxBytes int) ([]byte, error) {
+	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
+	head, err := sc.collections.Cache.CurrentCell(row)
+	if err != nil {
+		return nil, err
+	}
+	if !head.IsLarge() || rowSet != 0 && head.Rows != rowSet {
+		return append(dst, 0), nil
+	}
+	begin, n := len(dst), 0
+	dst = wire.AppendHead(dst, head, rowSet == 0)
+	more := false
+	from, to := storage.FieldRows(row, head.Rows)
+	if len(after) > 0 {
+		from = append(storage.AppendFieldRow(nil, row, head.Rows, after), 0)
+	}
+	err = sc.store.Scan(ctx, from, to, 0, func(at, value []byte, damaged error) (bool, error) {
+		if damaged != nil {
+			sc.damage.Note(damaged)
+			return false, damaged
+		}
+		if n > 0 && len(dst)-begin >= maxBytes {
+			more = true
+			return false, nil
+		}
+		n++
+		dst = codec.AppendBytes(dst, value)
+		return true, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	// If the collection was replaced meanwhile, its fields may have gone before they were read.
+	if now, err := sc.collections.Cache.CurrentCell(row); err != nil || !now.IsLarge() || now.Rows != head.Rows {
+		return append(dst[:begin], 0), err
+	}
+	return wire.AppendEnd(dst, more), nil
+}
+
+// maxListedRows bounds the rows that a page may pass over.
+const maxListedRows = 32 << 10
+
+// List returns the cells of a slot that belong to the given leaves (bit i: leaf i) and whose
+// rows come after the row after: the Next of the Listing before, or empty to begin. It
+// returns at most limit cells; 0 means MaxPage, which is also the most. Damaged rows are
+// left out. A page shows one moment; the next one may show a later moment.
+func (sc *Scanner) List(ctx context.Context, slot, leaves uint16, after []byte, limit int) (wire.Listing, error) {
+	from, to := storage.SlotRows(slot, slot)
+	from = beyond(after, from)
+	if limit <= 0 || limit > wire.MaxPage {
+		limit = wire.MaxPage
+	}
+	if leaves == 0 || bytes.Compare(from, to) >= 0 {
+		return wire.Listing{}, nil
+	}
+	var l wire.Listing
+	var last []byte // the row that the page ends with, so far
+	rows, size := 0, 0
+	err := sc.store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+		if len(l.Items) == limit || size >= maxPageBytes || rows == maxListedRows {
+			l.Next = bytes.Clone(last)
+			return false, nil
+		}
+		rows++
+		last = append(last[:0], row...)
+		if leaves&(1<<merkle.LeafOf(row)) == 0 {
+			return true, nil
+		}
+		_, cell, err := storage.DecodeRow(row, value, damaged)
+		if err != nil {
+			sc.damage.Note(err)
+			return true, nil
+		}
+		_, db, key, err := storage.ParseRow(row)
+		k := wire.Key{Slot: slot, DB: db, Key: bytes.Clone(key)}
+		l.Items = append(l.Items, wire.Listed{Key: k, Digest: cell.Digest()})
+		size += len(row) + wire.MinListedBytes
+		return true, err
+	})
+	if err != nil {
+		return wire.Listing{}, err
+	}
+	return l, nil
+}

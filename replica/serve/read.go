@@ -1,0 +1,147 @@
+package serve
+
+import (
+	"bytes"
+	"context"
+	"sync"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// MaxAnswerBytes bounds the answer to a KindRead request. The cell that crosses the bound is the last.
+const MaxAnswerBytes = 16 << 20
+
+// answerBuffers can be reused at once, because [Responder.Reply] copies the answer.
+var answerBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// maxPooledAnswer is the capacity beyond which a buffer is left to the garbage collector.
+const maxPooledAnswer = 64 << 10
+
+// serveRead answers from the cache on the connection's reader if it can, and else on a worker.
+func (s *Server) serveRead(body []byte, reply Reply) {
+	answered := true
+	if reply.guard(func() { answered = s.answerRead(body, reply, true) }); answered {
+		return
+	}
+	own := bytes.Clone(body)
+	s.Offload(func() { reply.guard(func() { s.answerRead(own, reply, false) }) })
+}
+
+// answerRead answers a KindRead request. If onlyCached is set and a query needs the store, it returns
+// false without answering.
+func (s *Server) answerRead(body []byte, reply Reply, onlyCached bool) bool {
+	buf := answerBuffers.Get().(*[]byte)
+	defer answerBuffers.Put(buf)
+	request := wire.ParseRead(body)
+	dst := request.BeginAnswer((*buf)[:0])
+	full := false
+	for q, ok := request.Next(); ok; q, ok = request.Next() {
+		answer := wire.Answer{Status: wire.Later}
+		if !full {
+			var known bool
+			var err error
+			if answer, known, err = s.o.Replica.AnswerQuery(q, request.Stripped, onlyCached); err != nil {
+				reply.Fail(err)
+				return true
+			}
+			if !known {
+				return false
+			}
+		}
+		dst = wire.AppendAnswer(dst, &answer)
+		full = len(dst) >= MaxAnswerBytes
+	}
+	if reply.Send(dst, request.End()); cap(dst) <= maxPooledAnswer {
+		*buf = dst
+	}
+	return true
+}
+
+func (s *Server) serveScan(body []byte, reply Reply) {
+	request, err := wire.DecodeScan(bytes.Clone(body))
+	if err != nil {
+		reply.Fail(err)
+		return
+	}
+	job := func(ctx context.Context) (bytes int) {
+		page, err := s.o.Scanner.Scan(ctx, request)
+		return reply.Send(wire.AppendPage(nil, page), err)
+	}
+	if request.Stripped { // for a client's SCAN
+		s.submitBulk(reply, func(ctx context.Context) { job(ctx) })
+	} else {
+		s.submitPaced(reply, job)
+	}
+}
+
+func (s *Server) serveCount(body []byte, reply Reply) {
+	request, err := wire.DecodeCount(body)
+	if err != nil {
+		reply.Fail(err)
+		return
+	}
+	s.submitBulk(reply, func(ctx context.Context) {
+		counted, err := s.o.Scanner.Count(ctx, request)
+		reply.Send(wire.AppendCounted(nil, request, counted), err)
+	})
+}
+
+// serveHashes answers from the Merkle tree, which is in memory.
+func (s *Server) serveHashes(body []byte, reply Reply) {
+	ranges, deep, err := wire.DecodeHashes(body)
+	if err != nil {
+		reply.Fail(err)
+		return
+	}
+	hashes := make([]uint64, 0, len(ranges))
+	for _, r := range ranges {
+		if !deep {
+			hashes = append(hashes, s.o.Tree.RangeHash(r.First, r.Last))
+			continue
+		}
+		leaves := s.o.Tree.Leaves(r.First)
+		hashes = append(hashes, leaves[:]...)
+	}
+	reply.Send(wire.AppendHashed(nil, hashes), nil)
+}
+
+func (s *Server) serveList(body []byte, reply Reply) {
+	slot, leaves, after, limit, err := wire.DecodeList(bytes.Clone(body))
+	if err != nil {
+		reply.Fail(err)
+		return
+	}
+	s.submitPaced(reply, func(ctx context.Context) (bytes int) {
+		listing, err := s.o.Scanner.List(ctx, slot, leaves, after, limit)
+		return reply.Send(wire.AppendListing(nil, listing), err)
+	})
+}
+
+func (s *Server) serveRows(body []byte, reply Reply) {
+	first, last, after, err := wire.DecodeRowsRequest(bytes.Clone(body))
+	if err != nil {
+		reply.Fail(err)
+		return
+	}
+	s.submitPaced(reply, func(ctx context.Context) int {
+		page := peer.NewPage()
+		defer page.Recycle()
+		page.Bytes, err = s.o.Scanner.AppendRows(ctx, page.Bytes, first, last, after)
+		return reply.Send(page.Bytes, err)
+	})
+}
+
+// fieldsPageBytes bounds the answer to a KindFields request.
+const fieldsPageBytes = 1 << 20
+
+func (s *Server) serveFields(body []byte, reply Reply) {
+	k, rowSet, after, err := wire.DecodeFieldsRequest(bytes.Clone(body))
+	if err != nil {
+		reply.Fail(err)
+		return
+	}
+	s.submitPaced(reply, func(ctx context.Context) int {
+		return reply.Send(s.o.Scanner.AppendFields(ctx, nil, k, rowSet, after, fieldsPageBytes))
+	})
+}

@@ -1,0 +1,169 @@
+package serve
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"sync"
+
+	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/scan"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Replica is what a Server needs of the replica: everything that involves its cache or its lanes.
+// The methods with a Reply queue work and return; they send the reply when the work is done.
+type Replica interface {
+	// AnswerQuery answers one query of a KindRead request. With onlyCached it does not read the store:
+	// known is false if it would have to.
+	AnswerQuery(q wire.Ask, stripped, onlyCached bool) (a wire.Answer, known bool, err error)
+	// ApplyForPeer merges cells. If owner is not empty, they are hints for that owner.
+	ApplyForPeer(cells []wire.KeyedCell, owner string, must bool, sent version.Timestamp, reply Reply)
+	WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply Reply)
+	InspectForPeer(queries []wire.Ask, reply Reply)
+	CollectForPeer(queries []wire.Ask, reply Reply)
+	// PinSlots keeps tombstone collection out of slots until unpin is called.
+	PinSlots(slots []uint16) (unpin func())
+	// Stale reports whether a message is too old to be accepted.
+	Stale(sent version.Timestamp) bool
+}
+
+// Options of a Server.
+type Options struct {
+	Replica Replica
+	Store   *storage.Store
+	Tree    *merkle.Tree
+	Scanner *scan.Scanner
+	// ErrorCode maps the replica's errors to the codes that peers get.
+	ErrorCode func(error) peer.Code
+	// Pace is called before each paced job with the bytes that earlier jobs have read, and may wait.
+	// nil: paced jobs never wait.
+	Pace   func(ctx context.Context, bytes int) error
+	Log    *slog.Logger
+	Panics *panics.Guard // contains the panics of reads
+}
+
+// Server answers peers' requests. Its methods may be used concurrently.
+type Server struct {
+	o      Options
+	point  pool
+	bulk   pool
+	paced  pacedPool
+	probes probeQueue
+}
+
+// New returns a server. It queues requests at once, but its workers only run during Run.
+func New(o Options) *Server {
+	s := &Server{o: o}
+	s.point.init()
+	s.bulk.init()
+	s.paced.init()
+	s.paced.pace = o.Pace
+	return s
+}
+
+// Run runs the workers until ctx ends, and returns when they have finished all queued jobs.
+func (s *Server) Run(ctx context.Context) {
+	var workers sync.WaitGroup
+	for range PointWorkers {
+		workers.Go(func() { s.point.runJobs(ctx) })
+	}
+	for range bulkWorkers {
+		workers.Go(func() { s.bulk.runJobs(ctx) })
+	}
+	for range PacedWorkers {
+		workers.Go(func() { s.paced.runJobs(ctx) })
+	}
+	<-ctx.Done()
+	s.Close()
+	workers.Wait()
+}
+
+// Close refuses further jobs. It is for a server that will never run: Run closes the server itself.
+func (s *Server) Close() {
+	s.point.close()
+	s.bulk.close()
+	s.paced.close()
+}
+
+// QueuedJobs returns how many jobs wait for a worker.
+func (s *Server) QueuedJobs() int { return len(s.point.jobs) + len(s.bulk.jobs) + len(s.paced.jobs) }
+
+// Offload runs a job that waits for the disk on a point worker or, if that pool is full, on the
+// caller's goroutine.
+func (s *Server) Offload(job func()) {
+	if !s.point.trySubmit(func(context.Context) { job() }) {
+		job()
+	}
+}
+
+// Responder is the part of a [peer.Request] that answers it.
+type Responder interface {
+	Reply(body []byte)
+	Fail(code peer.Code, text string)
+}
+
+// Reply is the answer that one request is owed.
+type Reply struct {
+	s  *Server
+	to Responder
+}
+
+// Send answers with body, or with err if that is not nil. It returns the size of the body sent.
+func (r Reply) Send(body []byte, err error) (bytes int) {
+	if err != nil {
+		r.Fail(err)
+		return 0
+	}
+	r.to.Reply(body)
+	return len(body)
+}
+
+// Fail answers with an error.
+func (r Reply) Fail(err error) {
+	if errors.Is(err, wire.ErrMalformed) {
+		r.s.o.Log.Warn("a peer's request cannot be read", "err", err)
+	}
+	r.to.Fail(r.s.o.ErrorCode(err), err.Error())
+}
+
+// guard runs read-only work, and fails the request if the work panics.
+func (r Reply) guard(work func()) {
+	if err := r.s.o.Panics.Catch(work); err != nil {
+		r.Fail(err)
+	}
+}
+
+// Serve handles a request if its kind is one of the replica's, and reports whether it is. sent is
+// the sender's timestamp on the request.
+func (s *Server) Serve(kind uint8, body []byte, sent version.Timestamp, to Responder) bool {
+	switch reply := (Reply{s, to}); kind {
+	case wire.KindApply, wire.KindHint, wire.KindCommitRecord:
+		s.serveWrite(kind, body, sent, reply)
+	case wire.KindInspect, wire.KindCollect:
+		s.serveTombstones(kind, body, reply)
+	case wire.KindProbe:
+		s.serveProbe(reply)
+	case wire.KindRead:
+		s.serveRead(body, reply)
+	case wire.KindScan:
+		s.serveScan(body, reply)
+	case wire.KindCount:
+		s.serveCount(body, reply)
+	case wire.KindRows:
+		s.serveRows(body, reply)
+	case wire.KindFields:
+		s.serveFields(body, reply)
+	case wire.KindHashes:
+		s.serveHashes(body, reply)
+	case wire.KindList:
+		s.serveList(body, reply)
+	default:
+		return false
+	}
+	return true
+}

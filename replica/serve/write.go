@@ -1,0 +1,90 @@
+package serve
+
+import (
+	"bytes"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// LargeMessage is the size from which a message is decoded on a worker. On the connection's reader
+// it would take so long that the sender would miss the answer to a ping.
+const LargeMessage = 4 << 20
+
+// serveWrite handles a request that carries cells.
+//
+// Decoding and staging a large message may outlast [wire.MaxMessageAge]. So its age is checked on
+// arrival only, and its slots are pinned against tombstone collection until it is answered
+// (invariant: no resurrection).
+func (s *Server) serveWrite(kind uint8, body []byte, sent version.Timestamp, reply Reply) {
+	var slots []uint16
+	if len(body) >= LargeMessage {
+		slots = wire.SlotsOfCells(kind, body)
+		reply.to = unpinning{reply.to, s.o.Replica.PinSlots(slots)}
+	}
+	switch {
+	case s.o.Replica.Stale(sent):
+		reply.to.Fail(wire.CodeStale, "the message was sent too long ago")
+	case len(body) < LargeMessage:
+		s.decodeWrite(kind, body, sent, reply)
+	default:
+		body, sent, reply := bytes.Clone(body), sent, reply // copies, so that only this branch allocates
+		if slots != nil {
+			sent = 0
+		}
+		s.Offload(func() { s.decodeWrite(kind, body, sent, reply) })
+	}
+}
+
+func (s *Server) decodeWrite(kind uint8, body []byte, sent version.Timestamp, reply Reply) {
+	var err error
+	switch kind {
+	case wire.KindCommitRecord:
+		var record wire.CommitRecord
+		if record, err = wire.DecodeCommitRecord(body); err == nil {
+			s.o.Replica.WriteCommitRecordForPeer(record, sent, reply)
+		}
+	case wire.KindHint:
+		owner, must, cells, malformed := wire.DecodeHint(body)
+		if err = malformed; err == nil {
+			s.o.Replica.ApplyForPeer(cells, owner, must, sent, reply)
+		}
+	default:
+		var cells []wire.KeyedCell
+		if cells, err = wire.DecodeApply(body); err == nil {
+			s.o.Replica.ApplyForPeer(cells, "", false, sent, reply)
+		}
+	}
+	if err != nil {
+		reply.Fail(err)
+	}
+}
+
+// unpinning is a Responder that unpins slots when it answers.
+type unpinning struct {
+	Responder
+	unpin func()
+}
+
+func (u unpinning) Reply(body []byte) {
+	u.unpin()
+	u.Responder.Reply(body)
+}
+
+func (u unpinning) Fail(code peer.Code, text string) {
+	u.unpin()
+	u.Responder.Fail(code, text)
+}
+
+// serveTombstones handles the two requests of tombstone collection.
+func (s *Server) serveTombstones(kind uint8, body []byte, reply Reply) {
+	switch queries, err := wire.DecodeAsks(body); {
+	case err != nil:
+		reply.Fail(err)
+	case kind == wire.KindInspect:
+		s.o.Replica.InspectForPeer(queries, reply)
+	default:
+		s.o.Replica.CollectForPeer(queries, reply)
+	}
+}
