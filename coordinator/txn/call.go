@@ -11,19 +11,20 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// MaxWait is how long a transaction waits for its turns. Others before it may be large.
+// MaxWait bounds how long a transaction waits for its locks. The transactions ahead of it may
+// be large.
 const MaxWait = 20 * time.Second
 
-// Call has a node carry out a step, "" is this one, and waits for the answer.
-func (p *Participant) Call(node string, s *Message) (a Response, err error) {
+// Call sends a message to a participant ("" is this node) and waits for the response.
+func (p *Participant) Call(node string, m *Message) (a Response, err error) {
 	if node == "" {
-		return p.handleMessage("", s), nil
+		return p.handleMessage("", m), nil
 	}
-	if len(s.Exec.Commands) > 0 {
-		return p.callWithCommands(node, s)
+	if len(m.Exec.Commands) > 0 {
+		return p.callWithCommands(node, m)
 	}
 	done := make(chan error, 1)
-	p.CallAsync(node, s, func(answer Response, err error) {
+	p.CallAsync(node, m, func(answer Response, err error) {
 		a = answer
 		done <- err
 	})
@@ -31,35 +32,36 @@ func (p *Participant) Call(node string, s *Message) (a Response, err error) {
 	return a, err
 }
 
-// CallAsync has another node carry out a step without commands. done must not block.
-func (p *Participant) CallAsync(node string, s *Message, done func(Response, error)) {
-	p.peers.Call(node, peer.Foreground, wire.KindTxn, s.Append(nil), time.Now().Add(lockWait+s.Timeout), func(r peer.Reply) {
+// CallAsync sends a message without commands to another node. done must not block.
+func (p *Participant) CallAsync(node string, m *Message, done func(Response, error)) {
+	p.peers.Call(node, peer.Foreground, wire.KindTxn, m.Append(nil), time.Now().Add(lockWait+m.Timeout), func(r peer.Reply) {
 		if r.Err != nil {
 			done(Response{}, r.Err)
 		} else {
-			done(decodeResponse(r.Body, &s.Exec))
+			done(decodeResponse(r.Body, &m.Exec))
 		}
 	})
 }
 
-// callWithCommands has another node carry out a step, and waits for the answer. How long commands take depends on
-// their keys, which only the leader knows. So when the usual time is over, it waits for as long as the leader says
-// that the step is running.
-func (p *Participant) callWithCommands(node string, s *Message) (Response, error) {
-	all, size := make([]int32, len(s.Exec.Commands)), 0
+// callWithCommands sends a prepare to another node and waits for the response. How long the
+// commands take depends on their keys, which only the participant knows. So after the usual
+// timeout it keeps waiting for as long as the participant reports that the prepare is still
+// running.
+func (p *Participant) callWithCommands(node string, m *Message) (Response, error) {
+	all, size := make([]int32, len(m.Exec.Commands)), 0
 	for i := range all {
 		all[i] = int32(i)
-		size += forward.EncodedSize(&s.Exec.Commands[i])
+		size += forward.EncodedSize(&m.Exec.Commands[i])
 	}
-	s.Exec.Unreachable = nil
-	p.forwarder.Annotate(node, &s.Exec, all)
-	s.Timeout += route.TransferTime(size)
+	m.Exec.Unreachable = nil
+	p.forwarder.Annotate(node, &m.Exec, all)
+	m.Timeout += route.TransferTime(size)
 	replies := make(chan peer.Reply, 1)
-	p.peers.Call(node, peer.Foreground, wire.KindTxn, s.Append(make([]byte, 0, 64+2*len(s.Slots)+size)), time.Now().Add(MaxWait), func(r peer.Reply) {
-		r.Body = bytes.Clone(r.Body) // it is decoded elsewhere: the connection must go on reading
+	p.peers.Call(node, peer.Foreground, wire.KindTxn, m.Append(make([]byte, 0, 64+2*len(m.Slots)+size)), time.Now().Add(MaxWait), func(r peer.Reply) {
+		r.Body = bytes.Clone(r.Body) // decoded on the caller's goroutine, so the connection can go on reading
 		replies <- r
 	})
-	usual := lockWait + s.Timeout + route.TransferTime(size)
+	usual := lockWait + m.Timeout + route.TransferTime(size)
 	timer := time.NewTimer(usual)
 	defer timer.Stop()
 	for last := false; ; timer.Reset(usual) {
@@ -68,22 +70,23 @@ func (p *Participant) callWithCommands(node string, s *Message) (Response, error
 			if r.Err != nil {
 				return Response{}, r.Err
 			}
-			return decodeResponse(r.Body, &s.Exec)
+			return decodeResponse(r.Body, &m.Exec)
 		case <-timer.C:
 		}
 		if last || !p.peers.Up(node) {
 			return Response{}, peer.ErrTimeout
 		}
-		a, err := p.Call(node, &Message{ID: s.ID, Kind: MsgContinue, Timeout: s.Timeout})
+		a, err := p.Call(node, &Message{ID: m.ID, Kind: MsgContinue, Timeout: m.Timeout})
 		if err != nil && len(replies) == 0 {
 			return Response{}, err
 		}
-		last = a.State != locktable.Waiting // then the answer is on its way, or lost
+		last = a.State != locktable.Waiting // the response is on its way, or lost
 	}
 }
 
-// broadcast has all nodes that can be reached carry out a step, this one included, until take accepts an answer.
-func (p *Participant) broadcast(s *Message, within time.Duration, take func(Response) bool) {
+// broadcast sends a message to all reachable members, this node included. It returns when take
+// accepts a response, when all have answered, or at the timeout.
+func (p *Participant) broadcast(m *Message, within time.Duration, take func(Response) bool) {
 	r := p.router.Ring()
 	if r == nil {
 		return
@@ -92,13 +95,13 @@ func (p *Participant) broadcast(s *Message, within time.Duration, take func(Resp
 	defer over.Stop()
 	members := r.Members()
 	answers, asked := make(chan Response, len(members)), 0
-	for _, m := range members {
-		node := p.router.PeerName(m.Name)
+	for _, member := range members {
+		node := p.router.PeerName(member.Name)
 		if node != "" && !p.peers.Up(node) {
 			continue
 		}
 		asked++
-		own := *s
+		own := *m
 		go func() {
 			a, _ := p.Call(node, &own)
 			answers <- a

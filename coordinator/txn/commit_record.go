@@ -11,35 +11,39 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file keeps the records of transactions that were decided, at W nodes, until all parts are stored. If the node
-// that has run a transaction does not get that done, each node that keeps its record does.
+// This file replicates commit records. A two-phase commit is decided once W nodes store its
+// commit record, which holds all of its writes. The record stays until the owners have stored
+// the writes. If the coordinator fails before that, any holder of the record completes the
+// transaction (recover.go).
 
 const (
-	// staleRecordAge is how old a record is when its node brings it to its end.
+	// staleRecordAge is the age at which a record's holder recovers the transaction.
 	staleRecordAge = 3 * time.Second
-	// recoverTimeout bounds how long that node waits.
+	// recoverTimeout bounds the wait for a recovery.
 	recoverTimeout = 3 * time.Second
-	// RecordDeleteInterval is how often a node has the records of its transactions forgotten: their messages travel together.
+	// RecordDeleteInterval aligns the deletions of records in time, so that their messages
+	// share network writes.
 	RecordDeleteInterval = 20 * time.Millisecond
-	// recoverInterval is how often a node looks for such records.
+	// recoverInterval is how often a node looks for stale records.
 	recoverInterval = time.Second
 )
 
-// RecordCopies is a record, and who keeps it.
+// RecordCopies tracks which nodes store a commit record.
 type RecordCopies struct {
 	p       *Participant
 	record  *wire.CommitRecord
 	need    int
-	changed chan struct{} // of one: somebody has answered
+	changed chan struct{} // capacity 1; a token means that a node has answered
 
 	mu      sync.Mutex
-	holders []string // that keep it; "" is this one
-	pending int      // that have not answered
-	deleted bool     // it is to be forgotten
+	holders []string // the nodes that have acknowledged the record; "" is this node
+	pending int      // requests without an answer
+	deleted bool     // Delete was called
 }
 
-// RecordHolders returns the other nodes that can keep a record, the best first: first those that have just answered. If they
-// are too few, it waits for more, but not for long: their messages may only be late.
+// RecordHolders returns the other nodes that can store a commit record, in order of preference.
+// answered come first: they have just responded. If there are too few for a quorum of need, it
+// waits briefly, as their messages may only be late.
 func (p *Participant) RecordHolders(answered []string, need int) []string {
 	for began := time.Now(); ; time.Sleep(route.PollInterval) {
 		v, nodes := p.router.View(), slices.Clone(answered)
@@ -56,35 +60,38 @@ func (p *Participant) RecordHolders(answered []string, need int) []string {
 	}
 }
 
-// ReplicateRecord has a record kept by this node and others, and waits until enough have it, or the time is over.
+// ReplicateRecord stores a commit record on this node and on some of others. It returns when
+// need nodes have the record, when that has become impossible, or at the deadline.
 func (p *Participant) ReplicateRecord(r *wire.CommitRecord, others []string, need int, until time.Time) *RecordCopies {
-	k := &RecordCopies{p: p, record: r, need: need, changed: make(chan struct{}, 1)}
-	k.pending++
-	p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { k.onAnswer("", err) }})
+	c := &RecordCopies{p: p, record: r, need: need, changed: make(chan struct{}, 1)}
+	c.pending++
+	p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { c.onAnswer("", err) }})
 	body, more := wire.AppendCommitRecord(nil, r), 0
-	for !k.HasQuorum() && time.Now().Before(until) {
-		for len(others) > 0 && k.reserveRequest(need+more) {
+	for !c.HasQuorum() && time.Now().Before(until) {
+		for len(others) > 0 && c.reserveRequest(need+more) {
 			node := others[0]
 			others = others[1:]
-			p.peers.Call(node, peer.Foreground, wire.KindCommitRecord, body, until, func(r peer.Reply) { k.onAnswer(node, r.Err) })
+			p.peers.Call(node, peer.Foreground, wire.KindCommitRecord, body, until, func(r peer.Reply) { c.onAnswer(node, r.Err) })
 		}
-		if k.isHopeless(len(others)) {
+		if c.isHopeless(len(others)) {
 			break
 		}
-		if !k.wait(min(route.MaxHedgeDelay, time.Until(until))) { // one more each time that it takes long
+		if !c.wait(min(route.MaxHedgeDelay, time.Until(until))) { // hedge: ask one more node
 			more++
 		}
 	}
-	return k
+	return c
 }
 
-// rereplicateRecord is keep for a record that was left behind: too few nodes may have it.
+// rereplicateRecord restores the write quorum of a record that is being recovered: its
+// coordinator may have failed before W nodes had it.
 func (p *Participant) rereplicateRecord(r *wire.CommitRecord) *RecordCopies {
 	need := p.router.WriteQuorum(0, len(p.router.Ring().Members()))
 	return p.ReplicateRecord(r, p.RecordHolders(nil, need), need, time.Now().Add(p.router.Timeout()+bulkTime(r.Cells)))
 }
 
-// bulkTime returns how much longer cells may take to reach another node's disk, if some are very large collections.
+// bulkTime returns the extra time that very large collections among cells need to reach another
+// node's disk.
 func bulkTime(cells []wire.KeyedCell) time.Duration {
 	if !replica.AnyStaged(cells) {
 		return 0
@@ -92,74 +99,76 @@ func bulkTime(cells []wire.KeyedCell) time.Duration {
 	return wire.StoreTime(cells)
 }
 
-// reserveRequest reports whether another node has to be asked, so that n may keep the record.
-func (k *RecordCopies) reserveRequest(n int) bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	if len(k.holders)+k.pending >= n {
+// reserveRequest counts one more request, unless n nodes already have the record or were asked.
+func (c *RecordCopies) reserveRequest(n int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.holders)+c.pending >= n {
 		return false
 	}
-	k.pending++
+	c.pending++
 	return true
 }
 
-// isHopeless reports whether too few will keep the record, even if so many more are asked.
-func (k *RecordCopies) isHopeless(more int) bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return len(k.holders)+k.pending+more < k.need
+// isHopeless reports whether the quorum is out of reach, even if more nodes are asked.
+func (c *RecordCopies) isHopeless(more int) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.holders)+c.pending+more < c.need
 }
 
-// wait reports whether an answer comes within some time.
-func (k *RecordCopies) wait(most time.Duration) bool {
+// wait reports whether an answer arrives in time.
+func (c *RecordCopies) wait(most time.Duration) bool {
 	timer := time.NewTimer(most)
 	defer timer.Stop()
 	select {
-	case <-k.changed:
+	case <-c.changed:
 		return true
 	case <-timer.C:
 		return false
 	}
 }
 
-func (k *RecordCopies) onAnswer(node string, err error) {
-	k.mu.Lock()
-	k.pending--
+func (c *RecordCopies) onAnswer(node string, err error) {
+	c.mu.Lock()
+	c.pending--
 	if err == nil {
-		k.holders = append(k.holders, node)
+		c.holders = append(c.holders, node)
 	}
-	late := k.deleted && err == nil && node != ""
-	k.mu.Unlock()
-	if late { // only now, so that this does not overtake the record
-		k.deleteAt(node)
+	late := c.deleted && err == nil && node != ""
+	c.mu.Unlock()
+	if late { // not earlier, or the deletion could overtake the record
+		c.deleteAt(node)
 	}
 	select {
-	case k.changed <- struct{}{}:
+	case c.changed <- struct{}{}:
 	default:
 	}
 }
 
-func (k *RecordCopies) HasQuorum() bool {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	return len(k.holders) >= k.need
+// HasQuorum reports whether enough nodes have acknowledged the record.
+func (c *RecordCopies) HasQuorum() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return len(c.holders) >= c.need
 }
 
-// Delete has all nodes forget the record: its parts are stored. Nobody waits for that.
-func (k *RecordCopies) Delete() {
-	k.mu.Lock()
-	k.deleted = true
-	nodes := slices.Clone(k.holders)
-	k.mu.Unlock()
-	k.p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: k.record.ID}, Done: func(error) {}})
+// Delete removes the record from all its holders, in the background. The caller has stored the
+// transaction's writes.
+func (c *RecordCopies) Delete() {
+	c.mu.Lock()
+	c.deleted = true
+	nodes := slices.Clone(c.holders)
+	c.mu.Unlock()
+	c.p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: c.record.ID}, Done: func(error) {}})
 	for _, node := range nodes {
 		if node != "" {
-			k.deleteAt(node)
+			c.deleteAt(node)
 		}
 	}
 }
 
-func (k *RecordCopies) deleteAt(node string) {
-	nothing := wire.CommitRecord{ID: k.record.ID}
-	k.p.peers.Call(node, peer.Foreground, wire.KindCommitRecord, wire.AppendCommitRecord(nil, &nothing), time.Now().Add(k.p.router.Timeout()), func(peer.Reply) {})
+func (c *RecordCopies) deleteAt(node string) {
+	nothing := wire.CommitRecord{ID: c.record.ID}
+	c.p.peers.Call(node, peer.Foreground, wire.KindCommitRecord, wire.AppendCommitRecord(nil, &nothing), time.Now().Add(c.p.router.Timeout()), func(peer.Reply) {})
 }

@@ -149,16 +149,16 @@ func (p *Participant) leadSlots(r *ring.Ring, slots []uint16, most time.Duration
 
 // requestLeadership asks all other owners for the lead of slots, and reports whether all have given it, and whether none
 // has had it. Those that cannot be reached do not count.
-func (p *Participant) requestLeadership(r *ring.Ring, s *Message) (all, first bool) {
+func (p *Participant) requestLeadership(r *ring.Ring, m *Message) (all, first bool) {
 	type answer struct {
 		node         string
 		given, never bool
 	}
-	open := p.leading.rivals(p.router.Self(), r, s.Slots)
+	open := p.leading.rivals(p.router.Self(), r, m.Slots)
 	answers := make(chan answer, len(open))
 	all, first = true, true
 	for _, node := range open {
-		own := *s
+		own := *m
 		go func() {
 			a, err := p.Call(node, &own)
 			answers <- answer{node, p.isGranted(node, a, err), err == nil && a.State == stateNeverLed}
@@ -218,10 +218,10 @@ func (l *leaderState) markAbsent(node string, pause time.Duration) {
 }
 
 // grantLeadership answers another node that asks for the lead of slots: once it has it, or after a while that it has to wait.
-func (p *Participant) grantLeadership(node string, s *Message, from route.Answerer) {
-	say := func(state locktable.State) { from.Reply((&Response{State: state}).append(nil, &s.Exec)) }
-	drop := p.leading.Request(leadership.Candidate{Node: node, Since: int64(s.Mark)}, s.Slots, time.Now().UnixMilli(), func() {
-		if p.leading.HasLed(s.Slots) || p.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
+func (p *Participant) grantLeadership(node string, m *Message, from route.Answerer) {
+	say := func(state locktable.State) { from.Reply((&Response{State: state}).append(nil, &m.Exec)) }
+	drop := p.leading.Request(leadership.Candidate{Node: node, Since: int64(m.Mark)}, m.Slots, time.Now().UnixMilli(), func() {
+		if p.leading.HasLed(m.Slots) || p.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
 			say(locktable.Granted)
 		} else {
 			say(stateNeverLed)

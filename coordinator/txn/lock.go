@@ -14,70 +14,73 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file is the part of a transaction over several slots that the leader of some of them does: it lends its
-// turn on these slots, carries out the commands on them, at first on trial, and stores what was decided.
-// transact.go is the part of the node that the client has asked.
+// This file grants slot locks. A transaction's coordinator locks each slot at the slot's
+// leader, and holds the locks under a lease that it renews. While a slot is locked, other
+// transactions and the writes that run at this node wait.
 
 const (
-	// LockLease is how long a transaction has a turn without asking again. It is less than
-	// wire.MaxBusy, so that nobody who waits for a turn whose holder has died is given up.
+	// LockLease is how long locks last without a renewal. It is shorter than wire.MaxBusy, so
+	// that requests which wait behind a dead coordinator's locks do not time out.
 	LockLease = 2 * time.Second
-	// lockWait is how long a leader lets a transaction wait before it says that others come first.
+	// lockWait is how long a lock request is queued before it is answered with Waiting.
 	lockWait = 500 * time.Millisecond
-	// LeaseCheckInterval is how often it looks for turns whose time is over.
+	// LeaseCheckInterval is how often a participant looks for expired leases.
 	LeaseCheckInterval = 100 * time.Millisecond
-	// maxMessages bounds the steps of transactions that a leader works at, or lets wait.
+	// maxMessages bounds the messages that a participant handles or queues at a time.
 	maxMessages = 4096
 )
 
-// lockState is the turns that this node lends.
+// lockState is the slot locks that this node has granted.
 type lockState struct {
 	messages atomic.Int32
-	held     atomic.Int32 // how many are lent
-	copying  atomic.Int32 // how many of these refuse others with ErrCopying
+	held     atomic.Int32 // len(holders), readable without mu
+	copying  atomic.Int32 // how many holders refuse others with ErrCopying
 	jobs     sync.WaitGroup
-	// recoverNow has the records brought to their end that were left behind; runRecovery closes what it gets.
+	// recoverNow asks runRecovery for a round of recovery. runRecovery closes the channel that
+	// it receives when the round is over.
 	recoverNow chan chan struct{}
 
 	mu             sync.Mutex
-	draining       bool // no further transaction gets a turn
+	draining       bool // no new transaction is granted locks
 	closed         bool
-	checkScheduled bool // expireLeases will be called
+	checkScheduled bool // a timer will call expireLeases
 	table          locktable.Table
 	holders        map[wire.TxnID]*lockHolder
-	// ended are the transactions that had a turn here, and before those that had one earlier. If an old message comes
-	// once more, they do not get another one.
+	// released and releasedEarlier are two generations of the transactions that have ended
+	// here. They keep a delayed duplicate of a lock request from locking again.
 	released, releasedEarlier map[wire.TxnID]bool
-	rotated                   time.Time // when ended began
+	rotated                   time.Time // when released was last emptied
 }
 
-// lockHolder is a transaction's turn here.
+// lockHolder is a transaction that holds locks on this node. lockState.mu guards its flags and
+// refusal.
 type lockHolder struct {
 	quorum.Lock
-	preparing    bool // it carries out a step, so that its time is not over; lending.mu guards it
-	resolving    bool // its time is over, and this node asks the others what has become of it; likewise
-	ending       bool // likewise
-	abortPending bool // it ends when its step is over
+	preparing    bool // a message is being handled, so the lease cannot expire
+	resolving    bool // the lease has expired, and this node is looking for the commit record
+	ending       bool // the commit or the abort has begun
+	abortPending bool // it aborts as soon as the prepare has returned
 
-	ledSlots []uint16 // slots that this node leads alone for it
-	refusal  string   // what others are told who want its slots; "": they wait. lending.mu guards it
+	ledSlots []uint16 // the slots whose leadership is held until the transaction ends
+	refusal  string   // the error for others who want its slots; "": they wait
 
-	lastPrepared *Message         // the last one whose commands were tried, with their replies
-	lastResponse Response         // to it
-	writes       []wire.KeyedCell // by all steps
+	lastPrepared *Message         // the latest prepare, with its commands' replies
+	lastResponse Response         // the response to lastPrepared
+	writes       []wire.KeyedCell // of all prepares
 }
 
-// lockSlots has a transaction wait for its turn on its slots, for at most lockWait. If it has it, its caller calls leave.
-func (p *Participant) lockSlots(s *Message) (*lockHolder, locktable.State) {
+// lockSlots acquires the locks that a message asks for, and waits for them for at most
+// lockWait. If the result is Granted, the caller must call endPrepare.
+func (p *Participant) lockSlots(m *Message) (*lockHolder, locktable.State) {
 	t, woken := &p.locks, make(chan struct{}, 1)
 	t.mu.Lock()
-	if t.released[s.ID] || t.releasedEarlier[s.ID] || (t.draining || p.opts.Serving != nil && !p.opts.Serving()) && t.holders[s.ID] == nil {
+	if t.released[m.ID] || t.releasedEarlier[m.ID] || (t.draining || p.opts.Serving != nil && !p.opts.Serving()) && t.holders[m.ID] == nil {
 		t.mu.Unlock()
 		return nil, locktable.Lost
 	}
-	state := t.table.Acquire(s.ID, s.Slots, s.Kind > MsgTryLock, time.Now().Add(LockLease), func() { woken <- struct{}{} })
-	if state == locktable.Waiting && s.Kind == MsgTryLock {
-		t.table.Release(s.ID)
+	state := t.table.Acquire(m.ID, m.Slots, m.Kind > MsgTryLock, time.Now().Add(LockLease), func() { woken <- struct{}{} })
+	if state == locktable.Waiting && m.Kind == MsgTryLock {
+		t.table.Release(m.ID)
 		t.mu.Unlock()
 		return nil, state
 	}
@@ -100,48 +103,50 @@ func (p *Participant) lockSlots(s *Message) (*lockHolder, locktable.State) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	l := t.holders[s.ID]
+	l := t.holders[m.ID]
 	switch {
 	case l != nil && l.ending:
 		return nil, locktable.Lost
 	case l != nil && l.preparing:
-		return nil, locktable.Waiting // the message came twice
+		return nil, locktable.Waiting // a duplicate, or a poll by callWithCommands
 	case l == nil:
 		l = &lockHolder{Lock: quorum.Lock{Txn: p.replica.NewTxn()}}
 		if t.holders == nil {
 			t.holders = map[wire.TxnID]*lockHolder{}
 		}
-		t.holders[s.ID] = l
+		t.holders[m.ID] = l
 		t.held.Add(1)
 	}
 	l.preparing = true
 	return l, state
 }
 
-// refusalFor returns why a step must not wait for its slots; "": it may.
-func (t *lockState) refusalFor(s *Message) string {
+// refusalFor returns the error for a message that must not wait for its slots, such as BUSY
+// behind a long script; "": the message may wait.
+func (t *lockState) refusalFor(m *Message) string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for id, l := range t.holders {
-		if l.refusal != "" && l.refusal != string(ErrCopying) && id != s.ID && t.table.Holds(id, s.Slots) {
+		if l.refusal != "" && l.refusal != string(ErrCopying) && id != m.ID && t.table.Holds(id, m.Slots) {
 			return l.refusal
 		}
 	}
 	return ""
 }
 
-// renewLease has a transaction have its turn for longer. If there is a why, others get that as an error, and do not wait.
-func (p *Participant) renewLease(id wire.TxnID, why string) locktable.State {
+// renewLease extends a transaction's lease. If refusal is set, others who want the
+// transaction's slots get that error from now on, instead of waiting.
+func (p *Participant) renewLease(id wire.TxnID, refusal string) locktable.State {
 	p.locks.mu.Lock()
 	defer p.locks.mu.Unlock()
-	if l := p.locks.holders[id]; l != nil && !l.ending && why != "" && l.refusal != why {
-		p.locks.setRefusal(l, why)
-		p.locks.jobs.Go(func() { l.Abort(command.Fault(why)) })
+	if l := p.locks.holders[id]; l != nil && !l.ending && refusal != "" && l.refusal != refusal {
+		p.locks.setRefusal(l, refusal)
+		p.locks.jobs.Go(func() { l.Abort(command.Fault(refusal)) })
 	}
 	return p.locks.table.Acquire(id, nil, true, time.Now().Add(LockLease), nil)
 }
 
-// expireLeases ends the turns whose time is over.
+// expireLeases drops the waiters whose leases have expired, and resolves such lock holders.
 func (p *Participant) expireLeases() {
 	t := &p.locks
 	t.mu.Lock()
@@ -161,10 +166,11 @@ func (p *Participant) expireLeases() {
 	}
 }
 
-// unlockSlots lets others have the turn. Its caller has set ends.
-func (p *Participant) unlockSlots(id wire.TxnID, l *lockHolder, lost bool) {
-	if err := l.Close(lost); err != nil {
-		p.log.Error("this node cannot store the end of a transaction's turn", "err", err)
+// unlockSlots releases a transaction's locks. The caller has set l.ending. inDoubt is as in
+// abortPrepared.
+func (p *Participant) unlockSlots(id wire.TxnID, l *lockHolder, inDoubt bool) {
+	if err := l.Close(inDoubt); err != nil {
+		p.log.Error("this node cannot store the end of a transaction'm turn", "err", err)
 	}
 	t := &p.locks
 	t.mu.Lock()
@@ -181,8 +187,8 @@ func (p *Participant) unlockSlots(id wire.TxnID, l *lockHolder, lost bool) {
 	t.table.Release(id)
 }
 
-// drainLocks waits until all turns are over, but not for long, and ends the rest. What was tried in those may have been
-// decided.
+// drainLocks runs at shutdown. It grants no new locks, gives the holders one lease to finish,
+// and aborts the rest as in doubt.
 func (p *Participant) drainLocks() {
 	t := &p.locks
 	t.mu.Lock()
@@ -191,7 +197,7 @@ func (p *Participant) drainLocks() {
 	for began := time.Now(); t.held.Load() > 0 && time.Since(began) < LockLease; {
 		time.Sleep(route.PollInterval)
 	}
-	for range 2 { // what the jobs store may wait for a turn, and a turn for a job that works in it
+	for range 2 { // a job's write may wait for a lock, and an abort may wait for a job's prepare
 		t.mu.Lock()
 		t.closed = true
 		left := slices.Collect(maps.Keys(t.holders))
@@ -203,10 +209,12 @@ func (p *Participant) drainLocks() {
 	}
 }
 
+// ErrCopying refuses writes to a slot while a transaction copies a very large key in it.
 const ErrCopying = command.Fault("TRYAGAIN a very large key in the same hash slot is being renamed or copied: nothing was done")
 
-// isCopying reports whether writes to a slot are to be refused with ErrCopying. They are not even checked at their
-// quorum: other owners may have the copy before this one, and would be asked to run them.
+// isCopying reports whether writes to a slot are refused with ErrCopying. Such writes skip even
+// their quorum read: other owners may have the copy before this node has, and would be asked to
+// run the writes.
 func (t *lockState) isCopying(slot uint16) bool {
 	if t.copying.Load() == 0 {
 		return false
@@ -221,12 +229,12 @@ func (t *lockState) isCopying(slot uint16) bool {
 	return false
 }
 
-// setRefusal changes what others are told who want the slots of a turn. t.mu is held.
-func (t *lockState) setRefusal(l *lockHolder, why string) {
+// setRefusal sets the error for others who want l's slots. t.mu is held.
+func (t *lockState) setRefusal(l *lockHolder, refusal string) {
 	if l.refusal == string(ErrCopying) {
 		t.copying.Add(-1)
 	}
-	if l.refusal = why; why == string(ErrCopying) {
+	if l.refusal = refusal; refusal == string(ErrCopying) {
 		t.copying.Add(1)
 	}
 }

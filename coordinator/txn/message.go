@@ -12,101 +12,108 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// Message is what a transaction over several slots asks of a leader of some of them.
+// Message is a request to a participant. It travels as wire.KindTxn.
 type Message struct {
 	ID   wire.TxnID
 	Kind MessageKind
-	// Mark tells a step from an older one that comes once more. Steps with commands are counted from 1 on; MsgCommit has
-	// the sum of what is to be stored, msgLead the time since which the node wants the lead.
+	// Mark depends on Kind. Prepares are numbered from 1, so that duplicates are recognised.
+	// MsgCommit has the WritesChecksum of the prepared writes. A request for leadership has the
+	// time since which the sender has been waiting, in Unix ms.
 	Mark    uint64
-	Slots   []uint16     // that the transaction needs of this leader; none: those that it has
-	Exec    forward.Exec // of commands on these slots; empty: there are none
+	Slots   []uint16     // slots to lock in addition to those already held
+	Exec    forward.Exec // the commands to prepare; may be empty
 	Timeout time.Duration
 	args    [][]byte
-	Refusal string // of MsgRenew: others are not to wait for this turn any longer, but get this error
+	Refusal string // MsgRenew: the error for others who want the locks; "": they wait
 }
 
+// MessageKind says what a Message asks for.
 type MessageKind uint8
 
+// The kinds, in the order of their codes on the wire.
 const (
-	MsgLock       MessageKind = iota // wait for the turn, and try the commands
-	MsgTryLock                       // the same, if nobody has it or waits for it: else it is not begun
-	MsgContinue                      // keep the turn, or go on waiting for it; and try the commands
-	MsgRenew                         // keep the turn
-	MsgCommit                        // store what was tried: it was decided
-	MsgAbort                         // the turn ends: nothing was decided here
-	msgFindRecord                    // answer what the transaction has written, if you have its record
-	msgRecover                       // bring all old records to their end
-	msgLead                          // let this node lead the slots, as soon as the updates are over that run alone
+	MsgLock       MessageKind = iota // wait for the locks, and prepare the commands
+	MsgTryLock                       // the same, but answer Waiting at once if the slots are in use
+	MsgContinue                      // keep the locks or the place in the queue, and prepare the commands
+	MsgRenew                         // renew the lease
+	MsgCommit                        // store the prepared writes, and unlock
+	MsgAbort                         // discard the prepared writes, and unlock
+	msgFindRecord                    // return the writes in the transaction's commit record, if there is one
+	msgRecover                       // complete the transactions of all commit records
+	msgLead                          // grant the sender the leadership of the slots
 	messageKinds
 )
 
-// StateFailed says that the commands could not be tried.
+// StateFailed says that the commands could not be prepared, or the writes not be stored.
 const StateFailed = locktable.Lost + 1
 
-// StateRefused says that another transaction has had the turn for too long to wait for it.
+// StateRefused says that the client gets Reason as its error, for example because another
+// transaction has held the locks for too long.
 const StateRefused = StateFailed + 1
 
-// stateNeverLed gives the lead of slots, as Lent does, and says that this node has not led them.
+// stateNeverLed grants leadership, and says that the granting node has never led the slots.
 const stateNeverLed = StateRefused + 1
 
-// Response is the leader's answer.
+// Response is a participant's answer to a Message.
 type Response struct {
 	State  locktable.State
-	Reason string           // StateFailed, StateRefused
-	Writes []wire.KeyedCell // all that the transaction has written here
+	Reason string           // of StateFailed and StateRefused
+	Writes []wire.KeyedCell // what the message's commands have written
 }
 
-// The wire forms of KindTurn.
+// The encoding of wire.KindTxn:
 //
-//	request  id 16, kind 1, number, slots n, n × slot 2, and a frame of commands if there are any (exec.go); or, to keep the turn, why
-//	answer   state 1; if that is Lent: bytes replies, and what was written, in the form of KindApply; else why
-var errBadMessage = errors.New("malformed step of a transaction")
+//	request   id 16, kind 1, mark uvarint, n uvarint, n × slot 2, then
+//	          MsgRenew: the refusal; other kinds: a frame of commands, if there are any
+//	response  state 1, then
+//	          Granted: the replies as bytes, and the writes as in KindApply; else: the reason
+var errBadMessage = errors.New("malformed transaction message")
 
-func (s *Message) Append(dst []byte) []byte {
-	dst = binary.AppendUvarint(append(append(dst, s.ID[:]...), byte(s.Kind)), s.Mark)
-	dst = binary.AppendUvarint(dst, uint64(len(s.Slots)))
-	for _, slot := range s.Slots {
+// Append appends the encoded message to dst.
+func (m *Message) Append(dst []byte) []byte {
+	dst = binary.AppendUvarint(append(append(dst, m.ID[:]...), byte(m.Kind)), m.Mark)
+	dst = binary.AppendUvarint(dst, uint64(len(m.Slots)))
+	for _, slot := range m.Slots {
 		dst = binary.LittleEndian.AppendUint16(dst, slot)
 	}
-	if s.Kind == MsgRenew {
-		return append(dst, s.Refusal...)
+	if m.Kind == MsgRenew {
+		return append(dst, m.Refusal...)
 	}
-	if len(s.Exec.Commands) > 0 {
-		all := make([]int32, len(s.Exec.Commands))
+	if len(m.Exec.Commands) > 0 {
+		all := make([]int32, len(m.Exec.Commands))
 		for i := range all {
 			all[i] = int32(i)
 		}
-		dst = forward.AppendExec(dst, &s.Exec, all, s.Timeout)
+		dst = forward.AppendExec(dst, &m.Exec, all, m.Timeout)
 	}
 	return dst
 }
 
 func decodeMessage(b []byte) (*Message, error) {
-	s := &Message{}
-	if len(b) < len(s.ID)+1 || b[len(s.ID)] >= byte(messageKinds) {
+	m := &Message{}
+	if len(b) < len(m.ID)+1 || b[len(m.ID)] >= byte(messageKinds) {
 		return nil, errBadMessage
 	}
 	d := codec.Read(append([]byte(nil), b...))
-	copy(s.ID[:], d.Take(len(s.ID)))
-	s.Kind, s.Mark = MessageKind(d.Byte()), d.Uint()
-	s.Slots = make([]uint16, d.Count(2))
-	for i := range s.Slots {
-		s.Slots[i] = d.Uint16()
-		d.Check(s.Slots[i] < ring.Slots)
+	copy(m.ID[:], d.Take(len(m.ID)))
+	m.Kind, m.Mark = MessageKind(d.Byte()), d.Uint()
+	m.Slots = make([]uint16, d.Count(2))
+	for i := range m.Slots {
+		m.Slots[i] = d.Uint16()
+		d.Check(m.Slots[i] < ring.Slots)
 	}
 	if d.Bad {
 		return nil, errBadMessage
 	}
-	if s.Kind == MsgRenew {
-		s.Refusal, d.Rest = string(d.Rest), nil
+	if m.Kind == MsgRenew {
+		m.Refusal, d.Rest = string(d.Rest), nil
 	}
 	if len(d.Rest) == 0 {
-		return s, nil
+		return m, nil
 	}
 	var err error
-	s.Timeout, err = forward.DecodeExec(d.Rest, &s.Exec, &s.args)
-	return s, err
+	m.Timeout, err = forward.DecodeExec(d.Rest, &m.Exec, &m.args)
+	return m, err
 }
 
 func (a *Response) append(dst []byte, x *forward.Exec) []byte {
@@ -121,7 +128,7 @@ func (a *Response) append(dst []byte, x *forward.Exec) []byte {
 	return wire.AppendApply(append(dst, replies...), a.Writes)
 }
 
-// decodeResponse reads the answer to a step, and gives its commands their replies.
+// decodeResponse decodes a response, and fills in the replies of x's commands.
 func decodeResponse(b []byte, x *forward.Exec) (a Response, err error) {
 	d := codec.Read(b)
 	if a.State = locktable.State(d.Byte()); a.State != locktable.Granted {

@@ -15,14 +15,15 @@ import (
 
 // Options configure a Participant.
 type Options struct {
-	// Serving reports whether this node may lead slots: it has met the others. nil: it may.
+	// Serving reports whether this node has connected to its peers and may grant locks. nil: it
+	// always may.
 	Serving func() bool
 	Logger  *slog.Logger // required
 }
 
-// Participant is this node's part in two-phase commit: it leads slots, grants their locks, prepares
-// and commits the writes on them, and keeps commit records. Its methods may be called from any
-// goroutine.
+// Participant is this node's part in two-phase commit: it leads slots, grants their locks,
+// prepares and commits the writes on them, and stores commit records. It is safe for concurrent
+// use.
 type Participant struct {
 	opts      Options
 	log       *slog.Logger
@@ -66,23 +67,24 @@ func (p *Participant) WriteRefusal(slot uint16) error {
 	return nil
 }
 
-// ServeTxn carries out a step of a transaction that another node runs. It never blocks.
+// ServeTxn handles a Message from another node. stale says that the message is older than
+// wire.MaxMessageAge. ServeTxn never blocks.
 func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.Answerer) {
 	t := &p.locks
-	s, err := decodeMessage(body)
-	if err == nil && !stale && s.Kind == msgLead { // also while this node stops: others are to go on
-		p.grantLeadership(node, s, from)
+	m, err := decodeMessage(body)
+	if err == nil && !stale && m.Kind == msgLead { // also during shutdown, so that others can take over
+		p.grantLeadership(node, m, from)
 		return
 	}
-	if err == nil && !stale && s.Kind == MsgCommit { // at once: the parts of other slots come with it, and may share its batch
-		p.CommitPrepared(s.ID, s.Mark, func(a Response) { from.Reply(a.append(nil, &s.Exec)) })
+	if err == nil && !stale && m.Kind == MsgCommit { // inline, so the commit may share a batch with the writes that follow it
+		p.CommitPrepared(m.ID, m.Mark, func(a Response) { from.Reply(a.append(nil, &m.Exec)) })
 		return
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	switch {
 	case stale:
-		from.Fail(wire.CodeStale, "the step of a transaction was sent too long ago")
+		from.Fail(wire.CodeStale, "the transaction message was sent too long ago")
 	case err != nil:
 		from.Fail(wire.CodeMalformed, err.Error())
 	case t.closed:
@@ -93,40 +95,40 @@ func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.
 		t.messages.Add(1)
 		t.jobs.Go(func() {
 			defer t.messages.Add(-1)
-			p.router.NoteUnreachable(node, s.Exec.Unreachable)
-			answer := p.handleMessage(node, s)
-			from.Reply(answer.append(nil, &s.Exec))
+			p.router.NoteUnreachable(node, m.Exec.Unreachable)
+			answer := p.handleMessage(node, m)
+			from.Reply(answer.append(nil, &m.Exec))
 		})
 	}
 }
 
-// handleMessage carries out a step of a transaction that a node runs; "" is this one.
-func (p *Participant) handleMessage(node string, s *Message) (a Response) {
-	switch s.Kind {
+// handleMessage handles a message from a node ("" is this one). It may block.
+func (p *Participant) handleMessage(node string, m *Message) (a Response) {
+	switch m.Kind {
 	case MsgAbort:
-		p.abortPrepared(s.ID, false)
+		p.abortPrepared(m.ID, false)
 		return a
 	case MsgRenew:
-		return Response{State: p.renewLease(s.ID, s.Refusal)}
+		return Response{State: p.renewLease(m.ID, m.Refusal)}
 	case msgFindRecord:
-		return Response{Writes: p.localRecord(s.ID)}
+		return Response{Writes: p.localRecord(m.ID)}
 	case msgRecover:
 		p.recoverLocal()
 		return a
 	}
-	if why := p.locks.refusalFor(s); why != "" {
-		return Response{State: StateRefused, Reason: why}
+	if refusal := p.locks.refusalFor(m); refusal != "" {
+		return Response{State: StateRefused, Reason: refusal}
 	}
-	l, state := p.lockSlots(s)
+	l, state := p.lockSlots(m)
 	if state != locktable.Granted {
 		return Response{State: state}
 	}
-	defer p.endPrepare(s.ID, l)
-	if !p.leadLockedSlots(l, s.Slots) {
+	defer p.endPrepare(m.ID, l)
+	if !p.leadLockedSlots(l, m.Slots) {
 		return Response{State: locktable.Lost}
 	}
-	if len(s.Exec.Commands) == 0 {
+	if len(m.Exec.Commands) == 0 {
 		return a
 	}
-	return p.prepareCommands(l, node, s)
+	return p.prepareCommands(l, node, m)
 }

@@ -15,23 +15,25 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file is how a leader tries the commands of a transaction that has its turn (lend.go).
+// This file is the participant's two phases. Prepare runs commands under the slot locks and
+// buffers their writes in memory. Commit stores the buffered writes, and abort discards them.
 
-// prepareCommands tries the commands of a step that a node has sent.
-func (p *Participant) prepareCommands(l *lockHolder, node string, s *Message) Response {
-	if l.lastPrepared != nil && l.lastPrepared.Mark > s.Mark { // an old message has come once more
+// prepareCommands runs a message's commands, and returns their writes. A duplicate of the
+// message gets the same response again.
+func (p *Participant) prepareCommands(l *lockHolder, node string, m *Message) Response {
+	if l.lastPrepared != nil && l.lastPrepared.Mark > m.Mark { // a delayed duplicate of an earlier prepare
 		return Response{State: locktable.Lost}
 	}
-	if l.lastPrepared != nil && l.lastPrepared.Mark == s.Mark { // the answer was lost
-		copy(s.Exec.Commands, l.lastPrepared.Exec.Commands)
+	if l.lastPrepared != nil && l.lastPrepared.Mark == m.Mark { // a duplicate of the latest one
+		copy(m.Exec.Commands, l.lastPrepared.Exec.Commands)
 		return l.lastResponse
 	}
-	req := quorum.Request{Origin: node, Limits: forward.LocalLimits(time.Now(), s.Timeout), Lock: &l.Lock}
-	p.forwarder.RunLocal(context.Background(), req, &s.Exec)
-	for i := range s.Exec.Commands {
-		l.Fail(s.Exec.Commands[i].Err)
+	req := quorum.Request{Origin: node, Limits: forward.LocalLimits(time.Now(), m.Timeout), Lock: &l.Lock}
+	p.forwarder.RunLocal(context.Background(), req, &m.Exec)
+	for i := range m.Exec.Commands {
+		l.Fail(m.Exec.Commands[i].Err)
 	}
-	l.lastPrepared, l.lastResponse = s, Response{Writes: p.quorums.WithPiggyback(l.Writes())}
+	l.lastPrepared, l.lastResponse = m, Response{Writes: p.quorums.WithPiggyback(l.Writes())}
 	l.writes = append(l.writes, l.lastResponse.Writes...)
 	if err := l.Err(); err != nil {
 		l.lastResponse = failedResponse(err)
@@ -39,7 +41,7 @@ func (p *Participant) prepareCommands(l *lockHolder, node string, s *Message) Re
 	return l.lastResponse
 }
 
-// failedResponse returns the answer to a step after which the transaction has to abort.
+// failedResponse returns the response to a prepare after which the transaction has to abort.
 func failedResponse(err error) Response {
 	if errors.Is(err, panics.ErrContained) {
 		return Response{State: StateRefused, Reason: route.PanicReply(err)}
@@ -47,7 +49,8 @@ func failedResponse(err error) Response {
 	return Response{State: StateFailed, Reason: failureReason(err)}
 }
 
-// failureReason is what the client of a transaction is told that cannot go on. It may only have wanted to read.
+// failureReason returns the error text for the client of a failed prepare. The text does not
+// speak of a write, because the transaction may only have read.
 func failureReason(err error) string {
 	none := (*route.NoQuorumError)(nil)
 	switch {
@@ -59,21 +62,24 @@ func failureReason(err error) string {
 	return none.Error()
 }
 
-// endPrepare ends a step. From now on the transaction's time counts again.
+// endPrepare restarts the lease after a message was handled, and carries out an abort that
+// arrived in the meantime.
 func (p *Participant) endPrepare(id wire.TxnID, l *lockHolder) {
 	p.locks.mu.Lock()
 	l.preparing = false
 	p.locks.table.Acquire(id, nil, true, time.Now().Add(LockLease), nil)
-	drops := l.abortPending
+	abort := l.abortPending
 	p.locks.mu.Unlock()
-	if drops {
+	if abort {
 		p.abortPrepared(id, false)
 	}
 }
 
-// CommitPrepared stores what was tried in a transaction's turn, as it was decided. Others have their turns as soon as they see
-// it. done is called when it is durable, and must not block. sum is that of what was decided, unless it is 0: if this node has
-// started anew, an old message may have had the commands tried once more.
+// CommitPrepared stores a transaction's prepared writes, and releases its locks as soon as the
+// writes are visible. done is called when they are durable, and must not block.
+//
+// A sum other than 0 must match the WritesChecksum of the prepared writes. After a restart of
+// this node, a delayed duplicate may have prepared the commands again, with other results.
 func (p *Participant) CommitPrepared(id wire.TxnID, sum uint64, done func(Response)) {
 	t := &p.locks
 	t.mu.Lock()
@@ -84,19 +90,19 @@ func (p *Participant) CommitPrepared(id wire.TxnID, sum uint64, done func(Respon
 		return
 	}
 	l.ending = true
-	copying := l.refusal == string(ErrCopying) // then it takes a while yet
+	copying := l.refusal == string(ErrCopying) // storing a large copy takes a while
 	if !copying {
 		t.setRefusal(l, "")
 	}
 	t.jobs.Add(1)
 	t.mu.Unlock()
 	over := func(a Response) {
-		p.leading.Exit(l.ledSlots) // only now, as the other owners may get their parts a moment later
+		p.leading.Exit(l.ledSlots) // leadership outlasts the locks: the other owners may lag
 		done(a)
 		t.jobs.Done()
 	}
 	if !copying {
-		l.Abort(nil) // it is about to end
+		l.Abort(nil) // waiting is worthwhile again
 	}
 	l.Commit(func() {
 		if l.Holds() {
@@ -116,7 +122,8 @@ func (p *Participant) CommitPrepared(id wire.TxnID, sum uint64, done func(Respon
 	})
 }
 
-// WritesChecksum returns a checksum of cells, never 0.
+// WritesChecksum returns a checksum of cells that does not depend on their order. It is never
+// 0.
 func WritesChecksum(cells []wire.KeyedCell) (sum uint64) {
 	for i := range cells {
 		sum += xxhash.Sum64(cells[i].Cell.Bytes())
@@ -124,8 +131,11 @@ func WritesChecksum(cells []wire.KeyedCell) (sum uint64) {
 	return sum | 1
 }
 
-// abortPrepared ends a transaction's turn, or its waiting. lost is as in [replica.Txn.Close].
-func (p *Participant) abortPrepared(id wire.TxnID, lost bool) {
+// abortPrepared discards a transaction's prepared writes and releases its locks, or takes it
+// out of the queue. inDoubt says that the writes may still commit on other nodes. This node
+// then starts a new incarnation, so that it does not mint their dots again (invariant: unique
+// dots).
+func (p *Participant) abortPrepared(id wire.TxnID, inDoubt bool) {
 	t := &p.locks
 	t.mu.Lock()
 	l := t.holders[id]
@@ -134,14 +144,14 @@ func (p *Participant) abortPrepared(id wire.TxnID, lost bool) {
 		t.table.Release(id)
 	case l.ending:
 		l = nil
-	case l.preparing: // what it tries may not have begun yet
+	case l.preparing: // the prepare may not have reached the replica yet
 		l.abortPending, l = true, nil
 	default:
 		l.ending = true
 	}
 	t.mu.Unlock()
 	if l != nil {
-		p.unlockSlots(id, l, lost)
+		p.unlockSlots(id, l, inDoubt)
 		p.leading.Exit(l.ledSlots)
 	}
 }

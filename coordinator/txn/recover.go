@@ -17,7 +17,8 @@ func allOK(x *forward.Exec) bool {
 	return !slices.ContainsFunc(x.Commands, func(cmd forward.Command) bool { return cmd.Err != nil || string(cmd.Reply) != "+OK\r\n" })
 }
 
-// StoreWrites stores cells that a transaction has written, each at W of its owners, and reports whether they are.
+// StoreWrites stores a committed transaction's cells as ordinary writes, each on w owners or
+// their fallbacks, and reports whether all succeeded. It is idempotent.
 func (p *Participant) StoreWrites(ctx context.Context, cells []wire.KeyedCell, w int) bool {
 	parts := make([]command.Request, len(cells))
 	for i := range cells {
@@ -26,12 +27,13 @@ func (p *Participant) StoreWrites(ctx context.Context, cells []wire.KeyedCell, w
 	return p.RunInternal(ctx, parts, forward.Command{Class: command.Blind, Together: true}, w)
 }
 
-// RunInternal has commands carried out that are all like one, but for their words, and reports whether all have answered OK.
+// RunInternal routes and runs internal commands, and reports whether all answered OK. like is
+// the template for everything but their arguments.
 func (p *Participant) RunInternal(ctx context.Context, commands []command.Request, like forward.Command, w int) bool {
 	groups := map[string][]forward.Command{}
-	for _, words := range commands {
-		like.Key = wire.Key{Slot: ring.Slot(words.Args[1]), DB: words.DB, Key: words.Args[1]}
-		like.Slot, like.DB, like.Args = like.Key.Slot, words.DB, words.Args
+	for _, req := range commands {
+		like.Key = wire.Key{Slot: ring.Slot(req.Args[1]), DB: req.DB, Key: req.Args[1]}
+		like.Slot, like.DB, like.Args = like.Key.Slot, req.DB, req.Args
 		node, err := p.router.Route(like.Slot, like.Class)
 		if err != nil {
 			return false
@@ -52,7 +54,7 @@ func (p *Participant) RunInternal(ctx context.Context, commands []command.Reques
 	return true
 }
 
-// runRecovery brings old records to their end, until ctx ends.
+// runRecovery recovers stale commit records, periodically and on request, until ctx ends.
 func (p *Participant) runRecovery(ctx context.Context) {
 	tick := time.NewTicker(recoverInterval)
 	defer tick.Stop()
@@ -69,15 +71,16 @@ func (p *Participant) runRecovery(ctx context.Context) {
 	}
 }
 
-// recoverRecords brings records to their end that nobody has looked after for so long.
+// recoverRecords completes the transaction of each local commit record of at least the given
+// age: it restores the record's quorum, stores the writes, and deletes the record.
 func (p *Participant) recoverRecords(ctx context.Context, age time.Duration) {
 	for began := time.Now(); p.router.Ring() != nil && ctx.Err() == nil; {
-		r, ok, err := p.replica.ClaimStaleCommitRecord(age + time.Since(began)) // not those that it has tried already
+		r, ok, err := p.replica.ClaimStaleCommitRecord(age + time.Since(began)) // skip those claimed in this round
 		if !ok {
 			return
 		}
 		if err != nil {
-			p.log.Error("a transaction's record is given up: other nodes keep it too", "err", err)
+			p.log.Error("a transaction'm record is given up: other nodes keep it too", "err", err)
 			(&RecordCopies{p: p, record: &r}).Delete()
 			continue
 		}
@@ -87,7 +90,7 @@ func (p *Participant) recoverRecords(ctx context.Context, age time.Duration) {
 	}
 }
 
-// recoverLocal has this node bring the records to their end that were left behind, and waits for that.
+// recoverLocal recovers this node's commit records now, and waits for at most recoverTimeout.
 func (p *Participant) recoverLocal() {
 	done, over := make(chan struct{}), time.NewTimer(recoverTimeout)
 	defer over.Stop()
@@ -102,23 +105,24 @@ func (p *Participant) recoverLocal() {
 	}
 }
 
-// Recover has all nodes that can be reached bring the transactions to their end that were left behind, and waits for
-// that, but not for long. A node does so before it takes commands, else its clients could see half of one, and when another
-// node falls silent, before it leads the slots of that one.
+// Recover has all reachable members complete the transactions of their commit records, and
+// waits for at most recoverTimeout. A node calls it before it serves clients, who could
+// otherwise see half of a transaction, and before it takes over another node's slots.
 func (p *Participant) Recover() {
 	p.broadcast(&Message{Kind: msgRecover}, recoverTimeout, func(Response) bool { return false })
 }
 
-// localRecord returns what a transaction has written, if this node has its record.
+// localRecord returns the writes in a transaction's commit record, if this node has it.
 func (p *Participant) localRecord(id wire.TxnID) []wire.KeyedCell {
 	r, err := p.replica.CommitRecord(id)
 	if err != nil {
-		p.log.Error("a transaction's record cannot be read", "err", err)
+		p.log.Error("a transaction'm record cannot be read", "err", err)
 	}
 	return r.Cells
 }
 
-// findRecord returns what a transaction has written, if any node has its record.
+// findRecord returns the writes in a transaction's commit record, if any reachable member has
+// it.
 func (p *Participant) findRecord(id wire.TxnID) (cells []wire.KeyedCell) {
 	p.broadcast(&Message{ID: id, Kind: msgFindRecord}, p.router.Timeout(), func(a Response) bool {
 		cells = a.Writes
@@ -127,17 +131,17 @@ func (p *Participant) findRecord(id wire.TxnID) (cells []wire.KeyedCell) {
 	return cells
 }
 
-// resolveInDoubt ends a turn whose transaction does not answer any more. If it was decided, this node stores its part before
-// anybody else has the turn.
+// resolveInDoubt ends a transaction whose lease has expired. If there is a commit record, this
+// node commits before it releases the locks. Otherwise it aborts.
 func (p *Participant) resolveInDoubt(id wire.TxnID) {
 	if p.isCommitted(id) {
 		p.CommitPrepared(id, 0, func(Response) {})
 	}
-	p.abortPrepared(id, true) // it may still be decided somewhere
+	p.abortPrepared(id, true) // an unreachable node may have the record
 }
 
-// isCommitted reports whether what was tried in a turn is in its transaction's record, and W nodes keep that. Before, nobody
-// may see a part of it.
+// isCommitted reports whether a commit record holds the transaction's prepared writes, and is
+// stored on W nodes. Until then no part of the transaction may become visible.
 func (p *Participant) isCommitted(id wire.TxnID) bool {
 	t := &p.locks
 	t.mu.Lock()
