@@ -10,8 +10,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Audit returns what on the disks breaks the laws. ops is what the clients did. The cluster
-// had settled at the Unix time now, in ms.
+// Audit returns the invariant violations on the disks. ops is what the clients did. The cluster
+// had converged at the Unix time now, in ms.
 func Audit(rules Rules, disks Holdings, ops []*Op, now int64) []string {
 	c := checker{Rules: rules}
 	c.converged(disks, now)
@@ -30,8 +30,8 @@ func Audit(rules Rules, disks Holdings, ops []*Op, now int64) []string {
 	return c.broken
 }
 
-// converged: all owners of a key hold the same, and other nodes hold nothing of it. A dead
-// cell may be about to be collected: then some owners still hold it, and others do not.
+// converged checks that all owners of a key hold the same cell, and that no other node holds
+// the key. A dead cell may be in the middle of collection: then only some owners still hold it.
 func (c *checker) converged(disks Holdings, now int64) {
 	r, err := disks.Ring()
 	if err != nil {
@@ -82,7 +82,7 @@ func (h Holdings) describe(r *ring.Ring, key string) (lines []string) {
 	return lines
 }
 
-// describeCell prints a cell for somebody who looks for an error.
+// describeCell prints a cell for a failure report.
 func describeCell(cell *version.Cell) string {
 	if cell == nil {
 		return "nothing"
@@ -124,7 +124,8 @@ func describeCell(cell *version.Cell) string {
 // dead reports whether nothing of a cell is alive, so that it may be collected.
 func dead(cell *version.Cell, now int64) bool { return len(cell.Siblings(now)) == 0 }
 
-// same: a dot names one write, so that all versions with the same dot are equal.
+// checkUniqueDots checks that all versions with the same dot are equal (invariant: unique
+// dots).
 func (c *checker) same(key string, a, b *version.Cell) {
 	if a == nil || b == nil {
 		return
@@ -142,8 +143,8 @@ func (c *checker) same(key string, a, b *version.Cell) {
 	}
 }
 
-// kept: an acknowledged sibling write is still there, or a write that had seen it is, or it
-// was deleted and its tombstone has been collected.
+// checkNoLostWrites checks that an acknowledged sibling write is still on disk, unless a write
+// that had seen it is, or it was deleted and its tombstone has been collected.
 func (c *checker) kept(cell *version.Cell, siblings []*sibling, ops []*Op) {
 	seen, mixed := cell.Context().Past, mixed(ops)
 	for _, s := range siblings {
@@ -153,7 +154,7 @@ func (c *checker) kept(cell *version.Cell, siblings []*sibling, ops []*Op) {
 		case v == nil && (s.W <= c.Wiped || !c.Durable || s.ends):
 		case v == nil && !seen.Contains(s.dot):
 			c.report(fmt.Sprintf("no disk holds %v, which was acknowledged, nor anything that had seen it", s.dot), s.Op)
-		case v == nil && s.first == nil && !mixed: // plain writes replace without saying so
+		case v == nil && s.first == nil && !mixed: // plain writes replace without naming what they replace
 			c.report(fmt.Sprintf("%v was dropped, though nobody who had seen it has written", s.dot), s.Op)
 		case v != nil && s.Kind == DPut && v.Value != nil && string(v.Value) != s.Value:
 			c.report(fmt.Sprintf("%v holds %q", s.dot, v.Value), s.Op)
@@ -163,13 +164,14 @@ func (c *checker) kept(cell *version.Cell, siblings []*sibling, ops []*Op) {
 	}
 }
 
-// mayErase reports whether a plain operation may have replaced what w wrote, and left
-// nothing that lasts: it is a delete, or its value expires.
+// mayErase reports whether a plain operation may have replaced w and left no trace: it is a
+// delete, or its value expires.
 func (o *Op) mayErase(w *Op) bool {
 	return o.Outcome != Failed && (o.Kind == Del || o.Kind == Set && o.TTL > 0) && (o.Outcome == Uncertain || o.End >= w.Start)
 }
 
-// buried: what an acknowledged write has replaced is on no disk any more.
+// checkNoResurrection checks that no disk still holds a version that an acknowledged write has
+// replaced.
 func (c *checker) buried(cell *version.Cell, siblings []*sibling) {
 	for _, s := range siblings {
 		for _, w := range sortedKeys(s.gone) {
@@ -192,7 +194,7 @@ func findDot(cell *version.Cell, d version.Dot) *version.Version {
 	return nil
 }
 
-// honest: no disk holds a value whose write has said that nothing was stored.
+// checkFailedWrites checks that no disk holds the value of a write that was reported as failed.
 func (c *checker) honest(cell *version.Cell, ops []*Op) {
 	if cell == nil {
 		return

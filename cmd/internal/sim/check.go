@@ -8,40 +8,39 @@ import (
 	"time"
 )
 
-// Rules say what may be expected of a history.
+// Rules state which guarantees apply to a history, given the faults of its run.
 type Rules struct {
-	N int // owners of a key
-	// From is the time from which quorums hold: a read after it sees every write that was
-	// acknowledged before the read, if the two share an owner (W + R > N). It is never
-	// where fallbacks may stand in for owners, where owners change, or where crashes lose
-	// writes that were acknowledged from memory.
+	N int // the replication factor
+	// From is the time from which quorums are strict: a later read sees every write that was
+	// acknowledged before it, if W + R > N. It is never if fallbacks may stand in for owners,
+	// if owners change, or if crashes lose writes that were acknowledged from memory.
 	From time.Duration
-	// Settled are the times at which all owners held the same and nothing was
-	// on its way any more. What was replaced before one of them is not read
-	// after it, whoever answers.
+	// Settled are the times at which the cluster had converged, with nothing in flight. A
+	// version that was replaced before such a time is never read after it, on any node.
 	Settled []time.Duration
-	// Healed is the last of them, if no fault comes after it. From then on, every node
-	// that is asked has all writes that were acknowledged before. never: there is none.
+	// Healed is the last of these times if no fault follows it, else never. From then on, every
+	// node returns all writes that were acknowledged before.
 	Healed time.Duration
-	// Joint says when each node reached all others, whatever kept these apart. What it was sent at such a
-	// time sees all that it had acknowledged before.
+	// Hubs gives the periods in which each node reached all other nodes, even if those were
+	// partitioned from each other. A request to a hub sees all that the hub has acknowledged
+	// before.
 	Joint map[string][]span
-	// Wiped is how many disks were lost. Writes that only so many owners, or fewer, had
-	// acknowledged may be lost with them.
+	// Wiped is how many disks were lost. A write that at most this many owners acknowledged may
+	// be lost with them.
 	Wiped int
-	// Durable: what was acknowledged is on disks.
+	// Durable: acknowledged writes are synced.
 	Durable bool
 	// Clocks: all wall clocks agree.
 	Clocks bool
-	// Latest: if one plain write follows another, the later one wins, whichever nodes took them: the clocks
-	// agree, or the owners reach each other.
+	// Latest: of two consecutive plain writes the later one wins, whichever nodes coordinated
+	// them, because the clocks agree or the owners reach each other.
 	Latest bool
-	// Faultless: nothing failed, so that every INCR has its own number.
+	// Faultless: nothing failed, so every INCR returns a distinct number.
 	Faultless bool
 }
 
-// sees reports whether a read must see a write: the quorums share an owner, or
-// by now every owner has it.
+// mustSee reports whether a read must see a write: their quorums overlap, or every owner has
+// the write by now.
 func (c *checker) sees(r, w *Op) bool {
 	switch {
 	case w.Outcome != Acked || w.End >= r.Start || w.W <= c.Wiped:
@@ -52,19 +51,19 @@ func (c *checker) sees(r, w *Op) bool {
 	return (r.Start >= c.From || c.joined(r, w)) && min(w.W, c.N)+min(r.R, c.N) > c.N
 }
 
-// final reports whether w had replaced older versions for ever before r began: every owner
-// had w, or had even collected it.
+// final reports whether w had replaced older versions for good before r began: every owner had
+// w, or had already collected it.
 func (c *checker) final(w, r *Op) bool {
 	return w.Outcome == Acked && w.W > c.Wiped && c.Durable && slices.ContainsFunc(c.Settled, func(t time.Duration) bool {
 		return w.End < t && t <= r.Start
 	})
 }
 
-// clockSlack is how far two plain writes must be apart before the clocks of
-// nodes that have not talked to each other order them for sure.
+// clockSlack is how far apart two plain writes must be for their timestamps to be ordered, on
+// nodes that have not exchanged messages.
 const clockSlack = 2 * time.Millisecond
 
-// Check returns what in a history, sorted by start, breaks the laws.
+// Check returns the invariant violations in a history, which must be sorted by start.
 func Check(rules Rules, ops []*Op) []string {
 	c := checker{Rules: rules}
 	keys := byKey(ops)
@@ -79,7 +78,7 @@ type checker struct {
 	broken []string
 }
 
-// report notes a broken law and the operations that show it.
+// report records a violation and the operations that show it.
 func (c *checker) report(law string, ops ...*Op) {
 	for _, o := range ops {
 		law += "\n    " + o.String()
@@ -134,7 +133,7 @@ func mixed(ops []*Op) bool {
 	return families > 1
 }
 
-// errors: commands of the workload get only errors that faults explain.
+// checkErrors checks that the workload gets only errors that faults explain.
 func (c *checker) errors(ops []*Op) {
 	kinds := kindsOf(ops)
 	for _, o := range ops {
@@ -145,7 +144,8 @@ func (c *checker) errors(ops []*Op) {
 	}
 }
 
-// explained are errors of nodes that stop, of full and broken disks, and of clusters with nodes of the release before.
+// explained are the errors of stopping nodes, of full and broken disks, and of clusters with
+// older members.
 var explained = []string{"lists, sorted sets and streams can be used when all nodes", "shutting down", "nothing was stored", "data directory failed", "too many siblings"}
 
 func isIncr(o *Op) bool    { return o.Kind == Incr }
@@ -162,7 +162,8 @@ func (c *checker) writers(ops []*Op) map[string]*Op {
 	return writers
 }
 
-// known: a read answers only what somebody wrote, or was writing.
+// checkValuesWritten checks that a read returns only values that some client wrote, or was
+// writing.
 func (c *checker) known(r *Op, writers map[string]*Op) {
 	for _, v := range r.Values {
 		switch w := writers[v]; {
@@ -178,10 +179,10 @@ func (c *checker) known(r *Op, writers map[string]*Op) {
 	}
 }
 
-// plain: a read answers the last write that ended before it, or one that ran at the same
-// time as that write, or later. A DEL that found nothing counts as a read of nothing.
+// checkPlainRead checks that a read returns the last write that ended before it, or a write
+// concurrent with or later than that one. A DEL that found nothing counts as a read of nothing.
 func (c *checker) plain(r *Op, ops []*Op, writers map[string]*Op) {
-	var sources []*Op // what may have led to the answer
+	var sources []*Op // the writes that may explain the answer
 	if len(r.Values) > 0 {
 		sources = append(sources, writers[r.Values[0]])
 	} else {
@@ -190,7 +191,7 @@ func (c *checker) plain(r *Op, ops []*Op, writers map[string]*Op) {
 				sources = append(sources, o)
 			}
 		}
-		sources = append(sources, nil) // the key that was never written
+		sources = append(sources, nil) // the initial state
 	}
 	var newer *Op
 	for _, s := range sources {
@@ -201,7 +202,7 @@ func (c *checker) plain(r *Op, ops []*Op, writers map[string]*Op) {
 	c.report("an acknowledged write is not what a later read answers, nor anything newer", newer, r)
 }
 
-// erases reports whether o may be why r found nothing.
+// erases reports whether o may be the reason why r found nothing.
 func (o *Op) erases(r *Op) bool {
 	switch {
 	case !o.wrote() || o.Start >= r.End:
@@ -229,8 +230,8 @@ func (c *checker) superseded(s, r *Op, ops []*Op) *Op {
 	return nil
 }
 
-// count: a number is at least what was acknowledged before, and at most what
-// may have happened by then.
+// checkCounter checks that a counter is at least the sum of the increments acknowledged before
+// the read, and at most the sum of those attempted.
 func (c *checker) count(r *Op, ops []*Op) {
 	number := r.Number
 	if len(r.Values) > 0 {
@@ -256,7 +257,7 @@ func (c *checker) count(r *Op, ops []*Op) {
 	}
 }
 
-// distinct: no two increments of 1 or more answer the same number.
+// checkDistinctIncrs checks that no two positive increments return the same number.
 func (c *checker) distinct(ops []*Op) {
 	seen := make(map[int64]*Op)
 	for _, o := range ops {

@@ -10,24 +10,24 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// collection is what was done to a key that is a hash, a set or a list, at times at least.
+// collection is the history of a key that is a hash, a set or a list at least some of the time.
 type collection struct {
 	*checker
 	ops    []*Op
 	fields map[string][]*addition
-	counts bool // its values are numbers, to which HIncr has added
+	counts bool // its values are counters that HIncr has changed
 }
 
-// addition is an HSet, an SAdd, an HIncr or a push. No two pushes are of the same element.
+// addition is an HSet, an SAdd, an HIncr or a push. Every push has a distinct element.
 type addition struct {
 	*Op
-	at    int    // in the history
-	value string // of the field, without what was added to it
-	// until is when the first operation began that may have ended it: until then it must be there,
-	// or something in its place.
+	at    int    // index in the history
+	value string // of the field, without increments
+	// until is the start of the first operation that may have removed the addition. Until then,
+	// the addition or its replacement must be visible.
 	until time.Duration
-	// by is the first operation, by its end, that had seen it and has removed or replaced it; nil:
-	// there is none.
+	// by is the operation that ended first among those that had seen the addition and removed
+	// or replaced it; nil: there is none.
 	by *Op
 }
 
@@ -38,7 +38,7 @@ func (o *Op) adds() bool {
 	return o.Kind == SAdd || o.Kind == HSet || o.Kind == HIncr || o.Kind.pushes()
 }
 
-// ends returns when an ExpireAt takes effect at the earliest; 0 for other operations.
+// ends returns the earliest time at which an ExpireAt takes effect; 0 for other operations.
 func (o *Op) ends() time.Duration {
 	if o.Kind != ExpireAt {
 		return 0
@@ -46,7 +46,7 @@ func (o *Op) ends() time.Duration {
 	return o.TTL - clockSlack
 }
 
-// kindsOf returns what a key was used as.
+// kindsOf returns the data types that a key was used as.
 func kindsOf(ops []*Op) (kinds []version.Kind) {
 	for _, o := range ops {
 		if k := o.Kind.of(); o.Kind != Del && o.Kind != ExpireAt && !slices.Contains(kinds, k) {
@@ -56,7 +56,7 @@ func kindsOf(ops []*Op) (kinds []version.Kind) {
 	return kinds
 }
 
-// collection checks the laws on each field by itself.
+// checkCollection checks the invariants for each field separately.
 func (c *checker) collection(ops []*Op) {
 	k := collection{checker: c, ops: ops, fields: make(map[string][]*addition)}
 	for i, o := range ops {
@@ -64,7 +64,7 @@ func (c *checker) collection(ops []*Op) {
 			continue
 		}
 		a := &addition{Op: o, at: i, value: o.Value, until: never}
-		if o.Kind == HIncr { // where there is no number, it begins with 0
+		if o.Kind == HIncr { // a missing counter starts at 0
 			a.value, k.counts = "0", true
 		}
 		k.fields[o.Field] = append(k.fields[o.Field], a)
@@ -108,8 +108,8 @@ func (c *checker) collection(ops []*Op) {
 	}
 }
 
-// mayEnd reports whether o may be why nothing is seen of an addition: it may have seen it, or it
-// hides it.
+// mayEnd reports whether o may explain that an addition is invisible: o may have seen and
+// removed it, or hides it.
 func (c *checker) mayEnd(o, a *Op) bool {
 	switch {
 	case !o.wrote():
@@ -118,13 +118,14 @@ func (c *checker) mayEnd(o, a *Op) bool {
 		return a.Start < o.TTL || !c.sees(a, o)
 	case o.settled() < a.Start:
 		return false
-	case o.Kind.removes(): // if nobody knows what was popped, [collection.list] counts it
+	case o.Kind.removes(): // a pop with an unknown result is counted by [collection.checkList]
 		return o.Field == a.Field
 	}
 	return !o.adds() || o.Kind.of() != a.Kind.of()
 }
 
-// ended reports whether o has removed or replaced an addition for sure, as it must have seen it.
+// ended reports whether o has certainly removed or replaced an addition, because it must have
+// seen it.
 func (k *collection) ended(o *Op, a *addition) bool {
 	if o == a.Op || o.Outcome != Acked || !o.wrote() || o.End < a.Start {
 		return false
@@ -142,16 +143,16 @@ func (k *collection) ended(o *Op, a *addition) bool {
 	if k.sees(o, a.Op) {
 		return true
 	}
-	// It has found something there, which can only be this addition.
+	// The operation found a value, which can only be this addition.
 	return (o.Kind == HSet) == (o.Number == 0) && !slices.ContainsFunc(k.fields[a.Field], func(b *addition) bool {
 		return b != a && b.Op != o && b.wrote() && b.Start < o.End
 	})
 }
 
-// knows reports whether a read must know of a write, or of what has come after it.
+// knows reports whether a read must reflect a write, or a later one.
 func (c *checker) knows(r, w *Op) bool { return c.sees(r, w) || c.final(w, r) }
 
-// read checks what a read of the whole collection answers.
+// checkRead checks the result of a read of the whole collection.
 func (k *collection) read(r *Op) {
 	there := make(map[string]bool)
 	for _, v := range r.Values {
@@ -172,15 +173,15 @@ func (k *collection) read(r *Op) {
 	}
 }
 
-// missing: what was added and acknowledged is there, unless somebody who could have seen it has
-// removed it.
+// checkMissing checks that an acknowledged addition is visible, unless an operation that could
+// have seen it has removed it.
 func (k *collection) missing(r *Op, field string) {
 	if a := k.lasting(r, field); a != nil {
 		k.report(fmt.Sprintf("%q is gone, though nobody who had seen it has removed it", field), a.Op, r)
 	}
 }
 
-// lasting returns why a field must be there when r looks; nil: it need not.
+// lasting returns the addition because of which r must see a field; nil: r need not see it.
 func (k *collection) lasting(r *Op, field string) *addition {
 	for _, a := range k.fields[field] {
 		if a.Kind.of() == r.Kind.of() && a.wrote() && a.until >= r.End && k.sees(r, a.Op) {
@@ -190,8 +191,8 @@ func (k *collection) lasting(r *Op, field string) *addition {
 	return nil
 }
 
-// shown checks one field that is there: somebody has written it, and it has neither been removed
-// nor replaced, nor has it expired.
+// checkField checks one returned field: a client wrote it, and it has not been removed,
+// replaced or expired.
 func (k *collection) shown(r *Op, field, value string) {
 	var wrong string
 	var why []*Op
@@ -228,15 +229,15 @@ func (k *collection) overtaken(a *addition, r *Op) *Op {
 			continue
 		}
 		later := k.Clocks && a.settled() < never && b.Start > a.settled()+clockSlack
-		if later || a.Kind == HIncr && k.sees(a.Op, b.Op) { // it has added to b
+		if later || a.Kind == HIncr && k.sees(a.Op, b.Op) { // the increment was applied on top of b
 			return b.Op
 		}
 	}
 	return nil
 }
 
-// expired returns why r must not show an addition any more: it was made before an end that has
-// passed. All that a client sets for one key is the same.
+// expired returns the expiry because of which r must not show an addition. All clients set the
+// same expiry time for a key.
 func (k *collection) expired(a *addition, r *Op) *Op {
 	for _, o := range k.ops {
 		if o.Kind == ExpireAt && o.Outcome == Acked && o.wrote() && o.End < o.TTL && r.Start >= o.TTL &&
@@ -247,20 +248,21 @@ func (k *collection) expired(a *addition, r *Op) *Op {
 	return nil
 }
 
-// emptied reports whether a list may have been taken away, element by element, between its expiry and a push. Then the
-// push has made a new list, which does not expire.
+// emptied reports whether pops may have emptied a list between the setting of its expiry and a
+// push. The push then created a new list, which does not expire.
 func (k *collection) emptied(expiry *Op, push *addition) bool {
 	return push.Kind.pushes() && slices.ContainsFunc(k.ops, func(o *Op) bool {
 		return (o.Kind == Del || o.Kind == LTrim || o.Kind.removes()) && o.wrote() && o.settled() >= expiry.Start && o.Start < push.settled()
 	})
 }
 
-// kind: the newest write decides what the key is. What it has hidden is not there.
+// checkType checks that the newest write decides the key's type, and that the values it hides
+// are invisible.
 func (k *collection) kind(r *Op) {
 	if len(r.Values) == 0 || !k.Clocks {
 		return
 	}
-	var newest *Op // of another kind
+	var newest *Op // of another type
 	for _, o := range k.ops {
 		if o.Outcome == Acked && (o.Kind == Set || o.adds() && o.wrote()) && o.Kind.of() != r.Kind.of() &&
 			(newest == nil || o.Start > newest.Start) && k.knows(r, o) {

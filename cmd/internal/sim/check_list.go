@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// list checks what LRANGE shows of a list, or what a pop has seen of it: all that lies before the element that
-// it takes.
+// checkList checks the result of LRANGE, or of a pop, which shows that nothing was in front of
+// the popped element.
 func (k *collection) list(r *Op) {
 	shown := r.Values
 	if r.Number == 1 {
@@ -33,7 +33,8 @@ func (k *collection) list(r *Op) {
 	k.trimmed(r)
 }
 
-// unknownPops returns how many pops may have taken an element before r ended, though nobody knows which.
+// unknownPops returns how many pops with unknown results may have removed an element before r
+// ended.
 func (k *collection) unknownPops(r *Op) (n int) {
 	for _, o := range k.ops {
 		if o.Kind.pops() && o.Outcome == Uncertain && o.Start < r.End {
@@ -43,7 +44,8 @@ func (k *collection) unknownPops(r *Op) (n int) {
 	return n
 }
 
-// passed reports whether a lies for sure between the end of the list and the element that r has taken there.
+// passed reports whether a certainly lies between the end of the list and the element that r
+// popped there.
 func (k *collection) passed(a *addition, r *Op) bool {
 	for _, taken := range k.fields[r.Field] {
 		return r.Kind == LPop && k.precedes(a, taken) || r.Kind == RPop && k.precedes(taken, a)
@@ -51,7 +53,7 @@ func (k *collection) passed(a *addition, r *Op) bool {
 	return false
 }
 
-// precedes reports whether a lies to the left of b for sure.
+// precedes reports whether a is certainly to the left of b.
 func (k *collection) precedes(a, b *addition) bool {
 	switch {
 	case a.Kind != b.Kind:
@@ -62,9 +64,9 @@ func (k *collection) precedes(a, b *addition) bool {
 	return k.Clocks && a.settled() < never && b.Start > a.settled()+clockSlack || k.Faultless && a.Client == b.Client && a.at < b.at
 }
 
-// inOrder: what was pushed to an end later is nearer to it.
+// checkOrder checks that of two pushes to the same end, the later one is nearer to that end.
 func (k *collection) inOrder(r *Op) {
-	var left, right *addition // of those so far, the first one that was pushed to the left, and the last one to the right
+	var left, right *addition // so far: the first element that was pushed on the left, and the last one pushed on the right
 	for _, element := range r.Values {
 		for _, a := range k.fields[element] {
 			for _, b := range []*addition{left, right} {
@@ -83,7 +85,7 @@ func (k *collection) inOrder(r *Op) {
 	}
 }
 
-// trimmed: of what an LTRIM had seen, it leaves so many elements at most.
+// checkTrim checks that an LTRIM leaves at most its count of the elements that it had seen.
 func (k *collection) trimmed(r *Op) {
 	for _, o := range k.ops {
 		if o.Kind != LTrim || o.Outcome != Acked || !k.knows(r, o) {
@@ -101,7 +103,7 @@ func (k *collection) trimmed(r *Op) {
 	}
 }
 
-// sameOrder: the elements that two reads show are in the same order in both.
+// checkSameOrder checks that two reads show their common elements in the same order.
 func (k *collection) sameOrder() {
 	var reads []*Op
 	for _, o := range k.ops {
@@ -130,7 +132,7 @@ func (k *collection) sameOrder() {
 	}
 }
 
-// once: no two pops take the same element.
+// checkPoppedOnce checks that no two pops return the same element.
 func (k *collection) once() {
 	taken := make(map[string]*Op)
 	for _, o := range k.ops {

@@ -5,10 +5,12 @@ import (
 	"strconv"
 )
 
-// unit is more than is ever added to a number in a field: what HSet writes are multiples of it.
+// unit exceeds the sum of all increments of a field. HSet writes multiples of it, so a value
+// shows both its base and the increments.
 const unit = 1_000_000
 
-// number checks a counter in a hash: it is what somebody has set it to, or 0, and what was added since.
+// checkNumber checks a counter in a hash: it is a value that was set, or 0, plus the increments
+// since.
 func (k *collection) number(r *Op, field, value string) {
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil {
@@ -22,9 +24,9 @@ func (k *collection) number(r *Op, field, value string) {
 	}
 }
 
-// added returns how much may have been added to a field that was set to base, at least and at most.
+// added returns the lower and upper bound of the increments of a field that was set to base.
 func (k *collection) added(r *Op, field, base string) (low, high int64) {
-	var by *Op // that has set it
+	var by *Op // the write that set base
 	for _, a := range k.fields[field] {
 		if a.Kind == HSet && a.value == base {
 			by = a.Op
@@ -44,8 +46,8 @@ func (k *collection) added(r *Op, field, base string) (low, high int64) {
 	return low, high
 }
 
-// mayHaveGone reports whether somebody may have seen an increment, and removed or replaced it, before r
-// ended.
+// mayHaveGone reports whether an operation may have seen an increment, and removed or replaced
+// it, before r ended.
 func (k *collection) mayHaveGone(a *addition, r *Op) bool {
 	if a.until < r.End {
 		return true

@@ -17,7 +17,7 @@ type sibling struct {
 	// gone[W] is the first such write that W owners acknowledged: a read that
 	// must see it must not see the sibling.
 	gone map[int]*Op
-	// ends: nothing of the sibling has to be left, because it is a delete or expires, or
+	// ends: the sibling may vanish without a trace, because it is a delete or expires, or
 	// because such a write may have replaced it.
 	ends bool
 }
@@ -59,15 +59,15 @@ func (c *checker) siblings(ops []*Op) []*sibling {
 	return all
 }
 
-// endings returns the writes of which nothing has to be left: deletes, values that expire,
-// and writes that one of these may have replaced.
+// endings returns the writes that may vanish without a trace: deletes, values that expire, and
+// writes that one of these may have replaced.
 func endings(ops []*Op, minted map[version.Dot]*Op) map[*Op]bool {
 	dots := make(map[*Op]version.Dot)
 	for d, o := range minted {
 		dots[o] = d
 	}
 	ending := make(map[*Op]bool)
-	var found []*Op // those that end, the later ones first
+	var found []*Op // the latest first
 	for _, o := range slices.Backward(ops) {
 		if o.Outcome == Failed || o.Kind != DPut && o.Kind != DDel {
 			continue
@@ -110,16 +110,16 @@ func (o *Op) dot() (d version.Dot, ok bool) {
 	return d, ok && samePast(o.Got.Past, given.With(d, 0))
 }
 
-// samePast reports whether two pasts hold the same dots.
+// sameDots reports whether two dot sets are equal.
 func samePast(a, b version.DotSet) bool {
 	return slices.EqualFunc(a, b, func(p, q version.Pair) bool {
 		return p.Actor == q.Actor && p.Base == q.Base && slices.Equal(p.Extra, q.Extra)
 	})
 }
 
-// register: a sibling is there from its acknowledgement until a write that had
-// seen it is acknowledged; between that write's start and its acknowledgement
-// it may be either way.
+// checkRegister checks a multi-value register: a sibling is visible from its acknowledgement
+// until a write that had seen it is acknowledged. While that write is in flight, either result
+// is allowed.
 func (c *checker) register(r *Op, siblings []*sibling) {
 	for _, s := range siblings {
 		if !c.sees(r, s.Op) {
@@ -139,7 +139,8 @@ func (c *checker) register(r *Op, siblings []*sibling) {
 	}
 }
 
-// revived: what was replaced is not read any more.
+// checkNotRevived checks that a replaced sibling is not read again (invariant: no
+// resurrection).
 func (c *checker) revived(r *Op, siblings []*sibling) {
 	for _, s := range siblings {
 		if s.Kind != DPut || !slices.Contains(r.Values, s.Value) {

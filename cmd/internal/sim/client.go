@@ -124,7 +124,7 @@ func (c *Client) exchange(commands [][]string, deadline time.Time) ([]any, error
 	return replies, nil
 }
 
-// text returns a reply with strings for bytes.
+// text returns a reply with its byte slices converted to strings.
 func text(reply any) any {
 	switch r := reply.(type) {
 	case []byte:

@@ -23,14 +23,14 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
 
-// Bounds of what a node may take, in virtual time.
+// Time limits, in virtual time.
 const (
-	stopLimit  = 30 * time.Second // from being told to stop until it has
+	stopLimit  = 30 * time.Second // for a clean stop
 	readyLimit = 2 * time.Minute  // until all nodes serve what they own
 	readyPoll  = 50 * time.Millisecond
 )
 
-// How long everything takes between two hosts, unless a fault makes it slow.
+// The latency between two hosts, unless a fault increases it.
 const (
 	minDelay = 100 * time.Microsecond
 	maxDelay = 900 * time.Microsecond
@@ -51,14 +51,14 @@ type Options struct {
 	Configure func(name string, cfg *config.Config)
 	// SyncLow and SyncHigh are how long a sync of a log takes.
 	SyncLow, SyncHigh time.Duration
-	// Tables: data that a node takes over comes as tables, however little it is. Do not
-	// set it with slow disks: the log is synced with locks held then, and a bubble in which
-	// somebody sleeps with a lock held stands still for ever.
+	// Tables makes every slot transfer use SSTables, however small. Do not set it with slow
+	// disks: the log is then synced with locks held, and a goroutine that sleeps while it holds
+	// a lock stops a bubble's virtual time for ever.
 	Tables bool
-	// Lying disks say that they have synced a log, and have not.
+	// Lying disks acknowledge syncs of a log without doing them.
 	Lying bool
-	// Older, if not 0: every other node begins as one of an earlier release, which speaks the
-	// protocol between nodes up to this version, and is upgraded at its first restart.
+	// Older, if not 0, makes every second node start as an earlier release, which speaks the
+	// peer protocol up to this version. Such a node is upgraded at its first restart.
 	Older peer.Version
 	// Listed is how many nodes, n1 and so on, are listed in the --join of every node. They
 	// wait for an Init. 0: the first node founds the cluster.
@@ -79,7 +79,7 @@ type Cluster struct {
 	made  int      // how many nodes there have ever been
 
 	copies  []*Node  // see StartCopies
-	changed []string // the changes of members that were accepted, each once
+	changed []string // the accepted membership changes, without duplicates
 }
 
 // Node is one member, running or not.
@@ -88,14 +88,14 @@ type Node struct {
 	Disk *Disk
 
 	ip      string
-	join    []string     // of a copy: where the others are
+	join    []string     // of a copy: the addresses of the other copies
 	skew    atomic.Int64 // ns that its wall clock is ahead
-	speaks  peer.Range   // with other nodes; zero: what this program does
+	speaks  peer.Range   // its peer protocol versions; zero: those of this program
 	starts  int
 	gone    bool         // it is no member any more, and has stopped
 	host    *memnet.Host // of the last start
 	cancel  context.CancelFunc
-	stopped chan error // the running node's end; nil if none runs
+	stopped chan error // receives the result of Run; nil if the node is not running
 	zombies []chan error
 }
 
@@ -163,7 +163,7 @@ func (c *Cluster) Start(name string) error {
 	return err
 }
 
-// run runs a node on its host and its disk, and again if it says that it has to be.
+// run runs a node on its host and disk, and restarts it if it asks for that.
 func (c *Cluster) run(n *Node) error {
 	log := slog.New(slog.NewTextHandler(c.Log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", fmt.Sprintf("%s#%d", n.Name, n.starts))
 	host := n.host
@@ -187,7 +187,7 @@ func (c *Cluster) run(n *Node) error {
 	go func(stopped chan error) {
 		err := made.Run(ctx)
 		for identity.NeedsRestart(err) && ctx.Err() == nil {
-			n.Disk.SetSyncDelay(0, 0) // some syncs of an opening happen with locks held
+			n.Disk.SetSyncDelay(0, 0) // opening a store syncs with locks held
 			if made, err = node.New(context.Background(), cfg, deps, log); err == nil {
 				n.Disk.SetSyncDelay(c.opts.SyncLow, c.opts.SyncHigh)
 				err = made.Run(ctx)
@@ -307,12 +307,12 @@ func (c *Cluster) Close() error {
 		}
 		n.zombies = nil
 	}
-	time.Sleep(time.Second) // until packets that are still on their way have been dropped
+	time.Sleep(time.Second) // until the packets in flight have been dropped
 	return errors.Join(errs...)
 }
 
-// AwaitReady waits until every running node serves: it is a member, sees all
-// running ones up, and is not still coming to own anything.
+// AwaitReady waits until every running node serves: it is a member, sees all running nodes up,
+// and is not a pending owner.
 func (c *Cluster) AwaitReady() error {
 	host := c.Net.Host("ready", "127.0.2.1")
 	var err error

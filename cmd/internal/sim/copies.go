@@ -11,10 +11,9 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 )
 
-// This file has disks that are copied as they are, and set back to that, as a snapshot of a machine
-// is, and copies of all disks that are started at other addresses.
+// This file starts copies of a cluster's disks at other addresses, to test identity fencing.
 
-// Keep keeps a copy of the disk as it is, for SetBack and for copies of the cluster.
+// Snapshot saves an image of the whole disk, as a snapshot of a virtual machine does.
 func (d *Disk) Keep() {
 	mem := d.copy()
 	d.mu.Lock()
@@ -22,7 +21,7 @@ func (d *Disk) Keep() {
 	d.mu.kept = mem
 }
 
-// SetBack makes the disk what it was at the last Keep. No node may run on it.
+// Rollback returns the disk to the last Snapshot. No node may run on it.
 func (d *Disk) SetBack() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -33,12 +32,11 @@ func (d *Disk) SetBack() error {
 	return nil
 }
 
-// copyOf returns what the names of copied nodes begin with in the simulation. For themselves, they are
-// called as the originals.
+// copyOf prefixes the host names of copied nodes. Their node names are those of the originals.
 const copyOf = "copy-"
 
-// StartCopies starts a node on a copy of each disk of which something was kept, at other addresses.
-// The copies know each other's by --join. Those that do not start are left out.
+// StartCopies starts a node from each disk snapshot, at other addresses. The copies list each
+// other in --join. It returns the errors of those that do not start.
 func (c *Cluster) StartCopies() (refused []error) {
 	names := slices.DeleteFunc(c.Names(), func(name string) bool {
 		d := c.nodes[name].Disk

@@ -18,11 +18,9 @@ import (
 	"github.com/dynaring/dynaring/storage/storagetest"
 )
 
-// Disk is a node's disk. It outlives the node: a clean stop leaves it as it
-// is, a crash takes away what was not synced.
-//
-// Everything may be changed while a node runs on it. No operation waits with
-// the mutex held.
+// Disk is a node's disk. It outlives the node: a clean stop leaves it as it is, and a crash
+// discards unsynced data. Faults may be injected while a node runs on it. No operation waits
+// with the mutex held.
 type Disk struct {
 	name string
 
@@ -35,11 +33,11 @@ type Disk struct {
 		broken    error // the error of all writes and syncs
 		lies      bool  // syncs of logs do nothing
 		backup    *vfs.MemFS
-		kept      *vfs.MemFS // see Keep
+		kept      *vfs.MemFS // see Snapshot
 	}
 }
 
-// roomy is what a disk that is not full reports.
+// roomy is the free space that a disk reports unless it is full.
 const roomy = 1 << 40
 
 // NewDisk returns an empty disk.
@@ -50,16 +48,16 @@ func NewDisk(name string, seed uint64) *Disk {
 	return d
 }
 
-// FS returns the disk for the node that starts now. What is left of a crashed node goes on
-// with its old disk, which nobody reads any more.
+// FS returns the file system for a node that starts now. The remains of a crashed node keep
+// their old file system, which nothing reads any more.
 func (d *Disk) FS() vfs.FS {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return &diskFS{FS: d.mu.mem, disk: d, mem: d.mu.mem}
 }
 
-// Crash takes away what was not synced, except for a random part: each block
-// stays with the given probability, in percent. Faults end with it.
+// Crash discards unsynced data, except that each block survives with the given probability, in
+// percent. It also ends all faults.
 func (d *Disk) Crash(stays int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -67,8 +65,8 @@ func (d *Disk) Crash(stays int) {
 	d.mu.full, d.mu.broken, d.mu.low, d.mu.high = false, nil, 0, 0
 }
 
-// Backup keeps a copy of the data directory as it is, for Restore. It is the checkpoint that
-// a node would make if it had crashed at this moment.
+// Backup saves a copy of the data directory, for Restore. It is the checkpoint that a node
+// would make if it had crashed at this moment.
 func (d *Disk) Backup() error {
 	mem := d.copy()
 	s, err := storage.Open(storage.Options{Dir: dataDir, FS: mem, CacheBytes: 1 << 20})
@@ -82,7 +80,7 @@ func (d *Disk) Backup() error {
 	return err
 }
 
-// copy returns a disk with what a crash would leave of this one now.
+// Image returns a file system with what a crash would leave of this disk now.
 func (d *Disk) copy() *vfs.MemFS {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -102,8 +100,8 @@ func (d *Disk) Restore() error {
 	return err
 }
 
-// Damage changes a bit of what the data directory holds of a key, as a node's own
-// or as a hint for another. No node may run on the disk.
+// Damage flips a bit in the stored cell of a key, or in the hint for another node. No node may
+// run on the disk.
 func (d *Disk) Damage(key string, hintFor ...string) error {
 	slot := ring.Slot([]byte(key))
 	row := storage.AppendRow(nil, slot, 0, []byte(key))
@@ -131,8 +129,8 @@ func (d *Disk) SetSyncDelay(low, high time.Duration) {
 	d.mu.low, d.mu.high = low, high
 }
 
-// SetFull makes the disk full, or gives it room again. Logs can still be made
-// and ended: see diskFile.
+// SetFull makes the disk full, or frees it again. Logs can still be created and closed: see
+// diskFile.
 func (d *Disk) SetFull(full bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -147,8 +145,8 @@ func (d *Disk) Break() {
 	d.mu.broken = fmt.Errorf("disk of %s: %w", d.name, syscall.EIO)
 }
 
-// Lie makes every sync of a log succeed without being one, from now on: what is
-// acknowledged as synced is lost in a crash, and no store can know.
+// Lie makes every later sync of a log succeed without syncing. Acknowledged writes are then
+// lost in a crash, which no store can prevent.
 func (d *Disk) Lie() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -161,8 +159,8 @@ func (d *Disk) lies() bool {
 	return d.mu.lies
 }
 
-// state returns whether the disk is full or broken for changes of mem. For a mem from before
-// a crash it is neither.
+// state returns whether the disk is full or broken for writes to mem. For a mem from before a
+// crash it is neither.
 func (d *Disk) state(mem *vfs.MemFS) (full bool, broken error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -191,7 +189,7 @@ type diskFS struct {
 	logBytes atomic.Int64 // in the newest log
 }
 
-// change runs op, which needs room if it grows the disk.
+// change runs op, which needs free space if grows is set.
 func (f *diskFS) change(grows bool, op func() error) error {
 	full, broken := f.disk.state(f.mem)
 	switch {
@@ -270,19 +268,18 @@ type diskFile struct {
 	log bool
 }
 
-// early reports whether Pebble is surely not about to replace the newest log by the next one.
-//
-// An operation that takes time, here or because the store waits until a full disk has room,
-// must not happen while Pebble holds a mutex that others wait for: the synctest bubble would
-// stand still for ever. Pebble holds one when it changes logs, which it does when its memory
-// table is full. The first table holds initialTable bytes, each later one twice as many as
-// the one before. So a log is slow, and lacks room, only until it has a third of that.
+// early reports whether Pebble is certainly not about to rotate its log. An operation that
+// takes time, here or because the store waits for space on a full disk, must not run while
+// Pebble holds a contended mutex: the synctest bubble would stop for ever. Pebble holds one
+// while it rotates the log, which it does when its memtable is full. The first memtable holds
+// initialTable bytes, and each later one twice as many as the one before. So a log is slow, or
+// out of space, only until it has a third of that size.
 func (f *diskFS) early() bool {
 	const initialTable = 256 << 10
 	return f.logBytes.Load() < initialTable/3<<min(f.logs.Load(), 4)
 }
 
-// grows reports whether writing more needs room.
+// grows reports whether further writes need free space.
 func (f *diskFile) grows() bool { return !f.log || f.fs.early() }
 
 func (f *diskFile) Write(p []byte) (n int, err error) {

@@ -22,9 +22,9 @@ type Cells map[string]*version.Cell
 // Contents is what the disk of a stopped node holds.
 type Contents struct {
 	Cells   Cells            // the node's own, strays among them
-	Hints   map[string]Cells // what it keeps for others, by owner
+	Hints   map[string]Cells // by owner
 	History *ring.History
-	Wrong   []string // slots whose leaves do not match the cells
+	Wrong   []string // slots whose Merkle leaves do not match the cells
 }
 
 // has reports whether the disk holds anything of a key.
@@ -80,8 +80,7 @@ func readDisk(d *Disk) (contents *Contents, err error) {
 	return contents, err
 }
 
-// wrongLeaves compares the leaves of each slot, which a start loads from the disk, with the
-// slot's cells.
+// wrongLeaves compares each slot's stored Merkle leaves with its cells.
 func wrongLeaves(s *storage.Store) (wrong []string, err error) {
 	r := replica.New(replica.Options{Store: s})
 	ctx, cancel := context.WithCancel(context.Background())
@@ -174,8 +173,8 @@ func (c *Contents) hint(row []byte, cell *version.Cell) error {
 	return err
 }
 
-// Ring returns the ring that all members' histories give. It fails where they
-// are not the same (invariant: deterministic ring).
+// Ring returns the ring that the members' histories give. It fails if they differ (invariant:
+// deterministic ring).
 func (h Holdings) Ring() (*ring.Ring, error) {
 	var history *ring.History
 	var first string
@@ -212,5 +211,5 @@ func (h Holdings) each(visit func(node, owner, key string, cell *version.Cell)) 
 	}
 }
 
-// sortedKeys returns the keys of a map, so that what is done for each has an order.
+// sortedKeys returns the keys of a map in order, for deterministic iteration.
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

@@ -18,23 +18,22 @@ type Run struct {
 	Placement  string
 	Load       Workload
 	Length     time.Duration // of a round
-	Rounds     int           // of faults; between them the cluster settles
-	Pause      time.Duration // after a round, once the cluster has settled
-	Linger     time.Duration // after the last restart, before all is read
+	Rounds     int           // of faults; between them the cluster converges
+	Pause      time.Duration // after a round, once the cluster has converged
+	Linger     time.Duration // after the last restart, before the final reads
 	Calm       bool          // without faults; nodes may join
 	Pace       Pace
 	Chaos      Chaos
 	SyncHigh   time.Duration // the longest sync of a log
-	Older      peer.Version  // some nodes begin as those of a release that speaks no newer version; 0: none
-	Lying      bool          // disks do not sync what they say; never drawn: no code can survive it
+	Older      peer.Version  // some nodes start as a release that speaks at most this version; 0: none
+	Lying      bool          // disks skip syncs; never drawn, as no code can survive it
 }
 
-// manyPairs is a --clock-max that no run reaches: a clock that is cut cannot be
+// manyPairs is a --clock-max that no run reaches: a truncated vector clock could not be
 // compared with what was written.
 const manyPairs = 1000
 
-// collectionLimit is how long a cluster whose members are all there may take to
-// collect what is dead.
+// collectionLimit is how long tombstone collection may take while all members are up.
 const collectionLimit = 20 * time.Minute
 
 // Draw returns the run of a seed.
@@ -75,7 +74,7 @@ func Draw(seed uint64) Run {
 		switch rng.IntN(3) {
 		case 0:
 			r.Chaos.Join = []string{"j1", "j2"}[:1+rng.IntN(2)]
-		case 1: // only what has settled in between survives both
+		case 1: // only data that has converged in between survives both
 			r.Chaos.Again, r.Rounds = true, max(r.Rounds, 2)
 		}
 	}
@@ -86,7 +85,7 @@ func Draw(seed uint64) Run {
 		r.Older = peer.Oldest + peer.Version(rand.New(rand.NewPCG(seed, 4)).IntN(int(peer.Newest-peer.Oldest)))
 	}
 	r.Chaos.Change = rand.New(rand.NewPCG(seed, 1)).IntN(3) == 0 && r.Nodes >= r.N && !r.Chaos.Wipe && r.Rounds == 1
-	if r.Chaos.Change { // so that two may go
+	if r.Chaos.Change { // so that two nodes may leave
 		r.Nodes = max(r.Nodes, r.N+2)
 	}
 	if rng := rand.New(rand.NewPCG(seed, 3)); rng.IntN(6) == 0 && r.Nodes > 3 && !r.Calm && r.Chaos.Skews == 0 && !r.Chaos.Wipe && !r.Chaos.Change && len(r.Chaos.Join) == 0 {
@@ -99,7 +98,7 @@ func Draw(seed uint64) Run {
 	return r
 }
 
-// size draws how many nodes there are, and for how long.
+// size draws the number of nodes and the length of the run.
 func (r *Run) size(rng *rand.Rand) {
 	r.Nodes, r.Length, r.Pace = 3+rng.IntN(5), 15*time.Second, dense
 	r.Load.MinThink, r.Load.MaxThink = time.Millisecond, 20*time.Millisecond
@@ -109,7 +108,7 @@ func (r *Run) size(rng *rand.Rand) {
 		r.Load.MaxThink = 100 * time.Millisecond
 	case draw < 8:
 		r.Nodes = 12
-	case draw < 20: // long enough for nodes to find out who is there
+	case draw < 20: // long enough for failure detection
 		r.Length, r.Pace = 90*time.Second, loose
 		r.Load.MinThink, r.Load.MaxThink = 20*time.Millisecond, 200*time.Millisecond
 	case draw < 30: // outages of an hour
@@ -119,14 +118,14 @@ func (r *Run) size(rng *rand.Rand) {
 		r.Rounds, r.Pause = 2+rng.IntN(2), time.Minute
 	case draw < 46:
 		r.Linger = collectionLimit
-	case draw < 60: // keys that are deleted, and collected while others are away
+	case draw < 60: // keys that are deleted and collected while some nodes are away
 		r.Nodes, r.Length, r.Pace = 3+rng.IntN(3), 8*time.Minute, grave
 		r.Load.MinThink, r.Load.MaxThink = 50*time.Millisecond, time.Second
 		r.Load.Fresh, r.Chaos.Held = true, true
 	}
 }
 
-// rules returns what the laws promise in such a run.
+// rules returns the guarantees that apply to this run.
 func (r Run) rules(settled ...time.Duration) Rules {
 	rules := Rules{
 		N: min(r.N, r.Nodes), Clocks: r.Chaos.Skews == 0, Latest: r.Chaos.Skews == 0 || r.Calm, Faultless: r.Calm && len(r.Chaos.Join) == 0 && !r.Chaos.Change,

@@ -10,29 +10,28 @@ import (
 	"github.com/dynaring/dynaring/replica/peer"
 )
 
-// Fault does to the cluster what a line says. Hosts are nodes, or clients by
-// their names.
+// Fault injects the fault that a line describes. Hosts are nodes or clients, by name.
 //
-//	cut a b|c d             no way between hosts of different groups
-//	cut-one-way a b         no way from a to b
-//	heal                    all cuts end
-//	heal a b                the cuts between the two end
-//	reset a b               connections between the two break
-//	slow a b LOW HIGH       what is sent between the two takes so long
-//	loss a b PERCENT        packets between the two are lost
-//	hold a b                what connections from a to b carry arrives when
-//	release a b             it is released, however late; new ones do not wait
-//	freeze a, thaw a        its input and output stall, and go on
-//	start a, stop a         cleanly
-//	crash a [silent] [stays=PERCENT]
-//	wipe a                  its disk, while it is down
-//	backup a, restore a     its disk: a checkpoint of it; brought back, while it is down
-//	keep a, setback a       its disk, while it is down: copied as it is; made that again
-//	speak a OLDEST NEWEST   from its next start on, these versions with other nodes
-//	skew a DURATION         its wall clock is ahead by so much
+//	cut a b|c d             partition the network into these groups
+//	cut-one-way a b         drop everything from a to b
+//	heal                    end all cuts
+//	heal a b                end the cuts between a and b
+//	reset a b               reset the connections between a and b
+//	slow a b LOW HIGH       set the latency between a and b
+//	loss a b PERCENT        lose packets between a and b
+//	hold a b                hold back data on the open connections from a to b
+//	release a b             deliver that data, however late
+//	freeze a, thaw a        stall and resume a's input and output
+//	start a, stop a         start or stop a cleanly
+//	crash a [silent] [stays=PERCENT]   see [Cluster.Crash]
+//	wipe a                  empty a's disk, while a is down
+//	backup a, restore a     checkpoint a's data; restore it while a is down
+//	keep a, setback a       snapshot a's disk, or roll it back, while a is down
+//	speak a OLDEST NEWEST   set a's peer protocol versions for its next start
+//	skew a DURATION         set how far a's wall clock is ahead
 //	disk a full|room|break|slow [SYNC]
-//	change a leave|remove|replace|set NAME …   an operator asks a for it
-//	damage a KEY [b]        a bit of its row of a key, or of its hint for b, while it is down
+//	change a leave|remove|replace|set NAME …   ask a for a membership change
+//	damage a KEY [b]        flip a bit in a's cell, or in its hint for b, while a is down
 func (c *Cluster) Fault(line string) error {
 	words := strings.Fields(line)
 	if len(words) == 0 {
@@ -48,7 +47,7 @@ func (c *Cluster) Fault(line string) error {
 	}
 	if f.of != ofHosts {
 		if n := c.nodes[args[0]]; n != nil && n.gone {
-			return nil // nothing can happen to it any more
+			return nil // the node has left the cluster
 		}
 		if c.nodes[args[0]] == nil && words[0] != "start" {
 			return fmt.Errorf("%q: there is no node %s", line, args[0])
@@ -64,12 +63,12 @@ func (c *Cluster) Fault(line string) error {
 }
 
 type fault struct {
-	least, most int // words behind the first; most 0: any number
+	least, most int // number of arguments; most 0: any number
 	of          target
 	do          func(c *Cluster, args []string) error
 }
 
-// target is what the words behind a fault's name begin with.
+// target is the kind of a fault's first argument.
 type target int
 
 const (

@@ -12,9 +12,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Kind is what a client did. Most keys see kinds of one family only: Set, Get
-// and Del; or Incr and Get; or DPut, DDel, DGet and Get; or those of a hash, a set or a list. For other
-// keys, only the laws are checked that hold for every key.
+// Kind is the type of a client operation. Most keys see only one family: Set, Get and Del; Incr
+// and Get; DPut, DDel, DGet and Get; or the operations of a hash, a set or a list. For keys
+// that mix families, only the invariants that hold for every key are checked.
 type Kind uint8
 
 // The kinds of operations.
@@ -34,7 +34,7 @@ const (
 	RPush
 	LPop // of one element, if there is one
 	RPop
-	LTrim // all but the first elements go
+	LTrim // keeps the first elements
 	LRange
 	ExpireAt
 	DGet
@@ -57,7 +57,7 @@ func (k Kind) pops() bool { return k == LPop || k == RPop }
 // removes reports whether the operation removes one element of a collection.
 func (k Kind) removes() bool { return k == SRem || k == HDel || k.pops() }
 
-// of returns the kind of key that an operation needs. Del and ExpireAt take any.
+// of returns the data type that an operation needs. Del and ExpireAt accept any.
 func (k Kind) of() version.Kind {
 	switch k {
 	case SAdd, SRem, SMembers:
@@ -75,7 +75,7 @@ func (k Kind) counts() bool {
 	return k == Del || k == Incr || k >= SAdd && k < DGet && !k.reads() && !k.pops() && k != LTrim
 }
 
-// Outcome is what a client may conclude from what it was told.
+// Outcome is what a client may conclude from a reply.
 type Outcome uint8
 
 const (
@@ -91,19 +91,19 @@ var outcomeNames = [...]string{"ok", "failed", "uncertain"}
 
 func (o Outcome) String() string { return outcomeNames[o] }
 
-// never is the end of what has no known end.
+// never is the end time of an operation whose end is unknown.
 const never = time.Duration(math.MaxInt64)
 
-// Op is one request and its outcome. Times count from the history's begin.
+// Op is one request and its outcome. Times count from the start of the history.
 type Op struct {
 	Client, Node string
 	Kind         Kind
 	Key          string
 	Field        string           // of a hash, or a member of a set, or an element that is pushed, or was popped
-	Value        string           // Set, DPut, HSet: unlike every other value of the key
+	Value        string           // Set, DPut, HSet: unique among the values of the key
 	By           int64            // Incr, HIncr; LTrim: how many elements stay
 	TTL          time.Duration    // Set, DPut: 0 for ever; ExpireAt: the end, from the history's begin
-	R, W         int              // owners that it asked for
+	R, W         int              // the quorums that it asked for
 	Given        *version.Context // DPut, DDel; nil: none
 	Start, End   time.Duration
 
@@ -158,7 +158,7 @@ func (o *Op) String() string {
 	return b.String()
 }
 
-// dots prints a past in full: each actor by its id's first digits.
+// dots prints a dot set in full, with each actor's id abbreviated.
 func dots(p version.DotSet) string {
 	var b strings.Builder
 	b.WriteByte('{')
@@ -179,8 +179,8 @@ func dots(p version.DotSet) string {
 	return b.String()
 }
 
-// wrote reports whether the operation may have changed its key. Who adds what is there already has
-// written too: it stays if somebody else, who has not seen that, removes it.
+// wrote reports whether the operation may have changed its key. Adding an existing member
+// counts as a write: the member then survives a concurrent removal (add wins).
 func (o *Op) wrote() bool {
 	idle := o.Outcome == Acked && o.Number == 0 && (o.Kind.counts() || o.Kind.pops()) && o.Kind != Incr && !o.adds()
 	return !o.Kind.reads() && o.Outcome != Failed && !idle

@@ -9,10 +9,11 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
 
-// This file is about runs in which one node, the joint, reaches all others, while these are cut off from
-// each other. Whatever a client sends to the joint sees everything that was acknowledged there before.
+// This file is about runs in which one node, the hub, reaches all other nodes while those are
+// partitioned from each other. A request to the hub must see everything that the hub has
+// acknowledged before.
 
-// apart plans cuts between nodes, and connections that break, but none of the joint's.
+// planHubCuts plans cuts and connection resets between nodes other than the hub.
 func apart(rng *rand.Rand, nodes []string, joint string, length time.Duration, pace Pace) (steps []Step) {
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return n == joint })
 	for at := time.Duration(0); at < length; at += memnet.Between(rng, pace.MinGap, pace.MaxGap) {
@@ -34,10 +35,10 @@ func apart(rng *rand.Rand, nodes []string, joint string, length time.Duration, p
 	return steps
 }
 
-// span is a time in which a node was a joint.
+// span is a period in which a node was a hub.
 type span struct{ from, to time.Duration }
 
-// spans returns when each node was a joint, as far as that is beyond doubt.
+// hubSpans returns the periods in which each node was certainly a hub.
 func spans(names []string, steps []Step) map[string][]span {
 	w, all := newWorld(slices.Clone(names)), make(map[string][]span)
 	since := make(map[string]time.Duration)
@@ -68,7 +69,7 @@ func spans(names []string, steps []Step) map[string][]span {
 	return all
 }
 
-// joint reports whether a node reaches all others, and these suffer from nothing but cuts.
+// isHub reports whether a node reaches all other nodes, and those have no faults but cuts.
 func (w *world) joint(node string) bool {
 	for _, o := range w.odd {
 		if o {
@@ -78,7 +79,7 @@ func (w *world) joint(node string) bool {
 	return !slices.ContainsFunc(w.names, func(m string) bool { return !w.fine(node, m) })
 }
 
-// joined reports whether both operations were sent to one node, which was a joint all the while.
+// throughHub reports whether both operations were sent to one node, which was a hub throughout.
 func (c *checker) joined(r, w *Op) bool {
 	return r.Node == w.Node && slices.ContainsFunc(c.Joint[w.Node], func(s span) bool {
 		return s.from <= max(0, w.Start-detection) && r.End < s.to

@@ -9,8 +9,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// look reads every key from every node of a cluster that has settled. It returns the answers
-// that are not what the disks held before.
+// finalReads reads every key through every node of a converged cluster. It returns the replies
+// that differ from what the disks held before.
 func (r Run) look(c *Cluster, h *History, held Cells) (broken []string, err error) {
 	s := NewSession(c.Net.Host("reader", "127.0.2.2"), h, r.R, r.W)
 	defer s.Close()
@@ -61,7 +61,7 @@ func (o *Op) shows(cell *version.Cell, now int64) bool {
 		for name, value := range v.All() {
 			want = append(want, map[Kind]string{SMembers: string(name), HGetAll: string(name) + "=" + string(value), LRange: string(value)}[o.Kind])
 		}
-		if o.isScored() { // which has another order
+		if o.isScored() { // a sorted set has its own order
 			slices.Sort(want)
 			return slices.Equal(want, slices.Sorted(slices.Values(o.Values)))
 		}
@@ -75,8 +75,8 @@ func (o *Op) shows(cell *version.Cell, now int64) bool {
 	return slices.Equal(want, slices.Sorted(slices.Values(o.Values))) && (collected || samePast(o.Got.Past, cell.Context().Past))
 }
 
-// unchanged returns the cells that have changed although nobody has written. What was dead in them
-// may be gone.
+// unchanged returns a violation for each cell that has changed without a write. Dead parts of a
+// cell may have been collected.
 func unchanged(before, after Cells, now int64) (broken []string) {
 	for _, key := range sortedKeys(before) {
 		was, is := before[key], after[key]
@@ -103,8 +103,8 @@ func uncollected(cells Cells, now int64) (broken []string) {
 	return broken
 }
 
-// keyspace compares what SCAN finds, what DBSIZE counts, and which keys, of
-// those given and those found, EXIST.
+// checkKeyspace checks that SCAN, DBSIZE and EXISTS agree, on the given keys and on those that
+// SCAN finds.
 func keyspace(client *Client, keys []string) (broken []string, err error) {
 	found, err := scan(client)
 	if err != nil {

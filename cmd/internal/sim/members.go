@@ -13,8 +13,7 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
 
-// This file is about changes of the members. A node stops by itself when it is no member
-// any more.
+// This file is about membership changes. A node stops by itself when it is no longer a member.
 
 // Reap forgets nodes that have stopped because they are no members any more.
 func (c *Cluster) Reap() {
@@ -45,17 +44,16 @@ func (c *Cluster) forget(n *Node) {
 	c.order = slices.DeleteFunc(slices.Clone(c.order), func(name string) bool { return name == n.Name })
 }
 
-// How often an operator asks for a change of the members. It asks one node after another,
-// changeEvery apart, because nodes may be down, or may not have noticed yet that another
-// one is.
+// An operator retries a membership change at one node after another, changeEvery apart, because
+// nodes may be down, or may not have detected a failure yet.
 const (
 	changeTries = 3
 	removeTries = 10
 	changeEvery = time.Second
 )
 
-// changes adds changes of the members by operators to the faults of a plan. Unless the run
-// is calm, one node often dies for good, and is removed.
+// changes adds membership changes to the faults of a plan. Unless the run is calm, often one
+// node dies for good and is removed.
 func changes(seed uint64, length time.Duration, nodes []string, faults []Step, calm bool) []Step {
 	rng := rand.New(rand.NewPCG(seed, 1000))
 	nodes = slices.Clone(nodes)
@@ -72,7 +70,7 @@ func changes(seed uint64, length time.Duration, nodes []string, faults []Step, c
 	if !calm && rng.IntN(3) > 0 {
 		dead := nodes[0]
 		nodes = nodes[1:]
-		steps = without(steps, dead) // only what one node held may be lost
+		steps = without(steps, dead) // at most one node's data may be lost
 		at := memnet.Between(rng, 0, length/3)
 		step(at, "crash %s", dead)
 		ask(at+changeEvery, removeTries, "remove %s", dead)
@@ -99,8 +97,8 @@ func changes(seed uint64, length time.Duration, nodes []string, faults []Step, c
 // changeLimit bounds how long an operator waits for an answer.
 const changeLimit = 2 * time.Second
 
-// Change asks a node for a change of the members, as an operator does. It is no error if
-// the node refuses the change or does not answer.
+// Change asks a node for a membership change, as an operator does. A refusal or a missing reply
+// is not an error.
 func (c *Cluster) Change(at string, words ...string) error {
 	n := c.Node(at)
 	client := NewClient(c.Net.Host("operator", "127.0.2.5"), n.Addr(), changeLimit)
@@ -116,8 +114,8 @@ func (c *Cluster) Change(at string, words ...string) error {
 	return nil
 }
 
-// changes counts the changes of members by their kinds. founders is the number of nodes with
-// which the cluster began.
+// changes counts the membership changes by kind. founders is the cluster's initial number of
+// nodes.
 func (c *Cluster) changes(founders int) map[string]int {
 	kinds := map[string]int{}
 	if c.made > founders {

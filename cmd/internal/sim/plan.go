@@ -11,8 +11,8 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
 
-// Step is a fault. At is when it happens, from the beginning of the plan. After it has
-// happened, At counts from the beginning of the history, and Took is how long it took.
+// Step is one fault. In a plan, At counts from the start of the plan. Once the step has run, At
+// counts from the start of the history, and Took is its duration.
 type Step struct {
 	At, Took time.Duration
 	Fault    string
@@ -21,13 +21,13 @@ type Step struct {
 // String prints the step as a line of a transcript.
 func (s Step) String() string { return fmt.Sprintf("%v %s", s.At.Round(time.Millisecond), s.Fault) }
 
-// Pace is how far faults are apart, and how long one lasts.
+// Pace is the interval between faults, and their duration.
 type Pace struct{ MinGap, MaxGap, MinFault, MaxFault time.Duration }
 
 var (
 	// dense: there is nearly always more than one fault.
 	dense = Pace{100 * time.Millisecond, 2500 * time.Millisecond, 50 * time.Millisecond, 6 * time.Second}
-	// loose: nodes have time to notice a fault, and to go on with what is left.
+	// loose: nodes have time to detect a fault and to work around it.
 	loose = Pace{2 * time.Second, 30 * time.Second, time.Second, 40 * time.Second}
 	// grave: a fault lasts long enough for deleted keys to be collected meanwhile.
 	grave = Pace{5 * time.Second, 45 * time.Second, 2 * time.Second, 80 * time.Second}
@@ -38,11 +38,11 @@ var (
 // Chaos says what a plan may do besides cuts, crashes and stops.
 type Chaos struct {
 	Skews   time.Duration // how far a wall clock may jump, 0: not at all
-	Disks   bool          // that are full, slow, and that break
+	Disks   bool          // disks become full or slow, or fail
 	Held    bool          // connections that deliver late
 	Wipe    bool          // one node loses its disk, once
-	Restore bool          // and then gets an old copy of it instead of an empty one
-	SetBack bool          // which is the whole disk as it was at a clean stop, and not a backup
+	Restore bool          // and then gets a stale copy instead of an empty disk
+	SetBack bool          // the stale copy is a snapshot from a clean stop, and not a backup
 	Again   bool          // in the next round, a node loses its disk too
 	Join    []string      // nodes that join the cluster
 	Change  bool          // members leave, are removed, replaced, and given other weights
@@ -109,7 +109,7 @@ func (p *planner) lasts() time.Duration {
 
 func (p *planner) pick(from []string) string { return from[p.rng.IntN(len(from))] }
 
-// pair picks two nodes, or now and then a client and a node.
+// pair picks two nodes, or occasionally a client and a node.
 func (p *planner) pair() (a, b string) {
 	if len(p.nodes) == 1 || p.rng.IntN(5) == 0 {
 		return p.pick(p.clients), p.pick(p.nodes)
@@ -118,7 +118,7 @@ func (p *planner) pair() (a, b string) {
 	return p.nodes[two[0]], p.nodes[two[1]]
 }
 
-// groups cuts the nodes in two.
+// groups partitions the nodes into two groups.
 func (p *planner) groups() string {
 	shuffled := slices.Clone(p.nodes)
 	p.rng.Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
@@ -142,8 +142,8 @@ func (p *planner) do(fault, undo string) {
 	}
 }
 
-// node plans faults that only one node suffers, and what undoes them. Each argument is a
-// format for the node's name.
+// node plans faults of a single node, and what undoes them. Each argument is a format for the
+// node's name.
 func (p *planner) node(undo string, faults ...string) {
 	name := p.pick(p.nodes)
 	if p.busy[name] > p.at {
@@ -202,7 +202,7 @@ func (p *planner) drawChaos() {
 	}
 	if p.chaos.Held {
 		can = append(can, func() {
-			a, b := p.pair() // it does not keep other faults from happening, and may last
+			a, b := p.pair() // it does not block other faults, and may last long
 			p.step(p.at, "hold "+a+" "+b)
 			p.step(p.at+memnet.Between(p.rng, p.MinFault, 3*p.MaxFault), "release "+a+" "+b)
 		})
@@ -234,7 +234,7 @@ func (p *planner) breakDisk() {
 	p.busy[name] = until + time.Millisecond
 }
 
-// without drops the steps that only the named node suffers.
+// without drops the steps that affect only the named node.
 func without(steps []Step, name string) []Step {
 	return slices.DeleteFunc(steps, func(s Step) bool {
 		words := strings.Fields(s.Fault)
@@ -243,9 +243,9 @@ func without(steps []Step, name string) []Step {
 	})
 }
 
-// wipe makes a node lose its disk, or get an old one back. It drops the node's other faults
-// from the plan, so that the node is not down or frozen at that moment, and does not go down
-// before it can have got everything back.
+// wipe makes a node lose its disk, or get a stale one. It drops the node's other faults from
+// the plan, so that the node is not down or frozen at that moment, and stays up until it can
+// have been refilled.
 func (p *planner) wipe(length time.Duration) {
 	name := p.pick(p.nodes)
 	from := memnet.Between(p.rng, 0, length)

@@ -7,14 +7,14 @@ import (
 	"time"
 )
 
-// detection is how long after the last change all nodes know who can be reached. They give
-// up a quiet connection within half of this time.
+// detection is how long after the last change all nodes know which peers are reachable. They
+// close a silent connection within half of this time.
 const detection = 10 * time.Second
 
-// writable checks the invariant of write availability: a write that does not have to read first succeeds while the node
-// that takes it can reach W members. It checks only writes for which this is beyond doubt:
-// the node is in a group of members that reach each other and nobody else, and that have had
-// the time to know it.
+// writable checks the invariant of write availability: a blind write succeeds while its
+// coordinator can reach W members. It checks only writes for which that is certain: the node is
+// in a group of members that reach each other and no other node, and that have had time to
+// detect it.
 func (c *checker) writable(names []string, steps []Step, ops []*Op) {
 	w := newWorld(names)
 	for _, o := range ops {
@@ -35,10 +35,10 @@ func (c *checker) writable(names []string, steps []Step, ops []*Op) {
 	}
 }
 
-// unavailable has the first words of answers that say that others could not be reached.
+// unavailable has the error codes that mean that too few nodes were reachable.
 var unavailable = []string{"NOQUORUM", "UNCERTAIN", "LOADING", ErrLost.Error(), ErrNotSent.Error()}
 
-// world is the state of a cluster after the faults so far.
+// faultState is the state of the network and the nodes after the faults so far.
 type world struct {
 	names   []string
 	down    map[string]bool // nodes that are down or frozen
@@ -51,7 +51,7 @@ type world struct {
 // linkName is one direction between two hosts.
 type linkName struct{ from, to string }
 
-// oddity is something that a link suffers: "slow", "loss" or "hold".
+// linkFault is a fault of a link other than a cut: "slow", "loss" or "hold".
 type oddity struct {
 	what string
 	linkName
@@ -64,7 +64,7 @@ func newWorld(names []string) *world {
 	}
 }
 
-// take notes a fault.
+// apply records a fault.
 func (w *world) take(s Step) {
 	w.changed = max(w.changed, s.At+s.Took)
 	words := strings.Fields(s.Fault)
@@ -128,13 +128,13 @@ func (w *world) fine(a, b string) bool {
 	return !w.down[a] && !w.down[b] && !w.ill[a] && !w.ill[b] && !w.cut[linkName{a, b}] && !w.cut[linkName{b, a}]
 }
 
-// apart reports whether nothing gets from one host to the other.
+// disconnected reports whether nothing gets from one host to the other.
 func (w *world) apart(a, b string) bool {
 	return w.down[a] || w.down[b] || w.cut[linkName{a, b}] && w.cut[linkName{b, a}]
 }
 
-// island returns the members that a node reaches, itself among them: nil unless
-// all of them reach each other well, and nobody else at all.
+// island returns the members that a node reaches, itself included; nil unless they all reach
+// each other without faults, and reach no other node.
 func (w *world) island(node string) []string {
 	if !w.fine(node, node) {
 		return nil

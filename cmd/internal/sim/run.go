@@ -16,12 +16,12 @@ type Result struct {
 	Steps  []Step
 	Ops    []*Op
 	Broken []string
-	// Changes counts the changes of members that took effect, by their kinds.
+	// Changes counts the membership changes that took effect, by kind.
 	Changes map[string]int
 }
 
 // Do executes the run, within a bubble. It fails if the cluster could not be run to the end.
-// Broken laws are no error: they are in the result.
+// Invariant violations are not errors: they are in the result.
 func (r Run) Do(log *Log) (res Result, err error) {
 	c := NewCluster(Options{Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Older: r.Older, Tables: r.SyncHigh == 0 && !r.Chaos.Disks, Configure: func(_ string, cfg *config.Config) {
 		cfg.N, cfg.R, cfg.W, cfg.Durability, cfg.ClockMax = r.N, r.R, r.W, r.Durability, manyPairs
@@ -75,7 +75,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	return res, err
 }
 
-// writable checks the invariant of write availability, where nobody is about to become an owner.
+// writable checks the invariant of write availability, in runs without pending owners.
 func (r Run) writable(res Result) []string {
 	if r.Chaos.Wipe || r.Chaos.Change || len(r.Chaos.Join) > 0 {
 		return nil
@@ -94,7 +94,7 @@ func (r Run) names() []string {
 	return names
 }
 
-// disturb runs the workload and, at the same time, the faults. It returns the faults.
+// runWithFaults runs the workload and the faults concurrently. It returns the faults.
 func (r Run) disturb(c *Cluster, h *History, round int) (done []Step, err error) {
 	rng := rand.New(rand.NewPCG(r.Seed, 1+uint64(round)))
 	chaos := r.Chaos
@@ -143,8 +143,8 @@ func (r Run) disturb(c *Cluster, h *History, round int) (done []Step, err error)
 	return done, nil
 }
 
-// examine stops the cluster, which has settled, and checks every disk before anybody reads a
-// key. Then it starts all nodes again, reads everything, and checks the disks once more.
+// audit stops the converged cluster and checks every disk, before any read could repair it.
+// Then it restarts all nodes, reads everything, and checks the disks again.
 func (r Run) examine(c *Cluster, h *History, rules Rules) (broken []string, err error) {
 	before, err := c.stopAndRead()
 	if err != nil {
@@ -170,8 +170,8 @@ func (r Run) examine(c *Cluster, h *History, rules Rules) (broken []string, err 
 	now := time.Now().UnixMilli()
 	broken = append(broken, Audit(rules, after, h.Ops(), now)...)
 	broken = append(broken, unchanged(held, after.Merged(), now)...)
-	// If some node's clock was ahead, the cluster's clock stands still for a while. Then
-	// nobody can tell the age of a message, and nothing is collected.
+	// If some node's clock was ahead, the cluster's hybrid clock stands still for a while. The
+	// age of a message is then unknown, and nothing is collected.
 	if r.Linger >= collectionLimit && r.Chaos.Skews < time.Minute {
 		broken = append(broken, uncollected(after.Merged(), now)...)
 	}
@@ -188,7 +188,7 @@ func (c *Cluster) stopAndRead() (Holdings, error) {
 	return ReadDisks(c)
 }
 
-// Repair ends all faults: every node runs, is in reach, and serves.
+// Repair ends all faults: every node runs, is reachable, and serves.
 func (c *Cluster) Repair() error {
 	c.Net.Heal()
 	c.Net.ReleaseTo("")

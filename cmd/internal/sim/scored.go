@@ -10,17 +10,17 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// A sorted set follows the laws of a hash of numbers: its members are the fields, and their scores the values. So what
-// is done to some of these hashes is done to sorted sets.
+// A sorted set has the invariants of a hash of numbers, with members as fields and scores as
+// values. So the operations on some of these hashes are sent as sorted-set commands.
 
-// scored begins the keys of sorted sets, behind large.
+// scored is the prefix of the keys of sorted sets; it follows the prefix large.
 const scored = "z"
 
 func (o *Op) isScored() bool {
 	return o.Kind.of() == version.Hash && strings.HasPrefix(strings.TrimPrefix(o.Key, large), scored)
 }
 
-// anyNumbers returns the key of a hash, or of a sorted set in its place.
+// anyNumbers returns the key of a hash of numbers, or of a sorted set.
 func (k *worker) anyNumbers(key string) string {
 	if k.chance(50) {
 		return key
@@ -31,7 +31,7 @@ func (k *worker) anyNumbers(key string) string {
 	return scored + key
 }
 
-// onScored returns the operation as it is sent.
+// zsetCommand returns the operation as a sorted-set command.
 func (o *Op) onScored() []string {
 	switch o.Kind {
 	case HSet:
@@ -44,7 +44,7 @@ func (o *Op) onScored() []string {
 	return []string{"ZRANGE", o.Key, "0", "-1", "WITHSCORES"}
 }
 
-// takeScored reads all members and their scores, which have to be in order.
+// parseZSet reads all members and their scores, which must be in order.
 func (o *Op) takeScored(reply []any) bool {
 	return o.takeAll(reply, 2) && slices.IsSortedFunc(o.Values, func(a, b string) int {
 		first, one, _ := strings.Cut(a, "=")
@@ -55,7 +55,7 @@ func (o *Op) takeScored(reply []any) bool {
 	})
 }
 
-// of returns the kind of key that an operation needs.
+// of returns the data type that an operation needs.
 func (o *Op) of() version.Kind {
 	switch {
 	case o.isScored():

@@ -12,16 +12,16 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// requestTimeout bounds a client's request: well above a node's own bound, so
-// that only a lost node or network keeps a client from an answer.
+// requestTimeout bounds a client's request. It is well above a node's own timeout, so that only
+// a lost node or network leaves a client without a reply.
 const requestTimeout = 3 * time.Second
 
-// Session is a client that records what it does. R and W are the nodes' own settings, which
-// hold for operations that name no others.
+// Session is a client that records its operations. R and W are the nodes' own settings, which
+// apply to operations that do not set them.
 type Session struct {
 	Name string
 	R, W int
-	// Together makes the operations of one Do a transaction.
+	// Transactional makes the operations of one Do a MULTI.
 	Together bool
 
 	history *History
@@ -34,7 +34,7 @@ func NewSession(host *memnet.Host, h *History, r, w int) *Session {
 	return &Session{Name: host.Name(), R: r, W: w, history: h, client: NewClient(host, "", requestTimeout)}
 }
 
-// Use makes the node the one that is talked to from now on.
+// Use directs further requests to a node.
 func (s *Session) Use(n *Node) {
 	if n.Name != s.node {
 		s.client.Close()
@@ -45,9 +45,8 @@ func (s *Session) Use(n *Node) {
 // Close hangs up.
 func (s *Session) Close() { s.client.Close() }
 
-// Do runs operations, of which the kind, the key and the arguments are given,
-// in one pipeline or transaction, and records what became of them. lost is true if the node
-// did not answer.
+// Do runs operations in one pipeline or transaction, and records their outcomes. The caller
+// sets their kinds, keys and arguments. lost is true if the node did not answer.
 func (s *Session) Do(ops ...*Op) (lost bool) {
 	commands := make([][]string, len(ops))
 	start := s.history.Since()
@@ -129,7 +128,7 @@ func (o *Op) command(s *Session) []string {
 	return args
 }
 
-// fail notes why there is no reply, and what that means.
+// fail records a missing reply, and whether the operation may have taken effect.
 func (o *Op) fail(err error) {
 	o.Err = err.Error()
 	var said redis.Error
@@ -143,7 +142,7 @@ func (o *Op) fail(err error) {
 	}
 }
 
-// take reads the reply.
+// parseReply records the reply.
 func (o *Op) take(reply any) {
 	ok := true
 	switch r := reply.(type) {
@@ -186,7 +185,7 @@ func (o *Op) take(reply any) {
 	}
 }
 
-// takeList reads what a key holds.
+// parseValues reads the values of a key.
 func (o *Op) takeList(r []any) bool {
 	switch o.Kind {
 	case DGet:
@@ -197,10 +196,10 @@ func (o *Op) takeList(r []any) bool {
 	return (o.Kind == SMembers || o.Kind == LRange) && o.takeAll(r, 1)
 }
 
-// unexpected begins the Err of a reply that makes no sense.
+// unexpected begins the Err of a malformed reply.
 const unexpected = "unexpected reply "
 
-// takeAll reads the elements of a collection, each of so many strings.
+// parseElements reads the elements of a collection, each of which is a fixed number of strings.
 func (o *Op) takeAll(reply []any, each int) bool {
 	for ; len(reply) >= each; reply = reply[each:] {
 		words := make([]string, each)
@@ -216,7 +215,7 @@ func (o *Op) takeAll(reply []any, each int) bool {
 	return len(reply) == 0
 }
 
-// wrongType reports whether the answer was that the key is of another kind.
+// wrongType reports whether the reply was WRONGTYPE.
 func (o *Op) wrongType() bool { return strings.HasPrefix(o.Err, "WRONGTYPE ") }
 
 func (o *Op) takeContext(token string) bool {

@@ -12,9 +12,9 @@ import (
 // settleLimit is how long a cluster without faults may take to settle.
 const settleLimit = 10 * time.Minute
 
-// AwaitSettled waits until a cluster without faults says that it has settled:
-// nothing is on its way, and all owners of each slot hold the same. If it does
-// not, the error says why.
+// AwaitSettled waits until a cluster without faults reports that it has converged: nothing is
+// in flight, and all owners of each slot hold the same data. Otherwise the error gives the
+// reasons.
 func (c *Cluster) AwaitSettled() error {
 	if err := c.AwaitReady(); err != nil {
 		return err

@@ -11,10 +11,11 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// A stream that is only added to follows the laws of a list that is only pushed to at its right end. So what is done to some
-// of these lists is done to streams. Beside that, clients read them as consumers of a group.
+// An append-only stream has the invariants of a list that is only pushed to on the right. So
+// the operations on some of these lists are sent as stream commands. Clients also read these
+// streams as consumers of a group.
 
-// streamed begins the keys of streams, behind large.
+// streamed is the prefix of the keys of streams; it follows the prefix large.
 const streamed = "y"
 
 func (o *Op) isStreamed() bool {
@@ -33,7 +34,7 @@ func (k *worker) stream(key string) *Op {
 	return &Op{Kind: RPush, Key: key, Field: k.element(key)}
 }
 
-// onStream returns the operation as it is sent.
+// streamCommand returns the operation as a stream command.
 func (o *Op) onStream() []string {
 	if o.Kind == RPush {
 		return []string{"XADD", o.Key, "*", "e", o.Field}
@@ -64,7 +65,7 @@ func entryIn(reply any) (id stream.ID, words []any, err error) {
 	return id, words, err
 }
 
-// shownIn returns what the stream's entries in a view hold.
+// streamValues returns the values of a stream's entries in a view.
 func shownIn(v version.View) (want []string) {
 	for name, value := range v.All() {
 		if stream.IsEntry(name) {
@@ -74,7 +75,8 @@ func shownIn(v version.View) (want []string) {
 	return want
 }
 
-// consume reads a few entries of a stream as a consumer of its group, which acknowledges nothing. It is no part of the history.
+// consume reads a few entries of a stream as a consumer of its group, without acknowledging
+// them. It is not part of the history.
 func (s *Session) consume(key string) {
 	_, _ = s.client.Pipeline(
 		[]string{"XGROUP", "CREATE", key, "g", "0", "MKSTREAM"},
@@ -82,13 +84,13 @@ func (s *Session) consume(key string) {
 	)
 }
 
-// delivered has the group of each stream read what is left. Then all entries have to be pending, as nobody has acknowledged any: one that
-// is not was never given to a consumer.
+// checkDelivered has each stream's group read the remaining entries. Then all entries must be
+// pending, as none was acknowledged: an entry that is not pending was never delivered.
 func (r Run) delivered(c *Cluster, h *History) (broken []string, err error) {
 	client := NewClient(c.Net.Host("consumer", "127.0.2.6"), c.Node(c.Names()[0]).Addr(), requestTimeout)
 	defer client.Close()
 	for _, key := range sortedKeys(byKey(slices.DeleteFunc(h.Ops(), func(o *Op) bool { return !o.isStreamed() }))) {
-		_, _ = client.Do("XGROUP", "CREATE", key, "g", "0", "MKSTREAM") // there nearly always is one
+		_, _ = client.Do("XGROUP", "CREATE", key, "g", "0", "MKSTREAM") // the group nearly always exists
 		for {
 			reply, err := client.Do("XREADGROUP", "GROUP", "g", "last", "COUNT", "5", "STREAMS", key, ">")
 			if err != nil {

@@ -20,33 +20,32 @@ type Workload struct {
 	R, W               int // the nodes' own settings
 	N                  int
 	MinThink, MaxThink time.Duration
-	Padding            int // of values: up to so many spaces at their end
+	Padding            int // values get up to this many trailing spaces
 	// SkipTTL leaves out values that expire, for clusters whose clocks differ.
 	SkipTTL bool
-	// Fresh: every key is used for a while only, and mostly deleted in the end.
+	// Fresh: every key is used only for a while, and usually deleted in the end.
 	Fresh bool
-	Round int // of several runs on one history: values differ
-	// Wanes: towards the end of the run, everything is mostly deleted. Known is
-	// what clients remember of keys from one run to the next.
+	Round int // distinguishes the values of several runs on one history
+	// Wanes: towards the end of the run, most keys are deleted. Known is what clients remember
+	// of keys from one run to the next.
 	Wanes bool
 	Known map[string]map[string][]version.Context
-	// Blind: one command at a time, at the nodes' own R and W, and none that
-	// has to read before it writes.
+	// Blind: only blind writes, one command at a time, at the nodes' own R and W.
 	Blind bool
-	// Joint is a node that most clients use; empty: there is none.
+	// Hub is a node that most clients use; empty: there is none.
 	Joint string
-	// Together: several commands at a time are a transaction on the keys of one slot.
+	// Transactional: a batch of commands is a MULTI on the keys of one slot.
 	Together bool
 }
 
-// Chances, of 100.
+// Probabilities, in percent.
 const (
-	chanceMove     = 3  // to another node, before a request
-	chanceLeave    = 50 // the node, after it did not answer
+	chanceMove     = 3  // of switching to another node before a request
+	chanceLeave    = 50 // of leaving a node that did not answer
 	chancePipeline = 10
 	maxPipeline    = 5
 	keptContexts   = 3  // that a client remembers of a key
-	chanceLater    = 10 // that a client looks at a key that is not used any more
+	chanceLater    = 10 // of reading a key that is no longer in use
 )
 
 // lifetime is how long a fresh key is used, in units of MaxThink. In the last endPercent
@@ -88,14 +87,14 @@ const maxWritten = 100000
 // worker is one client.
 type worker struct {
 	Workload
-	ending   bool // the key that is drawn is at the end of its time
+	ending   bool // the drawn key is at the end of its lifetime
 	began    time.Time
 	until    time.Time // the run's end
 	cluster  *Cluster
 	session  *Session
 	rng      *rand.Rand
 	number   int
-	contexts map[string][]version.Context // the last ones that it was told, by key
+	contexts map[string][]version.Context // the latest contexts that it received, by key
 	elements map[string][]string          // of collections, as it last saw them
 	written  int
 }
@@ -155,7 +154,7 @@ func (k *worker) remember(o *Op) {
 	k.contexts[o.Key] = kept[max(0, len(kept)-keptContexts):]
 }
 
-// draw makes up the next operation.
+// draw generates the next operation.
 func (k *worker) draw() *Op {
 	key := fmt.Sprint(1 + k.rng.IntN(k.Keys))
 	k.ending = k.Wanes && time.Until(k.until) < k.until.Sub(k.began)*endPercent/100
@@ -196,8 +195,8 @@ func (k *worker) blind(key string) *Op {
 	return o
 }
 
-// generation draws the number at the end of a fresh key: that of the present time or, now and
-// then, the one before.
+// generation draws the suffix of a fresh key: that of the current period or, occasionally, of
+// the previous one.
 func (k *worker) generation() string {
 	now, life := k.session.history.Since(), lifetime*k.MaxThink
 	n := now / life
@@ -230,7 +229,8 @@ func (k *worker) mixed(key string) *Op {
 	return o
 }
 
-// distinctNumber returns a number that nobody else writes, and that tells what was added to it since.
+// distinctNumber returns a unique number, from which later increments can be separated: see
+// unit.
 func (k *worker) distinctNumber() string {
 	k.written++
 	return fmt.Sprintf("%d%06d000000", 1+k.number, k.written)
@@ -246,7 +246,7 @@ func (k *worker) plain(key string) *Op {
 	return &Op{Kind: Set, Key: key, Value: k.value(), TTL: k.ttl(15)}
 }
 
-// ttl draws the life of a value; 0 is for ever.
+// ttl draws a value's time to live; 0 is for ever.
 func (k *worker) ttl(percent int) time.Duration {
 	if k.SkipTTL || !k.chance(percent) {
 		return 0

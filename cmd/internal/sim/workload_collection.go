@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// collection does something to a hash, a set, a sorted set or a list.
+// collection draws an operation on a hash, a set, a sorted set or a list.
 func (k *worker) collection(key string) *Op {
 	switch k.rng.IntN(15) {
 	case 0, 1:
@@ -40,8 +40,8 @@ func (k *worker) collection(key string) *Op {
 	return k.typed("t" + key)
 }
 
-// set uses a set. Most members are added once and never again. dels is the chance of a DEL, which
-// is 0 for most sets: if nobody knows whether one happened, nobody knows what is to be there.
+// set draws an operation on a set. Most members are added only once. dels is the chance of a
+// DEL, which is 0 for most sets: after an uncertain DEL the checker can expect little.
 func (k *worker) set(key string, dels int) *Op {
 	known := k.elements[key]
 	switch draw := k.rng.IntN(100); {
@@ -57,8 +57,8 @@ func (k *worker) set(key string, dels int) *Op {
 	return &Op{Kind: SAdd, Key: key, Field: k.element(key)}
 }
 
-// large begins the keys of collections whose elements are long, so that a node soon stores each of
-// them by itself.
+// large is the prefix of collections with long elements, which nodes soon store in one row per
+// element.
 const large = "l"
 
 // element returns a new member or field.
@@ -89,8 +89,8 @@ func (k *worker) hash(key string) *Op {
 	return &Op{Kind: HSet, Key: key, Field: field, Value: field}
 }
 
-// numbers uses a hash of counters, or a sorted set. If others may set and remove them too, less can be said of what
-// they have to be.
+// numbers draws an operation on a hash of counters, or on a sorted set. If clients may also set
+// and remove the counters, the checker's bounds are wider.
 func (k *worker) numbers(key string, others bool) *Op {
 	known := k.elements[key]
 	o := &Op{Kind: HIncr, Key: key, Field: k.oneOfFew(), By: 1 + k.rng.Int64N(5)}
@@ -112,11 +112,11 @@ func (k *worker) numbers(key string, others bool) *Op {
 	return &Op{Kind: HSet, Key: key, Field: o.Field, Value: k.distinctNumber()}
 }
 
-// expiringFor is how long a hash or a list lives that expires, in units of MaxThink.
+// expiringFor is the lifetime of an expiring hash or list, in units of MaxThink.
 const expiringFor = 40
 
-// expiring uses a hash or a list whose end is the same whoever sets it, and which is used for a while after
-// that: then it begins anew.
+// expiring draws an operation on a hash or list for which all clients set the same expiry time.
+// The key stays in use for a while afterwards, and so is created again.
 func (k *worker) expiring(key string) *Op {
 	life := expiringFor * k.MaxThink
 	n := k.session.history.Since() / life
@@ -136,7 +136,7 @@ func (k *worker) expiring(key string) *Op {
 	return &Op{Kind: HSet, Key: key, Field: k.oneOfFew(), Value: k.value()}
 }
 
-// typed uses a key that is a string, a hash, a set and a list by turns.
+// typed draws an operation on a key that changes between string, hash, set and list.
 func (k *worker) typed(key string) *Op {
 	switch draw := k.rng.IntN(100); {
 	case draw < 10:
@@ -153,8 +153,8 @@ func (k *worker) typed(key string) *Op {
 	return k.hash(key)
 }
 
-// anyQueue uses one of several lists. Where nobody knows whether a pop happened, or a DEL, nobody knows what is to be
-// there. So there are lists that only grow.
+// anyQueue draws an operation on one of several lists. Some of them only grow, because after an
+// uncertain pop or DEL the checker can expect little.
 func (k *worker) anyQueue(key string) *Op {
 	switch k.rng.IntN(8) {
 	case 0:
@@ -177,7 +177,8 @@ func (k *worker) anyQueue(key string) *Op {
 	return k.queue("q"+key, 35, 0)
 }
 
-// several returns a push to a large list with a few more, so that it soon is one. Other operations stay alone.
+// several adds a few more pushes to a push to a large list, so that the list soon becomes
+// large. Other operations are returned alone.
 func (k *worker) several(o *Op) []*Op {
 	ops := []*Op{o}
 	for o.Kind.pushes() && strings.HasPrefix(o.Key, large) && len(ops) < maxPipeline {
@@ -186,7 +187,8 @@ func (k *worker) several(o *Op) []*Op {
 	return ops
 }
 
-// queue uses a list. pops is the chance of a pop, and others that of an LTRIM or a DEL.
+// queue draws an operation on a list. pops is the chance of a pop, and others that of an LTRIM
+// or a DEL.
 func (k *worker) queue(key string, pops, others int) *Op {
 	o := &Op{Key: key}
 	switch draw := k.rng.IntN(100); {
