@@ -17,17 +17,17 @@ func Audit(rules Rules, disks Holdings, ops []*Op, now int64) []string {
 	c.converged(disks, now)
 	merged := make(Cells)
 	disks.each(func(_, _, key string, cell *version.Cell) {
-		c.same(key, merged[key], cell)
+		c.checkUniqueDots(key, merged[key], cell)
 		merged[key] = version.Merge(merged[key], cell)
 	})
 	keys := byKey(ops)
 	for _, key := range sortedKeys(keys) {
 		siblings := (&checker{}).siblings(keys[key])
-		c.kept(merged[key], siblings, keys[key])
-		c.buried(merged[key], siblings)
-		c.honest(merged[key], keys[key])
+		c.checkNoLostWrites(merged[key], siblings, keys[key])
+		c.checkNoResurrection(merged[key], siblings)
+		c.checkFailedWrites(merged[key], keys[key])
 	}
-	return c.broken
+	return c.violations
 }
 
 // converged checks that all owners of a key hold the same cell, and that no other node holds
@@ -126,7 +126,7 @@ func dead(cell *version.Cell, now int64) bool { return len(cell.Siblings(now)) =
 
 // checkUniqueDots checks that all versions with the same dot are equal (invariant: unique
 // dots).
-func (c *checker) same(key string, a, b *version.Cell) {
+func (c *checker) checkUniqueDots(key string, a, b *version.Cell) {
 	if a == nil || b == nil {
 		return
 	}
@@ -137,7 +137,7 @@ func (c *checker) same(key string, a, b *version.Cell) {
 			continue
 		}
 		bothThere := v.Value != nil && w.Value != nil
-		if v.Time != w.Time || v.Expiry != w.Expiry || v.Flags != w.Flags || !samePast(v.Past, w.Past) || bothThere && !bytes.Equal(v.Value, w.Value) {
+		if v.Time != w.Time || v.Expiry != w.Expiry || v.Flags != w.Flags || !sameDots(v.Past, w.Past) || bothThere && !bytes.Equal(v.Value, w.Value) {
 			c.report(fmt.Sprintf("%s: dot %v names two writes: %q at %d and %q at %d", key, v.Dot, v.Value, v.Time, w.Value, w.Time))
 		}
 	}
@@ -145,7 +145,7 @@ func (c *checker) same(key string, a, b *version.Cell) {
 
 // checkNoLostWrites checks that an acknowledged sibling write is still on disk, unless a write
 // that had seen it is, or it was deleted and its tombstone has been collected.
-func (c *checker) kept(cell *version.Cell, siblings []*sibling, ops []*Op) {
+func (c *checker) checkNoLostWrites(cell *version.Cell, siblings []*sibling, ops []*Op) {
 	seen, mixed := cell.Context().Past, mixed(ops)
 	for _, s := range siblings {
 		v := findDot(cell, s.dot)
@@ -158,7 +158,7 @@ func (c *checker) kept(cell *version.Cell, siblings []*sibling, ops []*Op) {
 			c.report(fmt.Sprintf("%v was dropped, though nobody who had seen it has written", s.dot), s.Op)
 		case v != nil && s.Kind == DPut && v.Value != nil && string(v.Value) != s.Value:
 			c.report(fmt.Sprintf("%v holds %q", s.dot, v.Value), s.Op)
-		case v != nil && s.Given != nil && !samePast(v.Past, s.Given.Past):
+		case v != nil && s.Given != nil && !sameDots(v.Past, s.Given.Past):
 			c.report(fmt.Sprintf("%v is stored with the past %s", s.dot, dots(v.Past)), s.Op)
 		}
 	}
@@ -172,7 +172,7 @@ func (o *Op) mayErase(w *Op) bool {
 
 // checkNoResurrection checks that no disk still holds a version that an acknowledged write has
 // replaced.
-func (c *checker) buried(cell *version.Cell, siblings []*sibling) {
+func (c *checker) checkNoResurrection(cell *version.Cell, siblings []*sibling) {
 	for _, s := range siblings {
 		for _, w := range sortedKeys(s.gone) {
 			if v := findDot(cell, s.dot); v != nil && w > c.Wiped && c.Durable {
@@ -195,7 +195,7 @@ func findDot(cell *version.Cell, d version.Dot) *version.Version {
 }
 
 // checkFailedWrites checks that no disk holds the value of a write that was reported as failed.
-func (c *checker) honest(cell *version.Cell, ops []*Op) {
+func (c *checker) checkFailedWrites(cell *version.Cell, ops []*Op) {
 	if cell == nil {
 		return
 	}

@@ -24,7 +24,7 @@ type Rules struct {
 	// Hubs gives the periods in which each node reached all other nodes, even if those were
 	// partitioned from each other. A request to a hub sees all that the hub has acknowledged
 	// before.
-	Joint map[string][]span
+	Hubs map[string][]span
 	// Wiped is how many disks were lost. A write that at most this many owners acknowledged may
 	// be lost with them.
 	Wiped int
@@ -41,14 +41,14 @@ type Rules struct {
 
 // mustSee reports whether a read must see a write: their quorums overlap, or every owner has
 // the write by now.
-func (c *checker) sees(r, w *Op) bool {
+func (c *checker) mustSee(r, w *Op) bool {
 	switch {
 	case w.Outcome != Acked || w.End >= r.Start || w.W <= c.Wiped:
 		return false
 	case c.Durable && w.End < c.Healed && c.Healed <= r.Start:
 		return true
 	}
-	return (r.Start >= c.From || c.joined(r, w)) && min(w.W, c.N)+min(r.R, c.N) > c.N
+	return (r.Start >= c.From || c.throughHub(r, w)) && min(w.W, c.N)+min(r.R, c.N) > c.N
 }
 
 // final reports whether w had replaced older versions for good before r began: every owner had
@@ -68,14 +68,14 @@ func Check(rules Rules, ops []*Op) []string {
 	c := checker{Rules: rules}
 	keys := byKey(ops)
 	for _, key := range sortedKeys(keys) {
-		c.key(keys[key])
+		c.checkKey(keys[key])
 	}
-	return c.broken
+	return c.violations
 }
 
 type checker struct {
 	Rules
-	broken []string
+	violations []string
 }
 
 // report records a violation and the operations that show it.
@@ -83,13 +83,13 @@ func (c *checker) report(law string, ops ...*Op) {
 	for _, o := range ops {
 		law += "\n    " + o.String()
 	}
-	c.broken = append(c.broken, law)
+	c.violations = append(c.violations, law)
 }
 
-func (c *checker) key(ops []*Op) {
-	c.errors(ops)
+func (c *checker) checkKey(ops []*Op) {
+	c.checkErrors(ops)
 	if slices.ContainsFunc(ops, isCollection) {
-		c.collection(ops)
+		c.checkCollection(ops)
 		return
 	}
 	if mixed(ops) {
@@ -104,21 +104,21 @@ func (c *checker) key(ops []*Op) {
 		}
 		switch {
 		case counter:
-			c.count(r, ops)
+			c.checkCounter(r, ops)
 		case r.Kind.reads():
-			c.known(r, writers)
-			c.revived(r, siblings)
+			c.checkValuesWritten(r, writers)
+			c.checkNotRevived(r, siblings)
 			if r.Kind == DGet {
-				c.register(r, siblings)
+				c.checkRegister(r, siblings)
 			} else if c.Latest && !slices.ContainsFunc(ops, isSibling) {
-				c.plain(r, ops, writers)
+				c.checkPlainRead(r, ops, writers)
 			}
 		case r.Kind == Del && r.Number == 0 && c.Latest:
-			c.plain(r, ops, writers)
+			c.checkPlainRead(r, ops, writers)
 		}
 	}
 	if c.Faultless {
-		c.distinct(ops)
+		c.checkDistinctIncrs(ops)
 	}
 }
 
@@ -134,7 +134,7 @@ func mixed(ops []*Op) bool {
 }
 
 // checkErrors checks that the workload gets only errors that faults explain.
-func (c *checker) errors(ops []*Op) {
+func (c *checker) checkErrors(ops []*Op) {
 	kinds := kindsOf(ops)
 	for _, o := range ops {
 		if o.wrongType() && len(kinds) == 1 || strings.HasPrefix(o.Err, unexpected) || strings.HasPrefix(o.Err, "BADCONTEXT") ||
@@ -164,7 +164,7 @@ func (c *checker) writers(ops []*Op) map[string]*Op {
 
 // checkValuesWritten checks that a read returns only values that some client wrote, or was
 // writing.
-func (c *checker) known(r *Op, writers map[string]*Op) {
+func (c *checker) checkValuesWritten(r *Op, writers map[string]*Op) {
 	for _, v := range r.Values {
 		switch w := writers[v]; {
 		case w == nil:
@@ -181,7 +181,7 @@ func (c *checker) known(r *Op, writers map[string]*Op) {
 
 // checkPlainRead checks that a read returns the last write that ended before it, or a write
 // concurrent with or later than that one. A DEL that found nothing counts as a read of nothing.
-func (c *checker) plain(r *Op, ops []*Op, writers map[string]*Op) {
+func (c *checker) checkPlainRead(r *Op, ops []*Op, writers map[string]*Op) {
 	var sources []*Op // the writes that may explain the answer
 	if len(r.Values) > 0 {
 		sources = append(sources, writers[r.Values[0]])
@@ -220,7 +220,7 @@ func (c *checker) superseded(s, r *Op, ops []*Op) *Op {
 		if w == s || !w.wrote() || len(r.Values) == 0 && w.erases(r) {
 			continue
 		}
-		if !c.sees(r, w) && (len(r.Values) == 0 || !c.final(w, r)) {
+		if !c.mustSee(r, w) && (len(r.Values) == 0 || !c.final(w, r)) {
 			continue
 		}
 		if s == nil || s.settled() < never && w.Start > s.settled()+clockSlack {
@@ -232,7 +232,7 @@ func (c *checker) superseded(s, r *Op, ops []*Op) *Op {
 
 // checkCounter checks that a counter is at least the sum of the increments acknowledged before
 // the read, and at most the sum of those attempted.
-func (c *checker) count(r *Op, ops []*Op) {
+func (c *checker) checkCounter(r *Op, ops []*Op) {
 	number := r.Number
 	if len(r.Values) > 0 {
 		n, err := strconv.ParseInt(r.Values[0], 10, 64)
@@ -246,7 +246,7 @@ func (c *checker) count(r *Op, ops []*Op) {
 	for _, o := range ops {
 		switch {
 		case o.Kind != Incr || o.Outcome == Failed || o.Start >= r.End && o != r:
-		case o == r, c.sees(r, o):
+		case o == r, c.mustSee(r, o):
 			low, high = low+o.By, high+o.By
 		default:
 			low, high = low+min(o.By, 0), high+max(o.By, 0)
@@ -258,7 +258,7 @@ func (c *checker) count(r *Op, ops []*Op) {
 }
 
 // checkDistinctIncrs checks that no two positive increments return the same number.
-func (c *checker) distinct(ops []*Op) {
+func (c *checker) checkDistinctIncrs(ops []*Op) {
 	seen := make(map[int64]*Op)
 	for _, o := range ops {
 		if o.Kind != Incr || o.Outcome != Acked {

@@ -57,7 +57,7 @@ func kindsOf(ops []*Op) (kinds []version.Kind) {
 }
 
 // checkCollection checks the invariants for each field separately.
-func (c *checker) collection(ops []*Op) {
+func (c *checker) checkCollection(ops []*Op) {
 	k := collection{checker: c, ops: ops, fields: make(map[string][]*addition)}
 	for i, o := range ops {
 		if !o.adds() {
@@ -81,29 +81,29 @@ func (c *checker) collection(ops []*Op) {
 			}
 		}
 	}
-	k.sameOrder()
+	k.checkSameOrder()
 	if k.Faultless {
-		k.once()
+		k.checkPoppedOnce()
 	}
 	writers := c.writers(ops)
 	for _, r := range ops {
 		switch {
 		case r.Outcome != Acked:
 		case r.Kind == Get:
-			c.known(r, writers)
-			k.kind(r)
+			c.checkValuesWritten(r, writers)
+			k.checkType(r)
 		case r.Kind == HIncr:
-			k.number(r, r.Field, strconv.FormatInt(r.Number, 10))
+			k.checkNumber(r, r.Field, strconv.FormatInt(r.Number, 10))
 		case r.Kind.pops():
-			k.list(r)
+			k.checkList(r)
 		case r.Kind == LRange:
-			k.list(r)
-			k.kind(r)
+			k.checkList(r)
+			k.checkType(r)
 		case r.Kind.reads():
-			k.read(r)
-			k.kind(r)
+			k.checkRead(r)
+			k.checkType(r)
 		case r.Number == 0 && r.Kind.removes():
-			k.missing(r, r.Field)
+			k.checkMissing(r, r.Field)
 		}
 	}
 }
@@ -115,7 +115,7 @@ func (c *checker) mayEnd(o, a *Op) bool {
 	case !o.wrote():
 		return false
 	case o.Kind == ExpireAt:
-		return a.Start < o.TTL || !c.sees(a, o)
+		return a.Start < o.TTL || !c.mustSee(a, o)
 	case o.settled() < a.Start:
 		return false
 	case o.Kind.removes(): // a pop with an unknown result is counted by [collection.checkList]
@@ -132,7 +132,7 @@ func (k *collection) ended(o *Op, a *addition) bool {
 	}
 	switch o.Kind {
 	case Del:
-		return k.sees(o, a.Op)
+		return k.mustSee(o, a.Op)
 	case HSet, HDel, SRem, LPop, RPop:
 		if o.Field != a.Field || o.Kind.of() != a.Kind.of() {
 			return false
@@ -140,7 +140,7 @@ func (k *collection) ended(o *Op, a *addition) bool {
 	default:
 		return false
 	}
-	if k.sees(o, a.Op) {
+	if k.mustSee(o, a.Op) {
 		return true
 	}
 	// The operation found a value, which can only be this addition.
@@ -150,10 +150,10 @@ func (k *collection) ended(o *Op, a *addition) bool {
 }
 
 // knows reports whether a read must reflect a write, or a later one.
-func (c *checker) knows(r, w *Op) bool { return c.sees(r, w) || c.final(w, r) }
+func (c *checker) knows(r, w *Op) bool { return c.mustSee(r, w) || c.final(w, r) }
 
 // checkRead checks the result of a read of the whole collection.
-func (k *collection) read(r *Op) {
+func (k *collection) checkRead(r *Op) {
 	there := make(map[string]bool)
 	for _, v := range r.Values {
 		field, value := v, ""
@@ -161,21 +161,21 @@ func (k *collection) read(r *Op) {
 			field, value, _ = strings.Cut(v, "=")
 		}
 		if there[field] = true; k.counts {
-			k.number(r, field, value)
+			k.checkNumber(r, field, value)
 		} else {
-			k.shown(r, field, value)
+			k.checkField(r, field, value)
 		}
 	}
 	for _, field := range sortedKeys(k.fields) {
 		if !there[field] {
-			k.missing(r, field)
+			k.checkMissing(r, field)
 		}
 	}
 }
 
 // checkMissing checks that an acknowledged addition is visible, unless an operation that could
 // have seen it has removed it.
-func (k *collection) missing(r *Op, field string) {
+func (k *collection) checkMissing(r *Op, field string) {
 	if a := k.lasting(r, field); a != nil {
 		k.report(fmt.Sprintf("%q is gone, though nobody who had seen it has removed it", field), a.Op, r)
 	}
@@ -184,7 +184,7 @@ func (k *collection) missing(r *Op, field string) {
 // lasting returns the addition because of which r must see a field; nil: r need not see it.
 func (k *collection) lasting(r *Op, field string) *addition {
 	for _, a := range k.fields[field] {
-		if a.Kind.of() == r.Kind.of() && a.wrote() && a.until >= r.End && k.sees(r, a.Op) {
+		if a.Kind.of() == r.Kind.of() && a.wrote() && a.until >= r.End && k.mustSee(r, a.Op) {
 			return a
 		}
 	}
@@ -193,7 +193,7 @@ func (k *collection) lasting(r *Op, field string) *addition {
 
 // checkField checks one returned field: a client wrote it, and it has not been removed,
 // replaced or expired.
-func (k *collection) shown(r *Op, field, value string) {
+func (k *collection) checkField(r *Op, field, value string) {
 	var wrong string
 	var why []*Op
 	for _, a := range k.fields[field] {
@@ -229,7 +229,7 @@ func (k *collection) overtaken(a *addition, r *Op) *Op {
 			continue
 		}
 		later := k.Clocks && a.settled() < never && b.Start > a.settled()+clockSlack
-		if later || a.Kind == HIncr && k.sees(a.Op, b.Op) { // the increment was applied on top of b
+		if later || a.Kind == HIncr && k.mustSee(a.Op, b.Op) { // the increment was applied on top of b
 			return b.Op
 		}
 	}
@@ -258,7 +258,7 @@ func (k *collection) emptied(expiry *Op, push *addition) bool {
 
 // checkType checks that the newest write decides the key's type, and that the values it hides
 // are invisible.
-func (k *collection) kind(r *Op) {
+func (k *collection) checkType(r *Op) {
 	if len(r.Values) == 0 || !k.Clocks {
 		return
 	}

@@ -7,7 +7,7 @@ import (
 
 // checkList checks the result of LRANGE, or of a pop, which shows that nothing was in front of
 // the popped element.
-func (k *collection) list(r *Op) {
+func (k *collection) checkList(r *Op) {
 	shown := r.Values
 	if r.Number == 1 {
 		shown = []string{r.Field}
@@ -18,7 +18,7 @@ func (k *collection) list(r *Op) {
 			k.report(fmt.Sprintf("%q is there twice", element), r)
 		}
 		there[element] = true
-		k.shown(r, element, "")
+		k.checkField(r, element, "")
 	}
 	var gone []*Op
 	for _, element := range sortedKeys(k.fields) {
@@ -29,8 +29,8 @@ func (k *collection) list(r *Op) {
 	if most := k.unknownPops(r); len(gone) > most {
 		k.report(fmt.Sprintf("gone: %d elements, of which pops without an answer have taken %d at most", len(gone), most), append(gone, r)...)
 	}
-	k.inOrder(r)
-	k.trimmed(r)
+	k.checkOrder(r)
+	k.checkTrim(r)
 }
 
 // unknownPops returns how many pops with unknown results may have removed an element before r
@@ -65,7 +65,7 @@ func (k *collection) precedes(a, b *addition) bool {
 }
 
 // checkOrder checks that of two pushes to the same end, the later one is nearer to that end.
-func (k *collection) inOrder(r *Op) {
+func (k *collection) checkOrder(r *Op) {
 	var left, right *addition // so far: the first element that was pushed on the left, and the last one pushed on the right
 	for _, element := range r.Values {
 		for _, a := range k.fields[element] {
@@ -86,14 +86,14 @@ func (k *collection) inOrder(r *Op) {
 }
 
 // checkTrim checks that an LTRIM leaves at most its count of the elements that it had seen.
-func (k *collection) trimmed(r *Op) {
+func (k *collection) checkTrim(r *Op) {
 	for _, o := range k.ops {
 		if o.Kind != LTrim || o.Outcome != Acked || !k.knows(r, o) {
 			continue
 		}
 		left := int64(0)
 		for _, element := range r.Values {
-			if slices.ContainsFunc(k.fields[element], func(a *addition) bool { return k.sees(o, a.Op) }) {
+			if slices.ContainsFunc(k.fields[element], func(a *addition) bool { return k.mustSee(o, a.Op) }) {
 				left++
 			}
 		}
@@ -104,7 +104,7 @@ func (k *collection) trimmed(r *Op) {
 }
 
 // checkSameOrder checks that two reads show their common elements in the same order.
-func (k *collection) sameOrder() {
+func (k *collection) checkSameOrder() {
 	var reads []*Op
 	for _, o := range k.ops {
 		if o.Kind == LRange && (len(reads) == 0 || !slices.Equal(reads[len(reads)-1].Values, o.Values)) {
@@ -133,7 +133,7 @@ func (k *collection) sameOrder() {
 }
 
 // checkPoppedOnce checks that no two pops return the same element.
-func (k *collection) once() {
+func (k *collection) checkPoppedOnce() {
 	taken := make(map[string]*Op)
 	for _, o := range k.ops {
 		if !o.Kind.pops() || o.Number == 0 {

@@ -11,14 +11,14 @@ const unit = 1_000_000
 
 // checkNumber checks a counter in a hash: it is a value that was set, or 0, plus the increments
 // since.
-func (k *collection) number(r *Op, field, value string) {
+func (k *collection) checkNumber(r *Op, field, value string) {
 	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil {
 		k.report(fmt.Sprintf("%q is not a number", field), r)
 		return
 	}
 	base := strconv.FormatInt(n-n%unit, 10)
-	k.shown(r, field, base)
+	k.checkField(r, field, base)
 	if low, high := k.added(r, field, base); n%unit < low || n%unit > high {
 		k.report(fmt.Sprintf("what was added to %q is %d, not between %d and %d", field, n%unit, low, high), r)
 	}
@@ -35,9 +35,9 @@ func (k *collection) added(r *Op, field, base string) (low, high int64) {
 	for _, a := range k.fields[field] {
 		switch {
 		case a.Kind != HIncr || a.Outcome == Failed || a.Start >= r.End && a.Op != r:
-		case a.Op == r, k.sees(r, a.Op) && !k.mayHaveGone(a, r):
+		case a.Op == r, k.mustSee(r, a.Op) && !k.mayHaveGone(a, r):
 			low, high = low+a.By, high+a.By
-		case by != nil && k.sees(by, a.Op): // it was replaced
+		case by != nil && k.mustSee(by, a.Op): // it was replaced
 		case a.by != nil && a.by.Kind != HSet && k.knows(r, a.by): // it was removed
 		default:
 			high += a.By

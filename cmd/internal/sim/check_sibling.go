@@ -107,11 +107,11 @@ func (o *Op) dot() (d version.Dot, ok bool) {
 			d, ok = version.Dot{Actor: p.Actor, Counter: n}, true
 		}
 	}
-	return d, ok && samePast(o.Got.Past, given.With(d, 0))
+	return d, ok && sameDots(o.Got.Past, given.With(d, 0))
 }
 
 // sameDots reports whether two dot sets are equal.
-func samePast(a, b version.DotSet) bool {
+func sameDots(a, b version.DotSet) bool {
 	return slices.EqualFunc(a, b, func(p, q version.Pair) bool {
 		return p.Actor == q.Actor && p.Base == q.Base && slices.Equal(p.Extra, q.Extra)
 	})
@@ -120,9 +120,9 @@ func samePast(a, b version.DotSet) bool {
 // checkRegister checks a multi-value register: a sibling is visible from its acknowledgement
 // until a write that had seen it is acknowledged. While that write is in flight, either result
 // is allowed.
-func (c *checker) register(r *Op, siblings []*sibling) {
+func (c *checker) checkRegister(r *Op, siblings []*sibling) {
 	for _, s := range siblings {
-		if !c.sees(r, s.Op) {
+		if !c.mustSee(r, s.Op) {
 			continue
 		}
 		if !r.Got.Past.Contains(s.dot) && s.ends {
@@ -141,7 +141,7 @@ func (c *checker) register(r *Op, siblings []*sibling) {
 
 // checkNotRevived checks that a replaced sibling is not read again (invariant: no
 // resurrection).
-func (c *checker) revived(r *Op, siblings []*sibling) {
+func (c *checker) checkNotRevived(r *Op, siblings []*sibling) {
 	for _, s := range siblings {
 		if s.Kind != DPut || !slices.Contains(r.Values, s.Value) {
 			continue
@@ -156,7 +156,7 @@ func (c *checker) revived(r *Op, siblings []*sibling) {
 // the sibling any more; nil: there is none.
 func (c *checker) goneBefore(s *sibling, r *Op) *Op {
 	for _, w := range sortedKeys(s.gone) {
-		if by := s.gone[w]; c.sees(r, by) || c.final(by, r) {
+		if by := s.gone[w]; c.mustSee(r, by) || c.final(by, r) {
 			return by
 		}
 	}

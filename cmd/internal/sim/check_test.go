@@ -81,10 +81,10 @@ func TestWritable(t *testing.T) {
 			}
 			c := checker{Rules: Rules{N: 3}}
 			c.writable(strings.Fields(lines[0]), steps, ops)
-			if len(c.broken) == 0 {
+			if len(c.violations) == 0 {
 				return "ok\n"
 			}
-			return strings.Join(c.broken, "\n") + "\n"
+			return strings.Join(c.violations, "\n") + "\n"
 		})
 	})
 }

@@ -14,15 +14,15 @@ import (
 // This file starts copies of a cluster's disks at other addresses, to test identity fencing.
 
 // Snapshot saves an image of the whole disk, as a snapshot of a virtual machine does.
-func (d *Disk) Keep() {
-	mem := d.copy()
+func (d *Disk) Snapshot() {
+	mem := d.Image()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.kept = mem
 }
 
 // Rollback returns the disk to the last Snapshot. No node may run on it.
-func (d *Disk) SetBack() error {
+func (d *Disk) Rollback() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.mu.kept == nil {

@@ -68,7 +68,7 @@ func (d *Disk) Crash(stays int) {
 // Backup saves a copy of the data directory, for Restore. It is the checkpoint that a node
 // would make if it had crashed at this moment.
 func (d *Disk) Backup() error {
-	mem := d.copy()
+	mem := d.Image()
 	s, err := storage.Open(storage.Options{Dir: dataDir, FS: mem, CacheBytes: 1 << 20})
 	if err != nil {
 		return err
@@ -81,7 +81,7 @@ func (d *Disk) Backup() error {
 }
 
 // Image returns a file system with what a crash would leave of this disk now.
-func (d *Disk) copy() *vfs.MemFS {
+func (d *Disk) Image() *vfs.MemFS {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.mu.mem.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 0, RNG: d.mu.rng})

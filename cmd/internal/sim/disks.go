@@ -59,7 +59,7 @@ func ReadDisks(c *Cluster) (Holdings, error) {
 // readDisk reads a copy of a disk, so that the mark of the clean stop stays on the disk
 // itself.
 func readDisk(d *Disk) (contents *Contents, err error) {
-	s, err := storage.Open(storage.Options{Dir: dataDir, FS: d.copy(), CacheBytes: 1 << 20})
+	s, err := storage.Open(storage.Options{Dir: dataDir, FS: d.Image(), CacheBytes: 1 << 20})
 	if err != nil {
 		return nil, err
 	}

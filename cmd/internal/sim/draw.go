@@ -78,7 +78,7 @@ func Draw(seed uint64) Run {
 			r.Chaos.Again, r.Rounds = true, max(r.Rounds, 2)
 		}
 	}
-	r.Chaos.SetBack = r.Chaos.Restore && rand.New(rand.NewPCG(seed, 3)).IntN(2) == 0
+	r.Chaos.Rollback = r.Chaos.Restore && rand.New(rand.NewPCG(seed, 3)).IntN(2) == 0
 	r.Load.R, r.Load.W, r.Load.N = r.R, r.W, r.N
 	r.Load.SkipTTL = r.Chaos.Skews > 0
 	if oneIn(3) {
@@ -89,7 +89,7 @@ func Draw(seed uint64) Run {
 		r.Nodes = max(r.Nodes, r.N+2)
 	}
 	if rng := rand.New(rand.NewPCG(seed, 3)); rng.IntN(6) == 0 && r.Nodes > 3 && !r.Calm && r.Chaos.Skews == 0 && !r.Chaos.Wipe && !r.Chaos.Change && len(r.Chaos.Join) == 0 {
-		r.Load.Joint = fmt.Sprintf("n%d", 1+rng.IntN(r.Nodes))
+		r.Load.Hub = fmt.Sprintf("n%d", 1+rng.IntN(r.Nodes))
 	}
 	r.Placement = ring.PlacementEqual
 	if rng := rand.New(rand.NewPCG(seed, 2)); rng.IntN(3) == 0 {

@@ -134,8 +134,8 @@ var faults = map[string]fault{
 	"wipe":    {1, 1, ofDownNode, func(c *Cluster, args []string) error { c.nodes[args[0]].Disk.Wipe(); return nil }},
 	"backup":  {1, 1, ofNode, func(c *Cluster, args []string) error { return c.nodes[args[0]].Disk.Backup() }},
 	"restore": {1, 1, ofDownNode, func(c *Cluster, args []string) error { return c.nodes[args[0]].Disk.Restore() }},
-	"keep":    {1, 1, ofDownNode, func(c *Cluster, args []string) error { c.nodes[args[0]].Disk.Keep(); return nil }},
-	"setback": {1, 1, ofDownNode, func(c *Cluster, args []string) error { return c.nodes[args[0]].Disk.SetBack() }},
+	"keep":    {1, 1, ofDownNode, func(c *Cluster, args []string) error { c.nodes[args[0]].Disk.Snapshot(); return nil }},
+	"setback": {1, 1, ofDownNode, func(c *Cluster, args []string) error { return c.nodes[args[0]].Disk.Rollback() }},
 	"damage":  {2, 3, ofDownNode, func(c *Cluster, args []string) error { return c.nodes[args[0]].Disk.Damage(args[1], args[2:]...) }},
 	"speak": {3, 3, ofNode, func(c *Cluster, args []string) error {
 		oldest, err := strconv.ParseUint(args[1], 10, 8)

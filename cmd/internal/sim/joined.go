@@ -14,7 +14,7 @@ import (
 // acknowledged before.
 
 // planHubCuts plans cuts and connection resets between nodes other than the hub.
-func apart(rng *rand.Rand, nodes []string, joint string, length time.Duration, pace Pace) (steps []Step) {
+func planHubCuts(rng *rand.Rand, nodes []string, joint string, length time.Duration, pace Pace) (steps []Step) {
 	others := slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return n == joint })
 	for at := time.Duration(0); at < length; at += memnet.Between(rng, pace.MinGap, pace.MaxGap) {
 		rng.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
@@ -39,13 +39,13 @@ func apart(rng *rand.Rand, nodes []string, joint string, length time.Duration, p
 type span struct{ from, to time.Duration }
 
 // hubSpans returns the periods in which each node was certainly a hub.
-func spans(names []string, steps []Step) map[string][]span {
-	w, all := newWorld(slices.Clone(names)), make(map[string][]span)
+func hubSpans(names []string, steps []Step) map[string][]span {
+	w, all := newFaultState(slices.Clone(names)), make(map[string][]span)
 	since := make(map[string]time.Duration)
 	note := func(at time.Duration) {
 		for _, n := range w.names {
 			from, open := since[n]
-			switch joint := w.joint(n); {
+			switch joint := w.isHub(n); {
 			case joint && !open:
 				since[n] = at
 			case !joint && open:
@@ -57,7 +57,7 @@ func spans(names []string, steps []Step) map[string][]span {
 	note(0)
 	for _, s := range steps {
 		before := len(w.names)
-		w.take(s)
+		w.apply(s)
 		if len(w.names) > before {
 			return nil // a node has joined, so owners change
 		}
@@ -70,7 +70,7 @@ func spans(names []string, steps []Step) map[string][]span {
 }
 
 // isHub reports whether a node reaches all other nodes, and those have no faults but cuts.
-func (w *world) joint(node string) bool {
+func (w *faultState) isHub(node string) bool {
 	for _, o := range w.odd {
 		if o {
 			return false
@@ -80,8 +80,8 @@ func (w *world) joint(node string) bool {
 }
 
 // throughHub reports whether both operations were sent to one node, which was a hub throughout.
-func (c *checker) joined(r, w *Op) bool {
-	return r.Node == w.Node && slices.ContainsFunc(c.Joint[w.Node], func(s span) bool {
+func (c *checker) throughHub(r, w *Op) bool {
+	return r.Node == w.Node && slices.ContainsFunc(c.Hubs[w.Node], func(s span) bool {
 		return s.from <= max(0, w.Start-detection) && r.End < s.to
 	})
 }

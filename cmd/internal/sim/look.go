@@ -11,7 +11,7 @@ import (
 
 // finalReads reads every key through every node of a converged cluster. It returns the replies
 // that differ from what the disks held before.
-func (r Run) look(c *Cluster, h *History, held Cells) (broken []string, err error) {
+func (r Run) finalReads(c *Cluster, h *History, held Cells) (broken []string, err error) {
 	s := NewSession(c.Net.Host("reader", "127.0.2.2"), h, r.R, r.W)
 	defer s.Close()
 	done := byKey(h.Ops())
@@ -35,7 +35,7 @@ func (r Run) look(c *Cluster, h *History, held Cells) (broken []string, err erro
 			}
 		}
 	}
-	scanned, err := keyspace(s.client, keys)
+	scanned, err := checkKeyspace(s.client, keys)
 	return append(broken, scanned...), err
 }
 
@@ -56,7 +56,7 @@ func (o *Op) shows(cell *version.Cell, now int64) bool {
 	case SMembers, HGetAll, LRange:
 		v, _ := cell.View(now)
 		if o.isStreamed() {
-			return slices.Equal(shownIn(v), o.Values)
+			return slices.Equal(streamValues(v), o.Values)
 		}
 		for name, value := range v.All() {
 			want = append(want, map[Kind]string{SMembers: string(name), HGetAll: string(name) + "=" + string(value), LRange: string(value)}[o.Kind])
@@ -72,7 +72,7 @@ func (o *Op) shows(cell *version.Cell, now int64) bool {
 	}
 	slices.Sort(want)
 	collected := dead(cell, now) && len(o.Got.Past) == 0
-	return slices.Equal(want, slices.Sorted(slices.Values(o.Values))) && (collected || samePast(o.Got.Past, cell.Context().Past))
+	return slices.Equal(want, slices.Sorted(slices.Values(o.Values))) && (collected || sameDots(o.Got.Past, cell.Context().Past))
 }
 
 // unchanged returns a violation for each cell that has changed without a write. Dead parts of a
@@ -105,7 +105,7 @@ func uncollected(cells Cells, now int64) (broken []string) {
 
 // checkKeyspace checks that SCAN, DBSIZE and EXISTS agree, on the given keys and on those that
 // SCAN finds.
-func keyspace(client *Client, keys []string) (broken []string, err error) {
+func checkKeyspace(client *Client, keys []string) (broken []string, err error) {
 	found, err := scan(client)
 	if err != nil {
 		return nil, err

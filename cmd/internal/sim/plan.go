@@ -37,15 +37,15 @@ var (
 
 // Chaos says what a plan may do besides cuts, crashes and stops.
 type Chaos struct {
-	Skews   time.Duration // how far a wall clock may jump, 0: not at all
-	Disks   bool          // disks become full or slow, or fail
-	Held    bool          // connections that deliver late
-	Wipe    bool          // one node loses its disk, once
-	Restore bool          // and then gets a stale copy instead of an empty disk
-	SetBack bool          // the stale copy is a snapshot from a clean stop, and not a backup
-	Again   bool          // in the next round, a node loses its disk too
-	Join    []string      // nodes that join the cluster
-	Change  bool          // members leave, are removed, replaced, and given other weights
+	Skews    time.Duration // how far a wall clock may jump, 0: not at all
+	Disks    bool          // disks become full or slow, or fail
+	Held     bool          // connections that deliver late
+	Wipe     bool          // one node loses its disk, once
+	Restore  bool          // and then gets a stale copy instead of an empty disk
+	Rollback bool          // the stale copy is a snapshot from a clean stop, and not a backup
+	Again    bool          // in the next round, a node loses its disk too
+	Join     []string      // nodes that join the cluster
+	Change   bool          // members leave, are removed, replaced, and given other weights
 }
 
 // Plan draws a schedule of faults that begin within the given time. Each fault is undone,
@@ -252,7 +252,7 @@ func (p *planner) wipe(length time.Duration) {
 	p.steps = without(p.steps, name)
 	loss := "wipe "
 	switch {
-	case p.chaos.SetBack:
+	case p.chaos.Rollback:
 		loss = "setback "
 		stops := memnet.Between(p.rng, 0, from)
 		p.step(stops, "stop "+name)

@@ -16,10 +16,10 @@ const detection = 10 * time.Second
 // in a group of members that reach each other and no other node, and that have had time to
 // detect it.
 func (c *checker) writable(names []string, steps []Step, ops []*Op) {
-	w := newWorld(names)
+	w := newFaultState(names)
 	for _, o := range ops {
 		for len(steps) > 0 && steps[0].At <= o.Start {
-			w.take(steps[0])
+			w.apply(steps[0])
 			steps = steps[1:]
 		}
 		blind := o.Kind == Set || o.Kind == DPut || o.Kind == DDel
@@ -39,12 +39,12 @@ func (c *checker) writable(names []string, steps []Step, ops []*Op) {
 var unavailable = []string{"NOQUORUM", "UNCERTAIN", "LOADING", ErrLost.Error(), ErrNotSent.Error()}
 
 // faultState is the state of the network and the nodes after the faults so far.
-type world struct {
+type faultState struct {
 	names   []string
 	down    map[string]bool // nodes that are down or frozen
 	ill     map[string]bool // nodes whose disk is full, slow or broken
 	cut     map[linkName]bool
-	odd     map[oddity]bool
+	odd     map[linkFault]bool
 	changed time.Duration // when something last happened
 }
 
@@ -52,20 +52,20 @@ type world struct {
 type linkName struct{ from, to string }
 
 // linkFault is a fault of a link other than a cut: "slow", "loss" or "hold".
-type oddity struct {
+type linkFault struct {
 	what string
 	linkName
 }
 
-func newWorld(names []string) *world {
-	return &world{
+func newFaultState(names []string) *faultState {
+	return &faultState{
 		names: names, down: make(map[string]bool), ill: make(map[string]bool),
-		cut: make(map[linkName]bool), odd: make(map[oddity]bool), changed: -detection,
+		cut: make(map[linkName]bool), odd: make(map[linkFault]bool), changed: -detection,
 	}
 }
 
 // apply records a fault.
-func (w *world) take(s Step) {
+func (w *faultState) apply(s Step) {
 	w.changed = max(w.changed, s.At+s.Took)
 	words := strings.Fields(s.Fault)
 	a, b := words[min(1, len(words)-1)], words[min(2, len(words)-1)]
@@ -101,11 +101,11 @@ func (w *world) take(s Step) {
 	}
 }
 
-func (w *world) pair(what, a, b string, odd bool) {
-	w.odd[oddity{what, linkName{a, b}}], w.odd[oddity{what, linkName{b, a}}] = odd, odd
+func (w *faultState) pair(what, a, b string, odd bool) {
+	w.odd[linkFault{what, linkName{a, b}}], w.odd[linkFault{what, linkName{b, a}}] = odd, odd
 }
 
-func (w *world) partition(groups string) {
+func (w *faultState) partition(groups string) {
 	var before []string
 	for g := range strings.SplitSeq(groups, "|") {
 		hosts := strings.Fields(g)
@@ -119,9 +119,9 @@ func (w *world) partition(groups string) {
 }
 
 // fine reports whether two hosts and the links between them have no fault.
-func (w *world) fine(a, b string) bool {
+func (w *faultState) fine(a, b string) bool {
 	for _, what := range []string{"slow", "loss", "hold"} {
-		if w.odd[oddity{what, linkName{a, b}}] {
+		if w.odd[linkFault{what, linkName{a, b}}] {
 			return false
 		}
 	}
@@ -129,13 +129,13 @@ func (w *world) fine(a, b string) bool {
 }
 
 // disconnected reports whether nothing gets from one host to the other.
-func (w *world) apart(a, b string) bool {
+func (w *faultState) disconnected(a, b string) bool {
 	return w.down[a] || w.down[b] || w.cut[linkName{a, b}] && w.cut[linkName{b, a}]
 }
 
 // island returns the members that a node reaches, itself included; nil unless they all reach
 // each other without faults, and reach no other node.
-func (w *world) island(node string) []string {
+func (w *faultState) island(node string) []string {
 	if !w.fine(node, node) {
 		return nil
 	}
@@ -147,7 +147,7 @@ func (w *world) island(node string) []string {
 	}
 	for _, a := range group {
 		for _, m := range w.names {
-			if inside := slices.Contains(group, m); inside && !w.fine(a, m) || !inside && !w.apart(a, m) {
+			if inside := slices.Contains(group, m); inside && !w.fine(a, m) || !inside && !w.disconnected(a, m) {
 				return nil
 			}
 		}

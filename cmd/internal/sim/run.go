@@ -41,7 +41,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	r.Load.Known = make(map[string]map[string][]version.Context)
 	var settled []time.Duration
 	for round := range r.Rounds {
-		steps, err := r.disturb(c, h, round)
+		steps, err := r.runWithFaults(c, h, round)
 		res.Steps = append(res.Steps, steps...)
 		if err == nil {
 			err = c.Repair()
@@ -56,19 +56,19 @@ func (r Run) Do(log *Log) (res Result, err error) {
 		time.Sleep(r.Pause)
 	}
 	res.Changes = c.changes(r.Nodes)
-	missed, err := r.delivered(c, h)
+	missed, err := r.checkDelivered(c, h)
 	if err == nil {
 		err = c.AwaitSettled()
 	}
 	if err != nil {
 		return res, err
 	}
-	res.Broken, err = r.examine(c, h, r.rules(settled...))
+	res.Broken, err = r.audit(c, h, r.rules(settled...))
 	res.Broken = append(missed, res.Broken...)
 	res.Ops = h.Ops()
 	rules := r.rules(settled...)
 	if rules.Durable {
-		rules.Joint = spans(r.names(), res.Steps)
+		rules.Hubs = hubSpans(r.names(), res.Steps)
 	}
 	res.Broken = append(res.Broken, Check(rules, res.Ops)...)
 	res.Broken = append(res.Broken, r.writable(res)...)
@@ -82,7 +82,7 @@ func (r Run) writable(res Result) []string {
 	}
 	c := checker{Rules: r.rules()}
 	c.writable(r.names(), res.Steps, res.Ops)
-	return c.broken
+	return c.violations
 }
 
 // names returns the nodes that are there from the beginning.
@@ -95,7 +95,7 @@ func (r Run) names() []string {
 }
 
 // runWithFaults runs the workload and the faults concurrently. It returns the faults.
-func (r Run) disturb(c *Cluster, h *History, round int) (done []Step, err error) {
+func (r Run) runWithFaults(c *Cluster, h *History, round int) (done []Step, err error) {
 	rng := rand.New(rand.NewPCG(r.Seed, 1+uint64(round)))
 	chaos := r.Chaos
 	if round > 0 {
@@ -105,8 +105,8 @@ func (r Run) disturb(c *Cluster, h *History, round int) (done []Step, err error)
 	switch {
 	case r.Calm:
 		steps = inOrder(append(Joins(rng, r.Length, chaos.Join), clockJumps(rng, r.Length, r.names(), chaos.Skews)...))
-	case r.Load.Joint != "":
-		steps = apart(rng, r.names(), r.Load.Joint, r.Length, r.Pace)
+	case r.Load.Hub != "":
+		steps = planHubCuts(rng, r.names(), r.Load.Hub, r.Length, r.Pace)
 	default:
 		clients := make([]string, r.Load.Clients)
 		for i := range clients {
@@ -145,7 +145,7 @@ func (r Run) disturb(c *Cluster, h *History, round int) (done []Step, err error)
 
 // audit stops the converged cluster and checks every disk, before any read could repair it.
 // Then it restarts all nodes, reads everything, and checks the disks again.
-func (r Run) examine(c *Cluster, h *History, rules Rules) (broken []string, err error) {
+func (r Run) audit(c *Cluster, h *History, rules Rules) (broken []string, err error) {
 	before, err := c.stopAndRead()
 	if err != nil {
 		return nil, err
@@ -156,7 +156,7 @@ func (r Run) examine(c *Cluster, h *History, rules Rules) (broken []string, err 
 		return broken, err
 	}
 	time.Sleep(r.Linger)
-	seen, err := r.look(c, h, held)
+	seen, err := r.finalReads(c, h, held)
 	if broken = append(broken, seen...); err != nil {
 		return broken, err
 	}

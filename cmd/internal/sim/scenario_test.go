@@ -318,7 +318,7 @@ func (s *scenario) load(t *testing.T, d *datadriven.TestData) {
 	load := s.setup.Load
 	load.Clients, load.Keys, load.MinThink, load.MaxThink = 4, 3, time.Millisecond, 20*time.Millisecond
 	load.Fresh, load.Blind, load.Round = d.HasArg("fresh"), d.HasArg("blind"), s.loads
-	load.Together = d.HasArg("together")
+	load.Transactional = d.HasArg("together")
 	s.loads++
 	length := "10s"
 	d.MaybeScanArgs(t, "clients", &load.Clients)
@@ -374,7 +374,7 @@ func (s *scenario) check() (string, error) {
 		return "", err
 	}
 	rules := s.setup.rules(s.history.Since())
-	broken, err := s.setup.examine(s.cluster, s.history, rules)
+	broken, err := s.setup.audit(s.cluster, s.history, rules)
 	if err != nil {
 		return "", err
 	}

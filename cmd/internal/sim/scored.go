@@ -32,7 +32,7 @@ func (k *worker) anyNumbers(key string) string {
 }
 
 // zsetCommand returns the operation as a sorted-set command.
-func (o *Op) onScored() []string {
+func (o *Op) zsetCommand() []string {
 	switch o.Kind {
 	case HSet:
 		return []string{"ZADD", o.Key, o.Value, o.Field}
@@ -45,8 +45,8 @@ func (o *Op) onScored() []string {
 }
 
 // parseZSet reads all members and their scores, which must be in order.
-func (o *Op) takeScored(reply []any) bool {
-	return o.takeAll(reply, 2) && slices.IsSortedFunc(o.Values, func(a, b string) int {
+func (o *Op) parseZSet(reply []any) bool {
+	return o.parseElements(reply, 2) && slices.IsSortedFunc(o.Values, func(a, b string) int {
 		first, one, _ := strings.Cut(a, "=")
 		second, other, _ := strings.Cut(b, "=")
 		m, _ := version.ParseScore([]byte(one))

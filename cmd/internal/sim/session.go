@@ -22,7 +22,7 @@ type Session struct {
 	Name string
 	R, W int
 	// Transactional makes the operations of one Do a MULTI.
-	Together bool
+	Transactional bool
 
 	history *History
 	client  *Client
@@ -63,7 +63,7 @@ func (s *Session) Do(ops ...*Op) (lost bool) {
 		commands[i] = o.command(s)
 	}
 	pipeline := s.client.Pipeline
-	if s.Together {
+	if s.Transactional {
 		pipeline = s.client.Transaction
 	}
 	replies, err := pipeline(commands...)
@@ -72,7 +72,7 @@ func (s *Session) Do(ops ...*Op) (lost bool) {
 		if err != nil {
 			o.fail(err)
 		} else {
-			o.take(replies[i])
+			o.parseReply(replies[i])
 		}
 		s.history.Add(*o)
 	}
@@ -89,10 +89,10 @@ func (k Kind) mustTakeR() {
 // command returns the operation as it is sent.
 func (o *Op) command(s *Session) []string {
 	if o.isScored() {
-		return o.onScored()
+		return o.zsetCommand()
 	}
 	if o.isStreamed() {
-		return o.onStream()
+		return o.streamCommand()
 	}
 	args := []string{o.Kind.String(), o.Key}
 	switch o.Kind {
@@ -143,7 +143,7 @@ func (o *Op) fail(err error) {
 }
 
 // parseReply records the reply.
-func (o *Op) take(reply any) {
+func (o *Op) parseReply(reply any) {
 	ok := true
 	switch r := reply.(type) {
 	case redis.Error:
@@ -158,7 +158,7 @@ func (o *Op) take(reply any) {
 		case Get:
 			o.Values = []string{r}
 		case DPut, DDel:
-			ok = o.takeContext(r)
+			ok = o.parseContext(r)
 		case LPop, RPop:
 			o.Field, o.Number = r, 1
 		case RPush: // XADD
@@ -173,11 +173,11 @@ func (o *Op) take(reply any) {
 	case []any:
 		switch {
 		case o.isScored():
-			ok = o.takeScored(r)
+			ok = o.parseZSet(r)
 		case o.isStreamed():
-			ok = o.takeStream(r)
+			ok = o.parseStream(r)
 		default:
-			ok = o.takeList(r)
+			ok = o.parseValues(r)
 		}
 	}
 	if !ok {
@@ -186,21 +186,21 @@ func (o *Op) take(reply any) {
 }
 
 // parseValues reads the values of a key.
-func (o *Op) takeList(r []any) bool {
+func (o *Op) parseValues(r []any) bool {
 	switch o.Kind {
 	case DGet:
-		return o.takeSiblings(r)
+		return o.parseSiblings(r)
 	case HGetAll:
-		return o.takeAll(r, 2)
+		return o.parseElements(r, 2)
 	}
-	return (o.Kind == SMembers || o.Kind == LRange) && o.takeAll(r, 1)
+	return (o.Kind == SMembers || o.Kind == LRange) && o.parseElements(r, 1)
 }
 
 // unexpected begins the Err of a malformed reply.
 const unexpected = "unexpected reply "
 
 // parseElements reads the elements of a collection, each of which is a fixed number of strings.
-func (o *Op) takeAll(reply []any, each int) bool {
+func (o *Op) parseElements(reply []any, each int) bool {
 	for ; len(reply) >= each; reply = reply[each:] {
 		words := make([]string, each)
 		for i := range words {
@@ -218,21 +218,21 @@ func (o *Op) takeAll(reply []any, each int) bool {
 // wrongType reports whether the reply was WRONGTYPE.
 func (o *Op) wrongType() bool { return strings.HasPrefix(o.Err, "WRONGTYPE ") }
 
-func (o *Op) takeContext(token string) bool {
+func (o *Op) parseContext(token string) bool {
 	var err error
 	o.Got, err = version.ParseContext(token, []byte(o.Key))
 	return err == nil
 }
 
-// takeSiblings reads [context values], as DGET answers.
-func (o *Op) takeSiblings(reply []any) bool {
+// parseSiblings reads [context values], as DGET answers.
+func (o *Op) parseSiblings(reply []any) bool {
 	if len(reply) != 2 {
 		return false
 	}
 	switch context := reply[0].(type) {
 	case nil:
 	case string:
-		if !o.takeContext(context) {
+		if !o.parseContext(context) {
 			return false
 		}
 	default:

@@ -35,15 +35,15 @@ func (k *worker) stream(key string) *Op {
 }
 
 // streamCommand returns the operation as a stream command.
-func (o *Op) onStream() []string {
+func (o *Op) streamCommand() []string {
 	if o.Kind == RPush {
 		return []string{"XADD", o.Key, "*", "e", o.Field}
 	}
 	return []string{"XRANGE", o.Key, "-", "+"}
 }
 
-// takeStream reads all entries, which have to be in order.
-func (o *Op) takeStream(reply []any) bool {
+// parseStream reads all entries, which have to be in order.
+func (o *Op) parseStream(reply []any) bool {
 	last := stream.ID{}
 	for _, e := range reply {
 		id, words, err := entryIn(e)
@@ -66,7 +66,7 @@ func entryIn(reply any) (id stream.ID, words []any, err error) {
 }
 
 // streamValues returns the values of a stream's entries in a view.
-func shownIn(v version.View) (want []string) {
+func streamValues(v version.View) (want []string) {
 	for name, value := range v.All() {
 		if stream.IsEntry(name) {
 			want = append(want, string(bytes.Join(stream.DecodeEntry(value).Pairs()[1:], nil)))
@@ -86,7 +86,7 @@ func (s *Session) consume(key string) {
 
 // checkDelivered has each stream's group read the remaining entries. Then all entries must be
 // pending, as none was acknowledged: an entry that is not pending was never delivered.
-func (r Run) delivered(c *Cluster, h *History) (broken []string, err error) {
+func (r Run) checkDelivered(c *Cluster, h *History) (broken []string, err error) {
 	client := NewClient(c.Net.Host("consumer", "127.0.2.6"), c.Node(c.Names()[0]).Addr(), requestTimeout)
 	defer client.Close()
 	for _, key := range sortedKeys(byKey(slices.DeleteFunc(h.Ops(), func(o *Op) bool { return !o.isStreamed() }))) {

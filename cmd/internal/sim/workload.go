@@ -33,9 +33,9 @@ type Workload struct {
 	// Blind: only blind writes, one command at a time, at the nodes' own R and W.
 	Blind bool
 	// Hub is a node that most clients use; empty: there is none.
-	Joint string
+	Hub string
 	// Transactional: a batch of commands is a MULTI on the keys of one slot.
-	Together bool
+	Transactional bool
 }
 
 // Probabilities, in percent.
@@ -75,7 +75,7 @@ func (w Workload) Run(ctx context.Context, c *Cluster, h *History) {
 			contexts: known,
 			elements: make(map[string][]string),
 		}
-		k.session.Together = w.Together
+		k.session.Transactional = w.Transactional
 		clients.Go(func() { k.run(ctx) })
 	}
 	clients.Wait()
@@ -114,7 +114,7 @@ func (k *worker) run(ctx context.Context) {
 			k.move()
 		}
 		ops := k.several(k.draw())
-		if k.chance(chancePipeline) && !k.Blind || k.Together {
+		if k.chance(chancePipeline) && !k.Blind || k.Transactional {
 			for range 1 + k.rng.IntN(maxPipeline-1) {
 				ops = append(ops, k.draw())
 			}
@@ -136,8 +136,8 @@ func (k *worker) chance(percent int) bool { return k.rng.IntN(100) < percent }
 func (k *worker) move() {
 	names := k.cluster.Names()
 	name := names[k.rng.IntN(len(names))]
-	if k.Joint != "" && !k.chance(100/len(names)) {
-		name = k.Joint
+	if k.Hub != "" && !k.chance(100/len(names)) {
+		name = k.Hub
 	}
 	k.session.Use(k.cluster.Node(name))
 }
@@ -161,7 +161,7 @@ func (k *worker) draw() *Op {
 	if k.Fresh {
 		key += "." + k.generation()
 	}
-	if k.Together {
+	if k.Transactional {
 		key = "{" + key[:1] + "}" + key
 	}
 	switch draw := k.rng.IntN(16); {

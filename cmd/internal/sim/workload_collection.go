@@ -18,7 +18,7 @@ func (k *worker) collection(key string) *Op {
 	case 5:
 		return k.expiring("x" + key)
 	case 6, 7:
-		if !k.Together {
+		if !k.Transactional {
 			key = "" // few keys, which grow
 		}
 		if k.chance(50) {
@@ -30,7 +30,7 @@ func (k *worker) collection(key string) *Op {
 	case 9:
 		return k.numbers(k.anyNumbers("b"+key), true)
 	case 10:
-		if !k.Together {
+		if !k.Transactional {
 			key = ""
 		}
 		return k.numbers(k.anyNumbers(large+"n"+key), k.chance(10))
@@ -166,7 +166,7 @@ func (k *worker) anyQueue(key string) *Op {
 	case 2:
 		return k.expiring("xq" + key)
 	case 3, 4:
-		if !k.Together {
+		if !k.Transactional {
 			key = ""
 		}
 		if k.chance(50) {
