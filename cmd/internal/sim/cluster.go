@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/cmd/internal/sim/memdisk"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
@@ -39,8 +40,6 @@ const (
 const (
 	respPort    = "6379"
 	gossipPort  = "7379"
-	dataDir     = "data"
-	backupDir   = "backup"
 	maxLogLines = 20000
 )
 
@@ -85,7 +84,7 @@ type Cluster struct {
 // Node is one member, running or not.
 type Node struct {
 	Name string
-	Disk *Disk
+	Disk *memdisk.Disk
 
 	ip      string
 	join    []string     // of a copy: the addresses of the other copies
@@ -134,7 +133,7 @@ func (n *Node) now() time.Time { return time.Now().Add(time.Duration(n.skew.Load
 func (c *Cluster) Start(name string) error {
 	n := c.nodes[name]
 	if n == nil {
-		n = &Node{Name: name, Disk: NewDisk(name, c.opts.Seed), ip: nodeIP(c.made)}
+		n = &Node{Name: name, Disk: memdisk.New(name, c.opts.Seed), ip: nodeIP(c.made)}
 		if c.opts.Lying {
 			n.Disk.Lie()
 		}
@@ -203,7 +202,7 @@ func nodeIP(i int) string { return fmt.Sprintf("127.0.0.%d", i+1) }
 
 func (c *Cluster) config(n *Node) config.Config {
 	cfg := config.Default()
-	cfg.Name, cfg.Addr, cfg.HTTPAddr, cfg.DataDir = n.Name, n.Addr(), config.HTTPOff, dataDir
+	cfg.Name, cfg.Addr, cfg.HTTPAddr, cfg.DataDir = n.Name, n.Addr(), config.HTTPOff, memdisk.DataDir
 	cfg.CacheBytes = 8 << 20
 	for i := range c.opts.Listed {
 		cfg.Join = append(cfg.Join, net.JoinHostPort(nodeIP(i), gossipPort))
@@ -400,4 +399,63 @@ func fields(reply any) map[string]any {
 		}
 	}
 	return m
+}
+
+// settleLimit is how long a cluster without faults may take to settle.
+const settleLimit = 10 * time.Minute
+
+// AwaitSettled waits until a cluster without faults reports that it has converged: nothing is
+// in flight, and all owners of each slot hold the same data. Otherwise the error gives the
+// reasons.
+func (c *Cluster) AwaitSettled() error {
+	if err := c.AwaitReady(); err != nil {
+		return err
+	}
+	host := c.Net.Host("settled", "127.0.2.4")
+	var why string
+	var err error
+	for begin := time.Now(); time.Since(begin) < settleLimit; time.Sleep(settlePoll) {
+		c.Reap()
+		var settled bool
+		settled, why, err = Settled(host, c.Node(c.Names()[0]).Addr())
+		switch {
+		case settled:
+			return nil
+		case err != nil && !errors.Is(err, ErrLost) && !errors.Is(err, ErrNotSent): // a node that has left stops at any time
+			return err
+		case err != nil:
+			why = err.Error()
+		}
+	}
+	return &UnsettledError{Reasons: why}
+}
+
+// settlePoll is how often a cluster is asked whether it has settled.
+const settlePoll = 250 * time.Millisecond
+
+// UnsettledError: replicas did not converge (invariant: read convergence).
+type UnsettledError struct{ Reasons string }
+
+// Error says what the nodes give as reasons.
+func (e *UnsettledError) Error() string {
+	return fmt.Sprintf("the cluster has not settled within %v: %s", settleLimit, e.Reasons)
+}
+
+// Settled asks a node whether the cluster has settled, and if not why not.
+func Settled(from *memnet.Host, addr string) (settled bool, why string, err error) {
+	client := NewClient(from, addr, 10*time.Second)
+	defer client.Close()
+	reply, err := client.Do("DCLUSTER", "SETTLED")
+	if err != nil {
+		return false, "", err
+	}
+	list, ok := reply.([]any)
+	if !ok || len(list) == 0 || list[0] != int64(0) && list[0] != int64(1) {
+		return false, "", fmt.Errorf("DCLUSTER SETTLED: %s", FormatReply(reply, nil))
+	}
+	reasons := make([]string, len(list)-1)
+	for i, r := range list[1:] {
+		reasons[i] = FormatReply(r, nil)
+	}
+	return list[0] == int64(1), strings.Join(reasons, "; "), nil
 }

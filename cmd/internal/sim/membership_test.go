@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/sim/memdisk"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
@@ -120,7 +121,7 @@ func TestWhatRemovedNodesTookIn(t *testing.T) {
 				t.Fatalf("%s has ended with %v", name, err)
 			}
 			c.forget(c.Node(name))
-			f, err := c.Node(name).Disk.FS().Open(dataDir + ".removed-" + gone.At.UTC().Format("20060102T150405") + ".resp")
+			f, err := c.Node(name).Disk.FS().Open(memdisk.DataDir + ".removed-" + gone.At.UTC().Format("20060102T150405") + ".resp")
 			must(err)
 			b, err := io.ReadAll(f)
 			must(errors.Join(err, f.Close()))

@@ -1,4 +1,4 @@
-package sim
+package memdisk
 
 import (
 	"errors"
@@ -16,7 +16,7 @@ import (
 // of slow syncs. The crashed store does not disturb the next one.
 func TestPebbleSurvivesACrash(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		d := NewDisk("n1", 1)
+		d := New("n1", 1)
 		open := func() *pebble.DB {
 			db, err := pebble.Open("data", &pebble.Options{FS: d.FS()})
 			if err != nil {
@@ -63,7 +63,7 @@ func TestPebbleSurvivesACrash(t *testing.T) {
 }
 
 func TestDiskFaults(t *testing.T) {
-	d := NewDisk("n1", 1)
+	d := New("n1", 1)
 	fs := d.FS()
 	f, err := fs.Create("f", vfs.WriteCategoryUnspecified)
 	if err != nil {

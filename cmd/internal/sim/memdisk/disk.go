@@ -1,4 +1,4 @@
-package sim
+package memdisk
 
 import (
 	"errors"
@@ -18,6 +18,12 @@ import (
 	"github.com/dynaring/dynaring/storage/storagetest"
 )
 
+const (
+	// DataDir is the node's data directory on its disk.
+	DataDir   = "data"
+	backupDir = "backup"
+)
+
 // Disk is a node's disk. It outlives the node: a clean stop leaves it as it is, and a crash
 // discards unsynced data. Faults may be injected while a node runs on it. No operation waits
 // with the mutex held.
@@ -33,15 +39,15 @@ type Disk struct {
 		broken    error // the error of all writes and syncs
 		lies      bool  // syncs of logs do nothing
 		backup    *vfs.MemFS
-		kept      *vfs.MemFS // see Snapshot
+		snapshot  *vfs.MemFS // see Snapshot
 	}
 }
 
 // roomy is the free space that a disk reports unless it is full.
 const roomy = 1 << 40
 
-// NewDisk returns an empty disk.
-func NewDisk(name string, seed uint64) *Disk {
+// New returns an empty disk.
+func New(name string, seed uint64) *Disk {
 	d := &Disk{name: name}
 	d.Wipe()
 	d.mu.rng = rand.New(rand.NewPCG(seed, uint64(len(name))<<32+uint64(name[len(name)-1])))
@@ -69,7 +75,7 @@ func (d *Disk) Crash(stays int) {
 // would make if it had crashed at this moment.
 func (d *Disk) Backup() error {
 	mem := d.Image()
-	s, err := storage.Open(storage.Options{Dir: dataDir, FS: mem, CacheBytes: 1 << 20})
+	s, err := storage.Open(storage.Options{Dir: DataDir, FS: mem, CacheBytes: 1 << 20})
 	if err != nil {
 		return err
 	}
@@ -96,7 +102,7 @@ func (d *Disk) Restore() error {
 	if d.mu.backup == nil {
 		return nil
 	}
-	_, err := vfs.Clone(d.mu.backup, d.mu.mem, backupDir, dataDir, vfs.CloneSync)
+	_, err := vfs.Clone(d.mu.backup, d.mu.mem, backupDir, DataDir, vfs.CloneSync)
 	return err
 }
 
@@ -111,7 +117,7 @@ func (d *Disk) Damage(key string, hintFor ...string) error {
 	d.mu.Lock()
 	mem, bit := d.mu.mem, d.mu.rng.IntN(1<<16)
 	d.mu.Unlock()
-	return storagetest.Damage(mem, dataDir, row, bit)
+	return storagetest.Damage(mem, DataDir, row, bit)
 }
 
 // Wipe empties the disk, as replacing it does.
@@ -323,4 +329,39 @@ func (f *diskFile) sync(op func() error) error {
 		op = func() error { return nil }
 	}
 	return f.fs.change(false, op)
+}
+
+// Snapshot saves an image of the whole disk, as a snapshot of a virtual machine does.
+func (d *Disk) Snapshot() {
+	mem := d.Image()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mu.snapshot = mem
+}
+
+// Rollback returns the disk to the last Snapshot. No node may run on it.
+func (d *Disk) Rollback() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.mu.snapshot == nil {
+		return fmt.Errorf("nothing was kept of the disk of %s", d.name)
+	}
+	d.mu.mem = d.mu.snapshot.CrashClone(vfs.CrashCloneCfg{})
+	return nil
+}
+
+// HasSnapshot reports whether Snapshot was called.
+func (d *Disk) HasSnapshot() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.mu.snapshot != nil
+}
+
+// CloneSnapshot returns a new disk with the contents of the last Snapshot, which must exist.
+func (d *Disk) CloneSnapshot(seed uint64) *Disk {
+	clone := New(d.name, seed)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	clone.mu.mem = d.mu.snapshot.CrashClone(vfs.CrashCloneCfg{})
+	return clone
 }

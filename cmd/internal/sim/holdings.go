@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/dynaring/dynaring/cmd/internal/sim/memdisk"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -58,8 +59,8 @@ func ReadDisks(c *Cluster) (Holdings, error) {
 
 // readDisk reads a copy of a disk, so that the mark of the clean stop stays on the disk
 // itself.
-func readDisk(d *Disk) (contents *Contents, err error) {
-	s, err := storage.Open(storage.Options{Dir: dataDir, FS: d.Image(), CacheBytes: 1 << 20})
+func readDisk(d *memdisk.Disk) (contents *Contents, err error) {
+	s, err := storage.Open(storage.Options{Dir: memdisk.DataDir, FS: d.Image(), CacheBytes: 1 << 20})
 	if err != nil {
 		return nil, err
 	}
