@@ -13,10 +13,9 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// conn is a client's connection. It cuts what the client sends into whole commands, under
-// limits, and carries out each batch of them before it reads the next one. It does not use
-// redcon's server, whose reader panics on some lengths that a client may send, and grows
-// without bound before AUTH.
+// conn is a client's connection. It reads a batch of whole commands, carries the batch out, and
+// only then reads the next one. It does not use redcon's server, whose reader panics on some
+// lengths that a client may send, and grows without bound before AUTH.
 //
 // Only the connection's goroutine calls the methods, except drain.
 type conn struct {
@@ -76,8 +75,8 @@ func (c *conn) readBatch() error {
 	}
 }
 
-// serve carries out the batch, and reports whether the connection goes on. Where a command's client has to wait,
-// the commands behind it wait too.
+// serve carries out the batch, and reports whether the connection stays open. If a command
+// blocks, the commands behind it wait too.
 func (c *conn) serve() bool {
 	goesOn := c.runBatch()
 	for w := c.session.blocked; w != nil; w = c.session.blocked {
@@ -89,7 +88,8 @@ func (c *conn) serve() bool {
 	return goesOn
 }
 
-// runBatch carries out the batch, or as much of it as need not wait, and reports whether the connection goes on.
+// runBatch carries out the batch up to the first command that blocks, and reports whether the
+// connection stays open.
 func (c *conn) runBatch() bool {
 	c.session.Epoch.Add(1)
 	defer c.session.Epoch.Add(1)
@@ -119,8 +119,8 @@ func (c *conn) runBatch() bool {
 	return (c.protocolErr == nil || waits) && !c.session.Closed && !last
 }
 
-// setIdleDeadline sets the deadline of the next read: the client may be silent for as long as
-// the parameter timeout says.
+// setIdleDeadline sets the deadline of the next read from the idle timeout (CONFIG SET
+// timeout).
 func (c *conn) setIdleDeadline() {
 	defer c.applyDrainDeadline()
 	idle := c.s.Settings().IdleTimeout

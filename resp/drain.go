@@ -10,11 +10,12 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// This file is how connections end when the server stops, so that no command is lost. A
-// connection ends right after a reply: the reply and the end of the connection are one
-// packet, so that the client has no time to send another command. If a client is silent,
-// its connection ends after a moment. Clients check whether a connection is closed before
-// they use it again, and then open another one, to another node.
+// Draining: how a stopping server ends its connections without losing a command.
+//
+// A busy connection ends right after a reply. The socket is corked, so the reply and the FIN
+// are one packet, and the client has no time to send another command. An idle connection ends
+// after a moment. Clients check whether a connection is closed before they reuse it, and then
+// connect to another node.
 
 const (
 	// activeWindow is how long the server waits for another command of a busy client: one that
@@ -27,9 +28,10 @@ const (
 	// After a protocol error, input is discarded until the client pauses for discardPause, and for maxDiscard at most.
 	discardPause = time.Second
 	maxDiscard   = 30 * time.Second
-	// So many bytes are discarded of a client that has authenticated, and of one that has not.
+	// The most bytes that are discarded from a client that has authenticated, and from one that
+	// has not.
 	discardBytes, discardBytesUnauth = 2 * proto.MaxCommand, 1 << 20
-	// acceptGrace is how long the server still accepts clients that have connected already.
+	// acceptGrace is how long the server still accepts connections from its backlog.
 	acceptGrace = 5 * time.Millisecond
 )
 

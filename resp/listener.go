@@ -12,7 +12,6 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// Errors in the words of Redis 7.
 const (
 	errMaxClients = command.Fault("ERR max number of clients reached")
 )
@@ -25,18 +24,17 @@ const protectedMode = command.Fault("DENIED Redis is running in protected mode b
 	"1) Start dynaring with --requirepass and authenticate. " +
 	"2) Start it with --protected-mode no, if you are SURE that it is not publicly accessible from internet.")
 
-// listener accepts or refuses clients. When the server stops, it waits for the clients'
-// last commands.
+// listener accepts or refuses clients, and drains their connections when the server stops.
 type listener struct {
 	net.Listener
 	s    *Server
 	view topology.View
-	ctx  context.Context // of the clients' commands: it ends later than the accepting
+	ctx  context.Context // of the clients' commands: it ends after the drain
 
 	mu struct {
 		sync.Mutex
 		conns    map[*conn]struct{}
-		shutting bool          // only clients that have connected already are still accepted
+		shutting bool          // only connections that are already in the backlog are still accepted
 		closed   bool          // no client is accepted any more
 		empty    chan struct{} // closed when closed and no conns are left
 	}
@@ -54,7 +52,7 @@ func newListener(s *Server, ln net.Listener, view topology.View, work context.Co
 	return l
 }
 
-// serve serves clients until the listener is shut, and the clients have left or were cut off.
+// serve serves clients until the listener is shut down and all its connections have ended.
 func (l *listener) serve() error {
 	var clients sync.WaitGroup
 	defer clients.Wait()
@@ -74,7 +72,7 @@ func (l *listener) serve() error {
 	}
 }
 
-// accept returns the next client that may stay. It fails once the listener is closed.
+// accept returns the next client that is not refused. It fails once the listener is closed.
 func (l *listener) accept() (*conn, error) {
 	for {
 		c, err := l.Listener.Accept()
@@ -105,7 +103,7 @@ func (l *listener) accept() (*conn, error) {
 	}
 }
 
-// refusal says why a client may not stay, or "".
+// refusal returns the error with which a client is refused, or "".
 func (l *listener) refusal(c net.Conn) command.Fault {
 	set := l.s.Settings()
 	switch {
@@ -159,8 +157,8 @@ func (l *listener) isStopping() bool {
 	return l.mu.shutting
 }
 
-// stopAccepting accepts no more clients, and makes the connections end soon. A client that then
-// connects again is refused, and goes to another node.
+// stopAccepting closes the listener to new clients, and starts to drain the connections. A
+// client that reconnects is refused, and goes to another node.
 func (l *listener) stopAccepting() {
 	now := time.Now()
 	l.mu.Lock()
@@ -174,15 +172,15 @@ func (l *listener) stopAccepting() {
 	}
 }
 
-// shutdown stops accepting, and makes the clients' connections end between two replies
-// (farewell.go). After limit it cuts off those that are left.
+// shutdown stops accepting, and drains the connections (drain.go). After limit it closes those
+// that are left.
 func (l *listener) shutdown(limit time.Duration) {
 	l.mu.Lock()
 	l.mu.shutting = true
 	l.mu.Unlock()
 	l.s.Pause.End()
-	// Do not close the listener yet: that would reset clients that have connected but are
-	// not accepted. When the deadline has passed, Accept fails, and accept closes it.
+	// Do not close the listener yet: that would reset the connections in its backlog. When the
+	// deadline has passed, Accept fails, and accept closes the listener.
 	if d, ok := l.Listener.(interface{ SetDeadline(time.Time) error }); !ok || d.SetDeadline(time.Now().Add(acceptGrace)) != nil {
 		l.Listener.Close()
 	}

@@ -23,7 +23,7 @@ const (
 	DefaultDatabases = 16
 )
 
-// MaxDatabases is the most databases that there can be.
+// MaxDatabases is the upper limit of Options.Databases.
 const MaxDatabases = 256
 
 // RedisVersion is the version of Redis that clients are told: the one whose commands this
@@ -32,25 +32,26 @@ const RedisVersion = "7.0.15"
 
 // Options configure a Server.
 type Options struct {
-	Backend dispatch.Backend // needed
-	Cluster dispatch.Cluster // needed
+	Backend dispatch.Backend // required
+	Cluster dispatch.Cluster // required
 
-	Feed dispatch.ChangeFeed // needed
+	Feed dispatch.ChangeFeed // required
 
-	// Commands are added to those of this package.
+	// Commands are added to the built-in ones. Package admin supplies them.
 	Commands []dispatch.Command
 
-	// Settings may be replaced at any time. Needed.
+	// Settings may be replaced at any time. Required.
 	Settings *atomic.Pointer[dispatch.Settings]
 
-	// MaxClients can connect whatever the settings say, as the process has no more files; 0: no limit.
+	// MaxClients caps Settings.MaxClients at what the process's limit of open files allows; 0:
+	// no cap.
 	MaxClients int
 
 	// ScriptMemory is how many bytes a script may hold; 0: lua.DefaultMemory.
 	ScriptMemory int
 
 	MaxKey    int           // bytes of a key; 0: DefaultMaxKey
-	Drain     time.Duration // for clients' last commands at shutdown; 0: DefaultDrain
+	Drain     time.Duration // how long a stopping server waits for clients; 0: DefaultDrain
 	Databases int           // of the plain view, at most MaxDatabases; 0: DefaultDatabases
 
 	// OnDisk: an acknowledged write is on the disk of this node. AllOnDisk: it is on the
@@ -65,7 +66,7 @@ type Options struct {
 
 	Now    func() time.Time // the wall clock; nil: time.Now
 	Logger *slog.Logger     // nil: discard
-	Panics *panics.Guard    // contains those of clients' connections; nil: they end the process
+	Panics *panics.Guard    // recovers panics of connections; nil: they end the process
 }
 
 // check sets defaults, and returns an error if the options are invalid.

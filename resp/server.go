@@ -31,7 +31,7 @@ type Server struct {
 	outboxes   output.Options
 
 	lastID      atomic.Int64 // of clients
-	redirecting atomic.Bool  // see Part
+	redirecting atomic.Bool  // see StartRedirecting
 	held        heldSockets
 
 	batches sync.Pool // not global, because a synctest bubble must share nothing with other tests
@@ -80,10 +80,10 @@ func New(o Options) (*Server, error) {
 	return s, nil
 }
 
-// Serve serves the clients of a listener until ctx ends, and closes the listener. The
-// view says how these clients see the node. When ctx ends, Serve stops accepting, gives
-// the connections up to Options.Drain to end cleanly (farewell.go), and returns nil when
-// every client's goroutine has ended. It may be called for several listeners.
+// Serve serves the clients of a listener until ctx ends, and closes the listener. The view says
+// how these clients see the node. When ctx ends, Serve stops accepting, drains the connections
+// for up to Options.Drain (drain.go), and returns nil once every client's goroutine has ended.
+// It may be called for several listeners.
 func (s *Server) Serve(ctx context.Context, ln net.Listener, view topology.View) error {
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
@@ -94,7 +94,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, view topology.View)
 			l.awaitRedirects()
 		}
 		l.shutdown(s.opts.Drain)
-		cancel() // commands that are still running have had their time
+		cancel() // the drain period is over: cancel the commands that still run
 		close(shut)
 	})
 	err := l.serve()
@@ -108,7 +108,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, view topology.View)
 // nodes forward to this one need it too.
 func (s *Server) Env() *command.Env { return s.env }
 
-// getBatch returns an empty batch for a session. It reuses an old one if it can.
+// getBatch returns an empty batch for a session, from the pool if it can.
 func (s *Server) getBatch(ctx context.Context, ss *connState) *batch {
 	b, _ := s.batches.Get().(*batch)
 	if b == nil {
@@ -124,7 +124,7 @@ func (s *Server) getBatch(ctx context.Context, ss *connState) *batch {
 	return b
 }
 
-// putBatch takes a batch back for reuse. It drops buffers that have grown too large.
+// putBatch returns a batch to the pool, without buffers that have grown too large.
 func (s *Server) putBatch(b *batch) {
 	b.Context, b.ss, b.Session, b.out, b.Command = nil, nil, nil, nil, nil
 	b.failed, b.sent, b.Keys.Found, b.Keys.Missed = 0, 0, 0, 0

@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Refusal is an error whose text clients may see.
+// Refusal wraps an error whose text clients may see. It is sent with the code ERR.
 type Refusal struct{ Err error }
 
 func (r Refusal) Error() string { return r.Err.Error() }
@@ -46,11 +46,13 @@ func ErrSubcommand(args [][]byte) command.Fault {
 		Quote(args[1], MaxQuoted), strings.ToUpper(Quote(args[0], MaxQuoted))))
 }
 
-// quote returns the first n bytes of b, but, like Redis, nothing after a zero byte.
+// Quote returns the first n bytes of a client's argument for an error text, but, like Redis,
+// nothing after a zero byte.
 func Quote(b []byte, n int) string { return command.Quote(b[:min(n, len(b))]) }
 
-// faultOf returns the text that a client is told about an error. name returns the name of
-// an actor. known is false if the client may not see the error itself: log it then.
+// ErrorText returns the text that a client gets for an error. name returns the name of an
+// actor. known is false if the text hides the error from the client: the caller should log the
+// error then.
 func ErrorText(err error, name func(version.Actor) string) (text string, known bool) {
 	var refusal Refusal
 	if errors.As(err, &refusal) {

@@ -7,8 +7,8 @@ import (
 	"github.com/dynaring/dynaring/resp/output"
 )
 
-// Settings are what an administrator may change while the server runs. They are never changed:
-// new Settings replace them as a whole.
+// Settings are what an administrator may change while the server runs. A Settings value is
+// immutable: a change replaces it as a whole.
 type Settings struct {
 	Password string // of the one user, "default"; "": none
 	// Unprotected serves clients from beyond loopback although there is no password.
@@ -18,12 +18,12 @@ type Settings struct {
 	MaxValue    int           // bytes of an argument; at most 512 MiB
 	IdleTimeout time.Duration // how long a client may be silent; 0: for ever
 
-	SubscriberLimit  output.Limit // of each subscriber
-	NormalLimit      output.Limit // of each other client
-	TotalOutputLimit int64        // bytes that may wait for all clients together, who do not read them
+	SubscriberLimit  output.Limit // of each subscriber's output queue
+	NormalLimit      output.Limit // of each other client's
+	TotalOutputLimit int64        // bytes of all output queues together
 
-	TrackedKeys   int64         // most keys that clients may cache; 0: no limit
-	BusyThreshold time.Duration // a script is busy from then on: see running.go; 0: nobody is told
+	TrackedKeys   int64         // most keys in the tracking table; 0: no limit
+	BusyThreshold time.Duration // after which a script makes others get BUSY; 0: never
 	Events        wire.Events   // what notify-keyspace-events says
 	MigrateTLS    *TLSFiles     // nil: MIGRATE uses no TLS
 
@@ -34,8 +34,8 @@ type Settings struct {
 	Histograms       bool          // keep a histogram of each command's latency
 }
 
-// TLSFiles are the PEM files with which MIGRATE talks TLS.
+// TLSFiles are the PEM files with which MIGRATE connects over TLS.
 type TLSFiles struct {
-	CA        string // authorities that may vouch for the other server; "": those of the system
-	Cert, Key string // what this node shows; "": nothing
+	CA        string // authorities that may sign the target's certificate; "": those of the system
+	Cert, Key string // this node's client certificate; "": none
 }

@@ -185,12 +185,12 @@ var clientHelp = dispatch.Help("CLIENT",
 	"NO-EVICT (ON|OFF)",
 	"    Protect current client connection from eviction.")
 
-// needsMovedPrefix is how the names of some client libraries begin, which ask for the slots again
-// only after a MOVED. If a node is gone, their commands for it wait until it comes back.
+// needsMovedPrefix begins the names of the client libraries that reload the slot table only
+// after a MOVED. If a node is gone, their commands for that node wait until it comes back.
 const needsMovedPrefix = "node-redis"
 
-// trackKnownSlots marks a client of such a library: redirect sends it a MOVED when a node is gone,
-// so that it asks for the slots again.
+// trackKnownSlots remembers the slot table that a client of such a library has. When a node is
+// gone, the server sends the client one MOVED, so that it reloads the table.
 func trackKnownSlots(c *dispatch.Caller) {
 	if c.Session.View == topology.ClusterView && strings.HasPrefix(c.Session.Library[0], needsMovedPrefix) {
 		c.Session.KnownSlots = c.Server.Cluster.Slots()

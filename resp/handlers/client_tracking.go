@@ -17,8 +17,6 @@ const (
 	errCachingNo  = command.Fault("ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode.")
 )
 
-// This file is the commands by which a client says what it caches. caching.go tells it what to forget.
-
 // clientTracking is CLIENT TRACKING. It checks the options in Redis's order.
 func clientTracking(c *dispatch.Caller, args [][]byte) any {
 	var mode tracking.Mode

@@ -84,7 +84,7 @@ func clusterNodes(c *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
 	return proto.Text(out.String())
 }
 
-// line returns a node's line of CLUSTER NODES.
+// nodeLine returns a node's line of CLUSTER NODES.
 func nodeLine(t *topology.SlotTable, i int, now int64) string {
 	n := &t.Nodes[i]
 	flags, link, heard := "master", "connected", now

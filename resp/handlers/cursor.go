@@ -17,16 +17,17 @@ const (
 	cursorBytesMax = 16 << 20
 )
 
-// A cursor of SCAN means the same on every node, and after a restart. It holds a slot and the hash of a position in
-// that slot. The cursor 0 is both the start and the end of a scan. The node that gave out a cursor remembers its
-// position; any other node searches the slot for the position with that hash. If there is none any more, the scan goes
-// on at the start of the slot: it may return keys again, but misses none.
+// A SCAN cursor is valid on every node, and after a restart. It holds a slot and the hash of a
+// position in that slot. The cursor 0 is both the start and the end of a scan. The node that
+// gave out a cursor caches its position; any other node searches the slot for the position with
+// that hash. If that position is gone, the scan restarts the slot: it may return keys again,
+// but misses none.
 //
-// A cursor inside a slot is only needed where the slot has more than 1,000 keys. If two of them have the
-// same hash, and the node that is asked does not know the cursor, the search may find the wrong one. If that is the later
-// one, as the other one was deleted and collected since, the keys between them are missed. In a slot of a million
-// keys, that is one in 8,000 such cases. To exclude it, rows would have to be in the order of a hash, as the fields of
-// a collection are, and not of their keys.
+// A cursor inside a slot is only needed if the slot has more than 1,000 keys. A hash collision
+// can make the scan miss keys: if the node does not have the cursor cached, and the cursor's
+// key was deleted and collected, the search may find a later key with the same hash. In a slot
+// of a million keys that happens in one of 8,000 such cases. To exclude it, rows would have to
+// be ordered by hash, as the fields of a collection are, and not by key.
 
 // cursorFormat is how many low bits of a cursor hold the hash; the 14 bits of the slot are above them.
 type cursorFormat uint
@@ -35,8 +36,8 @@ const (
 	// shortCursor has 46 bits, so it has at most the 14 digits that Lua prints of a number. The start of a slot is the
 	// slot's number.
 	shortCursor cursorFormat = 32
-	// longCursor has 53 bits. It is the format of the last release, and is handed out until all members understand short
-	// cursors. The start of a slot has the hash 0.
+	// longCursor has 53 bits. It is the format of peer version 3, and is handed out until all
+	// members understand short cursors. The start of a slot has the hash 0.
 	longCursor cursorFormat = 39
 )
 
@@ -81,8 +82,9 @@ func cursorFormats(c *dispatch.Caller) []cursorFormat {
 	return []cursorFormat{longCursor}
 }
 
-// seek returns the position of a cursor; ok is false for a cursor that no node gave out. A long cursor inside one of the
-// first 128 slots looks like a short one: there the format whose position exists is the right one.
+// seek returns the position of a cursor; ok is false for a cursor that no node gave out. A long
+// cursor inside one of the first 128 slots looks like a short one: then the format whose
+// position exists is the right one.
 func (saved *cursors) seek(c *dispatch.Caller, cursor uint64) (at keyspace.Position, ok bool, err error) {
 	if at, ok := saved.lookup(cursor); ok {
 		return at, true, nil
@@ -106,8 +108,7 @@ func (saved *cursors) seek(c *dispatch.Caller, cursor uint64) (at keyspace.Posit
 	return at, ok, nil
 }
 
-// cursors remembers the positions at which SCANs stopped inside a slot. When it is full,
-// it forgets the least recently used one.
+// cursors is an LRU cache of the positions at which SCANs stopped inside a slot.
 type cursors struct {
 	mu       sync.Mutex
 	byCursor map[uint64]*list.Element
@@ -155,7 +156,7 @@ func (saved *cursors) save(at keyspace.Position, f cursorFormat) uint64 {
 	return cursor
 }
 
-// remove forgets a cursor. c.mu is held.
+// remove drops a cursor from the cache. The lock is held.
 func (saved *cursors) remove(e *list.Element) {
 	old := saved.order.Remove(e).(*savedCursor)
 	delete(saved.byCursor, old.cursor)

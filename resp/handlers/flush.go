@@ -24,14 +24,14 @@ func flushAll(c *dispatch.Caller, args [][]byte) any {
 	return flushKeys(c, args, wire.AllDBs)
 }
 
-// flushKeys deletes all keys of databases. It answers when that is done, even with ASYNC: by then
-// no reader can see a value that had been acknowledged before.
+// flushKeys deletes all keys of some databases. It answers when that is done, even with ASYNC:
+// from then on no reader sees a value that was acknowledged before the command.
 func flushKeys(c *dispatch.Caller, args [][]byte, dbs wire.DBs) any {
 	if len(args) > 2 || len(args) == 2 && !command.Is(args[1], "ASYNC") && !command.Is(args[1], "SYNC") {
 		return command.ErrSyntax
 	}
 	if mine := c.LedSlots(); mine == nil || len(mine) > 0 {
-		invalidateAll(c, wire.Readers) // so they are not told of each key
+		invalidateAll(c, wire.Readers) // once, instead of key by key
 		c.Flushing = true
 		err := deleteAll(c, dbs, mine)
 		c.Flushing = false
@@ -42,7 +42,7 @@ func flushKeys(c *dispatch.Caller, args [][]byte, dbs wire.DBs) any {
 	return proto.OK
 }
 
-// deleteAll deletes all keys in some slots.
+// deleteAll deletes all keys in ranges of slots; nil: in all slots.
 func deleteAll(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
 	if _, err := c.AskIn(onEach("del", uncommittedKeys(c, dbs))...); err != nil {
 		return err
@@ -60,14 +60,14 @@ func deleteAll(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
 	return cmp.Or(undone, err)
 }
 
-// invalidateAll tells clients that cache keys, at all nodes, that all keys change.
+// invalidateAll invalidates all keys in the caches of clients, on all nodes.
 func invalidateAll(c *dispatch.Caller, who wire.Audience) {
 	if heard := c.Server.Feed.Report(&wire.ChangeBatch{All: who, By: c.Server.Tracker.WriterID(c.Session.Cache)}); heard != nil {
 		<-heard
 	}
 }
 
-// deleteCells deletes the keys of cells, with all versions that were found of them.
+// deleteCells deletes the keys of cells, with all versions that the sweep has found.
 func deleteCells(c *dispatch.Caller, cells []wire.KeyedCell) error {
 	var counted, kept []command.Request
 	commands := make([]command.Request, len(cells))
@@ -77,7 +77,7 @@ func deleteCells(c *dispatch.Caller, cells []wire.KeyedCell) error {
 		commands[i] = command.Request{DB: key.DB, Args: [][]byte{[]byte(command.Wipe), key.Key, token}}
 		if cells[i].Cell.HasNumbers() {
 			counted = append(counted, command.Request{DB: key.DB, Args: [][]byte{[]byte("del"), key.Key}})
-			if cells[i].Cell.Numbers() != nil { // a node keeps them for an owner that is away
+			if cells[i].Cell.Numbers() != nil { // a stand-in holds increments for an owner that is down
 				kept = append(kept, command.Request{DB: key.DB, Args: command.DropArgs(key.Key, token, cells[i].Cell)})
 			}
 		}
@@ -89,8 +89,9 @@ func deleteCells(c *dispatch.Caller, cells []wire.KeyedCell) error {
 	return err
 }
 
-// deleteCounted deletes hashes with numbers. The context of such a hash does not say what was added to its
-// fields: DEL reads it, from all owners or those that stand in for them, if there are as many.
+// deleteCounted deletes hashes that have counter fields. The causal context of such a hash does
+// not cover the increments of its fields, so DEL has to read them: with R = N if that many
+// owners or stand-ins answer, else with the session's R.
 func deleteCounted(c *dispatch.Caller, commands []command.Request) error {
 	p := c.Pipeline()
 	p.R, _, _ = c.Server.Cluster.Quorum()

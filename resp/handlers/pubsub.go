@@ -36,8 +36,8 @@ func pubsubChannels(op byte) dispatch.Handler {
 	}
 }
 
-// subscribedNames returns the names that the nodes answer to a question, sorted and each
-// only once.
+// subscribedNames asks the nodes for names of channels or patterns, and returns them sorted and
+// without duplicates.
 func subscribedNames(c *dispatch.Caller, op byte, parts [][]byte) []string {
 	seen := map[string]struct{}{}
 	c.AskNodes(c.Server.Hub, broadcast.Message(op, parts...), func(names [][]byte) {

@@ -29,8 +29,8 @@ type scanOptions struct {
 	typ     []byte // nil: all
 }
 
-// scan answers the next keys of the cluster. If the end of a slot is near, it goes on until
-// there, because every node can continue from the start of a slot without a search.
+// scan is SCAN. If the end of a slot is near, it reads on to there, because every node can
+// continue from the start of a slot without a search.
 func (saved *cursors) scan(c *dispatch.Caller, args [][]byte) any {
 	o, err := parseScan(args)
 	if err != nil {

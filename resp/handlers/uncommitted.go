@@ -14,8 +14,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file has commands on all keys, such as KEYS, see what their own script has written. They look at what is stored, and
-// that is nothing of a transaction before it ends. So they ask once more for each key that it has written.
+// Read-your-writes for keyspace commands in a script. KEYS, SCAN, DBSIZE and FLUSHDB read what
+// is stored, and a transaction stores nothing before its commit. So they also look up each key
+// that the transaction has written.
 
 // onEach returns one command for each key.
 func onEach(name string, keys []wire.Key) []command.Request {
@@ -26,7 +27,8 @@ func onEach(name string, keys []wire.Key) []command.Request {
 	return commands
 }
 
-// mergeUncommitted corrects a page of the stored keys, which begins at a position and ends in slot last at the latest.
+// mergeUncommitted applies the transaction's writes to a page of stored keys. The page begins
+// at a position, and ends in slot last at the latest.
 func mergeUncommitted(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Position, last uint16) error {
 	if !page.Done {
 		last = page.Next.Slot
@@ -42,7 +44,7 @@ func mergeUncommitted(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Po
 		return err
 	}
 	var now keyspace.KeyPage
-	stored := 0 // keys of the page that are in now, or left out
+	stored := 0 // how many keys of the page are dealt with
 	keep := func(until int) {
 		now.Keys, now.Kinds = append(now.Keys, page.Keys[stored:until]...), append(now.Kinds, page.Kinds[stored:until]...)
 		stored = until
@@ -61,12 +63,13 @@ func mergeUncommitted(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Po
 	return nil
 }
 
-// isAfter reports whether a scan from a position on comes to a key.
+// isAfter reports whether a scan that starts at a position reaches a key.
 func isAfter(k wire.Key, at keyspace.Position) bool {
 	return k.Slot > at.Slot || k.Slot == at.Slot && bytes.Compare(storage.AppendRow(nil, k.Slot, k.DB, k.Key), at.After) > 0
 }
 
-// uncommittedKeys returns those of the keys that the session sees which its transaction has written.
+// uncommittedKeys returns the keys that the transaction has written, among those that the
+// client sees.
 func uncommittedKeys(c *dispatch.Caller, dbs wire.DBs) (keys []wire.Key) {
 	mine := c.LedSlots()
 	if mine == nil {
@@ -78,7 +81,7 @@ func uncommittedKeys(c *dispatch.Caller, dbs wire.DBs) (keys []wire.Key) {
 	return keys
 }
 
-// uncommittedKeyDelta returns how many more keys the session's database has for its transaction than for everybody else.
+// uncommittedKeyDelta returns by how many keys the transaction has grown the client's database.
 func uncommittedKeyDelta(c *dispatch.Caller) (n int64, err error) {
 	exist := onEach("exists", uncommittedKeys(c, wire.OnlyDB(c.Session.DB)))
 	if len(exist) == 0 {

@@ -19,20 +19,21 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// target is the other server of a MIGRATE. It is asked in words whose replies have one line.
+// target is the connection to the server that MIGRATE sends keys to. It is a minimal Redis
+// client, for commands whose replies have one line.
 type target struct {
 	conn    net.Conn
 	r       *bufio.Reader
-	timeout time.Duration // within which it has to take or say something
+	timeout time.Duration // for each read and write
 	stop    func() bool
 
-	out     []byte // words that are not sent yet
+	out     []byte // encoded commands that are not sent yet
 	pending int    // how many
 }
 
 const (
 	targetLine  = 1024     // bytes of a reply
-	targetChunk = 64 << 10 // bytes that it has to take at a time
+	targetChunk = 64 << 10 // bytes of one write, which has to end within the timeout
 
 	errConnecting = command.Fault("IOERR error or timeout connecting to the client")
 	errWriting    = command.Fault("IOERR error or timeout writing to target instance")
@@ -44,7 +45,7 @@ const (
 func connect(ctx context.Context, s *dispatch.Server, dial Dialer, host, port []byte, timeout time.Duration) (*target, error) {
 	n, _ := strconv.ParseUint(string(port), 10, 16)
 	if len(host) == 0 || bytes.IndexByte(host, 0) >= 0 {
-		return nil, errConnecting // without a host, it would be this machine
+		return nil, errConnecting // an empty host would mean this machine
 	}
 	secure, err := tlsConfig(s.Settings().MigrateTLS, string(host))
 	if err != nil {
@@ -104,7 +105,7 @@ func (t *target) close() {
 	t.conn.Close()
 }
 
-// queueCommand adds words to those that send sends.
+// queueCommand queues a command for the next send.
 func (t *target) queueCommand(words ...[]byte) {
 	t.out = proto.AppendCommand(t.out, words...)
 	t.pending++
@@ -121,7 +122,7 @@ func (t *target) readLine(until time.Time) ([]byte, error) {
 	return line, nil
 }
 
-// clusterID returns the other server's id in its cluster; "": it is in none.
+// clusterID returns the target's node id (CLUSTER MYID); "": it is in no cluster.
 func (t *target) clusterID() (string, error) {
 	until := time.Now().Add(t.timeout)
 	t.queueCommand([]byte("CLUSTER"), []byte("MYID"))
@@ -137,7 +138,7 @@ func (t *target) clusterID() (string, error) {
 	return string(line), err
 }
 
-// flush sends what was added.
+// flush writes the queued commands.
 func (t *target) flush(until func() time.Time) error {
 	out := t.out
 	t.out = nil
@@ -151,8 +152,9 @@ func (t *target) flush(until func() time.Time) error {
 	return nil
 }
 
-// send sends what was added, and returns the replies: nil is OK. If some are missing, err says why. If others wait, it
-// takes no longer than maxTransfer.
+// send sends the queued commands, and returns their replies: nil is OK. If some replies are
+// missing, err says why. othersWait says that slot locks are held: then send takes no longer
+// than maxTransfer.
 func (t *target) send(othersWait bool) (replies []error, err error) {
 	last := time.Now().Add(maxTransfer)
 	until := func() time.Time {

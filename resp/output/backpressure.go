@@ -2,20 +2,20 @@ package output
 
 import "time"
 
-// This file is how much may wait for clients that do not read, and what happens beyond it. There
-// are two limits: one of a single client, which Redis has too, and one of all clients together.
+// Backpressure: how much may wait for clients that do not read. There are two limits: one for
+// each client, as in Redis, and one for all clients together.
 //
-// What others push to a client cannot wait anywhere else: at either limit, the client is cut off.
-// Its own replies can: at the limit of all clients, its next commands are left where they are until
-// it reads. A client that sends and receives at the same time notices nothing of that. One that
-// only sends waits for ever, and is cut off.
+// A push cannot wait anywhere else, so at either limit the client is evicted. Replies can wait:
+// at the total limit, the server stops reading the client's commands until the client reads. A
+// client that sends and receives concurrently does not notice that. A client that only sends
+// would wait for ever, and is evicted after stallTimeout.
 
-// OutputLimit bounds how many bytes may wait for a client. It is a class of Redis's
+// Limit bounds how many bytes may wait for a client. It is one class of Redis's
 // client-output-buffer-limit.
 type Limit struct {
 	Hard    int           // bytes that may never be passed; 0: no limit
 	Soft    int           // bytes that may not be passed for longer than SoftFor; 0: no limit
-	SoftFor time.Duration //
+	SoftFor time.Duration // see Soft
 }
 
 // Limits bound what may wait for clients.
@@ -34,22 +34,23 @@ func (l Limit) forReplies() int {
 }
 
 const (
-	// What waits for one client may be shareOfFree times what is left for all others. So the first
-	// may take 4/5 of the memory, the next one 4/5 of the rest, and there is always some left.
+	// A client's queue may be shareOfFree times what is left of the total limit. So the first
+	// client may take 4/5 of the memory, the next one 4/5 of the rest, and some is always left.
 	shareOfFree = 4
-	// leastRoom is what a client may always have.
+	// minShare is how many bytes may wait for a client even at the total limit.
 	minShare = 1 << 20
-	// patience is how long a client may read nothing while its commands wait, or its connection
-	// is to end.
+	// stallTimeout is how long a client may read nothing while its commands wait or its
+	// connection is to end.
 	stallTimeout = time.Minute
-	// lookAgain is how often a connection looks whether others have left it room.
+	// pollInterval is how often a waiting connection checks whether other clients have freed
+	// memory.
 	pollInterval = 100 * time.Millisecond
 )
 
 // totalLimitName is the parameter that sets the memory for all clients.
 const totalLimitName = "maxmemory-clients"
 
-// addWaiting notes that n more bytes wait; fewer if n is negative. The lock is held.
+// addWaiting adds n, which may be negative, to the bytes that wait. The lock is held.
 func (o *Outbox) addWaiting(n int) {
 	o.mu.waiting += n
 	o.opts.Counters.Unread.Add(int64(n))
@@ -69,9 +70,9 @@ func (o *Outbox) limit() (l Limit, name string) {
 	return limits.Normal, "client-output-buffer-limit normal"
 }
 
-// enforceLimits drops the queue if a limit is passed, and returns that limit and how many bytes were
-// waiting. The caller then has to call evict, without the lock, which is held here. pushed says
-// that the last piece was a push.
+// enforceLimits drops the queue if a limit is exceeded, and returns how many bytes were waiting
+// and the limit's name. The lock is held; the caller has to release it and then call o.evicted.
+// pushed says that the last piece was a push.
 func (o *Outbox) enforceLimits(pushed bool) (over int, limit string) {
 	l, limit := o.limit()
 	switch over = o.mu.waiting; {
@@ -86,7 +87,7 @@ func (o *Outbox) enforceLimits(pushed bool) (over int, limit string) {
 	return over, limit
 }
 
-// overFairShare reports whether more waits for this client than its share of the memory for all. The
+// overFairShare reports whether the queue exceeds this client's share of the total limit. The
 // lock is held.
 func (o *Outbox) overFairShare() bool {
 	free := o.opts.Limits().Total - o.opts.Counters.Unread.Load()
@@ -96,7 +97,7 @@ func (o *Outbox) overFairShare() bool {
 // awaitCapacity waits until more replies to the client's own commands may be queued.
 func (o *Outbox) awaitCapacity() {
 	o.await(func() bool {
-		if o.mu.held && !o.mu.writing { // only release can make room now
+		if o.mu.held && !o.mu.writing { // only ReleasePushes can shorten the queue now
 			return true
 		}
 		l, _ := o.limit()
@@ -105,8 +106,8 @@ func (o *Outbox) awaitCapacity() {
 	})
 }
 
-// await waits until done returns true, or nothing is written any more. It cuts the client off if
-// that reads nothing for too long meanwhile. done is called with the lock held.
+// await waits until done returns true or the outbox is broken. It evicts a client that reads
+// nothing for stallTimeout meanwhile. done is called with the lock held.
 func (o *Outbox) await(done func() bool) {
 	read, since := -1, time.Now()
 	for {

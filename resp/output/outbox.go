@@ -22,15 +22,15 @@ const (
 	fastTime  = 10 * time.Millisecond
 )
 
-// outbox is everything that is on its way to one client: replies to its own commands,
-// messages, and lines of MONITOR.
+// Outbox holds everything that is on its way to one client: replies to its own commands, and
+// pushes.
 //
-// As long as the client reads fast, its replies go to the socket at once. What it does not take
-// waits in a queue, and a goroutine writes it until the queue is empty. So a client's
-// commands are carried out even if it sends many of them before it reads. room.go says how much
-// may wait.
+// While the client reads fast, replies go straight to the socket. What the socket does not take
+// waits in a queue, which a goroutine writes until it is empty. So a client's commands are
+// carried out even if it sends many of them before it reads. backpressure.go limits the queue.
 //
-// Any goroutine may push (push.go). All other methods are for the connection's own goroutine.
+// Any goroutine may push (push.go). Unless a method says otherwise, all others are for the
+// connection's own goroutine.
 type Outbox struct {
 	opts    *Options
 	socket  net.Conn                        // nil until Attach
@@ -47,13 +47,13 @@ type Outbox struct {
 		queue   [][]byte  // other outboxes may share the pieces: never change their bytes
 		own     bool      // the last piece is not shared, and may get longer
 		waiting int       // bytes of the queue and of the write under way
-		taken   int       // bytes that the system has taken since the connection began
+		taken   int       // bytes that the kernel has taken since the connection began
 		last    time.Time // when the queue was last written
-		since   time.Time // when the soft limit was passed; zero: it is not passed
+		since   time.Time // since when the soft limit is exceeded; zero: it is not
 
-		writing bool     // somebody writes, so that all others have to queue
-		held    bool     // see hold
-		behind  [][]byte // pushes that came since hold
+		writing bool     // a goroutine is writing to the socket, so all others queue
+		held    bool     // see HoldPushes
+		behind  [][]byte // pushes that came since HoldPushes
 		ending  bool     // the queue takes no more pushes, but is still written
 		broken  bool     // nothing is written any more
 	}
@@ -94,8 +94,9 @@ func (o *Outbox) Send(p []byte) (free []byte, err error) {
 	return o.releaseSocket(p, n, err)
 }
 
-// writeWhileFast writes p from its byte n on, as long as the client reads fast. So the buffer of a large
-// reply is soon free for the next one. It returns how many bytes of p are written.
+// writeWhileFast writes p from offset n on, as long as the client reads fast, so that the
+// buffer of a large reply is soon free for the next one. It returns how many bytes of p are
+// written.
 func (o *Outbox) writeWhileFast(p []byte, n int) (_ int, err error) {
 	for n < len(p) && err == nil {
 		o.socket.SetWriteDeadline(time.Now().Add(fastTime))
@@ -111,7 +112,8 @@ func (o *Outbox) writeWhileFast(p []byte, n int) (_ int, err error) {
 	return n, err
 }
 
-// claimSocket makes the caller the one who writes, if nobody does. Then nothing waits.
+// claimSocket makes the caller the socket's writer, unless there is one. If it succeeds, the
+// queue is empty.
 func (o *Outbox) claimSocket() bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -122,8 +124,8 @@ func (o *Outbox) claimSocket() bool {
 	return true
 }
 
-// releaseSocket ends what claim has begun: the system has taken n bytes of p. The rest comes before
-// everything that was queued meanwhile.
+// releaseSocket ends the write that claimSocket has allowed: the kernel has taken n bytes of p.
+// The rest of p goes ahead of everything that was queued meanwhile.
 func (o *Outbox) releaseSocket(p []byte, n int, err error) (free []byte, _ error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -147,8 +149,8 @@ func (o *Outbox) releaseSocket(p []byte, n int, err error) (free []byte, _ error
 	return free, nil
 }
 
-// keep returns p without its first n bytes, for the queue, and the buffer for the next replies.
-// It copies what is small, or much smaller than its buffer.
+// retainTail returns p without its first n bytes, for the queue, and the buffer for the next
+// replies. It copies a tail that is small, or much smaller than its buffer.
 func retainTail(p []byte, n int) (rest, free []byte) {
 	if rest = p[n:]; len(rest) < pieceSize || len(rest) < cap(p)/2 {
 		return bytes.Clone(rest), p[:0]
@@ -156,8 +158,8 @@ func retainTail(p []byte, n int) (rest, free []byte) {
 	return rest, nil
 }
 
-// queueReplies queues replies, and returns the buffer for the next ones. It cuts the client off if that
-// passes the limit of the class normal.
+// queueReplies queues replies, and returns the buffer for the next ones. It evicts the client
+// if the queue exceeds the limit of the class "normal".
 func (o *Outbox) queueReplies(p []byte) (free []byte, err error) {
 	o.mu.Lock()
 	if o.mu.broken {
@@ -185,7 +187,7 @@ func (o *Outbox) queueReplies(p []byte) (free []byte, err error) {
 	return free, nil
 }
 
-// enqueue queues a piece, and sees to it that somebody writes it. The lock is held.
+// enqueue queues a piece, and starts a writer if there is none. The lock is held.
 func (o *Outbox) enqueue(p []byte) {
 	o.mu.queue = append(o.mu.queue, p)
 	o.mu.own = false
@@ -219,7 +221,8 @@ func (o *Outbox) writeQueue() {
 	}
 }
 
-// nextWrite returns what the next write takes. If there is nothing, the writer has to end.
+// nextWrite takes the pieces of the next write from the queue. If there are none, the writer
+// has to end.
 func (o *Outbox) nextWrite() (pieces net.Buffers, size int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -262,7 +265,7 @@ func (o *Outbox) Abandon() {
 	o.dropQueue()
 }
 
-// Drain takes no more pushes, and waits until the client has been sent everything, or is cut off.
+// Drain refuses further pushes, and waits until everything is sent or the client is evicted.
 func (o *Outbox) Drain() {
 	o.mu.Lock()
 	o.mu.ending = true
@@ -277,7 +280,7 @@ func (o *Outbox) Backlog() (waiting, pieces int) {
 	return o.mu.waiting, len(o.mu.queue) + len(o.mu.behind)
 }
 
-// ReadWithin reports whether the client has lately read what waits for it.
+// ReadWithin reports whether the client has read from its queue within a time.
 func (o *Outbox) ReadWithin(lately time.Duration) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -7,9 +7,11 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// This file is what others send to a client: messages of its subscriptions, and lines of MONITOR.
+// Pushes are what other goroutines send to a client: published messages, invalidations, and
+// lines of MONITOR. The outbox keeps the client's subscriptions under its own lock, so that no
+// message is queued after its subscription has ended.
 
-// channelKind tells the three namespaces of subscriptions.
+// ChannelKind is one of the three namespaces of subscriptions.
 type ChannelKind uint8
 
 const (
@@ -19,9 +21,9 @@ const (
 	ChannelKinds
 )
 
-// Deliver queues a message for a subscription, and reports whether the client has
-// that subscription. As in Redis, the result is true even if this message passes the
-// limit, so that the client is cut off.
+// Deliver queues a message for a subscription, and reports whether the client has that
+// subscription. As in Redis, the result is true even if this message exceeds a limit, so that
+// the client is evicted.
 func (o *Outbox) Deliver(p *Message, kind ChannelKind, name string) bool {
 	o.mu.Lock()
 	_, has := o.mu.subs[kind][name]
@@ -40,7 +42,7 @@ func (o *Outbox) Deliver(p *Message, kind ChannelKind, name string) bool {
 // DeliverToMonitor queues a line of MONITOR, if the client is still a monitor.
 func (o *Outbox) DeliverToMonitor(m *Message) { o.pushIf(m, func() bool { return o.mu.monitor }) }
 
-// push queues a message or a line of MONITOR, and returns what check does. The lock is held.
+// push queues a message, and returns the result of enforceLimits. The lock is held.
 func (o *Outbox) push(p *Message) (over int, limit string) {
 	if o.mu.broken || o.mu.ending {
 		return 0, ""
@@ -55,8 +57,8 @@ func (o *Outbox) push(p *Message) (over int, limit string) {
 	return o.enforceLimits(true)
 }
 
-// HoldPushes keeps pushes back until release, so that the replies of the meantime are sent
-// before them.
+// HoldPushes keeps pushes back until ReleasePushes, so that the replies that are sent meanwhile
+// come before them.
 func (o *Outbox) HoldPushes() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -81,8 +83,8 @@ func (o *Outbox) SetProtocol(protocol int) {
 	o.mu.proto = protocol
 }
 
-// Subscribe and unsubscribe return whether they changed anything. They only decide which
-// messages this outbox takes; the hub has to know of the subscription too.
+// Subscribe makes the outbox take the messages of a channel or pattern, and reports whether
+// that is new. It is for the hub, which has to know of the subscription too.
 func (o *Outbox) Subscribe(kind ChannelKind, name string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -167,7 +169,7 @@ func (p *Message) bytes(protocol int) []byte {
 	return p.made[protocol]
 }
 
-// pushIf queues p if the client takes it, which takes is asked while the lock is held.
+// pushIf queues p if takes returns true. takes is called with the lock held.
 func (o *Outbox) pushIf(p *Message, takes func() bool) {
 	o.mu.Lock()
 	over, limit := 0, ""

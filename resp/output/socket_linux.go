@@ -8,10 +8,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// sender writes to a socket without ever waiting.
+// sender does non-blocking writes to a socket.
 type sender struct {
 	raw syscall.RawConn           // nil: the connection is no socket, and takes nothing here
-	try func(socket uintptr) bool // is made only once, as it would need memory for each write
+	try func(socket uintptr) bool // made only once, to save an allocation for each write
 
 	p   []byte // what try writes
 	n   int    // what it has written
@@ -36,7 +36,7 @@ func newSender(c net.Conn) *sender {
 	return s
 }
 
-// write writes as much of p as the system takes at once.
+// write writes as much of p as the kernel takes at once.
 func (s *sender) write(p []byte) (n int, err error) {
 	if s.raw == nil {
 		return 0, nil
@@ -47,14 +47,14 @@ func (s *sender) write(p []byte) (n int, err error) {
 	return s.n, cmp.Or(err, s.err)
 }
 
-// unacknowledged returns how many of the bytes that were written the client's system has not
-// acknowledged. For a client that does not read, that number stops falling.
+// unacknowledged returns how many written bytes the client's TCP stack has not acknowledged.
+// For a client that does not read, the number stops falling.
 func unacknowledged(c net.Conn) (n int) {
 	control(c, func(fd int) { n, _ = unix.IoctlGetInt(fd, unix.SIOCOUTQ) })
 	return n
 }
 
-// arrived reports whether bytes have arrived on a connection that were not read yet.
+// HasInput reports whether a connection has received bytes that were not read yet.
 func HasInput(c net.Conn) (yes bool) {
 	control(c, func(fd int) {
 		var b [1]byte
@@ -64,7 +64,7 @@ func HasInput(c net.Conn) (yes bool) {
 	return yes
 }
 
-// hungUp reports whether the other end of a connection has closed it, as far as is known.
+// HungUp reports whether the other end has closed a connection, as far as is known.
 func HungUp(c net.Conn) (yes bool) {
 	control(c, func(fd int) {
 		var b [1]byte
@@ -74,8 +74,8 @@ func HungUp(c net.Conn) (yes bool) {
 	return yes
 }
 
-// cork makes the system hold back what is written from now on, and send it together with
-// the end of the connection.
+// Cork sets TCP_CORK: the kernel holds back what is written from now on, and sends it together
+// with the FIN.
 func Cork(c net.Conn) {
 	control(c, func(fd int) { syscall.SetsockoptInt(fd, syscall.IPPROTO_TCP, syscall.TCP_CORK, 1) })
 }

@@ -4,8 +4,8 @@ package output
 
 import "net"
 
-// arrived and cork do nothing on systems other than Linux. There, a command may be lost that a
-// client sends at the moment in which a stopping server ends its connection.
+// HasInput, HungUp and Cork do nothing on systems other than Linux. There, a command may be
+// lost that a client sends at the moment in which a stopping server ends its connection.
 func HasInput(net.Conn) bool { return false }
 
 func HungUp(net.Conn) bool { return false }

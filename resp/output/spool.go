@@ -20,9 +20,9 @@ type TempFile interface {
 	io.ReaderAt
 }
 
-// spool is a [command.Spool]: a reply of strings whose number is known only at the end. The
-// protocol wants that number first, so the strings wait in a temporary file meanwhile. Where
-// no file can be written, as on a full disk, they wait in memory, up to the limit of a reply.
+// Spool is a [command.Spool]: an array or set whose length is known only at the end. RESP sends
+// the length first, so the elements wait in a temporary file. If no file can be written, as on
+// a full disk, they wait in memory, up to MaxMemory.
 type Spool struct {
 	opts     SpoolOptions
 	isSet    bool // else the reply is an array
@@ -30,7 +30,7 @@ type Spool struct {
 	n        int
 	file     TempFile
 	inFile   int64  // bytes
-	tail     []byte // what comes after these
+	tail     []byte // what follows the bytes in the file
 	noFile   error  // why nothing more goes to the file
 }
 

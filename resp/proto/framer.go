@@ -25,7 +25,7 @@ func (e protocolError) Error() string { return "ERR Protocol error: " + string(e
 // Framer cuts a client's bytes into whole commands. It checks every length when it
 // reads the header, takes more memory only as bytes arrive, and skips a command that is
 // beyond the limits without keeping it. It does no I/O: its owner reads from the socket
-// into space(), and then calls wrote().
+// into Space, and then calls Wrote.
 //
 //	buf  [ … | whole commands of the batch | the one being read | free ]
 //	         r                             r+start        r+pos  w
@@ -48,15 +48,15 @@ type Framer struct {
 
 	spans []span          // arguments of the batch and of the command being read
 	done  []framedCommand // the batch's commands
-	first int             // how many marks belong to the batch, not to the command being read
+	first int             // how many spans belong to the batch, not to the command being read
 
-	reqs []Request // what take last returned
+	reqs []Request // what Next last returned
 }
 
 // span is the place of an argument in the buffer.
 type span struct{ off, len uint32 }
 
-// framedCommand is a complete command. Its arguments are at marks[first : first+n], or, for an
+// framedCommand is a complete command. Its arguments are at spans[first : first+n], or, for an
 // inline command, in inline.
 type framedCommand struct {
 	first, n int
@@ -100,7 +100,7 @@ func (f *Framer) grow() {
 	f.buf = grown
 }
 
-// Wrote tells the framer that n bytes were read into space().
+// Wrote tells the framer that n bytes were read into Space.
 func (f *Framer) Wrote(n int) {
 	f.w += n
 	if f.w == len(f.buf) && len(f.buf) < readBufferMax {
@@ -245,8 +245,9 @@ func (f *Framer) bulkHeader(unauth bool) (more bool, err error) {
 	return true, nil
 }
 
-// atPayload reports whether the next argument is the payload of a RESTORE. A payload is longer than its value, and may
-// hold many values, so the command bounds what is in it.
+// atPayload reports whether the next argument is the payload of a RESTORE. A payload is longer
+// than its value, and may hold many values, so maxValue does not apply: the command checks what
+// is inside.
 func (f *Framer) atPayload() bool {
 	args := f.spans[f.first:]
 	has := func(i int, word string) bool {
@@ -333,7 +334,7 @@ func (f *Framer) buildRequests(raw []byte) {
 	}
 }
 
-// discardTaken drops the bytes before start, and the marks that point into them.
+// discardTaken drops the bytes before start, and the spans that point into them.
 func (f *Framer) discardTaken() {
 	taken := f.start
 	f.r += taken

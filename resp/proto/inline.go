@@ -71,14 +71,13 @@ func quoted(arg, s []byte, quote byte) (_ []byte, n int, ok bool) {
 	return nil, 0, false
 }
 
-// Characters that have a letter of their own behind a backslash, and these letters.
+// The control characters that have a backslash escape, and the letters of these escapes.
 const (
 	controls = "\n\r\t\b\a"
 	letters  = "nrtba"
 )
 
-// escaped returns the byte that the text behind a backslash stands for, and
-// the text's length.
+// escaped decodes the escape that follows a backslash, and returns its length.
 func escaped(s []byte) (c byte, n int) {
 	if len(s) >= 3 && s[0] == 'x' {
 		if code, err := strconv.ParseUint(string(s[1:3]), 16, 8); err == nil {

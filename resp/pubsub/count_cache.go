@@ -5,19 +5,21 @@ import (
 	"time"
 )
 
-// Scripts of job queues publish something with nearly every call, mostly on the same few channels. In a script, PUBLISH has
-// to answer at once how many clients get the message, which is sent only later. To ask the other nodes each time would
-// take longer than all the rest. So a node remembers for a moment what they have said.
+// In a script, PUBLISH has to answer at once how many clients get the message, although the
+// message is sent only after the commit. Job queues publish in nearly every script, mostly on
+// the same few channels, and to ask the other nodes each time would take longer than the
+// script. So a node caches their counts for a moment.
 
 const (
 	countLifetime   = time.Second
 	maxCachedCounts = 1024 // channels
 )
 
-// audiences are how many clients of the other nodes have subscribed to channels. The zero value knows none.
+// countCache has the number of subscribers that channels have on the other nodes. The zero
+// value is empty.
 type countCache struct {
 	mu sync.Mutex
-	of map[string]cachedCount // by kind and name
+	of map[string]cachedCount // by the broadcast message that asks for the count
 }
 
 type cachedCount struct {

@@ -12,13 +12,13 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// hub knows which clients of this node subscribed to which channels. A message is delivered
-// after the lock is released, so a subscriber that was found may have left meanwhile: its
+// Hub knows which clients of this node have subscribed to which channels. A message is
+// delivered after the lock is released, so a subscriber may have unsubscribed meanwhile: its
 // outbox then ignores the message.
 type Hub struct {
 	peers  broadcast.Peers
 	counts countCache
-	events atomic.Int32 // subscriptions that may be to events of keys
+	events atomic.Int32 // subscriptions that may match keyspace notifications
 
 	mu sync.RWMutex
 	by [output.ChannelKinds]map[string][]Subscriber // the slices are replaced, never changed
@@ -98,7 +98,7 @@ func (h *Hub) Sizes() (n [output.ChannelKinds]int) {
 	return n
 }
 
-// found is the subscribers of one channel or pattern.
+// match is the subscribers of one channel or pattern.
 type match struct {
 	kind output.ChannelKind
 	name string
@@ -124,13 +124,13 @@ func (h *Hub) find(kind output.ChannelKind, channel []byte) (all []match) {
 	return all
 }
 
-// publishLocally delivers a message to this node's subscribers, and returns for how many
-// subscriptions. It never waits for a subscriber.
+// publishLocally delivers a message to this node's subscribers, and returns how many
+// subscriptions got it. It never waits for a subscriber.
 func (h *Hub) publishLocally(kind output.ChannelKind, channel, message []byte) (n int64) {
 	return h.publishTo(func(Subscriber) bool { return true }, kind, channel, message)
 }
 
-// publishTo is publish for some of the subscribers.
+// publishTo is publishLocally for the subscribers that to accepts.
 func (h *Hub) publishTo(to func(Subscriber) bool, kind output.ChannelKind, channel, message []byte) (n int64) {
 	for _, f := range h.find(kind, channel) {
 		var p *output.Message

@@ -10,15 +10,16 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// This file publishes events of keys to this node's subscribers, as its parameter notify-keyspace-events says. The node that has
-// carried a command out tells all nodes with such subscribers (package changefeed), so nothing is told where nobody listens.
+// Keyspace notifications. Each node publishes events to its own subscribers, as its
+// notify-keyspace-events says. The node that has run a command sends its events through the
+// change feed (package changefeed) to the nodes that have such subscribers, and to no others.
 
 const (
 	keyspaceChannel = "__keyspace@"
 	keyeventChannel = "__keyevent@"
 )
 
-// hearsEvents reports whether a channel, or a channel that matches a pattern, may be one of events.
+// MatchesEvents reports whether a channel or pattern may get keyspace notifications.
 func MatchesEvents(kind output.ChannelKind, name string) bool {
 	const common = "__key"
 	if kind == output.ShardChannel {
@@ -33,7 +34,8 @@ func MatchesEvents(kind output.ChannelKind, name string) bool {
 	return strings.HasPrefix(name, common)
 }
 
-// wantedEvents returns the classes of events that this node's subscribers get.
+// WantedEvents returns the classes of events that this node's subscribers get. classes is the
+// setting notify-keyspace-events.
 func (h *Hub) WantedEvents(classes wire.Events) wire.Events {
 	if h.events.Load() == 0 || classes&(command.EventKeyspace|command.EventKeyevent) == 0 {
 		return 0
@@ -41,8 +43,10 @@ func (h *Hub) WantedEvents(classes wire.Events) wire.Events {
 	return classes &^ (command.EventKeyspace | command.EventKeyevent)
 }
 
-// publishEvent delivers an event to this node's subscribers. Those of the cluster view get it only if this node leads the key, as in a
-// Redis Cluster, where each node publishes the events of its own keys.
+// PublishEvent delivers an event to this node's subscribers, if classes, the setting
+// notify-keyspace-events, includes it. Subscribers on the cluster view get it only if this node
+// leads the key's slot, as in a Redis Cluster, where each node publishes the events of its own
+// keys.
 func (h *Hub) PublishEvent(e *wire.Event, classes wire.Events, leadsSlot func(uint16) bool) {
 	if classes&e.Class == 0 {
 		return

@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/resp/stats"
 )
 
-// monitors are the clients that watch all commands, with MONITOR.
+// Monitors are the clients that have sent MONITOR, and see all commands of this node's clients.
 type Monitors struct {
 	active atomic.Bool // there is at least one
 	mu     sync.Mutex
@@ -42,7 +42,7 @@ func (m *Monitors) Remove(o *output.Outbox) {
 	m.active.Store(len(m.out) > 0)
 }
 
-// feed shows a command to all monitors.
+// Feed shows a command to all monitors.
 func (m *Monitors) Feed(now time.Time, db uint8, addr string, args [][]byte) {
 	m.mu.Lock()
 	out := m.out

@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/resp/scriptstore"
 )
 
-// This file is the commands about scripts. script.go runs them, and scripts.go knows their texts.
+// The commands EVAL, EVALSHA and SCRIPT. runner.go finds the scripts, and run.go runs them.
 
 const (
 	errScriptKeys = command.Fault("ERR value is not an integer or out of range")
@@ -75,8 +75,8 @@ func scriptFault(err error) error {
 	return err
 }
 
-// scriptKeys returns the keys and the arguments that a client gives to a script or function. notNumber is the error where
-// the number of keys should be.
+// scriptKeys splits the arguments of a script or function into keys and the rest. It returns
+// notNumber if the number of keys is not a number.
 func scriptKeys(args [][]byte, notNumber error) (keys, rest [][]byte, err error) {
 	n, err := strconv.ParseInt(string(args[2]), 10, 64)
 	switch {

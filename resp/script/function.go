@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/resp/scriptstore"
 )
 
-// This file is the commands about functions. functions.go knows which there are, and script.go runs them.
+// The commands FCALL and FUNCTION. libraries.go has the loaded functions, and run.go runs them.
 
 const (
 	errNoFunction      = command.Fault("ERR Function not found")
@@ -98,7 +98,7 @@ func (s *Runner) deleteFunctions(c *dispatch.Caller, args [][]byte) any {
 	}))
 }
 
-// orOK returns the reply to a command that says no more than whether it has succeeded.
+// orOK returns err as a reply, or OK if err is nil.
 func orOK(err error) any {
 	if err != nil {
 		return err

@@ -13,12 +13,13 @@ import (
 	"github.com/dynaring/dynaring/resp/scriptstore"
 )
 
-// This file is the function libraries that this node has loaded: those of Cluster.ScriptStore. cmd_function.go changes them.
+// The function libraries that this node has compiled from the script store.
 
 const (
 	// maxLibraries is how many bytes the texts of all libraries may have together.
 	maxLibraries = 16 << 20
-	// librariesLockKey is the name whose hash slot those borrow who change libraries: one after the other. It stands for no key.
+	// librariesLockKey names the slot whose lock serializes changes of the libraries. No such
+	// key is stored.
 	librariesLockKey = "functions"
 )
 
@@ -26,17 +27,17 @@ const (
 	errLibrariesLarge = command.Fault("ERR the function libraries would be larger than 16 MiB together: delete some first")
 )
 
-// functions are loaded libraries.
+// functions caches the libraries that were compiled from one state of the script store.
 type functions struct {
 	mu        sync.Mutex
 	store     *scriptstore.Store
 	libraries *libraries
 }
 
-// libraries are loaded from one state of the shelf. They never change.
+// libraries is an immutable set of compiled libraries.
 type libraries struct {
 	all    []*lua.Library           // the oldest first
-	byName map[string]*lua.Function // in lower case, as clients may call them in either
+	byName map[string]*lua.Function // by lower-case name: FCALL ignores case
 }
 
 // library returns the library with a name; nil: there is none.
@@ -49,8 +50,8 @@ func (l *libraries) library(name string) *lua.Library {
 	return nil
 }
 
-// add adds a library. Two of them can have a function of the same name only if they were loaded at nodes that did not
-// know of each other. Then the newer one has it.
+// add adds a library. Two libraries can have a function of the same name only if they were
+// loaded on both sides of a network partition. Then the newer library's function wins.
 func (l *libraries) add(lib *lua.Library) {
 	l.all = append(l.all, lib)
 	for _, f := range lib.Functions {
@@ -71,7 +72,8 @@ func (l *libraries) without(name string) *libraries {
 
 func newLibraries() *libraries { return &libraries{byName: map[string]*lua.Function{}} }
 
-// functions returns the libraries as they are now.
+// functions returns the current libraries. It compiles those that have changed in the script
+// store.
 func (s *Runner) functions() *libraries {
 	f, of := &s.loaded, s.server.Cluster.ScriptStore(scriptstore.Libraries)
 	f.mu.Lock()
@@ -121,7 +123,8 @@ func (s *Runner) changeFunctions(c *dispatch.Caller, with func(*libraries) ([]sc
 	})
 }
 
-// join returns the libraries with more of them. Those with the names of others replace them, or are refused.
+// join returns the libraries with more added. A library whose name is taken replaces the old
+// one if replace is set, and is refused otherwise.
 func (l *libraries) join(more []*lua.Library, replace bool) (*libraries, error) {
 	for _, lib := range more {
 		if l.library(lib.Name) != nil {

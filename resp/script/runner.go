@@ -12,12 +12,14 @@ import (
 	"github.com/dynaring/dynaring/resp/scriptstore"
 )
 
-// scripts are the scripts that this node knows, and those that it runs. What SCRIPT LOAD loads is kept by all nodes
-// (Cluster.ScriptStore). What EVAL brings is in this node's memory only; but whoever is asked for a script that it does not
-// know asks the others. So EVALSHA works at every node.
+// Runner finds and runs the scripts and functions of one server.
+//
+// A script from SCRIPT LOAD is in the script store, which all nodes replicate. A script from
+// EVAL is only in this node's cache, but a node that does not know a SHA1 asks the others. So
+// EVALSHA works on every node.
 type Runner struct {
 	engine  *lua.Engine
-	sharing *lua.Engine // runs those that share a transaction, with less memory each
+	sharing *lua.Engine // for scripts that share a transaction: less memory each
 	lines   batcher.Batcher[lineKey, *party]
 	loners  loners
 	server  *dispatch.Server
@@ -61,7 +63,8 @@ func (s *Runner) Respond(op broadcast.Op, parts [][]byte) (answer []byte) {
 	return answer
 }
 
-// syncWithStore has the engine forget what SCRIPT FLUSH has deleted, and returns what all nodes keep.
+// syncWithStore empties the engine's cache if there was a SCRIPT FLUSH since the last call, and
+// returns the script store.
 func (s *Runner) syncWithStore() *scriptstore.Store {
 	kept := s.server.Cluster.ScriptStore(scriptstore.Scripts)
 	s.mu.Lock()

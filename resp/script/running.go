@@ -13,13 +13,13 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// This file is the scripts and functions that run now: how long they may, and how clients end them.
+// The scripts and functions that are running: their time limit, SCRIPT KILL and FUNCTION KILL.
 //
-// Redis answers BUSY to everybody while a script runs for longer than busy-reply-threshold. Here only those get it who
-// want to write to the hash slots that the script has used (coordinator.Holding). As in Redis, only such a script can be
-// killed, and only if it has not written anything.
+// Redis answers BUSY to everybody once a script has run for longer than busy-reply-threshold.
+// Here only writers to the slots that the script has locked get BUSY. As in Redis, only a busy
+// script can be killed, and only if it has not written anything.
 
-// maxScript is how long a script may run. Then it is ended.
+// maxScript is how long a script may run before it is aborted.
 const maxScript = time.Minute
 
 const (
@@ -31,10 +31,10 @@ const (
 	errKilledFunction = command.Fault("ERR Script killed by user with FUNCTION KILL.")
 )
 
-// errTimeout is why a script is ended that takes too long.
+// errTimeout answers a script that has run for longer than maxScript.
 var errTimeout = command.Fault(fmt.Sprintf("ERR the script has run for more than %v, and was ended: nothing that it did is kept", maxScript))
 
-// running is a script or function that runs.
+// running is a script or function in execution.
 type running struct {
 	*program
 	args  [][]byte // the client's command
@@ -43,7 +43,8 @@ type running struct {
 	end   context.CancelCauseFunc
 }
 
-// register notes that a program runs. It has to end with the function that begin returns.
+// register records that a program runs. The caller has to call the returned function when the
+// program ends.
 func (s *Runner) register(ctx context.Context, p *program, args [][]byte) (context.Context, *running, func()) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	ctx, stop := context.WithTimeoutCause(ctx, s.Timeout, errTimeout)
@@ -60,18 +61,20 @@ func (s *Runner) register(ctx context.Context, p *program, args [][]byte) (conte
 	}
 }
 
-// killOutcome is what has come of a wish to kill a script; what matters most is the highest.
+// killOutcome is a node's answer to SCRIPT KILL or FUNCTION KILL. The highest answer of all
+// nodes decides the reply. The values are part of the peer protocol.
 type killOutcome int64
 
 const (
-	noneRunning   killOutcome = iota // none has been running since then
-	otherKindBusy                    // there is a function where a script was to be killed, or the other way round
+	noneRunning   killOutcome = iota // nothing that was running when the request came still runs
+	otherKindBusy                    // a function is busy where a script was to be killed, or the reverse
 	notBusyYet                       // one runs, but is not busy yet
 	unkillable                       // it has written
 	killed
 )
 
-// kill ends the scripts, or the functions, that are busy, and have been running since a client wanted that.
+// kill aborts the busy scripts, or the busy functions, that were already running when the
+// request came. wanted is the request's age, and busy is busy-reply-threshold.
 func (s *Runner) kill(functions bool, wanted time.Duration, busy time.Duration) (what killOutcome) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,11 +99,11 @@ func (s *Runner) kill(functions bool, wanted time.Duration, busy time.Duration) 
 	return what
 }
 
-// pollRunning is how often a client who wants to kill a script looks whether it is busy.
+// pollRunning is how often SCRIPT KILL checks whether a script has become busy.
 const pollRunning = 20 * time.Millisecond
 
-// killRunning is SCRIPT KILL and FUNCTION KILL. As in Redis, which does not listen earlier, the answer comes when a script
-// is busy, or has ended.
+// killRunning is SCRIPT KILL and FUNCTION KILL. It answers once a script is busy or has ended,
+// like Redis, which reads no command before that.
 func (s *Runner) killRunning(c *dispatch.Caller, functions bool) any {
 	for came := time.Now(); ; time.Sleep(pollRunning) {
 		message := broadcast.AppendNumber([]byte{broadcast.KillScripts}, time.Since(came).Microseconds())
@@ -130,8 +133,9 @@ func (s *Runner) killRunning(c *dispatch.Caller, functions bool) any {
 	}
 }
 
-// longestFunction returns the function that has been running for the longest time: how long, its name, and the command. It returns
-// nothing if there is none.
+// longestFunction returns the function that has been running for the longest time, as the parts
+// of a broadcast answer: its age, its name, and the command. It returns nothing if no function
+// runs.
 func (s *Runner) longestFunction() (parts [][]byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -9,11 +9,11 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// ErrBad: bytes that no function of this package has made.
+// ErrBad is the error for malformed bytes.
 var ErrBad = errors.New("malformed scripts or functions")
 
-// Items on disk and on their way: for each its name (length, bytes), time 8, actor 8, gone 1, text (length, bytes).
-// Marks are the same without gone and text.
+// An item on disk and on the wire: name (length, bytes), time (8 bytes), actor (8), deleted
+// (1), text (length, bytes). A summary has the same entries, without deleted and text.
 
 // AppendItems appends items to dst.
 func AppendItems(dst []byte, items ...Item) []byte {
@@ -57,7 +57,7 @@ func DecodeItems(b []byte) (items []Item, err error) {
 	return items, nil
 }
 
-// Summary says which items the shelf has, without their texts.
+// Summary encodes the names and stamps of all items, for a peer's MissingFrom.
 func (s *Store) Summary() (marks []byte) {
 	for _, it := range s.items {
 		marks = it.appendStamp(marks)
@@ -65,8 +65,8 @@ func (s *Store) Summary() (marks []byte) {
 	return marks
 }
 
-// MissingFrom returns the items that the shelf with these marks lacks, or has only in an older state: the oldest first, and
-// no more than about limit bytes. It fails with ErrBad.
+// MissingFrom returns the items that the store with this Summary lacks, or has only in an older
+// version: the oldest first, and no more than about limit bytes. It fails with ErrBad.
 func (s *Store) MissingFrom(marks []byte, limit int) (items []Item, err error) {
 	other := map[string]Stamp{}
 	for r := codec.Read(marks); len(r.Rest) > 0 || r.Bad; {

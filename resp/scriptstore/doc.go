@@ -1,8 +1,8 @@
-// Package scriptstore is what all nodes of a cluster keep of scripts and of function libraries: their texts, by name,
-// and which is the newest of each. It is pure: cmd/internal/node keeps shelves on disk, and brings those of all nodes
-// into step.
+// Package scriptstore is the replicated store of scripts and function libraries: a
+// last-writer-wins map (a CRDT) from names to texts. It does no I/O:
+// cmd/internal/node/scriptsync keeps the stores on disk, and synchronizes those of all nodes.
 //
-// Each change has a stamp, which is later than those of all changes that its node has seen. The latest wins, on all
-// nodes, in whatever order they hear of changes. What is deleted leaves its name and its stamp. So a node that was
-// away does not bring it back.
+// Each change has a stamp that is later than all stamps its node has seen. The latest stamp
+// wins, in whatever order a node receives the changes. A deletion leaves a tombstone, so a node
+// that was down does not resurrect the item.
 package scriptstore

@@ -11,13 +11,14 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Everything is the name under which a shelf knows when it was cleared. It is always Gone.
+// Everything is the name of the tombstone that deletes all older items: SCRIPT FLUSH or
+// FUNCTION FLUSH.
 const Everything = ""
 
-// Kind is what a shelf holds.
+// Kind is what a store holds.
 type Kind uint8
 
-// The kinds of shelves. Libraries are by their own names, scripts by their SHA1.
+// The kinds of stores. Libraries are stored by their names, scripts by their SHA1.
 const (
 	Scripts Kind = iota
 	Libraries
@@ -25,14 +26,14 @@ const (
 )
 
 const (
-	// MaxEvictable is how many bytes a shelf keeps of what it may forget: scripts, which their clients then send again, and the
-	// names of what is gone. The oldest go first.
+	// MaxEvictable bounds the bytes of the items that a store may evict: scripts, which their
+	// clients then send again, and tombstones. The oldest are evicted first.
 	MaxEvictable = 16 << 20
 	// itemCost is what an item takes besides its text.
 	itemCost = 1 << 10
 )
 
-// Stamp says when something was changed, and by which actor. No two changes have the same.
+// Stamp orders changes: by time, then by actor. No two changes have the same stamp.
 type Stamp struct {
 	Time version.Timestamp
 	By   uint64
@@ -42,7 +43,7 @@ func (s Stamp) compare(o Stamp) int {
 	return cmp.Or(cmp.Compare(s.Time, o.Time), cmp.Compare(s.By, o.By))
 }
 
-// Item is a text, or the news that it is gone.
+// Item is a text, or its tombstone.
 type Item struct {
 	Name string
 	Stamp
@@ -50,17 +51,18 @@ type Item struct {
 	Text    string
 }
 
-// Store is the items by their names. It never changes: With returns another one.
+// Store maps names to items. It is immutable: With returns a new one.
 type Store struct {
 	kind   Kind
 	items  map[string]Item
 	digest uint64
 }
 
-// New returns an empty shelf.
+// New returns an empty store.
 func New(k Kind) *Store { return &Store{kind: k} }
 
-// With returns the shelf with some more items, and those of them that were news. If there are none, it is the same shelf.
+// With merges items into the store. It returns the result, and the items that were newer than
+// what the store had. If there are none, the result is s.
 func (s *Store) With(items ...Item) (with *Store, news []Item) {
 	with = s
 	for _, it := range items {
@@ -87,7 +89,8 @@ func (s *Store) With(items ...Item) (with *Store, news []Item) {
 	return with, news
 }
 
-// evict makes room. What is left depends on the items only, and not on their order.
+// evict enforces MaxEvictable. The result depends only on the items, not on the order in which
+// they came.
 func (s *Store) evict() {
 	var old []Item
 	size := 0
@@ -115,7 +118,7 @@ func (it *Item) digest() uint64 {
 	return xxhash.Sum64(binary.LittleEndian.AppendUint64(b, it.By))
 }
 
-// Digest is equal for shelves with the same items.
+// Digest is equal for stores with the same items.
 func (s *Store) Digest() uint64 { return s.digest }
 
 // Text returns the text with a name; ok is false if there is none.
@@ -124,15 +127,15 @@ func (s *Store) Text(name string) (text string, ok bool) {
 	return it.Text, ok && !it.Deleted
 }
 
-// Texts returns what is there, the oldest first.
+// Texts returns the items that are not tombstones, the oldest first.
 func (s *Store) Texts() []Item {
 	return s.sorted(func(it Item) bool { return !it.Deleted })
 }
 
-// Cleared returns when everything was deleted that was there.
+// Cleared returns the stamp of the latest flush.
 func (s *Store) Cleared() Stamp { return s.items[Everything].Stamp }
 
-// EvictedSince returns the names of what an older shelf has that this one does not know any more.
+// EvictedSince returns the names that an older state of the store has, and this one lacks.
 func (s *Store) EvictedSince(old *Store) (names []string) {
 	for name := range old.items {
 		if _, ok := s.items[name]; !ok {

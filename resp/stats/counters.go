@@ -2,24 +2,24 @@ package stats
 
 import "sync/atomic"
 
-// Snapshot counts what clients did since the server was made.
+// Snapshot is what clients have done since the server was made, or since the last Reset.
 type Snapshot struct {
 	Connections, Rejected int64 // accepted; refused by the client limit or protected mode
 	Clients               int64 // connected now
-	Waiting               int64 // of them, those that wait for a key
+	Waiting               int64 // of them, blocked on a key
 	Commands, Errors      int64 // carried out for clients; answered with an error
 	Hits, Misses          int64 // keys that reads found; keys that they did not find
 	BytesIn, BytesOut     int64
 	Reads, Writes         int64 // of sockets
-	Unread                int64 // bytes that wait now for clients that do not read
+	Unread                int64 // bytes in the clients' output queues now
 
 	// Rates of the last 1.6 seconds.
 	CommandsPerSecond, InPerSecond, OutPerSecond float64
 
 	Channels, Patterns, ShardChannels int // that have subscribers on this node
 
-	Tracking                 int64 // clients that cache keys
-	Tracked, Items, Prefixes int   // keys that they may have cached, for how many clients together; prefixes that they listen to
+	Tracking                 int64 // clients with CLIENT TRACKING on
+	Tracked, Items, Prefixes int   // in the tracking table: keys; pairs of a key and a client; prefixes
 }
 
 // Counters count what all clients of a server do. Snapshot says what each of them counts.
@@ -35,7 +35,7 @@ type Counters struct {
 	rates rates
 }
 
-// Reset sets all counts to 0, except that of connected clients.
+// Reset sets the counters to 0. The gauges Clients, Waiting and Unread stay.
 func (c *Counters) Reset() {
 	for _, n := range []*atomic.Int64{
 		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.Hits, &c.Misses, &c.BytesIn, &c.BytesOut, &c.Reads, &c.Writes,

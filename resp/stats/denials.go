@@ -17,7 +17,7 @@ const (
 // Denials is the log of failed authentications.
 type Denials struct{ boundedLog[Denial] }
 
-// Denial is an entry: failures with the same command (Word) for the same user.
+// Denial is an entry of the log: failures with the same command for the same user.
 type Denial struct {
 	Count         int64
 	Command, User string

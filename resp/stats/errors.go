@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 )
 
-// errorCodes counts error replies by their code.
+// ErrorCodes counts error replies by their code.
 type ErrorCodes struct {
 	mu struct {
 		sync.RWMutex
@@ -14,7 +14,7 @@ type ErrorCodes struct {
 }
 
 const (
-	maxErrorCodes = 128 // codes that are counted one by one: clients can make up new ones
+	maxErrorCodes = 128 // distinct codes, as clients can make up new ones; the rest count as OTHER
 	maxErrorCode  = 64  // bytes of a code that are looked at
 )
 

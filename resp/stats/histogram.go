@@ -6,8 +6,9 @@ import (
 	"time"
 )
 
-// Buckets of a histogram: below histogramExact there is one for each nanosecond. Above, each
-// doubling of the time has histogramStep buckets, so that a bucket is less than 1% wide.
+// The histogram is log-linear. Below histogramExact there is a bucket for each nanosecond.
+// Above, each doubling of the time has histogramStep buckets, so that a bucket is less than 1%
+// wide.
 const (
 	histogramBits  = 8
 	histogramExact = 1 << histogramBits
@@ -46,7 +47,7 @@ func (h *Histogram) Total() (n int64) {
 	return n
 }
 
-// At returns the duration, in ns, that p percent of all durations do not exceed.
+// At returns the p-th percentile, in ns.
 func (h *Histogram) At(p float64) int64 {
 	want := max(int64(p/100*float64(h.Total())+0.5), 1)
 	for i := range h {
@@ -57,9 +58,9 @@ func (h *Histogram) At(p float64) int64 {
 	return int64(histogramMax)
 }
 
-// Doublings calls fn with upper bounds (µs), each about twice the one before, and with how
-// many durations do not exceed the bound. It skips a bound if no duration lies between it
-// and the bound before.
+// Doublings reports the cumulative distribution. It calls fn with upper bounds (µs), each
+// about twice the one before, and with how many durations do not exceed the bound. It skips a
+// bound that adds no duration.
 func (h *Histogram) Doublings(fn func(micros, n int64)) {
 	const first = 1024 // ns
 	total, n, i := h.Total(), int64(0), 0

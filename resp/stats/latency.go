@@ -24,7 +24,7 @@ type LatencyEvents struct {
 	}
 }
 
-// LatencyEvent is the samples of one event: for each second the worst, the latest last.
+// LatencyEvent is the history of one event: the worst sample of each second, the latest last.
 type LatencyEvent struct {
 	Samples []LatencySample
 	Worst   int64 // ms, since the start or the last reset

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// latest is a log that keeps its latest entries, the latest last. Its methods may be called from
+// boundedLog keeps the latest entries of a log, the latest last. Its methods may be called from
 // any goroutine.
 type boundedLog[T any] struct {
 	mu struct {

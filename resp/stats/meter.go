@@ -5,8 +5,7 @@ import (
 	"time"
 )
 
-// meter counts the calls of one command since the last RESETSTAT. Its
-// methods may be called from any goroutine.
+// Meter counts the calls of one command since the last CONFIG RESETSTAT.
 type Meter struct {
 	calls, nanos     atomic.Int64
 	rejected, failed atomic.Int64 // calls refused before they began; calls answered with an error
@@ -32,7 +31,8 @@ func (m *Meter) histogram() *Histogram {
 	}
 }
 
-// Record counts calls, each of which took some time.
+// Record counts calls that took the same time each. With latency it also adds them to the
+// histogram.
 func (m *Meter) Record(calls, failed int64, each time.Duration, latency bool) {
 	m.calls.Add(calls)
 	m.nanos.Add(calls * int64(each))

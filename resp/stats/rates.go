@@ -12,14 +12,15 @@ const (
 	rateMarks  = 2 * int(rateWindow/rateSlice)
 )
 
-// pace remembers the counts at the start of each slice of time in which something was
-// counted. From these it tells the rates.
+// rates computes rates over a sliding window. It samples the counters at the start of each time
+// slice in which something was counted.
 type rates struct {
 	last  atomic.Int64 // the latest slice, numbered from 1970 on
 	marks [rateMarks]struct{ slice, commands, in, out atomic.Int64 }
 }
 
-// sample has to be called before anything is counted. now is in Unix ms.
+// sample records the counters if a new slice has begun. Call it before counting. now is in Unix
+// ms.
 func (p *rates) sample(c *Counters, now int64) {
 	slice, last := now/rateSlice.Milliseconds(), p.last.Load()
 	if slice == last || !p.last.CompareAndSwap(last, slice) {

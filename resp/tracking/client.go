@@ -24,13 +24,14 @@ type Client struct {
 // NewClient returns a client whose tracking is off.
 func NewClient(id int64, out *output.Outbox) *Client { return &Client{id: id, out: out} }
 
-// batchCache is what matters to a client's cache until a batch of its commands is answered.
+// batchState is what decides on invalidations until the client's current batch of commands is
+// answered.
 type batchState struct {
 	reads    map[string]struct{} // keys that the commands read, and the client may cache
 	replied  bool                // some replies have been sent
-	holdAll  bool                // the client does not expect messages before it has the next replies
-	deferred invalidations       // what it is told behind the replies
-	skipped  invalidations       // its own changes to reads, which NOLOOP leaves out unless a command fails
+	holdAll  bool                // no invalidation may come before the next replies
+	deferred invalidations       // to be sent after the replies
+	skipped  invalidations       // own writes to keys in reads: NOLOOP drops them, unless a command fails
 }
 
 // EverTracked reports whether tracking was on at some time. Every batch of such a client has to end

@@ -10,20 +10,22 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// This file tells clients that cache keys what they have to forget. Package changefeed announces each change once, and says why no
-// client misses one. What is left to decide here is when a client is told:
+// Package changefeed announces each write once, and says why no reader misses one. This file
+// decides when a client gets the invalidation:
 //
-//   - of another client's change at once, if it may have the key in its cache;
-//   - behind the replies if it is reading the key, as a reply may have the old value;
-//   - of its own change only behind the replies, as in Redis, and under NOLOOP not at all.
+//   - for another client's write at once, if the client may have cached the key;
+//   - also after the replies if the current batch reads the key, as a reply may have the old
+//     value;
+//   - for its own write only after the replies, as in Redis, and under NOLOOP not at all.
 
-// invalidation is one message: keys that the client has to forget.
+// invalidation is one message: keys that the client has to drop from its cache.
 type invalidation struct {
 	keys   []string // nil: all
-	prefix *string  // that they have; nil: the client has read them
+	prefix *string  // that the keys have, in broadcast mode; nil: the client has read them
 }
 
-// Learn takes in what is new on some node. It never blocks, and keeps nothing of n.
+// InvalidateChanges invalidates the keys that a batch from the change feed names. It never
+// waits, and keeps nothing of n.
 func (t *Tracker) InvalidateChanges(n *wire.ChangeBatch) {
 	if len(n.Changes) == 0 {
 		return
@@ -46,7 +48,8 @@ func (t *Tracker) InvalidateChanges(n *wire.ChangeBatch) {
 	}
 }
 
-// invalidateAll has clients forget everything; by is the client that has deleted all keys.
+// InvalidateAll invalidates all keys, for FLUSHDB and FLUSHALL. by is the writer id of the
+// client that has sent the command.
 func (t *Tracker) InvalidateAll(who wire.Audience, by uint64) {
 	if who&wire.Readers != 0 {
 		t.table.Clear()
@@ -62,14 +65,15 @@ func (t *Tracker) InvalidateAll(who wire.Audience, by uint64) {
 	}
 }
 
-// evicted has clients forget the keys that the table has given up.
+// invalidateEvicted invalidates the keys that were evicted from the table.
 func (t *Tracker) invalidateEvicted(all []evictedKey) {
 	for _, gone := range all {
 		t.invalidateKey(gone.Key, gone.Readers, 0)
 	}
 }
 
-// invalidateKey has clients forget a key that they may have read. by is the client that has changed it.
+// invalidateKey invalidates a key for the clients that may have read it. by is the writer id of
+// the change.
 func (t *Tracker) invalidateKey(key string, readers []reader, by uint64) {
 	for _, r := range readers {
 		c := t.opts.Client(r.Client)
@@ -77,12 +81,12 @@ func (t *Tracker) invalidateKey(key string, readers []reader, by uint64) {
 			continue
 		}
 		if mode := c.Mode(); mode != nil && !mode.Broadcast && t.invalidate(c, invalidation{keys: []string{key}}, by, &r) {
-			t.table.Add([]byte(key), r, 0) // the read may come after the write, so the next change has to be told
+			t.table.Add([]byte(key), r, 0) // the read may come after the write: keep tracking the key
 		}
 	}
 }
 
-// broadcast tells a client which keys with a prefix have changed.
+// invalidatePrefix sends a client in broadcast mode the changed keys that have a prefix.
 func (t *Tracker) invalidatePrefix(c *Client, prefix string, changes []wire.Change) {
 	self := t.WriterID(c)
 	var own, others []string
@@ -103,8 +107,9 @@ func (t *Tracker) invalidatePrefix(c *Client, prefix string, changes []wire.Chan
 	}
 }
 
-// invalidate has a client forget what the client by has changed. read is its entry in the table, if there is one. The result says that
-// NOLOOP has left out a key which the client is reading.
+// invalidate sends an invalidation to a client, or defers it until after the replies. by is the
+// writer id of the change, and read is the client's entry in the table, if it has one. skipped
+// says that NOLOOP has left out a key which the client is reading.
 func (t *Tracker) invalidate(c *Client, m invalidation, by uint64, read *reader) (skipped bool) {
 	now := false
 	c.mu.Lock()
@@ -130,7 +135,7 @@ func (t *Tracker) invalidate(c *Client, m invalidation, by uint64, read *reader)
 	return skipped
 }
 
-// filterReads returns what of m the batch reads; ok is false if that is nothing.
+// filterReads returns the part of m that the batch reads; ok is false if there is none.
 func (b *batchState) filterReads(m invalidation) (some invalidation, ok bool) {
 	if m.keys == nil {
 		return m, len(b.reads) > 0
@@ -149,7 +154,7 @@ type invalidations struct {
 	all      []invalidation
 	keys     map[string]bool
 	byPrefix map[string]int // index in all
-	hasFlush bool           // one of them is about all keys
+	hasFlush bool           // one of the messages invalidates all keys
 }
 
 func (q *invalidations) add(m invalidation) {
@@ -175,7 +180,7 @@ func (q *invalidations) add(m invalidation) {
 	}
 }
 
-// send sends a message to the client, or to the one that is to get its messages.
+// send pushes an invalidation to the client, or to the client that it redirects to.
 func (t *Tracker) send(c *Client, mode *Mode, m invalidation) {
 	to := c
 	if mode.Redirect != 0 {

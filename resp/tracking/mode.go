@@ -17,16 +17,17 @@ const (
 	errSwitchOpt   = command.Fault("ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a different mode.")
 )
 
-// tracking is what a client has asked for with CLIENT TRACKING. It never changes.
+// Mode is the options that a client has given to CLIENT TRACKING. It does not change once
+// tracking is enabled with it.
 type Mode struct {
 	Broadcast, OptIn, OptOut, NoLoop bool
 
-	Redirect int64    // the client that gets the messages; 0: this one
-	Prefixes []string // with bcast, in order
+	Redirect int64    // the client that gets the invalidations; 0: this one
+	Prefixes []string // with Broadcast; sorted
 }
 
-// Check returns an error if some options do not go together, or not with those that the client had before; old is nil
-// if it had none.
+// Check returns an error if options contradict each other or the client's old mode. old is nil
+// if tracking was off.
 func (m *Mode) Check(old *Mode, prefixes [][]byte) error {
 	switch {
 	case !m.Broadcast && len(prefixes) > 0:
