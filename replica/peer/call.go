@@ -65,8 +65,8 @@ func (l *link) call(kind uint8, body []byte, stamp version.Timestamp, now, deadl
 func (l *link) maxBody() int { return l.maxFrame() - maxOverhead + prefixLen }
 
 func (l *link) maxFrame() int {
-	if l.version < versionLargeFrames {
-		return min(l.opt.MaxFrame, oldMaxFrame)
+	if l.version < VersionLargeFrames {
+		return min(l.opt.MaxFrame, OldMaxFrame)
 	}
 	return l.opt.MaxFrame
 }

@@ -278,7 +278,7 @@ func TestProtocolErrorInReply(t *testing.T) {
 func TestFrameLimitFollowsTheVersion(t *testing.T) {
 	t.Parallel()
 	opt := Options{}.withDefaults()
-	for v, want := range map[Version]int{versionLargeFrames - 1: 128 << 20, versionLargeFrames: 516 << 20} {
+	for v, want := range map[Version]int{VersionLargeFrames - 1: 128 << 20, VersionLargeFrames: 516 << 20} {
 		if got := (&link{opt: &opt, version: v}).maxFrame(); got != want {
 			t.Errorf("version %d: frames of %d bytes, want %d", v, got, want)
 		}

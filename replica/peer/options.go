@@ -44,10 +44,10 @@ func (c Class) String() string {
 // is less than "GET " read as a length, so that stray HTTP is refused at once.
 const MaxFrame = 516 << 20
 
-// Connections of a version before versionLargeFrames carry no more than oldMaxFrame.
+// Connections of a version before VersionLargeFrames carry no more than OldMaxFrame.
 const (
-	versionLargeFrames Version = 4
-	oldMaxFrame                = 128 << 20
+	VersionLargeFrames Version = 4
+	OldMaxFrame                = 128 << 20
 )
 
 // Limits that are not configurable.
