@@ -12,39 +12,39 @@ import (
 // ring that it began with, so that the earlier owners alone may acknowledge it, long after
 // other nodes know the new owners.
 
-// generation is the writes that began between two changes.
-type generation struct{ open atomic.Int64 }
+// Generation is the writes that began between two changes.
+type Generation struct{ open atomic.Int64 }
 
-func (g *generation) end() { g.open.Add(-1) }
+func (g *Generation) End() { g.open.Add(-1) }
 
-// generations are the present one, and earlier ones with writes that are not over.
-type generations struct {
-	current atomic.Pointer[generation]
+// InFlight are the present one, and earlier ones with writes that are not over.
+type InFlight struct {
+	current atomic.Pointer[Generation]
 
 	mu   sync.Mutex
-	past []*generation
+	past []*Generation
 }
 
-func (s *generations) init() { s.current.Store(new(generation)) }
+func (s *InFlight) Init() { s.current.Store(new(Generation)) }
 
-// begin notes a write, before it looks at the ring.
-func (s *generations) begin() *generation {
+// Begin notes a write, before it looks at the ring.
+func (s *InFlight) Begin() *Generation {
 	for {
 		g := s.current.Load()
 		g.open.Add(1)
 		if s.current.Load() == g {
 			return g
 		}
-		g.end() // Outlast may not wait for this generation any more
+		g.End() // Outlast may not wait for this generation any more
 	}
 }
 
 // advance begins a new generation, and returns all earlier ones.
-func (s *generations) advance() []*generation {
+func (s *InFlight) advance() []*Generation {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.past = append(s.past, s.current.Swap(new(generation)))
-	s.past = slices.DeleteFunc(s.past, func(g *generation) bool { return g.open.Load() == 0 })
+	s.past = append(s.past, s.current.Swap(new(Generation)))
+	s.past = slices.DeleteFunc(s.past, func(g *Generation) bool { return g.open.Load() == 0 })
 	return slices.Clone(s.past)
 }
 
@@ -54,7 +54,7 @@ const drainPoll = 5 * time.Millisecond
 // DrainWrites returns once all writes that began before it are over. From then on no write is
 // acknowledged by an older ring than the present one. It fails if ctx ends first.
 func (q *Quorums) DrainWrites(ctx context.Context) error {
-	for _, g := range q.generations.advance() {
+	for _, g := range q.writesInFlight.advance() {
 		for g.open.Load() > 0 {
 			select {
 			case <-time.After(drainPoll):

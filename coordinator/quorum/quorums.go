@@ -34,9 +34,9 @@ type Quorums struct {
 	leadership Leadership
 	locks      SlotLocks
 
-	generations generations
-	repairs     repairQueue
-	piggyback   piggyback
+	writesInFlight InFlight
+	repairs        repairQueue
+	piggyback      piggyback
 
 	// The pools of drivers are not global, because a driver's timer and channel belong to the
 	// synctest bubble of one test.
@@ -46,7 +46,7 @@ type Quorums struct {
 // New returns the Quorums of the node that has the replica r.
 func New(opts Options, router *route.Router, r *replica.Replica) *Quorums {
 	q := &Quorums{opts: opts, log: opts.Logger, router: router, peers: router.Peers(), replica: r}
-	q.generations.init()
+	q.writesInFlight.Init()
 	q.repairs.init(&q.Counters)
 	q.readers.New, q.writers.New = q.newReader, q.newWriter
 	return q

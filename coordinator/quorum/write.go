@@ -38,7 +38,7 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 		d.admit(ctx, req.Limits, writes)
 	}
 	first := d.acquireLeadership(writes)
-	defer q.generations.begin().end()
+	defer q.writesInFlight.Begin().End()
 	v, now := q.router.View(), time.Now()
 	d.Limits = q.router.Bounds(ctx, req.Limits, now)
 	refusal := route.ErrBusy
