@@ -1,10 +1,13 @@
 package keyspace
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -224,45 +227,48 @@ func (k *counter) countBlocks(ctx context.Context, blocks []block) (failed []str
 			tasks[t] = append(tasks[t], i)
 		}
 	}
-	type answer struct {
-		task
-		counted []wire.Counted
-		err     error
+	// This node comes last, as it counts on this goroutine.
+	order := slices.SortedFunc(maps.Keys(tasks), func(a, b task) int { return cmp.Compare(b.node, a.node) })
+	nodes := make([]string, len(order))
+	for i, t := range order {
+		nodes[i] = t.node
 	}
 	now := sc.opts.Now().UnixMilli()
-	deadline, _ := ctx.Deadline()
-	answers := make(chan answer, len(tasks))
-	for t, of := range tasks {
-		if t.node == "" {
-			continue
-		}
-		request := t.request(blocks, of, now, k.what)
-		sc.peers.Call(t.node, peer.Bulk, wire.KindCount, wire.AppendCount(nil, request), deadline, func(r peer.Reply) {
-			counted, err := []wire.Counted(nil), r.Err
-			if err == nil {
-				counted, err = wire.DecodeCounted(r.Body, request)
+	// ctx does not end the round: every request ends by its deadline, and has to be noted as failed.
+	quorum.Gather(context.WithoutCancel(ctx), quorum.Round[[]wire.Counted]{
+		Nodes: nodes,
+		Ask: func(i int, done func([]wire.Counted, error)) {
+			sc.askCounts(ctx, nodes[i], order[i].request(blocks, tasks[order[i]], now, k.what), done)
+		},
+		Answer: func(i int, counted []wire.Counted, err error) (stop bool) {
+			if err != nil {
+				failed = append(failed, nodes[i])
+				return false
 			}
-			answers <- answer{t, counted, err}
-		})
-	}
-	for t, of := range tasks {
-		if t.node == "" {
-			counted, err := sc.replica.Count(ctx, t.request(blocks, of, now, k.what))
-			answers <- answer{t, counted, err}
-		}
-	}
-	for range tasks {
-		a := <-answers
-		if a.err != nil {
-			failed = append(failed, a.node)
-			continue
-		}
-		for j, i := range tasks[a.task] {
-			b := &blocks[i]
-			b.counts[slices.Index(b.owners, a.node)] = &a.counted[j]
-		}
-	}
+			for j, at := range tasks[order[i]] {
+				b := &blocks[at]
+				b.counts[slices.Index(b.owners, nodes[i])] = &counted[j]
+			}
+			return false
+		},
+	})
 	return failed
+}
+
+// askCounts sends a count request to a node; "" is this one.
+func (sc *Scanner) askCounts(ctx context.Context, node string, request wire.CountRequest, done func([]wire.Counted, error)) {
+	if node == "" {
+		done(sc.replica.Count(ctx, request))
+		return
+	}
+	deadline, _ := ctx.Deadline()
+	sc.peers.Call(node, peer.Bulk, wire.KindCount, wire.AppendCount(nil, request), deadline, func(r peer.Reply) {
+		if r.Err != nil {
+			done(nil, r.Err)
+			return
+		}
+		done(wire.DecodeCounted(r.Body, request))
+	})
 }
 
 func (t task) request(blocks []block, of []int, now int64, n wire.CountRequest) wire.CountRequest {
