@@ -6,10 +6,10 @@ import "slices"
 // docs/design/anti-entropy.md has the steps in which its owners change. Copies of an arc share
 // the contents of its slices, so these are never changed in place.
 type arc struct {
-	lo, hi uint16
-	groups []group // the present owners; a quorum has to hold in each group
-	target []int16 // the owners that it should have; shared by arcs, never changed
-	coming []comer // members of target that are in no group, in target's order
+	lo, hi  uint16
+	groups  []group        // the present owners; a quorum has to hold in each group
+	target  []int16        // the owners that it should have; shared by arcs, never changed
+	pending []pendingOwner // members of target that are in no group, in target's order
 }
 
 // group is a set of members that became owners of an arc together.
@@ -21,8 +21,8 @@ type group struct {
 	waits    []int16 // owners that have not confirmed it; until all have, what it replaces stays
 }
 
-// comer is a member on its way to own an arc since an event.
-type comer struct {
+// pendingOwner is a member on its way to own an arc since an event.
+type pendingOwner struct {
 	member int16
 	since  EventID
 	ready  bool
@@ -33,65 +33,65 @@ func (a *arc) owns(m int16) bool {
 	return slices.ContainsFunc(a.groups, func(g group) bool { return slices.Contains(g.owners, m) })
 }
 
-// waiting reports whether a handover has not been confirmed by all.
-func (a *arc) waiting() bool {
+// unconfirmed reports whether a handover has not been confirmed by all.
+func (a *arc) unconfirmed() bool {
 	return slices.ContainsFunc(a.groups, func(g group) bool { return len(g.waits) > 0 })
 }
 
-// missing reports whether somebody who is coming does not hold the slots yet.
-func (a *arc) missing() bool {
-	return slices.ContainsFunc(a.coming, func(c comer) bool { return !c.ready })
+// stillPulling reports whether somebody who is coming does not hold the slots yet.
+func (a *arc) stillPulling() bool {
+	return slices.ContainsFunc(a.pending, func(c pendingOwner) bool { return !c.ready })
 }
 
-// arrived reports whether the owners are exactly the members of the target.
-func (a *arc) arrived() bool {
+// atTarget reports whether the owners are exactly the members of the target.
+func (a *arc) atTarget() bool {
 	if len(a.groups) != 1 || len(a.groups[0].waits) > 0 || a.groups[0].width != len(a.target) {
 		return false
 	}
-	return len(a.groups[0].owners) == len(a.target) && len(a.coming) == 0
+	return len(a.groups[0].owners) == len(a.target) && len(a.pending) == 0
 }
 
-// aim sets the arc's target. Members that are already coming keep their progress. New ones
+// setTarget sets the arc's target. Members that are already coming keep their progress. New ones
 // are coming since the event.
-func (a *arc) aim(target []int16, event EventID, staged bool) {
+func (a *arc) setTarget(target []int16, event EventID, staged bool) {
 	a.target = target
-	was := a.coming
-	a.coming = nil
+	was := a.pending
+	a.pending = nil
 	for _, m := range target {
 		if a.owns(m) {
 			continue
 		}
-		c := comer{member: m, since: event}
-		if i := slices.IndexFunc(was, func(c comer) bool { return c.member == m }); i >= 0 {
+		c := pendingOwner{member: m, since: event}
+		if i := slices.IndexFunc(was, func(c pendingOwner) bool { return c.member == m }); i >= 0 {
 			c = was[i]
 		}
-		a.coming = append(a.coming, c)
+		a.pending = append(a.pending, c)
 	}
-	a.settle(event, staged)
+	a.adoptTargetIfFree(event, staged)
 }
 
-// settle makes the target the owners if no member has to do anything for that: they only
+// adoptTargetIfFree makes the target the owners if no member has to do anything for that: they only
 // change their order, or no owner is left who could hold anything. If the change is not
 // staged, it also does so as soon as nobody is missing.
-func (a *arc) settle(event EventID, staged bool) {
+func (a *arc) adoptTargetIfFree(event EventID, staged bool) {
 	switch {
-	case len(a.groups) == 0 || !staged && !a.missing():
-		a.groups, a.coming = []group{{id: event, owners: a.target, width: len(a.target)}}, nil
-	case a.arrived():
+	case len(a.groups) == 0 || !staged && !a.stillPulling():
+		a.groups, a.pending = []group{{id: event, owners: a.target, width: len(a.target)}}, nil
+	case a.atTarget():
 		g := a.groups[0]
 		g.owners = a.target
 		a.groups = []group{g}
 	}
 }
 
-// drop takes a member out, until aim sets a new target. A handover that waited only for
+// dropMember takes a member out, until aim sets a new target. A handover that waited only for
 // this member replaces no groups: the next handover does.
-func (a *arc) drop(m int16) {
+func (a *arc) dropMember(m int16) {
 	if !a.owns(m) && !slices.Contains(a.target, m) {
 		return
 	}
 	a.target = nil
-	a.coming = slices.DeleteFunc(slices.Clone(a.coming), func(c comer) bool { return c.member == m })
+	a.pending = slices.DeleteFunc(slices.Clone(a.pending), func(c pendingOwner) bool { return c.member == m })
 	var groups []group
 	for _, g := range a.groups {
 		is := func(o int16) bool { return o == m }
@@ -102,11 +102,11 @@ func (a *arc) drop(m int16) {
 		}
 	}
 	a.groups = groups
-	a.release()
+	a.confirmIfNoSource()
 }
 
-// release treats all handovers as confirmed if no confirmed group is left to compare with.
-func (a *arc) release() {
+// confirmIfNoSource treats all handovers as confirmed if no confirmed group is left to compare with.
+func (a *arc) confirmIfNoSource() {
 	if slices.ContainsFunc(a.groups, func(g group) bool { return len(g.waits) == 0 }) {
 		return
 	}
@@ -116,9 +116,9 @@ func (a *arc) release() {
 	}
 }
 
-// abandon ends the waiting for a member that may be dead. The handovers that waited for it
+// stopWaitingFor ends the waiting for a member that may be dead. The handovers that waited for it
 // replace no groups any more: the next handover does.
-func (a *arc) abandon(m int16) {
+func (a *arc) stopWaitingFor(m int16) {
 	a.groups = slices.Clone(a.groups)
 	for i := range a.groups {
 		if g := &a.groups[i]; slices.Contains(g.waits, m) {
@@ -127,21 +127,21 @@ func (a *arc) abandon(m int16) {
 	}
 }
 
-// add begins a handover.
-func (a *arc) add(g group) {
+// addGroup begins a handover.
+func (a *arc) addGroup(g group) {
 	a.groups = append(slices.Clip(a.groups), g)
-	a.release()
-	a.coming = slices.DeleteFunc(slices.Clone(a.coming), func(c comer) bool { return a.owns(c.member) })
+	a.confirmIfNoSource()
+	a.pending = slices.DeleteFunc(slices.Clone(a.pending), func(c pendingOwner) bool { return a.owns(c.member) })
 }
 
 // ready notes what a member announced: as a coming owner, that it holds the arc's slots, or
 // after a handover, that it is in step with the earlier owners.
 func (a *arc) ready(m int16, e *Event, staged bool) {
-	for i, c := range a.coming {
+	for i, c := range a.pending {
 		if c.member == m && c.since == e.Since {
-			a.coming = slices.Clone(a.coming)
-			a.coming[i].ready = true
-			a.settle(e.ID, staged)
+			a.pending = slices.Clone(a.pending)
+			a.pending[i].ready = true
+			a.adoptTargetIfFree(e.ID, staged)
 			return
 		}
 	}
@@ -155,16 +155,16 @@ func (a *arc) ready(m int16, e *Event, staged bool) {
 		a.groups[i] = g
 		if len(g.waits) == 0 {
 			a.groups = slices.DeleteFunc(a.groups, func(o group) bool { return slices.Contains(g.replaces, o.id) })
-			a.aim(a.target, e.ID, staged)
+			a.setTarget(a.target, e.ID, staged)
 		}
 		return
 	}
 }
 
-// move returns the handover that somebody has to begin for the arc. ok is false if there is
+// nextMove returns the handover that somebody has to begin for the arc. ok is false if there is
 // none. Members are given by their numbers.
-func (a *arc) move() (owners []int16, waits uint16, replaces []EventID, ok bool) {
-	if len(a.target) == 0 || a.arrived() || a.waiting() || a.missing() {
+func (a *arc) nextMove() (owners []int16, waits uint16, replaces []EventID, ok bool) {
+	if len(a.target) == 0 || a.atTarget() || a.unconfirmed() || a.stillPulling() {
 		return nil, 0, nil, false
 	}
 	for _, g := range a.groups {

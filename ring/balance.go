@@ -6,9 +6,9 @@ import "slices"
 // partition has owners.
 type balancer struct {
 	*layout
-	over   []int   // member → partitions that it owns beyond its target
-	spread int     // number of zones in which the owners of each partition have to be
-	was    []int16 // the table before the change
+	surplus []int   // member → partitions that it owns beyond its target
+	spread  int     // number of zones in which the owners of each partition have to be
+	before  []int16 // the table before the change
 
 	// shared counts, for each two members, the partitions that both own. The more even
 	// these counts are, the more evenly the others take over if one fails.
@@ -21,34 +21,34 @@ type balancer struct {
 // have changed.
 func (l *layout) balance() {
 	if l.size() <= l.n {
-		l.everybody()
+		l.assignToAll()
 	} else {
 		b := newBalancer(l)
 		shares := l.shares()
-		b.giveBack(shares)
+		b.returnToHolders(shares)
 		for m, target := range l.targets(shares) {
-			b.over[m] = l.seats[m].load - target
+			b.surplus[m] = l.members[m].load - target
 		}
-		b.mend()
-		b.exchange()
-		b.relays()
+		b.spreadOverZones()
+		b.moveGreedily()
+		b.moveAlongPaths()
 	}
-	l.lead()
+	l.balanceFirstOwners()
 }
 
-// everybody makes all members owners of all partitions. Present owners keep their places.
-func (l *layout) everybody() {
-	for m := range l.seats {
-		l.seats[m].load, l.seats[m].first = 0, 0
+// assignToAll makes all members owners of all partitions. Present owners keep their places.
+func (l *layout) assignToAll() {
+	for m := range l.members {
+		l.members[m].load, l.members[m].first = 0, 0
 	}
 	for p := range l.partitions() {
 		places := l.places(p)
 		owners := slices.DeleteFunc(places, func(m int16) bool { return m == nobody || !l.has(m) })
-		for m := range l.seats {
+		for m := range l.members {
 			if !l.has(int16(m)) {
 				continue
 			}
-			l.seats[m].load++
+			l.members[m].load++
 			if !slices.Contains(owners, int16(m)) {
 				owners = append(owners, int16(m))
 			}
@@ -57,15 +57,15 @@ func (l *layout) everybody() {
 			places[i] = nobody
 		}
 		if len(owners) > 0 {
-			l.seats[owners[0]].first++
+			l.members[owners[0]].first++
 		}
 	}
 }
 
 func newBalancer(l *layout) *balancer {
-	b := &balancer{layout: l, over: make([]int, len(l.seats)), was: slices.Clone(l.table), rank: make([]int16, len(l.seats)), ranks: 1}
+	b := &balancer{layout: l, surplus: make([]int, len(l.members)), before: slices.Clone(l.table), rank: make([]int16, len(l.members)), ranks: 1}
 	var zones []int
-	for m, s := range l.seats {
+	for m, s := range l.members {
 		if s.weight == 0 {
 			continue
 		}
@@ -91,8 +91,8 @@ func newBalancer(l *layout) *balancer {
 
 func (b *balancer) share(m, o int16) *int16 { return &b.shared[int(b.rank[m])*b.ranks+int(b.rank[o])] }
 
-// give has the i-th owner of p give it to m.
-func (b *balancer) give(p, i int, m int16) {
+// transfer has the i-th owner of p give it to m.
+func (b *balancer) transfer(p, i int, m int16) {
 	places := b.places(p)
 	from := places[i]
 	for k, o := range places {
@@ -104,19 +104,19 @@ func (b *balancer) give(p, i int, m int16) {
 		}
 	}
 	places[i] = m
-	b.over[from]--
-	b.over[m]++
-	b.seats[from].load--
-	b.seats[m].load++
+	b.surplus[from]--
+	b.surplus[m]++
+	b.members[from].load--
+	b.members[m].load++
 	if i == 0 {
-		b.seats[from].first--
-		b.seats[m].first++
+		b.members[from].first--
+		b.members[m].first++
 	}
 }
 
-// can reports whether the i-th owner of p can give it to m: m must not own it
+// canTransfer reports whether the i-th owner of p can give it to m: m must not own it
 // already, and the owners must not stand in fewer zones than before.
-func (b *balancer) can(p, i int, m int16) bool {
+func (b *balancer) canTransfer(p, i int, m int16) bool {
 	places := b.places(p)
 	return !slices.Contains(places, m) &&
 		(b.spread == 1 || b.zonesWith(p, i, m) >= b.zonesWith(p, i, places[i]))
@@ -131,8 +131,8 @@ func (b *balancer) zonesWith(p, i int, m int16) int {
 		if k == i {
 			o = m
 		}
-		zone := b.seats[o].zone
-		if b.seats[o].weight == 0 {
+		zone := b.members[o].zone
+		if b.members[o].weight == 0 {
 			zone = -1 - k
 		}
 		if !slices.Contains(zones[:n], zone) {
@@ -143,9 +143,9 @@ func (b *balancer) zonesWith(p, i int, m int16) int {
 	return min(n, b.spread)
 }
 
-// giveBack gives the places of members that left to others that still hold the data, as far
+// returnToHolders gives the places of members that left to others that still hold the data, as far
 // as the shares of these allow.
-func (b *balancer) giveBack(shares []int) {
+func (b *balancer) returnToHolders(shares []int) {
 	if b.holders == nil {
 		return
 	}
@@ -155,8 +155,8 @@ func (b *balancer) giveBack(shares []int) {
 				continue
 			}
 			for _, m := range b.holders(p) {
-				if b.has(m) && b.seats[m].load*shareUnit < shares[m] && b.can(p, i, m) {
-					b.give(p, i, m)
+				if b.has(m) && b.members[m].load*shareUnit < shares[m] && b.canTransfer(p, i, m) {
+					b.transfer(p, i, m)
 					break
 				}
 			}
@@ -164,9 +164,9 @@ func (b *balancer) giveBack(shares []int) {
 	}
 }
 
-// mend brings the owners of each partition into as many zones as necessary. There is work
+// spreadOverZones brings the owners of each partition into as many zones as necessary. There is work
 // for it when a zone is new, or a member's zone was set.
-func (b *balancer) mend() {
+func (b *balancer) spreadOverZones() {
 	if b.spread == 1 {
 		return
 	}
@@ -174,12 +174,12 @@ func (b *balancer) mend() {
 		places := b.places(p)
 		for zones := b.zonesWith(p, 0, places[0]); zones < b.spread; zones++ {
 			place, to, best := -1, int16(0), 0
-			for m, s := range b.seats {
-				if s.weight == 0 || slices.ContainsFunc(places, func(o int16) bool { return b.seats[o].zone == s.zone }) {
+			for m, s := range b.members {
+				if s.weight == 0 || slices.ContainsFunc(places, func(o int16) bool { return b.members[o].zone == s.zone }) {
 					continue
 				}
 				for i, o := range places {
-					if evens := b.over[o] - b.over[m]; (place < 0 || evens > best) && b.zonesWith(p, i, int16(m)) > zones {
+					if evens := b.surplus[o] - b.surplus[m]; (place < 0 || evens > best) && b.zonesWith(p, i, int16(m)) > zones {
 						place, to, best = i, int16(m), evens
 					}
 				}
@@ -187,21 +187,21 @@ func (b *balancer) mend() {
 			if place < 0 {
 				break
 			}
-			b.give(p, place, to)
+			b.transfer(p, place, to)
 		}
 	}
 }
 
-// exchange moves partitions from members that own too many, or have left, to those that own
+// moveGreedily moves partitions from members that own too many, or have left, to those that own
 // too few, in rounds: best offers first. An offer that became too expensive through those
 // before it has to wait for the next round.
-func (b *balancer) exchange() {
+func (b *balancer) moveGreedily() {
 	var needy []int16
 	worse := 0 // how much an offer's cost may rise: a quarter of what two members share
-	for m, over := range b.over {
+	for m, over := range b.surplus {
 		if over < 0 {
 			needy = append(needy, int16(m))
-			even := (b.n - 1) * (b.seats[m].load - over) / b.ranks
+			even := (b.n - 1) * (b.members[m].load - over) / b.ranks
 			worse = max(worse, (b.n-1)*even/2)
 		}
 	}
@@ -218,7 +218,7 @@ func (b *balancer) exchange() {
 	for len(needy) > 0 {
 		offers = offers[:0]
 		open = slices.DeleteFunc(open, func(i int) bool {
-			o, ok := b.offer(i*scatter&(q-1), needy)
+			o, ok := b.bestOffer(i*scatter&(q-1), needy)
 			if ok {
 				offers = append(offers, o.cost*q+i)
 			}
@@ -230,12 +230,12 @@ func (b *balancer) exchange() {
 		slices.Sort(offers)
 		for _, was := range offers {
 			i := was & (q - 1)
-			o, ok := b.offer(i*scatter&(q-1), needy)
+			o, ok := b.bestOffer(i*scatter&(q-1), needy)
 			if !ok || o.cost > (was-i)/q+worse {
 				continue
 			}
-			b.give(o.p, o.i, o.to)
-			if b.over[o.to] < 0 {
+			b.transfer(o.p, o.i, o.to)
+			if b.surplus[o.to] < 0 {
 				continue
 			}
 			needy = slices.DeleteFunc(needy, func(m int16) bool { return m == o.to })
@@ -256,24 +256,24 @@ type offer struct {
 	cost int
 }
 
-// offer returns the best of a partition; ok is false if there is none.
-func (b *balancer) offer(p int, needy []int16) (best offer, ok bool) {
+// bestOffer returns the best of a partition; ok is false if there is none.
+func (b *balancer) bestOffer(p int, needy []int16) (best offer, ok bool) {
 	places := b.places(p)
 	for i, from := range places {
-		if b.over[from] <= 0 {
+		if b.surplus[from] <= 0 {
 			continue
 		}
 		left := !b.has(from)
 		shares, leads := 0, false
 		if !left {
-			shares, leads = b.together(from, places, i), b.leads(from) > 0
+			shares, leads = b.sharedWith(from, places, i), b.firstOwnerSurplus(from) > 0
 		}
 		for _, to := range needy {
-			if !b.can(p, i, to) {
+			if !b.canTransfer(p, i, to) {
 				continue
 			}
-			cost := 2 * (b.together(to, places, i) - shares)
-			if !left && (i == 0) != (leads && b.leads(to) < 0) {
+			cost := 2 * (b.sharedWith(to, places, i) - shares)
+			if !left && (i == 0) != (leads && b.firstOwnerSurplus(to) < 0) {
 				cost++
 			}
 			if !ok || cost < best.cost {
@@ -284,9 +284,9 @@ func (b *balancer) offer(p int, needy []int16) (best offer, ok bool) {
 	return best, ok
 }
 
-// together returns how many partitions a member shares with the given owners, without the
+// sharedWith returns how many partitions a member shares with the given owners, without the
 // i-th and those that left.
-func (b *balancer) together(m int16, owners []int16, i int) (sum int) {
+func (b *balancer) sharedWith(m int16, owners []int16, i int) (sum int) {
 	row := b.shared[int(b.rank[m])*b.ranks:][:b.ranks]
 	for k, o := range owners {
 		if r := b.rank[o]; k != i && r > 0 {
@@ -296,10 +296,10 @@ func (b *balancer) together(m int16, owners []int16, i int) (sum int) {
 	return sum
 }
 
-// leads returns a number above 0 if a member leads more partitions than it will have to,
+// firstOwnerSurplus returns a number above 0 if a member leads more partitions than it will have to,
 // and below 0 if it leads fewer.
-func (b *balancer) leads(m int16) int {
-	return b.seats[m].first*b.n - (b.seats[m].load - b.over[m])
+func (b *balancer) firstOwnerSurplus(m int16) int {
+	return b.members[m].first*b.n - (b.members[m].load - b.surplus[m])
 }
 
 // hop is one step of a relay: the i-th owner of p gives something to a member.
@@ -308,18 +308,18 @@ type hop struct {
 	to   int16
 }
 
-// relay finds how a member that has too many of something can give one to a
+// augmentingPath finds how a member that has too many of something can give one to a
 // member that has too few, by way of as few others as possible: an augmenting
 // path, as in a search for the maximum flow. takers returns the members to which the i-th
 // owner of p may give one; near are those that it helps to give one to. can reports whether
 // the owner is able to.
-func (l *layout) relay(over []int, takers func(p, i int, near []int16) []int16, can func(p, i int, m int16) bool) []hop {
+func (l *layout) augmentingPath(over []int, takers func(p, i int, near []int16) []int16, can func(p, i int, m int16) bool) []hop {
 	if !slices.ContainsFunc(over, func(o int) bool { return o > 0 }) {
 		return nil
 	}
-	hops := make([]hop, len(l.seats))
-	round := make([]int, len(l.seats)) // the round in which a member was reached; 0: not yet
-	var near []int16                   // members reached in the last round
+	hops := make([]hop, len(l.members))
+	round := make([]int, len(l.members)) // the round in which a member was reached; 0: not yet
+	var near []int16                     // members reached in the last round
 	for m, o := range over {
 		if o < 0 {
 			near = append(near, int16(m))
@@ -355,26 +355,26 @@ func (l *layout) relay(over []int, takers func(p, i int, near []int16) []int16, 
 	return nil
 }
 
-// relays moves what exchange could not, because the members that own too few already own
+// moveAlongPaths moves what exchange could not, because the members that own too few already own
 // all that is on offer. As long as possible, it passes on only partitions that their owners
 // got by this very change: then no more data moves.
-func (b *balancer) relays() {
+func (b *balancer) moveAlongPaths() {
 	free := true
 	takers := func(p, i int, near []int16) []int16 {
 		m := b.places(p)[i]
-		if free && b.has(m) && slices.Contains(b.was[p*b.n:(p+1)*b.n], m) {
+		if free && b.has(m) && slices.Contains(b.before[p*b.n:(p+1)*b.n], m) {
 			return nil
 		}
 		return near
 	}
 	for {
-		path := b.relay(b.over, takers, b.can)
+		path := b.augmentingPath(b.surplus, takers, b.canTransfer)
 		if path == nil && !free {
 			return
 		}
 		free = path != nil
 		for _, h := range path {
-			b.give(h.p, h.i, h.to)
+			b.transfer(h.p, h.i, h.to)
 		}
 	}
 }

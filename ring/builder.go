@@ -10,15 +10,15 @@ import (
 type builder struct {
 	state  *state
 	ring   *Ring
-	circle *circle
+	circle *fallbackOrder
 	few    map[string]uint16 // preferences with one fallback or none, by groups and coming
 	sets   map[string]int    // numbers for Preference.Set, by the sets of groups and coming
 	moves  map[string]int    // indexes into ring.moves, by all but their slots
 
 	// Buffers for the arc that is next.
-	owners, coming []int16
-	key, last      []byte
-	slab           []string // for names
+	owners, pending []int16
+	key, last       []byte
+	slab            []string // for names
 }
 
 // preference returns the index of the arc's preference in the ring's. The arc behind it had
@@ -29,19 +29,19 @@ func (b *builder) preference(a *arc) uint16 {
 	prefs := &b.ring.prefs
 	var width int
 	b.owners, width = a.owners(b.owners[:0])
-	b.coming = b.coming[:0]
-	for _, c := range a.coming {
-		b.coming = append(b.coming, c.member)
+	b.pending = b.pending[:0]
+	for _, c := range a.pending {
+		b.pending = append(b.pending, c.member)
 	}
 	b.key, b.last = b.last[:0], b.key
 	for _, g := range a.groups {
 		b.key = append(appendList(b.key, g.owners), byte(g.width))
 	}
-	b.key = appendList(append(b.key, '|'), b.coming)
+	b.key = appendList(append(b.key, '|'), b.pending)
 	if len(*prefs) > 0 && bytes.Equal(b.key, b.last) {
 		return b.ring.index[a.hi+1]
 	}
-	others := b.circle.staying - len(b.coming)
+	others := b.circle.staying - len(b.pending)
 	for _, m := range b.owners {
 		if b.state.layout.has(m) {
 			others--
@@ -56,8 +56,8 @@ func (b *builder) preference(a *arc) uint16 {
 		b.few[string(b.key)] = i
 	}
 	p := Preference{
-		Owners: b.names(b.owners), Coming: b.names(b.coming), Set: b.set(a.groups), Width: width,
-		circle: b.circle, partition: b.ring.Partition(a.lo),
+		Owners: b.names(b.owners), Coming: b.names(b.pending), Set: b.setNumber(a.groups), Width: width,
+		order: b.circle, partition: b.ring.Partition(a.lo),
 	}
 	if len(a.groups) > 1 {
 		for _, g := range a.groups {
@@ -86,7 +86,7 @@ func (a *arc) owners(dst []int16) (owners []int16, width int) {
 	return dst, width
 }
 
-func (b *builder) set(groups []group) int {
+func (b *builder) setNumber(groups []group) int {
 	var members [MaxN]int16
 	var room [128]byte
 	key := room[:0]
@@ -100,7 +100,7 @@ func (b *builder) set(groups []group) int {
 			key = append(key, byte(g.width))
 		}
 	}
-	key = appendList(append(key, '|'), sorted(b.coming))
+	key = appendList(append(key, '|'), sorted(b.pending))
 	set, ok := b.sets[string(key)]
 	if !ok {
 		set = len(b.sets)
@@ -109,15 +109,15 @@ func (b *builder) set(groups []group) int {
 	return set
 }
 
-// namesAtOnce is the number of names for which room is made at a time.
-const namesAtOnce = 1024
+// nameSlabSize is the number of names for which room is made at a time.
+const nameSlabSize = 1024
 
 func (b *builder) names(members []int16) []string {
 	if len(members) == 0 {
 		return nil
 	}
 	if cap(b.slab)-len(b.slab) < len(members) {
-		b.slab = make([]string, 0, namesAtOnce)
+		b.slab = make([]string, 0, nameSlabSize)
 	}
 	from := len(b.slab)
 	for _, m := range members {
@@ -126,20 +126,20 @@ func (b *builder) names(members []int16) []string {
 	return b.slab[from:len(b.slab):len(b.slab)]
 }
 
-// assign notes what the arc's owners and coming owners have to do; joined says
+// assignWork notes what the arc's owners and coming owners have to do; joined says
 // that the arc before has the same preference.
-func (b *builder) assign(a *arc, joined bool) {
-	for _, c := range a.coming {
+func (b *builder) assignWork(a *arc, joined bool) {
+	for _, c := range a.pending {
 		if !c.ready {
-			b.task(b.ring.coming, a, joined, c.member, c.since)
+			b.addAssignment(b.ring.pending, a, joined, c.member, c.since)
 		}
 	}
 	for _, g := range a.groups {
 		for _, m := range g.waits {
-			b.task(b.ring.confirming, a, joined, m, g.id)
+			b.addAssignment(b.ring.confirming, a, joined, m, g.id)
 		}
 	}
-	owners, waits, replaces, ok := a.move()
+	owners, waits, replaces, ok := a.nextMove()
 	if !ok {
 		return
 	}
@@ -160,8 +160,8 @@ func (b *builder) assign(a *arc, joined bool) {
 	b.ring.moves = append(b.ring.moves, m)
 }
 
-// task adds the arc to what a member has to do since an event.
-func (b *builder) task(to map[string][]Assignment, a *arc, joined bool, member int16, since EventID) {
+// addAssignment adds the arc to what a member has to do since an event.
+func (b *builder) addAssignment(to map[string][]Assignment, a *arc, joined bool, member int16, since EventID) {
 	name := b.state.members[member].Name
 	list := to[name]
 	if n := len(list); joined && n > 0 && list[n-1].Since == since && list[n-1].Range.Hi+1 == a.lo {

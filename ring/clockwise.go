@@ -28,15 +28,15 @@ func (l *clockwise) add(weight, zone int) {
 	l.nzones = max(l.nzones, zone+1)
 	l.count = append(l.count, 0)
 	if len(l.weights) <= l.n {
-		l.deal()
+		l.dealRoundRobin()
 		return
 	}
-	l.settle(l.quotas())
+	l.placeJoiner(l.quotas())
 }
 
-// deal gives the tokens out in turn. It is for up to N members: each of them owns every
+// dealRoundRobin gives the tokens out in turn. It is for up to N members: each of them owns every
 // slot, so that no data moves with the tokens.
-func (l *clockwise) deal() {
+func (l *clockwise) dealRoundRobin() {
 	clear(l.count)
 	for p := range l.tokens {
 		m := p % len(l.weights)
@@ -51,13 +51,13 @@ func (l *clockwise) deal() {
 func (l *clockwise) shares() []int {
 	total := len(l.tokens) * shareUnit
 	if l.nzones < l.n {
-		return fill(total, l.weights, total/min(l.n, len(l.weights)))
+		return apportion(total, l.weights, total/min(l.n, len(l.weights)))
 	}
 	zoneWeights := make([]int, l.nzones)
 	for m, z := range l.zones {
 		zoneWeights[z] += l.weights[m]
 	}
-	zoneShares := fill(total, zoneWeights, total/l.n)
+	zoneShares := apportion(total, zoneWeights, total/l.n)
 	out := make([]int, len(l.weights))
 	for m, z := range l.zones {
 		out[m] = zoneShares[z] * l.weights[m] / zoneWeights[z]
@@ -122,10 +122,10 @@ func (l *clockwise) conflict(p int, m int16) (cost int) {
 // gain returns how much the cost changes if m takes the token p: the lower, the better.
 func (l *clockwise) gain(p int, m int16) int { return l.conflict(p, m) - l.conflict(p, l.tokens[p]) }
 
-// settle moves quota[m] tokens of each m to the newest member: first in even steps around
+// placeJoiner moves quota[m] tokens of each m to the newest member: first in even steps around
 // the ring, each where it fits best, and then what is left of the quotas. After that it
 // improves the places that are in conflict.
-func (l *clockwise) settle(quota []int) {
+func (l *clockwise) placeJoiner(quota []int) {
 	joiner := int16(len(l.weights) - 1)
 	q, want := len(l.tokens), l.count[joiner]
 	if want == 0 {
@@ -218,21 +218,21 @@ func (l *clockwise) improve(joiner int16, from map[int]int16) (better bool) {
 	return better
 }
 
-// fill writes the layout's table: each partition is owned by the first members
+// fillTable writes the layout's table: each partition is owned by the first members
 // met clockwise from its token, in zones not met before as far as there are any.
-func (l *clockwise) fill(to *layout) {
+func (l *clockwise) fillTable(to *layout) {
 	for p, m := range l.tokens {
 		to.places(p)[0] = m
 	}
-	to.orders(func(p int, order []int16) {
-		firstMet(to.places(p)[:0], order, l.n, l.nzones, func(m int16) int { return l.zones[m] })
+	to.forEachOrder(func(p int, order []int16) {
+		pickOwners(to.places(p)[:0], order, l.n, l.nzones, func(m int16) int { return l.zones[m] })
 	})
-	for m := range to.seats {
-		to.seats[m].load, to.seats[m].first = 0, l.count[m]
+	for m := range to.members {
+		to.members[m].load, to.members[m].first = 0, l.count[m]
 	}
 	for p := range l.tokens {
 		for _, m := range to.owners(p) {
-			to.seats[m].load++
+			to.members[m].load++
 		}
 	}
 }

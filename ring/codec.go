@@ -283,14 +283,14 @@ func appendMoves(dst []byte, moves []Move) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(moves))), body...)
 }
 
-// numbered is one of these tables while it is read. Each entry has to be mentioned, and
+// idTable is one of these tables while it is read. Each entry has to be mentioned, and
 // first mentions have to be in order. Otherwise equal moves could have different bytes.
-type numbered struct {
+type idTable struct {
 	ids  []uint64
 	used int
 }
 
-func (d *decoder) table() (t numbered) {
+func (d *decoder) table() (t idTable) {
 	n := d.uvarint(MaxMoves * MaxN)
 	if n > len(d.Rest)/8 {
 		d.Check(false)
@@ -304,7 +304,7 @@ func (d *decoder) table() (t numbered) {
 	return t
 }
 
-func (d *decoder) number(t *numbered) uint64 {
+func (d *decoder) number(t *idTable) uint64 {
 	i := d.uvarint(len(t.ids))
 	if d.Bad || i > t.used || i == len(t.ids) {
 		d.Check(false)

@@ -103,7 +103,7 @@ func (l *life) join(name string) {
 // settle has members do their work, up to a number of events.
 func (l *life) settle(r *Ring, most int) {
 	for ; most > 0; most-- {
-		due := r.outstanding()
+		due := r.outstandingEvents()
 		if len(due) == 0 {
 			return
 		}

@@ -5,18 +5,18 @@ import (
 	"sync/atomic"
 )
 
-// circle lists who leads each partition, in ring order: these are the members met clockwise
+// fallbackOrder lists who leads each partition, in ring order: these are the members met clockwise
 // from a slot. The fallback lists of all partitions would take 250 MB with a thousand
 // members, and a node needs few of them, so a list is made when somebody first asks for it.
-type circle struct {
+type fallbackOrder struct {
 	names   []string // by the members' numbers; "" for those that are gone or leaving
 	leads   []int16  // partition → member
 	rest    []int16  // members that lead no partition: they are met last
 	staying int      // members that do not leave
 }
 
-func (s *state) circle() *circle {
-	c := &circle{names: make([]string, len(s.members)), leads: make([]int16, s.layout.partitions())}
+func (s *state) fallbackOrder() *fallbackOrder {
+	c := &fallbackOrder{names: make([]string, len(s.members)), leads: make([]int16, s.layout.partitions())}
 	led := make([]bool, len(s.members))
 	for p := range c.leads {
 		if c.leads[p] = s.layout.places(p)[0]; c.leads[p] != nobody {
@@ -36,9 +36,9 @@ func (s *state) circle() *circle {
 	return c
 }
 
-// others returns all members that stay, except those in but, in the order in which they are
+// clockwiseFrom returns all members that stay, except those in but, in the order in which they are
 // met clockwise from a partition.
-func (c *circle) others(partition int, but ...[]string) []string {
+func (c *fallbackOrder) clockwiseFrom(partition int, but ...[]string) []string {
 	met := make([]bool, len(c.names))
 	skipped := 0
 	for m, name := range c.names {
@@ -66,16 +66,16 @@ func (c *circle) others(partition int, but ...[]string) []string {
 	return out
 }
 
-// lists are the lists of a preference that are made when somebody first asks for them.
-type lists struct{ fallbacks, standIns []string }
+// lazyLists are the lists of a preference that are made when somebody first asks for them.
+type lazyLists struct{ fallbacks, standIns []string }
 
-func (p *Preference) lists() *lists {
-	if p.made == nil { // p belongs to no ring
-		return &lists{}
+func (p *Preference) lists() *lazyLists {
+	if p.cached == nil { // p belongs to no ring
+		return &lazyLists{}
 	}
-	l := p.made.Load()
+	l := p.cached.Load()
 	if l == nil {
-		l = &lists{fallbacks: p.circle.others(p.partition, p.Owners, p.Coming)}
+		l = &lazyLists{fallbacks: p.order.clockwiseFrom(p.partition, p.Owners, p.Coming)}
 		switch {
 		case len(p.Coming) == 0:
 			l.standIns = l.fallbacks
@@ -84,7 +84,7 @@ func (p *Preference) lists() *lists {
 		default:
 			l.standIns = slices.Concat(l.fallbacks, p.Coming)
 		}
-		p.made.Store(l)
+		p.cached.Store(l)
 	}
 	return l
 }
@@ -97,10 +97,10 @@ func (p *Preference) Fallbacks() []string { return p.lists().fallbacks }
 // first, because they take the places of these owners.
 func (p *Preference) StandIns() []string { return p.lists().standIns }
 
-// makeRoom gives each preference a place to store its lists.
-func (r *Ring) makeRoom() {
-	made := make([]atomic.Pointer[lists], len(r.prefs))
+// allocLists gives each preference a place to store its lists.
+func (r *Ring) allocLists() {
+	made := make([]atomic.Pointer[lazyLists], len(r.prefs))
 	for i := range r.prefs {
-		r.prefs[i].made = &made[i]
+		r.prefs[i].cached = &made[i]
 	}
 }

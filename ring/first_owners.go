@@ -2,13 +2,13 @@ package ring
 
 import "slices"
 
-// lead shares out the first places as evenly as the partitions: each member leads one in n
+// balanceFirstOwners shares out the first places as evenly as the partitions: each member leads one in n
 // of the partitions that it owns. No data moves for that.
-func (l *layout) lead() {
+func (l *layout) balanceFirstOwners() {
 	per := min(l.n, l.size())
-	over := make([]int, len(l.seats))
+	over := make([]int, len(l.members))
 	for _, most := range []bool{true, false} {
-		for m, s := range l.seats {
+		for m, s := range l.members {
 			if s.weight == 0 {
 				continue
 			}
@@ -17,20 +17,20 @@ func (l *layout) lead() {
 				over[m]--
 			}
 		}
-		l.leadBy(over)
+		l.moveFirstOwners(over)
 	}
-	l.standIns()
+	l.balanceSecondOwners()
 }
 
-// leadBy has members that lead too many partitions leave some to those that lead
+// moveFirstOwners has members that lead too many partitions leave some to those that lead
 // too few, as far as there are both.
-func (l *layout) leadBy(over []int) {
+func (l *layout) moveFirstOwners(over []int) {
 	pass := func(p, i int) {
 		places := l.places(p)
 		over[places[0]]--
 		over[places[i]]++
-		l.seats[places[0]].first--
-		l.seats[places[i]].first++
+		l.members[places[0]].first--
+		l.members[places[i]].first++
 		places[0], places[i] = places[i], places[0]
 	}
 	for p := range l.partitions() {
@@ -48,7 +48,7 @@ func (l *layout) leadBy(over []int) {
 		return l.owners(p)[1:]
 	}
 	for {
-		path := l.relay(over, takers, func(int, int, int16) bool { return true })
+		path := l.augmentingPath(over, takers, func(int, int, int16) bool { return true })
 		if path == nil {
 			return
 		}
@@ -58,19 +58,19 @@ func (l *layout) leadBy(over []int) {
 	}
 }
 
-// standIns shares out the second places among the partitions that one member leads: whoever
+// balanceSecondOwners shares out the second places among the partitions that one member leads: whoever
 // has the second place leads while that member is down.
-func (l *layout) standIns() {
+func (l *layout) balanceSecondOwners() {
 	if min(l.n, l.size()) < 3 {
 		return
 	}
 	// The partitions that m leads are last[m], before[last[m]] and so on, less 1.
-	last, before := make([]int, len(l.seats)), make([]int, l.partitions())
+	last, before := make([]int, len(l.members)), make([]int, l.partitions())
 	for p := range before {
 		m := l.places(p)[0]
 		last[m], before[p] = p+1, last[m]
 	}
-	seconds := make([]int, len(l.seats))
+	seconds := make([]int, len(l.members))
 	for _, end := range last {
 		for p := end; p > 0; p = before[p-1] {
 			seconds[l.places(p - 1)[1]]++

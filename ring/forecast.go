@@ -34,7 +34,7 @@ func Outlook(h *History, changes ...Event) (*Ring, error) {
 		if err != nil {
 			return nil, err
 		}
-		done := r.outstanding()
+		done := r.outstandingEvents()
 		if len(done) == 0 {
 			return r, nil
 		}
@@ -44,9 +44,9 @@ func Outlook(h *History, changes ...Event) (*Ring, error) {
 	}
 }
 
-// outstanding returns what the members will announce when they have done what the
+// outstandingEvents returns what the members will announce when they have done what the
 // ring has them do.
-func (r *Ring) outstanding() []Event {
+func (r *Ring) outstandingEvents() []Event {
 	var out []Event
 	for _, m := range r.members {
 		since := map[EventID]int{} // index in out

@@ -94,7 +94,7 @@ func (h *History) Merge(o *History) (*History, error) {
 	case h.digest == o.digest:
 		return h, nil
 	}
-	same, size := h.alike(o)
+	same, size := h.commonPrefix(o)
 	events, isH, isO := mergeEvents(h.events[same:], o.events[same:])
 	switch {
 	case isH:
@@ -106,9 +106,9 @@ func (h *History) Merge(o *History) (*History, error) {
 	return buildHistory(slices.Concat(h.events[:same], events), encoded)
 }
 
-// alike returns how many events are the same at the start of both histories, and how many
+// commonPrefix returns how many events are the same at the start of both histories, and how many
 // bytes they take. Large histories that are merged differ only in a few of the last events.
-func (h *History) alike(o *History) (events, size int) {
+func (h *History) commonPrefix(o *History) (events, size int) {
 	a, b := h.encodedEvents(), o.encodedEvents()
 	for size < len(a) {
 		length, n := binary.Uvarint(a[size+eventHeader:])

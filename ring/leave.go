@@ -6,8 +6,8 @@ import "slices"
 // same moment, or on two sides of a network partition, to let somebody go: each request
 // alone leaves enough members, but both together do not.
 
-// parting is a member that was asked to leave, and how many have to stay if it does.
-type parting struct {
+// leaver is a member that was asked to leave, and how many have to stay if it does.
+type leaver struct {
 	member int16
 	least  int
 }
@@ -22,17 +22,17 @@ func (s *state) leave(m int16, e *Event) {
 		s.members[m].Leaving = true
 		s.layout.remove(m)
 	}
-	s.partings = slices.DeleteFunc(s.partings, func(p parting) bool { return p.member == m })
-	s.partings = append(s.partings, parting{m, e.Least})
-	s.spare(e)
+	s.leavers = slices.DeleteFunc(s.leavers, func(p leaver) bool { return p.member == m })
+	s.leavers = append(s.leavers, leaver{m, e.Least})
+	s.skipAway(e)
 	s.retarget(e.ID)
 }
 
-// callBack cancels the leaving of members, the last ones first, while fewer than least
+// cancelLeaves cancels the leaving of members, the last ones first, while fewer than least
 // stay.
-func (s *state) callBack(least int) {
-	for i := len(s.partings) - 1; i >= 0 && s.layout.size() < least; i-- {
-		p := s.partings[i]
+func (s *state) cancelLeaves(least int) {
+	for i := len(s.leavers) - 1; i >= 0 && s.layout.size() < least; i-- {
+		p := s.leavers[i]
 		m := &s.members[p.member]
 		if !m.Leaving || m.Replaced || p.least <= s.layout.size() {
 			continue
@@ -42,45 +42,45 @@ func (s *state) callBack(least int) {
 	}
 }
 
-// spare lets others take over what this event, or one before, gave to members that are
+// skipAway lets others take over what this event, or one before, gave to members that are
 // away. Otherwise nothing would move before these are back.
-func (s *state) spare(e *Event) {
+func (s *state) skipAway(e *Event) {
 	var away []int16
 	for _, id := range e.Away {
-		if m := s.actor(id); m >= 0 {
+		if m := s.memberByActor(id); m >= 0 {
 			away = append(away, m)
 		}
 	}
 	if len(away) == 0 {
 		return
 	}
-	s.layout.spare(away)
+	s.layout.skipAway(away)
 	size := Slots / s.config.Partitions
 	for i := range s.arcs {
 		a := &s.arcs[i]
 		for _, m := range away {
 			if !slices.Contains(s.layout.owners(int(a.lo)/size), m) {
-				a.abandon(m)
+				a.stopWaitingFor(m)
 			}
 		}
 	}
 }
 
-// spare takes places from members that are away, if they do not hold the data yet, and
+// skipAway takes places from members that are away, if they do not hold the data yet, and
 // gives them to others: first to those that hold it, then to those furthest below their
 // targets.
-func (l *layout) spare(away []int16) {
+func (l *layout) skipAway(away []int16) {
 	if l.size() <= l.n || l.holders == nil {
 		return
 	}
-	l.passed = append(l.passed, away...)
-	if l.walk != nil {
-		l.walk.spare(l, away)
+	l.skipped = append(l.skipped, away...)
+	if l.tokenRing != nil {
+		l.tokenRing.skipAway(l, away)
 		return
 	}
 	b := newBalancer(l)
 	for m, target := range l.targets(l.shares()) {
-		b.over[m] = l.seats[m].load - target
+		b.surplus[m] = l.members[m].load - target
 	}
 	for p := range l.partitions() {
 		for i, from := range l.places(p) {
@@ -92,28 +92,28 @@ func (l *layout) spare(away []int16) {
 				continue
 			}
 			to := int16(nobody)
-			for m := range l.seats {
+			for m := range l.members {
 				m := int16(m)
-				if !l.has(m) || slices.Contains(away, m) || !b.can(p, i, m) {
+				if !l.has(m) || slices.Contains(away, m) || !b.canTransfer(p, i, m) {
 					continue
 				}
-				if to == nobody || b.better(m, to, holders) {
+				if to == nobody || b.betterTaker(m, to, holders) {
 					to = m
 				}
 			}
 			if to != nobody {
-				b.give(p, i, to)
+				b.transfer(p, i, to)
 			}
 		}
 	}
-	l.lead()
+	l.balanceFirstOwners()
 }
 
-// lacks reports whether a member has less than half of its share, because others got it
+// lacksShare reports whether a member has less than half of its share, because others got it
 // while the member was away. A member that has more waits for the next change: otherwise,
 // what others have got by now would move a second time.
-func (l *layout) lacks(m int16) bool {
-	return slices.Contains(l.passed, m) && l.has(m) && 2*l.seats[m].load*shareUnit < l.shares()[m]
+func (l *layout) lacksShare(m int16) bool {
+	return slices.Contains(l.skipped, m) && l.has(m) && 2*l.members[m].load*shareUnit < l.shares()[m]
 }
 
 // Back returns the event with which a member that was away when others left announces that
@@ -122,7 +122,7 @@ func (l *layout) lacks(m int16) bool {
 func (r *Ring) Back(name string) (Event, bool) {
 	m, _ := r.Member(name)
 	switch {
-	case m.lacks: // sharing out anew gives it its share, and moves nothing else
+	case m.lacksShare: // sharing out anew gives it its share, and moves nothing else
 		return Event{Kind: Set, Name: name, By: m.Actor, Weight: m.Weight, Zone: m.Zone}, true
 	case m.away: // the next change counts on it again
 		return Event{Kind: Ready, Name: name}, true
@@ -130,10 +130,10 @@ func (r *Ring) Back(name string) (Event, bool) {
 	return Event{}, false
 }
 
-// better reports whether a member should take over rather than another one.
-func (b *balancer) better(m, than int16, holders []int16) bool {
+// betterTaker reports whether a member should take over rather than another one.
+func (b *balancer) betterTaker(m, than int16, holders []int16) bool {
 	if has := slices.Contains(holders, m); has != slices.Contains(holders, than) {
 		return has
 	}
-	return b.over[m] < b.over[than]
+	return b.surplus[m] < b.surplus[than]
 }

@@ -182,9 +182,9 @@ func checkKept(t *rapid.T, side []Event, first int, both []Event) {
 	own, all := played(side), played(both)
 	for i := range all.arcs {
 		now := &all.arcs[i]
-		for _, g := range own.arcs[own.at(now.lo)].groups {
+		for _, g := range own.arcs[own.arcAt(now.lo)].groups {
 			made := slices.IndexFunc(side, func(e Event) bool { return e.ID == g.id })
-			left := slices.ContainsFunc(g.owners, func(m int16) bool { return all.actor(own.members[m].Actor) >= 0 })
+			left := slices.ContainsFunc(g.owners, func(m int16) bool { return all.memberByActor(own.members[m].Actor) >= 0 })
 			if made < first || side[made].Kind != Handover || len(g.waits) > 0 || !left {
 				continue
 			}

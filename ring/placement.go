@@ -7,26 +7,26 @@ import "slices"
 // The other placements use a walk. All arithmetic is on integers, so that every machine
 // gets the same result. docs/design/ring.md says how and why.
 type layout struct {
-	n     int
-	table []int16 // n places for each partition, its first owner first
-	seats []seat  // by the members' numbers
+	n       int
+	table   []int16      // n places for each partition, its first owner first
+	members []memberLoad // by the members' numbers
 
 	// clockwise is not nil in a cluster that the first release founded, as long
 	// as it has only grown.
 	clockwise *clockwise
-	walk      *walk // not nil under placements `tokens` and `fixed`
+	tokenRing *tokenRing // not nil under placements `tokens` and `fixed`
 	// seed returns the number that decides where a member's tokens are.
 	seed func(m int16) uint64
 	// holders returns the members that have the data of a partition, whether or not they
 	// own it: making them owners moves no data. It may be nil.
 	holders func(p int) []int16
-	// passed are members that were away when others left, since the shares were last given
+	// skipped are members that were away when others left, since the shares were last given
 	// out. Their own shares may have gone to others.
-	passed []int16
+	skipped []int16
 }
 
-// seat is a member's part in the layout.
-type seat struct {
+// memberLoad is a member's part in the layout.
+type memberLoad struct {
 	weight int // 0: not a member
 	zone   int
 	load   int // partitions that it owns
@@ -46,7 +46,7 @@ func newLayout(c Config) *layout {
 	}
 	switch {
 	case c.Placement == PlacementTokens || c.Placement == PlacementFixed:
-		l.walk = newWalk(c)
+		l.tokenRing = newTokenRing(c)
 	case c.Layout == LayoutClockwise:
 		l.clockwise = newClockwise(c)
 	}
@@ -55,32 +55,32 @@ func newLayout(c Config) *layout {
 
 // add gives a new member its share.
 func (l *layout) add(m int16, weight, zone int) {
-	l.sit(m, weight, zone)
-	l.share()
+	l.register(m, weight, zone)
+	l.redistribute()
 }
 
-// sit makes m a member, which has nothing yet.
-func (l *layout) sit(m int16, weight, zone int) {
-	for len(l.seats) <= int(m) {
-		l.seats = append(l.seats, seat{})
+// register makes m a member, which has nothing yet.
+func (l *layout) register(m int16, weight, zone int) {
+	for len(l.members) <= int(m) {
+		l.members = append(l.members, memberLoad{})
 	}
-	l.seats[m] = seat{weight: weight, zone: zone}
+	l.members[m] = memberLoad{weight: weight, zone: zone}
 	switch {
-	case l.walk != nil:
-		l.walk.add(m, weight, l.seed(m))
+	case l.tokenRing != nil:
+		l.tokenRing.add(m, weight, l.seed(m))
 	case l.clockwise != nil:
 		l.clockwise.add(weight, zone)
 	}
 }
 
-// share gives all members their shares, after the members have changed.
-func (l *layout) share() {
-	l.passed = slices.DeleteFunc(l.passed, func(m int16) bool { return !l.away(m) })
+// redistribute gives all members their shares, after the members have changed.
+func (l *layout) redistribute() {
+	l.skipped = slices.DeleteFunc(l.skipped, func(m int16) bool { return !l.away(m) })
 	switch {
-	case l.walk != nil:
-		l.walk.fill(l)
+	case l.tokenRing != nil:
+		l.tokenRing.fillTable(l)
 	case l.clockwise != nil:
-		l.clockwise.fill(l)
+		l.clockwise.fillTable(l)
 	default:
 		l.balance()
 	}
@@ -88,31 +88,31 @@ func (l *layout) share() {
 
 // away reports whether a member is marked as away: no change gives it what it does not hold
 // yet.
-func (l *layout) away(m int16) bool { return l.walk != nil && l.walk.away[m] }
+func (l *layout) away(m int16) bool { return l.tokenRing != nil && l.tokenRing.away[m] }
 
 // remove gives the members' shares to the others.
 func (l *layout) remove(members ...int16) {
 	l.clockwise = nil
 	for _, m := range members {
-		l.seats[m].weight = 0
-		if l.walk != nil {
-			l.walk.remove(m)
+		l.members[m].weight = 0
+		if l.tokenRing != nil {
+			l.tokenRing.remove(m)
 		}
 	}
-	l.share()
+	l.redistribute()
 }
 
 // replace gives the places of one member to a new one, with its weight and zone.
 func (l *layout) replace(old, new int16) {
 	l.clockwise = nil
-	for len(l.seats) <= int(new) {
-		l.seats = append(l.seats, seat{})
+	for len(l.members) <= int(new) {
+		l.members = append(l.members, memberLoad{})
 	}
-	l.seats[new], l.seats[old] = l.seats[old], seat{}
-	if l.walk != nil {
-		l.walk.replace(old, new)
+	l.members[new], l.members[old] = l.members[old], memberLoad{}
+	if l.tokenRing != nil {
+		l.tokenRing.replace(old, new)
 	}
-	for _, list := range [][]int16{l.table, l.passed} {
+	for _, list := range [][]int16{l.table, l.skipped} {
 		for i, m := range list {
 			if m == old {
 				list[i] = new
@@ -124,28 +124,28 @@ func (l *layout) replace(old, new int16) {
 // set changes a member's weight and zone.
 func (l *layout) set(m int16, weight, zone int) {
 	l.clockwise = nil
-	l.seats[m].weight, l.seats[m].zone = weight, zone
-	if l.walk != nil {
-		l.walk.remove(m)
-		l.walk.add(m, weight, l.seed(m))
+	l.members[m].weight, l.members[m].zone = weight, zone
+	if l.tokenRing != nil {
+		l.tokenRing.remove(m)
+		l.tokenRing.add(m, weight, l.seed(m))
 	}
-	l.share()
+	l.redistribute()
 }
 
-// back notes that a member that was away has announced something. The next change gives it
+// markBack notes that a member that was away has announced something. The next change gives it
 // its share. Nothing moves before that.
-func (l *layout) back(m int16) {
-	if l.walk != nil {
-		delete(l.walk.away, m)
+func (l *layout) markBack(m int16) {
+	if l.tokenRing != nil {
+		delete(l.tokenRing.away, m)
 	}
 }
 
 // has reports whether m is a member.
-func (l *layout) has(m int16) bool { return int(m) < len(l.seats) && l.seats[m].weight > 0 }
+func (l *layout) has(m int16) bool { return int(m) < len(l.members) && l.members[m].weight > 0 }
 
 // size returns the number of members.
 func (l *layout) size() (n int) {
-	for _, s := range l.seats {
+	for _, s := range l.members {
 		if s.weight > 0 {
 			n++
 		}
@@ -154,7 +154,7 @@ func (l *layout) size() (n int) {
 }
 
 // tokens returns the number of partitions of which m is the first owner.
-func (l *layout) tokens(m int16) int { return l.seats[m].first }
+func (l *layout) tokens(m int16) int { return l.members[m].first }
 
 // owners returns who owns a partition, its first owner first. It is not to be
 // changed, and valid until the next change.
@@ -170,13 +170,13 @@ func (l *layout) places(p int) []int16 { return l.table[p*l.n : (p+1)*l.n : (p+1
 
 func (l *layout) partitions() int { return len(l.table) / l.n }
 
-// orders calls fn for each partition, last to first, with all members in the order in which
+// forEachOrder calls fn for each partition, last to first, with all members in the order in which
 // they are met clockwise from it as first owners. Members that are nowhere the first owner
 // come last. The slice is only valid during the call.
-func (l *layout) orders(fn func(p int, order []int16)) {
+func (l *layout) forEachOrder(fn func(p int, order []int16)) {
 	q := l.partitions()
-	order := make([]int16, 0, len(l.seats))
-	met := make([]bool, len(l.seats))
+	order := make([]int16, 0, len(l.members))
+	met := make([]bool, len(l.members))
 	meet := func(m int16) {
 		if !met[m] {
 			met[m] = true
@@ -187,7 +187,7 @@ func (l *layout) orders(fn func(p int, order []int16)) {
 	for p := 0; p < q && len(order) < size; p++ {
 		meet(l.places(p)[0])
 	}
-	for m := range l.seats {
+	for m := range l.members {
 		if l.has(int16(m)) {
 			meet(int16(m))
 		}
@@ -225,13 +225,13 @@ func (l *Layout) Join(seeds ...uint64) {
 	for _, seed := range seeds {
 		m := int16(len(l.seeds))
 		l.seeds = append(l.seeds, seed)
-		l.l.sit(m, 1, 0)
-		if l.l.walk == nil {
-			l.l.share()
+		l.l.register(m, 1, 0)
+		if l.l.tokenRing == nil {
+			l.l.redistribute()
 		}
 	}
-	if l.l.walk != nil {
-		l.l.share() // once is enough: a walk computes the whole table each time
+	if l.l.tokenRing != nil {
+		l.l.redistribute() // once is enough: a walk computes the whole table each time
 	}
 }
 

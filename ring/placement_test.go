@@ -38,8 +38,8 @@ func (g *grower) join(weight, zone int) (m int16) {
 
 func (g *grower) leave(members ...int16) { g.change(func(l *layout) { l.remove(members...) }) }
 
-func (g *grower) members() (out []int16) {
-	for m := range g.seats {
+func (g *grower) liveMembers() (out []int16) {
+	for m := range g.members {
 		if g.has(int16(m)) {
 			out = append(out, int16(m))
 		}
@@ -76,7 +76,7 @@ func (g *grower) load(m int16) (n int) {
 // everybody owns as much as the others, and leads as much, to within one partition.
 func (g *grower) checkEven(t rapid.TB) {
 	t.Helper()
-	members := g.members()
+	members := g.liveMembers()
 	if len(members) == 0 {
 		return
 	}
@@ -142,7 +142,7 @@ func (g *grower) checkJoin(t *testing.T) {
 
 func (g *grower) checkLeave(t *testing.T, rnd *rand.Rand, n int) {
 	t.Helper()
-	members := g.members()
+	members := g.liveMembers()
 	rnd.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
 	had := 0
 	for _, m := range members[:n] {
@@ -158,10 +158,10 @@ func (g *grower) checkLeave(t *testing.T, rnd *rand.Rand, n int) {
 // checkOwners checks what holds under every placement.
 func (g *grower) checkOwners(t rapid.TB) {
 	t.Helper()
-	members := g.members()
+	members := g.liveMembers()
 	live := map[int]bool{}
 	for _, m := range members {
-		live[g.seats[m].zone] = true
+		live[g.members[m].zone] = true
 	}
 	loads, firsts := map[int16]int{}, map[int16]int{}
 	for p := range g.partitions() {
@@ -172,7 +172,7 @@ func (g *grower) checkOwners(t rapid.TB) {
 				t.Fatalf("the owners of partition %d are %v", p, owners)
 			}
 			loads[o]++
-			zones[g.seats[o].zone] = true
+			zones[g.members[o].zone] = true
 		}
 		if len(owners) != min(g.n, len(members)) || len(zones) != min(g.n, len(live)) {
 			t.Fatalf("%d members in %d zones: the owners of partition %d are %v, in %d zones", len(members), len(live), p, owners, len(zones))
@@ -182,7 +182,7 @@ func (g *grower) checkOwners(t rapid.TB) {
 		}
 	}
 	for _, m := range members {
-		if s := g.seats[m]; loads[m] != s.load || firsts[m] != s.first {
+		if s := g.members[m]; loads[m] != s.load || firsts[m] != s.first {
 			t.Fatalf("%d owns %d partitions and leads %d, counted are %+v", m, loads[m], firsts[m], s)
 		}
 	}
@@ -192,9 +192,9 @@ func (g *grower) checkOwners(t rapid.TB) {
 func (g *grower) checkLayout(t rapid.TB) {
 	t.Helper()
 	g.checkOwners(t)
-	members := g.members()
+	members := g.liveMembers()
 	for _, m := range members {
-		s := g.seats[m]
+		s := g.members[m]
 		if per := min(g.n, len(members)); s.first < s.load/per || s.first > (s.load-1)/per+1 {
 			t.Fatalf("%d owns %d partitions and leads %d of them", m, s.load, s.first)
 		}
@@ -203,7 +203,7 @@ func (g *grower) checkLayout(t rapid.TB) {
 		return
 	}
 	for m, share := range g.shares() {
-		if load := g.seats[m].load; load < share/shareUnit || load > (share+shareUnit-1)/shareUnit {
+		if load := g.members[m].load; load < share/shareUnit || load > (share+shareUnit-1)/shareUnit {
 			t.Fatalf("%d owns %d partitions, its share is %.2f", m, load, float64(share)/shareUnit)
 		}
 	}
@@ -224,7 +224,7 @@ func TestAnyChangeOfALayout(t *testing.T) {
 			}
 		}
 		even := g.clockwise == nil
-		any := func(label string) int16 { return rapid.SampledFrom(g.members()).Draw(t, label) }
+		any := func(label string) int16 { return rapid.SampledFrom(g.liveMembers()).Draw(t, label) }
 		for range rapid.IntRange(1, 20).Draw(t, "changes") {
 			what := rapid.SampledFrom([]string{"join", "join", "leave", "replace", "set"}).Draw(t, "what")
 			if g.size() == 0 {
@@ -242,7 +242,7 @@ func TestAnyChangeOfALayout(t *testing.T) {
 				g.leave(gone...)
 			case "replace":
 				old, was := any("old"), g.table
-				next := int16(len(g.seats))
+				next := int16(len(g.members))
 				g.change(func(l *layout) { l.replace(old, next) })
 				if all, to := g.moved(next); all != to || len(was) != len(g.table) {
 					t.Fatalf("%d replicas moved, %d to the replacement", all, to)
@@ -287,7 +287,7 @@ func TestThirdsOfAZone(t *testing.T) {
 	for _, m := range [][2]int{{1, 0}, {1, 0}, {1, 0}, {1, 0}, {1, 0}, {1, 1}, {3, 0}, {1, 2}, {1, 2}, {1, 2}, {3, 1}, {3, 1}} {
 		g.join(m[0], m[1])
 	}
-	g.replace(0, int16(len(g.seats)))
+	g.replace(0, int16(len(g.members)))
 	g.join(1, 3)
 	g.checkLayout(t)
 }
@@ -301,7 +301,7 @@ func TestFailuresAreShared(t *testing.T) {
 		g.join(1, 0)
 	}
 	for ; g.size() <= 50; g.join(1, 0) {
-		for _, down := range g.members() {
+		for _, down := range g.liveMembers() {
 			leads := map[int16]int{}
 			for p := range g.partitions() {
 				owners := g.owners(p)

@@ -11,16 +11,16 @@ import (
 // that all nodes ignore the same. It only fails if no ring can be made of h at all, with
 // [ErrNoCluster] or [ErrBadConfig].
 func Replay(h *History) (*Ring, error) {
-	s, err := play(nil, h.Events())
+	s, err := applyEvents(nil, h.Events())
 	if err != nil {
 		return nil, err
 	}
 	return s.ring(), nil
 }
 
-// play applies events to a state. If s is nil, the first usable Found event makes a new
+// applyEvents applies events to a state. If s is nil, the first usable Found event makes a new
 // state.
-func play(s *state, events []Event) (*state, error) {
+func applyEvents(s *state, events []Event) (*state, error) {
 	err := ErrNoCluster
 	for i := range events {
 		e := &events[i]
@@ -43,25 +43,25 @@ func play(s *state, events []Event) (*state, error) {
 
 // state is the result of a replay so far.
 type state struct {
-	config  Config
-	layout  *layout
-	members []Member // by their numbers, in the order of their joins; if gone, without a name
-	zones   map[string]int
-	heirs   map[string]string // new node → the member whose places it takes as soon as it joins
-	removed map[uint64]Removal
-	arcs    []arc // all slots, in order
+	config     Config
+	layout     *layout
+	members    []Member // by their numbers, in the order of their joins; if gone, without a name
+	zones      map[string]int
+	successors map[string]string // new node → the member whose places it takes as soon as it joins
+	removed    map[uint64]Removal
+	arcs       []arc // all slots, in order
 	// staged: owners change by handovers, in steps that everybody confirms. In a cluster
 	// that the first release founded, this begins with the first event that the first
 	// release does not know.
 	staged bool
-	// partings are the members that were asked to leave, in that order.
-	partings []parting
+	// leavers are the members that were asked to leave, in that order.
+	leavers []leaver
 }
 
 func newState(c Config) *state {
 	s := &state{
 		config: c, layout: newLayout(c), arcs: make([]arc, c.Partitions), staged: c.Layout != LayoutClockwise,
-		zones: map[string]int{}, heirs: map[string]string{}, removed: map[uint64]Removal{},
+		zones: map[string]int{}, successors: map[string]string{}, removed: map[uint64]Removal{},
 	}
 	size := Slots / c.Partitions
 	for p := range s.arcs {
@@ -79,7 +79,7 @@ func (s *state) seed(m int16) uint64 { return uint64(s.members[m].seed) }
 func (s *state) holders(p int) []int16 {
 	size := Slots / s.config.Partitions
 	var all []int16
-	for i := s.at(uint16(p * size)); i < len(s.arcs) && int(s.arcs[i].lo)/size == p; i++ {
+	for i := s.arcAt(uint16(p * size)); i < len(s.arcs) && int(s.arcs[i].lo)/size == p; i++ {
 		a := &s.arcs[i]
 		if int(a.lo) == p*size {
 			all, _ = a.owners(nil)
@@ -108,8 +108,8 @@ func (s *state) apply(e *Event) {
 		return
 	}
 	s.staged = true
-	m := s.find(e.Name)
-	if m < 0 || s.actor(e.By) < 0 { // members that were removed decide nothing any more
+	m := s.memberByName(e.Name)
+	if m < 0 || s.memberByActor(e.By) < 0 { // members that were removed decide nothing any more
 		return
 	}
 	switch e.Kind {
@@ -124,15 +124,15 @@ func (s *state) apply(e *Event) {
 	}
 }
 
-func (s *state) find(name string) int16 {
+func (s *state) memberByName(name string) int16 {
 	if name == "" {
 		return -1
 	}
 	return int16(slices.IndexFunc(s.members, func(m Member) bool { return m.Name == name }))
 }
 
-// actor returns the member with a data directory, -1 if there is none.
-func (s *state) actor(id uint64) int16 {
+// memberByActor returns the member with a data directory, -1 if there is none.
+func (s *state) memberByActor(id uint64) int16 {
 	return int16(slices.IndexFunc(s.members, func(m Member) bool { return m.Name != "" && m.Actor == id }))
 }
 
@@ -152,12 +152,12 @@ const maxJoins = 1 << 14
 // directory. It ignores a data directory that was removed, or that is a member already,
 // under this or another name.
 func (s *state) join(e *Event) {
-	if _, gone := s.removed[e.Actor]; gone || s.actor(e.Actor) >= 0 {
+	if _, gone := s.removed[e.Actor]; gone || s.memberByActor(e.Actor) >= 0 {
 		return
 	}
-	if m := s.find(e.Name); m >= 0 {
+	if m := s.memberByName(e.Name); m >= 0 {
 		s.members[m].Actor, s.members[m].Joined = e.Actor, e.ID
-		s.drop(m)
+		s.dropMember(m)
 		s.retarget(e.ID)
 		return
 	}
@@ -166,10 +166,10 @@ func (s *state) join(e *Event) {
 	}
 	m := int16(len(s.members))
 	s.members = append(s.members, Member{Name: e.Name, Actor: e.Actor, Weight: e.Weight, Zone: e.Zone, Joined: e.ID, seed: e.ID})
-	old := s.find(s.heirs[e.Name])
-	delete(s.heirs, e.Name)
+	old := s.memberByName(s.successors[e.Name])
+	delete(s.successors, e.Name)
 	if old >= 0 && s.layout.has(old) {
-		s.succeed(old, m)
+		s.installSuccessor(old, m)
 	} else {
 		s.layout.add(m, e.Weight, s.zone(e.Zone))
 	}
@@ -184,12 +184,12 @@ func (s *state) remove(m int16, e *Event) {
 		}
 		s.layout.remove(m)
 	}
-	s.removed[s.members[m].Actor] = Removal{Name: e.Name, By: s.members[s.actor(e.By)].Name, Time: e.Time}
+	s.removed[s.members[m].Actor] = Removal{Name: e.Name, By: s.members[s.memberByActor(e.By)].Name, Time: e.Time}
 	s.members[m] = Member{}
-	maps.DeleteFunc(s.heirs, func(_, old string) bool { return old == e.Name })
-	s.callBack(e.Least)
-	s.spare(e)
-	s.drop(m)
+	maps.DeleteFunc(s.successors, func(_, old string) bool { return old == e.Name })
+	s.cancelLeaves(e.Least)
+	s.skipAway(e)
+	s.dropMember(m)
 	s.retarget(e.ID)
 }
 
@@ -199,23 +199,23 @@ func (s *state) remove(m int16, e *Event) {
 // a member would be lost. A member that is named as its own heir keeps its places, and any
 // other heir is forgotten.
 func (s *state) replace(old int16, e *Event) {
-	if e.To != e.Name && s.find(e.To) >= 0 || !s.layout.has(old) {
+	if e.To != e.Name && s.memberByName(e.To) >= 0 || !s.layout.has(old) {
 		return
 	}
-	maps.DeleteFunc(s.heirs, func(_, of string) bool { return of == e.Name }) // the last one counts
+	maps.DeleteFunc(s.successors, func(_, of string) bool { return of == e.Name }) // the last one counts
 	if e.To != e.Name {
-		s.heirs[e.To] = e.Name
+		s.successors[e.To] = e.Name
 	}
 }
 
-// succeed has a new member take the places of another one.
-func (s *state) succeed(old, heir int16) {
+// installSuccessor has a new member take the places of another one.
+func (s *state) installSuccessor(old, heir int16) {
 	s.layout.replace(old, heir)
 	from, to := &s.members[old], &s.members[heir]
 	to.Weight, to.Zone, to.seed = from.Weight, from.Zone, from.seed
 	from.Leaving, from.Replaced = true, true
 	for i := range s.arcs {
-		s.arcs[i].abandon(old)
+		s.arcs[i].stopWaitingFor(old)
 	}
 }
 
@@ -238,28 +238,28 @@ func (s *state) retarget(event EventID) {
 		owners := s.layout.owners(p)
 		from := p * s.config.N
 		if to := from + len(owners); !slices.Equal(a.target, owners) {
-			a.aim(targets[from:to:to], event, s.staged)
+			a.setTarget(targets[from:to:to], event, s.staged)
 		}
 	}
 }
 
-// drop takes from a member all that it owns or was coming to: it is gone, or
+// dropMember takes from a member all that it owns or was coming to: it is gone, or
 // has lost its data.
-func (s *state) drop(m int16) {
+func (s *state) dropMember(m int16) {
 	for i := range s.arcs {
-		s.arcs[i].drop(m)
+		s.arcs[i].dropMember(m)
 	}
 }
 
 // ready notes what a member announced. It ignores slots that the member is not coming to
 // own, or not since that event.
 func (s *state) ready(e *Event) {
-	m := s.find(e.Name)
+	m := s.memberByName(e.Name)
 	if m < 0 {
 		return
 	}
-	s.layout.back(m)
-	s.each(e.Slots, func(a *arc) { a.ready(m, e, s.staged) })
+	s.layout.markBack(m)
+	s.forEachArc(e.Slots, func(a *arc) { a.ready(m, e, s.staged) })
 }
 
 // handover gives slots a further group of owners. Owners that are no members do not count.
@@ -270,7 +270,7 @@ func (s *state) handover(e *Event) {
 		move := &e.Moves[i]
 		g := group{id: e.ID, width: len(move.Owners), replaces: move.Replaces}
 		for at, id := range move.Owners {
-			m := s.actor(id)
+			m := s.memberByActor(id)
 			if m < 0 {
 				continue
 			}
@@ -280,29 +280,29 @@ func (s *state) handover(e *Event) {
 			}
 		}
 		if slices.ContainsFunc(g.waits, func(m int16) bool { return s.members[m].Replaced }) {
-			g.waits, g.replaces = nil, nil // as in arc.abandon
+			g.waits, g.replaces = nil, nil // as in arc.stopWaitingFor
 		}
 		if len(g.owners) > 0 {
-			s.each(move.Slots, func(a *arc) { a.add(g) })
+			s.forEachArc(move.Slots, func(a *arc) { a.addGroup(g) })
 		}
 	}
 }
 
-// each does something with the arcs of some ranges of slots.
-func (s *state) each(slots []Range, do func(*arc)) {
+// forEachArc does something with the arcs of some ranges of slots.
+func (s *state) forEachArc(slots []Range, do func(*arc)) {
 	for _, r := range slots {
 		s.split(r.Lo)
 		if r.Hi < Slots-1 {
 			s.split(r.Hi + 1)
 		}
-		for i := s.at(r.Lo); i < len(s.arcs) && s.arcs[i].lo <= r.Hi; i++ {
+		for i := s.arcAt(r.Lo); i < len(s.arcs) && s.arcs[i].lo <= r.Hi; i++ {
 			do(&s.arcs[i])
 		}
 	}
 }
 
-// at returns the arc that holds the slot.
-func (s *state) at(slot uint16) int {
+// arcAt returns the arc that holds the slot.
+func (s *state) arcAt(slot uint16) int {
 	i, found := slices.BinarySearchFunc(s.arcs, slot, func(a arc, slot uint16) int { return int(a.lo) - int(slot) })
 	if !found {
 		i--
@@ -312,7 +312,7 @@ func (s *state) at(slot uint16) int {
 
 // split makes an arc begin at the slot.
 func (s *state) split(slot uint16) {
-	i := s.at(slot)
+	i := s.arcAt(slot)
 	if s.arcs[i].lo == slot {
 		return
 	}
@@ -324,9 +324,9 @@ func (s *state) split(slot uint16) {
 
 // ring builds the slot table.
 func (s *state) ring() *Ring {
-	r := &Ring{config: s.config, coming: map[string][]Assignment{}, confirming: map[string][]Assignment{}, removed: s.removed}
+	r := &Ring{config: s.config, pending: map[string][]Assignment{}, confirming: map[string][]Assignment{}, removed: s.removed}
 	r.shift = uint(bits.TrailingZeros(uint(Slots / s.config.Partitions)))
-	b := builder{state: s, ring: r, circle: s.circle(), few: map[string]uint16{}, sets: map[string]int{}, moves: map[string]int{}}
+	b := builder{state: s, ring: r, circle: s.fallbackOrder(), few: map[string]uint16{}, sets: map[string]int{}, moves: map[string]int{}}
 	for i := len(s.arcs) - 1; i >= 0; i-- {
 		a := &s.arcs[i]
 		at := b.preference(a)
@@ -336,11 +336,11 @@ func (s *state) ring() *Ring {
 	}
 	for i := range s.arcs {
 		a := &s.arcs[i]
-		b.assign(a, i > 0 && r.index[a.lo] == r.index[a.lo-1])
+		b.assignWork(a, i > 0 && r.index[a.lo] == r.index[a.lo-1])
 	}
-	r.makeRoom()
+	r.allocLists()
 	heirs := map[string]string{}
-	for heir, of := range s.heirs {
+	for heir, of := range s.successors {
 		heirs[of] = heir
 	}
 	for i, m := range s.members {
@@ -349,7 +349,7 @@ func (s *state) ring() *Ring {
 		}
 		if s.layout.has(int16(i)) {
 			m.Tokens, m.Heir = s.layout.tokens(int16(i)), heirs[m.Name]
-			m.lacks, m.away = s.layout.lacks(int16(i)), s.layout.away(int16(i))
+			m.lacksShare, m.away = s.layout.lacksShare(int16(i)), s.layout.away(int16(i))
 		}
 		r.members = append(r.members, m)
 	}

@@ -12,21 +12,21 @@ import (
 // ones. If an event was late, the Replayer continues from one of a few earlier states that
 // it keeps. The zero Replayer has seen nothing. Use it from one goroutine.
 type Replayer struct {
-	events []byte // the last history's, encoded
-	ring   *Ring  // the ring that these events gave
-	kept   []kept // states after some of these events, the one after the fewest first
+	events      []byte       // the last history's, encoded
+	ring        *Ring        // the ring that these events gave
+	checkpoints []checkpoint // states after some of these events, the one after the fewest first
 }
 
-// kept is the state of a replay after some events. It is never changed.
-type kept struct {
+// checkpoint is the state of a replay after some events. It is never changed.
+type checkpoint struct {
 	state  *state
 	events int
 	size   int // of the events' encoding
 }
 
-// late is how many events before its end a long replay keeps an extra state. If an event
+// lateEvents is how many events before its end a long replay keeps an extra state. If an event
 // that belongs among these last ones comes late, only they are replayed again.
-const late = 32
+const lateEvents = 32
 
 // Replay returns the same as the function [Replay].
 func (r *Replayer) Replay(h *History) (*Ring, error) {
@@ -34,50 +34,50 @@ func (r *Replayer) Replay(h *History) (*Ring, error) {
 	if r.ring != nil && bytes.Equal(events, r.events) {
 		return r.ring, nil
 	}
-	r.kept = slices.DeleteFunc(r.kept, func(k kept) bool {
+	r.checkpoints = slices.DeleteFunc(r.checkpoints, func(k checkpoint) bool {
 		return k.size > len(events) || !bytes.Equal(events[:k.size], r.events[:k.size])
 	})
 	r.events, r.ring = events, nil
 	s, from := r.latest()
-	if early := h.Len() - late; from < early {
-		if before, err := play(s, h.events[from:early]); err == nil {
-			r.keep(kept{before, early, len(events) - len(appendEvents(nil, h.events[early:]))})
+	if early := h.Len() - lateEvents; from < early {
+		if before, err := applyEvents(s, h.events[from:early]); err == nil {
+			r.addCheckpoint(checkpoint{before, early, len(events) - len(appendEvents(nil, h.events[early:]))})
 			s, from = before.clone(), early
 		}
 	}
-	s, err := play(s, h.Events()[from:])
+	s, err := applyEvents(s, h.Events()[from:])
 	if err != nil {
 		return nil, err
 	}
-	r.keep(kept{s, h.Len(), len(events)})
+	r.addCheckpoint(checkpoint{s, h.Len(), len(events)})
 	r.ring = s.ring()
 	return r.ring, nil
 }
 
 // Clone returns an independent copy.
 func (r *Replayer) Clone() Replayer {
-	return Replayer{events: r.events, ring: r.ring, kept: slices.Clone(r.kept)}
+	return Replayer{events: r.events, ring: r.ring, checkpoints: slices.Clone(r.checkpoints)}
 }
 
 // latest returns a copy of the newest state, and the number of events that led to it.
 func (r *Replayer) latest() (*state, int) {
-	if len(r.kept) == 0 {
+	if len(r.checkpoints) == 0 {
 		return nil, 0
 	}
-	k := r.kept[len(r.kept)-1]
+	k := r.checkpoints[len(r.checkpoints)-1]
 	return k.state.clone(), k.events
 }
 
-// keep adds a state, and drops older ones. It keeps only the oldest of those that are up to
+// addCheckpoint adds a state, and drops older ones. It keeps only the oldest of those that are up to
 // 63 events older, of those that are up to 4095 older, and of all others: never more than
 // four.
-func (r *Replayer) keep(k kept) {
-	if n := len(r.kept); n > 0 && r.kept[n-1].events == k.events {
+func (r *Replayer) addCheckpoint(k checkpoint) {
+	if n := len(r.checkpoints); n > 0 && r.checkpoints[n-1].events == k.events {
 		return
 	}
-	r.kept = append(r.kept, k)
+	r.checkpoints = append(r.checkpoints, k)
 	last := -1
-	r.kept = slices.DeleteFunc(r.kept, func(old kept) bool {
+	r.checkpoints = slices.DeleteFunc(r.checkpoints, func(old checkpoint) bool {
 		age := (bits.Len(uint(k.events-old.events)) + 5) / 6
 		again := age == last
 		last = age
@@ -90,24 +90,24 @@ func (s *state) clone() *state {
 	c := *s
 	c.layout = s.layout.clone()
 	c.layout.holders, c.layout.seed = c.holders, c.seed
-	c.members, c.arcs, c.partings = slices.Clone(s.members), slices.Clone(s.arcs), slices.Clone(s.partings)
-	c.zones, c.heirs, c.removed = maps.Clone(s.zones), maps.Clone(s.heirs), maps.Clone(s.removed)
+	c.members, c.arcs, c.leavers = slices.Clone(s.members), slices.Clone(s.arcs), slices.Clone(s.leavers)
+	c.zones, c.successors, c.removed = maps.Clone(s.zones), maps.Clone(s.successors), maps.Clone(s.removed)
 	return &c
 }
 
 func (l *layout) clone() *layout {
 	c := *l
-	c.table, c.seats, c.passed = slices.Clone(l.table), slices.Clone(l.seats), slices.Clone(l.passed)
+	c.table, c.members, c.skipped = slices.Clone(l.table), slices.Clone(l.members), slices.Clone(l.skipped)
 	if l.clockwise != nil {
 		w := *l.clockwise
 		w.tokens, w.count = slices.Clone(w.tokens), slices.Clone(w.count)
 		w.weights, w.zones = slices.Clone(w.weights), slices.Clone(w.zones)
 		c.clockwise = &w
 	}
-	if l.walk != nil {
-		w := *l.walk
+	if l.tokenRing != nil {
+		w := *l.tokenRing
 		w.tokens, w.met, w.away = slices.Clone(w.tokens), nil, maps.Clone(w.away)
-		c.walk = &w
+		c.tokenRing = &w
 	}
 	return &c
 }

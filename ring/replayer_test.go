@@ -54,7 +54,7 @@ func sameRing(t *rapid.T, replayer *Replayer, h *History) {
 	if !reflect.DeepEqual(got, want) || !errors.Is(gotErr, wantErr) && gotErr.Error() != wantErr.Error() {
 		t.Fatalf("after %d events: %v, %v, and a replay gives %v, %v", h.Len(), got, gotErr, want, wantErr)
 	}
-	if len(replayer.kept) > 4 || !slices.IsSortedFunc(replayer.kept, func(a, b kept) int { return a.events - b.events }) {
-		t.Fatalf("it keeps %d states, for %d events", len(replayer.kept), h.Len())
+	if len(replayer.checkpoints) > 4 || !slices.IsSortedFunc(replayer.checkpoints, func(a, b checkpoint) int { return a.events - b.events }) {
+		t.Fatalf("it keeps %d states, for %d events", len(replayer.checkpoints), h.Len())
 	}
 }

@@ -49,9 +49,9 @@ type Preference struct {
 	// sides of a network partition have changed the same slots.
 	Groups []Group
 
-	circle    *circle
+	order     *fallbackOrder
 	partition int
-	made      *atomic.Pointer[lists]
+	cached    *atomic.Pointer[lazyLists]
 }
 
 // Group is a set of owners of a slot in which quorums have to hold.
@@ -92,7 +92,7 @@ func (p *Preference) Role(name string) Role {
 		return Owner
 	case slices.Contains(p.Coming, name):
 		return Coming
-	case name != "" && p.circle != nil && slices.Contains(p.circle.names, name):
+	case name != "" && p.order != nil && slices.Contains(p.order.names, name):
 		return Fallback
 	}
 	return None
@@ -111,8 +111,8 @@ type Member struct {
 	// does not have to be alive for that.
 	Leaving, Replaced bool
 
-	seed        EventID // places its tokens: its first Join's id, or the seed of whom it replaced
-	lacks, away bool    // see Ring.Back
+	seed             EventID // places its tokens: its first Join's id, or the seed of whom it replaced
+	lacksShare, away bool    // see Ring.Back
 }
 
 // Removal is the end of a data directory's membership.
@@ -144,8 +144,8 @@ type Ring struct {
 	shift   uint          // slot >> shift is its partition
 	removed map[uint64]Removal
 
-	coming, confirming map[string][]Assignment
-	moves              []Move
+	pending, confirming map[string][]Assignment
+	moves               []Move
 }
 
 // Config returns what was fixed when the cluster was made.
@@ -206,7 +206,7 @@ func (r *Ring) ComingOf(name string) []Assignment {
 	if r == nil {
 		return nil
 	}
-	return r.coming[name]
+	return r.pending[name]
 }
 
 // Confirming returns the ranges that were handed over to a group with this node, and that

@@ -9,45 +9,45 @@ const shareUnit = 1 << 24
 // possible. Targets are rounded towards what the members own now.
 func (l *layout) targets(shares []int) []int {
 	zones := make([]int, l.zoneEnd())
-	now, near := make([]int, len(l.seats)), make([]int, len(zones))
-	for m, s := range l.seats {
+	now, near := make([]int, len(l.members)), make([]int, len(zones))
+	for m, s := range l.members {
 		if s.weight > 0 {
-			now[m] = nearest(s.load, shares[m])
+			now[m] = roundTowards(s.load, shares[m])
 			zones[s.zone] += shares[m]
 			near[s.zone] += now[m]
 		}
 	}
 	for z := range near {
-		near[z] = nearest(near[z], zones[z])
+		near[z] = roundTowards(near[z], zones[z])
 	}
 	all := make([]int, len(zones))
 	for z := range all {
 		all[z] = z
 	}
-	settle(near, zones, all, len(l.table))
+	adjustToTotal(near, zones, all, len(l.table))
 	for z, total := range near {
 		var in []int
-		for m, s := range l.seats {
+		for m, s := range l.members {
 			if s.weight > 0 && s.zone == z {
 				in = append(in, m)
 			}
 		}
-		settle(now, shares, in, total)
+		adjustToTotal(now, shares, in, total)
 	}
 	return now
 }
 
-// nearest rounds a share down or up, to the whole number that is nearer to now.
-func nearest(now, share int) int {
+// roundTowards rounds a share down or up, to the whole number that is nearer to now.
+func roundTowards(now, share int) int {
 	// Shares are cut off, so their sum may be a little too low. Without this margin, a zone
 	// that has to have every partition could be one short.
 	const cutOff = shareUnit >> 10
 	return min(max(now, (share+cutOff)/shareUnit), (share+shareUnit-1)/shareUnit)
 }
 
-// settle changes the numbers of some by one at a time, until they sum up to total. It
+// adjustToTotal changes the numbers of some by one at a time, until they sum up to total. It
 // always changes the number that is furthest from its share.
-func settle(numbers, shares []int, some []int, total int) {
+func adjustToTotal(numbers, shares []int, some []int, total int) {
 	for _, i := range some {
 		total -= numbers[i]
 	}
@@ -67,7 +67,7 @@ func settle(numbers, shares []int, some []int, total int) {
 }
 
 func (l *layout) zoneEnd() (end int) {
-	for _, s := range l.seats {
+	for _, s := range l.members {
 		if s.weight > 0 {
 			end = max(end, s.zone+1)
 		}
@@ -78,8 +78,8 @@ func (l *layout) zoneEnd() (end int) {
 // shares returns the exact shares, in shareUnits, that targets rounds.
 func (l *layout) shares() []int {
 	all := l.partitions() * shareUnit
-	weights, zones := make([]int, len(l.seats)), make([]int, l.zoneEnd())
-	for m, s := range l.seats {
+	weights, zones := make([]int, len(l.members)), make([]int, l.zoneEnd())
+	for m, s := range l.members {
 		weights[m] = s.weight
 		if s.weight > 0 {
 			zones[s.zone] += s.weight
@@ -92,9 +92,9 @@ func (l *layout) shares() []int {
 		}
 	}
 	if live >= l.n { // no zone has a partition twice
-		out := fill(all*l.n, zones, all)
-		shares := make([]int, len(l.seats))
-		for m, s := range l.seats {
+		out := apportion(all*l.n, zones, all)
+		shares := make([]int, len(l.members))
+		for m, s := range l.members {
 			if s.weight > 0 {
 				shares[m] = out[s.zone] * s.weight / zones[s.zone]
 			}
@@ -103,13 +103,13 @@ func (l *layout) shares() []int {
 	}
 	// Every zone has every partition: one that would have less gets them all, and
 	// the others share the rest.
-	out := make([]int, len(l.seats))
+	out := make([]int, len(l.members))
 	rest := all * l.n
 	for again := true; again; {
 		again = false
-		shares := fill(rest, weights, all)
+		shares := apportion(rest, weights, all)
 		sums := make([]int, len(zones))
-		for m, s := range l.seats {
+		for m, s := range l.members {
 			if weights[m] > 0 {
 				sums[s.zone] += shares[m]
 			}
@@ -118,7 +118,7 @@ func (l *layout) shares() []int {
 			if zones[z] == 0 || sums[z] >= all {
 				continue
 			}
-			for m, s := range l.seats {
+			for m, s := range l.members {
 				if weights[m] > 0 && s.zone == z {
 					out[m], weights[m] = all*s.weight/zones[z], 0
 				}
@@ -136,8 +136,8 @@ func (l *layout) shares() []int {
 	return out
 }
 
-// fill shares total out by weight, nobody getting more than most.
-func fill(total int, weights []int, most int) []int {
+// apportion shares total out by weight, nobody getting more than most.
+func apportion(total int, weights []int, most int) []int {
 	out := make([]int, len(weights))
 	left, sum := total, 0
 	for _, w := range weights {

@@ -5,18 +5,18 @@ import (
 	"slices"
 )
 
-// walk is placement `tokens` or `fixed` (the paper's strategies 1 and 2): each member
+// tokenRing is placement `tokens` or `fixed` (the paper's strategies 1 and 2): each member
 // has tokens at random places of the ring, and a partition is owned by the first
 // members that are met clockwise. Under `tokens` each slot is a partition of its own, so
 // that the tokens alone divide the ring, and the walk begins at the slot. Under `fixed` it
 // begins at the partition's end.
-type walk struct {
-	fixed  bool
-	each   int     // tokens of a member, for each unit of its weight
-	tokens []token // sorted by their places
-	zones  int     // number of zones that have members
-	met    []int   // member → the walk that met it last
-	walks  int
+type tokenRing struct {
+	fixed     bool
+	perWeight int     // tokens of a member, for each unit of its weight
+	tokens    []token // sorted by their places
+	zones     int     // number of zones that have members
+	met       []int   // member → the walk that met it last
+	walks     int
 
 	away map[int16]bool // members that get nothing they do not hold yet: see spare
 }
@@ -30,15 +30,17 @@ type token struct {
 // maxOwnTokens bounds the tokens of a member, however large its weight is.
 const maxOwnTokens = 1 << 16
 
-func newWalk(c Config) *walk { return &walk{fixed: c.Placement == PlacementFixed, each: c.Tokens} }
+func newTokenRing(c Config) *tokenRing {
+	return &tokenRing{fixed: c.Placement == PlacementFixed, perWeight: c.Tokens}
+}
 
 // add gives a member tokens. Where they are follows from the seed alone, so that they
 // stay where they are whoever else comes and goes.
-func (w *walk) add(m int16, weight int, seed uint64) {
-	old, its := w.tokens, make([]token, min(w.each*weight, maxOwnTokens))
+func (w *tokenRing) add(m int16, weight int, seed uint64) {
+	old, its := w.tokens, make([]token, min(w.perWeight*weight, maxOwnTokens))
 	for i := range its {
 		seed += 0x9e3779b97f4a7c15
-		its[i] = token{uint32(scatter(seed) >> 32), m}
+		its[i] = token{uint32(mix64(seed) >> 32), m}
 	}
 	slices.SortFunc(its, token.compare)
 	w.tokens = make([]token, 0, len(old)+len(its))
@@ -54,19 +56,19 @@ func (t token) compare(o token) int {
 	return cmp.Or(cmp.Compare(t.at, o.at), cmp.Compare(t.member, o.member))
 }
 
-// scatter makes random bits of a counter (the finalizer of splitmix64).
-func scatter(x uint64) uint64 {
+// mix64 makes random bits of a counter (the finalizer of splitmix64).
+func mix64(x uint64) uint64 {
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
 	return x ^ x>>31
 }
 
-func (w *walk) remove(m int16) {
+func (w *tokenRing) remove(m int16) {
 	delete(w.away, m)
 	w.tokens = slices.DeleteFunc(w.tokens, func(t token) bool { return t.member == m })
 }
 
-func (w *walk) replace(old, new int16) {
+func (w *tokenRing) replace(old, new int16) {
 	for i := range w.tokens {
 		if w.tokens[i].member == old {
 			w.tokens[i].member = new
@@ -74,11 +76,11 @@ func (w *walk) replace(old, new int16) {
 	}
 }
 
-// fill writes the layout's table, and counts what each member owns.
-func (w *walk) fill(l *layout) {
+// fillTable writes the layout's table, and counts what each member owns.
+func (w *tokenRing) fillTable(l *layout) {
 	var all []int16
-	for m := range l.seats {
-		l.seats[m].load, l.seats[m].first = 0, 0
+	for m := range l.members {
+		l.members[m].load, l.members[m].first = 0, 0
 		if l.has(int16(m)) {
 			all = append(all, int16(m))
 		}
@@ -99,28 +101,28 @@ func (w *walk) fill(l *layout) {
 		if len(w.away) > 0 && l.holders != nil {
 			holders = l.holders(p)
 		}
-		order = w.meet(order[:0], next, l, func(m int16) bool { return w.away[m] && !slices.Contains(holders, m) })
+		order = w.walkFrom(order[:0], next, l, func(m int16) bool { return w.away[m] && !slices.Contains(holders, m) })
 		if len(order) < min(l.n, l.size()) {
-			order = w.meet(order[:0], next, l, func(int16) bool { return false })
+			order = w.walkFrom(order[:0], next, l, func(int16) bool { return false })
 		}
 		places := l.places(p)
-		owners := firstMet(places[:0], order, l.n, l.zonesOf(order), func(m int16) int { return l.seats[m].zone })
+		owners := pickOwners(places[:0], order, l.n, l.zonesOf(order), func(m int16) int { return l.members[m].zone })
 		for i := len(owners); i < len(places); i++ {
 			places[i] = nobody
 		}
 		for i, m := range owners {
-			l.seats[m].load++
+			l.members[m].load++
 			if i == 0 {
-				l.seats[m].first++
+				l.members[m].first++
 			}
 		}
 	}
 }
 
-// meet appends the members that are met clockwise from a token, until there are
+// walkFrom appends the members that are met clockwise from a token, until there are
 // enough of them, in enough zones.
-func (w *walk) meet(order []int16, from int, l *layout, skip func(m int16) bool) []int16 {
-	w.met = slices.Grow(w.met, max(0, len(l.seats)-len(w.met)))[:len(l.seats)]
+func (w *tokenRing) walkFrom(order []int16, from int, l *layout, skip func(m int16) bool) []int16 {
+	w.met = slices.Grow(w.met, max(0, len(l.members)-len(w.met)))[:len(l.members)]
 	w.walks++
 	for i := range w.tokens {
 		m := w.tokens[(from+i)%len(w.tokens)].member
@@ -138,32 +140,32 @@ func (w *walk) meet(order []int16, from int, l *layout, skip func(m int16) bool)
 	return order
 }
 
-// spare gives members no further partitions while they are away. Others get what these
+// skipAway gives members no further partitions while they are away. Others get what these
 // members were meant to get before.
-func (w *walk) spare(l *layout, away []int16) {
+func (w *tokenRing) skipAway(l *layout, away []int16) {
 	if w.away == nil {
 		w.away = map[int16]bool{}
 	}
 	for _, m := range away {
 		w.away[m] = true
 	}
-	w.fill(l)
+	w.fillTable(l)
 }
 
 // zonesOf returns in how many zones members stand.
 func (l *layout) zonesOf(members []int16) (n int) {
 	for i, m := range members {
-		if !slices.ContainsFunc(members[:i], func(o int16) bool { return l.seats[o].zone == l.seats[m].zone }) {
+		if !slices.ContainsFunc(members[:i], func(o int16) bool { return l.members[o].zone == l.members[m].zone }) {
 			n++
 		}
 	}
 	return n
 }
 
-// firstMet appends to dst, in order, the n owners (or all members, where there are fewer)
+// pickOwners appends to dst, in order, the n owners (or all members, where there are fewer)
 // of the partition at which the order begins. It takes the first member of each new zone,
 // as far as there are zones, and then the first of the others.
-func firstMet(dst, order []int16, n, zones int, zone func(m int16) int) []int16 {
+func pickOwners(dst, order []int16, n, zones int, zone func(m int16) int) []int16 {
 	n = min(n, len(order))
 	zones = min(n, zones)
 	var chosen [MaxN]int16

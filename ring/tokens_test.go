@@ -37,15 +37,15 @@ func TestAnyChangeOfAWalk(t *testing.T) {
 			case "join":
 				g.join(weight, zone)
 			case "leave":
-				g.leave(rapid.SampledFrom(g.members()).Draw(t, "who"))
+				g.leave(rapid.SampledFrom(g.liveMembers()).Draw(t, "who"))
 			case "replace":
-				next := int16(len(g.seats))
-				g.change(func(l *layout) { l.replace(rapid.SampledFrom(g.members()).Draw(t, "old"), next) })
+				next := int16(len(g.members))
+				g.change(func(l *layout) { l.replace(rapid.SampledFrom(g.liveMembers()).Draw(t, "old"), next) })
 				if all, to := g.moved(next); all != to {
 					t.Fatalf("%d replicas moved, %d to the replacement", all, to)
 				}
 			case "set":
-				g.change(func(l *layout) { l.set(rapid.SampledFrom(g.members()).Draw(t, "whom"), weight, zone) })
+				g.change(func(l *layout) { l.set(rapid.SampledFrom(g.liveMembers()).Draw(t, "whom"), weight, zone) })
 			}
 			g.checkOwners(t)
 		}

@@ -10,12 +10,12 @@ import (
 const (
 	// Slack is by how much clocks may differ before anything is done about it.
 	Slack = 2 * time.Second
-	// slowly: a small correction changes by one second in so many, so that time never runs backwards.
-	slowly = 10
-	// step is from when on a change is made at once: it would take too long.
-	step = 10 * time.Second
-	// mostTold bounds the clocks that a node tells of: in a large cluster they say enough about all.
-	mostTold = 16
+	// slewRatio: a small correction changes by one second in so many, so that time never runs backwards.
+	slewRatio = 10
+	// stepThreshold is from when on a change is made at once: it would take too long.
+	stepThreshold = 10 * time.Second
+	// maxShared bounds the clocks that a node tells of: in a large cluster they say enough about all.
+	maxShared = 16
 )
 
 // Clock is a node's own clock, corrected by those of the other members. It may be used concurrently.
@@ -25,14 +25,14 @@ type Clock struct {
 	applied atomic.Pointer[correction]
 
 	mu     sync.Mutex
-	others map[string]heard
+	others map[string]sample
 	base   time.Duration // how far the own clock was ahead of steady when it was last compared
 }
 
-// heard is a member's own clock.
-type heard struct {
-	ahead time.Duration // of this node's steady
-	told  bool          // by another member
+// sample is a member's own clock.
+type sample struct {
+	offset   time.Duration // of this node's steady
+	indirect bool          // by another member
 }
 
 // correction is what is added to the own clock.
@@ -44,8 +44,8 @@ type correction struct {
 
 // New returns a clock that nobody has corrected yet.
 func New(own func() time.Time) *Clock {
-	c := &Clock{own: own, began: time.Now(), others: map[string]heard{}}
-	c.base = c.ahead(own())
+	c := &Clock{own: own, began: time.Now(), others: map[string]sample{}}
+	c.base = c.offsetOf(own())
 	return c
 }
 
@@ -55,26 +55,26 @@ func (c *Clock) Steady() time.Duration { return time.Since(c.began) }
 // Own returns the node's own clock, as the other members have to be told.
 func (c *Clock) Own() time.Time { return c.own() }
 
-// ahead returns how far t is ahead of steady.
-func (c *Clock) ahead(t time.Time) time.Duration { return time.Duration(t.UnixNano()) - c.Steady() }
+// offsetOf returns how far t is ahead of steady.
+func (c *Clock) offsetOf(t time.Time) time.Duration { return time.Duration(t.UnixNano()) - c.Steady() }
 
 // Now returns the time that most members agree on. If the own clock was set since it was last compared, that
 // alone counts.
 func (c *Clock) Now() time.Time {
 	t := c.own()
 	k := c.applied.Load()
-	if k == nil || k.isOver(c.ahead(t)) {
+	if k == nil || k.isStale(c.offsetOf(t)) {
 		return t
 	}
 	return t.Add(k.at(c.Steady()))
 }
 
-// isOver reports whether the own clock was set since the correction was made.
-func (k *correction) isOver(base time.Duration) bool { return (base - k.base).Abs() > Slack/2 }
+// isStale reports whether the own clock was set since the correction was made.
+func (k *correction) isStale(base time.Duration) bool { return (base - k.base).Abs() > Slack/2 }
 
 func (k *correction) at(steady time.Duration) time.Duration {
 	left := (k.to - k.from).Abs()
-	if left -= (steady - k.since) / slowly; left <= 0 || (k.to-k.from).Abs() >= step {
+	if left -= (steady - k.since) / slewRatio; left <= 0 || (k.to-k.from).Abs() >= stepThreshold {
 		return k.to
 	}
 	if k.to < k.from {
@@ -87,7 +87,7 @@ func (k *correction) at(steady time.Duration) time.Duration {
 func (c *Clock) WasSet() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return (c.ahead(c.own()) - c.base).Abs() > Slack/2
+	return (c.offsetOf(c.own()) - c.base).Abs() > Slack/2
 }
 
 // Known returns the clocks of some members that this node has asked, as they are now.
@@ -96,8 +96,8 @@ func (c *Clock) Known() map[string]time.Time {
 	defer c.mu.Unlock()
 	known := map[string]time.Time{}
 	for name, h := range c.others {
-		if !h.told && len(known) < mostTold {
-			known[name] = time.Unix(0, int64(c.Steady()+h.ahead))
+		if !h.indirect && len(known) < maxShared {
+			known[name] = time.Unix(0, int64(c.Steady()+h.offset))
 		}
 	}
 	return known
@@ -113,10 +113,10 @@ func (c *Clock) Hear(member string, theirs time.Time, known map[string]time.Time
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.others[member] = heard{ahead: c.ahead(theirs) + travel/2}
+	c.others[member] = sample{offset: c.offsetOf(theirs) + travel/2}
 	for name, at := range known {
-		if old, ok := c.others[name]; !ok || old.told {
-			c.others[name] = heard{ahead: c.ahead(at) + travel/2, told: true}
+		if old, ok := c.others[name]; !ok || old.indirect {
+			c.others[name] = sample{offset: c.offsetOf(at) + travel/2, indirect: true}
 		}
 	}
 }
@@ -136,14 +136,14 @@ type Verdict struct {
 func (c *Clock) Compare(members []string) Verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.base = c.ahead(c.own())
+	c.base = c.offsetOf(c.own())
 	all := []time.Duration{c.base}
 	for name, h := range c.others {
 		if !slices.Contains(members, name) {
 			delete(c.others, name)
 			continue
 		}
-		all = append(all, h.ahead)
+		all = append(all, h.offset)
 	}
 	slices.Sort(all)
 	low, high := all[(len(all)-1)/2], all[len(all)/2]
@@ -151,7 +151,7 @@ func (c *Clock) Compare(members []string) Verdict {
 	if off.Abs() < Slack {
 		off = 0
 	}
-	c.correct(-off)
+	c.slewTo(-off)
 	v := Verdict{Off: off}
 	if high-low >= Slack {
 		v.Apart = high - low
@@ -159,10 +159,10 @@ func (c *Clock) Compare(members []string) Verdict {
 	return v
 }
 
-// correct has the clock go over to a correction. c.mu is held.
-func (c *Clock) correct(to time.Duration) {
+// slewTo has the clock go over to a correction. c.mu is held.
+func (c *Clock) slewTo(to time.Duration) {
 	next := &correction{to: to, since: c.Steady(), base: c.base}
-	if k := c.applied.Load(); k != nil && !k.isOver(c.base) {
+	if k := c.applied.Load(); k != nil && !k.isStale(c.base) {
 		next.from = k.at(next.since)
 	}
 	if next.from == 0 && to == 0 {

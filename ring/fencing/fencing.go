@@ -12,16 +12,16 @@ import (
 // Start names one start of a node on its data directory: 64 random bits, 0 for none.
 type Start uint64
 
-// maxPast is how many starts a directory keeps. If a member has not met any of them, it takes
+// maxStarts is how many starts a directory keeps. If a member has not met any of them, it takes
 // the directory for an old copy. So it is more than a node has while another one is away.
-const maxPast = 4096
+const maxStarts = 4096
 
 // History holds the starts of a data directory, the present one last.
 type History []Start
 
 // With returns p with one more start.
 func (p History) With(s Start) History {
-	return append(slices.Clone(p[max(0, len(p)+1-maxPast):]), s)
+	return append(slices.Clone(p[max(0, len(p)+1-maxStarts):]), s)
 }
 
 // Now returns the present start.
@@ -48,7 +48,7 @@ type Record struct {
 
 // Encode returns the record's encoding: place, starts 8 each.
 func (r Record) Encode() []byte {
-	return appendPast(codec.AppendBytes(nil, r.Place), r.Past)
+	return appendStarts(codec.AppendBytes(nil, r.Place), r.Past)
 }
 
 // DecodeRecord reads what Encode gave.
@@ -57,22 +57,22 @@ func DecodeRecord(b []byte) (Record, error) {
 		return Record{}, nil
 	}
 	d := codec.Read(b)
-	r := Record{Place: string(d.Bytes()), Past: readPast(&d)}
+	r := Record{Place: string(d.Bytes()), Past: readStarts(&d)}
 	if d.Bad {
 		return Record{}, ErrBad
 	}
 	return r, nil
 }
 
-func appendPast(b []byte, p History) []byte {
+func appendStarts(b []byte, p History) []byte {
 	for _, s := range p {
 		b = binary.LittleEndian.AppendUint64(b, uint64(s))
 	}
 	return b
 }
 
-// readPast reads starts up to the end.
-func readPast(d *codec.Reader) (p History) {
+// readStarts reads starts up to the end.
+func readStarts(d *codec.Reader) (p History) {
 	for len(d.Rest) > 0 {
 		p = append(p, Start(d.Uint64()))
 	}
@@ -247,14 +247,14 @@ func Gone(holder Holder, runs bool) Answer {
 func (a Answer) Encode() []byte {
 	b := binary.LittleEndian.AppendUint64([]byte{flag(a.Refused, 1) | flag(a.Passed, 2)}, uint64(a.Met))
 	b = binary.LittleEndian.AppendUint64(b, uint64(a.Before))
-	return appendPast(codec.AppendBytes(b, a.Addr), a.Own[max(0, len(a.Own)-MaxOwn):])
+	return appendStarts(codec.AppendBytes(b, a.Addr), a.Own[max(0, len(a.Own)-MaxOwn):])
 }
 
 // DecodeAnswer reads what Encode gave.
 func DecodeAnswer(b []byte) (Answer, error) {
 	d := codec.Read(b)
 	flags := d.Byte()
-	a := Answer{Refused: flags&1 != 0, Passed: flags&2 != 0, Met: Start(d.Uint64()), Before: Start(d.Uint64()), Addr: string(d.Bytes()), Own: readPast(&d)}
+	a := Answer{Refused: flags&1 != 0, Passed: flags&2 != 0, Met: Start(d.Uint64()), Before: Start(d.Uint64()), Addr: string(d.Bytes()), Own: readStarts(&d)}
 	if d.Bad {
 		return Answer{}, ErrBad
 	}

@@ -35,10 +35,10 @@ func TestEncodings(t *testing.T) {
 // A directory keeps its last starts.
 func TestPastIsBounded(t *testing.T) {
 	var p History
-	for i := range 2 * maxPast {
+	for i := range 2 * maxStarts {
 		p = p.With(Start(i + 1))
 	}
-	if len(p) != maxPast || p.Now() != 2*maxPast || p.Last() != 2*maxPast-1 || p[0] != maxPast+1 {
+	if len(p) != maxStarts || p.Now() != 2*maxStarts || p.Last() != 2*maxStarts-1 || p[0] != maxStarts+1 {
 		t.Fatalf("%d starts, from %d to %d", len(p), p[0], p.Now())
 	}
 }
