@@ -2,9 +2,9 @@ package ring
 
 import "slices"
 
-// arc is a run of neighbouring slots of one partition that changed together.
-// docs/design/anti-entropy.md has the steps in which its owners change. Copies of an arc share
-// the contents of its slices, so these are never changed in place.
+// arc is a run of neighbouring slots of one ring partition that have changed together. It is
+// the state machine of a handover, whose steps are in docs/design/anti-entropy.md. Copies of an
+// arc share the contents of its slices, so these are never changed in place.
 type arc struct {
 	lo, hi  uint16
 	groups  []group        // the present owners; a quorum has to hold in each group
@@ -21,7 +21,7 @@ type group struct {
 	waits    []int16 // owners that have not confirmed it; until all have, what it replaces stays
 }
 
-// pendingOwner is a member on its way to own an arc since an event.
+// pendingOwner is a member that an event has assigned an arc to, and that does not own it yet.
 type pendingOwner struct {
 	member int16
 	since  EventID
@@ -33,12 +33,12 @@ func (a *arc) owns(m int16) bool {
 	return slices.ContainsFunc(a.groups, func(g group) bool { return slices.Contains(g.owners, m) })
 }
 
-// unconfirmed reports whether a handover has not been confirmed by all.
+// unconfirmed reports whether a handover still waits for an owner.
 func (a *arc) unconfirmed() bool {
 	return slices.ContainsFunc(a.groups, func(g group) bool { return len(g.waits) > 0 })
 }
 
-// stillPulling reports whether somebody who is coming does not hold the slots yet.
+// stillPulling reports whether a pending owner does not hold the slots yet.
 func (a *arc) stillPulling() bool {
 	return slices.ContainsFunc(a.pending, func(c pendingOwner) bool { return !c.ready })
 }
@@ -51,8 +51,8 @@ func (a *arc) atTarget() bool {
 	return len(a.groups[0].owners) == len(a.target) && len(a.pending) == 0
 }
 
-// setTarget sets the arc's target. Members that are already coming keep their progress. New ones
-// are coming since the event.
+// setTarget sets the arc's target. Members that are pending owners already keep their progress.
+// New ones are pending since the event.
 func (a *arc) setTarget(target []int16, event EventID, staged bool) {
 	a.target = target
 	was := a.pending
@@ -70,9 +70,9 @@ func (a *arc) setTarget(target []int16, event EventID, staged bool) {
 	a.adoptTargetIfFree(event, staged)
 }
 
-// adoptTargetIfFree makes the target the owners if no member has to do anything for that: they only
-// change their order, or no owner is left who could hold anything. If the change is not
-// staged, it also does so as soon as nobody is missing.
+// adoptTargetIfFree makes the target the owners if no member has to do anything for that: only
+// their order changes, or no owner is left who could hold anything. If the change is not
+// staged, it also does so as soon as all pending owners are ready.
 func (a *arc) adoptTargetIfFree(event EventID, staged bool) {
 	switch {
 	case len(a.groups) == 0 || !staged && !a.stillPulling():
@@ -84,8 +84,8 @@ func (a *arc) adoptTargetIfFree(event EventID, staged bool) {
 	}
 }
 
-// dropMember takes a member out, until aim sets a new target. A handover that waited only for
-// this member replaces no groups: the next handover does.
+// dropMember takes a member out, until setTarget sets a new target. A handover that waited only
+// for this member replaces no groups: the next handover does.
 func (a *arc) dropMember(m int16) {
 	if !a.owns(m) && !slices.Contains(a.target, m) {
 		return
@@ -105,7 +105,8 @@ func (a *arc) dropMember(m int16) {
 	a.confirmIfNoSource()
 }
 
-// confirmIfNoSource treats all handovers as confirmed if no confirmed group is left to compare with.
+// confirmIfNoSource treats all handovers as confirmed if no confirmed group is left to compare
+// with.
 func (a *arc) confirmIfNoSource() {
 	if slices.ContainsFunc(a.groups, func(g group) bool { return len(g.waits) == 0 }) {
 		return
@@ -116,7 +117,7 @@ func (a *arc) confirmIfNoSource() {
 	}
 }
 
-// stopWaitingFor ends the waiting for a member that may be dead. The handovers that waited for it
+// stopWaitingFor ends the wait for a member that may be dead. The handovers that waited for it
 // replace no groups any more: the next handover does.
 func (a *arc) stopWaitingFor(m int16) {
 	a.groups = slices.Clone(a.groups)
@@ -134,8 +135,8 @@ func (a *arc) addGroup(g group) {
 	a.pending = slices.DeleteFunc(slices.Clone(a.pending), func(c pendingOwner) bool { return a.owns(c.member) })
 }
 
-// ready notes what a member announced: as a coming owner, that it holds the arc's slots, or
-// after a handover, that it is in step with the earlier owners.
+// ready applies a member's Ready event. From a pending owner it means that it holds the arc's
+// slots; during a handover, that it is in sync with the old owners.
 func (a *arc) ready(m int16, e *Event, staged bool) {
 	for i, c := range a.pending {
 		if c.member == m && c.since == e.Since {
@@ -161,8 +162,8 @@ func (a *arc) ready(m int16, e *Event, staged bool) {
 	}
 }
 
-// nextMove returns the handover that somebody has to begin for the arc. ok is false if there is
-// none. Members are given by their numbers.
+// nextMove returns the handover that has to begin for the arc, if any. Members are given by
+// their numbers.
 func (a *arc) nextMove() (owners []int16, waits uint16, replaces []EventID, ok bool) {
 	if len(a.target) == 0 || a.atTarget() || a.unconfirmed() || a.stillPulling() {
 		return nil, 0, nil, false
@@ -175,7 +176,7 @@ func (a *arc) nextMove() (owners []int16, waits uint16, replaces []EventID, ok b
 			waits |= 1 << i
 		}
 	}
-	if waits == 0 { // there are only fewer owners than before, and each may lack something
+	if waits == 0 { // the group only shrinks, and each remaining owner may lack something
 		waits = 1<<len(a.target) - 1
 	}
 	return a.target, waits, replaces, true

@@ -2,16 +2,17 @@ package ring
 
 import "slices"
 
-// balancer carries out one change of a layout that has more members than a
-// partition has owners.
+// balancer computes one change of the layout under PlacementEqual, if there are more members
+// than a ring partition has owners. It moves ring partitions greedily (moveGreedily), and
+// finishes with augmenting paths (moveAlongPaths).
 type balancer struct {
 	*layout
-	surplus []int   // member → partitions that it owns beyond its target
-	spread  int     // number of zones in which the owners of each partition have to be
+	surplus []int   // member → ring partitions that it owns beyond its target
+	spread  int     // number of zones that the owners of each ring partition must span
 	before  []int16 // the table before the change
 
-	// shared counts, for each two members, the partitions that both own. The more even
-	// these counts are, the more evenly the others take over if one fails.
+	// shared counts, for each two members, the ring partitions that both own. The more even
+	// these counts are, the more evenly the load of a failed member spreads.
 	shared []int16
 	rank   []int16 // member → its row and column in shared; 0 for all who left
 	ranks  int
@@ -36,7 +37,8 @@ func (l *layout) balance() {
 	l.balanceFirstOwners()
 }
 
-// assignToAll makes all members owners of all partitions. Present owners keep their places.
+// assignToAll makes all members owners of all ring partitions. Current owners keep their
+// places.
 func (l *layout) assignToAll() {
 	for m := range l.members {
 		l.members[m].load, l.members[m].first = 0, 0
@@ -91,7 +93,7 @@ func newBalancer(l *layout) *balancer {
 
 func (b *balancer) share(m, o int16) *int16 { return &b.shared[int(b.rank[m])*b.ranks+int(b.rank[o])] }
 
-// transfer has the i-th owner of p give it to m.
+// transfer moves ring partition p from its i-th owner to m.
 func (b *balancer) transfer(p, i int, m int16) {
 	places := b.places(p)
 	from := places[i]
@@ -114,8 +116,8 @@ func (b *balancer) transfer(p, i int, m int16) {
 	}
 }
 
-// canTransfer reports whether the i-th owner of p can give it to m: m must not own it
-// already, and the owners must not stand in fewer zones than before.
+// canTransfer reports whether the i-th owner of p can give it to m: m must not own it already,
+// and the owners must not span fewer zones than before.
 func (b *balancer) canTransfer(p, i int, m int16) bool {
 	places := b.places(p)
 	return !slices.Contains(places, m) &&
@@ -143,8 +145,8 @@ func (b *balancer) zonesWith(p, i int, m int16) int {
 	return min(n, b.spread)
 }
 
-// returnToHolders gives the places of members that left to others that still hold the data, as far
-// as the shares of these allow.
+// returnToHolders gives the places of members that left to members that still hold the data, as
+// far as their shares allow.
 func (b *balancer) returnToHolders(shares []int) {
 	if b.holders == nil {
 		return
@@ -164,8 +166,8 @@ func (b *balancer) returnToHolders(shares []int) {
 	}
 }
 
-// spreadOverZones brings the owners of each partition into as many zones as necessary. There is work
-// for it when a zone is new, or a member's zone was set.
+// spreadOverZones brings the owners of each ring partition into as many zones as necessary. It
+// has work when a zone is new, or a member's zone was changed.
 func (b *balancer) spreadOverZones() {
 	if b.spread == 1 {
 		return
@@ -192,9 +194,9 @@ func (b *balancer) spreadOverZones() {
 	}
 }
 
-// moveGreedily moves partitions from members that own too many, or have left, to those that own
-// too few, in rounds: best offers first. An offer that became too expensive through those
-// before it has to wait for the next round.
+// moveGreedily moves ring partitions from members that own too many, or have left, to those
+// that own too few, in rounds: the cheapest offers first. An offer that earlier moves have made
+// too expensive waits for the next round.
 func (b *balancer) moveGreedily() {
 	var needy []int16
 	worse := 0 // how much an offer's cost may rise: a quarter of what two members share
@@ -205,9 +207,9 @@ func (b *balancer) moveGreedily() {
 			worse = max(worse, (b.n-1)*even/2)
 		}
 	}
-	// The loop visits partitions in a scattered order, in which i is the position. A
-	// partition without an offer never has one again: it does not change, and nobody gets
-	// more than its target.
+	// The loop visits ring partitions in a scattered order, in which i is the position. A ring
+	// partition without an offer never has one again: it does not change, and nobody gets more
+	// than its target.
 	const scatter = 0x9e3779b9
 	q := b.partitions()
 	open := make([]int, q)
@@ -246,17 +248,16 @@ func (b *balancer) moveGreedily() {
 	}
 }
 
-// offer is a possible step: the i-th owner of p gives p to a member. Its cost is how much
-// less even sharing becomes: the growth of the sum of all squares. If costs are equal,
-// first places go from members that have too many to those that have too few, so that
-// others keep theirs.
+// offer is a possible move: the i-th owner of p gives p to a member. Its cost is the growth of
+// the sum of squares of balancer.shared. If costs are equal, first places go from members that
+// have too many to those that have too few, so that other members keep theirs.
 type offer struct {
 	p, i int
 	to   int16
 	cost int
 }
 
-// bestOffer returns the best of a partition; ok is false if there is none.
+// bestOffer returns the cheapest offer of a ring partition, if there is one.
 func (b *balancer) bestOffer(p int, needy []int16) (best offer, ok bool) {
 	places := b.places(p)
 	for i, from := range places {
@@ -284,8 +285,8 @@ func (b *balancer) bestOffer(p int, needy []int16) (best offer, ok bool) {
 	return best, ok
 }
 
-// sharedWith returns how many partitions a member shares with the given owners, without the
-// i-th and those that left.
+// sharedWith returns how many ring partitions a member shares with the given owners, not
+// counting the i-th and those that left.
 func (b *balancer) sharedWith(m int16, owners []int16, i int) (sum int) {
 	row := b.shared[int(b.rank[m])*b.ranks:][:b.ranks]
 	for k, o := range owners {
@@ -296,23 +297,22 @@ func (b *balancer) sharedWith(m int16, owners []int16, i int) (sum int) {
 	return sum
 }
 
-// firstOwnerSurplus returns a number above 0 if a member leads more partitions than it will have to,
-// and below 0 if it leads fewer.
+// firstOwnerSurplus is above 0 if a member leads more ring partitions than it will have to, and
+// below 0 if it leads fewer.
 func (b *balancer) firstOwnerSurplus(m int16) int {
 	return b.members[m].first*b.n - (b.members[m].load - b.surplus[m])
 }
 
-// hop is one step of a relay: the i-th owner of p gives something to a member.
+// hop is one step of an augmenting path: the i-th owner of p gives something to a member.
 type hop struct {
 	p, i int
 	to   int16
 }
 
-// augmentingPath finds how a member that has too many of something can give one to a
-// member that has too few, by way of as few others as possible: an augmenting
-// path, as in a search for the maximum flow. takers returns the members to which the i-th
-// owner of p may give one; near are those that it helps to give one to. can reports whether
-// the owner is able to.
+// augmentingPath finds the shortest chain by which a member with a surplus can pass one unit to
+// a member with a deficit, by breadth-first search as in maximum flow. takers returns the
+// members to which the i-th owner of p may give; near are the members that the search reached
+// last. can reports whether that transfer is allowed.
 func (l *layout) augmentingPath(over []int, takers func(p, i int, near []int16) []int16, can func(p, i int, m int16) bool) []hop {
 	if !slices.ContainsFunc(over, func(o int) bool { return o > 0 }) {
 		return nil
@@ -355,9 +355,9 @@ func (l *layout) augmentingPath(over []int, takers func(p, i int, near []int16) 
 	return nil
 }
 
-// moveAlongPaths moves what exchange could not, because the members that own too few already own
-// all that is on offer. As long as possible, it passes on only partitions that their owners
-// got by this very change: then no more data moves.
+// moveAlongPaths moves what moveGreedily could not, because the members that own too few
+// already own all that is on offer. As long as possible, it passes on only ring partitions that
+// their owners got in this very change, so that no more data moves.
 func (b *balancer) moveAlongPaths() {
 	free := true
 	takers := func(p, i int, near []int16) []int16 {

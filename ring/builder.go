@@ -6,13 +6,13 @@ import (
 	"slices"
 )
 
-// builder makes a ring's preferences out of a replay's arcs.
+// builder turns the arcs of a replay into a ring's preference lists.
 type builder struct {
 	state  *state
 	ring   *Ring
 	circle *fallbackOrder
-	few    map[string]uint16 // preferences with one fallback or none, by groups and coming
-	sets   map[string]int    // numbers for Preference.Set, by the sets of groups and coming
+	few    map[string]uint16 // preferences with at most one fallback, by groups and pending owners
+	sets   map[string]int    // numbers for Preference.Set, by the sets of groups and pending owners
 	moves  map[string]int    // indexes into ring.moves, by all but their slots
 
 	// Buffers for the arc that is next.
@@ -21,10 +21,10 @@ type builder struct {
 	slab            []string // for names
 }
 
-// preference returns the index of the arc's preference in the ring's. The arc behind it had
-// its turn before. If both have the same owners and coming members, they share one
-// preference: the leader of this arc's partition is one of these, so all others are met in
-// the same order.
+// preference returns the index of the arc's preference in the ring's. Arcs are visited last to
+// first. If this arc has the same owners and pending owners as the one behind it, they share
+// one preference: the first owner of this arc's ring partition is among those, so the fallbacks
+// have the same order.
 func (b *builder) preference(a *arc) uint16 {
 	prefs := &b.ring.prefs
 	var width int
@@ -109,7 +109,7 @@ func (b *builder) setNumber(groups []group) int {
 	return set
 }
 
-// nameSlabSize is the number of names for which room is made at a time.
+// nameSlabSize is how many names are allocated at a time.
 const nameSlabSize = 1024
 
 func (b *builder) names(members []int16) []string {
@@ -126,8 +126,8 @@ func (b *builder) names(members []int16) []string {
 	return b.slab[from:len(b.slab):len(b.slab)]
 }
 
-// assignWork notes what the arc's owners and coming owners have to do; joined says
-// that the arc before has the same preference.
+// assignWork records what the arc's owners and pending owners have to do. joined says that the
+// arc before has the same preference.
 func (b *builder) assignWork(a *arc, joined bool) {
 	for _, c := range a.pending {
 		if !c.ready {
@@ -160,7 +160,7 @@ func (b *builder) assignWork(a *arc, joined bool) {
 	b.ring.moves = append(b.ring.moves, m)
 }
 
-// addAssignment adds the arc to what a member has to do since an event.
+// addAssignment adds the arc to a member's assignments since an event.
 func (b *builder) addAssignment(to map[string][]Assignment, a *arc, joined bool, member int16, since EventID) {
 	name := b.state.members[member].Name
 	list := to[name]

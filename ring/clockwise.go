@@ -1,16 +1,16 @@
 package ring
 
-// clockwise is the layout of clusters that the first release founded, as long as
-// they have only grown: that is where their data is. It says who has the token of each
-// partition.
+// clockwise is LayoutClockwise. A cluster that was founded with it uses it as long as it has
+// only grown, because that is where its data is. It says which member has the token of each
+// ring partition.
 //
-// A partition's preference list is the distinct members met walking clockwise
-// from its own token. So a member's replica load is N times its tokens exactly if no N
-// neighbouring tokens hold a member twice (or a zone, where there are at least N zones).
-// The tokens of a new member are chosen to achieve that.
+// A ring partition's preference list is the distinct members met walking clockwise from its own
+// token. So a member's replica load is N times its tokens exactly if no N neighbouring tokens
+// hold a member twice (or a zone, where there are at least N zones). The tokens of a new member
+// are chosen to achieve that.
 type clockwise struct {
 	n       int
-	tokens  []int16 // partition → member
+	tokens  []int16 // ring partition → member
 	count   []int   // member → its tokens
 	weights []int   // member → weight
 	zones   []int   // member → zone
@@ -34,8 +34,8 @@ func (l *clockwise) add(weight, zone int) {
 	l.placeJoiner(l.quotas())
 }
 
-// dealRoundRobin gives the tokens out in turn. It is for up to N members: each of them owns every
-// slot, so that no data moves with the tokens.
+// dealRoundRobin gives the tokens out round-robin. It is for up to N members: each of them owns
+// every slot, so no data moves with the tokens.
 func (l *clockwise) dealRoundRobin() {
 	clear(l.count)
 	for p := range l.tokens {
@@ -124,7 +124,7 @@ func (l *clockwise) gain(p int, m int16) int { return l.conflict(p, m) - l.confl
 
 // placeJoiner moves quota[m] tokens of each m to the newest member: first in even steps around
 // the ring, each where it fits best, and then what is left of the quotas. After that it
-// improves the places that are in conflict.
+// improves the tokens that are in conflict.
 func (l *clockwise) placeJoiner(quota []int) {
 	joiner := int16(len(l.weights) - 1)
 	q, want := len(l.tokens), l.count[joiner]
@@ -218,8 +218,8 @@ func (l *clockwise) improve(joiner int16, from map[int]int16) (better bool) {
 	return better
 }
 
-// fillTable writes the layout's table: each partition is owned by the first members
-// met clockwise from its token, in zones not met before as far as there are any.
+// fillTable writes the layout's table: each ring partition is owned by the first members met
+// clockwise from its token, in new zones as far as there are any.
 func (l *clockwise) fillTable(to *layout) {
 	for p, m := range l.tokens {
 		to.places(p)[0] = m

@@ -102,10 +102,9 @@ func appendRanges(dst []byte, ranges []Range) []byte {
 	return dst
 }
 
-// placement returns the placement as it is written: "equal", or "equal/1" if its layout is
-// newer than the first release. A program that does not know the layout then reads a
-// placement that it does not know, and refuses the ring. It must not compute a different
-// one.
+// placement returns the placement as it is encoded: "equal" for LayoutClockwise, and otherwise
+// with the layout, as in "equal/1". A program that does not know the layout then reads an
+// unknown placement and refuses the ring, rather than computing a different one.
 func (c *Config) placement() string {
 	if c.Layout == LayoutClockwise {
 		return c.Placement
@@ -283,8 +282,8 @@ func appendMoves(dst []byte, moves []Move) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(moves))), body...)
 }
 
-// idTable is one of these tables while it is read. Each entry has to be mentioned, and
-// first mentions have to be in order. Otherwise equal moves could have different bytes.
+// idTable is one of these tables while it is read. Each entry has to be mentioned, and first
+// mentions have to be in order. Otherwise equal moves could have different bytes.
 type idTable struct {
 	ids  []uint64
 	used int

@@ -1,13 +1,18 @@
-// Package ring turns a cluster's history into its slot table: which nodes own
-// a key, which are on their way to own it, and who stands in for them.
+// Package ring is consistent hashing: it turns a cluster's membership history into its slot
+// table, which says for each slot who owns it, who is about to own it, and who stands in for an
+// owner.
 //
-// Membership is a set of events ([History]); merging two histories is set
-// union, so there is no leader and no conflict to resolve. Sorted by (time,
-// id), the events are replayed through a pure function ([Replay]) to a [Ring]:
-// slot → preference list. The same history gives the same ring on every node.
+// Membership is a grow-only set of events ([History]), a CRDT: merging two histories is set
+// union, so membership needs no leader and has no conflicts. Sorted by (time, id), the events
+// are replayed through a pure function ([Replay]) to a [Ring], which maps each slot to its
+// preference list. The same history gives the same ring on every node (invariant: deterministic
+// ring).
 //
-// The package is pure: it reads no clock, disk or socket, keeps no state between calls and
-// starts no goroutine. A [History] and a [Ring] never change once built. Only a [Replayer]
-// keeps state, to be faster where a history grows. Liveness plays no part here: no slot
-// moves because a node looks dead.
+// replay.go applies the events; placement.go chooses the owners that each ring partition should
+// have; arc.go tracks the handover from the current owners to those. docs/design/ring.md has
+// the reasons.
+//
+// The package is pure: it must never read a clock, a disk or a socket, or start a goroutine. A
+// [History] and a [Ring] are immutable. Only a [Replayer] keeps state, as a cache. Liveness
+// plays no part here: no slot moves because a node looks dead.
 package ring

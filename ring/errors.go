@@ -4,7 +4,7 @@ import "errors"
 
 // Errors of histories. They are wrapped with the details.
 var (
-	// ErrForeignCluster: two histories that began apart. They never merge.
+	// ErrForeignCluster: two histories with different Found events. They never merge.
 	ErrForeignCluster = errors.New("history of another cluster")
 	// ErrNoCluster: a history without a usable Found event.
 	ErrNoCluster = errors.New("history holds no cluster")

@@ -16,18 +16,17 @@ type EventID uint64
 // String prints the id in hex.
 func (id EventID) String() string { return fmt.Sprintf("%016x", uint64(id)) }
 
-// Kind tells what an event did. A kind that this program does not know is kept
-// and passed on, and ignored by [Replay].
+// Kind is the type of an event. An unknown kind is kept and gossiped, and ignored by [Replay].
 type Kind uint8
 
 // The kinds of events. A new one may only be added to a history once all members understand it.
 const (
-	Found    Kind = 1 // the cluster was made, with Config
-	Join     Kind = 2 // the node Name came with Actor, Weight and Zone
-	Ready    Kind = 3 // the coming owner Name holds Slots, since Since
+	Found    Kind = 1 // the cluster was founded, with Config
+	Join     Kind = 2 // the node Name joined with Actor, Weight and Zone
+	Ready    Kind = 3 // the pending owner Name holds Slots, which were assigned by the event Since
 	Leave    Kind = 4 // Name gives its slots to the others, and goes
 	Remove   Kind = 5 // Name is gone, and so is the data that it held
-	Replace  Kind = 6 // To takes the places of Name, which leaves; if To is Name, nobody does
+	Replace  Kind = 6 // To takes over the slots of Name, which leaves; To == Name cancels that
 	Set      Kind = 7 // Name has Weight and Zone from now on
 	Handover Kind = 8 // slots get a further group of owners, which replaces others: see Moves
 )
@@ -52,14 +51,14 @@ const (
 	maxExtra  = 1 << 16
 )
 
-// The placements: how slots are shared out among the members.
+// The placement strategies, which distribute slots among the members.
 const (
 	PlacementTokens = "tokens" // random tokens divide the ring (the paper's strategy 1)
-	PlacementFixed  = "fixed"  // random tokens say who owns equal partitions (strategy 2)
-	PlacementEqual  = "equal"  // equal partitions, evenly spread (strategy 3)
+	PlacementFixed  = "fixed"  // random tokens assign equal ring partitions (strategy 2)
+	PlacementEqual  = "equal"  // equal ring partitions, evenly spread (strategy 3)
 )
 
-// Placements are all of them.
+// Placements lists all placement strategies.
 var Placements = []string{PlacementEqual, PlacementFixed, PlacementTokens}
 
 // Config holds the settings that are fixed when a cluster is made.
@@ -69,7 +68,7 @@ type Config struct {
 	Placement  string // one of Placements
 	Partitions int    // Q, a power of two up to Slots
 	Tokens     int    // of a node of weight 1; it has no effect under PlacementEqual
-	Layout     int    // which algorithm places partitions: a Layout constant
+	Layout     int    // which algorithm places ring partitions: a Layout constant
 }
 
 // Flags returns the settings as the flags that a node is started with.
@@ -81,10 +80,10 @@ func (c Config) Flags() string {
 	return s
 }
 
-// The algorithms of the placements. Which one a cluster was founded with never
-// changes: another one would move everybody's data.
+// The versions of the placement algorithm. A cluster keeps the one that it was founded with,
+// because another one would move all data.
 const (
-	LayoutClockwise = 0 // that of the first release, for PlacementEqual only
+	LayoutClockwise = 0 // the original algorithm, for PlacementEqual only
 	LayoutEven      = 1
 )
 
@@ -125,8 +124,8 @@ func (r Range) String() string {
 	return fmt.Sprintf("%d-%d", r.Lo, r.Hi)
 }
 
-// Event is one thing that happened to the cluster's membership. Which fields
-// are used depends on its kind; the others are zero.
+// Event is one change of the cluster's membership. Which fields are used depends on its kind;
+// the others are zero.
 type Event struct {
 	ID   EventID
 	Time version.Timestamp // later than that of every event its issuer had seen
@@ -137,31 +136,31 @@ type Event struct {
 	Name   string // the node; Handover: who began it
 	Actor  uint64 // Join: the id of its data directory
 	Weight int    // Join, Set: its share, 1 to MaxWeight
-	Zone   string // Join, Set: where it stands; "" is a zone like others
-	To     string // Replace: who takes its places
-	By     uint64 // Leave, Remove, Replace, Set: the data directory of the member that was asked
+	Zone   string // Join, Set: its failure zone; "" is a zone like any other
+	To     string // Replace: the node that takes over its slots
+	By     uint64 // Leave, Remove, Replace, Set: the actor of the member that issued it
 
 	// Leave, Remove: a Leave is ignored, or cancelled later, if fewer members than Least
 	// would stay. Members that are Away get none of the slots that others have to take
 	// over.
 	Least int
-	Away  []uint64 // their data directories
+	Away  []uint64 // actors
 
 	Moves []Move  // Handover
 	Since EventID // Ready: the Since of the assignments that it ends
 	Slots []Range // Ready: sorted, without overlaps or neighbours
 
-	// Extra is what a later format added after the fields above, or all of
-	// an event of an unknown kind. It is kept and passed on.
+	// Extra holds the fields that a later format has added, or the whole body of an event of an
+	// unknown kind. It is kept and gossiped.
 	Extra []byte
 }
 
-// Move gives slots a further group of owners. The groups that it replaces stay until all
-// owners that it waits for are in step with them.
+// Move is one step of a handover: it gives slots a further group of owners. The groups that it
+// replaces stay until all owners that it waits for are in sync with them.
 type Move struct {
 	Slots    []Range   // as Event.Slots
 	Owners   []uint64  // their actors, clockwise, 1 to MaxN
-	Waits    uint16    // which of Owners are waited for, at least one
+	Waits    uint16    // bit set of the Owners that are waited for, at least one
 	Replaces []EventID // the events that made these groups
 }
 

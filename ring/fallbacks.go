@@ -5,13 +5,13 @@ import (
 	"sync/atomic"
 )
 
-// fallbackOrder lists who leads each partition, in ring order: these are the members met clockwise
-// from a slot. The fallback lists of all partitions would take 250 MB with a thousand
-// members, and a node needs few of them, so a list is made when somebody first asks for it.
+// fallbackOrder lists the first owner of each ring partition: these are the members met
+// clockwise from a slot. The fallback lists of all ring partitions would take 250 MB with a
+// thousand members, and a node needs few of them, so each list is built on first use.
 type fallbackOrder struct {
 	names   []string // by the members' numbers; "" for those that are gone or leaving
-	leads   []int16  // partition → member
-	rest    []int16  // members that lead no partition: they are met last
+	leads   []int16  // ring partition → member
+	rest    []int16  // members that lead no ring partition: they come last
 	staying int      // members that do not leave
 }
 
@@ -36,8 +36,8 @@ func (s *state) fallbackOrder() *fallbackOrder {
 	return c
 }
 
-// clockwiseFrom returns all members that stay, except those in but, in the order in which they are
-// met clockwise from a partition.
+// clockwiseFrom returns all members that are not leaving, except those in but, in the order in
+// which they are met clockwise from a ring partition.
 func (c *fallbackOrder) clockwiseFrom(partition int, but ...[]string) []string {
 	met := make([]bool, len(c.names))
 	skipped := 0
@@ -66,7 +66,7 @@ func (c *fallbackOrder) clockwiseFrom(partition int, but ...[]string) []string {
 	return out
 }
 
-// lazyLists are the lists of a preference that are made when somebody first asks for them.
+// lazyLists are the lists of a preference that are built on first use.
 type lazyLists struct{ fallbacks, standIns []string }
 
 func (p *Preference) lists() *lazyLists {
@@ -89,15 +89,16 @@ func (p *Preference) lists() *lazyLists {
 	return l
 }
 
-// Fallbacks returns, clockwise, all members that are not Owners, Coming or leaving.
+// Fallbacks returns, clockwise, all members that are not owners, pending owners or leaving.
 func (p *Preference) Fallbacks() []string { return p.lists().fallbacks }
 
-// StandIns returns the Fallbacks, and after them the Coming, which keep writes for owners
-// only where there would be no quorum without them. If owners are lost, the Coming are
-// first, because they take the places of these owners.
+// StandIns returns the nodes that may keep hints for an owner, in order of preference: the
+// Fallbacks, and then the pending owners, which are used only if there would be no quorum
+// without them. If owners were lost, the pending owners come first, because they replace those
+// owners.
 func (p *Preference) StandIns() []string { return p.lists().standIns }
 
-// allocLists gives each preference a place to store its lists.
+// allocLists gives each preference a place to cache its lists.
 func (r *Ring) allocLists() {
 	made := make([]atomic.Pointer[lazyLists], len(r.prefs))
 	for i := range r.prefs {

@@ -2,8 +2,8 @@ package ring
 
 import "slices"
 
-// balanceFirstOwners shares out the first places as evenly as the partitions: each member leads one in n
-// of the partitions that it owns. No data moves for that.
+// balanceFirstOwners spreads the role of first owner as evenly as the ring partitions: each
+// member is first in one in n of those that it owns. No data moves for that.
 func (l *layout) balanceFirstOwners() {
 	per := min(l.n, l.size())
 	over := make([]int, len(l.members))
@@ -22,8 +22,8 @@ func (l *layout) balanceFirstOwners() {
 	l.balanceSecondOwners()
 }
 
-// moveFirstOwners has members that lead too many partitions leave some to those that lead
-// too few, as far as there are both.
+// moveFirstOwners moves the role of first owner from members that have it too often to members
+// that have it too rarely, as long as there are both.
 func (l *layout) moveFirstOwners(over []int) {
 	pass := func(p, i int) {
 		places := l.places(p)
@@ -58,13 +58,13 @@ func (l *layout) moveFirstOwners(over []int) {
 	}
 }
 
-// balanceSecondOwners shares out the second places among the partitions that one member leads: whoever
-// has the second place leads while that member is down.
+// balanceSecondOwners spreads the second places among the ring partitions that one member
+// leads, because the second owner leads while that member is down.
 func (l *layout) balanceSecondOwners() {
 	if min(l.n, l.size()) < 3 {
 		return
 	}
-	// The partitions that m leads are last[m], before[last[m]] and so on, less 1.
+	// A linked list: m leads last[m], before[last[m]] and so on, each less 1.
 	last, before := make([]int, len(l.members)), make([]int, l.partitions())
 	for p := range before {
 		m := l.places(p)[0]

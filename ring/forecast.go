@@ -6,8 +6,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Outlook returns the ring that the history and further changes lead to, once every node
-// has done its part. Changes need no ID and no Time.
+// Outlook returns the ring that the history and further changes lead to, once every node has
+// done its part. Changes need no ID and no Time.
 func Outlook(h *History, changes ...Event) (*Ring, error) {
 	used := map[EventID]bool{0: true}
 	for _, e := range h.Events() {
@@ -44,8 +44,8 @@ func Outlook(h *History, changes ...Event) (*Ring, error) {
 	}
 }
 
-// outstandingEvents returns what the members will announce when they have done what the
-// ring has them do.
+// outstandingEvents returns the events that the members will announce when they have done their
+// current work.
 func (r *Ring) outstandingEvents() []Event {
 	var out []Event
 	for _, m := range r.members {
@@ -77,18 +77,18 @@ func (r *Ring) outstandingEvents() []Event {
 	return out
 }
 
-// Shift is a number of slot copies that come to a node. If From is "", no node gives up a
-// copy for them: there are more copies than before.
+// Shift is a number of slot replicas that move to a node. If From is "", no node gives up a
+// replica for them: there are more replicas than before.
 type Shift struct {
 	From, To string
 	Slots    int
 }
 
-// Shifts returns what moves between two rings, sorted by the nodes' names. A node that is
-// away gives nothing: another owner of the same slots does, or From is "" if there is none.
+// Shifts returns what moves between two rings, sorted by the nodes' names. A node that is down
+// sends nothing: another owner of the same slots does, or From is "" if there is none.
 func Shifts(before, after *Ring, away map[string]bool) []Shift {
 	counts := map[[2]string]int{}
-	turn := 0 // owners that give instead of those that are away take turns
+	turn := 0 // round-robin among the owners that send for nodes that are down
 	for slot := 0; slot < Slots; {
 		a, b := before.Lookup(uint16(slot)), after.Lookup(uint16(slot))
 		n := 1
@@ -141,8 +141,8 @@ func (r *Ring) Owned() map[string]int {
 	return out
 }
 
-// Spread returns the number of zones that have owners of a slot, for the slot where it is
-// lowest. Members without a zone are in one zone together.
+// Spread returns the smallest number of zones that the owners of any slot span. Members without
+// a zone are in one zone together.
 func (r *Ring) Spread() int {
 	zones := map[string]string{}
 	for _, m := range r.members {
@@ -161,8 +161,8 @@ func (r *Ring) Spread() int {
 	return least
 }
 
-// Balance returns how many slot copies the fullest member owns, divided by the mean, both
-// for each unit of weight: 1 is even.
+// Balance returns the load of the fullest member divided by the mean load, both in slot
+// replicas per unit of weight: 1 is even.
 func (r *Ring) Balance() float64 {
 	owned := r.Owned()
 	most, slots, weights := 0.0, 0, 0
@@ -179,8 +179,8 @@ func (r *Ring) Balance() float64 {
 	return most * float64(weights) / float64(slots)
 }
 
-// OnlyOn returns how many slots may have writes that w owners acknowledged, but that only
-// this member holds by now: they would be lost with it.
+// OnlyOn returns how many slots may have writes that w owners acknowledged, but that only this
+// member still holds. Those writes would be lost with it.
 func (r *Ring) OnlyOn(name string, w int) (slots int) {
 	for _, s := range r.Ranges() {
 		// A write that is in one group may be in no other.

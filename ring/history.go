@@ -18,8 +18,8 @@ const (
 	MaxHistoryBytes = 16 << 20
 )
 
-// History is a set of events, sorted by (time, id). It never changes; nil is the empty one.
-// A history without a Found event is only a part of a cluster's history.
+// History is an immutable set of events, sorted by (time, id); nil is the empty one. A history
+// without a Found event is only a fragment of a cluster's history.
 type History struct {
 	events  []Event
 	enc     []byte
@@ -49,8 +49,8 @@ func NewHistory(events ...Event) (*History, error) {
 	return buildHistory(out, nil)
 }
 
-// buildHistory takes events that are sorted, valid and without duplicates, and their
-// encoding, if somebody has it already.
+// buildHistory takes events that are sorted, valid and without duplicates, and their encoding
+// if the caller has it.
 func buildHistory(events []Event, encoded []byte) (*History, error) {
 	if len(events) == 0 {
 		return nil, nil
@@ -106,8 +106,9 @@ func (h *History) Merge(o *History) (*History, error) {
 	return buildHistory(slices.Concat(h.events[:same], events), encoded)
 }
 
-// commonPrefix returns how many events are the same at the start of both histories, and how many
-// bytes they take. Large histories that are merged differ only in a few of the last events.
+// commonPrefix returns how many events are the same at the start of both histories, and how
+// many bytes they take. Large histories that are merged usually differ only in their last few
+// events.
 func (h *History) commonPrefix(o *History) (events, size int) {
 	a, b := h.encodedEvents(), o.encodedEvents()
 	for size < len(a) {

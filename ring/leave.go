@@ -3,17 +3,17 @@ package ring
 import "slices"
 
 // This file makes sure that enough members stay. Operators may ask different members at the
-// same moment, or on two sides of a network partition, to let somebody go: each request
-// alone leaves enough members, but both together do not.
+// same moment, or on two sides of a network partition, to let a node leave: each request alone
+// leaves enough members, but both together do not.
 
-// leaver is a member that was asked to leave, and how many have to stay if it does.
+// leaver is a member that was asked to leave, and how many members have to stay if it does.
 type leaver struct {
 	member int16
 	least  int
 }
 
-// leave lets others take over what a member owns, unless too few would stay. If it is
-// repeated, members that are away by now get nothing, and others take over in their place.
+// leave gives a member's slots to the other members, unless too few would stay. If it is
+// repeated, members that are down by now get nothing, and others take over in their place.
 func (s *state) leave(m int16, e *Event) {
 	if !s.members[m].Leaving {
 		if s.layout.size() <= max(e.Least, 1) {
@@ -42,8 +42,8 @@ func (s *state) cancelLeaves(least int) {
 	}
 }
 
-// skipAway lets others take over what this event, or one before, gave to members that are
-// away. Otherwise nothing would move before these are back.
+// skipAway reassigns what this event, or an earlier one, gave to members that are down.
+// Otherwise nothing would move before they are back.
 func (s *state) skipAway(e *Event) {
 	var away []int16
 	for _, id := range e.Away {
@@ -66,9 +66,8 @@ func (s *state) skipAway(e *Event) {
 	}
 }
 
-// skipAway takes places from members that are away, if they do not hold the data yet, and
-// gives them to others: first to those that hold it, then to those furthest below their
-// targets.
+// skipAway takes places from members that are down, if they do not hold the data yet. It gives
+// them first to members that hold the data, then to those furthest below their targets.
 func (l *layout) skipAway(away []int16) {
 	if l.size() <= l.n || l.holders == nil {
 		return
@@ -109,20 +108,20 @@ func (l *layout) skipAway(away []int16) {
 	l.balanceFirstOwners()
 }
 
-// lacksShare reports whether a member has less than half of its share, because others got it
-// while the member was away. A member that has more waits for the next change: otherwise,
-// what others have got by now would move a second time.
+// lacksShare reports whether a member has less than half of its share, because it was skipped
+// while it was down. A member that has more waits for the next change: otherwise, what others
+// have got by now would move a second time.
 func (l *layout) lacksShare(m int16) bool {
 	return slices.Contains(l.skipped, m) && l.has(m) && 2*l.members[m].load*shareUnit < l.shares()[m]
 }
 
-// Back returns the event with which a member that was away when others left announces that
-// it is back. Without this event it may own nothing, because no other change may follow.
-// There is no such event if others have not taken anything over in its place.
+// Back returns the event with which a member that was down when others left announces that it
+// is back. Without this event it may own nothing, because no other change may follow. There is
+// no such event if nothing was reassigned in its place.
 func (r *Ring) Back(name string) (Event, bool) {
 	m, _ := r.Member(name)
 	switch {
-	case m.lacksShare: // sharing out anew gives it its share, and moves nothing else
+	case m.lacksShare: // rebalancing gives it its share, and moves nothing else
 		return Event{Kind: Set, Name: name, By: m.Actor, Weight: m.Weight, Zone: m.Zone}, true
 	case m.away: // the next change counts on it again
 		return Event{Kind: Ready, Name: name}, true
@@ -130,7 +129,7 @@ func (r *Ring) Back(name string) (Event, bool) {
 	return Event{}, false
 }
 
-// betterTaker reports whether a member should take over rather than another one.
+// betterTaker reports whether member m should take a ring partition rather than the other one.
 func (b *balancer) betterTaker(m, than int16, holders []int16) bool {
 	if has := slices.Contains(holders, m); has != slices.Contains(holders, than) {
 		return has

@@ -2,35 +2,35 @@ package ring
 
 import "slices"
 
-// layout says which members own each of Q equal partitions. Under placement `equal` a
-// change moves as little as possible, so each layout is a pure function of the one before.
-// The other placements use a walk. All arithmetic is on integers, so that every machine
-// gets the same result. docs/design/ring.md says how and why.
+// layout says which members should own each of Q equal ring partitions. Under placement `equal`
+// a change moves as little as possible, so each layout is a pure function of the one before.
+// The other placements use a tokenRing. All arithmetic is on integers, so that every machine
+// gets the same result (invariant: deterministic ring). docs/design/ring.md says how and why.
 type layout struct {
 	n       int
-	table   []int16      // n places for each partition, its first owner first
+	table   []int16      // n places for each ring partition, its first owner first
 	members []memberLoad // by the members' numbers
 
-	// clockwise is not nil in a cluster that the first release founded, as long
-	// as it has only grown.
+	// clockwise is not nil in a cluster that was founded with LayoutClockwise, as long as it
+	// has only grown.
 	clockwise *clockwise
 	tokenRing *tokenRing // not nil under placements `tokens` and `fixed`
 	// seed returns the number that decides where a member's tokens are.
 	seed func(m int16) uint64
-	// holders returns the members that have the data of a partition, whether or not they
+	// holders returns the members that have the data of a ring partition, whether or not they
 	// own it: making them owners moves no data. It may be nil.
 	holders func(p int) []int16
-	// skipped are members that were away when others left, since the shares were last given
-	// out. Their own shares may have gone to others.
+	// skipped are the members that were down when others left, since the last redistribution.
+	// Their own shares may have gone to others.
 	skipped []int16
 }
 
-// memberLoad is a member's part in the layout.
+// memberLoad is a member's weight and zone, and what it owns in the layout.
 type memberLoad struct {
 	weight int // 0: not a member
 	zone   int
-	load   int // partitions that it owns
-	first  int // partitions that it owns as their first owner
+	load   int // ring partitions that it owns
+	first  int // ring partitions of which it is the first owner
 }
 
 // nobody fills the places that stay empty if there are fewer members than n.
@@ -59,7 +59,7 @@ func (l *layout) add(m int16, weight, zone int) {
 	l.redistribute()
 }
 
-// register makes m a member, which has nothing yet.
+// register makes m a member that owns nothing yet.
 func (l *layout) register(m int16, weight, zone int) {
 	for len(l.members) <= int(m) {
 		l.members = append(l.members, memberLoad{})
@@ -86,7 +86,7 @@ func (l *layout) redistribute() {
 	}
 }
 
-// away reports whether a member is marked as away: no change gives it what it does not hold
+// away reports whether a member is marked as down: no change gives it what it does not hold
 // yet.
 func (l *layout) away(m int16) bool { return l.tokenRing != nil && l.tokenRing.away[m] }
 
@@ -132,8 +132,8 @@ func (l *layout) set(m int16, weight, zone int) {
 	l.redistribute()
 }
 
-// markBack notes that a member that was away has announced something. The next change gives it
-// its share. Nothing moves before that.
+// markBack records that a member that was down has announced something. The next change gives
+// it its share. Nothing moves before that.
 func (l *layout) markBack(m int16) {
 	if l.tokenRing != nil {
 		delete(l.tokenRing.away, m)
@@ -153,11 +153,11 @@ func (l *layout) size() (n int) {
 	return n
 }
 
-// tokens returns the number of partitions of which m is the first owner.
+// tokens returns the number of ring partitions of which m is the first owner.
 func (l *layout) tokens(m int16) int { return l.members[m].first }
 
-// owners returns who owns a partition, its first owner first. It is not to be
-// changed, and valid until the next change.
+// owners returns who owns a ring partition, its first owner first. It is not to be changed, and
+// valid until the next change.
 func (l *layout) owners(p int) []int16 {
 	places := l.places(p)
 	if i := slices.Index(places, nobody); i >= 0 {
@@ -170,9 +170,9 @@ func (l *layout) places(p int) []int16 { return l.table[p*l.n : (p+1)*l.n : (p+1
 
 func (l *layout) partitions() int { return len(l.table) / l.n }
 
-// forEachOrder calls fn for each partition, last to first, with all members in the order in which
-// they are met clockwise from it as first owners. Members that are nowhere the first owner
-// come last. The slice is only valid during the call.
+// forEachOrder calls fn for each ring partition, last to first, with all members in the order
+// in which they are met clockwise from it as first owners. Members that are nowhere the first
+// owner come last. The slice is only valid during the call.
 func (l *layout) forEachOrder(fn func(p int, order []int16)) {
 	q := l.partitions()
 	order := make([]int16, 0, len(l.members))
@@ -204,9 +204,9 @@ func (l *layout) forEachOrder(fn func(p int, order []int16)) {
 	}
 }
 
-// Layout is the layout of a placement by itself, without slots or history. It is for
-// comparing placements. It can have more partitions than there are slots, but under
-// PlacementEqual their number must be a power of two.
+// Layout is a placement by itself, without slots or history, for comparing placement
+// strategies. It can have more ring partitions than there are slots, but under PlacementEqual
+// their number must be a power of two.
 type Layout struct {
 	l     *layout
 	seeds []uint64
@@ -231,13 +231,13 @@ func (l *Layout) Join(seeds ...uint64) {
 		}
 	}
 	if l.l.tokenRing != nil {
-		l.l.redistribute() // once is enough: a walk computes the whole table each time
+		l.l.redistribute() // once is enough: a tokenRing computes the whole table each time
 	}
 }
 
 // Leave takes a member out.
 func (l *Layout) Leave(member int) { l.l.remove(int16(member)) }
 
-// Owners returns who owns a partition: not to be changed, and valid until the next
-// change of the layout.
+// Owners returns who owns a ring partition: not to be changed, and valid until the next change
+// of the layout.
 func (l *Layout) Owners(partition int) []int16 { return l.l.owners(partition) }

@@ -47,12 +47,11 @@ type state struct {
 	layout     *layout
 	members    []Member // by their numbers, in the order of their joins; if gone, without a name
 	zones      map[string]int
-	successors map[string]string // new node → the member whose places it takes as soon as it joins
+	successors map[string]string // new node → the member that it replaces as soon as it joins
 	removed    map[uint64]Removal
 	arcs       []arc // all slots, in order
-	// staged: owners change by handovers, in steps that everybody confirms. In a cluster
-	// that the first release founded, this begins with the first event that the first
-	// release does not know.
+	// staged: owners change by handovers, in steps that everybody confirms. In a cluster with
+	// LayoutClockwise, this begins with the first event other than Join or Ready.
 	staged bool
 	// leavers are the members that were asked to leave, in that order.
 	leavers []leaver
@@ -74,8 +73,8 @@ func newState(c Config) *state {
 // seed returns the number that decides where a member's tokens are.
 func (s *state) seed(m int16) uint64 { return uint64(s.members[m].seed) }
 
-// holders returns the members that are known to hold all slots of a partition. A member
-// that is only in groups that are not confirmed yet is not one of them.
+// holders returns the members that are known to hold all slots of a ring partition. A member
+// that is only in unconfirmed groups is not one of them.
 func (s *state) holders(p int) []int16 {
 	size := Slots / s.config.Partitions
 	var all []int16
@@ -109,7 +108,7 @@ func (s *state) apply(e *Event) {
 	}
 	s.staged = true
 	m := s.memberByName(e.Name)
-	if m < 0 || s.memberByActor(e.By) < 0 { // members that were removed decide nothing any more
+	if m < 0 || s.memberByActor(e.By) < 0 { // events issued by a removed member are ignored
 		return
 	}
 	switch e.Kind {
@@ -131,7 +130,7 @@ func (s *state) memberByName(name string) int16 {
 	return int16(slices.IndexFunc(s.members, func(m Member) bool { return m.Name == name }))
 }
 
-// memberByActor returns the member with a data directory, -1 if there is none.
+// memberByActor returns the member with this actor, -1 if there is none.
 func (s *state) memberByActor(id uint64) int16 {
 	return int16(slices.IndexFunc(s.members, func(m Member) bool { return m.Name != "" && m.Actor == id }))
 }
@@ -148,9 +147,8 @@ func (s *state) zone(name string) int {
 // maxJoins bounds the number of members that a cluster ever had.
 const maxJoins = 1 << 14
 
-// join adds a member, or lets a member that lost its data start again with a new data
-// directory. It ignores a data directory that was removed, or that is a member already,
-// under this or another name.
+// join adds a member, or lets a member that lost its data start again with a new actor. It
+// ignores an actor that was removed, or that is a member already under any name.
 func (s *state) join(e *Event) {
 	if _, gone := s.removed[e.Actor]; gone || s.memberByActor(e.Actor) >= 0 {
 		return
@@ -176,7 +174,7 @@ func (s *state) join(e *Event) {
 	s.retarget(e.ID)
 }
 
-// remove ends a membership: what the member holds is given up.
+// remove ends a membership. The member's data is given up.
 func (s *state) remove(m int16, e *Event) {
 	if s.layout.has(m) {
 		if s.layout.size() == 1 {
@@ -193,11 +191,10 @@ func (s *state) remove(m int16, e *Event) {
 	s.retarget(e.ID)
 }
 
-// replace notes that a new node takes a member's places as soon as it joins. If the new
-// node is a member by now, it keeps its own places. The node that was asked refuses such a
-// request, but the two sides of a network partition may each have made one half of it, and
-// a member would be lost. A member that is named as its own heir keeps its places, and any
-// other heir is forgotten.
+// replace records that a new node replaces a member as soon as it joins. If the new node is a
+// member by now, the event is ignored. Such a request is normally refused, but the two sides of
+// a network partition may each have made one half of it, and a member would be lost. Naming a
+// member as its own successor cancels its replacement.
 func (s *state) replace(old int16, e *Event) {
 	if e.To != e.Name && s.memberByName(e.To) >= 0 || !s.layout.has(old) {
 		return
@@ -208,7 +205,7 @@ func (s *state) replace(old int16, e *Event) {
 	}
 }
 
-// installSuccessor has a new member take the places of another one.
+// installSuccessor gives a new member the places of another one in the layout.
 func (s *state) installSuccessor(old, heir int16) {
 	s.layout.replace(old, heir)
 	from, to := &s.members[old], &s.members[heir]
@@ -228,7 +225,7 @@ func (s *state) set(m int16, e *Event) {
 	s.retarget(e.ID)
 }
 
-// retarget gives every arc the owners that are now in the layout.
+// retarget sets the target of every arc to the owners that the layout has now.
 func (s *state) retarget(event EventID) {
 	size := Slots / s.config.Partitions
 	targets := slices.Clone(s.layout.table)
@@ -243,16 +240,16 @@ func (s *state) retarget(event EventID) {
 	}
 }
 
-// dropMember takes from a member all that it owns or was coming to: it is gone, or
-// has lost its data.
+// dropMember removes a member from all groups and pending owners: it is gone, or has lost its
+// data.
 func (s *state) dropMember(m int16) {
 	for i := range s.arcs {
 		s.arcs[i].dropMember(m)
 	}
 }
 
-// ready notes what a member announced. It ignores slots that the member is not coming to
-// own, or not since that event.
+// ready applies a Ready event. It ignores slots that were not assigned to the member by the
+// event's Since.
 func (s *state) ready(e *Event) {
 	m := s.memberByName(e.Name)
 	if m < 0 {
@@ -262,9 +259,9 @@ func (s *state) ready(e *Event) {
 	s.forEachArc(e.Slots, func(a *arc) { a.ready(m, e, s.staged) })
 }
 
-// handover gives slots a further group of owners. Owners that are no members do not count.
-// The others do, because they hold data, whatever the other side of a network partition has
-// done to these slots.
+// handover gives slots a further group of owners. Owners that are no longer members are left
+// out. The rest count whatever the other side of a network partition has done to these slots,
+// because they hold data.
 func (s *state) handover(e *Event) {
 	for i := range e.Moves {
 		move := &e.Moves[i]
@@ -288,7 +285,8 @@ func (s *state) handover(e *Event) {
 	}
 }
 
-// forEachArc does something with the arcs of some ranges of slots.
+// forEachArc calls do for the arcs of some ranges of slots, after splitting arcs at their
+// bounds.
 func (s *state) forEachArc(slots []Range, do func(*arc)) {
 	for _, r := range slots {
 		s.split(r.Lo)
@@ -301,7 +299,7 @@ func (s *state) forEachArc(slots []Range, do func(*arc)) {
 	}
 }
 
-// arcAt returns the arc that holds the slot.
+// arcAt returns the index of the arc that holds the slot.
 func (s *state) arcAt(slot uint16) int {
 	i, found := slices.BinarySearchFunc(s.arcs, slot, func(a arc, slot uint16) int { return int(a.lo) - int(slot) })
 	if !found {

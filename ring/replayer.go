@@ -7,25 +7,25 @@ import (
 	"slices"
 )
 
-// Replayer gives the same rings as [Replay], but keeps its last state, and continues from
-// there if a history begins with the same events. New events are nearly always the last
-// ones. If an event was late, the Replayer continues from one of a few earlier states that
-// it keeps. The zero Replayer has seen nothing. Use it from one goroutine.
+// Replayer is [Replay] with a cache. It keeps its last state, and continues from there if a
+// history begins with the same events; new events are nearly always the last ones. If an event
+// arrives late, the Replayer continues from one of a few earlier checkpoints. The zero Replayer
+// is ready to use, from one goroutine.
 type Replayer struct {
 	events      []byte       // the last history's, encoded
 	ring        *Ring        // the ring that these events gave
 	checkpoints []checkpoint // states after some of these events, the one after the fewest first
 }
 
-// checkpoint is the state of a replay after some events. It is never changed.
+// checkpoint is the state of a replay after some events. It is immutable.
 type checkpoint struct {
 	state  *state
 	events int
 	size   int // of the events' encoding
 }
 
-// lateEvents is how many events before its end a long replay keeps an extra state. If an event
-// that belongs among these last ones comes late, only they are replayed again.
+// lateEvents is how many events before its end a long replay takes an extra checkpoint. If an
+// event that belongs among these arrives late, only they are replayed again.
 const lateEvents = 32
 
 // Replay returns the same as the function [Replay].
@@ -68,9 +68,9 @@ func (r *Replayer) latest() (*state, int) {
 	return k.state.clone(), k.events
 }
 
-// addCheckpoint adds a state, and drops older ones. It keeps only the oldest of those that are up to
-// 63 events older, of those that are up to 4095 older, and of all others: never more than
-// four.
+// addCheckpoint adds a checkpoint, and thins out the older ones. It keeps only the oldest of
+// those that are up to 63 events older, of those that are up to 4095 older, and of all others:
+// never more than four in all.
 func (r *Replayer) addCheckpoint(k checkpoint) {
 	if n := len(r.checkpoints); n > 0 && r.checkpoints[n-1].events == k.events {
 		return

@@ -15,7 +15,7 @@ type Role uint8
 const (
 	None     Role = iota
 	Owner         // answers reads and writes of the slot, and counts in quorums
-	Coming        // gets the slot's writes, but is not asked for anything, and counts in no quorum
+	Coming        // a pending owner: gets the slot's writes, but serves no reads and counts in no quorum
 	Fallback      // stands in for an owner that cannot be reached
 )
 
@@ -32,20 +32,20 @@ func (r Role) String() string {
 	return "none"
 }
 
-// Preference is a slot's preference list. It is shared by slots and readers
-// and never changes.
+// Preference is a slot's preference list (Dynamo, SOSP 2007, section 4.3). It is immutable, and
+// shared by slots and readers.
 type Preference struct {
-	Owners []string // clockwise; operations that must be serialised go through the first
+	Owners []string // clockwise; the first is the slot leader
 	Coming []string // clockwise
 
-	// Set is equal for two preferences of one ring exactly if they have the
-	// same set of Owners, the same set of Coming and the same Groups.
+	// Set is equal for two preferences of one ring exactly if they have the same set of owners,
+	// the same set of pending owners and the same Groups.
 	Set int
 	// Width is the upper limit of R and W: the number of owners, still counting those that
 	// lost their data or were removed.
 	Width int
-	// Groups is set while the slot changes hands. Owners then lists the members of all
-	// groups, and a quorum has to hold in each group. There are two groups, unless both
+	// Groups is set during a handover. Owners then lists the members of all groups, and
+	// operations need a joint quorum: a quorum in each group. There are two groups, unless both
 	// sides of a network partition have changed the same slots.
 	Groups []Group
 
@@ -73,8 +73,8 @@ func (p *Preference) Enough(want func(width int) int) int {
 	return n
 }
 
-// Quorate returns the groups in each of which a quorum has to hold. If the slot does not
-// change hands, that is one group of all owners.
+// Quorate returns the groups in each of which a quorum has to hold. Outside of a handover, that
+// is one group of all owners.
 func (p *Preference) Quorate() []Group {
 	if p.Groups == nil {
 		return []Group{{p.Owners, p.Width}}
@@ -82,7 +82,7 @@ func (p *Preference) Quorate() []Group {
 	return p.Groups
 }
 
-// Changing reports whether the slot has coming owners, or changes hands.
+// Changing reports whether the slot has pending owners, or is in a handover.
 func (p *Preference) Changing() bool { return len(p.Coming) > 0 || p.Groups != nil }
 
 // Role returns what the node is to the slot.
@@ -105,43 +105,43 @@ type Member struct {
 	Weight int
 	Zone   string
 	Joined EventID // its last Join
-	Heir   string  // the node that takes its places as soon as that node joins; "": none
-	Tokens int     // partitions of which it is the first owner
-	// Leaving: others take over what it owns, then it goes. Replaced: it is leaving, and
-	// does not have to be alive for that.
+	Heir   string  // the node that takes over its slots as soon as that node joins; "": none
+	Tokens int     // ring partitions of which it is the first owner
+	// Leaving: other members take over its slots, then it is removed. Replaced: it is leaving,
+	// and does not have to be alive for that.
 	Leaving, Replaced bool
 
 	seed             EventID // places its tokens: its first Join's id, or the seed of whom it replaced
 	lacksShare, away bool    // see Ring.Back
 }
 
-// Removal is the end of a data directory's membership.
+// Removal records the end of an actor's membership.
 type Removal struct {
-	Name string // of the node then
+	Name string // its name at the time
 	By   string // the member that was asked to do it
 	Time version.Timestamp
 }
 
-// Assignment is a range that a node is coming to own. The node has to fetch the range,
-// compare it, and announce with a [Ready] event of the same Since that it holds it.
+// Assignment is a range of which a node is a pending owner. The node has to pull the range,
+// compare it with the owners, and announce that with a [Ready] event of the same Since.
 type Assignment struct {
 	Range Range
-	Since EventID // the event since which the node is coming
+	Since EventID // the event that made the node a pending owner
 }
 
-// Stretch is neighbouring slots with the same preference.
+// Stretch is a run of neighbouring slots with the same preference list.
 type Stretch struct {
 	Range      Range
 	Preference *Preference
 }
 
-// Ring is the slot table that a history gives. It never changes.
+// Ring is the immutable slot table that a history gives.
 type Ring struct {
 	config  Config
 	members []Member // sorted by name
 	prefs   []Preference
 	index   [Slots]uint16 // into prefs
-	shift   uint          // slot >> shift is its partition
+	shift   uint          // slot >> shift is its ring partition
 	removed map[uint64]Removal
 
 	pending, confirming map[string][]Assignment
@@ -181,10 +181,10 @@ func (r *Ring) Member(name string) (Member, bool) {
 // below [Slots]. A ring without members answers a preference without owners.
 func (r *Ring) Lookup(slot uint16) *Preference { return &r.prefs[r.index[slot]] }
 
-// Partition returns the slot's partition, 0 to Config().Partitions-1.
+// Partition returns the slot's ring partition, 0 to Config().Partitions-1.
 func (r *Ring) Partition(slot uint16) int { return int(slot >> r.shift) }
 
-// Ranges returns all slots in order, as stretches of neighbours with the same preference.
+// Ranges returns all slots in order, in runs that have the same preference list.
 func (r *Ring) Ranges() []Stretch {
 	var out []Stretch
 	for lo := 0; lo < Slots; {
@@ -198,10 +198,9 @@ func (r *Ring) Ranges() []Stretch {
 	return out
 }
 
-// ComingOf returns the ranges that the node is coming to own and has not announced ready,
-// in order, not to be changed. The node has to do this work whether or not the slots wait
-// for other nodes as well. All slots of a range have the same preference. A nil ring has
-// none.
+// ComingOf returns the ranges of which the node is a pending owner and has not announced Ready,
+// in order, not to be changed. The node has to pull them whether or not the slots wait for
+// other nodes as well. All slots of a range have the same preference. A nil ring has none.
 func (r *Ring) ComingOf(name string) []Assignment {
 	if r == nil {
 		return nil
@@ -209,9 +208,9 @@ func (r *Ring) ComingOf(name string) []Assignment {
 	return r.pending[name]
 }
 
-// Confirming returns the ranges that were handed over to a group with this node, and that
-// wait for the node to announce, with a [Ready] event of the same Since, that it is in step
-// with the earlier owners. Otherwise it is like ComingOf.
+// Confirming returns the ranges that are being handed over to a group with this node, and that
+// wait for it to announce, with a [Ready] event of the same Since, that it is in sync with the
+// old owners. Otherwise it is like [Ring.ComingOf].
 func (r *Ring) Confirming(name string) []Assignment {
 	if r == nil {
 		return nil
@@ -219,7 +218,7 @@ func (r *Ring) Confirming(name string) []Assignment {
 	return r.confirming[name]
 }
 
-// Moves returns the handovers that have to begin now, because all coming owners are ready.
+// Moves returns the handovers that have to begin now, because all pending owners are ready.
 // They are not to be changed.
 func (r *Ring) Moves() []Move {
 	if r == nil {
@@ -228,7 +227,7 @@ func (r *Ring) Moves() []Move {
 	return r.moves
 }
 
-// Removed says how the membership of a data directory ended, if it did.
+// Removed says how the membership of an actor ended, if it did.
 func (r *Ring) Removed(actor uint64) (Removal, bool) {
 	if r == nil || len(r.removed) == 0 {
 		return Removal{}, false

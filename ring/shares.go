@@ -1,12 +1,12 @@
 package ring
 
-// shareUnit is one partition in the fixed-point numbers of shares. MaxN times
-// 2^14 partitions times the sum of all weights (2^20) stay below 2^63.
+// shareUnit is one ring partition in the fixed-point numbers of shares. MaxN times 2^14 ring
+// partitions times the sum of all weights (2^20) stay below 2^63.
 const shareUnit = 1 << 24
 
-// targets returns how many partitions each member should own: by weight, but nobody more
-// than all of them, and so that the owners of each partition are in as many zones as
-// possible. Targets are rounded towards what the members own now.
+// targets returns how many ring partitions each member should own: by weight, but nobody more
+// than all of them, and so that the owners of each span as many zones as possible. Targets are
+// rounded towards what the members own now.
 func (l *layout) targets(shares []int) []int {
 	zones := make([]int, l.zoneEnd())
 	now, near := make([]int, len(l.members)), make([]int, len(zones))
@@ -39,14 +39,15 @@ func (l *layout) targets(shares []int) []int {
 
 // roundTowards rounds a share down or up, to the whole number that is nearer to now.
 func roundTowards(now, share int) int {
-	// Shares are cut off, so their sum may be a little too low. Without this margin, a zone
-	// that has to have every partition could be one short.
+	// Shares are truncated, so their sum may be a little too low. Without this margin, a zone
+	// that has to have every ring partition could be one short.
 	const cutOff = shareUnit >> 10
 	return min(max(now, (share+cutOff)/shareUnit), (share+shareUnit-1)/shareUnit)
 }
 
-// adjustToTotal changes the numbers of some by one at a time, until they sum up to total. It
-// always changes the number that is furthest from its share.
+// adjustToTotal changes the numbers with the indexes in some by one at a time, until they sum
+// up to total. It always changes the number that is furthest from its share (largest
+// remainder).
 func adjustToTotal(numbers, shares []int, some []int, total int) {
 	for _, i := range some {
 		total -= numbers[i]
@@ -91,7 +92,7 @@ func (l *layout) shares() []int {
 			live++
 		}
 	}
-	if live >= l.n { // no zone has a partition twice
+	if live >= l.n { // no zone has a ring partition twice
 		out := apportion(all*l.n, zones, all)
 		shares := make([]int, len(l.members))
 		for m, s := range l.members {
@@ -101,8 +102,8 @@ func (l *layout) shares() []int {
 		}
 		return shares
 	}
-	// Every zone has every partition: one that would have less gets them all, and
-	// the others share the rest.
+	// Every zone has every ring partition: a zone that would have less gets them all, and the
+	// other zones share the rest.
 	out := make([]int, len(l.members))
 	rest := all * l.n
 	for again := true; again; {
@@ -136,7 +137,7 @@ func (l *layout) shares() []int {
 	return out
 }
 
-// apportion shares total out by weight, nobody getting more than most.
+// apportion divides total by weight, with nobody getting more than most.
 func apportion(total int, weights []int, most int) []int {
 	out := make([]int, len(weights))
 	left, sum := total, 0

@@ -5,23 +5,23 @@ import (
 	"slices"
 )
 
-// tokenRing is placement `tokens` or `fixed` (the paper's strategies 1 and 2): each member
-// has tokens at random places of the ring, and a partition is owned by the first
-// members that are met clockwise. Under `tokens` each slot is a partition of its own, so
-// that the tokens alone divide the ring, and the walk begins at the slot. Under `fixed` it
-// begins at the partition's end.
+// tokenRing is placement `tokens` or `fixed` (the paper's strategies 1 and 2): consistent
+// hashing with virtual nodes. Each member has tokens at random positions, and a ring partition
+// is owned by the first members that a clockwise walk meets. Under `tokens` each slot is a ring
+// partition of its own, so that the tokens alone divide the ring, and the walk begins at the
+// slot. Under `fixed` it begins at the ring partition's end.
 type tokenRing struct {
 	fixed     bool
 	perWeight int     // tokens of a member, for each unit of its weight
-	tokens    []token // sorted by their places
+	tokens    []token // sorted by position
 	zones     int     // number of zones that have members
 	met       []int   // member → the walk that met it last
 	walks     int
 
-	away map[int16]bool // members that get nothing they do not hold yet: see spare
+	away map[int16]bool // members that get nothing they do not hold yet: see skipAway
 }
 
-// token is a place on the ring, which has 2^32 of them.
+// token is one of the 2^32 positions on the ring.
 type token struct {
 	at     uint32
 	member int16

@@ -8,58 +8,61 @@ import (
 )
 
 const (
-	// Slack is by how much clocks may differ before anything is done about it.
+	// Slack is the clock skew that is tolerated without a correction.
 	Slack = 2 * time.Second
-	// slewRatio: a small correction changes by one second in so many, so that time never runs backwards.
+	// slewRatio: a small correction is applied at one second in so many, so that time never
+	// runs backwards.
 	slewRatio = 10
-	// stepThreshold is from when on a change is made at once: it would take too long.
+	// stepThreshold is the size from which a correction is applied at once, because slewing
+	// would take too long.
 	stepThreshold = 10 * time.Second
-	// maxShared bounds the clocks that a node tells of: in a large cluster they say enough about all.
+	// maxShared bounds the clocks that a node reports to others. In a large cluster they are a
+	// sufficient sample.
 	maxShared = 16
 )
 
 // Clock is a node's own clock, corrected by those of the other members. It may be used concurrently.
 type Clock struct {
 	own     func() time.Time
-	began   time.Time // what steady counts from
+	began   time.Time // the epoch of the monotonic clock
 	applied atomic.Pointer[correction]
 
 	mu     sync.Mutex
 	others map[string]sample
-	base   time.Duration // how far the own clock was ahead of steady when it was last compared
+	base   time.Duration // the own clock's offset from the monotonic one at the last Compare
 }
 
-// sample is a member's own clock.
+// sample is a member's uncorrected clock.
 type sample struct {
-	offset   time.Duration // of this node's steady
-	indirect bool          // by another member
+	offset   time.Duration // from this node's monotonic clock
+	indirect bool          // reported by another member
 }
 
 // correction is what is added to the own clock.
 type correction struct {
 	from, to time.Duration
-	since    time.Duration // steady
-	base     time.Duration // of the own clock for which it was made
+	since    time.Duration // on the monotonic clock
+	base     time.Duration // the own clock's offset for which it was made
 }
 
-// New returns a clock that nobody has corrected yet.
+// New returns a clock without a correction.
 func New(own func() time.Time) *Clock {
 	c := &Clock{own: own, began: time.Now(), others: map[string]sample{}}
 	c.base = c.offsetOf(own())
 	return c
 }
 
-// Steady returns the time since New. Nobody can set it.
+// Steady returns the monotonic time since New.
 func (c *Clock) Steady() time.Duration { return time.Since(c.began) }
 
-// Own returns the node's own clock, as the other members have to be told.
+// Own returns the node's uncorrected clock, which is what other members must be told.
 func (c *Clock) Own() time.Time { return c.own() }
 
-// offsetOf returns how far t is ahead of steady.
+// offsetOf returns the offset of t from the monotonic clock.
 func (c *Clock) offsetOf(t time.Time) time.Duration { return time.Duration(t.UnixNano()) - c.Steady() }
 
-// Now returns the time that most members agree on. If the own clock was set since it was last compared, that
-// alone counts.
+// Now returns cluster time. If the own clock was stepped since the last Compare, it returns the
+// own clock without a correction.
 func (c *Clock) Now() time.Time {
 	t := c.own()
 	k := c.applied.Load()
@@ -69,7 +72,7 @@ func (c *Clock) Now() time.Time {
 	return t.Add(k.at(c.Steady()))
 }
 
-// isStale reports whether the own clock was set since the correction was made.
+// isStale reports whether the own clock was stepped since the correction was made.
 func (k *correction) isStale(base time.Duration) bool { return (base - k.base).Abs() > Slack/2 }
 
 func (k *correction) at(steady time.Duration) time.Duration {
@@ -83,14 +86,14 @@ func (k *correction) at(steady time.Duration) time.Duration {
 	return k.to - left
 }
 
-// WasSet reports whether the own clock was set since it was last compared.
+// WasSet reports whether the own clock was stepped since the last Compare.
 func (c *Clock) WasSet() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return (c.offsetOf(c.own()) - c.base).Abs() > Slack/2
 }
 
-// Known returns the clocks of some members that this node has asked, as they are now.
+// Known returns the current readings of some clocks that this node has sampled itself.
 func (c *Clock) Known() map[string]time.Time {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -103,13 +106,13 @@ func (c *Clock) Known() map[string]time.Time {
 	return known
 }
 
-// Hear notes a member's own clock, and what that member knows of others. It was asked at the time asked, by Steady,
-// and the answer has just come. What it knows of others counts until they can be asked: one of them may be down
-// since before this node's start.
+// Hear records a member's uncorrected clock, and that member's samples of other clocks. The
+// request was sent at the monotonic time asked, and the answer has just come. Indirect samples
+// count until there are direct ones: a member may be down since before this node started.
 func (c *Clock) Hear(member string, theirs time.Time, known map[string]time.Time, asked time.Duration) {
 	travel := c.Steady() - asked
 	if travel > Slack/2 {
-		return // it says too little
+		return // the round trip was too long for a useful sample
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -123,16 +126,16 @@ func (c *Clock) Hear(member string, theirs time.Time, known map[string]time.Time
 
 // Verdict is how a node's clock compares with those of the members.
 type Verdict struct {
-	Off   time.Duration // how far it is ahead of the time that most members agree on; 0: less than Slack
-	Apart time.Duration // how far the members are apart if there is no such time; 0: there is
+	Off   time.Duration // how far it is ahead of cluster time; 0: less than Slack
+	Apart time.Duration // the skew between the two median clocks, if there is no majority; else 0
 }
 
-// Compare corrects the clock by those of the members that were heard. The clocks of others are forgotten. A member
-// that is down still counts: its clock goes on.
+// Compare corrects the clock by the samples of the members, and forgets those of other nodes. A
+// member that is down still counts: its clock goes on.
 //
-// The time of most members is the median. If their number is even there are two, and every time between them has
-// as many clocks before it as after it. Then a clock between them is right, and so is a node's own if there is only
-// one other.
+// Cluster time is the median. An even number of clocks has two medians, and every time between
+// them is as good. So a clock between them needs no correction, and neither does a node that
+// has only one other member.
 func (c *Clock) Compare(members []string) Verdict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -159,7 +162,7 @@ func (c *Clock) Compare(members []string) Verdict {
 	return v
 }
 
-// slewTo has the clock go over to a correction. c.mu is held.
+// slewTo starts the transition to a new correction. c.mu is held.
 func (c *Clock) slewTo(to time.Duration) {
 	next := &correction{to: to, since: c.Steady(), base: c.base}
 	if k := c.applied.Load(); k != nil && !k.isStale(c.base) {

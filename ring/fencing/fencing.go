@@ -9,11 +9,11 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// Start names one start of a node on its data directory: 64 random bits, 0 for none.
+// Start identifies one start of a node on its data directory: 64 random bits, 0 for none.
 type Start uint64
 
-// maxStarts is how many starts a directory keeps. If a member has not met any of them, it takes
-// the directory for an old copy. So it is more than a node has while another one is away.
+// maxStarts is how many starts a directory keeps. A member that has seen none of them takes the
+// directory for an old copy. So it must be more than a node has while another one is down.
 const maxStarts = 4096
 
 // History holds the starts of a data directory, the present one last.
@@ -40,9 +40,9 @@ func (p History) before(n int) Start {
 // ErrBad: bytes that nothing in this package has encoded.
 var ErrBad = errors.New("damaged record of starts")
 
-// Record is what a data directory keeps of itself.
+// Record is the fencing state that a data directory stores about itself.
 type Record struct {
-	Place string // where it was when it was used last: a copy is elsewhere
+	Place string // where the directory was last used: a copy is elsewhere
 	Past  History
 }
 
@@ -79,43 +79,43 @@ func readStarts(d *codec.Reader) (p History) {
 	return p
 }
 
-// Claim is what a node shows to a member.
+// Claim is a node's request to act as a member.
 type Claim struct {
 	Start Start
 	After Start  // a start that the directory has had before
 	Addr  string // where this process can be reached
-	Only  bool   // it only asks: it has not opened its directory yet
-	// Insist: the directory may be an old copy, but what it has may be nowhere else. So it goes on,
-	// and merges.
+	Only  bool   // the member records nothing: the node has not opened its directory yet
+	// Insist: the directory may be an old copy, but its data may be nowhere else. So the node
+	// goes on, and merges.
 	Insist bool
 }
 
-// Answer is what the member says to a claim. The zero Answer is a welcome by a member that has
-// never met this one.
+// Answer is a member's reply to a claim. The zero Answer is an acceptance by a member that has
+// never seen this one.
 type Answer struct {
 	Refused bool
-	Passed  bool    // another directory has taken the member's place: it was started with an empty one
-	Met     Start   // the last start that the member has met, this one included
-	Before  Start   // the one before that, if this one is welcome
+	Passed  bool    // another directory has replaced the member's: the node was restarted with an empty one
+	Met     Start   // the last start that the member has seen, this one included
+	Before  Start   // the one before that, if the claim is accepted
 	Addr    string  // where that one runs, if it runs elsewhere
-	Own     History // the last starts of the member's own directory, so that the node can look into its book too
+	Own     History // the member's own last starts, so that the node can check them in turn
 }
 
-// MaxOwn is how many starts an answer shows.
+// MaxOwn is how many starts an answer carries.
 const MaxOwn = 64
 
-// Holder is the process that a member has met last under an actor.
+// Holder is the process that a member has last seen under an actor.
 type Holder struct {
 	Start  Start
-	Before Start // that was met before; 0: none
+	Before Start // the start seen before; 0: none
 	Addr   string
 }
 
-// Book is what a member remembers of the others, by their actors. It never changes.
+// Book is what a member remembers of the other members, by their actors. It is immutable.
 type Book map[uint64]Holder
 
-// Claimed answers the claim of an actor, and returns the book to remember from then on: the same
-// one if nothing is new. runs tells whether a process that was met earlier still runs.
+// Claimed answers the claim of an actor, and returns the state to remember from then on: b
+// itself if nothing is new. runs tells whether a process that was seen earlier still runs.
 func (b Book) Claimed(actor uint64, c Claim, runs func(Holder) bool) (Answer, Book) {
 	h, known := b[actor]
 	if known && h.Start != c.Start {
@@ -131,7 +131,7 @@ func (b Book) Claimed(actor uint64, c Claim, runs func(Holder) bool) (Answer, Bo
 		next.Before = h.Before
 	}
 	a := Answer{Met: c.Start, Before: next.Before}
-	if c.Only || c.Start == 0 || known && h == next { // without a start there is nothing to meet again
+	if c.Only || c.Start == 0 || known && h == next { // a claim without a start is not recorded
 		return a, b
 	}
 	out := maps.Clone(b)
@@ -142,8 +142,8 @@ func (b Book) Claimed(actor uint64, c Claim, runs func(Holder) bool) (Answer, Bo
 	return a, out
 }
 
-// Shown is Claimed for a member that this node has asked itself: own are the last starts of its
-// directory, the present one last.
+// Shown is [Book.Claimed] for a member that has answered this node's own claim: own are the
+// last starts of that member's directory, the current one last.
 func (b Book) Shown(actor uint64, own History, addr string, runs func(Holder) bool) (Answer, Book) {
 	c := Claim{Start: own.Now(), Addr: addr}
 	if met := b[actor].Start; slices.Contains(own, met) {
@@ -152,15 +152,15 @@ func (b Book) Shown(actor uint64, own History, addr string, runs func(Holder) bo
 	return b.Claimed(actor, c, runs)
 }
 
-// Verdict is what an answer means for the node that has asked.
+// Verdict is what an answer means for the node that made the claim.
 type Verdict int
 
 const (
 	Welcome Verdict = iota // it may act as the member
-	Again                  // the directory has had the start that the member knows: ask again after that
-	Taken                  // another process acts as the member, as far as is known there
-	Older                  // the member has met a later state of the directory
-	Passed                 // the directory is none of the cluster's any more, by its history
+	Again                  // the directory has had the start that the member knows: claim again after that
+	Taken                  // as far as the member knows, another process acts as this node
+	Older                  // the member has seen a later state of the directory
+	Passed                 // by the ring's history, the directory is no longer a member
 )
 
 // Judge says what an answer means for a directory.
@@ -178,18 +178,18 @@ func (p History) Judge(a Answer) Verdict {
 	return Older
 }
 
-// Yields reports whether a running node has to end because another process acts as its member.
-// friends is how many members this one is welcome at. Where both have some, for example after a
-// partition of the network, one of the two has to go on.
+// Yields reports whether a running node has to stop because another process acts as its member.
+// friends is how many members accept this process. If both processes have some, for example
+// after a network partition, the one with the lower start goes on.
 func Yields(own, other Start, friends int) bool { return friends == 0 || own > other }
 
-// Renews reports whether a node that starts on an old copy takes its place again as one that has
-// lost its disk does. older of the others say that it is one. It then drops what it has and the others
-// may have deleted since. If only a few say so, they may be the ones that are wrong: then the node
-// keeps everything, and deleted keys may come back.
+// Renews reports whether a node that starts on an old copy must rejoin as if it had lost its
+// disk. older is how many of the other members say that it is an old copy. If a majority does,
+// the node drops its data, which they may have deleted since. If only a few do, they may be the
+// ones that are wrong: then the node keeps everything, and deleted keys may come back.
 func Renews(older, others int) bool { return 2*older > others }
 
-// Encode returns the book's encoding: (actor 8, start 8, before 8, address)…, by actor.
+// Encode returns the encoding: (actor 8, start 8, before 8, address)…, by actor.
 func (b Book) Encode() []byte {
 	var out []byte
 	for _, actor := range slices.Sorted(maps.Keys(b)) {
@@ -233,8 +233,8 @@ func DecodeClaim(b []byte) (Claim, error) {
 	return c, nil
 }
 
-// Gone answers the claim of a directory whose place has passed to another one. holder is the process that
-// was met last on that.
+// Gone answers the claim of a directory that another one has replaced. holder is the process
+// that was last seen on the new directory.
 func Gone(holder Holder, runs bool) Answer {
 	a := Answer{Refused: true, Passed: true, Met: holder.Start}
 	if runs {
