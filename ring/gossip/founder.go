@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -381,4 +382,42 @@ func (k *keeper) establish(event *ring.History) error {
 	}
 	k.offer = offer
 	return k.enter()
+}
+
+// This file says why nodes that are to found a cluster do not reach each other.
+
+var (
+	// errNoReply: it took the question, and has not answered.
+	errNoReply = errors.New("it took the question and did not answer: is its --cluster-secret the same, and its version?")
+	// errNoRoute: nothing at that address refused the connection, or took it.
+	errNoRoute = errors.New("no connection in time: is the address right, and does a firewall let gossip through?")
+	// errRefused: nobody listens there.
+	errRefused = errors.New("connection refused: the node has not been started yet, or listens at another address")
+)
+
+// unsent returns why a question could not be sent.
+func unsent(err error) error {
+	if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
+		return errNoRoute
+	}
+	if errors.Is(err, syscall.ECONNREFUSED) {
+		return errRefused
+	}
+	return cause(err)
+}
+
+// explain replaces errNoReply by what this node has found out while it looked for its cluster: the
+// node there has another secret, or the port is for something else.
+func (g *Gossip) explain(silent map[string]error) {
+	states := g.sought.Load()
+	if states == nil {
+		return
+	}
+	for _, state := range *states {
+		var secret *SecretError
+		var port *PortError
+		if silent[state.addr] == errNoReply && (errors.As(state.err, &secret) || errors.As(state.err, &port)) {
+			silent[state.addr] = state.err
+		}
+	}
 }

@@ -79,32 +79,6 @@ func (j *joiner) announce() {
 	}
 }
 
-// raiseRequiredVersion is gossip's half of the version gate. It raises [Meta.Oldest] of this node to
-// [Options.RequiredVersion], or to the highest Oldest of any member, so the requirement spreads
-// and is persisted with the members' metadata. A joining node that cannot speak that version
-// gives up ([Options.CheckCompatible]). Existing members never check, so they keep running.
-func (j *joiner) raiseRequiredVersion() {
-	self, oldest := j.g.opts.Self, uint8(0)
-	if j.g.opts.RequiredVersion != nil {
-		oldest = j.g.opts.RequiredVersion()
-	}
-	v := j.g.View()
-	for _, m := range v.Members {
-		oldest = max(oldest, m.Oldest)
-	}
-	if oldest = min(oldest, self.Newest); oldest <= v.Members[self.Name].Oldest {
-		return
-	}
-	if err := j.g.do(func(k *keeper) error {
-		k.g.self.Oldest = oldest
-		return k.introduce()
-	}); err != nil {
-		j.g.log.Debug("cannot announce the required protocol version", "err", err)
-		return
-	}
-	j.g.log.Info("the cluster now requires a newer protocol version: nodes of older releases can no longer join", "version", oldest)
-}
-
 // knows reports whether memberlist takes a node for alive, and has its metadata.
 func knows(list *memberlist.Memberlist, name string, meta []byte) bool {
 	return slices.ContainsFunc(list.Members(), func(n *memberlist.Node) bool {

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log"
+	"log/slog"
 	"net"
 	"net/netip"
 	"strings"
@@ -181,4 +183,69 @@ func (g *Gossip) leave(m *memberlist.Memberlist, l *link, goodbye bool) {
 	if g.inbox.sawOthers() {
 		time.Sleep(probeInterval * time.Duration(1+m.GetHealthScore()))
 	}
+}
+
+// memberlistLogger passes memberlist's lines on at level debug: this package itself logs
+// what an operator should know.
+func memberlistLogger(l *slog.Logger) *log.Logger { return log.New(logWriter{l}, "", 0) }
+
+type logWriter struct{ log *slog.Logger }
+
+func (w logWriter) Write(line []byte) (int, error) {
+	if w.log.Enabled(context.Background(), slog.LevelDebug) {
+		w.log.Debug(strings.TrimSpace(string(line)))
+	}
+	return len(line), nil
+}
+
+// secluded returns an error if a new node is to find nodes on other machines, and those could not
+// reach it. host is where it was told to listen, ip what others would be told. A machine often takes
+// its own name for a loopback address.
+func (g *Gossip) secluded(ctx context.Context, host string, ip netip.Addr) error {
+	if !ip.IsLoopback() || g.View().Ring != nil {
+		return nil
+	}
+	for _, seed := range g.opts.Seeds {
+		addrs, err := g.addresses(ctx, seed)
+		if err != nil || isLoopback(hostOf(addrs[0])) {
+			continue // who cannot be found now is looked for later
+		}
+		what := fmt.Sprintf("this node would listen at %s", ip)
+		if _, err := netip.ParseAddr(host); err != nil {
+			what += fmt.Sprintf(", which is what this machine takes the name %q for (see /etc/hosts)", host)
+		}
+		return fmt.Errorf("%s. Only this machine reaches it there, and --join has %s: start it with --addr and an IP address that the others reach", what, seed)
+	}
+	return nil
+}
+
+func hostOf(addr string) string {
+	host, _, _ := splitAddr(addr)
+	return host
+}
+
+// addresses returns all addresses that a host:port stands for: one host name may belong to
+// several nodes.
+func (g *Gossip) addresses(ctx context.Context, of string) ([]string, error) {
+	host, port, ok := splitAddr(of)
+	if !ok {
+		return nil, fmt.Errorf("%q is not host:port", of)
+	}
+	ips := []netip.Addr{}
+	ip, err := netip.ParseAddr(host)
+	switch {
+	case err == nil:
+		ips = append(ips, ip.Unmap())
+	case g.opts.Transport == nil: // else there are no names
+		if ips, err = lookup(ctx, host); err != nil {
+			return nil, cause(err)
+		}
+	default:
+		return nil, err
+	}
+	var out []string
+	for _, ip := range ips {
+		out = append(out, joinAddr(ip.String(), port))
+	}
+	return out, nil
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
@@ -326,30 +325,4 @@ func cause(err error) error {
 		}
 		err = inner
 	}
-}
-
-// addresses returns all addresses that a host:port stands for: one host name may belong to
-// several nodes.
-func (g *Gossip) addresses(ctx context.Context, of string) ([]string, error) {
-	host, port, ok := splitAddr(of)
-	if !ok {
-		return nil, fmt.Errorf("%q is not host:port", of)
-	}
-	ips := []netip.Addr{}
-	ip, err := netip.ParseAddr(host)
-	switch {
-	case err == nil:
-		ips = append(ips, ip.Unmap())
-	case g.opts.Transport == nil: // else there are no names
-		if ips, err = lookup(ctx, host); err != nil {
-			return nil, cause(err)
-		}
-	default:
-		return nil, err
-	}
-	var out []string
-	for _, ip := range ips {
-		out = append(out, joinAddr(ip.String(), port))
-	}
-	return out, nil
 }
