@@ -8,45 +8,45 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// courier sends what is too big for a packet, by streams: new events, and the whole history
+// bulkSender sends what is too big for a packet, by streams: new events, and the whole history
 // to members that have another one.
-type courier struct {
+type bulkSender struct {
 	g    *Gossip
 	list *memberlist.Memberlist
 }
 
-func (c *courier) run(ctx context.Context) error {
+func (c *bulkSender) run(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
-		case addr := <-c.g.behind:
+		case addr := <-c.g.diverged:
 			h := c.g.View().History
 			c.send(memberlist.Address{Addr: addr}, encodeState(h.Cluster(), h))
-		case b := <-c.g.big:
+		case b := <-c.g.bigEvents:
 			var to []memberlist.Address
-			if err := c.g.do(func(k *keeper) error { to = k.others(); return nil }); err != nil {
+			if err := c.g.onLoop(func(k *stateLoop) error { to = k.liveAddresses(); return nil }); err != nil {
 				return nil
 			}
-			for _, a := range some(to) {
+			for _, a := range pickReceivers(to) {
 				c.send(a, b)
 			}
 		}
 	}
 }
 
-// some returns the members that a big event is sent to: all others, or a few at random if
+// pickReceivers returns the members that a big event is sent to: all others, or a few at random if
 // there are many. Each receiver passes the event on in the same way, so hardly any member
 // is left out; those that are get it by push/pull.
-func some(others []memberlist.Address) []memberlist.Address {
-	if len(others) <= healCrowd {
+func pickReceivers(others []memberlist.Address) []memberlist.Address {
+	if len(others) <= largeCluster {
 		return others
 	}
 	rand.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
-	return others[:healWidth]
+	return others[:reconnectFanout]
 }
 
-func (c *courier) send(a memberlist.Address, b []byte) {
+func (c *bulkSender) send(a memberlist.Address, b []byte) {
 	host, port, ok := splitAddr(a.Addr)
 	if !ok {
 		return

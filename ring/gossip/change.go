@@ -32,30 +32,30 @@ func refuse(format string, args ...any) error { return &RefusedError{fmt.Sprintf
 // members then move the data. It fails with a *RefusedError if the change would do harm or
 // makes no sense, and with the errors of [Gossip.Add].
 func (g *Gossip) Change(c Change) error {
-	return g.change(c, func(k *keeper, e ring.Event) error { return k.add(e) })
+	return g.change(c, func(k *stateLoop, e ring.Event) error { return k.add(e) })
 }
 
 // Planned returns the event that [Gossip.Change] would add, and fails with the same errors.
 func (g *Gossip) Planned(c Change) (planned ring.Event, err error) {
-	err = g.change(c, func(_ *keeper, e ring.Event) error { planned = e; return nil })
+	err = g.change(c, func(_ *stateLoop, e ring.Event) error { planned = e; return nil })
 	return planned, err
 }
 
-func (g *Gossip) change(c Change, do func(*keeper, ring.Event) error) error {
-	return g.do(func(k *keeper) error {
+func (g *Gossip) change(c Change, do func(*stateLoop, ring.Event) error) error {
+	return g.onLoop(func(k *stateLoop) error {
 		if k.history == nil {
 			return ErrNotJoined
 		}
 		e := ring.Event{Kind: c.Kind, Name: c.Name, By: k.g.self.Actor}
-		if err := k.check(&c, &e); err != nil {
+		if err := k.checkChange(&c, &e); err != nil {
 			return err
 		}
 		return do(k, e)
 	})
 }
 
-// check refuses a change, or completes its event.
-func (k *keeper) check(c *Change, e *ring.Event) error {
+// checkChange refuses a change, or completes its event.
+func (k *stateLoop) checkChange(c *Change, e *ring.Event) error {
 	v := k.g.View()
 	m, ok := k.ring.Member(c.Name)
 	names := k.ring.Names()
@@ -63,7 +63,7 @@ func (k *keeper) check(c *Change, e *ring.Event) error {
 		return refuse("%s is no member of this cluster: these are %s", c.Name, strings.Join(names, ", "))
 	}
 	if m.Leaving && c.Kind == ring.Leave { // a repeated Leave passes over who is away by now
-		k.complete(c, e, v)
+		k.addPreconditions(c, e, v)
 		return nil
 	}
 	if m.Leaving && c.Kind != ring.Remove {
@@ -74,13 +74,13 @@ func (k *keeper) check(c *Change, e *ring.Event) error {
 	}
 	switch c.Kind {
 	case ring.Leave:
-		k.complete(c, e, v)
-		if err := k.checkLeft(c, v); err != nil {
+		k.addPreconditions(c, e, v)
+		if err := k.checkEnoughStay(c, v); err != nil {
 			return err
 		}
-		return k.checkTakers(c, e, v)
+		return k.checkReceiversUp(c, e, v)
 	case ring.Remove:
-		k.complete(c, e, v)
+		k.addPreconditions(c, e, v)
 		return k.checkRemove(c, v, m)
 	case ring.Replace:
 		return k.checkReplace(c, e, m)
@@ -102,26 +102,26 @@ func (k *keeper) check(c *Change, e *ring.Event) error {
 	return nil
 }
 
-// complete fills in who is away, and how many members have to stay. The event has to say
+// addPreconditions fills in who is away, and how many members have to stay. The event has to say
 // this, because another member may be asked for another change at this moment.
-func (k *keeper) complete(c *Change, e *ring.Event, v *View) {
+func (k *stateLoop) addPreconditions(c *Change, e *ring.Event, v *View) {
 	if !c.Force {
 		e.Least = v.Ring.Config().N
 	}
-	for _, m := range away(v, c.Name) {
+	for _, m := range downMembers(v, c.Name) {
 		e.Away = append(e.Away, m.Actor)
 	}
 }
 
-// away returns the members that are down and not leaving, except one.
-func away(v *View, but string) []ring.Member {
+// downMembers returns the members that are down and not leaving, except one.
+func downMembers(v *View, but string) []ring.Member {
 	return slices.DeleteFunc(slices.Clone(v.Ring.Members()), func(m ring.Member) bool {
 		return v.Alive[m.Name] || m.Leaving || m.Name == but
 	})
 }
 
-// checkLeft refuses to let too few members stay.
-func (k *keeper) checkLeft(c *Change, v *View) error {
+// checkEnoughStay refuses to let too few members stay.
+func (k *stateLoop) checkEnoughStay(c *Change, v *View) error {
 	left, n := v.Ring.Staying()-1, v.Ring.Config().N
 	switch {
 	case left == 0:
@@ -132,21 +132,21 @@ func (k *keeper) checkLeft(c *Change, v *View) error {
 	return nil
 }
 
-// checkTakers refuses a Leave that would have to wait for members that are down.
-func (k *keeper) checkTakers(c *Change, e *ring.Event, v *View) error {
+// checkReceiversUp refuses a Leave that would have to wait for members that are down.
+func (k *stateLoop) checkReceiversUp(c *Change, e *ring.Event, v *View) error {
 	n := v.Ring.Config().N
 	if up := v.Ring.Staying() - 1 - len(e.Away); len(e.Away) == 0 || up >= n || c.Force {
 		return nil
 	}
 	var down []string
-	for _, m := range away(v, c.Name) {
+	for _, m := range downMembers(v, c.Name) {
 		down = append(down, m.Name)
 	}
 	return refuse("%s would have to wait for %s, down now: without them fewer than %d members are left to take over what it owns. Start them again first, or let another node join; with --force it waits",
 		c.Name, strings.Join(down, ", "), n)
 }
 
-func (k *keeper) checkRemove(c *Change, v *View, m ring.Member) error {
+func (k *stateLoop) checkRemove(c *Change, v *View, m ring.Member) error {
 	if c.Name == k.g.self.Name {
 		return refuse("%s cannot remove itself: use leave", c.Name)
 	}
@@ -160,13 +160,13 @@ func (k *keeper) checkRemove(c *Change, v *View, m ring.Member) error {
 	if m.Leaving {
 		return nil
 	}
-	if others := away(v, c.Name); len(others) > 0 && !c.Force && v.Ring.Staying()-1 <= v.Ring.Config().N {
+	if others := downMembers(v, c.Name); len(others) > 0 && !c.Force && v.Ring.Staying()-1 <= v.Ring.Config().N {
 		return refuse("%s is down as well, and nobody is left to stand in for it: keys that both own could not be read until it is back. Start one of the two first; or, if both are gone for good, say --force for one after the other", others[0].Name)
 	}
-	return k.checkLeft(c, v)
+	return k.checkEnoughStay(c, v)
 }
 
-func (k *keeper) checkReplace(c *Change, e *ring.Event, m ring.Member) error {
+func (k *stateLoop) checkReplace(c *Change, e *ring.Event, m ring.Member) error {
 	_, member := k.ring.Member(c.To)
 	switch e.To = c.To; {
 	case c.To == "" || len(c.To) > ring.MaxName:

@@ -14,9 +14,9 @@ import (
 
 // Why a push/pull is not merged.
 var (
-	errJoining  = errors.New("that node has not joined a cluster yet")
-	errNameBusy = errors.New("the name of this node is in use")
-	errTwice    = errors.New("it knows another process that acts as the same member")
+	errJoining   = errors.New("that node has not joined a cluster yet")
+	errNameInUse = errors.New("the name of this node is in use")
+	errDuplicate = errors.New("it knows another process that acts as the same member")
 )
 
 // delegate is what memberlist calls back. Most calls come with memberlist's
@@ -29,15 +29,15 @@ type delegate struct {
 	listen          string           // the address that memberlist advertises
 	log             *slog.Logger
 
-	votes  chan<- vote
-	behind chan<- string // addresses of members whose history differs
-	offers chan struct{} // holds one when a new node was offered a history
+	votes    chan<- vote
+	diverged chan<- string // addresses of members whose history differs
+	offers   chan struct{} // holds one when a new node was offered a history
 
 	mu         sync.Mutex
 	self       Meta
 	encoded    []byte
 	candidate  uint64 // the cluster that this node is about to join, while self has none
-	met        map[uint64]Other
+	foreign    map[uint64]Other
 	joinErrors map[string]error // why this node cannot join, by the address of the other node
 }
 
@@ -69,10 +69,10 @@ func (d *delegate) forgetCandidate() {
 	d.candidate = 0
 }
 
-// takeOuts returns, and forgets, the errors that have kept this node from joining, by the
+// takeJoinErrors returns, and forgets, the errors that have kept this node from joining, by the
 // address of the other node: a *NameTakenError, which can pass, a *newcomerError, or a
 // fatal error.
-func (d *delegate) takeOuts() map[string]error {
+func (d *delegate) takeJoinErrors() map[string]error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	outs := d.joinErrors
@@ -80,15 +80,15 @@ func (d *delegate) takeOuts() map[string]error {
 	return outs
 }
 
-// heardOf reports whether takeOuts would return an error for an address.
-func (d *delegate) heardOf(addr string) bool {
+// hasJoinError reports whether takeJoinErrors would return an error for an address.
+func (d *delegate) hasJoinError(addr string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.joinErrors[addr] != nil
 }
 
-// keepOut is called with d.mu held.
-func (d *delegate) keepOut(p *memberlist.Node, why error) {
+// addJoinError is called with d.mu held.
+func (d *delegate) addJoinError(p *memberlist.Node, why error) {
 	if d.joinErrors == nil {
 		d.joinErrors = map[string]error{}
 	}
@@ -133,7 +133,7 @@ func (d *delegate) MergeRemoteState(b []byte, _ bool) {
 		return
 	}
 	select {
-	case d.behind <- addr:
+	case d.diverged <- addr:
 	default: // the next push/pull sees it too
 	}
 }
@@ -150,7 +150,7 @@ func (d *delegate) receive(b []byte) {
 	case cluster != d.clusterID():
 		err = fmt.Errorf("%w: %016x", ring.ErrForeignCluster, cluster)
 	default:
-		err = d.inbox.events(h)
+		err = d.inbox.putEvents(h)
 		select {
 		case d.offers <- struct{}{}:
 		default:
@@ -176,20 +176,20 @@ func (d *delegate) LocalState(join bool) []byte {
 }
 
 // NotifyJoin implements memberlist.EventDelegate.
-func (d *delegate) NotifyJoin(n *memberlist.Node) { d.notice(n, true) }
+func (d *delegate) NotifyJoin(n *memberlist.Node) { d.recordLiveness(n, true) }
 
 // NotifyUpdate implements memberlist.EventDelegate.
-func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.notice(n, true) }
+func (d *delegate) NotifyUpdate(n *memberlist.Node) { d.recordLiveness(n, true) }
 
 // NotifyLeave implements memberlist.EventDelegate.
-func (d *delegate) NotifyLeave(n *memberlist.Node) { d.notice(n, false) }
+func (d *delegate) NotifyLeave(n *memberlist.Node) { d.recordLiveness(n, false) }
 
-func (d *delegate) notice(n *memberlist.Node, alive bool) {
+func (d *delegate) recordLiveness(n *memberlist.Node, alive bool) {
 	d.mu.Lock()
 	self := d.self.Name
 	d.mu.Unlock()
 	if n.Name != self {
-		d.inbox.node(n, alive)
+		d.inbox.putNode(n, alive)
 	}
 }
 
@@ -213,38 +213,38 @@ func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 			return fmt.Errorf("%s: %w", p.Name, err)
 		case m.Cluster == 0:
 			if d.self.Cluster == 0 && m.Actor != d.self.Actor {
-				d.keepOut(p, &newcomerError{Name: m.Name, Addr: p.Address(), namesake: m.Name == d.self.Name})
+				d.addJoinError(p, &newcomerError{Name: m.Name, Addr: p.Address(), sameName: m.Name == d.self.Name})
 			}
 			return fmt.Errorf("%s: %w", p.Name, errJoining)
 		case ours == 0:
 			ours = m.Cluster
 		case m.Cluster != ours:
-			d.meet(m.Cluster, peers)
+			d.recordForeign(m.Cluster, peers)
 			return fmt.Errorf("%w: %s belongs to %016x, this node to %016x", ring.ErrForeignCluster, p.Name, m.Cluster, ours)
 		}
-		if twice(d.view(), p, &m) {
-			return fmt.Errorf("%w: %s at %s", errTwice, p.Name, p.Address())
+		if isDuplicate(d.view(), p, &m) {
+			return fmt.Errorf("%w: %s at %s", errDuplicate, p.Name, p.Address())
 		}
 		if d.self.Cluster == 0 && d.checkCompatible != nil && p.Name != d.self.Name {
 			if err := d.checkCompatible(m); err != nil {
-				d.keepOut(p, fatal{err})
+				d.addJoinError(p, fatal{err})
 				return err
 			}
 		}
 		if d.self.Cluster == 0 && p.Name == d.self.Name && m.Actor != d.self.Actor && p.Address() != d.listen {
-			d.keepOut(p, &NameTakenError{Name: p.Name, Actor: m.Actor, Addr: p.Address()})
-			return fmt.Errorf("%w: by the node at %s", errNameBusy, p.Address())
+			d.addJoinError(p, &NameTakenError{Name: p.Name, Actor: m.Actor, Addr: p.Address()})
+			return fmt.Errorf("%w: by the node at %s", errNameInUse, p.Address())
 		}
 	}
 	d.candidate = ours
 	return nil
 }
 
-// twice reports whether a node that another one takes for alive is not the process that is alive here
+// isDuplicate reports whether a node that another one takes for alive is not the process that is alive here
 // under its name. If one has only moved, this passes as soon as everybody has noticed. If not, one side
 // works with copies of data directories. What they have decided on, such as the removal of a member, is
 // not for the other side.
-func twice(v *View, p *memberlist.Node, m *Meta) bool {
+func isDuplicate(v *View, p *memberlist.Node, m *Meta) bool {
 	known := v.Members[p.Name]
 	return v.Alive[p.Name] && known.Start != 0 && m.Start != 0 && known.Start != m.Start &&
 		known.Cluster == m.Cluster && known.GossipAddr != m.GossipAddr

@@ -43,27 +43,27 @@ func Stored(store Reader) (*ring.History, error) {
 func Unjoin(store Store) error { return store.PutMeta(historyKey, nil) }
 
 // load reads what the store holds and checks that this node still fits it.
-func (k *keeper) load() error {
+func (k *stateLoop) load() error {
 	store, self := k.g.opts.Store, &k.g.self
 	h, err := Stored(store)
 	if err != nil {
 		return err
 	}
 	if h.Len() == 0 {
-		return k.recall()
+		return k.loadVoter()
 	}
 	r, err := k.rings.Replay(h)
 	if err != nil {
 		return fmt.Errorf("the cluster's history in the data directory: %w", err)
 	}
-	if err := k.g.opts.mismatch(r.Config()); err != nil {
+	if err := k.g.opts.checkSettings(r.Config()); err != nil {
 		return err
 	}
 	k.g.opts.Clock.Observe(h.Latest())
-	if err := place(r, *self); err != nil {
+	if err := checkMembership(r, *self); err != nil {
 		return err
 	}
-	k.g.opts.unheeded(r, self.Name, k.g.log)
+	k.g.opts.warnIgnoredFlags(r, self.Name, k.g.log)
 	b, err := store.GetMeta(membersKey)
 	if err != nil {
 		return fmt.Errorf("read the cluster's members: %w", err)
@@ -74,12 +74,12 @@ func (k *keeper) load() error {
 	}
 	k.persisted = b
 	self.Oldest = max(self.Oldest, min(k.metas[self.Name].Oldest, self.Newest))
-	k.settle(h, r)
+	k.install(h, r)
 	return nil
 }
 
-// place returns nil if the ring's member of this node's name is this node.
-func place(r *ring.Ring, self Meta) error {
+// checkMembership returns nil if the ring's member of this node's name is this node.
+func checkMembership(r *ring.Ring, self Meta) error {
 	if gone, ok := r.Removed(self.Actor); ok {
 		return &RemovedError{Name: gone.Name, By: gone.By, At: time.UnixMilli(gone.Time.Millis())}
 	}
@@ -97,9 +97,9 @@ func place(r *ring.Ring, self Meta) error {
 	return nil
 }
 
-// mismatch returns a *MismatchError if the operator asked for settings that the cluster
+// checkSettings returns a *MismatchError if the operator asked for settings that the cluster
 // does not have.
-func (o *Options) mismatch(c ring.Config) error {
+func (o *Options) checkSettings(c ring.Config) error {
 	var e MismatchError
 	check := func(explicit bool, flag string, cluster, asked any) {
 		if explicit && cluster != asked {
@@ -116,8 +116,8 @@ func (o *Options) mismatch(c ring.Config) error {
 	return nil
 }
 
-// unheeded warns about flags without effect, because they count only when a node joins.
-func (o *Options) unheeded(r *ring.Ring, name string, log *slog.Logger) {
+// warnIgnoredFlags warns about flags without effect, because they count only when a node joins.
+func (o *Options) warnIgnoredFlags(r *ring.Ring, name string, log *slog.Logger) {
 	m, _ := r.Member(name)
 	if o.Explicit.Weight && o.Weight != m.Weight || o.Explicit.Zone && o.Zone != m.Zone {
 		log.Warn("--weight and --zone count when a node joins: this one keeps those that it has, until dynaring cluster set changes them",
@@ -125,8 +125,8 @@ func (o *Options) unheeded(r *ring.Ring, name string, log *slog.Logger) {
 	}
 }
 
-// recall reads what this node has voted for.
-func (k *keeper) recall() error {
+// loadVoter reads what this node has voted for.
+func (k *stateLoop) loadVoter() error {
 	b, err := k.g.opts.Store.GetMeta(voterKey)
 	if err != nil || len(b) == 0 {
 		return err
@@ -145,7 +145,7 @@ func (o *Options) foundingEvent() (*ring.History, error) {
 }
 
 // foundAlone makes a cluster of this node alone.
-func (k *keeper) foundAlone() error {
+func (k *stateLoop) foundAlone() error {
 	event := k.voter.event // it may have been started with --join when it voted
 	if event == nil {
 		var err error
@@ -153,11 +153,11 @@ func (k *keeper) foundAlone() error {
 			return err
 		}
 	}
-	return k.establish(event)
+	return k.foundWith(event)
 }
 
-// join returns the event with which this node joins.
-func (k *keeper) join() ring.Event {
+// joinEvent returns the event with which this node joins.
+func (k *stateLoop) joinEvent() ring.Event {
 	o := &k.g.opts
 	return ring.Event{
 		ID: ring.EventID(randomID()), Time: o.Clock.Now(), Kind: ring.Join,
@@ -174,10 +174,10 @@ func randomID() uint64 {
 	}
 }
 
-// enter joins the cluster whose history was offered. It fails with errNoAnswer while there
+// joinOffered joins the cluster whose history was offered. It fails with errNoAnswer while there
 // is no offer.
-func (k *keeper) enter() error {
-	if err := k.collect(); err != nil {
+func (k *stateLoop) joinOffered() error {
+	if err := k.processInbox(); err != nil {
 		return err
 	}
 	if k.history != nil {
@@ -190,18 +190,18 @@ func (k *keeper) enter() error {
 	if err != nil {
 		return fatal{fmt.Errorf("the cluster is not one that this program can join: %w", err)}
 	}
-	if err := k.g.opts.mismatch(r.Config()); err != nil {
+	if err := k.g.opts.checkSettings(r.Config()); err != nil {
 		return fatal{err}
 	}
 	k.g.opts.Clock.Observe(k.offer.Latest())
 	_, wasMember := r.Member(k.g.self.Name)
-	own := k.join()
+	own := k.joinEvent()
 	h, err := k.offer.With(own)
 	if err != nil {
 		return err
 	}
 	if r, err = k.rings.Replay(h); err == nil {
-		err = place(r, k.g.self)
+		err = checkMembership(r, k.g.self)
 	}
 	if err != nil {
 		return fatal{fmt.Errorf("the cluster does not take this node in: %w", err)}
@@ -210,7 +210,7 @@ func (k *keeper) enter() error {
 		return err
 	}
 	k.offer = nil
-	k.spread([]ring.Event{own})
+	k.broadcast([]ring.Event{own})
 	if c := r.Config(); len(r.Members()) == 1 {
 		k.g.log.Info("founded a new cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "with", c.Flags())
 	} else {
@@ -220,14 +220,14 @@ func (k *keeper) enter() error {
 		k.g.log.Warn("this node was a member before, and its data directory no longer has its data: its keys have one copy less until it has " +
 			"fetched them from the other nodes. If you did not expect that, check --data-dir and whether its disk is mounted")
 	}
-	return k.introduce()
+	return k.publishSelf()
 }
 
-// called joins a cluster that others offered without being asked, if that has a place for
+// joinIfExpected joins a cluster that others offered without being asked, if that has a place for
 // this node: a member of its name, which has lost its disk, or a founding event that it
 // voted for. Other offers are ignored: they may be for a node that had this address before.
-func (k *keeper) called() error {
-	if err := k.collect(); err != nil {
+func (k *stateLoop) joinIfExpected() error {
+	if err := k.processInbox(); err != nil {
 		return err
 	}
 	if k.history != nil {
@@ -240,12 +240,12 @@ func (k *keeper) called() error {
 	if !wanted {
 		return errNoAnswer
 	}
-	return k.enter()
+	return k.joinOffered()
 }
 
-// decline forgets what was offered.
-func (k *keeper) decline() error {
-	err := k.collect()
+// discardOffer forgets what was offered.
+func (k *stateLoop) discardOffer() error {
+	err := k.processInbox()
 	if k.history == nil {
 		k.offer = nil
 		k.delegate.forgetCandidate()

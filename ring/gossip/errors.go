@@ -90,11 +90,11 @@ func (e *RenamedError) Error() string {
 // newcomerError: a node that answered is new as well.
 type newcomerError struct {
 	Name, Addr string
-	namesake   bool // it has this node's name
+	sameName   bool // it has this node's name
 }
 
 func (e *newcomerError) Error() string {
-	if e.namesake {
+	if e.sameName {
 		return fmt.Sprintf("the node at %s is called %q too: give each node its own --name", e.Addr, e.Name)
 	}
 	return e.Name + " is new too"

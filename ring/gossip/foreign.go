@@ -13,13 +13,13 @@ import (
 )
 
 const (
-	// otherFor is how long another cluster is reported after it was last heard of. While one of
+	// foreignTTL is how long another cluster is reported after it was last heard of. While one of
 	// the two looks for its nodes at the other's addresses, it does so more often than that.
-	otherFor = 3 * healMax
-	// otherNodes is how many nodes of another cluster are tried at a time.
-	otherNodes = 3
-	// maxOthers bounds the clusters that are remembered.
-	maxOthers = 8
+	foreignTTL = 3 * reconnectMax
+	// foreignTries is how many nodes of another cluster are tried at a time.
+	foreignTries = 3
+	// maxForeign bounds the clusters that are remembered.
+	maxForeign = 8
 )
 
 // Other is another cluster that this node has met.
@@ -30,10 +30,10 @@ type Other struct {
 	last    time.Time
 }
 
-// meet remembers a cluster, by what one of its nodes says. It is called with d.mu
+// recordForeign remembers a cluster, by what one of its nodes says. It is called with d.mu
 // held.
-func (d *delegate) meet(cluster uint64, peers []*memberlist.Node) {
-	if _, known := d.met[cluster]; !known && len(d.met) >= maxOthers {
+func (d *delegate) recordForeign(cluster uint64, peers []*memberlist.Node) {
+	if _, known := d.foreign[cluster]; !known && len(d.foreign) >= maxForeign {
 		return
 	}
 	o := Other{Cluster: cluster, last: time.Now()}
@@ -46,25 +46,25 @@ func (d *delegate) meet(cluster uint64, peers []*memberlist.Node) {
 		}
 	}
 	slices.Sort(o.Nodes)
-	if d.met == nil {
-		d.met = map[uint64]Other{}
+	if d.foreign == nil {
+		d.foreign = map[uint64]Other{}
 	}
-	d.met[cluster] = o
+	d.foreign[cluster] = o
 }
 
-// others returns the clusters that were heard of lately.
-func (d *delegate) others() []Other {
+// foreignClusters returns the clusters that were heard of lately.
+func (d *delegate) foreignClusters() []Other {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	maps.DeleteFunc(d.met, func(_ uint64, o Other) bool { return time.Since(o.last) > otherFor })
-	return slices.SortedFunc(maps.Values(d.met), func(a, b Other) int { return cmp.Compare(a.Cluster, b.Cluster) })
+	maps.DeleteFunc(d.foreign, func(_ uint64, o Other) bool { return time.Since(o.last) > foreignTTL })
+	return slices.SortedFunc(maps.Values(d.foreign), func(a, b Other) int { return cmp.Compare(a.Cluster, b.Cluster) })
 }
 
-// mistaken returns addresses at which this node looks for its own cluster, and nodes of another one
+// misdirectedAddrs returns addresses at which this node looks for its own cluster, and nodes of another one
 // answer: some of each cluster, different ones each time. They are tried often, so that the report
 // lasts until the mistake is corrected. No other address is: two clusters that asked each other only
 // because they have met would never forget it.
-func (j *joiner) mistaken(v *View, retries map[string]retry) (out []string) {
+func (j *joiner) misdirectedAddrs(v *View, retries map[string]retry) (out []string) {
 	own := map[string]bool{}
 	for name, alive := range v.Alive {
 		own[v.Members[name].GossipAddr] = !alive
@@ -72,10 +72,10 @@ func (j *joiner) mistaken(v *View, retries map[string]retry) (out []string) {
 	for _, seed := range j.g.opts.Seeds {
 		own[seed], own[retries[seed].addr] = true, true
 	}
-	for _, o := range j.delegate.others() {
+	for _, o := range j.delegate.foreignClusters() {
 		addrs := slices.DeleteFunc(slices.Clone(o.addrs), func(addr string) bool { return !own[addr] })
 		rand.Shuffle(len(addrs), func(i, j int) { addrs[i], addrs[j] = addrs[j], addrs[i] })
-		out = append(out, addrs[:min(len(addrs), otherNodes)]...)
+		out = append(out, addrs[:min(len(addrs), foreignTries)]...)
 	}
 	return out
 }
@@ -84,7 +84,7 @@ func (j *joiner) mistaken(v *View, retries map[string]retry) (out []string) {
 // node knows addresses in both. They never merge.
 func (g *Gossip) Others() []Other {
 	if d := g.delegate.Load(); d != nil {
-		return d.others()
+		return d.foreignClusters()
 	}
 	return nil
 }

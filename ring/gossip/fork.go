@@ -29,7 +29,7 @@ func Fork(store Store, word string) (cluster uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if cluster = forked(h.Cluster(), word); len(last) > 8 && string(last[8:]) == word {
+	if cluster = forkedID(h.Cluster(), word); len(last) > 8 && string(last[8:]) == word {
 		cluster = binary.LittleEndian.Uint64(last) // it may have been cut short
 	}
 	if cluster == h.Cluster() {
@@ -56,7 +56,7 @@ func Fork(store Store, word string) (cluster uint64, err error) {
 	return cluster, store.PutMeta(historyKey, h.Encoded())
 }
 
-// forked returns the id of a cluster's copy, never 0.
-func forked(cluster uint64, word string) uint64 {
+// forkedID returns the id of a cluster's copy, never 0.
+func forkedID(cluster uint64, word string) uint64 {
 	return max(1, xxhash.Sum64(append(binary.LittleEndian.AppendUint64([]byte("fork"), cluster), word...)))
 }

@@ -19,11 +19,11 @@ import (
 
 // Bounds of founding a cluster.
 const (
-	voteTimeout = streamTimeout + time.Second // for an answer to one question, with the connection
-	votePause   = 200 * time.Millisecond      // before another attempt, where two nodes try at once
-	authorGrace = 3 * time.Second             // for the author of the chosen event, to found the cluster
-	maxVotes    = 64                          // votes that wait to be read; more are lost
-	maxPosts    = 32                          // questions that are answered at once
+	voteTimeout          = streamTimeout + time.Second // for an answer to one question, with the connection
+	votePause            = 200 * time.Millisecond      // before another attempt, where two nodes try at once
+	authorGrace          = 3 * time.Second             // for the author of the chosen event, to found the cluster
+	maxVotes             = 64                          // votes that wait to be read; more are lost
+	maxConcurrentReplies = 32                          // questions that are answered at once
 )
 
 // errContested: another node tries to found the cluster at this moment.
@@ -36,7 +36,7 @@ type founder struct {
 	list    *memberlist.Memberlist
 	listen  string // this node's own gossip address
 	answers chan vote
-	turn    chan struct{} // held by who is founding
+	token   chan struct{} // held by who is founding
 }
 
 // initRequest is an operator's request to found a cluster.
@@ -65,7 +65,7 @@ func (g *Gossip) Init(ctx context.Context) error {
 
 func (f *founder) run(ctx context.Context) error {
 	var group errgroup.Group
-	group.SetLimit(maxPosts)
+	group.SetLimit(maxConcurrentReplies)
 	defer group.Wait()
 	for {
 		select {
@@ -81,7 +81,7 @@ func (f *founder) run(ctx context.Context) error {
 			}
 			group.TryGo(func() error { f.reply(&v); return nil }) // who gets no answer asks again
 		case r := <-f.g.inits:
-			if !group.TryGo(func() error { r.done <- f.found(r.ctx, ctx); return nil }) {
+			if !group.TryGo(func() error { r.done <- f.propose(r.ctx, ctx); return nil }) {
 				r.done <- errContested
 			}
 		}
@@ -90,7 +90,7 @@ func (f *founder) run(ctx context.Context) error {
 
 // reply answers another node's question.
 func (f *founder) reply(q *vote) {
-	a, err := f.answer(q)
+	a, err := f.answerLocally(q)
 	if err == nil {
 		err = f.send(q.from, &a)
 	}
@@ -99,8 +99,8 @@ func (f *founder) reply(q *vote) {
 	}
 }
 
-func (f *founder) answer(q *vote) (a vote, err error) {
-	err = f.g.do(func(k *keeper) error {
+func (f *founder) answerLocally(q *vote) (a vote, err error) {
+	err = f.g.onLoop(func(k *stateLoop) error {
 		a, err = k.vote(q)
 		return err
 	})
@@ -116,14 +116,14 @@ func (f *founder) send(to string, v *vote) error {
 	return f.list.SendReliable(&memberlist.Node{Addr: ip, Port: port}, v.encode())
 }
 
-// found does the work of Init. It ends with the operator's context or the node's.
-func (f *founder) found(ctx, node context.Context) error {
+// propose does the work of Init. It ends with the operator's context or the node's.
+func (f *founder) propose(ctx, node context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(node, cancel)()
 	select {
-	case f.turn <- struct{}{}:
-		defer func() { <-f.turn }()
+	case f.token <- struct{}{}:
+		defer func() { <-f.token }()
 	case <-ctx.Done():
 		return errContested
 	}
@@ -134,19 +134,19 @@ func (f *founder) found(ctx, node context.Context) error {
 			return nil
 		default:
 		}
-		err := f.attempt(ctx, &above)
+		err := f.runBallot(ctx, &above)
 		if err != errContested || sleep(ctx, jitter(votePause)) != nil {
 			return err
 		}
 	}
 }
 
-// attempt asks all listed nodes once. If it is refused, above tells which ballot the next
+// runBallot asks all listed nodes once. If it is refused, above tells which ballot the next
 // attempt has to exceed.
-func (f *founder) attempt(ctx context.Context, above *ballot) error {
+func (f *founder) runBallot(ctx context.Context, above *ballot) error {
 	q := vote{kind: votePromise, from: f.listen, name: f.g.opts.Self.Name}
-	err := f.g.do(func(k *keeper) (err error) {
-		q.ballot, err = k.candidate(*above)
+	err := f.g.onLoop(func(k *stateLoop) (err error) {
+		q.ballot, err = k.nextBallot(*above)
 		return err
 	})
 	if err != nil {
@@ -157,30 +157,30 @@ func (f *founder) attempt(ctx context.Context, above *ballot) error {
 		return err
 	}
 	q.proposal = proposal{own, f.g.opts.Self.Actor} // nobody accepts it yet
-	p := f.listed(ctx)
-	f.ask(ctx, p, q)
+	p := f.pollSeeds(ctx)
+	f.askAll(ctx, p, q)
 	if m := p.member(); m != nil {
-		return f.await(ctx, m)
+		return f.awaitJoin(ctx, m)
 	}
-	if *above = p.promised(); !p.passed() {
-		return f.refused(p, q.ballot, *above)
+	if *above = p.highestPromise(); !p.hasMajority() {
+		return f.refusalError(p, q.ballot, *above)
 	}
 	if nodes := p.differing(); len(nodes) > 0 {
 		return &DifferentError{Wanted: f.g.opts.Want.Flags(), Nodes: nodes}
 	}
 	q.kind, q.proposal = voteAccept, p.choose(q.proposal)
-	if r, err := ring.Replay(q.event); err == nil && f.g.opts.mismatch(r.Config()) != nil {
+	if r, err := ring.Replay(q.event); err == nil && f.g.opts.checkSettings(r.Config()) != nil {
 		return &BegunError{With: r.Config().Flags()}
 	}
 	accepted := newPoll(p.addrs)
 	accepted.silent = p.silent // do not wait for them again
-	f.ask(ctx, accepted, q)
+	f.askAll(ctx, accepted, q)
 	if m := accepted.member(); m != nil { // another one was quicker
-		return f.await(ctx, m)
+		return f.awaitJoin(ctx, m)
 	}
-	if !accepted.passed() {
-		*above = accepted.promised()
-		return f.refused(accepted, q.ballot, *above)
+	if !accepted.hasMajority() {
+		*above = accepted.highestPromise()
+		return f.refusalError(accepted, q.ballot, *above)
 	}
 	if q.author != f.g.opts.Self.Actor {
 		// The author founds the cluster now. If it is gone, this node founds the same one.
@@ -194,13 +194,13 @@ func (f *founder) attempt(ctx context.Context, above *ballot) error {
 	}
 	if len(p.silent) > 0 {
 		f.g.log.Warn("founding the cluster without nodes that do not answer: if one of them has data, it is in another cluster",
-			"silent", strings.Join(p.quiet(), ", "))
+			"silent", strings.Join(p.unreachable(), ", "))
 	}
-	return f.g.do(func(k *keeper) error { return k.establish(q.event) })
+	return f.g.onLoop(func(k *stateLoop) error { return k.foundWith(q.event) })
 }
 
-// quiet returns the addresses that cannot be asked, with the reason.
-func (p *poll) quiet() (out []string) {
+// unreachable returns the addresses that cannot be asked, with the reason.
+func (p *poll) unreachable() (out []string) {
 	for _, addr := range p.addrs {
 		if err := p.silent[addr]; err != nil {
 			out = append(out, fmt.Sprintf("%s (%v)", addr, err))
@@ -209,18 +209,18 @@ func (p *poll) quiet() (out []string) {
 	return out
 }
 
-func (f *founder) refused(p *poll, own, above ballot) error {
+func (f *founder) refusalError(p *poll, own, above ballot) error {
 	if own.before(above) {
 		return errContested
 	}
-	f.g.explain(p.silent)
-	e := &NoMajorityError{Of: len(p.addrs), Silent: p.quiet()}
+	f.g.explainSilence(p.silent)
+	e := &NoMajorityError{Of: len(p.addrs), Silent: p.unreachable()}
 	e.Agreed, e.Enough = p.granted()
 	return e
 }
 
-// await waits until this node has joined the existing cluster.
-func (f *founder) await(ctx context.Context, m *vote) error {
+// awaitJoin waits until this node has joined the existing cluster.
+func (f *founder) awaitJoin(ctx context.Context, m *vote) error {
 	select {
 	case <-f.g.joined:
 		return nil
@@ -230,21 +230,21 @@ func (f *founder) await(ctx context.Context, m *vote) error {
 	}
 }
 
-// missed reports whether another cluster has a member of this node's name.
-func (f *founder) missed(ctx context.Context, o Other) bool {
+// hasOurName reports whether another cluster has a member of this node's name.
+func (f *founder) hasOurName(ctx context.Context, o Other) bool {
 	p := newPoll(o.addrs)
-	f.ask(ctx, p, vote{kind: votePromise, from: f.listen, name: f.g.opts.Self.Name})
+	f.askAll(ctx, p, vote{kind: votePromise, from: f.listen, name: f.g.opts.Self.Name})
 	for _, a := range p.answers {
-		if a.cluster == o.Cluster && a.misses { // this node itself may be among the addresses
+		if a.cluster == o.Cluster && a.hasName { // this node itself may be among the addresses
 			return true
 		}
 	}
 	return false
 }
 
-// ask puts a question to everybody who is not known to be silent, and waits for the
+// askAll puts a question to everybody who is not known to be silent, and waits for the
 // answers.
-func (f *founder) ask(ctx context.Context, p *poll, q vote) {
+func (f *founder) askAll(ctx context.Context, p *poll, q vote) {
 	for len(f.answers) > 0 {
 		<-f.answers
 	}
@@ -262,7 +262,7 @@ func (f *founder) ask(ctx context.Context, p *poll, q vote) {
 		q := q // each has its own
 		q.to = addr
 		if addr == f.listen {
-			a, err := f.answer(&q)
+			a, err := f.answerLocally(&q)
 			if err != nil {
 				p.silent[addr] = err
 			} else {
@@ -272,7 +272,7 @@ func (f *founder) ask(ctx context.Context, p *poll, q vote) {
 		}
 		sending.Go(func() {
 			if err := f.send(addr, &q); err != nil {
-				failed <- failure{addr, unsent(err)}
+				failed <- failure{addr, explainSendError(err)}
 			}
 		})
 	}
@@ -287,15 +287,15 @@ func (f *founder) ask(ctx context.Context, p *poll, q vote) {
 		case e := <-failed:
 			p.silent[e.addr] = e.err
 		case <-timeout.C:
-			p.silence(errNoReply)
+			p.markRestSilent(errNoReply)
 		case <-ctx.Done():
-			p.silence(errNoReply)
+			p.markRestSilent(errNoReply)
 		}
 	}
 }
 
-// silence marks all nodes that have not answered as silent.
-func (p *poll) silence(why error) {
+// markRestSilent marks all nodes that have not answered as silent.
+func (p *poll) markRestSilent(why error) {
 	for _, addr := range p.addrs {
 		if _, ok := p.answers[addr]; !ok && p.silent[addr] == nil {
 			p.silent[addr] = why
@@ -303,12 +303,12 @@ func (p *poll) silence(why error) {
 	}
 }
 
-// listed returns a poll of the addresses that --join stands for; without it, of this
+// pollSeeds returns a poll of the addresses that --join stands for; without it, of this
 // node's own.
-func (f *founder) listed(ctx context.Context) *poll {
+func (f *founder) pollSeeds(ctx context.Context) *poll {
 	p := newPoll(nil)
 	for _, seed := range f.g.listed {
-		addrs, err := f.g.addresses(ctx, seed)
+		addrs, err := f.g.resolveAll(ctx, seed)
 		if err != nil {
 			addrs, p.silent[seed] = []string{seed}, err // it counts for the majority all the same
 		}
@@ -326,23 +326,23 @@ func (f *founder) listed(ctx context.Context) *poll {
 
 // vote answers a question about founding a cluster. It does not accept a cluster that this
 // node could not join.
-func (k *keeper) vote(q *vote) (a vote, err error) {
+func (k *stateLoop) vote(q *vote) (a vote, err error) {
 	if k.history != nil {
 		a = vote{kind: q.kind + voteAnswer, ballot: q.ballot, to: q.to, cluster: k.history.Cluster()}
-		_, a.misses = k.ring.Member(q.name)
-	} else if a, err = k.elect(q); err != nil {
+		_, a.hasName = k.ring.Member(q.name)
+	} else if a, err = k.voteAsAcceptor(q); err != nil {
 		return vote{}, err
 	}
 	a.actor, a.name = k.g.self.Actor, k.g.self.Name
 	return a, nil
 }
 
-func (k *keeper) elect(q *vote) (vote, error) {
+func (k *stateLoop) voteAsAcceptor(q *vote) (vote, error) {
 	r, err := ring.Replay(q.event)
 	if q.kind == voteAccept && err != nil {
 		return vote{}, fmt.Errorf("not a cluster that this program can join: %w", err)
 	}
-	differs := q.event != nil && err == nil && k.g.opts.mismatch(r.Config()) != nil
+	differs := q.event != nil && err == nil && k.g.opts.checkSettings(r.Config()) != nil
 	if differs && q.kind == voteAccept {
 		return vote{kind: q.kind + voteAnswer, ballot: q.ballot, to: q.to, voter: k.voter, differs: true}, nil
 	}
@@ -352,10 +352,10 @@ func (k *keeper) elect(q *vote) (vote, error) {
 	if !changed {
 		return a, nil
 	}
-	return a, k.remember(next)
+	return a, k.persistVoter(next)
 }
 
-func (k *keeper) remember(v voter) error {
+func (k *stateLoop) persistVoter(v voter) error {
 	if err := k.g.opts.Store.PutMeta(voterKey, v.append(nil)); err != nil {
 		return fmt.Errorf("store a vote on founding the cluster: %w", err)
 	}
@@ -363,16 +363,16 @@ func (k *keeper) remember(v voter) error {
 	return nil
 }
 
-// candidate returns a ballot that this node has never used, higher than those that
+// nextBallot returns a ballot that this node has never used, higher than those that
 // it knows of.
-func (k *keeper) candidate(above ballot) (ballot, error) {
+func (k *stateLoop) nextBallot(above ballot) (ballot, error) {
 	next := k.voter
 	next.promised = ballot{max(next.promised.round, above.round) + 1, k.g.self.Actor}
-	return next.promised, k.remember(next)
+	return next.promised, k.persistVoter(next)
 }
 
-// establish founds the cluster with the event that was decided on.
-func (k *keeper) establish(event *ring.History) error {
+// foundWith founds the cluster with the event that was decided on.
+func (k *stateLoop) foundWith(event *ring.History) error {
 	if k.history != nil {
 		return nil
 	}
@@ -381,7 +381,7 @@ func (k *keeper) establish(event *ring.History) error {
 		offer = event
 	}
 	k.offer = offer
-	return k.enter()
+	return k.joinOffered()
 }
 
 // This file says why nodes that are to found a cluster do not reach each other.
@@ -395,21 +395,21 @@ var (
 	errRefused = errors.New("connection refused: the node has not been started yet, or listens at another address")
 )
 
-// unsent returns why a question could not be sent.
-func unsent(err error) error {
+// explainSendError returns why a question could not be sent.
+func explainSendError(err error) error {
 	if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
 		return errNoRoute
 	}
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		return errRefused
 	}
-	return cause(err)
+	return rootCause(err)
 }
 
-// explain replaces errNoReply by what this node has found out while it looked for its cluster: the
+// explainSilence replaces errNoReply by what this node has found out while it looked for its cluster: the
 // node there has another secret, or the port is for something else.
-func (g *Gossip) explain(silent map[string]error) {
-	states := g.sought.Load()
+func (g *Gossip) explainSilence(silent map[string]error) {
+	states := g.seedResults.Load()
 	if states == nil {
 		return
 	}

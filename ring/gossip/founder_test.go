@@ -96,7 +96,7 @@ func TestInitAfterOneWithOtherSettings(t *testing.T) {
 		}
 		// The others died after their promise, before they were asked to accept.
 		q := vote{kind: voteAccept, ballot: ballot{1, nodes[0].opts.Self.Actor}, voter: voter{proposal: proposal{own, nodes[0].opts.Self.Actor}}}
-		if err := nodes[0].do(func(k *keeper) error { _, err := k.vote(&q); return err }); err != nil {
+		if err := nodes[0].onLoop(func(k *stateLoop) error { _, err := k.vote(&q); return err }); err != nil {
 			t.Fatal(err)
 		}
 		again := func(want ring.Config) {
@@ -168,7 +168,7 @@ func TestVoteOnNonsense(t *testing.T) {
 		event.Events()[0].Config.Partitions = 7
 		q := vote{kind: voteAccept, ballot: ballot{9, 9}}
 		q.event = event
-		if err := n1.do(func(k *keeper) error { _, err := k.vote(&q); return err }); !errors.Is(err, ring.ErrBadConfig) {
+		if err := n1.onLoop(func(k *stateLoop) error { _, err := k.vote(&q); return err }); !errors.Is(err, ring.ErrBadConfig) {
 			t.Errorf("got %v", err)
 		}
 		if err := n1.init(time.Minute); err != nil {

@@ -12,8 +12,8 @@ import (
 // maxNodes bounds the nodes that are remembered, members or not.
 const maxNodes = 4096
 
-// news is what memberlist last said of a node.
-type news struct {
+// nodeUpdate is what memberlist last said of a node.
+type nodeUpdate struct {
 	meta  []byte
 	addr  memberlist.Address
 	alive bool
@@ -25,12 +25,12 @@ type inbox struct {
 	signal chan struct{} // holds one if there is something
 
 	mu      sync.Mutex
-	nodes   map[string]news
+	nodes   map[string]nodeUpdate
 	history *ring.History
 	others  bool // any other node was ever heard of
 }
 
-func newInbox() *inbox { return &inbox{signal: make(chan struct{}, 1), nodes: map[string]news{}} }
+func newInbox() *inbox { return &inbox{signal: make(chan struct{}, 1), nodes: map[string]nodeUpdate{}} }
 
 func (b *inbox) notify() {
 	select {
@@ -39,22 +39,22 @@ func (b *inbox) notify() {
 	}
 }
 
-// node takes in that a node is alive or not. n is memberlist's own and valid
+// putNode takes in that a node is alive or not. n is memberlist's own and valid
 // only now.
-func (b *inbox) node(n *memberlist.Node, alive bool) {
+func (b *inbox) putNode(n *memberlist.Node, alive bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if _, ok := b.nodes[n.Name]; !ok && len(b.nodes) >= maxNodes {
 		return
 	}
 	b.others = true
-	b.nodes[n.Name] = news{slices.Clone(n.Meta), n.FullAddress(), alive}
+	b.nodes[n.Name] = nodeUpdate{slices.Clone(n.Meta), n.FullAddress(), alive}
 	b.notify()
 }
 
-// events takes in a history. It fails if the history that is waiting here is another
+// putEvents takes in a history. It fails if the history that is waiting here is another
 // cluster's.
-func (b *inbox) events(h *ring.History) error {
+func (b *inbox) putEvents(h *ring.History) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	next, err := b.history.Merge(h)
@@ -66,12 +66,12 @@ func (b *inbox) events(h *ring.History) error {
 	return nil
 }
 
-// take empties the inbox.
-func (b *inbox) take() (map[string]news, *ring.History) {
+// drain empties the inbox.
+func (b *inbox) drain() (map[string]nodeUpdate, *ring.History) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	nodes, h := b.nodes, b.history
-	b.nodes, b.history = map[string]news{}, nil
+	b.nodes, b.history = map[string]nodeUpdate{}, nil
 	return nodes, h
 }
 

@@ -11,12 +11,12 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// persistAgain is how long the keeper waits after the store failed.
-const persistAgain = time.Second
+// persistRetry is how long the keeper waits after the store failed.
+const persistRetry = time.Second
 
-// keeper owns what this node knows about its cluster. Only the goroutine in
+// stateLoop owns what this node knows about its cluster. Only the goroutine in
 // run touches it, once that has begun.
-type keeper struct {
+type stateLoop struct {
 	g        *Gossip
 	delegate *delegate // nil before Run
 
@@ -34,13 +34,13 @@ type keeper struct {
 	publishedMetas map[string]Meta // the members, as published; nil when that is out of date
 }
 
-func newKeeper(g *Gossip) *keeper {
-	return &keeper{g: g, rings: g.opts.replayed.Clone(), metas: map[string]Meta{}, addrs: map[string]memberlist.Address{}, alive: map[string]bool{}}
+func newStateLoop(g *Gossip) *stateLoop {
+	return &stateLoop{g: g, rings: g.opts.replayed.Clone(), metas: map[string]Meta{}, addrs: map[string]memberlist.Address{}, alive: map[string]bool{}}
 }
 
 // run handles the inbox and the work that others ask for, until ctx ends or this node's
 // place in the cluster is lost.
-func (k *keeper) run(ctx context.Context) error {
+func (k *stateLoop) run(ctx context.Context) error {
 	defer close(k.g.stopped)
 	var again <-chan time.Time
 	for {
@@ -50,36 +50,36 @@ func (k *keeper) run(ctx context.Context) error {
 			return nil
 		case w := <-k.g.work:
 			w.done <- w.do(k)
-			fail = k.lost()
+			fail = k.checkStillMember()
 		case <-k.g.inbox.signal:
-			fail = k.collect()
+			fail = k.processInbox()
 		case <-again:
-			fail = k.collect()
+			fail = k.processInbox()
 		}
 		if fail != nil {
 			return fail
 		}
 		again = nil
 		if k.backlog != nil {
-			again = time.After(persistAgain)
+			again = time.After(persistRetry)
 		}
 	}
 }
 
-// lost returns an error if this node has lost its place in the cluster.
-func (k *keeper) lost() error {
+// checkStillMember returns an error if this node has lost its place in the cluster.
+func (k *stateLoop) checkStillMember() error {
 	if k.ring == nil {
 		return nil
 	}
-	return place(k.ring, k.g.self)
+	return checkMembership(k.ring, k.g.self)
 }
 
-// collect takes in what memberlist's callbacks left in the inbox.
-func (k *keeper) collect() error {
-	nodes, h := k.g.inbox.take()
+// processInbox takes in what memberlist's callbacks left in the inbox.
+func (k *stateLoop) processInbox() error {
+	nodes, h := k.g.inbox.drain()
 	changed := false
 	for name, n := range nodes {
-		changed = k.note(name, n) || changed
+		changed = k.applyNodeUpdate(name, n) || changed
 	}
 	if k.history == nil {
 		if offer, err := k.offer.Merge(h); err == nil {
@@ -107,11 +107,11 @@ func (k *keeper) collect() error {
 			k.backlog = next
 		}
 	}
-	return k.lost()
+	return k.checkStillMember()
 }
 
 // storeFailed reports whether h can be merged: if so, only the store can have refused it.
-func (k *keeper) storeFailed(h *ring.History) bool {
+func (k *stateLoop) storeFailed(h *ring.History) bool {
 	next, err := k.history.Merge(h)
 	if err == nil {
 		_, err = k.rings.Replay(next)
@@ -119,9 +119,9 @@ func (k *keeper) storeFailed(h *ring.History) bool {
 	return err == nil
 }
 
-// note takes in what memberlist said of a node, and reports whether that is new. Memberlist
+// applyNodeUpdate takes in what memberlist said of a node, and reports whether that is new. Memberlist
 // says it only once. So a node that has not joined yet notes the nodes of all clusters.
-func (k *keeper) note(name string, n news) bool {
+func (k *stateLoop) applyNodeUpdate(name string, n nodeUpdate) bool {
 	m, err := DecodeMeta(n.meta)
 	if err != nil || m.Name != name || k.history != nil && m.Cluster != k.history.Cluster() {
 		return false
@@ -150,8 +150,8 @@ func (k *keeper) note(name string, n news) bool {
 	return !known || old != m || flips
 }
 
-// forgetOthers forgets the nodes of all clusters but one.
-func (k *keeper) forgetOthers(cluster uint64) {
+// forgetForeignNodes forgets the nodes of all clusters but one.
+func (k *stateLoop) forgetForeignNodes(cluster uint64) {
 	for name, m := range k.metas {
 		if m.Cluster != cluster {
 			delete(k.metas, name)
@@ -162,7 +162,7 @@ func (k *keeper) forgetOthers(cluster uint64) {
 }
 
 // add appends an event of this node.
-func (k *keeper) add(e ring.Event) error {
+func (k *stateLoop) add(e ring.Event) error {
 	if k.history == nil {
 		return ErrNotJoined
 	}
@@ -182,7 +182,7 @@ func (k *keeper) add(e ring.Event) error {
 }
 
 // merge adds h to the history, and spreads the events that are new.
-func (k *keeper) merge(h *ring.History) (changed bool, err error) {
+func (k *stateLoop) merge(h *ring.History) (changed bool, err error) {
 	missing := k.history.Missing(h)
 	next, err := k.history.Merge(h)
 	if err != nil || next == k.history {
@@ -191,12 +191,12 @@ func (k *keeper) merge(h *ring.History) (changed bool, err error) {
 	if err := k.commit(next); err != nil {
 		return false, err
 	}
-	k.spread(missing)
+	k.broadcast(missing)
 	return true, nil
 }
 
 // commit makes h the history: persisted first, then published.
-func (k *keeper) commit(h *ring.History) error {
+func (k *stateLoop) commit(h *ring.History) error {
 	r, err := k.rings.Replay(h)
 	if err != nil {
 		return err
@@ -206,13 +206,13 @@ func (k *keeper) commit(h *ring.History) error {
 	}
 	k.g.opts.Clock.Observe(h.Latest())
 	k.logLostDisks(r)
-	k.settle(h, r)
+	k.install(h, r)
 	k.persistMembers()
 	return nil
 }
 
 // logLostDisks logs the members that have another data directory in the next ring than in the present one.
-func (k *keeper) logLostDisks(next *ring.Ring) {
+func (k *stateLoop) logLostDisks(next *ring.Ring) {
 	for _, was := range k.ring.Members() {
 		if now, ok := next.Member(was.Name); ok && now.Actor != was.Actor && was.Name != k.g.self.Name {
 			k.g.log.Warn("a member is back without its data: its keys have one copy less until it has fetched them from the other nodes", "name", was.Name)
@@ -220,8 +220,8 @@ func (k *keeper) logLostDisks(next *ring.Ring) {
 	}
 }
 
-// spread starts to send events to everybody.
-func (k *keeper) spread(events []ring.Event) {
+// broadcast starts to send events to everybody.
+func (k *stateLoop) broadcast(events []ring.Event) {
 	for i := range events {
 		h, err := ring.NewHistory(events[i])
 		if err != nil {
@@ -233,14 +233,14 @@ func (k *keeper) spread(events []ring.Event) {
 			continue
 		}
 		select {
-		case k.g.big <- b:
+		case k.g.bigEvents <- b:
 		default: // push/pull will carry it
 		}
 	}
 }
 
-// others returns where memberlist reaches the other members that are alive.
-func (k *keeper) others() []memberlist.Address {
+// liveAddresses returns where memberlist reaches the other members that are alive.
+func (k *stateLoop) liveAddresses() []memberlist.Address {
 	var out []memberlist.Address
 	for name, addr := range k.addrs {
 		if k.alive[name] {
@@ -250,10 +250,10 @@ func (k *keeper) others() []memberlist.Address {
 	return out
 }
 
-// settle makes h, which is persisted already, the history that everybody sees.
-func (k *keeper) settle(h *ring.History, r *ring.Ring) {
+// install makes h, which is persisted already, the history that everybody sees.
+func (k *stateLoop) install(h *ring.History, r *ring.Ring) {
 	if k.history == nil {
-		k.forgetOthers(h.Cluster())
+		k.forgetForeignNodes(h.Cluster())
 	}
 	k.history, k.ring, k.publishedMetas = h, r, nil
 	k.g.self.Cluster = h.Cluster()
@@ -269,7 +269,7 @@ func (k *keeper) settle(h *ring.History, r *ring.Ring) {
 }
 
 // publish replaces the view and wakes everybody who waits for a change.
-func (k *keeper) publish() {
+func (k *stateLoop) publish() {
 	v := View{Ring: k.ring, History: k.history, Members: k.members(), Alive: map[string]bool{}}
 	for _, m := range k.ring.Members() {
 		v.Alive[m.Name] = k.alive[m.Name] || m.Name == k.g.self.Name
@@ -279,7 +279,7 @@ func (k *keeper) publish() {
 }
 
 // members returns the metadata of the ring's members, not to be changed.
-func (k *keeper) members() map[string]Meta {
+func (k *stateLoop) members() map[string]Meta {
 	if k.publishedMetas != nil {
 		return k.publishedMetas
 	}
@@ -299,7 +299,7 @@ func (k *keeper) members() map[string]Meta {
 // persistMembers stores who the members are. Without it a restarted node finds
 // them at their older addresses, or by its seeds: a failure is no more than a
 // warning.
-func (k *keeper) persistMembers() {
+func (k *stateLoop) persistMembers() {
 	b, err := encodeMembers(k.members())
 	if err == nil && bytes.Equal(b, k.persisted) {
 		return
@@ -314,8 +314,8 @@ func (k *keeper) persistMembers() {
 	k.persisted = b
 }
 
-// introduce gives memberlist the present metadata of this node.
-func (k *keeper) introduce() error {
+// publishSelf gives memberlist the present metadata of this node.
+func (k *stateLoop) publishSelf() error {
 	if err := k.delegate.setSelf(k.g.self); err != nil {
 		return err
 	}

@@ -37,14 +37,14 @@ const (
 )
 
 // listen opens the transport and fills in this node's gossip address.
-func (g *Gossip) listen(ctx context.Context) (*link, *memberlist.Config, error) {
+func (g *Gossip) listen(ctx context.Context) (*transport, *memberlist.Config, error) {
 	if t := g.opts.Transport; t != nil {
 		ip, port, err := t.FinalAdvertiseAddr("", 0)
 		if err != nil {
 			return nil, nil, fmt.Errorf("gossip has no address: %w", err)
 		}
 		g.self.GossipAddr = withPort(g.self.GossipAddr, ip.String(), port)
-		return newLink(t, nil), g.config(ip, port), nil
+		return newTransport(t, nil), g.config(ip, port), nil
 	}
 	host, port, _ := splitAddr(g.opts.Bind)
 	bind, err := resolve(ctx, host)
@@ -58,7 +58,7 @@ func (g *Gossip) listen(ctx context.Context) (*link, *memberlist.Config, error) 
 		}
 		advertised = int(p)
 	}
-	if err := g.secluded(ctx, host, advertise); err != nil {
+	if err := g.checkNotLoopback(ctx, host, advertise); err != nil {
 		return nil, nil, err
 	}
 	t, err := bindNet(bind, int(port), g)
@@ -69,7 +69,7 @@ func (g *Gossip) listen(ctx context.Context) (*link, *memberlist.Config, error) 
 		advertised = t.GetAutoBindPort()
 	}
 	g.self.GossipAddr = withPort(g.self.GossipAddr, advertise.String(), advertised)
-	return newLink(t, &net.Dialer{}), g.config(net.IP(advertise.AsSlice()), advertised), nil
+	return newTransport(t, &net.Dialer{}), g.config(net.IP(advertise.AsSlice()), advertised), nil
 }
 
 // withPort keeps the host of addr, where it has one, and fills in the port.
@@ -168,10 +168,10 @@ func (g *Gossip) config(ip net.IP, port int) *memberlist.Config {
 	return c
 }
 
-// leave says goodbye and shuts memberlist down. It returns when nothing of memberlist runs
+// shutdown says goodbye and shuts memberlist down. It returns when nothing of memberlist runs
 // any more: Shutdown alone does not wait for a running probe.
-func (g *Gossip) leave(m *memberlist.Memberlist, l *link, goodbye bool) {
-	if goodbye && knows(m, g.self.Name, nil) {
+func (g *Gossip) shutdown(m *memberlist.Memberlist, l *transport, goodbye bool) {
+	if goodbye && isListedAlive(m, g.self.Name, nil) {
 		if err := m.Leave(leaveTimeout); err != nil {
 			g.log.Debug("nobody was told of the leave", "err", err)
 		}
@@ -198,15 +198,15 @@ func (w logWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// secluded returns an error if a new node is to find nodes on other machines, and those could not
+// checkNotLoopback returns an error if a new node is to find nodes on other machines, and those could not
 // reach it. host is where it was told to listen, ip what others would be told. A machine often takes
 // its own name for a loopback address.
-func (g *Gossip) secluded(ctx context.Context, host string, ip netip.Addr) error {
+func (g *Gossip) checkNotLoopback(ctx context.Context, host string, ip netip.Addr) error {
 	if !ip.IsLoopback() || g.View().Ring != nil {
 		return nil
 	}
 	for _, seed := range g.opts.Seeds {
-		addrs, err := g.addresses(ctx, seed)
+		addrs, err := g.resolveAll(ctx, seed)
 		if err != nil || isLoopback(hostOf(addrs[0])) {
 			continue // who cannot be found now is looked for later
 		}
@@ -224,9 +224,9 @@ func hostOf(addr string) string {
 	return host
 }
 
-// addresses returns all addresses that a host:port stands for: one host name may belong to
+// resolveAll returns all addresses that a host:port stands for: one host name may belong to
 // several nodes.
-func (g *Gossip) addresses(ctx context.Context, of string) ([]string, error) {
+func (g *Gossip) resolveAll(ctx context.Context, of string) ([]string, error) {
 	host, port, ok := splitAddr(of)
 	if !ok {
 		return nil, fmt.Errorf("%q is not host:port", of)
@@ -238,7 +238,7 @@ func (g *Gossip) addresses(ctx context.Context, of string) ([]string, error) {
 		ips = append(ips, ip.Unmap())
 	case g.opts.Transport == nil: // else there are no names
 		if ips, err = lookup(ctx, host); err != nil {
-			return nil, cause(err)
+			return nil, rootCause(err)
 		}
 	default:
 		return nil, err

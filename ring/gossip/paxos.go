@@ -92,14 +92,14 @@ func (p *poll) granted() (agreed, enough int) {
 	return len(yes), all/2 + 1
 }
 
-// passed reports whether a majority agreed.
-func (p *poll) passed() bool {
+// hasMajority reports whether a majority agreed.
+func (p *poll) hasMajority() bool {
 	agreed, enough := p.granted()
 	return agreed >= enough
 }
 
-// promised returns the highest ballot that anybody has promised.
-func (p *poll) promised() ballot {
+// highestPromise returns the highest ballot that anybody has promised.
+func (p *poll) highestPromise() ballot {
 	var top ballot
 	for _, a := range p.answers {
 		if top.before(a.promised) {
@@ -156,7 +156,7 @@ type vote struct {
 	granted bool
 	actor   uint64
 	cluster uint64 // of which the node is a member: nothing is to be founded
-	misses  bool   // that cluster has a member of the asker's name
+	hasName bool   // that cluster has a member of the asker's name
 	differs bool   // the node was started for another cluster than the asker would found
 
 	voter // answer: the voter as it is now; question: the proposal
@@ -174,7 +174,7 @@ const voteFormat = 2
 
 const (
 	voteGranted = 1 << iota
-	voteMisses
+	voteHasName
 	voteDiffers
 )
 
@@ -218,8 +218,8 @@ func (v *vote) encode() []byte {
 	if v.granted {
 		flags |= voteGranted
 	}
-	if v.misses {
-		flags |= voteMisses
+	if v.hasName {
+		flags |= voteHasName
 	}
 	if v.differs {
 		flags |= voteDiffers
@@ -236,7 +236,7 @@ func decodeVote(b []byte) (v vote, err error) {
 	}
 	v.kind, v.ballot, v.to, v.from, v.name = d.Byte(), d.ballot(), d.string(), d.string(), d.string()
 	flags := d.Byte()
-	v.granted, v.misses, v.differs = flags&voteGranted != 0, flags&voteMisses != 0, flags&voteDiffers != 0
+	v.granted, v.hasName, v.differs = flags&voteGranted != 0, flags&voteHasName != 0, flags&voteDiffers != 0
 	v.actor, v.cluster = d.Uint64(), d.Uint64()
 	if question := v.kind &^ voteAnswer; d.Bad || question != votePromise && question != voteAccept {
 		return vote{}, errBadVote

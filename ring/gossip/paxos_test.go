@@ -79,13 +79,13 @@ func TestOneFoundingEvent(t *testing.T) {
 				k := rapid.IntRange(0, len(under)-1).Draw(t, "candidate")
 				c := under[k]
 				under = slices.Delete(under, k, k+1)
-				if e.ask(t, vote{kind: voteAccept, ballot: c.ballot, voter: voter{proposal: c.chosen}}).passed() {
+				if e.ask(t, vote{kind: voteAccept, ballot: c.ballot, voter: voter{proposal: c.chosen}}).hasMajority() {
 					e.decided[c.chosen.event.Cluster()] = true
 				}
 			default:
 				// Candidates know nothing of each other, so they may use the same rounds.
 				b := ballot{uint64(rapid.IntRange(1, 6).Draw(t, "round")), uint64(1000 + i)}
-				if p := e.ask(t, vote{kind: votePromise, ballot: b}); p.passed() {
+				if p := e.ask(t, vote{kind: votePromise, ballot: b}); p.hasMajority() {
 					under = append(under, candidate{b, p.choose(proposal{foundingEvent(t, b.actor), b.actor})})
 				}
 			}
@@ -103,12 +103,12 @@ func TestPollCountsNodes(t *testing.T) {
 	for addr, actor := range map[string]uint64{"a": 1, "a.example": 1} {
 		p.answers[addr] = vote{actor: actor, granted: true}
 	}
-	if agreed, enough := p.granted(); agreed != 1 || enough != 2 || p.passed() || p.done() {
+	if agreed, enough := p.granted(); agreed != 1 || enough != 2 || p.hasMajority() || p.done() {
 		t.Errorf("%d of %d, done %v", agreed, enough, p.done())
 	}
 	p.answers["b"] = vote{actor: 2, granted: true}
 	p.silent["c"] = errors.New("gone")
-	if !p.passed() || !p.done() || p.member() != nil {
+	if !p.hasMajority() || !p.done() || p.member() != nil {
 		t.Error("two of three are no majority")
 	}
 	p.answers["c"] = vote{actor: 3, cluster: 9}

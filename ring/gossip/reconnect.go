@@ -15,16 +15,16 @@ import (
 
 // How often others are tried.
 const (
-	healEvery     = 500 * time.Millisecond // between two checks for members that are not alive
-	healMin       = 500 * time.Millisecond // before such a member is tried again, at first
-	healMax       = 4 * time.Second        // and later
-	healWidth     = 8                      // addresses tried at once, and members in one check
-	healCrowd     = 32                     // members: with more of them, each tries fewer, and less often
-	strangerEvery = 30 * time.Second       // before a seed is tried again that is no member
-	introduce     = 10 * time.Second       // so long after a start, others are told who this is
-	introduceOne  = 5                      // one check in so many does so, above healCrowd members
-	updateLimit   = 500 * time.Millisecond
-	strayAge      = 10 * time.Minute // younger clusters made by default give way to others
+	reconnectEvery       = 500 * time.Millisecond // between two checks for members that are not alive
+	reconnectMin         = 500 * time.Millisecond // before such a member is tried again, at first
+	reconnectMax         = 4 * time.Second        // and later
+	reconnectFanout      = 8                      // addresses tried at once, and members in one check
+	largeCluster         = 32                     // members: with more of them, each tries fewer, and less often
+	unknownSeedEvery     = 30 * time.Second       // before a seed is tried again that is no member
+	announcePeriod       = 10 * time.Second       // so long after a start, others are told who this is
+	announceOneIn        = 5                      // one check in so many does so, above largeCluster members
+	updateLimit          = 500 * time.Millisecond
+	accidentalClusterAge = 10 * time.Minute // younger clusters made by default give way to others
 )
 
 // joiner gets this node into its cluster, and back in touch with members that it has lost:
@@ -32,30 +32,30 @@ const (
 type joiner struct {
 	g        *Gossip
 	list     *memberlist.Memberlist
-	link     *link
+	link     *transport
 	delegate *delegate
 	founder  *founder
 	reported map[uint64]time.Time // other clusters, by when they were logged
 
-	complete   *View         // the view in which no member was missing, and all seeds were members
-	advised    bool          // advise has logged its advice
-	announcing chan struct{} // held while memberlist's UpdateNode runs, which is for one at a time
+	complete       *View         // the view in which no member was missing, and all seeds were members
+	warnedNotAlone bool          // advise has logged its advice
+	announcing     chan struct{} // held while memberlist's UpdateNode runs, which is for one at a time
 }
 
 func (j *joiner) run(ctx context.Context) error {
 	if j.g.View().Ring == nil {
-		s := seeker{joiner: j}
+		s := seedFinder{joiner: j}
 		if err := s.run(ctx); err != nil || ctx.Err() != nil {
 			return err
 		}
 	}
-	return j.heal(ctx)
+	return j.reconnect(ctx)
 }
 
 // dial exchanges all state with the node at an address. It returns the address that the
 // name stood for.
 func (j *joiner) dial(ctx context.Context, to string) (addr string, err error) {
-	addrs, err := j.g.addresses(ctx, to)
+	addrs, err := j.g.resolveAll(ctx, to)
 	if err != nil {
 		return "", err
 	}
@@ -63,7 +63,7 @@ func (j *joiner) dial(ctx context.Context, to string) (addr string, err error) {
 		return "", fmt.Errorf("%s is this node itself", to)
 	}
 	_, err = j.list.Join([]string{addr})
-	j.g.strange.note(addr, err)
+	j.g.secretMismatches.record(addr, err)
 	return addr, err
 }
 
@@ -72,15 +72,15 @@ func (j *joiner) dial(ctx context.Context, to string) (addr string, err error) {
 func (j *joiner) announce() {
 	j.announcing <- struct{}{}
 	defer func() { <-j.announcing }()
-	if self := j.g.opts.Self.Name; !knows(j.list, self, j.delegate.NodeMeta(MaxMeta)) {
+	if self := j.g.opts.Self.Name; !isListedAlive(j.list, self, j.delegate.NodeMeta(MaxMeta)) {
 		if err := j.list.UpdateNode(updateLimit); err != nil {
 			j.g.log.Debug("not everybody has heard who this node is", "err", err)
 		}
 	}
 }
 
-// knows reports whether memberlist takes a node for alive, and has its metadata.
-func knows(list *memberlist.Memberlist, name string, meta []byte) bool {
+// isListedAlive reports whether memberlist takes a node for alive, and has its metadata.
+func isListedAlive(list *memberlist.Memberlist, name string, meta []byte) bool {
 	return slices.ContainsFunc(list.Members(), func(n *memberlist.Node) bool {
 		return n.Name == name && (meta == nil || bytes.Equal(n.Meta, meta))
 	})
@@ -93,26 +93,26 @@ type retry struct {
 	addr  string // that the name stood for
 }
 
-// heal tries to reach members that are not alive, until ctx ends.
-func (j *joiner) heal(ctx context.Context) error {
+// reconnect tries to reach members that are not alive, until ctx ends.
+func (j *joiner) reconnect(ctx context.Context) error {
 	retries := map[string]retry{}
 	started := time.Now()
 	for looks := 0; ; looks++ {
 		j.raiseRequiredVersion()
 		j.announce()
 		v := j.g.View()
-		j.advise(v)
-		targets := j.due(v, retries)
-		if time.Since(started) < introduce && (len(v.Alive) <= healCrowd || looks%introduceOne == 0) {
+		j.warnIfNotAlone(v)
+		targets := j.dueAddrs(v, retries)
+		if time.Since(started) < announcePeriod && (len(v.Alive) <= largeCluster || looks%announceOneIn == 0) {
 			targets = append(targets, j.anyAlive(v)...)
 		}
 		told := len(targets) // known from --join or from members; the rest belong to other clusters
-		for _, addr := range j.mistaken(v, retries) {
-			targets = j.dueAt(addr, healMax, retries, targets)
+		for _, addr := range j.misdirectedAddrs(v, retries) {
+			targets = j.appendIfDue(addr, reconnectMax, retries, targets)
 		}
 		addrs := make([]string, len(targets))
 		group := errgroup.Group{}
-		group.SetLimit(healWidth)
+		group.SetLimit(reconnectFanout)
 		for i, to := range targets {
 			group.Go(func() (err error) {
 				if addrs[i], err = j.dial(ctx, to); err != nil {
@@ -127,29 +127,29 @@ func (j *joiner) heal(ctx context.Context) error {
 			r.addr = addrs[i]
 			retries[to] = r
 		}
-		if err := j.others(ctx, v, addrs[:told], time.Since(started) < introduce); err != nil {
+		if err := j.checkForeign(ctx, v, addrs[:told], time.Since(started) < announcePeriod); err != nil {
 			return err
 		}
-		if sleep(ctx, healEvery) != nil {
+		if sleep(ctx, reconnectEvery) != nil {
 			return nil
 		}
 	}
 }
 
-// due returns the addresses to try now. These are members that are not alive, and seeds, if
+// dueAddrs returns the addresses to try now. These are members that are not alive, and seeds, if
 // no other member is alive or the seed is no member: it may be in another cluster, or new
 // and not know this one. Of many lost members it returns only a few, different ones each
 // time: all members look for them, and one that answers tells about all.
-func (j *joiner) due(v *View, retries map[string]retry) []string {
+func (j *joiner) dueAddrs(v *View, retries map[string]retry) []string {
 	if v == j.complete {
 		return nil
 	}
 	var out []string
 	alone, missing := true, false
-	try := func(addr string, longest time.Duration) { out = j.dueAt(addr, longest, retries, out) }
+	try := func(addr string, longest time.Duration) { out = j.appendIfDue(addr, longest, retries, out) }
 	known := map[string]bool{}
-	crowd := max(1, len(v.Alive)/healCrowd)
-	longest, width := healMax*time.Duration(crowd), max(1, healWidth/crowd)
+	crowd := max(1, len(v.Alive)/largeCluster)
+	longest, width := reconnectMax*time.Duration(crowd), max(1, reconnectFanout/crowd)
 	for name, alive := range v.Alive { // in random order
 		addr := v.Members[name].GossipAddr
 		known[addr] = true
@@ -167,10 +167,10 @@ func (j *joiner) due(v *View, retries map[string]retry) []string {
 	for _, seed := range j.g.opts.Seeds {
 		switch {
 		case alone:
-			try(seed, healMax)
+			try(seed, reconnectMax)
 		case !known[seed]:
 			missing = true
-			try(seed, strangerEvery)
+			try(seed, unknownSeedEvery)
 		}
 	}
 	if !alone && !missing {
@@ -179,13 +179,13 @@ func (j *joiner) due(v *View, retries map[string]retry) []string {
 	return out
 }
 
-// dueAt adds an address to those to try now, if it is due. The pauses grow up to the longest.
-func (j *joiner) dueAt(addr string, longest time.Duration, retries map[string]retry, out []string) []string {
+// appendIfDue adds an address to those to try now, if it is due. The pauses grow up to the longest.
+func (j *joiner) appendIfDue(addr string, longest time.Duration, retries map[string]retry, out []string) []string {
 	r := retries[addr]
 	if addr == "" || slices.Contains(out, addr) || time.Now().Before(r.at) {
 		return out
 	}
-	r.pause = min(max(2*r.pause, healMin), longest)
+	r.pause = min(max(2*r.pause, reconnectMin), longest)
 	r.at = time.Now().Add(jitter(r.pause))
 	retries[addr] = r
 	return append(out, addr)
@@ -203,20 +203,20 @@ func (j *joiner) anyAlive(v *View) []string {
 	return nil
 }
 
-// others logs the other clusters that this node has met. If this node is alone in its own
+// checkForeign logs the other clusters that this node has met. If this node is alone in its own
 // cluster, it returns a *ForeignError in two cases: the node was just started to join the
 // other cluster, or it was started to be alone and the other cluster has a member of its
 // name, so this node must have lost its disk. asked are the addresses that were tried.
-func (j *joiner) others(ctx context.Context, v *View, asked []string, starts bool) error {
-	for _, o := range j.delegate.others() {
+func (j *joiner) checkForeign(ctx context.Context, v *View, asked []string, starts bool) error {
+	for _, o := range j.delegate.foreignClusters() {
 		if len(v.Ring.Members()) == 1 {
 			joins := starts && slices.ContainsFunc(asked, func(addr string) bool { return slices.Contains(o.addrs, addr) })
-			missed := j.g.opts.Alone && j.age(v) < strayAge && j.founder.missed(ctx, o)
+			missed := j.g.opts.Alone && j.clusterAge(v) < accidentalClusterAge && j.founder.hasOurName(ctx, o)
 			if joins || missed {
 				return &ForeignError{Ours: v.History.Cluster(), Other: o, Missed: missed}
 			}
 		}
-		if at, ok := j.reported[o.Cluster]; !ok || time.Since(at) > tellEvery {
+		if at, ok := j.reported[o.Cluster]; !ok || time.Since(at) > logSameEvery {
 			j.reported[o.Cluster] = time.Now()
 			j.g.log.Error(o.Describe(v))
 		}
@@ -224,11 +224,11 @@ func (j *joiner) others(ctx context.Context, v *View, asked []string, starts boo
 	return nil
 }
 
-// advise tells the operator once, if a node that was started alone now has others, how to
+// warnIfNotAlone tells the operator once, if a node that was started alone now has others, how to
 // start it from now on. Otherwise, if it lost its disk, it would found a cluster of its
 // own.
-func (j *joiner) advise(v *View) {
-	if n := len(v.Ring.Members()); !j.g.opts.Alone || j.advised || n == 1 || len(v.Members) < n {
+func (j *joiner) warnIfNotAlone(v *View) {
+	if n := len(v.Ring.Members()); !j.g.opts.Alone || j.warnedNotAlone || n == 1 || len(v.Members) < n {
 		return
 	}
 	var addrs []string
@@ -236,12 +236,12 @@ func (j *joiner) advise(v *View) {
 		addrs = append(addrs, m.GossipAddr)
 	}
 	slices.Sort(addrs)
-	j.advised = true
+	j.warnedNotAlone = true
 	j.g.log.Warn("this node is not alone any more: give it --join from its next start on, so that it finds the others if its disk is lost", "join", strings.Join(addrs, ","))
 }
 
-// age returns how long ago the cluster was founded.
-func (j *joiner) age(v *View) time.Duration {
+// clusterAge returns how long ago the cluster was founded.
+func (j *joiner) clusterAge(v *View) time.Duration {
 	return time.Duration(j.g.opts.Clock.Now().Millis()-v.History.Events()[0].Time.Millis()) * time.Millisecond
 }
 

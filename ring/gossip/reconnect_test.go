@@ -24,7 +24,7 @@ func TestLostMembersAreTriedByTurns(t *testing.T) {
 		j := &joiner{g: &Gossip{opts: Options{Self: Meta{Name: "n0"}}}}
 		retries, tried := map[string]retry{}, map[string]bool{}
 		for range members {
-			due := j.due(v, retries)
+			due := j.dueAddrs(v, retries)
 			if len(due) != 1 {
 				t.Fatalf("%d members are tried at once, after %d", len(due), len(tried))
 			}
@@ -44,7 +44,7 @@ func TestWhoIsAliveIsKnownBeforeJoining(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := founder.begin(&delegate{inbox: founder.inbox, log: founder.log}); err != nil {
+	if err := founder.prepare(&delegate{inbox: founder.inbox, log: founder.log}); err != nil {
 		t.Fatal(err)
 	}
 	cluster := founder.View().History.Cluster()
@@ -58,7 +58,7 @@ func TestWhoIsAliveIsKnownBeforeJoining(t *testing.T) {
 		t.Fatal(err)
 	}
 	d := &delegate{inbox: g.inbox, view: g.View, log: g.log}
-	if err := g.begin(d); err != nil {
+	if err := g.prepare(d); err != nil {
 		t.Fatal(err)
 	}
 	var nodes []*memberlist.Node
@@ -70,22 +70,22 @@ func TestWhoIsAliveIsKnownBeforeJoining(t *testing.T) {
 		nodes = append(nodes, &memberlist.Node{Name: m.Name, Addr: net.IPv4(127, 0, 0, 1), Port: 7, Meta: meta})
 		d.NotifyJoin(nodes[len(nodes)-1])
 	}
-	if err := g.kept.decline(); err != nil {
+	if err := g.loop.discardOffer(); err != nil {
 		t.Fatal(err)
 	}
 	if err := d.NotifyMerge(nodes[:1]); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.inbox.events(h); err != nil {
+	if err := d.inbox.putEvents(h); err != nil {
 		t.Fatal(err)
 	}
-	if err := g.kept.enter(); err != nil {
+	if err := g.loop.joinOffered(); err != nil {
 		t.Fatal(err)
 	}
 	if v := g.View(); !v.Alive["n3"] || v.Members["n3"].Actor != 1003 {
 		t.Errorf("of n3 it knows %+v, alive: %v", v.Members["n3"], v.Alive["n3"])
 	}
-	if others := g.kept.others(); len(others) != 1 {
+	if others := g.loop.liveAddresses(); len(others) != 1 {
 		t.Errorf("it takes %v for members of its cluster", others)
 	}
 }

@@ -56,14 +56,14 @@ func TestMismatch(t *testing.T) {
 func TestTokensAlone(t *testing.T) {
 	cluster := ring.Config{N: 3, Placement: ring.PlacementTokens, Partitions: ring.Slots, Tokens: 128}
 	o := Options{Want: ring.Config{N: 3, Placement: ring.PlacementEqual, Partitions: 256}, Explicit: Explicit{Tokens: 128}}
-	if err := o.mismatch(cluster); err != nil {
+	if err := o.checkSettings(cluster); err != nil {
 		t.Errorf("as many as the cluster's: %v", err)
 	}
 	o.Explicit.Tokens = 16
-	if err := o.mismatch(cluster); err == nil || !strings.Contains(err.Error(), "asked for --tokens 16:") {
+	if err := o.checkSettings(cluster); err == nil || !strings.Contains(err.Error(), "asked for --tokens 16:") {
 		t.Errorf("others than the cluster's: %v", err)
 	}
-	if err := o.mismatch(o.Want); err != nil {
+	if err := o.checkSettings(o.Want); err != nil {
 		t.Errorf("a cluster without tokens: %v", err)
 	}
 }

@@ -36,17 +36,17 @@ func (g *Gossip) SetSecrets(secret []byte, accepted ...[]byte) {
 	}
 }
 
-// strangers are the gossip addresses whose nodes have another secret.
-type strangers struct {
+// secretMismatches are the gossip addresses whose nodes have another secret.
+type secretMismatches struct {
 	mu    sync.Mutex
 	addrs map[string]bool
 }
 
-// note takes in what came of asking the node at an address.
-func (s *strangers) note(addr string, err error) {
+// record takes in what came of asking the node at an address.
+func (s *secretMismatches) record(addr string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !otherSecret(err) {
+	if !isSecretError(err) {
 		delete(s.addrs, addr)
 		return
 	}
@@ -60,10 +60,10 @@ func (s *strangers) note(addr string, err error) {
 // than this node.
 func (g *Gossip) Strangers() (names []string) {
 	v := g.View()
-	g.strange.mu.Lock()
-	defer g.strange.mu.Unlock()
+	g.secretMismatches.mu.Lock()
+	defer g.secretMismatches.mu.Unlock()
 	for name, m := range v.Members {
-		if !v.Alive[name] && g.strange.addrs[m.GossipAddr] {
+		if !v.Alive[name] && g.secretMismatches.addrs[m.GossipAddr] {
 			names = append(names, name)
 		}
 	}
@@ -79,6 +79,6 @@ var secretErrors = []string{
 	"remote state is encrypted and encryption is not configured",
 }
 
-func otherSecret(err error) bool {
+func isSecretError(err error) bool {
 	return err != nil && slices.ContainsFunc(secretErrors, func(text string) bool { return strings.Contains(err.Error(), text) })
 }

@@ -14,13 +14,13 @@ import (
 
 // How a new node looks for its cluster, and what it says meanwhile.
 const (
-	seedMin    = 250 * time.Millisecond // between two rounds of all seeds, at first
-	seedMax    = 2 * time.Second        // and later
-	nameGrace  = 10 * time.Second       // for a name to become free: a dead node is noticed earlier
-	tellAfter  = 2 * time.Second        // nothing is logged of a cluster that is found at once
-	tellChange = time.Minute            // between two log lines that differ
-	tellEvery  = 10 * time.Minute       // between two log lines that do not
-	probeLimit = time.Second            // for finding out what a port speaks
+	seedMin         = 250 * time.Millisecond // between two rounds of all seeds, at first
+	seedMax         = 2 * time.Second        // and later
+	nameGrace       = 10 * time.Second       // for a name to become free: a dead node is noticed earlier
+	logAfter        = 2 * time.Second        // nothing is logged of a cluster that is found at once
+	logChangedEvery = time.Minute            // between two log lines that differ
+	logSameEvery    = 10 * time.Minute       // between two log lines that do not
+	probeLimit      = time.Second            // for finding out what a port speaks
 )
 
 // startRounds is the number of rounds of all seeds, about ten seconds, in which a mistake
@@ -39,39 +39,39 @@ type fatal struct{ error }
 
 func (f fatal) Unwrap() error { return f.error }
 
-// seedState is what came of asking one address.
-type seedState struct {
+// seedResult is what came of asking one address.
+type seedResult struct {
 	addr string
 	err  error
 }
 
-// seeker gets a new node into its cluster: the cluster of its seeds, one that has a place
+// seedFinder gets a new node into its cluster: the cluster of its seeds, one that has a place
 // for the node and calls it, or one that an operator founds.
-type seeker struct {
+type seedFinder struct {
 	*joiner
-	began     time.Time
-	rounds    int
-	busySince time.Time // since when another node has this one's name
-	told      string
-	toldAt    time.Time
+	began          time.Time
+	rounds         int
+	nameTakenSince time.Time // since when another node has this one's name
+	logged         string
+	loggedAt       time.Time
 }
 
 // run returns nil once this node is a member, or ctx has ended.
-func (s *seeker) run(ctx context.Context) error {
+func (s *seedFinder) run(ctx context.Context) error {
 	s.began = time.Now()
 	group, ctx := errgroup.WithContext(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	group.Go(func() error {
 		defer cancel()
-		return s.seek(ctx)
+		return s.askSeeds(ctx)
 	})
-	group.Go(func() error { return s.beCalled(ctx) })
+	group.Go(func() error { return s.acceptOffers(ctx) })
 	return group.Wait()
 }
 
-// beCalled accepts what others offer, at once. A round of seeds could not: it may have to
+// acceptOffers accepts what others offer, at once. A round of seeds could not: it may have to
 // wait for a seed that does not answer.
-func (s *seeker) beCalled(ctx context.Context) error {
+func (s *seedFinder) acceptOffers(ctx context.Context) error {
 	for {
 		select {
 		case <-s.delegate.offers:
@@ -79,9 +79,9 @@ func (s *seeker) beCalled(ctx context.Context) error {
 			return nil
 		}
 		var end fatal
-		switch err := s.g.do((*keeper).called); {
+		switch err := s.g.onLoop((*stateLoop).joinIfExpected); {
 		case err == nil:
-			s.present("")
+			s.announceJoined("")
 			return nil
 		case errors.As(err, &end):
 			return end.error
@@ -89,11 +89,11 @@ func (s *seeker) beCalled(ctx context.Context) error {
 	}
 }
 
-// seek asks all seeds, again and again.
-func (s *seeker) seek(ctx context.Context) error {
+// askSeeds asks all seeds, again and again.
+func (s *seedFinder) askSeeds(ctx context.Context) error {
 	for pause := seedMin; ctx.Err() == nil && s.g.View().Ring == nil; pause = min(2*pause, seedMax) {
 		s.announce()
-		states, err := s.round(ctx)
+		states, err := s.seedRound(ctx)
 		var end fatal
 		switch {
 		case ctx.Err() != nil || s.g.View().Ring != nil:
@@ -101,10 +101,10 @@ func (s *seeker) seek(ctx context.Context) error {
 		case errors.As(err, &end):
 			return end.error
 		}
-		if err := s.hopeless(states); err != nil {
+		if err := s.checkMisconfigured(states); err != nil {
 			return err
 		}
-		s.tell(states, err)
+		s.reportWaiting(states, err)
 		next := time.NewTimer(jitter(pause))
 		select {
 		case <-next.C:
@@ -114,37 +114,37 @@ func (s *seeker) seek(ctx context.Context) error {
 		next.Stop()
 	}
 	if ctx.Err() == nil {
-		s.present("") // no seed let it in, but others called it, or it founded the cluster
+		s.announceJoined("") // no seed let it in, but others called it, or it founded the cluster
 	}
 	return nil
 }
 
-// round asks all seeds at once.
-func (s *seeker) round(ctx context.Context) (states []seedState, err error) {
-	if err := s.g.do((*keeper).decline); err != nil {
+// seedRound asks all seeds at once.
+func (s *seedFinder) seedRound(ctx context.Context) (states []seedResult, err error) {
+	if err := s.g.onLoop((*stateLoop).discardOffer); err != nil {
 		return nil, err
 	}
-	_ = s.delegate.takeOuts()
+	_ = s.delegate.takeJoinErrors()
 	for _, seed := range s.g.opts.Seeds {
-		addrs, err := s.g.addresses(ctx, seed)
+		addrs, err := s.g.resolveAll(ctx, seed)
 		if err != nil {
-			states = append(states, seedState{seed, err})
+			states = append(states, seedResult{seed, err})
 		}
 		for _, addr := range addrs {
 			if addr != s.delegate.listen {
-				states = append(states, seedState{addr: addr})
+				states = append(states, seedResult{addr: addr})
 			}
 		}
 	}
 	var group errgroup.Group
-	group.SetLimit(healWidth)
+	group.SetLimit(reconnectFanout)
 	for i := range states {
 		if state := &states[i]; state.err == nil {
-			group.Go(func() error { return s.ask(state) })
+			group.Go(func() error { return s.askSeed(state) })
 		}
 	}
 	err = group.Wait()
-	outs := s.delegate.takeOuts()
+	outs := s.delegate.takeJoinErrors()
 	for i := range states {
 		if out := outs[states[i].addr]; out != nil {
 			states[i].err = out
@@ -152,34 +152,34 @@ func (s *seeker) round(ctx context.Context) (states []seedState, err error) {
 		}
 	}
 	for addr, out := range outs { // of nodes that the seeds know
-		states = append(states, seedState{addr, out})
+		states = append(states, seedResult{addr, out})
 	}
-	return slices.DeleteFunc(states, func(s seedState) bool { return s.err == nil }), err
+	return slices.DeleteFunc(states, func(s seedResult) bool { return s.err == nil }), err
 }
 
-// ask exchanges all state with the node at an address, and joins its cluster. If the node
+// askSeed exchanges all state with the node at an address, and joins its cluster. If the node
 // cannot be reached, state says why. If it does not let this node in, the delegate knows
 // why.
-func (s *seeker) ask(state *seedState) error {
+func (s *seedFinder) askSeed(state *seedResult) error {
 	_, err := s.list.Join([]string{state.addr})
 	if err == nil {
-		if err = s.g.do((*keeper).enter); err == nil {
-			s.present(state.addr)
+		if err = s.g.onLoop((*stateLoop).joinOffered); err == nil {
+			s.announceJoined(state.addr)
 		} else if err != errNoAnswer {
 			return err
 		}
 		return nil
 	}
-	if !s.delegate.heardOf(state.addr) && s.g.View().Ring == nil {
+	if !s.delegate.hasJoinError(state.addr) && s.g.View().Ring == nil {
 		state.err = s.diagnose(state.addr, err)
 	}
 	return nil
 }
 
-// present tells the cluster that this node is a member from now on.
-func (s *seeker) present(addr string) {
+// announceJoined tells the cluster that this node is a member from now on.
+func (s *seedFinder) announceJoined(addr string) {
 	// The keeper may not have finished joining yet.
-	if err := s.g.do((*keeper).introduce); err != nil {
+	if err := s.g.onLoop((*stateLoop).publishSelf); err != nil {
 		s.g.log.Debug("the new member cannot say who it is", "err", err)
 	}
 	s.announce()
@@ -190,10 +190,10 @@ func (s *seeker) present(addr string) {
 	}
 }
 
-// hopeless returns an error if waiting does not help, because there is a mistake in the
+// checkMisconfigured returns an error if waiting does not help, because there is a mistake in the
 // flags of this node or of the others. A node that has waited for long was not just started
 // with a mistake.
-func (s *seeker) hopeless(states []seedState) error {
+func (s *seedFinder) checkMisconfigured(states []seedResult) error {
 	s.rounds++
 	fresh := s.rounds <= startRounds
 	busy := false
@@ -210,7 +210,7 @@ func (s *seeker) hopeless(states []seedState) error {
 			return end.error
 		case errors.As(state.err, &taken):
 			busy, why = true, state.err
-		case errors.As(state.err, &new) && new.namesake && fresh:
+		case errors.As(state.err, &new) && new.sameName && fresh:
 			return state.err
 		case errors.As(state.err, &secret), errors.As(state.err, &port):
 			mistakes, why = mistakes+1, state.err
@@ -218,10 +218,10 @@ func (s *seeker) hopeless(states []seedState) error {
 	}
 	switch {
 	case !busy:
-		s.busySince = time.Time{}
-	case s.busySince.IsZero():
-		s.busySince = time.Now()
-	case time.Since(s.busySince) > nameGrace:
+		s.nameTakenSince = time.Time{}
+	case s.nameTakenSince.IsZero():
+		s.nameTakenSince = time.Now()
+	case time.Since(s.nameTakenSince) > nameGrace:
 		return why
 	}
 	if fresh && mistakes > 0 && mistakes == len(states) {
@@ -230,20 +230,20 @@ func (s *seeker) hopeless(states []seedState) error {
 	return nil
 }
 
-// tell stores what this node waits for, for Waiting to return, and logs it now and then.
-func (s *seeker) tell(states []seedState, err error) {
+// reportWaiting stores what this node waits for, for Waiting to return, and logs it now and then.
+func (s *seedFinder) reportWaiting(states []seedResult, err error) {
 	text := s.describe(states, err)
 	s.g.waiting.Store(&text)
-	s.g.sought.Store(&states)
-	since := time.Since(s.toldAt)
-	if time.Since(s.began) < tellAfter || s.told != "" && since < tellChange || s.told == text && since < tellEvery {
+	s.g.seedResults.Store(&states)
+	since := time.Since(s.loggedAt)
+	if time.Since(s.began) < logAfter || s.logged != "" && since < logChangedEvery || s.logged == text && since < logSameEvery {
 		return
 	}
-	s.told, s.toldAt = text, time.Now()
+	s.logged, s.loggedAt = text, time.Now()
 	s.g.log.Warn(text)
 }
 
-func (s *seeker) describe(states []seedState, err error) string {
+func (s *seedFinder) describe(states []seedResult, err error) string {
 	self := s.g.opts.Self
 	if err != nil {
 		return fmt.Sprintf("%s cannot join the cluster yet: %v", self.Name, err)
@@ -276,16 +276,16 @@ func (g *Gossip) Waiting() string {
 }
 
 // diagnose finds out why the node at an address could not be asked.
-func (s *seeker) diagnose(addr string, err error) error {
+func (s *seedFinder) diagnose(addr string, err error) error {
 	c, dialErr := s.link.DialTimeout(addr, probeLimit)
 	if dialErr != nil {
-		return cause(dialErr)
+		return rootCause(dialErr)
 	}
 	defer c.Close()
-	if speaks := speaks(c); speaks != "" {
+	if speaks := sniffProtocol(c); speaks != "" {
 		return &PortError{addr, speaks}
 	}
-	if otherSecret(err) {
+	if isSecretError(err) {
 		return &SecretError{addr}
 	}
 	text := strings.TrimSpace(err.Error())
@@ -295,8 +295,8 @@ func (s *seeker) diagnose(addr string, err error) error {
 	return errors.New(text)
 }
 
-// speaks returns what a port that does not gossip is for, or "" if that is not known.
-func speaks(c net.Conn) string {
+// sniffProtocol returns what a port that does not gossip is for, or "" if that is not known.
+func sniffProtocol(c net.Conn) string {
 	if c.SetDeadline(time.Now().Add(probeLimit)) != nil {
 		return ""
 	}
@@ -316,8 +316,8 @@ func speaks(c net.Conn) string {
 	return ""
 }
 
-// cause returns the innermost error: "connection refused".
-func cause(err error) error {
+// rootCause returns the innermost error: "connection refused".
+func rootCause(err error) error {
 	for {
 		inner := errors.Unwrap(err)
 		if inner == nil {

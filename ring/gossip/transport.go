@@ -13,15 +13,15 @@ import (
 // closed.
 const maxInbound = 256
 
-// link wraps memberlist's transport, so that Shutdown ends every stream, and open waits
+// transport wraps memberlist's transport, so that Shutdown ends every stream, and open waits
 // for them. Memberlist alone would leave them to their timeouts.
-type link struct {
+type transport struct {
 	memberlist.Transport
 	dialer  *net.Dialer // nil: the Transport dials
 	ctx     context.Context
 	cancel  context.CancelFunc
 	streams chan net.Conn
-	begun   chan struct{}  // closed when memberlist knows its own node; earlier, it believes others
+	started chan struct{}  // closed when memberlist knows its own node; earlier, it believes others
 	stopped chan struct{}  // closed when the transport has stopped
 	relay   sync.WaitGroup // the goroutine that passes streams on
 	open    sync.WaitGroup // streams that memberlist has not closed
@@ -31,11 +31,11 @@ type link struct {
 	conns map[*stream]struct{}
 }
 
-var _ memberlist.NodeAwareTransport = (*link)(nil)
+var _ memberlist.NodeAwareTransport = (*transport)(nil)
 
-// newLink starts a goroutine that Shutdown joins.
-func newLink(t memberlist.Transport, dialer *net.Dialer) *link {
-	l := &link{Transport: t, dialer: dialer, streams: make(chan net.Conn), begun: make(chan struct{}), stopped: make(chan struct{}), conns: map[*stream]struct{}{}}
+// newTransport starts a goroutine that Shutdown joins.
+func newTransport(t memberlist.Transport, dialer *net.Dialer) *transport {
+	l := &transport{Transport: t, dialer: dialer, streams: make(chan net.Conn), started: make(chan struct{}), stopped: make(chan struct{}), conns: map[*stream]struct{}{}}
 	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.relay.Go(l.relayStreams)
 	return l
@@ -44,9 +44,9 @@ func newLink(t memberlist.Transport, dialer *net.Dialer) *link {
 // relayStreams passes incoming streams to memberlist, and tracks them. After the end it
 // discards what the transport still has, because the transport may not be able to stop
 // before that.
-func (l *link) relayStreams() {
+func (l *transport) relayStreams() {
 	select {
-	case <-l.begun:
+	case <-l.started:
 	case <-l.ctx.Done():
 	}
 	for l.ctx.Err() == nil {
@@ -77,7 +77,7 @@ func (l *link) relayStreams() {
 
 // track counts a stream as open until it is closed. It closes the stream and returns nil if
 // there are too many, or after Shutdown.
-func (l *link) track(c net.Conn, inbound bool) *stream {
+func (l *transport) track(c net.Conn, inbound bool) *stream {
 	l.mu.Lock()
 	if l.down || inbound && len(l.conns) >= maxInbound {
 		l.mu.Unlock()
@@ -94,7 +94,7 @@ func (l *link) track(c net.Conn, inbound bool) *stream {
 // stream is a connection that its link knows of.
 type stream struct {
 	net.Conn
-	link *link
+	link *transport
 	once sync.Once
 }
 
@@ -111,15 +111,15 @@ func (s *stream) Close() error {
 }
 
 // StreamCh implements memberlist.Transport.
-func (l *link) StreamCh() <-chan net.Conn { return l.streams }
+func (l *transport) StreamCh() <-chan net.Conn { return l.streams }
 
 // WriteToAddress implements memberlist.NodeAwareTransport.
-func (l *link) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
+func (l *transport) WriteToAddress(b []byte, a memberlist.Address) (time.Time, error) {
 	return l.WriteTo(b, a.Addr)
 }
 
 // DialTimeout implements memberlist.Transport.
-func (l *link) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+func (l *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
 	c, err := l.dial(addr, timeout)
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func (l *link) DialTimeout(addr string, timeout time.Duration) (net.Conn, error)
 	return nil, net.ErrClosed
 }
 
-func (l *link) dial(addr string, timeout time.Duration) (net.Conn, error) {
+func (l *transport) dial(addr string, timeout time.Duration) (net.Conn, error) {
 	if l.dialer == nil {
 		return l.Transport.DialTimeout(addr, timeout)
 	}
@@ -140,12 +140,12 @@ func (l *link) dial(addr string, timeout time.Duration) (net.Conn, error) {
 }
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport.
-func (l *link) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
+func (l *transport) DialAddressTimeout(a memberlist.Address, timeout time.Duration) (net.Conn, error) {
 	return l.DialTimeout(a.Addr, timeout)
 }
 
 // Shutdown implements memberlist.Transport. It ends all streams and dials.
-func (l *link) Shutdown() error {
+func (l *transport) Shutdown() error {
 	l.cancel()
 	err := l.Transport.Shutdown()
 	close(l.stopped)

@@ -109,8 +109,8 @@ func (c *Conn) suspendedLocked() bool {
 	return !c.local.dead && (c.in.held || c.net.mu.frozen[c.local.name])
 }
 
-// troubleLocked returns why the end cannot be used, and until when it can.
-func (c *Conn) troubleLocked(deadline, now time.Time) (until time.Time, err error) {
+// errLocked returns why the end cannot be used, and until when it can.
+func (c *Conn) errLocked(deadline, now time.Time) (until time.Time, err error) {
 	if c.closed {
 		return until, net.ErrClosed
 	}
@@ -147,7 +147,7 @@ func (c *Conn) tryRead(p []byte) (n int, until time.Time, err error) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	now := time.Now()
-	until, err = c.troubleLocked(c.readDeadline, now)
+	until, err = c.errLocked(c.readDeadline, now)
 	if err != nil {
 		c.readable.set() // for another reader
 		return 0, until, err
@@ -205,7 +205,7 @@ func (c *Conn) tryWrite(p []byte) (n int, until time.Time, err error) {
 	c.net.mu.Lock()
 	defer c.net.mu.Unlock()
 	now := time.Now()
-	until, err = c.troubleLocked(c.writeDeadline, now)
+	until, err = c.errLocked(c.writeDeadline, now)
 	if err != nil {
 		c.writable.set()
 		return 0, until, err
@@ -280,8 +280,8 @@ func (c *Conn) dropLocked() {
 	delete(c.net.mu.conns, c)
 }
 
-// breakLocked lets this end learn that the other one is gone.
-func (c *Conn) breakLocked(now time.Time) {
+// resetLocked lets this end learn that the other one is gone.
+func (c *Conn) resetLocked(now time.Time) {
 	if c.brokenAt.IsZero() {
 		l := c.net.linkLocked(c.remote.name, c.local.name)
 		c.brokenAt = now.Add(Between(c.in.rng, l.min, l.max))

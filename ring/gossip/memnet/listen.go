@@ -108,7 +108,7 @@ func (l *listener) closeLocked() {
 		case c := <-l.queue:
 			far := c.(*Conn)
 			far.dropLocked()
-			far.peer.breakLocked(time.Now())
+			far.peer.resetLocked(time.Now())
 		default:
 			return
 		}
@@ -153,7 +153,7 @@ func (h *Host) dial(ctx context.Context, ip string, port int) (*Conn, error) {
 // as long as it takes to get there.
 func (h *Host) awaitPath(ctx context.Context, ip string, there bool) error {
 	for {
-		ready, delay, changed, until, err := h.path(ip, there)
+		ready, delay, changed, until, err := h.checkPath(ip, there)
 		if err != nil {
 			return err
 		}
@@ -181,9 +181,9 @@ func (h *Host) awaitPath(ctx context.Context, ip string, there bool) error {
 
 var errNoHost = errors.New("no route to host")
 
-// path looks at the way to a host, or back from it: whether it is open and how
+// checkPath looks at the way to a host, or back from it: whether it is open and how
 // long it takes; else what to wait for.
-func (h *Host) path(ip string, there bool) (ready bool, delay time.Duration, changed <-chan struct{}, until time.Time, err error) {
+func (h *Host) checkPath(ip string, there bool) (ready bool, delay time.Duration, changed <-chan struct{}, until time.Time, err error) {
 	n := h.net
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -276,7 +276,7 @@ func (n *Network) killLocked(h *Host, silent bool) {
 		case c.local == h:
 			c.dropLocked()
 		case c.remote == h && !silent:
-			c.breakLocked(now)
+			c.resetLocked(now)
 		}
 	}
 }

@@ -243,7 +243,7 @@ func TestPacketsAreLostDoubledAndCut(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			time.Sleep(maxAstray + time.Second)
+			time.Sleep(maxDuplicateDelay + time.Second)
 			for len(tb.PacketCh()) > 0 {
 				<-tb.PacketCh()
 				arrived++

@@ -16,8 +16,8 @@ const (
 	packetBuffer = 1024
 	// frozenBuffer is how many wait for a frozen process to go on.
 	frozenBuffer = 256
-	// maxAstray is how much later a packet that was doubled arrives again.
-	maxAstray = 30 * time.Second
+	// maxDuplicateDelay is how much later a packet that was doubled arrives again.
+	maxDuplicateDelay = 30 * time.Second
 )
 
 // Transport carries memberlist over a Network: packets that may be lost,
@@ -88,7 +88,7 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	for i := range copies {
 		delay := Between(l.rng, l.min, l.max)
 		if i > 0 { // the second one goes astray
-			delay += Between(l.rng, 0, maxAstray)
+			delay += Between(l.rng, 0, maxDuplicateDelay)
 		}
 		time.AfterFunc(delay, func() { t.deliver(data, ip, port) })
 	}
@@ -112,12 +112,12 @@ func (t *Transport) deliver(data []byte, ip string, port int) {
 			there.waiting = append(there.waiting, p)
 		}
 	case !stalled:
-		there.take(p)
+		there.enqueue(p)
 	}
 }
 
-// take hands a packet to the reader, if there is room.
-func (t *Transport) take(p *memberlist.Packet) {
+// enqueue hands a packet to the reader, if there is room.
+func (t *Transport) enqueue(p *memberlist.Packet) {
 	select {
 	case t.packets <- p:
 	default:
@@ -129,7 +129,7 @@ func (h *Host) thawLocked() {
 	for _, port := range slices.Sorted(maps.Keys(h.gossips)) {
 		t := h.gossips[port]
 		for _, p := range t.waiting {
-			t.take(p)
+			t.enqueue(p)
 		}
 		t.waiting = nil
 	}
