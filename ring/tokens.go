@@ -34,8 +34,8 @@ func newTokenRing(c Config) *tokenRing {
 	return &tokenRing{fixed: c.Placement == PlacementFixed, perWeight: c.Tokens}
 }
 
-// add gives a member tokens. Where they are follows from the seed alone, so that they
-// stay where they are whoever else comes and goes.
+// add gives a member tokens. Their positions follow from the seed alone, so they stay where
+// they are whoever else joins or leaves.
 func (w *tokenRing) add(m int16, weight int, seed uint64) {
 	old, its := w.tokens, make([]token, min(w.perWeight*weight, maxOwnTokens))
 	for i := range its {
@@ -56,7 +56,7 @@ func (t token) compare(o token) int {
 	return cmp.Or(cmp.Compare(t.at, o.at), cmp.Compare(t.member, o.member))
 }
 
-// mix64 makes random bits of a counter (the finalizer of splitmix64).
+// mix64 is the finalizer of splitmix64: it makes random bits of a counter.
 func mix64(x uint64) uint64 {
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
@@ -86,7 +86,7 @@ func (w *tokenRing) fillTable(l *layout) {
 		}
 	}
 	w.zones = l.zonesOf(all)
-	next := 0 // the first token at or behind the point where a partition's walk begins
+	next := 0 // the first token at or behind the start of this ring partition's walk
 	var order []int16
 	for p := range l.partitions() {
 		from := p
@@ -140,8 +140,8 @@ func (w *tokenRing) walkFrom(order []int16, from int, l *layout, skip func(m int
 	return order
 }
 
-// skipAway gives members no further partitions while they are away. Others get what these
-// members were meant to get before.
+// skipAway gives members no further ring partitions while they are down. Other members get what
+// these were meant to get.
 func (w *tokenRing) skipAway(l *layout, away []int16) {
 	if w.away == nil {
 		w.away = map[int16]bool{}
@@ -152,7 +152,7 @@ func (w *tokenRing) skipAway(l *layout, away []int16) {
 	w.fillTable(l)
 }
 
-// zonesOf returns in how many zones members stand.
+// zonesOf returns how many zones the members span.
 func (l *layout) zonesOf(members []int16) (n int) {
 	for i, m := range members {
 		if !slices.ContainsFunc(members[:i], func(o int16) bool { return l.members[o].zone == l.members[m].zone }) {
@@ -162,9 +162,9 @@ func (l *layout) zonesOf(members []int16) (n int) {
 	return n
 }
 
-// pickOwners appends to dst, in order, the n owners (or all members, where there are fewer)
-// of the partition at which the order begins. It takes the first member of each new zone,
-// as far as there are zones, and then the first of the others.
+// pickOwners appends to dst, in order, the n owners (or all members, where there are fewer) of
+// the ring partition at which the order begins. It takes the first member of each new zone, as
+// far as there are zones, and then the first of the rest.
 func pickOwners(dst, order []int16, n, zones int, zone func(m int16) int) []int16 {
 	n = min(n, len(order))
 	zones = min(n, zones)

@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// bulkSender sends what is too big for a packet, by streams: new events, and the whole history
-// to members that have another one.
+// bulkSender sends over TCP what is too big for a gossip packet: large events, and the whole
+// history to members whose history differs.
 type bulkSender struct {
 	g    *Gossip
 	list *memberlist.Memberlist
@@ -35,9 +35,9 @@ func (c *bulkSender) run(ctx context.Context) error {
 	}
 }
 
-// pickReceivers returns the members that a big event is sent to: all others, or a few at random if
-// there are many. Each receiver passes the event on in the same way, so hardly any member
-// is left out; those that are get it by push/pull.
+// pickReceivers returns the members that a big event is sent to: all other members, or a few at
+// random if there are many. Each receiver passes the event on in the same way, so hardly any
+// member is left out; those that are get it by push/pull.
 func pickReceivers(others []memberlist.Address) []memberlist.Address {
 	if len(others) <= largeCluster {
 		return others

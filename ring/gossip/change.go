@@ -8,11 +8,11 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Change is a change of the cluster that an operator asks a member for.
+// Change is a change of membership that an operator requests.
 type Change struct {
 	Kind   ring.Kind // Leave, Remove, Replace or Set
 	Name   string    // the member that it is about
-	To     string    // Replace: who takes its places; the same as Name: nobody any more
+	To     string    // Replace: its successor; the same as Name: cancel the replacement
 	Weight int       // Set; 0: as it is
 	Zone   *string   // Set; nil: as it is
 	W      int       // how many owners acknowledge a write
@@ -21,7 +21,7 @@ type Change struct {
 	Force bool
 }
 
-// RefusedError: a change that was not made, and why.
+// RefusedError says why a change was not made.
 type RefusedError struct{ Reason string }
 
 func (e *RefusedError) Error() string { return e.Reason }
@@ -35,7 +35,8 @@ func (g *Gossip) Change(c Change) error {
 	return g.change(c, func(k *stateLoop, e ring.Event) error { return k.add(e) })
 }
 
-// Planned returns the event that [Gossip.Change] would add, and fails with the same errors.
+// Planned is a dry run: it returns the event that [Gossip.Change] would add, or the same
+// errors.
 func (g *Gossip) Planned(c Change) (planned ring.Event, err error) {
 	err = g.change(c, func(_ *stateLoop, e ring.Event) error { planned = e; return nil })
 	return planned, err
@@ -62,7 +63,7 @@ func (k *stateLoop) checkChange(c *Change, e *ring.Event) error {
 	if !ok {
 		return refuse("%s is no member of this cluster: these are %s", c.Name, strings.Join(names, ", "))
 	}
-	if m.Leaving && c.Kind == ring.Leave { // a repeated Leave passes over who is away by now
+	if m.Leaving && c.Kind == ring.Leave { // a repeated Leave skips the members that are down by now
 		k.addPreconditions(c, e, v)
 		return nil
 	}
@@ -102,8 +103,8 @@ func (k *stateLoop) checkChange(c *Change, e *ring.Event) error {
 	return nil
 }
 
-// addPreconditions fills in who is away, and how many members have to stay. The event has to say
-// this, because another member may be asked for another change at this moment.
+// addPreconditions records in the event which members are down, and how many have to stay. The
+// event has to carry this, because another member may be making a concurrent change.
 func (k *stateLoop) addPreconditions(c *Change, e *ring.Event, v *View) {
 	if !c.Force {
 		e.Least = v.Ring.Config().N
@@ -120,7 +121,7 @@ func downMembers(v *View, but string) []ring.Member {
 	})
 }
 
-// checkEnoughStay refuses to let too few members stay.
+// checkEnoughStay refuses a change that leaves too few members.
 func (k *stateLoop) checkEnoughStay(c *Change, v *View) error {
 	left, n := v.Ring.Staying()-1, v.Ring.Config().N
 	switch {

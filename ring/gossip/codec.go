@@ -61,9 +61,8 @@ func decodeState(b []byte) (cluster uint64, h *ring.History, err error) {
 	return cluster, h, nil
 }
 
-// Keys of the store: the encoded history, and the members last heard of with their
-// addresses, so that a restarted node finds them. Before there is a history: what the node
-// has voted for.
+// Keys in the store: the encoded history; the members' last known metadata, so that a restarted
+// node finds them; and, before there is a history, the node's Paxos state.
 const (
 	historyKey = "gossip/history"
 	membersKey = "gossip/members"

@@ -19,8 +19,8 @@ var (
 	errDuplicate = errors.New("it knows another process that acts as the same member")
 )
 
-// delegate is what memberlist calls back. Most calls come with memberlist's
-// lock held, so they only look at memory and leave things in the inbox.
+// delegate implements memberlist's callbacks. Most of them run with memberlist's lock held, so
+// they only read memory and leave messages in the inbox.
 type delegate struct {
 	inbox           *inbox
 	queue           *memberlist.TransmitLimitedQueue
@@ -31,7 +31,7 @@ type delegate struct {
 
 	votes    chan<- vote
 	diverged chan<- string // addresses of members whose history differs
-	offers   chan struct{} // holds one when a new node was offered a history
+	offers   chan struct{} // capacity 1: a new node was offered a history
 
 	mu         sync.Mutex
 	self       Meta
@@ -62,7 +62,7 @@ func (d *delegate) clusterID() uint64 {
 	return d.candidate
 }
 
-// forgetCandidate lets a new node join the cluster of whoever answers next.
+// forgetCandidate lets a new node join the cluster of whichever node answers next.
 func (d *delegate) forgetCandidate() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -70,7 +70,7 @@ func (d *delegate) forgetCandidate() {
 }
 
 // takeJoinErrors returns, and forgets, the errors that have kept this node from joining, by the
-// address of the other node: a *NameTakenError, which can pass, a *newcomerError, or a
+// address of the other node: a *NameTakenError, which may be temporary, a *newcomerError, or a
 // fatal error.
 func (d *delegate) takeJoinErrors() map[string]error {
 	d.mu.Lock()
@@ -87,7 +87,7 @@ func (d *delegate) hasJoinError(addr string) bool {
 	return d.joinErrors[addr] != nil
 }
 
-// addJoinError is called with d.mu held.
+// addJoinError records why a node keeps this one from joining. d.mu is held.
 func (d *delegate) addJoinError(p *memberlist.Node, why error) {
 	if d.joinErrors == nil {
 		d.joinErrors = map[string]error{}
@@ -240,19 +240,19 @@ func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 	return nil
 }
 
-// isDuplicate reports whether a node that another one takes for alive is not the process that is alive here
-// under its name. If one has only moved, this passes as soon as everybody has noticed. If not, one side
-// works with copies of data directories. What they have decided on, such as the removal of a member, is
-// not for the other side.
+// isDuplicate reports whether a node that the remote side takes for alive is another process
+// than the one that is alive here under the same name. If the node has only moved, this ends as
+// soon as all members have noticed. Otherwise one side runs on copies of data directories, and
+// its events, such as the removal of a member, must not reach the other side.
 func isDuplicate(v *View, p *memberlist.Node, m *Meta) bool {
 	known := v.Members[p.Name]
 	return v.Alive[p.Name] && known.Start != 0 && m.Start != 0 && known.Start != m.Start &&
 		known.Cluster == m.Cluster && known.GossipAddr != m.GossipAddr
 }
 
-// NotifyAlive implements memberlist.AliveDelegate: it keeps out nodes of other clusters,
-// and nodes without one. It accepts what others say about this node itself, so that
-// memberlist can correct them.
+// NotifyAlive implements memberlist.AliveDelegate: it rejects nodes of other clusters, and
+// nodes without one. It accepts rumours about this node itself, so that memberlist can refute
+// them.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	d.mu.Lock()
 	self := d.self.Name
@@ -280,7 +280,7 @@ func (d *delegate) NotifyConflict(existing, other *memberlist.Node) {
 	d.log.Debug("two nodes under one name", "name", existing.Name, "at", existing.Address(), "and", other.Address())
 }
 
-// eventBroadcast is an event on its way by gossip. No two are the same.
+// eventBroadcast is an event that is being gossiped. No two are the same.
 type eventBroadcast []byte
 
 func (eventBroadcast) Invalidates(memberlist.Broadcast) bool { return false }

@@ -23,8 +23,7 @@ func StoredMembers(store Reader) (map[string]Meta, error) {
 	return decodeMembers(b)
 }
 
-// Stored returns the history that a store keeps: empty, if the node never was
-// a member.
+// Stored returns the history in a store: empty, if the node never was a member.
 func Stored(store Reader) (*ring.History, error) {
 	b, err := store.GetMeta(historyKey)
 	if err != nil {
@@ -37,12 +36,11 @@ func Stored(store Reader) (*ring.History, error) {
 	return h, nil
 }
 
-// Unjoin makes a store forget which cluster its node was a member of: the node then joins
-// as a new one, by its seeds. It is for copies of data directories: the place in the
-// cluster belongs to the original.
+// Unjoin makes a store forget its cluster: the node then joins as a new one, through its seeds.
+// It is for copies of data directories, because the membership belongs to the original.
 func Unjoin(store Store) error { return store.PutMeta(historyKey, nil) }
 
-// load reads what the store holds and checks that this node still fits it.
+// load reads the stored state, and checks that this node's name and settings still match it.
 func (k *stateLoop) load() error {
 	store, self := k.g.opts.Store, &k.g.self
 	h, err := Stored(store)
@@ -116,7 +114,8 @@ func (o *Options) checkSettings(c ring.Config) error {
 	return nil
 }
 
-// warnIgnoredFlags warns about flags without effect, because they count only when a node joins.
+// warnIgnoredFlags warns about flags that have no effect, because they count only when a node
+// joins.
 func (o *Options) warnIgnoredFlags(r *ring.Ring, name string, log *slog.Logger) {
 	m, _ := r.Member(name)
 	if o.Explicit.Weight && o.Weight != m.Weight || o.Explicit.Zone && o.Zone != m.Zone {
@@ -125,7 +124,7 @@ func (o *Options) warnIgnoredFlags(r *ring.Ring, name string, log *slog.Logger) 
 	}
 }
 
-// loadVoter reads what this node has voted for.
+// loadVoter reads this node's Paxos state.
 func (k *stateLoop) loadVoter() error {
 	b, err := k.g.opts.Store.GetMeta(voterKey)
 	if err != nil || len(b) == 0 {
@@ -137,7 +136,7 @@ func (k *stateLoop) loadVoter() error {
 	return nil
 }
 
-// foundingEvent returns the beginning of a cluster's history.
+// foundingEvent returns a history of one new Found event.
 func (o *Options) foundingEvent() (*ring.History, error) {
 	c := o.Want
 	c.Cluster = randomID()
@@ -174,8 +173,8 @@ func randomID() uint64 {
 	}
 }
 
-// joinOffered joins the cluster whose history was offered. It fails with errNoAnswer while there
-// is no offer.
+// joinOffered joins the cluster whose history was offered. It fails with errNoAnswer while
+// there is no offer.
 func (k *stateLoop) joinOffered() error {
 	if err := k.processInbox(); err != nil {
 		return err
@@ -223,9 +222,9 @@ func (k *stateLoop) joinOffered() error {
 	return k.publishSelf()
 }
 
-// joinIfExpected joins a cluster that others offered without being asked, if that has a place for
-// this node: a member of its name, which has lost its disk, or a founding event that it
-// voted for. Other offers are ignored: they may be for a node that had this address before.
+// joinIfExpected joins a cluster that was offered unasked, if that cluster expects this node:
+// it has a member of this name, which has lost its disk, or this node voted for its founding
+// event. Other offers are ignored: they may be meant for a node that had this address before.
 func (k *stateLoop) joinIfExpected() error {
 	if err := k.processInbox(); err != nil {
 		return err
@@ -243,7 +242,7 @@ func (k *stateLoop) joinIfExpected() error {
 	return k.joinOffered()
 }
 
-// discardOffer forgets what was offered.
+// discardOffer forgets the history that was offered.
 func (k *stateLoop) discardOffer() error {
 	err := k.processInbox()
 	if k.history == nil {

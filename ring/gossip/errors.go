@@ -45,7 +45,7 @@ func (e *MismatchError) Error() string {
 type NameTakenError struct {
 	Name  string
 	Actor uint64 // of the other node
-	Addr  string // its gossip address; "" if the history names it: then this node's place is gone
+	Addr  string // its gossip address; "" if the history names it: then this node was replaced
 }
 
 func (e *NameTakenError) Error() string {
@@ -57,8 +57,8 @@ func (e *NameTakenError) Error() string {
 		e.Name, e.Addr, e.Actor)
 }
 
-// RemovedError: this data directory's membership has ended. By is the member that was
-// asked to end it: the node itself, where it has left.
+// RemovedError: this data directory's membership has ended. By is the member that issued the
+// removal: the node itself, if it has left.
 type RemovedError struct {
 	Name, By string
 	At       time.Time
@@ -87,7 +87,7 @@ func (e *RenamedError) Error() string {
 		e.Was, e.Name, e.Was)
 }
 
-// newcomerError: a node that answered is new as well.
+// newcomerError: a node that answered has not joined a cluster either.
 type newcomerError struct {
 	Name, Addr string
 	sameName   bool // it has this node's name
@@ -164,7 +164,7 @@ func (e *DifferentError) Error() string {
 }
 
 // BegunError: an earlier attempt to found a cluster was not finished, and this node now has
-// other settings. That cluster may have been decided on, so it cannot be forgotten.
+// other settings. Paxos may already have chosen that cluster, so it cannot be forgotten.
 type BegunError struct{ With string } // its settings
 
 func (e *BegunError) Error() string {

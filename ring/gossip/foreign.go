@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// foreignTTL is how long another cluster is reported after it was last heard of. While one of
-	// the two looks for its nodes at the other's addresses, it does so more often than that.
+	// foreignTTL is how long another cluster is reported after it was last heard of. While one
+	// of the two looks for its nodes at the other's addresses, it does so more often than that.
 	foreignTTL = 3 * reconnectMax
 	// foreignTries is how many nodes of another cluster are tried at a time.
 	foreignTries = 3
@@ -22,7 +22,7 @@ const (
 	maxForeign = 8
 )
 
-// Other is another cluster that this node has met.
+// Other is a foreign cluster that this node has been in contact with.
 type Other struct {
 	Cluster uint64
 	Nodes   []string // that were alive there: "n2 at 10.0.0.2:7379"
@@ -30,8 +30,8 @@ type Other struct {
 	last    time.Time
 }
 
-// recordForeign remembers a cluster, by what one of its nodes says. It is called with d.mu
-// held.
+// recordForeign remembers a foreign cluster from the node list that one of its nodes sent. d.mu
+// is held.
 func (d *delegate) recordForeign(cluster uint64, peers []*memberlist.Node) {
 	if _, known := d.foreign[cluster]; !known && len(d.foreign) >= maxForeign {
 		return
@@ -52,7 +52,7 @@ func (d *delegate) recordForeign(cluster uint64, peers []*memberlist.Node) {
 	d.foreign[cluster] = o
 }
 
-// foreignClusters returns the clusters that were heard of lately.
+// foreignClusters returns the foreign clusters that were heard of lately.
 func (d *delegate) foreignClusters() []Other {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -60,10 +60,10 @@ func (d *delegate) foreignClusters() []Other {
 	return slices.SortedFunc(maps.Values(d.foreign), func(a, b Other) int { return cmp.Compare(a.Cluster, b.Cluster) })
 }
 
-// misdirectedAddrs returns addresses at which this node looks for its own cluster, and nodes of another one
-// answer: some of each cluster, different ones each time. They are tried often, so that the report
-// lasts until the mistake is corrected. No other address is: two clusters that asked each other only
-// because they have met would never forget it.
+// misdirectedAddrs returns addresses at which this node expects its own cluster, but a foreign
+// one answers: a random few for each cluster. They are tried often, so that the report lasts
+// until the mistake is corrected. Other addresses of a foreign cluster are not tried, or the
+// two clusters would never forget each other.
 func (j *joiner) misdirectedAddrs(v *View, retries map[string]retry) (out []string) {
 	own := map[string]bool{}
 	for name, alive := range v.Alive {
@@ -89,8 +89,7 @@ func (g *Gossip) Others() []Other {
 	return nil
 }
 
-// Describe says what is wrong where a node of one cluster has met another one, and
-// what to do about it.
+// Describe tells the operator that two clusters are in contact, and what to do about it.
 func (o Other) Describe(v *View) string {
 	return fmt.Sprintf("two clusters have met: %016x (%s), which this node belongs to, and %016x (%s). "+
 		"They never mix, and what is written to one is not in the other. One of them looks for its nodes at addresses of the other. "+

@@ -10,12 +10,12 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// forkKey holds the cluster (8 bytes, little endian) to which a store was forked last, and the word.
+// forkKey holds the id of the last fork (8 bytes, little endian), and its word.
 const forkKey = "gossip/fork"
 
-// Fork makes a store a part of another cluster: a copy of its own, which is named by a word. The same
-// word gives the same cluster, so the copies of all its nodes find each other again, and never have to
-// do with the originals. To repeat it changes nothing. It returns the new cluster, and fails if the node
+// Fork moves a copied store into a new cluster, whose id is derived from the old id and a word.
+// The same word gives the same id, so the copies of all nodes find each other again, and never
+// talk to the originals. Fork is idempotent. It returns the new cluster, and fails if the node
 // was no member of any.
 func Fork(store Store, word string) (cluster uint64, err error) {
 	h, err := Stored(store)
@@ -30,7 +30,7 @@ func Fork(store Store, word string) (cluster uint64, err error) {
 		return 0, err
 	}
 	if cluster = forkedID(h.Cluster(), word); len(last) > 8 && string(last[8:]) == word {
-		cluster = binary.LittleEndian.Uint64(last) // it may have been cut short
+		cluster = binary.LittleEndian.Uint64(last) // an earlier Fork may have been interrupted
 	}
 	if cluster == h.Cluster() {
 		return cluster, nil
@@ -56,7 +56,7 @@ func Fork(store Store, word string) (cluster uint64, err error) {
 	return cluster, store.PutMeta(historyKey, h.Encoded())
 }
 
-// forkedID returns the id of a cluster's copy, never 0.
+// forkedID returns the id of a cluster's fork, never 0.
 func forkedID(cluster uint64, word string) uint64 {
 	return max(1, xxhash.Sum64(append(binary.LittleEndian.AppendUint64([]byte("fork"), cluster), word...)))
 }

@@ -19,24 +19,24 @@ import (
 
 // Bounds of founding a cluster.
 const (
-	voteTimeout          = streamTimeout + time.Second // for an answer to one question, with the connection
+	voteTimeout          = streamTimeout + time.Second // for one reply, including the connection
 	votePause            = 200 * time.Millisecond      // before another attempt, where two nodes try at once
 	authorGrace          = 3 * time.Second             // for the author of the chosen event, to found the cluster
-	maxVotes             = 64                          // votes that wait to be read; more are lost
+	maxVotes             = 64                          // messages that wait to be read; more are dropped
 	maxConcurrentReplies = 32                          // questions that are answered at once
 )
 
 // errContested: another node tries to found the cluster at this moment.
 var errContested = errors.New("another node is founding the cluster at this moment: ask again")
 
-// founder answers the questions of other new nodes about founding a cluster, and asks them
-// itself when an operator wants a cluster.
+// founder runs the Paxos of founding a cluster. It answers other nodes as an acceptor, and
+// becomes the proposer when an operator calls Init.
 type founder struct {
 	g       *Gossip
 	list    *memberlist.Memberlist
 	listen  string // this node's own gossip address
 	answers chan vote
-	token   chan struct{} // held by who is founding
+	token   chan struct{} // a semaphore, held by the Init in progress
 }
 
 // initRequest is an operator's request to found a cluster.
@@ -79,7 +79,7 @@ func (f *founder) run(ctx context.Context) error {
 				}
 				continue
 			}
-			group.TryGo(func() error { f.reply(&v); return nil }) // who gets no answer asks again
+			group.TryGo(func() error { f.reply(&v); return nil }) // without a reply the proposer retries
 		case r := <-f.g.inits:
 			if !group.TryGo(func() error { r.done <- f.propose(r.ctx, ctx); return nil }) {
 				r.done <- errContested
@@ -88,7 +88,7 @@ func (f *founder) run(ctx context.Context) error {
 	}
 }
 
-// reply answers another node's question.
+// reply answers another node's request.
 func (f *founder) reply(q *vote) {
 	a, err := f.answerLocally(q)
 	if err == nil {
@@ -141,8 +141,8 @@ func (f *founder) propose(ctx, node context.Context) error {
 	}
 }
 
-// runBallot asks all listed nodes once. If it is refused, above tells which ballot the next
-// attempt has to exceed.
+// runBallot runs both Paxos phases once with all listed nodes. If it is refused, above is set
+// to the ballot that the next attempt has to exceed.
 func (f *founder) runBallot(ctx context.Context, above *ballot) error {
 	q := vote{kind: votePromise, from: f.listen, name: f.g.opts.Self.Name}
 	err := f.g.onLoop(func(k *stateLoop) (err error) {
@@ -175,7 +175,7 @@ func (f *founder) runBallot(ctx context.Context, above *ballot) error {
 	accepted := newPoll(p.addrs)
 	accepted.silent = p.silent // do not wait for them again
 	f.askAll(ctx, accepted, q)
-	if m := accepted.member(); m != nil { // another one was quicker
+	if m := accepted.member(); m != nil { // another proposer was quicker
 		return f.awaitJoin(ctx, m)
 	}
 	if !accepted.hasMajority() {
@@ -199,7 +199,7 @@ func (f *founder) runBallot(ctx context.Context, above *ballot) error {
 	return f.g.onLoop(func(k *stateLoop) error { return k.foundWith(q.event) })
 }
 
-// unreachable returns the addresses that cannot be asked, with the reason.
+// unreachable returns the addresses that did not answer, with the reason.
 func (p *poll) unreachable() (out []string) {
 	for _, addr := range p.addrs {
 		if err := p.silent[addr]; err != nil {
@@ -242,8 +242,8 @@ func (f *founder) hasOurName(ctx context.Context, o Other) bool {
 	return false
 }
 
-// askAll puts a question to everybody who is not known to be silent, and waits for the
-// answers.
+// askAll sends a request to all nodes of a poll that are not known to be silent, and waits for
+// the replies.
 func (f *founder) askAll(ctx context.Context, p *poll, q vote) {
 	for len(f.answers) > 0 {
 		<-f.answers
@@ -303,7 +303,7 @@ func (p *poll) markRestSilent(why error) {
 	}
 }
 
-// pollSeeds returns a poll of the addresses that --join stands for; without it, of this
+// pollSeeds returns a poll of the addresses that --join resolves to; without --join, of this
 // node's own.
 func (f *founder) pollSeeds(ctx context.Context) *poll {
 	p := newPoll(nil)
@@ -324,8 +324,7 @@ func (f *founder) pollSeeds(ctx context.Context) *poll {
 	return p
 }
 
-// vote answers a question about founding a cluster. It does not accept a cluster that this
-// node could not join.
+// vote answers a Paxos request. It does not accept a cluster that this node could not join.
 func (k *stateLoop) vote(q *vote) (a vote, err error) {
 	if k.history != nil {
 		a = vote{kind: q.kind + voteAnswer, ballot: q.ballot, to: q.to, cluster: k.history.Cluster()}
@@ -363,39 +362,39 @@ func (k *stateLoop) persistVoter(v voter) error {
 	return nil
 }
 
-// nextBallot returns a ballot that this node has never used, higher than those that
-// it knows of.
+// nextBallot returns a ballot that this node has never used, higher than those that it knows
+// of.
 func (k *stateLoop) nextBallot(above ballot) (ballot, error) {
 	next := k.voter
 	next.promised = ballot{max(next.promised.round, above.round) + 1, k.g.self.Actor}
 	return next.promised, k.persistVoter(next)
 }
 
-// foundWith founds the cluster with the event that was decided on.
+// foundWith founds the cluster with the event that Paxos has chosen.
 func (k *stateLoop) foundWith(event *ring.History) error {
 	if k.history != nil {
 		return nil
 	}
 	offer, err := k.offer.Merge(event)
-	if err != nil { // what others offer is not the cluster that this node's list decided on
+	if err != nil { // the offer is of another cluster than the chosen one
 		offer = event
 	}
 	k.offer = offer
 	return k.joinOffered()
 }
 
-// This file says why nodes that are to found a cluster do not reach each other.
+// The rest of this file explains why nodes that are to found a cluster do not reach each other.
 
 var (
-	// errNoReply: it took the question, and has not answered.
+	// errNoReply: the request was delivered, and not answered.
 	errNoReply = errors.New("it took the question and did not answer: is its --cluster-secret the same, and its version?")
-	// errNoRoute: nothing at that address refused the connection, or took it.
+	// errNoRoute: the connection was neither accepted nor refused.
 	errNoRoute = errors.New("no connection in time: is the address right, and does a firewall let gossip through?")
 	// errRefused: nobody listens there.
 	errRefused = errors.New("connection refused: the node has not been started yet, or listens at another address")
 )
 
-// explainSendError returns why a question could not be sent.
+// explainSendError returns why a request could not be sent.
 func explainSendError(err error) error {
 	if timeout := net.Error(nil); errors.As(err, &timeout) && timeout.Timeout() {
 		return errNoRoute
@@ -406,8 +405,8 @@ func explainSendError(err error) error {
 	return rootCause(err)
 }
 
-// explainSilence replaces errNoReply by what this node has found out while it looked for its cluster: the
-// node there has another secret, or the port is for something else.
+// explainSilence replaces errNoReply with what the seed rounds have found out: the node has
+// another secret, or the port is not for gossip.
 func (g *Gossip) explainSilence(silent map[string]error) {
 	states := g.seedResults.Load()
 	if states == nil {

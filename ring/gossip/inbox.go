@@ -19,10 +19,10 @@ type nodeUpdate struct {
 	alive bool
 }
 
-// inbox is where memberlist's callbacks leave what they were told, without
-// waiting for anything; the keeper empties it.
+// inbox is where memberlist's callbacks leave their messages without blocking. The state loop
+// drains it.
 type inbox struct {
-	signal chan struct{} // holds one if there is something
+	signal chan struct{} // capacity 1: the inbox is not empty
 
 	mu      sync.Mutex
 	nodes   map[string]nodeUpdate
@@ -39,8 +39,8 @@ func (b *inbox) notify() {
 	}
 }
 
-// putNode takes in that a node is alive or not. n is memberlist's own and valid
-// only now.
+// putNode records whether a node is alive. n belongs to memberlist, and is valid only during
+// the call.
 func (b *inbox) putNode(n *memberlist.Node, alive bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -52,8 +52,7 @@ func (b *inbox) putNode(n *memberlist.Node, alive bool) {
 	b.notify()
 }
 
-// putEvents takes in a history. It fails if the history that is waiting here is another
-// cluster's.
+// putEvents adds a history. It fails if the history that is waiting here is another cluster's.
 func (b *inbox) putEvents(h *ring.History) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()

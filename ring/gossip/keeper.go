@@ -11,11 +11,11 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// persistRetry is how long the keeper waits after the store failed.
+// persistRetry is the pause after the store failed.
 const persistRetry = time.Second
 
-// stateLoop owns what this node knows about its cluster. Only the goroutine in
-// run touches it, once that has begun.
+// stateLoop owns what this node knows about its cluster. Once run has begun, only its goroutine
+// touches the state.
 type stateLoop struct {
 	g        *Gossip
 	delegate *delegate // nil before Run
@@ -24,7 +24,7 @@ type stateLoop struct {
 	ring    *ring.Ring
 	rings   ring.Replayer // of this cluster's histories
 	offer   *ring.History // the history that others offer, until joined
-	backlog *ring.History // events that the store failed to take; tried again later
+	backlog *ring.History // events that could not be stored; retried later
 	voter   voter         // until joined
 
 	metas          map[string]Meta               // last known, of this cluster's nodes; until joined, of all
@@ -38,8 +38,8 @@ func newStateLoop(g *Gossip) *stateLoop {
 	return &stateLoop{g: g, rings: g.opts.replayed.Clone(), metas: map[string]Meta{}, addrs: map[string]memberlist.Address{}, alive: map[string]bool{}}
 }
 
-// run handles the inbox and the work that others ask for, until ctx ends or this node's
-// place in the cluster is lost.
+// run handles the inbox and the work of other goroutines, until ctx ends or this node loses its
+// membership.
 func (k *stateLoop) run(ctx context.Context) error {
 	defer close(k.g.stopped)
 	var again <-chan time.Time
@@ -66,7 +66,7 @@ func (k *stateLoop) run(ctx context.Context) error {
 	}
 }
 
-// checkStillMember returns an error if this node has lost its place in the cluster.
+// checkStillMember returns an error if this node has lost its membership.
 func (k *stateLoop) checkStillMember() error {
 	if k.ring == nil {
 		return nil
@@ -74,7 +74,7 @@ func (k *stateLoop) checkStillMember() error {
 	return checkMembership(k.ring, k.g.self)
 }
 
-// processInbox takes in what memberlist's callbacks left in the inbox.
+// processInbox applies what memberlist's callbacks left in the inbox.
 func (k *stateLoop) processInbox() error {
 	nodes, h := k.g.inbox.drain()
 	changed := false
@@ -95,7 +95,7 @@ func (k *stateLoop) processInbox() error {
 	}
 	next, err := k.backlog.Merge(h)
 	if err != nil {
-		next = h // the backlog is of no use: it came from elsewhere
+		next = h // the backlog is of another cluster: drop it
 	}
 	k.backlog = nil
 	if next.Len() == 0 {
@@ -119,8 +119,9 @@ func (k *stateLoop) storeFailed(h *ring.History) bool {
 	return err == nil
 }
 
-// applyNodeUpdate takes in what memberlist said of a node, and reports whether that is new. Memberlist
-// says it only once. So a node that has not joined yet notes the nodes of all clusters.
+// applyNodeUpdate applies what memberlist said of a node, and reports whether that is new.
+// Memberlist says it only once, so a node that has not joined yet records the nodes of all
+// clusters.
 func (k *stateLoop) applyNodeUpdate(name string, n nodeUpdate) bool {
 	m, err := DecodeMeta(n.meta)
 	if err != nil || m.Name != name || k.history != nil && m.Cluster != k.history.Cluster() {
@@ -181,7 +182,7 @@ func (k *stateLoop) add(e ring.Event) error {
 	return err
 }
 
-// merge adds h to the history, and spreads the events that are new.
+// merge adds h to the history, and broadcasts the events that are new.
 func (k *stateLoop) merge(h *ring.History) (changed bool, err error) {
 	missing := k.history.Missing(h)
 	next, err := k.history.Merge(h)
@@ -220,7 +221,7 @@ func (k *stateLoop) logLostDisks(next *ring.Ring) {
 	}
 }
 
-// broadcast starts to send events to everybody.
+// broadcast starts to send events to all members.
 func (k *stateLoop) broadcast(events []ring.Event) {
 	for i := range events {
 		h, err := ring.NewHistory(events[i])
@@ -239,7 +240,7 @@ func (k *stateLoop) broadcast(events []ring.Event) {
 	}
 }
 
-// liveAddresses returns where memberlist reaches the other members that are alive.
+// liveAddresses returns memberlist's addresses of the other live members.
 func (k *stateLoop) liveAddresses() []memberlist.Address {
 	var out []memberlist.Address
 	for name, addr := range k.addrs {
@@ -250,7 +251,7 @@ func (k *stateLoop) liveAddresses() []memberlist.Address {
 	return out
 }
 
-// install makes h, which is persisted already, the history that everybody sees.
+// install makes h, which is persisted already, the published history.
 func (k *stateLoop) install(h *ring.History, r *ring.Ring) {
 	if k.history == nil {
 		k.forgetForeignNodes(h.Cluster())
@@ -296,9 +297,8 @@ func (k *stateLoop) members() map[string]Meta {
 	return out
 }
 
-// persistMembers stores who the members are. Without it a restarted node finds
-// them at their older addresses, or by its seeds: a failure is no more than a
-// warning.
+// persistMembers stores the members' metadata. Without it a restarted node finds them at their
+// older addresses, or through its seeds, so a failure is only a warning.
 func (k *stateLoop) persistMembers() {
 	b, err := encodeMembers(k.members())
 	if err == nil && bytes.Equal(b, k.persisted) {
@@ -314,7 +314,7 @@ func (k *stateLoop) persistMembers() {
 	k.persisted = b
 }
 
-// publishSelf gives memberlist the present metadata of this node.
+// publishSelf gives memberlist the current metadata of this node.
 func (k *stateLoop) publishSelf() error {
 	if err := k.delegate.setSelf(k.g.self); err != nil {
 		return err

@@ -15,14 +15,14 @@ import (
 	"github.com/hashicorp/memberlist"
 )
 
-// Memberlist's timings. A node that dies silently is noticed after 1.5 to 2.5 s: until it
-// is probed (within about one interval), the probe itself (one interval), and the suspicion
-// (two intervals, in which the node can object).
+// Memberlist's timings. A node that dies silently is noticed after 1.5 to 2.5 s: until it is
+// probed (within about one interval), the probe itself (one interval), and the suspicion (two
+// intervals, in which the node can refute it).
 const (
 	probeInterval   = 500 * time.Millisecond
-	probeTimeout    = 200 * time.Millisecond // then by way of others, and by TCP
+	probeTimeout    = 200 * time.Millisecond // then indirectly, and by TCP
 	suspicionMult   = 2
-	maxHealthMult   = 2 // probes slow down to this where this node itself is slow
+	maxHealthMult   = 2 // by how much probes slow down if this node itself is slow
 	gossipInterval  = 100 * time.Millisecond
 	gossipDead      = 15 * time.Second
 	pushPullEvery   = 5 * time.Second
@@ -168,8 +168,8 @@ func (g *Gossip) config(ip net.IP, port int) *memberlist.Config {
 	return c
 }
 
-// shutdown says goodbye and shuts memberlist down. It returns when nothing of memberlist runs
-// any more: Shutdown alone does not wait for a running probe.
+// shutdown announces the leave if goodbye is set, and stops memberlist. It returns when nothing
+// of memberlist runs any more: its Shutdown alone does not wait for a running probe.
 func (g *Gossip) shutdown(m *memberlist.Memberlist, l *transport, goodbye bool) {
 	if goodbye && isListedAlive(m, g.self.Name, nil) {
 		if err := m.Leave(leaveTimeout); err != nil {
@@ -198,9 +198,9 @@ func (w logWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// checkNotLoopback returns an error if a new node is to find nodes on other machines, and those could not
-// reach it. host is where it was told to listen, ip what others would be told. A machine often takes
-// its own name for a loopback address.
+// checkNotLoopback returns an error if a new node has seeds on other machines, but would
+// advertise a loopback address. host is where it was told to listen, ip what it would
+// advertise. A machine often resolves its own name to a loopback address.
 func (g *Gossip) checkNotLoopback(ctx context.Context, host string, ip netip.Addr) error {
 	if !ip.IsLoopback() || g.View().Ring != nil {
 		return nil
@@ -208,7 +208,7 @@ func (g *Gossip) checkNotLoopback(ctx context.Context, host string, ip netip.Add
 	for _, seed := range g.opts.Seeds {
 		addrs, err := g.resolveAll(ctx, seed)
 		if err != nil || isLoopback(hostOf(addrs[0])) {
-			continue // who cannot be found now is looked for later
+			continue // a seed that does not resolve is retried later
 		}
 		what := fmt.Sprintf("this node would listen at %s", ip)
 		if _, err := netip.ParseAddr(host); err != nil {
@@ -224,7 +224,7 @@ func hostOf(addr string) string {
 	return host
 }
 
-// resolveAll returns all addresses that a host:port stands for: one host name may belong to
+// resolveAll returns all addresses that a host:port resolves to: one host name may belong to
 // several nodes.
 func (g *Gossip) resolveAll(ctx context.Context, of string) ([]string, error) {
 	host, port, ok := splitAddr(of)
@@ -236,7 +236,7 @@ func (g *Gossip) resolveAll(ctx context.Context, of string) ([]string, error) {
 	switch {
 	case err == nil:
 		ips = append(ips, ip.Unmap())
-	case g.opts.Transport == nil: // else there are no names
+	case g.opts.Transport == nil: // an injected transport has no DNS
 		if ips, err = lookup(ctx, host); err != nil {
 			return nil, rootCause(err)
 		}

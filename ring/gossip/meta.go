@@ -27,7 +27,7 @@ type Meta struct {
 	// speaks.
 	Oldest, Newest uint8
 
-	Start uint64 // names this start of the node (package fencing); 0 of an older release
+	Start uint64 // identifies this start of the node (package fencing)
 }
 
 // MaxMeta is the longest encoding that memberlist carries.
@@ -44,8 +44,8 @@ var ErrBadMeta = errors.New("bad node metadata")
 //	         [1][s text]               not host:port
 //	         [2+i][port 2B BE]         the i-th host
 //
-// Bytes after these fields are a later format's and are skipped. The first release
-// ends with the addresses, and speaks version 1.
+// Bytes after these fields belong to a later format, and are skipped. The last three fields may
+// be missing, in old data directories and from nodes that are too old to join.
 const metaFormat = 1
 
 const (
@@ -155,7 +155,7 @@ func DecodeMeta(b []byte) (Meta, error) {
 	return m, nil
 }
 
-// decoder reads what nodes say of each other.
+// decoder reads the messages of this package.
 type decoder struct{ codec.Reader }
 
 func (d *decoder) string() string { return string(d.Bytes()) }

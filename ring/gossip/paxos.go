@@ -9,12 +9,11 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// A cluster begins with one founding event. Its new nodes, those that --join lists, decide
-// which one, as Paxos decides on a value: a node that wants to found the cluster asks all
-// for a promise, and then asks all to accept an event. A majority has to agree each time.
-// Any two majorities share a node, which passes on what was accepted before. So a second
-// event is never decided on, whoever asks, however often, and whatever is lost or dies in
-// between. This file is pure.
+// This file is the pure part of single-decree Paxos, by which the nodes that --join lists
+// choose the cluster's one founding event. A proposer asks all nodes for a promise, and then
+// asks all to accept an event. A majority has to agree each time. Any two majorities share a
+// node, which passes on what was accepted before. So a second event is never chosen, whoever
+// proposes, however often, and whatever is lost or crashes in between.
 
 // ballot numbers an attempt to found the cluster.
 type ballot struct{ round, actor uint64 }
@@ -29,16 +28,15 @@ type proposal struct {
 	author uint64        // the actor of the node that made it
 }
 
-// voter is what a new node has promised and accepted. It is stored before anybody
-// hears of it.
+// voter is the state of a Paxos acceptor: what a new node has promised and accepted. It is
+// stored before any reply is sent.
 type voter struct {
 	promised ballot // older ballots are refused
 	accepted ballot // of the proposal, if there is one
 	proposal
 }
 
-// answer returns what a new node says to a question, and whether that has changed
-// the voter.
+// answer returns the acceptor's reply to a request, and whether its state has changed.
 func (v *voter) answer(q *vote) (a vote, changed bool) {
 	a = vote{kind: q.kind + voteAnswer, ballot: q.ballot, to: q.to}
 	if !q.ballot.before(v.promised) {
@@ -53,7 +51,7 @@ func (v *voter) answer(q *vote) (a vote, changed bool) {
 	return a, changed
 }
 
-// poll is a question to all nodes of a list, and what came back.
+// poll collects the replies of all listed nodes to one request.
 type poll struct {
 	addrs   []string
 	answers map[string]vote  // by the address that was asked
@@ -64,7 +62,7 @@ func newPoll(addrs []string) *poll {
 	return &poll{addrs: addrs, answers: map[string]vote{}, silent: map[string]error{}}
 }
 
-// done reports whether nobody is left to be waited for.
+// done reports whether every node has replied or failed.
 func (p *poll) done() bool { return len(p.answers)+len(p.silent) >= len(p.addrs) }
 
 // member returns the answer of a node that has a cluster already, nil if there is
@@ -98,7 +96,7 @@ func (p *poll) hasMajority() bool {
 	return agreed >= enough
 }
 
-// highestPromise returns the highest ballot that anybody has promised.
+// highestPromise returns the highest ballot that any node has promised.
 func (p *poll) highestPromise() ballot {
 	var top ballot
 	for _, a := range p.answers {
@@ -121,9 +119,9 @@ func (p *poll) choose(own proposal) proposal {
 	return own
 }
 
-// differing returns the nodes that were started with other settings than the asker. It
-// returns none if an event was accepted before, because the asker is not free to change
-// that event.
+// differing returns the nodes that were started with other settings than the proposer. It
+// returns none if an event was accepted before, because the proposer is not free to change that
+// event.
 func (p *poll) differing() (nodes []string) {
 	for _, addr := range p.addrs {
 		a := p.answers[addr]
@@ -137,39 +135,39 @@ func (p *poll) differing() (nodes []string) {
 	return nodes
 }
 
-// The kinds of votes. The kind of an answer is that of its question plus voteAnswer.
+// The kinds of Paxos messages. The kind of a reply is that of its request plus voteAnswer.
 const (
-	votePromise = 1 // will you refuse older ballots?
-	voteAccept  = 2 // do you accept this proposal?
+	votePromise = 1 // phase 1 (prepare)
+	voteAccept  = 2 // phase 2 (accept)
 	voteAnswer  = 4
 )
 
-// vote is a question or an answer on its way between two nodes.
+// vote is a Paxos request or reply.
 type vote struct {
 	kind   byte
 	ballot ballot
-	to     string // the address that is asked, as the asker calls it
-	from   string // a question: the gossip address for the answer
-	name   string // of who asks, or answers
+	to     string // the acceptor's address, as the proposer knows it
+	from   string // request: the gossip address for the reply
+	name   string // of the sender
 
-	// Only answers have these.
+	// Only replies have these.
 	granted bool
 	actor   uint64
 	cluster uint64 // of which the node is a member: nothing is to be founded
-	hasName bool   // that cluster has a member of the asker's name
-	differs bool   // the node was started for another cluster than the asker would found
+	hasName bool   // that cluster has a member of the proposer's name
+	differs bool   // the node was started with other settings than the proposal has
 
-	voter // answer: the voter as it is now; question: the proposal
+	voter // reply: the acceptor's state; request: the proposal
 }
 
 // A vote's encoding. s is a uvarint length and that many bytes.
 //
 //	[format 2][kind 1B][ballot][s to][s from][s name][flags 1B][actor 8B LE][cluster 8B LE][voter]
-//	flags   1: granted, 2: misses, 4: differs
+//	flags   1: granted, 2: hasName, 4: differs
 //	ballot  [round 8B LE][actor 8B LE]
 //	voter   [promised ballot][accepted ballot][author 8B LE][event]   the event as a history, or nothing
 //
-// The first byte tells it from a state, whose format is 1.
+// The first byte distinguishes it from a state, whose format is 1.
 const voteFormat = 2
 
 const (

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// How often others are tried.
+// How often other nodes are dialled.
 const (
 	reconnectEvery       = 500 * time.Millisecond // between two checks for members that are not alive
 	reconnectMin         = 500 * time.Millisecond // before such a member is tried again, at first
@@ -21,14 +21,14 @@ const (
 	reconnectFanout      = 8                      // addresses tried at once, and members in one check
 	largeCluster         = 32                     // members: with more of them, each tries fewer, and less often
 	unknownSeedEvery     = 30 * time.Second       // before a seed is tried again that is no member
-	announcePeriod       = 10 * time.Second       // so long after a start, others are told who this is
+	announcePeriod       = 10 * time.Second       // for so long after a start, the node announces itself to other members
 	announceOneIn        = 5                      // one check in so many does so, above largeCluster members
 	updateLimit          = 500 * time.Millisecond
-	accidentalClusterAge = 10 * time.Minute // younger clusters made by default give way to others
+	accidentalClusterAge = 10 * time.Minute // a younger single-node cluster yields to one that has a member of its name
 )
 
-// joiner gets this node into its cluster, and back in touch with members that it has lost:
-// memberlist forgets dead nodes, and so never heals a long network partition.
+// joiner gets this node into its cluster, and reconnects it to members that it has lost.
+// Memberlist forgets dead nodes, and so would never heal a long network partition.
 type joiner struct {
 	g        *Gossip
 	list     *memberlist.Memberlist
@@ -37,9 +37,9 @@ type joiner struct {
 	founder  *founder
 	reported map[uint64]time.Time // other clusters, by when they were logged
 
-	complete       *View         // the view in which no member was missing, and all seeds were members
-	warnedNotAlone bool          // advise has logged its advice
-	announcing     chan struct{} // held while memberlist's UpdateNode runs, which is for one at a time
+	complete       *View // the view in which no member was missing, and all seeds were members
+	warnedNotAlone bool
+	announcing     chan struct{} // a semaphore around memberlist's UpdateNode, which is not safe for concurrent use
 }
 
 func (j *joiner) run(ctx context.Context) error {
@@ -67,8 +67,8 @@ func (j *joiner) dial(ctx context.Context, to string) (addr string, err error) {
 	return addr, err
 }
 
-// announce makes memberlist spread this node's metadata, if it does not do so yet.
-// Memberlist may get that wrong when others tell of a node of this name at the same time.
+// announce makes memberlist spread this node's metadata, if it does not do so yet. Memberlist
+// may miss an update when it receives rumours about this node's name at the same time.
 func (j *joiner) announce() {
 	j.announcing <- struct{}{}
 	defer func() { <-j.announcing }()
@@ -79,7 +79,7 @@ func (j *joiner) announce() {
 	}
 }
 
-// isListedAlive reports whether memberlist takes a node for alive, and has its metadata.
+// isListedAlive reports whether memberlist takes a node for alive, and has this metadata.
 func isListedAlive(list *memberlist.Memberlist, name string, meta []byte) bool {
 	return slices.ContainsFunc(list.Members(), func(n *memberlist.Node) bool {
 		return n.Name == name && (meta == nil || bytes.Equal(n.Meta, meta))
@@ -93,7 +93,7 @@ type retry struct {
 	addr  string // that the name stood for
 }
 
-// reconnect tries to reach members that are not alive, until ctx ends.
+// reconnect dials members that are down, until ctx ends.
 func (j *joiner) reconnect(ctx context.Context) error {
 	retries := map[string]retry{}
 	started := time.Now()
@@ -136,10 +136,10 @@ func (j *joiner) reconnect(ctx context.Context) error {
 	}
 }
 
-// dueAddrs returns the addresses to try now. These are members that are not alive, and seeds, if
-// no other member is alive or the seed is no member: it may be in another cluster, or new
-// and not know this one. Of many lost members it returns only a few, different ones each
-// time: all members look for them, and one that answers tells about all.
+// dueAddrs returns the addresses to dial now. These are members that are down, and seeds if no
+// other member is alive or the seed is no member: it may be in another cluster, or be new and
+// not know this one. Of many lost members it returns only a few, different ones each time: all
+// members look for them, and one that answers tells about all.
 func (j *joiner) dueAddrs(v *View, retries map[string]retry) []string {
 	if v == j.complete {
 		return nil
@@ -179,7 +179,8 @@ func (j *joiner) dueAddrs(v *View, retries map[string]retry) []string {
 	return out
 }
 
-// appendIfDue adds an address to those to try now, if it is due. The pauses grow up to the longest.
+// appendIfDue appends an address to those to dial now, if its backoff is over. The backoff
+// grows up to longest.
 func (j *joiner) appendIfDue(addr string, longest time.Duration, retries map[string]retry, out []string) []string {
 	r := retries[addr]
 	if addr == "" || slices.Contains(out, addr) || time.Now().Before(r.at) {
@@ -191,9 +192,9 @@ func (j *joiner) appendIfDue(addr string, longest time.Duration, retries map[str
 	return append(out, addr)
 }
 
-// anyAlive returns the address of one other member that is alive. After a restart at a new
-// address, others first take this node for alive at the old one. They accept the new one
-// only after they have taken the node for dead, so they have to be told repeatedly.
+// anyAlive returns the address of one other live member. After a restart at a new address,
+// other members first take this node for alive at the old one. They accept the new address only
+// after they have declared the node dead, so they have to be told repeatedly.
 func (j *joiner) anyAlive(v *View) []string {
 	for name, alive := range v.Alive { // in random order
 		if addr := v.Members[name].GossipAddr; alive && addr != "" && name != j.g.opts.Self.Name {
@@ -203,10 +204,10 @@ func (j *joiner) anyAlive(v *View) []string {
 	return nil
 }
 
-// checkForeign logs the other clusters that this node has met. If this node is alone in its own
-// cluster, it returns a *ForeignError in two cases: the node was just started to join the
-// other cluster, or it was started to be alone and the other cluster has a member of its
-// name, so this node must have lost its disk. asked are the addresses that were tried.
+// checkForeign logs the foreign clusters that this node has met. If this node is alone in its
+// own cluster, it returns a *ForeignError in two cases: the node was just started to join the
+// other cluster; or it was started to be alone and the other cluster has a member of its name,
+// so this node must have lost its disk. asked are the addresses that were dialled.
 func (j *joiner) checkForeign(ctx context.Context, v *View, asked []string, starts bool) error {
 	for _, o := range j.delegate.foreignClusters() {
 		if len(v.Ring.Members()) == 1 {
@@ -224,9 +225,9 @@ func (j *joiner) checkForeign(ctx context.Context, v *View, asked []string, star
 	return nil
 }
 
-// warnIfNotAlone tells the operator once, if a node that was started alone now has others, how to
-// start it from now on. Otherwise, if it lost its disk, it would found a cluster of its
-// own.
+// warnIfNotAlone tells the operator once, if a node that was started alone now has other
+// members, to start it with --join from now on. Otherwise, if it lost its disk, it would found
+// a cluster of its own.
 func (j *joiner) warnIfNotAlone(v *View) {
 	if n := len(v.Ring.Members()); !j.g.opts.Alone || j.warnedNotAlone || n == 1 || len(v.Members) < n {
 		return

@@ -7,13 +7,14 @@ import (
 	"sync"
 )
 
-// SetSecrets changes the cluster secret while the node runs. Gossip is encrypted with secret from now
-// on. What others encrypt with it or with one of accepted can be read. A node that was started
-// without a secret stays without. It must not be called twice at the same time.
+// SetSecrets rotates the cluster secret while the node runs. Gossip is encrypted with secret
+// from now on, and can be decrypted with it or with one of accepted. A node that was started
+// without a secret stays without. SetSecrets must not be called concurrently with itself.
 //
-// A cluster changes its secret in three rounds, each of which reaches all nodes before the next one
-// begins: all accept the new secret too; all encrypt with it; nobody accepts the old one any more. So
-// the nodes always understand each other, although they are never changed at the same moment.
+// A cluster rotates its secret in three rounds, each of which reaches all nodes before the next
+// one begins: all accept the new secret too; all encrypt with it; none accepts the old one any
+// more. So the nodes always understand each other, although they are never changed at the same
+// moment.
 func (g *Gossip) SetSecrets(secret []byte, accepted ...[]byte) {
 	if g.keys == nil {
 		return
@@ -42,7 +43,7 @@ type secretMismatches struct {
 	addrs map[string]bool
 }
 
-// record takes in what came of asking the node at an address.
+// record stores the result of contacting the node at an address.
 func (s *secretMismatches) record(addr string, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

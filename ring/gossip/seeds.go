@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// How a new node looks for its cluster, and what it says meanwhile.
+// How a new node looks for its cluster, and how often it logs meanwhile.
 const (
 	seedMin         = 250 * time.Millisecond // between two rounds of all seeds, at first
 	seedMax         = 2 * time.Second        // and later
@@ -23,9 +23,8 @@ const (
 	probeLimit      = time.Second            // for finding out what a port speaks
 )
 
-// startRounds is the number of rounds of all seeds, about ten seconds, in which a mistake
-// in the flags ends a node. A node that has run for longer was not just started with a
-// mistake.
+// startRounds is the number of seed rounds, about ten seconds, in which an apparent mistake in
+// the flags stops the node. After that the cause is probably on the other node.
 const startRounds = 8
 
 // howToFound ends the message of a new node that knows of no cluster yet.
@@ -34,19 +33,19 @@ const howToFound = " If there is no cluster yet, found it, once, on any one node
 // errNoAnswer: no member of any cluster has answered yet.
 var errNoAnswer = errors.New("no member has answered")
 
-// fatal is an error of joining for which another attempt is of no use.
+// fatal marks an error of joining that a retry cannot fix.
 type fatal struct{ error }
 
 func (f fatal) Unwrap() error { return f.error }
 
-// seedResult is what came of asking one address.
+// seedResult is the result of contacting one address.
 type seedResult struct {
 	addr string
 	err  error
 }
 
-// seedFinder gets a new node into its cluster: the cluster of its seeds, one that has a place
-// for the node and calls it, or one that an operator founds.
+// seedFinder gets a new node into its cluster: the cluster of its seeds, one that expects the
+// node and contacts it, or one that an operator founds.
 type seedFinder struct {
 	*joiner
 	began          time.Time
@@ -69,8 +68,8 @@ func (s *seedFinder) run(ctx context.Context) error {
 	return group.Wait()
 }
 
-// acceptOffers accepts what others offer, at once. A round of seeds could not: it may have to
-// wait for a seed that does not answer.
+// acceptOffers handles unasked offers at once. A seed round could not: it may have to wait for
+// a seed that does not answer.
 func (s *seedFinder) acceptOffers(ctx context.Context) error {
 	for {
 		select {
@@ -89,7 +88,7 @@ func (s *seedFinder) acceptOffers(ctx context.Context) error {
 	}
 }
 
-// askSeeds asks all seeds, again and again.
+// askSeeds runs seed rounds with backoff, until the node is a member.
 func (s *seedFinder) askSeeds(ctx context.Context) error {
 	for pause := seedMin; ctx.Err() == nil && s.g.View().Ring == nil; pause = min(2*pause, seedMax) {
 		s.announce()
@@ -114,12 +113,12 @@ func (s *seedFinder) askSeeds(ctx context.Context) error {
 		next.Stop()
 	}
 	if ctx.Err() == nil {
-		s.announceJoined("") // no seed let it in, but others called it, or it founded the cluster
+		s.announceJoined("") // it joined by an unasked offer, or founded the cluster
 	}
 	return nil
 }
 
-// seedRound asks all seeds at once.
+// seedRound contacts all seeds at once.
 func (s *seedFinder) seedRound(ctx context.Context) (states []seedResult, err error) {
 	if err := s.g.onLoop((*stateLoop).discardOffer); err != nil {
 		return nil, err
@@ -158,8 +157,7 @@ func (s *seedFinder) seedRound(ctx context.Context) (states []seedResult, err er
 }
 
 // askSeed exchanges all state with the node at an address, and joins its cluster. If the node
-// cannot be reached, state says why. If it does not let this node in, the delegate knows
-// why.
+// cannot be reached, state says why. If it refuses this node, the delegate has the reason.
 func (s *seedFinder) askSeed(state *seedResult) error {
 	_, err := s.list.Join([]string{state.addr})
 	if err == nil {
@@ -178,7 +176,7 @@ func (s *seedFinder) askSeed(state *seedResult) error {
 
 // announceJoined tells the cluster that this node is a member from now on.
 func (s *seedFinder) announceJoined(addr string) {
-	// The keeper may not have finished joining yet.
+	// The state loop may not have finished joining yet.
 	if err := s.g.onLoop((*stateLoop).publishSelf); err != nil {
 		s.g.log.Debug("the new member cannot say who it is", "err", err)
 	}
@@ -190,9 +188,8 @@ func (s *seedFinder) announceJoined(addr string) {
 	}
 }
 
-// checkMisconfigured returns an error if waiting does not help, because there is a mistake in the
-// flags of this node or of the others. A node that has waited for long was not just started
-// with a mistake.
+// checkMisconfigured returns an error if waiting does not help, because the flags of this node
+// or of the seeds are wrong. See startRounds.
 func (s *seedFinder) checkMisconfigured(states []seedResult) error {
 	s.rounds++
 	fresh := s.rounds <= startRounds
@@ -230,7 +227,8 @@ func (s *seedFinder) checkMisconfigured(states []seedResult) error {
 	return nil
 }
 
-// reportWaiting stores what this node waits for, for Waiting to return, and logs it now and then.
+// reportWaiting stores what this node waits for, for Waiting to return, and logs it now and
+// then.
 func (s *seedFinder) reportWaiting(states []seedResult, err error) {
 	text := s.describe(states, err)
 	s.g.waiting.Store(&text)
@@ -316,7 +314,7 @@ func sniffProtocol(c net.Conn) string {
 	return ""
 }
 
-// rootCause returns the innermost error: "connection refused".
+// rootCause returns the innermost error, such as "connection refused".
 func rootCause(err error) error {
 	for {
 		inner := errors.Unwrap(err)

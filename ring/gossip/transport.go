@@ -21,7 +21,7 @@ type transport struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	streams chan net.Conn
-	started chan struct{}  // closed when memberlist knows its own node; earlier, it believes others
+	started chan struct{}  // closed once memberlist knows its own node; before that it would believe rumours
 	stopped chan struct{}  // closed when the transport has stopped
 	relay   sync.WaitGroup // the goroutine that passes streams on
 	open    sync.WaitGroup // streams that memberlist has not closed
@@ -91,7 +91,7 @@ func (l *transport) track(c net.Conn, inbound bool) *stream {
 	return s
 }
 
-// stream is a connection that its link knows of.
+// stream is a connection that its transport tracks.
 type stream struct {
 	net.Conn
 	link *transport

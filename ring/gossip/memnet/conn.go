@@ -24,7 +24,7 @@ type Conn struct {
 
 	dialled       bool      // by this end
 	closed        bool      // by its own side
-	closing       bool      // closed by a side that stands still: see suspendedLocked
+	closing       bool      // closed by a suspended side: see suspendedLocked
 	brokenAt      time.Time // when this end learns that the connection was reset; zero: it was not
 	readDeadline  time.Time
 	writeDeadline time.Time
@@ -102,14 +102,14 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// suspendedLocked reports whether the user of this end stands still, because its process is
-// frozen or the connection is held. Meanwhile the user notices neither a deadline nor that
-// the end was closed. When it goes on, it may first find the data that has waited for it.
+// suspendedLocked reports whether the user of this end is suspended, because its process is
+// frozen or the connection is held. Meanwhile the user notices neither a deadline nor that the
+// end was closed. When it resumes, it may first read the data that has waited for it.
 func (c *Conn) suspendedLocked() bool {
 	return !c.local.dead && (c.in.held || c.net.mu.frozen[c.local.name])
 }
 
-// errLocked returns why the end cannot be used, and until when it can.
+// errLocked returns why the end cannot be used, or else until when it can.
 func (c *Conn) errLocked(deadline, now time.Time) (until time.Time, err error) {
 	if c.closed {
 		return until, net.ErrClosed
@@ -271,7 +271,7 @@ func (c *Conn) closeLocked() {
 	c.dropLocked()
 }
 
-// dropLocked ends this side without a word to the other.
+// dropLocked ends this side without notifying the other.
 func (c *Conn) dropLocked() {
 	c.closed = true
 	c.in.segments, c.in.size = nil, 0

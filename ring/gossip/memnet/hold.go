@@ -2,8 +2,8 @@ package memnet
 
 import "time"
 
-// lateClose is how long a process that goes on after a standstill may still use connections
-// that it has closed meanwhile.
+// lateClose is how long a process that resumes may still use connections that it closed while
+// it was suspended.
 const lateClose = 2 * time.Millisecond
 
 // Hold keeps back what one host sends to another on connections that it has already dialled.
@@ -40,9 +40,9 @@ func (n *Network) releaseLocked(of func(*Conn) bool) {
 	n.resumeLocked(false)
 }
 
-// resumeLocked really closes the ends that were closed while their users stood still. Before
-// that, the users have some time to read what waits for them. With race, half of the ends
-// are closed at once instead.
+// resumeLocked really closes the ends that were closed while their users were suspended. Before
+// that, the users have some time to read what waits for them. With race, half of the ends are
+// closed at once instead.
 func (n *Network) resumeLocked(race bool) {
 	for c := range n.mu.conns {
 		if !c.closing || c.closed || c.suspendedLocked() {

@@ -181,8 +181,8 @@ func (h *Host) awaitPath(ctx context.Context, ip string, there bool) error {
 
 var errNoHost = errors.New("no route to host")
 
-// checkPath looks at the way to a host, or back from it: whether it is open and how
-// long it takes; else what to wait for.
+// checkPath reports whether the path to a host, or back from it, is open, and its delay. If it
+// is not open, it returns what to wait for.
 func (h *Host) checkPath(ip string, there bool) (ready bool, delay time.Duration, changed <-chan struct{}, until time.Time, err error) {
 	n := h.net
 	n.mu.Lock()

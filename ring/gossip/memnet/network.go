@@ -15,16 +15,16 @@ import (
 // retransmission gets through.
 const maxHealDelay = 300 * time.Millisecond
 
-// Network connects hosts under virtual time. Every pair of hosts has two
-// links, one a direction, and each fault is a property of a link or of a host.
-// What it draws at random depends on the seed, the link and the number of the
-// connection on it, never on the order in which goroutines run.
+// Network connects hosts in virtual time. Every pair of hosts has two links, one for each
+// direction, and each fault is a property of a link or of a host. Its random draws depend on
+// the seed, the link and the number of the connection on it, never on the order in which
+// goroutines run.
 //
-// One mutex guards all of it, connections included; it is never held while
-// anything waits. A Network starts no goroutine.
+// One mutex guards all of it, connections included; it is never held while anything waits. A
+// Network starts no goroutine.
 type Network struct {
 	seed      uint64
-	low, high time.Duration // how long a link takes that nobody has changed
+	low, high time.Duration // the default delay of a link
 
 	mu struct {
 		sync.Mutex
@@ -123,8 +123,8 @@ func (n *Network) update(change func()) {
 	n.changedLocked()
 }
 
-// CutOneWay stops everything from one host to another: packets are lost,
-// streams stall, new connections do not come about.
+// CutOneWay stops everything from one host to another: packets are lost, streams stall, and
+// dials wait.
 func (n *Network) CutOneWay(from, to string) {
 	n.update(func() { n.linkLocked(from, to).cut = true })
 }
@@ -158,8 +158,8 @@ func (n *Network) Heal(pair ...string) {
 	})
 }
 
-// Freeze stalls a host's input and output, as stopping its process does: what
-// is sent to it waits, packets beyond its buffers aside.
+// Freeze stalls a host's input and output, as SIGSTOP does: what is sent to it waits, except
+// for packets that overflow its buffers.
 func (n *Network) Freeze(host string) { n.update(func() { n.mu.frozen[host] = true }) }
 
 // Thaw ends a freeze.

@@ -16,12 +16,12 @@ const (
 	packetBuffer = 1024
 	// frozenBuffer is how many wait for a frozen process to go on.
 	frozenBuffer = 256
-	// maxDuplicateDelay is how much later a packet that was doubled arrives again.
+	// maxDuplicateDelay bounds how much later the duplicate of a packet arrives.
 	maxDuplicateDelay = 30 * time.Second
 )
 
-// Transport carries memberlist over a Network: packets that may be lost,
-// doubled and overtaken, and streams. It starts no goroutine.
+// Transport carries memberlist over a Network: streams, and packets that may be lost,
+// duplicated and reordered. It starts no goroutine.
 type Transport struct {
 	host    *Host
 	streams *listener
@@ -87,7 +87,7 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	data := slices.Clone(b)
 	for i := range copies {
 		delay := Between(l.rng, l.min, l.max)
-		if i > 0 { // the second one goes astray
+		if i > 0 { // the duplicate is late
 			delay += Between(l.rng, 0, maxDuplicateDelay)
 		}
 		time.AfterFunc(delay, func() { t.deliver(data, ip, port) })
@@ -116,7 +116,7 @@ func (t *Transport) deliver(data []byte, ip string, port int) {
 	}
 }
 
-// enqueue hands a packet to the reader, if there is room.
+// enqueue hands a packet to the reader, unless its buffer is full.
 func (t *Transport) enqueue(p *memberlist.Packet) {
 	select {
 	case t.packets <- p:
