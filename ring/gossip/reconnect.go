@@ -97,13 +97,13 @@ type retry struct {
 func (j *joiner) reconnect(ctx context.Context) error {
 	retries := map[string]retry{}
 	started := time.Now()
-	for looks := 0; ; looks++ {
+	for checks := 0; ; checks++ {
 		j.raiseRequiredVersion()
 		j.announce()
 		v := j.g.View()
 		j.warnIfNotAlone(v)
 		targets := j.dueAddrs(v, retries)
-		if time.Since(started) < announcePeriod && (len(v.Alive) <= largeCluster || looks%announceOneIn == 0) {
+		if time.Since(started) < announcePeriod && (len(v.Alive) <= largeCluster || checks%announceOneIn == 0) {
 			targets = append(targets, j.anyAlive(v)...)
 		}
 		told := len(targets) // known from --join or from members; the rest belong to other clusters
