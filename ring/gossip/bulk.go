@@ -53,6 +53,6 @@ func (c *bulkSender) send(a memberlist.Address, b []byte) {
 	}
 	n := &memberlist.Node{Name: a.Name, Addr: net.ParseIP(host), Port: port}
 	if err := c.list.SendReliable(n, b); err != nil {
-		c.g.log.Debug("events were not sent, they will come by push/pull", "to", a.Addr, "err", err)
+		c.g.log.Debug("cannot send events, push/pull will deliver them", "to", a.Addr, "err", err)
 	}
 }

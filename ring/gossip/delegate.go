@@ -112,7 +112,7 @@ func (d *delegate) NotifyMsg(b []byte) {
 	}
 	v, err := decodeVote(bytes.Clone(b))
 	if err != nil {
-		d.log.Debug("a vote that cannot be read", "err", err)
+		d.log.Debug("cannot decode a Paxos message", "err", err)
 		return
 	}
 	select {
@@ -157,7 +157,7 @@ func (d *delegate) receive(b []byte) {
 		}
 	}
 	if err != nil {
-		d.log.Debug("gossip that is not taken in", "err", err)
+		d.log.Debug("ignoring a gossip message", "err", err)
 	}
 }
 

@@ -203,7 +203,7 @@ func (k *stateLoop) joinOffered() error {
 		err = checkMembership(r, k.g.self)
 	}
 	if err != nil {
-		return fatal{fmt.Errorf("the cluster does not take this node in: %w", err)}
+		return fatal{fmt.Errorf("the cluster does not admit this node: %w", err)}
 	}
 	if err := k.commit(h); err != nil {
 		return err

@@ -95,7 +95,7 @@ func (f *founder) reply(q *vote) {
 		err = f.send(q.from, &a)
 	}
 	if err != nil {
-		f.g.log.Debug("a question about founding a cluster is not answered", "from", q.from, "err", err)
+		f.g.log.Debug("cannot answer a Paxos request", "from", q.from, "err", err)
 	}
 }
 

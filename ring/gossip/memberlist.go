@@ -173,7 +173,7 @@ func (g *Gossip) config(ip net.IP, port int) *memberlist.Config {
 func (g *Gossip) shutdown(m *memberlist.Memberlist, l *transport, goodbye bool) {
 	if goodbye && isListedAlive(m, g.self.Name, nil) {
 		if err := m.Leave(leaveTimeout); err != nil {
-			g.log.Debug("nobody was told of the leave", "err", err)
+			g.log.Debug("cannot announce the shutdown", "err", err)
 		}
 	}
 	if err := m.Shutdown(); err != nil {

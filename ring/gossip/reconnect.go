@@ -74,7 +74,7 @@ func (j *joiner) announce() {
 	defer func() { <-j.announcing }()
 	if self := j.g.opts.Self.Name; !isListedAlive(j.list, self, j.delegate.NodeMeta(MaxMeta)) {
 		if err := j.list.UpdateNode(updateLimit); err != nil {
-			j.g.log.Debug("not everybody has heard who this node is", "err", err)
+			j.g.log.Debug("this node's metadata has not reached all members", "err", err)
 		}
 	}
 }
@@ -116,7 +116,7 @@ func (j *joiner) reconnect(ctx context.Context) error {
 		for i, to := range targets {
 			group.Go(func() (err error) {
 				if addrs[i], err = j.dial(ctx, to); err != nil {
-					j.g.log.Debug("a member that is not alive does not answer", "addr", to, "err", err)
+					j.g.log.Debug("cannot reconnect to a member that is down", "addr", to, "err", err)
 				}
 				return nil
 			})

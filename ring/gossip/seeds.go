@@ -178,12 +178,12 @@ func (s *seedFinder) askSeed(state *seedResult) error {
 func (s *seedFinder) announceJoined(addr string) {
 	// The state loop may not have finished joining yet.
 	if err := s.g.onLoop((*stateLoop).publishSelf); err != nil {
-		s.g.log.Debug("the new member cannot say who it is", "err", err)
+		s.g.log.Debug("cannot publish this node's metadata", "err", err)
 	}
 	s.announce()
 	if addr != "" {
 		if _, err := s.list.Join([]string{addr}); err != nil {
-			s.g.log.Debug("the new member is not introduced yet", "err", err)
+			s.g.log.Debug("cannot announce this node to its seed yet", "err", err)
 		}
 	}
 }

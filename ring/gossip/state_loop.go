@@ -102,7 +102,7 @@ func (k *stateLoop) processInbox() error {
 		return nil
 	}
 	if _, err := k.merge(next); err != nil {
-		k.g.log.Warn("events of the cluster cannot be taken in", "err", err)
+		k.g.log.Warn("cannot merge membership events", "err", err)
 		if k.storeFailed(next) {
 			k.backlog = next
 		}
@@ -308,7 +308,7 @@ func (k *stateLoop) persistMembers() {
 		err = k.g.opts.Store.PutMeta(membersKey, b)
 	}
 	if err != nil {
-		k.g.log.Warn("the members' addresses cannot be stored", "err", err)
+		k.g.log.Warn("cannot store the members' addresses", "err", err)
 		return
 	}
 	k.persisted = b
