@@ -1,48 +1,43 @@
-// Package resp serves Redis clients: it speaks the Redis protocol, keeps a session for each
-// connection, and counts and times what clients do.
+// Package resp is the server for Redis clients. It accepts connections, reads pipelines of commands,
+// runs them, and sends the replies in order.
 //
-// The files, in the order in which a command passes through them:
+// A command passes through these files:
 //
-//	listener.go accepts clients: client limit, protected mode. putoff.go answers them while the node
-//	            cannot open its data yet
-//	parting.go  sends clients of the cluster view to other nodes when this node stops;
-//	            farewell.go then ends the connections
-//	conn.go     reads from a client, and cuts the bytes into whole commands (frame.go, inline.go)
-//	session.go  the state of a connection: protocol, authentication, quorums
-//	row.go      the table of all commands (table_*.go): lookup, arity
-//	command.go  how a command returns its reply, as a Go value; how other packages add commands:
-//	            package admin has those for administrators
-//	batch.go    a pipeline: its commands on keys run together (coordinator.Pipeline) and are
-//	            answered in order. merge.go makes one reply of those to a command's keys
-//	chunked.go  sends a large reply while it is made; spool.go keeps one whose length is not known yet;
-//	            external.go runs SORT and SUNION on keys that are too large for memory
-//	special.go  extra steps for subscribers, monitors and CLIENT PAUSE
-//	blocked.go  clients that wait for a key, with the commands behind that
-//	caching.go  which keys clients may cache; invalidate.go tells them of changes
-//	script.go   runs a script as a transaction; script_line.go finds those that share one (script_share.go);
-//	            script_keys.go shows KEYS and its like what the script has written
-//	slots.go    the cluster view: who leads and who owns a slot, when a client is redirected
-//	cmd_*.go    handlers of the commands that are not on single keys; target.go is the other server
-//	            that MIGRATE gives keys to
-//	timing.go   how long commands took: for the counts of each command (measure.go), the slow
-//	            log (slowlog.go) and the latency monitor (latency.go)
-//	settings.go what an administrator may change while the server runs
-//	reply.go    RESP2 and RESP3; errors.go: errors, in Redis's words
+//	listener.go     accepts clients: client limit, protected mode
+//	conn.go         reads a batch of whole commands from a client
+//	batch.go        looks each command up, runs those on keys together, and answers them in order
+//	redirect.go     MOVED and CROSSSLOT on the cluster view
+//	hooks.go        extra steps for subscribers, monitors, client-side caching and CLIENT PAUSE
+//	reply.go        encodes the replies, and streams large ones
+//	timing.go       records how long the commands took
 //
-// The files that a published message passes through on its way to a subscriber:
+// Commands that change the state of the connection are here too; table.go lists them:
 //
-//	spread.go   from the publisher's node to the subscribers of all nodes
-//	hub.go      who subscribed to what on this node; monitor.go: who watches commands
-//	notify.go   events of keys, which the nodes publish themselves
-//	push.go     which messages a client gets
-//	outbox.go   what is on its way to one client, its replies too; room.go: how much may wait
-//	client.go   what other connections can see of a connection, and how they end it
+//	session.go      HELLO, AUTH, SELECT, RESET
+//	multi.go        MULTI, EXEC, WATCH
+//	subscribe.go    SUBSCRIBE and its relatives, MONITOR
+//	blocking.go     BLPOP and the other commands that block a client
 //
-// Package coordinator/command has the commands on keys, and the arity, keys and documentation
-// of all commands. The [Backend] decides which node runs a command.
+// drain.go ends the connections when the server stops, and unavailable.go answers clients while the
+// node has no data.
 //
-// The package never lets a length that a client sent decide how much memory is
-// taken, never drops a connection for an unknown command or a bad argument,
-// never makes a client wait for another client that does not read, and never shows a
-// client the text of an internal error.
+// All other commands are in other packages. Those on keys are in coordinator/command. The rest are in
+// handlers, script, migrate and admin, which use package dispatch. The remaining subpackages are
+// parts of the server:
+//
+//	proto           the protocol: framing of commands, encoding of replies
+//	session         the state of a connection, and the list of clients
+//	output          a client's output queue, with backpressure
+//	pubsub          publish/subscribe, keyspace notifications, MONITOR
+//	tracking        client-side caching
+//	broadcast       messages to all other nodes, for pubsub and script
+//	topology        the slot table that clients of the cluster view see
+//	stats           counters, latency histograms, the slow log
+//	scriptstore     the replicated store of scripts and function libraries
+//	lua             the Lua 5.1 interpreter
+//	fidelity        for tests: compares replies with those of redis-server
+//
+// The server never lets a length that a client has sent decide how much memory is allocated, never
+// drops a connection for an unknown command or a bad argument, never makes a client wait for another
+// client that does not read, and never shows a client the text of an internal error.
 package resp

@@ -35,6 +35,14 @@ const (
 	acceptGrace = 5 * time.Millisecond
 )
 
+const (
+	// The connections stay open until no client has sent a command for redirectQuiet, at most
+	// for maxRedirectWait.
+	redirectQuiet   = 250 * time.Millisecond
+	maxRedirectWait = time.Second
+	redirectPoll    = 10 * time.Millisecond
+)
+
 // drain makes the connection end after the next reply, or soon if no command comes.
 func (c *conn) drain(now time.Time) {
 	wait := idleGrace
@@ -142,14 +150,6 @@ func (s *Server) CloseHeldSockets() {
 		socket.Close()
 	}
 }
-
-const (
-	// The connections stay open until no client has sent a command for redirectQuiet, at most
-	// for maxRedirectWait.
-	redirectQuiet   = 250 * time.Millisecond
-	maxRedirectWait = time.Second
-	redirectPoll    = 10 * time.Millisecond
-)
 
 // StartRedirecting redirects clients of the cluster view to other nodes from now on. Call it when this
 // node owns no slots any more, and others lead them. Part returns when all commands that

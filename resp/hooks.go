@@ -10,14 +10,11 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// Errors in the words of Redis 7.
-const (
-	errMonitorKeys = command.Fault("ERR Replica can't interact with the keyspace")
-)
-
 // This file is extra steps that only few commands need, so that all others do not pay for
 // them. A batch is special while its client is subscribed, caches keys or is a monitor, while there are
 // monitors at all, or during a CLIENT PAUSE. Only commands of special batches come here.
+
+const errMonitorKeys = command.Fault("ERR Replica can't interact with the keyspace")
 
 // modeChanged is called when the client's subscriptions, protocol or monitoring have
 // changed. It publishes the new profile, and decides again whether the batch is special.

@@ -12,9 +12,7 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-const (
-	errMaxClients = command.Fault("ERR max number of clients reached")
-)
+const errMaxClients = command.Fault("ERR max number of clients reached")
 
 // protectedMode refuses clients from other machines while there is no password. The
 // first two sentences are Redis's; the solutions are dynaring's.

@@ -14,6 +14,7 @@ import (
 // ChannelKind is one of the three namespaces of subscriptions.
 type ChannelKind uint8
 
+// The kinds of subscriptions.
 const (
 	Channel ChannelKind = iota
 	Pattern
@@ -65,6 +66,7 @@ func (o *Outbox) HoldPushes() {
 	o.mu.held = true
 }
 
+// ReleasePushes queues the pushes that HoldPushes has kept back.
 func (o *Outbox) ReleasePushes() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -100,6 +102,7 @@ func (o *Outbox) Subscribe(kind ChannelKind, name string) bool {
 	return true
 }
 
+// Unsubscribe undoes Subscribe, and reports whether the client had the subscription.
 func (o *Outbox) Unsubscribe(kind ChannelKind, name string) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -46,7 +46,7 @@ func NewSpool(opts SpoolOptions, isSet bool, protocol int) *Spool {
 	return &Spool{opts: opts, isSet: isSet, protocol: protocol}
 }
 
-// Add is of [command.Spool].
+// Add implements [command.Spool].
 func (p *Spool) Add(part command.Reply) error {
 	p.tail = part.Append(p.tail, p.protocol)
 	if p.n++; len(p.tail) >= spoolMemory && p.noFile == nil {
@@ -59,7 +59,7 @@ func (p *Spool) Add(part command.Reply) error {
 	return nil
 }
 
-// Flush is of [command.Spool].
+// Flush implements [command.Spool].
 func (p *Spool) Flush() {
 	if p.noFile == nil && len(p.tail) > command.ChunkSize {
 		p.noFile = p.spill()
@@ -83,7 +83,7 @@ func (p *Spool) spill() error {
 	return nil
 }
 
-// WriteTo is of [command.Chunked].
+// WriteTo implements [command.Chunked].
 func (p *Spool) WriteTo(w io.Writer) (written int64, err error) {
 	write := func(chunk []byte) {
 		if err == nil {
@@ -109,7 +109,7 @@ func (p *Spool) WriteTo(w io.Writer) (written int64, err error) {
 	return written, err
 }
 
-// Close is of [command.Chunked].
+// Close implements [command.Chunked].
 func (p *Spool) Close() error {
 	file := p.file
 	if p.file = nil; file == nil {

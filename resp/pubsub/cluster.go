@@ -40,7 +40,7 @@ func (h *Hub) EstimateSubscribers(kind output.ChannelKind, channel []byte, view 
 	return local + remote
 }
 
-// Respond is of [broadcast.Responder]: it delivers a message that was published on another node, or
+// Respond implements [broadcast.Responder]: it delivers a message that was published on another node, or
 // answers a question about this node's subscriptions.
 func (h *Hub) Respond(op broadcast.Op, parts [][]byte) (answer []byte) {
 	switch op {

@@ -47,7 +47,7 @@ func (s *Runner) Commands() []dispatch.Command {
 	return append(s.scriptCommands(), s.functionCommands()...)
 }
 
-// Respond is of [broadcast.Responder]: it answers another node's request about scripts.
+// Respond implements [broadcast.Responder]: it answers another node's request about scripts.
 func (s *Runner) Respond(op broadcast.Op, parts [][]byte) (answer []byte) {
 	switch {
 	case op == broadcast.ScriptText && len(parts) == 1:

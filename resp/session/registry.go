@@ -14,6 +14,7 @@ type Registry struct {
 	byID map[int64]*Client
 }
 
+// Add registers a client.
 func (r *Registry) Add(c *Client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -23,6 +24,7 @@ func (r *Registry) Add(c *Client) {
 	r.byID[c.ID] = c
 }
 
+// Remove removes a client, if it is registered.
 func (r *Registry) Remove(c *Client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

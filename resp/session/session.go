@@ -10,10 +10,7 @@ import (
 	"github.com/dynaring/dynaring/resp/tracking"
 )
 
-// Errors in the words of Redis 7.
-const (
-	errClientName = command.Fault("ERR Client names cannot contain spaces, newlines or special characters.")
-)
+const errClientName = command.Fault("ERR Client names cannot contain spaces, newlines or special characters.")
 
 // DefaultUser is the name of the only user.
 const DefaultUser = "default"

@@ -51,6 +51,7 @@ func (e *ErrorCodes) newCounter(code string) *atomic.Int64 {
 	return c
 }
 
+// Reset drops all counts.
 func (e *ErrorCodes) Reset() {
 	e.mu.Lock()
 	defer e.mu.Unlock()

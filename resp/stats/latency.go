@@ -30,7 +30,8 @@ type LatencyEvent struct {
 	Worst   int64 // ms, since the start or the last reset
 }
 
-type LatencySample struct{ At, Millis int64 } // At: Unix seconds
+// LatencySample is the worst latency of one second.
+type LatencySample struct{ At, Millis int64 } // At is in Unix seconds
 
 // Add adds a sample: an event that ended now and took d.
 func (l *LatencyEvents) Add(name string, now time.Time, d time.Duration) {
