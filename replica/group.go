@@ -299,3 +299,72 @@ func (g *group) readRow(key cache.Key) (cache.Content, error) {
 	}
 	return g.r.readRow(key)
 }
+
+// A transaction's writes to a slot are in one group, and so the store has all of them or none. The cache
+// learns of them row by row. So that no reader finds some of them there beside what others have replaced,
+// it forgets these rows before the store gets the group: until the last one is cached, readers ask the store.
+
+// perSlot counts the keys of each slot that a group writes, up to 2.
+type perSlot [storage.Slots]uint8
+
+// unite has readers see all that the group writes to a slot, or nothing. It leaves a key alone that is the only
+// one of its slot. Fields in rows of their own are read as new as their heads anyway (part.go).
+func (g *group) unite() {
+	if g.dirty < 2 {
+		return
+	}
+	if g.writes == nil {
+		g.writes = new(perSlot)
+	}
+	for i := range g.pending {
+		if p := &g.pending[i]; p.isKey() {
+			g.writes[p.slot] = min(g.writes[p.slot]+1, 2)
+		}
+	}
+	for i := range g.pending {
+		if p := &g.pending[i]; p.isKey() && g.writes[p.slot] > 1 {
+			g.r.cache.Drop(p.key)
+		}
+	}
+	for i := range g.pending {
+		g.writes[g.pending[i].slot] = 0
+	}
+}
+
+// isKey reports whether the pending change is one of a key, or of a hint for one.
+func (p *pending) isKey() bool { return p.dirty && (p.owner != nil || storage.IsCellRow(p.key.Row)) }
+
+// countGarbage tells a batch how much a dirty row makes obsolete, so that the store gives the space back.
+func (p *pending) countGarbage(b *storage.Batch) {
+	row := p.key.Row
+	was := rowBytes(row, p.stored)
+	b.Replaces(row, was)
+	if storage.IsFieldRow(row) {
+		return // its head knows the size of all fields
+	}
+	b.Resizes(row, was, rowBytes(row, p.cell))
+	if !p.stored.IsLarge() && !p.cell.IsLarge() {
+		return
+	}
+	fields, _ := storage.FieldSlotRows(p.slot)
+	b.Resizes(fields, fieldBytes(p.stored), fieldBytes(p.cell))
+	switch {
+	case !p.stored.IsLarge():
+	case !p.cell.IsLarge() || p.cell.Rows != p.stored.Rows: // one range deletion takes them all
+		b.Replaces(fields, fieldBytes(p.stored))
+	case p.changes != nil && p.changes.RemovedElements > 0: // the rows of elements are not loaded, so their sizes are estimated
+		v, _ := p.stored.View(0)
+		usual := fieldBytes(p.stored) / max(v.Len(), 1)
+		b.Replaces(fields, max(p.changes.RemovedElements*usual, fieldBytes(p.stored)-fieldBytes(p.cell)))
+	}
+}
+
+func rowBytes(row []byte, c *version.Cell) int {
+	if c == nil {
+		return 0
+	}
+	return len(row) + len(c.Bytes())
+}
+
+// fieldBytes returns about how many bytes the rows of a head's fields take; 0 for any other cell.
+func fieldBytes(c *version.Cell) int { return c.Size() - len(c.Bytes()) }

@@ -164,20 +164,6 @@ func (l *lane) commit(works []work) {
 	l.recycle(works)
 }
 
-// deferred reports whether w's caller is answered only after a sync. That includes work that
-// wrote nothing: what it has read may not be on disk yet.
-func (l *lane) deferred(w *work) bool {
-	switch l.r.durability {
-	case storage.Always:
-		return true
-	case storage.One:
-		record, ok := w.task.(*CommitRecordBatch)
-		_, isTurn := w.task.(*turnBatch)
-		return w.update != nil || isTurn || ok && record.Own
-	}
-	return false
-}
-
 func (l *lane) refuse(works []work, err error) {
 	for i := range works {
 		l.counts.refused.Add(uint64(works[i].ops))
@@ -186,34 +172,30 @@ func (l *lane) refuse(works []work, err error) {
 	l.recycle(works)
 }
 
-// sync waits for the lane's commits in order, while the lane works on the next ones. Once a
-// commit has failed, no later one is reported as durable.
-func (l *lane) sync() {
-	var failed error
-	for f := range l.commits.flights {
-		if f.synced {
-			l.landing.Store(f.began.UnixNano())
-			if err := f.commit.Wait(); err != nil && failed == nil {
-				failed = err
-			}
+// rollBack discards the lane's group after an update has panicked, as the update may have left
+// the group half changed. works are those that have run in the group, the culprit last. The
+// culprit is refused whole, so that no part of its transaction is stored. The work of other
+// clients stays in works, to run again; background tasks fail, and are retried by their owners.
+func (l *lane) rollBack(works []work, cause error) {
+	g := &l.group
+	g.shut(false)
+	g.reset()
+	g.begin()
+	for i := range works {
+		w := &works[i]
+		if w.err = nil; i == len(works)-1 || !w.repeatable() {
+			l.counts.refused.Add(uint64(w.ops))
+			w.refused(cause)
+			*w = work{}
 		}
-		took := time.Since(f.began)
-		if f.synced {
-			l.landing.Store(0)
-			l.r.syncs.Add(took, time.Now())
-		}
-		if f.heard != nil {
-			<-f.heard
-		}
-		for i := range f.works {
-			if w := &f.works[i]; l.deferred(w) || f.heard != nil {
-				if b, ok := w.task.(*ApplyBatch); ok && f.synced {
-					b.syncing.Store(int64(took))
-				}
-				w.settled(failed)
-			}
-		}
-		l.commits.land(f)
-		l.recycle(f.works)
 	}
+}
+
+// repeatable reports whether w may run again after its first run was discarded.
+func (w *work) repeatable() bool {
+	switch w.task.(type) {
+	case nil, *ApplyBatch, *CommitRecordBatch, *turnBatch:
+		return true
+	}
+	return false
 }

@@ -222,150 +222,6 @@ func (r *Replica) OnlyCoordinatorSyncs() bool { return r.durability == storage.O
 // Sync puts everything that has been acknowledged on disk, in every mode.
 func (r *Replica) Sync() error { return r.store.Probe() }
 
-// rowKey returns the key of the row of k's cell, or of its hint for o. It appends the row to
-// *rows, whose memory the key uses.
-func (r *Replica) rowKey(rows *[]byte, o *hint.Owner, k *wire.Key) cache.Key {
-	at := len(*rows)
-	*rows = o.AppendRow(*rows, k)
-	return r.cache.Key((*rows)[at:len(*rows):len(*rows)])
-}
-
-// opBytes is what an operation takes in a queue besides its row and value.
-const opBytes = 64
-
-// Update queues b. It blocks only while the queue is full. Once Run is over,
-// b is refused with ErrClosed, on the caller's goroutine.
-func (r *Replica) Update(b *UpdateBatch) {
-	w := work{update: b, ops: len(b.Ops)}
-	b.rows = b.rows[:0]
-	for i := range b.Ops {
-		u := &b.Ops[i]
-		u.row = r.rowKey(&b.rows, nil, &u.Key)
-		if large := r.prefetch(u.row); large && len(u.Projection.Names) > 0 {
-			r.prefetchFields(u.row, u.Projection.Fields())
-		} else if large && len(u.Projection.Ranks) > 0 {
-			if row, ok := r.cache.Held(u.row); ok && row.Cell.IsLarge() {
-				r.collections.WarmRanks(u.Key, row.Cell, u.Projection)
-			}
-		}
-		w.bytes += opBytes + len(u.row.Row) + u.Bytes
-	}
-	r.enqueue(w)
-}
-
-// Apply queues b. It blocks only while the queue is full. Once Run is over, b
-// is refused with ErrClosed, and hints beyond their bound with hint.ErrFull, on
-// the caller's goroutine.
-func (r *Replica) Apply(b *ApplyBatch) {
-	w, err := r.prepareApply(b)
-	if err != nil {
-		b.end(err)
-		return
-	}
-	if b.owner == nil && AnyStaged(b.Cells) {
-		r.stager.apply(b, w)
-		return
-	}
-	r.submit(w, &b.places)
-}
-
-func (r *Replica) prepareApply(b *ApplyBatch) (w work, err error) {
-	b.owner = nil
-	if b.For != "" {
-		if b.owner, err = r.hints.Admit(b.For, b.Must); err != nil {
-			return w, err
-		}
-	}
-	w = r.place(b, &b.places, b.owner, len(b.Cells), func(n int) *wire.Key { return &b.Cells[n].Key })
-	for i := range b.Cells {
-		c := b.Cells[i].Cell
-		if w.bytes += len(c.Bytes()); c.IsCollection() && b.large && b.owner == nil && !b.cold {
-			b.cold = r.mergeNeedsStore(b.keys[i], c)
-		}
-	}
-	return w, nil
-}
-
-// place makes a task's work on n cells, or on their hints for o. It fills in the rows of the
-// cells, which key names.
-func (r *Replica) place(t task, p *places, o *hint.Owner, n int, key func(int) *wire.Key) work {
-	p.rows, p.keys, p.cold, p.large = p.rows[:0], p.keys[:0], false, false
-	w := work{task: t, ops: n}
-	for i := range n {
-		k := r.rowKey(&p.rows, o, key(i))
-		p.keys = append(p.keys, k)
-		ok, large, _ := r.cache.Peek(k)
-		p.cold, p.large = p.cold || !ok && !r.filters.Absent(k), p.large || large
-		w.bytes += opBytes + len(k.Row)
-	}
-	return w
-}
-
-// submit queues w once its cells are in the cache.
-func (r *Replica) submit(w work, p *places) {
-	if p.cold {
-		for _, key := range p.keys {
-			r.prefetch(key)
-		}
-		if b, ok := w.task.(*ApplyBatch); ok && b.owner == nil {
-			for i := range b.Cells {
-				if c := b.Cells[i].Cell; c.IsCollection() {
-					head, _ := r.cache.Held(p.keys[i])
-					r.prefetchFields(p.keys[i], fieldsToPrefetch(head.Cell, c))
-				}
-			}
-		}
-	}
-	r.enqueue(w)
-}
-
-// enqueue hands w to its lane. If several lanes own its cells, each gets its share of w.
-func (r *Replica) enqueue(w work) {
-	first, mixed := r.laneOf(&w, 0), false
-	for n := 1; n < w.ops && !mixed; n++ {
-		mixed = r.laneOf(&w, n) != first
-	}
-	if !mixed {
-		r.push(first, w)
-		return
-	}
-	shares := make([][]int32, len(r.lanes))
-	lanes := 0
-	for n := range w.ops {
-		at := r.laneOf(&w, n)
-		if shares[at] == nil {
-			lanes++
-		}
-		shares[at] = append(shares[at], int32(n))
-	}
-	w.join = newJoin(lanes)
-	bytes := w.bytes / w.ops
-	for at, share := range shares {
-		if share != nil {
-			w.share, w.ops, w.bytes = share, len(share), bytes*len(share)
-			r.push(at, w)
-		}
-	}
-}
-
-func (r *Replica) laneOf(w *work, n int) int {
-	switch {
-	case len(r.lanes) == 1 || w.ops == 0:
-		return 0
-	case w.update != nil:
-		return r.laneIndex(w.update.Ops[n].Key.Slot)
-	}
-	return r.laneIndex(w.task.slot(n))
-}
-
-func (r *Replica) laneIndex(slot uint16) int { return int(slot) % len(r.lanes) }
-
-func (r *Replica) push(lane int, w work) {
-	if !r.lanes[lane].queue.push(w) {
-		w.refused(ErrClosed)
-	}
-}
-
 // Stale reports whether a message that was sent at the time sent, by the sender's clock, is
 // too old to be accepted.
 func (r *Replica) Stale(sent version.Timestamp) bool {
@@ -421,3 +277,37 @@ func (r *Replica) Moment() version.Timestamp { return r.clock.Now() }
 
 // After has every later write be newer than t.
 func (r *Replica) After(t version.Timestamp) { r.clock.Observe(t) }
+
+// Stats are a replica's numbers. Those without a unit are counts since New.
+type Stats struct {
+	QueueOps   int // operations waiting in the lanes' queues, now
+	QueueBytes int // bytes of them
+	Jobs       int // peers' requests waiting for a worker, now
+	Syncs      int // groups on their way to the disk, now
+
+	Groups   uint64 // groups of work that the lanes have done
+	Updates  uint64 // operations of UpdateBatches
+	Applies  uint64 // cells of ApplyBatches
+	Writes   uint64 // cells stored, without Applies that changed nothing
+	Refused  uint64 // operations and cells that the store refused
+	Ingested uint64 // cells that another replica has handed over, and that were stored as tables
+}
+
+// Stats reads the numbers. Each is correct, but they are not all of one moment.
+func (r *Replica) Stats() Stats {
+	var s Stats
+	for _, l := range r.lanes {
+		ops, bytes := l.queue.stats()
+		s.QueueOps += ops
+		s.QueueBytes += bytes
+		s.Syncs += len(l.commits.flights)
+		s.Groups += l.counts.groups.Load()
+		s.Updates += l.counts.updates.Load()
+		s.Applies += l.counts.applies.Load()
+		s.Writes += l.counts.writes.Load()
+		s.Refused += l.counts.refused.Load()
+	}
+	s.Ingested = r.intakes.cells.Load()
+	s.Jobs = r.server.QueuedJobs()
+	return s
+}

@@ -154,21 +154,6 @@ func sameCopy(v, w Version) bool {
 	return v.Dot == w.Dot && (v.Value == nil) == (w.Value == nil) && v.Time == w.Time && v.Expiry == w.Expiry && bytes.Equal(v.Value, w.Value)
 }
 
-func mergeTotals(a, b []Contribution) []Contribution {
-	return union(a, b, func(t, u *Contribution) int { return t.Actor.Compare(u.Actor) }, func(t, u Contribution) Contribution {
-		if compareTotals(u, t) > 0 {
-			return u
-		}
-		return t
-	})
-}
-
-// compareTotals orders two totals of one actor: by count, and then by the other fields, which
-// differ only after damage.
-func compareTotals(a, b Contribution) int {
-	return cmp.Or(cmp.Compare(a.Count, b.Count), cmp.Compare(a.Sum, b.Sum), a.Base.Compare(b.Base), cmp.Compare(a.From, b.From))
-}
-
 // Highest returns the highest counter among the dots of a that the cell shows, 0 if it shows
 // none.
 func (c *Cell) Highest(a Actor) uint64 {
@@ -184,21 +169,6 @@ func (c *Cell) Highest(a Actor) uint64 {
 		h = max(h, v.Past.Highest(a))
 	}
 	return h
-}
-
-// Counted returns how many increments of a the cell shows.
-func (c *Cell) Counted(a Actor) uint64 {
-	if c == nil {
-		return 0
-	}
-	var n uint64
-	for i := range c.Versions {
-		n = max(n, findSeen(c.Versions[i].Seen, a).Count)
-	}
-	if t := c.total(a); t != nil {
-		n = max(n, t.Count)
-	}
-	return n
 }
 
 // Context returns what a reader of the cell has seen: every version's clock,
@@ -226,20 +196,6 @@ func (c *Cell) Context() Context {
 		x.Totals = unionSeen(x.Totals, own)
 	}
 	return x
-}
-
-func unionSeen(a, b []SeenContribution) []SeenContribution {
-	return union(a, b, func(s, t *SeenContribution) int { return s.Actor.Compare(t.Actor) }, func(s, t SeenContribution) SeenContribution {
-		if t.Count > s.Count {
-			return t
-		}
-		return s
-	})
-}
-
-// BeginsToCount reports whether the cell has the first increment of an actor.
-func (c *Cell) BeginsToCount() bool {
-	return slices.ContainsFunc(c.Totals, func(t Contribution) bool { return t.Count == t.From+1 })
 }
 
 // Stripped returns the cell without its values' bytes, under the same digest:

@@ -3,7 +3,6 @@ package version
 import (
 	"cmp"
 	"iter"
-	"math"
 	"slices"
 	"sort"
 )
@@ -239,64 +238,6 @@ func (c *Collection) end(k Kind) (end int64) {
 	return end
 }
 
-// MayHaveDeadFields reports whether fields of the collection may be dead, or die, while others live.
-func (c *Collection) MayHaveDeadFields() bool {
-	kinds := int32(0)
-	for _, k := range c.kinds {
-		kinds += min(1, k.fields)
-	}
-	return c.dead > 0 || kinds > 1 || kinds == 1 && c.hasEnded()
-}
-
-// HasDead reports whether something in the cell is dead at the Unix time now, in ms, and can only
-// be seen again if it is still alive elsewhere: all of it, or fields that are hidden because the
-// key has expired, or has become something else, since they were written.
-func (c *Cell) HasDead(now int64) bool {
-	if len(c.Siblings(now)) == 0 {
-		return true
-	}
-	if c.Collection == nil {
-		return false
-	}
-	return c.dead > 0 || slices.ContainsFunc(c.kinds, func(k kindCount) bool {
-		return k.fields > 0 && k.oldest < c.hidden(k.kind, now)
-	})
-}
-
-// WithoutDead returns the cell without what is dead, nil for nothing. It is for cells of which
-// every owner has the same copy, while nobody has another one: all of them do the same (invariant: no resurrection).
-func (c *Cell) WithoutDead(now int64) *Cell {
-	switch {
-	case len(c.Siblings(now)) == 0:
-		return nil
-	case !c.HasDead(now):
-		return c
-	}
-	fields := slices.Clone(c.Fields)
-	for i := range fields {
-		f := &fields[i]
-		if k := Kind(f.Name[0]); k != String {
-			before := c.hidden(k, now)
-			f.Live = slices.DeleteFunc(slices.Clone(f.Live), func(v FieldVersion) bool { return v.Time < before })
-			f.Contributions = slices.DeleteFunc(slices.Clone(f.Contributions), func(t FieldContribution) bool { return t.Time < before })
-		}
-		if !f.Alive() {
-			f.Live, f.Contributions = nil, nil
-		}
-	}
-	fields = slices.DeleteFunc(fields, func(f Field) bool { return f.empty() })
-	return newCollected(slices.Clone(c.Versions), c.Totals, fields, c.Missing)
-}
-
-// hidden returns the time before which fields of a kind were written that nobody sees any more.
-func (c *Cell) hidden(k Kind, now int64) Timestamp {
-	life, _ := GenerationOf(c.expiry(), now)
-	if c.newest().Kind() != k && !slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Kind() == k }) {
-		return math.MaxInt64
-	}
-	return life.Begin
-}
-
 // hasExpired reports whether the key is a collection whose time is over.
 func (c *Cell) hasExpired(now int64) bool {
 	if c == nil || c.Collection == nil {
@@ -325,3 +266,6 @@ func (v View) emptiedBy(changes []FieldChange) bool {
 	}
 	return removed == v.n
 }
+
+// ValueOf returns the value that the view shows of a field that the caller has read itself.
+func (v View) ValueOf(f *Field) (value []byte, ok bool) { return f.value(v.life) }

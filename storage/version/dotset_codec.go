@@ -2,8 +2,11 @@ package version
 
 import (
 	"encoding/binary"
+	"fmt"
 	"math"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/codec"
 )
 
 // This file encodes the clocks of collections. The clock of a string is cut when it has too many pairs.
@@ -216,4 +219,35 @@ func (d *decoder) incarnation(id uint64, next *uint64, first bool) (p Pair) {
 	p.Actor = d.later(id, next, leftOut)
 	d.Check(p.Highest() > 0)
 	return p
+}
+
+// Append appends the length of the encoding of a set of dots, and that encoding.
+func (p DotSet) Append(dst []byte) []byte {
+	at := len(dst)
+	dst = p.encodeIn(dst)
+	var room [binary.MaxVarintLen64]byte
+	return slices.Insert(dst, at, binary.AppendUvarint(room[:0], uint64(len(dst)-at))...)
+}
+
+func (p DotSet) encodeIn(dst []byte) []byte {
+	room := actorRooms.Get().(*[actorRoom]Actor)
+	defer actorRooms.Put(room)
+	e := encoder{buf: dst, actors: room[:0], compact: true}
+	e.addPast(p)
+	e.actorTable()
+	e.dots(p)
+	return e.buf
+}
+
+// DecodeDotSet reads what [DotSet.Encode] has returned. It fails with [ErrCorrupt].
+func DecodeDotSet(b []byte) (DotSet, error) {
+	room := actorRooms.Get().(*[actorRoom]Actor)
+	defer actorRooms.Put(room)
+	d := decoder{Reader: codec.Read(b), actors: room[:0], compact: true}
+	d.actorTable()
+	p, other := d.dots()
+	if !d.Whole() || other != 0 {
+		return nil, fmt.Errorf("%w: this is no set of dots", ErrCorrupt)
+	}
+	return p, nil
 }

@@ -2,11 +2,7 @@ package version
 
 import (
 	"bytes"
-	"encoding/binary"
-	"fmt"
 	"slices"
-
-	"github.com/dynaring/dynaring/storage/codec"
 )
 
 // Projection says what a command needs to load of a collection: whatever else there is costs it nothing. The
@@ -76,82 +72,62 @@ func (p Projection) Meets(writes *Cell) bool {
 	})
 }
 
-// HasFields reports whether the key has fields of any kind, which may be hidden.
-func (c *Cell) HasFields() bool {
-	return c != nil && c.Collection != nil && c.hasFields()
+// This file supports readers that bound how much of a large collection they load (Projection.Limit).
+
+// FieldOverhead is about what a loaded field and its part of a reply take in memory, beside
+// the field's name and value.
+const FieldOverhead = 256
+
+// OverLimit returns the head, marked to say that the part that was asked for is not loaded
+// because it is larger than its limit.
+func (c *Cell) OverLimit() *Cell {
+	next := c.copied()
+	next.overLimit = true
+	return next
 }
 
-// saying returns a cell that says what c does of these fields, and nothing of the rest.
-func (c *Cell) saying(fields []Field) *Cell {
-	settled := c.settled()
-	for i := range fields {
-		fields[i].Past = fields[i].known(settled)
+// IsOverLimit reports whether OverLimit has made the cell. No command may run on such a cell.
+func (c *Cell) IsOverLimit() bool { return c != nil && c.Collection != nil && c.overLimit }
+
+// Footprint returns about how much memory the cell takes, with the fields that a head was given.
+func (c *Cell) Footprint() int {
+	n := len(c.Bytes())
+	if c.IsExcerpt() {
+		n += len(c.Versions[0].Value)
 	}
-	return newWrites(slices.Clone(c.Versions), c.Totals, fields, c.clock())
-}
-
-// Settled returns the writes whose effects a cell has, whatever they changed. nil: it is no collection.
-func (c *Cell) Settled() DotSet {
-	if !c.IsCollection() {
-		return nil
+	if !c.IsLarge() {
+		return n
 	}
-	return c.settled()
-}
-
-// Heard returns all writes of which a collection may have something; nil: it is no collection, or has
-// increments, which have no dots.
-func (c *Cell) Heard() DotSet {
-	if !c.IsCollection() || c.counts() {
-		return nil
+	for i := range c.loaded {
+		n += FieldOverhead + c.loaded[i].size()
 	}
-	p := c.clock()
-	for i := range c.Fields {
-		p = p.Union(c.Fields[i].Past)
+	if c.found != nil {
+		n += footprintOf(c.found.Members)
+		for i := range c.found.Among {
+			n += footprintOf(c.found.Among[i].Members)
+		}
 	}
-	return p
+	return n
 }
 
-// WrittenAfter reports whether a version of the key was written after a Unix time in ms.
-func (c *Cell) WrittenAfter(ms int64) bool {
-	return slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Time.Millis() > ms })
-}
-
-// HasUnobserved reports whether c may have something that a cell which has settled those writes has not.
-func (c *Cell) HasUnobserved(settled DotSet) bool {
-	return c.counts() || len(c.settled().Without(settled)) > 0 ||
-		slices.ContainsFunc(c.fields(), func(f Field) bool { return len(f.Past.Without(settled)) > 0 })
-}
-
-// counts reports whether increments matter to the cell, which have no dots of their own.
-func (c *Cell) counts() bool { return c != nil && len(c.Totals) > 0 }
-
-// Append appends the length of the encoding of a set of dots, and that encoding.
-func (p DotSet) Append(dst []byte) []byte {
-	at := len(dst)
-	dst = p.encodeIn(dst)
-	var room [binary.MaxVarintLen64]byte
-	return slices.Insert(dst, at, binary.AppendUvarint(room[:0], uint64(len(dst)-at))...)
-}
-
-func (p DotSet) encodeIn(dst []byte) []byte {
-	room := actorRooms.Get().(*[actorRoom]Actor)
-	defer actorRooms.Put(room)
-	e := encoder{buf: dst, actors: room[:0], compact: true}
-	e.addPast(p)
-	e.actorTable()
-	e.dots(p)
-	return e.buf
-}
-
-// DecodeDotSet reads what [DotSet.Encode] has returned. It fails with [ErrCorrupt].
-func DecodeDotSet(b []byte) (DotSet, error) {
-	room := actorRooms.Get().(*[actorRoom]Actor)
-	defer actorRooms.Put(room)
-	d := decoder{Reader: codec.Read(b), actors: room[:0], compact: true}
-	d.actorTable()
-	p, other := d.dots()
-	if !d.Whole() || other != 0 {
-		return nil, fmt.Errorf("%w: this is no set of dots", ErrCorrupt)
+func footprintOf(members []Member) (n int) {
+	for i := range members {
+		n += FieldOverhead + len(members[i].Name)
 	}
-	return p, nil
+	return n
+}
+
+// Fields returns the fields of a part, without their versions. They are sorted, and each comes once.
+func (p Projection) Fields() []Field {
+	kinds := []Kind{p.Kind}
+	if p.Kind == String {
+		kinds = []Kind{Hash, Set, SortedSet} // elements of other kinds have no names that clients give them
+	}
+	out := make([]Field, 0, len(p.Names)*len(kinds))
+	for _, k := range kinds {
+		for _, name := range p.Names {
+			out = append(out, newField(k, name))
+		}
+	}
+	return Sorted(out)
 }

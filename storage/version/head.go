@@ -158,21 +158,6 @@ func (c *Cell) HidesSome(now int64) bool {
 	return shows
 }
 
-// Fields returns the fields of a part, without their versions. They are sorted, and each comes once.
-func (p Projection) Fields() []Field {
-	kinds := []Kind{p.Kind}
-	if p.Kind == String {
-		kinds = []Kind{Hash, Set, SortedSet} // elements of other kinds have no names that clients give them
-	}
-	out := make([]Field, 0, len(p.Names)*len(kinds))
-	for _, k := range kinds {
-		for _, name := range p.Names {
-			out = append(out, newField(k, name))
-		}
-	}
-	return Sorted(out)
-}
-
 // Sorted sorts fields, and leaves each of them once.
 func Sorted(fields []Field) []Field {
 	slices.SortFunc(fields, func(f, g Field) int { return compareFields(&f, &g) })
@@ -328,4 +313,9 @@ func withoutPasts(fields []Field) []Field {
 		fields[i].Past = nil
 	}
 	return fields
+}
+
+// HasFields reports whether the key has fields of any kind, which may be hidden.
+func (c *Cell) HasFields() bool {
+	return c != nil && c.Collection != nil && c.hasFields()
 }

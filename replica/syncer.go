@@ -77,3 +77,49 @@ func (r *commitQueue) land(f flight) {
 	default:
 	}
 }
+
+// deferred reports whether w's caller is answered only after a sync. That includes work that
+// wrote nothing: what it has read may not be on disk yet.
+func (l *lane) deferred(w *work) bool {
+	switch l.r.durability {
+	case storage.Always:
+		return true
+	case storage.One:
+		record, ok := w.task.(*CommitRecordBatch)
+		_, isTurn := w.task.(*turnBatch)
+		return w.update != nil || isTurn || ok && record.Own
+	}
+	return false
+}
+
+// sync waits for the lane's commits in order, while the lane works on the next ones. Once a
+// commit has failed, no later one is reported as durable.
+func (l *lane) sync() {
+	var failed error
+	for f := range l.commits.flights {
+		if f.synced {
+			l.landing.Store(f.began.UnixNano())
+			if err := f.commit.Wait(); err != nil && failed == nil {
+				failed = err
+			}
+		}
+		took := time.Since(f.began)
+		if f.synced {
+			l.landing.Store(0)
+			l.r.syncs.Add(took, time.Now())
+		}
+		if f.heard != nil {
+			<-f.heard
+		}
+		for i := range f.works {
+			if w := &f.works[i]; l.deferred(w) || f.heard != nil {
+				if b, ok := w.task.(*ApplyBatch); ok && f.synced {
+					b.syncing.Store(int64(took))
+				}
+				w.settled(failed)
+			}
+		}
+		l.commits.land(f)
+		l.recycle(f.works)
+	}
+}

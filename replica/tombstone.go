@@ -2,6 +2,8 @@ package replica
 
 import (
 	"bytes"
+	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -15,36 +17,6 @@ import (
 // ClockMargin is how long a cell must have been dead before it may be collected. Nodes whose
 // clocks differ by less agree that it is dead.
 const ClockMargin = 10 * time.Second
-
-func (b *ApplyBatch) slot(n int) uint16 { return b.Cells[n].Key.Slot }
-
-func (b *ApplyBatch) run(g *group, n int) error {
-	if !b.Read.IsZero() && time.Since(b.Read) > wire.OpLifetime || g.stale(b.sent) {
-		return ErrStale
-	}
-	g.staged = b.staged
-	merged, err := g.merge(b.owner, b.keys[n], &b.Cells[n])
-	if err == nil && b.owner == nil && b.Read.IsZero() {
-		if t := merged.Shadows(b.Cells[n].Cell); t != 0 {
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			b.Shadowed = append(b.Shadowed, wire.Shadowed{Key: b.Cells[n].Key, Time: t})
-		}
-	}
-	return err
-}
-
-// stale is Stale for a batch that has waited in queues until now; a later question about its
-// cells may have overtaken it there. A sent of 0 means that no peer sent the batch.
-func (g *group) stale(sent version.Timestamp) bool {
-	return sent != 0 && tooOld(sent, max(g.now, g.r.clock.Last().Millis()))
-}
-
-func (b *ApplyBatch) end(err error) {
-	if b.Done != nil {
-		b.Done(err)
-	}
-}
 
 // Drop queues b, as Apply does.
 func (r *Replica) Drop(b *DropBatch) {
@@ -203,4 +175,31 @@ func (g *group) drop(p *pending) error {
 	}
 	g.write(p, nil)
 	return nil
+}
+
+// ClearRange drops the cells that this replica holds as its own in slots first
+// to last, both included. Cells that change meanwhile stay: they are not what
+// was to be cleared.
+func (r *Replica) ClearRange(ctx context.Context, first, last uint16) error {
+	s := wire.ScanRequest{First: first, Last: last, Heads: true}
+	for {
+		page, err := r.Scan(ctx, s)
+		if err != nil {
+			return fmt.Errorf("clearing slots: %w", err)
+		}
+		done := make(chan error, 1)
+		r.Drop(&DropBatch{Cells: page.Cells, Done: func(err error) { done <- err }})
+		select {
+		case err = <-done:
+		case <-ctx.Done():
+			err = ctx.Err()
+		}
+		if err != nil {
+			return fmt.Errorf("clearing slots: %w", err)
+		}
+		if len(page.Next) == 0 {
+			return nil
+		}
+		s.After = page.Next
+	}
 }

@@ -1,0 +1,240 @@
+package version
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strconv"
+)
+
+// SeenContribution is how much of one actor's increments a writer had seen.
+type SeenContribution struct {
+	Actor Actor
+	Count uint64 // increments
+	Sum   int64  // their sum, modulo 2^64
+}
+
+// Contribution is everything one actor has added to a cell since the cell began. It only grows: a
+// counter is reset by a version whose writer has seen the total.
+type Contribution struct {
+	Actor Actor
+	Count uint64 // increments
+	Sum   int64  // their sum, modulo 2^64
+	Base  Dot    // the version that the last increment was applied on
+	// From is the count after which Sum began anew, because the increments before it were
+	// collected with their cell (invariant: unique dots), or deleted. A writer that has seen no more than From
+	// has seen nothing of Sum. 0: Sum began with the first increment.
+	From uint64
+}
+
+// unseen returns what the totals hold beyond what v's writer had seen, and whether there is
+// anything. Increments that were deleted with a dead version of the cell count for no version:
+// those that its writer had seen, and, if it has expired, those that were applied on it or on
+// something older.
+func (c *Cell) unseen(v *Version, now int64) (sum int64, any bool) {
+	for i := range c.Totals {
+		t := &c.Totals[i]
+		seen, gone := findSeen(v.Seen, t.Actor), v.expiredWith(t, now)
+		for j := range c.Versions {
+			if w := &c.Versions[j]; len(c.Versions) > 1 && w.Dead(now) {
+				gone = gone || w.expiredWith(t, now)
+				if s := findSeen(w.Seen, t.Actor); s.Count > seen.Count {
+					seen = s
+				}
+			}
+		}
+		if gone || t.Count <= seen.Count {
+			continue
+		}
+		if seen.Count <= t.From {
+			seen.Sum = 0
+		}
+		sum, any = sum+t.Sum-seen.Sum, true
+	}
+	return sum, any
+}
+
+// expiredWith reports whether v has expired, and the total's increments with it.
+func (v *Version) expiredWith(t *Contribution, now int64) bool {
+	return v.Flags&Tombstone == 0 && v.expired(now) && (t.Base == v.Dot || v.Past.Contains(t.Base))
+}
+
+func findSeen(seen []SeenContribution, a Actor) SeenContribution {
+	for _, s := range seen {
+		if s.Actor == a {
+			return s
+		}
+	}
+	return SeenContribution{Actor: a}
+}
+
+// maxIntegerLen is the length of the longest 64-bit decimal.
+const maxIntegerLen = len("-9223372036854775808")
+
+// ParseInteger reads a value as Redis does: a signed 64-bit decimal in its
+// only canonical form, without spaces, plus sign or leading zeros.
+func ParseInteger(b []byte) (int64, bool) {
+	if len(b) == 0 || len(b) > maxIntegerLen {
+		return 0, false
+	}
+	digits := b
+	if b[0] == '-' {
+		digits = b[1:]
+	}
+	if len(digits) == 0 || digits[0] == '0' && len(b) > 1 {
+		return 0, false
+	}
+	for _, c := range digits {
+		if c < '0' || c > '9' {
+			return 0, false
+		}
+	}
+	n, err := strconv.ParseInt(string(b), 10, 64)
+	return n, err == nil
+}
+
+func formatInteger(n int64) []byte {
+	return strconv.AppendInt(make([]byte, 0, maxIntegerLen), n, 10)
+}
+
+// Increment adds by to the cell's number for m.Actor. On an absent or expired cell it first
+// writes a version that holds 0. If the cell has several versions and some are dead, it first
+// writes one that holds the present number: other increments have been deleted with the dead
+// ones. It returns the cell afterwards, the smallest cell that carries the increment, and the
+// number that a plain read now answers. It fails with [ErrNotInteger] or [ErrOverflow] and
+// changes nothing.
+func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err error) {
+	s, ok := c.Winner(m.Now)
+	if !ok {
+		s = Sibling{Version: &Version{}, Value: []byte("0")}
+	}
+	var isNumber bool
+	if number, isNumber = ParseInteger(s.Value); !isNumber {
+		return nil, nil, 0, ErrNotInteger
+	}
+	var made *Cell
+	was := c
+	if !ok || c.mixed(m.Now) {
+		w := Write{Value: s.Value}
+		if !s.Version.Dead(m.Now) {
+			w.Expiry = s.Version.Expiry
+		}
+		next, d, _, err := c.Put(m, w)
+		if err != nil {
+			return nil, nil, 0, err
+		}
+		c, made, s.Version = next, d, &d.Versions[0]
+	}
+	if by > 0 && number > math.MaxInt64-by || by < 0 && number < math.MinInt64-by {
+		return nil, nil, 0, ErrOverflow
+	}
+	own := c.grow(m, by, s.Version.Dot, was)
+	if delta = NewCell(nil, []Contribution{own}); made != nil {
+		delta = made.withTotals(delta.Totals)
+	}
+	return c.withTotals(mergeTotals(c.Totals, delta.Totals)), delta, number + by, nil
+}
+
+func (c *Cell) withTotals(totals []Contribution) *Cell {
+	if c.Collection == nil {
+		return NewCell(slices.Clone(c.Versions), totals)
+	}
+	return newCollected(slices.Clone(c.Versions), totals, c.Fields, c.Missing)
+}
+
+// mixed reports whether a dead version is among several, and there are increments.
+func (c *Cell) mixed(now int64) bool {
+	return len(c.Totals) > 0 && len(c.Versions) > 1 && slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Dead(now) })
+}
+
+// buried reports whether the writer of a version that is dead now had seen all of a total. This
+// leaves out increments that were applied on a version that has expired since: another node may
+// have prolonged that version.
+func (c *Cell) buried(t *Contribution, now int64) bool {
+	return c != nil && slices.ContainsFunc(c.Versions, func(v Version) bool {
+		return v.Dead(now) && findSeen(v.Seen, t.Actor).Count >= t.Count
+	})
+}
+
+// grow returns m.Actor's total after one more increment, applied on base; was is the cell
+// before base was written. If the cell holds a total, that goes on. If it holds none, its count
+// begins above the floor: increments counted up to the floor were collected with their cell. If
+// all of the total was buried, its sum begins anew: the dead version that shows this may be
+// replaced now, and a node that never knew it must not add the old sum again.
+func (c *Cell) grow(m Mint, by int64, base Dot, was *Cell) Contribution {
+	own := Contribution{Actor: m.Actor}
+	if held := c.total(m.Actor); held != nil {
+		own = *held
+	}
+	for i := range c.Versions {
+		if s := findSeen(c.Versions[i].Seen, m.Actor); s.Count > own.Count {
+			own.Count, own.Sum, own.From = s.Count, s.Sum, 0
+		}
+	}
+	if was.buried(&own, m.Now) {
+		own.Sum, own.From = 0, own.Count
+	}
+	if own.Count <= m.Floor && c.total(m.Actor) == nil {
+		own.Count, own.Sum, own.From = m.Floor, 0, m.Floor
+	}
+	own.Count++
+	own.Sum += by
+	own.Base = base
+	return own
+}
+
+func (c *Cell) total(a Actor) *Contribution {
+	for i := range c.Totals {
+		if c.Totals[i].Actor == a {
+			return &c.Totals[i]
+		}
+	}
+	return nil
+}
+
+func mergeTotals(a, b []Contribution) []Contribution {
+	return union(a, b, func(t, u *Contribution) int { return t.Actor.Compare(u.Actor) }, func(t, u Contribution) Contribution {
+		if compareTotals(u, t) > 0 {
+			return u
+		}
+		return t
+	})
+}
+
+// compareTotals orders two totals of one actor: by count, and then by the other fields, which
+// differ only after damage.
+func compareTotals(a, b Contribution) int {
+	return cmp.Or(cmp.Compare(a.Count, b.Count), cmp.Compare(a.Sum, b.Sum), a.Base.Compare(b.Base), cmp.Compare(a.From, b.From))
+}
+
+// Counted returns how many increments of a the cell shows.
+func (c *Cell) Counted(a Actor) uint64 {
+	if c == nil {
+		return 0
+	}
+	var n uint64
+	for i := range c.Versions {
+		n = max(n, findSeen(c.Versions[i].Seen, a).Count)
+	}
+	if t := c.total(a); t != nil {
+		n = max(n, t.Count)
+	}
+	return n
+}
+
+func unionSeen(a, b []SeenContribution) []SeenContribution {
+	return union(a, b, func(s, t *SeenContribution) int { return s.Actor.Compare(t.Actor) }, func(s, t SeenContribution) SeenContribution {
+		if t.Count > s.Count {
+			return t
+		}
+		return s
+	})
+}
+
+// BeginsToCount reports whether the cell has the first increment of an actor.
+func (c *Cell) BeginsToCount() bool {
+	return slices.ContainsFunc(c.Totals, func(t Contribution) bool { return t.Count == t.From+1 })
+}
+
+// counts reports whether increments matter to the cell, which have no dots of their own.
+func (c *Cell) counts() bool { return c != nil && len(c.Totals) > 0 }

@@ -1,0 +1,96 @@
+package version
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynaring/dynaring/storage/codec"
+)
+
+// saying returns a cell that says what c does of these fields, and nothing of the rest.
+func (c *Cell) saying(fields []Field) *Cell {
+	settled := c.settled()
+	for i := range fields {
+		fields[i].Past = fields[i].known(settled)
+	}
+	return newWrites(slices.Clone(c.Versions), c.Totals, fields, c.clock())
+}
+
+// Settled returns the writes whose effects a cell has, whatever they changed. nil: it is no collection.
+func (c *Cell) Settled() DotSet {
+	if !c.IsCollection() {
+		return nil
+	}
+	return c.settled()
+}
+
+// Heard returns all writes of which a collection may have something; nil: it is no collection, or has
+// increments, which have no dots.
+func (c *Cell) Heard() DotSet {
+	if !c.IsCollection() || c.counts() {
+		return nil
+	}
+	p := c.clock()
+	for i := range c.Fields {
+		p = p.Union(c.Fields[i].Past)
+	}
+	return p
+}
+
+// WrittenAfter reports whether a version of the key was written after a Unix time in ms.
+func (c *Cell) WrittenAfter(ms int64) bool {
+	return slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Time.Millis() > ms })
+}
+
+// HasUnobserved reports whether c may have something that a cell which has settled those writes has not.
+func (c *Cell) HasUnobserved(settled DotSet) bool {
+	return c.counts() || len(c.settled().Without(settled)) > 0 ||
+		slices.ContainsFunc(c.fields(), func(f Field) bool { return len(f.Past.Without(settled)) > 0 })
+}
+
+// Mark returns a hash of which writes the cell has. It is another one after each write, and after a
+// write that was missing has arrived, if only in one field.
+//
+// Cells that have the same writes may have different digests: what is left of removed numbers depends
+// on the order in which the writes came. Their marks are the same. So are those of a whole cell and of
+// one that was made without the fields, from heads or summaries.
+func (c *Cell) Mark() uint64 {
+	if c == nil {
+		return 0
+	}
+	b := c.clock().Append(nil)
+	for _, t := range c.Totals {
+		b = binary.BigEndian.AppendUint64(b, t.Actor.ID)
+		b = binary.BigEndian.AppendUint32(b, t.Actor.Inc)
+		b = binary.BigEndian.AppendUint64(b, t.Count)
+	}
+	if c.Collection != nil && len(c.Missing) > 0 {
+		b = c.Missing.Append(b)
+	}
+	for _, f := range c.fields() {
+		if len(f.Past) > 0 {
+			b = f.Past.Append(codec.AppendBytes(b, f.Name))
+		}
+	}
+	return xxhash.Sum64(b)
+}
+
+// clock returns the dots of the clocks of all versions.
+func (c *Cell) clock() (p DotSet) {
+	if c != nil {
+		for i := range c.Versions {
+			p = p.Union(c.Versions[i].Clock())
+		}
+	}
+	return p
+}
+
+// settled returns the dots that are settled in all fields.
+func (c *Cell) settled() DotSet {
+	if c == nil || c.Collection == nil {
+		return c.clock() // whoever writes a string, or deletes a key, removes all fields
+	}
+	return c.clock().Without(c.Missing)
+}
