@@ -60,7 +60,7 @@ func (r *Replica) WriteCommitRecord(b *CommitRecordBatch) {
 		b.row = wire.AppendApply(nil, b.Cells)
 		w.bytes += len(b.row)
 	}
-	r.push(r.laneIndex(b.slot(0)), w)
+	r.pushToLane(r.laneIndex(b.slot(0)), w)
 }
 
 // slot maps the transaction ID to a slot, so that one lane handles all changes to a record.
@@ -71,11 +71,11 @@ func (b *CommitRecordBatch) slot(int) uint16 { return binary.BigEndian.Uint16(b.
 func (b *CommitRecordBatch) run(g *group, _ int) error {
 	if len(b.Cells) > 0 {
 		err := g.r.records.add(b, g.uptime)
-		if err == nil && g.stale(b.sent) {
+		if err == nil && g.isStale(b.sent) {
 			err = ErrStale
 		}
 		if err == nil && !b.Frees {
-			err = g.full
+			err = g.diskFull
 		}
 		if err != nil {
 			b.updateIndex(g.r, false)

@@ -12,25 +12,25 @@ import (
 // nodes send, a batch is taken if it adds no value to what is here. So deletes reach every owner, and
 // a batch that moves a value from one key to another is refused as a whole.
 
-// full returns the error with which the store refuses to grow, or nil.
-func (r *Replica) full() error {
+// diskFull returns the error with which the store refuses to grow, or nil.
+func (r *Replica) diskFull() error {
 	if err := r.store.Refuses(); errors.Is(err, storage.ErrDiskFull) {
 		return err
 	}
 	return nil
 }
 
-// room returns why an update is not carried out, or nil.
-func (g *group) room(u *Update) error {
+// admitUpdate returns why an update is not carried out, or nil.
+func (g *group) admitUpdate(u *Update) error {
 	if u.Frees {
 		return nil
 	}
-	return g.full
+	return g.diskFull
 }
 
-// refuses returns why nothing of a batch is carried out, or nil.
-func (g *group) refuses(w *work) error {
-	if g.full == nil {
+// admitBatch returns why nothing of a batch is carried out, or nil.
+func (g *group) admitBatch(w *work) error {
+	if g.diskFull == nil {
 		return nil
 	}
 	if w.update != nil {
@@ -39,7 +39,7 @@ func (g *group) refuses(w *work) error {
 				return nil
 			}
 		}
-		return g.full
+		return g.diskFull
 	}
 	b, ok := w.task.(*ApplyBatch)
 	if !ok {
@@ -58,7 +58,7 @@ func (g *group) refuses(w *work) error {
 			}
 		}
 		if here.GrowsWith(kc.Cell) && version.Merge(here, kc.Cell) != here {
-			return g.full
+			return g.diskFull
 		}
 	}
 	return nil

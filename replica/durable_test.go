@@ -375,15 +375,15 @@ func TestJoin(t *testing.T) {
 			applied, ended := 0, 0
 			var got error
 			b := &UpdateBatch{Ops: make([]Update, 3), Applied: func() { applied++ }, Durable: func(err error) { ended++; got = err }}
-			join := newJoin(3)
+			join := newFanIn(3)
 			for _, i := range rand.Perm(3) {
-				w := work{update: b, share: []int32{int32(i)}, ops: 1, join: join}
+				w := work{update: b, share: []int32{int32(i)}, ops: 1, fanIn: join}
 				if c.outcome[i] == full {
 					w.refused(full)
 					continue
 				}
 				w.applied()
-				w.settled(c.outcome[i])
+				w.finished(c.outcome[i])
 			}
 			if (applied == 1) != c.applied || applied > 1 || ended != 1 || got != c.durable {
 				t.Fatalf("%s: applied %d times, ended %d times with %v", c.name, applied, ended, got)

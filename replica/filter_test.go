@@ -49,7 +49,7 @@ func TestFiltersMissNothing(t *testing.T) {
 				}
 			},
 			"doubt": func(t *rapid.T) {
-				_ = g.inLane(1, func(*lane) error { g.filters.Doubt(1); return nil })
+				_ = g.inLane(1, func(*lane) error { g.filters.Invalidate(1); return nil })
 			},
 			"restart": func(t *rapid.T) {
 				g.close()
@@ -104,7 +104,7 @@ func TestFiltersAreMadeOnce(t *testing.T) {
 	}
 	ended, end := context.WithCancel(t.Context())
 	end()
-	if err := g.filters.Make(ended, 1); err != nil {
+	if err := g.filters.Rebuild(ended, 1); err != nil {
 		t.Errorf("the slot was read: %v", err)
 	}
 }

@@ -16,66 +16,66 @@ import (
 // group is the work that a lane does as one storage batch: the cells that it has touched,
 // each as the operations so far have left it. The lane reuses the group.
 type group struct {
-	r          *Replica
-	actor      version.Actor // under which dots are minted
-	sure       bool          // nobody else mints under it
-	now        int64         // Unix ms
-	uptime     time.Duration // the replica's
-	pending    []pending
-	index      map[uint64]int32      // a row's hash, or the next free number after it → index in pending
-	floors     map[uint16]uint64     // slots whose floor has to rise with this group
-	tree       *merkle.Writer        // the lane's
-	left       [][2][]byte           // rows of fields that no head names any more: [from, to)
-	orphans    [][2][]byte           // rows of fields whose heads were lost: they go before others are written
-	dirty      int                   // pending cells that differ from the store's
-	updated    bool                  // an UpdateBatch has written
-	by         uint64                // Update.By of the present operation
-	since      version.Timestamp     // when its transaction has first seen the key; 0: there is none
-	records    []*CommitRecordBatch  // that come or go
-	made       []recent.Change       // to large collections
-	heads      bool                  // heads have changed
-	changes    []*collection.Changes // to the rows of large collections
-	splits     int                   // how many of these the group has cut
-	loader     collection.Loader     // see loaderFor
-	loaderRows groupRows
-	full       error              // the disk is: only what frees space is stored
-	arena      version.FieldArena // of lists' elements
-	writes     *perSlot           // see unite
-	staged     []*staged          // by the present task
-	adopted    []*staged          // those that have become pending
-	tx         Tx                 // of the operation that is being carried out
+	r              *Replica
+	actor          version.Actor // under which dots are minted
+	actorConfirmed bool          // nobody else mints under it
+	now            int64         // Unix ms
+	uptime         time.Duration // the replica's
+	pending        []pending
+	index          map[uint64]int32      // a row's hash, or the next free number after it → index in pending
+	floors         map[uint16]uint64     // slots whose floor has to rise with this group
+	tree           *merkle.Writer        // the lane's
+	retired        [][2][]byte           // rows of fields that no head names any more: [from, to)
+	orphans        [][2][]byte           // rows of fields whose heads were lost: they go before others are written
+	dirty          int                   // pending cells that differ from the store's
+	updated        bool                  // an UpdateBatch has written
+	clientID       uint64                // Update.By of the present operation
+	firstRead      version.Timestamp     // when its transaction has first seen the key; 0: there is none
+	records        []*CommitRecordBatch  // that come or go
+	logEntries     []recent.Change       // to large collections
+	headsChanged   bool                  // heads have changed
+	changes        []*collection.Changes // to the rows of large collections
+	splits         int                   // how many of these the group has cut
+	loader         collection.Loader     // see loaderFor
+	loaderRows     groupRows
+	diskFull       error              // the disk is: only what frees space is stored
+	arena          version.FieldArena // of lists' elements
+	keysPerSlot    *perSlot           // see unite
+	staged         []*staged          // by the present task
+	adopted        []*staged          // those that have become pending
+	tx             Tx                 // of the operation that is being carried out
 
-	// A trial is a transaction's own group (trial.go). It is never stored, and leaves the cache alone.
-	trial    bool
+	// A isTxn is a transaction's own group (trial.go). It is never stored, and leaves the cache alone.
+	isTxn    bool
 	snapshot *storage.Snapshot // what a trial reads while it runs beside its lane; nil: the store
 }
 
 type pending struct {
-	key     cache.Key
-	slot    uint16
-	stored  *version.Cell // as the store has it
-	cell    *version.Cell
-	noted   *version.Cell // the last head that came of a write: see group.made
-	minted  storage.Minted
-	owner   *hint.Owner         // whose hint it is; nil: the replica's own
-	dirty   bool                // the store has to be told
-	learn   bool                // the cache has to be told
-	by      uint64              // Update.By of all that have changed it; 0: they differ
-	lost    bool                // the row is damaged, and its cell is lost: a write treats it as absent
-	changes *collection.Changes // to the rows beside it, if it is a head
+	key       cache.Key
+	slot      uint16
+	stored    *version.Cell // as the store has it
+	cell      *version.Cell
+	logged    *version.Cell // the last head that came of a write: see group.logEntries
+	highWater storage.Minted
+	owner     *hint.Owner         // whose hint it is; nil: the replica's own
+	dirty     bool                // the store has to be told
+	fillCache bool                // the cache has to be told
+	clientID  uint64              // Update.By of all that have changed it; 0: they differ
+	lost      bool                // the row is damaged, and its cell is lost: a write treats it as absent
+	changes   *collection.Changes // to the rows beside it, if it is a head
 }
 
 // begin reads the clocks, and the actor again, as its incarnation may have been raised.
 func (g *group) begin() {
-	g.sure = g.r.sure.Load()
-	g.actor, g.now, g.uptime, g.full = g.r.store.Actor(), g.r.now(), g.r.Uptime(), g.r.full()
+	g.actorConfirmed = g.r.actorConfirmed.Load()
+	g.actor, g.now, g.uptime, g.diskFull = g.r.store.Actor(), g.r.now(), g.r.Uptime(), g.r.diskFull()
 }
 
-// maxKeptRows is how many rows an ordinary group has at most: a write to a large collection has several.
-const maxKeptRows = 4 * maxGroupOps
+// maxReusedRows is how many rows an ordinary group has at most: a write to a large collection has several.
+const maxReusedRows = 4 * maxGroupOps
 
 func (g *group) reset() {
-	if len(g.pending) > maxKeptRows {
+	if len(g.pending) > maxReusedRows {
 		// One enormous batch: clearing its table for every group after it
 		// would cost more than a new one.
 		g.pending, g.index = nil, make(map[uint64]int32)
@@ -84,47 +84,47 @@ func (g *group) reset() {
 	g.pending = g.pending[:0]
 	clear(g.index)
 	clear(g.floors)
-	g.left, g.orphans = g.left[:0], g.orphans[:0]
+	g.retired, g.orphans = g.retired[:0], g.orphans[:0]
 	g.arena.Reset()
 	g.loader, g.loaderRows = collection.Loader{}, groupRows{}
-	clear(g.made)
-	g.made = g.made[:0]
+	clear(g.logEntries)
+	g.logEntries = g.logEntries[:0]
 	clear(g.changes)
 	g.changes, g.splits, g.staged, g.adopted = g.changes[:0], 0, nil, nil
-	g.dirty, g.updated, g.heads, g.records = 0, false, false, nil
+	g.dirty, g.updated, g.headsChanged, g.records = 0, false, false, nil
 }
 
 // load returns the row's pending cell. The first load of a row in a group opens the row's
 // gate in the cache. A damaged row is an error, unless its cell is known to be lost. The
 // pointer is valid until the next load.
 func (g *group) load(key cache.Key, slot uint16) (*pending, error) {
-	at, p := g.seek(key)
+	at, p := g.findPending(key)
 	if p != nil {
 		return p, nil
 	}
 	var row cache.Content
 	var ok, lost bool
 	switch {
-	case !g.trial:
-		row, ok = g.r.cache.Open(key)
+	case !g.isTxn:
+		row, ok = g.r.cache.BeginWrite(key)
 	case g.snapshot == nil:
-		row, ok = g.r.cache.Held(key)
+		row, ok = g.r.cache.PeekContent(key)
 	}
 	if !ok {
 		var err error
 		row, err = g.readRow(key)
 		if lost = storage.IsDamagedRow(err) && g.r.damage.IsLost(key.Row); err != nil && !lost {
-			if !g.trial {
-				g.r.cache.Shut(key, cache.Content{}, false)
+			if !g.isTxn {
+				g.r.cache.EndWrite(key, cache.Content{}, false)
 			}
 			return nil, err
 		}
 	}
-	return g.add(at, pending{key: key, slot: slot, stored: row.Cell, cell: row.Cell, minted: row.Minted, learn: !ok && !lost, lost: lost}), nil
+	return g.addPending(at, pending{key: key, slot: slot, stored: row.Cell, cell: row.Cell, highWater: row.HighWater, fillCache: !ok && !lost, lost: lost}), nil
 }
 
-// seek returns what is pending of a row, or nil and its number in the index.
-func (g *group) seek(key cache.Key) (at uint64, p *pending) {
+// findPending returns what is pending of a row, or nil and its number in the index.
+func (g *group) findPending(key cache.Key) (at uint64, p *pending) {
 	for at = key.Hash; ; at++ {
 		i, ok := g.index[at]
 		if !ok {
@@ -136,7 +136,7 @@ func (g *group) seek(key cache.Key) (at uint64, p *pending) {
 	}
 }
 
-func (g *group) add(at uint64, p pending) *pending {
+func (g *group) addPending(at uint64, p pending) *pending {
 	g.index[at] = int32(len(g.pending))
 	g.pending = append(g.pending, p)
 	return &g.pending[len(g.pending)-1]
@@ -149,14 +149,14 @@ func (g *group) write(p *pending, next *version.Cell) {
 	switch {
 	case p.owner != nil:
 		if !p.dirty {
-			p.owner.Hold(p.slot)
+			p.owner.Reserve(p.slot)
 		}
 	case next == nil:
 		g.floors[p.slot] = max(g.floors[p.slot], p.highestCounter(g.actor))
-		p.minted = storage.Minted{}
+		p.highWater = storage.Minted{}
 	}
 	g.retireRowSet(p, next)
-	g.set(p, next)
+	g.setPending(p, next)
 }
 
 // maxHintBytes bounds the hint of a collection, which is never split. Further writes are merged into
@@ -182,8 +182,8 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 		if mine, err = g.loadForMerge(key, kc.Key.Slot, mine, cell); err != nil {
 			return nil, err
 		}
-		if !g.trial {
-			cell = g.r.pages.late(key.Row, mine, cell)
+		if !g.isTxn {
+			cell = g.r.puller.filterLate(key.Row, mine, cell)
 		}
 	}
 	merged = version.Merge(mine, cell)
@@ -200,14 +200,14 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 	return merged, nil
 }
 
-// set makes next the pending content of a row, whatever the row is.
-func (g *group) set(p *pending, next *version.Cell) {
+// setPending makes next the pending content of a row, whatever the row is.
+func (g *group) setPending(p *pending, next *version.Cell) {
 	p.cell = next
 	if !p.dirty {
-		p.dirty, p.learn, p.by = true, true, g.by
+		p.dirty, p.fillCache, p.clientID = true, true, g.clientID
 		g.dirty++
-	} else if p.by != g.by {
-		p.by = 0
+	} else if p.clientID != g.clientID {
+		p.clientID = 0
 	}
 }
 
@@ -229,10 +229,10 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 		case p.cell == nil:
 			b.Delete(p.key.Row)
 		default:
-			b.SetCell(p.key.Row, p.cell.Bytes(), p.minted)
+			b.SetCell(p.key.Row, p.cell.Bytes(), p.highWater)
 		}
 		if p.owner == nil {
-			if p.stored == nil && p.cell != nil && !p.key.Once {
+			if p.stored == nil && p.cell != nil && !p.key.Uncached {
 				g.r.filters.Add(p.slot, p.key.Hash)
 			}
 			g.tree.Move(p.key.Row, p.slot, p.stored, p.cell)
@@ -245,21 +245,21 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 	for slot, floor := range g.floors {
 		b.SetFloor(slot, floor)
 	}
-	for _, rows := range g.left { // last, after what the group has written to these rows
+	for _, rows := range g.retired { // last, after what the group has written to these rows
 		b.DeleteRange(rows[0], rows[1])
 	}
-	if g.full != nil {
+	if g.diskFull != nil {
 		b.Frees()
 	}
-	g.unite()
+	g.evictMultiKeySlots()
 	c, err := g.r.store.Apply(b, sync)
 	g.tree.End(err)
 	return c, err
 }
 
-// shut closes the gates of all rows. stored says whether the store now holds the pending
+// publish closes the gates of all rows. stored says whether the store now holds the pending
 // cells.
-func (g *group) shut(stored bool) {
+func (g *group) publish(stored bool) {
 	if stored {
 		g.publishLarge()
 		for _, s := range g.adopted {
@@ -274,17 +274,17 @@ func (g *group) shut(stored bool) {
 		if p.owner != nil && p.dirty {
 			if stored {
 				g.r.hints.Touch(p.slot, g.r.Uptime())
-				p.owner.Change(p.slot, len(p.key.Row), p.stored, p.cell, g.now)
+				p.owner.CountChange(p.slot, len(p.key.Row), p.stored, p.cell, g.now)
 			}
 			p.owner.Release(p.slot)
 		}
 		if p.lost && p.dirty && stored {
 			g.r.damage.Forget(string(p.key.Row))
 		}
-		if p.key.Once {
+		if p.key.Uncached {
 			continue // the cache does not know the row
 		}
-		g.r.cache.Shut(p.key, cache.Content{Cell: p.cell, Minted: p.minted}, stored && p.learn)
+		g.r.cache.EndWrite(p.key, cache.Content{Cell: p.cell, HighWater: p.highWater}, stored && p.fillCache)
 	}
 }
 
@@ -307,27 +307,27 @@ func (g *group) readRow(key cache.Key) (cache.Content, error) {
 // perSlot counts the keys of each slot that a group writes, up to 2.
 type perSlot [storage.Slots]uint8
 
-// unite has readers see all that the group writes to a slot, or nothing. It leaves a key alone that is the only
+// evictMultiKeySlots has readers see all that the group writes to a slot, or nothing. It leaves a key alone that is the only
 // one of its slot. Fields in rows of their own are read as new as their heads anyway (part.go).
-func (g *group) unite() {
+func (g *group) evictMultiKeySlots() {
 	if g.dirty < 2 {
 		return
 	}
-	if g.writes == nil {
-		g.writes = new(perSlot)
+	if g.keysPerSlot == nil {
+		g.keysPerSlot = new(perSlot)
 	}
 	for i := range g.pending {
 		if p := &g.pending[i]; p.isKey() {
-			g.writes[p.slot] = min(g.writes[p.slot]+1, 2)
+			g.keysPerSlot[p.slot] = min(g.keysPerSlot[p.slot]+1, 2)
 		}
 	}
 	for i := range g.pending {
-		if p := &g.pending[i]; p.isKey() && g.writes[p.slot] > 1 {
-			g.r.cache.Drop(p.key)
+		if p := &g.pending[i]; p.isKey() && g.keysPerSlot[p.slot] > 1 {
+			g.r.cache.Evict(p.key)
 		}
 	}
 	for i := range g.pending {
-		g.writes[g.pending[i].slot] = 0
+		g.keysPerSlot[g.pending[i].slot] = 0
 	}
 }
 

@@ -24,15 +24,15 @@ import (
 // moves to an incarnation that no copy has.
 func (g *group) confirmActor() error {
 	r := g.r
-	r.settling <- struct{}{} // another lane may be confirming it
-	defer func() { <-r.settling }()
-	if !r.sure.Load() && !r.alone() {
+	r.confirming <- struct{}{} // another lane may be confirming it
+	defer func() { <-r.confirming }()
+	if !r.actorConfirmed.Load() && !r.isOnlyCopy() {
 		if _, err := r.store.SeparateIncarnation(); err != nil {
 			return err
 		}
 	}
-	r.sure.Store(true)
-	g.actor, g.sure = r.store.Actor(), true
+	r.actorConfirmed.Store(true)
+	g.actor, g.actorConfirmed = r.store.Actor(), true
 	return nil
 }
 
@@ -47,8 +47,8 @@ func highWaterDot(store *storage.Store, m storage.Minted) version.Dot {
 // highestCounter returns the highest counter of a, for dots or increments, that the row shows.
 func (p *pending) highestCounter(a version.Actor) uint64 {
 	high := max(p.cell.Highest(a), p.cell.Counted(a))
-	if p.minted.Incarnation == a.Inc {
-		high = max(high, p.minted.Counter)
+	if p.highWater.Incarnation == a.Inc {
+		high = max(high, p.highWater.Counter)
 	}
 	return high
 }

@@ -12,26 +12,26 @@ import (
 
 // hooks are the callbacks that hear of stored writes.
 type hooks struct {
-	watched  atomic.Pointer[watcher]
-	reported atomic.Pointer[reporter]
+	onSlot    atomic.Pointer[slotHook]
+	onChanges atomic.Pointer[changeHook]
 }
 
-// watcher is called with the slots of rows that were stored.
-type watcher = func(slot uint16)
+// slotHook is called with the slots of rows that were stored.
+type slotHook = func(slot uint16)
 
 // Watch has fn called for each row that is stored, the replica's own or a hint, whatever has brought it: with its
 // slot, and as soon as readers find it. fn must not block. nil: nobody watches, which costs nothing.
 func (r *Replica) Watch(fn func(slot uint16)) {
 	if fn == nil {
-		r.hooks.watched.Store(nil)
+		r.hooks.onSlot.Store(nil)
 		return
 	}
-	r.hooks.watched.Store(&fn)
+	r.hooks.onSlot.Store(&fn)
 }
 
-// tell tells the watcher what the group has stored.
-func (g *group) tell() {
-	fn := g.r.hooks.watched.Load()
+// notifySlots tells the watcher what the group has stored.
+func (g *group) notifySlots() {
+	fn := g.r.hooks.onSlot.Load()
 	if fn == nil {
 		return
 	}
@@ -42,17 +42,17 @@ func (g *group) tell() {
 	}
 }
 
-// tellTaken tells the watcher and the reporter of rows that were taken in as tables.
-func (h *hooks) tellTaken(all []*intake) {
-	if fn := h.watched.Load(); fn != nil {
-		eachRow(all, func(in *incoming) { (*fn)(in.slot) })
+// notifyIngested tells the watcher and the reporter of rows that were taken in as tables.
+func (h *hooks) notifyIngested(all []*ingestJob) {
+	if fn := h.onSlot.Load(); fn != nil {
+		eachRow(all, func(in *incomingRow) { (*fn)(in.slot) })
 	}
-	fn := h.reported.Load()
+	fn := h.onChanges.Load()
 	if fn == nil {
 		return
 	}
 	var n wire.ChangeBatch
-	eachRow(all, func(in *incoming) {
+	eachRow(all, func(in *incomingRow) {
 		if key, ok := keyOfRow(in.key.Row); ok {
 			n.Changes = append(n.Changes, wire.Change{Key: key, End: in.End()})
 		}
@@ -66,24 +66,24 @@ func (h *hooks) tellTaken(all []*intake) {
 	}
 }
 
-// reporter is called with what was stored. It returns a channel that is closed when those who have to
+// changeHook is called with what was stored. It returns a channel that is closed when those who have to
 // know have heard of it; nil: they have.
-type reporter = func(*wire.ChangeBatch) (heard <-chan struct{})
+type changeHook = func(*wire.ChangeBatch) (heard <-chan struct{})
 
 // Report has fn called with all keys that are stored, the replica's own or hints, whatever has brought them, as soon
 // as readers find them. Whoever has written them is answered only when fn's channel is closed. fn must not block, nor
 // keep what it is given. nil: nobody wants to know, which costs nothing.
-func (r *Replica) Report(fn func(*wire.ChangeBatch) (heard <-chan struct{})) {
+func (r *Replica) Report(fn func(*wire.ChangeBatch) (announced <-chan struct{})) {
 	if fn == nil {
-		r.hooks.reported.Store(nil)
+		r.hooks.onChanges.Store(nil)
 		return
 	}
-	r.hooks.reported.Store(&fn)
+	r.hooks.onChanges.Store(&fn)
 }
 
-// report tells the reporter what the group has stored. What it drops, others have.
-func (g *group) report(works []work) (heard <-chan struct{}) {
-	fn := g.r.hooks.reported.Load()
+// reportChanges tells the reporter what the group has stored. What it drops, others have.
+func (g *group) reportChanges(works []work) (announced <-chan struct{}) {
+	fn := g.r.hooks.onChanges.Load()
 	if fn == nil || g.dirty == 0 {
 		return nil
 	}
@@ -91,7 +91,7 @@ func (g *group) report(works []work) (heard <-chan struct{}) {
 	own := map[*pending]bool{}
 	for u := range updates(works) {
 		if u.Delta != nil {
-			_, p := g.seek(u.row)
+			_, p := g.findPending(u.row)
 			own[p] = true
 		}
 		if u.By != wire.Wiped { // FLUSHALL causes no events
@@ -99,26 +99,26 @@ func (g *group) report(works []work) (heard <-chan struct{}) {
 		}
 	}
 	for i := range g.pending {
-		if change, ok := g.pending[i].change(own[&g.pending[i]]); ok {
+		if change, ok := g.pending[i].feedChange(own[&g.pending[i]]); ok {
 			n.Changes = append(n.Changes, change)
 		}
 	}
 	if len(n.Changes) == 0 {
 		return nil
 	}
-	heard = (*fn)(&n)
+	announced = (*fn)(&n)
 	for u := range updates(works) {
-		u.Heard = heard
+		u.Heard = announced
 	}
-	return heard
+	return announced
 }
 
-// change returns the report of a pending row; ok is false if there is none. own says that this replica has made a write to it.
-func (p *pending) change(own bool) (c wire.Change, ok bool) {
+// feedChange returns the report of a pending row; ok is false if there is none. own says that this replica has made a write to it.
+func (p *pending) feedChange(own bool) (c wire.Change, ok bool) {
 	if !p.isKey() || p.cell == nil {
 		return c, false
 	}
-	c = wire.Change{By: p.by, End: p.cell.End(), From: p.stored.Digest(), To: p.cell.Digest()}
+	c = wire.Change{By: p.clientID, End: p.cell.End(), From: p.stored.Digest(), To: p.cell.Digest()}
 	switch {
 	case p.owner != nil:
 		c.Source = wire.Hint
@@ -135,8 +135,8 @@ func updates(works []work) iter.Seq[*Update] {
 		for i := range works {
 			w := &works[i]
 			var all []Update
-			if b, ok := w.task.(*turnBatch); ok {
-				all = b.tried
+			if b, ok := w.task.(*commitBatch); ok {
+				all = b.writes
 			} else if w.update != nil {
 				all = w.update.Ops
 			}

@@ -178,12 +178,12 @@ func TestTableWithNewRow(t *testing.T) {
 	o, p := taken(t, 50, 10)
 	g := startRig(t, storage.Options{}, Options{Lanes: 2})
 	defer g.close()
-	rows, err := g.intakes.incoming(p)
+	rows, err := g.ingester.decodeRows(p)
 	if err != nil {
 		t.Fatal(err)
 	}
-	late, in := &intake{rows: rows[:20], read: time.Now()}, &intake{rows: rows[20:], read: time.Now()}
-	if err := errors.Join(g.intakes.build(late), g.intakes.build(in)); err != nil {
+	late, in := &ingestJob{rows: rows[:20], read: time.Now()}, &ingestJob{rows: rows[20:], read: time.Now()}
+	if err := errors.Join(g.ingester.buildTable(late), g.ingester.buildTable(in)); err != nil {
 		t.Fatal(err)
 	}
 	kc, err := scan.DecodeRow(rows[7].Row, o.cells[0].Bytes(), nil, false, 0)
@@ -193,9 +193,9 @@ func TestTableWithNewRow(t *testing.T) {
 	if err := g.apply(kc); err != nil {
 		t.Fatal(err)
 	}
-	g.intakes.link(late)
-	g.intakes.link(in)
-	if late.err != nil || !late.hasKnownRow || in.err != nil || in.hasKnownRow {
+	g.ingester.linkTable(late)
+	g.ingester.linkTable(in)
+	if late.err != nil || !late.conflict || in.err != nil || in.conflict {
 		t.Fatalf("%+v %+v", late.err, in.err)
 	}
 	if n := g.Stats().Ingested; n != 30 {

@@ -16,10 +16,10 @@ type lane struct {
 	commits commitQueue // to the syncer
 	free    chan []work // slices that the syncer gives back
 	group   group       // the run goroutine's own
-	turns   laneTurns   // likewise
+	locks   slotLocks   // likewise
 	counts  laneCounts
 
-	landing atomic.Int64 // since when the syncer waits for a commit, Unix ns; 0: it does not
+	syncingSince atomic.Int64 // since when the syncer waits for a commit, Unix ns; 0: it does not
 }
 
 type laneCounts struct {
@@ -27,7 +27,7 @@ type laneCounts struct {
 }
 
 func newLane(r *Replica, w *merkle.Writer) *lane {
-	l := &lane{r: r, free: make(chan []work, easyFlights)}
+	l := &lane{r: r, free: make(chan []work, softMaxCommits)}
 	l.queue.init()
 	l.commits.init()
 	l.group = group{r: r, index: make(map[uint64]int32), floors: make(map[uint16]uint64), tree: w}
@@ -36,19 +36,19 @@ func newLane(r *Replica, w *merkle.Writer) *lane {
 
 // run works until the queue is closed and drained.
 func (l *lane) run() {
-	defer close(l.commits.flights)
+	defer close(l.commits.pending)
 	var others peer.Yielder
 	for l.queue.wait() {
 		others.Yield()
-		l.process(l.queue.take(l.slice()))
-		l.catchUp()
+		l.process(l.queue.popGroup(l.spareSlice()))
+		l.runDeferred()
 	}
-	l.turns.beside.Wait()
+	l.locks.bulkSteps.Wait()
 	l.unpinAll()
-	l.refuse(l.turns.waits, ErrClosed)
+	l.refuse(l.locks.blocked, ErrClosed)
 }
 
-func (l *lane) slice() []work {
+func (l *lane) spareSlice() []work {
 	select {
 	case s := <-l.free:
 		return s
@@ -77,11 +77,11 @@ func (l *lane) process(works []work) {
 	}
 	for i := 0; i < len(works); i++ {
 		w := &works[i]
-		if l.turns.keeps(w) {
+		if l.locks.deferWork(w) {
 			*w = work{}
 			continue
 		}
-		if err := g.refuses(w); err != nil {
+		if err := g.admitBatch(w); err != nil {
 			l.counts.refused.Add(uint64(w.ops))
 			w.refused(err)
 			*w = work{}
@@ -97,7 +97,7 @@ func (l *lane) process(works []work) {
 		if w.task == nil {
 			continue
 		}
-		g.by = 0
+		g.clientID = 0
 		for n := range w.ops {
 			if err := w.task.run(g, w.at(n)); err != nil {
 				w.err = err
@@ -115,7 +115,7 @@ func (l *lane) runUpdates(w *work) {
 	g := &l.group
 	for n := range w.ops {
 		u := &w.update.Ops[w.at(n)]
-		if g.update(u); g.full != nil && u.Err == g.full {
+		if g.runUpdate(u); g.diskFull != nil && u.Err == g.diskFull {
 			l.counts.refused.Add(1)
 		}
 	}
@@ -125,13 +125,13 @@ func (l *lane) runUpdates(w *work) {
 // commit stores the group, makes it visible to readers, and answers the callers: those who
 // need no sync at once, the others through the syncer. If others have to hear of the group first, all wait.
 func (l *lane) commit(works []work) {
-	g, f := &l.group, flight{works: works}
+	g, f := &l.group, pendingCommit{works: works}
 	var failed error
 	if g.dirty > 0 || len(g.records) > 0 {
 		var err error
 		f.synced = l.r.durability == storage.Always || l.r.durability == storage.One && g.updated
 		if f.commit, err = g.store(f.synced); err != nil {
-			g.shut(false)
+			g.publish(false)
 			l.refuse(works, err)
 			return
 		}
@@ -140,25 +140,25 @@ func (l *lane) commit(works []work) {
 			failed = f.commit.Wait() // there is no sync to wait for; this closes the batch
 		}
 	}
-	g.shut(true)
-	g.tell()
+	g.publish(true)
+	g.notifySlots()
 	if failed == nil {
-		f.heard = g.report(works)
+		f.announced = g.reportChanges(works)
 	}
 	deferred := false
 	for i := range works {
 		w := &works[i]
 		f.bytes += int64(w.bytes)
 		w.applied()
-		if l.deferred(w) || f.heard != nil {
+		if l.awaitsSync(w) || f.announced != nil {
 			deferred = true
 		} else {
-			w.settled(failed)
+			w.finished(failed)
 		}
 	}
 	if deferred || f.synced {
 		f.began = time.Now()
-		l.commits.launch(f)
+		l.commits.push(f)
 		return
 	}
 	l.recycle(works)
@@ -178,7 +178,7 @@ func (l *lane) refuse(works []work, err error) {
 // clients stays in works, to run again; background tasks fail, and are retried by their owners.
 func (l *lane) rollBack(works []work, cause error) {
 	g := &l.group
-	g.shut(false)
+	g.publish(false)
 	g.reset()
 	g.begin()
 	for i := range works {
@@ -194,7 +194,7 @@ func (l *lane) rollBack(works []work, cause error) {
 // repeatable reports whether w may run again after its first run was discarded.
 func (w *work) repeatable() bool {
 	switch w.task.(type) {
-	case nil, *ApplyBatch, *CommitRecordBatch, *turnBatch:
+	case nil, *ApplyBatch, *CommitRecordBatch, *commitBatch:
 		return true
 	}
 	return false

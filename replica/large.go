@@ -32,8 +32,8 @@ func (s *groupRows) Walk(from, to []byte, back bool, fn storage.Visit) error {
 // element's.
 func (s *groupRows) Field(row []byte, rowSet uint32, f *version.Field) (*version.Cell, error) {
 	g, key := s.g, s.g.r.fieldKey(row, rowSet, f)
-	if key.Once {
-		if _, p := g.seek(key); p != nil {
+	if key.Uncached {
+		if _, p := g.findPending(key); p != nil {
 			return p.cell, nil
 		}
 		content, err := g.readRow(key)
@@ -175,12 +175,12 @@ func (g *group) writeMerged(key cache.Key, slot uint16, from, delta, next *versi
 		return err
 	}
 	was := p.cell
-	if err := g.writeCollection(key, slot, from, next); err != nil || !was.IsLarge() || g.trial {
+	if err := g.writeCollection(key, slot, from, next); err != nil || !was.IsLarge() || g.isTxn {
 		return err
 	}
 	if p, err = g.load(key, slot); err == nil {
-		g.made = append(g.made, recent.Change{Row: key.Row, Hash: key.Hash, Was: was, Write: delta, Now: p.cell})
-		p.noted = p.cell
+		g.logEntries = append(g.logEntries, recent.Change{Row: key.Row, Hash: key.Hash, Was: was, Write: delta, Now: p.cell})
+		p.logged = p.cell
 	}
 	return err
 }
@@ -191,7 +191,7 @@ func (g *group) setFields(c *collection.Changes, stream *collection.StreamWrite,
 	g.pending = slices.Grow(g.pending, len(fields))
 	for i := range fields {
 		f, key := &fields[i], g.r.fieldKey(c.Row, next.Rows, &fields[i])
-		if key.Once {
+		if key.Uncached {
 			g.setElement(c, key, was, f)
 			continue
 		}
@@ -214,7 +214,7 @@ var storedElement = new(version.Cell)
 // setElement makes f the pending content of an element's row. It does not read the row, and the
 // cache does not keep it: was, the head that the write began with, tells whether the row exists.
 func (g *group) setElement(c *collection.Changes, key cache.Key, was *version.Cell, f *version.Field) {
-	at, p := g.seek(key)
+	at, p := g.findPending(key)
 	if p == nil {
 		var known *version.Field
 		if was.IsLarge() {
@@ -223,7 +223,7 @@ func (g *group) setElement(c *collection.Changes, key cache.Key, was *version.Ce
 		if known.SameLive(f) {
 			return
 		}
-		if p = g.add(at, pending{key: key, slot: c.Slot}); known != nil && len(known.Live) > 0 {
+		if p = g.addPending(at, pending{key: key, slot: c.Slot}); known != nil && len(known.Live) > 0 {
 			p.stored = storedElement
 		}
 	}
@@ -235,7 +235,7 @@ func (g *group) setField(c *collection.Changes, p *pending, next *version.Cell) 
 	if p.stored == storedElement && !p.dirty {
 		c.RemovedElements++
 	}
-	g.set(p, next)
+	g.setPending(p, next)
 	c.SetField(p.key.Row, next, p.stored != nil)
 }
 
@@ -248,7 +248,7 @@ func (g *group) splitOf(fieldRow []byte) *collection.Changes {
 	if !ok {
 		return nil
 	}
-	_, p := g.seek(g.r.cache.Key(row))
+	_, p := g.findPending(g.r.cache.Key(row))
 	if p == nil || p.changes == nil || !p.changes.IsNew() || !bytes.HasPrefix(fieldRow, collection.RowPrefix(row, p.changes.RowSet)) {
 		return nil
 	}
@@ -257,14 +257,14 @@ func (g *group) splitOf(fieldRow []byte) *collection.Changes {
 
 // retireRowSet schedules the deletion of the field rows that p no longer needs once it holds next.
 func (g *group) retireRowSet(p *pending, next *version.Cell) {
-	g.heads = g.heads || p.cell.IsLarge()
+	g.headsChanged = g.headsChanged || p.cell.IsLarge()
 	if p.lost && !p.dirty && storage.IsCellRow(p.key.Row) { // the lost head's fields may still be there
 		from, to := storage.AllFieldRows(p.key.Row)
 		g.orphans = append(g.orphans, [2][]byte{from, to})
 	}
 	if p.owner == nil && p.cell.IsLarge() && !(next.IsLarge() && next.Rows == p.cell.Rows) {
 		from, to := storage.RowsBeside(p.key.Row, p.cell.Rows)
-		g.left = append(g.left, [2][]byte{from, to})
+		g.retired = append(g.retired, [2][]byte{from, to})
 		g.r.rowSets.Retire(p.cell.Rows)
 		g.r.indexes.ForgetStream(p.key.Row)
 		if g.r.damage.InFields(p.key.Row) {
@@ -285,17 +285,17 @@ func (g *group) writeChanges(b *storage.Batch) {
 // publishLarge updates the log of recent writes and the rank index once the group is stored. It runs
 // before anybody can see or acknowledge the writes, so the log covers every acknowledged write.
 func (g *group) publishLarge() {
-	if !g.heads {
+	if !g.headsChanged {
 		return
 	}
-	g.r.recent.Add(g.made)
+	g.r.recent.Add(g.logEntries)
 	hasRanks := !g.r.indexes.Ranks().Empty()
 	for i := range g.pending {
 		p := &g.pending[i]
 		if !p.dirty {
 			continue
 		}
-		if p.cell != p.noted && p.cell.IsLarge() || p.stored.IsLarge() && !p.cell.IsLarge() {
+		if p.cell != p.logged && p.cell.IsLarge() || p.stored.IsLarge() && !p.cell.IsLarge() {
 			g.r.recent.Forget(p.key.Hash) // it has changed in a way that the log cannot replay
 		}
 		if hasRanks && p.owner == nil && p.stored.IsLarge() {

@@ -23,7 +23,7 @@ func TestRecentWrites(t *testing.T) {
 		for i := range both {
 			both[i] = startRig(t, storage.Options{}, Options{Lanes: 1})
 			defer both[i].close()
-			both[i].recent.Least = rapid.SampledFrom([]int{1 << 10, 8 << 10, 0}).Draw(t, "least")
+			both[i].recent.MinBytes = rapid.SampledFrom([]int{1 << 10, 8 << 10, 0}).Draw(t, "least")
 		}
 		first, err := both[0].update(editOf(k, "0123456789012345678901234567890123456789012345678901234567890123", names...))
 		if err != nil {

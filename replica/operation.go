@@ -18,14 +18,14 @@ type Tx struct {
 	from *version.Cell // the pending cell that it was made of
 	u    *Update
 
-	kept bool // cell may be out of date
+	mayBeStale bool // cell may be out of date
 }
 
 // Keep returns an access to the same cell for an operation that comes later in the same turn.
 // tx itself ends when its operation's Run returns.
 func (tx *Tx) Keep() *Tx {
 	t := *tx
-	t.kept = true
+	t.mayBeStale = true
 	return &t
 }
 
@@ -36,19 +36,19 @@ func (tx *Tx) Now() int64 { return tx.g.now }
 func (tx *Tx) Cell() *version.Cell { return tx.cell }
 
 // Load replaces the operation's part, which is lazy, by another one: Cell then has that.
-func (tx *Tx) Load(part version.Projection) error {
-	tx.u.Projection, tx.cell = part, nil
-	return tx.look()
+func (tx *Tx) Load(p version.Projection) error {
+	tx.u.Projection, tx.cell = p, nil
+	return tx.loadCell()
 }
 
 // Change changes the cell. An operation may call it once at most.
 func (tx *Tx) Change(c Change) error {
 	g, u := tx.g, tx.u
 	if c.Kind == Merge {
-		return g.take(u, c.Cell)
+		return g.mergeOwnWrite(u, c.Cell)
 	}
-	if tx.kept {
-		if err := tx.look(); err != nil {
+	if tx.mayBeStale {
+		if err := tx.loadCell(); err != nil {
 			return err
 		}
 	}
@@ -67,8 +67,8 @@ func (tx *Tx) Change(c Change) error {
 	if err != nil {
 		return err
 	}
-	if made := u.Delta.Versions; len(made) > 0 {
-		p.minted = storage.Minted{Incarnation: g.actor.Inc, Counter: made[0].Dot.Counter}
+	if delta := u.Delta.Versions; len(delta) > 0 {
+		p.highWater = storage.Minted{Incarnation: g.actor.Inc, Counter: delta[0].Dot.Counter}
 	}
 	u.Next, g.updated = next, true
 	if !collection.NeedsFieldRows(next) {
@@ -85,10 +85,10 @@ func (tx *Tx) Change(c Change) error {
 	return err
 }
 
-// look finds the cell as it is now, with the fields that the operation needs.
-func (tx *Tx) look() error {
+// loadCell finds the cell as it is now, with the fields that the operation needs.
+func (tx *Tx) loadCell() error {
 	g, u := tx.g, tx.u
-	if u.Projection.Bytes != nil && tx.cell == nil && tx.lookAtExcerpt() {
+	if u.Projection.Bytes != nil && tx.cell == nil && tx.loadExcerpt() {
 		return nil
 	}
 	p, err := g.load(u.row, u.Key.Slot)
@@ -111,14 +111,14 @@ func (tx *Tx) Number() int64 { return tx.u.Number }
 // Written returns the version that a Put, a Delete or an Edit has made.
 func (tx *Tx) Written() *version.Version { return &tx.u.Delta.Versions[0] }
 
-// update carries out one operation and fills in its outcome.
-func (g *group) update(u *Update) {
+// runUpdate carries out one operation and fills in its outcome.
+func (g *group) runUpdate(u *Update) {
 	u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, version.Dot{}, 0, nil
-	g.by, u.Events = u.By, nil
+	g.clientID, u.Events = u.By, nil
 	g.tx = Tx{g: g, u: u}
-	err := g.room(u)
+	err := g.admitUpdate(u)
 	if err == nil {
-		err = g.tx.look()
+		err = g.tx.loadCell()
 	}
 	if err == nil {
 		u.Next = g.tx.cell
@@ -132,18 +132,18 @@ func (g *group) update(u *Update) {
 // mint makes the change to cell, which is p's.
 func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (next *version.Cell, err error) {
 	r := g.r
-	if !g.sure {
+	if !g.actorConfirmed {
 		if err := g.confirmActor(); err != nil {
 			return nil, err
 		}
 	}
 	at := change.Time
 	if change.Kind == Put || change.Kind == Delete {
-		at = cmp.Or(at, g.since)
+		at = cmp.Or(at, g.firstRead)
 	}
 	m := version.Mint{
 		Actor:       g.actor,
-		HighWater:   highWaterDot(r.store, p.minted),
+		HighWater:   highWaterDot(r.store, p.highWater),
 		Floor:       max(r.store.Floor(p.slot), g.floors[p.slot]),
 		Whole:       u.Owner,
 		Time:        cmp.Or(at, r.clock.Now()),
@@ -167,16 +167,16 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 	return next, err
 }
 
-// lookAtExcerpt gives an operation an excerpt of a long string that the group has not loaded, and reports whether it has. If the
+// loadExcerpt gives an operation an excerpt of a long string that the group has not loaded, and reports whether it has. If the
 // operation changes the key after all, the whole cell is loaded then.
-func (tx *Tx) lookAtExcerpt() bool {
+func (tx *Tx) loadExcerpt() bool {
 	g, u := tx.g, tx.u
-	if _, p := g.seek(u.row); p != nil || g.r.cache.Outline(u.row) == nil {
+	if _, p := g.findPending(u.row); p != nil || g.r.cache.Outline(u.row) == nil {
 		return false
 	}
 	cell, err := g.r.getExcerpt(u.Key, u.Projection.Bytes)
 	if err == nil { // else the load reports it
-		tx.cell, tx.kept = cell, true
+		tx.cell, tx.mayBeStale = cell, true
 	}
 	return err == nil
 }

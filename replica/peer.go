@@ -40,14 +40,16 @@ func errorCode(err error) peer.Code {
 
 func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, must bool, sent version.Timestamp, reply serve.Reply) {
 	b := &ApplyBatch{Cells: cells, For: owner, Must: must, sent: sent}
-	b.Done = func(err error) { reply.Send(wire.AppendApplied(nil, time.Duration(b.syncing.Load()), b.Shadowed), err) }
+	b.Done = func(err error) {
+		reply.Send(wire.AppendApplied(nil, time.Duration(b.syncTime.Load()), b.Shadowed), err)
+	}
 	switch w, err := r.prepareApply(b); {
 	case err != nil:
 		reply.Fail(err)
 	case b.owner == nil && AnyStaged(b.Cells):
 		r.stager.apply(b, w)
 	default:
-		r.submitAsync(w, &b.places)
+		r.submitAsync(w, &b.batchRows)
 	}
 }
 
@@ -58,18 +60,18 @@ func (r forPeers) WriteCommitRecordForPeer(record wire.CommitRecord, sent versio
 func (r forPeers) InspectForPeer(queries []wire.Ask, reply serve.Reply) {
 	b := &InspectBatch{Asks: queries}
 	b.Done = func(err error) { reply.Send(wire.AppendInspected(nil, b.Found), err) }
-	r.submitAsync(r.prepareInspect(b), &b.places)
+	r.submitAsync(r.prepareInspect(b), &b.batchRows)
 }
 
 func (r forPeers) CollectForPeer(queries []wire.Ask, reply serve.Reply) {
 	b := &CollectBatch{Asks: queries}
 	b.Done = func(err error) { reply.Send(wire.AppendCollected(nil, b.Collected), err) }
-	r.submitAsync(r.prepareCollect(b), &b.places)
+	r.submitAsync(r.prepareCollect(b), &b.batchRows)
 }
 
 // submitAsync is submit for the goroutine that reads a connection: a worker reads the cells that are
 // not cached.
-func (r forPeers) submitAsync(w work, p *places) {
+func (r forPeers) submitAsync(w work, p *batchRows) {
 	if p.cold {
 		r.server.Offload(func() { r.submit(w, p) })
 		return

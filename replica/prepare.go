@@ -12,44 +12,44 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// trial is a transaction's uncommitted state on one lane. It has a group of its own, which lasts from the
+// workspace is a transaction's uncommitted state on one lane. It has a group of its own, which lasts from the
 // transaction's first step to its end. So a step finds the earlier steps' writes pending, and costs the same however
 // many there are.
-type trial struct {
-	group  *group
-	keys   map[string]*touched // by row
-	pins   []*pin              // of its keys
-	broken error               // a step has panicked
+type workspace struct {
+	group    *group
+	keys     map[string]*txnKey // by row
+	pins     []*pin             // of its keys
+	panicked error              // a step has panicked
 }
 
-// touched is a key that a transaction has read or written.
-type touched struct {
-	row  cache.Key
-	at   version.Timestamp // when the transaction first saw the key
-	now  int64             // the same in Unix ms: the transaction goes by it, so the key does not expire between two commands
-	made []*Update         // what earlier steps have written, if the stored cell is a head (see current)
-	step []*version.Cell   // what the present step has written
-	pin  *pin              // nil: it is no long string of which only excerpts were read first
+// txnKey is a key that a transaction has read or written.
+type txnKey struct {
+	row       cache.Key
+	firstRead version.Timestamp // when the transaction first saw the key
+	now       int64             // the same in Unix ms: the transaction goes by it, so the key does not expire between two commands
+	deltas    []*Update         // what earlier steps have written, if the stored cell is a head (see current)
+	step      []*version.Cell   // what the present step has written
+	pin       *pin              // nil: it is no long string of which only excerpts were read first
 }
 
 const (
-	// maxSpareTrials is how many groups a lane keeps for later transactions.
-	maxSpareTrials = 8
+	// maxSpareGroups is how many groups a lane keeps for later transactions.
+	maxSpareGroups = 8
 	// BulkBytes is the size from which work on a whole collection takes too long for a lane.
 	BulkBytes = 256 << 10
 )
 
-// try carries out the operations of w after all that their turn has tried before, and stores nothing.
-func (l *lane) try(w *work) {
-	t := &w.update.Txn.tried[slices.Index(l.r.lanes, l)]
+// prepareStep carries out the operations of w after all that their turn has tried before, and stores nothing.
+func (l *lane) prepareStep(w *work) {
+	t := &w.update.Txn.lanes[slices.Index(l.r.lanes, l)]
 	if t.group == nil {
-		t.trial = l.beginTrial()
+		t.workspace = l.newWorkspace()
 	}
 	l.counts.updates.Add(uint64(w.ops))
 	g := t.group
 	g.begin()
 	var bulk bool
-	err := t.guarded(func() (err error) {
+	err := t.catchPanic(func() (err error) {
 		bulk, err = t.loadKeys(w)
 		return err
 	})
@@ -60,23 +60,23 @@ func (l *lane) try(w *work) {
 	case err != nil:
 		w.endStep(err)
 	case bulk: // the lane's other slots must not wait for it
-		l.turns.beside.Go(func() {
-			err := t.guarded(func() error { return t.run(w) })
+		l.locks.bulkSteps.Go(func() {
+			err := t.catchPanic(func() error { return t.runStep(w) })
 			err = cmp.Or(err, g.snapshot.Close())
 			g.snapshot = nil
 			w.endStep(err)
 		})
 	default:
-		w.endStep(t.guarded(func() error { return t.run(w) }))
+		w.endStep(t.catchPanic(func() error { return t.runStep(w) }))
 	}
 }
 
-// guarded calls f. After a panic the group may be half changed, so all further steps fail.
-func (t *trial) guarded(f func() error) (err error) {
-	if t.broken == nil {
-		t.broken = t.group.r.panics.Catch(func() { err = f() })
+// catchPanic calls f. After a panic the group may be half changed, so all further steps fail.
+func (t *workspace) catchPanic(f func() error) (err error) {
+	if t.panicked == nil {
+		t.panicked = t.group.r.panics.Catch(func() { err = f() })
 	}
-	return cmp.Or(t.broken, err)
+	return cmp.Or(t.panicked, err)
 }
 
 // endStep answers a step of a transaction. If err is not nil, all of its operations have failed.
@@ -85,37 +85,37 @@ func (w *work) endStep(err error) {
 		w.update.Ops[w.at(n)].Err = err
 	}
 	w.applied()
-	w.settled(nil)
+	w.finished(nil)
 }
 
-func (l *lane) beginTrial() trial {
-	t := trial{keys: map[string]*touched{}}
-	if last := len(l.turns.spare) - 1; last >= 0 {
-		t.group, l.turns.spare = l.turns.spare[last], l.turns.spare[:last]
+func (l *lane) newWorkspace() workspace {
+	t := workspace{keys: map[string]*txnKey{}}
+	if last := len(l.locks.spare) - 1; last >= 0 {
+		t.group, l.locks.spare = l.locks.spare[last], l.locks.spare[:last]
 	} else {
-		t.group = &group{r: l.r, index: map[uint64]int32{}, trial: true}
+		t.group = &group{r: l.r, index: map[uint64]int32{}, isTxn: true}
 	}
 	return t
 }
 
-func (l *lane) endTrial(t *trial) {
+func (l *lane) releaseWorkspace(t *workspace) {
 	t.unpin()
-	if t.group != nil && t.broken == nil && len(l.turns.spare) < maxSpareTrials {
+	if t.group != nil && t.panicked == nil && len(l.locks.spare) < maxSpareGroups {
 		t.group.reset()
-		l.turns.spare = append(l.turns.spare, t.group)
+		l.locks.spare = append(l.locks.spare, t.group)
 	}
-	*t = trial{}
+	*t = workspace{}
 }
 
 // loadKeys makes the keys of w pending. It reports whether w handles so much data that it should run beside the lane.
-func (t *trial) loadKeys(w *work) (bulk bool, err error) {
+func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 	g := t.group
 	var excerpts []*Update
 	for n := range w.ops {
 		u := &w.update.Ops[w.at(n)]
 		k := t.keys[string(u.row.Row)]
 		if k == nil {
-			k = &touched{row: cache.Key{Row: bytes.Clone(u.row.Row), Hash: u.row.Hash}, at: g.r.clock.Now(), now: g.now}
+			k = &txnKey{row: cache.Key{Row: bytes.Clone(u.row.Row), Hash: u.row.Hash}, firstRead: g.r.clock.Now(), now: g.now}
 			t.keys[string(k.row.Row)] = k
 		}
 		u.row = k.row // the group outlives the batch's memory
@@ -125,24 +125,24 @@ func (t *trial) loadKeys(w *work) (bulk bool, err error) {
 			excerpts = append(excerpts, u)
 			continue
 		}
-		p, err := t.current(k, u.Key.Slot)
+		p, err := t.loadKey(k, u.Key.Slot)
 		if err != nil {
 			return false, err
 		}
 		bulk = bulk || u.Bytes >= BulkBytes || (u.Projection.IsWhole() || u.Projection.Lazy) && p.cell.IsLarge() && p.cell.Size() >= BulkBytes
 	}
 	for i := 0; bulk && err == nil && i < len(excerpts); i++ { // the lane goes on meanwhile
-		_, err = t.current(t.keys[string(excerpts[i].row.Row)], excerpts[i].Key.Slot)
+		_, err = t.loadKey(t.keys[string(excerpts[i].row.Row)], excerpts[i].Key.Slot)
 	}
 	return bulk, err
 }
 
-// current returns the pending cell of a key. A transaction goes on with the cell that it saw first, even if another
+// loadKey returns the pending cell of a key. A transaction goes on with the cell that it saw first, even if another
 // replica's write has been merged since. But that is impossible if the cell is a head whose stored rows have changed.
 // Then the transaction's own writes are merged again, into the collection as it is now.
-func (t *trial) current(k *touched, slot uint16) (*pending, error) {
+func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
 	g := t.group
-	_, p := g.seek(k.row)
+	_, p := g.findPending(k.row)
 	if p != nil {
 		if !p.stored.IsLarge() || !p.cell.IsLarge() || p.cell.Rows != p.stored.Rows {
 			return p, nil
@@ -151,11 +151,11 @@ func (t *trial) current(k *touched, slot uint16) (*pending, error) {
 		if err != nil || now.IsLarge() && now.Rows == p.stored.Rows && now.Digest() == p.stored.Digest() {
 			return p, err
 		}
-		g.forget(k.row.Row)
+		g.forgetKey(k.row.Row)
 	}
-	for _, made := range k.made {
-		if err := g.take(made, made.Delta); err != nil {
-			g.forget(k.row.Row)
+	for _, delta := range k.deltas {
+		if err := g.mergeOwnWrite(delta, delta.Delta); err != nil {
+			g.forgetKey(k.row.Row)
 			return nil, err
 		}
 	}
@@ -166,8 +166,8 @@ func (t *trial) current(k *touched, slot uint16) (*pending, error) {
 	return p, t.restorePinned(k, p)
 }
 
-// forget drops a key and its fields from a trial's group. The entries remain in the index, but match no row.
-func (g *group) forget(cell []byte) {
+// forgetKey drops a key and its fields from a trial's group. The entries remain in the index, but match no row.
+func (g *group) forgetKey(cell []byte) {
 	from, to := storage.AllFieldRows(cell)
 	for i := range g.pending {
 		if row := g.pending[i].key.Row; bytes.Equal(row, cell) || bytes.Compare(row, from) >= 0 && bytes.Compare(row, to) < 0 {
@@ -177,22 +177,22 @@ func (g *group) forget(cell []byte) {
 	g.changes = slices.DeleteFunc(g.changes, func(c *collection.Changes) bool { return bytes.Equal(c.Row, cell) })
 }
 
-// run carries out the operations of w, whose keys are loaded.
-func (t *tried) run(w *work) error {
+// runStep carries out the operations of w, whose keys are loaded.
+func (t *txnLane) runStep(w *work) error {
 	g := t.group
 	for n := range w.ops {
 		u := &w.update.Ops[w.at(n)]
 		k := t.keys[string(u.row.Row)]
-		g.since, g.now = k.at, k.now
-		g.update(u)
+		g.firstRead, g.now = k.firstRead, k.now
+		g.runUpdate(u)
 	}
-	t.record(w) // only now: an operation may also change the cells of those before it
+	t.recordWrites(w) // only now: an operation may also change the cells of those before it
 	return nil
 }
 
-// record notes what the operations of w have written, merged by key: the commit then costs what the step has changed
+// recordWrites notes what the operations of w have written, merged by key: the commit then costs what the step has changed
 // in the end, however often it has changed the same field or string.
-func (t *tried) record(w *work) {
+func (t *txnLane) recordWrites(w *work) {
 	var written []*Update // the first of each key
 	var events []wire.Event
 	for n := range w.ops {
@@ -206,16 +206,16 @@ func (t *tried) record(w *work) {
 	}
 	for _, u := range written {
 		k := t.keys[string(u.row.Row)]
-		_, p := t.group.seek(k.row)
+		_, p := t.group.findPending(k.row)
 		key := u.Key
 		key.Key = bytes.Clone(key.Key)
 		for _, delta := range mergeSmall(k.step) {
 			made := &Update{Key: key, Delta: delta, By: u.By, Events: events, row: k.row}
 			if !w.update.Txn.scratch {
-				t.all = append(t.all, made)
+				t.prepared = append(t.prepared, made)
 			}
 			if p.stored.IsLarge() {
-				k.made = append(k.made, made)
+				k.deltas = append(k.deltas, made)
 			}
 			events = nil // the first write has all of them, so that they keep their order
 		}
@@ -249,13 +249,13 @@ type pin struct {
 
 // readsExcerpt reports whether an operation can do without loading its key, as the cache has the outline of the string that the
 // transaction has to see. That holds until the lane does other work.
-func (t *trial) readsExcerpt(k *touched, u *Update) (ok bool, err error) {
+func (t *workspace) readsExcerpt(k *txnKey, u *Update) (ok bool, err error) {
 	g := t.group
 	if u.Projection.Bytes == nil {
 		return false, nil
 	}
 	outline := g.r.cache.Outline(k.row)
-	if _, p := g.seek(k.row); p != nil || outline == nil {
+	if _, p := g.findPending(k.row); p != nil || outline == nil {
 		return false, nil
 	}
 	if k.pin == nil {
@@ -270,13 +270,13 @@ func (t *trial) readsExcerpt(k *touched, u *Update) (ok bool, err error) {
 }
 
 // restorePinned makes a key that has just been loaded what it was when the transaction pinned it.
-func (t *trial) restorePinned(k *touched, p *pending) error {
+func (t *workspace) restorePinned(k *txnKey, p *pending) error {
 	if k.pin == nil || k.pin.digest == p.cell.Digest() {
 		return nil
 	}
 	first, err := collection.ReadCell(k.pin.snapshot, k.row.Row)
 	if err != nil {
-		t.group.forget(k.row.Row)
+		t.group.forgetKey(k.row.Row)
 		return err
 	}
 	p.stored, p.cell = first, first
@@ -284,7 +284,7 @@ func (t *trial) restorePinned(k *touched, p *pending) error {
 }
 
 // unpin closes the snapshots, for which the store would wait when it is closed.
-func (t *trial) unpin() {
+func (t *workspace) unpin() {
 	for _, p := range t.pins {
 		if err := p.snapshot.Close(); err != nil {
 			t.group.r.log.Warn("closing the snapshot of a transaction", "err", err)
@@ -295,7 +295,7 @@ func (t *trial) unpin() {
 
 // unpinAll is for a lane that stops: the transactions that still have its slots will never end.
 func (l *lane) unpinAll() {
-	for _, t := range l.turns.of {
-		t.tried[slices.Index(l.r.lanes, l)].unpin()
+	for _, t := range l.locks.holders {
+		t.lanes[slices.Index(l.r.lanes, l)].unpin()
 	}
 }

@@ -26,14 +26,14 @@ var (
 	ErrLifetimes = errors.New("nodes have begun different lives of the collection: it can only be merged as a whole")
 )
 
-// pages lets one collection at a time be taken in.
-type pages struct {
-	turn chan struct{}
-	now  atomic.Pointer[taking]
+// puller lets one collection at a time be taken in.
+type puller struct {
+	running chan struct{}
+	current atomic.Pointer[pull]
 }
 
-// taking is a collection on its way into this replica. It is the task that takes in a few fields.
-type taking struct {
+// pull is a collection on its way into this replica. It is the task that takes in a few fields.
+type pull struct {
 	r      *Replica
 	key    wire.Key
 	row    cache.Key
@@ -42,32 +42,32 @@ type taking struct {
 	done   chan error
 
 	// The slot's lane changes these:
-	rows  uint32         // of this replica's head; if it has others, it is another collection
-	last  *version.Field // the fields up to this one are here; nil: none, or all
-	ended bool           // nothing of the collection is left to take in
+	rowSet uint32         // of this replica's head; if it has others, it is another collection
+	last   *version.Field // the fields up to this one are here; nil: none, or all
+	ended  bool           // nothing of the collection is left to take in
 }
 
-// has reports whether the collection in a row is being taken in. Then an older copy than this
+// isPulling reports whether the collection in a row is being taken in. Then an older copy than this
 // replica's may be on its way, and it must not be collected (invariant: no resurrection).
-func (p *pages) has(row []byte) bool {
-	t := p.now.Load()
+func (p *puller) isPulling(row []byte) bool {
+	t := p.current.Load()
 	return t != nil && bytes.Equal(t.row.Row, row)
 }
 
 // TakePages merges another replica's large collection into this one's. ask gets its pages
 // ([wire.AppendFieldsRequest]). It fails with ErrNotLarge if there is none.
-func (r *Replica) TakePages(ctx context.Context, k wire.Key, ask func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error)) error {
+func (r *Replica) TakePages(ctx context.Context, k wire.Key, fetchPage func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error)) error {
 	select {
-	case r.pages.turn <- struct{}{}:
-		defer func() { <-r.pages.turn }()
+	case r.puller.running <- struct{}{}:
+		defer func() { <-r.puller.running }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	k.Key = bytes.Clone(k.Key)
-	t := &taking{r: r, key: k, row: r.cache.Key(storage.AppendRow(nil, k.Slot, k.DB, k.Key)), done: make(chan error, 1)}
-	r.pages.now.Store(t)
-	defer r.pages.now.Store(nil)
-	page, err := ask(ctx, 0, nil)
+	t := &pull{r: r, key: k, row: r.cache.Key(storage.AppendRow(nil, k.Slot, k.DB, k.Key)), done: make(chan error, 1)}
+	r.puller.current.Store(t)
+	defer r.puller.current.Store(nil)
+	page, err := fetchPage(ctx, 0, nil)
 	if err != nil {
 		return err
 	}
@@ -81,10 +81,10 @@ func (r *Replica) TakePages(ctx context.Context, k wire.Key, ask func(ctx contex
 	t.theirs = page.Head
 	for rows := page.Rows; ; {
 		t.page = page
-		if err := t.takeIn(); err != nil || !page.More {
+		if err := t.mergePage(); err != nil || !page.More {
 			return err
 		}
-		if page, err = ask(ctx, rows, page.After()); err != nil {
+		if page, err = fetchPage(ctx, rows, page.After()); err != nil {
 			return err
 		}
 		if page.Rows != rows {
@@ -93,24 +93,24 @@ func (r *Replica) TakePages(ctx context.Context, k wire.Key, ask func(ctx contex
 	}
 }
 
-// takeIn merges a page, a few fields at a time: others wait for the lane.
-func (t *taking) takeIn() error {
+// mergePage merges a page, a few fields at a time: others wait for the lane.
+func (t *pull) mergePage() error {
 	for {
-		if t.rows > 0 { // so that the lane need not wait for the disk
-			_, s := t.next()
-			from, to := t.stored(s)
+		if t.rowSet > 0 { // so that the lane need not wait for the disk
+			_, s := t.nextFields()
+			from, to := t.rowsOf(s)
 			_ = t.r.store.Scan(context.Background(), from, to, maxGroupOps, func([]byte, []byte, error) (bool, error) { return true, nil })
 		}
-		var p places
-		t.r.submit(t.r.place(t, &p, nil, 1, func(int) *wire.Key { return &t.key }), &p)
+		var p batchRows
+		t.r.submit(t.r.newWork(t, &p, nil, 1, func(int) *wire.Key { return &t.key }), &p)
 		if err := <-t.done; err != nil || t.ended || t.page.More && len(t.page.Fields) == 0 {
 			return err
 		}
 	}
 }
 
-// next returns the other replica's next fields, and the span in which there are no others.
-func (t *taking) next() ([]version.Field, version.Span) {
+// nextFields returns the other replica's next fields, and the span in which there are no others.
+func (t *pull) nextFields() ([]version.Field, version.Span) {
 	fields, s := t.page.Fields, version.Span{After: t.last}
 	if len(fields) > maxGroupOps {
 		fields = fields[:maxGroupOps]
@@ -121,11 +121,11 @@ func (t *taking) next() ([]version.Field, version.Span) {
 	return fields, s
 }
 
-// stored returns the rows in which this replica has the fields of a span.
-func (t *taking) stored(s version.Span) (from, to []byte) {
-	from, to = storage.FieldRows(t.row.Row, t.rows)
+// rowsOf returns the rows in which this replica has the fields of a span.
+func (t *pull) rowsOf(s version.Span) (from, to []byte) {
+	from, to = storage.FieldRows(t.row.Row, t.rowSet)
 	behind := func(f *version.Field) []byte {
-		return append(storage.AppendFieldRow(nil, t.row.Row, t.rows, f.AppendPosition(nil)), 0)
+		return append(storage.AppendFieldRow(nil, t.row.Row, t.rowSet, f.AppendPosition(nil)), 0)
 	}
 	if s.After != nil {
 		from = behind(s.After)
@@ -136,18 +136,18 @@ func (t *taking) stored(s version.Span) (from, to []byte) {
 	return from, to
 }
 
-func (t *taking) slot(int) uint16 { return t.key.Slot }
+func (t *pull) slot(int) uint16 { return t.key.Slot }
 
 // end is called on the lane if nothing was stored. Then t says more than is here.
-func (t *taking) end(err error) {
+func (t *pull) end(err error) {
 	if err != nil {
-		t.r.pages.now.Store(nil)
+		t.r.puller.current.Store(nil)
 	}
 	t.done <- err
 }
 
-func (t *taking) run(g *group, _ int) error {
-	if t.rows == 0 {
+func (t *pull) run(g *group, _ int) error {
+	if t.rowSet == 0 {
 		if err := t.begin(g); err != nil || t.ended {
 			return err
 		}
@@ -157,11 +157,11 @@ func (t *taking) run(g *group, _ int) error {
 		return err
 	}
 	head := p.cell
-	if !head.IsLarge() || head.Rows != t.rows {
+	if !head.IsLarge() || head.Rows != t.rowSet {
 		return ErrReplaced
 	}
-	theirs, s := t.next()
-	from, to := t.stored(s)
+	theirs, s := t.nextFields()
+	from, to := t.rowsOf(s)
 	mine, err := g.loaderFor(p, head).FieldsIn(from, to, maxGroupOps)
 	if err != nil {
 		g.r.damage.Note(err)
@@ -190,7 +190,7 @@ func (t *taking) run(g *group, _ int) error {
 }
 
 // begin merges what the other replica says of the key, and has the fields stored in rows of their own.
-func (t *taking) begin(g *group) error {
+func (t *pull) begin(g *group) error {
 	if _, err := g.merge(nil, t.row, &wire.KeyedCell{Key: t.key, Cell: t.theirs.KeyDelta()}); err != nil {
 		return err
 	}
@@ -211,14 +211,14 @@ func (t *taking) begin(g *group) error {
 		head, fields = head.Cut(g.r.rowSets.Next(p.stored))
 		err = g.writeCollection(t.row, t.key.Slot, nil, head.With(fields))
 	}
-	t.rows = head.Rows
+	t.rowSet = head.Rows
 	return err
 }
 
-// late returns what is to be merged of a cell that comes to a head, which has been given the fields that the cell names.
-func (p *pages) late(row []byte, head, c *version.Cell) *version.Cell {
-	t := p.now.Load()
-	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.IsLarge() || head.Rows != t.rows {
+// filterLate returns what is to be merged of a cell that comes to a head, which has been given the fields that the cell names.
+func (p *puller) filterLate(row []byte, head, c *version.Cell) *version.Cell {
+	t := p.current.Load()
+	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.IsLarge() || head.Rows != t.rowSet {
 		return c
 	}
 	return head.FilterLate(c, t.theirs, t.last)

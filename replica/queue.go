@@ -19,18 +19,18 @@ const (
 // queue is a lane's bounded queue of work. Work is never split, so the bounds
 // may be exceeded by the last piece taken in.
 type queue struct {
-	mu     sync.Mutex
-	room   sync.Cond // something was taken, or the queue was closed
-	filled sync.Cond // something was pushed, or the queue was closed
-	works  []work
-	ops    int
-	bytes  int
-	closed bool
+	mu       sync.Mutex
+	notFull  sync.Cond // something was taken, or the queue was closed
+	notEmpty sync.Cond // something was pushed, or the queue was closed
+	works    []work
+	ops      int
+	bytes    int
+	closed   bool
 }
 
 func (q *queue) init() {
-	q.room.L = &q.mu
-	q.filled.L = &q.mu
+	q.notFull.L = &q.mu
+	q.notEmpty.L = &q.mu
 }
 
 // push appends w, waiting for room. It returns false once q is closed.
@@ -38,7 +38,7 @@ func (q *queue) push(w work) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for !q.closed && (q.ops >= maxQueueOps || q.bytes >= maxQueueBytes) {
-		q.room.Wait()
+		q.notFull.Wait()
 	}
 	if q.closed {
 		return false
@@ -47,7 +47,7 @@ func (q *queue) push(w work) bool {
 	q.ops += w.ops
 	q.bytes += w.bytes
 	if len(q.works) == 1 {
-		q.filled.Signal()
+		q.notEmpty.Signal()
 	}
 	return true
 }
@@ -57,13 +57,13 @@ func (q *queue) wait() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for len(q.works) == 0 && !q.closed {
-		q.filled.Wait()
+		q.notEmpty.Wait()
 	}
 	return len(q.works) > 0
 }
 
-// take moves the next group of work to dst, which is empty.
-func (q *queue) take(dst []work) []work {
+// popGroup moves the next group of work to dst, which is empty.
+func (q *queue) popGroup(dst []work) []work {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	n, ops, bytes := 0, 0, 0
@@ -83,7 +83,7 @@ func (q *queue) take(dst []work) []work {
 		q.works = q.works[:rest]
 	}
 	if n > 0 {
-		q.room.Broadcast()
+		q.notFull.Broadcast()
 	}
 	return dst
 }
@@ -93,8 +93,8 @@ func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.closed = true
-	q.room.Broadcast()
-	q.filled.Broadcast()
+	q.notFull.Broadcast()
+	q.notEmpty.Broadcast()
 }
 
 func (q *queue) stats() (ops, bytes int) {
@@ -118,7 +118,7 @@ type work struct {
 	task   task
 	visit  func(*lane, error) // called on the lane before its next group, or with the error if refused
 	share  []int32            // which of the batch's operations; nil: all
-	join   *join              // nil if this is the whole batch
+	fanIn  *fanIn             // nil if this is the whole batch
 	ops    int
 	bytes  int
 	err    error // of a task: the error of one of its operations
@@ -141,25 +141,25 @@ func (w *work) applied() {
 			if b.Applied != nil && w.err == nil {
 				b.Applied(w.ops)
 			}
-		case *turnBatch:
+		case *commitBatch:
 			if w.err == nil {
-				b.shown(w)
+				b.shareApplied(w)
 			}
 		}
-	case w.join != nil:
-		w.join.applied(w.update, true)
+	case w.fanIn != nil:
+		w.fanIn.applied(w.update, true)
 	case w.update.Applied != nil:
 		w.update.Applied()
 	}
 }
 
-// settled is called after applied. It tells the caller whether w is durable.
-func (w *work) settled(err error) {
+// finished is called after applied. It tells the caller whether w is durable.
+func (w *work) finished(err error) {
 	if err == nil {
 		err = w.err
 	}
-	if w.join != nil {
-		w.join.settled(w, nil, err)
+	if w.fanIn != nil {
+		w.fanIn.finished(w, nil, err)
 		return
 	}
 	w.done(err)
@@ -173,14 +173,14 @@ func (w *work) refused(err error) {
 			u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, version.Dot{}, 0, err
 		}
 	}
-	if w.join == nil {
+	if w.fanIn == nil {
 		w.done(err)
 		return
 	}
 	if w.update != nil {
-		w.join.applied(w.update, false)
+		w.fanIn.applied(w.update, false)
 	}
-	w.join.settled(w, err, nil)
+	w.fanIn.finished(w, err, nil)
 }
 
 func (w *work) done(err error) {
@@ -194,21 +194,21 @@ func (w *work) done(err error) {
 	}
 }
 
-// join brings together the lanes of a batch that was split: the last lane to
+// fanIn brings together the lanes of a batch that was split: the last lane to
 // apply calls Applied, the last to settle ends the batch. Every lane applies
 // before it settles, so the order of the two holds for the whole.
-type join struct {
-	mu       sync.Mutex
-	applying int   // lanes that have yet to apply their share or refuse it
-	settling int   // lanes that have yet to settle it
-	stored   bool  // some lane has stored its share
-	refusal  error // of the first lane that has not
-	failure  error // of the first failed sync, or failed operation of a task
+type fanIn struct {
+	mu        sync.Mutex
+	applying  int   // lanes that have yet to apply their share or refuse it
+	finishing int   // lanes that have yet to settle it
+	stored    bool  // some lane has stored its share
+	refusal   error // of the first lane that has not
+	failure   error // of the first failed sync, or failed operation of a task
 }
 
-func newJoin(lanes int) *join { return &join{applying: lanes, settling: lanes} }
+func newFanIn(lanes int) *fanIn { return &fanIn{applying: lanes, finishing: lanes} }
 
-func (j *join) applied(b *UpdateBatch, stored bool) {
+func (j *fanIn) applied(b *UpdateBatch, stored bool) {
 	j.mu.Lock()
 	j.applying--
 	j.stored = j.stored || stored
@@ -219,10 +219,10 @@ func (j *join) applied(b *UpdateBatch, stored bool) {
 	}
 }
 
-func (j *join) settled(w *work, refusal, failure error) {
+func (j *fanIn) finished(w *work, refusal, failure error) {
 	j.mu.Lock()
-	j.settling--
-	last := j.settling == 0
+	j.finishing--
+	last := j.finishing == 0
 	if j.refusal == nil {
 		j.refusal = refusal
 	}

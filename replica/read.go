@@ -77,7 +77,7 @@ func (r *Replica) Digest(k wire.Key) (digest uint64, dots version.DotSet, known 
 // HasIncrements reports whether the cached cell holds increments. It never reads the store.
 func (r *Replica) HasIncrements(k wire.Key) bool {
 	var buf [128]byte
-	row, _ := r.cache.Held(r.cache.Key(storage.AppendRow(buf[:0], k.Slot, k.DB, k.Key)))
+	row, _ := r.cache.PeekContent(r.cache.Key(storage.AppendRow(buf[:0], k.Slot, k.DB, k.Key)))
 	return row.Cell != nil && len(row.Cell.Totals) > 0
 }
 
@@ -124,7 +124,7 @@ func (r *Replica) Seen(k wire.Key, c *version.Cell) version.Context {
 
 func (r *Replica) fillGaps(k wire.Key, c *version.Cell, x version.Context) version.Context {
 	key := r.cache.Key(storage.AppendRow(nil, k.Slot, k.DB, k.Key))
-	own, ok := r.cache.Held(key)
+	own, ok := r.cache.PeekContent(key)
 	if !ok {
 		var err error
 		if own, err = r.readRow(key); err != nil {
@@ -134,7 +134,7 @@ func (r *Replica) fillGaps(k wire.Key, c *version.Cell, x version.Context) versi
 	if own.Cell.Digest() != c.Digest() {
 		return x
 	}
-	return x.Whole(highWaterDot(r.store, own.Minted))
+	return x.Whole(highWaterDot(r.store, own.HighWater))
 }
 
 // get returns this replica's own cell or head if o is nil, and otherwise the hint for o.
@@ -242,7 +242,7 @@ func (c rowCache) CurrentField(row []byte, rowSet uint32, f *version.Field) (*ve
 func (r *Replica) fieldKey(row []byte, rowSet uint32, f *version.Field) cache.Key {
 	var buf [128]byte
 	k := r.cache.Key(storage.AppendFieldRow(nil, row, rowSet, f.AppendPosition(buf[:0])))
-	k.Once = f.IsElement()
+	k.Uncached = f.IsElement()
 	return k
 }
 
@@ -266,7 +266,7 @@ func (r *Replica) readRow(key cache.Key) (cache.Content, error) {
 	end := r.Uptime()
 	r.reads.Add(end, end-begin)
 	if b == nil && err == nil {
-		r.filters.Missed(row)
+		r.filters.NoteMiss(row)
 		return cache.Content{}, nil
 	}
 	var cell *version.Cell
@@ -285,7 +285,7 @@ func (r *Replica) readRow(key cache.Key) (cache.Content, error) {
 		cell, err = l.FillEnds(version.EndCacheLen)
 		r.damage.Note(err)
 	}
-	return cache.Content{Cell: cell, Minted: mark}, nil
+	return cache.Content{Cell: cell, HighWater: mark}, nil
 }
 
 // prefetch brings a cell that is about to be written into the cache, on the caller's goroutine, so
@@ -302,7 +302,7 @@ func (r *Replica) prefetch(key cache.Key) (large bool) {
 
 // prefetchFields is prefetch for fields of the large collection in row.
 func (r *Replica) prefetchFields(row cache.Key, fields []version.Field) {
-	if head, ok := r.cache.Held(row); ok && head.Cell.IsLarge() {
+	if head, ok := r.cache.PeekContent(row); ok && head.Cell.IsLarge() {
 		for i := range fields {
 			if !fields[i].IsElement() { // the cache does not keep elements
 				r.prefetch(r.fieldKey(row.Row, head.Cell.Rows, &fields[i]))
@@ -313,7 +313,7 @@ func (r *Replica) prefetchFields(row cache.Key, fields []version.Field) {
 
 // mergeNeedsStore reports whether merging c into the large collection in row needs uncached fields.
 func (r *Replica) mergeNeedsStore(row cache.Key, c *version.Cell) bool {
-	head, _ := r.cache.Held(row)
+	head, _ := r.cache.PeekContent(row)
 	if !head.Cell.IsLarge() {
 		return false
 	}

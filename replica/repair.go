@@ -33,21 +33,21 @@ type Remedy struct {
 // It is no longer known how far this node's own counters had come in a damaged row. So the
 // node first moves on to its next incarnation (invariant: unique dots). That covers its increments too:
 // totals begin anew under the new actor (invariant: exactly-once increments).
-func (r *Replica) Mend(ctx context.Context, remedies []Remedy) (mended int, err error) {
+func (r *Replica) Mend(ctx context.Context, repairs []Remedy) (repaired int, err error) {
 	if _, err := r.store.NextIncarnation(); err != nil {
 		return 0, fmt.Errorf("mending damaged rows: %w", err)
 	}
 	var failed []error
-	for i := range remedies {
-		n, err := r.mendSlot(ctx, &remedies[i])
-		if mended += n; err != nil {
-			failed = append(failed, fmt.Errorf("mending slot %d: %w", remedies[i].Slot, err))
+	for i := range repairs {
+		n, err := r.repairSlot(ctx, &repairs[i])
+		if repaired += n; err != nil {
+			failed = append(failed, fmt.Errorf("mending slot %d: %w", repairs[i].Slot, err))
 		}
 	}
-	return mended, errors.Join(failed...)
+	return repaired, errors.Join(failed...)
 }
 
-func (r *Replica) mendSlot(ctx context.Context, m *Remedy) (mended int, err error) {
+func (r *Replica) repairSlot(ctx context.Context, m *Remedy) (repaired int, err error) {
 	cells := make(map[string]*version.Cell, len(m.Cells))
 	for i := range m.Cells {
 		k := &m.Cells[i].Key
@@ -74,21 +74,21 @@ func (r *Replica) mendSlot(ctx context.Context, m *Remedy) (mended int, err erro
 			r.damage.CountRepaired(1)
 			restored++
 		}
-		s, err := l.mend(ctx, m.Slot, cells)
-		mended = s.RowsRepaired + restored
+		s, err := l.repairRows(ctx, m.Slot, cells)
+		repaired = s.RowsRepaired + restored
 		return err
 	})
 	if restored > 0 { // they are in the store when the lane has begun another group
 		err = errors.Join(err, r.inLane(m.Slot, func(*lane) error { return nil }))
 	}
-	return mended, err
+	return repaired, err
 }
 
-// mend corrects a slot's leaves and damaged rows, in its lane, before any other work of the
+// repairRows corrects a slot's leaves and damaged rows, in its lane, before any other work of the
 // group. It reads the rows again, as they may have changed since the damage was found.
 // Damaged rows are written again if their cells are cached or in cells; the others are
 // remembered, and are in no leaf.
-func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.Cell) (s Scrubbed, err error) {
+func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*version.Cell) (s Scrubbed, err error) {
 	r := l.r
 	f, err := merkle.ScanSlot(ctx, r.store.Scan, slot, damage.MaxRows)
 	if err != nil {
@@ -99,7 +99,7 @@ func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.
 	b := r.store.NewBatch()
 	for _, damaged := range f.Damaged {
 		row := damaged.Row
-		good, _ := r.cache.Held(r.cache.Key(row))
+		good, _ := r.cache.PeekContent(r.cache.Key(row))
 		if good.Cell == nil {
 			good = cache.Content{Cell: cells[string(row)]}
 		}
@@ -111,9 +111,9 @@ func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.
 		if !good.Cell.IsLarge() { // if there was a head, nobody knows its fields' rows any more
 			from, to := storage.AllFieldRows(row)
 			b.DeleteRange(from, to)
-			r.cache.Forget(from[:len(row)])
+			r.cache.EvictPrefix(from[:len(row)])
 		}
-		b.SetCell(row, good.Cell.Bytes(), good.Minted)
+		b.SetCell(row, good.Cell.Bytes(), good.HighWater)
 		f.Add(row, good.Cell)
 		s.RowsRepaired++
 	}
@@ -124,8 +124,8 @@ func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.
 	if l.group.tree.End(err); err != nil {
 		return Scrubbed{}, err
 	}
-	r.cache.Forget(storage.RowSlotStart(nil, slot))
-	r.filters.Doubt(slot)
+	r.cache.EvictPrefix(storage.RowSlotStart(nil, slot))
+	r.filters.Invalidate(slot)
 	r.damage.CountRepaired(s.RowsRepaired)
 	l.counts.writes.Add(uint64(s.RowsRepaired)) // makes the next search for changed slots start
 	if len(f.Damaged) < damage.MaxRows {        // otherwise some damaged rows were not seen
@@ -134,8 +134,8 @@ func (l *lane) mend(ctx context.Context, slot uint16, cells map[string]*version.
 	return s, nil
 }
 
-// keepHints stores whose hints were refused, and drops damaged ones, until ctx ends.
-func (r *Replica) keepHints(ctx context.Context) {
+// maintainHints stores whose hints were refused, and drops damaged ones, until ctx ends.
+func (r *Replica) maintainHints(ctx context.Context) {
 	save := func() {
 		if err := r.hints.Save(); err != nil {
 			r.log.Warn("it may be forgotten whose hints were refused", "err", err)
@@ -156,7 +156,7 @@ func (r *Replica) keepHints(ctx context.Context) {
 			return
 		}
 		for _, row := range r.damage.HintRows() {
-			if err := r.giveUp([]byte(row)); err != nil {
+			if err := r.dropDamagedHint([]byte(row)); err != nil {
 				r.log.Warn("a damaged hint is still there", "err", err)
 			}
 			r.damage.Forget(row) // if it is still there, the next read notes it again
@@ -164,9 +164,9 @@ func (r *Replica) keepHints(ctx context.Context) {
 	}
 }
 
-// giveUp marks the owner of a damaged hint for a full compare, and then drops
+// dropDamagedHint marks the owner of a damaged hint for a full compare, and then drops
 // the hint.
-func (r *Replica) giveUp(row []byte) error {
+func (r *Replica) dropDamagedHint(row []byte) error {
 	name, slot, _, _, err := storage.ParseHintRow(row)
 	if err != nil {
 		return err
@@ -187,9 +187,9 @@ func (r *Replica) giveUp(row []byte) error {
 		if err := r.store.Write(b); err != nil {
 			return err
 		}
-		r.cache.Forget(row)
+		r.cache.EvictPrefix(row)
 		r.hints.Touch(slot, r.Uptime())
-		o.Lose(slot, len(row)+damaged.Bytes)
+		o.CountDamaged(slot, len(row)+damaged.Bytes)
 		r.damage.CountDroppedHints(1)
 		return nil
 	})
@@ -221,9 +221,9 @@ type Scrubbed struct {
 // differ from those of every replica that holds their cells.
 func (r *Replica) Scrub(ctx context.Context, slot uint16) (Scrubbed, error) {
 	slot %= storage.Slots
-	kept, f, astray, err := r.lookAt(ctx, slot)
+	kept, f, misordered, err := r.checkSlot(ctx, slot)
 	if err == nil {
-		err = r.mendOrders(slot, astray)
+		err = r.rebuildOrders(slot, misordered)
 	}
 	if err != nil {
 		return Scrubbed{}, fmt.Errorf("scrubbing slot %d: %w", slot, err)
@@ -233,7 +233,7 @@ func (r *Replica) Scrub(ctx context.Context, slot uint16) (Scrubbed, error) {
 	}
 	var s Scrubbed
 	err = r.inLane(slot, func(l *lane) (err error) {
-		s, err = l.mend(ctx, slot, nil)
+		s, err = l.repairRows(ctx, slot, nil)
 		return err
 	})
 	if err != nil {
@@ -245,27 +245,27 @@ func (r *Replica) Scrub(ctx context.Context, slot uint16) (Scrubbed, error) {
 	return s, nil
 }
 
-// lookAt returns a slot's sums as kept in memory, and what its rows say. Both are of one
+// checkSlot returns a slot's sums as kept in memory, and what its rows say. Both are of one
 // moment, because the snapshot is taken in the slot's lane. astray are the sorted sets whose order is wrong.
-func (r *Replica) lookAt(ctx context.Context, slot uint16) (kept merkle.Summary, f merkle.ScanResult, astray [][]byte, err error) {
-	var moment *storage.Snapshot
+func (r *Replica) checkSlot(ctx context.Context, slot uint16) (kept merkle.Summary, f merkle.ScanResult, misordered [][]byte, err error) {
+	var snapshot *storage.Snapshot
 	err = r.inLane(slot, func(*lane) (err error) {
 		kept = r.Summary(slot)
-		moment, err = r.store.Snapshot()
+		snapshot, err = r.store.Snapshot()
 		return err
 	})
 	if err != nil {
 		return kept, f, nil, err
 	}
-	f, err = merkle.ScanSlot(ctx, moment.Scan, slot, damage.MaxRows)
+	f, err = merkle.ScanSlot(ctx, snapshot.Scan, slot, damage.MaxRows)
 	if err == nil {
-		astray, err = r.collections.ScrubSlot(ctx, moment, slot)
+		misordered, err = r.collections.ScrubSlot(ctx, snapshot, slot)
 	}
-	return kept, f, astray, errors.Join(err, moment.Close())
+	return kept, f, misordered, errors.Join(err, snapshot.Close())
 }
 
-// mendOrders stores sorted sets anew whose order was wrong.
-func (r *Replica) mendOrders(slot uint16, rows [][]byte) error {
+// rebuildOrders stores sorted sets anew whose order was wrong.
+func (r *Replica) rebuildOrders(slot uint16, rows [][]byte) error {
 	for _, row := range rows {
 		r.log.Error("the order of a sorted set was not that of its members; it is made anew", "row", string(row))
 		err := r.inLane(slot, func(l *lane) error { return l.group.rebuild(r.cache.Key(row), slot, nil) })

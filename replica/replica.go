@@ -75,15 +75,15 @@ type Replica struct {
 	maxSiblings int
 	log         *slog.Logger
 	panics      *panics.Guard
-	unfit       error // why New has failed
+	initErr     error // why New has failed
 
-	alone    func() bool   // Options.IsOnlyCopy
-	sure     atomic.Bool   // nobody else mints under the store's actor
-	settling chan struct{} // holds a token while a lane finds out
+	isOnlyCopy     func() bool   // Options.IsOnlyCopy
+	actorConfirmed atomic.Bool   // nobody else mints under the store's actor
+	confirming     chan struct{} // holds a token while a lane finds out
 
 	*merkle.Tree  // over the replica's own cells
 	*scan.Scanner // of the replica's rows
-	keeper        *merkle.Maintainer
+	maintainer    *merkle.Maintainer
 	server        *serve.Server
 
 	lanes   []*lane
@@ -103,8 +103,8 @@ type Replica struct {
 	stager      stager
 
 	// Transfers from other replicas:
-	intakes intakes
-	pages   pages
+	ingester ingester
+	puller   puller
 
 	hooks hooks
 }
@@ -124,54 +124,54 @@ func New(o Options) *Replica {
 		durability:  o.Store.Durability(),
 		clock:       o.Clock,
 		now:         o.Clock.WallMillis,
-		clockMax:    bound(o.ClockMax, DefaultClockMax),
-		maxSiblings: bound(o.MaxSiblings, DefaultMaxSiblings),
+		clockMax:    resolveLimit(o.ClockMax, DefaultClockMax),
+		maxSiblings: resolveLimit(o.MaxSiblings, DefaultMaxSiblings),
 		log:         o.Logger,
 		panics:      o.Panics,
 		cache:       cache.New(cmp.Or(o.CacheBytes, cache.DefaultBytes)),
-		pages:       pages{turn: make(chan struct{}, 1)},
-		alone:       o.IsOnlyCopy,
-		settling:    make(chan struct{}, 1),
+		puller:      puller{running: make(chan struct{}, 1)},
+		isOnlyCopy:  o.IsOnlyCopy,
+		confirming:  make(chan struct{}, 1),
 	}
-	r.sure.Store(o.IsOnlyCopy == nil)
+	r.actorConfirmed.Store(o.IsOnlyCopy == nil)
 	if o.Now != nil {
 		r.now = func() int64 { return o.Now().UnixMilli() }
 	}
 	r.stager, r.damage = stager{r}, damage.NewTracker(o.Logger)
-	r.intakes = intakes{r: r, minTable: cmp.Or(o.MinTableBytes, DefaultMinTableBytes), turn: make(chan struct{}, 1)}
+	r.ingester = ingester{r: r, minTable: cmp.Or(o.MinTableBytes, DefaultMinTableBytes), linking: make(chan struct{}, 1)}
 	r.collections = &collection.Reader{Store: o.Store, Cache: rowCache{r}, Indexes: &r.indexes, Damage: r.damage, Now: func() int64 { return r.now() }}
-	between := func(slot uint16, do func() error) error { return r.inLane(slot, func(*lane) error { return do() }) }
-	keeper, err := merkle.Open(context.Background(), merkle.Options{
+	inLane := func(slot uint16, do func() error) error { return r.inLane(slot, func(*lane) error { return do() }) }
+	maintainer, err := merkle.Open(context.Background(), merkle.Options{
 		Store: o.Store, Lanes: o.Lanes, Now: r.now, Damaged: r.damage.Note, Log: o.Logger,
-		InLane: between,
+		InLane: inLane,
 	})
-	r.keeper, r.Tree = keeper, keeper.Tree
+	r.maintainer, r.Tree = maintainer, maintainer.Tree
 	r.Scanner = scan.New(r.Tree, r.collections)
 	r.server = serve.New(serve.Options{
 		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, ErrorCode: errorCode,
 		Pace: o.Pace, Log: o.Logger, Panics: o.Panics,
 	})
 	for i := range o.Lanes {
-		r.lanes = append(r.lanes, newLane(r, r.keeper.Writer(i)))
+		r.lanes = append(r.lanes, newLane(r, r.maintainer.Writer(i)))
 	}
-	hints, lost, failed := hint.Open(o.Store, bound(o.HintLimit, hint.DefaultLimit), r.now(), o.Logger)
+	hints, lost, failed := hint.Open(o.Store, resolveLimit(o.HintLimit, hint.DefaultLimit), r.now(), o.Logger)
 	r.hints = hints
 	r.damage.CountFound(lost)
 	r.damage.CountDroppedHints(lost)
-	var unread error
-	r.filters, unread = filter.New(filter.Options{
-		Store: o.Store, Key: r.cache.Key, InLane: between, Rest: r.server.Throttle, Log: o.Logger,
+	var filterErr error
+	r.filters, filterErr = filter.New(filter.Options{
+		Store: o.Store, Key: r.cache.Key, InLane: inLane, Throttle: r.server.Throttle, Log: o.Logger,
 		Cells: func(slot uint16) int { return int(r.Slot(slot).Cells) },
 	})
-	if err = errors.Join(err, failed, unread, deleteLegacyHeadlessRows(o.Store), r.loadCommitRecords(), r.stager.deleteLeftovers()); err != nil {
-		r.unfit = fmt.Errorf("loading what is kept of the cells: %w", err)
+	if err = errors.Join(err, failed, filterErr, deleteLegacyHeadlessRows(o.Store), r.loadCommitRecords(), r.stager.deleteLeftovers()); err != nil {
+		r.initErr = fmt.Errorf("loading what is kept of the cells: %w", err)
 	}
 	return r
 }
 
-// bound resolves an option: 0 means the default, and a negative value means no bound, which
+// resolveLimit resolves an option: 0 means the default, and a negative value means no bound, which
 // package version writes as 0.
-func bound[N int | int64](n, byDefault N) N {
+func resolveLimit[N int | int64](n, byDefault N) N {
 	if n == 0 {
 		n = byDefault
 	}
@@ -182,19 +182,19 @@ func bound[N int | int64](n, byDefault N) N {
 // work that it has accepted, and returns nil. If New could not read the store, Run refuses
 // everything and returns the reason at once.
 func (r *Replica) Run(ctx context.Context) error {
-	if r.unfit != nil {
+	if r.initErr != nil {
 		r.refuseAll()
-		return r.unfit
+		return r.initErr
 	}
 	var lanes, workers sync.WaitGroup
 	for _, l := range r.lanes {
 		lanes.Go(l.run)
-		lanes.Go(l.sync)
+		lanes.Go(l.runSyncer)
 	}
 	workers.Go(func() { r.server.Run(ctx) })
-	workers.Go(func() { r.keeper.Run(ctx) })
+	workers.Go(func() { r.maintainer.Run(ctx) })
 	workers.Go(func() { r.filters.Run(ctx) })
-	workers.Go(func() { r.keepHints(ctx) })
+	workers.Go(func() { r.maintainHints(ctx) })
 	<-ctx.Done()
 	workers.Wait() // first, as they may still send work to the lanes
 	for _, l := range r.lanes {
@@ -209,8 +209,8 @@ func (r *Replica) refuseAll() {
 	r.server.Close()
 	for _, l := range r.lanes {
 		l.queue.close()
-		for works := l.queue.take(nil); len(works) > 0; works = l.queue.take(nil) {
-			l.refuse(works, r.unfit)
+		for works := l.queue.popGroup(nil); len(works) > 0; works = l.queue.popGroup(nil) {
+			l.refuse(works, r.initErr)
 		}
 	}
 }
@@ -260,7 +260,7 @@ func (r *Replica) Hangs(extra time.Duration) bool {
 	now := time.Now()
 	limit, hung := r.syncs.Limit(now, extra)
 	for _, l := range r.lanes {
-		since := l.landing.Load()
+		since := l.syncingSince.Load()
 		hung = hung || since > 0 && now.UnixNano()-since > int64(limit)
 	}
 	return hung
@@ -300,14 +300,14 @@ func (r *Replica) Stats() Stats {
 		ops, bytes := l.queue.stats()
 		s.QueueOps += ops
 		s.QueueBytes += bytes
-		s.Syncs += len(l.commits.flights)
+		s.Syncs += len(l.commits.pending)
 		s.Groups += l.counts.groups.Load()
 		s.Updates += l.counts.updates.Load()
 		s.Applies += l.counts.applies.Load()
 		s.Writes += l.counts.writes.Load()
 		s.Refused += l.counts.refused.Load()
 	}
-	s.Ingested = r.intakes.cells.Load()
+	s.Ingested = r.ingester.cells.Load()
 	s.Jobs = r.server.QueuedJobs()
 	return s
 }

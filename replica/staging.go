@@ -58,7 +58,7 @@ func (st stager) apply(b *ApplyBatch, w work) {
 		stored, done := make(chan error, 1), b.Done
 		st.withStaged(b.Cells, func(all []*staged) {
 			b.staged, b.Done = all, func(err error) { stored <- err }
-			st.r.submit(w, &b.places)
+			st.r.submit(w, &b.batchRows)
 			err = <-stored
 		})
 		b.staged, b.Done = nil, done

@@ -31,7 +31,7 @@ func (r *Replica) Update(b *UpdateBatch) {
 		if large := r.prefetch(u.row); large && len(u.Projection.Names) > 0 {
 			r.prefetchFields(u.row, u.Projection.Fields())
 		} else if large && len(u.Projection.Ranks) > 0 {
-			if row, ok := r.cache.Held(u.row); ok && row.Cell.IsLarge() {
+			if row, ok := r.cache.PeekContent(u.row); ok && row.Cell.IsLarge() {
 				r.collections.WarmRanks(u.Key, row.Cell, u.Projection)
 			}
 		}
@@ -53,7 +53,7 @@ func (r *Replica) Apply(b *ApplyBatch) {
 		r.stager.apply(b, w)
 		return
 	}
-	r.submit(w, &b.places)
+	r.submit(w, &b.batchRows)
 }
 
 func (r *Replica) prepareApply(b *ApplyBatch) (w work, err error) {
@@ -63,7 +63,7 @@ func (r *Replica) prepareApply(b *ApplyBatch) (w work, err error) {
 			return w, err
 		}
 	}
-	w = r.place(b, &b.places, b.owner, len(b.Cells), func(n int) *wire.Key { return &b.Cells[n].Key })
+	w = r.newWork(b, &b.batchRows, b.owner, len(b.Cells), func(n int) *wire.Key { return &b.Cells[n].Key })
 	for i := range b.Cells {
 		c := b.Cells[i].Cell
 		if w.bytes += len(c.Bytes()); c.IsCollection() && b.large && b.owner == nil && !b.cold {
@@ -73,9 +73,9 @@ func (r *Replica) prepareApply(b *ApplyBatch) (w work, err error) {
 	return w, nil
 }
 
-// place makes a task's work on n cells, or on their hints for o. It fills in the rows of the
+// newWork makes a task's work on n cells, or on their hints for o. It fills in the rows of the
 // cells, which key names.
-func (r *Replica) place(t task, p *places, o *hint.Owner, n int, key func(int) *wire.Key) work {
+func (r *Replica) newWork(t task, p *batchRows, o *hint.Owner, n int, key func(int) *wire.Key) work {
 	p.rows, p.keys, p.cold, p.large = p.rows[:0], p.keys[:0], false, false
 	w := work{task: t, ops: n}
 	for i := range n {
@@ -89,7 +89,7 @@ func (r *Replica) place(t task, p *places, o *hint.Owner, n int, key func(int) *
 }
 
 // submit queues w once its cells are in the cache.
-func (r *Replica) submit(w work, p *places) {
+func (r *Replica) submit(w work, p *batchRows) {
 	if p.cold {
 		for _, key := range p.keys {
 			r.prefetch(key)
@@ -97,7 +97,7 @@ func (r *Replica) submit(w work, p *places) {
 		if b, ok := w.task.(*ApplyBatch); ok && b.owner == nil {
 			for i := range b.Cells {
 				if c := b.Cells[i].Cell; c.IsCollection() {
-					head, _ := r.cache.Held(p.keys[i])
+					head, _ := r.cache.PeekContent(p.keys[i])
 					r.prefetchFields(p.keys[i], fieldsToPrefetch(head.Cell, c))
 				}
 			}
@@ -113,7 +113,7 @@ func (r *Replica) enqueue(w work) {
 		mixed = r.laneOf(&w, n) != first
 	}
 	if !mixed {
-		r.push(first, w)
+		r.pushToLane(first, w)
 		return
 	}
 	shares := make([][]int32, len(r.lanes))
@@ -125,12 +125,12 @@ func (r *Replica) enqueue(w work) {
 		}
 		shares[at] = append(shares[at], int32(n))
 	}
-	w.join = newJoin(lanes)
+	w.fanIn = newFanIn(lanes)
 	bytes := w.bytes / w.ops
 	for at, share := range shares {
 		if share != nil {
 			w.share, w.ops, w.bytes = share, len(share), bytes*len(share)
-			r.push(at, w)
+			r.pushToLane(at, w)
 		}
 	}
 }
@@ -147,7 +147,7 @@ func (r *Replica) laneOf(w *work, n int) int {
 
 func (r *Replica) laneIndex(slot uint16) int { return int(slot) % len(r.lanes) }
 
-func (r *Replica) push(lane int, w work) {
+func (r *Replica) pushToLane(lane int, w work) {
 	if !r.lanes[lane].queue.push(w) {
 		w.refused(ErrClosed)
 	}
@@ -156,7 +156,7 @@ func (r *Replica) push(lane int, w work) {
 // inLane runs fn on the slot's lane, between its groups, and waits for it.
 func (r *Replica) inLane(slot uint16, fn func(*lane) error) error {
 	done := make(chan error, 1)
-	r.push(r.laneIndex(slot), work{ops: 1, visit: func(l *lane, err error) {
+	r.pushToLane(r.laneIndex(slot), work{ops: 1, visit: func(l *lane, err error) {
 		if err == nil {
 			err = fn(l)
 		}
@@ -168,7 +168,7 @@ func (r *Replica) inLane(slot uint16, fn func(*lane) error) error {
 func (b *ApplyBatch) slot(n int) uint16 { return b.Cells[n].Key.Slot }
 
 func (b *ApplyBatch) run(g *group, n int) error {
-	if !b.Read.IsZero() && time.Since(b.Read) > wire.OpLifetime || g.stale(b.sent) {
+	if !b.Read.IsZero() && time.Since(b.Read) > wire.OpLifetime || g.isStale(b.sent) {
 		return ErrStale
 	}
 	g.staged = b.staged
@@ -183,9 +183,9 @@ func (b *ApplyBatch) run(g *group, n int) error {
 	return err
 }
 
-// stale is Stale for a batch that has waited in queues until now; a later question about its
+// isStale is Stale for a batch that has waited in queues until now; a later question about its
 // cells may have overtaken it there. A sent of 0 means that no peer sent the batch.
-func (g *group) stale(sent version.Timestamp) bool {
+func (g *group) isStale(sent version.Timestamp) bool {
 	return sent != 0 && tooOld(sent, max(g.now, g.r.clock.Last().Millis()))
 }
 

@@ -9,117 +9,117 @@ import (
 
 // Bounds of the commits that a lane may have under way to the disk.
 const (
-	// easyFlights is how many may be under way at any time. Beyond that the lane waits for
+	// softMaxCommits is how many may be under way at any time. Beyond that the lane waits for
 	// one to land, which makes its next group larger.
-	easyFlights = 64
-	// slowLanding is how long the lane waits for that. A disk that takes longer is slow, but
+	softMaxCommits = 64
+	// maxCommitWait is how long the lane waits for that. A disk that takes longer is slow, but
 	// cells can still be applied, and sent to the other owners, who may be a quorum without
 	// this node.
-	slowLanding = 20 * time.Millisecond
-	// maxFlights and maxFlightBytes are never exceeded by more than one group.
-	maxFlights     = 1024
-	maxFlightBytes = 256 << 20
+	maxCommitWait = 20 * time.Millisecond
+	// maxCommits and maxCommitBytes are never exceeded by more than one group.
+	maxCommits     = 1024
+	maxCommitBytes = 256 << 20
 )
 
-// flight is a group on its way to the disk.
-type flight struct {
-	works  []work
-	bytes  int64
-	commit storage.Commit
-	synced bool            // commit is to be waited for
-	heard  <-chan struct{} // closed when those have heard of it who have to; nil: they have
-	began  time.Time
+// pendingCommit is a group on its way to the disk.
+type pendingCommit struct {
+	works     []work
+	bytes     int64
+	commit    storage.Commit
+	synced    bool            // commit is to be waited for
+	announced <-chan struct{} // closed when those have heard of it who have to; nil: they have
+	began     time.Time
 }
 
 // commitQueue is the queue of flights, in order. One goroutine launches them and one lands them.
 type commitQueue struct {
-	flights chan flight
-	landed  chan struct{} // capacity 1; a token means that a flight has landed
-	aloft   atomic.Int64  // bytes of the flights under way
+	pending   chan pendingCommit
+	completed chan struct{} // capacity 1; a token means that a flight has landed
+	bytes     atomic.Int64  // bytes of the flights under way
 }
 
 func (r *commitQueue) init() {
-	r.flights = make(chan flight, maxFlights)
-	r.landed = make(chan struct{}, 1)
+	r.pending = make(chan pendingCommit, maxCommits)
+	r.completed = make(chan struct{}, 1)
 }
 
-// launch starts f, as soon as there is room.
-func (r *commitQueue) launch(f flight) {
-	if len(r.flights) >= easyFlights || r.aloft.Load() >= maxFlightBytes {
-		r.hold()
+// push starts f, as soon as there is room.
+func (r *commitQueue) push(f pendingCommit) {
+	if len(r.pending) >= softMaxCommits || r.bytes.Load() >= maxCommitBytes {
+		r.waitForCapacity()
 	}
-	r.aloft.Add(f.bytes)
-	r.flights <- f
+	r.bytes.Add(f.bytes)
+	r.pending <- f
 }
 
-// hold waits until fewer flights are under way: up to slowLanding for their number, as long
+// waitForCapacity waits until fewer flights are under way: up to maxCommitWait for their number, as long
 // as it takes for their bytes.
-func (r *commitQueue) hold() {
-	timer := time.NewTimer(slowLanding)
+func (r *commitQueue) waitForCapacity() {
+	timer := time.NewTimer(maxCommitWait)
 	defer timer.Stop()
-	for slow := false; len(r.flights) >= easyFlights && !slow; {
+	for slow := false; len(r.pending) >= softMaxCommits && !slow; {
 		select {
-		case <-r.landed:
+		case <-r.completed:
 		case <-timer.C:
 			slow = true
 		}
 	}
-	for r.aloft.Load() >= maxFlightBytes {
-		<-r.landed
+	for r.bytes.Load() >= maxCommitBytes {
+		<-r.completed
 	}
 }
 
-// land notes that f is on disk, or will never be.
-func (r *commitQueue) land(f flight) {
-	r.aloft.Add(-f.bytes)
+// complete notes that f is on disk, or will never be.
+func (r *commitQueue) complete(f pendingCommit) {
+	r.bytes.Add(-f.bytes)
 	select {
-	case r.landed <- struct{}{}:
+	case r.completed <- struct{}{}:
 	default:
 	}
 }
 
-// deferred reports whether w's caller is answered only after a sync. That includes work that
+// awaitsSync reports whether w's caller is answered only after a sync. That includes work that
 // wrote nothing: what it has read may not be on disk yet.
-func (l *lane) deferred(w *work) bool {
+func (l *lane) awaitsSync(w *work) bool {
 	switch l.r.durability {
 	case storage.Always:
 		return true
 	case storage.One:
 		record, ok := w.task.(*CommitRecordBatch)
-		_, isTurn := w.task.(*turnBatch)
+		_, isTurn := w.task.(*commitBatch)
 		return w.update != nil || isTurn || ok && record.Own
 	}
 	return false
 }
 
-// sync waits for the lane's commits in order, while the lane works on the next ones. Once a
+// runSyncer waits for the lane's commits in order, while the lane works on the next ones. Once a
 // commit has failed, no later one is reported as durable.
-func (l *lane) sync() {
+func (l *lane) runSyncer() {
 	var failed error
-	for f := range l.commits.flights {
+	for f := range l.commits.pending {
 		if f.synced {
-			l.landing.Store(f.began.UnixNano())
+			l.syncingSince.Store(f.began.UnixNano())
 			if err := f.commit.Wait(); err != nil && failed == nil {
 				failed = err
 			}
 		}
 		took := time.Since(f.began)
 		if f.synced {
-			l.landing.Store(0)
+			l.syncingSince.Store(0)
 			l.r.syncs.Add(took, time.Now())
 		}
-		if f.heard != nil {
-			<-f.heard
+		if f.announced != nil {
+			<-f.announced
 		}
 		for i := range f.works {
-			if w := &f.works[i]; l.deferred(w) || f.heard != nil {
+			if w := &f.works[i]; l.awaitsSync(w) || f.announced != nil {
 				if b, ok := w.task.(*ApplyBatch); ok && f.synced {
-					b.syncing.Store(int64(took))
+					b.syncTime.Store(int64(took))
 				}
-				w.settled(failed)
+				w.finished(failed)
 			}
 		}
-		l.commits.land(f)
+		l.commits.complete(f)
 		l.recycle(f.works)
 	}
 }

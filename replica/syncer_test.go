@@ -21,7 +21,7 @@ func TestSlowDiskHoldsNothingUp(t *testing.T) {
 		slow := func() error { time.Sleep(3 * time.Second); return nil }
 		fs.syncs.Store(&slow)
 		began := time.Now()
-		durable := make(chan time.Duration, 2*easyFlights)
+		durable := make(chan time.Duration, 2*softMaxCommits)
 		for i := range cap(durable) {
 			applied := make(chan struct{})
 			g.Update(&UpdateBatch{
@@ -36,7 +36,7 @@ func TestSlowDiskHoldsNothingUp(t *testing.T) {
 			})
 			asked := time.Now()
 			<-applied
-			if took := time.Since(asked); took > slowLanding {
+			if took := time.Since(asked); took > maxCommitWait {
 				t.Fatalf("write %d was applied after %v", i, took)
 			}
 		}
@@ -61,7 +61,7 @@ func TestFlightsAreBounded(t *testing.T) {
 		launched := 0
 		go func() {
 			for range 5 {
-				r.launch(flight{bytes: maxFlightBytes / 2})
+				r.push(pendingCommit{bytes: maxCommitBytes / 2})
 				launched++
 			}
 		}()
@@ -71,15 +71,15 @@ func TestFlightsAreBounded(t *testing.T) {
 			t.Fatalf("%d flights of half the bound are under way", launched)
 		}
 		for want := 3; want <= 5; want++ {
-			r.land(<-r.flights)
+			r.complete(<-r.pending)
 			synctest.Wait()
 			if launched != want {
 				t.Fatalf("%d flights after a landing, want %d", launched, want)
 			}
 		}
-		r.land(<-r.flights)
-		r.land(<-r.flights)
-		if n := r.aloft.Load(); n != 0 {
+		r.complete(<-r.pending)
+		r.complete(<-r.pending)
+		if n := r.bytes.Load(); n != 0 {
 			t.Errorf("%d bytes are left", n)
 		}
 	})

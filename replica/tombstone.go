@@ -28,7 +28,7 @@ func (r *Replica) Drop(b *DropBatch) {
 			return
 		}
 	}
-	r.submit(r.place(b, &b.places, b.owner, len(b.Cells), func(n int) *wire.Key { return &b.Cells[n].Key }), &b.places)
+	r.submit(r.newWork(b, &b.batchRows, b.owner, len(b.Cells), func(n int) *wire.Key { return &b.Cells[n].Key }), &b.batchRows)
 }
 
 func (b *DropBatch) slot(n int) uint16 { return b.Cells[n].Key.Slot }
@@ -45,7 +45,7 @@ func (b *DropBatch) run(g *group, n int) error {
 	if p.cell == nil || !same {
 		return nil
 	}
-	if err := g.drop(p); err != nil {
+	if err := g.dropCell(p); err != nil {
 		return err
 	}
 	b.count.Add(1)
@@ -59,16 +59,18 @@ func (b *DropBatch) end(err error) {
 	}
 }
 
-// dead reports whether the cell, or a part of it, has been dead for ClockMargin at the Unix time
+// isCollectable reports whether the cell, or a part of it, has been dead for ClockMargin at the Unix time
 // now, in ms.
-func dead(c *version.Cell, now int64) bool { return c.HasDead(now - ClockMargin.Milliseconds()) }
+func isCollectable(c *version.Cell, now int64) bool {
+	return c.HasDead(now - ClockMargin.Milliseconds())
+}
 
 // Inspect queues b, as Apply does.
-func (r *Replica) Inspect(b *InspectBatch) { r.submit(r.prepareInspect(b), &b.places) }
+func (r *Replica) Inspect(b *InspectBatch) { r.submit(r.prepareInspect(b), &b.batchRows) }
 
 func (r *Replica) prepareInspect(b *InspectBatch) work {
 	b.Found = make([]wire.Inspected, len(b.Asks))
-	return r.place(b, &b.places, nil, len(b.Asks), func(n int) *wire.Key { return &b.Asks[n].Key })
+	return r.newWork(b, &b.batchRows, nil, len(b.Asks), func(n int) *wire.Key { return &b.Asks[n].Key })
 }
 
 func (b *InspectBatch) slot(n int) uint16 { return b.Asks[n].Key.Slot }
@@ -80,9 +82,9 @@ func (b *InspectBatch) run(g *group, n int) error {
 		return err
 	}
 	b.Found[n] = wire.Inspected{
-		Digest: p.cell.Digest(), Dead: dead(p.cell, g.now), Recent: g.r.hints.Recent(k.Slot, g.uptime),
+		Digest: p.cell.Digest(), Dead: isCollectable(p.cell, g.now), Recent: g.r.hints.Recent(k.Slot, g.uptime),
 	}
-	if b.Found[n].Hinted, err = g.hinted(k); g.r.pages.has(b.keys[n].Row) {
+	if b.Found[n].Hinted, err = g.hasHint(k); g.r.puller.isPulling(b.keys[n].Row) {
 		b.Found[n].Hinted = true // an older copy may be on its way here
 	}
 	return err
@@ -90,9 +92,9 @@ func (b *InspectBatch) run(g *group, n int) error {
 
 func (b *InspectBatch) end(err error) { b.Done(err) }
 
-// hinted reports whether a hint of k is kept for any owner, or something that a transaction has written in
+// hasHint reports whether a hint of k is kept for any owner, or something that a transaction has written in
 // its slot.
-func (g *group) hinted(k *wire.Key) (bool, error) {
+func (g *group) hasHint(k *wire.Key) (bool, error) {
 	if g.r.records.isPinned(k.Slot) {
 		return true, nil
 	}
@@ -112,11 +114,11 @@ func (g *group) hinted(k *wire.Key) (bool, error) {
 }
 
 // Collect queues b, as Apply does.
-func (r *Replica) Collect(b *CollectBatch) { r.submit(r.prepareCollect(b), &b.places) }
+func (r *Replica) Collect(b *CollectBatch) { r.submit(r.prepareCollect(b), &b.batchRows) }
 
 func (r *Replica) prepareCollect(b *CollectBatch) work {
 	b.Collected = make([]bool, len(b.Asks))
-	return r.place(b, &b.places, nil, len(b.Asks), func(n int) *wire.Key { return &b.Asks[n].Key })
+	return r.newWork(b, &b.batchRows, nil, len(b.Asks), func(n int) *wire.Key { return &b.Asks[n].Key })
 }
 
 func (b *CollectBatch) slot(n int) uint16 { return b.Asks[n].Key.Slot }
@@ -129,7 +131,7 @@ func (b *CollectBatch) run(g *group, n int) error {
 	}
 	switch {
 	case p.cell == nil:
-	case p.cell.Digest() != a.Digest || !dead(p.cell, g.now) || g.r.pages.has(b.keys[n].Row):
+	case p.cell.Digest() != a.Digest || !isCollectable(p.cell, g.now) || g.r.puller.isPulling(b.keys[n].Row):
 		return nil
 	default:
 		// Every owner drops the cell. So the actor can stay: its increments begin anew,
@@ -144,7 +146,7 @@ func (b *CollectBatch) run(g *group, n int) error {
 			return err
 		}
 		left := p.cell.WithoutDead(now)
-		if left == nil && expired(p.cell) {
+		if left == nil && hasExpired(p.cell) {
 			b.Expired.Add(1)
 		}
 		g.write(p, left)
@@ -153,19 +155,19 @@ func (b *CollectBatch) run(g *group, n int) error {
 	return nil
 }
 
-// expired reports whether a dead cell has expired, and was not deleted.
-func expired(c *version.Cell) bool {
+// hasExpired reports whether a dead cell has expired, and was not deleted.
+func hasExpired(c *version.Cell) bool {
 	return slices.ContainsFunc(c.Versions, func(v version.Version) bool { return v.Flags&version.Tombstone == 0 })
 }
 
 func (b *CollectBatch) end(err error) { b.Done(err) }
 
-// drop deletes the pending cell here, though others may hold it.
+// dropCell deletes the pending cell here, though others may hold it.
 //
 // Totals and tallies are cumulative: if this actor began a new count, even above the floor, it would
 // replace the old one wherever that is still held, and the old sum would be lost. So before
 // increments of this node's actor are dropped, the node changes to its next actor.
-func (g *group) drop(p *pending) error {
+func (g *group) dropCell(p *pending) error {
 	if p.owner == nil && p.cell.HasIncrementsBy(g.actor) {
 		next, err := g.r.store.NextIncarnation()
 		if err != nil {

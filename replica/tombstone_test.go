@@ -169,7 +169,7 @@ func TestRecentWithinGroup(t *testing.T) {
 			t.Fatal(err)
 		}
 		time.Sleep(settleTime) // the disk takes its time
-		group.shut(true)
+		group.publish(true)
 		if !g.hints.Recent(k.Slot, g.Uptime()) {
 			t.Error("stored just now, but not recently")
 		}

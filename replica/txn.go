@@ -20,23 +20,23 @@ import (
 // comes after it. Once the transaction is decided, Store stores that. If it never is, its dots were
 // never used. So only one who is certain of that may end the turn as if nothing had happened.
 type Txn struct {
-	r     *Replica
-	full  atomic.Pointer[error] // see Refuse
-	tried []tried               // by lane: each is the lane's own
+	r         *Replica
+	rejection atomic.Pointer[error] // see Refuse
+	lanes     []txnLane             // by lane: each is the lane's own
 
 	scratch bool // see NewScratch
 }
 
-// tried is what a transaction has written on a lane's slots.
-type tried struct {
-	holds atomic.Bool // the lane keeps others back
-	all   []*Update
-	told  int // how many Made has returned
-	trial
+// txnLane is what a transaction has written on a lane's slots.
+type txnLane struct {
+	holdsLocks atomic.Bool // the lane keeps others back
+	prepared   []*Update
+	reported   int // how many Made has returned
+	workspace
 }
 
 // NewTxn returns a turn that has no slots yet. Its batches must not overlap.
-func (r *Replica) NewTxn() *Txn { return &Txn{r: r, tried: make([]tried, len(r.lanes))} }
+func (r *Replica) NewTxn() *Txn { return &Txn{r: r, lanes: make([]txnLane, len(r.lanes))} }
 
 // NewScratch returns a turn that locks no slot and waits for none. It only shows what its operations would do on this
 // replica: its dots may be minted again by others, so what it makes must never be stored or sent.
@@ -49,10 +49,10 @@ func (r *Replica) NewScratch() *Txn {
 // Writes returns what the operations that were tried have written since it was last called. No batch of the turn may be
 // under way.
 func (t *Txn) Writes() (cells []wire.KeyedCell) {
-	for i := range t.tried {
-		some := &t.tried[i]
-		for cells = slices.Grow(cells, len(some.all)-some.told); some.told < len(some.all); some.told++ {
-			u := some.all[some.told]
+	for i := range t.lanes {
+		some := &t.lanes[i]
+		for cells = slices.Grow(cells, len(some.prepared)-some.reported); some.reported < len(some.prepared); some.reported++ {
+			u := some.prepared[some.reported]
 			cells = append(cells, wire.KeyedCell{Key: u.Key, Cell: u.Delta})
 		}
 	}
@@ -62,26 +62,26 @@ func (t *Txn) Writes() (cells []wire.KeyedCell) {
 // Commit stores what was tried, and lets others go on in the lanes that have done so. Its two functions are as Applied and
 // Durable of an [UpdateBatch]. No batch of the turn may be under way.
 func (t *Txn) Commit(applied func(), durable func(error)) {
-	b := &turnBatch{turn: t, applied: applied, durable: durable}
+	b := &commitBatch{txn: t, applied: applied, durable: durable}
 	w := work{task: b}
-	for i := range t.tried {
-		b.tried = slices.Grow(b.tried, len(t.tried[i].all))
-		for _, u := range t.tried[i].all {
-			b.tried = append(b.tried, *u)
+	for i := range t.lanes {
+		b.writes = slices.Grow(b.writes, len(t.lanes[i].prepared))
+		for _, u := range t.lanes[i].prepared {
+			b.writes = append(b.writes, *u)
 		}
 	}
-	for i := range b.tried {
-		w.bytes += opBytes + len(b.tried[i].Delta.Bytes())
+	for i := range b.writes {
+		w.bytes += opBytes + len(b.writes[i].Delta.Bytes())
 	}
-	if w.ops = len(b.tried); w.ops == 0 {
+	if w.ops = len(b.writes); w.ops == 0 {
 		applied()
 		durable(nil)
 		return
 	}
 	b.left.Store(int32(w.ops))
 	var bulk []wire.KeyedCell
-	for i := range b.tried {
-		if u := &b.tried[i]; needsStaging(u.Delta) {
+	for i := range b.writes {
+		if u := &b.writes[i]; needsStaging(u.Delta) {
 			bulk = append(bulk, wire.KeyedCell{Key: u.Key, Cell: u.Delta})
 		}
 	}
@@ -101,29 +101,29 @@ func (t *Txn) Commit(applied func(), durable func(error)) {
 	})
 }
 
-// turnBatch is what a transaction has written on this node's slots, on its way to the store.
-type turnBatch struct {
-	turn    *Txn
-	tried   []Update
+// commitBatch is what a transaction has written on this node's slots, on its way to the store.
+type commitBatch struct {
+	txn     *Txn
+	writes  []Update
 	staged  []*staged
 	left    atomic.Int32 // that are not visible yet
 	applied func()
 	durable func(error)
 }
 
-func (b *turnBatch) slot(n int) uint16 { return b.tried[n].Key.Slot }
+func (b *commitBatch) slot(n int) uint16 { return b.writes[n].Key.Slot }
 
-func (b *turnBatch) run(g *group, n int) error {
-	g.by, g.staged = b.tried[n].By, b.staged
-	return g.take(&b.tried[n], b.tried[n].Delta)
+func (b *commitBatch) run(g *group, n int) error {
+	g.clientID, g.staged = b.writes[n].By, b.staged
+	return g.mergeOwnWrite(&b.writes[n], b.writes[n].Delta)
 }
 
-func (b *turnBatch) end(err error) { b.durable(err) }
+func (b *commitBatch) end(err error) { b.durable(err) }
 
-// shown notes, on its lane, that a share of the batch is visible.
-func (b *turnBatch) shown(w *work) {
-	r := b.turn.r
-	r.lanes[r.laneOf(w, w.at(0))].endTurn(b.turn)
+// shareApplied notes, on its lane, that a share of the batch is visible.
+func (b *commitBatch) shareApplied(w *work) {
+	r := b.txn.r
+	r.lanes[r.laneOf(w, w.at(0))].releaseLocks(b.txn)
 	if b.left.Add(int32(-w.ops)) == 0 {
 		b.applied()
 	}
@@ -133,14 +133,14 @@ func (b *turnBatch) shown(w *work) {
 // nil, they wait again.
 func (t *Txn) Abort(err error) {
 	if err == nil {
-		t.full.Store(nil)
+		t.rejection.Store(nil)
 		return
 	}
-	t.full.Store(&err)
+	t.rejection.Store(&err)
 	for at := range t.r.lanes {
-		t.r.push(at, work{ops: 1, visit: func(l *lane, err error) {
+		t.r.pushToLane(at, work{ops: 1, visit: func(l *lane, err error) {
 			if err == nil {
-				l.turns.freeWaiting()
+				l.locks.unblockWaiters()
 			}
 		}})
 	}
@@ -148,8 +148,8 @@ func (t *Txn) Abort(err error) {
 
 // Holds reports whether the turn still keeps others back. If not, End does not wait, unless the turn is lost.
 func (t *Txn) Holds() bool {
-	for i := range t.tried {
-		if t.tried[i].holds.Load() {
+	for i := range t.lanes {
+		if t.lanes[i].holdsLocks.Load() {
 			return true
 		}
 	}
@@ -165,13 +165,13 @@ func (t *Txn) Close(lost bool) (err error) {
 	}
 	var lanes sync.WaitGroup
 	for at := range t.r.lanes {
-		if !t.tried[at].holds.Load() {
+		if !t.lanes[at].holdsLocks.Load() {
 			continue
 		}
 		lanes.Add(1)
-		t.r.push(at, work{ops: 1, visit: func(l *lane, err error) {
+		t.r.pushToLane(at, work{ops: 1, visit: func(l *lane, err error) {
 			if err == nil {
-				l.endTurn(t)
+				l.releaseLocks(t)
 			}
 			lanes.Done()
 		}})
@@ -180,19 +180,19 @@ func (t *Txn) Close(lost bool) (err error) {
 	return err
 }
 
-// take merges what a transaction has made of u's key, and notes the dots that this node has minted for it.
-func (g *group) take(u *Update, made *version.Cell) error {
-	if _, err := g.merge(nil, u.row, &wire.KeyedCell{Key: u.Key, Cell: made}); err != nil {
+// mergeOwnWrite merges what a transaction has made of u's key, and notes the dots that this node has minted for it.
+func (g *group) mergeOwnWrite(u *Update, delta *version.Cell) error {
+	if _, err := g.merge(nil, u.row, &wire.KeyedCell{Key: u.Key, Cell: delta}); err != nil {
 		return err
 	}
 	p, err := g.load(u.row, u.Key.Slot)
 	if err != nil {
 		return err
 	}
-	if high := made.Highest(g.actor); high > 0 && p.cell != nil && (p.minted.Incarnation != g.actor.Inc || p.minted.Counter < high) {
-		p.minted = storage.Minted{Incarnation: g.actor.Inc, Counter: high}
-		g.set(p, p.cell)
+	if high := delta.Highest(g.actor); high > 0 && p.cell != nil && (p.highWater.Incarnation != g.actor.Inc || p.highWater.Counter < high) {
+		p.highWater = storage.Minted{Incarnation: g.actor.Inc, Counter: high}
+		g.setPending(p, p.cell)
 	}
-	u.Next, u.Delta, g.updated = p.cell, made, true
+	u.Next, u.Delta, g.updated = p.cell, delta, true
 	return nil
 }

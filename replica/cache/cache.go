@@ -29,16 +29,16 @@ const (
 // Key is a cell's row in the store and the seeded hash that the cache and
 // the lanes find it by.
 type Key struct {
-	Row  []byte
-	Hash uint64
-	Once bool // nobody is likely to ask for the row again: it is not kept
+	Row      []byte
+	Hash     uint64
+	Uncached bool // nobody is likely to ask for the row again: it is not kept
 }
 
 // Content is what a row holds: a cell, nil for none, and what is recorded there of
 // this node's own counters.
 type Content struct {
-	Cell   *version.Cell
-	Minted storage.Minted
+	Cell      *version.Cell
+	HighWater storage.Minted
 }
 
 // Cache holds hot cells by row, nil for cells known to be absent. Its law: a
@@ -86,7 +86,7 @@ type entry struct {
 	row  []byte
 	hash uint64
 	Content
-	room         [shortRow]byte // where a short row is: to look for it elsewhere takes long
+	inline       [shortRow]byte // where a short row is: to look for it elsewhere takes long
 	cost         int64
 	visited      bool
 	large        bool // the cell has fields in rows of their own
@@ -148,8 +148,8 @@ func (c *Cache) Peek(k Key) (ok, large bool, ticket uint32) {
 	return e != nil, e != nil && e.large, s.gate(k.Hash).ticket
 }
 
-// Held returns the cached content of a row. Like Peek, it neither counts nor marks.
-func (c *Cache) Held(k Key) (held Content, ok bool) {
+// PeekContent returns the cached content of a row. Like Peek, it neither counts nor marks.
+func (c *Cache) PeekContent(k Key) (content Content, ok bool) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -170,8 +170,8 @@ func (c *Cache) Fill(k Key, read Content, ticket uint32) {
 	}
 }
 
-// Open opens a row's gate for a lane and returns what is known of the row.
-func (c *Cache) Open(k Key) (known Content, ok bool) {
+// BeginWrite opens a row's gate for a lane and returns what is known of the row.
+func (c *Cache) BeginWrite(k Key) (known Content, ok bool) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -184,9 +184,9 @@ func (c *Cache) Open(k Key) (known Content, ok bool) {
 	return Content{}, false
 }
 
-// Shut shuts a gate that Open has opened. If known is true, it caches now, which is what the
+// EndWrite shuts a gate that Open has opened. If known is true, it caches now, which is what the
 // store now holds.
-func (c *Cache) Shut(k Key, now Content, known bool) {
+func (c *Cache) EndWrite(k Key, now Content, known bool) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -198,8 +198,8 @@ func (c *Cache) Shut(k Key, now Content, known bool) {
 	}
 }
 
-// Drop forgets what is known of a row, whose gate is open.
-func (c *Cache) Drop(k Key) {
+// Evict forgets what is known of a row, whose gate is open.
+func (c *Cache) Evict(k Key) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -208,9 +208,9 @@ func (c *Cache) Drop(k Key) {
 	}
 }
 
-// Forget drops all rows that begin with prefix. It is slow, and only used after the store
+// EvictPrefix drops all rows that begin with prefix. It is slow, and only used after the store
 // was found to differ from what it should hold.
-func (c *Cache) Forget(prefix []byte) {
+func (c *Cache) EvictPrefix(prefix []byte) {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()
@@ -241,7 +241,7 @@ func (s *shard) entry(k Key) *entry {
 // put caches now for the row, and evicts what no longer fits. A cell that replaces another
 // one counts as visited: it is hot.
 func (s *shard) put(k Key, now Content) {
-	if k.Once {
+	if k.Uncached {
 		return
 	}
 	e, cost := s.table[k.Hash], costOf(k, now.Cell)
@@ -268,7 +268,7 @@ func (s *shard) put(k Key, now Content) {
 	}
 	s.spare = nil
 	*e = entry{hash: k.Hash, Content: now, cost: cost, large: now.Cell.IsLarge(), excerpt: now.Cell.IsExcerpt(), older: s.newest}
-	e.row = append(e.room[:0], k.Row...)
+	e.row = append(e.inline[:0], k.Row...)
 	if s.newest != nil {
 		s.newest.newer = e
 	} else {

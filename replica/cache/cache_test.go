@@ -78,14 +78,14 @@ func TestCacheModel(t *testing.T) {
 				if rapid.Bool().Draw(t, "present") {
 					cell, _, _, _ = cell.Put(version.Mint{Actor: version.Actor{ID: 1}}, version.Write{Value: make([]byte, rapid.IntRange(0, 9000).Draw(t, "size"))})
 				}
-				if old, ok := c.Open(k); ok && old != model[i] {
+				if old, ok := c.BeginWrite(k); ok && old != model[i] {
 					t.Fatal("open found something else")
 				}
 				known := rapid.Bool().Draw(t, "known")
 				if known {
 					model[i] = Content{cell, minted}
 				}
-				c.Shut(k, Content{cell, minted}, known)
+				c.EndWrite(k, Content{cell, minted}, known)
 			default:
 				cell, ok, ticket := c.Get(k)
 				if ok && cell != model[i].Cell {
@@ -118,13 +118,13 @@ func TestCacheStaleFill(t *testing.T) {
 	}
 
 	_, _, ticket := c.Get(k)
-	c.Open(k)
+	c.BeginWrite(k)
 	c.Fill(k, Content{Cell: older}, ticket)
 	absent("read before open, filled before shut")
 	_, _, during := c.Get(k)
 	c.Fill(k, Content{Cell: older}, during)
 	absent("read and filled before shut")
-	c.Shut(k, Content{Cell: newer}, true)
+	c.EndWrite(k, Content{Cell: newer}, true)
 	s := c.shard(k.Hash)
 	s.remove(s.find(k)) // as by eviction
 	c.Fill(k, Content{Cell: older}, ticket)
@@ -176,7 +176,7 @@ func (s *shelf) write(t *testing.T, rng *rand.Rand, l, lanes int) {
 		if _, ok := group[i]; ok {
 			continue
 		}
-		row, ok := s.Open(s.testKey(i))
+		row, ok := s.BeginWrite(s.testKey(i))
 		n := s.rows[i].Load()
 		if ok && numberOf(row.Cell) != n {
 			t.Errorf("a lane found %d of row %d, which is at %d", numberOf(row.Cell), i, n)
@@ -190,7 +190,7 @@ func (s *shelf) write(t *testing.T, rng *rand.Rand, l, lanes int) {
 		}
 	}
 	for i, n := range group {
-		s.Shut(s.testKey(i), Content{Cell: s.at(n)}, stored)
+		s.EndWrite(s.testKey(i), Content{Cell: s.at(n)}, stored)
 	}
 }
 
@@ -266,8 +266,8 @@ func TestCacheKeepsTheHot(t *testing.T) {
 func TestCacheHitAllocatesNothing(t *testing.T) {
 	c := New(1 << 20)
 	k := c.testKey(1)
-	c.Open(k)
-	c.Shut(k, Content{Cell: numbered(t, 1, 10)}, true)
+	c.BeginWrite(k)
+	c.EndWrite(k, Content{Cell: numbered(t, 1, 10)}, true)
 	if n := testing.AllocsPerRun(100, func() {
 		if _, ok, _ := c.Get(k); !ok {
 			t.Fatal("not found")
@@ -282,8 +282,8 @@ func BenchmarkCacheHit(b *testing.B) {
 	var keys [1024]Key
 	for i := range keys {
 		keys[i] = c.testKey(i)
-		c.Open(keys[i])
-		c.Shut(keys[i], Content{Cell: numbered(b, 1, 100)}, true)
+		c.BeginWrite(keys[i])
+		c.EndWrite(keys[i], Content{Cell: numbered(b, 1, 100)}, true)
 	}
 	b.ReportAllocs()
 	i := 0

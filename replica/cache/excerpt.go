@@ -64,13 +64,13 @@ func (c *Cache) FillPages(k Key, cell *version.Cell, wanted version.ByteRange) {
 	if outline == nil || outline.Digest() != cell.Digest() {
 		return
 	}
-	value, room := cell.Versions[0].Value, int(c.shards[0].limit)*len(c.shards)/maxPagedShare
+	value, budget := cell.Versions[0].Value, int(c.shards[0].limit)*len(c.shards)/maxPagedShare
 	from, to := wanted(len(value))
-	if from >= to || to-from > min(room, len(value)/2) {
+	if from >= to || to-from > min(budget, len(value)/2) {
 		return
 	}
 	pages := (len(value) + version.PageBytes - 1) / version.PageBytes
-	for i := range min(pages, room/version.PageBytes) {
+	for i := range min(pages, budget/version.PageBytes) {
 		n := (from/version.PageBytes + i) % pages
 		page := value[n*version.PageBytes : min(len(value), (n+1)*version.PageBytes)]
 		key, content := c.pageKey(k, n), Content{Cell: outline.WithPages(n, slices.Clone(page))}

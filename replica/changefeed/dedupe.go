@@ -13,7 +13,7 @@ import (
 // This file is pure: it turns the reports of a key's owners into one announcement for each change. doc.go has the rules.
 
 const (
-	// maxDelay is how long a change waits for the reports of a majority. It is well below answerWithin.
+	// maxDelay is how long a change waits for the reports of a majority. It is well below replyTimeout.
 	maxDelay = 200 * time.Millisecond
 	// stateMemory is how long a state is remembered, and maxStates how many are. A report that comes later is announced again.
 	stateMemory = 2 * time.Second
@@ -22,10 +22,10 @@ const (
 
 // deduper matches reports by the state of the cell that they name. The zero deduper needs only up.
 type deduper struct {
-	up      func(owner string) bool // whether an owner can be expected to report
-	states  map[stateID]*state
-	queue   []*state // all states, the oldest first
-	settled int      // no state in queue[:settled] is pending
+	up       func(owner string) bool // whether an owner can be expected to report
+	states   map[stateID]*state
+	queue    []*state // all states, the oldest first
+	resolved int      // no state in queue[:settled] is pending
 
 	// What is to be done, in this order: see take.
 	announced []wire.Change
@@ -46,7 +46,7 @@ type state struct {
 	first  time.Time // of its first report
 	phase  phase
 	votes  []vote
-	holds  []*hold
+	holds  []*heldAnswer
 }
 
 type phase uint8
@@ -65,8 +65,8 @@ type vote struct {
 	weakRead bool
 }
 
-// hold keeps back the answer to a report until some states are announced.
-type hold struct {
+// heldAnswer keeps back the answer to a report until some states are announced.
+type heldAnswer struct {
 	open   int
 	answer func()
 }
@@ -74,7 +74,7 @@ type hold struct {
 // add takes in one node's report, and keeps nothing of changes. answer is due when the node's own writes are announced.
 func (d *deduper) add(now time.Time, from string, changes []wire.Change, owners func(slot uint16) []string, answer func()) {
 	d.advance(now)
-	h := &hold{open: 1, answer: answer}
+	h := &heldAnswer{open: 1, answer: answer}
 	for i := range changes {
 		c := &changes[i]
 		if c.Source == wire.Hint || c.To != 0 && c.To == c.From && c.Source != wire.Origin {
@@ -85,7 +85,7 @@ func (d *deduper) add(now time.Time, from string, changes []wire.Change, owners 
 			d.announce(c.Key, c.By)
 			continue
 		}
-		if d.count(s, c.Key, vote{from, c.From, c.By, c.Source, c.WeakRead}); s.phase == pending && c.Source == wire.Origin {
+		if d.addVote(s, c.Key, vote{from, c.From, c.By, c.Source, c.WeakRead}); s.phase == pending && c.Source == wire.Origin {
 			s.holds = append(s.holds, h)
 			h.open++
 		}
@@ -123,8 +123,8 @@ func (d *deduper) stateOf(now time.Time, from string, c *wire.Change, owners []s
 	return s
 }
 
-// count takes in a vote for s, and announces s if that is due.
-func (d *deduper) count(s *state, key wire.Key, v vote) {
+// addVote takes in a vote for s, and announces s if that is due.
+func (d *deduper) addVote(s *state, key wire.Key, v vote) {
 	if s.phase == visible {
 		if v.weakRead && v.source != wire.Expiry {
 			d.announce(key, 0)
@@ -172,7 +172,7 @@ func (d *deduper) makeVisible(s *state) {
 	}
 	votes := s.votes
 	s.votes = nil
-	d.settle(s, visible)
+	d.resolve(s, visible)
 	for i := range votes {
 		d.makeVisible(d.before(s, &votes[i]))
 	}
@@ -182,15 +182,15 @@ func (d *deduper) announce(key wire.Key, by uint64) {
 	d.announced = append(d.announced, wire.Change{Key: key, By: by})
 }
 
-// settle ends the waiting for s.
-func (d *deduper) settle(s *state, p phase) {
+// resolve ends the waiting for s.
+func (d *deduper) resolve(s *state, p phase) {
 	for _, h := range s.holds {
 		d.release(h)
 	}
 	s.phase, s.key, s.holds = p, wire.Key{}, nil
 }
 
-func (d *deduper) release(h *hold) {
+func (d *deduper) release(h *heldAnswer) {
 	if h.open--; h.open == 0 {
 		d.answers = append(d.answers, h.answer)
 	}
@@ -199,22 +199,22 @@ func (d *deduper) release(h *hold) {
 // advance announces the states that have waited for maxDelay, and forgets old ones. It returns how long nothing more is due.
 func (d *deduper) advance(now time.Time) (wait time.Duration) {
 	wait = maxDelay
-	for ; d.settled < len(d.queue); d.settled++ {
-		s := d.queue[d.settled]
+	for ; d.resolved < len(d.queue); d.resolved++ {
+		s := d.queue[d.resolved]
 		if s.phase != pending {
 			continue
 		}
-		if left := maxDelay - now.Sub(s.first); left > 0 && len(d.queue)-d.settled <= maxStates {
+		if left := maxDelay - now.Sub(s.first); left > 0 && len(d.queue)-d.resolved <= maxStates {
 			wait = left
 			break
 		}
 		d.announce(s.key, d.author(s))
-		d.settle(s, overdue)
+		d.resolve(s, overdue)
 	}
-	for d.settled > 0 && (len(d.queue) > maxStates || now.Sub(d.queue[0].first) >= stateMemory) {
+	for d.resolved > 0 && (len(d.queue) > maxStates || now.Sub(d.queue[0].first) >= stateMemory) {
 		delete(d.states, d.queue[0].id)
 		d.queue[0] = nil
-		d.queue, d.settled = d.queue[1:], d.settled-1
+		d.queue, d.resolved = d.queue[1:], d.resolved-1
 	}
 	if d.isEmpty() {
 		d.states, d.queue = nil, nil
@@ -231,8 +231,8 @@ func (d *deduper) reset() {
 
 func (d *deduper) isEmpty() bool { return len(d.queue) == 0 }
 
-// take returns the changes that clients have to be told of, and the answers that are due after that.
-func (d *deduper) take() (changes []wire.Change, answers []func()) {
+// drainOutput returns the changes that clients have to be told of, and the answers that are due after that.
+func (d *deduper) drainOutput() (changes []wire.Change, answers []func()) {
 	changes, answers = d.announced, d.answers
 	d.announced, d.answers = nil, nil
 	return changes, answers

@@ -1,7 +1,7 @@
 // Package changefeed is the change feed: it lets a node hear what changes on all others, for clients that cache what they have read,
 // and for those that subscribe to events of keys. resp/invalidate.go says what a node then tells its clients.
 //
-// A node that has such clients is a follower of every member: it says so, and repeats that every [beat]. From then on the member
+// A node that has such clients is a follower of every member: it says so, and repeats that every [heartbeat]. From then on the member
 // reports each key that it stores, whatever has brought it: a client, another owner, a repair, a hint ([replica.Replica.Report]).
 // A member without followers does nothing of this.
 //
@@ -41,14 +41,14 @@
 //
 // # Lost reports
 //
-//   - An answer is lost, or a follower does not answer for [answerWithin]: the member goes on, and tells it only events. It
+//   - An answer is lost, or a follower does not answer for [replyTimeout]: the member goes on, and tells it only events. It
 //     answers the next beat with another number. Then the follower has its clients forget everything, and forgets all votes.
 //   - A member does not answer, has started again, or is new: likewise. Until it answers again, it may take writes that are
 //     not reported. What clients read meanwhile they forget when it is back.
 //   - The follower dies: its clients lose their connections, and with them what they have cached.
 //
 // So a client goes on with an old value after a write was acknowledged only while a member and the client's node have lost
-// each other and do not know it yet: at most for beat + answerWithin, less than a second.
+// each other and do not know it yet: at most for beat + replyTimeout, less than a second.
 //
 // The package never decides which client is told, and never makes a lane wait.
 package changefeed

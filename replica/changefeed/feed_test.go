@@ -147,16 +147,16 @@ func TestFollow(t *testing.T) {
 		a.hears(t, "nothing happens")
 
 		a.set(func() { net.lost["a"] = true })
-		if took := b.store("k"); took != answerWithin {
+		if took := b.store("k"); took != replyTimeout {
 			t.Errorf("a writer waits for %v for a node that does not answer", took)
 		}
 		if took := b.store("k"); took != 0 {
 			t.Errorf("and once more for %v", took)
 		}
-		time.Sleep(beat)
+		time.Sleep(heartbeat)
 		a.hears(t, "lost", "all", "all")
 		a.set(func() { net.lost["a"] = false })
-		time.Sleep(beat + answerWithin)
+		time.Sleep(heartbeat + replyTimeout)
 		a.hears(t, "back", "all", "all")
 		b.store("k")
 		a.hears(t, "changes again", "k")
@@ -180,8 +180,8 @@ func TestOnlyNewsLost(t *testing.T) {
 		a, b := net.nodes["a"], net.nodes["b"]
 		a.set(func() { a.wants.Changes = true })
 		a.Begin(a.wants)
-		b.forget(func(*follower) bool { return true }) // as if an answer had been lost
-		time.Sleep(beat)
+		b.removeSubscribers(func(*subscriber) bool { return true }) // as if an answer had been lost
+		time.Sleep(heartbeat)
 		synctest.Wait()
 		time.Sleep(10 * time.Millisecond)
 		a.hears(t, "one lost message", "all")

@@ -11,10 +11,10 @@ import (
 
 // inbox takes in the reports of all nodes, announces what its deduper decides, and answers the reports.
 type inbox struct {
-	hear   func(*wire.ChangeBatch)
-	owners func(slot uint16) []string
-	strict atomic.Bool   // all members are strict; else every report is announced
-	wake   chan struct{} // capacity 1; a token means that the deduper may have a deadline
+	deliver func(*wire.ChangeBatch)
+	owners  func(slot uint16) []string
+	strict  atomic.Bool   // all members are strict; else every report is announced
+	wake    chan struct{} // capacity 1; a token means that the deduper may have a deadline
 
 	// mu is held while hear runs: a duplicate must not be answered before its change is announced.
 	mu      sync.Mutex
@@ -23,14 +23,14 @@ type inbox struct {
 }
 
 func newInbox(hear func(*wire.ChangeBatch), owners func(slot uint16) []string, up func(name string) bool) *inbox {
-	return &inbox{hear: hear, owners: owners, wake: make(chan struct{}, 1), dedupe: deduper{up: up}}
+	return &inbox{deliver: hear, owners: owners, wake: make(chan struct{}, 1), dedupe: deduper{up: up}}
 }
 
 // receive takes in a node's report, and keeps nothing of n. It calls answer once, at the latest after maxDelay: when the writes
 // that the node has made itself are announced.
 func (in *inbox) receive(from string, n *wire.ChangeBatch, answer func()) {
 	if n.All != 0 || len(n.Events) > 0 {
-		in.hear(&wire.ChangeBatch{All: n.All, By: n.By, Events: n.Events})
+		in.deliver(&wire.ChangeBatch{All: n.All, By: n.By, Events: n.Events})
 	}
 	if len(n.Changes) == 0 {
 		answer()
@@ -39,7 +39,7 @@ func (in *inbox) receive(from string, n *wire.ChangeBatch, answer func()) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	if in.stopped || !in.strict.Load() {
-		in.hear(&wire.ChangeBatch{Changes: n.Changes})
+		in.deliver(&wire.ChangeBatch{Changes: n.Changes})
 		answer()
 		return
 	}
@@ -55,9 +55,9 @@ func (in *inbox) receive(from string, n *wire.ChangeBatch, answer func()) {
 
 // announce does what the deduper has decided. in.mu is held.
 func (in *inbox) announce() {
-	changes, answers := in.dedupe.take()
+	changes, answers := in.dedupe.drainOutput()
 	if len(changes) > 0 {
-		in.hear(&wire.ChangeBatch{Changes: changes})
+		in.deliver(&wire.ChangeBatch{Changes: changes})
 	}
 	for _, answer := range answers {
 		answer()

@@ -108,7 +108,7 @@ func TestSloppyReadEndsDeduplication(t *testing.T) {
 		t.Run(reader, func(t *testing.T) {
 			following(t, nil, func(t *testing.T, a, b, c, d *node) {
 				d.net.nodes[reader].SloppyRead()
-				time.Sleep(2 * beat)
+				time.Sleep(2 * heartbeat)
 				d.hears(t, "a sloppy read", "all")
 				replicate(1, a, b, c)
 				d.report(change(wire.Hint, 1))
@@ -133,8 +133,8 @@ func TestOlderNode(t *testing.T) {
 func TestRestartForgetsVotes(t *testing.T) {
 	following(t, nil, func(t *testing.T, a, b, c, d *node) {
 		replicate(1, a, b)
-		b.forget(func(*follower) bool { return true })
-		time.Sleep(2 * beat)
+		b.removeSubscribers(func(*subscriber) bool { return true })
+		time.Sleep(2 * heartbeat)
 		c.report(change(wire.Replicated, 1))
 		time.Sleep(2 * maxDelay)
 		d.hears(t, "a write, a restart and a copy", "k", "all", "k")
@@ -150,7 +150,7 @@ func TestStatesAreBounded(t *testing.T) {
 	for i := range writes {
 		c := wire.Change{Key: wire.Key{Key: fmt.Append(nil, i)}, To: 1, Source: wire.Origin}
 		d.add(time.Time{}, "a", []wire.Change{c}, func(uint16) []string { return owners }, func() {})
-		changes, answers := d.take()
+		changes, answers := d.drainOutput()
 		announced, answered = announced+len(changes), answered+len(answers)
 	}
 	if len(d.states) > maxStates+1 || announced != writes-len(d.states) || answered != announced {

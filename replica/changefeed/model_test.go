@@ -133,7 +133,7 @@ func (m *model) wait(d time.Duration) {
 }
 
 func (m *model) announce() {
-	changes, answers := m.dedupe.take()
+	changes, answers := m.dedupe.drainOutput()
 	for _, c := range changes {
 		m.announced = append(m.announced, c.By)
 		m.caches[listener].valid = false
@@ -326,7 +326,7 @@ func TestOwnWriteCarriesAnother(t *testing.T) {
 	const other, own = 0b01, 0b10
 	d.add(time.Time{}, "a", []wire.Change{{From: other, To: other | own, Source: wire.Origin, By: writerNumber}}, owners, func() {})
 	d.add(time.Time{}, "b", []wire.Change{{From: 0, To: other | own}}, owners, func() {})
-	if changes, _ := d.take(); len(changes) != 1 || changes[0].By != 0 {
+	if changes, _ := d.drainOutput(); len(changes) != 1 || changes[0].By != 0 {
 		t.Errorf("announced: %+v", changes)
 	}
 }

@@ -10,21 +10,21 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// follower is a node that hears what is new here.
-type follower struct {
-	name   string // "" is this one
-	number uint64 // of its answers
-	wants  wire.Subscription
-	last   atomic.Int64 // when it last said that it follows, Unix ns
+// subscriber is a node that hears what is new here.
+type subscriber struct {
+	name    string // "" is this one
+	epoch   uint64 // of its answers
+	wants   wire.Subscription
+	renewed atomic.Int64 // when it last said that it follows, Unix ns
 }
 
 // Report tells each follower what it wants to hear of. heard is closed when all have answered that were told of changes, or are
 // given up; nil: there is nobody to wait for. Whoever does not hear of an event misses it. It does not block, and keeps nothing of n.
 // It fills in WeakRead of the changes.
-func (f *Feed) Report(n *wire.ChangeBatch) (heard <-chan struct{}) {
-	f.reads.mark(n.Changes)
-	w := &waiting{}
-	for _, to := range *f.followers.Load() {
+func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
+	f.reads.markWeakReads(n.Changes)
+	w := &pendingReport{}
+	for _, to := range *f.subscribers.Load() {
 		some := *n
 		if !to.wants.Changes {
 			some.All, some.Changes = 0, nil
@@ -36,15 +36,15 @@ func (f *Feed) Report(n *wire.ChangeBatch) (heard <-chan struct{}) {
 		switch {
 		case !relies && len(some.Events) == 0:
 		case to.name == "":
-			w.begin()
-			f.inbox.receive(f.opts.Self, &some, w.answered)
+			w.expectAck()
+			f.inbox.receive(f.opts.Self, &some, w.ack)
 		case relies:
-			w.begin()
-			f.send(to.name, &some, answerWithin, func(r peer.Reply) {
+			w.expectAck()
+			f.send(to.name, &some, replyTimeout, func(r peer.Reply) {
 				if r.Err != nil { // the changes may be lost: the follower is told no further ones, and finds out
-					f.giveUp(to)
+					f.dropChanges(to)
 				}
-				w.answered()
+				w.ack()
 			})
 		default: // nobody waits for events, so they may be late
 			f.send(to.name, &some, lease, func(peer.Reply) {})
@@ -65,27 +65,27 @@ func (f *Feed) send(to string, n *wire.ChangeBatch, within time.Duration, done f
 	f.opts.Peers.Call(to, peer.Foreground, kind, encode(nil, n), time.Now().Add(within), done)
 }
 
-// giveUp has a follower get only events from now on, under another number.
-func (f *Feed) giveUp(on *follower) {
+// dropChanges has a follower get only events from now on, under another number.
+func (f *Feed) dropChanges(on *subscriber) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all := slices.Clone(*f.followers.Load())
-	if at := slices.IndexFunc(all, func(one *follower) bool { return one.number == on.number }); at >= 0 {
-		next := &follower{name: on.name, number: rand.Uint64() | 1, wants: wire.Subscription{Events: all[at].wants.Events}}
-		next.last.Store(all[at].last.Load())
+	all := slices.Clone(*f.subscribers.Load())
+	if at := slices.IndexFunc(all, func(sub *subscriber) bool { return sub.epoch == on.epoch }); at >= 0 {
+		next := &subscriber{name: on.name, epoch: rand.Uint64() | 1, wants: wire.Subscription{Events: all[at].wants.Events}}
+		next.renewed.Store(all[at].renewed.Load())
 		all[at] = next
-		f.replace(all)
+		f.setSubscribers(all)
 	}
 }
 
-// waiting is a report that not all have answered.
-type waiting struct {
+// pendingReport is a report that not all have answered.
+type pendingReport struct {
 	open atomic.Int32
 	done chan struct{}
 }
 
-// begin notes that one more is told.
-func (w *waiting) begin() {
+// expectAck notes that one more is told.
+func (w *pendingReport) expectAck() {
 	if w.done == nil {
 		w.done = make(chan struct{})
 		w.open.Store(1) // until all are told
@@ -93,67 +93,67 @@ func (w *waiting) begin() {
 	w.open.Add(1)
 }
 
-func (w *waiting) answered() {
+func (w *pendingReport) ack() {
 	if w.open.Add(-1) == 0 {
 		close(w.done)
 	}
 }
 
-// accept notes that a node follows, or no longer does, and returns the answer.
-func (f *Feed) accept(name string, wants wire.Subscription) wire.SubscriptionAck {
+// acceptSubscription notes that a node follows, or no longer does, and returns the answer.
+func (f *Feed) acceptSubscription(name string, wants wire.Subscription) wire.SubscriptionAck {
 	if wants.Changes {
-		f.reads.watch()
+		f.reads.enable()
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	all := *f.followers.Load()
-	next := &follower{name: name, number: rand.Uint64() | 1, wants: wants}
-	next.last.Store(time.Now().UnixNano())
-	at := slices.IndexFunc(all, func(one *follower) bool { return one.name == name })
+	all := *f.subscribers.Load()
+	next := &subscriber{name: name, epoch: rand.Uint64() | 1, wants: wants}
+	next.renewed.Store(time.Now().UnixNano())
+	at := slices.IndexFunc(all, func(sub *subscriber) bool { return sub.name == name })
 	switch {
 	case wants == (wire.Subscription{}):
 		if at >= 0 {
-			f.replace(slices.Delete(slices.Clone(all), at, at+1))
+			f.setSubscribers(slices.Delete(slices.Clone(all), at, at+1))
 		}
 	case at < 0:
-		f.replace(append(all[:len(all):len(all)], next))
+		f.setSubscribers(append(all[:len(all):len(all)], next))
 	case all[at].wants != wants:
-		next.number = all[at].number
+		next.epoch = all[at].epoch
 		all = slices.Clone(all)
 		all[at] = next
-		f.replace(all)
+		f.setSubscribers(all)
 	default:
 		next = all[at]
-		next.last.Store(time.Now().UnixNano())
+		next.renewed.Store(time.Now().UnixNano())
 	}
-	return wire.SubscriptionAck{Number: next.number, Strict: !f.reads.sloppy()}
+	return wire.SubscriptionAck{Number: next.epoch, Strict: !f.reads.sloppy()}
 }
 
-// expire forgets the nodes that no longer say that they follow.
-func (f *Feed) expire() {
+// expireSubscribers forgets the nodes that no longer say that they follow.
+func (f *Feed) expireSubscribers() {
 	old := time.Now().Add(-lease).UnixNano()
-	f.forget(func(one *follower) bool { return one.name != "" && one.last.Load() < old })
+	f.removeSubscribers(func(sub *subscriber) bool { return sub.name != "" && sub.renewed.Load() < old })
 }
 
-// forget ends what some nodes have asked for.
-func (f *Feed) forget(which func(*follower) bool) {
+// removeSubscribers ends what some nodes have asked for.
+func (f *Feed) removeSubscribers(which func(*subscriber) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if all := *f.followers.Load(); slices.ContainsFunc(all, which) {
-		f.replace(slices.DeleteFunc(slices.Clone(all), which))
+	if all := *f.subscribers.Load(); slices.ContainsFunc(all, which) {
+		f.setSubscribers(slices.DeleteFunc(slices.Clone(all), which))
 	}
 }
 
-// replace has others follow than before. f.mu is held.
-func (f *Feed) replace(all []*follower) {
-	f.followers.Store(&all)
+// setSubscribers has others follow than before. f.mu is held.
+func (f *Feed) setSubscribers(all []*subscriber) {
+	f.subscribers.Store(&all)
 	events := wire.Events(0)
 	report := f.Report
 	if len(all) == 0 {
 		report = nil
 	}
-	for _, one := range all {
-		events |= one.wants.Events
+	for _, sub := range all {
+		events |= sub.wants.Events
 	}
 	f.events.Store(uint32(events))
 	f.opts.Report(report)
@@ -167,14 +167,14 @@ func (f *Feed) Serve(req *peer.Request) bool {
 	return f.serve(req.From.Name, req.Kind, req.Body, req)
 }
 
-// answerer is a *peer.Request.
-type answerer interface {
+// responder is a *peer.Request.
+type responder interface {
 	Reply(body []byte)
 	Fail(code peer.Code, text string)
 	Speaks(v peer.Version) bool
 }
 
-func (f *Feed) serve(from string, kind uint8, body []byte, a answerer) bool {
+func (f *Feed) serve(from string, kind uint8, body []byte, a responder) bool {
 	switch kind {
 	case wire.KindSubscribe:
 		wants, err := wire.DecodeSubscription(body)
@@ -182,7 +182,7 @@ func (f *Feed) serve(from string, kind uint8, body []byte, a answerer) bool {
 			a.Fail(wire.CodeMalformed, err.Error())
 			break
 		}
-		answer := f.accept(from, wants)
+		answer := f.acceptSubscription(from, wants)
 		answer.Strict = answer.Strict && a.Speaks(wire.VersionReport)
 		a.Reply(wire.AppendSubscriptionAck(nil, answer))
 	case wire.KindReport, wire.KindChanges:

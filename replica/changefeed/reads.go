@@ -39,8 +39,8 @@ type readLog struct {
 
 func (l *readLog) now() time.Duration { return time.Since(l.start) }
 
-// watch has weak reads noted from now on.
-func (l *readLog) watch() {
+// enable has weak reads noted from now on.
+func (l *readLog) enable() {
 	if l.weakUntil.Load() == nil {
 		l.weakUntil.CompareAndSwap(nil, new([ring.Slots]atomic.Int64))
 	}
@@ -48,8 +48,8 @@ func (l *readLog) watch() {
 
 func (l *readLog) sloppy() bool { return int64(l.now()) < l.sloppyUntil.Load() }
 
-// mark fills in WeakRead of changes that are stored already. So a weak read either is noted by now, or sees the change.
-func (l *readLog) mark(changes []wire.Change) {
+// markWeakReads fills in WeakRead of changes that are stored already. So a weak read either is noted by now, or sees the change.
+func (l *readLog) markWeakReads(changes []wire.Change) {
 	weak := l.weakUntil.Load()
 	if weak == nil {
 		return

@@ -12,14 +12,14 @@ import (
 )
 
 const (
-	// beat is how often a node says that it follows.
-	beat = 250 * time.Millisecond
-	// answerWithin bounds the wait for an answer, and so what a frozen node may cost those who write.
-	answerWithin = 500 * time.Millisecond
+	// heartbeat is how often a node says that it follows.
+	heartbeat = 250 * time.Millisecond
+	// replyTimeout bounds the wait for an answer, and so what a frozen node may cost those who write.
+	replyTimeout = 500 * time.Millisecond
 	// lease is how long a node counts as a follower that does not say so again.
-	lease = 4 * (beat + answerWithin)
-	// idleBeats is how long a node goes on hearing of changes that nobody caches any more: clients come and go.
-	idleBeats = 40
+	lease = 4 * (heartbeat + replyTimeout)
+	// idleHeartbeats is how long a node goes on hearing of changes that nobody caches any more: clients come and go.
+	idleHeartbeats = 40
 )
 
 // Peers are the other nodes ([peer.Peers]).
@@ -52,52 +52,52 @@ type Feed struct {
 	inbox *inbox
 	reads readLog
 
-	events    atomic.Uint32
-	followers atomic.Pointer[[]*follower]       // replaced, never changed
-	follows   atomic.Pointer[wire.Subscription] // what all others that can be reached tell this node
-	turn      chan struct{}                     // holds a token while somebody asks them
+	events       atomic.Uint32
+	subscribers  atomic.Pointer[[]*subscriber]     // replaced, never changed
+	subscription atomic.Pointer[wire.Subscription] // what all others that can be reached tell this node
+	subscribing  chan struct{}                     // holds a token while somebody asks them
 
-	mu    sync.Mutex
-	asked uint64            // how often the others were asked
-	said  map[string]saying // what each has answered last; "" is this node
+	mu     sync.Mutex
+	rounds uint64               // how often the others were asked
+	acks   map[string]memberAck // what each has answered last; "" is this node
 }
 
-// saying is an answer, and to which question.
-type saying struct {
+// memberAck is an answer, and to which question.
+type memberAck struct {
 	wire.SubscriptionAck
-	to uint64
+	round uint64
 }
 
-// silence stands for the answer of a member that gives none. Such a member serves no reads for this node's clients.
-var silence = wire.SubscriptionAck{Strict: true}
+// noAck stands for the answer of a member that gives none. Such a member serves no reads for this node's clients.
+var noAck = wire.SubscriptionAck{Strict: true}
 
 // New returns a Follow. It goes on following only while Run runs.
 func New(o Options) *Feed {
-	f := &Feed{opts: o, said: map[string]saying{}, turn: make(chan struct{}, 1)}
+	f := &Feed{opts: o, acks: map[string]memberAck{}, subscribing: make(chan struct{}, 1)}
 	f.inbox = newInbox(o.Hear, o.Owners, func(name string) bool { return name == o.Self || o.Peers.Up(name) })
 	f.reads.start = time.Now()
-	f.followers.Store(new([]*follower))
-	f.follows.Store(new(wire.Subscription))
+	f.subscribers.Store(new([]*subscriber))
+	f.subscription.Store(new(wire.Subscription))
 	return f
 }
 
 // Begin returns when this node hears of all that is wanted, on all nodes that can be reached. It is called when Wants already
 // says so: before a client reads what it may cache, and before a subscriber is told that it has subscribed.
 func (f *Feed) Begin(wanted wire.Subscription) {
-	if f.hears(wanted) {
+	if f.isSubscribed(wanted) {
 		return
 	}
-	f.turn <- struct{}{}
-	defer func() { <-f.turn }()
-	if now := f.follows.Load(); !f.hears(wanted) {
+	f.subscribing <- struct{}{}
+	defer func() { <-f.subscribing }()
+	if now := f.subscription.Load(); !f.isSubscribed(wanted) {
 		wants := f.opts.Wants()
 		wants.Changes = wants.Changes || now.Changes // only Run ends that
-		f.ask(wants)
+		f.sendSubscription(wants)
 	}
 }
 
-func (f *Feed) hears(wanted wire.Subscription) bool {
-	now := f.follows.Load()
+func (f *Feed) isSubscribed(wanted wire.Subscription) bool {
+	now := f.subscription.Load()
 	return (now.Changes || !wanted.Changes) && now.Events&wanted.Events == wanted.Events
 }
 
@@ -107,54 +107,54 @@ func (f *Feed) Run(ctx context.Context) error {
 	var timeouts sync.WaitGroup
 	defer timeouts.Wait()
 	timeouts.Go(func() { f.inbox.run(ctx) })
-	ticker := time.NewTicker(beat)
+	ticker := time.NewTicker(heartbeat)
 	defer ticker.Stop()
 	for idle := 0; ; {
 		select {
 		case <-ticker.C:
-			f.expire()
+			f.expireSubscribers()
 			idle++
 		case <-ctx.Done():
 			return nil
 		}
-		f.turn <- struct{}{}
+		f.subscribing <- struct{}{}
 		wants := f.opts.Wants() // only now: else this might take back what Begin has just asked for
 		if wants.Changes {
 			idle = 0
 		}
-		if now := f.follows.Load(); wants != (wire.Subscription{}) || *now != wants {
-			wants.Changes = wants.Changes || now.Changes && (idle < idleBeats || !f.stopChanges())
-			f.ask(wants)
+		if now := f.subscription.Load(); wants != (wire.Subscription{}) || *now != wants {
+			wants.Changes = wants.Changes || now.Changes && (idle < idleHeartbeats || !f.stopChanges())
+			f.sendSubscription(wants)
 		}
-		<-f.turn
+		<-f.subscribing
 	}
 }
 
 // stopChanges has later calls of Begin ask anew, and reports whether nobody has relied on the changes until now.
 func (f *Feed) stopChanges() bool {
-	now := f.follows.Load()
-	f.follows.Store(&wire.Subscription{Events: now.Events})
+	now := f.subscription.Load()
+	f.subscription.Store(&wire.Subscription{Events: now.Events})
 	if !f.opts.Wants().Changes {
 		return true
 	}
-	f.follows.Store(now)
+	f.subscription.Store(now)
 	return false
 }
 
-// ask tells the others what this node wants to hear of. If that is new to them, it waits for their answers. The caller has
+// sendSubscription tells the others what this node wants to hear of. If that is new to them, it waits for their answers. The caller has
 // the turn.
-func (f *Feed) ask(wants wire.Subscription) {
-	before, others := *f.follows.Load(), f.opts.Others()
-	question := f.question(others)
-	f.note("", saying{wire.SubscriptionAck{Number: 1, Strict: f.accept("", wants).Strict}, question}, before.Changes)
+func (f *Feed) sendSubscription(wants wire.Subscription) {
+	before, others := *f.subscription.Load(), f.opts.Others()
+	round := f.nextRound(others)
+	f.recordAck("", memberAck{wire.SubscriptionAck{Number: 1, Strict: f.acceptSubscription("", wants).Strict}, round}, before.Changes)
 	body, answered := wire.AppendSubscription(nil, wants), make(chan struct{}, len(others))
 	for _, name := range others {
-		f.opts.Peers.Call(name, peer.Foreground, wire.KindSubscribe, body, time.Now().Add(answerWithin), func(r peer.Reply) {
+		f.opts.Peers.Call(name, peer.Foreground, wire.KindSubscribe, body, time.Now().Add(replyTimeout), func(r peer.Reply) {
 			answer, err := wire.DecodeSubscriptionAck(r.Body)
 			if r.Err != nil || err != nil {
-				answer = silence
+				answer = noAck
 			}
-			f.note(name, saying{answer, question}, before.Changes)
+			f.recordAck(name, memberAck{answer, round}, before.Changes)
 			answered <- struct{}{}
 		})
 	}
@@ -162,27 +162,27 @@ func (f *Feed) ask(wants wire.Subscription) {
 		for range others {
 			<-answered
 		}
-		f.follows.Store(&wants)
+		f.subscription.Store(&wants)
 	}
 }
 
-// note takes in what a node has said, unless it has answered a later question already. Clients that have relied on the reports
+// recordAck takes in what a node has said, unless it has answered a later question already. Clients that have relied on the reports
 // forget everything if the node may have left some out, or has served a sloppy read, whose report may have been dropped as a duplicate.
-func (f *Feed) note(name string, said saying, relied bool) {
+func (f *Feed) recordAck(name string, ack memberAck, relied bool) {
 	f.mu.Lock()
-	was := f.said[name]
-	if said.to <= was.to {
+	was := f.acks[name]
+	if ack.round <= was.round {
 		f.mu.Unlock()
 		return
 	}
-	f.said[name] = said
+	f.acks[name] = ack
 	strict := true
-	for _, one := range f.said {
-		strict = strict && one.Strict
+	for _, sub := range f.acks {
+		strict = strict && sub.Strict
 	}
 	f.inbox.strict.Store(strict)
 	f.mu.Unlock()
-	if said.Number != was.Number || was.Strict && !said.Strict {
+	if ack.Number != was.Number || was.Strict && !ack.Strict {
 		f.inbox.reset()
 		if relied {
 			f.opts.Hear(&wire.ChangeBatch{All: wire.AllClients})
@@ -190,15 +190,15 @@ func (f *Feed) note(name string, said saying, relied bool) {
 	}
 }
 
-// question numbers the next question, and forgets the nodes that are no longer members.
-func (f *Feed) question(others []string) uint64 {
+// nextRound numbers the next question, and forgets the nodes that are no longer members.
+func (f *Feed) nextRound(others []string) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for name := range f.said {
+	for name := range f.acks {
 		if name != "" && !slices.Contains(others, name) {
-			delete(f.said, name)
+			delete(f.acks, name)
 		}
 	}
-	f.asked++
-	return f.asked
+	f.rounds++
+	return f.rounds
 }

@@ -29,13 +29,13 @@ func (x *Indexes) UpdateRanks(row []byte, stored, now *version.Cell, c *Changes)
 	change := rank.Change{Was: stored.Digest(), Now: now.Digest()}
 	if !sameRows {
 		x.ranks.Forget(list)
-	} else if x.ranks.Knows(list) {
+	} else if x.ranks.Tracks(list) {
 		change.Added, change.Removed = c.positionChanges(c.fieldOverlay(), byte(version.List))
 		x.ranks.Change(list, change)
 	}
 	if !sameRows || c.orderCleared {
 		x.ranks.Forget(set)
-	} else if x.ranks.Knows(set) {
+	} else if x.ranks.Tracks(set) {
 		change.Added, change.Removed = c.positionChanges(&c.order, allFrom[0])
 		x.ranks.Change(set, change)
 	}
@@ -55,7 +55,7 @@ type StreamWrite struct {
 
 // BeginStreamWrite begins a write after which the head in row is next.
 func (x *Indexes) BeginStreamWrite(row []byte, next *version.Cell) *StreamWrite {
-	if next.Kind() != version.Stream || !x.streams.Follows(row) {
+	if next.Kind() != version.Stream || !x.streams.Tracks(row) {
 		return nil
 	}
 	return &StreamWrite{indexes: &x.streams, row: row, next: next}

@@ -54,38 +54,38 @@ func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []v
 			}
 		}
 	default:
-		at, before, known := index.Seek(name, state, skip)
+		at, before, known := index.SeekRank(name, state, skip)
 		switch {
 		case known && at != nil:
 			from, skip = append(slices.Clip(name), at...), skip-before
 		case known || l.walksFar():
-		case index.Knows(name):
+		case index.Tracks(name):
 			return nil, errIndexBehind
 		default:
-			index.Begin(name, state, n)
+			index.Track(name, state, n)
 		}
 	}
 	var marks []rank.Mark
 	if skipBack < skip {
 		fields, err = visibleElements(walk, l.Head, from, to, true, skipBack, s.N, func(row []byte, skipped int) {
-			marks = append(marks, rank.Mark{Place: bytes.Clone(row[len(name):]), Rank: n - skipped})
+			marks = append(marks, rank.Mark{Position: bytes.Clone(row[len(name):]), Rank: n - skipped})
 		})
 		slices.Reverse(fields)
 		slices.Reverse(marks)
 	} else {
 		fields, err = visibleElements(walk, l.Head, from, to, false, skip, s.N, func(row []byte, skipped int) {
-			marks = append(marks, rank.Mark{Place: bytes.Clone(row[len(name):]), Rank: s.At - skip + skipped - 1})
+			marks = append(marks, rank.Mark{Position: bytes.Clone(row[len(name):]), Rank: s.At - skip + skipped - 1})
 		})
 	}
 	if len(marks) > 0 && l.Changes == nil {
-		index.Learn(name, state, marks)
+		index.AddMarks(name, state, marks)
 	}
 	return fields, err
 }
 
 // isFarFromEnds reports whether elements lie so far from both ends that the rank index pays off.
 func isFarFromEnds(head *version.Cell, s version.Interval) bool {
-	return min(s.At, head.NumElements()-s.At-s.N) > 2*rank.Apart
+	return min(s.At, head.NumElements()-s.At-s.N) > 2*rank.MarkSpacing
 }
 
 // WarmRanks makes the first, long walk through a list on the caller's goroutine, so that the lane
@@ -94,19 +94,19 @@ func (r *Reader) WarmRanks(k wire.Key, head *version.Cell, p version.Projection)
 	if !slices.ContainsFunc(head.Elements(p), func(s version.Interval) bool { return isFarFromEnds(head, s) }) {
 		return
 	}
-	if row := rowOf(k); !head.HasRanks(p) && !head.IsSortedSet() && !r.Indexes.ranks.Knows(RowPrefix(row, head.Rows)) {
+	if row := rowOf(k); !head.HasRanks(p) && !head.IsSortedSet() && !r.Indexes.ranks.Tracks(RowPrefix(row, head.Rows)) {
 		_, _ = r.query(row, head, &p) // the lane meets and reports the same error
 	}
 }
 
 // visibleElements skips skip visible elements from the start of [from, to), or back from its end,
-// and returns the next n. It calls mark with every [rank.Apart]-th row that it skips.
+// and returns the next n. It calls mark with every [rank.MarkSpacing]-th row that it skips.
 func visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, back bool, skip, n int, mark func(row []byte, skipped int)) (fields []version.Field, err error) {
 	allVisible, skipped := !head.HasInvisibleRows(), 0
 	fields = make([]version.Field, 0, min(n, head.NumElements()))
 	err = walk(from, to, back, func(row, value []byte, damaged error) (bool, error) {
 		if skipped < skip && allVisible {
-			if skipped++; skipped%rank.Apart == 0 {
+			if skipped++; skipped%rank.MarkSpacing == 0 {
 				mark(row, skipped)
 			}
 			return true, nil

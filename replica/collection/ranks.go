@@ -29,12 +29,12 @@ func (emptyRanker) Rank([]byte) (int, error)   { return 0, nil }
 func (emptyRanker) Select(int) ([]byte, error) { return nil, nil }
 
 func (s *storedRanker) Rank(row []byte) (int, error) {
-	position, before, _ := s.index.Near(s.name, s.state, row[len(s.prefix):])
+	position, before, _ := s.index.SeekPosition(s.name, s.state, row[len(s.prefix):])
 	return s.countRows(position, before, func(_ int, at []byte) bool { return bytes.Compare(at, row) < 0 })
 }
 
 func (s *storedRanker) Select(n int) (row []byte, err error) {
-	position, before, _ := s.index.Seek(s.name, s.state, n)
+	position, before, _ := s.index.SeekRank(s.name, s.state, n)
 	_, err = s.countRows(position, before, func(i int, at []byte) bool {
 		if i == n {
 			row = bytes.Clone(at)
@@ -59,14 +59,14 @@ func (s *storedRanker) countRows(position []byte, n int, more func(rank int, row
 		if damaged != nil || !more(n, row) {
 			return false, damaged
 		}
-		if n > begin && (n-begin)%rank.Apart == 0 {
-			marks = append(marks, rank.Mark{Place: bytes.Clone(row[len(s.prefix):]), Rank: n})
+		if n > begin && (n-begin)%rank.MarkSpacing == 0 {
+			marks = append(marks, rank.Mark{Position: bytes.Clone(row[len(s.prefix):]), Rank: n})
 		}
 		n++
 		return true, nil
 	})
 	if len(marks) > 0 {
-		s.index.Learn(s.name, s.state, marks)
+		s.index.AddMarks(s.name, s.state, marks)
 	}
 	return n, err
 }
@@ -81,8 +81,8 @@ func (l *Loader) listRanker() overlay.Ranker {
 		if !stored.IsLarge() || stored.Rows != c.RowSet || stored.Kind() != version.List || stored.HasInvisibleRows() {
 			return nil
 		}
-		if !index.Knows(prefix) {
-			index.Begin(prefix, stored.Digest(), stored.NumElements())
+		if !index.Tracks(prefix) {
+			index.Track(prefix, stored.Digest(), stored.NumElements())
 		}
 		from, to := elementRows(c.Row, stored)
 		base = &storedRanker{index: index, name: prefix, state: stored.Digest(), prefix: prefix, from: from, to: to, walk: l.Rows.Walk}

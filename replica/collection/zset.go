@@ -32,8 +32,8 @@ func (l *Loader) scoreOrder(rows overlay.Walker) *scoreOrder {
 
 // startIndexing has the rank index follow the set from its committed state on.
 func (o *scoreOrder) startIndexing() {
-	if o.Stored.IsLarge() && o.Stored.Rows == o.Head.Rows && !o.index.Knows(o.name) {
-		o.index.Begin(o.name, o.Stored.Digest(), o.Stored.NumMembers())
+	if o.Stored.IsLarge() && o.Stored.Rows == o.Head.Rows && !o.index.Tracks(o.name) {
+		o.index.Track(o.name, o.Stored.Digest(), o.Stored.NumMembers())
 	}
 }
 
@@ -127,7 +127,7 @@ func (o *scoreOrder) membersAt(at, n int) (found []version.Member, err error) {
 		found = append(found, memberAt(position))
 		return len(found) < n
 	}
-	if skipBack := o.Head.NumMembers() - at - n; skipBack < min(at, rank.Apart) {
+	if skipBack := o.Head.NumMembers() - at - n; skipBack < min(at, rank.MarkSpacing) {
 		err = o.walkPositions(allFrom, allTo, true, func(position []byte) bool {
 			skipBack--
 			return skipBack >= 0 || add(position)
@@ -184,7 +184,7 @@ func (o *scoreOrder) membersInRange(a version.Among) (f version.RangeResult, err
 	if bytes.Compare(from, to) >= 0 {
 		return f, nil
 	}
-	if a.Count || a.Skip > rank.Apart {
+	if a.Count || a.Skip > rank.MarkSpacing {
 		err = o.rangeByRank(&f, from, to)
 		return f, err
 	}
@@ -237,7 +237,7 @@ func (o *scoreOrder) seekNear(at int, position []byte) (from []byte, before int,
 	known, state := false, o.Stored.Digest()
 	switch {
 	case position != nil:
-		from, before, known = o.index.Near(o.name, state, position)
+		from, before, known = o.index.SeekPosition(o.name, state, position)
 	case at == 0 || o.Changes != nil && at < minSelectedRank:
 		return allFrom, 0, nil
 	case o.Changes != nil:
@@ -247,12 +247,12 @@ func (o *scoreOrder) seekNear(at int, position []byte) (from []byte, before int,
 		}
 		return row[len(o.prefix):], at, err
 	default:
-		from, before, known = o.index.Seek(o.name, state, at)
+		from, before, known = o.index.SeekRank(o.name, state, at)
 	}
 	switch {
 	case known && from != nil:
 		return from, before, nil
-	case known || o.walksFar() || !o.memoryOnly && o.Head.NumMembers() <= rank.Loadable:
+	case known || o.walksFar() || !o.memoryOnly && o.Head.NumMembers() <= rank.MaxCachedBlock:
 		return allFrom, 0, nil
 	}
 	return nil, 0, errIndexBehind
@@ -264,14 +264,14 @@ func (o *scoreOrder) walkRanks(from, to []byte, i int, fn func(i int, position [
 	var marks []rank.Mark
 	begin := i
 	err := o.walkPositions(from, to, false, func(position []byte) bool {
-		if i > begin && (i-begin)%rank.Apart == 0 {
-			marks = append(marks, rank.Mark{Place: bytes.Clone(position), Rank: i})
+		if i > begin && (i-begin)%rank.MarkSpacing == 0 {
+			marks = append(marks, rank.Mark{Position: bytes.Clone(position), Rank: i})
 		}
 		i++
 		return fn(i-1, position)
 	})
 	if len(marks) > 0 && o.Changes == nil {
-		o.index.Learn(o.name, o.Stored.Digest(), marks)
+		o.index.AddMarks(o.name, o.Stored.Digest(), marks)
 	}
 	return err
 }
@@ -308,7 +308,7 @@ func (o *scoreOrder) walkStored(from, to []byte, back bool, fn storage.Visit) er
 	var buf [16][]byte
 	next := o.index.Next
 	if back {
-		next = o.index.Back
+		next = o.index.Prev
 	}
 	from, to = from[len(o.prefix):], to[len(o.prefix):]
 	row := bytes.Clone(o.prefix)
@@ -334,7 +334,7 @@ func (o *scoreOrder) walkStored(from, to []byte, back bool, fn storage.Visit) er
 			return errNotInMemory
 		case o.memoryOnly:
 			return errIndexBehind
-		case ok && filled < maxFilledGaps && (gap.Again || gap.N > rank.Loadable):
+		case ok && filled < maxFilledGaps && (gap.MissedBefore || gap.N > rank.MaxCachedBlock):
 			filled++
 			if done, err := o.fillGap(gap, from, to, back); err != nil {
 				return err
@@ -362,11 +362,11 @@ func (o *scoreOrder) fillGap(g *rank.Gap, from, to []byte, back bool) (done bool
 	}
 	limit := 0
 	switch {
-	case g.N <= rank.Loadable:
+	case g.N <= rank.MaxCachedBlock:
 	case back && bytes.Compare(to, last) >= 0:
-		limit = rank.Apart
+		limit = rank.MarkSpacing
 	case !back && bytes.Compare(from, first) <= 0:
-		limit = rank.Apart + 1
+		limit = rank.MarkSpacing + 1
 	default:
 		return false, nil
 	}
@@ -383,11 +383,11 @@ func (o *scoreOrder) fillGap(g *rank.Gap, from, to []byte, back bool) (done bool
 	case err != nil || long:
 		return false, err
 	case limit == 0:
-		o.index.Hold(o.name, o.Stored.Digest(), g, positions)
+		o.index.FillGap(o.name, o.Stored.Digest(), g, positions)
 	case len(positions) == limit && back:
-		o.index.Learn(o.name, o.Stored.Digest(), []rank.Mark{{Place: positions[limit-1], Rank: g.Before + g.N - limit}})
+		o.index.AddMarks(o.name, o.Stored.Digest(), []rank.Mark{{Position: positions[limit-1], Rank: g.Before + g.N - limit}})
 	case len(positions) == limit:
-		o.index.Learn(o.name, o.Stored.Digest(), []rank.Mark{{Place: positions[limit-1], Rank: g.Before + limit - 1}})
+		o.index.AddMarks(o.name, o.Stored.Digest(), []rank.Mark{{Position: positions[limit-1], Rank: g.Before + limit - 1}})
 	}
 	return true, nil
 }

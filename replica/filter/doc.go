@@ -4,6 +4,6 @@
 // levels. Each slot has a Bloom filter (Bloom, 1970), made in the background from all rows of the slot.
 //
 // A row that any reader looks for by its name must be in its slot's filter if the store has it: a lane calls
-// [Filters.Add] before the store has the row, and [Filters.Doubt] where its rows turn out to be others than those that
+// [Filters.Add] before the store has the row, and [Filters.Invalidate] where its rows turn out to be others than those that
 // it has written.
 package filter

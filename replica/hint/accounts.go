@@ -16,10 +16,10 @@ import (
 // make this node remember.
 const maxOwners = 256
 
-// settleTime is how long the hints of a slot must not have changed before it is certain what
+// quietPeriod is how long the hints of a slot must not have changed before it is certain what
 // is held of the slot. By then, every message that was on its way has arrived, or is
 // refused.
-const settleTime = wire.MaxMessageAge + wire.OpLifetime
+const quietPeriod = wire.MaxMessageAge + wire.OpLifetime
 
 // Accounts are those of all owners.
 type Accounts struct {
@@ -75,7 +75,7 @@ func (a *Accounts) Touch(slot uint16, uptime time.Duration) { a.touched[slot].St
 
 // Recent reports whether a hint of slot has come or gone so recently that a copy may still be on its way.
 func (a *Accounts) Recent(slot uint16, uptime time.Duration) bool {
-	return uptime-time.Duration(a.touched[slot].Load()) < settleTime // never touched: as if at the start
+	return uptime-time.Duration(a.touched[slot].Load()) < quietPeriod // never touched: as if at the start
 }
 
 // AppendRow appends to dst the row of k's hint for o or, if o is nil, the row of k's own
@@ -90,8 +90,8 @@ func (o *Owner) AppendRow(dst []byte, k *wire.Key) []byte {
 // Has reports whether there may be hints of slot.
 func (o *Owner) Has(slot uint16) bool { return o.slots[slot].cells.Load() > 0 }
 
-// Hold counts a hint of slot that is about to be written, before any reader can find it, until Release.
-func (o *Owner) Hold(slot uint16) { o.slots[slot].cells.Add(1) }
+// Reserve counts a hint of slot that is about to be written, before any reader can find it, until Release.
+func (o *Owner) Reserve(slot uint16) { o.slots[slot].cells.Add(1) }
 
 // Release takes back one of the cells that are counted for slot.
 func (o *Owner) Release(slot uint16) {
@@ -100,8 +100,8 @@ func (o *Owner) Release(slot uint16) {
 	}
 }
 
-// Change notes that the store has taken a hint's change. row is the length of its row, and nil is no hint.
-func (o *Owner) Change(slot uint16, row int, was, is *version.Cell, now int64) {
+// CountChange notes that the store has taken a hint's change. row is the length of its row, and nil is no hint.
+func (o *Owner) CountChange(slot uint16, row int, was, is *version.Cell, now int64) {
 	switch {
 	case is != nil:
 		o.stored.Add(1)
@@ -114,8 +114,8 @@ func (o *Owner) Change(slot uint16, row int, was, is *version.Cell, now int64) {
 	o.add(slot, row, is, now)
 }
 
-// Lose notes that a hint of so many bytes was deleted, as its row was damaged.
-func (o *Owner) Lose(slot uint16, bytes int) {
+// CountDamaged notes that a hint of so many bytes was deleted, as its row was damaged.
+func (o *Owner) CountDamaged(slot uint16, bytes int) {
 	o.dropped.Add(1)
 	o.remove(slot, bytes)
 }

@@ -48,7 +48,7 @@ func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts
 	b.Frees()
 	from, to := storage.HintRows("")
 	err = store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
-		if err := a.count(row, value, damaged, now); err != nil {
+		if err := a.loadHint(row, value, damaged, now); err != nil {
 			log.Error("a hint is given up: its owner has to be compared in full", "err", err)
 			b.Delete(row)
 			lost++
@@ -59,11 +59,11 @@ func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts
 		b.Close()
 		return a, 0, err
 	}
-	b.SetMeta(metaFull, a.marks())
+	b.SetMeta(metaFull, a.encodeFull())
 	return a, lost, store.Write(b)
 }
 
-func (a *Accounts) count(row, value []byte, damaged error, now int64) error {
+func (a *Accounts) loadHint(row, value []byte, damaged error, now int64) error {
 	owner, slot, _, key, err := storage.ParseHintRow(row)
 	if err != nil {
 		return err
@@ -91,7 +91,7 @@ func (a *Accounts) Admit(owner string, must bool) (*Owner, error) {
 	case must || a.limit == 0 || o.bytes.Load() < a.limit:
 		return o, nil
 	}
-	a.mark(o, true)
+	a.setFull(o, true)
 	return nil, fmt.Errorf("%w: %d bytes", ErrFull, o.bytes.Load())
 }
 
@@ -99,7 +99,7 @@ func (a *Accounts) Admit(owner string, must bool) (*Owner, error) {
 func (a *Accounts) ClearFull(owner string) {
 	for _, o := range a.All() {
 		if o.name == owner {
-			a.mark(o, false)
+			a.setFull(o, false)
 		}
 	}
 }
@@ -114,7 +114,7 @@ func (a *Accounts) MarkFull(owner string) (*Owner, error) {
 	return o, a.Save()
 }
 
-func (a *Accounts) mark(o *Owner, full bool) {
+func (a *Accounts) setFull(o *Owner, full bool) {
 	if o.full.Swap(full) != full {
 		select {
 		case a.due <- struct{}{}:
@@ -128,9 +128,9 @@ func (a *Accounts) Due() <-chan struct{} { return a.due }
 
 // Save stores which owners are marked full. One goroutine calls it, so that the latest state is what stays. It only
 // fails if the store has ended.
-func (a *Accounts) Save() error { return a.store.PutMeta(metaFull, a.marks()) }
+func (a *Accounts) Save() error { return a.store.PutMeta(metaFull, a.encodeFull()) }
 
-func (a *Accounts) marks() []byte {
+func (a *Accounts) encodeFull() []byte {
 	var dst []byte
 	n := 0
 	for _, o := range a.All() {

@@ -68,54 +68,54 @@ func (j *journal) grow(n int) {
 	}
 }
 
-func appendSums(dst []byte, sums *Summary) []byte {
-	for _, h := range sums.Hash {
+func appendSummary(dst []byte, summary *Summary) []byte {
+	for _, h := range summary.Hash {
 		dst = binary.LittleEndian.AppendUint64(dst, h)
 	}
-	dst = binary.LittleEndian.AppendUint32(dst, sums.Cells)
-	dst = binary.LittleEndian.AppendUint32(dst, sums.Mortal)
-	dst = binary.LittleEndian.AppendUint32(dst, sums.Keys.Keys)
-	dst = binary.LittleEndian.AppendUint32(dst, sums.Keys.Expiring)
-	dst = binary.LittleEndian.AppendUint64(dst, sums.Keys.Ends)
-	if sums.Others > 0 {
-		dst = binary.LittleEndian.AppendUint32(dst, sums.Others)
+	dst = binary.LittleEndian.AppendUint32(dst, summary.Cells)
+	dst = binary.LittleEndian.AppendUint32(dst, summary.Mortal)
+	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Keys)
+	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Expiring)
+	dst = binary.LittleEndian.AppendUint64(dst, summary.Keys.Ends)
+	if summary.Others > 0 {
+		dst = binary.LittleEndian.AppendUint32(dst, summary.Others)
 	}
 	return dst
 }
 
-func decodeSums(b []byte) (sums Summary, err error) {
+func decodeSummary(b []byte) (summary Summary, err error) {
 	if len(b) == leavesBytes+othersBytes {
-		sums.Others = binary.LittleEndian.Uint32(b[leavesBytes:])
+		summary.Others = binary.LittleEndian.Uint32(b[leavesBytes:])
 	}
-	if len(b) != leavesBytes && sums.Others == 0 {
-		return sums, fmt.Errorf("%w: %d bytes of a slot's", errLeaves, len(b))
+	if len(b) != leavesBytes && summary.Others == 0 {
+		return summary, fmt.Errorf("%w: %d bytes of a slot's", errLeaves, len(b))
 	}
-	for i := range sums.Hash {
-		sums.Hash[i] = binary.LittleEndian.Uint64(b[8*i:])
+	for i := range summary.Hash {
+		summary.Hash[i] = binary.LittleEndian.Uint64(b[8*i:])
 	}
 	b = b[8*LeavesPerSlot:]
-	sums.Cells, sums.Mortal = binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
-	sums.Keys = KeySummary{binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:]), binary.LittleEndian.Uint64(b[16:])}
-	return sums, nil
+	summary.Cells, summary.Mortal = binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
+	summary.Keys = KeySummary{binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:]), binary.LittleEndian.Uint64(b[16:])}
+	return summary, nil
 }
 
 // appendChange appends the entries of a change of s.
 func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 	flags := uint16(0)
-	if n.Cells != s.cells.Load() || n.Mortal != s.mortal.Load() || n.Others != s.others.Load() {
+	if n.Cells != s.cells.Load() || n.Mortal != s.collectable.Load() || n.Others != s.others.Load() {
 		flags = entryCounts
 	}
 	if n.counted {
 		flags |= entryKeys
 	}
-	var room [8]byte
+	var buf [8]byte
 	for mask := n.mask; mask != 0; mask &= mask - 1 {
 		leaf := bits.TrailingZeros16(mask)
 		dst = binary.LittleEndian.AppendUint16(dst, n.slot|flags)
 		others := flags&entryCounts != 0 && n.Others > 0
 		dst = append(dst, byte(leaf)|entryOthers*byte(count(others)))
-		binary.LittleEndian.PutUint64(room[:], n.Hash[leaf])
-		dst = append(dst, room[:hashBytes]...)
+		binary.LittleEndian.PutUint64(buf[:], n.Hash[leaf])
+		dst = append(dst, buf[:hashBytes]...)
 		if flags&entryCounts != 0 {
 			dst = binary.AppendUvarint(dst, uint64(n.Cells))
 			dst = binary.AppendUvarint(dst, uint64(n.Mortal))
@@ -135,14 +135,14 @@ func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 
 // leafEntry is one entry of a journal.
 type leafEntry struct {
-	slot          uint16
-	leaf          int
-	hash          uint64
-	counts        bool
-	cells, mortal uint32
-	others        uint32
-	counted       bool
-	keys          KeySummary
+	slot               uint16
+	leaf               int
+	hash               uint64
+	counts             bool
+	cells, collectable uint32
+	others             uint32
+	counted            bool
+	keys               KeySummary
 }
 
 // decodeEntries calls fn with the entries of a journal's row.
@@ -158,12 +158,12 @@ func decodeEntries(b []byte, fn func(leafEntry)) error {
 		e := leafEntry{slot: slot &^ (entryCounts | entryKeys), leaf: int(leaf &^ entryOthers)}
 		e.counts, e.counted = slot&entryCounts != 0, slot&entryKeys != 0
 		if h := r.Take(hashBytes); h != nil {
-			var room [8]byte
-			copy(room[:], h)
-			e.hash = binary.LittleEndian.Uint64(room[:])
+			var buf [8]byte
+			copy(buf[:], h)
+			e.hash = binary.LittleEndian.Uint64(buf[:])
 		}
 		if e.counts {
-			e.cells, e.mortal = number(), number()
+			e.cells, e.collectable = number(), number()
 		}
 		if leaf&entryOthers != 0 {
 			e.others = number()
@@ -192,9 +192,9 @@ func (k *Maintainer) checkpoint() error {
 	for i, w := range k.writers {
 		upTo[i] = w.published.Load()
 	}
-	saved, err := k.save()
+	saved, err := k.saveLeaves()
 	if err == nil {
-		err = k.cutJournal(upTo)
+		err = k.truncateJournal(upTo)
 	}
 	if err != nil {
 		for _, slot := range saved {
@@ -207,9 +207,9 @@ func (k *Maintainer) checkpoint() error {
 	return nil
 }
 
-// save writes the rows of the unsaved slots. It returns these slots, which are no longer marked
+// saveLeaves writes the rows of the unsaved slots. It returns these slots, which are no longer marked
 // unsaved.
-func (k *Maintainer) save() (slots []uint16, err error) {
+func (k *Maintainer) saveLeaves() (slots []uint16, err error) {
 	b := k.o.Store.NewBatch()
 	b.Frees() // the journal can be cut then
 	if !k.journal.marked.Load() {
@@ -223,8 +223,8 @@ func (k *Maintainer) save() (slots []uint16, err error) {
 		}
 		s.unsaved.Store(false) // first: later changes are for the next checkpoint
 		slots = append(slots, uint16(i))
-		sums := k.Summary(uint16(i))
-		row, value = storage.AppendLeavesRow(row[:0], uint16(i)), appendSums(value[:0], &sums)
+		summary := k.Summary(uint16(i))
+		row, value = storage.AppendLeavesRow(row[:0], uint16(i)), appendSummary(value[:0], &summary)
 		b.Set(row, value)
 		if b.Size() >= checkpointBatch {
 			if err := k.o.Store.Write(b); err != nil {
@@ -237,9 +237,9 @@ func (k *Maintainer) save() (slots []uint16, err error) {
 	return slots, k.o.Store.Write(b)
 }
 
-// cutJournal removes the journals' rows below upTo, and all rows of lanes that no longer
+// truncateJournal removes the journals' rows below upTo, and all rows of lanes that no longer
 // exist. It also writes the mark, which makes the rows of leaves valid.
-func (k *Maintainer) cutJournal(upTo []uint64) error {
+func (k *Maintainer) truncateJournal(upTo []uint64) error {
 	b := k.o.Store.NewBatch()
 	b.Frees()
 	for i, seq := range upTo {
@@ -251,8 +251,8 @@ func (k *Maintainer) cutJournal(upTo []uint64) error {
 	return k.o.Store.Write(b)
 }
 
-// keepLeaves makes checkpoints when they are due, until ctx ends.
-func (k *Maintainer) keepLeaves(ctx context.Context) {
+// runCheckpoints makes checkpoints when they are due, until ctx ends.
+func (k *Maintainer) runCheckpoints(ctx context.Context) {
 	var retry <-chan time.Time
 	if !k.journal.marked.Load() {
 		retry = time.After(checkpointRetry)

@@ -291,7 +291,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 			}
 			got.mask |= 1 << e.leaf
 			if e.counts {
-				counted, got.Cells, got.Mortal, got.Others = true, e.cells, e.mortal, e.others
+				counted, got.Cells, got.Mortal, got.Others = true, e.cells, e.collectable, e.others
 			}
 			if e.counted {
 				got.counted, got.Keys = true, e.keys
@@ -315,10 +315,10 @@ func FuzzJournal(f *testing.F) {
 	n := slotChange{slot: 12182, mask: 1<<3 | 1<<15}
 	n.Hash[3], n.Hash[15], n.Cells = 1<<47, 7, 300
 	f.Add(appendChange(nil, &n, &slotCounts{}))
-	f.Add(appendSums(nil, &n.Summary))
+	f.Add(appendSummary(nil, &n.Summary))
 	n.Others = 5
 	f.Add(appendChange(nil, &n, &slotCounts{}))
-	f.Add(appendSums(nil, &n.Summary))
+	f.Add(appendSummary(nil, &n.Summary))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		err := decodeEntries(b, func(e leafEntry) {
 			if e.slot >= storage.Slots || e.leaf < 0 || e.leaf >= LeavesPerSlot || e.hash>>hashBits != 0 {
@@ -328,7 +328,7 @@ func FuzzJournal(f *testing.F) {
 		if err != nil && !errors.Is(err, errLeaves) {
 			t.Fatal(err)
 		}
-		sums, err := decodeSums(b)
+		sums, err := decodeSummary(b)
 		size := len(b)
 		if sums.Others > 0 {
 			size -= othersBytes
@@ -336,7 +336,7 @@ func FuzzJournal(f *testing.F) {
 		if (err == nil) != (size == leavesBytes) || err != nil && !errors.Is(err, errLeaves) {
 			t.Fatal(err)
 		}
-		if err == nil && string(appendSums(nil, &sums)) != string(b) {
+		if err == nil && string(appendSummary(nil, &sums)) != string(b) {
 			t.Fatalf("%x", b)
 		}
 	})

@@ -23,8 +23,8 @@ func (s *KeySummary) sub(o KeySummary) {
 	s.Keys, s.Expiring, s.Ends = s.Keys-o.Keys, s.Expiring-o.Expiring, s.Ends-o.Ends
 }
 
-// sumsOf returns the sums of one key, by its end.
-func sumsOf(end int64) KeySummary {
+// summaryOfKey returns the sums of one key, by its end.
+func summaryOfKey(end int64) KeySummary {
 	switch end {
 	case 0:
 		return KeySummary{}
@@ -43,11 +43,11 @@ type slotKeys struct {
 	keys, expiring atomic.Uint32
 	ends           atomic.Uint64
 
-	seen     atomic.Int64  // Unix ms: when the keys were looked at
-	gone     atomic.Uint32 // those that had expired by then
-	goneEnds atomic.Uint64
-	next     atomic.Int64 // Unix ms: no other key expires before it
-	last     atomic.Int64 // Unix ms: by then all keys have expired
+	countedAt   atomic.Int64  // Unix ms: when the keys were looked at
+	expired     atomic.Uint32 // those that had expired by then
+	expiredEnds atomic.Uint64
+	next        atomic.Int64 // Unix ms: no other key expires before it
+	last        atomic.Int64 // Unix ms: by then all keys have expired
 }
 
 // NoKeys reports whether a slot certainly has no key at a time, so that a scan can pass it over. A lane
@@ -57,7 +57,7 @@ func (t *Tree) NoKeys(slot uint16, now int64) bool {
 	return k.keys.Load() == 0 || k.last.Load() <= now
 }
 
-func (k *slotKeys) sums() KeySummary {
+func (k *slotKeys) summary() KeySummary {
 	return KeySummary{k.keys.Load(), k.expiring.Load(), k.ends.Load()}
 }
 
@@ -67,52 +67,52 @@ func (k *slotKeys) set(s KeySummary) {
 	k.ends.Store(s.Ends)
 }
 
-// anew stores the sums of a slot of which no look is known. If it has keys that expire, a
+// reset stores the sums of a slot of which no look is known. If it has keys that expire, a
 // look is due.
-func (k *slotKeys) anew(s KeySummary) {
+func (k *slotKeys) reset(s KeySummary) {
 	k.set(s)
 	next := int64(0)
 	if s.Expiring == 0 {
 		next = version.Forever
 	}
-	k.noticed(KeySummary{}, 0, next, version.Forever)
+	k.setRecount(KeySummary{}, 0, next, version.Forever)
 }
 
-// begin is anew without keys, for counts that are still 0: every start does it for all slots.
-func (k *slotKeys) begin() {
+// init is anew without keys, for counts that are still 0: every start does it for all slots.
+func (k *slotKeys) init() {
 	k.next.Store(version.Forever)
 	k.last.Store(version.Forever)
 }
 
-// change publishes the key sums that a lane's group has changed.
-func (t *Tree) change(n *slotChange) {
+// publishKeys publishes the key sums that a lane's group has changed.
+func (t *Tree) publishKeys(n *slotChange) {
 	k := &t.keys[n.slot]
-	if n.anew {
-		t.lose(n.slot)
-		k.anew(n.Keys)
+	if n.reset {
+		t.abortRecount(n.slot)
+		k.reset(n.Keys)
 		return
 	}
 	k.set(n.Keys)
-	if n.gone != (KeySummary{}) {
-		k.gone.Add(n.gone.Keys)
-		k.goneEnds.Add(n.gone.Ends)
+	if n.expired != (KeySummary{}) {
+		k.expired.Add(n.expired.Keys)
+		k.expiredEnds.Add(n.expired.Ends)
 	}
 }
 
-// noticed stores the result of a look: the keys that had expired at the time seen, and when
+// setRecount stores the result of a look: the keys that had expired at the time seen, and when
 // the next one and the last one expire.
-func (k *slotKeys) noticed(gone KeySummary, seen, next, last int64) {
+func (k *slotKeys) setRecount(expired KeySummary, seen, next, last int64) {
 	k.last.Store(last)
-	k.gone.Store(gone.Keys)
-	k.goneEnds.Store(gone.Ends)
-	k.seen.Store(seen)
+	k.expired.Store(expired.Keys)
+	k.expiredEnds.Store(expired.Ends)
+	k.countedAt.Store(seen)
 	k.next.Store(next)
 }
 
-// due reports whether keys may have expired that are still counted. A clock that
+// needsRecount reports whether keys may have expired that are still counted. A clock that
 // was set back makes keys that had expired live again.
-func (k *slotKeys) due(now int64) bool {
-	return k.expiring.Load() > 0 && (k.next.Load() <= now || now < k.seen.Load())
+func (k *slotKeys) needsRecount(now int64) bool {
+	return k.expiring.Load() > 0 && (k.next.Load() <= now || now < k.countedAt.Load())
 }
 
 // Keys returns the number of a slot's keys, without those that are known to have expired by now,
@@ -120,46 +120,46 @@ func (k *slotKeys) due(now int64) bool {
 // some may have expired that are still counted.
 func (t *Tree) Keys(slot uint16, now, from int64) (n KeyCount, sure bool) {
 	k := &t.keys[slot]
-	s := k.sums()
-	if now >= k.seen.Load() {
-		gone := min(k.gone.Load(), s.Expiring) // the lane may be about to change both
-		s.sub(KeySummary{gone, gone, k.goneEnds.Load()})
+	s := k.summary()
+	if now >= k.countedAt.Load() {
+		expired := min(k.expired.Load(), s.Expiring) // the lane may be about to change both
+		s.sub(KeySummary{expired, expired, k.expiredEnds.Load()})
 	}
 	n = KeyCount{Live: uint64(s.Keys), Expiring: uint64(s.Expiring)}
 	if left := int64(s.Ends - n.Expiring*uint64(from)); left > 0 {
 		n.TTL = uint64(left)
 	}
-	return n, !k.due(now)
+	return n, !k.needsRecount(now)
 }
 
-// moveKey updates the sums for a key whose end changes.
-func (w *Writer) moveKey(n *slotChange, before, after int64) {
+// updateKey updates the sums for a key whose end changes.
+func (w *Writer) updateKey(n *slotChange, before, after int64) {
 	k := &w.tree.keys[n.slot]
-	if l := w.tree.look.Load(); l != nil && l.slot == n.slot {
-		l.move(before, after)
+	if l := w.tree.recount.Load(); l != nil && l.slot == n.slot {
+		l.replaceKey(before, after)
 	}
 	if after > k.last.Load() {
 		k.last.Store(after)
 	}
 	if after != version.Forever && after > 0 && after < k.next.Load() {
 		k.next.Store(after)
-		w.tree.expire(after)
+		w.tree.noteExpiry(after)
 	}
 	n.counted = true
-	n.Keys.sub(sumsOf(before))
-	n.Keys.add(sumsOf(after))
-	seen := k.seen.Load()
+	n.Keys.sub(summaryOfKey(before))
+	n.Keys.add(summaryOfKey(after))
+	seen := k.countedAt.Load()
 	if before <= seen {
-		n.gone.sub(sumsOf(before))
+		n.expired.sub(summaryOfKey(before))
 	}
 	if after <= seen {
-		n.gone.add(sumsOf(after))
+		n.expired.add(summaryOfKey(after))
 	}
 }
 
-// expire notes that a key expires at the time at.
-func (t *Tree) expire(at int64) {
-	for old := t.next.Load(); at < old && !t.next.CompareAndSwap(old, at); old = t.next.Load() {
+// noteExpiry notes that a key expires at the time at.
+func (t *Tree) noteExpiry(at int64) {
+	for old := t.nextExpiry.Load(); at < old && !t.nextExpiry.CompareAndSwap(old, at); old = t.nextExpiry.Load() {
 	}
 }
 

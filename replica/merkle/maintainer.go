@@ -47,14 +47,14 @@ func (k *Maintainer) Writer(lane int) *Writer { return k.writers[lane] }
 // Run does the work until ctx ends.
 func (k *Maintainer) Run(ctx context.Context) {
 	var work sync.WaitGroup
-	work.Go(func() { k.keepLeaves(ctx) })
-	work.Go(func() { k.lookForKeys(ctx) })
+	work.Go(func() { k.runCheckpoints(ctx) })
+	work.Go(func() { k.runRecounts(ctx) })
 	work.Wait()
 }
 
 func (k *Maintainer) load(ctx context.Context) error {
 	for slot := range k.keys {
-		k.keys[slot].begin()
+		k.keys[slot].init()
 	}
 	rows, bad := k.readLeaves(ctx)
 	if bad != nil && !errors.Is(bad, errLeaves) {
@@ -84,7 +84,7 @@ func (k *Maintainer) load(ctx context.Context) error {
 	}
 	if bad != nil {
 		if err := k.checkpoint(); err != nil {
-			k.o.Log.Warn("the hashes of slots are not stored yet", "err", err) // keepLeaves tries again
+			k.o.Log.Warn("the hashes of slots are not stored yet", "err", err) // runCheckpoints tries again
 		}
 	}
 	return nil
@@ -106,9 +106,9 @@ func (k *Maintainer) readLeaves(ctx context.Context) (rows int, err error) {
 		case !marked:
 			return false, nil
 		}
-		sums, err := decodeSums(value)
+		summary, err := decodeSummary(value)
 		if err == nil {
-			k.set(slot, &sums)
+			k.set(slot, &summary)
 			rows++
 		}
 		return true, err
@@ -166,12 +166,12 @@ func (t *Tree) replayEntry(seen *replayed, e leafEntry, seq uint64) {
 	}
 	if e.counts && seq > last.counts {
 		last.counts = seq
-		t.setCounts(e.slot, e.cells, e.mortal)
+		t.setCounts(e.slot, e.cells, e.collectable)
 		s.others.Store(e.others)
 	}
 	if e.counted && seq > last.keys {
 		last.keys = seq
-		t.keys[e.slot].anew(e.keys)
+		t.keys[e.slot].reset(e.keys)
 	}
 }
 
@@ -179,7 +179,7 @@ func (t *Tree) replayEntry(seen *replayed, e leafEntry, seq uint64) {
 // they are mended.
 func (k *Maintainer) build(ctx context.Context) error {
 	from, to := storage.SlotRows(0, storage.Slots-1)
-	var sums Summary
+	var summary Summary
 	at := uint16(0)
 	err := k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		slot, cell, err := storage.DecodeRow(row, value, damaged)
@@ -188,12 +188,12 @@ func (k *Maintainer) build(ctx context.Context) error {
 			return true, nil
 		}
 		if slot != at {
-			k.set(at, &sums)
-			at, sums = slot, Summary{}
+			k.set(at, &summary)
+			at, summary = slot, Summary{}
 		}
-		sums.Add(row, cell)
+		summary.Add(row, cell)
 		return true, nil
 	})
-	k.set(at, &sums)
+	k.set(at, &summary)
 	return err
 }

@@ -11,71 +11,71 @@ import (
 )
 
 const (
-	// lookPause is between two rounds over the slots in which keys have expired.
-	lookPause = time.Second
-	// lookShare: after a look at a slot there is a pause of so many times as long as it took.
-	lookShare = 20
+	// recountPause is between two rounds over the slots in which keys have expired.
+	recountPause = time.Second
+	// recountBackoff: after a look at a slot there is a pause of so many times as long as it took.
+	recountBackoff = 20
 )
 
-// look finds a slot's expired keys: those that its rows had at one moment, and the lane's
+// recount finds a slot's expired keys: those that its rows had at one moment, and the lane's
 // changes since then. So it is exact, however much is written meanwhile.
-type look struct {
-	slot uint16
-	at   int64      // Unix ms: keys that end by then have expired
-	gone KeySummary // those that have
-	next int64      // no other key expires before it
-	last int64      // by then all have expired
+type recount struct {
+	slot    uint16
+	at      int64      // Unix ms: keys that end by then have expired
+	expired KeySummary // those that have
+	next    int64      // no other key expires before it
+	last    int64      // by then all have expired
 }
 
-// move replaces a key that ends at before with one that ends at after.
-func (l *look) move(before, after int64) {
+// replaceKey replaces a key that ends at before with one that ends at after.
+func (l *recount) replaceKey(before, after int64) {
 	if before <= l.at {
-		l.gone.sub(sumsOf(before))
+		l.expired.sub(summaryOfKey(before))
 	}
 	l.add(after)
 }
 
-func (l *look) add(end int64) {
+func (l *recount) add(end int64) {
 	l.last = max(l.last, end)
 	switch {
 	case end == 0:
 	case end <= l.at:
-		l.gone.add(sumsOf(end))
+		l.expired.add(summaryOfKey(end))
 	default:
 		l.next = min(l.next, end)
 	}
 }
 
-// errLost: a slot's keys changed while they were looked at, in a way that the
+// errRecountAborted: a slot's keys changed while they were looked at, in a way that the
 // look has not seen, or another slot is looked at.
-var errLost = errors.New("the look is lost")
+var errRecountAborted = errors.New("the look is lost")
 
-// lose ends a look at a slot, in its lane.
-func (t *Tree) lose(slot uint16) {
-	if l := t.look.Load(); l != nil && l.slot == slot {
-		t.look.Store(nil)
+// abortRecount ends a look at a slot, in its lane.
+func (t *Tree) abortRecount(slot uint16) {
+	if l := t.recount.Load(); l != nil && l.slot == slot {
+		t.recount.Store(nil)
 	}
 }
 
-// lookAtKeys counts the expired keys of a slot. Nobody waits for it.
-func (k *Maintainer) lookAtKeys(ctx context.Context, slot uint16) error {
-	since := &look{slot: slot, at: k.o.Now(), next: version.Forever}
-	var moment *storage.Snapshot
+// recountSlot counts the expired keys of a slot. Nobody waits for it.
+func (k *Maintainer) recountSlot(ctx context.Context, slot uint16) error {
+	since := &recount{slot: slot, at: k.o.Now(), next: version.Forever}
+	var snapshot *storage.Snapshot
 	err := k.o.InLane(slot, func() (err error) {
-		if !k.look.CompareAndSwap(nil, since) {
-			return errLost
+		if !k.recount.CompareAndSwap(nil, since) {
+			return errRecountAborted
 		}
-		if moment, err = k.o.Store.Snapshot(); err != nil {
-			k.look.Store(nil)
+		if snapshot, err = k.o.Store.Snapshot(); err != nil {
+			k.recount.Store(nil)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	rows := look{at: since.at, next: version.Forever}
+	rows := recount{at: since.at, next: version.Forever}
 	from, to := storage.DBRows(slot, 0)
-	failed := moment.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+	failed := snapshot.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		if _, cell, err := storage.DecodeRow(row, value, damaged); err == nil {
 			rows.add(cell.End())
 		} else {
@@ -84,26 +84,26 @@ func (k *Maintainer) lookAtKeys(ctx context.Context, slot uint16) error {
 		}
 		return true, nil
 	})
-	failed = errors.Join(failed, moment.Close())
+	failed = errors.Join(failed, snapshot.Close())
 	return k.o.InLane(slot, func() error {
-		if !k.look.CompareAndSwap(since, nil) {
-			return errLost
+		if !k.recount.CompareAndSwap(since, nil) {
+			return errRecountAborted
 		}
 		if failed != nil {
 			return failed
 		}
-		rows.gone.add(since.gone)
-		k.keys[slot].noticed(rows.gone, since.at, min(rows.next, since.next), max(rows.last, since.last))
+		rows.expired.add(since.expired)
+		k.keys[slot].setRecount(rows.expired, since.at, min(rows.next, since.next), max(rows.last, since.last))
 		return nil
 	})
 }
 
-// lookForKeys looks at the slots in which keys have expired until ctx ends.
-func (k *Maintainer) lookForKeys(ctx context.Context) {
+// runRecounts looks at the slots in which keys have expired until ctx ends.
+func (k *Maintainer) runRecounts(ctx context.Context) {
 	for {
-		pause := lookPause
-		if now := k.o.Now(); k.next.Load() <= now || now < k.seen {
-			if err := k.lookAround(ctx, now); err != nil && ctx.Err() == nil {
+		pause := recountPause
+		if now := k.o.Now(); k.nextExpiry.Load() <= now || now < k.lastRound {
+			if err := k.recountRound(ctx, now); err != nil && ctx.Err() == nil {
 				k.o.Log.Warn("keys that have expired are still counted", "err", err)
 				pause = checkpointRetry
 			}
@@ -116,29 +116,29 @@ func (k *Maintainer) lookForKeys(ctx context.Context) {
 	}
 }
 
-// lookAround makes one round over all slots.
-func (k *Maintainer) lookAround(ctx context.Context, now int64) error {
-	k.next.Store(version.Forever) // first: lanes lower it meanwhile
-	k.seen = now
+// recountRound makes one round over all slots.
+func (k *Maintainer) recountRound(ctx context.Context, now int64) error {
+	k.nextExpiry.Store(version.Forever) // first: lanes lower it meanwhile
+	k.lastRound = now
 	for slot := range uint16(storage.Slots) {
 		at := &k.keys[slot]
 		if at.expiring.Load() == 0 {
 			continue // without a look at the clock, which would take most of a round
 		}
-		if at.due(k.o.Now()) {
+		if at.needsRecount(k.o.Now()) {
 			began := time.Now()
-			if err := k.lookAtKeys(ctx, slot); err != nil && !errors.Is(err, errLost) {
-				k.expire(0) // look again in the next round
+			if err := k.recountSlot(ctx, slot); err != nil && !errors.Is(err, errRecountAborted) {
+				k.noteExpiry(0) // look again in the next round
 				return fmt.Errorf("slot %d: %w", slot, err)
 			}
 			select {
-			case <-time.After(lookShare * time.Since(began)):
+			case <-time.After(recountBackoff * time.Since(began)):
 			case <-ctx.Done():
 				return nil
 			}
 		}
 		if at.expiring.Load() > 0 {
-			k.expire(at.next.Load())
+			k.noteExpiry(at.next.Load())
 		}
 	}
 	return nil

@@ -250,7 +250,7 @@ func (g *rig) checkKeys() {
 		e.last = max(e.last, end)
 		switch {
 		case end == 0:
-		case end <= g.keys[slot].seen.Load():
+		case end <= g.keys[slot].countedAt.Load():
 			e.gone, e.ends = e.gone+1, e.ends+uint64(end)
 		default:
 			e.next = min(e.next, end)
@@ -263,8 +263,8 @@ func (g *rig) checkKeys() {
 	}
 	for slot, want := range all {
 		k := &g.keys[slot]
-		if got := (expiry{k.gone.Load(), k.goneEnds.Load(), k.next.Load(), k.last.Load()}); got.gone != want.gone || got.ends != want.ends || got.next > want.next || got.last < want.last {
-			g.t.Errorf("slot %d, looked at %d: %+v, its rows say %+v", slot, k.seen.Load(), got, want)
+		if got := (expiry{k.expired.Load(), k.expiredEnds.Load(), k.next.Load(), k.last.Load()}); got.gone != want.gone || got.ends != want.ends || got.next > want.next || got.last < want.last {
+			g.t.Errorf("slot %d, looked at %d: %+v, its rows say %+v", slot, k.countedAt.Load(), got, want)
 		}
 		if want.last > 0 && g.NoKeys(slot, want.last-1) {
 			g.t.Errorf("scans pass over slot %d, which has a key until %d", slot, want.last)

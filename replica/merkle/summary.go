@@ -50,8 +50,8 @@ func itemOf(rowHash uint64, c *version.Cell) uint64 {
 	return xxhash.Sum64(b[:]) >> (64 - hashBits)
 }
 
-// mortal reports whether time alone can make the cell dead, or a part of it.
-func mortal(c *version.Cell) bool {
+// isCollectable reports whether time alone can make the cell dead, or a part of it.
+func isCollectable(c *version.Cell) bool {
 	if c == nil || len(c.Versions) == 0 {
 		return false
 	}
@@ -79,9 +79,9 @@ func (s *Summary) Add(row []byte, c *version.Cell) {
 	h := hashRow(row)
 	s.Hash[leafOf(h)] ^= itemOf(h, c)
 	s.Cells++
-	s.Mortal += count(mortal(c))
+	s.Mortal += count(isCollectable(c))
 	if storage.InMainDB(row) {
-		s.Keys.add(sumsOf(c.End()))
+		s.Keys.add(summaryOfKey(c.End()))
 	} else {
 		s.Others++
 	}
@@ -95,7 +95,7 @@ type ScanResult struct {
 
 // ScanSlot computes a slot's sums from its rows. scan is that of the store, or of a snapshot. It
 // returns at most most damaged rows.
-func ScanSlot(ctx context.Context, scan storage.Scanner, slot uint16, most int) (f ScanResult, err error) {
+func ScanSlot(ctx context.Context, scan storage.Scanner, slot uint16, limit int) (f ScanResult, err error) {
 	from, to := storage.SlotRows(slot, slot)
 	err = scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		_, cell, err := storage.DecodeRow(row, value, damaged)
@@ -107,7 +107,7 @@ func ScanSlot(ctx context.Context, scan storage.Scanner, slot uint16, most int) 
 		if !errors.As(err, &bad) {
 			return false, err
 		}
-		if len(f.Damaged) < most {
+		if len(f.Damaged) < limit {
 			f.Damaged = append(f.Damaged, bad)
 		}
 		return true, nil

@@ -14,16 +14,16 @@ import (
 // slot's lane writes to it, through its Writer, once the store has taken the batch with the
 // cells; any goroutine may read.
 type Tree struct {
-	began time.Time            // when Open was called
-	look  atomic.Pointer[look] // the one under way. No pointers below: the collector skips the rest
-	slots [storage.Slots]slotCounts
-	hash  [storage.Slots][LeavesPerSlot]atomic.Uint64 // not in slots: a write needs one of the 16
+	began   time.Time               // when Open was called
+	recount atomic.Pointer[recount] // the one under way. No pointers below: the collector skips the rest
+	slots   [storage.Slots]slotCounts
+	hash    [storage.Slots][LeavesPerSlot]atomic.Uint64 // not in slots: a write needs one of the 16
 
 	blocks [storage.Slots / BlockSlots]block
 
-	keys [storage.Slots]slotKeys
-	next atomic.Int64 // Unix ms: until then, no further key expires
-	seen int64        // when the latest round of looks began; used by lookForKeys alone
+	keys       [storage.Slots]slotKeys
+	nextExpiry atomic.Int64 // Unix ms: until then, no further key expires
+	lastRound  int64        // when the latest round of looks began; used by runRecounts alone
 }
 
 // BlockSlots is how many slots a search can skip at once. A block begins at a multiple of it.
@@ -32,35 +32,35 @@ const BlockSlots = 64
 // block sums up neighbouring slots, so that background work need not look at each of them
 // several times a second.
 type block struct {
-	changed atomic.Int64 // the latest of their changed times
-	filled  atomic.Int32 // how many of them have cells
-	mortal  atomic.Int32 // how many of them have mortal cells
-	hashed  atomic.Bool  // false: all their leaves have always been 0
+	changed     atomic.Int64 // the latest of their changed times
+	filled      atomic.Int32 // how many of them have cells
+	collectable atomic.Int32 // how many of them have mortal cells
+	hashed      atomic.Bool  // false: all their leaves have always been 0
 }
 
 type slotCounts struct {
-	cells   atomic.Uint32
-	mortal  atomic.Uint32
-	others  atomic.Uint32
-	changed atomic.Int64 // Uptime, 0: not since Open
-	unsaved atomic.Bool  // changed since the slot's row was written
-	place   int32        // the lane's own: 1 + the slot's index in Writer.list, 0: none
+	cells       atomic.Uint32
+	collectable atomic.Uint32
+	others      atomic.Uint32
+	changed     atomic.Int64 // Uptime, 0: not since Open
+	unsaved     atomic.Bool  // changed since the slot's row was written
+	changeIndex int32        // the lane's own: 1 + the slot's index in Writer.list, 0: none
 }
 
 // Summary returns what is kept of a slot.
 func (t *Tree) Summary(slot uint16) Summary {
 	s := &t.slots[slot]
-	return Summary{t.Leaves(slot), s.cells.Load(), s.mortal.Load(), s.others.Load(), t.keys[slot].sums()}
+	return Summary{t.Leaves(slot), s.cells.Load(), s.collectable.Load(), s.others.Load(), t.keys[slot].summary()}
 }
 
-func (t *Tree) set(slot uint16, sums *Summary) {
+func (t *Tree) set(slot uint16, summary *Summary) {
 	s := &t.slots[slot]
-	for i, h := range sums.Hash {
+	for i, h := range summary.Hash {
 		t.setLeaf(slot, i, h)
 	}
-	t.setCounts(slot, sums.Cells, sums.Mortal)
-	s.others.Store(sums.Others)
-	t.keys[slot].anew(sums.Keys)
+	t.setCounts(slot, summary.Cells, summary.Mortal)
+	s.others.Store(summary.Others)
+	t.keys[slot].reset(summary.Keys)
 }
 
 func (t *Tree) setLeaf(slot uint16, leaf int, hash uint64) {
@@ -70,15 +70,15 @@ func (t *Tree) setLeaf(slot uint16, leaf int, hash uint64) {
 	t.hash[slot][leaf].Store(hash)
 }
 
-func (t *Tree) setCounts(slot uint16, cells, mortal uint32) {
+func (t *Tree) setCounts(slot uint16, cells, collectable uint32) {
 	s, b := &t.slots[slot], &t.blocks[slot/BlockSlots]
-	recount(&s.cells, cells, &b.filled)
-	recount(&s.mortal, mortal, &b.mortal)
+	setCount(&s.cells, cells, &b.filled)
+	setCount(&s.collectable, collectable, &b.collectable)
 }
 
-// recount sets a count of a slot. slots is how many such counts of its block are not 0; it is
+// setCount sets a count of a slot. slots is how many such counts of its block are not 0; it is
 // raised first and lowered last, so that it is never too low.
-func recount(count *atomic.Uint32, now uint32, slots *atomic.Int32) {
+func setCount(count *atomic.Uint32, now uint32, slots *atomic.Int32) {
 	was := count.Load()
 	if was == now {
 		return
@@ -147,12 +147,12 @@ func (t *Tree) Changed(first, last uint16) time.Duration {
 
 // MayHold reports whether the blocks of the slots first to last have any cells, and any mortal
 // ones. If not, Slot says so of each of these slots, at a much higher cost.
-func (t *Tree) MayHold(first, last uint16) (cells, mortal bool) {
+func (t *Tree) MayHold(first, last uint16) (cells, collectable bool) {
 	for at := int(first) / BlockSlots; at <= int(last%storage.Slots)/BlockSlots; at++ {
 		b := &t.blocks[at]
-		cells, mortal = cells || b.filled.Load() > 0, mortal || b.mortal.Load() > 0
+		cells, collectable = cells || b.filled.Load() > 0, collectable || b.collectable.Load() > 0
 	}
-	return cells, mortal
+	return cells, collectable
 }
 
 // SlotState says what this replica holds of a slot as its own.
@@ -165,18 +165,18 @@ type SlotState struct {
 // Slot returns a slot's state.
 func (t *Tree) Slot(slot uint16) SlotState {
 	s := &t.slots[slot%storage.Slots]
-	return SlotState{Cells: s.cells.Load(), Mortal: s.mortal.Load(), Changed: time.Duration(s.changed.Load())}
+	return SlotState{Cells: s.cells.Load(), Mortal: s.collectable.Load(), Changed: time.Duration(s.changed.Load())}
 }
 
 // Cells returns how many cells this replica holds as its own, and how many of
 // them time alone can make dead: tombstones and what expires.
-func (t *Tree) Cells() (cells, mortal int64) {
+func (t *Tree) Cells() (cells, collectable int64) {
 	for i := range t.slots {
 		s := &t.slots[i]
 		cells += int64(s.cells.Load())
-		mortal += int64(s.mortal.Load())
+		collectable += int64(s.collectable.Load())
 	}
-	return cells, mortal
+	return cells, collectable
 }
 
 // HasOthers reports whether a slot has cells in other databases than 0.

@@ -56,7 +56,7 @@ func (l *life) step() {
 	case 2:
 		slot := rapid.Uint16Range(0, 2).Draw(t, "looked at")
 		beside.Go(func() {
-			if err := g.lookAtKeys(context.Background(), slot); err != nil && !errors.Is(err, errLost) {
+			if err := g.recountSlot(context.Background(), slot); err != nil && !errors.Is(err, errRecountAborted) {
 				t.Error(err)
 			}
 		})

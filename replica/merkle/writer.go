@@ -30,26 +30,26 @@ type slotChange struct {
 	mask uint16 // the leaves that changed; hashes of the others are not valid
 	Summary
 	counted bool       // the keys changed; otherwise Keys is not used
-	gone    KeySummary // the change of the sums of expired keys
-	anew    bool       // what was known of expired keys is void
+	expired KeySummary // the change of the sums of expired keys
+	reset   bool       // what was known of expired keys is void
 }
 
-// of returns the change of slot, and begins one if there is none. The pointer is valid until
+// changeOf returns the change of slot, and begins one if there is none. The pointer is valid until
 // the next call.
-func (w *Writer) of(slot uint16) *slotChange {
+func (w *Writer) changeOf(slot uint16) *slotChange {
 	s := &w.tree.slots[slot]
-	if s.place > 0 {
-		return &w.list[s.place-1]
+	if s.changeIndex > 0 {
+		return &w.list[s.changeIndex-1]
 	}
 	if len(w.list) < cap(w.list) {
 		w.list = w.list[:len(w.list)+1] // reuses an element; its old hashes are not valid
 	} else {
 		w.list = append(w.list, slotChange{})
 	}
-	s.place = int32(len(w.list))
+	s.changeIndex = int32(len(w.list))
 	n := &w.list[len(w.list)-1]
-	n.slot, n.mask, n.Cells, n.Mortal, n.Others = slot, 0, s.cells.Load(), s.mortal.Load(), s.others.Load()
-	n.counted, n.Keys, n.gone, n.anew = false, KeySummary{}, KeySummary{}, false
+	n.slot, n.mask, n.Cells, n.Mortal, n.Others = slot, 0, s.cells.Load(), s.collectable.Load(), s.others.Load()
+	n.counted, n.Keys, n.expired, n.reset = false, KeySummary{}, KeySummary{}, false
 	return n
 }
 
@@ -67,25 +67,25 @@ func (w *Writer) Move(row []byte, slot uint16, was, now *version.Cell) {
 	if !storage.IsCellRow(row) || was.Digest() == now.Digest() {
 		return // the digest covers all that the sums are made of
 	}
-	n := w.of(slot)
+	n := w.changeOf(slot)
 	h := hashRow(row)
 	n.flip(leafOf(h), itemOf(h, was)^itemOf(h, now))
 	n.Cells += count(now != nil) - count(was != nil)
-	n.Mortal += count(mortal(now)) - count(mortal(was))
+	n.Mortal += count(isCollectable(now)) - count(isCollectable(was))
 	if !storage.InMainDB(row) {
 		n.Others += count(now != nil) - count(was != nil)
 	} else if before, after := was.End(), now.End(); before != after {
-		w.moveKey(n, before, after)
+		w.updateKey(n, before, after)
 	}
 }
 
 // Item is what the tree needs to know of one cell.
 type Item struct {
-	hash   uint64 // of its row
-	item   uint64
-	end    int64 // when the key ends ([version.Cell.End]); 0: the row is no key, or dead
-	mortal bool
-	other  bool // it is in another database than 0
+	hash        uint64 // of its row
+	item        uint64
+	end         int64 // when the key ends ([version.Cell.End]); 0: the row is no key, or dead
+	collectable bool
+	other       bool // it is in another database than 0
 }
 
 // End returns when a key of database 0 ends, as [version.Cell.End].
@@ -94,7 +94,7 @@ func (in *Item) End() int64 { return in.end }
 // ItemOf returns the item of a cell, which must not be nil.
 func ItemOf(row []byte, c *version.Cell) Item {
 	h := hashRow(row)
-	in := Item{hash: h, item: itemOf(h, c), mortal: mortal(c), other: !storage.InMainDB(row)}
+	in := Item{hash: h, item: itemOf(h, c), collectable: isCollectable(c), other: !storage.InMainDB(row)}
 	if !in.other {
 		in.end = c.End()
 	}
@@ -103,24 +103,24 @@ func ItemOf(row []byte, c *version.Cell) Item {
 
 // Add adds a cell that was absent.
 func (w *Writer) Add(slot uint16, in *Item) {
-	n := w.of(slot)
+	n := w.changeOf(slot)
 	n.flip(leafOf(in.hash), in.item)
 	n.Cells++
-	n.Mortal += count(in.mortal)
+	n.Mortal += count(in.collectable)
 	n.Others += count(in.other)
 	if in.end != 0 {
-		w.moveKey(n, 0, in.end)
+		w.updateKey(n, 0, in.end)
 	}
 }
 
 // Replace makes sums those of slot. The batch must not have changed the slot before.
-func (w *Writer) Replace(slot uint16, sums Summary) {
-	n := w.of(slot)
-	n.mask, n.Summary, n.counted, n.anew = 1<<LeavesPerSlot-1, sums, true, true
+func (w *Writer) Replace(slot uint16, summary Summary) {
+	n := w.changeOf(slot)
+	n.mask, n.Summary, n.counted, n.reset = 1<<LeavesPerSlot-1, summary, true, true
 	for i := range n.Hash {
 		n.Hash[i] ^= w.tree.hash[slot][i].Load()
 	}
-	n.Keys.sub(w.tree.keys[slot].sums())
+	n.Keys.sub(w.tree.keys[slot].summary())
 }
 
 // resolve makes the changes absolute. It does so in a loop of its own because the memory
@@ -134,7 +134,7 @@ func (w *Writer) resolve() {
 			n.Hash[leaf] ^= w.tree.hash[n.slot][leaf].Load()
 		}
 		if n.counted {
-			n.Keys.add(w.tree.keys[n.slot].sums())
+			n.Keys.add(w.tree.keys[n.slot].summary())
 		}
 	}
 }
@@ -166,8 +166,8 @@ func (w *Writer) End(err error) {
 	case err != nil:
 		for i := range w.list {
 			slot := w.list[i].slot
-			w.tree.slots[slot].place = 0
-			w.tree.lose(slot) // end a look that has included them
+			w.tree.slots[slot].changeIndex = 0
+			w.tree.abortRecount(slot) // end a look that has included them
 		}
 	default:
 		w.publish()
@@ -184,7 +184,7 @@ func (w *Writer) publish() {
 		n := &w.list[i]
 		s := &w.tree.slots[n.slot]
 		if n.counted {
-			w.tree.change(n) // first: who sees the new hash must also count its keys
+			w.tree.publishKeys(n) // first: who sees the new hash must also count its keys
 		}
 		if s.others.Load() != n.Others {
 			s.others.Store(n.Others) // first, for the same reason
@@ -199,7 +199,7 @@ func (w *Writer) publish() {
 		if !s.unsaved.Load() {
 			s.unsaved.Store(true) // last: else save could clear it too early
 		}
-		s.place = 0
+		s.changeIndex = 0
 	}
 }
 

@@ -30,16 +30,16 @@ func (w *heldWorld) place(name string) []byte {
 func between(all [][]byte, from, to []byte) [][]byte {
 	end := len(all)
 	if to != nil {
-		end = places(all).before(to)
+		end = positions(all).before(to)
 	}
-	return all[min(places(all).before(from), end):end]
+	return all[min(positions(all).before(from), end):end]
 }
 
 func (w *heldWorld) change() {
 	now := len(w.states) - 1
 	c, next := Change{Was: uint64(now), Now: uint64(now + 1)}, slices.Clone(w.states[now])
 	if w.one("queue", 3) == 0 {
-		end := places(next).before(w.place("up to"))
+		end := positions(next).before(w.place("up to"))
 		c.Removed, next = slices.Clone(next[:end]), next[end:]
 	}
 	for range w.one("changes", 300) {
@@ -65,7 +65,7 @@ func (w *heldWorld) read(back bool) {
 	want := slices.Clone(between(all, from, to))
 	next := w.x.Next
 	if back {
-		next = w.x.Back
+		next = w.x.Prev
 		slices.Reverse(want)
 	}
 	want = want[:min(len(want), 10)]
@@ -81,11 +81,11 @@ func (w *heldWorld) read(back bool) {
 			return
 		}
 		some := slices.Clone(between(all, gap.From, gap.To))
-		if len(some) != gap.N || places(all).before(gap.From) != gap.Before {
+		if len(some) != gap.N || positions(all).before(gap.From) != gap.Before {
 			w.Fatalf("between %x and %x are %d places behind %d, and not %d behind %d",
-				gap.From, gap.To, len(some), places(all).before(gap.From), gap.N, gap.Before)
+				gap.From, gap.To, len(some), positions(all).before(gap.From), gap.N, gap.Before)
 		}
-		hold := func() { w.x.Hold(heldName, uint64(now), gap, some) }
+		hold := func() { w.x.FillGap(heldName, uint64(now), gap, some) }
 		if w.one("late", 4) == 0 {
 			w.late = append(w.late, hold)
 			return
@@ -103,17 +103,17 @@ func TestHeld(t *testing.T) {
 		for i := range w.one("places", 4000) {
 			w.states[0] = append(w.states[0], binary.BigEndian.AppendUint16(nil, uint16(3*i)))
 		}
-		w.x.most = rapid.SampledFrom([]int{0, 20_000, 60_000}).Draw(t, "most")
-		w.x.Begin(heldName, 0, len(w.states[0]))
+		w.x.cacheLimit = rapid.SampledFrom([]int{0, 20_000, 60_000}).Draw(t, "most")
+		w.x.Track(heldName, 0, len(w.states[0]))
 		for range 1 + w.one("steps", 40) {
 			now := len(w.states) - 1
 			switch w.one("step", 6) {
 			case 0:
 				w.change()
 			case 1:
-				if all := w.states[now]; len(all) > Apart {
+				if all := w.states[now]; len(all) > MarkSpacing {
 					at := w.one("mark", len(all))
-					w.x.Learn(heldName, uint64(now), []Mark{{all[at], at}})
+					w.x.AddMarks(heldName, uint64(now), []Mark{{all[at], at}})
 				}
 			case 2:
 				for _, hold := range w.late {
@@ -132,22 +132,22 @@ func TestHeld(t *testing.T) {
 func (w *heldWorld) check() {
 	now := len(w.states) - 1
 	all, p := w.states[now], w.place("near")
-	from, before, ok := w.x.Near(heldName, uint64(now), p)
-	if !ok || bytes.Compare(from, p) > 0 || places(all).before(from) != before {
-		w.Fatalf("%d places lie before %x, and not %d (%v)", places(all).before(from), from, before, ok)
+	from, before, ok := w.x.SeekPosition(heldName, uint64(now), p)
+	if !ok || bytes.Compare(from, p) > 0 || positions(all).before(from) != before {
+		w.Fatalf("%d places lie before %x, and not %d (%v)", positions(all).before(from), from, before, ok)
 	}
 	rank := w.one("rank", max(1, len(all)))
-	if from, before, ok = w.x.Seek(heldName, uint64(now), rank); !ok || before > rank || places(all).before(from) != before {
-		w.Fatalf("%d places lie before %x, and not %d (%v)", places(all).before(from), from, before, ok)
+	if from, before, ok = w.x.SeekRank(heldName, uint64(now), rank); !ok || before > rank || positions(all).before(from) != before {
+		w.Fatalf("%d places lie before %x, and not %d (%v)", positions(all).before(from), from, before, ok)
 	}
-	bytes, blocks := 0, w.x.of[string(heldName)].all
+	bytes, blocks := 0, w.x.collections[string(heldName)].all
 	for _, b := range blocks {
-		for _, place := range b.held {
-			bytes += len(place) + heldBytes
+		for _, place := range b.cached {
+			bytes += len(place) + positionOverhead
 		}
 	}
-	if bytes != w.x.held || len(blocks) != w.x.blocks {
-		w.Fatal(fmt.Sprintf("%d bytes in %d blocks are counted, and not %d in %d", w.x.held, w.x.blocks, bytes, len(blocks)))
+	if bytes != w.x.cachedBytes || len(blocks) != w.x.blocks {
+		w.Fatal(fmt.Sprintf("%d bytes in %d blocks are counted, and not %d in %d", w.x.cachedBytes, w.x.blocks, bytes, len(blocks)))
 	}
 }
 
@@ -155,10 +155,10 @@ func (w *heldWorld) check() {
 func TestLongPlacesAreNotKept(t *testing.T) {
 	t.Parallel()
 	var x Index
-	x.Begin(heldName, 1, 1)
-	x.Hold(heldName, 1, &Gap{N: 1}, [][]byte{[]byte("a")})
+	x.Track(heldName, 1, 1)
+	x.FillGap(heldName, 1, &Gap{N: 1}, [][]byte{[]byte("a")})
 	x.Change(heldName, Change{Was: 1, Now: 2, Added: [][]byte{bytes.Repeat([]byte("b"), 1<<20)}})
-	if b := x.of[string(heldName)]; b.n != 2 || b.all[0].n != 2 || x.held != 0 || len(b.log) != 0 {
-		t.Errorf("%d places, %d bytes held, %d changes logged", b.n, x.held, len(b.log))
+	if b := x.collections[string(heldName)]; b.n != 2 || b.all[0].n != 2 || x.cachedBytes != 0 || len(b.log) != 0 {
+		t.Errorf("%d places, %d bytes held, %d changes logged", b.n, x.cachedBytes, len(b.log))
 	}
 }

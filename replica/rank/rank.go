@@ -7,19 +7,19 @@ import (
 	"sync"
 )
 
-// Apart is how many elements should lie between two marks.
-const Apart = 512
+// MarkSpacing is how many elements should lie between two marks.
+const MarkSpacing = 512
 
 // maxBlocks bounds the blocks of all collections: about 64 MiB.
 const maxBlocks = 1 << 20
 
 // Index is what is known of all collections. The zero Index knows nothing. It may be used concurrently.
 type Index struct {
-	mu     sync.Mutex
-	of     map[string]*blocks
-	blocks int
-	held   int // bytes
-	most   int // of them; 0: maxHeld
+	mu          sync.Mutex
+	collections map[string]*blocks
+	blocks      int
+	cachedBytes int // bytes
+	cacheLimit  int // of them; 0: maxCachedBytes
 }
 
 // blocks are those of one collection. All of its elements are in one of them.
@@ -31,10 +31,10 @@ type blocks struct {
 }
 
 type block struct {
-	from []byte // the place where it begins; nil: with the first element
-	n    int
-	held places // all of its places; nil: they are not held
-	idle int    // changes to these since somebody has looked at them; or how often they were missed
+	from   []byte // the place where it begins; nil: with the first element
+	n      int
+	cached positions // all of its places; nil: they are not held
+	idle   int       // changes to these since somebody has looked at them; or how often they were missed
 }
 
 // Change is what a write has done to a collection.
@@ -45,8 +45,8 @@ type Change struct {
 
 // Mark says that an element has a number, from 0 on.
 type Mark struct {
-	Place []byte
-	Rank  int
+	Position []byte
+	Rank     int
 }
 
 // So many changes are remembered for walks that are on their way: the more elements there are, the longer they take.
@@ -59,14 +59,14 @@ const (
 func (x *Index) Empty() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return len(x.of) == 0
+	return len(x.collections) == 0
 }
 
-// Knows reports whether something is known of a collection.
-func (x *Index) Knows(name []byte) bool {
+// Tracks reports whether something is known of a collection.
+func (x *Index) Tracks(name []byte) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	return x.of[string(name)] != nil
+	return x.collections[string(name)] != nil
 }
 
 // IsBehind reports whether a collection is known, but not this state of it. Whoever has read that is ahead of those who
@@ -74,7 +74,7 @@ func (x *Index) Knows(name []byte) bool {
 func (x *Index) IsBehind(name []byte, state uint64) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	b := x.of[string(name)]
+	b := x.collections[string(name)]
 	if b == nil {
 		return false
 	}
@@ -82,17 +82,17 @@ func (x *Index) IsBehind(name []byte, state uint64) bool {
 	return !ok
 }
 
-// Begin notes that a collection with n elements is of interest from now on.
-func (x *Index) Begin(name []byte, state uint64, n int) {
+// Track notes that a collection with n elements is of interest from now on.
+func (x *Index) Track(name []byte, state uint64, n int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if b := x.of[string(name)]; b != nil && b.state == state {
+	if b := x.collections[string(name)]; b != nil && b.state == state {
 		return
 	}
-	if x.forget(name); x.of == nil || x.blocks >= maxBlocks {
-		x.of, x.blocks, x.held = map[string]*blocks{}, 0, 0
+	if x.forget(name); x.collections == nil || x.blocks >= maxBlocks {
+		x.collections, x.blocks, x.cachedBytes = map[string]*blocks{}, 0, 0
 	}
-	x.of[string(name)] = &blocks{state: state, n: n, all: []block{{n: n}}}
+	x.collections[string(name)] = &blocks{state: state, n: n, all: []block{{n: n}}}
 	x.blocks++
 }
 
@@ -104,51 +104,51 @@ func (x *Index) Forget(name []byte) {
 }
 
 func (x *Index) forget(name []byte) {
-	if b := x.of[string(name)]; b != nil {
+	if b := x.collections[string(name)]; b != nil {
 		x.blocks -= len(b.all)
 		for i := range b.all {
-			x.drop(&b.all[i])
+			x.uncache(&b.all[i])
 		}
-		delete(x.of, string(name))
+		delete(x.collections, string(name))
 	}
 }
 
-// Seek returns a place near an element of a collection, and how many elements lie before that place; nil: it begins
+// SeekRank returns a place near an element of a collection, and how many elements lie before that place; nil: it begins
 // there. If places are held there, it is the element's own. ok is false if this state of the collection is not known.
-func (x *Index) Seek(name []byte, state uint64, rank int) (from []byte, before int, ok bool) {
+func (x *Index) SeekRank(name []byte, state uint64, rank int) (from []byte, before int, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	b := x.of[string(name)]
+	b := x.collections[string(name)]
 	if b == nil || b.state != state {
 		return nil, 0, false
 	}
 	for i := range b.all {
-		part := &b.all[i]
-		if before+part.n > rank || i == len(b.all)-1 {
-			if at := rank - before; at < len(part.held) {
-				return part.held[at], rank, true
+		blk := &b.all[i]
+		if before+blk.n > rank || i == len(b.all)-1 {
+			if at := rank - before; at < len(blk.cached) {
+				return blk.cached[at], rank, true
 			}
-			return part.from, before, true
+			return blk.from, before, true
 		}
-		before += part.n
+		before += blk.n
 	}
 	return nil, 0, true
 }
 
-// Near is Seek for somebody who looks for a place: it returns one that is not behind it.
-func (x *Index) Near(name []byte, state uint64, place []byte) (from []byte, before int, ok bool) {
+// SeekPosition is Seek for somebody who looks for a place: it returns one that is not behind it.
+func (x *Index) SeekPosition(name []byte, state uint64, position []byte) (from []byte, before int, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	b := x.of[string(name)]
+	b := x.collections[string(name)]
 	if b == nil || b.state != state {
 		return nil, 0, false
 	}
-	at := b.at(place)
+	at := b.at(position)
 	for i := range b.all[:at] {
 		before += b.all[i].n
 	}
-	if held := b.all[at].held; held != nil {
-		return place, before + held.before(place), true
+	if cached := b.all[at].cached; cached != nil {
+		return position, before + cached.before(position), true
 	}
 	return b.all[at].from, before, true
 }
@@ -157,7 +157,7 @@ func (x *Index) Near(name []byte, state uint64, place []byte) (from []byte, befo
 func (x *Index) Change(name []byte, c Change) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	b := x.of[string(name)]
+	b := x.collections[string(name)]
 	switch {
 	case b == nil || b.state == c.Now: // it began with that
 		return
@@ -166,11 +166,11 @@ func (x *Index) Change(name []byte, c Change) {
 		return
 	}
 	b.state = c.Now
-	for _, place := range c.Added {
-		x.add(b, place)
+	for _, position := range c.Added {
+		x.add(b, position)
 	}
-	for _, place := range c.Removed {
-		if !x.remove(b, place) {
+	for _, position := range c.Removed {
+		if !x.remove(b, position) {
 			x.forget(name) // somebody was told something wrong
 			return
 		}
@@ -184,15 +184,15 @@ func (x *Index) Change(name []byte, c Change) {
 }
 
 // at returns the block in which a place is.
-func (b *blocks) at(place []byte) int {
-	return sort.Search(len(b.all)-1, func(i int) bool { return bytes.Compare(b.all[i+1].from, place) > 0 })
+func (b *blocks) at(position []byte) int {
+	return sort.Search(len(b.all)-1, func(i int) bool { return bytes.Compare(b.all[i+1].from, position) > 0 })
 }
 
-// Learn takes in marks that somebody has made who was walking through a state of a collection; they are in order.
-func (x *Index) Learn(name []byte, state uint64, marks []Mark) {
+// AddMarks takes in marks that somebody has made who was walking through a state of a collection; they are in order.
+func (x *Index) AddMarks(name []byte, state uint64, marks []Mark) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	b := x.of[string(name)]
+	b := x.collections[string(name)]
 	if b == nil {
 		return
 	}
@@ -200,14 +200,14 @@ func (x *Index) Learn(name []byte, state uint64, marks []Mark) {
 	if !ok {
 		return
 	}
-	var added, removed places
+	var added, removed positions
 	for _, c := range b.log[since:] {
 		added, removed = append(added, c.Added...), append(removed, c.Removed...)
 	}
 	slices.SortFunc(added, bytes.Compare)
 	slices.SortFunc(removed, bytes.Compare)
 	for i := range marks {
-		marks[i].Rank += added.before(marks[i].Place) - removed.before(marks[i].Place)
+		marks[i].Rank += added.before(marks[i].Position) - removed.before(marks[i].Position)
 	}
 	x.blocks -= len(b.all)
 	b.divide(marks)
@@ -224,23 +224,23 @@ func (b *blocks) since(state uint64) (at int, ok bool) {
 	return max(at, 0), at >= 0
 }
 
-// places are sorted.
-type places [][]byte
+// positions are sorted.
+type positions [][]byte
 
 // divide has blocks begin where marks are, if that leaves none too small.
 func (b *blocks) divide(marks []Mark) {
 	all, before := make([]block, 0, len(b.all)+len(marks)), 0
-	for i, part := range b.all {
-		end := before + part.n
-		for len(marks) > 0 && (i == len(b.all)-1 || bytes.Compare(marks[0].Place, b.all[i+1].from) < 0) {
+	for i, blk := range b.all {
+		end := before + blk.n
+		for len(marks) > 0 && (i == len(b.all)-1 || bytes.Compare(marks[0].Position, b.all[i+1].from) < 0) {
 			m := marks[0]
-			if marks = marks[1:]; part.held == nil && m.Rank-before >= Apart/2 && end-m.Rank >= Apart/2 {
-				all = append(all, block{from: part.from, n: m.Rank - before})
-				part.from, before = bytes.Clone(m.Place), m.Rank
+			if marks = marks[1:]; blk.cached == nil && m.Rank-before >= MarkSpacing/2 && end-m.Rank >= MarkSpacing/2 {
+				all = append(all, block{from: blk.from, n: m.Rank - before})
+				blk.from, before = bytes.Clone(m.Position), m.Rank
 			}
 		}
-		part.n = end - before
-		all, before = append(all, part), end
+		blk.n = end - before
+		all, before = append(all, blk), end
 	}
 	b.all = all
 }

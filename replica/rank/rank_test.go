@@ -21,17 +21,17 @@ func TestIndex(t *testing.T) {
 		for range rapid.IntRange(0, 5000).Draw(t, "elements") {
 			states[0] = append(states[0], place(10*len(states[0])))
 		}
-		x.Begin(name, 0, len(states[0]))
+		x.Track(name, 0, len(states[0]))
 		for range rapid.IntRange(1, 30).Draw(t, "steps") {
 			now := len(states) - 1
 			list := states[now]
 			if rapid.Bool().Draw(t, "walk") { // through a state that may have changed meanwhile
 				at := rapid.IntRange(0, now).Draw(t, "state")
 				var marks []Mark
-				for i := Apart; i < len(states[at]); i += Apart {
+				for i := MarkSpacing; i < len(states[at]); i += MarkSpacing {
 					marks = append(marks, Mark{states[at][i], i})
 				}
-				x.Learn(name, uint64(at), marks)
+				x.AddMarks(name, uint64(at), marks)
 			} else {
 				c, next := Change{Was: uint64(now), Now: uint64(now + 1)}, slices.Clone(list)
 				for range rapid.IntRange(0, 600).Draw(t, "changes") {
@@ -51,19 +51,19 @@ func TestIndex(t *testing.T) {
 			}
 			list = states[len(states)-1]
 			rank := rapid.IntRange(0, max(0, len(list)-1)).Draw(t, "rank")
-			from, before, ok := x.Seek(name, uint64(len(states)-1), rank)
+			from, before, ok := x.SeekRank(name, uint64(len(states)-1), rank)
 			at, _ := slices.BinarySearchFunc(list, from, bytes.Compare)
 			if !ok || before > rank || at != before {
 				t.Fatalf("%d elements lie before %x, and not %d (%v); it is looked for element %d", at, from, before, ok, rank)
 			}
 			p := place(rapid.IntRange(0, 60000).Draw(t, "near"))
-			from, before, ok = x.Near(name, uint64(len(states)-1), p)
+			from, before, ok = x.SeekPosition(name, uint64(len(states)-1), p)
 			at, _ = slices.BinarySearchFunc(list, from, bytes.Compare)
 			if !ok || bytes.Compare(from, p) > 0 || at != before {
 				t.Fatalf("%d elements lie before %x, and not %d (%v); it is looked for %x", at, from, before, ok, p)
 			}
 		}
-		if len(x.of[string(name)].all) > x.blocks {
+		if len(x.collections[string(name)].all) > x.blocks {
 			t.Fatalf("%d blocks are counted, and there are more", x.blocks)
 		}
 	})

@@ -16,21 +16,21 @@ const (
 	chunkBytes = 64 << 10
 	// The writes that are told of one collection may take as much as this share of its own size, or the least.
 	// Beyond that, comparing the fields costs less.
-	share        = 4
-	defaultLeast = 64 << 10
+	sizeDivisor     = 4
+	defaultMinBytes = 64 << 10
 )
 
 // Log has the writes to all collections one after the other, as bytes, each with a link to the one before of the same
 // collection. So to add one touches little memory, and the garbage collector has nothing to look at. The zero Log is empty.
 // Its methods may be used concurrently.
 type Log struct {
-	Least int // bytes of writes that are told of any collection; 0: 64 KiB
+	MinBytes int // bytes of writes that are told of any collection; 0: 64 KiB
 
-	mu     sync.Mutex
-	newest map[uint64]newest // by the hash of a collection's row
-	chunks [][]byte          // of entries, which never change; the oldest first
-	gone   uint32            // chunks that were forgotten
-	bytes  int
+	mu            sync.Mutex
+	newest        map[uint64]newest // by the hash of a collection's row
+	chunks        [][]byte          // of entries, which never change; the oldest first
+	droppedChunks uint32            // chunks that were forgotten
+	bytes         int
 }
 
 // link says where an entry is: the number of its chunk, from 1 on, and 32 bits for where it begins there; 0: there is none.
@@ -73,7 +73,7 @@ func (l *Log) Add(changes []Change) {
 			continue
 		}
 		e := entry{hash: c.Hash, row: c.Row, head: c.Now.Bytes()}
-		if write := c.Write.Bytes(); len(write) <= l.most(c.Now) {
+		if write := c.Write.Bytes(); len(write) <= l.maxDeltaBytes(c.Now) {
 			last, known := l.newest[c.Hash]
 			if !known || last.digest != c.Was.Digest() {
 				last.at = l.append(&entry{hash: c.Hash, row: c.Row, head: c.Was.Bytes()})
@@ -94,9 +94,9 @@ func (l *Log) Forget(hash uint64) {
 	delete(l.newest, hash)
 }
 
-// most returns how many bytes of writes are told of a collection.
-func (l *Log) most(head *version.Cell) int {
-	return min(max(cmp.Or(l.Least, defaultLeast), head.Size()/share), maxBytes/2)
+// maxDeltaBytes returns how many bytes of writes are told of a collection.
+func (l *Log) maxDeltaBytes(head *version.Cell) int {
+	return min(max(cmp.Or(l.MinBytes, defaultMinBytes), head.Size()/sizeDivisor), maxBytes/2)
 }
 
 func (l *Log) append(e *entry) link {
@@ -112,9 +112,9 @@ func (l *Log) append(e *entry) link {
 	return at
 }
 
-func (l *Log) link(chunk, at int) link { return link(l.gone+uint32(chunk)+1)<<32 | link(at) }
+func (l *Log) link(chunk, at int) link { return link(l.droppedChunks+uint32(chunk)+1)<<32 | link(at) }
 
-func next(r *codec.Reader) entry {
+func decodeEntry(r *codec.Reader) entry {
 	return entry{hash: r.Uint64(), before: link(r.Uint64()), row: r.Bytes(), head: r.Bytes(), write: r.Bytes()}
 }
 
@@ -122,31 +122,31 @@ func next(r *codec.Reader) entry {
 func (l *Log) entry(at link) (e entry, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	chunk := uint32(at>>32) - 1 - l.gone
+	chunk := uint32(at>>32) - 1 - l.droppedChunks
 	if at == 0 || chunk >= uint32(len(l.chunks)) {
 		return e, false
 	}
 	r := codec.Read(l.chunks[chunk][uint32(at):])
-	return next(&r), true
+	return decodeEntry(&r), true
 }
 
 // dropChunk forgets the oldest entries, and the collections that have no others.
 func (l *Log) dropChunk() {
 	for r := codec.Read(l.chunks[0]); len(r.Rest) > 0; {
 		at := l.link(0, len(l.chunks[0])-len(r.Rest))
-		if e := next(&r); l.newest[e.hash].at == at {
+		if e := decodeEntry(&r); l.newest[e.hash].at == at {
 			delete(l.newest, e.hash)
 		}
 	}
 	l.bytes -= cap(l.chunks[0])
 	l.chunks[0] = nil
-	l.chunks, l.gone = l.chunks[1:], l.gone+1
+	l.chunks, l.droppedChunks = l.chunks[1:], l.droppedChunks+1
 }
 
 // Since returns what is to be merged into a collection that has settled seen, nil for nothing, so that it has all that the
 // head now has. ok is false if that is not known any more.
-func (l *Log) Since(row []byte, hash uint64, seen version.DotSet) (writes, now *version.Cell, ok bool) {
-	encoded, now := l.since(row, hash, seen)
+func (l *Log) Since(row []byte, hash uint64, observed version.DotSet) (writes, now *version.Cell, ok bool) {
+	encoded, now := l.since(row, hash, observed)
 	if now == nil {
 		return nil, nil, false
 	}
@@ -156,7 +156,7 @@ func (l *Log) Since(row []byte, hash uint64, seen version.DotSet) (writes, now *
 		if err != nil {
 			return nil, nil, false
 		}
-		if c != nil && c.HasUnobserved(seen) {
+		if c != nil && c.HasUnobserved(observed) {
 			cells = append(cells, c)
 		}
 	}
@@ -164,7 +164,7 @@ func (l *Log) Since(row []byte, hash uint64, seen version.DotSet) (writes, now *
 }
 
 // since follows the links back. Lanes wait for l.mu, so it is only held to find each entry.
-func (l *Log) since(row []byte, hash uint64, seen version.DotSet) (writes [][]byte, now *version.Cell) {
+func (l *Log) since(row []byte, hash uint64, observed version.DotSet) (writes [][]byte, now *version.Cell) {
 	l.mu.Lock()
 	last := l.newest[hash].at
 	l.mu.Unlock()
@@ -174,10 +174,10 @@ func (l *Log) since(row []byte, hash uint64, seen version.DotSet) (writes [][]by
 		if err != nil {
 			break
 		}
-		if now = cmp.Or(now, head); !head.HasUnobserved(seen) {
+		if now = cmp.Or(now, head); !head.HasUnobserved(observed) {
 			return writes, now
 		}
-		if size += len(e.head) + len(e.write); size > l.most(now) {
+		if size += len(e.head) + len(e.write); size > l.maxDeltaBytes(now) {
 			break
 		}
 		writes = append(writes, e.write)

@@ -25,10 +25,10 @@ const (
 type Cache struct {
 	inUse atomic.Bool // there are indexes
 
-	mu    sync.Mutex
-	of    map[string]map[string]*history // by row, then by prefix
-	bytes int
-	limit int // of bytes; 0: maxBytes
+	mu      sync.Mutex
+	indexes map[string]map[string]*history // by row, then by prefix
+	bytes   int
+	limit   int // of bytes; 0: maxBytes
 }
 
 // history is the recent states of one index.
@@ -50,14 +50,14 @@ type Write struct {
 // FieldWrite is the change of one field. A nil value says that the field is not shown.
 type FieldWrite struct{ Name, Old, New []byte }
 
-// Follows reports whether Advance has to be told of the writes to a collection.
-func (c *Cache) Follows(row []byte) bool {
+// Tracks reports whether Advance has to be told of the writes to a collection.
+func (c *Cache) Tracks(row []byte) bool {
 	if !c.inUse.Load() {
 		return false
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.of[string(row)] != nil
+	return c.indexes[string(row)] != nil
 }
 
 // Get returns an index in one state of a collection; nil: the caller has to build it, and should Put it. The writes that happen
@@ -65,16 +65,16 @@ func (c *Cache) Follows(row []byte) bool {
 func (c *Cache) Get(row []byte, x version.Index, state uint64) *Snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h := c.of[string(row)][string(x.Prefix)]
+	h := c.indexes[string(row)][string(x.Prefix)]
 	if h == nil {
-		if c.of == nil {
-			c.of = map[string]map[string]*history{}
+		if c.indexes == nil {
+			c.indexes = map[string]map[string]*history{}
 		}
-		if c.of[string(row)] == nil {
-			c.of[string(row)] = map[string]*history{}
+		if c.indexes[string(row)] == nil {
+			c.indexes[string(row)] = map[string]*history{}
 		}
 		h = &history{}
-		c.of[string(row)][string(x.Prefix)] = h
+		c.indexes[string(row)][string(x.Prefix)] = h
 		c.inUse.Store(true)
 		c.recount(h, len(row))
 		c.evict()
@@ -90,7 +90,7 @@ func (c *Cache) Get(row []byte, x version.Index, state uint64) *Snapshot {
 func (c *Cache) Put(row []byte, s *Snapshot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h := c.of[string(row)][string(s.index.Prefix)]
+	h := c.indexes[string(row)][string(s.index.Prefix)]
 	if h == nil || h.find(s.state) >= 0 || s.bytes > cmp.Or(c.limit, maxBytes) {
 		return
 	}
@@ -106,7 +106,7 @@ func (c *Cache) Put(row []byte, s *Snapshot) {
 func (c *Cache) Advance(row []byte, w *Write) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for prefix, h := range c.of[string(row)] {
+	for prefix, h := range c.indexes[string(row)] {
 		entries := 0
 		if next := h.advance(w); next != nil {
 			h.backlog, h.logBytes, entries = nil, 0, next.entries.Len()
@@ -128,16 +128,16 @@ func (c *Cache) Forget(row []byte) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for prefix := range c.of[string(row)] {
+	for prefix := range c.indexes[string(row)] {
 		c.drop(string(row), prefix)
 	}
 }
 
 func (c *Cache) drop(row, prefix string) {
-	c.bytes -= c.of[row][prefix].bytes
-	if delete(c.of[row], prefix); len(c.of[row]) == 0 {
-		delete(c.of, row)
-		c.inUse.Store(len(c.of) > 0)
+	c.bytes -= c.indexes[row][prefix].bytes
+	if delete(c.indexes[row], prefix); len(c.indexes[row]) == 0 {
+		delete(c.indexes, row)
+		c.inUse.Store(len(c.indexes) > 0)
 	}
 }
 
@@ -147,7 +147,7 @@ func (c *Cache) evict() {
 	if c.bytes <= limit {
 		return
 	}
-	for row, indexes := range c.of {
+	for row, indexes := range c.indexes {
 		for prefix := range indexes {
 			if c.drop(row, prefix); c.bytes <= limit {
 				return

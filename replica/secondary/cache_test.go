@@ -110,7 +110,7 @@ func TestWritesDuringBuildAreReplayed(t *testing.T) {
 	t.Parallel()
 	var c Cache
 	first := state{1, map[string]string{"pa": "x"}}
-	if c.Follows(row) || c.Get(row, byValue, first.digest) != nil || !c.Follows(row) {
+	if c.Tracks(row) || c.Get(row, byValue, first.digest) != nil || !c.Tracks(row) {
 		t.Fatal("the first lookup does not begin to follow the row")
 	}
 	now := first
@@ -153,7 +153,7 @@ func TestUnreadIndexIsDropped(t *testing.T) {
 	for i := range uint64(maxUnread + 1) {
 		c.Advance(row, &Write{From: i, To: i + 1, Stored: i})
 	}
-	if c.Follows(row) {
+	if c.Tracks(row) {
 		t.Fatal("writes still pay for an index that nobody reads")
 	}
 }

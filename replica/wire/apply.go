@@ -41,15 +41,15 @@ type Shadowed struct {
 
 // AppendApplied appends the answer to a KindApply or KindHint request to dst. Nodes of the release before
 // read no further than took.
-func AppendApplied(dst []byte, took time.Duration, outdone []Shadowed) []byte {
-	if took <= 0 && len(outdone) == 0 {
+func AppendApplied(dst []byte, took time.Duration, shadowed []Shadowed) []byte {
+	if took <= 0 && len(shadowed) == 0 {
 		return dst
 	}
 	dst = binary.AppendUvarint(dst, uint64(max(took, 0).Microseconds()))
-	if len(outdone) == 0 {
+	if len(shadowed) == 0 {
 		return dst
 	}
-	return appendList(dst, outdone, func(dst []byte, o *Shadowed) []byte {
+	return appendList(dst, shadowed, func(dst []byte, o *Shadowed) []byte {
 		return binary.AppendUvarint(appendKey(dst, &o.Key), uint64(o.Time))
 	})
 }

@@ -81,7 +81,7 @@ const (
 
 // AppendReport appends a KindReport request to dst.
 func AppendReport(dst []byte, n *ChangeBatch) []byte {
-	return appendNews(dst, n, func(dst []byte, c *Change) []byte {
+	return appendChangeBatch(dst, n, func(dst []byte, c *Change) []byte {
 		dst = appendKey(dst, &c.Key)
 		for _, number := range [...]uint64{c.By, c.From, c.To} {
 			dst = binary.LittleEndian.AppendUint64(dst, number)
@@ -92,7 +92,7 @@ func AppendReport(dst []byte, n *ChangeBatch) []byte {
 
 // DecodeReport reads a KindReport request. The keys share its memory.
 func DecodeReport(body []byte) (ChangeBatch, error) {
-	return decodeNews(body, minReportOnWire, func(r *reader) Change {
+	return decodeChangeBatch(body, minReportOnWire, func(r *reader) Change {
 		c := Change{Key: r.key(), By: r.Uint64(), From: r.Uint64(), To: r.Uint64(), Source: Source(r.Byte())}
 		flags := r.Byte()
 		r.Check(c.Source <= Expiry && flags <= 1)
@@ -103,17 +103,17 @@ func DecodeReport(body []byte) (ChangeBatch, error) {
 
 // AppendChanges appends a KindChanges request to dst.
 func AppendChanges(dst []byte, n *ChangeBatch) []byte {
-	return appendNews(dst, n, func(dst []byte, c *Change) []byte {
+	return appendChangeBatch(dst, n, func(dst []byte, c *Change) []byte {
 		return binary.LittleEndian.AppendUint64(codec.AppendBytes(dst, c.Key.Key), c.By)
 	})
 }
 
 // DecodeChanges reads a KindChanges request. The keys share its memory.
 func DecodeChanges(body []byte) (ChangeBatch, error) {
-	return decodeNews(body, minChangeOnWire, func(r *reader) Change { return Change{Key: Key{Key: r.Bytes()}, By: r.Uint64()} })
+	return decodeChangeBatch(body, minChangeOnWire, func(r *reader) Change { return Change{Key: Key{Key: r.Bytes()}, By: r.Uint64()} })
 }
 
-func appendNews(dst []byte, n *ChangeBatch, change func([]byte, *Change) []byte) []byte {
+func appendChangeBatch(dst []byte, n *ChangeBatch, change func([]byte, *Change) []byte) []byte {
 	dst = binary.LittleEndian.AppendUint64(append(dst, byte(n.All)), n.By)
 	dst = appendList(dst, n.Changes, change)
 	return appendList(dst, n.Events, func(dst []byte, e *Event) []byte {
@@ -121,7 +121,7 @@ func appendNews(dst []byte, n *ChangeBatch, change func([]byte, *Change) []byte)
 	})
 }
 
-func decodeNews(body []byte, minChange int, change func(*reader) Change) (n ChangeBatch, err error) {
+func decodeChangeBatch(body []byte, minChange int, change func(*reader) Change) (n ChangeBatch, err error) {
 	r := reader{Reader: codec.Read(body)}
 	n.All, n.By = Audience(r.Byte()), r.Uint64()
 	r.Check(n.All <= AllClients)

@@ -33,16 +33,16 @@ type Inspected struct {
 
 // AppendAsks appends a KindInspect or KindCollect request to dst. KindInspect ignores the
 // digests; KindCollect drops only cells that still have them.
-func AppendAsks(dst []byte, asks []Ask) []byte {
-	return appendList(dst, asks, func(dst []byte, a *Ask) []byte { return appendHash(appendKey(dst, &a.Key), &a.Digest) })
+func AppendAsks(dst []byte, queries []Ask) []byte {
+	return appendList(dst, queries, func(dst []byte, a *Ask) []byte { return appendHash(appendKey(dst, &a.Key), &a.Digest) })
 }
 
 // DecodeAsks reads a KindInspect or KindCollect request. The asks do not alias
 // body.
 func DecodeAsks(body []byte) ([]Ask, error) {
 	r := reader{Reader: codec.Read(bytes.Clone(body))}
-	asks := list(&r, minAskedBytes, func() Ask { return Ask{Key: r.key(), Digest: r.Uint64()} })
-	return asks, r.end("cells to inspect or collect")
+	queries := list(&r, minQueryBytes, func() Ask { return Ask{Key: r.key(), Digest: r.Uint64()} })
+	return queries, r.end("cells to inspect or collect")
 }
 
 // AppendInspected appends the answer to a KindInspect request to dst.

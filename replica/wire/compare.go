@@ -14,10 +14,10 @@ import (
 //	request  flags 1 (1: leaves), n, n × (first slot 2, last slot 2)
 //	answer   n, n × hash 8: one for each range, LeavesPerSlot where leaves were asked for
 const (
-	flagDeep        = 1
-	minRangeOnWire  = 4
-	maxAskedSlots   = 4 * storage.Slots // of all ranges of a request
-	hashBytesOnWire = 8
+	flagDeep          = 1
+	minRangeOnWire    = 4
+	maxRequestedSlots = 4 * storage.Slots // of all ranges of a request
+	hashBytesOnWire   = 8
 )
 
 // SlotRange is slots First to Last, both included.
@@ -33,13 +33,13 @@ func appendRanges(dst []byte, ranges []SlotRange) []byte {
 	return appendList(dst, ranges, func(dst []byte, s *SlotRange) []byte { return appendRange(dst, s.First, s.Last) })
 }
 
-// ranges reads ranges of slots, of at most maxAskedSlots slots together.
+// ranges reads ranges of slots, of at most maxRequestedSlots slots together.
 func (r *reader) ranges() []SlotRange {
 	slots := 0
 	return list(r, minRangeOnWire, func() (s SlotRange) {
 		s.First, s.Last = r.slotRange()
 		slots += int(s.Last-s.First) + 1
-		r.Check(slots <= maxAskedSlots)
+		r.Check(slots <= maxRequestedSlots)
 		return s
 	})
 }

@@ -82,7 +82,7 @@ func TestMalformed(t *testing.T) {
 	if _, _, err := DecodeHashes(AppendHashes(nil, []SlotRange{{1, 2}}, true)); !errors.Is(err, ErrMalformed) {
 		t.Errorf("the leaves of a range: %v", err)
 	}
-	everything := make([]SlotRange, maxAskedSlots/storage.Slots+1)
+	everything := make([]SlotRange, maxRequestedSlots/storage.Slots+1)
 	for i := range everything {
 		everything[i].Last = storage.Slots - 1
 	}

@@ -87,8 +87,8 @@ type reader struct {
 }
 
 // list reads n and n items, of which each takes at least so many bytes.
-func list[T any](r *reader, least int, one func() T) []T {
-	n := r.Count(least)
+func list[T any](r *reader, minBytes int, one func() T) []T {
+	n := r.Count(minBytes)
 	items := slices.Grow([]T(nil), n)
 	for len(items) < n && !r.Bad {
 		items = append(items, one())

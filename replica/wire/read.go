@@ -19,9 +19,9 @@ const (
 	flagStripped    = 1
 	flagStandIn     = 2
 	flagCollections = 4
-	flagBoth        = 32
-	flagRuns        = 16
-	minAskedBytes   = minKeyBytes + 8
+	flagExchange    = 32
+	flagForCommand  = 16
+	minQueryBytes   = minKeyBytes + 8
 )
 
 // Ask is one cell of a KindRead request.
@@ -46,8 +46,8 @@ func (a *Ask) IsUpToDate(cell *version.Cell) bool {
 
 // IsBehind reports whether a replica that holds cell has all that the asker has, and more.
 func (a *Ask) IsBehind(cell *version.Cell) bool {
-	settled := cell.Settled()
-	return len(a.Seen.Without(settled)) == 0 && len(settled.Without(a.Seen)) > 0
+	observed := cell.Settled()
+	return len(a.Seen.Without(observed)) == 0 && len(observed.Without(a.Seen)) > 0
 }
 
 // Status is how a replica answers one Ask.
@@ -84,24 +84,26 @@ func (a *Answer) IsAhead() bool { return a.Status == Writes && a.Cell == nil && 
 
 // AppendRead appends a KindRead request to dst. With stripped, cells come
 // without their values, under the same digest.
-func AppendRead(dst []byte, asks []Ask, stripped bool) []byte {
-	return appendRead(dst, asks, flagIf(stripped, flagStripped))
+func AppendRead(dst []byte, queries []Ask, stripped bool) []byte {
+	return appendRead(dst, queries, flagIf(stripped, flagStripped))
 }
 
-func appendRead(dst []byte, asks []Ask, flags byte) []byte {
-	if !slices.ContainsFunc(asks, func(a Ask) bool { return a.Seen != nil || a.Both || a.Runs || a.Names != nil }) {
-		return AppendAsks(append(dst, flags), asks)
+func appendRead(dst []byte, queries []Ask, flags byte) []byte {
+	if !slices.ContainsFunc(queries, func(a Ask) bool { return a.Seen != nil || a.Both || a.Runs || a.Names != nil }) {
+		return AppendAsks(append(dst, flags), queries)
 	}
-	return appendList(append(dst, flags|flagCollections), asks, func(dst []byte, a *Ask) []byte {
-		dst = append(appendHash(appendKey(dst, &a.Key), &a.Digest), flagIf(a.Both, flagBoth)|flagIf(a.Runs, flagBoth|flagRuns))
+	return appendList(append(dst, flags|flagCollections), queries, func(dst []byte, a *Ask) []byte {
+		dst = append(appendHash(appendKey(dst, &a.Key), &a.Digest), flagIf(a.Both, flagExchange)|flagIf(a.Runs, flagExchange|flagForCommand))
 		dst = appendList(dst, a.Names, func(dst []byte, name *[]byte) []byte { return codec.AppendBytes(dst, *name) })
-		return appendPast(dst, a.Seen)
+		return appendDotSet(dst, a.Seen)
 	})
 }
 
 // AppendStandInRead appends a KindRead request to dst that asks a fallback for
 // what it keeps in place of owners that do not answer.
-func AppendStandInRead(dst []byte, asks []Ask) []byte { return appendRead(dst, asks, flagStandIn) }
+func AppendStandInRead(dst []byte, queries []Ask) []byte {
+	return appendRead(dst, queries, flagStandIn)
+}
 
 // StandsIn reports whether a KindRead request asks for what a fallback keeps.
 func StandsIn(body []byte) bool { return len(body) > 0 && body[0]&flagStandIn != 0 }
@@ -127,7 +129,7 @@ func ParseRead(body []byte) ReadRequest {
 	flags := q.Byte()
 	q.Check(flags&^(flagStripped|flagStandIn|flagCollections) == 0)
 	q.Stripped, q.collections = flags&flagStripped != 0, flags&flagCollections != 0
-	q.n = q.Count(minAskedBytes)
+	q.n = q.Count(minQueryBytes)
 	return q
 }
 
@@ -141,10 +143,10 @@ func (q *ReadRequest) Next() (a Ask, ok bool) {
 	a = Ask{Key: q.key(), Digest: q.Uint64()}
 	if q.collections {
 		flags := q.Byte()
-		q.Check(flags&^(flagBoth|flagRuns) == 0)
-		a.Runs = flags&flagRuns != 0
-		a.Both = flags&flagBoth != 0 && !a.Runs
-		a.Names, a.Seen = list(&q.reader, 1, q.Bytes), q.past()
+		q.Check(flags&^(flagExchange|flagForCommand) == 0)
+		a.Runs = flags&flagForCommand != 0
+		a.Both = flags&flagExchange != 0 && !a.Runs
+		a.Names, a.Seen = list(&q.reader, 1, q.Bytes), q.dotSet()
 	}
 	return a, !q.Bad
 }
@@ -156,13 +158,13 @@ func (q *ReadRequest) End() error { return q.end("cells to read") }
 func (q *ReadRequest) BeginAnswer(dst []byte) []byte { return binary.AppendUvarint(dst, uint64(q.n)) }
 
 // DecodeRead reads a KindRead request. The asks alias body.
-func DecodeRead(body []byte) (asks []Ask, stripped bool, err error) {
+func DecodeRead(body []byte) (queries []Ask, stripped bool, err error) {
 	q := ParseRead(body)
-	asks = make([]Ask, 0, q.n)
+	queries = make([]Ask, 0, q.n)
 	for a, ok := q.Next(); ok; a, ok = q.Next() {
-		asks = append(asks, a)
+		queries = append(queries, a)
 	}
-	return asks, q.Stripped, q.End()
+	return queries, q.Stripped, q.End()
 }
 
 // AppendAnswers appends the answer to a KindRead request to dst.
@@ -177,7 +179,7 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 		dst = codec.AppendBytes(dst, a.Cell.Bytes())
 	}
 	if a.Status == Writes {
-		dst = appendPast(dst, a.Seen)
+		dst = appendDotSet(dst, a.Seen)
 	}
 	return dst
 }
@@ -197,22 +199,22 @@ func DecodeAnswers(dst []Answer, body []byte, n int) ([]Answer, error) {
 			if b := r.Bytes(); len(b) > 0 {
 				a.Cell = r.cell(bytes.Clone(b))
 			}
-			a.Seen = r.past()
+			a.Seen = r.dotSet()
 		}
 		dst = append(dst, a)
 	}
 	return dst, r.end("cells that were read")
 }
 
-func appendPast(dst []byte, p version.DotSet) []byte {
+func appendDotSet(dst []byte, p version.DotSet) []byte {
 	if p == nil {
 		return append(dst, 0)
 	}
 	return p.Append(dst)
 }
 
-// past reads what appendPast has appended.
-func (r *reader) past() version.DotSet {
+// dotSet reads what appendDotSet has appended.
+func (r *reader) dotSet() version.DotSet {
 	b := r.Bytes()
 	if len(b) == 0 {
 		return nil

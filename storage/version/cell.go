@@ -22,27 +22,27 @@ type Cell struct {
 // NewCell builds a cell, taking ownership of both slices. It sorts them but
 // does not merge: the caller vouches that no version is in another's past.
 // It returns nil for no versions and no totals.
-func NewCell(versions []Version, totals []Contribution) *Cell {
-	if len(versions) == 0 && len(totals) == 0 {
+func NewCell(versions []Version, contributions []Contribution) *Cell {
+	if len(versions) == 0 && len(contributions) == 0 {
 		return nil
 	}
 	slices.SortFunc(versions, func(a, b Version) int { return a.Dot.Compare(b.Dot) })
-	slices.SortFunc(totals, func(a, b Contribution) int { return a.Actor.Compare(b.Actor) })
-	c := &Cell{Versions: versions, Totals: totals}
+	slices.SortFunc(contributions, func(a, b Contribution) int { return a.Actor.Compare(b.Actor) })
+	c := &Cell{Versions: versions, Totals: contributions}
 	c.encode()
 	return c
 }
 
-// single is a cell and room for its only version: nearly every cell has one,
+// singleCell is a cell and room for its only version: nearly every cell has one,
 // and then takes one allocation.
-type single struct {
+type singleCell struct {
 	Cell
 	one [1]Version
 }
 
 // newSingle returns the cell that holds v alone.
 func newSingle(v Version) *Cell {
-	c := &single{one: [1]Version{v}}
+	c := &singleCell{one: [1]Version{v}}
 	c.Versions = c.one[:]
 	c.encode()
 	return &c.Cell
@@ -88,13 +88,13 @@ func Merge(a, b *Cell) *Cell {
 			return a
 		}
 	}
-	totals, versions := mergeTotals(a.Totals, b.Totals), mergeVersions(a.Versions, b.Versions)
+	contributions, versions := mergeContributions(a.Totals, b.Totals), mergeVersions(a.Versions, b.Versions)
 	for _, c := range [...]*Cell{a, b} {
-		if slices.Equal(totals, c.Totals) && slices.EqualFunc(versions, c.Versions, sameCopy) {
+		if slices.Equal(contributions, c.Totals) && slices.EqualFunc(versions, c.Versions, sameCopy) {
 			return c
 		}
 	}
-	return NewCell(versions, totals)
+	return NewCell(versions, contributions)
 }
 
 // union returns the items of two lists, both sorted by compare. Of two that are equal by it, join

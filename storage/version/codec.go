@@ -64,8 +64,8 @@ func (c *Cell) encodedSize() int {
 func (c *Cell) encodeIn(buf []byte, loose bool) {
 	format := c.format()
 	e := encoder{buf: append(buf, make([]byte, offsetMeta)...), compact: format != formatCell, loose: loose}
-	room := actorRooms.Get().(*[actorRoom]Actor)
-	e.actors = room[:0]
+	table := actorTables.Get().(*[actorTableSize]Actor)
+	e.actors = table[:0]
 	c.collectActors(&e)
 	e.actorTable()
 	e.uint(uint64(len(c.Versions)))
@@ -93,7 +93,7 @@ func (c *Cell) encodeIn(buf []byte, loose bool) {
 		c.simple = !loose && c.looksSimple()
 	}
 	c.enc = e.buf
-	actorRooms.Put(room)
+	actorTables.Put(table)
 }
 
 // sizeOf is about how many bytes a past takes with its actors. A long one has several of each node.
@@ -145,12 +145,12 @@ func (c *Cell) collectActors(e *encoder) {
 	}
 }
 
-// actorRoom is the size of the first table of actors. Most cells need no larger one. It is a variable
+// actorTableSize is the size of the first table of actors. Most cells need no larger one. It is a variable
 // beside the encoder or decoder: if it were inside, these would go to the heap with it.
-const actorRoom = 8
+const actorTableSize = 8
 
-// actorRooms are such tables, which are used again: every write makes cells, and every message brings some.
-var actorRooms = sync.Pool{New: func() any { return new([actorRoom]Actor) }}
+// actorTables are such tables, which are used again: every write makes cells, and every message brings some.
+var actorTables = sync.Pool{New: func() any { return new([actorTableSize]Actor) }}
 
 // encoder appends the parts that cells and contexts share.
 type encoder struct {
@@ -197,7 +197,7 @@ func (e *encoder) actor(a Actor)    { e.uint(uint64(e.index(a))) }
 
 // index returns where an actor is in the table.
 func (e *encoder) index(a Actor) int {
-	if len(e.actors) <= actorRoom {
+	if len(e.actors) <= actorTableSize {
 		return slices.Index(e.actors, a)
 	}
 	i, _ := slices.BinarySearchFunc(e.actors, a, Actor.Compare)

@@ -23,7 +23,7 @@ type Context struct {
 func (x *Context) has(d Dot) bool { return x.Past.Contains(d) && !x.Missing.Contains(d) }
 
 // Knows reports whether the cell was told of every write that a reader has seen.
-func (c *Cell) Knows(x *Context) bool { return len(x.Past.Without(c.settled())) == 0 }
+func (c *Cell) Knows(x *Context) bool { return len(x.Past.Without(c.observed())) == 0 }
 
 // With returns the context of a writer that has seen x and written d at t.
 func (x Context) With(d Dot, t Timestamp) Context {
@@ -77,9 +77,9 @@ const (
 // Token prints the context as an opaque token that is bound to key.
 func (x Context) Token(key []byte) string {
 	e := encoder{buf: []byte{formatContext}}
-	if len(x.Missing) > 0 || x.Past.isAged() {
+	if len(x.Missing) > 0 || x.Past.lacksOldTimes() {
 		e.buf[0], e.compact = formatPartial, true
-		x.Past = x.Past.aged()
+		x.Past = x.Past.dropOldTimes()
 	}
 	e.addPast(x.Past)
 	e.addPast(x.Missing)

@@ -27,11 +27,11 @@ type Contribution struct {
 	From uint64
 }
 
-// unseen returns what the totals hold beyond what v's writer had seen, and whether there is
+// unseenIncrements returns what the totals hold beyond what v's writer had seen, and whether there is
 // anything. Increments that were deleted with a dead version of the cell count for no version:
 // those that its writer had seen, and, if it has expired, those that were applied on it or on
 // something older.
-func (c *Cell) unseen(v *Version, now int64) (sum int64, any bool) {
+func (c *Cell) unseenIncrements(v *Version, now int64) (sum int64, any bool) {
 	for i := range c.Totals {
 		t := &c.Totals[i]
 		seen, gone := findSeen(v.Seen, t.Actor), v.expiredWith(t, now)
@@ -114,7 +114,7 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 	}
 	var made *Cell
 	was := c
-	if !ok || c.mixed(m.Now) {
+	if !ok || c.hasDeadSibling(m.Now) {
 		w := Write{Value: s.Value}
 		if !s.Version.Dead(m.Now) {
 			w.Expiry = s.Version.Expiry
@@ -128,42 +128,42 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 	if by > 0 && number > math.MaxInt64-by || by < 0 && number < math.MinInt64-by {
 		return nil, nil, 0, ErrOverflow
 	}
-	own := c.grow(m, by, s.Version.Dot, was)
+	own := c.nextContribution(m, by, s.Version.Dot, was)
 	if delta = NewCell(nil, []Contribution{own}); made != nil {
-		delta = made.withTotals(delta.Totals)
+		delta = made.withContributions(delta.Totals)
 	}
-	return c.withTotals(mergeTotals(c.Totals, delta.Totals)), delta, number + by, nil
+	return c.withContributions(mergeContributions(c.Totals, delta.Totals)), delta, number + by, nil
 }
 
-func (c *Cell) withTotals(totals []Contribution) *Cell {
+func (c *Cell) withContributions(contributions []Contribution) *Cell {
 	if c.Collection == nil {
-		return NewCell(slices.Clone(c.Versions), totals)
+		return NewCell(slices.Clone(c.Versions), contributions)
 	}
-	return newCollected(slices.Clone(c.Versions), totals, c.Fields, c.Missing)
+	return newCollectionCell(slices.Clone(c.Versions), contributions, c.Fields, c.Missing)
 }
 
-// mixed reports whether a dead version is among several, and there are increments.
-func (c *Cell) mixed(now int64) bool {
+// hasDeadSibling reports whether a dead version is among several, and there are increments.
+func (c *Cell) hasDeadSibling(now int64) bool {
 	return len(c.Totals) > 0 && len(c.Versions) > 1 && slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Dead(now) })
 }
 
-// buried reports whether the writer of a version that is dead now had seen all of a total. This
+// wasReset reports whether the writer of a version that is dead now had seen all of a total. This
 // leaves out increments that were applied on a version that has expired since: another node may
 // have prolonged that version.
-func (c *Cell) buried(t *Contribution, now int64) bool {
+func (c *Cell) wasReset(t *Contribution, now int64) bool {
 	return c != nil && slices.ContainsFunc(c.Versions, func(v Version) bool {
 		return v.Dead(now) && findSeen(v.Seen, t.Actor).Count >= t.Count
 	})
 }
 
-// grow returns m.Actor's total after one more increment, applied on base; was is the cell
+// nextContribution returns m.Actor's total after one more increment, applied on base; was is the cell
 // before base was written. If the cell holds a total, that goes on. If it holds none, its count
 // begins above the floor: increments counted up to the floor were collected with their cell. If
 // all of the total was buried, its sum begins anew: the dead version that shows this may be
 // replaced now, and a node that never knew it must not add the old sum again.
-func (c *Cell) grow(m Mint, by int64, base Dot, was *Cell) Contribution {
+func (c *Cell) nextContribution(m Mint, by int64, base Dot, was *Cell) Contribution {
 	own := Contribution{Actor: m.Actor}
-	if held := c.total(m.Actor); held != nil {
+	if held := c.contributionOf(m.Actor); held != nil {
 		own = *held
 	}
 	for i := range c.Versions {
@@ -171,10 +171,10 @@ func (c *Cell) grow(m Mint, by int64, base Dot, was *Cell) Contribution {
 			own.Count, own.Sum, own.From = s.Count, s.Sum, 0
 		}
 	}
-	if was.buried(&own, m.Now) {
+	if was.wasReset(&own, m.Now) {
 		own.Sum, own.From = 0, own.Count
 	}
-	if own.Count <= m.Floor && c.total(m.Actor) == nil {
+	if own.Count <= m.Floor && c.contributionOf(m.Actor) == nil {
 		own.Count, own.Sum, own.From = m.Floor, 0, m.Floor
 	}
 	own.Count++
@@ -183,7 +183,7 @@ func (c *Cell) grow(m Mint, by int64, base Dot, was *Cell) Contribution {
 	return own
 }
 
-func (c *Cell) total(a Actor) *Contribution {
+func (c *Cell) contributionOf(a Actor) *Contribution {
 	for i := range c.Totals {
 		if c.Totals[i].Actor == a {
 			return &c.Totals[i]
@@ -192,18 +192,18 @@ func (c *Cell) total(a Actor) *Contribution {
 	return nil
 }
 
-func mergeTotals(a, b []Contribution) []Contribution {
+func mergeContributions(a, b []Contribution) []Contribution {
 	return union(a, b, func(t, u *Contribution) int { return t.Actor.Compare(u.Actor) }, func(t, u Contribution) Contribution {
-		if compareTotals(u, t) > 0 {
+		if compareContributions(u, t) > 0 {
 			return u
 		}
 		return t
 	})
 }
 
-// compareTotals orders two totals of one actor: by count, and then by the other fields, which
+// compareContributions orders two totals of one actor: by count, and then by the other fields, which
 // differ only after damage.
-func compareTotals(a, b Contribution) int {
+func compareContributions(a, b Contribution) int {
 	return cmp.Or(cmp.Compare(a.Count, b.Count), cmp.Compare(a.Sum, b.Sum), a.Base.Compare(b.Base), cmp.Compare(a.From, b.From))
 }
 
@@ -216,7 +216,7 @@ func (c *Cell) Counted(a Actor) uint64 {
 	for i := range c.Versions {
 		n = max(n, findSeen(c.Versions[i].Seen, a).Count)
 	}
-	if t := c.total(a); t != nil {
+	if t := c.contributionOf(a); t != nil {
 		n = max(n, t.Count)
 	}
 	return n
@@ -236,5 +236,5 @@ func (c *Cell) BeginsToCount() bool {
 	return slices.ContainsFunc(c.Totals, func(t Contribution) bool { return t.Count == t.From+1 })
 }
 
-// counts reports whether increments matter to the cell, which have no dots of their own.
-func (c *Cell) counts() bool { return c != nil && len(c.Totals) > 0 }
+// hasContributions reports whether increments matter to the cell, which have no dots of their own.
+func (c *Cell) hasContributions() bool { return c != nil && len(c.Totals) > 0 }

@@ -168,16 +168,16 @@ func withoutPair(a, b Pair) Pair {
 		return left // nearly always
 	}
 	var rest []Range
-	taken := b.ranges()
+	done := b.ranges()
 	for _, r := range a.ranges() {
-		for len(taken) > 0 && taken[0].Hi < r.Lo {
-			taken = taken[1:]
+		for len(done) > 0 && done[0].Hi < r.Lo {
+			done = done[1:]
 		}
-		for i := 0; i < len(taken) && taken[i].Lo <= r.Hi; i++ {
-			if taken[i].Lo > r.Lo {
-				rest = append(rest, Range{r.Lo, taken[i].Lo - 1})
+		for i := 0; i < len(done) && done[i].Lo <= r.Hi; i++ {
+			if done[i].Lo > r.Lo {
+				rest = append(rest, Range{r.Lo, done[i].Lo - 1})
 			}
-			r.Lo = taken[i].Hi + 1
+			r.Lo = done[i].Hi + 1
 		}
 		if r.Lo <= r.Hi {
 			rest = append(rest, r)
@@ -194,14 +194,14 @@ func (p Pair) ranges() []Range {
 	return append([]Range{{1, p.Base}}, p.Extra...)
 }
 
-// cut returns p with its oldest pairs taken off until limit are left. A pair for which keep
+// truncate returns p with its oldest pairs taken off until limit are left. A pair for which keep
 // returns true stays, so the limit may be exceeded.
-func (p DotSet) cut(limit int, keep func(Pair) bool) DotSet {
+func (p DotSet) truncate(limit int, keep func(Pair) bool) DotSet {
 	if len(p) <= limit {
 		return p
 	}
-	var room [16]Timestamp
-	times := room[:0] // of those that may go
+	var buf [16]Timestamp
+	times := buf[:0] // of those that may go
 	for i := range p {
 		if !keep(p[i]) {
 			times = append(times, p[i].Time)

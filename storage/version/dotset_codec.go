@@ -26,9 +26,9 @@ import (
 //
 // Of the actors in a past, the table has only the first of each node.
 
-// aged returns p as the clock of a collection has it. The times only tell which pairs are cut first if
+// dropOldTimes returns p as the clock of a collection has it. The times only tell which pairs are cut first if
 // the key becomes a string. So each node has one for its newest incarnation; the others are older.
-func (p DotSet) aged() DotSet {
+func (p DotSet) dropOldTimes() DotSet {
 	if !p.olderHas(isTime) {
 		return p
 	}
@@ -41,9 +41,9 @@ func (p DotSet) aged() DotSet {
 	return p
 }
 
-// isAged reports whether p comes from a collection in which a node had several incarnations. Those of
+// lacksOldTimes reports whether p comes from a collection in which a node had several incarnations. Those of
 // strings have no pair without a time.
-func (p DotSet) isAged() bool { return p.olderHas(func(t Timestamp) bool { return !isTime(t) }) }
+func (p DotSet) lacksOldTimes() bool { return p.olderHas(func(t Timestamp) bool { return !isTime(t) }) }
 
 // olderHas reports whether a pair that is not the last one of its node has such a time.
 func (p DotSet) olderHas(such func(Timestamp) bool) bool {
@@ -225,14 +225,14 @@ func (d *decoder) incarnation(id uint64, next *uint64, first bool) (p Pair) {
 func (p DotSet) Append(dst []byte) []byte {
 	at := len(dst)
 	dst = p.encodeIn(dst)
-	var room [binary.MaxVarintLen64]byte
-	return slices.Insert(dst, at, binary.AppendUvarint(room[:0], uint64(len(dst)-at))...)
+	var buf [binary.MaxVarintLen64]byte
+	return slices.Insert(dst, at, binary.AppendUvarint(buf[:0], uint64(len(dst)-at))...)
 }
 
 func (p DotSet) encodeIn(dst []byte) []byte {
-	room := actorRooms.Get().(*[actorRoom]Actor)
-	defer actorRooms.Put(room)
-	e := encoder{buf: dst, actors: room[:0], compact: true}
+	table := actorTables.Get().(*[actorTableSize]Actor)
+	defer actorTables.Put(table)
+	e := encoder{buf: dst, actors: table[:0], compact: true}
 	e.addPast(p)
 	e.actorTable()
 	e.dots(p)
@@ -241,9 +241,9 @@ func (p DotSet) encodeIn(dst []byte) []byte {
 
 // DecodeDotSet reads what [DotSet.Encode] has returned. It fails with [ErrCorrupt].
 func DecodeDotSet(b []byte) (DotSet, error) {
-	room := actorRooms.Get().(*[actorRoom]Actor)
-	defer actorRooms.Put(room)
-	d := decoder{Reader: codec.Read(b), actors: room[:0], compact: true}
+	table := actorTables.Get().(*[actorTableSize]Actor)
+	defer actorTables.Put(table)
+	d := decoder{Reader: codec.Read(b), actors: table[:0], compact: true}
 	d.actorTable()
 	p, other := d.dots()
 	if !d.Whole() || other != 0 {

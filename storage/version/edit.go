@@ -56,47 +56,47 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 		return nil, nil, Dot{}, err
 	}
 	known := c.Context()
-	v := Version{Dot: dot, Past: known.Past.aged(), Time: m.Time, Flags: e.Kind.flags(), Seen: known.Totals}
-	life, note := nextLifetime(c.expiry(), m, alive)
+	v := Version{Dot: dot, Past: known.Past.dropOldTimes(), Time: m.Time, Flags: e.Kind.flags(), Seen: known.Totals}
+	gen, write := nextGeneration(c.expiry(), m, alive)
 	if e.Expires {
-		life.End, note = e.Expiry, true
+		gen.End, write = e.Expiry, true
 	}
 	if alive && len(e.Changes) == 1 && !e.Expires {
 		if next = c.afterSet(&v, was.field(e.Changes[0].Name), &e.Changes[0]); next != nil {
 			return next, next, dot, nil
 		}
 	}
-	partly := alive || c.hasExpired(m.Now)
-	var settled DotSet // that the changes say of their fields
-	if partly {
-		settled = v.Past.Without(known.Missing)
+	partial := alive || c.hasExpired(m.Now)
+	var observed DotSet // that the changes say of their fields
+	if partial {
+		observed = v.Past.Without(known.Missing)
 	}
 	var changes []Field
-	if note {
-		f := set(namedField(expiryName), &v, life.value())
-		f.Past = c.expiry().known(settled)
+	if write {
+		f := set(namedField(expiryName), &v, gen.value())
+		f.Past = c.expiry().observed(observed)
 		changes = append(changes, f)
 	}
 	changes = slices.Grow(changes, len(e.Changes))
 	for i := range e.Changes {
-		changes = append(changes, c.change(e.Kind, &e.Changes[i], &v, settled, life, partly))
+		changes = append(changes, c.changeField(e.Kind, &e.Changes[i], &v, observed, gen, partial))
 	}
-	if partly {
-		changes = c.forget(changes, &v, settled, life.Begin, m.Now)
+	if partial {
+		changes = c.removeExpired(changes, &v, observed, gen.Begin, m.Now)
 	}
 	slices.SortFunc(changes, func(f, g Field) int { return compareFields(&f, &g) })
 	quick := false
-	if partly {
+	if partial {
 		next, quick = c.afterEdit(&v, changes)
 	}
 	switch {
-	case quick && len(next.enc) <= wholeBytes && next.numbers == 0:
+	case quick && len(next.enc) <= maxFullStateBytes && next.counters == 0:
 		delta = next
-	case partly:
+	case partial:
 		// It has settled only its own dot in the other fields.
 		delta = newEdited(v, Collection{Fields: changes, Missing: v.Past, Writes: true})
 	default:
-		delta = c.wholly(v, changes, known.Missing, Write{})
+		delta = c.replaceAll(v, changes, known.Missing, Write{})
 	}
 	if !quick {
 		next = Merge(c, delta)
@@ -116,16 +116,16 @@ func (e *Edit) changesBy(a Actor) []FieldChange {
 	return slices.DeleteFunc(slices.Clone(e.Changes), unless)
 }
 
-// change returns what v makes of a field. settled is what its writer had seen in all fields.
-func (c *Cell) change(k Kind, change *FieldChange, v *Version, settled DotSet, life Generation, partly bool) Field {
+// changeField returns what v makes of a field. settled is what its writer had seen in all fields.
+func (c *Cell) changeField(k Kind, change *FieldChange, v *Version, observed DotSet, gen Generation, partial bool) Field {
 	f := newField(k, change.Name)
 	had := Field{}
 	if known := c.field(&f); known != nil {
 		had = *known
 	}
-	past, seen := had.known(settled), had.seen()
+	past, seen := had.observed(observed), had.seen()
 	if x := change.Context; x != nil {
-		if past = x.Past; partly {
+		if past = x.Past; partial {
 			seen = x.Totals
 		} else {
 			seen = unionSeen(seen, x.Totals) // v replaces all that the key was
@@ -133,7 +133,7 @@ func (c *Cell) change(k Kind, change *FieldChange, v *Version, settled DotSet, l
 	}
 	switch {
 	case change.Add:
-		if f = increment(f, had, v, change.By, life); len(f.Live) == 0 {
+		if f = increment(f, had, v, change.By, gen); len(f.Live) == 0 {
 			return f // a number that is added to another one replaces nothing
 		}
 	case change.Value != nil:
@@ -163,12 +163,12 @@ func removed(seen []SeenContribution, v *Version) []FieldVersion {
 // some quiet, and some collections are written all the time. So each write also removes a few that
 // have been hidden for so long that nobody can have given them more time in the meantime.
 const (
-	forgetAfter  = 3_600_000 // ms
-	maxForgotten = 64
+	removeExpiredAfter = 3_600_000 // ms
+	maxRemovedExpired  = 64
 )
 
-// forget appends the removal of such fields, of a life that began before begin, to the changes.
-func (c *Cell) forget(changes []Field, v *Version, settled DotSet, begin Timestamp, now int64) []Field {
+// removeExpired appends the removal of such fields, of a life that began before begin, to the changes.
+func (c *Cell) removeExpired(changes []Field, v *Version, observed DotSet, begin Timestamp, now int64) []Field {
 	if begin == 0 {
 		return changes
 	}
@@ -179,22 +179,22 @@ func (c *Cell) forget(changes []Field, v *Version, settled DotSet, begin Timesta
 	for i := range fields {
 		f := &fields[i]
 		_, latest := f.times()
-		if f.Name[0] == 0 || len(f.Live) == 0 || latest >= begin || latest.Millis() >= now-forgetAfter ||
+		if f.Name[0] == 0 || len(f.Live) == 0 || latest >= begin || latest.Millis() >= now-removeExpiredAfter ||
 			slices.ContainsFunc(named, func(g Field) bool { return compareFields(&g, f) == 0 }) {
 			continue
 		}
-		if len(changes)-len(named) == maxForgotten {
+		if len(changes)-len(named) == maxRemovedExpired {
 			break
 		}
-		changes = append(changes, Field{Name: f.Name, hash: f.hash, Live: removed(f.seen(), v), Past: f.known(settled)})
+		changes = append(changes, Field{Name: f.Name, hash: f.hash, Live: removed(f.seen(), v), Past: f.observed(observed)})
 	}
 	return changes
 }
 
-// wholly returns the cell that removes every version that its writer had seen, and then makes the
+// replaceAll returns the cell that removes every version that its writer had seen, and then makes the
 // changes. It also names fields that it does not change: those that say more than the cell of what is settled
 // there, and those with versions of which it does not say so (pages.go). w says what the writer had seen of numbers.
-func (c *Cell) wholly(v Version, changes []Field, missing DotSet, w Write) *Cell {
+func (c *Cell) replaceAll(v Version, changes []Field, missing DotSet, w Write) *Cell {
 	remove := func(f Field, seen []SeenContribution) {
 		at, found := search(changes, &f)
 		if !found {
@@ -202,23 +202,23 @@ func (c *Cell) wholly(v Version, changes []Field, missing DotSet, w Write) *Cell
 		}
 		changes[at].Past = changes[at].Past.Union(f.Past)
 	}
-	settled := v.Clock().Without(missing)
+	observed := v.Clock().Without(missing)
 	for _, f := range c.fields() {
-		if w.Context == nil && slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !settled.Contains(v.Dot) }) {
-			f.Past = f.known(nil)
+		if w.Context == nil && slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !observed.Contains(v.Dot) }) {
+			f.Past = f.observed(nil)
 		}
-		if len(f.Past) > 0 || f.counts() {
+		if len(f.Past) > 0 || f.isCounter() {
 			remove(f, w.seenOf(&f))
 		}
 	}
 	for _, f := range w.Numbers.fields() {
-		if known := c.field(&f); known == nil || len(known.Past) == 0 && !known.counts() {
+		if known := c.field(&f); known == nil || len(known.Past) == 0 && !known.isCounter() {
 			f.Past = nil
 			remove(f, f.seen())
 		}
 	}
 	for i := range changes {
-		changes[i].Past = changes[i].Past.Without(settled)
+		changes[i].Past = changes[i].Past.Without(observed)
 	}
 	return newEdited(v, Collection{Fields: slices.DeleteFunc(changes, func(f Field) bool { return f.empty() }), Missing: missing})
 }
@@ -242,22 +242,22 @@ func (w *Write) seenOf(f *Field) []SeenContribution {
 func (c *Cell) Numbers() *Cell {
 	var fields []Field
 	for _, f := range c.fields() {
-		if f.counts() {
+		if f.isCounter() {
 			f.Past = nil
 			fields = append(fields, f)
 		}
 	}
-	return newCollected(nil, nil, fields, nil)
+	return newCollectionCell(nil, nil, fields, nil)
 }
 
-// put is the end of Put for a key that is a collection, or was one: v replaces all of it.
+// replaceCollection is the end of Put for a key that is a collection, or was one: v replaces all of it.
 // missing is what its writer had not seen in all fields.
-func (c *Cell) put(m Mint, v Version, missing DotSet, w Write) (delta *Cell) {
+func (c *Cell) replaceCollection(m Mint, v Version, missing DotSet, w Write) (delta *Cell) {
 	var changes []Field
-	if life, ok := c.lastLifetime(m.Now); ok {
-		changes = append(changes, set(namedField(expiryName), &v, life.value()))
+	if gen, ok := c.lastGeneration(m.Now); ok {
+		changes = append(changes, set(namedField(expiryName), &v, gen.value()))
 	}
-	return c.wholly(v, changes, missing, w)
+	return c.replaceAll(v, changes, missing, w)
 }
 
 // field returns the cell's field of f's name; nil: there is none.

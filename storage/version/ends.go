@@ -18,49 +18,49 @@ const (
 	EndCacheLen = 16
 	// EndCacheRefill is how many it is given when pops have taken these.
 	EndCacheRefill = 8 * EndCacheLen
-	// longAtEnd is from how many bytes on an element is left out, and those behind it.
-	longAtEnd = 1 << 10
+	// maxCachedElement is from how many bytes on an element is left out, and those behind it.
+	maxCachedElement = 1 << 10
 )
 
 // end is one end of a large list or stream: what is shown there in its present life.
 type end struct {
 	// No element lies beyond this place; nil: that is not known. It is stored, so that nobody has to look for the first
 	// element behind a million that were popped.
-	beyond []byte
-	near   near // not stored
+	bound []byte
+	cache endCache // not stored
 }
 
 // ends are the left one and the right one.
 type ends [2]end
 
-// tells reports whether it is known what is in the place of a name.
-func (e *end) tells(name []byte, side int) bool {
-	return e.beyond != nil && (outside(name[1:], e.beyond, side) || e.near.n > 0 && !outside(e.near.name(e.near.n-1), name, side))
+// covers reports whether it is known what is in the place of a name.
+func (e *end) covers(name []byte, side int) bool {
+	return e.bound != nil && (outside(name[1:], e.bound, side) || e.cache.n > 0 && !outside(e.cache.name(e.cache.n-1), name, side))
 }
 
-// reaches reports whether a change in the place of a name concerns this end.
-func (e *end) reaches(name []byte, side int) bool {
-	return e.tells(name, side) || bytes.Equal(name[1:], e.beyond)
+// isAffectedBy reports whether a change in the place of a name concerns this end.
+func (e *end) isAffectedBy(name []byte, side int) bool {
+	return e.covers(name, side) || bytes.Equal(name[1:], e.bound)
 }
 
-// after returns the end after some elements have changed, which are sorted. The collection showed n before, and its life
+// applyChanges returns the end after some elements have changed, which are sorted. The collection showed n before, and its life
 // begins at begin.
-func (e end) after(changed []Field, side, n int, begin Timestamp) end {
+func (e end) applyChanges(changed []Field, side, n int, begin Timestamp) end {
 	nth := func(i int) *Field { return &changed[side*(len(changed)-1)+(1-2*side)*i] } // from the outside
 	reached := 0
-	for reached < len(changed) && (e.near.n == n || e.reaches(nth(reached).Name, side)) {
+	for reached < len(changed) && (e.cache.n == n || e.isAffectedBy(nth(reached).Name, side)) {
 		reached++
 	}
 	if reached == 0 {
 		return e // as nearly always for one of the two
 	}
 	// The elements up to the innermost change are taken off, and then put back, with the changes between them.
-	was := e.near
+	was := e.cache
 	off, found := was.search(nth(reached-1).Name, side)
 	if found {
 		off++
 	}
-	e.near = was.drop(off)
+	e.cache = was.drop(off)
 	var outermost []byte // of those that are put there
 	for off+reached > 0 {
 		var f *Field
@@ -69,23 +69,23 @@ func (e end) after(changed []Field, side, n int, begin Timestamp) end {
 		} else if f, reached = nth(reached-1), reached-1; off > 0 && bytes.Equal(f.Name, was.name(off-1)) {
 			off--
 		}
-		if len(f.Live) > 0 && f.Alive() && (begin == 0 || f.shownIn(begin)) {
-			e.near, outermost = e.near.push(f), f.Name
+		if len(f.Live) > 0 && f.Alive() && (begin == 0 || f.visibleIn(begin)) {
+			e.cache, outermost = e.cache.push(f), f.Name
 		}
 	}
 	switch {
-	case e.near.n > 0:
-		e.beyond = e.near.name(0)[1:]
+	case e.cache.n > 0:
+		e.bound = e.cache.name(0)[1:]
 	case outermost != nil:
-		e.beyond = bytes.Clone(outermost[1:])
+		e.bound = bytes.Clone(outermost[1:])
 	case was.n > 0:
-		e.beyond = bytes.Clone(was.name(was.n - 1)[1:])
+		e.bound = bytes.Clone(was.name(was.n - 1)[1:])
 	}
 	return e
 }
 
-// follow has the ends follow some fields that have changed, which are sorted and counted already. was is the collection before.
-func (c *Collection) follow(changed []Field, was *Collection, begin Timestamp) {
+// updateEnds has the ends follow some fields that have changed, which are sorted and counted already. was is the collection before.
+func (c *Collection) updateEnds(changed []Field, was *Collection, begin Timestamp) {
 	k, some := List, ofKind(changed, List)
 	entries := ofKind(changed, Stream)
 	if len(some) == 0 {
@@ -109,7 +109,7 @@ func (c *Collection) follow(changed []Field, was *Collection, begin Timestamp) {
 	case n > 0:
 		now = *c.ends
 	}
-	c.ends = &ends{now[0].after(some, 0, n, begin), now[1].after(some, 1, n, begin)}
+	c.ends = &ends{now[0].applyChanges(some, 0, n, begin), now[1].applyChanges(some, 1, n, begin)}
 }
 
 // HasEnds reports whether the cell is the head of a large list or stream.
@@ -120,15 +120,15 @@ func (c *Cell) HasEnds() bool {
 // IsAtEnd reports whether the head of a large list or stream tells what is in the place of an element, so that its row need not
 // be read.
 func (c *Cell) IsAtEnd(f *Field) bool {
-	return c.ends != nil && f.IsElement() && (c.ends[0].tells(f.Name, 0) || c.ends[1].tells(f.Name, 1)) && !c.HasExpiredFields()
+	return c.ends != nil && f.IsElement() && (c.ends[0].covers(f.Name, 0) || c.ends[1].covers(f.Name, 1)) && !c.HasExpiredFields()
 }
 
 // EndCacheLen returns such an element; nil: there is none in its place.
 func (c *Cell) AtEnd(f *Field) *Field {
 	for side := range c.ends {
-		if e := &c.ends[side]; e.near.n > 0 && !outside(f.Name[1:], e.beyond, side) && e.tells(f.Name, side) {
-			if i, found := e.near.search(f.Name, side); found {
-				return e.near.field(i)
+		if e := &c.ends[side]; e.cache.n > 0 && !outside(f.Name[1:], e.bound, side) && e.covers(f.Name, side) {
+			if i, found := e.cache.search(f.Name, side); found {
+				return e.cache.field(i)
 			}
 		}
 	}
@@ -142,21 +142,21 @@ func (c *Cell) HasRanks(p Projection) bool {
 		return false
 	}
 	n := c.NumElements()
-	return !slices.ContainsFunc(p.Ranks, func(r Ranks) bool { return !c.ends.have(r.of(n), n) })
+	return !slices.ContainsFunc(p.Ranks, func(r Ranks) bool { return !c.ends.cover(r.of(n), n) })
 }
 
-// have reports whether some of n elements are all at the ends.
-func (e *ends) have(s Interval, n int) bool {
-	from, to := e[0].near.n, n-e[1].near.n // those between the two
+// cover reports whether some of n elements are all at the ends.
+func (e *ends) cover(s Interval, n int) bool {
+	from, to := e[0].cache.n, n-e[1].cache.n // those between the two
 	return max(from, s.At) >= min(to, s.At+s.N)
 }
 
 // nearest returns the end that has the i-th of n elements, and which one it is there.
-func (e *ends) nearest(i, n int) (near, int) {
-	if i < e[0].near.n {
-		return e[0].near, i
+func (e *ends) nearest(i, n int) (endCache, int) {
+	if i < e[0].cache.n {
+		return e[0].cache, i
 	}
-	return e[1].near, n - 1 - i
+	return e[1].cache, n - 1 - i
 }
 
 // LacksEnd reports whether the head of a large list or stream should be given an end: the left one, 0, or the right one, 1.
@@ -164,7 +164,7 @@ func (c *Cell) LacksEnd(side int) bool {
 	if !c.HasEnds() || c.NumElements() == 0 {
 		return false
 	}
-	return c.ends == nil || c.ends[side].beyond == nil || c.ends[side].near.n == 0 && c.bytes/int(c.of(c.Kind()).fields) < longAtEnd/2
+	return c.ends == nil || c.ends[side].bound == nil || c.ends[side].cache.n == 0 && c.bytes/int(c.of(c.Kind()).fields) < maxCachedElement/2
 }
 
 // EndBounds returns the places between which all elements lie that a large list or stream shows; nil: that is not known.
@@ -172,7 +172,7 @@ func (c *Cell) EndBounds() (first, last []byte) {
 	if c.ends == nil {
 		return nil, nil
 	}
-	return c.ends[0].beyond, c.ends[1].beyond
+	return c.ends[0].bound, c.ends[1].bound
 }
 
 // ElementPositions returns what the rows of a large list's or stream's elements end with: [from, to).
@@ -200,16 +200,16 @@ func (c *Cell) WithEnd(side int, fields []Field) *Cell {
 	if c.ends != nil {
 		now = *c.ends
 	}
-	if now[side] = (end{near: nearOf(fields)}); len(fields) > 0 {
-		now[side].beyond = bytes.Clone(fields[0].Name[1:])
+	if now[side] = (end{cache: newEndCache(fields)}); len(fields) > 0 {
+		now[side].bound = bytes.Clone(fields[0].Name[1:])
 	}
-	next := c.copied()
+	next := c.cloneHead()
 	next.ends = &now
 	return next
 }
 
-// endsIn returns the head with its ends, if these are all of its fields.
-func (c *Cell) endsIn(fields []Field) *Cell {
+// withEndsFrom returns the head with its ends, if these are all of its fields.
+func (c *Cell) withEndsFrom(fields []Field) *Cell {
 	if !c.HasEnds() || c.HasExpiredFields() {
 		return c
 	}
@@ -226,7 +226,7 @@ func (c *Collection) EndBytes() int {
 	if c.ends == nil {
 		return 0
 	}
-	return 128 + len(c.ends[0].near.buf) + len(c.ends[1].near.buf)
+	return 128 + len(c.ends[0].cache.buf) + len(c.ends[1].cache.buf)
 }
 
 // ends appends where the ends are.
@@ -240,45 +240,45 @@ func (d *decoder) ends() *ends {
 	if len(first) == 0 || len(last) == 0 {
 		return nil
 	}
-	return &ends{{beyond: first}, {beyond: last}}
+	return &ends{{bound: first}, {bound: last}}
 }
 
-// near is the elements at one end of a large list or stream, without a gap. They are counted from the outermost one.
+// endCache is the elements at one end of a large list or stream, without a gap. They are counted from the outermost one.
 //
 // They lie side by side in one piece of memory, which has no pointers: to read ten of them touches little
 // memory, and the garbage collector looks at none. A pop makes the run shorter. A push appends to it in place,
 // behind all that any other cell sees of the same memory. So a near is a value, as everything in a cell is.
 //
-//	buf     n × element, the outermost last; room; n × where an element ends 2, the outermost first
+//	buf     n × element, the outermost last; free space; n × where an element ends 2, the outermost first
 //	element actor's id 8, incarnation 4, counter 8, time 8, the name's length 2, name, value
-type near struct {
+type endCache struct {
 	buf  []byte
 	n    int
 	used *atomic.Int32 // how many elements were put into buf, by whichever cell
 }
 
 const (
-	nearHeader = 30
-	// maxNearBytes bounds the elements that are read for an end. With it, and with longAtEnd, buf stays below 64 KiB.
-	maxNearBytes = 24 << 10
-	// keptBytes: when the room is used up, so much of the outermost elements is kept, and EndCacheLen of them at least.
+	cachedHeaderBytes = 30
+	// maxEndCacheBytes bounds the elements that are read for an end. With it, and with maxCachedElement, buf stays below 64 KiB.
+	maxEndCacheBytes = 24 << 10
+	// keptBytes: when the free space is used up, so much of the outermost elements is kept, and EndCacheLen of them at least.
 	keptBytes = 2 << 10
 )
 
-// isNear reports whether an element can be kept at an end: it is short, and has no siblings.
-func (f *Field) isNear() bool {
-	return len(f.Live) == 1 && f.Live[0].Value != nil && !f.counts() && f.size() <= longAtEnd
+// isCacheable reports whether an element can be kept at an end: it is short, and has no siblings.
+func (f *Field) isCacheable() bool {
+	return len(f.Live) == 1 && f.Live[0].Value != nil && !f.isCounter() && f.size() <= maxCachedElement
 }
 
-func (f *Field) nearBytes() int { return nearHeader + len(f.Name) + len(f.Live[0].Value) }
+func (f *Field) cachedBytes() int { return cachedHeaderBytes + len(f.Name) + len(f.Live[0].Value) }
 
-// nearOf returns the elements, of which the outermost one is the first, as far as they can be kept.
-func nearOf(fields []Field) near {
+// newEndCache returns the elements, of which the outermost one is the first, as far as they can be kept.
+func newEndCache(fields []Field) endCache {
 	n, size := 0, 0
-	for ; n < len(fields) && fields[n].isNear() && size < maxNearBytes; n++ {
-		size += fields[n].nearBytes() + 2
+	for ; n < len(fields) && fields[n].isCacheable() && size < maxEndCacheBytes; n++ {
+		size += fields[n].cachedBytes() + 2
 	}
-	e := near{buf: make([]byte, size), used: new(atomic.Int32)}
+	e := endCache{buf: make([]byte, size), used: new(atomic.Int32)}
 	for n--; n >= 0; n-- {
 		e = e.push(&fields[n])
 	}
@@ -286,7 +286,7 @@ func nearOf(fields []Field) near {
 }
 
 // offset returns where the innermost n elements end.
-func (e near) offset(n int) int {
+func (e endCache) offset(n int) int {
 	if n == 0 {
 		return 0
 	}
@@ -294,26 +294,26 @@ func (e near) offset(n int) int {
 }
 
 // element returns the bytes of the i-th element.
-func (e near) element(i int) []byte {
+func (e endCache) element(i int) []byte {
 	end := e.offset(e.n - i)
 	return e.buf[e.offset(e.n-i-1):end:end]
 }
 
 // at returns the name and the value of the i-th element.
-func (e near) at(i int) (name, value []byte) {
+func (e endCache) at(i int) (name, value []byte) {
 	b := e.element(i)
-	end := nearHeader + int(binary.LittleEndian.Uint16(b[nearHeader-2:]))
-	return b[nearHeader:end:end], b[end:]
+	end := cachedHeaderBytes + int(binary.LittleEndian.Uint16(b[cachedHeaderBytes-2:]))
+	return b[cachedHeaderBytes:end:end], b[end:]
 }
 
-func (e near) name(i int) []byte {
+func (e endCache) name(i int) []byte {
 	name, _ := e.at(i)
 	return name
 }
 
 // field returns the i-th element.
-func (e near) field(i int) *Field {
-	b, f := e.element(i), new(lone)
+func (e endCache) field(i int) *Field {
+	b, f := e.element(i), new(singleField)
 	name, value := e.at(i)
 	actor := Actor{ID: binary.LittleEndian.Uint64(b), Inc: binary.LittleEndian.Uint32(b[8:])}
 	f.live[0] = FieldVersion{Dot: Dot{actor, binary.LittleEndian.Uint64(b[12:])}, Time: Timestamp(binary.LittleEndian.Uint64(b[20:])), Value: value}
@@ -330,7 +330,7 @@ func outside(name, other []byte, side int) bool {
 }
 
 // search returns how many elements lie outside of a name, and whether the next one has it.
-func (e near) search(name []byte, side int) (i int, found bool) {
+func (e endCache) search(name []byte, side int) (i int, found bool) {
 	if e.n > 0 && outside(e.name(0), name, side) { // else it is as for nearly every push and pop
 		i = sort.Search(e.n, func(i int) bool { return !outside(e.name(i), name, side) })
 	}
@@ -338,21 +338,21 @@ func (e near) search(name []byte, side int) (i int, found bool) {
 }
 
 // drop returns the elements without the outermost n.
-func (e near) drop(n int) near {
+func (e endCache) drop(n int) endCache {
 	if e.n -= n; e.n == 0 {
-		return near{}
+		return endCache{}
 	}
 	return e
 }
 
 // push returns the elements with a new outermost one. If that cannot be kept, none is.
-func (e near) push(f *Field) near {
-	if !f.isNear() {
-		return near{}
+func (e endCache) push(f *Field) endCache {
+	if !f.isCacheable() {
+		return endCache{}
 	}
-	size := f.nearBytes()
+	size := f.cachedBytes()
 	if e.offset(e.n)+size > len(e.buf)-2*(e.n+1) || !e.used.CompareAndSwap(int32(e.n), int32(e.n+1)) {
-		e = e.moved(size)
+		e = e.reallocate(size)
 		e.used.Add(1)
 	}
 	v, at := &f.Live[0], e.offset(e.n)
@@ -367,14 +367,14 @@ func (e near) push(f *Field) near {
 	return e
 }
 
-// moved returns the outermost elements in memory of their own, with room for one of a size, and for as many again.
-func (e near) moved(size int) near {
+// reallocate returns the outermost elements in memory of their own, with room for one of a size, and for as many again.
+func (e endCache) reallocate(size int) endCache {
 	n, end := min(e.n, EndCacheLen), e.offset(e.n)
 	for n < e.n && end-e.offset(e.n-n) < keptBytes {
 		n++
 	}
 	from := e.offset(e.n - n)
-	next := near{buf: make([]byte, 2*(end-from+size+2*(n+1))), n: n, used: new(atomic.Int32)}
+	next := endCache{buf: make([]byte, 2*(end-from+size+2*(n+1))), n: n, used: new(atomic.Int32)}
 	copy(next.buf, e.buf[from:end])
 	for i := 1; i <= n; i++ {
 		binary.LittleEndian.PutUint16(next.buf[len(next.buf)-2*i:], uint16(e.offset(e.n-n+i)-from))

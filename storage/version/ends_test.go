@@ -25,7 +25,7 @@ func (l *cutList) give(d *Cell) *Cell {
 	}
 	if head.LacksEnd(0) || head.LacksEnd(1) {
 		v := View{Kind: List, fields: l.rows}
-		v.life, _ = GenerationOf(head.expiry(), 1)
+		v.generation, _ = GenerationOf(head.expiry(), 1)
 		shown := slices.Clone(v.Dense().fields)
 		left := shown[:min(len(shown), EndCacheLen)]
 		right := slices.Clone(shown[len(shown)-len(left):])
@@ -88,7 +88,7 @@ func TestEndsOfLists(t *testing.T) {
 			v, _ := whole.View(1)
 			before = append(before, [2]*Cell{l.head, whole})
 			e := Edit{Kind: List}
-			value := []byte(strings.Repeat("x", rapid.SampledFrom([]int{1, 1, 1, longAtEnd / 2, longAtEnd / 2, longAtEnd}).Draw(t, "long")) + strconv.Itoa(i))
+			value := []byte(strings.Repeat("x", rapid.SampledFrom([]int{1, 1, 1, maxCachedElement / 2, maxCachedElement / 2, maxCachedElement}).Draw(t, "long")) + strconv.Itoa(i))
 			step := rapid.IntRange(0, 9).Draw(t, "step")
 			switch {
 			case step == 0: // something comes from the other side

@@ -31,7 +31,7 @@ func (c *Cell) Outline() *Cell {
 
 // WithPages returns an outline with the bytes of its value from the start of a page on.
 func (c *Cell) WithPages(first int, pages []byte) *Cell {
-	next := &single{Cell: *c, one: [1]Version{c.Versions[0]}}
+	next := &singleCell{Cell: *c, one: [1]Version{c.Versions[0]}}
 	next.Versions = next.one[:]
 	next.one[0].page, next.one[0].Value = uint16(first), pages
 	return &next.Cell

@@ -11,13 +11,13 @@ import (
 // FieldContext returns what a reader of one field has seen of it: the dots that are settled there,
 // and what was added.
 func (c *Cell) FieldContext(k Kind, name []byte) Context {
-	x := Context{Past: c.settled()}
+	x := Context{Past: c.observed()}
 	if k == String {
 		return x // what is settled in the fields of all kinds
 	}
 	f := newField(k, name)
 	if had := c.field(&f); had != nil {
-		x.Past, x.Totals = had.known(x.Past), had.seen()
+		x.Past, x.Totals = had.observed(x.Past), had.seen()
 	}
 	return x
 }
@@ -39,12 +39,12 @@ func (v View) Siblings(name []byte) (out []FieldVersion) {
 		return nil
 	}
 	for _, s := range f.Live {
-		if !s.Removed && v.life.Contains(&s) {
-			s.Value = f.counted(&s, v.life)
+		if !s.Removed && v.generation.Contains(&s) {
+			s.Value = f.valueWithIncrements(&s, v.generation)
 			out = append(out, s)
 		}
 	}
-	if value, ok := f.value(v.life); ok && len(out) == 0 {
+	if value, ok := f.value(v.generation); ok && len(out) == 0 {
 		last := slices.MaxFunc(f.Contributions, func(t, u FieldContribution) int { return cmp.Compare(t.Time, u.Time) })
 		out = append(out, FieldVersion{Dot: Dot{last.Actor, last.Last}, Time: last.Time, Value: value})
 	}
@@ -71,17 +71,17 @@ func (c *Cell) FieldVersions(name []byte) *Cell {
 
 // checkSiblings returns the error of an edit that makes more siblings than most; 0: there may be any
 // number. was is the cell before it.
-func (c *Cell) checkSiblings(was *Cell, e Edit, most int) error {
+func (c *Cell) checkSiblings(was *Cell, e Edit, limit int) error {
 	for i := range e.Changes {
-		if e.Changes[i].Context == nil || most == 0 {
+		if e.Changes[i].Context == nil || limit == 0 {
 			continue
 		}
 		f, had := newField(e.Kind, e.Changes[i].Name), 0
 		if known := was.field(&f); known != nil {
 			had = len(known.Live)
 		}
-		if now := c.field(&f); now != nil && len(now.Live) > max(most, had) {
-			return fmt.Errorf("%w (the limit is %d)", ErrTooManySiblings, most)
+		if now := c.field(&f); now != nil && len(now.Live) > max(limit, had) {
+			return fmt.Errorf("%w (the limit is %d)", ErrTooManySiblings, limit)
 		}
 	}
 	return nil

@@ -26,18 +26,18 @@ func (t *FieldContribution) compare(u *FieldContribution) int {
 	return cmp.Or(t.Actor.Compare(u.Actor), cmp.Compare(t.From, u.From))
 }
 
-// keptTallies is how many of an actor are kept, the last ones.
-const keptTallies = 2
+// keptContributions is how many of an actor are kept, the last ones.
+const keptContributions = 2
 
-func mergeTallies(a, b []FieldContribution) []FieldContribution {
+func mergeFieldContributions(a, b []FieldContribution) []FieldContribution {
 	all := union(a, b, (*FieldContribution).compare, func(t, u FieldContribution) FieldContribution {
 		if u.Last > t.Last {
 			return u
 		}
 		return t
 	})
-	for i := len(all) - 1 - keptTallies; i >= 0; i-- {
-		if all[i].Actor == all[i+keptTallies].Actor {
+	for i := len(all) - 1 - keptContributions; i >= 0; i-- {
+		if all[i].Actor == all[i+keptContributions].Actor {
 			all = slices.Concat(all[:i], all[i+1:])
 		}
 	}
@@ -47,13 +47,13 @@ func mergeTallies(a, b []FieldContribution) []FieldContribution {
 // HasIncrementsBy reports whether the cell has increments of a, or may have: of a head it is only known whether a
 // has written to it.
 func (c *Cell) HasIncrementsBy(a Actor) bool {
-	return c.Counted(a) > 0 || c.IsLarge() && c.numbers > 0 && c.Highest(a) > 0 || slices.ContainsFunc(c.fields(), func(f Field) bool {
+	return c.Counted(a) > 0 || c.IsLarge() && c.counters > 0 && c.Highest(a) > 0 || slices.ContainsFunc(c.fields(), func(f Field) bool {
 		return slices.ContainsFunc(f.Contributions, func(t FieldContribution) bool { return t.Actor == a })
 	})
 }
 
 // HasNumbers reports whether the cell is a collection with fields to which increments matter.
-func (c *Cell) HasNumbers() bool { return c.IsCollection() && c.numbers > 0 }
+func (c *Cell) HasNumbers() bool { return c.IsCollection() && c.counters > 0 }
 
 // seen returns the field's tallies as a version records them, and those that its versions have
 // recorded: they may not be here yet. Whoever has seen an actor's last tally has seen all of them.
@@ -68,10 +68,10 @@ func (f *Field) seen() []SeenContribution {
 	return unionSeen(own, f.lastSeen())
 }
 
-// added returns what was added to the field beyond what the writer of v had seen, and whether
+// unseenIncrements returns what was added to the field beyond what the writer of v had seen, and whether
 // anything was. Increments that were removed do not count, nor do those of an earlier life of the
 // collection.
-func (f *Field) added(v *FieldVersion, l Generation) (sum int64, any bool) {
+func (f *Field) unseenIncrements(v *FieldVersion, l Generation) (sum int64, any bool) {
 	for _, t := range f.Contributions {
 		seen := findSeen(v.Seen, t.Actor)
 		for i := range f.Live {
@@ -100,18 +100,18 @@ func (f *Field) value(l Generation) (value []byte, ok bool) {
 		return v.Value, true
 	}
 	if v != nil {
-		return f.counted(v, l), true
+		return f.valueWithIncrements(v, l), true
 	}
-	sum, more := f.added(&FieldVersion{Seen: f.lastSeen()}, l)
+	sum, more := f.unseenIncrements(&FieldVersion{Seen: f.lastSeen()}, l)
 	if !more {
 		return nil, false
 	}
 	return formatInteger(sum), true
 }
 
-// counted returns the value of one version, with what was added to it.
-func (f *Field) counted(v *FieldVersion, l Generation) []byte {
-	if sum, more := f.added(v, l); more {
+// valueWithIncrements returns the value of one version, with what was added to it.
+func (f *Field) valueWithIncrements(v *FieldVersion, l Generation) []byte {
+	if sum, more := f.unseenIncrements(v, l); more {
 		if own, isNumber := ParseInteger(v.Value); isNumber {
 			return formatInteger(own + sum)
 		}
@@ -122,18 +122,18 @@ func (f *Field) counted(v *FieldVersion, l Generation) []byte {
 	return v.Value
 }
 
-// counts reports whether tallies matter to the field.
-func (f *Field) counts() bool {
+// isCounter reports whether tallies matter to the field.
+func (f *Field) isCounter() bool {
 	return len(f.Contributions) > 0 || slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return v.Removed || len(v.Seen) > 0 })
 }
 
-// shownIn reports whether value finds anything in a life that begins then.
-func (f *Field) shownIn(begin Timestamp) bool {
+// visibleIn reports whether value finds anything in a life that begins then.
+func (f *Field) visibleIn(begin Timestamp) bool {
 	l := Generation{Begin: begin}
 	if f.newest(l) != nil {
 		return true
 	}
-	_, added := f.added(&FieldVersion{Seen: f.lastSeen()}, l)
+	_, added := f.unseenIncrements(&FieldVersion{Seen: f.lastSeen()}, l)
 	return added
 }
 
@@ -142,7 +142,7 @@ func (f *Field) Alive() bool {
 	if slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !v.Removed }) {
 		return true
 	}
-	_, added := f.added(&FieldVersion{}, Generation{})
+	_, added := f.unseenIncrements(&FieldVersion{}, Generation{})
 	return added
 }
 

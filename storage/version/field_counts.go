@@ -10,8 +10,8 @@ import (
 type kindCount struct {
 	kind           Kind
 	fields         int32
-	shown          int32     // in the life that Collection.begin tells
-	beside         int32     // of these, those of a stream that are not its entries
+	visible        int32     // in the life that Collection.begin tells
+	metadata       int32     // of these, those of a stream that are not its entries
 	oldest, latest Timestamp // of their versions
 }
 
@@ -37,8 +37,8 @@ func (c *Collection) countOf(k Kind) *kindCount {
 	return &c.kinds[at]
 }
 
-// hasEnded reports whether the collection has a lifetime: it expires, or did so once.
-func (c *Collection) hasEnded() bool {
+// hasExpiry reports whether the collection has a lifetime: it expires, or did so once.
+func (c *Collection) hasExpiry() bool {
 	return len(c.Fields) > 0 && c.Fields[0].Name[0] == 0 && c.Fields[0].Alive()
 }
 
@@ -48,41 +48,41 @@ func (k *kindCount) add(f *Field, begin Timestamp) {
 	if k.fields == 0 || oldest < k.oldest {
 		k.oldest = oldest
 	}
-	if k.fields, k.latest = k.fields+1, max(k.latest, latest); begin == 0 || f.shownIn(begin) {
-		k.shown++
-		k.beside += f.isBeside()
+	if k.fields, k.latest = k.fields+1, max(k.latest, latest); begin == 0 || f.visibleIn(begin) {
+		k.visible++
+		k.metadata += f.isStreamMetadata()
 	}
 }
 
 // elements returns how many elements of a list, or entries of a stream, are shown.
-func (k kindCount) elements() int32 { return max(0, k.shown-k.beside) }
+func (k kindCount) elements() int32 { return max(0, k.visible-k.metadata) }
 
-// count notes what is live of each kind, and what the fields take.
-func (c *Collection) count() {
-	c.kinds, c.dead, c.numbers, c.bytes = c.kinds[:0], 0, 0, 0
+// recount notes what is live of each kind, and what the fields take.
+func (c *Collection) recount() {
+	c.kinds, c.dead, c.counters, c.bytes = c.kinds[:0], 0, 0, 0
 	begin, _ := c.begin()
 	for i := range c.Fields {
-		c.tally(&c.Fields[i], 1, begin)
+		c.countField(&c.Fields[i], 1, begin)
 	}
 }
 
-// change notes that a field comes, by 1, or goes, by -1, where the life begins then.
-func (c *Collection) change(f *Field, by int32, begin Timestamp) {
+// toggleField notes that a field comes, by 1, or goes, by -1, where the life begins then.
+func (c *Collection) toggleField(f *Field, by int32, begin Timestamp) {
 	c.sum ^= f.sum()
-	c.tally(f, by, begin)
+	c.countField(f, by, begin)
 }
 
-func (c *Collection) tally(f *Field, by int32, begin Timestamp) {
+func (c *Collection) countField(f *Field, by int32, begin Timestamp) {
 	if len(f.Live)+len(f.Contributions) == 0 {
 		return // it only says what is settled
 	}
 	c.bytes += int(by) * f.size()
-	if f.counts() {
-		c.numbers += by
+	if f.isCounter() {
+		c.counters += by
 	}
 	switch {
 	case !f.Alive():
-		if f.counts() {
+		if f.isCounter() {
 			c.dead += by
 		}
 	case f.Name[0] == 0: // the lifetime
@@ -90,30 +90,30 @@ func (c *Collection) tally(f *Field, by int32, begin Timestamp) {
 		c.countOf(Kind(f.Name[0])).add(f, begin)
 	default:
 		k := c.countOf(Kind(f.Name[0]))
-		if k.fields--; begin == 0 || f.shownIn(begin) {
-			k.shown--
-			k.beside -= f.isBeside()
+		if k.fields--; begin == 0 || f.visibleIn(begin) {
+			k.visible--
+			k.metadata -= f.isStreamMetadata()
 		}
 	}
 }
 
-// oldKinds are those that a head of format 3 counts: the lifetime, hashes and sets.
-const oldKinds = Set + 1
+// format3Kinds are those that a head of format 3 counts: the lifetime, hashes and sets.
+const format3Kinds = Set + 1
 
-// isOld reports whether format 3 has room for all counts.
-func (c *Collection) isOld() bool {
-	return !slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.kind >= oldKinds && k.fields > 0 })
+// fitsFormat3 reports whether format 3 has room for all counts.
+func (c *Collection) fitsFormat3() bool {
+	return !slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.kind >= format3Kinds && k.fields > 0 })
 }
 
 // counts appends what is known of the fields if not all of them follow.
 func (e *encoder) counts(c *Collection) {
-	if c.isOld() {
-		var life kindCount
-		if c.hasEnded() {
+	if c.fitsFormat3() {
+		var gen kindCount
+		if c.hasExpiry() {
 			begin, _ := c.begin()
-			life.add(&c.Fields[0], begin)
+			gen.add(&c.Fields[0], begin)
 		}
-		e.kindCount(life)
+		e.kindCount(gen)
 		e.kindCount(c.of(Hash))
 		e.kindCount(c.of(Set))
 	} else {
@@ -122,7 +122,7 @@ func (e *encoder) counts(c *Collection) {
 				e.uint(uint64(k.kind))
 				e.kindCount(k)
 				if k.kind == Stream {
-					e.uint(uint64(k.beside))
+					e.uint(uint64(k.metadata))
 				}
 			}
 		}
@@ -130,13 +130,13 @@ func (e *encoder) counts(c *Collection) {
 		e.ends(c)
 	}
 	e.uint(uint64(c.dead))
-	e.uint(uint64(c.numbers))
+	e.uint(uint64(c.counters))
 	e.uint(uint64(c.bytes))
 }
 
 func (e *encoder) kindCount(k kindCount) {
 	if e.uint(uint64(k.fields)); k.fields > 0 {
-		e.uint(uint64(k.shown))
+		e.uint(uint64(k.visible))
 		e.time(k.oldest)
 		e.time(k.latest)
 	}
@@ -146,7 +146,7 @@ func (e *encoder) kindCount(k kindCount) {
 func (d *decoder) counts(c *Collection, old bool) {
 	if old {
 		d.kindCount(String)
-		for k := Hash; k < oldKinds; k++ {
+		for k := Hash; k < format3Kinds; k++ {
 			if n := d.kindCount(k); n.fields > 0 {
 				c.kinds = append(c.kinds, n)
 			}
@@ -159,7 +159,7 @@ func (d *decoder) counts(c *Collection, old bool) {
 		}
 		n := d.kindCount(k)
 		if k == Stream {
-			n.beside = d.number()
+			n.metadata = d.number()
 		}
 		d.Check(k > last && n.fields > 0)
 		c.kinds, last = append(c.kinds, n), k
@@ -167,12 +167,12 @@ func (d *decoder) counts(c *Collection, old bool) {
 	if !old {
 		c.ends = d.ends()
 	}
-	c.dead, c.numbers, c.bytes = d.number(), d.number(), int(d.counter())
+	c.dead, c.counters, c.bytes = d.number(), d.number(), int(d.counter())
 }
 
 func (d *decoder) kindCount(k Kind) kindCount {
 	if n := d.number(); n > 0 {
-		return kindCount{kind: k, fields: n, shown: d.number(), oldest: d.time(), latest: d.time()}
+		return kindCount{kind: k, fields: n, visible: d.number(), oldest: d.time(), latest: d.time()}
 	}
 	return kindCount{kind: k}
 }

@@ -14,7 +14,7 @@ func TestCountsOfAnyKind(t *testing.T) {
 		c := Collection{Rows: 2}
 		for k := Hash; k < 12; k++ {
 			if n := rapid.Int32Range(0, 3).Draw(t, "fields"); n > 0 {
-				c.kinds = append(c.kinds, kindCount{kind: k, fields: n, shown: n - 1, oldest: 5, latest: 7})
+				c.kinds = append(c.kinds, kindCount{kind: k, fields: n, visible: n - 1, oldest: 5, latest: 7})
 			}
 		}
 		format := (&Cell{Collection: &c}).format()

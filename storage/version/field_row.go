@@ -12,8 +12,8 @@ import (
 // fieldCell is such a cell in one allocation.
 type fieldCell struct {
 	Cell
-	about  Collection
-	fields [1]Field
+	collection Collection
+	fields     [1]Field
 }
 
 // FieldCell returns the cell that a field's row holds; nil: the field needs none.
@@ -22,7 +22,7 @@ func FieldCell(f Field) *Cell {
 		return nil
 	}
 	c := new(fieldCell)
-	c.hold(f)
+	c.setField(f)
 	c.encode()
 	return &c.Cell
 }
@@ -36,9 +36,9 @@ func DecodeField(b []byte) (Field, error) {
 	if len(b) < offsetMeta+fieldMeta || b[0] != formatCollection || binary.LittleEndian.Uint32(b[offsetLength:]) != fieldMeta {
 		return Field{}, fmt.Errorf("%w: it holds no field", ErrCorrupt)
 	}
-	room := actorRooms.Get().(*[actorRoom]Actor)
-	defer actorRooms.Put(room)
-	d := decoder{Reader: codec.Read(b[offsetMeta+fieldMeta:]), actors: room[:0], compact: true}
+	table := actorTables.Get().(*[actorTableSize]Actor)
+	defer actorTables.Put(table)
+	d := decoder{Reader: codec.Read(b[offsetMeta+fieldMeta:]), actors: table[:0], compact: true}
 	d.Check(d.Uint() == 0) // rows
 	d.actorTable()
 	d.Check(d.Uint() == 1)
@@ -50,23 +50,23 @@ func DecodeField(b []byte) (Field, error) {
 	return f, nil
 }
 
-func (c *fieldCell) hold(f Field) {
+func (c *fieldCell) setField(f Field) {
 	c.fields[0] = f
-	c.about.Fields, c.Collection = c.fields[:], &c.about
+	c.collection.Fields, c.Collection = c.fields[:], &c.collection
 }
 
 // FieldArena makes cells of fields that are only needed until they are stored, in memory that it uses again.
 type FieldArena struct {
-	cells [][]fieldCell // of rowsAtOnce each
+	cells [][]fieldCell // of arenaChunk each
 	n     int           // cells in use
 	buf   []byte        // encodings
 }
 
 const (
-	rowsAtOnce = 32
-	// maxRowsKept and maxRowsBytes bound the memory that is kept for the next use.
-	maxRowsKept  = 64 * rowsAtOnce
-	maxRowsBytes = 1 << 20
+	arenaChunk = 32
+	// maxArenaCells and maxArenaBytes bound the memory that is kept for the next use.
+	maxArenaCells = 64 * arenaChunk
+	maxArenaBytes = 1 << 20
 )
 
 // Cell is FieldCell. The cell is valid until Reset; the name and the values are those of f.
@@ -74,12 +74,12 @@ func (r *FieldArena) Cell(f Field) *Cell {
 	if f.Past = nil; f.empty() {
 		return nil
 	}
-	if r.n == len(r.cells)*rowsAtOnce {
-		r.cells = append(r.cells, make([]fieldCell, rowsAtOnce))
+	if r.n == len(r.cells)*arenaChunk {
+		r.cells = append(r.cells, make([]fieldCell, arenaChunk))
 	}
-	c := &r.cells[r.n/rowsAtOnce][r.n%rowsAtOnce]
+	c := &r.cells[r.n/arenaChunk][r.n%arenaChunk]
 	r.n++
-	c.hold(f)
+	c.setField(f)
 	size := c.encodedSize()
 	if cap(r.buf)-len(r.buf) < size {
 		r.buf = make([]byte, 0, max(size, 2*cap(r.buf), 4<<10))
@@ -94,13 +94,13 @@ func (r *FieldArena) Cell(f Field) *Cell {
 
 // Reset ends the use of all cells.
 func (r *FieldArena) Reset() {
-	if r.n > maxRowsKept {
+	if r.n > maxArenaCells {
 		r.cells = nil
 	}
-	for i := 0; i < len(r.cells) && i*rowsAtOnce < r.n; i++ {
-		clear(r.cells[i][:min(rowsAtOnce, r.n-i*rowsAtOnce)])
+	for i := 0; i < len(r.cells) && i*arenaChunk < r.n; i++ {
+		clear(r.cells[i][:min(arenaChunk, r.n-i*arenaChunk)])
 	}
-	if r.n, r.buf = 0, r.buf[:0]; cap(r.buf) > maxRowsBytes {
+	if r.n, r.buf = 0, r.buf[:0]; cap(r.buf) > maxArenaBytes {
 		r.buf = nil
 	}
 }

@@ -35,7 +35,7 @@ func FuzzDecodeCell(f *testing.F) {
 			Merge(c.Stripped(), h) // of a head that comes from elsewhere, nothing else is asked
 			return
 		}
-		again, err := DecodeCell(c.withTotals(c.Totals).Bytes())
+		again, err := DecodeCell(c.withContributions(c.Totals).Bytes())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,7 +98,7 @@ func FuzzDecodePast(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again, err := DecodeDotSet(p.encodeIn(nil)); err != nil || !samePast(again, p) {
+		if again, err := DecodeDotSet(p.encodeIn(nil)); err != nil || !sameDots(again, p) {
 			t.Fatalf("%v is read as %v, %v", p, again, err)
 		}
 		for i := range p {

@@ -24,34 +24,34 @@ const expiryMargin = 10_000
 // count. Of the others, the earliest beginning and the latest end count: nobody who wrote them had
 // seen the others, and so none may hide what another one shows. If all have ended, a new life has
 // begun by itself.
-func GenerationOf(expiry *Field, now int64) (life Generation, alive bool) {
+func GenerationOf(expiry *Field, now int64) (gen Generation, alive bool) {
 	for i := range expiry.Live {
-		l := lifetimeIn(expiry.Live[i].Value)
+		l := generationIn(expiry.Live[i].Value)
 		switch {
 		case l.End != 0 && now >= l.End:
 			continue
 		case !alive:
-			life, alive = l, true
+			gen, alive = l, true
 			continue
 		}
-		life.Begin = min(life.Begin, l.Begin)
-		if life.End != 0 && (l.End == 0 || l.End > life.End) {
-			life.End = l.End
+		gen.Begin = min(gen.Begin, l.Begin)
+		if gen.End != 0 && (l.End == 0 || l.End > gen.End) {
+			gen.End = l.End
 		}
 	}
 	if !alive && len(expiry.Live) > 0 {
-		return Generation{Begin: nextOf(expiry)}, false
+		return Generation{Begin: implicitBegin(expiry)}, false
 	}
-	return life, true
+	return gen, true
 }
 
-// nextOf returns when the life begins that follows by itself on all that the expiry names. Their ends are
+// implicitBegin returns when the life begins that follows by itself on all that the expiry names. Their ends are
 // times of wall clocks. Timestamps may be ahead of these for long, if one clock was wrong for a moment. So
 // the next life also begins after the present one was last noted.
-func nextOf(expiry *Field) (begin Timestamp) {
+func implicitBegin(expiry *Field) (begin Timestamp) {
 	for i := range expiry.Live {
 		v := &expiry.Live[i]
-		begin = max(begin, v.Time, TimestampAt(lifetimeIn(v.Value).End))
+		begin = max(begin, v.Time, TimestampAt(generationIn(v.Value).End))
 	}
 	return begin + TimestampAt(expiryMargin)
 }
@@ -73,7 +73,7 @@ func (c *Cell) SameGeneration(d *Cell) bool {
 
 func beginOf(expiry *Field) (begin Timestamp, ok bool) {
 	for i := range expiry.Live {
-		l := lifetimeIn(expiry.Live[i].Value)
+		l := generationIn(expiry.Live[i].Value)
 		if i > 0 && l.Begin != begin {
 			return 0, false
 		}
@@ -85,43 +85,43 @@ func beginOf(expiry *Field) (begin Timestamp, ok bool) {
 // Contains reports whether a version was written in this life.
 func (l Generation) Contains(v *FieldVersion) bool { return v.Time >= l.Begin }
 
-// nextLifetime returns what a write has to set the expiry to, if note is true. EXPIRE and PERSIST
+// nextGeneration returns what a write has to set the expiry to, if note is true. EXPIRE and PERSIST
 // set it to the present life with another end, instead. shows says that the collection shows fields.
-func nextLifetime(expiry *Field, m Mint, shows bool) (life Generation, note bool) {
-	life, alive := GenerationOf(expiry, m.Now)
+func nextGeneration(expiry *Field, m Mint, shows bool) (gen Generation, write bool) {
+	gen, alive := GenerationOf(expiry, m.Now)
 	switch {
 	case shows:
 		// As long as siblings disagree about the beginning, the collection cannot be cut. And what is
 		// written in this life must not look like a part of the next one.
 		_, agreed := beginOf(expiry)
-		return life, !agreed || life.End != 0 && m.Time >= nextOf(expiry)
+		return gen, !agreed || gen.End != 0 && m.Time >= implicitBegin(expiry)
 	case !alive:
 		// What others have written since then, who had not heard of the end, is a part of it, too.
-		return Generation{Begin: min(max(m.Time, TimestampAt(m.Now)), life.Begin)}, true // a write may be dated back
+		return Generation{Begin: min(max(m.Time, TimestampAt(m.Now)), gen.Begin)}, true // a write may be dated back
 	}
 	// A new collection keeps the beginning, even if it is 0: another replica may have begun a new life,
 	// which would hide what this write had not seen.
-	return Generation{Begin: life.Begin}, len(expiry.Live) > 0
+	return Generation{Begin: gen.Begin}, len(expiry.Live) > 0
 }
 
-// lastLifetime returns what a DEL leaves of the expiry, as does whatever else replaces the whole key: all
+// lastGeneration returns what a DEL leaves of the expiry, as does whatever else replaces the whole key: all
 // of it. If others write to the collection in the meantime, what they have written ends with it. ok is
 // false if there is none.
-func (c *Cell) lastLifetime(now int64) (life Generation, ok bool) {
+func (c *Cell) lastGeneration(now int64) (gen Generation, ok bool) {
 	expiry := c.expiry()
-	life, alive := GenerationOf(expiry, now)
+	gen, alive := GenerationOf(expiry, now)
 	if alive || len(expiry.Live) == 0 {
-		return life, len(expiry.Live) > 0
+		return gen, len(expiry.Live) > 0
 	}
 	if _, shows := c.View(now); shows {
-		return life, true // the next life has begun by itself
+		return gen, true // the next life has begun by itself
 	}
-	life = lifetimeIn(expiry.Live[0].Value)
+	gen = generationIn(expiry.Live[0].Value)
 	for _, v := range expiry.Live[1:] {
-		l := lifetimeIn(v.Value)
-		life = Generation{Begin: min(life.Begin, l.Begin), End: max(life.End, l.End)}
+		l := generationIn(v.Value)
+		gen = Generation{Begin: min(gen.Begin, l.Begin), End: max(gen.End, l.End)}
 	}
-	return life, true
+	return gen, true
 }
 
 // value returns the lifetime as the value of a field.
@@ -129,13 +129,13 @@ func (l Generation) value() []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(l.End)), uint64(l.Begin))
 }
 
-// lifetimeIn reads what value returned. Cells with anything else are refused when they are decoded.
-func lifetimeIn(b []byte) Generation {
-	l, _ := parseLifetime(b)
+// generationIn reads what value returned. Cells with anything else are refused when they are decoded.
+func generationIn(b []byte) Generation {
+	l, _ := parseGeneration(b)
 	return l
 }
 
-func parseLifetime(b []byte) (l Generation, ok bool) {
+func parseGeneration(b []byte) (l Generation, ok bool) {
 	r := codec.Read(b)
 	end := r.Uint()
 	l = Generation{End: int64(end), Begin: Timestamp(r.Uint())}

@@ -336,8 +336,8 @@ func TestLifetimeEnd(t *testing.T) {
 func FuzzLifetime(f *testing.F) {
 	f.Add(Generation{Begin: 1 << 60, End: 1 << 40}.value())
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if l, ok := parseLifetime(b); ok {
-			if again, ok := parseLifetime(l.value()); !ok || again != l {
+		if l, ok := parseGeneration(b); ok {
+			if again, ok := parseGeneration(l.value()); !ok || again != l {
 				t.Fatalf("%v is read as %v", l, again)
 			}
 		}

@@ -2,7 +2,7 @@ package version
 
 import "bytes"
 
-// GrowsWith reports whether w, merged into c, may bring something that takes room: a value that c does
+// GrowsWith reports whether w, merged into c, may bring something that takes space: a value that c does
 // not have, or an increment. Deletes bring none, nor does another expiry of the same value, nor what consumers of a stream do.
 func (c *Cell) GrowsWith(w *Cell) bool {
 	if c == nil {
@@ -12,12 +12,12 @@ func (c *Cell) GrowsWith(w *Cell) bool {
 		return false
 	}
 	for i := range w.Versions {
-		if v := &w.Versions[i]; v.Value != nil && !c.holds(v.Value) {
+		if v := &w.Versions[i]; v.Value != nil && !c.hasValue(v.Value) {
 			return true
 		}
 	}
 	for i := range w.Totals {
-		if t, mine := &w.Totals[i], c.total(w.Totals[i].Actor); mine == nil || mine.Count < t.Count {
+		if t, mine := &w.Totals[i], c.contributionOf(w.Totals[i].Actor); mine == nil || mine.Count < t.Count {
 			return true
 		}
 	}
@@ -30,15 +30,15 @@ func (c *Cell) GrowsWith(w *Cell) bool {
 		if at, found := search(fields, &f); found {
 			mine = fields[at]
 		}
-		if Kind(f.Name[0]) != String && f.isBeside() == 0 && mine.enlarges(&f) { // else it is the collection's end, or little
+		if Kind(f.Name[0]) != String && f.isStreamMetadata() == 0 && mine.growsWith(&f) { // else it is the collection's end, or little
 			return true
 		}
 	}
 	return false
 }
 
-// holds reports whether a version of the cell has this value.
-func (c *Cell) holds(value []byte) bool {
+// hasValue reports whether a version of the cell has this value.
+func (c *Cell) hasValue(value []byte) bool {
 	for i := range c.Versions {
 		if v := &c.Versions[i]; v.Value != nil && bytes.Equal(v.Value, value) {
 			return true
@@ -47,22 +47,22 @@ func (c *Cell) holds(value []byte) bool {
 	return false
 }
 
-// enlarges is Cell.GrowsWith for a field.
-func (f *Field) enlarges(w *Field) bool {
+// growsWith is Cell.GrowsWith for a field.
+func (f *Field) growsWith(w *Field) bool {
 	for i := range w.Live {
-		if v := &w.Live[i]; !v.Removed && !f.holds(v.Value) {
+		if v := &w.Live[i]; !v.Removed && !f.hasValue(v.Value) {
 			return true
 		}
 	}
 	for i := range w.Contributions {
-		if !f.knows(&w.Contributions[i]) {
+		if !f.hasContribution(&w.Contributions[i]) {
 			return true
 		}
 	}
 	return false
 }
 
-func (f *Field) holds(value []byte) bool {
+func (f *Field) hasValue(value []byte) bool {
 	for i := range f.Live {
 		if v := &f.Live[i]; !v.Removed && bytes.Equal(v.Value, value) {
 			return true
@@ -71,8 +71,8 @@ func (f *Field) holds(value []byte) bool {
 	return false
 }
 
-// knows reports whether the field has all that a tally says.
-func (f *Field) knows(t *FieldContribution) bool {
+// hasContribution reports whether the field has all that a tally says.
+func (f *Field) hasContribution(t *FieldContribution) bool {
 	for i := range f.Contributions {
 		if mine := &f.Contributions[i]; mine.compare(t) == 0 && mine.Last >= t.Last {
 			return true

@@ -12,8 +12,8 @@ import (
 //
 // A replica cuts cells, and joins them again, as it likes.
 
-// summary is the number of rows of a cell that says how many fields there are, and has none.
-const summary = 1
+// summaryRowSet is the number of rows of a cell that says how many fields there are, and has none.
+const summaryRowSet = 1
 
 // IsCollection reports whether the cell has more than versions and totals.
 func (c *Cell) IsCollection() bool { return c != nil && c.Collection != nil }
@@ -39,7 +39,7 @@ func (c *Cell) Size() int {
 }
 
 // IsLarge reports whether the cell is a head. Of its fields it has only those that were given to it.
-func (c *Cell) IsLarge() bool { return c != nil && c.Collection != nil && c.Rows > summary }
+func (c *Cell) IsLarge() bool { return c != nil && c.Collection != nil && c.Rows > summaryRowSet }
 
 // IsHead reports whether bytes that DecodeCell reads are those of a head.
 func IsHead(encoded []byte) bool {
@@ -58,17 +58,17 @@ func (f *Field) AppendPosition(dst []byte) []byte {
 func (f *Field) IsElement() bool { return IsElement(f.Name) }
 
 // IsElement reports that of what the field's row ends with.
-func IsElement(place []byte) bool {
-	k := Kind(place[0])
-	return k == List || k == Stream && place[1] == EntryName
+func IsElement(position []byte) bool {
+	k := Kind(position[0])
+	return k == List || k == Stream && position[1] == EntryName
 }
 
 // EntryName is what the names of a stream's entries begin with. Behind them come the fields of its groups, and others that are
 // no entries. So a stream is one kind of key, and one kind of fields, whatever it has.
 const EntryName = 0
 
-// isBeside returns 1 if the field is one of these others.
-func (f *Field) isBeside() int32 {
+// isStreamMetadata returns 1 if the field is one of these others.
+func (f *Field) isStreamMetadata() int32 {
 	if Kind(f.Name[0]) == Stream && f.Name[1] != EntryName {
 		return 1
 	}
@@ -101,7 +101,7 @@ func (c *Cell) Given(fields []Field) *Cell {
 			fields[i] = *known
 		}
 	}
-	return c.saying(union(append(c.expiries(), c.loaded...), fields, compareFields, func(f, _ Field) Field { return f }))
+	return c.deltaOf(union(append(c.expiries(), c.loaded...), fields, compareFields, func(f, _ Field) Field { return f }))
 }
 
 // Has returns what the cell has of a field, or was given as a head; nil: nothing.
@@ -109,24 +109,24 @@ func (c *Cell) Has(f *Field) *Field { return c.field(f) }
 
 // WithoutLoaded returns the head without the fields that it was given.
 func (c *Cell) WithoutLoaded() *Cell {
-	if !c.IsLarge() || c.loaded == nil && c.stretches == nil && c.found == nil {
+	if !c.IsLarge() || c.loaded == nil && c.intervals == nil && c.result == nil {
 		return c
 	}
-	return c.copied()
+	return c.cloneHead()
 }
 
 // NeedsAll reports whether the head has to be joined with its fields before an edit at the Unix time
 // now, in ms, or, where e is nil, before a write that replaces all that its writer has seen (nil: everything
 // here). Until then it has those fields that the edit changes.
 func (c *Cell) NeedsAll(now int64, e *Edit, seen *Context) bool {
-	return c.IsLarge() && (c.HidesSome(now) || c.saysMore() && c.replacedBy(now, e) ||
-		seen != nil && !c.within(seen.Past.Without(seen.Missing)))
+	return c.IsLarge() && (c.HidesSome(now) || c.needsFieldNames() && c.replacedBy(now, e) ||
+		seen != nil && !c.isCoveredBy(seen.Past.Without(seen.Missing)))
 }
 
-// saysMore reports whether a write that replaces the head has to name fields: numbers, and those of which
+// needsFieldNames reports whether a write that replaces the head has to name fields: numbers, and those of which
 // only they say what is settled.
-func (c *Cell) saysMore() bool {
-	return c.numbers > 0 || slices.ContainsFunc(c.Fields, func(f Field) bool { return len(f.Past) > 0 })
+func (c *Cell) needsFieldNames() bool {
+	return c.counters > 0 || slices.ContainsFunc(c.Fields, func(f Field) bool { return len(f.Past) > 0 })
 }
 
 // replacedBy reports whether an edit leaves nothing of what the key is. nil: a write that always does.
@@ -140,7 +140,7 @@ func (c *Cell) replacedBy(now int64, e *Edit) bool {
 
 // HasExpiredFields reports whether fields that expired with an earlier life are still here.
 func (c *Cell) HasExpiredFields() bool {
-	return slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.fields > k.shown })
+	return slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.fields > k.visible })
 }
 
 // HasInvisibleRows reports whether rows of fields that nobody sees are among those of the others: expired ones, or
@@ -150,8 +150,8 @@ func (c *Cell) HasInvisibleRows() bool { return c.dead > 0 || c.HasExpiredFields
 // HidesSome reports whether some fields of a collection are shown and others are hidden, and it is not
 // known how many. Then all of them have to be looked at.
 func (c *Cell) HidesSome(now int64) bool {
-	life, _ := GenerationOf(c.expiry(), now)
-	if begin, agreed := c.begin(); life.Begin == 0 || agreed && begin == life.Begin {
+	gen, _ := GenerationOf(c.expiry(), now)
+	if begin, agreed := c.begin(); gen.Begin == 0 || agreed && begin == gen.Begin {
 		return false
 	}
 	_, shows := c.View(now)
@@ -176,61 +176,61 @@ func (c *Cell) CanSplit() bool {
 // Cut returns the head of a cell, and the fields that are to be stored beside it, in the rows with
 // the given number, which is above 1.
 func (c *Cell) Cut(rows uint32) (head *Cell, fields []Field) {
-	about := *c.Collection
-	about.Rows, about.Fields = rows, nil
+	coll := *c.Collection
+	coll.Rows, coll.Fields = rows, nil
 	fields = make([]Field, 0, len(c.Fields))
 	for _, f := range c.Fields {
 		if f.Name[0] == 0 {
-			about.Fields = append(about.Fields, f)
+			coll.Fields = append(coll.Fields, f)
 			continue
 		}
 		if len(f.Past) > 0 {
-			about.Fields = append(about.Fields, Field{Name: f.Name, hash: f.hash, Past: f.Past})
+			coll.Fields = append(coll.Fields, Field{Name: f.Name, hash: f.hash, Past: f.Past})
 		}
 		if f.Past = nil; !f.empty() {
 			fields = append(fields, f)
 		}
 	}
-	head = &Cell{Versions: slices.Clone(c.Versions), Totals: c.Totals, Collection: &about}
+	head = &Cell{Versions: slices.Clone(c.Versions), Totals: c.Totals, Collection: &coll}
 	head.encode()
-	return head.endsIn(fields), fields
+	return head.withEndsFrom(fields), fields
 }
 
 // Join returns the whole cell. fields are all that are stored beside the head, sorted.
 func (c *Cell) Join(fields []Field) *Cell {
-	return newCollected(slices.Clone(c.Versions), c.Totals, withPasts(c.Fields, fields), c.Missing)
+	return newCollectionCell(slices.Clone(c.Versions), c.Totals, withPasts(c.Fields, fields), c.Missing)
 }
 
 // With returns the head with some of the fields that are stored beside it, sorted. Whoever merges
 // something into it, or runs a command on it, has to give it the fields that this names. A field
 // that is not stored is left out, and one that comes twice counts once.
 func (c *Cell) With(fields []Field) *Cell {
-	next := c.copied()
+	next := c.cloneHead()
 	fields = slices.CompactFunc(fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 })
-	var said []Field
+	var headFields []Field
 	for _, f := range c.Fields {
 		if _, given := search(fields, &f); given && f.Name[0] != 0 {
-			said = append(said, f)
+			headFields = append(headFields, f)
 		}
 	}
-	next.loaded = withPasts(said, fields)
+	next.loaded = withPasts(headFields, fields)
 	return next
 }
 
-// copied returns a copy of a head, without what it was given, to which something else can be given.
-func (c *Cell) copied() *Cell {
+// cloneHead returns a copy of a head, without what it was given, to which something else can be given.
+func (c *Cell) cloneHead() *Cell {
 	next := &struct {
 		Cell
-		about Collection
+		coll Collection
 	}{*c, *c.Collection}
-	next.Collection = &next.about
-	next.loaded, next.stretches, next.found = nil, nil, nil
+	next.Collection = &next.coll
+	next.loaded, next.intervals, next.result = nil, nil, nil
 	return &next.Cell
 }
 
 // withPasts joins what a head says of fields with what is stored of them, which has no past.
-func withPasts(said, stored []Field) []Field {
-	return union(said, stored, compareFields, func(f, g Field) Field {
+func withPasts(headFields, stored []Field) []Field {
+	return union(headFields, stored, compareFields, func(f, g Field) Field {
 		g.Past = f.Past
 		return g
 	})
@@ -238,7 +238,7 @@ func withPasts(said, stored []Field) []Field {
 
 // isEmpty reports whether no field is stored in a row of its own.
 func (c *Collection) isEmpty() bool {
-	return c.numbers == 0 && !c.hasFields()
+	return c.counters == 0 && !c.hasFields()
 }
 
 func (c *Collection) hasFields() bool {
@@ -256,14 +256,14 @@ func (c *Cell) expiries() []Field {
 // mergeSummaries is Merge where one of the cells only says how many fields there are. Where neither
 // has all that the other one has, the higher number counts.
 func mergeSummaries(a, b *Cell) *Cell {
-	mine, theirs := a.settled(), b.settled()
+	mine, theirs := a.observed(), b.observed()
 	if len(theirs.Without(mine)) > 0 && len(mine.Without(theirs)) == 0 {
 		a, b, mine, theirs = b, a, theirs, mine
 	}
 	all := mine.Union(theirs)
-	c := &Cell{Versions: mergeVersions(a.Versions, b.Versions), Totals: mergeTotals(a.Totals, b.Totals), Collection: &Collection{Rows: summary}}
+	c := &Cell{Versions: mergeVersions(a.Versions, b.Versions), Totals: mergeContributions(a.Totals, b.Totals), Collection: &Collection{Rows: summaryRowSet}}
 	if a != nil && a.Collection != nil {
-		c.kinds, c.dead, c.numbers = slices.Clone(a.kinds), a.dead, a.numbers
+		c.kinds, c.dead, c.counters = slices.Clone(a.kinds), a.dead, a.counters
 	}
 	if len(theirs.Without(mine)) > 0 && b.Collection != nil {
 		for _, k := range b.kinds {
@@ -274,17 +274,17 @@ func mergeSummaries(a, b *Cell) *Cell {
 	}
 	for _, d := range [...]*Cell{a, b} {
 		if d.Collection != nil {
-			c.bytes, c.numbers = max(c.bytes, d.bytes), max(c.numbers, d.numbers)
+			c.bytes, c.counters = max(c.bytes, d.bytes), max(c.counters, d.counters)
 		}
 	}
-	c.Fields = mergeFields(a.outline(), b.outline(), mine, theirs, all)
+	c.Fields = mergeFields(a.headFields(), b.headFields(), mine, theirs, all)
 	c.Missing = c.clock().Without(all)
 	c.encode()
 	return c
 }
 
-// outline returns the field that has the lifetime, and of the others only what is settled there.
-func (c *Cell) outline() (fields []Field) {
+// headFields returns the field that has the lifetime, and of the others only what is settled there.
+func (c *Cell) headFields() (fields []Field) {
 	for _, f := range c.fields() {
 		switch {
 		case f.Name[0] == 0:
@@ -303,7 +303,7 @@ func (c *Cell) Loaded() []Field { return withoutPasts(slices.Clone(c.loaded)) }
 // Unload takes these fields from a head that nobody else has.
 func (c *Cell) Unload() []Field {
 	fields := c.loaded
-	c.loaded, c.stretches, c.found = nil, nil, nil
+	c.loaded, c.intervals, c.result = nil, nil, nil
 	return withoutPasts(fields)
 }
 

@@ -84,8 +84,8 @@ func TestCutCollections(t *testing.T) {
 			if rapid.IntRange(0, 2).Draw(t, "a part") == 0 { // that was read elsewhere
 				d = Projection{Names: [][]byte{[]byte(rapid.SampledFrom(someFields).Draw(t, "name"))}}.of(d)
 			}
-			if h := stored.head; h.IsLarge() && h.hasOtherThan(d) {
-				names, all := h.namesFor(d)
+			if h := stored.head; h.IsLarge() && h.mergesByName(d) {
+				names, all := h.fieldsToMergeSlow(d)
 				if all || !slices.EqualFunc(names, d.Fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 }) {
 					t.Fatalf("%s\na merge of %+v into %+v needs %v, %t", strings.Join(w.log, "\n"), d, h, names, all)
 				}
@@ -124,10 +124,10 @@ func TestNextWriteNeedsItsFields(t *testing.T) {
 	}
 	_, delta := edit(whole, Mint{Actor: actorOf(2), Time: 3, Now: 1}, "a")
 	var stored cut
-	if stored.store(whole.State()); !stored.head.hasOtherThan(delta) {
+	if stored.store(whole.State()); !stored.head.mergesByName(delta) {
 		t.Fatalf("%+v into %+v", delta, stored.head)
 	}
-	if names, all := stored.head.namesFor(delta); all || len(names) != 1 || string(names[0].Name) != string(delta.Fields[0].Name) {
+	if names, all := stored.head.fieldsToMergeSlow(delta); all || len(names) != 1 || string(names[0].Name) != string(delta.Fields[0].Name) {
 		t.Errorf("it needs %v, %t", names, all)
 	}
 }
@@ -205,7 +205,7 @@ func TestWritesTogether(t *testing.T) {
 	edit := func(names ...string) (delta *Cell) {
 		e := Edit{Kind: Hash}
 		for _, name := range names {
-			e.Changes = append(e.Changes, FieldChange{Name: []byte(name), Value: bytes.Repeat([]byte("v"), wholeBytes)})
+			e.Changes = append(e.Changes, FieldChange{Name: []byte(name), Value: bytes.Repeat([]byte("v"), maxFullStateBytes)})
 		}
 		next, delta, _, err := c.Edit(Mint{Actor: actorOf(1), Time: 1, Now: 1}, e)
 		if err != nil {

@@ -44,8 +44,8 @@ func (o *old) write(i, inc, writes int) {
 func (o *old) skip(i, inc int, writes uint64) {
 	c, m := o.replicas[i], o.mint(i, inc)
 	v := Version{Dot: Dot{m.Actor, c.Highest(m.Actor) + writes + 1}, Time: m.Time, Flags: Hash.flags()}
-	v.Past = c.clock().Union(DotSet{{Actor: m.Actor, Base: v.Dot.Counter - 1, Time: m.Time - 1}}).aged()
-	o.replicas[i] = Merge(c, newCollected([]Version{v}, nil, nil, c.Missing))
+	v.Past = c.clock().Union(DotSet{{Actor: m.Actor, Base: v.Dot.Counter - 1, Time: m.Time - 1}}).dropOldTimes()
+	o.replicas[i] = Merge(c, newCollectionCell([]Version{v}, nil, nil, c.Missing))
 }
 
 // head returns how many bytes a cell takes without its fields.
@@ -126,22 +126,22 @@ func somePast(t *rapid.T) (p DotSet) {
 func TestPastsOfCollections(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, q := somePast(t), somePast(t)
-		if read, err := DecodeDotSet(p.encodeIn(nil)); err != nil || !samePast(read, p) || len(read) != len(p) {
+		if read, err := DecodeDotSet(p.encodeIn(nil)); err != nil || !sameDots(read, p) || len(read) != len(p) {
 			t.Fatalf("%v is read as %v, %v", p, read, err)
 		}
 		v := Version{Dot: Dot{Actor{7, 7}, maxCounter}, Past: p, Time: 5, Flags: Hash.flags()}
 		missing := rapid.SampledFrom([]DotSet{nil, p, v.Clock(), q}).Draw(t, "missing")
 		f := set(newField(Hash, []byte("f")), &v, []byte("x"))
 		f.Past = rapid.SampledFrom([]DotSet{nil, missing, q}).Draw(t, "past")
-		c := newCollected([]Version{v}, nil, []Field{f}, missing)
+		c := newCollectionCell([]Version{v}, nil, []Field{f}, missing)
 		read, err := DecodeCell(slices.Clone(c.Bytes()))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !slices.EqualFunc(read.Versions[0].Past, p, samePair) || !samePast(read.Missing, missing) || !samePast(read.Fields[0].Past, f.Past) {
+		if !slices.EqualFunc(read.Versions[0].Past, p, samePair) || !sameDots(read.Missing, missing) || !sameDots(read.Fields[0].Past, f.Past) {
 			t.Fatalf("%+v is read as %+v", c, read)
 		}
-		again := newCollected(slices.Clone(read.Versions), nil, slices.Clone(read.Fields), read.Missing)
+		again := newCollectionCell(slices.Clone(read.Versions), nil, slices.Clone(read.Fields), read.Missing)
 		if !bytes.Equal(again.Bytes(), c.Bytes()) || again.Digest() != c.Digest() {
 			t.Fatalf("%+v is another cell than %+v", again, c)
 		}
@@ -151,13 +151,13 @@ func TestPastsOfCollections(t *testing.T) {
 			t.Fatalf("%+v is read as %+v, %v", gone, read, err)
 		}
 		x := Context{Past: p, Missing: missing}
-		if read, err := ParseContext(x.Token(nil), nil); err != nil || !samePast(read.Past, p) || !samePast(read.Missing, missing) {
+		if read, err := ParseContext(x.Token(nil), nil); err != nil || !sameDots(read.Past, p) || !sameDots(read.Missing, missing) {
 			t.Fatalf("%+v is read as %+v, %v", x, read, err)
 		}
 	})
 }
 
-func samePair(a, b Pair) bool { return samePast(DotSet{a}, DotSet{b}) && a.Time == b.Time }
+func samePair(a, b Pair) bool { return sameDots(DotSet{a}, DotSet{b}) && a.Time == b.Time }
 
 // What a write to a hash costs that three nodes write, each of which was killed some times before.
 func BenchmarkOldClock(b *testing.B) {
@@ -206,7 +206,7 @@ func TestCutTakesTheOldest(t *testing.T) {
 			}
 			want = slices.Delete(want, oldest, oldest+1)
 		}
-		if got := p.cut(limit, keep); !slices.EqualFunc(got, want, samePair) {
+		if got := p.truncate(limit, keep); !slices.EqualFunc(got, want, samePair) {
 			t.Fatalf("%v is cut to %v, should be %v", p, got, want)
 		}
 	})

@@ -23,7 +23,7 @@ type Push struct {
 // changes returns the push as changes of fields. list is what the list is now.
 func (p *Push) changes(m Mint, list View) []FieldChange {
 	maker := m.Actor.ID ^ uint64(m.Actor.Inc)<<32
-	from, to, toIsNewer := list.around(p)
+	from, to, toIsNewer := list.neighbours(p)
 	changes := make([]FieldChange, len(p.Values))
 	for i, value := range p.Values {
 		var at []byte
@@ -47,9 +47,9 @@ func (p *Push) changes(m Mint, list View) []FieldChange {
 	return changes
 }
 
-// around returns the places of the elements between which a push puts the next one, and which of them is newer; nil:
+// neighbours returns the places of the elements between which a push puts the next one, and which of them is newer; nil:
 // there is none on that side.
-func (v View) around(p *Push) (from, to []byte, toIsNewer bool) {
+func (v View) neighbours(p *Push) (from, to []byte, toIsNewer bool) {
 	at := len(v.fields)
 	switch {
 	case p.Pivot != nil:
@@ -58,9 +58,9 @@ func (v View) around(p *Push) (from, to []byte, toIsNewer bool) {
 			at++
 		}
 	case v.ends != nil && p.Left:
-		return nil, v.ends[0].beyond, true
+		return nil, v.ends[0].bound, true
 	case v.ends != nil:
-		return v.ends[1].beyond, nil, false
+		return v.ends[1].bound, nil, false
 	case p.Left:
 		at = 0
 	}
@@ -128,21 +128,21 @@ func (c *Cell) Shown(f *Field) (value []byte, ok bool) {
 	return f.value(Generation{Begin: begin})
 }
 
-// shows reports whether an element is shown.
-func (c *Cell) shows(f *Field) bool {
+// isVisible reports whether an element is shown.
+func (c *Cell) isVisible(f *Field) bool {
 	_, ok := c.Shown(f)
 	return ok
 }
 
 // Met returns the head of a list with some more elements, if they are hidden: a writer who meets them removes them.
 func (c *Cell) Met(fields []Field) *Cell {
-	fields = slices.DeleteFunc(fields, func(f Field) bool { return c.shows(&f) })
+	fields = slices.DeleteFunc(fields, func(f Field) bool { return c.isVisible(&f) })
 	if len(fields) == 0 {
 		return c
 	}
-	next, about := *c, *c.Collection
-	about.loaded = union(c.loaded, Sorted(fields), compareFields, func(f, _ Field) Field { return f })
-	next.Collection = &about
+	next, coll := *c, *c.Collection
+	coll.loaded = union(c.loaded, Sorted(fields), compareFields, func(f, _ Field) Field { return f })
+	next.Collection = &coll
 	return &next
 }
 
@@ -178,7 +178,7 @@ func between(all []Interval, n int) (out []Interval) {
 // AtEnds returns the head of a list with the elements in some stretches, if they are all at its ends; nil: they are not.
 func (c *Cell) AtEnds(wanted []Interval) *Cell {
 	n := c.NumElements()
-	if c.ends == nil || slices.ContainsFunc(wanted, func(s Interval) bool { return !c.ends.have(s, n) }) {
+	if c.ends == nil || slices.ContainsFunc(wanted, func(s Interval) bool { return !c.ends.cover(s, n) }) {
 		return nil
 	}
 	fields := make([]Field, 0, count(wanted))
@@ -194,14 +194,14 @@ func (c *Cell) AtEnds(wanted []Interval) *Cell {
 // WithElements returns the head of a list with the elements in some stretches.
 func (c *Cell) WithElements(wanted []Interval, fields []Field) *Cell {
 	next := c.With(fields)
-	next.stretches = wanted
+	next.intervals = wanted
 	return next
 }
 
 // element returns the i-th element that a view of a large list shows.
 func (v View) element(i int) *Field {
 	at := 0
-	for _, s := range v.stretches {
+	for _, s := range v.intervals {
 		if i >= s.At && i < s.At+s.N {
 			return &v.fields[at+i-s.At]
 		}
@@ -213,7 +213,7 @@ func (v View) element(i int) *Field {
 // Known returns the numbers of the elements that are at hand, from the left or from the right: of a large list, those
 // that were asked for.
 func (v View) Known(back bool) iter.Seq[int] {
-	known := v.stretches
+	known := v.intervals
 	if known == nil {
 		known = []Interval{{0, v.n}}
 	}

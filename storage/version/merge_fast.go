@@ -9,13 +9,13 @@ import (
 // replica that makes it, and then on each of the others. This file is Merge for these, and for
 // nothing else: it has no sets of dots to compute.
 
-// wholeBytes: of a collection that is no longer than this, a write is sent as the whole cell. Replicas
+// maxFullStateBytes: of a collection that is no longer than this, a write is sent as the whole cell. Replicas
 // that have what the writer had seen take it as it is, and others learn what they have missed.
-const wholeBytes = 512
+const maxFullStateBytes = 512
 
-// succeed returns the cell after the write d, which is an edit, if the writer of d had seen just what
+// applyNextEdit returns the cell after the write d, which is an edit, if the writer of d had seen just what
 // c is; ok is false if it had not, or if there is more to look at.
-func (c *Cell) succeed(d *Cell) (next *Cell, ok bool) {
+func (c *Cell) applyNextEdit(d *Cell) (next *Cell, ok bool) {
 	if !d.isEdit() {
 		return nil, false
 	}
@@ -27,11 +27,11 @@ func (c *Cell) isEdit() bool { return c.isOneWrite() && len(c.Totals) == 0 }
 
 // isOneWrite reports whether the cell is an edit that has settled nothing but itself in other fields than its own.
 func (c *Cell) isOneWrite() bool {
-	return c.isWrites() && len(c.Versions) == 1 && samePast(c.Missing, c.Versions[0].Past)
+	return c.isDelta() && len(c.Versions) == 1 && sameDots(c.Missing, c.Versions[0].Past)
 }
 
-// succeedHead is succeed for a head, which has been given the fields that d names.
-func (c *Cell) succeedHead(d *Cell) (next *Cell, ok bool) {
+// applyNextEditToHead is succeed for a head, which has been given the fields that d names.
+func (c *Cell) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
 	if !d.isEdit() || len(c.Versions) != 1 || len(c.Totals)+len(c.Missing) > 0 || len(c.Fields) > len(c.expiries()) {
 		return nil, false
 	}
@@ -43,31 +43,31 @@ func (c *Cell) succeedHead(d *Cell) (next *Cell, ok bool) {
 	if !ok {
 		return nil, false
 	}
-	e := editedOf(v, c.Collection)
+	e := newCollectionCellOf(v, c.Collection)
 	loaded := make([]Field, len(d.Fields))
 	for i := range d.Fields {
 		known := c.field(&d.Fields[i])
-		if loaded[i], ok = known.after(&d.Fields[i], v); !ok || loaded[i].Name[0] == 0 {
+		if loaded[i], ok = known.applyChange(&d.Fields[i], v); !ok || loaded[i].Name[0] == 0 {
 			return nil, false
 		}
 		if known != nil {
-			e.about.change(known, -1, begin)
+			e.collection.toggleField(known, -1, begin)
 		}
-		e.about.change(&loaded[i], 1, begin)
+		e.collection.toggleField(&loaded[i], 1, begin)
 	}
-	if e.about.isEmpty() {
+	if e.collection.isEmpty() {
 		return nil, false
 	}
-	e.about.follow(loaded, c.Collection, begin)
-	e.about.loaded, e.about.stretches, e.about.found = loaded, nil, nil
+	e.collection.updateEnds(loaded, c.Collection, begin)
+	e.collection.loaded, e.collection.intervals, e.collection.result = loaded, nil, nil
 	e.encode()
 	return &e.Cell, true
 }
 
-// after returns what becomes of a field, which may be nil, if v changes it. ok is false unless the writer of v had seen all
+// applyChange returns what becomes of a field, which may be nil, if v changes it. ok is false unless the writer of v had seen all
 // versions of the field, and either replaces them or only adds to their number.
-func (f *Field) after(change *Field, v *Version) (next Field, ok bool) {
-	next, replaces := *change, samePast(change.Past, v.Past)
+func (f *Field) applyChange(change *Field, v *Version) (next Field, ok bool) {
+	next, replaces := *change, sameDots(change.Past, v.Past)
 	next.Past = nil
 	if len(next.Live) > 1 || len(next.Live) == 1 && next.Live[0].Dot != v.Dot || !replaces && len(change.Past)+len(next.Live) > 0 {
 		return next, false
@@ -80,7 +80,7 @@ func (f *Field) after(change *Field, v *Version) (next Field, ok bool) {
 			return next, false
 		}
 	}
-	if next.Contributions = mergeTallies(f.Contributions, next.Contributions); !replaces {
+	if next.Contributions = mergeFieldContributions(f.Contributions, next.Contributions); !replaces {
 		next.Live = f.Live
 	}
 	return next, len(f.Past) == 0
@@ -92,20 +92,20 @@ func (c *Cell) afterEdit(v *Version, changes []Field) (next *Cell, ok bool) {
 	if !c.isSeenBy(v) {
 		return nil, false
 	}
-	room := len(c.Fields)
+	capacity := len(c.Fields)
 	for i := range changes {
 		if _, found := search(c.Fields, &changes[i]); !found {
-			room++
+			capacity++
 		}
 	}
-	fields, left := make([]Field, 0, room), c.Fields
+	fields, left := make([]Field, 0, capacity), c.Fields
 	for i := range changes {
 		var known *Field
 		at, found := search(left, &changes[i])
 		if fields, left = append(fields, left[:at]...), left[at:]; found {
 			known, left = &left[0], left[1:]
 		}
-		f, ok := known.after(&changes[i], v)
+		f, ok := known.applyChange(&changes[i], v)
 		if !ok {
 			return nil, false
 		}
@@ -119,20 +119,20 @@ func (c *Cell) afterEdit(v *Version, changes []Field) (next *Cell, ok bool) {
 // afterSet is afterEdit for the edit v of somebody who had seen just what c is, if it does nothing but give
 // another value to its only field, known. nil: it does more, or is not to be sent as the whole cell.
 func (c *Cell) afterSet(v *Version, known *Field, change *FieldChange) *Cell {
-	if known == nil || len(c.Fields) > 1 || !c.isSimple() || c.numbers > 0 || change.Value == nil || change.Context != nil ||
-		len(c.enc)-len(known.Live[0].Value)+len(change.Value) > wholeBytes {
+	if known == nil || len(c.Fields) > 1 || !c.isSimple() || c.counters > 0 || change.Value == nil || change.Context != nil ||
+		len(c.enc)-len(known.Live[0].Value)+len(change.Value) > maxFullStateBytes {
 		return nil
 	}
-	f := new(lone)
+	f := new(singleField)
 	f.live[0] = FieldVersion{Dot: v.Dot, Time: v.Time, Value: change.Value}
 	f.fields[0] = Field{Name: known.Name, hash: known.hash, Live: f.live[:]}
 	return newEdited(*v, Collection{Fields: f.fields[:], owned: true})
 }
 
-// isWithinWrite reports whether the merge of c with d is d: the writer of d had seen all that c is, and
+// isReplacedBy reports whether the merge of c with d is d: the writer of d had seen all that c is, and
 // d is the whole cell after that write.
-func (c *Cell) isWithinWrite(d *Cell) bool {
-	if !d.isSimple() || !c.isSeenBy(&d.Versions[0]) || c.numbers+d.numbers > 0 {
+func (c *Cell) isReplacedBy(d *Cell) bool {
+	if !d.isSimple() || !c.isSeenBy(&d.Versions[0]) || c.counters+d.counters > 0 {
 		return false
 	}
 	left := c.Fields
@@ -144,15 +144,15 @@ func (c *Cell) isWithinWrite(d *Cell) bool {
 		for len(left) > 0 && compareFields(&left[0], f) < 0 {
 			left = left[1:]
 		}
-		if len(left) == 0 || compareFields(&left[0], f) != 0 || !slices.EqualFunc(f.Live, left[0].Live, sameRevision) {
+		if len(left) == 0 || compareFields(&left[0], f) != 0 || !slices.EqualFunc(f.Live, left[0].Live, sameFieldVersion) {
 			return false
 		}
 	}
 	return true
 }
 
-// sameRevision reports whether two versions of a field that is no number are the same.
-func sameRevision(v, w FieldVersion) bool {
+// sameFieldVersion reports whether two versions of a field that is no number are the same.
+func sameFieldVersion(v, w FieldVersion) bool {
 	return v.Dot == w.Dot && v.Time == w.Time && (v.Value == nil) == (w.Value == nil) && bytes.Equal(v.Value, w.Value)
 }
 
@@ -192,13 +192,13 @@ func isClock(p DotSet, v *Version) bool {
 	if had {
 		left = left[1:]
 	}
-	if len(p) != at+1+len(left) || !samePast(p[:at], v.Past[:at]) || !samePast(p[at+1:], left) {
+	if len(p) != at+1+len(left) || !sameDots(p[:at], v.Past[:at]) || !sameDots(p[at+1:], left) {
 		return false
 	}
 	if was := v.Past[at : len(v.Past)-len(left)]; v.Dot.Counter != was.Highest(v.Dot.Actor)+1 || had && len(was[0].Extra) > 0 {
 		now = was.With(v.Dot, 0)[0] // rarely: the actor has left out some counters
 	}
-	return samePast(p[at:at+1], DotSet{now})
+	return sameDots(p[at:at+1], DotSet{now})
 }
 
 // manyFields is from how many fields on a merge asks whether it can take a cell as it is, and need not copy them.
@@ -216,12 +216,12 @@ func (c *Cell) Supersedes(old *Cell) bool {
 	if old.digest == c.digest || slices.ContainsFunc(old.Versions, isUnseen) {
 		return false
 	}
-	settled := c.settled()
+	observed := c.observed()
 	if old.Collection == nil {
-		return len(old.clock().Without(settled)) == 0
+		return len(old.clock().Without(observed)) == 0
 	}
 	hasUnsettled := func(f Field) bool {
-		return slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !settled.Contains(v.Dot) })
+		return slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !observed.Contains(v.Dot) })
 	}
-	return old.Rows != summary && old.numbers == 0 && old.within(settled) && !slices.ContainsFunc(old.Fields, hasUnsettled)
+	return old.Rows != summaryRowSet && old.counters == 0 && old.isCoveredBy(observed) && !slices.ContainsFunc(old.Fields, hasUnsettled)
 }

@@ -11,10 +11,10 @@ import (
 
 // quickly merges two cells as succeed.go does, if it does.
 func quickly(a, b *Cell) (*Cell, bool) {
-	if a.isWithinWrite(b) {
+	if a.isReplacedBy(b) {
 		return b, true
 	}
-	return a.succeed(b)
+	return a.applyNextEdit(b)
 }
 
 // Where a quick way merges two cells, it does what mergeFully does. The cells are what replicas hold,
@@ -24,7 +24,7 @@ func TestQuickMerges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		one := func(name string, n int) int { return rapid.IntRange(0, n-1).Draw(t, name) }
 		replicas, cells := make([]*Cell, 3), []*Cell{}
-		numbers, size := one("numbers", 4) == 0, 1+one("long", 2)*wholeBytes/2
+		numbers, size := one("numbers", 4) == 0, 1+one("long", 2)*maxFullStateBytes/2
 		try := func(a, b *Cell) *Cell {
 			if !a.IsCollection() || !b.IsCollection() {
 				return Merge(a, b)
@@ -113,7 +113,7 @@ func TestOnlyField(t *testing.T) {
 		replicas := make([]*Cell, 2)
 		for i := range rapid.IntRange(2, 12).Draw(t, "steps") {
 			at := one("replica", len(replicas))
-			change := FieldChange{Name: []byte(someFields[one("field", 12)/11]), Value: bytes.Repeat([]byte{byte(i)}, one("length", wholeBytes))}
+			change := FieldChange{Name: []byte(someFields[one("field", 12)/11]), Value: bytes.Repeat([]byte{byte(i)}, one("length", maxFullStateBytes))}
 			e := Edit{Kind: Hash, Expires: one("expires", 12) == 0, Expiry: 100, Changes: []FieldChange{change}}
 			was := replicas[at]
 			next, delta, _, err := was.Edit(Mint{Actor: actorOf(at), Time: Timestamp(i + 1), Now: 1}, e)
@@ -201,7 +201,7 @@ func TestNextWriteKeepsWhatIsTakenIn(t *testing.T) {
 	set := func(c *Cell, actor int, value string) (next, delta *Cell) {
 		changes := []FieldChange{{Name: []byte("f"), Value: []byte(value)}}
 		if c == nil {
-			changes = append(changes, FieldChange{Name: []byte("long"), Value: make([]byte, wholeBytes)})
+			changes = append(changes, FieldChange{Name: []byte("long"), Value: make([]byte, maxFullStateBytes)})
 		}
 		next, delta, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: Timestamp(1 + actor), Now: 1}, Edit{Kind: Hash, Changes: changes})
 		if err != nil {

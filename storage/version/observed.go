@@ -9,13 +9,13 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// saying returns a cell that says what c does of these fields, and nothing of the rest.
-func (c *Cell) saying(fields []Field) *Cell {
-	settled := c.settled()
+// deltaOf returns a cell that says what c does of these fields, and nothing of the rest.
+func (c *Cell) deltaOf(fields []Field) *Cell {
+	observed := c.observed()
 	for i := range fields {
-		fields[i].Past = fields[i].known(settled)
+		fields[i].Past = fields[i].observed(observed)
 	}
-	return newWrites(slices.Clone(c.Versions), c.Totals, fields, c.clock())
+	return newDelta(slices.Clone(c.Versions), c.Totals, fields, c.clock())
 }
 
 // Settled returns the writes whose effects a cell has, whatever they changed. nil: it is no collection.
@@ -23,13 +23,13 @@ func (c *Cell) Settled() DotSet {
 	if !c.IsCollection() {
 		return nil
 	}
-	return c.settled()
+	return c.observed()
 }
 
 // Heard returns all writes of which a collection may have something; nil: it is no collection, or has
 // increments, which have no dots.
 func (c *Cell) Heard() DotSet {
-	if !c.IsCollection() || c.counts() {
+	if !c.IsCollection() || c.hasContributions() {
 		return nil
 	}
 	p := c.clock()
@@ -45,9 +45,9 @@ func (c *Cell) WrittenAfter(ms int64) bool {
 }
 
 // HasUnobserved reports whether c may have something that a cell which has settled those writes has not.
-func (c *Cell) HasUnobserved(settled DotSet) bool {
-	return c.counts() || len(c.settled().Without(settled)) > 0 ||
-		slices.ContainsFunc(c.fields(), func(f Field) bool { return len(f.Past.Without(settled)) > 0 })
+func (c *Cell) HasUnobserved(observed DotSet) bool {
+	return c.hasContributions() || len(c.observed().Without(observed)) > 0 ||
+		slices.ContainsFunc(c.fields(), func(f Field) bool { return len(f.Past.Without(observed)) > 0 })
 }
 
 // Mark returns a hash of which writes the cell has. It is another one after each write, and after a
@@ -87,8 +87,8 @@ func (c *Cell) clock() (p DotSet) {
 	return p
 }
 
-// settled returns the dots that are settled in all fields.
-func (c *Cell) settled() DotSet {
+// observed returns the dots that are settled in all fields.
+func (c *Cell) observed() DotSet {
 	if c == nil || c.Collection == nil {
 		return c.clock() // whoever writes a string, or deletes a key, removes all fields
 	}

@@ -67,7 +67,7 @@ func (p Projection) IsWhole() bool {
 
 // Meets reports whether writes may change what a command sees that needs the part.
 func (p Projection) Meets(writes *Cell) bool {
-	return len(p.Names) == 0 || !writes.isWrites() || slices.ContainsFunc(writes.Fields, func(f Field) bool {
+	return len(p.Names) == 0 || !writes.isDelta() || slices.ContainsFunc(writes.Fields, func(f Field) bool {
 		return f.Name[0] == 0 || slices.ContainsFunc(p.Names, func(name []byte) bool { return bytes.Equal(name, f.Name[1:]) })
 	})
 }
@@ -81,7 +81,7 @@ const FieldOverhead = 256
 // OverLimit returns the head, marked to say that the part that was asked for is not loaded
 // because it is larger than its limit.
 func (c *Cell) OverLimit() *Cell {
-	next := c.copied()
+	next := c.cloneHead()
 	next.overLimit = true
 	return next
 }
@@ -101,10 +101,10 @@ func (c *Cell) Footprint() int {
 	for i := range c.loaded {
 		n += FieldOverhead + c.loaded[i].size()
 	}
-	if c.found != nil {
-		n += footprintOf(c.found.Members)
-		for i := range c.found.Among {
-			n += footprintOf(c.found.Among[i].Members)
+	if c.result != nil {
+		n += footprintOf(c.result.Members)
+		for i := range c.result.Among {
+			n += footprintOf(c.result.Among[i].Members)
 		}
 	}
 	return n

@@ -42,7 +42,7 @@ func (c *Cell) End() int64 {
 		end = max(v.Expiry, 1)
 	}
 	for len(c.Totals) > 0 {
-		if _, more := c.unseen(v, end); !more {
+		if _, more := c.unseenIncrements(v, end); !more {
 			break
 		}
 		if end = c.nextEnd(end); end == Forever {
@@ -125,7 +125,7 @@ func (c *Cell) render(v *Version, now int64) (Sibling, bool) {
 		return Sibling{Version: v}, now < c.Collection.end(v.Kind())
 	}
 	dead := v.Dead(now)
-	sum, more := c.unseen(v, now)
+	sum, more := c.unseenIncrements(v, now)
 	if !more {
 		if dead {
 			return Sibling{}, false

@@ -36,8 +36,8 @@ func (s Shown) Value() []byte {
 	return s[0].Value
 }
 
-func (v View) shown(f *Field) Shown {
-	best := f.newest(v.life)
+func (v View) visibleVersions(f *Field) Shown {
+	best := f.newest(v.generation)
 	switch {
 	case best == nil:
 		return nil
@@ -46,7 +46,7 @@ func (v View) shown(f *Field) Shown {
 	}
 	out := Shown{*best}
 	for i := range f.Live {
-		if w := &f.Live[i]; w != best && !w.Removed && v.life.Contains(w) {
+		if w := &f.Live[i]; w != best && !w.Removed && v.generation.Contains(w) {
 			out = append(out, *w)
 		}
 	}
@@ -58,12 +58,12 @@ func (v View) Look(name []byte) Shown {
 	f := newField(v.Kind, name)
 	if v.source != nil {
 		if known := v.source.Has(&f); known != nil {
-			return v.shown(known)
+			return v.visibleVersions(known)
 		}
 		return nil
 	}
 	if at, found := search(v.fields, &f); found {
-		return v.shown(&v.fields[at])
+		return v.visibleVersions(&v.fields[at])
 	}
 	return nil
 }
@@ -72,7 +72,7 @@ func (v View) Look(name []byte) Shown {
 // returns false.
 func (v View) Walk(from, to []byte, back bool, fn func(name []byte, s Shown) bool) {
 	visit := func(f *Field) bool {
-		s := v.shown(f)
+		s := v.visibleVersions(f)
 		return s == nil || fn(f.Name[1:], s)
 	}
 	if v.source != nil {
@@ -99,14 +99,14 @@ func (v View) before(name []byte) int {
 }
 
 // NumEntries returns how many entries a stream has.
-func (v View) NumEntries() int { return v.n - v.beside }
+func (v View) NumEntries() int { return v.n - v.metadata }
 
 // Taken returns the writes whose effects are here, but for those of an actor that come after one which is missing.
 func (v View) Taken() DotSet {
 	if !v.cell.IsCollection() {
 		return nil
 	}
-	known, missing := v.cell.settled(), v.cell.Missing
+	known, missing := v.cell.observed(), v.cell.Missing
 	if len(missing) == 0 {
 		return known
 	}
@@ -140,8 +140,8 @@ func (c *Cell) WalkEnds(from, to []byte, back bool, fn func(f *Field) bool) (res
 	if back {
 		side = 1
 	}
-	begin, end := c.ends[side].near, c.ends[1-side].near
-	visit := func(e near, i int) bool {
+	begin, end := c.ends[side].cache, c.ends[1-side].cache
+	visit := func(e endCache, i int) bool {
 		name := e.name(i)
 		return bytes.Compare(name, from) < 0 || bytes.Compare(name, to) >= 0 || fn(e.field(i))
 	}
@@ -204,8 +204,8 @@ func (v View) Counts(x Index) []KeyCount {
 	if indexes, ok := v.source.(IndexSource); ok {
 		return indexes.Counts(x)
 	}
-	if v.found != nil {
-		return v.found.Counts[string(x.Prefix)]
+	if v.result != nil {
+		return v.result.Counts[string(x.Prefix)]
 	}
 	counts := map[string]*KeyCount{}
 	v.Walk(x.Prefix, x.End(), false, func(name []byte, s Shown) bool {

@@ -11,7 +11,7 @@ func (c *Collection) MayHaveDeadFields() bool {
 	for _, k := range c.kinds {
 		kinds += min(1, k.fields)
 	}
-	return c.dead > 0 || kinds > 1 || kinds == 1 && c.hasEnded()
+	return c.dead > 0 || kinds > 1 || kinds == 1 && c.hasExpiry()
 }
 
 // HasDead reports whether something in the cell is dead at the Unix time now, in ms, and can only
@@ -25,7 +25,7 @@ func (c *Cell) HasDead(now int64) bool {
 		return false
 	}
 	return c.dead > 0 || slices.ContainsFunc(c.kinds, func(k kindCount) bool {
-		return k.fields > 0 && k.oldest < c.hidden(k.kind, now)
+		return k.fields > 0 && k.oldest < c.hiddenBefore(k.kind, now)
 	})
 }
 
@@ -42,7 +42,7 @@ func (c *Cell) WithoutDead(now int64) *Cell {
 	for i := range fields {
 		f := &fields[i]
 		if k := Kind(f.Name[0]); k != String {
-			before := c.hidden(k, now)
+			before := c.hiddenBefore(k, now)
 			f.Live = slices.DeleteFunc(slices.Clone(f.Live), func(v FieldVersion) bool { return v.Time < before })
 			f.Contributions = slices.DeleteFunc(slices.Clone(f.Contributions), func(t FieldContribution) bool { return t.Time < before })
 		}
@@ -51,14 +51,14 @@ func (c *Cell) WithoutDead(now int64) *Cell {
 		}
 	}
 	fields = slices.DeleteFunc(fields, func(f Field) bool { return f.empty() })
-	return newCollected(slices.Clone(c.Versions), c.Totals, fields, c.Missing)
+	return newCollectionCell(slices.Clone(c.Versions), c.Totals, fields, c.Missing)
 }
 
-// hidden returns the time before which fields of a kind were written that nobody sees any more.
-func (c *Cell) hidden(k Kind, now int64) Timestamp {
-	life, _ := GenerationOf(c.expiry(), now)
+// hiddenBefore returns the time before which fields of a kind were written that nobody sees any more.
+func (c *Cell) hiddenBefore(k Kind, now int64) Timestamp {
+	gen, _ := GenerationOf(c.expiry(), now)
 	if c.newest().Kind() != k && !slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Kind() == k }) {
 		return math.MaxInt64
 	}
-	return life.Begin
+	return gen.Begin
 }

@@ -144,7 +144,7 @@ func (w *pagedWorld) takeIn(i int) {
 		return
 	}
 	r.cut.store(r.cut.head.FinishTransfer(r.theirs))
-	if left := r.theirs.settled().Without(r.cut.head.settled()); len(left) > 0 {
+	if left := r.theirs.observed().Without(r.cut.head.observed()); len(left) > 0 {
 		w.fail("%d has taken in all of %d, and has not settled %v", i, r.from, left)
 	}
 	r.whole = Merge(r.whole, r.answer).State()
@@ -233,7 +233,7 @@ func TestHalfTakenIn(t *testing.T) {
 	}
 	set := func(names ...string) (e Edit) {
 		for _, name := range names {
-			e.Changes = append(e.Changes, FieldChange{Name: []byte(name), Value: bytes.Repeat([]byte("x"), wholeBytes)})
+			e.Changes = append(e.Changes, FieldChange{Name: []byte(name), Value: bytes.Repeat([]byte("x"), maxFullStateBytes)})
 		}
 		return e
 	}

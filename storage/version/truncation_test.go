@@ -140,7 +140,7 @@ func (w *twiceWorld) check(r *twice) {
 	v, ok := r.whole.View(w.now)
 	h := r.cut.head
 	if h.IsLarge() {
-		same := h.dead == r.whole.dead && h.numbers == r.whole.numbers && h.bytes == r.whole.bytes
+		same := h.dead == r.whole.dead && h.counters == r.whole.counters && h.bytes == r.whole.bytes
 		for k := Hash; k < knownKinds; k++ {
 			same = same && h.of(k).fields == r.whole.of(k).fields
 		}

@@ -10,17 +10,17 @@ import (
 // View is what plain commands see of a collection: the fields that are alive, each with its newest
 // value. It is valid for the time that it was made for.
 type View struct {
-	Kind   Kind
-	life   Generation
-	fields []Field // of the kind
-	n      int
-	beside int // of these, those of a stream that are not its entries
-	cell   *Cell
-	source Source // of the fields, if these are not at hand
+	Kind       Kind
+	generation Generation
+	fields     []Field // of the kind
+	n          int
+	metadata   int // of these, those of a stream that are not its entries
+	cell       *Cell
+	source     Source // of the fields, if these are not at hand
 
-	stretches []Interval // of a large list: which elements are in fields; nil: all of them
+	intervals []Interval // of a large list: which elements are in fields; nil: all of them
 	ends      *ends
-	found     *QueryResult // of a large sorted set; nil: all of it is here
+	result    *QueryResult // of a large sorted set; nil: all of it is here
 }
 
 // View returns what plain commands see of the key at the Unix time now, in ms. ok is false if it
@@ -35,28 +35,28 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 		return v, false
 	}
 	if v.fields = c.Fields; c.Rows > 0 {
-		v.fields, v.stretches, v.ends, v.found = c.loaded, c.stretches, c.ends, c.found
+		v.fields, v.intervals, v.ends, v.result = c.loaded, c.intervals, c.ends, c.result
 	}
-	if v.fields = ofKind(v.fields, v.Kind); v.stretches != nil && c.HasExpiredFields() {
-		v.fields = slices.DeleteFunc(slices.Clone(v.fields), func(f Field) bool { return !c.shows(&f) })
+	if v.fields = ofKind(v.fields, v.Kind); v.intervals != nil && c.HasExpiredFields() {
+		v.fields = slices.DeleteFunc(slices.Clone(v.fields), func(f Field) bool { return !c.isVisible(&f) })
 	}
-	if !c.hasEnded() {
-		v.n, v.beside = int(k.shown), int(k.beside)
+	if !c.hasExpiry() {
+		v.n, v.metadata = int(k.visible), int(k.metadata)
 		return v, v.n > 0
 	}
-	if v.life, _ = GenerationOf(c.expiry(), now); k.latest < v.life.Begin {
+	if v.generation, _ = GenerationOf(c.expiry(), now); k.latest < v.generation.Begin {
 		return v, false
 	}
 	switch begin, agreed := c.begin(); {
-	case agreed && begin == v.life.Begin:
-		v.n, v.beside = int(k.shown), int(k.beside)
+	case agreed && begin == v.generation.Begin:
+		v.n, v.metadata = int(k.visible), int(k.metadata)
 	case c.Rows > 0:
 		v.n = int(k.fields) // or fewer: see HidesSome
 	default:
 		for i := range v.fields {
-			if f := &v.fields[i]; f.shownIn(v.life.Begin) {
+			if f := &v.fields[i]; f.visibleIn(v.generation.Begin) {
 				v.n++
-				v.beside += int(f.isBeside())
+				v.metadata += int(f.isStreamMetadata())
 			}
 		}
 	}
@@ -105,23 +105,23 @@ func (v View) Given() View {
 }
 
 // Expiry returns the Unix ms at which the collection expires; 0: never.
-func (v View) Expiry() int64 { return v.life.End }
+func (v View) Expiry() int64 { return v.generation.End }
 
 // Get returns the value of a field.
 func (v View) Get(name []byte) (value []byte, ok bool) {
 	if f := v.field(name); f != nil {
-		return f.value(v.life)
+		return f.value(v.generation)
 	}
 	return nil, false
 }
 
-// nameRoom is how long a name may be that is looked for without an allocation.
-const nameRoom = 128
+// maxStackName is how long a name may be that is looked for without an allocation.
+const maxStackName = 128
 
 // field returns a field, which may be hidden; nil: there is none.
 func (v View) field(name []byte) *Field {
-	var room [nameRoom]byte
-	f := namedField(append(append(room[:0], byte(v.Kind)), name...))
+	var buf [maxStackName]byte
+	f := namedField(append(append(buf[:0], byte(v.Kind)), name...))
 	at, found := search(v.fields, &f)
 	if !found {
 		return nil
@@ -133,7 +133,7 @@ func (v View) field(name []byte) *Field {
 func (v View) All() iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		for i := range v.fields {
-			if value, ok := v.fields[i].value(v.life); ok && !yield(v.fields[i].Name[1:], value) {
+			if value, ok := v.fields[i].value(v.generation); ok && !yield(v.fields[i].Name[1:], value) {
 				return
 			}
 		}
@@ -142,9 +142,9 @@ func (v View) All() iter.Seq2[[]byte, []byte] {
 
 // At returns the i-th field of All, and its value. Of a large list it has to be one that was asked for.
 func (v View) At(i int) (name, value []byte) {
-	if v.stretches != nil {
+	if v.intervals != nil {
 		f := v.element(i)
-		value, _ = f.value(v.life)
+		value, _ = f.value(v.generation)
 		return f.Name[1:], value
 	}
 	if v.ends != nil && len(v.fields) == 0 { // see Cell.HasRanks
@@ -153,7 +153,7 @@ func (v View) At(i int) (name, value []byte) {
 		return name[1:], value
 	}
 	if v.n == len(v.fields) {
-		value, _ = v.fields[i].value(v.life)
+		value, _ = v.fields[i].value(v.generation)
 		return v.fields[i].Name[1:], value
 	}
 	for name, value = range v.All() {
@@ -169,7 +169,7 @@ func (v View) At(i int) (name, value []byte) {
 func (v View) Dense() View {
 	if v.n < len(v.fields) {
 		hidden := func(f Field) bool {
-			_, shown := f.value(v.life)
+			_, shown := f.value(v.generation)
 			return !shown
 		}
 		v.fields = slices.DeleteFunc(slices.Clone(v.fields), hidden)
@@ -208,7 +208,7 @@ func (v View) Scan(cursor uint64, count int, fn func(name, value []byte)) (next 
 				return f.cursor()
 			}
 		}
-		if value, ok := f.value(v.life); ok {
+		if value, ok := f.value(v.generation); ok {
 			fn(f.Name[1:], value)
 		}
 		n++
@@ -222,17 +222,17 @@ func (c *Collection) end(k Kind) (end int64) {
 	if fields.fields == 0 {
 		return 0
 	}
-	if !c.hasEnded() {
+	if !c.hasExpiry() {
 		return Forever
 	}
 	last := int64(0)
 	for i := range c.Fields[0].Live {
-		l := lifetimeIn(c.Fields[0].Live[i].Value)
+		l := generationIn(c.Fields[0].Live[i].Value)
 		if last = max(last, cmp.Or(l.End, Forever)); l.Begin <= fields.latest {
 			end = max(end, cmp.Or(l.End, Forever))
 		}
 	}
-	if last < Forever && fields.latest >= nextOf(&c.Fields[0]) {
+	if last < Forever && fields.latest >= implicitBegin(&c.Fields[0]) {
 		return Forever // it was written after the last end
 	}
 	return end
@@ -268,4 +268,4 @@ func (v View) emptiedBy(changes []FieldChange) bool {
 }
 
 // ValueOf returns the value that the view shows of a field that the caller has read itself.
-func (v View) ValueOf(f *Field) (value []byte, ok bool) { return f.value(v.life) }
+func (v View) ValueOf(f *Field) (value []byte, ok bool) { return f.value(v.generation) }

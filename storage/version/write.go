@@ -55,11 +55,11 @@ func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot Dot, err error) {
 		v.Value = []byte{}
 	}
 	if (c == nil || c.Collection == nil) && len(seen.Missing) == 0 && w.Numbers == nil {
-		v.Past = c.cutPast(seen.Past, m)
+		v.Past = c.truncatePast(seen.Past, m)
 		delta = newSingle(v)
 	} else {
-		v.Past = seen.Past.aged()
-		delta = c.put(m, v, seen.Missing, w)
+		v.Past = seen.Past.dropOldTimes()
+		delta = c.replaceCollection(m, v, seen.Missing, w)
 	}
 	next = Merge(c, delta)
 	if c != nil && m.MaxSiblings > 0 && len(next.Versions) > max(m.MaxSiblings, len(c.Versions)) {
@@ -82,10 +82,10 @@ func (m Mint) next(highest uint64) (Dot, error) {
 	return Dot{Actor: m.Actor, Counter: highest + 1}, nil
 }
 
-// cutPast bounds the clock of a new version to m.ClockMax pairs, the new dot's
+// truncatePast bounds the clock of a new version to m.ClockMax pairs, the new dot's
 // among them. A pair that holds the dot of a version now in the cell stays:
 // without it the write would not replace what its writer has seen.
-func (c *Cell) cutPast(p DotSet, m Mint) DotSet {
+func (c *Cell) truncatePast(p DotSet, m Mint) DotSet {
 	limit := m.ClockMax
 	if limit <= 0 || len(p) < limit {
 		return p
@@ -93,7 +93,7 @@ func (c *Cell) cutPast(p DotSet, m Mint) DotSet {
 	if _, ok := p.find(m.Actor); !ok {
 		limit--
 	}
-	return p.cut(limit, func(pair Pair) bool {
+	return p.truncate(limit, func(pair Pair) bool {
 		return pair.Actor == m.Actor || c != nil && slices.ContainsFunc(c.Versions, func(v Version) bool {
 			return v.Dot.Actor == pair.Actor && pair.contains(v.Dot.Counter)
 		})

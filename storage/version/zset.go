@@ -43,12 +43,12 @@ func ParseScore(value []byte) (score float64, ok bool) {
 	return score, true
 }
 
-// maxWhole is the least whole number from which on a score may be the sum of others and not have all digits.
-const maxWhole = 1 << 53
+// maxExactInteger is the least whole number from which on a score may be the sum of others and not have all digits.
+const maxExactInteger = 1 << 53
 
 // Whole returns a score as a whole number, if it is one and can be added to without loss.
 func Whole(score float64) (n int64, ok bool) {
-	if score != math.Trunc(score) || math.Abs(score) >= maxWhole {
+	if score != math.Trunc(score) || math.Abs(score) >= maxExactInteger {
 		return 0, false
 	}
 	return int64(score), true
@@ -91,12 +91,12 @@ func (c *Cell) AppendScorePosition(dst []byte, f *Field) []byte {
 	if !ok {
 		return nil
 	}
-	return Member{f.Name[1:], scoreIn(value)}.appendOrder(dst)
+	return Member{f.Name[1:], scoreIn(value)}.appendScorePosition(dst)
 }
 
-// appendOrder appends to dst the place of a sorted set's member by its score: the order of these places, as bytes, is that
+// appendScorePosition appends to dst the place of a sorted set's member by its score: the order of these places, as bytes, is that
 // of the members.
-func (m Member) appendOrder(dst []byte) []byte {
+func (m Member) appendScorePosition(dst []byte) []byte {
 	return append(appendScore(append(dst, inOrder), m.Score), m.Name...)
 }
 
@@ -119,20 +119,20 @@ func orderOf(score float64) uint64 {
 // Places returns between which places by their scores all members lie that are meant: [from, to). If the bounds are
 // names, it takes the first member to know which score all of them have.
 func (a *Among) Places(first Member) (from, to []byte) {
-	return a.From.place(a.ByName, first.Score, false), a.To.place(a.ByName, first.Score, true)
+	return a.From.position(a.ByName, first.Score, false), a.To.position(a.ByName, first.Score, true)
 }
 
-// place returns the least place that is not below a lower bound, or that is above an upper one.
-func (b *Bound) place(byName bool, score float64, upper bool) []byte {
+// position returns the least place that is not below a lower bound, or that is above an upper one.
+func (b *Bound) position(byName bool, score float64, upper bool) []byte {
 	switch {
 	case b.None && upper:
 		return []byte{inOrder + 1}
 	case b.None:
 		return []byte{inOrder}
 	case byName && b.Open != upper: // the next name
-		return append(Member{b.Name, score}.appendOrder(nil), 0)
+		return append(Member{b.Name, score}.appendScorePosition(nil), 0)
 	case byName:
-		return Member{b.Name, score}.appendOrder(nil)
+		return Member{b.Name, score}.appendScorePosition(nil)
 	case b.Open != upper:
 		return binary.BigEndian.AppendUint64([]byte{inOrder}, orderOf(b.Score)+1)
 	}
@@ -153,36 +153,36 @@ func (c *Cell) FirstPosition() []byte {
 const MaxFirstPosition = 1 << 10
 
 // WithFirstPosition returns the head with another such place. If the key has lately been a list or a stream, too, the ends are theirs.
-func (c *Cell) WithFirstPosition(place []byte) *Cell {
+func (c *Cell) WithFirstPosition(position []byte) *Cell {
 	if c.of(List).fields+c.of(Stream).fields > 0 {
 		return c
 	}
-	next, about := *c, c.forChange()
-	about.ends = &ends{{beyond: bytes.Clone(place[:min(len(place), MaxFirstPosition)])}, {beyond: []byte{inOrder + 1}}}
-	next.Collection = &about
+	next, coll := *c, c.mutableCopy()
+	coll.ends = &ends{{bound: bytes.Clone(position[:min(len(position), MaxFirstPosition)])}, {bound: []byte{inOrder + 1}}}
+	next.Collection = &coll
 	next.encode()
 	return &next
 }
 
 // ParseScorePosition returns the member that has a place by its score.
-func ParseScorePosition(place []byte) (m Member, ok bool) {
-	if len(place) < 1+8 || place[0] != inOrder {
+func ParseScorePosition(position []byte) (m Member, ok bool) {
+	if len(position) < 1+8 || position[0] != inOrder {
 		return m, false
 	}
-	bits := binary.BigEndian.Uint64(place[1:])
+	bits := binary.BigEndian.Uint64(position[1:])
 	if bits>>63 == 1 {
 		bits &^= 1 << 63
 	} else {
 		bits = ^bits
 	}
-	return Member{place[1+8:], math.Float64frombits(bits)}, true
+	return Member{position[1+8:], math.Float64frombits(bits)}, true
 }
 
 // Members are those of a sorted set, in the order of their scores. Of a large set they know what was asked for.
 type Members struct {
 	view   View
 	sorted []Member // nil: that took no sorting yet
-	found  *QueryResult
+	result *QueryResult
 }
 
 // Bound is one end of a stretch of scores or of names.
@@ -229,12 +229,12 @@ type RangeResult struct {
 func (c *Cell) IsSortedSet() bool { return c.IsLarge() && c.Kind() == SortedSet }
 
 // NumMembers returns how many members a large sorted set shows.
-func (c *Cell) NumMembers() int { return int(c.of(SortedSet).shown) }
+func (c *Cell) NumMembers() int { return int(c.of(SortedSet).visible) }
 
 // WithResult returns the head with the answer to the questions of a part.
 func (c *Cell) WithResult(f *QueryResult) *Cell {
-	next, about := *c, *c.Collection
-	about.found, next.Collection = f, &about
+	next, coll := *c, *c.Collection
+	coll.result, next.Collection = f, &coll
 	return &next
 }
 
@@ -252,25 +252,25 @@ func (f *QueryResult) Names() []Field {
 }
 
 // Members returns the members of a sorted set in their order.
-func (v View) Members() Members { return Members{view: v, found: v.found} }
+func (v View) Members() Members { return Members{view: v, result: v.result} }
 
 // Len returns how many there are.
 func (m *Members) Len() int { return m.view.n }
 
 // At returns the i-th one from the lowest score on.
 func (m *Members) At(i int) Member {
-	if m.found == nil {
+	if m.result == nil {
 		return m.all()[i]
 	}
 	at := 0
-	for _, s := range m.found.Stretches {
+	for _, s := range m.result.Stretches {
 		if i < s.At+s.N {
 			at += i - s.At
 			break
 		}
 		at += s.N
 	}
-	return m.found.Members[at]
+	return m.result.Members[at]
 }
 
 // all returns the members of a set that is here as a whole.
@@ -290,8 +290,8 @@ func SortMembers(all []Member) { slices.SortFunc(all, Member.compare) }
 
 // Rank returns how many members come before one.
 func (m *Members) Rank(name []byte) (rank int, ok bool) {
-	if m.found != nil {
-		return max(0, m.found.Rank), m.found.Rank >= 0
+	if m.result != nil {
+		return max(0, m.result.Rank), m.result.Rank >= 0
 	}
 	value, ok := m.view.Get(name)
 	if !ok {
@@ -308,8 +308,8 @@ func (m *Members) Rank(name []byte) (rank int, ok bool) {
 
 // Among returns those between two bounds.
 func (m *Members) Among(a *Among) []Member {
-	if m.found != nil {
-		return m.found.of(a).Members
+	if m.result != nil {
+		return m.result.of(a).Members
 	}
 	all := slices.Clone(a.within(m.all()))
 	if a.Back {
@@ -323,8 +323,8 @@ func (m *Members) Among(a *Among) []Member {
 
 // Count returns how many there are between two bounds, whatever limit there is.
 func (m *Members) Count(a *Among) int {
-	if m.found != nil {
-		return m.found.of(a).N
+	if m.result != nil {
+		return m.result.of(a).N
 	}
 	return len(a.within(m.all()))
 }

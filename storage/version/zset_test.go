@@ -28,12 +28,12 @@ func TestOrderOfMembers(t *testing.T) {
 				t.Fatalf("%s is read as %v (%v)", text, score, ok)
 			}
 			all[i] = Member{rapid.SliceOfN(rapid.Byte(), 0, 3).Draw(t, "name"), score}
-			at := all[i].appendOrder(nil)
+			at := all[i].appendScorePosition(nil)
 			if got, ok := ParseScorePosition(at); !ok || got.compare(all[i]) != 0 {
 				t.Fatalf("%v has the place %x, which is that of %v (%v)", all[i], at, got, ok)
 			}
 		}
-		if a, b := all[0].compare(all[1]), bytes.Compare(all[0].appendOrder(nil), all[1].appendOrder(nil)); a != b {
+		if a, b := all[0].compare(all[1]), bytes.Compare(all[0].appendScorePosition(nil), all[1].appendScorePosition(nil)); a != b {
 			t.Fatalf("%v and %v compare as %d, and their places as %d", all[0], all[1], a, b)
 		}
 	})
@@ -126,7 +126,7 @@ func TestMembers(t *testing.T) {
 		}
 		from, to := a.Places(want[0])
 		for _, m := range want {
-			at := m.appendOrder(nil)
+			at := m.appendScorePosition(nil)
 			inside := slices.ContainsFunc(some, func(s Member) bool { return s.compare(m) == 0 })
 			if (bytes.Compare(at, from) >= 0 && bytes.Compare(at, to) < 0) != inside {
 				t.Fatalf("%v has the place %x; %+v are the places from %x to %x", m, at, a, from, to)
