@@ -111,7 +111,7 @@ func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
 		if len(b.all) == 0 {
 			continue
 		}
-		n, err := m.store.Mend(ctx, b.all)
+		n, err := m.store.Repair(ctx, b.all)
 		if n > 0 {
 			m.opts.Logger.Info("repaired damaged rows from the other owners", "rows", n)
 		}
@@ -123,7 +123,7 @@ func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
 
 // replacements is a batch of cells that replace damaged rows together.
 type replacements struct {
-	all   []replica.Remedy
+	all   []replica.SlotRepair
 	cells int
 	bytes int
 	began time.Time
@@ -139,7 +139,7 @@ func (b *replacements) add(k wire.Key, cell *version.Cell, read time.Time) {
 		b.began = read
 	}
 	if n := len(b.all); n == 0 || b.all[n-1].Slot != k.Slot {
-		b.all = append(b.all, replica.Remedy{Slot: k.Slot, Read: read})
+		b.all = append(b.all, replica.SlotRepair{Slot: k.Slot, Read: read})
 	}
 	r := &b.all[len(b.all)-1]
 	if b.cells++; cell == nil {

@@ -102,7 +102,7 @@ func (d *delivery) appendMissing(ctx context.Context, node string, cells, out []
 	for i := range cells {
 		asks[i] = wire.Ask{Key: cells[i].Key, Digest: cells[i].Cell.Digest()}
 	}
-	body, err := ask(ctx, d.peers, node, wire.KindInspect, wire.AppendAsks(nil, asks))
+	body, err := ask(ctx, d.peers, node, wire.KindInspect, wire.AppendQueries(nil, asks))
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.Keye
 			if !isHead(kc) {
 				continue
 			}
-			if _, err := ask(ctx, d.peers, node, wire.KindPull, wire.AppendAsks(nil, []wire.Ask{{Key: kc.Key}})); err != nil {
+			if _, err := ask(ctx, d.peers, node, wire.KindPull, wire.AppendQueries(nil, []wire.Ask{{Key: kc.Key}})); err != nil {
 				return err
 			}
 		}

@@ -220,7 +220,7 @@ func TestExchangeOfLargeCollections(t *testing.T) {
 		one := func(name, value string) version.Edit {
 			return version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: []byte(name), Value: []byte(value)}}}
 		}
-		if differ(largeHash("a")); o.wire() < wire.WholeBytes {
+		if differ(largeHash("a")); o.wire() < wire.MinPagedBytes {
 			t.Error("the collection is not large")
 		}
 		sent := o.wire()
@@ -288,7 +288,7 @@ func TestExchangeWaitsForWrites(t *testing.T) {
 			o.nodes[1-i%2].put(written)
 			o.settled(time.Minute)
 			o.same()
-			if moved := o.wire() - sent; moved > wire.WholeBytes {
+			if moved := o.wire() - sent; moved > wire.MinPagedBytes {
 				t.Errorf("%d bytes were moved", moved)
 			}
 		}

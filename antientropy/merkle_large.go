@@ -37,14 +37,14 @@ func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.
 	if here, err := e.waitForInFlightWrite(ctx, from, k); here || err != nil {
 		return err
 	}
-	err := e.store.TakePages(ctx, k, func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error) {
+	err := e.store.PullCollection(ctx, k, func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error) {
 		body, err := from.ask(ctx, wire.KindFields, wire.AppendFieldsRequest(nil, k, rows, after))
 		if err != nil {
 			return wire.FieldsPage{}, err
 		}
 		return wire.DecodeFields(body)
 	})
-	if errors.Is(err, replica.ErrLifetimes) {
+	if errors.Is(err, replica.ErrGenerations) {
 		return e.pullInOneMessage(ctx, from, k)
 	}
 	return err
@@ -88,7 +88,7 @@ func (e *Exchange) waitForInFlightWrite(ctx context.Context, from *remoteTree, k
 
 // servePull queues a KindPull request, which is answered once the collection has been merged.
 func (e *Exchange) servePull(from string, body []byte, req responder) {
-	asks, err := wire.DecodeAsks(body)
+	asks, err := wire.DecodeQueries(body)
 	if err != nil || len(asks) != 1 {
 		req.Fail(wire.CodeMalformed, "it does not name one collection")
 		return

@@ -83,7 +83,7 @@ func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Ask, cells []*version
 		if err != nil {
 			continue
 		}
-		ask := wire.Ask{Key: k, Digest: c.Digest(), Both: true}
+		ask := wire.Ask{Key: k, Digest: c.Digest(), Exchange: true}
 		if c.IsLarge() {
 			ask.Seen = c.Settled()
 		}
@@ -133,7 +133,7 @@ func (p *repairPlan) add(k wire.Key, mine *version.Cell, theirs wire.Answer) (er
 	case theirs.Status == wire.Writes:
 		p.addWrites(k, mine, theirs)
 		return nil
-	case mine.IsLarge() && mine.Size() >= wire.WholeBytes:
+	case mine.IsLarge() && mine.Size() >= wire.MinPagedBytes:
 		if theirs.Cell != nil {
 			p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: theirs.Cell})
 		}
@@ -164,7 +164,7 @@ func (p *repairPlan) addWrites(k wire.Key, mine *version.Cell, theirs wire.Answe
 	if theirs.Cell != nil {
 		p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: theirs.Cell})
 	}
-	switch writes, _, ok := p.local.Lacking(k, theirs.Seen); {
+	switch writes, _, ok := p.local.MissingWrites(k, theirs.Seen); {
 	case !ok:
 		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: mine})
 	case writes != nil:

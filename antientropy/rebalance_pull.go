@@ -201,7 +201,7 @@ func (t *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p p
 	}
 	p.store = func(context.Context) error {
 		defer held.Recycle() // TakeIn keeps nothing of it
-		return t.replica.TakeIn(rows, read)
+		return t.replica.Ingest(rows, read)
 	}
 	return p, nil
 }

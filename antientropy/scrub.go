@@ -28,7 +28,7 @@ const (
 
 // Checked is a replica that can verify its own rows. *replica.Replica implements it.
 type Scrubbable interface {
-	Scrub(ctx context.Context, slot uint16) (replica.Scrubbed, error)
+	Scrub(ctx context.Context, slot uint16) (replica.ScrubResult, error)
 	Slot(slot uint16) merkle.SlotState
 }
 
@@ -103,7 +103,7 @@ func (s *Scrubber) scrub(ctx context.Context, slot uint16) {
 	s.mark(slot)
 }
 
-func (s *Scrubber) count(found replica.Scrubbed) {
+func (s *Scrubber) count(found replica.ScrubResult) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.status.Slots++

@@ -18,16 +18,16 @@ import (
 type shelf struct {
 	cells   uint32
 	checked map[uint16]int
-	wrong   map[uint16]replica.Scrubbed
+	wrong   map[uint16]replica.ScrubResult
 	broken  map[uint16]bool
 }
 
 func (s *shelf) Slot(uint16) merkle.SlotState { return merkle.SlotState{Cells: s.cells} }
 
-func (s *shelf) Scrub(_ context.Context, slot uint16) (replica.Scrubbed, error) {
+func (s *shelf) Scrub(_ context.Context, slot uint16) (replica.ScrubResult, error) {
 	s.checked[slot]++
 	if s.broken[slot] {
-		return replica.Scrubbed{}, errors.New("cannot be read")
+		return replica.ScrubResult{}, errors.New("cannot be read")
 	}
 	found := s.wrong[slot]
 	found.Cells = int(s.cells)
@@ -56,7 +56,7 @@ func TestScrubReachesEverySlot(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := &shelf{
 				cells: tc.cells, checked: map[uint16]int{}, broken: map[uint16]bool{3: true},
-				wrong: map[uint16]replica.Scrubbed{7: {LeavesWrong: 2}, 12000: {RowsDamaged: 1, LeavesWrong: 1}},
+				wrong: map[uint16]replica.ScrubResult{7: {LeavesWrong: 2}, 12000: {RowsDamaged: 1, LeavesWrong: 1}},
 			}
 			scrubber, marked := runScrub(t, s, tc.takes)
 			if len(s.checked) != storage.Slots {

@@ -41,7 +41,7 @@ func (n *node) damage(name string) {
 func (n *node) mend(name string, cell *version.Cell) {
 	n.rig.t.Helper()
 	k := key(name)
-	if _, err := n.replica.Mend(context.Background(), []replica.Remedy{{
+	if _, err := n.replica.Repair(context.Background(), []replica.SlotRepair{{
 		Slot: k.Slot, Cells: []wire.KeyedCell{{Key: k, Cell: cell}}, Read: time.Now(),
 	}}); err != nil {
 		n.rig.t.Fatal(err)

@@ -59,7 +59,7 @@ func TestWriteWaitsForFollowers(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		const held = 150 * time.Millisecond
 		n, heard, began := r.nodes["n1"], make(chan struct{}), time.Now()
-		n.replica.Report(func(*wire.ChangeBatch) <-chan struct{} { return heard })
+		n.replica.OnChanges(func(*wire.ChangeBatch) <-chan struct{} { return heard })
 		time.AfterFunc(held, func() { close(heard) })
 		if _, err := n.set("k", "v"); err != nil || time.Since(began) != held {
 			t.Errorf("the write takes %v (%v)", time.Since(began), err)

@@ -78,7 +78,7 @@ func TestDamagedRowIsNotAbsent(t *testing.T) {
 	if a := g.store.Actor(); a.Inc != 0 {
 		t.Errorf("nothing is lost yet, and it goes on as %v", a)
 	}
-	if _, err := g.Mend(ctx, []Remedy{{Slot: 5, Cells: []wire.KeyedCell{{Key: k, Cell: f.cell}}, Read: time.Now()}}); err != nil || g.value(k) != "theirs" {
+	if _, err := g.Repair(ctx, []SlotRepair{{Slot: 5, Cells: []wire.KeyedCell{{Key: k, Cell: f.cell}}, Read: time.Now()}}); err != nil || g.value(k) != "theirs" {
 		t.Errorf("mended: %v", err)
 	}
 	if s := g.DamageStats(); s != (DamageStats{Found: 1, Mended: 1}) || g.DamagedIn(5) {
@@ -107,7 +107,7 @@ func TestDamagedRowIsLookedFor(t *testing.T) {
 	}
 	f := newForeign(7, 0)
 	f.put(t, "theirs")
-	if _, err := g.Mend(t.Context(), []Remedy{{Slot: 5, Cells: []wire.KeyedCell{{Key: k, Cell: f.cell}}, Read: time.Now()}}); err != nil {
+	if _, err := g.Repair(t.Context(), []SlotRepair{{Slot: 5, Cells: []wire.KeyedCell{{Key: k, Cell: f.cell}}, Read: time.Now()}}); err != nil {
 		t.Error(err)
 	}
 }
@@ -150,11 +150,11 @@ func TestMendedRowsMintNewDots(t *testing.T) {
 		if _, err := g.Get(k); !storage.IsDamagedRow(err) {
 			t.Fatal(err)
 		}
-		remedy := Remedy{Slot: 5, Read: time.Now(), Lost: []wire.Key{k}}
+		remedy := SlotRepair{Slot: 5, Read: time.Now(), Lost: []wire.Key{k}}
 		if elsewhere != nil {
 			remedy.Lost, remedy.Cells = nil, []wire.KeyedCell{{Key: k, Cell: elsewhere}}
 		}
-		if _, err := g.Mend(context.Background(), []Remedy{remedy}); err != nil {
+		if _, err := g.Repair(context.Background(), []SlotRepair{remedy}); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := g.Get(k); storage.IsDamagedRow(err) != (elsewhere == nil) {
@@ -183,7 +183,7 @@ func TestLostCell(t *testing.T) {
 	if s := g.scrub(5); s.RowsDamaged != 1 || s.RowsRepaired != 0 {
 		t.Fatalf("%+v", s)
 	}
-	if n, err := g.Mend(ctx, []Remedy{{Slot: 5, Lost: []wire.Key{k}, Read: time.Now()}}); n != 0 || err != nil {
+	if n, err := g.Repair(ctx, []SlotRepair{{Slot: 5, Lost: []wire.Key{k}, Read: time.Now()}}); n != 0 || err != nil {
 		t.Fatal(n, err)
 	}
 	if _, err := g.Get(k); !storage.IsDamagedRow(err) {
@@ -224,8 +224,8 @@ func TestMendIsStale(t *testing.T) {
 	}
 	g = damaged(t, fs, g, rowOf(k))
 	defer g.close()
-	old := Remedy{Slot: 5, Cells: []wire.KeyedCell{{Key: k, Cell: ops[0].Next}}, Read: time.Now().Add(-2 * wire.OpLifetime)}
-	if n, err := g.Mend(context.Background(), []Remedy{old}); n != 0 || !errors.Is(err, ErrStale) {
+	old := SlotRepair{Slot: 5, Cells: []wire.KeyedCell{{Key: k, Cell: ops[0].Next}}, Read: time.Now().Add(-2 * wire.OpLifetime)}
+	if n, err := g.Repair(context.Background(), []SlotRepair{old}); n != 0 || !errors.Is(err, ErrStale) {
 		t.Errorf("%d mended, %v", n, err)
 	}
 	if _, err := g.Get(k); !storage.IsDamagedRow(err) {

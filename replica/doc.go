@@ -81,7 +81,7 @@
 // A row is damaged if its checksum does not match its bytes, or if it holds no valid cell.
 // Reading or writing it fails. Unless no other owner holds the cell, a write must not treat
 // it as absent: it could then mint a dot a second time, or replace versions that it has not
-// seen. A damaged row is remembered (damage.go) and stays until [Replica.Mend] replaces it
+// seen. A damaged row is remembered (damage.go) and stays until [Replica.Repair] replaces it
 // with what the other owners hold (mend.go), under the next incarnation. A damaged hint is
 // deleted, and its owner is marked for a full compare.
 //

@@ -235,7 +235,7 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 			if p.stored == nil && p.cell != nil && !p.key.Uncached {
 				g.r.filters.Add(p.slot, p.key.Hash)
 			}
-			g.tree.Move(p.key.Row, p.slot, p.stored, p.cell)
+			g.tree.Update(p.key.Row, p.slot, p.stored, p.cell)
 		}
 	}
 	g.tree.Write(b)

@@ -70,10 +70,10 @@ func (h *hooks) notifyIngested(all []*ingestJob) {
 // know have heard of it; nil: they have.
 type changeHook = func(*wire.ChangeBatch) (heard <-chan struct{})
 
-// Report has fn called with all keys that are stored, the replica's own or hints, whatever has brought them, as soon
+// OnChanges has fn called with all keys that are stored, the replica's own or hints, whatever has brought them, as soon
 // as readers find them. Whoever has written them is answered only when fn's channel is closed. fn must not block, nor
 // keep what it is given. nil: nobody wants to know, which costs nothing.
-func (r *Replica) Report(fn func(*wire.ChangeBatch) (announced <-chan struct{})) {
+func (r *Replica) OnChanges(fn func(*wire.ChangeBatch) (announced <-chan struct{})) {
 	if fn == nil {
 		r.hooks.onChanges.Store(nil)
 		return
@@ -94,7 +94,7 @@ func (g *group) reportChanges(works []work) (announced <-chan struct{}) {
 			_, p := g.findPending(u.row)
 			own[p] = true
 		}
-		if u.By != wire.Wiped { // FLUSHALL causes no events
+		if u.By != wire.ByFlush { // FLUSHALL causes no events
 			n.Events = append(n.Events, u.Events...)
 		}
 	}
@@ -108,7 +108,7 @@ func (g *group) reportChanges(works []work) (announced <-chan struct{}) {
 	}
 	announced = (*fn)(&n)
 	for u := range updates(works) {
-		u.Heard = announced
+		u.Announced = announced
 	}
 	return announced
 }

@@ -68,7 +68,7 @@ func TestReport(t *testing.T) {
 	for _, mode := range []storage.Durability{storage.Interval, storage.One, storage.Always} {
 		g := startRig(t, storage.Options{Durability: mode}, Options{Lanes: 1, MinTableBytes: 1})
 		news, heard := make(chan wire.ChangeBatch, 10), make(chan struct{})
-		g.Report(func(n *wire.ChangeBatch) <-chan struct{} {
+		g.OnChanges(func(n *wire.ChangeBatch) <-chan struct{} {
 			n = &wire.ChangeBatch{Changes: slices.Clone(n.Changes)}
 			for i := range n.Changes {
 				n.Changes[i].Key.Key = bytes.Clone(n.Changes[i].Key.Key)
@@ -102,7 +102,7 @@ func TestReport(t *testing.T) {
 		if err := <-answered; err != nil {
 			t.Fatal(err)
 		}
-		if batch.Ops[0].Heard != heard {
+		if batch.Ops[0].Announced != heard {
 			t.Errorf("%v: the writer cannot wait for those who hear of it", mode)
 		}
 		cell := batch.Ops[0].Next

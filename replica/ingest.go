@@ -57,10 +57,10 @@ type ingestJob struct {
 	err       error
 }
 
-// TakeIn merges rows that another replica holds into this one's own, and returns when they
+// Ingest merges rows that another replica holds into this one's own, and returns when they
 // are as durable as those of an ApplyBatch. Rows that were read longer than OpLifetime ago
 // are refused with ErrStale.
-func (r *Replica) TakeIn(p *wire.Rows, read time.Time) error {
+func (r *Replica) Ingest(p *wire.Rows, read time.Time) error {
 	rows, err := r.ingester.decodeRows(p)
 	if err != nil {
 		return err

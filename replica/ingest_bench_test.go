@@ -45,7 +45,7 @@ func BenchmarkTakeIn(b *testing.B) {
 			}
 			p, err := wire.DecodeRows(body, 0, 255)
 			if err == nil {
-				err = to.TakeIn(p, time.Now())
+				err = to.Ingest(p, time.Now())
 			}
 			if err != nil {
 				b.Fatal(err)

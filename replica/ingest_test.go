@@ -115,7 +115,7 @@ func TestTakeInMerges(t *testing.T) {
 		})
 		for _, slots := range [][2]uint16{{0, 1}, {2, 2}, {3, 9}} {
 			work.Go(func() {
-				if err := g.TakeIn(from.handOver(slots[0], slots[1], nil), time.Now()); err != nil {
+				if err := g.Ingest(from.handOver(slots[0], slots[1], nil), time.Now()); err != nil {
 					t.Error(err)
 				}
 			})
@@ -213,7 +213,7 @@ func TestTakeInIsNotTooOld(t *testing.T) {
 			g := startRig(t, storage.Options{}, Options{MinTableBytes: least})
 			read := time.Now()
 			time.Sleep(wire.OpLifetime + time.Millisecond)
-			if err := g.TakeIn(p, read); !errors.Is(err, ErrStale) {
+			if err := g.Ingest(p, read); !errors.Is(err, ErrStale) {
 				t.Errorf("tables from %d bytes on: %v", least, err)
 			}
 			if n, _ := g.Cells(); n != 0 {
@@ -232,7 +232,7 @@ func TestTakeInIsChecked(t *testing.T) {
 	for at := range 40 {
 		_, p := taken(t, 1, 20)
 		p.List[0].Sealed[at%len(p.List[0].Sealed)] ^= 1
-		if err := g.TakeIn(p, time.Now()); !errors.Is(err, wire.ErrMalformed) {
+		if err := g.Ingest(p, time.Now()); !errors.Is(err, wire.ErrMalformed) {
 			t.Errorf("byte %d: %v", at, err)
 		}
 	}
@@ -265,7 +265,7 @@ func TestCrashInTakeIn(t *testing.T) {
 		var work sync.WaitGroup
 		for _, part := range [][2]int{{0, 50}, {50, 120}, {120, 200}} {
 			work.Go(func() {
-				if err := g.TakeIn(&wire.Rows{List: p.List[part[0]:part[1]]}, time.Now()); err != nil {
+				if err := g.Ingest(&wire.Rows{List: p.List[part[0]:part[1]]}, time.Now()); err != nil {
 					t.Error(err)
 				}
 			})
@@ -283,7 +283,7 @@ func TestCrashInTakeIn(t *testing.T) {
 			}
 		})
 		work.Wait()
-		if mode != storage.Always { // otherwise everything is durable when TakeIn returns
+		if mode != storage.Always { // otherwise everything is durable when Ingest returns
 			if err := g.Sync(); err != nil {
 				t.Error(err)
 			}

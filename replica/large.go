@@ -121,7 +121,7 @@ func (g *group) rebuild(key cache.Key, slot uint16, other *version.Cell) error {
 	if other == nil {
 		return g.writeCollection(key, slot, nil, head.Join(intact))
 	}
-	return g.writeCollection(key, slot, nil, version.Merge(other, head.With(intact).Given(nil)))
+	return g.writeCollection(key, slot, nil, version.Merge(other, head.With(intact).FieldDelta(nil)))
 }
 
 // writeCollection makes next the pending cell of a key that is or was a collection, and splits it if

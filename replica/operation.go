@@ -21,9 +21,9 @@ type Tx struct {
 	mayBeStale bool // cell may be out of date
 }
 
-// Keep returns an access to the same cell for an operation that comes later in the same turn.
+// Retain returns an access to the same cell for an operation that comes later in the same turn.
 // tx itself ends when its operation's Run returns.
-func (tx *Tx) Keep() *Tx {
+func (tx *Tx) Retain() *Tx {
 	t := *tx
 	t.mayBeStale = true
 	return &t

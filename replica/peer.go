@@ -58,13 +58,13 @@ func (r forPeers) WriteCommitRecordForPeer(record wire.CommitRecord, sent versio
 }
 
 func (r forPeers) InspectForPeer(queries []wire.Ask, reply serve.Reply) {
-	b := &InspectBatch{Asks: queries}
+	b := &InspectBatch{Queries: queries}
 	b.Done = func(err error) { reply.Send(wire.AppendInspected(nil, b.Found), err) }
 	r.submitAsync(r.prepareInspect(b), &b.batchRows)
 }
 
 func (r forPeers) CollectForPeer(queries []wire.Ask, reply serve.Reply) {
-	b := &CollectBatch{Asks: queries}
+	b := &CollectBatch{Queries: queries}
 	b.Done = func(err error) { reply.Send(wire.AppendCollected(nil, b.Collected), err) }
 	r.submitAsync(r.prepareCollect(b), &b.batchRows)
 }
@@ -114,14 +114,14 @@ func (r forPeers) AnswerQuery(q wire.Ask, stripped, onlyCached bool) (a wire.Ans
 		return answerWith(cell), true, nil
 	}
 	if q.Seen != nil {
-		if writes, now, ok := r.Lacking(q.Key, q.Seen); ok {
+		if writes, now, ok := r.MissingWrites(q.Key, q.Seen); ok {
 			return wire.Answer{Status: wire.Writes, Cell: writes, Seen: now.Settled()}, true, nil
 		}
 	}
 	switch {
-	case (q.Both || q.Runs) && cell.Size() >= wire.WholeBytes:
+	case (q.Exchange || q.Runs) && cell.Size() >= wire.MinPagedBytes:
 		if q.Runs && !q.IsBehind(cell) {
-			return wire.Answer{Status: wire.Apart}, true, nil
+			return wire.Answer{Status: wire.Diverged}, true, nil
 		}
 		return wire.Answer{Status: wire.Writes}, true, nil
 	case onlyCached:
@@ -131,7 +131,7 @@ func (r forPeers) AnswerQuery(q wire.Ask, stripped, onlyCached bool) (a wire.Ans
 		if err != nil || !cell.IsLarge() {
 			return answerWith(cell), true, err
 		}
-		return wire.Answer{Status: wire.Writes, Cell: cell.Given(fields), Seen: cell.Settled()}, true, nil
+		return wire.Answer{Status: wire.Writes, Cell: cell.FieldDelta(fields), Seen: cell.Settled()}, true, nil
 	}
 	cell, err = r.collections.Whole(q.Key)
 	return answerWith(cell), true, err

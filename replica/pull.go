@@ -22,8 +22,8 @@ var (
 	ErrNotLarge = errors.New("the other node has another collection now")
 	// ErrReplaced: another attempt may succeed.
 	ErrReplaced = errors.New("the collection was replaced while another node's was taken in")
-	// ErrLifetimes: only the fields together could tell which of them are shown.
-	ErrLifetimes = errors.New("nodes have begun different lives of the collection: it can only be merged as a whole")
+	// ErrGenerations: only the fields together could tell which of them are shown.
+	ErrGenerations = errors.New("nodes have begun different lives of the collection: it can only be merged as a whole")
 )
 
 // puller lets one collection at a time be taken in.
@@ -54,9 +54,9 @@ func (p *puller) isPulling(row []byte) bool {
 	return t != nil && bytes.Equal(t.row.Row, row)
 }
 
-// TakePages merges another replica's large collection into this one's. ask gets its pages
+// PullCollection merges another replica's large collection into this one's. ask gets its pages
 // ([wire.AppendFieldsRequest]). It fails with ErrNotLarge if there is none.
-func (r *Replica) TakePages(ctx context.Context, k wire.Key, fetchPage func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error)) error {
+func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error)) error {
 	select {
 	case r.puller.running <- struct{}{}:
 		defer func() { <-r.puller.running }()
@@ -171,7 +171,7 @@ func (t *pull) run(g *group, _ int) error {
 		s.Last = &mine[len(mine)-1]
 		theirs = s.Of(theirs)
 	}
-	if next := head.TakeIn(t.theirs, s, mine, theirs); next != head {
+	if next := head.MergeSpan(t.theirs, s, mine, theirs); next != head {
 		if err = g.writeMerged(t.row, t.key.Slot, head.With(mine), nil, next); err != nil {
 			return err
 		}
@@ -205,7 +205,7 @@ func (t *pull) begin(g *group) error {
 		t.ended = true // what is here has replaced all that is there
 		return nil
 	case !head.CanSplit():
-		return ErrLifetimes
+		return ErrGenerations
 	default:
 		var fields []version.Field
 		head, fields = head.Cut(g.r.rowSets.Next(p.stored))

@@ -105,7 +105,7 @@ func TestTakePages(t *testing.T) {
 				step()
 			}
 		})
-		err := mine.TakePages(t.Context(), k, func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error) {
+		err := mine.PullCollection(t.Context(), k, func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error) {
 			if stops--; stops == 0 {
 				return wire.FieldsPage{}, errStopped
 			}
@@ -193,7 +193,7 @@ func TestRemoveWhatAPageBrought(t *testing.T) {
 		t.Fatal(err)
 	}
 	pages, late := 0, (*version.Cell)(nil)
-	err := mine.TakePages(t.Context(), k, pagesOf(theirs, k, 500, func() {
+	err := mine.PullCollection(t.Context(), k, pagesOf(theirs, k, 500, func() {
 		if pages++; pages == 2 {
 			ops, err := theirs.update(editOf(k, "new", names...))
 			if err != nil {
@@ -243,7 +243,7 @@ func TestLateWhileTakingPages(t *testing.T) {
 		t.Fatal(err)
 	}
 	pages := 0
-	err = mine.TakePages(t.Context(), k, pagesOf(theirs, k, 500, func() {
+	err = mine.PullCollection(t.Context(), k, pagesOf(theirs, k, 500, func() {
 		if pages++; pages != 10 {
 			return
 		}

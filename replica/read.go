@@ -68,10 +68,10 @@ func (r *Replica) Held(k wire.Key) (*version.Cell, error) {
 }
 
 // Digest returns the digest of what [Replica.Held] returns, 0 for no cell, and the cell's
-// [version.Cell.Heard]. It never reads the store: known is false if it would have to.
+// [version.Cell.KnownDots]. It never reads the store: known is false if it would have to.
 func (r *Replica) Digest(k wire.Key) (digest uint64, dots version.DotSet, known bool) {
 	cell, known := r.cachedWithHints(k)
-	return cell.Digest(), cell.Heard(), known
+	return cell.Digest(), cell.KnownDots(), known
 }
 
 // HasIncrements reports whether the cached cell holds increments. It never reads the store.
@@ -95,10 +95,10 @@ func (r *Replica) PendingHints(k wire.Key) int {
 	return n
 }
 
-// Lacking returns the recent writes to a large collection that a replica lacks if it has observed
+// MissingWrites returns the recent writes to a large collection that a replica lacks if it has observed
 // the given dots: a delta to merge, or nil. now is this replica's head. ok is false if the log of
 // recent writes cannot tell; the replicas then have to compare the whole collection.
-func (r *Replica) Lacking(k wire.Key, observed version.DotSet) (delta, now *version.Cell, ok bool) {
+func (r *Replica) MissingWrites(k wire.Key, observed version.DotSet) (delta, now *version.Cell, ok bool) {
 	if r.hasHints(k.Slot) {
 		return nil, nil, false // the log does not cover hints
 	}

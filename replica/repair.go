@@ -16,16 +16,16 @@ import (
 
 // This file replaces damaged rows of cells, and deletes damaged hints.
 
-// Remedy is what the other owners of a slot know of cells whose rows are damaged
+// SlotRepair is what the other owners of a slot know of cells whose rows are damaged
 // here.
-type Remedy struct {
+type SlotRepair struct {
 	Slot  uint16
 	Cells []wire.KeyedCell // what they hold, merged
 	Lost  []wire.Key       // cells that none of them holds; all of them have answered
 	Read  time.Time        // when the first of them was asked
 }
 
-// Mend replaces rows that are still damaged with the cells of the remedies, and marks those
+// Repair replaces rows that are still damaged with the cells of the remedies, and marks those
 // that nobody holds as lost: from then on writes, but not reads, treat the cell as absent.
 // Remedies that were read too long ago are refused with ErrStale. Mend returns how many rows
 // it has replaced, not counting slots that failed.
@@ -33,7 +33,7 @@ type Remedy struct {
 // It is no longer known how far this node's own counters had come in a damaged row. So the
 // node first moves on to its next incarnation (invariant: unique dots). That covers its increments too:
 // totals begin anew under the new actor (invariant: exactly-once increments).
-func (r *Replica) Mend(ctx context.Context, repairs []Remedy) (repaired int, err error) {
+func (r *Replica) Repair(ctx context.Context, repairs []SlotRepair) (repaired int, err error) {
 	if _, err := r.store.NextIncarnation(); err != nil {
 		return 0, fmt.Errorf("mending damaged rows: %w", err)
 	}
@@ -47,7 +47,7 @@ func (r *Replica) Mend(ctx context.Context, repairs []Remedy) (repaired int, err
 	return repaired, errors.Join(failed...)
 }
 
-func (r *Replica) repairSlot(ctx context.Context, m *Remedy) (repaired int, err error) {
+func (r *Replica) repairSlot(ctx context.Context, m *SlotRepair) (repaired int, err error) {
 	cells := make(map[string]*version.Cell, len(m.Cells))
 	for i := range m.Cells {
 		k := &m.Cells[i].Key
@@ -88,13 +88,13 @@ func (r *Replica) repairSlot(ctx context.Context, m *Remedy) (repaired int, err 
 // group. It reads the rows again, as they may have changed since the damage was found.
 // Damaged rows are written again if their cells are cached or in cells; the others are
 // remembered, and are in no leaf.
-func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*version.Cell) (s Scrubbed, err error) {
+func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*version.Cell) (s ScrubResult, err error) {
 	r := l.r
 	f, err := merkle.ScanSlot(ctx, r.store.Scan, slot, damage.MaxRows)
 	if err != nil {
 		return s, err
 	}
-	s = Scrubbed{LeavesWrong: f.WrongLeaves(r.Summary(slot)), RowsDamaged: len(f.Damaged)}
+	s = ScrubResult{LeavesWrong: f.WrongLeaves(r.Summary(slot)), RowsDamaged: len(f.Damaged)}
 	still := make(map[string]bool)
 	b := r.store.NewBatch()
 	for _, damaged := range f.Damaged {
@@ -122,7 +122,7 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 	l.group.tree.Write(b)
 	err = r.store.Write(b)
 	if l.group.tree.End(err); err != nil {
-		return Scrubbed{}, err
+		return ScrubResult{}, err
 	}
 	r.cache.EvictPrefix(storage.RowSlotStart(nil, slot))
 	r.filters.Invalidate(slot)
@@ -207,8 +207,8 @@ func (r *Replica) DamagedIn(slot uint16) bool { return r.damage.InSlot(slot) }
 // DamageStats counts the damaged rows.
 func (r *Replica) DamageStats() damage.Stats { return r.damage.Stats() }
 
-// Scrubbed is what Scrub has found of a slot.
-type Scrubbed struct {
+// ScrubResult is what Scrub has found of a slot.
+type ScrubResult struct {
 	Cells        int
 	LeavesWrong  int // leaves that did not match their cells, and now do
 	RowsDamaged  int // rows that could not be read as cells
@@ -219,25 +219,25 @@ type Scrubbed struct {
 // is in use. It corrects wrong leaves. Damaged rows are written again if their cells are
 // cached; the others are left for Mend. Until then they are in no leaf, so the slot's hashes
 // differ from those of every replica that holds their cells.
-func (r *Replica) Scrub(ctx context.Context, slot uint16) (Scrubbed, error) {
+func (r *Replica) Scrub(ctx context.Context, slot uint16) (ScrubResult, error) {
 	slot %= storage.Slots
 	kept, f, misordered, err := r.checkSlot(ctx, slot)
 	if err == nil {
 		err = r.rebuildOrders(slot, misordered)
 	}
 	if err != nil {
-		return Scrubbed{}, fmt.Errorf("scrubbing slot %d: %w", slot, err)
+		return ScrubResult{}, fmt.Errorf("scrubbing slot %d: %w", slot, err)
 	}
 	if len(f.Damaged) == 0 && f.WrongLeaves(kept) == 0 {
-		return Scrubbed{Cells: int(f.Cells)}, nil
+		return ScrubResult{Cells: int(f.Cells)}, nil
 	}
-	var s Scrubbed
+	var s ScrubResult
 	err = r.inLane(slot, func(l *lane) (err error) {
 		s, err = l.repairRows(ctx, slot, nil)
 		return err
 	})
 	if err != nil {
-		return Scrubbed{}, fmt.Errorf("mending slot %d: %w", slot, err)
+		return ScrubResult{}, fmt.Errorf("mending slot %d: %w", slot, err)
 	}
 	if s.LeavesWrong > 0 {
 		r.log.Warn("a slot was not what was kept of it", "slot", slot, "leaves", s.LeavesWrong)

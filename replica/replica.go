@@ -222,14 +222,14 @@ func (r *Replica) OnlyCoordinatorSyncs() bool { return r.durability == storage.O
 // Sync puts everything that has been acknowledged on disk, in every mode.
 func (r *Replica) Sync() error { return r.store.Probe() }
 
-// Stale reports whether a message that was sent at the time sent, by the sender's clock, is
+// IsStale reports whether a message that was sent at the time sent, by the sender's clock, is
 // too old to be accepted.
-func (r *Replica) Stale(sent version.Timestamp) bool {
+func (r *Replica) IsStale(sent version.Timestamp) bool {
 	return tooOld(sent, r.clock.Now().Millis())
 }
 
-// Age returns how long ago a message was sent that was sent at the time sent, by the sender's clock.
-func (r *Replica) Age(sent version.Timestamp) time.Duration {
+// MessageAge returns how long ago a message was sent that was sent at the time sent, by the sender's clock.
+func (r *Replica) MessageAge(sent version.Timestamp) time.Duration {
 	return time.Duration(r.clock.Now().Millis()-sent.Millis()) * time.Millisecond
 }
 
@@ -255,8 +255,8 @@ func (r *Replica) Serve(kind uint8, body []byte, sent version.Timestamp, to serv
 // work. The window is short, so that background work speeds up soon after the disk is free.
 func (r *Replica) ReadP99() time.Duration { return r.reads.P99(r.Uptime()) }
 
-// Hangs reports whether a sync of the disk is overdue by more than extra, or has just been.
-func (r *Replica) Hangs(extra time.Duration) bool {
+// DiskHangs reports whether a sync of the disk is overdue by more than extra, or has just been.
+func (r *Replica) DiskHangs(extra time.Duration) bool {
 	now := time.Now()
 	limit, hung := r.syncs.Limit(now, extra)
 	for _, l := range r.lanes {

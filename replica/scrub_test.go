@@ -49,7 +49,7 @@ func (g *rig) spoil(slot uint16, change func(*merkle.Summary)) {
 	}
 }
 
-func (g *rig) scrub(slot uint16) Scrubbed {
+func (g *rig) scrub(slot uint16) ScrubResult {
 	g.t.Helper()
 	s, err := g.Scrub(context.Background(), slot)
 	if err != nil {
@@ -92,7 +92,7 @@ func TestScrubMends(t *testing.T) {
 			g.spoil(5, func(s *merkle.Summary) { s.Hash[rapid.IntRange(0, merkle.LeavesPerSlot-1).Draw(t, "which")] ^= 1 })
 		}
 		if rapid.Bool().Draw(t, "count") {
-			g.spoil(5, func(s *merkle.Summary) { s.Mortal++ })
+			g.spoil(5, func(s *merkle.Summary) { s.Collectable++ })
 		}
 		right := g.Summary(5) == g.found()[5]
 		rows := 0
@@ -114,10 +114,10 @@ func TestScrubMends(t *testing.T) {
 			t.Fatalf("%+v of %d cells", s, g.Slot(5).Cells)
 		}
 		left := s.RowsDamaged - s.RowsRepaired
-		if again := g.scrub(5); again != (Scrubbed{Cells: s.Cells, RowsDamaged: left}) {
+		if again := g.scrub(5); again != (ScrubResult{Cells: s.Cells, RowsDamaged: left}) {
 			t.Fatalf("again: %+v, after %+v", again, s)
 		}
-		var remedy Remedy
+		var remedy SlotRepair
 		for i := range keys + 1 {
 			k := inSlot(5, i)
 			if _, err := g.Get(k); storage.IsDamagedRow(err) && damaged[i] {
@@ -130,7 +130,7 @@ func TestScrubMends(t *testing.T) {
 			t.Fatalf("%d cells cannot be read, %d of %+v are known", n, len(g.Damaged(false)), s)
 		}
 		remedy.Slot, remedy.Read = 5, time.Now()
-		if n, err := g.Mend(t.Context(), []Remedy{remedy}); err != nil || n != left {
+		if n, err := g.Repair(t.Context(), []SlotRepair{remedy}); err != nil || n != left {
 			t.Fatalf("%d of %d mended, %v", n, left, err)
 		}
 		for i := range remedy.Cells {
@@ -138,7 +138,7 @@ func TestScrubMends(t *testing.T) {
 				t.Fatalf("key %q is %v", remedy.Cells[i].Key.Key, c)
 			}
 		}
-		if again := g.scrub(5); again != (Scrubbed{Cells: s.Cells + left}) || len(g.Damaged(false)) > 0 {
+		if again := g.scrub(5); again != (ScrubResult{Cells: s.Cells + left}) || len(g.Damaged(false)) > 0 {
 			t.Fatalf("in the end: %+v, after %+v", again, s)
 		}
 		g.checkTree()
@@ -162,7 +162,7 @@ func TestScrubKeepsWhatIsCached(t *testing.T) {
 	}
 	before := g.Leaves(5)
 	g.write(k, []byte("damaged"))
-	if s := g.scrub(5); s != (Scrubbed{Cells: 1, RowsDamaged: 1, RowsRepaired: 1}) {
+	if s := g.scrub(5); s != (ScrubResult{Cells: 1, RowsDamaged: 1, RowsRepaired: 1}) {
 		t.Errorf("%+v", s)
 	}
 	if c := g.get(k); c.Digest() != ops[0].Next.Digest() || g.value(k) != "v" || g.Leaves(5) != before {
@@ -182,7 +182,7 @@ func TestScrubLeavesRoom(t *testing.T) {
 	}
 	before := g.Leaves(5)
 	g.write(k, nil)
-	if s := g.scrub(5); s != (Scrubbed{LeavesWrong: 1}) {
+	if s := g.scrub(5); s != (ScrubResult{LeavesWrong: 1}) {
 		t.Errorf("%+v", s)
 	}
 	if g.SlotHash(5) != 0 || g.get(k) != nil {
@@ -247,7 +247,7 @@ func TestScrubOnFullDisk(t *testing.T) {
 		g.write(inSlot(5, 1), []byte("damaged"))
 		fs.free.Store(1)
 		time.Sleep(2 * time.Second)
-		if s, err := g.Scrub(t.Context(), 5); !errors.Is(err, storage.ErrDiskFull) || s != (Scrubbed{}) {
+		if s, err := g.Scrub(t.Context(), 5); !errors.Is(err, storage.ErrDiskFull) || s != (ScrubResult{}) {
 			t.Errorf("%+v, %v", s, err)
 		}
 		if g.Leaves(5) != before {
@@ -255,7 +255,7 @@ func TestScrubOnFullDisk(t *testing.T) {
 		}
 		fs.free.Store(1 << 30)
 		time.Sleep(2 * time.Second)
-		if s := g.scrub(5); s != (Scrubbed{RowsDamaged: 1}) || g.SlotHash(5) != 0 { // it is in no leaf
+		if s := g.scrub(5); s != (ScrubResult{RowsDamaged: 1}) || g.SlotHash(5) != 0 { // it is in no leaf
 			t.Errorf("%+v", s)
 		}
 	})

@@ -69,14 +69,14 @@ func isCollectable(c *version.Cell, now int64) bool {
 func (r *Replica) Inspect(b *InspectBatch) { r.submit(r.prepareInspect(b), &b.batchRows) }
 
 func (r *Replica) prepareInspect(b *InspectBatch) work {
-	b.Found = make([]wire.Inspected, len(b.Asks))
-	return r.newWork(b, &b.batchRows, nil, len(b.Asks), func(n int) *wire.Key { return &b.Asks[n].Key })
+	b.Found = make([]wire.Inspected, len(b.Queries))
+	return r.newWork(b, &b.batchRows, nil, len(b.Queries), func(n int) *wire.Key { return &b.Queries[n].Key })
 }
 
-func (b *InspectBatch) slot(n int) uint16 { return b.Asks[n].Key.Slot }
+func (b *InspectBatch) slot(n int) uint16 { return b.Queries[n].Key.Slot }
 
 func (b *InspectBatch) run(g *group, n int) error {
-	k := &b.Asks[n].Key
+	k := &b.Queries[n].Key
 	p, err := g.load(b.keys[n], k.Slot)
 	if err != nil {
 		return err
@@ -117,14 +117,14 @@ func (g *group) hasHint(k *wire.Key) (bool, error) {
 func (r *Replica) Collect(b *CollectBatch) { r.submit(r.prepareCollect(b), &b.batchRows) }
 
 func (r *Replica) prepareCollect(b *CollectBatch) work {
-	b.Collected = make([]bool, len(b.Asks))
-	return r.newWork(b, &b.batchRows, nil, len(b.Asks), func(n int) *wire.Key { return &b.Asks[n].Key })
+	b.Collected = make([]bool, len(b.Queries))
+	return r.newWork(b, &b.batchRows, nil, len(b.Queries), func(n int) *wire.Key { return &b.Queries[n].Key })
 }
 
-func (b *CollectBatch) slot(n int) uint16 { return b.Asks[n].Key.Slot }
+func (b *CollectBatch) slot(n int) uint16 { return b.Queries[n].Key.Slot }
 
 func (b *CollectBatch) run(g *group, n int) error {
-	a := &b.Asks[n]
+	a := &b.Queries[n]
 	p, err := g.load(b.keys[n], a.Key.Slot)
 	if err != nil {
 		return err

@@ -37,7 +37,7 @@ func TestLongMembers(t *testing.T) {
 	if _, err := from.update(setMember(k, longMember(n), nil), addMembers(k, 100)); err != nil {
 		t.Fatal(err)
 	}
-	if err := to.TakePages(t.Context(), k, pagesOf(from, k, 250_000, func() {})); err != nil {
+	if err := to.PullCollection(t.Context(), k, pagesOf(from, k, 250_000, func() {})); err != nil {
 		t.Fatal(err)
 	}
 	for _, g := range []*rig{from, to} {

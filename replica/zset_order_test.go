@@ -346,7 +346,7 @@ func TestOrderIsMended(t *testing.T) {
 	if _, err := theirs.update(Update{Key: k, Operation: &always{Kind: Edit, Edit: e}}); err != nil {
 		t.Fatal(err)
 	}
-	if err := mine.TakePages(t.Context(), k, pagesOf(theirs, k, 2000, func() {})); err != nil {
+	if err := mine.PullCollection(t.Context(), k, pagesOf(theirs, k, 2000, func() {})); err != nil {
 		t.Fatal(err)
 	}
 	mine.checkOrders()

@@ -329,7 +329,7 @@ func isAlive(cell *version.Cell, now int64) bool {
 func (n *fakeNode) Count(_ context.Context, db uint8, in ...ring.Range) (k wire.KeyCount, err error) {
 	for _, key := range n.liveIn(wire.OnlyDB(db), in) {
 		cell, _ := n.Local(key)
-		k.See(cell, n.time().UnixMilli())
+		k.AddCell(cell, n.time().UnixMilli())
 	}
 	return k, nil
 }

@@ -69,9 +69,9 @@ func (c *Collector) certify(ctx context.Context, v *gossip.View, cells []candida
 		defer mu.Unlock()
 		found[node] = answers
 	}
-	err := c.askAll(ctx, v, wire.KindInspect, wire.AppendAsks(nil, cells), func() error {
+	err := c.askAll(ctx, v, wire.KindInspect, wire.AppendQueries(nil, cells), func() error {
 		done := make(chan error, 1)
-		b := &replica.InspectBatch{Asks: cells, Done: func(err error) { done <- err }}
+		b := &replica.InspectBatch{Queries: cells, Done: func(err error) { done <- err }}
 		c.store.Inspect(b)
 		err := <-done
 		keep(c.opts.Self, b.Found)
@@ -131,11 +131,11 @@ func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []cand
 // dropAt has one owner drop cells.
 func (c *Collector) dropAt(ctx context.Context, owner string, cells []candidate) error {
 	if owner != c.opts.Self {
-		_, _, err := peer.Ask(ctx, c.peers, owner, wire.KindCollect, wire.AppendAsks(nil, cells), callLimit)
+		_, _, err := peer.Ask(ctx, c.peers, owner, wire.KindCollect, wire.AppendQueries(nil, cells), callLimit)
 		return err
 	}
 	done := make(chan error, 1)
-	b := &replica.CollectBatch{Asks: cells, Done: func(err error) { done <- err }}
+	b := &replica.CollectBatch{Queries: cells, Done: func(err error) { done <- err }}
 	c.store.Collect(b)
 	if err := <-done; err != nil {
 		return err

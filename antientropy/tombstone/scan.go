@@ -73,7 +73,7 @@ func (f *scanner) retryLater(cells []candidate, now time.Duration) {
 // isOutdated reports whether a certificate for cells of a slot, made at then, is out of date:
 // the slot has been scanned since, or nothing in it can be dead.
 func (f *scanner) isOutdated(slot uint16, then time.Duration) bool {
-	return f.slots[slot].last > then || f.store.Slot(slot).Mortal == 0
+	return f.slots[slot].last > then || f.store.Slot(slot).Collectable == 0
 }
 
 // reset makes every slot due for a scan.
@@ -88,7 +88,7 @@ func (l *scanTimes) scanBy(then time.Duration) {
 
 // due reports whether a slot may have new dead cells.
 func (l *scanTimes) due(s merkle.SlotState, now time.Duration) bool {
-	if s.Mortal == 0 {
+	if s.Collectable == 0 {
 		return false
 	}
 	changed := l.last == 0 || s.Changed >= l.last

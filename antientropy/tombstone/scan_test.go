@@ -17,16 +17,16 @@ func TestSlotsAreLookedAtWhenSomethingMayHaveDied(t *testing.T) {
 		now  time.Duration
 		want bool
 	}{
-		"never looked at":                {scanTimes{}, merkle.SlotState{Mortal: 1}, 9 * s, true},
+		"never looked at":                {scanTimes{}, merkle.SlotState{Collectable: 1}, 9 * s, true},
 		"nothing in it can die":          {scanTimes{}, merkle.SlotState{Cells: 9}, 9 * s, false},
-		"changed just now":               {scanTimes{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - scanQuiet/2}, 9 * s, false},
-		"changed, and quiet since":       {scanTimes{last: s}, merkle.SlotState{Mortal: 1, Changed: 9*s - scanQuiet}, 9 * s, true},
-		"never quiet, for long":          {scanTimes{last: s}, merkle.SlotState{Mortal: 1, Changed: scanPatience + s}, scanPatience + s, true},
-		"not changed":                    {scanTimes{last: 5 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
-		"something in it expires now":    {scanTimes{last: 5 * s, next: 9 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, true},
-		"something in it expires later":  {scanTimes{last: 5 * s, next: 10 * s}, merkle.SlotState{Mortal: 1, Changed: 4 * s}, 9 * s, false},
-		"looked at as it changed":        {scanTimes{last: 5 * s}, merkle.SlotState{Mortal: 1, Changed: 5 * s}, 9 * s, true},
-		"not changed since the start":    {scanTimes{last: 5 * s}, merkle.SlotState{Mortal: 1}, 9 * s, false},
+		"changed just now":               {scanTimes{last: s}, merkle.SlotState{Collectable: 1, Changed: 9*s - scanQuiet/2}, 9 * s, false},
+		"changed, and quiet since":       {scanTimes{last: s}, merkle.SlotState{Collectable: 1, Changed: 9*s - scanQuiet}, 9 * s, true},
+		"never quiet, for long":          {scanTimes{last: s}, merkle.SlotState{Collectable: 1, Changed: scanPatience + s}, scanPatience + s, true},
+		"not changed":                    {scanTimes{last: 5 * s}, merkle.SlotState{Collectable: 1, Changed: 4 * s}, 9 * s, false},
+		"something in it expires now":    {scanTimes{last: 5 * s, next: 9 * s}, merkle.SlotState{Collectable: 1, Changed: 4 * s}, 9 * s, true},
+		"something in it expires later":  {scanTimes{last: 5 * s, next: 10 * s}, merkle.SlotState{Collectable: 1, Changed: 4 * s}, 9 * s, false},
+		"looked at as it changed":        {scanTimes{last: 5 * s}, merkle.SlotState{Collectable: 1, Changed: 5 * s}, 9 * s, true},
+		"not changed since the start":    {scanTimes{last: 5 * s}, merkle.SlotState{Collectable: 1}, 9 * s, false},
 		"gone since something was to be": {scanTimes{last: 5 * s, next: 6 * s}, merkle.SlotState{}, 9 * s, false},
 	} {
 		if got := c.l.due(c.slot, c.now); got != c.want {

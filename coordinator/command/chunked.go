@@ -214,7 +214,7 @@ func (c *Call) ReadSnapshot(s *replica.Snapshot, proto int) {
 	c.tx = Tx{Now: c.Now, cell: cell, env: c.Env}
 	switch v := c.tx.Collection(c.Kind); {
 	case !cell.IsLarge() || v.Len() == 0: // the command needs no fields
-	case cell.HidesSome(c.Now): // the head's element count is not exact
+	case cell.VisibleCountUnknown(c.Now): // the head's element count is not exact
 		cell, c.Err = s.Whole()
 	default:
 		call := c.detached()

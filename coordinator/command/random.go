@@ -25,7 +25,7 @@ func parseRandomCount(arg []byte) (int64, error) {
 
 // randomOne answers an element that is chosen at random.
 func randomOne(v version.View) Reply {
-	v = v.Given()
+	v = v.Loaded()
 	if v.Len() == 0 {
 		return Reply{}
 	}
@@ -35,7 +35,7 @@ func randomOne(v version.View) Reply {
 
 // eachRandom calls fn with n distinct random elements, or with all if there are no more than n.
 func eachRandom(v version.View, n int64, fn func(name, value []byte)) {
-	v = v.Given()
+	v = v.Loaded()
 	size := int64(v.Len())
 	switch {
 	case size == 0 || n == 0:

@@ -61,7 +61,7 @@ func valueReply(c *Call, value []byte) Reply {
 
 // randomWithRepeats answers a negative count: each element is drawn from all that are loaded.
 func randomWithRepeats(tx *Tx, c *Call, v version.View) Reply {
-	loaded := v.Given().Dense()
+	loaded := v.Loaded().Dense()
 	if loaded.Len() == 0 {
 		return Array()
 	}

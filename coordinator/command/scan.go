@@ -60,7 +60,7 @@ func scanCollection(tx *Tx, c *Call) Reply {
 		if err != nil {
 			return tx.Fail(err)
 		}
-		isSmall := v.Len() <= maxIntset && v.Given().Len() == v.Len() && isPacked(v)
+		isSmall := v.Len() <= maxIntset && v.Loaded().Len() == v.Len() && isPacked(v)
 		found := func(name, value []byte) {
 			if pattern != nil && !Glob(pattern, name) {
 				return

@@ -63,7 +63,7 @@ func (s *jobQueue) init() { s.filled.L = &s.mu }
 // runs the commands, and beyond a bound they are refused.
 func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp, from route.Answerer) {
 	s := &fw.queue
-	if fw.replica.Stale(sent) {
+	if fw.replica.IsStale(sent) {
 		// The sender has long reported that these commands may have run. To run them now,
 		// after a process was frozen, would overwrite what was written since.
 		from.Fail(wire.CodeStale, "the commands were sent too long ago")
@@ -133,7 +133,7 @@ func (s *jobQueue) reportDelays(fw *Forwarder) {
 // delayReason returns why commands take long here.
 func (fw *Forwarder) delayReason() peer.Delay {
 	waits := fw.router.WriteWindow("").QueueDelay()
-	if fw.replica.Hangs(2 * waits) {
+	if fw.replica.DiskHangs(2 * waits) {
 		return peer.DiskHangs
 	}
 	return peer.Busy

@@ -290,7 +290,7 @@ func (k *counter) countMerged(ctx context.Context, in ring.Range) (err error) {
 	w := walk{dbs: dbs, to: in.Hi, live: now, wanted: func() int { return wire.MaxPage }} // there is no limit
 	w.found = func(key wire.Key, copies []*version.Cell) {
 		one := wire.DBCount{DB: key.DB}
-		switch one.See(copies[0], now); {
+		switch one.AddCell(copies[0], now); {
 		case one.Live == 0 || k.what.Others && key.DB == 0:
 		case key.DB == 0:
 			n.Add(one.KeyCount)

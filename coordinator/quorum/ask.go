@@ -166,7 +166,7 @@ func (d *readDriver) parseAnswer(g *readGroup, l *readLeg) (err error) {
 	later := l.asked[:0]
 	for i, at := range l.asked {
 		it, a := &d.items[g.items[at]], d.answers[i]
-		if a.Status == wire.Apart || a.IsAhead() && (!l.owner || d.q.router.Health(l.Node) <= route.Degraded) {
+		if a.Status == wire.Diverged || a.IsAhead() && (!l.owner || d.q.router.Health(l.Node) <= route.Degraded) {
 			// That node cannot run the command instead. It is asked for what the command needs, if that can be said.
 			it.diverged, d.encoded.group, a.Status = true, -1, wire.Later
 			if len(it.projection.Names) == 0 && !it.projection.IsWhole() && (it.local.IsLarge() || !it.projection.Lazy) {

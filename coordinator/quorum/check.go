@@ -62,7 +62,7 @@ func (q *Quorums) mustReadFirst(w *Write) bool {
 		return false
 	}
 	head, err := q.replica.Head(key)
-	return err == nil && !head.Knows(w.Seen)
+	return err == nil && !head.HasObserved(w.Seen)
 }
 
 // planReads returns a reader of the keys that have to be read first, nil if there

@@ -42,7 +42,7 @@ func (d *readDriver) reportSloppyRead(g *readGroup) {
 // replica that has made a write, and the quorum need not include that replica.
 func (d *writeDriver) awaitFollowers() {
 	for n := range d.batch.Ops {
-		if heard := d.batch.Ops[n].Heard; heard != nil {
+		if heard := d.batch.Ops[n].Announced; heard != nil {
 			<-heard
 		}
 	}

@@ -110,7 +110,7 @@ func (rt *Router) ServeProxy(body []byte, sent version.Timestamp, from Answerer)
 		from.Fail(wire.CodeNoAnswer, "this node passes on too many requests already")
 		return
 	}
-	rt.peers.Call(r.to, peer.Foreground, r.kind, r.body, now.Add(r.left-rt.replica.Age(sent)), func(reply peer.Reply) {
+	rt.peers.Call(r.to, peer.Foreground, r.kind, r.body, now.Add(r.left-rt.replica.MessageAge(sent)), func(reply peer.Reply) {
 		rt.proxying.Add(-1)
 		switch err := reply.Err.(type) {
 		case nil:

@@ -18,7 +18,7 @@ func (rt *Router) RelayRead(asker string, body []byte, from Answerer, itself fun
 	}
 	within := rt.opts.Timeout / relayShare
 	late := time.AfterFunc(within, itself) // a call may take longer than its deadline
-	rt.peers.Call(owner, peer.Foreground, wire.KindRead, wire.AskingOwner(body), time.Now().Add(within), func(r peer.Reply) {
+	rt.peers.Call(owner, peer.Foreground, wire.KindRead, wire.AsOwnerRead(body), time.Now().Add(within), func(r peer.Reply) {
 		switch inTime := late.Stop(); {
 		case !inTime:
 		case r.Err != nil:

@@ -2,7 +2,7 @@
 // and for those that subscribe to events of keys. resp/invalidate.go says what a node then tells its clients.
 //
 // A node that has such clients is a follower of every member: it says so, and repeats that every [heartbeat]. From then on the member
-// reports each key that it stores, whatever has brought it: a client, another owner, a repair, a hint ([replica.Replica.Report]).
+// reports each key that it stores, whatever has brought it: a client, another owner, a repair, a hint ([replica.Replica.OnChanges]).
 // A member without followers does nothing of this.
 //
 // # One announcement for one change

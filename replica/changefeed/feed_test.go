@@ -70,8 +70,8 @@ func start(names ...string) (*network, func()) {
 			Others: func() []string {
 				return slices.DeleteFunc(slices.Clone(names), func(o string) bool { return o == name })
 			},
-			Report: func(fn func(*wire.ChangeBatch) (heard <-chan struct{})) { n.set(func() { n.fn = fn }) },
-			Hear: func(news *wire.ChangeBatch) {
+			SetHook: func(fn func(*wire.ChangeBatch) (heard <-chan struct{})) { n.set(func() { n.fn = fn }) },
+			Deliver: func(news *wire.ChangeBatch) {
 				n.set(func() {
 					if news.All != 0 {
 						n.heard = append(n.heard, "all")

@@ -299,7 +299,7 @@ func TestModelConcurrentWrites(t *testing.T) {
 // Writes one after the other are announced exactly once each, with their client, however far the other owners are behind.
 func TestModelOneAnnouncement(t *testing.T) {
 	checkModel(t, false, func(t *rapid.T, m *model) {
-		authors := rapid.SliceOfN(rapid.SampledFrom([]uint64{writerNumber, 0, wire.Wiped}), 1, 8).Draw(t, "authors")
+		authors := rapid.SliceOfN(rapid.SampledFrom([]uint64{writerNumber, 0, wire.ByFlush}), 1, 8).Draw(t, "authors")
 		for _, by := range authors {
 			r := m.anyReplica()
 			m.store(r, m.made, wire.Replicated, 0)

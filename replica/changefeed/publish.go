@@ -156,7 +156,7 @@ func (f *Feed) setSubscribers(all []*subscriber) {
 		events |= sub.wants.Events
 	}
 	f.events.Store(uint32(events))
-	f.opts.Report(report)
+	f.opts.SetHook(report)
 }
 
 // Events returns the classes of events that anybody wants to hear of.

@@ -37,11 +37,11 @@ type Options struct {
 	Owners func(slot uint16) []string
 	// Others returns the names of all other members.
 	Others func() []string
-	// Report has a function called with all that is stored here ([replica.Replica.Report]); nil: with nothing.
-	Report func(func(*wire.ChangeBatch) (heard <-chan struct{}))
-	// Hear is told what is new on any node, this one included: of each change once, if nothing fails. It must not block, call
+	// SetHook has a function called with all that is stored here ([replica.Replica.OnChanges]); nil: with nothing.
+	SetHook func(func(*wire.ChangeBatch) (heard <-chan struct{}))
+	// Deliver is told what is new on any node, this one included: of each change once, if nothing fails. It must not block, call
 	// the Follow, nor keep what it is given.
-	Hear func(*wire.ChangeBatch)
+	Deliver func(*wire.ChangeBatch)
 	// Wants says what this node's clients need to hear of now.
 	Wants func() wire.Subscription
 }
@@ -74,7 +74,7 @@ var noAck = wire.SubscriptionAck{Strict: true}
 // New returns a Follow. It goes on following only while Run runs.
 func New(o Options) *Feed {
 	f := &Feed{opts: o, acks: map[string]memberAck{}, subscribing: make(chan struct{}, 1)}
-	f.inbox = newInbox(o.Hear, o.Owners, func(name string) bool { return name == o.Self || o.Peers.Up(name) })
+	f.inbox = newInbox(o.Deliver, o.Owners, func(name string) bool { return name == o.Self || o.Peers.Up(name) })
 	f.reads.start = time.Now()
 	f.subscribers.Store(new([]*subscriber))
 	f.subscription.Store(new(wire.Subscription))
@@ -103,7 +103,7 @@ func (f *Feed) isSubscribed(wanted wire.Subscription) bool {
 
 // Run follows the others as long as this node's clients want it.
 func (f *Feed) Run(ctx context.Context) error {
-	defer f.opts.Report(nil)
+	defer f.opts.SetHook(nil)
 	var timeouts sync.WaitGroup
 	defer timeouts.Wait()
 	timeouts.Go(func() { f.inbox.run(ctx) })
@@ -185,7 +185,7 @@ func (f *Feed) recordAck(name string, ack memberAck, relied bool) {
 	if ack.Number != was.Number || was.Strict && !ack.Strict {
 		f.inbox.reset()
 		if relied {
-			f.opts.Hear(&wire.ChangeBatch{All: wire.AllClients})
+			f.opts.Deliver(&wire.ChangeBatch{All: wire.AllClients})
 		}
 	}
 }

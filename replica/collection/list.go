@@ -202,7 +202,7 @@ func (l *Loader) withExpiredElements(head *version.Cell) (*version.Cell, error) 
 			return nil, err
 		}
 	}
-	return head.Met(sample), nil
+	return head.WithExpired(sample), nil
 }
 
 // valueSearch is a linear search for the list elements that equal a value.

@@ -53,7 +53,7 @@ const maxJoinedBytes = 1 << 20
 
 func planFor(head *version.Cell, p *version.Projection, now int64) plan {
 	switch {
-	case head.HidesSome(now) || p.Count > 0 && head.HasInvisibleRows() && head.Size() <= maxJoinedBytes:
+	case head.VisibleCountUnknown(now) || p.Count > 0 && head.HasInvisibleRows() && head.Size() <= maxJoinedBytes:
 		return joinAll // a few fields would not tell what is visible
 	case p.Head:
 		return headOnly
@@ -198,7 +198,7 @@ func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
 		if err != nil || len(found) < p.Count || p.Shown == 0 {
 			return found, err
 		}
-		if v, _ := l.Head.With(found).View(l.Now); v.Kind != p.Kind || v.Given().Len() >= min(p.Shown, v.Len()) {
+		if v, _ := l.Head.With(found).View(l.Now); v.Kind != p.Kind || v.Loaded().Len() >= min(p.Shown, v.Len()) {
 			return found, nil
 		}
 	}

@@ -73,7 +73,7 @@ func appendSummary(dst []byte, summary *Summary) []byte {
 		dst = binary.LittleEndian.AppendUint64(dst, h)
 	}
 	dst = binary.LittleEndian.AppendUint32(dst, summary.Cells)
-	dst = binary.LittleEndian.AppendUint32(dst, summary.Mortal)
+	dst = binary.LittleEndian.AppendUint32(dst, summary.Collectable)
 	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Keys)
 	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Expiring)
 	dst = binary.LittleEndian.AppendUint64(dst, summary.Keys.Ends)
@@ -94,7 +94,7 @@ func decodeSummary(b []byte) (summary Summary, err error) {
 		summary.Hash[i] = binary.LittleEndian.Uint64(b[8*i:])
 	}
 	b = b[8*LeavesPerSlot:]
-	summary.Cells, summary.Mortal = binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
+	summary.Cells, summary.Collectable = binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
 	summary.Keys = KeySummary{binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:]), binary.LittleEndian.Uint64(b[16:])}
 	return summary, nil
 }
@@ -102,7 +102,7 @@ func decodeSummary(b []byte) (summary Summary, err error) {
 // appendChange appends the entries of a change of s.
 func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 	flags := uint16(0)
-	if n.Cells != s.cells.Load() || n.Mortal != s.collectable.Load() || n.Others != s.others.Load() {
+	if n.Cells != s.cells.Load() || n.Collectable != s.collectable.Load() || n.Others != s.others.Load() {
 		flags = entryCounts
 	}
 	if n.counted {
@@ -118,7 +118,7 @@ func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 		dst = append(dst, buf[:hashBytes]...)
 		if flags&entryCounts != 0 {
 			dst = binary.AppendUvarint(dst, uint64(n.Cells))
-			dst = binary.AppendUvarint(dst, uint64(n.Mortal))
+			dst = binary.AppendUvarint(dst, uint64(n.Collectable))
 		}
 		if others {
 			dst = binary.AppendUvarint(dst, uint64(n.Others))

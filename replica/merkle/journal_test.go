@@ -275,7 +275,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 		kept.cells.Store(3)
 		n := slotChange{slot: rapid.Uint16Range(0, storage.Slots-1).Draw(t, "slot"), mask: rapid.Uint16Min(1).Draw(t, "mask")}
 		n.Cells = rapid.SampledFrom([]uint32{0, 3, 1 << 31}).Draw(t, "cells")
-		n.Mortal = rapid.Uint32().Draw(t, "mortal")
+		n.Collectable = rapid.Uint32().Draw(t, "mortal")
 		n.Others = rapid.SampledFrom([]uint32{0, 0, 1, 1 << 31}).Draw(t, "others")
 		for i := range n.Hash {
 			n.Hash[i] = rapid.Uint64Max(1<<hashBits-1).Draw(t, "hash")
@@ -291,7 +291,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 			}
 			got.mask |= 1 << e.leaf
 			if e.counts {
-				counted, got.Cells, got.Mortal, got.Others = true, e.cells, e.collectable, e.others
+				counted, got.Cells, got.Collectable, got.Others = true, e.cells, e.collectable, e.others
 			}
 			if e.counted {
 				got.counted, got.Keys = true, e.keys
@@ -303,8 +303,8 @@ func TestEntriesRoundTrip(t *testing.T) {
 		if got.counted != n.counted || got.Keys != n.Keys {
 			t.Fatalf("keys %+v, want %+v", got.Keys, n.Keys)
 		}
-		if counted != (n.Cells != 3 || n.Mortal != 0 || n.Others != 0) || counted && (got.Cells != n.Cells || got.Mortal != n.Mortal || got.Others != n.Others) {
-			t.Fatalf("counted %v: %d %d, want %d %d", counted, got.Cells, got.Mortal, n.Cells, n.Mortal)
+		if counted != (n.Cells != 3 || n.Collectable != 0 || n.Others != 0) || counted && (got.Cells != n.Cells || got.Collectable != n.Collectable || got.Others != n.Others) {
+			t.Fatalf("counted %v: %d %d, want %d %d", counted, got.Cells, got.Collectable, n.Cells, n.Collectable)
 		}
 	})
 }

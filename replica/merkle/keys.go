@@ -174,8 +174,8 @@ func (n *KeyCount) Add(o KeyCount) {
 	n.Live, n.Expiring, n.TTL = n.Live+o.Live, n.Expiring+o.Expiring, n.TTL+o.TTL
 }
 
-// See counts the key of a cell, if that is alive at the Unix time now, in ms.
-func (n *KeyCount) See(cell *version.Cell, now int64) {
+// AddCell counts the key of a cell, if that is alive at the Unix time now, in ms.
+func (n *KeyCount) AddCell(cell *version.Cell, now int64) {
 	end := cell.End()
 	if end <= now {
 		return

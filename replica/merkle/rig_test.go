@@ -130,7 +130,7 @@ func (g *rig) writeIn(w *Writer, one write) error {
 		}
 		b.SetCell(row, now.Bytes(), storage.Minted{})
 	}
-	w.Move(row, one.at.slot, was, now)
+	w.Update(row, one.at.slot, was, now)
 	w.Write(b)
 	err = g.store.Write(b)
 	w.End(err)
@@ -163,7 +163,7 @@ func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Summary {
 			}
 		}
 		if lasting == 0 {
-			s.Mortal++
+			s.Collectable++
 		}
 		if db > 0 {
 			s.Others++
@@ -209,7 +209,7 @@ func (g *rig) checkBlocks(want map[uint16]Summary) {
 	var blocks [storage.Slots / BlockSlots]struct{ cells, mortal uint32 }
 	for slot, s := range want {
 		blocks[slot/BlockSlots].cells += s.Cells
-		blocks[slot/BlockSlots].mortal += s.Mortal
+		blocks[slot/BlockSlots].mortal += s.Collectable
 		if g.SlotHash(slot) == 0 {
 			g.t.Errorf("slot %d has cells, and no hash", slot)
 		}

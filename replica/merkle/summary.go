@@ -20,10 +20,10 @@ const LeavesPerSlot = 16
 // the exclusive or of the items of its cells (itemOf), so one cheap operation both adds and
 // removes a cell, in any order.
 type Summary struct {
-	Hash          [LeavesPerSlot]uint64
-	Cells, Mortal uint32 // Mortal: those that time alone can make dead
-	Others        uint32 // cells of other databases than 0
-	Keys          KeySummary
+	Hash               [LeavesPerSlot]uint64
+	Cells, Collectable uint32 // Mortal: those that time alone can make dead
+	Others             uint32 // cells of other databases than 0
+	Keys               KeySummary
 }
 
 // hashRow returns the hash that decides a row's leaf and is part of its cell's item. It is
@@ -79,7 +79,7 @@ func (s *Summary) Add(row []byte, c *version.Cell) {
 	h := hashRow(row)
 	s.Hash[leafOf(h)] ^= itemOf(h, c)
 	s.Cells++
-	s.Mortal += count(isCollectable(c))
+	s.Collectable += count(isCollectable(c))
 	if storage.InMainDB(row) {
 		s.Keys.add(summaryOfKey(c.End()))
 	} else {

@@ -58,7 +58,7 @@ func (t *Tree) set(slot uint16, summary *Summary) {
 	for i, h := range summary.Hash {
 		t.setLeaf(slot, i, h)
 	}
-	t.setCounts(slot, summary.Cells, summary.Mortal)
+	t.setCounts(slot, summary.Cells, summary.Collectable)
 	s.others.Store(summary.Others)
 	t.keys[slot].reset(summary.Keys)
 }
@@ -157,15 +157,15 @@ func (t *Tree) MayHold(first, last uint16) (cells, collectable bool) {
 
 // SlotState says what this replica holds of a slot as its own.
 type SlotState struct {
-	Cells   uint32
-	Mortal  uint32        // of them, those that time alone can make dead: tombstones and what expires
-	Changed time.Duration // Uptime at the latest change of a leaf; 0: none since Open
+	Cells       uint32
+	Collectable uint32        // of them, those that time alone can make dead: tombstones and what expires
+	Changed     time.Duration // Uptime at the latest change of a leaf; 0: none since Open
 }
 
 // Slot returns a slot's state.
 func (t *Tree) Slot(slot uint16) SlotState {
 	s := &t.slots[slot%storage.Slots]
-	return SlotState{Cells: s.cells.Load(), Mortal: s.collectable.Load(), Changed: time.Duration(s.changed.Load())}
+	return SlotState{Cells: s.cells.Load(), Collectable: s.collectable.Load(), Changed: time.Duration(s.changed.Load())}
 }
 
 // Cells returns how many cells this replica holds as its own, and how many of
@@ -179,8 +179,8 @@ func (t *Tree) Cells() (cells, collectable int64) {
 	return cells, collectable
 }
 
-// HasOthers reports whether a slot has cells in other databases than 0.
-func (t *Tree) HasOthers(slot uint16) bool { return t.slots[slot].others.Load() > 0 }
+// HasOtherDBs reports whether a slot has cells in other databases than 0.
+func (t *Tree) HasOtherDBs(slot uint16) bool { return t.slots[slot].others.Load() > 0 }
 
 // Uptime is the time since Open, by a clock that only goes forward.
 func (t *Tree) Uptime() time.Duration { return time.Since(t.began) }

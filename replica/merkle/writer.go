@@ -48,7 +48,7 @@ func (w *Writer) changeOf(slot uint16) *slotChange {
 	}
 	s.changeIndex = int32(len(w.list))
 	n := &w.list[len(w.list)-1]
-	n.slot, n.mask, n.Cells, n.Mortal, n.Others = slot, 0, s.cells.Load(), s.collectable.Load(), s.others.Load()
+	n.slot, n.mask, n.Cells, n.Collectable, n.Others = slot, 0, s.cells.Load(), s.collectable.Load(), s.others.Load()
 	n.counted, n.Keys, n.expired, n.reset = false, KeySummary{}, KeySummary{}, false
 	return n
 }
@@ -62,8 +62,8 @@ func (n *slotChange) flip(leaf int, items uint64) {
 	n.Hash[leaf] ^= items
 }
 
-// Move replaces the cell was by the cell now; nil means no cell.
-func (w *Writer) Move(row []byte, slot uint16, was, now *version.Cell) {
+// Update replaces the cell was by the cell now; nil means no cell.
+func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
 	if !storage.IsCellRow(row) || was.Digest() == now.Digest() {
 		return // the digest covers all that the sums are made of
 	}
@@ -71,7 +71,7 @@ func (w *Writer) Move(row []byte, slot uint16, was, now *version.Cell) {
 	h := hashRow(row)
 	n.flip(leafOf(h), itemOf(h, was)^itemOf(h, now))
 	n.Cells += count(now != nil) - count(was != nil)
-	n.Mortal += count(isCollectable(now)) - count(isCollectable(was))
+	n.Collectable += count(isCollectable(now)) - count(isCollectable(was))
 	if !storage.InMainDB(row) {
 		n.Others += count(now != nil) - count(was != nil)
 	} else if before, after := was.End(), now.End(); before != after {
@@ -106,7 +106,7 @@ func (w *Writer) Add(slot uint16, in *Item) {
 	n := w.changeOf(slot)
 	n.flip(leafOf(in.hash), in.item)
 	n.Cells++
-	n.Mortal += count(in.collectable)
+	n.Collectable += count(in.collectable)
 	n.Others += count(in.other)
 	if in.end != 0 {
 		w.updateKey(n, 0, in.end)
@@ -193,7 +193,7 @@ func (w *Writer) publish() {
 			leaf := bits.TrailingZeros16(mask)
 			w.tree.setLeaf(n.slot, leaf, n.Hash[leaf])
 		}
-		w.tree.setCounts(n.slot, n.Cells, n.Mortal)
+		w.tree.setCounts(n.slot, n.Cells, n.Collectable)
 		s.changed.Store(now)
 		raise(&w.tree.blocks[n.slot/BlockSlots].changed, now)
 		if !s.unsaved.Load() {

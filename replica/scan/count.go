@@ -64,7 +64,7 @@ func (sc *Scanner) countRows(ctx context.Context, slot uint16, now int64) (n wir
 		if err != nil {
 			return sc.damage.SkipInScan(row, fmt.Errorf("counting cells: %w", err))
 		}
-		n.See(cell, now)
+		n.AddCell(cell, now)
 		return true, nil
 	})
 	return n, err
@@ -87,7 +87,7 @@ func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2
 		for at := int(first); at <= int(last); at++ {
 			slot, db := uint16(at), uint8(of-1)
 			if db > 0 {
-				if sc.tree.HasOthers(slot) && !yield(storage.DBRows(slot, db)) {
+				if sc.tree.HasOtherDBs(slot) && !yield(storage.DBRows(slot, db)) {
 					return
 				}
 				continue
@@ -95,7 +95,7 @@ func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2
 			if empty(at) {
 				continue
 			}
-			for at < int(last) && !sc.tree.HasOthers(uint16(at+1)) && !empty(at+1) {
+			for at < int(last) && !sc.tree.HasOtherDBs(uint16(at+1)) && !empty(at+1) {
 				at++
 			}
 			if !yield(storage.RowDBStart(nil, slot, 0), storage.RowSlotStart(nil, uint16(at+1))) {
@@ -109,7 +109,7 @@ func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2
 func (sc *Scanner) otherRanges(first, last uint16) iter.Seq2[[]byte, []byte] {
 	return func(yield func(from, to []byte) bool) {
 		for slot := int(first); slot <= int(last); slot++ {
-			if at := uint16(slot); sc.tree.HasOthers(at) && !yield(storage.RowSlotStart(nil, at), storage.RowDBStart(nil, at, 0)) {
+			if at := uint16(slot); sc.tree.HasOtherDBs(at) && !yield(storage.RowSlotStart(nil, at), storage.RowDBStart(nil, at, 0)) {
 				return
 			}
 		}
@@ -129,7 +129,7 @@ func (sc *Scanner) countOthers(ctx context.Context, s wire.SlotRange, db uint8, 
 		if err != nil {
 			return sc.damage.SkipInScan(row, fmt.Errorf("counting cells: %w", err))
 		}
-		if n.See(cell, now); n.Live > 0 {
+		if n.AddCell(cell, now); n.Live > 0 {
 			out = wire.AddDB(out, n)
 		}
 		return true, nil

@@ -84,7 +84,7 @@ func (sc *Scanner) page(ctx context.Context, ranges iter.Seq2[[]byte, []byte], s
 		if kc.Key.Slot < s.First || kc.Key.Slot > s.Last || !s.DBs.Has(kc.Key.DB) {
 			return true, nil // a hint, or a new key of another database
 		}
-		if kc.Cell.IsLarge() && !s.Stripped && !(s.Heads && kc.Cell.Size() >= wire.WholeBytes) {
+		if kc.Cell.IsLarge() && !s.Stripped && !(s.Heads && kc.Cell.Size() >= wire.MinPagedBytes) {
 			if kc.Cell, err = sc.collections.Whole(kc.Key); err != nil {
 				return sc.damage.SkipInScan(row, err)
 			}
@@ -137,7 +137,7 @@ func DecodeRow(row, value []byte, damaged error, stripped bool, live int64) (wir
 		return wire.KeyedCell{}, nil
 	}
 	kc := wire.KeyedCell{Key: wire.Key{Slot: slot, DB: db, Key: bytes.Clone(key)}, Cell: cell}
-	if stripped && (storage.IsCellRow(row) || !kc.Cell.HasNumbers()) { // only who keeps them knows what was added
+	if stripped && (storage.IsCellRow(row) || !kc.Cell.HasCounterFields()) { // only who keeps them knows what was added
 		kc.Cell = kc.Cell.Stripped()
 	}
 	return kc, nil
@@ -170,7 +170,7 @@ func (sc *Scanner) AppendRows(ctx context.Context, dst []byte, first, last uint1
 		}
 		if version.IsHead(value) { // its fields are in other rows
 			head, err := storage.DecodeCell(row, bytes.Clone(value), nil)
-			if err == nil && head.Size() >= wire.WholeBytes {
+			if err == nil && head.Size() >= wire.MinPagedBytes {
 				return true, nil
 			}
 			if err == nil {

@@ -28,8 +28,8 @@ type Replica interface {
 	CollectForPeer(queries []wire.Ask, reply Reply)
 	// PinSlots keeps tombstone collection out of slots until unpin is called.
 	PinSlots(slots []uint16) (unpin func())
-	// Stale reports whether a message is too old to be accepted.
-	Stale(sent version.Timestamp) bool
+	// IsStale reports whether a message is too old to be accepted.
+	IsStale(sent version.Timestamp) bool
 }
 
 // Options of a Server.

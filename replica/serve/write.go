@@ -24,7 +24,7 @@ func (s *Server) serveWrite(kind uint8, body []byte, sent version.Timestamp, rep
 		reply.to = unpinning{reply.to, s.o.Replica.PinSlots(slots)}
 	}
 	switch {
-	case s.o.Replica.Stale(sent):
+	case s.o.Replica.IsStale(sent):
 		reply.to.Fail(wire.CodeStale, "the message was sent too long ago")
 	case len(body) < LargeMessage:
 		s.decodeWrite(kind, body, sent, reply)
@@ -79,7 +79,7 @@ func (u unpinning) Fail(code peer.Code, text string) {
 
 // serveTombstones handles the two requests of tombstone collection.
 func (s *Server) serveTombstones(kind uint8, body []byte, reply Reply) {
-	switch queries, err := wire.DecodeAsks(body); {
+	switch queries, err := wire.DecodeQueries(body); {
 	case err != nil:
 		reply.Fail(err)
 	case kind == wire.KindInspect:

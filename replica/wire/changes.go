@@ -10,24 +10,24 @@ import (
 
 // ChangeBatch is what a node tells those that follow it (package changefeed).
 type ChangeBatch struct {
-	All     Audience // who has to take it that anything may have changed
-	By      uint64   // the client that has deleted everything, as in Change; 0: none has
-	Changes []Change // keys that were written here
-	Events  []Event  // what commands have done here
+	All     ClientSet // who has to take it that anything may have changed
+	By      uint64    // the client that has deleted everything, as in Change; 0: none has
+	Changes []Change  // keys that were written here
+	Events  []Event   // what commands have done here
 }
 
-// Audience says which clients something is for.
-type Audience uint8
+// ClientSet says which clients something is for.
+type ClientSet uint8
 
 const (
-	Readers   Audience = 1 << iota // those that cache what they have read
-	Listeners                      // those that hear of all keys with a prefix
+	TrackingClients  ClientSet = 1 << iota // those that cache what they have read
+	BroadcastClients                       // those that hear of all keys with a prefix
 
-	AllClients = Readers | Listeners
+	AllClients = TrackingClients | BroadcastClients
 )
 
-// Wiped is the By of keys that go because all do. Listeners are told so when all have gone.
-const Wiped = math.MaxUint64
+// ByFlush is the By of keys that go because all do. Listeners are told so when all have gone.
+const ByFlush = math.MaxUint64
 
 // Change is one replica's report that a key has changed there.
 type Change struct {
@@ -123,7 +123,7 @@ func appendChangeBatch(dst []byte, n *ChangeBatch, change func([]byte, *Change) 
 
 func decodeChangeBatch(body []byte, minChange int, change func(*reader) Change) (n ChangeBatch, err error) {
 	r := reader{Reader: codec.Read(body)}
-	n.All, n.By = Audience(r.Byte()), r.Uint64()
+	n.All, n.By = ClientSet(r.Byte()), r.Uint64()
 	r.Check(n.All <= AllClients)
 	n.Changes = list(&r, minChange, func() Change { return change(&r) })
 	n.Events = list(&r, minEventOnWire, func() Event {

@@ -31,15 +31,15 @@ type Inspected struct {
 	Recent bool
 }
 
-// AppendAsks appends a KindInspect or KindCollect request to dst. KindInspect ignores the
+// AppendQueries appends a KindInspect or KindCollect request to dst. KindInspect ignores the
 // digests; KindCollect drops only cells that still have them.
-func AppendAsks(dst []byte, queries []Ask) []byte {
+func AppendQueries(dst []byte, queries []Ask) []byte {
 	return appendList(dst, queries, func(dst []byte, a *Ask) []byte { return appendHash(appendKey(dst, &a.Key), &a.Digest) })
 }
 
-// DecodeAsks reads a KindInspect or KindCollect request. The asks do not alias
+// DecodeQueries reads a KindInspect or KindCollect request. The asks do not alias
 // body.
-func DecodeAsks(body []byte) ([]Ask, error) {
+func DecodeQueries(body []byte) ([]Ask, error) {
 	r := reader{Reader: codec.Read(bytes.Clone(body))}
 	queries := list(&r, minQueryBytes, func() Ask { return Ask{Key: r.key(), Digest: r.Uint64()} })
 	return queries, r.end("cells to inspect or collect")

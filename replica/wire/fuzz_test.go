@@ -41,7 +41,7 @@ func messages(t testing.TB) []message {
 		{"answers", AppendAnswers(nil, []Answer{{Status: Found, Cell: cell}, {Status: Writes, Cell: cell, Seen: cell.Context().Past}}), func(b []byte) error { _, err := DecodeAnswers(nil, b, 2); return err }},
 		{"scan", AppendScan(nil, ScanRequest{Last: 9, Limit: 3, After: []byte("r")}), func(b []byte) error { _, err := DecodeScan(b); return err }},
 		{"hint", appendHinted(nil, "n1", true, cells), func(b []byte) error { _, _, _, err := DecodeHint(b); return err }},
-		{"asks", AppendAsks(nil, []Ask{{Key: key, Digest: 3}}), func(b []byte) error { _, err := DecodeAsks(b); return err }},
+		{"asks", AppendQueries(nil, []Ask{{Key: key, Digest: 3}}), func(b []byte) error { _, err := DecodeQueries(b); return err }},
 		{"inspected", AppendInspected(nil, []Inspected{{Digest: 3, Dead: true, Recent: true}}), func(b []byte) error { _, err := DecodeInspected(b, 1); return err }},
 		{"collected", AppendCollected(nil, []bool{true, false}), func(b []byte) error { _, err := decodeCollected(b, 2); return err }},
 		{"count", AppendCount(nil, CountRequest{Ranges: []SlotRange{{1, 2}}, Now: 3, Hashes: true}), func(b []byte) error { _, err := DecodeCount(b); return err }},
@@ -116,8 +116,8 @@ func FuzzDecode(f *testing.F) {
 				t.Fatalf("outdone: %v %v, want %v", again, err, outdone)
 			}
 		}
-		if asks, err := DecodeAsks(body); err == nil {
-			if again, err := DecodeAsks(AppendAsks(nil, asks)); err != nil || len(again) != len(asks) {
+		if asks, err := DecodeQueries(body); err == nil {
+			if again, err := DecodeQueries(AppendQueries(nil, asks)); err != nil || len(again) != len(asks) {
 				t.Fatalf("asks: %v %v, want %v", again, err, asks)
 			}
 		}

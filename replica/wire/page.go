@@ -28,7 +28,7 @@ type ScanRequest struct {
 	DBs         DBs // of one database only
 	// Live: only cells that plain commands find at this Unix time, in ms; 0: all.
 	Live int64
-	// Heads: the caller of Scan needs only the heads of collections of WholeBytes or more. No message has
+	// Heads: the caller of Scan needs only the heads of collections of MinPagedBytes or more. No message has
 	// it.
 	Heads bool
 }
@@ -126,15 +126,15 @@ func DecodePage(body []byte) (p Page, err error) {
 //	request  first slot 2, last slot 2, row after
 //	answer   n × (row, value with its checksum), an empty row, more 1
 //
-// Collections of WholeBytes or more are left out: whoever compares the range afterwards takes them in
+// Collections of MinPagedBytes or more are left out: whoever compares the range afterwards takes them in
 // page by page (KindFields).
 //
 // Each value carries the checksum that it had in the store, or a new one that was made after
 // the old one was checked. The receiving node checks it again.
 
-// WholeBytes is the least size of a collection that is taken in page by page. Smaller ones are sent as
+// MinPagedBytes is the least size of a collection that is taken in page by page. Smaller ones are sent as
 // one cell.
-const WholeBytes = 1 << 20
+const MinPagedBytes = 1 << 20
 
 // Rows is a page of rows in their order, as the other node has stored them.
 type Rows struct {

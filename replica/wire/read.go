@@ -30,18 +30,18 @@ type Ask struct {
 	Digest uint64 // of the cell as the asker has it; 0: it has none
 	// Seen is what the asker has settled of a collection. An answer that has nothing else is Same.
 	Seen version.DotSet
-	// Runs: the asker is to run a command. It gets no cell of WholeBytes or more: if it lacks that much, another
+	// Runs: the asker is to run a command. It gets no cell of MinPagedBytes or more: if it lacks that much, another
 	// node is to run the command.
 	Runs bool
 	// Names: of a large collection, the answer only tells of these fields.
 	Names [][]byte
-	// Both: the asker also wants to know what the replica lacks, and gets no cell of WholeBytes or more.
-	Both bool
+	// Exchange: the asker also wants to know what the replica lacks, and gets no cell of MinPagedBytes or more.
+	Exchange bool
 }
 
 // IsUpToDate reports whether the asker has all that a replica has, which holds cell.
 func (a *Ask) IsUpToDate(cell *version.Cell) bool {
-	return cell.Digest() == a.Digest || a.Seen != nil && !a.Both && cell != nil && !cell.HasUnobserved(a.Seen)
+	return cell.Digest() == a.Digest || a.Seen != nil && !a.Exchange && cell != nil && !cell.HasUnobserved(a.Seen)
 }
 
 // IsBehind reports whether a replica that holds cell has all that the asker has, and more.
@@ -66,8 +66,8 @@ const (
 	// Writes: the replica has another state of a large collection. The answer contains only the
 	// writes that the asker lacks, to be merged into what it has.
 	Writes
-	// Apart: the asker of a command lacks more than the replica remembers, but has something that the replica lacks.
-	Apart
+	// Diverged: the asker of a command lacks more than the replica remembers, but has something that the replica lacks.
+	Diverged
 )
 
 // Answer is a replica's answer to one Ask.
@@ -89,11 +89,11 @@ func AppendRead(dst []byte, queries []Ask, stripped bool) []byte {
 }
 
 func appendRead(dst []byte, queries []Ask, flags byte) []byte {
-	if !slices.ContainsFunc(queries, func(a Ask) bool { return a.Seen != nil || a.Both || a.Runs || a.Names != nil }) {
-		return AppendAsks(append(dst, flags), queries)
+	if !slices.ContainsFunc(queries, func(a Ask) bool { return a.Seen != nil || a.Exchange || a.Runs || a.Names != nil }) {
+		return AppendQueries(append(dst, flags), queries)
 	}
 	return appendList(append(dst, flags|flagCollections), queries, func(dst []byte, a *Ask) []byte {
-		dst = append(appendHash(appendKey(dst, &a.Key), &a.Digest), flagIf(a.Both, flagExchange)|flagIf(a.Runs, flagExchange|flagForCommand))
+		dst = append(appendHash(appendKey(dst, &a.Key), &a.Digest), flagIf(a.Exchange, flagExchange)|flagIf(a.Runs, flagExchange|flagForCommand))
 		dst = appendList(dst, a.Names, func(dst []byte, name *[]byte) []byte { return codec.AppendBytes(dst, *name) })
 		return appendDotSet(dst, a.Seen)
 	})
@@ -108,8 +108,8 @@ func AppendStandInRead(dst []byte, queries []Ask) []byte {
 // StandsIn reports whether a KindRead request asks for what a fallback keeps.
 func StandsIn(body []byte) bool { return len(body) > 0 && body[0]&flagStandIn != 0 }
 
-// AskingOwner returns the same request as one that asks an owner.
-func AskingOwner(body []byte) []byte {
+// AsOwnerRead returns the same request as one that asks an owner.
+func AsOwnerRead(body []byte) []byte {
 	out := bytes.Clone(body)
 	out[0] &^= flagStandIn
 	return out
@@ -145,7 +145,7 @@ func (q *ReadRequest) Next() (a Ask, ok bool) {
 		flags := q.Byte()
 		q.Check(flags&^(flagExchange|flagForCommand) == 0)
 		a.Runs = flags&flagForCommand != 0
-		a.Both = flags&flagExchange != 0 && !a.Runs
+		a.Exchange = flags&flagExchange != 0 && !a.Runs
 		a.Names, a.Seen = list(&q.reader, 1, q.Bytes), q.dotSet()
 	}
 	return a, !q.Bad
@@ -191,7 +191,7 @@ func DecodeAnswers(dst []Answer, body []byte, n int) ([]Answer, error) {
 	r.Check(r.Uint() == uint64(n))
 	for i := 0; i < n && !r.Bad; i++ {
 		a := Answer{Status: Status(r.Byte())}
-		r.Check(a.Status <= Apart && (i > 0 || a.Status != Later))
+		r.Check(a.Status <= Diverged && (i > 0 || a.Status != Later))
 		switch a.Status {
 		case Found:
 			a.Cell = r.cell(bytes.Clone(r.Bytes()))

@@ -149,8 +149,8 @@ func TestCollectRoundTrip(t *testing.T) {
 		asks := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Ask {
 			return Ask{Key: drawKey(t), Digest: rapid.Uint64().Draw(t, "digest")}
 		}), 0, 8).Draw(t, "asks")
-		for _, body := range [][]byte{AppendAsks(nil, asks), AppendAsks(nil, asks)} {
-			got := scribbled(t, body, DecodeAsks)
+		for _, body := range [][]byte{AppendQueries(nil, asks), AppendQueries(nil, asks)} {
+			got := scribbled(t, body, DecodeQueries)
 			if !slices.EqualFunc(got, asks, func(a, b Ask) bool { return a.Digest == b.Digest && sameKey(a.Key, b.Key) }) {
 				t.Fatalf("got %v, want %v", got, asks)
 			}
@@ -177,8 +177,8 @@ func TestReadRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		asks := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Ask {
 			a := Ask{Key: drawKey(t), Digest: rapid.Uint64().Draw(t, "digest")}
-			a.Both = rapid.Bool().Draw(t, "both")
-			a.Runs = !a.Both && rapid.Bool().Draw(t, "runs")
+			a.Exchange = rapid.Bool().Draw(t, "both")
+			a.Runs = !a.Exchange && rapid.Bool().Draw(t, "runs")
 			for range rapid.IntRange(0, 2).Draw(t, "names") {
 				a.Names = append(a.Names, []byte(rapid.String().Draw(t, "name")))
 			}
@@ -190,7 +190,7 @@ func TestReadRoundTrip(t *testing.T) {
 		stripped := rapid.Bool().Draw(t, "stripped")
 		got, gotStripped, err := DecodeRead(AppendRead(nil, asks, stripped))
 		same := slices.EqualFunc(got, asks, func(a, b Ask) bool {
-			return a.Digest == b.Digest && sameKey(a.Key, b.Key) && a.Both == b.Both && a.Runs == b.Runs && sameDots(a.Seen, b.Seen) &&
+			return a.Digest == b.Digest && sameKey(a.Key, b.Key) && a.Exchange == b.Exchange && a.Runs == b.Runs && sameDots(a.Seen, b.Seen) &&
 				slices.EqualFunc(a.Names, b.Names, bytes.Equal)
 		})
 		if err != nil || gotStripped != stripped || !same {
@@ -199,7 +199,7 @@ func TestReadRoundTrip(t *testing.T) {
 
 		answers := make([]Answer, len(asks))
 		for i := range answers {
-			answers[i].Status = Status(rapid.IntRange(0, int(Apart)).Draw(t, "status"))
+			answers[i].Status = Status(rapid.IntRange(0, int(Diverged)).Draw(t, "status"))
 			switch {
 			case answers[i].Status == Found:
 				answers[i].Cell = drawCell(t)

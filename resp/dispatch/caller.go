@@ -56,7 +56,7 @@ func (c *Caller) Pipeline() *coordinator.Pipeline {
 	p.Proto, p.R, p.W = c.Proto, c.Session.R, c.Session.W
 	switch p.By = 0; {
 	case c.Flushing:
-		p.By = wire.Wiped
+		p.By = wire.ByFlush
 	case c.Session.Tracking:
 		p.By = c.Server.Tracker.WriterID(c.Session.Cache)
 	}

@@ -31,11 +31,11 @@ func flushKeys(c *dispatch.Caller, args [][]byte, dbs wire.DBs) any {
 		return command.ErrSyntax
 	}
 	if mine := c.LedSlots(); mine == nil || len(mine) > 0 {
-		invalidateAll(c, wire.Readers) // once, instead of key by key
+		invalidateAll(c, wire.TrackingClients) // once, instead of key by key
 		c.Flushing = true
 		err := deleteAll(c, dbs, mine)
 		c.Flushing = false
-		if invalidateAll(c, wire.Listeners); err != nil {
+		if invalidateAll(c, wire.BroadcastClients); err != nil {
 			return err
 		}
 	}
@@ -61,7 +61,7 @@ func deleteAll(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
 }
 
 // invalidateAll invalidates all keys in the caches of clients, on all nodes.
-func invalidateAll(c *dispatch.Caller, who wire.Audience) {
+func invalidateAll(c *dispatch.Caller, who wire.ClientSet) {
 	if heard := c.Server.Feed.Report(&wire.ChangeBatch{All: who, By: c.Server.Tracker.WriterID(c.Session.Cache)}); heard != nil {
 		<-heard
 	}
@@ -75,7 +75,7 @@ func deleteCells(c *dispatch.Caller, cells []wire.KeyedCell) error {
 		key, seen := cells[i].Key, cells[i].Cell.Context()
 		token := []byte(command.Token(&seen, key))
 		commands[i] = command.Request{DB: key.DB, Args: [][]byte{[]byte(command.Wipe), key.Key, token}}
-		if cells[i].Cell.HasNumbers() {
+		if cells[i].Cell.HasCounterFields() {
 			counted = append(counted, command.Request{DB: key.DB, Args: [][]byte{[]byte("del"), key.Key}})
 			if cells[i].Cell.Numbers() != nil { // a stand-in holds increments for an owner that is down
 				kept = append(kept, command.Request{DB: key.DB, Args: command.DropArgs(key.Key, token, cells[i].Cell)})

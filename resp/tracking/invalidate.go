@@ -37,7 +37,7 @@ func (t *Tracker) InvalidateChanges(n *wire.ChangeBatch) {
 		}
 	}
 	has := func(prefix string) bool {
-		return slices.ContainsFunc(n.Changes, func(c wire.Change) bool { return c.By != wire.Wiped && strings.HasPrefix(string(c.Key.Key), prefix) })
+		return slices.ContainsFunc(n.Changes, func(c wire.Change) bool { return c.By != wire.ByFlush && strings.HasPrefix(string(c.Key.Key), prefix) })
 	}
 	for _, heard := range t.table.Prefixes(has) {
 		for _, id := range heard.Clients {
@@ -50,8 +50,8 @@ func (t *Tracker) InvalidateChanges(n *wire.ChangeBatch) {
 
 // InvalidateAll invalidates all keys, for FLUSHDB and FLUSHALL. by is the writer id of the
 // client that has sent the command.
-func (t *Tracker) InvalidateAll(who wire.Audience, by uint64) {
-	if who&wire.Readers != 0 {
+func (t *Tracker) InvalidateAll(who wire.ClientSet, by uint64) {
+	if who&wire.TrackingClients != 0 {
 		t.table.Clear()
 	}
 	if t.clients.Load() == 0 {
@@ -59,7 +59,7 @@ func (t *Tracker) InvalidateAll(who wire.Audience, by uint64) {
 	}
 	for _, c := range t.opts.Clients() {
 		mode := c.Mode()
-		if mode != nil && (mode.Broadcast && who&wire.Listeners != 0 || !mode.Broadcast && who&wire.Readers != 0) {
+		if mode != nil && (mode.Broadcast && who&wire.BroadcastClients != 0 || !mode.Broadcast && who&wire.TrackingClients != 0) {
 			t.invalidate(c, invalidation{}, by, nil)
 		}
 	}
@@ -92,7 +92,7 @@ func (t *Tracker) invalidatePrefix(c *Client, prefix string, changes []wire.Chan
 	var own, others []string
 	for i := range changes {
 		switch ch := &changes[i]; {
-		case ch.By == wire.Wiped || !bytes.HasPrefix(ch.Key.Key, []byte(prefix)):
+		case ch.By == wire.ByFlush || !bytes.HasPrefix(ch.Key.Key, []byte(prefix)):
 		case ch.By == self:
 			own = append(own, string(ch.Key.Key))
 		default:

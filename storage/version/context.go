@@ -22,8 +22,8 @@ type Context struct {
 // has reports whether the reader has seen a write in all fields that it touched.
 func (x *Context) has(d Dot) bool { return x.Past.Contains(d) && !x.Missing.Contains(d) }
 
-// Knows reports whether the cell was told of every write that a reader has seen.
-func (c *Cell) Knows(x *Context) bool { return len(x.Past.Without(c.observed())) == 0 }
+// HasObserved reports whether the cell was told of every write that a reader has seen.
+func (c *Cell) HasObserved(x *Context) bool { return len(x.Past.Without(c.observed())) == 0 }
 
 // With returns the context of a writer that has seen x and written d at t.
 func (x Context) With(d Dot, t Timestamp) Context {

@@ -52,8 +52,8 @@ func (c *Cell) HasIncrementsBy(a Actor) bool {
 	})
 }
 
-// HasNumbers reports whether the cell is a collection with fields to which increments matter.
-func (c *Cell) HasNumbers() bool { return c.IsCollection() && c.counters > 0 }
+// HasCounterFields reports whether the cell is a collection with fields to which increments matter.
+func (c *Cell) HasCounterFields() bool { return c.IsCollection() && c.counters > 0 }
 
 // seen returns the field's tallies as a version records them, and those that its versions have
 // recorded: they may not be here yet. Whoever has seen an actor's last tally has seen all of them.

@@ -363,7 +363,7 @@ func TestCutCollectionsExpire(t *testing.T) {
 				t.Fatalf("%s\ncut it is\n%+v, whole\n%+v", strings.Join(m.log, "\n"), stored.whole().Collection, whole.Collection)
 			}
 			v, ok := whole.View(now)
-			if h, exists := stored.head.View(now); !stored.head.HidesSome(now) && (ok != exists || ok && h.Len() != v.Len()) {
+			if h, exists := stored.head.View(now); !stored.head.VisibleCountUnknown(now) && (ok != exists || ok && h.Len() != v.Len()) {
 				t.Fatalf("%s\nat %d there are %d fields, %v, and not %d, %v: %+v", strings.Join(m.log, "\n"), now, h.Len(), exists, v.Len(), ok, stored.head.Collection)
 			}
 		}

@@ -92,9 +92,9 @@ func (c *Cell) Whole() *Cell {
 	return c.Join(c.Loaded())
 }
 
-// Given returns what the cell says of these fields, which are sorted, and of those that it was given as a head.
+// FieldDelta returns what the cell says of these fields, which are sorted, and of those that it was given as a head.
 // It says nothing of the rest, and can be merged.
-func (c *Cell) Given(fields []Field) *Cell {
+func (c *Cell) FieldDelta(fields []Field) *Cell {
 	for i, f := range fields {
 		fields[i] = f.blank()
 		if known := c.field(&f); known != nil {
@@ -119,7 +119,7 @@ func (c *Cell) WithoutLoaded() *Cell {
 // now, in ms, or, where e is nil, before a write that replaces all that its writer has seen (nil: everything
 // here). Until then it has those fields that the edit changes.
 func (c *Cell) NeedsAll(now int64, e *Edit, seen *Context) bool {
-	return c.IsLarge() && (c.HidesSome(now) || c.needsFieldNames() && c.replacedBy(now, e) ||
+	return c.IsLarge() && (c.VisibleCountUnknown(now) || c.needsFieldNames() && c.replacedBy(now, e) ||
 		seen != nil && !c.isCoveredBy(seen.Past.Without(seen.Missing)))
 }
 
@@ -147,9 +147,9 @@ func (c *Cell) HasExpiredFields() bool {
 // removed numbers. Whoever looks at a few fields may then meet none that is alive.
 func (c *Cell) HasInvisibleRows() bool { return c.dead > 0 || c.HasExpiredFields() }
 
-// HidesSome reports whether some fields of a collection are shown and others are hidden, and it is not
+// VisibleCountUnknown reports whether some fields of a collection are shown and others are hidden, and it is not
 // known how many. Then all of them have to be looked at.
-func (c *Cell) HidesSome(now int64) bool {
+func (c *Cell) VisibleCountUnknown(now int64) bool {
 	gen, _ := GenerationOf(c.expiry(), now)
 	if begin, agreed := c.begin(); gen.Begin == 0 || agreed && begin == gen.Begin {
 		return false

@@ -134,8 +134,8 @@ func (c *Cell) isVisible(f *Field) bool {
 	return ok
 }
 
-// Met returns the head of a list with some more elements, if they are hidden: a writer who meets them removes them.
-func (c *Cell) Met(fields []Field) *Cell {
+// WithExpired returns the head of a list with some more elements, if they are hidden: a writer who meets them removes them.
+func (c *Cell) WithExpired(fields []Field) *Cell {
 	fields = slices.DeleteFunc(fields, func(f Field) bool { return c.isVisible(&f) })
 	if len(fields) == 0 {
 		return c

@@ -215,7 +215,7 @@ func TestNextWriteKeepsWhatIsTakenIn(t *testing.T) {
 	var mine, theirs cut
 	mine.store(old)
 	theirs.store(other)
-	mine.store(mine.head.TakeIn(theirs.head, Span{}, mine.some(old.Fields), theirs.some(old.Fields)))
+	mine.store(mine.head.MergeSpan(theirs.head, Span{}, mine.some(old.Fields), theirs.some(old.Fields)))
 	mine.merge(write)
 	mine.store(mine.head.WithoutLoaded().FinishTransfer(theirs.head))
 	if v, _ := mine.whole().View(1); len(v.Siblings([]byte("f"))) != 2 {

@@ -26,9 +26,9 @@ func (c *Cell) Settled() DotSet {
 	return c.observed()
 }
 
-// Heard returns all writes of which a collection may have something; nil: it is no collection, or has
+// KnownDots returns all writes of which a collection may have something; nil: it is no collection, or has
 // increments, which have no dots.
-func (c *Cell) Heard() DotSet {
+func (c *Cell) KnownDots() DotSet {
 	if !c.IsCollection() || c.hasContributions() {
 		return nil
 	}

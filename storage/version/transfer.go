@@ -48,9 +48,9 @@ func (c *Cell) KeyDelta() *Cell {
 	return c.deltaOf([]Field{gen})
 }
 
-// TakeIn returns the head after another replica's fields in a span were merged into it. theirs is the other one's head, as
+// MergeSpan returns the head after another replica's fields in a span were merged into it. theirs is the other one's head, as
 // it is or was before; mine and others are all fields that are stored in the span, here and there.
-func (c *Cell) TakeIn(theirs *Cell, s Span, mine, others []Field) *Cell {
+func (c *Cell) MergeSpan(theirs *Cell, s Span, mine, others []Field) *Cell {
 	before, headFields, behind := s.partition(c.Fields)
 	others = withPasts(s.Of(theirs.Fields), others)
 	had := slices.Clone(others)

@@ -133,10 +133,10 @@ func (w *pagedWorld) takeIn(i int) {
 		}
 	}
 	all := func(c *cut) []Field { return s.Of(c.some(slices.Collect(maps.Values(c.fields)))) }
-	r.cut.store(r.cut.head.TakeIn(r.theirs, s, all(&r.cut), all(&other.cut)))
+	r.cut.store(r.cut.head.MergeSpan(r.theirs, s, all(&r.cut), all(&other.cut)))
 	for _, name := range pagedFields {
 		if f := s.Of([]Field{newField(Hash, []byte(name))}); len(f) > 0 {
-			r.at[name] = Merge(r.at[name], r.theirs.With(all(&other.cut)).Given(f))
+			r.at[name] = Merge(r.at[name], r.theirs.With(all(&other.cut)).FieldDelta(f))
 		}
 	}
 	w.log = append(w.log, fmt.Sprintf("%d has taken in %+v of %d", i, s, r.from))
@@ -242,7 +242,7 @@ func TestHalfTakenIn(t *testing.T) {
 	half := func() (r paged) {
 		r = paged{at: map[string]*Cell{}, theirs: theirs, last: &fields[3]}
 		r.cut.store(theirs.KeyDelta().State())
-		r.cut.store(r.cut.head.TakeIn(theirs, Span{Last: r.last}, nil, fields[:4]))
+		r.cut.store(r.cut.head.MergeSpan(theirs, Span{Last: r.last}, nil, fields[:4]))
 		return r
 	}
 	check := func(what string, c *Cell, want int) {

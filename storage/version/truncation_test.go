@@ -23,7 +23,7 @@ func (s *twice) ready(p Projection, now int64, e *Edit, seen *Context) *Cell {
 	if !c.IsLarge() {
 		return c
 	}
-	if c = c.With(s.cut.some(p.Fields())); c.HidesSome(now) || c.NeedsAll(now, e, seen) {
+	if c = c.With(s.cut.some(p.Fields())); c.VisibleCountUnknown(now) || c.NeedsAll(now, e, seen) {
 		return s.cut.whole()
 	}
 	return c
@@ -35,7 +35,7 @@ func (s *twice) reader(p Projection, now int64) *Cell {
 	if !c.IsLarge() {
 		return c
 	}
-	if c.HidesSome(now) {
+	if c.VisibleCountUnknown(now) {
 		return s.cut.whole()
 	}
 	return c.With(s.cut.some(p.Fields()))
@@ -148,7 +148,7 @@ func (w *twiceWorld) check(r *twice) {
 			w.fail("%v: the head counts\n%+v, and should\n%+v", err, h.Collection, r.whole.Collection)
 		}
 	}
-	if h.IsLarge() && h.HidesSome(w.now) {
+	if h.IsLarge() && h.VisibleCountUnknown(w.now) {
 		return
 	}
 	if u, exists := h.View(w.now); ok != exists || u.Len() != v.Len() || u.Kind != v.Kind {

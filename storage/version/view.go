@@ -51,7 +51,7 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 	case agreed && begin == v.generation.Begin:
 		v.n, v.metadata = int(k.visible), int(k.metadata)
 	case c.Rows > 0:
-		v.n = int(k.fields) // or fewer: see HidesSome
+		v.n = int(k.fields) // or fewer: see VisibleCountUnknown
 	default:
 		for i := range v.fields {
 			if f := &v.fields[i]; f.visibleIn(v.generation.Begin) {
@@ -94,9 +94,9 @@ func (c *Cell) survivor(best *Version) *Version {
 // Len returns the number of fields.
 func (v View) Len() int { return v.n }
 
-// Given returns the view of those fields that are at hand: of a large collection they may be a part, and
+// Loaded returns the view of those fields that are at hand: of a large collection they may be a part, and
 // some of them hidden.
-func (v View) Given() View {
+func (v View) Loaded() View {
 	v.n = 0
 	for range v.All() {
 		v.n++

@@ -231,10 +231,10 @@ func (v views) View() route.View {
 
 func (n *Node) newFeed() *changefeed.Feed {
 	return changefeed.New(changefeed.Options{
-		Self: n.cfg.Name, Peers: &n.mesh.Peers, Owners: n.stableOwners, Report: n.watchChanges,
-		Others: func() []string { return n.mesh.Others(n.mesh.Gossip.View().Ring) },
-		Hear:   func(news *wire.ChangeBatch) { n.resp.HandleChanges(news) },
-		Wants:  func() wire.Subscription { return n.resp.Wants() },
+		Self: n.cfg.Name, Peers: &n.mesh.Peers, Owners: n.stableOwners, SetHook: n.watchChanges,
+		Others:  func() []string { return n.mesh.Others(n.mesh.Gossip.View().Ring) },
+		Deliver: func(news *wire.ChangeBatch) { n.resp.HandleChanges(news) },
+		Wants:   func() wire.Subscription { return n.resp.Wants() },
 	})
 }
 
@@ -253,10 +253,10 @@ func (n *Node) stableOwners(slot uint16) []string {
 // watchChanges has fn told of all that is stored here, and of keys that expire; nil: nobody wants to know.
 func (n *Node) watchChanges(fn func(*wire.ChangeBatch) (heard <-chan struct{})) {
 	if n.coordinator.WatchExpiry(fn != nil); fn == nil {
-		n.replica.Report(nil)
+		n.replica.OnChanges(nil)
 		return
 	}
-	n.replica.Report(func(news *wire.ChangeBatch) <-chan struct{} {
+	n.replica.OnChanges(func(news *wire.ChangeBatch) <-chan struct{} {
 		n.coordinator.NoteExpiry(news)
 		return fn(news)
 	})
