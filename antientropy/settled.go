@@ -34,17 +34,17 @@ func Unsettled(members []string, found map[string]Status) []string {
 		for _, other := range members {
 			switch {
 			case other == name || s.Peers[other]:
-			case s.Apart[other] != "":
-				say("%s does not see %s: %s", name, other, s.Apart[other])
+			case s.Incompatible[other] != "":
+				say("%s does not see %s: %s", name, other, s.Incompatible[other])
 			case s.Sights[other] == PeerOtherSecret:
 				say("%s does not see %s: the two have different --cluster-secrets, or one has none", name, other)
 			default:
 				say("%s does not see %s", name, other)
 			}
 		}
-		for _, other := range slices.Sorted(maps.Keys(s.Apart)) {
+		for _, other := range slices.Sorted(maps.Keys(s.Incompatible)) {
 			if !slices.Contains(members, other) && !told[other] { // another cluster
-				told[other], out = true, append(out, s.Apart[other])
+				told[other], out = true, append(out, s.Incompatible[other])
 			}
 		}
 		out = append(out, s.unsettledReasons()...)
@@ -76,8 +76,8 @@ func (s *Status) unsettledReasons() []string {
 	if s.Damage.Now > 0 {
 		say("has %s that the other owners have not replaced yet", count(int64(s.Damage.Now), "damaged row"))
 	}
-	if s.Coming > 0 {
-		say("has taken over %d of %s", s.Pulled, count(int64(s.Coming), "slot"))
+	if s.Pending > 0 {
+		say("has taken over %d of %s", s.Pulled, count(int64(s.Pending), "slot"))
 	}
 	if s.Unstepped > 0 {
 		say("is not known to be in step: %s with another owner, for up to %v", count(int64(s.Unstepped), "slot"), s.Lag.Round(time.Millisecond))

@@ -37,12 +37,12 @@ func TestUnsettled(t *testing.T) {
 		"damage": {func(s *Status) { s.Damage = replica.DamageStats{Found: 9, Now: 2, Lost: 1} },
 			[]string{"n2 has 2 damaged rows that the other owners have not replaced yet"}},
 		"strays":     {func(s *Status) { s.Strays = 3 }, []string{"n2 holds 3 cells of other nodes' slots"}},
-		"a takeover": {func(s *Status) { s.Coming, s.Pulled = 64, 8 }, []string{"n2 has taken over 8 of 64 slots"}},
+		"a takeover": {func(s *Status) { s.Pending, s.Pulled = 64, 8 }, []string{"n2 has taken over 8 of 64 slots"}},
 		"differences": {func(s *Status) { s.Unstepped, s.Lag = 1, 1500*time.Millisecond },
 			[]string{"n2 is not known to be in step: 1 slot with another owner, for up to 1.5s"}},
 		"sight": {func(s *Status) { s.Peers["n3"] = false }, []string{"n2 does not see n3"}},
 		"releases too far apart": {func(s *Status) {
-			s.Peers["n3"], s.Apart = false, map[string]string{"n3": "n2 is too old"}
+			s.Peers["n3"], s.Incompatible = false, map[string]string{"n3": "n2 is too old"}
 		}, []string{"n2 does not see n3: n2 is too old"}},
 		"another secret": {func(s *Status) {
 			s.Peers["n3"], s.Sights = false, map[string]string{"n3": PeerOtherSecret}

@@ -20,9 +20,9 @@ type Status struct {
 	History uint64          // digest of its ring history
 	Peers   map[string]bool // whether each other member is up
 
-	// Apart explains, by name, why a member is incompatible: no common protocol version, or a
+	// Incompatible explains, by name, why a member is incompatible: no common protocol version, or a
 	// refused certificate. It also lists other clusters that this node has met.
-	Apart map[string]string `json:"Apart,omitempty"`
+	Incompatible map[string]string `json:"Apart,omitempty"`
 
 	// Sights says why members are not up: PeerConnecting, PeerOtherSecret or PeerIncompatible.
 	Sights map[string]string `json:"Sights,omitempty"`
@@ -33,16 +33,16 @@ type Status struct {
 	// Failures are the errors that members reported before they stopped, by name.
 	Failures map[string]string `json:",omitempty"`
 
-	// Reunions lists the other owners that have just become reachable again. Either side may
+	// Resyncs lists the other owners that have just become reachable again. Either side may
 	// still lack writes that the other has.
-	Reunions map[string]Resync `json:"Reunions,omitempty"`
+	Resyncs map[string]Resync `json:"Reunions,omitempty"`
 
 	Hints     []hint.Stats  // kept for others
 	Records   int           `json:",omitempty"` // commit records: transactions that may not be fully applied yet
 	Strays    int           // cells in slots of others
 	Unstepped int           `json:"Unstepped"` // (slot, other owner) pairs not known to be in sync since the slot's last change
 	Lag       time.Duration // for how long the oldest of those has been so
-	Coming    int           `json:"Coming"` // slots of which this node is a pending owner
+	Pending   int           `json:"Coming"` // slots of which this node is a pending owner
 	Pulled    int           // of those, received so far
 	Takeover  Progress      `json:"Takeover"` // zero if there is nothing to pull
 
@@ -62,16 +62,16 @@ type Status struct {
 	// had: none or one, two, three, more.
 	Reads []uint64 `json:",omitempty"`
 
-	LastFull map[string]time.Time // by other owner: when all shared slots were last in sync
-	Exchange ExchangeStatus
-	Scrub    ScrubStatus
-	Damage   replica.DamageStats
-	Collect  tombstone.Status `json:"Collect"`
-	Handoff  HandoffStatus
-	Returned StraysStatus `json:"Returned"`
-	Slices   float64      `json:"Slices"` // share of the highest background rate that is granted now, up to 1
-	Rate     float64      // the same in bytes a second
-	Stored   uint64       // bytes on disk; 0 where there are no cells
+	LastFull       map[string]time.Time // by other owner: when all shared slots were last in sync
+	Exchange       ExchangeStatus
+	Scrub          ScrubStatus
+	Damage         replica.DamageStats
+	Tombstones     tombstone.Status `json:"Collect"`
+	Handoff        HandoffStatus
+	ReturnedStrays StraysStatus `json:"Returned"`
+	Slices         float64      `json:"Slices"` // share of the highest background rate that is granted now, up to 1
+	Rate           float64      // the same in bytes a second
+	Stored         uint64       // bytes on disk; 0 where there are no cells
 }
 
 // Why a member is not up.
@@ -80,7 +80,7 @@ const (
 	PeerConnecting = "connecting"
 	// PeerOtherSecret: the node at its address has another cluster secret.
 	PeerOtherSecret = "other-secret"
-	// PeerIncompatible: it runs, and Status.Apart says why the two cannot connect.
+	// PeerIncompatible: it runs, and Status.Incompatible says why the two cannot connect.
 	PeerIncompatible = "apart"
 )
 
@@ -129,7 +129,7 @@ func (e *Exchange) FillStatus(s *Status) {
 	defer e.mu.Unlock()
 	e.updateSchedule(now) // a peer that has only just come back may lack writes
 	s.Unstepped, s.Lag = e.schedule.countUnsynced(now, e.store)
-	s.Reunions = e.schedule.resyncs(s.Peers)
+	s.Resyncs = e.schedule.resyncs(s.Peers)
 	for name, p := range e.schedule.plans {
 		if p.fullySynced != never {
 			s.LastFull[name] = wall.Add(p.fullySynced - now)

@@ -71,7 +71,7 @@ func (m *Mesh) Incompatible() map[string]string {
 	return out
 }
 
-// OtherClusterPrefix is the prefix of those keys of Status.Apart that name other clusters.
+// OtherClusterPrefix is the prefix of those keys of Status.Incompatible that name other clusters.
 const OtherClusterPrefix = "cluster "
 
 // OtherClusters returns a message about each other cluster that this node has met.

@@ -67,7 +67,7 @@ func antiEntropyFields(s *antientropy.Status) []admin.Field {
 		field("handoff_delivered_bytes", s.Handoff.Bytes),
 		field("handoff_last_error", lastError(s)),
 		field("lag_ms", s.Lag.Milliseconds()),
-		field("collection_held_up", s.Collect.HeldUp),
+		field("collection_held_up", s.Tombstones.HeldUp),
 	}
 	for _, h := range s.Hints {
 		if h.Cells > 0 {

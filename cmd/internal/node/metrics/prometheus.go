@@ -134,7 +134,7 @@ func (m *Collector) collectAntiEntropy(out chan<- prometheus.Metric, send func(k
 	}
 	gauge("damaged_now", "Damaged cells that wait to be replaced; the same as dynaring_damaged_rows.", float64(s.Damage.Now))
 	gauge("unstepped_seconds", "Age of the oldest change that is not known to be in sync with another owner.", s.Lag.Seconds())
-	gauge("collection_held_up", "Whether a member that does not answer, or a hint, keeps dead cells from being collected.", oneIf(s.Collect.HeldUp != ""))
+	gauge("collection_held_up", "Whether a member that does not answer, or a hint, keeps dead cells from being collected.", oneIf(s.Tombstones.HeldUp != ""))
 	m.collectHints(out, &s)
 }
 

@@ -46,7 +46,7 @@ func (m *Collector) values(s *antientropy.Status) []value {
 		total("transactions", work.Transactions, "Committed scripts, cross-slot transactions, and blocking pops at other slot leaders."),
 		total("transaction_runs", work.Tried, "Attempts of these transactions, retries included."),
 		total("panics", m.Panics.Count(), "Panics in clients' commands that were contained. Each is a bug: the log has its stack."),
-		now("takeover_slots", float64(s.Coming-s.Pulled), "Slots of which this node is a pending owner, and whose data it does not hold yet."),
+		now("takeover_slots", float64(s.Pending-s.Pulled), "Slots of which this node is a pending owner, and whose data it does not hold yet."),
 		now("unstepped", float64(s.Unstepped), "Pairs of a slot and another owner not known to be in sync since its last change."),
 		now("strays", float64(s.Strays), "Cells in slots of other nodes."),
 		now("background_share", s.Slices, "Share of its maximum rate that background work is granted now."),
@@ -64,9 +64,9 @@ func (m *Collector) values(s *antientropy.Status) []value {
 		total("damaged_hints", s.Damage.Hints, "Damaged hints given up: their owners compare everything."),
 		{name: "damaged_now", other: "damaged_rows", n: float64(s.Damage.Now), help: "Damaged cells that wait to be replaced."},
 		now("damaged_lost", float64(s.Damage.Lost), "Damaged cells that no other owner holds."),
-		total("strays_returned", s.Returned.Cells, "Cells given back to the owners of their slots."),
-		total("collected", s.Collect.Collected, "Tombstones and expired cells collected."),
-		total("collection_refused", s.Collect.Refused, "Dead cells whose collection a member refused."),
-		now("collection_waiting", float64(s.Collect.Waiting), "Dead cells that every member has certified once."),
+		total("strays_returned", s.ReturnedStrays.Cells, "Cells given back to the owners of their slots."),
+		total("collected", s.Tombstones.Collected, "Tombstones and expired cells collected."),
+		total("collection_refused", s.Tombstones.Refused, "Dead cells whose collection a member refused."),
+		now("collection_waiting", float64(s.Tombstones.Waiting), "Dead cells that every member has certified once."),
 	}
 }

@@ -150,18 +150,18 @@ func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 		"hint-bytes", bytes,
 		"oldest-hint", oldest, // ms
 		"strays", s.Strays, // cells that it holds although other nodes own their slots
-		"stray-rate", int64(math.Ceil(s.Returned.Rate)), // strays given back to their owners, a second
+		"stray-rate", int64(math.Ceil(s.ReturnedStrays.Rate)), // strays given back to their owners, a second
 		"unstepped", s.Unstepped, // pairs of a changed slot and another owner not known to agree yet
 		"lag", s.Lag.Milliseconds(), // for which the oldest of these pairs has been so
 		"last-full", lastFull(s, has.with),
-		"collected", int64(s.Collect.Collected),
+		"collected", int64(s.Tombstones.Collected),
 		"lost", int64(s.Damage.Lost), // damaged cells that no other owner holds
 		// The member's ring may be newer than this node's. Slots that count as coming only here
 		// are slots that the member has pulled.
-		"pulled", min(max(s.Pulled+has.pending-s.Coming, 0), has.pending),
+		"pulled", min(max(s.Pulled+has.pending-s.Pending, 0), has.pending),
 		"pull-rate", int64(s.Takeover.Rate), // bytes a second
 		"pull-left", s.Takeover.Left.Milliseconds(), // at that rate; 0: not known
-		"held-up", s.Collect.HeldUp, // why dead cells cannot be collected
+		"held-up", s.Tombstones.HeldUp, // why dead cells cannot be collected
 		"certificate", s.Certificate, // what to do if it expires soon
 		"clock", s.Clock, // by how much it is off, and what to do
 		"condition", s.Condition, // "ok", or one word why it cannot serve
@@ -192,8 +192,8 @@ func hintsFor(s *antientropy.Status) (out []any) {
 // resyncsOf returns the nodes that a member can reach again, and how far it has compared its
 // slots with each of them.
 func resyncsOf(s *antientropy.Status) (out []any) {
-	for _, name := range slices.Sorted(maps.Keys(s.Reunions)) {
-		r := s.Reunions[name]
+	for _, name := range slices.Sorted(maps.Keys(s.Resyncs)) {
+		r := s.Resyncs[name]
 		out = append(out, proto.Map{"with", name, "slots", r.Slots, "done", r.Done})
 	}
 	return out
@@ -264,7 +264,7 @@ func incompatibilities(found map[string]antientropy.Status) []string {
 	var out []string
 	clusters := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(found)) {
-		for who, why := range found[name].Apart {
+		for who, why := range found[name].Incompatible {
 			if strings.HasPrefix(who, mesh.OtherClusterPrefix) {
 				if clusters[who] {
 					continue

@@ -38,7 +38,7 @@ type Reporter struct {
 func (r *Reporter) Local() antientropy.Status {
 	b, v := r.Workers, r.Mesh.View()
 	s := antientropy.Status{
-		Node: r.Mesh.Self, Now: r.Now().UnixMilli(), History: v.History.Digest(), Peers: map[string]bool{}, Apart: r.Mesh.Incompatible(),
+		Node: r.Mesh.Self, Now: r.Now().UnixMilli(), History: v.History.Digest(), Peers: map[string]bool{}, Incompatible: r.Mesh.Incompatible(),
 		Hints: r.Replica.HintStats(), Records: r.Replica.NumCommitRecords(),
 		Scrub: b.Scrubber.Status(), Damage: r.Replica.DamageStats(), Slices: b.Pacer.Granted(), Rate: b.Pacer.Rate(),
 	}
@@ -46,7 +46,7 @@ func (r *Reporter) Local() antientropy.Status {
 		s.Stored = r.Store.Metrics().DiskBytes
 	}
 	s.Reads = ReadsByVersions(r.Coordinator.Stats())
-	maps.Copy(s.Apart, r.Mesh.OtherClusters())
+	maps.Copy(s.Incompatible, r.Mesh.OtherClusters())
 	s.Certificate, s.Clock, s.Disk = r.Certs.Warning(), r.Clock.Warning(), diskWarning(r.Mesh.Self, r.Store.SyncPending())
 	c := r.Health.Condition()
 	s.Condition, s.Reason = c.Status, c.Reason
@@ -61,15 +61,15 @@ func (r *Reporter) Local() antientropy.Status {
 	s.Sights, s.Silent, s.Failures = r.Mesh.PeerStates(v, s.Peers, r.Now()), r.Mesh.Peers.Silent(v.Alive), r.Failures.All()
 	coming := v.Ring.ComingOf(r.Mesh.Self)
 	for _, a := range coming {
-		s.Coming += a.Range.Len()
+		s.Pending += a.Range.Len()
 	}
-	if s.Coming > 0 {
+	if s.Pending > 0 {
 		s.Takeover = b.Takeover.Progress()
 		s.Pulled = b.Takeover.PulledSlots(coming)
 	}
 	b.Exchange.FillStatus(&s)
-	s.Strays, s.Collect = b.Strays.Count(), b.Collect.Status()
-	s.Handoff, s.Returned = b.Handoff.Status(), b.Strays.Status()
+	s.Strays, s.Tombstones = b.Strays.Count(), b.Collect.Status()
+	s.Handoff, s.ReturnedStrays = b.Handoff.Status(), b.Strays.Status()
 	return s
 }
 
