@@ -36,7 +36,7 @@ func Unsettled(members []string, found map[string]Status) []string {
 			case other == name || s.Peers[other]:
 			case s.Incompatible[other] != "":
 				say("%s does not see %s: %s", name, other, s.Incompatible[other])
-			case s.Sights[other] == PeerOtherSecret:
+			case s.DownReasons[other] == PeerOtherSecret:
 				say("%s does not see %s: the two have different --cluster-secrets, or one has none", name, other)
 			default:
 				say("%s does not see %s", name, other)

@@ -45,7 +45,7 @@ func TestUnsettled(t *testing.T) {
 			s.Peers["n3"], s.Incompatible = false, map[string]string{"n3": "n2 is too old"}
 		}, []string{"n2 does not see n3: n2 is too old"}},
 		"another secret": {func(s *Status) {
-			s.Peers["n3"], s.Sights = false, map[string]string{"n3": PeerOtherSecret}
+			s.Peers["n3"], s.DownReasons = false, map[string]string{"n3": PeerOtherSecret}
 		}, []string{"n2 does not see n3: the two have different --cluster-secrets, or one has none"}},
 		"history": {func(s *Status) { s.History = 8 }, []string{"n2 knows another history of the ring than n1"}},
 	} {

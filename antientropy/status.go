@@ -24,8 +24,8 @@ type Status struct {
 	// refused certificate. It also lists other clusters that this node has met.
 	Incompatible map[string]string `json:"Apart,omitempty"`
 
-	// Sights says why members are not up: PeerConnecting, PeerOtherSecret or PeerIncompatible.
-	Sights map[string]string `json:"Sights,omitempty"`
+	// DownReasons says why members are not up: PeerConnecting, PeerOtherSecret or PeerIncompatible.
+	DownReasons map[string]string `json:"Sights,omitempty"`
 
 	// Silent are the members that neither answer this node nor refuse its connections.
 	Silent []string `json:",omitempty"`
@@ -44,7 +44,7 @@ type Status struct {
 	Lag       time.Duration // for how long the oldest of those has been so
 	Pending   int           `json:"Coming"` // slots of which this node is a pending owner
 	Pulled    int           // of those, received so far
-	Takeover  Progress      `json:"Takeover"` // zero if there is nothing to pull
+	Rebalance Progress      `json:"Takeover"` // zero if there is nothing to pull
 
 	// Condition is one word: ok, or why the node cannot serve. Reason says the same for people.
 	Condition, Reason string `json:",omitempty"`
@@ -62,16 +62,16 @@ type Status struct {
 	// had: none or one, two, three, more.
 	Reads []uint64 `json:",omitempty"`
 
-	LastFull       map[string]time.Time // by other owner: when all shared slots were last in sync
-	Exchange       ExchangeStatus
-	Scrub          ScrubStatus
-	Damage         replica.DamageStats
-	Tombstones     tombstone.Status `json:"Collect"`
-	Handoff        HandoffStatus
-	ReturnedStrays StraysStatus `json:"Returned"`
-	Slices         float64      `json:"Slices"` // share of the highest background rate that is granted now, up to 1
-	Rate           float64      // the same in bytes a second
-	Stored         uint64       // bytes on disk; 0 where there are no cells
+	LastFull        map[string]time.Time // by other owner: when all shared slots were last in sync
+	Exchange        ExchangeStatus
+	Scrub           ScrubStatus
+	Damage          replica.DamageStats
+	Tombstones      tombstone.Status `json:"Collect"`
+	Handoff         HandoffStatus
+	ReturnedStrays  StraysStatus `json:"Returned"`
+	BackgroundShare float64      `json:"Slices"` // share of the highest background rate that is granted now, up to 1
+	Rate            float64      // the same in bytes a second
+	Stored          uint64       // bytes on disk; 0 where there are no cells
 }
 
 // Why a member is not up.

@@ -17,11 +17,11 @@ func TestStatusCodec(t *testing.T) {
 		Node: "n1", Peers: map[string]bool{"n2": true, "n3": false},
 		Hints:  []hint.Stats{{Owner: "n3", Cells: 3, Bytes: 99, Oldest: 1700000000000, Full: true, Stored: 5, Dropped: 2}},
 		Strays: 1, Unstepped: 7, Lag: 90 * time.Second, Pending: 64, Pulled: 32,
-		LastFull:   map[string]time.Time{"n2": time.Unix(1700000000, 5).UTC()},
-		Exchange:   ExchangeStatus{Compared: 1, Differed: 2, Sent: 3, Received: 4, Bytes: 5},
-		Scrub:      ScrubStatus{Slots: 9, LeavesWrong: 1, RowsDamaged: 2, Last: time.Unix(1700000001, 0).UTC()},
-		Tombstones: tombstone.Status{Collected: 8, Waiting: 2, HeldUp: "n3 is down"},
-		Slices:     0.25, Sights: map[string]string{"n3": PeerConnecting}, Resyncs: map[string]Resync{"n2": {Slots: 9, Done: 4}},
+		LastFull:        map[string]time.Time{"n2": time.Unix(1700000000, 5).UTC()},
+		Exchange:        ExchangeStatus{Compared: 1, Differed: 2, Sent: 3, Received: 4, Bytes: 5},
+		Scrub:           ScrubStatus{Slots: 9, LeavesWrong: 1, RowsDamaged: 2, Last: time.Unix(1700000001, 0).UTC()},
+		Tombstones:      tombstone.Status{Collected: 8, Waiting: 2, HeldUp: "n3 is down"},
+		BackgroundShare: 0.25, DownReasons: map[string]string{"n3": PeerConnecting}, Resyncs: map[string]Resync{"n2": {Slots: 9, Done: 4}},
 	}
 	got, err := DecodeStatus(s.Encode())
 	if err != nil || !reflect.DeepEqual(got, s) {

@@ -49,7 +49,7 @@ func (m *Collector) values(s *antientropy.Status) []value {
 		now("takeover_slots", float64(s.Pending-s.Pulled), "Slots of which this node is a pending owner, and whose data it does not hold yet."),
 		now("unstepped", float64(s.Unstepped), "Pairs of a slot and another owner not known to be in sync since its last change."),
 		now("strays", float64(s.Strays), "Cells in slots of other nodes."),
-		now("background_share", s.Slices, "Share of its maximum rate that background work is granted now."),
+		now("background_share", s.BackgroundShare, "Share of its maximum rate that background work is granted now."),
 		total("exchange_slots", s.Exchange.Compared, "Slots compared with other owners."),
 		total("exchange_differing", s.Exchange.Differed, "Slots found to differ."),
 		total("exchange_sent", s.Exchange.Sent, "Cells that other owners lacked."),

@@ -159,8 +159,8 @@ func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 		// The member's ring may be newer than this node's. Slots that count as coming only here
 		// are slots that the member has pulled.
 		"pulled", min(max(s.Pulled+has.pending-s.Pending, 0), has.pending),
-		"pull-rate", int64(s.Takeover.Rate), // bytes a second
-		"pull-left", s.Takeover.Left.Milliseconds(), // at that rate; 0: not known
+		"pull-rate", int64(s.Rebalance.Rate), // bytes a second
+		"pull-left", s.Rebalance.Left.Milliseconds(), // at that rate; 0: not known
 		"held-up", s.Tombstones.HeldUp, // why dead cells cannot be collected
 		"certificate", s.Certificate, // what to do if it expires soon
 		"clock", s.Clock, // by how much it is off, and what to do
@@ -251,8 +251,8 @@ func peerState(s *antientropy.Status, member string) string {
 	switch {
 	case s.Peers[member]:
 		return "up"
-	case s.Sights[member] != "":
-		return s.Sights[member]
+	case s.DownReasons[member] != "":
+		return s.DownReasons[member]
 	}
 	return "down"
 }

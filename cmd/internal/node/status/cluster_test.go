@@ -48,7 +48,7 @@ func TestDescribe(t *testing.T) {
 	c, v := oneOfThree(t)
 	full := time.UnixMilli(1_700_000_000_000)
 	s := antientropy.Status{
-		Node: "n1", Now: 5000, Peers: map[string]bool{"n3": true}, Sights: map[string]string{"n2": antientropy.PeerConnecting},
+		Node: "n1", Now: 5000, Peers: map[string]bool{"n3": true}, DownReasons: map[string]string{"n2": antientropy.PeerConnecting},
 		Hints:  []hint.Stats{{Owner: "n2", Cells: 3, Bytes: 99, Oldest: 3500}, {Owner: "n3", Stored: 7}},
 		Strays: 1, Unstepped: 2, Lag: 700 * time.Millisecond, Pending: 4, Pulled: 3, Condition: "noquorum", Reason: "n2 cannot be reached",
 		LastFull: map[string]time.Time{"n2": full, "n3": full.Add(time.Second)},

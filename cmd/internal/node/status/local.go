@@ -40,7 +40,7 @@ func (r *Reporter) Local() antientropy.Status {
 	s := antientropy.Status{
 		Node: r.Mesh.Self, Now: r.Now().UnixMilli(), History: v.History.Digest(), Peers: map[string]bool{}, Incompatible: r.Mesh.Incompatible(),
 		Hints: r.Replica.HintStats(), Records: r.Replica.NumCommitRecords(),
-		Scrub: b.Scrubber.Status(), Damage: r.Replica.DamageStats(), Slices: b.Pacer.Granted(), Rate: b.Pacer.Rate(),
+		Scrub: b.Scrubber.Status(), Damage: r.Replica.DamageStats(), BackgroundShare: b.Pacer.Granted(), Rate: b.Pacer.Rate(),
 	}
 	if cells, _ := r.Replica.MayHold(0, ring.Slots-1); cells {
 		s.Stored = r.Store.Metrics().DiskBytes
@@ -58,13 +58,13 @@ func (r *Reporter) Local() antientropy.Status {
 			s.Peers[m.Name] = v.Alive[m.Name] && r.Mesh.Peers.Up(m.Name)
 		}
 	}
-	s.Sights, s.Silent, s.Failures = r.Mesh.PeerStates(v, s.Peers, r.Now()), r.Mesh.Peers.Silent(v.Alive), r.Failures.All()
+	s.DownReasons, s.Silent, s.Failures = r.Mesh.PeerStates(v, s.Peers, r.Now()), r.Mesh.Peers.Silent(v.Alive), r.Failures.All()
 	coming := v.Ring.ComingOf(r.Mesh.Self)
 	for _, a := range coming {
 		s.Pending += a.Range.Len()
 	}
 	if s.Pending > 0 {
-		s.Takeover = b.Takeover.Progress()
+		s.Rebalance = b.Takeover.Progress()
 		s.Pulled = b.Takeover.PulledSlots(coming)
 	}
 	b.Exchange.FillStatus(&s)
