@@ -140,8 +140,8 @@ func TestHalfClosed(t *testing.T) {
 }
 
 // TestAllUnreadIsBounded: clients that never read take only the memory that the settings allow,
-// and leave some for others. When one has read nothing for a minute, it is cut off; one that reads
-// slowly is not, and gets everything.
+// and leave some for others. A client that has read nothing for a minute is evicted; one that
+// reads slowly is not, and gets everything.
 func TestAllUnreadIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit, size, asked = 20 << 20, 100 << 10, 1000
@@ -246,7 +246,7 @@ func TestWhoMayBeSilent(t *testing.T) {
 	})
 }
 
-// TestNoLimitOfAll: without a limit of what waits for all clients, none of them has to wait.
+// TestNoLimitOfAll: without a total limit of output, no client gets backpressure.
 func TestNoLimitOfAll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size, asked = 100 << 10, 100

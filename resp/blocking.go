@@ -14,11 +14,12 @@ import (
 	"github.com/dynaring/dynaring/resp/session"
 )
 
-// This file is clients that wait for a key, as BLPOP has them do. A waiting client takes no more than any idle one: its
-// goroutine reads from the connection, and so notices when the client leaves. The commands that the client sends
-// meanwhile are kept until it has its reply.
+// Blocking commands, such as BLPOP. A blocked client costs no more than an idle one: its
+// goroutine sleeps in a read of the socket, and so notices when the client leaves. Commands
+// that the client sends meanwhile are buffered until it has its reply. The wait queues are in
+// coordinator/waitq.
 
-// blockedClient is a client that waits.
+// blockedClient is a client that waits for a key.
 type blockedClient struct {
 	*coordinator.Waiter
 	command   *dispatch.Command
@@ -27,28 +28,30 @@ type blockedClient struct {
 	coalesced bool      // with the timeouts of other clients
 
 	reply any  // for the client, once it is known
-	done  bool // it is
+	done  bool // the reply is known
 
 	wakeup session.Wakeup
 }
 
-// maxPendingInput is how many bytes a client may send behind the command that it waits for, before the server stops to read
-// them. Then the client is woken up to pendingInputPoll late.
+// maxPendingInput is how many bytes the server buffers behind a blocked command. Beyond that it
+// stops reading and polls, so the client wakes up to pendingInputPoll late.
 const (
 	maxPendingInput  = 1 << 20
 	pendingInputPoll = 10 * time.Millisecond
 )
 
-// While minCoalescing clients or more wait at a node, a timeout of at least minCoalesced ends at a multiple of timerSlack:
-// up to that much late, as in Redis, whose timer ticks ten times a second. This is timer coalescing. Idle workers time
-// out and come again together, and so share the wake-ups of the nodes and the messages between them.
+// Timer coalescing. While minCoalescing clients or more are blocked at a node, a timeout of at
+// least minCoalesced is rounded up to a multiple of timerSlack, as in Redis, whose timer ticks
+// ten times a second. Idle workers then time out and block again together, and share the nodes'
+// wake-ups and messages.
 const (
 	minCoalescing = 16
 	minCoalesced  = time.Second
 	timerSlack    = 100 * time.Millisecond
 )
 
-// setTimeout sets when the wait ends, at a node where so many others wait.
+// setTimeout sets the deadline of the wait. others is how many other clients are blocked at
+// this node.
 func (w *blockedClient) setTimeout(timeout time.Duration, others int64) {
 	if timeout == 0 {
 		return
@@ -63,7 +66,8 @@ const errUnblocked = command.Fault("UNBLOCKED client unblocked via CLIENT UNBLOC
 
 var errStopping = errors.New("the server stops")
 
-// beginWait carries out a command whose client may have to wait.
+// beginWait carries out a blocking command, and blocks the client if there is nothing for it
+// yet.
 func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
 	b.flush()
 	w := &blockedClient{command: r, args: args}
@@ -85,7 +89,9 @@ func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
 	b.s.Counters.Waiting.Add(1)
 }
 
-// tryBlocked has a client look for something. If it was woken, a key that has become another one is nothing to it.
+// tryBlocked makes one attempt at a blocking command, and sets the reply if it succeeds or
+// fails. If the client was woken and has disconnected meanwhile, what the attempt has popped is
+// put back.
 func (b *batch) tryBlocked(w *blockedClient, woken bool) {
 	b.Pipeline()
 	reply, ok, err := w.Try(b.Context, &b.Keys)
@@ -102,7 +108,7 @@ func (b *batch) tryBlocked(w *blockedClient, woken bool) {
 	}
 }
 
-// endWait answers a client that has waited.
+// endWait takes a client out of the wait queues, and answers it if its reply is known.
 func (b *batch) endWait(w *blockedClient) {
 	w.Leave(b.Context)
 	if b.ss.blocked == w {
@@ -115,13 +121,14 @@ func (b *batch) endWait(w *blockedClient) {
 	}
 }
 
-// atOnce returns the words of a command that does not wait, as it is in a transaction.
+// atOnce returns the non-blocking form of a blocking command, for a transaction.
 func (b *batch) atOnce(c *command.Command, words command.Request) (command.Request, error) {
 	wait, err := b.Keys.Env.ParseBlocking(c, words)
 	return wait.NonBlocking, err
 }
 
-// tryAtOnce carries out such a command in a transaction where its keys are in several slots.
+// tryAtOnce carries out a blocking command without blocking, in a transaction, where its keys
+// are in several slots.
 func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
 	wait, err := b.Keys.Env.ParseBlocking(c, command.Request{DB: b.ss.DB, Args: args})
 	if err != nil {
@@ -146,14 +153,15 @@ func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
 
 func (b *batch) encoded(r command.Reply) proto.Encoded { return proto.Encoded(r.Append(nil, b.Proto)) }
 
-// abandonWait ends the waiting of a client whose connection ends.
+// abandonWait takes a client whose connection ends out of the wait queues.
 func (c *conn) abandonWait(w *blockedClient) {
 	b := c.s.getBatch(c.ctx, c.session)
 	b.endWait(w)
 	c.s.putBatch(b)
 }
 
-// awaitUnblock waits until the session's waiting client has its reply. It returns false if the connection ends before.
+// awaitUnblock waits until the blocked client has its reply. It returns false if the connection
+// ends first.
 func (c *conn) awaitUnblock(w *blockedClient) bool {
 	for !w.done {
 		err := c.sleep(w)
@@ -187,7 +195,8 @@ func (c *conn) awaitUnblock(w *blockedClient) bool {
 	return true
 }
 
-// sleep returns when the client is called, has left, or has waited long enough. What it sends meanwhile is kept.
+// sleep returns when the client is woken, disconnects or times out. It buffers what the client
+// sends meanwhile.
 func (c *conn) sleep(w *blockedClient) error {
 	c.hasDeadline = true
 	for {

@@ -140,7 +140,7 @@ func TestFlushEndsTheWaitOfAGroup(t *testing.T) {
 	})
 }
 
-// What comes after a client has waited in vain is for its next command.
+// What is pushed after a client has timed out is left for its next command.
 func TestBlockedInVain(t *testing.T) {
 	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
 		a.asks("BLPOP l 1", "*-1")
@@ -201,7 +201,7 @@ func TestBlockedAndKilled(t *testing.T) {
 	})
 }
 
-// A stop does not wait for clients that wait, and answers them nothing.
+// A shutdown does not wait for blocked clients, and sends them no reply.
 func TestBlockedAtShutdown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -222,7 +222,7 @@ func TestBlockedAtShutdown(t *testing.T) {
 	})
 }
 
-// In a transaction nobody waits.
+// In a transaction no command blocks.
 func TestBlockedInMulti(t *testing.T) {
 	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
 		b.send("BLPOP {l}1 0")

@@ -77,8 +77,8 @@ func TestScanCursorOfNothing(t *testing.T) {
 	}
 }
 
-// Every kind of scan returns each element once, whenever an upgrade ends. Until then its cursors are those of the
-// last release, and afterwards they survive Lua's numbers.
+// Every kind of scan returns each element once, whenever an upgrade ends. Until then its
+// cursors are those of peer version 3, and afterwards they survive Lua's numbers.
 func TestCursorsAcrossAnUpgrade(t *testing.T) {
 	t.Parallel()
 	const elements = 2*scanSlotMax + 300

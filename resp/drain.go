@@ -36,8 +36,8 @@ const (
 )
 
 const (
-	// The connections stay open until no client has sent a command for redirectQuiet, at most
-	// for maxRedirectWait.
+	// After StartRedirecting, connections of the cluster view stay open until no client has
+	// sent a command for redirectQuiet, but for maxRedirectWait at most.
 	redirectQuiet   = 250 * time.Millisecond
 	maxRedirectWait = time.Second
 	redirectPoll    = 10 * time.Millisecond
@@ -120,8 +120,8 @@ func discardInput(socket net.Conn, most int, stopping func() bool) {
 // inputDrained reports whether the server has served everything that the client has sent.
 func (c *conn) inputDrained() bool { return c.framer.Buffered() == 0 && !output.HasInput(c.Conn) }
 
-// heldSockets are the sockets of clients that have asked for the stop. They take the end of their connection for the end of the
-// node, and may start another one in its place at once.
+// heldSockets are the sockets of clients that have sent SHUTDOWN. Such a client takes the end
+// of its connection as the end of the node, and may at once start another node in its place.
 type heldSockets struct {
 	mu      sync.Mutex
 	sockets []net.Conn
@@ -140,7 +140,8 @@ func (s *heldSockets) add(socket net.Conn) {
 	}
 }
 
-// CloseHeldSockets closes the connections that [HangUpLast] has left open. Call it when the node has let go of its directory and its ports.
+// CloseHeldSockets closes the connections that [dispatch.HangUpLast] has left open. Call it
+// when the node has released its directory and its ports.
 func (s *Server) CloseHeldSockets() {
 	s.held.mu.Lock()
 	sockets := s.held.sockets
@@ -151,9 +152,11 @@ func (s *Server) CloseHeldSockets() {
 	}
 }
 
-// StartRedirecting redirects clients of the cluster view to other nodes from now on. Call it when this
-// node owns no slots any more, and others lead them. Part returns when all commands that
-// began earlier have been answered, or after Options.Drain.
+// StartRedirecting sends clients of the cluster view to other nodes from now on. It is the step
+// before the drain: a command that reaches a closing connection is lost, and many client
+// libraries leave the retry to the application. Call it when this node owns no slots any more,
+// and other nodes lead them. It returns when all commands that began earlier are answered, or
+// after Options.Drain.
 func (s *Server) StartRedirecting() {
 	s.redirecting.Store(true)
 	until := time.Now().Add(s.opts.Drain)

@@ -53,7 +53,7 @@ type fakeNode struct {
 	// fault, if set, returns the error of an operation on a key. If that is nil, the
 	// operation is carried out.
 	fault   func(op string, key []byte) error
-	down    bool // Slots leaves the node out: it has parted, or the others cannot reach it
+	down    bool // Slots leaves the node out: it is stopping, or the others cannot reach it
 	table   *topology.SlotTable
 	tableOf string
 	// scanFault, if set, returns the error of ScanPage at a position. If that is nil, it
@@ -247,7 +247,6 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *forward.Exec) {
 	}
 }
 
-// Begin returns a transaction that carries everything out at once: nobody disturbs it, and nothing fails.
 func (n *fakeNode) MayBeBulk(wire.Key) bool { return false }
 
 func (n *fakeNode) Begin(int, coordinator.Terms) coordinator.Trial {
@@ -402,7 +401,7 @@ func (n *fakeNode) Sweep(_ context.Context, dbs wire.DBs, in []ring.Range, handl
 	return nil
 }
 
-// Broadcast calls Hear of all other nodes at once.
+// Broadcast calls ReceiveBroadcast of all other nodes at once.
 func (n *fakeNode) Broadcast(message []byte) func() [][]byte {
 	var answers [][]byte
 	for _, other := range n.nodes {

@@ -9,7 +9,8 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// fakeLines are the lines of a fake cluster: one keeper and one desk for all of its nodes.
+// fakeLines are the wait queues of a fake cluster: one leader side and one client side for all
+// of its nodes.
 type fakeLines struct {
 	c      *fakeCluster
 	keeper waitq.LeaderSide
@@ -36,10 +37,10 @@ func (l *fakeLines) Stay(c *waitq.Client, places []int, _ bool) {
 
 func (l *fakeLines) Probes() *coordinator.Probes { return &l.probes }
 
-// leaveTakes is how long the keeper does not know that a client has left.
+// leaveTakes is how long the leader side does not know that a client has left.
 const leaveTakes = time.Millisecond
 
-// Leave tells the keeper a moment later, as over a network.
+// Leave tells the leader side a moment later, as over a network.
 func (l *fakeLines) Leave(c *waitq.Client, _ bool) <-chan struct{} {
 	told := make(chan struct{})
 	time.AfterFunc(leaveTakes, func() {

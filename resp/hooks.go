@@ -10,14 +10,14 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// This file is extra steps that only few commands need, so that all others do not pay for
-// them. A batch is special while its client is subscribed, caches keys or is a monitor, while there are
-// monitors at all, or during a CLIENT PAUSE. Only commands of special batches come here.
+// Hooks are the steps before and after each command that only few clients need. They are off
+// the hot path: a batch runs them only while its client is subscribed, tracks keys or is a
+// monitor, while any client is a monitor, or during a CLIENT PAUSE.
 
 const errMonitorKeys = command.Fault("ERR Replica can't interact with the keyspace")
 
-// modeChanged is called when the client's subscriptions, protocol or monitoring have
-// changed. It publishes the new profile, and decides again whether the batch is special.
+// modeChanged is called when the client's subscriptions, protocol or monitoring have changed.
+// It publishes the new profile, and decides again whether the batch needs hooks.
 func (b *batch) modeChanged() {
 	b.ss.Subscribed = b.ss.Out.SubscriptionCounts() != [output.ChannelKinds]int{}
 	b.ss.PublishProfile()
@@ -28,8 +28,9 @@ func (b *batch) needsHooks() bool {
 	return b.ss.Tracking || b.ss.Subscribed || b.ss.Monitor || b.s.Monitors.Active() || b.s.Pause.Active()
 }
 
-// beforeCommand runs before each command of a special batch. It returns an error if the client
-// may not use the command now, and waits while clients are paused.
+// beforeCommand is the hook before a command. It returns an error if the client may not use the
+// command now, waits while clients are paused, and records the command's keys for client-side
+// caching.
 func (b *batch) beforeCommand(r *dispatch.Command, args [][]byte) error {
 	switch {
 	case b.ss.Subscribed && b.Proto < proto.RESP3 && !r.WhileSubscribed:
@@ -59,8 +60,8 @@ func (b *batch) mayWrite(r *dispatch.Command, args [][]byte) bool {
 	return r.Writes
 }
 
-// feedMonitors runs for each command of a special batch, when it has been planned or carried out,
-// and shows it to the monitors. They do not see administrative commands.
+// feedMonitors is the hook after a command has been planned or carried out: it shows the
+// command to the monitors. They do not see administrative commands.
 func (b *batch) feedMonitors(r *dispatch.Command, args [][]byte) {
 	if !b.s.Monitors.Active() || r.HasFlag("admin") {
 		return
@@ -72,8 +73,8 @@ func (b *batch) feedMonitors(r *dispatch.Command, args [][]byte) {
 	b.s.Monitors.Feed(b.s.Now(), b.ss.DB, b.ss.Addr, args)
 }
 
-// advanceCaching decides whether CLIENT CACHING is about this command. It is about the next one that is not CLIENT, or about a
-// whole transaction.
+// advanceCaching decides whether CLIENT CACHING applies to this command. It applies to the next
+// command that is not CLIENT, or to a whole transaction.
 func (b *batch) advanceCaching(r *dispatch.Command) {
 	b.ss.CachingNow = b.ss.CachingNext
 	if r == nil || !strings.HasPrefix(r.Name, "client") && r.Name != "multi" && (b.ss.multi == nil || !r.Queued) {

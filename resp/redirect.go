@@ -10,8 +10,9 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// redirect returns the error for a command on the cluster view that this node may not
-// serve: its keys are in several slots, or in one that the node neither owns nor leads.
+// redirect returns the error for a command on the cluster view that this node may not serve:
+// CROSSSLOT if its keys are in several slots, MOVED if the node neither owns nor leads their
+// slot.
 func redirect(b *batch, r *dispatch.Command, args [][]byte) error {
 	var slot uint16
 	some := false
@@ -51,13 +52,8 @@ func slotsOutdated(ss *session.Session, t *topology.SlotTable) bool {
 	return t.LostLeaderSince(before)
 }
 
-// shares reports whether a command is about the node's share of all keys, or needs the other
-// nodes. A node that has parted cannot serve such a command.
+// needsCluster reports whether a command without keys is about the slots that the node leads,
+// or needs the other nodes. A node that is redirecting its clients cannot serve such a command.
 func needsCluster(r *dispatch.Command) bool {
 	return r.InCategory("@keyspace") || r.Name == "publish"
 }
-
-// This file is how a node that stops sends clients of the cluster view to other nodes. A
-// command that reaches a connection while it is being closed is lost, and many clients leave
-// it to the application to send the command again. So a node first redirects its clients to
-// the nodes that go on, and only then ends the connections (farewell.go).

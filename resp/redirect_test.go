@@ -89,8 +89,8 @@ func TestParting(t *testing.T) {
 	})
 }
 
-// TestPartedSharesNothing: a node that has parted does not answer commands about all keys,
-// because it can no longer know them.
+// A node that redirects its clients does not answer keyspace commands, because it no longer
+// knows the keys.
 func TestPartedSharesNothing(t *testing.T) {
 	for _, command := range []string{"DBSIZE", "KEYS *", "SCAN 0", "FLUSHALL", "RANDOMKEY", "PUBLISH c m"} {
 		synctest.Test(t, func(t *testing.T) {

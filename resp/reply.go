@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/resp/session"
 )
 
-// value appends a reply that is a Go value: see Command.Run.
+// value appends a reply that is a Go value: see [dispatch.Handler].
 func (b *batch) value(v any) {
 	switch v := v.(type) {
 	case dispatch.NoReply:
@@ -40,7 +40,7 @@ func (b *batch) fail(err error) {
 	b.buf = proto.AppendError(b.buf, text)
 }
 
-// sendReplies sends the replies so far, if the batch has a client to send them to.
+// sendReplies sends the buffered replies, if the batch has an outbox.
 func (b *batch) sendReplies() {
 	if b.writeReplies() && b.ss.Tracking {
 		b.ss.Cache.RepliesSent()
@@ -67,7 +67,7 @@ func (b *batch) writeReplies() bool {
 	return true
 }
 
-// dropMutedReply drops the reply that begins at start, and moves on to the next state of mute.
+// dropMutedReply drops the reply that begins at start, as CLIENT REPLY asks, and ends a SKIP.
 func (b *batch) dropMutedReply(start int) {
 	switch b.ss.ReplyMode {
 	case session.ReplySkip:
@@ -78,14 +78,14 @@ func (b *batch) dropMutedReply(start int) {
 	b.buf = b.buf[:min(start, len(b.buf))]
 }
 
-// This file sends a large reply while it is made. The outbox is the backpressure (room.go): when
-// it has no room, the connection's goroutine waits in the middle of the reply. It holds no lock
-// then, at most a snapshot.
+// A large reply is streamed: it is sent while it is made. The outbox applies backpressure: when
+// its queue is full, the connection's goroutine waits in the middle of the reply. The goroutine
+// holds no lock then, at most a snapshot.
 
 // errClientGone ends a reply that nobody will read.
 const errClientGone = command.Fault("ERR the connection is closed")
 
-// partialReply is a reply whose beginning may be sent before its end is made.
+// partialReply is a streamed reply: its beginning may be sent before its end is made.
 type partialReply struct {
 	b       *batch
 	start   int  // the batch's offset at its beginning
@@ -131,8 +131,8 @@ func (p *partialReply) end() {
 	}
 }
 
-// withdraw takes the reply back, so that an error can be answered in its place. If a part is sent
-// already, it closes the connection: the client would take whatever comes next for the rest.
+// withdraw drops the reply, so that an error can take its place. If a part is already sent, it
+// closes the connection: the client would read whatever comes next as the rest.
 func (p *partialReply) withdraw(why error) {
 	b := p.b
 	if p.start >= b.sent {

@@ -33,7 +33,7 @@ type connState struct {
 
 	multi    *transaction // since MULTI; nil: none
 	watched  []watched
-	blocked  *blockedClient // for a key, with the rest of its commands behind; nil: it does not wait
+	blocked  *blockedClient // nil: the client is not blocked
 	timedOut time.Time      // when its last wait timed out, if that timeout was coalesced
 }
 
@@ -46,8 +46,8 @@ func (ss *connState) batchLimit() int {
 	return ss.window
 }
 
-// adaptBatchLimit decides how many commands may run together next. It expects their replies to be
-// as large as those to the last commands, which took size bytes together.
+// adaptBatchLimit sets how many commands may run together next. It expects their replies to be
+// as large as those to the last commands, which had size bytes together.
 func (ss *connState) adaptBatchLimit(commands, size int) {
 	const growth = 4
 	fits := maxReadSize / max(size/commands, 1)
@@ -129,7 +129,7 @@ func hello(b *batch, args [][]byte) any {
 	}
 }
 
-// SetProtocol sets the protocol of all later replies and pushes to the client.
+// setProtocol sets the protocol of all later replies and pushes to the client.
 func setProtocol(b *batch, protocol int) {
 	if b.ss.Tracking {
 		b.ss.Cache.HoldUntilReplies()

@@ -8,7 +8,8 @@ import (
 	"github.com/dynaring/dynaring/resp/pubsub"
 )
 
-// commandPrefix begins the names of the commands on channels of a kind.
+// commandPrefix is the first letter of the commands for each kind of channel: PSUBSCRIBE,
+// SSUBSCRIBE.
 var commandPrefix = [output.ChannelKinds]string{output.Channel: "", output.Pattern: "p", output.ShardChannel: "s"}
 
 // subscribe returns the command that subscribes the client to channels of a kind. The client gets
@@ -53,9 +54,9 @@ func unsubscribe(kind output.ChannelKind) func(*batch, [][]byte) any {
 	}
 }
 
-// confirmSubscription appends the confirmation that the client has subscribed to a channel or left
-// it. It ends with how many subscriptions the client has now: to shard channels, or to
-// channels and patterns. It is a push, which CLIENT REPLY does not turn off.
+// confirmSubscription appends the confirmation of a SUBSCRIBE or UNSUBSCRIBE for one channel.
+// It ends with how many subscriptions the client has now: to shard channels, or to channels and
+// patterns. It is a push, which CLIENT REPLY does not turn off.
 func confirmSubscription(b *batch, verb string, name []byte, kind output.ChannelKind) {
 	var channel any
 	if name != nil {

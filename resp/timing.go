@@ -7,15 +7,15 @@ import (
 	"github.com/dynaring/dynaring/resp/stats"
 )
 
-// Nobody can tell how long each of several commands took that ran together. So each counts
-// as an equal share of their time: the sum is the time that was really spent. Whether they
-// were slow is decided by the whole time.
+// Commands that ran together cannot be timed one by one. So each counts as an equal share of
+// their time, and the sum is the time that was really spent. The whole time decides whether
+// they were slow.
 
 // lap returns how long the batch has worked since the last call.
 func (b *batch) lap() time.Duration {
 	now := b.s.Now()
 	d := max(now.Sub(b.lapStart), 0)
-	b.lapStart, b.Now = now, now.UnixMilli() // what comes later in a pipeline must not go by the time of its beginning
+	b.lapStart, b.Now = now, now.UnixMilli() // later commands of the pipeline see the current time
 	return d
 }
 
@@ -67,7 +67,7 @@ func (b *batch) logSlow(set *dispatch.Settings, took, share time.Duration) {
 	}
 }
 
-// eventOf returns the event that steps which ran together count for.
+// eventOf returns the latency monitor's event for steps that ran together.
 func eventOf(steps []step) string {
 	for i := range steps {
 		if r := steps[i].row; r != nil && !r.HasFlag("fast") {

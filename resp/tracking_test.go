@@ -15,8 +15,8 @@ func invalidate(key string) string {
 	return fmt.Sprintf(">2\r\n$10\r\ninvalidate\r\n*1\r\n$%d\r\n%s\r\n", len(key), key)
 }
 
-// A client whose reply may have the old value is told of the change behind that reply. If it may have cached the key before, it is
-// also told at once.
+// A client whose reply may have the old value gets the invalidation after that reply. If it may
+// have cached the key before, it also gets one at once.
 func TestChangeDuringRead(t *testing.T) {
 	twice := []string{invalidate("k"), "_\r\n", invalidate("k")}
 	for _, test := range []struct {
@@ -166,7 +166,7 @@ func TestRedirectedMessages(t *testing.T) {
 	})
 }
 
-// fakeNews tells the servers of all nodes at once what is new.
+// fakeNews is a change feed that delivers to the servers of all nodes at once.
 type fakeNews struct{ *fakeCluster }
 
 func (fakeNews) Begin(wire.Subscription) {}
@@ -179,7 +179,7 @@ func (f fakeNews) Report(n *wire.ChangeBatch) <-chan struct{} {
 	return nil
 }
 
-// newsOf says that a client has changed a key.
+// newsOf returns the change that a client has made to a key.
 func newsOf(key string, by uint64) *wire.ChangeBatch {
 	return &wire.ChangeBatch{Changes: []wire.Change{{Key: wire.Key{Key: []byte(key)}, By: by}}}
 }

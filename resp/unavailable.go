@@ -9,15 +9,17 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// maxUnavailableClients is how many clients ServeUnavailable answers at a time. Others wait until it is their turn.
+// maxUnavailableClients is how many clients ServeUnavailable answers at a time. Others wait in
+// the listener's backlog.
 const maxUnavailableClients = 256
 
-// ServeUnavailable answers every command of a listener's clients with an error, until ctx ends. It is for a node
-// that has to wait before it may open its data. The listener stays open, for Serve.
+// ServeUnavailable answers every command of a listener's clients with an error, until ctx ends.
+// It is for a node that cannot open its data yet, or has lost it. The listener stays open, for
+// Serve.
 func ServeUnavailable(ctx context.Context, ln net.Listener, text string) {
 	l, ok := ln.(interface{ SetDeadline(time.Time) error })
 	if !ok {
-		return // its Accept could not be ended
+		return // its Accept could not be interrupted
 	}
 	ended := make(chan struct{})
 	context.AfterFunc(ctx, func() {
@@ -48,7 +50,7 @@ func ServeUnavailable(ctx context.Context, ln net.Listener, text string) {
 func answerUnavailable(ctx context.Context, c net.Conn, text string) {
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.SetDeadline(time.Now().Add(refusalTimeout)) })()
-	f := proto.NewFramer(-1) // it keeps nothing of what the client sends
+	f := proto.NewFramer(-1) // no argument is kept
 	for {
 		n, err := c.Read(f.Space())
 		if f.Wrote(n); err != nil {

@@ -17,9 +17,9 @@ type Options struct {
 	Node    Node
 	Version string // of dynaring
 
-	// Start has the values with which CONFIG's parameters begin, also of those that clients
-	// cannot change: port, dir … All others have Redis's defaults. Parameters are then set as
-	// if by CONFIG SET.
+	// Start has the initial values of CONFIG's parameters, including the immutable ones, such
+	// as port and dir. All others have Redis's defaults. Parameters are then applied as if by
+	// CONFIG SET.
 	Start      map[string]string
 	Parameters []Parameter
 	Process    Process
@@ -45,7 +45,7 @@ type Node interface {
 type Process struct {
 	// Sync makes sure that all earlier writes are on disk.
 	Sync func() error
-	// SyncsEveryWrite: it does what appendfsync always asks for.
+	// SyncsEveryWrite says that the store does what "appendfsync always" asks for.
 	SyncsEveryWrite bool
 	// Stop begins a clean stop. It returns at once.
 	Stop func()
@@ -80,5 +80,5 @@ func New(o Options) (*Admin, error) {
 	return a, a.configure()
 }
 
-// Settings returns what CONFIG changes of the server, for resp.Options.
+// Settings returns the server's settings, which CONFIG SET replaces, for resp.Options.
 func (a *Admin) Settings() *atomic.Pointer[dispatch.Settings] { return &a.config.now }

@@ -16,14 +16,14 @@ import (
 // Parameter is a parameter of CONFIG and its value.
 type Parameter struct{ Name, Value string }
 
-// parameter is what there is to know about a parameter.
+// parameter describes a parameter of CONFIG.
 type parameter struct {
 	name, alias string // alias: its name in older versions of Redis
 	byDefault   string
 
 	kind    kind
 	lo      int64  // bounds of numbers and sizes
-	hi      uint64 //
+	hi      uint64 // see lo
 	choices string // "a, b, c"
 	check   func(old, text string) (value string, err error)
 }
@@ -37,7 +37,7 @@ const (
 	boolean          // yes or no
 	oneWord          // of choices
 	immutable        // only set when the process starts
-	guarded          // the same, but in Redis only by default, and with another error
+	guarded          // immutable, with the error that Redis gives for a protected parameter
 )
 
 // Constructors of parameters, by kind.
@@ -127,7 +127,7 @@ func (p *parameter) choose(text string) string {
 type config struct {
 	byName map[string]*parameter // by name and by alias
 	all    []*parameter
-	now    atomic.Pointer[dispatch.Settings] // follows from the values
+	now    atomic.Pointer[dispatch.Settings] // derived from the values
 
 	syncsEveryWrite bool // Process.SyncsEveryWrite
 
@@ -172,8 +172,8 @@ func (c *config) named(name string) string {
 	return c.value(name)
 }
 
-// set sets all of the parameters or none. It returns those that are set for the first time, or to
-// another value.
+// set sets all of the parameters or none. It returns those that it has set for the first time,
+// or to a new value.
 func (c *config) set(list []Parameter) (news []*parameter, err error) {
 	params := make([]*parameter, len(list))
 	seen := map[*parameter]bool{}

@@ -64,8 +64,8 @@ func checkSave(_, text string) (string, error) {
 	return text, nil
 }
 
-// bufferClasses are the classes of clients in client-output-buffer-limit: the place of each
-// by its names.
+// bufferClasses maps the names of the client classes in client-output-buffer-limit to their
+// positions.
 var bufferClasses = map[string]int{"normal": 0, "slave": 1, "replica": 1, "pubsub": 2}
 
 // checkBufferLimit accepts groups of four: class, hard limit, soft limit and seconds. A

@@ -28,7 +28,8 @@ var migrateFiles = []string{"tls-ca-cert-file", "tls-cert-file", "tls-key-file",
 type safeguard struct {
 	names   string // separated by blanks; a name that ends in * is a prefix
 	warning string // what the server does instead, and how to get what was asked for
-	// unmet reports whether the value of p promises something in vain; nil: any value but the default does.
+	// unmet reports whether the value of p asks for something that the server does not do; nil:
+	// any value but the default does.
 	unmet func(c *config, p *parameter) bool
 }
 
@@ -106,7 +107,8 @@ func safeguardOf(name string) *safeguard {
 	return nil
 }
 
-// warning returns what the log has to say if p's present value promises something in vain, else "".
+// warning returns the warning for p's current value, or "" if the server does what the value
+// asks for.
 func (c *config) warning(p *parameter) string {
 	s := safeguardOf(p.name)
 	if s == nil || s.unmet == nil && c.named(p.name) == p.byDefault || s.unmet != nil && !s.unmet(c, p) {

@@ -1,17 +1,16 @@
-// Package admin has the commands by which people look after a server: what it is set to (CONFIG,
-// ACL), what it does and how long that takes (INFO, MEMORY, SLOWLOG, LATENCY), whether its data is
-// on disk (SAVE), who the members of the cluster are (DCLUSTER), and what they hold of a key
-// (DEXPLAIN). Package resp carries them out like its own, and knows nothing of this one.
+// Package admin implements the commands for administrators: settings (CONFIG, ACL), statistics
+// (INFO, MEMORY, SLOWLOG, LATENCY), persistence (SAVE), membership (DCLUSTER), and the replicas
+// of a key (DEXPLAIN). The node passes its rows to the server, which does not import this
+// package.
 //
-//	table.go    all commands of the package. Each is a function of its arguments and of the
-//	            client that has sent it, and returns the reply as a Go value: see resp.Command
+//	table.go    all commands of the package, as rows of type dispatch.Command
 //	config.go   CONFIG's parameters and their values: config_params.go lists them,
-//	            config_check.go checks new values, settings.go makes resp.Settings of them,
-//	            config_effect.go says which have no effect, and logs that
-//	info.go     INFO's sections; info_fields.go: what is in them; keyspace.go: how many keys
+//	            config_check.go validates new values, settings.go turns them into
+//	            dispatch.Settings, and config_effect.go logs those that have no effect
+//	info.go     INFO's sections; info_fields.go has their fields, keyspace.go counts keys
 //	members.go  DCLUSTER and DEXPLAIN, which the node answers
-//	latency.go  the latency monitor; graph.go draws its samples
+//	latency.go  LATENCY; graph.go draws its samples
 //
-// The package never touches a connection, and measures nothing on the way of a command: it shows
-// what resp has counted.
+// The package never touches a connection, and measures nothing itself: it shows what package
+// stats has counted.
 package admin

@@ -1,7 +1,7 @@
 package admin
 
-// Draft holds parameters that no server uses yet: what the lines of a redis.conf make of Redis's
-// defaults.
+// Draft is a configuration that no server uses yet: Redis's defaults, changed by the lines of a
+// redis.conf.
 type Draft struct{ config *config }
 
 // NewDraft returns a draft with Redis's defaults.
@@ -10,8 +10,8 @@ func NewDraft() (*Draft, error) {
 	return &Draft{c}, err
 }
 
-// Find returns the present name of a parameter, which may have an older one too, and whether
-// CONFIG SET can set it. The name is "" if there is no such parameter.
+// Find returns the current name of a parameter, given that or its alias, and whether CONFIG SET
+// can set it. The name is "" if there is no such parameter.
 func (d *Draft) Find(name string) (now string, settable bool) {
 	p := d.config.byName[name]
 	if p == nil {
@@ -20,7 +20,8 @@ func (d *Draft) Find(name string) (now string, settable bool) {
 	return p.name, p.kind != immutable && p.kind != guarded
 }
 
-// Set sets a parameter that can be set. The error says what is wrong with the value alone.
+// Set sets a settable parameter. The error is about the value only, and does not name the
+// parameter.
 func (d *Draft) Set(name, value string) error {
 	c := d.config
 	c.mu.Lock()
@@ -39,9 +40,9 @@ func (d *Draft) Value(name string) string { return d.config.named(name) }
 // Changed returns the parameters that were set.
 func (d *Draft) Changed() []Parameter { return d.config.changed() }
 
-// Ignored judges a line of a redis.conf that the server never gets: its parameter is only set at a
-// start, and no flag stands for it. It returns a warning if the line would protect or bound something,
-// and whether the line differs from the default at all.
+// Ignored judges a line of a redis.conf that is not passed to the server, because its parameter
+// is immutable and has no flag. It returns a warning if the line is a safeguard, and whether
+// the line differs from the default.
 func (d *Draft) Ignored(name, value string) (warning string, differs bool) {
 	c := d.config
 	p := c.byName[name]

@@ -10,14 +10,15 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
-// Bounds of the count of keys that INFO shows when nobody asked for the section Keyspace.
+// Counting keys is expensive. Unless the client names the section Keyspace, INFO shows a cached
+// count, within these bounds.
 const (
-	keyspaceFresh = time.Second            // how long a count is used again, at least
-	keyspaceShare = 20                     // it is also used for this many times as long as it took
+	keyspaceFresh = time.Second            // how long a count is cached, at least
+	keyspaceShare = 20                     // it is also cached for this many times as long as it took
 	keyspaceTime  = 500 * time.Millisecond // how long a count may take
 )
 
-// keyspaceCount is the last count of the keys of a view.
+// keyspaceCount is the cached count of the keys of a view.
 type keyspaceCount struct {
 	mu struct {
 		sync.Mutex
@@ -60,7 +61,7 @@ func (a *Admin) infoKeyspaceNow(c *dispatch.Caller) []Field {
 	return keyspaceLines(k)
 }
 
-// lastCount returns how many keys the client sees, as of the last count if that is not long ago.
+// lastCount returns how many keys the client sees, from the cache if that is fresh.
 func (a *Admin) lastCount(c *dispatch.Caller) []wire.DBCount {
 	last := &a.keyspace[c.Session.View]
 	k, count := last.begin(a.opts.Now())

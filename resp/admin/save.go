@@ -13,7 +13,7 @@ import (
 
 // saves remembers the results of SAVE, BGSAVE and BGREWRITEAOF.
 type saves struct {
-	warned sync.Once // that no file is written
+	warned sync.Once // the warning that no file is written
 
 	mu struct {
 		sync.Mutex

@@ -62,7 +62,7 @@ func (n *standIn) Slots() *topology.SlotTable {
 func (n *standIn) Expired() int64 { return 7 }
 func (n *standIn) Loading() bool  { return false }
 
-// noNews is resp.News where nothing changes.
+// noNews is a change feed without changes.
 type noNews struct{}
 
 func (noNews) Begin(wire.Subscription)                          {}

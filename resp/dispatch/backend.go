@@ -15,39 +15,42 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Backend carries out commands on keys, and reads all keys of the cluster:
-// *coordinator.Coordinator, which says more about each method.
+// Backend runs commands on keys, and scans the keyspace of the whole cluster. It is implemented
+// by *coordinator.Coordinator, whose methods say more.
 type Backend interface {
 	coordinator.Quorums
 	coordinator.Lines
-	// Take gives a client its share of a key that this node leads ([waitq.LeaderSide.Take]).
+	// Take returns how much a blocked client may pop of a key that this node leads
+	// ([waitq.LeaderSide.Take]).
 	Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int)
-	// Side returns a number that no other node has which may add entries to streams of a slot: 0 where nothing fails.
+	// Side returns a number that differs from that of every other node which may be adding
+	// entries to the streams of a slot, as on the other side of a network partition. It is 0
+	// while nothing fails.
 	Side(slot uint16) int
 
-	// Count returns how many keys of a database are alive in the ranges of slots, or in all
-	// slots if no range is given, and how long they will live.
+	// Count returns how many keys of a database are live in the ranges of slots, or in all
+	// slots if no range is given, with statistics of their TTLs.
 	Count(ctx context.Context, db uint8, in ...ring.Range) (wire.KeyCount, error)
-	// CountOthers is Count of each database but 0 that has keys, in order.
+	// CountOthers is Count for each database other than 0 that has keys, in order.
 	CountOthers(ctx context.Context) ([]wire.DBCount, error)
 	// ScanPage returns a page of a database's live keys, from a position to the end of the slot last.
 	// It may have fewer than limit keys, or none, although more keys follow.
 	ScanPage(ctx context.Context, db uint8, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error)
-	// Seek returns the After of a database's first position in a slot for which is returns
-	// true; nil if there is none.
+	// Seek searches a slot of a database for the first position that the function is accepts,
+	// and returns its After; nil if there is none.
 	Seek(ctx context.Context, db uint8, slot uint16, is func(after []byte) bool) (after []byte, err error)
-	// Sweep calls handle, page by page, with every cell of databases in the ranges of slots
-	// (nil: in all slots) that has a live copy on a node that can be reached. Each cell is merged from
-	// its copies, and has no value. Sweep may try a page again on which handle failed.
+	// Sweep calls handle, page by page, with every cell of the databases in the ranges of slots
+	// (nil: in all slots) that is live on some reachable replica. Each cell is merged from its
+	// replicas, and has no value. Sweep may retry a page on which handle has failed.
 	Sweep(ctx context.Context, dbs wire.DBs, in []ring.Range, handle func(cells []wire.KeyedCell) error) error
 }
 
-// Cluster tells about this node, and about the others.
+// Cluster is what the server needs to know of this node and of the other members.
 type Cluster interface {
 	// Local returns the cell as this node's own replica holds it, hints
 	// included; nil if it holds nothing.
 	Local(key wire.Key) (*version.Cell, error)
-	// Seen returns the context of a reader that has read this cell, and no other copy
+	// Seen returns the causal context of a reader that has read this cell, and no other replica
 	// of the key. The cell must not be nil.
 	Seen(key wire.Key, cell *version.Cell) version.Context
 	// ActorName returns the name of an actor, made of its node's name: "n1", "n1/2".
@@ -58,9 +61,10 @@ type Cluster interface {
 	// Members returns how many nodes the cluster has.
 	Members() int
 	command.Gate
-	// ScriptStore returns the scripts or the function libraries that all nodes keep, as far as this one knows them.
+	// ScriptStore returns this node's replica of the scripts, or of the function libraries.
 	ScriptStore(k scriptstore.Kind) *scriptstore.Store
-	// StoreScripts changes some, here and at all other nodes that can be reached. It sets the items' stamps.
+	// StoreScripts stamps items, and stores them here and on all other nodes that can be
+	// reached.
 	StoreScripts(k scriptstore.Kind, items ...scriptstore.Item) error
 	// Owns reports whether this node is an owner of a slot now.
 	Owns(slot uint16) bool

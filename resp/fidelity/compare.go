@@ -64,8 +64,8 @@ func differences(s *Script, proto int, want, got [][]byte) (out []string) {
 }
 
 // ours are the parts of replies that differ for every connection or machine, and what replaces
-// them before replies are compared: HELLO's id, the head of a line of MONITOR, and in a line
-// of CLIENT LIST addresses, times and sizes of buffers; and when consumers of streams were last seen, and got entries.
+// them before replies are compared: HELLO's id, the head of a line of MONITOR, the addresses,
+// times and buffer sizes in CLIENT LIST, and the times of stream consumers.
 var ours = []struct {
 	is *regexp.Regexp
 	as []byte

@@ -6,9 +6,9 @@ import (
 	"slices"
 )
 
-// sorted returns a reply whose elements are sorted, so that it is the same in whatever order a
-// server gives them. Arrays of plain values are cut into groups of n, which stay together; arrays
-// that have others in them are sorted one element at a time.
+// sorted returns a reply with its elements sorted, so that the order in which a server gives
+// them does not matter. An array of plain values is sorted in groups of n; an array of arrays
+// element by element.
 func sorted(reply []byte, n int) []byte {
 	if len(reply) == 0 || !bytes.ContainsRune([]byte("*~%>"), rune(reply[0])) {
 		return reply

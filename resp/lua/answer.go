@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// reply encodes the result of the script with a name, or its error if not ok.
+// reply encodes the result of the named script, or its error if ok is false.
 func (s *sandbox) reply(th *vm.Thread, result vm.Value, ok bool, name string, protocol int) []byte {
 	if !ok {
 		text := stdlib.CString(describe(result))
@@ -31,7 +31,7 @@ type answer struct {
 	scriptProto int // that redis.setresp has chosen
 }
 
-// maxReplyDepth is how deep tables may be inside each other.
+// maxReplyDepth is how deeply tables may be nested.
 const maxReplyDepth = 7994
 
 // reserve counts a part of the reply, with a text of n bytes, toward the script's limits of memory
@@ -44,7 +44,7 @@ func (a *answer) reserve(n int) []byte {
 
 var lineBreaks = strings.NewReplacer("\r", " ", "\n", " ")
 
-// oneLine returns a text as a part of a line of the protocol.
+// oneLine replaces line ends by spaces.
 func oneLine(s string) string { return lineBreaks.Replace(s) }
 
 func (a *answer) value(value vm.Value, depth int) {

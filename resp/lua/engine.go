@@ -12,25 +12,26 @@ import (
 // DefaultMemory is how many bytes a script may hold, on a node that has enough memory.
 const DefaultMemory = 256 << 20
 
-// What errors call the text of a script, and that of a library.
+// The chunk names of a script and of a library, as errors show them.
 const (
 	scriptSource  = "@user_script"
 	librarySource = "@user_function"
 )
 
-// Caller is the world that a script sees: the commands of the client that runs it.
+// Caller is a script's interface to the server: it runs commands for the script's client.
 type Caller interface {
-	// Do runs a command, and returns its reply, encoded in RESP2 or RESP3. Errors are replies,
-	// also those of commands that scripts may not use. The arguments are Do's to keep. To end the
-	// script, Do cancels its context: then the script does not go on.
+	// Do runs a command, and returns its reply, encoded in RESP2 or RESP3. Errors are replies
+	// too, including the refusal of a command that scripts may not use. Do may keep the
+	// arguments. To abort the script, Do cancels the script's context.
 	Do(proto int, args [][]byte) []byte
-	// Allows reports whether the client's user may run a command, and whether there is such a one.
+	// Allows reports whether the client's user may run a command, and whether the command
+	// exists.
 	Allows(args [][]byte) (allowed, known bool)
 	// Log writes what redis.log is given; its level is 0 (debug) to 3 (warning).
 	Log(level int, text string)
 }
 
-// Fault is an error that is a reply's text already, code first.
+// Fault is an error whose text is an error reply, beginning with its code.
 type Fault string
 
 func (f Fault) Error() string { return string(f) }
@@ -54,7 +55,7 @@ type Engine struct {
 	cache     cache
 }
 
-// cacheShare is the part of a script's memory limit that all cached scripts may hold: one in so many.
+// All cached scripts together may hold 1/cacheShare of one script's memory limit.
 const cacheShare = 4
 
 // New returns an engine whose scripts may hold so many bytes each, while they are compiled and while they run.

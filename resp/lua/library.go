@@ -65,12 +65,13 @@ type registration struct {
 
 var indexName = vm.Constant("__index")
 
-// load runs a library's text. Every call of a function does that again, so nothing that one call
-// leaves in the library's variables is seen by another one.
+// load runs a library's text. Every function call runs it again, so no call sees what another
+// call has left in the library's variables.
 func (s *sandbox) load(th *vm.Thread, l *Library) (r *registration, problem vm.Value, ok bool) {
 	r = &registration{library: l, callbacks: th.NewTable(0, 0)}
 	th.Push(r.callbacks.Value())
-	// The library's globals are a proxy: for those of loading at first, and then for the usual ones.
+	// The library's globals are a proxy: first for the globals of loading, then for the usual
+	// ones.
 	globals, proxy := th.NewTable(0, 0), record(th, indexName, s.loading.Value())
 	globals.SetMetatable(proxy)
 	globals.Freeze()

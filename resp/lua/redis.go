@@ -51,7 +51,7 @@ func (s *sandbox) loadingGlobals(th *vm.Thread, strict *vm.Table) *vm.Table {
 	return globals
 }
 
-// complete adds what both tables redis have, and makes the table read-only.
+// complete adds what both variants of the table redis have, and makes the table read-only.
 func (s *sandbox) complete(th *vm.Thread, t *vm.Table) {
 	th.SetField(t, "log", th.NewNative(s.log))
 	for i, name := range []string{"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"} {

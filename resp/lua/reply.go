@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/resp/lua/vm"
 )
 
-// replyReader makes Lua's values of an encoded reply.
+// replyReader converts an encoded reply to Lua values.
 type replyReader struct {
 	th *vm.Thread
 	b  []byte // what is left
@@ -27,7 +27,8 @@ func decodeReply(th *vm.Thread, reply []byte) vm.Value {
 	return r.next()
 }
 
-// malformed ends a script that has got a reply which is none. No text of a client causes that.
+// malformed ends a script that has got a malformed reply. No input from a client can cause
+// that.
 func (r *replyReader) malformed() {
 	refuse(r.th, fmt.Sprintf("malformed reply: %.40q", r.b))
 }

@@ -24,7 +24,8 @@ func anyItems(t *rapid.T) (items []Item) {
 	return items
 }
 
-// Nodes that have heard of the same changes have the same, in whatever order and however often they have heard of them.
+// Merging is commutative, associative and idempotent: stores that have got the same items are
+// equal.
 func TestOrderDoesNotMatter(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		items := anyItems(t)
@@ -43,7 +44,7 @@ func TestOrderDoesNotMatter(t *testing.T) {
 	})
 }
 
-// Two nodes that get from each other what they lack have the same.
+// Two stores are equal once each has got what it is missing from the other.
 func TestLackingIsEnough(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		items := anyItems(t)
@@ -77,7 +78,7 @@ func TestLackingIsEnough(t *testing.T) {
 	})
 }
 
-// Scripts are forgotten when there is no room, the oldest first. Libraries are not.
+// Scripts are evicted beyond the limit, the oldest first. Libraries are not.
 func TestForgetsTheOldest(t *testing.T) {
 	for _, k := range []Kind{Scripts, Libraries} {
 		s := New(k)

@@ -48,7 +48,7 @@ func (c *Client) SetInput(buffered, free int) {
 	c.input.Store(uint64(buffered)<<32 | uint64(uint32(free)))
 }
 
-// profile is what a client has told about itself, as far as others may see it.
+// Profile is the part of a session that other connections can see, in CLIENT LIST.
 type Profile struct {
 	Name     string
 	Library  [2]string // lib-name, lib-ver
@@ -76,14 +76,13 @@ func (c *Client) Kill() {
 	}
 }
 
-// Published returns the profile that the connection last published with show.
+// Published returns the profile as of the connection's last [Session.PublishProfile].
 func (c *Client) Published() Profile {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.profile
 }
 
-// publish publishes the connection's profile to others.
 func (c *Client) publish(p Profile) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -6,8 +6,9 @@ import (
 	"github.com/dynaring/dynaring/resp/output"
 )
 
-// describe returns a client's line of CLIENT LIST. The last two fields are of Redis 7.2,
-// and only shown if the client has set them with CLIENT SETINFO.
+// Describe returns the client's line of CLIENT LIST. now is in Unix ms, and lastCommand may be
+// nil. The last two fields are from Redis 7.2, and only shown if the client has set them with
+// CLIENT SETINFO.
 func (c *Client) Describe(now int64, lastCommand *string) string {
 	p, subs, unread := c.Published(), c.Out.SubscriptionCounts(), c.input.Load()
 	cmd := "NULL"

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// pause is CLIENT PAUSE: the clients of this node wait before their next
-// command, or before their next command that writes.
+// Pause is CLIENT PAUSE: the clients of this node wait before their next command, or before
+// their next command that writes.
 type Pause struct {
 	on atomic.Bool // there is a pause, or one has just ended
 	mu struct {
@@ -22,11 +22,11 @@ type Pause struct {
 // Active reports whether there is a pause, or one has just ended. It takes no lock.
 func (p *Pause) Active() bool { return p.on.Load() }
 
-// maxPause bounds a pause, so that the time of its end does not overflow.
+// MaxPause bounds a pause, so that the time of its end does not overflow.
 const MaxPause = 100 * 365 * 24 * time.Hour
 
-// Begin pauses clients. If there is a pause already, begin may make it longer, or extend it
-// to all commands, but never the reverse.
+// Begin pauses clients. If there is a pause already, Begin may make it longer, or extend it to
+// all commands, but never the reverse.
 func (p *Pause) Begin(now time.Time, d time.Duration, all bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -8,7 +8,8 @@ import (
 	"github.com/dynaring/dynaring/resp/tracking"
 )
 
-// clients are the connections of a server, by id.
+// Registry holds the connected clients of a server, by id. The zero value is empty, and its
+// methods may be called from any goroutine.
 type Registry struct {
 	mu   sync.Mutex
 	byID map[int64]*Client

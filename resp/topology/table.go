@@ -7,14 +7,14 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// SlotTable tells who leads and who owns every slot, as this node sees it. A table never
-// changes: when the cluster changes, there is a new one.
+// SlotTable says who leads and who owns every slot, as this node sees it. A table is immutable:
+// when the cluster changes, there is a new one.
 type SlotTable struct {
-	Nodes  []SlotNode // by name
-	Self   int        // this node's place in Nodes
+	Nodes  []SlotNode // sorted by name
+	Self   int        // this node's index in Nodes
 	Ranges []SlotRange
 
-	at    [ring.Slots]uint16 // places in Ranges
+	at    [ring.Slots]uint16 // index in Ranges, by slot
 	shown []SlotRange        // as CLUSTER SLOTS has them
 }
 
@@ -32,16 +32,15 @@ type SlotNode struct {
 // Addr returns the address of the node's cluster view.
 func (n *SlotNode) Addr() string { return fmt.Sprintf("%s:%d", n.Host, n.Port) }
 
-// SlotRange is a range of slots with the same nodes. Nodes are places in SlotTable.Nodes.
-// The first one leads the slots: it is the first owner that can be reached, or, if there
-// is none, a node that stands in for the owners. The others are the other owners that can
-// be reached.
+// SlotRange is a range of slots with the same nodes. Nodes are indexes in SlotTable.Nodes. The
+// first is the slot leader: the first reachable owner or, if there is none, a stand-in. The
+// rest are the other reachable owners.
 type SlotRange struct {
 	ring.Range
 	Nodes []int
 
 	Degraded bool      // some commands on these slots are answered NOQUORUM
-	Lost     *SlotNode // nearly all are, as this owner and others are down; nil: reads are served
+	Lost     *SlotNode // an owner that is down, if reads have no quorum either; else nil
 }
 
 // NewSlotTable makes a table. The ranges must be in order and cover all slots.
@@ -56,12 +55,12 @@ func NewSlotTable(nodes []SlotNode, self int, ranges []SlotRange) *SlotTable {
 	return t
 }
 
-// leadersFirst returns the ranges in an order in which every leader appears as a leader
-// before it appears as a replica. redis-py and node-redis remember the role in which
-// they first see a node, and would leave out a leader first seen as a replica when they
-// ask all masters. If no range of a leader can come first, because its replicas are
-// leaders not yet seen, introduce splits off one slot of a range, and shows it without
-// these replicas. With many partitions and N reachable owners, that happens to N-1 slots.
+// leadersFirst orders the ranges so that every leader appears as a leader before it appears as
+// a replica. redis-py and node-redis remember the role in which they first see a node, and
+// would skip a leader first seen as a replica when they ask all masters. If every range of a
+// leader has replicas that are leaders not yet seen, leadersFirst splits one slot off a range,
+// and shows that slot without these replicas. With many ring partitions and N reachable owners,
+// that happens to N-1 slots.
 func (t *SlotTable) leadersFirst() (out []SlotRange) {
 	leads, met := make([]bool, len(t.Nodes)), make([]bool, len(t.Nodes))
 	for _, r := range t.Ranges {
@@ -111,7 +110,7 @@ func (t *SlotTable) Leader(slot uint16) *SlotNode {
 	return &t.Nodes[t.Ranges[t.at[slot%ring.Slots]].Nodes[0]]
 }
 
-// DegradedSlots returns how many slots cannot be used as they should.
+// DegradedSlots returns how many slots lack a quorum for some commands.
 func (t *SlotTable) DegradedSlots() (n int) {
 	for _, r := range t.Ranges {
 		if r.Degraded {
@@ -121,8 +120,9 @@ func (t *SlotTable) DegradedSlots() (n int) {
 	return n
 }
 
-// Served returns the slots that belong to a node for people and tools who ask whether all is well.
-// Those that it leads without being able to serve them belong to an owner that is down.
+// Served returns the slots that CLUSTER NODES and CLUSTER SHARDS show for a node. A slot
+// without a read quorum is shown at an owner that is down instead of its leader, so that health
+// checks notice.
 func (t *SlotTable) Served(node int) (out []ring.Range) {
 	for _, r := range t.Ranges {
 		if r.Lost == &t.Nodes[node] || r.Lost == nil && r.Nodes[0] == node {
@@ -163,7 +163,7 @@ func (t *SlotTable) Followers(node int) (out []int) {
 	return out
 }
 
-// FindNode returns the place of the node with an id; -1: there is none.
+// FindNode returns the index of the node with an id; -1: there is none.
 func (t *SlotTable) FindNode(id []byte) int {
 	for i := range t.Nodes {
 		if t.Nodes[i].ID == string(id) {

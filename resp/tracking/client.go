@@ -62,14 +62,15 @@ func (c *Client) RedirectBroken() bool {
 	return c.broken
 }
 
-// HoldUntilReplies has a client get no message before the next replies: one of them changes its protocol.
+// HoldUntilReplies defers all invalidations until the next replies are sent, as one of those
+// changes the client's protocol.
 func (c *Client) HoldUntilReplies() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.current.holdAll = true
 }
 
-// RepliesSent notes that the batch's replies so far have been sent.
+// RepliesSent records that the batch's replies so far have been sent.
 func (c *Client) RepliesSent() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

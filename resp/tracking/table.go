@@ -6,28 +6,31 @@ import (
 	"sync"
 )
 
-// Table is the keys that clients may have cached, and the prefixes that clients have named. The zero Table is empty, and its
-// methods may be called from any goroutine.
+// table is the tracking table: the keys that clients may have cached, and the prefixes of
+// clients in broadcast mode. The zero value is empty, and its methods may be called from any
+// goroutine.
 type table struct {
 	mu       sync.RWMutex
 	keys     map[string][]reader // the slices are never empty
-	items    int                 // how long they are together
+	items    int                 // the sum of their lengths
 	prefixes map[string][]int64
 }
 
-// Reader is a client that may have cached a key.
+// reader is a client that may have cached a key.
 type reader struct {
 	Client int64
 	Since  uint64 // the client's batch of commands that has read the key first
 }
 
-// Dropped is a key that the table has given up, and the clients that may have it.
+// evictedKey is a key that was evicted from the table, with the clients that may have cached
+// it.
 type evictedKey struct {
 	Key     string
 	Readers []reader
 }
 
-// Add notes that a client may cache a key, unless that is known. Then it gives up other keys until there are most; 0: no limit.
+// Add records that a client may cache a key. Then it evicts other keys down to the limit most;
+// 0: no limit.
 func (t *table) Add(key []byte, r reader, most int) []evictedKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -42,7 +45,7 @@ func (t *table) Add(key []byte, r reader, most int) []evictedKey {
 	return t.evict(most, func(other string) bool { return other == string(key) })
 }
 
-// Trim gives up keys until there are most; 0: no limit.
+// Trim evicts keys down to the limit most; 0: no limit.
 func (t *table) Trim(most int) []evictedKey {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -50,7 +53,7 @@ func (t *table) Trim(most int) []evictedKey {
 }
 
 func (t *table) evict(most int, spare func(key string) bool) (dropped []evictedKey) {
-	for key, readers := range t.keys { // in no order, so any key may have to go
+	for key, readers := range t.keys { // map order: random eviction
 		if most <= 0 || len(t.keys) <= most {
 			break
 		}
@@ -62,7 +65,8 @@ func (t *table) evict(most int, spare func(key string) bool) (dropped []evictedK
 	return dropped
 }
 
-// TakeReaders returns the clients that may have a key, which has changed, and forgets that they do.
+// TakeReaders removes a changed key from the table, and returns the clients that may have
+// cached it.
 func (t *table) TakeReaders(key []byte) []reader {
 	t.mu.RLock()
 	readers := t.keys[string(key)]
@@ -82,14 +86,14 @@ func (t *table) deleteKey(key string) {
 	delete(t.keys, key)
 }
 
-// Clear forgets all keys, but no prefix.
+// Clear removes all keys, but no prefix.
 func (t *table) Clear() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.keys, t.items = nil, 0
 }
 
-// AddPrefix has a client hear of all keys with a prefix.
+// AddPrefix subscribes a client to all keys with a prefix.
 func (t *table) AddPrefix(prefix string, client int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -101,7 +105,7 @@ func (t *table) AddPrefix(prefix string, client int64) {
 	}
 }
 
-// RemovePrefix ends what Listen has begun.
+// RemovePrefix undoes AddPrefix.
 func (t *table) RemovePrefix(prefix string, client int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -113,13 +117,13 @@ func (t *table) RemovePrefix(prefix string, client int64) {
 	t.prefixes[prefix] = all
 }
 
-// Heard is a prefix, and the clients that hear of its keys.
+// prefixClients is a prefix with its clients.
 type prefixClients struct {
 	Prefix  string
 	Clients []int64
 }
 
-// Prefixes returns the prefixes that some keys have, in order.
+// Prefixes returns the prefixes that has accepts, sorted.
 func (t *table) Prefixes(has func(prefix string) bool) (all []prefixClients) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -132,7 +136,7 @@ func (t *table) Prefixes(has func(prefix string) bool) (all []prefixClients) {
 	return all
 }
 
-// Sizes returns how many keys there are, how many clients these have together, and how many prefixes there are.
+// Sizes returns the number of keys, of pairs of a key and a client, and of prefixes.
 func (t *table) Sizes() (keys, items, prefixes int) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()

@@ -34,7 +34,8 @@ func New(opts Options) *Tracker { return &Tracker{opts: opts, writerBase: rand.U
 // client may have read the old value since.
 func (t *Tracker) WriterID(c *Client) uint64 { return t.writerBase + uint64(c.id) + c.batch.Load()<<40 }
 
-// track begins to tell a client what to forget. The client's own goroutine calls it, while it carries out a batch.
+// Enable turns a client's tracking on, or changes its mode. The client's own goroutine calls
+// it, during a batch.
 func (t *Tracker) Enable(c *Client, mode *Mode) {
 	c.used = true
 	c.mu.Lock()
@@ -53,7 +54,7 @@ func (t *Tracker) Enable(c *Client, mode *Mode) {
 	}
 }
 
-// trackNoMore ends what track has begun.
+// Disable turns a client's tracking off.
 func (t *Tracker) Disable(c *Client) {
 	c.mu.Lock()
 	old := c.mode

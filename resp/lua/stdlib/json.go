@@ -23,7 +23,8 @@ type jsonOptions struct {
 
 var defaultJSON = jsonOptions{sparseRatio: 2, sparseSafe: 10, encodeDepth: 1000, decodeDepth: 1000, precision: 14, keepBuffer: true}
 
-// maxNested is how deep tables may be inside each other, whatever a script allows: each takes stack.
+// maxNested is how deeply tables may be nested, whatever a script allows: each level takes
+// stack.
 const maxNested = 7900
 
 func jsonLibrary(th *vm.Thread, o *jsonOptions) *vm.Table {

@@ -22,7 +22,7 @@ func msgpackLibrary(th *vm.Thread) *vm.Table {
 	return t
 }
 
-// maxPacked is how deep tables may be inside each other. What is deeper is packed as nil.
+// maxPacked is how deeply tables may be nested. What is deeper is packed as nil.
 const maxPacked = 16
 
 type packer struct {

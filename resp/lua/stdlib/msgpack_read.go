@@ -63,7 +63,7 @@ func (u *unpacker) uint(bytes int) uint64 {
 	return binary.BigEndian.Uint64(b[:])
 }
 
-// maxUnpacked is how deep tables may be inside each other: each takes stack.
+// maxUnpacked is how deeply tables may be nested: each level takes stack.
 const maxUnpacked = 10_000
 
 func (u *unpacker) value(depth int) vm.Value {

@@ -38,7 +38,8 @@ func (m *matcher) pat(i int) byte {
 	return 0
 }
 
-// match returns where the match of the pattern from p on ends that begins at s; -1 if there is none.
+// match matches the pattern from p on against the subject from s on, and returns where the
+// match ends; -1 if there is none.
 func (m *matcher) match(s, p int) int {
 	if m.depth++; m.depth > maxMatchDepth {
 		m.th.Fail("pattern too complex")
@@ -231,7 +232,7 @@ func (m *matcher) close(s, p int) int {
 	return e
 }
 
-// classEnd returns where a single character's class ends that begins at p.
+// classEnd returns the end of the character class that begins at p.
 func (m *matcher) classEnd(p int) int {
 	c := m.pat(p)
 	p++
@@ -328,7 +329,7 @@ func isClass(c, class byte) bool {
 	default:
 		return class == c
 	}
-	if class < 'a' { // a capital letter means the others
+	if class < 'a' { // a capital letter is the complement
 		return !is
 	}
 	return is

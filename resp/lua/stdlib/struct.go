@@ -46,8 +46,8 @@ func (l *layout) number(otherwise int) int {
 	return n
 }
 
-// next returns the next field of the struct: its kind, its size, and how many bytes stand before
-// it if it begins at a position. Kind 0 is the end.
+// next returns the next field of the struct: its kind, its size, and the padding before it at a
+// position. Kind 0 is the end.
 func (l *layout) next(at int) (kind byte, size, before int) {
 	for l.rest != "" {
 		l.th.Work(1)

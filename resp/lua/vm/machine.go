@@ -47,8 +47,8 @@ const (
 	valuesPerStep = bytesPerStep / valueSize
 
 	minAllowance = 1 << 20
-	// overshoot is the part of the limit by which a script may exceed it unnoticed: one in so many.
-	// Without it, a script just below the limit would spend all its time in censuses.
+	// A script may exceed its limit by 1/overshoot unnoticed. Without that slack, a script just
+	// below the limit would spend all its time in censuses.
 	overshoot = 8
 )
 
