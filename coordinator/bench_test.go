@@ -23,6 +23,7 @@ import (
 type agreeable struct{ same []byte }
 
 func (agreeable) Up(string) bool                   { return true }
+func (agreeable) Presence(string) peer.Presence    { return peer.Running }
 func (agreeable) Speaks(string, peer.Version) bool { return true }
 func (a agreeable) Call(_ string, _ peer.Class, kind uint8, _ []byte, _ time.Time, done func(peer.Reply)) {
 	if kind == wire.KindRead {

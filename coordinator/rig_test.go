@@ -39,12 +39,14 @@ type rig struct {
 	mixed bool                     // commands are told that not all members are of this release
 	ahead map[string]time.Duration // how far each node's own clock is; nil: they share one
 
-	mu    sync.Mutex
-	down  map[string]bool    // from the other nodes' view
-	cuts  map[[2]string]bool // from one node's view: another
-	fate  func(from, to string, kind uint8) fate
-	calls map[uint8]int // by kind
-	busy  bool          // nodes that are late are busy: what they are asked may take its time
+	mu   sync.Mutex
+	down map[string]bool    // from the other nodes' view
+	cuts map[[2]string]bool // from one node's view: another
+	// presence is why one node cannot call another.
+	presence map[[2]string]peer.Presence
+	fate     func(from, to string, kind uint8) fate
+	calls    map[uint8]int // by kind
+	busy     bool          // nodes that are late are busy: what they are asked may take its time
 }
 
 // fate is what happens to one call.

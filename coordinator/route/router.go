@@ -21,6 +21,8 @@ type Peers interface {
 	Up(name string) bool
 	// Speaks reports whether a peer understands what a version brought.
 	Speaks(name string, v peer.Version) bool
+	// Presence tells why a peer is not up: its process may have ended, or may not be connected yet.
+	Presence(name string) peer.Presence
 }
 
 // View is the cluster as this node knows it: immutable.

@@ -151,3 +151,33 @@ func (l *link) describe(s *Stats) {
 	s.FramesOut, s.BytesOut, s.Writes = l.mu.framesOut, l.mu.queued, l.mu.writes
 	s.Timeouts, s.Overloads = l.mu.timeouts, l.mu.overloads
 }
+
+// Presence is what this node's connections say about a peer's process.
+type Presence uint8
+
+// The values of Presence.
+const (
+	// Running: a connection to or from the peer is open, or the first attempt to connect is not over.
+	Running Presence = iota
+	// Gone: no connection is left, and the peer's port refuses new ones. Every request that the
+	// peer has sent was handed to the Handler, or never will be.
+	Gone
+	// Silent: the peer neither answers nor refuses, as in Stats.Silent.
+	Silent
+)
+
+// Presence returns what is known of a peer's process. Unlike Up, it tells a peer that has ended
+// from one that this node has not connected to yet.
+func (p *Peers) Presence(name string) Presence {
+	var dialled Stats
+	if r := (*p.table.Load())[name]; r != nil {
+		r.conns[Foreground].describe(&dialled)
+	}
+	switch {
+	case dialled.Silent:
+		return Silent
+	case dialled.Dials == 0 || slices.ContainsFunc(p.links(nil), func(l *link) bool { return l.remoteID.Name == name }):
+		return Running
+	}
+	return Gone
+}

@@ -37,6 +37,14 @@ func (l *Peers) Speaks(name string, v peer.Version) bool {
 	return p != nil && p.Speaks(name, v)
 }
 
+// Presence returns what the connections say about a peer's process: see [peer.Peers.Presence].
+func (l *Peers) Presence(name string) peer.Presence {
+	if p := l.now.Load(); p != nil {
+		return p.Presence(name)
+	}
+	return peer.Running
+}
+
 // Left reports whether a peer has said that it is stopping, and has not come back.
 func (l *Peers) Left(name string) bool {
 	p := l.now.Load()
