@@ -12,12 +12,13 @@ import (
 // ring that it began with, so that the earlier owners alone may acknowledge it, long after
 // other nodes know the new owners.
 
-// Generation is the writes that began between two changes.
+// Generation counts the operations that began between two calls of Drain.
 type Generation struct{ open atomic.Int64 }
 
+// End ends an operation that Begin has registered.
 func (g *Generation) End() { g.open.Add(-1) }
 
-// InFlight are the present one, and earlier ones with writes that are not over.
+// InFlight tracks running operations, so that a barrier can wait for those that began before it.
 type InFlight struct {
 	current atomic.Pointer[Generation]
 
@@ -25,9 +26,10 @@ type InFlight struct {
 	past []*Generation
 }
 
+// Init must be called first.
 func (s *InFlight) Init() { s.current.Store(new(Generation)) }
 
-// Begin notes a write, before it looks at the ring.
+// Begin registers an operation. A write does so before it looks at the ring.
 func (s *InFlight) Begin() *Generation {
 	for {
 		g := s.current.Load()
@@ -35,7 +37,7 @@ func (s *InFlight) Begin() *Generation {
 		if s.current.Load() == g {
 			return g
 		}
-		g.End() // Outlast may not wait for this generation any more
+		g.End() // Drain may not wait for this generation any more
 	}
 }
 
@@ -48,13 +50,17 @@ func (s *InFlight) advance() []*Generation {
 	return slices.Clone(s.past)
 }
 
-// drainPoll is how often Outlast looks whether writes are over.
+// drainPoll is how often Drain looks whether writes are over.
 const drainPoll = 5 * time.Millisecond
 
 // DrainWrites returns once all writes that began before it are over. From then on no write is
 // acknowledged by an older ring than the present one. It fails if ctx ends first.
-func (q *Quorums) DrainWrites(ctx context.Context) error {
-	for _, g := range q.writesInFlight.advance() {
+func (q *Quorums) DrainWrites(ctx context.Context) error { return q.writesInFlight.Drain(ctx) }
+
+// Drain returns once all operations that began before the call have ended. It does not hold up
+// later ones. It fails if ctx ends first.
+func (s *InFlight) Drain(ctx context.Context) error {
+	for _, g := range s.advance() {
 		for g.open.Load() > 0 {
 			select {
 			case <-time.After(drainPoll):

@@ -87,6 +87,10 @@ type Read struct {
 	Projection version.Projection
 	// MayDefer: the read may end with ErrDeferred, where its batch has loaded enough.
 	MayDefer bool
+	// Monotonic: the client's later reads must not return an older cell than this one, even if they
+	// ask other owners. So read repair completes before the read returns. WATCH needs that: a GET
+	// that missed a write which WATCH has seen would let EXEC overwrite the write.
+	Monotonic bool
 
 	// The outcome. Cell is the merge of what R owners hold, nil if they hold nothing. Where
 	// too few owners answer, fallbacks that keep something for owners count too, but only

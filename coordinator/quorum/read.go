@@ -70,13 +70,18 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 			d.origin = req.Origin
 		}
 		d.addKey(&v, p, need, r.Key, r.Projection, i)
-		d.items[len(d.items)-1].mayDefer = r.MayDefer
+		it := &d.items[len(d.items)-1]
+		it.mayDefer, it.monotonic = r.MayDefer, r.Monotonic
 	}
 	if d == nil {
 		return
 	}
 	d.run(ctx, q.router.Bounds(ctx, req.Limits, now))
 	d.repairLocal(ctx)
+	if len(d.awaitedRepairs) > 0 {
+		q.sendRepairs(d.awaitedRepairs, time.Now().Add(q.router.Timeout()/2))
+		d.awaitedRepairs = nil
+	}
 	for n := range d.items {
 		it := &d.items[n]
 		reads[it.tag].Cell, reads[it.tag].Err = it.cell, it.err
@@ -95,6 +100,8 @@ func (d *readDriver) repairLocal(ctx context.Context) {
 		case !it.behind || it.err != nil:
 		case it.local.IsLarge() && it.projection.Meets(it.missing):
 			again, lacks = append(again, it), append(lacks, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
+		case it.monotonic:
+			lacks = append(lacks, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
 		default:
 			d.q.repairs.add("", it.key, it.missing, d.began)
 		}
@@ -127,6 +134,8 @@ type readDriver struct {
 	encoded     encoded
 	asks        []wire.Ask
 	answers     []wire.Answer
+
+	awaitedRepairs []repair // of other owners, for monotonic reads
 }
 
 // readItem is one key.
@@ -141,6 +150,7 @@ type readItem struct {
 	missing    *version.Cell      // what it is to be sent, if it is behind
 	diverged   bool               // another owner and this one lack much of each other's
 	mayDefer   bool
+	monotonic  bool
 	err        error
 }
 

@@ -65,7 +65,11 @@ func (d *readDriver) queueRepairs(g *readGroup, it *readItem, at int) {
 		case status != wire.Same:
 			held = l.got[at].Cell
 		}
-		if held.Digest() != it.cell.Digest() {
+		switch {
+		case held.Digest() == it.cell.Digest():
+		case it.monotonic && d.origin != "": // the client's next read may not include this node
+			d.awaitedRepairs = append(d.awaitedRepairs, repair{l.Node, wire.KeyedCell{Key: it.key, Cell: it.missing}, d.began})
+		default:
 			d.q.repairs.add(l.Node, it.key, it.missing, d.began)
 		}
 	}
