@@ -49,8 +49,8 @@ func (l *link) call(kind uint8, body []byte, stamp version.Timestamp, now, deadl
 		l.firstAsked.Store(max(now, heard))
 	}
 	c := call{done: done, sent: now, deadline: deadline, pos: l.mu.queued, kind: kind}
-	if l.opt.Patience != nil {
-		c.maxDeadline = now + int64(l.opt.Patience(kind).Most)
+	if l.opt.DeadlineExtension != nil {
+		c.maxDeadline = now + int64(l.opt.DeadlineExtension(kind).Most)
 	}
 	f.id = l.mu.calls.add(c)
 	wake := l.enqueue(f)

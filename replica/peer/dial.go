@@ -129,7 +129,7 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 	defer p.unregister(l)
 	var met sync.WaitGroup
 	defer met.Wait()
-	if p.opt.Meet != nil && class == Foreground {
+	if p.opt.OnConnect != nil && class == Foreground {
 		l.unverified.Store(true)
 		met.Go(func() { p.runOnConnect(l) })
 	}
@@ -188,7 +188,7 @@ func (n *outbound) tryNow() {
 	}
 }
 
-// runOnConnect calls Options.Meet for the other end of a new link, while run serves the link.
+// runOnConnect calls Options.OnConnect for the other end of a new link, while run serves the link.
 func (p *Peers) runOnConnect(l *link) {
 	ask := func(kind uint8, body []byte) ([]byte, error) {
 		answer := make(chan Reply, 1)
@@ -202,7 +202,7 @@ func (p *Peers) runOnConnect(l *link) {
 		r := <-answer
 		return r.Body, r.Err
 	}
-	if err := p.opt.Meet(l.remoteID, l.version, ask); err != nil {
+	if err := p.opt.OnConnect(l.remoteID, l.version, ask); err != nil {
 		l.fail(fmt.Errorf("the peer failed the identity check: %w", err))
 		return
 	}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// On each new connection, a peer is not up before Options.Meet has found out what it wants
+// On each new connection, a peer is not up before Options.OnConnect has found out what it wants
 // to know.
 func TestPeersMeetFirst(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -18,7 +18,7 @@ func TestPeersMeetFirst(t *testing.T) {
 		met := make(chan string, 8)
 		fail := false
 		a, _ := n.node(t, "a", func(r *Request) { r.Reply(r.Body) }, func(o *Options) {
-			o.Meet = func(_ Identity, v Version, ask func(uint8, []byte) ([]byte, error)) error {
+			o.OnConnect = func(_ Identity, v Version, ask func(uint8, []byte) ([]byte, error)) error {
 				body, err := ask(9, []byte("who are you?"))
 				met <- string(body)
 				if fail {

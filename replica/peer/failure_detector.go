@@ -237,7 +237,7 @@ const slowerBy = 5
 // paused, and may have executed the request. An overloaded peer gets more time, because all of
 // its goroutines wait to be scheduled.
 func (l *link) deadlineExtension(c *call, now int64) int64 {
-	p := l.opt.Patience(c.kind)
+	p := l.opt.DeadlineExtension(c.kind)
 	if c.delay == DiskHangs {
 		return 0
 	}

@@ -39,7 +39,7 @@ type link struct {
 	suspect      atomic.Bool  // nothing has arrived for too long since a call was sent
 	backpressure atomic.Bool  // too many bytes are queued: the reader has to wait
 	leaving      atomic.Bool  // dialled: the other end is shutting down
-	unverified   atomic.Bool  // dialled: Options.Meet has not returned yet
+	unverified   atomic.Bool  // dialled: Options.OnConnect has not returned yet
 
 	framesIn, bytesIn atomic.Uint64
 

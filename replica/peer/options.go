@@ -80,10 +80,10 @@ type Options struct {
 	// Dial opens a connection to a peer's address; nil: TCP.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
-	// Meet, if set, is called on every new Foreground connection that this node dialled, with
+	// OnConnect, if set, is called on every new Foreground connection that this node dialled, with
 	// the version to speak and a function that calls the other end. The peer is not Up until
 	// the hook has returned nil; an error closes the connection.
-	Meet func(who Identity, v Version, ask func(kind uint8, body []byte) ([]byte, error)) error
+	OnConnect func(who Identity, v Version, ask func(kind uint8, body []byte) ([]byte, error)) error
 
 	// Secrets, if not nil, returns the cluster secrets that this node knows now. It proves to
 	// others that it knows the first, and accepts a proof of any. None: both ends must have none.
@@ -101,9 +101,9 @@ type Options struct {
 	Clock  *version.Clock // sent in every frame, and advanced by every frame; nil: a new one
 	Logger *slog.Logger   // nil: discard
 
-	// Patience returns how far the deadline of a kind of request may be extended. nil:
+	// DeadlineExtension returns how far the deadline of a kind of request may be extended. nil:
 	// deadlines are final.
-	Patience func(kind uint8) Patience
+	DeadlineExtension func(kind uint8) Patience
 
 	MaxFrame    int // bytes of one message; 0: MaxFrame. The same on every node.
 	MaxQueued   int // bytes waiting to be written to one connection; 0: 64 MiB

@@ -27,7 +27,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 		Cluster: n.mesh.Gossip.View().Ring.Config().Cluster, Name: n.cfg.Name, Actor: n.store.Actor().ID,
 		Start: uint64(n.fence.Start()),
 	})
-	o.Patience, o.Listener, o.Meet, o.Clock = wire.Patience, n.ports.Peer, n.greet, n.clock
+	o.DeadlineExtension, o.Listener, o.OnConnect, o.Clock = wire.Patience, n.ports.Peer, n.greet, n.clock
 	o.Logger = n.log.With("part", "peers")
 	g, ctx := errgroup.WithContext(ctx)
 	if n.certs != nil {

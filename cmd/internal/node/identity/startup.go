@@ -95,7 +95,7 @@ func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) 
 	claim := fencing.Claim{Start: s.start, After: dir.record.Past.Now(), Addr: c.opt.Addr, Only: true}
 	found := answers{verdicts: map[string]fencing.Verdict{}}
 	o := c.opt.PeerOptions(dir.self)
-	o.Meet = func(who peer.Identity, _ peer.Version, ask mesh.AskFunc) error {
+	o.OnConnect = func(who peer.Identity, _ peer.Version, ask mesh.AskFunc) error {
 		return found.collect(dir.record.Past, claim, who, ask)
 	}
 	p := peer.New(o, nil)
