@@ -46,13 +46,13 @@ func (e *RemoteError) Error() string {
 
 // Why a handshake failed, to be compared with errors.Is.
 var (
-	ErrNotPeer      = errors.New("not a dynaring peer port")
-	ErrWrongVersion = errors.New("peer speaks another protocol version")
-	ErrWrongCluster = errors.New("peer belongs to another cluster")
-	ErrWrongName    = errors.New("peer has another name than expected")
-	ErrWrongSecret  = errors.New("peer has another cluster secret")
-	ErrTLS          = errors.New("no TLS with peer") // a certificate is refused, or only one end uses TLS
-	ErrNamesake     = errors.New("peer is the same member of the cluster")
+	ErrNotPeer       = errors.New("not a dynaring peer port")
+	ErrWrongVersion  = errors.New("peer speaks another protocol version")
+	ErrWrongCluster  = errors.New("peer belongs to another cluster")
+	ErrWrongName     = errors.New("peer has another name than expected")
+	ErrWrongSecret   = errors.New("peer has another cluster secret")
+	ErrTLS           = errors.New("no TLS with peer") // a certificate is refused, or only one end uses TLS
+	ErrDuplicateNode = errors.New("peer is the same member of the cluster")
 )
 
 // HandshakeError says why a connection was refused. Reason is one of the

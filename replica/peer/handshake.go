@@ -88,7 +88,7 @@ func serverHandshake(conn net.Conn, o *Options) (hello, Version, error) {
 	case h.whom != o.Self.Name:
 		err = &HandshakeError{Reason: ErrWrongName, Detail: fmt.Sprintf("expected %q, found %q", h.whom, o.Self.Name)}
 	case h.self.Name == o.Self.Name:
-		err = &HandshakeError{Reason: ErrNamesake, Detail: fmt.Sprintf("both nodes are called %q", h.self.Name)}
+		err = &HandshakeError{Reason: ErrDuplicateNode, Detail: fmt.Sprintf("both nodes are called %q", h.self.Name)}
 	}
 	if err != nil {
 		return hello{}, 0, refuse(conn, err)
@@ -183,5 +183,5 @@ func Namesake(ctx context.Context, o Options, addr string) bool {
 			_, _, err = clientHandshake(c, &o, o.Self.Name, Foreground)
 		}
 		return err
-	}), ErrNamesake)
+	}), ErrDuplicateNode)
 }

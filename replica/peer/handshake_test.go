@@ -121,7 +121,7 @@ func TestHandshake(t *testing.T) {
 		{"same secret", with(a, "s3cret-s3cret"), with(b, "s3cret-s3cret"), "b", nil, nil},
 		{"wrong cluster", a, Options{Self: self(2, "b")}, "b", ErrWrongCluster, ErrWrongCluster},
 		{"wrong name", a, b, "c", ErrWrongName, ErrWrongName},
-		{"own name", a, a, "a", ErrNamesake, ErrNamesake},
+		{"own name", a, a, "a", ErrDuplicateNode, ErrDuplicateNode},
 		{"wrong secret", with(a, "s3cret-s3cret"), with(b, "s3cret-secret"), "b", ErrWrongSecret, ErrWrongSecret},
 		{"the secret changes", with(a, "old-secret", "new-secret"), with(b, "new-secret", "old-secret"), "b", nil, nil},
 		{"the acceptor knows the new one already", with(a, "old-secret"), with(b, "old-secret", "new-secret"), "b", nil, nil},

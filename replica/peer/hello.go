@@ -54,7 +54,7 @@ const (
 )
 
 // reasons maps a refusal's reason byte, which is the index, to its sentinel.
-var reasons = [...]error{ErrNotPeer, ErrWrongVersion, ErrWrongCluster, ErrWrongName, ErrWrongSecret, ErrTLS, ErrNamesake}
+var reasons = [...]error{ErrNotPeer, ErrWrongVersion, ErrWrongCluster, ErrWrongName, ErrWrongSecret, ErrTLS, ErrDuplicateNode}
 
 // hello is the first message of each end.
 type hello struct {

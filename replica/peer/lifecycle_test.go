@@ -134,19 +134,19 @@ func TestOtherSecretIsKnown(t *testing.T) {
 		_, stop := n.node(t, "b", nil)
 		a.SetPeers(map[string]string{"b": "b"})
 		time.Sleep(3 * time.Second)
-		if s := dialledStats(t, a, "b", Foreground); !s.OtherSecret || s.Met || s.Known != 3*time.Second {
+		if s := dialledStats(t, a, "b", Foreground); !s.OtherSecret || s.EverConnected || s.Known != 3*time.Second {
 			t.Errorf("without the secret: %+v", s)
 		}
 		stop()
 		time.Sleep(10 * time.Second)
-		if s := dialledStats(t, a, "b", Foreground); s.OtherSecret || s.Met {
+		if s := dialledStats(t, a, "b", Foreground); s.OtherSecret || s.EverConnected {
 			t.Errorf("down: %+v", s)
 		}
 		_, stop = n.node(t, "b", nil, func(o *Options) { o.Secrets = knows("right") })
 		time.Sleep(10 * time.Second)
 		stop()
 		time.Sleep(time.Second)
-		if s := dialledStats(t, a, "b", Foreground); s.OtherSecret || !s.Met || s.Connected {
+		if s := dialledStats(t, a, "b", Foreground); s.OtherSecret || !s.EverConnected || s.Connected {
 			t.Errorf("after a connection: %+v", s)
 		}
 	})

@@ -43,8 +43,8 @@ type Stats struct {
 	Silent bool
 	// AllTimeouts: dialled, and the Timeouts of this connection and all earlier ones.
 	AllTimeouts uint64
-	// Met: dialled, and connected now or before.
-	Met bool
+	// EverConnected: dialled, and connected now or before.
+	EverConnected bool
 	// Known: dialled, and for how long it has been a peer at that address.
 	Known time.Duration
 
@@ -84,7 +84,7 @@ func (p *Peers) Stats() []Stats {
 func (n *outbound) describe(s *Stats) {
 	n.mu.Lock()
 	l, lastErr, left := n.link.Load(), n.mu.lastErr, n.mu.left
-	s.Dials, s.Met, s.AllTimeouts = n.mu.dials, n.mu.met, n.mu.timeouts
+	s.Dials, s.EverConnected, s.AllTimeouts = n.mu.dials, n.mu.met, n.mu.timeouts
 	n.mu.Unlock()
 	if lastErr != nil {
 		s.LastError, s.Apart = lastErr.Error(), incompatibility(lastErr)

@@ -134,7 +134,7 @@ func (h *Checker) waitsForFirstStarts(ctx context.Context, status string) bool {
 		if s.Accepted || s.Class != peer.Foreground || h.Mesh.Peers.Up(s.Name) {
 			continue
 		}
-		if s.Met {
+		if s.EverConnected {
 			return false
 		}
 		missing = append(missing, s.Addr)

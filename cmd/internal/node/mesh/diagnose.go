@@ -33,7 +33,7 @@ func (m *Mesh) PeerStates(v *gossip.View, up map[string]bool, now time.Time) map
 		switch {
 		case s.Apart != "" && !s.Connected:
 			out[s.Name] = antientropy.PeerIncompatible
-		case !s.Met && s.Known < connectGrace, s.Connected && !s.Suspect && s.For < connectGrace:
+		case !s.EverConnected && s.Known < connectGrace, s.Connected && !s.Suspect && s.For < connectGrace:
 			out[s.Name] = antientropy.PeerConnecting
 		}
 	}
