@@ -168,9 +168,9 @@ func withHandshakeTimeout(ctx context.Context, conn net.Conn, handshake func() e
 	return err
 }
 
-// Namesake reports whether a process at addr claims to be the same member as o.Self: same
+// DuplicateAt reports whether a process at addr claims to be the same member as o.Self: same
 // cluster, same name. Without an answer before ctx ends, the result is false.
-func Namesake(ctx context.Context, o Options, addr string) bool {
+func DuplicateAt(ctx context.Context, o Options, addr string) bool {
 	o = o.withDefaults()
 	conn, err := o.Dial(ctx, addr)
 	if err != nil {

@@ -92,14 +92,14 @@ func (o *Options) negotiateVersion(h *hello) (Version, error) {
 	theirs := h.speaks()
 	v, ok := o.Speaks.Common(theirs)
 	if !ok {
-		return 0, &HandshakeError{Reason: ErrWrongVersion, Detail: TooFarApart(o.Self.Name, o.Speaks, h.self.Name, theirs)}
+		return 0, &HandshakeError{Reason: ErrWrongVersion, Detail: DescribeVersionMismatch(o.Self.Name, o.Speaks, h.self.Name, theirs)}
 	}
 	return v, nil
 }
 
-// TooFarApart says what two nodes without a common version speak, and what to do about it. Both
+// DescribeVersionMismatch says what two nodes without a common version speak, and what to do about it. Both
 // ends get the same text.
-func TooFarApart(a string, speaks Range, b string, speaksToo Range) string {
+func DescribeVersionMismatch(a string, speaks Range, b string, speaksToo Range) string {
 	if speaks.Newest > speaksToo.Newest {
 		a, speaks, b, speaksToo = b, speaksToo, a, speaks
 	}

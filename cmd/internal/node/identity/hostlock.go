@@ -102,7 +102,7 @@ func (c *check) probeOriginal(dir dirState) error {
 	there := func() bool {
 		ctx, cancel := context.WithTimeout(c.ctx, checkTimeout)
 		defer cancel()
-		return peer.Namesake(ctx, c.opt.PeerOptions(dir.self), dir.was.PeerAddr)
+		return peer.DuplicateAt(ctx, c.opt.PeerOptions(dir.self), dir.was.PeerAddr)
 	}
 	for there() {
 		if err := c.waitForOtherProcess(dir.was.Addr); err != nil {

@@ -37,7 +37,7 @@ func (g *Gate) CheckCompatible(m gossip.Meta) error {
 		return nil
 	}
 	return fmt.Errorf("this node cannot join the cluster: %s; or start this node with the release that the cluster runs",
-		peer.TooFarApart(g.mesh.Self, g.speaks, m.Name, theirs))
+		peer.DescribeVersionMismatch(g.mesh.Self, g.speaks, m.Name, theirs))
 }
 
 // Upgraded reports whether all members speak a version. Members that were down when this node joined, and still
