@@ -139,10 +139,10 @@ func TestHalfClosed(t *testing.T) {
 	}
 }
 
-// TestAllUnreadIsBounded: clients that never read take only the memory that the settings allow,
+// TestTotalOutputIsBounded: clients that never read take only the memory that the settings allow,
 // and leave some for others. A client that has read nothing for a minute is evicted; one that
 // reads slowly is not, and gets everything.
-func TestAllUnreadIsBounded(t *testing.T) {
+func TestTotalOutputIsBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const limit, size, asked = 20 << 20, 100 << 10, 1000
 		var log bytes.Buffer
@@ -210,9 +210,9 @@ func TestNormalLimit(t *testing.T) {
 	})
 }
 
-// TestWhoMayBeSilent: the parameter timeout ends clients that are silent, but not those that only
+// TestIdleTimeout: the parameter timeout ends clients that are silent, but not those that only
 // listen, or that still read what they have asked for.
-func TestWhoMayBeSilent(t *testing.T) {
+func TestIdleTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const idle = 10 * time.Second
 		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.IdleTimeout = idle })})
@@ -246,8 +246,8 @@ func TestWhoMayBeSilent(t *testing.T) {
 	})
 }
 
-// TestNoLimitOfAll: without a total limit of output, no client gets backpressure.
-func TestNoLimitOfAll(t *testing.T) {
+// TestNoTotalOutputLimit: without a total limit of output, no client gets backpressure.
+func TestNoTotalOutputLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size, asked = 100 << 10, 100
 		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.TotalOutputLimit = math.MaxInt64 })})

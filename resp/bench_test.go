@@ -34,17 +34,17 @@ func (n *nothing) Read(_ context.Context, _ quorum.Request, ops []quorum.Read) {
 
 func (n *nothing) Write(_ context.Context, _ quorum.Request, ops []quorum.Write) {
 	for i := range ops {
-		ops[i].Err = ops[i].Update.Operation.(*command.Call).Write(noTurn{})
+		ops[i].Err = ops[i].Update.Operation.(*command.Call).Write(noCellAccess{})
 	}
 }
 
-// noTurn stores nothing, and every increment is the first.
-type noTurn struct{ command.CellAccess }
+// noCellAccess stores nothing, and every increment is the first.
+type noCellAccess struct{ command.CellAccess }
 
-func (noTurn) Now() int64                  { return 1 }
-func (noTurn) Cell() *version.Cell         { return nil }
-func (noTurn) Number() int64               { return 1 }
-func (noTurn) Change(replica.Change) error { return nil }
+func (noCellAccess) Now() int64                  { return 1 }
+func (noCellAccess) Cell() *version.Cell         { return nil }
+func (noCellAccess) Number() int64               { return 1 }
+func (noCellAccess) Change(replica.Change) error { return nil }
 
 func newNothing(b *testing.B) *Server {
 	fake := newFake(b, 1, Options{}).nodes[0]

@@ -47,9 +47,9 @@ func blocked(t *testing.T, test func(t *testing.T, n *fakeNode, a, b *talker)) {
 		if err := stop(); err != nil {
 			t.Error(err)
 		}
-		time.Sleep(2 * leaveTakes)
+		time.Sleep(2 * leaveDelay)
 		synctest.Wait()
-		if n.keeper.HasWaiters() || n.server.Stats().Waiting != 0 {
+		if n.leaderSide.HasWaiters() || n.server.Stats().Waiting != 0 {
 			t.Error("somebody still waits")
 		}
 	})
@@ -79,7 +79,7 @@ func TestBlockedFor(t *testing.T) {
 		for _, line := range []string{"BLPOP l 1.5", "BRPOP l 1.5", "BLMOVE l m LEFT LEFT 1.5", "BRPOPLPUSH l m 1.5", "BLMPOP 1.5 1 l LEFT"} {
 			began := time.Now()
 			a.asks(line, "*-1")
-			if took := time.Since(began); took != 1500*time.Millisecond+leaveTakes {
+			if took := time.Since(began); took != 1500*time.Millisecond+leaveDelay {
 				t.Errorf("%s took %v", line, took)
 			}
 		}
@@ -141,7 +141,7 @@ func TestFlushEndsTheWaitOfAGroup(t *testing.T) {
 }
 
 // What is pushed after a client has timed out is left for its next command.
-func TestBlockedInVain(t *testing.T) {
+func TestPushAfterTimeout(t *testing.T) {
 	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
 		a.asks("BLPOP l 1", "*-1")
 		b.asks("RPUSH l x y", ":2")
@@ -234,7 +234,7 @@ func TestBlockedInMulti(t *testing.T) {
 }
 
 // A client that sends much behind the command that it waits for is served all the same.
-func TestBlockedWithMuchBehind(t *testing.T) {
+func TestBlockedWithPendingInput(t *testing.T) {
 	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
 		value := strings.Repeat("v", 32<<10)
 		const sets = 64

@@ -33,7 +33,7 @@ import (
 // replica does. Slot s belongs to node s modulo the number of nodes.
 type fakeCluster struct {
 	nodes []*fakeNode
-	*fakeLines
+	*fakeWaitQueues
 
 	mu    sync.Mutex
 	cells map[string]*version.Cell // by cellName
@@ -89,11 +89,11 @@ func keyOf(name string) (k wire.Key) {
 func newFake(t testing.TB, nodes int, opts Options) *fakeCluster {
 	c := &fakeCluster{cells: map[string]*version.Cell{}, now: time.UnixMilli(1_700_000_000_000)}
 	c.clock = version.NewClock(c.time)
-	c.fakeLines = newFakeLines(c)
+	c.fakeWaitQueues = newFakeWaitQueues(c)
 	for i := range nodes {
 		n := &fakeNode{fakeCluster: c, name: fmt.Sprintf("n%d", i+1), actor: version.Actor{ID: uint64(i + 1)}}
 		o := opts
-		o.Backend, o.Cluster, o.Feed = n, n, fakeNews{c}
+		o.Backend, o.Cluster, o.Feed = n, n, fakeFeed{c}
 		if o.Now == nil {
 			o.Now = c.time
 		}
@@ -178,25 +178,25 @@ func (n *fakeNode) update(u *replica.Update) (err error) {
 	stamp, now := n.clock.Now(), n.time()
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	t := &fakeTurn{n: n, u: u, cell: n.cells[cellName(u.Key)]}
+	t := &fakeCellAccess{n: n, u: u, cell: n.cells[cellName(u.Key)]}
 	t.m = version.Mint{Actor: n.actor, Time: stamp, Now: now.UnixMilli(), ClockMax: 10, MaxSiblings: 4}
 	return u.Operation.(*command.Call).Write(t)
 }
 
-// fakeTurn gives an operation access to a cell, as a replica does.
-type fakeTurn struct {
+// fakeCellAccess gives an operation access to a cell, as a replica does.
+type fakeCellAccess struct {
 	n    *fakeNode
 	u    *replica.Update
 	cell *version.Cell
 	m    version.Mint
 }
 
-func (t *fakeTurn) Now() int64                { return t.m.Now }
-func (t *fakeTurn) Cell() *version.Cell       { return t.cell }
-func (t *fakeTurn) Number() int64             { return t.u.Number }
-func (t *fakeTurn) Written() *version.Version { return &t.u.Delta.Versions[0] }
+func (t *fakeCellAccess) Now() int64                { return t.m.Now }
+func (t *fakeCellAccess) Cell() *version.Cell       { return t.cell }
+func (t *fakeCellAccess) Number() int64             { return t.u.Number }
+func (t *fakeCellAccess) Written() *version.Version { return &t.u.Delta.Versions[0] }
 
-func (t *fakeTurn) Change(c replica.Change) (err error) {
+func (t *fakeCellAccess) Change(c replica.Change) (err error) {
 	var next *version.Cell
 	switch c.Kind {
 	case replica.Incr:

@@ -362,7 +362,7 @@ func TestSubscribersEnd(t *testing.T) {
 	})
 }
 
-func TestHear(t *testing.T) {
+func TestReceiveBroadcast(t *testing.T) {
 	s := newFake(t, 1, Options{}).nodes[0].server
 	for _, m := range []string{"", "p", "p\x01", "p\x01a", "p\x01a\x02b", "p\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff\x01", "z\x01a", "s\x01a\x01b\x01c"} {
 		if got := s.ReceiveBroadcast([]byte(m)); got != nil {
@@ -374,7 +374,7 @@ func TestHear(t *testing.T) {
 	}
 }
 
-func FuzzHear(f *testing.F) {
+func FuzzReceiveBroadcast(f *testing.F) {
 	f.Add(broadcast.AppendParts([]byte{broadcast.Publish}, []byte("channel"), []byte("message")))
 	f.Add(broadcast.AppendParts([]byte{broadcast.Channels}, []byte("c*")))
 	f.Add(broadcast.AppendParts([]byte{broadcast.ShardSubscribers}, []byte("a"), []byte("b")))

@@ -13,9 +13,9 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// TestLastWord: a command that a client sends while the node stops is answered, and the
+// TestLastCommandIsAnswered: a command that a client sends while the node stops is answered, and the
 // connection ends right after the reply.
-func TestLastWord(t *testing.T) {
+func TestLastCommandIsAnswered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		l, _, stop := begin(t, Options{})
 		c := l.dial("127.0.0.1")
@@ -36,9 +36,9 @@ func TestLastWord(t *testing.T) {
 	})
 }
 
-// TestParting: commands of the cluster view's clients that have begun are completed. Then the
+// TestRedirectBeforeStop: commands of the cluster view's clients that have begun are completed. Then the
 // clients are redirected to other nodes, until they send nothing more.
-func TestParting(t *testing.T) {
+func TestRedirectBeforeStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newFake(t, 3, Options{}).nodes[0]
 		l := newPipeListener()
@@ -91,7 +91,7 @@ func TestParting(t *testing.T) {
 
 // A node that redirects its clients does not answer keyspace commands, because it no longer
 // knows the keys.
-func TestPartedSharesNothing(t *testing.T) {
+func TestNoKeyspaceCommandsWhileRedirecting(t *testing.T) {
 	for _, command := range []string{"DBSIZE", "KEYS *", "SCAN 0", "FLUSHALL", "RANDOMKEY", "PUBLISH c m"} {
 		synctest.Test(t, func(t *testing.T) {
 			n := newFake(t, 3, Options{}).nodes[0]

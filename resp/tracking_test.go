@@ -46,7 +46,7 @@ func TestChangeDuringRead(t *testing.T) {
 			c.nodes[1].fault = c.nodes[0].fault
 			fmt.Fprint(reader, "GET k\r\n")
 			<-reads
-			c.nodes[0].server.HandleChanges(newsOf("k", 0))
+			c.nodes[0].server.HandleChanges(changeOf("k", 0))
 			close(changed)
 			for _, want := range test.want {
 				if got := reader.hear(); got != want {
@@ -75,7 +75,7 @@ func changeDuring(t *testing.T, before []string, pipeline string, own bool, want
 				if own {
 					by = s.Tracker.WriterID(s.Clients.All()[0].Cache)
 				}
-				s.HandleChanges(newsOf("k", by))
+				s.HandleChanges(changeOf("k", by))
 			})
 			return nil
 		}
@@ -110,7 +110,7 @@ func TestNoLoopAfterError(t *testing.T) {
 		client.say(noloop...)
 		by := s.Tracker.WriterID(s.Clients.All()[0].Cache)
 		client.say("GET k")
-		s.HandleChanges(newsOf("k", by))
+		s.HandleChanges(changeOf("k", by))
 		if got := client.hear(); got != invalidate("k") {
 			t.Errorf("a write of a batch that has been answered: %q", got)
 		}
@@ -146,17 +146,17 @@ func TestRedirectedMessages(t *testing.T) {
 		defer cached.Close()
 		id := strings.Trim(listens.say("CLIENT ID")[0], ":\r\n")
 		cached.say("HELLO 3", "CLIENT TRACKING ON REDIRECT "+id, "GET k")
-		s.HandleChanges(newsOf("k", 0)) // it has not subscribed: nobody hears of it
+		s.HandleChanges(changeOf("k", 0)) // it has not subscribed: nobody hears of it
 		listens.say("SUBSCRIBE __redis__:invalidate")
 		cached.say("GET k")
-		s.HandleChanges(newsOf("k", 0))
+		s.HandleChanges(changeOf("k", 0))
 		if got := listens.hear(); got != "*3\r\n$7\r\nmessage\r\n$20\r\n__redis__:invalidate\r\n*1\r\n$1\r\nk\r\n" {
 			t.Errorf("%q", got)
 		}
 		cached.say("GET k")
 		listens.Close()
 		synctest.Wait()
-		s.HandleChanges(newsOf("k", 0))
+		s.HandleChanges(changeOf("k", 0))
 		if got := cached.hear(); got != ">2\r\n$21\r\ntracking-redir-broken\r\n:"+id+"\r\n" {
 			t.Errorf("%q", got)
 		}
@@ -166,20 +166,20 @@ func TestRedirectedMessages(t *testing.T) {
 	})
 }
 
-// fakeNews is a change feed that delivers to the servers of all nodes at once.
-type fakeNews struct{ *fakeCluster }
+// fakeFeed is a change feed that delivers to the servers of all nodes at once.
+type fakeFeed struct{ *fakeCluster }
 
-func (fakeNews) Begin(wire.Subscription) {}
-func (fakeNews) Events() wire.Events     { return 0 }
+func (fakeFeed) Begin(wire.Subscription) {}
+func (fakeFeed) Events() wire.Events     { return 0 }
 
-func (f fakeNews) Report(n *wire.ChangeBatch) <-chan struct{} {
+func (f fakeFeed) Report(n *wire.ChangeBatch) <-chan struct{} {
 	for _, node := range f.nodes {
 		node.server.HandleChanges(n)
 	}
 	return nil
 }
 
-// newsOf returns the change that a client has made to a key.
-func newsOf(key string, by uint64) *wire.ChangeBatch {
+// changeOf returns the change that a client has made to a key.
+func changeOf(key string, by uint64) *wire.ChangeBatch {
 	return &wire.ChangeBatch{Changes: []wire.Change{{Key: wire.Key{Key: []byte(key)}, By: by}}}
 }

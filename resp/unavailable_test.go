@@ -11,7 +11,7 @@ import (
 
 // Clients of a node that waits get one error for each command, however large it is. Afterwards the same
 // listener serves.
-func TestPutOff(t *testing.T) {
+func TestServeUnavailable(t *testing.T) {
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

@@ -19,9 +19,9 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// standIn is a node whose replicas hold nothing. It claims a key for each slot, and its clock only
+// fakeNode is a node whose replicas hold nothing. It claims a key for each slot, and its clock only
 // moves while it counts or looks through them.
-type standIn struct {
+type fakeNode struct {
 	dispatch.Backend
 	dispatch.Cluster
 	operator
@@ -29,9 +29,9 @@ type standIn struct {
 	counts    int
 }
 
-func (n *standIn) time() time.Time { return time.UnixMilli(n.now.Load()) }
+func (n *fakeNode) time() time.Time { return time.UnixMilli(n.now.Load()) }
 
-func (n *standIn) Count(_ context.Context, _ uint8, in ...ring.Range) (k wire.KeyCount, err error) {
+func (n *fakeNode) Count(_ context.Context, _ uint8, in ...ring.Range) (k wire.KeyCount, err error) {
 	n.counts++
 	n.now.Add(n.took.Load())
 	if len(in) == 0 {
@@ -43,39 +43,39 @@ func (n *standIn) Count(_ context.Context, _ uint8, in ...ring.Range) (k wire.Ke
 	return k, nil
 }
 
-func (n *standIn) CountOthers(context.Context) ([]wire.DBCount, error) {
+func (n *fakeNode) CountOthers(context.Context) ([]wire.DBCount, error) {
 	return []wire.DBCount{{DB: 3, KeyCount: wire.KeyCount{Live: 5, Expiring: 2, TTL: 9}}}, nil
 }
 
-func (n *standIn) Sweep(context.Context, wire.DBs, []ring.Range, func([]wire.KeyedCell) error) error {
+func (n *fakeNode) Sweep(context.Context, wire.DBs, []ring.Range, func([]wire.KeyedCell) error) error {
 	n.now.Add(n.took.Load())
 	return nil
 }
 
 // Slots returns a table in which this node leads the first quarter of the slots.
-func (n *standIn) Slots() *topology.SlotTable {
+func (n *fakeNode) Slots() *topology.SlotTable {
 	return topology.NewSlotTable([]topology.SlotNode{{Name: "n1", ID: "1"}, {Name: "n2", ID: "2"}}, 0, []topology.SlotRange{
 		{Range: ring.Range{Lo: 0, Hi: ring.Slots/4 - 1}, Nodes: []int{0}}, {Range: ring.Range{Lo: ring.Slots / 4, Hi: ring.Slots - 1}, Nodes: []int{1}},
 	})
 }
 
-func (n *standIn) Expired() int64 { return 7 }
-func (n *standIn) Loading() bool  { return false }
+func (n *fakeNode) Expired() int64 { return 7 }
+func (n *fakeNode) Loading() bool  { return false }
 
-// noNews is a change feed without changes.
-type noNews struct{}
+// noFeed is a change feed without changes.
+type noFeed struct{}
 
-func (noNews) Begin(wire.Subscription)                          {}
-func (noNews) Events() wire.Events                              { return 0 }
-func (noNews) Report(*wire.ChangeBatch) (heard <-chan struct{}) { return nil }
+func (noFeed) Begin(wire.Subscription)                          {}
+func (noFeed) Events() wire.Events                              { return 0 }
+func (noFeed) Report(*wire.ChangeBatch) (heard <-chan struct{}) { return nil }
 
-func (n *standIn) Info() []Section {
+func (n *fakeNode) Info() []Section {
 	return []Section{{"Dynaring", []Field{{"dynaring_node", "n1"}}}, {"Memory", []Field{{"dynaring_cache", "1"}}}}
 }
 
 // served is a server with the commands of this package.
 type served struct {
-	*standIn
+	*fakeNode
 	*Admin
 	server *resp.Server
 	t      *testing.T
@@ -85,14 +85,14 @@ type served struct {
 // serve serves a view of a node until the test ends.
 func serve(t *testing.T, view topology.View, o Options) *served {
 	t.Helper()
-	n := &standIn{}
+	n := &fakeNode{}
 	n.now.Store(1_700_000_000_000)
 	o.Node, o.Now, o.Logger = n, n.time, slog.New(slog.DiscardHandler)
 	a, err := New(o)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s, err := resp.New(resp.Options{Backend: n, Cluster: n, Feed: noNews{}, Commands: a.Commands(), Settings: a.Settings(), Now: n.time})
+	s, err := resp.New(resp.Options{Backend: n, Cluster: n, Feed: noFeed{}, Commands: a.Commands(), Settings: a.Settings(), Now: n.time})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -45,7 +45,7 @@ func TestOrderDoesNotMatter(t *testing.T) {
 }
 
 // Two stores are equal once each has got what it is missing from the other.
-func TestLackingIsEnough(t *testing.T) {
+func TestExchangeConverges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		items := anyItems(t)
 		cut, other := rapid.IntRange(0, len(items)).Draw(t, "cut"), rapid.IntRange(0, len(items)).Draw(t, "other")
@@ -79,7 +79,7 @@ func TestLackingIsEnough(t *testing.T) {
 }
 
 // Scripts are evicted beyond the limit, the oldest first. Libraries are not.
-func TestForgetsTheOldest(t *testing.T) {
+func TestEvictsTheOldest(t *testing.T) {
 	for _, k := range []Kind{Scripts, Libraries} {
 		s := New(k)
 		for i := range 40 {
