@@ -100,7 +100,7 @@ func (b *batch) tryBlocked(w *blockedClient, woken bool) {
 		w.reply, w.done = err, true
 	case ok && woken && output.HungUp(b.ss.Socket):
 		if err := w.GiveBack(b.Context, &b.Keys, &reply); err != nil {
-			b.s.Log.Error("what a client has got that has left meanwhile could not be put back", "err", err)
+			b.s.Log.Error("cannot put back what was popped for a blocked client that has disconnected", "err", err)
 		}
 		b.ss.Closed = true
 	case ok:

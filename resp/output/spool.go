@@ -53,7 +53,7 @@ func (p *Spool) Add(part command.Reply) error {
 		p.noFile = p.spill()
 	}
 	if p.noFile != nil && len(p.tail) > p.opts.MaxMemory {
-		p.opts.Log.Warn("a large reply cannot wait in a temporary file", "err", p.noFile)
+		p.opts.Log.Warn("cannot spool a large reply to a temporary file", "err", p.noFile)
 		return command.Fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes, and the node cannot write it to its disk: scan instead", p.opts.MaxMemory))
 	}
 	return nil
