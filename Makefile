@@ -75,7 +75,7 @@ layers: ## Check that arrows between packages point down
 	go test -vet=off -count=1 ./cmd/internal/layers
 
 # -short leaves out what is for test-long. It would also make four of five checks of
-# each law, which are quick: hence 500 for 100.
+# each property, which are quick: hence 500 for 100.
 SHORT := RAPID_CHECKS=500 go test -short -vet=off
 # Compilers and tests make much garbage and keep little: to collect it less often saves time.
 ROOMY := GOGC=400 GOMEMLIMIT=2GiB
@@ -109,12 +109,12 @@ blackbox: deps ## All tests with real processes and clients
 	cd cmd/internal/blackbox && $(SHORT) -count=1 -timeout 40m # from its folder it tells what is done
 
 .PHONY: race
-race: ## go test -race, without the real processes; few cases of each law, make laws has more
+race: ## go test -race, without the real processes; few cases of each property, make laws has more
 	RAPID_CHECKS=30 go test -vet=off -race -timeout 20m $$(go list ./... | grep -v /blackbox$$)
 	go -C $(BENCH) test -vet=off -race ./...
 
 .PHONY: laws
-laws: ## Check every law and property with new cases, CHECKS (1000) of each
+laws: ## Check every property test with new cases, CHECKS (1000) of each
 	RAPID_SEED=0 RAPID_CHECKS=$(or $(CHECKS),1000) go test -vet=off -count=1 -timeout 1h \
 	  $$(git grep -l pgregory.net/rapid '*_test.go' | xargs -n1 dirname | sort -u | sed 's:^:./:')
 

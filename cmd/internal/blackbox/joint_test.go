@@ -20,22 +20,22 @@ var inTurn = [][][2]string{
 }
 
 // TestDeletedBetweenTwoHalves: the owner that runs a client's DELs cannot reach the owners that run its
-// SETs, but the node that the client talks to, the joint, reaches all. What is deleted there is gone at
+// SETs, but the node that the client talks to, the hub, reaches all. What is deleted there is gone at
 // once, and stays so after the cut.
 func TestDeletedBetweenTwoHalves(t *testing.T) {
 	t.Parallel()
 	c := startLab(t, 5)
 	by := c.preference("{k}") // three owners, and two others
-	first, joint := by[0], by[3]
-	// The first owner runs all DELs. It is slow for a while, so that the joint prefers another for SETs.
-	c.lab.Between([]*netlab.Host{joint.on}, []*netlab.Host{first.on}, netlab.Condition{Delay: 20 * time.Millisecond})
+	first, hub := by[0], by[3]
+	// The first owner runs all DELs. It is slow for a while, so that the hub prefers another for SETs.
+	c.lab.Between([]*netlab.Host{hub.on}, []*netlab.Host{first.on}, netlab.Condition{Delay: 20 * time.Millisecond})
 	tries := 0
 	eventually(t, "another owner runs SETs", func() error {
 		tries++
 		key := fmt.Sprint("{k}:try", tries)
-		joint.do("SET", key, 1)
-		joint.do("SET", fmt.Sprint("any", tries), 1) // shows how fast the others are
-		if _, now := joint.dget(key); strings.Contains(fmt.Sprint(now), first.name) {
+		hub.do("SET", key, 1)
+		hub.do("SET", fmt.Sprint("any", tries), 1) // shows how fast the others are
+		if _, now := hub.dget(key); strings.Contains(fmt.Sprint(now), first.name) {
 			return fmt.Errorf("%s has run it: %v", first.name, now)
 		}
 		return nil
@@ -51,7 +51,7 @@ func TestDeletedBetweenTwoHalves(t *testing.T) {
 			key, start := fmt.Sprintf("{k}:%d:%d", round, i), l.h.since()
 			var err error
 			for _, command := range commands {
-				err = errors.Join(err, joint.wrongAnswer(command, key))
+				err = errors.Join(err, hub.wrongAnswer(command, key))
 			}
 			if err == nil {
 				last[key] = commands[len(commands)-1]

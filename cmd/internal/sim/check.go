@@ -79,11 +79,11 @@ type checker struct {
 }
 
 // report records a violation and the operations that show it.
-func (c *checker) report(law string, ops ...*Op) {
+func (c *checker) report(violation string, ops ...*Op) {
 	for _, o := range ops {
-		law += "\n    " + o.String()
+		violation += "\n    " + o.String()
 	}
-	c.violations = append(c.violations, law)
+	c.violations = append(c.violations, violation)
 }
 
 func (c *checker) checkKey(ops []*Op) {
@@ -146,7 +146,7 @@ func (c *checker) checkErrors(ops []*Op) {
 
 // explained are the errors of stopping nodes, of full and broken disks, and of clusters with
 // older members.
-var explained = []string{"lists, sorted sets and streams can be used when all nodes", "shutting down", "nothing was stored", "data directory failed", "too many siblings"}
+var explained = []string{"shutting down", "nothing was stored", "data directory failed", "too many siblings"}
 
 func isIncr(o *Op) bool    { return o.Kind == Incr }
 func isSibling(o *Op) bool { return o.Kind >= DGet }

@@ -14,8 +14,8 @@ import (
 // acknowledged before.
 
 // planHubCuts plans cuts and connection resets between nodes other than the hub.
-func planHubCuts(rng *rand.Rand, nodes []string, joint string, length time.Duration, pace Pace) (steps []Step) {
-	others := slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return n == joint })
+func planHubCuts(rng *rand.Rand, nodes []string, hub string, length time.Duration, pace Pace) (steps []Step) {
+	others := slices.DeleteFunc(slices.Clone(nodes), func(n string) bool { return n == hub })
 	for at := time.Duration(0); at < length; at += memnet.Between(rng, pace.MinGap, pace.MaxGap) {
 		rng.Shuffle(len(others), func(i, j int) { others[i], others[j] = others[j], others[i] })
 		a, b, half := others[0], others[1], 1+rng.IntN(len(others)-1)
@@ -45,10 +45,10 @@ func hubSpans(names []string, steps []Step) map[string][]span {
 	note := func(at time.Duration) {
 		for _, n := range w.names {
 			from, open := since[n]
-			switch joint := w.isHub(n); {
-			case joint && !open:
+			switch hub := w.isHub(n); {
+			case hub && !open:
 				since[n] = at
-			case !joint && open:
+			case !hub && open:
 				all[n] = append(all[n], span{from, at})
 				delete(since, n)
 			}
