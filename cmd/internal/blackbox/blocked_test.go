@@ -92,7 +92,7 @@ func TestWaitingClients(t *testing.T) {
 }
 
 // Thousands of clients that wait take next to no processor time. Nothing is taken for those that have left.
-func TestManyWait(t *testing.T) {
+func TestManyBlockedClients(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	const clients = 2000

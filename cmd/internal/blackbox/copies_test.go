@@ -41,7 +41,7 @@ func contents(t *testing.T, dir string) map[string]string {
 
 // A data directory is set back to a copy from before. Nothing that was acknowledged is lost, and what
 // was deleted since stays deleted.
-func TestSetBackDirectory(t *testing.T) {
+func TestRolledBackDirectory(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	n1 := c.n(1)

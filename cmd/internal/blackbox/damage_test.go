@@ -71,7 +71,7 @@ func TestDamagedDisk(t *testing.T) {
 			if code := n3.wait(); code <= 0 {
 				t.Errorf("n3 ended with exit code %d, want one that says that it failed", code)
 			}
-			wantLastWords(t, n3, n3.dataDir(), "damaged", "--join", "empty")
+			wantLastLogLine(t, n3, n3.dataDir(), "damaged", "--join", "empty")
 			lab.wipe(n3)
 			n3.start()
 			lab.settle()

@@ -123,8 +123,8 @@ func TestInitWithoutAll(t *testing.T) {
 	}
 }
 
-// TestMistakesEndTheStart: if waiting cannot help, a node ends at once, and says why.
-func TestMistakesEndTheStart(t *testing.T) {
+// TestInvalidSettingsFailStartup: if waiting cannot help, a node ends at once, and says why.
+func TestInvalidSettingsFailStartup(t *testing.T) {
 	t.Parallel()
 	first := freePorts(t, 4)
 	waiting := newServer(t, "n1", first, "--join", loopback(first+1000), "--cluster-secret", "s3cret")

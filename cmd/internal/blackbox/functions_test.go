@@ -95,7 +95,7 @@ func TestOneLibraryOfEachName(t *testing.T) {
 }
 
 // Libraries that were loaded on two sides of a partition: of those with the same name, the newer one stays.
-func TestFunctionsOfTwoSides(t *testing.T) {
+func TestFunctionsAcrossPartition(t *testing.T) {
 	t.Parallel()
 	c := startLab(t, 4)
 	c.n(1).do("FUNCTION", "LOAD", library("old", "old", "old"))

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// TestJoinerOfAnotherMind: a joining node whose flags differ from the cluster's settings is
+// TestJoinerWithConflictingFlags: a joining node whose flags differ from the cluster's settings is
 // refused, before it has done anything.
-func TestJoinerOfAnotherMind(t *testing.T) {
+func TestJoinerWithConflictingFlags(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
 	for _, flags := range [][]string{{"--n", "2", "--w", "1"}, {"--partitions", "512"}} {
@@ -34,9 +34,9 @@ func lastLine(text string) string {
 	return lines[len(lines)-1]
 }
 
-// TestJoinerTakesTheClustersWord: a joining node without such flags takes over the settings
+// TestJoinerAdoptsClusterSettings: a joining node without such flags takes over the settings
 // that were fixed when the cluster was founded.
-func TestJoinerTakesTheClustersWord(t *testing.T) {
+func TestJoinerAdoptsClusterSettings(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, "--n", "2", "--r", "1", "--w", "1", "--partitions", "64")
 	s := newServer(t, "n2", freePorts(t, 1), "--join", c.n(1).gossipAddr())

@@ -64,7 +64,7 @@ func newLab(t *testing.T, n int, args ...string) *labCluster {
 // openLab makes a lab, when the machine has room, that runs until the test's end.
 func openLab(t *testing.T, hosts int) *netlab.Lab {
 	t.Helper()
-	bears(t, few)
+	schedule(t, few)
 	if missing := netlab.Missing(); missing != "" {
 		t.Skipf("network namespaces cannot be made here: it takes %s", missing)
 	}

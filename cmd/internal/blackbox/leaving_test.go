@@ -15,9 +15,9 @@ import (
 
 // Clients that know nothing of clusters go on with another node when theirs leaves the cluster
 // or is told to stop. None of them gets an error, although they repeat no command.
-func TestClientsOfANodeThatGoes(t *testing.T) {
+func TestClientsFailOver(t *testing.T) {
 	t.Parallel()
-	bears(t, few)
+	schedule(t, few)
 	c := startCluster(t, 4)
 	ctx, stop := context.WithCancel(t.Context())
 	var done sync.WaitGroup
@@ -75,7 +75,7 @@ func TestClientsOfANodeThatGoes(t *testing.T) {
 // An operator who asks a dead node to leave is told what it waits for, and what to do.
 func TestLeaveOfANodeThatIsDown(t *testing.T) {
 	t.Parallel()
-	bears(t, few)
+	schedule(t, few)
 	c := startCluster(t, 4)
 	c.n(4).terminate()
 	got := dynaring(t, "cluster", "leave", "n4", "-a", c.n(1).addr(), "--yes", "--wait", "10s")

@@ -46,7 +46,7 @@ var longest = []string{
 	// These bear many others.
 	"TestFidelity", "TestDeletesGiveSpaceBack", "TestDocuments",
 	// These bear few. The last one has many clients: it begins when the upgrades end.
-	"TestUpgrade", "TestCutOff", "TestPartitions", "TestClientsOfANodeThatGoes", "TestRollingRestart",
+	"TestUpgrade", "TestCutOff", "TestPartitions", "TestClientsFailOver", "TestRollingRestart",
 	"TestScriptsAmongKills", "TestTransfersAmongKills", "TestClientsThroughChanges",
 }
 
@@ -77,10 +77,10 @@ func newMachine() *machine {
 
 var thisMachine = newMachine()
 
-// bears waits until the machine has room for the test, and keeps this room until the test
+// schedule waits until the machine has room for the test, and keeps this room until the test
 // ends. Every test with nodes needs it: a lab calls it with few, and a cluster on loopback
 // with many. A test calls it itself, first of all, only if it judges times on loopback.
-func bears(t *testing.T, c company) {
+func schedule(t *testing.T, c company) {
 	t.Helper()
 	begun := time.Now()
 	if !thisMachine.enter(t.Name(), c) {

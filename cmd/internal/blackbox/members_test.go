@@ -27,7 +27,7 @@ func TestClientsThroughChanges(t *testing.T) {
 
 func testChanges(t *testing.T, placement string, quick bool) {
 	t.Parallel()
-	bears(t, few) // its clients may be told no error
+	schedule(t, few) // its clients may be told no error
 	c := startChanges(t, placement)
 	if quick {
 		c.join("n4")

@@ -64,7 +64,7 @@ func TestDataDirectoryGone(t *testing.T) {
 	if err := n3.cmd.Process.Signal(syscall.SIGTERM); err != nil || n3.wait() != 4 {
 		t.Errorf("after SIGTERM: %v, %v", n3.cmd.ProcessState, err)
 	}
-	wantLastWords(t, n3, why, n3.dataDir(), "--join")
+	wantLastLogLine(t, n3, why, n3.dataDir(), "--join")
 
 	n3.start()
 	n3.wantLogged("this node was a member before")

@@ -27,7 +27,7 @@ const (
 // has room for them. They are the test's own until it ends.
 func freePorts(t *testing.T, n int) int {
 	t.Helper()
-	bears(t, many)
+	schedule(t, many)
 	for range portTries {
 		first := portBands[rand.IntN(len(portBands))] + rand.IntN(portsOfBand-n+1)
 		if guards := reserve(first, n); guards != nil {
@@ -83,8 +83,8 @@ func unused(port int) bool {
 
 func loopback(port int) string { return net.JoinHostPort("127.0.0.1", strconv.Itoa(port)) }
 
-// TestPortsAreOnesOwn: while a test has ports, no other test gets them.
-func TestPortsAreOnesOwn(t *testing.T) {
+// TestPortsAreExclusive: while a test has ports, no other test gets them.
+func TestPortsAreExclusive(t *testing.T) {
 	t.Parallel()
 	first := freePorts(t, 3)
 	for port := first; port < first+3; port++ {

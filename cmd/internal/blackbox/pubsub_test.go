@@ -125,7 +125,7 @@ func publish(t *testing.T, nodes []*server, from, to, receivers int) (longest ti
 // notice the death of a node.
 func TestPublishSubscribe(t *testing.T) {
 	t.Parallel()
-	bears(t, few)
+	schedule(t, few)
 	const messages = 500
 	c := startCluster(t, 3)
 	byName := func(r *redis.Client) *redis.PubSub { return r.Subscribe(context.Background(), "news") }
@@ -174,7 +174,7 @@ func TestPublishSubscribe(t *testing.T) {
 // know that it is silent, it delays nobody.
 func TestPublishWithAFrozenNode(t *testing.T) {
 	t.Parallel()
-	bears(t, few)
+	schedule(t, few)
 	c := startCluster(t, 3)
 	var done sync.WaitGroup
 	sub := subscribed(t, c.n(2), 3, &done, func(r *redis.Client) *redis.PubSub { return r.Subscribe(context.Background(), "news") })
@@ -194,7 +194,7 @@ func TestPublishWithAFrozenNode(t *testing.T) {
 // once it has 32 MiB to read; publishers and other subscribers do not notice.
 func TestSlowSubscriber(t *testing.T) {
 	t.Parallel()
-	bears(t, few)
+	schedule(t, few)
 	c := startCluster(t, 2)
 	slow, err := net.Dial("tcp", c.n(2).addr())
 	if err != nil {

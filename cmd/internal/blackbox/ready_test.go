@@ -135,9 +135,9 @@ func TestReady(t *testing.T) {
 	lonely.wantReady("loading", "dynaring cluster init -a "+lonely.addr())
 }
 
-// TestWellAgain: while a node that has come back lacks writes, the status does not say that all
+// TestStatusWhileCatchingUp: while a node that has come back lacks writes, the status does not say that all
 // is well.
-func TestWellAgain(t *testing.T) {
+func TestStatusWhileCatchingUp(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.n(1).wantStatus(0, "All is well")

@@ -16,7 +16,7 @@ import (
 // declared. A node is killed in the middle. No job is lost; a job is done twice only if its answer was uncertain.
 func TestScriptsAmongKills(t *testing.T) {
 	t.Parallel()
-	bears(t, few)
+	schedule(t, few)
 	c := startCluster(t, 3)
 	const jobs = 600
 	for i := range jobs {
@@ -103,7 +103,7 @@ func TestScriptsAreKnown(t *testing.T) {
 
 // A script runs again if another one has a key that it has not declared. Its client gets one reply, and the next commands
 // theirs.
-func TestScriptsRunAgain(t *testing.T) {
+func TestScriptsAreRetried(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	const slow = "redis.call('EXISTS','b') for i=1,5000000 do end"
@@ -130,7 +130,7 @@ func TestScriptsRunAgain(t *testing.T) {
 }
 
 // A script whose FLUSHDB meets another transaction begins again at once: it does not keep its keys, and hold that one up.
-func TestFlushInScriptGivesWay(t *testing.T) {
+func TestFlushInScriptReleasesLocks(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.n(1).do("MSET", "p", 5, "q", 5)

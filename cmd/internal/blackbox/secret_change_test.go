@@ -56,9 +56,9 @@ func (s *server) reload(says string) {
 	})
 }
 
-// TestSecretChanges: a cluster changes its secret, as the documents say, while clients read and write.
+// TestSecretRotation: a cluster changes its secret, as the documents say, while clients read and write.
 // One node is down for a part of it. Nobody notices.
-func TestSecretChanges(t *testing.T) {
+func TestSecretRotation(t *testing.T) {
 	t.Parallel()
 	const changed = "the cluster secrets have changed"
 	c := newCluster(t, 3)

@@ -42,7 +42,7 @@ func TestSteadyUnderLoad(t *testing.T) {
 			if k.long {
 				longOnly(t)
 			}
-			bears(t, few)
+			schedule(t, few)
 			c := startCluster(t, k.nodes, "--durability", k.durability)
 			for range runtime.NumCPU() {
 				useProcessor(t)

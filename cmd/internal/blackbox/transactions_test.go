@@ -16,7 +16,7 @@ import (
 // transaction sees half of another one.
 func TestTransactions(t *testing.T) {
 	t.Parallel()
-	bears(t, few)
+	schedule(t, few)
 	c := startCluster(t, 5)
 	const workers, rounds = 5, 25
 	ctx := t.Context()
@@ -61,7 +61,7 @@ func TestTransactions(t *testing.T) {
 // Where EXEC says that a watched key has changed, it has changed nothing, on no slot.
 func TestTransactionsOnSeveralSlots(t *testing.T) {
 	t.Parallel()
-	bears(t, few)
+	schedule(t, few)
 	c := startCluster(t, 3)
 	c.n(1).do("SET", "watched", 0)
 	ctx, stop := context.WithCancel(t.Context())

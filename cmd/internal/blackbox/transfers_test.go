@@ -16,7 +16,7 @@ import (
 // One node is killed again and again, and once all are. No transfer stays half done, nor any move of an element.
 func TestTransfersAmongKills(t *testing.T) {
 	t.Parallel()
-	bears(t, few)
+	schedule(t, few)
 	c := startCluster(t, 3)
 	const clients = 6
 	ctx, stop := context.WithCancel(t.Context())

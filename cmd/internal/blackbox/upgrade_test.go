@@ -35,7 +35,7 @@ var upgradeFields = map[string]struct{ fields, bytes int }{"small": {20, 10}, "l
 // startUpgrade runs three nodes of the previous release, with data and clients.
 func startUpgrade(t *testing.T, previous string, args ...string) *upgrade {
 	t.Helper()
-	bears(t, few) // its clients may be told no error
+	schedule(t, few) // its clients may be told no error
 	c := newCluster(t, 3, args...)
 	for _, s := range c.nodes {
 		s.program = previous

@@ -144,8 +144,8 @@ func (c *checker) checkErrors(ops []*Op) {
 	}
 }
 
-// explained are the errors of stopping nodes, of full and broken disks, and of clusters with
-// older members.
+// explained are the errors of stopping nodes, of full and broken disks, and of the
+// sibling limit.
 var explained = []string{"shutting down", "nothing was stored", "data directory failed", "too many siblings"}
 
 func isIncr(o *Op) bool    { return o.Kind == Incr }

@@ -59,7 +59,7 @@ func TestTwoLeavesAtOnce(t *testing.T) {
 // Two nodes were removed while they were dead, and are started again when no other node is
 // there to tell them. They take writes. When they are told, they stop, and leave a file with
 // the writes that they took since the removal, and nothing older.
-func TestWhatRemovedNodesTookIn(t *testing.T) {
+func TestLateWritesOfRemovedNodes(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1)
 	synctest.Test(t, func(t *testing.T) {
 		c := NewCluster(Options{Seed: 1})

@@ -48,7 +48,7 @@ func (l *noted) take() string {
 
 // New files are taken up while the node runs. What is of no use is reported once, and changes
 // nothing.
-func TestCertificatesAreTakenUp(t *testing.T) {
+func TestCertificatesAreReloaded(t *testing.T) {
 	f := someFiles(t)
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now()

@@ -78,7 +78,7 @@ func TestLeavingIsQuick(t *testing.T) {
 
 // A node that was removed while it was dead answers no client when it starts again: another
 // member tells it of the removal first.
-func TestWhoWasRemovedDoesNotServe(t *testing.T) {
+func TestRemovedNodeDoesNotServe(t *testing.T) {
 	inCluster(t, []string{"n1", "n2", "n3", "n4"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		if _, err := ask("n1", "SET", "k", "v"); err != nil {
 			t.Fatal(err)
@@ -105,7 +105,7 @@ func TestWhoWasRemovedDoesNotServe(t *testing.T) {
 
 // Two of five nodes die, and are removed by force. Clients can read and write all keys that
 // the others hold at once, before these have taken over the slots of the dead nodes.
-func TestNothingStandsStillAfterARemovalByForce(t *testing.T) {
+func TestAvailableAfterForcedRemoval(t *testing.T) {
 	inCluster(t, []string{"n1", "n2", "n3", "n4", "n5"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		const keys = 100
 		for i := range keys {

@@ -67,7 +67,7 @@ func TestFailingDisk(t *testing.T) {
 			}
 			p := l.during("n3 has ended", 2*calm)
 			p.start, p.whole = begun, p.start
-			wantLastWords(t, c.n(3), c.n(3).dataDir(), "input/output error", "sync")
+			wantLastLogLine(t, c.n(3), c.n(3).dataDir(), "input/output error", "sync")
 			c.n(3).start()
 			l.during("n3 is back", 2*calm)
 			l.end()
@@ -78,8 +78,8 @@ func TestFailingDisk(t *testing.T) {
 	}
 }
 
-// wantLastWords fails the test unless the last line that a node has printed has all these texts.
-func wantLastWords(t *testing.T, s *server, words ...string) {
+// wantLastLogLine fails the test unless the last line that a node has printed has all these texts.
+func wantLastLogLine(t *testing.T, s *server, words ...string) {
 	t.Helper()
 	lines := strings.Split(strings.TrimSpace(s.log()), "\n")
 	last := lines[len(lines)-1]
