@@ -3,7 +3,6 @@ package antientropy
 import (
 	"bufio"
 	"context"
-	"fmt"
 	"io"
 	"slices"
 	"strconv"
@@ -11,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -124,8 +124,5 @@ func replayCollection(key string, v version.View) [][]string {
 }
 
 func writeCommand(out *bufio.Writer, args []string) {
-	fmt.Fprintf(out, "*%d\r\n", len(args))
-	for _, a := range args {
-		fmt.Fprintf(out, "$%d\r\n%s\r\n", len(a), a)
-	}
+	out.Write(proto.AppendValue(out.AvailableBuffer(), args, proto.RESP2))
 }
