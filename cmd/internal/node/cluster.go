@@ -16,8 +16,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// cluster answers what clients ask about the cluster as a whole: it puts
-// together what the layers know.
+// cluster presents the node to the RESP server and its administrative commands, which see it
+// only through their own interfaces.
 type cluster struct{ n *Node }
 
 // Local returns the cell as this node's replica holds it.
@@ -26,7 +26,8 @@ func (c cluster) Local(key wire.Key) (*version.Cell, error) {
 	return c.n.replica.Held(key)
 }
 
-// Seen returns the context for a reader for whom the cell is the whole state of the key.
+// Seen returns the causal context to give a reader for whom the cell is the key's complete
+// state.
 func (c cluster) Seen(key wire.Key, cell *version.Cell) version.Context {
 	r := c.n.mesh.View().Ring
 	if r == nil || r.Lookup(key.Slot).Role(c.n.cfg.Name) != ring.Owner {

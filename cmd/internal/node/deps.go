@@ -21,30 +21,31 @@ type Deps struct {
 	Now func() time.Time
 	// FS holds the data directory; nil: the operating system's, and then Reclaim is set.
 	FS vfs.FS
-	// Reclaim is how long after the deletion of many rows their space is given back; 0: when enough
-	// else is written. The wait for it could stop virtual time.
+	// Reclaim is the delay after a large deletion before the store compacts to free the space;
+	// 0: leave it to normal compaction. Waiting for that compaction could stop virtual time.
 	Reclaim time.Duration
 	// Listen opens a TCP-like listener; nil: net.Listen.
 	Listen func(addr string) (net.Listener, error)
-	// Hold takes a name that only one process on this machine can have, until the listener is closed.
-	// It fails with syscall.EADDRINUSE if another one has it, and may return nil if there are no such
-	// names. nil: the operating system's; or none, if Listen is set.
+	// Hold takes the host lock: a name that only one process on this machine can have, until
+	// the listener is closed. It fails with syscall.EADDRINUSE if another process has the name,
+	// and may return nil if the system has no such names. nil: the operating system's lock; or
+	// none, if Listen is set.
 	Hold func(name string) (net.Listener, error)
 	// Dial connects to what another node's Listen opened; nil: net.Dialer.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
-	// Process gives clients access to what belongs to the process and not to the node:
-	// the level of the log, the configuration file.
+	// Process gives clients access to what belongs to the process and not to the node: the log
+	// level and the configuration file.
 	Process admin.Process
-	// Notify tells the supervisor of the process, in the words of sd_notify(3), that clients get
-	// answers, or that the node is stopping; nil: there is none.
+	// Notify sends a state to the process's supervisor, as sd_notify(3) does; nil: there is no
+	// supervisor.
 	Notify func(state string)
 	// OpenFiles is how many files the process may have open; 0: no limit.
 	OpenFiles int
-	// Speaks is the range of versions of the protocol between nodes that the node speaks;
-	// zero: that of this program. With another range it acts as a node of another release.
+	// Speaks is the range of peer protocol versions that the node supports; zero: that of this
+	// program. Another range makes it act as a node of another release.
 	Speaks peer.Range
-	// MinTableBytes is the size from which rows that another node hands over come as a
-	// table; 0: replica.DefaultMinTableBytes. Simulated nodes hold less than that.
+	// MinTableBytes is the size from which transferred rows are ingested as an SSTable; 0:
+	// replica.DefaultMinTableBytes. Simulated nodes hold less than that.
 	MinTableBytes int
 	// CrashOnPanic lets a panic in a client's command end the process, so that a test cannot miss it.
 	CrashOnPanic bool

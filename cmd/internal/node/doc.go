@@ -1,7 +1,20 @@
-// Package node assembles one dynaring node: it opens the data directory, wires
-// the layers to each other, runs them, and stops them in the opposite order.
+// Package node assembles one dynaring node: it builds the components (open.go), runs them and stops
+// them in reverse order (run.go), dispatches the requests of peers (peers.go), and presents the node
+// to the RESP server (cluster.go).
 //
-// It must stay assembly: whatever decides something belongs to the layer that
-// knows about it. Time, disk and network come in by [Deps], so that the same
-// assembly runs in the real binary and in a simulation.
+// The data path is in the top-level packages. What concerns the node as a whole is below this one:
+//
+//	config, ports, certs   settings, listeners, TLS between nodes
+//	mesh                   the other members: who is up, and requests to all of them
+//	identity               identity fencing and the startup check
+//	membership, upgrade    membership operations, and the version gate
+//	scriptsync, clocksync  replication of the script store, and the cluster time
+//	background             the anti-entropy workers
+//	slottable              the Redis Cluster slot table
+//	health, httpapi        liveness and readiness, and the HTTP port
+//	status, explain        DCLUSTER STATUS and DEXPLAIN
+//	metrics                Prometheus metrics and INFO
+//
+// The package must only wire: whatever decides something belongs to a component. Time, disk and
+// network come in through [Deps], so that the same assembly runs in the binary and in a simulation.
 package node

@@ -32,7 +32,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Node is one member of a cluster.
+// Node is one member of a cluster. It holds the components, and has no logic of its own.
 type Node struct {
 	cfg  config.Config
 	deps Deps
@@ -82,9 +82,9 @@ type Node struct {
 	shutdown         chan struct{}    // receives a value when a client sends SHUTDOWN
 }
 
-// New opens a node's data directory and its ports, with dependencies of the caller's
-// choice. Run serves; a node that is not run must be closed. If another process acts as the node,
-// New waits for its end, but no longer than ctx lasts.
+// New opens a node's data directory and its ports. Run serves; a node that is not run must be
+// closed. If another process acts as the same member, New waits for it to end, at most until
+// ctx ends.
 func New(ctx context.Context, cfg config.Config, deps Deps, log *slog.Logger) (*Node, error) {
 	cfg, err := cfg.Complete()
 	if err != nil {
@@ -120,7 +120,7 @@ func (n *Node) Close() error {
 	return n.store.Close()
 }
 
-// fail makes Run end with an error. The store calls it when it can no longer vouch for its data.
+// fail makes Run stop the node with an error, for example after a disk failure.
 func (n *Node) fail(err error) {
 	select {
 	case n.fatal <- err:
@@ -128,7 +128,7 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// await waits until a channel is closed, and reports whether it is: ctx may end before.
+// await waits until a channel is closed. It returns false if ctx ends first.
 func await(ctx context.Context, closed <-chan struct{}) bool {
 	select {
 	case <-closed:

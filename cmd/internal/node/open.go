@@ -208,8 +208,8 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 	return gossip.New(o)
 }
 
-// meta returns what the node tells the others about itself. Its addresses consist of the
-// advertised host and the ports that were really opened.
+// meta returns what the node announces by gossip. Its addresses consist of the advertised host
+// and the ports that were really opened.
 func (n *Node) meta() gossip.Meta {
 	l := &n.ports
 	return gossip.Meta{
@@ -221,7 +221,7 @@ func (n *Node) meta() gossip.Meta {
 	}
 }
 
-// views gives the coordinator the ring and who is alive in it.
+// views gives the coordinator the current ring and the live members.
 type views struct{ gossip *gossip.Gossip }
 
 func (v views) View() route.View {
@@ -250,7 +250,8 @@ func (n *Node) stableOwners(slot uint16) []string {
 	return nil
 }
 
-// watchChanges has fn told of all that is stored here, and of keys that expire; nil: nobody wants to know.
+// watchChanges registers fn for every local write and expiry, for the change feed; nil
+// unregisters.
 func (n *Node) watchChanges(fn func(*wire.ChangeBatch) (heard <-chan struct{})) {
 	if n.coordinator.WatchExpiry(fn != nil); fn == nil {
 		n.replica.OnChanges(nil)

@@ -14,7 +14,8 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// runPeers opens the internal protocol as soon as the cluster's id is known.
+// runPeers runs the peer protocol, and the components that depend on it, once the cluster's id
+// is known.
 func (n *Node) runPeers(ctx context.Context) error {
 	if !await(ctx, n.mesh.Gossip.Joined()) {
 		return nil
@@ -43,7 +44,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 	return g.Wait()
 }
 
-// peerOptions returns what it takes to connect to other nodes.
+// peerOptions returns the options for connecting to other nodes as self.
 func (n *Node) peerOptions(self peer.Identity) peer.Options {
 	o := peer.Options{Self: self, Dial: n.deps.Dial, Speaks: n.deps.Speaks,
 		Secrets: func() [][]byte { return *n.secrets.Load() }}
@@ -70,13 +71,14 @@ func (n *Node) greet(who peer.Identity, _ peer.Version, ask mesh.AskFunc) error 
 	return n.membership.PullHistory(ask)
 }
 
-// servePeer answers another node. It runs on a connection's reader.
+// servePeer dispatches a peer's request. It runs on the connection's reader, and must not
+// block.
 func (n *Node) servePeer(req *peer.Request) {
 	switch {
 	case n.membership.RefuseRemoved(req):
 	case n.coordinator.Serve(req), n.feed.Serve(req):
 	case n.replica.Serve(req.Kind, req.Body, req.Sent, req):
-	case req.Kind == wire.KindExec && !n.phase.Serving.Load(): // see meetOthers: another owner runs them
+	case req.Kind == wire.KindExec && !n.phase.Serving.Load(): // still starting: the origin tries another owner
 		req.Fail(wire.CodeLoading, route.ErrLoading.Error())
 	case req.Kind == wire.KindExec:
 		n.coordinator.ServeExec(req)

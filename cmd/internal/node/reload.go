@@ -9,9 +9,10 @@ import (
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
-// Reload takes over those settings of next that can change while the node runs. last are the
-// settings that were read before: what is the same in both stays as CONFIG SET may have changed it
-// since. Certificates are read again even if their files are the same. It may be called while Run runs, but not twice at the same time.
+// Reload applies the settings of next that can change at run time. last are the settings that
+// were read before: a setting that is equal in both keeps any value that CONFIG SET has given
+// it since. Certificates are always read again. Reload may run concurrently with Run, but not
+// with itself.
 func (n *Node) Reload(last, next config.Config) error {
 	var errs []error
 	before := append(last.Parameters(), last.RedisConfig...)
@@ -28,8 +29,8 @@ func (n *Node) Reload(last, next config.Config) error {
 	return errors.Join(append(errs, n.certs.Reload(files), n.reloadSecrets(next.Secrets()))...)
 }
 
-// reloadSecrets lets the node use other secrets from now on. It refuses those that would cut the
-// node off from nodes with which it works now.
+// reloadSecrets switches to new cluster secrets, unless that would cut the node off from its
+// current peers.
 func (n *Node) reloadSecrets(next [][]byte) error {
 	now := *n.secrets.Load()
 	switch {

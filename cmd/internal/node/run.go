@@ -17,10 +17,11 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// Run serves until ctx ends or a client says SHUTDOWN, then stops cleanly: it finishes what is in
-// flight, says goodbye, and leaves a data directory that needs no recovery. It returns nil after a
-// clean stop. A node that has left the cluster stops too, with a *gossip.RemovedError. A node whose
-// data directory is gone stops serving at once, but Run returns only when ctx ends.
+// Run serves until ctx ends or a client sends SHUTDOWN, then stops cleanly: it finishes the
+// requests in flight, notifies its peers, and leaves a data directory that needs no recovery.
+// It returns nil after a clean stop. A node that has left the cluster stops too, with a
+// *gossip.RemovedError. A node whose data directory is gone stops serving at once, but Run
+// returns only when ctx ends.
 func (n *Node) Run(ctx context.Context) (err error) {
 	defer n.resp.CloseHeldSockets()
 	probes := newStack() // outlasts all other parts, so that /ready can say why the node stops
@@ -55,7 +56,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	if !errors.Is(err, storage.ErrFailed) {
 		return errors.Join(err, n.stop(s, err))
 	}
-	why := cmp.Or(n.store.Refuses(), err) // err, without the name of the part that has met it
+	why := cmp.Or(n.store.Refuses(), err) // err, without the name of the part that reported it
 	health.ReportFailure(&n.mesh, why)
 	if err = n.abandon(s, err); gone {
 		n.refuseClients(ctx, why)
@@ -89,7 +90,7 @@ func (n *Node) saveLateWrites(why error) {
 
 // stop ends all parts. why is the error that ends the node, nil if it was told to stop.
 func (n *Node) stop(s *stack, why error) error {
-	defer time.AfterFunc(abandonAfter, n.store.Hurry).Stop() // what waits for a full disk would hold up the stop
+	defer time.AfterFunc(abandonAfter, n.store.Hurry).Stop() // writes that wait for space on a full disk would block the stop
 	stopped := s.stop()
 	open := n.ports
 	open.HTTP = nil // the HTTP server closes it later

@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// newServer makes the server for clients, with the commands for administrators.
+// newServer makes the RESP server, including the administrative commands.
 func (n *Node) newServer() (*resp.Server, error) {
 	log := n.log.With("part", "resp")
 	a, err := admin.New(admin.Options{
@@ -34,8 +34,8 @@ func (n *Node) newServer() (*resp.Server, error) {
 	})
 }
 
-// startParameters returns the values with which the parameters of CONFIG begin. Some can only be
-// set by a start of the node.
+// startParameters returns the initial values of the parameters of CONFIG. Some can be set only
+// at startup.
 func (n *Node) startParameters() map[string]string {
 	var hosts []string
 	for _, ln := range n.ports.Plain {
@@ -57,7 +57,7 @@ func (n *Node) startParameters() map[string]string {
 	return start
 }
 
-// process is what clients may ask of this process.
+// process returns the process-level operations that administrative commands may use.
 func (n *Node) process() admin.Process {
 	p := n.deps.Process
 	p.Sync, p.Stop = n.store.Sync, n.requestShutdown
@@ -70,6 +70,6 @@ func (n *Node) process() admin.Process {
 func (n *Node) requestShutdown() {
 	select {
 	case n.shutdown <- struct{}{}:
-	default: // it was asked already
+	default: // already requested
 	}
 }

@@ -16,10 +16,10 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// This file decides when the node begins to serve clients, and when it ends.
+// This file orders the start and the end of client service.
 
-// serveRESP serves the clients of the plain view, and lets serveClusterView begin. Clients
-// that connect earlier wait in the listeners.
+// serveRESP serves the clients of the plain view, and starts serveClusterView. Clients that
+// connect earlier queue in the listeners.
 func (n *Node) serveRESP(ctx context.Context) error {
 	if stale, err := identity.HasStaleData(n.store); err != nil {
 		return err
@@ -71,14 +71,14 @@ func (n *Node) serveAt(ctx context.Context, at []net.Listener, view topology.Vie
 	return g.Wait()
 }
 
-// clusterView is how serveRESP ends the cluster view, which serveClusterView serves.
+// clusterView lets serveRESP stop the cluster view early.
 type clusterView struct {
 	alone context.Context // ends early if no other node can take over the clients
 	ended chan struct{}   // closed when the cluster view has ended
 }
 
-// serveClusterView serves the clients of the cluster view. It ends after the connections to
-// the other nodes: by then these lead this node's slots, and its clients can be sent there.
+// serveClusterView serves the clients of the cluster view. It outlasts the peer connections: by
+// then other nodes lead this node's slots, and its clients can be redirected to them.
 func (n *Node) serveClusterView(ctx context.Context) error {
 	select {
 	case view := <-n.clusterViewStart:
@@ -108,14 +108,16 @@ func (n *Node) answerLoading(ctx context.Context, name string) {
 	servers.Wait()
 }
 
-// goneText is the answer to clients. It names no path, as they have not authenticated.
+// goneText is the reply to clients when the data directory is gone. It names no path, as they
+// have not authenticated.
 const goneText = "ERR this node's data directory failed: it was removed, replaced or unmounted. The node serves nothing: see its log, and ask another one"
 
-// refuseClients answers every command with goneText until ctx ends. All parts but HTTP have stopped.
+// refuseClients answers every command with goneText until ctx ends. All parts but HTTP have
+// stopped.
 //
-// The process does not exit, because a supervisor would start it again at once: it would make a new data
-// directory below the mount point of the missing disk, and a single node would serve no keys as if
-// all were well.
+// The process does not exit, because a supervisor would restart it at once. It would then
+// create a new data directory below the mount point of the missing disk, and a single-node
+// cluster would serve an empty keyspace as if all were well.
 func (n *Node) refuseClients(ctx context.Context, why error) {
 	n.log.Error("this node serves nothing, and waits to be stopped", "reason", why)
 	n.deps.Notify("STATUS=" + why.Error())

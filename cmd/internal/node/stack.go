@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// stack runs a node's parts. Each part needs those that were started before it. So stop
-// ends the newest part first, and waits for it before it ends the next.
+// stack runs a node's parts. Each part depends on those started before it, so stop ends them in
+// reverse order, and waits for each before it ends the next.
 type stack struct {
 	parts  []part
 	failed chan error // has room for every part
@@ -18,7 +18,7 @@ type part struct {
 	done chan struct{}
 }
 
-// maxParts bounds the number of parts, so that one that fails never waits to report it.
+// maxParts bounds the number of parts, so that reporting a failure never blocks.
 const maxParts = 32
 
 func newStack() *stack { return &stack{failed: make(chan error, maxParts)} }

@@ -30,8 +30,8 @@ type Options struct {
 	Logger      *slog.Logger
 }
 
-// Workers is the work that a node does without a request, so that all owners of a slot
-// hold the same. One pacer makes all of it yield to requests.
+// Workers are a node's anti-entropy and rebalancing workers, which make the owners of a slot
+// converge. One pacer throttles all of them in favour of client requests.
 type Workers struct {
 	Pacer     *pace.Pacer
 	Exchange  *antientropy.Exchange
@@ -47,8 +47,8 @@ type Workers struct {
 // New makes the workers.
 func New(o Options) *Workers {
 	self, settle := o.Mesh.Self, 2*o.Config.Timeout
-	// Where replicas acknowledge writes from memory, this node drops what it has handed
-	// over only after the receiver has synced it.
+	// If replicas acknowledge writes before syncing, this node may drop data that it has handed
+	// off only after a probe has made the receiver sync.
 	probe := o.Config.Durability != storage.Always.String()
 	b := new(Workers)
 	b.Pacer = pace.New(pace.Options{
@@ -80,7 +80,7 @@ func New(o Options) *Workers {
 	return b
 }
 
-// probeDisk reads a row, so that the pacer learns how long a read takes.
+// probeDisk reads a row, to give the pacer a sample of read latency.
 func probeDisk(ctx context.Context, r *replica.Replica) error {
 	slot := uint16(time.Now().UnixMilli()) % storage.Slots
 	_, err := r.Scan(ctx, wire.ScanRequest{First: slot, Last: storage.Slots - 1, Limit: 1, Stripped: true})

@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// pollEvery is how often the files are looked at. A change is taken up when they have stayed the
-	// same from one look to the next, because whoever replaces them does so one after the other.
+	// pollEvery is how often the files are checked. A change is loaded only when two
+	// consecutive checks see the same contents, because the files are replaced one at a time.
 	pollEvery = 10 * time.Second
-	// A certificate that expires is reported when less than expiryShare of its life is left, or maxExpiryNotice
-	// if that is less. Whatever renews certificates by itself does so earlier.
+	// The expiry warning starts when less than expiryShare of a certificate's lifetime is left,
+	// and at most maxExpiryNotice before the end. Automatic renewal happens earlier than that.
 	expiryShare     = 0.2
 	maxExpiryNotice = 30 * 24 * time.Hour
-	// remindEvery is how often that is logged.
+	// remindEvery is how often the expiry warning is logged.
 	remindEvery = 24 * time.Hour
 )
 
@@ -47,15 +47,15 @@ func (f Files) Validate() error {
 	return err
 }
 
-// loaded is what the files held when they were loaded.
+// loaded is one consistent version of the files.
 type loaded struct {
 	files Files
 	sum   [sha256.Size]byte // of their contents
 	tls   *tls.Config       // for listening and for dialling
-	ends  *x509.Certificate // expires first: the node's own, or one that vouches for it
+	ends  *x509.Certificate // the certificate of the chain that expires first
 }
 
-// read returns the contents of the files, and a sum that changes with them.
+// read returns the contents of the files, and a checksum over all three.
 func (f Files) read() (cert, key, ca []byte, sum [sha256.Size]byte, err error) {
 	var errs []error
 	all := sha256.New()
@@ -100,7 +100,7 @@ func (f Files) load() (*loaded, error) {
 	}}, nil
 }
 
-// pairError says what is wrong where a certificate and a key cannot be used together.
+// pairError explains why a certificate and a key cannot be used together.
 func pairError(key []byte, err error) error {
 	switch block, _ := pem.Decode(key); {
 	case block != nil && (strings.Contains(block.Type, "ENCRYPTED") || block.Headers["DEK-Info"] != ""):
@@ -111,8 +111,7 @@ func pairError(key []byte, err error) error {
 	return err
 }
 
-// warning says that the certificate of a node has expired, or soon will, and what to do; "" if it is
-// good for longer.
+// warning returns a message with advice if the certificate has expired or soon will, else "".
 func (t *loaded) warning(node string, now time.Time) string {
 	life, left := t.ends.NotAfter.Sub(t.ends.NotBefore), t.ends.NotAfter.Sub(now)
 	if left > min(maxExpiryNotice, time.Duration(expiryShare*float64(life))) {
@@ -128,14 +127,14 @@ func (t *loaded) warning(node string, now time.Time) string {
 	return fmt.Sprintf("the certificate of %s %s: put a new one into %s, and %s reloads it automatically", node, when, t.files.Cert, node)
 }
 
-// Reloader are a node's, as they are now.
+// Reloader holds a node's current certificates. A nil Reloader stands for a node without TLS.
 type Reloader struct {
-	node string // its name
+	node string // the node's name
 	log  *slog.Logger
 	now  atomic.Pointer[loaded]
 }
 
-// New returns nil if the node uses no TLS.
+// New loads the files. It returns nil if the node uses no TLS.
 func New(node string, f Files, log *slog.Logger) (*Reloader, error) {
 	if f.Cert == "" {
 		return nil, nil
@@ -149,17 +148,17 @@ func New(node string, f Files, log *slog.Logger) (*Reloader, error) {
 	return c, nil
 }
 
-// SetNodeName names the node, if that was not known before. Nothing may run yet.
+// SetNodeName sets the name used in warnings, if New did not know it. Call it before Run.
 func (c *Reloader) SetNodeName(node string) {
 	if c != nil {
 		c.node = node
 	}
 }
 
-// TLSConfig returns what the next connection uses.
+// TLSConfig returns the configuration for the next connection.
 func (c *Reloader) TLSConfig() *tls.Config { return c.now.Load().tls }
 
-// Warning returns trust.warning of the present certificate; "" without TLS.
+// Warning returns a message if the current certificate has expired or soon will, else "".
 func (c *Reloader) Warning() string {
 	if c == nil {
 		return ""
@@ -167,10 +166,11 @@ func (c *Reloader) Warning() string {
 	return c.now.Load().warning(c.node, time.Now())
 }
 
-// Reload reads the files again, which may be others now. Connections that are there go on.
+// Reload loads the certificates from f, which may name other files. Open connections are not
+// affected.
 func (c *Reloader) Reload(f Files) error {
 	if c == nil || f.Cert == "" {
-		return nil // a node that begins or ceases to use TLS is started again
+		return nil // turning TLS on or off needs a restart
 	}
 	before := c.now.Load()
 	t, err := f.load()
@@ -183,11 +183,11 @@ func (c *Reloader) Reload(f Files) error {
 	return nil
 }
 
-// Run takes up new contents of the files, and logs when a certificate is about to expire.
+// Run reloads the files when they change, and logs when a certificate is about to expire.
 func (c *Reloader) Run(ctx context.Context) error {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
-	var before, bad [sha256.Size]byte // what was seen at the last look; what is of no use
+	var before, bad [sha256.Size]byte // checksums at the last check, and of the last contents that failed to load
 	var reminded time.Time
 	for {
 		if text := c.Warning(); text != "" && time.Since(reminded) >= remindEvery {

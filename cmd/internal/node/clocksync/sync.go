@@ -16,8 +16,8 @@ import (
 )
 
 const (
-	// stepCheckEvery is how often a node looks whether its clock was set, and sampleEvery how often it asks others
-	// anyway. It asks samplesPerRound of them at a time.
+	// stepCheckEvery is how often a node checks whether its clock was stepped. Without a step,
+	// it samples other clocks every sampleEvery, samplesPerRound members at a time.
 	stepCheckEvery  = 250 * time.Millisecond
 	sampleEvery     = 10 * time.Second
 	samplesPerRound = 8
@@ -36,8 +36,8 @@ func New(clock *clustertime.Clock, m *mesh.Mesh, log *slog.Logger) *Syncer {
 	return &Syncer{clock: clock, mesh: m, log: log}
 }
 
-// SampleNewPeer asks a member that this node has just connected to for its clock, so that the time is right before
-// clients are served.
+// SampleNewPeer samples the clock of a newly connected member, so that the cluster time is
+// right before clients are served.
 func (s *Syncer) SampleNewPeer(who peer.Identity, ask mesh.AskFunc) {
 	asked := s.clock.Steady()
 	if answer, err := ask(wire.KindClock, nil); err == nil { // else Run asks again
@@ -48,8 +48,8 @@ func (s *Syncer) SampleNewPeer(who peer.Identity, ask mesh.AskFunc) {
 
 // clockReply is the answer to a KindClock request, as JSON.
 type clockReply struct {
-	Own   time.Time            // the answering node's own
-	Known map[string]time.Time // those that it has asked for
+	Own   time.Time            // the answering node's system clock
+	Known map[string]time.Time // the clocks that it has sampled, by member
 }
 
 func (s *Syncer) recordSample(name string, answer []byte, asked time.Duration) {
@@ -69,7 +69,8 @@ func (s *Syncer) Serve(req *peer.Request) {
 	req.Reply(answer)
 }
 
-// Run compares this node's clock with the others' again and again, and at once when it was set.
+// Run samples the members' clocks periodically, and at once after this node's clock was
+// stepped.
 func (s *Syncer) Run(ctx context.Context) error {
 	tick := time.NewTicker(stepCheckEvery)
 	defer tick.Stop()
@@ -105,7 +106,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 	}
 }
 
-// correct corrects this node's time, and tells its log when that begins to be necessary.
+// correct updates the cluster time, and logs when clock skew begins or ends.
 func (s *Syncer) correct(others []string) {
 	text := skewWarning(s.mesh.Self, s.clock.Compare(others))
 	if old := s.warning.Swap(&text); old != nil && (*old == "") == (text == "") || old == nil && text == "" {
@@ -118,7 +119,7 @@ func (s *Syncer) correct(others []string) {
 	}
 }
 
-// skewWarning says what is wrong with a node's clock, and what to do; "" if nothing is.
+// skewWarning describes a node's clock skew, with advice; "" if there is none.
 func skewWarning(name string, v clustertime.Verdict) string {
 	const cure = "set the clock and check NTP"
 	off := v.Off.Abs().Round(time.Second)
@@ -133,7 +134,7 @@ func skewWarning(name string, v clustertime.Verdict) string {
 	return ""
 }
 
-// Warning is what status says of the clock.
+// Warning returns the current warning about clock skew; "" if there is none.
 func (s *Syncer) Warning() string {
 	if text := s.warning.Load(); text != nil {
 		return *text

@@ -21,7 +21,8 @@ func splitAddr(flag, addr string) (host string, port int, err error) {
 	return host, port, nil
 }
 
-// derive returns an address that follows from one of --addr.
+// derive returns the default address of a flag: an address of --addr, with offset added to its
+// port.
 func derive(flag, host string, port, offset int) (string, error) {
 	if port == 0 {
 		offset = 0 // any port
@@ -32,10 +33,10 @@ func derive(flag, host string, port, offset int) (string, error) {
 	return net.JoinHostPort(host, strconv.Itoa(port+offset)), nil
 }
 
-// localV6 returns the address of a port on this machine alone, by IPv6.
+// localV6 returns the IPv6 loopback address with a port.
 func localV6(port int) string { return net.JoinHostPort("::1", strconv.Itoa(port)) }
 
-// clusterAddrsFor returns the addresses of the cluster view that go with Also.
+// clusterAddrsFor returns the cluster-view addresses that correspond to Also.
 func (c Config) clusterAddrsFor() (all []string, err error) {
 	for _, addr := range c.Also {
 		host, port, err := splitAddr("addr", addr)
@@ -53,7 +54,7 @@ func (c Config) clusterAddrsFor() (all []string, err error) {
 // Listener is one address that the node listens on, and its flag.
 type Listener struct{ Flag, Addr string }
 
-// Listeners returns all of them.
+// Listeners returns every address that the node listens on.
 func (c Config) Listeners() []Listener {
 	ls := []Listener{
 		{"addr", c.Addr},
@@ -110,8 +111,8 @@ func (c Config) validateAddresses() error {
 	return errors.Join(m...)
 }
 
-// AdvertisedGossip returns the address at which others gossip with this node; "" if they
-// can use the one on which it listens.
+// AdvertisedGossip returns the gossip address to advertise; "" if the listening address will
+// do.
 func (c Config) AdvertisedGossip() string {
 	host, _, _ := net.SplitHostPort(c.Addr)
 	gossip, port, _ := net.SplitHostPort(c.GossipAddr)
@@ -121,7 +122,7 @@ func (c Config) AdvertisedGossip() string {
 	return net.JoinHostPort(c.AdvertiseHost, port)
 }
 
-// mayCollide reports whether two addresses with the same port may exclude each other.
+// mayCollide reports whether two addresses with the same port may conflict.
 func mayCollide(a, b string) bool {
 	hostA, _, _ := net.SplitHostPort(a)
 	hostB, _, _ := net.SplitHostPort(b)

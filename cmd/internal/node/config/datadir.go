@@ -11,12 +11,11 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// This file finds the name and the data directory of a node that was not told them. Both begin as
-// the host's name. That may change, above all in containers, and then the node must find its data,
-// and keep the name under which the cluster knows it.
+// The default name and data directory both derive from the host name. That can change, above
+// all in containers, and the node must then still find its data and keep its member name.
 
-// dataFolder holds the data directories of the nodes that are started in the folder above it, each
-// under its node's name.
+// dataFolder, below the working directory, holds the default data directories, each under its
+// node's name.
 const dataFolder = "dynaring-data"
 
 // localNames matches the nodes of `dynaring local`, which keeps them in dataFolder too.
@@ -31,7 +30,7 @@ func defaultDataDir(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if _, err := os.Stat(filepath.Join(dataFolder, "n1.log")); err == nil { // of `local`
+	if _, err := os.Stat(filepath.Join(dataFolder, "n1.log")); err == nil { // the folder is used by `local`
 		found = slices.DeleteFunc(found, localNames.MatchString)
 	}
 	switch len(found) {
@@ -44,7 +43,7 @@ func defaultDataDir(name string) (string, error) {
 	return "", fmt.Errorf("%s has the data of several nodes: say with --name which one is to start: %s", dataFolder, strings.Join(found, ", "))
 }
 
-// HostName returns the name of a new node that was given none.
+// HostName returns the default name of a new node.
 func HostName() (string, error) {
 	name, err := os.Hostname()
 	if err != nil {

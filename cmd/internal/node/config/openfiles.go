@@ -2,12 +2,12 @@ package config
 
 import "log/slog"
 
-// Of the files that the process may have open, the store's tables get a part, and other nodes one: an
-// eighth, or minReservedFiles. The rest is for clients. Without this, clients could take the files that the
-// store needs.
+// The limit of open files is divided: one share for the store's SSTables, one for peer
+// connections (an eighth, and at least minReservedFiles), and the rest for clients. Otherwise
+// clients could use up the descriptors that the store needs.
 const (
-	maxTables        = 1000 // that the store has open at a time
-	tableShare       = 4    // or one of so many files, if that is less
+	maxTables        = 1000 // SSTables that the store keeps open
+	tableShare       = 4    // but at most one file in tableShare
 	nodeShare        = 8
 	minReservedFiles = 64
 )

@@ -9,15 +9,13 @@ import (
 	"time"
 )
 
-// This file finds out whether others can reach an address.
-
 // lookupTimeout bounds all DNS lookups at startup together.
 const lookupTimeout = 2 * time.Second
 
-// lookup returns the addresses of a host; none if they cannot be found.
+// lookup resolves a host name; it returns nothing on failure.
 type lookup func(host string) []net.IP
 
-// systemLookup asks the system, for names at most lookupTimeout long in all.
+// systemLookup returns a lookup that uses the system's resolver until ctx ends.
 func systemLookup(ctx context.Context) lookup {
 	return func(host string) []net.IP {
 		if ip := net.ParseIP(host); ip != nil {
@@ -28,9 +26,9 @@ func systemLookup(ctx context.Context) lookup {
 	}
 }
 
-// reachable returns an error if the nodes of --join on other machines could not connect to this one,
-// because the address that they are told leads each machine to itself. Debian gives the host's own
-// name such an address, 127.0.1.1. own returns the addresses of this machine.
+// reachable returns an error if the advertised host is a loopback address while --join names
+// other machines, which could then never connect. Debian maps the host's own name to such an
+// address, 127.0.1.1. own returns the addresses of this machine.
 func (c Config) reachable(find lookup, own func() []net.IP) error {
 	ips := find(c.AdvertiseHost)
 	if len(ips) == 0 || slices.ContainsFunc(ips, func(ip net.IP) bool { return !ip.IsLoopback() }) {
@@ -52,7 +50,7 @@ func (c Config) reachable(find lookup, own func() []net.IP) error {
 	return nil
 }
 
-// exampleAddress names an address that may be the right one.
+// exampleAddress suggests one of the addresses for an error message.
 func exampleAddress(own []net.IP) string {
 	i := slices.IndexFunc(own, func(ip net.IP) bool { return ip.IsGlobalUnicast() && ip.To4() != nil })
 	if i < 0 {
@@ -72,8 +70,8 @@ func ownAddresses() (ips []net.IP) {
 	return ips
 }
 
-// CheckReachable returns an error if other nodes cannot reach this one. What only concerns clients is
-// logged: they may all be on this machine.
+// CheckReachable returns an error if other nodes cannot reach this one. If only clients are
+// affected it logs a warning, as they may all be on this machine.
 func (c Config) CheckReachable(log *slog.Logger) error {
 	ctx, cancel := context.WithTimeout(context.Background(), lookupTimeout)
 	defer cancel()

@@ -23,7 +23,7 @@ import (
 const (
 	// askTimeout bounds how long DEXPLAIN waits for the replicas' answers.
 	askTimeout = time.Second
-	// maxQueued bounds how many questions of other nodes' DEXPLAINs may wait.
+	// maxQueued bounds the queue of requests from other nodes.
 	maxQueued = 64
 )
 
@@ -40,9 +40,9 @@ func New(m *mesh.Mesh, r *replica.Replica) *Explainer {
 	return &Explainer{mesh: m, replica: r, jobs: make(chan job, maxQueued)}
 }
 
-// holding is what a node tells another about its copies of a key, or of one field. Own encodes its
-// own cell, Held that cell merged with the hints that it keeps, both without values. Hints is
-// the number of owners for which it keeps hints.
+// holding is a node's reply about its copies of a key, or of one field. Own encodes its own
+// cell, and Held that cell merged with the node's hints, both without values. Hints is the
+// number of owners for which it keeps hints.
 type holding struct {
 	Own, Held []byte
 	Hints     int
@@ -64,14 +64,14 @@ func (e *Explainer) localHolding(key wire.Key, part version.Projection) (holding
 	return holding{Own: own.Stripped().Bytes(), Held: held.Stripped().Bytes(), Hints: e.replica.PendingHints(key)}, nil
 }
 
-// job is another node's question about a key.
+// job is a queued request of another node.
 type job struct {
 	req *peer.Request
 	ask wire.Ask
 }
 
-// Serve queues another node's question about a key for Run. It runs on
-// the connection's reader, which must not wait for the disk.
+// Serve queues another node's request for Run. It runs on the connection's reader, which must
+// not wait for the disk.
 func (e *Explainer) Serve(req *peer.Request) {
 	asks, _, err := wire.DecodeRead(slices.Clone(req.Body))
 	if err != nil || len(asks) != 1 {
@@ -85,7 +85,7 @@ func (e *Explainer) Serve(req *peer.Request) {
 	}
 }
 
-// Run answers the questions that Serve has queued, until ctx ends.
+// Run answers the queued requests until ctx ends.
 func (e *Explainer) Run(ctx context.Context) error {
 	for {
 		select {
@@ -111,8 +111,8 @@ func (e *Explainer) answer(j job) {
 	j.req.Reply(b)
 }
 
-// Explain tells where a key lives and what each of its replicas holds, in order of preference. With a
-// field, it is what they hold of that.
+// Explain returns a key's slot, its preference list, and what each replica holds of the key, or
+// of one field of it.
 func (e *Explainer) Explain(ctx context.Context, key wire.Key, field []byte) (any, error) {
 	var part version.Projection
 	if field != nil {
@@ -133,7 +133,7 @@ func (e *Explainer) Explain(ctx context.Context, key wire.Key, field []byte) (an
 		if name == e.mesh.Self {
 			h, err = e.localHolding(key, part)
 		} else {
-			err = json.Unmarshal(answers[name], &h) // without an answer that is an error, too
+			err = json.Unmarshal(answers[name], &h) // also fails if there was no answer
 		}
 		reply := proto.Map{"name", name, "role", p.Role(name).String(), "state", e.mesh.State(v, name)}
 		replicas = append(replicas, append(reply, e.describe(h, err)...))
@@ -141,14 +141,14 @@ func (e *Explainer) Explain(ctx context.Context, key wire.Key, field []byte) (an
 	return proto.Map{"slot", int(key.Slot), "partition", v.Ring.Partition(key.Slot), "replicas", replicas}, nil
 }
 
-// describe returns what DEXPLAIN shows of a holding; err: it is not known.
+// describe formats a holding for DEXPLAIN. With an error, every value is null.
 func (e *Explainer) describe(h holding, err error) proto.Map {
 	own, ownErr := version.DecodeCell(h.Own)
 	held, heldErr := version.DecodeCell(h.Held)
 	if errors.Join(err, ownErr, heldErr) != nil {
 		return proto.Map{"clocks", proto.NullArray{}, "digest", nil, "hints", nil, "hinted-clocks", proto.NullArray{}}
 	}
-	var clocks, hinted []string // of versions that it holds itself; that it holds in hints only
+	var clocks, hinted []string // of the node's own versions; of versions that it has only in hints
 	var digest any
 	if own != nil {
 		clocks, digest = e.formatClocks(own.Versions), fmt.Sprintf("%016x", own.Digest())

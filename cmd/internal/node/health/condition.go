@@ -49,7 +49,7 @@ const (
 	conditionLeaving      = "leaving"
 )
 
-// Phase says whether a node has begun to serve clients, and whether it is stopping.
+// Phase records whether a node has begun to serve clients, and whether it is stopping.
 type Phase struct{ Serving, Stopping atomic.Bool }
 
 // Checker determines a node's [Condition] from its components.
@@ -64,8 +64,8 @@ type Checker struct {
 	Dial     func(ctx context.Context, addr string) (net.Conn, error)
 }
 
-// Condition says whether the node can serve clients, and why not. It uses only what the
-// node knows already: it asks no other node and writes nothing.
+// Condition returns whether the node can serve clients, and if not, why. It uses only local
+// state: it asks no other node and writes nothing.
 func (h *Checker) Condition() Condition {
 	incompatible := h.Mesh.Incompatible()
 	c := Condition{Node: h.Mesh.Self, Status: conditionOK, Apart: h.Mesh.OtherClusters()}
@@ -116,13 +116,14 @@ func (h *Checker) Ready(ctx context.Context) (Condition, bool) {
 	return c, c.Status == conditionOK || h.waitsForFirstStarts(ctx, c.Status)
 }
 
-// waitsForFirstStarts reports whether this node has done what it can, and only lacks nodes that are not started
-// yet. A StatefulSet starts its nodes in order, each when /ready of the one before says yes: with a
-// no, the others would never come. Clients lose nothing, as nobody else could serve them. Once the
-// node has met a member since its start, that member's end is an outage, and no start.
+// waitsForFirstStarts reports whether the node lacks only members that have not been started
+// yet. Such a node must report ready: a StatefulSet starts each node only when the previous one
+// is ready, so the missing members would never come. Clients lose nothing, as no other node
+// could serve them. Once this node has connected to a member, losing that member counts as an
+// outage.
 func (h *Checker) waitsForFirstStarts(ctx context.Context, status string) bool {
 	if status == conditionLoading && h.Mesh.View().Ring == nil {
-		// It is one of those that will found the cluster, if --join names it too.
+		// The node is one of the initial members if --join names it too.
 		seen := h.probeAll(ctx, h.Join)
 		return seen[present] > 0 && seen[absent] > 0 && seen[unknown] == 0
 	}
@@ -145,16 +146,16 @@ func (h *Checker) waitsForFirstStarts(ctx context.Context, status string) bool {
 // probeTimeout bounds the attempts to find out who listens at some addresses.
 const probeTimeout = 500 * time.Millisecond
 
-// presence says who is at an address.
+// presence is the result of probing an address.
 type presence int
 
 const (
-	unknown presence = iota // no answer: the way to it may be cut
-	absent                  // the machine says that nobody listens, or there is no such machine
+	unknown presence = iota // no answer: the network may be partitioned
+	absent                  // connection refused, or no such host
 	present
 )
 
-// probeAll finds out who is at some addresses. It returns how many of them are in each state.
+// probeAll probes addresses concurrently, and counts the results.
 func (h *Checker) probeAll(ctx context.Context, addrs []string) map[presence]int {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()

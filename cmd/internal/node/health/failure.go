@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	versionFailure peer.Version = 4 // brings wire.KindFailure
+	versionFailure peer.Version = 4 // the first version with wire.KindFailure
 
 	maxFailureReport = 2 << 10 // bytes that are kept of a member's report
 )
@@ -54,7 +54,7 @@ func ReportFailure(m *mesh.Mesh, why error) {
 	m.Ask(context.Background(), to, wire.KindFailure, []byte(why.Error()), mesh.AskTimeout)
 }
 
-// Serve takes in another member's ReportFailure.
+// Serve records the report that another member sent with ReportFailure.
 func (f *FailureReports) Serve(req *peer.Request, log *slog.Logger) {
 	reason := string(req.Body[:min(len(req.Body), maxFailureReport)])
 	f.add(req.From.Name, reason)

@@ -8,14 +8,14 @@ import (
 )
 
 const (
-	// pauseTick is how often the pause monitor wakes up, and minPause by how much it has to be late
-	// for that to count: from then on, other nodes take this one for down.
+	// pauseTick is how often the pause monitor wakes up. A delay of minPause counts as a pause:
+	// from then on, other nodes consider this node down.
 	pauseTick = 250 * time.Millisecond
 	minPause  = time.Second
 )
 
-// PauseMonitor notices when the whole process has not run for a while, by a timer that fires late.
-// Without it, a node that wakes up finds its requests timed out, and blames the other nodes.
+// PauseMonitor detects pauses of the whole process by a timer that fires late. Without it, a
+// node that resumes would find its requests timed out, and blame the other nodes.
 type PauseMonitor struct {
 	mu      sync.Mutex
 	awake   time.Time // when the monitor last ran; zero: it is not running

@@ -65,11 +65,12 @@ func Serve(ctx context.Context, ln net.Listener, checker *health.Checker, metric
 	return nil
 }
 
-// ServeLoading serves /health and /ready, and leaves the listener open.
+// ServeLoading answers /health and /ready with a fixed condition until ctx ends. It leaves the
+// listener open for Serve.
 func ServeLoading(ctx context.Context, ln net.Listener, c health.Condition, log *slog.Logger) {
 	l, ok := ln.(*net.TCPListener)
 	if !ok {
-		return // its Accept could not be ended
+		return // its Accept could not be interrupted
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(rw http.ResponseWriter, _ *http.Request) { writeCondition(rw, c, true) })
@@ -82,10 +83,10 @@ func ServeLoading(ctx context.Context, ln net.Listener, c health.Condition, log 
 	l.SetDeadline(time.Time{})
 }
 
-// keepOpen is a listener that its user cannot close.
+// keepOpen is a listener that survives the server which uses it.
 type keepOpen struct{ *net.TCPListener }
 
-// Close ends Accept.
+// Close only interrupts Accept.
 func (l keepOpen) Close() error { return l.SetDeadline(time.Unix(1, 0)) }
 
 func writeCondition(w http.ResponseWriter, c health.Condition, good bool) {

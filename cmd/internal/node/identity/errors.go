@@ -7,8 +7,8 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// CopyError: another process acts as the same member, on the data directory of which this one is a
-// copy; or on a copy of this one.
+// CopyError means that another process acts as the same member: one of the two data directories
+// is a copy of the other.
 type CopyError struct {
 	Name, Dir, Addr string
 	Alone           bool // the cluster has no other members
@@ -24,16 +24,16 @@ func (e *CopyError) Error() string {
 		e.Dir, e.Name, e.Addr, lacks, e.Dir)
 }
 
-// OutdatedError: the data directory is an old copy, which was noticed only after the start. The node
-// can be started again at once, and will do what is right.
+// OutdatedError means that the data directory turned out to be a stale copy after the node had
+// started. An immediate restart resolves it: the startup check then recognises the copy.
 type OutdatedError struct{ Name string }
 
 func (e *OutdatedError) Error() string {
 	return "the data directory of " + e.Name + " is a stale copy: other members have seen a later state of it"
 }
 
-// NeedsRestart reports whether a node has ended with an error after which it is to be started again at once,
-// and will do what it could not do before.
+// NeedsRestart reports whether a node has stopped with an error that an immediate restart
+// resolves.
 func NeedsRestart(err error) bool {
 	outdated := (*OutdatedError)(nil)
 	return errors.As(err, &outdated) || errors.Is(err, storage.ErrReopen)

@@ -24,8 +24,8 @@ const (
 	// outdatedKey holds the record of the last start that ended with an OutdatedError.
 	outdatedKey = "node/old"
 
-	// takeoverGrace is how long a node waits for another process to end that acts as the same member. It is
-	// more than the members need to notice that one has died.
+	// takeoverGrace is how long a node waits for another process with the same identity to end.
+	// It is longer than failure detection takes.
 	takeoverGrace = 10 * time.Second
 )
 
@@ -42,27 +42,28 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Fence is what a node knows of who acts as which member.
+// Fence tracks which process acts as each member. On every new peer connection, both sides
+// present a claim, and refuse a duplicate or stale process.
 type Fence struct {
 	opt    Options
 	record fencing.Record
-	before fencing.Record // what the directory had before this start
+	before fencing.Record // the record before this start
 	moved  bool           // the last process on the directory had another address, or the directory is a copy
 	insist bool           // fencing.Claim.Insist
 
-	lock chan struct{} // holds a token while the following change
+	lock chan struct{} // a mutex for changes of now, held across a disk write
 	now  atomic.Pointer[knowledge]
 }
 
-// knowledge is what has come of meeting the other members. It never changes.
+// knowledge is an immutable snapshot of what the claims have shown.
 type knowledge struct {
 	book     fencing.Book
 	claimed  map[uint64]time.Time // when each actor was entered in the book
-	confirms map[uint64]bool      // the actors that knew this directory before, and welcome this start
-	rivals   map[uint64]rival     // the actors that have met another process as this member
+	confirms map[uint64]bool      // the actors that knew this directory before, and accepted this start
+	rivals   map[uint64]rival     // by the actor that has seen another process with this node's identity
 }
 
-// rival is another process that acts as this member.
+// rival is another process with this node's identity.
 type rival struct {
 	start fencing.Start
 	since time.Time
@@ -72,10 +73,10 @@ func (m *knowledge) clone() *knowledge {
 	return &knowledge{m.book, maps.Clone(m.claimed), maps.Clone(m.confirms), maps.Clone(m.rivals)}
 }
 
-// newStart returns a name for this start.
+// newStart returns a random, nonzero identifier for this start.
 func newStart() fencing.Start { return fencing.Start(rand.Uint64() | 1) }
 
-// storedRecord returns what a data directory keeps of its starts.
+// storedRecord reads a data directory's record of its starts.
 func storedRecord(v gossip.Reader) (fencing.Record, error) {
 	b, err := v.GetMeta(recordKey)
 	if err != nil {
@@ -84,7 +85,7 @@ func storedRecord(v gossip.Reader) (fencing.Record, error) {
 	return fencing.DecodeRecord(b)
 }
 
-// NewFence reads what the directory knows, and adds this start, on disk, before any other node hears
+// NewFence loads the fencing state, and durably records this start before any other node hears
 // of it.
 func NewFence(o Options, startup Startup) (*Fence, error) {
 	r, err := storedRecord(o.Store)
@@ -100,7 +101,7 @@ func NewFence(o Options, startup Startup) (*Fence, error) {
 		return nil, fmt.Errorf("data directory %s: %w", o.DataDir, err)
 	}
 	if o.Store.Copied() || o.Store.Fresh() {
-		r.Past = nil // another actor's
+		r.Past = nil // those starts belong to another actor
 	}
 	place := o.Addr + " " + o.Store.Birth()
 	s := &Fence{opt: o, before: r, moved: place != r.Place, insist: startup.insist, lock: make(chan struct{}, 1)}
@@ -108,15 +109,15 @@ func NewFence(o Options, startup Startup) (*Fence, error) {
 	s.now.Store(&knowledge{book: book, claimed: map[uint64]time.Time{}, confirms: map[uint64]bool{}, rivals: map[uint64]rival{}})
 	err = o.Store.PutMeta(recordKey, s.record.Encode())
 	if full := (*storage.DiskFullError)(nil); errors.As(err, &full) {
-		s.record.Past = r.Past // it can only be read, and goes on as the process before
+		s.record.Past = r.Past // the node is read-only, and continues under the previous start
 		return s, nil
 	}
 	return s, err
 }
 
-// Withdraw takes back the start of a node that was not run, as no other node has heard of it. Otherwise
-// one that is started again and again with a mistake in its settings would forget the starts that the
-// others know, and be taken for an old copy.
+// Withdraw removes the start of a node that never ran, and that no other node has heard of.
+// Otherwise a restart loop caused by a wrong setting would push the starts that the members
+// know out of the bounded history, and the directory would look like a stale copy.
 func (s *Fence) Withdraw() {
 	if s == nil {
 		return
@@ -129,8 +130,8 @@ func (s *Fence) Withdraw() {
 // Start returns the identifier of this start of the process.
 func (s *Fence) Start() fencing.Start { return s.record.Past.Now() }
 
-// SoleInstance reports whether all other members know that no other copy of this directory is in use, or was
-// since its last stop.
+// SoleInstance reports whether all other members have confirmed that no other copy of this
+// directory is in use, or has been since its last stop.
 func (s *Fence) SoleInstance() bool {
 	v := s.opt.Mesh.View()
 	if s.moved || v.Ring == nil {
@@ -145,8 +146,8 @@ func (s *Fence) SoleInstance() bool {
 	return true
 }
 
-// stillRuns reports whether a process that was met earlier still runs, as far as this node knows. next is
-// the start that now claims the same actor.
+// stillRuns returns a test of whether an earlier process of an actor still runs, as far as this
+// node knows. next is the start that now claims the actor.
 func (s *Fence) stillRuns(actor uint64, next fencing.Start) func(fencing.Holder) bool {
 	return func(h fencing.Holder) bool {
 		return stillRuns(s.opt.Mesh.View(), actor, h.Start, next, time.Since(s.now.Load().claimed[actor]))
@@ -160,14 +161,15 @@ func stillRuns(v *gossip.View, actor uint64, earlier, next fencing.Start, known 
 		case m.Start == uint64(earlier):
 			return v.Alive[name]
 		case m.Start == uint64(next) && v.Alive[name]:
-			return false // gossip takes a new process for alive only when the one before has ended
+			return false // gossip marks a new process alive only after the previous one has ended
 		}
 	}
-	return known < takeoverGrace // gossip does not tell of it yet
+	return known < takeoverGrace // gossip knows neither process yet
 }
 
-// update changes what is known, and puts a new book on disk first. If that fails the node may forget
-// whom it has met, which the others can cope with.
+// update applies a change to a copy of the knowledge, and persists a changed book before
+// publishing it. If the write fails, the node may forget which starts it has seen, which the
+// other members tolerate.
 func (s *Fence) update(do func(*knowledge)) {
 	s.lock <- struct{}{}
 	defer func() { <-s.lock }()
@@ -182,15 +184,15 @@ func (s *Fence) update(do func(*knowledge)) {
 	s.now.Store(next)
 }
 
-// register notes in m which process acts as an actor from now on.
+// register adopts a book that names a new process for an actor.
 func (m *knowledge) register(actor uint64, book fencing.Book) {
 	if book[actor] != m.book[actor] {
 		m.book, m.claimed[actor] = book, time.Now()
 	}
 }
 
-// Introduce shows this start to a member that this node has just connected to, and looks at the
-// member's own. It returns an error if the two must not work together, or not yet.
+// Introduce presents this start's claim to a newly connected member, and checks the member's
+// own start. It returns an error if the two must not work together, or not yet.
 func (s *Fence) Introduce(who peer.Identity, ask mesh.AskFunc) error {
 	c := fencing.Claim{Start: s.Start(), After: s.record.Past.Last(), Addr: s.opt.Addr, Insist: s.insist}
 	verdict, a, err := presentClaim(s.record.Past, c, ask)
@@ -228,7 +230,8 @@ func (s *Fence) Introduce(who peer.Identity, ask mesh.AskFunc) error {
 	return nil
 }
 
-// restartAsStale ends this node so that it is started again, and then waits for what the others say.
+// restartAsStale stops the node for a restart, whose startup check then waits longer for the
+// members' verdict.
 func (s *Fence) restartAsStale() error {
 	why := &OutdatedError{s.opt.Mesh.Self}
 	err := s.opt.Store.PutMeta(outdatedKey, s.record.Encode())
@@ -239,7 +242,8 @@ func (s *Fence) restartAsStale() error {
 // addrOf returns where clients reach a member.
 func (s *Fence) addrOf(name string) string { return s.opt.Mesh.View().Members[name].Addr }
 
-// presentClaim shows a claim to a member, and again if the directory has had the start that the member knows.
+// presentClaim sends a claim to a member. If the member knows a different start that is also in
+// this directory's history, it repeats the claim as a successor of that start.
 func presentClaim(past fencing.History, c fencing.Claim, ask mesh.AskFunc) (fencing.Verdict, fencing.Answer, error) {
 	for again := false; ; again = true {
 		b, err := ask(wire.KindFencing, c.Encode())
@@ -258,8 +262,9 @@ func presentClaim(past fencing.History, c fencing.Claim, ask mesh.AskFunc) (fenc
 	}
 }
 
-// yield returns the error of a claim that an actor has refused, because it has met another process as
-// this member. It ends this node if that lasts.
+// yield handles a claim that an actor refused because it knows another process with this
+// identity. It returns the error, and stops the node if the conflict lasts and this process is
+// the one to give way.
 func (s *Fence) yield(actor uint64, a fencing.Answer) error {
 	why := &CopyError{Name: s.opt.Mesh.Self, Dir: s.opt.DataDir, Addr: a.Addr}
 	var since time.Time
@@ -281,7 +286,7 @@ func (s *Fence) yield(actor uint64, a fencing.Answer) error {
 	return why
 }
 
-// Serve answers the claim of another member.
+// Serve answers another member's claim.
 func (s *Fence) Serve(req *peer.Request) {
 	c, err := fencing.DecodeClaim(req.Body)
 	if err != nil || uint64(c.Start) != req.From.Start {
@@ -306,7 +311,7 @@ func (s *Fence) Serve(req *peer.Request) {
 	}()
 }
 
-// successor returns the actor that has taken the place of another one, which was a member before.
+// successor returns the actor that has replaced a former member under the same name.
 func (s *Fence) successor(of peer.Identity) (actor uint64, ok bool) {
 	v := s.opt.Mesh.View()
 	m, member := v.Ring.Member(of.Name)

@@ -10,10 +10,10 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// Fork makes a copied data directory a part of another cluster: see gossip.Fork.
+// Fork makes a copied data directory a member of a new cluster: see gossip.Fork.
 func Fork(dir, word string) (cluster uint64, err error) {
 	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		return 0, fmt.Errorf("there is no data directory %s", dir) // Open would make it
+		return 0, fmt.Errorf("there is no data directory %s", dir) // Open would create it
 	}
 	o, member := storage.Options{Dir: dir}, false
 	err = storage.Look(o, func(v storage.View) error {
@@ -32,7 +32,7 @@ func Fork(dir, word string) (cluster uint64, err error) {
 		return 0, err
 	}
 	cluster, err = gossip.Fork(store, word)
-	for _, key := range []string{recordKey, bookKey} { // they are about the originals
+	for _, key := range []string{recordKey, bookKey} { // the fencing state describes the originals
 		if err == nil {
 			err = store.PutMeta(key, nil)
 		}

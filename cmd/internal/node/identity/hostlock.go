@@ -13,19 +13,18 @@ import (
 	"github.com/dynaring/dynaring/replica/peer"
 )
 
-// This file notices another process that acts as the same member where no other member can tell: there
-// is none, or all are down. There are two signs.
+// A duplicate process must also be detected when no other member can tell, because there is
+// none or all are down. There are two signals:
 //
-//   - On one machine only one process can hold the name of a member's place. This works whichever of the
-//     two has started first.
-//   - Somebody of this name answers where the directory was reached last. Then this is a copy, and the
-//     original runs on another machine.
+//   - The host lock: only one process on a machine can hold a member's lock, whichever starts first.
+//   - A node with this name answers at the directory's last address. Then this directory is a
+//     copy, and the original runs on another machine (see probeOriginal).
 //
-// Nothing tells an original that starts while its copy runs on another machine.
+// An original that starts while its copy runs on another machine is not detected this way.
 
-const lockPoll = 100 * time.Millisecond // between two looks at a place that is taken
+const lockPoll = 100 * time.Millisecond // between attempts to take a lock that is held
 
-// lockName names a member's place among those of all clusters.
+// lockName returns the name of a member's host lock, which is unique across clusters.
 func lockName(cluster uint64, name string) string { return fmt.Sprintf("%016x/%s", cluster, name) }
 
 // HostLock is a name that only one process on a machine can hold. The kernel releases it when the
@@ -78,13 +77,13 @@ func (l *HostLock) Hold(ctx context.Context, cluster uint64, name, addr string) 
 	}
 }
 
-// lockHost takes this member's place on this machine. It waits for another process that has it.
+// lockHost takes this member's host lock, and waits if another process holds it.
 func (c *check) lockHost(dir dirState) (err error) {
 	lock := lockName(dir.self.Cluster, dir.self.Name)
 	for {
 		err = c.opt.Lock.tryLock(lock)
 		if !errors.Is(err, syscall.EADDRINUSE) {
-			return c.ctx.Err() // any other error: the system has no such names
+			return c.ctx.Err() // any other error means that the system has no host locks
 		}
 		if err := c.waitForOtherProcess(cmp.Or(lockHolder(lock), dir.was.Addr)); err != nil {
 			return err
@@ -93,8 +92,8 @@ func (c *check) lockHost(dir dirState) (err error) {
 	}
 }
 
-// probeOriginal asks where the directory was reached last whether the original still runs there, and waits
-// for its end.
+// probeOriginal checks whether the original of this directory still runs at its last peer
+// address, and waits for it to end.
 func (c *check) probeOriginal(dir dirState) error {
 	if dir.was.PeerAddr == "" || dir.was.PeerAddr == c.opt.PeerAddr {
 		return nil

@@ -7,14 +7,16 @@ import (
 )
 
 const (
-	lockPrefix        = "@dynaring/" // an abstract name: it is no file, and goes with the process that has it
+	lockPrefix        = "@dynaring/" // Linux's abstract socket namespace: no file, released when the process ends
 	lockAnswerTimeout = 300 * time.Millisecond
 )
 
-// ListenAbstract takes the name of a place. It fails with EADDRINUSE if another process on this machine has it.
+// ListenAbstract takes a host lock. It fails with EADDRINUSE if another process on this machine
+// holds it.
 func ListenAbstract(name string) (net.Listener, error) { return net.Listen("unix", lockPrefix+name) }
 
-// lockHolder returns where the process runs that holds a place on this machine; "" if it does not say.
+// lockHolder returns the client address of the process that holds a lock; "" if it does not
+// answer.
 func lockHolder(name string) string {
 	c, err := net.DialTimeout("unix", lockPrefix+name, lockAnswerTimeout)
 	if err != nil {

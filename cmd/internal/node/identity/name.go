@@ -10,8 +10,9 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// NodeName returns the name of a node that was started without --name: the one that it has in its
-// cluster, else that of the host. member is the name that the data directory had before it was opened.
+// NodeName returns the name of a node that was started without --name: its member name if it
+// has one, else the host name. member is the name that the startup check found in the
+// directory.
 func NodeName(store *storage.Store, member string, log *slog.Logger) (string, error) {
 	host, err := config.HostName()
 	history, e := gossip.Stored(store)

@@ -13,13 +13,13 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// staleKey is set while a data directory is a copy with outdated data: from the moment
-// when it is opened until forget is done.
+// staleKey marks a stale copy of a data directory, from when it is opened until DropStaleData
+// is done.
 const staleKey = "node/forget"
 
-// MarkStaleCopy remembers, across a crash too, that this data directory is an old copy. If there are others
-// to join, the node then joins under its name as one with an empty directory does: the membership
-// in the copy is that of the directory that it was copied from.
+// MarkStaleCopy durably marks the directory if it is a stale copy. If there are members to
+// rejoin, it also discards the copy's membership, which belongs to the original directory: the
+// node then joins under its name as if it had lost its disk.
 func MarkStaleCopy(store *storage.Store, canRejoin bool) error {
 	if !store.Copied() {
 		return nil
@@ -36,8 +36,9 @@ func HasStaleData(store *storage.Store) (bool, error) {
 	return len(mark) > 0, err
 }
 
-// Seeds returns the addresses by which this node finds its cluster. After noteCopy they include the
-// members that the copy knows: otherwise a node without --join would found a cluster of its own.
+// Seeds returns the addresses through which the node finds its cluster. For a stale copy they
+// include the members that the copy knows: otherwise a node without --join would found a
+// cluster of its own.
 func Seeds(store *storage.Store, join []string) ([]string, error) {
 	if stale, err := HasStaleData(store); err != nil || !stale {
 		return join, err
@@ -47,7 +48,7 @@ func Seeds(store *storage.Store, join []string) ([]string, error) {
 	return slices.Compact(seeds), nil
 }
 
-// storedAddrs are the members that a directory remembers, for a node that has to find them again.
+// storedAddrs returns the gossip addresses of the members that a directory remembers.
 func storedAddrs(v gossip.Reader) []string {
 	members, err := gossip.StoredMembers(v)
 	if err != nil {
@@ -60,8 +61,8 @@ func storedAddrs(v gossip.Reader) []string {
 	return out
 }
 
-// DropStaleData drops outdated data from a copied data directory, before any client or other
-// node can read it.
+// DropStaleData drops a stale copy's data wherever other owners have the current state. It must
+// finish before any client or peer can read (invariant: no resurrection).
 func DropStaleData(ctx context.Context, store *storage.Store, m *mesh.Mesh, r *replica.Replica, log *slog.Logger) error {
 	if stale, err := HasStaleData(store); err != nil || !stale {
 		return err

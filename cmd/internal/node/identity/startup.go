@@ -35,32 +35,33 @@ type CheckOptions struct {
 	Logger        *slog.Logger
 }
 
-// Startup is what came of asking.
+// Startup is the result of the startup check.
 type Startup struct {
 	start  fencing.Start // of this process
 	Name   string        // of the member; "" if the directory is new
-	Stale  bool          // the directory is an old copy: take its place as if its disk was lost
-	insist bool          // it may be one: keep what it has
+	Stale  bool          // the directory is a stale copy: rejoin as if the disk had been lost
+	insist bool          // it may be a stale copy, but too few members confirm that: keep the data
 }
 
-// answers are those of the other members, by name.
+// answers collects the members' verdicts, by name.
 type answers struct {
 	mu       sync.Mutex
 	verdicts map[string]fencing.Verdict
-	taken    fencing.Answer // the last refusal because another process acts as this member
+	taken    fencing.Answer // the last refusal because another process has this identity
 }
 
-// dirState is what a directory knows of itself and its cluster.
+// dirState is what the startup check reads from a data directory.
 type dirState struct {
 	self   peer.Identity
 	record fencing.Record
-	was    gossip.Meta       // how it was reached last
-	others map[string]string // where the others are, by name
-	old    bool              // its last start has found out that it is an old copy
+	was    gossip.Meta       // its addresses at the last run
+	others map[string]string // the other members' peer addresses, by name
+	old    bool              // the last start ended with an OutdatedError
 }
 
-// CheckStartup finds out whether another process acts as this member, and asks the others. It fails with a
-// *CopyError if that process goes on doing so, and with the error of ctx if that ends.
+// CheckStartup determines, without changing the data directory, whether another process acts as
+// this member and whether the directory is a stale copy. It fails with a *CopyError if the
+// other process does not end within takeoverGrace, and with ctx's error if ctx ends.
 func CheckStartup(ctx context.Context, o CheckOptions) (Startup, error) {
 	s := Startup{start: newStart()}
 	var dir dirState
@@ -86,7 +87,7 @@ func CheckStartup(ctx context.Context, o CheckOptions) (Startup, error) {
 	return s, err
 }
 
-// askMembers asks the other members, and reports whether any has answered.
+// askMembers presents a trial claim to the other members, and reports whether any answered.
 func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) {
 	if len(dir.others) == 0 {
 		return false, nil
@@ -113,7 +114,7 @@ func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) 
 	return len(found.verdicts) > 0, err
 }
 
-// readDirState reads what the directory knows.
+// readDirState reads the directory's identity and the members that it knows.
 func readDirState(v storage.View) (dirState, error) {
 	dir := dirState{others: map[string]string{}}
 	h, err := gossip.Stored(v)
@@ -146,7 +147,7 @@ func readDirState(v storage.View) (dirState, error) {
 	return dir, nil
 }
 
-// errAsked ends a connection that was only made for a question.
+// errAsked closes a connection once the member has answered the claim.
 var errAsked = errors.New("the startup check is done with this connection")
 
 func (f *answers) collect(past fencing.History, c fencing.Claim, who peer.Identity, ask mesh.AskFunc) error {
@@ -167,7 +168,7 @@ func (f *answers) add(name string, v fencing.Verdict, a fencing.Answer) {
 	}
 }
 
-// count returns how many members have answered, and how many of them have said so.
+// count returns how many members have answered, and how many gave each refusing verdict.
 func (f *answers) count() (all, taken, older, passed int, by fencing.Answer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -184,7 +185,8 @@ func (f *answers) count() (all, taken, older, passed int, by fencing.Answer) {
 	return len(f.verdicts), taken, older, passed, f.taken
 }
 
-// decide waits until the answers are enough, for members that are silent no longer than patience.
+// decide waits until the verdicts are conclusive, and records the outcome in s. It waits for
+// silent members no longer than patience.
 func (c *check) decide(s *Startup, found *answers, p *peer.Peers, others int, patience time.Duration) error {
 	began := time.Now()
 	for ; c.ctx.Err() == nil; c.pause(checkPoll) {
@@ -204,7 +206,7 @@ func (c *check) decide(s *Startup, found *answers, p *peer.Peers, others int, pa
 			s.Stale = true
 			c.opt.Logger.Warn("this data directory is a stale copy: rejoining as if the disk had been lost, and fetching the current data from the other members")
 		case older > 0 && fencing.Renews(older+others-all, others) && late < takeoverGrace:
-			continue // those who have not answered yet may decide it
+			continue // the missing answers may still decide it
 		case older > 0:
 			s.insist = true
 			c.opt.Logger.Warn("this data directory may be a stale copy, but too few members answer to confirm it: keeping its data, so deleted keys may come back")
@@ -216,22 +218,22 @@ func (c *check) decide(s *Startup, found *answers, p *peer.Peers, others int, pa
 	return c.ctx.Err()
 }
 
-// check is the time before a node may open its data directory. If it is long, clients are answered
+// check is the state of one startup check. If the check takes long, clients are answered
 // meanwhile.
 type check struct {
 	opt    CheckOptions
 	name   string // of the member
-	alone  bool   // it has no others to ask
+	alone  bool   // the cluster has no other members
 	ctx    context.Context
 	began  time.Time
-	logged bool // of another process
+	logged bool // the wait for another process has been logged
 
 	answers sync.WaitGroup
-	stop    context.CancelFunc // ends them; nil: clients are not answered yet
+	stop    context.CancelFunc // ends answers; nil: clients are not being answered yet
 }
 
-// waitForOtherProcess says that another process still acts as this member, at addr. It returns an error when that has
-// lasted for too long, or ctx has ended.
+// waitForOtherProcess records that another process at addr still acts as this member. It
+// returns an error once takeoverGrace has passed, or ctx has ended.
 func (c *check) waitForOtherProcess(addr string) error {
 	if time.Since(c.began) >= takeoverGrace {
 		return &CopyError{Name: c.name, Dir: c.opt.Storage.Dir, Addr: addr, Alone: c.alone}
@@ -257,7 +259,7 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// end ends the answers: from now on clients wait in the listeners.
+// end stops answering clients, who queue in the listeners from now on.
 func (c *check) end() {
 	if c.stop != nil {
 		c.stop()

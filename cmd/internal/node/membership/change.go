@@ -59,7 +59,7 @@ func (m *Manager) Init(ctx context.Context) (any, error) {
 	return fmt.Sprintf("the cluster %016x is founded by %s, with %s%s", v.History.Cluster(), names[0], v.Ring.Config().Flags(), more), nil
 }
 
-// Change carries out a change of the members that an operator asks for.
+// Change carries out an operator's membership change.
 func (m *Manager) Change(ctx context.Context, change gossip.Change) error {
 	if m.opt.Mesh.View().Ring == nil {
 		return route.ErrLoading
@@ -75,10 +75,9 @@ func (m *Manager) Change(ctx context.Context, change gossip.Change) error {
 	return refusal(err)
 }
 
-// checkLeave fails with a *gossip.RefusedError if a member that was asked to leave stays after
-// all: another one may have been asked at the same moment, through another member. So checkLeave
-// first asks the members for their histories. A change that a member is asked for after
-// its answer has a later time than this leave, and gives way to it.
+// checkLeave fails with a *gossip.RefusedError if a leave was overruled by a concurrent change
+// made through another member. To find out, it first pulls the members' histories. Any change
+// that a member accepts after it has answered is later than this leave, and yields to it.
 func (m *Manager) checkLeave(ctx context.Context, name string) error {
 	if err := m.pullHistories(ctx); err != nil {
 		return err
@@ -101,7 +100,7 @@ func (m *Manager) checkCancel(ctx context.Context, name string) error {
 	return &gossip.RefusedError{Reason: name + " has been replaced already: the new node has just joined"}
 }
 
-// refusal makes sure that a client is told why its change was refused.
+// refusal wraps a refused change so that the client is told the reason.
 func refusal(err error) error {
 	if refused := (*gossip.RefusedError)(nil); errors.As(err, &refused) {
 		return dispatch.Refusal{Err: refused}

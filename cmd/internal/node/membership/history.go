@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// Codes of failed requests that the node itself answers.
+// Error codes of the membership protocol.
 const (
 	codeHistory peer.Code = wire.CodeUnknownKind + 1 + iota
 	codeRemoved
@@ -26,13 +26,13 @@ func (m *Manager) PullHistory(ask mesh.AskFunc) error {
 		return err
 	}
 	if _, err = m.opt.Mesh.Gossip.Merge(history); errors.Is(err, gossip.ErrNotRunning) {
-		return nil // this node stops
+		return nil // this node is stopping
 	}
 	return err
 }
 
-// ServeGreet answers another node's greet with the history, or with nothing if both nodes
-// know the same history.
+// ServeGreet answers PullHistory with this node's history, or with nothing if the digests are
+// equal.
 func (m *Manager) ServeGreet(req *peer.Request) {
 	h := m.opt.Mesh.View().History
 	if len(req.Body) == 8 && binary.LittleEndian.Uint64(req.Body) == h.Digest() {
@@ -47,7 +47,8 @@ func (m *Manager) pullHistories(ctx context.Context) error {
 	v := m.opt.Mesh.View()
 	up := slices.DeleteFunc(m.opt.Mesh.Others(v.Ring), func(name string) bool { return !m.opt.Mesh.Peers.Up(name) })
 	digest := binary.LittleEndian.AppendUint64(nil, v.History.Digest())
-	// Who has the same history, or does not answer, is left out: its history comes later.
+	// Members with the same history send nothing. Gossip delivers the histories of members that
+	// do not answer.
 	for _, history := range m.opt.Mesh.Ask(ctx, up, wire.KindGreet, digest, mesh.AskTimeout) {
 		if _, err := m.opt.Mesh.Gossip.Merge(history); err != nil {
 			return err
@@ -56,9 +57,9 @@ func (m *Manager) pullHistories(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// ServeHistory merges another node's history. It confirms this once no write of this
-// node's clients still uses an older history. To a request without a history it answers
-// with the digest of its own.
+// ServeHistory merges a history that another node pushes. It confirms only when no write that
+// this node coordinates still uses an older history. An empty request is answered with the
+// digest of this node's history.
 func (m *Manager) ServeHistory(req *peer.Request) {
 	if len(req.Body) == 0 {
 		req.Reply(binary.LittleEndian.AppendUint64(nil, m.opt.Mesh.View().History.Digest()))

@@ -22,8 +22,8 @@ type LateWrites struct {
 	Logger  *slog.Logger
 }
 
-// fileName returns the name of the file that Save writes. It is next to the data
-// directory, so it stays when that is deleted. Each removal has its own file.
+// fileName returns the name of the file that Save writes. The file is next to the data
+// directory, so it survives deleting the directory. Each removal has its own file.
 func (l LateWrites) fileName(gone *gossip.RemovedError) string {
 	return l.DataDir + ".removed-" + gone.At.UTC().Format("20060102T150405") + ".resp"
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// Plan says what a change of the members would move, once all that moves now is done.
+// Plan estimates what a membership change would move, once the current transfers are done.
 func (m *Manager) Plan(ctx context.Context, change gossip.Change) (any, error) {
 	v := m.opt.Mesh.View()
 	if v.Ring == nil {
@@ -55,14 +55,14 @@ func (m *Manager) plannedEvents(r *ring.Ring, change gossip.Change) ([]ring.Even
 		return nil, refusal(err)
 	}
 	if change.Kind == ring.Replace && change.To != change.Name {
-		join.Name = change.To // its places are taken when it joins
+		join.Name = change.To // it inherits the slots when it joins
 		return []ring.Event{e, join}, nil
 	}
 	return []ring.Event{e}, nil
 }
 
-// estimate describes what moves between the rings now and then. It takes the size of slots
-// and the speed of moves from found, the statuses that the members have answered.
+// estimate describes the transfers between the rings now and then. It takes slot sizes and
+// transfer rates from found, the members' statuses.
 func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status, change ring.Kind) proto.Map {
 	slotSize := slotSizes(present, found)
 	away := map[string]bool{}
@@ -78,7 +78,7 @@ func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status
 		total += bytes
 		incoming[s.To] += bytes
 	}
-	pace := 0.0 // the slowest
+	pace := 0.0 // of the slowest member
 	for _, s := range found {
 		if g := s.ExpectedRate(); pace == 0 || g < pace {
 			pace = g
@@ -112,8 +112,8 @@ func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status
 	}
 }
 
-// slotSizes returns a function that tells how many bytes a slot takes on a member's disk. For
-// a member that did not answer, and for "", that is the mean of the others.
+// slotSizes returns a function that gives the mean size of a slot on a member's disk. For a
+// member that did not answer, and for "", it gives the mean of the other members.
 func slotSizes(r *ring.Ring, found map[string]antientropy.Status) func(name string) float64 {
 	owned, each := r.Owned(), map[string]float64{}
 	sum := 0.0

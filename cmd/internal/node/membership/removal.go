@@ -7,9 +7,9 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// RefuseRemoved fails the request of a node that was removed, and reports whether it did.
-// Such a node may only greet, which tells it of its removal. A node that has left by itself
-// is not refused: it still finishes the commands of its last clients.
+// RefuseRemoved fails the request of a removed node, and reports whether it did. Such a node
+// may only pull the history, which tells it of its removal. A node that has left voluntarily is
+// not refused: it still finishes the commands of its last clients.
 func (m *Manager) RefuseRemoved(req *peer.Request) bool {
 	gone, ok := m.opt.Mesh.View().Ring.Removed(req.From.Actor)
 	if !ok || gone.By == gone.Name || req.Kind == wire.KindGreet {
@@ -19,9 +19,9 @@ func (m *Manager) RefuseRemoved(req *peer.Request) bool {
 	return true
 }
 
-// Expelled reports whether the node is no member any more: it was removed, has left, or
-// another node has its name. It then stops. This takes a moment, in which it must not serve
-// clients, as what it knows is out of date.
+// Expelled reports whether this node is no longer a member: it was removed, has left, or
+// another node has its name. The node then stops, and must not serve clients meanwhile, because
+// its data is stale.
 func (m *Manager) Expelled() bool {
 	r := m.opt.Mesh.View().Ring
 	if r == nil {
@@ -31,7 +31,7 @@ func (m *Manager) Expelled() bool {
 	return !ok || member.Actor != m.opt.Actor
 }
 
-// AwaitExpulsion returns when the node is expelled, or ctx ends.
+// AwaitExpulsion waits until the node is expelled, and returns false if ctx ends first.
 func (m *Manager) AwaitExpulsion(ctx context.Context) bool {
 	for {
 		changed := m.opt.Mesh.Gossip.Changed()

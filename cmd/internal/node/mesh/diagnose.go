@@ -13,11 +13,11 @@ import (
 )
 
 // connectGrace is how long two nodes may take to connect after one of them has started or
-// joined. Only after that they are reported as not seeing each other.
+// joined. Only then are they reported as disconnected.
 const connectGrace = 5 * time.Second
 
-// PeerStates returns what this node knows about members that are not up: whether they are still
-// connecting, have another cluster secret, or cannot work together with this node.
+// PeerStates explains, where it can, why members are not up: they are still connecting, have
+// another cluster secret, or are incompatible with this node.
 func (m *Mesh) PeerStates(v *gossip.View, up map[string]bool, now time.Time) map[string]string {
 	out := map[string]string{}
 	for _, e := range v.History.Events() { // no connection is tried before a member's address is known
@@ -47,8 +47,8 @@ func (m *Mesh) PeerStates(v *gossip.View, up map[string]bool, now time.Time) map
 	return out
 }
 
-// WithOtherSecret returns the members that have another cluster secret than this node. Connections that
-// are older than a change of the secret go on, so gossip may be the first to notice.
+// WithOtherSecret returns the members whose cluster secret differs from this node's. Peer
+// connections survive a change of the secret, so gossip may notice first.
 func (m *Mesh) WithOtherSecret() []string {
 	names := m.Gossip.Strangers()
 	for _, s := range m.Peers.Stats() {
@@ -59,8 +59,8 @@ func (m *Mesh) WithOtherSecret() []string {
 	return names
 }
 
-// Incompatible returns the members that are there and with which this node cannot work: they have no
-// version in common, or refuse a certificate. It says for each why, and what to do.
+// Incompatible returns the running members that this node cannot work with, because they have
+// no protocol version in common or refuse a certificate. The values give the reason and advice.
 func (m *Mesh) Incompatible() map[string]string {
 	out := map[string]string{}
 	for _, s := range m.Peers.Stats() {
@@ -71,7 +71,8 @@ func (m *Mesh) Incompatible() map[string]string {
 	return out
 }
 
-// OtherClusterPrefix is the prefix of those keys of Status.Incompatible that name other clusters.
+// OtherClusterPrefix begins the keys of OtherClusters, which share a map with those of
+// Incompatible in a node's status.
 const OtherClusterPrefix = "cluster "
 
 // OtherClusters returns a message about each other cluster that this node has met.

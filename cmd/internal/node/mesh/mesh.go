@@ -35,7 +35,7 @@ func (m *Mesh) Others(r *ring.Ring) []string {
 	return slices.DeleteFunc(r.Names(), func(name string) bool { return name == m.Self })
 }
 
-// Up reports whether this node can use another one now.
+// Up reports whether a member is usable: gossip considers it alive, and its connection works.
 func (m *Mesh) Up(v *gossip.View, name string) bool {
 	return name == m.Self || v.Alive[name] && m.Peers.Up(name)
 }
@@ -48,14 +48,14 @@ func (m *Mesh) State(v *gossip.View, name string) string {
 	return "down"
 }
 
-// AnyPeerUp reports whether this node can use any other.
+// AnyPeerUp reports whether at least one other member is up.
 func (m *Mesh) AnyPeerUp() bool {
 	v := m.View()
 	return slices.ContainsFunc(slices.Collect(maps.Keys(v.Alive)), func(name string) bool { return name != m.Self && m.Up(v, name) })
 }
 
-// Ask puts a question to other nodes at once, and returns their answers by name. Empty ones are
-// left out, and nodes that do not answer in time.
+// Ask sends a request to several nodes at once, and returns their replies by name. Empty
+// replies, errors and timeouts are left out.
 func (m *Mesh) Ask(ctx context.Context, names []string, kind uint8, question []byte, limit time.Duration) map[string][]byte {
 	type answer struct {
 		name string
@@ -81,12 +81,12 @@ func (m *Mesh) Ask(ctx context.Context, names []string, kind uint8, question []b
 	return found
 }
 
-// broadcastTimeout bounds how long Tell's answers waits for a member. One that is silent for
-// longer is soon known to be down, and then nobody waits for it.
+// broadcastTimeout bounds the wait for replies to a broadcast. A member that is silent for
+// longer is soon marked down, and then is not waited for at all.
 const broadcastTimeout = 100 * time.Millisecond
 
-// Broadcast sends a message to all other members. Those that do not look alive may
-// get it too, but nobody waits for them. It is never sent twice.
+// Broadcast sends a message to all other members, at most once. The result waits for the
+// replies of the members that are up, and returns them.
 func (m *Mesh) Broadcast(message []byte) (answers func() [][]byte) {
 	v := m.View()
 	if v.Ring == nil {
@@ -140,7 +140,7 @@ func (m *Mesh) LoadingError() error {
 	return route.ErrLoading
 }
 
-// TrackAddresses tells the peers where the members are.
+// TrackAddresses keeps p's peer addresses up to date with the membership until ctx ends.
 func (m *Mesh) TrackAddresses(ctx context.Context, p *peer.Peers) error {
 	for {
 		changed := m.Gossip.Changed()
@@ -160,18 +160,18 @@ func (m *Mesh) TrackAddresses(ctx context.Context, p *peer.Peers) error {
 }
 
 const (
-	// pollEvery is how often a starting node looks whether it has met the others.
+	// pollEvery is how often a starting node checks its connections.
 	pollEvery = 5 * time.Millisecond
-	// firstPeerTimeout bounds how long it waits until the first of them answers. Without an answer
-	// it may serve with an old ring, from which it has been removed since.
+	// firstPeerTimeout bounds the wait for the first member. Without any answer, the node may
+	// serve with an old ring from which it has since been removed.
 	firstPeerTimeout = 2 * time.Second
 )
 
-// AwaitPeers waits for the other members before clients are served. Otherwise a node that
-// has just come back would answer that there is no quorum, although there is one. It waits
-// for all of them for at most one request's timeout, and for the first one up to firstPeerTimeout. A
-// member that is connected has told this node what it has missed of the history, and that this
-// process has no double ([seats.alone]).
+// AwaitPeers waits for connections to the other members before clients are served. Otherwise a
+// restarted node would answer NOQUORUM although a quorum is up. It waits up to timeout for all
+// members, and up to firstPeerTimeout for the first. A completed handshake means that the
+// member has sent the history that this node missed, and has found no duplicate of this
+// process.
 func (m *Mesh) AwaitPeers(ctx context.Context, timeout time.Duration) {
 	others := m.Others(m.View().Ring)
 	began := time.Now()

@@ -8,8 +8,8 @@ import (
 	"github.com/dynaring/dynaring/replica/peer"
 )
 
-// Peers are the peers of a node, which does not know its cluster at first. Until it
-// does, every caller is told that nobody can be reached.
+// Peers stands for the peer connections, which can be opened only when the node knows its
+// cluster. Until then, every peer is unreachable.
 type Peers struct{ now atomic.Pointer[peer.Peers] }
 
 // Set installs the connections, once the cluster is known.
@@ -30,8 +30,7 @@ func (l *Peers) Up(name string) bool {
 	return p != nil && p.Up(name)
 }
 
-// Speaks reports whether a peer understands what a version of the protocol between
-// nodes brought.
+// Speaks reports whether a peer is connected with at least protocol version v.
 func (l *Peers) Speaks(name string, v peer.Version) bool {
 	p := l.now.Load()
 	return p != nil && p.Speaks(name, v)
@@ -45,14 +44,14 @@ func (l *Peers) Presence(name string) peer.Presence {
 	return peer.Running
 }
 
-// Left reports whether a peer has said that it is stopping, and has not come back.
+// Left reports whether a peer has announced that it is stopping, and has not come back.
 func (l *Peers) Left(name string) bool {
 	p := l.now.Load()
 	return p != nil && p.Left(name)
 }
 
-// Silent returns the peers that neither answer nor refuse connections. On an idle connection, gossip
-// notices that first: alive is what it believes.
+// Silent returns the peers that neither answer nor refuse connections. On an idle connection
+// gossip notices that first; alive is gossip's view.
 func (l *Peers) Silent(alive map[string]bool) (names []string) {
 	for _, s := range l.Stats() {
 		if !s.Accepted && s.Class == peer.Foreground && (s.Silent || s.Connected && !alive[s.Name] && !l.Left(s.Name)) {
@@ -78,8 +77,8 @@ func (l *Peers) Sent() peer.Traffic {
 	return peer.Traffic{}
 }
 
-// Connecting reports whether a peer may still answer for the first time: the first attempt to
-// connect to it, or the greeting, is not over.
+// Connecting reports whether the first connection attempt to some peer, or its handshake, is
+// still in progress.
 func (l *Peers) Connecting() bool {
 	return slices.ContainsFunc(l.Stats(), func(s peer.Stats) bool {
 		return !s.Accepted && s.Class == peer.Foreground && (s.Connected || s.Dials == 0)

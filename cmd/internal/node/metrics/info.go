@@ -49,7 +49,8 @@ func (m *Collector) Info() []admin.Section {
 	return []admin.Section{s}
 }
 
-// antiEntropyFields returns INFO's fields about the work that makes all owners hold the same.
+// antiEntropyFields returns INFO's fields about hinted handoff, anti-entropy and tombstone
+// collection.
 func antiEntropyFields(s *antientropy.Status) []admin.Field {
 	cells, bytes, oldest := status.HintTotals(s)
 	var full []string
@@ -78,8 +79,8 @@ func antiEntropyFields(s *antientropy.Status) []admin.Field {
 	return out
 }
 
-// lastError returns the latest error in handing over hints, for owners whose hints this
-// node still keeps; "" if there is none.
+// lastError returns the latest error of hinted handoff to an owner that still has hints here;
+// "" if there is none.
 func lastError(s *antientropy.Status) string {
 	var last antientropy.DeliveredHints
 	name := ""

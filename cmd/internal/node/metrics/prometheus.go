@@ -15,7 +15,7 @@ import (
 	"github.com/dynaring/dynaring/resp/stats"
 )
 
-// metrics turns the counts of all layers into Prometheus metrics at each scrape.
+// Collector reads the counters of all layers at each scrape, or INFO.
 type Collector struct {
 	Status     *status.Reporter
 	Pauses     *health.PauseMonitor
@@ -77,7 +77,7 @@ func (m *Collector) Collect(out chan<- prometheus.Metric) {
 	m.collectAntiEntropy(out, send)
 }
 
-// oneIf returns the value of a metric that says whether something is so.
+// oneIf returns the value of a boolean metric.
 func oneIf(so bool) float64 {
 	if so {
 		return 1
@@ -108,8 +108,8 @@ func (m *Collector) collectPeers(out chan<- prometheus.Metric) {
 	}
 }
 
-// collectBatches sends the metrics that show how much work is done together. Under load the
-// second number of each pair should grow faster than the first.
+// collectBatches sends the metrics that show how well work is batched. Under load the second
+// number of each pair should grow faster than the first.
 func (m *Collector) collectBatches(counter func(name, help string, v uint64)) {
 	s, sent := m.Status.Replica.Stats(), m.Status.Mesh.Peers.Sent()
 	counter("replica_groups_total", "Batches that this node's replica has processed.", s.Groups)
@@ -121,7 +121,8 @@ func (m *Collector) collectBatches(counter func(name, help string, v uint64)) {
 	counter("context_switches_total", "How often a thread of this process gave up its processor, or lost it.", contextSwitches())
 }
 
-// collectAntiEntropy sends the metrics of the work that makes all owners hold the same.
+// collectAntiEntropy sends the values that INFO shows too, and those of anti-entropy and hinted
+// handoff.
 func (m *Collector) collectAntiEntropy(out chan<- prometheus.Metric, send func(kind prometheus.ValueType, name, help string, v float64)) {
 	gauge := func(name, help string, v float64) { send(prometheus.GaugeValue, name, help, v) }
 	s := m.Status.Local()
@@ -138,9 +139,9 @@ func (m *Collector) collectAntiEntropy(out chan<- prometheus.Metric, send func(k
 	m.collectHints(out, &s)
 }
 
-// collectHints sends how much this node keeps for each node and has handed over. Every member has its
-// series, also while they are 0: an alert on a series that is absent never fires, and rate() misses
-// the first increase.
+// collectHints sends the hints stored for, and handed off to, each node. Every member has its
+// series even while they are 0: an alert on an absent series never fires, and rate() misses the
+// first increase.
 func (m *Collector) collectHints(out chan<- prometheus.Metric, s *antientropy.Status) {
 	desc := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("dynaring_"+name, help, []string{"owner"}, nil)

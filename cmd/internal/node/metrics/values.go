@@ -8,14 +8,13 @@ import (
 	"github.com/dynaring/dynaring/antientropy"
 )
 
-// value is a number that says how a node is. INFO and the metrics both show the list of them,
-// so that a new one is one line.
+// value is a number that appears both in INFO and as a metric.
 type value struct {
 	name  string // dynaring_NAME in INFO, and as a metric
 	n     float64
-	total bool   // it counts since the node's start: the metric's name ends in _total
+	total bool   // a counter: the metric's name ends in _total
 	help  string // for the metric
-	other string // the metric's name where it is another one
+	other string // the metric's name, if it differs
 }
 
 // metric returns the metric's name, without dynaring_.
@@ -30,7 +29,7 @@ func (v *value) metric() string {
 // text returns the value as INFO shows it.
 func (v *value) text() string { return strconv.FormatFloat(math.Round(v.n*100)/100, 'f', -1, 64) }
 
-// values returns those of the store, of transactions, and of the work that makes all owners hold the same.
+// values returns the values of the store, of transactions, and of background work.
 func (m *Collector) values(s *antientropy.Status) []value {
 	cells, mortal := m.Status.Replica.Cells()
 	disk, work := m.Status.Store.Metrics(), m.Status.Coordinator.Stats()

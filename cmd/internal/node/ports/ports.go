@@ -12,8 +12,8 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
-// listeners are the ports that a node has open. The first ones for clients are those that others are
-// told; the last one of the plain view may be a Unix socket.
+// Set holds a node's open listeners. Plain and Cluster are those of the two client views; the
+// first of each is advertised, and the last of Plain may be a Unix socket.
 type Set struct {
 	Plain, Cluster []net.Listener
 	Peer, HTTP     net.Listener
@@ -73,13 +73,13 @@ func Open(cfg config.Config, listen func(addr string) (net.Listener, error), log
 	return l, err
 }
 
-// NoLocalV6 reports whether an error of listening says only that this machine has no [::1].
+// NoLocalV6 reports whether a listen error means only that this machine has no [::1].
 func NoLocalV6(addr string, err error) bool {
 	return strings.HasPrefix(addr, "[::1]:") && (errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EAFNOSUPPORT))
 }
 
-// Advertised returns where others reach a listener: at the advertised host, and the port that was really
-// opened.
+// Advertised returns a listener's address for other nodes and clients: the advertised host, and
+// the port that was really opened.
 func (l *Set) Advertised(ln net.Listener) string {
 	if ln == nil {
 		return ""

@@ -9,8 +9,8 @@ import (
 	"syscall"
 )
 
-// listenUnix opens the Unix socket for clients, with the permissions if they are not 0. It takes the
-// place of one that a process has left behind, but not of one that is in use.
+// listenUnix opens the Unix socket for clients, and sets its permissions unless they are 0. It
+// replaces a socket that a process has left behind, but not one that is in use.
 func listenUnix(path string, perm fs.FileMode) (net.Listener, error) {
 	if old, err := os.Stat(path); err == nil && old.Mode()&fs.ModeSocket != 0 {
 		c, err := net.Dial("unix", path)

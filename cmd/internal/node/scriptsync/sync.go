@@ -19,11 +19,12 @@ import (
 )
 
 const (
-	// pullEvery is how often a node compares its shelves with those of another one.
+	// pullEvery is how often a node pulls from a random member.
 	pullEvery = time.Second
-	// requestTimeout is how long who changes something waits until the others know it, too.
+	// requestTimeout bounds a push or a pull. The client that made a change waits this long at
+	// most for the other nodes.
 	requestTimeout = time.Second
-	// messageBytes is about how many bytes of texts go into one message.
+	// messageBytes is the approximate limit of source text in one message.
 	messageBytes = 4 << 20
 )
 
@@ -35,19 +36,20 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Syncer is what this node has.
+// Syncer holds a node's script stores, one of each kind.
 type Syncer struct {
 	opt  Options
-	lock chan struct{} // holds a token while one shelf changes
+	lock chan struct{} // a mutex for changes of now, held across a disk write
 	now  [scriptstore.Kinds]atomic.Pointer[scriptstore.Store]
 }
 
 func keyPrefix(k scriptstore.Kind) string { return fmt.Sprintf("shelf/%d/", k) }
 
-// itemKey is where an item is kept. No key is the beginning of another one, as names have no slash.
+// itemKey returns an item's key on disk. No key is a prefix of another, because names contain
+// no slash.
 func itemKey(k scriptstore.Kind, name string) string { return keyPrefix(k) + name + "/" }
 
-// Open reads what the disk has.
+// Open loads the script stores from disk.
 func Open(o Options) (*Syncer, error) {
 	s := &Syncer{opt: o, lock: make(chan struct{}, 1)}
 	for k := range scriptstore.Kinds {
@@ -71,7 +73,7 @@ func Open(o Options) (*Syncer, error) {
 	return s, nil
 }
 
-// merge adds items, on disk, before anybody sees them.
+// merge adds items to a store. They become visible only after they are on disk.
 func (s *Syncer) merge(k scriptstore.Kind, items []scriptstore.Item) error {
 	for i := range items {
 		s.opt.Clock.Observe(items[i].Time)
@@ -84,7 +86,7 @@ func (s *Syncer) merge(k scriptstore.Kind, items []scriptstore.Item) error {
 		return nil
 	}
 	b := s.opt.Store.NewBatch()
-	b.Frees() // mostly: they are small, and there is a limit
+	b.Frees() // allowed on a full disk: items are small, and their total is limited
 	for _, name := range now.EvictedSince(old) {
 		b.ForgetMeta(itemKey(k, name))
 	}
@@ -101,10 +103,10 @@ func (s *Syncer) merge(k scriptstore.Kind, items []scriptstore.Item) error {
 	return err
 }
 
-// Current returns what this node knows now.
+// Current returns a snapshot of a store.
 func (s *Syncer) Current(k scriptstore.Kind) *scriptstore.Store { return s.now[k].Load() }
 
-// Publish stamps changes and stores them here, and then has all other nodes store them that can be reached.
+// Publish stamps changes, stores them here, and pushes them to all reachable members.
 func (s *Syncer) Publish(k scriptstore.Kind, items ...scriptstore.Item) error {
 	for i := range items {
 		items[i].Stamp = scriptstore.Stamp{Time: s.opt.Clock.Now(), By: s.opt.Store.Actor().ID}
@@ -128,14 +130,15 @@ func (s *Syncer) Publish(k scriptstore.Kind, items ...scriptstore.Item) error {
 	return nil
 }
 
-// Requests of wire.KindScriptStore begin with one of these and the scriptstore.Kind.
+// A request of wire.KindScriptStore begins with one of these operations and the
+// scriptstore.Kind.
 const (
-	opDigest  = iota // whether the answering node has another digest than this one
-	opLacking        // the items that the asking node lacks, which has these marks
-	opStore          // items to be stored
+	opDigest  = iota // does the receiver's digest differ from this one?
+	opLacking        // return the items that a node with these marks lacks
+	opStore          // store these items
 )
 
-// Serve answers another node. It may take a while.
+// Serve answers another node's request. It may block on the disk.
 func (s *Syncer) Serve(req *peer.Request, body []byte) {
 	if len(body) < 2 || body[1] >= byte(scriptstore.Kinds) {
 		req.Fail(wire.CodeMalformed, scriptstore.ErrBad.Error())
@@ -169,7 +172,7 @@ func (s *Syncer) Serve(req *peer.Request, body []byte) {
 	}
 }
 
-// Pull gets from another node what this one lacks.
+// Pull fetches the items that this node lacks from one peer.
 func (s *Syncer) Pull(ask mesh.AskFunc) error {
 	for k := range scriptstore.Kinds {
 		differs, err := ask(wire.KindScriptStore, binary.LittleEndian.AppendUint64([]byte{opDigest, byte(k)}, s.now[k].Load().Digest()))
@@ -183,7 +186,7 @@ func (s *Syncer) Pull(ask mesh.AskFunc) error {
 				break
 			}
 			before := s.now[k].Load()
-			if err = s.merge(k, items); s.now[k].Load() == before { // it has no room for them
+			if err = s.merge(k, items); s.now[k].Load() == before { // the store is full
 				break
 			}
 		}
@@ -194,7 +197,7 @@ func (s *Syncer) Pull(ask mesh.AskFunc) error {
 	return nil
 }
 
-// Run compares this node's shelves with those of another one again and again.
+// Run pulls from a random member periodically, until ctx ends.
 func (s *Syncer) Run(ctx context.Context) error {
 	tick := time.NewTicker(pullEvery)
 	defer tick.Stop()

@@ -29,15 +29,17 @@ type Builder struct {
 // New returns a Builder that takes the members' health from c.
 func New(m *mesh.Mesh, c *coordinator.Coordinator) *Builder { return &Builder{mesh: m, coordinator: c} }
 
-// cachedTable is the latest slot table, with the view and the standings that it is made from.
+// cachedTable is a slot table, with the membership and the members' health that it was built
+// from.
 type cachedTable struct {
 	view   *gossip.View
 	health []route.Health
 	table  *topology.SlotTable
 }
 
-// Owns reports whether this node is an owner of the slot, or is about to become one. In the
-// latter case, the nodes that send clients here may know already that it is an owner.
+// Owns reports whether this node is an owner or a pending owner of the slot. A pending owner
+// counts because the node that redirected the client may already know that the handover is
+// complete.
 func (b *Builder) Owns(slot uint16) bool {
 	r := b.mesh.View().Ring
 	if r == nil || b.draining.Load() != nil {
@@ -47,8 +49,8 @@ func (b *Builder) Owns(slot uint16) bool {
 	return role == ring.Owner || role == ring.Coming
 }
 
-// Table returns who leads and owns every slot; nil before the node is a member.
-// It makes a new table only when the members or their standings have changed.
+// Table returns the leader and the owners of every slot; nil before the node is a member. It
+// builds a new table only when the members or their health have changed.
 func (b *Builder) Table() *topology.SlotTable {
 	if t := b.draining.Load(); t != nil {
 		return t
@@ -70,7 +72,7 @@ func (b *Builder) Table() *topology.SlotTable {
 	return last.table
 }
 
-// memberHealth returns the standing of every member, in the order of the ring's members.
+// memberHealth returns the health of every member, in the order of the ring's members.
 func (b *Builder) memberHealth(v *gossip.View) []route.Health {
 	members := v.Ring.Members()
 	health := make([]route.Health, len(members))
@@ -80,9 +82,9 @@ func (b *Builder) memberHealth(v *gossip.View) []route.Health {
 	return health
 }
 
-// Drain reports whether the other nodes can lead all slots. If so, it sends the clients of
-// the cluster view there from now on, and waits until their running commands are done. It
-// makes the slot table for this now, while the node still sees the others.
+// Drain reports whether the other nodes can lead all slots. If so, Table returns a table
+// without this node from now on, so that clients are redirected. That table is built now, while
+// the node is still connected to the other members.
 func (b *Builder) Drain() bool {
 	v := b.mesh.View()
 	if _, ok := v.Ring.Member(b.mesh.Self); !ok {
@@ -103,9 +105,9 @@ func (b *Builder) Drain() bool {
 	return true
 }
 
-// newSlotTable makes the slot table of self, a member, from the standings that it sees. For
-// slots that nobody can lead, the table names self, which tells clients why it cannot serve. short
-// says which slots have no quorum; nil: all have one.
+// newSlotTable builds the slot table that the member self serves. Slots without a possible
+// leader are assigned to self, which can tell clients why they are unavailable. short names the
+// slots that lack a quorum; nil: none does.
 func newSlotTable(v *gossip.View, self string, health []route.Health, short *route.ShortageError) *topology.SlotTable {
 	index := map[string]int{}
 	for i, m := range v.Ring.Members() {
@@ -142,7 +144,7 @@ func newSlotTable(v *gossip.View, self string, health []route.Health, short *rou
 	return topology.NewSlotTable(nodes, index[self], ranges)
 }
 
-// slotNodes describes the members, as far as can be said without the ranges.
+// slotNodes describes the members, apart from their slot ranges.
 func slotNodes(v *gossip.View, health []route.Health) []topology.SlotNode {
 	joins := joinOrder(v.History)
 	var nodes []topology.SlotNode
@@ -171,8 +173,8 @@ func joinOrder(h *ring.History) map[string]int {
 	return order
 }
 
-// nodeID returns a member's id in the form that Redis Cluster uses. It is made from the id
-// of the data directory, so it stays the same after a restart.
+// nodeID returns a member's id in the form that Redis Cluster uses. It derives from the data
+// directory's actor, so it survives a restart.
 func nodeID(cluster, actor uint64) string {
 	b := binary.BigEndian.AppendUint64(nil, cluster)
 	sum := sha1.Sum(binary.BigEndian.AppendUint64(b, actor))

@@ -25,12 +25,12 @@ type Gate struct {
 // NewGate returns the gate of a node that speaks the given versions.
 func NewGate(m *mesh.Mesh, speaks peer.Range) *Gate { return &Gate{mesh: m, speaks: speaks} }
 
-// VersionsOf returns the versions that a node says it speaks.
+// VersionsOf returns the protocol versions that a node announces.
 func VersionsOf(m gossip.Meta) peer.Range {
 	return peer.Range{Oldest: peer.Version(m.Oldest), Newest: peer.Version(m.Newest)}
 }
 
-// CheckCompatible returns why this node cannot join the cluster of another one; nil if it can.
+// CheckCompatible returns why this node cannot join the cluster of node m; nil if it can.
 func (g *Gate) CheckCompatible(m gossip.Meta) error {
 	theirs := VersionsOf(m)
 	if _, ok := g.speaks.Common(theirs); ok {
@@ -40,8 +40,9 @@ func (g *Gate) CheckCompatible(m gossip.Meta) error {
 		peer.DescribeVersionMismatch(g.mesh.Self, g.speaks, m.Name, theirs))
 }
 
-// Upgraded reports whether all members speak a version. Members that were down when this node joined, and still
-// are, do not count: their release is unknown here. An older one gets what it cannot hold when it is upgraded.
+// Upgraded reports whether all members speak a version. Members that have been down since this
+// node joined do not count, because their release is unknown here. If such a member is older,
+// it receives the data that it cannot hold once it is upgraded.
 func (g *Gate) Upgraded(version peer.Version) bool {
 	v := g.mesh.View()
 	return v.Ring == nil || !slices.ContainsFunc(v.Ring.Members(), func(m ring.Member) bool {
@@ -50,8 +51,8 @@ func (g *Gate) Upgraded(version peer.Version) bool {
 	})
 }
 
-// Require keeps nodes from joining that do not speak a version. They could not take over their part of the
-// data, and would keep all members from using the features of that version.
+// Require bars nodes that do not speak a version from joining. They could not take over their
+// share of the data, and would disable that version's features for the whole cluster.
 func (g *Gate) Require(version peer.Version) {
 	for was := g.required.Load(); was < uint32(version) && !g.required.CompareAndSwap(was, uint32(version)); {
 		was = g.required.Load()
