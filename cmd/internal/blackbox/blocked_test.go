@@ -14,10 +14,10 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// waiter is a client that waits for an element of a list.
+// waiter is a client that is blocked on a list.
 type waiter struct{ got chan string }
 
-// waitFor has a client of a node wait for a list, and returns when the node shows that it does.
+// waitFor blocks a client of a node on a list, and returns when the node reports it as blocked.
 func waitFor(t *testing.T, s *server, list string, waiting int) *waiter {
 	t.Helper()
 	o := s.options()
@@ -57,8 +57,8 @@ func (w *waiter) gets(t *testing.T, list, element string) {
 	}
 }
 
-// Clients at different nodes are served in the order in which they came, also after the node was killed that has
-// kept that order for some of the lists.
+// Blocked clients at different nodes are served first come, first served, even after the slot
+// leader that held some of the wait queues was killed.
 func TestWaitingClients(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -91,7 +91,8 @@ func TestWaitingClients(t *testing.T) {
 	}
 }
 
-// Thousands of clients that wait take next to no processor time. Nothing is taken for those that have left.
+// Thousands of blocked clients take almost no CPU time. No element is popped for a client that
+// has disconnected.
 func TestManyBlockedClients(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -142,7 +143,7 @@ func TestManyBlockedClients(t *testing.T) {
 	}
 }
 
-// processorTime returns how much of it the nodes have taken.
+// processorTime returns the CPU time of the nodes.
 func (c *cluster) processorTime(t *testing.T) (sum time.Duration) {
 	t.Helper()
 	for _, s := range c.nodes {

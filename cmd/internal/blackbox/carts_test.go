@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	cartTime = 5 * time.Second // that customers go on
+	cartTime = 5 * time.Second // for how long customers shop
 	cartDown = time.Second     // for how long a node is dead
 )
 
@@ -63,7 +63,7 @@ func goCustomers(t *testing.T, c *cluster) []*customer {
 	})}
 }
 
-// insist repeats a command until it works, and returns how often it failed.
+// insist retries a command until it succeeds, and returns how often it failed.
 func (u *customer) insist(args ...any) (failed int, err error) {
 	for until := time.Now().Add(patience); ; failed++ {
 		if err = u.ask(args...); err == nil || time.Now().After(until) {

@@ -57,9 +57,9 @@ func (c *cluster) withCertificates(dir string) {
 	c.n(3).args = append(c.n(3).args, "--advertise-host", "localhost")
 }
 
-// TestCertificates: a cluster runs with the certificates that the documents tell an operator to make.
-// One that other nodes refuse ends the start of its node, or is named as the reason why nodes do not
-// connect.
+// TestCertificates: a cluster runs with the certificates that the manual tells an operator to
+// make. A certificate that other nodes would refuse fails its node's startup, or is named as
+// the reason why nodes do not connect.
 func TestCertificates(t *testing.T) {
 	t.Parallel()
 	dir := makeCertificates(t)

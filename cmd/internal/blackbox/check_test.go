@@ -60,7 +60,7 @@ type checker struct {
 	broken  []string
 }
 
-// shownOps is how many requests of a key a broken promise prints.
+// shownOps is how many requests of a key a violation prints.
 const shownOps = 12
 
 func (c *checker) report(ops []op, format string, args ...any) {
@@ -168,9 +168,9 @@ func forgiving(ops []op, from, to time.Duration) []op {
 	return out
 }
 
-// twice returns a history in which clients may have repeated requests that were on their way
-// when a node died, as some clients do. Such a request was done once or twice, and the second
-// time there was nothing left to delete.
+// twice returns a history in which clients may have retried the requests that were in flight
+// when a node died, as some clients do. Such a request ran once or twice, and the second time
+// there was nothing left to delete.
 func twice(ops []op, from, to time.Duration) []op {
 	out := slices.Clone(ops)
 	for i, o := range ops {
@@ -188,7 +188,7 @@ func twice(ops []op, from, to time.Duration) []op {
 	return out
 }
 
-// TestCheck: the checker finds every broken promise, and nothing else.
+// TestCheck: the checker finds every violation, and nothing else.
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	at := time.Duration(0)
@@ -200,7 +200,7 @@ func TestCheck(t *testing.T) {
 		name string
 		ops  []op
 		end  truth
-		want string // in the broken promises; "" if there is none
+		want string // in the violations; "" if there is none
 	}{
 		{"kept", []op{do(set, "r", "1", acked), do(set, "r", "2", acked), do(get, "r", "", acked, "2")}, truth{"r": {"2"}}, ""},
 		{"never written", []op{do(get, "r", "", acked)}, nil, ""},

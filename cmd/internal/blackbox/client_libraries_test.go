@@ -25,10 +25,11 @@ const togetherRounds = 5
 // countScript counts in two hash slots. With its client's name in it, the server does not know it at first.
 const countScript = "-- %s\nredis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[1])"
 
-// clientsTogether has all client libraries count up the same three numbers at the same time, through different nodes: one
-// by a transaction on a watched key, one by a script that is called by its hash, one under a lock. Each library does it
-// by its own helpers where it has some. No count may be lost. Pipelines, transactions and scripts go to several hash slots;
-// the latter two also count in a key of the client's own.
+// clientsTogether has all client libraries increment the same three counters concurrently,
+// through different nodes: one by a transaction on a watched key, one by EVALSHA, one under a
+// lock. Each library uses its own helpers where it has them. No increment may be lost.
+// Pipelines, transactions and scripts span several hash slots; the latter two also increment a
+// key of the client's own.
 func clientsTogether(t *testing.T, c *cluster) {
 	var clients []string
 	run := func(t *testing.T, name string, work func(t *testing.T, s *server)) {

@@ -58,8 +58,8 @@ func newCluster(t *testing.T, n int, args ...string) *cluster {
 // n returns the node of that number, from 1.
 func (c *cluster) n(i int) *server { return c.nodes[i-1] }
 
-// waitReady waits until every node serves and sees all members up, and no member has slots to
-// take over.
+// waitReady waits until every node serves and sees all members up, and no member is a pending
+// owner.
 func (c *cluster) waitReady() {
 	c.t.Helper()
 	for _, s := range c.nodes {
@@ -67,8 +67,8 @@ func (c *cluster) waitReady() {
 	}
 }
 
-// sees returns nil if the node serves and knows so many members, which are all up and have no
-// slots to take over.
+// sees returns nil if the node serves and knows the given number of members, all up and none a
+// pending owner.
 func (s *server) sees(members int) error {
 	if !s.alive() {
 		s.t.Fatalf("%s has ended with exit code %d", s.name, s.wait())

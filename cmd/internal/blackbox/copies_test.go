@@ -39,8 +39,8 @@ func contents(t *testing.T, dir string) map[string]string {
 	return out
 }
 
-// A data directory is set back to a copy from before. Nothing that was acknowledged is lost, and what
-// was deleted since stays deleted.
+// A data directory is rolled back to an earlier copy. No acknowledged write is lost, and keys
+// that were deleted since stay deleted.
 func TestRolledBackDirectory(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -92,8 +92,8 @@ func TestRolledBackDirectory(t *testing.T) {
 	}
 }
 
-// Copies of all disks do not start beside their cluster, and change nothing. As a cluster of their own
-// they have its data, and nothing to do with it.
+// Copies of all disks refuse to start beside their cluster, and change nothing. After a fork
+// they have its data, and are independent of it.
 func TestCopiesOfAllDisks(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -156,8 +156,8 @@ func (s *server) copyOf(args ...string) *server {
 	return c
 }
 
-// wantWaits fails the test unless s waits for the end of other, which is the same node, and tells its
-// clients so at once. Told to stop, it just stops, and has changed nothing.
+// wantWaits fails the test unless s waits for other, which has the same identity, to end, and
+// tells its clients so at once. When asked to stop, s stops without having changed anything.
 func (s *server) wantWaits(other *server) {
 	s.t.Helper()
 	before := contents(s.t, s.dataDir())
@@ -185,8 +185,8 @@ func (s *server) wantWaits(other *server) {
 	}
 }
 
-// One process at a time is the node of a one-node cluster, whichever copy of its directory is started
-// first. Nobody else could tell.
+// In a one-node cluster only one process at a time can be the node, whichever copy of its
+// directory starts first. No other member could detect the duplicate.
 func TestCopiesOfOneNode(t *testing.T) {
 	t.Parallel()
 	original := newServer(t, "n1", freePorts(t, 1))
@@ -214,7 +214,7 @@ func TestCopiesOfOneNode(t *testing.T) {
 	}
 }
 
-// Where copies of all members run, none of the originals starts beside them.
+// While copies of all members run, none of the originals starts.
 func TestCopiesOfAllMembersStartFirst(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 2)

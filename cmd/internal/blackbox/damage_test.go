@@ -26,9 +26,9 @@ func damageValue(i int) string {
 	return strings.Repeat(fmt.Sprintf("%d,", i), damageBytes)[:damageBytes]
 }
 
-// TestDamagedDisk: some bytes in a node's files have changed. The node never gives a wrong
-// answer. As soon as it notices the damage it ends, and says which file is damaged and what to
-// do. Doing this brings everything back.
+// TestDamagedDisk: some bytes in a node's files are corrupt. The node never gives a wrong
+// answer. As soon as it detects the damage it exits, naming the file and the remedy. The remedy
+// restores all data.
 func TestDamagedDisk(t *testing.T) {
 	t.Parallel()
 	for _, k := range []struct {

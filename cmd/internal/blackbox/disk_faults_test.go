@@ -6,14 +6,15 @@ import (
 	"time"
 )
 
-// TestSlowDisk: one node's syncs take three times as long as a request may. The others pass it
-// over like a node that does not answer. When its disk is well again, it gets what it missed.
+// TestSlowDisk: one node's syncs take three times the request timeout. The other nodes mark it
+// as degraded, like a node that does not answer. When its disk has recovered, it gets the
+// writes that it missed.
 func TestSlowDisk(t *testing.T) {
 	t.Parallel()
 	for _, k := range []struct {
 		name, durability string
 		nodes            int
-		long             bool // for make test-long: the others show the same between them
+		long             bool // for make test-long: the other cases cover the same
 	}{
 		{"three nodes, always", "always", 3, true},
 		{"five nodes, always", "always", 5, false},
@@ -30,8 +31,8 @@ func TestSlowDisk(t *testing.T) {
 			begun := l.h.since()
 			slow := c.n(3).inject(slowSync)
 			p := l.during("the disk of n3 is slow", short)
-			// It takes a while until the node is traced. Then each of the others has to find out by itself, from a
-			// request that it has passed on.
+			// It takes a while until the node is traced. Then each other node has to detect the
+			// slowness itself, from a request that it has forwarded.
 			p.start, p.whole = begun, p.start+time.Second
 			slow.end()
 			l.during("the disk of n3 is well again", 2*calm)

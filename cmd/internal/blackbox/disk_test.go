@@ -118,8 +118,8 @@ func TestFullDisk(t *testing.T) {
 	c.audit(l.h.sorted())
 }
 
-// TestDeletesWithoutRoom: somebody else's file takes the disk to the last byte. Keys can be deleted all the
-// same, also after a restart, and what is deleted stays so.
+// TestDeletesWithoutRoom: another program's file fills the disk to the last byte. Keys can
+// still be deleted, also after a restart, and stay deleted.
 func TestDeletesWithoutRoom(t *testing.T) {
 	t.Parallel()
 	c := startSmallDisk(t, 1, "--min-free-disk", "48MiB")

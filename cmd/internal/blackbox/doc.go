@@ -1,16 +1,15 @@
-// Package blackbox holds no code: its tests start real dynaring processes and
-// drive them with real clients of Go, JavaScript, Python, PHP, Ruby and C. The
-// tests see a node as its users do, through its ports, its exit code and its log,
-// and must never import the node's code.
+// Package blackbox holds only tests. They start real dynaring processes and drive them with
+// real clients in Go, JavaScript, Python, PHP, Ruby and C. The tests see a node as its users
+// do, through its ports, its exit code and its log, and must never import the node's code.
 //
-// Tests run side by side (machine_test.go). A new one begins with t.Parallel(),
-// and starts its nodes in one of two ways:
+// Tests run in parallel, scheduled by machine_test.go. A new test begins with t.Parallel(), and
+// starts its nodes in one of two ways:
 //
-//   - startCluster runs them on loopback, on ports of their own, beside many other
-//     tests. It waits for what it wants to see, by eventually, and judges no times.
-//   - startLab runs each in a network namespace of its own, beside few others. It
-//     is for faults of the network, and for judging how long answers take.
+//   - startCluster runs them on loopback, on ports of their own, beside many other tests. Such a
+//     test polls for the expected state with eventually, and makes no assertions about timing.
+//   - startLab runs each in its own network namespace, beside few other tests. It is for network
+//     faults, and for assertions about latency.
 //
-// A test that needs the whole machine does not call t.Parallel(): it runs alone,
-// before all others. One that waits for long is named in longest, so that it begins early.
+// A test that needs the whole machine does not call t.Parallel(): it runs alone, before all
+// others. A test that takes long is listed in longest, so that it starts early.
 package blackbox

@@ -11,8 +11,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// TestEvents: who subscribes to events of keys hears of each change once, whichever node it was made through. Through the nodes'
-// --addr each subscriber hears of all keys; on the cluster view it hears of those that its node leads.
+// TestEvents: a subscriber to keyspace events receives each change once, whichever node it was
+// made through. On the plain view a subscriber receives the events of all keys; on the cluster
+// view, those of the slots that its node leads.
 func TestEvents(t *testing.T) {
 	t.Parallel()
 	const keys = 30

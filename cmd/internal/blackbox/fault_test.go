@@ -14,15 +14,15 @@ const (
 	slack = 50 * time.Millisecond
 )
 
-// Times of the faults.
+// Durations of the faults.
 const (
 	calm  = time.Second     // before and after
 	short = 5 * time.Second // a fault
-	long  = 7 * time.Second // one that outlives every message
+	long  = 7 * time.Second // a fault that outlasts every message
 )
 
-// judge fails the test unless the requests to some nodes in a part of the history are answered
-// in time: 99.9 % of them within bound. It returns these requests, without those that a busy
+// judge fails the test unless 99.9 % of the requests to some nodes, in a part of the history,
+// were answered within bound. It returns these requests, without those that a stall of the
 // machine delayed.
 func (l *load) judge(p period, nodes []string) []op {
 	l.t.Helper()
@@ -53,12 +53,12 @@ func (l *load) none(p period, what string, ops []op, such func(op) bool) {
 // failed reports whether a request was not done.
 func (o op) failed() bool { return o.err != "" }
 
-// blind reports whether a request writes without a read before it, so that its
-// coordinator alone decides where it is stored.
+// blind reports whether a request is a blind write, for which its coordinator alone decides
+// where it is stored.
 func (o op) blind() bool { return o.kind == set || o.kind == add }
 
-// smooth fails the test unless requests to the nodes that are left go on as if nothing had
-// happened. No blind write may fail at any time, and no request after the first second.
+// smooth fails the test unless requests to the surviving nodes are unaffected: no blind write
+// may fail at any time, and no request after the first second.
 func (l *load) smooth(p period, nodes []string) {
 	l.t.Helper()
 	ops, whole := l.judge(p, nodes), max(p.start, p.whole)
@@ -121,7 +121,7 @@ func TestAllKilled(t *testing.T) {
 		durability string
 		wiped      bool
 		forgets    bool // writes of the last second, acknowledged from memory, may be lost
-		long       bool // for make test-long: the others show the same between them
+		long       bool // for make test-long: the other cases cover the same
 	}{
 		{"always", false, false, true},
 		{"always", true, false, false},

@@ -171,8 +171,8 @@ func (s *server) wantStored(has features) {
 	}
 }
 
-// TestDirectoriesOfOlderFormats: this program opens the data directories of earlier releases, finds all
-// that is in them, counts on from there, and finds it again after its next start.
+// TestDirectoriesOfOlderFormats: this program opens the data directories of earlier releases,
+// finds all their data, continues their counters, and finds everything again after a restart.
 func TestDirectoriesOfOlderFormats(t *testing.T) {
 	t.Parallel()
 	for _, f := range olderFormats {

@@ -184,7 +184,7 @@ func TestTwoClustersMeet(t *testing.T) {
 		}
 		return nil
 	})
-	// The way out.
+	// The remedy.
 	n1.terminate()
 	n1.args = append(right, "--data-dir", n1.dir+"/new")
 	n1.start()

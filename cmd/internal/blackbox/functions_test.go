@@ -26,8 +26,8 @@ func (c *cluster) says(function, word string) error {
 	return nil
 }
 
-// Every node knows at once what was loaded or deleted at another one. A node that was away knows it when it answers its
-// first client, also if it has lost its disk.
+// Every node knows at once what was loaded or deleted at another node. A node that was down
+// knows it before it answers its first client, even if it has lost its disk.
 func TestFunctionsAreKnown(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -94,7 +94,8 @@ func TestOneLibraryOfEachName(t *testing.T) {
 	}
 }
 
-// Libraries that were loaded on two sides of a partition: of those with the same name, the newer one stays.
+// Of two libraries with the same name, loaded on two sides of a network partition, the later
+// one wins.
 func TestFunctionsAcrossPartition(t *testing.T) {
 	t.Parallel()
 	c := startLab(t, 4)

@@ -30,7 +30,7 @@ const (
 
 func (k kind) String() string { return [...]string{"SET", "DEL", "GET", "INCR", "DGET", "DPUT"}[k] }
 
-// fate is what a client may conclude from what it was told.
+// fate is what a client may conclude from a reply.
 type fate uint8
 
 const (
@@ -41,13 +41,12 @@ const (
 
 func (f fate) String() string { return [...]string{"acked", "refused", "uncertain"}[f] }
 
-// op is one request and what became of it. Times count from the history's
-// begin.
+// op is one request and its outcome. Times count from the start of the history.
 type op struct {
 	writer     int
-	node       string // that was asked
+	node       string // the node that was asked
 	kind       kind
-	key, value string // a set's value, an add's item: unlike every other
+	key, value string // a set's value, an add's item: unique
 	start, end time.Duration
 	fate       fate
 	err        string   // why it is not acked

@@ -81,7 +81,8 @@ func TestOneInvalidation(t *testing.T) {
 					return nil
 				})
 			}
-			// A process that stands still for a moment is a fault, after which clients are told again. The simulation counts exactly.
+			// A short pause of a process is a fault, after which clients get invalidations
+			// again. The simulation checks the exact count.
 			var repeated []string
 			for i := range writes {
 				if key := keyOf(i); reader.count(key) > 1 || listener.count(key) > 1 || writers[i%nodes].count(key) > 0 {

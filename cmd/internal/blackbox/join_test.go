@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestJoinerWithConflictingFlags: a joining node whose flags differ from the cluster's settings is
-// refused, before it has done anything.
+// TestJoinerWithConflictingFlags: a joining node whose flags conflict with the cluster's
+// settings is refused before it has changed anything.
 func TestJoinerWithConflictingFlags(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)
@@ -34,8 +34,8 @@ func lastLine(text string) string {
 	return lines[len(lines)-1]
 }
 
-// TestJoinerAdoptsClusterSettings: a joining node without such flags takes over the settings
-// that were fixed when the cluster was founded.
+// TestJoinerAdoptsClusterSettings: a joining node without such flags adopts the settings that
+// were fixed when the cluster was founded.
 func TestJoinerAdoptsClusterSettings(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, "--n", "2", "--r", "1", "--w", "1", "--partitions", "64")

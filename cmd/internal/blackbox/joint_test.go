@@ -74,7 +74,7 @@ func TestDeletedBetweenTwoHalves(t *testing.T) {
 	}
 }
 
-// preference returns all nodes in the order in which they are to keep a key: its owners first.
+// preference returns a key's preference list: its owners, then its fallbacks.
 func (c *labCluster) preference(key string) (by []*server) {
 	c.t.Helper()
 	for _, r := range c.n(1).explain(key) {

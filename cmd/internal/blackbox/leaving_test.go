@@ -13,8 +13,8 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Clients that know nothing of clusters go on with another node when theirs leaves the cluster
-// or is told to stop. None of them gets an error, although they repeat no command.
+// Clients that know nothing of clusters fail over to another node when theirs leaves the
+// cluster or is stopped. None of them gets an error, although they retry no command.
 func TestClientsFailOver(t *testing.T) {
 	t.Parallel()
 	schedule(t, few)

@@ -87,7 +87,7 @@ func (l *load) end() {
 	l.done.Wait()
 }
 
-// rest runs f while no request is under way.
+// rest runs f while no request is in flight.
 func (l *load) rest(f func()) {
 	l.turn.Lock()
 	defer l.turn.Unlock()
@@ -278,8 +278,8 @@ func items(siblings []any) (all []string, versions int) {
 	return slices.Compact(all), len(siblings)
 }
 
-// audit fails the test unless the settled cluster keeps what it promised, on
-// every replica.
+// audit fails the test unless every replica of the converged cluster is consistent with the
+// history.
 func (c *labCluster) audit(ops []op) {
 	c.t.Helper()
 	var keys []string

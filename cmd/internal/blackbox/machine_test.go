@@ -12,20 +12,19 @@ import (
 	"time"
 )
 
-// company says how many other tests may run beside a test while its nodes run.
+// company is how many other tests may run beside a test while its nodes run.
 type company int
 
 const (
-	// many others: the test waits for what it wants to see, however long a busy
-	// machine takes.
+	// many other tests: the test polls for the expected state, however long a busy machine
+	// takes.
 	many company = iota
-	// few others, and only those that bear few themselves: the test judges how long answers
-	// take.
+	// few other tests, all of this kind: the test makes assertions about latency.
 	few
 )
 
-// most returns how many tests that bear such company run at the same time. Under
-// -race nodes take several times as much of the machine.
+// most returns how many tests of this kind run at the same time. Under -race, nodes need
+// several times as much CPU.
 func (c company) most() int {
 	switch {
 	case c == few && raceEnabled:
@@ -38,19 +37,19 @@ func (c company) most() int {
 	return 4 * runtime.NumCPU()
 }
 
-// longest are the tests that get room before all others, in this order: if one of them began
-// last, it would leave the machine idle for most of its time. They are long because they wait,
-// or do one thing after the other. Those that keep the processors busy must not be named here:
-// they would all run at the same time, and starve each other's nodes.
+// longest are the tests that are scheduled first, in this order: if one of them started last,
+// the machine would be idle for most of its time. They are long because they wait, or are
+// sequential. CPU-bound tests must not be listed here: they would all run at the same time, and
+// starve each other's nodes.
 var longest = []string{
-	// These bear many others.
+	// These tolerate many other tests.
 	"TestFidelity", "TestDeletesGiveSpaceBack", "TestDocuments",
-	// These bear few. The last one has many clients: it begins when the upgrades end.
+	// These tolerate few. The last one has many clients: it starts when the upgrades end.
 	"TestUpgrade", "TestCutOff", "TestPartitions", "TestClientsFailOver", "TestRollingRestart",
 	"TestScriptsAmongKills", "TestTransfersAmongKills", "TestClientsThroughChanges",
 }
 
-// rank returns the place of a test, or of a part of one, in the line of those that wait.
+// rank returns the priority of a test, or of a subtest, in the queue.
 func rank(name string) int {
 	whole, _, _ := strings.Cut(name, "/")
 	if at := slices.Index(longest, whole); at >= 0 {
@@ -59,8 +58,8 @@ func rank(name string) int {
 	return len(longest)
 }
 
-// machine is what all tests share. At any time it belongs either to the tests that bear many
-// others or to those that bear few, until none of them is left.
+// machine is the scheduler that all tests share. At any time it runs only tests of one company,
+// until none of them is left.
 type machine struct {
 	mu      sync.Mutex
 	left    *sync.Cond // when a test has ended, or waits no longer
@@ -77,9 +76,9 @@ func newMachine() *machine {
 
 var thisMachine = newMachine()
 
-// schedule waits until the machine has room for the test, and keeps this room until the test
-// ends. Every test with nodes needs it: a lab calls it with few, and a cluster on loopback
-// with many. A test calls it itself, first of all, only if it judges times on loopback.
+// schedule waits until the scheduler admits the test, and holds its place until the test ends.
+// Every test with nodes needs it: a lab calls it with few, and a cluster on loopback with many.
+// A test calls it itself, first of all, only if it asserts latencies on loopback.
 func schedule(t *testing.T, c company) {
 	t.Helper()
 	begun := time.Now()
@@ -98,8 +97,8 @@ func schedule(t *testing.T, c company) {
 	}
 }
 
-// enter waits for room. It returns false at once if the test, or the test of which it is a
-// part, has room already.
+// enter waits for admission. It returns false at once if the test, or its parent, is admitted
+// already.
 func (m *machine) enter(name string, c company) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -127,7 +126,7 @@ func (m *machine) hasRoom(c company) bool {
 	return m.owners == c && len(m.running) < c.most()
 }
 
-// crowded reports whether the machine belongs to tests that bear many others.
+// crowded reports whether the machine is running tests that tolerate many others.
 func (m *machine) crowded() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -162,7 +161,7 @@ func boundByMachine() error {
 	return flag.Set("test.parallel", "1000")
 }
 
-// TestMachine: those that bear few others never run beside those that bear many.
+// TestMachine: tests of the two kinds of company never run together.
 func TestMachine(t *testing.T) {
 	t.Parallel()
 	m := newMachine()
@@ -194,7 +193,7 @@ func TestMachine(t *testing.T) {
 	all.Wait()
 }
 
-// TestLongestFirst: of those that wait, the longest get room first.
+// TestLongestFirst: the longest of the waiting tests are admitted first.
 func TestLongestFirst(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

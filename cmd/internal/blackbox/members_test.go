@@ -27,7 +27,7 @@ func TestClientsThroughChanges(t *testing.T) {
 
 func testChanges(t *testing.T, placement string, quick bool) {
 	t.Parallel()
-	schedule(t, few) // its clients may be told no error
+	schedule(t, few) // its clients must get no error
 	c := startChanges(t, placement)
 	if quick {
 		c.join("n4")
@@ -214,14 +214,14 @@ func (c *changes) excused(o op) bool {
 }
 
 const (
-	// deadBy is how long after a node was killed requests may still have been passed on to it.
+	// deadBy is how long after a node was killed requests may still have been forwarded to it.
 	deadBy = 100 * time.Millisecond
 	// dropsBy is how long node-redis keeps requests for a dead node. It first tries to connect
 	// again. Then it learns from the others that the node is gone, and gives the requests up.
 	dropsBy = 2 * time.Second
 )
 
-// change asks a node for a change of the cluster's members.
+// change asks a node for a membership change.
 func (s *server) change(args ...string) {
 	s.t.Helper()
 	if got := dynaring(s.t, append(append([]string{"cluster"}, args...), "-a", s.addr(), "--yes")...); got.code != 0 {

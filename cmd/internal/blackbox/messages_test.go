@@ -111,7 +111,7 @@ func TestFrozenNodeMessages(t *testing.T) {
 	if o := dynaring(t, "cluster", "status", "-a", n3.addr()); o.code != 1 || !strings.Contains(o.stderr, "ask another one") {
 		t.Errorf("status at the frozen node: %v", o)
 	}
-	n1.wantStatus(3, "To do: n3 does not answer, and may still be running") // by now its connections are given up
+	n1.wantStatus(3, "To do: n3 does not answer, and may still be running") // by now its connections have timed out
 	if err := n3.cmd.Process.Signal(syscall.SIGCONT); err != nil {
 		t.Fatal(err)
 	}

@@ -32,7 +32,7 @@ func (s *server) hangUp(text string) {
 	})
 }
 
-// TestHangUp: SIGHUP makes a node take over what has changed in its file, and ends nothing.
+// TestHangUp: SIGHUP makes a node reload its file, and does not stop it.
 func TestHangUp(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "node.toml")
@@ -78,7 +78,7 @@ func TestHangUp(t *testing.T) {
 }
 
 // TestHostWithAnotherName: a node that is started without --name finds its data, and keeps its
-// name, when the host is not called like it any more.
+// name, after the host name has changed.
 func TestHostWithAnotherName(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "box-1", freePorts(t, 1))

@@ -170,8 +170,8 @@ func TestPublishSubscribe(t *testing.T) {
 	}
 }
 
-// TestPublishWithAFrozenNode: a silent node delays a PUBLISH for a moment only. Once the others
-// know that it is silent, it delays nobody.
+// TestPublishWithAFrozenNode: a frozen node delays a PUBLISH only briefly, and not at all once
+// the other nodes have detected it.
 func TestPublishWithAFrozenNode(t *testing.T) {
 	t.Parallel()
 	schedule(t, few)

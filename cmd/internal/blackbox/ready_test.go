@@ -155,7 +155,7 @@ func TestStatusWhileCatchingUp(t *testing.T) {
 	}
 }
 
-// TestStartInOrder: nodes that are started one by one, each when /ready of the one before says yes,
+// TestStartInOrder: nodes that are started one by one, each when the previous one is ready,
 // come up: as a new cluster, and after a stop of all.
 func TestStartInOrder(t *testing.T) {
 	t.Parallel()
@@ -185,5 +185,5 @@ func TestStartInOrder(t *testing.T) {
 	c.n(1).do("SET", "k", "v")
 	c.n(2).kill()
 	c.n(3).kill()
-	c.n(1).wantReady("noquorum", "") // an outage, and no start
+	c.n(1).wantReady("noquorum", "") // an outage, not a first start
 }

@@ -18,8 +18,8 @@ func (s *server) waitingClient() *redis.Client {
 	return redis.NewClient(o)
 }
 
-// Scripts of a pipeline, which may share a transaction, answer and write as they do when they are sent one by one: also
-// where they use each other's keys, declared or not, or fail.
+// Pipelined scripts, which may share a transaction, reply and write as they do when sent one by
+// one, even if they use each other's keys, declared or not, or fail.
 func TestScriptsInPipelines(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -109,7 +109,7 @@ func TestScriptsOnOneKey(t *testing.T) {
 	}
 }
 
-// A script that follows a slow one in a pipeline finds the clock as that has left it.
+// A script that follows a slow script in a pipeline sees the time after that script.
 func TestScriptAfterSlowOne(t *testing.T) {
 	t.Parallel()
 	client := redis.NewClient(startCluster(t, 1).n(1).options())

@@ -101,8 +101,8 @@ func TestScriptsAreKnown(t *testing.T) {
 	}
 }
 
-// A script runs again if another one has a key that it has not declared. Its client gets one reply, and the next commands
-// theirs.
+// A script is retried if another script has locked a key that it did not declare. Its client
+// gets one reply, and the following commands get theirs.
 func TestScriptsAreRetried(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -129,7 +129,8 @@ func TestScriptsAreRetried(t *testing.T) {
 	}
 }
 
-// A script whose FLUSHDB meets another transaction begins again at once: it does not keep its keys, and hold that one up.
+// A script whose FLUSHDB conflicts with another transaction restarts at once: it does not keep
+// its locks and block that transaction.
 func TestFlushInScriptReleasesLocks(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -186,7 +187,8 @@ func TestWatchedScripts(t *testing.T) {
 	}
 }
 
-// What a script has published before it was killed is not sent. What the next one of its pipeline publishes is.
+// Messages that a killed script has published are not sent. Those of the next script in its
+// pipeline are.
 func TestKilledScriptPublishesNothing(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, "--redis-config", "lua-time-limit 100")
@@ -217,7 +219,8 @@ func TestKilledScriptPublishesNothing(t *testing.T) {
 	}
 }
 
-// While a script runs for long, only those hear of it who want to write to its keys. They wait, and then get BUSY.
+// A long-running script affects only clients that write to its keys. They wait, and then get
+// BUSY.
 func TestBusyScripts(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3, "--redis-config", "busy-reply-threshold 300")

@@ -106,7 +106,8 @@ func TestSecretRotation(t *testing.T) {
 	close(stop)
 	clients.Wait()
 
-	// One step would not do, and is refused. A node that is forgotten is named, and comes back.
+	// A rotation in one step is refused. A node that was left out is reported, and can come
+	// back.
 	c.n(1).configure(`cluster-secret = "NEWER"`)
 	c.n(1).reload("--cluster-secret stays as it was")
 	for _, round := range secretRounds(t) {

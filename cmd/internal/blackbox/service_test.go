@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// supervisor stands in for systemd: it hears what a service says of itself.
+// supervisor stands in for systemd: it receives a service's notifications.
 type supervisor struct {
 	t    *testing.T
 	conn *net.UnixConn
@@ -57,8 +57,8 @@ func unit(t *testing.T, name string) string {
 	return ""
 }
 
-// TestService runs a node as the unit file says, for a supervisor that waits for its words as
-// systemd does.
+// TestService runs a node as the unit file says, under a supervisor that waits for its
+// notifications as systemd does.
 func TestService(t *testing.T) {
 	t.Parallel()
 	if kind := unit(t, "Type"); kind != "notify" {

@@ -22,7 +22,7 @@ const (
 	aftermath = 300 * time.Millisecond
 )
 
-// stallWatch notes when the machine, or its disk, stood still.
+// stallWatch records stalls of the machine and of its disk.
 type stallWatch struct {
 	mu    sync.Mutex
 	found []period

@@ -102,8 +102,8 @@ func TestTransactionsOnSeveralSlots(t *testing.T) {
 	}
 }
 
-// countUp adds 1 to a key as clients do that have no INCR, again until nobody else has
-// changed it meanwhile.
+// countUp increments a key by WATCH, GET and SET, and retries until no other client has
+// interfered.
 func countUp(ctx context.Context, client *redis.Client) error {
 	for {
 		err := client.Watch(ctx, func(tx *redis.Tx) error {

@@ -12,8 +12,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Each client moves amounts between two accounts in different hash slots, as clients do that read, add up and write.
-// One node is killed again and again, and once all are. No transfer stays half done, nor any move of an element.
+// Each client moves amounts between two accounts in different hash slots, by optimistic
+// read-modify-write. One node is killed repeatedly, and once all nodes are. No transfer stays
+// half done, nor does any move of an element.
 func TestTransfersAmongKills(t *testing.T) {
 	t.Parallel()
 	schedule(t, few)

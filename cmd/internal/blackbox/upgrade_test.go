@@ -35,7 +35,7 @@ var upgradeFields = map[string]struct{ fields, bytes int }{"small": {20, 10}, "l
 // startUpgrade runs three nodes of the previous release, with data and clients.
 func startUpgrade(t *testing.T, previous string, args ...string) *upgrade {
 	t.Helper()
-	schedule(t, few) // its clients may be told no error
+	schedule(t, few) // its clients must get no error
 	c := newCluster(t, 3, args...)
 	for _, s := range c.nodes {
 		s.program = previous
@@ -85,11 +85,11 @@ func (u *upgrade) lose(s *server) {
 	u.restart(s, s.kill, func() { u.wipe(s) })
 }
 
-// noticed is how long it takes at most until the others know that a node has ended.
+// noticed is the longest time until the other nodes detect that a node has ended.
 const noticed = 100 * time.Millisecond
 
 // restart stops a node and starts it, under load. Clients of the other nodes must not get an
-// error. Only requests that had been passed on to the node when it ended may be uncertain.
+// error. Only requests that had been forwarded to the node when it ended may be uncertain.
 func (u *upgrade) restart(s *server, stop, away func()) {
 	u.t.Helper()
 	p := period{name: "while " + s.name + " was away", start: u.load.h.since()}

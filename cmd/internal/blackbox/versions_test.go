@@ -133,8 +133,9 @@ func versionsSeen(ops []op) string {
 	return b.String()
 }
 
-// Once a cluster holds something that an earlier release cannot, a node of that release that wants to join is told why it
-// cannot, and the cluster goes on. Until then it may join: that is the way back.
+// Once a cluster holds data that an earlier release cannot store, a node of that release is
+// refused with the reason, and the cluster is unaffected. Until then it may join, which allows
+// a rollback.
 func TestOldNodeCannotJoin(t *testing.T) {
 	t.Parallel()
 	oldNodeCannotJoin(t, previousBinary(t), "4", "SADD", "set", longMember)

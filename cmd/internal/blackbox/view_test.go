@@ -27,7 +27,7 @@ func clusterClient(t *testing.T, s *server, protocol int) *redis.ClusterClient {
 	return rdb
 }
 
-// forwarded returns how many commands the nodes passed on.
+// forwarded returns how many commands the nodes have forwarded.
 func (c *cluster) forwarded() (sum int) {
 	c.t.Helper()
 	for _, s := range c.nodes {
@@ -42,8 +42,8 @@ func (c *cluster) forwarded() (sum int) {
 	return sum
 }
 
-// The commands of a cluster-aware client go directly to an owner of the key. No node passes a
-// command on, whatever the command does to the key.
+// The commands of a cluster-aware client go directly to an owner of the key. No node forwards a
+// command, whatever the command does to the key.
 func TestClusterClient(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 5)

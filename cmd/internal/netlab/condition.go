@@ -5,23 +5,23 @@ import (
 	"time"
 )
 
-// Condition is what happens to the packets from one host to another. The zero Condition
-// passes all of them on at once.
+// Condition describes the faults of the link from one host to another. The zero Condition
+// delivers every packet at once.
 type Condition struct {
-	Cut    bool          // nothing passes, nobody is told
+	Cut    bool          // packets are dropped silently
 	Delay  time.Duration // of every packet
-	Jitter time.Duration // the most that is added to Delay at random; packets keep their order
+	Jitter time.Duration // the largest random addition to Delay; packets keep their order
 	Loss   float64       // the share of packets that are lost, 0 to 1
 	Rate   int           // bytes a second; 0: no limit
 }
 
-// wire is one direction between two hosts. Times count from the lab's begin.
+// wire is one direction of a link. Times count from the start of the lab.
 type wire struct {
 	free    time.Duration // when it has sent all packets so far
 	arrived time.Duration // when the last of them arrives
 }
 
-// send returns when a packet of that size arrives, if it does.
+// send returns when a packet of that size arrives, unless it is lost.
 func (w *wire) send(c Condition, now time.Duration, size int, rng *rand.Rand) (at time.Duration, ok bool) {
 	if c.Cut || c.Loss > 0 && rng.Float64() < c.Loss {
 		return 0, false

@@ -39,11 +39,11 @@ func Open(n int) (*Lab, error) {
 	return l, nil
 }
 
-// Run carries what the hosts send each other, until ctx ends.
+// Run switches packets between the hosts until ctx ends.
 func (l *Lab) Run(ctx context.Context) error { return l.fabric.run(ctx) }
 
-// Close gives the hosts up, after Run has returned. Commands that still run on
-// one keep its namespace, without a way out.
+// Close releases the hosts, after Run has returned. A command that still runs keeps its
+// namespace, but has no network.
 func (l *Lab) Close() error {
 	var errs []error
 	for _, h := range l.Hosts {
@@ -71,7 +71,7 @@ func (l *Lab) Between(as, bs []*Host, c Condition) {
 	l.Set(bs, as, c)
 }
 
-// Heal takes all conditions away.
+// Heal removes all faults.
 func (l *Lab) Heal() { l.Between(l.Hosts, l.Hosts, Condition{}) }
 
 // Host is one network namespace, with mounts of its own.
@@ -84,8 +84,8 @@ type Host struct {
 // Addr is the host's address.
 func (h *Host) Addr() string { return address(h.number).String() }
 
-// Do calls f in the host: what f opens, starts and mounts is on the host. f must return, and
-// must do its work on its own goroutine.
+// Do calls f inside the host: whatever f opens, starts or mounts belongs to the host. f must
+// return, and must not hand its work to another goroutine.
 func (h *Host) Do(f func() error) error { return h.ns.do(f) }
 
 // DialContext connects from the host, to an IP address.

@@ -22,7 +22,7 @@ type port interface {
 type fabric struct {
 	begin   time.Time
 	ports   []port
-	transit []*transit // by the host that they are for
+	transit []*transit // by destination host
 	seed    uint64
 
 	mu         sync.RWMutex
@@ -74,7 +74,7 @@ func (f *fabric) run(ctx context.Context) error {
 // maxPacket is what a TUN device may hand over at once.
 const maxPacket = 1 << 16
 
-// read takes what a host sends, until its port is told to stop.
+// read receives a host's packets until its port is told to stop.
 func (f *fabric) read(from int) error {
 	rng := rand.New(rand.NewPCG(f.seed, uint64(from)))
 	wires := make([]wire, len(f.ports))
@@ -103,7 +103,7 @@ func (f *fabric) read(from int) error {
 	}
 }
 
-// arrive hands a packet over when it arrives. A cut also loses packets on their way.
+// arrive delivers a packet when it is due. A cut also drops packets in flight.
 func (f *fabric) arrive(to int, p packet) {
 	if !f.condition(p.from, to).Cut {
 		f.write(to, p.bytes)

@@ -8,35 +8,35 @@ import (
 	"time"
 )
 
-// maxTransit bounds the packets on their way to one host: beyond it the newest
-// are lost, as in any switch.
+// maxTransit bounds the packets in flight to one host. Further ones are dropped, as in any
+// switch.
 const maxTransit = 8192
 
-// packet is on its way.
+// packet is a packet in flight.
 type packet struct {
 	at    time.Duration // when it arrives
 	from  int
 	bytes []byte
 }
 
-// transit holds the packets on their way to one host.
+// transit is the queue of packets in flight to one host.
 type transit struct {
 	mu      sync.Mutex
-	packets []packet // the first to arrive first
+	packets []packet // in order of arrival
 
 	wake chan struct{} // holds a value when there is a new first packet
 }
 
 func newTransit() *transit { return &transit{wake: make(chan struct{}, 1)} }
 
-// add puts a packet on its way. It reports false if there are too many.
+// add queues a packet. It reports false if the queue is full.
 func (t *transit) add(p packet) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if len(t.packets) >= maxTransit {
 		return false
 	}
-	// Behind those that arrive at the same time.
+	// After the packets that arrive at the same time.
 	i, _ := slices.BinarySearchFunc(t.packets, p.at+1, func(q packet, at time.Duration) int { return cmp.Compare(q.at, at) })
 	t.packets = slices.Insert(t.packets, i, p)
 	if i == 0 {

@@ -133,7 +133,8 @@ func TestRedisRestoresFunctions(t *testing.T) {
 	}
 }
 
-// TestRedisRestoresStreams: a stream comes back from here with its groups, and all that these have read.
+// TestRedisRestoresStreams: a stream survives a round trip through a node, with its consumer
+// groups and their state.
 func TestRedisRestoresStreams(t *testing.T) {
 	t.Parallel()
 	_, ours := runServing(t)

@@ -19,8 +19,9 @@ import (
 // eventThemes are the groups of commands whose events are compared.
 var eventThemes = append([]string{"string", "bitmap", "hyperloglog"}, likeThemes...)
 
-// TestEventsLikeRedis sends random commands, some of them in scripts, to a real redis-server and to three nodes in turn. After
-// each, a subscriber at every node has heard the same events of each key as one of Redis.
+// TestEventsLikeRedis sends random commands, some of them in scripts, to a real redis-server
+// and round-robin to three nodes. After each command, a subscriber at every node must have
+// received the same keyspace events for each key as a subscriber of Redis.
 func TestEventsLikeRedis(t *testing.T) {
 	t.Parallel()
 	n, nodes := runThree(t)
@@ -95,7 +96,7 @@ func (l launcher) runThree(t *testing.T) (nodes []*Node, all []fidelity.Dial) {
 		nodes = append(nodes, n)
 		all = append(all, func() (net.Conn, error) { return net.Dial("tcp", n.ports.Plain[0].Addr().String()) })
 	}
-	for i, n := range nodes { // one that has not heard of a join yet is settled, too
+	for i, n := range nodes { // a node that has not learned of a join yet also reports settled
 		for began := time.Now(); !reachesTwo(n) || !strings.Contains(say(t, all[i], "DCLUSTER SETTLED"), ":1"); time.Sleep(50 * time.Millisecond) {
 			if time.Since(began) > time.Minute {
 				t.Fatal(say(t, all[i], "DCLUSTER SETTLED"))

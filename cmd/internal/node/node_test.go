@@ -63,7 +63,8 @@ func (l launcher) run(t *testing.T, cfg config.Config) *Node {
 	return n
 }
 
-// When the connection of a client that has said SHUTDOWN ends, another node can have the directory.
+// By the time the connection of a client that sent SHUTDOWN closes, another node can open the
+// directory.
 func TestShutdownEndsLast(t *testing.T) {
 	t.Parallel()
 	n, dial := runServing(t)
@@ -81,7 +82,7 @@ func TestShutdownEndsLast(t *testing.T) {
 		}
 		conns[i] = c
 	}
-	io.WriteString(conns[0], "SHUTDOWN\r\n") // the other one is busy, and so holds the stop up for a moment
+	io.WriteString(conns[0], "SHUTDOWN\r\n") // the other connection is busy, and so delays the stop for a moment
 	if rest, err := io.ReadAll(conns[0]); len(rest) > 0 || err != nil {
 		t.Fatalf("SHUTDOWN answers %q, %v", rest, err)
 	}

@@ -43,8 +43,8 @@ func fillKey(t *testing.T, c *redis.Client, begin, each string, from, to int) {
 	}
 }
 
-// SORT and the commands on several sets work otherwise on keys that are too large to be copied. In a
-// script they do not, which gives the reply to expect.
+// SORT and the multi-key set commands take another path for keys that are too large to copy. In
+// a script they do not, which gives the expected reply.
 func TestExternalCommandsAnswerAsUsual(t *testing.T) {
 	t.Parallel()
 	n, _ := runServing(t)

@@ -30,8 +30,9 @@ func starts(t *testing.T, fs vfs.FS, dir string) fencing.History {
 	return r.Past
 }
 
-// Starts that fail, of which no other node has heard, take no place of those that the others know: a
-// supervisor may try a thousand times. Otherwise the directory would look like an old copy.
+// Failed starts, which no other node has heard of, do not displace the starts that the members
+// know: a supervisor may retry a thousand times. Otherwise the directory would look like a
+// stale copy.
 func TestFailedStartsLeaveNoTrace(t *testing.T) {
 	t.Parallel()
 	cfg := config.Default()

@@ -19,8 +19,8 @@ const simulator = "github.com/dynaring/dynaring/cmd/internal/sim"
 //go:embed testdata/port
 var port embed.FS
 
-// ported are the modules that do not build for wasip1 as they are, each with
-// the folder of files that it lacks, or has in a form that does not build.
+// ported are the modules that do not build for wasip1, each with the folder of files that are
+// added or replaced to make it build.
 var ported = []struct{ module, files string }{
 	{"github.com/cockroachdb/pebble/v2", "testdata/port/pebble"},
 	{"github.com/hashicorp/go-sockaddr", "testdata/port/sockaddr"},
@@ -61,8 +61,8 @@ func build(ctx context.Context, dir, pkg, binary string) error {
 	return err
 }
 
-// portModule copies a module of the build list to the folder to, and what is in
-// files over the copy.
+// portModule copies a module of the build list to the folder to, and overlays the copy with
+// files.
 func portModule(ctx context.Context, module, files, to string) error {
 	out, err := goCommand(ctx, nil, "mod", "download", "-json", module)
 	if err != nil {

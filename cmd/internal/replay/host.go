@@ -19,15 +19,14 @@ import (
 )
 
 const (
-	// memoryPages is what a run may take of memory: 2 GiB in pages of 64 KiB.
+	// memoryPages is a run's memory limit: 2 GiB in pages of 64 KiB.
 	memoryPages = 2 << 30 >> 16
-	// gcPercent is the guest's GOGC: collecting is what costs most there.
+	// gcPercent is the guest's GOGC: garbage collection is its largest cost.
 	gcPercent = "400"
-	// tick is what a look at a clock takes, in ns. Clocks must move, or what
-	// waits for them with its eyes open never ends; a run that takes minutes
-	// looks at them some ten million times.
+	// tick is how far each reading advances the clock, in ns. Without it a busy wait would
+	// never end. A run of some minutes reads the clock about ten million times.
 	tick = 100
-	// epoch is the wall clock's beginning, in seconds of Unix time.
+	// epoch is the wall clock's initial value, in Unix seconds.
 	epoch = 1_700_000_000
 
 	historyFile = "history"
@@ -39,8 +38,8 @@ type host struct {
 	program wazero.CompiledModule
 }
 
-// newHost compiles the program in the file binary. If cache is not empty it is
-// a folder in which the compiled code is kept, and found again.
+// newHost compiles the program in the file binary. cache, if not empty, is a folder that caches
+// the compiled code.
 func newHost(ctx context.Context, binary, cache string) (*host, error) {
 	code, err := os.ReadFile(binary)
 	if err != nil {
@@ -67,16 +66,15 @@ func newHost(ctx context.Context, binary, cache string) (*host, error) {
 
 func (h *host) close(ctx context.Context) error { return h.runtime.Close(ctx) }
 
-// execution is what a run leaves behind.
+// execution is the output of a run.
 type execution struct {
 	output  []byte // stdout and stderr, as they were written
 	history []byte // the file that it wrote as /history; nil if it wrote none
 	exit    uint32
 }
 
-// run runs the program in a world of its own, in which all that is drawn is
-// drawn from order. Its files are in dir while it runs. An error is the host's:
-// a program that fails has an exit code.
+// run runs the program in a fresh environment whose randomness is seeded with order. Its files
+// are in dir while it runs. An error is the host's own: a program that fails has an exit code.
 func (h *host) run(ctx context.Context, dir string, order uint64, args ...string) (e execution, err error) {
 	files, err := os.MkdirTemp(dir, "files-")
 	if err != nil {
@@ -89,7 +87,7 @@ func (h *host) run(ctx context.Context, dir string, order uint64, args ...string
 	var c clock
 	var output bytes.Buffer
 	config := wazero.NewModuleConfig().
-		WithName(""). // or it could be run once only
+		WithName(""). // otherwise it could be run only once
 		WithArgs(append([]string{"sim.test"}, args...)...).
 		WithEnv("PWD", "/").WithEnv("GOGC", gcPercent).WithEnv("GOTRACEBACK", "all").
 		WithStdout(&output).WithStderr(&output).
@@ -115,8 +113,8 @@ func (h *host) run(ctx context.Context, dir string, order uint64, args ...string
 	return e, nil
 }
 
-// clock is the time of one run, in ns since its beginning. It is what the
-// program has slept, and a tick for every look at it.
+// clock is the time of one run, in ns since its start: the sum of the program's sleeps, plus a
+// tick for every reading.
 type clock int64
 
 func (c *clock) sleep(ns int64) { *c += clock(max(ns, 0)) }

@@ -39,7 +39,8 @@ func startHost(t *testing.T, pkg string) *host {
 	return h
 }
 
-// TestWorld: whatever Go draws is drawn from the order, and takes no real time.
+// TestWorld: all of the Go runtime's randomness follows from the order, and sleeping takes no
+// real time.
 func TestWorld(t *testing.T) {
 	t.Setenv("DYNARING_SECRET", "of the machine")
 	h := startHost(t, "./testdata/guest")
@@ -77,14 +78,13 @@ func TestWorld(t *testing.T) {
 const (
 	cheap = "-sim.cost=20m"
 	tries = 100
-	// telling is how many lines make a history one that shows anything: in a round
-	// this short clients may not come to it.
+	// telling is how many lines a history needs to be meaningful: in so short a round, clients
+	// may hardly get to run.
 	telling = 100
 )
 
-// TestReplay runs the simulator: every byte of what is printed, of the history
-// and of the nodes' logs is the same in every run of a seed, whether the laws
-// hold or not.
+// TestReplay runs the simulator: its output, the history and the nodes' logs are identical in
+// every run of a seed, whether the invariants hold or not.
 func TestReplay(t *testing.T) {
 	h := startHost(t, simulator)
 	t.Run("sound", func(t *testing.T) { t.Parallel(); replaySound(t, h) })
@@ -117,11 +117,11 @@ func replaySound(t *testing.T, h *host) {
 	}
 }
 
-// lost is what a run on disks that lie says: a write has been lost, or the disks
-// are found out by a seal.
+// lost matches the report of a run on lying disks: a write was lost, or a checksum exposed the
+// disk.
 var lost = regexp.MustCompile(`no disk holds|its files are damaged`)
 
-// replayFailing runs a seed on disks that lie: what it loses it loses every time.
+// replayFailing runs a seed on lying disks: it loses the same writes every time.
 func replayFailing(t *testing.T, h *host) {
 	o := options{seed: 1, orders: 1, times: 2}
 	for range tries {
@@ -140,7 +140,7 @@ func replayFailing(t *testing.T, h *host) {
 	t.Error("disks that lie lose nothing")
 }
 
-// firstCheap runs the first seed that is cheap, from o.seed on, which it becomes.
+// firstCheap runs the first cheap seed from o.seed on, and stores it in o.seed.
 func (o *options) firstCheap(t *testing.T, h *host, args ...string) (string, error) {
 	t.Helper()
 	for range tries {

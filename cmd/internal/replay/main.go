@@ -15,8 +15,8 @@ import (
 	"time"
 )
 
-// longest is what one run may take of real time. It is no part of a run: a
-// program that never ends can only be ended together with this one.
+// longest is the real-time limit of one run. It is enforced from outside: a guest that never
+// ends can be stopped only by ending this process.
 const longest = time.Hour
 
 type options struct {
@@ -89,9 +89,9 @@ func (o options) do(ctx context.Context, dir string, to io.Writer) (err error) {
 	return o.runs(ctx, h, dir, to)
 }
 
-// runs tries one order after the other until one fails, and that one or the
-// last as often as asked for. It fails if the run does, or is not the same
-// every time; args are further ones of the simulator.
+// runs tries one order after another until one fails, and repeats that order, or the last, as
+// often as asked. It fails if the run fails or its executions differ. args are further
+// arguments of the simulator.
 func (o options) runs(ctx context.Context, h *host, dir string, to io.Writer, args ...string) error {
 	order, last := o.order, o.order+uint64(o.orders)-1
 	first, err := o.once(ctx, h, dir, order, args)
@@ -135,14 +135,14 @@ func (o options) once(ctx context.Context, h *host, dir string, order uint64, ar
 		fmt.Sprintf("-sim.seed=%d", o.seed), "-sim.log=/" + historyFile, "-sim.again=" + command(o.seed, order)}, args...)...)
 }
 
-// digest tells executions of different processes apart.
+// digest identifies an execution, for comparison across processes.
 func (e execution) digest() []byte {
 	h := sha256.New()
 	fmt.Fprintf(h, "%d %d\n%s%s", e.exit, len(e.output), e.output, e.history)
 	return h.Sum(nil)[:8]
 }
 
-// differs says where two executions part; it is empty where they do not.
+// differs describes the first difference between two executions; "" if there is none.
 func (e execution) differs(f execution) string {
 	if e.exit != f.exit {
 		return fmt.Sprintf("exit codes %d and %d", e.exit, f.exit)
@@ -162,7 +162,7 @@ func (e execution) differs(f execution) string {
 	return ""
 }
 
-// command is what repeats a run, for people.
+// command returns the command line that repeats a run.
 func command(seed, order uint64) string {
 	return fmt.Sprintf("make replay SEED=%d ORDER=%d", seed, order)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// TestAudit changes the disks of a cluster in every way that a law forbids, and demands that
-// Audit finds each change.
+// TestAudit corrupts the disks of a cluster in every way that an invariant forbids, and
+// requires that Audit finds each change.
 func TestAudit(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1)
 	synctest.Test(t, func(t *testing.T) {

@@ -146,8 +146,9 @@ func readReply(in *bufio.Reader) (any, error) {
 	return line[1:], nil
 }
 
-// No client goes on with an old value from its cache once a newer one was acknowledged, whichever nodes the two use: not at all
-// while nothing fails, for a second at most when something does, and never in the end.
+// No client keeps using a stale cached value once a newer one was acknowledged, whichever nodes
+// reader and writer use: not at all without faults, for at most a second during a fault, and
+// never in the end.
 func TestCachedValuesAreForgotten(t *testing.T) {
 	const messages = 3 * time.Millisecond // until a client has what was sent to it
 	var keys []string

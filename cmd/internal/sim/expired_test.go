@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// What is written to a large hash after all of it has expired is there, and counted, until it is removed.
-// The expired fields are still stored, and edits meet some of them by chance.
+// Fields written to a large hash after all of it has expired are visible, and counted, until
+// they are removed. The expired fields are still stored, and edits come across some of them.
 func TestLargeAfterExpiry(t *testing.T) {
 	inCluster(t, []string{"n1", "n2", "n3"}, func(_ *Cluster, ask func(string, ...string) (any, error)) {
 		do := func(at string, words ...string) string {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// FLUSHALL deletes what only an owner that is away, and who stands in for it, have heard of.
+// FLUSHALL also deletes a key that only an unreachable owner and its fallback hold.
 func TestFlushedHints(t *testing.T) {
 	names := []string{"n1", "n2", "n3", "n4", "n5"}
 	for _, write := range []string{"HINCRBY % f 5", "HSET % f 5", "SADD % f", "INCRBY % 5"} {

@@ -27,9 +27,10 @@ var throughOne = []string{
 	"SET % 1; RENAME % %x; DEL %x; EXISTS % %x",
 }
 
-// Two nodes do not reach two others, and the fifth reaches all. Some of them are far away from it, so it
-// has blind writes run elsewhere than commands that read first. What a client sends to the fifth node
-// works as if there were no cut: from the first moment on, when nobody knows of the cut yet.
+// Two nodes are partitioned from two others, and the fifth, the hub, reaches all. Some nodes
+// have high latency to the hub, so it forwards blind writes to other owners than
+// read-modify-writes. Requests to the hub behave as if there were no partition, from the first
+// moment on, before any node has detected it.
 func TestOneNodeJoinsTwoHalves(t *testing.T) {
 	var long strings.Builder // enough for fields that have rows of their own
 	for i := range 100 {
@@ -69,7 +70,7 @@ func TestOneNodeJoinsTwoHalves(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		for i := range 800 { // until the fifth node knows who is far away
+		for i := range 800 { // until the hub has measured the latencies
 			do("SET % 1", fmt.Sprint("warm", i))
 			time.Sleep(5 * time.Millisecond)
 		}

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// After a crash a node goes on under its next incarnation. It goes on under one far away only if it cannot ask all
-// members whether it has a double, and not because others pass commands on to it before it has.
+// After a crash a node continues under its next incarnation. It jumps to a distant incarnation
+// only if it cannot ask all members whether a copy of it runs, and not because commands are
+// forwarded to it before it has asked.
 func TestNextIncarnationAfterACrash(t *testing.T) {
 	inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		c.Net.SetDelay("n1", "n3", 40*time.Millisecond, 50*time.Millisecond)

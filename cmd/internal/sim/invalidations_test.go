@@ -158,7 +158,8 @@ func TestOneInvalidationWithoutAnOwner(t *testing.T) {
 	})
 }
 
-// A node of the last release reports without digests, and its clients hear of each copy. So do those of the other nodes.
+// A node of peer version 3 reports changes without digests, so its clients get an invalidation
+// for each replica. So do the clients of the other nodes.
 func TestInvalidationsWithOlderNode(t *testing.T) {
 	names := []string{"n1", "n2", "n3"}
 	inCluster(t, names, func(c *Cluster, _ func(string, ...string) (any, error)) {
@@ -267,7 +268,8 @@ func TestOwnPipelineUnderNoLoop(t *testing.T) {
 	})
 }
 
-// A client that has read the old value again, from an owner that lags, is told when that owner has the new one, whatever brings it.
+// A client that has read the old value again, from a lagging owner, gets an invalidation when
+// that owner receives the new value, by whatever path.
 func TestOldValueReadAgain(t *testing.T) {
 	for name, read := range map[string]string{"R = 1": "DGET k R 1", "local": "DGET k LOCAL"} {
 		for _, fault := range []string{"slow n1 n3 50ms 50ms", "cut n1|n3"} {

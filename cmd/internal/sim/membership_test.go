@@ -15,8 +15,8 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// Two operators ask two members to leave at the same moment, in a cluster with one node more
-// than a key has copies. One node leaves, and the other operator is told that his node stays.
+// Two operators ask two members to leave at the same moment, in a cluster with N+1 nodes. One
+// node leaves, and the other operator is told that the second node stays.
 func TestTwoLeavesAtOnce(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1)
 	synctest.Test(t, func(t *testing.T) {
@@ -56,9 +56,9 @@ func TestTwoLeavesAtOnce(t *testing.T) {
 	})
 }
 
-// Two nodes were removed while they were dead, and are started again when no other node is
-// there to tell them. They take writes. When they are told, they stop, and leave a file with
-// the writes that they took since the removal, and nothing older.
+// Two nodes were removed while they were dead, and restart when no member is up to tell them.
+// They accept writes. When they learn of their removal, they stop and leave a file with the
+// writes since the removal, and nothing older.
 func TestLateWritesOfRemovedNodes(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1)
 	synctest.Test(t, func(t *testing.T) {

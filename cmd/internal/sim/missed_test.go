@@ -8,10 +8,10 @@ import (
 	"time"
 )
 
-// A node that has missed what was done at others, and has not been repaired yet, answers and changes a
-// collection as if it had seen it. In the lines, % stands for the key, and @ for one of another slot.
+// A node that has missed writes, and has not been repaired yet, reads and changes a collection
+// as if it had seen them. In the lines, % stands for the key, and @ for a key of another slot.
 var missed = []struct{ before, away, after string }{
-	// What replaces or reads the whole key, next to what names fields of it.
+	// Commands on the whole key, mixed with commands on its fields.
 	{"HSET % a 1 b 1", "HSET % old 1", "MULTI; DEL %; HSET % x 1"},
 	{"HSET % a 1 b 1", "HSET % old 1", "DEL %; HSET % x 1"},
 	{"HSET % a 1 b 1", "HSET % old 1", "MULTI; HSET % x 1; DEL %"},
@@ -166,7 +166,7 @@ func ownersOf(t *testing.T, ask func(string, ...string) (any, error), key string
 	return names
 }
 
-// A SET replaces a counter also while its node cannot reach the one that has counted.
+// A SET replaces a counter even while its node cannot reach the node that did the increments.
 func TestSetReplacesMissedCounter(t *testing.T) {
 	inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		for at := range 2 {

@@ -31,8 +31,8 @@ var (
 	shortSeeds = []uint64{2, 17, 59, 24, 47, 53}
 )
 
-// hang is how long a run may take in real time: a bubble in which somebody
-// waits with a lock held stands still for ever. Fifty nodes on a busy machine take minutes.
+// hang is a run's limit in real time: a bubble in which a goroutine waits with a lock held
+// stops for ever. Fifty nodes on a busy machine take minutes.
 const hang = 10 * time.Minute
 
 // watch ends the program and prints all stacks if a run hangs, unless stop is called before
@@ -44,7 +44,7 @@ func watch(what string) (stop func() bool) {
 	}).Stop
 }
 
-// TestRandom runs random faults under a random load and checks the laws.
+// TestRandom runs random faults under a random load and checks the invariants.
 func TestRandom(t *testing.T) {
 	seeds := fixedSeeds
 	switch {
@@ -87,7 +87,7 @@ func (r Run) costs() time.Duration {
 	return idle + time.Duration(r.Nodes)*r.Linger + joins + requests*100*time.Millisecond
 }
 
-// randomRun returns how many changes of the members took effect, by their kinds.
+// randomRun returns how many membership changes took effect, by kind.
 func randomRun(t *testing.T, r Run) map[string]int {
 	if r.Lying = *simLie; *simMost != 0 {
 		r.Length = min(r.Length, *simMost)
@@ -125,8 +125,8 @@ func randomRun(t *testing.T, r Run) map[string]int {
 	return res.Changes
 }
 
-// again says how to repeat the run of a seed. Here goroutines take turns in any order. Only
-// under cmd/internal/replay does a seed always give the same execution.
+// again says how to repeat the run of a seed. Natively, goroutines interleave in any order.
+// Only under cmd/internal/replay does a seed always give the same execution.
 func again(seed uint64) string {
 	if *simAgain != "" {
 		return *simAgain
@@ -136,10 +136,10 @@ func again(seed uint64) string {
     looks for an order of goroutines in which it fails every time`, seed, seed)
 }
 
-// maxAlike is how many similar broken laws are shown.
+// maxAlike is how many similar violations are shown.
 const maxAlike = 3
 
-// someOf leaves out broken laws that are similar to maxAlike others.
+// someOf leaves out violations that are similar to maxAlike others.
 func someOf(broken []string) (some []string) {
 	alike, more := map[string]int{}, 0
 	for _, b := range broken {

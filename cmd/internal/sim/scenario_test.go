@@ -19,62 +19,55 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
-// TestScenario plays the scenarios in testdata/scenario, a cluster a file. A
-// line of Cluster.Fault does what it says there; besides these there are
+// TestScenario plays the scenarios in testdata/scenario, one cluster per file. A scenario may
+// use the lines of Cluster.Fault, and these:
 //
 //	cluster nodes=3 [n=3] [r=2] [w=2] [durability=always] [sync=5ms] [clock-max=10] [max-siblings=128] [together]
-//	    starts nodes n1, n2, …, one after the other or all together, and waits
-//	    until they serve
+//	    starts nodes n1, n2, …, one at a time or all together, and waits until they serve
 //	new nodes=3 […]
-//	    starts nodes of which no cluster has been made yet; each knows of all
+//	    starts nodes that list each other in --join, but founds no cluster
 //	init n1 [n2 …]
-//	    has these nodes found the cluster, all at the same time, and shows who could
-//	    not
+//	    asks these nodes at the same time to found the cluster, and shows which failed
 //	do c1 n1 [rounds=1] [every=0s]
-//	    has a client send the lines below to a node, one after the other, and
-//	    shows the replies, of several rounds the last one's. In them $NAME stands for a context that the reply to
-//	    a line "NAME = DGET …" or "NAME = DPUT …" brought.
+//	    has a client send the lines below to a node, and shows the replies of the last round.
+//	    $NAME stands for the context returned by a line "NAME = DGET …" or "NAME = DPUT …"
 //	local KEY
-//	    shows what each running node itself holds, by DGET LOCAL
+//	    shows each running node's own copy, by DGET LOCAL
 //	held KEY
-//	    shows what each node's disk holds of a key, for itself and for others
+//	    shows what each disk holds of a key, as a cell and as hints
 //	stores
 //	    shows how many cells are on each disk, and how many of them are dead
 //	explain n1 KEY
-//	    shows what a node says of each replica, by DEXPLAIN
+//	    shows a node's reply to DEXPLAIN
 //	info n1 WORD…
 //	    shows the lines of a node's INFO whose names contain one of the words
 //	status n1 WORD…
 //	    shows these entries of a node's DCLUSTER STATUS
 //	members n1
-//	    shows what a node knows of the members' shares
+//	    shows the members' slots, as a node sees them
 //	ended n1
 //	    shows why a node has stopped by itself
 //	load [clients=4] [keys=3] [for=10s] [fresh] [blind] [together] [background]
-//	    lets clients write and read at random; faults go on, none is added;
-//	    fresh: keys are used for a while, and then deleted; blind: nothing is
-//	    read before it is written; together: in transactions; background: it goes on while the lines below
-//	    are played
+//	    runs a random workload under the current faults. fresh: keys are used for a while,
+//	    then deleted; blind: only blind writes; together: in transactions; background: it
+//	    continues while the lines below are played
 //	blame [writes] [n1 …]
-//	    waits for the load's end and shows what failed, and what took longer
-//	    than a request may, but for what the named nodes were asked; writes:
-//	    of writes only. That a node hangs up when it has left is nobody's fault
+//	    waits for the load to end, and shows the requests that failed or exceeded the timeout,
+//	    except those sent to the named nodes or to a node that has left; writes: only writes
 //	copies start
-//	    starts a copy of each disk that was kept, at other addresses
+//	    starts a node from each disk snapshot, at other addresses
 //	copies stop
-//	    stops them, and tells how many had gone on until then
+//	    stops these copies, and shows how many were still running
 //	settled
-//	    waits until the cluster says that it has settled
+//	    waits until the cluster reports that it has converged
 //	sleep 1s
 //	after 1s reset a b
-//	    does something to the network, of the above, while the lines below are
-//	    played
+//	    schedules a network fault while the lines below are played
 //	ready
 //	    waits until all running nodes serve and see each other
 //	check
-//	    heals and starts everything, waits until it has settled, and checks the
-//	    laws: on the disks, on what is read then, and on what the clients of
-//	    load were told
+//	    heals and starts everything, waits for convergence, and checks the invariants: on the
+//	    disks, on the final reads, and on the history of the load
 func TestScenario(t *testing.T) {
 	datadriven.Walk(t, "testdata/scenario", func(t *testing.T, path string) {
 		name := filepath.Base(path)

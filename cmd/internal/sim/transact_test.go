@@ -28,7 +28,7 @@ type bank struct {
 	mu       sync.Mutex
 	outcomes map[string]Outcome // of transfers, by their names
 	counted  int                // times that a client was told that its number was written
-	unsure   int                // times that nobody knows
+	unsure   int                // times that the outcome was uncertain
 }
 
 const (
@@ -189,7 +189,7 @@ func (b *bank) check(client *Client) {
 	}
 	for what, all := range map[string][]string{"lists": lists, "sets": sets} {
 		slices.Sort(all)
-		if b.one && len(all) != elements || len(slices.Compact(all)) != elements { // two sides may move one element to two places
+		if b.one && len(all) != elements || len(slices.Compact(all)) != elements { // two sides of a network partition may move one element to two places
 			b.t.Errorf("the %s have %v", what, all)
 		}
 	}
@@ -199,8 +199,8 @@ func (b *bank) check(client *Client) {
 	b.t.Logf("transfers: %v; counted %d, unsure %d", count, b.counted, b.unsure)
 }
 
-// Transactions over several slots take effect as a whole or not at all, whatever happens to the nodes. While no node
-// fails, they run one after the other, also while nodes are stopped and started again.
+// Cross-slot transactions are atomic, whatever happens to the nodes. While no node fails they
+// are also serializable, including during clean restarts.
 func TestBank(t *testing.T) {
 	seeds := []uint64{0, 1, 2, 3}
 	if testing.Short() {
@@ -225,7 +225,7 @@ func runBank(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 5))
 	b := &bank{t: t, calm: seed%8 == 0, one: seed%8 == 0 || seed%8 == 3, outcomes: map[string]Outcome{}}
 	disks, slowest := rng.IntN(2) == 0, 10*time.Millisecond
-	if disks { // a disk that was full gives room back: that syncs with Pebble's locks held, so virtual time would stand still
+	if disks { // a full disk regains space: that syncs with Pebble's locks held, so virtual time would stop
 		slowest = 0
 	}
 	b.c = NewCluster(Options{Seed: seed, SyncLow: slowest / 10, SyncHigh: slowest, Configure: func(_ string, cfg *config.Config) {
@@ -284,7 +284,7 @@ func runBank(t *testing.T, seed uint64) {
 	if err := b.c.Repair(); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(20 * time.Second) // old transactions are brought to their end
+	time.Sleep(20 * time.Second) // in-doubt transactions are recovered
 	if err := b.c.AwaitSettled(); err != nil {
 		t.Fatal(err)
 	}

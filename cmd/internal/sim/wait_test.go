@@ -23,7 +23,7 @@ func (s *scenario) wait(client, node, command string) error {
 	return nil
 }
 
-// hear returns what a waiting client is answered soon.
+// hear returns the reply that a blocked client receives soon.
 func (s *scenario) hear(client string) string {
 	select {
 	case reply := <-s.waiting[client]:

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// three returns a status of three members that are well, with some changes. Each change is a
+// three returns the status of three healthy members, with some changes. Each change is a
 // member, a field and its value.
 func three(t *testing.T, changes ...any) status {
 	t.Helper()
@@ -37,13 +37,13 @@ func three(t *testing.T, changes ...any) status {
 	return s
 }
 
-// and adds why members are apart.
+// and adds a message about incompatible members.
 func (s status) and(why string) status {
 	s.incompatible = append(s.incompatible, why)
 	return s
 }
 
-// seenBy returns how others see a member: names and states in turn.
+// seenBy returns how other members see a member, as alternating names and states.
 func seenBy(words ...any) (out []any) {
 	for i := 0; i < len(words); i += 2 {
 		out = append(out, []any{words[i], words[i+1]})
@@ -51,7 +51,8 @@ func seenBy(words ...any) (out []any) {
 	return out
 }
 
-// reunions returns with whom a member compares: names, slots, and how many are done.
+// reunions returns a member's resyncs: for each peer its name, the slots, and how many are
+// done.
 func reunions(words ...any) (out []any) {
 	for i := 0; i < len(words); i += 3 {
 		out = append(out, []any{"with", words[i], "slots", int64(words[i+1].(int)), "done", int64(words[i+2].(int))})
@@ -67,8 +68,8 @@ func TestFindings(t *testing.T) {
 	for name, c := range map[string]struct {
 		s    status
 		want severity
-		line string   // begins like this
-		more []string // what else is told, in order
+		line string   // the prefix of the headline
+		more []string // the further findings, in order
 	}{
 		"well":       {three(t), healthy, "All is well: 3 nodes, 3 copies of every key", nil},
 		"one of two": {status{about: []pair{{"n", int64(3)}}, members: three(t).members[:1]}, healthy, "All is well: 1 node, 1 copy of every key; with 2 more nodes there would be 3", nil},

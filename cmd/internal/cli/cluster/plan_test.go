@@ -61,7 +61,7 @@ The fullest node would own 1.00 times the mean of its weight (now 1.00).
 	}
 }
 
-// How long it takes is told where next to nothing moves, too, unless it is not known.
+// The duration is printed even if almost nothing moves, unless it is unknown.
 func TestPrintPlanThatMovesLittle(t *testing.T) {
 	for ms, want := range map[int64]string{
 		-1:   "About 3.0 KiB would move.",
@@ -77,7 +77,7 @@ func TestPrintPlanThatMovesLittle(t *testing.T) {
 	}
 }
 
-// Flags may stand before, between and behind the words.
+// Flags may come before, between and after the positional arguments.
 func TestWordsFirst(t *testing.T) {
 	for _, line := range [][]string{{"join", "n4", "--zone", "b"}, {"join", "--zone", "b", "n4"}, {"--zone", "b", "join", "n4"}} {
 		fs := flag.NewFlagSet("", flag.ContinueOnError)

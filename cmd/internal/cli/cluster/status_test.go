@@ -5,8 +5,7 @@ import (
 	"testing"
 )
 
-// aStatus is a status in which n2 does not answer, and n3 has a version that reports nothing
-// about itself.
+// aStatus is a status in which n2 does not answer, and n3 reports nothing about itself.
 func aStatus(t *testing.T) status {
 	t.Helper()
 	members, err := records([]any{

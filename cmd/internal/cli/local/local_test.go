@@ -40,8 +40,8 @@ func (l *lockedBuffer) String() string {
 	return l.b.String()
 }
 
-// The nodes of this fleet are shells. The test checks which of them are started again, what
-// the user is told, and that nothing is left running.
+// The nodes of this test are shells. It checks which of them are restarted, what the user is
+// told, and that nothing is left running.
 func TestSupervisorRestartsCrashedNodes(t *testing.T) {
 	runtime.LockOSThread() // the children die with the thread that started them
 	defer runtime.UnlockOSThread()
@@ -102,8 +102,8 @@ func TestSupervisorRestartsCrashedNodes(t *testing.T) {
 	}
 }
 
-// A hangup is for the nodes, which reload their settings; but when the terminal is gone, and with it
-// Ctrl-C, the nodes stop.
+// SIGHUP is forwarded to the nodes, which reload their settings. But if the terminal is gone,
+// and with it Ctrl-C, the nodes are stopped.
 func TestSupervisorForwardsHangups(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -127,7 +127,7 @@ func TestSupervisorForwardsHangups(t *testing.T) {
 	}
 }
 
-// A fleet ends when none of its nodes is left.
+// The supervisor ends when no node is left.
 func TestSupervisorEndsWithItsLastNode(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
-// A file that is no configuration is called what it is.
+// The error for a file that is not a configuration says what kind of file it is.
 func TestNoConfigFile(t *testing.T) {
 	t.Parallel()
 	const redisData = "holds the data of a Redis"

@@ -28,8 +28,8 @@ func TestSmallestLimit(t *testing.T) {
 	}
 }
 
-// TestUsualCache: the nodes of a machine share what one node would take, and each gets enough. In a
-// small container the caches are as small as they have to be, or the start says what is missing.
+// TestUsualCache: the nodes of a machine share the cache that one node would get, and each gets
+// a minimum. In a small container the caches shrink to fit, or startup warns.
 func TestUsualCache(t *testing.T) {
 	const MiB = 1 << 20
 	for _, c := range []struct {

@@ -109,7 +109,7 @@ func TestConfigFileEncodings(t *testing.T) {
 	}
 }
 
-// What cannot be meant is named.
+// Typographic quotes and no-break spaces are reported.
 func TestRedisConfTypeset(t *testing.T) {
 	for text, want := range map[string]string{
 		"port\u00a06380":             "redis.conf:2: it has a no-break space",
@@ -150,7 +150,7 @@ func TestRewriteRedisConf(t *testing.T) {
 	})
 }
 
-// FuzzRedisConf: no text makes the reader panic, and every mistake has its place.
+// FuzzRedisConf: no text makes the reader panic, and every error names its file and line.
 func FuzzRedisConf(f *testing.F) {
 	f.Add("port 6380\nrequirepass \"a\\x00b\"\nsave 900 1\nuser default on nopass +@all\n")
 	f.Add("bind * -::*\nappendonly yes\ndir ''\nreplicaof no one\nclient-output-buffer-limit pubsub 1 1 1")

@@ -46,7 +46,7 @@ func (l *noted) take() string {
 	return l.b.String()
 }
 
-// New files are taken up while the node runs. What is of no use is reported once, and changes
+// New files are loaded while the node runs. Invalid files are reported once, and change
 // nothing.
 func TestCertificatesAreReloaded(t *testing.T) {
 	f := someFiles(t)

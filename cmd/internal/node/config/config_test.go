@@ -118,8 +118,8 @@ func TestProtectedAddresses(t *testing.T) {
 	}
 }
 
-// Every address of --addr has one of the cluster view beside it, and localhost stands for both
-// addresses that clients take it for.
+// Every address of --addr has a corresponding cluster-view address, and localhost stands for
+// both loopback addresses.
 func TestSeveralAddresses(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"127.0.0.1:1 127.0.0.1:3001":                                               func(c *Config) { c.Addr = "127.0.0.1:1" },

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// A node that others on other machines could not find does not start, and the error has an address
-// that may be the right one. Names that cannot be looked up prove nothing.
+// A node that other machines could not reach does not start, and the error suggests an address.
+// Names that do not resolve prove nothing.
 func TestReachable(t *testing.T) {
 	hosts := map[string]string{
 		"box-1": "127.0.1.1", "box-2": "10.0.0.2", "alias": "127.0.0.1", "good": "10.0.0.1", "localhost": "127.0.0.1",
@@ -34,7 +34,7 @@ func TestReachable(t *testing.T) {
 		{"0.0.0.0:6379", "box-1", "box-2:7379", false},
 		{"good:6379", "", "good:7379,box-2:7379", true},
 		{"0.0.0.0:6379", "10.0.0.1", "box-2:7379", true},
-		{"127.0.0.1:6379", "203.0.113.1", "box-2:7379", true}, // a port that is passed on
+		{"127.0.0.1:6379", "203.0.113.1", "box-2:7379", true}, // a forwarded port
 		{"127.0.0.1:6379", "", "127.0.0.1:7379,127.0.0.2:7379", true},
 		{"127.0.0.1:6379", "", "10.0.0.1:7379", true}, // on this machine, too
 		{"alias:6379", "", "alias:7379,box-1:7379", true},

@@ -8,7 +8,8 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// What a replica that does not answer holds is not known, which is not the same as nothing.
+// A replica that does not answer is shown as unknown, which differs from a replica without the
+// key.
 func TestExplainHolding(t *testing.T) {
 	e := New(nil, nil)
 	if got, want := e.describe(holding{Hints: 1}, nil), (proto.Map{"clocks", []string(nil), "digest", nil, "hints", 1, "hinted-clocks", []string(nil)}); !reflect.DeepEqual(got, want) {

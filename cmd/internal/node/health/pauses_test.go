@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// A pause counts for what was begun before it, from its first moment on, and for nothing later.
+// A pause applies to requests that began before it, from its first moment on, and to no later
+// request.
 func TestPauseMonitor(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

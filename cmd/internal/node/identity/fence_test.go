@@ -7,7 +7,7 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// A node that has ended, and was started at another address soon after its last start, is no copy.
+// A node that has ended and was soon restarted at another address is not taken for a copy.
 func TestStillRuns(t *testing.T) {
 	t.Parallel()
 	const actor, earlier, next = 7, 2, 3

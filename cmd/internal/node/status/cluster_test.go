@@ -43,7 +43,7 @@ func expect(t *testing.T, what, got, want string) {
 	}
 }
 
-// What a member that does not answer is not known by is -1, or null.
+// The values of a member that does not answer are -1, or null.
 func TestDescribe(t *testing.T) {
 	c, v := oneOfThree(t)
 	full := time.UnixMilli(1_700_000_000_000)
