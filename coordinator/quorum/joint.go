@@ -36,15 +36,15 @@ func (t *tally) jointVotes(set uint64) int {
 }
 
 // jointGroups returns the groups of a preference's slots for a quorum of need: position 0
-// is this node, i+1 is others[i]. It is nil where the slots do not change hands.
-func (q *Quorums) jointGroups(p *ring.Preference, need int, others []string) *[]ownerGroup {
+// is first, i+1 is others[i]. It is nil where the slots do not change hands.
+func jointGroups(p *ring.Preference, need int, first string, others []string) *[]ownerGroup {
 	if p.Groups == nil {
 		return nil
 	}
 	groups := make([]ownerGroup, len(p.Groups))
 	for i, g := range p.Groups {
 		groups[i] = ownerGroup{need: min(need, g.Width), width: g.Width}
-		if slices.Contains(g.Owners, q.router.Self()) {
+		if slices.Contains(g.Owners, first) {
 			groups[i].members = bit(0)
 		}
 		for at, o := range others {

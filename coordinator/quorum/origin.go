@@ -54,8 +54,8 @@ func (d *writeDriver) awaitedOrigin(owners []string, need int) uint64 {
 // awaitCounters has a group wait for all owners in the same way if one of its keys becomes a counter. The
 // next SET of the key may run at any owner, and replaces the increments only if that owner knows that there
 // are some.
-func (d *writeDriver) awaitCounters(g *writeGroup) {
-	if g.tally.need < 2 || !slices.ContainsFunc(d.cells, func(kc wire.KeyedCell) bool { return kc.Cell.BeginsToCount() }) {
+func (d *writeDriver) awaitCounters(g *writeGroup, cells []wire.KeyedCell) {
+	if g.tally.need < 2 || !slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return kc.Cell.BeginsToCount() }) {
 		return
 	}
 	for pos := range g.legs {

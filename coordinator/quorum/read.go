@@ -231,7 +231,7 @@ func (q *Quorums) newPoll(v *route.View, p *ring.Preference, need int, sender st
 		owners |= bit(0)
 	}
 	t := newTally(need, owners)
-	t.groups = q.jointGroups(p, need, targets)
+	t.groups = jointGroups(p, need, q.router.Self(), targets)
 	return poll{self: q.router.Self(), origin: sender, tally: t, owners: owners, proxied: through, targets: targets, fallbacks: p.Fallbacks()}
 }
 

@@ -117,26 +117,28 @@ func (d *writeDriver) replicateGroup(g int) {
 		d.Mu.Unlock()
 		return
 	}
-	now, first := time.Now(), len(d.legs)
-	group.transferTime, group.expires = route.TransferTime(len(group.body)), d.appliedAt.Add(wire.OpLifetime)
-	for _, u := range group.piggybacked {
-		group.expires = route.Earlier(group.expires, u.expires)
-	}
-	d.q.Counters.Missed.Add(uint64(group.lostPending + group.start(now, d.q.router)))
-	d.awaitCounters(group)
-	d.makeLegs(g, now)
+	first := len(d.legs)
+	d.startCopies(g, d.cells, route.TransferTime(len(group.body)))
 	legs := d.legs[first:]
 	d.Mu.Unlock()
 	d.sendLegs(legs)
 }
 
-// maxSlotFrameBytes bounds the cells of one slot in a frame. It is well below what the transport
-// carries.
-const maxSlotFrameBytes = 64 << 20
+// startCopies makes the first legs of a group whose cells are encoded. Their answers may take extra
+// time longer than usual. d.Mu is held.
+func (d *writeDriver) startCopies(g int, cells []wire.KeyedCell, extra time.Duration) {
+	group, now := &d.groups[g], time.Now()
+	group.transferTime, group.expires = extra, d.appliedAt.Add(wire.OpLifetime)
+	for _, u := range group.piggybacked {
+		group.expires = route.Earlier(group.expires, u.expires)
+	}
+	d.q.Counters.Missed.Add(uint64(group.lostPending + group.start(now, d.q.router)))
+	d.awaitCounters(group, cells)
+	d.makeLegs(g, now)
+}
 
-// encodeGroup puts a group's cells into frames, and reports whether there are any. Cells of one
-// slot that follow each other are in one frame, and so in one batch on each replica: they may
-// be of a transaction. Only a very large one needs several.
+// encodeGroup puts what the batch has written to a group's keys into frames, and reports whether
+// there is anything.
 func (d *writeDriver) encodeGroup(g *writeGroup) bool {
 	d.cells = d.cells[:0]
 	for _, u := range g.keys {
@@ -151,21 +153,50 @@ func (d *writeDriver) encodeGroup(g *writeGroup) bool {
 		}
 		d.cells = append(d.cells, wire.KeyedCell{Key: key, Cell: cell})
 	}
-	for from := 0; from < len(d.cells); {
-		to, size := from, 0
-		for ; to < len(d.cells); to++ {
-			more := len(d.cells[to].Cell.Bytes())
-			goesOn := size < route.SoftFrameBytes || d.cells[to].Key.Slot == d.cells[to-1].Key.Slot && size+more <= maxSlotFrameBytes
-			if to > from && !goesOn {
-				break
-			}
-			size += more
-		}
-		g.body = wire.AppendApply(g.body, d.cells[from:to])
-		g.ends = append(g.ends, len(g.body))
-		from = to
-	}
+	d.appendFrames(g, d.cells)
 	return len(g.ends) > 0
+}
+
+// appendFrames encodes cells into a group's frames.
+func (d *writeDriver) appendFrames(g *writeGroup, cells []wire.KeyedCell) {
+	for len(cells) > 0 {
+		n := cellsInFrame(cells, peer.MaxFrame-frameMargin)
+		if n > 1 && cellsInFrame(cells[:n], peer.OldMaxFrame-frameMargin) < n && !d.takesLargeFrames(g) {
+			n = cellsInFrame(cells, peer.OldMaxFrame-frameMargin)
+		}
+		g.body = wire.AppendApply(g.body, cells[:n])
+		g.ends = append(g.ends, len(g.body))
+		cells = cells[n:]
+	}
+}
+
+const (
+	// frameMargin leaves room in a frame for the headers of the transport, of a hint and of a proxy.
+	frameMargin = 1 << 20
+	// cellOverhead bounds the bytes that a cell takes in a frame besides its key and its own bytes.
+	cellOverhead = 16
+)
+
+// cellsInFrame returns how many cells, from the first on, travel in one frame. Consecutive cells of a
+// slot share a frame, and so one atomic batch on each replica, because they may be a transaction's.
+// Only where that would exceed limit bytes is a slot split.
+func cellsInFrame(cells []wire.KeyedCell, limit int) (n int) {
+	for size := 0; n < len(cells); n++ {
+		more := cellOverhead + len(cells[n].Key.Key) + len(cells[n].Cell.Bytes())
+		sameSlot := n > 0 && cells[n].Key.Slot == cells[n-1].Key.Slot
+		if n > 0 && (size+more > limit || size >= route.SoftFrameBytes && !sameSlot) {
+			break
+		}
+		size += more
+	}
+	return n
+}
+
+// takesLargeFrames reports whether all nodes that a group's cells can be sent to now accept frames of
+// peer.MaxFrame.
+func (d *writeDriver) takesLargeFrames(g *writeGroup) bool {
+	isOld := func(node string) bool { return d.q.peers.Up(node) && !d.q.peers.Speaks(node, peer.VersionLargeFrames) }
+	return !slices.ContainsFunc(g.fallbacks, isOld) && !slices.ContainsFunc(g.legs, func(l leg) bool { return l.proxied || isOld(l.node) })
 }
 
 // makeLegs makes the legs to those nodes of a group that are to be sent the cells now. d.mu
@@ -183,6 +214,9 @@ func (d *writeDriver) makeLegs(g int, now time.Time) {
 		pos := bits.TrailingZeros64(to)
 		group.legs[pos].open++
 		*l = writeLeg{leg: group.legs[pos], d: d, group: g, pos: pos, sent: now, deadline: d.Deadline, done: l.done, unanswered: len(group.ends)}
+		if l.node == d.q.router.Self() {
+			l.unanswered = 1 // the local replica takes no frames
+		}
 		if l.hint || l.retried || l.proxied { // a late copy still gets its time, unless it is too old
 			l.deadline = route.Earlier(group.expires, route.Later(l.deadline, now.Add(d.q.router.Timeout()+group.transferTime)))
 		}
@@ -198,6 +232,11 @@ const maxHintHeader = 272
 // sendLegs sends the cells of legs to their nodes.
 func (d *writeDriver) sendLegs(legs []*writeLeg) {
 	for _, l := range legs {
+		if l.node == d.q.router.Self() {
+			d.Hold()
+			go d.applyLocally([]*writeLeg{l}) // the replica may block, and a connection's reader must not
+			continue
+		}
 		d.claims.forNode(l.node).addLeg()
 		g, from := &d.groups[l.group], 0
 		for _, to := range g.ends {
@@ -254,7 +293,7 @@ func (l *writeLeg) answered(r peer.Reply) {
 	}
 	d.claims.forNode(l.node).finishLeg(now.Sub(l.sent) - wire.SyncTime(r.Body))
 	if watched || err != nil && !l.proxied {
-		d.q.router.Observe(l.node, l.kind(), l.sent, err)
+		d.q.router.Observe(d.q.router.PeerName(l.node), l.kind(), l.sent, err)
 	}
 	if err == nil && late {
 		d.q.Counters.Stragglers.Add(1)

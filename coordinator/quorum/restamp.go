@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
@@ -36,67 +37,103 @@ func (d *writeDriver) readSlotsTogether(writes []Write) {
 	}
 }
 
-// outdoneWrite is a write of which another node shows an older one instead.
-type outdoneWrite struct {
-	at   int // the caller's number
-	dot  version.Dot
-	by   version.Timestamp
-	part version.Projection
+// blindWrite is a stored write that has not read its key first, and so may be shadowed.
+type blindWrite struct {
+	index int // the caller's
+	key   wire.Key
+	// withSlot: it is restamped if any key of its slot is shadowed, as a one-slot transaction's writes
+	// are.
+	withSlot bool
 }
 
-// outdone returns those of the writes that have to get a later time. If one of a transaction has to, all have to on
-// its slot.
-func (d *writeDriver) outdone(writes []Write) (again []outdoneWrite) {
-	d.Mu.Lock()
-	defer d.Mu.Unlock()
-	if len(d.shadowed) == 0 {
+// restamp returns the indexes of the writes that replicas have reported as shadowed. It advances this
+// node's clock past the shadowing writes, so that the caller can store them again with a later time.
+func (q *Quorums) restamp(writes []blindWrite, shadowed []wire.Shadowed) (again []int) {
+	if len(writes) == 0 {
 		return nil
 	}
-	for n, pl := range d.ops {
-		w, u, by := &writes[pl.write], &d.states[pl.key], version.Timestamp(0)
-		if !w.Restamp || w.Err != nil || u.r > 0 && u.err == nil { // who has read first has seen all that was acknowledged
-			continue
+	byKey, bySlot := map[KeyID]version.Timestamp{}, map[uint16]version.Timestamp{}
+	for _, s := range shadowed {
+		id := KeyIDOf(s.Key)
+		byKey[id], bySlot[s.Key.Slot] = max(byKey[id], s.Time), max(bySlot[s.Key.Slot], s.Time)
+	}
+	for _, w := range writes {
+		latest := byKey[KeyIDOf(w.key)]
+		if w.withSlot {
+			latest = bySlot[w.key.Slot]
 		}
-		for _, o := range d.shadowed {
-			if sameKey(o.Key, w.Update.Key) || w.InTxn && o.Key.Slot == w.Update.Key.Slot {
-				by = max(by, o.Time)
-			}
-		}
-		if by > 0 {
-			again = append(again, outdoneWrite{pl.write, d.batch.Ops[n].Dot, by, w.Update.Projection})
+		if latest > 0 {
+			q.replica.After(latest)
+			again = append(again, w.index)
 		}
 	}
 	return again
 }
 
-// renew gives writes that are stored a later time than others have.
-func (q *Quorums) renew(ctx context.Context, req *Request, writes []Write, outdone []outdoneWrite) {
-	if len(outdone) == 0 {
-		return
+// blindWrites returns the arguments of restamp for a batch; nothing if no write is shadowed.
+func (d *writeDriver) blindWrites(writes []Write) (blind []blindWrite, shadowed []wire.Shadowed) {
+	d.Mu.Lock()
+	defer d.Mu.Unlock()
+	if len(d.shadowed) == 0 {
+		return nil, nil
 	}
-	again, times := make([]Write, len(outdone)), map[uint16]*version.Timestamp{}
-	for i, o := range outdone {
-		w := &writes[o.at]
-		q.replica.After(o.by)
-		op := &restampOp{dot: o.dot}
+	for _, pl := range d.ops {
+		w, state := &writes[pl.write], &d.states[pl.key]
+		wasRead := state.r > 0 && state.err == nil // then the write has seen all that was acknowledged
+		if w.Restamp && w.Err == nil && !wasRead {
+			blind = append(blind, blindWrite{pl.write, w.Update.Key, w.InTxn})
+		}
+	}
+	return blind, slices.Clone(d.shadowed)
+}
+
+// rewrite stores the writes with these indexes again, with the time of now.
+func (q *Quorums) rewrite(ctx context.Context, req *Request, writes []Write, indexes []int) {
+	again, times := make([]Write, len(indexes)), map[uint16]*version.Timestamp{}
+	for i, at := range indexes {
+		w, u := &writes[at], &writes[at].Update
+		op := &restampOp{dot: u.Dot}
 		if w.InTxn {
-			if times[w.Update.Key.Slot] == nil {
-				times[w.Update.Key.Slot] = new(version.Timestamp)
+			if times[u.Key.Slot] == nil {
+				times[u.Key.Slot] = new(version.Timestamp)
 			}
-			op.time = times[w.Update.Key.Slot]
+			op.time = times[u.Key.Slot]
 		}
 		again[i] = Write{W: w.W, InTxn: w.InTxn, Bytes: w.Bytes, Update: replica.Update{
-			Key: w.Update.Key, Operation: op, Bytes: w.Update.Bytes, Frees: true, Projection: o.part, By: w.Update.By,
+			Key: u.Key, Operation: op, Bytes: u.Bytes, Frees: true, Projection: u.Projection, By: u.By,
 		}}
 	}
 	q.Write(ctx, *req, again)
-	for i, o := range outdone {
-		err := again[i].Err
+	for i, at := range indexes {
+		w, err := &writes[at], again[i].Err
 		if uncertain := (*route.UncertainError)(nil); err != nil && !errors.As(err, &uncertain) {
-			err = &route.UncertainError{W: q.router.WriteQuorum(writes[o.at].W, math.MaxInt), Dot: o.dot} // it is stored, but not shown
+			err = &route.UncertainError{W: q.router.WriteQuorum(w.W, math.MaxInt), Dot: w.Update.Dot} // stored, but not shown
 		}
-		writes[o.at].Err = err
+		w.Err = err
 	}
+}
+
+// RestampRequests returns the commands that restamp a committed transaction's shadowed writes. The caller
+// has the slot leaders run them. cells are the transaction's writes, in order, and isBlind reports
+// whether its first use of a key was a blind write. If it has read the key first, the other write was
+// concurrent, and may come after it.
+func (q *Quorums) RestampRequests(cells []wire.KeyedCell, isBlind func(wire.Key) bool, shadowed []wire.Shadowed) (requests []command.Request) {
+	if len(shadowed) == 0 {
+		return nil
+	}
+	var blind []blindWrite
+	seen := map[KeyID]bool{}
+	for i, kc := range slices.Backward(cells) { // only the last write to a key is shown
+		if id := KeyIDOf(kc.Key); !seen[id] && isBlind(kc.Key) {
+			seen[id], blind = true, append(blind, blindWrite{index: i, key: kc.Key})
+		}
+	}
+	again := q.restamp(blind, shadowed)
+	now := q.replica.Moment()
+	for _, i := range again {
+		requests = append(requests, command.RestampRequest(&cells[i], now))
+	}
+	return requests
 }
 
 // restampOp replaces a value by itself, at a later time.

@@ -76,10 +76,12 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 		}
 	}
 	d.awaitFollowers()
-	outdone := d.outdone(writes)
+	blind, shadowed := d.blindWrites(writes)
 	d.releaseLeadership()
 	d.Leave()
-	q.renew(ctx, &req, writes, outdone)
+	if again := q.restamp(blind, shadowed); len(again) > 0 {
+		q.rewrite(ctx, &req, writes, again)
+	}
 }
 
 // plan sorts the writes into groups, and reads the keys that have to be read first. It stores
@@ -130,6 +132,7 @@ type writeDriver struct {
 	firstHedge time.Duration // no owner is late before; 0: there is no fallback to cover for one
 	began      time.Time     // when the batch was given to the local replica
 	appliedAt  time.Time     // when it was applied there
+	idle       chan struct{} // of a commit: closed once no message is under way any more
 	// Guarded by mu, as limits are from run on.
 	legs     []*writeLeg
 	stage    stage
@@ -179,6 +182,8 @@ type writeGroup struct {
 	reached     int  // nodes that can be, up to the W of them that are needed
 	keys        []int32
 
+	cells []wire.KeyedCell // of a commit; those of a Write are in its keys' states
+
 	// body is the frames to send, in the format of KindApply. Each ends at one of ends.
 	body        []byte
 	ends        []int
@@ -196,9 +201,15 @@ func (q *Quorums) newWriter() any {
 
 // Reset lets go of everything that is not the driver's own.
 func (d *writeDriver) Reset() {
+	if d.idle != nil {
+		close(d.idle)
+		d.idle = nil
+	}
 	for i := range d.groups {
 		g := &d.groups[i]
 		clear(g.legs)
+		clear(g.cells)
+		g.cells = g.cells[:0]
 		g.keys, g.body, g.ends = g.keys[:0], route.KeepSmall(g.body), g.ends[:0]
 		g.piggybacked, g.piggybacks = nil, false
 		g.copies = copies{legs: g.legs[:0], hedgeDelays: g.hedgeDelays[:0]}
@@ -233,7 +244,7 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 		return route.ErrNotOwner
 	}
 	need := q.router.WriteQuorum(w.W, p.Width)
-	n := d.groupFor(v, p, need, owner)
+	n := d.groupFor(v, p, need, q.router.Self(), owner)
 	if g := &d.groups[n]; g.reached < need {
 		q.Counters.NoQuorum.Add(1)
 		if call, ok := u.Operation.(*command.Call); ok && call.Class == command.Reading { // in a transaction
@@ -261,24 +272,32 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	return nil
 }
 
-// groupFor returns the number of the group for writes to p at W = need.
-func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, owner bool) int {
-	q := d.q
+// groupFor returns the index of the group for cells of p's slots at W = need. writer is the node that
+// has made the cells: this node, except in a commit. owner says whether the writer is a present owner.
+func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, writer string, owner bool) int {
+	q, self := d.q, d.q.router.Self()
 	for i := range d.groups {
 		g := &d.groups[i]
-		if g.set == p.Set && g.tally.need == need && (g.allOwnersUp || slices.Equal(g.fallbacks, q.writeFallbacks(p, need))) {
+		if g.set == p.Set && g.tally.need == need && g.legs[0].node == writer && (g.allOwnersUp || slices.Equal(g.fallbacks, q.writeFallbacks(p, need))) {
 			return i
 		}
 	}
 	d.groups = route.Grow(d.groups)
 	g := &d.groups[len(d.groups)-1]
 	g.set, g.lostPending, g.owner, g.fallbacks = p.Set, 0, owner, q.writeFallbacks(p, need)
-	g.legs = append(g.legs, leg{node: q.router.Self()})
-	if owner { // a stand-in's sender reaches no owner either
-		g.legs[0].owner, g.origin = q.router.Self(), d.origin
+	g.legs = append(g.legs, leg{node: writer})
+	if owner { // a stand-in's origin reaches no owner either, so it is of no use as a proxy
+		g.legs[0].owner, g.origin = writer, d.origin
 	}
 	others := q.router.RankedOwners(v.Ring, p)
-	d.nodes = q.router.AppendReachable(d.nodes[:0], v, others)
+	d.nodes = d.nodes[:0]
+	if writer != self {
+		others = slices.DeleteFunc(slices.Clone(others), func(o string) bool { return o == writer })
+		if slices.Contains(p.Owners, self) {
+			d.nodes = append(d.nodes, self)
+		}
+	}
+	d.nodes = q.router.AppendReachable(d.nodes, v, others)
 	direct := len(d.nodes)
 	d.nodes = q.router.AppendProxied(d.nodes, g.origin, others)
 	present := len(d.nodes)
@@ -287,8 +306,8 @@ func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, owne
 	}
 	for _, o := range p.Coming {
 		switch {
-		case o == q.router.Self():
-		case q.peers.Up(o) && len(d.nodes) < route.MaxOwners-1:
+		case o == writer:
+		case (o == self || q.peers.Up(o)) && len(d.nodes) < route.MaxOwners-1:
 			d.nodes = append(d.nodes, o)
 			g.legs = append(g.legs, leg{node: o})
 		default:
@@ -313,15 +332,15 @@ func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, owne
 // initTally makes a group's tally, in which this node and the first of the others vote, and
 // counts the nodes that can be reached.
 func (d *writeDriver) initTally(g *writeGroup, p *ring.Preference, need, present int) {
-	q := d.q
+	q, writer := d.q, g.legs[0].node
 	g.tally = newTally(need, bit(1+present)-1)
-	g.tally.groups, g.tally.loose = q.jointGroups(p, need, d.nodes[:present]), true
+	g.tally.groups, g.tally.loose = jointGroups(p, need, writer, d.nodes[:present]), true
 	if q.replica.OnlyCoordinatorSyncs() {
 		g.tally.required = bit(0)
 	}
 	g.awaited = d.awaitedOrigin(d.nodes[:present], need)
 	if len(g.fallbacks) > 0 {
-		g.hedgeDelays = q.router.AppendHedgeDelays(g.hedgeDelays, wire.KindApply, "")
+		g.hedgeDelays = q.router.AppendHedgeDelays(g.hedgeDelays, wire.KindApply, q.router.PeerName(writer))
 		g.hedgeDelays = q.router.AppendHedgeDelays(g.hedgeDelays, wire.KindApply, d.nodes...)
 		if late := slices.Min(g.hedgeDelays); d.firstHedge == 0 || late < d.firstHedge {
 			d.firstHedge = late
@@ -356,13 +375,18 @@ func (d *writeDriver) fillBatch(writes []Write) bool {
 	return len(d.ops) > 0
 }
 
-// run hands the batch to the local replica and waits until every group has its outcome or
-// the time is over. Meanwhile it has fallbacks cover for owners that are late.
+// run hands the batch to the local replica, which begins its replication, and waits for the outcome.
 func (d *writeDriver) run(ctx context.Context) {
 	d.began = time.Now()
 	d.open = len(d.groups)
 	d.Hold() // until Durable
 	d.q.replica.Update(&d.batch)
+	d.awaitQuorums(ctx)
+}
+
+// awaitQuorums waits until every group has its outcome or the time is over. Meanwhile it hedges:
+// fallbacks get the copies of owners that are late.
+func (d *writeDriver) awaitQuorums(ctx context.Context) {
 	for heldUp := false; ; {
 		d.Mu.Lock()
 		now := time.Now()

@@ -1,0 +1,228 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// Prepared is what a cross-slot transaction has written at one slot leader.
+type Prepared struct {
+	Leader string           // "": this node
+	Cells  []wire.KeyedCell // in the order in which they were written; not changed
+	// Commit has the leader store its own copy, and calls done once that is durable or has failed. It
+	// does not wait for the leader. done never blocks.
+	Commit func(done func(error))
+}
+
+// Replicated is the outcome of Replicate.
+type Replicated struct {
+	// OK: the cells of each slot are stored at its leader, and at W nodes in all. If not, any of the
+	// cells may be stored, and the caller has to write all of them again.
+	OK bool
+	// Shadowed are the keys of which a replica shows another write: see RestampRequests.
+	Shadowed []wire.Shadowed
+	// Idle is closed once every owner has stored its copy or failed to, and so has every fallback that
+	// was asked in an owner's place.
+	Idle <-chan struct{}
+}
+
+// Replicate stores the cells of a committed transaction at w nodes (0: this node's W). It is the
+// second half of Write, with the slot leaders in the place of the local replica: the same nodes get
+// copies, fallbacks keep hints for the same owners, and it waits for as long. Like any lock holder it
+// skips admission control. Each other node gets its cells in one message, unless they are large.
+func (q *Quorums) Replicate(ctx context.Context, w int, prepared []Prepared) Replicated {
+	d := q.writers.Get().(*writeDriver)
+	defer d.Leave()
+	defer q.writesInFlight.Begin().End()
+	idle := make(chan struct{})
+	d.origin, d.idle, d.stage, d.appliedAt = "", idle, durable, time.Now()
+	d.Limits = q.router.Bounds(ctx, route.Limits{}, d.appliedAt)
+
+	v, staged, extra := q.router.View(), false, time.Duration(0)
+	for i := range prepared {
+		d.addPrepared(&v, w, &prepared[i])
+		staged = staged || replica.AnyStaged(prepared[i].Cells)
+		extra += wire.StoreTime(prepared[i].Cells)
+	}
+	legs := d.startCommit(extra)
+	if staged {
+		// A leader unlocks its slots once it has stored its copy. The writes that have waited for the locks
+		// must not reach the other owners while those still stage the collection that is written to.
+		for _, l := range legs {
+			l.deadline = d.Last
+		}
+		d.sendCoalesced(legs)
+		d.awaitLegs(ctx, legs)
+		d.commitAtLeaders(prepared)
+	} else {
+		d.commitAtLeaders(prepared)
+		d.sendCoalesced(legs)
+	}
+	d.awaitQuorums(ctx)
+
+	d.Mu.Lock()
+	defer d.Mu.Unlock()
+	ok := true
+	for g := range d.groups {
+		ok = ok && d.groups[g].tally.outcome() == quorumMet
+	}
+	return Replicated{OK: ok, Shadowed: slices.Clone(d.shadowed), Idle: idle}
+}
+
+// addPrepared sorts one leader's cells into groups, those of a slot next to each other.
+func (d *writeDriver) addPrepared(v *route.View, w int, p *Prepared) {
+	leader := cmp.Or(p.Leader, d.q.router.Self())
+	d.cells = append(d.cells[:0], p.Cells...)
+	slices.SortStableFunc(d.cells, func(a, b wire.KeyedCell) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
+	g := 0
+	for i, kc := range d.cells {
+		if i == 0 || kc.Key.Slot != d.cells[i-1].Key.Slot {
+			pref := v.Ring.Lookup(kc.Key.Slot)
+			g = d.groupFor(v, pref, d.q.router.WriteQuorum(w, pref.Width), leader, slices.Contains(pref.Owners, leader))
+		}
+		d.groups[g].cells = append(d.groups[g].cells, kc)
+	}
+	clear(d.cells)
+}
+
+// startCommit encodes all groups, and returns their first legs. The nodes may take extra time to store
+// the cells.
+func (d *writeDriver) startCommit(extra time.Duration) []*writeLeg {
+	size := 0
+	for g := range d.groups {
+		group := &d.groups[g]
+		d.appendFrames(group, group.cells)
+		size += len(group.body)
+		// No quorum does without the leader, whose replica the next lock holder reads. So no hint helps either.
+		group.tally.required, group.legs[0].covered = bit(0), true
+		if group.legs[0].owner == "" { // the ring has changed: it is no owner, and stands in for none
+			group.tally.voters &^= bit(0)
+		}
+	}
+	extra += 2 * route.TransferTime(size)
+	d.Mu.Lock()
+	defer d.Mu.Unlock()
+	d.open, d.Last = len(d.groups), d.Last.Add(extra)
+	d.Extend(extra)
+	for g := range d.groups {
+		d.startCopies(g, d.groups[g].cells, extra)
+	}
+	return slices.Clone(d.legs)
+}
+
+// commitAtLeaders has each leader store its copy, and counts its answer in all of its groups.
+func (d *writeDriver) commitAtLeaders(prepared []Prepared) {
+	for _, p := range prepared {
+		leader := cmp.Or(p.Leader, d.q.router.Self())
+		d.Hold()
+		p.Commit(func(err error) {
+			defer d.Release()
+			if err == nil {
+				d.q.router.WriteWindow(leader).NoteProgress(time.Now())
+			}
+			d.Mu.Lock()
+			defer d.Mu.Unlock()
+			for g := range d.groups {
+				if group := &d.groups[g]; group.legs[0].node == leader {
+					group.tally.recordAnswer(0, err == nil)
+					d.decideGroup(g)
+				}
+			}
+		})
+	}
+}
+
+// sendCoalesced is sendLegs, but legs to one node share a message as far as their size allows. It
+// reorders legs.
+func (d *writeDriver) sendCoalesced(legs []*writeLeg) {
+	router := d.q.router
+	slices.SortStableFunc(legs, func(a, b *writeLeg) int {
+		// This node, "", comes last, as its replica may block. Hints are kept apart from other copies.
+		return cmp.Or(cmp.Compare(router.PeerName(b.node), router.PeerName(a.node)), cmp.Compare(a.kind(), b.kind()))
+	})
+	for len(legs) > 0 {
+		some := legs[:d.legsInMessage(legs)]
+		legs = legs[len(some):]
+		switch {
+		case some[0].node == router.Self():
+			d.holdFor(some)
+			d.applyLocally(some)
+		case len(some) == 1:
+			d.sendLegs(some)
+		default:
+			d.holdFor(some)
+			body := wire.AppendApply(nil, d.cellsOf(some))
+			d.q.peers.Call(some[0].node, peer.Foreground, wire.KindApply, body, some[0].deadline, func(r peer.Reply) { answerAll(some, r) })
+		}
+	}
+}
+
+// legsInMessage returns how many legs, from the first on, share a message. A hint never does: it is for
+// one owner.
+func (d *writeDriver) legsInMessage(legs []*writeLeg) (n int) {
+	for size := 0; n < len(legs) && size < route.SoftFrameBytes; n++ {
+		l, group := legs[n], &d.groups[legs[n].group]
+		if l.node != legs[0].node || l.kind() == wire.KindHint || len(group.ends) > 1 || len(group.body) > peer.OldMaxFrame/2 {
+			break
+		}
+		size += len(group.body)
+	}
+	return max(n, 1)
+}
+
+func (d *writeDriver) holdFor(legs []*writeLeg) {
+	for range legs {
+		d.Hold()
+	}
+}
+
+func (d *writeDriver) cellsOf(legs []*writeLeg) (cells []wire.KeyedCell) {
+	for _, l := range legs {
+		cells = append(cells, d.groups[l.group].cells...)
+	}
+	return cells
+}
+
+// answerAll gives legs the answer to the message that they have shared.
+func answerAll(legs []*writeLeg, r peer.Reply) {
+	for _, l := range legs {
+		l.answered(r)
+		r.Body = nil // its shadowed keys are noted once
+	}
+}
+
+// applyLocally stores this node's own copy of cells that another leader has made. legs are one hint, or
+// any number of other copies, and the driver is held for each.
+func (d *writeDriver) applyLocally(legs []*writeLeg) {
+	b := &replica.ApplyBatch{Cells: d.cellsOf(legs)}
+	if l := legs[0]; l.kind() == wire.KindHint {
+		b.For, b.Must = l.owner, l.force
+	}
+	b.Done = func(err error) { answerAll(legs, peer.Reply{Body: wire.AppendApplied(nil, 0, b.Shadowed), Err: err}) }
+	d.q.replica.Apply(b)
+}
+
+// awaitLegs waits until the nodes of legs have answered or are down, or the time is over. The time limits
+// of the request then begin anew.
+func (d *writeDriver) awaitLegs(ctx context.Context, legs []*writeLeg) {
+	isOpen := func(l *writeLeg) bool {
+		d.Mu.Lock()
+		open := l.unanswered > 0
+		d.Mu.Unlock()
+		return open && d.q.router.Health(l.node) != route.Unreachable
+	}
+	for slices.ContainsFunc(legs, isOpen) && time.Now().Before(d.Last) && ctx.Err() == nil {
+		d.Sleep(ctx, time.Now().Add(route.PollInterval))
+	}
+	d.Mu.Lock()
+	defer d.Mu.Unlock()
+	waited := time.Since(d.appliedAt)
+	d.Deadline, d.Last = d.Deadline.Add(waited), d.Last.Add(waited)
+}
