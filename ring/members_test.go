@@ -338,7 +338,7 @@ func TestReplacementTakenBack(t *testing.T) {
 	c.change("n3", Event{Kind: Replace, Name: "n2", To: "n2"})
 	c.join("n9", 1, "")
 	c.allReady()
-	if m, ok := c.ring.Member("n2"); !ok || m.Leaving || m.Heir != "" || len(c.ring.Members()) != 5 {
+	if m, ok := c.ring.Member("n2"); !ok || m.Leaving || m.Successor != "" || len(c.ring.Members()) != 5 {
 		t.Errorf("n2 is %+v of %d members", m, len(c.ring.Members()))
 	}
 	c.change("n1", Event{Kind: Replace, Name: "n2", To: "n8"})

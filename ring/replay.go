@@ -346,7 +346,7 @@ func (s *state) ring() *Ring {
 			continue
 		}
 		if s.layout.has(int16(i)) {
-			m.Tokens, m.Heir = s.layout.tokens(int16(i)), heirs[m.Name]
+			m.Tokens, m.Successor = s.layout.tokens(int16(i)), heirs[m.Name]
 			m.lacksShare, m.away = s.layout.lacksShare(int16(i)), s.layout.away(int16(i))
 		}
 		r.members = append(r.members, m)

@@ -100,13 +100,13 @@ func (p *Preference) Role(name string) Role {
 
 // Member is a node of the cluster, alive or not.
 type Member struct {
-	Name   string
-	Actor  uint64
-	Weight int
-	Zone   string
-	Joined EventID // its last Join
-	Heir   string  // the node that takes over its slots as soon as that node joins; "": none
-	Tokens int     // ring partitions of which it is the first owner
+	Name      string
+	Actor     uint64
+	Weight    int
+	Zone      string
+	Joined    EventID // its last Join
+	Successor string  // the node that takes over its slots as soon as that node joins; "": none
+	Tokens    int     // ring partitions of which it is the first owner
 	// Leaving: other members take over its slots, then it is removed. Replaced: it is leaving,
 	// and does not have to be alive for that.
 	Leaving, Replaced bool

@@ -70,8 +70,8 @@ func (k *stateLoop) checkChange(c *Change, e *ring.Event) error {
 	if m.Leaving && c.Kind != ring.Remove {
 		return refuse("%s is leaving already", c.Name)
 	}
-	if m.Heir != "" && c.Kind == ring.Leave {
-		return refuse("%s is to take the place of %s: start it, or take that back first, with replace %s --cancel", m.Heir, c.Name, c.Name)
+	if m.Successor != "" && c.Kind == ring.Leave {
+		return refuse("%s is to take the place of %s: start it, or take that back first, with replace %s --cancel", m.Successor, c.Name, c.Name)
 	}
 	switch c.Kind {
 	case ring.Leave:
@@ -172,7 +172,7 @@ func (k *stateLoop) checkReplace(c *Change, e *ring.Event, m ring.Member) error 
 	switch e.To = c.To; {
 	case c.To == "" || len(c.To) > ring.MaxName:
 		return refuse("the name of the new node must have 1 to %d bytes", ring.MaxName)
-	case c.To == c.Name && m.Heir != "": // an earlier replace is cancelled
+	case c.To == c.Name && m.Successor != "": // an earlier replace is cancelled
 	case c.To == c.Name:
 		return refuse("nobody is to take the place of %s. If its disk is lost, it takes that again by itself: start it with an empty --data-dir and --join", c.Name)
 	case member:

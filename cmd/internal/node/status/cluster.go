@@ -120,7 +120,7 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 	silent, failure := whyAbsent(m.Name, found)
 	return slices.Concat(proto.Map{
 		"name", m.Name, "state", r.Mesh.State(v, m.Name), "actor", fmt.Sprintf("%016x", m.Actor), "zone", m.Zone, "weight", m.Weight,
-		"slots", has.owned, "coming", has.pending, "leaving", yesIf(m.Leaving), "heir", m.Heir,
+		"slots", has.owned, "coming", has.pending, "leaving", yesIf(m.Leaving), "heir", m.Successor,
 		"addr", meta.Addr, "cluster-addr", meta.ClusterAddr, "peer-addr", meta.PeerAddr, "gossip-addr", meta.GossipAddr, "http-addr", meta.HTTPAddr,
 		"version", meta.Version, "protocol", upgrade.VersionsOf(meta).String(),
 	}, memberValues(&s, answered, has), proto.Map{
