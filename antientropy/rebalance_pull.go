@@ -64,7 +64,7 @@ func sourcesForWidth(width, w int) int { return max(1, width-min(w, width)+1) }
 // enoughSources reports whether these owners are enough in each group of owners. They may be
 // fewer than sourcesNeeded, which has to be enough whichever owners are asked.
 func enoughSources(p *ring.Preference, w int, owners []string) bool {
-	for _, g := range p.Quorate() {
+	for _, g := range p.QuorumGroups() {
 		n := 0
 		for _, o := range g.Owners {
 			if slices.Contains(owners, o) {

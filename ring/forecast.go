@@ -184,7 +184,7 @@ func (r *Ring) Balance() float64 {
 func (r *Ring) OnlyOn(name string, w int) (slots int) {
 	for _, s := range r.Ranges() {
 		// A write that is in one group may be in no other.
-		if slices.ContainsFunc(s.Preference.Quorate(), func(g Group) bool {
+		if slices.ContainsFunc(s.Preference.QuorumGroups(), func(g Group) bool {
 			return slices.Contains(g.Owners, name) && len(g.Owners)-1 <= g.Width-min(w, g.Width)
 		}) {
 			slots += s.Range.Len()

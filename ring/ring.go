@@ -73,9 +73,9 @@ func (p *Preference) Enough(want func(width int) int) int {
 	return n
 }
 
-// Quorate returns the groups in each of which a quorum has to hold. Outside of a handover, that
+// QuorumGroups returns the groups in each of which a quorum has to hold. Outside of a handover, that
 // is one group of all owners.
-func (p *Preference) Quorate() []Group {
+func (p *Preference) QuorumGroups() []Group {
 	if p.Groups == nil {
 		return []Group{{p.Owners, p.Width}}
 	}
