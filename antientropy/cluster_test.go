@@ -85,7 +85,7 @@ func (o *owners) join() *owner {
 // allReady makes all nodes owners of the slots that they are coming to own.
 func (o *owners) allReady() {
 	for _, m := range o.nodes {
-		for _, a := range o.View().Ring.ComingOf(m.name) {
+		for _, a := range o.View().Ring.PendingOf(m.name) {
 			o.Add(ring.Event{Kind: ring.Ready, Name: m.name, Since: a.Since, Slots: []ring.Range{a.Range}})
 		}
 	}

@@ -96,7 +96,7 @@ func (t *Rebalancer) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { t.onViewChange(ctx, t.advanceHandover) })
 	t.onViewChange(ctx, func(ctx context.Context, v *gossip.View) error {
-		if coming := v.Ring.ComingOf(t.opts.Self); len(coming) > 0 {
+		if coming := v.Ring.PendingOf(t.opts.Self); len(coming) > 0 {
 			return t.transferSlots(ctx, coming)
 		}
 		return nil

@@ -17,7 +17,7 @@ import (
 // ring went on without it; or it begins the handovers that are this node's to begin; or it
 // confirms those that wait for this node.
 func (t *Rebalancer) advanceHandover(ctx context.Context, v *gossip.View) error {
-	if back, ok := v.Ring.Back(t.opts.Self); ok {
+	if back, ok := v.Ring.BackEvent(t.opts.Self); ok {
 		return t.members.Add(back)
 	}
 	if moves := t.handoversToBegin(v); len(moves) > 0 {

@@ -30,7 +30,7 @@ func (o *owners) handOver(t *testing.T) {
 	changing := func() bool {
 		r := o.View().Ring
 		return r.Changing() || slices.ContainsFunc(o.nodes, func(m *owner) bool {
-			_, due := r.Back(m.name)
+			_, due := r.BackEvent(m.name)
 			return due && m.stop != nil
 		})
 	}

@@ -88,7 +88,7 @@ func (m *owner) takeOver(t *testing.T, scan func(to string) error) *Rebalancer {
 			t.Error(err)
 		}
 	})
-	for len(m.all.View().Ring.ComingOf(m.name)) > 0 && ctx.Err() == nil {
+	for len(m.all.View().Ring.PendingOf(m.name)) > 0 && ctx.Err() == nil {
 		time.Sleep(10 * time.Millisecond)
 	}
 	if ctx.Err() != nil {

@@ -29,7 +29,7 @@ func handover(t *testing.T, leaves string, names ...string) (before, joint, afte
 		}
 		return replay(t, events)
 	}
-	before = step((*ring.Ring).ComingOf)
+	before = step((*ring.Ring).PendingOf)
 	events = append(events, ring.Event{Kind: ring.Handover, Name: names[0], Moves: before.Moves()})
 	joint = replay(t, events)
 	return before, joint, step((*ring.Ring).Confirming)

@@ -23,7 +23,7 @@ func settledEvents(t rapid.TB, n int, names ...string) []ring.Event {
 			return events
 		}
 		for _, name := range names {
-			for _, a := range table.ComingOf(name) {
+			for _, a := range table.PendingOf(name) {
 				events = append(events, ready(name, a))
 			}
 		}

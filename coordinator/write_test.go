@@ -138,7 +138,7 @@ func TestWriteComing(t *testing.T) {
 		names := []string{"n1", "n2", "n3", "n4"}
 		events := foundation(3, names[:3]...)
 		for _, name := range names[:3] {
-			for _, a := range replay(t, events).ComingOf(name) {
+			for _, a := range replay(t, events).PendingOf(name) {
 				events = append(events, ready(name, a))
 			}
 		}

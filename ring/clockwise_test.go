@@ -40,7 +40,7 @@ func TestRingsOfTheFirstRelease(t *testing.T) {
 				continue
 			}
 			for _, m := range r.Members() {
-				for _, a := range r.ComingOf(m.Name) {
+				for _, a := range r.PendingOf(m.Name) {
 					add(Event{Kind: Ready, Name: m.Name, Since: a.Since, Slots: []Range{a.Range}})
 				}
 			}
@@ -62,7 +62,7 @@ func TestRingsOfTheFirstRelease(t *testing.T) {
 				Zone   string
 				Joined EventID
 				Tokens int
-			}{m.Name, m.Actor, m.Weight, m.Zone, m.Joined, m.Tokens}, r.ComingOf(m.Name))
+			}{m.Name, m.Actor, m.Weight, m.Zone, m.Joined, m.Tokens}, r.PendingOf(m.Name))
 		}
 		if got := hash.Sum64(); got != want {
 			t.Errorf("cluster %d: the ring's hash is %#x, want %#x", i, got, want)

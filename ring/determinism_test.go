@@ -168,7 +168,7 @@ func writeRing(to io.Writer, r *Ring) {
 	}
 	for _, m := range r.Members() {
 		b = fmt.Append(b, m.Name, m.Actor, m.Weight, m.Zone, m.Joined, m.Successor, m.Tokens, m.Leaving, m.Replaced)
-		for _, a := range slices.Concat(r.ComingOf(m.Name), r.Confirming(m.Name)) {
+		for _, a := range slices.Concat(r.PendingOf(m.Name), r.Confirming(m.Name)) {
 			b = fmt.Append(b, a.Range, a.Since)
 		}
 	}

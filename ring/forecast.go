@@ -50,7 +50,7 @@ func (r *Ring) outstandingEvents() []Event {
 	var out []Event
 	for _, m := range r.members {
 		since := map[EventID]int{} // index in out
-		for _, a := range slices.Concat(r.ComingOf(m.Name), r.Confirming(m.Name)) {
+		for _, a := range slices.Concat(r.PendingOf(m.Name), r.Confirming(m.Name)) {
 			i, ok := since[a.Since]
 			if !ok {
 				i = len(out)
@@ -179,9 +179,9 @@ func (r *Ring) Balance() float64 {
 	return most * float64(weights) / float64(slots)
 }
 
-// OnlyOn returns how many slots may have writes that w owners acknowledged, but that only this
+// SlotsOnlyOn returns how many slots may have writes that w owners acknowledged, but that only this
 // member still holds. Those writes would be lost with it.
-func (r *Ring) OnlyOn(name string, w int) (slots int) {
+func (r *Ring) SlotsOnlyOn(name string, w int) (slots int) {
 	for _, s := range r.Ranges() {
 		// A write that is in one group may be in no other.
 		if slices.ContainsFunc(s.Preference.QuorumGroups(), func(g Group) bool {

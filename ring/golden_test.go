@@ -92,7 +92,7 @@ func (g *golden) run(t *testing.T, d *datadriven.TestData) string {
 		return g.printMembers()
 	case "coming":
 		var b strings.Builder
-		for _, a := range g.ring.ComingOf(e.Name) {
+		for _, a := range g.ring.PendingOf(e.Name) {
 			fmt.Fprintf(&b, "%v since %d\n", a.Range, a.Since)
 		}
 		return b.String()
@@ -111,7 +111,7 @@ func (g *golden) run(t *testing.T, d *datadriven.TestData) string {
 
 func (g *golden) ready(t *testing.T, d *datadriven.TestData, e *Event) {
 	e.Kind = Ready
-	for _, a := range g.ring.ComingOf(e.Name) {
+	for _, a := range g.ring.PendingOf(e.Name) {
 		e.Since = a.Since
 	}
 	if d.HasArg("since") {
@@ -119,7 +119,7 @@ func (g *golden) ready(t *testing.T, d *datadriven.TestData, e *Event) {
 		d.ScanArgs(t, "since", &since)
 		e.Since = EventID(since)
 	}
-	for _, a := range g.ring.ComingOf(e.Name) {
+	for _, a := range g.ring.PendingOf(e.Name) {
 		if a.Since == e.Since {
 			e.Slots = append(e.Slots, a.Range)
 		}

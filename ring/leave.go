@@ -115,10 +115,10 @@ func (l *layout) lacksShare(m int16) bool {
 	return slices.Contains(l.skipped, m) && l.has(m) && 2*l.members[m].load*shareUnit < l.shares()[m]
 }
 
-// Back returns the event with which a member that was down when others left announces that it
+// BackEvent returns the event with which a member that was down when others left announces that it
 // is back. Without this event it may own nothing, because no other change may follow. There is
 // no such event if nothing was reassigned in its place.
-func (r *Ring) Back(name string) (Event, bool) {
+func (r *Ring) BackEvent(name string) (Event, bool) {
 	m, _ := r.Member(name)
 	switch {
 	case m.lacksShare: // rebalancing gives it its share, and moves nothing else

@@ -112,7 +112,7 @@ type Member struct {
 	Leaving, Replaced bool
 
 	seed             EventID // places its tokens: its first Join's id, or the seed of whom it replaced
-	lacksShare, away bool    // see Ring.Back
+	lacksShare, away bool    // see Ring.BackEvent
 }
 
 // Removal records the end of an actor's membership.
@@ -198,10 +198,10 @@ func (r *Ring) Ranges() []Stretch {
 	return out
 }
 
-// ComingOf returns the ranges of which the node is a pending owner and has not announced Ready,
+// PendingOf returns the ranges of which the node is a pending owner and has not announced Ready,
 // in order, not to be changed. The node has to pull them whether or not the slots wait for
 // other nodes as well. All slots of a range have the same preference. A nil ring has none.
-func (r *Ring) ComingOf(name string) []Assignment {
+func (r *Ring) PendingOf(name string) []Assignment {
 	if r == nil {
 		return nil
 	}
@@ -210,7 +210,7 @@ func (r *Ring) ComingOf(name string) []Assignment {
 
 // Confirming returns the ranges that are being handed over to a group with this node, and that
 // wait for it to announce, with a [Ready] event of the same Since, that it is in sync with the
-// old owners. Otherwise it is like [Ring.ComingOf].
+// old owners. Otherwise it is like [Ring.PendingOf].
 func (r *Ring) Confirming(name string) []Assignment {
 	if r == nil {
 		return nil

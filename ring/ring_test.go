@@ -69,7 +69,7 @@ func checkRing(t interface {
 		t.Fatalf("slots from %d are nobody's", next)
 	}
 	for _, m := range r.Members() {
-		for _, a := range r.ComingOf(m.Name) {
+		for _, a := range r.PendingOf(m.Name) {
 			for slot := int(a.Range.Lo); slot <= int(a.Range.Hi); slot++ {
 				if r.Lookup(uint16(slot)) != r.Lookup(a.Range.Lo) || r.Lookup(uint16(slot)).Role(m.Name) != Coming {
 					t.Fatalf("%s: not all of %v has it coming the same way", m.Name, a.Range)
@@ -154,10 +154,10 @@ func (c *cluster) due() (Event, bool) { return c.dueBut("") }
 // dueBut is like due, but one member is away.
 func (c *cluster) dueBut(away string) (Event, bool) {
 	for _, m := range c.ring.Members() {
-		if e, ok := c.ring.Back(m.Name); ok && m.Name != away {
+		if e, ok := c.ring.BackEvent(m.Name); ok && m.Name != away {
 			return e, true
 		}
-		tasks := slices.Concat(c.ring.ComingOf(m.Name), c.ring.Confirming(m.Name))
+		tasks := slices.Concat(c.ring.PendingOf(m.Name), c.ring.Confirming(m.Name))
 		if len(tasks) == 0 || m.Name == away {
 			continue
 		}
@@ -367,7 +367,7 @@ func grown(b *testing.B, members, partitions int) *History {
 			continue
 		}
 		var slots []Range
-		coming := r.ComingOf(fmt.Sprintf("n%02d", i))
+		coming := r.PendingOf(fmt.Sprintf("n%02d", i))
 		for _, a := range coming {
 			slots = append(slots, a.Range)
 		}

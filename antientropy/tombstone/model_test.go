@@ -344,7 +344,7 @@ func settledHistory(t rapid.TB, n int, names ...string) settled {
 	}
 	s, err := settle(events)
 	for _, name := range names {
-		for _, a := range s.ring.ComingOf(name) {
+		for _, a := range s.ring.PendingOf(name) {
 			events = append(events, ring.Event{Kind: ring.Ready, Name: name, Since: a.Since, Slots: []ring.Range{a.Range}})
 		}
 		if err == nil {

@@ -133,7 +133,7 @@ func foundedRing(t *testing.T, names ...string) *ring.Ring {
 			return r
 		}
 		for _, name := range names {
-			for _, a := range r.ComingOf(name) {
+			for _, a := range r.PendingOf(name) {
 				events = append(events, ring.Event{Kind: ring.Ready, Name: name, Since: a.Since, Slots: []ring.Range{a.Range}})
 			}
 		}

@@ -154,7 +154,7 @@ func (k *stateLoop) checkRemove(c *Change, v *View, m ring.Member) error {
 	if v.Alive[c.Name] {
 		return refuse("%s is alive, or was a few seconds ago: use leave, which loses nothing; if it has just died, say this again in ten seconds", c.Name)
 	}
-	if slots := v.Ring.OnlyOn(c.Name, c.W); slots > 0 && !c.Force {
+	if slots := v.Ring.SlotsOnlyOn(c.Name, c.W); slots > 0 && !c.Force {
 		// Waiting does not help here: the others cannot go on without this member.
 		return refuse("%s may have the only copies of acknowledged writes, in %d slots: start it again, and they are safe. If its disk is lost, so are they: say it once more with --force, which gives them up, and the others go on without", c.Name, slots)
 	}

@@ -245,7 +245,7 @@ func TestWiped(t *testing.T) {
 				if m.Actor != 2002 || len(n1.View().Ring.Members()) != 3 || n3.View().Members["n2"].Actor != 2002 {
 					t.Errorf("n2 is %+v", m)
 				}
-				if len(n3.View().Ring.ComingOf("n2")) == 0 {
+				if len(n3.View().Ring.PendingOf("n2")) == 0 {
 					t.Error("n2 does not come again to what it had")
 				}
 				// The old data directory turns up again: its place is taken.

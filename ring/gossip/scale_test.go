@@ -48,7 +48,7 @@ func grown(t *testing.T, members, partitions int) (h *ring.History, replayer rin
 		o := new(bubble).options(i)
 		add(ring.Event{Kind: ring.Join, Name: o.Self.Name, Actor: o.Self.Actor, Weight: 1})
 		for r.Changing() {
-			ready(o.Self.Name, r.ComingOf(o.Self.Name))
+			ready(o.Self.Name, r.PendingOf(o.Self.Name))
 			if moves := r.Moves(); len(moves) > 0 {
 				add(ring.Event{Kind: ring.Handover, Name: o.Self.Name, Moves: moves[:min(len(moves), ring.MaxMoves)]})
 			}
@@ -98,7 +98,7 @@ func TestScaleOfARing(t *testing.T) {
 		t.Fatal(err)
 	}
 	began = processor()
-	if r, err = replayer.Replay(more); err != nil || len(r.ComingOf("one more")) == 0 {
+	if r, err = replayer.Replay(more); err != nil || len(r.PendingOf("one more")) == 0 {
 		t.Fatalf("one more joins, and has nothing to get, or %v", err)
 	}
 	t.Logf("one more joins: %v", (processor() - began).Round(10*time.Microsecond))

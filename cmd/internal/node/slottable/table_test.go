@@ -96,7 +96,7 @@ func drawView(t *rapid.T) *gossip.View {
 		v.Members[name] = gossip.Meta{ClusterAddr: fmt.Sprintf("10.0.0.%d:10001", i+1), PeerAddr: "10.0.0.9:17001"}
 		v.History, v.Ring = replay(t, events)
 		if rapid.Bool().Draw(t, "ready") {
-			for _, a := range v.Ring.ComingOf(name) {
+			for _, a := range v.Ring.PendingOf(name) {
 				add(ring.Event{Kind: ring.Ready, Name: name, Since: a.Since, Slots: []ring.Range{a.Range}})
 			}
 		}

@@ -39,7 +39,7 @@ func eventDetail(e *ring.Event) string {
 		return d
 	case ring.Ready:
 		if len(e.Slots) == 0 {
-			return "back" // see ring.Ring.Back
+			return "back" // see ring.Ring.BackEvent
 		}
 		slots := make([]string, len(e.Slots))
 		for i, r := range e.Slots {

@@ -59,7 +59,7 @@ func (r *Reporter) Local() antientropy.Status {
 		}
 	}
 	s.DownReasons, s.Silent, s.Failures = r.Mesh.PeerStates(v, s.Peers, r.Now()), r.Mesh.Peers.Silent(v.Alive), r.Failures.All()
-	coming := v.Ring.ComingOf(r.Mesh.Self)
+	coming := v.Ring.PendingOf(r.Mesh.Self)
 	for _, a := range coming {
 		s.Pending += a.Range.Len()
 	}
