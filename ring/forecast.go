@@ -141,9 +141,9 @@ func (r *Ring) Owned() map[string]int {
 	return out
 }
 
-// Spread returns the smallest number of zones that the owners of any slot span. Members without
+// MinZones returns the smallest number of zones that the owners of any slot span. Members without
 // a zone are in one zone together.
-func (r *Ring) Spread() int {
+func (r *Ring) MinZones() int {
 	zones := map[string]string{}
 	for _, m := range r.members {
 		zones[m.Name] = m.Zone

@@ -55,7 +55,7 @@ func TestOutlook(t *testing.T) {
 				t.Fatalf("with what is said to move, members own %v, and really %v", owned, after.Owned())
 			}
 		}
-		if s := after.Spread(); s < 1 || s > 3 {
+		if s := after.MinZones(); s < 1 || s > 3 {
 			t.Fatalf("slots are in %d zones", s)
 		}
 	})

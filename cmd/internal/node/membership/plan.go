@@ -107,7 +107,7 @@ func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status
 	return proto.Map{
 		"bytes", total, "ms", millis,
 		"estimate", approximate,
-		"balance-now", balance(now), "zones-now", now.Spread(), "balance-then", balance(then), "zones-then", then.Spread(),
+		"balance-now", balance(now), "zones-now", now.MinZones(), "balance-then", balance(then), "zones-then", then.MinZones(),
 		"moves", moves, "members", members,
 	}
 }
