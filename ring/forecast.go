@@ -6,9 +6,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Outlook returns the ring that the history and further changes lead to, once every node has
+// Forecast returns the ring that the history and further changes lead to, once every node has
 // done its part. Changes need no ID and no Time.
-func Outlook(h *History, changes ...Event) (*Ring, error) {
+func Forecast(h *History, changes ...Event) (*Ring, error) {
 	used := map[EventID]bool{0: true}
 	for _, e := range h.Events() {
 		used[e.ID] = true

@@ -28,11 +28,11 @@ func TestOutlook(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		before, err := Outlook(h)
+		before, err := Forecast(h)
 		if err != nil {
 			t.Fatal(err)
 		}
-		after, err := Outlook(h, c.drawChange(t, &fresh))
+		after, err := Forecast(h, c.drawChange(t, &fresh))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +64,7 @@ func TestOutlook(t *testing.T) {
 // What a dead member had comes from others that hold it.
 func TestShiftsFromWhoIsThere(t *testing.T) {
 	c := settledMembers(t, 4)
-	then, err := Outlook(mustHistory(t, c.events...), Event{Kind: Remove, Name: "n2", By: c.actor("n1")})
+	then, err := Forecast(mustHistory(t, c.events...), Event{Kind: Remove, Name: "n2", By: c.actor("n1")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -25,11 +25,11 @@ func (m *Manager) Plan(ctx context.Context, change gossip.Change) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	now, err := ring.Outlook(v.History)
+	now, err := ring.Forecast(v.History)
 	if err != nil {
 		return nil, err
 	}
-	then, err := ring.Outlook(v.History, events...)
+	then, err := ring.Forecast(v.History, events...)
 	if err != nil {
 		return nil, dispatch.Refusal{Err: err}
 	}

@@ -54,11 +54,11 @@ func expect(t *testing.T, what, got, want string) {
 
 func TestEstimate(t *testing.T) {
 	v := oneOfThree(t)
-	now, err := ring.Outlook(v.History)
+	now, err := ring.Forecast(v.History)
 	if err != nil {
 		t.Fatal(err)
 	}
-	then, err := ring.Outlook(v.History, ring.Event{Kind: ring.Join, Name: "n4", Actor: 4, Weight: 1, Zone: "b"})
+	then, err := ring.Forecast(v.History, ring.Event{Kind: ring.Join, Name: "n4", Actor: 4, Weight: 1, Zone: "b"})
 	if err != nil {
 		t.Fatal(err)
 	}
