@@ -115,7 +115,7 @@ func (d *Decommission) removeReplaced(v *gossip.View, by uint64) {
 
 // ownsNothing reports whether a member is neither an owner nor a pending owner of any slot.
 func ownsNothing(r *ring.Ring, name string) bool {
-	return !slices.ContainsFunc(r.Ranges(), func(s ring.Stretch) bool { return s.Preference.Role(name) != ring.None })
+	return !slices.ContainsFunc(r.Ranges(), func(s ring.Segment) bool { return s.Preference.Role(name) != ring.None })
 }
 
 // otherMemberAlive reports whether another member is alive, and so can learn that this node

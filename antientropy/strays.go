@@ -67,7 +67,7 @@ type Strays struct {
 // immutable.
 type foreignSlots struct {
 	ring  *ring.Ring
-	slots []ring.Stretch
+	slots []ring.Segment
 }
 
 // StraysStatus counts the strays returned since the node started.
@@ -108,14 +108,14 @@ func (s *Strays) Count() (n int) {
 }
 
 // foreignRanges returns the slots of which this node is neither an owner nor a pending owner.
-func (s *Strays) foreignRanges(v *gossip.View) []ring.Stretch {
+func (s *Strays) foreignRanges(v *gossip.View) []ring.Segment {
 	if _, member := v.Ring.Member(s.opts.Self); !member {
 		return nil
 	}
 	if last := s.foreignCache.Load(); last != nil && last.ring == v.Ring {
 		return last.slots
 	}
-	var out []ring.Stretch
+	var out []ring.Segment
 	for _, st := range v.Ring.Ranges() {
 		if r := st.Preference.Role(s.opts.Self); r != ring.Owner && r != ring.Coming {
 			out = append(out, st)

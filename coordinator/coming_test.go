@@ -62,7 +62,7 @@ func TestWhoIsComingStandsIn(t *testing.T) {
 				if copies < 2 {
 					t.Errorf("written at %s: %d copies", value, copies)
 				}
-				sole := slices.ContainsFunc(table.Ranges(), func(s ring.Stretch) bool { return slices.Equal(s.Preference.Owners, []string{down}) })
+				sole := slices.ContainsFunc(table.Ranges(), func(s ring.Segment) bool { return slices.Equal(s.Preference.Owners, []string{down}) })
 				var short *route.ShortageError // of reads: nobody else knows what the owner has
 				if err := r.nodes[n].Shortage(); errors.As(err, &short) != sole || short != nil && short.Op == "write" {
 					t.Errorf("%s without %s says %v", n, down, err)

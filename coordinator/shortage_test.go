@@ -18,7 +18,7 @@ func keysOf(r *ring.Ring, prefix string) []string {
 	keys := make([]string, len(stretches))
 	for i, left := 0, len(keys); left > 0; i++ {
 		k := fmt.Sprint(prefix, i)
-		at, _ := slices.BinarySearchFunc(stretches, ring.Slot([]byte(k)), func(s ring.Stretch, slot uint16) int {
+		at, _ := slices.BinarySearchFunc(stretches, ring.Slot([]byte(k)), func(s ring.Segment, slot uint16) int {
 			return int(s.Range.Hi) - int(slot)
 		})
 		if keys[at] == "" {

@@ -77,16 +77,16 @@ func (r *Ring) outstandingEvents() []Event {
 	return out
 }
 
-// Shift is a number of slot replicas that move to a node. If From is "", no node gives up a
+// Transfer is a number of slot replicas that move to a node. If From is "", no node gives up a
 // replica for them: there are more replicas than before.
-type Shift struct {
+type Transfer struct {
 	From, To string
 	Slots    int
 }
 
-// Shifts returns what moves between two rings, sorted by the nodes' names. A node that is down
+// Transfers returns what moves between two rings, sorted by the nodes' names. A node that is down
 // sends nothing: another owner of the same slots does, or From is "" if there is none.
-func Shifts(before, after *Ring, away map[string]bool) []Shift {
+func Transfers(before, after *Ring, away map[string]bool) []Transfer {
 	counts := map[[2]string]int{}
 	turn := 0 // round-robin among the owners that send for nodes that are down
 	for slot := 0; slot < Slots; {
@@ -113,11 +113,11 @@ func Shifts(before, after *Ring, away map[string]bool) []Shift {
 		}
 		slot += n
 	}
-	var out []Shift
+	var out []Transfer
 	for pair, n := range counts {
-		out = append(out, Shift{pair[0], pair[1], n})
+		out = append(out, Transfer{pair[0], pair[1], n})
 	}
-	slices.SortFunc(out, func(a, b Shift) int { return slices.Compare([]string{a.From, a.To}, []string{b.From, b.To}) })
+	slices.SortFunc(out, func(a, b Transfer) int { return slices.Compare([]string{a.From, a.To}, []string{b.From, b.To}) })
 	return out
 }
 

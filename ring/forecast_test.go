@@ -44,7 +44,7 @@ func TestOutlook(t *testing.T) {
 			}
 		}
 		owned := before.Owned()
-		for _, s := range Shifts(before, after, nil) {
+		for _, s := range Transfers(before, after, nil) {
 			owned[s.To] += s.Slots
 			if s.From != "" {
 				owned[s.From] -= s.Slots
@@ -69,14 +69,14 @@ func TestShiftsFromWhoIsThere(t *testing.T) {
 		t.Fatal(err)
 	}
 	slots, givers := 0, map[string]bool{}
-	for _, s := range Shifts(c.ring, then, map[string]bool{"n2": true}) {
+	for _, s := range Transfers(c.ring, then, map[string]bool{"n2": true}) {
 		slots += s.Slots
 		givers[s.From] = true
 	}
 	if slots != c.ring.Owned()["n2"] || len(givers) != 3 || givers["n2"] || givers[""] {
 		t.Errorf("%d slots would come from %v, of %d that n2 has", slots, givers, c.ring.Owned()["n2"])
 	}
-	for _, s := range Shifts(c.ring, then, map[string]bool{"n1": true, "n2": true, "n3": true, "n4": true}) {
+	for _, s := range Transfers(c.ring, then, map[string]bool{"n1": true, "n2": true, "n3": true, "n4": true}) {
 		if s.From != "" {
 			t.Errorf("%s is away, and would give %d slots", s.From, s.Slots)
 		}

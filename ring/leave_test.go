@@ -190,7 +190,7 @@ func TestAJoinerThatWasAwayGetsItsShare(t *testing.T) {
 		if share := Slots * 3 / 5; owned["n6"] < share/3 || placement == PlacementEqual && owned["n6"] < share-Slots/16 {
 			t.Fatalf("n6 is back, and has %d slots, its share is %d", owned["n6"], share)
 		}
-		for _, s := range Shifts(before, c.ring, nil) {
+		for _, s := range Transfers(before, c.ring, nil) {
 			if s.To != "n6" {
 				t.Fatalf("n6 is back, and %d slots go from %s to %s", s.Slots, s.From, s.To)
 			}
@@ -216,7 +216,7 @@ func TestWhoIsBackCountsAgain(t *testing.T) {
 			c.allReady()
 			rings = append(rings, c.ring)
 		}
-		if moved := Shifts(rings[0], rings[1], nil); len(moved) > 0 {
+		if moved := Transfers(rings[0], rings[1], nil); len(moved) > 0 {
 			t.Errorf("%s: n4 was away, and had it not been these would have moved: %+v", placement, moved)
 		}
 	}

@@ -358,7 +358,7 @@ func TestOutlookOfALeave(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, s := range Shifts(now, then, nil) {
+	for _, s := range Transfers(now, then, nil) {
 		if s.From != "n2" || s.Slots == 0 {
 			t.Errorf("%d slots would go from %q to %s", s.Slots, s.From, s.To)
 		}

@@ -129,8 +129,8 @@ type Assignment struct {
 	Since EventID // the event that made the node a pending owner
 }
 
-// Stretch is a run of neighbouring slots with the same preference list.
-type Stretch struct {
+// Segment is a run of neighbouring slots with the same preference list.
+type Segment struct {
 	Range      Range
 	Preference *Preference
 }
@@ -185,14 +185,14 @@ func (r *Ring) Lookup(slot uint16) *Preference { return &r.prefs[r.index[slot]] 
 func (r *Ring) Partition(slot uint16) int { return int(slot >> r.shift) }
 
 // Ranges returns all slots in order, in runs that have the same preference list.
-func (r *Ring) Ranges() []Stretch {
-	var out []Stretch
+func (r *Ring) Ranges() []Segment {
+	var out []Segment
 	for lo := 0; lo < Slots; {
 		hi := lo
 		for hi+1 < Slots && r.index[hi+1] == r.index[lo] {
 			hi++
 		}
-		out = append(out, Stretch{Range{uint16(lo), uint16(hi)}, &r.prefs[r.index[lo]]})
+		out = append(out, Segment{Range{uint16(lo), uint16(hi)}, &r.prefs[r.index[lo]]})
 		lo = hi + 1
 	}
 	return out

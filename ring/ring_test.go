@@ -84,7 +84,7 @@ func checkRing(t interface {
 func checkMembers(t interface {
 	Helper()
 	Fatalf(string, ...any)
-}, r *Ring, s Stretch) {
+}, r *Ring, s Segment) {
 	t.Helper()
 	p := s.Preference
 	all := map[string]int{}

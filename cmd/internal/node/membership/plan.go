@@ -72,7 +72,7 @@ func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status
 	}
 	moves, members := []any{}, []any{}
 	total, incoming := int64(0), map[string]int64{}
-	for _, s := range ring.Shifts(now, then, away) {
+	for _, s := range ring.Transfers(now, then, away) {
 		bytes := int64(slotSize(s.From) * float64(s.Slots))
 		moves = append(moves, proto.Map{"from", s.From, "to", s.To, "slots", s.Slots, "bytes", bytes})
 		total += bytes
