@@ -52,14 +52,16 @@ func New(own func() time.Time) *Clock {
 	return c
 }
 
-// Steady returns the monotonic time since New.
-func (c *Clock) Steady() time.Duration { return time.Since(c.began) }
+// Monotonic returns the monotonic time since New.
+func (c *Clock) Monotonic() time.Duration { return time.Since(c.began) }
 
 // Own returns the node's uncorrected clock, which is what other members must be told.
 func (c *Clock) Own() time.Time { return c.own() }
 
 // offsetOf returns the offset of t from the monotonic clock.
-func (c *Clock) offsetOf(t time.Time) time.Duration { return time.Duration(t.UnixNano()) - c.Steady() }
+func (c *Clock) offsetOf(t time.Time) time.Duration {
+	return time.Duration(t.UnixNano()) - c.Monotonic()
+}
 
 // Now returns cluster time. If the own clock was stepped since the last Compare, it returns the
 // own clock without a correction.
@@ -69,7 +71,7 @@ func (c *Clock) Now() time.Time {
 	if k == nil || k.isStale(c.offsetOf(t)) {
 		return t
 	}
-	return t.Add(k.at(c.Steady()))
+	return t.Add(k.at(c.Monotonic()))
 }
 
 // isStale reports whether the own clock was stepped since the correction was made.
@@ -100,17 +102,17 @@ func (c *Clock) Known() map[string]time.Time {
 	known := map[string]time.Time{}
 	for name, h := range c.others {
 		if !h.indirect && len(known) < maxShared {
-			known[name] = time.Unix(0, int64(c.Steady()+h.offset))
+			known[name] = time.Unix(0, int64(c.Monotonic()+h.offset))
 		}
 	}
 	return known
 }
 
-// Hear records a member's uncorrected clock, and that member's samples of other clocks. The
+// Observe records a member's uncorrected clock, and that member's samples of other clocks. The
 // request was sent at the monotonic time asked, and the answer has just come. Indirect samples
 // count until there are direct ones: a member may be down since before this node started.
-func (c *Clock) Hear(member string, theirs time.Time, known map[string]time.Time, asked time.Duration) {
-	travel := c.Steady() - asked
+func (c *Clock) Observe(member string, theirs time.Time, known map[string]time.Time, asked time.Duration) {
+	travel := c.Monotonic() - asked
 	if travel > Slack/2 {
 		return // the round trip was too long for a useful sample
 	}
@@ -126,8 +128,8 @@ func (c *Clock) Hear(member string, theirs time.Time, known map[string]time.Time
 
 // Verdict is how a node's clock compares with those of the members.
 type Verdict struct {
-	Off   time.Duration // how far it is ahead of cluster time; 0: less than Slack
-	Apart time.Duration // the skew between the two median clocks, if there is no majority; else 0
+	Offset time.Duration // how far it is ahead of cluster time; 0: less than Slack
+	Spread time.Duration // the skew between the two median clocks, if there is no majority; else 0
 }
 
 // Compare corrects the clock by the samples of the members, and forgets those of other nodes. A
@@ -155,16 +157,16 @@ func (c *Clock) Compare(members []string) Verdict {
 		off = 0
 	}
 	c.slewTo(-off)
-	v := Verdict{Off: off}
+	v := Verdict{Offset: off}
 	if high-low >= Slack {
-		v.Apart = high - low
+		v.Spread = high - low
 	}
 	return v
 }
 
 // slewTo starts the transition to a new correction. c.mu is held.
 func (c *Clock) slewTo(to time.Duration) {
-	next := &correction{to: to, since: c.Steady(), base: c.base}
+	next := &correction{to: to, since: c.Monotonic(), base: c.base}
 	if k := c.applied.Load(); k != nil && !k.isStale(c.base) {
 		next.from = k.at(next.since)
 	}

@@ -30,11 +30,11 @@ func (c *cluster) compare(i int, travel time.Duration) Verdict {
 		if i == j {
 			continue
 		}
-		asked, name := c.clocks[i].Steady(), fmt.Sprint("n", j)
+		asked, name := c.clocks[i].Monotonic(), fmt.Sprint("n", j)
 		time.Sleep(travel / 2)
 		theirs := other.Own()
 		time.Sleep(travel / 2)
-		c.clocks[i].Hear(name, theirs, nil, asked)
+		c.clocks[i].Observe(name, theirs, nil, asked)
 		members = append(members, name)
 	}
 	return c.clocks[i].Compare(members)
@@ -63,7 +63,7 @@ func TestMostAreRight(t *testing.T) {
 		for i, own := range ahead {
 			travel := time.Duration(rapid.IntRange(0, 200).Draw(t, "travel")) * time.Millisecond
 			v := c.compare(i, travel)
-			if off := c.off(i); off.Abs() > 100*time.Millisecond || (v.Off-own).Abs() > 100*time.Millisecond || v.Apart != 0 {
+			if off := c.off(i); off.Abs() > 100*time.Millisecond || (v.Offset-own).Abs() > 100*time.Millisecond || v.Spread != 0 {
 				t.Fatalf("member %d of %v is off by %v, and says %+v", i, ahead, off, v)
 			}
 		}
@@ -77,7 +77,7 @@ func TestNobodyIsRight(t *testing.T) {
 			c := newCluster(ahead)
 			apart := ahead[len(ahead)-1] - ahead[0]
 			for i, own := range ahead {
-				if v := c.compare(i, 0); c.off(i) != own || v != (Verdict{Apart: apart}) {
+				if v := c.compare(i, 0); c.off(i) != own || v != (Verdict{Spread: apart}) {
 					t.Errorf("member %d of %v is off by %v, and says %+v", i, ahead, c.off(i), v)
 				}
 			}
@@ -118,13 +118,13 @@ func TestToldOfOthers(t *testing.T) {
 		c.compare(0, 0)
 		time.Sleep(time.Hour)
 		late, members := c.clocks[2], []string{"n0", "n1"}
-		late.Hear("n0", c.clocks[0].Own(), c.clocks[0].Known(), late.Steady())
-		if v := late.Compare(members); v.Off != time.Hour || c.off(2) != 0 || len(late.Known()) != 1 {
+		late.Observe("n0", c.clocks[0].Own(), c.clocks[0].Known(), late.Monotonic())
+		if v := late.Compare(members); v.Offset != time.Hour || c.off(2) != 0 || len(late.Known()) != 1 {
 			t.Errorf("it is off by %v, says %+v, and tells of %v", c.off(2), v, late.Known())
 		}
-		late.Hear("n1", c.clocks[2].Own(), nil, late.Steady())
-		late.Hear("n0", c.clocks[0].Own(), c.clocks[0].Known(), late.Steady())
-		if v := late.Compare(members); v.Off != 0 || c.off(2) != time.Hour {
+		late.Observe("n1", c.clocks[2].Own(), nil, late.Monotonic())
+		late.Observe("n0", c.clocks[0].Own(), c.clocks[0].Known(), late.Monotonic())
+		if v := late.Compare(members); v.Offset != 0 || c.off(2) != time.Hour {
 			t.Errorf("what n1 itself says does not count: %+v", v)
 		}
 	})

@@ -39,7 +39,7 @@ func New(clock *clustertime.Clock, m *mesh.Mesh, log *slog.Logger) *Syncer {
 // SampleNewPeer samples the clock of a newly connected member, so that the cluster time is
 // right before clients are served.
 func (s *Syncer) SampleNewPeer(who peer.Identity, ask mesh.AskFunc) {
-	asked := s.clock.Steady()
+	asked := s.clock.Monotonic()
 	if answer, err := ask(wire.KindClock, nil); err == nil { // else Run asks again
 		s.recordSample(who.Name, answer, asked)
 		s.clock.Compare(s.mesh.Others(s.mesh.View().Ring))
@@ -55,7 +55,7 @@ type clockReply struct {
 func (s *Syncer) recordSample(name string, answer []byte, asked time.Duration) {
 	var c clockReply
 	if err := json.Unmarshal(answer, &c); err == nil {
-		s.clock.Hear(name, c.Own, c.Known, asked)
+		s.clock.Observe(name, c.Own, c.Known, asked)
 	}
 }
 
@@ -81,7 +81,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		if s.clock.Steady()-last < sampleEvery && !s.clock.WasSet() {
+		if s.clock.Monotonic()-last < sampleEvery && !s.clock.WasSet() {
 			continue
 		}
 		var heard sync.WaitGroup
@@ -92,7 +92,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 				continue
 			}
 			heard.Add(1)
-			asked := s.clock.Steady()
+			asked := s.clock.Monotonic()
 			s.mesh.Peers.Call(name, peer.Foreground, wire.KindClock, nil, time.Now().Add(clustertime.Slack/2), func(r peer.Reply) {
 				defer heard.Done()
 				if r.Err == nil {
@@ -102,7 +102,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 		}
 		heard.Wait()
 		s.correct(others)
-		last = s.clock.Steady()
+		last = s.clock.Monotonic()
 	}
 }
 
@@ -122,14 +122,14 @@ func (s *Syncer) correct(others []string) {
 // skewWarning describes a node's clock skew, with advice; "" if there is none.
 func skewWarning(name string, v clustertime.Verdict) string {
 	const cure = "set the clock and check NTP"
-	off := v.Off.Abs().Round(time.Second)
+	off := v.Offset.Abs().Round(time.Second)
 	switch {
-	case v.Off > 0:
+	case v.Offset > 0:
 		return fmt.Sprintf("the clock of %s is %v ahead of the majority: %s. Until then, keys expire by the majority's time", name, off, cure)
-	case v.Off < 0:
+	case v.Offset < 0:
 		return fmt.Sprintf("the clock of %s is %v behind the majority: %s. Until then, keys expire by the majority's time", name, off, cure)
-	case v.Apart > 0:
-		return fmt.Sprintf("clock skew of %v between the nodes, and no majority agrees on the time: %s on every node. Until then, keys expire earlier at some nodes", v.Apart.Round(time.Second), cure)
+	case v.Spread > 0:
+		return fmt.Sprintf("clock skew of %v between the nodes, and no majority agrees on the time: %s on every node. Until then, keys expire earlier at some nodes", v.Spread.Round(time.Second), cure)
 	}
 	return ""
 }
