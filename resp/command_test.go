@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
@@ -29,7 +30,7 @@ func TestRepliesOfOtherPackages(t *testing.T) {
 		{dispatch.HangUp{}, "", ""},
 	} {
 		n := newFake(t, 1, Options{Commands: []dispatch.Command{
-			{Name: "lolwut", Run: func(*dispatch.Caller, [][]byte) any { return c.value }},
+			{Spec: testSpec("lolwut"), Run: func(*dispatch.Caller, [][]byte) any { return c.value }},
 		}}).nodes[0]
 		for protocol, want := range map[int]string{proto.RESP2: c.old, proto.RESP3: c.newer} {
 			ss := n.client()
@@ -39,4 +40,9 @@ func TestRepliesOfOtherPackages(t *testing.T) {
 			}
 		}
 	}
+}
+
+// testSpec describes a command that a test adds to a server.
+func testSpec(name string) spec.Spec {
+	return spec.Spec{Name: name, Group: "server", Since: spec.Own, Arity: -1, Summary: "For a test", Cost: spec.Local}
 }

@@ -50,7 +50,7 @@ func TestCommandStats(t *testing.T) {
 // slowNode is a node on which every write takes some time, by its own clock.
 func slowNode(t *testing.T, takes time.Duration) (*fakeNode, *connState) {
 	done := func(*dispatch.Caller, [][]byte) any { return proto.OK }
-	n := newFake(t, 1, Options{Commands: []dispatch.Command{{Name: "config"}, {Name: "config|set", Run: done}}}).nodes[0]
+	n := newFake(t, 1, Options{Commands: []dispatch.Command{{Spec: testSpec("config")}, {Spec: testSpec("config|set"), Run: done}}}).nodes[0]
 	n.fault = func(op string, _ []byte) error {
 		if op == "write" {
 			n.sleep(takes)

@@ -18,18 +18,6 @@ func ParseInt(b []byte) (int64, error) {
 	return n, nil
 }
 
-// leadingInt reads a number as Redis does to find a command's keys, by C's atoi: what follows the
-// digits does not count, and 32 bits are kept.
-func leadingInt(b []byte) int {
-	text := strings.TrimLeft(string(b), " \t\n\v\f\r")
-	end := 0
-	for end < len(text) && (text[end] >= '0' && text[end] <= '9' || end == 0 && (text[0] == '-' || text[0] == '+')) {
-		end++
-	}
-	n, _ := strconv.ParseInt(text[:end], 10, 64) // 0 without digits, and the limit beyond it
-	return int(int32(n))
-}
-
 // ParseCursor parses a SCAN cursor as Redis does, with C's strtoul: the empty string is 0, and
 // negative numbers wrap around.
 func ParseCursor(b []byte) (uint64, error) {

@@ -1,6 +1,34 @@
 package command
 
-import "github.com/dynaring/dynaring/storage/version"
+import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+var bitFieldCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "bitfield", Group: "bitmap", Since: "3.2.0", Arity: -2, Flags: "write denyoom",
+			Syntax: "key [operation=(GET (encoding offset:int) | write=([OVERFLOW (WRAP | SAT | FAIL)] " +
+				"write_operation=(SET (encoding offset:int value:int) | " +
+				"INCRBY (encoding offset:int increment:int))))...]",
+			Keys:    spec.Keys{spec.Key(1, "RW access update variable_flags")},
+			Summary: "Read and change integers packed in a string", Cost: spec.ValueSize,
+			CostNote: "with GET alone, only with the bytes read",
+		},
+		Class: RMW, NeedsBytes: bitFieldBytes, Parse: parseBitField, Handler: bitField,
+		Event: EventNamed("setbit"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "bitfield_ro", Group: "bitmap", Since: "6.0.0", Arity: -2, Flags: "readonly fast",
+			Syntax:  "key [GET (encoding offset:int)]...",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read integers packed in a string", Cost: spec.PerItem,
+		},
+		NeedsBytes: bitFieldBytes, Handler: bitFieldRO,
+	},
+}
 
 const (
 	errOverflowType = Fault("ERR Invalid OVERFLOW type specified")

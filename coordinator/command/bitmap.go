@@ -5,8 +5,48 @@ import (
 	"encoding/binary"
 	"math/bits"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
 )
+
+var bitmapCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "setbit", Group: "bitmap", Since: "2.2.0", Arity: 4, Flags: "write denyoom",
+			Syntax:  "key offset:int value:int",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Write one bit of a string", Cost: spec.ValueSize,
+		},
+		Class: RMW, Parse: parseSetBit, Handler: setBit,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "getbit", Group: "bitmap", Since: "2.2.0", Arity: 3, Flags: "readonly fast",
+			Syntax:  "key offset:int",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read one bit of a string", Cost: spec.Constant,
+		},
+		NeedsBytes: getBitBytes, Handler: getBit,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "bitcount", Group: "bitmap", Since: "2.6.0", Arity: -2, Flags: "readonly",
+			Syntax:  "key index=[start:int end:int index_unit=[BYTE | BIT]@7.0.0]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Population count of a range", Cost: spec.PerItem,
+		},
+		NeedsBytes: bitCountBytes, Handler: bitCount,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "bitpos", Group: "bitmap", Since: "2.8.7", Arity: -3, Flags: "readonly",
+			Syntax:  "key bit:int index=[start:int end_index=[end:int index_unit=[BYTE | BIT]@7.0.0]]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Locate the first 0 or 1 in a range", Cost: spec.PerItem,
+		},
+		NeedsBytes: bitPosBytes, Handler: bitPos,
+	},
+}
 
 const (
 	errBitOffset = Fault("ERR bit offset is not an integer or out of range")

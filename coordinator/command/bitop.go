@@ -3,7 +3,21 @@ package command
 import (
 	"bytes"
 	"encoding/binary"
+
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 )
+
+var bitOpCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "bitop", Group: "bitmap", Since: "2.6.0", Arity: -4, Flags: "write denyoom",
+			Syntax:  "operation destkey:key key...",
+			Keys:    spec.Keys{spec.Key(2, "OW update"), spec.KeyRange(3, -1, 1, "RO access")},
+			Summary: "Store AND, OR, XOR or NOT of strings", Cost: spec.ValueSize,
+		},
+		Class: RMW, Parse: parseBitOp, MultiHandler: bitOp, Event: EventNamed("set"),
+	},
+}
 
 const errBitOpNot = Fault("ERR BITOP NOT must be called with a single source key.")
 

@@ -3,6 +3,7 @@ package command
 import (
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -25,8 +26,7 @@ const (
 // Command is the row of a command on keys. Most rows need only the spec, a Handler, and for a write
 // the Class.
 type Command struct {
-	Name   string
-	Partly string
+	spec.Spec
 
 	Class Class        // Parse may override it for one call
 	Kind  version.Kind // the type of its keys; String also stands for any type
@@ -88,8 +88,6 @@ type Command struct {
 	Internal bool
 
 	eventClass  wire.Events
-	arity       int
-	keys        []KeySpec
 	first, step int // the position of the first key, and the distance to the next
 }
 
@@ -136,8 +134,8 @@ func (c *Command) ReadsUndeclaredKeys(args [][]byte) bool {
 
 // KeyPositions returns the positions of the keys in args.
 func (c *Command) KeyPositions(args [][]byte) (at []int) {
-	for i := range c.keys {
-		first, last, step := c.keys[i].Range(args)
+	for i := range c.Keys {
+		first, last, step := c.Keys[i].Range(args)
 		for p := first; p <= last; p += step {
 			at = append(at, p)
 		}

@@ -3,7 +3,57 @@ package command
 import (
 	"math"
 	"math/big"
+
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 )
+
+var counterCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "incr", Group: "string", Since: "1.0.0", Arity: 2, Flags: "write denyoom fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Add 1 to a counter", Cost: spec.Constant,
+		},
+		Class: RMW, Parse: incrementOf(1), Handler: incr, Event: EventNamed("incrby"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "decr", Group: "string", Since: "1.0.0", Arity: 2, Flags: "write denyoom fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Subtract 1 from a counter", Cost: spec.Constant,
+		},
+		Class: RMW, Parse: incrementOf(-1), Handler: incr, Event: EventNamed("incrby"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "incrby", Group: "string", Since: "1.0.0", Arity: 3, Flags: "write denyoom fast",
+			Syntax:  "key increment:int",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Add an integer to a counter", Cost: spec.Constant,
+		},
+		Class: RMW, Parse: parseIncrBy, Handler: incr,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "decrby", Group: "string", Since: "1.0.0", Arity: 3, Flags: "write denyoom fast",
+			Syntax:  "key decrement:int",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Subtract an integer from a counter", Cost: spec.Constant,
+		},
+		Class: RMW, Parse: parseDecrBy, Handler: incr, Event: EventNamed("incrby"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "incrbyfloat", Group: "string", Since: "2.6.0", Arity: 3, Flags: "write denyoom fast",
+			Syntax:  "key increment:double",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Add a decimal to the number in a string", Cost: spec.Constant,
+		},
+		Class: RMW, Handler: incrByFloat,
+	},
+}
 
 const errDecrOverflow = Fault("ERR decrement would overflow")
 

@@ -6,8 +6,45 @@ import (
 	"math"
 
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
 )
+
+var dumpCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "dump", Group: "generic", Since: "2.6.0", Arity: 2, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Export a value in RDB format", Cost: spec.ValueSize,
+			Differs: "Redis restores it, but would write other bytes",
+		},
+		NeedsAll: true, Handler: ifExists(dump),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "restore", Group: "generic", Since: "2.6.0", Arity: -4,
+			Flags: "write denyoom", ACL: "keyspace dangerous",
+			Syntax: "key ttl:int serialized-value [REPLACE]@3.0.0 [ABSTTL]@5.0.0 " +
+				"[IDLETIME seconds:int]@5.0.0 [FREQ frequency:int]@5.0.0",
+			Keys:    spec.Keys{spec.Key(1, "OW update")},
+			Summary: "Import a value exported by DUMP", Cost: spec.ValueSize,
+		},
+		Class: RMW, Parse: parseRestore, Handler: restore,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "restore-asking", Group: "server", Since: "3.0.0", Arity: -4,
+			Flags: "write denyoom asking", ACL: "keyspace dangerous", System: true,
+			Syntax: "key ttl:int serialized-value [REPLACE]@3.0.0 [ABSTTL]@5.0.0 " +
+				"[IDLETIME seconds:int]@5.0.0 [FREQ frequency:int]@5.0.0",
+			Keys:    spec.Keys{spec.Key(1, "OW update")},
+			Summary: "RESTORE, as a Redis Cluster sends it", Cost: spec.ValueSize,
+		},
+		Class: RMW, Parse: parseRestore, Handler: restore,
+	},
+}
 
 const errBusyKey = Fault("BUSYKEY Target key name already exists.")
 

@@ -1,6 +1,101 @@
 package command
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+)
+
+var expireCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "expire", Group: "generic", Since: "1.0.0", Arity: -3, Flags: "write fast",
+			Syntax:  "key seconds:int condition=[NX | XX | GT | LT]@7.0.0",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Let a key expire in some seconds", Cost: spec.Constant,
+			CostNote: "but a string is rewritten, which costs its size",
+		},
+		Class: RMW, Parse: parseExpire, Handler: expire,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "pexpire", Group: "generic", Since: "2.6.0", Arity: -3, Flags: "write fast",
+			Syntax:  "key milliseconds:int condition=[NX | XX | GT | LT]@7.0.0",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Let a key expire in some ms", Cost: spec.Constant,
+			CostNote: "but a string is rewritten, which costs its size",
+		},
+		Class: RMW, Parse: parseExpire, Handler: expire, Event: EventNamed("expire"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "expireat", Group: "generic", Since: "1.2.0", Arity: -3, Flags: "write fast",
+			Syntax:  "key unix-time-seconds:time condition=[NX | XX | GT | LT]@7.0.0",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Let a key expire at a Unix second", Cost: spec.Constant,
+			CostNote: "but a string is rewritten, which costs its size",
+		},
+		Class: RMW, Parse: parseExpire, Handler: expire, Event: EventNamed("expire"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "pexpireat", Group: "generic", Since: "2.6.0", Arity: -3, Flags: "write fast",
+			Syntax:  "key unix-time-milliseconds:time condition=[NX | XX | GT | LT]@7.0.0",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Let a key expire at a Unix ms", Cost: spec.Constant,
+			CostNote: "but a string is rewritten, which costs its size",
+		},
+		Class: RMW, Parse: parseExpire, Handler: expire, Event: EventNamed("expire"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "ttl", Group: "generic", Since: "1.0.0", Arity: 2, Flags: "readonly fast",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Seconds until a key expires", Cost: spec.Constant,
+		},
+		NeedsBytes: NoBytes, Handler: ttl(1000, false),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "pttl", Group: "generic", Since: "2.6.0", Arity: 2, Flags: "readonly fast",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Milliseconds until a key expires", Cost: spec.Constant,
+		},
+		NeedsBytes: NoBytes, Handler: ttl(1, false),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "expiretime", Group: "generic", Since: "7.0.0", Arity: 2, Flags: "readonly fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Unix second at which a key expires", Cost: spec.Constant,
+		},
+		NeedsBytes: NoBytes, Handler: ttl(1000, true),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "pexpiretime", Group: "generic", Since: "7.0.0", Arity: 2, Flags: "readonly fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Unix ms at which a key expires", Cost: spec.Constant,
+		},
+		NeedsBytes: NoBytes, Handler: ttl(1, true),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "persist", Group: "generic", Since: "2.2.0", Arity: 2, Flags: "write fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Cancel the expiry of a key", Cost: spec.Constant,
+			CostNote: "but a string is rewritten, which costs its size",
+		},
+		Class: RMW, Handler: persist,
+	},
+}
 
 const (
 	errNXAndOthers = Fault("ERR NX and XX, GT or LT options at the same time are not compatible")

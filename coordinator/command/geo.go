@@ -6,11 +6,52 @@ import (
 	"math/big"
 
 	"github.com/dynaring/dynaring/coordinator/command/geo"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has the GEO commands on named members. A position is stored as the score of a
 // sorted set's member (package geo).
+
+var geoCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "geoadd", Group: "geo", Since: "3.2.0", Arity: -5, Flags: "write denyoom",
+			Syntax:  "key condition=[NX | XX]@6.2.0 [change=CH]@6.2.0 (longitude:double latitude:double member)...",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Store members with their coordinates", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, NeedsNames: scoredMembers, Parse: parseGeoAdd, Handler: zAdd,
+		Event: EventNamed("zadd"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "geopos", Group: "geo", Since: "3.2.0", Arity: -2, Flags: "readonly",
+			Syntax:  "key member...",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read the coordinates of members", Cost: spec.PerItem,
+		},
+		Kind: version.SortedSet, NeedsNames: allNames, Handler: geoPos,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "geohash", Group: "geo", Since: "3.2.0", Arity: -2, Flags: "readonly",
+			Syntax:  "key member...",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read the geohashes of members", Cost: spec.PerItem,
+		},
+		Kind: version.SortedSet, NeedsNames: allNames, Handler: geoHash,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "geodist", Group: "geo", Since: "3.2.0", Arity: -4, Flags: "readonly",
+			Syntax:  "key member1 member2 unit=[M | KM | FT | MI]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Measure how far apart two members are", Cost: spec.Constant,
+		},
+		Kind: version.SortedSet, NeedsNames: geoDistMembers, Parse: parseGeoDist, Handler: geoDist,
+	},
+}
 
 const errUnit = Fault("ERR unsupported unit provided. please use M, KM, FT, MI")
 

@@ -6,10 +6,96 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command/geo"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has GEOSEARCH, GEORADIUS and their variants.
+
+var geoSearchCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "geosearch", Group: "geo", Since: "6.2.0", Arity: -7, Flags: "readonly",
+			Syntax: "key from=(FROMMEMBER member | FROMLONLAT (longitude:double latitude:double)) " +
+				"by=(circle=(BYRADIUS radius:double unit=(M | KM | FT | MI)) | " +
+				"box=(BYBOX width:double height:double unit=(M | KM | FT | MI))) order=[ASC | DESC] " +
+				"count=[COUNT count:int [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Find members in a circle or box", Cost: spec.PerItem,
+			CostNote: "here the members in and near the area",
+		},
+		Kind: version.SortedSet, Needs: geoSearchProjection, Handler: geoSearch,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "geosearchstore", Group: "geo", Since: "6.2.0", Arity: -8, Flags: "write denyoom",
+			Syntax: "destination:key source:key from=(FROMMEMBER member | " +
+				"FROMLONLAT (longitude:double latitude:double)) " +
+				"by=(circle=(BYRADIUS radius:double unit=(M | KM | FT | MI)) | " +
+				"box=(BYBOX width:double height:double unit=(M | KM | FT | MI))) order=[ASC | DESC] " +
+				"count=[COUNT count:int [ANY]] [STOREDIST]",
+			Keys:    spec.Keys{spec.Key(1, "OW update"), spec.Key(2, "RO access")},
+			Summary: "Save the result of GEOSEARCH", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, Needs: geoSearchProjection, Replaces: FirstKey,
+		MultiHandler: geoStore,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "georadius", Group: "geo", Since: "3.2.0", Arity: -6, Flags: "write denyoom",
+			Syntax: "key longitude:double latitude:double radius:double unit=(M | KM | FT | MI) [WITHCOORD] " +
+				"[WITHDIST] [WITHHASH] count=[COUNT count:int [ANY]@6.2.0] order=[ASC | DESC] " +
+				"[STORE key] [STOREDIST key]",
+			Keys: spec.Keys{
+				spec.Key(1, "RO access"),
+				spec.KeyAfter("STORE", 6, "OW update"),
+				spec.KeyAfter("STOREDIST", 6, "OW update"),
+			},
+			Summary: "Find members around a point, and maybe save them", Cost: spec.PerItem,
+			Deprecated: "6.2.0", ReplacedBy: "GEOSEARCH[STORE] ... BYRADIUS",
+		},
+		Class: RMW, Kind: version.SortedSet, Needs: geoSearchProjection, Replaces: LastKey,
+		MultiHandler: geoStore, Event: EventNamed("georadiusstore"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "georadius_ro", Group: "geo", Since: "3.2.10", Arity: -6, Flags: "readonly",
+			Syntax: "key longitude:double latitude:double radius:double unit=(M | KM | FT | MI) [WITHCOORD] " +
+				"[WITHDIST] [WITHHASH] count=[COUNT count:int [ANY]@6.2.0] order=[ASC | DESC]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "GEORADIUS without STORE", Cost: spec.PerItem,
+			Deprecated: "6.2.0", ReplacedBy: "GEOSEARCH ... BYRADIUS",
+		},
+		Kind: version.SortedSet, Needs: geoSearchProjection, Handler: geoSearch,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "georadiusbymember", Group: "geo", Since: "3.2.0", Arity: -5, Flags: "write denyoom",
+			Syntax: "key member radius:double unit=(M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] " +
+				"count=[COUNT count:int [ANY]] order=[ASC | DESC] [STORE key] [STOREDIST key]",
+			Keys: spec.Keys{
+				spec.Key(1, "RO access"),
+				spec.KeyAfter("STORE", 5, "OW update"),
+				spec.KeyAfter("STOREDIST", 5, "OW update"),
+			},
+			Summary: "GEORADIUS around a member", Cost: spec.PerItem,
+			Deprecated: "6.2.0", ReplacedBy: "GEOSEARCH[STORE] ... FROMMEMBER ... BYRADIUS",
+		},
+		Class: RMW, Kind: version.SortedSet, Needs: geoSearchProjection, Replaces: LastKey,
+		MultiHandler: geoStore, Event: EventNamed("georadiusstore"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "georadiusbymember_ro", Group: "geo", Since: "3.2.10", Arity: -5, Flags: "readonly",
+			Syntax: "key member radius:double unit=(M | KM | FT | MI) [WITHCOORD] [WITHDIST] [WITHHASH] " +
+				"count=[COUNT count:int [ANY]] order=[ASC | DESC]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "GEORADIUSBYMEMBER without STORE", Cost: spec.PerItem,
+			Deprecated: "6.2.0", ReplacedBy: "GEOSEARCH ... FROMMEMBER ... BYRADIUS",
+		},
+		Kind: version.SortedSet, Needs: geoSearchProjection, Handler: geoSearch,
+	},
+}
 
 const (
 	errNoPosition  = Fault("ERR could not decode requested zset member")

@@ -4,8 +4,164 @@ import (
 	"math"
 	"math/big"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
 )
+
+var hashCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "hset", Group: "hash", Since: "2.0.0", Arity: -4, Flags: "write denyoom fast",
+			Syntax:  "key (field value)...",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Write fields", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Hash, NeedsNames: everySecondName, Parse: parseHSet, Handler: hSet,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hmset", Group: "hash", Since: "2.0.0", Arity: -4, Flags: "write denyoom fast",
+			Syntax:  "key (field value)...",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "HSET that answers OK", Cost: spec.PerItem,
+			Deprecated: "4.0.0", ReplacedBy: "HSET",
+		},
+		Class: RMW, Kind: version.Hash, NeedsNames: everySecondName, Parse: parseHSet, Handler: hMSet,
+		Event: EventNamed("hset"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hsetnx", Group: "hash", Since: "2.0.0", Arity: 4, Flags: "write denyoom fast",
+			Syntax:  "key field value",
+			Keys:    spec.Keys{spec.Key(1, "RW insert")},
+			Summary: "Write a field unless it exists", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.Hash, NeedsNames: oneName, Handler: hSetNX, Event: EventNamed("hset"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hget", Group: "hash", Since: "2.0.0", Arity: 3, Flags: "readonly fast",
+			Syntax:  "key field",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read a field", Cost: spec.Constant,
+		},
+		Kind: version.Hash, NeedsNames: oneName, Handler: hGet,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hmget", Group: "hash", Since: "2.0.0", Arity: -3, Flags: "readonly fast",
+			Syntax:  "key field...",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read some fields", Cost: spec.PerItem,
+		},
+		Kind: version.Hash, NeedsNames: allNames, Handler: hMGet, ChunkHandler: hMGetChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hgetall", Group: "hash", Since: "2.0.0", Arity: 2, Flags: "readonly",
+			Tips:    "nondeterministic_output_order",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read every field with its value", Cost: spec.ValueSize,
+		},
+		Kind: version.Hash, NeedsAll: true, Handler: hGetAll, ChunkHandler: hGetAllChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hkeys", Group: "hash", Since: "2.0.0", Arity: 2, Flags: "readonly",
+			Tips:    "nondeterministic_output_order",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "List the field names", Cost: spec.ValueSize,
+		},
+		Kind: version.Hash, NeedsAll: true, Handler: hKeys, ChunkHandler: hKeysChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hvals", Group: "hash", Since: "2.0.0", Arity: 2, Flags: "readonly",
+			Tips:    "nondeterministic_output_order",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "List the field values", Cost: spec.ValueSize,
+		},
+		Kind: version.Hash, NeedsAll: true, Handler: hVals, ChunkHandler: hValsChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hlen", Group: "hash", Since: "2.0.0", Arity: 2, Flags: "readonly fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO")},
+			Summary: "Count the fields", Cost: spec.Constant,
+		},
+		Kind: version.Hash, Handler: elementCount,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hexists", Group: "hash", Since: "2.0.0", Arity: 3, Flags: "readonly fast",
+			Syntax:  "key field",
+			Keys:    spec.Keys{spec.Key(1, "RO")},
+			Summary: "Test for a field", Cost: spec.Constant,
+		},
+		Kind: version.Hash, NeedsNames: oneName, Handler: hasElement,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hstrlen", Group: "hash", Since: "3.2.0", Arity: 3, Flags: "readonly fast",
+			Syntax:  "key field",
+			Keys:    spec.Keys{spec.Key(1, "RO")},
+			Summary: "Count the bytes of a field's value", Cost: spec.Constant,
+		},
+		Kind: version.Hash, NeedsNames: oneName, Handler: hStrLen,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hdel", Group: "hash", Since: "2.0.0", Arity: -3, Flags: "write fast",
+			Syntax:  "key field...",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Remove fields", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Hash, NeedsNames: allNames, Handler: removeNamed,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hincrby", Group: "hash", Since: "2.0.0", Arity: 4, Flags: "write denyoom fast",
+			Syntax:  "key field increment:int",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Add an integer to a field", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.Hash, NeedsNames: oneName, Parse: parseHIncrBy, Handler: hIncrBy,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hincrbyfloat", Group: "hash", Since: "2.6.0", Arity: 4, Flags: "write denyoom fast",
+			Syntax:  "key field increment:double",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Add a decimal to a field", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.Hash, NeedsNames: oneName, Parse: parseHIncrByFloat, Handler: hIncrByFloat,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hrandfield", Group: "hash", Since: "6.2.0", Arity: -2, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key options=[count:int [WITHVALUES]]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Sample fields at random", Cost: spec.PerItem,
+		},
+		Kind: version.Hash, NeedsAll: true, Parse: parseRandomPairs("WITHVALUES"), Handler: randomElements,
+		ChunkHandler: randomChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "hscan", Group: "hash", Since: "2.8.0", Arity: -3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key cursor:int [MATCH pattern:pattern] [COUNT count:int]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Page through the fields", Cost: spec.PerItem,
+		},
+		Kind: version.Hash, NeedsAll: true, Parse: parseScan, Handler: scanCollection,
+	},
+}
 
 const (
 	errHashInteger = Fault("ERR hash value is not an integer")

@@ -4,7 +4,38 @@ import (
 	"errors"
 
 	"github.com/dynaring/dynaring/coordinator/command/hyperloglog"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 )
+
+var hyperLogLogCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "pfadd", Group: "hyperloglog", Since: "2.8.9", Arity: -2, Flags: "write denyoom fast",
+			Syntax:  "key [element...]",
+			Keys:    spec.Keys{spec.Key(1, "RW insert")},
+			Summary: "Record elements in a HyperLogLog", Cost: spec.PerItem,
+		},
+		Class: RMW, Handler: pfAdd,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "pfcount", Group: "hyperloglog", Since: "2.8.9", Arity: -2, Flags: "readonly",
+			Syntax:  "key...",
+			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RW access")},
+			Summary: "Estimate the number of distinct elements", Cost: spec.Constant,
+		},
+		MultiHandler: pfCount,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "pfmerge", Group: "hyperloglog", Since: "2.8.9", Arity: -2, Flags: "write denyoom",
+			Syntax:  "destkey:key sourcekey:key...",
+			Keys:    spec.Keys{spec.Key(1, "RW access insert"), spec.KeyRange(2, -1, 1, "RO access")},
+			Summary: "Fold HyperLogLogs into the first one", Cost: spec.Constant,
+		},
+		Class: RMW, MultiHandler: pfMerge, Event: EventNamed("pfadd"),
+	},
+}
 
 const (
 	errNotHyperLogLog = Fault("WRONGTYPE Key is not a valid HyperLogLog string value.")

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"strconv"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
@@ -36,6 +37,57 @@ const (
 	StoreCell = "dynaring.part"
 	Restamp   = "dynaring.renew"
 )
+
+var internalCommands = []Command{
+	{
+		Spec: spec.Spec{Name: Cell, Arity: 2}, Internal: true,
+		NeedsAll: true, Handler: cellOf,
+	},
+	{
+		Spec: spec.Spec{Name: Outline, Arity: 2}, Internal: true,
+		Needs: outlineProjection, NeedsBytes: NoBytes, Handler: outlineOf,
+	},
+	{
+		Spec: spec.Spec{Name: Probe, Arity: -4}, Internal: true,
+		Needs: probeProjection, Parse: parseProbe, Handler: probe,
+	},
+	{
+		Spec: spec.Spec{Name: Select, Arity: -4}, Internal: true,
+		Needs: selectProjection, Parse: parseSelect, Handler: selectMembers,
+	},
+	{
+		Spec: spec.Spec{Name: Change, Arity: -4}, Internal: true,
+		Class: RMW, MayGrow: true, Parse: parseChange, Handler: change, Event: eventOfChange,
+	},
+	{
+		Spec: spec.Spec{Name: Drop, Arity: -3}, Internal: true,
+		Class: RMW, Parse: parseContextArg, Handler: drop, Event: EventNamed("del"),
+	},
+	{
+		Spec: spec.Spec{Name: Wipe, Arity: 3}, Internal: true,
+		Class: Blind, Parse: parseContextArg, Handler: wipe,
+	},
+	{
+		Spec: spec.Spec{Name: probeKey, Arity: 2}, Internal: true,
+		Handler: fingerprint,
+	},
+	{
+		Spec: spec.Spec{Name: Watch, Arity: 2}, Internal: true,
+		NeedsBytes: NoBytes, Handler: watch,
+	},
+	{
+		Spec: spec.Spec{Name: Unchanged, Arity: 3}, Internal: true,
+		Class: RMW, NeedsBytes: NoBytes, Handler: unchanged,
+	},
+	{
+		Spec: spec.Spec{Name: StoreCell, Arity: 3}, Internal: true,
+		Class: Blind, Handler: storeCell,
+	},
+	{
+		Spec: spec.Spec{Name: Restamp, Arity: 4}, Internal: true,
+		Class: Blind, Handler: restamp,
+	},
+}
 
 // StoreCellRequest returns the request that applies a committed transaction's write to one key.
 // It is idempotent.

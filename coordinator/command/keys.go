@@ -1,8 +1,104 @@
 package command
 
-import "github.com/dynaring/dynaring/storage/version"
+import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
+)
 
 // This file has the commands that test, delete, move and copy whole keys.
+
+var keyCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "del", Group: "generic", Since: "1.0.0", Arity: -2, Flags: "write",
+			Tips:    "request_policy:multi_shard response_policy:agg_sum",
+			Syntax:  "key...",
+			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RM delete")},
+			Summary: "Delete keys", Cost: spec.Constant,
+			CostNote: "but a string, or a collection with counters, costs its size",
+		},
+		Class: RMW, Handler: del, Merge: MergeSum,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "unlink", Group: "generic", Since: "4.0.0", Arity: -2, Flags: "write fast",
+			Tips:    "request_policy:multi_shard response_policy:agg_sum",
+			Syntax:  "key...",
+			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RM delete")},
+			Summary: "Same as DEL", Cost: spec.Constant,
+		},
+		Class: RMW, Handler: del, Merge: MergeSum, Event: EventNamed("del"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "rename", Group: "generic", Since: "1.0.0", Arity: 3, Flags: "write",
+			Syntax:  "key newkey:key",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete"), spec.Key(2, "OW update")},
+			Summary: "Move a value to another key, replacing it", Cost: spec.ValueSize,
+		},
+		NeedsAll: true, Replaces: LastKey, Class: RMW, MultiHandler: rename,
+		Event: EventsFromTo("rename_from", "rename_to"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "renamenx", Group: "generic", Since: "1.0.0", Arity: 3, Flags: "write fast",
+			Syntax:  "key newkey:key",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete"), spec.Key(2, "OW insert")},
+			Summary: "Move a value to a key that is free", Cost: spec.ValueSize,
+		},
+		NeedsAll: true, Replaces: LastKey, Class: RMW, MultiHandler: rename,
+		Event: EventsFromTo("rename_from", "rename_to"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "copy", Group: "generic", Since: "6.2.0", Arity: -3, Flags: "write denyoom",
+			Syntax:  "source:key destination:key [DB destination-db:int] [REPLACE]",
+			Keys:    spec.Keys{spec.Key(1, "RO access"), spec.Key(2, "OW update")},
+			Summary: "Duplicate a value under another key", Cost: spec.ValueSize,
+		},
+		NeedsAll: true, Replaces: LastKey, Class: RMW, Parse: parseCopy, MultiHandler: copyKey,
+		Event: EventNamed("copy_to"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "move", Group: "generic", Since: "1.0.0", Arity: 3, Flags: "write fast",
+			Syntax:  "key db:int",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Transfer a key between databases", Cost: spec.ValueSize,
+		},
+		NeedsAll: true, Replaces: LastKey, Class: RMW, Parse: parseMove, MultiHandler: move, CrossesDBs: true,
+		Event: EventsFromTo("move_from", "move_to"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "exists", Group: "generic", Since: "1.0.0", Arity: -2, Flags: "readonly fast",
+			Tips:    "request_policy:multi_shard response_policy:agg_sum",
+			Syntax:  "key...",
+			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RO")},
+			Summary: "Count how many of the keys exist", Cost: spec.Constant,
+		},
+		NeedsBytes: NoBytes, Handler: exists, Merge: MergeSum,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "touch", Group: "generic", Since: "3.2.1", Arity: -2, Flags: "readonly fast",
+			Tips:    "request_policy:multi_shard response_policy:agg_sum",
+			Syntax:  "key...",
+			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RO")},
+			Summary: "Same as EXISTS: no access time is kept", Cost: spec.Constant,
+		},
+		NeedsBytes: NoBytes, Handler: exists, Merge: MergeSum,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "type", Group: "generic", Since: "1.0.0", Arity: 2, Flags: "readonly fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO")},
+			Summary: "Name the data type of a key", Cost: spec.Constant,
+		},
+		NeedsBytes: NoBytes, Handler: typeOf,
+	},
+}
 
 const (
 	errSameObject = Fault("ERR source and destination objects are the same")

@@ -1,6 +1,22 @@
 package command
 
-import "github.com/dynaring/dynaring/storage/version"
+import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+var lcsCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "lcs", Group: "string", Since: "7.0.0", Arity: -3, Flags: "readonly",
+			Syntax:  "key1:key key2:key [LEN] [IDX] [MINMATCHLEN len:int] [WITHMATCHLEN]",
+			Keys:    spec.Keys{spec.KeyRange(1, 2, 1, "RO access")},
+			Summary: "Compute what two strings have in common, in order", Cost: spec.ValueSize,
+			CostNote: "more exactly, with the product of both lengths",
+		},
+		MultiHandler: lcs,
+	},
+}
 
 // maxLCSCells bounds the work of LCS, which grows with the product of both lengths. The
 // limit is Redis's: it takes 4 bytes for each cell, and at most as many bytes as a value

@@ -5,11 +5,147 @@ import (
 	"iter"
 	"math"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has the commands on one list. An element is a field of the cell, and the field's
 // name, its "place", determines its position in the list.
+
+var listCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "lpush", Group: "list", Since: "1.0.0", Arity: -3, Flags: "write denyoom fast",
+			Syntax:  "key element...",
+			Keys:    spec.Keys{spec.Key(1, "RW insert")},
+			Summary: "Push elements on the left", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.List, Handler: push(true),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "rpush", Group: "list", Since: "1.0.0", Arity: -3, Flags: "write denyoom fast",
+			Syntax:  "key element...",
+			Keys:    spec.Keys{spec.Key(1, "RW insert")},
+			Summary: "Push elements on the right", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.List, Handler: push(false),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "lpushx", Group: "list", Since: "2.2.0", Arity: -3, Flags: "write denyoom fast",
+			Syntax:  "key element...",
+			Keys:    spec.Keys{spec.Key(1, "RW insert")},
+			Summary: "LPUSH, but never create the list", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.List, Handler: pushExisting(true), Event: EventNamed("lpush"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "rpushx", Group: "list", Since: "2.2.0", Arity: -3, Flags: "write denyoom fast",
+			Syntax:  "key element...",
+			Keys:    spec.Keys{spec.Key(1, "RW insert")},
+			Summary: "RPUSH, but never create the list", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.List, Handler: pushExisting(false), Event: EventNamed("rpush"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "lpop", Group: "list", Since: "1.0.0", Arity: -2, Flags: "write fast",
+			Syntax:  "key [count:int]@6.2.0",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
+			Summary: "Pop elements from the left", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: leftRanks, Parse: parsePop, Handler: pop(true),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "rpop", Group: "list", Since: "1.0.0", Arity: -2, Flags: "write fast",
+			Syntax:  "key [count:int]@6.2.0",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
+			Summary: "Pop elements from the right", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: rightRanks, Parse: parsePop, Handler: pop(false),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "llen", Group: "list", Since: "1.0.0", Arity: 2, Flags: "readonly fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO")},
+			Summary: "Count the elements", Cost: spec.Constant,
+		},
+		Kind: version.List, Handler: elementCount,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "lindex", Group: "list", Since: "1.0.0", Arity: 3, Flags: "readonly",
+			Syntax:  "key index:int",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read the element at a position", Cost: spec.Constant,
+		},
+		Kind: version.List, NeedsRanks: indexRanks, Handler: lIndex,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "lrange", Group: "list", Since: "1.0.0", Arity: 4, Flags: "readonly",
+			Syntax:  "key start:int stop:int",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read the elements between two positions", Cost: spec.PerItem,
+		},
+		Kind: version.List, NeedsRanks: rangeRanks, Parse: parseRange, Handler: lRange,
+		ChunkHandler: lRangeChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "lset", Group: "list", Since: "1.0.0", Arity: 4, Flags: "write denyoom",
+			Syntax:  "key index:int element",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Overwrite the element at a position", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: indexRanks, Handler: lSet,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "linsert", Group: "list", Since: "2.2.0", Arity: 5, Flags: "write denyoom",
+			Syntax:  "key where=(BEFORE | AFTER) pivot element",
+			Keys:    spec.Keys{spec.Key(1, "RW insert")},
+			Summary: "Put an element next to a given one", Cost: spec.ValueSize,
+			CostNote: "the list is read only up to the pivot",
+		},
+		Class: RMW, Kind: version.List, NeedsMatches: findPivot, Parse: parseLInsert, Handler: lInsert,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "lrem", Group: "list", Since: "1.0.0", Arity: 4, Flags: "write",
+			Syntax:  "key count:int element",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Delete elements that equal a value", Cost: spec.ValueSize,
+			CostNote: "the list is read only up to the last match that is needed",
+		},
+		Class: RMW, Kind: version.List, NeedsMatches: findRemoved, Parse: parseLRem, Handler: lRem,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "ltrim", Group: "list", Since: "1.0.0", Arity: 4, Flags: "write",
+			Syntax:  "key start:int stop:int",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Keep only the elements between two positions", Cost: spec.PerItem,
+			CostNote: "here the elements removed or those kept, whichever are fewer",
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: trimmedRanks, OrOtherRanks: true, Parse: parseRange,
+		Handler: lTrim,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "lpos", Group: "list", Since: "6.0.6", Arity: -3, Flags: "readonly",
+			Syntax:  "key element [RANK rank:int] [COUNT num-matches:int] [MAXLEN len:int]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Find where a list has an element", Cost: spec.ValueSize,
+			CostNote: "the list is read only up to the last match that is needed",
+		},
+		Kind: version.List, NeedsMatches: findPositions, Parse: parseLPos, Handler: lPos,
+	},
+}
 
 const (
 	errIndex         = Fault("ERR index out of range")

@@ -3,10 +3,45 @@ package command
 import (
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has the multi-key list commands: LMOVE and LMPOP.
+
+var listMoveCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "lmove", Group: "list", Since: "6.2.0", Arity: 5, Flags: "write denyoom",
+			Syntax:  "source:key destination:key wherefrom=(LEFT | RIGHT) whereto=(LEFT | RIGHT)",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete"), spec.Key(2, "RW insert")},
+			Summary: "Pop from one list and push on another", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: lMoveRanks, Parse: parseLMove, MultiHandler: lMove,
+		Event: lMoveEvent, EventsReversed: true,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "rpoplpush", Group: "list", Since: "1.2.0", Arity: 3, Flags: "write denyoom",
+			Syntax:  "source:key destination:key",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete"), spec.Key(2, "RW insert")},
+			Summary: "LMOVE from the right to the left", Cost: spec.Constant,
+			Deprecated: "6.2.0", ReplacedBy: "LMOVE ... RIGHT LEFT",
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: lMoveRanks, MultiHandler: lMove, Event: lMoveEvent,
+		EventsReversed: true,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "lmpop", Group: "list", Since: "7.0.0", Arity: -4, Flags: "write",
+			Syntax:  "numkeys:int key... where=(LEFT | RIGHT) [COUNT count:int]",
+			Keys:    spec.Keys{spec.CountedKeys(1, "RW access delete")},
+			Summary: "Pop from the first list that is not empty", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: lMPopRanks, Parse: parseLMPop, MultiHandler: lMPop,
+		Event: popEvent("LEFT", "lpop", "rpop"),
+	},
+}
 
 const errCount = Fault("ERR count should be greater than 0")
 

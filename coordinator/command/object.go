@@ -1,9 +1,66 @@
 package command
 
 import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
+
+var objectCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "object|encoding", Group: "generic", Since: "2.2.3", Arity: 3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(2, "RO")},
+			Summary: "Name the encoding that Redis would use", Cost: spec.Constant,
+			Differs: "that of a value which Redis has just stored",
+		},
+		NeedsBytes: NoBytes, Parse: parseEncoding, Handler: ifExists(objectEncoding),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "object|freq", Group: "generic", Since: "4.0.0", Arity: 3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(2, "RO")},
+			Summary: "Ask how often a key is used", Cost: spec.Constant,
+			Differs: "always an error: reads are not tracked",
+		},
+		NeedsBytes: NoBytes, Handler: ifExists(objectFreq),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "object|idletime", Group: "generic", Since: "2.2.3", Arity: 3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(2, "RO")},
+			Summary: "Ask how long a key has been unused", Cost: spec.Constant,
+			Differs: "always 0: reads are not tracked",
+		},
+		NeedsBytes: NoBytes, Handler: ifExists(objectIdleTime),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "object|refcount", Group: "generic", Since: "2.2.3", Arity: 3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(2, "RO")},
+			Summary: "Report the references that Redis would count", Cost: spec.Constant,
+		},
+		NeedsBytes: NoBytes, Handler: ifExists(objectRefCount),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "memory|usage", Group: "server", Since: "4.0.0", Arity: -3, Flags: "readonly",
+			Syntax:  "key [SAMPLES count:int]",
+			Keys:    spec.Keys{spec.Key(2, "RO")},
+			Summary: "Bytes that a key takes on one replica", Cost: spec.Constant,
+			Differs: "counts the key, its siblings and their clocks",
+		},
+		NeedsBytes: NoBytes, Parse: parseMemoryUsage, Handler: ifExists(memoryUsage),
+	},
+}
 
 // The limits by which Redis chooses the encoding of a string.
 const (

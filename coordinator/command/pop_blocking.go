@@ -3,9 +3,104 @@ package command
 import (
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/storage/version"
 )
+
+var blockingPopCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "blpop", Group: "list", Since: "2.0.0", Arity: -3, Flags: "write noscript blocking",
+			Syntax:  "key... timeout:double",
+			Keys:    spec.Keys{spec.KeyRange(1, -2, 1, "RW access delete")},
+			Summary: "LPOP that waits for an element", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: blockedRanks, BlockPolicy: blockForOne(version.List, false),
+		Parse: WithTicket(nil), MultiHandler: BlockingPop(popListShare), Event: EventNamed("lpop"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "brpop", Group: "list", Since: "2.0.0", Arity: -3, Flags: "write noscript blocking",
+			Syntax:  "key... timeout:double",
+			Keys:    spec.Keys{spec.KeyRange(1, -2, 1, "RW access delete")},
+			Summary: "RPOP that waits for an element", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: blockedRanks, BlockPolicy: blockForOne(version.List, true),
+		Parse: WithTicket(nil), MultiHandler: BlockingPop(popListShare), Event: EventNamed("rpop"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "blmpop", Group: "list", Since: "7.0.0", Arity: -5, Flags: "write blocking",
+			Syntax:  "timeout:double numkeys:int key... where=(LEFT | RIGHT) [COUNT count:int]",
+			Keys:    spec.Keys{spec.CountedKeys(2, "RW access delete")},
+			Summary: "LMPOP that waits for an element", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: blockedRanks,
+		BlockPolicy: blockForMany(version.List, parseLMPop, "RIGHT"),
+		Parse:       WithTicket(parseAfterTimeout(parseLMPop)), MultiHandler: BlockingPop(popListShare),
+		Event: popEvent("LEFT", "lpop", "rpop"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "blmove", Group: "list", Since: "6.2.0", Arity: 6, Flags: "write denyoom noscript blocking",
+			Syntax:  "source:key destination:key wherefrom=(LEFT | RIGHT) whereto=(LEFT | RIGHT) timeout:double",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete"), spec.Key(2, "RW insert")},
+			Summary: "LMOVE that waits for an element", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: blockedRanks, BlockPolicy: blockForMove,
+		Parse: WithTicket(parseLMove), MultiHandler: lMove, Event: lMoveEvent, EventsReversed: true,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "brpoplpush", Group: "list", Since: "2.2.0", Arity: 4, Flags: "write denyoom noscript blocking",
+			Syntax:  "source:key destination:key timeout:double",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete"), spec.Key(2, "RW insert")},
+			Summary: "RPOPLPUSH that waits for an element", Cost: spec.Constant,
+			Deprecated: "6.2.0", ReplacedBy: "BLMOVE ... RIGHT LEFT",
+		},
+		Class: RMW, Kind: version.List, NeedsRanks: blockedRanks, BlockPolicy: blockForMove,
+		Parse: WithTicket(nil), MultiHandler: lMove, Event: lMoveEvent, EventsReversed: true,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "bzpopmin", Group: "sorted-set", Since: "5.0.0", Arity: -3, Flags: "write noscript blocking fast",
+			Syntax:  "key... timeout:double",
+			Keys:    spec.Keys{spec.KeyRange(1, -2, 1, "RW access delete")},
+			Summary: "ZPOPMIN that waits for a member", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.SortedSet, NeedsRanks: blockedRanks,
+		BlockPolicy: blockForOne(version.SortedSet, false), Parse: WithTicket(nil),
+		MultiHandler: BlockingPop(popZSetShare), Event: EventNamed("zpopmin"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "bzpopmax", Group: "sorted-set", Since: "5.0.0", Arity: -3, Flags: "write noscript blocking fast",
+			Syntax:  "key... timeout:double",
+			Keys:    spec.Keys{spec.KeyRange(1, -2, 1, "RW access delete")},
+			Summary: "ZPOPMAX that waits for a member", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.SortedSet, NeedsRanks: blockedRanks,
+		BlockPolicy: blockForOne(version.SortedSet, true), Parse: WithTicket(nil),
+		MultiHandler: BlockingPop(popZSetShare), Event: EventNamed("zpopmax"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "bzmpop", Group: "sorted-set", Since: "7.0.0", Arity: -5, Flags: "write blocking",
+			Syntax:  "timeout:double numkeys:int key... where=(MIN | MAX) [COUNT count:int]",
+			Keys:    spec.Keys{spec.CountedKeys(2, "RW access delete")},
+			Summary: "ZMPOP that waits for a member", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, NeedsRanks: blockedRanks,
+		BlockPolicy: blockForMany(version.SortedSet, parseZMPop, "MAX"),
+		Parse:       WithTicket(parseAfterTimeout(parseZMPop)), MultiHandler: BlockingPop(popZSetShare),
+		Event: popEvent("MIN", "zpopmin", "zpopmax"),
+	},
+	{
+		Spec: spec.Spec{Name: GiveBack, Arity: -4}, Internal: true,
+		Class: RMW, Kind: version.List, NeedsNames: everySecondName, Handler: giveBack,
+	},
+}
 
 // blockForOne returns the policy of BLPOP, BRPOP, BZPOPMIN or BZPOPMAX, which wait for one
 // element.

@@ -1,6 +1,98 @@
 package command
 
-import "github.com/dynaring/dynaring/storage/version"
+import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+var setCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "sadd", Group: "set", Since: "1.0.0", Arity: -3, Flags: "write denyoom fast",
+			Syntax:  "key member...",
+			Keys:    spec.Keys{spec.Key(1, "RW insert")},
+			Summary: "Insert members", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Set, NeedsNames: allNames, Handler: sAdd,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "srem", Group: "set", Since: "1.0.0", Arity: -3, Flags: "write fast",
+			Syntax:  "key member...",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Take members out", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Set, NeedsNames: allNames, Handler: removeNamed,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "smembers", Group: "set", Since: "1.0.0", Arity: 2, Flags: "readonly",
+			Tips:    "nondeterministic_output_order",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "List every member", Cost: spec.ValueSize,
+		},
+		Kind: version.Set, NeedsAll: true, Handler: sMembers, ChunkHandler: sMembersChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "scard", Group: "set", Since: "1.0.0", Arity: 2, Flags: "readonly fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO")},
+			Summary: "Count the members", Cost: spec.Constant,
+		},
+		Kind: version.Set, Handler: elementCount,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "sismember", Group: "set", Since: "1.0.0", Arity: 3, Flags: "readonly fast",
+			Syntax:  "key member",
+			Keys:    spec.Keys{spec.Key(1, "RO")},
+			Summary: "Test for a member", Cost: spec.Constant,
+		},
+		Kind: version.Set, NeedsNames: oneName, Handler: hasElement,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "smismember", Group: "set", Since: "6.2.0", Arity: -3, Flags: "readonly fast",
+			Syntax:  "key member...",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Test for each of some members", Cost: spec.PerItem,
+		},
+		Kind: version.Set, NeedsNames: allNames, Handler: sMIsMember,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "spop", Group: "set", Since: "1.0.0", Arity: -2, Flags: "write fast",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key [count:int]@3.2.0",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
+			Summary: "Take out members chosen at random", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Set, NeedsAll: true, Parse: parseSPop, Handler: sPop,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "srandmember", Group: "set", Since: "1.0.0", Arity: -2, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key [count:int]@2.6.0",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Sample members at random", Cost: spec.PerItem,
+		},
+		Kind: version.Set, NeedsAll: true, Parse: parseSRandMember, Handler: randomElements,
+		ChunkHandler: randomChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "sscan", Group: "set", Since: "2.8.0", Arity: -3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key cursor:int [MATCH pattern:pattern] [COUNT count:int]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Page through the members", Cost: spec.PerItem,
+		},
+		Kind: version.Set, NeedsAll: true, Parse: parseScan, Handler: scanCollection,
+	},
+}
 
 const errNotPositive = Fault("ERR value is out of range, must be positive")
 

@@ -5,10 +5,97 @@ import (
 	"iter"
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has the multi-key set commands: SMOVE, and union, intersection and difference.
+
+var setAlgebraCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "smove", Group: "set", Since: "1.0.0", Arity: 4, Flags: "write fast",
+			Syntax:  "source:key destination:key member",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete"), spec.Key(2, "RW insert")},
+			Summary: "Transfer a member between two sets", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.Set, NeedsNames: secondName, MultiHandler: sMove,
+		Event: EventsFromTo("srem", "sadd"), MayGrow: true,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "sinter", Group: "set", Since: "1.0.0", Arity: -2, Flags: "readonly",
+			Tips:    "nondeterministic_output_order",
+			Syntax:  "key...",
+			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RO access")},
+			Summary: "List the members common to all sets", Cost: spec.ValueSize,
+			CostNote: "much larger sets are only probed for the members of the smallest",
+		},
+		Kind: version.Set, LoadsOperands: true, MultiHandler: combine(intersection), ExternalHandler: mergeSets,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "sinterstore", Group: "set", Since: "1.0.0", Arity: -3, Flags: "write denyoom",
+			Syntax:  "destination:key key...",
+			Keys:    spec.Keys{spec.Key(1, "RW update"), spec.KeyRange(2, -1, 1, "RO access")},
+			Summary: "Save the result of SINTER", Cost: spec.ValueSize,
+			CostNote: "much larger sets are only probed for the members of the smallest",
+		},
+		Class: RMW, Kind: version.Set, LoadsOperands: true, Replaces: FirstKey,
+		MultiHandler: combineInto(intersection),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "sintercard", Group: "set", Since: "7.0.0", Arity: -3, Flags: "readonly",
+			Syntax:  "numkeys:int key... [LIMIT limit:int]",
+			Keys:    spec.Keys{spec.CountedKeys(1, "RO access")},
+			Summary: "Count the members common to all sets", Cost: spec.ValueSize,
+			CostNote: "much larger sets are only probed for the members of the smallest",
+		},
+		Kind: version.Set, LoadsOperands: true, Parse: parseSInterCard, MultiHandler: sInterCard,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "sunion", Group: "set", Since: "1.0.0", Arity: -2, Flags: "readonly",
+			Tips:    "nondeterministic_output_order",
+			Syntax:  "key...",
+			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RO access")},
+			Summary: "List the members found in any set", Cost: spec.ValueSize,
+		},
+		Kind: version.Set, NeedsAll: true, MultiHandler: combine(union), ExternalHandler: mergeSets,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "sunionstore", Group: "set", Since: "1.0.0", Arity: -3, Flags: "write denyoom",
+			Syntax:  "destination:key key...",
+			Keys:    spec.Keys{spec.Key(1, "OW update"), spec.KeyRange(2, -1, 1, "RO access")},
+			Summary: "Save the result of SUNION", Cost: spec.ValueSize,
+		},
+		Class: RMW, Kind: version.Set, NeedsAll: true, Replaces: FirstKey, MultiHandler: combineInto(union),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "sdiff", Group: "set", Since: "1.0.0", Arity: -2, Flags: "readonly",
+			Tips:    "nondeterministic_output_order",
+			Syntax:  "key...",
+			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RO access")},
+			Summary: "List the members found only in the first set", Cost: spec.ValueSize,
+			CostNote: "much larger sets are only probed for the members of the first",
+		},
+		Kind: version.Set, LoadsOperands: true, MultiHandler: combine(difference), ExternalHandler: mergeSets,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "sdiffstore", Group: "set", Since: "1.0.0", Arity: -3, Flags: "write denyoom",
+			Syntax:  "destination:key key...",
+			Keys:    spec.Keys{spec.Key(1, "OW update"), spec.KeyRange(2, -1, 1, "RO access")},
+			Summary: "Save the result of SDIFF", Cost: spec.ValueSize,
+			CostNote: "much larger sets are only probed for the members of the first",
+		},
+		Class: RMW, Kind: version.Set, LoadsOperands: true, Replaces: FirstKey,
+		MultiHandler: combineInto(difference),
+	},
+}
 
 const (
 	errNumKeys  = Fault("ERR numkeys should be greater than 0")

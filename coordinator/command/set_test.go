@@ -5,17 +5,6 @@ import (
 	"testing"
 )
 
-func TestLeadingInt(t *testing.T) {
-	for text, want := range map[string]int{
-		"": 0, "-": 0, "x": 0, "2": 2, "+2": 2, "-2": -2, " \t2x": 2, "2 3": 2, "--2": 0, "0x10": 0, "1e3": 1, "1\x00": 1,
-		"4294967297": 1, "2147483648": -2147483648, "9223372036854775808": -1, "-9223372036854775809": 0,
-	} {
-		if got := leadingInt([]byte(text)); got != want {
-			t.Errorf("%q: %d, want %d", text, got, want)
-		}
-	}
-}
-
 // A command that replaces a key needs to know only whether there is one, unless it reads the key too.
 func TestReplacedKeysAreNotRead(t *testing.T) {
 	for line, want := range map[string]string{

@@ -4,9 +4,42 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/storage/version"
 )
+
+var siblingCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "dget", Group: "string", Since: spec.Own, Arity: -2, Flags: "readonly fast",
+			Syntax:  "key [FIELD field] [ID id] [R r:int] [WITHCLOCKS] [LOCAL]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read all siblings of a key or field, with a context", Cost: spec.ValueSize,
+		},
+		Parse: parseDGet, Handler: dget, Needs: siblingProjection,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "dput", Group: "string", Since: spec.Own, Arity: -3, Flags: "write denyoom",
+			Syntax: "key value [FIELD field] [CONTEXT context] [W w:int] " +
+				"expiration=[EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | " +
+				"PXAT unix-time-milliseconds:time]",
+			Keys:    spec.Keys{spec.Key(1, "OW update")},
+			Summary: "Write a value that replaces the siblings in a context", Cost: spec.ValueSize,
+		},
+		Class: Blind, Parse: parseDPut, Handler: dput, Event: EventNamed("set"), Needs: siblingProjection,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "ddel", Group: "generic", Since: spec.Own, Arity: -4, Flags: "write",
+			Syntax:  "key CONTEXT context [FIELD field] [W w:int]",
+			Keys:    spec.Keys{spec.Key(1, "RM delete")},
+			Summary: "Delete only the siblings in a context", Cost: spec.ValueSize,
+		},
+		Class: Blind, Parse: parseDDel, Handler: ddel, Event: EventNamed("del"), Needs: siblingProjection,
+	},
+}
 
 // Flags of DGET.
 const (

@@ -6,18 +6,50 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has SORT and SORT_RO, in memory. For large collections see sort_external.go.
+
+var sortCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "sort", Group: "generic", Since: "1.0.0", Arity: -2,
+			Flags: "write denyoom", ACL: "set sortedset list dangerous",
+			Syntax: "key [BY pattern:pattern#1] [LIMIT (offset:int count:int)] [GET pattern:pattern#1]... " +
+				"order=[ASC | DESC] [sorting=ALPHA] [STORE destination:key#2]",
+			Keys: spec.Keys{
+				spec.Key(1, "RO access"),
+				spec.UnknownKeys(nil, "RO access"),
+				spec.UnknownKeys(sortDestination, "OW update"),
+			},
+			Summary: "Order a list, set or sorted set, and maybe store it", Cost: spec.ValueSize,
+			Differs: "BY and GET keys are read earlier, not atomically with the rest",
+		},
+		Class: RMW, NeedsAll: true, Replaces: LastKey, UndeclaredKeys: sortReadsOtherKeys, Parse: parseSort,
+		MultiHandler: sortKey, Event: EventNamed("sortstore"), ExternalHandler: sortExternally,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "sort_ro", Group: "generic", Since: "7.0.0", Arity: -2,
+			Flags: "readonly", ACL: "set sortedset list dangerous",
+			Syntax: "key [BY pattern:pattern#1] [LIMIT (offset:int count:int)] [GET pattern:pattern#1]... " +
+				"order=[ASC | DESC] [sorting=ALPHA]",
+			Keys:    spec.Keys{spec.Key(1, "RO access"), spec.UnknownKeys(nil, "RO access")},
+			Summary: "SORT without STORE", Cost: spec.ValueSize,
+			Differs: "BY and GET keys are read earlier, not atomically with the rest",
+		},
+		NeedsAll: true, UndeclaredKeys: sortReadsOtherKeys, Parse: parseSort, MultiHandler: sortKey,
+		ExternalHandler: sortExternally,
+	},
+}
 
 const (
 	errSortBy    = Fault("ERR BY option of SORT denied in cluster mode.")
 	errSortGet   = Fault("ERR GET option of SORT denied in cluster mode.")
 	errSortScore = Fault("ERR One or more scores can't be converted into double")
 )
-
-const partlySort = "the keys that BY and GET name are read before, and not in one step with the others"
 
 // sortArgs are the parsed arguments of SORT.
 type sortArgs struct {

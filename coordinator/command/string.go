@@ -1,6 +1,136 @@
 package command
 
-import "github.com/dynaring/dynaring/storage/version"
+import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+var stringCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "get", Group: "string", Since: "1.0.0", Arity: 2, Flags: "readonly fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read a string", Cost: spec.ValueSize,
+		},
+		Handler: get,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "set", Group: "string", Since: "1.0.0", Arity: -3, Flags: "write denyoom",
+			Syntax: "key value condition=[NX | XX]@2.6.12 [GET]@6.2.0 " +
+				"expiration=[EX seconds:int@2.6.12 | PX milliseconds:int@2.6.12 | " +
+				"EXAT unix-time-seconds:time@6.2.0 | PXAT unix-time-milliseconds:time@6.2.0 | KEEPTTL@6.0.0]",
+			Keys:    spec.Keys{spec.Key(1, "RW access update variable_flags")},
+			Summary: "Write a string, with conditions or an expiry", Cost: spec.ValueSize,
+		},
+		NeedsBytes: setBytes, Parse: parseSet, Handler: set,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "setnx", Group: "string", Since: "1.0.0", Arity: 3, Flags: "write denyoom fast",
+			Syntax:  "key value",
+			Keys:    spec.Keys{spec.Key(1, "OW insert")},
+			Summary: "Write a string unless the key exists", Cost: spec.Constant,
+		},
+		Class: RMW, NeedsBytes: NoBytes, Handler: setIfAbsent, Event: EventNamed("set"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "getset", Group: "string", Since: "1.0.0", Arity: 3, Flags: "write denyoom fast",
+			Syntax:  "key value",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Swap a string for a new one", Cost: spec.ValueSize,
+			Deprecated: "6.2.0", ReplacedBy: "SET ... GET",
+		},
+		Class: RMW, Handler: getSet, Event: EventNamed("set"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "getdel", Group: "string", Since: "6.2.0", Arity: 2, Flags: "write fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
+			Summary: "Read a string and delete it", Cost: spec.ValueSize,
+		},
+		Class: RMW, Handler: getDel, Event: EventNamed("del"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "mget", Group: "string", Since: "1.0.0", Arity: -2, Flags: "readonly fast",
+			Tips:    "request_policy:multi_shard",
+			Syntax:  "key...",
+			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RO access")},
+			Summary: "Read many strings", Cost: spec.ValueSize,
+		},
+		Handler: mget, Merge: MergeList,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "mset", Group: "string", Since: "1.0.1", Arity: -3, Flags: "write denyoom",
+			Tips:    "request_policy:multi_shard response_policy:all_succeeded",
+			Syntax:  "(key value)...",
+			Keys:    spec.Keys{spec.KeyRange(1, -1, 2, "OW update")},
+			Summary: "Write many strings atomically", Cost: spec.ValueSize,
+		},
+		Class: Blind, Handler: mset, Merge: MergeOK, Event: EventNamed("set"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "msetnx", Group: "string", Since: "1.0.1", Arity: -3, Flags: "write denyoom",
+			Tips:    "request_policy:multi_shard response_policy:agg_min",
+			Syntax:  "(key value)...",
+			Keys:    spec.Keys{spec.KeyRange(1, -1, 2, "OW insert")},
+			Summary: "Write many strings if none of the keys exists", Cost: spec.PerItem,
+		},
+		Class: RMW, NeedsBytes: NoBytes, Parse: parseMSetNX, MultiHandler: msetNX, Event: EventNamed("set"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "append", Group: "string", Since: "2.0.0", Arity: 3, Flags: "write denyoom fast",
+			Syntax:  "key value",
+			Keys:    spec.Keys{spec.Key(1, "RW insert")},
+			Summary: "Add bytes to the end of a string", Cost: spec.ValueSize,
+		},
+		Class: RMW, Handler: appendTo,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "strlen", Group: "string", Since: "2.2.0", Arity: 2, Flags: "readonly fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO")},
+			Summary: "Count the bytes of a string", Cost: spec.Constant,
+		},
+		NeedsBytes: NoBytes, Handler: strLen,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "setex", Group: "string", Since: "2.0.0", Arity: 4, Flags: "write denyoom",
+			Syntax:  "key seconds:int value",
+			Keys:    spec.Keys{spec.Key(1, "OW update")},
+			Summary: "Write a string that lives for some seconds", Cost: spec.ValueSize,
+		},
+		Class: Blind, Parse: parseSetEX, Handler: setEX, Event: EventNamed("set"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "psetex", Group: "string", Since: "2.6.0", Arity: 4, Flags: "write denyoom",
+			Syntax:  "key milliseconds:int value",
+			Keys:    spec.Keys{spec.Key(1, "OW update")},
+			Summary: "Write a string that lives for some ms", Cost: spec.ValueSize,
+		},
+		Class: Blind, Parse: parseSetEX, Handler: setEX, Event: EventNamed("set"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "getex", Group: "string", Since: "6.2.0", Arity: -2, Flags: "write fast",
+			Syntax: "key expiration=[EX seconds:int | PX milliseconds:int | EXAT unix-time-seconds:time | " +
+				"PXAT unix-time-milliseconds:time | PERSIST]",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Read a string and change its expiry", Cost: spec.ValueSize,
+		},
+		Class: RMW, Parse: parseGetEX, Handler: getEX, Event: getExEvent,
+	},
+}
 
 // Flags of SET.
 const (

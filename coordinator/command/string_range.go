@@ -1,6 +1,40 @@
 package command
 
-import "github.com/dynaring/dynaring/storage/version"
+import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+var rangeCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "getrange", Group: "string", Since: "2.4.0", Arity: 4, Flags: "readonly",
+			Syntax:  "key start:int end:int",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read a byte range of a string", Cost: spec.PerItem,
+		},
+		NeedsBytes: getRangeBytes, Handler: getRange,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "substr", Group: "string", Since: "1.0.0", Arity: 4, Flags: "readonly",
+			Syntax:  "key start:int end:int",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Old name of GETRANGE", Cost: spec.PerItem,
+			Deprecated: "2.0.0", ReplacedBy: "GETRANGE",
+		},
+		NeedsBytes: getRangeBytes, Handler: getRange,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "setrange", Group: "string", Since: "2.2.0", Arity: 4, Flags: "write denyoom",
+			Syntax:  "key offset:int value",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Patch a string from a byte offset on", Cost: spec.ValueSize,
+		},
+		Class: RMW, Parse: parseSetRange, Handler: setRange,
+	},
+}
 
 const errOffset = Fault("ERR offset is out of range")
 

@@ -1,9 +1,52 @@
 package command
 
 import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/storage/version"
 )
+
+var entryCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "xadd", Group: "stream", Since: "5.0.0", Arity: -5, Flags: "write denyoom fast",
+			Tips: "nondeterministic_output",
+			Syntax: "key [NOMKSTREAM]@6.2.0 trim=[strategy=(MAXLEN | MINID@6.2.0) " +
+				"operator=[equal='=' | approximately='~'] threshold [LIMIT count:int]@6.2.0] " +
+				"id_or_auto=(auto_id='*' | id) (field value)...",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Add an entry, and maybe trim old ones", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Stream, Needs: xAddProjection, Parse: parseXAdd, Handler: xAdd,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xlen", Group: "stream", Since: "5.0.0", Arity: 2, Flags: "readonly fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO")},
+			Summary: "Count the entries", Cost: spec.Constant,
+		},
+		Kind: version.Stream, Handler: xLen,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xdel", Group: "stream", Since: "5.0.0", Arity: -3, Flags: "write fast",
+			Syntax:  "key id...",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Delete entries by ID", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Stream, Needs: xDelProjection, Handler: xDel,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xsetid", Group: "stream", Since: "5.0.0", Arity: -3, Flags: "write denyoom fast",
+			Syntax:  "key last-id [ENTRIESADDED entries_added:int]@7.0.0 [MAXDELETEDID max_deleted_entry_id]@7.0.0",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Overwrite the last ID and the counters", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.Stream, Needs: stateProjection, Parse: parseXSetID, Handler: xSetID,
+	},
+}
 
 const (
 	errZeroID     = Fault("ERR The ID specified in XADD must be greater than 0-0")

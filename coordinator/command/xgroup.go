@@ -4,11 +4,69 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has XGROUP and XACK.
+
+var groupCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "xgroup|create", Group: "stream", Since: "5.0.0", Arity: -5, Flags: "write denyoom",
+			Syntax:  "key groupname id=(id | new_id='$') [MKSTREAM] [ENTRIESREAD entries_read:int]",
+			Keys:    spec.Keys{spec.Key(2, "RW insert")},
+			Summary: "Start a group at an ID", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.Stream, Needs: groupProjection, Parse: parseXGroup, Handler: xGroupSet,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xgroup|setid", Group: "stream", Since: "5.0.0", Arity: -5, Flags: "write",
+			Syntax:  "key groupname id=(id | new_id='$') [ENTRIESREAD entries_read:int]",
+			Keys:    spec.Keys{spec.Key(2, "RW update")},
+			Summary: "Move a group's read position", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.Stream, Needs: groupProjection, Parse: parseXGroup, Handler: xGroupSet,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xgroup|destroy", Group: "stream", Since: "5.0.0", Arity: 4, Flags: "write",
+			Syntax:  "key groupname",
+			Keys:    spec.Keys{spec.Key(2, "RW delete")},
+			Summary: "Drop a group with its pending entries", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Stream, Needs: destroyProjection, Handler: xGroupDestroy,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xgroup|createconsumer", Group: "stream", Since: "6.2.0", Arity: 5, Flags: "write denyoom",
+			Syntax:  "key groupname consumername",
+			Keys:    spec.Keys{spec.Key(2, "RW insert")},
+			Summary: "Register a consumer", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.Stream, Needs: groupProjection, Handler: xGroupCreateConsumer,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xgroup|delconsumer", Group: "stream", Since: "5.0.0", Arity: 5, Flags: "write",
+			Syntax:  "key groupname consumername",
+			Keys:    spec.Keys{spec.Key(2, "RW delete")},
+			Summary: "Drop a consumer with its pending entries", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Stream, Needs: delConsumerProjection, Handler: xGroupDelConsumer,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xack", Group: "stream", Since: "5.0.0", Arity: -4, Flags: "write fast",
+			Syntax:  "key group id...",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Acknowledge delivered entries", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Stream, Needs: ackProjection, Handler: xAck, Event: EventNamed(""),
+	},
+}
 
 const (
 	errNoStream   = Fault("ERR The XGROUP subcommand requires the key to exist. Note that for CREATE you may want to use the MKSTREAM option to create an empty stream automatically.")

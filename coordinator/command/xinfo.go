@@ -4,9 +4,42 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/storage/version"
 )
+
+var infoCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "xinfo|stream", Group: "stream", Since: "5.0.0", Arity: -3, Flags: "readonly",
+			Syntax:  "key [FULL full=([COUNT count:int])]",
+			Keys:    spec.Keys{spec.Key(2, "RO access")},
+			Summary: "Describe a stream", Cost: spec.PerItem,
+			Differs: "the radix tree figures are estimates",
+		},
+		Kind: version.Stream, Needs: infoProjection(infoStream), Handler: xInfo(infoStream),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xinfo|groups", Group: "stream", Since: "5.0.0", Arity: 3, Flags: "readonly",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(2, "RO access")},
+			Summary: "Describe each group", Cost: spec.PerItem,
+		},
+		Kind: version.Stream, Needs: infoProjection(infoGroups), Handler: xInfo(infoGroups),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xinfo|consumers", Group: "stream", Since: "5.0.0", Arity: 4, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key groupname",
+			Keys:    spec.Keys{spec.Key(2, "RO access")},
+			Summary: "Describe each consumer of a group", Cost: spec.PerItem,
+		},
+		Kind: version.Stream, Needs: infoProjection(infoConsumers), Handler: xInfo(infoConsumers),
+	},
+}
 
 // fullCount is the default COUNT of XINFO STREAM FULL.
 const fullCount = 10

@@ -6,11 +6,48 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has the commands on pending entries: XPENDING, XCLAIM and XAUTOCLAIM.
+
+var pendingCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "xpending", Group: "stream", Since: "5.0.0", Arity: -3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key group filters=[[IDLE min-idle-time:int]@6.2.0 start end count:int [consumer]]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Show unacknowledged entries", Cost: spec.PerItem,
+			CostNote: "with IDLE, also with the entries skipped",
+		},
+		Kind: version.Stream, Needs: pendingProjection, Parse: parseXPending, Handler: xPending,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xclaim", Group: "stream", Since: "5.0.0", Arity: -6, Flags: "write fast",
+			Tips: "nondeterministic_output",
+			Syntax: "key group consumer min-idle-time id... [IDLE ms:int] [TIME unix-time-milliseconds:time] " +
+				"[RETRYCOUNT count:int] [FORCE] [JUSTID] [LASTID id]",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Take over given pending entries", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Stream, Needs: claimProjection, Handler: xClaim, Event: EventNamed(""),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xautoclaim", Group: "stream", Since: "6.2.0", Arity: -6, Flags: "write fast",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key group consumer min-idle-time start [COUNT count:int] [JUSTID]",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Take over entries that are idle too long", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Stream, Needs: autoClaimProjection, Parse: parseXAutoClaim,
+		Handler: xAutoClaim, Event: EventNamed(""),
+	},
+}
 
 const errClaimCount = Fault("ERR COUNT must be > 0")
 

@@ -3,11 +3,35 @@ package command
 import (
 	"math"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has XRANGE and XREVRANGE, and the ID intervals that other commands use too.
+
+var xRangeCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "xrange", Group: "stream", Since: "5.0.0", Arity: -4, Flags: "readonly",
+			Syntax:  "key start end [COUNT count:int]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read entries between two IDs", Cost: spec.PerItem,
+		},
+		Kind: version.Stream, Needs: xRangeProjection, Parse: parseXRange, Handler: xRange,
+		ChunkHandler: xRangeChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xrevrange", Group: "stream", Since: "5.0.0", Arity: -4, Flags: "readonly",
+			Syntax:  "key end start [COUNT count:int]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "XRANGE, newest first", Cost: spec.PerItem,
+		},
+		Kind: version.Stream, Needs: xRangeProjection, Parse: parseXRange, Handler: xRange,
+		ChunkHandler: xRangeChunks,
+	},
+}
 
 const (
 	errFromID = Fault("ERR invalid start ID for the interval")

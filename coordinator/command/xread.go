@@ -4,12 +4,45 @@ import (
 	"bytes"
 	"fmt"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has XREAD and XREADGROUP. Their arguments are parsed in package command, which also
 // blocks and splits them.
+
+var readCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "xread", Group: "stream", Since: "5.0.0", Arity: -4, Flags: "readonly blocking",
+			Syntax:  "[COUNT count:int] [BLOCK milliseconds:int] STREAMS streams=(key... id...)",
+			Keys:    spec.Keys{spec.KeysAfter("STREAMS", 1, 2, "RO access")},
+			Summary: "Read entries after given IDs, or wait for some", Cost: spec.PerItem,
+		},
+		Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: BlockOnStreams,
+		MultiHandler: xRead,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xreadgroup", Group: "stream", Since: "5.0.0", Arity: -7, Flags: "write blocking",
+			Syntax: "GROUP (group consumer) [COUNT count:int] [BLOCK milliseconds:int] [NOACK] " +
+				"STREAMS streams=(key... id...)",
+			Keys:    spec.Keys{spec.KeysAfter("STREAMS", 4, 2, "RO access")},
+			Summary: "XREAD as a consumer of a group", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: BlockOnStreams,
+		MultiHandler: xRead, Event: newConsumerEvent,
+	},
+	{
+		Spec: spec.Spec{Name: LastID, Arity: 2}, Internal: true,
+		Kind: version.Stream, Needs: stateProjection, Handler: lastID,
+	},
+	{
+		Spec: spec.Spec{Name: MayRead, Arity: 4}, Internal: true,
+		Kind: version.Stream, Needs: mayReadProjection, Handler: mayRead,
+	},
+}
 
 const (
 	errDollar  = Fault("ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.")

@@ -1,9 +1,17 @@
 package command
 
 import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/storage/version"
 )
+
+var probeCommands = []Command{
+	{
+		Spec: spec.Spec{Name: ProbeStream, Arity: -3}, Internal: true,
+		Kind: version.Stream, Needs: probeStreamProjection, Handler: peekStream,
+	},
+}
 
 func probeStreamProjection(c *Call) version.Projection {
 	return dryRun(func(s streamView) { drained(s, c) })

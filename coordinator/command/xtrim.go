@@ -1,11 +1,31 @@
 package command
 
 import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has XTRIM, and the trimming that XADD shares with it.
+
+var trimCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "xtrim", Group: "stream", Since: "5.0.0", Arity: -4, Flags: "write",
+			Tips: "nondeterministic_output",
+			Syntax: "key trim=(strategy=(MAXLEN | MINID@6.2.0) operator=[equal='=' | approximately='~'] " +
+				"threshold [LIMIT count:int]@6.2.0)",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Drop the oldest entries", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
+	},
+	{
+		Spec: spec.Spec{Name: TrimSome, Arity: -4}, Internal: true,
+		Class: RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
+		Event: EventNamed("xtrim"),
+	},
+}
 
 const (
 	errTwoTrims   = Fault("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")

@@ -1,8 +1,42 @@
 package command
 
-import "github.com/dynaring/dynaring/storage/version"
+import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
+)
 
 // This file has the commands that pop the lowest or highest members of a sorted set.
+
+var zPopCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "zpopmin", Group: "sorted-set", Since: "5.0.0", Arity: -2, Flags: "write fast",
+			Syntax:  "key [count:int]",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
+			Summary: "Pop the lowest members", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, NeedsRanks: leftRanks, Parse: parseZPop, Handler: zPop,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zpopmax", Group: "sorted-set", Since: "5.0.0", Arity: -2, Flags: "write fast",
+			Syntax:  "key [count:int]",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
+			Summary: "Pop the highest members", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, NeedsRanks: rightRanks, Parse: parseZPop, Handler: zPop,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zmpop", Group: "sorted-set", Since: "7.0.0", Arity: -4, Flags: "write",
+			Syntax:  "numkeys:int key... where=(MIN | MAX) [COUNT count:int]",
+			Keys:    spec.Keys{spec.CountedKeys(1, "RW access delete")},
+			Summary: "Pop from the first key that is not empty", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, NeedsRanks: zMPopRanks, Parse: parseZMPop, MultiHandler: zMPop,
+		Event: popEvent("MIN", "zpopmin", "zpopmax"),
+	},
+}
 
 func parseZPop(c *Call) (err error) {
 	switch c.Amount = 1; len(c.Args) {

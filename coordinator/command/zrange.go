@@ -1,8 +1,135 @@
 package command
 
-import "github.com/dynaring/dynaring/storage/version"
+import (
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
+)
 
 // This file has the commands on a range of a sorted set: by rank, by score or by name.
+
+var zRangeCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "zrange", Group: "sorted-set", Since: "1.2.0", Arity: -4, Flags: "readonly",
+			Syntax: "key start stop sortby=[BYSCORE | BYLEX]@6.2.0 [REV]@6.2.0 " +
+				"[LIMIT (offset:int count:int)]@6.2.0 [WITHSCORES]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read members by rank, score or name", Cost: spec.PerItem,
+		},
+		Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRange,
+		ChunkHandler: zRangeChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zrevrange", Group: "sorted-set", Since: "1.2.0", Arity: -4, Flags: "readonly",
+			Syntax:  "key start:int stop:int [WITHSCORES]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read members by rank, descending", Cost: spec.PerItem,
+			Deprecated: "6.2.0", ReplacedBy: "ZRANGE ... REV",
+		},
+		Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRange,
+		ChunkHandler: zRangeChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zrangebyscore", Group: "sorted-set", Since: "1.0.5", Arity: -4, Flags: "readonly",
+			Syntax:  "key min:double max:double [WITHSCORES]@2.0.0 [LIMIT (offset:int count:int)]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read members between two scores", Cost: spec.PerItem,
+			Deprecated: "6.2.0", ReplacedBy: "ZRANGE ... BYSCORE",
+		},
+		Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRange,
+		ChunkHandler: zRangeChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zrevrangebyscore", Group: "sorted-set", Since: "2.2.0", Arity: -4, Flags: "readonly",
+			Syntax:  "key max:double min:double [WITHSCORES] [LIMIT (offset:int count:int)]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "ZRANGEBYSCORE, descending", Cost: spec.PerItem,
+			Deprecated: "6.2.0", ReplacedBy: "ZRANGE ... BYSCORE REV",
+		},
+		Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRange,
+		ChunkHandler: zRangeChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zrangebylex", Group: "sorted-set", Since: "2.8.9", Arity: -4, Flags: "readonly",
+			Syntax:  "key min max [LIMIT (offset:int count:int)]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read members between two names", Cost: spec.PerItem,
+			Deprecated: "6.2.0", ReplacedBy: "ZRANGE ... BYLEX",
+		},
+		Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRange,
+		ChunkHandler: zRangeChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zrevrangebylex", Group: "sorted-set", Since: "2.8.9", Arity: -4, Flags: "readonly",
+			Syntax:  "key max min [LIMIT (offset:int count:int)]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "ZRANGEBYLEX, descending", Cost: spec.PerItem,
+			Deprecated: "6.2.0", ReplacedBy: "ZRANGE ... BYLEX REV",
+		},
+		Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRange,
+		ChunkHandler: zRangeChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zcount", Group: "sorted-set", Since: "2.0.0", Arity: 4, Flags: "readonly fast",
+			Syntax:  "key min:double max:double",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Count members between two scores", Cost: spec.Constant,
+		},
+		Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zCount,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zlexcount", Group: "sorted-set", Since: "2.8.9", Arity: 4, Flags: "readonly fast",
+			Syntax:  "key min max",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Count members between two names", Cost: spec.Constant,
+		},
+		Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zCount,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zremrangebyrank", Group: "sorted-set", Since: "2.0.0", Arity: 4, Flags: "write",
+			Syntax:  "key start:int stop:int",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Delete members between two ranks", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRemRange,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zremrangebyscore", Group: "sorted-set", Since: "1.2.0", Arity: 4, Flags: "write",
+			Syntax:  "key min:double max:double",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Delete members between two scores", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRemRange,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zremrangebylex", Group: "sorted-set", Since: "2.8.9", Arity: 4, Flags: "write",
+			Syntax:  "key min max",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Delete members between two names", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRemRange,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zrangestore", Group: "sorted-set", Since: "6.2.0", Arity: -5, Flags: "write denyoom",
+			Syntax:  "dst:key src:key min max sortby=[BYSCORE | BYLEX] [REV] [LIMIT (offset:int count:int)]",
+			Keys:    spec.Keys{spec.Key(1, "OW update"), spec.Key(2, "RO access")},
+			Summary: "Save the result of ZRANGE", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, Needs: zRangeProjection, Replaces: FirstKey, Parse: parseZRange,
+		MultiHandler: zRangeStore,
+	},
+}
 
 const (
 	errLimitByRank  = Fault("ERR syntax error, LIMIT is only supported in combination with either BYSCORE or BYLEX")

@@ -3,10 +3,110 @@ package command
 import (
 	"math"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has the commands on named members of a sorted set.
+
+var zSetCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "zadd", Group: "sorted-set", Since: "1.2.0", Arity: -4, Flags: "write denyoom fast",
+			Syntax: "key condition=[NX | XX]@3.0.2 comparison=[GT | LT]@6.2.0 [change=CH]@3.0.2 " +
+				"[increment=INCR]@3.0.2 (score:double member)...",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Insert members or change their scores", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, NeedsNames: scoredMembers, Parse: parseZAdd, Handler: zAdd,
+		Event: zAddEvent,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zincrby", Group: "sorted-set", Since: "1.2.0", Arity: 4, Flags: "write denyoom fast",
+			Syntax:  "key increment:int member",
+			Keys:    spec.Keys{spec.Key(1, "RW access update")},
+			Summary: "Add to a member's score", Cost: spec.Constant,
+		},
+		Class: RMW, Kind: version.SortedSet, NeedsNames: secondName, Parse: parseZIncrBy, Handler: zIncrBy,
+		Event: EventNamed("zincr"),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zrem", Group: "sorted-set", Since: "1.2.0", Arity: -3, Flags: "write fast",
+			Syntax:  "key member...",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Take members out", Cost: spec.PerItem,
+		},
+		Class: RMW, Kind: version.SortedSet, NeedsNames: allNames, Handler: removeNamed,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zcard", Group: "sorted-set", Since: "1.2.0", Arity: 2, Flags: "readonly fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO")},
+			Summary: "Count the members", Cost: spec.Constant,
+		},
+		Kind: version.SortedSet, Handler: elementCount,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zscore", Group: "sorted-set", Since: "1.2.0", Arity: 3, Flags: "readonly fast",
+			Syntax:  "key member",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read a member's score", Cost: spec.Constant,
+		},
+		Kind: version.SortedSet, NeedsNames: oneName, Handler: zScore,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zmscore", Group: "sorted-set", Since: "6.2.0", Arity: -3, Flags: "readonly fast",
+			Syntax:  "key member...",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Read the scores of some members", Cost: spec.PerItem,
+		},
+		Kind: version.SortedSet, NeedsNames: allNames, Handler: zMScore,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zrank", Group: "sorted-set", Since: "2.0.0", Arity: 3, Flags: "readonly fast",
+			Syntax:  "key member",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Position of a member from the lowest", Cost: spec.Constant,
+		},
+		Kind: version.SortedSet, Needs: rankProjection, Handler: zRank(false),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zrevrank", Group: "sorted-set", Since: "2.0.0", Arity: 3, Flags: "readonly fast",
+			Syntax:  "key member",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Position of a member from the highest", Cost: spec.Constant,
+		},
+		Kind: version.SortedSet, Needs: rankProjection, Handler: zRank(true),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zrandmember", Group: "sorted-set", Since: "6.2.0", Arity: -2, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key options=[count:int [WITHSCORES]]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Sample members at random", Cost: spec.PerItem,
+		},
+		Kind: version.SortedSet, NeedsAll: true, Parse: parseRandomPairs("WITHSCORES"), Handler: randomElements,
+		ChunkHandler: randomChunks,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zscan", Group: "sorted-set", Since: "2.8.0", Arity: -3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key cursor:int [MATCH pattern:pattern] [COUNT count:int]",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Page through members and scores", Cost: spec.PerItem,
+		},
+		Kind: version.SortedSet, NeedsAll: true, Parse: parseScan, Handler: scanCollection,
+	},
+}
 
 const (
 	errNXAndXX   = Fault("ERR XX and NX options at the same time are not compatible")

@@ -7,11 +7,88 @@ import (
 	"math"
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has the union, intersection and difference of sorted sets. Operands may also be
 // plain sets, whose members have the score 1.
+
+var zSetAlgebraCommands = []Command{
+	{
+		Spec: spec.Spec{
+			Name: "zunion", Group: "sorted-set", Since: "6.2.0", Arity: -3, Flags: "readonly",
+			Syntax:  "numkeys:int key... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX)] [WITHSCORES]",
+			Keys:    spec.Keys{spec.CountedKeys(1, "RO access")},
+			Summary: "Merge sets, combining their scores", Cost: spec.ValueSize,
+		},
+		Kind: version.SortedSet, NeedsAll: true, Parse: parseZCombine, MultiHandler: zCombine,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zunionstore", Group: "sorted-set", Since: "2.0.0", Arity: -4, Flags: "write denyoom",
+			Syntax: "destination:key numkeys:int key... [WEIGHTS weight:int...] " +
+				"[AGGREGATE aggregate=(SUM | MIN | MAX)]",
+			Keys:    spec.Keys{spec.Key(1, "OW update"), spec.CountedKeys(2, "RO access")},
+			Summary: "Save the result of ZUNION", Cost: spec.ValueSize,
+		},
+		Class: RMW, Kind: version.SortedSet, NeedsAll: true, Replaces: FirstKey, Parse: parseZCombine,
+		MultiHandler: zCombineInto,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zinter", Group: "sorted-set", Since: "6.2.0", Arity: -3, Flags: "readonly",
+			Syntax:  "numkeys:int key... [WEIGHTS weight:int...] [AGGREGATE aggregate=(SUM | MIN | MAX)] [WITHSCORES]",
+			Keys:    spec.Keys{spec.CountedKeys(1, "RO access")},
+			Summary: "List common members, combining their scores", Cost: spec.ValueSize,
+			CostNote: "much larger sets are only probed for the members of the smallest",
+		},
+		Kind: version.SortedSet, LoadsOperands: true, Parse: parseZCombine, MultiHandler: zCombine,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zinterstore", Group: "sorted-set", Since: "2.0.0", Arity: -4, Flags: "write denyoom",
+			Syntax: "destination:key numkeys:int key... [WEIGHTS weight:int...] " +
+				"[AGGREGATE aggregate=(SUM | MIN | MAX)]",
+			Keys:    spec.Keys{spec.Key(1, "OW update"), spec.CountedKeys(2, "RO access")},
+			Summary: "Save the result of ZINTER", Cost: spec.ValueSize,
+			CostNote: "much larger sets are only probed for the members of the smallest",
+		},
+		Class: RMW, Kind: version.SortedSet, LoadsOperands: true, Replaces: FirstKey, Parse: parseZCombine,
+		MultiHandler: zCombineInto,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zintercard", Group: "sorted-set", Since: "7.0.0", Arity: -3, Flags: "readonly",
+			Syntax:  "numkeys:int key... [LIMIT limit:int]",
+			Keys:    spec.Keys{spec.CountedKeys(1, "RO access")},
+			Summary: "Count the members common to all sets", Cost: spec.ValueSize,
+			CostNote: "much larger sets are only probed for the members of the smallest",
+		},
+		Kind: version.SortedSet, LoadsOperands: true, Parse: parseZCombine, MultiHandler: zInterCard,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zdiff", Group: "sorted-set", Since: "6.2.0", Arity: -3, Flags: "readonly",
+			Syntax:  "numkeys:int key... [WITHSCORES]",
+			Keys:    spec.Keys{spec.CountedKeys(1, "RO access")},
+			Summary: "List the members found only in the first set", Cost: spec.ValueSize,
+			CostNote: "much larger sets are only probed for the members of the first",
+		},
+		Kind: version.SortedSet, LoadsOperands: true, Parse: parseZCombine, MultiHandler: zCombine,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "zdiffstore", Group: "sorted-set", Since: "6.2.0", Arity: -4, Flags: "write denyoom",
+			Syntax:  "destination:key numkeys:int key...",
+			Keys:    spec.Keys{spec.Key(1, "OW update"), spec.CountedKeys(2, "RO access")},
+			Summary: "Save the result of ZDIFF", Cost: spec.ValueSize,
+			CostNote: "much larger sets are only probed for the members of the first",
+		},
+		Class: RMW, Kind: version.SortedSet, LoadsOperands: true, Replaces: FirstKey, Parse: parseZCombine,
+		MultiHandler: zCombineInto,
+	},
+}
 
 const errWeight = Fault("ERR weight value is not a float")
 

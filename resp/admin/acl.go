@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
@@ -18,10 +19,7 @@ import (
 const theUser, allKeys, allChannels, allCommands = "default", "~*", "&*", "+@all"
 
 // categories are the ACL categories, in Redis's order.
-var categories = []string{
-	"keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog", "geo",
-	"stream", "pubsub", "admin", "fast", "slow", "blocking", "dangerous", "connection", "transaction", "scripting",
-}
+var categories = spec.Categories()
 
 // Faults of the ACL commands.
 const (
@@ -143,31 +141,3 @@ func (a *Admin) aclLog(c *dispatch.Caller, args [][]byte) any {
 	}
 	return entries
 }
-
-var aclHelp = dispatch.Help("ACL",
-	"CAT [<category>]",
-	"    List all commands that belong to <category>, or all command categories",
-	"    when no category is specified.",
-	"DELUSER <username> [<username> ...]",
-	"    Delete a list of users.",
-	"DRYRUN <username> <command> [<arg> ...]",
-	"    Returns whether the user can execute the given command without executing the command.",
-	"GETUSER <username>",
-	"    Get the user's details.",
-	"GENPASS [<bits>]",
-	"    Generate a secure 256-bit user password. The optional `bits` argument can",
-	"    be used to specify a different size.",
-	"LIST",
-	"    Show users details in config file format.",
-	"LOAD",
-	"    Reload users from the ACL file.",
-	"LOG [<count> | RESET]",
-	"    Show the ACL log entries.",
-	"SAVE",
-	"    Save the current config to the ACL file.",
-	"SETUSER <username> <attribute> [<attribute> ...]",
-	"    Create or modify a user with the specified attributes.",
-	"USERS",
-	"    List all the registered usernames.",
-	"WHOAMI",
-	"    Return the current connection username.")

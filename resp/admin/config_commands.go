@@ -133,13 +133,3 @@ func configResetStat(c *dispatch.Caller, _ [][]byte) any {
 	c.Server.ResetStats()
 	return proto.OK
 }
-
-var configHelp = dispatch.Help("CONFIG",
-	"GET <pattern>",
-	"    Return parameters matching the glob-like <pattern> and their values.",
-	"SET <directive> <value>",
-	"    Set the configuration <directive> to <value>.",
-	"RESETSTAT",
-	"    Reset statistics reported by the INFO command.",
-	"REWRITE",
-	"    Rewrite the configuration file.")

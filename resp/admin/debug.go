@@ -95,19 +95,23 @@ var samples = map[string]any{
 	"push":     proto.Push{"server-cpu-usage", 42},
 }
 
-var debugHelp = dispatch.Help("DEBUG",
+// debugHelp is written by hand: as in Redis, the subcommands of DEBUG have no rows of their own.
+var debugHelp = []proto.Simple{
+	"DEBUG <subcommand> [<argument> ...], where <subcommand> is one of:",
 	"CHANGE-REPL-ID",
-	"    Does nothing here: there is no replication id.",
-	"ERROR <string>",
-	"    Answers <string> as an error.",
-	"LOG <message>",
-	"    Writes <message> to this node's log.",
+	"    No effect: there is no replication ID.",
+	"ERROR <text>",
+	"    Send <text> back as an error reply.",
+	"HELP",
+	"    List the subcommands.",
+	"LOG <text>",
+	"    Put <text> in this node's log.",
 	"OBJECT <key>",
-	"    Shows how Redis would keep the value of <key>.",
-	"PROTOCOL <type>",
-	"    Answers a value of <type>: string, integer, double, bignum, null, array,",
-	"    set, map, attrib, push, verbatim, true, false.",
-	"SET-ACTIVE-EXPIRE <0|1>",
-	"    Does nothing here: a key has expired when its time is up, on every node.",
+	"    Describe a string as Redis would store it.",
+	"PROTOCOL (string | integer | double | bignum | null | array | set | map | attrib | push | verbatim | true | false)",
+	"    Send a sample of that RESP type.",
+	"SET-ACTIVE-EXPIRE (0 | 1)",
+	"    No effect: a key expires when its time is up, on every node.",
 	"SLEEP <seconds>",
-	"    Keeps this connection waiting for <seconds>. Decimals allowed.")
+	"    Block this connection alone; fractions are allowed.",
+}

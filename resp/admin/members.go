@@ -120,29 +120,3 @@ func (a *Admin) dclusterPlan(c *dispatch.Caller, args [][]byte) any {
 	}
 	return replyOrError(a.opts.Node.Plan(c.Context, change))
 }
-
-var dclusterHelp = dispatch.Help("DCLUSTER",
-	"HISTORY",
-	"    Return the events that made the ring, the oldest first.",
-	"LEAVE <name> [FORCE]",
-	"    Have the other members take over what a node owns. Then it stops.",
-	"    FORCE: although fewer members stay than there are copies.",
-	"REMOVE <name> [FORCE]",
-	"    Give up a node that is dead, with what it holds.",
-	"    FORCE: although acknowledged writes may be there alone.",
-	"REPLACE <old> <new>",
-	"    Have a new node take the places of another, as soon as it joins.",
-	"    REPLACE <old> <old> takes that back, until the new node has joined.",
-	"SET <name> [WEIGHT <weight>] [ZONE <zone>]",
-	"    Change what a member's share is, or where it stands.",
-	"INIT",
-	"    Found the cluster of the nodes that --join lists, unless there is one. Return",
-	"    which one there is. To be said once, to one node; saying it again does no harm.",
-	"PLAN JOIN|LEAVE|REMOVE|REPLACE|SET <name> [<new>] [WEIGHT <weight>] [ZONE <zone>]",
-	"    Return what such a change would move. Nothing is changed.",
-	"SETTLED",
-	"    Return 1 if all members say that all owners of every key hold the same,",
-	"    or 0 and the reasons why not.",
-	"STATUS",
-	"    Return the cluster's settings and its members, as this node sees them,",
-	"    with what each of them says of itself.")

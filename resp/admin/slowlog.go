@@ -30,14 +30,3 @@ func slowlogReset(c *dispatch.Caller, _ [][]byte) any {
 	c.Server.SlowLog.Reset()
 	return proto.OK
 }
-
-var slowlogHelp = dispatch.Help("SLOWLOG",
-	"GET [<count>]",
-	"    Return top <count> entries from the slowlog (default: 10, -1 mean all).",
-	"    Entries are made of:",
-	"    id, timestamp, time in microseconds, arguments array, client IP and port,",
-	"    client name",
-	"LEN",
-	"    Return the length of the slowlog.",
-	"RESET",
-	"    Reset the slowlog.")

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
@@ -17,77 +18,586 @@ const errReplConf = fault("ERR a redis-server cannot be a replica of this node: 
 
 // Commands returns the commands of this package, for resp.Options.
 func (a *Admin) Commands() []dispatch.Command {
-	const noModules = "refused, as Redis does by default: a module is a C library that works on the memory of one redis-server"
 	return []dispatch.Command{
-		{Name: "info", Run: a.info, Partly: "Redis's fields, 0 where what they count does not exist here, and a section of its own, dynaring; Keyspace is the whole cluster's and, unless asked for by name, counted at most once a second and for at most a twentieth of the time; expired_keys are those collected on this node's initiative"},
-		{Name: "lastsave", Run: a.lastSave},
-		{Name: "save", Run: a.saveNow, Partly: "everything is on disk already, or within a second with --durability interval: SAVE syncs what is not"},
-		{Name: "bgsave", Run: a.bgSave, Partly: "as SAVE; done when it answers"},
-		{Name: "bgrewriteaof", Run: a.bgRewriteAOF, Partly: "as SAVE; done when it answers"},
-		{Name: "shutdown", Run: a.shutdown, Partly: "stops this node, and ends the connection when it can be started again; there is nothing to abort and nothing to save first"},
-		{Name: "memory|doctor", Run: a.memoryDoctor, Partly: "words of its own"},
-		{Name: "memory|help", Run: dispatch.Always(memoryHelp)},
-		{Name: "memory|malloc-stats", Run: memoryMallocStats, Partly: "of Go's runtime"},
-		{Name: "memory|purge", Run: memoryPurge},
-		{Name: "memory|stats", Run: a.memoryStats, Partly: "of the process; the data is on disk"},
-		{Name: "config"},
-		{Name: "config|get", Run: a.configGet},
-		{Name: "config|help", Run: dispatch.Always(configHelp)},
-		{Name: "config|resetstat", Run: configResetStat},
-		{Name: "config|rewrite", Run: a.configRewrite, Partly: "changes the file that the node was started with: a redis.conf or TOML"},
-		{Name: "config|set", Run: a.configSet, Partly: "parameters that mean nothing here are checked, kept and echoed; port and bind are set at the start only"},
-		{Name: "slowlog"},
-		{Name: "slowlog|get", Run: slowlogGet, Partly: "commands of a pipeline that ran together are one entry, if together they were slow"},
-		{Name: "slowlog|help", Run: dispatch.Always(slowlogHelp)},
-		{Name: "slowlog|len", Run: slowlogLen},
-		{Name: "slowlog|reset", Run: slowlogReset},
-		{Name: "latency"},
-		{Name: "latency|doctor", Run: a.latencyDoctor, Partly: "words of its own"},
-		{Name: "latency|graph", Run: a.latencyGraph},
-		{Name: "latency|help", Run: dispatch.Always(latencyHelp)},
-		{Name: "latency|histogram", Run: latencyHistogram, Partly: "commands of a pipeline that ran together took equal shares of its time"},
-		{Name: "latency|history", Run: latencyHistory},
-		{Name: "latency|latest", Run: latencyLatest, Partly: "events are command and fast-command"},
-		{Name: "latency|reset", Run: latencyReset},
-		{Name: "acl"},
-		{Name: "acl|cat", Run: aclCat},
-		{Name: "acl|deluser", Run: aclDelUser, Partly: "there is one user, default"},
-		{Name: "acl|dryrun", Run: aclDryRun},
-		{Name: "acl|genpass", Run: aclGenPass},
-		{Name: "acl|getuser", Run: a.aclGetUser},
-		{Name: "acl|help", Run: dispatch.Always(aclHelp)},
-		{Name: "acl|list", Run: a.aclList, Partly: "there is one user, default"},
-		{Name: "acl|load", Run: dispatch.Always(errACLFile), Partly: "no ACL file"},
-		{Name: "acl|log", Run: a.aclLog, Partly: "failed authentications: nothing else is denied to the one user"},
-		{Name: "acl|save", Run: dispatch.Always(errACLFile), Partly: "no ACL file"},
-		{Name: "acl|setuser", Run: dispatch.Always(errOneUser), Partly: "refused: there is one user, default"},
-		{Name: "acl|users", Run: dispatch.Always([]string{theUser})},
-		{Name: "acl|whoami", Run: dispatch.Always(theUser)},
-		{Name: "dexplain", Run: a.dexplain},
-		{Name: "dcluster"},
-		{Name: "dcluster|status", Run: askNode(a.opts.Node.Status)},
-		{Name: "dcluster|history", Run: askNode(a.opts.Node.History)},
-		{Name: "dcluster|init", Run: askNode(a.opts.Node.Init)},
-		{Name: "dcluster|settled", Run: askNode(a.opts.Node.Settled)},
-		{Name: "dcluster|plan", Run: a.dclusterPlan},
-		{Name: "dcluster|help", Run: dispatch.Always(dclusterHelp)},
-		{Name: "dcluster|leave", Run: a.dclusterChange},
-		{Name: "dcluster|remove", Run: a.dclusterChange},
-		{Name: "dcluster|replace", Run: a.dclusterChange},
-		{Name: "dcluster|set", Run: a.dclusterChange},
-		{Name: "role", Run: dispatch.Always([]any{"master", 0, []any{}})}, // without replicas, since every node takes writes
-		{Name: "replicaof", Run: dispatch.Always(errReplicaOf), Partly: "refused as a member of a Redis Cluster refuses it: every node takes writes"},
-		{Name: "slaveof", Run: dispatch.Always(errReplicaOf), Partly: "as REPLICAOF"},
-		{Name: "replconf", Run: dispatch.Always(errReplConf), Partly: "an error that says how keys are copied: no redis-server can be a replica"},
-		{Name: "module"},
-		{Name: "module|help", Run: dispatch.Always(moduleHelp)},
-		{Name: "module|list", Run: dispatch.Always([]any{})},
-		{Name: "module|load", Refused: errModules, Partly: noModules},
-		{Name: "module|loadex", Refused: errModules, Partly: noModules},
-		{Name: "module|unload", Refused: errModules, Partly: noModules},
-		{Name: "debug", Run: a.debug, Partly: "SLEEP (this connection only), OBJECT, ERROR, LOG, PROTOCOL, SET-ACTIVE-EXPIRE and CHANGE-REPL-ID (which do nothing) and HELP, for clients on the same machine; not the rest"},
-		{Name: "lolwut", Run: lolwut, Partly: "other art"},
-		{Name: "time", Run: a.time},
+		{
+			Spec: spec.Spec{
+				Name: "info", Group: "server", Since: "1.0.0", Arity: -1, Flags: "loading stale", ACL: "dangerous",
+				Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
+				Syntax:  "[section...]",
+				Summary: "Report the node's state by section", Cost: spec.Local,
+				CostNote: "but the Keyspace section asks all nodes",
+				Differs: "fields without a meaning here are 0; adds the section dynaring; Keyspace is " +
+					"cluster-wide, and cached for a second or more unless asked for by name; expired_keys " +
+					"counts those that this node collected",
+			},
+			Run: a.info,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "lastsave", Group: "server", Since: "1.0.0", Arity: 1,
+				Flags: "loading stale fast", ACL: "admin dangerous",
+				Tips:    "nondeterministic_output",
+				Summary: "Tell when SAVE last succeeded", Cost: spec.Local,
+			},
+			Run: a.lastSave,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "save", Group: "server", Since: "1.0.0", Arity: 1,
+				Flags:   "admin noscript no_async_loading no_multi",
+				Summary: "Sync this node's writes to disk", Cost: spec.Local,
+				Differs: "writes no snapshot: the data is on disk already, or within a second with --durability interval",
+			},
+			Run: a.saveNow,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "bgsave", Group: "server", Since: "1.0.0", Arity: -1, Flags: "admin noscript no_async_loading",
+				Syntax:  "[SCHEDULE]@3.2.2",
+				Summary: "Same as SAVE", Cost: spec.Local,
+				Differs: "done when it answers",
+			},
+			Run: a.bgSave,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "bgrewriteaof", Group: "server", Since: "1.0.0", Arity: 1,
+				Flags:   "admin noscript no_async_loading",
+				Summary: "Same as SAVE", Cost: spec.Local,
+				Differs: "done when it answers",
+			},
+			Run: a.bgRewriteAOF,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "shutdown", Group: "server", Since: "1.0.0", Arity: -1,
+				Flags:   "admin noscript loading stale no_multi allow_busy",
+				Syntax:  "[NOSAVE | SAVE] [NOW]@7.0.0 [FORCE]@7.0.0 [ABORT]@7.0.0",
+				Summary: "Stop this node cleanly", Cost: spec.Local,
+				Differs: "nothing to save or abort; hangs up when the node can be restarted",
+			},
+			Run: a.shutdown,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "memory|doctor", Group: "server", Since: "4.0.0", Arity: 2,
+				Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
+				Summary: "Assess memory use in prose", Cost: spec.Local,
+				Differs: "other wording",
+			},
+			Run: a.memoryDoctor,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "memory|help", Group: "server", Since: "4.0.0", Arity: 2, Flags: "loading stale",
+				Summary: "List the subcommands", Cost: spec.Local,
+			},
+			Run: dispatch.Help,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "memory|malloc-stats", Group: "server", Since: "4.0.0", Arity: 2,
+				Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
+				Summary: "Dump the heap counters", Cost: spec.Local,
+				Differs: "of the Go runtime",
+			},
+			Run: memoryMallocStats,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "memory|purge", Group: "server", Since: "4.0.0", Arity: 2,
+				Tips:    "request_policy:all_shards response_policy:all_succeeded",
+				Summary: "Give free memory back to the system", Cost: spec.Local,
+			},
+			Run: memoryPurge,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "memory|stats", Group: "server", Since: "4.0.0", Arity: 2,
+				Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
+				Summary: "Break memory use down", Cost: spec.Local,
+				Differs: "of the process: the data is on disk",
+			},
+			Run: a.memoryStats,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "config", Group: "server", Since: "2.0.0", Arity: -2, HasSubcommands: true,
+				Summary: "Read and change this node's settings",
+			},
+		},
+		{
+			Spec: spec.Spec{
+				Name: "config|get", Group: "server", Since: "2.0.0", Arity: -3, Flags: "admin noscript loading stale",
+				Syntax:  "(parameter)...",
+				Summary: "Read the settings that fit globs", Cost: spec.Local,
+			},
+			Run: a.configGet,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "config|help", Group: "server", Since: "5.0.0", Arity: 2, Flags: "loading stale",
+				Summary: "List the subcommands", Cost: spec.Local,
+			},
+			Run: dispatch.Help,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "config|resetstat", Group: "server", Since: "2.0.0", Arity: 2,
+				Flags:   "admin noscript loading stale",
+				Summary: "Zero the counters of INFO", Cost: spec.Local,
+			},
+			Run: configResetStat,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "config|rewrite", Group: "server", Since: "2.8.0", Arity: 2,
+				Flags:   "admin noscript loading stale",
+				Summary: "Persist changed settings", Cost: spec.Local,
+				Differs: "writes the redis.conf or TOML file of the start",
+			},
+			Run: a.configRewrite,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "config|set", Group: "server", Since: "2.0.0", Arity: -4, Flags: "admin noscript loading stale",
+				Tips:    "request_policy:all_nodes response_policy:all_succeeded",
+				Syntax:  "(parameter value)...",
+				Summary: "Change settings of this node", Cost: spec.Local,
+				Differs: "settings without a meaning here are only checked and stored; port and bind are fixed",
+			},
+			Run: a.configSet,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "slowlog", Group: "server", Since: "2.2.12", Arity: -2, HasSubcommands: true,
+				Summary: "Inspect slow commands",
+			},
+		},
+		{
+			Spec: spec.Spec{
+				Name: "slowlog|get", Group: "server", Since: "2.2.12", Arity: -2, Flags: "admin loading stale",
+				Tips:    "request_policy:all_nodes nondeterministic_output",
+				Syntax:  "[count:int]",
+				Summary: "List the latest slow commands", Cost: spec.Local,
+				Differs: "pipelined commands that ran together are one entry",
+			},
+			Run: slowlogGet,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "slowlog|help", Group: "server", Since: "6.2.0", Arity: 2, Flags: "loading stale",
+				Summary: "List the subcommands", Cost: spec.Local,
+			},
+			Run: dispatch.Help,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "slowlog|len", Group: "server", Since: "2.2.12", Arity: 2, Flags: "admin loading stale",
+				Tips:    "request_policy:all_nodes response_policy:agg_sum nondeterministic_output",
+				Summary: "Count the logged slow commands", Cost: spec.Local,
+			},
+			Run: slowlogLen,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "slowlog|reset", Group: "server", Since: "2.2.12", Arity: 2, Flags: "admin loading stale",
+				Tips:    "request_policy:all_nodes response_policy:all_succeeded",
+				Summary: "Forget the logged slow commands", Cost: spec.Local,
+			},
+			Run: slowlogReset,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "latency", Group: "server", Since: "2.8.13", Arity: -2, HasSubcommands: true,
+				Summary: "Inspect latency spikes",
+			},
+		},
+		{
+			Spec: spec.Spec{
+				Name: "latency|doctor", Group: "server", Since: "2.8.13", Arity: 2,
+				Flags:   "admin noscript loading stale",
+				Tips:    "nondeterministic_output request_policy:all_nodes response_policy:special",
+				Summary: "Assess the spikes in prose", Cost: spec.Local,
+				Differs: "other wording",
+			},
+			Run: a.latencyDoctor,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "latency|graph", Group: "server", Since: "2.8.13", Arity: 3,
+				Flags:   "admin noscript loading stale",
+				Tips:    "nondeterministic_output request_policy:all_nodes response_policy:special",
+				Syntax:  "event",
+				Summary: "Plot an event's spikes as text", Cost: spec.Local,
+			},
+			Run: a.latencyGraph,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "latency|help", Group: "server", Since: "2.8.13", Arity: 2, Flags: "loading stale",
+				Summary: "List the subcommands", Cost: spec.Local,
+			},
+			Run: dispatch.Help,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "latency|histogram", Group: "server", Since: "7.0.0", Arity: -2,
+				Flags:   "admin noscript loading stale",
+				Tips:    "nondeterministic_output request_policy:all_nodes response_policy:special",
+				Syntax:  "[command...]",
+				Summary: "Show latency buckets by command", Cost: spec.Local,
+				Differs: "pipelined commands share their time equally",
+			},
+			Run: latencyHistogram,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "latency|history", Group: "server", Since: "2.8.13", Arity: 3,
+				Flags:   "admin noscript loading stale",
+				Tips:    "nondeterministic_output request_policy:all_nodes response_policy:special",
+				Syntax:  "event",
+				Summary: "List an event's spikes", Cost: spec.Local,
+			},
+			Run: latencyHistory,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "latency|latest", Group: "server", Since: "2.8.13", Arity: 2,
+				Flags:   "admin noscript loading stale",
+				Tips:    "nondeterministic_output request_policy:all_nodes response_policy:special",
+				Summary: "Show each event's last and worst spike", Cost: spec.Local,
+				Differs: "the events are command and fast-command",
+			},
+			Run: latencyLatest,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "latency|reset", Group: "server", Since: "2.8.13", Arity: -2,
+				Flags:   "admin noscript loading stale",
+				Tips:    "request_policy:all_nodes response_policy:all_succeeded",
+				Syntax:  "[event...]",
+				Summary: "Forget the spikes of events", Cost: spec.Local,
+			},
+			Run: latencyReset,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl", Group: "server", Since: "6.0.0", Arity: -2, HasSubcommands: true,
+				Summary: "Inspect access control",
+			},
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|cat", Group: "server", Since: "6.0.0", Arity: -2, Flags: "noscript loading stale",
+				Syntax:  "[categoryname]",
+				Summary: "Name the categories, or the commands in one", Cost: spec.Local,
+			},
+			Run: aclCat,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|deluser", Group: "server", Since: "6.0.0", Arity: -3, Flags: "admin noscript loading stale",
+				Syntax:  "username...",
+				Summary: "Try to remove users", Cost: spec.Local,
+				Differs: "there is one user, default",
+			},
+			Run: aclDelUser,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|dryrun", Group: "server", Since: "7.0.0", Arity: -4, Flags: "admin noscript loading stale",
+				Syntax:  "username command [arg...]",
+				Summary: "Check whether a user may send a command", Cost: spec.Local,
+			},
+			Run: aclDryRun,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|genpass", Group: "server", Since: "6.0.0", Arity: -2, Flags: "noscript loading stale",
+				Syntax:  "[bits:int]",
+				Summary: "Make a random password", Cost: spec.Local,
+			},
+			Run: aclGenPass,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|getuser", Group: "server", Since: "6.0.0", Arity: 3, Flags: "admin noscript loading stale",
+				Syntax:  "username",
+				Summary: "Describe a user", Cost: spec.Local,
+			},
+			Run: a.aclGetUser,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|help", Group: "server", Since: "6.0.0", Arity: 2, Flags: "loading stale",
+				Summary: "List the subcommands", Cost: spec.Local,
+			},
+			Run: dispatch.Help,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|list", Group: "server", Since: "6.0.0", Arity: 2, Flags: "admin noscript loading stale",
+				Summary: "Show each user as a rule line", Cost: spec.Local,
+				Differs: "there is one user, default",
+			},
+			Run: a.aclList,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|load", Group: "server", Since: "6.0.0", Arity: 2, Flags: "admin noscript loading stale",
+				Summary: "Refused: there is no ACL file", Cost: spec.Local,
+				Differs: "no ACL file",
+			},
+			Run: dispatch.Always(errACLFile),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|log", Group: "server", Since: "6.0.0", Arity: -2, Flags: "admin noscript loading stale",
+				Syntax:  "operation=[count:int | RESET]",
+				Summary: "Show or clear the log of denials", Cost: spec.Local,
+				Differs: "only failed logins",
+			},
+			Run: a.aclLog,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|save", Group: "server", Since: "6.0.0", Arity: 2, Flags: "admin noscript loading stale",
+				Summary: "Refused: there is no ACL file", Cost: spec.Local,
+				Differs: "no ACL file",
+			},
+			Run: dispatch.Always(errACLFile),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|setuser", Group: "server", Since: "6.0.0", Arity: -3, Flags: "admin noscript loading stale",
+				Syntax:  "username [rule...]",
+				Summary: "Refused: users cannot be changed", Cost: spec.Local,
+				Differs: "there is one user, default",
+			},
+			Run: dispatch.Always(errOneUser),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|users", Group: "server", Since: "6.0.0", Arity: 2, Flags: "admin noscript loading stale",
+				Summary: "Name the users", Cost: spec.Local,
+			},
+			Run: dispatch.Always([]string{theUser}),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|whoami", Group: "server", Since: "6.0.0", Arity: 2, Flags: "noscript loading stale",
+				Summary: "Name this connection's user", Cost: spec.Local,
+			},
+			Run: dispatch.Always(theUser),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dexplain", Group: "generic", Since: spec.Own, Arity: -2, Flags: "readonly",
+				Syntax:  "key [FIELD field]",
+				Keys:    spec.Keys{spec.Key(1, "RO")},
+				Summary: "Show a key's owners and what each replica holds", Cost: spec.AllNodes,
+			},
+			Run: a.dexplain,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster", Group: "cluster", Since: spec.Own, Arity: -2, HasSubcommands: true,
+				Summary: "Manage the ring and its members",
+			},
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|status", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "loading stale",
+				Summary: "Show the cluster's settings and its members", Cost: spec.AllNodes,
+			},
+			Run: askNode(a.opts.Node.Status),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|history", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "loading stale",
+				Summary: "List the events that made the ring, oldest first", Cost: spec.Local,
+			},
+			Run: askNode(a.opts.Node.History),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|init", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "admin loading stale",
+				Summary: "Found a cluster of the --join nodes, unless there is one", Cost: spec.AllNodes,
+			},
+			Run: askNode(a.opts.Node.Init),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|settled", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "loading stale",
+				Summary: "Tell whether all replicas agree, and if not why", Cost: spec.AllNodes,
+			},
+			Run: askNode(a.opts.Node.Settled),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|plan", Group: "cluster", Since: spec.Own, Arity: -4, Flags: "loading stale",
+				Syntax:  "change=(JOIN | LEAVE | REMOVE | REPLACE | SET) name [new] [WEIGHT weight:int] [ZONE zone]",
+				Summary: "Preview what a membership change would move", Cost: spec.Local,
+			},
+			Run: a.dclusterPlan,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|help", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "loading stale",
+				Summary: "List the subcommands", Cost: spec.Local,
+			},
+			Run: dispatch.Help,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|leave", Group: "cluster", Since: spec.Own, Arity: -3, Flags: "admin noscript",
+				Syntax:  "name [FORCE]",
+				Summary: "Hand a node's data over and stop it (FORCE: even below N members)", Cost: spec.AllNodes,
+			},
+			Run: a.dclusterChange,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|remove", Group: "cluster", Since: spec.Own, Arity: -3, Flags: "admin noscript",
+				Syntax:  "name [FORCE]",
+				Summary: "Give up a dead node (FORCE: even if writes may be lost)", Cost: spec.AllNodes,
+			},
+			Run: a.dclusterChange,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|replace", Group: "cluster", Since: spec.Own, Arity: 4, Flags: "admin noscript",
+				Syntax:  "old new",
+				Summary: "Let a new node take an old one's place (the same name twice cancels)", Cost: spec.AllNodes,
+			},
+			Run: a.dclusterChange,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|set", Group: "cluster", Since: spec.Own, Arity: -5, Flags: "admin noscript",
+				Syntax:  "name [WEIGHT weight:int] [ZONE zone]",
+				Summary: "Change a member's weight or zone", Cost: spec.AllNodes,
+			},
+			Run: a.dclusterChange,
+		},
+		// Every node takes writes, so none is a replica.
+		{
+			Spec: spec.Spec{
+				Name: "role", Group: "server", Since: "2.8.12", Arity: 1,
+				Flags: "noscript loading stale fast", ACL: "admin dangerous",
+				Summary: "Always answers master, without replicas", Cost: spec.Local,
+			},
+			Run: dispatch.Always([]any{"master", 0, []any{}}),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "replicaof", Group: "server", Since: "5.0.0", Arity: 3,
+				Flags:   "admin noscript stale no_async_loading",
+				Syntax:  "args=(host-port=(host port:int) | no-one=(NO ONE))",
+				Summary: "Refused: no node follows another", Cost: spec.Local,
+				Differs: "refused, as in a Redis Cluster",
+			},
+			Run: dispatch.Always(errReplicaOf),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "slaveof", Group: "server", Since: "1.0.0", Arity: 3,
+				Flags:   "admin noscript stale no_async_loading",
+				Syntax:  "args=(host-port=(host port:int) | no-one=(NO ONE))",
+				Summary: "Old name of REPLICAOF", Cost: spec.Local,
+				Deprecated: "5.0.0", ReplacedBy: "REPLICAOF",
+				Differs: "refused, as in a Redis Cluster",
+			},
+			Run: dispatch.Always(errReplicaOf),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "replconf", Group: "server", Since: "3.0.0", Arity: -1,
+				Flags: "admin noscript loading stale allow_busy", System: true,
+				Summary: "Refused: Redis cannot replicate a node", Cost: spec.Local,
+				Differs: "always an error",
+			},
+			Run: dispatch.Always(errReplConf),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "module", Group: "server", Since: "4.0.0", Arity: -2, HasSubcommands: true,
+				Summary: "Answer questions about modules",
+			},
+		},
+		{
+			Spec: spec.Spec{
+				Name: "module|help", Group: "server", Since: "5.0.0", Arity: 2, Flags: "loading stale",
+				Summary: "List the subcommands", Cost: spec.Local,
+			},
+			Run: dispatch.Help,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "module|list", Group: "server", Since: "4.0.0", Arity: 2, Flags: "admin noscript",
+				Tips:    "nondeterministic_output_order",
+				Summary: "Always empty", Cost: spec.Local,
+			},
+			Run: dispatch.Always([]any{}),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "module|load", Group: "server", Since: "4.0.0", Arity: -3,
+				Flags:   "admin noscript no_async_loading",
+				Syntax:  "path [arg...]",
+				Summary: "Refused: there are no modules", Cost: spec.Local,
+				Differs: "always refused, as in Redis by default",
+			},
+			Refused: errModules,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "module|loadex", Group: "server", Since: "7.0.0", Arity: -3,
+				Flags:   "admin noscript no_async_loading",
+				Syntax:  "path [CONFIG configs=(name value)]... [ARGS args=(arg)...]",
+				Summary: "Refused: there are no modules", Cost: spec.Local,
+				Differs: "always refused, as in Redis by default",
+			},
+			Refused: errModules,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "module|unload", Group: "server", Since: "4.0.0", Arity: 3,
+				Flags:   "admin noscript no_async_loading",
+				Syntax:  "name",
+				Summary: "Refused: there are no modules", Cost: spec.Local,
+				Differs: "always refused, as in Redis by default",
+			},
+			Refused: errModules,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "debug", Group: "server", Since: "1.0.0", Arity: -2,
+				Flags: "admin noscript loading stale", System: true,
+				Summary: "Aids for testing clients", Cost: spec.Local,
+				Differs: "only from the same machine, and only SLEEP (this connection), OBJECT, ERROR, LOG, " +
+					"PROTOCOL, SET-ACTIVE-EXPIRE and CHANGE-REPL-ID (no effect)",
+			},
+			Run: a.debug,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "lolwut", Group: "server", Since: "5.0.0", Arity: -1, Flags: "readonly fast",
+				Syntax:  "[VERSION version:int]",
+				Summary: "Draw a picture, and show the version", Cost: spec.Local,
+				Differs: "another picture",
+			},
+			Run: lolwut,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "time", Group: "server", Since: "2.6.0", Arity: 1, Flags: "loading stale fast",
+				Tips:    "nondeterministic_output",
+				Summary: "Read this node's clock", Cost: spec.Local,
+			},
+			Run: a.time,
+		},
 	}
 }
 

@@ -6,30 +6,29 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // Command is a row of the command table. The package that implements the command fills in the first
-// group of fields. [NewTable] derives the others from the command's documentation.
+// group of fields. [NewTable] derives the others from the Spec.
 //
 // A command on keys has OnKeys. A command that waits for other nodes has Start, so that several of a
 // pipeline can be under way at once. All others have Run, and so does a multi-key command, beside
 // OnKeys. A container of subcommands has none of the three.
 type Command struct {
-	Name    string        // lower case; a subcommand's follows its container's: "client|id"
-	Partly  string        // how the command differs from Redis's, and why, for people; "": it does not
-	Refused command.Fault // the reply of a command that is always refused; "": it is carried out
+	spec.Spec
+	Refused command.Fault // the reply of a command that is always refused; "": it runs
 
 	Run    Handler
 	Start  func(c *Caller, args [][]byte) (wait func() any) // begins the command; wait returns the reply
 	OnKeys *command.Command
 
 	IsScript bool                                  // Run runs a script or a function
-	FindKeys func(args [][]byte) (first, last int) // nil: the documentation says where the keys are
+	FindKeys func(args [][]byte) (first, last int) // nil: Spec.Keys locates the keys
 
-	Info                       *command.Info
-	Arity                      int        // arguments with the name; negative: at least that many
+	Info                       *spec.Info
 	FirstKey, LastKey, KeyStep int        // as in COMMAND INFO; 0: no keys
 	KeyRanges                  []KeyRange // shard channels are not keys
 	Subcommands                []*Command
@@ -41,7 +40,7 @@ type Command struct {
 	Meter                      *stats.Meter
 }
 
-// Handler carries a command out. args begin with the command's name. The reply is a Go value:
+// Handler runs a command. args begin with the command's name. The reply is a Go value:
 //
 //	what [proto.AppendValue] takes
 //	error             if clients may not see its text, it is logged, and they get a general one
@@ -62,10 +61,18 @@ type (
 // Always returns a handler that always gives the same reply.
 func Always(reply any) Handler { return func(*Caller, [][]byte) any { return reply } }
 
-// Help is the reply to a container's HELP, in Redis's form.
-func Help(name string, lines ...proto.Simple) []proto.Simple {
-	all := append([]proto.Simple{proto.Simple(name + " <subcommand> [<arg> [value] [opt] ...]. Subcommands are:")}, lines...)
-	return append(all, "HELP", "    Prints this help.")
+// Help handles the HELP subcommand of any container. The text is derived from the subcommands' rows.
+func Help(c *Caller, args [][]byte) any {
+	container := c.Server.Table.Named(args[0], nil)
+	var subcommands []*spec.Info
+	for _, sub := range container.Subcommands {
+		subcommands = append(subcommands, sub.Info)
+	}
+	var lines []proto.Simple
+	for _, line := range spec.Help(container.Name, subcommands) {
+		lines = append(lines, proto.Simple(line))
+	}
+	return lines
 }
 
 // HasFlag reports whether COMMAND INFO lists a flag for the command.
@@ -76,14 +83,13 @@ func (r *Command) InCategory(category string) bool {
 	return slices.Contains(r.Info.Categories, category)
 }
 
-// keyRange tells where some of a command's keys are, and what the command does to them.
+// KeyRange tells where some of a command's keys are, and what the command does to them.
 type KeyRange struct {
-	*command.KeySpec
-	access string
-	where  func(args [][]byte) (first, last int) // row.where
+	*spec.KeySpec
+	where func(args [][]byte) (first, last int) // Command.FindKeys
 }
 
-// Range is as in [command.KeySpec].
+// Range is as in [spec.KeySpec].
 func (k KeyRange) Range(args [][]byte) (first, last, step int) {
 	if k.where != nil {
 		first, last = k.where(args)
@@ -92,15 +98,16 @@ func (k KeyRange) Range(args [][]byte) (first, last, step int) {
 	return k.KeySpec.Range(args)
 }
 
+// IsEmpty reports whether args lack keys that the command requires.
 func (k KeyRange) IsEmpty(args [][]byte) bool {
 	first, last, _ := k.Range(args)
 	return last < first && !k.Unknown() && !k.Optional()
 }
 
-// complete fills in what follows from the command's documentation.
+// complete fills in what follows from the Spec.
 func (r *Command) complete() {
 	i := r.Info
-	r.Arity, r.Meter = i.Arity, new(stats.Meter)
+	r.Meter = new(stats.Meter)
 	r.NoAuth = r.HasFlag("no_auth")
 	r.Cacheable = r.HasFlag("readonly") && !r.InCategory("@pubsub") && !r.InCategory("@scripting")
 	r.Writes = r.HasFlag("write") || containsWord(replicated, r.Name)
@@ -108,14 +115,14 @@ func (r *Command) complete() {
 	r.Queued = !containsWord(neverQueued, r.Name)
 	for n := range i.Keys {
 		k := &i.Keys[n]
-		if !k.Counted() && !k.Unknown() && !k.Named() {
+		if k.Fixed() {
 			r.LastKey = k.Last()
 			if n == 0 {
-				r.FirstKey, r.KeyStep = k.First(), k.Step()
+				r.FirstKey, r.KeyStep = k.Index, k.Step
 			}
 		}
-		if !slices.Contains(k.Flags, "not_key") && (r.FindKeys == nil || r.KeyRanges == nil) {
-			r.KeyRanges = append(r.KeyRanges, KeyRange{k, strings.Join(k.Flags, " "), r.FindKeys})
+		if !containsWord(k.Access, "not_key") && (r.FindKeys == nil || r.KeyRanges == nil) {
+			r.KeyRanges = append(r.KeyRanges, KeyRange{k, r.FindKeys})
 		}
 	}
 }
@@ -127,10 +134,10 @@ const replicated = "publish spublish pfcount eval evalsha fcall"
 // Commands that a client may still send in RESP2 while it is subscribed.
 const subscriberCommands = "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe ping quit reset"
 
-// Commands that are carried out at once, even after MULTI.
+// Commands that run at once, even after MULTI.
 const neverQueued = "multi exec discard watch quit reset"
 
-// contains reports whether w is one of the words of s.
+// containsWord reports whether w is one of the words of s.
 func containsWord(s, w string) bool {
 	for f := range strings.FieldsSeq(s) {
 		if f == w {
@@ -143,13 +150,13 @@ func containsWord(s, w string) bool {
 // Takes reports whether a command may have n arguments, its name included.
 func (r *Command) Takes(n int) bool { return command.Takes(r.Arity, n) }
 
-// Keys yields the position of each key among a command's words, and what the command does to it.
+// Keys yields the position of each key in args, and what the command does to it.
 func (r *Command) Keys(args [][]byte) iter.Seq2[int, string] {
 	return func(yield func(at int, access string) bool) {
 		for i := range r.KeyRanges {
 			first, last, step := r.KeyRanges[i].Range(args)
 			for at := first; at <= last; at += step {
-				if !yield(at, r.KeyRanges[i].access) {
+				if !yield(at, r.KeyRanges[i].Access) {
 					return
 				}
 			}

@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/pubsub"
@@ -81,21 +81,20 @@ func (s *Server) ResetStats() {
 // Known is a command that a server knows, with its documentation, and how clients have used it
 // since the start or the last ResetStats.
 type Known struct {
-	*command.Info
-	Partly string // see Command
+	*spec.Info
 	stats.Usage
 }
 
 // Commands returns all commands of the server. Subcommands follow their container.
 func (s *Server) Commands() (all []Known) {
 	for r := range s.Table.All() {
-		all = append(all, Known{r.Info, r.Partly, r.Meter.Usage()})
+		all = append(all, Known{r.Info, r.Meter.Usage()})
 	}
 	return all
 }
 
 // Find returns the command or subcommand that args begin with, nil if there is none.
-func (s *Server) Find(args [][]byte) *command.Info {
+func (s *Server) Find(args [][]byte) *spec.Info {
 	if r := s.Table.Find(args); r != nil {
 		return r.Info
 	}

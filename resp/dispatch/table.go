@@ -4,30 +4,29 @@ import (
 	"fmt"
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 )
 
-// table is every command by its lower-case name, and in order.
+// Table is every command by its lower-case name, and in order.
 type Table struct {
 	Rows    []*Command          // without subcommands
 	byName  map[string]*Command // subcommands too, by their full names
 	longest int
 }
 
-// newTable makes the table. Rows of subcommands have to follow that of their container.
+// NewTable makes the table. Rows of subcommands have to follow that of their container.
 func NewTable(groups ...[]Command) (*Table, error) {
 	t := &Table{byName: make(map[string]*Command)}
-	known, err := command.All()
-	if err != nil {
-		return nil, err
-	}
 	rows := slices.Concat(groups...)
 	for i := range rows {
 		r := &rows[i]
-		if r.Info = known[r.Name]; r.Info == nil {
-			return nil, fmt.Errorf("resp: the command %s is not in coordinator/command/docs", r.Name)
+		var err error
+		if r.Info, err = r.Compile(); err != nil {
+			return nil, err
+		}
+		if t.byName[r.Name] != nil {
+			return nil, fmt.Errorf("resp: the command %s has two rows", r.Name)
 		}
 		r.complete()
 		t.byName[r.Name] = r
@@ -36,8 +35,7 @@ func NewTable(groups ...[]Command) (*Table, error) {
 			t.Rows = append(t.Rows, r)
 			continue
 		}
-		of, _, _ := strings.Cut(r.Name, "|")
-		container := t.byName[of]
+		container := t.byName[r.Info.Container]
 		if container == nil {
 			return nil, fmt.Errorf("resp: the command %s comes before its container", r.Name)
 		}
@@ -72,7 +70,7 @@ func (t *Table) Named(name, sub []byte) *Command {
 }
 
 // Lookup finds the row of a command and checks its arity. Its errors are Redis's. If
-// the command exists, lookup returns the row together with the error.
+// the command exists, Lookup returns the row together with the error.
 func (t *Table) Lookup(args [][]byte) (*Command, error) {
 	r := t.Find(args)
 	switch {

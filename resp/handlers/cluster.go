@@ -218,30 +218,3 @@ func refuseClusterChange(c *dispatch.Caller, args [][]byte) any {
 	return command.Fault("ERR CLUSTER " + strings.ToUpper(dispatch.Quote(args[1], dispatch.MaxQuoted)) +
 		" is not how this cluster is changed: nodes join it with --join, see `dynaring cluster --help`")
 }
-
-var clusterHelp = dispatch.Help("CLUSTER",
-	"COUNT-FAILURE-REPORTS <node-id>",
-	"    Return number of failure reports for <node-id>.",
-	"COUNTKEYSINSLOT <slot>",
-	"    Return the number of keys in <slot>.",
-	"GETKEYSINSLOT <slot> <count>",
-	"    Return key names stored by current node in a slot.",
-	"INFO",
-	"    Return information about the cluster.",
-	"KEYSLOT <key>",
-	"    Return the hash slot for <key>.",
-	"LINKS",
-	"    Return information about all network links between this node and its peers.",
-	"    Output format is an array where each array element is a map containing attributes of a link",
-	"MYID",
-	"    Return the node id.",
-	"NODES",
-	"    Return cluster configuration seen by node. Output format:",
-	"    <id> <ip:port@bus-port[,hostname]> <flags> <master> <pings> <pongs> <epoch> <link> <slot> ...",
-	"REPLICAS <node-id>",
-	"    Return <node-id> replicas.",
-	"SHARDS",
-	"    Return information about slot range mappings and the nodes associated with them.",
-	"SLOTS",
-	"    Return information about slots range mappings. Each range is made of:",
-	"    start, end, master and replicas IP addresses, ports and ids")

@@ -5,17 +5,18 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // commandAll answers COMMAND: every command's row.
-func commandAll(c *dispatch.Caller, _ [][]byte) any { return []any(shown(c.Server.Table.Rows)) }
+func commandAll(c *dispatch.Caller, _ [][]byte) any { return []any(infos(c.Server.Table.Rows)) }
 
-func shown(rows []*dispatch.Command) proto.Set {
+func infos(rows []*dispatch.Command) proto.Set {
 	all := make(proto.Set, len(rows))
 	for i, r := range rows {
-		all[i] = shownOf(r)
+		all[i] = infoOf(r)
 	}
 	return all
 }
@@ -29,21 +30,21 @@ func commandInfo(c *dispatch.Caller, args [][]byte) any {
 	all := make([]any, len(args)-2)
 	for i, name := range args[2:] {
 		if r := c.Server.Table.Named(name, nil); r != nil {
-			all[i] = shownOf(r)
+			all[i] = infoOf(r)
 		}
 	}
 	return all
 }
 
-// shown returns a command as COMMAND INFO shows it.
-func shownOf(r *dispatch.Command) []any {
+// infoOf returns a command as COMMAND INFO shows it.
+func infoOf(r *dispatch.Command) []any {
 	keys := make(proto.Set, len(r.Info.Keys))
 	for i := range r.Info.Keys {
 		keys[i] = keySpec(&r.Info.Keys[i])
 	}
 	return []any{
 		r.Name, r.Arity, setOf[proto.Simple](r.Info.Flags), r.FirstKey, r.LastKey, r.KeyStep, setOf[proto.Simple](r.Info.Categories),
-		setOf[string](r.Info.Tips), keys, shown(r.Subcommands),
+		setOf[string](r.Info.Tips), keys, infos(r.Subcommands),
 	}
 }
 
@@ -56,24 +57,20 @@ func setOf[T ~string](words []string) proto.Set {
 	return set
 }
 
-func keySpec(k *command.KeySpec) proto.Map {
-	var spec proto.Map
-	if k.Notes != "" {
-		spec = proto.Map{"notes", k.Notes}
+// keySpec returns a key specification as COMMAND INFO shows it.
+func keySpec(k *spec.KeySpec) proto.Map {
+	begin := proto.Map{"type", "index", "spec", proto.Map{"index", k.Index}}
+	find := proto.Map{"type", "range", "spec", proto.Map{"lastkey", k.LastKey, "keystep", k.Step, "limit", k.Limit}}
+	switch {
+	case k.Unknown():
+		begin = proto.Map{"type", "unknown", "spec", proto.Map{}}
+		find = begin
+	case k.Counted:
+		find = proto.Map{"type", "keynum", "spec", proto.Map{"keynumidx", 0, "firstkey", 1, "keystep", k.Step}}
+	case k.Keyword != "":
+		begin = proto.Map{"type", "keyword", "spec", proto.Map{"keyword", k.Keyword, "startfrom", k.Index}}
 	}
-	if k.Unknown() {
-		nowhere := proto.Map{"type", "unknown", "spec", proto.Map{}}
-		return append(spec, "flags", setOf[proto.Simple](k.Flags), "begin_search", nowhere, "find_keys", nowhere)
-	}
-	find := proto.Map{"type", "range", "spec", proto.Map{"lastkey", k.FindKeys.Range.LastKey, "keystep", k.Step(), "limit", k.FindKeys.Range.Limit}}
-	if by := k.FindKeys.Keynum; k.Counted() {
-		find = proto.Map{"type", "keynum", "spec", proto.Map{"keynumidx", by.KeyNumIdx, "firstkey", by.FirstKey, "keystep", by.Step}}
-	}
-	begin := proto.Map{"type", "index", "spec", proto.Map{"index", k.First()}}
-	if by := k.BeginSearch.Keyword; k.Named() {
-		begin = proto.Map{"type", "keyword", "spec", proto.Map{"keyword", by.Keyword, "startfrom", by.StartFrom}}
-	}
-	return append(spec, "flags", setOf[proto.Simple](k.Flags), "begin_search", begin, "find_keys", find)
+	return proto.Map{"flags", setOf[proto.Simple](strings.Fields(k.Access)), "begin_search", begin, "find_keys", find}
 }
 
 // commandList answers the names of commands and their subcommands.
@@ -162,23 +159,3 @@ func onlyGets(ops [][]byte) bool {
 	}
 	return true
 }
-
-var commandHelp = dispatch.Help("COMMAND",
-	"(no subcommand)",
-	"    Return details about all Redis commands.",
-	"COUNT",
-	"    Return the total number of commands in this Redis server.",
-	"LIST",
-	"    Return a list of all commands in this Redis server.",
-	"INFO [<command-name> ...]",
-	"    Return details about multiple Redis commands.",
-	"    If no command names are given, documentation details for all",
-	"    commands are returned.",
-	"DOCS [<command-name> ...]",
-	"    Return documentation details about multiple Redis commands.",
-	"    If no command names are given, documentation details for all",
-	"    commands are returned.",
-	"GETKEYS <full-command>",
-	"    Return the keys from a full Redis command.",
-	"GETKEYSANDFLAGS <full-command>",
-	"    Return the keys and the access flags from a full Redis command.")

@@ -1,7 +1,7 @@
 package handlers
 
 import (
-	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
@@ -36,22 +36,17 @@ func addIf(m *proto.Map, is bool, name string, value any) {
 
 func docOf(r *dispatch.Command) proto.Map {
 	i := r.Info
-	history := make(proto.Set, len(i.History))
-	for at, h := range i.History {
-		history[at] = []string{h[0], h[1]}
-	}
 	d := proto.Map{"summary", i.Summary, "since", i.Since, "group", i.Group}
-	addIf(&d, i.Complexity != "", "complexity", i.Complexity)
+	addIf(&d, i.Cost != 0, "complexity", i.Complexity())
 	addIf(&d, len(i.DocFlags) > 0, "doc_flags", setOf[proto.Simple](i.DocFlags))
-	addIf(&d, i.DeprecatedSince != "", "deprecated_since", i.DeprecatedSince)
+	addIf(&d, i.Deprecated != "", "deprecated_since", i.Deprecated)
 	addIf(&d, i.ReplacedBy != "", "replaced_by", i.ReplacedBy)
-	addIf(&d, len(history) > 0, "history", history)
 	addIf(&d, len(i.Arguments) > 0, "arguments", arguments(i.Arguments))
 	addIf(&d, len(r.Subcommands) > 0, "subcommands", docs(r.Subcommands))
 	return d
 }
 
-func arguments(args []command.Argument) []any {
+func arguments(args []spec.Argument) []any {
 	all := make([]any, len(args))
 	for i := range args {
 		a := &args[i]

@@ -71,16 +71,3 @@ func pubsubNumSub(op byte) dispatch.Handler {
 func pubsubNumPat(c *dispatch.Caller, _ [][]byte) any {
 	return len(subscribedNames(c, broadcast.Patterns, nil))
 }
-
-var pubsubHelp = dispatch.Help("PUBSUB",
-	"CHANNELS [<pattern>]",
-	"    Return the currently active channels matching a <pattern> (default: '*').",
-	"NUMPAT",
-	"    Return number of subscriptions to patterns.",
-	"NUMSUB [<channel> ...]",
-	"    Return the number of subscribers for the specified channels, excluding",
-	"    pattern subscriptions(default: no channels).",
-	"SHARDCHANNELS [<pattern>]",
-	"    Return the currently active shard level channels matching a <pattern> (default: '*').",
-	"SHARDNUMSUB [<shardchannel> ...]",
-	"    Return the number of subscribers for the specified shard level channel(s)")

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -38,8 +39,6 @@ const (
 	errMigrateGone    = command.Fault("ERR a key was deleted here while it was under way: the target instance still has it")
 	errMigrateWithin  = command.Fault("ERR the target is a node of this cluster, which has the keys already: nothing was done")
 	errMigrateScripts = command.Fault("ERR in a script MIGRATE needs REPLACE, as a script may run several times: nothing was done")
-
-	partlyMigrate = "in scripts only with REPLACE, as a script may run several times"
 )
 
 // migration is one MIGRATE.
@@ -115,7 +114,22 @@ type Dialer func(ctx context.Context, addr string) (net.Conn, error)
 // Command returns the row of MIGRATE.
 func Command(dial Dialer) dispatch.Command {
 	run := func(c *dispatch.Caller, args [][]byte) any { return migrate(c, dial, args) }
-	return dispatch.Command{Name: "migrate", Run: run, FindKeys: migrateKeys, Partly: partlyMigrate}
+	return dispatch.Command{
+		Spec: spec.Spec{
+			Name: "migrate", Group: "generic", Since: "2.6.0", Arity: -6, Flags: "write", ACL: "keyspace dangerous",
+			Tips: "nondeterministic_output",
+			Syntax: "host port:int key_or_empty_string=(key | empty_string='') destination-db:int " +
+				"timeout:int [COPY]@3.0.0 [REPLACE]@3.0.0 authentication=[[AUTH password]@4.0.7 | " +
+				"[AUTH2 (username password)]@6.0.0] [KEYS key...]@3.0.6",
+			Keys: spec.Keys{
+				spec.Key(3, "RW access delete"),
+				spec.KeysAfter("KEYS", -2, 0, "RW access delete incomplete"),
+			},
+			Summary: "Send keys to another server", Cost: spec.ValueSize,
+			Differs: "in a script only with REPLACE, as scripts may be rerun",
+		},
+		Run: run, FindKeys: migrateKeys,
+	}
 }
 
 func migrate(c *dispatch.Caller, dial Dialer, args [][]byte) any {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/scriptstore"
@@ -18,24 +19,111 @@ const (
 	errNoScript   = command.Fault("NOSCRIPT No matching script. Please use EVAL.")
 	errNoDebugger = command.Fault("ERR there is no debugger for scripts here: try them with redis-server's, as they run there in the same way")
 	errFlushMode  = command.Fault("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
-	partlyLong    = "one that takes more than a minute is ended, and nothing of it is kept"
-	partlyScripts = "a script that takes more than a minute is ended, and nothing of it is kept; what PUBLISH answers in a script does not count patterns, and at other nodes those who had subscribed up to a second ago"
-	partlyKill    = "if several are busy, on whichever nodes, all of them are ended"
 )
 
 func (s *Runner) scriptCommands() []dispatch.Command {
 	return []dispatch.Command{
-		s.scriptRow("eval", partlyScripts),
-		s.scriptRow("eval_ro", ""),
-		s.scriptRow("evalsha", partlyScripts),
-		s.scriptRow("evalsha_ro", ""),
-		{Name: "script"},
-		{Name: "script|load", Run: s.loadScript},
-		{Name: "script|exists", Run: s.scriptsExist},
-		{Name: "script|flush", Run: flushScripts},
-		{Name: "script|kill", Run: func(c *dispatch.Caller, _ [][]byte) any { return s.killRunning(c, false) }, Partly: partlyKill},
-		{Name: "script|debug", Refused: errNoDebugger},
-		{Name: "script|help", Run: dispatch.Always(scriptHelp)},
+		{
+			Spec: spec.Spec{
+				Name: "eval", Group: "scripting", Since: "2.6.0", Arity: -3,
+				Flags:   "noscript stale skip_monitor no_mandatory_keys",
+				Syntax:  "script numkeys:int [key...] [arg...]",
+				Keys:    spec.Keys{spec.CountedKeys(2, "RW access update")},
+				Summary: "Run Lua source as a transaction", Cost: spec.Script,
+				Differs: "aborted after a minute; the count of PUBLISH omits patterns, and is up to a second old " +
+					"for other nodes",
+			},
+			IsScript: true, Run: s.runCommand,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "eval_ro", Group: "scripting", Since: "7.0.0", Arity: -3,
+				Flags:   "readonly noscript stale skip_monitor no_mandatory_keys",
+				Syntax:  "script numkeys:int [key...] [arg...]",
+				Keys:    spec.Keys{spec.CountedKeys(2, "RO access")},
+				Summary: "EVAL that may not write", Cost: spec.Script,
+			},
+			IsScript: true, Run: s.runCommand,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "evalsha", Group: "scripting", Since: "2.6.0", Arity: -3,
+				Flags:   "noscript stale skip_monitor no_mandatory_keys",
+				Syntax:  "sha1 numkeys:int [key...] [arg...]",
+				Keys:    spec.Keys{spec.CountedKeys(2, "RW access update")},
+				Summary: "Run a stored script by its SHA-1", Cost: spec.Script,
+				Differs: "aborted after a minute; the count of PUBLISH omits patterns, and is up to a second old " +
+					"for other nodes",
+			},
+			IsScript: true, Run: s.runCommand,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "evalsha_ro", Group: "scripting", Since: "7.0.0", Arity: -3,
+				Flags:   "readonly noscript stale skip_monitor no_mandatory_keys",
+				Syntax:  "sha1 numkeys:int [key...] [arg...]",
+				Keys:    spec.Keys{spec.CountedKeys(2, "RO access")},
+				Summary: "EVALSHA that may not write", Cost: spec.Script,
+			},
+			IsScript: true, Run: s.runCommand,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "script", Group: "scripting", Since: "2.6.0", Arity: -2, HasSubcommands: true,
+				Summary: "Manage stored Lua scripts",
+			},
+		},
+		{
+			Spec: spec.Spec{
+				Name: "script|load", Group: "scripting", Since: "2.6.0", Arity: 3, Flags: "noscript stale",
+				Tips:    "request_policy:all_nodes response_policy:all_succeeded",
+				Syntax:  "script",
+				Summary: "Store a script on all nodes", Cost: spec.AllNodes,
+			},
+			Run: s.loadScript,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "script|exists", Group: "scripting", Since: "2.6.0", Arity: -3, Flags: "noscript",
+				Tips:    "request_policy:all_shards response_policy:agg_logical_and",
+				Syntax:  "sha1...",
+				Summary: "Test which SHA-1s are stored", Cost: spec.Local,
+			},
+			Run: s.scriptsExist,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "script|flush", Group: "scripting", Since: "2.6.0", Arity: -2, Flags: "noscript",
+				Tips:    "request_policy:all_nodes response_policy:all_succeeded",
+				Syntax:  "async=[ASYNC | SYNC]@6.2.0",
+				Summary: "Forget all stored scripts", Cost: spec.AllNodes,
+			},
+			Run: flushScripts,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "script|kill", Group: "scripting", Since: "2.6.0", Arity: 2, Flags: "noscript allow_busy",
+				Tips:    "request_policy:all_shards response_policy:one_succeeded",
+				Summary: "Abort scripts that run too long", Cost: spec.AllNodes,
+				Differs: "aborts all that are busy, on every node",
+			},
+			Run: func(c *dispatch.Caller, _ [][]byte) any { return s.killRunning(c, false) },
+		},
+		{
+			Spec: spec.Spec{
+				Name: "script|debug", Group: "scripting", Since: "3.2.0", Arity: 3, Flags: "noscript",
+				Syntax:  "mode=(YES | SYNC | NO)",
+				Summary: "Refused: there is no Lua debugger", Cost: spec.Local,
+			},
+			Refused: errNoDebugger,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "script|help", Group: "scripting", Since: "5.0.0", Arity: 2, Flags: "loading stale",
+				Summary: "List the subcommands", Cost: spec.Local,
+			},
+			Run: dispatch.Help,
+		},
 	}
 }
 
@@ -118,19 +206,3 @@ func flushScripts(c *dispatch.Caller, args [][]byte) any {
 	}
 	return orOK(c.Server.Cluster.StoreScripts(scriptstore.Scripts, scriptstore.Item{Name: scriptstore.Everything, Deleted: true}))
 }
-
-var scriptHelp = dispatch.Help("SCRIPT",
-	"DEBUG (YES|SYNC|NO)",
-	"    Set the debug mode for subsequent scripts executed.",
-	"EXISTS <sha1> [<sha1> ...]",
-	"    Return information about the existence of the scripts in the script cache.",
-	"FLUSH [ASYNC|SYNC]",
-	"    Flush the Lua scripts cache. Very dangerous on replicas.",
-	"    When called without the optional mode argument, the behavior is determined by the",
-	"    lazyfree-lazy-user-flush configuration directive. Valid modes are:",
-	"    * ASYNC: Asynchronously flush the scripts cache.",
-	"    * SYNC: Synchronously flush the scripts cache.",
-	"KILL",
-	"    Kill the currently executing Lua script.",
-	"LOAD <script>",
-	"    Load a script into the scripts cache without executing it.")

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -27,18 +28,110 @@ const (
 
 func (s *Runner) functionCommands() []dispatch.Command {
 	return []dispatch.Command{
-		s.scriptRow("fcall", partlyLong),
-		s.scriptRow("fcall_ro", ""),
-		{Name: "function"},
-		{Name: "function|load", Run: s.loadFunctions},
-		{Name: "function|delete", Run: s.deleteFunctions},
-		{Name: "function|flush", Run: s.flushFunctions},
-		{Name: "function|list", Run: s.listFunctions},
-		{Name: "function|dump", Run: s.dumpFunctions},
-		{Name: "function|restore", Run: s.restoreFunctions},
-		{Name: "function|stats", Run: s.functionStats},
-		{Name: "function|kill", Run: func(c *dispatch.Caller, _ [][]byte) any { return s.killRunning(c, true) }, Partly: partlyKill},
-		{Name: "function|help", Run: dispatch.Always(functionHelp)},
+		{
+			Spec: spec.Spec{
+				Name: "fcall", Group: "scripting", Since: "7.0.0", Arity: -3,
+				Flags:   "noscript stale skip_monitor no_mandatory_keys",
+				Syntax:  "function numkeys:int [key...] [arg...]",
+				Keys:    spec.Keys{spec.CountedKeys(2, "RW access update")},
+				Summary: "Run a function of a loaded library", Cost: spec.Script,
+				Differs: "aborted after a minute",
+			},
+			IsScript: true, Run: s.runCommand,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "fcall_ro", Group: "scripting", Since: "7.0.0", Arity: -3,
+				Flags:   "readonly noscript stale skip_monitor no_mandatory_keys",
+				Syntax:  "function numkeys:int [key...] [arg...]",
+				Keys:    spec.Keys{spec.CountedKeys(2, "RO access")},
+				Summary: "FCALL that may not write", Cost: spec.Script,
+			},
+			IsScript: true, Run: s.runCommand,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "function", Group: "scripting", Since: "7.0.0", Arity: -2, HasSubcommands: true,
+				Summary: "Manage libraries of Lua functions",
+			},
+		},
+		{
+			Spec: spec.Spec{
+				Name: "function|load", Group: "scripting", Since: "7.0.0", Arity: -3, Flags: "write denyoom noscript",
+				Tips:    "request_policy:all_shards response_policy:all_succeeded",
+				Syntax:  "[REPLACE] function-code",
+				Summary: "Install a library on all nodes", Cost: spec.AllNodes,
+			},
+			Run: s.loadFunctions,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "function|delete", Group: "scripting", Since: "7.0.0", Arity: 3, Flags: "write noscript",
+				Tips:    "request_policy:all_shards response_policy:all_succeeded",
+				Syntax:  "library-name",
+				Summary: "Uninstall a library", Cost: spec.AllNodes,
+			},
+			Run: s.deleteFunctions,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "function|flush", Group: "scripting", Since: "7.0.0", Arity: -2, Flags: "write noscript",
+				Tips:    "request_policy:all_shards response_policy:all_succeeded",
+				Syntax:  "async=[ASYNC | SYNC]",
+				Summary: "Uninstall all libraries", Cost: spec.AllNodes,
+			},
+			Run: s.flushFunctions,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "function|list", Group: "scripting", Since: "7.0.0", Arity: -2, Flags: "noscript",
+				Tips:    "nondeterministic_output_order",
+				Syntax:  "[LIBRARYNAME library-name-pattern] [WITHCODE]",
+				Summary: "Describe the installed libraries", Cost: spec.Local,
+			},
+			Run: s.listFunctions,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "function|dump", Group: "scripting", Since: "7.0.0", Arity: 2, Flags: "noscript",
+				Summary: "Export all libraries", Cost: spec.Local,
+			},
+			Run: s.dumpFunctions,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "function|restore", Group: "scripting", Since: "7.0.0", Arity: -3,
+				Flags:   "write denyoom noscript",
+				Tips:    "request_policy:all_shards response_policy:all_succeeded",
+				Syntax:  "serialized-value policy=[FLUSH | APPEND | REPLACE]",
+				Summary: "Import what FUNCTION DUMP exported", Cost: spec.AllNodes,
+			},
+			Run: s.restoreFunctions,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "function|stats", Group: "scripting", Since: "7.0.0", Arity: 2, Flags: "noscript allow_busy",
+				Tips:    "nondeterministic_output request_policy:all_shards response_policy:special",
+				Summary: "Count libraries, and show a running function", Cost: spec.Local,
+			},
+			Run: s.functionStats,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "function|kill", Group: "scripting", Since: "7.0.0", Arity: 2, Flags: "noscript allow_busy",
+				Tips:    "request_policy:all_shards response_policy:one_succeeded",
+				Summary: "Abort functions that run too long", Cost: spec.AllNodes,
+				Differs: "aborts all that are busy, on every node",
+			},
+			Run: func(c *dispatch.Caller, _ [][]byte) any { return s.killRunning(c, true) },
+		},
+		{
+			Spec: spec.Spec{
+				Name: "function|help", Group: "scripting", Since: "7.0.0", Arity: 2, Flags: "loading stale",
+				Summary: "List the subcommands", Cost: spec.Local,
+			},
+			Run: dispatch.Help,
+		},
 	}
 }
 
@@ -222,42 +315,3 @@ func (s *Runner) functionStats(c *dispatch.Caller, _ [][]byte) any {
 		"engines", proto.Map{"LUA", proto.Map{"libraries_count", len(all.all), "functions_count", len(all.byName)}},
 	}
 }
-
-var functionHelp = dispatch.Help("FUNCTION",
-	"LOAD [REPLACE] <FUNCTION CODE>",
-	"    Create a new library with the given library name and code.",
-	"DELETE <LIBRARY NAME>",
-	"    Delete the given library.",
-	"LIST [LIBRARYNAME PATTERN] [WITHCODE]",
-	"    Return general information on all the libraries:",
-	"    * Library name",
-	"    * The engine used to run the Library",
-	"    * Library description",
-	"    * Functions list",
-	"    * Library code (if WITHCODE is given)",
-	"    It also possible to get only function that matches a pattern using LIBRARYNAME argument.",
-	"STATS",
-	"    Return information about the current function running:",
-	"    * Function name",
-	"    * Command used to run the function",
-	"    * Duration in MS that the function is running",
-	"    If no function is running, return nil",
-	"    In addition, returns a list of available engines.",
-	"KILL",
-	"    Kill the current running function.",
-	"FLUSH [ASYNC|SYNC]",
-	"    Delete all the libraries.",
-	"    When called without the optional mode argument, the behavior is determined by the",
-	"    lazyfree-lazy-user-flush configuration directive. Valid modes are:",
-	"    * ASYNC: Asynchronously flush the libraries.",
-	"    * SYNC: Synchronously flush the libraries.",
-	"DUMP",
-	"    Return a serialized payload representing the current libraries, can be restored using FUNCTION RESTORE command",
-	"RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]",
-	"    Restore the libraries represented by the given payload, it is possible to give a restore policy to",
-	"    control how to handle existing libraries (default APPEND):",
-	"    * FLUSH: delete all existing libraries.",
-	"    * APPEND: appends the restored libraries to the existing libraries. On collision, abort.",
-	"    * REPLACE: appends the restored libraries to the existing libraries, On collision, replace the old",
-	"      libraries with the new libraries (notice that even on this option there is a chance of failure",
-	"      in case of functions name collision with another library).")

@@ -69,16 +69,13 @@ type scriptRun struct {
 	reached uint16                 // on the cluster view: the slot of the last key that it has declared or used, plus 1
 }
 
-// scriptRow returns the row of a command that runs a script or a function.
-func (s *Runner) scriptRow(name, partly string) dispatch.Command {
-	run := func(c *dispatch.Caller, args [][]byte) any {
-		j, err := s.Prepare(c, s.server.Table.Find(args), args)
-		if err != nil {
-			return err
-		}
-		return s.Run(c, j)
+// runCommand handles EVAL, FCALL and their variants.
+func (s *Runner) runCommand(c *dispatch.Caller, args [][]byte) any {
+	j, err := s.Prepare(c, s.server.Table.Find(args), args)
+	if err != nil {
+		return err
 	}
-	return dispatch.Command{Name: name, IsScript: true, Run: run, Partly: partly}
+	return s.Run(c, j)
 }
 
 // Prepare returns what a command is to run, or why it must not.

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bufio"
 	"bytes"
 	"flag"
 	"fmt"
@@ -11,15 +10,18 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
-var rewrite = flag.Bool("rewrite", false, "TestCompatibilityPage: write docs/COMPATIBILITY.md anew")
+var rewrite = flag.Bool("rewrite", false, "TestCommandReference: regenerate docs/reference/commands.md")
 
-const compatPage = "../../../docs/COMPATIBILITY.md"
+const referencePage = "../../../docs/reference/commands.md"
+
+// maxReferenceBytes keeps the page short enough to read.
+const maxReferenceBytes = 32_000
 
 // scriptsOf is where the scripts are that are sent to a real redis-server and to dynaring.
 const scriptsOf = "../../../resp/testdata/redis"
@@ -32,40 +34,51 @@ var elsewhere = map[string]string{
 	"client|setinfo":  "TestTranscripts: Redis has it since 7.2",
 }
 
-// notYet are the commands of Redis that a node does not know, each with its reason. There may be no others.
-var notYet = map[string]string{
-	"failover":   "there is no master whose place a replica could take: every node takes writes",
-	"sync":       "no node has one sequence of all writes that a replica could follow: [copy the keys](moving-from-redis.md#your-keys)",
+// missing are the commands of Redis that a node does not know, each with the reason. There may be no others.
+var missing = map[string]string{
+	"failover":   "every node takes writes, so there is no master to replace",
+	"sync":       "no node has a log of all writes for a replica to follow: [copy the keys](../guide/moving-from-redis.md#copy-the-keys)",
 	"psync":      "as SYNC",
-	"pfdebug":    "it is for Redis's own tests, and shows and changes how one server keeps a value",
-	"pfselftest": "it tests Redis's own code",
+	"pfdebug":    "only for Redis's own tests",
+	"pfselftest": "only for Redis's own tests",
 }
 
-// TestCompatibilityPage makes docs/COMPATIBILITY.md from the command table, the
-// scripts and a real redis-server's list of commands, and compares it with the
-// present file. With -rewrite it replaces the file.
-func TestCompatibilityPage(t *testing.T) {
+// TestCommandReference generates docs/reference/commands.md from the command table and the scripts,
+// and compares it with the file. With -rewrite it replaces the file.
+func TestCommandReference(t *testing.T) {
 	scripts, err := fidelity.Load(scriptsOf)
 	if err != nil {
 		t.Fatal(err)
 	}
 	n, _ := runServing(t)
-	theirs := redisCommands(t)
-	for _, c := range theirs {
-		known := slices.ContainsFunc(n.resp.Commands(), func(own dispatch.Known) bool { return own.Name == c.name })
-		if why := notYet[c.name]; known == (why != "") {
-			t.Errorf("%s: known: %v, why not: %q", c.name, known, why)
-		}
+	page := commandReference(n.resp.Commands(), scripts)
+	if len(page) > maxReferenceBytes {
+		t.Errorf("the page has %d bytes, more than %d", len(page), maxReferenceBytes)
 	}
-	page := compatibility(n.resp.Commands(), theirs, scripts)
 	if *rewrite {
-		if err := os.WriteFile(compatPage, page, 0o644); err != nil {
+		if err := os.WriteFile(referencePage, page, 0o644); err != nil {
 			t.Fatal(err)
 		}
 		return
 	}
-	if now, err := os.ReadFile(compatPage); err != nil || !bytes.Equal(now, page) {
-		t.Errorf("docs/COMPATIBILITY.md is not what the command table and testdata/redis say (%v); go test ./cmd/internal/node -run TestCompatibilityPage -rewrite", err)
+	if now, err := os.ReadFile(referencePage); err != nil || !bytes.Equal(now, page) {
+		t.Errorf("docs/reference/commands.md is out of date (%v): run go test ./cmd/internal/node -run TestCommandReference -rewrite", err)
+	}
+}
+
+// TestKnowsEveryRedisCommand: a node knows every command of a real redis-server, but those in missing.
+func TestKnowsEveryRedisCommand(t *testing.T) {
+	n, _ := runServing(t)
+	ours, theirs := n.resp.Commands(), ask(t, startRedis(t), "COMMAND LIST")
+	if len(theirs.List()) == 0 {
+		t.Fatal("Redis lists no commands")
+	}
+	for _, reply := range theirs.List() {
+		name := string(reply.Bytes())
+		known := slices.ContainsFunc(ours, func(c dispatch.Known) bool { return c.Name == name })
+		if why := missing[name]; known == (why != "") {
+			t.Errorf("%s: known: %v, why not: %q", name, known, why)
+		}
 	}
 }
 
@@ -88,125 +101,98 @@ func TestScriptsSendEveryCommand(t *testing.T) {
 		}
 	}
 	for _, c := range n.resp.Commands() {
-		if _, other := elsewhere[c.Name]; other == sent[c.Name] && c.Since != sinceOurs {
+		if _, other := elsewhere[c.Name]; other == sent[c.Name] && c.Since != spec.Own {
 			t.Errorf("%s: sent by a script: %v, by another test: %v", c.Name, sent[c.Name], other)
 		}
 	}
 }
 
-// sinceOurs marks commands that Redis does not have.
-const sinceOurs = "0.1.0"
+const referenceIntro = `# Commands
 
-// redisCommand is a command of the real server.
-type redisCommand struct{ name, group string }
+dynaring has the commands of Redis %s, except [these](#missing). A test compares replies and errors with a
+redis-server's byte for byte, in RESP2 and RESP3. They are the same, except that fields of a hash and members of a set
+come in another order, and for the differences in *italics* and [at the end](#replies-that-differ). A multi-key command
+is atomic across hash slots, [within limits](../guide/transactions.md#limits); see also [all limits](limits.md).
 
-// redisCommands asks a real redis-server for all its commands and subcommands, and returns
-// them sorted by name.
-func redisCommands(t *testing.T) (all []redisCommand) {
-	c, err := startRedis(t)()
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	fmt.Fprint(c, "COMMAND DOCS\r\n")
-	raw, err := fidelity.ReadReply(bufio.NewReader(c))
-	if err != nil {
-		t.Fatal(err)
-	}
-	encoded := command.Encoded(raw)
-	docs, err := encoded.Decoded()
-	if err != nil {
-		t.Fatal(err)
-	}
-	var add func(docs []command.Reply, group string)
-	add = func(docs []command.Reply, group string) {
-		for i := 0; i+1 < len(docs); i += 2 {
-			of, subs := group, []command.Reply(nil)
-			for j, fields := 0, docs[i+1].List(); j+1 < len(fields); j += 2 {
-				switch string(fields[j].Bytes()) {
-				case "group":
-					of = string(fields[j+1].Bytes())
-				case "subcommands":
-					subs = fields[j+1].List()
-				}
-			}
-			all = append(all, redisCommand{string(docs[i].Bytes()), of})
-			add(subs, of)
-		}
-	}
-	add(docs.List(), "")
-	slices.SortFunc(all, func(a, b redisCommand) int { return strings.Compare(a.name, b.name) })
-	return all
-}
+COMMAND DOCS shows the arguments, and each command with subcommands has HELP. † marks commands that Redis lacks.
+This page is generated from the command table: do not edit it.
 
-func compatibility(ours []dispatch.Known, commands []redisCommand, scripts []fidelity.Script) []byte {
-	byName := map[string]dispatch.Known{}
-	for _, c := range ours {
-		byName[c.Name] = c
-	}
+|[cost](../guide/types.md#command-cost)|meaning (\*: with an exception, which COMMAND DOCS gives)|
+|-|-|
+`
+
+func commandReference(commands []dispatch.Known, scripts []fidelity.Script) []byte {
 	var page bytes.Buffer
-	fmt.Fprintf(&page, `# Compatibility with Redis %s
-
-This page is made from the command table and the scripts of
-`+"`resp/testdata/redis`"+` by a test, which sends every script to a real redis-server
-and to dynaring, in RESP2 and RESP3, and compares the replies byte for byte.
-
-**yes**: as in Redis, to the letter of replies and errors, except that fields of a hash and
-members of a set come in another order. **partly**: what is missing or differs is said.
-**not yet**: it answers as an unknown command does, for the reason that is given.
-
-A command on several keys takes effect as a whole, whichever hash slots they are in
-([with limits](transactions.md#limits)). [limits.md](limits.md) compares all limits with Redis's.
-
-`, resp.RedisVersion)
-	lines := map[string][]string{} // by group
-	counts := map[string]int{}
+	fmt.Fprintf(&page, referenceIntro, resp.RedisVersion)
+	for _, c := range spec.Costs() {
+		fmt.Fprintf(&page, "|%s|%s|\n", c, c.Meaning())
+	}
+	groups := map[string][]*spec.Info{}
 	for _, c := range commands {
-		state, note := "not yet", notYet[c.name]
-		if own, ok := byName[c.name]; ok {
-			if state = "yes"; own.Partly != "" {
-				state, note = "partly", own.Partly
-			}
+		isBare := c.HasSubcommands && c.Cost == 0
+		if !isBare && !strings.HasSuffix(c.Name, "|help") {
+			groups[c.Group] = append(groups[c.Group], c.Info)
 		}
-		counts[state]++
-		lines[c.group] = append(lines[c.group], fmt.Sprintf("| %s | %s | %s |\n", strings.ToUpper(strings.ReplaceAll(c.name, "|", " ")), state, note))
 	}
-	fmt.Fprintf(&page, "Of %d commands and subcommands: %d yes, %d partly, %d not yet.\n", len(commands), counts["yes"], counts["partly"], counts["not yet"])
+	for _, group := range slices.Sorted(maps.Keys(groups)) {
+		fmt.Fprintf(&page, "\n## %s\n\n|command|summary|cost|\n|-|-|-|\n", group)
+		writeGroup(&page, groups[group])
+	}
+	page.WriteString("\n## Missing\n\nThese answer as unknown commands.\n\n")
+	for _, name := range slices.Sorted(maps.Keys(missing)) {
+		fmt.Fprintf(&page, "- %s: %s\n", strings.ToUpper(name), missing[name])
+	}
 	writeDifferences(&page, scripts)
-	for _, g := range slices.Sorted(maps.Keys(lines)) {
-		fmt.Fprintf(&page, "\n## %s\n\n| command | | |\n|---|---|---|\n%s", g, strings.Join(lines[g], ""))
-	}
-	page.WriteString("\n## dynaring's own\n\n| command | |\n|---|---|\n")
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		if c := byName[name]; c.Since == sinceOurs {
-			fmt.Fprintf(&page, "| %s | %s |\n", strings.ToUpper(strings.ReplaceAll(name, "|", " ")), c.Summary)
-		}
-	}
 	return page.Bytes()
 }
 
-// writeDifferences lists the commands whose replies may differ from Redis's.
+// writeGroup writes a table row for each command. Commands with the same description share a row.
+func writeGroup(page *bytes.Buffer, commands []*spec.Info) {
+	slices.SortFunc(commands, func(a, b *spec.Info) int { return strings.Compare(a.Title(), b.Title()) })
+	var descriptions []string
+	titles := map[string][]string{}
+	for _, c := range commands {
+		title, summary, cost := c.Title(), c.Summary, c.Cost.String()
+		if c.Since == spec.Own {
+			title += " †"
+		}
+		if c.Differs != "" {
+			summary += "; *" + c.Differs + "*"
+		}
+		if c.CostNote != "" {
+			cost += `\*`
+		}
+		description := summary + "|" + cost
+		if titles[description] == nil {
+			descriptions = append(descriptions, description)
+		}
+		titles[description] = append(titles[description], title)
+	}
+	for _, d := range descriptions {
+		fmt.Fprintf(page, "|%s|%s|\n", strings.Join(titles[d], ", "), d)
+	}
+}
+
+// writeDifferences lists the reasons for which the scripts accept a reply that differs from Redis's,
+// each with its first example.
 func writeDifferences(page *bytes.Buffer, scripts []fidelity.Script) {
-	page.WriteString("\n## Accepted differences\n\n")
-	commands := map[string][]string{} // by reason
+	page.WriteString("\n## Replies that differ\n\n|example|reason|\n|-|-|\n")
+	const maxExample = 48
+	seen := map[string]bool{}
 	for i := range scripts {
+		var example string
 		for _, step := range scripts[i].Steps {
-			if step.Differs != "" {
-				commands[step.Differs] = append(commands[step.Differs], "`"+strings.TrimPrefix(step.Text, "~ ")+"`")
+			if step.Args != nil { // else the step only reads a reply
+				example = strings.TrimPrefix(step.Text, "~ ")
 			}
+			if step.Differs == "" || seen[step.Differs] {
+				continue
+			}
+			seen[step.Differs] = true
+			if len(example) > maxExample {
+				example = example[:strings.LastIndexByte(example[:maxExample], ' ')] + " …"
+			}
+			fmt.Fprintf(page, "|`%s`|%s|\n", strings.ReplaceAll(example, "|", `\|`), step.Differs)
 		}
-	}
-	if len(commands) == 0 {
-		page.WriteString("None.\n")
-		return
-	}
-	page.WriteString("| why | where |\n|---|---|\n")
-	for _, reason := range slices.Sorted(maps.Keys(commands)) {
-		where := slices.Compact(commands[reason])
-		const most = 8
-		if len(where) > most {
-			where = append(where[:most:most], fmt.Sprintf("and %d more", len(where)-most))
-		}
-		fmt.Fprintf(page, "| %s | %s |\n", reason, strings.ReplaceAll(strings.Join(where, ", "), "|", `\|`))
 	}
 }

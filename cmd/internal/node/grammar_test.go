@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/fidelity"
@@ -98,13 +98,13 @@ func seeds(fixed uint64) iter.Seq[uint64] {
 type grammar struct {
 	*rand.Rand
 	server *resp.Server
-	all    []*command.Info
-	tokens []string        // of all commands' options
-	most   []*command.Info // all, but without commands of subscribers
-	theme  []*command.Info // of the present script; nil: all
-	queues bool            // the present script has begun a transaction
+	all    []*spec.Info
+	tokens []string     // of all commands' options
+	most   []*spec.Info // all, but without commands of subscribers
+	theme  []*spec.Info // of the present script; nil: all
+	queues bool         // the present script has begun a transaction
 	// values may choose the value of an argument; optional.
-	values func(*command.Argument) (string, bool)
+	values func(*spec.Argument) (string, bool)
 }
 
 func newGrammar(s *resp.Server) *grammar {
@@ -113,7 +113,7 @@ func newGrammar(s *resp.Server) *grammar {
 	all := s.Commands()
 	slices.SortFunc(all, func(a, b dispatch.Known) int { return strings.Compare(a.Name, b.Name) })
 	for _, c := range all {
-		if c.Since == sinceOurs || isUnlike(c.Info) {
+		if c.Since == spec.Own || isUnlike(c.Info) {
 			continue
 		}
 		g.all = append(g.all, c.Info)
@@ -126,7 +126,7 @@ func newGrammar(s *resp.Server) *grammar {
 	return g
 }
 
-func addTokens(tokens map[string]bool, args []command.Argument) {
+func addTokens(tokens map[string]bool, args []spec.Argument) {
 	for _, a := range args {
 		if a.Token != "" {
 			tokens[a.Token] = true
@@ -188,7 +188,7 @@ func (g *grammar) command() (words []string, near bool) {
 // among reports whether w is one of the words of s.
 func among(s, w string) bool { return slices.Contains(strings.Fields(s), w) }
 
-func isUnlike(r *command.Info) bool {
+func isUnlike(r *spec.Info) bool {
 	container, _, _ := strings.Cut(r.Name, "|")
 	return among(unlike, r.Name) || among(unlike, container)
 }
@@ -206,6 +206,8 @@ func (g *grammar) avoided(words []string) bool {
 		return false
 	case among(waiting, r.Name), r.Name == "command" && len(words) == 1, isUnlike(r) && !g.isTheme(r), isByChance(words):
 		return true
+	case strings.HasSuffix(r.Name, "|help") && len(words) == 2, r.Name == "command|docs", r.Name == "command|info":
+		return true // our own prose; TestTableLikeRedis compares the facts
 	case g.queues && r.Group == "pubsub" && strings.HasSuffix(r.Name, "subscribe"): // refused in a transaction
 		return true
 	}
@@ -214,7 +216,7 @@ func (g *grammar) avoided(words []string) bool {
 }
 
 // args returns random arguments of a command. Optional ones may be in any order.
-func (g *grammar) args(r *command.Info, of []command.Argument) (words []string) {
+func (g *grammar) args(r *spec.Info, of []spec.Argument) (words []string) {
 	var optional [][]string
 	for i := range of {
 		a := &of[i]
@@ -231,7 +233,7 @@ func (g *grammar) args(r *command.Info, of []command.Argument) (words []string) 
 	return slices.Concat(append([][]string{words}, optional...)...)
 }
 
-func (g *grammar) argument(r *command.Info, a *command.Argument) (words []string) {
+func (g *grammar) argument(r *spec.Info, a *spec.Argument) (words []string) {
 	times := 1
 	for a.Multiple && times < 4 && g.one(2) {
 		times++
@@ -273,7 +275,7 @@ func (g *grammar) of(words []string) string { return words[g.IntN(len(words))] }
 
 // value returns a random value of an argument. It depends on the argument's name, which tells
 // more than its type.
-func (g *grammar) value(r *command.Info, a *command.Argument) string {
+func (g *grammar) value(r *spec.Info, a *spec.Argument) string {
 	if g.values != nil {
 		if v, ok := g.values(a); ok {
 			return v
@@ -317,7 +319,7 @@ func (g *grammar) value(r *command.Info, a *command.Argument) string {
 
 // key returns a key's name. HyperLogLogs have their own: reading one changes it
 // in Redis.
-func (g *grammar) key(r *command.Info) string {
+func (g *grammar) key(r *spec.Info) string {
 	switch {
 	case g.theme != nil:
 		return g.of([]string{"k0", "k0", "k0", "k1", "k1", "{k}4"})

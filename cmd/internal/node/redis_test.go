@@ -1,6 +1,7 @@
 package node
 
 import (
+	"bytes"
 	"fmt"
 	"net"
 	"os/exec"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
@@ -104,29 +106,59 @@ func ask(t *testing.T, dial fidelity.Dial, line string) command.Reply {
 }
 
 // TestTableLikeRedis compares what COMMAND INFO and COMMAND DOCS answer about every command
-// that Redis has too.
+// that Redis has too, byte for byte except for the prose, which is our own.
 func TestTableLikeRedis(t *testing.T) {
 	n, ours := runServing(t)
 	var lines []string
 	containers := map[string]bool{"command": true} // in Redis, others may have more subcommands
 	for _, c := range n.resp.Commands() {
-		containers[strings.ToLower(c.Container)] = true
+		containers[c.Container] = true
 	}
 	for _, c := range n.resp.Commands() {
-		if c.Since != sinceOurs && c.Since < "7.2" && c.Name != "client|help" && !containers[c.Name] {
+		if c.Since != spec.Own && c.Since < "7.2" && !containers[c.Name] {
 			lines = append(lines, "COMMAND INFO "+c.Name, "COMMAND DOCS "+c.Name)
 		}
 	}
 	real := startRedis(t)
 	for _, proto := range []int{2, 3} {
-		diffs, err := fidelity.Compare(real, ours, scriptOf(lines...), proto)
+		var facts [2][]string
+		for i, dial := range []fidelity.Dial{real, ours} {
+			replies, err := fidelity.Talk(dial, scriptOf(lines...), proto)
+			if err != nil || len(replies) < len(lines) {
+				t.Fatalf("%d replies to %d commands: %v", len(replies), len(lines), err)
+			}
+			for _, reply := range replies[len(replies)-len(lines):] { // after that to HELLO
+				facts[i] = append(facts[i], withoutProse(t, reply))
+			}
+		}
+		for i, line := range lines {
+			if facts[0][i] != facts[1][i] {
+				t.Errorf("%s (RESP%d)\n redis: %q\n ours:  %q", line, proto, facts[0][i], facts[1][i])
+			}
+		}
+	}
+}
+
+// withoutProse returns a reply to COMMAND INFO or COMMAND DOCS without the map entries that hold
+// prose. Aggregates keep their type, and have brackets in place of their length.
+func withoutProse(t *testing.T, reply []byte) string {
+	if !strings.ContainsRune("*%~", rune(reply[0])) {
+		return string(reply)
+	}
+	_, rest, _ := bytes.Cut(reply, []byte("\r\n"))
+	out, skip := string(reply[:1])+"[", false
+	for len(rest) > 0 {
+		part, n, err := command.Decode(rest)
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, d := range diffs {
-			t.Error(d)
+		isProse := among("summary complexity history replaced_by notes", string(part.Bytes()))
+		if !isProse && !skip {
+			out += withoutProse(t, rest[:n])
 		}
+		rest, skip = rest[n:], isProse
 	}
+	return out + "]"
 }
 
 // TestCategoriesLikeRedis: ACL CAT shows each command in the same categories as Redis.
@@ -134,7 +166,7 @@ func TestCategoriesLikeRedis(t *testing.T) {
 	n, ours := runServing(t)
 	shared := map[string]bool{}
 	for _, c := range n.resp.Commands() {
-		shared[c.Name] = c.Since != sinceOurs && c.Since < "7.2"
+		shared[c.Name] = c.Since != spec.Own && c.Since < "7.2"
 	}
 	names := func(dial fidelity.Dial, line string) (out []string) {
 		r := ask(t, dial, line)

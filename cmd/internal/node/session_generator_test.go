@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
@@ -239,8 +239,8 @@ func (g *sessionGenerator) withExtreme(words []string) []string {
 }
 
 // onTypedKeys returns a command of the table whose keys have the type that it is for.
-func (g *sessionGenerator) onTypedKeys(c *command.Info) []string {
-	g.values = func(a *command.Argument) (string, bool) {
+func (g *sessionGenerator) onTypedKeys(c *spec.Info) []string {
+	g.values = func(a *spec.Argument) (string, bool) {
 		switch name := strings.ToLower(a.Name); {
 		case g.one(10):
 		case a.Type == "key":
@@ -301,8 +301,8 @@ func typedKeys() (steps []fidelity.Step) {
 }
 
 // takesAddress reports whether a command has an argument that names another server.
-func takesAddress(args []command.Argument) bool {
-	return slices.ContainsFunc(args, func(a command.Argument) bool {
+func takesAddress(args []spec.Argument) bool {
+	return slices.ContainsFunc(args, func(a spec.Argument) bool {
 		return among("host ip port", a.Name) || takesAddress(a.Arguments)
 	})
 }

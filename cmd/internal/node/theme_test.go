@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 )
 
 // Half of the random scripts have a theme: a group of commands, and commands on keys of all kinds
@@ -33,11 +34,11 @@ var likeFields = []string{"a", "a", "b", "b", "c", "", "10", "\x00\xff\r\n"}
 var likeShort = slices.DeleteFunc(slices.Clone(likeTexts), func(s string) bool { return strings.Contains(s, "e") && len(s) > 4 })
 
 // themeOf returns the commands of a theme. Half of them are those of the group.
-func (g *grammar) themeOf(group string) (all []*command.Info) {
-	var own []*command.Info
+func (g *grammar) themeOf(group string) (all []*spec.Info) {
+	var own []*spec.Info
 	for _, c := range g.server.Commands() {
 		switch {
-		case c.Group == group && c.Since != sinceOurs:
+		case c.Group == group && c.Since != spec.Own:
 			own = append(own, c.Info)
 		case among(themesHave, c.Name) && (group != "set" || c.Name != "object|encoding"):
 			all = append(all, c.Info)
@@ -46,12 +47,12 @@ func (g *grammar) themeOf(group string) (all []*command.Info) {
 	for n := len(all); len(all) < 2*n; {
 		all = append(all, own...)
 	}
-	slices.SortStableFunc(all, func(a, b *command.Info) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortStableFunc(all, func(a, b *spec.Info) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
 
-func (g *grammar) isTheme(c *command.Info) bool {
-	return slices.ContainsFunc(g.theme, func(t *command.Info) bool { return t.Name == c.Name })
+func (g *grammar) isTheme(c *spec.Info) bool {
+	return slices.ContainsFunc(g.theme, func(t *spec.Info) bool { return t.Name == c.Name })
 }
 
 // groupsOf returns how many elements of a command's reply stay together where the order is open; 0:

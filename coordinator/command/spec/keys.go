@@ -1,0 +1,122 @@
+package spec
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Keys say where the keys of a command are. Positions count from the command's name, which is 0.
+type Keys []KeySpec
+
+// KeySpec locates some keys of a command: it is a key specification of COMMAND INFO. The functions
+// of this file construct the different forms.
+type KeySpec struct {
+	// Access says what the command does to the keys, in the flags of COMMAND INFO: one of RO
+	// (read only), RW (read and write), OW (overwrite) and RM (remove), followed by any of access
+	// (returns data), update, insert and delete.
+	Access string
+
+	Index   int    // where the keys begin, or where clients begin to search for Keyword
+	Keyword string // if set, the keys follow this argument
+	Counted bool   // the argument at Index is the number of keys, which follow it
+
+	LastKey int // the last key, relative to the first; negative: relative to the end of the arguments
+	Step    int // from one key to the next; 0: the positions are unknown to clients
+	Limit   int // 2: only the first half of the remaining arguments are keys
+
+	find func(args [][]byte) int
+}
+
+// Key is one key at a fixed position.
+func Key(at int, access string) KeySpec { return KeySpec{Access: access, Index: at, Step: 1} }
+
+// KeyRange is every step-th argument from first to last. A negative last counts from the end: -1 is
+// the last argument.
+func KeyRange(first, last, step int, access string) KeySpec {
+	if last >= 0 {
+		last -= first
+	}
+	return KeySpec{Access: access, Index: first, LastKey: last, Step: step}
+}
+
+// CountedKeys are keys that follow their number, which is at a fixed position.
+func CountedKeys(at int, access string) KeySpec {
+	return KeySpec{Access: access, Index: at, Counted: true, Step: 1}
+}
+
+// KeyAfter is one key after an optional keyword, which is searched for from a position on.
+func KeyAfter(keyword string, from int, access string) KeySpec {
+	return KeySpec{Access: access, Index: from, Keyword: keyword, Step: 1}
+}
+
+// KeysAfter are all arguments after a keyword, or with a limit of 2 the first half of them.
+func KeysAfter(keyword string, from, limit int, access string) KeySpec {
+	return KeySpec{Access: access, Index: from, Keyword: keyword, LastKey: -1, Step: 1, Limit: limit}
+}
+
+// UnknownKeys are keys that only the command's own parser can locate. find returns the position of
+// one key, or 0; it is nil for keys that are not arguments at all, as those of SORT's BY.
+func UnknownKeys(find func(args [][]byte) int, access string) KeySpec {
+	return KeySpec{Access: access, find: find}
+}
+
+// Unknown reports whether clients cannot locate the keys.
+func (k *KeySpec) Unknown() bool { return k.Step == 0 }
+
+// Fixed reports whether the keys can be located without looking at any argument.
+func (k *KeySpec) Fixed() bool { return !k.Counted && !k.Unknown() && k.Keyword == "" }
+
+// Optional reports whether the keyword may be missing, and its key with it.
+func (k *KeySpec) Optional() bool { return k.Keyword != "" && k.LastKey == 0 }
+
+// Last returns the position of the last of Fixed keys; a negative one counts from the end.
+func (k *KeySpec) Last() int {
+	if k.LastKey < 0 {
+		return k.LastKey
+	}
+	return k.Index + k.LastKey
+}
+
+// Range returns the positions of the first and the last key in args, and the step between keys.
+// last is less than first if there are no keys, or fewer than the arguments announce.
+func (k *KeySpec) Range(args [][]byte) (first, last, step int) {
+	switch {
+	case k.Fixed():
+		if last = k.Last(); last < 0 {
+			last += len(args)
+		}
+		return k.Index, last, k.Step
+	case k.Counted:
+		first = k.Index + 1
+		if n := atoi(args[k.Index]); n >= 1 && n <= len(args)-first {
+			return first, first + n - 1, 1
+		}
+		return first, first - 1, 1
+	case k.Keyword != "":
+		for i := max(k.Index, 1); i < len(args)-1; i++ {
+			if len(args[i]) == len(k.Keyword) && strings.EqualFold(string(args[i]), k.Keyword) {
+				if first, last = i+1, i+1; !k.Optional() {
+					last = i + (len(args)-first)/max(k.Limit, 1)
+				}
+				return first, last, 1
+			}
+		}
+	case k.find != nil:
+		if at := k.find(args); at > 0 {
+			return at, at, 1
+		}
+	}
+	return 1, 0, 1
+}
+
+// atoi reads a number of keys as Redis does, with C's atoi: it ignores what follows the digits, and
+// keeps 32 bits.
+func atoi(b []byte) int {
+	text := strings.TrimLeft(string(b), " \t\n\v\f\r")
+	end := 0
+	for end < len(text) && (text[end] >= '0' && text[end] <= '9' || end == 0 && (text[0] == '-' || text[0] == '+')) {
+		end++
+	}
+	n, _ := strconv.ParseInt(text[:end], 10, 64) // 0 without digits, and saturated on overflow
+	return int(int32(n))
+}
