@@ -3,8 +3,6 @@ package quorum
 import (
 	"errors"
 
-	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -29,8 +27,3 @@ type SlotSet [ring.Slots / 64]uint64
 func (s *SlotSet) Add(slot uint16) { s[slot/64] |= 1 << (slot % 64) }
 
 func (s *SlotSet) Has(slot uint16) bool { return s[slot/64]&(1<<(slot%64)) != 0 }
-
-// Snapshot returns a key as the local replica holds it now.
-func (q *Quorums) Snapshot(key wire.Key) (*replica.Snapshot, error) {
-	return q.replica.Snapshot(key)
-}

@@ -66,11 +66,11 @@ func nodesOf(d *datadriven.TestData, key string) []string {
 	return nil
 }
 
-// TestCopies replays testdata/cover: a write that node n0 runs, then what happens, one
+// TestCopies replays testdata/copies: a write that node n0 runs, then what happens, one
 // event a line, and to whom the cells are sent because of it. Owners are late after 10 ms,
 // and fallbacks after 20 ms.
 func TestCopies(t *testing.T) {
-	datadriven.RunTest(t, "testdata/cover", func(t *testing.T, d *datadriven.TestData) string {
+	datadriven.RunTest(t, "testdata/copies", func(t *testing.T, d *datadriven.TestData) string {
 		present, coming, o := nodesOf(d, "owners"), nodesOf(d, "coming"), newScripted()
 		for _, n := range nodesOf(d, "passed-over") {
 			o.hear(n, "is passed over")

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring"
 )
 
 // This file is what reads and writes owe to the change feed, by which clients that cache keys are told of each change once. A
@@ -16,13 +15,6 @@ type Feed interface {
 	Report(*wire.ChangeBatch) (heard <-chan struct{})
 	WeakRead(slot uint16)
 	SloppyRead()
-}
-
-// reportWeakRead is called before the local replica is read for a read at R = need.
-func (q *Quorums) reportWeakRead(slot uint16, need int, p *ring.Preference) {
-	if changefeed.IsWeak(need, p.Width) && q.opts.Feed != nil {
-		q.opts.Feed.WeakRead(slot)
-	}
 }
 
 // reportSloppyRead is called when a group of reads has its quorum. What reportWeakRead was told holds if this replica and enough other

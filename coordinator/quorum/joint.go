@@ -55,8 +55,3 @@ func jointGroups(p *ring.Preference, need int, first string, others []string) *[
 	}
 	return &groups
 }
-
-// selfIsQuorum reports whether this node's own replica is a quorum of one.
-func (q *Quorums) selfIsQuorum(p *ring.Preference) bool {
-	return !slices.ContainsFunc(p.Groups, func(g ring.Group) bool { return !slices.Contains(g.Owners, q.router.Self()) })
-}
