@@ -24,11 +24,11 @@ func (p History) With(s Start) History {
 	return append(slices.Clone(p[max(0, len(p)+1-maxStarts):]), s)
 }
 
-// Now returns the present start.
-func (p History) Now() Start { return p.before(1) }
+// Current returns the present start.
+func (p History) Current() Start { return p.before(1) }
 
-// Last returns the start before the present one.
-func (p History) Last() Start { return p.before(2) }
+// Previous returns the start before the present one.
+func (p History) Previous() Start { return p.before(2) }
 
 func (p History) before(n int) Start {
 	if len(p) < n {
@@ -42,13 +42,13 @@ var ErrBad = errors.New("damaged record of starts")
 
 // Record is the fencing state that a data directory stores about itself.
 type Record struct {
-	Place string // where the directory was last used: a copy is elsewhere
-	Past  History
+	Location string // where the directory was last used: a copy is elsewhere
+	Starts   History
 }
 
 // Encode returns the record's encoding: place, starts 8 each.
 func (r Record) Encode() []byte {
-	return appendStarts(codec.AppendBytes(nil, r.Place), r.Past)
+	return appendStarts(codec.AppendBytes(nil, r.Location), r.Starts)
 }
 
 // DecodeRecord reads what Encode gave.
@@ -57,7 +57,7 @@ func DecodeRecord(b []byte) (Record, error) {
 		return Record{}, nil
 	}
 	d := codec.Read(b)
-	r := Record{Place: string(d.Bytes()), Past: readStarts(&d)}
+	r := Record{Location: string(d.Bytes()), Starts: readStarts(&d)}
 	if d.Bad {
 		return Record{}, ErrBad
 	}
@@ -81,24 +81,24 @@ func readStarts(d *codec.Reader) (p History) {
 
 // Claim is a node's request to act as a member.
 type Claim struct {
-	Start Start
-	After Start  // a start that the directory has had before
-	Addr  string // where this process can be reached
-	Only  bool   // the member records nothing: the node has not opened its directory yet
-	// Insist: the directory may be an old copy, but its data may be nowhere else. So the node
+	Start  Start
+	After  Start  // a start that the directory has had before
+	Addr   string // where this process can be reached
+	DryRun bool   // the member records nothing: the node has not opened its directory yet
+	// Force: the directory may be an old copy, but its data may be nowhere else. So the node
 	// goes on, and merges.
-	Insist bool
+	Force bool
 }
 
 // Answer is a member's reply to a claim. The zero Answer is an acceptance by a member that has
 // never seen this one.
 type Answer struct {
-	Refused bool
-	Passed  bool    // another directory has replaced the member's: the node was restarted with an empty one
-	Met     Start   // the last start that the member has seen, this one included
-	Before  Start   // the one before that, if the claim is accepted
-	Addr    string  // where that one runs, if it runs elsewhere
-	Own     History // the member's own last starts, so that the node can check them in turn
+	Refused    bool
+	Superseded bool    // another directory has replaced the member's: the node was restarted with an empty one
+	LastSeen   Start   // the last start that the member has seen, this one included
+	Before     Start   // the one before that, if the claim is accepted
+	Addr       string  // where that one runs, if it runs elsewhere
+	Own        History // the member's own last starts, so that the node can check them in turn
 }
 
 // MaxOwn is how many starts an answer carries.
@@ -111,86 +111,86 @@ type Holder struct {
 	Addr   string
 }
 
-// Book is what a member remembers of the other members, by their actors. It is immutable.
-type Book map[uint64]Holder
+// Registry is what a member remembers of the other members, by their actors. It is immutable.
+type Registry map[uint64]Holder
 
-// Claimed answers the claim of an actor, and returns the state to remember from then on: b
+// AnswerClaim answers the claim of an actor, and returns the state to remember from then on: b
 // itself if nothing is new. runs tells whether a process that was seen earlier still runs.
-func (b Book) Claimed(actor uint64, c Claim, runs func(Holder) bool) (Answer, Book) {
+func (b Registry) AnswerClaim(actor uint64, c Claim, runs func(Holder) bool) (Answer, Registry) {
 	h, known := b[actor]
 	if known && h.Start != c.Start {
 		if h.Addr != c.Addr && runs(h) {
-			return Answer{Refused: true, Met: h.Start, Addr: h.Addr}, b
+			return Answer{Refused: true, LastSeen: h.Start, Addr: h.Addr}, b
 		}
-		if h.Start != c.After && !c.Insist {
-			return Answer{Refused: true, Met: h.Start}, b
+		if h.Start != c.After && !c.Force {
+			return Answer{Refused: true, LastSeen: h.Start}, b
 		}
 	}
 	next := Holder{c.Start, h.Start, c.Addr}
 	if known && h.Start == c.Start {
 		next.Before = h.Before
 	}
-	a := Answer{Met: c.Start, Before: next.Before}
-	if c.Only || c.Start == 0 || known && h == next { // a claim without a start is not recorded
+	a := Answer{LastSeen: c.Start, Before: next.Before}
+	if c.DryRun || c.Start == 0 || known && h == next { // a claim without a start is not recorded
 		return a, b
 	}
 	out := maps.Clone(b)
 	if out == nil {
-		out = Book{}
+		out = Registry{}
 	}
 	out[actor] = next
 	return a, out
 }
 
-// Shown is [Book.Claimed] for a member that has answered this node's own claim: own are the
+// CheckPeer is [Registry.AnswerClaim] for a member that has answered this node's own claim: own are the
 // last starts of that member's directory, the current one last.
-func (b Book) Shown(actor uint64, own History, addr string, runs func(Holder) bool) (Answer, Book) {
-	c := Claim{Start: own.Now(), Addr: addr}
+func (b Registry) CheckPeer(actor uint64, own History, addr string, runs func(Holder) bool) (Answer, Registry) {
+	c := Claim{Start: own.Current(), Addr: addr}
 	if met := b[actor].Start; slices.Contains(own, met) {
 		c.After = met
 	}
-	return b.Claimed(actor, c, runs)
+	return b.AnswerClaim(actor, c, runs)
 }
 
 // Verdict is what an answer means for the node that made the claim.
 type Verdict int
 
 const (
-	Welcome Verdict = iota // it may act as the member
-	Again                  // the directory has had the start that the member knows: claim again after that
-	Taken                  // as far as the member knows, another process acts as this node
-	Older                  // the member has seen a later state of the directory
-	Passed                 // by the ring's history, the directory is no longer a member
+	Accepted   Verdict = iota // it may act as the member
+	Retry                     // the directory has had the start that the member knows: claim again after that
+	Duplicate                 // as far as the member knows, another process acts as this node
+	Stale                     // the member has seen a later state of the directory
+	Superseded                // by the ring's history, the directory is no longer a member
 )
 
 // Judge says what an answer means for a directory.
 func (p History) Judge(a Answer) Verdict {
 	switch {
 	case !a.Refused:
-		return Welcome
+		return Accepted
 	case a.Addr != "":
-		return Taken
-	case a.Passed:
-		return Passed
-	case slices.Contains(p, a.Met):
-		return Again
+		return Duplicate
+	case a.Superseded:
+		return Superseded
+	case slices.Contains(p, a.LastSeen):
+		return Retry
 	}
-	return Older
+	return Stale
 }
 
-// Yields reports whether a running node has to stop because another process acts as its member.
+// MustYield reports whether a running node has to stop because another process acts as its member.
 // friends is how many members accept this process. If both processes have some, for example
 // after a network partition, the one with the lower start goes on.
-func Yields(own, other Start, friends int) bool { return friends == 0 || own > other }
+func MustYield(own, other Start, friends int) bool { return friends == 0 || own > other }
 
-// Renews reports whether a node that starts on an old copy must rejoin as if it had lost its
+// MustRejoinEmpty reports whether a node that starts on an old copy must rejoin as if it had lost its
 // disk. older is how many of the other members say that it is an old copy. If a majority does,
 // the node drops its data, which they may have deleted since. If only a few do, they may be the
 // ones that are wrong: then the node keeps everything, and deleted keys may come back.
-func Renews(older, others int) bool { return 2*older > others }
+func MustRejoinEmpty(older, others int) bool { return 2*older > others }
 
 // Encode returns the encoding: (actor 8, start 8, before 8, address)…, by actor.
-func (b Book) Encode() []byte {
+func (b Registry) Encode() []byte {
 	var out []byte
 	for _, actor := range slices.Sorted(maps.Keys(b)) {
 		out = binary.LittleEndian.AppendUint64(out, actor)
@@ -201,9 +201,9 @@ func (b Book) Encode() []byte {
 	return out
 }
 
-// DecodeBook reads what Encode gave.
-func DecodeBook(b []byte) (Book, error) {
-	d, out := codec.Read(b), Book{}
+// DecodeRegistry reads what Encode gave.
+func DecodeRegistry(b []byte) (Registry, error) {
+	d, out := codec.Read(b), Registry{}
 	for len(d.Rest) > 0 && !d.Bad {
 		actor := d.Uint64()
 		out[actor] = Holder{Start(d.Uint64()), Start(d.Uint64()), string(d.Bytes())}
@@ -218,7 +218,7 @@ func DecodeBook(b []byte) (Book, error) {
 func (c Claim) Encode() []byte {
 	b := binary.LittleEndian.AppendUint64(nil, uint64(c.Start))
 	b = binary.LittleEndian.AppendUint64(b, uint64(c.After))
-	return codec.AppendBytes(append(b, flag(c.Only, 1)|flag(c.Insist, 2)), c.Addr)
+	return codec.AppendBytes(append(b, flag(c.DryRun, 1)|flag(c.Force, 2)), c.Addr)
 }
 
 // DecodeClaim reads what Encode gave.
@@ -226,17 +226,17 @@ func DecodeClaim(b []byte) (Claim, error) {
 	d := codec.Read(b)
 	c := Claim{Start: Start(d.Uint64()), After: Start(d.Uint64())}
 	flags := d.Byte()
-	c.Only, c.Insist, c.Addr = flags&1 != 0, flags&2 != 0, string(d.Bytes())
+	c.DryRun, c.Force, c.Addr = flags&1 != 0, flags&2 != 0, string(d.Bytes())
 	if d.Bad || c.Start == 0 {
 		return Claim{}, ErrBad
 	}
 	return c, nil
 }
 
-// Gone answers the claim of a directory that another one has replaced. holder is the process
+// RefuseSuperseded answers the claim of a directory that another one has replaced. holder is the process
 // that was last seen on the new directory.
-func Gone(holder Holder, runs bool) Answer {
-	a := Answer{Refused: true, Passed: true, Met: holder.Start}
+func RefuseSuperseded(holder Holder, runs bool) Answer {
+	a := Answer{Refused: true, Superseded: true, LastSeen: holder.Start}
 	if runs {
 		a.Addr = holder.Addr
 	}
@@ -245,7 +245,7 @@ func Gone(holder Holder, runs bool) Answer {
 
 // Encode returns the answer's encoding: flags 1, met 8, before 8, address, starts 8 each.
 func (a Answer) Encode() []byte {
-	b := binary.LittleEndian.AppendUint64([]byte{flag(a.Refused, 1) | flag(a.Passed, 2)}, uint64(a.Met))
+	b := binary.LittleEndian.AppendUint64([]byte{flag(a.Refused, 1) | flag(a.Superseded, 2)}, uint64(a.LastSeen))
 	b = binary.LittleEndian.AppendUint64(b, uint64(a.Before))
 	return appendStarts(codec.AppendBytes(b, a.Addr), a.Own[max(0, len(a.Own)-MaxOwn):])
 }
@@ -254,7 +254,7 @@ func (a Answer) Encode() []byte {
 func DecodeAnswer(b []byte) (Answer, error) {
 	d := codec.Read(b)
 	flags := d.Byte()
-	a := Answer{Refused: flags&1 != 0, Passed: flags&2 != 0, Met: Start(d.Uint64()), Before: Start(d.Uint64()), Addr: string(d.Bytes()), Own: readStarts(&d)}
+	a := Answer{Refused: flags&1 != 0, Superseded: flags&2 != 0, LastSeen: Start(d.Uint64()), Before: Start(d.Uint64()), Addr: string(d.Bytes()), Own: readStarts(&d)}
 	if d.Bad {
 		return Answer{}, ErrBad
 	}

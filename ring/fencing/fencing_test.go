@@ -25,8 +25,8 @@ func TestEncodings(t *testing.T) {
 		if got, err := DecodeAnswer(a.Encode()); err != nil || !reflect.DeepEqual(got, a) {
 			t.Fatalf("%+v is read as %+v, %v", a, got, err)
 		}
-		b := Book{rapid.Uint64().Draw(t, "actor"): {c.Start, c.After, addr}, 7: {c.After, 0, ""}}
-		if got, err := DecodeBook(b.Encode()); err != nil || !reflect.DeepEqual(got, b) {
+		b := Registry{rapid.Uint64().Draw(t, "actor"): {c.Start, c.After, addr}, 7: {c.After, 0, ""}}
+		if got, err := DecodeRegistry(b.Encode()); err != nil || !reflect.DeepEqual(got, b) {
 			t.Fatalf("%+v is read as %+v, %v", b, got, err)
 		}
 	})
@@ -38,17 +38,17 @@ func TestPastIsBounded(t *testing.T) {
 	for i := range 2 * maxStarts {
 		p = p.With(Start(i + 1))
 	}
-	if len(p) != maxStarts || p.Now() != 2*maxStarts || p.Last() != 2*maxStarts-1 || p[0] != maxStarts+1 {
-		t.Fatalf("%d starts, from %d to %d", len(p), p[0], p.Now())
+	if len(p) != maxStarts || p.Current() != 2*maxStarts || p.Previous() != 2*maxStarts-1 || p[0] != maxStarts+1 {
+		t.Fatalf("%d starts, from %d to %d", len(p), p[0], p.Current())
 	}
 }
 
 // No bytes panic a decoder, and what is read is what they say.
 func FuzzDecode(f *testing.F) {
 	f.Add(Record{"127.0.0.1:6379", History{1, 2}}.Encode())
-	f.Add(Claim{Start: 1, After: 2, Addr: "a", Only: true}.Encode())
-	f.Add(Answer{Refused: true, Met: 3, Addr: "b", Own: History{4}}.Encode())
-	f.Add(Book{1: {2, 1, "c"}}.Encode())
+	f.Add(Claim{Start: 1, After: 2, Addr: "a", DryRun: true}.Encode())
+	f.Add(Answer{Refused: true, LastSeen: 3, Addr: "b", Own: History{4}}.Encode())
+	f.Add(Registry{1: {2, 1, "c"}}.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if r, err := DecodeRecord(b); err == nil {
 			if again, err := DecodeRecord(r.Encode()); err != nil || !reflect.DeepEqual(again, r) {
@@ -65,8 +65,8 @@ func FuzzDecode(f *testing.F) {
 				t.Errorf("%+v is read as %+v, %v", a, again, err)
 			}
 		}
-		if k, err := DecodeBook(b); err == nil {
-			if again, err := DecodeBook(k.Encode()); err != nil || !reflect.DeepEqual(again, k) {
+		if k, err := DecodeRegistry(b); err == nil {
+			if again, err := DecodeRegistry(k.Encode()); err != nil || !reflect.DeepEqual(again, k) {
 				t.Errorf("%+v is read as %+v, %v", k, again, err)
 			}
 		}
@@ -77,12 +77,12 @@ func FuzzDecode(f *testing.F) {
 // for an old copy.
 func TestMemberWithoutStart(t *testing.T) {
 	nobody := func(Holder) bool { return false }
-	a, b := Book(nil).Shown(7, nil, "addr", nobody)
+	a, b := Registry(nil).CheckPeer(7, nil, "addr", nobody)
 	if a.Refused {
 		t.Fatalf("refused: %+v", a)
 	}
 	p := History{}.With(1).With(2) // the first was killed before it met anybody
-	if a, _ = b.Claimed(7, Claim{Start: p.Now(), After: p.Last(), Addr: "addr"}, nobody); p.Judge(a) != Welcome {
+	if a, _ = b.AnswerClaim(7, Claim{Start: p.Current(), After: p.Previous(), Addr: "addr"}, nobody); p.Judge(a) != Accepted {
 		t.Errorf("its claim is judged %v: %+v", p.Judge(a), a)
 	}
 }

@@ -20,7 +20,7 @@ type modelDir struct {
 	inc    int // of the actor
 	high   int // the counter that was minted last under inc
 	clean  bool
-	book   Book
+	book   Registry
 	used   bool        // by a process
 	addr   int         // of the last one
 	holds  map[dot]int // who wrote what it has: each write has a number
@@ -45,7 +45,7 @@ type modelProcess struct {
 	other    Start           // the process that acts as the same member, as it was told last
 }
 
-func (p *modelProcess) start() Start { return p.dir.past.Now() }
+func (p *modelProcess) start() Start { return p.dir.past.Current() }
 
 type dot struct {
 	actor     uint64
@@ -90,15 +90,15 @@ func (m *model) runs(q *modelProcess) func(Holder) bool {
 func (m *model) show(d *modelDir, q *modelProcess, c Claim) (Verdict, Answer) {
 	for {
 		var a Answer
-		a, q.dir.book = q.dir.book.Claimed(d.actor, c, m.runs(q))
+		a, q.dir.book = q.dir.book.AnswerClaim(d.actor, c, m.runs(q))
 		v := d.past.Judge(a)
-		if v != Again {
+		if v != Retry {
 			return v, a
 		}
-		if c.After == a.Met {
-			m.t.Fatalf("asked twice after %d", a.Met)
+		if c.After == a.LastSeen {
+			m.t.Fatalf("asked twice after %d", a.LastSeen)
 		}
-		c.After = a.Met
+		c.After = a.LastSeen
 	}
 }
 
@@ -113,17 +113,17 @@ func (m *model) begin(d *modelDir, addr int) {
 	start := Start(m.next())
 	older := 0
 	for _, q := range m.seen(d.member, addr) {
-		switch v, _ := m.show(d, q, Claim{Start: start, After: d.past.Now(), Addr: fmt.Sprint(addr), Only: true}); v {
-		case Taken:
+		switch v, _ := m.show(d, q, Claim{Start: start, After: d.past.Current(), Addr: fmt.Sprint(addr), DryRun: true}); v {
+		case Duplicate:
 			if m.honest {
 				m.t.Fatal("the only process of a member is told that it is the second one")
 			}
 			return
-		case Older:
+		case Stale:
 			older++
 		}
 	}
-	renew := Renews(older, len(m.members)-1)
+	renew := MustRejoinEmpty(older, len(m.members)-1)
 	if renew || d.actor != m.members[d.member] {
 		if m.honest {
 			m.t.Fatal("the newest directory is taken for an old copy")
@@ -160,27 +160,27 @@ func (m *model) contact(p, q *modelProcess) {
 			return
 		}
 	}
-	claim := Claim{Start: p.start(), After: p.dir.past.Last(), Addr: fmt.Sprint(p.addr)}
+	claim := Claim{Start: p.start(), After: p.dir.past.Previous(), Addr: fmt.Sprint(p.addr)}
 	v, a := m.show(p.dir, q, claim)
 	switch {
-	case v == Taken:
-		p.other = a.Met
-	case v == Older && !p.wrote && !p.insists:
+	case v == Duplicate:
+		p.other = a.LastSeen
+	case v == Stale && !p.wrote && !p.insists:
 		m.end(p, true)
 		m.begin(p.dir, p.addr)
-	case v == Older:
-		claim.Insist = true
+	case v == Stale:
+		claim.Force = true
 		v, _ = m.show(p.dir, q, claim)
-		if v == Older {
+		if v == Stale {
 			m.t.Fatal("an old copy that insists is refused as one")
 		}
-	case v == Welcome && a.Before != 0:
+	case v == Accepted && a.Before != 0:
 		p.confirms[q.dir.actor] = true
 	}
 	if q.dir.book[p.dir.actor].Start == p.start() && p.dir.book[q.dir.actor].Start == q.start() {
 		m.exchange(p, q)
 	}
-	if m.honest && v != Welcome {
+	if m.honest && v != Accepted {
 		m.t.Fatalf("the only process of a member is refused: %v", v)
 	}
 }
@@ -194,7 +194,7 @@ func (m *model) yield() {
 		if other == 0 || !slices.ContainsFunc(m.running, func(o *modelProcess) bool { return o.start() == other }) {
 			continue
 		}
-		if Yields(p.start(), other, m.friends(p)) {
+		if MustYield(p.start(), other, m.friends(p)) {
 			m.end(p, true)
 		}
 	}
@@ -308,7 +308,7 @@ func (m *model) step(t *rapid.T) {
 func newModel(t rapid.TB, members int, honest bool) *model {
 	m := &model{t: t, cut: map[[2]int]bool{}, honest: honest}
 	for i := range members {
-		d := &modelDir{member: i, actor: uint64(m.next()), clean: true, book: Book{}, holds: map[dot]int{}}
+		d := &modelDir{member: i, actor: uint64(m.next()), clean: true, book: Registry{}, holds: map[dot]int{}}
 		m.dirs, m.members = append(m.dirs, d), append(m.members, d.actor)
 	}
 	return m

@@ -27,7 +27,7 @@ func starts(t *testing.T, fs vfs.FS, dir string) fencing.History {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return r.Past
+	return r.Starts
 }
 
 // Failed starts, which no other node has heard of, do not displace the starts that the members

@@ -20,7 +20,7 @@ import (
 
 const (
 	recordKey = "node/starts" // a fencing.Record of this directory
-	bookKey   = "node/met"    // the fencing.Book
+	bookKey   = "node/met"    // the fencing.Registry
 	// outdatedKey holds the record of the last start that ended with an OutdatedError.
 	outdatedKey = "node/old"
 
@@ -49,7 +49,7 @@ type Fence struct {
 	record fencing.Record
 	before fencing.Record // the record before this start
 	moved  bool           // the last process on the directory had another address, or the directory is a copy
-	insist bool           // fencing.Claim.Insist
+	insist bool           // fencing.Claim.Force
 
 	lock chan struct{} // a mutex for changes of now, held across a disk write
 	now  atomic.Pointer[knowledge]
@@ -57,7 +57,7 @@ type Fence struct {
 
 // knowledge is an immutable snapshot of what the claims have shown.
 type knowledge struct {
-	book     fencing.Book
+	book     fencing.Registry
 	claimed  map[uint64]time.Time // when each actor was entered in the book
 	confirms map[uint64]bool      // the actors that knew this directory before, and accepted this start
 	rivals   map[uint64]rival     // by the actor that has seen another process with this node's identity
@@ -96,20 +96,20 @@ func NewFence(o Options, startup Startup) (*Fence, error) {
 	if err != nil {
 		return nil, err
 	}
-	book, err := fencing.DecodeBook(b)
+	book, err := fencing.DecodeRegistry(b)
 	if err != nil {
 		return nil, fmt.Errorf("data directory %s: %w", o.DataDir, err)
 	}
 	if o.Store.Copied() || o.Store.Fresh() {
-		r.Past = nil // those starts belong to another actor
+		r.Starts = nil // those starts belong to another actor
 	}
 	place := o.Addr + " " + o.Store.Birth()
-	s := &Fence{opt: o, before: r, moved: place != r.Place, insist: startup.insist, lock: make(chan struct{}, 1)}
-	s.record = fencing.Record{Place: place, Past: r.Past.With(startup.start)}
+	s := &Fence{opt: o, before: r, moved: place != r.Location, insist: startup.insist, lock: make(chan struct{}, 1)}
+	s.record = fencing.Record{Location: place, Starts: r.Starts.With(startup.start)}
 	s.now.Store(&knowledge{book: book, claimed: map[uint64]time.Time{}, confirms: map[uint64]bool{}, rivals: map[uint64]rival{}})
 	err = o.Store.PutMeta(recordKey, s.record.Encode())
 	if full := (*storage.DiskFullError)(nil); errors.As(err, &full) {
-		s.record.Past = r.Past // the node is read-only, and continues under the previous start
+		s.record.Starts = r.Starts // the node is read-only, and continues under the previous start
 		return s, nil
 	}
 	return s, err
@@ -128,7 +128,7 @@ func (s *Fence) Withdraw() {
 }
 
 // Start returns the identifier of this start of the process.
-func (s *Fence) Start() fencing.Start { return s.record.Past.Now() }
+func (s *Fence) Start() fencing.Start { return s.record.Starts.Current() }
 
 // SoleInstance reports whether all other members have confirmed that no other copy of this
 // directory is in use, or has been since its last stop.
@@ -185,7 +185,7 @@ func (s *Fence) update(do func(*knowledge)) {
 }
 
 // register adopts a book that names a new process for an actor.
-func (m *knowledge) register(actor uint64, book fencing.Book) {
+func (m *knowledge) register(actor uint64, book fencing.Registry) {
 	if book[actor] != m.book[actor] {
 		m.book, m.claimed[actor] = book, time.Now()
 	}
@@ -194,34 +194,34 @@ func (m *knowledge) register(actor uint64, book fencing.Book) {
 // Introduce presents this start's claim to a newly connected member, and checks the member's
 // own start. It returns an error if the two must not work together, or not yet.
 func (s *Fence) Introduce(who peer.Identity, ask mesh.AskFunc) error {
-	c := fencing.Claim{Start: s.Start(), After: s.record.Past.Last(), Addr: s.opt.Addr, Insist: s.insist}
-	verdict, a, err := presentClaim(s.record.Past, c, ask)
+	c := fencing.Claim{Start: s.Start(), After: s.record.Starts.Previous(), Addr: s.opt.Addr, Force: s.insist}
+	verdict, a, err := presentClaim(s.record.Starts, c, ask)
 	if err != nil {
 		return err
 	}
-	if verdict == fencing.Passed {
+	if verdict == fencing.Superseded {
 		return s.restartAsStale()
 	}
-	if verdict == fencing.Older && !s.insist {
+	if verdict == fencing.Stale && !s.insist {
 		if !s.opt.HasWritten() {
 			return s.restartAsStale()
 		}
-		c.Insist = true
-		if verdict, a, err = presentClaim(s.record.Past, c, ask); err != nil {
+		c.Force = true
+		if verdict, a, err = presentClaim(s.record.Starts, c, ask); err != nil {
 			return err
 		}
 	}
-	if verdict != fencing.Welcome {
+	if verdict != fencing.Accepted {
 		return s.yield(who.Actor, a)
 	}
 	answer := fencing.Answer{}
 	s.update(func(m *knowledge) {
 		delete(m.rivals, who.Actor)
-		if a.Before != 0 && !c.Insist {
+		if a.Before != 0 && !c.Force {
 			m.confirms[who.Actor] = true
 		}
-		var book fencing.Book
-		answer, book = m.book.Shown(who.Actor, a.Own, s.addrOf(who.Name), s.stillRuns(who.Actor, a.Own.Now()))
+		var book fencing.Registry
+		answer, book = m.book.CheckPeer(who.Actor, a.Own, s.addrOf(who.Name), s.stillRuns(who.Actor, a.Own.Current()))
 		m.register(who.Actor, book)
 	})
 	if answer.Refused {
@@ -252,13 +252,13 @@ func presentClaim(past fencing.History, c fencing.Claim, ask mesh.AskFunc) (fenc
 		}
 		a, err := fencing.DecodeAnswer(b)
 		verdict := past.Judge(a)
-		if err != nil || verdict != fencing.Again {
+		if err != nil || verdict != fencing.Retry {
 			return verdict, a, err
 		}
-		if again && c.After == a.Met {
+		if again && c.After == a.LastSeen {
 			return 0, a, errors.New("the member gives inconsistent answers to the identity claim")
 		}
-		c.After = a.Met
+		c.After = a.LastSeen
 	}
 }
 
@@ -269,8 +269,8 @@ func (s *Fence) yield(actor uint64, a fencing.Answer) error {
 	why := &CopyError{Name: s.opt.Mesh.Self, Dir: s.opt.DataDir, Addr: a.Addr}
 	var since time.Time
 	s.update(func(m *knowledge) {
-		if m.rivals[actor].start != a.Met {
-			m.rivals[actor] = rival{a.Met, time.Now()}
+		if m.rivals[actor].start != a.LastSeen {
+			m.rivals[actor] = rival{a.LastSeen, time.Now()}
 		}
 		since = m.rivals[actor].since
 	})
@@ -280,7 +280,7 @@ func (s *Fence) yield(actor uint64, a fencing.Answer) error {
 			friends++
 		}
 	}
-	if time.Since(since) >= takeoverGrace && fencing.Yields(s.Start(), a.Met, friends) {
+	if time.Since(since) >= takeoverGrace && fencing.MustYield(s.Start(), a.LastSeen, friends) {
 		s.opt.Stop(why)
 	}
 	return why
@@ -298,15 +298,15 @@ func (s *Fence) Serve(req *peer.Request) {
 		var a fencing.Answer
 		if heir, ok := s.successor(req.From); ok {
 			holder := s.now.Load().book[heir]
-			a = fencing.Gone(holder, s.stillRuns(heir, c.Start)(holder))
+			a = fencing.RefuseSuperseded(holder, s.stillRuns(heir, c.Start)(holder))
 		} else {
 			s.update(func(m *knowledge) {
-				var book fencing.Book
-				a, book = m.book.Claimed(from, c, s.stillRuns(from, c.Start))
+				var book fencing.Registry
+				a, book = m.book.AnswerClaim(from, c, s.stillRuns(from, c.Start))
 				m.register(from, book)
 			})
 		}
-		a.Own = slices.Clone(s.record.Past)
+		a.Own = slices.Clone(s.record.Starts)
 		req.Reply(a.Encode())
 	}()
 }

@@ -93,11 +93,11 @@ func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) 
 		return false, nil
 	}
 	dir.self.Start = uint64(s.start)
-	claim := fencing.Claim{Start: s.start, After: dir.record.Past.Now(), Addr: c.opt.Addr, Only: true}
+	claim := fencing.Claim{Start: s.start, After: dir.record.Starts.Current(), Addr: c.opt.Addr, DryRun: true}
 	found := answers{verdicts: map[string]fencing.Verdict{}}
 	o := c.opt.PeerOptions(dir.self)
 	o.OnConnect = func(who peer.Identity, _ peer.Version, ask mesh.AskFunc) error {
-		return found.collect(dir.record.Past, claim, who, ask)
+		return found.collect(dir.record.Starts, claim, who, ask)
 	}
 	p := peer.New(o, nil)
 	p.SetPeers(dir.others)
@@ -163,7 +163,7 @@ func (f *answers) add(name string, v fencing.Verdict, a fencing.Answer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.verdicts[name] = v
-	if v == fencing.Taken {
+	if v == fencing.Duplicate {
 		f.taken = a
 	}
 }
@@ -174,11 +174,11 @@ func (f *answers) count() (all, taken, older, passed int, by fencing.Answer) {
 	defer f.mu.Unlock()
 	for v := range maps.Values(f.verdicts) {
 		switch v {
-		case fencing.Taken:
+		case fencing.Duplicate:
 			taken++
-		case fencing.Older:
+		case fencing.Stale:
 			older++
-		case fencing.Passed:
+		case fencing.Superseded:
 			passed++
 		}
 	}
@@ -202,10 +202,10 @@ func (c *check) decide(s *Startup, found *answers, p *peer.Peers, others int, pa
 				return err
 			}
 			continue
-		case passed > 0 || fencing.Renews(older, others):
+		case passed > 0 || fencing.MustRejoinEmpty(older, others):
 			s.Stale = true
 			c.opt.Logger.Warn("this data directory is a stale copy: rejoining as if the disk had been lost, and fetching the current data from the other members")
-		case older > 0 && fencing.Renews(older+others-all, others) && late < takeoverGrace:
+		case older > 0 && fencing.MustRejoinEmpty(older+others-all, others) && late < takeoverGrace:
 			continue // the missing answers may still decide it
 		case older > 0:
 			s.insist = true
