@@ -35,9 +35,9 @@ func (g *Gossip) Change(c Change) error {
 	return g.change(c, func(k *stateLoop, e ring.Event) error { return k.add(e) })
 }
 
-// Planned is a dry run: it returns the event that [Gossip.Change] would add, or the same
+// PlanChange is a dry run: it returns the event that [Gossip.Change] would add, or the same
 // errors.
-func (g *Gossip) Planned(c Change) (planned ring.Event, err error) {
+func (g *Gossip) PlanChange(c Change) (planned ring.Event, err error) {
 	err = g.change(c, func(_ *stateLoop, e ring.Event) error { planned = e; return nil })
 	return planned, err
 }

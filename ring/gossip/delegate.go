@@ -37,7 +37,7 @@ type delegate struct {
 	self       Meta
 	encoded    []byte
 	candidate  uint64 // the cluster that this node is about to join, while self has none
-	foreign    map[uint64]Other
+	foreign    map[uint64]ForeignCluster
 	joinErrors map[string]error // why this node cannot join, by the address of the other node
 }
 

@@ -23,8 +23,8 @@ func StoredMembers(store Reader) (map[string]Meta, error) {
 	return decodeMembers(b)
 }
 
-// Stored returns the history in a store: empty, if the node never was a member.
-func Stored(store Reader) (*ring.History, error) {
+// StoredHistory returns the history in a store: empty, if the node never was a member.
+func StoredHistory(store Reader) (*ring.History, error) {
 	b, err := store.GetMeta(historyKey)
 	if err != nil {
 		return nil, fmt.Errorf("read the cluster's history: %w", err)
@@ -43,7 +43,7 @@ func Unjoin(store Store) error { return store.PutMeta(historyKey, nil) }
 // load reads the stored state, and checks that this node's name and settings still match it.
 func (k *stateLoop) load() error {
 	store, self := k.g.opts.Store, &k.g.self
-	h, err := Stored(store)
+	h, err := StoredHistory(store)
 	if err != nil {
 		return err
 	}

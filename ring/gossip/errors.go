@@ -118,12 +118,12 @@ func (e *PortError) Error() string {
 // one. It matches [ring.ErrForeignCluster].
 type ForeignError struct {
 	Ours uint64
-	Other
-	Missed bool // the other cluster has a member of this node's name
+	ForeignCluster
+	HasOurName bool // the other cluster has a member of this node's name
 }
 
 func (e *ForeignError) Error() string {
-	if e.Missed {
+	if e.HasOurName {
 		return fmt.Sprintf("the cluster %016x (%s) has a member of this node's name. So this node has lost its disk, and, as it was started without --join, has founded a cluster of its own (%016x). "+
 			"To take its place again, start it with --join %s and a new --data-dir; what was written to it since stays in the old one",
 			e.Cluster, strings.Join(e.Nodes, ", "), e.Ours, strings.Join(e.addrs, ","))
@@ -152,21 +152,21 @@ func (e *NoMajorityError) Error() string {
 	return text
 }
 
-// DifferentError: nodes that --join lists were started with other settings than this one.
-type DifferentError struct {
+// SettingsConflictError: nodes that --join lists were started with other settings than this one.
+type SettingsConflictError struct {
 	Wanted string   // the settings of this node
 	Nodes  []string // names and addresses
 }
 
-func (e *DifferentError) Error() string {
+func (e *SettingsConflictError) Error() string {
 	return fmt.Sprintf("no cluster was founded: it would have %s, and other settings were given to %s. They never change, so start all nodes with the same",
 		e.Wanted, strings.Join(e.Nodes, ", "))
 }
 
-// BegunError: an earlier attempt to found a cluster was not finished, and this node now has
+// UnfinishedInitError: an earlier attempt to found a cluster was not finished, and this node now has
 // other settings. Paxos may already have chosen that cluster, so it cannot be forgotten.
-type BegunError struct{ With string } // its settings
+type UnfinishedInitError struct{ With string } // its settings
 
-func (e *BegunError) Error() string {
+func (e *UnfinishedInitError) Error() string {
 	return fmt.Sprintf("no cluster was founded: an earlier init has begun one with %s. Start all nodes with these settings and say init again; or, if none of them has any data, start all with empty data directories", e.With)
 }

@@ -22,8 +22,8 @@ const (
 	maxForeign = 8
 )
 
-// Other is a foreign cluster that this node has been in contact with.
-type Other struct {
+// ForeignCluster is a foreign cluster that this node has been in contact with.
+type ForeignCluster struct {
 	Cluster uint64
 	Nodes   []string // that were alive there: "n2 at 10.0.0.2:7379"
 	addrs   []string
@@ -36,7 +36,7 @@ func (d *delegate) recordForeign(cluster uint64, peers []*memberlist.Node) {
 	if _, known := d.foreign[cluster]; !known && len(d.foreign) >= maxForeign {
 		return
 	}
-	o := Other{Cluster: cluster, last: time.Now()}
+	o := ForeignCluster{Cluster: cluster, last: time.Now()}
 	for _, p := range peers {
 		m, err := DecodeMeta(p.Meta) // a peer may list nodes of other clusters, and this node too
 		alive := p.State == memberlist.StateAlive || p.State == memberlist.StateSuspect
@@ -47,17 +47,17 @@ func (d *delegate) recordForeign(cluster uint64, peers []*memberlist.Node) {
 	}
 	slices.Sort(o.Nodes)
 	if d.foreign == nil {
-		d.foreign = map[uint64]Other{}
+		d.foreign = map[uint64]ForeignCluster{}
 	}
 	d.foreign[cluster] = o
 }
 
 // foreignClusters returns the foreign clusters that were heard of lately.
-func (d *delegate) foreignClusters() []Other {
+func (d *delegate) foreignClusters() []ForeignCluster {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	maps.DeleteFunc(d.foreign, func(_ uint64, o Other) bool { return time.Since(o.last) > foreignTTL })
-	return slices.SortedFunc(maps.Values(d.foreign), func(a, b Other) int { return cmp.Compare(a.Cluster, b.Cluster) })
+	maps.DeleteFunc(d.foreign, func(_ uint64, o ForeignCluster) bool { return time.Since(o.last) > foreignTTL })
+	return slices.SortedFunc(maps.Values(d.foreign), func(a, b ForeignCluster) int { return cmp.Compare(a.Cluster, b.Cluster) })
 }
 
 // misdirectedAddrs returns addresses at which this node expects its own cluster, but a foreign
@@ -80,9 +80,9 @@ func (j *joiner) misdirectedAddrs(v *View, retries map[string]retry) (out []stri
 	return out
 }
 
-// Others returns the other clusters that this node has met lately. Clusters meet when some
+// ForeignClusters returns the other clusters that this node has met lately. Clusters meet when some
 // node knows addresses in both. They never merge.
-func (g *Gossip) Others() []Other {
+func (g *Gossip) ForeignClusters() []ForeignCluster {
 	if d := g.delegate.Load(); d != nil {
 		return d.foreignClusters()
 	}
@@ -90,7 +90,7 @@ func (g *Gossip) Others() []Other {
 }
 
 // Describe tells the operator that two clusters are in contact, and what to do about it.
-func (o Other) Describe(v *View) string {
+func (o ForeignCluster) Describe(v *View) string {
 	return fmt.Sprintf("two clusters have met: %016x (%s), which this node belongs to, and %016x (%s). "+
 		"They never mix, and what is written to one is not in the other. One of them looks for its nodes at addresses of the other. "+
 		"If you want both, start the nodes of both again, one after the other, each with a --join that lists its own cluster's present addresses. "+

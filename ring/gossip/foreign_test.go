@@ -33,7 +33,7 @@ func TestSwappedAddresses(t *testing.T) {
 		known := func(clusters int) func() bool {
 			return func() bool {
 				for _, n := range all {
-					if len((*n).Others()) != clusters {
+					if len((*n).ForeignClusters()) != clusters {
 						return false
 					}
 				}
@@ -41,7 +41,7 @@ func TestSwappedAddresses(t *testing.T) {
 			}
 		}
 		within(t, time.Minute, "all know of the other cluster", known(1))
-		if text := a1.Others()[0].Describe(a1.View()); !strings.Contains(text, "--join") {
+		if text := a1.ForeignClusters()[0].Describe(a1.View()); !strings.Contains(text, "--join") {
 			t.Error(text)
 		}
 		for i, n := range all {

@@ -18,7 +18,7 @@ const forkKey = "gossip/fork"
 // talk to the originals. Fork is idempotent. It returns the new cluster, and fails if the node
 // was no member of any.
 func Fork(store Store, word string) (cluster uint64, err error) {
-	h, err := Stored(store)
+	h, err := StoredHistory(store)
 	if err != nil {
 		return 0, err
 	}

@@ -35,7 +35,7 @@ func TestFork(t *testing.T) {
 		if again, err := Fork(store, word); err != nil || again != cluster {
 			t.Fatalf("forked again with %s it belongs to %016x, %v", word, again, err)
 		}
-		h, err := Stored(store)
+		h, err := StoredHistory(store)
 		if err != nil || h.Cluster() != cluster || h.Len() != original.Len() || original.Cluster() != 7 {
 			t.Fatalf("the history is of %016x, want %016x, with %d events, %v", h.Cluster(), cluster, h.Len(), err)
 		}

@@ -166,11 +166,11 @@ func (f *founder) runBallot(ctx context.Context, above *ballot) error {
 		return f.refusalError(p, q.ballot, *above)
 	}
 	if nodes := p.differing(); len(nodes) > 0 {
-		return &DifferentError{Wanted: f.g.opts.Want.Flags(), Nodes: nodes}
+		return &SettingsConflictError{Wanted: f.g.opts.Want.Flags(), Nodes: nodes}
 	}
 	q.kind, q.proposal = voteAccept, p.choose(q.proposal)
 	if r, err := ring.Replay(q.event); err == nil && f.g.opts.checkSettings(r.Config()) != nil {
-		return &BegunError{With: r.Config().Flags()}
+		return &UnfinishedInitError{With: r.Config().Flags()}
 	}
 	accepted := newPoll(p.addrs)
 	accepted.silent = p.silent // do not wait for them again
@@ -231,7 +231,7 @@ func (f *founder) awaitJoin(ctx context.Context, m *vote) error {
 }
 
 // hasOurName reports whether another cluster has a member of this node's name.
-func (f *founder) hasOurName(ctx context.Context, o Other) bool {
+func (f *founder) hasOurName(ctx context.Context, o ForeignCluster) bool {
 	p := newPoll(o.addrs)
 	f.askAll(ctx, p, vote{kind: votePromise, from: f.listen, name: f.g.opts.Self.Name})
 	for _, a := range p.answers {

@@ -223,18 +223,20 @@ func TestCalledBack(t *testing.T) {
 		if err := other.init(time.Minute); err != nil {
 			t.Error(err)
 		}
-		within(t, time.Minute, "both clusters know", func() bool { return len(other.Others()) == 1 && len(n2.Others()) == 1 && len(n3.Others()) == 1 })
-		if text := n2.Others()[0].Describe(n2.View()); !strings.Contains(text, "(n1, n2, n3)") || !strings.Contains(text, "(x1 at "+gossipAddr(1)+")") {
+		within(t, time.Minute, "both clusters know", func() bool {
+			return len(other.ForeignClusters()) == 1 && len(n2.ForeignClusters()) == 1 && len(n3.ForeignClusters()) == 1
+		})
+		if text := n2.ForeignClusters()[0].Describe(n2.View()); !strings.Contains(text, "(n1, n2, n3)") || !strings.Contains(text, "(x1 at "+gossipAddr(1)+")") {
 			t.Error(text)
 		}
 		for range 45 {
 			time.Sleep(time.Second)
-			if len(n2.Others()) != 1 || len(n3.Others()) != 1 || len(other.Others()) != 1 {
+			if len(n2.ForeignClusters()) != 1 || len(n3.ForeignClusters()) != 1 || len(other.ForeignClusters()) != 1 {
 				t.Fatal("it is forgotten while it is there")
 			}
 		}
 		other.stop()
-		within(t, 15*time.Second, "it is forgotten", func() bool { return len(n2.Others()) == 0 && len(n3.Others()) == 0 })
+		within(t, 15*time.Second, "it is forgotten", func() bool { return len(n2.ForeignClusters()) == 0 && len(n3.ForeignClusters()) == 0 })
 		stopAll(n2, n3)
 	})
 }
@@ -257,7 +259,7 @@ func TestAloneAndMissed(t *testing.T) {
 		o = b.options(1)
 		o.Self.Actor, o.Self.Name = 3001, "x1"
 		other := b.start(1, o)
-		within(t, time.Minute, "they have met", func() bool { return len(other.Others()) == 1 })
+		within(t, time.Minute, "they have met", func() bool { return len(other.ForeignClusters()) == 1 })
 		time.Sleep(time.Minute)
 		stopAll(other, n2)
 	})

@@ -214,7 +214,7 @@ func (j *joiner) checkForeign(ctx context.Context, v *View, asked []string, star
 			joins := starts && slices.ContainsFunc(asked, func(addr string) bool { return slices.Contains(o.addrs, addr) })
 			missed := j.g.opts.Alone && j.clusterAge(v) < accidentalClusterAge && j.founder.hasOurName(ctx, o)
 			if joins || missed {
-				return &ForeignError{Ours: v.History.Cluster(), Other: o, Missed: missed}
+				return &ForeignError{Ours: v.History.Cluster(), ForeignCluster: o, HasOurName: missed}
 			}
 		}
 		if at, ok := j.reported[o.Cluster]; !ok || time.Since(at) > logSameEvery {

@@ -57,9 +57,9 @@ func (s *secretMismatches) record(addr string, err error) {
 	s.addrs[addr] = true // one for each member, and each address in --join, at most
 }
 
-// Strangers returns the members that do not look alive because they have another cluster secret
+// MembersWithOtherSecret returns the members that do not look alive because they have another cluster secret
 // than this node.
-func (g *Gossip) Strangers() (names []string) {
+func (g *Gossip) MembersWithOtherSecret() (names []string) {
 	v := g.View()
 	g.secretMismatches.mu.Lock()
 	defer g.secretMismatches.mu.Unlock()

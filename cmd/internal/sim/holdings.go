@@ -66,7 +66,7 @@ func readDisk(d *memdisk.Disk) (contents *Contents, err error) {
 	}
 	defer func() { err = errors.Join(err, s.Close()) }()
 	contents = &Contents{Cells: make(Cells), Hints: make(map[string]Cells)}
-	if contents.History, err = gossip.Stored(s); err != nil {
+	if contents.History, err = gossip.StoredHistory(s); err != nil {
 		return nil, err
 	}
 	first, last := storage.RowSlotStart(nil, 0), []byte{storage.AppendRow(nil, 0, 0, nil)[0] + 1}

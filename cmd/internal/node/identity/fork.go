@@ -17,7 +17,7 @@ func Fork(dir, word string) (cluster uint64, err error) {
 	}
 	o, member := storage.Options{Dir: dir}, false
 	err = storage.Look(o, func(v storage.View) error {
-		h, err := gossip.Stored(v)
+		h, err := gossip.StoredHistory(v)
 		member = h.Cluster() != 0
 		return err
 	})

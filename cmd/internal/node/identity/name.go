@@ -15,7 +15,7 @@ import (
 // directory.
 func NodeName(store *storage.Store, member string, log *slog.Logger) (string, error) {
 	host, err := config.HostName()
-	history, e := gossip.Stored(store)
+	history, e := gossip.StoredHistory(store)
 	if e != nil {
 		return "", e
 	}

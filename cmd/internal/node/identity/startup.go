@@ -117,7 +117,7 @@ func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) 
 // readDirState reads the directory's identity and the members that it knows.
 func readDirState(v storage.View) (dirState, error) {
 	dir := dirState{others: map[string]string{}}
-	h, err := gossip.Stored(v)
+	h, err := gossip.StoredHistory(v)
 	if err != nil || h.Len() == 0 {
 		return dir, err
 	}

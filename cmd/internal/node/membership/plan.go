@@ -50,7 +50,7 @@ func (m *Manager) plannedEvents(r *ring.Ring, change gossip.Change) ([]ring.Even
 		return []ring.Event{join}, nil
 	}
 	change.W = m.opt.W
-	e, err := m.opt.Mesh.Gossip.Planned(change)
+	e, err := m.opt.Mesh.Gossip.PlanChange(change)
 	if err != nil {
 		return nil, refusal(err)
 	}

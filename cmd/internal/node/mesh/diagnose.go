@@ -50,7 +50,7 @@ func (m *Mesh) PeerStates(v *gossip.View, up map[string]bool, now time.Time) map
 // WithOtherSecret returns the members whose cluster secret differs from this node's. Peer
 // connections survive a change of the secret, so gossip may notice first.
 func (m *Mesh) WithOtherSecret() []string {
-	names := m.Gossip.Strangers()
+	names := m.Gossip.MembersWithOtherSecret()
 	for _, s := range m.Peers.Stats() {
 		if s.OtherSecret && s.Class == peer.Foreground && !slices.Contains(names, s.Name) {
 			names = append(names, s.Name)
@@ -79,7 +79,7 @@ const OtherClusterPrefix = "cluster "
 func (m *Mesh) OtherClusters() map[string]string {
 	out := map[string]string{}
 	if v := m.View(); v.Ring != nil {
-		for _, o := range m.Gossip.Others() {
+		for _, o := range m.Gossip.ForeignClusters() {
 			out[fmt.Sprintf(OtherClusterPrefix+"%016x", o.Cluster)] = o.Describe(v)
 		}
 	}
