@@ -234,34 +234,17 @@ func (r *Replica) CommitRecord(id wire.TxnID) (record wire.CommitRecord, err err
 	return decodeCommitRecord(row, value, err)
 }
 
-// ClaimStaleCommitRecord returns a record that has been neither written nor claimed for at
-// least age, and resets the record's age. ok is false if there is none. If the record cannot be
-// read, the result has only its ID.
-func (r *Replica) ClaimStaleCommitRecord(age time.Duration) (record wire.CommitRecord, ok bool, err error) {
-	now := r.Uptime()
-	for {
-		id, ok := r.records.claimStale(now, age)
-		if !ok {
-			return record, false, nil
-		}
-		row := storage.RecordRow(id[:])
-		value, err := r.store.Get(row)
-		if value == nil && err == nil {
-			continue // deleted just now
-		}
-		record, err = decodeCommitRecord(row, value, err)
-		return record, true, err
-	}
-}
-
-func (s *commitRecords) claimStale(now, age time.Duration) (id wire.TxnID, ok bool) {
+// ClaimStaleCommitRecords returns the IDs of the records that have been neither written nor
+// claimed for at least age, and resets their age. A new record's age begins below 0, by the time
+// that its writes may take to be stored.
+func (r *Replica) ClaimStaleCommitRecords(age time.Duration) (ids []wire.TxnID) {
+	now, s := r.Uptime(), &r.records
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for id, r := range s.byID {
-		if now-r.touched >= age {
-			r.touched = now
-			return id, true
+	for id, record := range s.byID {
+		if now-record.touched >= age {
+			record.touched, ids = max(record.touched, now), append(ids, id)
 		}
 	}
-	return id, false
+	return ids
 }

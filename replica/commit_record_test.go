@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -35,20 +36,21 @@ func TestCommitRecord(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, ok, err := g.ClaimStaleCommitRecord(time.Second); ok || err != nil || g.NumCommitRecords() != 1 {
-			t.Fatal("it is not old yet", ok, err, g.NumCommitRecords())
+		if ids := g.ClaimStaleCommitRecords(time.Second); len(ids) > 0 || g.NumCommitRecords() != 1 {
+			t.Fatal("it is not stale yet", ids, g.NumCommitRecords())
 		}
 		g.close()
 		time.Sleep(time.Hour)
 		g = startRig(t, storage.Options{FS: fs}, Options{Lanes: 1})
 		defer g.close()
 		time.Sleep(2 * settleTime)
-		old, ok, err := g.ClaimStaleCommitRecord(time.Second)
+		ok := slices.Equal(g.ClaimStaleCommitRecords(time.Second), []wire.TxnID{kept.ID})
+		old, err := g.CommitRecord(kept.ID)
 		if err != nil || !ok || old.ID != kept.ID || len(old.Cells) != 2 || old.Cells[1].Cell.Digest() != cells[1].Cell.Digest() {
 			t.Fatal(old, ok, err)
 		}
-		if _, ok, _ := g.ClaimStaleCommitRecord(time.Second); ok {
-			t.Error("it is looked after already")
+		if len(g.ClaimStaleCommitRecords(time.Second)) > 0 {
+			t.Error("it was claimed twice")
 		}
 		if a, other := g.inspect(t, keyOf(1)), g.inspect(t, keyOf(3)); !a.Hinted || other.Hinted || other.Recent {
 			t.Error(a, other)
@@ -59,8 +61,8 @@ func TestCommitRecord(t *testing.T) {
 		if a := g.inspect(t, keyOf(2)); a.Hinted || !a.Recent || g.NumCommitRecords() != 0 {
 			t.Error("forgotten just now:", a, g.NumCommitRecords())
 		}
-		if _, ok, err := g.ClaimStaleCommitRecord(0); ok || err != nil {
-			t.Error("forgotten, but found", err)
+		if ids := g.ClaimStaleCommitRecords(0); len(ids) > 0 {
+			t.Error("deleted, but found", ids)
 		}
 		time.Sleep(settleTime)
 		if a := g.inspect(t, keyOf(2)); a.Recent {

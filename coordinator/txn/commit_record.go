@@ -26,6 +26,8 @@ const (
 	RecordDeleteInterval = 20 * time.Millisecond
 	// recoverInterval is how often a node looks for stale records.
 	recoverInterval = time.Second
+	// maxRecoveries bounds how many records a node recovers at a time.
+	maxRecoveries = 8
 )
 
 // RecordCopies tracks which nodes store a commit record.

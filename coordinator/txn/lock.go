@@ -36,9 +36,6 @@ type lockState struct {
 	held     atomic.Int32 // len(holders), readable without mu
 	copying  atomic.Int32 // how many holders refuse others with ErrCopying
 	jobs     sync.WaitGroup
-	// recoverNow asks runRecovery for a round of recovery. runRecovery closes the channel that
-	// it receives when the round is over.
-	recoverNow chan chan struct{}
 
 	mu             sync.Mutex
 	draining       bool // no new transaction is granted locks

@@ -35,12 +35,17 @@ type Participant struct {
 
 	locks   lockState
 	leading leaderState
+
+	// recoverNow asks runRecovery for a round of recovery. runRecovery closes the channel that it
+	// receives when the round is over.
+	recoverNow      chan chan struct{}
+	recoveryStopped chan struct{} // closed when runRecovery has returned
 }
 
 // NewParticipant returns the Participant of the node that has the replica r.
 func NewParticipant(opts Options, router *route.Router, quorums *quorum.Quorums, forwarder *forward.Forwarder, r *replica.Replica) *Participant {
 	p := &Participant{opts: opts, log: opts.Logger, router: router, quorums: quorums, forwarder: forwarder, peers: router.Peers(), replica: r}
-	p.locks.recoverNow = make(chan chan struct{})
+	p.recoverNow, p.recoveryStopped = make(chan chan struct{}), make(chan struct{})
 	return p
 }
 

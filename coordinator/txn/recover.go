@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
@@ -56,14 +58,15 @@ func (p *Participant) RunInternal(ctx context.Context, commands []command.Reques
 
 // runRecovery recovers stale commit records, periodically and on request, until ctx ends.
 func (p *Participant) runRecovery(ctx context.Context) {
+	defer close(p.recoveryStopped)
 	tick := time.NewTicker(recoverInterval)
 	defer tick.Stop()
 	for {
 		select {
 		case <-tick.C:
 			p.recoverRecords(ctx, staleRecordAge)
-		case done := <-p.locks.recoverNow:
-			p.recoverRecords(ctx, time.Millisecond)
+		case done := <-p.recoverNow:
+			p.recoverRecords(ctx, -recoverTimeout) // all but those too large to be stored in time
 			close(done)
 		case <-ctx.Done():
 			return
@@ -71,37 +74,54 @@ func (p *Participant) runRecovery(ctx context.Context) {
 	}
 }
 
-// recoverRecords completes the transaction of each local commit record of at least the given
-// age: it restores the record's quorum, stores the writes, and deletes the record.
+// recoverRecords recovers the local commit records of at least the given age. It runs several at a
+// time, because a record's writes may have to wait for a slot lock.
 func (p *Participant) recoverRecords(ctx context.Context, age time.Duration) {
-	for began := time.Now(); p.router.Ring() != nil && ctx.Err() == nil; {
-		r, ok, err := p.replica.ClaimStaleCommitRecord(age + time.Since(began)) // skip those claimed in this round
-		if !ok {
-			return
-		}
-		if err != nil {
-			p.log.Error("a transaction'm record is given up: other nodes keep it too", "err", err)
-			(&RecordCopies{p: p, record: &r}).Delete()
-			continue
-		}
-		if k := p.rereplicateRecord(&r); k.HasQuorum() && p.StoreWrites(ctx, r.Cells, 0) {
-			k.Delete()
+	if p.router.Ring() == nil {
+		return
+	}
+	var group errgroup.Group
+	group.SetLimit(maxRecoveries)
+	for _, id := range p.replica.ClaimStaleCommitRecords(age) {
+		group.Go(func() error {
+			if ctx.Err() == nil {
+				p.recoverRecord(ctx, id)
+			}
+			return nil
+		})
+	}
+	_ = group.Wait()
+}
+
+// recoverRecord completes a transaction: it restores the commit record's quorum, stores the writes,
+// and deletes the record. If it fails, the record becomes stale again.
+func (p *Participant) recoverRecord(ctx context.Context, id wire.TxnID) {
+	r, err := p.replica.CommitRecord(id)
+	switch {
+	case err != nil:
+		p.log.Error("deleting a damaged commit record: other nodes have copies", "err", err)
+		(&RecordCopies{p: p, record: &r}).Delete()
+	case len(r.Cells) > 0: // else it was deleted just now
+		if copies := p.rereplicateRecord(&r); copies.HasQuorum() && p.StoreWrites(ctx, r.Cells, 0) {
+			copies.Delete()
 		}
 	}
 }
 
 // recoverLocal recovers this node's commit records now, and waits for at most recoverTimeout.
 func (p *Participant) recoverLocal() {
-	done, over := make(chan struct{}), time.NewTimer(recoverTimeout)
-	defer over.Stop()
+	done, timeout := make(chan struct{}), time.NewTimer(recoverTimeout)
+	defer timeout.Stop()
 	select {
-	case p.locks.recoverNow <- done:
-	case <-over.C:
+	case p.recoverNow <- done:
+	case <-p.recoveryStopped:
+		return
+	case <-timeout.C:
 		return
 	}
 	select {
 	case <-done:
-	case <-over.C:
+	case <-timeout.C:
 	}
 }
 
