@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"sync/atomic"
 	"time"
 
@@ -198,4 +199,23 @@ func (w *work) repeatable() bool {
 		return true
 	}
 	return false
+}
+
+// AwaitQueued waits until readers see the outcome of every batch that was queued before the call,
+// except for updates that wait for a slot lock. It fails if ctx ends first.
+func (r *Replica) AwaitQueued(ctx context.Context) error {
+	for range 2 { // a visit runs before the batches of its own group, and after earlier groups
+		visited := make(chan struct{}, len(r.lanes))
+		for at := range r.lanes {
+			r.pushToLane(at, work{ops: 1, visit: func(*lane, error) { visited <- struct{}{} }})
+		}
+		for range r.lanes {
+			select {
+			case <-visited:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	}
+	return nil
 }

@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"errors"
-	"slices"
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -103,7 +102,7 @@ func (d *writeDriver) acquireLeadership(writes []Write) bool {
 		if call, ok := w.Update.Operation.(*command.Call); ok && call.Name == command.StoreCell { // it was tried alone
 			continue
 		}
-		if (w.ReadFirst || w.InTxn) && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) && slices.Contains(r.Lookup(slot).Owners, d.q.router.Self()) {
+		if (w.ReadFirst || w.InTxn) && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) {
 			d.led = append(d.led, slot)
 		}
 	}

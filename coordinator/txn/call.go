@@ -2,9 +2,11 @@ package txn
 
 import (
 	"bytes"
+	"context"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/peer"
@@ -84,37 +86,34 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 	}
 }
 
-// broadcast sends a message to all reachable members, this node included. It returns when take
-// accepts a response, when all have answered, or at the timeout.
-func (p *Participant) broadcast(m *Message, within time.Duration, take func(Response) bool) {
+// broadcast sends a message to all reachable members that know its kind, this node included, and
+// passes their responses to take for as long as take returns true.
+func (p *Participant) broadcast(m *Message, take func(Response) bool) {
 	r := p.router.Ring()
 	if r == nil {
 		return
 	}
-	over := time.NewTimer(within)
-	defer over.Stop()
-	members := r.Members()
-	answers, asked := make(chan Response, len(members)), 0
-	for _, member := range members {
+	var nodes []string
+	for _, member := range r.Members() {
 		node := p.router.PeerName(member.Name)
-		if node != "" && !p.peers.Up(node) {
-			continue
+		if node == "" || p.peers.Up(node) && (m.Kind < msgLead || p.peers.Speaks(node, versionTakeover)) {
+			nodes = append(nodes, node)
 		}
-		asked++
+	}
+	p.callAll(nodes, func(node string) (Response, error) {
 		own := *m
-		go func() {
-			a, _ := p.Call(node, &own)
-			answers <- a
-		}()
-	}
-	for ; asked > 0; asked-- {
-		select {
-		case a := <-answers:
-			if take(a) {
-				return
-			}
-		case <-over.C:
-			return
-		}
-	}
+		return p.Call(node, &own)
+	}, func(_ string, a Response, err error) bool { return err != nil || take(a) })
+}
+
+// callAll calls nodes concurrently, and passes each outcome to take for as long as take returns
+// true. It does not wait for a node that goes down: that one's outcome is peer.ErrUnreachable.
+func (p *Participant) callAll(nodes []string, call func(node string) (Response, error), take func(node string, a Response, err error) bool) {
+	quorum.Gather(context.Background(), quorum.Round[Response]{
+		Nodes: nodes, Up: p.peers.Up,
+		Ask: func(i int, done func(Response, error)) {
+			go func() { done(call(nodes[i])) }()
+		},
+		Answer: func(i int, a Response, err error) bool { return !take(nodes[i], a, err) },
+	})
 }

@@ -1,10 +1,12 @@
 package txn
 
 import (
+	"context"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
@@ -32,14 +34,12 @@ const (
 
 // RecordCopies tracks which nodes store a commit record.
 type RecordCopies struct {
-	p       *Participant
-	record  *wire.CommitRecord
-	need    int
-	changed chan struct{} // capacity 1; a token means that a node has answered
+	p         *Participant
+	id        wire.TxnID
+	hasQuorum bool
 
 	mu      sync.Mutex
-	holders []string // the nodes that have acknowledged the record; "" is this node
-	pending int      // requests without an answer
+	remote  []string // the other nodes that have acknowledged the record
 	deleted bool     // Delete was called
 }
 
@@ -62,26 +62,27 @@ func (p *Participant) RecordHolders(answered []string, need int) []string {
 	}
 }
 
-// ReplicateRecord stores a commit record on this node and on some of others. It returns when
-// need nodes have the record, when that has become impossible, or at the deadline.
+// ReplicateRecord stores a commit record on this node and on some of others. It returns when need
+// nodes have the record, when that has become impossible, or at the deadline.
 func (p *Participant) ReplicateRecord(r *wire.CommitRecord, others []string, need int, until time.Time) *RecordCopies {
-	c := &RecordCopies{p: p, record: r, need: need, changed: make(chan struct{}, 1)}
-	c.pending++
-	p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { c.onAnswer("", err) }})
-	body, more := wire.AppendCommitRecord(nil, r), 0
-	for !c.HasQuorum() && time.Now().Before(until) {
-		for len(others) > 0 && c.reserveRequest(need+more) {
-			node := others[0]
-			others = others[1:]
-			p.peers.Call(node, peer.Foreground, wire.KindCommitRecord, body, until, func(r peer.Reply) { c.onAnswer(node, r.Err) })
-		}
-		if c.isHopeless(len(others)) {
-			break
-		}
-		if !c.wait(min(route.MaxHedgeDelay, time.Until(until))) { // hedge: ask one more node
-			more++
-		}
-	}
+	c := &RecordCopies{p: p, id: r.ID}
+	nodes, body := append([]string{""}, others...), wire.AppendCommitRecord(nil, r)
+	acks := quorum.Gather(context.Background(), quorum.Round[struct{}]{
+		Nodes: nodes, Need: need, HedgeAfter: route.MaxHedgeDelay, Deadline: until,
+		Ask: func(i int, done func(struct{}, error)) {
+			if nodes[i] == "" {
+				p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { done(struct{}{}, err) }})
+				return
+			}
+			p.peers.Call(nodes[i], peer.Foreground, wire.KindCommitRecord, body, until, func(reply peer.Reply) {
+				if reply.Err == nil {
+					c.addHolder(nodes[i])
+				}
+				done(struct{}{}, reply.Err)
+			})
+		},
+	})
+	c.hasQuorum = acks >= need
 	return c
 }
 
@@ -101,76 +102,34 @@ func bulkTime(cells []wire.KeyedCell) time.Duration {
 	return wire.StoreTime(cells)
 }
 
-// reserveRequest counts one more request, unless n nodes already have the record or were asked.
-func (c *RecordCopies) reserveRequest(n int) bool {
+// addHolder notes another node's acknowledgement, which may arrive after Delete.
+func (c *RecordCopies) addHolder(node string) {
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.holders)+c.pending >= n {
-		return false
-	}
-	c.pending++
-	return true
-}
-
-// isHopeless reports whether the quorum is out of reach, even if more nodes are asked.
-func (c *RecordCopies) isHopeless(more int) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.holders)+c.pending+more < c.need
-}
-
-// wait reports whether an answer arrives in time.
-func (c *RecordCopies) wait(most time.Duration) bool {
-	timer := time.NewTimer(most)
-	defer timer.Stop()
-	select {
-	case <-c.changed:
-		return true
-	case <-timer.C:
-		return false
-	}
-}
-
-func (c *RecordCopies) onAnswer(node string, err error) {
-	c.mu.Lock()
-	c.pending--
-	if err == nil {
-		c.holders = append(c.holders, node)
-	}
-	late := c.deleted && err == nil && node != ""
+	c.remote = append(c.remote, node)
+	deleted := c.deleted
 	c.mu.Unlock()
-	if late { // not earlier, or the deletion could overtake the record
+	if deleted { // not earlier, or the deletion could overtake the record
 		c.deleteAt(node)
-	}
-	select {
-	case c.changed <- struct{}{}:
-	default:
 	}
 }
 
 // HasQuorum reports whether enough nodes have acknowledged the record.
-func (c *RecordCopies) HasQuorum() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return len(c.holders) >= c.need
-}
+func (c *RecordCopies) HasQuorum() bool { return c.hasQuorum }
 
 // Delete removes the record from all its holders, in the background. The caller has stored the
 // transaction's writes.
 func (c *RecordCopies) Delete() {
 	c.mu.Lock()
 	c.deleted = true
-	nodes := slices.Clone(c.holders)
+	nodes := slices.Clone(c.remote)
 	c.mu.Unlock()
-	c.p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: c.record.ID}, Done: func(error) {}})
+	c.p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: c.id}, Done: func(error) {}})
 	for _, node := range nodes {
-		if node != "" {
-			c.deleteAt(node)
-		}
+		c.deleteAt(node)
 	}
 }
 
 func (c *RecordCopies) deleteAt(node string) {
-	nothing := wire.CommitRecord{ID: c.record.ID}
-	c.p.peers.Call(node, peer.Foreground, wire.KindCommitRecord, wire.AppendCommitRecord(nil, &nothing), time.Now().Add(c.p.router.Timeout()), func(peer.Reply) {})
+	body := wire.AppendCommitRecord(nil, &wire.CommitRecord{ID: c.id})
+	c.p.peers.Call(node, peer.Foreground, wire.KindCommitRecord, body, time.Now().Add(c.p.router.Timeout()), func(peer.Reply) {})
 }

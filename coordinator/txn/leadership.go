@@ -15,69 +15,212 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file has updates run alone that depend on what is there: only one node at a time carries out such updates of a
-// slot (package leadership). Most are sent to the node that lead.go names, but after each change nodes may name different ones
-// for a moment.
+// This file is slot leadership: one node at a time runs a slot's read-modify-writes. Package route
+// sends them to the first healthy owner, but for a moment after each change two nodes may disagree
+// on which one that is. So a node first requests leadership from its rivals, the other nodes that
+// may be leading the slot (package leadership). It skips a rival that it cannot reach, but only
+// after a takeover (takeover.go).
 
-// leadershipTimeout is how long an update waits until it may run alone: another node may be busy, or lend its turn.
-const leadershipTimeout = wire.MaxBusy / 2
+const (
+	// leadershipTimeout bounds how long a write waits for rivals, which may be busy or hold locks.
+	leadershipTimeout = wire.MaxBusy / 2
+	// leadershipWait is how long a request for leadership is queued before it is answered with
+	// Waiting. A transaction then restarts: where nodes disagree on the leaders, two transactions
+	// could otherwise deadlock.
+	leadershipWait = 100 * time.Millisecond
+)
 
-// leadershipWait is after how long a node that asks for the lead is told that it has to wait. A transaction then begins again, as
-// two may wait for each other where nodes find different leaders.
-const leadershipWait = 100 * time.Millisecond
-
-// leaderState is the slots that this node leads.
+// leaderState is the slots that this node leads, and what it knows about its rivals.
 type leaderState struct {
 	leadership.Table
-	ring         atomic.Pointer[ring.Ring] // that the leads belong to
-	absent       atomic.Pointer[[]absence] // nodes that could not be asked for the lead of some slot; nil: none
-	lastHandover atomic.Int64              // when it last got a lead that another node may have had just before, Unix ms
-	connects     atomic.Int64              // how often this node has met others
+	ring     atomic.Pointer[ring.Ring] // under which the slots were acquired
+	absent   atomic.Pointer[[]absence] // copy-on-write; nil: none
+	takeover atomic.Pointer[takeover]  // must be complete before any slot is acquired; nil: none
+
+	lastHandover atomic.Int64 // when it last acquired a slot that a rival may have led, Unix ms
+	lastCommit   atomic.Int64 // when it last committed as a participant, Unix ms
+	epoch        atomic.Int64 // see Participant.Connects
 
 	mu           sync.Mutex
 	earlierRings []earlierRing
+	// outsiders are the nodes that have requested a slot which they do not own in this node's ring,
+	// and until when they count as rivals. Their ring is newer or older, or they are stand-ins.
+	outsiders map[string]time.Time
 }
 
-// absence is a node that could not be reached. It is not asked again until some time.
+// absence is a rival that could not be reached.
 type absence struct {
-	node  string
-	until time.Time
-	left  *leftovers
+	node   string
+	until  time.Time // it is not asked before then
+	cutOff bool      // a takeover has gone ahead although the node's process may be running
 }
 
-// leftovers are the transactions that such a node may have left behind.
-type leftovers struct {
-	begun atomic.Bool
-	over  chan struct{} // closed once they were brought to their end
-}
-
-func (l *leftovers) settle(p *Participant) {
-	if l.begun.CompareAndSwap(false, true) {
-		p.Recover()
-		close(l.over)
-	}
-	<-l.over
-}
-
-// earlierRing is a ring that other nodes may still go by, until some time.
+// earlierRing is a ring that other nodes may still use, until some time.
 type earlierRing struct {
 	*ring.Ring
 	until time.Time
 }
 
-// PeerConnected notes that another node can be reached again, or for the first time. It may lead slots that this node has led.
+// AcquireLeadership implements [quorum.Leadership].
+func (p *Participant) AcquireLeadership(r *ring.Ring, slots []uint16) (since int64, ok bool) {
+	return p.leadSlots(r, slots, leadershipTimeout, takeoverTimeout)
+}
+
+// ReleaseLeadership implements [quorum.Leadership].
+func (p *Participant) ReleaseLeadership(slots []uint16) { p.leading.Exit(slots) }
+
+// LeaderChanged implements [quorum.Leadership].
+func (p *Participant) LeaderChanged(since int64) bool {
+	return time.Now().UnixMilli()-min(since, p.leading.lastHandover.Load()) < wire.MaxMessageAge.Milliseconds()
+}
+
+// PeerConnected reports a new connection to a peer. The peer may have led this node's slots in the
+// meantime, or may have restarted and lost its locks.
 func (p *Participant) PeerConnected() {
-	p.leading.connects.Add(1)
+	p.leading.epoch.Add(1)
+	p.leading.requireTakeover()
 	p.leading.ResignAll(time.Now().UnixMilli())
 }
 
-// resignIfChanged has this node lead nothing any more if the owners have changed, or if a node is back.
-func (l *leaderState) resignIfChanged(p *Participant, r *ring.Ring) {
-	absent, back := l.absent.Load(), false
-	if absent != nil {
-		back = slices.ContainsFunc(*absent, func(a absence) bool { return !time.Now().Before(a.until) && p.peers.Up(a.node) })
+// Connects returns a counter that grows whenever a participant may have lost its locks. If it has
+// changed since a transaction began, the coordinator renews the leases before it commits.
+func (p *Participant) Connects() int64 { return p.leading.epoch.Load() }
+
+// leadLockedSlots acquires the leadership of slots until the transaction l ends, and reports
+// whether it has. It hardly waits for a takeover, whose recovery may need the locks that the
+// transaction holds on other nodes.
+func (p *Participant) leadLockedSlots(l *lockHolder, slots []uint16) bool {
+	r := p.router.Ring()
+	if r == nil {
+		return false
 	}
-	if l.ring.Load() == r && !back {
+	since, ok := p.leadSlots(r, slots, leadershipWait, route.PollInterval)
+	if ok { // a duplicate message enters its slots twice, and so they are exited twice
+		l.ledSlots, l.LeaderSince = append(l.ledSlots, slots...), max(l.LeaderSince, since)
+	}
+	return ok
+}
+
+// leadSlots makes this node the leader of slots, until the caller exits them. It waits for rivals
+// for at most forRivals, and for takeovers for at most forTakeovers. since is when this node
+// became the leader.
+func (p *Participant) leadSlots(r *ring.Ring, slots []uint16, forRivals, forTakeovers time.Duration) (since int64, ok bool) {
+	l, began := &p.leading, time.Now()
+	self := leadership.Candidate{Node: p.router.Self(), Since: began.UnixMilli()}
+	var named []string       // rivals that other rivals have named
+	var waited time.Duration // for takeovers
+	for now := began; ; now = time.Now() {
+		l.resignIfChanged(p.peers, r)
+		if since, ok = l.Enter(slots); ok {
+			return since, true
+		}
+		if now.Sub(began)-waited >= forRivals {
+			return 0, false
+		}
+		t := l.takeover.Load()
+		if !t.isComplete() {
+			if !p.awaitTakeover(t, forTakeovers-waited) {
+				return 0, false
+			}
+			waited += time.Since(now)
+			continue
+		}
+		claim := l.BeginClaim(self, slots, now.UnixMilli())
+		granted := p.requestLeadership(self, r, slots, &named)
+		now = time.Now()
+		if l.FinishClaim(claim, granted && l.takeover.Load() == t, now.UnixMilli()) {
+			return now.UnixMilli(), true
+		}
+	}
+}
+
+// requestLeadership requests slots from all rivals, and reports whether each one has granted them
+// or is absent. A rival that names further rivals has not granted them yet: those are added to
+// named, for the next attempt.
+func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring, slots []uint16, named *[]string) (granted bool) {
+	l, slots := &p.leading, slices.Clone(slots)
+	rivals := appendNew(l.rivals(r, slots), *named...)
+	ask := slices.DeleteFunc(slices.Clone(rivals), func(node string) bool { return node == self.Node || l.isPaused(node) })
+	granted, neverLed := true, true
+	p.callAll(ask, func(node string) (Response, error) {
+		m := &Message{Kind: msgLeadV3, Slots: slots, Mark: uint64(self.Since)}
+		if p.peers.Speaks(node, versionTakeover) {
+			m.Kind = msgLead
+		}
+		return p.Call(node, m)
+	}, func(node string, a Response, err error) bool {
+		granted = p.isGranted(node, a, err) && granted
+		neverLed = neverLed && err == nil && a.State == stateNeverLed
+		for _, rival := range a.rivals {
+			if rival != self.Node && !slices.Contains(rivals, rival) {
+				*named, granted = appendNew(*named, rival), false
+			}
+		}
+		return true
+	})
+	if !neverLed || l.absent.Load() != nil {
+		l.lastHandover.Store(time.Now().UnixMilli())
+	}
+	return granted
+}
+
+// isGranted reports whether a rival's response lets this node lead. A rival that does not respond
+// is marked as absent.
+func (p *Participant) isGranted(node string, a Response, err error) bool {
+	switch {
+	case route.CodeOf(err) != 0:
+		time.Sleep(route.PollInterval)
+		return false
+	case errors.Is(err, peer.ErrTimeout):
+		p.leading.markAbsent(node, route.LongOutage)
+		return true
+	case err != nil || !p.peers.Up(node): // a grant before PeerConnected does not count
+		p.leading.markAbsent(node, 0)
+	}
+	return err != nil || a.State == locktable.Granted || a.State == stateHasLed || a.State == stateNeverLed
+}
+
+// grantLeadership answers a rival's request as soon as this node's updates of the slots are over,
+// or with Waiting after leadershipWait.
+func (p *Participant) grantLeadership(node string, m *Message, from route.Answerer) {
+	l, r := &p.leading, p.router.Ring()
+	l.noteRival(node, r, m.Slots)
+	respond := func(state locktable.State) {
+		a := Response{State: state}
+		switch {
+		case m.Kind == msgLead && state != locktable.Waiting:
+			a.rivals = l.rivals(r, m.Slots)
+		case state == stateHasLed:
+			a.State = locktable.Granted
+		}
+		from.Reply(a.append(nil, &m.Exec))
+	}
+	cancel := l.Request(leadership.Candidate{Node: node, Since: int64(m.Mark)}, m.Slots, time.Now().UnixMilli(), func() {
+		hasLed := l.HasLed(m.Slots)
+		switch {
+		case hasLed && time.Now().UnixMilli()-l.lastCommit.Load() < wire.MaxMessageAge.Milliseconds():
+			// A coordinator may still be sending the other owners what was committed here.
+			p.spawn(func() {
+				p.barrier(0)
+				respond(stateHasLed)
+			})
+		case hasLed || p.replica.Uptime() < wire.MaxMessageAge: // it may have, before its restart
+			respond(stateHasLed)
+		default:
+			respond(stateNeverLed)
+		}
+	})
+	time.AfterFunc(leadershipWait, func() {
+		if cancel() {
+			respond(locktable.Waiting)
+		}
+	})
+}
+
+// resignIfChanged gives up all slots if the ring has changed, or if an absent rival is back.
+func (l *leaderState) resignIfChanged(peers route.Peers, r *ring.Ring) {
+	isBack := func(a absence) bool { return !time.Now().Before(a.until) && peers.Up(a.node) }
+	if l.ring.Load() == r && !slices.ContainsFunc(l.absences(), isBack) {
 		return
 	}
 	l.mu.Lock()
@@ -92,8 +235,9 @@ func (l *leaderState) resignIfChanged(p *Participant, r *ring.Ring) {
 	l.ring.Store(r)
 }
 
-// rivals returns the other nodes that may lead slots.
-func (l *leaderState) rivals(self string, r *ring.Ring, slots []uint16) (nodes []string) {
+// rivals returns the nodes that may lead one of the slots: their owners in r and in recent rings,
+// and the outsiders. This node may be among them.
+func (l *leaderState) rivals(r *ring.Ring, slots []uint16) (nodes []string) {
 	l.mu.Lock()
 	rings, now := []*ring.Ring{r}, time.Now()
 	for _, e := range l.earlierRings {
@@ -101,169 +245,86 @@ func (l *leaderState) rivals(self string, r *ring.Ring, slots []uint16) (nodes [
 			rings = append(rings, e.Ring)
 		}
 	}
-	l.mu.Unlock()
-	var silent []absence
-	if absent := l.absent.Load(); absent != nil {
-		silent = slices.DeleteFunc(slices.Clone(*absent), func(a absence) bool { return !now.Before(a.until) })
+	for node, until := range l.outsiders {
+		if now.Before(until) {
+			nodes = append(nodes, node)
+		} else {
+			delete(l.outsiders, node)
+		}
 	}
+	l.mu.Unlock()
+	slices.Sort(nodes)
 	for _, r := range rings {
-		for _, slot := range slots {
-			for _, o := range r.Lookup(slot).Owners {
-				if o != self && !slices.Contains(nodes, o) && !slices.ContainsFunc(silent, func(a absence) bool { return a.node == o }) {
-					nodes = append(nodes, o)
-				}
-			}
+		for i := 0; r != nil && i < len(slots); i++ {
+			nodes = appendNew(nodes, r.Lookup(slots[i]).Owners...)
 		}
 	}
 	return nodes
 }
 
-// leadSlots begins updates of slots that must run alone. It waits until no other owner has such updates under way, but no
-// longer than most. since is when this node got the lead. The caller ends them with leading.End.
-func (p *Participant) leadSlots(r *ring.Ring, slots []uint16, most time.Duration) (since int64, ok bool) {
-	l, now := &p.leading, time.Now()
-	for who, until := (leadership.Candidate{Node: p.router.Self(), Since: now.UnixMilli()}), now.Add(most); ; now = time.Now() {
-		l.resignIfChanged(p, r)
-		if since, ok = l.Enter(slots); ok {
-			return since, true
+// noteRival records that a node requests slots. Whoever acquires the slots next has to ask that
+// node, even if it is no owner in r, or was absent until now.
+func (l *leaderState) noteRival(node string, r *ring.Ring, slots []uint16) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if r == nil || slices.ContainsFunc(slots, func(slot uint16) bool { return !slices.Contains(r.Lookup(slot).Owners, node) }) {
+		if l.outsiders == nil {
+			l.outsiders = map[string]time.Time{}
 		}
-		if !now.Before(until) {
-			return 0, false
-		}
-		w := l.BeginClaim(who, slots, now.UnixMilli())
-		given, first := p.requestLeadership(r, &Message{Kind: msgLead, Slots: slices.Clone(slots), Mark: uint64(who.Since)})
-		if absent := l.absent.Load(); absent != nil {
-			first = false
-			for _, a := range *absent {
-				a.left.settle(p)
-			}
-		}
-		if now = time.Now(); !first {
-			l.lastHandover.Store(now.UnixMilli())
-		}
-		if l.FinishClaim(w, given, now.UnixMilli()) {
-			return now.UnixMilli(), true
-		}
+		l.outsiders[node] = time.Now().Add(wire.MaxMessageAge)
+	}
+	if slices.ContainsFunc(l.absences(), func(a absence) bool { return a.node == node && !a.cutOff }) {
+		l.requireTakeover() // the node has restarted since the last one
 	}
 }
 
-// requestLeadership asks all other owners for the lead of slots, and reports whether all have given it, and whether none
-// has had it. Those that cannot be reached do not count.
-func (p *Participant) requestLeadership(r *ring.Ring, m *Message) (all, first bool) {
-	type answer struct {
-		node         string
-		given, never bool
+func (l *leaderState) absences() []absence {
+	if all := l.absent.Load(); all != nil {
+		return *all
 	}
-	open := p.leading.rivals(p.router.Self(), r, m.Slots)
-	answers := make(chan answer, len(open))
-	all, first = true, true
-	for _, node := range open {
-		own := *m
-		go func() {
-			a, err := p.Call(node, &own)
-			answers <- answer{node, p.isGranted(node, a, err), err == nil && a.State == stateNeverLed}
-		}()
-	}
-	tick := time.NewTicker(route.PollInterval)
-	defer tick.Stop()
-	for len(open) > 0 {
-		select {
-		case a := <-answers:
-			open = slices.DeleteFunc(open, func(o string) bool { return o == a.node })
-			all, first = all && a.given, first && a.never
-		case <-tick.C:
-			open = slices.DeleteFunc(open, func(o string) bool {
-				gone := !p.peers.Up(o)
-				if first = first && !gone; gone {
-					p.leading.markAbsent(o, 0)
-				}
-				return gone
-			})
-		}
-	}
-	return all, first
+	return nil
 }
 
-// isGranted reports whether a node's answer lets this one lead.
-func (p *Participant) isGranted(node string, a Response, err error) bool {
-	switch code := route.CodeOf(err); {
-	case err == nil:
-		return a.State == locktable.Granted || a.State == stateNeverLed
-	case code == wire.CodeUnknownKind: // it is of the previous release
-	case code != 0:
-		time.Sleep(route.PollInterval)
-		return false
-	case errors.Is(err, peer.ErrTimeout):
-		p.leading.markAbsent(node, route.LongOutage)
-	default:
-		p.leading.markAbsent(node, 0)
-	}
-	return true
+// isPaused reports whether a node has timed out so recently that it is not asked.
+func (l *leaderState) isPaused(node string) bool {
+	return slices.ContainsFunc(l.absences(), func(a absence) bool { return a.node == node && time.Now().Before(a.until) })
 }
 
-// markAbsent notes that a node could not be asked, and is not to be asked for so long.
+// markAbsent records that a rival could not be asked, and is not to be asked during pause. A new
+// absence requires a takeover.
 func (l *leaderState) markAbsent(node string, pause time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var all []absence
-	if old := l.absent.Load(); old != nil {
-		all = slices.Clone(*old)
-	}
+	all := slices.Clone(l.absences())
 	at := slices.IndexFunc(all, func(a absence) bool { return a.node == node })
-	if at < 0 {
-		at, all = len(all), append(all, absence{node: node, left: &leftovers{over: make(chan struct{})}})
+	isNew := at < 0
+	if isNew {
+		at, all = len(all), append(all, absence{node: node})
 	}
 	all[at].until = time.Now().Add(pause)
 	l.absent.Store(&all)
+	if isNew {
+		l.requireTakeover()
+	}
 }
 
-// grantLeadership answers another node that asks for the lead of slots: once it has it, or after a while that it has to wait.
-func (p *Participant) grantLeadership(node string, m *Message, from route.Answerer) {
-	say := func(state locktable.State) { from.Reply((&Response{State: state}).append(nil, &m.Exec)) }
-	drop := p.leading.Request(leadership.Candidate{Node: node, Since: int64(m.Mark)}, m.Slots, time.Now().UnixMilli(), func() {
-		if p.leading.HasLed(m.Slots) || p.replica.Uptime() < wire.MaxMessageAge { // it may have, before its start
-			say(locktable.Granted)
-		} else {
-			say(stateNeverLed)
+// markCutOff sets the cutOff of an absent node.
+func (l *leaderState) markCutOff(node string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	all := slices.Clone(l.absences())
+	if at := slices.IndexFunc(all, func(a absence) bool { return a.node == node }); at >= 0 {
+		all[at].cutOff = true
+		l.absent.Store(&all)
+	}
+}
+
+// appendNew appends those of more that nodes does not contain.
+func appendNew(nodes []string, more ...string) []string {
+	for _, node := range more {
+		if !slices.Contains(nodes, node) {
+			nodes = append(nodes, node)
 		}
-	})
-	time.AfterFunc(leadershipWait, func() {
-		if drop() {
-			say(locktable.Waiting)
-		}
-	})
-}
-
-// leadLockedSlots has this node lead the slots of a transaction's turn alone, until the turn ends, and reports whether it does.
-func (p *Participant) leadLockedSlots(l *lockHolder, slots []uint16) bool {
-	r := p.router.Ring()
-	if r == nil {
-		return false
 	}
-	// A slot may come twice, with a step that is repeated. Then it is counted twice, and ended twice.
-	slots = slices.DeleteFunc(slices.Clone(slots), func(slot uint16) bool { return !slices.Contains(r.Lookup(slot).Owners, p.router.Self()) })
-	if len(slots) == 0 {
-		return true
-	}
-	since, ok := p.leadSlots(r, slots, leadershipWait)
-	if ok {
-		l.ledSlots, l.LeaderSince = append(l.ledSlots, slots...), max(l.LeaderSince, since)
-	}
-	return ok
+	return nodes
 }
-
-// AcquireLeadership implements [quorum.Leadership].
-func (p *Participant) AcquireLeadership(r *ring.Ring, slots []uint16) (since int64, ok bool) {
-	return p.leadSlots(r, slots, leadershipTimeout)
-}
-
-// ReleaseLeadership implements [quorum.Leadership].
-func (p *Participant) ReleaseLeadership(slots []uint16) { p.leading.Exit(slots) }
-
-// LeaderChanged implements [quorum.Leadership].
-func (p *Participant) LeaderChanged(since int64) bool {
-	return time.Now().UnixMilli()-min(since, p.leading.lastHandover.Load()) < wire.MaxMessageAge.Milliseconds()
-}
-
-// Connects returns how often Met was called.
-func (p *Participant) Connects() int64 { return p.leading.connects.Load() }

@@ -57,6 +57,7 @@ type lockHolder struct {
 	resolving    bool // the lease has expired, and this node is looking for the commit record
 	ending       bool // the commit or the abort has begun
 	abortPending bool // it aborts as soon as the prepare has returned
+	abortInDoubt bool // the inDoubt of that abort
 
 	ledSlots []uint16 // the slots whose leadership is held until the transaction ends
 	refusal  string   // the error for others who want its slots; "": they wait
@@ -102,7 +103,7 @@ func (p *Participant) lockSlots(m *Message) (*lockHolder, locktable.State) {
 	defer t.mu.Unlock()
 	l := t.holders[m.ID]
 	switch {
-	case l != nil && l.ending:
+	case l != nil && (l.ending || l.resolving):
 		return nil, locktable.Lost
 	case l != nil && l.preparing:
 		return nil, locktable.Waiting // a duplicate, or a poll by callWithCommands
@@ -136,7 +137,11 @@ func (t *lockState) refusalFor(m *Message) string {
 func (p *Participant) renewLease(id wire.TxnID, refusal string) locktable.State {
 	p.locks.mu.Lock()
 	defer p.locks.mu.Unlock()
-	if l := p.locks.holders[id]; l != nil && !l.ending && refusal != "" && l.refusal != refusal {
+	l := p.locks.holders[id]
+	if l != nil && l.resolving {
+		return locktable.Lost
+	}
+	if l != nil && !l.ending && refusal != "" && l.refusal != refusal {
 		p.locks.setRefusal(l, refusal)
 		p.locks.jobs.Go(func() { l.Abort(command.Fault(refusal)) })
 	}
@@ -158,7 +163,7 @@ func (p *Participant) expireLeases() {
 			t.table.Release(id)
 		} else if !l.preparing && !l.resolving && !l.ending {
 			l.resolving = true
-			t.jobs.Go(func() { p.resolveInDoubt(id) })
+			t.jobs.Go(func() { p.resolveInDoubt(id, l) })
 		}
 	}
 }

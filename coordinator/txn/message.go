@@ -25,6 +25,7 @@ type Message struct {
 	Timeout time.Duration
 	args    [][]byte
 	Refusal string // MsgRenew: the error for others who want the locks; "": they wait
+	subject string // msgIsRunning: the node in question
 }
 
 // MessageKind says what a Message asks for.
@@ -40,7 +41,11 @@ const (
 	MsgAbort                         // discard the prepared writes, and unlock
 	msgFindRecord                    // return the writes in the transaction's commit record, if there is one
 	msgRecover                       // complete the transactions of all commit records
-	msgLead                          // grant the sender the leadership of the slots
+	msgLeadV3                        // as msgLead, but the response names no rivals
+	// From versionTakeover on:
+	msgLead      // grant the sender the leadership of the slots
+	msgIsRunning // answer Waiting if there is a connection to the subject
+	msgBarrier   // finish the commits in flight, and apply all received writes
 	messageKinds
 )
 
@@ -54,19 +59,24 @@ const StateRefused = StateFailed + 1
 // stateNeverLed grants leadership, and says that the granting node has never led the slots.
 const stateNeverLed = StateRefused + 1
 
+// stateHasLed grants leadership in response to msgLead. To msgLeadV3 that response is Granted.
+const stateHasLed = stateNeverLed + 1
+
 // Response is a participant's answer to a Message.
 type Response struct {
 	State  locktable.State
 	Reason string           // of StateFailed and StateRefused
 	Writes []wire.KeyedCell // what the message's commands have written
+	rivals []string         // of a granted msgLead: the nodes that may lead the slots
 }
 
 // The encoding of wire.KindTxn:
 //
 //	request   id 16, kind 1, mark uvarint, n uvarint, n × slot 2, then
-//	          MsgRenew: the refusal; other kinds: a frame of commands, if there are any
+//	          MsgRenew: the refusal; msgIsRunning: the subject; else: a frame of commands, if any
 //	response  state 1, then
-//	          Granted: the replies as bytes, and the writes as in KindApply; else: the reason
+//	          Granted: the replies as bytes, and the writes as in KindApply;
+//	          stateHasLed, stateNeverLed: each rival as bytes; else: the reason
 var errBadMessage = errors.New("malformed transaction message")
 
 // Append appends the encoded message to dst.
@@ -76,8 +86,11 @@ func (m *Message) Append(dst []byte) []byte {
 	for _, slot := range m.Slots {
 		dst = binary.LittleEndian.AppendUint16(dst, slot)
 	}
-	if m.Kind == MsgRenew {
+	switch m.Kind {
+	case MsgRenew:
 		return append(dst, m.Refusal...)
+	case msgIsRunning:
+		return append(dst, m.subject...)
 	}
 	if len(m.Exec.Commands) > 0 {
 		all := make([]int32, len(m.Exec.Commands))
@@ -105,8 +118,11 @@ func decodeMessage(b []byte) (*Message, error) {
 	if d.Bad {
 		return nil, errBadMessage
 	}
-	if m.Kind == MsgRenew {
+	switch m.Kind {
+	case MsgRenew:
 		m.Refusal, d.Rest = string(d.Rest), nil
+	case msgIsRunning:
+		m.subject, d.Rest = string(d.Rest), nil
 	}
 	if len(d.Rest) == 0 {
 		return m, nil
@@ -118,6 +134,9 @@ func decodeMessage(b []byte) (*Message, error) {
 
 func (a *Response) append(dst []byte, x *forward.Exec) []byte {
 	if dst = append(dst, byte(a.State)); a.State != locktable.Granted {
+		for _, node := range a.rivals {
+			dst = append(binary.AppendUvarint(dst, uint64(len(node))), node...)
+		}
 		return append(dst, a.Reason...)
 	}
 	var replies []byte
@@ -131,7 +150,17 @@ func (a *Response) append(dst []byte, x *forward.Exec) []byte {
 // decodeResponse decodes a response, and fills in the replies of x's commands.
 func decodeResponse(b []byte, x *forward.Exec) (a Response, err error) {
 	d := codec.Read(b)
-	if a.State = locktable.State(d.Byte()); a.State != locktable.Granted {
+	switch a.State = locktable.State(d.Byte()); a.State {
+	case locktable.Granted:
+	case stateHasLed, stateNeverLed:
+		for len(d.Rest) > 0 && !d.Bad {
+			a.rivals = append(a.rivals, string(d.Bytes()))
+		}
+		if d.Bad {
+			return Response{}, errBadMessage
+		}
+		return a, nil
+	default:
 		a.Reason = string(d.Rest)
 		return a, nil
 	}

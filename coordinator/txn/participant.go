@@ -35,6 +35,7 @@ type Participant struct {
 
 	locks   lockState
 	leading leaderState
+	commits quorum.InFlight // those that this node coordinates or resolves; a barrier waits for them
 
 	// recoverNow asks runRecovery for a round of recovery. runRecovery closes the channel that it
 	// receives when the round is over.
@@ -46,6 +47,7 @@ type Participant struct {
 func NewParticipant(opts Options, router *route.Router, quorums *quorum.Quorums, forwarder *forward.Forwarder, r *replica.Replica) *Participant {
 	p := &Participant{opts: opts, log: opts.Logger, router: router, quorums: quorums, forwarder: forwarder, peers: router.Peers(), replica: r}
 	p.recoverNow, p.recoveryStopped = make(chan chan struct{}), make(chan struct{})
+	p.commits.Init()
 	return p
 }
 
@@ -60,6 +62,17 @@ func (p *Participant) Run(ctx context.Context) {
 
 // Go runs job in the background. Run waits for it before it returns.
 func (p *Participant) Go(job func()) { p.locks.jobs.Go(job) }
+
+// spawn is Go for a job that may begin during shutdown, or after it.
+func (p *Participant) spawn(job func()) {
+	p.locks.mu.Lock()
+	defer p.locks.mu.Unlock()
+	if p.locks.closed {
+		go job()
+	} else {
+		p.locks.jobs.Go(job)
+	}
+}
 
 // AnyLocked implements [quorum.SlotLocks].
 func (p *Participant) AnyLocked() bool { return p.locks.held.Load() > 0 }
@@ -77,7 +90,7 @@ func (p *Participant) WriteRefusal(slot uint16) error {
 func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.Answerer) {
 	t := &p.locks
 	m, err := decodeMessage(body)
-	if err == nil && !stale && m.Kind == msgLead { // also during shutdown, so that others can take over
+	if err == nil && !stale && (m.Kind == msgLead || m.Kind == msgLeadV3) { // also during shutdown, so that others can take over
 		p.grantLeadership(node, m, from)
 		return
 	}
@@ -119,6 +132,11 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 		return Response{Writes: p.localRecord(m.ID)}
 	case msgRecover:
 		p.recoverLocal()
+		return a
+	case msgIsRunning:
+		return p.answerIsRunning(m.subject)
+	case msgBarrier:
+		p.awaitCommits(m.Mark)
 		return a
 	}
 	if refusal := p.locks.refusalFor(m); refusal != "" {

@@ -68,10 +68,10 @@ func (p *Participant) endPrepare(id wire.TxnID, l *lockHolder) {
 	p.locks.mu.Lock()
 	l.preparing = false
 	p.locks.table.Acquire(id, nil, true, time.Now().Add(LockLease), nil)
-	abort := l.abortPending
+	abort, inDoubt := l.abortPending, l.abortInDoubt
 	p.locks.mu.Unlock()
 	if abort {
-		p.abortPrepared(id, false)
+		p.abortPrepared(id, inDoubt)
 	}
 }
 
@@ -90,6 +90,7 @@ func (p *Participant) CommitPrepared(id wire.TxnID, sum uint64, done func(Respon
 		return
 	}
 	l.ending = true
+	p.leading.lastCommit.Store(time.Now().UnixMilli())
 	copying := l.refusal == string(ErrCopying) // storing a large copy takes a while
 	if !copying {
 		t.setRefusal(l, "")
@@ -145,7 +146,7 @@ func (p *Participant) abortPrepared(id wire.TxnID, inDoubt bool) {
 	case l.ending:
 		l = nil
 	case l.preparing: // the prepare may not have reached the replica yet
-		l.abortPending, l = true, nil
+		l.abortPending, l.abortInDoubt, l = true, l.abortInDoubt || inDoubt, nil
 	default:
 		l.ending = true
 	}

@@ -14,47 +14,9 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// allOK reports whether all commands were answered with OK.
-func allOK(x *forward.Exec) bool {
-	return !slices.ContainsFunc(x.Commands, func(cmd forward.Command) bool { return cmd.Err != nil || string(cmd.Reply) != "+OK\r\n" })
-}
-
-// StoreWrites stores a committed transaction's cells as ordinary writes, each on w owners or
-// their fallbacks, and reports whether all succeeded. It is idempotent.
-func (p *Participant) StoreWrites(ctx context.Context, cells []wire.KeyedCell, w int) bool {
-	parts := make([]command.Request, len(cells))
-	for i := range cells {
-		parts[i] = command.StoreCellRequest(&cells[i])
-	}
-	return p.RunInternal(ctx, parts, forward.Command{Class: command.Blind, Together: true}, w)
-}
-
-// RunInternal routes and runs internal commands, and reports whether all answered OK. like is
-// the template for everything but their arguments.
-func (p *Participant) RunInternal(ctx context.Context, commands []command.Request, like forward.Command, w int) bool {
-	groups := map[string][]forward.Command{}
-	for _, req := range commands {
-		like.Key = wire.Key{Slot: ring.Slot(req.Args[1]), DB: req.DB, Key: req.Args[1]}
-		like.Slot, like.DB, like.Args = like.Key.Slot, req.DB, req.Args
-		node, err := p.router.Route(like.Slot, like.Class)
-		if err != nil {
-			return false
-		}
-		groups[node] = append(groups[node], like)
-	}
-	for node, some := range groups {
-		x := forward.Exec{Proto: command.RESP2, W: w, Commands: some}
-		if node == "" {
-			p.forwarder.RunLocal(ctx, quorum.Request{Limits: forward.LocalLimits(time.Now(), p.router.Timeout())}, &x)
-		} else {
-			p.forwarder.Forward(ctx, node, &x)
-		}
-		if !allOK(&x) {
-			return false
-		}
-	}
-	return true
-}
+// This file recovers in-doubt transactions, whose coordinator has failed. A participant whose lease
+// has expired looks for the commit record, and commits or aborts (resolveInDoubt). A node that
+// holds a commit record for too long stores the writes itself (recoverRecord).
 
 // runRecovery recovers stale commit records, periodically and on request, until ctx ends.
 func (p *Participant) runRecovery(ctx context.Context) {
@@ -100,7 +62,7 @@ func (p *Participant) recoverRecord(ctx context.Context, id wire.TxnID) {
 	switch {
 	case err != nil:
 		p.log.Error("deleting a damaged commit record: other nodes have copies", "err", err)
-		(&RecordCopies{p: p, record: &r}).Delete()
+		(&RecordCopies{p: p, id: id}).Delete()
 	case len(r.Cells) > 0: // else it was deleted just now
 		if copies := p.rereplicateRecord(&r); copies.HasQuorum() && p.StoreWrites(ctx, r.Cells, 0) {
 			copies.Delete()
@@ -129,7 +91,7 @@ func (p *Participant) recoverLocal() {
 // waits for at most recoverTimeout. A node calls it before it serves clients, who could
 // otherwise see half of a transaction, and before it takes over another node's slots.
 func (p *Participant) Recover() {
-	p.broadcast(&Message{Kind: msgRecover}, recoverTimeout, func(Response) bool { return false })
+	p.broadcast(&Message{Kind: msgRecover, Timeout: recoverTimeout}, func(Response) bool { return true })
 }
 
 // localRecord returns the writes in a transaction's commit record, if this node has it.
@@ -144,40 +106,79 @@ func (p *Participant) localRecord(id wire.TxnID) []wire.KeyedCell {
 // findRecord returns the writes in a transaction's commit record, if any reachable member has
 // it.
 func (p *Participant) findRecord(id wire.TxnID) (cells []wire.KeyedCell) {
-	p.broadcast(&Message{ID: id, Kind: msgFindRecord}, p.router.Timeout(), func(a Response) bool {
+	p.broadcast(&Message{ID: id, Kind: msgFindRecord}, func(a Response) bool {
 		cells = a.Writes
-		return len(cells) > 0
+		return len(cells) == 0
 	})
 	return cells
 }
 
-// resolveInDoubt ends a transaction whose lease has expired. If there is a commit record, this
-// node commits before it releases the locks. Otherwise it aborts.
-func (p *Participant) resolveInDoubt(id wire.TxnID) {
-	if p.isCommitted(id) {
-		p.CommitPrepared(id, 0, func(Response) {})
+// resolveInDoubt ends the transaction l, whose lease has expired. If there is a commit record, this
+// node commits before it releases the locks, and replicates its share of the writes in the
+// coordinator's place. Otherwise it aborts.
+func (p *Participant) resolveInDoubt(id wire.TxnID, l *lockHolder) {
+	if len(l.writes) == 0 || !p.isCommitted(id, l.writes) {
+		p.abortPrepared(id, true) // an unreachable node may have the record
+		return
 	}
-	p.abortPrepared(id, true) // an unreachable node may have the record
+	defer p.commits.Begin().End()
+	p.CommitPrepared(id, 0, func(Response) {})
+	p.StoreWrites(context.Background(), l.writes, 0) // if this fails, the record's holders try again
 }
 
-// isCommitted reports whether a commit record holds the transaction's prepared writes, and is
+// isCommitted reports whether a transaction's commit record contains the prepared writes, and is
 // stored on W nodes. Until then no part of the transaction may become visible.
-func (p *Participant) isCommitted(id wire.TxnID) bool {
-	t := &p.locks
-	t.mu.Lock()
-	l := t.holders[id]
-	t.mu.Unlock()
-	if l == nil || len(l.writes) == 0 {
-		return false
-	}
-	r, in := &wire.CommitRecord{ID: id, Cells: p.findRecord(id)}, map[string]bool{}
+func (p *Participant) isCommitted(id wire.TxnID, prepared []wire.KeyedCell) bool {
+	r, recorded := &wire.CommitRecord{ID: id, Cells: p.findRecord(id)}, map[string]bool{}
 	for i := range r.Cells {
-		in[string(wire.AppendApply(nil, r.Cells[i:i+1]))] = true
+		recorded[string(wire.AppendApply(nil, r.Cells[i:i+1]))] = true
 	}
-	for i := range l.writes {
-		if !in[string(wire.AppendApply(nil, l.writes[i:i+1]))] {
+	for i := range prepared {
+		if !recorded[string(wire.AppendApply(nil, prepared[i:i+1]))] {
 			return false
 		}
 	}
 	return p.rereplicateRecord(r).HasQuorum()
+}
+
+// StoreWrites stores a committed transaction's cells as ordinary writes, each on w owners or
+// their fallbacks, and reports whether all succeeded. It is idempotent.
+func (p *Participant) StoreWrites(ctx context.Context, cells []wire.KeyedCell, w int) bool {
+	parts := make([]command.Request, len(cells))
+	for i := range cells {
+		parts[i] = command.StoreCellRequest(&cells[i])
+	}
+	return p.RunInternal(ctx, parts, forward.Command{Class: command.Blind, Together: true}, w)
+}
+
+// RunInternal routes and runs internal commands, and reports whether all answered OK. like is
+// the template for everything but their arguments.
+func (p *Participant) RunInternal(ctx context.Context, commands []command.Request, like forward.Command, w int) bool {
+	groups := map[string][]forward.Command{}
+	for _, req := range commands {
+		like.Key = wire.Key{Slot: ring.Slot(req.Args[1]), DB: req.DB, Key: req.Args[1]}
+		like.Slot, like.DB, like.Args = like.Key.Slot, req.DB, req.Args
+		node, err := p.router.Route(like.Slot, like.Class)
+		if err != nil {
+			return false
+		}
+		groups[node] = append(groups[node], like)
+	}
+	for node, some := range groups {
+		x := forward.Exec{Proto: command.RESP2, W: w, Commands: some}
+		if node == "" {
+			p.forwarder.RunLocal(ctx, quorum.Request{Limits: forward.LocalLimits(time.Now(), p.router.Timeout())}, &x)
+		} else {
+			p.forwarder.Forward(ctx, node, &x)
+		}
+		if !allOK(&x) {
+			return false
+		}
+	}
+	return true
+}
+
+// allOK reports whether all commands were answered with OK.
+func allOK(x *forward.Exec) bool {
+	return !slices.ContainsFunc(x.Commands, func(cmd forward.Command) bool { return cmd.Err != nil || string(cmd.Reply) != "+OK\r\n" })
 }
