@@ -142,7 +142,7 @@ func TestHurryOnFullDisk(t *testing.T) {
 		go func() { ended <- s.Run(ctx) }()
 		time.Sleep(time.Minute)
 		stop()
-		s.Hurry()
+		s.StopWaitingForSpace()
 		select {
 		case <-ended:
 		case <-time.After(time.Minute):

@@ -149,9 +149,9 @@ func (s *Store) raiseIncarnation(by uint32) (version.Actor, error) {
 	return next, nil
 }
 
-// Birth returns a text that distinguishes the data directory from its copies; "" if the file
+// Fingerprint returns a text that distinguishes the data directory from its copies; "" if the file
 // system cannot. It may also change without a copy, as when the directory gets another owner.
-func (s *Store) Birth() string {
+func (s *Store) Fingerprint() string {
 	info, err := s.fs.Stat(s.fs.PathJoin(s.dir, formatFile))
 	if err != nil {
 		return ""

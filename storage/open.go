@@ -192,7 +192,7 @@ func (s *Store) pebbleOptions(o Options, cache *pebble.Cache, lock *pebble.Lock)
 // openReadOnly opens a directory for which openLocked had no space; full is openLocked's error.
 func openReadOnly(o Options, lock *pebble.Lock, full error) (_ *Store, err error) {
 	copied, err := readMarker(o.FS, o.Dir, copiedFile)
-	if err != nil || copied != nil || o.Renew { // a copy must not act as its original
+	if err != nil || copied != nil || o.NewActor { // a copy must not act as its original
 		return nil, errors.Join(full, err)
 	}
 	s, err := newReadOnlyStore(o, lock)

@@ -52,8 +52,8 @@ type Options struct {
 	// (vacuum.go); 0: only when enough else is written, or the disk is full.
 	Reclaim time.Duration
 
-	// Renew gives the directory a new actor, which an old copy needs: see Store.Copied.
-	Renew bool
+	// NewActor gives the directory a new actor, which an old copy needs: see Store.Copied.
+	NewActor bool
 
 	Durability   Durability
 	MinFreeBytes uint64 // below it batches are refused; 0: only when a write fails

@@ -14,7 +14,7 @@ func TestBirth(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		b := s.Birth()
+		b := s.Fingerprint()
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
 		}

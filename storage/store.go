@@ -45,7 +45,7 @@ type Store struct {
 	raising     chan struct{} // a semaphore, held while an incarnation is being written
 	legacyInc   uint32        // the last incarnation that wrote rows without high-water marks
 	fresh       bool
-	newActor    bool // Options.Renew
+	newActor    bool // Options.NewActor
 	copied      bool
 	readOnly    bool // the disk was full: see openReadOnly
 
@@ -65,7 +65,7 @@ type Store struct {
 
 // newStore returns a store that is not open yet.
 func newStore(o Options) *Store {
-	s := &Store{dir: o.Dir, fs: o.FS, logger: o.Logger, durability: o.Durability, newActor: o.Renew, reclaimAfter: o.Reclaim}
+	s := &Store{dir: o.Dir, fs: o.FS, logger: o.Logger, durability: o.Durability, newActor: o.NewActor, reclaimAfter: o.Reclaim}
 	s.fault.dir, s.fault.logger, s.fault.onFatal = o.Dir, o.Logger, o.OnFatal
 	s.files = inventory.New(o.FS, o.Dir, isVital)
 	s.fault.files = s.files
@@ -105,9 +105,9 @@ func (s *Store) Close() error {
 	return nil
 }
 
-// Hurry ends the wait of writes on a full disk, as Close does. They fail, and with them the
+// StopWaitingForSpace ends the wait of writes on a full disk, as Close does. They fail, and with them the
 // store.
-func (s *Store) Hurry() { s.guard.noWait.Store(true) }
+func (s *Store) StopWaitingForSpace() { s.guard.noWait.Store(true) }
 
 // Run syncs batches that were applied without a sync, watches the free space, and verifies that
 // the files are still there, once a second, until ctx is done or the store closed (nil), or the

@@ -81,7 +81,7 @@ func (n *Node) openStore(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	o.Renew = startup.Stale
+	o.NewActor = startup.Stale
 	if n.store, err = storage.Open(o); err != nil {
 		return err
 	}

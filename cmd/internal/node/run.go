@@ -90,7 +90,7 @@ func (n *Node) saveLateWrites(why error) {
 
 // stop ends all parts. why is the error that ends the node, nil if it was told to stop.
 func (n *Node) stop(s *stack, why error) error {
-	defer time.AfterFunc(abandonAfter, n.store.Hurry).Stop() // writes that wait for space on a full disk would block the stop
+	defer time.AfterFunc(abandonAfter, n.store.StopWaitingForSpace).Stop() // writes that wait for space on a full disk would block the stop
 	stopped := s.stop()
 	open := n.ports
 	open.HTTP = nil // the HTTP server closes it later

@@ -103,7 +103,7 @@ func NewFence(o Options, startup Startup) (*Fence, error) {
 	if o.Store.Copied() || o.Store.Fresh() {
 		r.Starts = nil // those starts belong to another actor
 	}
-	place := o.Addr + " " + o.Store.Birth()
+	place := o.Addr + " " + o.Store.Fingerprint()
 	s := &Fence{opt: o, before: r, moved: place != r.Location, insist: startup.insist, lock: make(chan struct{}, 1)}
 	s.record = fencing.Record{Location: place, Starts: r.Starts.With(startup.start)}
 	s.now.Store(&knowledge{book: book, claimed: map[uint64]time.Time{}, confirms: map[uint64]bool{}, rivals: map[uint64]rival{}})
