@@ -254,10 +254,10 @@ func checkSpace(fsys vfs.FS, dir string, n int64) error {
 // View is a data directory that is open for inspection only.
 type View struct{ s *Store }
 
-// Look opens the data directory o.Dir read-only, and calls look with it, unless there is no
+// Inspect opens the data directory o.Dir read-only, and calls look with it, unless there is no
 // data yet. It fails with the errors of Open, so a caller that opens the directory afterwards
 // may ignore them.
-func Look(o Options, look func(View) error) error {
+func Inspect(o Options, look func(View) error) error {
 	o, err := o.withDefaults()
 	if err != nil {
 		return err

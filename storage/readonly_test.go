@@ -45,7 +45,7 @@ func TestLookChangesNothing(t *testing.T) {
 		}
 		before := files(t, fsys, "d")
 		looked := false
-		err = Look(Options{Dir: "d", FS: fsys}, func(v View) error {
+		err = Inspect(Options{Dir: "d", FS: fsys}, func(v View) error {
 			looked = true
 			value, err := v.GetMeta("k")
 			if a, e := v.Actor(); err != nil || e != nil || string(value) != "v" || a != actor {
@@ -83,7 +83,7 @@ func TestLookChangesNothing(t *testing.T) {
 // A directory that does not exist, or is empty, has nothing to look at, and is not made.
 func TestLookAtNothing(t *testing.T) {
 	mem := vfs.NewMem()
-	if err := Look(Options{Dir: "d", FS: mem}, func(View) error { t.Error("looked"); return nil }); err != nil {
+	if err := Inspect(Options{Dir: "d", FS: mem}, func(View) error { t.Error("looked"); return nil }); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := mem.Stat("d"); err == nil {

@@ -16,7 +16,7 @@ import (
 func starts(t *testing.T, fs vfs.FS, dir string) fencing.History {
 	t.Helper()
 	var r fencing.Record
-	err := storage.Look(storage.Options{Dir: dir, FS: fs}, func(v storage.View) error {
+	err := storage.Inspect(storage.Options{Dir: dir, FS: fs}, func(v storage.View) error {
 		b, err := v.GetMeta("node/starts")
 		if err != nil {
 			return err

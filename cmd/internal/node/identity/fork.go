@@ -16,7 +16,7 @@ func Fork(dir, word string) (cluster uint64, err error) {
 		return 0, fmt.Errorf("there is no data directory %s", dir) // Open would create it
 	}
 	o, member := storage.Options{Dir: dir}, false
-	err = storage.Look(o, func(v storage.View) error {
+	err = storage.Inspect(o, func(v storage.View) error {
 		h, err := gossip.StoredHistory(v)
 		member = h.Cluster() != 0
 		return err

@@ -65,7 +65,7 @@ type dirState struct {
 func CheckStartup(ctx context.Context, o CheckOptions) (Startup, error) {
 	s := Startup{start: newStart()}
 	var dir dirState
-	err := storage.Look(o.Storage, func(v storage.View) (err error) {
+	err := storage.Inspect(o.Storage, func(v storage.View) (err error) {
 		dir, err = readDirState(v)
 		return err
 	})
