@@ -102,7 +102,7 @@ func bytesOf(rows []incomingRow) (n int) {
 func (ig *ingester) decodeRows(p *wire.Rows) ([]incomingRow, error) {
 	out := make([]incomingRow, len(p.List))
 	for i, s := range p.List {
-		value, err := storage.Unseal(s.Row, s.Sealed)
+		value, err := storage.VerifyChecksum(s.Row, s.Sealed)
 		slot, cell, err := storage.DecodeRow(s.Row, value, err)
 		if err != nil {
 			return nil, fmt.Errorf("%w: a row that was handed over: %w", wire.ErrMalformed, err)
@@ -178,7 +178,7 @@ func (ig *ingester) mergeRows(rows []incomingRow, read time.Time) error {
 func (ig *ingester) mergeBatch(rows []incomingRow, read time.Time) error {
 	b := &ApplyBatch{Read: read, Cells: make([]wire.KeyedCell, len(rows))}
 	for i := range rows {
-		value, err := storage.Unseal(rows[i].Row, rows[i].Sealed)
+		value, err := storage.VerifyChecksum(rows[i].Row, rows[i].Sealed)
 		if b.Cells[i], err = scan.DecodeRow(rows[i].Row, value, err, false, 0); err != nil {
 			return err
 		}

@@ -66,9 +66,9 @@ func AppendSealed(dst, row, value []byte) []byte {
 	return dst[:len(dst)+n]
 }
 
-// Unseal verifies what [AppendSealed] has made for a cell's row, and returns the value, which
+// VerifyChecksum verifies what [AppendSealed] has made for a cell's row, and returns the value, which
 // aliases sealed. If the checksum is wrong, the error is a *DamagedRowError.
-func Unseal(row, sealed []byte) ([]byte, error) {
+func VerifyChecksum(row, sealed []byte) ([]byte, error) {
 	value, m, err := decodeValue(row, sealed)
 	if err == nil && (m != Minted{} || !IsCellRow(row)) {
 		err = DamagedRow(row, len(sealed), "it is not in the transfer format")
