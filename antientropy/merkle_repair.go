@@ -59,7 +59,7 @@ func (r *repairer) repair(ctx context.Context, keys []wire.Key) (sure bool, err 
 		keys = keys[:0:0]
 		plan := repairPlan{local: r.local}
 		for i := range answers {
-			if answers[i].Status == wire.Later {
+			if answers[i].Status == wire.Deferred {
 				keys = append(keys, asks[i].Key)
 				continue
 			}
@@ -85,7 +85,7 @@ func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Ask, cells []*version
 		}
 		ask := wire.Ask{Key: k, Digest: c.Digest(), Exchange: true}
 		if c.IsLarge() {
-			ask.Seen = c.Settled()
+			ask.Observed = c.Settled()
 		}
 		asks, cells = append(asks, ask), append(cells, c)
 	}
@@ -130,7 +130,7 @@ func (p *repairPlan) add(k wire.Key, mine *version.Cell, theirs wire.Answer) (er
 	case theirs.Status == wire.Same || theirs.Status == wire.Absent && mine == nil:
 		p.same = true
 		return nil
-	case theirs.Status == wire.Writes:
+	case theirs.Status == wire.Delta:
 		p.addWrites(k, mine, theirs)
 		return nil
 	case mine.IsLarge() && mine.Size() >= wire.MinPagedBytes:
@@ -157,14 +157,14 @@ func (p *repairPlan) add(k wire.Key, mine *version.Cell, theirs wire.Answer) (er
 // addWrites plans the repair of a large collection for which the peer has sent only the writes
 // that this node lacks.
 func (p *repairPlan) addWrites(k wire.Key, mine *version.Cell, theirs wire.Answer) {
-	if theirs.Seen == nil {
+	if theirs.Observed == nil {
 		p.pull = append(p.pull, k)
 		return
 	}
 	if theirs.Cell != nil {
 		p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: theirs.Cell})
 	}
-	switch writes, _, ok := p.local.MissingWrites(k, theirs.Seen); {
+	switch writes, _, ok := p.local.MissingWrites(k, theirs.Observed); {
 	case !ok:
 		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: mine})
 	case writes != nil:

@@ -350,7 +350,7 @@ func (p *pending) countGarbage(b *storage.Batch) {
 	b.Resizes(fields, fieldBytes(p.stored), fieldBytes(p.cell))
 	switch {
 	case !p.stored.IsLarge():
-	case !p.cell.IsLarge() || p.cell.Rows != p.stored.Rows: // one range deletion takes them all
+	case !p.cell.IsLarge() || p.cell.RowSet != p.stored.RowSet: // one range deletion takes them all
 		b.Replaces(fields, fieldBytes(p.stored))
 	case p.changes != nil && p.changes.RemovedElements > 0: // the rows of elements are not loaded, so their sizes are estimated
 		v, _ := p.stored.View(0)

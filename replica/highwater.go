@@ -46,7 +46,7 @@ func highWaterDot(store *storage.Store, m storage.Minted) version.Dot {
 
 // highestCounter returns the highest counter of a, for dots or increments, that the row shows.
 func (p *pending) highestCounter(a version.Actor) uint64 {
-	high := max(p.cell.Highest(a), p.cell.Counted(a))
+	high := max(p.cell.Highest(a), p.cell.IncrementCount(a))
 	if p.highWater.Incarnation == a.Inc {
 		high = max(high, p.highWater.Counter)
 	}
@@ -72,7 +72,7 @@ func inferHighWater(store *storage.Store, row []byte, c *version.Cell) storage.M
 // incrementsOf returns the count in a's contribution to the cell's counter.
 func incrementsOf(c *version.Cell, a version.Actor) uint64 {
 	if c != nil {
-		for _, t := range c.Totals {
+		for _, t := range c.Contributions {
 			if t.Actor == a {
 				return t.Count
 			}

@@ -178,10 +178,10 @@ func TestOldContextsHeal(t *testing.T) {
 	f := newForeign(7, 0)
 	f.cell = old
 	f.put(t, "another's")
-	if x := g.Seen(k, f.cell); len(x.Past[0].Extra)+len(x.Past[1].Extra) < 90 {
+	if x := g.ReadContext(k, f.cell); len(x.Past[0].Extra)+len(x.Past[1].Extra) < 90 {
 		t.Errorf("a reader has seen more than this node holds, which fills gaps all the same: %v", x.Past)
 	}
-	x := g.Seen(k, old)
+	x := g.ReadContext(k, old)
 	u := put(k, "merged")
 	changeOf(u).Context, u.Owner = &x, true
 	if _, err := g.update(u); err != nil {

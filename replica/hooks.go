@@ -152,8 +152,8 @@ func updates(works []work) iter.Seq[*Update] {
 // Next returns the cell after the change.
 func (tx *Tx) Next() *version.Cell { return tx.u.Next }
 
-// Tell has an event reported when the change is stored.
-func (tx *Tx) Tell(e wire.Event) {
+// Emit has an event reported when the change is stored.
+func (tx *Tx) Emit(e wire.Event) {
 	e.Key.Key = bytes.Clone(e.Key.Key)
 	tx.u.Events = append(tx.u.Events, e)
 }

@@ -59,7 +59,7 @@ func (g *group) loaderFor(p *pending, head *version.Cell) *collection.Loader {
 
 // changesTo returns the group's changes to the row set of head, or nil.
 func (p *pending) changesTo(head *version.Cell) *collection.Changes {
-	if c := p.changes; c != nil && head.IsLarge() && c.RowSet == head.Rows {
+	if c := p.changes; c != nil && head.IsLarge() && c.RowSet == head.RowSet {
 		return c
 	}
 	return nil
@@ -99,7 +99,7 @@ func (g *group) loadWhole(key cache.Key, slot uint16, head *version.Cell) (*vers
 
 // loadForMerge returns a pending head with the fields that a merge with c needs.
 func (g *group) loadForMerge(key cache.Key, slot uint16, head, c *version.Cell) (*version.Cell, error) {
-	fields, all := head.Names(c)
+	fields, all := head.FieldsToMerge(c)
 	if all {
 		return g.loadWhole(key, slot, head)
 	}
@@ -134,7 +134,7 @@ func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.C
 		return err
 	case next.IsLarge():
 		if p.changesTo(next) == nil {
-			g.addChanges(p, &collection.Changes{Row: p.key.Row, Slot: p.slot, RowSet: next.Rows})
+			g.addChanges(p, &collection.Changes{Row: p.key.Row, Slot: p.slot, RowSet: next.RowSet})
 		}
 		stream := g.r.indexes.BeginStreamWrite(key.Row, next)
 		if err := g.setFields(p.changes, stream, was, next); err != nil {
@@ -190,7 +190,7 @@ func (g *group) setFields(c *collection.Changes, stream *collection.StreamWrite,
 	fields := next.Unload()
 	g.pending = slices.Grow(g.pending, len(fields))
 	for i := range fields {
-		f, key := &fields[i], g.r.fieldKey(c.Row, next.Rows, &fields[i])
+		f, key := &fields[i], g.r.fieldKey(c.Row, next.RowSet, &fields[i])
 		if key.Uncached {
 			g.setElement(c, key, was, f)
 			continue
@@ -218,7 +218,7 @@ func (g *group) setElement(c *collection.Changes, key cache.Key, was *version.Ce
 	if p == nil {
 		var known *version.Field
 		if was.IsLarge() {
-			known = was.Has(f)
+			known = was.LookupField(f)
 		}
 		if known.SameLive(f) {
 			return
@@ -262,10 +262,10 @@ func (g *group) retireRowSet(p *pending, next *version.Cell) {
 		from, to := storage.AllFieldRows(p.key.Row)
 		g.orphans = append(g.orphans, [2][]byte{from, to})
 	}
-	if p.owner == nil && p.cell.IsLarge() && !(next.IsLarge() && next.Rows == p.cell.Rows) {
-		from, to := storage.RowsBeside(p.key.Row, p.cell.Rows)
+	if p.owner == nil && p.cell.IsLarge() && !(next.IsLarge() && next.RowSet == p.cell.RowSet) {
+		from, to := storage.RowsBeside(p.key.Row, p.cell.RowSet)
 		g.retired = append(g.retired, [2][]byte{from, to})
-		g.r.rowSets.Retire(p.cell.Rows)
+		g.r.rowSets.Retire(p.cell.RowSet)
 		g.r.indexes.ForgetStream(p.key.Row)
 		if g.r.damage.InFields(p.key.Row) {
 			g.r.damage.Forget(string(p.key.Row))

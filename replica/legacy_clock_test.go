@@ -86,7 +86,7 @@ func TestClocksAfterManyStops(t *testing.T) {
 			if pairs := len(c.Versions[0].Clock()); pairs != 3*stops {
 				t.Errorf("%d actors have written %s", pairs, k.Key)
 			}
-			row, _ := c.Cut(2)
+			row, _ := c.Split(2)
 			if k.Key[0] == 'l' {
 				var err error
 				if row, err = n.GetProjection(k, version.Projection{Head: true}); err != nil || !row.IsLarge() {

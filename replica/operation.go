@@ -145,7 +145,7 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 		Actor:       g.actor,
 		HighWater:   highWaterDot(r.store, p.highWater),
 		Floor:       max(r.store.Floor(p.slot), g.floors[p.slot]),
-		Whole:       u.Owner,
+		FillGaps:    u.Owner,
 		Time:        cmp.Or(at, r.clock.Now()),
 		Now:         g.now,
 		ClockMax:    r.clockMax,
@@ -155,7 +155,7 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 	case Put:
 		next, u.Delta, u.Dot, err = cell.Put(m, version.Write{Value: change.Value, Expiry: change.Expiry, Context: change.Context})
 	case Delete:
-		next, u.Delta, u.Dot, err = cell.Put(m, version.Write{Tombstone: true, Context: change.Context, Numbers: change.Numbers})
+		next, u.Delta, u.Dot, err = cell.Put(m, version.Write{Tombstone: true, Context: change.Context, CounterFields: change.CounterFields})
 	case Incr:
 		next, u.Delta, u.Number, err = cell.Increment(m, change.By)
 		u.Dot = version.Dot{Actor: g.actor, Counter: incrementsOf(next, g.actor)}

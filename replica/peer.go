@@ -113,17 +113,17 @@ func (r forPeers) AnswerQuery(q wire.Ask, stripped, onlyCached bool) (a wire.Ans
 	case !cell.IsLarge():
 		return answerWith(cell), true, nil
 	}
-	if q.Seen != nil {
-		if writes, now, ok := r.MissingWrites(q.Key, q.Seen); ok {
-			return wire.Answer{Status: wire.Writes, Cell: writes, Seen: now.Settled()}, true, nil
+	if q.Observed != nil {
+		if writes, now, ok := r.MissingWrites(q.Key, q.Observed); ok {
+			return wire.Answer{Status: wire.Delta, Cell: writes, Observed: now.Settled()}, true, nil
 		}
 	}
 	switch {
-	case (q.Exchange || q.Runs) && cell.Size() >= wire.MinPagedBytes:
-		if q.Runs && !q.IsBehind(cell) {
+	case (q.Exchange || q.ForCommand) && cell.Size() >= wire.MinPagedBytes:
+		if q.ForCommand && !q.IsBehind(cell) {
 			return wire.Answer{Status: wire.Diverged}, true, nil
 		}
-		return wire.Answer{Status: wire.Writes}, true, nil
+		return wire.Answer{Status: wire.Delta}, true, nil
 	case onlyCached:
 		return wire.Answer{}, false, nil
 	case len(q.Names) > 0 && cell.HasFields():
@@ -131,7 +131,7 @@ func (r forPeers) AnswerQuery(q wire.Ask, stripped, onlyCached bool) (a wire.Ans
 		if err != nil || !cell.IsLarge() {
 			return answerWith(cell), true, err
 		}
-		return wire.Answer{Status: wire.Writes, Cell: cell.FieldDelta(fields), Seen: cell.Settled()}, true, nil
+		return wire.Answer{Status: wire.Delta, Cell: cell.FieldDelta(fields), Observed: cell.Settled()}, true, nil
 	}
 	cell, err = r.collections.Whole(q.Key)
 	return answerWith(cell), true, err

@@ -144,11 +144,11 @@ func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
 	g := t.group
 	_, p := g.findPending(k.row)
 	if p != nil {
-		if !p.stored.IsLarge() || !p.cell.IsLarge() || p.cell.Rows != p.stored.Rows {
+		if !p.stored.IsLarge() || !p.cell.IsLarge() || p.cell.RowSet != p.stored.RowSet {
 			return p, nil
 		}
 		now, err := g.r.getCurrent(k.row)
-		if err != nil || now.IsLarge() && now.Rows == p.stored.Rows && now.Digest() == p.stored.Digest() {
+		if err != nil || now.IsLarge() && now.RowSet == p.stored.RowSet && now.Digest() == p.stored.Digest() {
 			return p, err
 		}
 		g.forgetKey(k.row.Row)

@@ -79,7 +79,7 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 		return err // it is here already
 	}
 	t.theirs = page.Head
-	for rows := page.Rows; ; {
+	for rows := page.RowSet; ; {
 		t.page = page
 		if err := t.mergePage(); err != nil || !page.More {
 			return err
@@ -87,7 +87,7 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 		if page, err = fetchPage(ctx, rows, page.After()); err != nil {
 			return err
 		}
-		if page.Rows != rows {
+		if page.RowSet != rows {
 			return ErrNotLarge
 		}
 	}
@@ -157,7 +157,7 @@ func (t *pull) run(g *group, _ int) error {
 		return err
 	}
 	head := p.cell
-	if !head.IsLarge() || head.Rows != t.rowSet {
+	if !head.IsLarge() || head.RowSet != t.rowSet {
 		return ErrReplaced
 	}
 	theirs, s := t.nextFields()
@@ -208,17 +208,17 @@ func (t *pull) begin(g *group) error {
 		return ErrGenerations
 	default:
 		var fields []version.Field
-		head, fields = head.Cut(g.r.rowSets.Next(p.stored))
+		head, fields = head.Split(g.r.rowSets.Next(p.stored))
 		err = g.writeCollection(t.row, t.key.Slot, nil, head.With(fields))
 	}
-	t.rowSet = head.Rows
+	t.rowSet = head.RowSet
 	return err
 }
 
 // filterLate returns what is to be merged of a cell that comes to a head, which has been given the fields that the cell names.
 func (p *puller) filterLate(row []byte, head, c *version.Cell) *version.Cell {
 	t := p.current.Load()
-	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.IsLarge() || head.Rows != t.rowSet {
+	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.IsLarge() || head.RowSet != t.rowSet {
 		return c
 	}
 	return head.FilterLate(c, t.theirs, t.last)

@@ -78,7 +78,7 @@ func (r *Replica) Digest(k wire.Key) (digest uint64, dots version.DotSet, known 
 func (r *Replica) HasIncrements(k wire.Key) bool {
 	var buf [128]byte
 	row, _ := r.cache.PeekContent(r.cache.Key(storage.AppendRow(buf[:0], k.Slot, k.DB, k.Key)))
-	return row.Cell != nil && len(row.Cell.Totals) > 0
+	return row.Cell != nil && len(row.Cell.Contributions) > 0
 }
 
 // PendingHints returns for how many owners this replica keeps a hint of the cell.
@@ -110,11 +110,11 @@ func (r *Replica) MissingWrites(k wire.Key, observed version.DotSet) (delta, now
 // the reader has missed, and cost nothing. Many gaps come from rows without a high-water mark.
 const maxGaps = 8
 
-// Seen returns the causal context of a reader that has read c as the whole cell of k. This node must
+// ReadContext returns the causal context of a reader that has read c as the whole cell of k. This node must
 // be a present owner of the slot. If c is also what this replica holds, the gaps in this node's own
 // counters are not missed writes (see Update.Owner), so Seen fills them if there are many. DPUT uses
 // the context as its clock, so the gaps then disappear from the cell too.
-func (r *Replica) Seen(k wire.Key, c *version.Cell) version.Context {
+func (r *Replica) ReadContext(k wire.Key, c *version.Cell) version.Context {
 	x := c.Context()
 	if !slices.ContainsFunc(x.Past, func(p version.Pair) bool { return len(p.Extra) > maxGaps }) {
 		return x
@@ -134,7 +134,7 @@ func (r *Replica) fillGaps(k wire.Key, c *version.Cell, x version.Context) versi
 	if own.Cell.Digest() != c.Digest() {
 		return x
 	}
-	return x.Whole(highWaterDot(r.store, own.HighWater))
+	return x.FillGaps(highWaterDot(r.store, own.HighWater))
 }
 
 // get returns this replica's own cell or head if o is nil, and otherwise the hint for o.
@@ -305,7 +305,7 @@ func (r *Replica) prefetchFields(row cache.Key, fields []version.Field) {
 	if head, ok := r.cache.PeekContent(row); ok && head.Cell.IsLarge() {
 		for i := range fields {
 			if !fields[i].IsElement() { // the cache does not keep elements
-				r.prefetch(r.fieldKey(row.Row, head.Cell.Rows, &fields[i]))
+				r.prefetch(r.fieldKey(row.Row, head.Cell.RowSet, &fields[i]))
 			}
 		}
 	}
@@ -321,7 +321,7 @@ func (r *Replica) mergeNeedsStore(row cache.Key, c *version.Cell) bool {
 		if f.IsElement() {
 			return false // the cache does not keep elements
 		}
-		ok, _, _ := r.cache.Peek(r.fieldKey(row.Row, head.Cell.Rows, &f))
+		ok, _, _ := r.cache.Peek(r.fieldKey(row.Row, head.Cell.RowSet, &f))
 		return !ok
 	})
 }
@@ -334,7 +334,7 @@ func fieldsToPrefetch(head, c *version.Cell) []version.Field {
 	if !head.IsLarge() || len(c.Fields) < maxBlindPrefetch {
 		return c.Fields
 	}
-	fields, all := head.Names(c)
+	fields, all := head.FieldsToMerge(c)
 	if all {
 		return nil // one walk reads them all
 	}

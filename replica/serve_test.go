@@ -156,7 +156,7 @@ func TestServeLater(t *testing.T) {
 		var later []wire.Ask
 		for i, a := range g.read(t, asks, false) {
 			switch {
-			case a.Status == wire.Later:
+			case a.Status == wire.Deferred:
 				later = append(later, asks[i])
 			case a.Status != wire.Found || len(a.Cell.Versions[0].Value) != len(value):
 				t.Fatalf("round %d: %v", rounds, a.Status)

@@ -39,7 +39,7 @@ type staged struct {
 }
 
 func needsStaging(c *version.Cell) bool {
-	return c.NumFields() >= stagedFields && !c.Writes && c.CanSplit()
+	return c.NumFields() >= stagedFields && !c.IsDelta && c.CanSplit()
 }
 
 // AnyStaged reports whether replicas stage one of the cells. Storing such a cell takes seconds, but

@@ -129,9 +129,9 @@ func (b *commitBatch) shareApplied(w *work) {
 	}
 }
 
-// Abort has the updates of others fail that wait for the turn, and those that come before its end. err says why. If it is
+// RejectWaiters has the updates of others fail that wait for the turn, and those that come before its end. err says why. If it is
 // nil, they wait again.
-func (t *Txn) Abort(err error) {
+func (t *Txn) RejectWaiters(err error) {
 	if err == nil {
 		t.rejection.Store(nil)
 		return
@@ -146,8 +146,8 @@ func (t *Txn) Abort(err error) {
 	}
 }
 
-// Holds reports whether the turn still keeps others back. If not, End does not wait, unless the turn is lost.
-func (t *Txn) Holds() bool {
+// HoldsLocks reports whether the turn still keeps others back. If not, End does not wait, unless the turn is lost.
+func (t *Txn) HoldsLocks() bool {
 	for i := range t.lanes {
 		if t.lanes[i].holdsLocks.Load() {
 			return true

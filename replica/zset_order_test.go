@@ -49,7 +49,7 @@ func (g *rig) checkOrders() {
 				}
 			}
 		}
-		if !head.IsLarge() || !bytes.Equal(name, collection.RowPrefix(cell, head.Rows)) {
+		if !head.IsLarge() || !bytes.Equal(name, collection.RowPrefix(cell, head.RowSet)) {
 			return true, nil // it belongs to no head
 		}
 		f, err := collection.DecodeField(row, value, nil)
@@ -368,13 +368,13 @@ func TestOrderIsMended(t *testing.T) {
 	}
 	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
 	some := version.Among{From: version.Bound{Score: 3}, To: version.Bound{Score: 9}}
-	from, to := some.Places(version.Member{})
+	from, to := some.Positions(version.Member{})
 	b := mine.store.NewBatch()
-	b.DeleteRange(storage.AppendFieldRow(nil, row, head.Rows, from), storage.AppendFieldRow(nil, row, head.Rows, to))
+	b.DeleteRange(storage.AppendFieldRow(nil, row, head.RowSet, from), storage.AppendFieldRow(nil, row, head.RowSet, to))
 	if err := mine.store.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	mine.indexes.Ranks().Forget(collection.OrderPrefix(row, head.Rows)) // it holds them in memory
+	mine.indexes.Ranks().Forget(collection.OrderPrefix(row, head.RowSet)) // it holds them in memory
 	if _, err := mine.GetProjection(k, ask.Projection); !errors.Is(err, storage.ErrDamaged) {
 		t.Fatalf("members are missing, and a reader gets %v", err)
 	}

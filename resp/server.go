@@ -49,7 +49,7 @@ func New(o Options) (*Server, error) {
 		Hub: pubsub.NewHub(o.Cluster),
 	}}
 	s.Tracker = tracking.New(tracking.Options{
-		Client: s.Clients.Cache, Clients: s.Clients.Caches, Subscribe: o.Feed.Begin,
+		Client: s.Clients.Cache, Clients: s.Clients.Caches, Subscribe: o.Feed.Subscribe,
 		MaxKeys: func() int { return int(s.Settings().TrackedKeys) },
 	})
 	s.outboxes = output.Options{Counters: &s.Counters, Limits: func() output.Limits {

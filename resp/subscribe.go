@@ -20,7 +20,7 @@ func subscribe(kind output.ChannelKind) func(*batch, [][]byte) any {
 		o.HoldPushes()
 		for _, name := range args[1:] {
 			if b.s.Hub.Subscribe(b.ss.Subscriber(), kind, string(name)) && pubsub.MatchesEvents(kind, string(name)) {
-				b.s.Feed.Begin(wire.Subscription{Events: b.s.Hub.WantedEvents(b.s.Settings().Events)})
+				b.s.Feed.Subscribe(wire.Subscription{Events: b.s.Hub.WantedEvents(b.s.Settings().Events)})
 			}
 			confirmSubscription(b, "subscribe", name, kind)
 		}

@@ -218,7 +218,7 @@ func (c *Call) ReadSnapshot(s *replica.Snapshot, proto int) {
 		cell, c.Err = s.Whole()
 	default:
 		call := c.detached()
-		reply.plan = func() (Sequence, error) { return call.ChunkHandler(Snapshot{v.From(s), s}, call) }
+		reply.plan = func() (Sequence, error) { return call.ChunkHandler(Snapshot{v.WithSource(s), s}, call) }
 		return
 	}
 	c.Chunked = nil

@@ -105,8 +105,8 @@ func (s *MultiKey) publishEvents(c *Call) {
 type eventSink interface {
 	// Next returns the cell after the change.
 	Next() *version.Cell
-	// Tell queues an event, which is published once the change is stored.
-	Tell(wire.Event)
+	// Emit queues an event, which is published once the change is stored.
+	Emit(wire.Event)
 }
 
 // publishEvents queues in to the events for the command's change to its n-th key.
@@ -121,7 +121,7 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 			class = eventGeneric
 		}
 		if class&wanted != 0 && name != "" {
-			to.Tell(wire.Event{Class: class, Name: name, Key: key})
+			to.Emit(wire.Event{Class: class, Name: name, Key: key})
 		}
 	}
 	name, class := c.eventName(n), c.eventClass

@@ -184,7 +184,7 @@ func (tx *Tx) deleteSeen(seen *version.Context, numbers [][]byte) Reply {
 	deletion := replica.Change{Kind: replica.Delete, Context: seen, Time: seen.Past.Latest() + 1}
 	if len(numbers) > 0 {
 		var err error
-		if deletion.Numbers, err = version.DecodeCell(bytes.Clone(numbers[0])); err != nil {
+		if deletion.CounterFields, err = version.DecodeCell(bytes.Clone(numbers[0])); err != nil {
 			return tx.Fail(err)
 		}
 	}

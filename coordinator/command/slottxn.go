@@ -23,7 +23,7 @@ const ErrChanged = Fault("ERR a watched key has changed: nothing was done to the
 // watchState is what WATCH remembers of a key: a digest of its writes, and whether it exists,
 // so that expiry counts as a change.
 func (tx *Tx) watchState() []byte {
-	b := binary.BigEndian.AppendUint64(nil, tx.cell.Mark())
+	b := binary.BigEndian.AppendUint64(nil, tx.cell.Fingerprint())
 	if tx.Exists() {
 		return append(b, 1)
 	}

@@ -94,12 +94,12 @@ const quietMillis = 1000
 func (it *readItem) request(here bool, recent int64) wire.Ask {
 	a := wire.Ask{Key: it.key, Digest: it.local.Digest()}
 	if it.local.IsLarge() || it.local.IsCollection() && it.local.WrittenAfter(recent) {
-		a.Seen = it.local.Settled()
+		a.Observed = it.local.Settled()
 	}
 	if !here || it.diverged {
 		a.Names = it.projection.Names
 	} else {
-		a.Runs = it.local.IsCollection() || len(it.projection.Names) > 0
+		a.ForCommand = it.local.IsCollection() || len(it.projection.Names) > 0
 	}
 	return a
 }
@@ -168,16 +168,16 @@ func (d *readDriver) parseAnswer(g *readGroup, l *readLeg) (err error) {
 		it, a := &d.items[g.items[at]], d.answers[i]
 		if a.Status == wire.Diverged || a.IsAhead() && (!l.owner || d.q.router.Health(l.Node) <= route.Degraded) {
 			// That node cannot run the command instead. It is asked for what the command needs, if that can be said.
-			it.diverged, d.encoded.group, a.Status = true, -1, wire.Later
+			it.diverged, d.encoded.group, a.Status = true, -1, wire.Deferred
 			if len(it.projection.Names) == 0 && !it.projection.IsWhole() && (it.local.IsLarge() || !it.projection.Lazy) {
 				a.Status = wire.Same
 			}
 		}
 		switch {
-		case a.Status == wire.Later:
+		case a.Status == wire.Deferred:
 			later = append(later, at)
 			continue
-		case a.Status == wire.Same || a.Status == wire.Absent && it.local == nil || a.Cell == nil && a.Seen != nil:
+		case a.Status == wire.Same || a.Status == wire.Absent && it.local == nil || a.Cell == nil && a.Observed != nil:
 			l.got[at] = wire.Answer{Status: wire.Same}
 		default:
 			l.got[at], l.same = a, false

@@ -55,7 +55,7 @@ func (d *writeDriver) awaitedOrigin(owners []string, need int) uint64 {
 // next SET of the key may run at any owner, and replaces the increments only if that owner knows that there
 // are some.
 func (d *writeDriver) awaitCounters(g *writeGroup, cells []wire.KeyedCell) {
-	if g.tally.need < 2 || !slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return kc.Cell.BeginsToCount() }) {
+	if g.tally.need < 2 || !slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return kc.Cell.HasFirstIncrement() }) {
 		return
 	}
 	for pos := range g.legs {

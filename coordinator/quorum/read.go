@@ -477,7 +477,7 @@ func (d *readDriver) queueRepairs(g *readGroup, it *readItem, at int) {
 	for _, l := range g.answers {
 		held := it.local
 		switch status := l.got[at].Status; {
-		case !l.owner, status == wire.Writes: // what it lacks is found by the exchange
+		case !l.owner, status == wire.Delta: // what it lacks is found by the exchange
 			continue
 		case status != wire.Same:
 			held = l.got[at].Cell

@@ -143,7 +143,7 @@ func (p *Participant) renewLease(id wire.TxnID, refusal string) locktable.State 
 	}
 	if l != nil && !l.ending && refusal != "" && l.refusal != refusal {
 		p.locks.setRefusal(l, refusal)
-		p.locks.jobs.Go(func() { l.Abort(command.Fault(refusal)) })
+		p.locks.jobs.Go(func() { l.RejectWaiters(command.Fault(refusal)) })
 	}
 	return p.locks.table.Acquire(id, nil, true, time.Now().Add(LockLease), nil)
 }

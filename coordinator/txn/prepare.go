@@ -103,10 +103,10 @@ func (p *Participant) CommitPrepared(id wire.TxnID, sum uint64, done func(Respon
 		t.jobs.Done()
 	}
 	if !copying {
-		l.Abort(nil) // waiting is worthwhile again
+		l.RejectWaiters(nil) // waiting is worthwhile again
 	}
 	l.Commit(func() {
-		if l.Holds() {
+		if l.HoldsLocks() {
 			t.jobs.Go(func() { p.unlockSlots(id, l, false) })
 		} else {
 			p.unlockSlots(id, l, false)

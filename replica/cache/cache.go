@@ -331,7 +331,7 @@ const (
 func costOf(k Key, cell *version.Cell) int64 {
 	cost := entryBytes + len(k.Row)
 	if cell != nil {
-		cost += len(cell.Bytes()) + totalBytes*len(cell.Totals)
+		cost += len(cell.Bytes()) + totalBytes*len(cell.Contributions)
 		for i := range cell.Versions {
 			v := &cell.Versions[i]
 			cost += versionBytes + pairBytes*(len(v.Past)+len(v.Seen))

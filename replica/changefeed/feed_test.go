@@ -138,7 +138,7 @@ func TestFollow(t *testing.T) {
 			t.Errorf("without followers a writer waits for %v", took)
 		}
 		a.set(func() { a.wants.Changes = true })
-		a.Begin(a.wants)
+		a.Subscribe(a.wants)
 		b.store("k")
 		a.store("own")
 		a.hears(t, "changes", "k", "own")
@@ -179,7 +179,7 @@ func TestOnlyNewsLost(t *testing.T) {
 		defer stop()
 		a, b := net.nodes["a"], net.nodes["b"]
 		a.set(func() { a.wants.Changes = true })
-		a.Begin(a.wants)
+		a.Subscribe(a.wants)
 		b.removeSubscribers(func(*subscriber) bool { return true }) // as if an answer had been lost
 		time.Sleep(heartbeat)
 		synctest.Wait()
@@ -195,7 +195,7 @@ func TestEventsAfterLateAnswer(t *testing.T) {
 		defer stop()
 		a, b := net.nodes["a"], net.nodes["b"]
 		a.set(func() { a.wants = wire.Subscription{Changes: true, Events: 1} })
-		a.Begin(a.wants)
+		a.Subscribe(a.wants)
 		a.set(func() { net.lost["a"] = true })
 		b.store("k")
 		a.set(func() { net.lost["a"] = false })

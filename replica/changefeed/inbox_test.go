@@ -20,7 +20,7 @@ func following(t *testing.T, prepare func(c *node), test func(t *testing.T, a, b
 			prepare(net.nodes["c"])
 		}
 		d.set(func() { d.wants.Changes = true })
-		d.Begin(d.wants)
+		d.Subscribe(d.wants)
 		test(t, net.nodes["a"], net.nodes["b"], net.nodes["c"], d)
 	})
 }

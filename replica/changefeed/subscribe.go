@@ -81,9 +81,9 @@ func New(o Options) *Feed {
 	return f
 }
 
-// Begin returns when this node hears of all that is wanted, on all nodes that can be reached. It is called when Wants already
+// Subscribe returns when this node hears of all that is wanted, on all nodes that can be reached. It is called when Wants already
 // says so: before a client reads what it may cache, and before a subscriber is told that it has subscribed.
-func (f *Feed) Begin(wanted wire.Subscription) {
+func (f *Feed) Subscribe(wanted wire.Subscription) {
 	if f.isSubscribed(wanted) {
 		return
 	}

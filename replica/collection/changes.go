@@ -45,7 +45,7 @@ type fieldWrite struct {
 // Split returns the changes that store a whole cell as a head and a new row set.
 func Split(row []byte, slot uint16, rowSet uint32, whole *version.Cell) *Changes {
 	c := &Changes{Row: row, Slot: slot, RowSet: rowSet}
-	c.splitHead, c.split = whole.Cut(rowSet)
+	c.splitHead, c.split = whole.Split(rowSet)
 	c.splitHead = c.withFirstPosition(c.splitHead)
 	return c
 }

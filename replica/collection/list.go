@@ -39,7 +39,7 @@ func (l *Loader) loadElements(p *version.Projection) (*version.Cell, error) {
 func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []version.Field, err error) {
 	index, state := &l.Indexes.ranks, l.Stored.Digest()
 	from, to := elementRows(l.Row, l.Head)
-	name, n := RowPrefix(l.Row, l.Head.Rows), l.Head.NumElements()
+	name, n := RowPrefix(l.Row, l.Head.RowSet), l.Head.NumElements()
 	skip, skipBack := s.At, n-s.At-s.N
 	switch {
 	case !isFarFromEnds(l.Head, s) || l.Head.HasInvisibleRows():
@@ -94,7 +94,7 @@ func (r *Reader) WarmRanks(k wire.Key, head *version.Cell, p version.Projection)
 	if !slices.ContainsFunc(head.Elements(p), func(s version.Interval) bool { return isFarFromEnds(head, s) }) {
 		return
 	}
-	if row := rowOf(k); !head.HasRanks(p) && !head.IsSortedSet() && !r.Indexes.ranks.Tracks(RowPrefix(row, head.Rows)) {
+	if row := rowOf(k); !head.HasRanks(p) && !head.IsSortedSet() && !r.Indexes.ranks.Tracks(RowPrefix(row, head.RowSet)) {
 		_, _ = r.query(row, head, &p) // the lane meets and reports the same error
 	}
 }
@@ -115,7 +115,7 @@ func visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, b
 		if err != nil {
 			return false, err
 		}
-		switch _, ok := head.Shown(&f); {
+		switch _, ok := head.VisibleValue(&f); {
 		case !ok:
 			return true, nil
 		case skipped < skip:
@@ -131,7 +131,7 @@ func visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, b
 // elementRows returns the range of rows that holds the visible elements of a list or stream.
 func elementRows(row []byte, head *version.Cell) (from, to []byte) {
 	from, to = head.VisiblePositions()
-	return storage.AppendFieldRow(nil, row, head.Rows, from), storage.AppendFieldRow(nil, row, head.Rows, to)
+	return storage.AppendFieldRow(nil, row, head.RowSet, from), storage.AppendFieldRow(nil, row, head.RowSet, to)
 }
 
 // FillEnds returns the head of a list or stream with n elements in each end cache that was empty.
@@ -239,7 +239,7 @@ func (s *valueSearch) visitRow(row, value []byte, damaged error) (more bool, err
 		if err != nil {
 			return false, err
 		}
-		visible, ok := s.head.Shown(&f)
+		visible, ok := s.head.VisibleValue(&f)
 		switch {
 		case !ok:
 			return true, nil

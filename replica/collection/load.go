@@ -123,13 +123,13 @@ func (l *Loader) Whole() (*version.Cell, error) {
 }
 
 func (l *Loader) allFields() ([]version.Field, error) {
-	from, to := storage.FieldRows(l.Row, l.Head.Rows)
+	from, to := storage.FieldRows(l.Row, l.Head.RowSet)
 	return l.FieldsIn(from, to, 0)
 }
 
 // IntactFields returns all fields but those whose rows are damaged.
 func (l *Loader) IntactFields() (fields []version.Field, err error) {
-	from, to := storage.FieldRows(l.Row, l.Head.Rows)
+	from, to := storage.FieldRows(l.Row, l.Head.RowSet)
 	err = l.walk(from, to, false, func(row, value []byte, damaged error) (bool, error) {
 		if f, err := DecodeField(row, value, damaged); err == nil {
 			fields = append(fields, f)
@@ -175,7 +175,7 @@ func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found 
 			run, n := l.elementRun(wanted[i:])
 			found, i, mayWalk = append(found, run...), i+n-1, false
 		default:
-			cell, err := l.Rows.Field(l.Row, l.Head.Rows, f)
+			cell, err := l.Rows.Field(l.Row, l.Head.RowSet, f)
 			if err == nil {
 				err = budget.spend(len(cell.Bytes()))
 			}
@@ -195,10 +195,10 @@ func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found 
 func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
 	for ; ; p.Count *= 4 {
 		found, err := l.page(p.Kind, p.From, p.Count)
-		if err != nil || len(found) < p.Count || p.Shown == 0 {
+		if err != nil || len(found) < p.Count || p.MinVisible == 0 {
 			return found, err
 		}
-		if v, _ := l.Head.With(found).View(l.Now); v.Kind != p.Kind || v.Loaded().Len() >= min(p.Shown, v.Len()) {
+		if v, _ := l.Head.With(found).View(l.Now); v.Kind != p.Kind || v.Loaded().Len() >= min(p.MinVisible, v.Len()) {
 			return found, nil
 		}
 	}
@@ -207,7 +207,7 @@ func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
 // page returns count fields from a cursor on, wrapping around at the end. The result is sorted.
 func (l *Loader) page(kind version.Kind, cursor uint64, count int) ([]version.Field, error) {
 	start := l.rowAt(version.AppendStart(nil, kind, cursor&version.LastCursor))
-	_, end := storage.FieldRows(l.Row, l.Head.Rows)
+	_, end := storage.FieldRows(l.Row, l.Head.RowSet)
 	found, err := l.FieldsIn(start, end, count)
 	if left := count - len(found); err == nil && left > 0 {
 		var wrapped []version.Field
@@ -231,7 +231,7 @@ func (l *Loader) walk(from, to []byte, back bool, fn storage.Visit) error {
 
 // rowAt returns the row of a position.
 func (l *Loader) rowAt(position []byte) []byte {
-	return storage.AppendFieldRow(nil, l.Row, l.Head.Rows, position)
+	return storage.AppendFieldRow(nil, l.Row, l.Head.RowSet, position)
 }
 
 // walksFar reports whether a query walks any distance when the rank index cannot help.

@@ -32,7 +32,7 @@ func OrderRow(row []byte, head, member *version.Cell) []byte {
 	if position == nil {
 		return nil
 	}
-	return storage.AppendFieldRow(nil, row, head.Rows, position)
+	return storage.AppendFieldRow(nil, row, head.RowSet, position)
 }
 
 // orderMove adds or removes an order row.
@@ -61,7 +61,7 @@ func (c *Changes) MoveMember(next, was, now *version.Cell) {
 func (c *Changes) ApplyMoves(prev, next *version.Cell, stored Rows) *version.Cell {
 	moves := c.moves
 	c.moves = c.moves[:0]
-	sameRows := prev.IsLarge() && prev.Rows == next.Rows
+	sameRows := prev.IsLarge() && prev.RowSet == next.RowSet
 	newGeneration := sameRows && !prev.SameGeneration(next) // no earlier member is visible any more
 	if len(moves) == 0 && !newGeneration {
 		return next
@@ -234,7 +234,7 @@ func (o *orderCheck) beginCollection(fieldRow []byte) error {
 		return err
 	}
 	o.row, o.prefix = row, bytes.Clone(fieldRow[:storage.FieldRowPrefix(row)])
-	if err == nil && head.IsSortedSet() && bytes.Equal(o.prefix, RowPrefix(row, head.Rows)) {
+	if err == nil && head.IsSortedSet() && bytes.Equal(o.prefix, RowPrefix(row, head.RowSet)) {
 		o.head = head
 	}
 	return nil

@@ -78,7 +78,7 @@ func (l *Loader) listRanker() overlay.Ranker {
 	prefix := RowPrefix(c.Row, c.RowSet)
 	var base overlay.Ranker = emptyRanker{}
 	if !c.IsNew() {
-		if !stored.IsLarge() || stored.Rows != c.RowSet || stored.Kind() != version.List || stored.HasInvisibleRows() {
+		if !stored.IsLarge() || stored.RowSet != c.RowSet || stored.Kind() != version.List || stored.HasInvisibleRows() {
 			return nil
 		}
 		if !index.Tracks(prefix) {
@@ -104,5 +104,5 @@ func (o *scoreOrder) ranker() overlay.Ranker {
 
 // hasStoredOrder reports whether stored order rows still count underneath o.Changes.
 func (o *scoreOrder) hasStoredOrder() bool {
-	return !o.Changes.orderCleared && o.Stored.IsLarge() && o.Stored.Rows == o.Head.Rows
+	return !o.Changes.orderCleared && o.Stored.IsLarge() && o.Stored.RowSet == o.Head.RowSet
 }

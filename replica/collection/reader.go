@@ -157,7 +157,7 @@ func (r *Reader) loadLive(row []byte, head *version.Cell, p *version.Projection,
 		if err != nil || !now.IsLarge() {
 			return now, err
 		}
-		if now.Rows == head.Rows {
+		if now.RowSet == head.RowSet {
 			return head.With(found), nil
 		}
 		head = now

@@ -80,7 +80,7 @@ func (s *Snapshot) recordError(err error) {
 
 // Has implements [version.Source].
 func (s *Snapshot) Has(f *version.Field) *version.Field {
-	f, err := fieldOf(s.l.Rows.Field(s.l.Row, s.l.Head.Rows, f))
+	f, err := fieldOf(s.l.Rows.Field(s.l.Row, s.l.Head.RowSet, f))
 	s.recordError(err)
 	return f
 }
@@ -128,7 +128,7 @@ func (s *Snapshot) Elements(at int) iter.Seq[[]byte] {
 		}
 		_, end := s.l.Head.VisiblePositions()
 		s.Walk(first[0].Name, end, false, func(f *version.Field) bool {
-			value, visible := s.l.Head.Shown(f)
+			value, visible := s.l.Head.VisibleValue(f)
 			return !visible || yield(value)
 		})
 	}
@@ -162,7 +162,7 @@ func (s *Snapshot) MembersAmong(a *version.Among) iter.Seq[version.Member] {
 
 // walkMembers yields the members in a range. Bounds that are names take the score of like.
 func (s *Snapshot) walkMembers(a *version.Among, like version.Member, yield func(version.Member) bool) {
-	from, to := a.Places(like)
+	from, to := a.Positions(like)
 	skip, found := a.Skip, 0
 	s.recordError(s.order(s.walkPaged).walkPositions(from, to, a.Back, func(position []byte) bool {
 		if skip > 0 {

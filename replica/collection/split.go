@@ -54,7 +54,7 @@ func (n *RowSets) Retire(rowSet uint32) {
 // Next returns a number for a key whose present cell is now.
 func (n *RowSets) Next(now *version.Cell) uint32 {
 	for {
-		if rowSet := n.last.Add(1) + 1; rowSet > 1 && rowSet+1 > rowSet && (!now.IsLarge() || now.Rows != rowSet) {
+		if rowSet := n.last.Add(1) + 1; rowSet > 1 && rowSet+1 > rowSet && (!now.IsLarge() || now.RowSet != rowSet) {
 			return rowSet
 		}
 	}

@@ -31,7 +31,7 @@ var _ version.IndexSource = (*dryRun)(nil)
 func (l *Loader) loadByDryRun(p *version.Projection) (*version.Cell, error) {
 	d := &dryRun{Loader: l, rows: budgetOf(p).meter(l.walk)}
 	if v, ok := l.Head.View(l.Now); ok {
-		p.DryRun(v.From(d))
+		p.DryRun(v.WithSource(d))
 	}
 	if d.err != nil {
 		return nil, d.err
@@ -53,7 +53,7 @@ func (d *dryRun) Has(f *version.Field) *version.Field {
 	case !d.mayReadRows():
 		return nil
 	}
-	f, d.err = fieldOf(d.Rows.Field(d.Row, d.Head.Rows, f))
+	f, d.err = fieldOf(d.Rows.Field(d.Row, d.Head.RowSet, f))
 	return d.recordField(f)
 }
 
@@ -141,7 +141,7 @@ func (d *dryRun) buildIndex(x version.Index) (*secondary.Snapshot, error) {
 		if err != nil {
 			return false, err
 		}
-		if value, ok := d.Head.Shown(&f); ok {
+		if value, ok := d.Head.VisibleValue(&f); ok {
 			s.Add(f.Name[1:], value)
 		}
 		return true, nil

@@ -24,15 +24,15 @@ type scoreOrder struct {
 }
 
 // All members' score positions lie in [allFrom, allTo).
-var allFrom, allTo = (&version.Among{From: version.Bound{None: true}, To: version.Bound{None: true}}).Places(version.Member{})
+var allFrom, allTo = (&version.Among{From: version.Bound{None: true}, To: version.Bound{None: true}}).Positions(version.Member{})
 
 func (l *Loader) scoreOrder(rows overlay.Walker) *scoreOrder {
-	return &scoreOrder{Loader: l, rows: rows, prefix: RowPrefix(l.Row, l.Head.Rows), name: OrderPrefix(l.Row, l.Head.Rows), index: &l.Indexes.ranks}
+	return &scoreOrder{Loader: l, rows: rows, prefix: RowPrefix(l.Row, l.Head.RowSet), name: OrderPrefix(l.Row, l.Head.RowSet), index: &l.Indexes.ranks}
 }
 
 // startIndexing has the rank index follow the set from its committed state on.
 func (o *scoreOrder) startIndexing() {
-	if o.Stored.IsLarge() && o.Stored.Rows == o.Head.Rows && !o.index.Tracks(o.name) {
+	if o.Stored.IsLarge() && o.Stored.RowSet == o.Head.RowSet && !o.index.Tracks(o.name) {
 		o.index.Track(o.name, o.Stored.Digest(), o.Stored.NumMembers())
 	}
 }
@@ -49,7 +49,7 @@ func (l *Loader) loadMembers(p *version.Projection) (*version.Cell, error) {
 	case err != nil:
 		return nil, err
 	case l.ForWrite: // an edit needs the fields of all members that it may change
-		head, err := l.LoadFields(version.Sorted(append(named, result.Names()...)))
+		head, err := l.LoadFields(version.Sorted(append(named, result.Fields()...)))
 		if err != nil {
 			return nil, err
 		}
@@ -62,8 +62,8 @@ func (l *Loader) loadMembers(p *version.Projection) (*version.Cell, error) {
 
 // runQueries answers p's queries. It also returns the fields of the members that p names.
 func (o *scoreOrder) runQueries(p *version.Projection) (result *version.QueryResult, named []version.Field, err error) {
-	result = &version.QueryResult{Stretches: version.Stretches(p.Ranks, o.Head.NumMembers()), Rank: -1}
-	for _, s := range result.Stretches {
+	result = &version.QueryResult{Intervals: version.Stretches(p.Ranks, o.Head.NumMembers()), Rank: -1}
+	for _, s := range result.Intervals {
 		some, err := o.membersAt(s.At, s.N)
 		if err != nil {
 			return nil, nil, err
@@ -95,7 +95,7 @@ func (o *scoreOrder) runQueries(p *version.Projection) (result *version.QueryRes
 		if err != nil {
 			return nil, nil, err
 		}
-		result.Among = append(result.Among, found)
+		result.Ranges = append(result.Ranges, found)
 	}
 	return result, named, nil
 }
@@ -104,7 +104,7 @@ func (o *scoreOrder) runQueries(p *version.Projection) (result *version.QueryRes
 // not in the set.
 func (o *scoreOrder) lookupMember(name []byte) (m *version.Field, position []byte, err error) {
 	f := version.Projection{Kind: version.SortedSet, Names: [][]byte{name}}.Fields()[0]
-	if m, err = fieldOf(o.Rows.Field(o.Row, o.Head.Rows, &f)); m == nil {
+	if m, err = fieldOf(o.Rows.Field(o.Row, o.Head.RowSet, &f)); m == nil {
 		return nil, nil, err
 	}
 	if position = o.Head.AppendScorePosition(nil, m); position == nil || !o.memoryOnly {
@@ -180,7 +180,7 @@ func (o *scoreOrder) membersInRange(a version.Among) (f version.RangeResult, err
 		}
 		first = some[0]
 	}
-	from, to := a.Places(first)
+	from, to := a.Positions(first)
 	if bytes.Compare(from, to) >= 0 {
 		return f, nil
 	}

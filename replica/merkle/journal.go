@@ -77,17 +77,17 @@ func appendSummary(dst []byte, summary *Summary) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Keys)
 	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Expiring)
 	dst = binary.LittleEndian.AppendUint64(dst, summary.Keys.Ends)
-	if summary.Others > 0 {
-		dst = binary.LittleEndian.AppendUint32(dst, summary.Others)
+	if summary.OtherDBs > 0 {
+		dst = binary.LittleEndian.AppendUint32(dst, summary.OtherDBs)
 	}
 	return dst
 }
 
 func decodeSummary(b []byte) (summary Summary, err error) {
 	if len(b) == leavesBytes+othersBytes {
-		summary.Others = binary.LittleEndian.Uint32(b[leavesBytes:])
+		summary.OtherDBs = binary.LittleEndian.Uint32(b[leavesBytes:])
 	}
-	if len(b) != leavesBytes && summary.Others == 0 {
+	if len(b) != leavesBytes && summary.OtherDBs == 0 {
 		return summary, fmt.Errorf("%w: %d bytes of a slot's", errLeaves, len(b))
 	}
 	for i := range summary.Hash {
@@ -102,7 +102,7 @@ func decodeSummary(b []byte) (summary Summary, err error) {
 // appendChange appends the entries of a change of s.
 func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 	flags := uint16(0)
-	if n.Cells != s.cells.Load() || n.Collectable != s.collectable.Load() || n.Others != s.others.Load() {
+	if n.Cells != s.cells.Load() || n.Collectable != s.collectable.Load() || n.OtherDBs != s.others.Load() {
 		flags = entryCounts
 	}
 	if n.counted {
@@ -112,7 +112,7 @@ func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 	for mask := n.mask; mask != 0; mask &= mask - 1 {
 		leaf := bits.TrailingZeros16(mask)
 		dst = binary.LittleEndian.AppendUint16(dst, n.slot|flags)
-		others := flags&entryCounts != 0 && n.Others > 0
+		others := flags&entryCounts != 0 && n.OtherDBs > 0
 		dst = append(dst, byte(leaf)|entryOthers*byte(count(others)))
 		binary.LittleEndian.PutUint64(buf[:], n.Hash[leaf])
 		dst = append(dst, buf[:hashBytes]...)
@@ -121,7 +121,7 @@ func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 			dst = binary.AppendUvarint(dst, uint64(n.Collectable))
 		}
 		if others {
-			dst = binary.AppendUvarint(dst, uint64(n.Others))
+			dst = binary.AppendUvarint(dst, uint64(n.OtherDBs))
 		}
 		if flags&entryKeys != 0 {
 			dst = binary.AppendUvarint(dst, uint64(n.Keys.Keys))

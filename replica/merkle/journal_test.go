@@ -276,7 +276,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 		n := slotChange{slot: rapid.Uint16Range(0, storage.Slots-1).Draw(t, "slot"), mask: rapid.Uint16Min(1).Draw(t, "mask")}
 		n.Cells = rapid.SampledFrom([]uint32{0, 3, 1 << 31}).Draw(t, "cells")
 		n.Collectable = rapid.Uint32().Draw(t, "mortal")
-		n.Others = rapid.SampledFrom([]uint32{0, 0, 1, 1 << 31}).Draw(t, "others")
+		n.OtherDBs = rapid.SampledFrom([]uint32{0, 0, 1, 1 << 31}).Draw(t, "others")
 		for i := range n.Hash {
 			n.Hash[i] = rapid.Uint64Max(1<<hashBits-1).Draw(t, "hash")
 		}
@@ -291,7 +291,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 			}
 			got.mask |= 1 << e.leaf
 			if e.counts {
-				counted, got.Cells, got.Collectable, got.Others = true, e.cells, e.collectable, e.others
+				counted, got.Cells, got.Collectable, got.OtherDBs = true, e.cells, e.collectable, e.others
 			}
 			if e.counted {
 				got.counted, got.Keys = true, e.keys
@@ -303,7 +303,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 		if got.counted != n.counted || got.Keys != n.Keys {
 			t.Fatalf("keys %+v, want %+v", got.Keys, n.Keys)
 		}
-		if counted != (n.Cells != 3 || n.Collectable != 0 || n.Others != 0) || counted && (got.Cells != n.Cells || got.Collectable != n.Collectable || got.Others != n.Others) {
+		if counted != (n.Cells != 3 || n.Collectable != 0 || n.OtherDBs != 0) || counted && (got.Cells != n.Cells || got.Collectable != n.Collectable || got.OtherDBs != n.OtherDBs) {
 			t.Fatalf("counted %v: %d %d, want %d %d", counted, got.Cells, got.Collectable, n.Cells, n.Collectable)
 		}
 	})
@@ -316,7 +316,7 @@ func FuzzJournal(f *testing.F) {
 	n.Hash[3], n.Hash[15], n.Cells = 1<<47, 7, 300
 	f.Add(appendChange(nil, &n, &slotCounts{}))
 	f.Add(appendSummary(nil, &n.Summary))
-	n.Others = 5
+	n.OtherDBs = 5
 	f.Add(appendChange(nil, &n, &slotCounts{}))
 	f.Add(appendSummary(nil, &n.Summary))
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -330,7 +330,7 @@ func FuzzJournal(f *testing.F) {
 		}
 		sums, err := decodeSummary(b)
 		size := len(b)
-		if sums.Others > 0 {
+		if sums.OtherDBs > 0 {
 			size -= othersBytes
 		}
 		if (err == nil) != (size == leavesBytes) || err != nil && !errors.Is(err, errLeaves) {

@@ -166,7 +166,7 @@ func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Summary {
 			s.Collectable++
 		}
 		if db > 0 {
-			s.Others++
+			s.OtherDBs++
 		} else if w, ok := cell.Winner(-1); ok {
 			s.Keys.Keys++
 			if _, outlives := cell.Winner(1 << 62); !outlives {

@@ -22,7 +22,7 @@ const LeavesPerSlot = 16
 type Summary struct {
 	Hash               [LeavesPerSlot]uint64
 	Cells, Collectable uint32 // Mortal: those that time alone can make dead
-	Others             uint32 // cells of other databases than 0
+	OtherDBs           uint32 // cells of other databases than 0
 	Keys               KeySummary
 }
 
@@ -83,7 +83,7 @@ func (s *Summary) Add(row []byte, c *version.Cell) {
 	if storage.InMainDB(row) {
 		s.Keys.add(summaryOfKey(c.End()))
 	} else {
-		s.Others++
+		s.OtherDBs++
 	}
 }
 

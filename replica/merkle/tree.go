@@ -59,7 +59,7 @@ func (t *Tree) set(slot uint16, summary *Summary) {
 		t.setLeaf(slot, i, h)
 	}
 	t.setCounts(slot, summary.Cells, summary.Collectable)
-	s.others.Store(summary.Others)
+	s.others.Store(summary.OtherDBs)
 	t.keys[slot].reset(summary.Keys)
 }
 

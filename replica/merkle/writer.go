@@ -48,7 +48,7 @@ func (w *Writer) changeOf(slot uint16) *slotChange {
 	}
 	s.changeIndex = int32(len(w.list))
 	n := &w.list[len(w.list)-1]
-	n.slot, n.mask, n.Cells, n.Collectable, n.Others = slot, 0, s.cells.Load(), s.collectable.Load(), s.others.Load()
+	n.slot, n.mask, n.Cells, n.Collectable, n.OtherDBs = slot, 0, s.cells.Load(), s.collectable.Load(), s.others.Load()
 	n.counted, n.Keys, n.expired, n.reset = false, KeySummary{}, KeySummary{}, false
 	return n
 }
@@ -73,7 +73,7 @@ func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
 	n.Cells += count(now != nil) - count(was != nil)
 	n.Collectable += count(isCollectable(now)) - count(isCollectable(was))
 	if !storage.InMainDB(row) {
-		n.Others += count(now != nil) - count(was != nil)
+		n.OtherDBs += count(now != nil) - count(was != nil)
 	} else if before, after := was.End(), now.End(); before != after {
 		w.updateKey(n, before, after)
 	}
@@ -107,7 +107,7 @@ func (w *Writer) Add(slot uint16, in *Item) {
 	n.flip(leafOf(in.hash), in.item)
 	n.Cells++
 	n.Collectable += count(in.collectable)
-	n.Others += count(in.other)
+	n.OtherDBs += count(in.other)
 	if in.end != 0 {
 		w.updateKey(n, 0, in.end)
 	}
@@ -186,8 +186,8 @@ func (w *Writer) publish() {
 		if n.counted {
 			w.tree.publishKeys(n) // first: who sees the new hash must also count its keys
 		}
-		if s.others.Load() != n.Others {
-			s.others.Store(n.Others) // first, for the same reason
+		if s.others.Load() != n.OtherDBs {
+			s.others.Store(n.OtherDBs) // first, for the same reason
 		}
 		for mask := n.mask; mask != 0; mask &= mask - 1 {
 			leaf := bits.TrailingZeros16(mask)

@@ -15,7 +15,7 @@ type hash struct {
 
 func newHash(t *testing.T, name string, id uint64) *hash {
 	h := &hash{row: []byte(name), id: id}
-	h.head, _ = h.edit(t, 1).Now.Cut(2)
+	h.head, _ = h.edit(t, 1).Now.Split(2)
 	return h
 }
 

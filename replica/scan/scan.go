@@ -203,15 +203,15 @@ func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, row
 	if err != nil {
 		return nil, err
 	}
-	if !head.IsLarge() || rowSet != 0 && head.Rows != rowSet {
+	if !head.IsLarge() || rowSet != 0 && head.RowSet != rowSet {
 		return append(dst, 0), nil
 	}
 	begin, n := len(dst), 0
 	dst = wire.AppendHead(dst, head, rowSet == 0)
 	more := false
-	from, to := storage.FieldRows(row, head.Rows)
+	from, to := storage.FieldRows(row, head.RowSet)
 	if len(after) > 0 {
-		from = append(storage.AppendFieldRow(nil, row, head.Rows, after), 0)
+		from = append(storage.AppendFieldRow(nil, row, head.RowSet, after), 0)
 	}
 	err = sc.store.Scan(ctx, from, to, 0, func(at, value []byte, damaged error) (bool, error) {
 		if damaged != nil {
@@ -230,7 +230,7 @@ func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, row
 		return nil, err
 	}
 	// If the collection was replaced meanwhile, its fields may have gone before they were read.
-	if now, err := sc.collections.Cache.CurrentCell(row); err != nil || !now.IsLarge() || now.Rows != head.Rows {
+	if now, err := sc.collections.Cache.CurrentCell(row); err != nil || !now.IsLarge() || now.RowSet != head.RowSet {
 		return append(dst[:begin], 0), err
 	}
 	return wire.AppendEnd(dst, more), nil

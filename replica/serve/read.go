@@ -37,7 +37,7 @@ func (s *Server) answerRead(body []byte, reply Reply, onlyCached bool) bool {
 	dst := request.BeginAnswer((*buf)[:0])
 	full := false
 	for q, ok := request.Next(); ok; q, ok = request.Next() {
-		answer := wire.Answer{Status: wire.Later}
+		answer := wire.Answer{Status: wire.Deferred}
 		if !full {
 			var known bool
 			var err error

@@ -38,7 +38,7 @@ func messages(t testing.TB) []message {
 		{"record", AppendCommitRecord(nil, &CommitRecord{ID: TxnID{1, 2}, Cells: cells}), func(b []byte) error { _, err := DecodeCommitRecord(b); return err }},
 		{"page", AppendPage(nil, Page{Cells: cells, Next: []byte("n")}), func(b []byte) error { _, err := DecodePage(b); return err }},
 		{"read", AppendRead(nil, []Ask{{Key: key}}, true), func(b []byte) error { _, _, err := DecodeRead(b); return err }},
-		{"answers", AppendAnswers(nil, []Answer{{Status: Found, Cell: cell}, {Status: Writes, Cell: cell, Seen: cell.Context().Past}}), func(b []byte) error { _, err := DecodeAnswers(nil, b, 2); return err }},
+		{"answers", AppendAnswers(nil, []Answer{{Status: Found, Cell: cell}, {Status: Delta, Cell: cell, Observed: cell.Context().Past}}), func(b []byte) error { _, err := DecodeAnswers(nil, b, 2); return err }},
 		{"scan", AppendScan(nil, ScanRequest{Last: 9, Limit: 3, After: []byte("r")}), func(b []byte) error { _, err := DecodeScan(b); return err }},
 		{"hint", appendHinted(nil, "n1", true, cells), func(b []byte) error { _, _, _, err := DecodeHint(b); return err }},
 		{"asks", AppendQueries(nil, []Ask{{Key: key, Digest: 3}}), func(b []byte) error { _, err := DecodeQueries(b); return err }},

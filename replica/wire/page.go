@@ -209,7 +209,7 @@ func DecodeRows(body []byte, first, last uint16) (*Rows, error) {
 
 // FieldsPage is a page of the fields of a large collection.
 type FieldsPage struct {
-	Rows   uint32        // names the collection in the next request; 0: it is gone
+	RowSet uint32        // names the collection in the next request; 0: it is gone
 	Head   *version.Cell // in the first page; it is older than all fields, or as old
 	Fields []version.Field
 	More   bool
@@ -237,7 +237,7 @@ func DecodeFieldsRequest(body []byte) (k Key, rows uint32, after []byte, err err
 
 // AppendHead begins the answer to a KindFields request. The fields follow, as bytes.
 func AppendHead(dst []byte, head *version.Cell, first bool) []byte {
-	if dst = binary.AppendUvarint(dst, uint64(head.Rows)); !first {
+	if dst = binary.AppendUvarint(dst, uint64(head.RowSet)); !first {
 		return append(dst, 0)
 	}
 	return codec.AppendBytes(dst, head.Bytes())
@@ -248,7 +248,7 @@ func DecodeFields(body []byte) (p FieldsPage, err error) {
 	r := reader{Reader: codec.Read(body)}
 	rows := r.Uint()
 	r.Check(rows <= 1<<32-1)
-	if p.Rows = uint32(rows); p.Rows == 0 {
+	if p.RowSet = uint32(rows); p.RowSet == 0 {
 		return p, r.end("fields")
 	}
 	if head := r.Bytes(); len(head) > 0 {

@@ -28,11 +28,11 @@ const (
 type Ask struct {
 	Key    Key
 	Digest uint64 // of the cell as the asker has it; 0: it has none
-	// Seen is what the asker has settled of a collection. An answer that has nothing else is Same.
-	Seen version.DotSet
-	// Runs: the asker is to run a command. It gets no cell of MinPagedBytes or more: if it lacks that much, another
+	// Observed is what the asker has settled of a collection. An answer that has nothing else is Same.
+	Observed version.DotSet
+	// ForCommand: the asker is to run a command. It gets no cell of MinPagedBytes or more: if it lacks that much, another
 	// node is to run the command.
-	Runs bool
+	ForCommand bool
 	// Names: of a large collection, the answer only tells of these fields.
 	Names [][]byte
 	// Exchange: the asker also wants to know what the replica lacks, and gets no cell of MinPagedBytes or more.
@@ -41,13 +41,13 @@ type Ask struct {
 
 // IsUpToDate reports whether the asker has all that a replica has, which holds cell.
 func (a *Ask) IsUpToDate(cell *version.Cell) bool {
-	return cell.Digest() == a.Digest || a.Seen != nil && !a.Exchange && cell != nil && !cell.HasUnobserved(a.Seen)
+	return cell.Digest() == a.Digest || a.Observed != nil && !a.Exchange && cell != nil && !cell.HasUnobserved(a.Observed)
 }
 
 // IsBehind reports whether a replica that holds cell has all that the asker has, and more.
 func (a *Ask) IsBehind(cell *version.Cell) bool {
 	observed := cell.Settled()
-	return len(a.Seen.Without(observed)) == 0 && len(observed.Without(a.Seen)) > 0
+	return len(a.Observed.Without(observed)) == 0 && len(observed.Without(a.Observed)) > 0
 }
 
 // Status is how a replica answers one Ask.
@@ -60,12 +60,12 @@ const (
 	Absent
 	// Found: the replica's cell has another digest; the answer contains the cell.
 	Found
-	// Later: the answer was full; ask for this cell again. The first of an
+	// Deferred: the answer was full; ask for this cell again. The first of an
 	// answer is never Later.
-	Later
-	// Writes: the replica has another state of a large collection. The answer contains only the
+	Deferred
+	// Delta: the replica has another state of a large collection. The answer contains only the
 	// writes that the asker lacks, to be merged into what it has.
-	Writes
+	Delta
 	// Diverged: the asker of a command lacks more than the replica remembers, but has something that the replica lacks.
 	Diverged
 )
@@ -74,13 +74,13 @@ const (
 type Answer struct {
 	Status Status
 	Cell   *version.Cell // where Status is Found, or Writes; then nil means that the asker lacks nothing
-	// Seen is what the replica has settled, where Status is Writes; nil: it does not know the writes any
+	// Observed is what the replica has settled, where Status is Writes; nil: it does not know the writes any
 	// more, and the collection is too large for an answer. KindFields has it.
-	Seen version.DotSet
+	Observed version.DotSet
 }
 
 // IsAhead reports whether the asker lacks more than the replica remembers.
-func (a *Answer) IsAhead() bool { return a.Status == Writes && a.Cell == nil && a.Seen == nil }
+func (a *Answer) IsAhead() bool { return a.Status == Delta && a.Cell == nil && a.Observed == nil }
 
 // AppendRead appends a KindRead request to dst. With stripped, cells come
 // without their values, under the same digest.
@@ -89,13 +89,13 @@ func AppendRead(dst []byte, queries []Ask, stripped bool) []byte {
 }
 
 func appendRead(dst []byte, queries []Ask, flags byte) []byte {
-	if !slices.ContainsFunc(queries, func(a Ask) bool { return a.Seen != nil || a.Exchange || a.Runs || a.Names != nil }) {
+	if !slices.ContainsFunc(queries, func(a Ask) bool { return a.Observed != nil || a.Exchange || a.ForCommand || a.Names != nil }) {
 		return AppendQueries(append(dst, flags), queries)
 	}
 	return appendList(append(dst, flags|flagCollections), queries, func(dst []byte, a *Ask) []byte {
-		dst = append(appendHash(appendKey(dst, &a.Key), &a.Digest), flagIf(a.Exchange, flagExchange)|flagIf(a.Runs, flagExchange|flagForCommand))
+		dst = append(appendHash(appendKey(dst, &a.Key), &a.Digest), flagIf(a.Exchange, flagExchange)|flagIf(a.ForCommand, flagExchange|flagForCommand))
 		dst = appendList(dst, a.Names, func(dst []byte, name *[]byte) []byte { return codec.AppendBytes(dst, *name) })
-		return appendDotSet(dst, a.Seen)
+		return appendDotSet(dst, a.Observed)
 	})
 }
 
@@ -144,9 +144,9 @@ func (q *ReadRequest) Next() (a Ask, ok bool) {
 	if q.collections {
 		flags := q.Byte()
 		q.Check(flags&^(flagExchange|flagForCommand) == 0)
-		a.Runs = flags&flagForCommand != 0
-		a.Exchange = flags&flagExchange != 0 && !a.Runs
-		a.Names, a.Seen = list(&q.reader, 1, q.Bytes), q.dotSet()
+		a.ForCommand = flags&flagForCommand != 0
+		a.Exchange = flags&flagExchange != 0 && !a.ForCommand
+		a.Names, a.Observed = list(&q.reader, 1, q.Bytes), q.dotSet()
 	}
 	return a, !q.Bad
 }
@@ -175,11 +175,11 @@ func AppendAnswers(dst []byte, answers []Answer) []byte {
 // AppendAnswer appends the answer to one ask.
 func AppendAnswer(dst []byte, a *Answer) []byte {
 	dst = append(dst, byte(a.Status))
-	if a.Status == Found || a.Status == Writes {
+	if a.Status == Found || a.Status == Delta {
 		dst = codec.AppendBytes(dst, a.Cell.Bytes())
 	}
-	if a.Status == Writes {
-		dst = appendDotSet(dst, a.Seen)
+	if a.Status == Delta {
+		dst = appendDotSet(dst, a.Observed)
 	}
 	return dst
 }
@@ -191,15 +191,15 @@ func DecodeAnswers(dst []Answer, body []byte, n int) ([]Answer, error) {
 	r.Check(r.Uint() == uint64(n))
 	for i := 0; i < n && !r.Bad; i++ {
 		a := Answer{Status: Status(r.Byte())}
-		r.Check(a.Status <= Diverged && (i > 0 || a.Status != Later))
+		r.Check(a.Status <= Diverged && (i > 0 || a.Status != Deferred))
 		switch a.Status {
 		case Found:
 			a.Cell = r.cell(bytes.Clone(r.Bytes()))
-		case Writes:
+		case Delta:
 			if b := r.Bytes(); len(b) > 0 {
 				a.Cell = r.cell(bytes.Clone(b))
 			}
-			a.Seen = r.dotSet()
+			a.Observed = r.dotSet()
 		}
 		dst = append(dst, a)
 	}

@@ -178,19 +178,19 @@ func TestReadRoundTrip(t *testing.T) {
 		asks := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Ask {
 			a := Ask{Key: drawKey(t), Digest: rapid.Uint64().Draw(t, "digest")}
 			a.Exchange = rapid.Bool().Draw(t, "both")
-			a.Runs = !a.Exchange && rapid.Bool().Draw(t, "runs")
+			a.ForCommand = !a.Exchange && rapid.Bool().Draw(t, "runs")
 			for range rapid.IntRange(0, 2).Draw(t, "names") {
 				a.Names = append(a.Names, []byte(rapid.String().Draw(t, "name")))
 			}
 			if rapid.Bool().Draw(t, "seen") {
-				a.Seen = drawCell(t).Context().Past
+				a.Observed = drawCell(t).Context().Past
 			}
 			return a
 		}), 0, 8).Draw(t, "asks")
 		stripped := rapid.Bool().Draw(t, "stripped")
 		got, gotStripped, err := DecodeRead(AppendRead(nil, asks, stripped))
 		same := slices.EqualFunc(got, asks, func(a, b Ask) bool {
-			return a.Digest == b.Digest && sameKey(a.Key, b.Key) && a.Exchange == b.Exchange && a.Runs == b.Runs && sameDots(a.Seen, b.Seen) &&
+			return a.Digest == b.Digest && sameKey(a.Key, b.Key) && a.Exchange == b.Exchange && a.ForCommand == b.ForCommand && sameDots(a.Observed, b.Observed) &&
 				slices.EqualFunc(a.Names, b.Names, bytes.Equal)
 		})
 		if err != nil || gotStripped != stripped || !same {
@@ -203,9 +203,9 @@ func TestReadRoundTrip(t *testing.T) {
 			switch {
 			case answers[i].Status == Found:
 				answers[i].Cell = drawCell(t)
-			case answers[i].Status == Writes && rapid.Bool().Draw(t, "known"):
-				answers[i].Cell, answers[i].Seen = drawCell(t), drawCell(t).Context().Past
-			case i == 0 && answers[i].Status == Later:
+			case answers[i].Status == Delta && rapid.Bool().Draw(t, "known"):
+				answers[i].Cell, answers[i].Observed = drawCell(t), drawCell(t).Context().Past
+			case i == 0 && answers[i].Status == Deferred:
 				answers[i].Status = Same
 			}
 		}
@@ -213,7 +213,7 @@ func TestReadRoundTrip(t *testing.T) {
 			return DecodeAnswers(nil, b, len(answers))
 		})
 		if !slices.EqualFunc(back, answers, func(a, b Answer) bool {
-			return a.Status == b.Status && bytes.Equal(a.Cell.Bytes(), b.Cell.Bytes()) && sameDots(a.Seen, b.Seen)
+			return a.Status == b.Status && bytes.Equal(a.Cell.Bytes(), b.Cell.Bytes()) && sameDots(a.Observed, b.Observed)
 		}) {
 			t.Fatalf("got %v, want %v", back, answers)
 		}

@@ -65,7 +65,7 @@ func (n *fakeNode) Loading() bool  { return false }
 // noFeed is a change feed without changes.
 type noFeed struct{}
 
-func (noFeed) Begin(wire.Subscription)                          {}
+func (noFeed) Subscribe(wire.Subscription)                      {}
 func (noFeed) Events() wire.Events                              { return 0 }
 func (noFeed) Report(*wire.ChangeBatch) (heard <-chan struct{}) { return nil }
 

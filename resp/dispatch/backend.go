@@ -75,8 +75,8 @@ type Cluster interface {
 
 // ChangeFeed tells the server of writes and keyspace events on all nodes: *changefeed.Feed.
 type ChangeFeed interface {
-	// Begin returns once the feed delivers all that is wanted. The server's Wants already says so.
-	Begin(wanted wire.Subscription)
+	// Subscribe returns once the feed delivers all that is wanted. The server's Wants already says so.
+	Subscribe(wanted wire.Subscription)
 	// Events returns the classes of keyspace events that any node has subscribers for.
 	Events() wire.Events
 	// Report sends changes to all servers. The channel is closed when they have got them; nil: they have.

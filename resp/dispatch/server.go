@@ -52,7 +52,7 @@ func (s *Server) Settings() *Settings { return s.CurrentSettings.Load() }
 // SettingsChanged applies settings that an administrator has changed.
 func (s *Server) SettingsChanged() {
 	s.Tracker.Trim()
-	s.Feed.Begin(s.Wants())
+	s.Feed.Subscribe(s.Wants())
 }
 
 // Wants returns what the server needs from the change feed now.

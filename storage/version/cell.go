@@ -11,9 +11,9 @@ import (
 // built; it carries its own encoding, which its values alias. A nil *Cell is
 // the cell that was never written.
 type Cell struct {
-	Versions    []Version      // sorted by dot, none in another's past
-	Totals      []Contribution // sorted by actor
-	*Collection                // nil: the key is a string, and has not lately been anything else
+	Versions      []Version      // sorted by dot, none in another's past
+	Contributions []Contribution // sorted by actor
+	*Collection                  // nil: the key is a string, and has not lately been anything else
 
 	enc    []byte
 	digest uint64
@@ -28,7 +28,7 @@ func NewCell(versions []Version, contributions []Contribution) *Cell {
 	}
 	slices.SortFunc(versions, func(a, b Version) int { return a.Dot.Compare(b.Dot) })
 	slices.SortFunc(contributions, func(a, b Contribution) int { return a.Actor.Compare(b.Actor) })
-	c := &Cell{Versions: versions, Totals: contributions}
+	c := &Cell{Versions: versions, Contributions: contributions}
 	c.encode()
 	return c
 }
@@ -79,7 +79,7 @@ func Merge(a, b *Cell) *Cell {
 	case a.Collection != nil || b.Collection != nil:
 		return mergeCollections(a, b)
 	}
-	if len(a.Totals)+len(b.Totals) == 0 && len(a.Versions) == 1 && len(b.Versions) == 1 {
+	if len(a.Contributions)+len(b.Contributions) == 0 && len(a.Versions) == 1 && len(b.Versions) == 1 {
 		// Nearly every merge: one write replaces another.
 		switch v, w := &a.Versions[0], &b.Versions[0]; {
 		case w.Past.Contains(v.Dot) && !v.Past.Contains(w.Dot):
@@ -88,9 +88,9 @@ func Merge(a, b *Cell) *Cell {
 			return a
 		}
 	}
-	contributions, versions := mergeContributions(a.Totals, b.Totals), mergeVersions(a.Versions, b.Versions)
+	contributions, versions := mergeContributions(a.Contributions, b.Contributions), mergeVersions(a.Versions, b.Versions)
 	for _, c := range [...]*Cell{a, b} {
-		if slices.Equal(contributions, c.Totals) && slices.EqualFunc(versions, c.Versions, sameCopy) {
+		if slices.Equal(contributions, c.Contributions) && slices.EqualFunc(versions, c.Versions, sameCopy) {
 			return c
 		}
 	}
@@ -177,7 +177,7 @@ func (c *Cell) Context() Context {
 	if c == nil {
 		return Context{}
 	}
-	if len(c.Versions) == 1 && len(c.Totals) == 0 && c.Collection == nil {
+	if len(c.Versions) == 1 && len(c.Contributions) == 0 && c.Collection == nil {
 		return Context{Past: c.Versions[0].Clock(), Totals: c.Versions[0].Seen}
 	}
 	var x Context
@@ -188,9 +188,9 @@ func (c *Cell) Context() Context {
 		x.Past = x.Past.Union(c.Versions[i].Clock())
 		x.Totals = unionSeen(x.Totals, c.Versions[i].Seen)
 	}
-	if len(c.Totals) > 0 {
-		own := make([]SeenContribution, len(c.Totals))
-		for i, t := range c.Totals {
+	if len(c.Contributions) > 0 {
+		own := make([]SeenContribution, len(c.Contributions))
+		for i, t := range c.Contributions {
 			own[i] = SeenContribution{Actor: t.Actor, Count: t.Count, Sum: t.Sum}
 		}
 		x.Totals = unionSeen(x.Totals, own)
@@ -211,7 +211,7 @@ func (c *Cell) Stripped() *Cell {
 	if c.Collection != nil {
 		return c.StrippedTo(vs)
 	}
-	return NewCell(vs, c.Totals)
+	return NewCell(vs, c.Contributions)
 }
 
 // MergeAll merges cells, half by half: one by one, each field of a collection would be copied again and again.

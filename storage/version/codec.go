@@ -48,7 +48,7 @@ func (c *Cell) encode() { c.encodeIn(make([]byte, 0, c.encodedSize()), false) }
 
 // encodedSize is about how long the encoding will be.
 func (c *Cell) encodedSize() int {
-	size := offsetMeta + 16 + 40*len(c.Totals)
+	size := offsetMeta + 16 + 40*len(c.Contributions)
 	for i := range c.Versions {
 		v := &c.Versions[i]
 		size += 24 + sizeOf(v.Past) + 20*len(v.Seen) + len(v.Value)
@@ -72,8 +72,8 @@ func (c *Cell) encodeIn(buf []byte, loose bool) {
 	for i := range c.Versions {
 		e.version(&c.Versions[i])
 	}
-	e.uint(uint64(len(c.Totals)))
-	for _, t := range c.Totals {
+	e.uint(uint64(len(c.Contributions)))
+	for _, t := range c.Contributions {
 		e.actor(t.Actor)
 		e.uint(t.Count)
 		e.int(t.Sum)
@@ -134,7 +134,7 @@ func (c *Cell) collectActors(e *encoder) {
 		e.addPast(v.Past)
 		e.addSeen(v.Seen)
 	}
-	for _, t := range c.Totals {
+	for _, t := range c.Contributions {
 		e.actors = append(e.actors, t.Actor)
 		if !t.Base.IsZero() {
 			e.actors = append(e.actors, t.Base.Actor)

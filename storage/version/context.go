@@ -39,7 +39,7 @@ func (x Context) Union(y Context) Context {
 	return u
 }
 
-// Whole returns the context of a reader of a whole cell. It is for cells that hold, themselves
+// FillGaps returns the context of a reader of a whole cell. It is for cells that hold, themselves
 // or in the past of their versions, each write that d's actor ever made to them, up to d. So
 // the reader has seen all these writes, and the counters between them belong to no write: they
 // were left out because the slot's floor had risen. Adding them to the context changes nothing,
@@ -48,7 +48,7 @@ func (x Context) Union(y Context) Context {
 //
 // Only the replica of d's actor can know that a cell is like this, and only for its own
 // counters. A gap in the counters of others may be a write that is on its way.
-func (x Context) Whole(d Dot) Context {
+func (x Context) FillGaps(d Dot) Context {
 	if i, ok := x.Past.find(d.Actor); ok && len(x.Past[i].Extra) > 0 {
 		x.Past = slices.Clone(x.Past)
 		x.Past[i] = unionPair(x.Past[i], Pair{Actor: d.Actor, Base: d.Counter})

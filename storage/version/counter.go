@@ -32,8 +32,8 @@ type Contribution struct {
 // those that its writer had seen, and, if it has expired, those that were applied on it or on
 // something older.
 func (c *Cell) unseenIncrements(v *Version, now int64) (sum int64, any bool) {
-	for i := range c.Totals {
-		t := &c.Totals[i]
+	for i := range c.Contributions {
+		t := &c.Contributions[i]
 		seen, gone := findSeen(v.Seen, t.Actor), v.expiredWith(t, now)
 		for j := range c.Versions {
 			if w := &c.Versions[j]; len(c.Versions) > 1 && w.Dead(now) {
@@ -130,9 +130,9 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 	}
 	own := c.nextContribution(m, by, s.Version.Dot, was)
 	if delta = NewCell(nil, []Contribution{own}); made != nil {
-		delta = made.withContributions(delta.Totals)
+		delta = made.withContributions(delta.Contributions)
 	}
-	return c.withContributions(mergeContributions(c.Totals, delta.Totals)), delta, number + by, nil
+	return c.withContributions(mergeContributions(c.Contributions, delta.Contributions)), delta, number + by, nil
 }
 
 func (c *Cell) withContributions(contributions []Contribution) *Cell {
@@ -144,7 +144,7 @@ func (c *Cell) withContributions(contributions []Contribution) *Cell {
 
 // hasDeadSibling reports whether a dead version is among several, and there are increments.
 func (c *Cell) hasDeadSibling(now int64) bool {
-	return len(c.Totals) > 0 && len(c.Versions) > 1 && slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Dead(now) })
+	return len(c.Contributions) > 0 && len(c.Versions) > 1 && slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Dead(now) })
 }
 
 // wasReset reports whether the writer of a version that is dead now had seen all of a total. This
@@ -184,9 +184,9 @@ func (c *Cell) nextContribution(m Mint, by int64, base Dot, was *Cell) Contribut
 }
 
 func (c *Cell) contributionOf(a Actor) *Contribution {
-	for i := range c.Totals {
-		if c.Totals[i].Actor == a {
-			return &c.Totals[i]
+	for i := range c.Contributions {
+		if c.Contributions[i].Actor == a {
+			return &c.Contributions[i]
 		}
 	}
 	return nil
@@ -207,8 +207,8 @@ func compareContributions(a, b Contribution) int {
 	return cmp.Or(cmp.Compare(a.Count, b.Count), cmp.Compare(a.Sum, b.Sum), a.Base.Compare(b.Base), cmp.Compare(a.From, b.From))
 }
 
-// Counted returns how many increments of a the cell shows.
-func (c *Cell) Counted(a Actor) uint64 {
+// IncrementCount returns how many increments of a the cell shows.
+func (c *Cell) IncrementCount(a Actor) uint64 {
 	if c == nil {
 		return 0
 	}
@@ -231,10 +231,10 @@ func unionSeen(a, b []SeenContribution) []SeenContribution {
 	})
 }
 
-// BeginsToCount reports whether the cell has the first increment of an actor.
-func (c *Cell) BeginsToCount() bool {
-	return slices.ContainsFunc(c.Totals, func(t Contribution) bool { return t.Count == t.From+1 })
+// HasFirstIncrement reports whether the cell has the first increment of an actor.
+func (c *Cell) HasFirstIncrement() bool {
+	return slices.ContainsFunc(c.Contributions, func(t Contribution) bool { return t.Count == t.From+1 })
 }
 
 // hasContributions reports whether increments matter to the cell, which have no dots of their own.
-func (c *Cell) hasContributions() bool { return c != nil && len(c.Totals) > 0 }
+func (c *Cell) hasContributions() bool { return c != nil && len(c.Contributions) > 0 }

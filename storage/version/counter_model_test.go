@@ -192,7 +192,7 @@ func (w *countWorld) delete(i int, read *countRead) {
 	r, m := w.replicas[i], w.mint(i)
 	seen, deletion := r.history.seen(), Write{Tombstone: true}
 	if read != nil {
-		seen, deletion.Context, deletion.Numbers = read.history.seen(), &read.key, read.numbers
+		seen, deletion.Context, deletion.CounterFields = read.history.seen(), &read.key, read.numbers
 		if w.one("dated back", 2) == 0 { // as that of a RENAME is
 			m.Time = read.key.Past.Latest() + 1
 		}

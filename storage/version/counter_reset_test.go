@@ -65,7 +65,7 @@ func TestWhatIsCounted(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				gone[dot], cells[i] = cells[i].Counted(actorOf(0)), next
+				gone[dot], cells[i] = cells[i].IncrementCount(actorOf(0)), next
 			case i == 0 && counts < 31:
 				next, _, _, err := cells[i].Increment(m, 1<<(2*counts))
 				if err != nil {

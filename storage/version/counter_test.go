@@ -112,8 +112,8 @@ func TestFloor(t *testing.T) {
 	if dot.Counter != 8 {
 		t.Fatalf("counter %d", dot.Counter)
 	}
-	if c = incr(t, c, m, 1, 2); c.Totals[0].Count != 8 {
-		t.Fatalf("count %d", c.Totals[0].Count)
+	if c = incr(t, c, m, 1, 2); c.Contributions[0].Count != 8 {
+		t.Fatalf("count %d", c.Contributions[0].Count)
 	}
 }
 
@@ -124,8 +124,8 @@ func TestCountsAndDotsApart(t *testing.T) {
 		c = incr(t, c, n1, 1, n)
 	}
 	next, _, dot, err := c.Put(n1, Write{Value: []byte("x")})
-	if err != nil || dot.Counter != 2 || next.Counted(n1.Actor) != 9 {
-		t.Fatalf("dot %v after %d increments, %v", dot, next.Counted(n1.Actor), err)
+	if err != nil || dot.Counter != 2 || next.IncrementCount(n1.Actor) != 9 {
+		t.Fatalf("dot %v after %d increments, %v", dot, next.IncrementCount(n1.Actor), err)
 	}
 }
 
@@ -135,7 +135,7 @@ func TestContextFromBeforeCollection(t *testing.T) {
 	old := incr(t, incr(t, nil, n1, 20, 20), n1, 30, 50)
 	seen := old.Context()
 	m := n1
-	m.Floor = old.Counted(n1.Actor)
+	m.Floor = old.IncrementCount(n1.Actor)
 	for _, early := range []bool{true, false} { // before or after the first new increment
 		var c *Cell
 		write := func() { c = must(t)(c.Put(n2, Write{Value: []byte("7"), Context: &seen})) }
@@ -149,12 +149,12 @@ func TestContextFromBeforeCollection(t *testing.T) {
 		if !early {
 			c = must(t)(c.Put(n2, Write{Value: []byte("7"), Context: &seen}))
 		}
-		if from := c.Totals[0].From; from != m.Floor {
+		if from := c.Contributions[0].From; from != m.Floor {
 			t.Errorf("early %v: the sum began behind %d, want %d", early, from, m.Floor)
 		}
 		wantWinner(t, c, 200, "8")
 		again, err := DecodeCell(c.Bytes())
-		if err != nil || !bytes.Equal(NewCell(again.Versions, again.Totals).Bytes(), c.Bytes()) {
+		if err != nil || !bytes.Equal(NewCell(again.Versions, again.Contributions).Bytes(), c.Bytes()) {
 			t.Errorf("early %v: it does not survive its encoding: %v", early, err)
 		}
 		c = incr(t, c, m, 2, 10)

@@ -94,7 +94,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 		delta = next
 	case partial:
 		// It has settled only its own dot in the other fields.
-		delta = newEdited(v, Collection{Fields: changes, Missing: v.Past, Writes: true})
+		delta = newEdited(v, Collection{Fields: changes, Missing: v.Past, IsDelta: true})
 	default:
 		delta = c.replaceAll(v, changes, known.Missing, Write{})
 	}
@@ -211,7 +211,7 @@ func (c *Cell) replaceAll(v Version, changes []Field, missing DotSet, w Write) *
 			remove(f, w.seenOf(&f))
 		}
 	}
-	for _, f := range w.Numbers.fields() {
+	for _, f := range w.CounterFields.fields() {
 		if known := c.field(&f); known == nil || len(known.Past) == 0 && !known.isCounter() {
 			f.Past = nil
 			remove(f, f.seen())
@@ -228,7 +228,7 @@ func (w *Write) seenOf(f *Field) []SeenContribution {
 	if w.Context == nil {
 		return f.seen()
 	}
-	if known := w.Numbers.field(f); known != nil {
+	if known := w.CounterFields.field(f); known != nil {
 		return known.seen()
 	}
 	// The context has no sums. So a tally counts as seen if its last increment was.

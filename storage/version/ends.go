@@ -138,7 +138,7 @@ func (c *Cell) AtEnd(f *Field) *Field {
 // HasRanks reports whether all elements of a part are at the ends that the head of a large list has. Then it needs no others
 // to be looked at.
 func (c *Cell) HasRanks(p Projection) bool {
-	if c.ends == nil || p.Find != nil || p.Others || c.Kind() != List {
+	if c.ends == nil || p.Find != nil || p.Complement || c.Kind() != List {
 		return false
 	}
 	n := c.NumElements()

@@ -32,7 +32,7 @@ func (l *cutList) give(d *Cell) *Cell {
 		slices.Reverse(right)
 		head = head.WithEnd(0, left).WithEnd(1, right)
 	}
-	names, all := head.Names(d)
+	names, all := head.FieldsToMerge(d)
 	if all {
 		return head.Join(l.rows)
 	}
@@ -49,7 +49,7 @@ func (l *cutList) give(d *Cell) *Cell {
 func (l *cutList) take(next *Cell) {
 	if !next.IsLarge() {
 		if l.head, l.rows = next, nil; next.NumFields() > 2 {
-			l.head, l.rows = next.Cut(2)
+			l.head, l.rows = next.Split(2)
 		}
 		return
 	}
@@ -175,7 +175,7 @@ func TestEndsOfListThatIsSortedSet(t *testing.T) {
 	t.Parallel()
 	set, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(0), Time: 1}, Edit{Kind: SortedSet, Changes: []FieldChange{{Name: []byte("m"), Value: []byte("1")}}})
 	list, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(1), Time: 2}, Edit{Kind: List, Push: &Push{Values: make([][]byte, 3)}})
-	head, fields := Merge(set, list).Cut(2)
+	head, fields := Merge(set, list).Split(2)
 	from, to := head.WithFirstPosition(head.AppendScorePosition(nil, &fields[3])).VisiblePositions()
 	if first := fields[0].Name; bytes.Compare(first, from) < 0 || bytes.Compare(first, to) >= 0 {
 		t.Errorf("the element %x lies outside of %x to %x", first, from, to)

@@ -20,7 +20,7 @@ func (c *Cell) IsExcerpt() bool { return c != nil && len(c.Versions) == 1 && c.V
 // Outline returns the excerpt without any page. It shares no bytes with the cell, and is nil unless the cell is one string of more
 // than a page, without siblings or increments.
 func (c *Cell) Outline() *Cell {
-	if c == nil || c.IsExcerpt() || c.Collection != nil || len(c.Totals) > 0 || len(c.Versions) != 1 || len(c.Versions[0].Value) <= PageBytes {
+	if c == nil || c.IsExcerpt() || c.Collection != nil || len(c.Contributions) > 0 || len(c.Versions) != 1 || len(c.Versions[0].Value) <= PageBytes {
 		return nil
 	}
 	v := c.Versions[0]

@@ -47,7 +47,7 @@ func mergeFieldContributions(a, b []FieldContribution) []FieldContribution {
 // HasIncrementsBy reports whether the cell has increments of a, or may have: of a head it is only known whether a
 // has written to it.
 func (c *Cell) HasIncrementsBy(a Actor) bool {
-	return c.Counted(a) > 0 || c.IsLarge() && c.counters > 0 && c.Highest(a) > 0 || slices.ContainsFunc(c.fields(), func(f Field) bool {
+	return c.IncrementCount(a) > 0 || c.IsLarge() && c.counters > 0 && c.Highest(a) > 0 || slices.ContainsFunc(c.fields(), func(f Field) bool {
 		return slices.ContainsFunc(f.Contributions, func(t FieldContribution) bool { return t.Actor == a })
 	})
 }

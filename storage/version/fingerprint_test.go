@@ -27,7 +27,7 @@ func (c *Cell) someWrite(t *rapid.T, m Mint) (next, delta *Cell) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if next.Mark() == c.Mark() {
+	if next.Fingerprint() == c.Fingerprint() {
 		t.Fatalf("%v\nhas the mark of\n%v", next, c)
 	}
 	return next, delta
@@ -64,20 +64,20 @@ func TestMarks(t *testing.T) {
 				replicas[i] = Merge(replicas[i], network[rapid.IntRange(0, len(network)-1).Draw(t, "message")]).State()
 			}
 			c := replicas[i]
-			if same := marked[c.Mark()]; same != nil && !maps.Equal(c.shown(), same.shown()) {
+			if same := marked[c.Fingerprint()]; same != nil && !maps.Equal(c.shown(), same.shown()) {
 				t.Fatalf("%v\nand\n%v\nhave the same mark, and show %v and %v", c, same, c.shown(), same.shown())
 			}
-			marked[c.Mark()] = c
+			marked[c.Fingerprint()] = c
 		}
 		a, b := replicas[0], replicas[1]
-		want := Merge(a, b).Mark()
+		want := Merge(a, b).Fingerprint()
 		for _, got := range []*Cell{Merge(a.Stripped(), b), Merge(a, b.Stripped()), Merge(a.Stripped(), b.Stripped())} {
-			if got.Mark() != want {
+			if got.Fingerprint() != want {
 				t.Fatalf("%v\nand\n%v\nhave another mark without fields: %v", a, b, got)
 			}
 		}
 		if a.IsCollection() && a.CanSplit() {
-			if head, _ := a.Cut(2); head.Mark() != a.Mark() || Merge(head, b.Stripped()).Mark() != want {
+			if head, _ := a.Split(2); head.Fingerprint() != a.Fingerprint() || Merge(head, b.Stripped()).Fingerprint() != want {
 				t.Fatalf("%v\nhas another mark when it is cut", a)
 			}
 		}

@@ -31,11 +31,11 @@ func FuzzDecodeCell(f *testing.F) {
 		if err != nil || c == nil {
 			return
 		}
-		if c.IsCollection() && c.Rows > 0 {
+		if c.IsCollection() && c.RowSet > 0 {
 			Merge(c.Stripped(), h) // of a head that comes from elsewhere, nothing else is asked
 			return
 		}
-		again, err := DecodeCell(c.withContributions(c.Totals).Bytes())
+		again, err := DecodeCell(c.withContributions(c.Contributions).Bytes())
 		if err != nil {
 			t.Fatal(err)
 		}

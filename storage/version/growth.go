@@ -16,8 +16,8 @@ func (c *Cell) GrowsWith(w *Cell) bool {
 			return true
 		}
 	}
-	for i := range w.Totals {
-		if t, mine := &w.Totals[i], c.contributionOf(w.Totals[i].Actor); mine == nil || mine.Count < t.Count {
+	for i := range w.Contributions {
+		if t, mine := &w.Contributions[i], c.contributionOf(w.Contributions[i].Actor); mine == nil || mine.Count < t.Count {
 			return true
 		}
 	}

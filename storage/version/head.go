@@ -31,7 +31,7 @@ func (c *Cell) NumFields() int { return len(c.fields()) }
 
 // Size returns about how many bytes the cell takes, with all of its fields.
 func (c *Cell) Size() int {
-	if c != nil && c.Collection != nil && c.Rows > 0 {
+	if c != nil && c.Collection != nil && c.RowSet > 0 {
 		return len(c.enc) + c.bytes
 	}
 	_, length := c.Extent()
@@ -39,7 +39,7 @@ func (c *Cell) Size() int {
 }
 
 // IsLarge reports whether the cell is a head. Of its fields it has only those that were given to it.
-func (c *Cell) IsLarge() bool { return c != nil && c.Collection != nil && c.Rows > summaryRowSet }
+func (c *Cell) IsLarge() bool { return c != nil && c.Collection != nil && c.RowSet > summaryRowSet }
 
 // IsHead reports whether bytes that DecodeCell reads are those of a head.
 func IsHead(encoded []byte) bool {
@@ -104,8 +104,8 @@ func (c *Cell) FieldDelta(fields []Field) *Cell {
 	return c.deltaOf(union(append(c.expiries(), c.loaded...), fields, compareFields, func(f, _ Field) Field { return f }))
 }
 
-// Has returns what the cell has of a field, or was given as a head; nil: nothing.
-func (c *Cell) Has(f *Field) *Field { return c.field(f) }
+// LookupField returns what the cell has of a field, or was given as a head; nil: nothing.
+func (c *Cell) LookupField(f *Field) *Field { return c.field(f) }
 
 // WithoutLoaded returns the head without the fields that it was given.
 func (c *Cell) WithoutLoaded() *Cell {
@@ -166,18 +166,18 @@ func Sorted(fields []Field) []Field {
 
 // CanSplit reports whether Cut works on the cell.
 func (c *Cell) CanSplit() bool {
-	if c.Collection == nil || c.Rows > 0 {
+	if c.Collection == nil || c.RowSet > 0 {
 		return false
 	}
 	_, agreed := c.begin() // or else it would take all fields to know which ones are hidden
 	return agreed
 }
 
-// Cut returns the head of a cell, and the fields that are to be stored beside it, in the rows with
+// Split returns the head of a cell, and the fields that are to be stored beside it, in the rows with
 // the given number, which is above 1.
-func (c *Cell) Cut(rows uint32) (head *Cell, fields []Field) {
+func (c *Cell) Split(rows uint32) (head *Cell, fields []Field) {
 	coll := *c.Collection
-	coll.Rows, coll.Fields = rows, nil
+	coll.RowSet, coll.Fields = rows, nil
 	fields = make([]Field, 0, len(c.Fields))
 	for _, f := range c.Fields {
 		if f.Name[0] == 0 {
@@ -191,14 +191,14 @@ func (c *Cell) Cut(rows uint32) (head *Cell, fields []Field) {
 			fields = append(fields, f)
 		}
 	}
-	head = &Cell{Versions: slices.Clone(c.Versions), Totals: c.Totals, Collection: &coll}
+	head = &Cell{Versions: slices.Clone(c.Versions), Contributions: c.Contributions, Collection: &coll}
 	head.encode()
 	return head.withEndsFrom(fields), fields
 }
 
 // Join returns the whole cell. fields are all that are stored beside the head, sorted.
 func (c *Cell) Join(fields []Field) *Cell {
-	return newCollectionCell(slices.Clone(c.Versions), c.Totals, withPasts(c.Fields, fields), c.Missing)
+	return newCollectionCell(slices.Clone(c.Versions), c.Contributions, withPasts(c.Fields, fields), c.Missing)
 }
 
 // With returns the head with some of the fields that are stored beside it, sorted. Whoever merges
@@ -261,7 +261,7 @@ func mergeSummaries(a, b *Cell) *Cell {
 		a, b, mine, theirs = b, a, theirs, mine
 	}
 	all := mine.Union(theirs)
-	c := &Cell{Versions: mergeVersions(a.Versions, b.Versions), Totals: mergeContributions(a.Totals, b.Totals), Collection: &Collection{Rows: summaryRowSet}}
+	c := &Cell{Versions: mergeVersions(a.Versions, b.Versions), Contributions: mergeContributions(a.Contributions, b.Contributions), Collection: &Collection{RowSet: summaryRowSet}}
 	if a != nil && a.Collection != nil {
 		c.kinds, c.dead, c.counters = slices.Clone(a.kinds), a.dead, a.counters
 	}

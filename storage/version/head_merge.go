@@ -5,9 +5,9 @@ import "slices"
 // This file merges cells into heads. It leaves the fields to mergeFields, as every merge does, and keeps what the head says of
 // all of them together.
 
-// Names returns the fields that a merge of d into the head needs. all is true if it needs every
+// FieldsToMerge returns the fields that a merge of d into the head needs. all is true if it needs every
 // one, and the head has to be joined with them before. The fields are not to be changed.
-func (c *Cell) Names(d *Cell) (fields []Field, all bool) {
+func (c *Cell) FieldsToMerge(d *Cell) (fields []Field, all bool) {
 	if d == nil {
 		return nil, false
 	}
@@ -86,7 +86,7 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 	if c.isCoveredBy(theirs) {
 		// d has seen all that is here. So it has every field that is left.
 		missing := (&Cell{Versions: versions}).clock().Without(all)
-		next := newCollectionCell(versions, mergeContributions(c.Totals, d.Totals), mergeFields(c.expiries(), d.fields(), nil, theirs, all), missing)
+		next := newCollectionCell(versions, mergeContributions(c.Contributions, d.Contributions), mergeFields(c.expiries(), d.fields(), nil, theirs, all), missing)
 		if next.digest == c.digest {
 			return c
 		}
@@ -119,7 +119,7 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 	}
 	had := c.lookupFields(touched)
 	loaded := coll.replaceFields(had, mergeFields(had, d.lookupFields(touched), mine, theirs, all), begin)
-	return c.newHead(versions, mergeContributions(c.Totals, d.Totals), coll, loaded).orWhole()
+	return c.newHead(versions, mergeContributions(c.Contributions, d.Contributions), coll, loaded).orWhole()
 }
 
 // lookupFields returns what the cell has of some fields; those that it does not have are empty.
@@ -157,7 +157,7 @@ func (c *Collection) replaceFields(had, merged []Field, begin Timestamp) []Field
 // newHead returns the head as a merge has left it.
 func (c *Cell) newHead(versions []Version, contributions []Contribution, coll Collection, loaded []Field) *Cell {
 	slices.SortFunc(coll.Fields, func(f, g Field) int { return compareFields(&f, &g) })
-	next := &Cell{Versions: versions, Totals: contributions, Collection: &coll}
+	next := &Cell{Versions: versions, Contributions: contributions, Collection: &coll}
 	if next.encode(); next.digest == c.digest {
 		return c
 	}
@@ -168,7 +168,7 @@ func (c *Cell) newHead(versions []Version, contributions []Contribution, coll Co
 // orWhole returns the cell that a head is without any field in a row of its own: it has no use for them then.
 func (c *Cell) orWhole() *Cell {
 	if c.isEmpty() {
-		return newCollectionCell(slices.Clone(c.Versions), c.Totals, c.Fields, c.Missing)
+		return newCollectionCell(slices.Clone(c.Versions), c.Contributions, c.Fields, c.Missing)
 	}
 	return c
 }

@@ -48,7 +48,7 @@ func (s *cut) store(c *Cell) {
 	case c != nil && c.Collection != nil && c.CanSplit():
 		var fields []Field
 		s.rows++
-		s.head, fields = c.Cut(2)
+		s.head, fields = c.Split(2)
 		s.fields = map[string]Field{}
 		for _, f := range fields {
 			s.fields[string(f.Name)] = f
@@ -62,7 +62,7 @@ func (s *cut) store(c *Cell) {
 func (s *cut) merge(d *Cell) {
 	c := s.head
 	if c.IsLarge() {
-		names, all := c.Names(d)
+		names, all := c.FieldsToMerge(d)
 		if c = c.With(s.some(names)); all {
 			c = s.whole()
 		}
@@ -153,7 +153,7 @@ func TestPartOfCutMeetsDelete(t *testing.T) {
 	}
 	whole := set(old, Mint{Actor: actorOf(0), Time: 3}, "f")
 	p := Projection{Kind: Hash, Names: [][]byte{[]byte("f")}}
-	head, fields := whole.Cut(2)
+	head, fields := whole.Split(2)
 	stored := cut{head: head, fields: map[string]Field{}}
 	for _, f := range fields {
 		stored.fields[string(f.Name)] = f
@@ -179,7 +179,7 @@ func TestHeadHasTheString(t *testing.T) {
 		for _, mine := range w.replicas {
 			head := mine.cell.State()
 			if head.IsCollection() && head.CanSplit() {
-				head, _ = head.Cut(2)
+				head, _ = head.Split(2)
 			}
 			for _, theirs := range slices.Concat(w.replicas, w.network) {
 				answer := Merge(theirs.cell, written).State()
@@ -216,9 +216,9 @@ func TestWritesTogether(t *testing.T) {
 	}
 	edit("a", "b", "c")
 	first := edit("a")
-	head, _ := c.Cut(2)
+	head, _ := c.Split(2)
 	both := Merge(first, edit("b"))
-	if fields, all := head.Names(both); all || len(fields) != 2 {
+	if fields, all := head.FieldsToMerge(both); all || len(fields) != 2 {
 		t.Errorf("it names %d fields, all: %v", len(fields), all)
 	}
 }

@@ -172,7 +172,7 @@ func TestCodecRoundTrip(t *testing.T) {
 			if got == nil {
 				continue
 			}
-			if again := NewCell(got.Versions, got.Totals); !bytes.Equal(again.Bytes(), c.Bytes()) {
+			if again := NewCell(got.Versions, got.Contributions); !bytes.Equal(again.Bytes(), c.Bytes()) {
 				t.Fatal("encoding differs after a round trip")
 			}
 			key := []byte("k")
@@ -279,7 +279,7 @@ func TestWholeClocks(t *testing.T) {
 				cells[i] = Merge(cells[i], cells[from])
 				continue
 			}
-			m := Mint{Actor: actorOf(i), Floor: rows[i].Counter + rapid.Uint64Range(0, 3).Draw(t, "floor"), Time: 1, Whole: true}
+			m := Mint{Actor: actorOf(i), Floor: rows[i].Counter + rapid.Uint64Range(0, 3).Draw(t, "floor"), Time: 1, FillGaps: true}
 			if rows[i].Counter > 0 && rapid.Bool().Draw(t, "recorded") {
 				m.HighWater = rows[i]
 			}
@@ -287,7 +287,7 @@ func TestWholeClocks(t *testing.T) {
 			if rapid.Bool().Draw(t, "with a context") {
 				w.Context = &Context{}
 				if rapid.Bool().Draw(t, "of the cell") && cells[i] != nil {
-					*w.Context, had = cells[i].Context().Whole(m.HighWater), of(cells[i])
+					*w.Context, had = cells[i].Context().FillGaps(m.HighWater), of(cells[i])
 				}
 			} else if cells[i] != nil {
 				had = of(cells[i])

@@ -50,7 +50,7 @@ func (o *old) skip(i, inc int, writes uint64) {
 
 // head returns how many bytes a cell takes without its fields.
 func head(c *Cell) int {
-	h, _ := c.Cut(2)
+	h, _ := c.Split(2)
 	return len(h.Bytes())
 }
 

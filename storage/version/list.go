@@ -122,15 +122,15 @@ func Stretches(ranks []Ranks, n int) (out []Interval) {
 // NumElements returns how many elements a large list shows, or how many entries a large stream.
 func (c *Cell) NumElements() int { return int(c.of(c.Kind()).elements()) }
 
-// Shown returns the value of an element, unless it is hidden because it was written in an earlier life of the list.
-func (c *Cell) Shown(f *Field) (value []byte, ok bool) {
+// VisibleValue returns the value of an element, unless it is hidden because it was written in an earlier life of the list.
+func (c *Cell) VisibleValue(f *Field) (value []byte, ok bool) {
 	begin, _ := c.begin()
 	return f.value(Generation{Begin: begin})
 }
 
 // isVisible reports whether an element is shown.
 func (c *Cell) isVisible(f *Field) bool {
-	_, ok := c.Shown(f)
+	_, ok := c.VisibleValue(f)
 	return ok
 }
 
@@ -150,7 +150,7 @@ func (c *Cell) WithExpired(fields []Field) *Cell {
 func (c *Cell) Elements(p Projection) []Interval {
 	n := c.NumElements()
 	wanted := Stretches(p.Ranks, n)
-	if p.Others && 2*count(wanted) > n {
+	if p.Complement && 2*count(wanted) > n {
 		return between(wanted, n)
 	}
 	return wanted

@@ -23,7 +23,7 @@ func (c *Cell) applyNextEdit(d *Cell) (next *Cell, ok bool) {
 }
 
 // isEdit reports whether the cell is such a write.
-func (c *Cell) isEdit() bool { return c.isOneWrite() && len(c.Totals) == 0 }
+func (c *Cell) isEdit() bool { return c.isOneWrite() && len(c.Contributions) == 0 }
 
 // isOneWrite reports whether the cell is an edit that has settled nothing but itself in other fields than its own.
 func (c *Cell) isOneWrite() bool {
@@ -32,7 +32,7 @@ func (c *Cell) isOneWrite() bool {
 
 // applyNextEditToHead is succeed for a head, which has been given the fields that d names.
 func (c *Cell) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
-	if !d.isEdit() || len(c.Versions) != 1 || len(c.Totals)+len(c.Missing) > 0 || len(c.Fields) > len(c.expiries()) {
+	if !d.isEdit() || len(c.Versions) != 1 || len(c.Contributions)+len(c.Missing) > 0 || len(c.Fields) > len(c.expiries()) {
 		return nil, false
 	}
 	v, was := &d.Versions[0], &c.Versions[0]
@@ -167,7 +167,7 @@ func (c *Cell) isSimple() bool { return c.Collection != nil && c.simple }
 // looksSimple reports whether the cell is one version of a collection, whose fields are all here,
 // and the version's clock says all that is settled.
 func (c *Cell) looksSimple() bool {
-	if c.Rows > 0 || c.Writes || len(c.Versions) != 1 || len(c.Totals)+len(c.Missing) > 0 {
+	if c.RowSet > 0 || c.IsDelta || len(c.Versions) != 1 || len(c.Contributions)+len(c.Missing) > 0 {
 		return false
 	}
 	v := &c.Versions[0]
@@ -207,7 +207,7 @@ const manyFields = 1024
 // Supersedes reports whether the whole collection c was written by somebody who had seen all of the older cell old,
 // which may be a head. Then the merge of both is c. It may be false although that is so.
 func (c *Cell) Supersedes(old *Cell) bool {
-	if !c.IsCollection() || c.Rows > 0 || c.Writes || len(old.Totals) > 0 {
+	if !c.IsCollection() || c.RowSet > 0 || c.IsDelta || len(old.Contributions) > 0 {
 		return false
 	}
 	isUnseen := func(v Version) bool {
@@ -223,5 +223,5 @@ func (c *Cell) Supersedes(old *Cell) bool {
 	hasUnsettled := func(f Field) bool {
 		return slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !observed.Contains(v.Dot) })
 	}
-	return old.Rows != summaryRowSet && old.counters == 0 && old.isCoveredBy(observed) && !slices.ContainsFunc(old.Fields, hasUnsettled)
+	return old.RowSet != summaryRowSet && old.counters == 0 && old.isCoveredBy(observed) && !slices.ContainsFunc(old.Fields, hasUnsettled)
 }

@@ -123,7 +123,7 @@ func TestOnlyField(t *testing.T) {
 			if v := next.Versions[0]; !e.Expires && was != nil && was.isSimple() && len(was.expiry().Live) == 0 {
 				f := set(newField(Hash, change.Name), &v, change.Value)
 				f.Past = v.Past
-				if want := mergeFully(was, newEdited(v, Collection{Fields: []Field{f}, Missing: v.Past, Writes: true})); !sameCell(next, want) {
+				if want := mergeFully(was, newEdited(v, Collection{Fields: []Field{f}, Missing: v.Past, IsDelta: true})); !sameCell(next, want) {
 					t.Fatalf("%+v %+v\nbecomes\n%+v %+v, not\n%+v %+v", was, was.Collection, next, next.Collection, want, want.Collection)
 				}
 				if len(next.Fields) == 1 && delta == next {
@@ -177,7 +177,7 @@ func TestQuickMergesOfAnything(t *testing.T) {
 				}
 				fields = append(fields, f)
 			}
-			return newEdited(v, Collection{Fields: Sorted(fields), Missing: missing, Writes: len(missing) > 0})
+			return newEdited(v, Collection{Fields: Sorted(fields), Missing: missing, IsDelta: len(missing) > 0})
 		}
 		for range 8 { // one pair in about fifteen has a quick way
 			a := make(past("past"))

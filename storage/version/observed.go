@@ -15,7 +15,7 @@ func (c *Cell) deltaOf(fields []Field) *Cell {
 	for i := range fields {
 		fields[i].Past = fields[i].observed(observed)
 	}
-	return newDelta(slices.Clone(c.Versions), c.Totals, fields, c.clock())
+	return newDelta(slices.Clone(c.Versions), c.Contributions, fields, c.clock())
 }
 
 // Settled returns the writes whose effects a cell has, whatever they changed. nil: it is no collection.
@@ -50,18 +50,18 @@ func (c *Cell) HasUnobserved(observed DotSet) bool {
 		slices.ContainsFunc(c.fields(), func(f Field) bool { return len(f.Past.Without(observed)) > 0 })
 }
 
-// Mark returns a hash of which writes the cell has. It is another one after each write, and after a
+// Fingerprint returns a hash of which writes the cell has. It is another one after each write, and after a
 // write that was missing has arrived, if only in one field.
 //
 // Cells that have the same writes may have different digests: what is left of removed numbers depends
 // on the order in which the writes came. Their marks are the same. So are those of a whole cell and of
 // one that was made without the fields, from heads or summaries.
-func (c *Cell) Mark() uint64 {
+func (c *Cell) Fingerprint() uint64 {
 	if c == nil {
 		return 0
 	}
 	b := c.clock().Append(nil)
-	for _, t := range c.Totals {
+	for _, t := range c.Contributions {
 		b = binary.BigEndian.AppendUint64(b, t.Actor.ID)
 		b = binary.BigEndian.AppendUint32(b, t.Actor.Inc)
 		b = binary.BigEndian.AppendUint64(b, t.Count)

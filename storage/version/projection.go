@@ -19,14 +19,14 @@ type Projection struct {
 	Bytes ByteRange
 	// Count: so many fields are needed of those that come from the cursor From on, and then from
 	// the first one on.
-	From  uint64
-	Count int
-	Shown int // and more, until so many of them are shown
+	From       uint64
+	Count      int
+	MinVisible int // and more, until so many of them are shown
 
 	// Ranks: these elements of a list, or members of a sorted set, are needed; or, if Others is set and these are fewer,
 	// all others of the list.
-	Ranks  []Ranks
-	Others bool
+	Ranks      []Ranks
+	Complement bool
 	// Find: the elements of a list are needed that are equal to one; nil: none.
 	Find *Find
 
@@ -103,8 +103,8 @@ func (c *Cell) Footprint() int {
 	}
 	if c.result != nil {
 		n += footprintOf(c.result.Members)
-		for i := range c.result.Among {
-			n += footprintOf(c.result.Among[i].Members)
+		for i := range c.result.Ranges {
+			n += footprintOf(c.result.Ranges[i].Members)
 		}
 	}
 	return n

@@ -41,7 +41,7 @@ func (c *Cell) End() int64 {
 	if v.Flags&Tombstone == 0 {
 		end = max(v.Expiry, 1)
 	}
-	for len(c.Totals) > 0 {
+	for len(c.Contributions) > 0 {
 		if _, more := c.unseenIncrements(v, end); !more {
 			break
 		}

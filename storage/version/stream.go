@@ -19,8 +19,8 @@ type Source interface {
 	Walk(from, to []byte, back bool, fn func(f *Field) bool)
 }
 
-// From returns the same view for somebody who looks at fields that are not at hand: these are read from a source.
-func (v View) From(s Source) View {
+// WithSource returns the same view for somebody who looks at fields that are not at hand: these are read from a source.
+func (v View) WithSource(s Source) View {
 	v.source = s
 	return v
 }

@@ -22,8 +22,8 @@ func TestSupersedes(t *testing.T) {
 					continue
 				}
 				supersedes := c.Supersedes(old)
-				if old.CanSplit() && !old.Writes {
-					head, _ := old.Cut(2)
+				if old.CanSplit() && !old.IsDelta {
+					head, _ := old.Split(2)
 					supersedes = supersedes || c.Supersedes(head)
 				}
 				if supersedes && !bytes.Equal(mergeFully(old, c).Bytes(), c.Bytes()) {

@@ -51,7 +51,7 @@ func (c *Cell) WithoutDead(now int64) *Cell {
 		}
 	}
 	fields = slices.DeleteFunc(fields, func(f Field) bool { return f.empty() })
-	return newCollectionCell(slices.Clone(c.Versions), c.Totals, fields, c.Missing)
+	return newCollectionCell(slices.Clone(c.Versions), c.Contributions, fields, c.Missing)
 }
 
 // hiddenBefore returns the time before which fields of a kind were written that nobody sees any more.

@@ -63,7 +63,7 @@ func (c *Cell) MergeSpan(theirs *Cell, s Span, mine, others []Field) *Cell {
 	coll.Fields = slices.Concat(before, behind)
 	begin, _ := c.begin()
 	loaded := coll.replaceFields(had, mergeFields(had, others, observed, theirs.observed(), observed), begin)
-	next := c.newHead(slices.Clone(c.Versions), c.Totals, coll, loaded)
+	next := c.newHead(slices.Clone(c.Versions), c.Contributions, coll, loaded)
 	if next != c { // nearly all fields are the same on both sides
 		next.loaded = slices.DeleteFunc(loaded, func(f Field) bool {
 			at, _ := search(had, &f)
@@ -84,7 +84,7 @@ func (c *Cell) FinishTransfer(theirs *Cell) *Cell {
 	for i := range coll.Fields {
 		coll.Fields[i].Past = coll.Fields[i].Past.Without(observed)
 	}
-	return c.newHead(versions, mergeContributions(c.Totals, theirs.Totals), coll, nil).orWhole()
+	return c.newHead(versions, mergeContributions(c.Contributions, theirs.Contributions), coll, nil).orWhole()
 }
 
 // FilterLate returns what is to be merged of a cell that comes to a head while this takes in another replica's fields, up to last
@@ -109,7 +109,7 @@ func (c *Cell) FilterLate(d, theirs *Cell, last *Field) *Cell {
 	case !late:
 		return d
 	case d.isDelta():
-		return newDelta(slices.Clone(d.Versions), d.Totals, fields, d.Missing)
+		return newDelta(slices.Clone(d.Versions), d.Contributions, fields, d.Missing)
 	}
-	return newCollectionCell(slices.Clone(d.Versions), d.Totals, fields, d.Missing)
+	return newCollectionCell(slices.Clone(d.Versions), d.Contributions, fields, d.Missing)
 }

@@ -57,7 +57,7 @@ func (r *paged) forget() {
 func (r *paged) merge(t told) {
 	c, d := r.cut.head, t.cell
 	if c.IsLarge() {
-		names, all := c.Names(d)
+		names, all := c.FieldsToMerge(d)
 		if c = c.With(r.cut.some(names)); all {
 			c = r.cut.whole()
 		}
@@ -238,7 +238,7 @@ func TestHalfTakenIn(t *testing.T) {
 		return e
 	}
 	other, _ := edit(nil, 0, set(pagedFields...))
-	theirs, fields := other.Cut(2)
+	theirs, fields := other.Split(2)
 	half := func() (r paged) {
 		r = paged{at: map[string]*Cell{}, theirs: theirs, last: &fields[3]}
 		r.cut.store(theirs.KeyDelta().State())

@@ -73,7 +73,7 @@ func (w *twiceWorld) write(i int) {
 			n := w.one("seen", len(w.seen))
 			put.Context = &w.seen[n]
 			if put.Tombstone && w.one("numbers", 3) > 0 {
-				put.Numbers = w.numbers[n]
+				put.CounterFields = w.numbers[n]
 				if w.one("old", 2) == 0 {
 					m.Time = put.Context.Past.Latest() + 1
 				}

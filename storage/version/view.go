@@ -34,7 +34,7 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 	if v.Kind == String || k.fields == 0 {
 		return v, false
 	}
-	if v.fields = c.Fields; c.Rows > 0 {
+	if v.fields = c.Fields; c.RowSet > 0 {
 		v.fields, v.intervals, v.ends, v.result = c.loaded, c.intervals, c.ends, c.result
 	}
 	if v.fields = ofKind(v.fields, v.Kind); v.intervals != nil && c.HasExpiredFields() {
@@ -50,7 +50,7 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 	switch begin, agreed := c.begin(); {
 	case agreed && begin == v.generation.Begin:
 		v.n, v.metadata = int(k.visible), int(k.metadata)
-	case c.Rows > 0:
+	case c.RowSet > 0:
 		v.n = int(k.fields) // or fewer: see VisibleCountUnknown
 	default:
 		for i := range v.fields {

@@ -17,9 +17,9 @@ type Mint struct {
 	// takes fewest bytes, and a collection keeps one for each incarnation.
 	HighWater Dot
 	Floor     uint64
-	// Whole: a reader of the whole cell has seen each write that Minted's actor ever made to
-	// it, up to Minted. See [Context.Whole].
-	Whole       bool
+	// FillGaps: a reader of the whole cell has seen each write that Minted's actor ever made to
+	// it, up to Minted. See [Context.FillGaps].
+	FillGaps    bool
 	Time        Timestamp // of the write
 	Now         int64     // Unix ms: decides what has expired
 	ClockMax    int       // pairs kept in a clock; 0: all
@@ -28,11 +28,11 @@ type Mint struct {
 
 // Write is a value or a tombstone to be put into a cell.
 type Write struct {
-	Tombstone bool
-	Value     []byte   // copied
-	Expiry    int64    // Unix ms; 0: never
-	Context   *Context // what the writer had seen; nil: everything in the cell
-	Numbers   *Cell    // with a context of a collection: its [Cell.Numbers] as the writer had seen them, if known
+	Tombstone     bool
+	Value         []byte   // copied
+	Expiry        int64    // Unix ms; 0: never
+	Context       *Context // what the writer had seen; nil: everything in the cell
+	CounterFields *Cell    // with a context of a collection: its [Cell.Numbers] as the writer had seen them, if known
 }
 
 // Put writes to the cell: it returns the cell afterwards, the smallest cell
@@ -42,8 +42,8 @@ func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot Dot, err error) {
 	var seen Context
 	if w.Context != nil {
 		seen = *w.Context
-	} else if seen = c.Context(); m.Whole {
-		seen = seen.Whole(m.HighWater)
+	} else if seen = c.Context(); m.FillGaps {
+		seen = seen.FillGaps(m.HighWater)
 	}
 	if dot, err = m.next(max(c.Highest(m.Actor), seen.Past.Highest(m.Actor))); err != nil {
 		return nil, nil, Dot{}, err
@@ -54,7 +54,7 @@ func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot Dot, err error) {
 	} else if v.Value = w.Value; v.Value == nil {
 		v.Value = []byte{}
 	}
-	if (c == nil || c.Collection == nil) && len(seen.Missing) == 0 && w.Numbers == nil {
+	if (c == nil || c.Collection == nil) && len(seen.Missing) == 0 && w.CounterFields == nil {
 		v.Past = c.truncatePast(seen.Past, m)
 		delta = newSingle(v)
 	} else {

@@ -87,7 +87,7 @@ func (c *Cell) AppendScorePosition(dst []byte, f *Field) []byte {
 	if Kind(f.Name[0]) != SortedSet {
 		return nil
 	}
-	value, ok := c.Shown(f)
+	value, ok := c.VisibleValue(f)
 	if !ok {
 		return nil
 	}
@@ -116,9 +116,9 @@ func orderOf(score float64) uint64 {
 	return ^bits
 }
 
-// Places returns between which places by their scores all members lie that are meant: [from, to). If the bounds are
+// Positions returns between which places by their scores all members lie that are meant: [from, to). If the bounds are
 // names, it takes the first member to know which score all of them have.
-func (a *Among) Places(first Member) (from, to []byte) {
+func (a *Among) Positions(first Member) (from, to []byte) {
 	return a.From.position(a.ByName, first.Score, false), a.To.position(a.ByName, first.Score, true)
 }
 
@@ -210,9 +210,9 @@ type Around struct {
 
 // QueryResult is what a replica has found of a large sorted set or stream: the answer to the questions of a part.
 type QueryResult struct {
-	Stretches []Interval    // of Projection.Ranks
+	Intervals []Interval    // of Projection.Ranks
 	Members   []Member      // in them
-	Among     []RangeResult // one for each of Projection.Among or Projection.Around
+	Ranges    []RangeResult // one for each of Projection.Among or Projection.Around
 	Rank      int           // of Projection.RankOf; negative: it is not there
 
 	Counts map[string][]KeyCount // of the indexes that Projection.DryRun has counted, by their prefixes
@@ -238,11 +238,11 @@ func (c *Cell) WithResult(f *QueryResult) *Cell {
 	return &next
 }
 
-// Names returns the names of all members that were found, as fields.
-func (f *QueryResult) Names() []Field {
+// Fields returns the names of all members that were found, as fields.
+func (f *QueryResult) Fields() []Field {
 	all := slices.Clip(f.Members)
-	for i := range f.Among {
-		all = append(all, f.Among[i].Members...)
+	for i := range f.Ranges {
+		all = append(all, f.Ranges[i].Members...)
 	}
 	fields := make([]Field, len(all))
 	for i := range all {
@@ -263,7 +263,7 @@ func (m *Members) At(i int) Member {
 		return m.all()[i]
 	}
 	at := 0
-	for _, s := range m.result.Stretches {
+	for _, s := range m.result.Intervals {
 		if i < s.At+s.N {
 			at += i - s.At
 			break
@@ -331,9 +331,9 @@ func (m *Members) Count(a *Among) int {
 
 // of returns the answer to one question.
 func (f *QueryResult) of(a *Among) *RangeResult {
-	for i := range f.Among {
-		if f.Among[i].Among.equals(a) {
-			return &f.Among[i]
+	for i := range f.Ranges {
+		if f.Ranges[i].Among.equals(a) {
+			return &f.Ranges[i]
 		}
 	}
 	return &RangeResult{}

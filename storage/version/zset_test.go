@@ -124,7 +124,7 @@ func TestMembers(t *testing.T) {
 		if n := m.Count(&a); n != len(some) {
 			t.Fatalf("of %v there are %d among %+v, not %d", want, n, a, len(some))
 		}
-		from, to := a.Places(want[0])
+		from, to := a.Positions(want[0])
 		for _, m := range want {
 			at := m.appendScorePosition(nil)
 			inside := slices.ContainsFunc(some, func(s Member) bool { return s.compare(m) == 0 })

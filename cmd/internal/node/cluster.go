@@ -33,7 +33,7 @@ func (c cluster) Seen(key wire.Key, cell *version.Cell) version.Context {
 	if r == nil || r.Lookup(key.Slot).Role(c.n.cfg.Name) != ring.Owner {
 		return cell.Context()
 	}
-	return c.n.replica.Seen(key, cell)
+	return c.n.replica.ReadContext(key, cell)
 }
 
 // Quorum returns the cluster's N and this node's R and W.

@@ -103,8 +103,8 @@ func describeCell(cell *version.Cell) string {
 		}
 		words = append(words, word)
 	}
-	if len(cell.Totals) > 0 {
-		words = append(words, fmt.Sprintf("totals %v", cell.Totals))
+	if len(cell.Contributions) > 0 {
+		words = append(words, fmt.Sprintf("totals %v", cell.Contributions))
 	}
 	if cell.Collection != nil {
 		words = append(words, "missing "+dots(cell.Missing))

@@ -129,7 +129,7 @@ func readCells(s *storage.Store, from, to []byte, take func(row []byte, cell *ve
 // join returns the whole cell of a large collection, whose fields are in rows of their own.
 func join(s *storage.Store, row []byte, head *version.Cell) (*version.Cell, error) {
 	var fields []version.Field
-	from, to := storage.FieldRows(row, head.Rows)
+	from, to := storage.FieldRows(row, head.RowSet)
 	err := s.Scan(context.Background(), from, to, 0, func(_, value []byte, err error) (bool, error) {
 		var cell *version.Cell
 		if err == nil {

@@ -121,7 +121,7 @@ func showCell(r *ring.Ring, cell *version.Cell) string {
 			return name
 		}))
 	}
-	for _, t := range cell.Totals {
+	for _, t := range cell.Contributions {
 		words = append(words, fmt.Sprintf("+%d by %s", t.Sum, names[t.Actor.ID]))
 	}
 	if cell.Collection != nil {
