@@ -65,7 +65,7 @@ func (a *Admin) latencyDoctor(c *dispatch.Caller, _ [][]byte) any {
 	for i, name := range slices.Sorted(maps.Keys(events)) {
 		e := events[name]
 		s := summarize(e.Samples, now)
-		fmt.Fprintf(&out, "%d. %s: %d latency spikes (average %dms, mean deviation %dms, period %.2f sec). Worst all time event %dms.\n",
+		fmt.Fprintf(&out, "%d. %s was slow %d times: %d ms ± %d ms, about every %.2f s. The slowest ever took %d ms.\n",
 			i+1, name, len(e.Samples), s.mean, s.deviation, s.period, e.Worst)
 	}
 	out.WriteString("\nWhere to look on:\n" +

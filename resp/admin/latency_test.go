@@ -30,7 +30,7 @@ func TestLatency(t *testing.T) {
 	if graph := s.say("LATENCY GRAPH command"); !strings.Contains(graph, "command - high 50 ms, low 20 ms (all time high 50 ms)\n"+strings.Repeat("-", 80)+"\n #\n |\n |\n_|\n50\nss\n") {
 		t.Errorf("%s", graph)
 	}
-	if doctor := s.say("LATENCY DOCTOR"); !strings.Contains(doctor, "1. command: 2 latency spikes (average 35ms, mean deviation 15ms, period 2.50 sec). Worst all time event 50ms.") {
+	if doctor := s.say("LATENCY DOCTOR"); !strings.Contains(doctor, "1. command was slow 2 times: 35 ms ± 15 ms, about every 2.50 s. The slowest ever took 50 ms.") {
 		t.Errorf("%s", doctor)
 	}
 }
