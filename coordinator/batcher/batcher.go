@@ -30,14 +30,14 @@ type request[T any] struct {
 
 // Do returns when work, which has a size, was given to some call of do: to this one, where it comes first, or to that of
 // another caller with the same key. Work is in the order in which it came.
-func (s *Batcher[K, T]) Do(key K, work T, size int, do func(all []T)) {
-	riders, l := s.awaitBatch(key, &request[T]{work: work, size: size})
-	if len(riders) == 0 {
+func (b *Batcher[K, T]) Do(key K, work T, size int, do func(all []T)) {
+	batch, q := b.awaitBatch(key, &request[T]{work: work, size: size})
+	if len(batch) == 0 {
 		return
 	}
-	defer s.finishBatch(key, l, riders[1:])
-	all := make([]T, len(riders))
-	for i, r := range riders {
+	defer b.finishBatch(key, q, batch[1:])
+	all := make([]T, len(batch))
+	for i, r := range batch {
 		all[i] = r.work
 	}
 	do(all)
@@ -45,66 +45,66 @@ func (s *Batcher[K, T]) Do(key K, work T, size int, do func(all []T)) {
 
 // awaitBatch waits until a rider has to do its work, and returns it with those that have waited with it, and the line that it
 // leads then, if any. It returns none if another one has done it.
-func (s *Batcher[K, T]) awaitBatch(key K, r *request[T]) ([]*request[T], *queue[T]) {
-	s.mu.Lock()
-	l := s.queues[key]
-	if l == nil {
-		if s.queues == nil {
-			s.queues = map[K]*queue[T]{}
+func (b *Batcher[K, T]) awaitBatch(key K, r *request[T]) ([]*request[T], *queue[T]) {
+	b.mu.Lock()
+	q := b.queues[key]
+	if q == nil {
+		if b.queues == nil {
+			b.queues = map[K]*queue[T]{}
 		}
-		l = &queue[T]{since: time.Now()}
-		s.queues[key] = l
-		s.mu.Unlock()
-		return []*request[T]{r}, l
+		q = &queue[T]{since: time.Now()}
+		b.queues[key] = q
+		b.mu.Unlock()
+		return []*request[T]{r}, q
 	}
 	r.ready = make(chan []*request[T], 1)
-	l.waiting = append(l.waiting, r)
-	timer := time.NewTimer(s.Patience - time.Since(l.since))
+	q.waiting = append(q.waiting, r)
+	timer := time.NewTimer(b.Patience - time.Since(q.since))
 	defer timer.Stop()
-	s.mu.Unlock()
+	b.mu.Unlock()
 	select {
-	case riders := <-r.ready:
-		return riders, l
+	case batch := <-r.ready:
+		return batch, q
 	case <-timer.C:
 	}
-	if s.dequeue(l, r) {
+	if b.dequeue(q, r) {
 		return []*request[T]{r}, nil
 	}
-	return <-r.ready, l
+	return <-r.ready, q
 }
 
 // dequeue takes a rider out of its line, unless it has been called.
-func (s *Batcher[K, T]) dequeue(l *queue[T], r *request[T]) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	at := slices.Index(l.waiting, r)
+func (b *Batcher[K, T]) dequeue(q *queue[T], r *request[T]) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	at := slices.Index(q.waiting, r)
 	if at >= 0 {
-		l.waiting = slices.Delete(l.waiting, at, at+1)
+		q.waiting = slices.Delete(q.waiting, at, at+1)
 	}
 	return at >= 0
 }
 
 // finishBatch lets those go whose work is done, and calls those who are next in the line.
-func (s *Batcher[K, T]) finishBatch(key K, l *queue[T], done []*request[T]) {
+func (b *Batcher[K, T]) finishBatch(key K, q *queue[T], done []*request[T]) {
 	for _, r := range done {
 		r.ready <- nil
 	}
-	if l == nil {
+	if q == nil {
 		return
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if len(l.waiting) == 0 {
-		delete(s.queues, key)
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(q.waiting) == 0 {
+		delete(b.queues, key)
 		return
 	}
 	n := 1
-	for size := l.waiting[0].size; n < len(l.waiting); n++ {
-		if size += l.waiting[n].size; size > s.Most {
+	for size := q.waiting[0].size; n < len(q.waiting); n++ {
+		if size += q.waiting[n].size; size > b.Most {
 			break
 		}
 	}
-	next := l.waiting[:n:n]
-	l.waiting, l.since = l.waiting[n:], time.Now()
+	next := q.waiting[:n:n]
+	q.waiting, q.since = q.waiting[n:], time.Now()
 	next[0].ready <- next
 }

@@ -37,39 +37,39 @@ func (w *Queues) sendWakeups(node string, all []waitq.Wakeup) {
 }
 
 func (w *Queues) wakeClients(all []waitq.Wakeup) {
-	for _, call := range all {
-		w.clients.WakeClient(call)
+	for _, wakeup := range all {
+		w.clients.WakeClient(wakeup)
 	}
 }
 
 // sendUpdates tells keepers of this node's clients. It closes told when all have answered, or are late.
-func (w *Queues) sendUpdates(letters []waitq.Update, told ...chan struct{}) {
+func (w *Queues) sendUpdates(updates []waitq.Update, done ...chan struct{}) {
 	var open atomic.Int32
-	open.Store(int32(len(letters)) + 1)
+	open.Store(int32(len(updates)) + 1)
 	answered := func() {
 		if open.Add(-1) == 0 {
-			for _, t := range told {
+			for _, t := range done {
 				close(t)
 			}
 		}
 	}
 	defer answered()
-	for _, l := range letters {
-		if l.To == w.router.Self() {
-			if !w.applyUpdate(l.To, &l.Message) {
-				w.enqueue(func() { w.clients.SessionLost(l.To, l.Session) })
+	for _, u := range updates {
+		if u.To == w.router.Self() {
+			if !w.applyUpdate(u.To, &u.Message) {
+				w.enqueue(func() { w.clients.SessionLost(u.To, u.Session) })
 			}
 			answered()
 			continue
 		}
-		kind, body := w.encodeUpdate(&l)
-		w.peers.Call(l.To, peer.Foreground, kind, body, time.Now().Add(callTimeout), func(r peer.Reply) {
+		kind, body := w.encodeUpdate(&u)
+		w.peers.Call(u.To, peer.Foreground, kind, body, time.Now().Add(callTimeout), func(r peer.Reply) {
 			defer answered()
 			switch {
 			case r.Err != nil:
-				w.enqueue(func() { w.failed[l.To] = l.Session })
+				w.enqueue(func() { w.failed[u.To] = u.Session })
 			case string(r.Body) != string(isKnown):
-				w.enqueue(func() { w.clients.SessionLost(l.To, l.Session) })
+				w.enqueue(func() { w.clients.SessionLost(u.To, u.Session) })
 			}
 		})
 	}
@@ -77,21 +77,21 @@ func (w *Queues) sendUpdates(letters []waitq.Update, told ...chan struct{}) {
 
 // encodeUpdate returns a letter's request. A keeper of the last release is not told what readers have seen, and so calls
 // each of them once.
-func (w *Queues) encodeUpdate(l *waitq.Update) (kind uint8, body []byte) {
-	if w.peers.Speaks(l.To, command.VersionProbes) {
-		return wire.KindWaitSeen, l.Append(nil)
+func (w *Queues) encodeUpdate(u *waitq.Update) (kind uint8, body []byte) {
+	if w.peers.Speaks(u.To, command.VersionProbes) {
+		return wire.KindWaitSeen, u.Append(nil)
 	}
-	for i := range l.Changes {
-		l.Changes[i].Seen = 0
+	for i := range u.Changes {
+		u.Changes[i].Seen = 0
 	}
-	return wire.KindWait, l.Append(nil)
+	return wire.KindWait, u.Append(nil)
 }
 
 // applyUpdate takes in what a node tells of its clients, and reports whether it knows what came before.
 func (w *Queues) applyUpdate(node string, m *waitq.Message) (known bool) {
-	look, known := w.leader.ApplyMessage(node, m)
-	if len(look) > 0 {
-		w.enqueue(func() { w.checkKeys(look) })
+	toCheck, known := w.leader.ApplyMessage(node, m)
+	if len(toCheck) > 0 {
+		w.enqueue(func() { w.checkKeys(toCheck) })
 	}
 	return known
 }
@@ -110,12 +110,12 @@ func (w *Queues) ServeWait(node string, kind uint8, body []byte, from route.Answ
 			from.Reply(isUnknown)
 		}
 	case wire.KindWake:
-		calls, err := waitq.DecodeWakeups(body)
+		wakeups, err := waitq.DecodeWakeups(body)
 		if err != nil {
 			from.Fail(wire.CodeMalformed, err.Error())
 			break
 		}
-		w.enqueue(func() { w.wakeClients(calls) })
+		w.enqueue(func() { w.wakeClients(wakeups) })
 		from.Reply(nil)
 	default:
 		return false

@@ -100,7 +100,7 @@ func (w *Queues) Stay(client *waitq.Client, places []int, idle bool) {
 }
 
 // Leave is of [Lines].
-func (w *Queues) Leave(client *waitq.Client, idle bool) (told <-chan struct{}) {
+func (w *Queues) Leave(client *waitq.Client, idle bool) (acknowledged <-chan struct{}) {
 	done := make(chan struct{})
 	w.schedule(idle, func() {
 		w.clients.Leave(client)
@@ -184,11 +184,11 @@ func (w *Queues) Run(ctx context.Context) {
 		}
 		w.sendUpdates(w.clients.TakeUpdates(false), w.left...)
 		w.left = nil
-		kept := w.HasWaiters()
-		if !kept {
+		leads := w.HasWaiters()
+		if !leads {
 			w.replica.Watch(nil)
 		}
-		if !ticking && (kept || w.clients.Waiting() > 0) {
+		if !ticking && (leads || w.clients.Waiting() > 0) {
 			timer.Reset(tick)
 			ticking = true
 		}
@@ -238,7 +238,7 @@ func (w *Queues) checkKeys(keys []waitq.Key) {
 		return
 	}
 	w.replica.Watch(w.slotChanged) // before the keys are read, so that no change is missed
-	calls := map[string][]waitq.Wakeup{}
+	wakeups := map[string][]waitq.Wakeup{}
 	for _, k := range keys {
 		key := wire.Key{Slot: k.Slot, DB: k.DB, Key: []byte(k.Name)}
 		cell, err := w.replica.Head(key)
@@ -248,11 +248,11 @@ func (w *Queues) checkKeys(keys []waitq.Key) {
 		if err != nil {
 			continue // whoever writes to it is told
 		}
-		for _, call := range w.leader.Wakeups(k, waitq.StateOf(cell, w.opts.Now().UnixMilli())) {
-			calls[call.Node] = append(calls[call.Node], call)
+		for _, wakeup := range w.leader.Wakeups(k, waitq.StateOf(cell, w.opts.Now().UnixMilli())) {
+			wakeups[wakeup.Node] = append(wakeups[wakeup.Node], wakeup)
 		}
 	}
-	for node, all := range calls {
+	for node, all := range wakeups {
 		w.sendWakeups(node, all)
 	}
 }

@@ -89,15 +89,15 @@ func (sc *Scanner) count(ctx context.Context, what wire.CountRequest, in []ring.
 		defer cancel()
 	}
 	k := counter{sc: sc, v: &v, what: what}
-	apart, err := k.countAgreed(ctx, slices.Clone(orAllSlots(in)), countSlots)
-	for try := 1; err == nil && len(apart) > 0 && try < countTries; try++ {
+	differing, err := k.countAgreed(ctx, slices.Clone(orAllSlots(in)), countSlots)
+	for try := 1; err == nil && len(differing) > 0 && try < countTries; try++ {
 		if try > 1 {
 			time.Sleep(countPause * time.Duration(try-1))
 		}
-		apart, err = k.countAgreed(ctx, apart, 1)
+		differing, err = k.countAgreed(ctx, differing, 1)
 	}
-	for i := 0; err == nil && i < len(apart); i++ {
-		err = k.countMerged(ctx, apart[i])
+	for i := 0; err == nil && i < len(differing); i++ {
+		err = k.countMerged(ctx, differing[i])
 	}
 	if err != nil {
 		return none, err
@@ -123,7 +123,7 @@ func (k *counter) add(n *wire.Counted) {
 
 // countAgreed adds the keys of the slots that R owners agree on, and returns the other slots. It
 // compares size slots at once. Where that is 1 it asks all owners and not only R.
-func (k *counter) countAgreed(ctx context.Context, todo []ring.Range, size int) (apart []ring.Range, err error) {
+func (k *counter) countAgreed(ctx context.Context, todo []ring.Range, size int) (differing []ring.Range, err error) {
 	for len(todo) > 0 {
 		blocks, err := k.blocks(todo, size)
 		if err != nil {
@@ -141,11 +141,11 @@ func (k *counter) countAgreed(ctx context.Context, todo []ring.Range, size int) 
 			case slices.Contains(b.counts, nil):
 				todo = append(todo, b.slots)
 			default:
-				apart = appendRange(apart, b.slots)
+				differing = appendRange(differing, b.slots)
 			}
 		}
 	}
-	return apart, nil
+	return differing, nil
 }
 
 // appendRange appends a range of slots, or extends the last range if they are neighbours.

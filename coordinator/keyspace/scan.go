@@ -141,18 +141,18 @@ func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Positio
 func (sc *Scanner) eachLive(ctx context.Context, pages []wire.Page, w *walk) (next []byte) {
 	var cells []wire.KeyedCell
 	var reads []quorum.Read
-	var doubts []int // of reads: the indexes in cells
+	var unsure []int // of reads: the indexes in cells
 	next = eachRow(pages, func(key wire.Key, copies []*version.Cell) {
 		cell := version.MergeAll(copies)
-		if len(copies) < len(pages) && cell.End() > w.live { // nodes of the last release send dead ones too
-			reads, doubts = append(reads, quorum.Read{Key: key, Projection: version.Projection{Head: true}}), append(doubts, len(cells))
+		if len(copies) < len(pages) && cell.End() > w.live {
+			reads, unsure = append(reads, quorum.Read{Key: key, Projection: version.Projection{Head: true}}), append(unsure, len(cells))
 		}
 		cells = append(cells, wire.KeyedCell{Key: key, Cell: cell})
 	})
 	if len(reads) > 0 {
 		sc.quorums.Read(ctx, quorum.Request{}, reads)
 	}
-	for i, at := range doubts {
+	for i, at := range unsure {
 		if reads[i].Err == nil { // else it is better named once too often than not at all
 			cells[at].Cell = reads[i].Cell
 		}

@@ -49,7 +49,7 @@ type claim struct {
 type claims []claim
 
 // add adds the cost of writes to the claims on the nodes.
-func (s *claims) add(q *Quorums, nodes []string, cost int, passedOn bool) {
+func (s *claims) add(q *Quorums, nodes []string, cost int, forwarded bool) {
 	for _, n := range nodes {
 		at := q.router.PeerName(n)
 		if i := slices.IndexFunc(*s, func(k claim) bool { return k.node == at }); i >= 0 {
@@ -57,7 +57,7 @@ func (s *claims) add(q *Quorums, nodes []string, cost int, passedOn bool) {
 		} else if q.router.IsDegraded(at) || at != "" && !q.peers.Up(at) {
 			continue // nobody waits for it
 		} else {
-			*s = append(*s, claim{node: at, flow: q.router.Window(at, wire.KindApply, passedOn), cost: cost, legs: 1})
+			*s = append(*s, claim{node: at, flow: q.router.Window(at, wire.KindApply, forwarded), cost: cost, legs: 1})
 		}
 	}
 }

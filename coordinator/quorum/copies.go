@@ -70,7 +70,7 @@ type peerState interface {
 	Congested(node string) bool                       // this node's work waits for room there
 	Progressing(node string, now time.Time) bool      // it may be busy, but gets on with what it stores
 	HedgeDelay(node string, kind uint8) time.Duration // how long it may take to answer a request
-	CanProxy(sender, node string) bool                // requests to node can go through sender
+	CanProxy(origin, node string) bool                // requests to node can go through sender
 }
 
 // addMissingOwner notes that an owner cannot be called. If this node stands in, its own copy covers for
@@ -141,12 +141,12 @@ func (k *copies) askFallback(owner string, now time.Time, o peerState) bool {
 	for pos == 0 && k.next < len(k.fallbacks) && len(k.legs) < route.MaxOwners {
 		n := k.fallbacks[k.next]
 		k.next++
-		stands := o.Health(n)
-		if n == k.legs[0].node || stands == route.Unreachable {
+		health := o.Health(n)
+		if n == k.legs[0].node || health == route.Unreachable {
 			continue
 		}
 		k.legs = append(k.legs, leg{node: n})
-		if stands == route.Degraded {
+		if health == route.Degraded {
 			k.reserve = append(k.reserve, len(k.legs)-1)
 		} else {
 			pos = len(k.legs) - 1
@@ -244,7 +244,7 @@ func (k *copies) recordFailure(pos int, err error, now time.Time, o peerState) (
 // decideResult notes the outcome once it is known, and reports whether that is now. Where the
 // quorum is missed, all voters that were asked have to answer first, because the caller is
 // told how many nodes have stored the write.
-func (k *copies) decideResult() (news bool) {
+func (k *copies) decideResult() (justNow bool) {
 	now, waiting := k.tally.outcome(), k.tally.waiting()
 	switch {
 	case k.result != pending || now == pending,

@@ -47,18 +47,18 @@ func (p *poll) askNext(now time.Time, o peerState) bool {
 
 // retryProxied asks owners once more, through the node that has passed the read on, and reports whether
 // that can be done for any of them.
-func (p *poll) retryProxied(owners uint64, now time.Time, o peerState) (any bool) {
+func (p *poll) retryProxied(owners uint64, now time.Time, o peerState) (some bool) {
 	for left := owners & p.owners &^ p.proxied &^ bit(0); left != 0; left &= left - 1 {
 		if pos := bits.TrailingZeros64(left); o.CanProxy(p.origin, p.targets[pos-1]) {
 			p.proxied |= bit(pos)
 			p.tally.resetAnswer(pos)
-			any = true
+			some = true
 		}
 	}
-	if any {
+	if some {
 		p.hedgeAt = route.Later(p.hedgeAt, now.Add(o.HedgeDelay(p.origin, wire.KindRead)))
 	}
-	return any
+	return some
 }
 
 // addFallbacks lets fallbacks answer too, those that are passed over last.
@@ -66,8 +66,8 @@ func (p *poll) addFallbacks(o peerState) {
 	p.sloppy, p.tally.loose = true, true
 	for _, last := range [...]bool{false, true} {
 		for _, n := range p.fallbacks {
-			stands := o.Health(n)
-			if n != p.self && stands != route.Unreachable && (stands == route.Degraded) == last && len(p.targets) < route.MaxOwners-1 {
+			health := o.Health(n)
+			if n != p.self && health != route.Unreachable && (health == route.Degraded) == last && len(p.targets) < route.MaxOwners-1 {
 				p.targets = append(p.targets, n)
 				p.tally.addFallback(len(p.targets))
 			}

@@ -96,19 +96,19 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 // again.
 func (d *readDriver) repairLocal(ctx context.Context) {
 	var again []*readItem
-	var lacks []wire.KeyedCell
+	var missing []wire.KeyedCell
 	for n := range d.items {
 		switch it := &d.items[n]; {
 		case !it.behind || it.err != nil:
 		case it.local.IsLarge() && it.projection.Meets(it.missing):
-			again, lacks = append(again, it), append(lacks, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
+			again, missing = append(again, it), append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
 		case it.monotonic:
-			lacks = append(lacks, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
+			missing = append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
 		default:
 			d.q.repairs.add("", it.key, it.missing, d.began)
 		}
 	}
-	err := d.q.catchUp(ctx, lacks, d.began, d.Deadline, d.Last, true)
+	err := d.q.catchUp(ctx, missing, d.began, d.Deadline, d.Last, true)
 	if err != nil && route.RefusedLocally(err) {
 		d.q.router.Degrade("", err) // another owner can read
 	}
@@ -196,10 +196,10 @@ func (d *readDriver) Reset() {
 }
 
 // addKey puts a key into the batch, before run. tag is kept for the caller.
-func (d *readDriver) addKey(v *route.View, p *ring.Preference, need int, key wire.Key, part version.Projection, tag int) {
+func (d *readDriver) addKey(v *route.View, p *ring.Preference, need int, key wire.Key, projection version.Projection, tag int) {
 	n := len(d.items)
 	d.ring = v.Ring
-	d.items = append(d.items, readItem{key: key, projection: part, tag: tag})
+	d.items = append(d.items, readItem{key: key, projection: projection, tag: tag})
 	size := askBytes + len(key.Key)
 	for i := range d.groups {
 		g := &d.groups[i]
@@ -219,22 +219,22 @@ func (d *readDriver) addKey(v *route.View, p *ring.Preference, need int, key wir
 
 // newPoll returns a poll of those owners of a preference's slots that can be called, also through
 // sender. It uses the memory of targets.
-func (q *Quorums) newPoll(v *route.View, p *ring.Preference, need int, sender string, targets []string) poll {
+func (q *Quorums) newPoll(v *route.View, p *ring.Preference, need int, origin string, targets []string) poll {
 	here, others := slices.Contains(p.Owners, q.router.Self()), q.router.RankedOwners(v.Ring, p)
 	if !here {
-		sender = "" // which reaches no owner either
+		origin = "" // which reaches no owner either
 	}
 	targets = q.router.AppendReachable(targets, v, others)
 	direct := (bit(len(targets)) - 1) << 1
-	targets = q.router.AppendProxied(targets, sender, others)
+	targets = q.router.AppendProxied(targets, origin, others)
 	owners := (bit(len(targets)) - 1) << 1
-	through := owners &^ direct
+	proxied := owners &^ direct
 	if here {
 		owners |= bit(0)
 	}
 	t := newTally(need, owners)
 	t.groups = jointGroups(p, need, q.router.Self(), targets)
-	return poll{self: q.router.Self(), origin: sender, tally: t, owners: owners, proxied: through, targets: targets, fallbacks: p.Fallbacks()}
+	return poll{self: q.router.Self(), origin: origin, tally: t, owners: owners, proxied: proxied, targets: targets, fallbacks: p.Fallbacks()}
 }
 
 // askBytes is what an ask takes in a request beside its key.
@@ -297,11 +297,11 @@ func (d *readDriver) readLocal(at int) {
 			continue
 		}
 		if err = nil; it.local == nil { // else readLarge was here
-			part := it.projection
+			projection := it.projection
 			if d.beforeWrite {
-				part = version.Projection{Head: true, Bytes: version.NoBytes} // a write only has to know whether others have more
+				projection = version.Projection{Head: true, Bytes: version.NoBytes} // a write only has to know whether others have more
 			}
-			it.local, err = d.q.replica.GetLimited(it.key, part)
+			it.local, err = d.q.replica.GetLimited(it.key, projection)
 		}
 		if storage.IsDamagedRow(err) {
 			damaged = append(damaged, n)
@@ -442,10 +442,10 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 	same := !slices.ContainsFunc(g.answers, func(l *readLeg) bool { return !l.same })
 	for at, n := range g.items {
 		it := &d.items[n]
-		var news *version.Cell
+		var newer *version.Cell
 		for _, l := range g.answers {
 			if !l.same {
-				if news = version.Merge(news, l.got[at].Cell); l.got[at].IsAhead() {
+				if newer = version.Merge(newer, l.got[at].Cell); l.got[at].IsAhead() {
 					it.err = &route.BehindError{l.Node}
 				}
 			}
@@ -454,10 +454,10 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 			continue
 		}
 		if it.cell = it.local; it.local.IsLarge() {
-			it.missing, it.behind = news, news != nil // the local replica merges it, and is read again
+			it.missing, it.behind = newer, newer != nil // the local replica merges it, and is read again
 			continue
 		}
-		it.cell = version.Merge(version.Merge(it.cell, it.withHints), news)
+		it.cell = version.Merge(version.Merge(it.cell, it.withHints), newer)
 		if it.cell == nil && !g.ownerAnswered() {
 			d.q.Counters.NoQuorum.Add(1)
 			it.err = &route.NoQuorumError{Op: "read", Need: g.tally.need, Unknown: true}

@@ -87,11 +87,11 @@ func (d *writeDriver) mergeDeltas() {
 		slices.SortStableFunc(d.deltas, byUnit)
 	}
 	for left := d.deltas; len(left) > 0; {
-		unit, n := left[0].key, 1
-		for n < len(left) && left[n].key == unit {
+		state, n := left[0].key, 1
+		for n < len(left) && left[n].key == state {
 			n++
 		}
-		d.states[unit].cell = mergeAll(left[:n])
+		d.states[state].cell = mergeAll(left[:n])
 		left = left[n:]
 	}
 }
@@ -280,13 +280,13 @@ func (l *writeLeg) answered(r peer.Reply) {
 		d.makeLegs(l.group, now)
 	}
 	next := d.legs[first:]
-	var owed []*unconfirmed
+	var unconfirmedCells []*unconfirmed
 	if err != nil && d.inTxn && !group.piggybacks && group.result != quorumMet {
-		owed = group.unconfirmedCells(d.appliedAt.Add(wire.OpLifetime))
-		group.piggybacks, group.piggybacked = true, append(group.piggybacked, owed...)
+		unconfirmedCells = group.unconfirmedCells(d.appliedAt.Add(wire.OpLifetime))
+		group.piggybacks, group.piggybacked = true, append(group.piggybacked, unconfirmedCells...)
 	}
 	d.Mu.Unlock()
-	d.q.piggyback.add(owed)
+	d.q.piggyback.add(unconfirmedCells)
 	if err == nil {
 		d.q.router.WriteWindow(l.node).NoteProgress(now)
 		d.claims.forNode(l.node).noteProgress(now)

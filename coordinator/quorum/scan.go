@@ -58,14 +58,6 @@ func (q *Quorums) ScanOwners(ctx context.Context, v *route.View, s wire.ScanRequ
 	return d.pages, nil
 }
 
-// scanFor returns a request to a node. One of the last release sends dead keys too.
-func (q *Quorums) scanFor(node string, s wire.ScanRequest) []byte {
-	if !q.peers.Speaks(node, wire.VersionLive) {
-		s.Live = 0
-	}
-	return wire.AppendScan(nil, s)
-}
-
 // scanDriver reads one page from R owners.
 type scanDriver struct {
 	poll
@@ -100,7 +92,7 @@ func (scanPeerState) HedgeDelay(string, uint8) time.Duration { return scanHedgeD
 func (d *scanDriver) sendRequests() {
 	for to := d.tally.takeUnsent(); to != 0; to &= to - 1 {
 		pos := bits.TrailingZeros64(to)
-		d.q.peers.Call(d.targets[pos-1], peer.Bulk, wire.KindScan, d.q.scanFor(d.targets[pos-1], d.request), d.deadline, func(r peer.Reply) {
+		d.q.peers.Call(d.targets[pos-1], peer.Bulk, wire.KindScan, wire.AppendScan(nil, d.request), d.deadline, func(r peer.Reply) {
 			d.answers <- pageAnswer{pos, bytes.Clone(r.Body), r.Err}
 		})
 	}

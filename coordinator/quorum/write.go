@@ -260,10 +260,10 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	if isNew {
 		d.states = append(d.states, keyState{fields: slices.Clip(names), origin: w.OriginState})
 		d.groups[n].keys = append(d.groups[n].keys, at)
-	} else if unit := &d.states[at]; unit.fields != nil && names != nil {
-		unit.fields = append(unit.fields, names...)
+	} else if state := &d.states[at]; state.fields != nil && names != nil {
+		state.fields = append(state.fields, names...)
 	} else {
-		unit.fields = nil
+		state.fields = nil
 	}
 	if !d.lock.IsScratch() && (w.ReadFirst || owner && q.mustReadFirst(w)) {
 		d.states[at].r = max(d.states[at].r, q.router.ReadQuorum(w.R, p.Width))
@@ -387,13 +387,13 @@ func (d *writeDriver) run(ctx context.Context) {
 // awaitQuorums waits until every group has its outcome or the time is over. Meanwhile it hedges:
 // fallbacks get the copies of owners that are late.
 func (d *writeDriver) awaitQuorums(ctx context.Context) {
-	for heldUp := false; ; {
+	for paused := false; ; {
 		d.Mu.Lock()
 		now := time.Now()
 		next := d.Deadline
 		late := ctx.Err() != nil || !now.Before(d.Last)
 		if !late && !now.Before(d.Deadline) {
-			late, next = !heldUp && !d.mayStillSucceed(now), route.Earlier(d.Last, now.Add(route.FairWait))
+			late, next = !paused && !d.mayStillSucceed(now), route.Earlier(d.Last, now.Add(route.FairWait))
 		}
 		next = d.limitExtraWait(now, next)
 		decided := d.stage != queued
@@ -407,21 +407,21 @@ func (d *writeDriver) awaitQuorums(ctx context.Context) {
 		default:
 			next = route.Earlier(next, now.Add(d.firstHedge))
 		}
-		covers := d.legs[first:]
+		hedges := d.legs[first:]
 		d.Mu.Unlock()
-		d.sendLegs(covers)
+		d.sendLegs(hedges)
 		switch {
 		case done:
 			if late {
 				d.degradeIfStuck(now, applied, d.appliedAt, route.ErrSlowDisk)
 			}
 			return
-		case len(covers) > 0: // look again at once: the new legs have times of their own
+		case len(hedges) > 0: // look again at once: the new legs have times of their own
 		case late:
 			d.degradeIfStuck(now, queued, d.began, errOverdue)
 			d.Sleep(ctx, time.Time{}) // the replica still uses the operations
 		default:
-			heldUp = d.Sleep(ctx, next)
+			paused = d.Sleep(ctx, next)
 		}
 	}
 }

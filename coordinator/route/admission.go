@@ -134,15 +134,15 @@ func (f *Window) Release(cost int, took time.Duration) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.inFlight -= cost
-	waited := time.Duration(0)
+	queued := time.Duration(0)
 	if took > 0 {
-		waited = f.baseRTT.queueDelay(took, now)
-		f.queueDelay.Store(max(int64(waited), f.queueDelay.Load()-f.queueDelay.Load()/queueDelayFade))
+		queued = f.baseRTT.queueDelay(took, now)
+		f.queueDelay.Store(max(int64(queued), f.queueDelay.Load()-f.queueDelay.Load()/queueDelayFade))
 	}
 	switch {
-	case waited > f.targetDelay:
-		if now.Sub(f.lastShrunk) > waited { // only once for work that was under way together
-			f.size, f.lastShrunk = max(minWindow, f.shrunkSize(waited)), now
+	case queued > f.targetDelay:
+		if now.Sub(f.lastShrunk) > queued { // only once for work that was under way together
+			f.size, f.lastShrunk = max(minWindow, f.shrunkSize(queued)), now
 		}
 	case len(f.queue) > 0:
 		f.size = min(maxWindow, f.size+max(1, windowStep*cost/f.size))
@@ -159,8 +159,8 @@ func (f *Window) Release(cost int, took time.Duration) {
 
 // shrunkSize returns a smaller window, in proportion to how much longer work has waited than it
 // should. By Little's law, half as much work waits half as long. f.mu is held.
-func (f *Window) shrunkSize(waited time.Duration) int {
-	return min(f.size*3/4, int(int64(f.size)*int64(2*f.targetDelay)/int64(waited)))
+func (f *Window) shrunkSize(queued time.Duration) int {
+	return min(f.size*3/4, int(int64(f.size)*int64(2*f.targetDelay)/int64(queued)))
 }
 
 // Complete notes that the node has done work that began at some time, and ends that work.

@@ -71,19 +71,19 @@ func (h *degradedSet) update(edit func(map[string]time.Time)) {
 
 // add notes that a node could not store something, and reports whether that
 // is news.
-func (h *degradedSet) add(node string, now time.Time) (news bool) {
+func (h *degradedSet) add(node string, now time.Time) (isNew bool) {
 	if _, known := (*h.nodes.Load())[node]; known && node != "" {
 		return false
 	}
 	h.update(func(nodes map[string]time.Time) {
 		_, known := nodes[node]
-		nodes[node], news = now.Add(probeEvery), !known
+		nodes[node], isNew = now.Add(probeEvery), !known
 	})
 	select {
 	case h.added <- struct{}{}:
 	default:
 	}
-	return news
+	return isNew
 }
 
 // remove notes that a node can store again.

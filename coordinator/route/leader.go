@@ -49,16 +49,16 @@ func (rt *Router) HealthIn(v *View, node string, tried []string) Health {
 //  4. owners that are PassedOver
 //
 // ok is false if the list is empty.
-func Leader(p *ring.Preference, stand func(node string) Health) (node string, ok bool) {
-	node, _, ok = pickLeader(p, p.Owners, stand)
+func Leader(p *ring.Preference, health func(node string) Health) (node string, ok bool) {
+	node, _, ok = pickLeader(p, p.Owners, health)
 	return node, ok
 }
 
 // pickLeader is Lead with the owners in the order in which they are preferred, and
 // says whether the node stands in.
-func pickLeader(p *ring.Preference, owners []string, stand func(node string) Health) (node string, standIn, ok bool) {
+func pickLeader(p *ring.Preference, owners []string, health func(node string) Health) (node string, standIn, ok bool) {
 	for _, o := range owners {
-		switch s := stand(o); {
+		switch s := health(o); {
 		case s == Healthy:
 			return o, false, true
 		case s == Suspected && !ok:
@@ -69,12 +69,12 @@ func pickLeader(p *ring.Preference, owners []string, stand func(node string) Hea
 		return node, false, true
 	}
 	for _, n := range p.StandIns() {
-		if stand(n) > Degraded {
+		if health(n) > Degraded {
 			return n, true, true
 		}
 	}
 	for _, o := range p.Owners { // better one that is passed over than nobody
-		if stand(o) == Degraded {
+		if health(o) == Degraded {
 			return o, false, true
 		}
 	}

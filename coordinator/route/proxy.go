@@ -31,11 +31,11 @@ import (
 const maxProxied = 4096
 
 // CanProxy reports whether a request to node can go through sender.
-func (rt *Router) CanProxy(sender, node string) bool {
-	if sender == "" || sender == node || !rt.peers.Up(sender) {
+func (rt *Router) CanProxy(origin, node string) bool {
+	if origin == "" || origin == node || !rt.peers.Up(origin) {
 		return false
 	}
-	if cut, _ := rt.unreachable.Load(sender); cut != nil && slices.Contains(cut.([]string), node) {
+	if unreachable, _ := rt.unreachable.Load(origin); unreachable != nil && slices.Contains(unreachable.([]string), node) {
 		return false
 	}
 	v := rt.View()
@@ -43,22 +43,22 @@ func (rt *Router) CanProxy(sender, node string) bool {
 }
 
 // NoteUnreachable notes what a node that passes commands on says of owners that it cannot reach.
-func (rt *Router) NoteUnreachable(sender string, cut []string) {
-	if len(cut) > 0 {
-		rt.unreachable.Store(sender, slices.Clone(cut))
-	} else if _, noted := rt.unreachable.Load(sender); noted {
-		rt.unreachable.Delete(sender)
+func (rt *Router) NoteUnreachable(origin string, unreachable []string) {
+	if len(unreachable) > 0 {
+		rt.unreachable.Store(origin, slices.Clone(unreachable))
+	} else if _, noted := rt.unreachable.Load(origin); noted {
+		rt.unreachable.Delete(origin)
 	}
 }
 
 // AppendProxied appends to dst those of nodes that only sender may reach. dst already has those that
 // can be called directly.
-func (rt *Router) AppendProxied(dst []string, sender string, nodes []string) []string {
-	if sender == "" || len(dst) == len(nodes) {
+func (rt *Router) AppendProxied(dst []string, origin string, nodes []string) []string {
+	if origin == "" || len(dst) == len(nodes) {
 		return dst
 	}
 	for _, n := range nodes {
-		if len(dst) < MaxOwners-1 && !slices.Contains(dst, n) && rt.CanProxy(sender, n) {
+		if len(dst) < MaxOwners-1 && !slices.Contains(dst, n) && rt.CanProxy(origin, n) {
 			dst = append(dst, n)
 		}
 	}
@@ -71,10 +71,10 @@ func (rt *Router) AppendProxied(dst []string, sender string, nodes []string) []s
 //
 // left is how many µs after it was sent the request may still be passed on. It keeps cells from being
 // sent after they have become too old (invariant: no resurrection).
-func (rt *Router) CallProxied(sender, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
+func (rt *Router) CallProxied(origin, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	out := codec.AppendBytes(make([]byte, 0, len(to)+len(body)+16), []byte(to))
 	out = binary.AppendUvarint(append(out, kind), uint64(max(0, time.Until(deadline).Microseconds())))
-	rt.peers.Call(sender, peer.Foreground, wire.KindProxy, append(out, body...), deadline, done)
+	rt.peers.Call(origin, peer.Foreground, wire.KindProxy, append(out, body...), deadline, done)
 }
 
 // proxyRequest is a request that is to be passed on.

@@ -11,18 +11,18 @@ import (
 
 // RelayRead is Relay for a body that stays valid. If the owner does not answer in time, itself is called, which
 // has this node answer.
-func (rt *Router) RelayRead(asker string, body []byte, from Answerer, itself func()) bool {
+func (rt *Router) RelayRead(asker string, body []byte, from Answerer, answerLocally func()) bool {
 	owner := rt.relayTarget(asker, body)
 	if owner == "" {
 		return false
 	}
 	within := rt.opts.Timeout / relayShare
-	late := time.AfterFunc(within, itself) // a call may take longer than its deadline
+	late := time.AfterFunc(within, answerLocally) // a call may take longer than its deadline
 	rt.peers.Call(owner, peer.Foreground, wire.KindRead, wire.AsOwnerRead(body), time.Now().Add(within), func(r peer.Reply) {
 		switch inTime := late.Stop(); {
 		case !inTime:
 		case r.Err != nil:
-			itself()
+			answerLocally()
 		default:
 			from.Reply(r.Body)
 		}

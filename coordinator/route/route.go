@@ -66,8 +66,8 @@ func (rt *Router) chooseNode(v *View, p *ring.Preference, class command.Class, t
 
 // MayStandIn reports whether this node, which is no present owner, may carry out a write.
 // told says that the node that passed the write on wants that.
-func (rt *Router) MayStandIn(v *View, p *ring.Preference, told bool) bool {
-	return p.Role(rt.opts.Self) != ring.None && (told || !rt.ownerReachable(v, p))
+func (rt *Router) MayStandIn(v *View, p *ring.Preference, requested bool) bool {
+	return p.Role(rt.opts.Self) != ring.None && (requested || !rt.ownerReachable(v, p))
 }
 
 // IsAlive reports whether the gossip believes the node to be alive.
@@ -128,13 +128,13 @@ func (rt *Router) RankedOwners(r *ring.Ring, p *ring.Preference) []string {
 	if slices.Contains(p.Owners, rt.opts.Self) {
 		kind = wire.KindRead
 	}
-	usual := make([]time.Duration, len(order))
+	means := make([]time.Duration, len(order))
 	for i, n := range order {
-		usual[i] = rt.latencies.get(n, kind).mean
+		means[i] = rt.latencies.get(n, kind).mean
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	k.update(order, usual, now)
+	k.update(order, means, now)
 	return k.order
 }
 
@@ -161,12 +161,12 @@ func newRanking(owners []string, self string) *ranking {
 
 // update moves a node one place forward if it has been clearly faster than the one before
 // it for a while. usual is how long each node in order usually takes, 0 where unknown.
-func (k *ranking) update(order []string, usual []time.Duration, now time.Time) {
+func (k *ranking) update(order []string, means []time.Duration, now time.Time) {
 	if !slices.Equal(order, k.order) {
 		return // another review has come in between
 	}
 	for i := range len(order) - 1 {
-		switch a, b := usual[i], usual[i+1]; {
+		switch a, b := means[i], means[i+1]; {
 		case a == 0 || b == 0 || b*fasterBy >= a:
 			k.since[i] = time.Time{}
 		case k.since[i].IsZero():

@@ -112,7 +112,7 @@ func (a *clusterHealth) add(member string, s Health, leaves bool) {
 // whether reads have none. Fallbacks, which are all other members that stay, count in place of
 // owners that are away, but only an owner can say that there is no such key.
 func (a *clusterHealth) missingQuorum(p *ring.Preference, r, w int) (op string, need, can int, lost bool) {
-	owners, reach, coming, store := 0, a.reachable, 0, a.writable
+	owners, reach, pending, store := 0, a.reachable, 0, a.writable
 	for _, n := range p.Owners {
 		if a.of[n] != Unreachable {
 			owners++
@@ -128,13 +128,13 @@ func (a *clusterHealth) missingQuorum(p *ring.Preference, r, w int) (op string, 
 		if a.of[n] == Unreachable {
 			continue
 		}
-		coming++
+		pending++
 		if !a.leaving[n] {
 			reach--
 		}
 	}
 	if need = quorumSize(0, r, p.Width); QuorumLost(p, need) && owners == len(p.Owners) {
-		reach += coming
+		reach += pending
 	}
 	lost = reach < need || owners == 0
 	if writes := quorumSize(0, w, p.Width); store < writes {

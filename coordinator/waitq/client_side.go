@@ -124,44 +124,44 @@ func (d *ClientSide) Reroute() {
 }
 
 // WakeClient wakes the client that a keeper has called, if it still waits.
-func (d *ClientSide) WakeClient(call Wakeup) {
-	c := d.clients[call.Ticket]
+func (d *ClientSide) WakeClient(wakeup Wakeup) {
+	c := d.clients[wakeup.Ticket]
 	if c == nil {
 		return
 	}
-	if i := slices.IndexFunc(c.Places, func(p Place) bool { return p.Key == call.Key }); i >= 0 {
+	if i := slices.IndexFunc(c.Places, func(p Place) bool { return p.Key == wakeup.Key }); i >= 0 {
 		c.Wake(i)
 	}
 }
 
 // SessionLost is called when a keeper has not understood a message of a session, or has not answered it.
-func (d *ClientSide) SessionLost(keeper string, session uint64) {
-	if k := d.sessions[keeper]; k != nil && k.id == session {
+func (d *ClientSide) SessionLost(leader string, session uint64) {
+	if k := d.sessions[leader]; k != nil && k.id == session {
 		k.lost = true
 	}
 }
 
 // TakeUpdates returns what the keepers have to be told. If all is set, that is a message for each of them, so that they
 // notice what they have missed, and know that this node is there.
-func (d *ClientSide) TakeUpdates(all bool) (letters []Update) {
+func (d *ClientSide) TakeUpdates(all bool) (updates []Update) {
 	for name, k := range d.sessions {
 		first := k.lost
 		if first {
 			k.id, k.lost, k.changes = uint64(d.Clock()), false, d.placesAt(name)
 		}
 		if first || len(k.changes) > 0 || all && k.places > 0 {
-			letters = append(letters, Update{name, Message{k.id, first, k.changes}})
+			updates = append(updates, Update{name, Message{k.id, first, k.changes}})
 			k.changes, k.sent = nil, len(k.changes)
 		}
 	}
-	return letters
+	return updates
 }
 
 // placesAt returns all places that a keeper is to know.
-func (d *ClientSide) placesAt(keeper string) (changes []Change) {
+func (d *ClientSide) placesAt(leader string) (changes []Change) {
 	for _, c := range d.clients {
 		for i := range c.Places {
-			if p := &c.Places[i]; p.leader == keeper {
+			if p := &c.Places[i]; p.leader == leader {
 				changes = append(changes, Change{Key: p.Key, Ticket: c.Ticket, Want: p.Want, Seen: p.Seen})
 			}
 		}

@@ -38,13 +38,13 @@ type Wakeup struct {
 // ApplyMessage takes in what a node tells of its clients. It returns the keys that are to be looked at, as if they
 // had changed. known is false if the keeper has not heard the beginning of the session: then the node has to
 // begin a new one.
-func (l *LeaderSide) ApplyMessage(node string, m *Message) (look []Key, known bool) {
+func (l *LeaderSide) ApplyMessage(node string, m *Message) (toCheck []Key, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	g := l.nodes[node]
 	switch {
 	case m.First:
-		look = l.forgetNode(node)
+		toCheck = l.forgetNode(node)
 		if l.nodes == nil {
 			l.nodes, l.slots = map[string]*clientNode{}, map[uint16]map[Key]*queue{}
 		}
@@ -56,14 +56,14 @@ func (l *LeaderSide) ApplyMessage(node string, m *Message) (look []Key, known bo
 	g.heard = true
 	for i := range m.Changes {
 		if c := &m.Changes[i]; l.applyChange(g, c) {
-			look = append(look, c.Key)
+			toCheck = append(toCheck, c.Key)
 		}
 	}
-	return look, true
+	return toCheck, true
 }
 
 // applyChange takes in one change, and reports whether somebody may have to be called.
-func (l *LeaderSide) applyChange(g *clientNode, c *Change) (look bool) {
+func (l *LeaderSide) applyChange(g *clientNode, c *Change) (toCheck bool) {
 	q := l.slots[c.Key.Slot][c.Key]
 	if q == nil {
 		if c.Left {
@@ -109,13 +109,13 @@ func (l *LeaderSide) dropEmpty(k Key, q *queue) {
 
 // Forget forgets a node's clients, as it was lost. It returns the keys that are to be looked at. If the node
 // still has clients that wait, its next message is not known, so that it tells of them again.
-func (l *LeaderSide) Forget(node string) (look []Key) {
+func (l *LeaderSide) Forget(node string) (toCheck []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.forgetNode(node)
 }
 
-func (l *LeaderSide) forgetNode(node string) (look []Key) {
+func (l *LeaderSide) forgetNode(node string) (toCheck []Key) {
 	g := l.nodes[node]
 	if g == nil {
 		return nil
@@ -132,12 +132,12 @@ func (l *LeaderSide) forgetNode(node string) (look []Key) {
 			})
 			if len(q.waiting) < before {
 				q.changes++
-				look = append(look, k)
+				toCheck = append(toCheck, k)
 				l.dropEmpty(k, q)
 			}
 		}
 	}
-	return look
+	return toCheck
 }
 
 // maxMissedChecks is how often Expire may not hear of a node before its clients are forgotten.
@@ -145,7 +145,7 @@ const maxMissedChecks = 3
 
 // ForgetSilentNodes forgets the clients of nodes that have told nothing for long. It is called from time to time,
 // less often than desks tell that nothing has changed.
-func (l *LeaderSide) ForgetSilentNodes() (look []Key) {
+func (l *LeaderSide) ForgetSilentNodes() (toCheck []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for name, g := range l.nodes {
@@ -153,10 +153,10 @@ func (l *LeaderSide) ForgetSilentNodes() (look []Key) {
 			g.heard, g.missedChecks = false, 0
 		}
 		if g.missedChecks >= maxMissedChecks {
-			look = append(look, l.forgetNode(name)...)
+			toCheck = append(toCheck, l.forgetNode(name)...)
 		}
 	}
-	return look
+	return toCheck
 }
 
 // Nodes returns the nodes whose clients wait.
@@ -182,19 +182,19 @@ func (l *LeaderSide) HasWaitersIn(slot uint16) bool {
 }
 
 // SlotChanged notes that something was stored in a slot, and returns the keys there that somebody waits for.
-func (l *LeaderSide) SlotChanged(slot uint16) (look []Key) {
+func (l *LeaderSide) SlotChanged(slot uint16) (toCheck []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for k, q := range l.slots[slot] {
 		q.changes++
-		q.state, look = State{}, append(look, k)
+		q.state, toCheck = State{}, append(toCheck, k)
 	}
-	return look
+	return toCheck
 }
 
 // ExpiredKeys returns the keys that are to be looked at because they have expired by now, in Unix ms. Nothing is stored when a
 // key expires, so Changed does not hear of it.
-func (l *LeaderSide) ExpiredKeys(now int64) (look []Key) {
+func (l *LeaderSide) ExpiredKeys(now int64) (toCheck []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.nextExpiry == 0 || now < l.nextExpiry {
@@ -206,11 +206,11 @@ func (l *LeaderSide) ExpiredKeys(now int64) (look []Key) {
 			if at := q.state.Expiry; at > now {
 				l.expiresAt(at)
 			} else if at > 0 {
-				q.state, look = State{}, append(look, k)
+				q.state, toCheck = State{}, append(toCheck, k)
 			}
 		}
 	}
-	return look
+	return toCheck
 }
 
 func (l *LeaderSide) expiresAt(at int64) {
@@ -220,7 +220,7 @@ func (l *LeaderSide) expiresAt(at int64) {
 }
 
 // Wakeups takes in the state of a key, and returns whom to call to it.
-func (l *LeaderSide) Wakeups(k Key, s State) (calls []Wakeup) {
+func (l *LeaderSide) Wakeups(k Key, s State) (wakeups []Wakeup) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	q := l.slots[k.Slot][k]
@@ -229,13 +229,13 @@ func (l *LeaderSide) Wakeups(k Key, s State) (calls []Wakeup) {
 	}
 	q.state = s
 	l.expiresAt(s.Expiry)
-	call := func(w *waiter) {
+	wake := func(w *waiter) {
 		w.woken = true
-		calls = append(calls, Wakeup{Node: w.from.name, Ticket: w.Ticket, Key: k})
+		wakeups = append(wakeups, Wakeup{Node: w.from.name, Ticket: w.Ticket, Key: k})
 	}
-	q.wakeConsumers(call)
-	q.wakeReaders(call)
-	return calls
+	q.wakeConsumers(wake)
+	q.wakeReaders(wake)
+	return wakeups
 }
 
 // Take gives a client its share of the n elements that a key has, of the kind that it wants. The client has to

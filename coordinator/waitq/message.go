@@ -173,10 +173,10 @@ func DecodeMessage(b []byte) (m Message, err error) {
 const MaxMost = 1 << 30
 
 // AppendWakeups appends the wire form of calls to clients of one node: n, n × a place, as above.
-func AppendWakeups(dst []byte, calls []Wakeup) []byte {
-	dst = binary.AppendUvarint(dst, uint64(len(calls)))
-	for i := range calls {
-		dst = appendPlace(dst, calls[i].Ticket, &calls[i].Key)
+func AppendWakeups(dst []byte, wakeups []Wakeup) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(wakeups)))
+	for i := range wakeups {
+		dst = appendPlace(dst, wakeups[i].Ticket, &wakeups[i].Key)
 	}
 	return dst
 }
@@ -184,12 +184,12 @@ func AppendWakeups(dst []byte, calls []Wakeup) []byte {
 // DecodeWakeups reads what AppendWakeups has written.
 func DecodeWakeups(b []byte) ([]Wakeup, error) {
 	r := codec.Read(b)
-	calls := make([]Wakeup, r.Count(minPlace))
-	for i := range calls {
-		calls[i].Ticket, calls[i].Key = readPlace(&r)
+	wakeups := make([]Wakeup, r.Count(minPlace))
+	for i := range wakeups {
+		wakeups[i].Ticket, wakeups[i].Key = readPlace(&r)
 	}
 	if !r.Whole() {
 		return nil, ErrMalformed
 	}
-	return calls, nil
+	return wakeups, nil
 }

@@ -77,7 +77,7 @@ const MaxCalled = 32
 
 // wakeConsumers calls the clients that take elements: those who have waited longest, and no more than there are elements
 // that nobody was called for yet. A client that has found nothing is not called again before something changes.
-func (q *queue) wakeConsumers(call func(*waiter)) {
+func (q *queue) wakeConsumers(wake func(*waiter)) {
 	if q.state.Kind == version.Stream {
 		return
 	}
@@ -85,14 +85,14 @@ func (q *queue) wakeConsumers(call func(*waiter)) {
 		if w := &q.waiting[i]; !w.woken && !w.served && w.Kind == q.state.Kind && w.tried <= q.changes {
 			w.tried = q.changes + 1
 			q.reserved += int(w.Most)
-			call(w)
+			wake(w)
 		}
 	}
 }
 
 // wakeReaders calls the clients that read a stream, whatever the key has become. Nobody is called twice for one state. Of
 // each consumer group only the member is called that has waited longest: if it finds nothing, the others have nothing either.
-func (q *queue) wakeReaders(call func(*waiter)) {
+func (q *queue) wakeReaders(wake func(*waiter)) {
 	now := q.state.Fingerprint
 	var first map[uint32]*waiter // of each group
 	for i := range q.waiting {
@@ -114,7 +114,7 @@ func (q *queue) wakeReaders(call func(*waiter)) {
 		}
 		if !w.woken && w.seen != now {
 			w.seen = now
-			call(w)
+			wake(w)
 		}
 	}
 }
