@@ -160,7 +160,7 @@ func (sc *Scanner) Run(ctx context.Context) {
 		}
 		if scan {
 			if err := sc.scanExpiries(ctx); err != nil && ctx.Err() == nil {
-				sc.log.Warn("not all keys that expire are told of", "err", err)
+				sc.log.Warn("some expiry notifications may be missed: the store cannot be scanned", "err", err)
 			}
 		}
 	}

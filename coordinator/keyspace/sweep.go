@@ -164,7 +164,7 @@ func (s *sweeper) ownedPage(at Position, to uint16) (page sweepPage, err error) 
 func (s *sweeper) alive(c *version.Cell) bool { return len(c.Siblings(s.deadBy)) > 0 }
 
 // errHandoffsUnread: a node that keeps cells for others does not say which.
-var errHandoffsUnread = errors.New("what a node keeps for others cannot be read")
+var errHandoffsUnread = errors.New("a node's hints and strays cannot be read")
 
 // sweepHandoffs has handle take the cells that members keep for others. Members that cannot be
 // reached are left out: no quorum relies on what they keep.
@@ -177,7 +177,7 @@ func (s *sweeper) sweepHandoffs(v *route.View) error {
 		g.Go(func() error {
 			err := s.sweepHandoffsOf(v, m.Name)
 			if errors.Is(err, errHandoffsUnread) {
-				s.sc.log.Warn("clearing goes on without what a node keeps for others", "node", m.Name, "err", err)
+				s.sc.log.Warn("flush continues without a node's hints and strays", "node", m.Name, "err", err)
 				return nil
 			}
 			return err

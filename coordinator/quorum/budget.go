@@ -24,6 +24,8 @@ func footprint(cell *version.Cell) int {
 // SlotSet is a set of hash slots.
 type SlotSet [ring.Slots / 64]uint64
 
+// Add adds a slot to the set.
 func (s *SlotSet) Add(slot uint16) { s[slot/64] |= 1 << (slot % 64) }
 
+// Has reports whether the set contains a slot.
 func (s *SlotSet) Has(slot uint16) bool { return s[slot/64]&(1<<(slot%64)) != 0 }

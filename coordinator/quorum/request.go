@@ -135,11 +135,13 @@ func (d *writeDriver) prepareLocked() {
 	}
 }
 
+// KeyID is a wire.Key that can be the key of a map.
 type KeyID struct {
 	db  uint8
 	key string
 }
 
+// KeyIDOf returns the KeyID of k.
 func KeyIDOf(k wire.Key) KeyID { return KeyID{k.DB, string(k.Key)} }
 
 // IsScratch reports whether the turn, which may be nil, only predicts replies.

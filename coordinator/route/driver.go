@@ -38,6 +38,7 @@ type Call struct {
 	Delay peer.Delay
 }
 
+// Init prepares a new Driver, which outer embeds. The last Release resets outer, and puts it into pool.
 func (d *Driver) Init(whole interface{ Reset() }, pool *sync.Pool) {
 	d.wake = make(chan struct{}, 1)
 	d.timer = time.NewTimer(time.Hour)
@@ -46,6 +47,7 @@ func (d *Driver) Init(whole interface{ Reset() }, pool *sync.Pool) {
 	d.refs.Store(1)
 }
 
+// Hold adds a reference, for a call or a callback that will use the driver.
 func (d *Driver) Hold() { d.refs.Add(1) }
 
 // Leave ends the caller's use of the driver.
@@ -80,6 +82,7 @@ func (d *Driver) NextAnswer() (leg int, ok bool) {
 	return leg, true
 }
 
+// Release drops a reference, and recycles the driver after the last one.
 func (d *Driver) Release() {
 	if d.refs.Add(-1) > 0 {
 		return

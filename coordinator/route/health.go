@@ -124,9 +124,14 @@ func (rt *Router) PeerName(node string) string {
 
 // What the pure decisions ask (outlook, in cover.go).
 func (rt *Router) Congested(node string) bool { return rt.WriteWindow(node).hasQueue() }
+
+// Progressing reports whether a node that has yet to acknowledge a write is merely busy: it has
+// completed other writes lately.
 func (rt *Router) Progressing(node string, now time.Time) bool {
 	return rt.WriteWindow(node).progressing(now)
 }
+
+// HedgeDelay returns after how long a node's answer to a request of a kind counts as late.
 func (rt *Router) HedgeDelay(node string, kind uint8) time.Duration {
 	e := rt.latencies.get(node, kind)
 	return e.hedgeDelay()
@@ -162,10 +167,11 @@ func cannotStore(err error, took time.Duration) bool {
 	return code == wire.CodeRefused || code == wire.CodeFailed || errors.Is(err, peer.ErrTimeout) && took >= FairWait
 }
 
+// Degrade marks a node as unable to store, until it answers a probe; "" is this node.
 func (rt *Router) Degrade(node string, why error) {
 	if rt.degraded.add(node, time.Now()) && node != "" {
 		rt.Counters.TimesDegraded.Add(1)
-		rt.log.Warn("a node cannot store and is passed over until it answers a probe", "node", node, "err", why)
+		rt.log.Warn("node is degraded: it cannot store, and is avoided until it answers a probe", "node", node, "err", why)
 	}
 }
 
@@ -202,7 +208,7 @@ func (rt *Router) probeDue(now time.Time) (next time.Time) {
 		rt.peers.Call(node, peer.Foreground, wire.KindProbe, nil, now.Add(probeEvery), func(r peer.Reply) {
 			if r.Err == nil {
 				rt.degraded.remove(node)
-				rt.log.Info("a node that was passed over can store again", "node", node)
+				rt.log.Info("degraded node can store again", "node", node)
 			}
 		})
 	}

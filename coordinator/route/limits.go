@@ -97,7 +97,8 @@ const (
 	// ReconnectGrace is how long a request waits for nodes that have just fallen silent, where
 	// too few others are left: on a busy machine their messages may only be late.
 	ReconnectGrace = 300 * time.Millisecond
-	PollInterval   = 20 * time.Millisecond
+	// PollInterval is how often a wait checks a condition that has no signal, such as Peers.Up.
+	PollInterval = 20 * time.Millisecond
 	// LongOutage is how long there may be too few nodes until requests stop waiting for them.
 	LongOutage = time.Second
 )

@@ -1,0 +1,49 @@
+// Package quorum reads cells at R and writes them at W: Dynamo's sloppy quorum with hinted handoff
+// and read repair (Dynamo, sections 4.5 and 4.6). [Quorums.Read] and [Quorums.Write] take batches;
+// one command is a batch of one. [Quorums.Replicate] is the second half of Write, for the commit of
+// a cross-slot transaction. [Gather] asks nodes any other question, and counts their answers.
+//
+// The decisions are pure, with golden files in testdata, and drivers do the I/O:
+//
+//	tally.go, joint.go  counting votes, also while a slot changes owners
+//	poll.go             which nodes answer a read; read.go and ask.go ask them
+//	copies.go           which nodes store a write; write.go and replicate.go send it
+//	read_first.go       the quorum read before a read-modify-write
+//	repair.go           read repair
+//	restamp.go          last-writer-wins despite clock skew
+//	request.go          all that the package knows of forwarding and transactions
+//
+// # The sloppy quorum
+//
+// A request uses the first N healthy nodes of a key's preference list, instead of the first N. If an
+// owner is down when a write starts, fails, or is late while the caller waits, the next fallback
+// stores the cells as a hint for that owner. Each node is asked once, so acknowledgements come from
+// distinct nodes, and those of fallbacks count like those of owners. A pending owner is sent the
+// cells too, but has no vote. After W is reached, fallbacks still get hints in the background for
+// owners that fail. For a forwarded command, an owner is first tried through the command's origin.
+//
+// A read asks fallbacks in place of owners that cannot be reached, or that have not answered after
+// half of its time. A hint is as good as an owner's copy, but only an owner can say that there is no
+// cell.
+//
+// If no owner can be reached, the first reachable fallback runs the command as a stand-in. Its own
+// replica mints the dot, and holds the result until it is handed off (package antientropy). The
+// command sees the stand-in's hints, and those of the other nodes that it reaches.
+//
+// # Large collections
+//
+// A peer that differs sends back a small cell whole. Of a large collection it sends the writes that
+// this node lacks, which the local replica merges before it is read again. An owner that was away
+// for long may lack more writes than its peers remember. Its commands are then forwarded to one of
+// them (route.BehindError) until anti-entropy has caught up. After a network partition both sides
+// may lack many writes: only then do nodes compare single fields, those that a command names.
+//
+// # Rules
+//
+// The package never mints a dot or changes a cell: the replica does. An operation is given to the
+// local replica once, and other replicas are sent its result, never the operation, however many
+// attempts that takes (invariant: single minting). No cell is sent once wire.OpLifetime has passed
+// since it was written or read here (invariant: no resurrection), except for a commit's first
+// copies, which its commit record protects. Answers arrive on the connections' readers, where nothing
+// may block.
+package quorum

@@ -1,0 +1,26 @@
+// Package route decides which node gets a request, and how long and how much may be asked of it. It
+// is the lowest layer of the coordinator. Its one type with state is [Router].
+//
+//	route.go, leader.go  which node runs a command; which node leads a slot
+//	health.go            degraded nodes, which can be reached but cannot store
+//	latency.go           response times, from which hedge delays follow
+//	admission.go         admission windows: backpressure instead of timeouts
+//	limits.go            the time limits of a request
+//	driver.go            the pooled state machine that reads, writes and forwarding build on
+//	proxy.go, relay.go   detours around a partial network partition
+//	refuse.go            refusing reads of slots that this node does not own
+//	shortage.go          which slots have no quorum now, for health checks
+//	errors.go            the errors of all layers; error_reply.go maps them to RESP
+//
+// # Busy is not broken
+//
+// A request begins once the admission windows of the nodes that it needs have room. Until then its
+// client waits, and nothing more is read from that client. A node that is slow but makes progress
+// is busy: requests wait for it beyond their deadline, up to wire.MaxBusy, and it is never degraded
+// for being late.
+//
+// A node whose disk is full, fails or hangs is degraded until it answers a probe. It runs no
+// commands. It is still sent the cells that it owns, but a fallback gets a hint at once.
+//
+// The package must never decide who owns a slot, which is the ring's job, or change a cell.
+package route
