@@ -6,30 +6,31 @@ import (
 	"time"
 )
 
-// Batcher has one line for each key, of work of type T. It may be used concurrently.
+// Batcher batches work of type T, with one queue for each key. It may be used concurrently.
 type Batcher[K comparable, T any] struct {
-	Most     int           // how much work is done together, unless one has more by itself
-	Patience time.Duration // how long others wait for a convoy; then each does its own work
+	Most     int           // the largest total size of a batch, unless one request is larger by itself
+	Patience time.Duration // how long requests wait for the running batch; then each runs by itself
 
 	mu     sync.Mutex
 	queues map[K]*queue[T]
 }
 
-// queue is those who wait while a convoy is under way.
+// queue is the requests that wait while a batch of their key is running.
 type queue[T any] struct {
-	since   time.Time // when it began
+	since   time.Time // when that batch began
 	waiting []*request[T]
 }
 
 type request[T any] struct {
 	work T
 	size int
-	// ready gets the riders whose work it is to do, itself first; or nil, when another one has done that.
+	// ready receives the batch that this request's caller has to run, with the request first.
+	// It receives nil once another caller has run the request.
 	ready chan []*request[T]
 }
 
-// Do returns when work, which has a size, was given to some call of do: to this one, where it comes first, or to that of
-// another caller with the same key. Work is in the order in which it came.
+// Do returns once work, which has the given size, has been part of a batch. The first caller of
+// a batch runs it with its own do. A batch has work of one key, in the order of arrival.
 func (b *Batcher[K, T]) Do(key K, work T, size int, do func(all []T)) {
 	batch, q := b.awaitBatch(key, &request[T]{work: work, size: size})
 	if len(batch) == 0 {
@@ -43,8 +44,8 @@ func (b *Batcher[K, T]) Do(key K, work T, size int, do func(all []T)) {
 	do(all)
 }
 
-// awaitBatch waits until a rider has to do its work, and returns it with those that have waited with it, and the line that it
-// leads then, if any. It returns none if another one has done it.
+// awaitBatch returns the batch that r's caller has to run, and the queue that waits for that
+// batch, if any. It returns no batch if another caller has run r.
 func (b *Batcher[K, T]) awaitBatch(key K, r *request[T]) ([]*request[T], *queue[T]) {
 	b.mu.Lock()
 	q := b.queues[key]
@@ -73,7 +74,8 @@ func (b *Batcher[K, T]) awaitBatch(key K, r *request[T]) ([]*request[T], *queue[
 	return <-r.ready, q
 }
 
-// dequeue takes a rider out of its line, unless it has been called.
+// dequeue removes r from the queue, unless it is in a batch already, and reports whether it
+// has.
 func (b *Batcher[K, T]) dequeue(q *queue[T], r *request[T]) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -84,7 +86,8 @@ func (b *Batcher[K, T]) dequeue(q *queue[T], r *request[T]) bool {
 	return at >= 0
 }
 
-// finishBatch lets those go whose work is done, and calls those who are next in the line.
+// finishBatch releases the other callers of a finished batch, and starts the queue's next
+// batch.
 func (b *Batcher[K, T]) finishBatch(key K, q *queue[T], done []*request[T]) {
 	for _, r := range done {
 		r.ready <- nil

@@ -11,26 +11,26 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file is what nodes tell each other of clients that wait: a client's node tells the keepers of lines, and a
-// keeper calls clients.
+// This file is the messages of wait queues: a client's node sends updates to the slot leaders,
+// and a leader sends wakeups back.
 
 // callTimeout bounds the wait for another node's answer.
 const callTimeout = time.Second
 
-// What a keeper answers to a message.
+// A leader's answers to an update.
 var (
 	isKnown   = []byte{1}
-	isUnknown = []byte{0} // it needs to be told everything
+	isUnknown = []byte{0} // the leader does not know the session, and needs all waiters again
 )
 
-// sendWakeups calls clients of one node.
+// sendWakeups wakes clients of one node.
 func (w *Queues) sendWakeups(node string, all []waitq.Wakeup) {
 	if node == w.router.Self() {
 		w.wakeClients(all)
 		return
 	}
 	w.peers.Call(node, peer.Foreground, wire.KindWake, waitq.AppendWakeups(nil, all), time.Now().Add(callTimeout), func(r peer.Reply) {
-		if r.Err != nil { // if the node is there, it soon tells of its clients again
+		if r.Err != nil { // if the node is alive, it soon registers its clients again
 			w.enqueue(func() { w.checkKeys(w.leader.Forget(node)) })
 		}
 	})
@@ -42,7 +42,8 @@ func (w *Queues) wakeClients(all []waitq.Wakeup) {
 	}
 }
 
-// sendUpdates tells keepers of this node's clients. It closes told when all have answered, or are late.
+// sendUpdates sends updates to their leaders. It closes the channels in done once all leaders
+// have answered or timed out.
 func (w *Queues) sendUpdates(updates []waitq.Update, done ...chan struct{}) {
 	var open atomic.Int32
 	open.Store(int32(len(updates)) + 1)
@@ -75,8 +76,8 @@ func (w *Queues) sendUpdates(updates []waitq.Update, done ...chan struct{}) {
 	}
 }
 
-// encodeUpdate returns a letter's request. A keeper of the last release is not told what readers have seen, and so calls
-// each of them once.
+// encodeUpdate returns an update's request. A leader of peer version 3 is not told which state
+// stream readers have seen, and so wakes each of them once.
 func (w *Queues) encodeUpdate(u *waitq.Update) (kind uint8, body []byte) {
 	if w.peers.Speaks(u.To, command.VersionProbes) {
 		return wire.KindWaitSeen, u.Append(nil)
@@ -87,7 +88,8 @@ func (w *Queues) encodeUpdate(u *waitq.Update) (kind uint8, body []byte) {
 	return wire.KindWait, u.Append(nil)
 }
 
-// applyUpdate takes in what a node tells of its clients, and reports whether it knows what came before.
+// applyUpdate applies a node's update to the queues here, and reports whether its session is
+// known.
 func (w *Queues) applyUpdate(node string, m *waitq.Message) (known bool) {
 	toCheck, known := w.leader.ApplyMessage(node, m)
 	if len(toCheck) > 0 {

@@ -15,16 +15,14 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file has clients wait for keys, at this node and at others. Package waitq decides who is called, and when.
-
 const (
-	// tick is how often a node looks whether keys have expired or other nodes are lost, while somebody waits.
+	// tick is how often a node checks for expired keys and lost nodes, while some client waits.
 	tick = 100 * time.Millisecond
-	// coalesceWindow is how long the news of an idle client waits for that of others, to share a message.
+	// coalesceWindow is how long an idle client's update waits for others, to share a message.
 	coalesceWindow = 2 * time.Millisecond
-	// ticksPerHeartbeat: so often it tells the others that its clients still wait.
+	// ticksPerHeartbeat is how often a node tells the leaders that its clients still wait.
 	ticksPerHeartbeat = 10
-	// heartbeatsPerExpiry: so often it forgets the clients of nodes that have told it nothing for long.
+	// heartbeatsPerExpiry is how often a leader checks for nodes that have fallen silent.
 	heartbeatsPerExpiry = 2
 )
 
@@ -33,28 +31,30 @@ type Options struct {
 	Now func() time.Time // cluster time, which expiries are compared with; required
 }
 
-// Queues is what a node knows of clients that wait. One goroutine, Run, does all work that may take time.
+// Queues is this node's part in the wait queues: as the node of waiting clients, and as the
+// leader of the keys that they wait for. Its methods never block: one goroutine, Run, does all
+// work that may take time.
 type Queues struct {
 	opts    Options
 	router  *route.Router
 	peers   route.Peers
 	replica *replica.Replica
 
-	leader waitq.LeaderSide // of the lines of keys that this node leads
-	nodeID uint64           // of this node in tickets
+	leader waitq.LeaderSide // the queues of the keys that this node leads
+	nodeID uint64           // makes this node's tickets unique
 	due    chan struct{}
 
 	mu struct {
 		sync.Mutex
-		jobs  []func()            // for the goroutine
-		slots map[uint16]struct{} // that have changed
+		jobs  []func()            // for Run
+		slots map[uint16]struct{} // that were written to
 	}
 
-	// What only the goroutine uses.
-	clients waitq.ClientSide  // of this node's own clients
-	left    []chan struct{}   // to be closed when the keepers know which clients have left
-	failed  map[string]uint64 // keepers that have not answered, and in which session
-	routing routingState      // when the desk last chose the keepers
+	// Only Run uses the fields from here on.
+	clients waitq.ClientSide  // this node's own waiting clients
+	left    []chan struct{}   // to be closed once the leaders know which clients have left
+	failed  map[string]uint64 // the sessions of leaders that have not answered
+	routing routingState      // when clients last chose their leaders
 	ticks   int
 }
 
@@ -73,7 +73,7 @@ func New(opts Options, router *route.Router, r *replica.Replica) *Queues {
 	return w
 }
 
-// leaderOf returns the node that keeps the lines of a slot's keys; "": there is none now.
+// leaderOf returns the name of a slot's leader; "": there is none now.
 func (w *Queues) leaderOf(slot uint16) string {
 	node, err := w.router.Route(slot, command.RMW)
 	switch {
@@ -85,12 +85,13 @@ func (w *Queues) leaderOf(slot uint16) string {
 	return node
 }
 
-// Arrive is of [Lines].
+// Arrive returns the ticket of a client that arrives now, and may have to wait.
 func (w *Queues) Arrive() waitq.Ticket {
 	return waitq.Ticket{Since: w.replica.Moment(), Node: w.nodeID}
 }
 
-// Stay is of [Lines].
+// Stay queues a client at some of its places, or keeps it queued after a wakeup that has found
+// nothing. An idle client's update may wait for coalesceWindow.
 func (w *Queues) Stay(client *waitq.Client, places []int, idle bool) {
 	w.schedule(idle, func() {
 		for _, i := range places {
@@ -99,7 +100,8 @@ func (w *Queues) Stay(client *waitq.Client, places []int, idle bool) {
 	})
 }
 
-// Leave is of [Lines].
+// Leave removes a client from all queues. The channel is closed once the leaders reserve no
+// element for it any more.
 func (w *Queues) Leave(client *waitq.Client, idle bool) (acknowledged <-chan struct{}) {
 	done := make(chan struct{})
 	w.schedule(idle, func() {
@@ -114,14 +116,15 @@ func (w *Queues) Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip
 	return w.leader.Take(k, t, want, n)
 }
 
-// enqueue has the goroutine do something.
+// enqueue has Run do a job.
 func (w *Queues) enqueue(job func()) { w.schedule(false, job) }
 
-// schedule is do, but a job that may wait does so for up to coalesceWindow. Jobs keep their order.
+// schedule is enqueue, but with mayWait the job may be delayed by coalesceWindow. Jobs keep
+// their order.
 func (w *Queues) schedule(mayWait bool, job func()) {
 	w.mu.Lock()
 	w.mu.jobs = append(w.mu.jobs, job)
-	first := len(w.mu.jobs) == 1 // else the goroutine is going to be woken already
+	first := len(w.mu.jobs) == 1 // else Run is going to be woken already
 	w.mu.Unlock()
 	if !mayWait {
 		w.wake()
@@ -137,7 +140,7 @@ func (w *Queues) wake() {
 	}
 }
 
-// slotChanged takes in that a row of a slot was stored. A lane calls it.
+// slotChanged records that a row of a slot was stored. It runs on a lane.
 func (w *Queues) slotChanged(slot uint16) {
 	if !w.leader.HasWaitersIn(slot) {
 		return
@@ -148,7 +151,7 @@ func (w *Queues) slotChanged(slot uint16) {
 	w.wake()
 }
 
-// takeWork returns what is to be done.
+// takeWork returns and clears the queued jobs and the changed slots.
 func (w *Queues) takeWork() (jobs []func(), slots []uint16) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -160,7 +163,7 @@ func (w *Queues) takeWork() (jobs []func(), slots []uint16) {
 	return jobs, slots
 }
 
-// Run calls those who wait, until ctx ends. It does nothing while nobody waits.
+// Run exchanges updates and wakes clients until ctx ends. It is idle while no client waits.
 func (w *Queues) Run(ctx context.Context) {
 	timer := time.NewTimer(tick)
 	timer.Stop()
@@ -195,11 +198,11 @@ func (w *Queues) Run(ctx context.Context) {
 	}
 }
 
-// onTick finds out whether keys have expired, and whether nodes were lost.
+// onTick handles expired keys, lost nodes and changes of leaders, and sends heartbeats.
 func (w *Queues) onTick() {
 	w.checkKeys(w.leader.ExpiredKeys(w.opts.Now().UnixMilli()))
 	for node, session := range w.failed {
-		if w.peers.Up(node) { // else another one becomes the keeper
+		if w.peers.Up(node) { // else another node becomes the leader
 			delete(w.failed, node)
 			w.clients.SessionLost(node, session)
 		}
@@ -232,7 +235,8 @@ func (w *Queues) currentRouting() (s routingState) {
 	return s
 }
 
-// checkKeys calls the clients for which there may be something in keys.
+// checkKeys reads keys from the local replica, and wakes the clients that may find something in
+// them.
 func (w *Queues) checkKeys(keys []waitq.Key) {
 	if len(keys) == 0 {
 		return
@@ -246,7 +250,7 @@ func (w *Queues) checkKeys(keys []waitq.Key) {
 			cell, err = w.replica.Held(key)
 		}
 		if err != nil {
-			continue // whoever writes to it is told
+			continue // the key's writer gets the error
 		}
 		for _, wakeup := range w.leader.Wakeups(k, waitq.StateOf(cell, w.opts.Now().UnixMilli())) {
 			wakeups[wakeup.Node] = append(wakeups[wakeup.Node], wakeup)

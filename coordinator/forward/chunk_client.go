@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file is the forwarding node's end of a chunked reply (chunk_server.go).
+// This file is the origin's end of a chunked reply (chunk_server.go).
 
 const (
 	// chunkTimeout is how long an owner may take to answer a pull.
@@ -23,10 +23,11 @@ const (
 	renewEvery = chunkLease / 5
 )
 
-// No other owner can go on with the reply: it has no snapshot of the same moment.
+// errOwnerLost ends a chunked reply. No other owner can continue it, as none has the same
+// snapshot.
 const errOwnerLost = command.Fault("NOQUORUM the owner that was sending the reply no longer answers: try again")
 
-// remoteReply is a [command.Chunked] that another node makes.
+// remoteReply is a [command.Chunked] that another node produces.
 type remoteReply struct {
 	peers route.Peers
 	node  string
@@ -73,7 +74,7 @@ func (r *remoteReply) endLease() bool {
 	return renewal != nil
 }
 
-// WriteTo is of [command.Chunked].
+// WriteTo implements [command.Chunked].
 func (r *remoteReply) WriteTo(w io.Writer) (written int64, err error) {
 	answers := make(chan chunk, 1)
 	for n := uint64(0); ; n++ {
@@ -96,7 +97,7 @@ func (r *remoteReply) WriteTo(w io.Writer) (written int64, err error) {
 	}
 }
 
-// Close is of [command.Chunked].
+// Close implements [command.Chunked].
 func (r *remoteReply) Close() error {
 	if r.endLease() {
 		r.call(opClose, 0, func(peer.Reply) {}) // if it is lost, the lease expires

@@ -16,8 +16,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the owner's end of a chunked reply to a forwarded read. The owner answers the read
-// with an id. The forwarding node then pulls one chunk at a time (chunk_client.go), as fast as its
+// This file is the owner's end of a chunked reply to a forwarded read. The owner answers the
+// read with an id. The origin then pulls one chunk at a time (chunk_client.go), as fast as its
 // client reads, and holds a lease on the id meanwhile.
 //
 //	request  operation 1, id 8, number of the pull 8
@@ -30,7 +30,7 @@ const (
 
 	chunkRequestSize = 1 + 8 + 8
 
-	// chunkLease is how long an owner keeps a reply whose reader it does not hear from.
+	// chunkLease is how long an owner keeps a reply without a pull or a renewal.
 	chunkLease = 15 * time.Second
 	// chunkPoll is how long a pull waits for a chunk. Then it is answered with an empty one, so that
 	// a reply that takes long to plan does not look like a dead owner.
@@ -200,7 +200,8 @@ func (s *chunkServer) close() {
 	s.running.Wait()
 }
 
-// publish puts the ids of chunked replies in the place of these replies, and reports whether there are any.
+// publish hands the chunked replies of x to the server, puts their ids in their place, and
+// reports whether there are any.
 func (s *chunkServer) publish(x *Exec) (some bool) {
 	for i := range x.Commands {
 		cmd := &x.Commands[i]

@@ -14,11 +14,12 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// Forward passes commands on to node, which Route named, and fills in every command's Reply
-// or Err. A command that was certainly not started there is tried on another node, or here
-// if this node is next in line. So is a read whose answer was lost. A read that is late is
-// also asked of a second owner. A write that may have been started is never tried again: it
-// ends in *UncertainError. The commands of one call have no order among each other.
+// Forward sends commands to node, which Route has chosen, and fills in every command's Reply or
+// Err. A command that was certainly not started there is rerouted to another node, possibly
+// this one, and so is a read whose answer was lost. A late read is hedged at a second owner. A
+// write that may have started is never sent again (at most once): it ends in
+// *route.UncertainError. Commands in different frames have no order among each other: see
+// InOneFrame.
 func (fw *Forwarder) Forward(ctx context.Context, node string, x *Exec) {
 	d := fw.drivers.Get().(*forwardDriver)
 	d.ctx, d.x = ctx, x
@@ -30,7 +31,7 @@ func (fw *Forwarder) Forward(ctx context.Context, node string, x *Exec) {
 	f.Admit(ctx, &d.Driver, len(x.Commands), route.Limits{})
 	now := time.Now()
 	defer f.Complete(len(x.Commands), now)
-	// The data is carried twice: to the owner, and from there to the others.
+	// The data travels twice: to the owner, and from there to the other replicas.
 	d.Limits = fw.router.Bounds(ctx, route.Limits{}, now)
 	d.Last = d.Last.Add(wire.MaxForwarded - wire.MaxBusy)
 	d.Extend(2 * route.TransferTime(size))
@@ -51,9 +52,8 @@ func (fw *Forwarder) Forward(ctx context.Context, node string, x *Exec) {
 	d.Leave()
 }
 
-// InOneFrame returns how many of the commands, from the first on, travel in one
-// frame, and so are carried out in their order where they are on one key. A transaction's
-// commands on one slot always do.
+// InOneFrame returns how many of the commands, from the first on, travel in one frame, and so
+// keep their order on each key. A transaction's commands on one slot always share a frame.
 func InOneFrame(commands []Command) int {
 	return commandsInFrame(len(commands), func(i int) *Command { return &commands[i] })
 }
@@ -70,8 +70,8 @@ func commandsInFrame(n int, command func(i int) *Command) (k int) {
 	return k
 }
 
-// forwardDriver passes on one batch of commands. All but the inbox belongs to
-// the caller.
+// forwardDriver forwards one batch of commands. Only the caller uses it, except for the
+// Driver's inbox.
 type forwardDriver struct {
 	route.Driver
 	fw       *Forwarder
@@ -81,11 +81,11 @@ type forwardDriver struct {
 	open     int      // commands without an outcome
 	nodes    []string // that commands were sent to
 	legs     []*execLeg
-	todo     []int32         // commands to be tried elsewhere
-	written  map[string]bool // keys that the commands write to; nil: nobody has asked for them
+	todo     []int32         // commands to be rerouted
+	written  map[string]bool // keys that the commands write to; nil until it is needed
 	batch    []int32
 	buf      []byte
-	refusal  string // what a node has said that cannot store anything
+	refusal  string // the error text of a node that cannot store
 }
 
 // forwarded is the state of one command.
@@ -95,14 +95,14 @@ type forwarded struct {
 	tried   uint64 // by index in nodes
 	sent    int    // how often it was sent anywhere
 	node    string // where it was sent last
-	refused bool   // the last node has answered that it has not begun it
+	refused bool   // the last node has answered that it has not started the command
 }
 
 // execLeg is one frame of commands on its way.
 type execLeg struct {
 	route.Call
 	idx     []int32
-	hedgeAt time.Time // when its reads are asked of another owner; zero: never
+	hedgeAt time.Time // when its reads are also sent to another owner; zero: never
 }
 
 func (fw *Forwarder) newDriver() any {
@@ -147,7 +147,7 @@ func (d *forwardDriver) run() {
 	}
 }
 
-// sendTo passes commands on to a node, in as few frames as their size allows.
+// sendTo sends the commands at index to a node, in as few frames as their size allows.
 func (d *forwardDriver) sendTo(node string, index []int32) {
 	d.markSent(node, index)
 	if !d.fw.peers.Speaks(node, wire.VersionChunks) {
@@ -175,7 +175,7 @@ func (d *forwardDriver) sendTo(node string, index []int32) {
 	}
 }
 
-// markSent notes that a node gets commands.
+// markSent records that the commands at index are sent to a node.
 func (d *forwardDriver) markSent(node string, index []int32) {
 	at := slices.Index(d.nodes, node)
 	if at < 0 {
@@ -197,7 +197,7 @@ func (d *forwardDriver) newLeg() *execLeg {
 		l.Done = func(r peer.Reply) {
 			err := r.Err
 			if err == peer.ErrTimeout && r.Delay == peer.Busy {
-				err = nil // it says nothing about the node's disk
+				err = nil // a busy node is not to be degraded
 			}
 			d.fw.router.Observe(l.Node, wire.KindExec, l.Sent, err)
 			d.Deliver(&l.Call, r)
@@ -207,14 +207,14 @@ func (d *forwardDriver) newLeg() *execLeg {
 	return l
 }
 
-// collectAnswers takes in the answers that have arrived, and notes in todo what has
-// to be tried elsewhere.
+// collectAnswers processes the answers that have arrived, and adds to todo what has to be
+// rerouted.
 func (d *forwardDriver) collectAnswers() {
 	for n, ok := d.NextAnswer(); ok; n, ok = d.NextAnswer() {
 		l := d.legs[n]
 		l.hedgeAt = time.Time{}
 		d.degradeSlowDisk(l)
-		if l.Delay == peer.Busy { // commands that it has not begun may take as long again
+		if l.Delay == peer.Busy { // the commands that the node has not started may take as long again elsewhere
 			d.Last = route.Later(d.Last, time.Now().Add(wire.MaxForwarded))
 		}
 		for _, i := range l.idx {
@@ -253,7 +253,7 @@ func (d *forwardDriver) takeReplies(l *execLeg) error {
 				d.fw.router.Degrade(l.Node, errors.New(d.refusal))
 			}
 			if l.Delay == peer.Busy {
-				d.commands[i].sent-- // a command that got no turn there has not failed
+				d.commands[i].sent-- // a try at a busy node does not count against maxTries
 			}
 			d.retryOrGiveUp(i, true)
 		case st == statusLater && d.x.Commands[i].MayDefer:
@@ -301,7 +301,7 @@ func (d *forwardDriver) finishCommand(i int, reply []byte, err error) {
 	d.x.Commands[i].Reply, d.x.Commands[i].Err = reply, err
 }
 
-// giveUp ends a command that has no answer.
+// giveUp fails a command that has no answer: a read has no quorum, and a write is uncertain.
 func (d *forwardDriver) giveUp(i int) {
 	cmd, width := &d.x.Commands[i], 1
 	if r := d.fw.router.Ring(); r != nil {
@@ -316,17 +316,17 @@ func (d *forwardDriver) giveUp(i int) {
 	d.finishCommand(i, nil, &route.UncertainError{W: d.fw.router.WriteQuorum(d.x.W, width), Lost: true, Silent: []string{d.commands[i].node}})
 }
 
-// degradeSlowDisk passes over a node that has said that its disk held up a write that was passed
-// on to it. A node that runs a write may have to sync before it answers, so its own disk
-// delays the write the most.
+// degradeSlowDisk degrades a node that reports that its disk has held up a forwarded write. The
+// node that runs a write may have to sync before it answers, so its disk matters most.
 func (d *forwardDriver) degradeSlowDisk(l *execLeg) {
 	if l.Delay == peer.DiskHangs && slices.ContainsFunc(l.idx, func(i int32) bool { return d.x.Commands[i].Class != command.Reading }) {
 		d.fw.router.Degrade(l.Node, route.ErrSlowDisk)
 	}
 }
 
-// unreachableOwners returns the owners of the commands that this node cannot reach either, though the gossip believes
-// them to be alive: they may just have died. Who runs the commands must not count on them.
+// unreachableOwners returns those owners of the commands that this node cannot reach, although
+// gossip believes them to be alive: they may just have died. The node to must not try to reach
+// them through this one.
 func (fw *Forwarder) unreachableOwners(dst []string, x *Exec, index []int32, to string) []string {
 	dst = dst[:0]
 	v := fw.router.View()
@@ -343,8 +343,8 @@ func (fw *Forwarder) unreachableOwners(dst []string, x *Exec, index []int32, to 
 	return dst
 }
 
-// addOriginStates adds to the commands that are about to be passed on to a node what this one holds of their keys,
-// if its word counts, and it need not read its disk for that.
+// addOriginStates adds to each read-modify-write the digest of this node's copy of its key, if
+// that can count as a vote (quorum.OriginCounts) and needs no disk read.
 func (fw *Forwarder) addOriginStates(x *Exec, index []int32) {
 	v := fw.router.View()
 	for _, i := range index {

@@ -9,13 +9,13 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 )
 
-// This file tries passed-on commands on other nodes, where the first one has not run them.
+// This file reroutes and hedges commands that the first node has not run.
 
 // maxTries bounds how often a command is sent to some node.
 const maxTries = 8
 
-// retryOrGiveUp decides what to do about a command whose frame failed, or that was
-// refused.
+// retryOrGiveUp queues a refused or unanswered command for rerouting if it is safe to run
+// again, and fails it otherwise.
 func (d *forwardDriver) retryOrGiveUp(i int, notStarted bool) {
 	cmd := &d.commands[i]
 	switch {
@@ -28,8 +28,8 @@ func (d *forwardDriver) retryOrGiveUp(i int, notStarted bool) {
 	}
 }
 
-// retryRefused is for when the deadline is over. Commands that were refused, because all nodes are
-// busy, get a full timeout once more, at any node. It ends the others.
+// retryRefused handles todo once the deadline has passed. Commands that busy nodes have refused
+// may go to any node again. The other commands fail.
 func (d *forwardDriver) retryRefused() {
 	rest := d.todo[:0]
 	for _, i := range d.todo {
@@ -43,7 +43,7 @@ func (d *forwardDriver) retryRefused() {
 	d.todo = rest
 }
 
-// abandon ends a command that there is no time to try elsewhere.
+// abandon fails a command that there is no time to reroute.
 func (d *forwardDriver) abandon(i int32) {
 	if d.x.Commands[i].Class == command.Reading {
 		d.giveUp(int(i))
@@ -53,8 +53,8 @@ func (d *forwardDriver) abandon(i int32) {
 	d.finishCommand(int(i), nil, &route.NoQuorumError{Op: "route", Need: 1, Why: d.refusal})
 }
 
-// reroute passes the commands in todo on to the next nodes. Where little time is left it
-// extends the deadline, because a busy node may say late that it has not begun.
+// reroute sends the commands in todo to the next nodes. If little time is left it extends the
+// deadline, because a busy node may be late to say that it has not started them.
 func (d *forwardDriver) reroute(now time.Time) {
 	if timeout := d.fw.router.Timeout(); len(d.todo) > 0 && d.Deadline.Sub(now) < timeout*3/4 {
 		d.Deadline = d.AtLeast(timeout, now)
@@ -72,9 +72,9 @@ func (d *forwardDriver) reroute(now time.Time) {
 	}
 }
 
-// nextBatch moves the commands that go to one node from todo to batch, and returns
-// that node. Those that can go nowhere are given to failed. Commands on one slot go together:
-// apart, those on one key would lose their order, and a transaction would be torn.
+// nextBatch moves the commands that go to one node from todo to batch, and returns that node.
+// It calls failed for those that can go nowhere. Commands on one slot stay together: otherwise
+// those on one key would lose their order, and a transaction would be torn.
 func (d *forwardDriver) nextBatch(failed func(i int32, err error)) (to string) {
 	d.batch = d.batch[:0]
 	rest := d.todo[:0]
@@ -108,7 +108,7 @@ func (d *forwardDriver) nextBatch(failed func(i int32, err error)) (to string) {
 
 // slotRoute is what the commands in todo on one slot have in common.
 type slotRoute struct {
-	class   command.Class // the one that says most about who may run them
+	class   command.Class // the strictest of their classes
 	tried   uint64        // by index in nodes
 	routed  bool
 	node    string
@@ -141,7 +141,7 @@ func (d *forwardDriver) triedBy(set uint64) []string {
 	return tried
 }
 
-// runHere runs commands on this node, which is the next in line.
+// runHere runs commands on this node, to which they were rerouted.
 func (d *forwardDriver) runHere(index []int32) {
 	d.markSent("", index)
 	sub := Exec{Proto: d.x.Proto, R: d.x.R, W: d.x.W, By: d.x.By}
@@ -160,9 +160,9 @@ func (d *forwardDriver) runHere(index []int32) {
 	}
 }
 
-// nextEvent returns when the driver has to look again without any answer.
+// nextEvent returns when the driver has to act even if no answer comes.
 func (d *forwardDriver) nextEvent() time.Time {
-	next := d.Last // a node that does not answer at all is given up by then
+	next := d.Last // a silent node is given up by then
 	if !time.Now().Before(d.Deadline) {
 		return next
 	}
@@ -175,7 +175,7 @@ func (d *forwardDriver) nextEvent() time.Time {
 	return next
 }
 
-// hedge asks other owners for the reads of a frame that is late.
+// hedge sends the reads of a late frame to other owners too.
 func (d *forwardDriver) hedge(now time.Time) {
 	for _, l := range d.legs {
 		if l.hedgeAt.IsZero() || now.Before(l.hedgeAt) {
@@ -189,7 +189,7 @@ func (d *forwardDriver) hedge(now time.Time) {
 		}
 	}
 	for len(d.todo) > 0 {
-		to := d.nextBatch(func(int32, error) {}) // the late one may still answer
+		to := d.nextBatch(func(int32, error) {}) // no failure: the late node may still answer
 		if to != "" {
 			d.fw.Counters.Hedges.Add(1)
 			d.sendTo(to, d.batch)
@@ -197,8 +197,8 @@ func (d *forwardDriver) hedge(now time.Time) {
 	}
 }
 
-// keyIsWritten reports whether another of the commands writes to the i-th one's key. Then a read cannot be asked of a
-// second node: it might miss the write before it, or see the one after it.
+// keyIsWritten reports whether the batch writes to the i-th command's key. Then a read must not
+// be sent to a second node, where it might miss the write before it, or see the one after it.
 func (d *forwardDriver) keyIsWritten(i int32) bool {
 	if d.written == nil {
 		d.written = make(map[string]bool)

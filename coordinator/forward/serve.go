@@ -15,23 +15,23 @@ import (
 )
 
 const (
-	// execWorkers is how many frames of passed-on commands run at a time.
-	// They mostly wait: for quorums and for the disk.
+	// execWorkers is how many frames of forwarded commands run at a time. They mostly wait: for
+	// quorums and for the disk.
 	execWorkers = 128
 	// maxQueuedJobs bounds the frames that wait for a worker.
 	maxQueuedJobs = 16 << 10
-	// reportDelayAfter is how old a frame is when its sender is first told why it takes long.
-	// The sender is told again every reportDelayEvery.
+	// reportDelayAfter is how old a frame is when its origin is first told why it takes long.
+	// The report is repeated every reportDelayEvery.
 	reportDelayAfter = 300 * time.Millisecond
 	reportDelayEvery = 50 * time.Millisecond
-	// startWithin is how long commands may wait for their turn. After that they are given
-	// back, not started. endWithin leaves time for this node's answer to arrive: the sender
-	// goes on waiting while it is told that this node is busy.
+	// startWithin is how long commands may be queued. After that they are given back as not
+	// started. endWithin leaves time for the answer to reach the origin, which waits for as
+	// long as it is told that this node is busy.
 	startWithin = wire.MaxBusy / 4
 	endWithin   = wire.MaxBusy * 7 / 8
 )
 
-// jobQueue is the queue of frames of commands that other nodes passed on.
+// jobQueue holds the frames that other nodes have forwarded, until a worker runs them.
 type jobQueue struct {
 	executor atomic.Pointer[Executor]
 	pool     sync.Pool
@@ -42,15 +42,15 @@ type jobQueue struct {
 	closed bool
 
 	running  [execWorkers]*execJob
-	watching bool // explain will be called
+	watching bool // reportDelays is scheduled
 }
 
-// execJob is one frame being served, with memory that is used again.
+// execJob is one frame being served. Its memory is reused.
 type execJob struct {
 	from    route.Answerer
 	origin  string // the node that sent it
 	arrived time.Time
-	left    time.Duration // of the request's time when it came
+	left    time.Duration // of the request's time, on arrival
 	body    []byte
 	out     []byte
 	exec    Exec
@@ -64,8 +64,8 @@ func (s *jobQueue) init() { s.filled.L = &s.mu }
 func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp, from route.Answerer) {
 	s := &fw.queue
 	if fw.replica.IsStale(sent) {
-		// The sender has long reported that these commands may have run. To run them now,
-		// after a process was frozen, would overwrite what was written since.
+		// The origin has long reported these commands as uncertain. To run them now, after a
+		// process was paused, would overwrite what was written since.
 		from.Fail(wire.CodeStale, "the commands were sent too long ago")
 		return
 	}
@@ -108,7 +108,8 @@ func (s *jobQueue) push(j *execJob, fw *Forwarder) bool {
 	return true
 }
 
-// reportDelays tells the senders of frames that have waited long why.
+// reportDelays tells the origins of old frames why these take long, and schedules itself again
+// while there are any frames.
 func (s *jobQueue) reportDelays(fw *Forwarder) {
 	why, now := fw.delayReason(), time.Now()
 	s.mu.Lock()
@@ -139,8 +140,8 @@ func (fw *Forwarder) delayReason() peer.Delay {
 	return peer.Busy
 }
 
-// nextJob returns the next frame for a worker, which is done with the one before; nil: there
-// will be none.
+// nextJob recycles a worker's previous job, and waits for its next one; nil: the queue is
+// closed and empty.
 func (s *jobQueue) nextJob(worker int) *execJob {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -191,7 +192,7 @@ func (s *jobQueue) work(fw *Forwarder, worker int) {
 	}
 }
 
-// MaxReplyBytes bounds a frame of replies to reads, but for its first.
+// MaxReplyBytes bounds the replies to reads in one frame, except for the first.
 const MaxReplyBytes = 4 << 20
 
 // LocalLimits returns the limits of commands that reach their Executor at some time, with so much
@@ -200,7 +201,7 @@ func LocalLimits(arrived time.Time, left time.Duration) route.Limits {
 	return route.Limits{StartBy: arrived.Add(startWithin), Deadline: arrived.Add(left), Last: arrived.Add(endWithin)}
 }
 
-// RunLocal runs commands on this node. Where their time is over already they
+// RunLocal runs commands on this node, through the Executor. If it is too late for req, they
 // are not started.
 func (fw *Forwarder) RunLocal(ctx context.Context, req quorum.Request, x *Exec) {
 	exec := *fw.queue.executor.Load()
@@ -223,7 +224,8 @@ func (fw *Forwarder) RunLocal(ctx context.Context, req quorum.Request, x *Exec) 
 	}
 }
 
-// markDeferrable is the same rule for a frame of forwarded commands.
+// markDeferrable lets the reads of a frame be deferred, except those whose slot is written
+// later in the frame: deferred, they would see that write.
 func markDeferrable(commands []Command) {
 	var written quorum.SlotSet
 	for i := len(commands) - 1; i >= 0; i-- {

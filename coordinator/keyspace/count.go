@@ -21,19 +21,19 @@ const (
 	// countSlots is how many slots are compared at once, as long as their owners
 	// agree.
 	countSlots = 16
-	// countTries is how often the owners of a slot are asked until R of them agree.
-	// countPause gives writes that are on their way to them time to arrive.
+	// countTries is how often a slot's owners are asked until R of them agree. countPause gives
+	// writes in flight time to arrive.
 	countTries = 4
 	countPause = time.Millisecond
 )
 
-// block is neighbouring slots with the same owners. Each owner says how many keys it has in
-// them, and the hash of what it holds. Where R owners have the same hash they hold the same
-// cells, and their number is right.
+// block is consecutive slots with the same owners. Each owner reports how many keys it has in
+// them, and a hash of its cells. If R owners report the same hash, they hold the same cells,
+// and their count is that of a quorum read.
 type block struct {
 	slots  ring.Range
 	owners []string        // "" is this node
-	need   int             // R of them
+	need   int             // R
 	counts []*wire.Counted // nil: no answer yet
 }
 
@@ -53,16 +53,15 @@ func (b *block) agreed() (n *wire.Counted, ok bool) {
 	return nil, false
 }
 
-// Count returns how many keys of a database are alive in ranges of slots, or in all, and how
-// long they live, as R owners of each slot know them: what was acknowledged
-// before is counted, and what was deleted is not. Keys that have expired a moment
-// ago may be. It fails with *NoQuorumError where fewer than R of a slot's owners
-// can be reached, as a read would, and with ErrLoading.
+// Count returns how many keys of a database are alive in ranges of slots (none: in all slots),
+// and their times to live, as R owners of each slot know them. Every write and deletion that
+// was acknowledged before is reflected; keys that have expired a moment ago may still be
+// counted. Count fails with *route.NoQuorumError if fewer than R of a slot's owners can be
+// reached, and with route.ErrLoading.
 //
-// The owners keep these numbers for database 0, so that no key is read; of other databases they
-// read all keys. Where they differ, a write is
-// nearly always on its way: all owners are asked again, slot by slot. Slots that R owners
-// still do not agree on are read and merged.
+// Owners maintain the counts of database 0, so that no key is read; for other databases they
+// read all keys. If owners disagree, a write is nearly always in flight, so all owners are
+// asked again, slot by slot. Slots on which R owners still disagree are scanned and merged.
 func (sc *Scanner) Count(ctx context.Context, db uint8, in ...ring.Range) (n wire.KeyCount, err error) {
 	total, err := sc.count(ctx, wire.CountRequest{Others: db > 0, DB: db}, in)
 	for _, o := range total.Others {
@@ -105,12 +104,12 @@ func (sc *Scanner) count(ctx context.Context, what wire.CountRequest, in []ring.
 	return k.total, nil
 }
 
-// counter is one Count.
+// counter is the state of one Count.
 type counter struct {
 	sc     *Scanner
 	v      *route.View
 	what   wire.CountRequest
-	failed []string // nodes that did not answer, for any slot
+	failed []string // nodes that have failed to answer, and are not asked again
 	total  wire.Counted
 }
 
@@ -121,8 +120,8 @@ func (k *counter) add(n *wire.Counted) {
 	}
 }
 
-// countAgreed adds the keys of the slots that R owners agree on, and returns the other slots. It
-// compares size slots at once. Where that is 1 it asks all owners and not only R.
+// countAgreed adds up the keys of the slots that R owners agree on, and returns the other
+// slots. It compares size slots at once. If size is 1, it asks all owners and not only R.
 func (k *counter) countAgreed(ctx context.Context, todo []ring.Range, size int) (differing []ring.Range, err error) {
 	for len(todo) > 0 {
 		blocks, err := k.blocks(todo, size)
@@ -165,8 +164,8 @@ func orAllSlots(in []ring.Range) []ring.Range {
 	return in
 }
 
-// blocks cuts ranges of slots into blocks of at most so many, each with owners
-// that can be reached and have not failed, this node first.
+// blocks cuts ranges into blocks of at most size slots, each with its owners that can be
+// reached and have not failed.
 func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error) {
 	for _, r := range ranges {
 		for lo, hi := int(r.Lo), 0; lo <= int(r.Hi); lo = hi + 1 {
@@ -188,9 +187,8 @@ func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error)
 	return out, nil
 }
 
-// countingOwners returns the owners of a slot that can be reached and have not failed,
-// "", this node, first, and how many of them are needed: R. It fails with
-// *NoQuorumError where there are fewer.
+// countingOwners returns the owners of a slot that can be reached and are not in failed, with
+// this node, "", first. need is R. It fails with *route.NoQuorumError if there are fewer.
 func (sc *Scanner) countingOwners(v *route.View, slot uint16, failed []string, op string) (owners []string, need int, err error) {
 	p := v.Ring.Lookup(slot)
 	owners = sc.router.AppendReachable(nil, v, sc.router.RankedOwners(v.Ring, p))
@@ -200,7 +198,7 @@ func (sc *Scanner) countingOwners(v *route.View, slot uint16, failed []string, o
 	owners = slices.DeleteFunc(owners, func(n string) bool { return slices.Contains(failed, n) })
 	of := func(width int) int { return sc.router.ReadQuorum(0, width) }
 	if need = max(of(p.Width), p.Enough(of)); route.QuorumLost(p, need) {
-		need = max(1, len(p.Owners)) // coming nodes cannot be asked
+		need = max(1, len(p.Owners)) // pending owners cannot be asked
 	}
 	if len(owners) < need {
 		sc.quorums.Counters.NoQuorum.Add(1)
@@ -215,9 +213,9 @@ type task struct {
 	counts bool
 }
 
-// countBlocks asks all owners of each block at once, and returns the nodes that did not
-// answer. Where all owners have to agree, the first counts keys and the others send only
-// hashes.
+// countBlocks asks the owners of all blocks at once, and returns the nodes that have failed. If
+// all of a block's owners have to agree anyway, only the first counts keys, and the others send
+// just hashes.
 func (k *counter) countBlocks(ctx context.Context, blocks []block) (failed []string) {
 	sc := k.sc
 	tasks := map[task][]int{} // to the indexes of blocks
@@ -279,8 +277,7 @@ func (t task) request(blocks []block, of []int, now int64, n wire.CountRequest) 
 	return n
 }
 
-// countMerged counts the keys of slots whose owners differ: what R of them hold
-// is merged.
+// countMerged counts the keys of slots whose owners disagree, by merging the scans of R owners.
 func (k *counter) countMerged(ctx context.Context, in ring.Range) (err error) {
 	now, dbs := k.sc.opts.Now().UnixMilli(), wire.OnlyDB(k.what.DB)
 	if k.what.Others && k.what.DB == 0 {

@@ -15,44 +15,47 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file notices when keys expire, for clients that cache them or subscribe to that event. Expiry follows from the state
-// alone, so nobody else needs to notice it. While somebody wants to know, each owner remembers when its keys end. When that begins,
-// it looks for them in its store; after that it hears of what is stored.
+// This file produces expiry notifications, for client-side caches and keyspace events. Nothing
+// else needs them: whether a key has expired follows from its cell and the time. While some
+// client subscribes, each owner keeps an index of its keys' expiries. It fills the index by a
+// scan of its store, and then keeps it up to date from the change feed.
 
 const (
-	// maxExpiries bounds the keys that are remembered. If there are more, the latest half is left out, and looked for in the store
-	// when the time of the first of them comes.
+	// maxExpiries bounds the index. Beyond it the later half is dropped, and found again by a
+	// scan shortly before the first of those keys expires.
 	maxExpiries = 1 << 20
-	// expiryTick is how late an end may be noticed.
+	// expiryTick is how late an expiry may be noticed.
 	expiryTick = 50 * time.Millisecond
-	// rescanMargin is how long before its time what was left out is looked for, and the least time between two searches. If more
-	// keys end within it than are remembered, nobody is told of the rest.
+	// rescanMargin is how long before the horizon the store is scanned again, and the least
+	// time between two scans. If more than maxExpiries keys expire within it, the rest are not
+	// reported.
 	rescanMargin = 10 * time.Second
-	// maxExpiryAge is how long a key may have been over when this node hears of it. Of others nobody is told: they have ended while
-	// this node was away, and a repair, a hint or a takeover brings them now.
+	// maxExpiryAge is how long ago a key may have expired when it is stored, and still be
+	// reported. An older one has expired while this node was away, and arrives now by a repair,
+	// a hint or rebalancing.
 	maxExpiryAge = time.Second
 )
 
-// expiryIndex is when this node's keys end.
+// expiryIndex holds the upcoming expiries of this node's keys.
 type expiryIndex struct {
 	mu        sync.Mutex
 	enabled   bool
-	limit     int              // maxExpiries
-	needsScan bool             // the store has to be searched
-	lastScan  int64            // when it was last searched, Unix ms
-	byKey     map[string]int64 // by name: the latest end that is known, Unix ms
-	heap      expiryHeap       // some may be out of date
-	horizon   int64            // ends from this time on are left out; version.Forever: none are
-	name      []byte           // for lookups
+	limit     int              // maxExpiries, except in tests
+	needsScan bool             // the store has to be scanned
+	lastScan  int64            // when it was last scanned, Unix ms
+	byKey     map[string]int64 // the current expiry, Unix ms, by slot, database and key
+	heap      expiryHeap       // entries that differ from byKey are stale
+	horizon   int64            // expiries from this time on were dropped; version.Forever: none were
+	name      []byte           // scratch for keys of byKey
 }
 
-// expiry is when a key ends.
+// expiry is when a key expires, in Unix ms.
 type expiry struct {
 	at  int64
-	key string // its name in ends.byKey
+	key string // as in expiryIndex.byKey
 }
 
-// expiryHeap is a heap of container/heap, the earliest end first.
+// expiryHeap implements heap.Interface, with the earliest expiry first.
 type expiryHeap []expiry
 
 func (h expiryHeap) Len() int           { return len(h) }
@@ -65,7 +68,7 @@ func (h *expiryHeap) Pop() any {
 	return last
 }
 
-// enable begins or ends the notes.
+// enable turns the index on or off, and empties it if that is a change.
 func (e *expiryIndex) enable(on bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -74,7 +77,7 @@ func (e *expiryIndex) enable(on bool) {
 	}
 }
 
-// record notes when a key ends, as it was stored last; version.Forever or 0: it does not expire.
+// record sets a key's expiry as it was stored last; version.Forever or 0: it does not expire.
 func (e *expiryIndex) record(k *wire.Key, at, now int64) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -82,7 +85,7 @@ func (e *expiryIndex) record(k *wire.Key, at, now int64) {
 	known, ok := e.byKey[string(e.name)]
 	switch {
 	case !e.enabled || ok && known == at:
-	case at < now-maxExpiryAge.Milliseconds() || at >= e.horizon: // also 0
+	case at < now-maxExpiryAge.Milliseconds() || at >= e.horizon: // which includes at == 0
 		delete(e.byKey, string(e.name))
 	default:
 		name := string(e.name)
@@ -94,7 +97,8 @@ func (e *expiryIndex) record(k *wire.Key, at, now int64) {
 	}
 }
 
-// dropLaterHalf leaves the later half out. e.mu is held.
+// dropLaterHalf drops the stale entries and, if the index is still more than half full, the
+// latest ones. e.mu is held.
 func (e *expiryIndex) dropLaterHalf() {
 	e.heap = slices.DeleteFunc(e.heap, func(x expiry) bool { return e.byKey[x.key] != x.at })
 	slices.SortFunc(e.heap, func(a, b expiry) int { return cmp.Compare(a.at, b.at) }) // still a heap
@@ -111,7 +115,8 @@ func (e *expiryIndex) dropLaterHalf() {
 	})
 }
 
-// takeExpired returns the keys that have ended by now, and whether the store has to be searched for others.
+// takeExpired removes and returns the keys that have expired by now. scan says that the store
+// has to be scanned for others.
 func (e *expiryIndex) takeExpired(now int64) (expired []wire.Change, scan bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -133,10 +138,10 @@ func (e *expiryIndex) takeExpired(now int64) (expired []wire.Change, scan bool) 
 	return expired, scan
 }
 
-// WatchExpiry has this node notice when its keys expire, or no longer.
+// WatchExpiry turns expiry notifications on or off.
 func (sc *Scanner) WatchExpiry(on bool) { sc.expiries.enable(on) }
 
-// NoteExpiry notes when keys end that were just stored here.
+// NoteExpiry records the expiries of keys that were just stored here.
 func (sc *Scanner) NoteExpiry(n *wire.ChangeBatch) {
 	now := sc.opts.Now().UnixMilli()
 	for i := range n.Changes {
@@ -144,7 +149,7 @@ func (sc *Scanner) NoteExpiry(n *wire.ChangeBatch) {
 	}
 }
 
-// Run tells of keys that expire, until ctx ends.
+// Run reports keys as they expire, until ctx ends.
 func (sc *Scanner) Run(ctx context.Context) {
 	ticker := time.NewTicker(expiryTick)
 	defer ticker.Stop()
@@ -166,8 +171,9 @@ func (sc *Scanner) Run(ctx context.Context) {
 	}
 }
 
-// reportExpired tells those who follow this node of keys that have expired. Each owner does so for clients that cache them, as it
-// is the owner's clock that decides what is read there. Of the event only the key's leader tells.
+// reportExpired reports expired keys to the change feed. Every owner invalidates caches,
+// because each owner's own clock decides what is read there. Only the slot leader emits the
+// keyspace event, so that there is one.
 func (sc *Scanner) reportExpired(expired []wire.Change) {
 	n := wire.ChangeBatch{Changes: slices.DeleteFunc(expired, sc.handedOff)}
 	for i := range n.Changes {
@@ -189,7 +195,7 @@ func (sc *Scanner) handedOff(expiry wire.Change) bool {
 	return err == nil && cell == nil
 }
 
-// scanExpiries finds the keys in the store that expire.
+// scanExpiries fills the index from the store.
 func (sc *Scanner) scanExpiries(ctx context.Context) error {
 	now := sc.opts.Now().UnixMilli()
 	for slot := range uint16(storage.Slots) {

@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// maxSpans bounds how many stretches, slots in a row with the same owners, one page
-	// looks at.
+	// maxSpans bounds the spans that one page covers. A span is consecutive slots with the same
+	// owners.
 	maxSpans = 1024
 )
 
-// Position is a place in the order of the keyspace. After it come the rows of Slot behind
-// the row After, or all its rows if After is empty, and then the later slots.
+// Position is a cursor into the keyspace. A scan continues with the rows of Slot behind the row
+// After (empty: with all its rows), and then with the later slots.
 type Position struct {
 	Slot  uint16
 	After []byte
@@ -34,17 +34,18 @@ type KeyPage struct {
 	Kinds []version.Kind // of each key
 	Next  Position
 	Done  bool
-	// Short: it ends before its limit, because there were many dead keys to pass over.
+	// Short: the page ends before its limit, because many dead keys had to be skipped.
 	Short bool
 }
 
-// ScanPage returns about limit keys of a database from a position up to a slot, as R owners of each
-// slot know them: no key is missed that R of its owners hold. A page may have
-// fewer keys, or none, without being the last. It fails with *NoQuorumError if
-// it cannot even begin, and with ErrLoading.
+// ScanPage returns about limit keys of a database, from a position up to the slot to, as R
+// owners of each slot know them: no key is missed that R of its owners hold. A page may have
+// fewer keys, or none, without being the last. ScanPage fails with *route.NoQuorumError if it
+// cannot read anything, and with route.ErrLoading.
 //
-// Owners pass over keys that their own copies show as dead. So a key that is there only because of what
-// two owners have apart, such as a DEL here and an INCR there, is found once they have met.
+// Owners skip keys that are dead in their own copies. So a key that is alive only in the merge
+// of two diverged copies, as after a DEL here and an INCR there, is found once these have
+// converged.
 func (sc *Scanner) ScanPage(ctx context.Context, db uint8, from Position, to uint16, limit int) (page KeyPage, err error) {
 	w := walk{dbs: wire.OnlyDB(db), to: to, live: sc.opts.Now().UnixMilli(), wanted: func() int { return limit - len(page.Keys) }}
 	w.found = func(key wire.Key, copies []*version.Cell) {
@@ -85,19 +86,20 @@ func (sc *Scanner) Seek(ctx context.Context, db uint8, slot uint16, is func(row 
 	return row, nil
 }
 
-// walk is a way through the cells of databases up to a slot.
+// walk is the state of a scan over the cells of some databases, up to the slot to.
 type walk struct {
 	dbs      wire.DBs
 	to       uint16
 	askAll   bool                            // asks all owners that answer soon, not only R
-	live     int64                           // if set: only keys that are there at this Unix time, in ms
+	live     int64                           // if set: only keys that are alive at this Unix time, in ms
 	wanted   func() int                      // how many more cells are wanted
-	found    func(wire.Key, []*version.Cell) // is called with each cell's copies, or with what R owners hold of a live one
-	manyDead bool                            // an owner has passed over as many dead cells as it may at a time
+	found    func(wire.Key, []*version.Cell) // gets each key's copies; with live, only their merge
+	manyDead bool                            // an owner has ended its page early, after skipping many dead cells
 }
 
-// walk reads cells from a position on, stretch by stretch, from R owners of each. It stops at the end,
-// when no more are wanted, at many dead cells, or when half of its time is over, and returns where.
+// walk reads cells from a position on, span by span, from R owners of each. It stops at the
+// end, when no more cells are wanted, after many dead cells, or when half of its time is over,
+// and returns where.
 func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Position, done bool, err error) {
 	w.manyDead = false
 	v := sc.router.View()
@@ -136,8 +138,8 @@ func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Positio
 	return at, false, nil
 }
 
-// eachLive is eachRow for pages of live keys. An owner that does not send a key may know that it was
-// deleted, or not know it yet. Such keys are read.
+// eachLive is eachRow for pages of live keys. An owner that omits a key either has its
+// tombstone or has not received it yet. A quorum read of such keys decides.
 func (sc *Scanner) eachLive(ctx context.Context, pages []wire.Page, w *walk) (next []byte) {
 	var cells []wire.KeyedCell
 	var reads []quorum.Read
@@ -153,7 +155,7 @@ func (sc *Scanner) eachLive(ctx context.Context, pages []wire.Page, w *walk) (ne
 		sc.quorums.Read(ctx, quorum.Request{}, reads)
 	}
 	for i, at := range unsure {
-		if reads[i].Err == nil { // else it is better named once too often than not at all
+		if reads[i].Err == nil { // otherwise the key stays: better to list a deleted key than to miss a live one
 			cells[at].Cell = reads[i].Cell
 		}
 	}
@@ -165,8 +167,7 @@ func (sc *Scanner) eachLive(ctx context.Context, pages []wire.Page, w *walk) (ne
 	return next
 }
 
-// spanEnd returns the last slot, up to hi, that has the same owners as first
-// and all in between.
+// spanEnd returns the last slot, at most hi, of the span that begins at first.
 func spanEnd(r *ring.Ring, first, hi uint16) uint16 {
 	set := r.Lookup(first).Set
 	for first < hi && r.Lookup(first+1).Set == set {
@@ -182,9 +183,9 @@ func slotOf(row []byte, otherwise uint16) uint16 {
 	return otherwise
 }
 
-// eachRow calls found with the copies of each cell of pages, in order. All pages are of one
-// range of rows. It stops at the last row that all of them reach, and returns that row; it
-// is empty if all reach the end. The slice of copies is used again.
+// eachRow merge-joins pages that begin at the same row: it calls found with the copies of each
+// key, in order. It stops at the last row that all pages reach, and returns that row, or
+// nothing if all reach the end. The slice of copies is reused.
 func eachRow(pages []wire.Page, found func(key wire.Key, copies []*version.Cell)) (next []byte) {
 	type place struct {
 		row  []byte

@@ -18,20 +18,20 @@ import (
 
 const (
 	sweepTries    = 8                      // of one page
-	sweepPause    = 100 * time.Millisecond // between them; where keys were read but not handled, each is twice as long
-	sweepPauseMax = 2 * time.Second        // a full disk needs seconds to give back the room of deleted keys
+	sweepPause    = 100 * time.Millisecond // between tries; doubled each time if it is handle that fails
+	sweepPauseMax = 2 * time.Second        // a full disk needs seconds to reclaim the space of deleted keys
 )
 
-// Sweep calls handle with every cell of databases in ranges of slots, or in all, that has a live
-// copy on a node that can be reached. Cells come page by page, merged from their copies, without
-// their values, and maybe more than once. First come the cells that nodes keep for others,
-// then those of all present owners that answer, at least R: so cells that are handed over
-// meanwhile are not missed. A copy counts as alive for replica.ClockMargin after it has
-// expired, because clocks may differ.
+// Sweep calls handle with every cell of some databases, in ranges of slots (none: in all
+// slots), that has a live copy on a reachable node. FLUSHDB is built on it. Cells come page by
+// page, merged from their copies, without values, and possibly more than once. Hints and strays
+// come first, and then the cells of all present owners that answer, at least R: so a cell that
+// is handed off meanwhile is not missed. A copy counts as alive for replica.ClockMargin after
+// its expiry, because of clock skew.
 //
 // A page that cannot be read, or that handle fails on, is tried again a few times; only ctx
-// bounds the whole. Sweep fails with *NoQuorumError before it has begun where fewer than R
-// of a slot's owners can be reached, and with ErrLoading. Calls of handle do not overlap.
+// bounds the whole. Sweep fails before it begins with *route.NoQuorumError if fewer than R of a
+// slot's owners can be reached, and with route.ErrLoading. Calls of handle do not overlap.
 func (sc *Scanner) Sweep(ctx context.Context, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
 	v := sc.router.View()
 	if v.Ring == nil {
@@ -52,7 +52,7 @@ func (sc *Scanner) Sweep(ctx context.Context, dbs wire.DBs, in []ring.Range, han
 	return g.Wait()
 }
 
-// checkReachable fails with *NoQuorumError unless R owners of each slot can be reached.
+// checkReachable fails with *route.NoQuorumError unless R owners of each slot can be reached.
 func (sc *Scanner) checkReachable(v *route.View, ranges []ring.Range) error {
 	for _, r := range ranges {
 		for lo := int(r.Lo); lo <= int(r.Hi); lo = int(spanEnd(v.Ring, uint16(lo), r.Hi)) + 1 {
@@ -64,8 +64,8 @@ func (sc *Scanner) checkReachable(v *route.View, ranges []ring.Range) error {
 	return nil
 }
 
-// halves divides ranges in two: while a page of one is handled, one of the other
-// is read.
+// halves divides ranges in two, so that a page of one half is read while a page of the other is
+// handled.
 func halves(in []ring.Range) (parts [2][]ring.Range) {
 	slots := 0
 	for _, r := range in {
@@ -88,7 +88,7 @@ func halves(in []ring.Range) (parts [2][]ring.Range) {
 	return parts
 }
 
-// sweeper is one Sweep.
+// sweeper is the state of one Sweep.
 type sweeper struct {
 	sc     *Scanner
 	ctx    context.Context
@@ -97,17 +97,17 @@ type sweeper struct {
 	deadBy int64 // Unix ms: what had expired by then is dead
 
 	handle   func([]wire.KeyedCell) error
-	handling chan struct{} // holds one while handle is called
+	handling chan struct{} // a semaphore of one, around handle
 }
 
-// sweepPage is some cells of which a copy is alive.
+// sweepPage is a page of cells that have a live copy.
 type sweepPage struct {
 	cells []wire.KeyedCell
 	next  Position
 	done  bool
 }
 
-// eachPage reads the pages from a position on, and has handle take each.
+// eachPage reads the pages from a position on, and gives each to handle.
 func (s *sweeper) eachPage(at Position, read func(at Position) (sweepPage, error)) error {
 	for tries := 1; ; {
 		pause := sweepPause
@@ -146,7 +146,7 @@ func (s *sweeper) sweepOwned(in []ring.Range) error {
 	return nil
 }
 
-// ownedPage reads a page from owners.
+// ownedPage reads a page from the owners.
 func (s *sweeper) ownedPage(at Position, to uint16) (page sweepPage, err error) {
 	w := walk{dbs: s.dbs, to: to, askAll: true, wanted: func() int { return wire.MaxPage - len(page.cells) }}
 	w.found = func(key wire.Key, copies []*version.Cell) {
@@ -163,11 +163,11 @@ func (s *sweeper) ownedPage(at Position, to uint16) (page sweepPage, err error) 
 
 func (s *sweeper) alive(c *version.Cell) bool { return len(c.Siblings(s.deadBy)) > 0 }
 
-// errHandoffsUnread: a node that keeps cells for others does not say which.
+// errHandoffsUnread: a node has failed to list its hints or strays.
 var errHandoffsUnread = errors.New("a node's hints and strays cannot be read")
 
-// sweepHandoffs has handle take the cells that members keep for others. Members that cannot be
-// reached are left out: no quorum relies on what they keep.
+// sweepHandoffs gives handle the cells that members have yet to hand off: hints and strays.
+// Unreachable members are left out: no quorum relies on their copies.
 func (s *sweeper) sweepHandoffs(v *route.View) error {
 	var g errgroup.Group
 	for _, m := range v.Ring.Members() {
@@ -203,7 +203,7 @@ func (s *sweeper) sweepHandoffsOf(v *route.View, node string) error {
 	return err
 }
 
-// handoffPage reads the page of one node's scan that comes after a row.
+// handoffPage reads the next page of one node's hints or strays.
 func (s *sweeper) handoffPage(node string, scan wire.ScanRequest, at Position) (sweepPage, error) {
 	scan.After = at.After
 	got, err := s.sc.quorums.ScanNode(s.ctx, node, scan)

@@ -15,7 +15,8 @@ import (
 // costBytes of a value count as much against an admission window as one operation.
 const costBytes = 4 << 10
 
-// admit waits until the nodes that get copies have room for the writes.
+// admit waits until the admission windows of all nodes that get copies have room for the
+// writes.
 func (d *writeDriver) admit(ctx context.Context, given route.Limits, writes []Write) {
 	r := d.q.router.Ring()
 	if r == nil {
@@ -37,15 +38,15 @@ func (d *writeDriver) admit(ctx context.Context, given route.Limits, writes []Wr
 	d.claims.admit(ctx, &d.Driver, given)
 }
 
-// claim is a batch's share of a node's work.
+// claim is a batch's share of one node's admission window.
 type claim struct {
 	node string
 	flow *route.Window
 	cost int
-	legs int32 // sent and not answered, plus 1 until all is sent; 0: the claim has ended
+	legs int32 // unanswered legs, plus 1 until all are sent; 0: the claim is released
 }
 
-// claims are one batch's, one for each node that gets copies.
+// claims are a batch's claims, one for each node that gets copies.
 type claims []claim
 
 // add adds the cost of writes to the claims on the nodes.
@@ -55,15 +56,15 @@ func (s *claims) add(q *Quorums, nodes []string, cost int, forwarded bool) {
 		if i := slices.IndexFunc(*s, func(k claim) bool { return k.node == at }); i >= 0 {
 			(*s)[i].cost += cost
 		} else if q.router.IsDegraded(at) || at != "" && !q.peers.Up(at) {
-			continue // nobody waits for it
+			continue // no write waits for a degraded or unreachable node
 		} else {
 			*s = append(*s, claim{node: at, flow: q.router.Window(at, wire.KindApply, forwarded), cost: cost, legs: 1})
 		}
 	}
 }
 
-// admit waits for room at all nodes. All batches ask them in the same order, so
-// that no two wait for each other.
+// admit waits for admission at all nodes. All batches go through the nodes in the same order,
+// so that they cannot deadlock.
 func (s claims) admit(ctx context.Context, d *route.Driver, given route.Limits) {
 	slices.SortFunc(s, func(a, b claim) int { return cmp.Compare(a.node, b.node) })
 	for i := range s {
@@ -71,7 +72,7 @@ func (s claims) admit(ctx context.Context, d *route.Driver, given route.Limits) 
 	}
 }
 
-// releaseAll ends all claims: nothing is to be done.
+// releaseAll releases the claims of a batch that sends nothing.
 func (s claims) releaseAll() {
 	for i := range s {
 		s[i].finishLeg(0)
@@ -88,26 +89,27 @@ func (s claims) forNode(node string) *claim {
 	return nil
 }
 
-// noteProgress notes that the node has done something of the batch.
+// noteProgress records that the node has acknowledged a leg. Like the following methods, it
+// accepts a nil claim.
 func (k *claim) noteProgress(now time.Time) {
 	if k != nil {
 		k.flow.NoteProgress(now)
 	}
 }
 
-// addLeg notes that the node is sent something more of the batch.
+// addLeg counts another leg that is sent to the node.
 func (k *claim) addLeg() { k.addLegs(1) }
 
-// finishLeg notes that the node has done something of the batch, or will not do it. took is as
-// in flow.Release.
+// finishLeg counts a leg as answered or failed, and releases the claim after the last one. took
+// is as in [route.Window.Release].
 func (k *claim) finishLeg(took time.Duration) {
 	if k.addLegs(-1) {
 		k.flow.Release(k.cost, took)
 	}
 }
 
-// addLegs changes the number of legs, unless the claim has ended, and reports
-// whether it has now.
+// addLegs changes the number of legs, unless the claim is released, and reports whether that
+// has made it 0.
 func (k *claim) addLegs(by int32) (ended bool) {
 	if k == nil {
 		return false

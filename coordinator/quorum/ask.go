@@ -11,24 +11,24 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file is the part of a read that asks other nodes and takes in what they
-// answer.
+// This file is the I/O of a quorum read: it sends the digests of the local cells to the nodes
+// that poll.go chooses, and decodes their answers.
 
-// readLeg is one node asked by one group.
+// readLeg is one group's request to one node.
 type readLeg struct {
 	route.Call
 	group   int
 	pos     int
 	owner   bool // a present owner; else a fallback
-	proxied bool // it is asked through the node that has passed the read on
+	proxied bool // sent through the read's origin
 
-	asked []int32       // items of the group that the request on its way asks for
+	asked []int32       // the group's items that the request in flight asks for
 	got   []wire.Answer // one for each item of the group
-	same  bool          // all of them are the same as the local ones
+	same  bool          // all of them match the local cells
 }
 
-// sendRequests sends a group's request to the nodes that are to be asked now, and reports whether
-// there are any.
+// sendRequests sends a group's request to the nodes that its poll has newly chosen, and reports
+// whether there are any.
 func (d *readDriver) sendRequests(g int, now time.Time) bool {
 	group := &d.groups[g]
 	to := group.tally.takeUnsent()
@@ -43,7 +43,7 @@ func (d *readDriver) sendRequests(g int, now time.Time) bool {
 	return to != 0
 }
 
-// sendLeg sends the request.
+// sendLeg sends the request in d.buf.
 func (d *readDriver) sendLeg(l *readLeg, now time.Time) {
 	l.Sent = now
 	d.Hold()
@@ -55,15 +55,15 @@ func (d *readDriver) sendLeg(l *readLeg, now time.Time) {
 	d.q.peers.Call(l.Node, peer.Foreground, wire.KindRead, d.buf, deadline, l.Done)
 }
 
-// encoded says what the driver's buffer holds: the request of a whole group, to
-// owners or to fallbacks.
+// encoded identifies the request in a readDriver's buffer, so that it is encoded once for all
+// nodes: that of a whole group, to owners or to fallbacks.
 type encoded struct {
 	group int // -1: something else
 	owner bool
 }
 
-// encodeRequest makes the request of a leg: the keys that it asks for, and what the
-// local replica holds of them.
+// encodeRequest puts a leg's request into d.buf: its keys, and the digests of their local
+// cells.
 func (d *readDriver) encodeRequest(l *readLeg) {
 	g := &d.groups[l.group]
 	whole := encoded{-1, false}
@@ -85,12 +85,13 @@ func (d *readDriver) encodeRequest(l *readLeg) {
 	}
 }
 
-// quietMillis is for how long, in ms, a small collection was not written if replicas nearly always have the same.
-// A digest costs less than a clock.
+// quietMillis: replicas nearly always agree on a small collection that was not written for so
+// long, so its digest is sent without its clock, which costs more.
 const quietMillis = 1000
 
-// request returns the question about an item. here: this node is an owner. Small collections that were written
-// after the Unix time recent, in ms, are compared by their clocks too.
+// request returns what a node is asked about an item. here says that this node is an owner. A
+// small collection that was written after recent, in Unix ms, is compared by its clock as well
+// as its digest.
 func (it *readItem) request(here bool, recent int64) wire.Ask {
 	a := wire.Ask{Key: it.key, Digest: it.local.Digest()}
 	if it.local.IsLarge() || it.local.IsCollection() && it.local.WrittenAfter(recent) {
@@ -145,7 +146,7 @@ func (d *readDriver) collectAnswers() {
 		case l.Err == nil:
 			g.answers = append(g.answers, l)
 		case g.askedTwice&bit(l.pos) != 0:
-			g.askedTwice &^= bit(l.pos) // the same question may still be answered on its other way
+			g.askedTwice &^= bit(l.pos) // the other of the direct and the proxied request may still be answered
 			continue
 		case route.CodeOf(l.Err) == 0 && g.retryProxied(bit(l.pos), now, d.q.router):
 			d.sendRequests(l.group, now)
@@ -156,8 +157,8 @@ func (d *readDriver) collectAnswers() {
 	}
 }
 
-// parseAnswer takes an answer apart. It leaves in l.asked the items that the answer
-// had no room for.
+// parseAnswer decodes a leg's answer. It leaves in l.asked the items that have to be asked for
+// again.
 func (d *readDriver) parseAnswer(g *readGroup, l *readLeg) (err error) {
 	d.answers, err = wire.DecodeAnswers(d.answers[:0], l.Body, len(l.asked))
 	if err != nil {
@@ -167,7 +168,8 @@ func (d *readDriver) parseAnswer(g *readGroup, l *readLeg) (err error) {
 	for i, at := range l.asked {
 		it, a := &d.items[g.items[at]], d.answers[i]
 		if a.Status == wire.Diverged || a.IsAhead() && (!l.owner || d.q.router.Health(l.Node) <= route.Degraded) {
-			// That node cannot run the command instead. It is asked for what the command needs, if that can be said.
+			// The replicas have diverged, and the peer cannot run the command instead. So it is
+			// asked again for just the fields that the command needs, if these can be named.
 			it.diverged, d.encoded.group, a.Status = true, -1, wire.Deferred
 			if len(it.projection.Names) == 0 && !it.projection.IsWhole() && (it.local.IsLarge() || !it.projection.Lazy) {
 				a.Status = wire.Same
@@ -181,7 +183,7 @@ func (d *readDriver) parseAnswer(g *readGroup, l *readLeg) (err error) {
 			l.got[at] = wire.Answer{Status: wire.Same}
 		default:
 			l.got[at], l.same = a, false
-			if it.local.IsExcerpt() { // it can neither be merged nor repair others
+			if it.local.IsExcerpt() { // an excerpt can neither be merged nor repair other replicas
 				it.local, it.err = d.q.replica.Get(it.key)
 			}
 		}

@@ -10,7 +10,8 @@ import (
 // ReadBudget is how many bytes a batch loads on one node before it defers reads.
 const ReadBudget = 4 << 20
 
-// ErrDeferred is the outcome of a read that is left for [Pipeline.Resume].
+// ErrDeferred is the outcome of a read that is put off because its batch has used up
+// ReadBudget. The caller repeats the read once it has sent the earlier replies.
 var ErrDeferred = errors.New("the read was deferred")
 
 // footprint returns what a cell counts against the read budget.

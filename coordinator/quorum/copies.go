@@ -12,51 +12,52 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file decides who keeps the copies of a write: the sloppy part of its quorum (paper,
-// section 4.6). It is pure: the time and how the nodes stand are arguments. replicate.go
-// does what is decided here.
+// This file decides which nodes get a write's copies: the sloppy quorum with hinted handoff
+// (Dynamo, section 4.6). It is pure: the time and the peers' state are arguments. replicate.go
+// sends what is decided here.
 
-// copies are the copies of one group's cells. Each owner is to keep one. If that fails, or
-// is late while the caller waits, the next fallback covers for the owner: it keeps the copy
-// as a hint. If this copy fails or is late too, the next fallback covers for the same owner,
-// until one has the cells or no fallback is left. tally.takeUnsent returns to whom the cells have
-// to be sent.
+// copies tracks the copies of one group's cells. Each owner is to store one. If an owner fails,
+// or is late while the caller waits, the next fallback covers for it: the fallback stores the
+// copy as a hint. If that fallback fails or is late too, the next one covers for the same
+// owner, until one has the cells or none is left. tally.takeUnsent returns the nodes that the
+// cells have to be sent to.
 type copies struct {
 	tally        tally
-	legs         []leg           // by position: this node, then the other owners, then fallbacks
-	origin       string          // the node that has passed the write on, through which it may reach others; "": none has
+	legs         []leg           // by position: the node that made the cells, then the other owners, then fallbacks
+	origin       string          // of a forwarded write, which can serve as a proxy; "": none
 	fallbacks    []string        // in the order in which they are tried
 	next         int             // fallback to try next
-	reserve      []int           // positions of fallbacks that are asked only where W needs them
+	reserve      []int           // positions of degraded or full fallbacks, which are asked only if W needs them
 	expected     uint64          // owners, or the stand-in, whose own copy is still expected
-	awaited      uint64          // owners whose copies are waited for beyond the quorum (sender.go)
-	hedgeDelays  []time.Duration // when this node and each of the others are late; none: no fallbacks
-	transferTime time.Duration   // how much later they are, because the cells are large
+	awaited      uint64          // owners whose copies are waited for beyond the quorum (origin.go)
+	hedgeDelays  []time.Duration // by position; empty if there are no fallbacks
+	transferTime time.Duration   // added to them for large cells
 	expires      time.Time       // from then on the cells are too old to be sent anywhere (invariant: no resurrection)
 	result       outcome
 }
 
-// leg is one copy.
+// leg is one copy on its way to one node.
 type leg struct {
-	node    string    // "": none, as the owner is missing
-	owner   string    // whom the copy is for; "": a coming node, for which nobody covers
-	hint    bool      // node is a fallback that keeps the cells for owner, or as its own if it is owner
-	force   bool      // the fallback is to keep it even beyond its bound of hints
-	retried bool      // it was sent once more
-	proxied bool      // it goes through the node that has passed the write on
-	covered bool      // a fallback covers for it
-	open    int       // times that it was sent without an answer yet
+	node    string    // "": none, because the owner is unreachable
+	owner   string    // that the copy is for; "": a pending owner, for which no fallback covers
+	hint    bool      // node is a fallback, and stores the cells as a hint unless it is owner itself
+	force   bool      // the fallback has to accept the hint even beyond its limit
+	retried bool      // sent a second time
+	proxied bool      // sent through the write's origin
+	covered bool      // a fallback covers for this leg
+	open    int       // how often it was sent and not answered yet
 	hedgeAt time.Time // when the next fallback covers for it; zero: never
 }
 
-// unacknowledged returns the names of the owners and fallbacks that have not confirmed their copy, sorted.
+// unacknowledged returns the sorted names of the owners and fallbacks that have not
+// acknowledged their copy.
 func (k *copies) unacknowledged(self string) (names []string) {
 	for pos, l := range k.legs {
 		switch {
 		case k.tally.succeeded&bit(pos) != 0:
 		case pos == 0:
 			names = append(names, self)
-		case l.owner != "": // else it is a coming owner, which has no vote
+		case l.owner != "": // a pending owner has no vote
 			names = append(names, cmp.Or(l.node, l.owner))
 		}
 	}
@@ -64,17 +65,17 @@ func (k *copies) unacknowledged(self string) (names []string) {
 	return slices.Compact(names)
 }
 
-// peerState is what the decisions ask about nodes.
+// peerState is what copies and poll need to know about nodes: a *route.Router.
 type peerState interface {
 	Health(node string) route.Health
-	Congested(node string) bool                       // this node's work waits for room there
-	Progressing(node string, now time.Time) bool      // it may be busy, but gets on with what it stores
-	HedgeDelay(node string, kind uint8) time.Duration // how long it may take to answer a request
-	CanProxy(origin, node string) bool                // requests to node can go through sender
+	Congested(node string) bool                       // this node's writes queue for admission there
+	Progressing(node string, now time.Time) bool      // it may be busy, but completes writes
+	HedgeDelay(node string, kind uint8) time.Duration // when its answer counts as late
+	CanProxy(origin, node string) bool                // origin can proxy requests to node
 }
 
-// addMissingOwner notes that an owner cannot be called. If this node stands in, its own copy covers for
-// the first one.
+// addMissingOwner adds a leg for an unreachable owner. A stand-in's own copy covers for the
+// first such owner.
 func (k *copies) addMissingOwner(owner string) {
 	if k.legs[0].owner == "" {
 		k.legs[0].owner = owner
@@ -83,8 +84,8 @@ func (k *copies) addMissingOwner(owner string) {
 	k.legs = append(k.legs, leg{owner: owner})
 }
 
-// start begins with all nodes that can be called, and with fallbacks for owners that are
-// missing or passed over. lost is how many missing owners nobody covers for.
+// start asks all reachable nodes, and fallbacks for the owners that are unreachable or
+// degraded. lost is for how many unreachable owners there is no fallback.
 func (k *copies) start(now time.Time, o peerState) (lost int) {
 	k.expected = k.tally.voters
 	for pos, l := range k.legs {
@@ -102,29 +103,29 @@ func (k *copies) start(now time.Time, o peerState) (lost int) {
 	return lost
 }
 
-// askNode notes that a node gets its copy now.
+// askNode marks a node's copy as due, and sets when it is hedged.
 func (k *copies) askNode(pos int, now time.Time, o peerState) {
 	k.tally.markAsked(pos)
 	switch l := &k.legs[pos]; {
 	case len(k.hedgeDelays) == 0:
 	case l.hint:
 		l.hedgeAt = now.Add(o.HedgeDelay(l.node, wire.KindHint) + k.transferTime)
-	case l.proxied: // a longer way, and with a fallback's copy in its place the client's next command may miss the write
+	case l.proxied: // the path is longer, and if a fallback replaced the owner, the client's next command might miss the write
 		l.hedgeAt = now.Add(route.MaxHedgeDelay + k.transferTime)
 	default:
 		l.hedgeAt = now.Add(k.hedgeDelays[pos] + k.transferTime)
 	}
 }
 
-// replaceOwner has a fallback cover for an owner that is no longer expected to store its copy, and
-// reports whether one does.
+// replaceOwner stops expecting the copy at pos, has a fallback cover for it, and reports
+// whether one does.
 func (k *copies) replaceOwner(pos int, now time.Time, o peerState) bool {
 	k.expected &^= bit(pos)
 	l := &k.legs[pos]
 	if l.covered || l.owner == "" {
 		return l.covered
 	}
-	l.covered = true // the fallback that covers may be the same node, asked once more
+	l.covered = true // set first: the covering fallback may be this leg's node, asked again
 	if !k.askFallback(l.owner, now, o) {
 		k.legs[pos].covered = false
 		return false
@@ -132,7 +133,8 @@ func (k *copies) replaceOwner(pos int, now time.Time, o peerState) bool {
 	return true
 }
 
-// askFallback has the next fallback keep the cells for owner, and reports whether there is one.
+// askFallback has the next fallback store a hint for owner, and reports whether there is such a
+// fallback.
 func (k *copies) askFallback(owner string, now time.Time, o peerState) bool {
 	if !now.Before(k.expires) {
 		return false
@@ -166,8 +168,8 @@ func (k *copies) askFallback(owner string, now time.Time, o peerState) bool {
 	return true
 }
 
-// hedge has fallbacks cover for nodes that are late, while there is no quorum. It returns
-// when to look again, at the latest at next.
+// hedge retries late copies through the origin, or has fallbacks cover for them, as long as the
+// quorum is not met. It returns when to call it again, at the latest at next.
 func (k *copies) hedge(now, next time.Time, o peerState) time.Time {
 	if k.result != pending || k.tally.outcome() == quorumMet { // only awaited copies are missing
 		return next
@@ -178,7 +180,7 @@ func (k *copies) hedge(now, next time.Time, o peerState) time.Time {
 		case l.covered || l.owner == "" || l.hedgeAt.IsZero():
 		case now.Before(l.hedgeAt):
 			next = route.Earlier(next, l.hedgeAt)
-		case k.fallbackCongested(o): // more work for it would make everything later
+		case k.fallbackCongested(o): // a hint would only add to the overload
 			l.hedgeAt = now.Add(route.FairWait)
 			next = route.Earlier(next, l.hedgeAt)
 		default:
@@ -191,8 +193,9 @@ func (k *copies) hedge(now, next time.Time, o peerState) time.Time {
 	return next
 }
 
-// fallbackCongested reports whether work of this node already waits for room at the next fallback.
-// Then a late owner is late because all nodes are busy, and is only covered once it fails.
+// fallbackCongested reports whether this node's writes already queue for admission at the next
+// fallback. Then a late owner is late because all nodes are busy, and is covered for only once
+// it fails.
 func (k *copies) fallbackCongested(o peerState) bool {
 	for _, n := range k.fallbacks[k.next:] {
 		if n != k.legs[0].node && o.Health(n) > route.Degraded {
@@ -202,8 +205,9 @@ func (k *copies) fallbackCongested(o peerState) bool {
 	return false
 }
 
-// retryLate reports whether a copy that failed is to be sent once more to the same node: this
-// process was held up, or the answer has moved its clock.
+// retryLate sends a failed copy to the same node once more if it failed only for being late:
+// this process was paused, or the node's answer has advanced its clock. It reports whether it
+// does.
 func (k *copies) retryLate(pos int, err error, now time.Time, o peerState) bool {
 	l := &k.legs[pos]
 	late := route.CodeOf(err) == wire.CodeStale || errors.Is(err, peer.ErrLate)
@@ -216,8 +220,8 @@ func (k *copies) retryLate(pos int, err error, now time.Time, o peerState) bool 
 	return true
 }
 
-// retryProxied sends an owner's copy once more, through the node that has passed the write on, and
-// reports whether that can be done.
+// retryProxied sends an owner's copy once more, through the write's origin, and reports whether
+// it can.
 func (k *copies) retryProxied(pos int, now time.Time, o peerState) bool {
 	l := &k.legs[pos]
 	if pos == 0 || l.hint || l.proxied || l.covered || l.owner == "" || !now.Before(k.expires) || !o.CanProxy(k.origin, l.owner) {
@@ -229,7 +233,8 @@ func (k *copies) retryProxied(pos int, now time.Time, o peerState) bool {
 	return true
 }
 
-// recordFailure notes that a node has not stored its copy, and reports whether it may still get it, or a fallback covers.
+// recordFailure records that a node has not stored its copy. It reports whether the copy is
+// retried or a fallback covers for it.
 func (k *copies) recordFailure(pos int, err error, now time.Time, o peerState) (covered bool) {
 	k.tally.recordAnswer(pos, false)
 	if route.CodeOf(err) == 0 && k.retryProxied(pos, now, o) {
@@ -241,9 +246,9 @@ func (k *copies) recordFailure(pos int, err error, now time.Time, o peerState) (
 	return k.replaceOwner(pos, now, o)
 }
 
-// decideResult notes the outcome once it is known, and reports whether that is now. Where the
-// quorum is missed, all voters that were asked have to answer first, because the caller is
-// told how many nodes have stored the write.
+// decideResult sets the result once it is known, and reports whether this call has set it. A
+// missed quorum is decided only after all voters have answered, because the caller is told how
+// many nodes have stored the write.
 func (k *copies) decideResult() (justNow bool) {
 	now, waiting := k.tally.outcome(), k.tally.waiting()
 	switch {
@@ -256,10 +261,10 @@ func (k *copies) decideResult() (justNow bool) {
 	return true
 }
 
-// mayStillSucceed reports whether the quorum may still come although the time is over. It expects
-// an answer from the local replica and from fallbacks, which may have been asked late, if
-// they are busy with other work. It expects one from every owner that was asked: a silent
-// one would have failed by now.
+// mayStillSucceed reports whether the quorum may still be met although the deadline has passed.
+// It counts on the writer's replica and on fallbacks, which may have been asked late, if they
+// are making progress. It counts on every other owner that was asked: the call to a silent one
+// would have failed by now.
 func (k *copies) mayStillSucceed(now time.Time, o peerState) bool {
 	if k.result != pending {
 		return true

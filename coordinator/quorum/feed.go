@@ -7,8 +7,9 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file is what reads and writes owe to the change feed, by which clients that cache keys are told of each change once. A
-// change is announced when a majority of the owners have it, so the feed has to know of the reads that can miss a majority.
+// This file connects reads and writes to the change feed, which invalidates client-side caches
+// once for each change. The feed announces a change when a majority of the owners have it, so
+// it has to know of every read that may miss a majority.
 
 // Feed is the change feed: *changefeed.Feed, which describes the methods.
 type Feed interface {
@@ -17,8 +18,8 @@ type Feed interface {
 	SloppyRead()
 }
 
-// reportSloppyRead is called when a group of reads has its quorum. What reportWeakRead was told holds if this replica and enough other
-// owners have answered.
+// reportSloppyRead tells the feed if a group has met its quorum with fewer owners than
+// reportWeakRead has assumed, or without the local replica.
 func (d *readDriver) reportSloppyRead(g *readGroup) {
 	owners := g.tally.succeeded & g.owners
 	answers := bits.OnesCount64(owners)
@@ -30,8 +31,9 @@ func (d *readDriver) reportSloppyRead(g *readGroup) {
 	}
 }
 
-// awaitFollowers waits until clients have been told of the batch's writes. Followers promise that only in their answer to the
-// replica that has made a write, and the quorum need not include that replica.
+// awaitFollowers waits until the feed's followers have passed the batch's invalidations to
+// their clients. They confirm that only to the replica that has made a write, which the quorum
+// need not include.
 func (d *writeDriver) awaitFollowers() {
 	for n := range d.batch.Ops {
 		if heard := d.batch.Ops[n].Announced; heard != nil {

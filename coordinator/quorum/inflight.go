@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// This file lets a change of the owners wait for the writes before it. A write keeps to the
-// ring that it began with, so that the earlier owners alone may acknowledge it, long after
-// other nodes know the new owners.
+// This file lets a change of owners wait for the writes in flight. A write keeps the ring that
+// it began with, so the previous owners alone may acknowledge it long after other nodes know
+// the new ones.
 
 // Generation counts the operations that began between two calls of Drain.
 type Generation struct{ open atomic.Int64 }
@@ -50,7 +50,7 @@ func (s *InFlight) advance() []*Generation {
 	return slices.Clone(s.past)
 }
 
-// drainPoll is how often Drain looks whether writes are over.
+// drainPoll is how often Drain checks whether the operations have ended.
 const drainPoll = 5 * time.Millisecond
 
 // DrainWrites returns once all writes that began before it are over. From then on no write is

@@ -8,25 +8,26 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file counts votes while a slot changes owners. The earlier owners are one group, and the new
-// ones another. Some nodes may still know only one of them. So each request needs a quorum in both
-// groups: then any two requests have an owner in common, whichever groups their nodes know.
+// This file is the joint quorum, as in Raft's joint consensus, that holds while a slot changes
+// owners. The previous owners are one group and the new owners another, and some nodes may know
+// only one of the groups. So a request needs a quorum in each group: then any two quorums
+// overlap, whichever groups their coordinators know.
 
-// ownerGroup are the owners in one group that can be called.
+// ownerGroup is one group of a joint quorum.
 type ownerGroup struct {
 	need    int
 	width   int    // how many owners the group has
-	members uint64 // their positions
+	members uint64 // positions of those that can be reached
 }
 
-// jointVotes returns how many votes a set of voters has, to be compared with t.need. It counts the
-// votes in the group that lacks most for its quorum.
+// jointVotes returns the votes of a set of voters, to be compared with t.need. The group that
+// is furthest from its quorum decides.
 func (t *tally) jointVotes(set uint64) int {
 	least := len(*t.groups) * route.MaxOwners
 	for _, g := range *t.groups {
 		n := bits.OnesCount64(set & (g.members | t.fallbacks))
 		if t.loose {
-			// A copy outside the group makes up for an owner that is gone.
+			// A copy outside the group makes up for an owner that is unreachable or has failed.
 			gone := g.width - bits.OnesCount64(g.members&^t.failed)
 			n += min(gone, bits.OnesCount64(set&^(g.members|t.fallbacks)))
 		}
@@ -35,8 +36,8 @@ func (t *tally) jointVotes(set uint64) int {
 	return t.need + least
 }
 
-// jointGroups returns the groups of a preference's slots for a quorum of need: position 0
-// is first, i+1 is others[i]. It is nil where the slots do not change hands.
+// jointGroups returns the groups of a preference list for a quorum of need. Position 0 is
+// first, and i+1 is others[i]. It returns nil unless the slots are changing owners.
 func jointGroups(p *ring.Preference, need int, first string, others []string) *[]ownerGroup {
 	if p.Groups == nil {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// keyset numbers the distinct keys of the groups of a batch, from 0 on. It is
-// a hash table that is emptied and used again, without allocating.
+// keyset numbers the distinct keys of a batch's groups, from 0 on. It is an open-addressing
+// hash table that is reused without allocating.
 type keyset struct {
 	seed  maphash.Seed
 	table []int32 // 1 + number, at the key's hash or beyond; 0: free

@@ -9,26 +9,28 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file is about writes that an owner has passed on to this node, as owners do with
-// read-modify-writes. The client's next commands go to that owner again, which runs them on
-// the copy that it holds: a SET after an INCR replaces the INCR only if that owner has
-// received it. So the write also waits for that owner's copy, beyond the quorum, but not
-// for long: W copies without it are still enough.
+// This file has two rules for writes whose origin is itself an owner, which forwards
+// read-modify-writes to the slot leader.
 //
-// In a cluster with no more nodes than a key has owners, the owner that passes a command on also
-// says what it holds of the key (tell): a digest, and of a collection which writes. If this node has all of
-// that, the two are a quorum of two, and nobody has to be asked before the write.
+// Read your writes: the client's next commands go to the origin again, and run on the origin's
+// copy. A SET after an INCR replaces the INCR only if the origin has received it. So the write
+// also waits for the origin's copy, beyond the quorum, but only briefly: W copies without it
+// are still enough.
+//
+// The origin's digest saves the read: in a cluster of no more than N nodes, the origin sends a
+// digest of its copy of the key, and a collection's clock. If this node has all of that, the
+// two nodes are a read quorum of two, and no other node has to be asked before the write.
 
-// OriginCounts reports whether two owners, of whom the node is one, have everything that was
-// acknowledged. They may lack some of it while a slot changes hands, and where another node can
-// have kept a copy for an owner.
+// OriginCounts reports whether node and any other owner together hold every acknowledged write,
+// so that node's digest can count as its answer to a read. That does not hold while a slot
+// changes owners, or if a fallback may hold a hint.
 func OriginCounts(p *ring.Preference, node string) bool {
 	return len(p.Groups) == 0 && len(p.StandIns()) == 0 && slices.Contains(p.Owners, node)
 }
 
-// coversOrigin reports whether this node now has all that the owner that has passed the writes on held of a key.
-// Then nobody else has to be asked: at most one owner lacks a write that was acknowledged before. So at
-// least one of these two has it, and therefore this one does.
+// coversOrigin reports whether the local replica has every write to a key that the origin had.
+// Then it has every acknowledged write: at most one owner lacks such a write, so one of these
+// two has it.
 func (d *writeDriver) coversOrigin(p *ring.Preference, u int) bool {
 	held := d.states[u].origin
 	if !held.Known || !OriginCounts(p, d.origin) {
@@ -38,11 +40,11 @@ func (d *writeDriver) coversOrigin(p *ring.Preference, u int) bool {
 	return err == nil && (own.Digest() == held.Digest || len(held.Seen) > 0 && len(held.Seen.Without(own.Settled())) == 0)
 }
 
-// originWait bounds that wait, and so does half of the request's time.
+// originWait bounds the wait for copies beyond the quorum, as does half of the request's time.
 const originWait = 100 * time.Millisecond
 
-// awaitedOrigin returns, as a set, the position of the owner that has passed the writes on. It is
-// empty where that node is no present owner, or W needs no other node.
+// awaitedOrigin returns the origin's position, as a set. The set is empty if the origin is no
+// present owner or is degraded, or if W is 1.
 func (d *writeDriver) awaitedOrigin(owners []string, need int) uint64 {
 	i := slices.Index(owners, d.origin)
 	if i < 0 || need < 2 || d.q.router.IsDegraded(d.origin) {
@@ -51,9 +53,9 @@ func (d *writeDriver) awaitedOrigin(owners []string, need int) uint64 {
 	return bit(i + 1)
 }
 
-// awaitCounters has a group wait for all owners in the same way if one of its keys becomes a counter. The
-// next SET of the key may run at any owner, and replaces the increments only if that owner knows that there
-// are some.
+// awaitCounters has a group wait briefly for all owners if one of its keys becomes a counter.
+// The next SET of the key may run at any owner, and replaces the increments only if that owner
+// knows that there are some.
 func (d *writeDriver) awaitCounters(g *writeGroup, cells []wire.KeyedCell) {
 	if g.tally.need < 2 || !slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return kc.Cell.HasFirstIncrement() }) {
 		return
@@ -65,8 +67,8 @@ func (d *writeDriver) awaitCounters(g *writeGroup, cells []wire.KeyedCell) {
 	}
 }
 
-// limitExtraWait ends that wait once it has been long enough. It returns when to look again,
-// at the latest at next. d.mu is held.
+// limitExtraWait ends the wait for copies beyond the quorum once its time is over. It returns
+// when to call it again, at the latest at next. d.Mu is held.
 func (d *writeDriver) limitExtraWait(now, next time.Time) time.Time {
 	if d.stage == queued {
 		return route.Earlier(next, now.Add(originWait))

@@ -9,27 +9,29 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// Too few nodes may have got a transaction's writes to a slot. If this node is lost then, the transaction is
-// lost as a whole, unless others have got a later write that rests on a part of it: they would keep
-// that part alone. So until a quorum has the transaction, later writes to the slot take it along. They do so for
-// piggybackFor, by which it is on this node's disk in every mode of durability.
+// This file keeps a one-slot transaction atomic while it has no quorum. If this node dies then,
+// the transaction is lost as a whole, unless other replicas have received a later write that
+// builds on a part of it: they would keep that part alone. So until a quorum has the
+// transaction, its cells are piggybacked on later writes to the slot. That lasts for
+// piggybackFor, by when they are on this node's disk in every durability mode.
 
-// maxPiggybackBytes bounds, in bytes, what a write takes along. More would hold up nodes that have just been found again; a
-// transaction beyond it reaches them as all that they have missed does.
+// maxPiggybackBytes bounds the cells that are piggybacked for one slot. More would hold up
+// nodes that have just reconnected. A larger transaction reaches them by anti-entropy.
 const maxPiggybackBytes = 256 << 10
 
-// piggybackFor leaves the later write as much time to reach its nodes.
+// piggybackFor is half of a cell's lifetime, which leaves the other half for the later write to
+// arrive.
 const piggybackFor = wire.OpLifetime / 2
 
-// piggyback is what is taken along.
+// piggyback holds the unconfirmed transactions of all slots.
 type piggyback struct {
-	count atomic.Int32 // how many there are
+	count atomic.Int32 // of the transactions in bySlot
 
 	mu     sync.Mutex
 	bySlot map[uint16][]*unconfirmed
 }
 
-// unconfirmed is a transaction's cells in one slot, of which too few nodes have said that they store them.
+// unconfirmed is a transaction's cells in one slot, which too few nodes have acknowledged.
 type unconfirmed struct {
 	slot      uint16
 	cells     []wire.KeyedCell
@@ -37,7 +39,8 @@ type unconfirmed struct {
 	confirmed atomic.Bool // a quorum has them
 }
 
-// unconfirmedCells returns the cells that a transaction's group sends, without those that they take along.
+// unconfirmedCells returns the cells of a transaction's group by slot, without those that are
+// piggybacked on them. They expire at over.
 func (g *writeGroup) unconfirmedCells(over time.Time) (all []*unconfirmed) {
 	taken := map[uint16]int{}
 	for _, u := range g.piggybacked {
@@ -53,7 +56,7 @@ func (g *writeGroup) unconfirmedCells(over time.Time) (all []*unconfirmed) {
 				n++
 			}
 			u.cells, cells = cells[min(n, taken[u.slot]):n:n], cells[n:]
-			if len(u.cells) > 1 { // one is never half of it
+			if len(u.cells) > 1 { // a single cell is atomic anyway
 				all = append(all, u)
 			}
 		}
@@ -69,7 +72,7 @@ func (u *unconfirmed) size() (n int) {
 	return n
 }
 
-// add has later writes take the cells along.
+// add has the cells piggybacked on later writes.
 func (o *piggyback) add(all []*unconfirmed) {
 	if len(all) == 0 {
 		return
@@ -96,7 +99,7 @@ func (o *piggyback) add(all []*unconfirmed) {
 	})
 }
 
-// WithPiggyback returns cells with what others have to get together with them.
+// WithPiggyback appends to cells the unconfirmed cells of their slots.
 func (q *Quorums) WithPiggyback(cells []wire.KeyedCell) []wire.KeyedCell {
 	if q.piggyback.count.Load() == 0 {
 		return cells
@@ -113,7 +116,8 @@ func (q *Quorums) WithPiggyback(cells []wire.KeyedCell) []wire.KeyedCell {
 	return cells
 }
 
-// forSlot returns what writes to a slot have to take along, and forgets what is safe or too old.
+// forSlot returns what has to be piggybacked on a write to a slot. It drops what is confirmed
+// or too old.
 func (o *piggyback) forSlot(slot uint16) []*unconfirmed {
 	if o.count.Load() == 0 {
 		return nil

@@ -8,21 +8,21 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file decides which nodes answer a read. Like cover.go it is pure: the time and how
-// the nodes stand are arguments. ask.go does what is decided here.
+// This file decides which nodes answer a read. Like copies.go it is pure: the time and the
+// peers' state are arguments. ask.go sends what is decided here.
 
-// poll asks nodes until R of them have answered, whoever they are. It asks as many as are
-// needed, and a further one where one fails or is late. Where the owners are too few, or
-// take too long, fallbacks answer too: the first healthy nodes do, owners before fallbacks
-// (paper, section 4.6). tally.takeUnsent returns who has to be sent the question.
+// poll asks nodes until R have answered. It asks only as many as are needed, and one more for
+// each that fails or is late (a hedged request). If too few owners can be reached, or they take
+// too long, fallbacks answer too: the first healthy nodes of the preference list count (Dynamo,
+// section 4.6). tally.takeUnsent returns the nodes that the request has to be sent to.
 type poll struct {
 	self       string
-	origin     string   // the node that has passed the read on, through which it may reach others; "": none has
+	origin     string   // of a forwarded read, which can serve as a proxy; "": none
 	tally      tally    // position 0 is this node, i+1 is targets[i]
 	owners     uint64   // positions of present owners
-	proxied    uint64   // of them, those that are asked through the sender
-	askedTwice uint64   // of these, those that may also answer what they were asked directly
-	targets    []string // other nodes that can be called, the first to ask first: present owners, and then fallbacks
+	proxied    uint64   // owners that are asked through the origin
+	askedTwice uint64   // proxied owners whose direct request is still in flight too
+	targets    []string // the other reachable nodes, in the order in which they are asked: owners, then fallbacks
 	next       int      // target to ask next
 	fallbacks  []string
 	sloppy     bool      // fallbacks are among the targets
@@ -45,8 +45,8 @@ func (p *poll) askNext(now time.Time, o peerState) bool {
 	return true
 }
 
-// retryProxied asks owners once more, through the node that has passed the read on, and reports whether
-// that can be done for any of them.
+// retryProxied asks owners once more, through the read's origin, and reports whether it can for
+// any of them.
 func (p *poll) retryProxied(owners uint64, now time.Time, o peerState) (some bool) {
 	for left := owners & p.owners &^ p.proxied &^ bit(0); left != 0; left &= left - 1 {
 		if pos := bits.TrailingZeros64(left); o.CanProxy(p.origin, p.targets[pos-1]) {
@@ -61,7 +61,8 @@ func (p *poll) retryProxied(owners uint64, now time.Time, o peerState) (some boo
 	return some
 }
 
-// addFallbacks lets fallbacks answer too, those that are passed over last.
+// addFallbacks makes the quorum sloppy: the reachable fallbacks become targets, degraded ones
+// last.
 func (p *poll) addFallbacks(o peerState) {
 	p.sloppy, p.tally.loose = true, true
 	for _, last := range [...]bool{false, true} {
@@ -75,8 +76,9 @@ func (p *poll) addFallbacks(o peerState) {
 	}
 }
 
-// advance asks as many nodes as the quorum is short of, and notes the outcome once it is
-// known. settled says that the answers settle every key: if not, further ones may.
+// advance asks as many nodes as the quorum is short of, and sets the result once it is known.
+// settled says that the answers so far are conclusive for every key. If they are not, further
+// nodes are asked even beyond the quorum.
 func (p *poll) advance(settled bool, now time.Time, o peerState) {
 	for p.result == pending {
 		switch result := p.tally.outcome(); {
@@ -91,8 +93,8 @@ func (p *poll) advance(settled bool, now time.Time, o peerState) {
 	}
 }
 
-// hedge asks a further node when one is late, and fallbacks when the owners have had half of
-// the time. It returns when to look again, at the latest at next.
+// hedge asks one more node when one is late, and fallbacks from the time half on. It returns
+// when to call it again, at the latest at next.
 func (p *poll) hedge(now, half, next time.Time, o peerState) time.Time {
 	if p.result != pending {
 		return next

@@ -81,54 +81,56 @@ func (n *Counters) countSiblings(cell *version.Cell) {
 
 // Read is one cell to be read at R.
 type Read struct {
-	Key wire.Key // used until Coordinator.Read returns
+	Key wire.Key // used until Quorums.Read returns
 	R   int      // 0: the node's own; capped by the preference list's width
-	// Projection: only these fields are read; the cell may have others, which may be out of date.
+	// Projection names the fields to read. The cell may have others, which may be out of date.
 	Projection version.Projection
-	// MayDefer: the read may end with ErrDeferred, where its batch has loaded enough.
+	// MayDefer: the read may end with ErrDeferred if its batch has used up ReadBudget.
 	MayDefer bool
 	// Monotonic: the client's later reads must not return an older cell than this one, even if they
 	// ask other owners. So read repair completes before the read returns. WATCH needs that: a GET
 	// that missed a write which WATCH has seen would let EXEC overwrite the write.
 	Monotonic bool
 
-	// The outcome. Cell is the merge of what R owners hold, nil if they hold nothing. Where
-	// too few owners answer, fallbacks that keep something for owners count too, but only
-	// an owner can say that there is nothing.
+	// The outcome. Cell is the merge of what R owners hold, nil if they hold nothing. If too
+	// few owners answer, fallbacks that hold hints count too, but only an owner can say that
+	// there is no cell.
 	Cell *version.Cell
-	Err  error // *NoQuorumError, ErrLoading
+	Err  error // *route.NoQuorumError, *route.BehindError, route.ErrLoading or ErrDeferred
 }
 
 // Write is one operation to be stored at W.
 type Write struct {
-	Update replica.Update // its key and closures are used until Coordinator.Write returns
+	Update replica.Update // its key and closures are used until Quorums.Write returns
 	R, W   int            // 0: the node's own; capped by the preference list's width
-	// ReadFirst reads the key at R before the operation, as a
-	// read-modify-write must: what is newer elsewhere is merged into the
-	// local replica first.
+	// ReadFirst reads the key at R before the operation, as a read-modify-write must. What
+	// other replicas have beyond the local one is merged into it first.
 	ReadFirst bool
-	// SetsNumber: the write sets a number. The key is read first for it, too: it may be a counter elsewhere.
+	// SetsNumber: the write sets a number. Its key is read first too, as it may be a counter at
+	// other replicas.
 	SetsNumber bool
-	// Seen is what the client had seen of the key, if it says so. Where this node lacks some of that, the
-	// key is read first, too: it may lack more that the write is to remove.
+	// Seen is the causal context that the client has sent, if any. If the local replica lacks a
+	// part of it, the key is read first too: the replica may lack more that the write has to
+	// remove.
 	Seen *version.Context
-	// Restamp: once the write is acknowledged, plain reads show it, and none that was acknowledged before it
-	// began, whatever the clocks say. Others keep the place that their time gives them.
+	// Restamp: once the write is acknowledged, plain reads must show it instead of any write
+	// that was acknowledged before it began, whatever the clocks say (restamp.go). Other writes
+	// keep their timestamps.
 	Restamp bool
-	// StandIn lets a node carry the write out although it is no present owner, because the
-	// node that passed the write on can reach no owner.
+	// StandIn lets this node run the write although it is no present owner, because the origin
+	// can reach none.
 	StandIn bool
-	// OriginState is what the owner that has passed the write on held of the key. It counts as that
-	// owner's answer where the key is read first.
+	// OriginState is what the origin held of the key. It counts as the origin's answer if the
+	// key is read first (origin.go).
 	OriginState command.OriginState
-	// InTxn marks the writes of a transaction. Those on one slot are next to each other
-	// in the call, and are carried out in one turn, or not at all.
+	// InTxn marks the writes of a transaction. Those on one slot are next to each other in the
+	// batch, and are applied atomically.
 	InTxn bool
 	Bytes int // approximate size of what it carries
 
-	// Err is nil where W nodes stored it, or there was nothing to store. Else it is
-	// Update.Err (refused, nothing stored), *NoQuorumError, ErrNotOwner, ErrLoading or
-	// ErrBusy (not started), *UncertainError, or the local replica's refusal. NotStarted
-	// tells whether another node may carry it out.
+	// Err is nil if W nodes have stored the write, or there was nothing to store. Otherwise it
+	// is Update.Err (refused, nothing stored), the local replica's refusal, or one of package
+	// route's errors: *NoQuorumError, ErrNotOwner, ErrLoading, ErrBusy (nothing stored) or
+	// *UncertainError. route.NotStarted tells whether another node may run the write.
 	Err error
 }

@@ -16,13 +16,13 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Read reads the cells at R and fills in what each found. If this node is a present owner,
-// its replica answers first, and R-1 other owners are asked whether their cells are the
-// same. Where they differ the answer is the merge, and owners that lack a part of it are
-// repaired in the background. Where fewer than R owners can be reached, or answer,
-// fallbacks are asked for what they keep for owners. Read returns within the request's time
-// limit, or ctx's if that is earlier. It waits longer, up to wire.MaxBusy, for nodes
-// that are busy with other work.
+// Read reads the cells at R and fills in each outcome. If this node is a present owner, its
+// replica answers first, and R-1 other owners are sent digests to compare. If the replicas
+// differ, the answer is their merge, and stale owners get a read repair in the background. If
+// fewer than R owners can be reached or answer, fallbacks are asked for their hints.
+//
+// Read returns within the request's time limit, or ctx's if that is earlier. It waits longer,
+// up to wire.MaxBusy, for nodes that are busy but making progress.
 func (q *Quorums) Read(ctx context.Context, req Request, reads []Read) {
 	f, began := q.router.Window("", wire.KindRead, req.Limits.Forwarded()), time.Now()
 	if !f.TryAdmit(len(reads)) {
@@ -92,8 +92,8 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 	d.Leave()
 }
 
-// repairLocal has the local replica merge what it lacks. Parts of large collections that this may change are then read
-// again.
+// repairLocal has the local replica merge the writes that it lacks. If that may change the
+// fields read of a large collection, it waits for the merge and reads them again.
 func (d *readDriver) repairLocal(ctx context.Context) {
 	var again []*readItem
 	var missing []wire.KeyedCell
@@ -119,19 +119,19 @@ func (d *readDriver) repairLocal(ctx context.Context) {
 	}
 }
 
-// readDriver reads one batch of keys. All but the inbox belongs to the caller.
+// readDriver reads one batch of keys. Only the caller uses it, except for the Driver's inbox.
 type readDriver struct {
 	route.Driver
 	q           *Quorums
 	ring        *ring.Ring
-	origin      string    // the node that has passed the read on; "": none has
-	began       time.Time // the cells that it reads are as of then, or later
-	beforeWrite bool      // it reads for a write: a stand-in's own replica is brought up to date too
+	origin      string    // of a forwarded read; "": none
+	began       time.Time // no cell that it reads is older than this
+	beforeWrite bool      // it reads for a write, so a stand-in's own replica is brought up to date too
 	items       []readItem
 	groups      []readGroup
-	legs        []*readLeg // asked so far; the rest of its capacity is kept for reuse
+	legs        []*readLeg // the requests so far; those beyond its length are kept for reuse
 	open        int        // groups without an outcome
-	loaded      int        // bytes of the local replica, against ReadBudget
+	loaded      int        // bytes read from the local replica, counted against ReadBudget
 	buf         []byte     // a request; encoded says which one
 	encoded     encoded
 	asks        []wire.Ask
@@ -143,26 +143,25 @@ type readDriver struct {
 // readItem is one key.
 type readItem struct {
 	key        wire.Key
-	projection version.Projection // of it, that is read
-	tag        int                // the caller's number for it
+	projection version.Projection // the fields that are read
+	tag        int                // the caller's index
 	local      *version.Cell      // what this node's replica holds, if it votes
-	withHints  *version.Cell      // the same with the hints that it keeps, if it stands in
+	withHints  *version.Cell      // local merged with this node's hints, if it stands in
 	cell       *version.Cell      // the answer
-	behind     bool               // the local replica lacks a part of the answer, and is to have it
-	missing    *version.Cell      // what it is to be sent, if it is behind
-	diverged   bool               // another owner and this one lack much of each other's
+	behind     bool               // the local replica lacks a part of the answer, and has to be repaired
+	missing    *version.Cell      // what repairs it
+	diverged   bool               // this replica and another each lack many of the other's writes
 	mayDefer   bool
 	monotonic  bool
 	err        error
 }
 
-// readGroup is the keys of a batch that have the same owners and the same R,
-// and, where fallbacks have to answer, the same fallbacks: as many as a frame
-// should hold.
+// readGroup is those keys of a batch that share a request: they have the same owners and R, and
+// the same fallbacks if these have to answer. A group fits into one frame.
 type readGroup struct {
 	poll
 	set          int
-	size         int  // of its request, about
+	size         int  // of its request, approximately
 	tooFewOwners bool // fewer owners than needed could be reached from the start
 	items        []int32
 	answers      []*readLeg
@@ -175,7 +174,7 @@ func (q *Quorums) newReader() any {
 	return d
 }
 
-// Reset lets go of everything that is not the driver's own.
+// Reset drops all references to the batch, and keeps the driver's memory.
 func (d *readDriver) Reset() {
 	for i := range d.groups {
 		g := &d.groups[i]
@@ -195,7 +194,7 @@ func (d *readDriver) Reset() {
 	d.ring, d.origin, d.open, d.loaded, d.encoded, d.beforeWrite = nil, "", 0, 0, encoded{group: -1}, false
 }
 
-// addKey puts a key into the batch, before run. tag is kept for the caller.
+// addKey adds a key to the batch, before run. tag is kept for the caller.
 func (d *readDriver) addKey(v *route.View, p *ring.Preference, need int, key wire.Key, projection version.Projection, tag int) {
 	n := len(d.items)
 	d.ring = v.Ring
@@ -217,12 +216,12 @@ func (d *readDriver) addKey(v *route.View, p *ring.Preference, need int, key wir
 	g.items = append(g.items, int32(n))
 }
 
-// newPoll returns a poll of those owners of a preference's slots that can be called, also through
-// sender. It uses the memory of targets.
+// newPoll returns a poll of the owners that can be reached, directly or through origin. It
+// reuses the memory of targets.
 func (q *Quorums) newPoll(v *route.View, p *ring.Preference, need int, origin string, targets []string) poll {
 	here, others := slices.Contains(p.Owners, q.router.Self()), q.router.RankedOwners(v.Ring, p)
 	if !here {
-		origin = "" // which reaches no owner either
+		origin = "" // a stand-in's origin reaches no owner either
 	}
 	targets = q.router.AppendReachable(targets, v, others)
 	direct := (bit(len(targets)) - 1) << 1
@@ -237,11 +236,10 @@ func (q *Quorums) newPoll(v *route.View, p *ring.Preference, need int, origin st
 	return poll{self: q.router.Self(), origin: origin, tally: t, owners: owners, proxied: proxied, targets: targets, fallbacks: p.Fallbacks()}
 }
 
-// askBytes is what an ask takes in a request beside its key.
+// askBytes is the size of a wire.Ask without its key.
 const askBytes = 20
 
-// run reads all items, and returns when each has its answer or the time is
-// over.
+// run reads all items, and returns when each has its outcome or the time is over.
 func (d *readDriver) run(ctx context.Context, within route.Limits) {
 	now := time.Now()
 	d.began, d.Limits = now, within
@@ -268,7 +266,7 @@ func (d *readDriver) run(ctx context.Context, within route.Limits) {
 		if d.open == 0 || !now.Before(d.Last) || ctx.Err() != nil {
 			break
 		}
-		next := d.Last // nodes that do not answer at all are given up by then
+		next := d.Last // silent nodes are given up by then
 		for g := range d.groups {
 			next = d.hedge(g, now, next)
 		}
@@ -281,7 +279,7 @@ func (d *readDriver) run(ctx context.Context, within route.Limits) {
 	}
 }
 
-// readLocal takes the local replica's answer.
+// readLocal reads a group's cells from the local replica, and counts that as its vote.
 func (d *readDriver) readLocal(at int) {
 	g := &d.groups[at]
 	if !g.selfIsOwner() || g.tally.asked&bit(0) != 0 {
@@ -296,10 +294,10 @@ func (d *readDriver) readLocal(at int) {
 			it.err = ErrDeferred
 			continue
 		}
-		if err = nil; it.local == nil { // else readLarge was here
+		if err = nil; it.local == nil { // else readLarge has read it
 			projection := it.projection
 			if d.beforeWrite {
-				projection = version.Projection{Head: true, Bytes: version.NoBytes} // a write only has to know whether others have more
+				projection = version.Projection{Head: true, Bytes: version.NoBytes} // a write only has to know whether other replicas have more
 			}
 			it.local, err = d.q.replica.GetLimited(it.key, projection)
 		}
@@ -321,7 +319,7 @@ func (d *readDriver) readLocal(at int) {
 		d.splitDamaged(at, damaged)
 		g, err = &d.groups[at], nil
 	}
-	d.Extend(route.TransferTime(size)) // the others hold about as much
+	d.Extend(route.TransferTime(size)) // the other replicas may send about as much
 	g.tally.markAsked(0)
 	g.tally.recordAnswer(0, err == nil)
 	if err == nil {
@@ -335,8 +333,8 @@ func (d *readDriver) readLocal(at int) {
 	}
 }
 
-// splitDamaged moves the items whose rows are damaged here into a group of their own. For them,
-// and only for them, other owners answer in this node's place.
+// splitDamaged moves the items whose local rows are damaged into a new group, in which another
+// owner votes in this node's place.
 func (d *readDriver) splitDamaged(at int, items []int32) {
 	d.groups = route.Grow(d.groups)
 	g, n := &d.groups[at], &d.groups[len(d.groups)-1]
@@ -351,7 +349,8 @@ func (d *readDriver) splitDamaged(at int, items []int32) {
 	d.open++
 }
 
-// advance asks those that a group is short of, and notes when it has its outcome.
+// advance asks the nodes that a group is short of, and counts the group as done once it has its
+// result.
 func (d *readDriver) advance(g int, now time.Time) {
 	group := &d.groups[g]
 	if group.result != pending {
@@ -364,8 +363,8 @@ func (d *readDriver) advance(g int, now time.Time) {
 	}
 }
 
-// hedge asks further nodes where it takes long. It returns when to look again, at the latest
-// at next.
+// hedge asks further nodes if a group's answers are late. It returns when to call it again, at
+// the latest at next.
 func (d *readDriver) hedge(g int, now, next time.Time) time.Time {
 	group := &d.groups[g]
 	wide := group.sloppy
@@ -376,8 +375,8 @@ func (d *readDriver) hedge(g int, now, next time.Time) time.Time {
 	return next
 }
 
-// readLarge reads the large collections of a batch from the local replica side by side, where all of
-// their fields are needed, as for SINTER: each takes long. What fails is read again, by readLocal.
+// readLarge reads a batch's large collections from the local replica in parallel if all their
+// fields are needed, as for SINTER. readLocal repeats any read that fails here.
 func (d *readDriver) readLarge() {
 	if len(d.items) < 2 || d.beforeWrite {
 		return
@@ -413,22 +412,21 @@ func (d *readDriver) readLarge() {
 	readers.Wait()
 }
 
-// selfIsQuorum reports whether this node's own replica is a quorum of one.
+// selfIsQuorum reports whether the local replica alone is a quorum of one, also in each group
+// of a joint quorum.
 func (q *Quorums) selfIsQuorum(p *ring.Preference) bool {
 	return !slices.ContainsFunc(p.Groups, func(g ring.Group) bool { return !slices.Contains(g.Owners, q.router.Self()) })
 }
 
-// reportWeakRead is called before the local replica is read for a read at R = need.
+// reportWeakRead tells the change feed of a read at R = need that may miss a majority. It is
+// called before the local replica is read.
 func (q *Quorums) reportWeakRead(slot uint16, need int, p *ring.Preference) {
 	if changefeed.IsWeak(need, p.Width) && q.opts.Feed != nil {
 		q.opts.Feed.WeakRead(slot)
 	}
 }
 
-// This file makes the outcome of a read from what the replicas have answered, and finds which of them lack
-// a part of it.
-
-// resolveGroup fills in the items of a group.
+// resolveGroup merges the replicas' answers into the outcomes of a group's items.
 func (d *readDriver) resolveGroup(g *readGroup) {
 	if g.tally.outcome() != quorumMet {
 		d.q.Counters.NoQuorum.Add(1)
@@ -468,16 +466,15 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 	}
 }
 
-// queueRepairs finds which owners lack a part of the answer. It queues repairs for the other
-// nodes, and leaves the local replica to the caller. It does not repair fallbacks: they
-// only keep hints of the cell.
+// queueRepairs queues a read repair for each other owner that lacks a part of the answer, and
+// marks the item if the local replica does. Fallbacks are not repaired: they only hold hints.
 func (d *readDriver) queueRepairs(g *readGroup, it *readItem, at int) {
 	mine := g.selfIsOwner() && g.tally.succeeded&bit(0) != 0 || !g.selfIsOwner() && d.beforeWrite
 	it.missing, it.behind = it.cell, mine && it.local.Digest() != it.cell.Digest()
 	for _, l := range g.answers {
 		held := it.local
 		switch status := l.got[at].Status; {
-		case !l.owner, status == wire.Delta: // what it lacks is found by the exchange
+		case !l.owner, status == wire.Delta: // for a large collection, anti-entropy finds what the owner lacks
 			continue
 		case status != wire.Same:
 			held = l.got[at].Cell

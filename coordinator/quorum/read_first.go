@@ -10,22 +10,21 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// readFirst reads the keys of read-modify-writes at their R before any of them is carried out,
-// and merges into the local replica what it lacks. A key that cannot be read at R, or
-// brought up to date here, gets an error: nothing is then stored for its
-// read-modify-writes. A stand-in also merges the hints that it keeps of a key before any
-// other write, so that the write replaces them.
+// readFirst reads the keys of read-modify-writes at R before any of them runs, and merges into
+// the local replica what it lacks. A key that cannot be read at R, or merged, gets an error,
+// and nothing is stored for its read-modify-writes. Before any other write, a stand-in merges
+// its hints of the key, so that the write replaces them.
 func (d *writeDriver) readFirst(ctx context.Context, v *route.View) {
 	rd, behind := d.planReads(v)
 	if rd == nil && len(behind) == 0 {
 		return
 	}
-	// Some time is kept for the write: to find no quorum now is a better
-	// answer than to be uncertain later.
+	// A quarter of the time is reserved for the write: NOQUORUM now is a better answer than
+	// UNCERTAIN later.
 	now := time.Now()
 	within := route.Limits{Deadline: d.Deadline.Add(-d.Deadline.Sub(now) / 4), Last: d.Last.Add(-d.Last.Sub(now) / 4)}
 	if rd == nil {
-		_ = d.q.catchUp(ctx, behind, now, within.Deadline, within.Deadline, false) // else the write is a sibling of the hints
+		_ = d.q.catchUp(ctx, behind, now, within.Deadline, within.Deadline, false) // if this fails, the write becomes a sibling of the hints
 		return
 	}
 	rd.run(ctx, within)
@@ -49,10 +48,11 @@ func (d *writeDriver) readFirst(ctx context.Context, v *route.View) {
 	rd.Leave()
 }
 
-// mustReadFirst reports whether a blind write reads its key first. One that replaces a counter must have seen all
-// its increments, also those that have not reached this node yet, or they would be added to the new value,
-// or come back after a deletion. Whoever sets a number may begin a counter anew. If there is no quorum
-// for the read, it is written all the same.
+// mustReadFirst reports whether a blind write has to read its key first after all. A write that
+// replaces a counter must have seen all its increments, also those that have not reached this
+// node. Otherwise they would be added to the new value, or come back after a deletion. A write
+// of a number may replace a counter that this node does not know of. If the read finds no
+// quorum, the write goes ahead anyway.
 func (q *Quorums) mustReadFirst(w *Write) bool {
 	key := w.Update.Key
 	if w.SetsNumber || q.replica.HasIncrements(key) {
@@ -65,8 +65,8 @@ func (q *Quorums) mustReadFirst(w *Write) bool {
 	return err == nil && !head.HasObserved(w.Seen)
 }
 
-// planReads returns a reader of the keys that have to be read first, nil if there
-// are none, and the hints that a stand-in's other writes are to replace.
+// planReads returns a driver for the keys that have to be read first (nil: there are none), and
+// the hints that a stand-in's blind writes have to replace.
 func (d *writeDriver) planReads(v *route.View) (rd *readDriver, kept []wire.KeyedCell) {
 	for u := range d.states {
 		k, r := &d.keys.keys[u], d.states[u].r
@@ -75,7 +75,7 @@ func (d *writeDriver) planReads(v *route.View) (rd *readDriver, kept []wire.Keye
 			d.q.reportWeakRead(k.key.Slot, r, p)
 		}
 		switch {
-		case owner && r == 0, owner && r == 1 && d.q.selfIsQuorum(p): // this node's own replica is enough
+		case owner && r == 0, owner && r == 1 && d.q.selfIsQuorum(p): // the local replica is enough
 		case r > 0 && d.lock != nil && d.lock.read[KeyIDOf(k.key)] >= r:
 		case owner && r == 2 && d.coversOrigin(p, u):
 		case r == 0:
@@ -91,8 +91,8 @@ func (d *writeDriver) planReads(v *route.View) (rd *readDriver, kept []wire.Keye
 	return rd, kept
 }
 
-// appendHinted appends the key's cell, merged with the hints that this node keeps of it, if its own
-// replica lacks a part of that.
+// appendHinted appends a key's cell merged with this node's hints of it, if the hints add
+// anything.
 func (q *Quorums) appendHinted(cells []wire.KeyedCell, key wire.Key) []wire.KeyedCell {
 	own, err := q.replica.Get(key)
 	if err != nil {
@@ -105,15 +105,15 @@ func (q *Quorums) appendHinted(cells []wire.KeyedCell, key wire.Key) []wire.Keye
 	return append(cells, wire.KeyedCell{Key: cloneKey(key), Cell: held})
 }
 
-// repairLocal merges the cells, the oldest of which was read at read, into the local replica,
-// and waits until they are as durable as others' writes or, if visible is set, until readers see them. It
-// waits beyond the deadline, until last, while the replica is busy with other work.
+// catchUp merges cells into the local replica; read is when the oldest of them was read. It
+// waits until they are as durable as replicated writes or, if visible is set, until readers see
+// them. It waits beyond deadline, until last, while the replica is busy but making progress.
 func (q *Quorums) catchUp(ctx context.Context, cells []wire.KeyedCell, read, deadline, last time.Time, visible bool) error {
 	if len(cells) == 0 {
 		return nil
 	}
 	if time.Since(read) >= wire.OpLifetime {
-		return errNotCaughtUp // they may have been dropped everywhere since (invariant: no resurrection)
+		return errNotCaughtUp // their tombstones may have been collected since (invariant: no resurrection)
 	}
 	done, seen := make(chan error, 1), make(chan int, len(cells))
 	b := &replica.ApplyBatch{Cells: cells, Read: read, Done: func(err error) { done <- err }}

@@ -14,16 +14,16 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Bounds of the queue of repairs. What does not fit is dropped: another read, or the
-// comparison of replicas, finds it again.
+// Bounds of the read repair queue. What does not fit is dropped: another read, or anti-entropy,
+// finds it again.
 const (
 	maxRepairs     = 4096
 	maxRepairBytes = 32 << 20
 )
 
-// repairQueue is the queue of cells that a read found some replica to lack.
+// repairQueue holds the read repairs: cells that a read has found some replica to lack.
 type repairQueue struct {
-	ready chan struct{} // of one; a token means: there is something
+	ready chan struct{} // capacity 1; a token says that the queue is not empty
 	stats *Counters
 
 	mu    sync.Mutex
@@ -32,7 +32,7 @@ type repairQueue struct {
 	bytes int
 }
 
-// repairKey names a cell on its way to a node.
+// repairKey identifies the repair of one key at one node.
 type repairKey struct {
 	node string
 	slot uint16
@@ -40,15 +40,15 @@ type repairKey struct {
 	key  string
 }
 
-// repair is one cell for one replica; "" is this node's own.
+// repair is one cell for one node; "" is this node.
 type repair struct {
 	node string
 	cell wire.KeyedCell
 	read time.Time // when the oldest part of it was read
 }
 
-// expires returns when a repair is too old to be made: by then its cell may have been dropped
-// everywhere (invariant: no resurrection).
+// expires returns when a repair is too old to be sent: by then its cell may have been deleted,
+// and the tombstone collected (invariant: no resurrection).
 func (r *repair) expires() time.Time { return r.read.Add(wire.OpLifetime) }
 
 func (q *repairQueue) init(stats *Counters) {
@@ -107,8 +107,8 @@ func (q *repairQueue) takeAll() []repair {
 	return all
 }
 
-// Run repairs what is queued until ctx ends, and then what is left, for at most the time
-// limit of one more request.
+// Run sends read repairs until ctx ends, and then those that are left, for at most one more
+// request's time limit.
 func (q *Quorums) Run(ctx context.Context) {
 	for {
 		select {
@@ -125,8 +125,8 @@ func (q *Quorums) Run(ctx context.Context) {
 	}
 }
 
-// sendRepairs sends each replica what it lacks, and waits until all have answered
-// or failed: no more than one round is ever on its way.
+// sendRepairs sends each replica its repairs, and waits until all have answered or failed, so
+// that only one round is ever in flight.
 func (q *Quorums) sendRepairs(all []repair, deadline time.Time) {
 	var wg sync.WaitGroup
 	queued := len(all)
@@ -163,7 +163,8 @@ func (q *Quorums) sendRepairs(all []repair, deadline time.Time) {
 	wg.Wait()
 }
 
-// countRepairs counts repairs. One that failed is found again by the next read.
+// countRepairs counts n repairs as done or failed. A failed repair is not retried: the next
+// read finds it again.
 func (q *Quorums) countRepairs(node string, n int, err error) {
 	if err == nil {
 		q.Counters.RepairsDone.Add(uint64(n))

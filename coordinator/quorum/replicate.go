@@ -12,9 +12,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file is the part of a write that does not run on the caller's goroutine, but on the
-// lane that has applied the batch, on its syncer, and on the connections that bring the
-// other nodes' answers. Nothing here waits.
+// This file is the replication of a write. Most of it runs not on the caller's goroutine, but
+// on the lane that has applied the batch, on that lane's syncer, and on the connections'
+// readers. So nothing here may block.
 
 // writeLeg is a group's cells on their way to one node.
 type writeLeg struct {
@@ -26,7 +26,7 @@ type writeLeg struct {
 	deadline time.Time
 	done     func(peer.Reply)
 
-	// Guarded by d.mu.
+	// Guarded by d.Mu.
 	unanswered int // frames without an answer
 	err        error
 }
@@ -41,20 +41,19 @@ func (l *writeLeg) kind() uint8 {
 // fieldCost is how many bytes of a value take as long to store as one field of a large collection.
 const fieldCost = 2 << 10
 
-// applied sends what the operations wrote to the other owners. It runs on a
-// lane.
+// applied sends the operations' deltas to the other owners. It runs on a lane.
 func (d *writeDriver) applied() {
 	size := 0
 	for n := range d.batch.Ops {
 		if op := &d.batch.Ops[n]; op.Err == nil && op.Delta != nil {
 			d.deltas = append(d.deltas, delta{d.ops[n].key, op.Delta})
-			size += len(op.Next.Bytes()) + op.Delta.NumFields()*fieldCost // every owner reads and stores that
+			size += len(op.Next.Bytes()) + op.Delta.NumFields()*fieldCost // every owner reads and stores that much
 		}
 	}
 	d.mergeDeltas()
 	d.Mu.Lock()
 	d.appliedAt = time.Now()
-	// Where this node was slow, the others still get time to answer.
+	// If the local replica was slow, the other nodes still get time to answer.
 	d.Deadline = route.Later(d.Deadline, d.appliedAt.Add(d.q.router.Timeout()/4))
 	d.Extend(route.TransferTime(size))
 	d.Mu.Unlock()
@@ -62,7 +61,7 @@ func (d *writeDriver) applied() {
 		d.replicateGroup(g)
 	}
 	for i := range d.claims {
-		if k := &d.claims[i]; k.node != "" { // all that it gets has been sent
+		if k := &d.claims[i]; k.node != "" { // all of its first legs are sent
 			k.finishLeg(0)
 		}
 	}
@@ -80,7 +79,7 @@ type delta struct {
 	cell *version.Cell
 }
 
-// mergeDeltas merges what was written to each key.
+// mergeDeltas merges the deltas of each key into one cell.
 func (d *writeDriver) mergeDeltas() {
 	byUnit := func(a, b delta) int { return cmp.Compare(a.key, b.key) }
 	if !slices.IsSortedFunc(d.deltas, byUnit) {
@@ -96,7 +95,8 @@ func (d *writeDriver) mergeDeltas() {
 	}
 }
 
-// mergeAll merges halves. One by one, thousands of fields of a hash would each be copied thousands of times.
+// mergeAll merges by divide and conquer. Merged one by one, thousands of fields of a hash would
+// each be copied thousands of times.
 func mergeAll(all []delta) *version.Cell {
 	if len(all) == 1 {
 		return all[0].cell
@@ -106,7 +106,7 @@ func mergeAll(all []delta) *version.Cell {
 }
 
 // replicateGroup sends a group's cells to the other owners, and to fallbacks for those that are
-// missing.
+// unreachable.
 func (d *writeDriver) replicateGroup(g int) {
 	group := &d.groups[g]
 	written := d.encodeGroup(group)
@@ -199,8 +199,8 @@ func (d *writeDriver) takesLargeFrames(g *writeGroup) bool {
 	return !slices.ContainsFunc(g.fallbacks, isOld) && !slices.ContainsFunc(g.legs, func(l leg) bool { return l.proxied || isOld(l.node) })
 }
 
-// makeLegs makes the legs to those nodes of a group that are to be sent the cells now. d.mu
-// is held. The caller sends them once it has released d.mu.
+// makeLegs appends a leg to d.legs for each node that a group's copies have newly chosen. d.Mu
+// is held. The caller sends the legs after releasing it.
 func (d *writeDriver) makeLegs(g int, now time.Time) {
 	group := &d.groups[g]
 	for to := group.tally.takeUnsent(); to != 0; to &= to - 1 {
@@ -217,7 +217,7 @@ func (d *writeDriver) makeLegs(g int, now time.Time) {
 		if l.node == d.q.router.Self() {
 			l.unanswered = 1 // the local replica takes no frames
 		}
-		if l.hint || l.retried || l.proxied { // a late copy still gets its time, unless it is too old
+		if l.hint || l.retried || l.proxied { // a copy that is sent late gets a full timeout, until its cells expire
 			l.deadline = route.Earlier(group.expires, route.Later(l.deadline, now.Add(d.q.router.Timeout()+group.transferTime)))
 		}
 		if l.hint && !l.retried {
@@ -254,8 +254,8 @@ func (d *writeDriver) sendLegs(legs []*writeLeg) {
 	}
 }
 
-// answered takes the answer to one frame, on the goroutine that brings it. A node has
-// answered when all of its frames have their answers.
+// answered takes the answer to one frame, on a connection's reader. A node has answered once
+// all of its frames have.
 func (l *writeLeg) answered(r peer.Reply) {
 	d := l.d
 	d.Mu.Lock()
@@ -275,7 +275,7 @@ func (l *writeLeg) answered(r peer.Reply) {
 	switch {
 	case err == nil || group.legs[l.pos].open == 0:
 		d.recordAnswer(l.group, l.pos, err, now)
-	case l.proxied && group.result == pending: // the copy that was sent directly may still arrive, but is late
+	case l.proxied && group.result == pending: // the direct copy may still arrive, but is late
 		group.replaceOwner(l.pos, now, d.q.router)
 		d.makeLegs(l.group, now)
 	}
@@ -300,16 +300,16 @@ func (l *writeLeg) answered(r peer.Reply) {
 	}
 	d.sendLegs(next)
 	if err != nil {
-		d.Wake() // the next fallback may be late too, or there is nothing left to wait for
+		d.Wake() // the caller has to time the next fallback, or has nothing left to wait for
 	}
 	d.Release()
 }
 
-// durable takes the local replica's own answer, on a lane or its syncer.
+// durable takes the local replica's own acknowledgement, on a lane or its syncer.
 func (d *writeDriver) durable(err error) {
 	defer d.Release()
 	d.Mu.Lock()
-	if d.stage == queued { // it has refused the batch
+	if d.stage == queued { // the replica has refused the batch
 		d.stage, d.refusal, d.open = refused, err, 0
 		d.Wake()
 		d.Mu.Unlock()
@@ -338,8 +338,8 @@ func (d *writeDriver) durable(err error) {
 	}
 }
 
-// recordAnswer takes in a node's answer, and prepares what has to be sent because of it. d.mu is
-// held.
+// recordAnswer counts a node's answer, and makes the legs for a retry or a hint if it has
+// failed. d.Mu is held.
 func (d *writeDriver) recordAnswer(g, pos int, err error, now time.Time) {
 	group := &d.groups[g]
 	switch {
@@ -361,8 +361,8 @@ func (d *writeDriver) recordAnswer(g, pos int, err error, now time.Time) {
 	d.decideGroup(g)
 }
 
-// hedge has fallbacks cover for nodes that are late, and prepares the legs to them. It
-// returns when to look again, at the latest at next. d.mu is held.
+// hedge makes the legs that replace late copies. It returns when to call it again, at the
+// latest at next. d.Mu is held.
 func (d *writeDriver) hedge(now, next time.Time) time.Time {
 	first := len(d.legs)
 	for g := range d.groups {
@@ -370,14 +370,15 @@ func (d *writeDriver) hedge(now, next time.Time) time.Time {
 		d.makeLegs(g, now)
 	}
 	for _, l := range d.legs[first:] {
-		if l.hint { // else it goes to the owner once more, through the sender
+		if l.hint { // else the copy goes to its owner again, through the origin
 			d.q.Counters.LateCovered.Add(1)
 		}
 	}
 	return next
 }
 
-// decideGroup notes when a group has its outcome. d.mu is held.
+// decideGroup counts a group as done once it has its result, and wakes the caller after the
+// last one. d.Mu is held.
 func (d *writeDriver) decideGroup(g int) {
 	if !d.groups[g].decideResult() {
 		return

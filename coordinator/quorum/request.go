@@ -88,10 +88,11 @@ func (d *writeDriver) distrustOrigin(since int64, writes []Write) {
 	}
 }
 
-// acquireLeadership has this node lead the slots of those writes that must run alone, and reports whether it does.
+// acquireLeadership makes this node the only leader of the slots that have read-modify-writes
+// or transactions in the batch. It reports whether that has succeeded.
 func (d *writeDriver) acquireLeadership(writes []Write) bool {
 	r := d.q.router.Ring()
-	if d.lock != nil { // it leads them
+	if d.lock != nil { // a lock includes the leadership
 		d.distrustOrigin(d.lock.LeaderSince, writes)
 	}
 	if d.lock != nil || r == nil {
@@ -99,7 +100,7 @@ func (d *writeDriver) acquireLeadership(writes []Write) bool {
 	}
 	for i := range writes {
 		w, slot := &writes[i], writes[i].Update.Key.Slot
-		if call, ok := w.Update.Operation.(*command.Call); ok && call.Name == command.StoreCell { // it was tried alone
+		if call, ok := w.Update.Operation.(*command.Call); ok && call.Name == command.StoreCell { // a committed cell, which was prepared by the leader
 			continue
 		}
 		if (w.ReadFirst || w.InTxn) && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) {
@@ -118,7 +119,8 @@ func (d *writeDriver) acquireLeadership(writes []Write) bool {
 	return true
 }
 
-// prepareLocked has the local replica try the batch out, in the turn of a transaction. Nobody else hears of it.
+// prepareLocked applies the batch to the lock holder's replica.Txn. Nothing is stored or
+// replicated.
 func (d *writeDriver) prepareLocked() {
 	done := make(chan error, 1)
 	d.q.replica.Update(&replica.UpdateBatch{Ops: d.batch.Ops, Txn: d.lock.Txn, Durable: func(err error) { done <- err }})
@@ -144,10 +146,11 @@ type KeyID struct {
 // KeyIDOf returns the KeyID of k.
 func KeyIDOf(k wire.Key) KeyID { return KeyID{k.DB, string(k.Key)} }
 
-// IsScratch reports whether the turn, which may be nil, only predicts replies.
+// IsScratch reports whether l is not nil and only predicts replies.
 func (l *Lock) IsScratch() bool { return l != nil && l.Scratch }
 
-// Fail notes that the transaction cannot go on, unless the error is a command's own: that is a reply like others.
+// Fail records err as the reason to abort the transaction. It ignores nil, and a command's own
+// error, such as WRONGTYPE, which is an ordinary reply.
 func (l *Lock) Fail(err error) {
 	if none := (*route.NoQuorumError)(nil); err != nil && (route.NotStarted(err) || errors.As(err, &none) || errors.Is(err, panics.ErrContained)) {
 		l.failed.CompareAndSwap(nil, &err)

@@ -13,16 +13,19 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// A SET does not read its key first. So the node that carries it out may not know of the SET before, and if its
-// clock is behind, the new value gets the earlier time, and reads would go on showing the old one. But of the
-// nodes that acknowledge the new value, one has acknowledged the old one, too, and says which time that has. Then
-// the SET is given a later time, and is stored so, before the client gets its answer.
+// This file keeps last-writer-wins in real-time order despite clock skew. A SET does not read
+// its key first, so its node may not know of the previous SET. If that node's clock is behind,
+// the new value gets the earlier timestamp and is shadowed: reads would go on showing the old
+// value. But write quorums overlap, so one of the nodes that acknowledge the new value holds
+// the old one, and reports its timestamp. The SET is then restamped, that is, stored again with
+// a later timestamp, before the client gets its answer.
 //
-// Once is enough: whoever is told of still another write then has been writing at the same time, and either of
-// the two may be the last.
+// Once is enough: a write that shadows the restamped one is concurrent with it, and either may
+// win.
 
-// readSlotsTogether has all keys that a transaction writes in a slot read first, if some are. If only the others got a
-// later time, reads could show a part of this transaction and a part of another one.
+// readSlotsTogether has all keys of a transaction's slot read first if any of them is.
+// Otherwise only some would be restamped, and reads could show a mix of this transaction and
+// another one.
 func (d *writeDriver) readSlotsTogether(writes []Write) {
 	if !writes[0].InTxn {
 		return
@@ -136,10 +139,10 @@ func (q *Quorums) RestampRequests(cells []wire.KeyedCell, isBlind func(wire.Key)
 	return requests
 }
 
-// restampOp replaces a value by itself, at a later time.
+// restampOp replaces a value by itself, with a later timestamp.
 type restampOp struct {
 	dot  version.Dot
-	time *version.Timestamp // of all of a transaction's writes to the slot; nil: it is alone
+	time *version.Timestamp // shared by a transaction's writes to the slot; nil: there is no transaction
 }
 
 // Run does nothing if the value was replaced meanwhile.
@@ -160,7 +163,7 @@ func (r *restampOp) Run(tx *replica.Tx) error {
 	return nil
 }
 
-// noteShadowed notes what an answer to a write says. d.mu is held.
+// noteShadowed records the shadowed keys that an acknowledgement reports. d.Mu is held.
 func (d *writeDriver) noteShadowed(answer []byte) {
 	if others, err := wire.DecodeShadowed(answer); err == nil && !d.Gone {
 		d.shadowed = append(d.shadowed, others...)

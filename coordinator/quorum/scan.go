@@ -16,7 +16,7 @@ import (
 // scanHedgeDelay is how long a page may take until another owner is asked for it.
 const scanHedgeDelay = 200 * time.Millisecond
 
-// ScanNode reads a page of one node's scan.
+// ScanNode reads a page of a scan from one node, which may be this one.
 func (q *Quorums) ScanNode(ctx context.Context, node string, s wire.ScanRequest) (wire.Page, error) {
 	if node == q.router.Self() {
 		return q.replica.Scan(ctx, s)
@@ -28,13 +28,13 @@ func (q *Quorums) ScanNode(ctx context.Context, node string, s wire.ScanRequest)
 	return (<-answer).page()
 }
 
-// ScanOwners reads one page of slots that have the same owners, from R of
-// them, or from all that answer soon.
+// ScanOwners reads one page of slots that have the same owners, and returns each owner's
+// version of it. It asks R owners or, with all, every owner that answers soon.
 func (q *Quorums) ScanOwners(ctx context.Context, v *route.View, s wire.ScanRequest, all bool, deadline time.Time) ([]wire.Page, error) {
 	p := v.Ring.Lookup(s.First)
 	need := q.router.ReadQuorum(0, p.Width)
 	if route.QuorumLost(p, need) {
-		need = max(1, len(p.Owners)) // coming nodes cannot be scanned
+		need = max(1, len(p.Owners)) // pending owners cannot be scanned
 	}
 	d := scanDriver{q: q, deadline: deadline, request: s, poll: q.newPoll(v, p, need, "", nil)}
 	d.answers = make(chan pageAnswer, len(d.targets))
@@ -75,7 +75,7 @@ type pageAnswer struct {
 	err  error
 }
 
-// page takes the answer apart.
+// page decodes the answer.
 func (a pageAnswer) page() (wire.Page, error) {
 	if a.err != nil {
 		return wire.Page{}, a.err
@@ -83,12 +83,12 @@ func (a pageAnswer) page() (wire.Page, error) {
 	return wire.DecodePage(a.body)
 }
 
-// scanPeerState is the outlook of a scan: a page takes longer than a read.
+// scanPeerState hedges later than the Router does: a page takes longer than a read.
 type scanPeerState struct{ *route.Router }
 
 func (scanPeerState) HedgeDelay(string, uint8) time.Duration { return scanHedgeDelay }
 
-// sendRequests sends the request to the owners that are to be asked now.
+// sendRequests sends the request to the owners that the poll has newly chosen.
 func (d *scanDriver) sendRequests() {
 	for to := d.tally.takeUnsent(); to != 0; to &= to - 1 {
 		pos := bits.TrailingZeros64(to)
@@ -104,7 +104,7 @@ func (d *scanDriver) recordPage(pos int, page wire.Page, err error) {
 	}
 }
 
-// run waits for R pages, or, for a while, for those of all that were asked.
+// run waits for R pages. With all, it also waits up to scanHedgeDelay for the other owners.
 func (d *scanDriver) run(ctx context.Context, all bool) {
 	soon := time.Time{}
 	if all {

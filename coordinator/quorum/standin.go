@@ -8,18 +8,17 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file is about the nodes that stand in for owners (paper, section 4.6). A cell that a
-// fallback keeps is as good as an owner's copy, but if the fallback keeps none, an owner may
-// still have one.
+// This file chooses the nodes that stand in for owners in a sloppy quorum (Dynamo, section
+// 4.6). A fallback's hint is as good as an owner's copy. But if a fallback holds nothing, an
+// owner may still hold a cell.
 
-// writeFallbacks returns the nodes that may keep a write in place of owners of a preference's slots,
-// if the write needs so many copies. Normally these are the fallbacks alone.
-//
-// Coming nodes are among them in two cases:
-//   - Too few owners and fallbacks can be reached. This is a last resort: reads do not ask coming
-//     nodes, which may not have received all cells yet. So a read may miss the write if only one
-//     owner and a coming node have it.
-//   - The slot is bereft. Then reads ask coming nodes too, and see the write.
+// writeFallbacks returns the nodes that may store a write at W = need in place of owners.
+// Normally these are the preference list's fallbacks. Pending owners are among them in two
+// cases:
+//   - Too few owners and fallbacks can be reached. This is a last resort: reads do not ask
+//     pending owners, which may lack cells, so a read may miss a write that only one owner and a
+//     pending owner have.
+//   - The slot has lost its quorum (route.QuorumLost). Then reads ask pending owners too.
 func (q *Quorums) writeFallbacks(p *ring.Preference, need int) []string {
 	reading := q.router.ReadQuorum(0, p.Width)
 	if len(p.Coming) == 0 || !route.QuorumLost(p, reading) && q.router.CountReachable(need, p.Owners, p.Fallbacks()) >= need {
@@ -28,8 +27,8 @@ func (q *Quorums) writeFallbacks(p *ring.Preference, need int) []string {
 	return p.StandIns()
 }
 
-// readFallbacks returns the nodes that answer a read where the owners of a preference's slots
-// are too few: the fallbacks, or, where the slots are bereft, preferably the coming nodes.
+// readFallbacks returns the nodes that answer a read if the owners are too few: the fallbacks
+// or, if the slots have lost their quorum, preferably the pending owners.
 func (q *Quorums) readFallbacks(p *ring.Preference, need int) []string {
 	switch {
 	case !route.QuorumLost(p, need):
@@ -40,8 +39,8 @@ func (q *Quorums) readFallbacks(p *ring.Preference, need int) []string {
 	return p.StandIns()
 }
 
-// useStandIns prepares the reading of keys of which too few owners can be reached. If this node is
-// no owner, it is a stand-in itself, and what it keeps counts as an answer.
+// useStandIns makes a group's quorum sloppy from the start, because too few owners can be
+// reached. If this node is no owner, it is a stand-in itself, and its hints count as an answer.
 func (d *readDriver) useStandIns(g *readGroup) {
 	if p := d.ring.Lookup(d.items[g.items[0]].key.Slot); route.QuorumLost(p, g.tally.need) && bits.OnesCount64(g.owners) == len(p.Owners) {
 		g.fallbacks, g.tally.required = d.q.readFallbacks(p, g.tally.need), g.owners
@@ -54,8 +53,8 @@ func (d *readDriver) useStandIns(g *readGroup) {
 	g.addFallbacks(d.q.router)
 }
 
-// readLocalHints reads what the local replica holds of a group's cells, its own and
-// hints, and reports whether it could.
+// readLocalHints reads a group's cells from the local replica, with and without hints, and
+// reports whether it could.
 func (d *readDriver) readLocalHints(g *readGroup) bool {
 	p := d.ring.Lookup(d.items[g.items[0]].key.Slot)
 	if p.Role(d.q.router.Self()) == ring.None {
@@ -80,8 +79,8 @@ func (d *readDriver) readLocalHints(g *readGroup) bool {
 // no cell.
 func (g *readGroup) ownerAnswered() bool { return g.tally.succeeded&g.owners != 0 }
 
-// conclusive reports whether a group's answers settle each of its items: an owner has
-// answered, or some node holds a cell.
+// conclusive reports whether a group's answers decide each of its items: an owner has answered,
+// or some node holds a cell.
 func (d *readDriver) conclusive(g *readGroup) bool {
 	if g.ownerAnswered() {
 		return true

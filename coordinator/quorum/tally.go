@@ -7,28 +7,27 @@ type outcome uint8
 
 const (
 	pending      outcome = iota // more answers are needed, and may come
-	quorumMet                   // the quorum is there
-	quorumMissed                // it cannot be reached any more
+	quorumMet                   // enough voters have succeeded
+	quorumMissed                // too many have failed
 )
 
-// tally counts the answers of the nodes of one request. It is a pure value.
-// Nodes are positions, 0 to MaxOwners-1. Only present owners vote, and fallbacks
-// once they are asked to stand in; others may be asked, and their answers change
-// nothing. A node's first answer is the one that counts.
+// tally counts the votes of one request. It is a pure value. Nodes are positions, 0 to
+// route.MaxOwners-1, and sets of nodes are bit masks. Only present owners vote, and fallbacks
+// once they are added. Other nodes may be asked, but their answers change nothing. A node's
+// first answer is the one that counts.
 type tally struct {
 	need      int    // votes needed
-	required  uint64 // voters without whom no quorum is enough
-	voters    uint64 // nodes whose answers count, and that are worth asking
+	required  uint64 // voters that every quorum has to include
+	voters    uint64 // nodes whose answers count
 	asked     uint64
-	sent      uint64 // of them, those that something was sent to
-	succeeded uint64 // answered, and did what was asked
-	failed    uint64 // failed to do what was asked, or will never answer
+	sent      uint64 // asked nodes that takeUnsent has returned
+	succeeded uint64 // nodes that did what was asked
+	failed    uint64 // nodes that did not, or will never answer
 
-	// groups is set where a slot changes hands: then the quorum has to be there in
-	// each of them (joint.go).
+	// groups is set while a slot changes owners: each group then needs a quorum (joint.go).
 	groups    *[]ownerGroup
 	fallbacks uint64 // fallbacks, which vote in every group
-	loose     bool   // voters outside a group make up for owners of it that are gone
+	loose     bool   // voters outside a group make up for its missing owners
 }
 
 // newTally returns a tally of need votes among the voters.
@@ -37,7 +36,7 @@ func newTally(need int, voters uint64) tally { return tally{need: need, voters: 
 // bit returns the set that holds only this position.
 func bit(pos int) uint64 { return 1 << uint(pos) }
 
-// markAsked notes that an owner has been asked.
+// markAsked records that a node is to be asked.
 func (t *tally) markAsked(pos int) { t.asked |= bit(pos) }
 
 // addFallback gives a fallback a vote.
@@ -46,21 +45,21 @@ func (t *tally) addFallback(pos int) {
 	t.fallbacks |= bit(pos)
 }
 
-// resetAnswer forgets that a node was sent something, and has failed: it is asked again.
+// resetAnswer forgets a node's failure, so that takeUnsent returns the node again.
 func (t *tally) resetAnswer(pos int) {
 	t.sent &^= bit(pos)
 	t.failed &^= bit(pos)
 }
 
-// takeUnsent returns the nodes that were asked since the last call, without this one: the caller
-// sends to them.
+// takeUnsent returns the nodes, except position 0, that were marked as asked since the last
+// call. The caller sends the request to them.
 func (t *tally) takeUnsent() (to uint64) {
 	to = t.asked &^ t.sent &^ bit(0)
 	t.sent |= to
 	return to
 }
 
-// recordAnswer notes a node's answer and returns what the tally now says.
+// recordAnswer records a node's answer, and returns the outcome so far.
 func (t *tally) recordAnswer(pos int, ok bool) outcome {
 	b := bit(pos)
 	switch {
@@ -73,7 +72,7 @@ func (t *tally) recordAnswer(pos int, ok bool) outcome {
 	return t.outcome()
 }
 
-// acks returns how many voters have done what was asked.
+// acks returns how many voters have succeeded.
 func (t *tally) acks() int { return t.votes(t.succeeded) }
 
 // votes returns how many votes a set of nodes has.
@@ -97,9 +96,8 @@ func (t *tally) outcome() outcome {
 	return pending
 }
 
-// reportedVotes returns how many votes there were where the quorum was missed: those of voters that
-// answered well in time, or, where the quorum cannot be reached any more, of all that have
-// not failed.
+// reportedVotes returns the count for a route.NoQuorumError: the voters that have succeeded in
+// time or, if the quorum has become impossible, those that have not failed.
 func (t *tally) reportedVotes() int {
 	if t.outcome() == quorumMissed {
 		return t.votes(^t.failed)
@@ -107,11 +105,11 @@ func (t *tally) reportedVotes() int {
 	return t.acks()
 }
 
-// shortfall returns how many more voters have to be asked so that the quorum is
-// reached if all those asked answer well.
+// shortfall returns how many more voters have to be asked to meet the quorum if all that were
+// asked succeed.
 func (t *tally) shortfall() int {
 	return max(0, t.need-t.votes((t.asked|t.succeeded)&^t.failed))
 }
 
-// waiting returns the set of owners that were asked and have not answered.
+// waiting returns the nodes that were asked and have not answered.
 func (t *tally) waiting() uint64 { return t.asked &^ (t.succeeded | t.failed) }

@@ -15,26 +15,27 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Write carries the operations out on the local replica, in order, and sends the results to
-// the other owners, present and coming. It fills in each outcome: stored on W nodes, which
-// need not include this one, or why not. Fallbacks cover for owners that are down, late or
-// fail. Each keeps a hint for one owner, and its copy counts like an owner's. Answers that
-// come after Write has returned still count, and fallbacks still cover for owners that fail
-// then.
+// Write applies the operations to the local replica, in order, and replicates the results to
+// the other owners, present and pending. It fills in each outcome: stored on W nodes, which
+// need not include this one, or why not. For an owner that is down, late or fails, a fallback
+// stores a hint, which counts like the owner's copy. That goes on in the background after Write
+// has returned.
 //
-// A node that is no present owner carries a write out only as a stand-in: where it can
-// reach no owner, or where the node that passed the write on says that it can reach none.
+// A node that is no present owner runs a write only as a stand-in: if it can reach no owner, or
+// the write's origin can reach none.
 //
-// A write begins when all of these nodes have room for it (flow.go). From then on Write
-// returns within the request's time limit, or ctx's if that is earlier, plus an allowance
-// for large values. It waits longer, up to wire.MaxBusy, while the nodes that it needs
-// are busy with other work. It also waits while the local replica has taken an operation
-// but not decided it, because until then nobody can say what becomes of the operation.
+// A write first waits for admission at all of its owners (admission.go). From then on Write
+// returns within the request's time limit, or ctx's if that is earlier, plus the transfer time
+// of large values. It waits longer, up to wire.MaxBusy, for nodes that are busy but making
+// progress. It also waits for as long as an operation is queued at the local replica, because
+// until then the operation's outcome is open.
+//
+// Under req.Lock the operations are only prepared, and nothing is replicated.
 func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 	defer panics.Escalate()
 	d := q.writers.Get().(*writeDriver)
 	d.origin, d.lock = req.Origin, req.Lock
-	if d.lock == nil { // nobody waits for room while others wait for its turn
+	if d.lock == nil { // a lock holder skips admission control: other requests are waiting for its lock
 		d.admit(ctx, req.Limits, writes)
 	}
 	first := d.acquireLeadership(writes)
@@ -110,84 +111,84 @@ func (d *writeDriver) refuseAll(writes []Write, err error) {
 	d.Leave()
 }
 
-// writeDriver carries out one batch. Between run and Applied it belongs to
-// the replica's lanes.
+// writeDriver runs one batch of writes, or replicates one commit. Between run and applied it
+// belongs to the replica's lanes.
 type writeDriver struct {
 	route.Driver
 	q          *Quorums
-	origin     string // the node that has passed the writes on; "": this node's clients sent them
-	lock       *Lock  // of the transaction over several slots that the writes belong to; nil: they belong to none
+	origin     string // of forwarded writes; "": none
+	lock       *Lock  // of the cross-slot transaction that the writes belong to; nil: none
 	claims     claims
-	led        []uint16 // slots that this node leads alone until the writes are over
+	led        []uint16 // slots whose leadership is held until the writes are over
 	keys       keyset
 	places     []place    // of the writes that are not refused yet
 	ops        []place    // of the batch's operations
-	states     []keyState // by number in set
+	states     []keyState // by index in keys
 	groups     []writeGroup
-	nodes      []string // of the group that is being made: the others that can be called, present owners first
+	nodes      []string // scratch for groupFor: the other reachable nodes, present owners first
 	batch      replica.UpdateBatch
 	cells      []wire.KeyedCell
 	deltas     []delta
 	inTxn      bool          // the writes are a transaction's
-	firstHedge time.Duration // no owner is late before; 0: there is no fallback to cover for one
+	firstHedge time.Duration // the shortest hedge delay of any leg; 0: there are no fallbacks
 	began      time.Time     // when the batch was given to the local replica
 	appliedAt  time.Time     // when it was applied there
 	idle       chan struct{} // of a commit: closed once no message is under way any more
-	// Guarded by mu, as limits are from run on.
+	// Guarded by Mu, as Limits are from run on.
 	legs     []*writeLeg
 	stage    stage
 	refusal  error           // of the whole batch
-	diskFull string          // what a node said whose disk is full
-	shadowed []wire.Shadowed // the writes that other nodes show instead of those of the batch
+	diskFull string          // the error text of a node whose disk is full
+	shadowed []wire.Shadowed // as the acknowledgements have reported them
 	open     int             // groups without an outcome
-	overdue  bool            // the caller's time is over: it only waits until stage is no longer queued
+	overdue  bool            // the time is over, and the caller only waits for stage to leave queued
 }
 
-// stage is how far the local replica is with the batch.
+// stage is how far the local replica has got with the batch.
 type stage uint8
 
 const (
 	queued  stage = iota // nothing is known yet
-	applied              // applied here, and sent to the others
-	durable              // durable here, or known not to be
+	applied              // applied here, and sent to the other nodes
+	durable              // synced here, or known to have failed
 	refused              // nothing was stored
 )
 
-// place is where one operation belongs.
+// place links an operation to the caller's Write and to its key.
 type place struct {
-	write int   // the caller's number
-	key   int32 // its key within its group
+	write int   // the caller's index
+	key   int32 // index in writeDriver.keys and states
 }
 
-// keyState is one key of one group: however many operations a batch has on it,
-// one cell carries them to the other owners.
+// keyState is one key of one group. However many operations a batch has on the key, one cell
+// carries them to the other owners.
 type keyState struct {
 	cell *version.Cell
 	r    int // the R to read it at before the write; 0: it is not read
 	// fields are the fields that its operations need to know; nil: all.
 	fields   [][]byte
 	origin   command.OriginState
-	diverged bool  // only these were compared
-	err      error // why its checked operations cannot be carried out
+	diverged bool  // the replicas have diverged, and only fields were compared
+	err      error // why the key could not be read first
 }
 
-// writeGroup is the operations of a batch that have the same owners and W, and,
-// where some owner is missing, the same fallbacks.
+// writeGroup is those operations of a batch that are replicated together: they have the same
+// owners and W, and the same fallbacks if some owner is unreachable.
 type writeGroup struct {
-	copies      // from run on writeDriver.mu guards them
+	copies      // guarded by writeDriver.Mu from run on
 	set         int
-	owner       bool // this node is a present owner; else it stands in
-	allOwnersUp bool // all owners can be called: no fallback is needed yet, and their order does not matter
-	lostPending int  // coming owners that cannot be called
-	reached     int  // nodes that can be, up to the W of them that are needed
+	owner       bool // the writer is a present owner; else it is a stand-in
+	allOwnersUp bool // no fallback is needed yet, so keys with other fallbacks may join
+	lostPending int  // pending owners that cannot be reached
+	reached     int  // nodes that can be reached, counted at least up to W
 	keys        []int32
 
 	cells []wire.KeyedCell // of a commit; those of a Write are in its keys' states
 
-	// body is the frames to send, in the format of KindApply. Each ends at one of ends.
+	// body is the frames to send, each a wire.KindApply request. ends are their end offsets.
 	body        []byte
 	ends        []int
-	piggybacked []*unconfirmed // what these take along, and, if owes is set, themselves
+	piggybacked []*unconfirmed // those in the frames, and, if piggybacks is set, the group's own cells
 	piggybacks  bool
 }
 
@@ -199,7 +200,7 @@ func (q *Quorums) newWriter() any {
 	return d
 }
 
-// Reset lets go of everything that is not the driver's own.
+// Reset drops all references to the batch, and keeps the driver's memory.
 func (d *writeDriver) Reset() {
 	if d.idle != nil {
 		close(d.idle)
@@ -226,8 +227,7 @@ func (d *writeDriver) Reset() {
 	d.inTxn, d.firstHedge, d.stage, d.refusal, d.diskFull, d.open, d.overdue = false, 0, queued, nil, "", 0, false
 }
 
-// addWrite puts a write into the batch, unless it cannot be carried out here and
-// now.
+// addWrite adds the i-th write to the batch, or returns why it cannot run here and now.
 func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	if v.Ring == nil {
 		return route.ErrLoading
@@ -247,7 +247,7 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	n := d.groupFor(v, p, need, q.router.Self(), owner)
 	if g := &d.groups[n]; g.reached < need {
 		q.Counters.NoQuorum.Add(1)
-		if call, ok := u.Operation.(*command.Call); ok && call.Class == command.Reading { // in a transaction
+		if call, ok := u.Operation.(*command.Call); ok && call.Class == command.Reading { // a read in a transaction
 			return &route.NoQuorumError{Op: "turn", Need: need, Got: g.reached}
 		}
 		return &route.NoQuorumError{Op: "write", Need: need, Got: g.reached}
@@ -319,8 +319,8 @@ func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, writ
 			g.addMissingOwner(o)
 		}
 	}
-	// W may count an owner that lost its data and is coming again (ring.Preference.Width).
-	// Where W needs more than the present owners, a fallback covers for it.
+	// W may count an owner that has lost its data and is pending again (ring.Preference.Width).
+	// If W exceeds the present owners, a fallback covers for such an owner.
 	for i := 0; i < need-len(p.Owners) && i < len(p.Coming); i++ {
 		g.addMissingOwner(p.Coming[i])
 	}
@@ -329,8 +329,8 @@ func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, writ
 	return len(d.groups) - 1
 }
 
-// initTally makes a group's tally, in which this node and the first of the others vote, and
-// counts the nodes that can be reached.
+// initTally makes a group's tally, in which the writer and the first present of d.nodes vote,
+// and counts the reachable nodes.
 func (d *writeDriver) initTally(g *writeGroup, p *ring.Preference, need, present int) {
 	q, writer := d.q, g.legs[0].node
 	g.tally = newTally(need, bit(1+present)-1)
@@ -351,8 +351,9 @@ func (d *writeDriver) initTally(g *writeGroup, p *ring.Preference, need, present
 	}
 }
 
-// readFirstError returns why a write is not carried out after its key was read, or could not be; nil: it is. If another
-// node is to carry out some, it does so with all writes to the key, in their order.
+// readFirstError returns the error of reading a write's key first, if that keeps the write from
+// running. If the error sends a key's writes to another node, it holds for all of them, so that
+// they keep their order.
 func (d *writeDriver) readFirstError(w *Write, pl place) error {
 	if err := d.states[pl.key].err; err != nil && (w.ReadFirst || route.NotStarted(err)) {
 		return err
@@ -360,8 +361,8 @@ func (d *writeDriver) readFirstError(w *Write, pl place) error {
 	return nil
 }
 
-// fillBatch makes the batch of those writes that have no error yet, and reports whether there
-// are any.
+// fillBatch puts the writes that have no error into the replica's batch, and reports whether
+// there are any.
 func (d *writeDriver) fillBatch(writes []Write) bool {
 	for _, pl := range d.places {
 		w := &writes[pl.write]
@@ -379,7 +380,7 @@ func (d *writeDriver) fillBatch(writes []Write) bool {
 func (d *writeDriver) run(ctx context.Context) {
 	d.began = time.Now()
 	d.open = len(d.groups)
-	d.Hold() // until Durable
+	d.Hold() // released by durable
 	d.q.replica.Update(&d.batch)
 	d.awaitQuorums(ctx)
 }
@@ -416,7 +417,7 @@ func (d *writeDriver) awaitQuorums(ctx context.Context) {
 				d.degradeIfStuck(now, applied, d.appliedAt, route.ErrSlowDisk)
 			}
 			return
-		case len(hedges) > 0: // look again at once: the new legs have times of their own
+		case len(hedges) > 0: // go round again: the new legs have hedge times of their own
 		case late:
 			d.degradeIfStuck(now, queued, d.began, errOverdue)
 			d.Sleep(ctx, time.Time{}) // the replica still uses the operations
@@ -444,8 +445,8 @@ func (d *writeDriver) outcome(n int) error {
 	return &route.UncertainError{K: group.tally.acks(), W: group.tally.need, Dot: op.Dot, Silent: group.unacknowledged(d.q.router.Self()), Why: d.diskFull}
 }
 
-// mayStillSucceed reports whether the outcome may still come although the deadline is over. d.mu
-// is held.
+// mayStillSucceed reports whether all quorums may still be met although the deadline has
+// passed. d.Mu is held.
 func (d *writeDriver) mayStillSucceed(now time.Time) bool {
 	if d.stage == queued {
 		return d.q.replicaProgressing(now)
@@ -458,14 +459,14 @@ func (d *writeDriver) mayStillSucceed(now time.Time) bool {
 	return true
 }
 
-// replicaProgressing reports whether this node's replica is only busy, or lets work wait for a transaction's turn.
+// replicaProgressing reports whether the local replica is merely busy, or holds writes back for
+// a slot lock.
 func (q *Quorums) replicaProgressing(now time.Time) bool {
 	return q.router.Progressing("", now) || q.locks.AnyLocked()
 }
 
-// degradeIfStuck makes this node pass itself over for a while if the caller has waited in vain for
-// its own replica: the batch has been stuck at a stage for at least FairWait, and the
-// replica is not busy with other work.
+// degradeIfStuck degrades this node if the caller has waited in vain for the local replica: the
+// batch has been at a stage for at least route.FairWait, and the replica is making no progress.
 func (d *writeDriver) degradeIfStuck(now time.Time, at stage, since time.Time, why error) {
 	d.Mu.Lock()
 	own := d.stage == at && d.open > 0 && now.Sub(since) >= route.FairWait
@@ -475,8 +476,8 @@ func (d *writeDriver) degradeIfStuck(now time.Time, at stage, since time.Time, w
 	}
 }
 
-// failSlotsTogether fails all writes of a transaction on a slot if one of them cannot be carried out
-// because its key could not be read first.
+// failSlotsTogether fails all writes of a transaction on a slot if one of their keys could not
+// be read first.
 func (d *writeDriver) failSlotsTogether(writes []Write) {
 	if d.inTxn = writes[0].InTxn; !d.inTxn {
 		return

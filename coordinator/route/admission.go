@@ -11,54 +11,54 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file is how too much work slows clients down instead of failing. A busy node answers
-// late. More work would make it later still, and taking it for broken would not help it. So
-// each node may only have a limited amount of this node's work under way. Further requests
-// wait here, before their time begins, and nothing is read from their clients meanwhile.
+// This file is admission control: overload slows clients down (backpressure) instead of failing
+// their requests. A busy node answers late. More work would make it later still, and treating
+// it as broken would not help. So this node has only a window of work in flight at each node.
+// Further requests queue here, before their time limit begins, and nothing is read from their
+// clients meanwhile.
 
-// Bounds of a window, in units of cost.
+// Bounds of a window's size, in units of cost: about one for each operation.
 const (
-	minWindow = 64 // also the first one: nobody knows yet how fast the node is
+	minWindow = 64 // also the initial size: the node's speed is not known yet
 	maxWindow = 16 << 10
-	// windowStep is how much a window grows while one window of work is done.
+	// windowStep is how much a window grows while one window's worth of work completes.
 	windowStep = 128
 )
 
-// stuckAfter is how long a node with work may do nothing before requests stop waiting for
-// room there. Such a node is not busy, and requests that it does not answer are to fail in
-// the same way whether or not there was room.
+// stuckAfter is how long a node may make no progress on its work before requests stop queueing
+// for its window. Such a node is broken, not busy, and requests to it must fail in the same way
+// whether or not the window was full.
 const stuckAfter = 250 * time.Millisecond
 
-// Window is the work of one kind that this node has under way at another one, or in its own
-// replica. Its window adapts to how long work waits for its turn there, as TCP's window
-// adapts to what a network can take (RFC 5681).
+// Window is an admission window: it limits the work of one kind that this node has in flight at
+// another node, or in its own replica. Its size adapts to the queueing delay there, as TCP's
+// congestion window adapts to the network (RFC 5681).
 type Window struct {
-	targetDelay time.Duration // work that waits longer for its turn makes the window smaller
+	targetDelay time.Duration // a longer queueing delay shrinks the window
 
-	lastProgress atomic.Int64 // when some of it was last done, Unix ns
-	queueDelay   atomic.Int64 // the longest that work has waited for its turn lately, in ns
+	lastProgress atomic.Int64 // when the node last completed some work, Unix ns
+	queueDelay   atomic.Int64 // decaying maximum of the queueing delay, in ns
 
 	mu         sync.Mutex
-	inFlight   int       // cost of what is under way
-	size       int       // the most that may be
-	queue      []*Driver // who waits for room, in order
-	lastShrunk time.Time // when the window was last made smaller
-	began      time.Time // when work last began while nothing else was under way
+	inFlight   int       // cost of the admitted work
+	size       int       // the limit of inFlight
+	queue      []*Driver // requests that wait for admission, first in first out
+	lastShrunk time.Time // when size was last reduced
+	began      time.Time // when inFlight last rose from 0
 	baseRTT    baseRTT
 }
 
-// baseRTT is the least time that any work took lately. That much is lost on the way to a node,
-// however little the node has to do.
+// baseRTT is the shortest recent response time of a node. That much is spent on the network
+// even if the node is idle.
 type baseRTT struct {
-	least, before time.Duration // of this period, and of the one before
+	least, before time.Duration // the minimum of this period, and of the previous one
 	since         time.Time
 }
 
-// baseRTTPeriod is how long a period of way is.
+// baseRTTPeriod is how long one minimum is collected.
 const baseRTTPeriod = 10 * time.Second
 
-// queueDelay returns how much of the time that work took was spent in waiting for its turn, and
-// not on the way.
+// queueDelay records a response time, and returns the part of it that was spent queueing.
 func (w *baseRTT) queueDelay(took time.Duration, now time.Time) time.Duration {
 	if now.Sub(w.since) >= baseRTTPeriod {
 		if w.before = took; !w.since.IsZero() {
@@ -70,18 +70,18 @@ func (w *baseRTT) queueDelay(took time.Duration, now time.Time) time.Duration {
 	return took - min(w.least, w.before)
 }
 
-// fits reports whether there is room for work of a cost. Work that is larger than the whole
-// window is let in alone. f.mu is held.
+// fits reports whether the window has room for work of a cost. Work that is larger than the
+// whole window is admitted alone. f.mu is held.
 func (f *Window) fits(cost int) bool { return f.inFlight == 0 || f.inFlight+cost <= f.size }
 
-// hasQueue reports whether others wait for room.
+// hasQueue reports whether requests are waiting for admission at a node that is not stuck.
 func (f *Window) hasQueue() bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	return len(f.queue) > 0 && !f.stuck(time.Now())
 }
 
-// begin notes work that is under way now. f.mu is held.
+// begin counts work as in flight. f.mu is held.
 func (f *Window) begin(cost int) {
 	if f.inFlight == 0 {
 		f.began = time.Now()
@@ -89,14 +89,14 @@ func (f *Window) begin(cost int) {
 	f.inFlight += cost
 }
 
-// TryAdmit begins work of a cost if the window has room for it now.
+// TryAdmit admits work of a cost if the window has room for it now.
 func (f *Window) TryAdmit(cost int) bool { return f.admitOrQueue(nil, cost) }
 
 // QueueDelay returns the longest that work has been queued at the node lately.
 func (f *Window) QueueDelay() time.Duration { return time.Duration(f.queueDelay.Load()) }
 
-// admitOrQueue begins work of a cost if there is room for it now. If not, d, unless it is
-// nil, stands in the queue from then on.
+// admitOrQueue admits work of a cost if the window has room for it now. Otherwise it queues d,
+// unless d is nil.
 func (f *Window) admitOrQueue(d *Driver, cost int) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -111,8 +111,10 @@ func (f *Window) admitOrQueue(d *Driver, cost int) bool {
 	return false
 }
 
-// Admit begins work of a cost once there is room for it, or once waiting is of no use: the
-// caller has to check which. d must not be in use yet, because enter sleeps on it.
+// Admit waits until the window has room for work of a cost, or until waiting is useless: the
+// node is stuck, ctx has ended, or given says that it is too late. The work counts as in flight
+// either way, and the caller checks its own limits. Admit sleeps on d, which must not be in use
+// yet.
 func (f *Window) Admit(ctx context.Context, d *Driver, cost int, given Limits) {
 	for in := f.admitOrQueue(d, cost); !in; {
 		late := d.Sleep(ctx, time.Now().Add(stuckAfter))
@@ -127,8 +129,8 @@ func (f *Window) Admit(ctx context.Context, d *Driver, cost int, given Limits) {
 	}
 }
 
-// Release ends work of a cost, and lets others in. took is how long the work took, without
-// the time that the disk took to sync; 0: the work was not done.
+// Release takes work of a cost out of the window, adapts the window's size, and admits queued
+// requests. took is the response time without the disk's sync time; 0: the work was not done.
 func (f *Window) Release(cost int, took time.Duration) {
 	now := time.Now()
 	f.mu.Lock()
@@ -141,7 +143,7 @@ func (f *Window) Release(cost int, took time.Duration) {
 	}
 	switch {
 	case queued > f.targetDelay:
-		if now.Sub(f.lastShrunk) > queued { // only once for work that was under way together
+		if now.Sub(f.lastShrunk) > queued { // at most once for work that was in flight together
 			f.size, f.lastShrunk = max(minWindow, f.shrunkSize(queued)), now
 		}
 	case len(f.queue) > 0:
@@ -157,55 +159,53 @@ func (f *Window) Release(cost int, took time.Duration) {
 	f.queue = slices.Delete(f.queue, 0, n)
 }
 
-// shrunkSize returns a smaller window, in proportion to how much longer work has waited than it
-// should. By Little's law, half as much work waits half as long. f.mu is held.
+// shrunkSize returns a smaller size, in proportion to how far the queueing delay is above its
+// target. By Little's law, half as much work queues half as long. f.mu is held.
 func (f *Window) shrunkSize(queued time.Duration) int {
 	return min(f.size*3/4, int(int64(f.size)*int64(2*f.targetDelay)/int64(queued)))
 }
 
-// Complete notes that the node has done work that began at some time, and ends that work.
+// Complete is NoteProgress and Release for work that began at the given time.
 func (f *Window) Complete(cost int, began time.Time) {
 	now := time.Now()
 	f.NoteProgress(now)
 	f.Release(cost, now.Sub(began))
 }
 
-// NoteProgress notes that the node has done some of its work.
+// NoteProgress records that the node has completed some work.
 func (f *Window) NoteProgress(now time.Time) { f.lastProgress.Store(now.UnixNano()) }
 
-// stuck reports whether the node has had work for stuckAfter, and done none of it. f.mu is
+// stuck reports whether the node has had work for stuckAfter, and completed none of it. f.mu is
 // held.
 func (f *Window) stuck(now time.Time) bool {
 	return now.Sub(f.began) >= stuckAfter && !f.progressedWithin(now, stuckAfter)
 }
 
-// progressedWithin reports whether the node gets on with the work that it has: it has done
-// some of it within idle.
+// progressedWithin reports whether the node has completed some work within the last idle.
 func (f *Window) progressedWithin(now time.Time, idle time.Duration) bool {
 	return now.UnixNano()-f.lastProgress.Load() < int64(idle)
 }
 
-// queueDelayFade is how many pieces of work have to be done until waits has lost about two
-// thirds.
+// queueDelayFade is after how many answers Window.queueDelay has decayed by about two thirds.
 const queueDelayFade = 64
 
-// progressing reports whether a node that has yet to store something is only busy. Where work
-// waits long for its turn, as on a machine with much else to do, the node may also take
-// longer until it has done some.
+// progressing reports whether a node that has yet to acknowledge a write is merely busy. The
+// longer its queueing delay, as on a loaded machine, the longer it may go without completing
+// anything.
 func (f *Window) progressing(now time.Time) bool {
 	return f.progressedWithin(now, wire.BusyDisk+2*time.Duration(f.queueDelay.Load()))
 }
 
-// windows are all flows, by node and kind of request. "" is this node: there
-// wire.KindApply is the writes to its own replica, and wire.KindRead all reads that
-// it does for clients.
+// windows holds all admission windows, by node and kind of request. For this node, "",
+// wire.KindApply stands for writes to the local replica, and wire.KindRead for all quorum
+// reads.
 //
-// Requests that other nodes have passed on have already waited there, and their time has
-// begun. So they have a queue of their own, apart from this node's clients, who may wait
-// for longer.
+// Forwarded requests were admitted at their origin, and their time limit is running. So they
+// have windows of their own, and do not queue behind this node's clients, which can wait
+// longer.
 type windows struct {
 	timeout time.Duration
-	mu      sync.Mutex // held to add a flow
+	mu      sync.Mutex // held to add a window
 	all     atomic.Pointer[map[windowKey]*Window]
 }
 
@@ -220,7 +220,7 @@ func (s *windows) init(timeout time.Duration) {
 	s.all.Store(&map[windowKey]*Window{})
 }
 
-// forClients returns the flow of this node's own clients.
+// forClients returns a window for the requests of this node's own clients.
 func (s *windows) forClients(node string, kind uint8) *Window {
 	return s.get(windowKey{node: node, kind: kind})
 }
@@ -234,10 +234,10 @@ func (s *windows) get(key windowKey) *Window {
 	all := maps.Clone(*s.all.Load())
 	if all[key] == nil {
 		if len(all) >= maxEstimates {
-			clear(all) // what is under way ends in the old flows, which nobody uses any more
+			clear(all) // work in flight is released to the old windows, which are then garbage
 		}
 		f := &Window{size: minWindow, targetDelay: s.timeout / 5}
-		if key.kind == wire.KindExec { // which waits for others' disks too
+		if key.kind == wire.KindExec { // a forwarded write also waits for its replicas' disks
 			f.targetDelay = s.timeout / 2
 		}
 		all[key] = f

@@ -9,27 +9,27 @@ import (
 	"github.com/dynaring/dynaring/replica/peer"
 )
 
-// Driver is what the drivers of a batch have in common: a caller that waits
-// on one channel and one timer, and answers that may come after it has left.
-// Whoever may still touch the driver holds it; the last to let go recycles it. In its pool it is
-// held for the next caller.
+// Driver is the part that the state machines of a batch of reads, writes or forwarded commands
+// have in common. The caller sleeps on one channel and one timer, while answers arrive on other
+// goroutines, possibly after the caller has left. So a Driver is reference-counted, and the
+// last Release returns it to its pool. In the pool it has one reference, for the next caller.
 type Driver struct {
 	refs  atomic.Int32
-	wake  chan struct{} // of one; a token means: look again
+	wake  chan struct{} // capacity 1; a token wakes the caller
 	timer *time.Timer
-	outer interface{ Reset() } // the driver that this one is a part of
-	pool  *sync.Pool           // where it goes
-	wants int                  // cost of the work that the caller waits for room for; its flow's mutex guards it
+	outer interface{ Reset() } // the struct that embeds this Driver
+	pool  *sync.Pool           // of outer
+	wants int                  // cost of the work that is queued at a Window, whose mutex guards it
 	Limits
 
-	Mu    sync.Mutex // guards what the goroutines that bring answers use too
+	Mu    sync.Mutex // guards all that the caller shares with the goroutines that deliver answers
 	Gone  bool       // the caller has left
-	inbox []int      // legs that have been answered, and that the caller has not looked at yet
+	inbox []int      // indexes of the calls whose answers the caller has not taken yet
 }
 
-// Call is a request on its way to a node, and the answer.
+// Call is one request to a node, and its answer.
 type Call struct {
-	Index int // in its driver's legs
+	Index int // among its driver's calls
 	Node  string
 	Sent  time.Time
 	Done  func(peer.Reply)
@@ -50,7 +50,7 @@ func (d *Driver) Init(whole interface{ Reset() }, pool *sync.Pool) {
 // Hold adds a reference, for a call or a callback that will use the driver.
 func (d *Driver) Hold() { d.refs.Add(1) }
 
-// Leave ends the caller's use of the driver.
+// Leave releases the caller's reference. Later answers are dropped.
 func (d *Driver) Leave() {
 	d.Mu.Lock()
 	d.Gone = true
@@ -58,7 +58,8 @@ func (d *Driver) Leave() {
 	d.Release()
 }
 
-// Deliver puts an answer into the inbox, on the goroutine that brings it.
+// Deliver copies an answer into l, wakes the caller, and releases the call's reference. It runs
+// on a connection's reader.
 func (d *Driver) Deliver(l *Call, r peer.Reply) {
 	d.Mu.Lock()
 	if !d.Gone {
@@ -70,7 +71,7 @@ func (d *Driver) Deliver(l *Call, r peer.Reply) {
 	d.Release()
 }
 
-// NextAnswer takes the leg that was answered first out of the inbox, if there is one.
+// NextAnswer returns the index of the oldest call whose answer has not been taken yet.
 func (d *Driver) NextAnswer() (leg int, ok bool) {
 	d.Mu.Lock()
 	defer d.Mu.Unlock()
@@ -87,7 +88,7 @@ func (d *Driver) Release() {
 	if d.refs.Add(-1) > 0 {
 		return
 	}
-	select { // a token from after the caller left
+	select { // drop a token that came after the caller left
 	case <-d.wake:
 	default:
 	}
@@ -97,7 +98,7 @@ func (d *Driver) Release() {
 	d.pool.Put(d.outer)
 }
 
-// Wake wakes the caller, or keeps it from sleeping. It never blocks.
+// Wake wakes the caller, or makes its next Sleep return at once. It never blocks.
 func (d *Driver) Wake() {
 	select {
 	case d.wake <- struct{}{}:
@@ -105,12 +106,12 @@ func (d *Driver) Wake() {
 	}
 }
 
-// maxTimerLag is how late a timer may fire. If it fires later, this process was held up, and
-// answers that other nodes have sent may still have to be read.
+// maxTimerLag is how late a timer may fire. If it fires later, this process was paused, and
+// answers that have arrived meanwhile may still be unread.
 const maxTimerLag = 20 * time.Millisecond
 
-// Sleep waits for a nudge, until at most the given time. The zero time means
-// for as long as it takes. It reports whether this process was held up meanwhile.
+// Sleep waits for Wake, the end of ctx, or the given time. With the zero time it waits only for
+// Wake. It reports whether this process was paused meanwhile.
 func (d *Driver) Sleep(ctx context.Context, until time.Time) (late bool) {
 	select {
 	case <-d.wake:
@@ -133,7 +134,7 @@ func (d *Driver) Sleep(ctx context.Context, until time.Time) (late bool) {
 	return late
 }
 
-// KeepSmall empties a buffer for reuse, or lets go of a large one.
+// KeepSmall empties a buffer for reuse, or drops it if it is large.
 func KeepSmall(b []byte) []byte {
 	if cap(b) > SoftFrameBytes {
 		return nil
@@ -141,7 +142,8 @@ func KeepSmall(b []byte) []byte {
 	return b[:0]
 }
 
-// Grow lengthens s by one, keeping what the new element held before.
+// Grow lengthens s by one element. Within s's capacity the element keeps its old contents, so
+// that a pooled driver reuses its memory.
 func Grow[T any](s []T) []T {
 	if len(s) < cap(s) {
 		return s[:len(s)+1]

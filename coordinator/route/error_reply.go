@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Fault returns the reply to an error; it is the only such table. name prints an actor.
-// known is false for an error that only the log may tell.
+// Fault maps an error to the text of its RESP error reply; there is no other such table. name
+// prints an actor. known is false for an unexpected error, which the caller has to log.
 func Fault(err error, name func(version.Actor) string) (text string, known bool) {
 	var f command.Fault
 	var uncertain *UncertainError
@@ -57,10 +57,10 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 	return "ERR this node could not carry out the command: see its log", false
 }
 
-// PanicReply answers a command that has panicked before anything of it was stored.
+// PanicReply returns the error reply of a command that has panicked before anything was stored.
 func PanicReply(err error) string { return "ERR " + err.Error() + ": nothing was stored" }
 
-// uncertainText names the dot as people know it: by its node.
+// uncertainText prints the write's dot with its node's name instead of the actor's id.
 func uncertainText(e *UncertainError, name func(version.Actor) string) string {
 	text := "UNCERTAIN " + e.Error()
 	if !e.Dot.IsZero() && !e.Lost {

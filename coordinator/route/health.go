@@ -13,26 +13,26 @@ import (
 )
 
 const (
-	// probeEvery is how often a node that is passed over is asked whether its disk answers
-	// again, and how long it has to reply.
+	// probeEvery is the interval between the probes of a degraded node's disk, and the time
+	// limit of a probe.
 	probeEvery = 250 * time.Millisecond
-	// FairWait is the least time that a call must have had before its timeout says anything
-	// about the node.
+	// FairWait is the least time that a call must have had before its timeout counts against
+	// the node.
 	FairWait = MaxHedgeDelay
 )
 
-// degradedSet knows the nodes that can be called but cannot store, because their disk is full,
-// fails or hangs. They are passed over until they answer a probe: they are neither chosen
-// to run commands nor counted on for a copy. Nodes that cannot be called are not kept here:
-// Peers.Up tells of those.
+// degradedSet is a circuit breaker for nodes that can be reached but cannot store, because
+// their disk is full, fails or hangs. Until such a node answers a probe, it is neither chosen
+// to run commands nor counted on for a copy. Unreachable nodes are not in the set: Peers.Up
+// reports those.
 //
-// This node, "", is among them for probeEvery after its replica refused a
-// batch: then it tries again.
+// This node, "", is in the set for probeEvery after its replica has refused a batch, and then
+// simply tries again.
 type degradedSet struct {
-	added chan struct{} // of one; a token means: somebody is newly passed over
+	added chan struct{} // capacity 1; a token says that a node was added
 
 	mu    sync.Mutex                           // held to replace nodes
-	nodes atomic.Pointer[map[string]time.Time] // passed over → when to probe
+	nodes atomic.Pointer[map[string]time.Time] // copy on write: when to probe each node
 }
 
 func (h *degradedSet) init() {
@@ -40,7 +40,7 @@ func (h *degradedSet) init() {
 	h.nodes.Store(&map[string]time.Time{})
 }
 
-// contains reports whether the node is passed over. It never blocks.
+// contains reports whether the node is degraded. It never blocks.
 func (h *degradedSet) contains(node string) bool {
 	nodes := *h.nodes.Load()
 	if len(nodes) == 0 {
@@ -50,7 +50,7 @@ func (h *degradedSet) contains(node string) bool {
 	return ok && (node != "" || time.Now().Before(until))
 }
 
-// count returns how many other nodes are passed over.
+// count returns how many other nodes are degraded.
 func (h *degradedSet) count() (n int) {
 	for node := range *h.nodes.Load() {
 		if node != "" {
@@ -60,7 +60,7 @@ func (h *degradedSet) count() (n int) {
 	return n
 }
 
-// update replaces the nodes by what edit makes of a copy of them.
+// update replaces the set by an edited copy.
 func (h *degradedSet) update(edit func(map[string]time.Time)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -69,8 +69,7 @@ func (h *degradedSet) update(edit func(map[string]time.Time)) {
 	h.nodes.Store(&nodes)
 }
 
-// add notes that a node could not store something, and reports whether that
-// is news.
+// add marks a node as degraded, and reports whether it was not before.
 func (h *degradedSet) add(node string, now time.Time) (isNew bool) {
 	if _, known := (*h.nodes.Load())[node]; known && node != "" {
 		return false
@@ -86,13 +85,13 @@ func (h *degradedSet) add(node string, now time.Time) (isNew bool) {
 	return isNew
 }
 
-// remove notes that a node can store again.
+// remove marks a node as able to store again.
 func (h *degradedSet) remove(node string) {
 	h.update(func(nodes map[string]time.Time) { delete(nodes, node) })
 }
 
-// dueProbes returns the nodes that are to be probed now, and when to look again: the
-// zero time where nobody is passed over.
+// dueProbes returns the nodes to probe now, and when the next probe is due: the zero time if no
+// node is degraded.
 func (h *degradedSet) dueProbes(now time.Time) (probe []string, next time.Time) {
 	h.update(func(nodes map[string]time.Time) {
 		for node, at := range nodes {
@@ -114,7 +113,7 @@ func (h *degradedSet) dueProbes(now time.Time) (probe []string, next time.Time) 
 	return probe, next
 }
 
-// PeerName returns the name by which this node asks a node: "" is this node.
+// PeerName returns "" for this node's own name, and any other name as it is.
 func (rt *Router) PeerName(node string) string {
 	if node == rt.opts.Self {
 		return ""
@@ -122,7 +121,7 @@ func (rt *Router) PeerName(node string) string {
 	return node
 }
 
-// What the pure decisions ask (outlook, in cover.go).
+// Congested reports whether this node's writes are queueing for admission at a node.
 func (rt *Router) Congested(node string) bool { return rt.WriteWindow(node).hasQueue() }
 
 // Progressing reports whether a node that has yet to acknowledge a write is merely busy: it has
@@ -137,14 +136,14 @@ func (rt *Router) HedgeDelay(node string, kind uint8) time.Duration {
 	return e.hedgeDelay()
 }
 
-// WriteWindow returns the flow of what clients of this node store at a node.
+// WriteWindow returns the admission window for the writes of this node's clients to a node.
 func (rt *Router) WriteWindow(node string) *Window {
 	return rt.windows.forClients(rt.PeerName(node), wire.KindApply)
 }
 
-// Observe notes how long a peer took to answer a request, and what a failure says about its
-// disk. A request that was never sent says nothing, nor does a timeout while this process was paused.
-// A silent peer is down anyway.
+// Observe records how long a peer took to answer a request, and degrades the peer if the error
+// shows that it cannot store. It ignores a request that was never sent, and a timeout while
+// this process was paused. A peer that is down is not degraded.
 func (rt *Router) Observe(node string, kind uint8, sent time.Time, err error) {
 	if err != nil && (peer.NotSent(err) || errors.Is(err, peer.ErrTimeout) && rt.pausedSince(sent)) {
 		return
@@ -160,8 +159,7 @@ func (rt *Router) pausedSince(t time.Time) bool {
 	return rt.opts.PausedSince != nil && rt.opts.PausedSince(t)
 }
 
-// cannotStore reports whether the failure of a request that stores something
-// says that its node cannot.
+// cannotStore reports whether the failure of a write shows that its node cannot store.
 func cannotStore(err error, took time.Duration) bool {
 	code := CodeOf(err)
 	return code == wire.CodeRefused || code == wire.CodeFailed || errors.Is(err, peer.ErrTimeout) && took >= FairWait
@@ -175,8 +173,7 @@ func (rt *Router) Degrade(node string, why error) {
 	}
 }
 
-// Run asks the nodes that are passed over whether their disks answer again,
-// until ctx ends.
+// Run probes the disks of degraded nodes until ctx ends.
 func (rt *Router) Run(ctx context.Context) {
 	timer := time.NewTimer(time.Hour)
 	defer timer.Stop()
@@ -199,7 +196,7 @@ func (rt *Router) Run(ctx context.Context) {
 func (rt *Router) probeDue(now time.Time) (next time.Time) {
 	nodes, next := rt.degraded.dueProbes(now)
 	for _, node := range nodes {
-		if !rt.peers.Up(node) { // probed when it is back; forgotten if it is no member
+		if !rt.peers.Up(node) { // it is probed once it is back, or forgotten if it has left the cluster
 			if _, member := rt.Ring().Member(node); !member {
 				rt.degraded.remove(node)
 			}

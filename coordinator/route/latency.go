@@ -5,23 +5,24 @@ import (
 	"time"
 )
 
-// When a peer is late. The bounds keep one noisy measurement from hedging
-// everything, and a slow peer from never being hedged.
+// Bounds of the hedge delay, after which a peer counts as late and another node is asked too.
+// They keep one noisy measurement from hedging everything, and a slow peer from never being
+// hedged.
 const (
 	minHedgeDelay     = 2 * time.Millisecond
 	MaxHedgeDelay     = 100 * time.Millisecond
 	defaultHedgeDelay = 20 * time.Millisecond // of a peer that has not answered yet
-	// maxEstimates bounds the peers remembered: beyond, all are forgotten.
+	// maxEstimates bounds the peers that are remembered. Beyond it all are forgotten.
 	maxEstimates = 4096
 )
 
-// estimate follows one peer's answers as TCP follows its round trips (RFC
-// 6298): a mean and a mean deviation, both exponentially weighted.
+// estimate tracks one peer's response times as TCP tracks round trips (RFC 6298): a mean and a
+// mean deviation, both exponentially weighted.
 type estimate struct {
 	mean, dev time.Duration
 }
 
-// observe takes in one answer's time.
+// observe adds one response time.
 func (e *estimate) observe(d time.Duration) {
 	if e.mean == 0 {
 		e.mean, e.dev = max(d, 1), d/2
@@ -35,8 +36,8 @@ func (e *estimate) observe(d time.Duration) {
 	e.mean = max(1, e.mean+(d-e.mean)/8)
 }
 
-// hedgeDelay returns how long an answer may take: about 19 of 20 take less. For exponential
-// answer times the mean deviation is 2/e of the mean, so that mean and three deviations are
+// hedgeDelay returns about the 95th percentile of the response time. For exponentially
+// distributed times the mean deviation is 2/e of the mean, so the mean plus three deviations is
 // the 96th percentile.
 func (e *estimate) hedgeDelay() time.Duration {
 	if e == nil || e.mean == 0 {
@@ -45,16 +46,17 @@ func (e *estimate) hedgeDelay() time.Duration {
 	return min(max(e.mean+3*e.dev, minHedgeDelay), MaxHedgeDelay)
 }
 
-// latencies holds the estimates of all peers, "" being this node's own disk.
+// latencies holds the estimates of all peers; "" is this node's own disk.
 type latencies struct {
 	mu    sync.Mutex
 	peers map[string]*[requestKinds]estimate // by kind of request
 }
 
-// requestKinds is more than the kinds of requests that there are.
+// requestKinds is how many estimates a peer has. It exceeds every kind of request that is
+// observed.
 const requestKinds = 16
 
-// find returns an estimate, nil if there is none of the node. l.mu is held.
+// find returns an estimate, or nil if the node has none. l.mu is held.
 func (l *latencies) find(node string, kind uint8) *estimate {
 	if of := l.peers[node]; of != nil {
 		return &of[kind%requestKinds]
@@ -62,9 +64,8 @@ func (l *latencies) find(node string, kind uint8) *estimate {
 	return nil
 }
 
-// observe notes that node took d to answer a request of kind, or to fail it.
-// Requests that wait for the disk and those that do not are of different
-// kinds, which is why a peer's average over all of them is no use here.
+// observe records that node took d to answer or fail a request. Each kind of request has its
+// own estimate, because some kinds wait for the disk and others do not.
 func (l *latencies) observe(node string, kind uint8, d time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -89,7 +90,7 @@ func (l *latencies) get(node string, kind uint8) (e estimate) {
 	return e
 }
 
-// appendHedgeDelays appends to dst after how long each of nodes is late.
+// appendHedgeDelays appends to dst the hedge delay of each of nodes.
 func (l *latencies) appendHedgeDelays(dst []time.Duration, kind uint8, nodes ...string) []time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -6,27 +6,27 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file decides which node leads a slot, which is to run its read-modify-writes.
+// This file chooses a slot's leader: the node that runs its read-modify-writes.
 
-// Standing is how much a node counts on another, or on itself, to run a command. A higher
-// Standing is better.
+// Health is how far this node relies on a node, or on itself, to run a command. Higher is
+// better.
 type Health uint8
 
-// The standings.
+// The levels of Health.
 const (
 	Unreachable Health = iota
-	Degraded           // passed over: it can be called, but could not store lately
-	Suspected          // it can be called, but the gossip believes it to be dead
+	Degraded           // it can be reached, but has lately failed to store
+	Suspected          // it can be reached, but gossip believes it to be dead
 	Healthy
 )
 
-// Standing returns how much this node counts on a node now.
+// Health returns a node's health as this node sees it now.
 func (rt *Router) Health(node string) Health {
 	v := rt.View()
 	return rt.HealthIn(&v, node, nil)
 }
 
-// HealthIn is Standing, where nodes in tried are as good as unreachable.
+// HealthIn is Health in a given view, with the nodes in tried counted as Unreachable.
 func (rt *Router) HealthIn(v *View, node string, tried []string) Health {
 	at := rt.PeerName(node)
 	switch {
@@ -40,13 +40,13 @@ func (rt *Router) HealthIn(v *View, node string, tried []string) Health {
 	return Healthy
 }
 
-// Lead returns the node that runs the read-modify-writes of a preference's slots. That is the
-// first node in this list:
+// Leader returns the node that runs the read-modify-writes of a preference list's slots. That
+// is the first node in this list:
 //
-//  1. owners that are Fit
+//  1. owners that are Healthy
 //  2. owners that are Suspected
-//  3. members of p.StandIns that are Fit or Suspected: they stand in for the owners
-//  4. owners that are PassedOver
+//  3. members of p.StandIns that are Healthy or Suspected: they stand in for the owners
+//  4. owners that are Degraded
 //
 // ok is false if the list is empty.
 func Leader(p *ring.Preference, health func(node string) Health) (node string, ok bool) {
@@ -54,8 +54,8 @@ func Leader(p *ring.Preference, health func(node string) Health) (node string, o
 	return node, ok
 }
 
-// pickLeader is Lead with the owners in the order in which they are preferred, and
-// says whether the node stands in.
+// pickLeader is Leader with the owners in a given order. It also says whether the node is a
+// stand-in.
 func pickLeader(p *ring.Preference, owners []string, health func(node string) Health) (node string, standIn, ok bool) {
 	for _, o := range owners {
 		switch s := health(o); {
@@ -73,7 +73,7 @@ func pickLeader(p *ring.Preference, owners []string, health func(node string) He
 			return n, true, true
 		}
 	}
-	for _, o := range p.Owners { // better one that is passed over than nobody
+	for _, o := range p.Owners { // a degraded owner is better than none
 		if health(o) == Degraded {
 			return o, false, true
 		}
@@ -81,7 +81,7 @@ func pickLeader(p *ring.Preference, owners []string, health func(node string) He
 	return "", false, false
 }
 
-// ownerReachable reports whether a present owner can be counted on.
+// ownerReachable reports whether some present owner is neither unreachable nor degraded.
 func (rt *Router) ownerReachable(v *View, p *ring.Preference) bool {
 	return slices.ContainsFunc(p.Owners, func(o string) bool { return rt.HealthIn(v, o, nil) > Degraded })
 }

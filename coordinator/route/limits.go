@@ -8,14 +8,15 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file is about how long requests are waited for. Where the time of one is over: whether
-// it is worth waiting for longer, and whose fault it is.
+// This file has the time limits of requests, and the waits for nodes that are briefly
+// unreachable.
 
-// Limits say how long a request is waited for.
+// Limits are a request's time limits. It fails at Deadline, unless the nodes that it needs are
+// busy but making progress: then it fails at Last.
 type Limits struct {
 	StartBy  time.Time // a forwarded request must not begin later; zero: a local client sent it
 	Deadline time.Time
-	Last     time.Time // the deadline while the nodes that it needs are busy; not before deadline
+	Last     time.Time // not before Deadline
 }
 
 // Forwarded reports whether the request was admitted elsewhere, so that its time is running.
@@ -24,13 +25,13 @@ func (l Limits) Forwarded() bool { return !l.StartBy.IsZero() }
 // TooLate reports whether a forwarded request has been queued for so long that it must not begin.
 func (l Limits) TooLate(now time.Time) bool { return l.Forwarded() && !now.Before(l.StartBy) }
 
-// AtLeast returns the deadline of a request that was held up: it still gets so much time
-// from now on, but not beyond last.
+// AtLeast returns the deadline of a request that was held up: at least left from now, but not
+// beyond Last.
 func (l Limits) AtLeast(left time.Duration, now time.Time) time.Time {
 	return Later(l.Deadline, Earlier(l.Last, now.Add(left)))
 }
 
-// Extend gives a request more time.
+// Extend moves the deadline, and Last if the deadline would pass it.
 func (l *Limits) Extend(by time.Duration) {
 	l.Deadline = l.Deadline.Add(by)
 	l.Last = Later(l.Last, l.Deadline)
@@ -45,9 +46,9 @@ func (rt *Router) Deadline(ctx context.Context, now time.Time) time.Time {
 	return end
 }
 
-// Bounds returns the limits of a request that starts now. One that was passed on, and has
-// waited here for its turn, gets new time from now on: the node that waits for it was told
-// that this one is busy.
+// Bounds returns the limits of a request that starts now. given are those from its origin, if
+// it was forwarded. A forwarded request that has spent most of its time queueing here gets a
+// new timeout: its origin was told that this node is busy, and is still waiting.
 func (rt *Router) Bounds(ctx context.Context, given Limits, now time.Time) Limits {
 	l := Limits{Last: now.Add(wire.MaxBusy)}
 	if !given.Forwarded() {
@@ -62,10 +63,10 @@ func (rt *Router) Bounds(ctx context.Context, given Limits, now time.Time) Limit
 	return l
 }
 
-// How much longer a large request may take: no disk or network that a node lives on is
-// slower than slowestBytes. A request below smallRequest gets no extra time.
+// A large request gets extra time, on the assumption that no disk or network is slower than
+// slowestBytes. A request below smallRequest gets none.
 const (
-	slowestBytes = 16 << 20 // a second
+	slowestBytes = 16 << 20 // per second
 	smallRequest = 1 << 20  // bytes
 )
 
@@ -94,17 +95,18 @@ func Later(a, b time.Time) time.Time {
 }
 
 const (
-	// ReconnectGrace is how long a request waits for nodes that have just fallen silent, where
-	// too few others are left: on a busy machine their messages may only be late.
+	// ReconnectGrace is how long a request that lacks a quorum waits for nodes that have just
+	// fallen silent: on a busy machine their messages may only be late.
 	ReconnectGrace = 300 * time.Millisecond
 	// PollInterval is how often a wait checks a condition that has no signal, such as Peers.Up.
 	PollInterval = 20 * time.Millisecond
-	// LongOutage is how long there may be too few nodes until requests stop waiting for them.
+	// LongOutage is how long too few nodes may be reachable before requests stop waiting for
+	// them.
 	LongOutage = time.Second
 )
 
-// AwaitReachable waits until so many of a slot's owners, and of the nodes that stand in for them, can
-// be reached. It does not wait if requests have met too few of them for long.
+// AwaitReachable waits, for at most ReconnectGrace, until need of a slot's owners and standIns
+// can be reached. It does not wait once the shortage has lasted for LongOutage.
 func (rt *Router) AwaitReachable(ctx context.Context, p *ring.Preference, standIns func(*ring.Preference) []string, need int) {
 	for began := time.Now(); ; {
 		if rt.CountReachable(need, p.Owners) >= need || rt.CountReachable(need, p.Owners, standIns(p)) >= need {
@@ -125,7 +127,7 @@ func (rt *Router) AwaitReachable(ctx context.Context, p *ring.Preference, standI
 	}
 }
 
-// CountReachable counts the nodes that can answer, this one included, up to most.
+// CountReachable counts the reachable nodes in lists, including this node, up to most.
 func (rt *Router) CountReachable(most int, lists ...[]string) (n int) {
 	for _, nodes := range lists {
 		for _, node := range nodes {
@@ -140,5 +142,5 @@ func (rt *Router) CountReachable(most int, lists ...[]string) (n int) {
 	return n
 }
 
-// MaxTimeLeft bounds the time that another node may give this one for its request.
+// MaxTimeLeft bounds the time limit that another node may give a request.
 const MaxTimeLeft = time.Hour

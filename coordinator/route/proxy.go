@@ -11,26 +11,26 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file lets an owner that runs a command for another node, its sender, reach further owners
-// through that sender.
+// This file lets an owner that runs a forwarded command use the command's origin as a proxy to
+// the other owners.
 //
-// A client's commands all go to one node, but that node may have a SET run by one owner and the DEL
-// after it by another. If the network is cut between these two owners, each of them would make up its
-// quorum with fallbacks on its own side, and the DEL would not see the SET. The client's node reaches
-// both sides. So each owner sends through it what it cannot send directly. Then both quorums consist
-// of owners, and two such quorums always have an owner in common. No node has to remember anything.
+// A client's commands all go to one node, but that node may forward a SET to one owner and the
+// following DEL to another. If a network partition separates these two owners, each would
+// complete its quorum with fallbacks on its own side, and the DEL would not see the SET. The
+// origin reaches both sides, so each owner sends through it what it cannot send directly. Then
+// both quorums consist of owners, and so overlap. No node has to keep any state for this.
 //
-// A request goes through the sender
-//   - if the connection to its owner is down, although the gossip believes that owner to be alive;
-//   - once more, if the owner is late, or the connection breaks.
+// A request is proxied
+//   - if the connection to its owner is down, although gossip believes that owner to be alive;
+//   - as a second attempt, if the owner is late or the connection breaks.
 //
-// Fallbacks take the place of an owner only if that does not help either.
+// Fallbacks replace an owner only if that fails too.
 
-// maxProxied is how many requests of other nodes this node passes on at the same time. It refuses
-// further ones, and then fallbacks take the owners' places.
+// maxProxied bounds the requests that this node proxies at a time. It refuses further ones, and
+// fallbacks then replace their owners.
 const maxProxied = 4096
 
-// CanProxy reports whether a request to node can go through sender.
+// CanProxy reports whether a request to node can be proxied by origin.
 func (rt *Router) CanProxy(origin, node string) bool {
 	if origin == "" || origin == node || !rt.peers.Up(origin) {
 		return false
@@ -42,7 +42,7 @@ func (rt *Router) CanProxy(origin, node string) bool {
 	return v.IsAlive(node)
 }
 
-// NoteUnreachable notes what a node that passes commands on says of owners that it cannot reach.
+// NoteUnreachable records which owners an origin says that it cannot reach either.
 func (rt *Router) NoteUnreachable(origin string, unreachable []string) {
 	if len(unreachable) > 0 {
 		rt.unreachable.Store(origin, slices.Clone(unreachable))
@@ -51,8 +51,8 @@ func (rt *Router) NoteUnreachable(origin string, unreachable []string) {
 	}
 }
 
-// AppendProxied appends to dst those of nodes that only sender may reach. dst already has those that
-// can be called directly.
+// AppendProxied appends to dst those of nodes that can be reached only through origin. dst
+// already has the nodes that can be called directly.
 func (rt *Router) AppendProxied(dst []string, origin string, nodes []string) []string {
 	if origin == "" || len(dst) == len(nodes) {
 		return dst
@@ -65,19 +65,19 @@ func (rt *Router) AppendProxied(dst []string, origin string, nodes []string) []s
 	return dst
 }
 
-// CallProxied is Peers.Call through sender, which passes the request on and returns the answer.
+// CallProxied is Peers.Call with origin as a proxy.
 //
 //	request  bytes node, kind 1, left, body
 //
-// left is how many µs after it was sent the request may still be passed on. It keeps cells from being
-// sent after they have become too old (invariant: no resurrection).
+// left is for how many µs after it was sent the proxy may still send the request on. It keeps
+// cells from being sent once they are too old (invariant: no resurrection).
 func (rt *Router) CallProxied(origin, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	out := codec.AppendBytes(make([]byte, 0, len(to)+len(body)+16), []byte(to))
 	out = binary.AppendUvarint(append(out, kind), uint64(max(0, time.Until(deadline).Microseconds())))
 	rt.peers.Call(origin, peer.Foreground, wire.KindProxy, append(out, body...), deadline, done)
 }
 
-// proxyRequest is a request that is to be passed on.
+// proxyRequest is a decoded wire.KindProxy request.
 type proxyRequest struct {
 	to   string
 	kind uint8
@@ -96,7 +96,7 @@ func decodeProxy(b []byte) (r proxyRequest, ok bool) {
 // ServeProxy sends the request in a wire.KindProxy message to its target, and returns the answer.
 // It never blocks.
 func (rt *Router) ServeProxy(body []byte, sent version.Timestamp, from Answerer) {
-	now := time.Now() // before Age: if this process is frozen in between, the request is too old to be passed on
+	now := time.Now() // before Age: if this process is paused in between, the request counts as too old
 	r, ok := decodeProxy(body)
 	switch {
 	case !ok:

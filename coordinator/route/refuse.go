@@ -9,12 +9,11 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// RefuseUnowned fails a request for cells of slots that this node is no present owner of, and
-// reports whether it did; the replica answers all others. A node that knows an older ring
-// may ask for cells that this one has lost since, or has not received yet, and would
-// believe that they do not exist. Reads without values are let through: they count for no
-// quorum, and show what a pending owner holds. So are reads that ask a stand-in: they do not
-// take its "absent" for an answer. It never blocks.
+// RefuseUnowned fails a read, scan or count of slots that this node is no present owner of, and
+// reports whether it did. A peer with an older ring may ask for cells that this node has handed
+// over, or not received yet, and would conclude that they do not exist. Two kinds of read are
+// let through: those without values, which count for no quorum and show what a pending owner
+// holds, and those that ask a stand-in, whose "absent" is not trusted. It never blocks.
 func (rt *Router) RefuseUnowned(kind uint8, body []byte, from Answerer) bool {
 	r := rt.Ring()
 	if r == nil {
@@ -67,8 +66,8 @@ func ownsAll(r *ring.Ring, node string, first, last uint16) bool {
 	return true
 }
 
-// ownershipCache remembers whether a node is a present owner of every slot of the
-// latest ring: in a cluster of N nodes that settles all requests at once.
+// ownershipCache remembers whether this node owns every slot of the latest ring. In a cluster
+// of N nodes it does, and no request has to be decoded.
 type ownershipCache struct{ known atomic.Pointer[ownership] }
 
 type ownership struct {

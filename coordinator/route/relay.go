@@ -9,8 +9,13 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// RelayRead is Relay for a body that stays valid. If the owner does not answer in time, itself is called, which
-// has this node answer.
+// RelayRead has an owner answer a read that asks this node as a fallback, and reports whether
+// it does. It does if this node holds nothing of the keys, and reaches an owner other than the
+// asker. If that owner does not answer in time, answerLocally is called. body must stay valid.
+// RelayRead never blocks.
+//
+// After a network partition, a node may reach a fallback again before it reaches the other
+// owners. Without an owner's answer it would take its own stale copy for the current state.
 func (rt *Router) RelayRead(asker string, body []byte, from Answerer, answerLocally func()) bool {
 	owner := rt.relayTarget(asker, body)
 	if owner == "" {
@@ -30,7 +35,7 @@ func (rt *Router) RelayRead(asker string, body []byte, from Answerer, answerLoca
 	return true
 }
 
-// relayShare: the owner has to answer within this part of a request's time limit, here an eighth.
+// relayShare: the owner gets one eighth of a request's time limit.
 const relayShare = 8
 
 // relayTarget returns an owner that can answer a read in this node's place, "" if there is none. Each fallback
@@ -43,10 +48,10 @@ func (rt *Router) relayTarget(asker string, body []byte) string {
 	}
 	for i := range asks {
 		if digest, _, known := rt.replica.Digest(asks[i].Key); !known || digest != 0 {
-			return "" // what is kept here may be newer than what the owner has
+			return "" // this node's hint may be newer than the owner's copy
 		}
 	}
-	p := v.Ring.Lookup(asks[0].Key.Slot) // the others have the same owners
+	p := v.Ring.Lookup(asks[0].Key.Slot) // the other keys have the same owners
 	if p.Role(rt.opts.Self) != ring.Fallback || QuorumLost(p, rt.ReadQuorum(0, p.Width)) {
 		return ""
 	}

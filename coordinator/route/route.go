@@ -10,34 +10,34 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// The owner that is asked first changes slowly, so that noise does not scatter one key's
+// The ranking of owners changes slowly (hysteresis), so that noise does not scatter one key's
 // writes over several actors.
 const (
-	rankEvery = 50 * time.Millisecond // between two looks at how fast they are
-	fasterFor = time.Second           // how long another has to be faster
+	rankEvery = 50 * time.Millisecond // between two comparisons of their latencies
+	fasterFor = time.Second           // how long an owner has to be faster to move up
 	fasterBy  = 2                     // how many times faster
 )
 
 // Route returns the node that should run a command on a key of the slot; "" is this node.
-// Reads and blind writes stay here if this node is a present owner, and go to the owner
-// that has been answering fastest if not. A read-modify-write goes to the first present
-// owner that can be reached. Where no owner can be reached, the first of the preference's
-// StandIns that can be reached stands in. Route fails with *NoQuorumError where there is
-// nobody, and with ErrLoading.
+//
+// Reads and blind writes stay here if this node is a present owner, and otherwise go to the
+// fastest owner. A read-modify-write goes to the slot's Leader. If no owner can be reached, the
+// first reachable node of the preference list's StandIns runs the command. Route fails with
+// *NoQuorumError if there is none, and with ErrLoading.
 func (rt *Router) Route(slot uint16, class command.Class) (node string, err error) {
 	node, _, err = rt.RouteAround(slot, class, nil)
 	return node, err
 }
 
-// RouteAround is Route among the nodes that are not in tried, and says whether the
-// node stands in.
+// RouteAround is Route among the nodes that are not in tried. It also says whether the node is
+// a stand-in.
 func (rt *Router) RouteAround(slot uint16, class command.Class, tried []string) (node string, standIn bool, err error) {
 	v := rt.View()
 	if v.Ring == nil {
 		return "", false, ErrLoading
 	}
 	if class != command.Reading && rt.replica.DamagedIn(slot) {
-		others := append(slices.Clone(tried), "") // another owner mints, if there is one
+		others := append(slices.Clone(tried), "") // a write on a damaged row goes to another owner, if there is one
 		if node, standIn, err = rt.chooseNode(&v, v.Ring.Lookup(slot), class, others); err == nil {
 			return node, standIn, nil
 		}
@@ -64,20 +64,19 @@ func (rt *Router) chooseNode(v *View, p *ring.Preference, class command.Class, t
 	return rt.PeerName(node), standIn, nil
 }
 
-// MayStandIn reports whether this node, which is no present owner, may carry out a write.
-// told says that the node that passed the write on wants that.
+// MayStandIn reports whether this node, which is no present owner, may run a write as a
+// stand-in. requested says that the write's origin asks for that.
 func (rt *Router) MayStandIn(v *View, p *ring.Preference, requested bool) bool {
 	return p.Role(rt.opts.Self) != ring.None && (requested || !rt.ownerReachable(v, p))
 }
 
-// IsAlive reports whether the gossip believes the node to be alive.
+// IsAlive reports whether gossip believes the node to be alive.
 func (v *View) IsAlive(node string) bool {
 	return v.Alive == nil || v.Alive[node]
 }
 
-// AppendReachable appends to dst those of nodes that can be called. Nodes that the gossip
-// believes to be dead, or that are passed over, come last. One place in a tally is left for
-// this node.
+// AppendReachable appends to dst those of nodes that can be called, suspected and degraded ones
+// last. It leaves one of the MaxOwners positions for this node.
 func (rt *Router) AppendReachable(dst []string, v *View, nodes []string) []string {
 	last := 0
 	for _, n := range nodes {
@@ -94,11 +93,10 @@ func (rt *Router) AppendReachable(dst []string, v *View, nodes []string) []strin
 	return dst
 }
 
-// rankings keeps, for each set of owners, the order in which this node asks
-// the others.
+// rankings keeps, for each set of owners, the order in which this node asks them.
 type rankings struct {
 	mu   sync.Mutex
-	ring *ring.Ring // whose Sets these are
+	ring *ring.Ring // that the keys of sets refer to
 	sets map[int]*ranking
 }
 
@@ -124,7 +122,7 @@ func (rt *Router) RankedOwners(r *ring.Ring, p *ring.Preference) []string {
 	if !due {
 		return order
 	}
-	kind := wire.KindExec // what this node asks of them, if it is no owner
+	kind := wire.KindExec // what a non-owner sends to owners
 	if slices.Contains(p.Owners, rt.opts.Self) {
 		kind = wire.KindRead
 	}
@@ -138,15 +136,15 @@ func (rt *Router) RankedOwners(r *ring.Ring, p *ring.Preference) []string {
 	return k.order
 }
 
-// ranking is the order of one set's owners. order is replaced, never changed.
+// ranking is the order of one set's owners, fastest first. order is replaced, never changed.
 type ranking struct {
 	order   []string
 	since   []time.Time // since when order[i+1] has been clearly faster than order[i]
 	updated time.Time
 }
 
-// newRanking starts with the order of the list, from self's place on, so that
-// the nodes of a cluster begin by asking different ones.
+// newRanking starts with the order of the preference list, rotated to begin after self, so that
+// different nodes ask different owners first.
 func newRanking(owners []string, self string) *ranking {
 	at := slices.Index(owners, self) + 1
 	k := &ranking{order: make([]string, 0, len(owners))}
@@ -159,11 +157,11 @@ func newRanking(owners []string, self string) *ranking {
 	return k
 }
 
-// update moves a node one place forward if it has been clearly faster than the one before
-// it for a while. usual is how long each node in order usually takes, 0 where unknown.
+// update moves a node up one place if it has been clearly faster than its predecessor for
+// fasterFor. means are the mean latencies of the nodes in order; 0: unknown.
 func (k *ranking) update(order []string, means []time.Duration, now time.Time) {
 	if !slices.Equal(order, k.order) {
-		return // another review has come in between
+		return // a concurrent update has changed the order
 	}
 	for i := range len(order) - 1 {
 		switch a, b := means[i], means[i+1]; {
@@ -180,13 +178,14 @@ func (k *ranking) update(order []string, means []time.Duration, now time.Time) {
 	}
 }
 
-// QuorumLost reports whether a slot has lost so many owners for good, because they were removed or lost
-// their disks, that the remaining ones are no quorum even if all of them answer. Then coming
-// nodes vote in place of the lost owners, and every remaining owner has to answer a read. So a read
-// sees what was acknowledged before the loss, if a copy is left, and also what was written after it.
+// QuorumLost reports whether a slot has permanently lost so many owners, by removal or with
+// their disks, that the remaining ones cannot form a quorum of need. Pending owners then vote
+// in place of the lost ones, and every remaining owner has to answer a read. So a read sees
+// what was acknowledged before the loss, if a copy is left, and all that was written after it.
 func QuorumLost(p *ring.Preference, need int) bool { return p.Groups == nil && len(p.Owners) < need }
 
-// NeedsStandIn reports whether node is to run a command as a stand-in.
+// NeedsStandIn reports whether node has to run a command as a stand-in: it is no owner, and no
+// owner can be reached.
 func (rt *Router) NeedsStandIn(v *View, slot uint16, node string) bool {
 	if v.Ring == nil {
 		return false
@@ -201,8 +200,9 @@ func (rt *Router) Owns(slot uint16) bool {
 	return r != nil && slices.Contains(r.Lookup(slot).Owners, rt.opts.Self)
 }
 
-// Side returns this node's place among those that may add entries to a stream in a slot: 0 for the one that does as long as
-// nothing fails. So nodes that cannot reach each other make different ids.
+// Side returns this node's position among the nodes that may add entries to a slot's streams: 0
+// for the usual leader. Nodes on different sides of a network partition use it to make
+// different entry ids.
 func (rt *Router) Side(slot uint16) int {
 	v := rt.View()
 	if v.Ring == nil {

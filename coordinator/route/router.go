@@ -11,15 +11,14 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Peers are the other nodes, as peer.Peers reaches them. The coordinator
-// never calls its own node.
+// Peers are the connections to the other nodes: *peer.Peers. This node never calls itself.
 type Peers interface {
 	// Call sends a request and returns at once. done is called exactly once, must not
 	// block, and may use the reply's body only until it returns.
 	Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply))
 	// Up reports whether a call has a chance now. It never blocks.
 	Up(name string) bool
-	// Speaks reports whether a peer understands what a version brought.
+	// Speaks reports whether a peer understands a version of the protocol.
 	Speaks(name string, v peer.Version) bool
 	// Presence tells why a peer is not up: its process may have ended, or may not be connected yet.
 	Presence(name string) peer.Presence
@@ -28,8 +27,8 @@ type Peers interface {
 // View is the cluster as this node knows it: immutable.
 type View struct {
 	Ring *ring.Ring // nil: not known yet
-	// Alive tells which members the gossip believes to be alive; nil: all. It only puts the
-	// others last: whether a peer can be asked is for Peers.Up to say.
+	// Alive tells which members gossip believes to be alive; nil: all. Other members are only
+	// tried last: whether a peer can be called is for Peers.Up to say.
 	Alive map[string]bool
 }
 
@@ -82,7 +81,7 @@ type Router struct {
 	latencies   latencies
 	degraded    degradedSet
 	windows     windows
-	shortSince  atomic.Int64 // when requests first met too few nodes, Unix ns; 0: the last one met enough
+	shortSince  atomic.Int64 // since when requests find too few nodes, Unix ns; 0: the last one found enough
 	ownership   ownershipCache
 	proxying    atomic.Int64 // requests that this node is proxying
 	unreachable sync.Map     // what NoteUnreachable has noted, by origin: []string

@@ -11,15 +11,15 @@ import (
 // ShortageError says that commands on some slots are answered NOQUORUM now,
 // because too few nodes can be reached, or can store.
 type ShortageError struct {
-	Slots       int      // how many slots these are
+	Slots       int      // how many slots are affected
 	Op          string   // "read" or "write"
-	Need, Can   int      // nodes needed for it, and those that could take part: the fewest of any slot
+	Need, Can   int      // nodes needed, and nodes available in the worst slot
 	Unreachable []string // members that cannot be reached
-	Degraded    []string // members that can be reached, and could not store lately
-	Pending     []string // members that have yet to get the data of these slots
-	Transient   bool     // it is over when Coming have the data: nobody has to do anything
+	Degraded    []string // members that can be reached, but have lately failed to store
+	Pending     []string // pending owners that have yet to receive the data of these slots
+	Transient   bool     // it ends by itself once Pending have the data
 
-	In map[ring.Range]bool // the ranges of these slots, and whether reads have no quorum there either
+	In map[ring.Range]bool // the affected ranges; true where reads have no quorum either
 }
 
 // Error says who is missing, and for what.
@@ -45,9 +45,8 @@ func (e *ShortageError) Error() string {
 	return strings.Join(why, ", ") + ": " + short
 }
 
-// Shortage returns a *ShortageError where this node could not serve every key now,
-// ErrLoading before it knows the ring, else nil. It asks no other node, and goes by what
-// this one knows of them.
+// Shortage returns a *ShortageError if this node could not serve every key now, ErrLoading
+// before it knows the ring, and nil otherwise. It sends no message.
 func (rt *Router) Shortage() error {
 	v := rt.View()
 	if v.Ring == nil {
@@ -91,11 +90,11 @@ func (rt *Router) Shortage() error {
 	return &e
 }
 
-// clusterHealth are how this node stands with all members.
+// clusterHealth is the Health of all members.
 type clusterHealth struct {
 	of                  map[string]Health
 	leaving             map[string]bool
-	reachable, writable int // members that stay and can be reached, or can store
+	reachable, writable int // members that are not leaving and can be reached, or can store
 }
 
 func (a *clusterHealth) add(member string, s Health, leaves bool) {
@@ -108,9 +107,10 @@ func (a *clusterHealth) add(member string, s Health, leaves bool) {
 	}
 }
 
-// missingQuorum returns the operation that has no quorum in a preference's slots, "" if all have one, and
-// whether reads have none. Fallbacks, which are all other members that stay, count in place of
-// owners that are away, but only an owner can say that there is no such key.
+// missingQuorum returns the operation that has no quorum in a preference list's slots ("": all
+// have one), and whether reads have none. Fallbacks, which are all other members that are not
+// leaving, count in place of unreachable owners. But only an owner can say that a key does not
+// exist.
 func (a *clusterHealth) missingQuorum(p *ring.Preference, r, w int) (op string, need, can int, lost bool) {
 	owners, reach, pending, store := 0, a.reachable, 0, a.writable
 	for _, n := range p.Owners {
@@ -124,7 +124,7 @@ func (a *clusterHealth) missingQuorum(p *ring.Preference, r, w int) (op string, 
 			store++
 		}
 	}
-	for _, n := range p.Coming { // they may lack cells that exist
+	for _, n := range p.Coming { // pending owners may lack cells, so reads do not count them
 		if a.of[n] == Unreachable {
 			continue
 		}

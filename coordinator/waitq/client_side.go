@@ -15,7 +15,7 @@ type Client struct {
 	Wake func(i int)
 }
 
-// Place is a client's place in the line of a key.
+// Place is a client's place in one key's wait queue.
 type Place struct {
 	Key Key
 	Want
@@ -23,10 +23,10 @@ type Place struct {
 	leader string
 }
 
-// ClientSide knows the clients that wait at this node, and what the keepers of lines were told of them. It is used by
-// one goroutine.
+// ClientSide tracks the clients that wait at this node, and what each slot leader was told of
+// them. It is used by one goroutine.
 type ClientSide struct {
-	// Route returns the node that keeps the line of a key in a slot; "": there is none now.
+	// Route returns the leader of a slot; "": there is none now.
 	Route func(slot uint16) string
 	// Clock returns a timestamp that is later than all before it.
 	Clock func() version.Timestamp
@@ -35,16 +35,16 @@ type ClientSide struct {
 	sessions map[string]*leaderSession
 }
 
-// leaderSession is what a keeper was told.
+// leaderSession is the stream of updates to one leader.
 type leaderSession struct {
 	id      uint64
-	lost    bool // the keeper may have missed something: it has to be told everything
-	places  int  // that it keeps for this desk
+	lost    bool // the leader may have missed an update, and needs a new session
+	places  int  // that this node's clients have at the leader
 	changes []Change
-	sent    int // changes in the last letter: the next one is likely to have as many
+	sent    int // changes in the last update: the next one is likely to have as many
 }
 
-// Update is a message on its way to a keeper.
+// Update is a message on its way to a leader.
 type Update struct {
 	To string
 	Message
@@ -53,7 +53,8 @@ type Update struct {
 // Waiting returns how many clients wait.
 func (d *ClientSide) Waiting() int { return len(d.clients) }
 
-// Join takes a client's i-th place, or keeps it if the client was called and has found nothing.
+// Join queues a client at its i-th place, or keeps it queued after a wakeup that has found
+// nothing.
 func (d *ClientSide) Join(c *Client, i int) {
 	if d.clients == nil {
 		d.clients, d.sessions = map[Ticket]*Client{}, map[string]*leaderSession{}
@@ -66,7 +67,7 @@ func (d *ClientSide) Join(c *Client, i int) {
 	}
 }
 
-// addPlace tells of a place that no keeper knows yet.
+// addPlace registers a place that no leader knows yet.
 func (d *ClientSide) addPlace(c *Client, p *Place) {
 	if p.leader = d.Route(p.Key.Slot); p.leader == "" {
 		return
@@ -85,7 +86,7 @@ func (d *ClientSide) removePlace(c *Client, p *Place) {
 	if p.leader != "" {
 		k := d.sessions[p.leader]
 		k.places--
-		p.Seen = 0 // the next keeper may lack writes, and so be in that state although the stream is not
+		p.Seen = 0 // a new leader may lack writes, and so be in that state although the stream is not
 		k.addChange(c, p, true)
 		p.leader = ""
 	}
@@ -111,7 +112,7 @@ func (d *ClientSide) Leave(c *Client) {
 	}
 }
 
-// Reroute moves places whose lines are kept by other nodes now.
+// Reroute moves the places whose slots have a new leader.
 func (d *ClientSide) Reroute() {
 	for _, c := range d.clients {
 		for i := range c.Places {
@@ -123,7 +124,7 @@ func (d *ClientSide) Reroute() {
 	}
 }
 
-// WakeClient wakes the client that a keeper has called, if it still waits.
+// WakeClient delivers a leader's wakeup, if its client still waits.
 func (d *ClientSide) WakeClient(wakeup Wakeup) {
 	c := d.clients[wakeup.Ticket]
 	if c == nil {
@@ -134,15 +135,16 @@ func (d *ClientSide) WakeClient(wakeup Wakeup) {
 	}
 }
 
-// SessionLost is called when a keeper has not understood a message of a session, or has not answered it.
+// SessionLost records that a leader has not known a session, or has not answered one of its
+// messages.
 func (d *ClientSide) SessionLost(leader string, session uint64) {
 	if k := d.sessions[leader]; k != nil && k.id == session {
 		k.lost = true
 	}
 }
 
-// TakeUpdates returns what the keepers have to be told. If all is set, that is a message for each of them, so that they
-// notice what they have missed, and know that this node is there.
+// TakeUpdates returns the updates that are due. If all is set, every leader with places gets
+// one, as a heartbeat: it shows that this node is alive, and reveals a lost session.
 func (d *ClientSide) TakeUpdates(all bool) (updates []Update) {
 	for name, k := range d.sessions {
 		first := k.lost
@@ -157,7 +159,7 @@ func (d *ClientSide) TakeUpdates(all bool) (updates []Update) {
 	return updates
 }
 
-// placesAt returns all places that a keeper is to know.
+// placesAt returns all places that a leader has to know.
 func (d *ClientSide) placesAt(leader string) (changes []Change) {
 	for _, c := range d.clients {
 		for i := range c.Places {

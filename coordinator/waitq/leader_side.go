@@ -8,36 +8,36 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// LeaderSide keeps the lines of keys. The zero Keeper has none. Its methods may be called from any goroutine,
-// and never wait.
+// LeaderSide holds the wait queues of the keys that this node leads. The zero value has none.
+// Its methods may be called from any goroutine, and never block.
 type LeaderSide struct {
 	mu sync.Mutex
-	// slots has the slots in which somebody waits.
+	// slots has the queues of the slots in which some client waits.
 	slots map[uint16]map[Key]*queue
 	nodes map[string]*clientNode
-	bits  [ring.Slots / 64]atomic.Uint64 // one for each of slots
+	bits  [ring.Slots / 64]atomic.Uint64 // the keys of slots, for lock-free reads
 
-	nextExpiry int64 // Unix ms before which no key with a line expires; 0: none does
+	nextExpiry int64 // Unix ms before which no key with a queue expires; 0: none does
 }
 
-// clientNode is a node whose clients wait.
+// clientNode is a node whose clients wait here.
 type clientNode struct {
 	name         string
 	session      uint64
-	heard        bool // since the last Expire
-	missedChecks int  // how often Expire has not heard of it, one after the other
+	heard        bool // since the last ForgetSilentNodes
+	missedChecks int  // consecutive calls of ForgetSilentNodes without a message from the node
 }
 
-// Wakeup is a call to a client: there may be something for it in a key.
+// Wakeup tells a client that a key may have something for it.
 type Wakeup struct {
 	Node string
 	Ticket
 	Key Key
 }
 
-// ApplyMessage takes in what a node tells of its clients. It returns the keys that are to be looked at, as if they
-// had changed. known is false if the keeper has not heard the beginning of the session: then the node has to
-// begin a new one.
+// ApplyMessage applies a node's message to the queues. It returns the keys to call Wakeups for.
+// known is false if the session's first message has not arrived here: the node then has to
+// begin a new session.
 func (l *LeaderSide) ApplyMessage(node string, m *Message) (toCheck []Key, known bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -62,7 +62,7 @@ func (l *LeaderSide) ApplyMessage(node string, m *Message) (toCheck []Key, known
 	return toCheck, true
 }
 
-// applyChange takes in one change, and reports whether somebody may have to be called.
+// applyChange applies one change, and reports whether some client may have to be woken.
 func (l *LeaderSide) applyChange(g *clientNode, c *Change) (toCheck bool) {
 	q := l.slots[c.Key.Slot][c.Key]
 	if q == nil {
@@ -87,11 +87,11 @@ func (l *LeaderSide) applyChange(g *clientNode, c *Change) (toCheck bool) {
 	w := &q.waiting[at]
 	wasIdle := q.idle(w)
 	q.clearWoken(w)
-	if !c.Left { // it has found nothing, but another one may
+	if !c.Left { // the client has found nothing, but another one may find something
 		w.served = false
 		return true
 	}
-	q.changes++ // what was left to it is free
+	q.changes++ // the elements reserved for the client are free
 	q.remove(at)
 	l.dropEmpty(c.Key, q)
 	return !wasIdle && len(q.waiting) > 0
@@ -107,8 +107,9 @@ func (l *LeaderSide) dropEmpty(k Key, q *queue) {
 	}
 }
 
-// Forget forgets a node's clients, as it was lost. It returns the keys that are to be looked at. If the node
-// still has clients that wait, its next message is not known, so that it tells of them again.
+// Forget removes the clients of a node that is lost, and returns the keys to call Wakeups for.
+// If the node is alive after all, its next message finds no session, and it registers its
+// clients again.
 func (l *LeaderSide) Forget(node string) (toCheck []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -140,11 +141,11 @@ func (l *LeaderSide) forgetNode(node string) (toCheck []Key) {
 	return toCheck
 }
 
-// maxMissedChecks is how often Expire may not hear of a node before its clients are forgotten.
+// maxMissedChecks is how many calls of ForgetSilentNodes a node may be silent for.
 const maxMissedChecks = 3
 
-// ForgetSilentNodes forgets the clients of nodes that have told nothing for long. It is called from time to time,
-// less often than desks tell that nothing has changed.
+// ForgetSilentNodes is Forget for the nodes that have sent nothing for long. It is called
+// periodically, less often than nodes send heartbeats.
 func (l *LeaderSide) ForgetSilentNodes() (toCheck []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -169,19 +170,19 @@ func (l *LeaderSide) Nodes() (names []string) {
 	return names
 }
 
-// HasWaiters reports whether anybody waits.
+// HasWaiters reports whether any client waits.
 func (l *LeaderSide) HasWaiters() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return len(l.slots) > 0
 }
 
-// HasWaitersIn reports whether anybody waits for a key in a slot. It is fast.
+// HasWaitersIn reports whether any client waits for a key in a slot. It takes no lock.
 func (l *LeaderSide) HasWaitersIn(slot uint16) bool {
 	return l.bits[slot/64].Load()&(1<<(slot%64)) != 0
 }
 
-// SlotChanged notes that something was stored in a slot, and returns the keys there that somebody waits for.
+// SlotChanged records that a slot was written to, and returns its keys that have queues.
 func (l *LeaderSide) SlotChanged(slot uint16) (toCheck []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -192,8 +193,8 @@ func (l *LeaderSide) SlotChanged(slot uint16) (toCheck []Key) {
 	return toCheck
 }
 
-// ExpiredKeys returns the keys that are to be looked at because they have expired by now, in Unix ms. Nothing is stored when a
-// key expires, so Changed does not hear of it.
+// ExpiredKeys returns the keys with queues that have expired by now, in Unix ms. Nothing is
+// stored when a key expires, so SlotChanged does not report it.
 func (l *LeaderSide) ExpiredKeys(now int64) (toCheck []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -219,7 +220,7 @@ func (l *LeaderSide) expiresAt(at int64) {
 	}
 }
 
-// Wakeups takes in the state of a key, and returns whom to call to it.
+// Wakeups records the state of a key, and returns the clients to wake.
 func (l *LeaderSide) Wakeups(k Key, s State) (wakeups []Wakeup) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -238,9 +239,10 @@ func (l *LeaderSide) Wakeups(k Key, s State) (wakeups []Wakeup) {
 	return wakeups
 }
 
-// Take gives a client its share of the n elements that a key has, of the kind that it wants. The client has to
-// skip those that are left to clients before it which take from the same end, and gets up to most of the
-// next ones. If most is 0, nothing is left for it. It is called when the client's command has its turn on the key.
+// Take returns a client's share of a key's n elements, which are of the kind that it wants. The
+// client has to skip the elements reserved for earlier clients that pop from the same end, and
+// gets up to most of the next ones. If most is 0, nothing is left for it. Take is called while
+// the client's command runs on the key's lane.
 func (l *LeaderSide) Take(k Key, t Ticket, want Want, n int) (skip, most int) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -19,28 +19,28 @@ type Key struct {
 	Name string
 }
 
-// Ticket is a client's place among all that wait: the moment at which it came, and a number of its
-// node, which makes it unique. The zero Ticket comes before all others.
+// Ticket orders the waiting clients of all nodes: the time of a client's arrival, and a number
+// of its node that makes it unique. The zero Ticket comes before all others.
 type Ticket struct {
 	Since version.Timestamp
 	Node  uint64
 }
 
-// Compare orders tickets by their moments.
+// Compare orders tickets by time, and then by node.
 func (t Ticket) Compare(o Ticket) int {
 	return cmp.Or(cmp.Compare(t.Since, o.Since), cmp.Compare(t.Node, o.Node))
 }
 
-// ticketLen is how many bytes a ticket takes as a word of a command.
+// ticketLen is the length of a ticket as an argument of a command.
 const ticketLen = 16
 
-// Word returns the ticket as a word of a command.
+// Word returns the ticket as an argument of a command.
 func (t Ticket) Word() []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, ticketLen), uint64(t.Since))
 	return binary.BigEndian.AppendUint64(b, t.Node)
 }
 
-// ErrTicket: a word that is no ticket.
+// ErrTicket is the error of ParseTicket.
 var ErrTicket = errors.New("not a waiting client's ticket")
 
 // ParseTicket reads what Word has written. An empty word is the zero Ticket.
@@ -57,24 +57,26 @@ func ParseTicket(b []byte) (t Ticket, err error) {
 // Want is what a client waits for in a key.
 type Want struct {
 	Kind version.Kind
-	Last bool   // it takes from the end of the key's order, not from its beginning
-	Most uint32 // how many elements it takes at most; 0: it takes none, and only reads
+	Last bool   // it pops from the end of the key's order, not from its beginning
+	Most uint32 // how many elements it pops at most; 0: it only reads
 	// Group is a hash of the consumer group as which it reads a stream; 0: none.
 	Group uint32
 }
 
-// Change is what a desk tells of one client and one key.
+// Change says that one client has joined, stays in or has left one key's queue.
 type Change struct {
 	Key Key
 	Ticket
 	Want
-	Left bool // it waits no more
-	// Seen is a state in which a stream had nothing for the client, so that no call is needed in it; 0: none is known.
+	Left bool // the client no longer waits
+	// Seen is a state in which a stream had nothing for the client, and so needs no wakeup; 0:
+	// none is known.
 	Seen Fingerprint
 }
 
-// Message is what a desk tells a keeper. The first message of a session has all clients of the desk that wait in
-// the keeper's lines. When a message may be lost, a new session begins.
+// Message is what a ClientSide sends to a leader. The first message of a session lists all of
+// the node's clients that wait at that leader, and later ones only the changes. If a message
+// may have been lost, a new session begins.
 type Message struct {
 	Session uint64
 	First   bool
@@ -95,7 +97,7 @@ const (
 	usualChange = 64
 )
 
-// ErrMalformed: bytes that are no message.
+// ErrMalformed is the error of DecodeMessage and DecodeWakeups.
 var ErrMalformed = errors.New("malformed message about waiting clients")
 
 // Append appends the message's wire form.
@@ -169,10 +171,10 @@ func DecodeMessage(b []byte) (m Message, err error) {
 	return m, nil
 }
 
-// MaxMost bounds how many elements a client is counted for.
+// MaxMost bounds Want.Most.
 const MaxMost = 1 << 30
 
-// AppendWakeups appends the wire form of calls to clients of one node: n, n × a place, as above.
+// AppendWakeups appends the wire form of wakeups for one node: n, n × a place, as above.
 func AppendWakeups(dst []byte, wakeups []Wakeup) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(wakeups)))
 	for i := range wakeups {

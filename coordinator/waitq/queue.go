@@ -6,26 +6,27 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// queue is a key's line. It is never empty.
+// queue is one key's wait queue. It is never empty.
 type queue struct {
 	waiting  []waiter // in the order of their tickets
-	changes  uint64   // how often there may have been something new for those who wait
-	reserved int      // elements that clients were called for, who have not come yet
+	changes  uint64   // how often something new may have become available
+	reserved int      // elements for clients that were woken, and have not come yet
 
-	// state is the key as it was last looked at; zero: a look is due. Each change of the key brings another look, at all
-	// waiters. So a waiter that state has nothing for can join and leave without one.
+	// state is the key as Wakeups last saw it; zero: a call of Wakeups is due. Every change of
+	// the key brings such a call, for all waiters. So a waiter for which state has nothing can
+	// join and leave without one.
 	state State
 }
 
-// waiter is a client in a line.
+// waiter is a client in a queue.
 type waiter struct {
 	Ticket
 	Want
 	woken  bool
 	served bool // it has its element, and is about to leave
 	from   *clientNode
-	tried  uint64      // 1 + its line's changes when it was called; 0: it never was
-	seen   Fingerprint // of a reader: the state in which it was called, or in which the stream had nothing for it
+	tried  uint64      // 1 + the queue's changes when it was last woken; 0: it never was
+	seen   Fingerprint // of a stream reader: the state in which it was woken, or which had nothing for it
 }
 
 // idle reports whether the key is known to have nothing for w.
@@ -39,7 +40,8 @@ func (q *queue) idle(w *waiter) bool {
 	return q.state.Len == 0 || q.state.Kind != w.Kind
 }
 
-// find returns the place of a ticket. Clients mostly join near the end and leave near the front, which are in the CPU's cache.
+// find returns the index of a ticket. Clients mostly join near the end and leave near the
+// front, so those parts, which are in the CPU's cache, are tried first.
 func (q *queue) find(t Ticket) (at int, found bool) {
 	const near = 32
 	from, to := 0, len(q.waiting)
@@ -54,7 +56,7 @@ func (q *queue) find(t Ticket) (at int, found bool) {
 	return from + at, found
 }
 
-// remove removes a waiter, by moving the shorter part of the line.
+// remove removes a waiter, by moving the shorter part of the queue.
 func (q *queue) remove(at int) {
 	if at > len(q.waiting)/2 {
 		q.waiting = slices.Delete(q.waiting, at, at+1)
@@ -71,12 +73,12 @@ func (q *queue) clearWoken(w *waiter) {
 	}
 }
 
-// MaxCalled bounds the elements that clients of one line are called for at a time. Those who come then take theirs
-// from the first ones of a list, however long that is.
+// MaxCalled bounds the elements of one key that are reserved at a time. So woken clients pop
+// from among the first elements of a list, however long it is.
 const MaxCalled = 32
 
-// wakeConsumers calls the clients that take elements: those who have waited longest, and no more than there are elements
-// that nobody was called for yet. A client that has found nothing is not called again before something changes.
+// wakeConsumers wakes the clients that pop, longest waiting first, until all elements are
+// reserved. A client that has found nothing is not woken again before something changes.
 func (q *queue) wakeConsumers(wake func(*waiter)) {
 	if q.state.Kind == version.Stream {
 		return
@@ -90,8 +92,9 @@ func (q *queue) wakeConsumers(wake func(*waiter)) {
 	}
 }
 
-// wakeReaders calls the clients that read a stream, whatever the key has become. Nobody is called twice for one state. Of
-// each consumer group only the member is called that has waited longest: if it finds nothing, the others have nothing either.
+// wakeReaders wakes the clients that read a stream, whatever the key has become, but none twice
+// for one state. Of a consumer group only the longest waiting member is woken: if it finds
+// nothing, neither would the others.
 func (q *queue) wakeReaders(wake func(*waiter)) {
 	now := q.state.Fingerprint
 	var first map[uint32]*waiter // of each group

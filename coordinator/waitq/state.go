@@ -17,7 +17,7 @@ func FingerprintOf(cell *version.Cell, now int64) Fingerprint {
 	return Fingerprint(cell.Digest()>>1 | 2) // it fits an integer reply
 }
 
-// State is what a keeper needs to know of a key.
+// State is what a wait queue needs to know of its key.
 type State struct {
 	Kind        version.Kind
 	Len         int // elements
