@@ -23,13 +23,13 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// owners are the nodes n1, n2, … of one ring: each a replica and an exchange, over a network in
+// testCluster are the nodes n1, n2, … of one ring: each a replica and an exchange, over a network in
 // memory. They get requests only from each other.
-type owners struct {
+type testCluster struct {
 	t     rapid.TB
 	net   *memnet.Network
 	view  atomic.Pointer[gossip.View]
-	nodes []*owner
+	nodes []*testNode
 	away  string // a member that the others see to be down, from the next event on
 
 	mu      sync.Mutex
@@ -37,35 +37,35 @@ type owners struct {
 	changed chan struct{} // closed when the view is replaced
 }
 
-type owner struct {
+type testNode struct {
 	*replica.Replica
-	name     string
-	host     *memnet.Host // of the last start
-	all      *owners
-	fs       vfs.FS
-	store    *storage.Store
-	clock    *version.Clock
-	peers    *peer.Peers
-	exchange *Exchange
-	limit    int64         // of the hints that it keeps for each other one; 0: the default
-	wire     atomic.Int64  // bytes written to connections that it has dialled, and read
-	stop     func()        // nil: not running
-	apart    atomic.Uint64 // not 0: it knows another history than the others
+	name        string
+	host        *memnet.Host // of the last start
+	all         *testCluster
+	fs          vfs.FS
+	store       *storage.Store
+	clock       *version.Clock
+	peers       *peer.Peers
+	exchange    *Exchange
+	limit       int64         // of the hints that it keeps for each other one; 0: the default
+	wire        atomic.Int64  // bytes written to connections that it has dialled, and read
+	stop        func()        // nil: not running
+	historySalt atomic.Uint64 // not 0: it knows another history than the others
 }
 
-// startOwners starts n nodes, of which three own each slot. The caller stops
+// startCluster starts n nodes, of which three own each slot. The caller stops
 // them.
-func startOwners(t rapid.TB, n int) *owners {
-	o := newOwners(t, n)
+func startCluster(t rapid.TB, n int) *testCluster {
+	o := newCluster(t, n)
 	for _, m := range o.nodes {
 		m.start()
 	}
 	return o
 }
 
-// newOwners returns a ring of n nodes that do not run yet.
-func newOwners(t rapid.TB, n int) *owners {
-	o := &owners{t: t, net: memnet.New(1, 0, 0), changed: make(chan struct{})}
+// newCluster returns a ring of n nodes that do not run yet.
+func newCluster(t rapid.TB, n int) *testCluster {
+	o := &testCluster{t: t, net: memnet.New(1, 0, 0), changed: make(chan struct{})}
 	o.Add(ring.Event{Kind: ring.Found, Config: &ring.Config{Cluster: 7, N: 3, Placement: ring.PlacementEqual, Partitions: 64}})
 	for range n {
 		o.join()
@@ -75,15 +75,15 @@ func newOwners(t rapid.TB, n int) *owners {
 }
 
 // join adds a member, which does not run yet.
-func (o *owners) join() *owner {
-	m := &owner{name: fmt.Sprintf("n%d", len(o.nodes)+1), all: o, fs: vfs.NewMem()}
+func (o *testCluster) join() *testNode {
+	m := &testNode{name: fmt.Sprintf("n%d", len(o.nodes)+1), all: o, fs: vfs.NewMem()}
 	o.nodes = append(o.nodes, m)
 	o.Add(ring.Event{Kind: ring.Join, Name: m.name, Actor: uint64(len(o.nodes)), Weight: 1})
 	return m
 }
 
 // allReady makes all nodes owners of the slots that they are coming to own.
-func (o *owners) allReady() {
+func (o *testCluster) allReady() {
 	for _, m := range o.nodes {
 		for _, a := range o.View().Ring.PendingOf(m.name) {
 			o.Add(ring.Event{Kind: ring.Ready, Name: m.name, Since: a.Since, Slots: []ring.Range{a.Range}})
@@ -92,7 +92,7 @@ func (o *owners) allReady() {
 }
 
 // Add appends an event to the history, as the gossip does.
-func (o *owners) Add(e ring.Event) error {
+func (o *testCluster) Add(e ring.Event) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	e.ID, e.Time = ring.EventID(len(o.events)+1), version.Timestamp(len(o.events)+1)
@@ -115,24 +115,24 @@ func (o *owners) Add(e ring.Event) error {
 	return nil
 }
 
-func (o *owners) Changed() <-chan struct{} {
+func (o *testCluster) Changed() <-chan struct{} {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	return o.changed
 }
 
-func (o *owners) View() *gossip.View { return o.view.Load() }
+func (o *testCluster) View() *gossip.View { return o.view.Load() }
 
-func (o *owners) close() {
+func (o *testCluster) close() {
 	for _, m := range o.nodes {
 		m.halt()
 	}
 }
 
-func (m *owner) addr() string { return m.name + ":1" }
+func (m *testNode) addr() string { return m.name + ":1" }
 
 // start starts a node that does not run, on what it left.
-func (m *owner) start() {
+func (m *testNode) start() {
 	t := m.all.t
 	for _, other := range m.all.nodes {
 		if other.peers != nil {
@@ -166,7 +166,7 @@ func (m *owner) start() {
 	m.run()
 }
 
-func (o *owners) addrs() map[string]string {
+func (o *testCluster) addrs() map[string]string {
 	addrs := map[string]string{}
 	for _, m := range o.nodes {
 		addrs[m.name] = m.addr()
@@ -174,19 +174,19 @@ func (o *owners) addrs() map[string]string {
 	return addrs
 }
 
-func (m *owner) serve(req *peer.Request) {
+func (m *testNode) serve(req *peer.Request) {
 	switch {
 	case m.Serve(req.Kind, req.Body, req.Sent, req):
 	case req.Kind == wire.KindCompare, req.Kind == wire.KindPull:
 		m.exchange.Serve(req)
 	case req.Kind == wire.KindHistory:
-		req.Reply(binary.LittleEndian.AppendUint64(nil, m.all.View().History.Digest()^m.apart.Load())) // they share one view
+		req.Reply(binary.LittleEndian.AppendUint64(nil, m.all.View().History.Digest()^m.historySalt.Load())) // they share one view
 	default:
 		req.Fail(1, "not known")
 	}
 }
 
-func (m *owner) run() {
+func (m *testNode) run() {
 	var ends []func()
 	for _, run := range []func(context.Context) error{m.store.Run, m.Run, m.peers.Run, m.exchange.Run} {
 		ctx, cancel := context.WithCancel(context.Background())
@@ -208,7 +208,7 @@ func (m *owner) run() {
 	}
 }
 
-func (m *owner) halt() {
+func (m *testNode) halt() {
 	if m.stop != nil {
 		m.stop()
 		m.stop = nil
@@ -216,14 +216,14 @@ func (m *owner) halt() {
 }
 
 // put merges cells, and waits.
-func (m *owner) put(cells ...wire.KeyedCell) {
+func (m *testNode) put(cells ...wire.KeyedCell) {
 	if err := applyCells(context.Background(), m.Replica, cells, time.Now()); err != nil {
 		m.all.t.Fatal(err)
 	}
 }
 
-// settled waits until every node knows that it is in step with all others.
-func (o *owners) settled(within time.Duration) {
+// awaitInSync waits until every node knows that it is in step with all others.
+func (o *testCluster) awaitInSync(within time.Duration) {
 	end := time.Now().Add(within)
 	for {
 		open, lag := 0, time.Duration(0)
@@ -244,11 +244,11 @@ func (o *owners) settled(within time.Duration) {
 	}
 }
 
-// same checks that all owners of a slot hold the same.
-func (o *owners) same() {
+// checkConverged checks that all owners of a slot hold the same.
+func (o *testCluster) checkConverged() {
 	o.t.Helper()
 	r := o.View().Ring
-	byName := map[string]*owner{}
+	byName := map[string]*testNode{}
 	for _, m := range o.nodes {
 		byName[m.name] = m
 	}
@@ -262,7 +262,7 @@ func (o *owners) same() {
 	}
 }
 
-func (o *owners) total() (out ExchangeStatus) {
+func (o *testCluster) total() (out ExchangeStatus) {
 	for _, m := range o.nodes {
 		var s Status
 		m.exchange.FillStatus(&s)
@@ -275,7 +275,7 @@ func (o *owners) total() (out ExchangeStatus) {
 	return out
 }
 
-func (o *owners) wire() (n int64) {
+func (o *testCluster) wire() (n int64) {
 	for _, m := range o.nodes {
 		n += m.wire.Load()
 	}

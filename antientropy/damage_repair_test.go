@@ -15,7 +15,7 @@ import (
 )
 
 // damage changes a bit of a node's rows of some keys, while it does not run.
-func (m *owner) damage(keys ...wire.Key) {
+func (m *testNode) damage(keys ...wire.Key) {
 	m.all.t.Helper()
 	m.halt()
 	for i, k := range keys {
@@ -26,8 +26,8 @@ func (m *owner) damage(keys ...wire.Key) {
 	m.start()
 }
 
-// mender runs a mender of a node until the returned function is called.
-func (m *owner) mender(w int) (stop func()) {
+// runDamageRepair runs a mender of a node until the returned function is called.
+func (m *testNode) runDamageRepair(w int) (stop func()) {
 	return background(NewDamageRepairer(DamageRepairerOptions{Self: m.name, W: w}, m.Replica, m.peers, m.all).Run)
 }
 
@@ -45,7 +45,7 @@ func valueOf(t *testing.T, counter uint64, value string) *version.Cell {
 
 // checkDamage compares what a node says of its damaged rows. A row may be counted as found
 // again if it is read while it is being mended.
-func checkDamage(t *testing.T, m *owner, found uint64, want replica.DamageStats) {
+func checkDamage(t *testing.T, m *testNode, found uint64, want replica.DamageStats) {
 	t.Helper()
 	got := m.DamageStats()
 	if want.Found = got.Found; got != want || got.Found < found {
@@ -57,7 +57,7 @@ func checkDamage(t *testing.T, m *owner, found uint64, want replica.DamageStats)
 // Afterwards all owners hold the same.
 func TestMend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 3)
+		o := startCluster(t, 3)
 		defer o.close()
 		keys := o.keysOf(100, func(*preference) bool { return true })
 		older, newer := valueOf(t, 1, "older"), valueOf(t, 2, "newer")
@@ -65,10 +65,10 @@ func TestMend(t *testing.T) {
 			o.nodes[0].put(wire.KeyedCell{Key: k, Cell: older})
 			o.nodes[1+i%2].put(wire.KeyedCell{Key: k, Cell: newer}) // it is a sibling of the older one
 		}
-		o.settled(time.Minute)
+		o.awaitInSync(time.Minute)
 		n := o.nodes[0]
 		n.damage(keys...)
-		defer n.mender(2)()
+		defer n.runDamageRepair(2)()
 		for _, k := range keys {
 			if c, err := n.Get(k); c != nil || !errors.Is(err, storage.ErrDamaged) {
 				t.Fatalf("%q: %v, %v", k.Key, c, err)
@@ -84,31 +84,31 @@ func TestMend(t *testing.T) {
 		if inc := n.store.Actor().Inc; inc == 0 || inc > 4 {
 			t.Errorf("100 rows have cost %d incarnations", inc)
 		}
-		o.same()
-		o.settled(time.Minute)
-		o.same()
+		o.checkConverged()
+		o.awaitInSync(time.Minute)
+		o.checkConverged()
 	})
 }
 
 // As long as too few owners answer to know all that was acknowledged here, the
 // row stays damaged: one of them may be the only one that has it.
-func TestMendNeedsEnoughOwners(t *testing.T) {
+func TestDamageRepairNeedsEnoughOwners(t *testing.T) {
 	for _, tc := range []struct {
 		w, down int
 		mends   bool
 	}{{2, 0, true}, {2, 1, false}, {3, 1, true}, {1, 1, false}} {
 		synctest.Test(t, func(t *testing.T) {
-			o := startOwners(t, 3)
+			o := startCluster(t, 3)
 			defer o.close()
 			k, c := testKey(1), valueOf(t, 1, "v")
 			o.nodes[0].put(wire.KeyedCell{Key: k, Cell: c})
-			o.settled(time.Minute)
+			o.awaitInSync(time.Minute)
 			n := o.nodes[0]
 			for i := range tc.down {
 				o.nodes[2-i].halt()
 			}
 			n.damage(k)
-			defer n.mender(tc.w)()
+			defer n.runDamageRepair(tc.w)()
 			_, _ = n.Get(k)
 			time.Sleep(time.Minute)
 			if _, err := n.Get(k); (err == nil) != tc.mends || n.DamageStats().Lost > 0 {
@@ -127,14 +127,14 @@ func TestMendNeedsEnoughOwners(t *testing.T) {
 
 // An owner whose own row is damaged too does not keep others from mending theirs. A cell that
 // no other owner holds is reported as lost until one of them has it again.
-func TestMendWhatOthersLack(t *testing.T) {
+func TestDamageRepairOfLostCells(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 3)
+		o := startCluster(t, 3)
 		defer o.close()
 		both, lost := testKey(1), testKey(2)
 		c := valueOf(t, 1, "v")
 		o.nodes[0].put(wire.KeyedCell{Key: both, Cell: c})
-		o.settled(time.Minute)
+		o.awaitInSync(time.Minute)
 		n := o.nodes[0]
 		o.nodes[1].damage(both)
 		for _, other := range o.nodes[1:] {
@@ -145,8 +145,8 @@ func TestMendWhatOthersLack(t *testing.T) {
 		for _, other := range o.nodes[1:] {
 			o.net.Heal(n.name, other.name)
 		}
-		defer n.mender(2)()
-		defer o.nodes[1].mender(2)()
+		defer n.runDamageRepair(2)()
+		defer o.nodes[1].runDamageRepair(2)()
 		for _, m := range o.nodes[:2] {
 			_, _ = m.Get(both)
 		}
@@ -162,13 +162,13 @@ func TestMendWhatOthersLack(t *testing.T) {
 		if _, err := n.Get(lost); !errors.Is(err, storage.ErrDamaged) {
 			t.Errorf("what is lost reads as %v", err)
 		}
-		o.settled(time.Minute) // a lost cell does not keep the nodes from settling
+		o.awaitInSync(time.Minute) // a lost cell does not keep the nodes from settling
 		o.nodes[2].put(wire.KeyedCell{Key: lost, Cell: valueOf(t, 5, "new")})
 		time.Sleep(2 * time.Minute)
 		if !n.has(lost, valueOf(t, 5, "new")) || n.DamageStats().Lost != 0 {
 			t.Errorf("it does not come back: %+v", n.DamageStats())
 		}
-		o.settled(time.Minute)
-		o.same()
+		o.awaitInSync(time.Minute)
+		o.checkConverged()
 	})
 }

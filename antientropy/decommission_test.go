@@ -16,7 +16,7 @@ import (
 )
 
 // merger is a membership that takes in what others know.
-type merger struct{ *owners }
+type merger struct{ *testCluster }
 
 func (m merger) Merge(history []byte) (bool, error) {
 	h, err := ring.DecodeHistory(history)
@@ -26,8 +26,8 @@ func (m merger) Merge(history []byte) (bool, error) {
 	return true, m.Add(h.Events()[h.Len()-1])
 }
 
-// hears makes all nodes consider exactly these members alive.
-func (o *owners) hears(alive ...string) {
+// setAlive makes all nodes consider exactly these members alive.
+func (o *testCluster) setAlive(alive ...string) {
 	v := gossip.View{Ring: o.View().Ring, History: o.View().History, Alive: map[string]bool{}}
 	for _, name := range alive {
 		v.Alive[name] = true
@@ -38,9 +38,9 @@ func (o *owners) hears(alive ...string) {
 // A node that has nothing left leaves only when another member can learn of it: otherwise it
 // would stay a dead member to all others for ever. It gives its clients time to go, and makes
 // sure that no member knows an event that makes it stay.
-func TestNobodyLeavesUnheard(t *testing.T) {
+func TestDecommissionNeedsALiveMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 4)
+		o := startCluster(t, 4)
 		defer o.close()
 		if err := o.Add(ring.Event{Kind: ring.Leave, Name: "n4", By: 1}); err != nil {
 			t.Fatal(err)
@@ -60,33 +60,33 @@ func TestNobodyLeavesUnheard(t *testing.T) {
 			_, ok := o.View().Ring.Member("n4")
 			return ok
 		}
-		o.hears("n4")
+		o.setAlive("n4")
 		if !member(time.Minute) {
 			t.Error("n4 has left, and told nobody")
 		}
-		o.hears("n1", "n2", "n3", "n4")
+		o.setAlive("n1", "n2", "n3", "n4")
 		if !member(clientDrainTime / 2) {
 			t.Error("n4 has left, and its client was still there")
 		}
-		o.node("n2").apart.Store(1) // n2 may know that n4 is to stay
+		o.node("n2").historySalt.Store(1) // n2 may know that n4 is to stay
 		if !member(time.Minute) {
 			t.Error("n4 has left, and did not wait for what n2 knows")
 		}
-		o.node("n2").apart.Store(0)
+		o.node("n2").historySalt.Store(0)
 		if member(time.Minute) {
 			t.Error("n4 does not leave")
 		}
 	})
 }
 
-// told notes who is given a history.
-type told struct {
+// historyRecorder notes who is given a history.
+type historyRecorder struct {
 	Peers
 	mu    sync.Mutex
 	names []string
 }
 
-func (p *told) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
+func (p *historyRecorder) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	if kind == wire.KindHistory {
 		p.mu.Lock()
 		p.names = append(p.names, to)
@@ -97,14 +97,14 @@ func (p *told) Call(to string, class peer.Class, kind uint8, body []byte, deadli
 
 // A member may be connected although gossip takes it for dead. It may still work by an older
 // history, so it is told the new one like the others.
-func TestWhoIsConnectedIsTold(t *testing.T) {
+func TestConnectedMemberGetsTheHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 4)
+		o := startCluster(t, 4)
 		defer o.close()
 		time.Sleep(time.Second) // they connect
 		o.node("n4").halt()
-		o.hears("n1", "n2")
-		peers := &told{Peers: o.node("n1").peers}
+		o.setAlive("n1", "n2")
+		peers := &historyRecorder{Peers: o.node("n1").peers}
 		if _, err := broadcastHistory(t.Context(), peers, o.View(), "n1", o.View().History.Encoded()); err != nil {
 			t.Fatal(err)
 		}

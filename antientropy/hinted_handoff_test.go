@@ -25,12 +25,12 @@ func background(run func(context.Context) error) (stop func()) {
 }
 
 // node returns the node of a name.
-func (o *owners) node(name string) *owner {
-	return o.nodes[slices.IndexFunc(o.nodes, func(m *owner) bool { return m.name == name })]
+func (o *testCluster) node(name string) *testNode {
+	return o.nodes[slices.IndexFunc(o.nodes, func(m *testNode) bool { return m.name == name })]
 }
 
 // keysOf returns n keys, which the function is selects by their present preference lists.
-func (o *owners) keysOf(n int, is func(p *preference) bool) (keys []wire.Key) {
+func (o *testCluster) keysOf(n int, is func(p *preference) bool) (keys []wire.Key) {
 	for i := 0; len(keys) < n; i++ {
 		k := testKey(i)
 		if p := o.View().Ring.Lookup(k.Slot); is(&preference{p.Owners, p.Fallbacks()}) {
@@ -42,8 +42,8 @@ func (o *owners) keysOf(n int, is func(p *preference) bool) (keys []wire.Key) {
 
 type preference struct{ owners, fallbacks []string }
 
-// keep has a node keep cells for an owner.
-func (m *owner) keep(owner string, cells ...wire.KeyedCell) {
+// storeHints has a node keep cells for an owner.
+func (m *testNode) storeHints(owner string, cells ...wire.KeyedCell) {
 	done := make(chan error, 1)
 	m.Apply(&replica.ApplyBatch{Cells: cells, For: owner, Done: func(err error) { done <- err }})
 	if err := <-done; err != nil {
@@ -51,15 +51,15 @@ func (m *owner) keep(owner string, cells ...wire.KeyedCell) {
 	}
 }
 
-// kept returns how many hints a node keeps.
-func (m *owner) kept() (n int64) {
+// numHints returns how many hints a node keeps.
+func (m *testNode) numHints() (n int64) {
 	for _, s := range m.HintStats() {
 		n += s.Cells
 	}
 	return n
 }
 
-func (m *owner) has(k wire.Key, want *version.Cell) bool {
+func (m *testNode) has(k wire.Key, want *version.Cell) bool {
 	got, err := m.Get(k)
 	if err != nil {
 		m.all.t.Fatal(err)
@@ -108,9 +108,9 @@ func (p *tap) count(kind uint8) (n int) {
 
 // startHandoff starts nodes, and a handoff on one that is no owner of keys
 // whose owner n1 does not run.
-func startHandoff(t *testing.T, test func(t *testing.T, o *owners, keeper *owner, keys []wire.Key, net *tap, h *Handoff)) {
+func startHandoff(t *testing.T, test func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, h *Handoff)) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 4)
+		o := startCluster(t, 4)
 		defer o.close()
 		keeper := o.node("n4")
 		keys := o.keysOf(600, func(p *preference) bool { // more than a page
@@ -126,16 +126,16 @@ func startHandoff(t *testing.T, test func(t *testing.T, o *owners, keeper *owner
 }
 
 func TestHintsAreDeliveredWhenTheirOwnerReturns(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *owners, keeper *owner, keys []wire.Key, net *tap, h *Handoff) {
+	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, h *Handoff) {
 		w := newMinter(101)
 		var cells []wire.KeyedCell
 		for _, k := range keys {
 			cells = append(cells, wire.KeyedCell{Key: k, Cell: w.write(o.t, nil, version.Write{Value: []byte("v")})})
 		}
-		keeper.keep("n1", cells...)
+		keeper.storeHints("n1", cells...)
 		time.Sleep(time.Minute)
-		if keeper.kept() != int64(len(keys)) || net.count(wire.KindApply) > 0 {
-			t.Fatalf("%d of %d hints are left with their owner away", keeper.kept(), len(keys))
+		if keeper.numHints() != int64(len(keys)) || net.count(wire.KindApply) > 0 {
+			t.Fatalf("%d of %d hints are left with their owner away", keeper.numHints(), len(keys))
 		}
 		n1 := o.node("n1")
 		n1.start()
@@ -143,8 +143,8 @@ func TestHintsAreDeliveredWhenTheirOwnerReturns(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		time.Sleep(time.Second)
-		if keeper.kept() > 0 {
-			t.Errorf("a second after the owner's return %d hints are left", keeper.kept())
+		if keeper.numHints() > 0 {
+			t.Errorf("a second after the owner's return %d hints are left", keeper.numHints())
 		}
 		for _, c := range cells {
 			if !n1.has(c.Key, c.Cell) {
@@ -163,18 +163,18 @@ func TestHintsAreDeliveredWhenTheirOwnerReturns(t *testing.T) {
 
 // If a hint changes while it is on its way, the owner has acknowledged an older one. So the
 // hint stays, and is sent again.
-func TestHintThatChangesOnItsWayGoesAgain(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *owners, keeper *owner, keys []wire.Key, net *tap, _ *Handoff) {
+func TestHintChangedInFlightIsResent(t *testing.T) {
+	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, _ *Handoff) {
 		w := newMinter(101)
 		old := w.write(o.t, nil, version.Write{Value: []byte("old")})
 		next := w.write(o.t, old, version.Write{Value: []byte("new")})
-		keeper.keep("n1", wire.KeyedCell{Key: keys[0], Cell: old})
+		keeper.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: old})
 		changed := make(chan struct{})
 		var once sync.Once
 		net.set(func(_ string, kind uint8, _ []byte) error {
 			if kind == wire.KindApply {
 				once.Do(func() {
-					keeper.keep("n1", wire.KeyedCell{Key: keys[0], Cell: next})
+					keeper.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: next})
 					close(changed)
 				})
 			}
@@ -184,8 +184,8 @@ func TestHintThatChangesOnItsWayGoesAgain(t *testing.T) {
 		n1.start()
 		<-changed
 		time.Sleep(time.Second)
-		if keeper.kept() > 0 || !n1.has(keys[0], next) {
-			t.Errorf("%d hints are left, the owner has the newer write: %v", keeper.kept(), n1.has(keys[0], next))
+		if keeper.numHints() > 0 || !n1.has(keys[0], next) {
+			t.Errorf("%d hints are left, the owner has the newer write: %v", keeper.numHints(), n1.has(keys[0], next))
 		}
 		if net.count(wire.KindApply) != 2 {
 			t.Errorf("it was sent %d times", net.count(wire.KindApply))
@@ -195,9 +195,9 @@ func TestHintThatChangesOnItsWayGoesAgain(t *testing.T) {
 
 // What the owner has not acknowledged is not dropped, however often it takes.
 func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *owners, keeper *owner, keys []wire.Key, net *tap, h *Handoff) {
+	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, h *Handoff) {
 		cell := newMinter(101).write(o.t, nil, version.Write{Value: []byte("v")})
-		keeper.keep("n1", wire.KeyedCell{Key: keys[0], Cell: cell})
+		keeper.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: cell})
 		for _, failing := range []uint8{wire.KindApply, wire.KindProbe} {
 			net.set(func(_ string, kind uint8, _ []byte) error {
 				if kind == failing {
@@ -208,7 +208,7 @@ func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
 			o.node("n1").halt()
 			o.node("n1").start()
 			time.Sleep(30 * time.Second)
-			if keeper.kept() != 1 {
+			if keeper.numHints() != 1 {
 				t.Fatalf("with failing calls of kind %d the hint is gone", failing)
 			}
 			if s := h.Status().Owners["n1"]; s.LastError == "" || s.LastErrorAt.IsZero() {
@@ -220,7 +220,7 @@ func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
 		}
 		net.set(nil)
 		time.Sleep(handoffBackoffMax + time.Second)
-		if keeper.kept() > 0 || !o.node("n1").has(keys[0], cell) {
+		if keeper.numHints() > 0 || !o.node("n1").has(keys[0], cell) {
 			t.Error("the hint did not get through in the end")
 		}
 	})
@@ -228,10 +228,10 @@ func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
 
 // If the node that keeps hints crashes, at any moment, no hint is lost: each is on its disk
 // until the owner has it.
-func TestHintsOutliveTheirKeeper(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *owners, keeper *owner, keys []wire.Key, net *tap, _ *Handoff) {
+func TestHintsSurviveACrash(t *testing.T) {
+	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, _ *Handoff) {
 		cell := newMinter(101).write(o.t, nil, version.Write{Value: []byte("v")})
-		keeper.keep("n1", wire.KeyedCell{Key: keys[0], Cell: cell})
+		keeper.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: cell})
 		keeper.halt()
 		o.node("n1").start()
 		time.Sleep(time.Second)
@@ -239,8 +239,8 @@ func TestHintsOutliveTheirKeeper(t *testing.T) {
 		h := NewHandoff(HandoffOptions{Self: keeper.name}, keeper.Replica, keeper.peers, o)
 		defer background(h.Run)()
 		time.Sleep(3 * time.Second)
-		if keeper.kept() > 0 || !o.node("n1").has(keys[0], cell) {
-			t.Errorf("after the keeper's restart %d hints are left, and the owner has it: %v", keeper.kept(), o.node("n1").has(keys[0], cell))
+		if keeper.numHints() > 0 || !o.node("n1").has(keys[0], cell) {
+			t.Errorf("after the keeper's restart %d hints are left, and the owner has it: %v", keeper.numHints(), o.node("n1").has(keys[0], cell))
 		}
 	})
 }
@@ -248,19 +248,19 @@ func TestHintsOutliveTheirKeeper(t *testing.T) {
 // Hints for a node that does not own the slot, or is no member, go to everybody
 // who does, once all of them can be reached; the named node gets nothing.
 func TestHintsFollowTheRing(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *owners, keeper *owner, keys []wire.Key, net *tap, _ *Handoff) {
+	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, _ *Handoff) {
 		cell := newMinter(101).write(o.t, nil, version.Write{Value: []byte("v")})
 		kc := wire.KeyedCell{Key: keys[0], Cell: cell}
-		keeper.keep("n4", kc) // itself, which is no owner
-		keeper.keep("long-gone", kc)
+		keeper.storeHints("n4", kc) // itself, which is no owner
+		keeper.storeHints("long-gone", kc)
 		time.Sleep(30 * time.Second)
-		if keeper.kept() != 2 {
-			t.Fatalf("%d of 2 hints are left with one owner away", keeper.kept())
+		if keeper.numHints() != 2 {
+			t.Fatalf("%d of 2 hints are left with one owner away", keeper.numHints())
 		}
 		o.node("n1").start()
 		time.Sleep(handoffBackoffMax + time.Second)
-		if keeper.kept() > 0 {
-			t.Errorf("%d hints are left", keeper.kept())
+		if keeper.numHints() > 0 {
+			t.Errorf("%d hints are left", keeper.numHints())
 		}
 		for _, name := range o.View().Ring.Lookup(kc.Key.Slot).Owners {
 			if !o.node(name).has(kc.Key, cell) {
@@ -276,7 +276,7 @@ func TestHintsFollowTheRing(t *testing.T) {
 // An owner for which hints were refused is asked to compare everything, until
 // it has.
 func TestOwnerOfTooManyHintsComparesEverything(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *owners, keeper *owner, keys []wire.Key, _ *tap, _ *Handoff) {
+	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, _ *tap, _ *Handoff) {
 		keeper.halt()
 		keeper.limit = 1
 		keeper.start()

@@ -12,10 +12,10 @@ import (
 // takes until they do not, and what it moves. The suite does the same with a
 // tenth of it.
 func BenchmarkRepairOneInAMillion(b *testing.B) {
-	o := startOwners(b, 2)
+	o := startCluster(b, 2)
 	defer o.close()
 	o.load(1_000_000)
-	o.settled(5 * time.Minute)
+	o.awaitInSync(5 * time.Minute)
 	minter := newMinter(102)
 	changed := 0
 	var slowest time.Duration
@@ -37,7 +37,7 @@ func BenchmarkRepairOneInAMillion(b *testing.B) {
 			time.Sleep(time.Millisecond)
 		}
 		slowest = max(slowest, time.Since(began))
-		o.settled(10 * time.Second)
+		o.awaitInSync(10 * time.Second)
 	}
 	moved := (o.wire() - sent) / int64(changed)
 	b.ReportMetric(float64(moved), "wire-B/op")

@@ -19,9 +19,9 @@ import (
 	"github.com/dynaring/dynaring/replica/peer"
 )
 
-// cellsOf is a replica without a store: digests by slot and key. It counts
+// fakeTree is a replica without a store: digests by slot and key. It counts
 // what it is asked.
-type cellsOf struct {
+type fakeTree struct {
 	slots map[uint16]map[string]uint64
 	page  int
 
@@ -29,16 +29,16 @@ type cellsOf struct {
 	asked, listed, repairs int
 }
 
-func (c *cellsOf) leafOf(key string) int { return int(xxhash.Sum64String(key) % merkle.LeavesPerSlot) }
+func (c *fakeTree) leafOf(key string) int { return int(xxhash.Sum64String(key) % merkle.LeavesPerSlot) }
 
-func (c *cellsOf) slotLeaves(slot uint16) (out leaves) {
+func (c *fakeTree) slotLeaves(slot uint16) (out leaves) {
 	for key, digest := range c.slots[slot] {
 		out[c.leafOf(key)] ^= xxhash.Sum64(binary.LittleEndian.AppendUint64([]byte(key), digest))
 	}
 	return out
 }
 
-func (c *cellsOf) hashes(_ context.Context, ranges []wire.SlotRange) ([]uint64, error) {
+func (c *fakeTree) hashes(_ context.Context, ranges []wire.SlotRange) ([]uint64, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := make([]uint64, len(ranges))
@@ -55,7 +55,7 @@ func (c *cellsOf) hashes(_ context.Context, ranges []wire.SlotRange) ([]uint64, 
 	return out, nil
 }
 
-func (c *cellsOf) leaves(_ context.Context, slots []uint16) ([]leaves, error) {
+func (c *fakeTree) leaves(_ context.Context, slots []uint16) ([]leaves, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	out := make([]leaves, len(slots))
@@ -66,7 +66,7 @@ func (c *cellsOf) leaves(_ context.Context, slots []uint16) ([]leaves, error) {
 	return out, nil
 }
 
-func (c *cellsOf) list(_ context.Context, slot, set uint16, after []byte) (wire.Listing, error) {
+func (c *fakeTree) list(_ context.Context, slot, set uint16, after []byte) (wire.Listing, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var items []wire.Listed
@@ -82,7 +82,7 @@ func (c *cellsOf) list(_ context.Context, slot, set uint16, after []byte) (wire.
 
 // compareCells has two replicas compared, both coming to hold the higher
 // digest of each cell. It returns what was said of the slots.
-func compareCells(t rapid.TB, mine, theirs *cellsOf, slots []uint16) (stepped, unsure []uint16) {
+func compareCells(t rapid.TB, mine, theirs *fakeTree, slots []uint16) (stepped, unsure []uint16) {
 	var mu sync.Mutex
 	say := func(to *[]uint16) func([]uint16) {
 		return func(slots []uint16) {
@@ -104,7 +104,7 @@ func compareCells(t rapid.TB, mine, theirs *cellsOf, slots []uint16) (stepped, u
 			}
 			for _, k := range keys {
 				best := max(mine.slots[k.Slot][string(k.Key)], theirs.slots[k.Slot][string(k.Key)])
-				for _, c := range []*cellsOf{mine, theirs} {
+				for _, c := range []*fakeTree{mine, theirs} {
 					if c.slots[k.Slot] == nil {
 						c.slots[k.Slot] = map[string]uint64{}
 					}
@@ -129,9 +129,9 @@ func TestCompareMakesTheSlotsTheSame(t *testing.T) {
 	keys := rapid.StringMatching("[a-d]{1,3}")
 	rapid.Check(t, func(t *rapid.T) {
 		slots := slotSets.Draw(t, "compared")
-		sides := [2]*cellsOf{}
+		sides := [2]*fakeTree{}
 		for i := range sides {
-			sides[i] = &cellsOf{slots: map[uint16]map[string]uint64{}, page: rapid.IntRange(1, 5).Draw(t, "page")}
+			sides[i] = &fakeTree{slots: map[uint16]map[string]uint64{}, page: rapid.IntRange(1, 5).Draw(t, "page")}
 		}
 		differ := 0
 		for _, slot := range slots {
@@ -173,9 +173,9 @@ func TestCompareMakesTheSlotsTheSame(t *testing.T) {
 // What is asked for grows with the difference, not with what is there.
 func TestCompareCostsWhatDiffers(t *testing.T) {
 	all := make([]uint16, 16384)
-	sides := [2]*cellsOf{}
+	sides := [2]*fakeTree{}
 	for i := range sides {
-		sides[i] = &cellsOf{slots: map[uint16]map[string]uint64{}, page: 1000}
+		sides[i] = &fakeTree{slots: map[uint16]map[string]uint64{}, page: 1000}
 		for slot := range all {
 			all[slot] = uint16(slot)
 			sides[i].slots[uint16(slot)] = map[string]uint64{"a": 1, "b": 2, "c": 3}
@@ -196,9 +196,9 @@ func TestCompareCostsWhatDiffers(t *testing.T) {
 // A slot that cannot be compared does not keep others from it, where the
 // errors may be its own.
 func TestCompareGoesOnAfterASlotFails(t *testing.T) {
-	sides := [2]*cellsOf{}
+	sides := [2]*fakeTree{}
 	for i := range sides {
-		sides[i] = &cellsOf{slots: map[uint16]map[string]uint64{}, page: 10}
+		sides[i] = &fakeTree{slots: map[uint16]map[string]uint64{}, page: 10}
 		for slot := range uint16(200) {
 			sides[i].slots[slot] = map[string]uint64{"a": uint64(i + 1)}
 		}

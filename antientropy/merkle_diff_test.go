@@ -45,7 +45,7 @@ func TestChunksCoverTheSlots(t *testing.T) {
 	}
 }
 
-func TestLeafSet(t *testing.T) {
+func TestDifferingLeaves(t *testing.T) {
 	var a, b leaves
 	a[0], b[15], a[3], b[3] = 1, 1, 5, 5
 	if got := differingLeaves(&a, &b); got != 1<<0|1<<15 {
@@ -69,7 +69,7 @@ func TestKeysAreOrderedAsRows(t *testing.T) {
 }
 
 // Two listings, cut into pages anyhow, give exactly the keys that differ.
-func TestDifferingFindsExactlyWhatDiffers(t *testing.T) {
+func TestDiffListings(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		digests := rapid.MapOfN(rapid.ByteRange(0, 40), rapid.Uint64Range(1, 3), 0, 40)
 		a, b := digests.Draw(t, "a"), digests.Draw(t, "b")

@@ -16,7 +16,7 @@ import (
 
 // scatter gives some of the owners of keys some versions of them: successors,
 // siblings and deletes. It returns what all owners are to come to hold.
-func (o *owners) scatter(random *rand.Rand, keys int) map[string]*version.Cell {
+func (o *testCluster) scatter(random *rand.Rand, keys int) map[string]*version.Cell {
 	minters := []*minter{newMinter(101), newMinter(102)}
 	want := map[string]*version.Cell{}
 	for i := range keys {
@@ -49,8 +49,8 @@ func (o *owners) scatter(random *rand.Rand, keys int) map[string]*version.Cell {
 	return want
 }
 
-// hold checks that every owner of a key holds exactly what is wanted.
-func (o *owners) hold(want map[string]*version.Cell, keys int) {
+// checkHeld checks that every owner of a key holds exactly what is wanted.
+func (o *testCluster) checkHeld(want map[string]*version.Cell, keys int) {
 	o.t.Helper()
 	for i := range keys {
 		k := testKey(i)
@@ -76,12 +76,12 @@ func TestOwnersConverge(t *testing.T) {
 	for nodes, seeds := range map[int]uint64{2: 1, 3: 2, 5: 1} {
 		for seed := range seeds {
 			synctest.Test(t, func(t *testing.T) {
-				o := startOwners(t, nodes)
+				o := startCluster(t, nodes)
 				defer o.close()
 				want := o.scatter(rand.New(rand.NewPCG(seed, uint64(nodes))), keys)
-				o.settled(30 * time.Second)
-				o.hold(want, keys)
-				o.same()
+				o.awaitInSync(30 * time.Second)
+				o.checkHeld(want, keys)
+				o.checkConverged()
 			})
 		}
 	}
@@ -89,11 +89,11 @@ func TestOwnersConverge(t *testing.T) {
 
 // A status is up to date: as soon as a node is back, the others report that it may not be in
 // step.
-func TestWhoIsBackIsNotInStep(t *testing.T) {
+func TestReturningPeerIsUnsynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 3)
+		o := startCluster(t, 3)
 		defer o.close()
-		o.settled(30 * time.Second)
+		o.awaitInSync(30 * time.Second)
 		n1, n3 := o.nodes[0], o.nodes[2]
 		n3.halt()
 		time.Sleep(time.Second)
@@ -113,17 +113,17 @@ func TestWhoIsBackIsNotInStep(t *testing.T) {
 func TestOwnersConvergeAfterAnAbsence(t *testing.T) {
 	const keys = 200
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 3)
+		o := startCluster(t, 3)
 		defer o.close()
 		random := rand.New(rand.NewPCG(1, 2))
 		o.scatter(random, keys)
-		o.settled(30 * time.Second)
+		o.awaitInSync(30 * time.Second)
 
 		o.nodes[0].halt()
 		o.scatter(random, keys)
 		o.nodes[0].start()
-		o.settled(5 * time.Second)
-		o.same()
+		o.awaitInSync(5 * time.Second)
+		o.checkConverged()
 
 		o.net.Cut("n2", "n1")
 		o.net.Cut("n2", "n3")
@@ -135,8 +135,8 @@ func TestOwnersConvergeAfterAnAbsence(t *testing.T) {
 			t.Errorf("cut off, with %d pairs out of step for %v", s.Unstepped, s.Lag)
 		}
 		o.net.Heal()
-		o.settled(10 * time.Second)
-		o.same()
+		o.awaitInSync(10 * time.Second)
+		o.checkConverged()
 	})
 }
 
@@ -145,10 +145,10 @@ func TestOwnersConvergeAfterAnAbsence(t *testing.T) {
 func TestExchangeCostsWhatDiffers(t *testing.T) {
 	const cells = 20_000
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 2)
+		o := startCluster(t, 2)
 		defer o.close()
 		o.load(cells)
-		o.settled(time.Minute)
+		o.awaitInSync(time.Minute)
 		time.Sleep(2 * quietPeriod)
 		before, sent := o.total(), o.wire()
 
@@ -169,7 +169,7 @@ func TestExchangeCostsWhatDiffers(t *testing.T) {
 		if d := time.Since(began); d > 3*time.Second {
 			t.Errorf("repaired after %v", d)
 		}
-		o.settled(5 * time.Second)
+		o.awaitInSync(5 * time.Second)
 		after := o.total()
 		if sent := after.Sent + after.Received - before.Sent - before.Received; sent != 1 {
 			t.Errorf("%d cells were moved", sent)
@@ -202,7 +202,7 @@ func largeHash(value string) version.Edit {
 // these any more, as after a start, or if one of them has nothing, they take in all of it.
 func TestExchangeOfLargeCollections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 2)
+		o := startCluster(t, 2)
 		defer o.close()
 		k, minters := testKey(1), []*minter{newMinter(101), newMinter(102)}
 		differ := func(edits ...version.Edit) {
@@ -214,8 +214,8 @@ func TestExchangeOfLargeCollections(t *testing.T) {
 			for i, e := range edits {
 				o.nodes[i].put(wire.KeyedCell{Key: k, Cell: minters[i].edit(t, cell, e)})
 			}
-			o.settled(time.Minute)
-			o.same()
+			o.awaitInSync(time.Minute)
+			o.checkConverged()
 		}
 		one := func(name, value string) version.Edit {
 			return version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: []byte(name), Value: []byte(value)}}}
@@ -253,9 +253,9 @@ func TestExchangeOfLargeCollections(t *testing.T) {
 }
 
 // Owners of a large collection that have begun different lives of it after it had expired get into step, too.
-func TestExchangeOfDifferentLives(t *testing.T) {
+func TestExchangeOfDifferentLifetimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 2)
+		o := startCluster(t, 2)
 		defer o.close()
 		k, minters := testKey(1), []*minter{newMinter(101), newMinter(102)}
 		first := largeHash("a")
@@ -264,21 +264,21 @@ func TestExchangeOfDifferentLives(t *testing.T) {
 		for _, n := range o.nodes {
 			n.put(wire.KeyedCell{Key: k, Cell: was})
 		}
-		o.settled(time.Minute)
+		o.awaitInSync(time.Minute)
 		time.Sleep(2 * time.Second)
 		for i, n := range o.nodes {
 			n.put(wire.KeyedCell{Key: k, Cell: minters[i].edit(t, was, largeHash(string('b'+rune(i))))})
 			time.Sleep(time.Second)
 		}
-		o.settled(time.Minute)
-		o.same()
+		o.awaitInSync(time.Minute)
+		o.checkConverged()
 	})
 }
 
 // Owners that compare while a large write is on its way to one of them do not move all of it once more.
 func TestExchangeWaitsForWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 2)
+		o := startCluster(t, 2)
 		defer o.close()
 		for i := range 3 {
 			written, sent := wire.KeyedCell{Key: testKey(i), Cell: newMinter(101).edit(t, nil, largeHash("a"))}, o.wire()
@@ -286,8 +286,8 @@ func TestExchangeWaitsForWrites(t *testing.T) {
 			o.nodes[0].exchange.CompareSoon(written.Key.Slot)
 			time.Sleep(time.Duration(i+1) * 400 * time.Millisecond)
 			o.nodes[1-i%2].put(written)
-			o.settled(time.Minute)
-			o.same()
+			o.awaitInSync(time.Minute)
+			o.checkConverged()
 			if moved := o.wire() - sent; moved > wire.MinPagedBytes {
 				t.Errorf("%d bytes were moved", moved)
 			}
@@ -296,7 +296,7 @@ func TestExchangeWaitsForWrites(t *testing.T) {
 }
 
 // load gives all nodes the same cells.
-func (o *owners) load(cells int) {
+func (o *testCluster) load(cells int) {
 	m := newMinter(101)
 	const batch = 1000
 	for at := 0; at < cells; at += batch {
@@ -329,9 +329,9 @@ func (a answered) Fail(code peer.Code, text string) {
 // cannot be reached.
 func TestCompareOnRequest(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 3)
+		o := startCluster(t, 3)
 		defer o.close()
-		o.settled(30 * time.Second)
+		o.awaitInSync(30 * time.Second)
 		var before, after Status
 		o.nodes[0].exchange.FillStatus(&before)
 		time.Sleep(time.Minute)
@@ -353,12 +353,12 @@ func TestCompareOnRequest(t *testing.T) {
 		if err := o.nodes[0].exchange.compareNow(); err == nil || time.Since(began) < compareWait {
 			t.Errorf("with a member down: %v after %v", err, time.Since(began))
 		}
-		o.nodes[0].exchange.request(t)
+		o.nodes[0].exchange.fillRequestQueue(t)
 	})
 }
 
-// request has requests wait until no more may, and ends the exchange.
-func (e *Exchange) request(t *testing.T) {
+// fillRequestQueue has requests wait until no more may, and ends the exchange.
+func (e *Exchange) fillRequestQueue(t *testing.T) {
 	var waiting []answered
 	for range maxWaiting {
 		a := answered{make(chan error, 1)}
@@ -384,9 +384,9 @@ func (e *Exchange) request(t *testing.T) {
 // A slot that is marked is compared at once, without waiting for quiet.
 func TestMarkedSlotsAreComparedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 2)
+		o := startCluster(t, 2)
 		defer o.close()
-		o.settled(30 * time.Second)
+		o.awaitInSync(30 * time.Second)
 		k := testKey(1)
 		cell := newMinter(101).write(t, nil, version.Write{Value: []byte("v")})
 		o.nodes[1].put(wire.KeyedCell{Key: k, Cell: cell})

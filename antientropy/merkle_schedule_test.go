@@ -12,31 +12,31 @@ import (
 	"github.com/dynaring/dynaring/replica/merkle"
 )
 
-// desk is a schedule, its clock, and the slots' changes.
-type desk struct {
+// scheduleRig is a schedule, its clock, and the slots' changes.
+type scheduleRig struct {
 	*schedule
 	now     time.Duration
 	changed map[uint16]time.Duration
 }
 
-func newDesk(shared map[string][]uint16) *desk {
-	d := &desk{schedule: newSchedule("n1"), now: time.Second, changed: map[uint16]time.Duration{}}
+func newScheduleRig(shared map[string][]uint16) *scheduleRig {
+	d := &scheduleRig{schedule: newSchedule("n1"), now: time.Second, changed: map[uint16]time.Duration{}}
 	d.setShared(d.now, shared)
 	return d
 }
 
-func (d *desk) Slot(slot uint16) merkle.SlotState {
+func (d *scheduleRig) Slot(slot uint16) merkle.SlotState {
 	return merkle.SlotState{Changed: d.changed[slot]}
 }
 
-func (d *desk) Changed(first, last uint16) (latest time.Duration) {
+func (d *scheduleRig) Changed(first, last uint16) (latest time.Duration) {
 	for slot := first; slot <= last; slot++ {
 		latest = max(latest, d.changed[slot])
 	}
 	return latest
 }
 
-func (d *desk) change(slots ...uint16) {
+func (d *scheduleRig) change(slots ...uint16) {
 	for _, slot := range slots {
 		d.changed[slot] = d.now
 	}
@@ -44,7 +44,7 @@ func (d *desk) change(slots ...uint16) {
 
 // rounds runs what is due until nothing is, every slot being in step, and
 // returns what was compared with whom.
-func (d *desk) rounds() map[string][]uint16 {
+func (d *scheduleRig) rounds() map[string][]uint16 {
 	out := map[string][]uint16{}
 	for {
 		d.scan(d.now, d)
@@ -61,7 +61,7 @@ func (d *desk) rounds() map[string][]uint16 {
 	}
 }
 
-func (d *desk) open() int {
+func (d *scheduleRig) open() int {
 	n, _ := d.countUnsynced(d.now, d)
 	return n
 }
@@ -74,7 +74,7 @@ func wantRounds(t *testing.T, got, want map[string][]uint16) {
 }
 
 func TestScheduleComparesEverythingWithAPeerThatComesUp(t *testing.T) {
-	d := newDesk(map[string][]uint16{"n2": {1, 2}, "n3": {2, 5}})
+	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}, "n3": {2, 5}})
 	wantRounds(t, d.rounds(), nil) // nobody can be reached
 	if d.open() != 4 {
 		t.Errorf("%d pairs open before anything was compared", d.open())
@@ -100,8 +100,8 @@ func TestScheduleComparesEverythingWithAPeerThatComesUp(t *testing.T) {
 
 // Until everything has been compared with a peer that is back, it may lack writes,
 // although little has changed lately.
-func TestScheduleKnowsWhoIsBack(t *testing.T) {
-	d := newDesk(map[string][]uint16{"n2": {1, 2}})
+func TestScheduleReportsResyncs(t *testing.T) {
+	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}})
 	up := map[string]bool{} // as the node knows it
 	want := func(when string, want map[string]Resync) {
 		t.Helper()
@@ -135,7 +135,7 @@ func TestScheduleKnowsWhoIsBack(t *testing.T) {
 }
 
 func TestScheduleWaitsForQuiet(t *testing.T) {
-	d := newDesk(map[string][]uint16{"n2": {1, 2}})
+	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}})
 	d.setPeerUp(d.now, "n2", true)
 	d.rounds()
 	d.now += 10 * time.Second
@@ -170,7 +170,7 @@ func TestScheduleWaitsForQuiet(t *testing.T) {
 }
 
 func TestScheduleComparesEverythingNowAndThen(t *testing.T) {
-	d := newDesk(map[string][]uint16{"n2": {1, 2}})
+	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}})
 	d.setPeerUp(d.now, "n2", true)
 	d.rounds()
 	d.now += fullEvery - 1
@@ -197,7 +197,7 @@ func TestScheduleComparesEverythingNowAndThen(t *testing.T) {
 }
 
 func TestScheduleMarksAreDueAtOnce(t *testing.T) {
-	d := newDesk(map[string][]uint16{"n2": {1, 2}, "n3": {2}})
+	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}, "n3": {2}})
 	d.setPeerUp(d.now, "n2", true)
 	d.setPeerUp(d.now, "n3", true)
 	d.rounds()
@@ -210,7 +210,7 @@ func TestScheduleMarksAreDueAtOnce(t *testing.T) {
 }
 
 func TestScheduleBacksOff(t *testing.T) {
-	d := newDesk(map[string][]uint16{"n2": {1}})
+	d := newScheduleRig(map[string][]uint16{"n2": {1}})
 	d.setPeerUp(d.now, "n2", true)
 	failed := errors.New("failed")
 	var pauses []time.Duration
@@ -233,7 +233,7 @@ func TestScheduleBacksOff(t *testing.T) {
 }
 
 func TestScheduleUnsureIsAskedAgain(t *testing.T) {
-	d := newDesk(map[string][]uint16{"n2": {1, 2}})
+	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}})
 	d.setPeerUp(d.now, "n2", true)
 	d.scan(d.now, d)
 	r, _ := d.nextRound(d.now)
@@ -251,7 +251,7 @@ func TestScheduleUnsureIsAskedAgain(t *testing.T) {
 
 // If slots stay shared when the ring changes, what is known of them is kept.
 func TestScheduleFollowsTheRing(t *testing.T) {
-	d := newDesk(map[string][]uint16{"n2": {1, 3, 5}, "n3": {1}})
+	d := newScheduleRig(map[string][]uint16{"n2": {1, 3, 5}, "n3": {1}})
 	d.setPeerUp(d.now, "n2", true)
 	d.rounds()
 	d.now += time.Second
@@ -262,14 +262,14 @@ func TestScheduleFollowsTheRing(t *testing.T) {
 	}
 }
 
-func TestSchedulePeersTakeTurns(t *testing.T) {
+func TestScheduleIsRoundRobin(t *testing.T) {
 	shared := map[string][]uint16{"n2": nil, "n3": nil, "n4": nil}
 	for name := range shared {
 		for slot := range uint16(3 * maxRoundSlots) {
 			shared[name] = append(shared[name], slot)
 		}
 	}
-	d := newDesk(shared)
+	d := newScheduleRig(shared)
 	for name := range shared {
 		d.setPeerUp(d.now, name, true)
 	}
@@ -297,11 +297,11 @@ func TestSchedulePeersTakeTurns(t *testing.T) {
 // after its slot's last change, and after the peer's last return, found it so;
 // one peer has one round at a time; and once all is quiet and the peers are
 // there, everything comes to be in step, within bounded time.
-func TestScheduleLaw(t *testing.T) {
+func TestScheduleInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		shared := map[string][]uint16{"n2": {1, 2, 100}, "n3": {2, 100, 300}}
 		some := rapid.SampledFrom([]uint16{1, 2, 3, 100, 300})
-		d := newDesk(shared)
+		d := newScheduleRig(shared)
 		type key struct {
 			peer string
 			slot uint16
@@ -403,7 +403,7 @@ func TestScheduleLaw(t *testing.T) {
 
 // Slots that a failed round did not reach come first in the next round.
 func TestScheduleGoesOnWhereARoundFailed(t *testing.T) {
-	d := newDesk(map[string][]uint16{"n2": {1, 100, 200, 201}})
+	d := newScheduleRig(map[string][]uint16{"n2": {1, 100, 200, 201}})
 	d.setPeerUp(d.now, "n2", true)
 	d.scan(d.now, d)
 	r, _ := d.nextRound(d.now)
@@ -423,7 +423,7 @@ func TestScheduleBeginsWhereTheOtherDoesNot(t *testing.T) {
 		s := newSchedule(self)
 		s.setShared(0, map[string][]uint16{"n2": {0, 1, 100, 300, 301, 400}})
 		s.setPeerUp(0, "n2", true)
-		s.scan(0, newDesk(nil))
+		s.scan(0, newScheduleRig(nil))
 		if r, _ := s.nextRound(0); len(r.slots) != 6 || r.slots[0] != want {
 			t.Errorf("%s begins with %v", self, r.slots)
 		}

@@ -16,7 +16,7 @@ import (
 
 // advanceHandover has all running nodes take over the slots that they are coming to own, until the
 // ring does not change any more.
-func (o *owners) handOver(t *testing.T) {
+func (o *testCluster) handOver(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	var run sync.WaitGroup
@@ -29,7 +29,7 @@ func (o *owners) handOver(t *testing.T) {
 	}
 	changing := func() bool {
 		r := o.View().Ring
-		return r.Changing() || slices.ContainsFunc(o.nodes, func(m *owner) bool {
+		return r.Changing() || slices.ContainsFunc(o.nodes, func(m *testNode) bool {
 			_, due := r.BackEvent(m.name)
 			return due && m.stop != nil
 		})
@@ -47,7 +47,7 @@ func (o *owners) handOver(t *testing.T) {
 // owners hold it when the handover ends.
 func TestHandoverGetsWhatWasAcknowledged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 5)
+		o := startCluster(t, 5)
 		defer o.close()
 		minter := newMinter(103)
 		var acked []wire.KeyedCell
@@ -87,7 +87,7 @@ func TestHandoverGetsWhatWasAcknowledged(t *testing.T) {
 // itself as soon as it runs.
 func TestAJoinerThatWasDownAsksForItsShare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 4)
+		o := startCluster(t, 4)
 		defer o.close()
 		o.scatter(rand.New(rand.NewPCG(1, 1)), 100)
 		n5 := o.join()
@@ -103,7 +103,7 @@ func TestAJoinerThatWasDownAsksForItsShare(t *testing.T) {
 		if owned := o.View().Ring.Owned()["n5"]; owned < ring.Slots/2 {
 			t.Errorf("n5 is back, and owns %d slots, its share is three quarters", owned)
 		}
-		o.settled(30 * time.Second)
-		o.same()
+		o.awaitInSync(30 * time.Second)
+		o.checkConverged()
 	})
 }

@@ -45,7 +45,7 @@ func TestProgress(t *testing.T) {
 
 // Slots that the ring no longer has this node coming to own, because they are taken over or go
 // elsewhere, do not count as progress on those still to come.
-func TestProgressOfWhatIsStillComing(t *testing.T) {
+func TestProgressCountsOnlyPendingSlots(t *testing.T) {
 	var p progress
 	now := time.Unix(1_700_000_000, 0)
 	at := func(lo, hi uint16, since ring.EventID) ring.Assignment {

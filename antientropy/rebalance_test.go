@@ -77,8 +77,8 @@ func (w watched) Call(to string, class peer.Class, kind uint8, body []byte, dead
 	w.Peers.Call(to, class, kind, body, deadline, done)
 }
 
-// takeOver runs a node's takeover until it owns all that it is coming to.
-func (m *owner) takeOver(t *testing.T, scan func(to string) error) *Rebalancer {
+// rebalance runs a node's takeover until it owns all that it is coming to.
+func (m *testNode) rebalance(t *testing.T, scan func(to string) error) *Rebalancer {
 	take := NewRebalancer(RebalancerOptions{Self: m.name, W: 2, MaxRequestTime: time.Second}, m.Replica, watched{m.peers, scan}, m.all, m.exchange)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
@@ -101,9 +101,9 @@ func (m *owner) takeOver(t *testing.T, scan func(to string) error) *Rebalancer {
 
 // A joiner comes to hold all that any of the owners holds, although it pulls each range from
 // one owner only, and although some cells change after they were pulled.
-func TestTakeoverGetsEverything(t *testing.T) {
+func TestRebalancerPullsEverything(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 3)
+		o := startCluster(t, 3)
 		defer o.close()
 		o.scatter(rand.New(rand.NewPCG(1, 1)), 500)
 		n4 := o.join()
@@ -111,7 +111,7 @@ func TestTakeoverGetsEverything(t *testing.T) {
 		var once sync.Once
 		minter := newMinter(103)
 		var late []wire.KeyedCell
-		take := n4.takeOver(t, func(string) error {
+		take := n4.rebalance(t, func(string) error {
 			once.Do(func() {
 				for i := range 200 { // on any owner, before or after their page was pulled
 					late = append(late, wire.KeyedCell{Key: testKey(i), Cell: minter.write(t, nil, version.Write{Value: []byte("late")})})
@@ -138,15 +138,15 @@ func TestTakeoverGetsEverything(t *testing.T) {
 		if p := take.Progress(); owned == 0 || p.Slots != owned || p.Pulled != owned || p.Cells == 0 {
 			t.Errorf("owns %d slots, its progress is %+v", owned, p)
 		}
-		o.settled(30 * time.Second)
-		o.same()
+		o.awaitInSync(30 * time.Second)
+		o.checkConverged()
 	})
 }
 
 // A takeover that fails goes on where it stopped.
-func TestTakeoverResumes(t *testing.T) {
+func TestRebalancerResumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 1)
+		o := startCluster(t, 1)
 		defer o.close()
 		const cells = 20_000
 		o.load(cells)
@@ -154,7 +154,7 @@ func TestTakeoverResumes(t *testing.T) {
 		n2.start()
 		calls, fails := 0, 0
 		var mu sync.Mutex
-		take := n2.takeOver(t, func(string) error {
+		take := n2.rebalance(t, func(string) error {
 			mu.Lock()
 			defer mu.Unlock()
 			if calls++; calls%2 == 0 {
@@ -166,17 +166,17 @@ func TestTakeoverResumes(t *testing.T) {
 		if fails == 0 || take.Progress().Cells != cells {
 			t.Errorf("%d of %d calls failed; %d cells were received, of %d", fails, calls, take.Progress().Cells, cells)
 		}
-		o.same()
+		o.checkConverged()
 	})
 }
 
 // A node that cannot reach as many owners as W demands takes nothing over.
-func TestTakeoverWaitsForOwners(t *testing.T) {
+func TestRebalancerWaitsForOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 3)
+		o := startCluster(t, 3)
 		defer o.close()
 		o.scatter(rand.New(rand.NewPCG(1, 1)), 100)
-		o.settled(30 * time.Second)
+		o.awaitInSync(30 * time.Second)
 		n4 := o.join()
 		n4.start()
 		o.net.Cut("n4", "n1")
@@ -193,18 +193,18 @@ func TestTakeoverWaitsForOwners(t *testing.T) {
 			}
 		}
 		o.net.Heal()
-		n4.takeOver(t, func(string) error { return nil })
-		o.settled(30 * time.Second)
-		o.same()
+		n4.rebalance(t, func(string) error { return nil })
+		o.awaitInSync(30 * time.Second)
+		o.checkConverged()
 	})
 }
 
 // alone is a membership in which the gossip takes all other members for dead, so that they need
 // not confirm anything.
-type alone struct{ *owners }
+type alone struct{ *testCluster }
 
 func (a alone) View() *gossip.View {
-	v := *a.owners.View()
+	v := *a.testCluster.View()
 	v.Alive = nil
 	return &v
 }
@@ -224,8 +224,8 @@ func (p *returning) Call(_ string, _ peer.Class, _ uint8, _ []byte, _ time.Time,
 
 // If a member comes back while the others are told a history, it has not said that its writes
 // under an older one are over. The caller has to wait as if the member was away.
-func TestWhoWasNotToldIsWaitedFor(t *testing.T) {
-	o := newOwners(t, 4)
+func TestBarrierWaitsForMissedMember(t *testing.T) {
+	o := newCluster(t, 4)
 	v := &gossip.View{Ring: o.View().Ring, Alive: map[string]bool{"n1": true, "n3": true, "n4": true}}
 	peers := &returning{name: "n2"} // looked at first, before anybody is called
 	if all, err := broadcastHistory(t.Context(), peers, v, "n1", nil); all || err != nil {

@@ -12,10 +12,10 @@ import (
 )
 
 // Forget leaves no cells and no hints of slots that only others own.
-func TestForget(t *testing.T) {
+func TestDropRestoredData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys = 3000
-		o := startOwners(t, 4)
+		o := startCluster(t, 4)
 		defer o.close()
 		m, minter := o.nodes[3], newMinter(101)
 		for _, n := range o.nodes[:3] {
@@ -57,7 +57,7 @@ func TestForget(t *testing.T) {
 		}
 
 		// Where nobody else has anything, a copy is all there is.
-		bare := &owners{t: t, changed: make(chan struct{})}
+		bare := &testCluster{t: t, changed: make(chan struct{})}
 		bare.Add(ring.Event{Kind: ring.Found, Config: &ring.Config{Cluster: 7, N: 3, Placement: ring.PlacementEqual, Partitions: 64}})
 		if err := DropRestoredData(context.Background(), bare.View().Ring, m.name, m.Replica); err != nil {
 			t.Fatal(err)

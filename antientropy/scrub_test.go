@@ -14,17 +14,17 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// shelf is slots of so many cells each, some of them damaged.
-type shelf struct {
+// fakeSlots is slots of so many cells each, some of them damaged.
+type fakeSlots struct {
 	cells   uint32
 	checked map[uint16]int
 	wrong   map[uint16]replica.ScrubResult
 	broken  map[uint16]bool
 }
 
-func (s *shelf) Slot(uint16) merkle.SlotState { return merkle.SlotState{Cells: s.cells} }
+func (s *fakeSlots) Slot(uint16) merkle.SlotState { return merkle.SlotState{Cells: s.cells} }
 
-func (s *shelf) Scrub(_ context.Context, slot uint16) (replica.ScrubResult, error) {
+func (s *fakeSlots) Scrub(_ context.Context, slot uint16) (replica.ScrubResult, error) {
 	s.checked[slot]++
 	if s.broken[slot] {
 		return replica.ScrubResult{}, errors.New("cannot be read")
@@ -34,7 +34,7 @@ func (s *shelf) Scrub(_ context.Context, slot uint16) (replica.ScrubResult, erro
 	return found, nil
 }
 
-func runScrub(t *testing.T, s *shelf, d time.Duration) (*Scrubber, []uint16) {
+func runScrub(t *testing.T, s *fakeSlots, d time.Duration) (*Scrubber, []uint16) {
 	var marked []uint16
 	scrubber := NewScrubber(s, pace.Unlimited{}, func(slot uint16) { marked = append(marked, slot) }, nil)
 	ctx, cancel := context.WithTimeout(t.Context(), d)
@@ -54,7 +54,7 @@ func TestScrubReachesEverySlot(t *testing.T) {
 		takes time.Duration
 	}{{1 << 20, 24*time.Hour + time.Minute}, {10, 70 * time.Minute}} {
 		synctest.Test(t, func(t *testing.T) {
-			s := &shelf{
+			s := &fakeSlots{
 				cells: tc.cells, checked: map[uint16]int{}, broken: map[uint16]bool{3: true},
 				wrong: map[uint16]replica.ScrubResult{7: {LeavesWrong: 2}, 12000: {RowsDamaged: 1, LeavesWrong: 1}},
 			}

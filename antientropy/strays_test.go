@@ -13,9 +13,9 @@ import (
 
 // startStrays starts nodes of which one holds cells of others, and gives them
 // back.
-func startStrays(t *testing.T, test func(t *testing.T, o *owners, holder *owner, cells []wire.KeyedCell, net *tap, s *Strays)) {
+func startStrays(t *testing.T, test func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, net *tap, s *Strays)) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, 4)
+		o := startCluster(t, 4)
 		defer o.close()
 		holder, w := o.node("n4"), newMinter(101)
 		var cells []wire.KeyedCell
@@ -33,7 +33,7 @@ func startStrays(t *testing.T, test func(t *testing.T, o *owners, holder *owner,
 }
 
 // owned checks that all owners hold the cells, and the holder none of them.
-func (o *owners) owned(holder *owner, cells []wire.KeyedCell) {
+func (o *testCluster) owned(holder *testNode, cells []wire.KeyedCell) {
 	o.t.Helper()
 	for _, c := range cells {
 		for _, name := range o.View().Ring.Lookup(c.Key.Slot).Owners {
@@ -47,8 +47,8 @@ func (o *owners) owned(holder *owner, cells []wire.KeyedCell) {
 	}
 }
 
-func TestStraysAreGivenBack(t *testing.T) {
-	startStrays(t, func(t *testing.T, o *owners, holder *owner, cells []wire.KeyedCell, net *tap, s *Strays) {
+func TestStraysAreReturned(t *testing.T) {
+	startStrays(t, func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, net *tap, s *Strays) {
 		holder.put(cells...)
 		if s.Count() != len(cells) {
 			t.Errorf("%d strays are counted, want %d", s.Count(), len(cells))
@@ -64,7 +64,7 @@ func TestStraysAreGivenBack(t *testing.T) {
 // Cells that the owners hold already are not sent to them. But the owners have to put these
 // cells on disk before they are dropped here.
 func TestStraysThatOwnersHoldAreNotSent(t *testing.T) {
-	startStrays(t, func(t *testing.T, o *owners, holder *owner, cells []wire.KeyedCell, net *tap, _ *Strays) {
+	startStrays(t, func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, net *tap, _ *Strays) {
 		for _, c := range cells {
 			for _, name := range o.View().Ring.Lookup(c.Key.Slot).Owners {
 				o.node(name).put(c)
@@ -81,7 +81,7 @@ func TestStraysThatOwnersHoldAreNotSent(t *testing.T) {
 
 // As long as one owner is away, or does not acknowledge, nothing is dropped.
 func TestStraysStayUntilAllOwnersHaveThem(t *testing.T) {
-	startStrays(t, func(t *testing.T, o *owners, holder *owner, cells []wire.KeyedCell, net *tap, s *Strays) {
+	startStrays(t, func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, net *tap, s *Strays) {
 		net.set(func(to string, kind uint8, _ []byte) error {
 			if kind == wire.KindApply && to == "n2" {
 				return peer.ErrTimeout
@@ -114,8 +114,8 @@ func TestStraysStayUntilAllOwnersHaveThem(t *testing.T) {
 // An owner that knows another ring may know of a new owner, which took over before the strays
 // came. The strays must stay until the new owner has them too.
 func TestStraysStayUntilOwnersKnowTheSameRing(t *testing.T) {
-	startStrays(t, func(t *testing.T, o *owners, holder *owner, cells []wire.KeyedCell, _ *tap, s *Strays) {
-		o.node("n2").apart.Store(1)
+	startStrays(t, func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, _ *tap, s *Strays) {
+		o.node("n2").historySalt.Store(1)
 		holder.put(cells...)
 		time.Sleep(30 * time.Second)
 		for _, c := range cells {
@@ -123,7 +123,7 @@ func TestStraysStayUntilOwnersKnowTheSameRing(t *testing.T) {
 				t.Fatalf("%s is gone, and n2 knows another ring", c.Key.Key)
 			}
 		}
-		o.node("n2").apart.Store(0)
+		o.node("n2").historySalt.Store(0)
 		time.Sleep(straysBackoffMax + 5*time.Second)
 		o.owned(holder, cells)
 	})
@@ -131,7 +131,7 @@ func TestStraysStayUntilOwnersKnowTheSameRing(t *testing.T) {
 
 // Strays stay in slots that have owners to come, and everywhere if the ring has just changed.
 func TestStraysWaitForTheRing(t *testing.T) {
-	startStrays(t, func(t *testing.T, o *owners, holder *owner, cells []wire.KeyedCell, net *tap, s *Strays) {
+	startStrays(t, func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, net *tap, s *Strays) {
 		o.join().start()
 		coming := func(c wire.KeyedCell) bool {
 			p := o.View().Ring.Lookup(c.Key.Slot)
@@ -155,7 +155,7 @@ func TestStraysWaitForTheRing(t *testing.T) {
 
 // A node that is not in the ring cannot tell which cells belong to others.
 func TestStraysOfNoMemberStay(t *testing.T) {
-	startStrays(t, func(t *testing.T, o *owners, holder *owner, cells []wire.KeyedCell, net *tap, _ *Strays) {
+	startStrays(t, func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, net *tap, _ *Strays) {
 		s := NewStrays(StraysOptions{Self: "stranger"}, o.node("n1").Replica, o.node("n1").peers, o)
 		defer background(s.Run)()
 		time.Sleep(time.Second)

@@ -17,9 +17,9 @@ import (
 )
 
 // startCollect starts nodes that all collect.
-func startCollect(t *testing.T, nodes int, test func(t *testing.T, o *owners, by map[string]*tombstone.Collector)) {
+func startCollect(t *testing.T, nodes int, test func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector)) {
 	synctest.Test(t, func(t *testing.T) {
-		o := startOwners(t, nodes)
+		o := startCluster(t, nodes)
 		defer o.close()
 		by := map[string]*tombstone.Collector{}
 		for _, m := range o.nodes {
@@ -33,7 +33,7 @@ func startCollect(t *testing.T, nodes int, test func(t *testing.T, o *owners, by
 }
 
 // cells returns how many cells there are on all nodes that run.
-func (o *owners) cells() (n int) {
+func (o *testCluster) cells() (n int) {
 	for _, m := range o.nodes {
 		for slot := range uint16(storage.Slots) {
 			if m.stop != nil {
@@ -44,8 +44,8 @@ func (o *owners) cells() (n int) {
 	return n
 }
 
-// everywhere has all owners of a key hold a cell.
-func (o *owners) everywhere(k wire.Key, c *version.Cell) {
+// putOnOwners has all owners of a key hold a cell.
+func (o *testCluster) putOnOwners(k wire.Key, c *version.Cell) {
 	for _, name := range o.View().Ring.Lookup(k.Slot).Owners {
 		if m := o.node(name); m.stop != nil {
 			m.put(wire.KeyedCell{Key: k, Cell: c})
@@ -53,12 +53,12 @@ func (o *owners) everywhere(k wire.Key, c *version.Cell) {
 	}
 }
 
-// bury has all owners of n keys hold tombstones.
-func (o *owners) bury(n int) {
+// putTombstones has all owners of n keys hold tombstones.
+func (o *testCluster) putTombstones(n int) {
 	w := newMinter(101)
 	for i := range n {
 		c := w.write(o.t, nil, version.Write{Value: []byte("v")})
-		o.everywhere(testKey(i), w.write(o.t, c, version.Write{Tombstone: true}))
+		o.putOnOwners(testKey(i), w.write(o.t, c, version.Write{Tombstone: true}))
 	}
 }
 
@@ -69,16 +69,16 @@ func collected(by map[string]*tombstone.Collector) (n uint64) {
 	return n
 }
 
-// collects waits until so many cells were collected, for so long at most.
-func collects(by map[string]*tombstone.Collector, cells uint64, within time.Duration) {
+// awaitCollected waits until so many cells were collected, for so long at most.
+func awaitCollected(by map[string]*tombstone.Collector, cells uint64, within time.Duration) {
 	for end := time.Now().Add(within); collected(by) < cells && time.Now().Before(end); {
 		time.Sleep(time.Second)
 	}
 	time.Sleep(time.Second) // for what goes with it
 }
 
-// heldUpFor is long enough for several certificates, if nothing held them up.
-const heldUpFor = 4 * tombstone.SafetyDelay
+// blockedFor is long enough for several certificates, if nothing held them up.
+const blockedFor = 4 * tombstone.SafetyDelay
 
 func heldUp(by map[string]*tombstone.Collector) (all string) {
 	for _, c := range by {
@@ -90,13 +90,13 @@ func heldUp(by map[string]*tombstone.Collector) (all string) {
 // Cells that are dead on all owners are dropped on all owners, but only when nothing older can
 // arrive any more. Live cells stay.
 func TestDeadCellsAreCollected(t *testing.T) {
-	startCollect(t, 4, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
+	startCollect(t, 4, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
 		const keys, alive = 4 * tombstone.BatchCells, 50
 		w := newMinter(102)
 		for i := range alive {
-			o.everywhere(testKey(keys+i), w.write(t, nil, version.Write{Value: []byte("v")}))
+			o.putOnOwners(testKey(keys+i), w.write(t, nil, version.Write{Value: []byte("v")}))
 		}
-		o.bury(keys)
+		o.putTombstones(keys)
 		time.Sleep(tombstone.SafetyDelay)
 		if collected(by) > 0 || o.cells() != 3*(keys+alive) {
 			t.Fatalf("%d cells were collected at once", collected(by))
@@ -128,22 +128,22 @@ func expiredCells(by map[string]*tombstone.Collector) (n uint64) {
 // Expired versions are collected like deleted ones, but only a while after they expired,
 // because the nodes' clocks may differ.
 func TestExpiredCellsAreCollected(t *testing.T) {
-	startCollect(t, 3, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
+	startCollect(t, 3, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
 		at := time.Now().Add(20 * time.Second)
-		o.everywhere(testKey(1), newMinter(101).write(t, nil, version.Write{Value: []byte("v"), Expiry: at.UnixMilli()}))
+		o.putOnOwners(testKey(1), newMinter(101).write(t, nil, version.Write{Value: []byte("v"), Expiry: at.UnixMilli()}))
 		time.Sleep(time.Until(at) + replica.ClockMargin - time.Second)
 		if s := by[o.View().Ring.Lookup(testKey(1).Slot).Owners[0]].Status(); s.Waiting > 0 {
 			t.Error("it counts as dead as soon as it has expired")
 		}
-		collects(by, 1, tombstone.SafetyDelay+time.Minute)
+		awaitCollected(by, 1, tombstone.SafetyDelay+time.Minute)
 		if collected(by) != 1 || o.cells() > 0 {
 			t.Errorf("%d cells were collected, %d are left", collected(by), o.cells())
 		}
 		if n := expiredCells(by); n != 1 {
 			t.Errorf("%d of one cell had expired", n)
 		}
-		o.bury(5)
-		collects(by, 6, tombstone.SafetyDelay+time.Minute)
+		o.putTombstones(5)
+		awaitCollected(by, 6, tombstone.SafetyDelay+time.Minute)
 		if collected(by) != 6 || expiredCells(by) != 1 {
 			t.Errorf("of %d cells that are gone %d had expired, want 6 and 1", collected(by), expiredCells(by))
 		}
@@ -153,12 +153,12 @@ func TestExpiredCellsAreCollected(t *testing.T) {
 // A member that is away holds all collection up, even of cells that it does not own, and the
 // status names it. When it is back, the usual waiting time begins.
 func TestCollectionWaitsForEveryMember(t *testing.T) {
-	startCollect(t, 4, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
+	startCollect(t, 4, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
 		o.node("n4").halt()
 		time.Sleep(time.Second)
 		since := time.Now()
-		o.bury(100)
-		time.Sleep(heldUpFor)
+		o.putTombstones(100)
+		time.Sleep(blockedFor)
 		if collected(by) > 0 {
 			t.Fatalf("%d cells were collected without n4", collected(by))
 		}
@@ -173,7 +173,7 @@ func TestCollectionWaitsForEveryMember(t *testing.T) {
 		if collected(by) > 0 {
 			t.Error("cells were collected before n4 could tell what it had lately")
 		}
-		collects(by, 100, 3*time.Minute)
+		awaitCollected(by, 100, 3*time.Minute)
 		if collected(by) != 100 || o.cells() > 0 || heldUp(by) != "" {
 			t.Errorf("%d cells were collected, %d are left, held up: %q", collected(by), o.cells(), heldUp(by))
 		}
@@ -183,16 +183,16 @@ func TestCollectionWaitsForEveryMember(t *testing.T) {
 // A hint of the cell, on any node and for any owner, holds its collection up. So does a copy of
 // the cell on a node that does not own it.
 func TestCollectionWaitsForHints(t *testing.T) {
-	startCollect(t, 4, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
+	startCollect(t, 4, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
 		k := o.keysOf(1, func(p *preference) bool { return slices.Contains(p.fallbacks, "n4") })[0]
 		w := newMinter(101)
 		old := w.write(t, nil, version.Write{Value: []byte("v")})
 		cell := wire.KeyedCell{Key: k, Cell: w.write(t, old, version.Write{Tombstone: true})}
-		o.everywhere(k, cell.Cell)
+		o.putOnOwners(k, cell.Cell)
 		hint := []wire.KeyedCell{{Key: k, Cell: old}}
 		n4 := o.node("n4")
-		n4.keep("n1", hint...)
-		time.Sleep(heldUpFor)
+		n4.storeHints("n1", hint...)
+		time.Sleep(blockedFor)
 		if collected(by) > 0 {
 			t.Fatal("the tombstone is gone, and a hint is there that it is newer than")
 		}
@@ -200,14 +200,14 @@ func TestCollectionWaitsForHints(t *testing.T) {
 			t.Fatal(err)
 		}
 		n4.put(cell)
-		time.Sleep(heldUpFor)
+		time.Sleep(blockedFor)
 		if collected(by) > 0 {
 			t.Fatal("the tombstone is gone, and is where it does not belong")
 		}
 		if err := dropCells(t.Context(), n4.Replica, "", []wire.KeyedCell{cell}); err != nil {
 			t.Fatal(err)
 		}
-		collects(by, 1, tombstone.MaxRescanDelay+2*tombstone.SafetyDelay+10*time.Second)
+		awaitCollected(by, 1, tombstone.MaxRescanDelay+2*tombstone.SafetyDelay+10*time.Second)
 		if collected(by) != 1 || o.cells() > 0 {
 			t.Errorf("%d cells were collected, %d are left", collected(by), o.cells())
 		}
@@ -216,8 +216,8 @@ func TestCollectionWaitsForHints(t *testing.T) {
 
 // If the ring changes, everything begins anew, with the new member asked too.
 func TestCollectionBeginsAnewWithANewRing(t *testing.T) {
-	startCollect(t, 3, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
-		o.bury(50)
+	startCollect(t, 3, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
+		o.putTombstones(50)
 		time.Sleep(tombstone.SafetyDelay - time.Second)
 		o.join()
 		o.allReady() // it has announced itself, and does not run
@@ -233,7 +233,7 @@ func TestCollectionBeginsAnewWithANewRing(t *testing.T) {
 
 // A slot may have more dead cells than fit into one certificate or one page.
 func TestCollectionOfOneFullSlot(t *testing.T) {
-	startCollect(t, 3, func(t *testing.T, o *owners, by map[string]*tombstone.Collector) {
+	startCollect(t, 3, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
 		const keys = 3 * tombstone.BatchCells
 		w := newMinter(101)
 		for i := range keys {
@@ -243,7 +243,7 @@ func TestCollectionOfOneFullSlot(t *testing.T) {
 			if i%3 == 0 {
 				write = version.Write{Value: []byte("alive")}
 			}
-			o.everywhere(k, w.write(t, nil, write))
+			o.putOnOwners(k, w.write(t, nil, write))
 		}
 		time.Sleep(tombstone.SafetyDelay + 5*time.Second)
 		if collected(by) != keys/3*2 || o.cells() != keys {

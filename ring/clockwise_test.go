@@ -12,7 +12,7 @@ import (
 // A cluster that the first release founded keeps exactly its ring as long as it
 // only grows: nodes of that release compute it as well. The hashes are what that
 // release computed.
-func TestRingsOfTheFirstRelease(t *testing.T) {
+func TestClockwiseRingsNeverChange(t *testing.T) {
 	t.Parallel()
 	want := []uint64{
 		0x4ae0b71904cf4b7e, 0xf4dc6d3be71fe2cb, 0xc8b75e2e6c8a5a6a, 0xdfd3eee20bf67ff, 0xf41679b046280dd5,

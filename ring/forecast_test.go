@@ -10,7 +10,7 @@ import (
 // What Shifts says that a change moves is what really moves: the slots that each node owned
 // before, less what it gives, plus what it gets, are those that it owns afterwards. By then
 // nobody has anything left to do, and members that were leaving are gone.
-func TestOutlook(t *testing.T) {
+func TestForecast(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c, fresh := &cluster{t: t}, rapid.IntRange(1, 6).Draw(t, "members")
 		e := found(rapid.IntRange(1, 4).Draw(t, "n"), 16)
@@ -62,7 +62,7 @@ func TestOutlook(t *testing.T) {
 }
 
 // What a dead member had comes from others that hold it.
-func TestShiftsFromWhoIsThere(t *testing.T) {
+func TestTransfersComeFromLiveOwners(t *testing.T) {
 	c := settledMembers(t, 4)
 	then, err := Forecast(mustHistory(t, c.events...), Event{Kind: Remove, Name: "n2", By: c.actor("n1")})
 	if err != nil {

@@ -110,7 +110,7 @@ func TestNobodyIsReplacedByAMember(t *testing.T) {
 // move until they are back. If a member goes away later, a repeated Leave passes it over,
 // however far it has come. This holds under all placements, and whatever changes
 // afterwards.
-func TestALeaveDoesNotWaitForWhoIsAway(t *testing.T) {
+func TestLeaveSkipsDownMembers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := settledUnder(t, rapid.SampledFrom(Placements).Draw(t, "placement"), rapid.IntRange(5, 8).Draw(t, "members"))
 		away := []uint64{c.actor("n4")}
@@ -201,7 +201,7 @@ func TestAJoinerThatWasAwayGetsItsShare(t *testing.T) {
 // Under `tokens` and `fixed`, a member that was away counts again once it is back, even if
 // it has no slots to announce: the next change gives the same ring as if it had never been
 // away.
-func TestWhoIsBackCountsAgain(t *testing.T) {
+func TestReturnedMemberCountsAgain(t *testing.T) {
 	for _, placement := range []string{PlacementTokens, PlacementFixed} {
 		var rings []*Ring
 		for _, away := range []bool{true, false} {

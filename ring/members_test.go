@@ -289,7 +289,7 @@ func TestReplaceMovesOnePlace(t *testing.T) {
 
 // A member that died while a handover waited for it can be replaced like any other: the
 // handover stops waiting for it.
-func TestReplacingWhoIsWaitedFor(t *testing.T) {
+func TestReplaceDuringHandover(t *testing.T) {
 	for late := range 2 { // whether the handover begins before the replacement is heard of
 		c := settledMembers(t, 4)
 		c.join("n5", 1, "")
@@ -319,7 +319,7 @@ func TestReplacingWhoIsWaitedFor(t *testing.T) {
 
 // A planned replacement ends when the member is removed: by the time that the heir joins,
 // the member's name may belong to another node.
-func TestNoHeirOfAnotherNode(t *testing.T) {
+func TestRemovalCancelsReplacement(t *testing.T) {
 	c := settledMembers(t, 4)
 	c.change("n1", Event{Kind: Replace, Name: "n2", To: "n9"})
 	c.change("n1", Event{Kind: Remove, Name: "n2"})
@@ -332,7 +332,7 @@ func TestNoHeirOfAnotherNode(t *testing.T) {
 
 // A replacement can be cancelled until the heir has joined: the member stays, and the node
 // that was to be its heir becomes a member like any other.
-func TestReplacementTakenBack(t *testing.T) {
+func TestReplacementCancelled(t *testing.T) {
 	c := settledMembers(t, 4)
 	c.change("n1", Event{Kind: Replace, Name: "n2", To: "n9"})
 	c.change("n3", Event{Kind: Replace, Name: "n2", To: "n2"})
@@ -350,7 +350,7 @@ func TestReplacementTakenBack(t *testing.T) {
 }
 
 // What a leave leads to is known before anything moves.
-func TestOutlookOfALeave(t *testing.T) {
+func TestForecastOfALeave(t *testing.T) {
 	c := settledMembers(t, 4)
 	h := mustHistory(t, c.events...)
 	now := c.ring

@@ -23,7 +23,7 @@ func walker(t *rapid.T) *grower {
 
 // The owners of a partition are distinct members in as many zones as there are, and the
 // counts in the seats are right, whatever happened before.
-func TestAnyChangeOfAWalk(t *testing.T) {
+func TestAnyChangeOfATokenRing(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		g := walker(t)

@@ -10,7 +10,7 @@ import (
 
 // A scan does not pass over what was deleted in a slot once the store has tidied up, which it does when no
 // more is deleted.
-func TestTidy(t *testing.T) {
+func TestPebbleTombstonesAreCompacted(t *testing.T) {
 	t.Parallel()
 	o := small(vfs.NewMem())
 	o.MemTableBytes = 4 << 20 // all of it is in memory until the store tidies up

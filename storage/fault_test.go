@@ -144,7 +144,7 @@ func failAt(t *testing.T, faulty *faultyFS) {
 }
 
 // Writers that wait for a flush when the disk fails are let go.
-func TestStalledWritersAreLetGo(t *testing.T) {
+func TestStalledWritersAreReleased(t *testing.T) {
 	stalled := make(chan struct{})
 	s := open(t, small(errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if !strings.HasSuffix(op.Path, ".sst") || op.Kind != errorfs.OpFileWrite {

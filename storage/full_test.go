@@ -132,7 +132,7 @@ func fillable(t *testing.T) (s *Store, full *atomic.Bool) {
 }
 
 // A node that stops while its disk is full is not held up by Run, which waits for space.
-func TestHurryOnFullDisk(t *testing.T) {
+func TestStopWaitingForSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, full := fillable(t)
 		put(t, s, "k", "v", false)
@@ -313,7 +313,7 @@ func TestCompactionsWaitForRoom(t *testing.T) {
 }
 
 // Too many open files are waited out, too, and where files cannot be linked they are copied.
-func TestFilesAreShort(t *testing.T) {
+func TestOutOfFileDescriptors(t *testing.T) {
 	var short, links atomic.Int64
 	mem := vfs.NewMem()
 	s := opened(t, small(errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {

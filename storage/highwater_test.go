@@ -9,15 +9,15 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// older makes a closed directory as a program without records would leave it: in format 2, with
+// makeFormat2 makes a closed directory as a program without records would leave it: in format 2, with
 // one row.
-func older(t *testing.T, fs vfs.FS, key, value string) {
+func makeFormat2(t *testing.T, fs vfs.FS, key, value string) {
 	t.Helper()
 	s := open(t, small(fs))
 	id := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, s.actorID), s.Actor().Inc)
 	err := errors.Join(
 		s.db.Set([]byte{kindIdentity}, id, pebble.Sync),
-		s.db.Set(row(key), sealedValue(row(key), []byte(value), Minted{Unrecorded: true}), pebble.Sync),
+		s.db.Set(row(key), storedValue(row(key), []byte(value), Minted{Unrecorded: true}), pebble.Sync),
 	)
 	closeStore(t, s)
 	if err := errors.Join(err, writeMarker(fs, testDir, formatFile, formatLine(formatNoHighWater))); err != nil {
@@ -25,9 +25,9 @@ func older(t *testing.T, fs vfs.FS, key, value string) {
 	}
 }
 
-// TestRecords: the record of a row is read back with it, also after a stop. Writing the row
+// TestHighWaterMarks: the record of a row is read back with it, also after a stop. Writing the row
 // without a record removes the record.
-func TestRecords(t *testing.T) {
+func TestHighWaterMarks(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, small(fs))
 	set := func(m Minted) {
@@ -62,7 +62,7 @@ func TestOlderFormat(t *testing.T) {
 	for _, name := range []string{"stopped", "crashed", "crashed while it was opened"} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewCrashableMem()
-			older(t, fs, "k", "v")
+			makeFormat2(t, fs, "k", "v")
 			crashed := name != "stopped"
 			if crashed {
 				if _, err := consumeMarker(fs, testDir, "CLEAN"); err != nil {

@@ -36,8 +36,8 @@ func tableOf(s *Store, name string, n int) (*Table, error) {
 // key to the length that row makes their slot of.
 const among = "mong"
 
-// tabled returns how many rows of a name there are, all of them whole.
-func tabled(t testing.TB, s *Store, name string) (n int) {
+// countIngested returns how many rows of a name there are, all of them whole.
+func countIngested(t testing.TB, s *Store, name string) (n int) {
 	t.Helper()
 	err := s.Scan(t.Context(), RowSlotStart(nil, 9), RowSlotStart(nil, 10), 0, func(r, value []byte, damaged error) (bool, error) {
 		_, _, key, err := ParseRow(r)
@@ -120,7 +120,7 @@ func TestCrashWhileTablesGoIn(t *testing.T) {
 		}
 		s = open(t, small(crashed))
 		for n := range rounds {
-			a, b := tabled(t, s, fmt.Sprint("a", n)), tabled(t, s, fmt.Sprint("b", n))
+			a, b := countIngested(t, s, fmt.Sprint("a", n)), countIngested(t, s, fmt.Sprint("b", n))
 			if a != b || a != 0 && a != rows || n < inAtCrash && a == 0 {
 				t.Fatalf("crash at operation %d, %d rounds were in: of round %d there are %d and %d rows", at, inAtCrash, n, a, b)
 			}
@@ -131,7 +131,7 @@ func TestCrashWhileTablesGoIn(t *testing.T) {
 				}
 			}
 		}
-		if left := leftover(t, crashed); len(left) > 0 || tabled(t, s, "dropped") > 0 {
+		if left := leftover(t, crashed); len(left) > 0 || countIngested(t, s, "dropped") > 0 {
 			t.Fatalf("a crash at operation %d leaves %v", at, left)
 		}
 		closeStore(t, s)
@@ -140,7 +140,7 @@ func TestCrashWhileTablesGoIn(t *testing.T) {
 
 // Whichever operation fails, once or from then on: Ingest never reports success wrongly, and
 // nothing hangs.
-func TestFailuresWhileTablesGoIn(t *testing.T) {
+func TestFailuresDuringIngest(t *testing.T) {
 	t.Parallel()
 	for at, reached := int64(0), true; reached; at += 1 + at/10 {
 		for _, forever := range []bool{false, true} {
@@ -161,7 +161,7 @@ func TestFailuresWhileTablesGoIn(t *testing.T) {
 				t.Errorf("operation %d: %v", at, err)
 			}
 			again := open(t, small(crashed))
-			if n := tabled(t, again, "a"); err == nil && n != 20 || n != 0 && n != 20 {
+			if n := countIngested(t, again, "a"); err == nil && n != 20 || n != 0 && n != 20 {
 				t.Errorf("operation %d, forever %v: %v, and there are %d rows", at, forever, err, n)
 			}
 			if err == nil && put == nil {
@@ -191,7 +191,7 @@ func TestNoTablesOnAFullDisk(t *testing.T) {
 	if _, err := s.NewTable(); !errors.Is(err, ErrDiskFull) {
 		t.Errorf("NewTable: %v", err)
 	}
-	if left := leftover(t, mem); len(left) > 0 || tabled(t, s, "a") > 0 || s.fault.err() != nil {
+	if left := leftover(t, mem); len(left) > 0 || countIngested(t, s, "a") > 0 || s.fault.err() != nil {
 		t.Errorf("%v are left, %v", left, s.fault.err())
 	}
 }

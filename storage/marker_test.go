@@ -106,7 +106,7 @@ func TestDamageBehindACleanStop(t *testing.T) {
 }
 
 // A seal that is not whole does not count: the stop is taken for an unclean one.
-func TestSealThatIsNotWhole(t *testing.T) {
+func TestIncompleteCleanStopMarker(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, small(fs))
 	first := s.Actor()

@@ -25,7 +25,7 @@ func files(t *testing.T, fsys vfs.FS, dir string) map[string]string {
 }
 
 // Looking sees the last settings, after a clean stop and after a crash, and changes no file.
-func TestLookChangesNothing(t *testing.T) {
+func TestInspectChangesNothing(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		mem := vfs.NewCrashableMem()
 		s, err := Open(Options{Dir: "d", FS: mem})
@@ -81,7 +81,7 @@ func TestLookChangesNothing(t *testing.T) {
 }
 
 // A directory that does not exist, or is empty, has nothing to look at, and is not made.
-func TestLookAtNothing(t *testing.T) {
+func TestInspectEmptyDirectory(t *testing.T) {
 	mem := vfs.NewMem()
 	if err := Inspect(Options{Dir: "d", FS: mem}, func(View) error { t.Error("looked"); return nil }); err != nil {
 		t.Fatal(err)

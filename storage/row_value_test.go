@@ -13,8 +13,8 @@ import (
 	"github.com/dynaring/dynaring/storage/storagetest"
 )
 
-// sealedValue is a value as it is stored with row.
-func sealedValue(row, value []byte, m Minted) []byte {
+// storedValue is a value as it is stored with row.
+func storedValue(row, value []byte, m Minted) []byte {
 	if row[0] != kindCell || m.Unrecorded {
 		return binary.LittleEndian.AppendUint64(bytes.Clone(value), checksum(row, value))
 	}
@@ -36,7 +36,7 @@ func drawMinted(t *rapid.T) (m Minted) {
 
 // A stored value comes back as it was. A change of any one bit in it or in its row is noticed,
 // and so is a missing end.
-func TestUnsealSeesEveryBit(t *testing.T) {
+func TestChecksumSeesEveryBit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		slot, db, key := drawKey(t, "cell")
 		r, m := AppendRow(nil, slot, db, key), drawMinted(t)
@@ -44,7 +44,7 @@ func TestUnsealSeesEveryBit(t *testing.T) {
 			r, m = AppendHintRow(nil, "n2", slot, db, key), Minted{}
 		}
 		value := rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "value")
-		stored := sealedValue(r, value, m)
+		stored := storedValue(r, value, m)
 		if got, record, err := decodeValue(r, stored); err != nil || !bytes.Equal(got, value) || record != m {
 			t.Fatalf("%x, %+v came back as %x, %+v, %v", value, m, got, record, err)
 		}
@@ -70,7 +70,7 @@ func TestUnsealSeesEveryBit(t *testing.T) {
 }
 
 // Rows that are not cells have no checksum, and nothing makes unseal panic.
-func FuzzUnseal(f *testing.F) {
+func FuzzDecodeValue(f *testing.F) {
 	f.Add([]byte("cxx"), []byte("12345678"))
 	f.Add([]byte("h"), []byte("1234567"))
 	f.Add([]byte("m"), []byte("123"))
@@ -83,7 +83,7 @@ func FuzzUnseal(f *testing.F) {
 				t.Fatalf("a row without a checksum: %x, %v", value, err)
 			}
 		case err == nil:
-			if !bytes.Equal(sealedValue(row, value, m), stored) {
+			if !bytes.Equal(storedValue(row, value, m), stored) {
 				t.Fatalf("%x was never stored with %x", stored, row)
 			}
 		case err.Error() == "" || !errors.Is(err, ErrDamaged):

@@ -7,7 +7,7 @@ import (
 )
 
 // A directory is the same after a restart, and a copy is another one, whatever its times say.
-func TestBirth(t *testing.T) {
+func TestFingerprint(t *testing.T) {
 	dir, copied := filepath.Join(t.TempDir(), "data"), filepath.Join(t.TempDir(), "copy")
 	birth := func(dir string) string {
 		s, err := Open(Options{Dir: dir})

@@ -66,7 +66,7 @@ func (w *world) step() string {
 // anything in between.
 func (w *world) scene() {
 	w.write(w.any("coordinator"), false, w.sometimes)
-	w.happen(6)
+	w.randomSteps(6)
 	w.stepAll("restart all")
 	w.write(rapid.SampledFrom(w.owners()).Draw(w.t, "deleter"), true, w.sometimes)
 	for _, from := range w.owners() {
@@ -84,15 +84,15 @@ func (w *world) scene() {
 		for range rapid.IntRange(1, 2).Draw(w.t, "waits") {
 			w.now += rapid.SampledFrom([]time.Duration{time.Second, 4900 * time.Millisecond, 5100 * time.Millisecond}).Draw(w.t, "wait")
 			w.check("waiting")
-			w.happen(2)
+			w.randomSteps(2)
 		}
 	}
 	w.stepAll("deliver collects")
-	w.happen(6)
+	w.randomSteps(6)
 }
 
-// happen does up to n things that may happen.
-func (w *world) happen(n int) {
+// randomSteps does up to n things that may happen.
+func (w *world) randomSteps(n int) {
 	for range rapid.IntRange(0, n).Draw(w.t, "steps") {
 		w.check(w.step())
 	}
@@ -110,7 +110,7 @@ func (w *world) stepAll(what string) {
 			w.send(o)
 		}
 	case "deliver all", "deliver hints", "deliver collects":
-		w.mail = slices.DeleteFunc(w.mail, func(l *letter) bool {
+		w.mail = slices.DeleteFunc(w.mail, func(l *message) bool {
 			if what == "deliver all" || what == "deliver hints" && l.hint != "" || what == "deliver collects" && l.cell == nil {
 				w.deliver(l)
 				return true
@@ -152,7 +152,7 @@ func (w *world) heal() {
 
 // What was deleted stays deleted, whatever order messages, crashes, late hints and repairs come
 // in; and once faults end, dead cells are collected.
-func TestCollectionLaw(t *testing.T) {
+func TestNoResurrection(t *testing.T) {
 	gone := 0
 	for range 10 { // a short run may collect nothing
 		rapid.Check(t, func(t *rapid.T) {
@@ -162,7 +162,7 @@ func TestCollectionLaw(t *testing.T) {
 			}
 			gone += w.gone
 			w.heal()
-			all := w.everything()
+			all := w.allVersions()
 			if all != nil && dead(all, w.now) {
 				t.Fatalf("%v is left, and dead", all.Versions[0].Dot)
 			}
@@ -183,8 +183,8 @@ func TestCollectionWaitsForLateHints(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
 		w := newWorld(t)
 		first, fallback := w.nodes[0], w.nodes[3]
-		w.write(first, false, func(o *place) bool { return o == w.nodes[1] })
-		w.write(first, true, func(*place) bool { return false })
+		w.write(first, false, func(o *modelNode) bool { return o == w.nodes[1] })
+		w.write(first, true, func(*modelNode) bool { return false })
 		for _, n := range w.owners() {
 			n.own = first.own
 		}

@@ -23,9 +23,9 @@ type world struct {
 	fail   func(format string, args ...any)
 	now    time.Duration
 	ring   *ring.Ring
-	nodes  []*place
+	nodes  []*modelNode
 	ops    []*op
-	mail   []*letter
+	mail   []*message
 	wiped  version.DotSet // what any version's writer had seen
 	writes int
 
@@ -37,8 +37,8 @@ type world struct {
 	gone int // cells collected
 }
 
-// place is one node.
-type place struct {
+// modelNode is one node.
+type modelNode struct {
 	name    string
 	actor   version.Actor
 	owner   bool
@@ -52,7 +52,7 @@ type place struct {
 
 // op is data in a node's memory that it may send.
 type op struct {
-	from, to *place
+	from, to *modelNode
 	hint     string // for whom; "": the receiver's own
 	cell     *version.Cell
 	born     time.Duration
@@ -61,15 +61,15 @@ type op struct {
 
 // drop is what a handoff, or strays, drop when all receivers have it.
 type drop struct {
-	at      *place
+	at      *modelNode
 	hint    string
 	cell    *version.Cell
-	waiting map[*place]bool
+	waiting map[*modelNode]bool
 }
 
-// letter is a message on its way. If cell is nil, it asks the receiver to collect the cell with
+// message is a message on its way. If cell is nil, it asks the receiver to collect the cell with
 // this digest.
-type letter struct {
+type message struct {
 	op
 	sent   time.Duration
 	digest uint64
@@ -85,22 +85,22 @@ func newWorld(t rapid.TB) *world {
 	w.t, _ = t.(*rapid.T)
 	p := w.ring.Lookup(modelSlot)
 	for i, name := range slices.Concat(p.Owners, p.Fallbacks()) {
-		w.nodes = append(w.nodes, &place{
+		w.nodes = append(w.nodes, &modelNode{
 			name: name, actor: version.Actor{ID: uint64(i + 1)}, owner: i < len(p.Owners), up: true, hints: map[string]*version.Cell{},
 		})
 	}
 	return w
 }
 
-func (w *world) any(label string) *place {
+func (w *world) any(label string) *modelNode {
 	return rapid.SampledFrom(w.nodes).Draw(w.t, label)
 }
 
-func (w *world) owners() []*place { return w.nodes[:3] }
+func (w *world) owners() []*modelNode { return w.nodes[:3] }
 
 // write has a node coordinate a write. The node stores the write, and keeps it in memory to
 // send it to the other owners, and to a fallback as a hint for those that hinted selects.
-func (w *world) write(n *place, tombstone bool, hinted func(owner *place) bool) {
+func (w *world) write(n *modelNode, tombstone bool, hinted func(owner *modelNode) bool) {
 	if !n.up || w.writes >= maxWrites {
 		return
 	}
@@ -125,23 +125,23 @@ func (w *world) write(n *place, tombstone bool, hinted func(owner *place) bool) 
 	}
 }
 
-func (w *world) sometimes(*place) bool { return rapid.Bool().Draw(w.t, "hinted") }
+func (w *world) sometimes(*modelNode) bool { return rapid.Bool().Draw(w.t, "hinted") }
 
 // repair has a node read a cell, its own or, as a reader at R does, another's,
 // to send it to an owner, or to keep it, a little later.
-func (w *world) repair(n, from, to *place) {
+func (w *world) repair(n, from, to *modelNode) {
 	if n.up && from.up && from.own != nil && to.owner {
 		w.ops = append(w.ops, &op{from: n, to: to, cell: from.own, born: w.now})
 	}
 }
 
 // handOff has a node read a hint, or a cell that is not its own, to deliver it.
-func (w *world) handOff(n *place) {
+func (w *world) handOff(n *modelNode) {
 	if !n.up {
 		return
 	}
 	for _, hint := range slices.Sorted(maps.Keys(n.hints)) {
-		d := &drop{at: n, hint: hint, cell: n.hints[hint], waiting: map[*place]bool{}}
+		d := &drop{at: n, hint: hint, cell: n.hints[hint], waiting: map[*modelNode]bool{}}
 		for _, o := range w.owners() {
 			if o.name == hint {
 				w.deliverLater(d, n, o)
@@ -149,7 +149,7 @@ func (w *world) handOff(n *place) {
 		}
 	}
 	if !n.owner && n.own != nil {
-		d := &drop{at: n, cell: n.own, waiting: map[*place]bool{}}
+		d := &drop{at: n, cell: n.own, waiting: map[*modelNode]bool{}}
 		for _, o := range w.owners() {
 			w.deliverLater(d, n, o)
 		}
@@ -157,7 +157,7 @@ func (w *world) handOff(n *place) {
 }
 
 // handOffTwice sends each message twice. The first is late, the second arrives at once.
-func (w *world) handOffTwice(n *place) {
+func (w *world) handOffTwice(n *modelNode) {
 	w.handOff(n)
 	for _, o := range slices.Clone(w.ops) {
 		if o.drop != nil {
@@ -169,7 +169,7 @@ func (w *world) handOffTwice(n *place) {
 	}
 }
 
-func (w *world) deliverLater(d *drop, n, to *place) {
+func (w *world) deliverLater(d *drop, n, to *modelNode) {
 	d.waiting[to] = true
 	w.ops = append(w.ops, &op{from: n, to: to, cell: d.cell, born: w.now, drop: d})
 }
@@ -183,14 +183,14 @@ func (w *world) send(o *op) {
 	case o.from == o.to:
 		w.store(o)
 	default:
-		w.mail = append(w.mail, &letter{op: *o, sent: w.now})
+		w.mail = append(w.mail, &message{op: *o, sent: w.now})
 	}
 }
 
 func (w *world) forget(o *op) { w.ops = slices.DeleteFunc(w.ops, func(x *op) bool { return x == o }) }
 
 // deliver has a message arrive. Its answer always gets back if the sender still waits for it.
-func (w *world) deliver(l *letter) {
+func (w *world) deliver(l *message) {
 	switch {
 	case !l.to.up:
 	case l.cell == nil:
@@ -231,7 +231,7 @@ func (w *world) store(o *op) {
 }
 
 // crash ends a node, and what it has in memory.
-func (w *world) crash(n *place) {
+func (w *world) crash(n *modelNode) {
 	n.up = false
 	w.ops = slices.DeleteFunc(w.ops, func(o *op) bool { return o.from == n })
 	if n == w.nodes[0] {
@@ -239,14 +239,14 @@ func (w *world) crash(n *place) {
 	}
 }
 
-func (w *world) restart(n *place) {
+func (w *world) restart(n *modelNode) {
 	if !n.up {
 		n.up, n.started, n.touched = true, w.now, 0 // it does not remember touched
 	}
 }
 
 // inspect has a member answer to a certificate that is being made.
-func (w *world) inspect(n *place) {
+func (w *world) inspect(n *modelNode) {
 	if w.asked == nil || !n.up {
 		return
 	}
@@ -266,7 +266,7 @@ func (w *world) inspect(n *place) {
 	}
 	for _, c := range w.state.completeOldest(cert, w.moment()) {
 		for _, o := range w.owners() {
-			w.mail = append(w.mail, &letter{op: op{from: w.nodes[0], to: o}, sent: w.now, digest: c.Digest})
+			w.mail = append(w.mail, &message{op: op{from: w.nodes[0], to: o}, sent: w.now, digest: c.Digest})
 		}
 	}
 }
@@ -289,8 +289,8 @@ func (w *world) collect() {
 	}
 }
 
-// everything is what any node holds or may yet come to hold.
-func (w *world) everything() (c *version.Cell) {
+// allVersions is what any node holds or may yet come to hold.
+func (w *world) allVersions() (c *version.Cell) {
 	for _, n := range w.nodes {
 		c = version.Merge(c, n.own)
 		for _, h := range n.hints {
@@ -313,7 +313,7 @@ func (w *world) everything() (c *version.Cell) {
 // check fails if a version that was replaced or deleted is still somewhere, or on its way, but
 // the version that replaced it is not.
 func (w *world) check(after string) {
-	c := w.everything()
+	c := w.allVersions()
 	if c == nil {
 		return
 	}
@@ -342,13 +342,13 @@ func settledHistory(t rapid.TB, n int, names ...string) settled {
 	for i, name := range names {
 		events = append(events, ring.Event{Kind: ring.Join, Name: name, Actor: uint64(100 + i), Weight: 1})
 	}
-	s, err := settle(events)
+	s, err := replayEvents(events)
 	for _, name := range names {
 		for _, a := range s.ring.PendingOf(name) {
 			events = append(events, ring.Event{Kind: ring.Ready, Name: name, Since: a.Since, Slots: []ring.Range{a.Range}})
 		}
 		if err == nil {
-			s, err = settle(events)
+			s, err = replayEvents(events)
 		}
 	}
 	if err != nil || s.ring.Changing() {
@@ -357,8 +357,8 @@ func settledHistory(t rapid.TB, n int, names ...string) settled {
 	return s
 }
 
-// settle numbers the events and replays them.
-func settle(events []ring.Event) (settled, error) {
+// replayEvents numbers the events and replays them.
+func replayEvents(events []ring.Event) (settled, error) {
 	for i := range events {
 		events[i].ID, events[i].Time = ring.EventID(i+1), version.Timestamp(i+1)
 	}

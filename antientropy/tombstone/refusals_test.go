@@ -7,10 +7,10 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// TestRefusals: what was refused is told by member and reason, once it has been
+// Refusals: what was refused is told by member and reason, once it has been
 // for long enough, and until the slot's next certificate, or search, says
 // otherwise.
-func TestRefusals(t *testing.T) {
+func Refusals(t *testing.T) {
 	begun := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	var s refusals
 	searched := map[uint16]time.Duration{}

@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-func TestSlotsAreLookedAtWhenSomethingMayHaveDied(t *testing.T) {
+func TestSlotsAreScannedWhenCellsMayHaveDied(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
 		l    scanTimes
@@ -36,7 +36,7 @@ func TestSlotsAreLookedAtWhenSomethingMayHaveDied(t *testing.T) {
 }
 
 // Slots whose candidates are refused again and again are searched less and less often.
-func TestRefusedSlotsAreLeftAloneForLonger(t *testing.T) {
+func TestRefusedSlotsBackOff(t *testing.T) {
 	var f scanner
 	cells := []candidate{{Key: wire.Key{Slot: 7}}, {Key: wire.Key{Slot: 7}}, {Key: wire.Key{Slot: 8}}}
 	var last time.Duration
@@ -53,7 +53,7 @@ func TestRefusedSlotsAreLeftAloneForLonger(t *testing.T) {
 	}
 }
 
-func TestDies(t *testing.T) {
+func TestExpiryOf(t *testing.T) {
 	clock, floor := version.NewClock(nil), uint64(0)
 	write := func(w version.Write) *version.Cell { // concurrent with all earlier writes
 		mint := version.Mint{Actor: version.Actor{ID: 101}, Floor: floor, Time: clock.Now(), Now: clock.WallMillis(), ClockMax: 10}

@@ -12,7 +12,7 @@ import (
 
 // On each new connection, a peer is not up before Options.OnConnect has found out what it wants
 // to know.
-func TestPeersMeetFirst(t *testing.T) {
+func TestOnConnectRunsBeforeUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		met := make(chan string, 8)
@@ -53,7 +53,7 @@ func TestPeersMeetFirst(t *testing.T) {
 }
 
 // Each reason is logged once, and only if it is new to the reader of the log.
-func TestNews(t *testing.T) {
+func TestDialLog(t *testing.T) {
 	refused, secret := errors.New("connection refused"), &HandshakeError{Reason: ErrWrongSecret}
 	for _, c := range []struct {
 		about string

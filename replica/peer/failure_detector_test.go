@@ -43,7 +43,7 @@ func TestSilenceIsSuspectedBeforeTheDeadline(t *testing.T) {
 }
 
 // If a call timed out too soon to tell whether the peer is down, the peer is pinged.
-func TestShortCallsDoNotCondemn(t *testing.T) {
+func TestShortTimeoutPingsBeforeSuspecting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		a, _ := n.pair(t, nil, func(*Request) {})
@@ -139,7 +139,7 @@ func TestSilenceCounts(t *testing.T) {
 // On a machine with much to do, a peer is silent for long now and then. Once that is known,
 // the peer is not taken for down so soon. After a long time without such silence, it is
 // again.
-func TestUsualSilence(t *testing.T) {
+func TestSuspicionAdaptsToPingDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		a, _ := n.pair(t, nil, nil)

@@ -15,7 +15,7 @@ func drawRange(t *rapid.T, label string) Range {
 	return Range{Version(oldest), Version(rapid.IntRange(oldest, 9).Draw(t, label+" to"))}
 }
 
-func TestNonceSaysWhatIsSpoken(t *testing.T) {
+func TestNonceCarriesVersions(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		r := drawRange(t, "range")
 		h := hello{nonce: newNonce(r, 0)}
@@ -35,7 +35,7 @@ func TestNonceSaysWhatIsSpoken(t *testing.T) {
 
 // Both ends choose the highest version that both speak, or both get the same reason why
 // there is none.
-func TestVersionsMeetOrSayWhyNot(t *testing.T) {
+func TestVersionNegotiation(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a := Options{Self: Identity{Cluster: 1, Name: "a"}, Speaks: drawRange(t, "a")}
 		b := Options{Self: Identity{Cluster: 1, Name: "b"}, Speaks: drawRange(t, "b")}
@@ -83,7 +83,7 @@ func TestFirstVersionSaysNothing(t *testing.T) {
 
 // Both the node that asks and the one that answers know what the other understands,
 // whichever of them dialled. They notice when the other is replaced.
-func TestBothEndsKnowWhatIsSpoken(t *testing.T) {
+func TestBothEndsKnowTheVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		highest := func(speaks func(Version) bool) (v Version) {

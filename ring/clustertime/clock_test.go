@@ -48,7 +48,7 @@ func inBubble(t *testing.T, test func(t *rapid.T)) {
 }
 
 // If more than half of the members have the right time, all have it, and each knows by how much its own clock is off.
-func TestMostAreRight(t *testing.T) {
+func TestMajorityCorrectsTheRest(t *testing.T) {
 	inBubble(t, func(t *rapid.T) {
 		right := rapid.IntRange(1, 4).Draw(t, "right")
 		wrong := rapid.IntRange(0, right-1).Draw(t, "wrong")
@@ -71,7 +71,7 @@ func TestMostAreRight(t *testing.T) {
 }
 
 // Alone, and where there is no time that most members have, nobody's clock is changed; but all know that.
-func TestNobodyIsRight(t *testing.T) {
+func TestNoMajorityNoCorrection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, ahead := range [][]time.Duration{{time.Hour}, {0, time.Hour}, {0, 0, time.Hour, time.Hour}} {
 			c := newCluster(ahead)
@@ -86,7 +86,7 @@ func TestNobodyIsRight(t *testing.T) {
 }
 
 // A clock that is set counts at once, until it is compared again. A member that does not answer any more still counts.
-func TestClockIsSet(t *testing.T) {
+func TestClockIsStepped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster([]time.Duration{2 * time.Hour, 0, 0})
 		is := func(what string, off time.Duration, set bool) {
@@ -112,7 +112,7 @@ func TestClockIsSet(t *testing.T) {
 }
 
 // A node that starts while another one is down hears of that one's clock from those who have asked it.
-func TestToldOfOthers(t *testing.T) {
+func TestIndirectSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster([]time.Duration{0, 0, time.Hour})
 		c.compare(0, 0)

@@ -33,7 +33,7 @@ func TestEncodings(t *testing.T) {
 }
 
 // A directory keeps its last starts.
-func TestPastIsBounded(t *testing.T) {
+func TestHistoryIsBounded(t *testing.T) {
 	var p History
 	for i := range 2 * maxStarts {
 		p = p.With(Start(i + 1))

@@ -86,8 +86,8 @@ func (m *model) runs(q *modelProcess) func(Holder) bool {
 	}
 }
 
-// show has a process that is q show a start of d. A welcome is noted if q has met the directory.
-func (m *model) show(d *modelDir, q *modelProcess, c Claim) (Verdict, Answer) {
+// claim has a process that is q show a start of d. A welcome is noted if q has met the directory.
+func (m *model) claim(d *modelDir, q *modelProcess, c Claim) (Verdict, Answer) {
 	for {
 		var a Answer
 		a, q.dir.book = q.dir.book.AnswerClaim(d.actor, c, m.runs(q))
@@ -113,7 +113,7 @@ func (m *model) begin(d *modelDir, addr int) {
 	start := Start(m.next())
 	older := 0
 	for _, q := range m.seen(d.member, addr) {
-		switch v, _ := m.show(d, q, Claim{Start: start, After: d.past.Current(), Addr: fmt.Sprint(addr), DryRun: true}); v {
+		switch v, _ := m.claim(d, q, Claim{Start: start, After: d.past.Current(), Addr: fmt.Sprint(addr), DryRun: true}); v {
 		case Duplicate:
 			if m.honest {
 				m.t.Fatal("the only process of a member is told that it is the second one")
@@ -161,7 +161,7 @@ func (m *model) contact(p, q *modelProcess) {
 		}
 	}
 	claim := Claim{Start: p.start(), After: p.dir.past.Previous(), Addr: fmt.Sprint(p.addr)}
-	v, a := m.show(p.dir, q, claim)
+	v, a := m.claim(p.dir, q, claim)
 	switch {
 	case v == Duplicate:
 		p.other = a.LastSeen
@@ -170,7 +170,7 @@ func (m *model) contact(p, q *modelProcess) {
 		m.begin(p.dir, p.addr)
 	case v == Stale:
 		claim.Force = true
-		v, _ = m.show(p.dir, q, claim)
+		v, _ = m.claim(p.dir, q, claim)
 		if v == Stale {
 			m.t.Fatal("an old copy that insists is refused as one")
 		}
@@ -194,7 +194,7 @@ func (m *model) yield() {
 		if other == 0 || !slices.ContainsFunc(m.running, func(o *modelProcess) bool { return o.start() == other }) {
 			continue
 		}
-		if MustYield(p.start(), other, m.friends(p)) {
+		if MustYield(p.start(), other, m.acceptedBy(p)) {
 			m.end(p, true)
 		}
 	}
@@ -212,8 +212,8 @@ func (m *model) exchange(p, q *modelProcess) {
 	maps.Copy(q.dir.holds, p.dir.holds)
 }
 
-// meet connects all processes to each other.
-func (m *model) meet() {
+// connectAll connects all processes to each other.
+func (m *model) connectAll() {
 	for _, p := range slices.Clone(m.running) {
 		for _, q := range slices.Clone(m.running) {
 			if m.isRunning(p) && m.isRunning(q) {
@@ -224,8 +224,8 @@ func (m *model) meet() {
 	m.yield()
 }
 
-// friends returns at how many members a process is welcome now.
-func (m *model) friends(p *modelProcess) int {
+// acceptedBy returns at how many members a process is welcome now.
+func (m *model) acceptedBy(p *modelProcess) int {
 	n := 0
 	for _, q := range m.seen(p.dir.member, p.addr) {
 		if q.dir.book[p.dir.actor].Start == p.start() {
@@ -278,7 +278,7 @@ func (m *model) step(t *rapid.T) {
 			m.contact(p, q)
 		}
 	case 3, 4:
-		m.meet()
+		m.connectAll()
 	case 5, 6:
 		if p := process("p"); p != nil {
 			m.mint(p)
@@ -316,7 +316,7 @@ func newModel(t rapid.TB, members int, honest bool) *model {
 
 // No two writes get the same dot where they can meet, and when all can reach each other, one process is left of each member
 // that had some.
-func TestOneProcessHoldsASeat(t *testing.T) {
+func TestOneProcessPerMember(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t, 2+draw(t, "members", 2), false)
 		for range draw(t, "steps", 120) {
@@ -328,7 +328,7 @@ func TestOneProcessHoldsASeat(t *testing.T) {
 		}
 		clear(m.cut)
 		for range 8 {
-			m.meet()
+			m.connectAll()
 		}
 		left := map[int]int{}
 		for _, p := range m.running {
@@ -343,7 +343,7 @@ func TestOneProcessHoldsASeat(t *testing.T) {
 }
 
 // Where nobody copies a directory, no node is ever kept out, whatever fails and wherever it moves.
-func TestRestartsAndMovesAreWelcome(t *testing.T) {
+func TestRestartsAndMovesAreAccepted(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t, 2+draw(t, "members", 2), true)
 		for range draw(t, "steps", 120) {
@@ -357,11 +357,11 @@ func (m *model) life(first int, dirs ...*modelDir) {
 	for i, d := range dirs {
 		m.begin(d, first+i)
 	}
-	m.meet()
+	m.connectAll()
 	for _, p := range m.running {
 		m.mint(p)
 	}
-	m.meet()
+	m.connectAll()
 	for _, p := range slices.Clone(m.running) {
 		m.end(p, true)
 	}
@@ -406,7 +406,7 @@ func TestCopies(t *testing.T) {
 			for i := range d {
 				m.begin(d[i], i)
 			}
-			m.meet()
+			m.connectAll()
 			had := len(a.past)
 			m.begin(a, 3)
 			m.begin(b, 4)

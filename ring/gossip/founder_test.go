@@ -203,7 +203,7 @@ func TestInitOfAMinority(t *testing.T) {
 
 // The others call a member that lost its disk, even if it does not know any of them. They
 // do not take a new node at its old address for that member.
-func TestCalledBack(t *testing.T) {
+func TestWipedMemberIsContacted(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		n1, n2, n3 := b.three()
 		n1.crash()
@@ -243,7 +243,7 @@ func TestCalledBack(t *testing.T) {
 
 // A node that is started alone founds a cluster at once. If another cluster has a member of
 // its name, it has lost its disk, and ends. If not, it goes on.
-func TestAloneAndMissed(t *testing.T) {
+func TestAloneAfterLosingTheDisk(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		n1, n2 := b.start(1, b.options(1)), b.start(2, b.options(2, 1))
 		within(t, 5*time.Second, "two agree", func() bool { return agree(n1, n2) })

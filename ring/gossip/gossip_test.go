@@ -78,7 +78,7 @@ func TestMove(t *testing.T) {
 
 // Two sides are cut off from each other for a quarter of an hour, and both change: by then
 // memberlist has long forgotten the other side.
-func TestLongCut(t *testing.T) {
+func TestLongNetworkPartition(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		n1, n2, n3 := b.three()
 		b.net.Partition([]string{host(1)}, []string{host(2), host(3)})

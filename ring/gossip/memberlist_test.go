@@ -8,7 +8,7 @@ import (
 )
 
 // A new node that listens on loopback cannot be found by nodes on other machines. It says so at once.
-func TestSecluded(t *testing.T) {
+func TestLoopbackNodeWithRemoteSeeds(t *testing.T) {
 	if err := run(t, netOptions(1, "192.0.2.1:7379")).fails(); err == nil || !strings.Contains(err.Error(), "would listen at 127.0.0.1. Only this machine reaches it there, and --join has 192.0.2.1:7379") {
 		t.Errorf("got %v", err)
 	}

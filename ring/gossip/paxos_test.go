@@ -21,16 +21,16 @@ func foundingEvent(t interface{ Fatal(...any) }, cluster uint64) *ring.History {
 	return h
 }
 
-// electors is a list of new nodes. Messages between them get lost or come late, and a node
+// paxosModel is a list of new nodes. Messages between them get lost or come late, and a node
 // that asks may give up at any point.
-type electors struct {
+type paxosModel struct {
 	voters  []voter
 	late    []vote // questions that are still on their way
 	decided map[uint64]bool
 }
 
 // ask puts a question to some of the nodes. Others get it later, or never.
-func (e *electors) ask(t *rapid.T, q vote) *poll {
+func (e *paxosModel) ask(t *rapid.T, q vote) *poll {
 	addrs := make([]string, len(e.voters))
 	for i := range addrs {
 		addrs[i] = fmt.Sprint(i)
@@ -50,7 +50,7 @@ func (e *electors) ask(t *rapid.T, q vote) *poll {
 	return p
 }
 
-func (e *electors) deliver(i int, q vote) vote {
+func (e *paxosModel) deliver(i int, q vote) vote {
 	a, _ := e.voters[i].answer(&q)
 	a.actor = uint64(100 + i)
 	return a
@@ -60,7 +60,7 @@ func (e *electors) deliver(i int, q vote) vote {
 // decided on.
 func TestOneFoundingEvent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		e := electors{voters: make([]voter, rapid.IntRange(1, 5).Draw(t, "nodes")), decided: map[uint64]bool{}}
+		e := paxosModel{voters: make([]voter, rapid.IntRange(1, 5).Draw(t, "nodes")), decided: map[uint64]bool{}}
 		// Candidates with a majority of promises, which have not asked to accept yet.
 		type candidate struct {
 			ballot ballot

@@ -13,7 +13,7 @@ import (
 
 // However many members are lost, all others together do not try more of them at a time than
 // the nodes of a small cluster do, and in the end each lost member is tried.
-func TestLostMembersAreTriedByTurns(t *testing.T) {
+func TestReconnectIsBoundedAndFair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // no time passes
 		const members = 512
 		v := &View{Members: map[string]Meta{}, Alive: map[string]bool{}}
@@ -39,7 +39,7 @@ func TestLostMembersAreTriedByTurns(t *testing.T) {
 
 // Memberlist says only once that a node is alive. A new node may hear it between two rounds
 // of its seeds, when it is not about to join any cluster.
-func TestWhoIsAliveIsKnownBeforeJoining(t *testing.T) {
+func TestLivenessIsKeptBeforeJoining(t *testing.T) {
 	founder, err := New(netOptions(1))
 	if err != nil {
 		t.Fatal(err)

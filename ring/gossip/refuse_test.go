@@ -70,7 +70,7 @@ func TestTokensAlone(t *testing.T) {
 
 // A new node that cannot work with a member of the cluster ends, and leaves no trace. One
 // that can joins, and then everybody knows which versions it speaks.
-func TestUnfitJoiner(t *testing.T) {
+func TestIncompatibleJoiner(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		speaking := func(i int, oldest, newest uint8, seeds ...int) Options {
 			o := b.options(i, seeds...)
@@ -105,7 +105,7 @@ func TestUnfitJoiner(t *testing.T) {
 
 // Once a member needs it, a new node that speaks older versions only ends, also after everybody has restarted
 // or that member has left. A member that speaks them goes on, and may restart.
-func TestUnfitForWhatThereIs(t *testing.T) {
+func TestRequiredVersion(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		speaking := func(i int, oldest, newest uint8, seeds ...int) Options {
 			o := b.options(i, seeds...)
