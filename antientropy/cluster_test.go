@@ -23,8 +23,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// testCluster are the nodes n1, n2, … of one ring: each a replica and an exchange, over a network in
-// memory. They get requests only from each other.
+// testCluster is the nodes n1, n2, … of one ring: each a replica and an Exchange, over an
+// in-memory network. They get requests only from each other.
 type testCluster struct {
 	t     rapid.TB
 	net   *memnet.Network
@@ -47,10 +47,10 @@ type testNode struct {
 	clock       *version.Clock
 	peers       *peer.Peers
 	exchange    *Exchange
-	limit       int64         // of the hints that it keeps for each other one; 0: the default
+	limit       int64         // the hint limit for each other node; 0: the default
 	wire        atomic.Int64  // bytes written to connections that it has dialled, and read
 	stop        func()        // nil: not running
-	historySalt atomic.Uint64 // not 0: it knows another history than the others
+	historySalt atomic.Uint64 // not 0: it reports another ring history than the other nodes
 }
 
 // startCluster starts n nodes, of which three own each slot. The caller stops
@@ -82,7 +82,7 @@ func (o *testCluster) join() *testNode {
 	return m
 }
 
-// allReady makes all nodes owners of the slots that they are coming to own.
+// allReady makes all pending owners owners.
 func (o *testCluster) allReady() {
 	for _, m := range o.nodes {
 		for _, a := range o.View().Ring.PendingOf(m.name) {
@@ -131,7 +131,7 @@ func (o *testCluster) close() {
 
 func (m *testNode) addr() string { return m.name + ":1" }
 
-// start starts a node that does not run, on what it left.
+// start starts a stopped node on its old data.
 func (m *testNode) start() {
 	t := m.all.t
 	for _, other := range m.all.nodes {
@@ -222,7 +222,7 @@ func (m *testNode) put(cells ...wire.KeyedCell) {
 	}
 }
 
-// awaitInSync waits until every node knows that it is in step with all others.
+// awaitInSync waits until every node knows that it is in sync with all others.
 func (o *testCluster) awaitInSync(within time.Duration) {
 	end := time.Now().Add(within)
 	for {

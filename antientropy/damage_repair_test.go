@@ -26,7 +26,7 @@ func (m *testNode) damage(keys ...wire.Key) {
 	m.start()
 }
 
-// runDamageRepair runs a mender of a node until the returned function is called.
+// runDamageRepair runs a node's DamageRepairer until the returned function is called.
 func (m *testNode) runDamageRepair(w int) (stop func()) {
 	return background(NewDamageRepairer(DamageRepairerOptions{Self: m.name, W: w}, m.Replica, m.peers, m.all).Run)
 }
@@ -43,8 +43,8 @@ func valueOf(t *testing.T, counter uint64, value string) *version.Cell {
 	return c
 }
 
-// checkDamage compares what a node says of its damaged rows. A row may be counted as found
-// again if it is read while it is being mended.
+// checkDamage checks a node's statistics of damaged rows. A row may be counted twice if it is
+// read while it is being repaired.
 func checkDamage(t *testing.T, m *testNode, found uint64, want replica.DamageStats) {
 	t.Helper()
 	got := m.DamageStats()
@@ -125,7 +125,7 @@ func TestDamageRepairNeedsEnoughOwners(t *testing.T) {
 	}
 }
 
-// An owner whose own row is damaged too does not keep others from mending theirs. A cell that
+// An owner whose own row is damaged too does not block the repair on other nodes. A cell that
 // no other owner holds is reported as lost until one of them has it again.
 func TestDamageRepairOfLostCells(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// merger is a membership that takes in what others know.
+// merger is a Merger for tests.
 type merger struct{ *testCluster }
 
 func (m merger) Merge(history []byte) (bool, error) {
@@ -35,9 +35,9 @@ func (o *testCluster) setAlive(alive ...string) {
 	o.view.Store(&v)
 }
 
-// A node that has nothing left leaves only when another member can learn of it: otherwise it
-// would stay a dead member to all others for ever. It gives its clients time to go, and makes
-// sure that no member knows an event that makes it stay.
+// A drained node leaves only when another member can learn of it: otherwise it would stay a
+// dead member for ever. It gives its clients time to disconnect, and makes sure that no member
+// has an event that cancels its leave.
 func TestDecommissionNeedsALiveMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 4)
@@ -79,7 +79,7 @@ func TestDecommissionNeedsALiveMember(t *testing.T) {
 	})
 }
 
-// historyRecorder notes who is given a history.
+// historyRecorder records which nodes are sent a history.
 type historyRecorder struct {
 	Peers
 	mu    sync.Mutex
@@ -95,8 +95,8 @@ func (p *historyRecorder) Call(to string, class peer.Class, kind uint8, body []b
 	p.Peers.Call(to, class, kind, body, deadline, done)
 }
 
-// A member may be connected although gossip takes it for dead. It may still work by an older
-// history, so it is told the new one like the others.
+// A member may be connected although gossip takes it for dead. It may still coordinate writes
+// under an older history, so it gets the new one too.
 func TestConnectedMemberGetsTheHistory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 4)

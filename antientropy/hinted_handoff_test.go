@@ -29,7 +29,7 @@ func (o *testCluster) node(name string) *testNode {
 	return o.nodes[slices.IndexFunc(o.nodes, func(m *testNode) bool { return m.name == name })]
 }
 
-// keysOf returns n keys, which the function is selects by their present preference lists.
+// keysOf returns n keys whose current preference lists satisfy is.
 func (o *testCluster) keysOf(n int, is func(p *preference) bool) (keys []wire.Key) {
 	for i := 0; len(keys) < n; i++ {
 		k := testKey(i)
@@ -42,7 +42,7 @@ func (o *testCluster) keysOf(n int, is func(p *preference) bool) (keys []wire.Ke
 
 type preference struct{ owners, fallbacks []string }
 
-// storeHints has a node keep cells for an owner.
+// storeHints stores cells on a node as hints for an owner.
 func (m *testNode) storeHints(owner string, cells ...wire.KeyedCell) {
 	done := make(chan error, 1)
 	m.Apply(&replica.ApplyBatch{Cells: cells, For: owner, Done: func(err error) { done <- err }})
@@ -67,7 +67,7 @@ func (m *testNode) has(k wire.Key, want *version.Cell) bool {
 	return got.Digest() == want.Digest()
 }
 
-// tap is peers whose calls a test can see, and change.
+// tap wraps Peers so that a test can see and fail calls.
 type tap struct {
 	Peers
 	mu   sync.Mutex
@@ -106,8 +106,8 @@ func (p *tap) count(kind uint8) (n int) {
 	return n
 }
 
-// startHandoff starts nodes, and a handoff on one that is no owner of keys
-// whose owner n1 does not run.
+// startHandoff starts a cluster in which n1 is down, and a Handoff on a node that does not own
+// some of n1's keys.
 func startHandoff(t *testing.T, test func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, h *Handoff)) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 4)
@@ -161,8 +161,8 @@ func TestHintsAreDeliveredWhenTheirOwnerReturns(t *testing.T) {
 	})
 }
 
-// If a hint changes while it is on its way, the owner has acknowledged an older one. So the
-// hint stays, and is sent again.
+// If a hint changes in flight, the owner has acknowledged an older version. So the hint stays,
+// and is sent again.
 func TestHintChangedInFlightIsResent(t *testing.T) {
 	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, _ *Handoff) {
 		w := newMinter(101)
@@ -193,7 +193,7 @@ func TestHintChangedInFlightIsResent(t *testing.T) {
 	})
 }
 
-// What the owner has not acknowledged is not dropped, however often it takes.
+// A hint is not dropped before the owner has acknowledged it, however many attempts that takes.
 func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
 	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, h *Handoff) {
 		cell := newMinter(101).write(o.t, nil, version.Write{Value: []byte("v")})
@@ -245,8 +245,8 @@ func TestHintsSurviveACrash(t *testing.T) {
 	})
 }
 
-// Hints for a node that does not own the slot, or is no member, go to everybody
-// who does, once all of them can be reached; the named node gets nothing.
+// Hints for a node that does not own the slot, or is no member, go to all current owners once
+// these are all up. The named node gets nothing.
 func TestHintsFollowTheRing(t *testing.T) {
 	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, _ *Handoff) {
 		cell := newMinter(101).write(o.t, nil, version.Write{Value: []byte("v")})
@@ -273,8 +273,8 @@ func TestHintsFollowTheRing(t *testing.T) {
 	})
 }
 
-// An owner for which hints were refused is asked to compare everything, until
-// it has.
+// An owner whose hints were refused at the limit is asked for a full comparison, until one
+// succeeds.
 func TestOwnerOfTooManyHintsComparesEverything(t *testing.T) {
 	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, _ *tap, _ *Handoff) {
 		keeper.halt()

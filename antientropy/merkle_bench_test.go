@@ -8,9 +8,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Two owners of a million cells, of which one comes to differ: how long it
-// takes until they do not, and what it moves. The suite does the same with a
-// tenth of it.
+// Two owners hold a million cells, of which one diverges. This measures the time and the bytes
+// until they converge. TestExchangeCostsWhatDiffers does the same with a tenth of the cells.
 func BenchmarkRepairOneInAMillion(b *testing.B) {
 	o := startCluster(b, 2)
 	defer o.close()

@@ -19,8 +19,8 @@ import (
 	"github.com/dynaring/dynaring/replica/peer"
 )
 
-// fakeTree is a replica without a store: digests by slot and key. It counts
-// what it is asked.
+// fakeTree is a Merkle tree without a store: digests by slot and key. It counts the requests to
+// it.
 type fakeTree struct {
 	slots map[uint16]map[string]uint64
 	page  int
@@ -80,8 +80,8 @@ func (c *fakeTree) list(_ context.Context, slot, set uint16, after []byte) (wire
 	return p, nil
 }
 
-// compareCells has two replicas compared, both coming to hold the higher
-// digest of each cell. It returns what was said of the slots.
+// compareCells compares two trees; repair gives both the higher digest of each cell. It returns
+// the outcomes of the slots.
 func compareCells(t rapid.TB, mine, theirs *fakeTree, slots []uint16) (stepped, unsure []uint16) {
 	var mu sync.Mutex
 	say := func(to *[]uint16) func([]uint16) {
@@ -123,8 +123,8 @@ func compareCells(t rapid.TB, mine, theirs *fakeTree, slots []uint16) (stepped, 
 	return stepped, unsure
 }
 
-// However two replicas differ: after a compare they hold the same, each slot
-// is spoken of once, and no cell that was the same is repaired.
+// However two replicas differ: after a comparison they are equal, each slot has exactly one
+// outcome, and no equal cell was repaired.
 func TestCompareMakesTheSlotsTheSame(t *testing.T) {
 	keys := rapid.StringMatching("[a-d]{1,3}")
 	rapid.Check(t, func(t *rapid.T) {
@@ -170,7 +170,7 @@ func TestCompareMakesTheSlotsTheSame(t *testing.T) {
 	})
 }
 
-// What is asked for grows with the difference, not with what is there.
+// The cost of a comparison grows with the difference, not with the data.
 func TestCompareCostsWhatDiffers(t *testing.T) {
 	all := make([]uint16, 16384)
 	sides := [2]*fakeTree{}
@@ -193,8 +193,7 @@ func TestCompareCostsWhatDiffers(t *testing.T) {
 	}
 }
 
-// A slot that cannot be compared does not keep others from it, where the
-// errors may be its own.
+// An error that may concern one slot only does not stop the comparison of the other slots.
 func TestCompareGoesOnAfterASlotFails(t *testing.T) {
 	sides := [2]*fakeTree{}
 	for i := range sides {

@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// scatter gives some of the owners of keys some versions of them: successors,
-// siblings and deletes. It returns what all owners are to come to hold.
+// scatter gives some of the owners of keys some versions of them: successors, siblings and
+// deletes. It returns the cells to which all owners must converge.
 func (o *testCluster) scatter(random *rand.Rand, keys int) map[string]*version.Cell {
 	minters := []*minter{newMinter(101), newMinter(102)}
 	want := map[string]*version.Cell{}
@@ -49,7 +49,7 @@ func (o *testCluster) scatter(random *rand.Rand, keys int) map[string]*version.C
 	return want
 }
 
-// checkHeld checks that every owner of a key holds exactly what is wanted.
+// checkHeld checks that every owner of a key holds exactly the wanted cell.
 func (o *testCluster) checkHeld(want map[string]*version.Cell, keys int) {
 	o.t.Helper()
 	for i := range keys {
@@ -87,8 +87,7 @@ func TestOwnersConverge(t *testing.T) {
 	}
 }
 
-// A status is up to date: as soon as a node is back, the others report that it may not be in
-// step.
+// As soon as a node is back, the other nodes report that it may not be in sync.
 func TestReturningPeerIsUnsynced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 3)
@@ -108,8 +107,8 @@ func TestReturningPeerIsUnsynced(t *testing.T) {
 	})
 }
 
-// A node that was away, and one that was cut off, get what they missed and
-// hand over what the others did, at once when they are back.
+// A node that was down, and one that was cut off, are repaired in both directions as soon as
+// they are back.
 func TestOwnersConvergeAfterAnAbsence(t *testing.T) {
 	const keys = 200
 	synctest.Test(t, func(t *testing.T) {
@@ -140,8 +139,8 @@ func TestOwnersConvergeAfterAnAbsence(t *testing.T) {
 	})
 }
 
-// One cell that differs among very many is found and repaired at the cost of
-// what differs.
+// One differing cell among very many is found and repaired at a cost that depends only on the
+// difference.
 func TestExchangeCostsWhatDiffers(t *testing.T) {
 	const cells = 20_000
 	synctest.Test(t, func(t *testing.T) {
@@ -178,7 +177,7 @@ func TestExchangeCostsWhatDiffers(t *testing.T) {
 			t.Errorf("%d bytes were moved", moved)
 		}
 
-		// Without a hint of where it is, everything has to be looked at.
+		// Without a change time to point at it, all slots have to be compared.
 		before, sent = o.total(), o.wire()
 		if err := o.nodes[1].exchange.compareNow(); err != nil {
 			t.Error(err)
@@ -189,7 +188,7 @@ func TestExchangeCostsWhatDiffers(t *testing.T) {
 	})
 }
 
-// largeHash returns a write that makes a hash that is taken in page by page.
+// largeHash returns a write that makes a hash so large that it is pulled page by page.
 func largeHash(value string) version.Edit {
 	e := version.Edit{Kind: version.Hash}
 	for i := range 300 {
@@ -198,8 +197,8 @@ func largeHash(value string) version.Edit {
 	return e
 }
 
-// Of a large collection, owners exchange the writes that one of them lacks. If they do not remember
-// these any more, as after a start, or if one of them has nothing, they take in all of it.
+// For a large collection, owners exchange only the missing writes. If they no longer have these
+// as deltas, as after a restart, or if one of them has nothing, the whole collection is pulled.
 func TestExchangeOfLargeCollections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 2)
@@ -252,7 +251,7 @@ func TestExchangeOfLargeCollections(t *testing.T) {
 	})
 }
 
-// Owners of a large collection that have begun different lives of it after it had expired get into step, too.
+// Owners that have each recreated a large collection after it expired converge, too.
 func TestExchangeOfDifferentLifetimes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 2)
@@ -275,7 +274,8 @@ func TestExchangeOfDifferentLifetimes(t *testing.T) {
 	})
 }
 
-// Owners that compare while a large write is on its way to one of them do not move all of it once more.
+// Owners that compare while a large write is in flight do not transfer the collection a second
+// time.
 func TestExchangeWaitsForWrites(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 2)
@@ -357,7 +357,7 @@ func TestCompareOnRequest(t *testing.T) {
 	})
 }
 
-// fillRequestQueue has requests wait until no more may, and ends the exchange.
+// fillRequestQueue queues KindCompare requests up to the limit, and ends the exchange.
 func (e *Exchange) fillRequestQueue(t *testing.T) {
 	var waiting []answered
 	for range maxWaiting {
@@ -381,7 +381,7 @@ func (e *Exchange) fillRequestQueue(t *testing.T) {
 	}
 }
 
-// A slot that is marked is compared at once, without waiting for quiet.
+// CompareSoon compares a slot at once, without waiting for it to be quiet.
 func TestMarkedSlotsAreComparedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 2)

@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/merkle"
 )
 
-// scheduleRig is a schedule, its clock, and the slots' changes.
+// scheduleRig is a schedule with a fake clock and fake change times.
 type scheduleRig struct {
 	*schedule
 	now     time.Duration
@@ -42,8 +42,8 @@ func (d *scheduleRig) change(slots ...uint16) {
 	}
 }
 
-// rounds runs what is due until nothing is, every slot being in step, and
-// returns what was compared with whom.
+// rounds runs what is due until nothing is, finding every slot in sync. It returns the compared
+// slots by peer.
 func (d *scheduleRig) rounds() map[string][]uint16 {
 	out := map[string][]uint16{}
 	for {
@@ -150,7 +150,7 @@ func TestScheduleWaitsForQuiet(t *testing.T) {
 	if d.open() != 0 {
 		t.Error("still open")
 	}
-	// A slot that never is quiet has its turn all the same.
+	// A slot that is never quiet is compared all the same.
 	began := d.now
 	for {
 		d.now += quietPeriod / 2
@@ -293,10 +293,9 @@ func TestScheduleIsRoundRobin(t *testing.T) {
 	}
 }
 
-// Whatever happens: a pair counts as in step only if a compare that began
-// after its slot's last change, and after the peer's last return, found it so;
-// one peer has one round at a time; and once all is quiet and the peers are
-// there, everything comes to be in step, within bounded time.
+// Whatever happens: a pair counts as in sync only if a comparison found it so that began after
+// its slot's last change and after the peer's last return; a peer has one round at a time; and
+// once all is quiet and the peers are up, everything is in sync within bounded time.
 func TestScheduleInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		shared := map[string][]uint16{"n2": {1, 2, 100}, "n3": {2, 100, 300}}
@@ -306,7 +305,7 @@ func TestScheduleInvariants(t *testing.T) {
 			peer string
 			slot uint16
 		}
-		proven := map[key]time.Duration{} // start of the last compare that found it in step
+		proven := map[key]time.Duration{} // start of the last comparison that found it in sync
 		since := map[string]time.Duration{}
 		up := map[string]bool{}
 		running := map[string]round{}

@@ -14,8 +14,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// advanceHandover has all running nodes take over the slots that they are coming to own, until the
-// ring does not change any more.
+// handOver runs the Rebalancers of all running nodes until the ring no longer changes.
 func (o *testCluster) handOver(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 )
 
 // The rate of a steady transfer is right from its first seconds on, and progress is kept when
-// the takeover begins again.
+// the transfer begins again.
 func TestProgress(t *testing.T) {
 	var p progress
 	coming := []ring.Assignment{{Range: ring.Range{Lo: 0, Hi: 99}, Since: 1}, {Range: ring.Range{Lo: 200, Hi: 299}, Since: 1}}
@@ -43,8 +43,8 @@ func TestProgress(t *testing.T) {
 	}
 }
 
-// Slots that the ring no longer has this node coming to own, because they are taken over or go
-// elsewhere, do not count as progress on those still to come.
+// Slots that are no longer pending, because they were handed over or reassigned, do not count
+// as progress.
 func TestProgressCountsOnlyPendingSlots(t *testing.T) {
 	var p progress
 	now := time.Unix(1_700_000_000, 0)

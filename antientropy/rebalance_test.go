@@ -36,8 +36,7 @@ func TestSources(t *testing.T) {
 	}
 }
 
-// While slots change hands, a takeover needs enough owners of each group, and no more than
-// that.
+// During a handover, the Rebalancer needs enough owners of each group, and no more than that.
 func TestSourcesInEachGroup(t *testing.T) {
 	p := &ring.Preference{Owners: []string{"a", "b", "c", "d", "e"}, Width: 3, Groups: []ring.Group{
 		{Owners: []string{"a", "b", "c"}, Width: 3}, {Owners: []string{"a", "d", "e"}, Width: 3},
@@ -77,7 +76,7 @@ func (w watched) Call(to string, class peer.Class, kind uint8, body []byte, dead
 	w.Peers.Call(to, class, kind, body, deadline, done)
 }
 
-// rebalance runs a node's takeover until it owns all that it is coming to.
+// rebalance runs a node's Rebalancer until it owns all its pending slots.
 func (m *testNode) rebalance(t *testing.T, scan func(to string) error) *Rebalancer {
 	take := NewRebalancer(RebalancerOptions{Self: m.name, W: 2, MaxRequestTime: time.Second}, m.Replica, watched{m.peers, scan}, m.all, m.exchange)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
@@ -143,7 +142,7 @@ func TestRebalancerPullsEverything(t *testing.T) {
 	})
 }
 
-// A takeover that fails goes on where it stopped.
+// A transfer that fails resumes where it stopped.
 func TestRebalancerResumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 1)
@@ -170,7 +169,7 @@ func TestRebalancerResumes(t *testing.T) {
 	})
 }
 
-// A node that cannot reach as many owners as W demands takes nothing over.
+// A node that cannot reach as many owners as W demands takes over no slot.
 func TestRebalancerWaitsForOwners(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 3)
@@ -222,8 +221,8 @@ func (p *returning) Call(_ string, _ peer.Class, _ uint8, _ []byte, _ time.Time,
 	done(peer.Reply{})
 }
 
-// If a member comes back while the others are told a history, it has not said that its writes
-// under an older one are over. The caller has to wait as if the member was away.
+// A member that comes back during broadcastHistory has not confirmed that its older writes have
+// ended. The caller has to wait as if the member was down.
 func TestBarrierWaitsForMissedMember(t *testing.T) {
 	o := newCluster(t, 4)
 	v := &gossip.View{Ring: o.View().Ring, Alive: map[string]bool{"n1": true, "n3": true, "n4": true}}

@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Forget leaves no cells and no hints of slots that only others own.
+// DropRestoredData leaves no cells and no hints of slots that only other nodes own.
 func TestDropRestoredData(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const keys = 3000

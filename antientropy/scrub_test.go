@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// fakeSlots is slots of so many cells each, some of them damaged.
+// fakeSlots is a Scrubbable with so many cells in each slot, some of them damaged.
 type fakeSlots struct {
 	cells   uint32
 	checked map[uint16]int
@@ -46,8 +46,8 @@ func runScrub(t *testing.T, s *fakeSlots, d time.Duration) (*Scrubber, []uint16)
 	return scrubber, marked
 }
 
-// Full or not, every slot has its turn within a day; a small store is through
-// much sooner. What was wrong is counted and marked.
+// Every slot is scrubbed within a day, and in a small store much sooner. Errors are counted,
+// and their slots marked for comparison.
 func TestScrubReachesEverySlot(t *testing.T) {
 	for _, tc := range []struct {
 		cells uint32

@@ -11,8 +11,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// startStrays starts nodes of which one holds cells of others, and gives them
-// back.
+// startStrays starts a cluster in which one node holds strays, and runs Strays on it.
 func startStrays(t *testing.T, test func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, net *tap, s *Strays)) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 4)
@@ -129,7 +128,7 @@ func TestStraysStayUntilOwnersKnowTheSameRing(t *testing.T) {
 	})
 }
 
-// Strays stay in slots that have owners to come, and everywhere if the ring has just changed.
+// Strays stay in slots that have pending owners, and everywhere if the ring has just changed.
 func TestStraysWaitForTheRing(t *testing.T) {
 	startStrays(t, func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, net *tap, s *Strays) {
 		o.join().start()

@@ -44,7 +44,7 @@ func (o *testCluster) cells() (n int) {
 	return n
 }
 
-// putOnOwners has all owners of a key hold a cell.
+// putOnOwners stores a cell on all owners of a key.
 func (o *testCluster) putOnOwners(k wire.Key, c *version.Cell) {
 	for _, name := range o.View().Ring.Lookup(k.Slot).Owners {
 		if m := o.node(name); m.stop != nil {
@@ -53,7 +53,7 @@ func (o *testCluster) putOnOwners(k wire.Key, c *version.Cell) {
 	}
 }
 
-// putTombstones has all owners of n keys hold tombstones.
+// putTombstones stores tombstones of n keys on all their owners.
 func (o *testCluster) putTombstones(n int) {
 	w := newMinter(101)
 	for i := range n {
@@ -69,7 +69,7 @@ func collected(by map[string]*tombstone.Collector) (n uint64) {
 	return n
 }
 
-// awaitCollected waits until so many cells were collected, for so long at most.
+// awaitCollected waits until so many cells were collected, or until within has passed.
 func awaitCollected(by map[string]*tombstone.Collector, cells uint64, within time.Duration) {
 	for end := time.Now().Add(within); collected(by) < cells && time.Now().Before(end); {
 		time.Sleep(time.Second)
@@ -150,8 +150,8 @@ func TestExpiredCellsAreCollected(t *testing.T) {
 	})
 }
 
-// A member that is away holds all collection up, even of cells that it does not own, and the
-// status names it. When it is back, the usual waiting time begins.
+// A member that is down blocks all collection, even of cells that it does not own, and the
+// status names it. When it is back, the usual delay begins.
 func TestCollectionWaitsForEveryMember(t *testing.T) {
 	startCollect(t, 4, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
 		o.node("n4").halt()
@@ -180,8 +180,8 @@ func TestCollectionWaitsForEveryMember(t *testing.T) {
 	})
 }
 
-// A hint of the cell, on any node and for any owner, holds its collection up. So does a copy of
-// the cell on a node that does not own it.
+// A hint of the cell, on any node and for any owner, blocks its collection. So does a stray
+// copy.
 func TestCollectionWaitsForHints(t *testing.T) {
 	startCollect(t, 4, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
 		k := o.keysOf(1, func(p *preference) bool { return slices.Contains(p.fallbacks, "n4") })[0]

@@ -9,9 +9,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// A cluster that the first release founded keeps exactly its ring as long as it
-// only grows: nodes of that release compute it as well. The hashes are what that
-// release computed.
+// A cluster with LayoutClockwise keeps exactly its ring as long as it only grows. The hashes
+// were computed by the release that introduced that layout.
 func TestClockwiseRingsNeverChange(t *testing.T) {
 	t.Parallel()
 	want := []uint64{

@@ -42,8 +42,8 @@ func TestOwnersStayTheSame(t *testing.T) {
 	})
 }
 
-// life is a cluster to which random things happen. These depend only on its seed and on the
-// rings, and on no library that may change.
+// life is a cluster with a random history. The events depend only on its seed and on the rings,
+// not on any library that may change.
 type life struct {
 	rnd    *rand.Rand
 	state  *state

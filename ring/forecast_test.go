@@ -7,9 +7,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// What Shifts says that a change moves is what really moves: the slots that each node owned
-// before, less what it gives, plus what it gets, are those that it owns afterwards. By then
-// nobody has anything left to do, and members that were leaving are gone.
+// Transfers predicts what a change really moves: the slots that each node owned before, less
+// what it sends, plus what it gets, are those that it owns afterwards. By then no work is left,
+// and members that were leaving are gone.
 func TestForecast(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c, fresh := &cluster{t: t}, rapid.IntRange(1, 6).Draw(t, "members")

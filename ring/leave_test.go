@@ -17,7 +17,7 @@ func (c *cluster) asked(t *rapid.T, fresh *int) (e Event, ok bool) {
 	_, taken := c.ring.Member(to)
 	n := c.ring.Config().N
 	switch rapid.IntRange(0, 3).Draw(t, "kind") {
-	case 0: // a new node, which may be somebody's heir
+	case 0: // a new node, which may be a member's successor
 		*fresh++
 		e = Event{Kind: Join, Name: to, Actor: uint64(*fresh) + 1000, Weight: 1}
 		return e, !taken
@@ -106,10 +106,9 @@ func TestNobodyIsReplacedByAMember(t *testing.T) {
 	}
 }
 
-// What a leaving member had does not go to members that are away, because nothing would
-// move until they are back. If a member goes away later, a repeated Leave passes it over,
-// however far it has come. This holds under all placements, and whatever changes
-// afterwards.
+// The slots of a leaving member do not go to members that are down, because nothing would move
+// until they are back. If a member goes down later, a repeated Leave skips it, however far it
+// has come. This holds under all placements, and whatever changes afterwards.
 func TestLeaveSkipsDownMembers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := settledUnder(t, rapid.SampledFrom(Placements).Draw(t, "placement"), rapid.IntRange(5, 8).Draw(t, "members"))
@@ -162,9 +161,9 @@ func (c *cluster) readyBut(away string) {
 	}
 }
 
-// A joiner that is away while another member leaves gets nothing of what that member had,
-// and loses what it was coming to itself. When it is back it gets its share, without being
-// told to, and nobody else gets anything.
+// A joiner that is down while another member leaves gets none of that member's slots, and loses
+// its own pending ones. When it is back it gets its share by itself, and no other member gets
+// anything.
 func TestAJoinerThatWasAwayGetsItsShare(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		placement := rapid.SampledFrom(Placements).Draw(t, "placement")

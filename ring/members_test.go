@@ -317,7 +317,7 @@ func TestReplaceDuringHandover(t *testing.T) {
 	}
 }
 
-// A planned replacement ends when the member is removed: by the time that the heir joins,
+// A planned replacement ends when the member is removed: by the time that the successor joins,
 // the member's name may belong to another node.
 func TestRemovalCancelsReplacement(t *testing.T) {
 	c := settledMembers(t, 4)
@@ -330,8 +330,8 @@ func TestRemovalCancelsReplacement(t *testing.T) {
 	}
 }
 
-// A replacement can be cancelled until the heir has joined: the member stays, and the node
-// that was to be its heir becomes a member like any other.
+// A replacement can be cancelled until the successor has joined: the member stays, and the
+// would-be successor becomes an ordinary member.
 func TestReplacementCancelled(t *testing.T) {
 	c := settledMembers(t, 4)
 	c.change("n1", Event{Kind: Replace, Name: "n2", To: "n9"})

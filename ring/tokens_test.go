@@ -21,8 +21,8 @@ func walker(t *rapid.T) *grower {
 	return &grower{layout: l}
 }
 
-// The owners of a partition are distinct members in as many zones as there are, and the
-// counts in the seats are right, whatever happened before.
+// The owners of a ring partition are distinct members in as many zones as there are, and the
+// members' loads are counted right, whatever happened before.
 func TestAnyChangeOfATokenRing(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

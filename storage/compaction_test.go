@@ -8,12 +8,12 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// A scan does not pass over what was deleted in a slot once the store has tidied up, which it does when no
-// more is deleted.
+// After a run of deletes in a slot has ended, the store compacts the slot, so that a scan no
+// longer has to skip Pebble's tombstones.
 func TestPebbleTombstonesAreCompacted(t *testing.T) {
 	t.Parallel()
 	o := small(vfs.NewMem())
-	o.MemTableBytes = 4 << 20 // all of it is in memory until the store tidies up
+	o.MemTableBytes = 4 << 20 // all of it is in memory until the compaction
 	s := opened(t, o)
 	const slot = 7
 	steps := func() int {
@@ -48,7 +48,7 @@ func TestPebbleTombstonesAreCompacted(t *testing.T) {
 	if c, err := s.Apply(b, false); err != nil || c.Wait() != nil {
 		t.Fatal(err)
 	}
-	for range 2 { // it does not begin while the marks grow
+	for range 2 { // no compaction while the deletes go on
 		if n := steps(); n < Fewer {
 			t.Errorf("a scan passes over %d entries: something has removed the marks", n)
 		}
@@ -56,7 +56,8 @@ func TestPebbleTombstonesAreCompacted(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Pebble may only move the table at first, and remove the marks as soon as it knows how many there are.
+	// Pebble may only move the table at first, and drop the tombstones as soon as it knows how
+	// many there are.
 	for began := time.Now(); steps() > 10; time.Sleep(time.Millisecond) {
 		if time.Since(began) > 30*time.Second {
 			t.Fatalf("a scan passes over %d entries", steps())

@@ -16,7 +16,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// openPrevious opens a directory that the previous release has made.
+// openPrevious opens a directory of format 3.
 func openPrevious(t testing.TB, fs vfs.FS) *Store {
 	t.Helper()
 	closeStore(t, open(t, small(fs)))
@@ -33,7 +33,7 @@ func wantFormat(t *testing.T, fs vfs.FS, dir string, format int) {
 	}
 }
 
-// A directory of the previous release, and a checkpoint of it, keep their format until it is raised.
+// A directory of format 3, and a checkpoint of it, keep their format until it is raised.
 func TestRaiseFormat(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewCrashableMem()

@@ -249,8 +249,8 @@ func TestReserveIsDivided(t *testing.T) {
 	})
 }
 
-// Compactions that find no room end, and remove what they have written. The store goes on, and gives
-// back the room of what was deleted when they can.
+// Compactions that run out of space fail, and remove what they have written. The store goes on,
+// and frees the space of deleted rows when compactions succeed again.
 func TestCompactionsGiveWay(t *testing.T) {
 	mem := vfs.NewMem()
 	o := small(mem)

@@ -9,8 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// makeFormat2 makes a closed directory as a program without records would leave it: in format 2, with
-// one row.
+// makeFormat2 makes a closed directory of format 2, with one row.
 func makeFormat2(t *testing.T, fs vfs.FS, key, value string) {
 	t.Helper()
 	s := open(t, small(fs))
@@ -25,8 +24,8 @@ func makeFormat2(t *testing.T, fs vfs.FS, key, value string) {
 	}
 }
 
-// TestHighWaterMarks: the record of a row is read back with it, also after a stop. Writing the row
-// without a record removes the record.
+// The high-water mark of a row is read back with it, also after a stop. Writing the row without
+// a mark removes the mark.
 func TestHighWaterMarks(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, small(fs))
@@ -55,9 +54,8 @@ func TestHighWaterMarks(t *testing.T) {
 	expect(Minted{})
 }
 
-// TestOlderFormat: a directory from before records opens and is in the present format from then
-// on. It remembers under which incarnation its rows were written, even if the older program or
-// this one crashes.
+// A directory of format 2 opens, and has the current format from then on. It remembers under
+// which incarnation its rows were written, even if the older program or this one crashes.
 func TestOlderFormat(t *testing.T) {
 	for _, name := range []string{"stopped", "crashed", "crashed while it was opened"} {
 		t.Run(name, func(t *testing.T) {

@@ -32,11 +32,11 @@ func tableOf(s *Store, name string, n int) (*Table, error) {
 	return t, nil
 }
 
-// among ends the key of a row that was written between those of a table: it brings the
-// key to the length that row makes their slot of.
+// among is the suffix of a key that sorts between those of a table. It pads the key to the
+// length from which row derives the slot.
 const among = "mong"
 
-// countIngested returns how many rows of a name there are, all of them whole.
+// countIngested returns how many rows of a name there are, and checks their values.
 func countIngested(t testing.TB, s *Store, name string) (n int) {
 	t.Helper()
 	err := s.Scan(t.Context(), RowSlotStart(nil, 9), RowSlotStart(nil, 10), 0, func(r, value []byte, damaged error) (bool, error) {

@@ -91,7 +91,7 @@ func fieldKeys(t *testing.T, s *Store) (keys [][]byte) {
 	return keys
 }
 
-// Format 3 has the keys that the previous release looks for. Format 4 has short ones.
+// Format 3 has the untruncated keys that older programs look for. Format 4 has truncated ones.
 func TestLongRowsHaveShortKeys(t *testing.T) {
 	t.Parallel()
 	s, long := openPrevious(t, vfs.NewMem()), longRowOf("a", 1<<20, "")

@@ -105,7 +105,7 @@ func TestDamageBehindACleanStop(t *testing.T) {
 	}
 }
 
-// A seal that is not whole does not count: the stop is taken for an unclean one.
+// An incomplete marker does not count: the stop is taken for an unclean one.
 func TestIncompleteCleanStopMarker(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, small(fs))

@@ -24,7 +24,8 @@ func files(t *testing.T, fsys vfs.FS, dir string) map[string]string {
 	return out
 }
 
-// Looking sees the last settings, after a clean stop and after a crash, and changes no file.
+// Inspect sees the last named values, after a clean stop and after a crash, and changes no
+// file.
 func TestInspectChangesNothing(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		mem := vfs.NewCrashableMem()
@@ -80,7 +81,7 @@ func TestInspectChangesNothing(t *testing.T) {
 	}
 }
 
-// A directory that does not exist, or is empty, has nothing to look at, and is not made.
+// Inspect finds nothing in a directory that is absent or empty, and does not create it.
 func TestInspectEmptyDirectory(t *testing.T) {
 	mem := vfs.NewMem()
 	if err := Inspect(Options{Dir: "d", FS: mem}, func(View) error { t.Error("looked"); return nil }); err != nil {

@@ -14,7 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// smallDisk has only so much room, for files with content and for those that only take room.
+// smallDisk has limited space, for written and for preallocated files.
 type smallDisk struct {
 	vfs.FS
 	size  int // 0: as that of a large disk
@@ -117,8 +117,9 @@ func (i smallInfo) Sys() any { return &syscall.Stat_t{Blocks: int64(i.taken+511)
 
 var _ os.FileInfo = smallInfo{}
 
-// Whoever takes the last byte of the disk, and does so again, gets little of the reserve: deletes are stored,
-// the store stops cleanly, and opens again. Once there is room, the reserve is whole, and writes go on.
+// A program that fills the disk to the last byte, again and again, gets little of the reserve:
+// deletes are stored, the store stops cleanly, and opens again. Once there is space, the
+// reserve is refilled, and writes go on.
 func TestReserveIsKept(t *testing.T) {
 	t.Parallel()
 	d := &smallDisk{FS: vfs.NewMem(), free: 200 << 20, taken: map[string]int{}}

@@ -69,7 +69,7 @@ func TestChecksumSeesEveryBit(t *testing.T) {
 	})
 }
 
-// Rows that are not cells have no checksum, and nothing makes unseal panic.
+// Rows that are not cells have no checksum, and nothing makes decodeValue panic.
 func FuzzDecodeValue(f *testing.F) {
 	f.Add([]byte("cxx"), []byte("12345678"))
 	f.Add([]byte("h"), []byte("1234567"))

@@ -40,7 +40,7 @@ func (n cellName) compare(m cellName) int {
 	return bytes.Compare(n.key, m.key)
 }
 
-// The rows of database 0 are those of before there were others, so that old data directories open.
+// The rows of database 0 have no database prefix, so that old data directories open.
 func TestRowBytes(t *testing.T) {
 	for want, got := range map[string][]byte{
 		"c\x2f\x96foo\x00\x01":                       AppendRow(nil, 0x2f96, 0, []byte("foo")),

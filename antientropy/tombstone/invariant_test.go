@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file lets random things happen to a world, and checks the law of collection.
+// This file runs random schedules on the model, and checks the invariant: no resurrection.
 
 // step does one thing that may happen, and returns what.
 func (w *world) step() string {
@@ -91,7 +91,7 @@ func (w *world) scene() {
 	w.randomSteps(6)
 }
 
-// randomSteps does up to n things that may happen.
+// randomSteps takes up to n random steps.
 func (w *world) randomSteps(n int) {
 	for range rapid.IntRange(0, n).Draw(w.t, "steps") {
 		w.check(w.step())

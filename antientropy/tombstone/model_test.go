@@ -67,7 +67,7 @@ type drop struct {
 	waiting map[*modelNode]bool
 }
 
-// message is a message on its way. If cell is nil, it asks the receiver to collect the cell with
+// message is a message in flight. If cell is nil, it asks the receiver to collect the cell with
 // this digest.
 type message struct {
 	op
@@ -241,7 +241,7 @@ func (w *world) crash(n *modelNode) {
 
 func (w *world) restart(n *modelNode) {
 	if !n.up {
-		n.up, n.started, n.touched = true, w.now, 0 // it does not remember touched
+		n.up, n.started, n.touched = true, w.now, 0 // it forgets when it was touched
 	}
 }
 
@@ -289,7 +289,7 @@ func (w *world) collect() {
 	}
 }
 
-// allVersions is what any node holds or may yet come to hold.
+// allVersions merges all that any node holds or may yet receive.
 func (w *world) allVersions() (c *version.Cell) {
 	for _, n := range w.nodes {
 		c = version.Merge(c, n.own)

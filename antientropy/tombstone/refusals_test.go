@@ -7,9 +7,8 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// Refusals: what was refused is told by member and reason, once it has been
-// for long enough, and until the slot's next certificate, or search, says
-// otherwise.
+// Refusals are reported by member and reason once they have lasted long enough, and until the
+// slot's next certificate or scan says otherwise.
 func Refusals(t *testing.T) {
 	begun := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	var s refusals

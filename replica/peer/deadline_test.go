@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// A call waits as long as its peer says that it is busy, but no longer than Patience
-// allows.
+// A call waits as long as its peer says that it is busy, but no longer than its
+// DeadlineExtension allows.
 func TestDelayed(t *testing.T) {
 	const deadline, most = 500, 3 * time.Second // ms
 	synctest.Test(t, func(t *testing.T) {
@@ -53,8 +53,8 @@ func TestDelayed(t *testing.T) {
 	})
 }
 
-// Calls wait for their turn at a busy peer, however many there are, but not at a peer that
-// has stopped answering.
+// Calls wait at a busy peer, however long its queue is, but not at a peer that has stopped
+// answering.
 func TestBusyIsNotBroken(t *testing.T) {
 	const each, idle, calls, deadline = 200 * time.Millisecond, 250 * time.Millisecond, 12, 500 // ms
 	synctest.Test(t, func(t *testing.T) {
@@ -99,8 +99,8 @@ func TestBusyIsNotBroken(t *testing.T) {
 	})
 }
 
-// A peer that may be down is given up soon, unless its answers took long already: then it may
-// only have much to do.
+// A suspected peer is given up soon, unless its answers were slow already: then it may only be
+// overloaded.
 func TestSilentPeerIsGivenUp(t *testing.T) {
 	const suspect, idle = 500 * time.Millisecond, time.Second
 	for _, c := range []struct{ took, after time.Duration }{

@@ -10,8 +10,7 @@ import (
 	"time"
 )
 
-// On each new connection, a peer is not up before Options.OnConnect has found out what it wants
-// to know.
+// On each new connection, a peer is not up before Options.OnConnect has returned.
 func TestOnConnectRunsBeforeUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -52,7 +51,7 @@ func TestOnConnectRunsBeforeUp(t *testing.T) {
 	})
 }
 
-// Each reason is logged once, and only if it is new to the reader of the log.
+// Each reason is logged once, and only if it tells the operator something new.
 func TestDialLog(t *testing.T) {
 	refused, secret := errors.New("connection refused"), &HandshakeError{Reason: ErrWrongSecret}
 	for _, c := range []struct {

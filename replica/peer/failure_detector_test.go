@@ -136,8 +136,8 @@ func TestSilenceCounts(t *testing.T) {
 	})
 }
 
-// On a machine with much to do, a peer is silent for long now and then. Once that is known,
-// the peer is not taken for down so soon. After a long time without such silence, it is
+// On an overloaded machine, a peer is silent for long now and then. Once that is known, the
+// peer is suspected later. After a long time without such silence, the usual limit applies
 // again.
 func TestSuspicionAdaptsToPingDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The table of calls in flight behaves as a map does, never gives an id twice,
-// and puts off, up to their last moment, the calls of kinds that are busy.
+// The table of calls in flight behaves like a map, never gives out an id twice, and extends the
+// deadlines of busy kinds up to their maximum.
 func TestCallsTable(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var table callTable

@@ -274,7 +274,8 @@ func TestProtocolErrorInReply(t *testing.T) {
 	})
 }
 
-// A node of the previous release closes the connection on a frame beyond its own limit, so none is sent to it.
+// A node of protocol version 3 closes the connection on a frame beyond its own limit, so none
+// is sent to it.
 func TestFrameLimitFollowsTheVersion(t *testing.T) {
 	t.Parallel()
 	opt := Options{}.withDefaults()

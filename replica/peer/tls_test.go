@@ -135,7 +135,7 @@ func TestFlawedCertificates(t *testing.T) {
 	}
 }
 
-// Both ends know why they are apart.
+// Both ends know why they cannot connect.
 func TestBothSayWhyThereIsNoTLS(t *testing.T) {
 	t.Parallel()
 	all, other := newAuthority(t, "all"), newAuthority(t, "other")

@@ -85,7 +85,8 @@ func TestNoMajorityNoCorrection(t *testing.T) {
 	})
 }
 
-// A clock that is set counts at once, until it is compared again. A member that does not answer any more still counts.
+// A clock that is stepped counts at once, until it is compared again. A member that no longer
+// answers still counts.
 func TestClockIsStepped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster([]time.Duration{2 * time.Hour, 0, 0})
@@ -111,7 +112,8 @@ func TestClockIsStepped(t *testing.T) {
 	})
 }
 
-// A node that starts while another one is down hears of that one's clock from those who have asked it.
+// A node that starts while another one is down gets that node's clock from the members that
+// have sampled it.
 func TestIndirectSamples(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster([]time.Duration{0, 0, time.Hour})

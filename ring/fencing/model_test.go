@@ -86,7 +86,8 @@ func (m *model) runs(q *modelProcess) func(Holder) bool {
 	}
 }
 
-// claim has a process that is q show a start of d. A welcome is noted if q has met the directory.
+// claim sends q a claim with a start of d. An acceptance is recorded if q has seen the
+// directory before.
 func (m *model) claim(d *modelDir, q *modelProcess, c Claim) (Verdict, Answer) {
 	for {
 		var a Answer
@@ -224,7 +225,7 @@ func (m *model) connectAll() {
 	m.yield()
 }
 
-// acceptedBy returns at how many members a process is welcome now.
+// acceptedBy returns how many members accept a process now.
 func (m *model) acceptedBy(p *modelProcess) int {
 	n := 0
 	for _, q := range m.seen(p.dir.member, p.addr) {

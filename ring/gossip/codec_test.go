@@ -48,7 +48,7 @@ func TestMetaRoundTrip(t *testing.T) {
 	})
 }
 
-// The metadata of the first release has no protocol versions.
+// Metadata without protocol versions counts as version 1.
 func TestMetaWithoutVersions(t *testing.T) {
 	m := Meta{Name: "n1", Actor: 1, Cluster: 2, PeerAddr: "10.0.0.1:17379", Oldest: 1, Newest: 1}
 	b, err := m.Encode()

@@ -201,7 +201,7 @@ func TestInitOfAMinority(t *testing.T) {
 	})
 }
 
-// The others call a member that lost its disk, even if it does not know any of them. They
+// The members contact a member that lost its disk, even if it does not know any of them. They
 // do not take a new node at its old address for that member.
 func TestWipedMemberIsContacted(t *testing.T) {
 	inBubble(t, func(b *bubble) {

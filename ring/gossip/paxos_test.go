@@ -21,15 +21,15 @@ func foundingEvent(t interface{ Fatal(...any) }, cluster uint64) *ring.History {
 	return h
 }
 
-// paxosModel is a list of new nodes. Messages between them get lost or come late, and a node
-// that asks may give up at any point.
+// paxosModel is a list of acceptors. Messages between them get lost or come late, and a
+// proposer may give up at any point.
 type paxosModel struct {
 	voters  []voter
-	late    []vote // questions that are still on their way
+	late    []vote // requests still in flight
 	decided map[uint64]bool
 }
 
-// ask puts a question to some of the nodes. Others get it later, or never.
+// ask sends a request to some of the nodes. The rest get it later, or never.
 func (e *paxosModel) ask(t *rapid.T, q vote) *poll {
 	addrs := make([]string, len(e.voters))
 	for i := range addrs {
@@ -56,8 +56,8 @@ func (e *paxosModel) deliver(i int, q vote) vote {
 	return a
 }
 
-// Whichever node asks, however often, and whatever is lost: at most one event is ever
-// decided on.
+// Whichever node proposes, however often, and whatever is lost: at most one event is ever
+// chosen.
 func TestOneFoundingEvent(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		e := paxosModel{voters: make([]voter, rapid.IntRange(1, 5).Draw(t, "nodes")), decided: map[uint64]bool{}}

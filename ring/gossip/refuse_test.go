@@ -103,8 +103,9 @@ func TestIncompatibleJoiner(t *testing.T) {
 	})
 }
 
-// Once a member needs it, a new node that speaks older versions only ends, also after everybody has restarted
-// or that member has left. A member that speaks them goes on, and may restart.
+// Once a member requires a version, a new node that speaks only older ones is refused, also
+// after all members have restarted or that member has left. An older node that is a member
+// already goes on, and may restart.
 func TestRequiredVersion(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		speaking := func(i int, oldest, newest uint8, seeds ...int) Options {

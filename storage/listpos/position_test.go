@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Elements that are pushed and inserted, by several makers whose clocks may stand still or go back, lie where they
-// were put.
+// Elements that several writers push and insert, with clocks that may stand still or go back,
+// stay where they were put.
 func TestOrder(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -37,7 +37,7 @@ func TestOrder(t *testing.T) {
 	})
 }
 
-// However often somebody inserts, and where, places stay short.
+// However often and wherever elements are inserted, positions stay short.
 func TestLength(t *testing.T) {
 	t.Parallel()
 	type element struct {
