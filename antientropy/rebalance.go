@@ -26,7 +26,7 @@ type Comparer interface {
 	Compare(ctx context.Context, peer string, slots []uint16) error
 }
 
-// RebalancerOptions configure a Takeover.
+// RebalancerOptions configure a Rebalancer.
 type RebalancerOptions struct {
 	Self string
 	// W is the node's write quorum. A slot is compared with enough of its owners to find every

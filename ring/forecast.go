@@ -88,7 +88,7 @@ type Transfer struct {
 // sends nothing: another owner of the same slots does, or From is "" if there is none.
 func Transfers(before, after *Ring, away map[string]bool) []Transfer {
 	counts := map[[2]string]int{}
-	turn := 0 // round-robin among the owners that send for nodes that are down
+	next := 0 // round-robin among the owners that send for nodes that are down
 	for slot := 0; slot < Slots; {
 		a, b := before.Lookup(uint16(slot)), after.Lookup(uint16(slot))
 		n := 1
@@ -103,8 +103,8 @@ func Transfers(before, after *Ring, away map[string]bool) []Transfer {
 			}
 			if away[from] {
 				if there := slices.DeleteFunc(slices.Clone(a.Owners), func(o string) bool { return away[o] }); len(there) > 0 {
-					from = there[turn%len(there)]
-					turn++
+					from = there[next%len(there)]
+					next++
 				} else {
 					from = ""
 				}

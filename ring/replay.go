@@ -206,9 +206,9 @@ func (s *state) replace(old int16, e *Event) {
 }
 
 // installSuccessor gives a new member the places of another one in the layout.
-func (s *state) installSuccessor(old, heir int16) {
-	s.layout.replace(old, heir)
-	from, to := &s.members[old], &s.members[heir]
+func (s *state) installSuccessor(old, successor int16) {
+	s.layout.replace(old, successor)
+	from, to := &s.members[old], &s.members[successor]
 	to.Weight, to.Zone, to.seed = from.Weight, from.Zone, from.seed
 	from.Leaving, from.Replaced = true, true
 	for i := range s.arcs {
@@ -337,16 +337,16 @@ func (s *state) ring() *Ring {
 		b.assignWork(a, i > 0 && r.index[a.lo] == r.index[a.lo-1])
 	}
 	r.allocLists()
-	heirs := map[string]string{}
-	for heir, of := range s.successors {
-		heirs[of] = heir
+	successorOf := map[string]string{}
+	for successor, of := range s.successors {
+		successorOf[of] = successor
 	}
 	for i, m := range s.members {
 		if m.Name == "" {
 			continue
 		}
 		if s.layout.has(int16(i)) {
-			m.Tokens, m.Successor = s.layout.tokens(int16(i)), heirs[m.Name]
+			m.Tokens, m.Successor = s.layout.tokens(int16(i)), successorOf[m.Name]
 			m.lacksShare, m.away = s.layout.lacksShare(int16(i)), s.layout.away(int16(i))
 		}
 		r.members = append(r.members, m)

@@ -67,11 +67,11 @@ func AppendSealed(dst, row, value []byte) []byte {
 }
 
 // VerifyChecksum verifies what [AppendSealed] has made for a cell's row, and returns the value, which
-// aliases sealed. If the checksum is wrong, the error is a *DamagedRowError.
-func VerifyChecksum(row, sealed []byte) ([]byte, error) {
-	value, m, err := decodeValue(row, sealed)
+// aliases stored. If the checksum is wrong, the error is a *DamagedRowError.
+func VerifyChecksum(row, stored []byte) ([]byte, error) {
+	value, m, err := decodeValue(row, stored)
 	if err == nil && (m != Minted{} || !IsCellRow(row)) {
-		err = DamagedRow(row, len(sealed), "it is not in the transfer format")
+		err = DamagedRow(row, len(stored), "it is not in the transfer format")
 	}
 	return value, err
 }
@@ -171,20 +171,20 @@ func (m Minted) appendTail(dst []byte) []byte {
 
 // cutHighWater splits the stored bytes of a cell's row into the value and the high-water mark,
 // whose length comes last.
-func cutHighWater(row, sealed []byte) (value []byte, m Minted, err error) {
-	end := len(sealed) - 1
-	if end < 0 || int(sealed[end]) > end {
-		return nil, Minted{}, DamagedRow(row, len(sealed), "it ends before its high-water mark")
+func cutHighWater(row, stored []byte) (value []byte, m Minted, err error) {
+	end := len(stored) - 1
+	if end < 0 || int(stored[end]) > end {
+		return nil, Minted{}, DamagedRow(row, len(stored), "it ends before its high-water mark")
 	}
-	at := end - int(sealed[end])
-	value, record := sealed[:at:at], sealed[at:end]
-	if len(record) == 0 {
+	at := end - int(stored[end])
+	value, mark := stored[:at:at], stored[at:end]
+	if len(mark) == 0 {
 		return value, Minted{}, nil
 	}
-	incarnation, n := binary.Uvarint(record)
-	counter, k := binary.Uvarint(record[max(n, 0):])
-	if n <= 0 || k <= 0 || n+k != len(record) || counter == 0 || incarnation > math.MaxUint32 {
-		return nil, Minted{}, DamagedRow(row, len(sealed), "its high-water mark is malformed")
+	incarnation, n := binary.Uvarint(mark)
+	counter, k := binary.Uvarint(mark[max(n, 0):])
+	if n <= 0 || k <= 0 || n+k != len(mark) || counter == 0 || incarnation > math.MaxUint32 {
+		return nil, Minted{}, DamagedRow(row, len(stored), "its high-water mark is malformed")
 	}
 	return value, Minted{Counter: counter, Incarnation: uint32(incarnation)}, nil
 }

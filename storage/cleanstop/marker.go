@@ -66,8 +66,8 @@ func Actor(text string) (actor string, whole bool) {
 
 // Difference returns the first file that two complete markers describe differently, "" if there
 // is none.
-func Difference(sealed, now string) string {
-	a, b := strings.Split(sealed[:len(sealed)-sumBytes], "\n"), strings.Split(now[:len(now)-sumBytes], "\n")
+func Difference(marker, now string) string {
+	a, b := strings.Split(marker[:len(marker)-sumBytes], "\n"), strings.Split(now[:len(now)-sumBytes], "\n")
 	only := func(a, b []string) []string {
 		return slices.DeleteFunc(slices.Clone(a), func(line string) bool { return slices.Contains(b, line) })
 	}

@@ -42,13 +42,13 @@ func Change(fs vfs.FS, dir string, do func(*pebble.DB) error) error {
 	if err != nil {
 		return err
 	}
-	sealed, err := io.ReadAll(f)
+	marker, err := io.ReadAll(f)
 	if err := errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	actor, whole := cleanstop.Actor(string(sealed))
+	actor, whole := cleanstop.Actor(string(marker))
 	if !whole {
-		return fmt.Errorf("%s is not whole: %q", path, sealed)
+		return fmt.Errorf("%s is not whole: %q", path, marker)
 	}
 	text, err := cleanstop.Text(fs, dir, actor)
 	if err != nil {
