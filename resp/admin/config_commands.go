@@ -31,7 +31,7 @@ func (a *Admin) configure() (err error) {
 		}
 		all = append(all, news...)
 	}
-	a.config.logIgnored(a.opts.Logger, all) // at the end: whether one has an effect may depend on a later one
+	a.config.logIgnored(a.opts.Logger, all) // last: whether a parameter has an effect may depend on a later one
 	return nil
 }
 
@@ -109,8 +109,9 @@ func (a *Admin) configSet(c *dispatch.Caller, args [][]byte) any {
 	return proto.OK
 }
 
-// opensTLSPort reports whether p asks for a port with TLS. A client that does is refused, as it would go
-// on to rely on encryption. In a node's own settings it gets a warning, so that the node still starts.
+// opensTLSPort reports whether p asks for a TLS port. A client that asks for one is refused, as
+// it would go on to rely on encryption. In the node's own settings it only causes a warning, so
+// that the node still starts.
 func opensTLSPort(p Parameter) bool {
 	port, err := strconv.ParseUint(p.Value, 10, 16)
 	return strings.EqualFold(p.Name, "tls-port") && err == nil && port != 0

@@ -13,15 +13,14 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// Operator answers DCLUSTER and DEXPLAIN: replies are Go values, see resp.Command. If it refuses
-// what the client asks for, the error is a [resp.Refusal].
+// Operator answers DCLUSTER and DEXPLAIN. Replies are Go values: see [dispatch.Handler]. If it
+// refuses a request, the error is a [dispatch.Refusal].
 type Operator interface {
-	// Change changes the members.
+	// Change changes the membership.
 	Change(context.Context, gossip.Change) error
-	// Plan tells what a change would do, or a [ring.Join], and changes nothing.
+	// Plan is a dry run of a change, which may also be a [ring.Join].
 	Plan(context.Context, gossip.Change) (any, error)
-	// Init founds the cluster unless there is one already. It returns which cluster there
-	// is afterwards.
+	// Init creates the cluster unless there is one already, and says which cluster there is.
 	Init(context.Context) (any, error)
 	Status(context.Context) (any, error)
 	Settled(context.Context) (any, error)
@@ -55,10 +54,10 @@ func (a *Admin) dexplain(c *dispatch.Caller, args [][]byte) any {
 	return replyOrError(a.opts.Node.Explain(c.Context, wire.Key{Slot: ring.Slot(args[1]), DB: c.Session.DB, Key: args[1]}, field))
 }
 
-// changes are the changes of the members that clients may ask for, or plan.
+// changes are the membership changes that clients may request or plan.
 var changes = map[string]ring.Kind{"join": ring.Join, "leave": ring.Leave, "remove": ring.Remove, "replace": ring.Replace, "set": ring.Set}
 
-// readChange reads a change: its kind, the name of a member, and more.
+// readChange parses a membership change: its kind, the name of a member, and its options.
 func readChange(args [][]byte) (gossip.Change, error) {
 	c := gossip.Change{Kind: changes[strings.ToLower(string(args[0]))], Name: string(args[1])}
 	rest := args[2:]
@@ -102,8 +101,8 @@ func readChange(args [][]byte) (gossip.Change, error) {
 	return c, nil
 }
 
-// dclusterChange changes the members. It answers OK as soon as the change is on this
-// node's disk. The cluster then carries the change out by itself.
+// dclusterChange changes the membership. It answers OK as soon as the change is on this node's
+// disk. The cluster then rebalances in the background.
 func (a *Admin) dclusterChange(c *dispatch.Caller, args [][]byte) any {
 	change, err := readChange(args[1:])
 	if err == nil {

@@ -25,7 +25,7 @@ type memoryUse struct {
 type memoryState struct {
 	used     uint64 // by objects that are alive or not yet collected
 	spans    uint64 // that the allocator has reserved for objects
-	resident uint64 // that the process has from the system, with the blocks of the store
+	resident uint64 // the resident set, including the store's block cache
 	start    uint64 // the value of used when the server was made
 	peak     uint64 // the highest value of used that read has seen
 	machine  uint64 // of the whole machine; 0: not known
