@@ -50,7 +50,7 @@ func (l *link) call(kind uint8, body []byte, stamp version.Timestamp, now, deadl
 	}
 	c := call{done: done, sent: now, deadline: deadline, pos: l.mu.queued, kind: kind}
 	if l.opt.DeadlineExtension != nil {
-		c.maxDeadline = now + int64(l.opt.DeadlineExtension(kind).Most)
+		c.maxDeadline = now + int64(l.opt.DeadlineExtension(kind).Max)
 	}
 	f.id = l.mu.calls.add(c)
 	wake := l.enqueue(f)

@@ -38,7 +38,7 @@ func TestDelayed(t *testing.T) {
 					r.Delayed(c.why) // too late, and nothing to worry about
 				}()
 			}, func(o *Options) {
-				o.DeadlineExtension = func(uint8) Patience { return Patience{Most: most} }
+				o.DeadlineExtension = func(uint8) DeadlineExtension { return DeadlineExtension{Max: most} }
 			})
 			began := time.Now()
 			o := <-start(t, a, "b", "x", deadline)
@@ -61,7 +61,7 @@ func TestBusyIsNotBroken(t *testing.T) {
 		turn := make(chan *Request, 100)
 		n := newNetwork()
 		a, _ := n.pair(t, nil, func(r *Request) { turn <- r }, func(o *Options) {
-			o.DeadlineExtension = func(uint8) Patience { return Patience{Most: 20 * each, Idle: idle} }
+			o.DeadlineExtension = func(uint8) DeadlineExtension { return DeadlineExtension{Max: 20 * each, Idle: idle} }
 		})
 		work := func(n int) {
 			for range n {
@@ -112,7 +112,9 @@ func TestSilentPeerIsGivenUp(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			n := newNetwork()
 			a, _ := n.pair(t, nil, func(r *Request) { time.AfterFunc(c.took, func() { r.Reply(nil) }) }, func(o *Options) {
-				o.DeadlineExtension = func(uint8) Patience { return Patience{Most: 4 * time.Second, Idle: idle, Suspect: suspect} }
+				o.DeadlineExtension = func(uint8) DeadlineExtension {
+					return DeadlineExtension{Max: 4 * time.Second, Idle: idle, Suspect: suspect}
+				}
 			})
 			if o := <-start(t, a, "b", "x", 4000); o.err != nil {
 				t.Fatal(o.err)
@@ -140,8 +142,8 @@ func TestPeerThatFallsSilentIsGivenUpInTime(t *testing.T) {
 					time.AfterFunc(60*time.Millisecond, func() { r.Reply(nil) })
 				}
 			}, func(o *Options) {
-				o.DeadlineExtension = func(uint8) Patience {
-					return Patience{Most: 6 * time.Second, Idle: time.Second, Suspect: 400 * time.Millisecond}
+				o.DeadlineExtension = func(uint8) DeadlineExtension {
+					return DeadlineExtension{Max: 6 * time.Second, Idle: time.Second, Suspect: 400 * time.Millisecond}
 				}
 			})
 			began := time.Now()
@@ -165,7 +167,9 @@ func TestPeerThatWasFrozenIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		a, _ := n.pair(t, nil, func(r *Request) { r.Reply(nil) }, func(o *Options) {
-			o.DeadlineExtension = func(uint8) Patience { return Patience{Most: 6 * time.Second, Idle: idle, Suspect: suspect} }
+			o.DeadlineExtension = func(uint8) DeadlineExtension {
+				return DeadlineExtension{Max: 6 * time.Second, Idle: idle, Suspect: suspect}
+			}
 		})
 		for i := range 5 {
 			if o := <-start(t, a, "b", "x", 500); o.err != nil {

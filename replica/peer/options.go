@@ -103,20 +103,20 @@ type Options struct {
 
 	// DeadlineExtension returns how far the deadline of a kind of request may be extended. nil:
 	// deadlines are final.
-	DeadlineExtension func(kind uint8) Patience
+	DeadlineExtension func(kind uint8) DeadlineExtension
 
 	MaxFrame    int // bytes of one message; 0: MaxFrame. The same on every node.
 	MaxQueued   int // bytes waiting to be written to one connection; 0: 64 MiB
 	MaxInFlight int // requests without a reply on one connection; 0: 65536
 }
 
-// Patience says how long a request is waited for beyond its deadline. The wait lasts up to Max
+// DeadlineExtension says how long a request is waited for beyond its deadline. The wait lasts up to Max
 // after the request was sent, while the peer says that it is busy ([Request.Delayed]) or has
 // answered another request of the kind within Idle.
 //
 // Suspect, if set, applies to a peer that may be down. Such a peer is given up after a silence
 // of Suspect or, if its answers were slow lately, of up to Idle.
-type Patience struct{ Most, Idle, Suspect time.Duration }
+type DeadlineExtension struct{ Max, Idle, Suspect time.Duration }
 
 // withDefaults fills in what was left out.
 func (o Options) withDefaults() Options {

@@ -32,9 +32,9 @@ type Stats struct {
 	Timeouts            uint64
 	Overloads           uint64 // requests refused, or replies dropped, for a limit
 
-	Dials     uint64 // dialled: attempts that failed, or whose connection has ended
-	LastError string // dialled: why the last one ended
-	Apart     string // dialled: advice, if versions or certificates prevent the connection
+	Dials        uint64 // dialled: attempts that failed, or whose connection has ended
+	LastError    string // dialled: why the last one ended
+	Incompatible string // dialled: advice, if versions or certificates prevent the connection
 
 	// OtherSecret: dialled, and the node at the address has another cluster secret.
 	OtherSecret bool
@@ -87,7 +87,7 @@ func (n *outbound) describe(s *Stats) {
 	s.Dials, s.EverConnected, s.AllTimeouts = n.mu.dials, n.mu.met, n.mu.timeouts
 	n.mu.Unlock()
 	if lastErr != nil {
-		s.LastError, s.Apart = lastErr.Error(), incompatibility(lastErr)
+		s.LastError, s.Incompatible = lastErr.Error(), incompatibility(lastErr)
 	}
 	if l == nil {
 		s.OtherSecret = errors.Is(lastErr, ErrWrongSecret)

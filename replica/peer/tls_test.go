@@ -120,7 +120,7 @@ func TestFlawedCertificates(t *testing.T) {
 			dials := overTCP(t, func(a, b *Options) { a.TLS, b.TLS = mutual(own, all.pool), good })
 			listens := overTCP(t, func(a, b *Options) { a.TLS, b.TLS = good, mutual(own, all.pool) })
 			if !eventually(func() bool {
-				return dialledStats(t, dials, "b", Foreground).Apart != "" || dialledStats(t, listens, "b", Foreground).Apart != ""
+				return dialledStats(t, dials, "b", Foreground).Incompatible != "" || dialledStats(t, listens, "b", Foreground).Incompatible != ""
 			}) {
 				t.Fatal("nobody refuses it")
 			}
@@ -157,8 +157,8 @@ func TestBothSayWhyThereIsNoTLS(t *testing.T) {
 				if !eventually(func() bool { s = dialledStats(t, a, "b", Foreground); return s.Dials > dials }) {
 					t.Fatal("it does not try")
 				}
-				if dials = s.Dials; !strings.HasPrefix(s.Apart, c.want) {
-					t.Fatalf("%q (%s), want %q", s.Apart, s.LastError, c.want)
+				if dials = s.Dials; !strings.HasPrefix(s.Incompatible, c.want) {
+					t.Fatalf("%q (%s), want %q", s.Incompatible, s.LastError, c.want)
 				}
 			}
 		})

@@ -100,12 +100,12 @@ const (
 
 // Patience returns how long a node waits for requests of a kind to other nodes, although
 // their deadline is over ([peer.Options]).
-func Patience(kind uint8) peer.Patience {
+func Patience(kind uint8) peer.DeadlineExtension {
 	switch kind {
 	case KindApply, KindHint, KindRead, KindProxy:
-		return peer.Patience{Most: MaxBusy, Idle: BusyDisk}
+		return peer.DeadlineExtension{Max: MaxBusy, Idle: BusyDisk}
 	case KindExec: // other owners can run the commands that come next
-		return peer.Patience{Most: MaxForwarded, Idle: BusyDisk, Suspect: silentNode}
+		return peer.DeadlineExtension{Max: MaxForwarded, Idle: BusyDisk, Suspect: silentNode}
 	}
-	return peer.Patience{}
+	return peer.DeadlineExtension{}
 }

@@ -31,7 +31,7 @@ func (m *Mesh) PeerStates(v *gossip.View, up map[string]bool, now time.Time) map
 		}
 		delete(out, s.Name)
 		switch {
-		case s.Apart != "" && !s.Connected:
+		case s.Incompatible != "" && !s.Connected:
 			out[s.Name] = antientropy.PeerIncompatible
 		case !s.EverConnected && s.Known < connectGrace, s.Connected && !s.Suspect && s.For < connectGrace:
 			out[s.Name] = antientropy.PeerConnecting
@@ -64,8 +64,8 @@ func (m *Mesh) WithOtherSecret() []string {
 func (m *Mesh) Incompatible() map[string]string {
 	out := map[string]string{}
 	for _, s := range m.Peers.Stats() {
-		if s.Apart != "" && !s.Connected {
-			out[s.Name] = s.Apart
+		if s.Incompatible != "" && !s.Connected {
+			out[s.Name] = s.Incompatible
 		}
 	}
 	return out
