@@ -1,26 +1,13 @@
 package replica
 
-import (
-	"errors"
+import "github.com/dynaring/dynaring/storage/version"
 
-	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
-)
+// This file is admission control for a full disk: the replica accepts only writes that free
+// space. A local command may run if it stores no more than there was (Update.Frees). A peer's
+// batch is accepted if it adds no value to what is stored. So deletes reach every owner, and a
+// batch that moves a value from one key to another is refused as a whole.
 
-// This file decides what the replica takes while its disk is full: what frees space. Of the commands
-// that run here those are allowed that store no more than there was (Update.Frees). Of what other
-// nodes send, a batch is taken if it adds no value to what is here. So deletes reach every owner, and
-// a batch that moves a value from one key to another is refused as a whole.
-
-// diskFull returns the error with which the store refuses to grow, or nil.
-func (r *Replica) diskFull() error {
-	if err := r.store.Refuses(); errors.Is(err, storage.ErrDiskFull) {
-		return err
-	}
-	return nil
-}
-
-// admitUpdate returns why an update is not carried out, or nil.
+// admitUpdate returns the reason to refuse an update, or nil.
 func (g *group) admitUpdate(u *Update) error {
 	if u.Frees {
 		return nil
@@ -28,7 +15,7 @@ func (g *group) admitUpdate(u *Update) error {
 	return g.diskFull
 }
 
-// admitBatch returns why nothing of a batch is carried out, or nil.
+// admitBatch returns the reason to refuse all of w, or nil.
 func (g *group) admitBatch(w *work) error {
 	if g.diskFull == nil {
 		return nil

@@ -13,71 +13,75 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// group is the work that a lane does as one storage batch: the cells that it has touched,
-// each as the operations so far have left it. The lane reuses the group.
+// group is the work that a lane commits as one storage batch (group commit). It is the write
+// set of that batch: each row that the operations have touched, as they have left it so far.
+// The lane reuses its group.
 type group struct {
 	r              *Replica
-	actor          version.Actor // under which dots are minted
-	actorConfirmed bool          // nobody else mints under it
+	actor          version.Actor // mints the group's dots
+	actorConfirmed bool          // see confirmActor
 	now            int64         // Unix ms
 	uptime         time.Duration // the replica's
 	pending        []pending
-	index          map[uint64]int32      // a row's hash, or the next free number after it → index in pending
-	floors         map[uint16]uint64     // slots whose floor has to rise with this group
+	index          map[uint64]int32      // open addressing: a row's hash → index in pending
+	floors         map[uint16]uint64     // the slot floors that this group raises
 	tree           *merkle.Writer        // the lane's
-	retired        [][2][]byte           // rows of fields that no head names any more: [from, to)
-	orphans        [][2][]byte           // rows of fields whose heads were lost: they go before others are written
-	dirty          int                   // pending cells that differ from the store's
-	updated        bool                  // an UpdateBatch has written
+	retired        [][2][]byte           // row sets that no head names any more: [from, to)
+	orphans        [][2][]byte           // field rows of lost heads: deleted before any row is written
+	dirty          int                   // how many pending rows differ from the store
+	updated        bool                  // the group has writes that this node coordinates
 	clientID       uint64                // Update.By of the present operation
-	firstRead      version.Timestamp     // when its transaction has first seen the key; 0: there is none
-	records        []*CommitRecordBatch  // that come or go
-	logEntries     []recent.Change       // to large collections
-	headsChanged   bool                  // heads have changed
+	firstRead      version.Timestamp     // when the transaction first read the present key; 0: no transaction
+	records        []*CommitRecordBatch  // commit records to write or delete
+	logEntries     []recent.Change       // for the log of recent writes
+	headsChanged   bool                  // a large collection has been written
 	changes        []*collection.Changes // to the rows of large collections
-	splits         int                   // how many of these the group has cut
+	splits         int                   // how many of changes are splits
 	loader         collection.Loader     // see loaderFor
 	loaderRows     groupRows
-	diskFull       error              // the disk is: only what frees space is stored
-	arena          version.FieldArena // of lists' elements
-	keysPerSlot    *perSlot           // see unite
-	staged         []*staged          // by the present task
-	adopted        []*staged          // those that have become pending
-	tx             Tx                 // of the operation that is being carried out
+	diskFull       error              // not nil: only writes that free space are accepted
+	arena          version.FieldArena // for the cells of elements
+	keysPerSlot    *perSlot           // see evictMultiKeySlots
+	staged         []*staged          // offered by the present task
+	adopted        []*staged          // staged collections whose heads are pending
+	tx             Tx                 // of the present operation
 
-	// A isTxn is a transaction's own group (trial.go). It is never stored, and leaves the cache alone.
+	// isTxn marks a transaction's private group (prepare.go). Such a group is never stored, and
+	// never changes the cache.
 	isTxn    bool
-	snapshot *storage.Snapshot // what a trial reads while it runs beside its lane; nil: the store
+	snapshot *storage.Snapshot // what a transaction reads while it runs off its lane; nil: the store
 }
 
+// pending is one row of a group.
 type pending struct {
 	key       cache.Key
 	slot      uint16
 	stored    *version.Cell // as the store has it
 	cell      *version.Cell
-	logged    *version.Cell // the last head that came of a write: see group.logEntries
+	logged    *version.Cell // the last head that is in group.logEntries
 	highWater storage.Minted
 	owner     *hint.Owner         // whose hint it is; nil: the replica's own
-	dirty     bool                // the store has to be told
-	fillCache bool                // the cache has to be told
-	clientID  uint64              // Update.By of all that have changed it; 0: they differ
+	dirty     bool                // cell has to be written to the store
+	fillCache bool                // cell has to be put into the cache
+	clientID  uint64              // Update.By of all writers; 0: they differ
 	lost      bool                // the row is damaged, and its cell is lost: a write treats it as absent
-	changes   *collection.Changes // to the rows beside it, if it is a head
+	changes   *collection.Changes // to the field rows, if cell is a head
 }
 
-// begin reads the clocks, and the actor again, as its incarnation may have been raised.
+// begin reads the clocks, and rereads the actor, whose incarnation may have been raised.
 func (g *group) begin() {
 	g.actorConfirmed = g.r.actorConfirmed.Load()
 	g.actor, g.now, g.uptime, g.diskFull = g.r.store.Actor(), g.r.now(), g.r.Uptime(), g.r.diskFull()
 }
 
-// maxReusedRows is how many rows an ordinary group has at most: a write to a large collection has several.
+// maxReusedRows is the most rows of an ordinary group: a write to a large collection has
+// several.
 const maxReusedRows = 4 * maxGroupOps
 
 func (g *group) reset() {
 	if len(g.pending) > maxReusedRows {
-		// One enormous batch: clearing its table for every group after it
-		// would cost more than a new one.
+		// After one enormous batch, clearing its map for every later group would cost more than
+		// a new map.
 		g.pending, g.index = nil, make(map[uint64]int32)
 	}
 	clear(g.pending)
@@ -94,9 +98,9 @@ func (g *group) reset() {
 	g.dirty, g.updated, g.headsChanged, g.records = 0, false, false, nil
 }
 
-// load returns the row's pending cell. The first load of a row in a group opens the row's
-// gate in the cache. A damaged row is an error, unless its cell is known to be lost. The
-// pointer is valid until the next load.
+// load returns a row's pending entry, and reads the row on first use. That first load also
+// opens the row's gate in the cache. A damaged row is an error, unless its cell is known to be
+// lost. The pointer is valid until the next load.
 func (g *group) load(key cache.Key, slot uint16) (*pending, error) {
 	at, p := g.findPending(key)
 	if p != nil {
@@ -123,7 +127,7 @@ func (g *group) load(key cache.Key, slot uint16) (*pending, error) {
 	return g.addPending(at, pending{key: key, slot: slot, stored: row.Cell, cell: row.Cell, highWater: row.HighWater, fillCache: !ok && !lost, lost: lost}), nil
 }
 
-// findPending returns what is pending of a row, or nil and its number in the index.
+// findPending returns a row's pending entry, or nil and the free key in g.index for it.
 func (g *group) findPending(key cache.Key) (at uint64, p *pending) {
 	for at = key.Hash; ; at++ {
 		i, ok := g.index[at]
@@ -142,9 +146,10 @@ func (g *group) addPending(at uint64, p pending) *pending {
 	return &g.pending[len(g.pending)-1]
 }
 
-// write makes next the pending cell; nil deletes it. When one of the replica's own cells is
-// deleted, the same batch raises the slot's floor to the highest counter that this actor has
-// reached in the row. So if the row is written again, no counter begins below that (invariant: unique dots).
+// write makes next the pending cell of a key or hint; nil deletes it. Deleting one of the
+// replica's own cells raises the slot's floor, in the same batch, to this actor's highest
+// counter in the row. If the key is written again, its counters begin above that (invariant:
+// unique dots).
 func (g *group) write(p *pending, next *version.Cell) {
 	switch {
 	case p.owner != nil:
@@ -163,8 +168,8 @@ func (g *group) write(p *pending, next *version.Cell) {
 // this replica's own cell, which can be split, and which reaches the owners too.
 const maxHintBytes = 32 << 10
 
-// merge merges one cell from elsewhere into the replica's own, or into the hint
-// kept for o. It returns the cell afterwards.
+// merge merges a cell into the replica's own or, if o is not nil, into the hint for o. It
+// returns the result.
 func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged *version.Cell, err error) {
 	p, err := g.load(key, kc.Key.Slot)
 	if err != nil {
@@ -200,7 +205,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 	return merged, nil
 }
 
-// setPending makes next the pending content of a row, whatever the row is.
+// setPending makes next the pending content of any row, without write's bookkeeping.
 func (g *group) setPending(p *pending, next *version.Cell) {
 	p.cell = next
 	if !p.dirty {
@@ -211,8 +216,8 @@ func (g *group) setPending(p *pending, next *version.Cell) {
 	}
 }
 
-// store hands the dirty cells to the store as one batch, with the leaves that they change.
-// Readers see the new leaves once the store has the batch.
+// store hands the dirty rows to the store as one batch, together with the changed Merkle
+// leaves. Readers see the new leaves once the store has the batch.
 func (g *group) store(sync bool) (storage.Commit, error) {
 	b := g.r.store.NewBatch()
 	for _, rows := range g.orphans {
@@ -257,8 +262,8 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 	return c, err
 }
 
-// publish closes the gates of all rows. stored says whether the store now holds the pending
-// cells.
+// publish ends the group: it updates the cache, the hint accounts and the indexes, and closes
+// the gates of all rows. stored says whether the store has accepted the batch.
 func (g *group) publish(stored bool) {
 	if stored {
 		g.publishLarge()
@@ -282,7 +287,7 @@ func (g *group) publish(stored bool) {
 			g.r.damage.Forget(string(p.key.Row))
 		}
 		if p.key.Uncached {
-			continue // the cache does not know the row
+			continue // the row has no gate
 		}
 		g.r.cache.EndWrite(p.key, cache.Content{Cell: p.cell, HighWater: p.highWater}, stored && p.fillCache)
 	}
@@ -300,15 +305,17 @@ func (g *group) readRow(key cache.Key) (cache.Content, error) {
 	return g.r.readRow(key)
 }
 
-// A transaction's writes to a slot are in one group, and so the store has all of them or none. The cache
-// learns of them row by row. So that no reader finds some of them there beside what others have replaced,
-// it forgets these rows before the store gets the group: until the last one is cached, readers ask the store.
+// Writes to one slot become visible atomically. A transaction's writes to a slot are in one
+// group, so the store has all of them or none. The cache, however, is updated row by row. So
+// that no reader sees new rows next to old ones, these rows are evicted before the store gets
+// the batch: until a row is cached again, readers go to the store.
 
 // perSlot counts the keys of each slot that a group writes, up to 2.
 type perSlot [storage.Slots]uint8
 
-// evictMultiKeySlots has readers see all that the group writes to a slot, or nothing. It leaves a key alone that is the only
-// one of its slot. Fields in rows of their own are read as new as their heads anyway (part.go).
+// evictMultiKeySlots evicts the keys of each slot in which the group writes more than one key.
+// Field rows need no eviction: readers never get a field that is older than its head
+// ([collection.Cache]).
 func (g *group) evictMultiKeySlots() {
 	if g.dirty < 2 {
 		return
@@ -331,16 +338,17 @@ func (g *group) evictMultiKeySlots() {
 	}
 }
 
-// isKey reports whether the pending change is one of a key, or of a hint for one.
+// isKey reports whether p is a changed key or hint, as opposed to a field.
 func (p *pending) isKey() bool { return p.dirty && (p.owner != nil || storage.IsCellRow(p.key.Row)) }
 
-// countGarbage tells a batch how much a dirty row makes obsolete, so that the store gives the space back.
+// countGarbage tells b how many bytes a dirty row makes obsolete, so that the store schedules
+// compactions.
 func (p *pending) countGarbage(b *storage.Batch) {
 	row := p.key.Row
 	was := rowBytes(row, p.stored)
 	b.Replaces(row, was)
 	if storage.IsFieldRow(row) {
-		return // its head knows the size of all fields
+		return // the head accounts for the size of all fields
 	}
 	b.Resizes(row, was, rowBytes(row, p.cell))
 	if !p.stored.IsLarge() && !p.cell.IsLarge() {
@@ -350,9 +358,9 @@ func (p *pending) countGarbage(b *storage.Batch) {
 	b.Resizes(fields, fieldBytes(p.stored), fieldBytes(p.cell))
 	switch {
 	case !p.stored.IsLarge():
-	case !p.cell.IsLarge() || p.cell.RowSet != p.stored.RowSet: // one range deletion takes them all
+	case !p.cell.IsLarge() || p.cell.RowSet != p.stored.RowSet: // one range deletion removes all fields
 		b.Replaces(fields, fieldBytes(p.stored))
-	case p.changes != nil && p.changes.RemovedElements > 0: // the rows of elements are not loaded, so their sizes are estimated
+	case p.changes != nil && p.changes.RemovedElements > 0: // element rows are not loaded, so their sizes are estimated
 		v, _ := p.stored.View(0)
 		usual := fieldBytes(p.stored) / max(v.Len(), 1)
 		b.Replaces(fields, max(p.changes.RemovedElements*usual, fieldBytes(p.stored)-fieldBytes(p.cell)))

@@ -1,26 +1,26 @@
 package replica
 
 import (
-	"bytes"
 	"iter"
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
-// hooks are the callbacks that hear of stored writes.
+// hooks are the callbacks that are told of stored writes. Blocked clients use the cheap hook
+// per slot; the change feed uses the hook with keys and digests.
 type hooks struct {
 	onSlot    atomic.Pointer[slotHook]
 	onChanges atomic.Pointer[changeHook]
 }
 
-// slotHook is called with the slots of rows that were stored.
+// slotHook is called with the slot of each stored row.
 type slotHook = func(slot uint16)
 
-// Watch has fn called for each row that is stored, the replica's own or a hint, whatever has brought it: with its
-// slot, and as soon as readers find it. fn must not block. nil: nobody watches, which costs nothing.
+// Watch sets a hook that is called with the slot of each stored row, own cell or hint, from any
+// source, as soon as readers see the row. fn must not block. A nil fn removes the hook, which
+// then costs nothing.
 func (r *Replica) Watch(fn func(slot uint16)) {
 	if fn == nil {
 		r.hooks.onSlot.Store(nil)
@@ -29,7 +29,7 @@ func (r *Replica) Watch(fn func(slot uint16)) {
 	r.hooks.onSlot.Store(&fn)
 }
 
-// notifySlots tells the watcher what the group has stored.
+// notifySlots calls the slot hook for the rows that the group has stored.
 func (g *group) notifySlots() {
 	fn := g.r.hooks.onSlot.Load()
 	if fn == nil {
@@ -42,7 +42,7 @@ func (g *group) notifySlots() {
 	}
 }
 
-// notifyIngested tells the watcher and the reporter of rows that were taken in as tables.
+// notifyIngested calls both hooks for rows that were ingested as tables.
 func (h *hooks) notifyIngested(all []*ingestJob) {
 	if fn := h.onSlot.Load(); fn != nil {
 		eachRow(all, func(in *incomingRow) { (*fn)(in.slot) })
@@ -66,13 +66,14 @@ func (h *hooks) notifyIngested(all []*ingestJob) {
 	}
 }
 
-// changeHook is called with what was stored. It returns a channel that is closed when those who have to
-// know have heard of it; nil: they have.
-type changeHook = func(*wire.ChangeBatch) (heard <-chan struct{})
+// changeHook is called with stored changes. It returns a channel that is closed when all
+// subscribers have acknowledged them, or nil if there is nothing to wait for.
+type changeHook = func(*wire.ChangeBatch) (announced <-chan struct{})
 
-// OnChanges has fn called with all keys that are stored, the replica's own or hints, whatever has brought them, as soon
-// as readers find them. Whoever has written them is answered only when fn's channel is closed. fn must not block, nor
-// keep what it is given. nil: nobody wants to know, which costs nothing.
+// OnChanges sets a hook that is called with all stored keys, own cells or hints, from any
+// source, as soon as readers see them. The writers are answered only when fn's channel is
+// closed. fn must not block, and must not keep its argument. A nil fn removes the hook, which
+// then costs nothing.
 func (r *Replica) OnChanges(fn func(*wire.ChangeBatch) (announced <-chan struct{})) {
 	if fn == nil {
 		r.hooks.onChanges.Store(nil)
@@ -81,7 +82,8 @@ func (r *Replica) OnChanges(fn func(*wire.ChangeBatch) (announced <-chan struct{
 	r.hooks.onChanges.Store(&fn)
 }
 
-// reportChanges tells the reporter what the group has stored. What it drops, others have.
+// reportChanges calls the change hook for the keys that the group has stored. Dropped cells are
+// not reported: they live on at their owners.
 func (g *group) reportChanges(works []work) (announced <-chan struct{}) {
 	fn := g.r.hooks.onChanges.Load()
 	if fn == nil || g.dirty == 0 {
@@ -113,7 +115,8 @@ func (g *group) reportChanges(works []work) (announced <-chan struct{}) {
 	return announced
 }
 
-// feedChange returns the report of a pending row; ok is false if there is none. own says that this replica has made a write to it.
+// feedChange returns the change feed's entry for a pending row; ok is false if there is none.
+// own says that this replica has minted a write to the row.
 func (p *pending) feedChange(own bool) (c wire.Change, ok bool) {
 	if !p.isKey() || p.cell == nil {
 		return c, false
@@ -129,7 +132,7 @@ func (p *pending) feedChange(own bool) (c wire.Change, ok bool) {
 	return c, ok
 }
 
-// updates returns this replica's own operations among works, without those that have failed.
+// updates yields the successful operations in works that this node coordinates.
 func updates(works []work) iter.Seq[*Update] {
 	return func(yield func(*Update) bool) {
 		for i := range works {
@@ -147,15 +150,6 @@ func updates(works []work) iter.Seq[*Update] {
 			}
 		}
 	}
-}
-
-// Next returns the cell after the change.
-func (tx *Tx) Next() *version.Cell { return tx.u.Next }
-
-// Emit has an event reported when the change is stored.
-func (tx *Tx) Emit(e wire.Event) {
-	e.Key.Key = bytes.Clone(e.Key.Key)
-	tx.u.Events = append(tx.u.Events, e)
 }
 
 // keyOfRow returns the key of a cell's row, or of a hint's; ok is false for any other row.

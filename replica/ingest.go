@@ -17,21 +17,23 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// This file takes in rows of a slot range that another replica hands over, as tables
-// (storage.Table). The rows of a table replace those that the store has, and clients go on
-// writing meanwhile. So a table must not contain a row that the store already has: such rows
-// are merged as usual. The table is built while the lanes work. Then the lanes of its slots
-// stop between two groups. While they stand still, the replica checks that none of the rows
-// has been written meanwhile, and links the table in, with the journal rows for the changed
-// leaves. If some rows have been written, the table is built again without them.
+// This file bulk-loads the rows of a slot range that another replica hands over. It builds
+// sorted tables ([storage.Table]) and ingests them into the store, bypassing the lanes.
 //
-// All lanes concerned stop at once, for the tables of several ranges together. Stopping them
-// for one table at a time would gain nothing, as the store delays all commits while it takes
-// in a table.
+// Ingested rows overwrite stored ones, and clients keep writing meanwhile. So a table must hold
+// no row that the store has; such rows are merged as usual. The check is optimistic:
+//
+//   1. Build the table while the lanes run.
+//   2. Pause the lanes of its slots between two groups.
+//   3. If none of the rows has been written meanwhile, link the table in, together with the
+//      journal rows for the changed Merkle leaves. Otherwise build it again without them.
+//
+// All affected lanes pause at once, for all waiting tables together. Pausing for one table at a
+// time would gain nothing, because the store delays all commits while it ingests.
 
 const (
-	// DefaultMinTableBytes is the least size of a table; fewer bytes are merged. Linking in
-	// a table costs a file and some syncs of the disk.
+	// DefaultMinTableBytes is the size below which rows are merged rather than ingested.
+	// Ingesting a table costs a file and several syncs.
 	DefaultMinTableBytes = 256 << 10
 	// maxBuilds is how often a table is built before its rows are merged after all.
 	maxBuilds = 3
@@ -39,7 +41,7 @@ const (
 	yieldEvery = 64
 )
 
-// incomingRow is one row that is handed over, and what the tree needs to know of its cell.
+// incomingRow is one received row, with its contribution to the Merkle tree.
 type incomingRow struct {
 	wire.SealedRow
 	merkle.Item
@@ -52,13 +54,13 @@ type ingestJob struct {
 	rows      []incomingRow // in order
 	read      time.Time
 	table     *storage.Table
-	conflict  bool // some of the rows are here already: it was not taken in
+	conflict  bool // the store has some of the rows, so the table was not ingested
 	submitted bool // the store has the table, or has refused it
 	err       error
 }
 
-// Ingest merges rows that another replica holds into this one's own, and returns when they
-// are as durable as those of an ApplyBatch. Rows that were read longer than OpLifetime ago
+// Ingest merges another replica's rows into this one's own cells, and returns when they are as
+// durable as those of an [ApplyBatch]. Rows that were read longer than [wire.OpLifetime] ago
 // are refused with ErrStale.
 func (r *Replica) Ingest(p *wire.Rows, read time.Time) error {
 	rows, err := r.ingester.decodeRows(p)
@@ -98,7 +100,7 @@ func bytesOf(rows []incomingRow) (n int) {
 	return n
 }
 
-// decodeRows checks the rows, and computes what the tree needs to know of them.
+// decodeRows verifies the rows' checksums, and computes their Merkle items.
 func (ig *ingester) decodeRows(p *wire.Rows) ([]incomingRow, error) {
 	out := make([]incomingRow, len(p.List))
 	for i, s := range p.List {
@@ -164,8 +166,8 @@ func (ig *ingester) buildTable(t *ingestJob) error {
 	return nil
 }
 
-// mergeRows merges rows through ApplyBatches. These are small, so that clients' writes do
-// not wait for long.
+// mergeRows merges rows through the lanes, in small batches so that clients' writes do not wait
+// long.
 func (ig *ingester) mergeRows(rows []incomingRow, read time.Time) error {
 	for some := range slices.Chunk(rows, maxGroupOps) {
 		if err := ig.mergeBatch(some, read); err != nil {
@@ -189,12 +191,12 @@ func (ig *ingester) mergeBatch(rows []incomingRow, read time.Time) error {
 	return <-done
 }
 
-// ingester are tables that wait to be linked in.
+// ingester builds tables and links them into the store.
 type ingester struct {
 	r        *Replica
 	minTable int           // Options.MinTableBytes
-	linking  chan struct{} // holds a token while somebody links
-	cells    atomic.Uint64 // that were taken in as tables
+	linking  chan struct{} // a lock: holds a token while a goroutine links tables
+	cells    atomic.Uint64 // ingested so far
 
 	mu      sync.Mutex
 	waiting []*ingestJob
@@ -213,13 +215,13 @@ func (ig *ingester) drain() (all []*ingestJob) {
 	return all
 }
 
-// linkTable has a table taken in. The caller whose turn it is links all tables that are waiting,
-// so those that are ready at the same time go in together.
+// linkTable returns when t has been linked or rejected. The goroutine that gets the lock links
+// all waiting tables, as in a group commit.
 func (ig *ingester) linkTable(t *ingestJob) {
 	ig.enqueue(t)
 	ig.linking <- struct{}{}
 	defer func() { <-ig.linking }()
-	if all := ig.drain(); len(all) > 0 { // else t has gone in with others
+	if all := ig.drain(); len(all) > 0 { // else another goroutine has handled t
 		ig.linkAll(all)
 	}
 }
@@ -235,9 +237,8 @@ func (ig *ingester) linkAll(all []*ingestJob) {
 	}
 }
 
-// withLanesPaused runs fn while the lanes of all rows are stopped, each between two of its groups.
-// Only the caller whose turn it is may use it: two callers could wait for each other's
-// lanes.
+// withLanesPaused runs fn while the lanes of all rows are paused between two groups. The caller
+// must hold ig.linking: two callers could deadlock on each other's lanes.
 func (ig *ingester) withLanesPaused(all []*ingestJob, fn func() error) error {
 	affected := make([]bool, len(ig.r.lanes))
 	for _, t := range all {
@@ -271,18 +272,18 @@ func (ig *ingester) withLanesPaused(all []*ingestJob, fn func() error) error {
 	return fn()
 }
 
-// linkPaused takes in the tables, except those with a row that was written meanwhile. The
-// lanes of their rows are stopped.
+// linkPaused ingests the tables, except those with a row that was written meanwhile. The lanes
+// of their rows are paused.
 func (ig *ingester) linkPaused(all []*ingestJob) error {
-	// From now on, a reader that finds one of the rows absent must not cache that. The gates
-	// are not opened earlier: so many open gates keep nearly everything out of the cache,
-	// and the lanes would have to read all cells that they write.
+	// From here on, a reader that finds one of the rows absent must not cache that. The gates
+	// are not opened earlier, because so many open gates keep nearly everything out of the
+	// cache, and the lanes would have to read every cell that they write.
 	eachRow(all, func(in *incomingRow) { ig.r.cache.BeginWrite(in.key) })
 	defer eachRow(all, func(in *incomingRow) { ig.r.cache.EndWrite(in.key, cache.Content{}, false) })
 	var ready []*ingestJob
 	for _, t := range all {
 		if time.Since(t.read) > wire.OpLifetime {
-			t.err = ErrStale // others may have dropped them since (invariant: no resurrection)
+			t.err = ErrStale // tombstones may have been collected since (invariant: no resurrection)
 			continue
 		}
 		if t.err = ig.eachStored(t.rows, func(int) { t.conflict = true }); t.err == nil && !t.conflict {
@@ -312,8 +313,8 @@ func eachRow(all []*ingestJob, fn func(*incomingRow)) {
 	}
 }
 
-// withoutOverlaps returns the tables that do not overlap with one before them. The others are marked
-// as if some of their rows had been written meanwhile: that is about to become true.
+// withoutOverlaps returns the tables that do not overlap an earlier one. It marks the others as
+// conflicts, which they are about to become.
 func withoutOverlaps(ready []*ingestJob) []*ingestJob {
 	slices.SortFunc(ready, func(a, b *ingestJob) int { return bytes.Compare(a.rows[0].Row, b.rows[0].Row) })
 	var last []byte
@@ -325,8 +326,8 @@ func withoutOverlaps(ready []*ingestJob) []*ingestJob {
 	})
 }
 
-// indexRows updates the filters, the cache and the lanes' ends of the tree for rows that are about
-// to be stored. It returns the lanes of the rows, in order, and the number of rows.
+// indexRows adds rows that are about to be stored to the Bloom filters and the Merkle writers,
+// and evicts them from the cache. It returns the rows' lanes, in order, and the number of rows.
 func (ig *ingester) indexRows(ready []*ingestJob) (lanes []*lane, cells int) {
 	affected := make([]bool, len(ig.r.lanes))
 	for _, t := range ready {
@@ -356,7 +357,7 @@ func (ig *ingester) indexRows(ready []*ingestJob) (lanes []*lane, cells int) {
 	return lanes, cells
 }
 
-// ingestTables stores the tables together with the journals' rows.
+// ingestTables ingests the tables and the lanes' Merkle journal rows atomically.
 func (ig *ingester) ingestTables(ready []*ingestJob, lanes []*lane) error {
 	journal, err := ig.r.store.NewTable()
 	if err != nil {

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"sync/atomic"
 	"time"
 
@@ -10,17 +9,17 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// lane owns every lanes-th slot. See the package's documentation.
+// lane is the single writer of every n-th slot, where n is the number of lanes. See doc.go.
 type lane struct {
 	r       *Replica
 	queue   queue
 	commits commitQueue // to the syncer
 	free    chan []work // slices that the syncer gives back
-	group   group       // the run goroutine's own
+	group   group       // only the run goroutine uses it
 	locks   slotLocks   // likewise
 	counts  laneCounts
 
-	syncingSince atomic.Int64 // since when the syncer waits for a commit, Unix ns; 0: it does not
+	syncingSince atomic.Int64 // Unix ns at which the commit began that the syncer waits for; 0: none
 }
 
 type laneCounts struct {
@@ -66,6 +65,7 @@ func (l *lane) recycle(works []work) {
 	}
 }
 
+// process runs works as one group, and commits it.
 func (l *lane) process(works []work) {
 	g := &l.group
 	defer g.reset()
@@ -91,7 +91,7 @@ func (l *lane) process(works []work) {
 		if w.update != nil {
 			if err := l.r.panics.Catch(func() { l.runUpdates(w) }); err != nil {
 				l.rollBack(works[:i+1], err)
-				i = -1 // from the beginning
+				i = -1 // run the remaining work again
 			}
 			continue
 		}
@@ -123,8 +123,9 @@ func (l *lane) runUpdates(w *work) {
 	l.counts.updates.Add(uint64(w.ops))
 }
 
-// commit stores the group, makes it visible to readers, and answers the callers: those who
-// need no sync at once, the others through the syncer. If others have to hear of the group first, all wait.
+// commit stores the group, makes it visible to readers, and answers the callers: at once if
+// they need no sync, and else through the syncer. If the change feed has subscribers to wait
+// for, all callers are answered through the syncer.
 func (l *lane) commit(works []work) {
 	g, f := &l.group, pendingCommit{works: works}
 	var failed error
@@ -199,23 +200,4 @@ func (w *work) repeatable() bool {
 		return true
 	}
 	return false
-}
-
-// AwaitQueued waits until readers see the outcome of every batch that was queued before the call,
-// except for updates that wait for a slot lock. It fails if ctx ends first.
-func (r *Replica) AwaitQueued(ctx context.Context) error {
-	for range 2 { // a visit runs before the batches of its own group, and after earlier groups
-		visited := make(chan struct{}, len(r.lanes))
-		for at := range r.lanes {
-			r.pushToLane(at, work{ops: 1, visit: func(*lane, error) { visited <- struct{}{} }})
-		}
-		for range r.lanes {
-			select {
-			case <-visited:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-	}
-	return nil
 }

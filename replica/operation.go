@@ -1,28 +1,32 @@
 package replica
 
 import (
+	"bytes"
 	"cmp"
 
 	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file carries out one operation of a group: it loads what the operation needs, and mints the operation's change.
+// This file runs one operation in a group: it loads the operation's projection, and mints its
+// change.
 
-// Tx gives an operation access to its cell. The operation sees the changes of those before
-// it, and its own change goes into the same storage batch.
+// Tx is an operation's access to its one cell; a transaction over several keys is a [Txn]. The
+// operation sees the changes of earlier operations, and its own change goes into the same
+// storage batch.
 type Tx struct {
 	g    *group
-	cell *version.Cell // with the fields that the operation needs
-	from *version.Cell // the pending cell that it was made of
+	cell *version.Cell // with the operation's projection loaded
+	from *version.Cell // the pending cell that cell was loaded from
 	u    *Update
 
 	mayBeStale bool // cell may be out of date
 }
 
-// Retain returns an access to the same cell for an operation that comes later in the same turn.
-// tx itself ends when its operation's Run returns.
+// Retain returns a copy of tx for a later operation of the same batch. tx itself is valid only
+// until its operation's Run returns.
 func (tx *Tx) Retain() *Tx {
 	t := *tx
 	t.mayBeStale = true
@@ -32,10 +36,11 @@ func (tx *Tx) Retain() *Tx {
 // Now returns the Unix time in ms.
 func (tx *Tx) Now() int64 { return tx.g.now }
 
-// Cell returns the cell as it is; nil: it was never written.
+// Cell returns the current cell, or nil if it was never written.
 func (tx *Tx) Cell() *version.Cell { return tx.cell }
 
-// Load replaces the operation's part, which is lazy, by another one: Cell then has that.
+// Load replaces the operation's lazy projection by p, and loads it. Cell then returns the
+// result.
 func (tx *Tx) Load(p version.Projection) error {
 	tx.u.Projection, tx.cell = p, nil
 	return tx.loadCell()
@@ -80,12 +85,12 @@ func (tx *Tx) Change(c Change) error {
 	}
 	if next.IsLarge() {
 		p, err = g.load(u.row, u.Key.Slot)
-		u.Next = p.cell // without the fields that it was given
+		u.Next = p.cell // without the loaded fields
 	}
 	return err
 }
 
-// loadCell finds the cell as it is now, with the fields that the operation needs.
+// loadCell sets tx.cell to the current cell, with the operation's projection loaded.
 func (tx *Tx) loadCell() error {
 	g, u := tx.g, tx.u
 	if u.Projection.Bytes != nil && tx.cell == nil && tx.loadExcerpt() {
@@ -111,7 +116,7 @@ func (tx *Tx) Number() int64 { return tx.u.Number }
 // Written returns the version that a Put, a Delete or an Edit has made.
 func (tx *Tx) Written() *version.Version { return &tx.u.Delta.Versions[0] }
 
-// runUpdate carries out one operation and fills in its outcome.
+// runUpdate runs one operation and fills in its outcome.
 func (g *group) runUpdate(u *Update) {
 	u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, version.Dot{}, 0, nil
 	g.clientID, u.Events = u.By, nil
@@ -129,7 +134,8 @@ func (g *group) runUpdate(u *Update) {
 	}
 }
 
-// mint makes the change to cell, which is p's.
+// mint applies a change to cell, which is loaded from p, under a new dot. It returns the new
+// cell, and puts the delta into u.
 func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (next *version.Cell, err error) {
 	r := g.r
 	if !g.actorConfirmed {
@@ -167,16 +173,26 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 	return next, err
 }
 
-// loadExcerpt gives an operation an excerpt of a long string that the group has not loaded, and reports whether it has. If the
-// operation changes the key after all, the whole cell is loaded then.
+// loadExcerpt sets tx.cell to an excerpt if the key is a long string that the group has not
+// loaded, and reports whether it did. If the operation then changes the key, the whole cell is
+// loaded after all.
 func (tx *Tx) loadExcerpt() bool {
 	g, u := tx.g, tx.u
 	if _, p := g.findPending(u.row); p != nil || g.r.cache.Outline(u.row) == nil {
 		return false
 	}
 	cell, err := g.r.getExcerpt(u.Key, u.Projection.Bytes)
-	if err == nil { // else the load reports it
+	if err == nil { // else the full load reports the error
 		tx.cell, tx.mayBeStale = cell, true
 	}
 	return err == nil
+}
+
+// Next returns the cell after the change.
+func (tx *Tx) Next() *version.Cell { return tx.u.Next }
+
+// Emit queues a keyspace event, to be published when the change is stored.
+func (tx *Tx) Emit(e wire.Event) {
+	e.Key.Key = bytes.Clone(e.Key.Key)
+	tx.u.Events = append(tx.u.Events, e)
 }

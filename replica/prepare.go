@@ -12,24 +12,24 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// workspace is a transaction's uncommitted state on one lane. It has a group of its own, which lasts from the
-// transaction's first step to its end. So a step finds the earlier steps' writes pending, and costs the same however
-// many there are.
+// workspace is a transaction's uncommitted state on one lane. It has a private group, which
+// lasts from the transaction's first step to its end. So a step reads the earlier steps'
+// writes, at a cost that does not depend on their number.
 type workspace struct {
 	group    *group
 	keys     map[string]*txnKey // by row
-	pins     []*pin             // of its keys
-	panicked error              // a step has panicked
+	pins     []*pin             // the long strings among keys
+	panicked error              // not nil: a step has panicked
 }
 
 // txnKey is a key that a transaction has read or written.
 type txnKey struct {
 	row       cache.Key
 	firstRead version.Timestamp // when the transaction first saw the key
-	now       int64             // the same in Unix ms: the transaction goes by it, so the key does not expire between two commands
-	deltas    []*Update         // what earlier steps have written, if the stored cell is a head (see current)
-	step      []*version.Cell   // what the present step has written
-	pin       *pin              // nil: it is no long string of which only excerpts were read first
+	now       int64             // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
+	deltas    []*Update         // the writes of earlier steps, if the stored cell is a head (see loadKey)
+	step      []*version.Cell   // the writes of the present step
+	pin       *pin              // not nil: a long string of which only excerpts were read at first
 }
 
 const (
@@ -39,7 +39,7 @@ const (
 	BulkBytes = 256 << 10
 )
 
-// prepareStep carries out the operations of w after all that their turn has tried before, and stores nothing.
+// prepareStep runs the operations of w in their transaction's workspace. It stores nothing.
 func (l *lane) prepareStep(w *work) {
 	t := &w.update.Txn.lanes[slices.Index(l.r.lanes, l)]
 	if t.group == nil {
@@ -107,7 +107,8 @@ func (l *lane) releaseWorkspace(t *workspace) {
 	*t = workspace{}
 }
 
-// loadKeys makes the keys of w pending. It reports whether w handles so much data that it should run beside the lane.
+// loadKeys loads the keys of w into the workspace. It reports whether w handles so much data
+// that it should run off the lane.
 func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 	g := t.group
 	var excerpts []*Update
@@ -131,15 +132,16 @@ func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 		}
 		bulk = bulk || u.Bytes >= BulkBytes || (u.Projection.IsWhole() || u.Projection.Lazy) && p.cell.IsLarge() && p.cell.Size() >= BulkBytes
 	}
-	for i := 0; bulk && err == nil && i < len(excerpts); i++ { // the lane goes on meanwhile
+	for i := 0; bulk && err == nil && i < len(excerpts); i++ { // off the lane, the cached outlines may change
 		_, err = t.loadKey(t.keys[string(excerpts[i].row.Row)], excerpts[i].Key.Slot)
 	}
 	return bulk, err
 }
 
-// loadKey returns the pending cell of a key. A transaction goes on with the cell that it saw first, even if another
-// replica's write has been merged since. But that is impossible if the cell is a head whose stored rows have changed.
-// Then the transaction's own writes are merged again, into the collection as it is now.
+// loadKey returns the pending entry of a key. Reads are repeatable: a transaction keeps the
+// cell that it saw first, even if another replica's write has been merged since. That is
+// impossible for a head whose stored field rows have changed. In that case the transaction's
+// own writes are replayed onto the collection as it is now.
 func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
 	g := t.group
 	_, p := g.findPending(k.row)
@@ -166,7 +168,8 @@ func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
 	return p, t.restorePinned(k, p)
 }
 
-// forgetKey drops a key and its fields from a trial's group. The entries remain in the index, but match no row.
+// forgetKey drops a key and its fields from a transaction's group. The entries remain in the
+// index, but match no row.
 func (g *group) forgetKey(cell []byte) {
 	from, to := storage.AllFieldRows(cell)
 	for i := range g.pending {
@@ -177,7 +180,7 @@ func (g *group) forgetKey(cell []byte) {
 	g.changes = slices.DeleteFunc(g.changes, func(c *collection.Changes) bool { return bytes.Equal(c.Row, cell) })
 }
 
-// runStep carries out the operations of w, whose keys are loaded.
+// runStep runs the operations of w, whose keys are loaded.
 func (t *txnLane) runStep(w *work) error {
 	g := t.group
 	for n := range w.ops {
@@ -190,8 +193,9 @@ func (t *txnLane) runStep(w *work) error {
 	return nil
 }
 
-// recordWrites notes what the operations of w have written, merged by key: the commit then costs what the step has changed
-// in the end, however often it has changed the same field or string.
+// recordWrites adds the deltas of w's operations to the prepared writes, merged by key. The
+// commit then costs the step's net change, however often the step has changed one field or
+// string.
 func (t *txnLane) recordWrites(w *work) {
 	var written []*Update // the first of each key
 	var events []wire.Event
@@ -210,20 +214,21 @@ func (t *txnLane) recordWrites(w *work) {
 		key := u.Key
 		key.Key = bytes.Clone(key.Key)
 		for _, delta := range mergeSmall(k.step) {
-			made := &Update{Key: key, Delta: delta, By: u.By, Events: events, row: k.row}
+			write := &Update{Key: key, Delta: delta, By: u.By, Events: events, row: k.row}
 			if !w.update.Txn.scratch {
-				t.prepared = append(t.prepared, made)
+				t.prepared = append(t.prepared, write)
 			}
 			if p.stored.IsLarge() {
-				k.deltas = append(k.deltas, made)
+				k.deltas = append(k.deltas, write)
 			}
-			events = nil // the first write has all of them, so that they keep their order
+			events = nil // the first write carries all events, so that they keep their order
 		}
 		k.step = nil
 	}
 }
 
-// mergeSmall merges each run of small deltas. A large collection stays apart: a merge would copy all of it.
+// mergeSmall merges each run of small deltas. It leaves a large collection alone: a merge would
+// copy all of it.
 func mergeSmall(deltas []*version.Cell) []*version.Cell {
 	merged := deltas[:0]
 	for len(deltas) > 0 {
@@ -237,9 +242,10 @@ func mergeSmall(deltas []*version.Cell) []*version.Cell {
 	return merged
 }
 
-// A transaction goes on with the cell that it saw first, so it keeps each key that it reads in its group. That would cost the
-// length of a long string. Instead, as long as the transaction only looks at excerpts (excerpt.go), it pins the string: it holds a
-// snapshot of the store, from which it can still load that value if another replica's write replaces it meanwhile.
+// For repeatable reads, a transaction keeps each key that it reads in its group. For a long
+// string that would cost the string's length. So as long as the transaction reads only
+// excerpts, it pins the string instead: it holds a snapshot of the store, from which it can
+// still load the value if another replica's write replaces it.
 
 // pin is a long string as a transaction first saw it.
 type pin struct {
@@ -247,8 +253,9 @@ type pin struct {
 	snapshot *storage.Snapshot
 }
 
-// readsExcerpt reports whether an operation can do without loading its key, as the cache has the outline of the string that the
-// transaction has to see. That holds until the lane does other work.
+// readsExcerpt reports whether an operation can run without loading its key, because the cache
+// has the outline of the very string that the transaction must see. That holds until the lane
+// does other work.
 func (t *workspace) readsExcerpt(k *txnKey, u *Update) (ok bool, err error) {
 	g := t.group
 	if u.Projection.Bytes == nil {
@@ -269,7 +276,7 @@ func (t *workspace) readsExcerpt(k *txnKey, u *Update) (ok bool, err error) {
 	return k.pin.digest == outline.Digest(), nil
 }
 
-// restorePinned makes a key that has just been loaded what it was when the transaction pinned it.
+// restorePinned resets a freshly loaded key to the state in which the transaction pinned it.
 func (t *workspace) restorePinned(k *txnKey, p *pending) error {
 	if k.pin == nil || k.pin.digest == p.cell.Digest() {
 		return nil
@@ -283,7 +290,7 @@ func (t *workspace) restorePinned(k *txnKey, p *pending) error {
 	return nil
 }
 
-// unpin closes the snapshots, for which the store would wait when it is closed.
+// unpin closes the snapshots. The store cannot close while they are open.
 func (t *workspace) unpin() {
 	for _, p := range t.pins {
 		if err := p.snapshot.Close(); err != nil {
@@ -293,7 +300,8 @@ func (t *workspace) unpin() {
 	t.pins = nil
 }
 
-// unpinAll is for a lane that stops: the transactions that still have its slots will never end.
+// unpinAll is called by a lane that stops: the transactions that still hold its slot locks will
+// never end.
 func (l *lane) unpinAll() {
 	for _, t := range l.locks.holders {
 		t.lanes[slices.Index(l.r.lanes, l)].unpin()

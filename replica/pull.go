@@ -12,50 +12,57 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// A large collection of another replica is taken in page by page, in place, while both go on being written. It may stop
-// anywhere: what has come stays, and the next attempt finds it. Only after the last page does the head say that this replica
-// knows what the other one knew at the beginning (storage/version/pages.go). Until then the replica remembers, in memory, how
-// far it has come: what the other one had replaced there must not come back with a write that arrives late.
+// This file pulls a large collection from another replica page by page, and merges it in place
+// while both sides keep writing. A pull may stop anywhere: the merged fields stay, and the next
+// attempt finds them. Only after the last page does the head claim to have observed the peer's
+// writes (storage/version/transfer.go). Until then the replica remembers its progress in
+// memory, so that a late write cannot bring back a field version that the peer had already
+// replaced.
 
 var (
-	// ErrNotLarge: the other replica has no such large collection, or has replaced it meanwhile.
+	// ErrNotLarge means that the peer has no such large collection, or has replaced it
+	// meanwhile.
 	ErrNotLarge = errors.New("the other node has another collection now")
-	// ErrReplaced: another attempt may succeed.
-	ErrReplaced = errors.New("the collection was replaced while another node's was taken in")
-	// ErrGenerations: only the fields together could tell which of them are shown.
-	ErrGenerations = errors.New("nodes have begun different lives of the collection: it can only be merged as a whole")
+	// ErrReplaced means that the local collection was replaced during the pull. A retry may
+	// succeed.
+	ErrReplaced = errors.New("the collection was replaced while it was pulled from another node")
+	// ErrGenerations means that the collection has concurrent generations, so that only all
+	// fields together tell which are visible.
+	ErrGenerations = errors.New("the collection has concurrent generations: it can only be merged as a whole")
 )
 
-// puller lets one collection at a time be taken in.
+// puller runs one pull at a time.
 type puller struct {
 	running chan struct{}
 	current atomic.Pointer[pull]
 }
 
-// pull is a collection on its way into this replica. It is the task that takes in a few fields.
+// pull is the transfer of one collection. As a [task], each run merges a few fields.
 type pull struct {
 	r      *Replica
 	key    wire.Key
 	row    cache.Key
-	theirs *version.Cell   // the other replica's head, as it was at the beginning
-	page   wire.FieldsPage // with those of its fields that are not here yet
+	theirs *version.Cell   // the peer's head when the pull began
+	page   wire.FieldsPage // its fields are those that are not merged yet
 	done   chan error
 
-	// The slot's lane changes these:
-	rowSet uint32         // of this replica's head; if it has others, it is another collection
-	last   *version.Field // the fields up to this one are here; nil: none, or all
-	ended  bool           // nothing of the collection is left to take in
+	// The slot's lane writes these:
+	rowSet uint32         // of the local head; another number means that the collection was replaced
+	last   *version.Field // the last merged field; nil: none, or all
+	ended  bool           // nothing is left to merge
 }
 
-// isPulling reports whether the collection in a row is being taken in. Then an older copy than this
-// replica's may be on its way, and it must not be collected (invariant: no resurrection).
+// isPulling reports whether the collection in a row is being pulled. An older copy than this
+// replica's may then be in flight, so its tombstones must not be collected (invariant: no
+// resurrection).
 func (p *puller) isPulling(row []byte) bool {
 	t := p.current.Load()
 	return t != nil && bytes.Equal(t.row.Row, row)
 }
 
-// PullCollection merges another replica's large collection into this one's. ask gets its pages
-// ([wire.AppendFieldsRequest]). It fails with ErrNotLarge if there is none.
+// PullCollection merges a peer's large collection into this replica's. fetchPage requests the
+// pages ([wire.AppendFieldsRequest]). It fails with ErrNotLarge if the peer has no such
+// collection.
 func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error)) error {
 	select {
 	case r.puller.running <- struct{}{}:
@@ -76,7 +83,7 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 	}
 	if mine, err := r.Head(k); err != nil || mine.Digest() == page.Head.Digest() ||
 		mine.IsLarge() && !page.Head.HasUnobserved(mine.Settled()) && mine.HasUnobserved(page.Head.Settled()) {
-		return err // it is here already
+		return err // the peer has nothing new
 	}
 	t.theirs = page.Head
 	for rows := page.RowSet; ; {
@@ -93,10 +100,10 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 	}
 }
 
-// mergePage merges a page, a few fields at a time: others wait for the lane.
+// mergePage merges a page a few fields at a time, because other work waits for the lane.
 func (t *pull) mergePage() error {
 	for {
-		if t.rowSet > 0 { // so that the lane need not wait for the disk
+		if t.rowSet > 0 { // prefetch, so that the lane need not wait for the disk
 			_, s := t.nextFields()
 			from, to := t.rowsOf(s)
 			_ = t.r.store.Scan(context.Background(), from, to, maxGroupOps, func([]byte, []byte, error) (bool, error) { return true, nil })
@@ -109,7 +116,7 @@ func (t *pull) mergePage() error {
 	}
 }
 
-// nextFields returns the other replica's next fields, and the span in which there are no others.
+// nextFields returns the peer's next fields, and a span in which the peer has no others.
 func (t *pull) nextFields() ([]version.Field, version.Span) {
 	fields, s := t.page.Fields, version.Span{After: t.last}
 	if len(fields) > maxGroupOps {
@@ -138,7 +145,8 @@ func (t *pull) rowsOf(s version.Span) (from, to []byte) {
 
 func (t *pull) slot(int) uint16 { return t.key.Slot }
 
-// end is called on the lane if nothing was stored. Then t says more than is here.
+// end runs on the lane if nothing was stored. t's progress is then ahead of the store, so
+// filterLate must stop using it at once.
 func (t *pull) end(err error) {
 	if err != nil {
 		t.r.puller.current.Store(nil)
@@ -189,7 +197,8 @@ func (t *pull) run(g *group, _ int) error {
 	return err
 }
 
-// begin merges what the other replica says of the key, and has the fields stored in rows of their own.
+// begin merges the peer's versions and expiry of the key, and splits the local cell if it is
+// not split yet.
 func (t *pull) begin(g *group) error {
 	if _, err := g.merge(nil, t.row, &wire.KeyedCell{Key: t.key, Cell: t.theirs.KeyDelta()}); err != nil {
 		return err
@@ -202,7 +211,7 @@ func (t *pull) begin(g *group) error {
 	switch {
 	case head.IsLarge():
 	case !head.IsCollection():
-		t.ended = true // what is here has replaced all that is there
+		t.ended = true // a local write has replaced the peer's whole collection
 		return nil
 	case !head.CanSplit():
 		return ErrGenerations
@@ -215,7 +224,8 @@ func (t *pull) begin(g *group) error {
 	return err
 }
 
-// filterLate returns what is to be merged of a cell that comes to a head, which has been given the fields that the cell names.
+// filterLate returns c without the field versions that the running pull has found replaced.
+// head has the fields loaded that c names.
 func (p *puller) filterLate(row []byte, head, c *version.Cell) *version.Cell {
 	t := p.current.Load()
 	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.IsLarge() || head.RowSet != t.rowSet {

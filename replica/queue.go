@@ -6,8 +6,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Bounds of a lane. They are generous: a caller beyond them waits, which
-// holds up its whole connection.
+// Bounds of a lane's queue. They are generous, because a caller beyond them blocks, and with it
+// its whole connection.
 const (
 	maxQueueOps   = 16 << 10
 	maxQueueBytes = 64 << 20
@@ -16,12 +16,12 @@ const (
 	maxGroupBytes = 4 << 20
 )
 
-// queue is a lane's bounded queue of work. Work is never split, so the bounds
-// may be exceeded by the last piece taken in.
+// queue is a lane's bounded queue of work. Work is never split, so the last item may exceed the
+// bounds.
 type queue struct {
 	mu       sync.Mutex
-	notFull  sync.Cond // something was taken, or the queue was closed
-	notEmpty sync.Cond // something was pushed, or the queue was closed
+	notFull  sync.Cond // also signalled on close
+	notEmpty sync.Cond // also signalled on close
 	works    []work
 	ops      int
 	bytes    int
@@ -33,7 +33,8 @@ func (q *queue) init() {
 	q.notEmpty.L = &q.mu
 }
 
-// push appends w, waiting for room. It returns false once q is closed.
+// push appends w, and blocks while the queue is full (backpressure). It returns false once q is
+// closed.
 func (q *queue) push(w work) bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -88,7 +89,7 @@ func (q *queue) popGroup(dst []work) []work {
 	return dst
 }
 
-// close refuses further work; what is queued can still be taken.
+// close refuses further work. Queued work can still be popped.
 func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -103,11 +104,11 @@ func (q *queue) stats() (ops, bytes int) {
 	return q.ops, q.bytes
 }
 
-// task is a batch of operations other than updates. If it is split, several lanes run it at
-// once, each with its own share of the operations.
+// task is any batch but an UpdateBatch. If its cells belong to several lanes, they run it
+// concurrently, each with its own share of the operations.
 type task interface {
 	slot(n int) uint16         // of the n-th operation
-	run(g *group, n int) error // carries it out; if it fails, the others are still run
+	run(g *group, n int) error // runs the n-th operation; if it fails, the others still run
 	end(err error)             // called once, for the whole batch
 }
 
@@ -132,7 +133,7 @@ func (w *work) at(n int) int {
 	return n
 }
 
-// applied says that w's operations are in the store and visible.
+// applied reports to the caller that w's operations are in the store and visible.
 func (w *work) applied() {
 	switch {
 	case w.update == nil:
@@ -153,7 +154,7 @@ func (w *work) applied() {
 	}
 }
 
-// finished is called after applied. It tells the caller whether w is durable.
+// finished is called after applied. It reports to the caller whether w is durable.
 func (w *work) finished(err error) {
 	if err == nil {
 		err = w.err
@@ -165,7 +166,7 @@ func (w *work) finished(err error) {
 	w.done(err)
 }
 
-// refused is called instead of applied and settled, if nothing of w was stored.
+// refused is called instead of applied and finished, if nothing of w was stored.
 func (w *work) refused(err error) {
 	if w.update != nil {
 		for n := range w.ops {
@@ -194,15 +195,15 @@ func (w *work) done(err error) {
 	}
 }
 
-// fanIn brings together the lanes of a batch that was split: the last lane to
-// apply calls Applied, the last to settle ends the batch. Every lane applies
-// before it settles, so the order of the two holds for the whole.
+// fanIn combines the results of a batch that was split over several lanes: the last lane to
+// apply calls Applied, and the last to finish ends the batch. Every lane applies before it
+// finishes, so that order holds for the whole batch.
 type fanIn struct {
 	mu        sync.Mutex
 	applying  int   // lanes that have yet to apply their share or refuse it
-	finishing int   // lanes that have yet to settle it
+	finishing int   // lanes that have yet to finish it
 	stored    bool  // some lane has stored its share
-	refusal   error // of the first lane that has not
+	refusal   error // of the first lane that refused its share
 	failure   error // of the first failed sync, or failed operation of a task
 }
 

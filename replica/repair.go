@@ -14,34 +14,34 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file replaces damaged rows of cells, and deletes damaged hints.
+// This file scrubs slots, repairs damaged cells, and deletes damaged hints. Package damage
+// tracks the damaged rows.
 
-// SlotRepair is what the other owners of a slot know of cells whose rows are damaged
-// here.
+// SlotRepair is what the other owners of a slot hold of the cells that are damaged here.
 type SlotRepair struct {
 	Slot  uint16
-	Cells []wire.KeyedCell // what they hold, merged
-	Lost  []wire.Key       // cells that none of them holds; all of them have answered
-	Read  time.Time        // when the first of them was asked
+	Cells []wire.KeyedCell // their copies, merged
+	Lost  []wire.Key       // cells that no owner holds; all owners have answered
+	Read  time.Time        // when the first owner was asked
 }
 
-// Repair replaces rows that are still damaged with the cells of the remedies, and marks those
-// that nobody holds as lost: from then on writes, but not reads, treat the cell as absent.
-// Remedies that were read too long ago are refused with ErrStale. Mend returns how many rows
-// it has replaced, not counting slots that failed.
+// Repair replaces rows that are still damaged with the other owners' cells, and marks as lost
+// the cells that no owner holds: writes, but not reads, then treat such a cell as absent.
+// Repairs that were read too long ago are refused with ErrStale. It returns how many rows it
+// has replaced, not counting slots that failed.
 //
-// It is no longer known how far this node's own counters had come in a damaged row. So the
-// node first moves on to its next incarnation (invariant: unique dots). That covers its increments too:
-// totals begin anew under the new actor (invariant: exactly-once increments).
+// A damaged row's high-water mark is unknown. So the node first moves to its next incarnation
+// (invariant: unique dots). That covers its increments too: the new actor starts new
+// contributions (invariant: exactly-once increments).
 func (r *Replica) Repair(ctx context.Context, repairs []SlotRepair) (repaired int, err error) {
 	if _, err := r.store.NextIncarnation(); err != nil {
-		return 0, fmt.Errorf("mending damaged rows: %w", err)
+		return 0, fmt.Errorf("repairing damaged rows: %w", err)
 	}
 	var failed []error
 	for i := range repairs {
 		n, err := r.repairSlot(ctx, &repairs[i])
 		if repaired += n; err != nil {
-			failed = append(failed, fmt.Errorf("mending slot %d: %w", repairs[i].Slot, err))
+			failed = append(failed, fmt.Errorf("repairing slot %d: %w", repairs[i].Slot, err))
 		}
 	}
 	return repaired, errors.Join(failed...)
@@ -56,10 +56,9 @@ func (r *Replica) repairSlot(ctx context.Context, m *SlotRepair) (repaired int, 
 	restored := 0
 	err = r.inLane(m.Slot, func(l *lane) error {
 		if time.Since(m.Read) > wire.OpLifetime {
-			return ErrStale // they may have been dropped everywhere since (invariant: no resurrection)
+			return ErrStale // tombstones may have been collected since (invariant: no resurrection)
 		}
-		// This is done in the lane, so that later work finds the new incarnation and the
-		// mark.
+		// Marked on the lane, so that any work that sees the mark also has the new incarnation.
 		for i := range m.Lost {
 			r.damage.MarkLost(&m.Lost[i])
 		}
@@ -78,16 +77,16 @@ func (r *Replica) repairSlot(ctx context.Context, m *SlotRepair) (repaired int, 
 		repaired = s.RowsRepaired + restored
 		return err
 	})
-	if restored > 0 { // they are in the store when the lane has begun another group
+	if restored > 0 { // rebuilt collections are stored once the lane has begun another group
 		err = errors.Join(err, r.inLane(m.Slot, func(*lane) error { return nil }))
 	}
 	return repaired, err
 }
 
-// repairRows corrects a slot's leaves and damaged rows, in its lane, before any other work of the
-// group. It reads the rows again, as they may have changed since the damage was found.
-// Damaged rows are written again if their cells are cached or in cells; the others are
-// remembered, and are in no leaf.
+// repairRows corrects a slot's Merkle leaves and damaged rows. It runs on the slot's lane,
+// before any other work of the group, and rereads the rows, which may have changed since the
+// damage was found. A damaged row is rewritten if its cell is cached or in cells. Otherwise it
+// stays damaged, and is in no leaf.
 func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*version.Cell) (s ScrubResult, err error) {
 	r := l.r
 	f, err := merkle.ScanSlot(ctx, r.store.Scan, slot, damage.MaxRows)
@@ -108,7 +107,7 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 			r.damage.Note(damaged)
 			continue
 		}
-		if !good.Cell.IsLarge() { // if there was a head, nobody knows its fields' rows any more
+		if !good.Cell.IsLarge() { // if the row held a head, its row set is unknown now
 			from, to := storage.AllFieldRows(row)
 			b.DeleteRange(from, to)
 			r.cache.EvictPrefix(from[:len(row)])
@@ -127,18 +126,19 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 	r.cache.EvictPrefix(storage.RowSlotStart(nil, slot))
 	r.filters.Invalidate(slot)
 	r.damage.CountRepaired(s.RowsRepaired)
-	l.counts.writes.Add(uint64(s.RowsRepaired)) // makes the next search for changed slots start
+	l.counts.writes.Add(uint64(s.RowsRepaired)) // wakes anti-entropy's search for changed slots
 	if len(f.Damaged) < damage.MaxRows {        // otherwise some damaged rows were not seen
 		r.damage.ForgetSlot(slot, still)
 	}
 	return s, nil
 }
 
-// maintainHints stores whose hints were refused, and drops damaged ones, until ctx ends.
+// maintainHints persists which owners' hints were refused, and drops damaged hints, until ctx
+// ends.
 func (r *Replica) maintainHints(ctx context.Context) {
 	save := func() {
 		if err := r.hints.Save(); err != nil {
-			r.log.Warn("it may be forgotten whose hints were refused", "err", err)
+			r.log.Warn("cannot persist which owners need a full compare", "err", err)
 		}
 	}
 	for {
@@ -157,7 +157,7 @@ func (r *Replica) maintainHints(ctx context.Context) {
 		}
 		for _, row := range r.damage.HintRows() {
 			if err := r.dropDamagedHint([]byte(row)); err != nil {
-				r.log.Warn("a damaged hint is still there", "err", err)
+				r.log.Warn("cannot drop a damaged hint", "err", err)
 			}
 			r.damage.Forget(row) // if it is still there, the next read notes it again
 		}
@@ -179,7 +179,7 @@ func (r *Replica) dropDamagedHint(row []byte) error {
 		_, err := r.readRow(r.cache.Key(row))
 		var damaged *storage.DamagedRowError
 		if !errors.As(err, &damaged) {
-			return err // it has been written anew, or is gone
+			return err // the hint has been rewritten, or is gone
 		}
 		b := r.store.NewBatch()
 		b.Frees()
@@ -207,18 +207,19 @@ func (r *Replica) DamagedIn(slot uint16) bool { return r.damage.InSlot(slot) }
 // DamageStats counts the damaged rows.
 func (r *Replica) DamageStats() damage.Stats { return r.damage.Stats() }
 
-// ScrubResult is what Scrub has found of a slot.
+// ScrubResult is what Scrub has found in a slot.
 type ScrubResult struct {
 	Cells        int
 	LeavesWrong  int // leaves that did not match their cells, and now do
 	RowsDamaged  int // rows that could not be read as cells
-	RowsRepaired int // of them, those that were replaced
+	RowsRepaired int // damaged rows that were rewritten
 }
 
-// Scrub reads the rows of a slot and compares them with the leaves in memory, while the slot
-// is in use. It corrects wrong leaves. Damaged rows are written again if their cells are
-// cached; the others are left for Mend. Until then they are in no leaf, so the slot's hashes
-// differ from those of every replica that holds their cells.
+// Scrub reads the rows of a slot while it is in use, and checks them against their checksums
+// and the Merkle leaves. It corrects wrong leaves and sorted set orders, and rewrites damaged
+// rows whose cells are cached. Other damaged rows are left for [Replica.Repair]. Until then
+// they are in no leaf, so the slot's hashes differ from those of every replica that holds their
+// cells.
 func (r *Replica) Scrub(ctx context.Context, slot uint16) (ScrubResult, error) {
 	slot %= storage.Slots
 	kept, f, misordered, err := r.checkSlot(ctx, slot)
@@ -237,16 +238,17 @@ func (r *Replica) Scrub(ctx context.Context, slot uint16) (ScrubResult, error) {
 		return err
 	})
 	if err != nil {
-		return ScrubResult{}, fmt.Errorf("mending slot %d: %w", slot, err)
+		return ScrubResult{}, fmt.Errorf("repairing slot %d: %w", slot, err)
 	}
 	if s.LeavesWrong > 0 {
-		r.log.Warn("a slot was not what was kept of it", "slot", slot, "leaves", s.LeavesWrong)
+		r.log.Warn("corrected Merkle leaves that did not match a slot's cells", "slot", slot, "leaves", s.LeavesWrong)
 	}
 	return s, nil
 }
 
-// checkSlot returns a slot's sums as kept in memory, and what its rows say. Both are of one
-// moment, because the snapshot is taken in the slot's lane. astray are the sorted sets whose order is wrong.
+// checkSlot returns a slot's summary from the Merkle tree, and the summary computed from its
+// rows. Both are of the same moment, because the snapshot is taken on the slot's lane.
+// misordered are the sorted sets whose order rows are wrong.
 func (r *Replica) checkSlot(ctx context.Context, slot uint16) (kept merkle.Summary, f merkle.ScanResult, misordered [][]byte, err error) {
 	var snapshot *storage.Snapshot
 	err = r.inLane(slot, func(*lane) (err error) {
@@ -264,10 +266,10 @@ func (r *Replica) checkSlot(ctx context.Context, slot uint16) (kept merkle.Summa
 	return kept, f, misordered, errors.Join(err, snapshot.Close())
 }
 
-// rebuildOrders stores sorted sets anew whose order was wrong.
+// rebuildOrders rewrites sorted sets whose order rows are wrong.
 func (r *Replica) rebuildOrders(slot uint16, rows [][]byte) error {
 	for _, row := range rows {
-		r.log.Error("the order of a sorted set was not that of its members; it is made anew", "row", string(row))
+		r.log.Error("rebuilding a sorted set whose order rows do not match its members", "row", string(row))
 		err := r.inLane(slot, func(l *lane) error { return l.group.rebuild(r.cache.Key(row), slot, nil) })
 		if err != nil {
 			return err

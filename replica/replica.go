@@ -36,14 +36,14 @@ const (
 // Options of a Replica.
 type Options struct {
 	Store *storage.Store
-	// Clock stamps versions; it is the clock that the peers' frames carry.
-	// nil: one over Now.
+	// Clock is the hybrid logical clock that stamps versions and the frames to peers. nil: a
+	// new one over Now.
 	Clock *version.Clock
 	// Now is the wall clock that expiries are compared with; nil: Clock's.
 	Now func() time.Time
 	// Lanes is how many goroutines write; 0: half of GOMAXPROCS, at least 1.
 	Lanes int
-	// CacheBytes bounds the cache of cells; 0: DefaultCacheBytes; < 0: none.
+	// CacheBytes bounds the cell cache; 0: [cache.DefaultBytes]; < 0: no cache.
 	CacheBytes int64
 	// ClockMax bounds the pairs in a vector clock, MaxSiblings the versions in a cell. They
 	// apply to client writes, never to merges. 0: the defaults; < 0: no bound.
@@ -51,14 +51,15 @@ type Options struct {
 	// HintLimit bounds the hints for one owner, in bytes; 0: hint.DefaultLimit;
 	// < 0: no bound.
 	HintLimit int64
-	// IsOnlyCopy reports whether it is certain that no other copy of the store's directory has been written
-	// to since this one was stopped. It is called once, before the first write. nil: it is certain.
+	// IsOnlyCopy reports whether it is certain that no other copy of the data directory has
+	// been written to since this one was stopped. It is called once, before the first write.
+	// nil: it is certain.
 	IsOnlyCopy func() bool
 	// Pace is called before each read for other nodes' background work, with the number of
 	// bytes read before, and may wait. nil: such reads never wait.
 	Pace func(ctx context.Context, bytes int) error
-	// MinTableBytes is the least size of rows from another replica that are stored as a
-	// table; fewer bytes are merged. 0: DefaultMinTableBytes.
+	// MinTableBytes is the size below which another replica's rows are merged rather than
+	// ingested. 0: DefaultMinTableBytes.
 	MinTableBytes int
 	Logger        *slog.Logger // nil: discard
 	// Panics contains the panics of updates, and of reads for other nodes; nil: they end the process.
@@ -75,11 +76,11 @@ type Replica struct {
 	maxSiblings int
 	log         *slog.Logger
 	panics      *panics.Guard
-	initErr     error // why New has failed
+	initErr     error // why New could not load the store
 
 	isOnlyCopy     func() bool   // Options.IsOnlyCopy
-	actorConfirmed atomic.Bool   // nobody else mints under the store's actor
-	confirming     chan struct{} // holds a token while a lane finds out
+	actorConfirmed atomic.Bool   // see group.confirmActor
+	confirming     chan struct{} // a lock: holds a token while a lane confirms the actor
 
 	*merkle.Tree  // over the replica's own cells
 	*scan.Scanner // of the replica's rows
@@ -109,8 +110,8 @@ type Replica struct {
 	hooks hooks
 }
 
-// New returns a replica over o.Store and loads what it keeps in memory. The replica accepts
-// work at once, but only Run does the work.
+// New returns a replica over o.Store, and loads its in-memory state. The replica queues work at
+// once, but only Run does the work.
 func New(o Options) *Replica {
 	if o.Clock == nil {
 		o.Clock = version.NewClock(o.Now)
@@ -164,7 +165,7 @@ func New(o Options) *Replica {
 		Cells: func(slot uint16) int { return int(r.Slot(slot).Cells) },
 	})
 	if err = errors.Join(err, failed, filterErr, deleteLegacyHeadlessRows(o.Store), r.loadCommitRecords(), r.stager.deleteLeftovers()); err != nil {
-		r.initErr = fmt.Errorf("loading what is kept of the cells: %w", err)
+		r.initErr = fmt.Errorf("loading the replica: %w", err)
 	}
 	return r
 }
@@ -204,7 +205,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	return nil
 }
 
-// refuseAll ends the queues without doing any work.
+// refuseAll closes the queues and refuses all queued work.
 func (r *Replica) refuseAll() {
 	r.server.Close()
 	for _, l := range r.lanes {
@@ -215,20 +216,20 @@ func (r *Replica) refuseAll() {
 	}
 }
 
-// OnlyCoordinatorSyncs reports whether, of all replicas of a write, only the coordinator's syncs
-// before it answers. Then the answers of the others cannot replace its own.
+// OnlyCoordinatorSyncs reports whether the coordinator's replica is the only one that syncs a
+// write before it acknowledges. No other replica's acknowledgement can then replace the
+// coordinator's.
 func (r *Replica) OnlyCoordinatorSyncs() bool { return r.durability == storage.One }
 
-// Sync puts everything that has been acknowledged on disk, in every mode.
+// Sync puts all acknowledged writes on disk, in every durability mode.
 func (r *Replica) Sync() error { return r.store.Probe() }
 
-// IsStale reports whether a message that was sent at the time sent, by the sender's clock, is
-// too old to be accepted.
+// IsStale reports whether a message with the sender's timestamp sent is too old to be accepted.
 func (r *Replica) IsStale(sent version.Timestamp) bool {
 	return tooOld(sent, r.clock.Now().Millis())
 }
 
-// MessageAge returns how long ago a message was sent that was sent at the time sent, by the sender's clock.
+// MessageAge returns the age of a message with the sender's timestamp sent.
 func (r *Replica) MessageAge(sent version.Timestamp) time.Duration {
 	return time.Duration(r.clock.Now().Millis()-sent.Millis()) * time.Millisecond
 }
@@ -237,10 +238,10 @@ func tooOld(sent version.Timestamp, now int64) bool {
 	return now-sent.Millis() > wire.MaxMessageAge.Milliseconds()
 }
 
-// HintStats returns the numbers of what is kept for other nodes, by owner.
+// HintStats counts the hints, by owner.
 func (r *Replica) HintStats() []hint.Stats { return r.hints.Stats() }
 
-// ClearFull removes the mark of owner, which has been compared in full.
+// ClearFull records that an owner whose hints were refused has been compared in full.
 func (r *Replica) ClearFull(owner string) { r.hints.ClearFull(owner) }
 
 // Serve handles a peer's request if its kind is one of the replica's, and reports whether it is. sent
@@ -272,28 +273,28 @@ type (
 	DamageStats = damage.Stats
 )
 
-// Moment returns a timestamp that is later than all that this node has seen.
+// Moment returns a timestamp that is later than any that this node has seen.
 func (r *Replica) Moment() version.Timestamp { return r.clock.Now() }
 
-// After has every later write be newer than t.
+// After makes every later write newer than t.
 func (r *Replica) After(t version.Timestamp) { r.clock.Observe(t) }
 
-// Stats are a replica's numbers. Those without a unit are counts since New.
+// Stats are a replica's gauges, marked "now", and its counters since New.
 type Stats struct {
 	QueueOps   int // operations waiting in the lanes' queues, now
-	QueueBytes int // bytes of them
+	QueueBytes int // their size, now
 	Jobs       int // peers' requests waiting for a worker, now
-	Syncs      int // groups on their way to the disk, now
+	Syncs      int // commits waiting for the disk, now
 
-	Groups   uint64 // groups of work that the lanes have done
+	Groups   uint64 // groups that the lanes have processed
 	Updates  uint64 // operations of UpdateBatches
 	Applies  uint64 // cells of ApplyBatches
 	Writes   uint64 // cells stored, without Applies that changed nothing
 	Refused  uint64 // operations and cells that the store refused
-	Ingested uint64 // cells that another replica has handed over, and that were stored as tables
+	Ingested uint64 // cells that were ingested as tables
 }
 
-// Stats reads the numbers. Each is correct, but they are not all of one moment.
+// Stats returns the numbers. They are not an atomic snapshot.
 func (r *Replica) Stats() Stats {
 	var s Stats
 	for _, l := range r.lanes {
@@ -310,4 +311,12 @@ func (r *Replica) Stats() Stats {
 	s.Ingested = r.ingester.cells.Load()
 	s.Jobs = r.server.QueuedJobs()
 	return s
+}
+
+// diskFull returns the store's error if its disk is full, or nil.
+func (r *Replica) diskFull() error {
+	if err := r.store.Refuses(); errors.Is(err, storage.ErrDiskFull) {
+		return err
+	}
+	return nil
 }

@@ -5,19 +5,21 @@ import (
 	"sync"
 )
 
-// slotLocks are the turns that transactions have on a lane's slots, and the work that is kept back because
-// of them.
+// slotLocks is a lane's table of slot locks, and the work that waits for them. It only keeps
+// this node's other updates out of a locked slot: replicated writes are still merged, and which
+// transaction gets a lock is decided by the coordinator. Only the lane's goroutine uses it.
 type slotLocks struct {
 	holders   map[uint16]*Txn
-	blocked   []work // until the turn on a slot ends
-	unblocked []work // which need not wait any longer, as they can be carried out, or are refused
-	steps     []work // for the end of the group, so that they find it stored
+	blocked   []work // updates that wait for a lock
+	unblocked []work // updates to run or reject after the present group
+	steps     []work // transaction steps: they run after the present group, to see it stored
 
-	spare     []*group       // of trials that have ended
-	bulkSteps sync.WaitGroup // trials that run beside the lane
+	spare     []*group       // of finished transactions
+	bulkSteps sync.WaitGroup // steps that run off the lane
 }
 
-// deferWork reports whether w is not carried out now but later.
+// deferWork queues w for later if it is a transaction's step, or an update to a locked slot,
+// and reports whether it did. A step takes the locks on its slots.
 func (s *slotLocks) deferWork(w *work) bool {
 	b := w.update
 	switch {
@@ -30,7 +32,7 @@ func (s *slotLocks) deferWork(w *work) bool {
 		for n := 0; n < w.ops && !b.Txn.scratch; n++ {
 			slot := b.Ops[w.at(n)].Key.Slot
 			if s.holders[slot] == nil {
-				b.Txn.r.records.pins[slot].Add(1) // what is tried may come later than a cell may be held (invariant: no resurrection)
+				b.Txn.r.records.pins[slot].Add(1) // prepared writes may outlive OpLifetime (invariant: no resurrection)
 			}
 			s.holders[slot] = b.Txn
 		}
@@ -47,7 +49,8 @@ func (s *slotLocks) deferWork(w *work) bool {
 	return true
 }
 
-// blocker returns the turn that a transaction has on a slot of w, first one that refuses others; nil: there is none.
+// blocker returns a transaction that locks a slot of w, or nil. It prefers one that rejects
+// waiters.
 func (s *slotLocks) blocker(w *work) (by *Txn) {
 	for n := range w.ops {
 		if t := s.holders[w.update.Ops[w.at(n)].Key.Slot]; t != nil {
@@ -59,11 +62,12 @@ func (s *slotLocks) blocker(w *work) (by *Txn) {
 	return by
 }
 
+// releaseLocks releases t's locks on this lane, and discards t's workspace.
 func (l *lane) releaseLocks(t *Txn) {
 	s := &l.locks
-	tried := &t.lanes[slices.Index(l.r.lanes, l)]
-	l.releaseWorkspace(&tried.workspace)
-	tried.holdsLocks.Store(false)
+	state := &t.lanes[slices.Index(l.r.lanes, l)]
+	l.releaseWorkspace(&state.workspace)
+	state.holdsLocks.Store(false)
 	for slot, of := range s.holders {
 		if of == t {
 			delete(s.holders, slot)
@@ -74,7 +78,8 @@ func (l *lane) releaseLocks(t *Txn) {
 	s.unblockWaiters()
 }
 
-// unblockWaiters ends the waiting of those for whom there is no turn any more, or one that refuses them.
+// unblockWaiters releases the updates whose slots are no longer locked, or whose blocker
+// rejects waiters.
 func (s *slotLocks) unblockWaiters() {
 	s.blocked = slices.DeleteFunc(s.blocked, func(w work) bool {
 		t := s.blocker(&w)
@@ -86,8 +91,9 @@ func (s *slotLocks) unblockWaiters() {
 	})
 }
 
-// runDeferred does what was kept back, between two groups of the queue. Whoever gets the next turn asks for it
-// only after this: so nobody waits for more than one turn.
+// runDeferred runs the deferred steps and unblocked updates between two groups of the queue.
+// The next transaction's first step comes from the queue after that, so no update waits for
+// more than one transaction.
 func (l *lane) runDeferred() {
 	for s := &l.locks; len(s.steps)+len(s.unblocked) > 0; {
 		steps, unblocked := s.steps, s.unblocked
@@ -100,7 +106,7 @@ func (l *lane) runDeferred() {
 					return true
 				}
 			}
-			return false // process looks again
+			return false // process checks the locks again
 		})
 		for i := range steps {
 			l.prepareStep(&steps[i])

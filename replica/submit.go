@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
@@ -9,8 +10,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// rowKey returns the key of the row of k's cell, or of its hint for o. It appends the row to
-// *rows, whose memory the key uses.
+// rowKey returns the cache key of k's cell, or of its hint for o. It appends the row to *rows,
+// whose memory the key uses.
 func (r *Replica) rowKey(rows *[]byte, o *hint.Owner, k *wire.Key) cache.Key {
 	at := len(*rows)
 	*rows = o.AppendRow(*rows, k)
@@ -40,9 +41,8 @@ func (r *Replica) Update(b *UpdateBatch) {
 	r.enqueue(w)
 }
 
-// Apply queues b. It blocks only while the queue is full. Once Run is over, b
-// is refused with ErrClosed, and hints beyond their bound with hint.ErrFull, on
-// the caller's goroutine.
+// Apply queues b. It blocks only while the queue is full. It refuses b on the caller's
+// goroutine with ErrClosed once Run is over, and with [hint.ErrFull] beyond the hint limit.
 func (r *Replica) Apply(b *ApplyBatch) {
 	w, err := r.prepareApply(b)
 	if err != nil {
@@ -73,8 +73,8 @@ func (r *Replica) prepareApply(b *ApplyBatch) (w work, err error) {
 	return w, nil
 }
 
-// newWork makes a task's work on n cells, or on their hints for o. It fills in the rows of the
-// cells, which key names.
+// newWork returns the work of a task on n cells, or on their hints for o. It fills p with the
+// rows of the cells that key names.
 func (r *Replica) newWork(t task, p *batchRows, o *hint.Owner, n int, key func(int) *wire.Key) work {
 	p.rows, p.keys, p.cold, p.large = p.rows[:0], p.keys[:0], false, false
 	w := work{task: t, ops: n}
@@ -88,7 +88,7 @@ func (r *Replica) newWork(t task, p *batchRows, o *hint.Owner, n int, key func(i
 	return w
 }
 
-// submit queues w once its cells are in the cache.
+// submit prefetches w's cells into the cache, and queues w.
 func (r *Replica) submit(w work, p *batchRows) {
 	if p.cold {
 		for _, key := range p.keys {
@@ -183,8 +183,8 @@ func (b *ApplyBatch) run(g *group, n int) error {
 	return err
 }
 
-// isStale is Stale for a batch that has waited in queues until now; a later question about its
-// cells may have overtaken it there. A sent of 0 means that no peer sent the batch.
+// isStale is [Replica.IsStale] for a batch that has waited in queues, where a later inspection
+// of its cells may have overtaken it. A sent of 0 means that no peer sent the batch.
 func (g *group) isStale(sent version.Timestamp) bool {
 	return sent != 0 && tooOld(sent, max(g.now, g.r.clock.Last().Millis()))
 }
@@ -193,4 +193,23 @@ func (b *ApplyBatch) end(err error) {
 	if b.Done != nil {
 		b.Done(err)
 	}
+}
+
+// AwaitQueued waits until readers see the outcome of every batch that was queued before the call,
+// except for updates that wait for a slot lock. It fails if ctx ends first.
+func (r *Replica) AwaitQueued(ctx context.Context) error {
+	for range 2 { // a visit runs before the batches of its own group, and after earlier groups
+		visited := make(chan struct{}, len(r.lanes))
+		for at := range r.lanes {
+			r.pushToLane(at, work{ops: 1, visit: func(*lane, error) { visited <- struct{}{} }})
+		}
+		for range r.lanes {
+			select {
+			case <-visited:
+			case <-ctx.Done():
+				return ctx.Err()
+			}
+		}
+	}
+	return nil
 }

@@ -7,14 +7,14 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// Bounds of the commits that a lane may have under way to the disk.
+// Bounds on a lane's commits that wait for the disk. Commits are pipelined: the lane starts its
+// next group while its syncer waits for the earlier ones.
 const (
-	// softMaxCommits is how many may be under way at any time. Beyond that the lane waits for
-	// one to land, which makes its next group larger.
+	// Beyond softMaxCommits the lane waits for a commit to complete, which makes its next group
+	// larger.
 	softMaxCommits = 64
-	// maxCommitWait is how long the lane waits for that. A disk that takes longer is slow, but
-	// cells can still be applied, and sent to the other owners, who may be a quorum without
-	// this node.
+	// maxCommitWait bounds that wait. Even on a slow disk, cells can still be applied and sent
+	// to the other owners, which may form a quorum without this node.
 	maxCommitWait = 20 * time.Millisecond
 	// maxCommits and maxCommitBytes are never exceeded by more than one group.
 	maxCommits     = 1024
@@ -26,54 +26,55 @@ type pendingCommit struct {
 	works     []work
 	bytes     int64
 	commit    storage.Commit
-	synced    bool            // commit is to be waited for
-	announced <-chan struct{} // closed when those have heard of it who have to; nil: they have
+	synced    bool            // the syncer has to wait for commit
+	announced <-chan struct{} // closed when the change feed's subscribers have acknowledged; may be nil
 	began     time.Time
 }
 
-// commitQueue is the queue of flights, in order. One goroutine launches them and one lands them.
+// commitQueue holds the pending commits in order. The lane pushes them, and its syncer
+// completes them.
 type commitQueue struct {
 	pending   chan pendingCommit
-	completed chan struct{} // capacity 1; a token means that a flight has landed
-	bytes     atomic.Int64  // bytes of the flights under way
+	completed chan struct{} // capacity 1; a token means that a commit has completed
+	bytes     atomic.Int64  // of the pending commits
 }
 
-func (r *commitQueue) init() {
-	r.pending = make(chan pendingCommit, maxCommits)
-	r.completed = make(chan struct{}, 1)
+func (q *commitQueue) init() {
+	q.pending = make(chan pendingCommit, maxCommits)
+	q.completed = make(chan struct{}, 1)
 }
 
-// push starts f, as soon as there is room.
-func (r *commitQueue) push(f pendingCommit) {
-	if len(r.pending) >= softMaxCommits || r.bytes.Load() >= maxCommitBytes {
-		r.waitForCapacity()
+// push queues f, and blocks while too many commits are pending.
+func (q *commitQueue) push(f pendingCommit) {
+	if len(q.pending) >= softMaxCommits || q.bytes.Load() >= maxCommitBytes {
+		q.waitForCapacity()
 	}
-	r.bytes.Add(f.bytes)
-	r.pending <- f
+	q.bytes.Add(f.bytes)
+	q.pending <- f
 }
 
-// waitForCapacity waits until fewer flights are under way: up to maxCommitWait for their number, as long
-// as it takes for their bytes.
-func (r *commitQueue) waitForCapacity() {
+// waitForCapacity waits until fewer commits are pending: up to maxCommitWait for their number,
+// and without limit for their bytes.
+func (q *commitQueue) waitForCapacity() {
 	timer := time.NewTimer(maxCommitWait)
 	defer timer.Stop()
-	for slow := false; len(r.pending) >= softMaxCommits && !slow; {
+	for slow := false; len(q.pending) >= softMaxCommits && !slow; {
 		select {
-		case <-r.completed:
+		case <-q.completed:
 		case <-timer.C:
 			slow = true
 		}
 	}
-	for r.bytes.Load() >= maxCommitBytes {
-		<-r.completed
+	for q.bytes.Load() >= maxCommitBytes {
+		<-q.completed
 	}
 }
 
-// complete notes that f is on disk, or will never be.
-func (r *commitQueue) complete(f pendingCommit) {
-	r.bytes.Add(-f.bytes)
+// complete records that f is on disk, or has failed.
+func (q *commitQueue) complete(f pendingCommit) {
+	q.bytes.Add(-f.bytes)
 	select {
-	case r.completed <- struct{}{}:
+	case q.completed <- struct{}{}:
 	default:
 	}
 }
@@ -92,8 +93,8 @@ func (l *lane) awaitsSync(w *work) bool {
 	return false
 }
 
-// runSyncer waits for the lane's commits in order, while the lane works on the next ones. Once a
-// commit has failed, no later one is reported as durable.
+// runSyncer waits for the lane's commits in order, and answers their callers. Once a commit has
+// failed, no later one is reported as durable.
 func (l *lane) runSyncer() {
 	var failed error
 	for f := range l.commits.pending {

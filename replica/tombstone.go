@@ -11,8 +11,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file contains the batches that drop cells or prepare that. Like all writes they go
-// through the lanes.
+// This file removes cells from the store. Inspect and Collect are the replica's side of
+// tombstone collection, which package antientropy/tombstone drives. Drop removes hints and
+// strays that their owners have received. Like all writes, these go through the lanes.
 
 // ClockMargin is how long a cell must have been dead before it may be collected. Nodes whose
 // clocks differ by less agree that it is dead.
@@ -24,7 +25,7 @@ func (r *Replica) Drop(b *DropBatch) {
 	b.count.Store(0)
 	if b.For != "" {
 		if b.owner = r.hints.Owner(b.For); b.owner == nil {
-			b.end(nil) // there are none
+			b.end(nil) // no hints are kept for that owner
 			return
 		}
 	}
@@ -40,7 +41,7 @@ func (b *DropBatch) run(g *group, n int) error {
 		return err
 	}
 	p.owner = b.owner
-	g.r.hints.Touch(p.slot, g.uptime) // a copy may be on its way to the owners still
+	g.r.hints.Touch(p.slot, g.uptime) // a copy may still be in flight to the owners
 	same := bytes.Equal(p.cell.Bytes(), kc.Cell.Bytes()) || p.cell.IsLarge() && p.cell.Digest() == kc.Cell.Digest()
 	if p.cell == nil || !same {
 		return nil
@@ -85,15 +86,14 @@ func (b *InspectBatch) run(g *group, n int) error {
 		Digest: p.cell.Digest(), Dead: isCollectable(p.cell, g.now), Recent: g.r.hints.Recent(k.Slot, g.uptime),
 	}
 	if b.Found[n].Hinted, err = g.hasHint(k); g.r.puller.isPulling(b.keys[n].Row) {
-		b.Found[n].Hinted = true // an older copy may be on its way here
+		b.Found[n].Hinted = true // an older copy may be in flight to this replica
 	}
 	return err
 }
 
 func (b *InspectBatch) end(err error) { b.Done(err) }
 
-// hasHint reports whether a hint of k is kept for any owner, or something that a transaction has written in
-// its slot.
+// hasHint reports whether a hint of k is kept for any owner, or a transaction pins k's slot.
 func (g *group) hasHint(k *wire.Key) (bool, error) {
 	if g.r.records.isPinned(k.Slot) {
 		return true, nil
@@ -134,10 +134,10 @@ func (b *CollectBatch) run(g *group, n int) error {
 	case p.cell.Digest() != a.Digest || !isCollectable(p.cell, g.now) || g.r.puller.isPulling(b.keys[n].Row):
 		return nil
 	default:
-		// Every owner drops the cell. So the actor can stay: its increments begin anew,
+		// Every owner collects the cell, so the actor can stay: its next contribution starts
 		// above the floor.
 		now := g.now - ClockMargin.Milliseconds()
-		if p.cell.IsLarge() && len(p.cell.Siblings(now)) > 0 { // only a part is dead
+		if p.cell.IsLarge() && len(p.cell.Siblings(now)) > 0 { // only some fields are dead
 			whole, err := g.loadWhole(b.keys[n], a.Key.Slot, p.cell)
 			if err == nil {
 				err = g.writeCollection(b.keys[n], a.Key.Slot, nil, whole.WithoutDead(now))
@@ -155,18 +155,18 @@ func (b *CollectBatch) run(g *group, n int) error {
 	return nil
 }
 
-// hasExpired reports whether a dead cell has expired, and was not deleted.
+// hasExpired reports whether a dead cell has expired, as opposed to being deleted.
 func hasExpired(c *version.Cell) bool {
 	return slices.ContainsFunc(c.Versions, func(v version.Version) bool { return v.Flags&version.Tombstone == 0 })
 }
 
 func (b *CollectBatch) end(err error) { b.Done(err) }
 
-// dropCell deletes the pending cell here, though others may hold it.
+// dropCell deletes a pending cell that other replicas may still hold.
 //
-// Totals and tallies are cumulative: if this actor began a new count, even above the floor, it would
-// replace the old one wherever that is still held, and the old sum would be lost. So before
-// increments of this node's actor are dropped, the node changes to its next actor.
+// Counter contributions are cumulative. If this actor started a new one, even above the floor,
+// it would replace the old one wherever that is still held, and the old sum would be lost. So
+// before its own increments are dropped, the node moves to its next incarnation.
 func (g *group) dropCell(p *pending) error {
 	if p.owner == nil && p.cell.HasIncrementsBy(g.actor) {
 		next, err := g.r.store.NextIncarnation()
@@ -179,9 +179,8 @@ func (g *group) dropCell(p *pending) error {
 	return nil
 }
 
-// ClearRange drops the cells that this replica holds as its own in slots first
-// to last, both included. Cells that change meanwhile stay: they are not what
-// was to be cleared.
+// ClearRange drops this replica's own cells in slots first to last, both included. Cells that
+// change meanwhile stay.
 func (r *Replica) ClearRange(ctx context.Context, first, last uint16) error {
 	s := wire.ScanRequest{First: first, Last: last, Heads: true}
 	for {

@@ -10,44 +10,48 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Txn is a transaction's turn on some slots, while it also works at other nodes. It begins with the
-// first batch that names it ([UpdateBatch]). From then on the updates of others on the slots of its
-// batches wait, until End.
+// Txn is this replica's part of a two-phase commit. It begins with the first [UpdateBatch] that
+// names it. Each such batch locks its slots (slotlock.go): other updates to them wait until
+// Commit or Close.
 //
-// What the transaction does is first tried out: dots are minted, and each operation sees those before it,
-// but nothing is stored. Other owners may have a key written meanwhile, without knowing what was there. So the
-// transaction goes on with what it has seen of the key first, and its own writes are as old as that: the other write
-// comes after it. Once the transaction is decided, Store stores that. If it never is, its dots were
-// never used. So only one who is certain of that may end the turn as if nothing had happened.
+// The batches are prepared, not stored (prepare.go): dots are minted, and each operation sees
+// the earlier ones. Other owners may still write a key meanwhile. The transaction keeps the
+// state that it read first, and timestamps its own writes at that read, so the other write is
+// ordered after the transaction.
+//
+// Commit stores the prepared writes. If the transaction aborts instead, its dots were never
+// used, and will be minted again. So a caller that is not certain of the abort must say so to
+// Close.
 type Txn struct {
 	r         *Replica
-	rejection atomic.Pointer[error] // see Refuse
-	lanes     []txnLane             // by lane: each is the lane's own
+	rejection atomic.Pointer[error] // see RejectWaiters
+	lanes     []txnLane             // indexed by lane; only that lane writes its entry
 
 	scratch bool // see NewScratch
 }
 
-// txnLane is what a transaction has written on a lane's slots.
+// txnLane is a transaction's state on one lane.
 type txnLane struct {
-	holdsLocks atomic.Bool // the lane keeps others back
+	holdsLocks atomic.Bool // the transaction holds slot locks on the lane
 	prepared   []*Update
-	reported   int // how many Made has returned
+	reported   int // how many of prepared Writes has returned
 	workspace
 }
 
-// NewTxn returns a turn that has no slots yet. Its batches must not overlap.
+// NewTxn returns a transaction that holds no lock yet. It may have only one batch in flight.
 func (r *Replica) NewTxn() *Txn { return &Txn{r: r, lanes: make([]txnLane, len(r.lanes))} }
 
-// NewScratch returns a turn that locks no slot and waits for none. It only shows what its operations would do on this
-// replica: its dots may be minted again by others, so what it makes must never be stored or sent.
+// NewScratch returns a transaction that takes no lock and waits for none. It only shows what
+// its operations would do on this replica. Its dots may be minted again, so its writes must
+// never be stored or sent.
 func (r *Replica) NewScratch() *Txn {
 	t := r.NewTxn()
 	t.scratch = true
 	return t
 }
 
-// Writes returns what the operations that were tried have written since it was last called. No batch of the turn may be
-// under way.
+// Writes returns the writes that were prepared since the last call. No batch of t may be in
+// flight.
 func (t *Txn) Writes() (cells []wire.KeyedCell) {
 	for i := range t.lanes {
 		some := &t.lanes[i]
@@ -59,8 +63,8 @@ func (t *Txn) Writes() (cells []wire.KeyedCell) {
 	return cells
 }
 
-// Commit stores what was tried, and lets others go on in the lanes that have done so. Its two functions are as Applied and
-// Durable of an [UpdateBatch]. No batch of the turn may be under way.
+// Commit stores the prepared writes. Each lane releases its locks once its share is visible.
+// The callbacks are as Applied and Durable of an [UpdateBatch]. No batch of t may be in flight.
 func (t *Txn) Commit(applied func(), durable func(error)) {
 	b := &commitBatch{txn: t, applied: applied, durable: durable}
 	w := work{task: b}
@@ -101,12 +105,12 @@ func (t *Txn) Commit(applied func(), durable func(error)) {
 	})
 }
 
-// commitBatch is what a transaction has written on this node's slots, on its way to the store.
+// commitBatch is the [task] that stores a transaction's prepared writes.
 type commitBatch struct {
 	txn     *Txn
 	writes  []Update
 	staged  []*staged
-	left    atomic.Int32 // that are not visible yet
+	left    atomic.Int32 // writes that are not visible yet
 	applied func()
 	durable func(error)
 }
@@ -120,7 +124,8 @@ func (b *commitBatch) run(g *group, n int) error {
 
 func (b *commitBatch) end(err error) { b.durable(err) }
 
-// shareApplied notes, on its lane, that a share of the batch is visible.
+// shareApplied runs on a lane whose share of the batch has become visible, and releases that
+// lane's locks.
 func (b *commitBatch) shareApplied(w *work) {
 	r := b.txn.r
 	r.lanes[r.laneOf(w, w.at(0))].releaseLocks(b.txn)
@@ -129,8 +134,8 @@ func (b *commitBatch) shareApplied(w *work) {
 	}
 }
 
-// RejectWaiters has the updates of others fail that wait for the turn, and those that come before its end. err says why. If it is
-// nil, they wait again.
+// RejectWaiters fails with err all updates that wait for t's locks, now or later. If err is
+// nil, updates wait again.
 func (t *Txn) RejectWaiters(err error) {
 	if err == nil {
 		t.rejection.Store(nil)
@@ -146,7 +151,8 @@ func (t *Txn) RejectWaiters(err error) {
 	}
 }
 
-// HoldsLocks reports whether the turn still keeps others back. If not, End does not wait, unless the turn is lost.
+// HoldsLocks reports whether t still holds a slot lock. If it does not, Close(false) does not
+// block.
 func (t *Txn) HoldsLocks() bool {
 	for i := range t.lanes {
 		if t.lanes[i].holdsLocks.Load() {
@@ -156,12 +162,12 @@ func (t *Txn) HoldsLocks() bool {
 	return false
 }
 
-// Close ends the turn: the updates that wait are carried out. lost says that what was tried may still be
-// stored somewhere, though not by a batch of this turn. Then this node goes on under its next incarnation,
-// as it must not mint these dots again (invariant: unique dots).
+// Close ends the transaction and releases its locks. lost means that the prepared writes may
+// yet be stored somewhere, though not by t's Commit. The node then moves to its next
+// incarnation, because it must not mint their dots again (invariant: unique dots).
 func (t *Txn) Close(lost bool) (err error) {
 	if lost {
-		_, err = t.r.store.NextIncarnation() // if it fails, the store has failed, and refuses those that wait
+		_, err = t.r.store.NextIncarnation() // on an error the store has failed, and refuses the waiters
 	}
 	var lanes sync.WaitGroup
 	for at := range t.r.lanes {
@@ -180,7 +186,8 @@ func (t *Txn) Close(lost bool) (err error) {
 	return err
 }
 
-// mergeOwnWrite merges what a transaction has made of u's key, and notes the dots that this node has minted for it.
+// mergeOwnWrite merges a delta that this node has minted for u's key, and raises the row's
+// high-water mark to cover it.
 func (g *group) mergeOwnWrite(u *Update, delta *version.Cell) error {
 	if _, err := g.merge(nil, u.row, &wire.KeyedCell{Key: u.Key, Cell: delta}); err != nil {
 		return err

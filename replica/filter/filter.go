@@ -160,7 +160,7 @@ func (s *Filters) Run(ctx context.Context) {
 		select {
 		case slot := <-s.due:
 			if err := s.Rebuild(ctx, slot); err != nil && ctx.Err() == nil {
-				s.Log.Warn("what is in a slot could not be read for its filter", "slot", slot, "err", err)
+				s.Log.Warn("cannot read a slot to build its Bloom filter", "slot", slot, "err", err)
 			}
 		case <-ctx.Done():
 			return

@@ -49,7 +49,7 @@ func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts
 	from, to := storage.HintRows("")
 	err = store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		if err := a.loadHint(row, value, damaged, now); err != nil {
-			log.Error("a hint is given up: its owner has to be compared in full", "err", err)
+			log.Error("dropping a damaged hint: its owner needs a full compare", "err", err)
 			b.Delete(row)
 			lost++
 		}

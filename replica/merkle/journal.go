@@ -200,7 +200,7 @@ func (k *Maintainer) checkpoint() error {
 		for _, slot := range saved {
 			k.slots[slot].unsaved.Store(true)
 		}
-		return fmt.Errorf("keeping leaves: %w", err)
+		return fmt.Errorf("saving Merkle leaves: %w", err)
 	}
 	k.journal.marked.Store(true)
 	k.journal.bytes.Add(-journalled)
@@ -266,7 +266,7 @@ func (k *Maintainer) runCheckpoints(ctx context.Context) {
 		}
 		retry = nil
 		if err := k.checkpoint(); err != nil {
-			k.o.Log.Warn("the journal of leaves cannot be cut", "err", err)
+			k.o.Log.Warn("cannot checkpoint the Merkle tree", "err", err)
 			retry = time.After(checkpointRetry)
 		}
 	}

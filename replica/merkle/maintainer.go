@@ -66,7 +66,7 @@ func (k *Maintainer) load(ctx context.Context) error {
 	}
 	if bad = errors.Join(bad, err); bad != nil {
 		if !k.o.Store.Fresh() {
-			k.o.Log.Info("building the index that replicas compare", "because", bad)
+			k.o.Log.Info("building the Merkle tree from the cells", "because", bad)
 		}
 		if rows > 0 || next > 0 { // what was read from them is void
 			for slot := range uint16(storage.Slots) {
@@ -84,7 +84,7 @@ func (k *Maintainer) load(ctx context.Context) error {
 	}
 	if bad != nil {
 		if err := k.checkpoint(); err != nil {
-			k.o.Log.Warn("the hashes of slots are not stored yet", "err", err) // runCheckpoints tries again
+			k.o.Log.Warn("cannot save the Merkle tree yet", "err", err) // runCheckpoints tries again
 		}
 	}
 	return nil

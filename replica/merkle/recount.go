@@ -48,7 +48,7 @@ func (l *recount) add(end int64) {
 
 // errRecountAborted: a slot's keys changed while they were looked at, in a way that the
 // look has not seen, or another slot is looked at.
-var errRecountAborted = errors.New("the look is lost")
+var errRecountAborted = errors.New("the recount was aborted")
 
 // abortRecount ends a look at a slot, in its lane.
 func (t *Tree) abortRecount(slot uint16) {
@@ -104,7 +104,7 @@ func (k *Maintainer) runRecounts(ctx context.Context) {
 		pause := recountPause
 		if now := k.o.Now(); k.nextExpiry.Load() <= now || now < k.lastRound {
 			if err := k.recountRound(ctx, now); err != nil && ctx.Err() == nil {
-				k.o.Log.Warn("keys that have expired are still counted", "err", err)
+				k.o.Log.Warn("cannot recount expired keys", "err", err)
 				pause = checkpointRetry
 			}
 		}

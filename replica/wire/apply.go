@@ -66,7 +66,7 @@ func DecodeShadowed(answer []byte) ([]Shadowed, error) {
 		all[i] = Shadowed{Key: r.key(), Time: version.Timestamp(r.Uint())}
 		r.Check(all[i].Time < version.MaxTimestamp)
 	}
-	return all, r.end("writes that are outdone")
+	return all, r.end("shadowed writes")
 }
 
 // SyncTime returns how long a KindApply or KindHint request waited for the disk to sync,
@@ -176,7 +176,7 @@ const flagFrees = 1
 // DecodeCommitRecord reads a KindCommitRecord request. The cells do not alias body.
 func DecodeCommitRecord(body []byte) (r CommitRecord, err error) {
 	if len(body) < len(r.ID) {
-		return r, fmt.Errorf("a transaction's record: %w", ErrMalformed)
+		return r, fmt.Errorf("commit record: %w", ErrMalformed)
 	}
 	body = bytes.Clone(body[copy(r.ID[:], body):])
 	if len(body) > 0 && body[0] == flagFrees {

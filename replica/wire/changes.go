@@ -129,7 +129,7 @@ func decodeChangeBatch(body []byte, minChange int, change func(*reader) Change) 
 	n.Events = list(&r, minEventOnWire, func() Event {
 		return Event{Class: Events(r.Uint()), Name: string(r.Bytes()), Key: r.key()}
 	})
-	return n, r.end("news")
+	return n, r.end("change batch")
 }
 
 // KindSubscribe asks a node to tell the asking one of what is new. It is repeated as long as that is wanted.
@@ -154,7 +154,7 @@ func DecodeSubscription(body []byte) (f Subscription, err error) {
 	flags := r.Byte()
 	r.Check(flags <= 1)
 	f.Changes, f.Events = flags == 1, Events(r.Uint())
-	return f, r.end("a request for news")
+	return f, r.end("subscription")
 }
 
 // SubscriptionAck is the answer to a KindSubscribe request.
@@ -181,5 +181,5 @@ func DecodeSubscriptionAck(body []byte) (f SubscriptionAck, err error) {
 	if f.Strict = len(r.Rest) > 0; f.Strict {
 		r.Check(r.Byte() == 1)
 	}
-	return f, r.end("the answer to a request for news")
+	return f, r.end("subscription acknowledgement")
 }
