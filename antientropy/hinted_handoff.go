@@ -208,7 +208,7 @@ func (h *Handoff) runDelivery(ctx context.Context, owner string, history *ring.H
 func hintReceivers(r *ring.Ring, owner string, slot uint16) []string {
 	p := r.Lookup(slot)
 	switch p.Role(owner) {
-	case ring.Owner, ring.Coming:
+	case ring.Owner, ring.Pending:
 		return []string{owner}
 	}
 	return slices.Concat(p.Owners, p.Coming)

@@ -117,7 +117,7 @@ func (s *Strays) foreignRanges(v *gossip.View) []ring.Segment {
 	}
 	var out []ring.Segment
 	for _, st := range v.Ring.Ranges() {
-		if r := st.Preference.Role(s.opts.Self); r != ring.Owner && r != ring.Coming {
+		if r := st.Preference.Role(s.opts.Self); r != ring.Owner && r != ring.Pending {
 			out = append(out, st)
 		}
 	}

@@ -82,7 +82,7 @@ func TestReadWiped(t *testing.T) {
 		events := settledEvents(t, 3, r.names...)
 		events = append(events, ring.Event{Kind: ring.Join, Name: wiped.name, Actor: 999, Weight: 1})
 		wiped.setView(route.View{Ring: replay(t, events)})
-		if role := wiped.View().Ring.Lookup(key("k").Slot).Role(wiped.name); role != ring.Coming {
+		if role := wiped.View().Ring.Lookup(key("k").Slot).Role(wiped.name); role != ring.Pending {
 			t.Fatal(role)
 		}
 		if c, err := asker.read("k", 2); text(c) != "v" || err != nil {

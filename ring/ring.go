@@ -15,7 +15,7 @@ type Role uint8
 const (
 	None     Role = iota
 	Owner         // answers reads and writes of the slot, and counts in quorums
-	Coming        // a pending owner: gets the slot's writes, but serves no reads and counts in no quorum
+	Pending       // a pending owner: gets the slot's writes, but serves no reads and counts in no quorum
 	Fallback      // stands in for an owner that cannot be reached
 )
 
@@ -24,7 +24,7 @@ func (r Role) String() string {
 	switch r {
 	case Owner:
 		return "owner"
-	case Coming:
+	case Pending:
 		return "coming"
 	case Fallback:
 		return "fallback"
@@ -91,7 +91,7 @@ func (p *Preference) Role(name string) Role {
 	case slices.Contains(p.Owners, name):
 		return Owner
 	case slices.Contains(p.Coming, name):
-		return Coming
+		return Pending
 	case name != "" && p.order != nil && slices.Contains(p.order.names, name):
 		return Fallback
 	}

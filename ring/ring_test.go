@@ -71,7 +71,7 @@ func checkRing(t interface {
 	for _, m := range r.Members() {
 		for _, a := range r.PendingOf(m.Name) {
 			for slot := int(a.Range.Lo); slot <= int(a.Range.Hi); slot++ {
-				if r.Lookup(uint16(slot)) != r.Lookup(a.Range.Lo) || r.Lookup(uint16(slot)).Role(m.Name) != Coming {
+				if r.Lookup(uint16(slot)) != r.Lookup(a.Range.Lo) || r.Lookup(uint16(slot)).Role(m.Name) != Pending {
 					t.Fatalf("%s: not all of %v has it coming the same way", m.Name, a.Range)
 				}
 			}
@@ -435,7 +435,7 @@ func BenchmarkLookup(b *testing.B) {
 }
 
 func TestStrings(t *testing.T) {
-	got := fmt.Sprint(Found, Join, Ready, Kind(9), " ", Owner, Coming, Fallback, None, " ", Range{1, 1}, Range{1, 2}, " ", EventID(10))
+	got := fmt.Sprint(Found, Join, Ready, Kind(9), " ", Owner, Pending, Fallback, None, " ", Range{1, 1}, Range{1, 2}, " ", EventID(10))
 	if want := "found join ready kind-9 owner coming fallback none 1 1-2 000000000000000a"; strings.Join(strings.Fields(got), " ") != want {
 		t.Errorf("got %q, want %q", got, want)
 	}

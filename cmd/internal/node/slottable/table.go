@@ -46,7 +46,7 @@ func (b *Builder) Owns(slot uint16) bool {
 		return false
 	}
 	role := r.Lookup(slot).Role(b.mesh.Self)
-	return role == ring.Owner || role == ring.Coming
+	return role == ring.Owner || role == ring.Pending
 }
 
 // Table returns the leader and the owners of every slot; nil before the node is a member. It
