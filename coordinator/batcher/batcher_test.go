@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// Riders come a millisecond after each other. Each work is done once, before its Do returns.
-func TestConvoys(t *testing.T) {
+// Requests arrive a millisecond apart. Each is run once, before its Do returns.
+func TestBatches(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name  string
@@ -28,14 +28,14 @@ func TestConvoys(t *testing.T) {
 			const patience = 100 * time.Millisecond
 			s, began := Batcher[rune, int]{Most: 4, Patience: patience}, time.Now()
 			var mu sync.Mutex
-			var convoys [][]int
+			var batches [][]int
 			done := make([]bool, len(c.keys))
-			var riders sync.WaitGroup
+			var callers sync.WaitGroup
 			for i, key := range c.keys {
-				riders.Go(func() {
+				callers.Go(func() {
 					s.Do(key, i, c.sizes[i], func(all []int) {
 						mu.Lock()
-						convoys = append(convoys, all)
+						batches = append(batches, all)
 						mu.Unlock()
 						time.Sleep(c.takes)
 						for _, work := range all {
@@ -48,9 +48,9 @@ func TestConvoys(t *testing.T) {
 				})
 				time.Sleep(time.Millisecond)
 			}
-			riders.Wait()
-			if got, took := fmt.Sprint(convoys), time.Since(began); got != c.want || len(s.queues) > 0 || took > c.takes+patience {
-				t.Errorf("%s: %s within %v, and %d lines are left", c.name, got, took, len(s.queues))
+			callers.Wait()
+			if got, took := fmt.Sprint(batches), time.Since(began); got != c.want || len(s.queues) > 0 || took > c.takes+patience {
+				t.Errorf("%s: %s within %v, and %d queues are left", c.name, got, took, len(s.queues))
 			}
 		})
 	}

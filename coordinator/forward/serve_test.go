@@ -19,7 +19,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Commands beyond what may wait are refused, as not started.
+// Frames beyond the queue's bound are refused as not started.
 func TestServeBound(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fw := startForwarder(t)
@@ -65,7 +65,7 @@ func TestServeMalformed(t *testing.T) {
 	})
 }
 
-// Commands that a process finds after it was frozen are not started: they would overwrite
+// Commands that a process receives after a long pause are not started: they would overwrite
 // what was written meanwhile.
 func TestServeStale(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -11,8 +11,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Each key that expires is told once, when its time has come, whatever was stored in between and however many there are.
-func TestEnds(t *testing.T) {
+// Each key that expires is reported once and on time, whatever was stored in between and
+// however many keys there are.
+func TestExpiryIndex(t *testing.T) {
 	t.Parallel()
 	const apart = 20_000 // ms
 	rapid.Check(t, func(t *rapid.T) {
@@ -43,7 +44,7 @@ func TestEnds(t *testing.T) {
 		t.Repeat(map[string]func(*rapid.T){
 			"store": func(t *rapid.T) {
 				n := rapid.Int64Range(0, 40).Draw(t, "key")
-				block := 41*(now/apart/41+rapid.Int64Range(1, 3).Draw(t, "ttl")) + n // few keys end at about the same time
+				block := 41*(now/apart/41+rapid.Int64Range(1, 3).Draw(t, "ttl")) + n // few keys expire at about the same time
 				name, at := fmt.Sprint(n), block*apart
 				if rapid.IntRange(0, 3).Draw(t, "kind") == 0 {
 					at = version.Forever
@@ -71,8 +72,9 @@ func TestEnds(t *testing.T) {
 	})
 }
 
-// A key that was over long before this node has heard of it, as the node was away, is not told: others have told of it.
-func TestLateEnds(t *testing.T) {
+// A key that has expired long before it reaches this node is not reported: the other owners
+// have done that.
+func TestOldExpiriesAreNotReported(t *testing.T) {
 	t.Parallel()
 	const now = 1_000_000
 	var e expiryIndex

@@ -92,8 +92,8 @@ func pageOf(cells []wire.KeyedCell, after []byte, limit int) (p wire.Page) {
 	return p
 }
 
-// A stretch is slots with the same owners, and the slots are covered.
-func TestStretch(t *testing.T) {
+// The slots of a span have the same owners, and the spans cover all slots.
+func TestSpans(t *testing.T) {
 	table := foundedRing(t, "n1", "n2", "n3", "n4", "n5")
 	n := 0
 	for lo := 0; lo < ring.Slots; n++ {
@@ -106,7 +106,7 @@ func TestStretch(t *testing.T) {
 		lo = hi + 1
 	}
 	if n < 2 || n > 16 {
-		t.Fatalf("%d stretches", n)
+		t.Fatalf("%d spans", n)
 	}
 }
 

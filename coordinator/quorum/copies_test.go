@@ -15,8 +15,8 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// scripted is an outlook as a golden file sets it. Where it says nothing a node is Fit, has
-// room, and gets nothing done.
+// scripted is a peerState that a golden file sets. By default a node is Healthy, not congested,
+// and makes no progress.
 type scripted struct {
 	stand     map[string]route.Health
 	full, get map[string]bool
@@ -26,14 +26,14 @@ func newScripted() *scripted {
 	return &scripted{map[string]route.Health{}, map[string]bool{}, map[string]bool{}}
 }
 
-// hear takes in what a line says of a node, and reports whether it does.
+// hear applies a line that describes a node, and reports whether the line is one.
 func (s *scripted) hear(node, what string) bool {
 	switch what {
 	case "is down":
 		s.stand[node] = route.Unreachable
-	case "is passed over":
+	case "is degraded":
 		s.stand[node] = route.Degraded
-	case "is crowded":
+	case "is congested":
 		s.full[node] = true
 	case "has room":
 		s.full[node] = false
@@ -54,7 +54,7 @@ func (s *scripted) Health(node string) route.Health {
 func (s *scripted) Congested(node string) bool                { return s.full[node] }
 func (s *scripted) Progressing(node string, _ time.Time) bool { return s.get[node] }
 func (s *scripted) HedgeDelay(string, uint8) time.Duration    { return 20 * time.Millisecond }
-func (s *scripted) CanProxy(sender, node string) bool         { return sender != "" && sender != node }
+func (s *scripted) CanProxy(origin, node string) bool         { return origin != "" && origin != node }
 
 // nodesOf returns the nodes that an argument of a golden file lists.
 func nodesOf(d *datadriven.TestData, key string) []string {
@@ -71,9 +71,9 @@ func nodesOf(d *datadriven.TestData, key string) []string {
 // and fallbacks after 20 ms.
 func TestCopies(t *testing.T) {
 	datadriven.RunTest(t, "testdata/copies", func(t *testing.T, d *datadriven.TestData) string {
-		present, coming, o := nodesOf(d, "owners"), nodesOf(d, "coming"), newScripted()
-		for _, n := range nodesOf(d, "passed-over") {
-			o.hear(n, "is passed over")
+		present, pendingOwners, o := nodesOf(d, "owners"), nodesOf(d, "pending"), newScripted()
+		for _, n := range nodesOf(d, "degraded") {
+			o.hear(n, "is degraded")
 		}
 		k := copies{fallbacks: nodesOf(d, "fallbacks"), legs: []leg{{node: "n0"}}}
 		if present[0] == "n0" {
@@ -82,7 +82,7 @@ func TestCopies(t *testing.T) {
 		for _, n := range present {
 			k.legs = append(k.legs, leg{node: n, owner: n})
 		}
-		for _, n := range coming {
+		for _, n := range pendingOwners {
 			k.legs = append(k.legs, leg{node: n})
 		}
 		if len(k.fallbacks) > 0 {
@@ -93,7 +93,7 @@ func TestCopies(t *testing.T) {
 		}
 		need := 0
 		d.ScanArgs(t, "need", &need)
-		d.MaybeScanArgs(t, "sender", &k.origin)
+		d.MaybeScanArgs(t, "origin", &k.origin)
 		k.tally = newTally(need, bit(1+len(present))-1)
 		k.tally.loose = true
 		began := time.Unix(0, 0)
@@ -135,7 +135,7 @@ func TestCopies(t *testing.T) {
 	})
 }
 
-// answerOf gives a node's answer to copies, as settle does.
+// answerOf gives a node's answer to copies, as writeDriver.recordAnswer does.
 func answerOf(t *testing.T, d *datadriven.TestData, k *copies, node, what string, now time.Time, o peerState) (more string) {
 	pos := slices.IndexFunc(k.legs, func(l leg) bool { return l.node == node })
 	if pos < 0 {

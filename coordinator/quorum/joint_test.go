@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// drawJoint draws a slot that changes hands: the positions of two groups of three,
-// and a quorum among them.
+// drawJoint draws a slot that changes owners: the positions of two groups of three, and a tally
+// over them.
 func drawJoint(t *rapid.T) (y tally, groups [2]uint64) {
 	all := rapid.Permutation([]int{0, 1, 2, 3, 4, 5}).Draw(t, "positions")
 	shared := rapid.IntRange(0, 3).Draw(t, "in both groups")
@@ -22,8 +22,8 @@ func drawJoint(t *rapid.T) (y tally, groups [2]uint64) {
 	return y, groups
 }
 
-// A quorum is there when it is in both groups. A tally says how many more nodes have to be
-// asked until it can be.
+// A joint quorum is met when both groups have a quorum. The tally says how many more nodes have
+// to be asked for that.
 func TestJointQuorumHoldsInEachGroup(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		y, groups := drawJoint(t)
@@ -47,8 +47,8 @@ func TestJointQuorumHoldsInEachGroup(t *testing.T) {
 	})
 }
 
-// A write succeeds with any W nodes, also while its slot changes hands (invariant: write availability): copies of
-// one group stand in for owners of the other that are gone.
+// A write succeeds with any W nodes, also while its slot changes owners (invariant: write
+// availability): copies in one group make up for missing owners of the other.
 func TestJointWriteNeedsNoMoreNodes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		y, groups := drawJoint(t)

@@ -11,14 +11,14 @@ import (
 	"github.com/cockroachdb/datadriven"
 )
 
-// TestPoll replays testdata/poll: a read that node n0 runs, then what happens, one event a
-// line, and who is asked because of it. Nodes are late after 20 ms, and owners have 100 ms
-// until fallbacks are asked.
+// TestPoll replays testdata/poll: a read that node n0 runs, then one event a line, and the
+// nodes that are asked because of it. Nodes are late after 20 ms, and owners have 100 ms until
+// fallbacks are asked.
 func TestPoll(t *testing.T) {
 	datadriven.RunTest(t, "testdata/poll", func(t *testing.T, d *datadriven.TestData) string {
 		o, owners, need := newScripted(), nodesOf(d, "owners"), 0
-		for _, n := range nodesOf(d, "passed-over") {
-			o.hear(n, "is passed over")
+		for _, n := range nodesOf(d, "degraded") {
+			o.hear(n, "is degraded")
 		}
 		d.ScanArgs(t, "need", &need)
 		p := poll{self: "n0", targets: slices.Clone(owners), fallbacks: nodesOf(d, "fallbacks")}
@@ -28,7 +28,7 @@ func TestPoll(t *testing.T) {
 			p.owners = bit(len(owners)) - 1
 		}
 		p.tally = newTally(need, p.owners)
-		d.MaybeScanArgs(t, "sender", &p.origin)
+		d.MaybeScanArgs(t, "origin", &p.origin)
 
 		now := time.Unix(0, 0)
 		half, settled := now.Add(100*time.Millisecond), false

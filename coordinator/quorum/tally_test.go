@@ -26,7 +26,7 @@ func TestTally(t *testing.T) {
 					voters |= bit(len(names))
 					names = append(names, n)
 				}
-			default: // coming, down, fallback: positions without a vote
+			default: // pending, down, fallback: positions without a vote
 				names = append(names, arg.Vals...)
 			}
 		}
@@ -138,7 +138,7 @@ func TestTallyCounts(t *testing.T) {
 	})
 }
 
-// Once decided, a tally stays decided, and enough never turns into failed.
+// A tally's outcome never changes once it is decided.
 func TestTallyDecidesOnce(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		y, answers := drawTally(t)
@@ -153,9 +153,9 @@ func TestTallyDecidesOnce(t *testing.T) {
 	})
 }
 
-// A tally always decides after these steps: ask as many nodes as are short, until none is
-// short or no node is left, and hear from all that were asked.
-func TestTallyShort(t *testing.T) {
+// A tally always decides if as many nodes are asked as it is short of, until none is short or
+// left, and all of them answer.
+func TestTallyShortfall(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		y, _ := drawTally(t)
 		for y.outcome() == pending {
@@ -176,10 +176,10 @@ func TestTallyShort(t *testing.T) {
 	})
 }
 
-// Where one voter's answer is indispensable, as the coordinator's own is where it alone
-// syncs, no number of other answers replaces it.
-func TestTallyMust(t *testing.T) {
-	with := func(answers ...int) outcome { // positions that answer well, below 0 badly: -1 is 0
+// No number of other answers replaces that of a required voter, such as the writer if it alone
+// syncs.
+func TestTallyRequiredVoter(t *testing.T) {
+	with := func(answers ...int) outcome { // positions that succeed; -1-pos for one that fails
 		tl := newTally(2, 7)
 		tl.required = bit(0)
 		for _, a := range answers {

@@ -10,17 +10,17 @@ import (
 	"pgregory.net/rapid"
 )
 
-// All work for a node gets in, in order. The work under way is never more than the window,
-// unless a single piece is larger.
-func TestFlow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) { rapid.Check(struct{ rapid.TB }{t}, checkFlow) })
+// All work is admitted eventually. The work in flight never exceeds the window, unless one
+// request is larger by itself.
+func TestWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) { rapid.Check(struct{ rapid.TB }{t}, checkWindow) })
 }
 
-func checkFlow(t *rapid.T) {
+func checkWindow(t *rapid.T) {
 	costs := rapid.SliceOfN(rapid.SampledFrom([]int{1, 50, 200, 3000}), 1, 200).Draw(t, "costs")
 	each := time.Duration(rapid.IntRange(1, 60).Draw(t, "µs for one")) * time.Microsecond
 	f := &Window{size: minWindow, targetDelay: 100 * time.Millisecond}
-	turn := make(chan struct{}, 1) // one piece of work at a time
+	serial := make(chan struct{}, 1) // one piece of work at a time
 	most, order := 0, []int{}
 	var all sync.WaitGroup
 	for i, cost := range costs {
@@ -29,7 +29,7 @@ func checkFlow(t *rapid.T) {
 		all.Go(func() {
 			f.Admit(context.Background(), &d, cost, Limits{})
 			began := time.Now()
-			turn <- struct{}{}
+			serial <- struct{}{}
 			order = append(order, i)
 			if f.mu.Lock(); f.inFlight != cost {
 				most = max(most, f.inFlight)
@@ -37,7 +37,7 @@ func checkFlow(t *rapid.T) {
 			f.mu.Unlock()
 			waited := time.Since(began)
 			time.Sleep(time.Duration(cost) * each)
-			<-turn
+			<-serial
 			f.NoteProgress(time.Now())
 			f.Release(cost, waited)
 		})
@@ -52,8 +52,8 @@ func checkFlow(t *rapid.T) {
 	}
 }
 
-// Nobody waits for room at a node that has stopped answering.
-func TestStuckFlow(t *testing.T) {
+// Requests stop queueing for a node that has stopped answering.
+func TestStuckNodeHasNoQueue(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &Window{size: minWindow, targetDelay: time.Second}
 		if !f.admitOrQueue(nil, 2*minWindow) {
@@ -69,8 +69,7 @@ func TestStuckFlow(t *testing.T) {
 	})
 }
 
-// A node that is far away is not taken for busy: its window grows as more work waits for
-// it.
+// A distant node is not taken for a busy one: its window grows while requests queue for it.
 func TestFarAwayIsNotBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &Window{size: minWindow, targetDelay: 100 * time.Millisecond}

@@ -11,9 +11,9 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// health behaves like a model: a node is passed over from its failure until it is well
-// again, and probed about every probeEvery.
-func TestHealth(t *testing.T) {
+// degradedSet agrees with a model: a node is degraded from its failure until it is removed, and
+// is probed about every probeEvery.
+func TestDegradedSet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var h degradedSet
 		h.init()
@@ -63,7 +63,7 @@ func TestHealth(t *testing.T) {
 	})
 }
 
-// What says that a node cannot store, and what does not.
+// Which failures show that a node cannot store.
 func TestCannotStore(t *testing.T) {
 	code := func(c peer.Code) error { return &peer.RemoteError{Code: c} }
 	for _, c := range []struct {

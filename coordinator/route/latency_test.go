@@ -32,8 +32,8 @@ func TestEstimate(t *testing.T) {
 	})
 }
 
-// Estimates are a bounded number.
-func TestLatenessBound(t *testing.T) {
+// The number of estimates is bounded.
+func TestLatenciesAreBounded(t *testing.T) {
 	var l latencies
 	for i := range 3 * maxEstimates {
 		l.observe(fmt.Sprint(i), 1, time.Millisecond)

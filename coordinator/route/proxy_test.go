@@ -7,7 +7,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-func FuzzPassOn(f *testing.F) {
+func FuzzDecodeProxy(f *testing.F) {
 	f.Add([]byte("\x02n2\x01\x05"))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		if r, ok := decodeProxy(body); ok && (r.left < 0 || len(r.body) > len(body)) {

@@ -18,7 +18,7 @@ func drawTicket(t *rapid.T) Ticket {
 	return Ticket{version.Timestamp(rapid.Uint64().Draw(t, "since")), rapid.Uint64().Draw(t, "node")}
 }
 
-// What is told is understood, and of what is cut short nothing is made up.
+// Messages survive a round trip, and truncated ones are refused.
 func TestWire(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

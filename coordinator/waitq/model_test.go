@@ -10,8 +10,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file runs keepers and desks on a model: lists that clients push to and wait for at several nodes, a
-// network that loses messages, repeats them and brings them late, nodes that die, and clients that leave.
+// This file runs LeaderSide and ClientSide on a model: lists that clients push to and wait for
+// at several nodes, a network that loses, repeats and delays messages, nodes that die, and
+// clients that leave.
 
 const (
 	modelNodes = 3
@@ -26,7 +27,7 @@ type model struct {
 	lists [modelLists][]int // numbers of elements, in the order in which they were pushed
 	next  int               // element
 	nodes [modelNodes]*modelNode
-	// leads says, for each node, who leads a list as far as the node knows.
+	// leads says which node leads each list, in each node's view.
 	leads   [modelNodes][modelLists]int
 	mail    []mail // on its way, the oldest first
 	clients []*modelClient
@@ -34,16 +35,16 @@ type model struct {
 }
 
 type modelNode struct {
-	number  int
-	desk    ClientSide
-	keeper  LeaderSide
-	changed [modelLists]bool // it has not noticed yet
+	number     int
+	clientSide ClientSide
+	leaderSide LeaderSide
+	changed    [modelLists]bool // it has not noticed yet
 }
 
-// mail is a letter, or a call.
+// mail is an update, or some wakeups.
 type mail struct {
 	from, to *modelNode
-	letter   *Update
+	update   *Update
 	calls    []Wakeup
 	late     bool // its connection was lost, so the sender believes that it has not arrived
 }
@@ -71,8 +72,8 @@ func newModel(t rapid.TB) *model {
 func (m *model) clock() version.Timestamp { m.now++; return m.now }
 
 func (m *model) start(i int) {
-	m.nodes[i] = &modelNode{number: i, desk: ClientSide{Clock: m.clock}}
-	m.nodes[i].desk.Route = func(slot uint16) string { return nodeName(m.leads[i][slot]) }
+	m.nodes[i] = &modelNode{number: i, clientSide: ClientSide{Clock: m.clock}}
+	m.nodes[i].clientSide.Route = func(slot uint16) string { return nodeName(m.leads[i][slot]) }
 }
 
 func (m *model) isUp(n *modelNode) bool { return m.nodes[n.number] == n }
@@ -101,7 +102,7 @@ func (m *model) notice(n *modelNode) {
 	for i, changed := range n.changed {
 		if changed {
 			n.changed[i] = false
-			m.look(n, n.keeper.SlotChanged(uint16(i)))
+			m.look(n, n.leaderSide.SlotChanged(uint16(i)))
 		}
 	}
 }
@@ -109,7 +110,7 @@ func (m *model) notice(n *modelNode) {
 func (m *model) look(n *modelNode, keys []Key) {
 	for _, k := range keys {
 		byNode := map[string][]Wakeup{}
-		for _, c := range n.keeper.Wakeups(k, State{Kind: version.Set, Len: len(m.lists[k.Slot]), Fingerprint: 2}) {
+		for _, c := range n.leaderSide.Wakeups(k, State{Kind: version.Set, Len: len(m.lists[k.Slot]), Fingerprint: 2}) {
 			byNode[c.Node] = append(byNode[c.Node], c)
 		}
 		for _, to := range m.nodes {
@@ -121,18 +122,18 @@ func (m *model) look(n *modelNode, keys []Key) {
 }
 
 func (m *model) write(n *modelNode, all bool) {
-	for _, l := range n.desk.TakeUpdates(all) {
+	for _, l := range n.clientSide.TakeUpdates(all) {
 		m.sent++
 		for _, to := range m.nodes {
 			if nodeName(to.number) == l.To {
-				m.mail = append(m.mail, mail{from: n, to: to, letter: &l})
+				m.mail = append(m.mail, mail{from: n, to: to, update: &l})
 			}
 		}
 	}
 }
 
-// arrive has the i-th piece of mail arrive, or be lost. It only comes before an older one between the same
-// nodes if that one's connection was lost.
+// arrive delivers or loses the i-th piece of mail. It overtakes older mail between the same
+// nodes only if that mail's connection was lost.
 func (m *model) arrive(i int, lost, answerLost bool) {
 	p := m.mail[i]
 	for j := range m.mail[:i] {
@@ -146,17 +147,17 @@ func (m *model) arrive(i int, lost, answerLost bool) {
 		m.undelivered(p)
 		return
 	}
-	if p.letter == nil {
+	if p.update == nil {
 		for _, c := range p.calls {
-			p.to.desk.WakeClient(c)
+			p.to.clientSide.WakeClient(c)
 		}
 		return
 	}
-	sent, err := DecodeMessage(p.letter.Append(nil))
+	sent, err := DecodeMessage(p.update.Append(nil))
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	look, known := p.to.keeper.ApplyMessage(nodeName(p.from.number), &sent)
+	look, known := p.to.leaderSide.ApplyMessage(nodeName(p.from.number), &sent)
 	m.look(p.to, look)
 	if !known || answerLost || p.late {
 		m.undelivered(p)
@@ -168,11 +169,11 @@ func (m *model) undelivered(p mail) {
 	if !m.isUp(p.from) {
 		return
 	}
-	if p.letter != nil {
-		p.from.desk.SessionLost(p.letter.To, p.letter.Session)
+	if p.update != nil {
+		p.from.clientSide.SessionLost(p.update.To, p.update.Session)
 		return
 	}
-	m.look(p.from, p.from.keeper.Forget(nodeName(p.to.number)))
+	m.look(p.from, p.from.leaderSide.Forget(nodeName(p.to.number)))
 }
 
 // come has a client wait for lists.
@@ -188,11 +189,11 @@ func (m *model) come(n *modelNode, lists ...int) {
 	m.try(c)
 }
 
-// try has a client run its command on the lists to which it was called.
+// try has a client run its command on the lists for which it was woken.
 func (m *model) try(c *modelClient) {
 	if c.got != 0 {
 		c.served = true
-		c.at.desk.Leave(&c.Client)
+		c.at.clientSide.Leave(&c.Client)
 		return
 	}
 	for i := range c.Places {
@@ -203,20 +204,20 @@ func (m *model) try(c *modelClient) {
 		delete(c.woken, i)
 		list := &m.lists[p.Key.Slot]
 		lead := m.nodes[m.leads[c.at.number][p.Key.Slot]]
-		skip, most := lead.keeper.Take(p.Key, c.Ticket, p.Want, len(*list))
+		skip, most := lead.leaderSide.Take(p.Key, c.Ticket, p.Want, len(*list))
 		if most > 0 {
 			c.got = (*list)[skip]
 			*list = slices.Delete(*list, skip, skip+1)
 			m.change(int(p.Key.Slot))
 			return // it learns that later
 		}
-		c.at.desk.Join(&c.Client, i)
+		c.at.clientSide.Join(&c.Client, i)
 	}
 }
 
 func (m *model) leave(i int) {
 	c := m.clients[i]
-	c.at.desk.Leave(&c.Client)
+	c.at.clientSide.Leave(&c.Client)
 	m.clients = slices.Delete(m.clients, i, i+1)
 }
 
@@ -250,7 +251,7 @@ func (m *model) step(t *rapid.T) {
 	case 10:
 		m.leads[n.number][draw("list", modelLists)] = draw("lead", modelNodes)
 	case 11:
-		n.desk.Reroute()
+		n.clientSide.Reroute()
 	case 12:
 		if draw("settle", 4) == 3 {
 			m.settle()
@@ -260,7 +261,7 @@ func (m *model) step(t *rapid.T) {
 		case 0:
 			m.kill(n.number)
 		case 1:
-			m.look(n, n.keeper.ForgetSilentNodes())
+			m.look(n, n.leaderSide.ForgetSilentNodes())
 		case 2: // another client takes an element, without waiting
 			if list := draw("list", modelLists); len(m.lists[list]) > 0 {
 				m.lists[list] = m.lists[list][1:]
@@ -294,8 +295,8 @@ func (m *model) settle() {
 	m.t.Fatal("the nodes never stop talking")
 }
 
-// Whatever has failed: once all is well again, nobody waits for a list that has an element. Then nothing
-// more is said, except that all is as it was.
+// Whatever has failed, once the faults end no client waits for a list that has an element, and
+// only heartbeats are sent.
 func TestNobodyWaitsForWhatIsThere(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -306,12 +307,12 @@ func TestNobodyWaitsForWhatIsThere(t *testing.T) {
 		m.leads = [modelNodes][modelLists]int{}
 		for range maxMissedChecks + 1 {
 			for _, n := range m.nodes {
-				n.desk.Reroute()
+				n.clientSide.Reroute()
 				m.write(n, true)
 			}
 			m.settle()
 			for _, n := range m.nodes {
-				m.look(n, n.keeper.ForgetSilentNodes())
+				m.look(n, n.leaderSide.ForgetSilentNodes())
 			}
 			m.settle()
 		}
@@ -331,7 +332,7 @@ func TestNobodyWaitsForWhatIsThere(t *testing.T) {
 	})
 }
 
-// isTidy checks that keepers remember only those who wait.
+// isTidy checks that the leaders remember exactly the clients that wait.
 func (m *model) isTidy() {
 	places := 0
 	for _, c := range m.clients {
@@ -340,7 +341,7 @@ func (m *model) isTidy() {
 		}
 	}
 	for _, n := range m.nodes {
-		for _, keys := range n.keeper.slots {
+		for _, keys := range n.leaderSide.slots {
 			for k, q := range keys {
 				if places -= len(q.waiting); q.reserved != 0 {
 					m.t.Fatalf("%v: %d elements are kept for clients that were called", k, q.reserved)
@@ -349,7 +350,7 @@ func (m *model) isTidy() {
 		}
 	}
 	if places != 0 {
-		m.t.Fatalf("the lines lack %d places", places)
+		m.t.Fatalf("the queues lack %d places", places)
 	}
 }
 

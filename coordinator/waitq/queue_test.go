@@ -9,8 +9,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// While a key has nothing, clients join and leave its line in any order without a look at the key. The line stays in order.
-func TestIdleClientsNeedNoLook(t *testing.T) {
+// While a key has nothing, clients join and leave its queue in any order without a read of the
+// key. The queue stays sorted.
+func TestIdleClientsNeedNoRead(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		var l LeaderSide
@@ -35,7 +36,7 @@ func TestIdleClientsNeedNoLook(t *testing.T) {
 			}
 		}
 		if got := l.slots[0][key].waiting; !slices.EqualFunc(got, want, func(w waiter, since version.Timestamp) bool { return w.Since == since }) {
-			t.Fatalf("the line is %v, want %v", got, want)
+			t.Fatalf("the queue is %v, want %v", got, want)
 		}
 	})
 }
