@@ -96,7 +96,7 @@ func benchWrite(b *testing.B, c *Coordinator) {
 	var names []string // of keys that the node owns
 	for i := 0; len(names) < benchBatch; i++ {
 		name := fmt.Sprint("key", i)
-		if slices.Contains(c.Ring().Lookup(key(name).Slot).Owners, c.opts.Self) {
+		if slices.Contains(c.Ring().Lookup(key(name).Slot).Owners, c.Self()) {
 			names = append(names, name)
 		}
 	}

@@ -46,7 +46,7 @@ func TestRenameOfLongList(t *testing.T) {
 			}
 			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
 			words := command.Request{Args: [][]byte{[]byte("rename"), []byte("{q}wait"), []byte(to)}}
-			if _, err := p.Several(context.Background(), table.Named("rename"), words); err != nil {
+			if _, err := p.MultiKey(context.Background(), table.Named("rename"), words); err != nil {
 				t.Fatal("RENAME has failed:", err)
 			}
 			if err := <-pushed; err != nil {

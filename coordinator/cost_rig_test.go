@@ -173,10 +173,13 @@ func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply comman
 		words = wait.Attempt(0, waitq.Ticket{}).Request
 	}
 	if cmd.IsMultiKey() && !(inMulti && cmd.InOneSlot(words.Args)) {
-		reply, err = p.Several(context.Background(), cmd, words)
+		reply, err = p.MultiKey(context.Background(), cmd, words)
 	} else if _, err = p.Add(cmd, words, time.Now().UnixMilli()); err == nil {
-		p.Together = inMulti
-		p.Run(context.Background())
+		if !inMulti {
+			p.Run(context.Background())
+		} else if err := p.RunAtomic(context.Background()); err != nil {
+			return reply, err
+		}
 		call := command.Outcome(p.Calls)
 		reply, err = call.Reply, call.Err
 	}

@@ -14,16 +14,14 @@ import (
 // A read is never deferred past a later write to its slot, which it would then see.
 
 // RunBounded is Run within a bound of memory, for a caller that answers the calls in their order.
-// A read may end with ErrDeferred, or have its reply in Chunked. In a transaction it is Run.
+// A read may end with ErrDeferred, or have its reply in Chunked.
 func (p *Pipeline) RunBounded(ctx context.Context) {
-	if p.trial == nil && !p.Together {
-		var written quorum.SlotSet
-		for i := len(p.Calls) - 1; i >= 0; i-- {
-			if c := &p.Calls[i]; c.Class != command.Reading {
-				written.Add(c.Key.Slot)
-			} else {
-				c.MayChunk, c.MayDefer = true, !written.Has(c.Key.Slot)
-			}
+	var written quorum.SlotSet
+	for i := len(p.Calls) - 1; i >= 0; i-- {
+		if c := &p.Calls[i]; c.Class != command.Reading {
+			written.Add(c.Key.Slot)
+		} else {
+			c.MayChunk, c.MayDefer = true, !written.Has(c.Key.Slot)
 		}
 	}
 	p.Run(ctx)

@@ -11,19 +11,6 @@ import (
 // This file has the reads of commands that run in bounded memory ([command.External]). No calls may
 // be planned for any of them.
 
-// SeveralIfSmall is Several for a command that only reads. It fails with [command.ErrLargeCopy]
-// where it would copy a large collection.
-func (p *Pipeline) SeveralIfSmall(ctx context.Context, cmd *command.Command, words command.Request) (command.Reply, error) {
-	p.smallCopies = true
-	defer func() { p.smallCopies = false }()
-	return p.Several(ctx, cmd, words)
-}
-
-// Look is Ask where the reply for a key of another kind is null.
-func (p *Pipeline) Look(ctx context.Context, reads []command.Request) ([]command.Reply, error) {
-	return p.ask(ctx, true, reads)
-}
-
 // Open runs reads whose replies are aggregates, and returns all of these as chunked ones. The caller
 // has to close them, also where Open fails.
 func (p *Pipeline) Open(ctx context.Context, reads []command.Request) (replies []command.Chunked, err error) {

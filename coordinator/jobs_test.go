@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -30,9 +31,6 @@ func TestJobsOfOneQueue(t *testing.T) {
 				args[i] = []byte(w)
 			}
 			got, err := p.Ask(context.Background(), command.Request{Args: args})
-			if p.Undone != nil {
-				err = p.Undone
-			}
 			if err != nil {
 				return command.Reply{}, err
 			}
@@ -51,7 +49,7 @@ func TestJobsOfOneQueue(t *testing.T) {
 		for i := range workers {
 			wg.Go(func() {
 				for p, more := pipeline(i), true; more; {
-					err := p.Whole(context.Background(), Terms{Slots: []uint16{ring.Slot([]byte("queue"))}}, func() error {
+					err := p.Transact(context.Background(), txn.Options{Slots: []uint16{ring.Slot([]byte("queue"))}}, func(*txn.Txn) error {
 						job, err := call(p, "lpop", "queue")
 						if more = !job.IsNull(); err != nil || !more {
 							return err

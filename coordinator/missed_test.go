@@ -37,7 +37,7 @@ func TestDeletionOfWhatWasMissed(t *testing.T) {
 		seen := r.nodes["n1"].holds("k").Context()
 		change("n3", replica.Change{Kind: replica.Delete, Context: &seen}, &seen)
 		for _, n := range r.nodes {
-			if v, ok := n.holds("k").View(n.opts.Now().UnixMilli()); ok {
+			if v, ok := n.holds("k").View(time.Now().UnixMilli()); ok {
 				t.Errorf("at %s, the hash is there again, with %d fields", n.name, v.Len())
 			}
 		}

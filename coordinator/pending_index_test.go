@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 )
 
 // The answers about single consumers, which come from an index, agree on all nodes with the whole list of pending entries, which
@@ -69,9 +71,9 @@ func TestPendingIndexAgreesWithList(t *testing.T) {
 // rollBack runs commands in a transaction that does not commit.
 func (c *meteredCluster) rollBack(n *node, commands ...string) {
 	p, rolledBack := &Pipeline{Quorums: n.Coordinator, Env: c.worlds[n], Proto: command.RESP2}, errors.New("rolled back")
-	err := p.Whole(c.t.Context(), Terms{}, func() error {
+	err := p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
 		for _, text := range commands {
-			if _, err := p.Ask(c.t.Context(), command.Request{Args: argsOf(text)}); err != nil {
+			if _, err := p.Ask(context.Background(), command.Request{Args: argsOf(text)}); err != nil {
 				return err
 			}
 		}

@@ -2,33 +2,41 @@ package coordinator
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/batcher"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 )
 
-// This file is the pops of waiting clients (waiter.go) on keys that another node leads. If that node simply ran them, it might
-// die as the only one who knows what it has removed. So they are transactions: this node has the element before it is removed
-// anywhere. Those of this node's clients on one key share one, as they would wait for each other anyway.
+// This file is the pops of blocked clients on keys that another node leads. If such a pop were simply
+// forwarded, the leader could die as the only node that knows what it has removed. So the pop is a
+// two-phase commit: this node has the element before the removal is committed anywhere. Pops on one key
+// share a transaction, as they would wait for the same lock anyway.
 
 const (
 	maxPops = 64 // in one transaction
-	// popsFor is how long pops wait for those before them, whose leader may be lost.
-	popsFor = 500 * time.Millisecond
+	// popPatience is how long pops wait for the transaction before theirs, whose leader may be lost.
+	popPatience = 500 * time.Millisecond
 )
 
-// Pops are the pops of a node's clients that are under way.
-type Pops struct{ lines batcher.Batcher[popKey, *pop] }
+// errPopAlone says that a pop has to run again, by itself.
+var errPopAlone = errors.New("the pop was not part of a transaction")
 
-// NewPops returns those of a node at which none is.
-func NewPops() *Pops { return &Pops{batcher.Batcher[popKey, *pop]{Most: maxPops, Patience: popsFor}} }
+// Pops batches the pops of a node's blocked clients.
+type Pops struct{ batcher batcher.Batcher[popKey, *pop] }
 
-// Pops is of [Lines].
+// NewPops returns a Pops with none under way.
+func NewPops() *Pops {
+	return &Pops{batcher.Batcher[popKey, *pop]{Most: maxPops, Patience: popPatience}}
+}
+
+// Pops implements [Lines].
 func (c *Coordinator) Pops() *Pops { return c.pops }
 
-// popKey is what pops have in common that share a transaction.
+// popKey is what pops must have in common to share a transaction.
 type popKey struct {
 	waitq.Key
 	proto, r, w int
@@ -38,46 +46,43 @@ type popKey struct {
 // pop is one command on one key, and its outcome.
 type pop struct {
 	cmd   *command.Command
-	words command.Request
+	req   command.Request
 	reply command.Reply
 	err   error
 }
 
-// do carries out a try of a command that removes what it answers. No calls may be planned.
-func (s *Pops) do(ctx context.Context, p *Pipeline, cmd *command.Command, t *command.Attempt) (command.Reply, error) {
-	if leader, _ := p.Quorums.Route(t.Key.Slot, command.RMW); leader != "" {
-		own := &pop{cmd: cmd, words: t.Request, err: ErrTooLarge} // it stays so if another client's popAll panics
-		s.lines.Do(popKey{t.Key, p.Proto, p.R, p.W, p.By}, own, 1, func(all []*pop) { p.popAll(ctx, all) })
-		if own.err != ErrTooLarge {
+// run makes one attempt of a blocking pop. No calls may be planned.
+func (s *Pops) run(ctx context.Context, p *Pipeline, cmd *command.Command, a *command.Attempt) (command.Reply, error) {
+	if leader, _ := p.Quorums.Route(a.Key.Slot, command.RMW); leader != "" {
+		own := &pop{cmd: cmd, req: a.Request, err: errPopAlone} // it stays so if another client's popAll panics
+		s.batcher.Do(popKey{a.Key, p.Proto, p.R, p.W, p.By}, own, 1, func(all []*pop) { popAll(ctx, p, all) })
+		if own.err != errPopAlone && own.err != txn.ErrTooLarge {
 			return own.reply, own.err
 		}
 	}
-	return p.Several(ctx, cmd, t.Request)
+	return p.MultiKey(ctx, cmd, a.Request)
 }
 
-// popAll carries out pops in one transaction, and gives each its outcome.
-func (p *Pipeline) popAll(ctx context.Context, all []*pop) {
-	prepared := make([]pop, len(all))
-	err := p.Whole(ctx, Terms{Others: len(all) - 1}, func() error {
-		defer p.Reset()
-		now, ends := p.Env.Now().UnixMilli(), make([]int, len(all))
+// popAll runs pops in one transaction, and gives each its outcome.
+func popAll(ctx context.Context, p *Pipeline, all []*pop) {
+	defer p.Reset()
+	ends := make([]int, len(all)) // of each pop's calls
+	err := p.Transact(ctx, txn.Options{Merged: len(all) - 1}, func(t *txn.Txn) error {
+		p.Reset()
+		now := p.Env.Now().UnixMilli()
 		for i, one := range all {
-			if _, err := p.Add(one.cmd, one.words, now); err != nil {
+			if _, err := p.Add(one.cmd, one.req, now); err != nil {
 				return err
 			}
 			ends[i] = len(p.Calls)
 		}
-		p.Run(ctx)
-		from := 0
-		for i := range all {
-			c := command.Outcome(p.Calls[from:ends[i]])
-			prepared[i].reply, prepared[i].err, from = c.Reply, c.Err, ends[i]
-		}
-		return p.Undone
+		return t.Exec(p.Calls) // not Finish, which would allow a one-phase commit
 	})
+	from := 0
 	for i, one := range all {
-		if one.reply, one.err = prepared[i].reply, prepared[i].err; err != nil {
-			one.reply, one.err = command.Reply{}, err
+		if one.err = err; err == nil {
+			c := command.Outcome(p.Calls[from:ends[i]])
+			one.reply, one.err, from = c.Reply, c.Err, ends[i]
 		}
 	}
 }

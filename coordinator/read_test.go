@@ -331,7 +331,7 @@ func TestLoading(t *testing.T) {
 func TestReadMalformed(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		n := r.nodes["n1"]
-		n = n.variant(n.name, n.replica, garbler{n.peers})
+		n = n.variant(n.name, n.replica, garbler{n.Peers()})
 		_, err := n.read("k", 2)
 		quorumError(t, err, 2, 1)
 	})

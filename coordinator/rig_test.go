@@ -63,6 +63,7 @@ type fate struct {
 type node struct {
 	*Coordinator
 	rig     *rig
+	opts    Options
 	name    string
 	disk    *disk
 	replica *replica.Replica
@@ -149,6 +150,7 @@ func (r *rig) start(ctx context.Context, name string, opts Options, table *ring.
 	}
 	n.replica = replica.New(replica.Options{Store: store, Clock: clock, Lanes: 2, CacheBytes: cache, HintLimit: r.hintLimit})
 	opts.Self = name
+	n.opts = opts
 	n.Coordinator = New(opts, n.replica, link{r, name}, n)
 	n.SetExecutor(n.execute)
 	r.done.Go(func() { _ = store.Run(ctx) })

@@ -44,7 +44,7 @@ func (r *rig) client() func(n *node, line string) string {
 		}
 		replies := make([]command.Reply, 1)
 		if c := table.Find(args); c.IsMultiKey() {
-			replies[0], err = p.Several(context.Background(), c, command.Request{DB: uint8(in), Args: args})
+			replies[0], err = p.MultiKey(context.Background(), c, command.Request{DB: uint8(in), Args: args})
 		} else {
 			args[0] = bytes.ToLower(args[0])
 			replies, err = p.Ask(context.Background(), command.Request{DB: uint8(in), Args: args})

@@ -10,11 +10,15 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
 // caller is redis.call: it returns a command's reply as text, of an array that of the first element.
 type caller func(format string, args ...any) string
+
+// exactCalls is how many calls of a script the engine never predicts.
+const exactCalls = 64
 
 // script runs body as resp runs a Lua script: as a transaction with one step for each call. It returns how often body
 // has run.
@@ -25,7 +29,7 @@ func (r *rig) script(n *node, body func(call caller)) (runs int) {
 		r.t.Fatal(err)
 	}
 	p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
-	err = p.Whole(context.Background(), Terms{}, func() (failed error) {
+	err = p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) (failed error) {
 		runs++
 		body(func(format string, args ...any) string {
 			if failed != nil {
@@ -35,8 +39,12 @@ func (r *rig) script(n *node, body func(call caller)) (runs int) {
 			for w := range strings.FieldsSeq(strings.ToLower(fmt.Sprintf(format, args...))) {
 				words.Args = append(words.Args, []byte(w))
 			}
-			var reply command.Reply
-			if reply, failed = p.askOne(context.Background(), words); len(reply.List()) > 0 {
+			replies, err := p.Ask(context.Background(), words)
+			if failed = err; err != nil {
+				return ""
+			}
+			reply := replies[0]
+			if len(reply.List()) > 0 {
 				reply = reply.List()[0]
 			}
 			if reply.Bytes() == nil {
@@ -117,12 +125,12 @@ func TestWrongPredictions(t *testing.T) {
 				r.setFate(nil)
 				var got string
 				runs := r.script(n, func(call caller) {
-					for range exactSteps + 1 {
+					for range exactCalls + 1 {
 						call("INCR calls")
 					}
 					got = test.last(call)
 				})
-				if out, calls := r.number(n, "out"), r.number(n, "calls"); runs < 2 || got != test.want || out != 1 || calls != exactSteps+1 {
+				if out, calls := r.number(n, "out"), r.number(n, "calls"); runs < 2 || got != test.want || out != 1 || calls != exactCalls+1 {
 					t.Errorf("after %d runs it answers %q, out is %d, and %d calls count", runs, got, out, calls)
 				}
 				time.Sleep(time.Second)

@@ -37,7 +37,7 @@ func (r *rig) pipelines(together bool) func(n *node, commands ...string) []comma
 		n.SetExecutor(NewRunner(n.Coordinator, worlds[n]).Execute)
 	}
 	return func(n *node, commands ...string) []command.Call {
-		p := Pipeline{Quorums: n.Coordinator, Env: worlds[n], Proto: command.RESP2, Together: together}
+		p := Pipeline{Quorums: n.Coordinator, Env: worlds[n], Proto: command.RESP2}
 		for _, c := range commands {
 			var args [][]byte
 			for _, w := range strings.Fields(c) {
@@ -47,7 +47,13 @@ func (r *rig) pipelines(together bool) func(n *node, commands ...string) []comma
 				r.t.Fatal(err)
 			}
 		}
-		p.Run(context.Background())
+		if !together {
+			p.Run(context.Background())
+		} else if err := p.RunAtomic(context.Background()); err != nil {
+			for i := range p.Calls {
+				p.Calls[i].Reply, p.Calls[i].Err = command.Reply{}, err
+			}
+		}
 		return p.Calls
 	}
 }
@@ -152,24 +158,6 @@ func TestTransactionOnChangedKey(t *testing.T) {
 				if cell, err := r.nodes[r.list(k).Owners[0]].replica.Get(key(k)); cell != nil || err != nil {
 					t.Errorf("%s was written: %v %v", k, cell, err)
 				}
-			}
-		}
-	})
-}
-
-// More commands on one slot than travel together are refused, and nothing is done.
-func TestTooLongTransaction(t *testing.T) {
-	bubble(t, 5, Options{}, func(r *rig) {
-		run := r.transactions()
-		out, p := r.outsider("{t}")
-		for _, n := range []*node{out, r.nodes[p.Owners[0]]} {
-			for _, c := range run(n, slices.Repeat([]string{"INCR {t}n"}, maxTogether+1)...) {
-				if c.Err != errTooLong {
-					t.Fatal(c.Reply, c.Err)
-				}
-			}
-			if cell, err := r.nodes[p.Owners[0]].replica.Get(key("{t}n")); cell != nil || err != nil {
-				t.Fatal(cell, err)
 			}
 		}
 	})

@@ -110,9 +110,9 @@ type counted struct {
 	runs *atomic.Int32
 }
 
-func (c counted) Begin(w int, terms Terms) Trial {
+func (c counted) Begin(o txn.Options) txn.TwoPhase {
 	c.runs.Add(1)
-	return c.Coordinator.Begin(w, terms)
+	return c.Coordinator.Begin(o)
 }
 
 // Clients that all use one hot key, and one key of their own, wait for their turns: hardly any of them begins anew.
@@ -128,7 +128,7 @@ func TestHotKey(t *testing.T) {
 		var wg sync.WaitGroup
 		for c := range clients {
 			n := r.nodes[r.names[c%3]]
-			p := Pipeline{Quorums: counted{n.Coordinator, &runs}, Env: r.world(n, table), Proto: command.RESP2, Together: true}
+			p := Pipeline{Quorums: counted{n.Coordinator, &runs}, Env: r.world(n, table), Proto: command.RESP2}
 			wg.Go(func() {
 				for range rounds {
 					for _, k := range []string{"hot", fmt.Sprint("own", c)} {
@@ -137,7 +137,9 @@ func TestHotKey(t *testing.T) {
 							t.Error(err)
 						}
 					}
-					p.Run(context.Background())
+					if err := p.RunAtomic(context.Background()); err != nil {
+						t.Error(err)
+					}
 					for i := range p.Calls {
 						if err := p.Calls[i].Failed(); err != nil {
 							t.Error(err)
@@ -186,10 +188,10 @@ func TestSetDuringATransaction(t *testing.T) {
 			do := r.client()
 			for _, n := range r.names {
 				do(r.nodes[n], "SET k old")
-				tx := r.nodes["n1"].Begin(0, Terms{})
+				tx := r.nodes["n1"].Begin(txn.Options{Session: txn.Session{Env: &command.Env{}}})
 				try := func(line string) string {
 					x := forward.Exec{Proto: command.RESP2, Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte(line)), Together: true, Key: key("k")}}}
-					if err := tx.Try(context.Background(), &x); err != nil {
+					if err := tx.Prepare(context.Background(), &txn.Batch{Exec: x}); err != nil {
 						t.Fatal(err)
 					}
 					return string(x.Commands[0].Reply)
@@ -203,7 +205,7 @@ func TestSetDuringATransaction(t *testing.T) {
 					t.Errorf("a transaction reads %q, and then %q", read, again)
 				}
 				try(last)
-				if err := tx.Decide(context.Background(), false); err != nil {
+				if err := tx.Commit(context.Background(), false); err != nil {
 					t.Fatal(err)
 				}
 				set.Wait()
@@ -224,7 +226,7 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 		run := r.transactions()
 		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindCommitRecord} })
 		for _, c := range run(r.nodes["n1"], "SET a 1", "SET b 1", "SET c 1") {
-			if c.Failed() != ErrUnsure {
+			if c.Failed() != txn.ErrUncertain {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Failed())
 			}
 		}
@@ -359,9 +361,9 @@ func TestCaughtFailureIsNotDecided(t *testing.T) {
 		}
 		incr := func(after time.Duration, keys ...string) {
 			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
-			err := p.Whole(t.Context(), Terms{}, func() error {
+			err := p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
 				for _, k := range keys {
-					_, _ = p.Ask(t.Context(), on(command.Request{}, "incr", []byte(k)))
+					_, _ = p.Ask(context.Background(), command.Request{Args: argsOf("incr " + k)})
 				}
 				time.Sleep(after)
 				return nil

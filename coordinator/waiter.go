@@ -134,9 +134,9 @@ func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bo
 	for _, i := range keys {
 		t := w.wait.Attempt(i, w.client.Ticket)
 		if w.cmd.Name == "blmove" || w.cmd.Name == "brpoplpush" { // what they get is kept in another list
-			reply, err = decoded(p.Several(ctx, w.cmd, t.Request))
+			reply, err = decoded(p.MultiKey(ctx, w.cmd, t.Request))
 		} else {
-			reply, err = decoded(w.lines.Pops().do(ctx, p, w.cmd, &t))
+			reply, err = decoded(w.lines.Pops().run(ctx, p, w.cmd, &t))
 		}
 		if err != nil || !reply.IsNothing() {
 			break
@@ -170,7 +170,7 @@ func (w *Waiter) readAll(ctx context.Context, p *Pipeline, all []int) (reply com
 	for at, i := range fromLast {
 		w.wait.SetLast(i, last[at].Bytes())
 	}
-	if reply, err = w.look(ctx, p, w.wait.NonBlocking); err == nil && reply.IsNothing() && questions != nil {
+	if reply, err = w.readStreams(ctx, p, byClass, w.wait.NonBlocking); err == nil && reply.IsNothing() && questions != nil {
 		_, _ = w.probeStreams(ctx, p, all, questions) // if it fails or finds an entry, the line calls the client
 	}
 	return reply, err
@@ -178,10 +178,9 @@ func (w *Waiter) readAll(ctx context.Context, p *Pipeline, all []int) (reply com
 
 // readChanged reads the streams to which the client was called, until one has something.
 func (w *Waiter) readChanged(ctx context.Context, p *Pipeline, called []int) (reply command.Reply, err error) {
-	p.atLeaders = true // a leader calls once for each change, and may be the only node that has it yet
-	defer func() { p.atLeaders = false }()
+	// The leader wakes the client once for each change, and may be the only node that has it yet.
 	for _, i := range called {
-		reply, err = w.look(ctx, p, w.wait.Attempt(i, w.client.Ticket).Request)
+		reply, err = w.readStreams(ctx, p, atLeader, w.wait.Attempt(i, w.client.Ticket).Request)
 		if _, isFault := err.(command.Fault); isFault {
 			there, failed := w.existing(ctx, p, []int{i})
 			if failed != nil {
@@ -196,8 +195,9 @@ func (w *Waiter) readChanged(ctx context.Context, p *Pipeline, called []int) (re
 	return reply, err
 }
 
-func (w *Waiter) look(ctx context.Context, p *Pipeline, words command.Request) (reply command.Reply, err error) {
-	reply, err = decoded(p.Several(ctx, w.cmd, words))
+func (w *Waiter) readStreams(ctx context.Context, p *Pipeline, where placement, req command.Request) (reply command.Reply, err error) {
+	m := multiKey{p: p, ctx: ctx, cmd: w.cmd, Request: req, options: askOptions{where: where}}
+	reply, err = decoded(m.run())
 	if err == nil && !reply.IsNothing() {
 		reply = command.Keyed(reply.StreamsOf()...)
 	}

@@ -329,7 +329,7 @@ func TestWriteRefused(t *testing.T) {
 		if err := closed.Run(ctx); err != nil {
 			t.Fatal(err)
 		}
-		n = n.variant(n.name, closed, n.peers)
+		n = n.variant(n.name, closed, n.Peers())
 		if w := n.write(put("k", "v")); !errors.Is(w[0].Err, replica.ErrClosed) {
 			t.Fatal(w[0].Err)
 		}

@@ -45,17 +45,34 @@ type batch struct {
 	lapStart time.Time // time before this is already counted (timing.go)
 }
 
-// step is one command that is not answered yet: its calls have still to run, or it has
-// failed.
+// step is a command that is not answered yet.
 type step struct {
-	row      *dispatch.Command
-	args     [][]byte // the whole command
-	calls, n int      // work.Calls[calls : calls+n]
-	err      error
-	rejected bool         // refused before it was begun
-	failed   bool         // answered with an error
-	later    func(*batch) // appends the reply of a command that has no calls
-	said     []byte       // or this is its reply
+	row  *dispatch.Command
+	args [][]byte // the whole command
+	kind stepKind
+	db   uint8 // in a transaction: the database that was selected for it
+
+	calls, n int   // of stepCalls: Keys.Calls[calls : calls+n]
+	value    any   // of stepValue: the reply; of stepStarted: the func() any that waits for it
+	err      error // if set, it is the reply
+
+	rejected bool // refused before it was begun
+	failed   bool // answered with an error
+}
+
+// stepKind says where the reply of a step comes from.
+type stepKind uint8
+
+const (
+	stepCalls    stepKind = iota // its calls, once they have run
+	stepValue                    // it is known
+	stepStarted                  // the command is under way
+	stepDeferred                 // the command runs when it is answered
+)
+
+func (st step) withValue(reply any) step {
+	st.kind, st.value = stepValue, reply
+	return st
 }
 
 // run carries out commands and appends their replies. It stops after a command that
@@ -122,7 +139,7 @@ func (b *batch) add(req *proto.Request) {
 		b.steps = append(b.steps, step{row: row, err: err, rejected: true})
 		return
 	case writesSlots(row, req.Args):
-		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.asWhole(row, args) })
+		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.writeAcrossSlots(row, args) })
 	case row.OnKeys != nil && row.OnKeys.Merge != command.MergeNone && len(req.Args) > coordinator.MaxCalls:
 		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.large(row, args) })
 	case row.OnKeys != nil && command.TrimsAll(req.Args):
@@ -139,7 +156,7 @@ func (b *batch) add(req *proto.Request) {
 		b.runNow(row, req.Args, row.Run)
 	}
 	if b.hooked {
-		b.feedMonitors(row, req.Args)
+		b.feedMonitors(row, b.ss.DB, req.Args)
 	}
 }
 
@@ -153,8 +170,7 @@ func (b *batch) start(r *dispatch.Command, args [][]byte) {
 	if b.ss.Subscribed {
 		b.sendReplies()
 	}
-	wait := r.Start(&b.Caller, args)
-	b.steps = append(b.steps, step{row: r, args: args, later: func(b *batch) { b.value(wait()) }})
+	b.steps = append(b.steps, step{row: r, args: args, kind: stepStarted, value: r.Start(&b.Caller, args)})
 }
 
 // runNow carries out a command by itself, after all earlier commands are answered.
@@ -222,29 +238,24 @@ func (b *batch) Reset() {
 	b.Keys.Reset()
 }
 
-// runCalls runs the planned calls.
-func (b *batch) runCalls() {
-	b.Pipeline().Run(b.Context)
-}
-
-// runBounded is runCalls where the calls are answered in order, by part.
+// runBounded runs the planned calls, which then have to be answered in order.
 func (b *batch) runBounded() {
 	b.Pipeline().RunBounded(b.Context)
 }
 
-// several carries out a command on several keys together.
-func (b *batch) several(c *command.Command, args [][]byte) any {
-	b.Pipeline()
-	words, run := command.Request{DB: b.ss.DB, Args: args}, b.Keys.Several
-	if c.RunsExternally(args) && !b.Keys.IsTrial() {
-		run = b.Keys.SeveralIfSmall
+// multiKey runs a multi-key command.
+func (b *batch) multiKey(c *command.Command, args [][]byte) any {
+	p, req := b.Pipeline(), command.Request{DB: b.ss.DB, Args: args}
+	run := p.MultiKey
+	if c.RunsExternally(args) && p.Txn() == nil {
+		run = p.MultiKeyIfSmall
 	}
-	r, err := run(b.Context, c, words)
+	r, err := run(b.Context, c, req)
 	if err == command.ErrLargeCopy {
-		if result, ok := b.runExternally(c, words); ok {
+		if result, ok := b.runExternally(c, req); ok {
 			return result
 		}
-		r, err = b.Keys.Several(b.Context, c, words)
+		r, err = p.MultiKey(b.Context, c, req)
 	}
 	if err != nil {
 		return err
@@ -252,8 +263,7 @@ func (b *batch) several(c *command.Command, args [][]byte) any {
 	if large := r.Chunked(b.Proto); large != nil {
 		return large
 	}
-	b.buf = r.Append(b.buf, b.Proto)
-	return dispatch.NoReply{}
+	return &r
 }
 
 // answered ends a command's reply, which begins at the offset start, and reports whether it is
@@ -281,10 +291,12 @@ func (b *batch) answer(st *step) {
 	switch {
 	case st.err != nil:
 		b.fail(st.err)
-	case st.said != nil:
-		b.buf = append(b.buf, st.said...)
-	case st.later != nil:
-		st.later(b)
+	case st.kind == stepValue:
+		b.value(st.value)
+	case st.kind == stepStarted:
+		b.value(st.value.(func() any)())
+	case st.kind == stepDeferred:
+		b.value(b.call(st.row, st.args))
 	case st.row.OnKeys.Merge == command.MergeNone:
 		b.part(command.Outcome(b.Keys.Calls[st.calls : st.calls+st.n]))
 	default:

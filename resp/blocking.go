@@ -136,8 +136,7 @@ func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
 	}
 	var reply command.Reply
 	for i := range wait.Keys() {
-		b.Pipeline()
-		reply, err = b.Keys.Several(b.Context, c, wait.Attempt(i, waitq.Ticket{}).Request)
+		reply, err = b.Pipeline().MultiKey(b.Context, c, wait.Attempt(i, waitq.Ticket{}).Request)
 		if err == nil {
 			reply, err = reply.Decoded()
 		}
@@ -148,7 +147,7 @@ func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
 			break
 		}
 	}
-	return b.encoded(reply)
+	return &reply
 }
 
 func (b *batch) encoded(r command.Reply) proto.Encoded { return proto.Encoded(r.Append(nil, b.Proto)) }

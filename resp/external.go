@@ -31,7 +31,7 @@ func (b *batch) runExternally(c *command.Command, words command.Request) (result
 }
 
 func (x *external) Ask(reads []command.Request) ([]command.Reply, error) {
-	return x.b.Keys.Look(x.b.Context, reads)
+	return x.b.Keys.AskAnyType(x.b.Context, reads...)
 }
 
 func (x *external) Open(reads []command.Request) ([]command.Chunked, error) {

@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -249,22 +250,21 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *forward.Exec) {
 
 func (n *fakeNode) MayBeBulk(wire.Key) bool { return false }
 
-func (n *fakeNode) Begin(int, coordinator.Terms) coordinator.Trial {
-	return fakeTrial{n: n}
+func (n *fakeNode) Begin(txn.Options) txn.TwoPhase {
+	return fakeTwoPhase{n: n}
 }
 
-type fakeTrial struct {
-	coordinator.Trial
+type fakeTwoPhase struct {
 	n *fakeNode
 }
 
-func (t fakeTrial) Try(ctx context.Context, x *forward.Exec) error {
+func (t fakeTwoPhase) Prepare(ctx context.Context, x *txn.Batch) error {
 	for i := range x.Commands {
 		node, err := t.n.Route(x.Commands[i].Slot, command.RMW)
 		if err != nil {
 			return err
 		}
-		one := *x
+		one := x.Exec
 		one.Commands = x.Commands[i : i+1]
 		t.n.Forward(ctx, cmp.Or(node, t.n.name), &one)
 		if string(x.Commands[i].Args[0]) == command.Unchanged && x.Commands[i].Reply[0] == '-' {
@@ -274,10 +274,12 @@ func (t fakeTrial) Try(ctx context.Context, x *forward.Exec) error {
 	return nil
 }
 
-func (fakeTrial) Decide(context.Context, bool) error   { return nil }
-func (fakeTrial) Verify(context.Context) (bool, error) { return false, nil }
-func (fakeTrial) Written(uint16) []wire.Key            { return nil }
-func (fakeTrial) Drop()                                {}
+func (fakeTwoPhase) Commit(context.Context, bool) error   { return nil }
+func (fakeTwoPhase) Verify(context.Context) (bool, error) { return false, nil }
+func (fakeTwoPhase) Written(uint16) []wire.Key            { return nil }
+func (fakeTwoPhase) Slots() []uint16                      { return nil }
+func (fakeTwoPhase) StopSpeculating() error               { return nil }
+func (fakeTwoPhase) Abort()                               {}
 
 func (n *fakeNode) Local(key wire.Key) (*version.Cell, error) {
 	n.mu.Lock()

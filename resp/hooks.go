@@ -62,7 +62,7 @@ func (b *batch) mayWrite(r *dispatch.Command, args [][]byte) bool {
 
 // feedMonitors is the hook after a command has been planned or carried out: it shows the
 // command to the monitors. They do not see administrative commands.
-func (b *batch) feedMonitors(r *dispatch.Command, args [][]byte) {
+func (b *batch) feedMonitors(r *dispatch.Command, db uint8, args [][]byte) {
 	if !b.s.Monitors.Active() || r.HasFlag("admin") {
 		return
 	}
@@ -70,7 +70,7 @@ func (b *batch) feedMonitors(r *dispatch.Command, args [][]byte) {
 		b.flush()
 		b.sendReplies()
 	}
-	b.s.Monitors.Feed(b.s.Now(), b.ss.DB, b.ss.Addr, args)
+	b.s.Monitors.Feed(b.s.Now(), db, b.ss.Addr, args)
 }
 
 // advanceCaching decides whether CLIENT CACHING applies to this command. It applies to the next

@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 
@@ -9,7 +10,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // merging makes one reply of the replies to a command's keys. If some are errors, the
@@ -59,22 +59,15 @@ func (m *merging) addFirst(calls []command.Call) error {
 	}
 	switch m.row.OnKeys.Merge {
 	case command.MergeSum:
-		if c.Reply.IsEncoded() {
-			m.sum += integerReply(c.Reply.Bytes())
-		} else {
-			m.sum += c.Reply.Int()
-		}
+		m.sum += integerOf(&c.Reply)
 	case command.MergeList:
 		if size := b.offset() - m.start; !m.measured && size+c.Reply.Size() > min(maxReadSize, b.s.MaxReply) {
 			if err := m.measure(calls, size); err != nil {
 				return err
 			}
 		}
-		if c.Reply.IsEncoded() { // an array of one, from another node
-			b.buf = append(b.buf, listOfOne(c.Reply.Bytes())...)
-		} else {
-			b.buf = c.Reply.Append(b.buf, b.Proto)
-		}
+		element := elementOf(&c.Reply)
+		b.buf = element.Append(b.buf, b.Proto)
 		if m.measured {
 			return m.send()
 		}
@@ -105,7 +98,7 @@ func (m *merging) measure(calls []command.Call, size int) error {
 		left -= n
 	}
 	if left < 0 {
-		return command.Fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes: ask for fewer keys at a time", b.s.MaxReply))
+		return b.errReplyTooLarge()
 	}
 	m.measured = true
 	return nil
@@ -213,36 +206,71 @@ func writesSlots(r *dispatch.Command, args [][]byte) bool {
 	return !r.OnKeys.InOneSlot(args) && len(args)/r.KeyStep <= maxWholeKeys
 }
 
-// asWhole carries out such a command.
-func (b *batch) asWhole(r *dispatch.Command, args [][]byte) any {
-	n, err := b.Keys.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: args}, b.Now)
+// writeAcrossSlots runs such a command as a transaction.
+func (b *batch) writeAcrossSlots(r *dispatch.Command, args [][]byte) any {
+	p := b.Pipeline()
+	defer p.Reset()
+	_, err := p.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: args}, b.Now)
+	if err == nil {
+		err = p.RunAtomic(b.Context)
+	}
 	if err != nil {
 		return err
 	}
-	b.Keys.Together = true
-	b.runCalls()
-	b.Keys.Together = false
-	m := b.beginMerge(r, n)
-	m.add(b.Keys.Calls)
-	b.Reset()
-	m.end()
-	return dispatch.NoReply{}
+	reply, err := b.replyOf(r.OnKeys, p.Calls)
+	if err != nil {
+		return err
+	}
+	return &reply
 }
 
-// integerReply returns n of the reply ":n\r\n".
-func integerReply(b []byte) int64 {
-	if len(b) < len(":0\r\n") {
-		return 0
+// replyOf returns a command's reply as a value, from its calls in a transaction.
+func (b *batch) replyOf(cmd *command.Command, calls []command.Call) (command.Reply, error) {
+	if cmd.Merge == command.MergeNone {
+		c := command.Outcome(calls)
+		return c.Reply, c.Err
 	}
-	n, _ := version.ParseInteger(b[1 : len(b)-2])
-	return n
+	var list []command.Reply
+	sum, size := int64(0), 0
+	for i := range calls {
+		c := &calls[i]
+		if err := c.Failed(); err != nil {
+			return command.Reply{}, err
+		}
+		switch cmd.Merge {
+		case command.MergeSum:
+			sum += integerOf(&c.Reply)
+		case command.MergeList:
+			list, size = append(list, elementOf(&c.Reply)), size+c.Reply.Size()
+		}
+	}
+	switch {
+	case cmd.Merge == command.MergeSum:
+		return command.Int(sum), nil
+	case cmd.Merge == command.MergeOK:
+		return command.OK(), nil
+	case size > b.s.MaxReply:
+		return command.Reply{}, b.errReplyTooLarge()
+	}
+	return command.Array(list...), nil
 }
 
-// listOfOne returns the only element of the array "*1\r\n…".
-func listOfOne(b []byte) []byte {
-	const header = "*1\r\n"
-	if len(b) < len(header) || string(b[:len(header)]) != header {
-		return b
-	}
-	return b[len(header):]
+func (b *batch) errReplyTooLarge() error {
+	return command.Fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes: ask for fewer keys at a time", b.s.MaxReply))
 }
+
+// integerOf returns an integer reply, which another node may have encoded.
+func integerOf(r *command.Reply) int64 {
+	decoded, _ := r.Decoded() // a malformed reply counts as 0
+	return decoded.Int()
+}
+
+// elementOf returns the reply for one key of a list. Another node encodes it as an array of one.
+func elementOf(r *command.Reply) command.Reply {
+	if !r.IsEncoded() {
+		return *r
+	}
+	return command.Encoded(bytes.TrimPrefix(r.Bytes(), arrayOfOne))
+}
+
+var arrayOfOne = proto.AppendArray(nil, 1)

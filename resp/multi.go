@@ -3,21 +3,18 @@ package resp
 import (
 	"bytes"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/topology"
-	"github.com/dynaring/dynaring/ring"
 )
 
-// This file is transactions. The commands that a client sends after MULTI are kept until
-// EXEC, and then carried out together. If they are on keys of several slots, whole.go does that.
-// What is here carries them out slot by slot (coordinator/together.go): on one slot, or where some nodes
-// are too old for the other way.
+// This file is the state of MULTI and WATCH on a connection: commands are queued until EXEC.
+// transaction.go runs them.
 
 const (
 	// maxTransaction is how many bytes of commands a client may queue, and leastTransaction where the node has little memory.
@@ -34,12 +31,6 @@ type transaction struct {
 	commands []dispatch.Invocation
 	size     int  // bytes
 	broken   bool // a command was refused, so EXEC will carry out none
-}
-
-// watched is a watched key, and its state when the client began to watch it.
-type watched struct {
-	db         uint8
-	key, state []byte
 }
 
 const (
@@ -75,11 +66,9 @@ func (b *batch) queue(r *dispatch.Command, args [][]byte, refused error) error {
 		return refused
 	}
 	b.ss.Queued.Add(1)
-	b.steps = append(b.steps, step{later: sayQueued})
+	b.steps = append(b.steps, step{kind: stepValue, value: proto.Simple("QUEUED")})
 	return nil
 }
-
-func sayQueued(b *batch) { b.buf = proto.AppendSimple(b.buf, "QUEUED") }
 
 // add adds a command to the transaction.
 func (t *transaction) add(r *dispatch.Command, args [][]byte, most int) error {
@@ -120,18 +109,17 @@ func watch(b *batch, args [][]byte) any {
 	if len(b.ss.watched)+len(args)-1 > maxWatched {
 		return command.Fault(fmt.Sprintf("ERR more than %d keys are watched: UNWATCH first", maxWatched))
 	}
-	keys := make([]watched, len(args)-1)
-	for i, k := range args[1:] { // copied, as they would keep the memory of their whole batch
-		keys[i] = watched{db: b.ss.DB, key: bytes.Clone(k)}
+	reads := make([][][]byte, len(args)-1)
+	for i, key := range args[1:] {
+		reads[i] = [][]byte{[]byte(command.Watch), key}
 	}
-	states, err := b.states(keys)
+	states, err := b.Ask(reads...)
 	if err != nil {
 		return err
 	}
-	for i := range keys {
-		keys[i].state = bytes.Clone(states[i].Bytes())
+	for i, key := range args[1:] { // copied, as they would pin the memory of their whole batch
+		b.ss.watched = append(b.ss.watched, txn.Watched{DB: b.ss.DB, Key: bytes.Clone(key), State: bytes.Clone(states[i].Bytes())})
 	}
-	b.ss.watched = append(b.ss.watched, keys...)
 	return proto.OK
 }
 
@@ -149,7 +137,7 @@ func execMulti(b *batch, _ [][]byte) any {
 	switch {
 	case t.broken:
 		return errExecAbort
-	case b.ss.View == topology.ClusterView && len(t.slots(false)) > 1:
+	case b.ss.View == topology.ClusterView && len(slotsOf(t.commands)) > 1:
 		return command.ErrCrossSlot
 	}
 	if b.ss.Tracking {
@@ -164,179 +152,5 @@ func execMulti(b *batch, _ [][]byte) any {
 		b.out, b.ss.ReplyMode = nil, session.ReplyOn
 	}
 	defer func() { b.out, b.ss.ReplyMode = out, mute }()
-	slots := t.slots(false)
-	for _, k := range keys {
-		slots[ring.Slot(k.key)] = true
-	}
-	if (len(slots) > 1 || t.hasScripts() || t.readsTwice()) && !t.readsAll() {
-		if reply, ok := b.transactWhole(t, keys, slots); ok {
-			return reply
-		}
-	}
-	inTurn, same, err := b.checkWatched(t, keys)
-	switch {
-	case err != nil:
-		return err
-	case !same:
-		return proto.NullArray{}
-	}
-	b.transact(t, inTurn)
-	return dispatch.NoReply{}
-}
-
-// checkWatched returns the watched keys that are to be checked in the turn of their slot, where
-// nobody can change them any more. Where that does not cover all that the transaction does, it
-// first reports whether all of them are the same until now.
-func (b *batch) checkWatched(t *transaction, keys []watched) (inTurn []watched, same bool, err error) {
-	if len(keys) == 0 {
-		return nil, true, nil
-	}
-	turns := t.slots(true)
-	for _, k := range keys {
-		if turns[ring.Slot(k.key)] {
-			inTurn = append(inTurn, k)
-		}
-	}
-	if len(inTurn) == len(keys) && len(t.slots(false)) == 1 {
-		return inTurn, true, nil
-	}
-	same, err = b.unchanged(keys)
-	return inTurn, same, err
-}
-
-// slots returns the slots of all keys in the transaction's commands, or only of those that
-// run together first.
-func (t *transaction) slots(first bool) map[uint16]bool {
-	all := map[uint16]bool{}
-	for i := range t.commands {
-		c := &t.commands[i]
-		if first && needsOwnTurn(c.Command, c.Args) {
-			break
-		}
-		for at := range c.Command.Keys(c.Args) {
-			all[ring.Slot(c.Args[at])] = true
-		}
-	}
-	return all
-}
-
-// hasScripts reports whether some commands run scripts, which may use any keys.
-func (t *transaction) hasScripts() bool {
-	return slices.ContainsFunc(t.commands, func(c dispatch.Invocation) bool { return c.Command.IsScript })
-}
-
-// readsTwice reports whether some commands change a key twice, which one turn of its slot does not allow.
-func (t *transaction) readsTwice() bool {
-	return slices.ContainsFunc(t.commands, func(c dispatch.Invocation) bool { return command.ReadsTwice(c.Args) })
-}
-
-// readsAll reports whether some commands are on all keys.
-func (t *transaction) readsAll() bool {
-	return slices.ContainsFunc(t.commands, func(c dispatch.Invocation) bool {
-		return c.Command.OnKeys == nil && !c.Command.IsScript && needsOwnTurn(c.Command, c.Args)
-	})
-}
-
-// needsOwnTurn reports whether a command of a transaction runs by itself, after those before it. It
-// has to if it needs to see what they did to keys, but is not on the keys of one slot.
-func needsOwnTurn(r *dispatch.Command, args [][]byte) bool {
-	if r.OnKeys != nil {
-		return r.OnKeys.IsMultiKey() && (!r.OnKeys.InOneSlot(args) || command.ReadsTwice(args))
-	}
-	return len(r.KeyRanges) > 0 || r.InCategory("@keyspace") || r.HasFlag("write")
-}
-
-// unchanged reports whether watched keys have not changed since the client began to watch
-// them. It sees every write that was acknowledged before the call.
-func (b *batch) unchanged(keys []watched) (bool, error) {
-	now, err := b.states(keys)
-	if err != nil {
-		return false, err
-	}
-	for i := range keys {
-		if !bytes.Equal(now[i].Bytes(), keys[i].state) {
-			return false, nil
-		}
-	}
-	return true, nil
-}
-
-// states returns the present states of keys.
-func (b *batch) states(keys []watched) ([]command.Reply, error) {
-	commands := make([]command.Request, len(keys))
-	for i, k := range keys {
-		commands[i] = command.Request{DB: k.db, Args: [][]byte{[]byte(command.Watch), k.key}}
-	}
-	return b.AskIn(commands...)
-}
-
-// transact carries out a transaction, and appends its reply.
-func (b *batch) transact(t *transaction, keys []watched) {
-	start, db := len(b.buf), b.ss.DB
-	for i := range keys { // these calls come first in the turn of the slot
-		words := command.Request{DB: keys[i].db, Args: [][]byte{[]byte(command.Unchanged), keys[i].key, keys[i].state}}
-		if _, err := b.Keys.Add(b.s.env.Commands.Named(command.Unchanged), words, b.Now); err != nil {
-			b.fail(err)
-			return
-		}
-	}
-	b.buf = proto.AppendArray(b.buf, len(t.commands))
-	watching := len(keys) > 0
-	for i := range t.commands {
-		c := &t.commands[i]
-		var selected any
-		if c.Command.Name == "select" { // at once: the commands after it are planned for that database
-			selected = selectDB(b, c.Args)
-		}
-		if b.hooked && !b.ss.Monitor {
-			b.feedMonitors(c.Command, c.Args)
-		}
-		switch {
-		case needsOwnTurn(c.Command, c.Args):
-			if !b.together(watching, start) {
-				b.ss.SelectDB(db)
-				return
-			}
-			watching = false
-			b.value(b.call(c.Command, c.Args))
-		case c.Command.OnKeys != nil:
-			b.plan(c.Command, c.Args)
-		case selected != nil:
-			b.steps = append(b.steps, step{row: c.Command, args: c.Args, later: func(b *batch) { b.value(selected) }})
-		default:
-			b.steps = append(b.steps, step{row: c.Command, args: c.Args, later: func(b *batch) { b.value(b.call(c.Command, c.Args)) }})
-		}
-	}
-	if !b.together(watching, start) {
-		b.ss.SelectDB(db)
-	}
-}
-
-// together runs the planned calls as a transaction and answers their commands. watching says
-// that the first call checks a watched key. Where that fails, nothing is carried out, the reply
-// that began at start is replaced, and together returns false.
-func (b *batch) together(watching bool, start int) bool {
-	if len(b.Keys.Calls) == 0 && len(b.steps) == 0 {
-		return true
-	}
-	defer b.Reset()
-	// One SET is whole by itself. So it need not go to its key's leader, and does not fail with that.
-	b.Keys.Together = len(b.Keys.Calls) != 1 || b.Keys.Calls[0].Class != command.Blind
-	b.runCalls()
-	b.Keys.Together = false
-	err := b.Keys.Undone
-	if err == nil && watching {
-		err = b.Keys.Calls[0].Failed()
-	}
-	if err != nil {
-		b.buf = b.buf[:start]
-		if err == command.ErrChanged {
-			b.buf = proto.AppendNullArray(b.buf, b.Proto)
-		} else {
-			b.fail(err)
-		}
-		return false
-	}
-	b.answerAll()
-	return true
+	return b.runMulti(t.commands, keys)
 }

@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -31,10 +30,22 @@ func (b *batch) value(v any) {
 	}
 }
 
+// encode returns a reply in RESP, for a script. It leaves the client's replies as they are.
+func (b *batch) encode(v any) []byte {
+	if r, ok := v.(*command.Reply); ok && r.IsEncoded() {
+		return r.Bytes()
+	}
+	replies := b.buf
+	defer func() { b.buf = replies }()
+	b.buf = nil
+	b.value(v)
+	return b.buf
+}
+
 // fail answers with an error, and logs it if clients may not see its text.
 func (b *batch) fail(err error) {
 	text, known := dispatch.ErrorText(err, b.s.Cluster.ActorName)
-	if !known && err != coordinator.ErrRetry && err != coordinator.ErrTooLarge { // these end a script's run, and no client sees them
+	if !known {
 		b.s.Log.Error("a command failed", "err", err)
 	}
 	b.buf = proto.AppendError(b.buf, text)

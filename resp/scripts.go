@@ -32,7 +32,7 @@ func (b *batch) runJobs() {
 	jobs := b.jobs
 	b.jobs = nil
 	for _, j := range b.s.scripts.RunBatch(&b.Caller, jobs, b.runAlone) {
-		b.steps = append(b.steps, step{row: j.Command, args: j.Args, later: func(b *batch) { b.value(j.Finish(&b.Caller)) }})
+		b.steps = append(b.steps, step{row: j.Command, args: j.Args, kind: stepStarted, value: func() any { return j.Finish(&b.Caller) }})
 	}
 	b.flush()
 }
@@ -40,32 +40,4 @@ func (b *batch) runJobs() {
 // runAlone runs and answers a script in a transaction of its own.
 func (b *batch) runAlone(j *script.Job) {
 	b.runNow(j.Command, j.Args, func(c *dispatch.Caller, _ [][]byte) any { return b.s.scripts.Run(c, j) })
-}
-
-// Execute is of [dispatch.Batch].
-func (b *batch) Execute(commands []dispatch.Invocation, replies [][]byte) error {
-	steps, err := b.tryAll(&transaction{commands: commands}, nil)
-	if err != nil {
-		return err
-	}
-	for i := range steps {
-		replies[i] = b.replyTo(&steps[i])
-	}
-	return b.Keys.Undone // commands on all keys have run only now
-}
-
-// AfterCommit is of [dispatch.Batch].
-func (b *batch) AfterCommit(commands [][][]byte) {
-	if b.after = append(b.after, commands...); !b.Keys.IsTrial() {
-		b.runAfter()
-	}
-}
-
-// runAfter runs the commands that scripts have deferred until the commit.
-func (b *batch) runAfter() {
-	after := b.after
-	b.after = nil
-	for _, args := range after {
-		b.call(b.s.Table.Find(args), args)
-	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/stats"
@@ -32,7 +33,7 @@ type connState struct {
 	window     int  // how many commands may run together; 0: initialBatchLimit
 
 	multi    *transaction // since MULTI; nil: none
-	watched  []watched
+	watched  []txn.Watched
 	blocked  *blockedClient // nil: the client is not blocked
 	timedOut time.Time      // when its last wait timed out, if that timeout was coalesced
 }

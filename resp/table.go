@@ -19,7 +19,7 @@ func keyCommands(t *command.Table) (rows []dispatch.Command) {
 		if c.Blocks() && c.Kind != version.Stream {
 			r.Run = onBatch(func(b *batch, args [][]byte) any { return b.tryAtOnce(c, args) })
 		} else if c.IsMultiKey() {
-			r.Run = onBatch(func(b *batch, args [][]byte) any { return b.several(c, args) })
+			r.Run = onBatch(func(b *batch, args [][]byte) any { return b.multiKey(c, args) })
 		}
 		rows = append(rows, r)
 	}

@@ -19,8 +19,6 @@ import (
 // Exec is commands that are passed on whole to one owner, and their replies. The node that
 // gets them runs them itself and passes none on.
 type Exec struct {
-	Grows bool   // in a transaction: some commands need more space than they free
-	Uses  []Use  // in a transaction: of all calls
 	Proto int    // the session's RESP protocol: 2 or 3
 	R, W  int    // the session's; 0: the default of the node that runs them
 	By    uint64 // as in [replica.Update]
@@ -57,6 +55,16 @@ type Command struct {
 	// (nothing was started), *UncertainError (the owner that ran it was lost), or an error
 	// that trying another node does not help.
 	Err error
+}
+
+var errEmptyReply = errors.New("another node's reply is empty")
+
+// Answer gives the command's outcome to the call that the command was made of.
+func (cmd *Command) Answer(c *command.Call) {
+	c.Reply, c.Chunked, c.Err = command.Encoded(cmd.Reply), cmd.Chunked, cmd.Err
+	if c.Err == nil && len(cmd.Reply) == 0 && c.Chunked == nil {
+		c.Err = errEmptyReply
+	}
 }
 
 // Executor runs passed-on commands on this node, as the node's own command table says, and
@@ -298,14 +306,6 @@ func readCount(r *codec.Reader, limit, size int) int {
 	n := r.Count(size)
 	r.Check(n <= limit)
 	return n
-}
-
-// Use is a call's key, and whether the call writes it without a look at what was there.
-type Use struct {
-	Key   wire.Key
-	Blind bool
-	// Copies: the call reads all of the key, to make another key of it.
-	Copies bool
 }
 
 // DecodeReplies gives each command of x its reply from a frame, or an error if the frame has

@@ -23,6 +23,9 @@ var (
 	ErrBusy = errors.New("the nodes that store the key have too much to do: nothing was stored, try again")
 )
 
+// MaxReroutes is how often a command that was not started is sent to another node.
+const MaxReroutes = 2
+
 // NotStarted reports whether an operation's error says that this node has stored nothing of
 // it and cannot store it now, so that another node may run it. Where this node's row is
 // damaged another owner has to run it: a write here would treat the cell as absent.

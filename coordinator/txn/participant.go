@@ -13,8 +13,8 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// Options configure a Participant.
-type Options struct {
+// ParticipantOptions configure a Participant.
+type ParticipantOptions struct {
 	// Serving reports whether this node has connected to its peers and may grant locks. nil: it
 	// always may.
 	Serving func() bool
@@ -25,7 +25,7 @@ type Options struct {
 // prepares and commits the writes on them, and stores commit records. It is safe for concurrent
 // use.
 type Participant struct {
-	opts      Options
+	opts      ParticipantOptions
 	log       *slog.Logger
 	router    *route.Router
 	quorums   *quorum.Quorums
@@ -44,7 +44,7 @@ type Participant struct {
 }
 
 // NewParticipant returns the Participant of the node that has the replica r.
-func NewParticipant(opts Options, router *route.Router, quorums *quorum.Quorums, forwarder *forward.Forwarder, r *replica.Replica) *Participant {
+func NewParticipant(opts ParticipantOptions, router *route.Router, quorums *quorum.Quorums, forwarder *forward.Forwarder, r *replica.Replica) *Participant {
 	p := &Participant{opts: opts, log: opts.Logger, router: router, quorums: quorums, forwarder: forwarder, peers: router.Peers(), replica: r}
 	p.recoverNow, p.recoveryStopped = make(chan chan struct{}), make(chan struct{})
 	p.commits.Init()

@@ -5,6 +5,7 @@ import (
 	"context"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -44,20 +45,25 @@ func flushKeys(c *dispatch.Caller, args [][]byte, dbs wire.DBs) any {
 
 // deleteAll deletes all keys in ranges of slots; nil: in all slots.
 func deleteAll(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
-	if _, err := c.AskIn(onEach("del", uncommittedKeys(c, dbs))...); err != nil {
+	written, err := uncommittedKeys(c, dbs)
+	if err == nil {
+		_, err = c.AskIn(onEach("del", written)...)
+	}
+	if err != nil {
 		return err
 	}
 	ctx, stop := context.WithCancel(c.Context)
 	defer stop()
-	var undone error
-	err := c.Server.Backend.Sweep(ctx, dbs, in, func(cells []wire.KeyedCell) error {
+	var aborted error
+	err = c.Server.Backend.Sweep(ctx, dbs, in, func(cells []wire.KeyedCell) error {
 		err := deleteCells(c, cells)
-		if undone = c.Keys.Undone; undone != nil { // the script has to begin again, and holds others up until then
+		if txn.IsAbort(err) { // the sweep would retry the page, while the script still holds its locks
+			aborted = err
 			stop()
 		}
 		return err
 	})
-	return cmp.Or(undone, err)
+	return cmp.Or(aborted, err)
 }
 
 // invalidateAll invalidates all keys in the caches of clients, on all nodes.

@@ -33,11 +33,16 @@ func mergeUncommitted(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Po
 	if !page.Done {
 		last = page.Next.Slot
 	}
-	written := slices.DeleteFunc(c.Keys.Written(wire.OnlyDB(c.Session.DB), at.Slot, last), func(k wire.Key) bool {
+	t := c.Keys.Txn()
+	if t == nil {
+		return nil
+	}
+	written, err := t.Written(wire.OnlyDB(c.Session.DB), at.Slot, last)
+	written = slices.DeleteFunc(written, func(k wire.Key) bool {
 		return !isAfter(k, at) || !page.Done && isAfter(k, page.Next)
 	})
 	if len(written) == 0 {
-		return nil
+		return err
 	}
 	types, err := c.AskIn(onEach("type", written)...)
 	if err != nil {
@@ -70,23 +75,31 @@ func isAfter(k wire.Key, at keyspace.Position) bool {
 
 // uncommittedKeys returns the keys that the transaction has written, among those that the
 // client sees.
-func uncommittedKeys(c *dispatch.Caller, dbs wire.DBs) (keys []wire.Key) {
-	mine := c.LedSlots()
-	if mine == nil {
-		return c.Keys.Written(dbs, 0, ring.Slots-1)
+func uncommittedKeys(c *dispatch.Caller, dbs wire.DBs) (keys []wire.Key, err error) {
+	t, ranges := c.Keys.Txn(), c.LedSlots()
+	if t == nil {
+		return nil, nil
 	}
-	for _, r := range mine {
-		keys = append(keys, c.Keys.Written(dbs, r.Lo, r.Hi)...)
+	if ranges == nil {
+		return t.Written(dbs, 0, ring.Slots-1)
 	}
-	return keys
+	for _, r := range ranges {
+		some, err := t.Written(dbs, r.Lo, r.Hi)
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, some...)
+	}
+	return keys, nil
 }
 
 // uncommittedKeyDelta returns by how many keys the transaction has grown the client's database.
 func uncommittedKeyDelta(c *dispatch.Caller) (n int64, err error) {
-	exist := onEach("exists", uncommittedKeys(c, wire.OnlyDB(c.Session.DB)))
-	if len(exist) == 0 {
-		return 0, nil
+	written, err := uncommittedKeys(c, wire.OnlyDB(c.Session.DB))
+	if len(written) == 0 {
+		return 0, err
 	}
+	exist := onEach("exists", written)
 	now, err := c.AskIn(exist...)
 	if err != nil {
 		return 0, err

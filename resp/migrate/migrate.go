@@ -8,9 +8,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -76,7 +76,7 @@ func migrateKeys(args [][]byte) (first, last int) {
 }
 
 func parseMigrate(c *dispatch.Caller, args [][]byte) (*migration, error) {
-	m := &migration{c: c, keys: args[3:4], has: map[string]bool{}, inScript: c.Keys.IsTrial()}
+	m := &migration{c: c, keys: args[3:4], has: map[string]bool{}, inScript: c.Keys.Txn() != nil}
 	for i := 6; i < len(args); i++ {
 		left := len(args) - 1 - i
 		switch {
@@ -140,8 +140,10 @@ func migrate(c *dispatch.Caller, dial Dialer, args [][]byte) any {
 	case m.inScript && !m.replaces:
 		return errMigrateScripts
 	}
-	if err := c.Keys.StopPredicting(); err != nil {
-		return err
+	if m.inScript {
+		if err := c.Keys.Txn().StopSpeculating(); err != nil {
+			return err
+		}
 	}
 	usage := make([][][]byte, len(m.keys))
 	for i, k := range m.keys {
@@ -226,11 +228,11 @@ func (m *migration) move(keys [][]byte, held bool) (err error) {
 	slices.Sort(slots)
 	slots = slices.Compact(slots)
 	var values []command.Reply
-	whole := func(do func() error) error {
-		return m.c.Pipeline().Whole(m.c.Context, coordinator.Terms{Slots: slots}, do)
+	transact := func(body func(*txn.Txn) error) error {
+		return m.c.Pipeline().Transact(m.c.Context, txn.Options{Slots: slots}, body)
 	}
 	if held {
-		err = whole(func() error {
+		err = transact(func(*txn.Txn) error {
 			if values, err = m.c.Ask(ask...); err == nil && !m.copies {
 				_, err = m.c.Ask(m.send(keys, values)...)
 			}
@@ -238,7 +240,7 @@ func (m *migration) move(keys [][]byte, held bool) (err error) {
 		})
 	} else if values, err = m.c.Ask(ask...); err == nil && !m.copies {
 		gone := m.send(keys, values)
-		err = whole(func() error {
+		err = transact(func(*txn.Txn) error {
 			_, err := m.c.Ask(gone...)
 			return err
 		})
@@ -270,7 +272,7 @@ func (m *migration) send(keys [][]byte, values []command.Reply) (gone [][][]byte
 		m.to.queueCommand(words...)
 		sent, states = append(sent, k), append(states, state)
 	}
-	refused, err := m.to.send(m.c.Keys.IsTrial())
+	refused, err := m.to.send(m.c.Keys.Txn() != nil)
 	m.broken = err
 	for i, r := range refused {
 		switch {

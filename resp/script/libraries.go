@@ -6,8 +6,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/scriptstore"
@@ -111,7 +111,7 @@ func (s *Runner) load(text string) (*lua.Library, error) {
 // changeFunctions changes the libraries, while nobody else does. with returns what is different then, or why nothing is. It may be
 // called several times.
 func (s *Runner) changeFunctions(c *dispatch.Caller, with func(*libraries) ([]scriptstore.Item, error)) error {
-	return c.Pipeline().Whole(c.Context, coordinator.Terms{}, func() error {
+	return c.Pipeline().Transact(c.Context, txn.Options{}, func(*txn.Txn) error {
 		if _, err := c.Ask([][]byte{[]byte("exists"), []byte(librariesLockKey)}); err != nil {
 			return err
 		}

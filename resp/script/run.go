@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/output"
@@ -138,7 +138,7 @@ func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
 	ctx, now, stop := s.register(c.Context, &j.program, j.Args)
 	defer stop()
 	db := c.Session.DB
-	err := c.Pipeline().Whole(c.Context, coordinator.Terms{Slots: j.slots, Holds: Holding(c, j.function != nil)}, func() (err error) {
+	err := c.Pipeline().Transact(c.Context, txn.Options{Slots: j.slots, Busy: BusyPolicy(c, j.function != nil)}, func(*txn.Txn) (err error) {
 		c.Batch.Reset()
 		now.wrote.Store(false)
 		run := &scriptRun{Job: j, s: s, c: c, running: now}
@@ -151,27 +151,27 @@ func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
 		}
 		c.Session.SelectDB(db)
 		c.Proto = j.proto
-		return cmp.Or(run.failed, err)
+		return cmp.Or(run.failed, scriptFault(err))
 	})
 	c.Batch.Reset()
-	if err == coordinator.ErrTooLarge {
+	if err == txn.ErrTooLarge {
 		return errScriptSize
 	}
 	if err != nil {
-		return scriptFault(err)
+		return err
 	}
 	j.Err = nil
 	return j.Finish(c)
 }
 
-// Holding says what others are told who want to write to the keys of a script or function that takes long.
-func Holding(c *dispatch.Caller, function bool) (h coordinator.Holding) {
-	if h.After = c.Server.Settings().BusyThreshold; h.After > 0 { // 0 turns it off, as in Redis
-		if h.Tell = errBusyScript; function {
-			h.Tell = errBusyFunction
+// BusyPolicy returns when other writers stop waiting for the locks of a long script or function.
+func BusyPolicy(c *dispatch.Caller, function bool) (busy txn.BusyPolicy) {
+	if busy.After = c.Server.Settings().BusyThreshold; busy.After > 0 { // 0 turns it off, as in Redis
+		if busy.Reply = errBusyScript; function {
+			busy.Reply = errBusyFunction
 		}
 	}
-	return h
+	return busy
 }
 
 // Do is redis.call.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
@@ -81,16 +81,16 @@ func (s *Runner) share(c *dispatch.Caller, jobs []*Job) bool {
 		slots = append(slots, j.slots...)
 	}
 	shared := sharing{runner: s, c: c}
-	err := c.Pipeline().Whole(whole, coordinator.Terms{Slots: slots, Others: len(jobs) - 1}, func() error { return shared.run(jobs) })
+	err := c.Pipeline().Transact(whole, txn.Options{Slots: slots, Merged: len(jobs) - 1}, func(t *txn.Txn) error { return shared.run(t, jobs) })
 	c.Batch.Reset()
 	for _, j := range jobs {
 		j.Err = err
 	}
-	return err == nil || err == coordinator.ErrUnsure
+	return err == nil || err == txn.ErrUncertain
 }
 
 // run runs all scripts to their ends.
-func (s *sharing) run(jobs []*Job) (err error) {
+func (s *sharing) run(t *txn.Txn, jobs []*Job) (err error) {
 	if s.c.Context.Err() != nil {
 		return errNotPlain
 	}
@@ -121,13 +121,15 @@ func (s *sharing) run(jobs []*Job) (err error) {
 				continue
 			case !s.inOrder(i+1, call):
 				s.abreast++
-				return coordinator.ErrRetry
+				return txn.ErrRetry
 			default:
 				calls, callers = append(calls, call), append(callers, &s.runs[i])
 			}
 		}
 		if len(callers) == 0 {
-			s.c.Keys.BySlot = !slices.ContainsFunc(s.runs, func(r sharedRun) bool { return r.spans })
+			if !slices.ContainsFunc(s.runs, func(r sharedRun) bool { return r.spans }) {
+				t.DeclareSlotsIndependent()
+			}
 			return nil
 		}
 		if first { // it waits for the slots

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
-	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/ring"
@@ -131,7 +131,7 @@ func Default() Config {
 		CacheBytes:     128 << 20,
 		MinFreeDisk:    64 << 20,
 		HintLimit:      256 << 20,
-		WholeLimit:     coordinator.DefaultTxnBytes,
+		WholeLimit:     txn.DefaultMaxBytes,
 		BackgroundP99:  pace.DefaultThreshold,
 		BackgroundRate: pace.DefaultMaxRate,
 		ProtectedMode:  true,
@@ -275,8 +275,8 @@ func (c Config) validateLimits() error {
 	if c.HintLimit < 1 {
 		m.add("--hint-limit %d bytes: use at least 1 byte", c.HintLimit)
 	}
-	if c.WholeLimit < 1 || c.WholeLimit > coordinator.TxnBytesLimit {
-		m.add("--whole-limit %d bytes: use 1 byte to %d MiB", c.WholeLimit, coordinator.TxnBytesLimit>>20)
+	if c.WholeLimit < 1 || c.WholeLimit > txn.MaxBytesLimit {
+		m.add("--whole-limit %d bytes: use 1 byte to %d MiB", c.WholeLimit, txn.MaxBytesLimit>>20)
 	}
 	if c.BackgroundP99 != 0 && (c.BackgroundP99 < minThreshold || c.BackgroundP99 > maxTimeout) {
 		m.add("--background-p99 %v: use %v to %v, or off", c.BackgroundP99, minThreshold, maxTimeout)

@@ -1,4 +1,4 @@
-package coordinator
+package txn
 
 import (
 	"bytes"
@@ -29,11 +29,11 @@ import (
 // Leaders know nothing of this: to them a batch is like a MULTI.
 
 const (
-	// exactSteps is how many steps of a transaction are never predicted. Most scripts end before.
-	exactSteps = 64
+	// exactBatches is how many batches of a transaction are never predicted. Most scripts end before.
+	exactBatches = 64
 	// maxLogBytes bounds the log of a transaction. Beyond it each call goes to its leader by itself.
 	maxLogBytes = 128 << 20
-	// maxSeedBytes is how much a transaction may have written in those steps, as the scratch copy has to merge that.
+	// maxSeedBytes is how much a transaction may have written in those batches, as the scratch copy has to merge that.
 	maxSeedBytes = 4 << 20
 	// loggedBytes is what a command takes in the log besides its arguments and its reply.
 	loggedBytes = 512
@@ -45,19 +45,19 @@ const (
 const (
 	// errMispredicted: the run has seen a wrong prediction, and has to be replayed.
 	errMispredicted = command.Fault("ERR a transaction has to be replayed")
-	// errDiverged: the transaction has to begin again, with [Terms.Exact]. Nothing was done.
+	// errDiverged: the transaction has to begin again without speculation. Nothing was done.
 	errDiverged = command.Fault("ERR a transaction has to begin again without speculation")
 )
 
-// speculation is a Trial that predicts replies.
+// speculation is a TwoPhase that predicts replies.
 type speculation struct {
-	*transaction
+	*twoPhase
 	scratch *quorum.Lock // nil: nothing is predicted at present
 
-	log      []*forward.Exec // all steps so far, with their replies
+	log      []*Batch // all batches so far, with their replies
 	logBytes int
-	next     int    // the step that the present run makes next; less than len(log) during a replay
-	sent     int    // steps before this one have the leaders' replies
+	next     int    // the batch that the present run makes next; less than len(log) during a replay
+	sent     int    // batches before this one have the leaders' replies
 	unsent   volume // of the others
 
 	wrong    bool  // the present run has seen a wrong prediction
@@ -68,21 +68,21 @@ type speculation struct {
 
 type volume struct{ commands, bytes int }
 
-func (s *speculation) Try(ctx context.Context, x *forward.Exec) error {
+func (s *speculation) Prepare(ctx context.Context, x *Batch) error {
 	switch {
 	case s.ended != nil:
 	case s.next < len(s.log):
 		s.ended = s.replay(x)
 	case s.exact:
-		return s.transaction.Try(ctx, x)
+		return s.twoPhase.Prepare(ctx, x)
 	default:
 		s.ended = s.extend(ctx, x)
 	}
 	return s.ended
 }
 
-// replay answers a step from the log.
-func (s *speculation) replay(x *forward.Exec) error {
+// replay answers a batch from the log.
+func (s *speculation) replay(x *Batch) error {
 	was := s.log[s.next]
 	if !sameOptions(x, was) || !slices.EqualFunc(x.Commands, was.Commands, func(a, b forward.Command) bool {
 		return a.DB == b.DB && slices.EqualFunc(a.Args, b.Args, bytes.Equal)
@@ -94,28 +94,28 @@ func (s *speculation) replay(x *forward.Exec) error {
 	return nil
 }
 
-func sameOptions(x, y *forward.Exec) bool {
+func sameOptions(x, y *Batch) bool {
 	return x.Proto == y.Proto && x.R == y.R && x.W == y.W && x.By == y.By
 }
 
-// extend adds a step to the log, and gives it predicted replies or real ones.
-func (s *speculation) extend(ctx context.Context, x *forward.Exec) error {
-	if len(s.log) == exactSteps && s.size+s.copied < maxSeedBytes {
-		s.scratch = s.c.newScratch(s.made())
+// extend adds a batch to the log, and gives it predicted replies or real ones.
+func (s *speculation) extend(ctx context.Context, x *Batch) error {
+	if len(s.log) == exactBatches && s.size+s.copied < maxSeedBytes {
+		s.scratch = s.m.newScratch(s.allWrites())
 	}
-	if s.scratch != nil && slices.ContainsFunc(x.Uses, s.c.copiesBulk) {
+	if s.scratch != nil && slices.ContainsFunc(x.uses, s.m.copiesLocalBulk) {
 		s.dropScratch() // to copy twice would cost more than all round trips
 	}
-	predicted := s.scratch != nil && s.c.predict(s.scratch, x)
+	predicted := s.scratch != nil && s.m.predict(s.scratch, &x.Exec)
 	s.log, s.next = append(s.log, x), s.next+1
 	s.unsent.commands, s.unsent.bytes = s.unsent.commands+len(x.Commands), s.unsent.bytes+bytesOf(x)
-	if predicted && s.unsent.commands < min(len(s.log)/2, MaxCalls) && s.unsent.bytes < route.SoftFrameBytes {
+	if predicted && s.unsent.commands < min(len(s.log)/2, forward.SoftCommands) && s.unsent.bytes < route.SoftFrameBytes {
 		return nil
 	}
 	if err := s.send(ctx, len(s.log)-1); err != nil {
 		return err
 	}
-	over := s.logBytes > maxLogBytes || s.scratch == nil && len(s.log) > exactSteps
+	over := s.logBytes > maxLogBytes || s.scratch == nil && len(s.log) > exactBatches
 	switch {
 	case s.wrong && (over || len(s.log) >= s.replayAt):
 		return errMispredicted
@@ -125,29 +125,29 @@ func (s *speculation) extend(ctx context.Context, x *forward.Exec) error {
 	return nil
 }
 
-func bytesOf(x *forward.Exec) (n int) {
+func bytesOf(x *Batch) (n int) {
 	for i := range x.Commands {
 		n += forward.EncodedSize(&x.Commands[i]) + len(x.Commands[i].Reply)
 	}
 	return n
 }
 
-// send has the leaders try all steps that they have not got yet. The run has seen the predictions of those before seen.
+// send has the leaders prepare all batches that they have not got yet. The run has seen the predictions of those before seen.
 func (s *speculation) send(ctx context.Context, seen int) error {
 	for s.unsent = (volume{}); s.sent < len(s.log); {
-		steps := s.log[s.sent:]
-		if n := slices.IndexFunc(steps, func(x *forward.Exec) bool { return !sameOptions(x, steps[0]) }); n > 0 {
-			steps = steps[:n]
+		batches := s.log[s.sent:]
+		if n := slices.IndexFunc(batches, func(x *Batch) bool { return !sameOptions(x, batches[0]) }); n > 0 {
+			batches = batches[:n]
 		}
-		batch := batchOf(steps)
-		if err := s.transaction.Try(ctx, batch); err != nil {
+		batch := joinBatches(batches)
+		if err := s.twoPhase.Prepare(ctx, batch); err != nil {
 			return err
 		}
 		answered := batch.Commands
-		for _, x := range steps {
+		for _, x := range batches {
 			for i := range x.Commands {
 				cmd, got := &x.Commands[i], &answered[i]
-				if len(steps) > 1 && isLargeReply(got.Reply) { // by itself the command might have its reply
+				if len(batches) > 1 && isOverLimit(got.Reply) { // by itself the command might have its reply
 					return errDiverged
 				}
 				s.wrong = s.wrong || s.sent < seen && (got.Err != nil || !bytes.Equal(got.Reply, cmd.Reply))
@@ -160,24 +160,20 @@ func (s *speculation) send(ctx context.Context, seen int) error {
 	return nil
 }
 
-func isLargeReply(reply []byte) bool {
-	return len(reply) > 0 && reply[0] == '-' && bytes.HasPrefix(reply[1:], []byte(ErrLargeReply))
-}
-
-// batchOf returns one step with the commands of several, which have the same options.
-func batchOf(steps []*forward.Exec) *forward.Exec {
-	batch := *steps[0]
-	if len(steps) > 1 {
-		batch.Commands, batch.Uses = make([]forward.Command, 0, len(steps)), make([]forward.Use, 0, len(steps))
-		for _, x := range steps {
-			batch.Commands, batch.Uses = append(batch.Commands, x.Commands...), append(batch.Uses, x.Uses...)
-			batch.Grows = batch.Grows || x.Grows
+// joinBatches returns one batch with the commands of several, which have the same options.
+func joinBatches(batches []*Batch) *Batch {
+	batch := *batches[0]
+	if len(batches) > 1 {
+		batch.Commands, batch.uses = make([]forward.Command, 0, len(batches)), make([]keyUse, 0, len(batches))
+		for _, x := range batches {
+			batch.Commands, batch.uses = append(batch.Commands, x.Commands...), append(batch.uses, x.uses...)
+			batch.grows = batch.grows || x.grows
 		}
 	}
 	return &batch
 }
 
-func (s *speculation) Verify(ctx context.Context) (again bool, err error) {
+func (s *speculation) Verify(ctx context.Context) (replay bool, err error) {
 	switch {
 	case s.ended != nil && s.ended != errMispredicted:
 		return false, s.ended
@@ -191,24 +187,17 @@ func (s *speculation) Verify(ctx context.Context) (again bool, err error) {
 	return true, nil
 }
 
-func (s *speculation) Decide(ctx context.Context, bySlot bool) error {
+func (s *speculation) Commit(ctx context.Context, independent bool) error {
 	s.dropScratch()
-	return s.transaction.Decide(ctx, bySlot)
+	return s.twoPhase.Commit(ctx, independent)
 }
 
-func (s *speculation) Drop() {
+func (s *speculation) Abort() {
 	s.dropScratch()
-	s.transaction.Drop()
+	s.twoPhase.Abort()
 }
 
-// Written stops speculation: what the caller does next depends on more than the replies in the log.
-func (s *speculation) Written(slot uint16) []wire.Key {
-	_ = s.stop() // the next Try, or Verify, returns it
-	return s.transaction.Written(slot)
-}
-
-// stop ends speculation. It fails unless the present run has seen only real replies, and all of them.
-func (s *speculation) stop() error {
+func (s *speculation) StopSpeculating() error {
 	if s.ended == nil && (s.next < len(s.log) || s.sent < len(s.log) || s.wrong) || s.ended == errMispredicted {
 		s.ended = errDiverged
 	}
@@ -223,23 +212,23 @@ func (s *speculation) endSpeculation() {
 
 func (s *speculation) dropScratch() {
 	if s.scratch != nil {
-		_ = s.scratch.Close(false) // only a turn that is lost can fail to end
+		_ = s.scratch.Close(false) // only an in-doubt transaction can fail to close
 		s.scratch = nil
 	}
 }
 
 // newScratch returns a scratch copy of this node's replica, with what a transaction has written so far.
-func (c *Coordinator) newScratch(made []wire.KeyedCell) *quorum.Lock {
-	l := &quorum.Lock{Txn: c.replica.NewScratch(), Scratch: true}
+func (m *Manager) newScratch(writes []wire.KeyedCell) *quorum.Lock {
+	l := &quorum.Lock{Txn: m.replica.NewScratch(), Scratch: true}
 	done := make(chan error, 1)
 	b := &replica.UpdateBatch{Txn: l.Txn, Durable: func(err error) { done <- err }}
-	for _, kc := range made {
-		if c.Owns(kc.Key.Slot) {
+	for _, kc := range writes {
+		if m.router.Owns(kc.Key.Slot) {
 			b.Ops = append(b.Ops, replica.Update{Key: kc.Key, Operation: merge{kc.Cell}, Projection: version.Projection{Head: true}, Frees: true})
 		}
 	}
 	if len(b.Ops) > 0 {
-		c.replica.Update(b)
+		m.replica.Update(b)
 		<-done // if it has failed, predictions will be wrong
 	}
 	return l
@@ -248,19 +237,19 @@ func (c *Coordinator) newScratch(made []wire.KeyedCell) *quorum.Lock {
 // merge is the operation that merges a cell.
 type merge struct{ cell *version.Cell }
 
-func (m merge) Run(tx *replica.Tx) error {
-	return tx.Change(replica.Change{Kind: replica.Merge, Cell: m.cell})
+func (op merge) Run(tx *replica.Tx) error {
+	return tx.Change(replica.Change{Kind: replica.Merge, Cell: op.cell})
 }
 
 // predict runs those commands of x on a scratch copy whose slots this node owns, and reports whether all commands
 // have replies now.
-func (c *Coordinator) predict(scratch *quorum.Lock, x *forward.Exec) bool {
-	own, isForeign := x, func(cmd forward.Command) bool { return !c.Owns(cmd.Slot) }
+func (m *Manager) predict(scratch *quorum.Lock, x *forward.Exec) bool {
+	own, isForeign := x, func(cmd forward.Command) bool { return !m.router.Owns(cmd.Slot) }
 	if slices.ContainsFunc(x.Commands, isForeign) {
 		own = &forward.Exec{Proto: x.Proto, R: x.R, W: x.W, Commands: slices.DeleteFunc(slices.Clone(x.Commands), isForeign)}
 	}
 	if len(own.Commands) > 0 {
-		c.RunLocal(context.Background(), quorum.Request{Limits: forward.LocalLimits(time.Now(), c.Timeout()), Lock: scratch}, own)
+		m.forwarder.RunLocal(context.Background(), quorum.Request{Limits: forward.LocalLimits(time.Now(), m.router.Timeout()), Lock: scratch}, own)
 	}
 	if own != x {
 		return false
@@ -269,7 +258,7 @@ func (c *Coordinator) predict(scratch *quorum.Lock, x *forward.Exec) bool {
 	return scratch.Err() == nil && !slices.ContainsFunc(x.Commands, func(cmd forward.Command) bool { return cmd.Err != nil })
 }
 
-// copiesBulk reports whether a call copies a collection that is large at this node.
-func (c *Coordinator) copiesBulk(u forward.Use) bool {
-	return u.Copies && c.Owns(u.Key.Slot) && c.MayBeBulk(u.Key)
+// copiesLocalBulk reports whether a call copies a collection that is large at this node.
+func (m *Manager) copiesLocalBulk(u keyUse) bool {
+	return u.copies && m.router.Owns(u.key.Slot) && m.MayBeBulk(u.key)
 }

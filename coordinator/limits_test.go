@@ -1,0 +1,85 @@
+package coordinator
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/txn"
+)
+
+// slotCallLimit is how many calls fit into a one-phase commit.
+const slotCallLimit = forward.MaxCommands - forward.SoftCommands
+
+// failures counts the calls that have failed, by error.
+func failures(calls []command.Call) map[string]int {
+	all := map[string]int{}
+	for i := range calls {
+		if err := calls[i].Failed(); err != nil {
+			all[err.Error()]++
+		}
+	}
+	return all
+}
+
+// A transaction with more calls on a slot than a one-phase commit holds takes effect as a whole, or is
+// refused as a whole, through the slot's leader and through any other node.
+func TestLongTransactionIsAllOrNothing(t *testing.T) {
+	const n = slotCallLimit + 1
+	long := slices.Repeat([]string{"INCR {t}n"}, n)
+	for name, c := range map[string]struct {
+		maxBytes int
+		commands []string
+		refused  bool
+	}{
+		"two-phase commit":           {commands: long},
+		"one slot, over the limit":   {maxBytes: 1 << 10, commands: long, refused: true},
+		"two slots, in the fallback": {maxBytes: 1 << 10, commands: append([]string{"INCR other"}, long...)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble(t, 4, Options{MaxTxnBytes: c.maxBytes}, func(r *rig) {
+				run := r.transactions()
+				outsider, p := r.outsider("{t}")
+				for i, through := range []*node{outsider, r.nodes[p.Owners[0]]} {
+					failed, want := failures(run(through, c.commands...)), (i+1)*n
+					if c.refused {
+						want = 0
+						if failed["ERR the transaction has more than 64512 commands on keys of one hash slot: nothing was done to them"] != n {
+							t.Errorf("through %s: %v", through.name, failed)
+						}
+					} else if len(failed) > 0 {
+						t.Errorf("through %s: %v", through.name, failed)
+					}
+					if got := r.number(through, "{t}n"); got != want {
+						t.Errorf("through %s: the counter is %d, want %d", through.name, got, want)
+					}
+				}
+			})
+		})
+	}
+}
+
+// Every node answers a transaction's large reads alike, also where they exceed the limit.
+func TestLargeReadsAreAnsweredAlike(t *testing.T) {
+	for _, mixed := range []bool{false, true} {
+		bubble(t, 3, Options{}, func(r *rig) {
+			run := r.transactions()
+			r.mixed = mixed
+			if failed := failures(run(r.nodes["n1"], "SET k "+strings.Repeat("x", 1<<20))); len(failed) > 0 {
+				t.Fatal(failed)
+			}
+			want := map[string]int{}
+			if mixed { // the older nodes' frames are smaller
+				want[txn.ErrLargeReply.Error()] = 7
+			}
+			for _, n := range r.nodes {
+				if got := failures(run(n, slices.Repeat([]string{"GET k"}, 70)...)); !maps.Equal(got, want) {
+					t.Errorf("through %s (mixed: %t): %v, want %v", n.name, mixed, got, want)
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,87 @@
+package coordinator
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
+)
+
+// This file runs calls of the single-key path again that were refused before anything was stored.
+
+// retryRefused reroutes the calls of a wave that were not started, and waits for those that were
+// refused because a large key in their slot is being copied.
+func (p *Pipeline) retryRefused(ctx context.Context, wave int32, where placement) {
+	for polls := 0; ; polls++ {
+		for n := 0; n < route.MaxReroutes && p.reroute(wave, where); n++ {
+			p.runWave(ctx, wave)
+		}
+		if polls >= txn.MaxCopyPolls || !p.resetRefusedByCopy(wave) {
+			return
+		}
+		time.Sleep(route.PollInterval)
+		p.runWave(ctx, wave)
+	}
+}
+
+// reroute assigns other nodes to the calls of a wave that were certainly not started, and reports
+// whether there are any. All calls on one slot go to one node, so that those on a key keep their order.
+func (p *Pipeline) reroute(wave int32, where placement) (any bool) {
+	refused := func(i int) bool {
+		return p.spots[i].wave == wave && p.Calls[i].Err != nil && route.NotStarted(p.Calls[i].Err)
+	}
+	classes := map[uint16]command.Class{}
+	for i := range p.Calls {
+		if c := &p.Calls[i]; refused(i) {
+			classes[c.Key.Slot] = max(classes[c.Key.Slot], c.Class)
+		}
+	}
+	if len(classes) == 0 {
+		return false
+	}
+	for i := range p.Calls {
+		if !refused(i) {
+			continue
+		}
+		c, at := &p.Calls[i], &p.spots[i]
+		group, err := p.groupOf(c, classes[c.Key.Slot], where)
+		if behind, ok := errors.AsType[*route.BehindError](c.Err); ok {
+			group, err = p.wave.groupOfNode(behind.Node), nil
+		}
+		if err == nil {
+			c.Err, at.group, at.done, any = nil, group, false, true
+		} else if errors.Is(c.Err, route.ErrNotOwner) { // else the refusal says more than the router's error
+			c.Err = err
+		}
+	}
+	return any
+}
+
+// resetRefusedByCopy makes the calls of a wave runnable that got [txn.ErrCopying], and reports
+// whether there are any. A call keeps the error if a later call on its key has run: a retry would
+// reorder the two.
+func (p *Pipeline) resetRefusedByCopy(wave int32) (any bool) {
+	refused := func(i int) bool { return p.spots[i].wave == wave && p.Calls[i].Failed() == txn.ErrCopying }
+	first := 0
+	for first < len(p.Calls) && !refused(first) {
+		first++
+	}
+	if first == len(p.Calls) {
+		return false
+	}
+	hasRun := map[quorum.KeyID]bool{}
+	for i := len(p.Calls) - 1; i >= first; i-- {
+		switch c := &p.Calls[i]; {
+		case p.spots[i].wave != wave:
+		case !refused(i):
+			hasRun[quorum.KeyIDOf(c.Key)] = true
+		case !hasRun[quorum.KeyIDOf(c.Key)]:
+			c.Reply, c.Err, p.spots[i].done, any = command.Reply{}, nil, false, true
+		}
+	}
+	return any
+}

@@ -1,0 +1,161 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// This file is where a two-phase commit takes its slot locks, and releases them if it aborts. A lock
+// request also carries the first commands to prepare. lock.go is the leader's side.
+//
+// Deadlock is avoided by lock order: a transaction waits for its leaders in the order of their names,
+// and each leader grants all of its slots at once. Any request out of that order is a try-lock.
+
+const (
+	// contentionMemory is for how long a node locks in order, once a try-lock has failed. Merged
+	// transactions multiply it: they conflict more often, and have more to lose.
+	contentionMemory = 50 * time.Millisecond
+	// maxMessageCommands bounds the commands of a message, so that the leader's lane gets to its other
+	// slots in between.
+	maxMessageCommands = 4 * forward.SoftCommands
+)
+
+// errLocked says that another transaction holds a lock, or is ahead in its queue.
+var errLocked = errors.New("the slot is locked")
+
+// lockSlots locks all slots of the transaction that are not locked yet.
+func (t *twoPhase) lockSlots(ctx context.Context) error {
+	if slices.ContainsFunc(t.leaders, func(l *leader) bool { return l.asked }) {
+		return t.tryLockMore()
+	}
+	// Contention is rare, so first try-lock at all leaders at once.
+	now := time.Now()
+	if len(t.leaders) > 1 && now.UnixNano()-t.m.contendedAt.Load() > int64(contentionMemory)*int64(1+t.opts.Merged) {
+		if err := forEach(t.leaders, func(l *leader) error { return t.send(l, MsgTryLock) }); err != errLocked {
+			return err
+		}
+		t.m.contendedAt.Store(now.UnixNano())
+		t.restart()
+	}
+	for _, l := range t.leaders {
+		if err := t.waitForLock(ctx, l); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// restart releases all locks, and continues under a new id: a leader never locks twice for one id.
+func (t *twoPhase) restart() {
+	t.Abort()
+	if t.lease = t.newLease(); t.copies {
+		t.lease.beginCopy()
+	}
+	for _, l := range t.leaders {
+		l.locked, l.prepared, l.messages, l.writes = 0, 0, 0, nil
+	}
+}
+
+// waitForLock queues for a leader's locks until it has them.
+func (t *twoPhase) waitForLock(ctx context.Context, l *leader) error {
+	for kind := MsgLock; ; kind = MsgContinue {
+		switch err := t.send(l, kind); {
+		case err != errLocked:
+			return err
+		case time.Since(t.began) >= MaxWait || ctx.Err() != nil:
+			return route.ErrBusy
+		}
+	}
+}
+
+// tryLockMore try-locks slots that were not declared. Waiting out of lock order could deadlock.
+func (t *twoPhase) tryLockMore() error {
+	err := forEach(t.leadersWhere(func(l *leader) bool { return l.locked < len(l.slots) }), func(l *leader) error {
+		if l.locked > 0 {
+			return t.send(l, MsgContinue)
+		}
+		return t.send(l, MsgTryLock)
+	})
+	if err == errLocked {
+		return ErrRetry
+	}
+	return err
+}
+
+// prepareRest has a leader prepare the commands that did not fit into the lock request.
+func (t *twoPhase) prepareRest(l *leader) error {
+	for l.prepared < len(l.exec.Commands) {
+		switch err := t.send(l, MsgContinue); {
+		case err == errLocked: // a duplicate of an earlier message is being handled
+			return ErrRetry
+		case err != nil:
+			return err
+		}
+	}
+	return nil
+}
+
+// send asks a leader to lock its remaining slots, and to prepare as many of its remaining commands as
+// fit into a message.
+func (t *twoPhase) send(l *leader, kind MessageKind) error {
+	now := time.Now()
+	msg := &Message{ID: t.lease.id, Kind: kind, Mark: l.messages + 1, Slots: l.slots[l.locked:], Exec: l.exec, Timeout: t.m.router.Timeout()}
+	rest := l.exec.Commands[l.prepared:]
+	msg.Exec.Commands = rest[:forward.InOneFrame(rest[:min(len(rest), maxMessageCommands)])]
+	l.asked = true
+	if t.copies { // renewals announce a long copy, so they begin before the leader has answered
+		t.lease.extend(l.node, time.Time{})
+	}
+	switch r, err := t.m.Call(l.node, msg); {
+	case err != nil:
+		return ErrRetry // the slots may have another leader by then
+	case r.State == locktable.Waiting:
+		return errLocked
+	case r.State == StateRefused:
+		return command.Fault(r.Reason)
+	case r.State == StateFailed:
+		return &route.NoQuorumError{Op: "turn", Need: 1, Why: r.Reason}
+	case r.State != locktable.Granted:
+		return ErrRetry
+	default:
+		l.writes = append(l.writes, r.Writes...)
+	}
+	l.messages++
+	l.locked, l.prepared = len(l.slots), l.prepared+len(msg.Exec.Commands)
+	t.lease.extend(l.node, now)
+	return nil
+}
+
+func (t *twoPhase) Abort() {
+	t.lease.stop()
+	for _, l := range t.leaders {
+		if l.asked {
+			t.unlock(l)
+		}
+	}
+}
+
+// unlock has a leader release its locks and drop what it has prepared. It waits for the answer only if
+// the leader refuses other writers because of these locks: the same client's next command must not be.
+func (t *twoPhase) unlock(l *leader) {
+	l.asked = false
+	abort := &Message{ID: t.lease.id, Kind: MsgAbort}
+	if l.node == "" {
+		_, _ = t.m.Call("", abort) // a local call has no error
+		return
+	}
+	done := make(chan struct{})
+	t.m.peers.Call(l.node, peer.Foreground, wire.KindTxn, abort.Append(nil), time.Now().Add(LockLease), func(peer.Reply) { close(done) })
+	if t.lease.refusal() != "" {
+		<-done
+	}
+}

@@ -1,0 +1,47 @@
+package txn
+
+import (
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// This file is how a very large collection is copied, as by RENAME, without errors for other clients.
+//
+// The copy is a two-phase commit even in one slot: the leader makes it outside of the lanes, and all
+// owners stage its rows. That may keep the slots locked for longer than a write may wait at a leader.
+// So the leader refuses other writes to these slots with ErrCopying, and their origins retry them.
+
+// versionCopying is the peer version from which an origin retries a write that gets ErrCopying.
+const versionCopying peer.Version = 4
+
+// MaxCopyPolls is how often a write that gets ErrCopying is retried, every [route.PollInterval].
+const MaxCopyPolls = int(time.Minute / route.PollInterval)
+
+// copiesKey reports whether a call reads all of its key, to make another key of it.
+func copiesKey(c *command.Call) bool {
+	switch c.Name {
+	case "rename", "renamenx", "copy", "move", command.Cell:
+		return c.Projection().IsWhole()
+	}
+	return false
+}
+
+// copiesBulk reports whether one of the calls may copy a very large collection.
+func (t *Txn) copiesBulk(calls []*command.Call) bool {
+	return slices.ContainsFunc(calls, func(c *command.Call) bool { return copiesKey(c) && t.cluster.MayBeBulk(c.Key) })
+}
+
+// MayBeBulk implements [Cluster]. A key that this node does not own may always be.
+func (m *Manager) MayBeBulk(key wire.Key) bool {
+	if !m.router.Owns(key.Slot) {
+		return true
+	}
+	head, _ := m.replica.Head(key) // what fails here fails again for the command
+	return head.IsLarge() && head.Size() >= replica.BulkBytes
+}

@@ -1,0 +1,150 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// This file is the second phase of two-phase commit. All prepared writes become one commit record. The
+// commit point is the moment at which W nodes hold that record: no write is visible before, and after
+// it recovery finishes the transaction if the coordinator dies (recover.go). Then the leaders store
+// what they have prepared and release their locks, while the writes are replicated like any others.
+
+// commitMargin is how long all lock leases must still last when a commit begins.
+const commitMargin = LockLease / 4
+
+func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
+	if t.failed != nil {
+		return t.failed
+	}
+	record := wire.CommitRecord{ID: t.lease.id, Frees: !t.grows, Cells: t.allWrites()}
+	if len(record.Cells) == 0 {
+		t.Abort() // it has only read
+	} else if err := t.commitWrites(ctx, &record, independent); err != nil {
+		return err
+	}
+	t.m.Commits.Add(uint64(1 + t.opts.Merged))
+	return nil
+}
+
+func (t *twoPhase) commitWrites(ctx context.Context, record *wire.CommitRecord, independent bool) error {
+	if !t.holdsLocks() {
+		return ErrRetry
+	}
+	defer panics.Escalate() // from here on a panic cannot be undone by an abort
+	need := t.m.router.WriteQuorum(t.opts.W, len(t.m.router.Ring().Members()))
+	holders := t.m.RecordHolders(t.remoteLeaders(), need)
+	if got := 1 + len(holders); got < need {
+		return &route.NoQuorumError{Op: "write", Need: need, Got: got}
+	}
+	defer t.lease.stop()
+	if t.copied > 0 {
+		t.lease.beginCopy()
+	}
+	timeout := t.commitTimeout(record.Cells)
+	var copies *RecordCopies
+	if t.needsRecord(record.Cells, independent) {
+		if copies = t.m.ReplicateRecord(record, holders, need, time.Now().Add(timeout)); !copies.HasQuorum() {
+			return ErrUncertain // the nodes that hold the record recover the transaction
+		}
+	}
+	replicated := t.m.quorums.Replicate(ctx, t.opts.W, t.commitRequests(timeout))
+	if !replicated.OK && !t.m.StoreWrites(ctx, record.Cells, t.opts.W) { // a leader is lost: any owner will do
+		return ErrUncertain
+	}
+	if copies != nil {
+		t.m.Go(func() {
+			<-replicated.Idle
+			time.Sleep(RecordDeleteInterval - time.Duration(time.Now().UnixNano())%RecordDeleteInterval)
+			copies.Delete()
+		})
+	}
+	if !t.restamp(ctx, record.Cells, replicated.Shadowed) {
+		return ErrUncertain
+	}
+	return nil
+}
+
+// holdsLocks reports whether all locks will outlast the commit. It renews the leases if one is short, or
+// if a node has reconnected: a leader that has restarted has forgotten its locks.
+func (t *twoPhase) holdsLocks() bool {
+	if t.connects == t.m.Connects() && t.lease.lasts(t.leaders, commitMargin) {
+		return true
+	}
+	t.lease.renew()
+	return t.lease.lasts(t.leaders, commitMargin)
+}
+
+func (t *twoPhase) remoteLeaders() []string {
+	nodes := make([]string, 0, len(t.leaders))
+	for _, l := range t.leaders {
+		if l.node != "" {
+			nodes = append(nodes, l.node)
+		}
+	}
+	return nodes
+}
+
+// needsRecord reports whether the commit needs a commit record to be atomic. It does not if every owner
+// gets all writes that belong together in one short message.
+func (t *twoPhase) needsRecord(cells []wire.KeyedCell, independent bool) bool {
+	crossSlot := slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return kc.Key.Slot != cells[0].Key.Slot })
+	return crossSlot && !independent || t.size+t.copied > route.SoftFrameBytes
+}
+
+// commitTimeout returns how long a node may take to store the writes. That may be longer than cells
+// may otherwise be under way, as a commit record blocks tombstone collection like a hint (invariant: no
+// resurrection).
+func (t *twoPhase) commitTimeout(cells []wire.KeyedCell) time.Duration {
+	return wire.MaxBusy + 2*route.TransferTime(t.size+t.copied) + wire.StoreTime(cells)
+}
+
+// commitRequests returns the writes of each leader, with the function that has it commit them. It
+// unlocks the leaders that have only read.
+func (t *twoPhase) commitRequests(timeout time.Duration) []quorum.Prepared {
+	all := make([]quorum.Prepared, 0, len(t.leaders))
+	for _, l := range t.leaders {
+		if len(l.writes) == 0 {
+			t.unlock(l)
+			continue
+		}
+		all = append(all, quorum.Prepared{Leader: l.node, Cells: l.writes, Commit: func(done func(error)) { t.commitAt(l, timeout, done) }})
+	}
+	return all
+}
+
+// commitAt has a leader store its prepared writes and release its locks. It does not wait.
+func (t *twoPhase) commitAt(l *leader, timeout time.Duration, done func(error)) {
+	msg := &Message{ID: t.lease.id, Kind: MsgCommit, Mark: WritesChecksum(l.writes), Timeout: timeout}
+	answered := func(r Response, err error) {
+		if err == nil && r.State != locktable.Granted {
+			err = errLockLost
+		}
+		done(err)
+	}
+	if l.node == "" {
+		t.m.CommitPrepared(msg.ID, msg.Mark, func(r Response) { answered(r, nil) })
+	} else {
+		t.m.CallAsync(l.node, msg, answered)
+	}
+}
+
+var errLockLost = errors.New("the leader no longer holds the transaction's locks")
+
+// restamp gives blind writes a later timestamp where a replica shows an older write in their place, and
+// reports whether that has succeeded. If the transaction has read the key, the other write is concurrent
+// and may win.
+func (t *twoPhase) restamp(ctx context.Context, cells []wire.KeyedCell, shadowed []wire.Shadowed) bool {
+	requests := t.m.quorums.RestampRequests(cells, func(k wire.Key) bool { return t.blind[quorum.KeyIDOf(k)] }, shadowed)
+	return len(requests) == 0 || t.m.RunInternal(ctx, requests, forward.Command{Class: command.RMW}, t.opts.W) // the leaders have the writes
+}

@@ -1,0 +1,28 @@
+// Package txn is the transaction engine. MULTI, multi-key commands, blocking pops, scripts and MIGRATE
+// all enter it through [Run], which alone chooses between one-phase commit, two-phase commit and the
+// slot-by-slot fallback. docs/design/transactions.md describes the protocols, and each failure.
+//
+// The coordinator is the node that the client is connected to ([Manager]):
+//
+//	engine.go      Run: the choice of a protocol, and retries
+//	txn.go         what a transaction's body may do; WATCH
+//	onephase.go    one-phase commit: one slot, no lock
+//	twophase.go    two-phase commit, first phase: the leaders prepare the commands
+//	acquire.go     takes the slot locks, in lock order; lease.go renews their leases
+//	commit.go      second phase: commit record, commit at the leaders, replication
+//	fallback.go    a one-phase commit for each slot, for what is too large
+//	speculate.go   predicts the replies of long scripts, so that their calls travel in batches
+//	bulkcopy.go    RENAME and COPY of very large collections
+//
+// A participant is a node that leads one of the slots, or holds the commit record ([Participant]):
+//
+//	participant.go    serves the messages (message.go), which call.go sends
+//	lock.go           grants slot locks (package locktable), and commits or aborts what was prepared
+//	prepare.go        runs commands under the locks; replies.go bounds their replies
+//	leadership.go     slot leadership: one node at a time runs a slot's read-modify-writes
+//	commit_record.go  stores commit records at W nodes
+//	recover.go        recovers in-doubt transactions
+//
+// The engine never makes a write of a two-phase commit visible before the commit point, never waits
+// for a lock out of lock order, and never runs a body again after its writes may have taken effect.
+package txn

@@ -1,0 +1,141 @@
+package txn
+
+import (
+	"cmp"
+	"encoding/binary"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// lease is the coordinator's view of a transaction's lock leases. A leader that hears nothing for
+// LockLease takes the coordinator for dead, so a timer renews the leases while the transaction runs.
+// A renewal also tells the leader whether other writers are to go on waiting for the locks.
+type lease struct {
+	m    *Manager
+	id   wire.TxnID
+	busy BusyPolicy
+	// refusesInCopy: all members retry a write that gets ErrCopying.
+	refusesInCopy bool
+
+	mu        sync.Mutex
+	began     time.Time            // for the BusyPolicy; moved forward by the time of long copies
+	copyBegan time.Time            // zero: no copy is under way
+	expires   map[string]time.Time // by leader
+	timer     *time.Timer
+	stopped   bool
+}
+
+// newLease returns a lease with a new transaction id.
+func (t *twoPhase) newLease() *lease {
+	s := &lease{m: t.m, busy: t.opts.Busy, refusesInCopy: t.opts.Env.Upgraded(versionCopying), began: time.Now(), expires: map[string]time.Time{}}
+	binary.LittleEndian.PutUint64(s.id[:], rand.Uint64())
+	binary.LittleEndian.PutUint64(s.id[8:], rand.Uint64())
+	return s
+}
+
+// extend records that a leader has granted a request that was sent at some time.
+func (s *lease) extend(node string, sent time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.timer == nil {
+		first := LockLease / 4
+		if !s.copyBegan.IsZero() { // the writes that wait must get ErrCopying well before their deadline
+			first = 3 * LeaseCheckInterval / 2
+		}
+		s.timer = time.AfterFunc(first, s.renewPeriodically)
+	}
+	s.expires[node] = route.Later(s.expires[node], sent.Add(LockLease))
+}
+
+// lasts reports whether the leases of all leaders last for some time yet. Those of a leader that is
+// down do not: its slots pass to another node.
+func (s *lease) lasts(leaders []*leader, margin time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range leaders {
+		if time.Until(s.expires[l.node]) < margin || l.node != "" && !s.m.peers.Up(l.node) {
+			return false
+		}
+	}
+	return true
+}
+
+// stop ends the renewals.
+func (s *lease) stop() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.stopped = true; s.timer != nil {
+		s.timer.Stop()
+	}
+}
+
+// refusal returns the error for other writers to the locked slots; "" lets them wait.
+func (s *lease) refusal() command.Fault {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case cmp.Or(s.copyBegan, time.Now()).Sub(s.began) >= s.busy.After && s.busy.Reply != "":
+		return s.busy.Reply
+	case s.refusesInCopy && !s.copyBegan.IsZero() && time.Since(s.copyBegan) > LeaseCheckInterval:
+		return ErrCopying
+	}
+	return ""
+}
+
+// beginCopy stops the clock of the BusyPolicy while a key is copied.
+func (s *lease) beginCopy() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.copyBegan = time.Now()
+}
+
+// endCopy restarts that clock. A short copy counts after all: a script may copy small keys endlessly.
+func (s *lease) endCopy() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if took := time.Since(s.copyBegan); took > LeaseCheckInterval {
+		s.began = s.began.Add(took)
+	}
+	s.copyBegan = time.Time{}
+}
+
+func (s *lease) renewPeriodically() {
+	s.renew()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.stopped {
+		s.timer.Reset(LockLease / 4)
+	}
+}
+
+// renew renews the leases at all leaders, and waits for their answers.
+func (s *lease) renew() {
+	s.mu.Lock()
+	nodes := slices.Collect(maps.Keys(s.expires))
+	s.mu.Unlock()
+	refusal := string(s.refusal())
+	var wg sync.WaitGroup
+	for _, node := range nodes {
+		wg.Go(func() {
+			now := time.Now()
+			switch r, err := s.m.Call(node, &Message{ID: s.id, Kind: MsgRenew, Refusal: refusal}); {
+			case err != nil:
+			case r.State == locktable.Granted:
+				s.extend(node, now)
+			default:
+				s.mu.Lock()
+				defer s.mu.Unlock()
+				s.expires[node] = time.Time{}
+			}
+		})
+	}
+	wg.Wait()
+}

@@ -1,0 +1,153 @@
+package txn
+
+import (
+	"cmp"
+	"errors"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/panics"
+)
+
+// This file is one-phase commit. A slot's leader applies all calls on the slot in one step of the
+// slot's lane, and replicates their writes in one message. So the calls need no lock: they only have
+// to reach the leader together.
+
+// maxSlotCalls bounds the calls of a one-phase commit. They fit into one frame, even behind a full
+// batch of calls on other slots.
+const maxSlotCalls = forward.MaxCommands - forward.SoftCommands
+
+// slotCommit is the one-phase commit of a transaction's calls on one slot.
+type slotCommit struct {
+	calls    []*command.Call
+	leader   string // "" is this node
+	reroutes int
+}
+
+// commitSlots commits the calls on each slot by themselves, all slots concurrently, and fills in each
+// Reply or Err. It sorts calls by slot.
+func (t *Txn) commitSlots(calls []*command.Call) {
+	var commits []slotCommit
+	for some := range slotsOfCalls(calls) {
+		c := slotCommit{calls: some}
+		var err error
+		if c.leader, err = t.cluster.Route(some[0].Key.Slot, command.RMW); err == nil {
+			commits = append(commits, c)
+		}
+		c.setError(err)
+	}
+	for polls := 0; len(commits) > 0; {
+		t.sendCommits(commits)
+		retries, wait := commits[:0], false
+		for _, c := range commits {
+			copying := polls < MaxCopyPolls && c.isRefusedByCopy()
+			if copying || t.reroute(&c) {
+				c.setError(nil)
+				retries, wait = append(retries, c), wait || copying
+			}
+		}
+		if commits = retries; wait {
+			polls++
+			time.Sleep(route.PollInterval)
+		}
+	}
+}
+
+// sendCommits has each leader run its commits.
+func (t *Txn) sendCommits(commits []slotCommit) {
+	if len(commits) == 1 {
+		t.runAt(commits[0].leader, commits[0].calls)
+		return
+	}
+	byLeader := map[string][]*command.Call{}
+	for _, c := range commits {
+		byLeader[c.leader] = append(byLeader[c.leader], c.calls...)
+	}
+	var leaders panics.Group
+	defer leaders.Wait()
+	for leader, calls := range byLeader {
+		leaders.Go(func() { t.runAt(leader, calls) })
+	}
+}
+
+func (t *Txn) runAt(leader string, calls []*command.Call) {
+	if leader == "" {
+		t.opts.Executor.RunAsLeader(t.ctx, calls)
+		return
+	}
+	x := t.execOf(calls)
+	all := x.Commands
+	for rest := all; len(rest) > 0; {
+		n := forward.InOneFrame(rest)
+		x.Commands, rest = rest[:n], rest[n:]
+		t.cluster.Forward(t.ctx, leader, &x)
+	}
+	setReplies(calls, all)
+}
+
+// reroute finds another node for a commit that was certainly not started, and reports whether it has.
+func (t *Txn) reroute(c *slotCommit) bool {
+	if c.reroutes == route.MaxReroutes || !c.allFailed(route.NotStarted) {
+		return false
+	}
+	c.reroutes++
+	refusal := c.calls[len(c.calls)-1].Err
+	if behind, ok := errors.AsType[*route.BehindError](refusal); ok {
+		c.leader = behind.Node
+		return true
+	}
+	var err error
+	if c.leader, err = t.cluster.Route(c.calls[0].Key.Slot, command.RMW); err != nil && errors.Is(refusal, route.ErrNotOwner) {
+		c.setError(err) // any other refusal says more than the router's error
+	}
+	return err == nil
+}
+
+func (c *slotCommit) isRefusedByCopy() bool {
+	return c.allFailed(func(err error) bool { return err == ErrCopying })
+}
+
+// allFailed reports whether every command has failed with an error of some kind. Only then may the
+// commit be retried.
+func (c *slotCommit) allFailed(is func(error) bool) bool {
+	return !slices.ContainsFunc(c.calls, func(call *command.Call) bool {
+		return call.More == 0 && (call.Failed() == nil || !is(call.Failed()))
+	})
+}
+
+func (c *slotCommit) setError(err error) {
+	for _, call := range c.calls {
+		call.Reply, call.Err = command.Reply{}, err
+	}
+}
+
+// BySlot returns the calls that have no error yet, in the order that [Executor.RunAsLeader] wants.
+func BySlot(calls []command.Call) []*command.Call {
+	all := appendPointers(make([]*command.Call, 0, len(calls)), calls)
+	all = slices.DeleteFunc(all, func(c *command.Call) bool { return c.Err != nil })
+	sortBySlot(all)
+	return all
+}
+
+func sortBySlot(calls []*command.Call) {
+	slices.SortStableFunc(calls, func(a, b *command.Call) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
+}
+
+// slotsOfCalls sorts calls by slot, and yields the calls on each slot, in their order.
+func slotsOfCalls(calls []*command.Call) iter.Seq[[]*command.Call] {
+	return func(yield func([]*command.Call) bool) {
+		sortBySlot(calls)
+		for from, to := 0, 0; from < len(calls); from = to {
+			for to < len(calls) && calls[to].Key.Slot == calls[from].Key.Slot {
+				to++
+			}
+			if !yield(calls[from:to:to]) {
+				return
+			}
+		}
+	}
+}

@@ -1,0 +1,298 @@
+package txn
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file is the coordinator's side of two-phase commit, up to the decision. The coordinator is the
+// node that the client is connected to. It locks each slot at the slot's leader (acquire.go). The
+// leader prepares the commands on its slots: it runs them, stores nothing, and answers with their
+// replies and writes. commit.go is the second phase.
+
+const (
+	// DefaultMaxBytes is the default of how much a two-phase commit may write.
+	DefaultMaxBytes = 32 << 20
+	// MaxBytesLimit bounds that setting: a commit record travels in one message.
+	MaxBytesLimit = 64 << 20
+	// maxCopiedBytes is the bound for a transaction that copies large collections.
+	maxCopiedBytes = 120 << 20
+)
+
+// TwoPhase is one attempt of a two-phase commit. Only [Run] uses it.
+type TwoPhase interface {
+	// Prepare locks the slots of a batch, has their leaders prepare its commands, and fills in the
+	// replies. The commands see all earlier batches. After an error the attempt cannot commit.
+	Prepare(ctx context.Context, b *Batch) error
+	// Verify ends a run of the transaction's body. If the run has seen a mispredicted reply, its outcome
+	// is void, and the body has to be replayed in the same attempt.
+	Verify(ctx context.Context) (replay bool, err error)
+	// StopSpeculating fails unless the run has seen only replies that leaders have confirmed.
+	StopSpeculating() error
+	// Commit commits all prepared writes. After any error but ErrUncertain, nothing has taken effect.
+	// If the slots are independent, each slot's writes may take effect by themselves.
+	Commit(ctx context.Context, independent bool) error
+	// Abort drops the prepared writes and releases the locks. It may be called at any time.
+	Abort()
+	// Slots returns the slots that the attempt has asked for.
+	Slots() []uint16
+	// Written returns the keys of a slot that have prepared writes, some of them several times. The
+	// caller must not change them.
+	Written(slot uint16) []wire.Key
+}
+
+// Batch is the commands of one [Txn.Exec].
+type Batch struct {
+	forward.Exec
+	uses  []keyUse // of each call
+	grows bool     // some command needs more space than it frees
+}
+
+// keyUse is what a call does to its key.
+type keyUse struct {
+	key    wire.Key
+	blind  bool // it writes the key without reading it
+	copies bool // see copiesKey
+}
+
+// Manager is a node's transaction manager: it coordinates the two-phase commits of the node's clients.
+// Its methods may be called from any goroutine.
+type Manager struct {
+	*Participant // of the same node, which also carries the messages to other participants
+	maxBytes     int
+
+	// Attempts and Commits count transactions.
+	Attempts, Commits atomic.Uint64
+	contendedAt       atomic.Int64 // when a try-lock of this node last failed, in Unix ns
+}
+
+// NewManager returns the Manager of p's node. A two-phase commit may write maxBytes; 0 means
+// DefaultMaxBytes.
+func NewManager(p *Participant, maxBytes int) *Manager {
+	return &Manager{Participant: p, maxBytes: cmp.Or(maxBytes, DefaultMaxBytes)}
+}
+
+// Begin implements [Cluster].
+func (m *Manager) Begin(o Options) TwoPhase {
+	m.Attempts.Add(uint64(1 + o.Merged))
+	t := &twoPhase{
+		m: m, opts: o, began: time.Now(), connects: m.Connects(),
+		leaderOf: make(map[uint16]*leader, len(o.Slots)), blind: map[quorum.KeyID]bool{},
+	}
+	t.lease = t.newLease()
+	if o.exact {
+		return t
+	}
+	return &speculation{twoPhase: t}
+}
+
+// twoPhase is a TwoPhase that predicts nothing.
+type twoPhase struct {
+	m        *Manager
+	opts     Options
+	began    time.Time
+	connects int64 // of the participant, when the attempt began
+	lease    *lease
+	leaders  []*leader // in lock order: by name
+	leaderOf map[uint16]*leader
+	failed   error // of a Prepare
+
+	size   int                   // bytes of prepared writes, without those in copied
+	copies bool                  // a command has copied a key
+	copied int                   // bytes of large collections that were written since
+	grows  bool                  // as in Batch
+	blind  map[quorum.KeyID]bool // of each key: its first use was a blind write
+}
+
+// leader is a participant of the transaction: a node that leads some of its slots.
+type leader struct {
+	node     string // "" is this node
+	slots    []uint16
+	locked   int    // how many of slots are locked
+	asked    bool   // it may hold locks
+	messages uint64 // how many messages with commands it has answered
+
+	writes  []wire.KeyedCell      // prepared
+	counted int                   // how many of writes are in the transaction's size
+	indexed int                   // how many are in written, which few transactions ask for
+	written map[uint16][]wire.Key // the keys of writes, by slot
+
+	// Its share of the current batch.
+	exec     forward.Exec
+	index    []int // of each command in the batch
+	prepared int   // how many of the commands have replies
+}
+
+func (t *twoPhase) Verify(context.Context) (replay bool, err error) { return false, nil }
+func (t *twoPhase) StopSpeculating() error                          { return nil }
+
+func (t *twoPhase) Slots() []uint16 {
+	all := slices.Clone(t.opts.Slots)
+	for _, l := range t.leaders {
+		all = append(all, l.slots...)
+	}
+	return all
+}
+
+func (t *twoPhase) Written(slot uint16) []wire.Key {
+	l := t.leaderOf[slot]
+	if l == nil {
+		return nil
+	}
+	if l.written == nil {
+		l.written = map[uint16][]wire.Key{}
+	}
+	for ; l.indexed < len(l.writes); l.indexed++ {
+		k := l.writes[l.indexed].Key
+		l.written[k.Slot] = append(l.written[k.Slot], k)
+	}
+	return l.written[slot]
+}
+
+// allWrites returns the prepared writes of all leaders.
+func (t *twoPhase) allWrites() (cells []wire.KeyedCell) {
+	for _, l := range t.leaders {
+		cells = append(cells, l.writes...)
+	}
+	return cells
+}
+
+func (t *twoPhase) Prepare(ctx context.Context, b *Batch) error {
+	if t.failed == nil {
+		t.failed = t.prepare(ctx, b)
+	}
+	return t.failed
+}
+
+func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
+	t.grows = t.grows || b.grows
+	for _, u := range b.uses {
+		if _, used := t.blind[quorum.KeyIDOf(u.key)]; !used {
+			t.blind[quorum.KeyIDOf(u.key)] = u.blind
+		}
+		t.copies = t.copies || u.copies
+	}
+	if t.copies {
+		t.lease.beginCopy()
+		defer func() { t.lease.endCopy() }() // lockSlots may replace the lease
+	}
+	if err := t.distribute(b); err != nil {
+		return err
+	}
+	err := t.lockSlots(ctx)
+	if err == nil {
+		err = forEach(t.leadersWhere(func(l *leader) bool { return l.prepared < len(l.exec.Commands) }), t.prepareRest)
+	}
+	for _, l := range t.leaders {
+		for n, i := range l.index {
+			b.Commands[i].Reply, b.Commands[i].Err = l.exec.Commands[n].Reply, l.exec.Commands[n].Err
+		}
+		for ; l.counted < len(l.writes); l.counted++ {
+			t.countWrite(l.writes[l.counted].Cell)
+		}
+		l.index, l.exec, l.prepared = l.index[:0], forward.Exec{Commands: l.exec.Commands[:0]}, 0
+	}
+	if err == nil && (t.size > t.m.maxBytes || t.size+t.copied > maxCopiedBytes) {
+		return ErrTooLarge
+	}
+	return err
+}
+
+// countWrite adds a write to the transaction's size. The copy of a large collection has a limit of its
+// own: a client can split its writes, but not a RENAME.
+func (t *twoPhase) countWrite(write *version.Cell) {
+	if n := len(write.Bytes()); t.copies && write.IsCollection() && n >= replica.BulkBytes {
+		t.copied += n
+	} else {
+		t.size += n
+	}
+}
+
+// distribute gives each leader its share of a batch.
+func (t *twoPhase) distribute(b *Batch) error {
+	router := t.m.router
+	v, self := router.View(), router.Self()
+	for _, slot := range t.opts.Slots {
+		if _, err := t.addSlot(slot); err != nil {
+			return err
+		}
+	}
+	t.opts.Slots = nil
+	size := 0
+	for i := range b.Commands {
+		cmd := b.Commands[i]
+		l, err := t.addSlot(cmd.Slot)
+		if err != nil {
+			return err
+		}
+		size += forward.EncodedSize(&cmd)
+		cmd.StandIn = router.NeedsStandIn(&v, cmd.Slot, cmp.Or(l.node, self))
+		l.exec.Proto, l.exec.R, l.exec.W, l.exec.By = b.Proto, b.R, b.W, b.By
+		if share := 1 + len(b.Commands)/2; cap(l.index) == 0 {
+			l.index, l.exec.Commands = make([]int, 0, share), make([]forward.Command, 0, share)
+		}
+		l.index, l.exec.Commands = append(l.index, i), append(l.exec.Commands, cmd)
+	}
+	if t.size+size > 2*t.m.maxBytes && !(t.copies && size <= maxCopiedBytes) { // most arguments would be written
+		return ErrTooLarge
+	}
+	slices.SortFunc(t.leaders, func(a, b *leader) int { return cmp.Compare(cmp.Or(a.node, self), cmp.Or(b.node, self)) })
+	return nil
+}
+
+// addSlot returns the leader of a slot. It stays the same throughout an attempt.
+func (t *twoPhase) addSlot(slot uint16) (*leader, error) {
+	if l := t.leaderOf[slot]; l != nil {
+		return l, nil
+	}
+	node, err := t.m.router.Route(slot, command.RMW)
+	if err != nil {
+		return nil, err
+	}
+	at := slices.IndexFunc(t.leaders, func(l *leader) bool { return l.node == node })
+	if at < 0 {
+		at = len(t.leaders)
+		t.leaders = append(t.leaders, &leader{node: node})
+	}
+	l := t.leaders[at]
+	t.leaderOf[slot], l.slots = l, append(l.slots, slot)
+	return l, nil
+}
+
+func (t *twoPhase) leadersWhere(is func(*leader) bool) []*leader {
+	return slices.DeleteFunc(slices.Clone(t.leaders), func(l *leader) bool { return !is(l) })
+}
+
+// forEach calls do for all leaders concurrently, and returns the first error.
+func forEach(leaders []*leader, do func(*leader) error) error {
+	switch len(leaders) {
+	case 0:
+		return nil
+	case 1:
+		return do(leaders[0])
+	}
+	// This node's share runs on this goroutine, whose stack has already grown.
+	own := max(0, slices.IndexFunc(leaders, func(l *leader) bool { return l.node == "" }))
+	failed := make([]error, len(leaders))
+	var others panics.Group
+	defer others.Wait() // also if this goroutine panics
+	for i, l := range leaders {
+		if i != own {
+			others.Go(func() { failed[i] = do(l) })
+		}
+	}
+	failed[own] = do(leaders[own])
+	others.Wait()
+	return cmp.Or(failed...)
+}

@@ -1,0 +1,209 @@
+package txn
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// Txn is a running transaction. Only the goroutine of [Run] uses it, and only until body returns.
+type Txn struct {
+	ctx      context.Context
+	cluster  Cluster
+	opts     Options
+	twoPhase TwoPhase // of this attempt; nil: none was begun
+	split    bool     // this attempt is the fallback
+	runState
+}
+
+// runState is what one run of the body has done so far.
+type runState struct {
+	begun       bool        // it has executed calls, and with them the check of the watched keys
+	oneSlot     bool        // its only calls are those of Finish, and they are on one slot
+	independent bool        // see DeclareSlotsIndependent
+	aborted     *AbortError // nil: it may still commit
+}
+
+// AbortError says that the transaction cannot commit any more. The body should return as soon as it
+// can. Whatever the body returns, [Run] retries, or fails with the cause.
+type AbortError struct{ Cause error }
+
+func (e *AbortError) Error() string { return "transaction aborted: " + e.Cause.Error() }
+func (e *AbortError) Unwrap() error { return e.Cause }
+
+// IsAbort reports whether err is an *AbortError.
+func IsAbort(err error) bool {
+	_, ok := errors.AsType[*AbortError](err)
+	return ok
+}
+
+// Exec executes calls, which see the transaction's earlier writes, and fills in each Reply or Err.
+// An error of a call, such as WRONGTYPE, is its reply and aborts nothing. If Exec itself fails, the
+// error is an *AbortError, and the replies are void.
+func (t *Txn) Exec(calls []command.Call) error {
+	all, err := t.withWatches(calls)
+	if err != nil {
+		return err
+	}
+	return t.exec(all)
+}
+
+// Finish is Exec for the transaction's last calls. Knowing that saves the locks and a round trip, if
+// they are also its first calls and are on one slot.
+func (t *Txn) Finish(calls []command.Call) error {
+	first := !t.begun
+	all, err := t.withWatches(calls)
+	if err != nil {
+		return err
+	}
+	t.oneSlot = first && !slices.ContainsFunc(all, func(c *command.Call) bool { return c.Key.Slot != all[0].Key.Slot })
+	switch fits := len(all) <= maxSlotCalls; {
+	case !t.oneSlot:
+	case len(all) == 1 && all[0].Class == command.Blind:
+		// One SET is atomic by itself. Any owner may run it, so it does not fail with the slot's leader.
+		t.opts.Executor.RunSingle(t.ctx, calls)
+		return nil
+	case fits && (t.split || !t.copiesBulk(all)):
+		t.commitSlots(all)
+		return t.checkWatches(all)
+	case t.split:
+		return t.Abort(errTooManyCalls)
+	}
+	return t.exec(all)
+}
+
+func (t *Txn) exec(calls []*command.Call) error {
+	if t.split {
+		return t.execSplit(calls)
+	}
+	if t.twoPhase == nil {
+		t.twoPhase = t.cluster.Begin(t.opts)
+	}
+	if len(calls) == 0 {
+		return nil
+	}
+	batch := t.batchOf(calls)
+	if err := t.twoPhase.Prepare(t.ctx, batch); err != nil {
+		return t.Abort(err)
+	}
+	setReplies(calls, batch.Commands)
+	return t.checkWatches(calls)
+}
+
+// Abort aborts the transaction, and returns the *AbortError. The first cause counts.
+func (t *Txn) Abort(cause error) error {
+	if t.aborted == nil {
+		t.aborted = &AbortError{cause}
+	}
+	return t.aborted
+}
+
+// IsAtomic reports whether the calls take effect together. In the fallback they do not: there the
+// calls of each Exec have taken effect when it returns.
+func (t *Txn) IsAtomic() bool { return !t.split }
+
+// DeclareSlotsIndependent says that no write to one slot depends on a write to another one. The
+// commit then needs no commit record.
+func (t *Txn) DeclareSlotsIndependent() { t.independent = true }
+
+// StopSpeculating has to succeed before the body acts outside of the cluster on what it has read.
+func (t *Txn) StopSpeculating() error {
+	if t.opts.exact = true; t.twoPhase == nil {
+		return nil
+	}
+	if err := t.twoPhase.StopSpeculating(); err != nil {
+		return t.Abort(err)
+	}
+	return nil
+}
+
+// Written returns the keys of some databases in the slots from first to last that the transaction
+// has written and not yet committed, sorted. It stops speculation.
+func (t *Txn) Written(dbs wire.DBs, first, last uint16) (keys []wire.Key, err error) {
+	if err := t.StopSpeculating(); err != nil || t.twoPhase == nil {
+		return nil, err
+	}
+	for slot := first; slot <= last; slot++ {
+		keys = append(keys, t.twoPhase.Written(slot)...)
+	}
+	keys = slices.DeleteFunc(keys, func(k wire.Key) bool { return !dbs.Has(k.DB) })
+	slices.SortFunc(keys, wire.CompareKeys)
+	return slices.CompactFunc(keys, func(k, l wire.Key) bool { return wire.CompareKeys(k, l) == 0 }), nil
+}
+
+// withWatches returns the calls to execute. A run's first calls follow a check of each watched key:
+// under the same lock, or in the same step of the lane, so that no write comes between.
+func (t *Txn) withWatches(calls []command.Call) ([]*command.Call, error) {
+	if t.aborted != nil {
+		return nil, t.aborted
+	}
+	var checks []command.Call
+	if !t.begun && len(t.opts.Watch) > 0 {
+		env, name := t.opts.Env, []byte(command.Unchanged)
+		unchanged, now := env.Commands.Named(command.Unchanged), env.Now().UnixMilli()
+		for _, w := range t.opts.Watch {
+			var err error
+			if checks, err = env.Calls(checks, unchanged, command.Request{DB: w.DB, Args: [][]byte{name, w.Key, w.State}}, now); err != nil {
+				return nil, t.Abort(err)
+			}
+		}
+	}
+	t.begun = true
+	return appendPointers(appendPointers(make([]*command.Call, 0, len(checks)+len(calls)), checks), calls), nil
+}
+
+func appendPointers(dst []*command.Call, calls []command.Call) []*command.Call {
+	for i := range calls {
+		dst = append(dst, &calls[i])
+	}
+	return dst
+}
+
+func isWatchCheck(c *command.Call) bool { return c.Name == command.Unchanged }
+
+// checkWatches aborts the transaction if a watched key has changed, or could not be checked.
+func (t *Txn) checkWatches(calls []*command.Call) error {
+	for _, c := range calls {
+		if isWatchCheck(c) && c.Failed() != nil {
+			return t.Abort(c.Failed())
+		}
+	}
+	return nil
+}
+
+// execOf returns calls in the form in which they travel to a slot leader. A multi-key command has a
+// call for each key, and its last call stands for all of them.
+func (t *Txn) execOf(calls []*command.Call) forward.Exec {
+	o := &t.opts
+	x := forward.Exec{Proto: o.Proto, R: o.R, W: o.W, By: o.By, Commands: make([]forward.Command, 0, len(calls))}
+	for _, c := range calls {
+		if c.More == 0 {
+			x.Commands = append(x.Commands, forward.Command{Slot: c.Key.Slot, DB: c.DB, Class: command.RMW, Args: c.Args, Together: true, Key: c.Key})
+		}
+	}
+	return x
+}
+
+// batchOf returns calls in the form in which two-phase commit prepares them.
+func (t *Txn) batchOf(calls []*command.Call) *Batch {
+	b := &Batch{Exec: t.execOf(calls), uses: make([]keyUse, len(calls))}
+	for i, c := range calls {
+		b.grows = b.grows || c.Grows()
+		b.uses[i] = keyUse{key: c.Key, blind: c.Class == command.Blind && c.Seen() == nil, copies: copiesKey(c)}
+	}
+	return b
+}
+
+// setReplies gives calls the outcomes of the commands that execOf has made of them.
+func setReplies(calls []*command.Call, commands []forward.Command) {
+	for _, c := range calls {
+		if c.More == 0 {
+			commands[0].Answer(c)
+			commands = commands[1:]
+		}
+	}
+}

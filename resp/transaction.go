@@ -1,0 +1,220 @@
+package resp
+
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/script"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// This file runs the commands of a MULTI, and those that a script calls, in a transaction. A
+// transaction may abort and run again. So its replies are kept as values, and nothing reaches the
+// client's buffer before the commit.
+
+// errNotRun answers the commands of a MULTI that come after a part that has failed.
+const errNotRun = command.Fault("ERR an earlier part of the transaction failed: this command was not run")
+
+// runMulti runs the commands of a MULTI, and appends the reply to EXEC. They are one transaction, unless
+// a command on the whole keyspace divides them: that one cannot hold locks on all slots.
+func (b *batch) runMulti(commands []dispatch.Invocation, watched []txn.Watched) any {
+	part := commands[:firstDivider(commands)]
+	steps, err := b.commit(part, watched)
+	switch {
+	case err == command.ErrChanged:
+		return proto.NullArray{}
+	case err != nil:
+		return err
+	}
+	// From here on something has taken effect, so each command gets a reply of its own.
+	b.buf = proto.AppendArray(b.buf, len(commands))
+	for {
+		b.answerCommitted(steps)
+		if commands = commands[len(part):]; len(commands) == 0 {
+			return dispatch.NoReply{}
+		}
+		if part = commands[:max(1, firstDivider(commands))]; err != nil {
+			steps = failedSteps(part, errNotRun)
+		} else if dividesMulti(part[0]) {
+			steps = []step{b.deferredStep(part[0])}
+		} else if steps, err = b.commit(part, nil); err != nil {
+			steps = failedSteps(part, err)
+		}
+	}
+}
+
+// dividesMulti reports whether a command reads or writes keys, but not as calls that a transaction can
+// lock in advance: DBSIZE, SCAN, FLUSHALL, MIGRATE.
+func dividesMulti(c dispatch.Invocation) bool {
+	r := c.Command
+	return r.OnKeys == nil && !r.IsScript && (len(r.KeyRanges) > 0 || r.InCategory("@keyspace") || r.HasFlag("write"))
+}
+
+// firstDivider returns the index of the first command that divides a MULTI, or else len(commands).
+func firstDivider(commands []dispatch.Invocation) int {
+	if i := slices.IndexFunc(commands, dividesMulti); i >= 0 {
+		return i
+	}
+	return len(commands)
+}
+
+func failedSteps(commands []dispatch.Invocation, err error) []step {
+	steps := make([]step, len(commands))
+	for i, c := range commands {
+		steps[i] = step{row: c.Command, args: c.Args, err: err}
+	}
+	return steps
+}
+
+// commit runs commands as one transaction, and returns them as steps that are still to be answered.
+func (b *batch) commit(commands []dispatch.Invocation, watched []txn.Watched) (steps []step, err error) {
+	o := txn.Options{Watch: watched, AllowSplit: true}
+	if slices.ContainsFunc(commands, needsEarlierReplies) { // else the only Exec names all slots
+		o.Slots = slotsOf(commands)
+	}
+	if slices.ContainsFunc(commands, func(c dispatch.Invocation) bool { return c.Command.IsScript }) {
+		o.Busy = script.BusyPolicy(&b.Caller, false)
+	}
+	db := b.ss.DB
+	rollBack := func() {
+		b.Reset()
+		b.ss.SelectDB(db)
+		b.after = nil
+	}
+	err = b.Pipeline().Transact(b.Context, o, func(t *txn.Txn) (err error) {
+		rollBack()
+		steps, err = b.execute(t, commands, t.Finish)
+		return err
+	})
+	if err != nil {
+		rollBack()
+	}
+	return steps, err
+}
+
+// slotsOf returns the slots of the keys that commands name, sorted.
+func slotsOf(commands []dispatch.Invocation) (slots []uint16) {
+	for _, c := range commands {
+		for at := range c.Command.Keys(c.Args) {
+			slots = append(slots, ring.Slot(c.Args[at]))
+		}
+	}
+	slices.Sort(slots)
+	return slices.Compact(slots)
+}
+
+// needsEarlierReplies reports whether a command is no batch of calls, but chooses its calls from the
+// replies to earlier ones: a script, or a multi-key command that no single leader can run.
+func needsEarlierReplies(c dispatch.Invocation) bool {
+	on := c.Command.OnKeys
+	return c.Command.IsScript || on != nil && on.IsMultiKey() && (!on.InOneSlot(c.Args) || command.ReadsTwice(c.Args))
+}
+
+// execute runs commands in t, and returns a step for each. It batches as many calls as it can, and runs
+// the last batch by execLast. A command that is not on keys is deferred: it runs when it is answered.
+func (b *batch) execute(t *txn.Txn, commands []dispatch.Invocation, execLast func([]command.Call) error) (steps []step, err error) {
+	steps = make([]step, 0, len(commands))
+	for _, c := range commands {
+		st := step{row: c.Command, args: c.Args}
+		switch {
+		case c.Command.Name == "select": // at once: the commands after it are planned for that database
+			b.steps = append(b.steps, st.withValue(selectDB(b, c.Args)))
+		case needsEarlierReplies(c):
+			if steps, err = b.executePlanned(steps, t.Exec); err != nil {
+				return nil, err
+			}
+			reply := b.call(c.Command, c.Args)
+			if err := abortOf(reply); err != nil {
+				return nil, err
+			}
+			st.db = b.ss.DB
+			steps = append(steps, st.withValue(reply))
+			continue
+		case c.Command.OnKeys == nil:
+			b.steps = append(b.steps, b.deferredStep(c))
+		default:
+			b.plan(c.Command, c.Args)
+		}
+		b.steps[len(b.steps)-1].db = b.ss.DB
+	}
+	return b.executePlanned(steps, execLast)
+}
+
+// abortOf returns a handler's reply as an error if it says that the transaction is aborted.
+func abortOf(reply any) error {
+	if err, ok := reply.(error); ok && txn.IsAbort(err) {
+		return err
+	}
+	return nil
+}
+
+func (b *batch) deferredStep(c dispatch.Invocation) step {
+	return step{row: c.Command, args: c.Args, db: b.ss.DB, kind: stepDeferred}
+}
+
+// executePlanned runs the planned calls by exec, and appends their commands to steps, with the replies.
+func (b *batch) executePlanned(steps []step, exec func([]command.Call) error) ([]step, error) {
+	defer b.Reset()
+	if err := exec(b.Keys.Calls); err != nil {
+		return nil, err
+	}
+	replies := make([]command.Reply, len(b.steps))
+	for i, st := range b.steps {
+		if st.kind == stepCalls && st.err == nil {
+			replies[i], st.err = b.replyOf(st.row.OnKeys, b.Keys.Calls[st.calls:st.calls+st.n])
+			st = st.withValue(&replies[i])
+		}
+		steps = append(steps, st)
+	}
+	return steps, nil
+}
+
+// answerCommitted appends the replies to the commands of a committed transaction, and runs what has
+// waited for the commit.
+func (b *batch) answerCommitted(steps []step) {
+	if b.hooked && !b.ss.Monitor {
+		for i := range steps {
+			b.feedMonitors(steps[i].row, steps[i].db, steps[i].args)
+		}
+	}
+	b.steps = append(b.steps, steps...)
+	b.answerAll()
+	b.runAfterCommit()
+}
+
+// Execute implements [dispatch.Batch]. A script needs each reply at once, so it defers no command.
+func (b *batch) Execute(commands []dispatch.Invocation, replies [][]byte) error {
+	t := b.Keys.Txn()
+	steps, err := b.execute(t, commands, t.Exec)
+	for i := 0; i < len(steps) && err == nil; i++ {
+		reply := steps[i].value
+		if st := &steps[i]; st.err != nil {
+			reply = st.err
+		} else if st.kind == stepDeferred {
+			reply = b.call(st.row, st.args)
+		}
+		if err = abortOf(reply); err == nil {
+			replies[i] = b.encode(reply)
+		}
+	}
+	return err
+}
+
+// AfterCommit implements [dispatch.Batch].
+func (b *batch) AfterCommit(commands [][][]byte) {
+	if b.after = append(b.after, commands...); b.Keys.Txn() == nil {
+		b.runAfterCommit()
+	}
+}
+
+// runAfterCommit runs the commands that scripts have deferred until the commit.
+func (b *batch) runAfterCommit() {
+	after := b.after
+	b.after = nil
+	for _, args := range after {
+		b.call(b.s.Table.Find(args), args)
+	}
+}
