@@ -172,7 +172,7 @@ func (s *commitRecords) slotsOf(id wire.TxnID) []uint16 {
 func (r *Replica) loadCommitRecords() error {
 	from, to := storage.RecordRows()
 	damagedRows := r.store.NewBatch()
-	damagedRows.Frees()
+	damagedRows.MarkFreesSpace()
 	err := r.store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		all, err := decodeCommitRecord(row, value, damaged)
 		if err != nil {

@@ -59,7 +59,7 @@ type pending struct {
 	stored    *version.Cell // as the store has it
 	cell      *version.Cell
 	logged    *version.Cell // the last head that is in group.logEntries
-	highWater storage.Minted
+	highWater storage.HighWater
 	owner     *hint.Owner         // whose hint it is; nil: the replica's own
 	dirty     bool                // cell has to be written to the store
 	fillCache bool                // cell has to be put into the cache
@@ -158,7 +158,7 @@ func (g *group) write(p *pending, next *version.Cell) {
 		}
 	case next == nil:
 		g.floors[p.slot] = max(g.floors[p.slot], p.highestCounter(g.actor))
-		p.highWater = storage.Minted{}
+		p.highWater = storage.HighWater{}
 	}
 	g.retireRowSet(p, next)
 	g.setPending(p, next)
@@ -254,7 +254,7 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 		b.DeleteRange(rows[0], rows[1])
 	}
 	if g.diskFull != nil {
-		b.Frees()
+		b.MarkFreesSpace()
 	}
 	g.evictMultiKeySlots()
 	c, err := g.r.store.Apply(b, sync)

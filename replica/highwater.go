@@ -37,7 +37,7 @@ func (g *group) confirmActor() error {
 }
 
 // highWaterDot returns a mark as a dot of the actor that it belongs to.
-func highWaterDot(store *storage.Store, m storage.Minted) version.Dot {
+func highWaterDot(store *storage.Store, m storage.HighWater) version.Dot {
 	if m.Counter == 0 {
 		return version.Dot{}
 	}
@@ -57,16 +57,16 @@ func (p *pending) highestCounter(a version.Actor) uint64 {
 // that wrote the row is still in use, it may have dropped the key earlier; the floor covers those
 // dots, so the mark is at least the floor. If a crash has ended that actor, it may have minted more
 // than the disk shows, but it mints no more.
-func inferHighWater(store *storage.Store, row []byte, c *version.Cell) storage.Minted {
-	writer := store.Unrecorded()
+func inferHighWater(store *storage.Store, row []byte, c *version.Cell) storage.HighWater {
+	writer := store.LegacyActor()
 	high := c.Highest(writer)
 	if high == 0 {
-		return storage.Minted{}
+		return storage.HighWater{}
 	}
 	if writer == store.Actor() {
 		high = max(high, store.Floor(binary.BigEndian.Uint16(row[1:])))
 	}
-	return storage.Minted{Incarnation: writer.Inc, Counter: high}
+	return storage.HighWater{Incarnation: writer.Inc, Counter: high}
 }
 
 // incrementsOf returns the count in a's contribution to the cell's counter.

@@ -137,7 +137,7 @@ func TestOldGapsHeal(t *testing.T) {
 				if g.value(stays) != "99" || ranges(g.get(stays)) != 100 || ranges(g.get(limit)) < 100 {
 					t.Fatalf("not the data that is expected: %s, %d ranges", g.value(stays), ranges(g.get(stays)))
 				}
-				wrote, highest := g.store.Unrecorded(), g.get(stays).Highest(g.store.Unrecorded())
+				wrote, highest := g.store.LegacyActor(), g.get(stays).Highest(g.store.LegacyActor())
 				if merged {
 					f := newForeign(7, 0)
 					f.cell = g.get(stays)

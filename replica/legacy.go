@@ -38,7 +38,7 @@ func deleteLegacyHeadlessRows(store *storage.Store) error {
 		return nil
 	}
 	left := store.NewBatch()
-	left.Frees()
+	left.MarkFreesSpace()
 	left.DeleteRange(storage.RowsBeside(row, rowSet))
 	left.SetMeta(metaHeadlessRows, nil)
 	if err = store.Write(left); errors.Is(err, storage.ErrDiskFull) {

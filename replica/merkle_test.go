@@ -38,7 +38,7 @@ func (g *rig) found() map[uint16]merkle.Summary {
 // checkTree compares what is kept with what the rows say.
 func (g *rig) checkTree() {
 	g.t.Helper()
-	if g.store.Refuses() != nil {
+	if g.store.WriteError() != nil {
 		return
 	}
 	found := g.found()

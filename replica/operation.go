@@ -73,7 +73,7 @@ func (tx *Tx) Change(c Change) error {
 		return err
 	}
 	if delta := u.Delta.Versions; len(delta) > 0 {
-		p.highWater = storage.Minted{Incarnation: g.actor.Inc, Counter: delta[0].Dot.Counter}
+		p.highWater = storage.HighWater{Incarnation: g.actor.Inc, Counter: delta[0].Dot.Counter}
 	}
 	u.Next, g.updated = next, true
 	if !collection.NeedsFieldRows(next) {

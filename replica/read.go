@@ -277,7 +277,7 @@ func (r *Replica) readRow(key cache.Key) (cache.Content, error) {
 		r.damage.Note(err)
 		return cache.Content{}, fmt.Errorf("reading a cell: %w", err)
 	}
-	if mark.Unrecorded {
+	if mark.Legacy {
 		mark = inferHighWater(r.store, row, cell)
 	}
 	if cell.HasEnds() {

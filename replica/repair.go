@@ -182,7 +182,7 @@ func (r *Replica) dropDamagedHint(row []byte) error {
 			return err // the hint has been rewritten, or is gone
 		}
 		b := r.store.NewBatch()
-		b.Frees()
+		b.MarkFreesSpace()
 		b.Delete(row)
 		if err := r.store.Write(b); err != nil {
 			return err

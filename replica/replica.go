@@ -315,7 +315,7 @@ func (r *Replica) Stats() Stats {
 
 // diskFull returns the store's error if its disk is full, or nil.
 func (r *Replica) diskFull() error {
-	if err := r.store.Refuses(); errors.Is(err, storage.ErrDiskFull) {
+	if err := r.store.WriteError(); errors.Is(err, storage.ErrDiskFull) {
 		return err
 	}
 	return nil

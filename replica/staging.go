@@ -122,9 +122,9 @@ func (st stager) stageRows(s *staged) error {
 // start does it.
 func (st stager) deleteRows(row []byte, rowSet uint32) {
 	b := st.r.store.NewBatch()
-	b.Frees()
+	b.MarkFreesSpace()
 	b.DeleteRange(storage.RowsBeside(row, rowSet))
-	b.ForgetMeta(markerName(rowSet))
+	b.DeleteMetaPrefix(markerName(rowSet))
 	_ = st.r.store.Write(b)
 }
 
@@ -161,6 +161,6 @@ func (g *group) commitAdopted(b *storage.Batch) {
 		for _, hash := range s.hashes {
 			g.r.filters.Add(s.changes.Slot, hash)
 		}
-		b.ForgetMeta(markerName(s.changes.RowSet))
+		b.DeleteMetaPrefix(markerName(s.changes.RowSet))
 	}
 }

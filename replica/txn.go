@@ -197,7 +197,7 @@ func (g *group) mergeOwnWrite(u *Update, delta *version.Cell) error {
 		return err
 	}
 	if high := delta.Highest(g.actor); high > 0 && p.cell != nil && (p.highWater.Incarnation != g.actor.Inc || p.highWater.Counter < high) {
-		p.highWater = storage.Minted{Incarnation: g.actor.Inc, Counter: high}
+		p.highWater = storage.HighWater{Incarnation: g.actor.Inc, Counter: high}
 		g.setPending(p, p.cell)
 	}
 	u.Next, u.Delta, g.updated = p.cell, delta, true

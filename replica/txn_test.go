@@ -164,7 +164,7 @@ func TestTurnNotesItsDots(t *testing.T) {
 	defer g.close()
 	turn := g.NewTxn()
 	made := g.transact(turn, put(keyOf(1), "a"), put(keyOf(1), "b"))
-	record := func() storage.Minted {
+	record := func() storage.HighWater {
 		_, m, err := g.store.GetCell(storage.AppendRow(nil, keyOf(1).Slot, 0, keyOf(1).Key))
 		if err != nil {
 			t.Fatal(err)

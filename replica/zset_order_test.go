@@ -24,7 +24,7 @@ import (
 // checkOrders checks of all large sorted sets that the rows of their order say what those of their members show.
 func (g *rig) checkOrders() {
 	g.t.Helper()
-	if g.store.Refuses() != nil {
+	if g.store.WriteError() != nil {
 		return
 	}
 	want, got := map[string]bool{}, map[string]bool{}

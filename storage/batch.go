@@ -39,10 +39,10 @@ func (s *Store) NewBatch() *Batch {
 }
 
 // Set sets the value of row. Both are copied. Rows of cells and of hints get a checksum.
-func (b *Batch) Set(row, value []byte) { b.SetCell(row, value, Minted{}) }
+func (b *Batch) Set(row, value []byte) { b.SetCell(row, value, HighWater{}) }
 
 // SetCell is Set for the row of a cell, with its high-water mark.
-func (b *Batch) SetCell(row, value []byte, m Minted) {
+func (b *Batch) SetCell(row, value []byte, m HighWater) {
 	if !hasChecksum(row) {
 		if b.fits(len(row) + len(value)) {
 			_ = b.p.Set(row, value, nil) // fails on indexed batches only
@@ -83,8 +83,8 @@ func (b *Batch) Delete(row []byte) {
 // SetMeta is [Store.PutMeta] as part of the batch.
 func (b *Batch) SetMeta(key string, value []byte) { b.Set(metaRow(key), value) }
 
-// ForgetMeta deletes all named values whose name has this prefix.
-func (b *Batch) ForgetMeta(prefix string) { b.DeleteRange(metaRange(prefix)) }
+// DeleteMetaPrefix deletes all named values whose name has this prefix.
+func (b *Batch) DeleteMetaPrefix(prefix string) { b.DeleteRange(metaRange(prefix)) }
 
 // DeleteRange removes all rows in [from, to). Neither bound may be a long row (long_keys.go).
 func (b *Batch) DeleteRange(from, to []byte) {
@@ -114,9 +114,9 @@ func (b *Batch) Len() int { return int(b.p.Count()) }
 // Size returns the bytes that the batch takes in the log.
 func (b *Batch) Size() int { return b.p.Len() }
 
-// Frees declares that the batch needs no more space in the end: it deletes, or replaces what is
+// MarkFreesSpace declares that the batch needs no more space in the end: it deletes, or replaces what is
 // there. So it may use the reserve (see space.go).
-func (b *Batch) Frees() { b.frees = true }
+func (b *Batch) MarkFreesSpace() { b.frees = true }
 
 // fits reports whether n more bytes may be added.
 func (b *Batch) fits(n int) bool {

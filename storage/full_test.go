@@ -240,7 +240,7 @@ func TestReserveIsDivided(t *testing.T) {
 			}
 			b := s.NewBatch()
 			b.Delete(row("k"))
-			b.Frees()
+			b.MarkFreesSpace()
 			commit, err := s.Apply(b, false)
 			if (err == nil) != c.gone || commit.Wait() != nil {
 				t.Errorf("%d MiB free: a delete answers %v", c.free>>20, err)
@@ -333,7 +333,7 @@ func TestOutOfFileDescriptors(t *testing.T) {
 			t.Fatal(err)
 		}
 		key := fmt.Sprint("k", i)
-		if err := errors.Join(table.Set(row(key), AppendSealed(nil, row(key), []byte("v"))), s.Ingest([]*Table{table})); err != nil {
+		if err := errors.Join(table.Set(row(key), AppendChecksummed(nil, row(key), []byte("v"))), s.Ingest([]*Table{table})); err != nil {
 			t.Fatal(err)
 		}
 		want(t, s, key, "v")
@@ -363,7 +363,7 @@ func TestOpenWithoutRoom(t *testing.T) {
 		want(t, s, "k", "v")
 		b := s.NewBatch()
 		b.Delete(row("k"))
-		b.Frees()
+		b.MarkFreesSpace()
 		if _, err := s.Apply(b, true); !errors.Is(err, ErrDiskFull) {
 			t.Errorf("a delete answers %v", err)
 		}

@@ -16,7 +16,7 @@ func makeFormat2(t *testing.T, fs vfs.FS, key, value string) {
 	id := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, s.actorID), s.Actor().Inc)
 	err := errors.Join(
 		s.db.Set([]byte{kindIdentity}, id, pebble.Sync),
-		s.db.Set(row(key), storedValue(row(key), []byte(value), Minted{Unrecorded: true}), pebble.Sync),
+		s.db.Set(row(key), storedValue(row(key), []byte(value), HighWater{Legacy: true}), pebble.Sync),
 	)
 	closeStore(t, s)
 	if err := errors.Join(err, writeMarker(fs, testDir, formatFile, formatLine(formatNoHighWater))); err != nil {
@@ -29,7 +29,7 @@ func makeFormat2(t *testing.T, fs vfs.FS, key, value string) {
 func TestHighWaterMarks(t *testing.T) {
 	fs := vfs.NewMem()
 	s := open(t, small(fs))
-	set := func(m Minted) {
+	set := func(m HighWater) {
 		t.Helper()
 		b := s.NewBatch()
 		b.SetCell(row("k"), []byte("v"), m)
@@ -38,20 +38,20 @@ func TestHighWaterMarks(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	expect := func(m Minted) {
+	expect := func(m HighWater) {
 		t.Helper()
 		if v, got, err := s.GetCell(row("k")); string(v) != "v" || got != m || err != nil {
 			t.Fatalf("%q, %+v, %v; want %+v", v, got, err, m)
 		}
 	}
-	m := Minted{Incarnation: 3, Counter: 1 << 40}
+	m := HighWater{Incarnation: 3, Counter: 1 << 40}
 	set(m)
 	expect(m)
 	closeStore(t, s)
 	s = opened(t, small(fs))
 	expect(m)
-	set(Minted{})
-	expect(Minted{})
+	set(HighWater{})
+	expect(HighWater{})
 }
 
 // A directory of format 2 opens, and has the current format from then on. It remembers under
@@ -73,11 +73,11 @@ func TestOlderFormat(t *testing.T) {
 				}
 			}
 			s := open(t, small(fs))
-			wrote := s.Unrecorded()
+			wrote := s.LegacyActor()
 			if s.Actor() == wrote == crashed || wrote.Inc != 0 {
 				t.Fatalf("%v wrote, %v goes on", wrote, s.Actor())
 			}
-			if v, m, err := s.GetCell(row("k")); string(v) != "v" || m != (Minted{Unrecorded: true}) || err != nil {
+			if v, m, err := s.GetCell(row("k")); string(v) != "v" || m != (HighWater{Legacy: true}) || err != nil {
 				t.Fatalf("%q, %+v, %v", v, m, err)
 			}
 			if text, err := readMarker(fs, testDir, formatFile); string(text) != formatLine(Format) || err != nil {
@@ -87,10 +87,10 @@ func TestOlderFormat(t *testing.T) {
 			after := fs.CrashClone(vfs.CrashCloneCfg{})
 			closeStore(t, s)
 			s = opened(t, small(after))
-			if s.Unrecorded() != wrote || s.Actor() == wrote {
-				t.Fatalf("after a crash: %v wrote, %v goes on", s.Unrecorded(), s.Actor())
+			if s.LegacyActor() != wrote || s.Actor() == wrote {
+				t.Fatalf("after a crash: %v wrote, %v goes on", s.LegacyActor(), s.Actor())
 			}
-			if _, m, err := s.GetCell(row("new")); m != (Minted{}) || err != nil {
+			if _, m, err := s.GetCell(row("new")); m != (HighWater{}) || err != nil {
 				t.Fatalf("%+v, %v", m, err)
 			}
 		})

@@ -109,9 +109,9 @@ func (s *Store) Actor() version.Actor {
 	return version.Actor{ID: s.actorID, Inc: s.incarnation.Load()}
 }
 
-// Unrecorded is the last actor that wrote rows without high-water marks (format 2). The cells
+// LegacyActor is the last actor that wrote rows without high-water marks (format 2). The cells
 // of those rows show all dots that it minted there while it was in use.
-func (s *Store) Unrecorded() version.Actor {
+func (s *Store) LegacyActor() version.Actor {
 	return version.Actor{ID: s.actorID, Inc: s.legacyInc}
 }
 

@@ -46,7 +46,7 @@ func (s *Store) NewTable() (*Table, error) {
 }
 
 // Set adds a row, which has to sort behind all others of the table. stored is the row's value;
-// for the row of a cell it has the form of [AppendSealed].
+// for the row of a cell it has the form of [AppendChecksummed].
 func (t *Table) Set(row, stored []byte) error { return t.w.Set(row, stored) }
 
 // SetField is Set for a field row of a large collection. It adds the checksum, as [Batch.Set]

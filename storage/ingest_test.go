@@ -20,7 +20,7 @@ func tableOf(s *Store, name string, n int) (*Table, error) {
 	}
 	for i := range n {
 		r := AppendRow(nil, 9, 0, fmt.Appendf(nil, "%s%03d", name, i))
-		if err := t.Set(r, AppendSealed(nil, r, []byte(name))); err != nil {
+		if err := t.Set(r, AppendChecksummed(nil, r, []byte(name))); err != nil {
 			t.Drop()
 			return nil, err
 		}

@@ -128,7 +128,7 @@ func TestDirectoryGoneAtFlush(t *testing.T) {
 		t.Fatal(err)
 	}
 	_ = s.db.Flush()
-	if err := s.Refuses(); !errors.Is(err, ErrGone) {
+	if err := s.WriteError(); !errors.Is(err, ErrGone) {
 		t.Errorf("after a flush: %v", err)
 	}
 }

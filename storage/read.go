@@ -20,9 +20,9 @@ func (s *Store) Get(row []byte) ([]byte, error) {
 }
 
 // GetCell is Get for the row of a cell, with its high-water mark.
-func (s *Store) GetCell(row []byte) (value []byte, m Minted, err error) {
+func (s *Store) GetCell(row []byte) (value []byte, m HighWater, err error) {
 	if err := s.begin(); err != nil {
-		return nil, Minted{}, err
+		return nil, HighWater{}, err
 	}
 	defer s.refs.release()
 	return s.read(row)
@@ -46,7 +46,7 @@ func (s *Store) begin() error {
 var useL6Filters = &pebble.IterOptions{UseL6Filters: true}
 
 // read is GetCell for callers that hold a reference.
-func (s *Store) read(row []byte) (value []byte, m Minted, err error) {
+func (s *Store) read(row []byte) (value []byte, m HighWater, err error) {
 	it, err := s.db.NewIter(useL6Filters)
 	if err != nil {
 		return nil, m, s.readError(err)

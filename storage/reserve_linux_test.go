@@ -130,7 +130,7 @@ func TestReserveIsKept(t *testing.T) {
 		t.Helper()
 		b := s.NewBatch()
 		b.Delete(row("k"))
-		b.Frees()
+		b.MarkFreesSpace()
 		if c, err := s.Apply(b, true); err != nil || c.Wait() != nil {
 			t.Fatalf("a delete answers %v", err)
 		}
@@ -208,7 +208,7 @@ func TestFullDiskIsEmptied(t *testing.T) {
 				b := s.NewBatch()
 				b.Set(row(k), []byte(values[k]))
 				b.Replaces(row(k), len(v))
-				b.Frees()
+				b.MarkFreesSpace()
 				if c, err := s.Apply(b, n%10 == 1); err != nil || c.Wait() != nil {
 					t.Fatalf("delete %d answers %v", n/2, err)
 				}
@@ -218,7 +218,7 @@ func TestFullDiskIsEmptied(t *testing.T) {
 			}
 			for begun := time.Now(); tryPut(s, "k0", values["k0"], true) != nil; time.Sleep(10 * time.Millisecond) {
 				if time.Since(begun) > 20*time.Second {
-					t.Fatalf("half of the rows are deleted, and still: %v", s.Refuses())
+					t.Fatalf("half of the rows are deleted, and still: %v", s.WriteError())
 				}
 			}
 			for k, v := range values {

@@ -52,25 +52,25 @@ func encodeValue(dst, row, value, tail []byte) {
 	binary.LittleEndian.PutUint64(dst[n:], sum)
 }
 
-// SealedExtra is how many bytes AppendSealed appends besides the value.
-const SealedExtra = 1 + checksumBytes
+// ChecksumOverhead is how many bytes AppendChecksummed appends besides the value.
+const ChecksumOverhead = 1 + checksumBytes
 
-// AppendSealed appends to dst the stored form of a cell without a high-water mark. This form is
+// AppendChecksummed appends to dst the stored form of a cell without a high-water mark. This form is
 // the same on every node, so nodes send it to each other.
-func AppendSealed(dst, row, value []byte) []byte {
+func AppendChecksummed(dst, row, value []byte) []byte {
 	var room [maxTail]byte
-	tail := Minted{}.appendTail(room[:0])
+	tail := HighWater{}.appendTail(room[:0])
 	n := len(value) + len(tail) + checksumBytes
 	dst = slices.Grow(dst, n)
 	encodeValue(dst[len(dst):len(dst)+n], row, value, tail)
 	return dst[:len(dst)+n]
 }
 
-// VerifyChecksum verifies what [AppendSealed] has made for a cell's row, and returns the value, which
+// VerifyChecksum verifies what [AppendChecksummed] has made for a cell's row, and returns the value, which
 // aliases stored. If the checksum is wrong, the error is a *DamagedRowError.
 func VerifyChecksum(row, stored []byte) ([]byte, error) {
 	value, m, err := decodeValue(row, stored)
-	if err == nil && (m != Minted{} || !IsCellRow(row)) {
+	if err == nil && (m != HighWater{} || !IsCellRow(row)) {
 		err = DamagedRow(row, len(stored), "it is not in the transfer format")
 	}
 	return value, err
@@ -78,20 +78,20 @@ func VerifyChecksum(row, stored []byte) ([]byte, error) {
 
 // decodeValue returns the value and the high-water mark that are stored with row. The value
 // aliases stored. If the checksum is wrong, the error is a *DamagedRowError.
-func decodeValue(row, stored []byte) (value []byte, m Minted, err error) {
+func decodeValue(row, stored []byte) (value []byte, m HighWater, err error) {
 	if !hasChecksum(row) {
-		return stored, Minted{}, nil
+		return stored, HighWater{}, nil
 	}
 	n := len(stored) - checksumBytes
 	if n < 0 {
-		return nil, Minted{}, DamagedRow(row, 0, "it is too short")
+		return nil, HighWater{}, DamagedRow(row, 0, "it is too short")
 	}
 	value = stored[:n:n]
 	switch sum := checksum(row, value); {
 	case binary.LittleEndian.Uint64(stored[n:]) == sum:
-		return value, Minted{Unrecorded: row[0] == kindCell}, nil
+		return value, HighWater{Legacy: row[0] == kindCell}, nil
 	case binary.LittleEndian.Uint64(stored[n:]) != ^sum || row[0] != kindCell:
-		return nil, Minted{}, DamagedRow(row, n, "checksum mismatch")
+		return nil, HighWater{}, DamagedRow(row, n, "checksum mismatch")
 	}
 	return cutHighWater(row, value)
 }
@@ -142,26 +142,26 @@ func IsDamagedRow(err error) bool {
 // Is makes errors.Is(err, ErrDamaged) true.
 func (e *DamagedRowError) Is(target error) bool { return target == ErrDamaged }
 
-// Minted is the high-water mark of a cell's row: the highest dot that this node has minted
+// HighWater is the high-water mark of a cell's row: the highest dot that this node has minted
 // there, and under which incarnation of its actor (invariant: unique dots). The zero value
 // means that there is none. It belongs to the row, not to the cell: no other node ever gets it,
 // and no digest covers it.
 //
 // It is encoded as nothing, or as the incarnation and the counter, both unsigned varints.
-type Minted struct {
+type HighWater struct {
 	Counter     uint64
 	Incarnation uint32
-	// Unrecorded: the row is of format 2, which had no high-water marks. It was written by the
-	// incarnation that [Store.Unrecorded] names or an earlier one. Only the dots that its cell
+	// Legacy: the row is of format 2, which had no high-water marks. It was written by the
+	// incarnation that [Store.LegacyActor] names or an earlier one. Only the dots that its cell
 	// shows are known.
-	Unrecorded bool
+	Legacy bool
 }
 
 // maxTail bounds an encoded high-water mark with its length.
 const maxTail = 2*binary.MaxVarintLen64 + 1
 
 // appendTail appends the high-water mark, and its length, to dst.
-func (m Minted) appendTail(dst []byte) []byte {
+func (m HighWater) appendTail(dst []byte) []byte {
 	at := len(dst)
 	if m.Counter > 0 {
 		dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(m.Incarnation)), m.Counter)
@@ -171,20 +171,20 @@ func (m Minted) appendTail(dst []byte) []byte {
 
 // cutHighWater splits the stored bytes of a cell's row into the value and the high-water mark,
 // whose length comes last.
-func cutHighWater(row, stored []byte) (value []byte, m Minted, err error) {
+func cutHighWater(row, stored []byte) (value []byte, m HighWater, err error) {
 	end := len(stored) - 1
 	if end < 0 || int(stored[end]) > end {
-		return nil, Minted{}, DamagedRow(row, len(stored), "it ends before its high-water mark")
+		return nil, HighWater{}, DamagedRow(row, len(stored), "it ends before its high-water mark")
 	}
 	at := end - int(stored[end])
 	value, mark := stored[:at:at], stored[at:end]
 	if len(mark) == 0 {
-		return value, Minted{}, nil
+		return value, HighWater{}, nil
 	}
 	incarnation, n := binary.Uvarint(mark)
 	counter, k := binary.Uvarint(mark[max(n, 0):])
 	if n <= 0 || k <= 0 || n+k != len(mark) || counter == 0 || incarnation > math.MaxUint32 {
-		return nil, Minted{}, DamagedRow(row, len(stored), "its high-water mark is malformed")
+		return nil, HighWater{}, DamagedRow(row, len(stored), "its high-water mark is malformed")
 	}
-	return value, Minted{Counter: counter, Incarnation: uint32(incarnation)}, nil
+	return value, HighWater{Counter: counter, Incarnation: uint32(incarnation)}, nil
 }

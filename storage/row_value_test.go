@@ -14,8 +14,8 @@ import (
 )
 
 // storedValue is a value as it is stored with row.
-func storedValue(row, value []byte, m Minted) []byte {
-	if row[0] != kindCell || m.Unrecorded {
+func storedValue(row, value []byte, m HighWater) []byte {
+	if row[0] != kindCell || m.Legacy {
 		return binary.LittleEndian.AppendUint64(bytes.Clone(value), checksum(row, value))
 	}
 	tail := m.appendTail(nil)
@@ -24,10 +24,10 @@ func storedValue(row, value []byte, m Minted) []byte {
 	return stored
 }
 
-func drawMinted(t *rapid.T) (m Minted) {
+func drawMinted(t *rapid.T) (m HighWater) {
 	switch rapid.IntRange(0, 2).Draw(t, "record") {
 	case 0:
-		m.Unrecorded = true
+		m.Legacy = true
 	case 1:
 		m.Incarnation, m.Counter = rapid.Uint32().Draw(t, "incarnation"), rapid.Uint64Min(1).Draw(t, "counter")
 	}
@@ -41,7 +41,7 @@ func TestChecksumSeesEveryBit(t *testing.T) {
 		slot, db, key := drawKey(t, "cell")
 		r, m := AppendRow(nil, slot, db, key), drawMinted(t)
 		if rapid.Bool().Draw(t, "hint") {
-			r, m = AppendHintRow(nil, "n2", slot, db, key), Minted{}
+			r, m = AppendHintRow(nil, "n2", slot, db, key), HighWater{}
 		}
 		value := rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "value")
 		stored := storedValue(r, value, m)

@@ -20,7 +20,7 @@ import (
 //     because the tables are small on a small disk (tableSizes).
 //   - Other programs could take that free space. So its last part, the reserve, is held in files
 //     (reserve.go). The reserve has two halves, and neither user may take the other's.
-//   - One half is for batches that free space ([Batch.Frees]), because a delete is a write, too.
+//   - One half is for batches that free space ([Batch.MarkFreesSpace]), because a delete is a write, too.
 //   - The other half is for compactions, which write new tables before they remove the old ones.
 //     They return all that they take, so it does not count as used (compactionBytes). A compaction
 //     that needs more fails, and Pebble removes what it has written.

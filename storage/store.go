@@ -177,9 +177,9 @@ func (s *Store) Probe() error {
 // Durability returns the mode that the store was opened with.
 func (s *Store) Durability() Durability { return s.durability }
 
-// Refuses returns the error with which batches are refused now: ErrFailed,
+// WriteError returns the error with which batches are refused now: ErrFailed,
 // ErrDiskFull, or nil.
-func (s *Store) Refuses() error {
+func (s *Store) WriteError() error {
 	if err := s.fault.err(); err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ type Key struct {
 // this node's own counters.
 type Content struct {
 	Cell      *version.Cell
-	HighWater storage.Minted
+	HighWater storage.HighWater
 }
 
 // Cache holds hot cells by row, nil for cells known to be absent. Its law: a

@@ -74,7 +74,7 @@ func TestCacheModel(t *testing.T) {
 			switch rapid.IntRange(0, 3).Draw(t, "do") {
 			case 0:
 				var cell *version.Cell
-				minted := storage.Minted{Counter: uint64(step)}
+				minted := storage.HighWater{Counter: uint64(step)}
 				if rapid.Bool().Draw(t, "present") {
 					cell, _, _, _ = cell.Put(version.Mint{Actor: version.Actor{ID: 1}}, version.Write{Value: make([]byte, rapid.IntRange(0, 9000).Draw(t, "size"))})
 				}

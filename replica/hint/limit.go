@@ -45,7 +45,7 @@ func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts
 		}
 	}
 	b := store.NewBatch()
-	b.Frees()
+	b.MarkFreesSpace()
 	from, to := storage.HintRows("")
 	err = store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		if err := a.loadHint(row, value, damaged, now); err != nil {

@@ -211,7 +211,7 @@ func (k *Maintainer) checkpoint() error {
 // unsaved.
 func (k *Maintainer) saveLeaves() (slots []uint16, err error) {
 	b := k.o.Store.NewBatch()
-	b.Frees() // the journal can be cut then
+	b.MarkFreesSpace() // the journal can be cut then
 	if !k.journal.marked.Load() {
 		b.DeleteRange(storage.LeavesRows())
 	}
@@ -231,7 +231,7 @@ func (k *Maintainer) saveLeaves() (slots []uint16, err error) {
 				return slots, err
 			}
 			b = k.o.Store.NewBatch()
-			b.Frees()
+			b.MarkFreesSpace()
 		}
 	}
 	return slots, k.o.Store.Write(b)
@@ -241,7 +241,7 @@ func (k *Maintainer) saveLeaves() (slots []uint16, err error) {
 // exist. It also writes the mark, which makes the rows of leaves valid.
 func (k *Maintainer) truncateJournal(upTo []uint64) error {
 	b := k.o.Store.NewBatch()
-	b.Frees()
+	b.MarkFreesSpace()
 	for i, seq := range upTo {
 		b.DeleteRange(storage.AppendJournalRow(nil, uint16(i), 0), storage.AppendJournalRow(nil, uint16(i), seq))
 	}

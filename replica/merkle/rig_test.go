@@ -128,7 +128,7 @@ func (g *rig) writeIn(w *Writer, one write) error {
 		if err != nil {
 			return err
 		}
-		b.SetCell(row, now.Bytes(), storage.Minted{})
+		b.SetCell(row, now.Bytes(), storage.HighWater{})
 	}
 	w.Update(row, one.at.slot, was, now)
 	w.Write(b)
@@ -187,7 +187,7 @@ func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Summary {
 // that hold something or should.
 func (g *rig) check(all bool) {
 	g.t.Helper()
-	if g.store.Refuses() != nil {
+	if g.store.WriteError() != nil {
 		return
 	}
 	want := sumsIn(g.t, g.store)
@@ -225,7 +225,7 @@ func (g *rig) checkBlocks(want map[uint16]Summary) {
 // checkKeys compares what is known of expiring keys with the rows. The lanes must be at rest.
 func (g *rig) checkKeys() {
 	g.t.Helper()
-	if g.store.Refuses() != nil {
+	if g.store.WriteError() != nil {
 		return
 	}
 	type expiry struct {

@@ -26,7 +26,7 @@ func (s *Server) serveProbe(reply Reply) {
 
 // syncDisk returns nil once the disk has synced, unless the disk is full.
 func (s *Server) syncDisk() error {
-	if err := s.o.Store.Refuses(); err != nil {
+	if err := s.o.Store.WriteError(); err != nil {
 		return err
 	}
 	return s.o.Store.Probe()

@@ -30,7 +30,7 @@ func messages(t testing.TB) []message {
 	cells := []KeyedCell{{Key: key, Cell: cell}}
 	row := storage.AppendRow(nil, 7, key.DB, key.Key)
 	one := CountRequest{Ranges: []SlotRange{{1, 2}}}
-	rows := append(codec.AppendBytes(codec.AppendBytes(nil, row), storage.AppendSealed(nil, row, cell.Bytes())), 0, 1)
+	rows := append(codec.AppendBytes(codec.AppendBytes(nil, row), storage.AppendChecksummed(nil, row, cell.Bytes())), 0, 1)
 	return []message{
 		{"rows to ask for", AppendRowsRequest(nil, 1, 2, []byte("r")), func(b []byte) error { _, _, _, err := DecodeRowsRequest(b); return err }},
 		{"rows", rows, func(b []byte) error { _, err := DecodeRows(b, 7, 9); return err }},

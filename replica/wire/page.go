@@ -175,8 +175,8 @@ func DecodeRowsRequest(body []byte) (first, last uint16, after []byte, err error
 
 // AppendRow appends a row to the answer to a KindRows request.
 func AppendRow(dst, row, value []byte) []byte {
-	dst = binary.AppendUvarint(codec.AppendBytes(dst, row), uint64(len(value)+storage.SealedExtra))
-	return storage.AppendSealed(dst, row, value)
+	dst = binary.AppendUvarint(codec.AppendBytes(dst, row), uint64(len(value)+storage.ChecksumOverhead))
+	return storage.AppendChecksummed(dst, row, value)
 }
 
 // AppendEnd ends the answer to a KindRows or KindFields request. more says whether there is a next page.

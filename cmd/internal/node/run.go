@@ -56,7 +56,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	if !errors.Is(err, storage.ErrFailed) {
 		return errors.Join(err, n.stop(s, err))
 	}
-	why := cmp.Or(n.store.Refuses(), err) // err, without the name of the part that reported it
+	why := cmp.Or(n.store.WriteError(), err) // err, without the name of the part that reported it
 	health.ReportFailure(&n.mesh, why)
 	if err = n.abandon(s, err); gone {
 		n.refuseClients(ctx, why)

@@ -75,7 +75,7 @@ func (h *Checker) Condition() Condition {
 		return c
 	}
 	otherSecret := h.Mesh.WithOtherSecret()
-	err := h.Store.Refuses()
+	err := h.Store.WriteError()
 	short, shortage := h.Coordinator.Shortage(), (*route.ShortageError)(nil)
 	switch {
 	case errors.Is(err, storage.ErrFailed):

@@ -86,9 +86,9 @@ func (s *Syncer) merge(k scriptstore.Kind, items []scriptstore.Item) error {
 		return nil
 	}
 	b := s.opt.Store.NewBatch()
-	b.Frees() // allowed on a full disk: items are small, and their total is limited
+	b.MarkFreesSpace() // allowed on a full disk: items are small, and their total is limited
 	for _, name := range now.EvictedSince(old) {
-		b.ForgetMeta(itemKey(k, name))
+		b.DeleteMetaPrefix(itemKey(k, name))
 	}
 	for _, it := range added {
 		b.SetMeta(itemKey(k, it.Name), scriptstore.AppendItems(nil, it))
