@@ -222,7 +222,7 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 	for x.Unreachable = x.Unreachable[:0]; len(d.Rest) > 0 && len(x.Unreachable) < route.MaxOwners; {
 		x.Unreachable = append(x.Unreachable, string(d.Bytes()))
 	}
-	if !d.Whole() || n == 0 || micros > uint64(route.MaxTimeLeft.Microseconds()) {
+	if !d.Done() || n == 0 || micros > uint64(route.MaxTimeLeft.Microseconds()) {
 		return 0, errBadExec
 	}
 	return time.Duration(micros) * time.Microsecond, nil

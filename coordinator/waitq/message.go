@@ -165,7 +165,7 @@ func DecodeMessage(b []byte) (m Message, err error) {
 			c.Seen = Fingerprint(r.Uint64())
 		}
 	}
-	if !r.Whole() {
+	if !r.Done() {
 		return Message{}, ErrMalformed
 	}
 	return m, nil
@@ -190,7 +190,7 @@ func DecodeWakeups(b []byte) ([]Wakeup, error) {
 	for i := range wakeups {
 		wakeups[i].Ticket, wakeups[i].Key = readPlace(&r)
 	}
-	if !r.Whole() {
+	if !r.Done() {
 		return nil, ErrMalformed
 	}
 	return wakeups, nil

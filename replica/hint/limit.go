@@ -40,7 +40,7 @@ func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts
 				o.full.Store(true)
 			}
 		}
-		if !m.Whole() {
+		if !m.Done() {
 			return a, 0, fmt.Errorf("row %s: %w", metaFull, wire.ErrMalformed)
 		}
 	}

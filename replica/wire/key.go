@@ -127,7 +127,7 @@ func (r *reader) end(what string) error {
 	switch {
 	case r.err != nil:
 		return fmt.Errorf("%s: %w: %w", what, ErrMalformed, r.err)
-	case !r.Whole():
+	case !r.Done():
 		return fmt.Errorf("%s: %w", what, ErrMalformed)
 	}
 	return nil

@@ -114,8 +114,8 @@ func (r *Reader) Uint64() uint64 {
 	return 0
 }
 
-// Whole reports whether everything was read, without an error.
-func (r *Reader) Whole() bool { return !r.Bad && len(r.Rest) == 0 }
+// Done reports whether everything was read, without an error.
+func (r *Reader) Done() bool { return !r.Bad && len(r.Rest) == 0 }
 
 // AppendBytes appends the length of b, and b.
 func AppendBytes[T []byte | string](dst []byte, b T) []byte {

@@ -19,11 +19,11 @@ func TestReader(t *testing.T) {
 			same = string(r.Bytes()) == string(text) && r.Uint() == n && r.Int() == i && r.Byte() == 7 && r.Uint16() == 8 && r.Uint64() == n
 			return r, same
 		}
-		if r, same := read(b); !same || !r.Whole() {
+		if r, same := read(b); !same || !r.Done() {
 			t.Fatalf("%x is read as something else, %+v", b, r)
 		}
 		cut := rapid.IntRange(0, len(b)-1).Draw(t, "cut")
-		if r, _ := read(b[:cut]); !r.Bad || r.Whole() || r.Uint64() != 0 || r.Bytes() != nil {
+		if r, _ := read(b[:cut]); !r.Bad || r.Done() || r.Uint64() != 0 || r.Bytes() != nil {
 			t.Fatalf("%x without its end is read as whole, %+v", b[:cut], r)
 		}
 	})

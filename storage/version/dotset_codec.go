@@ -246,7 +246,7 @@ func DecodeDotSet(b []byte) (DotSet, error) {
 	d := decoder{Reader: codec.Read(b), actors: table[:0], compact: true}
 	d.actorTable()
 	p, other := d.dots()
-	if !d.Whole() || other != 0 {
+	if !d.Done() || other != 0 {
 		return nil, fmt.Errorf("%w: this is no set of dots", ErrCorrupt)
 	}
 	return p, nil

@@ -44,7 +44,7 @@ func DecodeField(b []byte) (Field, error) {
 	d.Check(d.Uint() == 1)
 	f := d.name()
 	f.Live = d.versions(&f, nil)
-	if !d.Whole() || f.sum() != binary.LittleEndian.Uint64(b[offsetMeta+fieldMeta-8:]) {
+	if !d.Done() || f.sum() != binary.LittleEndian.Uint64(b[offsetMeta+fieldMeta-8:]) {
 		return Field{}, fmt.Errorf("%w: a malformed field", ErrCorrupt)
 	}
 	return f, nil

@@ -140,5 +140,5 @@ func parseGeneration(b []byte) (l Generation, ok bool) {
 	end := r.Uint()
 	l = Generation{End: int64(end), Begin: Timestamp(r.Uint())}
 	r.Check(end <= maxCounter)
-	return l, r.Whole()
+	return l, r.Done()
 }
