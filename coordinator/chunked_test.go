@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -24,7 +25,7 @@ type reader struct {
 
 func (r *rig) reader() *reader {
 	r.pipelines(false)
-	table, err := command.NewTable()
+	table, err := catalog.NewTable()
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -40,7 +41,7 @@ func TestRenameOfLongList(t *testing.T) {
 				return fate{}
 			})
 			time.AfterFunc(100*time.Millisecond, func() { pushed <- run(n, "RPUSH "+to+" new")[0].Failed() })
-			table, err := command.NewTable()
+			table, err := catalog.NewTable()
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica"
@@ -74,7 +75,7 @@ type releaseGate struct {
 func (g releaseGate) Upgraded(v peer.Version) bool { return v < peer.Newest || !g.last.Load() }
 
 func newMeteredCluster(t *testing.T) *meteredCluster {
-	table, err := command.NewTable()
+	table, err := catalog.NewTable()
 	if err != nil {
 		t.Fatal(err)
 	}

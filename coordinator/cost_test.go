@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 )
 
 // This file proves for the whole table of commands that cost follows the request. The cases are in testdata/cost.txt.
@@ -230,7 +231,7 @@ func (g growth) excess(small, large effort) string {
 
 func TestEveryCommandHasCostCase(t *testing.T) {
 	t.Parallel()
-	table, err := command.NewTable()
+	table, err := catalog.NewTable()
 	if err != nil {
 		t.Fatal(err)
 	}

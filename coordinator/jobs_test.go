@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -18,7 +19,7 @@ import (
 func TestJobsOfOneQueue(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.transactions()
-		table, err := command.NewTable()
+		table, err := catalog.NewTable()
 		if err != nil {
 			t.Fatal(err)
 		}

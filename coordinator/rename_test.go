@@ -9,13 +9,14 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
 // renamePaused is RENAME between slots, with something done between its reads and its writes. It returns
 // false if it has found no key.
 func renamePaused(t *testing.T, r *rig, n *node, src, dst string, between func()) bool {
-	table, err := command.NewTable()
+	table, err := catalog.NewTable()
 	if err != nil {
 		t.Fatal(err)
 	}

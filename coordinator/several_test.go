@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -24,7 +25,7 @@ import (
 // line may begin with the number of a database and a colon.
 func (r *rig) client() func(n *node, line string) string {
 	r.transactions()
-	table, err := command.NewTable()
+	table, err := catalog.NewTable()
 	if err != nil {
 		r.t.Fatal(err)
 	}

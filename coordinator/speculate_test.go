@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -24,7 +25,7 @@ const exactCalls = 64
 // has run.
 func (r *rig) script(n *node, body func(call caller)) (runs int) {
 	r.t.Helper()
-	table, err := command.NewTable()
+	table, err := catalog.NewTable()
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
@@ -27,7 +28,7 @@ func (r *rig) transactions() func(n *node, commands ...string) []command.Call {
 
 // pipelines is transactions for pipelines if together is false.
 func (r *rig) pipelines(together bool) func(n *node, commands ...string) []command.Call {
-	table, err := command.NewTable()
+	table, err := catalog.NewTable()
 	if err != nil {
 		r.t.Fatal(err)
 	}
@@ -180,7 +181,7 @@ func (r *rig) watched(n *node, table *command.Table, name string) string {
 // Whichever owners are asked, a key that nobody writes to has not changed, even if one of them has missed
 // a write.
 func TestWatchedKeyIsTheSameEverywhere(t *testing.T) {
-	table, err := command.NewTable()
+	table, err := catalog.NewTable()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
@@ -119,7 +120,7 @@ func (c counted) Begin(o txn.Options) txn.TwoPhase {
 func TestHotKey(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.transactions()
-		table, err := command.NewTable()
+		table, err := catalog.NewTable()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -355,7 +356,7 @@ func TestOldStepComesAgain(t *testing.T) {
 func TestCaughtFailureIsNotDecided(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		do, n := r.client(), r.nodes["n1"]
-		table, err := command.NewTable()
+		table, err := catalog.NewTable()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -29,7 +30,7 @@ type waiting struct {
 // wait has a client wait at a node, until it has something or leaves.
 func (r *rig) wait(n *node, line string) *waiting { return r.waitAs(n, line, false) }
 
-var waitTable = sync.OnceValues(command.NewTable)
+var waitTable = sync.OnceValues(catalog.NewTable)
 
 // waitAs is wait for a client that may be idle ([Waiter.Idle]) when it comes and when it leaves.
 func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
@@ -213,7 +214,7 @@ func TestGiveBack(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		do, n := r.client(), r.nodes["n1"]
 		do(n, "RPUSH jobs a b c")
-		table, _ := command.NewTable()
+		table, _ := catalog.NewTable()
 		p := &Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
 		do(n, "ZADD due 1 a inf b 2.5 c")
 		for _, line := range []string{

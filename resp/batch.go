@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -142,7 +143,7 @@ func (b *batch) add(req *proto.Request) {
 		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.writeAcrossSlots(row, args) })
 	case row.OnKeys != nil && row.OnKeys.Merge != command.MergeNone && len(req.Args) > coordinator.MaxCalls:
 		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.large(row, args) })
-	case row.OnKeys != nil && command.TrimsAll(req.Args):
+	case row.OnKeys != nil && streamcmd.TrimsAll(req.Args):
 		b.runNow(row, req.Args, onBatch((*batch).trim))
 	case row.OnKeys != nil && row.OnKeys.MayBlock(req.Args):
 		b.beginWait(row, req.Args)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -188,7 +189,7 @@ func (b *batch) trim(args [][]byte) any {
 			return err
 		}
 		n := replies[0].Int()
-		if gone += n; n < command.MaxTrim {
+		if gone += n; n < streamcmd.MaxTrim {
 			return gone
 		}
 	}

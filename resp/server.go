@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -57,7 +58,7 @@ func New(o Options) (*Server, error) {
 		return output.Limits{Subscriber: set.SubscriberLimit, Normal: set.NormalLimit, Total: set.TotalOutputLimit}
 	}}
 	s.scripts = script.New(&s.Server, o.ScriptMemory)
-	onKeys, err := command.NewTable()
+	onKeys, err := catalog.NewTable()
 	if err != nil {
 		return nil, err
 	}

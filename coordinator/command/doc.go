@@ -1,11 +1,20 @@
-// Package command is the commands on keys: their table (table.go), and one function for
-// each. The function sees and changes its key's cell through a [Tx]. It returns a [Reply],
-// a value that is encoded last. A command that treats several keys together has a Tx for each
-// ([MultiKey]). The same function serves a client's pipeline, a transaction, and what other
-// nodes pass on.
+// Package command is the framework for commands on keys: the row that describes a command
+// ([Command]), its execution on one key ([Call]), the handler's access to the key's cell ([Tx]), and
+// its result ([Reply]), a value that is encoded last. The same handler serves a client's pipeline, a
+// transaction, and a command that another node has forwarded.
 //
-// What is known of every command, also of those that are not on keys, is data (info.go):
-// one file of docs for each command, in the format of Redis's src/commands.
+// The commands themselves are in packages stringcmd, keycmd, collectioncmd and streamcmd, and package
+// catalog assembles their rows into a [Table]. Package spec has the descriptive part of a row.
 //
-// A command never waits, and never sees a socket, a session or a quorum.
+// A handler runs in one of three ways:
+//
+//   - On one key, with [Call.Read] or [Call.Write].
+//   - On several keys of one slot, as a single-slot transaction ([MultiKey], [SlotTxn]).
+//   - On keys of several slots, on copies of their cells ([CrossSlot]).
+//
+// The rest of the package supports blocking commands (blocking.go), replies too large for memory
+// (chunked.go, external.go), keyspace notifications (event.go), and the internal commands that nodes
+// send to each other (internal.go).
+//
+// A handler never blocks, and never sees a socket, a session or a quorum.
 package command

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/keycmd"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
@@ -70,7 +70,7 @@ func describeObject(c *dispatch.Caller, key []byte) any {
 	if err != nil {
 		return err
 	}
-	return proto.Simple(fmt.Sprintf("Value at:0x0 refcount:1 encoding:%s serializedlength:%d lru:0 lru_seconds_idle:0", command.EncodingOf(v), len(v)+1))
+	return proto.Simple(fmt.Sprintf("Value at:0x0 refcount:1 encoding:%s serializedlength:%d lru:0 lru_seconds_idle:0", keycmd.EncodingOf(v), len(v)+1))
 }
 
 const (

@@ -1,0 +1,49 @@
+package catalog
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/replica/peer"
+)
+
+// testGate is a cluster whose members all speak some version.
+type testGate struct{ speaks, required peer.Version }
+
+func (g *testGate) Upgraded(v peer.Version) bool { return v <= g.speaks }
+func (g *testGate) Require(v peer.Version)       { g.required = max(g.required, v) }
+
+// Names that are longer than a key wait for the end of the upgrade, and then keep older nodes out.
+func TestLongNamesNeedAllMembers(t *testing.T) {
+	t.Parallel()
+	const long = "12345678901"
+	payload := string(rdb.Append(nil, rdb.Value{Kind: rdb.Set, Members: [][]byte{[]byte(long)}}))
+	for _, c := range []struct {
+		command []string
+		refusal string
+	}{
+		{[]string{"HSET", "k", long, "v"}, "field of 11"},
+		{[]string{"HSETNX", "k", long, "v"}, "field of 11"},
+		{[]string{"HINCRBY", "k", long, "1"}, "field of 11"},
+		{[]string{"SADD", "k", "a", long}, "member of 11"},
+		{[]string{"ZADD", "k", "1", long}, "member of 11"},
+		{[]string{"ZINCRBY", "k", "1", long}, "member of 11"},
+		{[]string{"GEOADD", "k", "1", "1", long}, "member of 11"},
+		{[]string{"XGROUP", "CREATE", "k", long, "0", "MKSTREAM"}, "name of 12"},
+		{[]string{"RESTORE", "k", "0", payload}, "member of 11"},
+	} {
+		k, gate := newKey(t, 10, 1000), &testGate{speaks: command.VersionLongNames - 1}
+		k.Gate = gate
+		got := k.text(c.command...)
+		if !strings.HasPrefix(got, "-ERR "+c.refusal+" bytes is longer than the limit of 10 bytes (--max-key)") ||
+			!strings.HasSuffix(got, "upgrade the others first\r\n") || k.cell != nil || gate.required >= command.VersionLongNames {
+			t.Errorf("%s during the upgrade: %q, and version %d is required", c.command[0], got, gate.required)
+		}
+		gate.speaks++
+		if got := k.text(c.command...); got[0] == '-' || gate.required != command.VersionLongNames {
+			t.Errorf("%s after the upgrade: %q, and version %d is required", c.command[0], got, gate.required)
+		}
+	}
+}

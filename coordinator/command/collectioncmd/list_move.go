@@ -1,0 +1,162 @@
+package collectioncmd
+
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file has the multi-key list commands: LMOVE and LMPOP.
+
+var listMoveCommands = []command.Command{
+	{
+		Spec: spec.Spec{
+			Name: "lmove", Group: "list", Since: "6.2.0", Arity: 5, Flags: "write denyoom",
+			Syntax:  "source:key destination:key wherefrom=(LEFT | RIGHT) whereto=(LEFT | RIGHT)",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete"), spec.Key(2, "RW insert")},
+			Summary: "Pop from one list and push on another", Cost: spec.Constant,
+		},
+		Class: command.RMW, Kind: version.List, NeedsRanks: lMoveRanks, Parse: parseLMove, MultiHandler: lMove,
+		Event: lMoveEvent, EventsReversed: true,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "rpoplpush", Group: "list", Since: "1.2.0", Arity: 3, Flags: "write denyoom",
+			Syntax:  "source:key destination:key",
+			Keys:    spec.Keys{spec.Key(1, "RW access delete"), spec.Key(2, "RW insert")},
+			Summary: "LMOVE from the right to the left", Cost: spec.Constant,
+			Deprecated: "6.2.0", ReplacedBy: "LMOVE ... RIGHT LEFT",
+		},
+		Class: command.RMW, Kind: version.List, NeedsRanks: lMoveRanks, MultiHandler: lMove, Event: lMoveEvent,
+		EventsReversed: true,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "lmpop", Group: "list", Since: "7.0.0", Arity: -4, Flags: "write",
+			Syntax:  "numkeys:int key... where=(LEFT | RIGHT) [COUNT count:int]",
+			Keys:    spec.Keys{spec.CountedKeys(1, "RW access delete")},
+			Summary: "Pop from the first list that is not empty", Cost: spec.PerItem,
+		},
+		Class: command.RMW, Kind: version.List, NeedsRanks: lMPopRanks, Parse: parseLMPop, MultiHandler: lMPop,
+		Event: popEvent("LEFT", "lpop", "rpop"),
+	},
+}
+
+const errCount = command.Fault("ERR count should be greater than 0")
+
+func isSide(word []byte) bool { return command.OneOf(word, "LEFT", "RIGHT") >= 0 }
+
+func parseLMove(c *command.Call) error {
+	if !isSide(c.Args[3]) || !isSide(c.Args[4]) {
+		return command.ErrSyntax
+	}
+	return nil
+}
+
+// lMove handles LMOVE, RPOPLPUSH and their blocking forms.
+func lMove(s *command.MultiKey, c *command.Call) (command.Reply, error) {
+	src, dst := s.Key(0), s.Key(1)
+	if !src.Exists() {
+		return command.Reply{}, nil // whatever type the destination has
+	}
+	v := src.Collection(version.List)
+	dst.Collection(version.List) // fails on another type
+	if err := s.Err(); err != nil {
+		return command.Reply{}, err
+	}
+	from, to := command.EndsOf(c.Args)
+	skip := 0
+	if c.Blocks() {
+		most := 0
+		if skip, most = s.Share(c, 0, v.Len()); most == 0 {
+			return command.Reply{}, nil
+		}
+	}
+	place, value := elementFromEnd(v, command.Is(from, "LEFT"), skip)
+	p := version.Push{Values: [][]byte{value}, Left: command.Is(to, "LEFT")}
+	if src == dst {
+		pushElements(src, p, place)
+		return command.Bulk(value), nil
+	}
+	pushElements(dst, p)
+	removePlaces(src, [][]byte{place})
+	return command.Bulk(value), nil
+}
+
+func parseLMPop(c *command.Call) error { return parseMPop(c, "LEFT", "RIGHT") }
+
+// parseMPop parses LMPOP or ZMPOP. first and last are the keywords for the two ends.
+func parseMPop(c *command.Call, first, last string) error {
+	keys, err := command.ParseInt(c.Args[1])
+	switch {
+	case err != nil || keys < 1:
+		return errNumKeys
+	case keys > int64(len(c.Args)-3):
+		return command.ErrSyntax
+	}
+	c.Amount = 1
+	switch options := c.Args[2+keys:]; {
+	case command.OneOf(options[0], first, last) < 0:
+		return command.ErrSyntax
+	case len(options) == 1:
+		return nil
+	case len(options) == 2 || !command.Is(options[1], "COUNT"):
+		return command.ErrSyntax
+	default:
+		if c.Amount, err = command.ParseInt(options[2]); err != nil || c.Amount < 1 {
+			return errCount
+		}
+		if len(options) > 3 {
+			return command.ErrSyntax
+		}
+		return nil
+	}
+}
+
+// popsFrom reports whether LMPOP or ZMPOP names the keyword end.
+func popsFrom(c *command.Call, end string) bool { return command.Is(c.Args[2+c.NumKeys()], end) }
+
+// lMPop pops from the first key that exists, and answers the key and an array of elements.
+func lMPop(s *command.MultiKey, c *command.Call) (command.Reply, error) {
+	for n := range s.Keys() {
+		if tx := s.Key(n); tx.Exists() {
+			list := popElements(tx, popsFrom(c, "LEFT"), c.Amount)
+			return command.Array(command.Bulk(c.Args[2+n]), command.Array(list...)), nil
+		}
+	}
+	return command.NullArray(), nil
+}
+
+func lMoveRanks(c *command.Call) []version.Ranks {
+	side, _ := command.EndsOf(c.Args)
+	return ranksFromEnd(command.Is(side, "LEFT"), 1)
+}
+
+func lMPopRanks(c *command.Call) []version.Ranks { return ranksFromEnd(popsFrom(c, "LEFT"), c.Amount) }
+
+// popEvent names the keyspace event of LMPOP, ZMPOP and their blocking forms: atEnd if the
+// arguments name end, and atOther if not.
+func popEvent(end, atEnd, atOther string) func(*command.Call, int) string {
+	return func(c *command.Call, _ int) string {
+		if slices.ContainsFunc(c.Args[2:], func(arg []byte) bool { return command.Is(arg, end) }) {
+			return atEnd
+		}
+		return atOther
+	}
+}
+
+// lMoveEvent names the keyspace events of LMOVE and its variants: a pop and a push.
+func lMoveEvent(c *command.Call, key int) string {
+	from, to := command.EndsOf(c.Args)
+	switch {
+	case key == 0 && command.Is(from, "LEFT"):
+		return "lpop"
+	case key == 0:
+		return "rpop"
+	case command.Is(to, "LEFT"):
+		return "lpush"
+	}
+	return "rpush"
+}

@@ -1,0 +1,121 @@
+package collectioncmd
+
+import (
+	"strconv"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file has HSCAN, SSCAN and ZSCAN. Inside a node, a cursor is the first 53 bits of a
+// field's hash ([version.View.Scan]). Clients get a short cursor, the first 32 of these bits,
+// because Lua prints only 14 digits of a number. Nodes of peer version 3 hand out all 53 bits,
+// a long cursor, and understand nothing else.
+//
+// A number below 2^32 is read as a short cursor, any other as a long one. So a scan that spans
+// the end of an upgrade continues where it was, unless it is within the first two-millionth of
+// its collection at that moment.
+
+// clientCursor returns the form in which a client gets a cursor.
+func clientCursor(env *command.Env, cursor uint64) uint64 {
+	if cursor%version.CursorStep == 0 && env.ShortCursors() {
+		return cursor / version.CursorStep
+	}
+	return cursor
+}
+
+// scanCursor is the inverse of clientCursor.
+func scanCursor(env *command.Env, sent uint64) uint64 {
+	if sent <= version.LastCursor/version.CursorStep && env.ShortCursors() {
+		return sent * version.CursorStep
+	}
+	return sent
+}
+
+// parseScan parses the cursor. Errors in the options are left to the handler: Redis reports
+// them only if the key exists.
+func parseScan(c *command.Call) error {
+	sent, err := command.ParseCursor(c.Args[2])
+	if err != nil {
+		return err
+	}
+	c.Cursor = scanCursor(c.Env, sent)
+	if _, n, err := scanOptions(c.Args[3:]); err == nil {
+		c.Window = min(n, command.MaxParts) + version.ScanAhead
+	}
+	return nil
+}
+
+// scanCount is the default COUNT.
+const scanCount = 10
+
+// scanCollection handles HSCAN, SSCAN and ZSCAN. Like Redis, it returns a small collection in
+// one step. If a collection becomes small during a scan, elements are repeated, but none is
+// missed.
+func scanCollection(tx *command.Tx, c *command.Call) command.Reply {
+	v := tx.Collection(c.Kind)
+	var list []command.Reply
+	next := uint64(0)
+	if v.Len() > 0 {
+		pattern, count, err := scanOptions(c.Args[3:])
+		if err != nil {
+			return tx.Fail(err)
+		}
+		isSmall := v.Len() <= maxIntset && v.Loaded().Len() == v.Len() && isPacked(v)
+		found := func(name, value []byte) {
+			if pattern != nil && !command.Glob(pattern, name) {
+				return
+			}
+			switch list = append(list, command.Bulk(name)); c.Kind {
+			case version.Hash:
+				list = append(list, command.Bulk(value))
+			case version.SortedSet:
+				list = append(list, command.Bulk(scannedScore(value, isSmall)))
+			}
+		}
+		if isSmall {
+			inOrder(v, found)
+		} else {
+			next = clientCursor(c.Env, v.Scan(c.Cursor, count, found))
+		}
+	}
+	return command.Array(command.Bulk(strconv.AppendUint(nil, next, 10)), command.Array(list...))
+}
+
+// inOrder calls fn with every element; for a sorted set, in order of score.
+func inOrder(v version.View, fn func(name, value []byte)) {
+	if v.Kind != version.SortedSet {
+		for name, value := range v.All() {
+			fn(name, value)
+		}
+		return
+	}
+	m := v.Members()
+	for i := range m.Len() {
+		name := m.At(i).Name
+		value, _ := v.Get(name)
+		fn(name, value)
+	}
+}
+
+func scanOptions(words [][]byte) (pattern []byte, count int, err error) {
+	count = scanCount
+	for ; len(words) > 0; words = words[2:] {
+		switch {
+		case len(words) > 1 && command.Is(words[0], "MATCH"):
+			pattern = words[1]
+		case len(words) > 1 && command.Is(words[0], "COUNT"):
+			n, err := command.ParseInt(words[1])
+			if err != nil {
+				return nil, 0, err
+			}
+			if n < 1 {
+				return nil, 0, command.ErrSyntax
+			}
+			count = int(n)
+		default:
+			return nil, 0, command.ErrSyntax
+		}
+	}
+	return pattern, count, nil
+}

@@ -1,0 +1,288 @@
+package collectioncmd
+
+import (
+	"bytes"
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file has SORT and SORT_RO, in memory. For large collections see sort_external.go.
+
+var sortCommands = []command.Command{
+	{
+		Spec: spec.Spec{
+			Name: "sort", Group: "generic", Since: "1.0.0", Arity: -2,
+			Flags: "write denyoom", ACL: "set sortedset list dangerous",
+			Syntax: "key [BY pattern:pattern#1] [LIMIT (offset:int count:int)] [GET pattern:pattern#1]... " +
+				"order=[ASC | DESC] [sorting=ALPHA] [STORE destination:key#2]",
+			Keys: spec.Keys{
+				spec.Key(1, "RO access"),
+				spec.UnknownKeys(nil, "RO access"),
+				spec.UnknownKeys(sortDestination, "OW update"),
+			},
+			Summary: "Order a list, set or sorted set, and maybe store it", Cost: spec.ValueSize,
+			Differs: "BY and GET keys are read earlier, not atomically with the rest",
+		},
+		Class: command.RMW, NeedsAll: true, Replaces: command.LastKey, UndeclaredKeys: sortReadsOtherKeys, Parse: parseSort,
+		MultiHandler: sortKey, Event: command.EventNamed("sortstore"), ExternalHandler: sortExternally,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "sort_ro", Group: "generic", Since: "7.0.0", Arity: -2,
+			Flags: "readonly", ACL: "set sortedset list dangerous",
+			Syntax: "key [BY pattern:pattern#1] [LIMIT (offset:int count:int)] [GET pattern:pattern#1]... " +
+				"order=[ASC | DESC] [sorting=ALPHA]",
+			Keys:    spec.Keys{spec.Key(1, "RO access"), spec.UnknownKeys(nil, "RO access")},
+			Summary: "SORT without STORE", Cost: spec.ValueSize,
+			Differs: "BY and GET keys are read earlier, not atomically with the rest",
+		},
+		NeedsAll: true, UndeclaredKeys: sortReadsOtherKeys, Parse: parseSort, MultiHandler: sortKey,
+		ExternalHandler: sortExternally,
+	},
+}
+
+const (
+	errSortBy    = command.Fault("ERR BY option of SORT denied in cluster mode.")
+	errSortGet   = command.Fault("ERR GET option of SORT denied in cluster mode.")
+	errSortScore = command.Fault("ERR One or more scores can't be converted into double")
+)
+
+// sortArgs are the parsed arguments of SORT.
+type sortArgs struct {
+	by          []byte   // the pattern of BY; nil: sort by the elements
+	get         [][]byte // the patterns of GET; nil: answer the elements
+	from, count int64    // LIMIT; a negative count: no limit
+	noSort      bool     // keep the collection's own order
+	alpha, desc bool
+	storeAt     int           // the position of the destination key in Args; 0: none
+	denied      command.Fault // set if other keys may be read: the error for the cluster view
+}
+
+func parseSort(c *command.Call) error {
+	o, err := parseSortArgs(c.Args)
+	if o.denied != "" && c.Env.Cluster {
+		return o.denied
+	}
+	return err
+}
+
+// parseSortArgs parses the arguments of SORT and SORT_RO up to the first error.
+func parseSortArgs(args [][]byte) (o sortArgs, err error) {
+	o.count = -1
+	for i := 2; i < len(args) && err == nil; i++ {
+		word, rest := args[i], args[i+1:]
+		switch {
+		case command.Is(word, "ASC"):
+			o.desc = false
+		case command.Is(word, "DESC"):
+			o.desc = true
+		case command.Is(word, "ALPHA"):
+			o.alpha = true
+		case len(rest) == 0:
+			err = command.ErrSyntax
+		case command.Is(word, "LIMIT") && len(rest) > 1:
+			if o.from, err = command.ParseInt(rest[0]); err == nil {
+				o.count, err = command.ParseInt(rest[1])
+			}
+			i += 2
+		case command.Is(word, "STORE") && command.Is(args[0], "SORT"):
+			i++
+			o.storeAt = i
+		case command.Is(word, "BY"):
+			i++
+			o.addBy(rest[0])
+		case command.Is(word, "GET"):
+			i++
+			o.get, o.denied = append(o.get, rest[0]), cmp.Or(o.denied, errSortGet)
+		default:
+			err = command.ErrSyntax
+		}
+	}
+	return o, err
+}
+
+// addBy records a BY pattern. A pattern without "*" turns sorting off.
+func (o *sortArgs) addBy(pattern []byte) {
+	if o.by = pattern; strings.Contains(command.Quote(string(pattern)), "*") {
+		o.denied = cmp.Or(o.denied, errSortBy)
+	} else {
+		o.noSort = true
+	}
+}
+
+// sortKey handles SORT and SORT_RO. While keys of BY or GET are pending it returns nothing, and
+// is run again ([command.Lookups]).
+func sortKey(s *command.MultiKey, c *command.Call) (command.Reply, error) {
+	o, _ := parseSortArgs(c.Args) // validated by Parse
+	elements, err := sortableElements(s.Key(0))
+	if err != nil {
+		return command.Reply{}, err
+	}
+	if k, _ := s.Key(0).Kind(); k == version.Set && o.noSort && o.storeAt > 0 { // a set has no order that could be kept
+		o.noSort, o.alpha, o.by = false, true, nil
+	} else if k != version.Set && o.noSort && o.desc {
+		slices.Reverse(elements)
+	}
+	if !o.noSort {
+		if err := o.sort(s, elements); err != nil {
+			return command.Reply{}, err
+		}
+	}
+	if s.Lookups.Pending() {
+		return command.Reply{}, nil
+	}
+	var list []command.Reply
+	for _, e := range o.applyLimit(elements) {
+		if o.get == nil {
+			list = append(list, command.Bulk(e))
+		}
+		for _, pattern := range o.get {
+			list = append(list, command.BulkOrNull(lookUpPattern(&s.Lookups, pattern, e)))
+		}
+	}
+	switch {
+	case s.Lookups.Pending():
+		return command.Reply{}, nil
+	case o.storeAt > 0:
+		return storeList(s, list)
+	}
+	return boundedReply(s.Key(0), command.Array(list...)), nil
+}
+
+// sortableElements returns the elements of a list, set or sorted set, in the collection's
+// order.
+func sortableElements(tx *command.Tx) (all [][]byte, err error) {
+	k, ok := tx.Kind()
+	switch {
+	case !ok:
+		return nil, nil
+	case k != version.List && k != version.Set && k != version.SortedSet:
+		return nil, command.ErrWrongType
+	}
+	if k == version.SortedSet {
+		m := tx.View().Members()
+		for i := range m.Len() {
+			all = append(all, m.At(i).Name)
+		}
+		return all, nil
+	}
+	for name, value := range tx.View().All() {
+		if k == version.Set {
+			value = name
+		}
+		all = append(all, value)
+	}
+	return all, nil
+}
+
+// applyLimit returns the elements that LIMIT wants.
+func (o *sortArgs) applyLimit(elements [][]byte) [][]byte {
+	n := int64(len(elements))
+	elements = elements[min(max(o.from, 0), n):]
+	if o.count >= 0 {
+		elements = elements[:min(o.count, int64(len(elements)))]
+	}
+	return elements
+}
+
+// storeList replaces the destination by a list of SORT's result. Nulls become empty strings.
+func storeList(s *command.MultiKey, list []command.Reply) (command.Reply, error) {
+	dst, e, size := s.Key(s.Keys()-1), command.Replacement(version.List, 0), 0
+	e.Push = &version.Push{}
+	for i := range list {
+		e.Push.Values = append(e.Push.Values, list[i].Bytes())
+		size += len(list[i].Bytes()) + command.ElementBytes
+	}
+	return dst.StoreResult(e, len(list), size)
+}
+
+// sortItem is an element and its weight.
+type sortItem struct {
+	element, by []byte
+	known       bool // the weight exists
+	score       float64
+}
+
+func (o *sortArgs) sort(s *command.MultiKey, elements [][]byte) error {
+	all := make([]sortItem, len(elements))
+	for i, e := range elements {
+		w := sortItem{element: e, by: e, known: true}
+		if o.by != nil {
+			w.by, w.known = lookUpPattern(&s.Lookups, o.by, e)
+		}
+		if err := o.score(&w); err != nil {
+			return err
+		}
+		all[i] = w
+	}
+	slices.SortStableFunc(all, o.compare)
+	for i := range all {
+		elements[i] = all[i].element
+	}
+	return nil
+}
+
+// score parses the weight of an item, unless the sort is alphabetic.
+func (o *sortArgs) score(w *sortItem) error {
+	if !o.alpha && w.known {
+		var rounded, ok bool
+		if w.score, rounded, ok = command.ParseLooseDouble(w.by); rounded || !ok {
+			return errSortScore
+		}
+	}
+	return nil
+}
+
+func (o *sortArgs) compare(a, b sortItem) (order int) {
+	switch {
+	case !o.alpha:
+		order = cmp.Or(cmp.Compare(a.score, b.score), bytes.Compare(a.element, b.element))
+	case a.known && b.known && o.storeAt > 0:
+		order = bytes.Compare(a.by, b.by)
+	case a.known && b.known: // compared as C strings
+		order = cmp.Compare(command.Quote(string(a.by)), command.Quote(string(b.by)))
+	case a.known:
+		order = 1
+	case b.known:
+		order = -1
+	}
+	if o.desc {
+		return -order
+	}
+	return order
+}
+
+// lookUpPattern resolves a BY or GET pattern for an element: "#" is the element itself, "*" is
+// replaced by the element, and a suffix "->field" names a field of a hash.
+func lookUpPattern(l *command.Lookups, pattern, element []byte) (value []byte, ok bool) {
+	text := command.Quote(string(pattern))
+	if text == "#" {
+		return element, true
+	}
+	before, _, ok := strings.Cut(text, "*")
+	if !ok {
+		return nil, false
+	}
+	after, field := string(pattern[len(before)+1:]), ""
+	if key, name, ok := strings.Cut(after, "->"); ok && command.Quote(name) != "" {
+		after, field = key, name
+	}
+	return l.Get(before+string(element)+after, field)
+}
+
+// sortReadsOtherKeys reports whether BY or GET make SORT read keys that it does not name.
+func sortReadsOtherKeys(args [][]byte) bool {
+	o, _ := parseSortArgs(args)
+	return o.denied != ""
+}
+
+// sortDestination returns the position of the key after STORE; 0 if there is none.
+func sortDestination(args [][]byte) int {
+	o, _ := parseSortArgs(args)
+	return o.storeAt
+}

@@ -1,0 +1,14 @@
+package keycmd
+
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+)
+
+// Commands returns the rows of this package.
+func Commands() []command.Command {
+	return slices.Concat(
+		keyCommands, expireCommands, objectCommands, dumpCommands, siblingCommands,
+	)
+}

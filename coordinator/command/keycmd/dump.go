@@ -1,0 +1,229 @@
+package keycmd
+
+import (
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+var dumpCommands = []command.Command{
+	{
+		Spec: spec.Spec{
+			Name: "dump", Group: "generic", Since: "2.6.0", Arity: 2, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO access")},
+			Summary: "Export a value in RDB format", Cost: spec.ValueSize,
+			Differs: "Redis restores it, but would write other bytes",
+		},
+		NeedsAll: true, Handler: ifExists(dump),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "restore", Group: "generic", Since: "2.6.0", Arity: -4,
+			Flags: "write denyoom", ACL: "keyspace dangerous",
+			Syntax: "key ttl:int serialized-value [REPLACE]@3.0.0 [ABSTTL]@5.0.0 " +
+				"[IDLETIME seconds:int]@5.0.0 [FREQ frequency:int]@5.0.0",
+			Keys:    spec.Keys{spec.Key(1, "OW update")},
+			Summary: "Import a value exported by DUMP", Cost: spec.ValueSize,
+		},
+		Class: command.RMW, Parse: parseRestore, Handler: restore,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "restore-asking", Group: "server", Since: "3.0.0", Arity: -4,
+			Flags: "write denyoom asking", ACL: "keyspace dangerous", System: true,
+			Syntax: "key ttl:int serialized-value [REPLACE]@3.0.0 [ABSTTL]@5.0.0 " +
+				"[IDLETIME seconds:int]@5.0.0 [FREQ frequency:int]@5.0.0",
+			Keys:    spec.Keys{spec.Key(1, "OW update")},
+			Summary: "RESTORE, as a Redis Cluster sends it", Cost: spec.ValueSize,
+		},
+		Class: command.RMW, Parse: parseRestore, Handler: restore,
+	},
+}
+
+const errBusyKey = command.Fault("BUSYKEY Target key name already exists.")
+
+// dump handles DUMP. It refuses a value that RESTORE would refuse, so that every payload can be
+// restored.
+func dump(tx *command.Tx, c *command.Call) command.Reply {
+	v := dumpValue(tx)
+	size, _ := v.Size()
+	if limit := c.Env.CollectionLimit(); v.Kind != rdb.String && size > limit {
+		return tx.Fail(errLargePayload(size, limit))
+	}
+	payload := rdb.Append(make([]byte, 0, size+32), v)
+	if len(payload) > command.MaxPayload {
+		return tx.Fail(errLargePayload(len(payload), command.MaxPayload))
+	}
+	return command.Bulk(payload)
+}
+
+func errLargePayload(size, limit int) error {
+	return command.Fault(fmt.Sprintf("ERR the value has %d bytes, more than the limit of %d bytes for DUMP and RESTORE: copy it in parts", size, limit))
+}
+
+func dumpValue(tx *command.Tx) (v rdb.Value) {
+	k, _ := tx.Kind()
+	switch k {
+	case version.String:
+		v.String, _ = tx.Get()
+		return v
+	case version.Stream:
+		return rdb.Value{Kind: rdb.Stream, Stream: streamcmd.Dump(tx.View())}
+	}
+	for name, value := range tx.View().All() {
+		switch k {
+		case version.Hash:
+			v.Kind, v.Pairs = rdb.Hash, append(v.Pairs, name, value)
+		case version.Set:
+			v.Kind, v.Members = rdb.Set, append(v.Members, name)
+		case version.List:
+			v.Kind, v.Elements = rdb.List, append(v.Elements, value)
+		case version.SortedSet:
+			score, _ := version.ParseScore(value)
+			v.Kind, v.Members, v.Scores = rdb.SortedSet, append(v.Members, name), append(v.Scores, score)
+		}
+	}
+	return v
+}
+
+// putRestored replaces the key by the value of a payload.
+func putRestored(tx *command.Tx, v *rdb.Value, expiry int64) {
+	e := command.Replacement(version.Set, expiry)
+	switch v.Kind {
+	case rdb.String:
+		tx.Put(v.String, expiry)
+		return
+	case rdb.Set:
+		for _, name := range v.Members {
+			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: []byte{}})
+		}
+	case rdb.SortedSet:
+		e.Kind = version.SortedSet
+		for i, name := range v.Members {
+			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: version.FormatScore(v.Scores[i])})
+		}
+	case rdb.Hash:
+		e.Kind = version.Hash
+		for i := 0; i < len(v.Pairs); i += 2 {
+			e.Changes = append(e.Changes, version.FieldChange{Name: v.Pairs[i], Value: v.Pairs[i+1]})
+		}
+	case rdb.Stream:
+		e.Kind, e.Changes = version.Stream, streamcmd.Restore(v.Stream)
+	case rdb.List:
+		e.Kind, e.Push = version.List, &version.Push{Values: v.Elements}
+	}
+	if err := tx.CheckLimits(&e, 0); err != nil {
+		tx.Fail(err)
+		return
+	}
+	tx.Edit(e)
+}
+
+// Flags of RESTORE.
+const (
+	restoreReplace uint16 = 1 << iota
+	restoreAbsTTL
+)
+
+// parseRestore reads RESTORE's options. IDLETIME and FREQ are for caches that
+// evict, and change nothing here.
+func parseRestore(c *command.Call) error {
+	idle, freq := false, false
+	for i := 4; i < len(c.Args); i++ {
+		more := i+1 < len(c.Args)
+		switch {
+		case command.Is(c.Args[i], "REPLACE"):
+			c.Options |= restoreReplace
+		case command.Is(c.Args[i], "ABSTTL"):
+			c.Options |= restoreAbsTTL
+		case command.Is(c.Args[i], "IDLETIME") && more && !freq:
+			i++
+			n, err := command.ParseInt(c.Args[i])
+			if err != nil {
+				return err
+			}
+			if n < 0 {
+				return command.Fault("ERR Invalid IDLETIME value, must be >= 0")
+			}
+			idle = true
+		case command.Is(c.Args[i], "FREQ") && more && !idle:
+			i++
+			n, err := command.ParseInt(c.Args[i])
+			if err != nil {
+				return err
+			}
+			if n < 0 || n > math.MaxUint8 {
+				return command.Fault("ERR Invalid FREQ value, must be >= 0 and <= 255")
+			}
+			freq = true
+		default:
+			return command.ErrSyntax
+		}
+	}
+	return nil
+}
+
+// restoredValue returns the value that RESTORE's arguments hold, and when it expires.
+func restoredValue(c *command.Call) (v rdb.Value, expiry int64, err error) {
+	ttl, err := command.ParseInt(c.Args[2])
+	switch {
+	case err != nil:
+		return v, 0, err
+	case ttl < 0:
+		return v, 0, command.Fault("ERR Invalid TTL value, must be >= 0")
+	case ttl > 0 && c.Options&restoreAbsTTL == 0:
+		ttl += c.Now // negative if it overflows
+	}
+	if v, err = parsePayload(c.Env, c.Args[3]); err == nil && ttl < 0 {
+		err = command.ErrExpireTime(c.Name)
+	}
+	return v, ttl, err
+}
+
+// parsePayload decodes a payload, and applies the same size limits as to other writes.
+func parsePayload(env *command.Env, payload []byte) (rdb.Value, error) {
+	limit, of := env.CollectionLimit(), "for a collection"
+	if rdb.HoldsString(payload) {
+		limit, of = env.MaxValue(), "(--max-value)"
+	}
+	v, err := rdb.Parse(payload, limit)
+	var size *rdb.SizeError
+	switch _, longest := v.Size(); {
+	case errors.As(err, &size):
+		return v, command.Fault(fmt.Sprintf("ERR %v, longer than the limit of %d bytes %s", err, limit, of))
+	case errors.Is(err, rdb.ErrFormat):
+		return v, command.Fault("ERR Bad data format")
+	case err != nil:
+		return v, command.Fault("ERR " + err.Error())
+	case longest > env.MaxValue():
+		return v, command.Fault(fmt.Sprintf("ERR the value has an element of %d bytes, longer than the limit of %d bytes (--max-value)", longest, env.MaxValue()))
+	}
+	return v, nil
+}
+
+// restore writes the value of a payload. An existing key is reported before any error in
+// the payload.
+func restore(tx *command.Tx, c *command.Call) command.Reply {
+	ok := tx.Exists()
+	if ok && c.Options&restoreReplace == 0 {
+		return tx.Fail(errBusyKey)
+	}
+	v, expiry, err := restoredValue(c)
+	switch {
+	case err != nil:
+		return tx.Fail(err)
+	case expiry == 0 || expiry > c.Clock(tx):
+		putRestored(tx, &v, expiry)
+	case ok:
+		tx.Delete()
+	}
+	return command.OK()
+}

@@ -1,0 +1,151 @@
+package keycmd
+
+import (
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/collectioncmd"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+var objectCommands = []command.Command{
+	{
+		Spec: spec.Spec{
+			Name: "object|encoding", Group: "generic", Since: "2.2.3", Arity: 3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(2, "RO")},
+			Summary: "Name the encoding that Redis would use", Cost: spec.Constant,
+			Differs: "that of a value which Redis has just stored",
+		},
+		NeedsBytes: command.NoBytes, Parse: parseEncoding, Handler: ifExists(objectEncoding),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "object|freq", Group: "generic", Since: "4.0.0", Arity: 3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(2, "RO")},
+			Summary: "Ask how often a key is used", Cost: spec.Constant,
+			Differs: "always an error: reads are not tracked",
+		},
+		NeedsBytes: command.NoBytes, Handler: ifExists(objectFreq),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "object|idletime", Group: "generic", Since: "2.2.3", Arity: 3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(2, "RO")},
+			Summary: "Ask how long a key has been unused", Cost: spec.Constant,
+			Differs: "always 0: reads are not tracked",
+		},
+		NeedsBytes: command.NoBytes, Handler: ifExists(objectIdleTime),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "object|refcount", Group: "generic", Since: "2.2.3", Arity: 3, Flags: "readonly",
+			Tips:    "nondeterministic_output",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(2, "RO")},
+			Summary: "Report the references that Redis would count", Cost: spec.Constant,
+		},
+		NeedsBytes: command.NoBytes, Handler: ifExists(objectRefCount),
+	},
+	{
+		Spec: spec.Spec{
+			Name: "memory|usage", Group: "server", Since: "4.0.0", Arity: -3, Flags: "readonly",
+			Syntax:  "key [SAMPLES count:int]",
+			Keys:    spec.Keys{spec.Key(2, "RO")},
+			Summary: "Bytes that a key takes on one replica", Cost: spec.Constant,
+			Differs: "counts the key, its siblings and their clocks",
+		},
+		NeedsBytes: command.NoBytes, Parse: parseMemoryUsage, Handler: ifExists(memoryUsage),
+	},
+}
+
+// The limits by which Redis chooses the encoding of a string.
+const (
+	embedded    = 44    // the longest "embstr", in bytes
+	sharedBelow = 10000 // integers from 0 up to this are shared objects
+	sharedCount = 1<<31 - 1
+
+	errNoFreq = command.Fault("ERR access frequency is not tracked, whatever the maxmemory-policy: this server evicts no keys")
+)
+
+// EncodingOf returns the encoding that Redis would use for a string.
+func EncodingOf(value []byte) string {
+	_, number := version.ParseInteger(value)
+	switch {
+	case number:
+		return "int"
+	case len(value) <= embedded:
+		return "embstr"
+	}
+	return "raw"
+}
+
+// ifExists wraps a handler so that it answers null for a missing key.
+func ifExists(run func(*command.Tx, *command.Call) command.Reply) func(*command.Tx, *command.Call) command.Reply {
+	return func(tx *command.Tx, c *command.Call) command.Reply {
+		if !tx.Exists() {
+			return command.Reply{}
+		}
+		return run(tx, c)
+	}
+}
+
+// parseEncoding limits the load to as many elements as can affect the encoding.
+func parseEncoding(c *command.Call) error {
+	c.Window = collectioncmd.EncodingWindow
+	return nil
+}
+
+func objectEncoding(tx *command.Tx, _ *command.Call) command.Reply {
+	if k, _ := tx.Kind(); k != version.String {
+		return command.Bulk([]byte(collectioncmd.Encoding(tx.View())))
+	}
+	if v, _ := tx.Excerpt(); v.IsShort() {
+		return command.Bulk([]byte(EncodingOf(v.Bytes)))
+	}
+	return command.Bulk([]byte("raw"))
+}
+
+func objectRefCount(tx *command.Tx, _ *command.Call) command.Reply {
+	if k, _ := tx.Kind(); k != version.String {
+		return command.Int(1)
+	}
+	v, _ := tx.Excerpt()
+	if n, number := version.ParseInteger(v.Bytes); number && n >= 0 && n < sharedBelow {
+		return command.Int(sharedCount)
+	}
+	return command.Int(1)
+}
+
+// objectIdleTime answers 0: access times are not recorded, and the key has just been read.
+func objectIdleTime(*command.Tx, *command.Call) command.Reply { return command.Int(0) }
+
+func objectFreq(tx *command.Tx, _ *command.Call) command.Reply { return tx.Fail(errNoFreq) }
+
+// parseMemoryUsage validates the option SAMPLES, which has no effect here.
+func parseMemoryUsage(c *command.Call) error {
+	for i := 3; i < len(c.Args); i += 2 {
+		if !command.Is(c.Args[i], "SAMPLES") || i+1 == len(c.Args) {
+			return command.ErrSyntax
+		}
+		n, err := command.ParseInt(c.Args[i+1])
+		switch {
+		case err != nil:
+			return err
+		case n < 0:
+			return command.ErrSyntax
+		}
+	}
+	return nil
+}
+
+// memoryUsage answers the size of what an owner stores of a key.
+func memoryUsage(tx *command.Tx, c *command.Call) command.Reply {
+	row := storage.AppendRow(nil, c.Key.Slot, c.Key.DB, c.Key.Key)
+	return command.Int(int64(len(row) + tx.Cell().Size()))
+}

@@ -1,0 +1,205 @@
+package streamcmd
+
+import (
+	"bytes"
+	"sync"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file has the view through which handlers read a stream. Entries, groups and consumers
+// are all fields of the stream's cell (package stream).
+//
+// A large stream is never loaded whole. A command's projection is a dry run: the fields that it
+// reads are loaded. So it must read every field that the handler reads or changes.
+
+const errStreamID = command.Fault("ERR Invalid stream ID specified as stream command argument")
+
+// streamView reads the entries and groups of a stream.
+type streamView struct{ version.View }
+
+func streamOf(tx *command.Tx) streamView { return streamView{tx.Collection(version.Stream)} }
+
+// dryRun returns the projection that loads the fields which look reads.
+func dryRun(look func(s streamView)) version.Projection {
+	return version.Projection{DryRun: func(v version.View) { look(streamView{v}) }}
+}
+
+// entry is a stream entry with its sibling versions. Shown is nil for a missing entry.
+type entry struct {
+	id stream.ID
+	version.Shown
+}
+
+func (e *entry) decoded() stream.Entry { return stream.DecodeEntry(e.Value()) }
+
+// reply answers the entry: its id, and names and values.
+func (e *entry) reply() command.Reply {
+	return command.Array(command.Bulk(e.id.Text()), PairsReply(e.Value()))
+}
+
+// eachEntry calls fn with the entries in [from, to], in reverse if back is set, until fn
+// returns false.
+func (s streamView) eachEntry(from, to stream.ID, back bool, fn func(e entry) bool) {
+	if s.View.NumEntries() == 0 || from.Compare(to) > 0 {
+		return
+	}
+	first, behind := stream.Entries(from, to)
+	s.Walk(first, behind, back, func(name []byte, v version.Shown) bool { return fn(entry{stream.IDOf(name), v}) })
+}
+
+// edgeEntry returns the first or the last entry.
+func (s streamView) edgeEntry(last bool) (found entry) {
+	s.eachEntry(stream.ID{}, stream.Last, last, func(e entry) bool {
+		found = e
+		return false
+	})
+	return found
+}
+
+// entryByID returns the entry with an ID.
+func (s streamView) entryByID(id stream.ID) entry {
+	if s.NumEntries() == 0 {
+		return entry{}
+	}
+	return entry{id, s.Look(stream.EntryKey(id))}
+}
+
+// state returns the stream's last ID and counters, and its last entry.
+func (s streamView) state() (now stream.State, last entry) {
+	if s.Len() == 0 {
+		return now, last
+	}
+	now, last = stream.DecodeState(s.Look(stream.StateKey)), s.edgeEntry(true)
+	if last.Shown != nil && last.id.Compare(now.Last) > 0 {
+		now.Last, now.Added = last.id, last.decoded().Number
+	}
+	return now, last
+}
+
+// stateChange returns the change that stores a stream's state.
+func stateChange(s stream.State) version.FieldChange {
+	return version.FieldChange{Name: stream.StateKey, Value: s.Value()}
+}
+
+// ParseID parses an entry ID. Its sequence number defaults to 0.
+func ParseID(word []byte) (stream.ID, error) {
+	id, err := stream.Parse(word, 0)
+	if err != nil {
+		return id, errStreamID
+	}
+	return id, nil
+}
+
+func parseIDs(words [][]byte) (ids []stream.ID, err error) {
+	ids = make([]stream.ID, len(words))
+	for i := range words {
+		if ids[i], err = ParseID(words[i]); err != nil {
+			return nil, err
+		}
+	}
+	return ids, nil
+}
+
+func stateProjection(*command.Call) version.Projection {
+	return dryRun(func(s streamView) { s.state() })
+}
+
+// runs returns a function that reads the stream's runs ([stream.Run]) on first use.
+func (s streamView) runs() func() []stream.Run {
+	return sync.OnceValue(func() (all []stream.Run) {
+		from, to := stream.Runs()
+		s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
+			for i := range v {
+				all = append(all, stream.Run{ID: stream.IDOf(name), By: v[i].Dot})
+			}
+			return true
+		})
+		return all
+	})
+}
+
+// PairsReply answers the names and values in an encoded entry.
+func PairsReply(value []byte) command.Reply {
+	pairs := stream.DecodeEntry(value).Pairs()
+	words := make([]command.Reply, len(pairs))
+	for i := range pairs {
+		words[i] = command.Bulk(pairs[i])
+	}
+	return command.Array(words...)
+}
+
+// EntryProjection loads one entry of a stream.
+func EntryProjection(id stream.ID) version.Projection {
+	return dryRun(func(s streamView) { s.entryByID(id) })
+}
+
+// EntrySiblings returns the concurrent versions of one entry; nil if there is no such entry.
+func EntrySiblings(tx *command.Tx, id stream.ID) version.Shown {
+	return streamOf(tx).entryByID(id).Shown
+}
+
+// group returns the versions of a group's field; nil: there is no such group.
+func (s streamView) group(name []byte) version.Shown {
+	if s.Len() == 0 {
+		return nil
+	}
+	return s.Look(stream.GroupKey(name))
+}
+
+// extent returns the stream's length and bounds, and its last entry.
+func (s streamView) extent() (x stream.Extent, last entry) {
+	x.State, last = s.state()
+	if x.Len = s.NumEntries(); x.Len > 0 {
+		x.First = s.edgeEntry(false).id
+	}
+	return x, last
+}
+
+// groupMark returns the mark of a group that has read all entries up to an ID that are known
+// here.
+func (s streamView) groupMark(id stream.ID, last entry) stream.Mark {
+	m := stream.Mark{ID: id, Known: s.Taken()}
+	if last.Shown != nil {
+		m.Top = last.Shown[0].Dot
+	}
+	return m
+}
+
+// touchConsumer returns the change that sets a consumer's last-seen time, and creates the
+// consumer if it is new.
+func (s streamView) touchConsumer(group, consumer []byte, now int64) version.FieldChange {
+	key := stream.ConsumerKey(group, consumer)
+	s.Look(key)
+	return version.FieldChange{Name: key, Value: stream.Seen(now)}
+}
+
+// eachPending calls fn with a group's pending entries in an interval, until fn returns false.
+func (s streamView) eachPending(group []byte, i interval, fn func(id stream.ID, p stream.Pending) bool) {
+	if i.from.Compare(i.to) > 0 {
+		return
+	}
+	from, to := stream.PendingOf(group, i.from, i.to)
+	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
+		return fn(stream.IDOf(name), stream.DecodePending(v.Value()))
+	})
+}
+
+// eachPendingOf is eachPending for one consumer.
+func (s streamView) eachPendingOf(group, consumer []byte, i interval, fn func(id stream.ID, p stream.Pending) bool) {
+	if i.from.Compare(i.to) > 0 {
+		return
+	}
+	from, to := stream.PendingOf(group, i.from, i.to)
+	s.WalkKey(stream.ByConsumer(group), consumer, from, to, func(name []byte, v version.Shown) bool {
+		return fn(stream.IDOf(name), stream.DecodePending(v.Value()))
+	})
+}
+
+// cString cuts a name at the first zero byte, as Redis's error messages do.
+func cString(name []byte) []byte {
+	name, _, _ = bytes.Cut(name, []byte{0})
+	return name
+}

@@ -1,0 +1,99 @@
+package streamcmd
+
+import (
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// Dump converts a fully loaded stream to the value of a DUMP payload.
+func Dump(v version.View) *rdb.StreamData {
+	s := streamView{v}
+	now, _ := s.state()
+	d := &rdb.StreamData{Last: rdb.ID(now.Last), MaxDeleted: rdb.ID(now.MaxDeleted), Added: now.Added}
+	s.eachEntry(stream.ID{}, stream.Last, false, func(e entry) bool {
+		d.Entries = append(d.Entries, rdb.Entry{ID: rdb.ID(e.id), Pairs: e.decoded().Pairs()})
+		return true
+	})
+	known, runs := s.Taken(), s.runs()
+	from, to := stream.Groups()
+	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
+		g := stream.DecodeGroup(v)
+		g = g.Copied(known, runs)
+		d.Groups = append(d.Groups, s.dumpedGroup(name[1:], g))
+		return true
+	})
+	return d
+}
+
+func (s streamView) dumpedGroup(name []byte, of stream.Group) rdb.Group {
+	g, at := rdb.Group{Name: name, Last: rdb.ID(of.Last()), Read: of.Read}, map[string]int{}
+	consumer := func(name []byte, seen int64) int {
+		n, ok := at[string(name)]
+		if !ok {
+			n = len(g.Consumers)
+			at[string(name)], g.Consumers = n, append(g.Consumers, rdb.Consumer{Name: name, Seen: seen})
+		}
+		return n
+	}
+	from, to := stream.Consumers(name)
+	s.Walk(from, to, false, func(key []byte, v version.Shown) bool {
+		consumer(stream.ConsumerOf(name, key), stream.SeenAt(v.Value()))
+		return true
+	})
+	from, to = stream.PendingOf(name, stream.ID{}, stream.Last)
+	s.Walk(from, to, false, func(key []byte, v version.Shown) bool {
+		p := stream.DecodePending(v.Value())
+		g.Pending = append(g.Pending, rdb.Pending{
+			ID: rdb.ID(stream.IDOf(key)), Consumer: consumer(p.Consumer, p.Time), Delivered: p.Time, Times: uint64(p.Count),
+		})
+		return true
+	})
+	return g
+}
+
+// Restore returns the changes that fill an empty stream from the value of a DUMP payload.
+func Restore(d *rdb.StreamData) []version.FieldChange {
+	changes := []version.FieldChange{
+		stateChange(stream.State{Last: stream.ID(d.Last), MaxDeleted: stream.ID(d.MaxDeleted), Added: d.Added}),
+		{Name: stream.RunKey(stream.ID{}), Value: []byte{}},
+	}
+	add := func(name, value []byte) { changes = append(changes, version.FieldChange{Name: name, Value: value}) }
+	number := d.Added - uint64(len(d.Entries))
+	for _, e := range d.Entries {
+		number++
+		add(stream.EntryKey(stream.ID(e.ID)), stream.AppendEntry(nil, number, e.Pairs))
+	}
+	for _, g := range d.Groups {
+		of := stream.At(stream.Mark{ID: stream.ID(g.Last)}, max(g.Read, stream.Unknown))
+		add(stream.GroupKey(g.Name), of.Value())
+		for _, c := range g.Consumers {
+			add(stream.ConsumerKey(g.Name, c.Name), stream.Seen(c.Seen))
+		}
+		for _, p := range g.Pending {
+			pending := stream.Pending{Consumer: g.Consumers[p.Consumer].Name, Time: p.Delivered, Count: int64(p.Times)}
+			add(stream.PendingKey(g.Name, stream.ID(p.ID)), pending.Value())
+		}
+	}
+	return changes
+}
+
+// Copy returns the changes that fill an empty stream with a copy of v.
+func Copy(v version.View) (changes []version.FieldChange) {
+	s := streamView{v}
+	known, runs := s.Taken(), s.runs()
+	changes = append(changes, version.FieldChange{Name: stream.RunKey(stream.ID{}), Value: []byte{}})
+	for name := range s.All() {
+		value := s.Look(name)
+		c := version.FieldChange{Name: name, Value: value.Value()}
+		switch {
+		case stream.IsRun(name):
+			continue
+		case stream.IsGroup(name):
+			g := stream.DecodeGroup(value).Copied(known, runs)
+			c.Value = g.Value()
+		}
+		changes = append(changes, c)
+	}
+	return changes
+}

@@ -1,0 +1,289 @@
+package streamcmd
+
+import (
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+var entryCommands = []command.Command{
+	{
+		Spec: spec.Spec{
+			Name: "xadd", Group: "stream", Since: "5.0.0", Arity: -5, Flags: "write denyoom fast",
+			Tips: "nondeterministic_output",
+			Syntax: "key [NOMKSTREAM]@6.2.0 trim=[strategy=(MAXLEN | MINID@6.2.0) " +
+				"operator=[equal='=' | approximately='~'] threshold [LIMIT count:int]@6.2.0] " +
+				"id_or_auto=(auto_id='*' | id) (field value)...",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Add an entry, and maybe trim old ones", Cost: spec.PerItem,
+		},
+		Class: command.RMW, Kind: version.Stream, Needs: xAddProjection, Parse: parseXAdd, Handler: xAdd,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xlen", Group: "stream", Since: "5.0.0", Arity: 2, Flags: "readonly fast",
+			Syntax:  "key",
+			Keys:    spec.Keys{spec.Key(1, "RO")},
+			Summary: "Count the entries", Cost: spec.Constant,
+		},
+		Kind: version.Stream, Handler: xLen,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xdel", Group: "stream", Since: "5.0.0", Arity: -3, Flags: "write fast",
+			Syntax:  "key id...",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Delete entries by ID", Cost: spec.PerItem,
+		},
+		Class: command.RMW, Kind: version.Stream, Needs: xDelProjection, Handler: xDel,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xsetid", Group: "stream", Since: "5.0.0", Arity: -3, Flags: "write denyoom fast",
+			Syntax:  "key last-id [ENTRIESADDED entries_added:int]@7.0.0 [MAXDELETEDID max_deleted_entry_id]@7.0.0",
+			Keys:    spec.Keys{spec.Key(1, "RW update")},
+			Summary: "Overwrite the last ID and the counters", Cost: spec.Constant,
+		},
+		Class: command.RMW, Kind: version.Stream, Needs: stateProjection, Parse: parseXSetID, Handler: xSetID,
+	},
+}
+
+const (
+	errZeroID     = command.Fault("ERR The ID specified in XADD must be greater than 0-0")
+	errSmallID    = command.Fault("ERR The ID specified in XADD is equal or smaller than the target stream top item")
+	errNoMoreIDs  = command.Fault("ERR The stream has exhausted the last possible ID, unable to add more items")
+	errSetSmaller = command.Fault("ERR The ID specified in XSETID is smaller than the target stream top item")
+	errSetDeleted = command.Fault("ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
+	errSetAdded   = command.Fault("ERR The entries_added specified in XSETID is smaller than the target stream length")
+	errAddedSmall = command.Fault("ERR entries_added must be positive")
+)
+
+// xAddArgs are the parsed arguments of XADD.
+type xAddArgs struct {
+	trimArgs
+	noCreate bool
+	id       stream.ID // if isGiven
+	isGiven  bool
+	seqGiven bool
+	pairs    [][]byte
+}
+
+func parseXAddArgs(args [][]byte) (a xAddArgs, err error) {
+	at, err := a.parse(args, func(i int) (taken, done bool, err error) {
+		switch word := args[i]; {
+		case len(word) == 1 && word[0] == '*':
+			return true, true, nil
+		case command.Is(word, "NOMKSTREAM"):
+			a.noCreate = true
+			return true, false, nil
+		default:
+			a.isGiven, a.seqGiven = true, true
+			if n := len(word); n > 2 && string(word[n-2:]) == "-*" {
+				a.seqGiven, word = false, word[:n-2]
+			}
+			a.id, err = ParseID(word)
+			return true, true, err
+		}
+	})
+	if err != nil {
+		return a, err
+	}
+	if at++; at < len(args) {
+		a.pairs = args[at:]
+	}
+	switch {
+	case len(a.pairs) < 2 || len(a.pairs)%2 != 0:
+		return a, command.ErrArity(string(command.AppendLower(nil, args[0])))
+	case a.isGiven && a.seqGiven && a.id.IsZero():
+		return a, errZeroID
+	}
+	return a, nil
+}
+
+func parseXAdd(c *command.Call) error {
+	_, err := parseXAddArgs(c.Args)
+	return err
+}
+
+// next returns the id of the new entry.
+func (a *xAddArgs) next(last stream.ID, now int64, side int) (id stream.ID, err error) {
+	ok := true
+	switch id = a.id; {
+	case last == stream.Last:
+		return id, errNoMoreIDs
+	case !a.isGiven:
+		id, ok = last.After(uint64(max(now, 0)), side)
+	case !a.seqGiven && id.Ms == last.Ms:
+		id, ok = last.Beside(side)
+	case !a.seqGiven:
+		id = stream.First(id.Ms, side)
+	}
+	if !ok || id.Compare(last) <= 0 {
+		return id, errSmallID
+	}
+	return id, nil
+}
+
+func sideOf(c *command.Call) int {
+	if c.Env.Side == nil {
+		return 0
+	}
+	return c.Env.Side(c.Key.Slot) % stream.Sides
+}
+
+func xAddProjection(c *command.Call) version.Projection {
+	a, _ := parseXAddArgs(c.Args) // validated by Parse
+	return dryRun(func(s streamView) {
+		if now, _ := s.state(); a.byLen || a.byID {
+			id, _ := a.next(now.Last, c.Now, sideOf(c))
+			a.victims(s, id, now.Added+1)
+		}
+	})
+}
+
+// xAdd answers the id of the new entry.
+func xAdd(tx *command.Tx, c *command.Call) command.Reply {
+	a, _ := parseXAddArgs(c.Args)
+	s := streamOf(tx)
+	if tx.Err() != nil || a.noCreate && !tx.Exists() {
+		return command.Reply{}
+	}
+	now, last := s.state()
+	id, err := a.next(now.Last, c.Now, sideOf(c))
+	if err != nil {
+		return tx.Fail(err)
+	}
+	now.Last, now.Added = id, now.Added+1
+	e, grows := version.Edit{Kind: version.Stream}, command.ElementBytes
+	for _, word := range a.pairs {
+		grows += len(word)
+	}
+	gone, all := a.victims(s, id, now.Added)
+	e.Changes = command.Removals(gone)
+	if all { // the trim removes the new entry too
+		e.Changes = append(e.Changes, stateChange(now))
+	} else {
+		value := stream.AppendEntry(make([]byte, 0, grows+4*len(a.pairs)), now.Added, a.pairs)
+		e.Changes = appendRunStart(append(e.Changes, version.FieldChange{Name: stream.EntryKey(id), Value: value}), id, last)
+	}
+	if err := tx.CheckLimits(&e, grows); err != nil {
+		return tx.Fail(err)
+	}
+	tx.Edit(e)
+	if len(gone) > 0 || all {
+		tx.ExtraEvent = "xtrim"
+	}
+	return command.Bulk(id.Text())
+}
+
+// appendRunStart appends the change that starts a new run ([stream.Run]), which takes effect
+// unless this node added the last entry too.
+func appendRunStart(changes []version.FieldChange, id stream.ID, last entry) []version.FieldChange {
+	c := version.FieldChange{Name: stream.RunKey(id), Value: []byte{}}
+	if last.Shown != nil {
+		c.Unless = last.Shown[0].Dot.Actor
+	}
+	return append(changes, c)
+}
+
+func xLen(tx *command.Tx, _ *command.Call) command.Reply {
+	return command.Int(int64(streamOf(tx).NumEntries()))
+}
+
+func xDelProjection(c *command.Call) version.Projection {
+	ids, _ := parseIDs(c.Args[2:])
+	return dryRun(func(s streamView) {
+		s.state()
+		for _, id := range ids {
+			s.entryByID(id)
+		}
+	})
+}
+
+// xDel answers how many entries it has removed.
+func xDel(tx *command.Tx, c *command.Call) command.Reply {
+	s := streamOf(tx)
+	if !tx.Exists() {
+		return command.Int(0) // before the IDs are checked, as in Redis
+	}
+	ids, err := parseIDs(c.Args[2:])
+	if err != nil {
+		return tx.Fail(err)
+	}
+	now, _ := s.state()
+	e, done := version.Edit{Kind: version.Stream}, map[stream.ID]bool{}
+	for _, id := range ids {
+		if s.entryByID(id).Shown != nil && !done[id] {
+			done[id], now.MaxDeleted = true, now.MaxDeleted.Max(id)
+			e.Changes = append(e.Changes, version.FieldChange{Name: stream.EntryKey(id)})
+		}
+	}
+	if len(done) > 0 {
+		e.Changes = append(e.Changes, stateChange(now))
+		tx.Edit(e)
+	}
+	return command.Int(int64(len(done)))
+}
+
+// xSetIDArgs are the parsed arguments of XSETID.
+type xSetIDArgs struct {
+	last, deleted stream.ID
+	added         int64 // -1: unchanged
+}
+
+func parseXSetIDArgs(args [][]byte) (w xSetIDArgs, err error) {
+	w.added = -1
+	if w.last, err = ParseID(args[2]); err != nil {
+		return w, err
+	}
+	for words := args[3:]; len(words) > 0; words = words[2:] {
+		switch {
+		case len(words) > 1 && command.Is(words[0], "ENTRIESADDED"):
+			if w.added, err = command.ParseInt(words[1]); err != nil {
+				return w, err
+			}
+			if w.added < 0 {
+				return w, errAddedSmall
+			}
+		case len(words) > 1 && command.Is(words[0], "MAXDELETEDID"):
+			if w.deleted, err = ParseID(words[1]); err != nil {
+				return w, err
+			}
+			if w.last.Compare(w.deleted) < 0 {
+				return w, errSetDeleted
+			}
+		default:
+			return w, command.ErrSyntax
+		}
+	}
+	return w, nil
+}
+
+func parseXSetID(c *command.Call) error {
+	_, err := parseXSetIDArgs(c.Args)
+	return err
+}
+
+func xSetID(tx *command.Tx, c *command.Call) command.Reply {
+	w, _ := parseXSetIDArgs(c.Args) // validated by Parse
+	s := streamOf(tx)
+	if !tx.Exists() {
+		return tx.Fail(command.ErrNoKey)
+	}
+	now, last := s.state()
+	switch {
+	case last.Shown != nil && w.last.Compare(last.id) < 0:
+		return tx.Fail(errSetSmaller)
+	case w.added >= 0 && int64(s.NumEntries()) > w.added:
+		return tx.Fail(errSetAdded)
+	}
+	if now.Last = w.last; w.added >= 0 {
+		now.Added = uint64(w.added)
+	}
+	if !w.deleted.IsZero() {
+		now.MaxDeleted = w.deleted
+	}
+	tx.Edit(version.Edit{Kind: version.Stream, Changes: []version.FieldChange{stateChange(now)}})
+	return command.OK()
+}

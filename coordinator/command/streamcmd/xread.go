@@ -1,0 +1,268 @@
+package streamcmd
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file has XREAD and XREADGROUP. Their arguments are parsed in package command, which also
+// blocks and splits them.
+
+var readCommands = []command.Command{
+	{
+		Spec: spec.Spec{
+			Name: "xread", Group: "stream", Since: "5.0.0", Arity: -4, Flags: "readonly blocking",
+			Syntax:  "[COUNT count:int] [BLOCK milliseconds:int] STREAMS streams=(key... id...)",
+			Keys:    spec.Keys{spec.KeysAfter("STREAMS", 1, 2, "RO access")},
+			Summary: "Read entries after given IDs, or wait for some", Cost: spec.PerItem,
+		},
+		Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: command.BlockOnStreams,
+		MultiHandler: xRead,
+	},
+	{
+		Spec: spec.Spec{
+			Name: "xreadgroup", Group: "stream", Since: "5.0.0", Arity: -7, Flags: "write blocking",
+			Syntax: "GROUP (group consumer) [COUNT count:int] [BLOCK milliseconds:int] [NOACK] " +
+				"STREAMS streams=(key... id...)",
+			Keys:    spec.Keys{spec.KeysAfter("STREAMS", 4, 2, "RO access")},
+			Summary: "XREAD as a consumer of a group", Cost: spec.PerItem,
+		},
+		Class: command.RMW, Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: command.BlockOnStreams,
+		MultiHandler: xRead, Event: newConsumerEvent,
+	},
+	{
+		Spec: spec.Spec{Name: command.LastID, Arity: 2}, Internal: true,
+		Kind: version.Stream, Needs: stateProjection, Handler: lastID,
+	},
+	{
+		Spec: spec.Spec{Name: command.MayRead, Arity: 4}, Internal: true,
+		Kind: version.Stream, Needs: mayReadProjection, Handler: mayRead,
+	},
+}
+
+const (
+	errDollar  = command.Fault("ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.")
+	errGreater = command.Fault("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
+	errTwice   = command.Fault("ERR XREADGROUP can read a stream only once here: name each key once")
+)
+
+func parseXRead(c *command.Call) error {
+	_, err := command.ParseXReadArgs(c.Args)
+	return err
+}
+
+func (r *reader) noGroup(key []byte) command.Fault {
+	return command.Fault(fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s' in XREADGROUP with GROUP option", cString(key), cString(r.Group)))
+}
+
+// xReadProjection loads what XREAD or XREADGROUP reads of one of its keys.
+func xReadProjection(c *command.Call) version.Projection {
+	r := newReader(c)
+	return dryRun(func(s streamView) {
+		if r.Group != nil {
+			s.group(r.Group) // needed even if the ID is invalid
+		}
+		for i, key := range r.Keys {
+			if bytes.Equal(key, c.Key.Key) {
+				_, _, _ = r.readStream(s, r.IDs[i], c)
+			}
+		}
+	})
+}
+
+// readStream returns the entries to deliver from one stream, and the changes to its group. If
+// list is nil, the stream is left out of the reply.
+func (r *reader) readStream(s streamView, id []byte, c *command.Call) (list []command.Reply, changes []version.FieldChange, err error) {
+	switch {
+	case r.Group != nil && string(id) == ">":
+		list, changes = r.readNew(s, c.Now)
+		return list, changes, nil
+	case string(id) == "$" && r.Group == nil:
+		return nil, nil, nil // nothing comes after the last entry
+	case string(id) == "$":
+		return nil, nil, errDollar
+	case string(id) == ">":
+		return nil, nil, errGreater
+	}
+	after, err := ParseID(id)
+	if err != nil {
+		return nil, nil, err
+	}
+	from, ok := after.Next()
+	if r.Group != nil && !ok { // Redis treats the highest ID as ">"
+		list, changes = r.readNew(s, c.Now)
+		return list, changes, nil
+	}
+	if r.Group != nil {
+		list, changes = r.readPending(s, from, c.Now)
+		return list, changes, nil
+	}
+	if !ok {
+		return nil, nil, nil
+	}
+	count := r.Count
+	if count == 0 {
+		count = -1
+	}
+	return s.rangeReplies(interval{from, stream.Last}, false, count), nil, nil
+}
+
+// xRead handles XREAD and XREADGROUP. It answers each key that has entries for the client, with
+// these entries.
+func xRead(s *command.MultiKey, c *command.Call) (command.Reply, error) {
+	r := newReader(c)
+	var found []command.Reply
+	changes := make([][]version.FieldChange, len(r.Keys))
+	for n, key := range r.Keys {
+		tx := s.Key(n)
+		v := streamOf(tx)
+		if err := s.Err(); err != nil {
+			return command.Reply{}, err
+		}
+		if r.Group != nil && v.group(r.Group) == nil {
+			return command.Reply{}, r.noGroup(key)
+		}
+		if r.Group != nil && s.Repeats(n) { // see command.ReadsTwice
+			return command.Reply{}, errTwice
+		}
+		list, made, err := r.readStream(v, r.IDs[n], c)
+		if err != nil {
+			return command.Reply{}, err
+		}
+		if changes[n] = made; list != nil {
+			found = append(found, command.Bulk(key), command.Array(list...))
+		}
+	}
+	for n := range changes {
+		if len(changes[n]) > 0 {
+			s.Key(n).Edit(version.Edit{Kind: version.Stream, Changes: changes[n]})
+		}
+	}
+	if len(found) == 0 {
+		return command.NullArray(), nil
+	}
+	return command.Keyed(found...), nil
+}
+
+// readNew delivers the entries that the group has not read, including late ones with lower IDs
+// (see package stream).
+func (r *reader) readNew(s streamView, now int64) (list []command.Reply, changes []version.FieldChange) {
+	known := s.group(r.Group)
+	if known == nil || s.NumEntries() == 0 {
+		return nil, nil
+	}
+	g := stream.DecodeGroup(known)
+	from, ok := g.Begin(s.Taken(), s.runs()).Next()
+	if !ok {
+		return nil, nil
+	}
+	top, x, last, full, late := g.Last(), stream.Extent{}, entry{}, false, false
+	var reached stream.ID
+	var given []version.Dot
+	s.eachEntry(from, stream.Last, false, func(e entry) bool {
+		switch {
+		case full && e.id.Compare(top) > 0:
+			return false
+		case g.Has(e.id, e.Shown[0].Dot):
+			return true
+		case full:
+			late = true // a late entry is left for the next read
+			return false
+		}
+		if list == nil {
+			x, last = s.extent()
+		}
+		if e.id.Compare(top) > 0 {
+			g.Read, top = x.ReadOn(g.Read, e.id), e.id
+		}
+		if list = append(list, e.reply()); !r.NoAck {
+			key, p := stream.PendingKey(r.Group, e.id), stream.Pending{Consumer: r.Consumer, Time: now, Count: 1}
+			s.Look(key)
+			changes = append(changes, version.FieldChange{Name: key, Value: p.Value()})
+		}
+		given = append(given, e.Shown[0].Dot)
+		reached, full = e.id, int64(len(list)) == r.Count
+		return true
+	})
+	if list == nil {
+		return nil, nil
+	}
+	if !late {
+		reached = top
+	}
+	mark := s.groupMark(reached, last)
+	for _, by := range given {
+		if !mark.Known.Contains(by) { // an earlier write of its actor is missing here
+			mark.Known = mark.Known.With(by, 0)
+		}
+	}
+	g.Advance(mark)
+	return list, append(changes, s.touchConsumer(r.Group, r.Consumer, now), version.FieldChange{Name: stream.GroupKey(r.Group), Value: g.Value()})
+}
+
+// readPending redelivers a consumer's pending entries.
+func (r *reader) readPending(s streamView, from stream.ID, now int64) (list []command.Reply, changes []version.FieldChange) {
+	if s.group(r.Group) == nil {
+		return nil, nil
+	}
+	list = []command.Reply{}
+	changes = append(changes, s.touchConsumer(r.Group, r.Consumer, now))
+	s.eachPendingOf(r.Group, r.Consumer, interval{from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
+		if e := s.entryByID(id); e.Shown == nil { // the entry was deleted
+			list = append(list, command.Array(command.Bulk(id.Text()), command.NullArray()))
+		} else {
+			p.Time, p.Count = now, p.Count+1
+			changes = append(changes, version.FieldChange{Name: stream.PendingKey(r.Group, id), Value: p.Value()})
+			list = append(list, e.reply())
+		}
+		return int64(len(list)) != r.Count
+	})
+	return list, changes
+}
+
+func mayReadProjection(c *command.Call) version.Projection {
+	return dryRun(func(s streamView) { s.group(c.Args[2]) })
+}
+
+// mayRead handles [command.MayRead], whose arguments are a key, a group and an ID. It fails if
+// XREADGROUP would.
+func mayRead(tx *command.Tx, c *command.Call) command.Reply {
+	r, s, id := reader{command.XReadArgs{Group: c.Args[2]}}, streamOf(tx), c.Args[3]
+	switch _, err := ParseID(id); {
+	case tx.Err() != nil:
+	case s.group(r.Group) == nil:
+		tx.Fail(r.noGroup(c.Args[1]))
+	case string(id) == "$":
+		tx.Fail(errDollar)
+	case string(id) != ">" && err != nil:
+		tx.Fail(err)
+	}
+	return command.Reply{}
+}
+
+// reader runs XREAD or XREADGROUP on one stream at a time.
+type reader struct{ command.XReadArgs }
+
+func newReader(c *command.Call) reader {
+	args, _ := command.ParseXReadArgs(c.Args) // validated by Parse
+	return reader{args}
+}
+
+// newConsumerEvent is for XREADGROUP, which causes a keyspace event only if it names a new consumer.
+func newConsumerEvent(c *command.Call, key int) string {
+	if streamOf(c.Tx(key)).Look(stream.ConsumerKey(c.Args[2], c.Args[3])) == nil {
+		return "xgroup-createconsumer"
+	}
+	return ""
+}
+
+// lastID answers the highest id that a stream has had.
+func lastID(tx *command.Tx, _ *command.Call) command.Reply {
+	now, _ := streamOf(tx).state()
+	return command.Bulk(now.Last.Text())
+}

@@ -1,0 +1,254 @@
+package streamcmd
+
+import (
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file has XTRIM, and the trimming that XADD shares with it.
+
+var trimCommands = []command.Command{
+	{
+		Spec: spec.Spec{
+			Name: "xtrim", Group: "stream", Since: "5.0.0", Arity: -4, Flags: "write",
+			Tips: "nondeterministic_output",
+			Syntax: "key trim=(strategy=(MAXLEN | MINID@6.2.0) operator=[equal='=' | approximately='~'] " +
+				"threshold [LIMIT count:int]@6.2.0)",
+			Keys:    spec.Keys{spec.Key(1, "RW delete")},
+			Summary: "Drop the oldest entries", Cost: spec.PerItem,
+		},
+		Class: command.RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
+	},
+	{
+		Spec: spec.Spec{Name: command.TrimSome, Arity: -4}, Internal: true,
+		Class: command.RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
+		Event: command.EventNamed("xtrim"),
+	},
+}
+
+const (
+	errTwoTrims   = command.Fault("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
+	errStreamLen  = command.Fault("ERR The MAXLEN argument must be >= 0.")
+	errTrimLimit  = command.Fault("ERR The LIMIT argument must be >= 0.")
+	errLimitAlone = command.Fault("ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
+	errNoTrim     = command.Fault("ERR syntax error, XTRIM must be called with a trimming strategy")
+	errLimitExact = command.Fault("ERR syntax error, LIMIT cannot be used without the special ~ option")
+)
+
+// trimChunk is the granularity of approximate trimming (~), as in Redis.
+const trimChunk = 100
+
+// MaxTrim is the most entries that one [command.TrimSome] removes: a single write that removed
+// a million would take too long.
+const MaxTrim = 100 * trimChunk
+
+// trimArgs are the parsed trimming options of XADD or XTRIM.
+type trimArgs struct {
+	byLen, byID bool
+	maxLen      int64     // MAXLEN
+	minID       stream.ID // MINID
+	approximate bool      // ~: remove only whole chunks
+	limit       int64     // the most entries to remove; 0: no limit
+	stepwise    bool      // remove at most MaxTrim entries; the caller repeats
+}
+
+// parse parses the trimming options. It passes the position of any other argument to other, and
+// stops when other reports done. It returns the position at which it stopped.
+func (t *trimArgs) parse(args [][]byte, other func(i int) (taken, done bool, err error)) (at int, err error) {
+	limited := false
+	for at = 2; at < len(args); at++ {
+		word, more := args[at], len(args)-1-at
+		switch {
+		case more > 0 && command.OneOf(word, "MAXLEN", "MINID") >= 0:
+			if at, err = t.parseStrategy(args, at); err != nil {
+				return at, err
+			}
+		case more > 0 && command.Is(word, "LIMIT"):
+			at++
+			if t.limit, err = command.ParseInt(args[at]); err != nil {
+				return at, err
+			}
+			if limited = true; t.limit < 0 {
+				return at, errTrimLimit
+			}
+		default:
+			taken, done, err := other(at)
+			if err != nil {
+				return at, err
+			}
+			if !taken {
+				return at, command.ErrSyntax
+			}
+			if done {
+				return at, t.check(limited)
+			}
+		}
+	}
+	return at, t.check(limited)
+}
+
+// parseStrategy parses MAXLEN or MINID at a position, and returns the position of its last
+// argument.
+func (t *trimArgs) parseStrategy(args [][]byte, at int) (last int, err error) {
+	if t.byLen || t.byID {
+		return at, errTwoTrims
+	}
+	t.byLen = command.Is(args[at], "MAXLEN")
+	t.byID = !t.byLen
+	if next := string(args[at+1]); at+2 < len(args) && (next == "~" || next == "=") {
+		t.approximate = next == "~"
+		at++
+	}
+	at++
+	if t.byID {
+		t.minID, err = ParseID(args[at])
+		return at, err
+	}
+	if t.maxLen, err = command.ParseInt(args[at]); err == nil && t.maxLen < 0 {
+		err = errStreamLen
+	}
+	return at, err
+}
+
+func (t *trimArgs) check(limited bool) error {
+	switch {
+	case t.limit > 0 && !t.byLen && !t.byID:
+		return errLimitAlone
+	case limited && !t.approximate && (t.byLen || t.byID):
+		return errLimitExact
+	case !limited && t.approximate:
+		t.limit = MaxTrim
+	}
+	return nil
+}
+
+// victims returns the names of the fields to remove, and whether no entry stays. For XADD, id
+// is the new entry's ID and number its ordinal among all entries ever added; if no entry stays,
+// the new one goes too. For XTRIM both are zero.
+func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][]byte, all bool) {
+	n := s.NumEntries()
+	total := n
+	if !id.IsZero() {
+		total++
+	}
+	most := 0 // entries that may be removed
+	switch {
+	case t.byLen:
+		most = int(max(int64(total)-t.maxLen, 0))
+		all = most == total
+	case t.byID && !id.IsZero() && id.Compare(t.minID) < 0:
+		most, all = total, true
+	case t.byID && !(t.approximate && number%trimChunk > 0): // only the entries can tell
+		most = n
+	}
+	if t.approximate && t.limit > 0 && int64(most) > t.limit {
+		most, all = int(t.limit), false
+	}
+	if t.stepwise && most > MaxTrim {
+		most, all = MaxTrim, false
+	}
+	if t.approximate && !all && t.byLen {
+		most -= most % trimChunk
+	}
+	if most == 0 { // the common case, which reads no entry
+		return nil, false
+	}
+	var kept entry
+	s.eachEntry(stream.ID{}, stream.Last, false, func(e entry) bool {
+		kept = e
+		if len(names) == most || t.byID && e.id.Compare(t.minID) >= 0 {
+			return false
+		}
+		names = append(names, stream.EntryKey(e.id))
+		return true
+	})
+	if all = all || len(names) == total; t.approximate && !all {
+		names = names[:len(names)-len(names)%trimChunk]
+	}
+	if len(names) >= trimChunk || len(names) > 0 && number%trimChunk == 0 {
+		names = append(names, s.oldRuns(kept)...)
+	}
+	return names, all
+}
+
+// runRetention is how long, in ms, writes from an earlier run of a node may still be in flight.
+const runRetention = 3_600_000
+
+// oldRuns returns the names of the runs that are obsolete once first is the stream's first
+// entry.
+func (s streamView) oldRuns(first entry) (names [][]byte) {
+	if first.Shown == nil {
+		return nil
+	}
+	last := map[version.Actor][]byte{}
+	from, to := stream.Runs()
+	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
+		if stream.IDOf(name).Compare(first.id) > 0 || v[0].Time.Millis() > first.Shown[0].Time.Millis()-runRetention {
+			return false
+		}
+		by := v[0].Dot.Actor
+		if before := last[by]; before != nil {
+			names = append(names, before)
+		}
+		last[by] = name
+		return true
+	})
+	return names
+}
+
+func parseXTrimArgs(args [][]byte) (t trimArgs, err error) {
+	_, err = t.parse(args, func(int) (taken, done bool, err error) { return false, false, nil })
+	if err == nil && !t.byLen && !t.byID {
+		err = errNoTrim
+	}
+	t.stepwise = string(args[0]) == command.TrimSome
+	return t, err
+}
+
+// TrimsAll reports whether a command is an XTRIM without a limit on the entries that it
+// removes.
+func TrimsAll(args [][]byte) bool {
+	if !command.Is(args[0], "XTRIM") {
+		return false
+	}
+	t, err := parseXTrimArgs(args)
+	return err == nil && t.limit == 0
+}
+
+func parseXTrim(c *command.Call) error {
+	_, err := parseXTrimArgs(c.Args)
+	return err
+}
+
+func xTrimProjection(c *command.Call) version.Projection {
+	t, _ := parseXTrimArgs(c.Args) // validated by Parse
+	return dryRun(func(s streamView) {
+		s.state()
+		t.victims(s, stream.ID{}, 0)
+	})
+}
+
+// xTrim answers how many entries it has removed.
+func xTrim(tx *command.Tx, c *command.Call) command.Reply {
+	t, _ := parseXTrimArgs(c.Args)
+	s := streamOf(tx)
+	now, _ := s.state()
+	names, all := t.victims(s, stream.ID{}, 0)
+	gone := 0
+	for _, name := range names {
+		if stream.IsEntry(name) {
+			gone++
+		}
+	}
+	if gone == 0 {
+		return command.Int(0)
+	}
+	e := version.Edit{Kind: version.Stream, Changes: command.Removals(names)}
+	if all {
+		e.Changes = append(e.Changes, stateChange(now))
+	}
+	tx.Edit(e)
+	return command.Int(int64(gone))
+}
