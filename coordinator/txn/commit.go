@@ -38,14 +38,26 @@ func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
 }
 
 func (t *twoPhase) commitWrites(ctx context.Context, record *wire.CommitRecord, independent bool) error {
-	if !t.holdsLocks() {
-		return ErrRetry
-	}
 	defer panics.Escalate() // from here on a panic cannot be undone by an abort
+	shadowed, err := t.storeWrites(ctx, record, independent)
+	if err == nil && !t.restamp(ctx, record.Cells, shadowed) {
+		return ErrUncertain
+	}
+	return err
+}
+
+// storeWrites checks the locks, replicates the commit record, and stores the writes at their quorums.
+// A barrier waits for all of that (takeover.go). So whoever leads one of the slots next either sees the
+// writes, or has come early enough for the check of the locks to fail.
+func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord, independent bool) ([]wire.Shadowed, error) {
+	defer t.m.commits.Begin().End()
+	if !t.holdsLocks() {
+		return nil, ErrRetry
+	}
 	need := t.m.router.WriteQuorum(t.opts.W, len(t.m.router.Ring().Members()))
-	holders := t.m.RecordHolders(t.remoteLeaders(), need)
-	if got := 1 + len(holders); got < need {
-		return &route.NoQuorumError{Op: "write", Need: need, Got: got}
+	others := t.m.RecordHolders(t.remoteLeaders(), need)
+	if got := 1 + len(others); got < need {
+		return nil, &route.NoQuorumError{Op: "write", Need: need, Got: got}
 	}
 	defer t.lease.stop()
 	if t.copied > 0 {
@@ -54,13 +66,14 @@ func (t *twoPhase) commitWrites(ctx context.Context, record *wire.CommitRecord, 
 	timeout := t.commitTimeout(record.Cells)
 	var copies *RecordCopies
 	if t.needsRecord(record.Cells, independent) {
+		holders := t.m.placeOwnCopy(others, need, len(t.opts.Watch) > 0)
 		if copies = t.m.ReplicateRecord(record, holders, need, time.Now().Add(timeout)); !copies.HasQuorum() {
-			return ErrUncertain // the nodes that hold the record recover the transaction
+			return nil, ErrUncertain // the nodes that hold the record recover the transaction
 		}
 	}
 	replicated := t.m.quorums.Replicate(ctx, t.opts.W, t.commitRequests(timeout))
 	if !replicated.OK && !t.m.StoreWrites(ctx, record.Cells, t.opts.W) { // a leader is lost: any owner will do
-		return ErrUncertain
+		return nil, ErrUncertain
 	}
 	if copies != nil {
 		t.m.Go(func() {
@@ -69,10 +82,7 @@ func (t *twoPhase) commitWrites(ctx context.Context, record *wire.CommitRecord, 
 			copies.Delete()
 		})
 	}
-	if !t.restamp(ctx, record.Cells, replicated.Shadowed) {
-		return ErrUncertain
-	}
-	return nil
+	return replicated.Shadowed, nil
 }
 
 // holdsLocks reports whether all locks will outlast the commit. It renews the leases if one is short, or
@@ -96,10 +106,11 @@ func (t *twoPhase) remoteLeaders() []string {
 }
 
 // needsRecord reports whether the commit needs a commit record to be atomic. It does not if every owner
-// gets all writes that belong together in one short message.
+// gets all writes that belong together in one short message. A transaction with WATCH always needs one:
+// if its writes have reached a single owner, a takeover finds them only through the record.
 func (t *twoPhase) needsRecord(cells []wire.KeyedCell, independent bool) bool {
 	crossSlot := slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return kc.Key.Slot != cells[0].Key.Slot })
-	return crossSlot && !independent || t.size+t.copied > route.SoftFrameBytes
+	return crossSlot && !independent || len(t.opts.Watch) > 0 || t.size+t.copied > route.SoftFrameBytes
 }
 
 // commitTimeout returns how long a node may take to store the writes. That may be longer than cells

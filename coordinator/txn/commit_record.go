@@ -62,16 +62,49 @@ func (p *Participant) RecordHolders(answered []string, need int) []string {
 	}
 }
 
-// ReplicateRecord stores a commit record on this node and on some of others. It returns when need
-// nodes have the record, when that has become impossible, or at the deadline.
-func (p *Participant) ReplicateRecord(r *wire.CommitRecord, others []string, need int, until time.Time) *RecordCopies {
+// placeOwnCopy returns others with this node ("") inserted, in the order in which they are asked to
+// store a commit record. Normally this node is first, which saves a message.
+//
+// But a record that only its coordinator has is invisible while the coordinator is down, and commits
+// when the coordinator is back, after other transactions have read the old values. With WATCH that
+// would corrupt the keys. So for a watched transaction this node comes after another one: last, or
+// last of the quorum if the durability mode relies on this node's sync.
+func (p *Participant) placeOwnCopy(others []string, need int, watched bool) []string {
+	at := 0
+	switch {
+	case !watched || need < 2:
+	case p.replica.OnlyCoordinatorSyncs():
+		at = need - 1
+	default:
+		at = len(others)
+	}
+	return slices.Insert(others, at, "")
+}
+
+// ReplicateRecord stores a commit record on need of nodes, the earlier ones if possible. Unless this
+// node is the first, it stores its copy only after another node has acknowledged one. ReplicateRecord
+// returns when the quorum is reached, when that has become impossible, or at the deadline.
+func (p *Participant) ReplicateRecord(r *wire.CommitRecord, nodes []string, need int, until time.Time) *RecordCopies {
 	c := &RecordCopies{p: p, id: r.ID}
-	nodes, body := append([]string{""}, others...), wire.AppendCommitRecord(nil, r)
+	body, mayStore := wire.AppendCommitRecord(nil, r), nodes[0] == ""
+	var ownCopy *replica.CommitRecordBatch // asked for, but not yet queued
+	storeOwnCopy := func() {
+		if mayStore && ownCopy != nil {
+			p.replica.WriteCommitRecord(ownCopy)
+			ownCopy = nil
+		}
+	}
 	acks := quorum.Gather(context.Background(), quorum.Round[struct{}]{
 		Nodes: nodes, Need: need, HedgeAfter: route.MaxHedgeDelay, Deadline: until,
+		Answer: func(_ int, _ struct{}, err error) bool {
+			mayStore = mayStore || err == nil
+			storeOwnCopy()
+			return false
+		},
 		Ask: func(i int, done func(struct{}, error)) {
 			if nodes[i] == "" {
-				p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { done(struct{}{}, err) }})
+				ownCopy = &replica.CommitRecordBatch{CommitRecord: *r, Own: true, Done: func(err error) { done(struct{}{}, err) }}
+				storeOwnCopy()
 				return
 			}
 			p.peers.Call(nodes[i], peer.Foreground, wire.KindCommitRecord, body, until, func(reply peer.Reply) {
@@ -90,7 +123,7 @@ func (p *Participant) ReplicateRecord(r *wire.CommitRecord, others []string, nee
 // coordinator may have failed before W nodes had it.
 func (p *Participant) rereplicateRecord(r *wire.CommitRecord) *RecordCopies {
 	need := p.router.WriteQuorum(0, len(p.router.Ring().Members()))
-	return p.ReplicateRecord(r, p.RecordHolders(nil, need), need, time.Now().Add(p.router.Timeout()+bulkTime(r.Cells)))
+	return p.ReplicateRecord(r, p.placeOwnCopy(p.RecordHolders(nil, need), need, false), need, time.Now().Add(p.router.Timeout()+bulkTime(r.Cells)))
 }
 
 // bulkTime returns the extra time that very large collections among cells need to reach another

@@ -17,9 +17,10 @@
 // A participant is a node that leads one of the slots, or holds the commit record ([Participant]):
 //
 //	participant.go    serves the messages (message.go), which call.go sends
-//	lock.go           grants slot locks (package locktable), and commits or aborts what was prepared
-//	prepare.go        runs commands under the locks; replies.go bounds their replies
+//	lock.go           grants slot locks (package locktable), and expires their leases
+//	prepare.go        prepares, commits and aborts; replies.go bounds the replies
 //	leadership.go     slot leadership: one node at a time runs a slot's read-modify-writes
+//	takeover.go       failover: what a node waits for before it leads in place of a crashed one
 //	commit_record.go  stores commit records at W nodes
 //	recover.go        recovers in-doubt transactions
 //

@@ -7,7 +7,9 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Txn is a running transaction. Only the goroutine of [Run] uses it, and only until body returns.
@@ -67,13 +69,33 @@ func (t *Txn) Finish(calls []command.Call) error {
 		// One SET is atomic by itself. Any owner may run it, so it does not fail with the slot's leader.
 		t.opts.Executor.RunSingle(t.ctx, calls)
 		return nil
-	case fits && (t.split || !t.copiesBulk(all)):
+	case fits && (t.split || !t.copiesBulk(all) && (len(t.opts.Watch) == 0 || writesOneValue(calls))):
 		t.commitSlots(all)
 		return t.checkWatches(all)
 	case t.split:
 		return t.Abort(errTooManyCalls)
 	}
 	return t.exec(all)
+}
+
+// writesOneValue reports whether calls write at most one string, or one element of a collection.
+//
+// Only then may a transaction with WATCH commit in one phase. If its leader crashes before it has
+// replicated the writes, they surface after the restart, and each value loses to any newer write. One
+// value is then visible or not. Of two values, such as the halves of a transfer, one might be.
+func writesOneValue(calls []command.Call) bool {
+	const oneElement = 4 // arguments: command, key, field, value
+	var first *command.Call
+	for i := range calls {
+		switch c := &calls[i]; {
+		case c.Class == command.Reading:
+		case first == nil && (c.Kind == version.String || len(c.Args) <= oneElement):
+			first = c
+		case first == nil || c.Kind != version.String || quorum.KeyIDOf(c.Key) != quorum.KeyIDOf(first.Key):
+			return false
+		}
+	}
+	return true
 }
 
 func (t *Txn) exec(calls []*command.Call) error {
