@@ -10,8 +10,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 )
 
-// While nodes find different leaders, as they do for a moment after each change, every client still gets an element of its
-// own, and every INCR counts by itself.
+// While nodes disagree on a slot's leader, as they do for a moment after each change, every
+// client still pops an element of its own, and every INCR returns a number of its own.
 func TestNodesFindDifferentLeaders(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {
@@ -20,7 +20,7 @@ func TestNodesFindDifferentLeaders(t *testing.T) {
 		for i := range elements {
 			do(r.nodes["n1"], fmt.Sprint("RPUSH l e", i))
 		}
-		for name, n := range r.nodes { // each believes that it is alone
+		for name, n := range r.nodes { // each believes that it is the only node alive
 			n.setView(route.View{Ring: n.View().Ring, Alive: map[string]bool{name: true}})
 		}
 		var mu sync.Mutex

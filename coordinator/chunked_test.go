@@ -149,7 +149,7 @@ func TestChunkedRepliesEqualWholeOnes(t *testing.T) {
 	})
 }
 
-// A client that stalls holds up nobody, makes the owner read no further than a few chunks, and
+// A client that stalls holds up no other, makes the owner read at most a few chunks ahead, and
 // still gets the list as it was when it asked.
 func TestChunkedReplyIsOneStateAtTheReadersPace(t *testing.T) {
 	t.Parallel()
@@ -189,8 +189,8 @@ func TestChunkedReplyIsOneStateAtTheReadersPace(t *testing.T) {
 	})
 }
 
-// Whatever becomes of the reader, the owner lets go of its snapshot; and a reply that lacks a
-// chunk, or has one twice, never looks complete.
+// Whatever happens to the reader, the owner releases its snapshot. A reply that lacks a chunk,
+// or has one twice, never looks complete.
 func TestChunkedReplyFailures(t *testing.T) {
 	t.Parallel()
 	bubble(t, 5, Options{}, func(rig *rig) {

@@ -10,10 +10,10 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Two of a slot's three owners are removed, and all remaining nodes are to own it. Until
-// they have taken it over they stand in: W nodes are enough for a write, and R nodes, with
-// the owner that is left, for a read. Whichever node is asked, every acknowledged write is
-// on at least W nodes, and every read sees the last one.
+// Two of a slot's three owners are removed, and all remaining nodes become pending owners.
+// Until they have the data they stand in: W nodes are enough for a write, and R nodes, with the
+// remaining owner, for a read. Whichever node is asked, every acknowledged write is on at least
+// W nodes, and every read sees the last one.
 func TestWhoIsComingStandsIn(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		events := settledEvents(t, 3, r.names...)
@@ -63,7 +63,7 @@ func TestWhoIsComingStandsIn(t *testing.T) {
 					t.Errorf("written at %s: %d copies", value, copies)
 				}
 				sole := slices.ContainsFunc(table.Ranges(), func(s ring.Segment) bool { return slices.Equal(s.Preference.Owners, []string{down}) })
-				var short *route.ShortageError // of reads: nobody else knows what the owner has
+				var short *route.ShortageError // for reads: no other node has the owner's data
 				if err := r.nodes[n].Shortage(); errors.As(err, &short) != sole || short != nil && short.Op == "write" {
 					t.Errorf("%s without %s says %v", n, down, err)
 				}

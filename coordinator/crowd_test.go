@@ -14,8 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// TestOverloadAddsNoWork: where all nodes are late because there is much to do, fallbacks
-// are not sent additional copies.
+// If all nodes are late because they are overloaded, fallbacks are not sent hints on top.
 func TestOverloadAddsNoWork(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		var mu sync.Mutex

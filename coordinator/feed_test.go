@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// countingFeed counts what it is told, by all nodes.
+// countingFeed counts the reports of all nodes.
 type countingFeed struct{ weak, sloppy, changes atomic.Int32 }
 
 func (f *countingFeed) WeakRead(uint16) { f.weak.Add(1) }
@@ -54,7 +54,8 @@ func TestFeedKnowsOfReads(t *testing.T) {
 	})
 }
 
-// A write waits until followers have answered the report of its origin, also if the other owners are a quorum.
+// A write waits until the feed's followers have answered its replica's report, even if the
+// other owners are a quorum.
 func TestWriteWaitsForFollowers(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		const held = 150 * time.Millisecond
@@ -68,7 +69,7 @@ func TestWriteWaitsForFollowers(t *testing.T) {
 	})
 }
 
-// A fallback that has delivered its hint says nothing when that would have expired.
+// A fallback that has handed off its hint does not report the hint's expiry.
 func TestExpiryOfDeliveredHint(t *testing.T) {
 	feed := new(countingFeed)
 	bubble(t, 5, Options{Feed: feed}, func(r *rig) {

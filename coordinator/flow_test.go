@@ -13,8 +13,8 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// overload has clients write to nodes that do one message at a time, in the time that each
-// says, and returns how many writes failed.
+// overload has clients write to nodes that take the time each for one message after another,
+// and returns how many writes failed.
 func overload(r *rig, clients, writes int, each time.Duration) (failed int) {
 	var mu sync.Mutex
 	free := map[string]time.Time{}
@@ -52,8 +52,8 @@ func overload(r *rig, clients, writes int, each time.Duration) (failed int) {
 	return failed
 }
 
-// TestOverload: much more work than nodes can do within the time of a request takes longer.
-// Nothing fails, and no node is taken for broken.
+// Far more work than the nodes can do within a request's time limit just takes longer. Nothing
+// fails, and no node is degraded.
 func TestOverload(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		began := time.Now()
@@ -72,8 +72,8 @@ func TestOverload(t *testing.T) {
 	})
 }
 
-// TestOverloadForwards: commands that other nodes pass on do not queue behind the node's
-// own clients, because their time has begun.
+// Forwarded commands do not queue behind the node's own clients, because their time limit is
+// running.
 func TestOverloadForwards(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		var all sync.WaitGroup

@@ -46,8 +46,8 @@ func TestForward(t *testing.T) {
 	})
 }
 
-// What was certainly not started is tried on the next owner: a
-// read-modify-write on the first that can be reached.
+// A command that was certainly not started is rerouted: a read-modify-write to the first owner
+// that can be reached.
 func TestForwardNextOwner(t *testing.T) {
 	refusals := map[string]fate{
 		"unreachable": {refuse: peer.ErrUnreachable},
@@ -71,7 +71,7 @@ func TestForwardNextOwner(t *testing.T) {
 	}
 }
 
-// The next in line may be this node.
+// A command may be rerouted to its own origin.
 func TestForwardHere(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		p := r.nodes["n1"].View().Ring.Lookup(key("k").Slot)
@@ -155,7 +155,7 @@ func TestForwardRead(t *testing.T) {
 	}
 }
 
-// Where nobody can be reached, nothing was started.
+// If no node can be reached, the error says that nothing was started.
 func TestForwardNobody(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, _ := r.outsider("k")
@@ -191,8 +191,8 @@ func TestForwardBound(t *testing.T) {
 	})
 }
 
-// A process that was held up until its time was over has not sent anything yet, and still
-// does it.
+// A process that was paused beyond a write's deadline, before it has sent anything, still sends
+// the write.
 func TestWriteHeldUp(t *testing.T) {
 	for _, kind := range []uint8{wire.KindExec, wire.KindApply} {
 		bubble(t, 5, Options{}, func(r *rig) {
@@ -211,8 +211,7 @@ func TestWriteHeldUp(t *testing.T) {
 	}
 }
 
-// What another node's coordinator says about its quorum arrives unchanged, and before the
-// node that passed the command on gives up.
+// The remote coordinator's quorum error arrives unchanged, and before the origin gives up.
 func TestForwardVerdict(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, _ := r.outsider("k")
@@ -277,7 +276,7 @@ func TestBusyOwnerIsWaitedFor(t *testing.T) {
 		if v, err := out.incr("k"); v != "2" || err != nil || out.Passed(owner.name) {
 			t.Fatal(v, err, out.Passed(owner.name))
 		}
-		took = wire.MaxForwarded + route.DefaultTimeout // too late, but its disk is well
+		took = wire.MaxForwarded + route.DefaultTimeout // too late, but its disk is healthy
 		var uncertain *route.UncertainError
 		if v, err := out.incr("k"); !errors.As(err, &uncertain) || out.Passed(owner.name) {
 			t.Fatal(v, err, out.Passed(owner.name))

@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// handover returns the rings that a cluster goes through while a member leaves: one with
-// the earlier owners, one with both groups of owners, and one with the new owners.
+// handover returns the rings that a cluster goes through while a member leaves: with the
+// previous owners, with both groups of owners, and with the new owners.
 func handover(t *testing.T, leaves string, names ...string) (before, joint, after *ring.Ring) {
 	t.Helper()
 	events := settledEvents(t, 3, names...)
@@ -35,9 +35,8 @@ func handover(t *testing.T, leaves string, names ...string) (before, joint, afte
 	return before, joint, step((*ring.Ring).Confirming)
 }
 
-// While a slot changes owners, a write is acknowledged when both the earlier and the new
-// owners have it, whoever answers first. A node that knows the ring one step before or
-// after reads it.
+// While a slot changes owners, a write is acknowledged once a joint quorum has it, whichever
+// nodes answer first. A node whose ring is one step older or newer reads it.
 func TestWriteWhileASlotChangesOwners(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		const k = "k"

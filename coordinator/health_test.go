@@ -31,9 +31,8 @@ func TestOwnPauseBlamesNobody(t *testing.T) {
 	}
 }
 
-// A node whose disk hangs, but which can be called, is passed over after the first timeout.
-// Nothing waits for it any more, though it is still sent its copies, and it is used again
-// when its disk answers.
+// A reachable node whose disk hangs is degraded after the first timeout. No request waits for
+// it any more, though it is still sent its copies, and it is used again once its disk answers.
 func TestHangingDiskIsPassedOver(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.list("k")
@@ -80,7 +79,7 @@ func TestHangingDiskIsPassedOver(t *testing.T) {
 	})
 }
 
-// A node that is passed over and goes down is probed when it is back, and not used before.
+// A degraded node that goes down is probed when it is back, and not used before.
 func TestPassedOverStaysSoWhileDown(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.list("k")
@@ -104,9 +103,8 @@ func TestPassedOverStaysSoWhileDown(t *testing.T) {
 	})
 }
 
-// Where a coordinator's own disk has to sync before it answers, other nodes stop passing
-// commands on to it once one has taken too long. It also passes its own clients' commands
-// on to others.
+// If the node that runs a write has to sync before it answers, other nodes stop forwarding to
+// it once a command has taken too long. It also forwards its own clients' commands.
 func TestSlowCoordinatorIsPassedOver(t *testing.T) {
 	bubbleOne(t, 5, func(r *rig) {
 		p := r.list("k")
@@ -136,8 +134,8 @@ func TestSlowCoordinatorIsPassedOver(t *testing.T) {
 	})
 }
 
-// Where the disk of a key's first owner is full, nothing is stored there and
-// the next owner orders its changes, whoever is asked.
+// If the disk of a key's first owner is full, nothing is stored there, and the next owner leads
+// the slot, whichever node is asked.
 func TestFullDiskIsRoutedOver(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, p := r.outsider("k")
@@ -194,7 +192,7 @@ func TestFullDisksAreNamed(t *testing.T) {
 	})
 }
 
-// A node that is passed over is still used where there is no other.
+// A degraded node is still used if there is no other.
 func TestPassedOverIsBetterThanNobody(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		p := r.list("k")
@@ -216,7 +214,7 @@ func TestPassedOverIsBetterThanNobody(t *testing.T) {
 	})
 }
 
-// A node whose own replica hangs has others run commands until it works again.
+// A node whose own replica hangs forwards commands until the replica works again.
 func TestOwnHangIsRoutedOver(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.list("k")
@@ -250,7 +248,8 @@ func TestOwnHangIsRoutedOver(t *testing.T) {
 	})
 }
 
-// An owner whose disk is full has others run what it cannot, also where it has to catch up first.
+// An owner whose disk is full forwards what it cannot run, also if it is the read repair before
+// the write that fails.
 func TestFullDiskBeforeCatchingUp(t *testing.T) {
 	for _, together := range []bool{false, true} {
 		bubble(t, 5, Options{}, func(r *rig) {

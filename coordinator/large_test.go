@@ -39,7 +39,7 @@ func TestLargeWriteHasItsTime(t *testing.T) {
 			t.Fatal(w[0].Err)
 		}
 	})
-	bubble(t, 5, Options{}, func(r *rig) { // passed on, too
+	bubble(t, 5, Options{}, func(r *rig) { // forwarded, too
 		out, _ := r.outsider("k")
 		r.setFate(slow)
 		if _, err := out.set("k", large); err != nil {

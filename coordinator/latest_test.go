@@ -15,16 +15,16 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// clocksApart runs a test on three nodes whose clocks differ by hours, and who learn of each other's
-// only by what the answers to writes say.
+// clocksApart runs a test on three nodes with hours of clock skew, which learn of each other's
+// clocks only from the acknowledgements of writes.
 func clocksApart(t *testing.T, test func(r *rig)) {
 	synctest.Test(t, func(t *testing.T) {
 		withRig(t, 3, Options{}, &rig{ahead: map[string]time.Duration{"n1": 0, "n2": 2 * time.Hour, "n3": -3 * time.Hour}}, test)
 	})
 }
 
-// Whichever nodes take them, and however far their clocks are apart: a SET that is acknowledged is what
-// reads show from then on, until the next one. One that is uncertain may take effect at any time.
+// Whichever nodes run them, and whatever the clock skew, reads show an acknowledged SET until
+// the next one. An uncertain SET may take effect at any time.
 func TestLawLastSetWins(t *testing.T) {
 	clocksApart(t, func(r *rig) {
 		round := 0
@@ -89,7 +89,7 @@ func (r *rig) missing(name string) {
 	})
 }
 
-// A SET costs one message to each other owner. It costs a second one only where another owner has a later time.
+// A SET costs one message to each other owner, and a second one only if it is shadowed.
 func TestLastSetCosts(t *testing.T) {
 	clocksApart(t, func(r *rig) {
 		for _, step := range []struct {
@@ -110,7 +110,7 @@ func TestLastSetCosts(t *testing.T) {
 	})
 }
 
-// A value that gets a later time keeps its expiry. One that was deleted meanwhile does not come back.
+// A restamped value keeps its expiry. A value that was deleted meanwhile does not come back.
 func TestLastSetKeeps(t *testing.T) {
 	clocksApart(t, func(r *rig) {
 		r.missing("n3")
@@ -134,8 +134,8 @@ func TestLastSetKeeps(t *testing.T) {
 	})
 }
 
-// Of two transactions at the same time, reads show all keys as one of them has written them, whether it has
-// read them before or not.
+// After two concurrent transactions, reads show all keys as one of them has written them,
+// whether or not it has read them first.
 func TestLastTransactionWins(t *testing.T) {
 	clocksApart(t, func(r *rig) {
 		rapid.Check(struct{ rapid.TB }{t}, func(rt *rapid.T) {
@@ -177,7 +177,8 @@ func TestLastTransactionWins(t *testing.T) {
 	})
 }
 
-// The same holds for SETs in a transaction over several slots, whichever node misses the SET before.
+// SETs in a cross-slot transaction are restamped too, whichever node has missed the previous
+// SET.
 func TestLastSetWinsOverSlots(t *testing.T) {
 	clocksApart(t, func(r *rig) {
 		run := r.transactions()

@@ -40,7 +40,7 @@ func checkCluster(t *testing.T, n int, test func(t *rapid.T, r *rig, k func(stri
 	})
 }
 
-// roughly lets a draw decide every call's fate: about one in four goes wrong.
+// roughly draws every call's fate: about one in four goes wrong.
 func (r *rig) roughly(t *rapid.T) {
 	seed := rapid.Uint64().Draw(t, "network")
 	r.setFate(func(_, _ string, kind uint8) fate {
@@ -64,14 +64,14 @@ func (r *rig) roughly(t *rapid.T) {
 	})
 }
 
-// calm ends all faults and lets what is on its way arrive.
+// calm ends all faults, and lets the messages in flight arrive.
 func (r *rig) calm() {
 	r.setFate(nil)
 	time.Sleep(2 * time.Second)
 }
 
-// handOff brings what any node holds of the keys, for others or as a stand-in, to their
-// owners. In a real cluster this happens in the background.
+// handOff delivers all hints and stand-in copies of the keys to their owners. In a real cluster
+// hinted handoff does that in the background.
 func (r *rig) handOff(names ...string) {
 	r.t.Helper()
 	for _, name := range names {
@@ -185,8 +185,8 @@ func TestLawIncrUnique(t *testing.T) {
 	})
 }
 
-// Whatever is lost, doubled or cut off: an acknowledged INCR counts once, an
-// uncertain one at most once, and one that found no quorum not at all.
+// Whatever messages are lost or duplicated, an acknowledged INCR counts once, an uncertain one
+// at most once, and one without a quorum not at all.
 func TestLawMintOnce(t *testing.T) {
 	checkCluster(t, 4, func(t *rapid.T, r *rig, k func(string) string) {
 		r.roughly(t)

@@ -8,8 +8,9 @@ import (
 	"testing/synctest"
 )
 
-// A command that reads only parts of large keys, in one slot or in several, answers and stores the same as when it reads whole
-// copies of all keys, as it does across slots while a node of the last release is a member.
+// A command that reads only parts of large keys, in one slot or in several, answers and stores
+// the same as when it reads whole copies, as it does across slots while a member speaks only
+// peer version 3.
 func TestPartialOperandsGiveSameResult(t *testing.T) {
 	t.Parallel()
 	commands := []string{

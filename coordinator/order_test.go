@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Commands on one key that a node has handed back keep their order wherever they are tried next, and those
-// of a transaction stay together.
+// Commands on one key that a node has refused keep their order wherever they are rerouted, and
+// a transaction's commands stay together.
 func TestOrderAfterRefusal(t *testing.T) {
 	for _, together := range []bool{false, true} {
 		for _, commands := range [][]string{
@@ -27,7 +27,8 @@ func TestOrderAfterRefusal(t *testing.T) {
 				for _, n := range []*node{out, r.nodes[p.Owners[1]], r.nodes[p.Owners[2]]} {
 					run(n, "SET k old")
 					time.Sleep(time.Second)
-					// it prefers the last owner, and so tells it from the first in line
+					// it prefers the last owner, so that a blind write goes elsewhere than a
+					// read-modify-write
 					r.prefer(n, p, slices.DeleteFunc([]string{p.Owners[0], p.Owners[2], p.Owners[1]}, func(o string) bool { return o == n.name }))
 					r.setFate(func(_, to string, kind uint8) fate {
 						switch {
@@ -57,8 +58,8 @@ func TestOrderAfterRefusal(t *testing.T) {
 	}
 }
 
-// A read is asked of a second owner only if nothing in its pipeline writes to its key: that might not have
-// arrived there, or have arrived too early.
+// A read is hedged only if nothing in its pipeline writes to its key: at the second owner that
+// write might be missing, or visible too early.
 func TestReadBesideWrite(t *testing.T) {
 	for _, c := range []struct {
 		commands []string
@@ -88,7 +89,7 @@ func TestReadBesideWrite(t *testing.T) {
 	}
 }
 
-// So do commands that this node could not carry out itself.
+// Commands that this node has refused itself keep their order too.
 func TestOrderAfterOwnRefusal(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		run := r.pipelines(false)

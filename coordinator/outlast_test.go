@@ -8,8 +8,8 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// Outlast waits for the writes that began before it, and for nothing else. If it gives up,
-// the next call waits for them.
+// DrainWrites waits for the writes that began before it, and for no others. If it gives up, the
+// next call waits for them.
 func TestOutlast(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		n := r.nodes["n1"]

@@ -39,8 +39,8 @@ func TestReadNotOwner(t *testing.T) {
 	})
 }
 
-// A node that is coming neither asks nor counts its own replica: that it does not hold a
-// cell yet is no answer.
+// A pending owner neither asks nor counts its own replica, which may not have received a cell
+// yet.
 func TestReadComing(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		names := []string{"n1", "n2", "n3"}
@@ -72,7 +72,7 @@ func TestReadComing(t *testing.T) {
 	})
 }
 
-// An owner that has lost its data, and is coming again, does not answer a node that does
+// An owner that has lost its data, and is pending again, refuses the reads of a node that does
 // not know this yet: its "absent" must not outvote the other owners.
 func TestReadWiped(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {

@@ -86,7 +86,7 @@ func TestMoveToWhereItIs(t *testing.T) {
 	})
 }
 
-// A hash that is written to and given an end while it is renamed keeps both.
+// A hash that is written to and given an expiry while it is renamed keeps both.
 func TestRenameWhileExpiryIsSet(t *testing.T) {
 	bubbleBoth(t, 3, func(r *rig) {
 		do, n := r.client(), r.nodes["n1"]

@@ -99,7 +99,7 @@ func TestScan(t *testing.T) {
 		r.setDown("n2", true)
 		_, err := r.nodes["n3"].ScanPage(context.Background(), 0, keyspace.Position{}, ring.Slots-1, 10)
 		if err == nil {
-			// The first stretch may have other owners.
+			// The first span may have other owners.
 			for at := (keyspace.Position{}); err == nil; {
 				var page keyspace.KeyPage
 				if page, err = r.nodes["n3"].ScanPage(context.Background(), 0, at, ring.Slots-1, 10); page.Done {
@@ -257,7 +257,7 @@ func TestCountMissesNothing(t *testing.T) {
 	})
 }
 
-// With fewer than R owners in reach nobody knows how many keys there are.
+// With fewer than R owners reachable, a count fails.
 func TestCountNeedsR(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.setDown("n2", true)

@@ -13,8 +13,8 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// An owner that passes an INCR on says what it holds of the key. The owner that runs it asks
-// nobody else if it holds the same, and sees everything that was acknowledged if it does not.
+// An owner that forwards an INCR sends its digest of the key. The leader skips the quorum read
+// if its own copy is the same, and sees every acknowledged write if it is not.
 func TestAnOwnerSaysWhatItHolds(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		owners := r.nodes["n1"].View().Ring.Lookup(key("k").Slot).Owners
@@ -31,11 +31,11 @@ func TestAnOwnerSaysWhatItHolds(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		time.Sleep(wire.MaxMessageAge)
-		incr("1", 0) // nobody has led the slot before
+		incr("1", 0) // no node has led the slot before
 		if err := other.write(quorum.Write{ReadFirst: true, Update: replica.Update{Key: key("k"), Operation: &always{Kind: replica.Incr, By: 0}}})[0].Err; err != nil {
 			t.Fatal(err)
 		}
-		incr("2", 1) // another node has just led it: what was said may be too old
+		incr("2", 1) // another node has just led the slot, so the digest may be stale
 		time.Sleep(wire.MaxMessageAge)
 		incr("3", 0)
 
@@ -60,8 +60,8 @@ func TestAnOwnerSaysWhatItHolds(t *testing.T) {
 	})
 }
 
-// A slot changes hands while an INCR is on its way. The sender is an owner of the new group only,
-// and lacks a write that the old group has acknowledged; so does the first owner.
+// A slot changes owners while an INCR is in flight. The origin is an owner in the new group
+// only, and lacks a write that the old group has acknowledged; so does the leader.
 func TestAnIncrementDuringAHandover(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		const k = "k"
@@ -98,7 +98,7 @@ func TestAnIncrementDuringAHandover(t *testing.T) {
 			t.Fatal(got, err)
 		}
 		time.Sleep(300 * time.Millisecond)
-		// 2. The handover begins, and everybody knows.
+		// 2. The handover begins, and all nodes know.
 		all(joint)
 		r.setFate(func(_, to string, kind uint8) (f fate) {
 			if to == first && kind == wire.KindExec {
@@ -145,7 +145,7 @@ func TestAnIncrementAfterAHint(t *testing.T) {
 	})
 }
 
-// The sender still keeps a hint for the first owner from before, when it was no owner. The only
+// The origin still holds a hint for the first owner, from when it was no owner itself. The only
 // other copy is on a node that is down.
 func TestAnIncrementOfWhatIsOnlyAHint(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {

@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// keysOf returns a key in every stretch of slots with the same preference.
+// keysOf returns a key in every range of slots with the same preference list.
 func keysOf(r *ring.Ring, prefix string) []string {
 	stretches := r.Ranges()
 	keys := make([]string, len(stretches))
@@ -62,7 +62,7 @@ func TestShortageIsWhatClientsSee(t *testing.T) {
 	})
 }
 
-// A shortage names who is missing, also where a node answers and has no room.
+// A shortage names the missing nodes, also one that answers but is degraded.
 func TestShortageNamesWhoIsMissing(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		n := r.nodes["n1"]
@@ -89,8 +89,7 @@ func TestShortageOfSomeKeys(t *testing.T) {
 	}
 }
 
-// Where every member can be reached, the shortage names those that do not have their data
-// yet.
+// If every member can be reached, the shortage names the pending owners.
 func TestShortageWhileDataIsOnItsWay(t *testing.T) {
 	e := &route.ShortageError{Slots: ring.Slots, Op: "read", Need: 2, Can: 1, Pending: []string{"n2", "n3"}}
 	if got, want := e.Error(), "n2, n3 cannot be read yet: for every key, 1 of the 2 nodes are left that a read needs"; got != want {

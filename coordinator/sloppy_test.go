@@ -87,8 +87,7 @@ func TestLawAlwaysWritable(t *testing.T) {
 	})
 }
 
-// An owner that is down is covered at once, by the first fallback, which keeps
-// the cells for it and nobody else.
+// The first fallback gets a hint at once for an owner that is down, and for no other.
 func TestDownOwnerIsCovered(t *testing.T) {
 	bubble(t, 6, Options{}, func(r *rig) {
 		p := r.list("k")
@@ -167,8 +166,8 @@ func TestLateOwnerIsCovered(t *testing.T) {
 	})
 }
 
-// Late owners are only covered if somebody waits for them: not the owners of another group
-// of the batch, which has its W.
+// Only owners that the caller waits for are covered for being late: not those of another group
+// of the batch, which has met its quorum.
 func TestLateIsOnlyWhoIsWaitedFor(t *testing.T) {
 	bubble(t, 6, Options{}, func(r *rig) {
 		p := r.list("k")
@@ -260,8 +259,8 @@ func TestOldCellsAreNotSent(t *testing.T) {
 	})
 }
 
-// A fallback whose hints for the owner are at their bound is passed by for the next one.
-// Where the write needs it for its quorum, it stores them all the same.
+// A fallback that has reached its limit of hints for the owner is skipped. If the write needs
+// that fallback for its quorum, it stores the hint anyway.
 func TestFullHints(t *testing.T) {
 	bubbleLimited(t, 5, Options{}, 1, func(r *rig) {
 		p := r.list("k")

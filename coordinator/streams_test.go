@@ -11,8 +11,8 @@ import (
 
 var streamID = regexp.MustCompile(`\d+-\d+`)
 
-// Both halves of a cluster add to a stream, and read it as consumers of one group. No id is made twice, and in the end the group has
-// got every entry: also where the stream is large.
+// Both sides of a network partition add to a stream, and read it as consumers of one group. No
+// id is made twice, and in the end the group has got every entry, also if the stream is large.
 func TestGroupInTwoHalves(t *testing.T) {
 	t.Parallel()
 	for _, length := range []int{1, 300} {
@@ -103,7 +103,8 @@ func TestStreamBeginsAnew(t *testing.T) {
 	})
 }
 
-// Entries to which clients in both halves of a cluster have given one id are siblings: also where the stream is large.
+// Entries to which clients on both sides of a network partition have given the same id are
+// siblings, also if the stream is large.
 func TestOneIDInTwoHalves(t *testing.T) {
 	t.Parallel()
 	for _, length := range []int{1, 300} {
@@ -135,7 +136,7 @@ func TestOneIDInTwoHalves(t *testing.T) {
 	}
 }
 
-// halves cuts n1 and n2 off from the others, or joins them again.
+// halves partitions n1 and n2 from the other nodes, or heals that.
 func (r *rig) halves(apart bool) {
 	for _, a := range r.names[:2] {
 		for _, b := range r.names[2:] {

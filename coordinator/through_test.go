@@ -13,8 +13,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// apart cuts the owners of a key from each other, and the fallbacks but one from all owners. It returns
-// the first two owners, and the one that reaches everybody.
+// apart partitions the owners of a key from each other, and all fallbacks but one from the
+// owners. It returns the first two owners, and the fallback that reaches all nodes.
 func (r *rig) apart(name string) (first, second string, joint *node) {
 	p := r.list(name)
 	joint = r.nodes[p.Fallbacks()[0]]
@@ -26,7 +26,7 @@ func (r *rig) apart(name string) (first, second string, joint *node) {
 	return p.Owners[0], p.Owners[1], joint
 }
 
-// at runs a command at a node, passed on by another.
+// at has this node forward a command to an owner.
 func (n *node) at(owner string, class command.Class, args ...string) string {
 	n.rig.t.Helper()
 	cmd := forward.Command{Slot: key(args[1]).Slot, Class: class, Key: key(args[1])}
@@ -41,14 +41,14 @@ func (n *node) at(owner string, class command.Class, args ...string) string {
 	return string(x.Commands[0].Reply)
 }
 
-// No two owners reach each other, but the node that a client uses reaches them all. What it has one
-// owner do, the next one sees.
+// No two owners reach each other, but the client's node reaches them all, and serves as their
+// proxy. So each owner sees what the previous one has written.
 func TestOwnersSeeEachOtherThroughTheSender(t *testing.T) {
 	for name, lose := range map[string]bool{"known": false, "not noticed yet": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 5, Options{}, func(r *rig) {
 				first, second, joint := r.apart("k")
-				if lose { // all seem to be up, but nothing arrives; who waits for the lead notices it
+				if lose { // all links seem to be up, but nothing arrives; acquiring the slot's leadership notices that
 					cuts := r.cuts
 					r.cuts = map[[2]string]bool{}
 					r.setFate(func(from, to string, kind uint8) fate {
@@ -81,8 +81,7 @@ func TestOwnersSeeEachOtherThroughTheSender(t *testing.T) {
 	}
 }
 
-// An owner that is only late still counts when the request that was sent once more, through the sender,
-// fails at once.
+// A late owner's direct answer still counts if the proxied retry fails at once.
 func TestLateOwnerCountsAfterFailedDetour(t *testing.T) {
 	bubble(t, 4, Options{R: 3, W: 3}, func(r *rig) {
 		p := r.list("k")
@@ -105,8 +104,8 @@ func TestLateOwnerCountsAfterFailedDetour(t *testing.T) {
 	})
 }
 
-// Where the way through the sender takes long, no fallback covers meanwhile: the client's next command would
-// miss the write.
+// While a proxied copy is slow, no fallback covers for it: the client's next command would miss
+// the write.
 func TestSlowDetour(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.list("k")
@@ -128,7 +127,8 @@ func TestSlowDetour(t *testing.T) {
 	})
 }
 
-// A node passes on only reads and cells, to nodes that it reaches, and nothing that has become too old.
+// A node proxies only reads and cells, to nodes that it reaches, and nothing that has become
+// too old.
 func TestPassOnRefuses(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		n := r.nodes["n1"]

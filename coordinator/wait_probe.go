@@ -17,8 +17,9 @@ import (
 const (
 	// maxEmptyKeys bounds the entries of emptyKeys. Beyond it the cache begins anew.
 	maxEmptyKeys = 1 << 16
-	// minProbedWait is the least timeout with which a probe stands in for the command. At R = 1 a probe may read a stale
-	// replica, and the client has to wait long enough for the call of the key's leader.
+	// minProbedWait is the least timeout with which a probe may replace the command. At R = 1 a
+	// probe may read a stale replica, and the client has to wait long enough for the slot
+	// leader's wakeup.
 	minProbedWait = 100 * time.Millisecond
 	// probeWindow is how long the probe of an idle client waits for those of others.
 	probeWindow = 10 * time.Millisecond
@@ -106,8 +107,9 @@ func (w *Waiter) probe(ctx context.Context, p *Pipeline, keys []int) ([]waitq.Fi
 	return fingerprintsOf(askEach(ctx, p, keys, w.wait.ProbeKey))
 }
 
-// emptyKeys is a negative cache: the questions of blocking commands that last found nothing, and for streams the state in
-// which they did. It only chooses the cheaper way to an answer: a probe checks each entry that is used. The zero value is empty.
+// emptyKeys is a negative cache: the blocking commands' keys that last had nothing, and for
+// streams the state in which they did. It only chooses the cheaper way to an answer: a probe
+// checks each entry that is used. The zero value is empty.
 type emptyKeys struct {
 	mu      sync.Mutex
 	entries map[command.ProbeID]command.Drained
@@ -141,7 +143,8 @@ func (e *emptyKeys) record(q command.ProbeID, d command.Drained, empty bool) {
 	e.entries[q] = d
 }
 
-// questions returns what the client asks of its keys; nil if probes may not stand in for its command.
+// questions returns the cache keys of the client's keys; nil if probes may not replace its
+// command.
 func (w *Waiter) questions(p *Pipeline) []command.ProbeID {
 	if t := w.wait.Timeout; t > 0 && t < minProbedWait || !p.Env.Upgraded(command.VersionProbes) {
 		return nil
@@ -226,7 +229,8 @@ func (w *Waiter) probeStreams(ctx context.Context, p *Pipeline, keys []int, ques
 	return drained, err
 }
 
-// setDrained notes a state in which the client's i-th stream has nothing for it. Its line does not call it in that state.
+// setDrained records a state in which the client's i-th stream has nothing for it. The client
+// is not woken in that state.
 func (w *Waiter) setDrained(i int, d command.Drained) {
 	w.client.Places[i].Seen = d.Fingerprint
 	w.wait.SetLast(i, d.Last)

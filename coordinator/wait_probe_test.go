@@ -21,8 +21,8 @@ func leaveAll(clients []*waiting) {
 	}
 }
 
-// Idle workers that come again together are not called, take no locks, and share a few messages, however many they
-// are and however many keys they have. Then a job still goes to the first of them.
+// Idle workers that return together are not woken, take no locks, and share a few messages,
+// however many they and their keys are. A job then still goes to the first of them.
 func TestIdleWorkersShareMessages(t *testing.T) {
 	const workers, keys = 60, 20
 	var names string
@@ -96,7 +96,7 @@ func TestProbesLoseNoWakeUp(t *testing.T) {
 			some := func() *node { return r.nodes[r.names[rng.IntN(nodes)]] }
 			var letters atomic.Int64
 			r.setFate(func(_, _ string, kind uint8) fate {
-				if kind == wire.KindWaitSeen { // a connection keeps the order of letters
+				if kind == wire.KindWaitSeen { // a connection keeps the order of updates
 					return fate{delay: 2*time.Millisecond + time.Duration(letters.Add(1))}
 				}
 				return fate{delay: rand.N(3 * time.Millisecond)}

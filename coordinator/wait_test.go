@@ -117,8 +117,8 @@ func TestWaitInLine(t *testing.T) {
 	})
 }
 
-// A client that waits to read a stream is called when the key's leader has an entry. It gets that, although no other owner has
-// it yet.
+// A client that waits to read a stream is woken when the slot leader has an entry. It gets that
+// entry, although no other owner has it yet.
 func TestWaitForEntryOnItsWay(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		do := r.client()
@@ -146,7 +146,7 @@ func TestWaitForEntryOnItsWay(t *testing.T) {
 	})
 }
 
-// A client that has waited long enough is in nobody's way, from its reply on.
+// A client that has timed out holds up no other client, from its reply on.
 func TestWaitNoLonger(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		do := r.client()
@@ -173,7 +173,7 @@ func TestWaitNoLonger(t *testing.T) {
 	})
 }
 
-// Where the node that keeps the line is lost, clients wait on at the next one, in the same order.
+// If the slot leader is lost, clients go on waiting at the next one, in the same order.
 func TestWaitWhereTheKeeperIsLost(t *testing.T) {
 	bubble(t, 4, Options{}, func(r *rig) {
 		do := r.client()
@@ -209,7 +209,8 @@ func TestWaitWhereTheKeeperIsLost(t *testing.T) {
 	})
 }
 
-// What a client cannot be told of goes back to where it was, and to the next one who waits.
+// An element that cannot be delivered to its client goes back to its place, and to the next
+// waiting client.
 func TestGiveBack(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		do, n := r.client(), r.nodes["n1"]
@@ -250,7 +251,7 @@ func TestGiveBack(t *testing.T) {
 	})
 }
 
-// While nobody comes or goes, those who wait cost one message a second between two nodes.
+// While no client arrives or leaves, waiting costs one message a second between two nodes.
 func TestWaitCostsLittle(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.transactions()
