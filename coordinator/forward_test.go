@@ -193,7 +193,7 @@ func TestForwardBound(t *testing.T) {
 
 // A process that was paused beyond a write's deadline, before it has sent anything, still sends
 // the write.
-func TestWriteHeldUp(t *testing.T) {
+func TestWriteAfterPause(t *testing.T) {
 	for _, kind := range []uint8{wire.KindExec, wire.KindApply} {
 		bubble(t, 5, Options{}, func(r *rig) {
 			out, _ := r.outsider("k")
@@ -212,7 +212,7 @@ func TestWriteHeldUp(t *testing.T) {
 }
 
 // The remote coordinator's quorum error arrives unchanged, and before the origin gives up.
-func TestForwardVerdict(t *testing.T) {
+func TestForwardQuorumError(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, _ := r.outsider("k")
 		r.setFate(func(_, _ string, kind uint8) fate {

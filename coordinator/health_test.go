@@ -33,7 +33,7 @@ func TestOwnPauseBlamesNobody(t *testing.T) {
 
 // A reachable node whose disk hangs is degraded after the first timeout. No request waits for
 // it any more, though it is still sent its copies, and it is used again once its disk answers.
-func TestHangingDiskIsPassedOver(t *testing.T) {
+func TestHangingDiskDegradesNode(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.list("k")
 		sick, n := p.Owners[0], r.nodes[p.Owners[1]]
@@ -80,7 +80,7 @@ func TestHangingDiskIsPassedOver(t *testing.T) {
 }
 
 // A degraded node that goes down is probed when it is back, and not used before.
-func TestPassedOverStaysSoWhileDown(t *testing.T) {
+func TestDegradedStaysSoWhileDown(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.list("k")
 		sick, n := p.Owners[0], r.nodes[p.Owners[1]]
@@ -105,7 +105,7 @@ func TestPassedOverStaysSoWhileDown(t *testing.T) {
 
 // If the node that runs a write has to sync before it answers, other nodes stop forwarding to
 // it once a command has taken too long. It also forwards its own clients' commands.
-func TestSlowCoordinatorIsPassedOver(t *testing.T) {
+func TestSlowCoordinatorIsDegraded(t *testing.T) {
 	bubbleOne(t, 5, func(r *rig) {
 		p := r.list("k")
 		sick, n := r.nodes[p.Owners[0]], r.nodes[p.Fallbacks()[0]]
@@ -136,7 +136,7 @@ func TestSlowCoordinatorIsPassedOver(t *testing.T) {
 
 // If the disk of a key's first owner is full, nothing is stored there, and the next owner leads
 // the slot, whichever node is asked.
-func TestFullDiskIsRoutedOver(t *testing.T) {
+func TestFullDiskIsRoutedAround(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, p := r.outsider("k")
 		first, second := r.nodes[p.Owners[0]], r.nodes[p.Owners[1]]
@@ -193,7 +193,7 @@ func TestFullDisksAreNamed(t *testing.T) {
 }
 
 // A degraded node is still used if there is no other.
-func TestPassedOverIsBetterThanNobody(t *testing.T) {
+func TestDegradedNodeIsLastResort(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		p := r.list("k")
 		n := r.nodes[p.Owners[1]]
@@ -215,7 +215,7 @@ func TestPassedOverIsBetterThanNobody(t *testing.T) {
 }
 
 // A node whose own replica hangs forwards commands until the replica works again.
-func TestOwnHangIsRoutedOver(t *testing.T) {
+func TestOwnHangIsRoutedAround(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]

@@ -41,7 +41,7 @@ func TestReadNotOwner(t *testing.T) {
 
 // A pending owner neither asks nor counts its own replica, which may not have received a cell
 // yet.
-func TestReadComing(t *testing.T) {
+func TestReadAtPendingOwner(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		names := []string{"n1", "n2", "n3"}
 		table := replay(t, foundation(3, names...))

@@ -13,7 +13,7 @@ var streamID = regexp.MustCompile(`\d+-\d+`)
 
 // Both sides of a network partition add to a stream, and read it as consumers of one group. No
 // id is made twice, and in the end the group has got every entry, also if the stream is large.
-func TestGroupInTwoHalves(t *testing.T) {
+func TestGroupAcrossPartition(t *testing.T) {
 	t.Parallel()
 	for _, length := range []int{1, 300} {
 		bubble(t, 5, Options{}, func(r *rig) {
@@ -105,7 +105,7 @@ func TestStreamBeginsAnew(t *testing.T) {
 
 // Entries to which clients on both sides of a network partition have given the same id are
 // siblings, also if the stream is large.
-func TestOneIDInTwoHalves(t *testing.T) {
+func TestOneIDAcrossPartition(t *testing.T) {
 	t.Parallel()
 	for _, length := range []int{1, 300} {
 		bubble(t, 5, Options{}, func(r *rig) {

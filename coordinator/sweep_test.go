@@ -34,7 +34,7 @@ func (n *node) wipe(cells []wire.KeyedCell) error {
 // If everything that a sweep shows is deleted, all that was acknowledged before the sweep
 // is gone for every reader, also with a node down. It stays gone when that node is back and
 // all hints are delivered.
-func TestLawSweptIsGone(t *testing.T) {
+func TestSweptKeysStayDeleted(t *testing.T) {
 	checkCluster(t, 6, func(t *rapid.T, r *rig, k func(string) string) {
 		var names []string
 		for i := range rapid.IntRange(1, 4).Draw(t, "keys") {

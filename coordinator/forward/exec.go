@@ -16,14 +16,14 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Exec is commands that are passed on whole to one owner, and their replies. The node that
-// gets them runs them itself and passes none on.
+// Exec is a batch of commands that is forwarded to one node, and their replies. That node runs
+// the commands itself, and never forwards them again.
 type Exec struct {
 	Proto int    // the session's RESP protocol: 2 or 3
 	R, W  int    // the session's; 0: the default of the node that runs them
 	By    uint64 // as in [replica.Update]
-	// Unreachable are owners that the node that passes the commands on cannot reach either, though the gossip
-	// believes them to be alive. Set by Forward.
+	// Unreachable are owners that the origin cannot reach either, although gossip believes them
+	// to be alive. Set by Forward.
 	Unreachable []string
 	Commands    []Command
 }
@@ -34,13 +34,12 @@ type Command struct {
 	DB    uint8 // the client's
 	Class command.Class
 	Args  [][]byte // with its name
-	// StandIn: the node that passes it on can reach no present owner, so the node that gets
-	// it runs it although it is no owner. Set by Forward.
+	// StandIn: the origin can reach no present owner, so the receiver runs the command although
+	// it is no owner. Set by Forward.
 	StandIn bool
-	// Together: it is part of a transaction. Those on one slot travel together.
+	// Together: the command is part of a transaction, whose commands on one slot share a frame.
 	Together bool
-	// Key is set by the node that passes the command on, so that it can say in Held what it
-	// holds of the key.
+	// Key is set by the origin, so that Forward can fill in OriginState. It is not sent.
 	Key         wire.Key
 	OriginState command.OriginState
 	// MayDefer and MayChunk are those of [command.Call].
@@ -48,12 +47,12 @@ type Command struct {
 
 	// Reply is the RESP reply, whole, in the session's protocol.
 	Reply []byte
-	// Chunked, if set, is the reply instead. Whoever gets it closes it.
+	// Chunked, if set, replaces Reply. Whoever takes it has to close it.
 	Chunked command.Chunked
-	// Err says that there is no reply. An Executor sets it to an error that NotStarted
-	// accepts where it has not started the command. Forward sets it to *NoQuorumError
-	// (nothing was started), *UncertainError (the owner that ran it was lost), or an error
-	// that trying another node does not help.
+	// Err says that there is no reply. If an Executor has not started the command, it sets an
+	// error that route.NotStarted accepts. Forward sets *route.NoQuorumError (nothing was
+	// started), *route.UncertainError (the node that ran the command has not answered), or an
+	// error that no other node would avoid.
 	Err error
 }
 
@@ -67,27 +66,27 @@ func (cmd *Command) Answer(c *command.Call) {
 	}
 }
 
-// Executor runs passed-on commands on this node, as the node's own command table says, and
-// fills in every command's Reply or Err. Commands on one key keep their order.
-// The arguments are only valid until it returns, and its chunked replies are closed.
+// Executor runs forwarded commands on this node, by the node's own command table, and fills in
+// every command's Reply or Err. Commands on one key keep their order. The arguments are valid
+// only until it has returned and its chunked replies are closed.
 type Executor func(ctx context.Context, req quorum.Request, x *Exec)
 
-// The wire forms. Integers are unsigned varints unless a width is given.
+// The wire format of wire.KindExec. Integers are unsigned varints unless a width is given.
 //
-//	request  format 1, proto, R, W, left (µs until the deadline), commands n,
-//	         n × (class 1, and 128 as a stand-in, 64 of a transaction, 32 with a digest, 16 with a
-//	              database, 8 with a clock, 4 if the reply may be chunked; slot, digest 8 of what the sender holds, its clock (length,
-//	              bytes), database 1, args n, n × (length, bytes)),
-//	         from version 3 on nothing, or by 8 and the names in Cut: n × (length, bytes)
+//	request  format 1, proto, R, W, left (µs until the deadline), n, n × command,
+//	         and optionally: By 8, any number of Unreachable (length, bytes)
+//	command  class and flags 1, slot,
+//	         with flagDigest: the origin's digest 8; with flagSeen: its clock (length, bytes);
+//	         with flagDB: database 1; then args n, n × (length, bytes)
 //	replies  format 1, n, n × (status 1, length, bytes)
 const (
 	formatExec  = 1
 	flagStandIn = 128
 	flagInTxn   = 64
 	flagDigest  = 32
-	flagDB      = 16 // another one than 0
-	flagSeen    = 8  // since replica.VersionClocks
-	flagChunks  = 4  // since wire.VersionChunks
+	flagDB      = 16 // the database is not 0
+	flagSeen    = 8
+	flagChunks  = 4 // since wire.VersionChunks
 	flagsExec   = flagChunks | flagStandIn | flagInTxn | flagDigest | flagDB | flagSeen
 
 	// MaxCommands bounds the commands of a frame.
@@ -96,13 +95,13 @@ const (
 	SoftCommands = 1024
 )
 
-// status says what became of a passed-on command.
+// status says what became of a forwarded command.
 type status uint8
 
 const (
 	statusReply      status = iota // bytes are its reply
 	statusNotStarted               // another node may run it; bytes are why this one cannot store it
-	statusLater                    // a read whose reply did not fit: ask again
+	statusLater                    // a read whose reply did not fit: the origin asks again
 	statusFailed                   // not started, for the reason in bytes
 	statusChunked                  // bytes are the id of its reply (chunk_server.go); only with flagChunks
 	statusEnd
@@ -228,9 +227,9 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 	return time.Duration(micros) * time.Microsecond, nil
 }
 
-// AppendReplies appends the reply frame. It always contains the replies to writes, and to reads
-// of slots that are written after them. Another read whose reply would make the frame longer than
-// limit has to be asked for again, but the first reply always fits.
+// AppendReplies appends the frame of replies. It always contains the replies to writes, and to
+// reads of slots that are written after them. Any other read whose reply would make the frame
+// longer than limit gets statusLater, except that the first reply always fits.
 func AppendReplies(dst []byte, x *Exec, limit int) []byte {
 	size := 0
 	for i := range x.Commands {
@@ -273,8 +272,8 @@ func writesTo(commands []Command, slot uint16) bool {
 	return false
 }
 
-// eachReply calls fn with the status and bytes of each of the n replies, in
-// order. The bytes alias b. It calls fn only if the whole frame is sound.
+// eachReply calls fn with the status and bytes of each of the n replies, in order. The bytes
+// alias b. It calls fn only if the whole frame is well-formed.
 func eachReply(b []byte, n int, fn func(i int, st status, body []byte)) error {
 	for pass := range 2 {
 		d := codec.Read(b)
@@ -301,7 +300,7 @@ func eachReply(b []byte, n int, fn func(i int, st status, body []byte)) error {
 // readSmall reads a quorum or a protocol number.
 func readSmall(r *codec.Reader) int { return r.UpTo(route.MaxOwners) }
 
-// readCount reads how many things follow, each of at least size bytes.
+// readCount reads the length of a list: at most limit elements, each of at least size bytes.
 func readCount(r *codec.Reader, limit, size int) int {
 	n := r.Count(size)
 	r.Check(n <= limit)

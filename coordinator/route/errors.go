@@ -15,20 +15,19 @@ import (
 var (
 	// ErrLoading: the node does not know the ring yet; try again shortly.
 	ErrLoading = errors.New("this node is not a member of a cluster yet, try again shortly. If there is no cluster, found it, once, on any one node: dynaring cluster init -a HOST:PORT")
-	// ErrNotOwner: this node is not a present owner of the key. The node that passed the
-	// write on knows another ring. The write was not started here, and that node tries an
-	// owner.
+	// ErrNotOwner: this node is not a present owner of the key, so the write's origin has
+	// another ring. The write was not started here, and the origin tries another owner.
 	ErrNotOwner = errors.New("this node is not a present owner of the key: nothing was started here")
-	// ErrBusy: there was no room for the request before its time was over.
+	// ErrBusy: the request's time was over before it was admitted.
 	ErrBusy = errors.New("the nodes that store the key have too much to do: nothing was stored, try again")
 )
 
 // MaxReroutes is how often a command that was not started is sent to another node.
 const MaxReroutes = 2
 
-// NotStarted reports whether an operation's error says that this node has stored nothing of
-// it and cannot store it now, so that another node may run it. Where this node's row is
-// damaged another owner has to run it: a write here would treat the cell as absent.
+// NotStarted reports whether an error says that this node has stored nothing of an operation
+// and cannot run it now, so that another node may. That includes a damaged local row: a write
+// here would treat the cell as absent.
 func NotStarted(err error) bool {
 	if behind := (*BehindError)(nil); errors.As(err, &behind) {
 		return true
@@ -37,24 +36,23 @@ func NotStarted(err error) bool {
 		RefusedLocally(err) || storage.IsDamagedRow(err)
 }
 
-// RefusedLocally reports whether an operation's error is the local replica's
-// refusal to store anything at all.
+// RefusedLocally reports whether an error says that the local replica stores nothing at all
+// now.
 func RefusedLocally(err error) bool {
 	return errors.Is(err, ErrStuck) || errors.Is(err, storage.ErrDiskFull) || errors.Is(err, storage.ErrFailed) ||
 		errors.Is(err, storage.ErrClosed) || errors.Is(err, replica.ErrClosed)
 }
 
-// NoQuorumError says that fewer nodes than needed could be reached. For a write, nothing
-// was stored. For a read, fewer than Need replicas answered, or none that can say that
-// there is nothing.
+// NoQuorumError says that too few nodes could be reached. For a write, nothing was stored. For
+// a read, fewer than Need replicas answered, or no owner did and the fallbacks hold nothing.
 type NoQuorumError struct {
-	Op   string // "read", "write", "check" (the read before a write), "turn" (of a transaction), "route", "scan" or "count"
+	Op   string // "read", "write", "check" (the read before a write), "turn" (locking or preparing), "route", "scan" or "count"
 	Need int    // nodes needed
 	Got  int    // nodes that could be reached, or answered
-	// Unknown: for a read or a check, no owner answered. The other nodes keep nothing of
-	// the key, but it may exist.
+	// Unknown: no owner answered a read or a check. The fallbacks hold nothing of the key, but
+	// it may exist.
 	Unknown bool
-	Why     string // why a node that was asked cannot store anything; "": none said so
+	Why     string // the reason that a node gave for refusing; "": none did
 }
 
 // Error says what was needed and what there was.
@@ -80,18 +78,18 @@ func (e *NoQuorumError) Error() string {
 	return fmt.Sprintf("%d of the %d nodes needed for the %s answered, try again", e.Got, e.Need, e.Op)
 }
 
-// UncertainError says that a write was stored on fewer replicas than it asked
-// for. It may yet take effect, so it must not be repeated blindly.
+// UncertainError says that fewer than W nodes have acknowledged a write. The write may yet take
+// effect, so it must not be repeated blindly.
 type UncertainError struct {
-	K   int         // nodes known to have stored it
-	W   int         // nodes that were asked for
+	K   int         // nodes known to have stored the write
+	W   int         // nodes needed
 	Dot version.Dot // of the write; the zero Dot for an increment, or where it is unknown
 	// Lost: the node that ran the command did not answer. The write may be stored on any
 	// number of replicas; K is then 0.
 	Lost bool
-	// Silent are the nodes that have not acknowledged it, as far as they are known.
+	// Silent are the nodes that have not acknowledged the write, as far as they are known.
 	Silent []string
-	Why    string // why a node could not store it; "": none said so
+	Why    string // the reason that a node gave for refusing; "": none did
 }
 
 // Error says how many replicas are known to hold the write, its dot, and which nodes are at fault. It gives
@@ -117,15 +115,15 @@ func (e *UncertainError) Error() string {
 	return text
 }
 
-// BehindError says that this node has missed too much of a large collection to run commands on it, and which
-// owner has not.
+// BehindError says that this node has missed too many writes to a large collection to run
+// commands on it. Node is an owner that has them.
 type BehindError struct{ Node string }
 
 func (e *BehindError) Error() string {
 	return "this node has missed too much of the key, but " + e.Node + " can run the command: nothing was started here"
 }
 
-// CodeOf returns the code of a failure that a node answered, else 0.
+// CodeOf returns the code of an error that a peer has answered, and 0 for any other error.
 func CodeOf(err error) peer.Code {
 	if remote, ok := err.(*peer.RemoteError); ok {
 		return remote.Code

@@ -118,7 +118,7 @@ func (r *rig) converge(names ...string) {
 
 // At R+W > N a read sees every write acknowledged before it, once the hints that fallbacks
 // took have been handed off, whichever nodes coordinate, with any one node down.
-func TestLawReadYourWrites(t *testing.T) {
+func TestReadYourWrites(t *testing.T) {
 	checkCluster(t, 4, func(t *rapid.T, r *rig, k func(string) string) {
 		r.roughly(t)
 		acked, issued := map[string]int{}, map[string]int{}
@@ -153,7 +153,7 @@ func TestLawReadYourWrites(t *testing.T) {
 }
 
 // Without faults, INCRs from all nodes at once return each number exactly once.
-func TestLawIncrUnique(t *testing.T) {
+func TestIncrementsAreUnique(t *testing.T) {
 	checkCluster(t, 4, func(t *rapid.T, r *rig, k func(string) string) {
 		each := rapid.IntRange(1, 8).Draw(t, "increments a node")
 		var mu sync.Mutex
@@ -187,7 +187,7 @@ func TestLawIncrUnique(t *testing.T) {
 
 // Whatever messages are lost or duplicated, an acknowledged INCR counts once, an uncertain one
 // at most once, and one without a quorum not at all.
-func TestLawMintOnce(t *testing.T) {
+func TestExactlyOnceIncrements(t *testing.T) {
 	checkCluster(t, 4, func(t *rapid.T, r *rig, k func(string) string) {
 		r.roughly(t)
 		var mu sync.Mutex
@@ -225,7 +225,7 @@ func TestLawMintOnce(t *testing.T) {
 
 // After NoQuorum nothing is stored anywhere; after Uncertain at least as many
 // nodes as the error says hold the write.
-func TestLawVerdicts(t *testing.T) {
+func TestQuorumErrorsAreTrue(t *testing.T) {
 	checkCluster(t, 4, func(t *rapid.T, r *rig, k func(string) string) {
 		r.roughly(t)
 		if rapid.Bool().Draw(t, "one down") {

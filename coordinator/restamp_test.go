@@ -25,7 +25,7 @@ func clocksApart(t *testing.T, test func(r *rig)) {
 
 // Whichever nodes run them, and whatever the clock skew, reads show an acknowledged SET until
 // the next one. An uncertain SET may take effect at any time.
-func TestLawLastSetWins(t *testing.T) {
+func TestLastSetWins(t *testing.T) {
 	clocksApart(t, func(r *rig) {
 		round := 0
 		rapid.Check(struct{ rapid.TB }{t}, func(rt *rapid.T) {
@@ -90,7 +90,7 @@ func (r *rig) missing(name string) {
 }
 
 // A SET costs one message to each other owner, and a second one only if it is shadowed.
-func TestLastSetCosts(t *testing.T) {
+func TestRestampCost(t *testing.T) {
 	clocksApart(t, func(r *rig) {
 		for _, step := range []struct {
 			at, misses string
@@ -111,7 +111,7 @@ func TestLastSetCosts(t *testing.T) {
 }
 
 // A restamped value keeps its expiry. A value that was deleted meanwhile does not come back.
-func TestLastSetKeeps(t *testing.T) {
+func TestRestampKeepsExpiryAndDeletion(t *testing.T) {
 	clocksApart(t, func(r *rig) {
 		r.missing("n3")
 		r.nodes["n2"].write(put("k", "old"), put("gone", "old"))
@@ -179,7 +179,7 @@ func TestLastTransactionWins(t *testing.T) {
 
 // SETs in a cross-slot transaction are restamped too, whichever node has missed the previous
 // SET.
-func TestLastSetWinsOverSlots(t *testing.T) {
+func TestLastSetWinsAcrossSlots(t *testing.T) {
 	clocksApart(t, func(r *rig) {
 		run := r.transactions()
 		for round := range 27 {

@@ -88,7 +88,7 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 
 // Clients at all nodes get the elements in the order in which they came, within milliseconds of a push through any
 // node.
-func TestWaitInLine(t *testing.T) {
+func TestWaitQueueIsFair(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		do := r.client()
 		var all []*waiting
@@ -174,7 +174,7 @@ func TestWaitNoLonger(t *testing.T) {
 }
 
 // If the slot leader is lost, clients go on waiting at the next one, in the same order.
-func TestWaitWhereTheKeeperIsLost(t *testing.T) {
+func TestWaitWhileTheLeaderIsLost(t *testing.T) {
 	bubble(t, 4, Options{}, func(r *rig) {
 		do := r.client()
 		owners := r.nodes["n1"].View().Ring.Lookup(ring.Slot([]byte("jobs"))).Owners

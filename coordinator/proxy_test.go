@@ -43,7 +43,7 @@ func (n *node) at(owner string, class command.Class, args ...string) string {
 
 // No two owners reach each other, but the client's node reaches them all, and serves as their
 // proxy. So each owner sees what the previous one has written.
-func TestOwnersSeeEachOtherThroughTheSender(t *testing.T) {
+func TestOriginProxiesBetweenOwners(t *testing.T) {
 	for name, lose := range map[string]bool{"known": false, "not noticed yet": true} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, 5, Options{}, func(r *rig) {
@@ -82,7 +82,7 @@ func TestOwnersSeeEachOtherThroughTheSender(t *testing.T) {
 }
 
 // A late owner's direct answer still counts if the proxied retry fails at once.
-func TestLateOwnerCountsAfterFailedDetour(t *testing.T) {
+func TestLateOwnerCountsAfterFailedProxy(t *testing.T) {
 	bubble(t, 4, Options{R: 3, W: 3}, func(r *rig) {
 		p := r.list("k")
 		joint := r.nodes[p.Fallbacks()[0]]
@@ -106,7 +106,7 @@ func TestLateOwnerCountsAfterFailedDetour(t *testing.T) {
 
 // While a proxied copy is slow, no fallback covers for it: the client's next command would miss
 // the write.
-func TestSlowDetour(t *testing.T) {
+func TestSlowProxy(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.list("k")
 		first, second, joint := p.Owners[0], p.Owners[1], r.nodes[p.Fallbacks()[0]]
@@ -129,7 +129,7 @@ func TestSlowDetour(t *testing.T) {
 
 // A node proxies only reads and cells, to nodes that it reaches, and nothing that has become
 // too old.
-func TestPassOnRefuses(t *testing.T) {
+func TestProxyRefuses(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		n := r.nodes["n1"]
 		ask := func(to string, kind uint8, age time.Duration) peer.Code {

@@ -14,7 +14,7 @@ import (
 // Until they have the data they stand in: W nodes are enough for a write, and R nodes, with the
 // remaining owner, for a read. Whichever node is asked, every acknowledged write is on at least
 // W nodes, and every read sees the last one.
-func TestWhoIsComingStandsIn(t *testing.T) {
+func TestPendingOwnersStandIn(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		events := settledEvents(t, 3, r.names...)
 		owners := slices.Clone(replay(t, events).Lookup(key("k").Slot).Owners)

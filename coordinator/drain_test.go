@@ -10,7 +10,7 @@ import (
 
 // DrainWrites waits for the writes that began before it, and for no others. If it gives up, the
 // next call waits for them.
-func TestOutlast(t *testing.T) {
+func TestDrainWrites(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		n := r.nodes["n1"]
 		const slow = 100 * time.Millisecond

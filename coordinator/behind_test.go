@@ -79,7 +79,7 @@ var oldValue, newValue = strings.Repeat("o", 2000), strings.Repeat("n", 2000)
 // An owner that has missed more writes than its peers remember forwards the key's commands,
 // even as the slot leader. It does not fetch single fields, which every later write would have
 // to store with the head.
-func TestFarBehindPassesOn(t *testing.T) {
+func TestFarBehindOwnerForwards(t *testing.T) {
 	t.Parallel()
 	for _, away := range []string{"n2", "n3"} { // n2 leads the key
 		bubble(t, 3, Options{}, func(r *rig) {
@@ -141,7 +141,7 @@ func TestBothSidesFarBehind(t *testing.T) {
 
 // While other clients write to the same hash, hardly any write that an owner forwards needs a
 // quorum read first.
-func TestQuestionsBeforeWrites(t *testing.T) {
+func TestReadsBeforeForwardedWrites(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {
 		do := r.client()

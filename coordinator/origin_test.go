@@ -15,7 +15,7 @@ import (
 
 // An owner that forwards an INCR sends its digest of the key. The leader skips the quorum read
 // if its own copy is the same, and sees every acknowledged write if it is not.
-func TestAnOwnerSaysWhatItHolds(t *testing.T) {
+func TestOriginDigestSavesTheRead(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		owners := r.nodes["n1"].View().Ring.Lookup(key("k").Slot).Owners
 		first, other := owners[0], r.nodes[owners[1]]
