@@ -34,7 +34,7 @@ const (
 	repairBatchTime  = time.Second
 )
 
-// DamageRepairerOptions configure a Mender.
+// DamageRepairerOptions configure a DamageRepairer.
 type DamageRepairerOptions struct {
 	Self   string
 	W      int          // the node's write quorum

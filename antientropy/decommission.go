@@ -22,7 +22,7 @@ type Merger interface {
 	Merge(history []byte) (changed bool, err error)
 }
 
-// DecommissionOptions configure a Departure.
+// DecommissionOptions configure a Decommission.
 type DecommissionOptions struct {
 	Self   string
 	Clock  *version.Clock // must have observed the ring's history
@@ -43,7 +43,7 @@ type Decommission struct {
 	idleSince atomic.Int64 // since when only clients need this node, Unix ns; 0: it still has data or slots
 }
 
-// Kept is what a replica still has to deliver or finish. *replica.Replica implements it.
+// PendingWork is what a replica still has to deliver or finish. *replica.Replica implements it.
 type PendingWork interface {
 	HintStats() []hint.Stats
 	NumCommitRecords() int

@@ -83,21 +83,23 @@ func NewRebalancer(o RebalancerOptions, r *replica.Replica, peers Peers, members
 }
 
 // Progress returns how far the current transfer is.
-func (t *Rebalancer) Progress() Progress { return t.progress.snapshot(time.Now()) }
+func (rb *Rebalancer) Progress() Progress { return rb.progress.snapshot(time.Now()) }
 
 // PulledSlots returns how many slots of the pending ranges, which must be sorted, this node has
 // received.
-func (t *Rebalancer) PulledSlots(coming []ring.Assignment) int { return t.progress.countPulled(coming) }
+func (rb *Rebalancer) PulledSlots(coming []ring.Assignment) int {
+	return rb.progress.countPulled(coming)
+}
 
 // Run takes over whatever the ring assigns to this node, until ctx ends. Failures are retried.
 // Handovers do not wait for slots that are still being pulled: while a handover lasts,
 // operations need quorums in two groups of owners.
-func (t *Rebalancer) Run(ctx context.Context) error {
+func (rb *Rebalancer) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
-	wg.Go(func() { t.onViewChange(ctx, t.advanceHandover) })
-	t.onViewChange(ctx, func(ctx context.Context, v *gossip.View) error {
-		if coming := v.Ring.PendingOf(t.opts.Self); len(coming) > 0 {
-			return t.transferSlots(ctx, coming)
+	wg.Go(func() { rb.onViewChange(ctx, rb.advanceHandover) })
+	rb.onViewChange(ctx, func(ctx context.Context, v *gossip.View) error {
+		if coming := v.Ring.PendingOf(rb.opts.Self); len(coming) > 0 {
+			return rb.transferSlots(ctx, coming)
 		}
 		return nil
 	})
@@ -106,17 +108,17 @@ func (t *Rebalancer) Run(ctx context.Context) error {
 }
 
 // onViewChange calls do whenever the view has changed, and again after a failure.
-func (t *Rebalancer) onViewChange(ctx context.Context, do func(context.Context, *gossip.View) error) {
+func (rb *Rebalancer) onViewChange(ctx context.Context, do func(context.Context, *gossip.View) error) {
 	var failing time.Time // since when; zero: the last attempt succeeded
 	for ctx.Err() == nil {
-		changed := t.members.Changed()
+		changed := rb.members.Changed()
 		var retry <-chan time.Time
-		if err := do(ctx, t.members.View()); err != nil && ctx.Err() == nil {
+		if err := do(ctx, rb.members.View()); err != nil && ctx.Err() == nil {
 			level := slog.LevelDebug // connections take a moment when a node starts
 			if failing = cmp.Or(failing, time.Now()); time.Since(failing) >= warnAfter {
 				level = slog.LevelWarn
 			}
-			t.opts.Logger.Log(ctx, level, "rebalancing: cannot pull this node's slots yet, will try again", "err", err)
+			rb.opts.Logger.Log(ctx, level, "rebalancing: cannot pull this node's slots yet, will try again", "err", err)
 			retry = time.After(retryEvery)
 		} else {
 			failing = time.Time{}
@@ -131,54 +133,54 @@ func (t *Rebalancer) onViewChange(ctx context.Context, do func(context.Context, 
 
 // transferSlots first makes sure that new writes are sent here too. Then it pulls the existing
 // data, compares it with the current owners, and announces that the node is ready.
-func (t *Rebalancer) transferSlots(ctx context.Context, coming []ring.Assignment) error {
-	if err := t.awaitRingBarrier(ctx); err != nil {
+func (rb *Rebalancer) transferSlots(ctx context.Context, coming []ring.Assignment) error {
+	if err := rb.awaitRingBarrier(ctx); err != nil {
 		return err
 	}
-	t.prunePositions(coming)
-	t.progress.begin(coming)
-	if err := forEachRange(ctx, coming, t.pullRange); err != nil {
+	rb.prunePositions(coming)
+	rb.progress.begin(coming)
+	if err := forEachRange(ctx, coming, rb.pullRange); err != nil {
 		return err
 	}
-	if err := forEachRange(ctx, coming, t.compareRange); err != nil {
+	if err := forEachRange(ctx, coming, rb.compareRange); err != nil {
 		return err
 	}
-	if err := t.announceReady(coming); err != nil {
+	if err := rb.announceReady(coming); err != nil {
 		return err
 	}
-	p := t.Progress()
-	t.opts.Logger.Info("rebalancing: pulled this node's slots", "slots", p.Slots, "cells", p.Cells)
+	p := rb.Progress()
+	rb.opts.Logger.Info("rebalancing: pulled this node's slots", "slots", p.Slots, "cells", p.Cells)
 	return nil
 }
 
 // awaitRingBarrier spreads this node's ring history, and returns when all writes that live
 // members began under an older history have ended.
-func (t *Rebalancer) awaitRingBarrier(ctx context.Context) error {
-	v := t.members.View()
-	all, err := broadcastHistory(ctx, t.peers, v, t.opts.Self, v.History.Encoded())
+func (rb *Rebalancer) awaitRingBarrier(ctx context.Context) error {
+	v := rb.members.View()
+	all, err := broadcastHistory(ctx, rb.peers, v, rb.opts.Self, v.History.Encoded())
 	if err != nil {
 		return err
 	}
-	if t.opts.AwaitOldWrites == nil {
-		return pace.Sleep(ctx, t.opts.MaxRequestTime)
+	if rb.opts.AwaitOldWrites == nil {
+		return pace.Sleep(ctx, rb.opts.MaxRequestTime)
 	}
-	if err := t.opts.AwaitOldWrites(ctx); err != nil {
+	if err := rb.opts.AwaitOldWrites(ctx); err != nil {
 		return err
 	}
 	if !all { // some member has not confirmed that its writes have ended
-		return pace.Sleep(ctx, t.opts.MaxRequestTime)
+		return pace.Sleep(ctx, rb.opts.MaxRequestTime)
 	}
 	return nil
 }
 
 // announceReady appends one Ready event for each event that made this node a pending owner.
-func (t *Rebalancer) announceReady(coming []ring.Assignment) error {
+func (rb *Rebalancer) announceReady(coming []ring.Assignment) error {
 	bySince := map[ring.EventID][]ring.Range{}
 	for _, a := range coming {
 		bySince[a.Since] = append(bySince[a.Since], a.Range)
 	}
 	for since, slots := range bySince {
-		if err := t.members.Add(ring.Event{Kind: ring.Ready, Name: t.opts.Self, Since: since, Slots: slots}); err != nil {
+		if err := rb.members.Add(ring.Event{Kind: ring.Ready, Name: rb.opts.Self, Since: since, Slots: slots}); err != nil {
 			return fmt.Errorf("announce the slots as taken over: %w", err)
 		}
 	}

@@ -16,22 +16,22 @@ import (
 // advanceHandover takes the first step that is due. It announces that this node is back, if the
 // ring went on without it; or it begins the handovers that are this node's to begin; or it
 // confirms those that wait for this node.
-func (t *Rebalancer) advanceHandover(ctx context.Context, v *gossip.View) error {
-	if back, ok := v.Ring.BackEvent(t.opts.Self); ok {
-		return t.members.Add(back)
+func (rb *Rebalancer) advanceHandover(ctx context.Context, v *gossip.View) error {
+	if back, ok := v.Ring.BackEvent(rb.opts.Self); ok {
+		return rb.members.Add(back)
 	}
-	if moves := t.handoversToBegin(v); len(moves) > 0 {
-		return t.members.Add(ring.Event{Kind: ring.Handover, Name: t.opts.Self, Moves: moves})
+	if moves := rb.handoversToBegin(v); len(moves) > 0 {
+		return rb.members.Add(ring.Event{Kind: ring.Handover, Name: rb.opts.Self, Moves: moves})
 	}
-	if confirming := v.Ring.Confirming(t.opts.Self); len(confirming) > 0 {
-		return t.confirmHandover(ctx, confirming)
+	if confirming := v.Ring.Confirming(rb.opts.Self); len(confirming) > 0 {
+		return rb.confirmHandover(ctx, confirming)
 	}
 	return nil
 }
 
 // handoversToBegin returns the handovers that this node has to begin. Each is begun by the
 // first live node among the owners that it waits for.
-func (t *Rebalancer) handoversToBegin(v *gossip.View) []ring.Move {
+func (rb *Rebalancer) handoversToBegin(v *gossip.View) []ring.Move {
 	moves := v.Ring.Moves()
 	if len(moves) == 0 {
 		return nil
@@ -44,10 +44,10 @@ func (t *Rebalancer) handoversToBegin(v *gossip.View) []ring.Move {
 	for _, m := range moves {
 		for i, actor := range m.Owners {
 			name := names[actor]
-			if m.Waits&(1<<i) == 0 || name != t.opts.Self && !v.Alive[name] {
+			if m.Waits&(1<<i) == 0 || name != rb.opts.Self && !v.Alive[name] {
 				continue
 			}
-			if name == t.opts.Self {
+			if name == rb.opts.Self {
 				out = append(out, m)
 			}
 			break
@@ -58,12 +58,12 @@ func (t *Rebalancer) handoversToBegin(v *gossip.View) []ring.Move {
 
 // confirmHandover makes sure that this node holds all that the old owners have acknowledged,
 // and then announces that.
-func (t *Rebalancer) confirmHandover(ctx context.Context, slots []ring.Assignment) error {
-	if err := t.awaitRingBarrier(ctx); err != nil {
+func (rb *Rebalancer) confirmHandover(ctx context.Context, slots []ring.Assignment) error {
+	if err := rb.awaitRingBarrier(ctx); err != nil {
 		return err
 	}
-	if err := forEachRange(ctx, slots, t.compareRange); err != nil {
+	if err := forEachRange(ctx, slots, rb.compareRange); err != nil {
 		return err
 	}
-	return t.announceReady(slots)
+	return rb.announceReady(slots)
 }

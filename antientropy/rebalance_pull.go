@@ -31,23 +31,23 @@ type position struct {
 	done  bool
 }
 
-func (t *Rebalancer) position(s source) position {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.positions[s]
+func (rb *Rebalancer) position(s source) position {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	return rb.positions[s]
 }
 
-func (t *Rebalancer) setPosition(s source, p position) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.positions[s] = p
+func (rb *Rebalancer) setPosition(s source, p position) {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	rb.positions[s] = p
 }
 
 // prunePositions drops the positions of assignments that no longer exist.
-func (t *Rebalancer) prunePositions(coming []ring.Assignment) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	maps.DeleteFunc(t.positions, func(s source, _ position) bool {
+func (rb *Rebalancer) prunePositions(coming []ring.Assignment) {
+	rb.mu.Lock()
+	defer rb.mu.Unlock()
+	maps.DeleteFunc(rb.positions, func(s source, _ position) bool {
 		return !slices.Contains(coming, ring.Assignment{Range: s.slots, Since: s.assignment})
 	})
 }
@@ -90,13 +90,13 @@ func forEachRange(ctx context.Context, coming []ring.Assignment, do func(context
 
 // pullRange merges the range from one of its current owners into this replica. compareRange
 // later finds what that owner lacks.
-func (t *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
-	owners := t.members.View().Ring.Lookup(a.Range.Lo).Owners
+func (rb *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
+	owners := rb.members.View().Ring.Lookup(a.Range.Lo).Owners
 	var failed error
 	for i := range owners {
 		// Ranges begin with different owners, to spread the load.
 		owner := owners[(int(a.Range.Lo)/a.Range.Len()+i)%len(owners)]
-		err := t.withOwner(owner, func() error { return t.pullFrom(ctx, source{a.Since, a.Range, owner}) })
+		err := rb.withOwner(owner, func() error { return rb.pullFrom(ctx, source{a.Since, a.Range, owner}) })
 		if err == nil {
 			failed = nil
 			break
@@ -106,13 +106,13 @@ func (t *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
 	if failed != nil {
 		return fmt.Errorf("slots %v: cannot pull them from any owner: %w", a.Range, failed)
 	}
-	t.progress.advanceTo(a, int(a.Range.Hi)+1, time.Now())
+	rb.progress.advanceTo(a, int(a.Range.Hi)+1, time.Now())
 	return nil
 }
 
 // withOwner calls do if the owner is up, and prefixes an error with the owner's name.
-func (t *Rebalancer) withOwner(owner string, do func() error) error {
-	if !t.peers.Up(owner) {
+func (rb *Rebalancer) withOwner(owner string, do func() error) error {
+	if !rb.peers.Up(owner) {
 		return fmt.Errorf("%s is down", owner)
 	}
 	if err := do(); err != nil {
@@ -123,13 +123,13 @@ func (t *Rebalancer) withOwner(owner string, do func() error) error {
 
 // pullFrom stores every cell that one owner holds in the range, page by page. The next page is
 // in flight while one is being stored.
-func (t *Rebalancer) pullFrom(ctx context.Context, s source) error {
-	at := t.position(s)
+func (rb *Rebalancer) pullFrom(ctx context.Context, s source) error {
+	at := rb.position(s)
 	if at.done {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	next := t.prefetchPage(ctx, s, page{position: at})
+	next := rb.prefetchPage(ctx, s, page{position: at})
 	defer func() {
 		cancel()
 		next()
@@ -140,17 +140,17 @@ func (t *Rebalancer) pullFrom(ctx context.Context, s source) error {
 			return p.err
 		}
 		if !p.done {
-			next = t.prefetchPage(ctx, s, p)
+			next = rb.prefetchPage(ctx, s, p)
 		}
 		if err := p.store(ctx); err != nil {
 			return err
 		}
-		t.progress.countPage(p.cells, p.bytes, time.Now())
+		rb.progress.countPage(p.cells, p.bytes, time.Now())
 		if p.cells > 0 {
-			t.progress.advanceTo(ring.Assignment{Range: s.slots, Since: s.assignment}, int(p.slot), time.Now())
+			rb.progress.advanceTo(ring.Assignment{Range: s.slots, Since: s.assignment}, int(p.slot), time.Now())
 		}
 		at = p.position
-		t.setPosition(s, at)
+		rb.setPosition(s, at)
 	}
 	return nil
 }
@@ -167,16 +167,16 @@ type page struct {
 
 // prefetchPage requests the page after last, as soon as the limiter has granted last's bytes.
 // It returns at once, with a function that waits for the page.
-func (t *Rebalancer) prefetchPage(ctx context.Context, s source, last page) (wait func() page) {
+func (rb *Rebalancer) prefetchPage(ctx context.Context, s source, last page) (wait func() page) {
 	var p page
 	var done sync.WaitGroup
 	done.Go(func() {
 		// Wait before the page is read: a page that is not stored soon after is refused as too
 		// old.
-		if p.err = t.opts.Pace.Wait(ctx, last.bytes); p.err != nil {
+		if p.err = rb.opts.Pace.Wait(ctx, last.bytes); p.err != nil {
 			return
 		}
-		p, p.err = t.fetchRows(ctx, s, last.after)
+		p, p.err = rb.fetchRows(ctx, s, last.after)
 		p.done = len(p.after) == 0
 	})
 	return func() page {
@@ -185,9 +185,9 @@ func (t *Rebalancer) prefetchPage(ctx context.Context, s source, last page) (wai
 	}
 }
 
-func (t *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p page, err error) {
+func (rb *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p page, err error) {
 	read := time.Now()
-	body, held, err := peer.Ask(ctx, t.peers, s.owner, wire.KindRows, wire.AppendRowsRequest(nil, s.slots.Lo, s.slots.Hi, after), callTimeout)
+	body, held, err := peer.Ask(ctx, rb.peers, s.owner, wire.KindRows, wire.AppendRowsRequest(nil, s.slots.Lo, s.slots.Hi, after), callTimeout)
 	if err != nil {
 		return p, err
 	}
@@ -200,8 +200,8 @@ func (t *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p p
 		p.slot = rows.Slot()
 	}
 	p.store = func(context.Context) error {
-		defer held.Recycle() // TakeIn keeps nothing of it
-		return t.replica.Ingest(rows, read)
+		defer held.Recycle() // Ingest keeps nothing of it
+		return rb.replica.Ingest(rows, read)
 	}
 	return p, nil
 }
@@ -209,23 +209,23 @@ func (t *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p p
 // compareRange brings this node in sync with the current owners of the range. It compares with
 // all reachable owners, and fails if those are too few. So this node gets what only one owner
 // has, and writes that missed it after their row was pulled.
-func (t *Rebalancer) compareRange(ctx context.Context, a ring.Assignment) error {
-	p := t.members.View().Ring.Lookup(a.Range.Lo)
+func (rb *Rebalancer) compareRange(ctx context.Context, a ring.Assignment) error {
+	p := rb.members.View().Ring.Lookup(a.Range.Lo)
 	slots := appendSlots(nil, wire.SlotRange{First: a.Range.Lo, Last: a.Range.Hi})
 	var with []string
 	var failed error
 	for _, owner := range p.Owners {
-		if owner == t.opts.Self {
+		if owner == rb.opts.Self {
 			with = append(with, owner)
 			continue
 		}
-		if err := t.withOwner(owner, func() error { return t.comparer.Compare(ctx, owner, slots) }); err != nil {
+		if err := rb.withOwner(owner, func() error { return rb.comparer.Compare(ctx, owner, slots) }); err != nil {
 			failed = errors.Join(failed, err)
 			continue
 		}
 		with = append(with, owner)
 	}
-	if !enoughSources(p, t.opts.W, with) {
+	if !enoughSources(p, rb.opts.W, with) {
 		return fmt.Errorf("slots %v: too few of the owners %v have been compared with: %w", a.Range, p.Owners, failed)
 	}
 	return nil

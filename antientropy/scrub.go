@@ -26,7 +26,7 @@ const (
 	scrubRow = 256
 )
 
-// Checked is a replica that can verify its own rows. *replica.Replica implements it.
+// Scrubbable is a replica that can verify its own rows. *replica.Replica implements it.
 type Scrubbable interface {
 	Scrub(ctx context.Context, slot uint16) (replica.ScrubResult, error)
 	Slot(slot uint16) merkle.SlotState

@@ -4,8 +4,8 @@ package storage
 
 import "os"
 
-// allocated would return how much room a file takes. Files cannot be given room in advance here.
+// allocated returns 0: files cannot be preallocated on this system.
 func allocated(os.FileInfo) uint64 { return 0 }
 
-// birth would tell a file from its copies.
-func birth(os.FileInfo) string { return "" }
+// fingerprint returns "": a file cannot be told from its copies on this system.
+func fingerprint(os.FileInfo) string { return "" }

@@ -18,7 +18,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Options configure a Collect.
+// Options configure a Collector.
 type Options struct {
 	Self  string
 	Clock *version.Clock // the one that the peers' frames carry

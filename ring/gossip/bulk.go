@@ -25,7 +25,7 @@ func (c *bulkSender) run(ctx context.Context) error {
 			c.send(memberlist.Address{Addr: addr}, encodeState(h.Cluster(), h))
 		case b := <-c.g.bigEvents:
 			var to []memberlist.Address
-			if err := c.g.onLoop(func(k *stateLoop) error { to = k.liveAddresses(); return nil }); err != nil {
+			if err := c.g.onLoop(func(loop *stateLoop) error { to = loop.liveAddresses(); return nil }); err != nil {
 				return nil
 			}
 			for _, a := range pickReceivers(to) {

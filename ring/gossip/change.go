@@ -32,7 +32,7 @@ func refuse(format string, args ...any) error { return &RefusedError{fmt.Sprintf
 // members then move the data. It fails with a *RefusedError if the change would do harm or
 // makes no sense, and with the errors of [Gossip.Add].
 func (g *Gossip) Change(c Change) error {
-	return g.change(c, func(k *stateLoop, e ring.Event) error { return k.add(e) })
+	return g.change(c, func(loop *stateLoop, e ring.Event) error { return loop.add(e) })
 }
 
 // PlanChange is a dry run: it returns the event that [Gossip.Change] would add, or the same
@@ -43,28 +43,28 @@ func (g *Gossip) PlanChange(c Change) (planned ring.Event, err error) {
 }
 
 func (g *Gossip) change(c Change, do func(*stateLoop, ring.Event) error) error {
-	return g.onLoop(func(k *stateLoop) error {
-		if k.history == nil {
+	return g.onLoop(func(loop *stateLoop) error {
+		if loop.history == nil {
 			return ErrNotJoined
 		}
-		e := ring.Event{Kind: c.Kind, Name: c.Name, By: k.g.self.Actor}
-		if err := k.checkChange(&c, &e); err != nil {
+		e := ring.Event{Kind: c.Kind, Name: c.Name, By: loop.g.self.Actor}
+		if err := loop.checkChange(&c, &e); err != nil {
 			return err
 		}
-		return do(k, e)
+		return do(loop, e)
 	})
 }
 
 // checkChange refuses a change, or completes its event.
-func (k *stateLoop) checkChange(c *Change, e *ring.Event) error {
-	v := k.g.View()
-	m, ok := k.ring.Member(c.Name)
-	names := k.ring.Names()
+func (loop *stateLoop) checkChange(c *Change, e *ring.Event) error {
+	v := loop.g.View()
+	m, ok := loop.ring.Member(c.Name)
+	names := loop.ring.Names()
 	if !ok {
 		return refuse("%s is no member of this cluster: these are %s", c.Name, strings.Join(names, ", "))
 	}
 	if m.Leaving && c.Kind == ring.Leave { // a repeated Leave skips the members that are down by now
-		k.addPreconditions(c, e, v)
+		loop.addPreconditions(c, e, v)
 		return nil
 	}
 	if m.Leaving && c.Kind != ring.Remove {
@@ -75,16 +75,16 @@ func (k *stateLoop) checkChange(c *Change, e *ring.Event) error {
 	}
 	switch c.Kind {
 	case ring.Leave:
-		k.addPreconditions(c, e, v)
-		if err := k.checkEnoughStay(c, v); err != nil {
+		loop.addPreconditions(c, e, v)
+		if err := loop.checkEnoughStay(c, v); err != nil {
 			return err
 		}
-		return k.checkReceiversUp(c, e, v)
+		return loop.checkReceiversUp(c, e, v)
 	case ring.Remove:
-		k.addPreconditions(c, e, v)
-		return k.checkRemove(c, v, m)
+		loop.addPreconditions(c, e, v)
+		return loop.checkRemove(c, v, m)
 	case ring.Replace:
-		return k.checkReplace(c, e, m)
+		return loop.checkReplace(c, e, m)
 	case ring.Set:
 		e.Weight, e.Zone = m.Weight, m.Zone
 		if c.Weight != 0 {
@@ -105,7 +105,7 @@ func (k *stateLoop) checkChange(c *Change, e *ring.Event) error {
 
 // addPreconditions records in the event which members are down, and how many have to stay. The
 // event has to carry this, because another member may be making a concurrent change.
-func (k *stateLoop) addPreconditions(c *Change, e *ring.Event, v *View) {
+func (loop *stateLoop) addPreconditions(c *Change, e *ring.Event, v *View) {
 	if !c.Force {
 		e.Least = v.Ring.Config().N
 	}
@@ -122,7 +122,7 @@ func downMembers(v *View, but string) []ring.Member {
 }
 
 // checkEnoughStay refuses a change that leaves too few members.
-func (k *stateLoop) checkEnoughStay(c *Change, v *View) error {
+func (loop *stateLoop) checkEnoughStay(c *Change, v *View) error {
 	left, n := v.Ring.Staying()-1, v.Ring.Config().N
 	switch {
 	case left == 0:
@@ -134,7 +134,7 @@ func (k *stateLoop) checkEnoughStay(c *Change, v *View) error {
 }
 
 // checkReceiversUp refuses a Leave that would have to wait for members that are down.
-func (k *stateLoop) checkReceiversUp(c *Change, e *ring.Event, v *View) error {
+func (loop *stateLoop) checkReceiversUp(c *Change, e *ring.Event, v *View) error {
 	n := v.Ring.Config().N
 	if up := v.Ring.Staying() - 1 - len(e.Away); len(e.Away) == 0 || up >= n || c.Force {
 		return nil
@@ -147,8 +147,8 @@ func (k *stateLoop) checkReceiversUp(c *Change, e *ring.Event, v *View) error {
 		c.Name, strings.Join(down, ", "), n)
 }
 
-func (k *stateLoop) checkRemove(c *Change, v *View, m ring.Member) error {
-	if c.Name == k.g.self.Name {
+func (loop *stateLoop) checkRemove(c *Change, v *View, m ring.Member) error {
+	if c.Name == loop.g.self.Name {
 		return refuse("%s cannot remove itself: use leave", c.Name)
 	}
 	if v.Alive[c.Name] {
@@ -164,11 +164,11 @@ func (k *stateLoop) checkRemove(c *Change, v *View, m ring.Member) error {
 	if others := downMembers(v, c.Name); len(others) > 0 && !c.Force && v.Ring.Staying()-1 <= v.Ring.Config().N {
 		return refuse("%s is down as well, and nobody is left to stand in for it: keys that both own could not be read until it is back. Start one of the two first; or, if both are gone for good, say --force for one after the other", others[0].Name)
 	}
-	return k.checkEnoughStay(c, v)
+	return loop.checkEnoughStay(c, v)
 }
 
-func (k *stateLoop) checkReplace(c *Change, e *ring.Event, m ring.Member) error {
-	_, member := k.ring.Member(c.To)
+func (loop *stateLoop) checkReplace(c *Change, e *ring.Event, m ring.Member) error {
+	_, member := loop.ring.Member(c.To)
 	switch e.To = c.To; {
 	case c.To == "" || len(c.To) > ring.MaxName:
 		return refuse("the name of the new node must have 1 to %d bytes", ring.MaxName)

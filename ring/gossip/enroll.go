@@ -41,38 +41,38 @@ func StoredHistory(store Reader) (*ring.History, error) {
 func Unjoin(store Store) error { return store.PutMeta(historyKey, nil) }
 
 // load reads the stored state, and checks that this node's name and settings still match it.
-func (k *stateLoop) load() error {
-	store, self := k.g.opts.Store, &k.g.self
+func (loop *stateLoop) load() error {
+	store, self := loop.g.opts.Store, &loop.g.self
 	h, err := StoredHistory(store)
 	if err != nil {
 		return err
 	}
 	if h.Len() == 0 {
-		return k.loadVoter()
+		return loop.loadVoter()
 	}
-	r, err := k.rings.Replay(h)
+	r, err := loop.rings.Replay(h)
 	if err != nil {
 		return fmt.Errorf("the cluster's history in the data directory: %w", err)
 	}
-	if err := k.g.opts.checkSettings(r.Config()); err != nil {
+	if err := loop.g.opts.checkSettings(r.Config()); err != nil {
 		return err
 	}
-	k.g.opts.Clock.Observe(h.Latest())
+	loop.g.opts.Clock.Observe(h.Latest())
 	if err := checkMembership(r, *self); err != nil {
 		return err
 	}
-	k.g.opts.warnIgnoredFlags(r, self.Name, k.g.log)
+	loop.g.opts.warnIgnoredFlags(r, self.Name, loop.g.log)
 	b, err := store.GetMeta(membersKey)
 	if err != nil {
 		return fmt.Errorf("read the cluster's members: %w", err)
 	}
-	if k.metas, err = decodeMembers(b); err != nil {
-		k.g.log.Warn("the members' addresses in the data directory are damaged, they will be learned again", "err", err)
-		k.metas = map[string]Meta{}
+	if loop.metas, err = decodeMembers(b); err != nil {
+		loop.g.log.Warn("the members' addresses in the data directory are damaged, they will be learned again", "err", err)
+		loop.metas = map[string]Meta{}
 	}
-	k.persisted = b
-	self.Oldest = max(self.Oldest, min(k.metas[self.Name].Oldest, self.Newest))
-	k.install(h, r)
+	loop.persisted = b
+	self.Oldest = max(self.Oldest, min(loop.metas[self.Name].Oldest, self.Newest))
+	loop.install(h, r)
 	return nil
 }
 
@@ -125,12 +125,12 @@ func (o *Options) warnIgnoredFlags(r *ring.Ring, name string, log *slog.Logger) 
 }
 
 // loadVoter reads this node's Paxos state.
-func (k *stateLoop) loadVoter() error {
-	b, err := k.g.opts.Store.GetMeta(voterKey)
+func (loop *stateLoop) loadVoter() error {
+	b, err := loop.g.opts.Store.GetMeta(voterKey)
 	if err != nil || len(b) == 0 {
 		return err
 	}
-	if k.voter, err = decodeVoter(b); err != nil {
+	if loop.voter, err = decodeVoter(b); err != nil {
 		return fmt.Errorf("the votes on founding the cluster in the data directory are damaged: %w", err)
 	}
 	return nil
@@ -144,23 +144,23 @@ func (o *Options) foundingEvent() (*ring.History, error) {
 }
 
 // foundAlone makes a cluster of this node alone.
-func (k *stateLoop) foundAlone() error {
-	event := k.voter.event // it may have been started with --join when it voted
+func (loop *stateLoop) foundAlone() error {
+	event := loop.voter.event // it may have been started with --join when it voted
 	if event == nil {
 		var err error
-		if event, err = k.g.opts.foundingEvent(); err != nil {
+		if event, err = loop.g.opts.foundingEvent(); err != nil {
 			return err
 		}
 	}
-	return k.foundWith(event)
+	return loop.foundWith(event)
 }
 
 // joinEvent returns the event with which this node joins.
-func (k *stateLoop) joinEvent() ring.Event {
-	o := &k.g.opts
+func (loop *stateLoop) joinEvent() ring.Event {
+	o := &loop.g.opts
 	return ring.Event{
 		ID: ring.EventID(randomID()), Time: o.Clock.Now(), Kind: ring.Join,
-		Name: k.g.self.Name, Actor: k.g.self.Actor, Weight: o.Weight, Zone: o.Zone,
+		Name: loop.g.self.Name, Actor: loop.g.self.Actor, Weight: o.Weight, Zone: o.Zone,
 	}
 }
 
@@ -175,79 +175,79 @@ func randomID() uint64 {
 
 // joinOffered joins the cluster whose history was offered. It fails with errNoAnswer while
 // there is no offer.
-func (k *stateLoop) joinOffered() error {
-	if err := k.processInbox(); err != nil {
+func (loop *stateLoop) joinOffered() error {
+	if err := loop.processInbox(); err != nil {
 		return err
 	}
-	if k.history != nil {
+	if loop.history != nil {
 		return nil
 	}
-	if k.offer.Cluster() == 0 {
+	if loop.offer.Cluster() == 0 {
 		return errNoAnswer
 	}
-	r, err := k.rings.Replay(k.offer)
+	r, err := loop.rings.Replay(loop.offer)
 	if err != nil {
 		return fatal{fmt.Errorf("the cluster is not one that this program can join: %w", err)}
 	}
-	if err := k.g.opts.checkSettings(r.Config()); err != nil {
+	if err := loop.g.opts.checkSettings(r.Config()); err != nil {
 		return fatal{err}
 	}
-	k.g.opts.Clock.Observe(k.offer.Latest())
-	_, wasMember := r.Member(k.g.self.Name)
-	own := k.joinEvent()
-	h, err := k.offer.With(own)
+	loop.g.opts.Clock.Observe(loop.offer.Latest())
+	_, wasMember := r.Member(loop.g.self.Name)
+	own := loop.joinEvent()
+	h, err := loop.offer.With(own)
 	if err != nil {
 		return err
 	}
-	if r, err = k.rings.Replay(h); err == nil {
-		err = checkMembership(r, k.g.self)
+	if r, err = loop.rings.Replay(h); err == nil {
+		err = checkMembership(r, loop.g.self)
 	}
 	if err != nil {
 		return fatal{fmt.Errorf("the cluster does not admit this node: %w", err)}
 	}
-	if err := k.commit(h); err != nil {
+	if err := loop.commit(h); err != nil {
 		return err
 	}
-	k.offer = nil
-	k.broadcast([]ring.Event{own})
+	loop.offer = nil
+	loop.broadcast([]ring.Event{own})
 	if c := r.Config(); len(r.Members()) == 1 {
-		k.g.log.Info("founded a new cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "with", c.Flags())
+		loop.g.log.Info("founded a new cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "with", c.Flags())
 	} else {
-		k.g.log.Info("joined the cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "members", len(r.Members()))
+		loop.g.log.Info("joined the cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "members", len(r.Members()))
 	}
 	if wasMember {
-		k.g.log.Warn("this node was a member before, and its data directory no longer has its data: its keys have one copy less until it has " +
+		loop.g.log.Warn("this node was a member before, and its data directory no longer has its data: its keys have one copy less until it has " +
 			"fetched them from the other nodes. If you did not expect that, check --data-dir and whether its disk is mounted")
 	}
-	return k.publishSelf()
+	return loop.publishSelf()
 }
 
 // joinIfExpected joins a cluster that was offered unasked, if that cluster expects this node:
 // it has a member of this name, which has lost its disk, or this node voted for its founding
 // event. Other offers are ignored: they may be meant for a node that had this address before.
-func (k *stateLoop) joinIfExpected() error {
-	if err := k.processInbox(); err != nil {
+func (loop *stateLoop) joinIfExpected() error {
+	if err := loop.processInbox(); err != nil {
 		return err
 	}
-	if k.history != nil {
+	if loop.history != nil {
 		return nil
 	}
-	wanted := k.voter.event != nil && k.voter.event.Cluster() == k.offer.Cluster()
-	if r, err := k.rings.Replay(k.offer); err == nil && !wanted {
-		_, wanted = r.Member(k.g.self.Name)
+	wanted := loop.voter.event != nil && loop.voter.event.Cluster() == loop.offer.Cluster()
+	if r, err := loop.rings.Replay(loop.offer); err == nil && !wanted {
+		_, wanted = r.Member(loop.g.self.Name)
 	}
 	if !wanted {
 		return errNoAnswer
 	}
-	return k.joinOffered()
+	return loop.joinOffered()
 }
 
 // discardOffer forgets the history that was offered.
-func (k *stateLoop) discardOffer() error {
-	err := k.processInbox()
-	if k.history == nil {
-		k.offer = nil
-		k.delegate.forgetCandidate()
+func (loop *stateLoop) discardOffer() error {
+	err := loop.processInbox()
+	if loop.history == nil {
+		loop.offer = nil
+		loop.delegate.forgetCandidate()
 	}
 	return err
 }

@@ -100,8 +100,8 @@ func (f *founder) reply(q *vote) {
 }
 
 func (f *founder) answerLocally(q *vote) (a vote, err error) {
-	err = f.g.onLoop(func(k *stateLoop) error {
-		a, err = k.vote(q)
+	err = f.g.onLoop(func(loop *stateLoop) error {
+		a, err = loop.vote(q)
 		return err
 	})
 	return a, err
@@ -145,8 +145,8 @@ func (f *founder) propose(ctx, node context.Context) error {
 // to the ballot that the next attempt has to exceed.
 func (f *founder) runBallot(ctx context.Context, above *ballot) error {
 	q := vote{kind: votePromise, from: f.listen, name: f.g.opts.Self.Name}
-	err := f.g.onLoop(func(k *stateLoop) (err error) {
-		q.ballot, err = k.nextBallot(*above)
+	err := f.g.onLoop(func(loop *stateLoop) (err error) {
+		q.ballot, err = loop.nextBallot(*above)
 		return err
 	})
 	if err != nil {
@@ -196,7 +196,7 @@ func (f *founder) runBallot(ctx context.Context, above *ballot) error {
 		f.g.log.Warn("founding the cluster without nodes that do not answer: if one of them has data, it is in another cluster",
 			"silent", strings.Join(p.unreachable(), ", "))
 	}
-	return f.g.onLoop(func(k *stateLoop) error { return k.foundWith(q.event) })
+	return f.g.onLoop(func(loop *stateLoop) error { return loop.foundWith(q.event) })
 }
 
 // unreachable returns the addresses that did not answer, with the reason.
@@ -325,62 +325,62 @@ func (f *founder) pollSeeds(ctx context.Context) *poll {
 }
 
 // vote answers a Paxos request. It does not accept a cluster that this node could not join.
-func (k *stateLoop) vote(q *vote) (a vote, err error) {
-	if k.history != nil {
-		a = vote{kind: q.kind + voteAnswer, ballot: q.ballot, to: q.to, cluster: k.history.Cluster()}
-		_, a.hasName = k.ring.Member(q.name)
-	} else if a, err = k.voteAsAcceptor(q); err != nil {
+func (loop *stateLoop) vote(q *vote) (a vote, err error) {
+	if loop.history != nil {
+		a = vote{kind: q.kind + voteAnswer, ballot: q.ballot, to: q.to, cluster: loop.history.Cluster()}
+		_, a.hasName = loop.ring.Member(q.name)
+	} else if a, err = loop.voteAsAcceptor(q); err != nil {
 		return vote{}, err
 	}
-	a.actor, a.name = k.g.self.Actor, k.g.self.Name
+	a.actor, a.name = loop.g.self.Actor, loop.g.self.Name
 	return a, nil
 }
 
-func (k *stateLoop) voteAsAcceptor(q *vote) (vote, error) {
+func (loop *stateLoop) voteAsAcceptor(q *vote) (vote, error) {
 	r, err := ring.Replay(q.event)
 	if q.kind == voteAccept && err != nil {
 		return vote{}, fmt.Errorf("not a cluster that this program can join: %w", err)
 	}
-	differs := q.event != nil && err == nil && k.g.opts.checkSettings(r.Config()) != nil
+	differs := q.event != nil && err == nil && loop.g.opts.checkSettings(r.Config()) != nil
 	if differs && q.kind == voteAccept {
-		return vote{kind: q.kind + voteAnswer, ballot: q.ballot, to: q.to, voter: k.voter, differs: true}, nil
+		return vote{kind: q.kind + voteAnswer, ballot: q.ballot, to: q.to, voter: loop.voter, differs: true}, nil
 	}
-	next := k.voter
+	next := loop.voter
 	a, changed := next.answer(q)
 	a.differs = differs
 	if !changed {
 		return a, nil
 	}
-	return a, k.persistVoter(next)
+	return a, loop.persistVoter(next)
 }
 
-func (k *stateLoop) persistVoter(v voter) error {
-	if err := k.g.opts.Store.PutMeta(voterKey, v.append(nil)); err != nil {
+func (loop *stateLoop) persistVoter(v voter) error {
+	if err := loop.g.opts.Store.PutMeta(voterKey, v.append(nil)); err != nil {
 		return fmt.Errorf("store a vote on founding the cluster: %w", err)
 	}
-	k.voter = v
+	loop.voter = v
 	return nil
 }
 
 // nextBallot returns a ballot that this node has never used, higher than those that it knows
 // of.
-func (k *stateLoop) nextBallot(above ballot) (ballot, error) {
-	next := k.voter
-	next.promised = ballot{max(next.promised.round, above.round) + 1, k.g.self.Actor}
-	return next.promised, k.persistVoter(next)
+func (loop *stateLoop) nextBallot(above ballot) (ballot, error) {
+	next := loop.voter
+	next.promised = ballot{max(next.promised.round, above.round) + 1, loop.g.self.Actor}
+	return next.promised, loop.persistVoter(next)
 }
 
 // foundWith founds the cluster with the event that Paxos has chosen.
-func (k *stateLoop) foundWith(event *ring.History) error {
-	if k.history != nil {
+func (loop *stateLoop) foundWith(event *ring.History) error {
+	if loop.history != nil {
 		return nil
 	}
-	offer, err := k.offer.Merge(event)
+	offer, err := loop.offer.Merge(event)
 	if err != nil { // the offer is of another cluster than the chosen one
 		offer = event
 	}
-	k.offer = offer
-	return k.joinOffered()
+	loop.offer = offer
+	return loop.joinOffered()
 }
 
 // The rest of this file explains why nodes that are to found a cluster do not reach each other.

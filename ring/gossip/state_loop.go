@@ -40,81 +40,81 @@ func newStateLoop(g *Gossip) *stateLoop {
 
 // run handles the inbox and the work of other goroutines, until ctx ends or this node loses its
 // membership.
-func (k *stateLoop) run(ctx context.Context) error {
-	defer close(k.g.stopped)
+func (loop *stateLoop) run(ctx context.Context) error {
+	defer close(loop.g.stopped)
 	var again <-chan time.Time
 	for {
 		var fail error
 		select {
 		case <-ctx.Done():
 			return nil
-		case w := <-k.g.work:
-			w.done <- w.do(k)
-			fail = k.checkStillMember()
-		case <-k.g.inbox.signal:
-			fail = k.processInbox()
+		case w := <-loop.g.work:
+			w.done <- w.do(loop)
+			fail = loop.checkStillMember()
+		case <-loop.g.inbox.signal:
+			fail = loop.processInbox()
 		case <-again:
-			fail = k.processInbox()
+			fail = loop.processInbox()
 		}
 		if fail != nil {
 			return fail
 		}
 		again = nil
-		if k.backlog != nil {
+		if loop.backlog != nil {
 			again = time.After(persistRetry)
 		}
 	}
 }
 
 // checkStillMember returns an error if this node has lost its membership.
-func (k *stateLoop) checkStillMember() error {
-	if k.ring == nil {
+func (loop *stateLoop) checkStillMember() error {
+	if loop.ring == nil {
 		return nil
 	}
-	return checkMembership(k.ring, k.g.self)
+	return checkMembership(loop.ring, loop.g.self)
 }
 
 // processInbox applies what memberlist's callbacks left in the inbox.
-func (k *stateLoop) processInbox() error {
-	nodes, h := k.g.inbox.drain()
+func (loop *stateLoop) processInbox() error {
+	nodes, h := loop.g.inbox.drain()
 	changed := false
 	for name, n := range nodes {
-		changed = k.applyNodeUpdate(name, n) || changed
+		changed = loop.applyNodeUpdate(name, n) || changed
 	}
-	if k.history == nil {
-		if offer, err := k.offer.Merge(h); err == nil {
-			k.offer = offer
+	if loop.history == nil {
+		if offer, err := loop.offer.Merge(h); err == nil {
+			loop.offer = offer
 		}
 		return nil
 	}
 	if changed {
-		if k.publishedMetas == nil { // more has changed than who is alive
-			k.persistMembers()
+		if loop.publishedMetas == nil { // more has changed than who is alive
+			loop.persistMembers()
 		}
-		k.publish()
+		loop.publish()
 	}
-	next, err := k.backlog.Merge(h)
+	next, err := loop.backlog.Merge(h)
 	if err != nil {
 		next = h // the backlog is of another cluster: drop it
 	}
-	k.backlog = nil
+	loop.backlog = nil
 	if next.Len() == 0 {
 		return nil
 	}
-	if _, err := k.merge(next); err != nil {
-		k.g.log.Warn("cannot merge membership events", "err", err)
-		if k.storeFailed(next) {
-			k.backlog = next
+	if _, err := loop.merge(next); err != nil {
+		loop.g.log.Warn("cannot merge membership events", "err", err)
+		if loop.storeFailed(next) {
+			loop.backlog = next
 		}
 	}
-	return k.checkStillMember()
+	return loop.checkStillMember()
 }
 
 // storeFailed reports whether h can be merged: if so, only the store can have refused it.
-func (k *stateLoop) storeFailed(h *ring.History) bool {
-	next, err := k.history.Merge(h)
+func (loop *stateLoop) storeFailed(h *ring.History) bool {
+	next, err := loop.history.Merge(h)
 	if err == nil {
-		_, err = k.rings.Replay(next)
+		_, err = loop.rings.Replay(next)
 	}
 	return err == nil
 }
@@ -122,129 +122,129 @@ func (k *stateLoop) storeFailed(h *ring.History) bool {
 // applyNodeUpdate applies what memberlist said of a node, and reports whether that is new.
 // Memberlist says it only once, so a node that has not joined yet records the nodes of all
 // clusters.
-func (k *stateLoop) applyNodeUpdate(name string, n nodeUpdate) bool {
+func (loop *stateLoop) applyNodeUpdate(name string, n nodeUpdate) bool {
 	m, err := DecodeMeta(n.meta)
-	if err != nil || m.Name != name || k.history != nil && m.Cluster != k.history.Cluster() {
+	if err != nil || m.Name != name || loop.history != nil && m.Cluster != loop.history.Cluster() {
 		return false
 	}
-	old, known := k.metas[name]
-	if !known && len(k.metas) >= maxNodes {
+	old, known := loop.metas[name]
+	if !known && len(loop.metas) >= maxNodes {
 		return false
 	}
-	flips := k.alive[name] != n.alive
+	flips := loop.alive[name] != n.alive
 	if !known || old != m {
-		k.publishedMetas = nil
+		loop.publishedMetas = nil
 	}
-	k.metas[name], k.addrs[name], k.alive[name] = m, n.addr, n.alive
-	if _, member := k.ring.Member(name); member && flips {
+	loop.metas[name], loop.addrs[name], loop.alive[name] = m, n.addr, n.alive
+	if _, member := loop.ring.Member(name); member && flips {
 		switch {
-		case !n.alive && k.g.opts.Left != nil && k.g.opts.Left(name):
-			k.g.log.Info("a member has stopped", "name", name)
+		case !n.alive && loop.g.opts.Left != nil && loop.g.opts.Left(name):
+			loop.g.log.Info("a member has stopped", "name", name)
 		case !n.alive:
-			k.g.log.Warn("a member is down", "name", name)
+			loop.g.log.Warn("a member is down", "name", name)
 		case known:
-			k.g.log.Info("a member is up again", "name", name)
+			loop.g.log.Info("a member is up again", "name", name)
 		default:
-			k.g.log.Debug("a member is up", "name", name) // the connection to it is logged anyway
+			loop.g.log.Debug("a member is up", "name", name) // the connection to it is logged anyway
 		}
 	}
 	return !known || old != m || flips
 }
 
 // forgetForeignNodes forgets the nodes of all clusters but one.
-func (k *stateLoop) forgetForeignNodes(cluster uint64) {
-	for name, m := range k.metas {
+func (loop *stateLoop) forgetForeignNodes(cluster uint64) {
+	for name, m := range loop.metas {
 		if m.Cluster != cluster {
-			delete(k.metas, name)
-			delete(k.addrs, name)
-			delete(k.alive, name)
+			delete(loop.metas, name)
+			delete(loop.addrs, name)
+			delete(loop.alive, name)
 		}
 	}
 }
 
 // add appends an event of this node.
-func (k *stateLoop) add(e ring.Event) error {
-	if k.history == nil {
+func (loop *stateLoop) add(e ring.Event) error {
+	if loop.history == nil {
 		return ErrNotJoined
 	}
 	if e.ID == 0 {
 		e.ID = ring.EventID(randomID())
 	}
 	if e.Time == 0 {
-		e.Time = k.g.opts.Clock.Now() // the clock has observed the whole history
+		e.Time = loop.g.opts.Clock.Now() // the clock has observed the whole history
 	}
 	e.Slots = ring.JoinRanges(e.Slots)
 	h, err := ring.NewHistory(e)
 	if err != nil {
 		return err
 	}
-	_, err = k.merge(h)
+	_, err = loop.merge(h)
 	return err
 }
 
 // merge adds h to the history, and broadcasts the events that are new.
-func (k *stateLoop) merge(h *ring.History) (changed bool, err error) {
-	missing := k.history.Missing(h)
-	next, err := k.history.Merge(h)
-	if err != nil || next == k.history {
+func (loop *stateLoop) merge(h *ring.History) (changed bool, err error) {
+	missing := loop.history.Missing(h)
+	next, err := loop.history.Merge(h)
+	if err != nil || next == loop.history {
 		return false, err
 	}
-	if err := k.commit(next); err != nil {
+	if err := loop.commit(next); err != nil {
 		return false, err
 	}
-	k.broadcast(missing)
+	loop.broadcast(missing)
 	return true, nil
 }
 
 // commit makes h the history: persisted first, then published.
-func (k *stateLoop) commit(h *ring.History) error {
-	r, err := k.rings.Replay(h)
+func (loop *stateLoop) commit(h *ring.History) error {
+	r, err := loop.rings.Replay(h)
 	if err != nil {
 		return err
 	}
-	if err := k.g.opts.Store.PutMeta(historyKey, h.Encoded()); err != nil {
+	if err := loop.g.opts.Store.PutMeta(historyKey, h.Encoded()); err != nil {
 		return fmt.Errorf("store the cluster's history: %w", err)
 	}
-	k.g.opts.Clock.Observe(h.Latest())
-	k.logLostDisks(r)
-	k.install(h, r)
-	k.persistMembers()
+	loop.g.opts.Clock.Observe(h.Latest())
+	loop.logLostDisks(r)
+	loop.install(h, r)
+	loop.persistMembers()
 	return nil
 }
 
 // logLostDisks logs the members that have another data directory in the next ring than in the present one.
-func (k *stateLoop) logLostDisks(next *ring.Ring) {
-	for _, was := range k.ring.Members() {
-		if now, ok := next.Member(was.Name); ok && now.Actor != was.Actor && was.Name != k.g.self.Name {
-			k.g.log.Warn("a member is back without its data: its keys have one copy less until it has fetched them from the other nodes", "name", was.Name)
+func (loop *stateLoop) logLostDisks(next *ring.Ring) {
+	for _, was := range loop.ring.Members() {
+		if now, ok := next.Member(was.Name); ok && now.Actor != was.Actor && was.Name != loop.g.self.Name {
+			loop.g.log.Warn("a member is back without its data: its keys have one copy less until it has fetched them from the other nodes", "name", was.Name)
 		}
 	}
 }
 
 // broadcast starts to send events to all members.
-func (k *stateLoop) broadcast(events []ring.Event) {
+func (loop *stateLoop) broadcast(events []ring.Event) {
 	for i := range events {
 		h, err := ring.NewHistory(events[i])
 		if err != nil {
 			continue
 		}
-		b := encodeState(k.history.Cluster(), h)
+		b := encodeState(loop.history.Cluster(), h)
 		if len(b) <= maxBroadcast {
-			k.g.queue.QueueBroadcast(eventBroadcast(b))
+			loop.g.queue.QueueBroadcast(eventBroadcast(b))
 			continue
 		}
 		select {
-		case k.g.bigEvents <- b:
+		case loop.g.bigEvents <- b:
 		default: // push/pull will carry it
 		}
 	}
 }
 
 // liveAddresses returns memberlist's addresses of the other live members.
-func (k *stateLoop) liveAddresses() []memberlist.Address {
+func (loop *stateLoop) liveAddresses() []memberlist.Address {
 	var out []memberlist.Address
-	for name, addr := range k.addrs {
-		if k.alive[name] {
+	for name, addr := range loop.addrs {
+		if loop.alive[name] {
 			out = append(out, addr)
 		}
 	}
@@ -252,77 +252,77 @@ func (k *stateLoop) liveAddresses() []memberlist.Address {
 }
 
 // install makes h, which is persisted already, the published history.
-func (k *stateLoop) install(h *ring.History, r *ring.Ring) {
-	if k.history == nil {
-		k.forgetForeignNodes(h.Cluster())
+func (loop *stateLoop) install(h *ring.History, r *ring.Ring) {
+	if loop.history == nil {
+		loop.forgetForeignNodes(h.Cluster())
 	}
-	k.history, k.ring, k.publishedMetas = h, r, nil
-	k.g.self.Cluster = h.Cluster()
-	k.publish()
-	if _, ok := r.Member(k.g.self.Name); !ok {
+	loop.history, loop.ring, loop.publishedMetas = h, r, nil
+	loop.g.self.Cluster = h.Cluster()
+	loop.publish()
+	if _, ok := r.Member(loop.g.self.Name); !ok {
 		return
 	}
 	select {
-	case <-k.g.joined:
+	case <-loop.g.joined:
 	default:
-		close(k.g.joined)
+		close(loop.g.joined)
 	}
 }
 
 // publish replaces the view and wakes everybody who waits for a change.
-func (k *stateLoop) publish() {
-	v := View{Ring: k.ring, History: k.history, Members: k.members(), Alive: map[string]bool{}}
-	for _, m := range k.ring.Members() {
-		v.Alive[m.Name] = k.alive[m.Name] || m.Name == k.g.self.Name
+func (loop *stateLoop) publish() {
+	v := View{Ring: loop.ring, History: loop.history, Members: loop.members(), Alive: map[string]bool{}}
+	for _, m := range loop.ring.Members() {
+		v.Alive[m.Name] = loop.alive[m.Name] || m.Name == loop.g.self.Name
 	}
-	old := k.g.published.Swap(&published{view: v, changed: make(chan struct{})})
+	old := loop.g.published.Swap(&published{view: v, changed: make(chan struct{})})
 	close(old.changed)
 }
 
 // members returns the metadata of the ring's members, not to be changed.
-func (k *stateLoop) members() map[string]Meta {
-	if k.publishedMetas != nil {
-		return k.publishedMetas
+func (loop *stateLoop) members() map[string]Meta {
+	if loop.publishedMetas != nil {
+		return loop.publishedMetas
 	}
 	out := map[string]Meta{}
-	for _, m := range k.ring.Members() {
-		if meta, ok := k.metas[m.Name]; ok {
+	for _, m := range loop.ring.Members() {
+		if meta, ok := loop.metas[m.Name]; ok {
 			out[m.Name] = meta
 		}
 	}
-	if k.ring != nil {
-		out[k.g.self.Name] = k.g.self
+	if loop.ring != nil {
+		out[loop.g.self.Name] = loop.g.self
 	}
-	k.publishedMetas = out
+	loop.publishedMetas = out
 	return out
 }
 
 // persistMembers stores the members' metadata. Without it a restarted node finds them at their
 // older addresses, or through its seeds, so a failure is only a warning.
-func (k *stateLoop) persistMembers() {
-	b, err := encodeMembers(k.members())
-	if err == nil && bytes.Equal(b, k.persisted) {
+func (loop *stateLoop) persistMembers() {
+	b, err := encodeMembers(loop.members())
+	if err == nil && bytes.Equal(b, loop.persisted) {
 		return
 	}
 	if err == nil {
-		err = k.g.opts.Store.PutMeta(membersKey, b)
+		err = loop.g.opts.Store.PutMeta(membersKey, b)
 	}
 	if err != nil {
-		k.g.log.Warn("cannot store the members' addresses", "err", err)
+		loop.g.log.Warn("cannot store the members' addresses", "err", err)
 		return
 	}
-	k.persisted = b
+	loop.persisted = b
 }
 
 // publishSelf gives memberlist the current metadata of this node.
-func (k *stateLoop) publishSelf() error {
-	if err := k.delegate.setSelf(k.g.self); err != nil {
+func (loop *stateLoop) publishSelf() error {
+	if err := loop.delegate.setSelf(loop.g.self); err != nil {
 		return err
 	}
-	if k.ring != nil {
-		k.publishedMetas = nil // it has this node
-		k.persistMembers()
-		k.publish()
+	if loop.ring != nil {
+		loop.publishedMetas = nil // it has this node
+		loop.persistMembers()
+		loop.publish()
 	}
 	return nil
 }

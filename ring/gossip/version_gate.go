@@ -16,9 +16,9 @@ func (j *joiner) raiseRequiredVersion() {
 	if oldest = min(oldest, self.Newest); oldest <= v.Members[self.Name].Oldest {
 		return
 	}
-	if err := j.g.onLoop(func(k *stateLoop) error {
-		k.g.self.Oldest = oldest
-		return k.publishSelf()
+	if err := j.g.onLoop(func(loop *stateLoop) error {
+		loop.g.self.Oldest = oldest
+		return loop.publishSelf()
 	}); err != nil {
 		j.g.log.Debug("cannot announce the required protocol version", "err", err)
 		return
