@@ -127,10 +127,10 @@ func (s *Store) diskUsage(from, to []byte) (int64, error) {
 
 const (
 	// Fewer than minTombstones do not delay a scan.
-	Fewer = 4096
+	minTombstones = 4096
 	// At maxTombstones a slot is compacted even while deletes go on. Below that the store waits
 	// for the deletes to end, because a compaction rewrites the slot.
-	At = 64 << 10
+	maxTombstones = 64 << 10
 )
 
 // pebbleTombstones counts the cell rows that were deleted in each slot since it was last
@@ -145,7 +145,7 @@ func (s *Store) compactTombstones(ctx context.Context) error {
 	for slot := range uint16(Slots) {
 		n := s.tombstones.now[slot].Load()
 		grows := n != s.tombstones.last[slot]
-		if s.tombstones.last[slot] = n; n < Fewer || grows && n < At {
+		if s.tombstones.last[slot] = n; n < minTombstones || grows && n < maxTombstones {
 			continue
 		}
 		s.tombstones.now[slot].Add(-n)

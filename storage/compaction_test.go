@@ -33,7 +33,7 @@ func TestPebbleTombstonesAreCompacted(t *testing.T) {
 	}
 	apply := func(change func(b *Batch, row []byte)) {
 		b := s.NewBatch()
-		for i := range Fewer {
+		for i := range minTombstones {
 			change(b, AppendRow(nil, slot, 0, fmt.Append(nil, "k", i)))
 		}
 		c, err := s.Apply(b, false)
@@ -49,7 +49,7 @@ func TestPebbleTombstonesAreCompacted(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 { // no compaction while the deletes go on
-		if n := steps(); n < Fewer {
+		if n := steps(); n < minTombstones {
 			t.Errorf("a scan passes over %d entries: something has removed the marks", n)
 		}
 		if err := s.compactTombstones(t.Context()); err != nil {

@@ -14,7 +14,7 @@ const (
 	// busyBytes is the write rate, in bytes a second, above which a store counts as busy.
 	busyBytes = 256 << 10
 	// On a busy store the vacuum pauses busyRest times as long as it has compacted.
-	On = 4
+	busyRest = 4
 	// maxDeferrals is how many rounds the vacuum waits for a run of deletes to end.
 	maxDeferrals = 10
 
@@ -65,7 +65,7 @@ func (v *vacuum) round(ctx context.Context, now time.Time) error {
 	v.save()
 	counts, budget, busy := v.counts.replaced[:], 4*v.period, v.busy(now)
 	if busy {
-		counts, budget = v.counts.shrunk[:], v.period/On
+		counts, budget = v.counts.shrunk[:], v.period/busyRest
 	}
 	deleting, pinned, total := v.deleting(), v.pinned(), sum(counts)
 	if deleting || pinned || total < v.minGarbage || abs(total-v.declined) < v.minGarbage/4 {
@@ -86,7 +86,7 @@ func (v *vacuum) round(ctx context.Context, now time.Time) error {
 		}
 	}
 	if took := time.Since(began); busy {
-		v.next = now.Add(max(v.period, (1+On)*took))
+		v.next = now.Add(max(v.period, (1+busyRest)*took))
 	}
 	return err
 }
