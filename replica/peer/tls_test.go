@@ -185,13 +185,13 @@ func TestRenewedCertificate(t *testing.T) {
 	b.Store(now(2))
 	a := overTCP(t, func(ao, bo *Options) { ao.TLS, bo.TLS = dialler, b.Load })
 	waitUp(t, a, "b")
-	addr := dialledStats(t, a, "b", Foreground).Addr
+	before := dialledStats(t, a, "b", Foreground) // on a busy machine, earlier dials may have timed out
 	b.Store(now(3))
-	if o := <-start(t, a, "b", "still there", int(patience/time.Millisecond)); o.err != nil || dialledStats(t, a, "b", Foreground).Dials != 0 {
+	if o := <-start(t, a, "b", "still there", int(patience/time.Millisecond)); o.err != nil || dialledStats(t, a, "b", Foreground).Dials != before.Dials {
 		t.Errorf("the connection did not go on: %v", o.err)
 	}
 	a.SetPeers(nil)
-	a.SetPeers(map[string]string{"b": addr})
+	a.SetPeers(map[string]string{"b": before.Addr})
 	if !eventually(func() bool { return a.Up("b") && shown.Load() == 3 }) {
 		t.Errorf("a new connection is shown certificate %d", shown.Load())
 	}
