@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/storagetest"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -19,7 +20,7 @@ func (m *testNode) damage(keys ...wire.Key) {
 	m.all.t.Helper()
 	m.halt()
 	for i, k := range keys {
-		if err := storagetest.Damage(m.fs, "data", storage.AppendRow(nil, k.Slot, k.DB, k.Key), 5*i); err != nil {
+		if err := storagetest.Damage(m.fs, "data", rowkey.AppendRow(nil, k.Slot, k.DB, k.Key), 5*i); err != nil {
 			m.all.t.Fatal(err)
 		}
 	}

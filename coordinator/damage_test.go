@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -27,7 +28,7 @@ func (n *node) damage(name string) {
 	n.rig.t.Helper()
 	k := key(name)
 	b := n.store.NewBatch()
-	b.Set(storage.AppendRow(nil, k.Slot, 0, k.Key), []byte("damaged"))
+	b.Set(rowkey.AppendRow(nil, k.Slot, 0, k.Key), []byte("damaged"))
 	c, err := n.store.Apply(b, false)
 	if err == nil {
 		err = c.Wait()

@@ -7,11 +7,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -90,7 +90,7 @@ func TestDamagedCommitRecord(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
 	b := g.store.NewBatch()
-	b.Set(storage.RecordRow(make([]byte, 16)), []byte("no cells"))
+	b.Set(rowkey.RecordRow(make([]byte, 16)), []byte("no cells"))
 	if err := g.store.Write(b); err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestCommitRecordDamagedAfterStart(t *testing.T) {
 	if err := g.record(CommitRecordBatch{CommitRecord: stored}); err != nil {
 		t.Fatal(err)
 	}
-	row := storage.RecordRow(stored.ID[:])
+	row := rowkey.RecordRow(stored.ID[:])
 	got, err := decodeCommitRecord(row, nil, storage.DamagedRow(row, 1, "a bit has flipped"))
 	if !errors.Is(err, storage.ErrDamaged) || got.ID != stored.ID {
 		t.Fatalf("the damaged record has ID %x, want %x (%v)", got.ID, stored.ID, err)

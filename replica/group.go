@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -339,7 +340,7 @@ func (g *group) evictMultiKeySlots() {
 }
 
 // isKey reports whether p is a changed key or hint, as opposed to a field.
-func (p *pending) isKey() bool { return p.dirty && (p.owner != nil || storage.IsCellRow(p.key.Row)) }
+func (p *pending) isKey() bool { return p.dirty && (p.owner != nil || rowkey.IsCellRow(p.key.Row)) }
 
 // countGarbage tells b how many bytes a dirty row makes obsolete, so that the store schedules
 // compactions.
@@ -347,14 +348,14 @@ func (p *pending) countGarbage(b *storage.Batch) {
 	row := p.key.Row
 	was := rowBytes(row, p.stored)
 	b.Replaces(row, was)
-	if storage.IsFieldRow(row) {
+	if rowkey.IsFieldRow(row) {
 		return // the head accounts for the size of all fields
 	}
 	b.Resizes(row, was, rowBytes(row, p.cell))
 	if !p.stored.IsLarge() && !p.cell.IsLarge() {
 		return
 	}
-	fields, _ := storage.FieldSlotRows(p.slot)
+	fields, _ := rowkey.FieldSlotRows(p.slot)
 	b.Resizes(fields, fieldBytes(p.stored), fieldBytes(p.cell))
 	switch {
 	case !p.stored.IsLarge():

@@ -4,12 +4,12 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/dynaring/dynaring/replica/hint"
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // TestHintLimit: beyond the bound, a batch of hints is refused as a whole, unless it must be
@@ -85,7 +85,7 @@ func TestDamagedHint(t *testing.T) {
 	}
 	k := keyOf(1)
 	b := g.store.NewBatch()
-	b.Set(storage.AppendHintRow(nil, "n2", k.Slot, k.DB, k.Key), []byte("damaged"))
+	b.Set(rowkey.AppendHintRow(nil, "n2", k.Slot, k.DB, k.Key), []byte("damaged"))
 	if c, err := g.store.Apply(b, false); err != nil || c.Wait() != nil {
 		t.Fatal(err)
 	}

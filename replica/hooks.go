@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // hooks are the callbacks that are told of stored writes. Blocked clients use the cheap hook
@@ -155,10 +155,10 @@ func updates(works []work) iter.Seq[*Update] {
 // keyOfRow returns the key of a cell's row, or of a hint's; ok is false for any other row.
 func keyOfRow(row []byte) (k wire.Key, ok bool) {
 	var err error
-	if storage.IsCellRow(row) {
-		k.Slot, k.DB, k.Key, err = storage.ParseRow(row)
+	if rowkey.IsCellRow(row) {
+		k.Slot, k.DB, k.Key, err = rowkey.ParseRow(row)
 	} else {
-		_, k.Slot, k.DB, k.Key, err = storage.ParseHintRow(row)
+		_, k.Slot, k.DB, k.Key, err = rowkey.ParseHintRow(row)
 	}
 	return k, err == nil
 }

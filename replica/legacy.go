@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -26,7 +27,7 @@ func deleteLegacyHeadlessRows(store *storage.Store) error {
 	}
 	m := codec.Read(b)
 	row := m.Bytes()
-	if len(m.Rest) != 4 || !storage.IsCellRow(row) {
+	if len(m.Rest) != 4 || !rowkey.IsCellRow(row) {
 		return fmt.Errorf("row %s: %w", metaHeadlessRows, wire.ErrMalformed)
 	}
 	rowSet := binary.LittleEndian.Uint32(m.Rest)
@@ -39,7 +40,7 @@ func deleteLegacyHeadlessRows(store *storage.Store) error {
 	}
 	left := store.NewBatch()
 	left.MarkFreesSpace()
-	left.DeleteRange(storage.RowsBeside(row, rowSet))
+	left.DeleteRange(rowkey.RowsBeside(row, rowSet))
 	left.SetMeta(metaHeadlessRows, nil)
 	if err = store.Write(left); errors.Is(err, storage.ErrDiskFull) {
 		return nil // the next start tries again

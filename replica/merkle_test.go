@@ -7,20 +7,20 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // found returns what the rows of the slots say.
 func (g *rig) found() map[uint16]merkle.Summary {
 	g.t.Helper()
 	all := map[uint16]merkle.Summary{}
-	from, to := storage.SlotRows(0, storage.Slots-1)
+	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	err := g.store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		if slot, cell, err := storage.DecodeRow(row, value, damaged); err == nil { // a damaged row counts as absent
 			sums := all[slot]

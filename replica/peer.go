@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -151,6 +152,6 @@ func (r forPeers) hasSameString(q *wire.Ask) bool {
 		return false
 	}
 	var buf [128]byte
-	outline := r.cache.Outline(r.cache.Key(storage.AppendRow(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key)))
+	outline := r.cache.Outline(r.cache.Key(rowkey.AppendRow(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key)))
 	return outline != nil && outline.Digest() == q.Digest
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -171,7 +172,7 @@ func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
 // forgetKey drops a key and its fields from a transaction's group. The entries remain in the
 // index, but match no row.
 func (g *group) forgetKey(cell []byte) {
-	from, to := storage.AllFieldRows(cell)
+	from, to := rowkey.AllFieldRows(cell)
 	for i := range g.pending {
 		if row := g.pending[i].key.Row; bytes.Equal(row, cell) || bytes.Compare(row, from) >= 0 && bytes.Compare(row, to) < 0 {
 			g.pending[i] = pending{}

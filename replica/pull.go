@@ -8,7 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -71,7 +71,7 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 		return ctx.Err()
 	}
 	k.Key = bytes.Clone(k.Key)
-	t := &pull{r: r, key: k, row: r.cache.Key(storage.AppendRow(nil, k.Slot, k.DB, k.Key)), done: make(chan error, 1)}
+	t := &pull{r: r, key: k, row: r.cache.Key(rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)), done: make(chan error, 1)}
 	r.puller.current.Store(t)
 	defer r.puller.current.Store(nil)
 	page, err := fetchPage(ctx, 0, nil)
@@ -130,9 +130,9 @@ func (t *pull) nextFields() ([]version.Field, version.Span) {
 
 // rowsOf returns the rows in which this replica has the fields of a span.
 func (t *pull) rowsOf(s version.Span) (from, to []byte) {
-	from, to = storage.FieldRows(t.row.Row, t.rowSet)
+	from, to = rowkey.FieldRows(t.row.Row, t.rowSet)
 	behind := func(f *version.Field) []byte {
-		return append(storage.AppendFieldRow(nil, t.row.Row, t.rowSet, f.AppendPosition(nil)), 0)
+		return append(rowkey.AppendFieldRow(nil, t.row.Row, t.rowSet, f.AppendPosition(nil)), 0)
 	}
 	if s.After != nil {
 		from = behind(s.After)

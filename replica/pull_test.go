@@ -8,13 +8,13 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -145,11 +145,11 @@ func checkRows(t *rapid.T, g *rig, k wire.Key) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
-	from, to := storage.AllFieldRows(row)
+	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
+	from, to := rowkey.AllFieldRows(row)
 	rows := 0
 	err = g.store.Scan(t.Context(), from, to, 0, func(at, _ []byte, _ error) (bool, error) {
-		if rows++; !head.IsLarge() || string(at[:len(from)]) != string(storage.AppendFieldRow(nil, row, head.RowSet, nil)) {
+		if rows++; !head.IsLarge() || string(at[:len(from)]) != string(rowkey.AppendFieldRow(nil, row, head.RowSet, nil)) {
 			return false, fmt.Errorf("row %x has no head", at)
 		}
 		return true, nil
@@ -163,9 +163,9 @@ func checkRows(t *rapid.T, g *rig, k wire.Key) {
 func TestForgetAbsorbed(t *testing.T) {
 	fs, k := vfs.NewMem(), keyOf(1)
 	g := startRig(t, storage.Options{FS: fs}, Options{})
-	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
 	b := g.store.NewBatch()
-	b.Set(storage.AppendFieldRow(nil, row, 7, []byte{byte(version.Hash), 1}), []byte("field"))
+	b.Set(rowkey.AppendFieldRow(nil, row, 7, []byte{byte(version.Hash), 1}), []byte("field"))
 	b.SetMeta(metaHeadlessRows, binary.LittleEndian.AppendUint32(codec.AppendBytes(nil, row), 7))
 	if err := g.store.Write(b); err != nil {
 		t.Fatal(err)
@@ -173,7 +173,7 @@ func TestForgetAbsorbed(t *testing.T) {
 	g.close()
 	g = startRig(t, storage.Options{FS: fs}, Options{})
 	defer g.close()
-	from, to := storage.AllFieldRows(row)
+	from, to := rowkey.AllFieldRows(row)
 	err := g.store.Scan(t.Context(), from, to, 1, func(at, _ []byte, _ error) (bool, error) {
 		return false, fmt.Errorf("row %x is left", at)
 	})

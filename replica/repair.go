@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -51,7 +52,7 @@ func (r *Replica) repairSlot(ctx context.Context, m *SlotRepair) (repaired int, 
 	cells := make(map[string]*version.Cell, len(m.Cells))
 	for i := range m.Cells {
 		k := &m.Cells[i].Key
-		cells[string(storage.AppendRow(nil, k.Slot, k.DB, k.Key))] = m.Cells[i].Cell
+		cells[string(rowkey.AppendRow(nil, k.Slot, k.DB, k.Key))] = m.Cells[i].Cell
 	}
 	restored := 0
 	err = r.inLane(m.Slot, func(l *lane) error {
@@ -108,7 +109,7 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 			continue
 		}
 		if !good.Cell.IsLarge() { // if the row held a head, its row set is unknown now
-			from, to := storage.AllFieldRows(row)
+			from, to := rowkey.AllFieldRows(row)
 			b.DeleteRange(from, to)
 			r.cache.EvictPrefix(from[:len(row)])
 		}
@@ -123,7 +124,7 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 	if l.group.tree.End(err); err != nil {
 		return ScrubResult{}, err
 	}
-	r.cache.EvictPrefix(storage.RowSlotStart(nil, slot))
+	r.cache.EvictPrefix(rowkey.RowSlotStart(nil, slot))
 	r.filters.Invalidate(slot)
 	r.damage.CountRepaired(s.RowsRepaired)
 	l.counts.writes.Add(uint64(s.RowsRepaired)) // wakes anti-entropy's search for changed slots
@@ -167,7 +168,7 @@ func (r *Replica) maintainHints(ctx context.Context) {
 // dropDamagedHint marks the owner of a damaged hint for a full compare, and then drops
 // the hint.
 func (r *Replica) dropDamagedHint(row []byte) error {
-	name, slot, _, _, err := storage.ParseHintRow(row)
+	name, slot, _, _, err := rowkey.ParseHintRow(row)
 	if err != nil {
 		return err
 	}

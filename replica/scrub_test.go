@@ -10,13 +10,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -24,7 +24,7 @@ import (
 func (g *rig) write(k wire.Key, value []byte) {
 	g.t.Helper()
 	b := g.store.NewBatch()
-	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
 	if b.Set(row, value); value == nil {
 		b.Delete(row)
 	}

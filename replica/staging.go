@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -76,7 +77,7 @@ func (st stager) withStaged(cells []wire.KeyedCell, store func([]*staged)) {
 		if !needsStaging(kc.Cell) {
 			continue
 		}
-		row := storage.AppendRow(nil, kc.Key.Slot, kc.Key.DB, kc.Key.Key)
+		row := rowkey.AppendRow(nil, kc.Key.Slot, kc.Key.DB, kc.Key.Key)
 		now, err := r.getCurrent(r.cache.Key(row))
 		if err != nil || now != nil && !kc.Cell.Supersedes(now) {
 			continue
@@ -123,7 +124,7 @@ func (st stager) stageRows(s *staged) error {
 func (st stager) deleteRows(row []byte, rowSet uint32) {
 	b := st.r.store.NewBatch()
 	b.MarkFreesSpace()
-	b.DeleteRange(storage.RowsBeside(row, rowSet))
+	b.DeleteRange(rowkey.RowsBeside(row, rowSet))
 	b.DeleteMetaPrefix(markerName(rowSet))
 	_ = st.r.store.Write(b)
 }
@@ -132,7 +133,7 @@ func (st stager) deleteRows(row []byte, rowSet uint32) {
 func (st stager) deleteLeftovers() error {
 	return st.r.store.EachMeta(stagedPrefix, func(name string, row []byte) {
 		var rowSet uint32
-		if _, err := fmt.Sscanf(name, stagedPrefix+"%x", &rowSet); err == nil && storage.IsCellRow(row) {
+		if _, err := fmt.Sscanf(name, stagedPrefix+"%x", &rowSet); err == nil && rowkey.IsCellRow(row) {
 			st.r.rowSets.Retire(rowSet)
 			st.deleteRows(row, rowSet)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -26,7 +27,7 @@ func (f *foreign) edit(t *testing.T, u Update) wire.KeyedCell {
 
 // leftovers returns how many rows are beside the cells of a key's slot, and how many markers there are.
 func (g *rig) leftovers(k wire.Key) (rows, markers int) {
-	from, to := storage.FieldSlotRows(k.Slot)
+	from, to := rowkey.FieldSlotRows(k.Slot)
 	if err := g.store.Scan(context.Background(), from, to, 0, func([]byte, []byte, error) (bool, error) { rows++; return true, nil }); err != nil {
 		g.t.Fatal(err)
 	}

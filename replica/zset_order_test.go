@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -28,12 +29,12 @@ func (g *rig) checkOrders() {
 		return
 	}
 	want, got := map[string]bool{}, map[string]bool{}
-	from, _ := storage.FieldSlotRows(0)
-	_, to := storage.FieldSlotRows(storage.Slots - 1)
+	from, _ := rowkey.FieldSlotRows(0)
+	_, to := rowkey.FieldSlotRows(storage.Slots - 1)
 	var cell, name []byte
 	var head *version.Cell
 	err := g.store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
-		if storage.IsOrderRow(row) {
+		if rowkey.IsOrderRow(row) {
 			got[string(row)] = true
 			return true, nil
 		}
@@ -41,7 +42,7 @@ func (g *rig) checkOrders() {
 			return true, nil // that is for others to check
 		}
 		if name == nil || !bytes.HasPrefix(row, name) { // the next collection
-			cell, _ = storage.CellOfField(row)
+			cell, _ = rowkey.CellOfField(row)
 			name, head = bytes.Clone(row[:len(cell)+4]), nil
 			if b, err := g.store.Get(cell); err == nil && b != nil {
 				if head, err = storage.DecodeCell(cell, b, nil); err != nil {
@@ -366,11 +367,11 @@ func TestOrderIsMended(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
 	some := version.Among{From: version.Bound{Score: 3}, To: version.Bound{Score: 9}}
 	from, to := some.Positions(version.Member{})
 	b := mine.store.NewBatch()
-	b.DeleteRange(storage.AppendFieldRow(nil, row, head.RowSet, from), storage.AppendFieldRow(nil, row, head.RowSet, to))
+	b.DeleteRange(rowkey.AppendFieldRow(nil, row, head.RowSet, from), rowkey.AppendFieldRow(nil, row, head.RowSet, to))
 	if err := mine.store.Write(b); err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // MaxBatchBytes bounds one batch. Beyond it Apply answers ErrBatchTooLarge and
@@ -55,7 +57,7 @@ func (b *Batch) SetCell(row, value []byte, m HighWater) {
 	}
 	var room [maxTail]byte
 	tail := room[:0]
-	if row[0] == kindCell {
+	if row[0] == rowkey.KindCell {
 		tail = m.appendTail(tail)
 	}
 	n := len(value) + len(tail) + checksumBytes
@@ -74,7 +76,7 @@ func (b *Batch) Delete(row []byte) {
 		b.deleteLong(row)
 	} else if b.fits(len(row)) {
 		_ = b.p.Delete(row, nil)
-		if IsCellRow(row) {
+		if rowkey.IsCellRow(row) {
 			b.s.tombstones.now[binary.BigEndian.Uint16(row[1:])%Slots].Add(1)
 		}
 	}
@@ -104,7 +106,7 @@ func (b *Batch) SetFloor(slot uint16, counter uint64) {
 			return
 		}
 	}
-	b.Set([]byte{kindFloor, byte(slot >> 8), byte(slot)}, binary.BigEndian.AppendUint64(nil, counter))
+	b.Set([]byte{rowkey.KindFloor, byte(slot >> 8), byte(slot)}, binary.BigEndian.AppendUint64(nil, counter))
 	b.floors = append(b.floors, slotFloor{slot, counter})
 }
 

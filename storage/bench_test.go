@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // benchRows is how many rows the read benchmarks choose from.
@@ -19,7 +21,7 @@ func benchRow(dst []byte, i uint64) []byte {
 	var key [16]byte
 	copy(key[:], "key:")
 	binary.BigEndian.PutUint64(key[8:], i)
-	return AppendRow(dst, uint16(i*0x9e3779b97f4a7c15>>50), 0, key[:])
+	return rowkey.AppendRow(dst, uint16(i*0x9e3779b97f4a7c15>>50), 0, key[:])
 }
 
 // filled returns a store of benchRows rows of 100 bytes, in tables if flushed.
@@ -137,7 +139,7 @@ func BenchmarkScan(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		n := 0
-		err := s.Scan(context.Background(), RowSlotStart(nil, 0), RowSlotStart(nil, Slots), 1000, func(_, _ []byte, _ error) (bool, error) {
+		err := s.Scan(context.Background(), rowkey.RowSlotStart(nil, 0), rowkey.RowSlotStart(nil, Slots), 1000, func(_, _ []byte, _ error) (bool, error) {
 			n++
 			return true, nil
 		})
@@ -153,14 +155,14 @@ func BenchmarkRow(b *testing.B) {
 		b.ReportAllocs()
 		var buf []byte
 		for b.Loop() {
-			buf = AppendRow(buf[:0], 77, 0, key)
+			buf = rowkey.AppendRow(buf[:0], 77, 0, key)
 		}
 	})
 	b.Run("parse", func(b *testing.B) {
 		b.ReportAllocs()
-		r := AppendRow(nil, 77, 0, key)
+		r := rowkey.AppendRow(nil, 77, 0, key)
 		for b.Loop() {
-			if _, _, _, err := ParseRow(r); err != nil {
+			if _, _, _, err := rowkey.ParseRow(r); err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -6,6 +6,8 @@ import (
 	"math"
 	"sync/atomic"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // Pebble frees the space of a replaced or deleted row only when a compaction reaches it, which
@@ -67,8 +69,8 @@ func (s *Store) compactAll(ctx context.Context, piece int) (next int, err error)
 		piece %= pieces
 		from, to := uint32(piece*Slots/pieces), uint32((piece+1)*Slots/pieces)
 		piece++ // the next one may succeed where this one fails
-		for _, kind := range []byte{kindCell, kindField, kindHint} {
-			if kind == kindHint { // these sort by owner
+		for _, kind := range []byte{rowkey.KindCell, rowkey.KindField, rowkey.KindHint} {
+			if kind == rowkey.KindHint { // these sort by owner
 				if from > 0 {
 					continue
 				}
@@ -150,7 +152,7 @@ func (s *Store) compactTombstones(ctx context.Context) error {
 		}
 		s.tombstones.now[slot].Add(-n)
 		s.tombstones.last[slot] = 0
-		if err := s.compactRange(ctx, RowSlotStart(nil, slot), RowSlotStart(nil, slot+1)); err != nil {
+		if err := s.compactRange(ctx, rowkey.RowSlotStart(nil, slot), rowkey.RowSlotStart(nil, slot+1)); err != nil {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -64,8 +65,8 @@ func modelState(n int) (rows map[string]int, floors [modelRows]uint64) {
 func found(t testing.TB, s *Store) int {
 	t.Helper()
 	got := map[string]int{}
-	err := s.Scan(t.Context(), RowSlotStart(nil, 0), RowSlotStart(nil, Slots), 0, func(r, value []byte, _ error) (bool, error) {
-		_, _, key, err := ParseRow(r)
+	err := s.Scan(t.Context(), rowkey.RowSlotStart(nil, 0), rowkey.RowSlotStart(nil, Slots), 0, func(r, value []byte, _ error) (bool, error) {
+		_, _, key, err := rowkey.ParseRow(r)
 		number, _, _ := strings.Cut(string(value), ".")
 		var n int
 		fmt.Sscan(number, &n)

@@ -57,7 +57,8 @@ func TestRaiseFormat(t *testing.T) {
 
 // storedConstants match "name value" of the constants that end up on disk, by package.
 var storedConstants = map[string]*regexp.Regexp{
-	"storage":                    regexp.MustCompile(`^(kind[A-Z]\w* ['\d]|formatMajor |maxPlace )`),
+	"storage":                    regexp.MustCompile(`^(formatMajor |maxPlace )`),
+	"storage/rowkey":             regexp.MustCompile(`^[kK]ind[A-Z]\w* ['\d]`),
 	"storage/version":            regexp.MustCompile(`^format[A-Z]`),
 	"coordinator/command/stream": regexp.MustCompile(`^[a-z]\w*Name `),
 }

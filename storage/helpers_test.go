@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 const testDir = "data"
@@ -40,7 +42,7 @@ func closeStore(t testing.TB, s *Store) {
 	}
 }
 
-func row(key string) []byte { return AppendRow(nil, uint16(len(key)), 0, []byte(key)) }
+func row(key string) []byte { return rowkey.AppendRow(nil, uint16(len(key)), 0, []byte(key)) }
 
 // put applies one row and waits.
 func put(t testing.TB, s *Store, key, value string, sync bool) {

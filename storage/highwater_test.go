@@ -7,6 +7,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // makeFormat2 makes a closed directory of format 2, with one row.
@@ -15,7 +17,7 @@ func makeFormat2(t *testing.T, fs vfs.FS, key, value string) {
 	s := open(t, small(fs))
 	id := binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, s.actorID), s.Actor().Inc)
 	err := errors.Join(
-		s.db.Set([]byte{kindIdentity}, id, pebble.Sync),
+		s.db.Set([]byte{rowkey.KindIdentity}, id, pebble.Sync),
 		s.db.Set(row(key), storedValue(row(key), []byte(value), HighWater{Legacy: true}), pebble.Sync),
 	)
 	closeStore(t, s)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -66,7 +67,7 @@ type identity struct {
 }
 
 func (s *Store) readIdentity() (id identity, found bool, err error) {
-	v, _, err := s.read([]byte{kindIdentity})
+	v, _, err := s.read([]byte{rowkey.KindIdentity})
 	if err != nil || v == nil {
 		return id, false, err
 	}
@@ -86,7 +87,7 @@ func (s *Store) writeIdentity(actor version.Actor) error {
 	v := binary.BigEndian.AppendUint64(nil, actor.ID)
 	v = binary.BigEndian.AppendUint32(v, actor.Inc)
 	v = binary.BigEndian.AppendUint32(v, s.legacyInc)
-	if err := s.db.Set([]byte{kindIdentity}, v, pebble.Sync); err != nil {
+	if err := s.db.Set([]byte{rowkey.KindIdentity}, v, pebble.Sync); err != nil {
 		return err
 	}
 	return s.fault.err()
@@ -182,13 +183,13 @@ func (s *Store) raiseFloor(f slotFloor) {
 
 // loadFloors reads all floors.
 func (s *Store) loadFloors() error {
-	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{kindFloor}, UpperBound: []byte{kindFloor + 1}})
+	it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: []byte{rowkey.KindFloor}, UpperBound: []byte{rowkey.KindFloor + 1}})
 	if err != nil {
 		return err
 	}
 	for ok := it.First(); ok; ok = it.Next() {
 		row, value := it.Key(), it.Value()
-		if len(row) != rowHeader || len(value) != 8 {
+		if len(row) != rowkey.RowHeader || len(value) != 8 {
 			return errors.Join(fmt.Errorf("%w: bad floor row %x", ErrForeign, row), it.Close())
 		}
 		s.raiseFloor(slotFloor{binary.BigEndian.Uint16(row[1:]), binary.BigEndian.Uint64(value)})

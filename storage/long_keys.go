@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // The row of a field ends with the field's name, which may be as large as a value. Pebble is
@@ -36,7 +38,7 @@ func cutLong(row []byte) (stem, suffix []byte) {
 	if len(row) <= maxPlace {
 		return row, nil
 	}
-	rest, ok := afterKey(row)
+	rest, ok := rowkey.AfterKey(row)
 	if over := len(rest) - 4 - maxPlace; ok && over > 0 {
 		end := len(row) - over
 		return row[:end:end], row[end:]

@@ -12,11 +12,13 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // longRowOf returns the row of a field whose place is n times the byte fill, and an ending.
 func longRowOf(fill string, n int, ending string) []byte {
-	return AppendFieldRow(nil, row("k\x00"), 7, []byte(strings.Repeat(fill, n)+ending))
+	return rowkey.AppendFieldRow(nil, row("k\x00"), 7, []byte(strings.Repeat(fill, n)+ending))
 }
 
 // someRow draws rows around the length at which keys are truncated, many with the same stem.
@@ -52,7 +54,7 @@ func TestLongRowsAreLikeOthers(t *testing.T) {
 				rt.Fatalf("step %d: %q, %v, %v; want %q", step, got, err, readErr, value)
 			}
 		}
-		from, to := AllFieldRows(row("k\x00"))
+		from, to := rowkey.AllFieldRows(row("k\x00"))
 		wantScan(rt, s, model, from, to)
 		wantScan(rt, s, model, someRow.Draw(rt, "from"), to)
 		wantScan(rt, s, model, from, someRow.Draw(rt, "to"))
@@ -80,7 +82,7 @@ func wantScan(t *rapid.T, s *Store, model map[string]string, from, to []byte) {
 // fieldKeys returns the keys that Pebble has for fields.
 func fieldKeys(t *testing.T, s *Store) (keys [][]byte) {
 	t.Helper()
-	it, err := s.db.NewIter(iterBounds([]byte{kindField}, []byte{kindField + 1}))
+	it, err := s.db.NewIter(iterBounds([]byte{rowkey.KindField}, []byte{rowkey.KindField + 1}))
 	if err != nil {
 		t.Fatal(err)
 	}

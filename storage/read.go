@@ -8,6 +8,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2"
 
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -229,7 +230,7 @@ func (s *Store) EachMeta(prefix string, fn func(key string, value []byte)) error
 // GetMeta returns what PutMeta stored; nil, nil if nothing was.
 func (s *Store) GetMeta(key string) ([]byte, error) { return s.Get(metaRow(key)) }
 
-func metaRow(key string) []byte { return append([]byte{kindMeta}, key...) }
+func metaRow(key string) []byte { return append([]byte{rowkey.KindMeta}, key...) }
 
 // metaRange returns the rows of all names with a prefix. Names are text.
 func metaRange(prefix string) (from, to []byte) {
@@ -256,9 +257,9 @@ func DecodeCell(row, value []byte, damaged error) (*version.Cell, error) {
 
 // DecodeRow is DecodeCell for the rows of cells. A row that names no key is damaged too.
 func DecodeRow(row, value []byte, damaged error) (slot uint16, cell *version.Cell, err error) {
-	slot, _, _, err = ParseRow(row)
+	slot, _, _, err = rowkey.ParseRow(row)
 	if err == nil && slot >= Slots {
-		err = ErrBadRow
+		err = rowkey.ErrBadRow
 	}
 	if err != nil {
 		return 0, nil, DamagedRow(row, len(value), err.Error())

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // The stored value of a row ends with a checksum: xxhash64 of the row's key and of all bytes
@@ -29,7 +31,7 @@ const checksumBytes = 8
 
 // hasChecksum reports whether the values of this kind of row have a checksum.
 func hasChecksum(row []byte) bool {
-	return len(row) > 0 && (row[0] == kindCell || row[0] == kindHint || row[0] == kindField || row[0] == kindCommitRecord)
+	return len(row) > 0 && (row[0] == rowkey.KindCell || row[0] == rowkey.KindHint || row[0] == rowkey.KindField || row[0] == rowkey.KindCommitRecord)
 }
 
 func checksum(row, value []byte) uint64 {
@@ -70,7 +72,7 @@ func AppendChecksummed(dst, row, value []byte) []byte {
 // aliases stored. If the checksum is wrong, the error is a *DamagedRowError.
 func VerifyChecksum(row, stored []byte) ([]byte, error) {
 	value, m, err := decodeValue(row, stored)
-	if err == nil && (m != HighWater{} || !IsCellRow(row)) {
+	if err == nil && (m != HighWater{} || !rowkey.IsCellRow(row)) {
 		err = DamagedRow(row, len(stored), "it is not in the transfer format")
 	}
 	return value, err
@@ -89,8 +91,8 @@ func decodeValue(row, stored []byte) (value []byte, m HighWater, err error) {
 	value = stored[:n:n]
 	switch sum := checksum(row, value); {
 	case binary.LittleEndian.Uint64(stored[n:]) == sum:
-		return value, HighWater{Legacy: row[0] == kindCell}, nil
-	case binary.LittleEndian.Uint64(stored[n:]) != ^sum || row[0] != kindCell:
+		return value, HighWater{Legacy: row[0] == rowkey.KindCell}, nil
+	case binary.LittleEndian.Uint64(stored[n:]) != ^sum || row[0] != rowkey.KindCell:
 		return nil, HighWater{}, DamagedRow(row, n, "checksum mismatch")
 	}
 	return cutHighWater(row, value)
@@ -113,10 +115,10 @@ func DamagedRow(row []byte, bytes int, why string) *DamagedRowError {
 // Error names the key, and says what happens to it.
 func (e *DamagedRowError) Error() string {
 	const fate = "it is not served, and is repaired from the other owners; if it happens again look for a failing disk or memory"
-	if owner, slot, db, key, err := ParseHintRow(e.Row); err == nil {
+	if owner, slot, db, key, err := rowkey.ParseHintRow(e.Row); err == nil {
 		return fmt.Sprintf("the hint of key %.128q in slot %d%s for %s is damaged: %s; %s will run a full anti-entropy comparison", key, slot, ofDB(db), owner, e.why, owner)
 	}
-	if slot, db, key, err := ParseRow(e.Row); err == nil {
+	if slot, db, key, err := rowkey.ParseRow(e.Row); err == nil {
 		return fmt.Sprintf("the copy of key %.128q in slot %d%s is damaged: %s; %s", key, slot, ofDB(db), e.why, fate)
 	}
 	return fmt.Sprintf("row %.128q is damaged: %s", e.Row, e.why)

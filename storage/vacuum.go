@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"sync/atomic"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 const (
@@ -177,11 +179,11 @@ const (
 
 // regionOf returns the region of a row.
 func regionOf(row []byte) int {
-	slot, ok := SlotOfRow(row)
+	slot, ok := rowkey.SlotOfRow(row)
 	switch {
 	case !ok:
 		return regions - 1
-	case row[0] == kindField:
+	case row[0] == rowkey.KindField:
 		return regionsPerKind + int(slot%Slots)/regionSlots
 	}
 	return int(slot%Slots) / regionSlots
@@ -189,14 +191,14 @@ func regionOf(row []byte) int {
 
 // regionStart returns the lower bound of a region's rows, which is the upper bound of the region before it.
 func regionStart(region int) []byte {
-	kind := byte(kindCell)
+	kind := byte(rowkey.KindCell)
 	switch {
 	case region == regions:
 		return []byte{0xff}
 	case region == regions-1:
-		return []byte{kindField + 1}
+		return []byte{rowkey.KindField + 1}
 	case region >= regionsPerKind:
-		kind = kindField
+		kind = rowkey.KindField
 	}
 	return binary.BigEndian.AppendUint16([]byte{kind}, uint16(region%regionsPerKind*regionSlots))
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // vacuumRig is a store with 4 MiB of values, whose vacuum the test runs round by round.
@@ -47,7 +49,7 @@ func (r *vacuumRig) open() {
 func (r *vacuumRig) write(nth, old, size int) {
 	random, value, b := rand.NewChaCha8([32]byte{}), make([]byte, size), r.s.NewBatch()
 	for i := 0; i < rigRows; i += nth {
-		row := AppendRow(nil, uint16(i*Slots/rigRows), 0, fmt.Append(nil, i))
+		row := rowkey.AppendRow(nil, uint16(i*Slots/rigRows), 0, fmt.Append(nil, i))
 		random.Read(value)
 		b.Set(row, value)
 		b.Replaces(row, old)
@@ -144,8 +146,8 @@ func TestVacuumWaitsForSnapshots(t *testing.T) {
 func TestRegionsHoldTheirRows(t *testing.T) {
 	t.Parallel()
 	for slot := range uint16(Slots) {
-		cell := AppendRow(nil, slot, 0, []byte("k"))
-		for _, row := range [][]byte{cell, AppendFieldRow(nil, cell, 2, []byte("f")), AppendHintRow(nil, "n1", slot, 0, []byte("k"))} {
+		cell := rowkey.AppendRow(nil, slot, 0, []byte("k"))
+		for _, row := range [][]byte{cell, rowkey.AppendFieldRow(nil, cell, 2, []byte("f")), rowkey.AppendHintRow(nil, "n1", slot, 0, []byte("k"))} {
 			if r := regionOf(row); bytes.Compare(row, regionStart(r)) < 0 || bytes.Compare(row, regionStart(r+1)) >= 0 {
 				t.Fatalf("%q is not in its region %d", row, r)
 			}

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -123,13 +124,13 @@ func (l *Loader) Whole() (*version.Cell, error) {
 }
 
 func (l *Loader) allFields() ([]version.Field, error) {
-	from, to := storage.FieldRows(l.Row, l.Head.RowSet)
+	from, to := rowkey.FieldRows(l.Row, l.Head.RowSet)
 	return l.FieldsIn(from, to, 0)
 }
 
 // IntactFields returns all fields but those whose rows are damaged.
 func (l *Loader) IntactFields() (fields []version.Field, err error) {
-	from, to := storage.FieldRows(l.Row, l.Head.RowSet)
+	from, to := rowkey.FieldRows(l.Row, l.Head.RowSet)
 	err = l.walk(from, to, false, func(row, value []byte, damaged error) (bool, error) {
 		if f, err := DecodeField(row, value, damaged); err == nil {
 			fields = append(fields, f)
@@ -207,7 +208,7 @@ func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
 // page returns count fields from a cursor on, wrapping around at the end. The result is sorted.
 func (l *Loader) page(kind version.Kind, cursor uint64, count int) ([]version.Field, error) {
 	start := l.rowAt(version.AppendStart(nil, kind, cursor&version.LastCursor))
-	_, end := storage.FieldRows(l.Row, l.Head.RowSet)
+	_, end := rowkey.FieldRows(l.Row, l.Head.RowSet)
 	found, err := l.FieldsIn(start, end, count)
 	if left := count - len(found); err == nil && left > 0 {
 		var wrapped []version.Field
@@ -231,7 +232,7 @@ func (l *Loader) walk(from, to []byte, back bool, fn storage.Visit) error {
 
 // rowAt returns the row of a position.
 func (l *Loader) rowAt(position []byte) []byte {
-	return storage.AppendFieldRow(nil, l.Row, l.Head.RowSet, position)
+	return rowkey.AppendFieldRow(nil, l.Row, l.Head.RowSet, position)
 }
 
 // walksFar reports whether a query walks any distance when the rank index cannot help.

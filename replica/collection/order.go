@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/overlay"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -18,7 +19,7 @@ import (
 
 // OrderPrefix returns the prefix of a set's order rows. It also names the set in the rank index.
 func OrderPrefix(row []byte, rowSet uint32) []byte {
-	from, _ := storage.OrderRows(row, rowSet)
+	from, _ := rowkey.OrderRows(row, rowSet)
 	return from
 }
 
@@ -32,7 +33,7 @@ func OrderRow(row []byte, head, member *version.Cell) []byte {
 	if position == nil {
 		return nil
 	}
-	return storage.AppendFieldRow(nil, row, head.RowSet, position)
+	return rowkey.AppendFieldRow(nil, row, head.RowSet, position)
 }
 
 // orderMove adds or removes an order row.
@@ -72,7 +73,7 @@ func (c *Changes) ApplyMoves(prev, next *version.Cell, stored Rows) *version.Cel
 	for _, m := range moves {
 		c.orderOverlay().Put(overlay.Change{Row: m.row, Present: m.added, Stored: !m.added})
 	}
-	first, prefix := next.FirstPosition(), storage.FieldRowPrefix(c.Row)
+	first, prefix := next.FirstPosition(), rowkey.FieldRowPrefix(c.Row)
 	switch {
 	case (!sameRows || newGeneration) && len(moves) > 0:
 		first = allTo // all members are added now
@@ -105,13 +106,13 @@ const FirstPositionEvery = 64
 
 // findFirstPosition returns the position of the first member, given a lower bound.
 func (c *Changes) findFirstPosition(stored Rows, first []byte) []byte {
-	from, to := storage.AppendFieldRow(nil, c.Row, c.RowSet, first), storage.AppendFieldRow(nil, c.Row, c.RowSet, allTo)
+	from, to := rowkey.AppendFieldRow(nil, c.Row, c.RowSet, first), rowkey.AppendFieldRow(nil, c.Row, c.RowSet, allTo)
 	walk := overlay.Walker(stored.Walk)
 	if c.orderCleared || c.IsNew() {
 		walk = noRows
 	}
 	_ = c.orderOverlay().Over(walk)(from, to, false, func(row, _ []byte, _ error) (bool, error) {
-		first = bytes.Clone(row[storage.FieldRowPrefix(c.Row):])
+		first = bytes.Clone(row[rowkey.FieldRowPrefix(c.Row):])
 		return false, nil
 	}) // readers meet and report the same error
 	return first
@@ -129,7 +130,7 @@ func (c *Changes) withFirstPosition(head *version.Cell) *version.Cell {
 	if first == nil {
 		return head
 	}
-	return head.WithFirstPosition(first[storage.FieldRowPrefix(c.Row):])
+	return head.WithFirstPosition(first[rowkey.FieldRowPrefix(c.Row):])
 }
 
 // eachSplitOrderRow calls fn with the order row of each split member. row is valid only during the call.
@@ -154,7 +155,7 @@ func (c *Changes) orderOverlay() *overlay.Overlay {
 // writeOrder adds the changed order rows to b.
 func (c *Changes) writeOrder(b *storage.Batch) {
 	if c.orderCleared {
-		b.DeleteRange(storage.OrderRows(c.Row, c.RowSet))
+		b.DeleteRange(rowkey.OrderRows(c.Row, c.RowSet))
 	}
 	if c.IsNew() && !c.splitInOrder && !c.staged {
 		c.eachSplitOrderRow(func(row []byte) { b.Set(row, nil) })
@@ -174,7 +175,7 @@ func (c *Changes) writeOrder(b *storage.Batch) {
 // returns the rows of the sorted sets whose order rows do not match their members.
 func (r *Reader) ScrubSlot(ctx context.Context, snapshot *storage.Snapshot, slot uint16) (misordered [][]byte, err error) {
 	o := orderCheck{damage: r.Damage, snapshot: snapshot, seed: maphash.MakeSeed()}
-	from, to := storage.FieldSlotRows(slot)
+	from, to := rowkey.FieldSlotRows(slot)
 	err = snapshot.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		r.Damage.Note(damaged)
 		return true, o.visitRow(row, value, damaged)
@@ -208,7 +209,7 @@ func (o *orderCheck) visitRow(row, value []byte, damaged error) (err error) {
 	case o.head == nil:
 	case damaged != nil:
 		o.head = nil // the whole collection will be repaired
-	case storage.IsOrderRow(row):
+	case rowkey.IsOrderRow(row):
 		o.sum ^= maphash.Bytes(o.seed, row)
 	default:
 		f, err := DecodeField(row, value, nil)
@@ -225,7 +226,7 @@ func (o *orderCheck) visitRow(row, value []byte, damaged error) (err error) {
 // beginCollection moves on to the collection that a field row belongs to.
 func (o *orderCheck) beginCollection(fieldRow []byte) error {
 	o.endCollection()
-	row, ok := storage.CellOfField(fieldRow)
+	row, ok := rowkey.CellOfField(fieldRow)
 	if !ok {
 		return nil
 	}
@@ -233,7 +234,7 @@ func (o *orderCheck) beginCollection(fieldRow []byte) error {
 	if err != nil && !storage.IsDamagedRow(err) {
 		return err
 	}
-	o.row, o.prefix = row, bytes.Clone(fieldRow[:storage.FieldRowPrefix(row)])
+	o.row, o.prefix = row, bytes.Clone(fieldRow[:rowkey.FieldRowPrefix(row)])
 	if err == nil && head.IsSortedSet() && bytes.Equal(o.prefix, RowPrefix(row, head.RowSet)) {
 		o.head = head
 	}

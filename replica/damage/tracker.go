@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // MaxRows bounds the damaged rows that are tracked, and those that one scrub of a slot reports.
@@ -64,10 +65,10 @@ func (t *Tracker) Note(err error) {
 		return
 	}
 	e, due, row := &entry{}, t.cellsDue, damaged.Row
-	if cell, ok := storage.CellOfField(row); ok {
+	if cell, ok := rowkey.CellOfField(row); ok {
 		e.field, row = true, cell
 	}
-	if e.slot, _, _, err = storage.ParseRow(row); err != nil {
+	if e.slot, _, _, err = rowkey.ParseRow(row); err != nil {
 		e.hint, due = true, t.hintsDue
 	}
 	t.mu.Lock()
@@ -92,7 +93,7 @@ func (t *Tracker) Note(err error) {
 // scan skips a damaged row only if no other owner could serve it: a hint, or a lost cell.
 func (t *Tracker) SkipInScan(row []byte, err error) (more bool, _ error) {
 	t.Note(err)
-	if storage.IsDamagedRow(err) && (!storage.IsCellRow(row) || t.IsLost(row)) {
+	if storage.IsDamagedRow(err) && (!rowkey.IsCellRow(row) || t.IsLost(row)) {
 		return true, nil
 	}
 	return false, err
@@ -116,7 +117,7 @@ func (t *Tracker) ForgetSlot(slot uint16, still map[string]bool) {
 
 // MarkLost records that no other owner holds a damaged cell.
 func (t *Tracker) MarkLost(k *wire.Key) {
-	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
 	t.mu.Lock()
 	e := t.rows[string(row)]
 	isNew := e != nil && !e.lost
@@ -174,7 +175,7 @@ func (t *Tracker) HintsDue() <-chan struct{} { return t.hintsDue }
 // Keys returns the damaged cells in row order: the lost ones, or else those that await repair.
 func (t *Tracker) Keys(lost bool) (keys []wire.Key) {
 	for _, row := range t.selectRows(func(e *entry) bool { return !e.hint && e.lost == lost }) {
-		slot, db, key, err := storage.ParseRow([]byte(row))
+		slot, db, key, err := rowkey.ParseRow([]byte(row))
 		if err == nil {
 			keys = append(keys, wire.Key{Slot: slot, DB: db, Key: key})
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // Sizes of a slot's filter.
@@ -77,7 +78,7 @@ func (f *bloom) mayContain(hash uint64) bool {
 // New returns filters that know which slots have no rows.
 func New(o Options) (*Filters, error) {
 	s := &Filters{Options: o, fresh: true, due: make(chan uint16, maxQueued)}
-	from, to := storage.SlotRows(0, storage.Slots-1)
+	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	return s, o.Store.Scan(context.Background(), from, to, 1, func([]byte, []byte, error) (bool, error) {
 		s.fresh = false
 		return false, nil
@@ -86,7 +87,7 @@ func New(o Options) (*Filters, error) {
 
 // Absent reports whether a row is known not to be there. Of elements of lists, whose keys are used once, it knows nothing.
 func (s *Filters) Absent(k cache.Key) bool {
-	slot, ok := storage.SlotOfRow(k.Row)
+	slot, ok := rowkey.SlotOfRow(k.Row)
 	if !ok || k.Uncached {
 		return false
 	}
@@ -99,7 +100,7 @@ func (s *Filters) Absent(k cache.Key) bool {
 
 // NoteMiss notes that a row was looked for and not found: its slot may need a filter.
 func (s *Filters) NoteMiss(row []byte) {
-	if slot, ok := storage.SlotOfRow(row); ok && s.slots[slot].Load() == nil {
+	if slot, ok := rowkey.SlotOfRow(row); ok && s.slots[slot].Load() == nil {
 		s.requestRebuild(slot)
 	}
 }
@@ -170,9 +171,9 @@ func (s *Filters) Run(ctx context.Context) {
 
 // countFields returns about how many fields in the slot have rows of their own.
 func (s *Filters) countFields(ctx context.Context, slot uint16) (n int, err error) {
-	from, to := storage.FieldSlotRows(slot)
+	from, to := rowkey.FieldSlotRows(slot)
 	err = s.Store.Scan(ctx, from, to, maxCapacity, func(row, _ []byte, _ error) (bool, error) {
-		if !storage.IsPlaced(row) {
+		if !rowkey.IsPlaced(row) {
 			n++
 		}
 		return true, nil
@@ -227,15 +228,15 @@ func (s *Filters) Rebuild(ctx context.Context, slot uint16) error {
 	}
 	read := 0
 	add := func(row, value []byte, _ error) (bool, error) {
-		if !storage.IsPlaced(row) { // nobody asks the filter for one of these
+		if !rowkey.IsPlaced(row) { // nobody asks the filter for one of these
 			next.add(s.Key(row).Hash)
 		}
 		read += len(row) + len(value)
 		return true, nil
 	}
-	from, to := storage.SlotRows(slot, slot)
+	from, to := rowkey.SlotRows(slot, slot)
 	if err = snapshot.Scan(ctx, from, to, 0, add); err == nil {
-		from, to = storage.FieldSlotRows(slot)
+		from, to = rowkey.FieldSlotRows(slot)
 		err = snapshot.Scan(ctx, from, to, 0, add)
 	}
 	err = errors.Join(err, snapshot.Close())

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -82,9 +83,9 @@ func (a *Accounts) Recent(slot uint16, uptime time.Duration) bool {
 // cell.
 func (o *Owner) AppendRow(dst []byte, k *wire.Key) []byte {
 	if o == nil {
-		return storage.AppendRow(dst, k.Slot, k.DB, k.Key)
+		return rowkey.AppendRow(dst, k.Slot, k.DB, k.Key)
 	}
-	return storage.AppendHintRow(dst, o.name, k.Slot, k.DB, k.Key)
+	return rowkey.AppendHintRow(dst, o.name, k.Slot, k.DB, k.Key)
 }
 
 // Has reports whether there may be hints of slot.

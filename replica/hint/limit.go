@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // This file enforces the bound on hints, and counts the stored hints at the start.
@@ -46,7 +47,7 @@ func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts
 	}
 	b := store.NewBatch()
 	b.MarkFreesSpace()
-	from, to := storage.HintRows("")
+	from, to := rowkey.HintRows("")
 	err = store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		if err := a.loadHint(row, value, damaged, now); err != nil {
 			log.Error("dropping a damaged hint: its owner needs a full compare", "err", err)
@@ -64,7 +65,7 @@ func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts
 }
 
 func (a *Accounts) loadHint(row, value []byte, damaged error, now int64) error {
-	owner, slot, _, key, err := storage.ParseHintRow(row)
+	owner, slot, _, key, err := rowkey.ParseHintRow(row)
 	if err != nil {
 		return err
 	}

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // The leaves are kept in the store so that a start need not read every cell. If each slot's
@@ -213,7 +213,7 @@ func (k *Maintainer) saveLeaves() (slots []uint16, err error) {
 	b := k.o.Store.NewBatch()
 	b.MarkFreesSpace() // the journal can be cut then
 	if !k.journal.marked.Load() {
-		b.DeleteRange(storage.LeavesRows())
+		b.DeleteRange(rowkey.LeavesRows())
 	}
 	var row, value []byte
 	for i := range k.slots {
@@ -224,7 +224,7 @@ func (k *Maintainer) saveLeaves() (slots []uint16, err error) {
 		s.unsaved.Store(false) // first: later changes are for the next checkpoint
 		slots = append(slots, uint16(i))
 		summary := k.Summary(uint16(i))
-		row, value = storage.AppendLeavesRow(row[:0], uint16(i)), appendSummary(value[:0], &summary)
+		row, value = rowkey.AppendLeavesRow(row[:0], uint16(i)), appendSummary(value[:0], &summary)
 		b.Set(row, value)
 		if b.Size() >= checkpointBatch {
 			if err := k.o.Store.Write(b); err != nil {
@@ -243,11 +243,11 @@ func (k *Maintainer) truncateJournal(upTo []uint64) error {
 	b := k.o.Store.NewBatch()
 	b.MarkFreesSpace()
 	for i, seq := range upTo {
-		b.DeleteRange(storage.AppendJournalRow(nil, uint16(i), 0), storage.AppendJournalRow(nil, uint16(i), seq))
+		b.DeleteRange(rowkey.AppendJournalRow(nil, uint16(i), 0), rowkey.AppendJournalRow(nil, uint16(i), seq))
 	}
-	_, end := storage.JournalRows()
-	b.DeleteRange(storage.AppendJournalRow(nil, uint16(len(upTo)), 0), end)
-	b.Set(storage.AppendLeavesMark(nil), []byte{leavesFormat})
+	_, end := rowkey.JournalRows()
+	b.DeleteRange(rowkey.AppendJournalRow(nil, uint16(len(upTo)), 0), end)
+	b.Set(rowkey.AppendLeavesMark(nil), []byte{leavesFormat})
 	return k.o.Store.Write(b)
 }
 

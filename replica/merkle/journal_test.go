@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -36,16 +37,16 @@ func unkept(t testing.TB, fs vfs.FS, first, last int) {
 // it has of them and of the journal.
 func marked(t testing.TB, s *storage.Store) (marked bool, leaves, journal int) {
 	t.Helper()
-	from, to := storage.LeavesRows()
+	from, to := rowkey.LeavesRows()
 	err := s.Scan(t.Context(), from, to, 0, func(row, _ []byte, _ error) (bool, error) {
-		_, mark, err := storage.ParseLeavesRow(row)
+		_, mark, err := rowkey.ParseLeavesRow(row)
 		if leaves++; mark {
 			marked = true
 		}
 		return true, err
 	})
 	if err == nil {
-		from, to = storage.JournalRows()
+		from, to = rowkey.JournalRows()
 		err = s.Scan(t.Context(), from, to, 0, func([]byte, []byte, error) (bool, error) { journal++; return true, nil })
 	}
 	if err != nil {
@@ -238,12 +239,12 @@ func TestRefusedBatchLeavesLeaves(t *testing.T) {
 func TestDamagedLeavesAreBuilt(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string][]byte{
-		"mark":         storage.AppendLeavesMark(nil),
-		"slot":         storage.AppendLeavesRow(nil, 7),
-		"no such slot": storage.AppendLeavesRow(nil, storage.Slots),
-		"entry":        storage.AppendJournalRow(nil, 0, 1<<40),
-		"long entry":   append(storage.AppendJournalRow(nil, 0, 1), 0),
-		"uncounted":    storage.AppendLeavesRow(nil, placeOf(3).slot),
+		"mark":         rowkey.AppendLeavesMark(nil),
+		"slot":         rowkey.AppendLeavesRow(nil, 7),
+		"no such slot": rowkey.AppendLeavesRow(nil, storage.Slots),
+		"entry":        rowkey.AppendJournalRow(nil, 0, 1<<40),
+		"long entry":   append(rowkey.AppendJournalRow(nil, 0, 1), 0),
+		"uncounted":    rowkey.AppendLeavesRow(nil, placeOf(3).slot),
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()

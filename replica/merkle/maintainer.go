@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // Options of a Keeper.
@@ -93,10 +94,10 @@ func (k *Maintainer) load(ctx context.Context) error {
 // readLeaves reads the rows of leaves, and returns their number. It returns
 // errLeaves if the leaves have to be built from the cells.
 func (k *Maintainer) readLeaves(ctx context.Context) (rows int, err error) {
-	from, to := storage.LeavesRows()
+	from, to := rowkey.LeavesRows()
 	marked := false
 	err = k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, _ error) (bool, error) {
-		slot, mark, err := storage.ParseLeavesRow(row)
+		slot, mark, err := rowkey.ParseLeavesRow(row)
 		switch {
 		case err != nil:
 			return false, fmt.Errorf("%w: %w", errLeaves, err)
@@ -135,9 +136,9 @@ type replayed [storage.Slots]struct {
 func (k *Maintainer) replay(ctx context.Context) (next uint64, err error) {
 	var seen *replayed
 	var bad error
-	from, to := storage.JournalRows()
+	from, to := rowkey.JournalRows()
 	err = k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, _ error) (bool, error) {
-		_, seq, err := storage.ParseJournalRow(row)
+		_, seq, err := rowkey.ParseJournalRow(row)
 		if err == nil {
 			next = max(next, seq+1)
 			k.journal.bytes.Add(int64(len(value)))
@@ -178,7 +179,7 @@ func (t *Tree) replayEntry(seen *replayed, e leafEntry, seq uint64) {
 // build fills empty leaves by reading the cells. Damaged rows are in no leaf until
 // they are mended.
 func (k *Maintainer) build(ctx context.Context) error {
-	from, to := storage.SlotRows(0, storage.Slots-1)
+	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	var summary Summary
 	at := uint16(0)
 	err := k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {

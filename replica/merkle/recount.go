@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -74,7 +75,7 @@ func (k *Maintainer) recountSlot(ctx context.Context, slot uint16) error {
 		return err
 	}
 	rows := recount{at: since.at, next: version.Forever}
-	from, to := storage.DBRows(slot, 0)
+	from, to := rowkey.DBRows(slot, 0)
 	failed := snapshot.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		if _, cell, err := storage.DecodeRow(row, value, damaged); err == nil {
 			rows.add(cell.End())

@@ -13,6 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -84,7 +85,7 @@ type place struct {
 func placeOf(i int) place { return place{slot: uint16(i*37) % storage.Slots, key: i} }
 
 func (p place) row() []byte {
-	return storage.AppendRow(nil, p.slot, p.db, fmt.Appendf(nil, "k%d", p.key))
+	return rowkey.AppendRow(nil, p.slot, p.db, fmt.Appendf(nil, "k%d", p.key))
 }
 
 // write is one change of a cell: w is put there, or the cell is dropped if it is nil.
@@ -141,9 +142,9 @@ func (g *rig) writeIn(w *Writer, one write) error {
 func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Summary {
 	t.Helper()
 	all := map[uint16]Summary{}
-	from, to := storage.SlotRows(0, storage.Slots-1)
+	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	err := store.Scan(context.Background(), from, to, 0, func(row, value []byte, _ error) (bool, error) {
-		slot, db, _, err := storage.ParseRow(row)
+		slot, db, _, err := rowkey.ParseRow(row)
 		if err != nil {
 			return false, err
 		}
@@ -235,9 +236,9 @@ func (g *rig) checkKeys() {
 		last int64
 	}
 	all := map[uint16]expiry{}
-	from, to := storage.SlotRows(0, storage.Slots-1)
+	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	err := g.store.Scan(context.Background(), from, to, 0, func(row, value []byte, _ error) (bool, error) {
-		slot, db, _, _ := storage.ParseRow(row)
+		slot, db, _, _ := rowkey.ParseRow(row)
 		cell, err := version.DecodeCell(value)
 		if err != nil || db > 0 {
 			return true, nil

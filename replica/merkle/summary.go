@@ -8,6 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -80,7 +81,7 @@ func (s *Summary) Add(row []byte, c *version.Cell) {
 	s.Hash[leafOf(h)] ^= itemOf(h, c)
 	s.Cells++
 	s.Collectable += count(isCollectable(c))
-	if storage.InMainDB(row) {
+	if rowkey.InMainDB(row) {
 		s.Keys.add(summaryOfKey(c.End()))
 	} else {
 		s.OtherDBs++
@@ -96,7 +97,7 @@ type ScanResult struct {
 // ScanSlot computes a slot's sums from its rows. scan is that of the store, or of a snapshot. It
 // returns at most most damaged rows.
 func ScanSlot(ctx context.Context, scan storage.Scanner, slot uint16, limit int) (f ScanResult, err error) {
-	from, to := storage.SlotRows(slot, slot)
+	from, to := rowkey.SlotRows(slot, slot)
 	err = scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		_, cell, err := storage.DecodeRow(row, value, damaged)
 		if err == nil {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -64,7 +65,7 @@ func (n *slotChange) flip(leaf int, items uint64) {
 
 // Update replaces the cell was by the cell now; nil means no cell.
 func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
-	if !storage.IsCellRow(row) || was.Digest() == now.Digest() {
+	if !rowkey.IsCellRow(row) || was.Digest() == now.Digest() {
 		return // the digest covers all that the sums are made of
 	}
 	n := w.changeOf(slot)
@@ -72,7 +73,7 @@ func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
 	n.flip(leafOf(h), itemOf(h, was)^itemOf(h, now))
 	n.Cells += count(now != nil) - count(was != nil)
 	n.Collectable += count(isCollectable(now)) - count(isCollectable(was))
-	if !storage.InMainDB(row) {
+	if !rowkey.InMainDB(row) {
 		n.OtherDBs += count(now != nil) - count(was != nil)
 	} else if before, after := was.End(), now.End(); before != after {
 		w.updateKey(n, before, after)
@@ -94,7 +95,7 @@ func (in *Item) End() int64 { return in.end }
 // ItemOf returns the item of a cell, which must not be nil.
 func ItemOf(row []byte, c *version.Cell) Item {
 	h := hashRow(row)
-	in := Item{hash: h, item: itemOf(h, c), collectable: isCollectable(c), other: !storage.InMainDB(row)}
+	in := Item{hash: h, item: itemOf(h, c), collectable: isCollectable(c), other: !rowkey.InMainDB(row)}
 	if !in.other {
 		in.end = c.End()
 	}
@@ -154,7 +155,7 @@ func (w *Writer) Row() (row, value []byte) {
 	for i := range w.list {
 		w.entry = appendChange(w.entry, &w.list[i], &w.tree.slots[w.list[i].slot])
 	}
-	w.row = storage.AppendJournalRow(w.row[:0], w.lane, w.next)
+	w.row = rowkey.AppendJournalRow(w.row[:0], w.lane, w.next)
 	return w.row, w.entry
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 const (
@@ -58,7 +59,7 @@ func (sc *Scanner) countSlot(ctx context.Context, slot uint16, now, from int64, 
 }
 
 func (sc *Scanner) countRows(ctx context.Context, slot uint16, now int64) (n wire.KeyCount, err error) {
-	from, to := storage.DBRows(slot, 0)
+	from, to := rowkey.DBRows(slot, 0)
 	err = sc.store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		cell, err := storage.DecodeCell(row, value, damaged)
 		if err != nil {
@@ -81,13 +82,13 @@ func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2
 	empty := func(slot int) bool { return live > 0 && sc.tree.NoKeys(uint16(slot), live) }
 	return func(yield func(from, to []byte) bool) {
 		if of == wire.AllDBs {
-			yield(storage.SlotRows(first, last))
+			yield(rowkey.SlotRows(first, last))
 			return
 		}
 		for at := int(first); at <= int(last); at++ {
 			slot, db := uint16(at), uint8(of-1)
 			if db > 0 {
-				if sc.tree.HasOtherDBs(slot) && !yield(storage.DBRows(slot, db)) {
+				if sc.tree.HasOtherDBs(slot) && !yield(rowkey.DBRows(slot, db)) {
 					return
 				}
 				continue
@@ -98,7 +99,7 @@ func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2
 			for at < int(last) && !sc.tree.HasOtherDBs(uint16(at+1)) && !empty(at+1) {
 				at++
 			}
-			if !yield(storage.RowDBStart(nil, slot, 0), storage.RowSlotStart(nil, uint16(at+1))) {
+			if !yield(rowkey.RowDBStart(nil, slot, 0), rowkey.RowSlotStart(nil, uint16(at+1))) {
 				return
 			}
 		}
@@ -109,7 +110,7 @@ func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2
 func (sc *Scanner) otherRanges(first, last uint16) iter.Seq2[[]byte, []byte] {
 	return func(yield func(from, to []byte) bool) {
 		for slot := int(first); slot <= int(last); slot++ {
-			if at := uint16(slot); sc.tree.HasOtherDBs(at) && !yield(storage.RowSlotStart(nil, at), storage.RowDBStart(nil, at, 0)) {
+			if at := uint16(slot); sc.tree.HasOtherDBs(at) && !yield(rowkey.RowSlotStart(nil, at), rowkey.RowDBStart(nil, at, 0)) {
 				return
 			}
 		}
@@ -124,7 +125,7 @@ func (sc *Scanner) countOthers(ctx context.Context, s wire.SlotRange, db uint8, 
 		ranges = sc.ranges(s.First, s.Last, wire.OnlyDB(db), 0)
 	}
 	err = sc.store.ScanRanges(ctx, ranges, func(row, value []byte, damaged error) (bool, error) {
-		n := wire.DBCount{DB: storage.RowDB(row)}
+		n := wire.DBCount{DB: rowkey.RowDB(row)}
 		cell, err := storage.DecodeCell(row, value, damaged)
 		if err != nil {
 			return sc.damage.SkipInScan(row, fmt.Errorf("counting cells: %w", err))

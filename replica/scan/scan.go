@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -53,7 +54,7 @@ func (sc *Scanner) Hints(ctx context.Context, owner string, after []byte, limit 
 }
 
 func (sc *Scanner) hintPage(ctx context.Context, owner string, s wire.ScanRequest) (wire.Page, error) {
-	return sc.page(ctx, func(yield func(from, to []byte) bool) { yield(storage.HintRows(owner)) }, s)
+	return sc.page(ctx, func(yield func(from, to []byte) bool) { yield(rowkey.HintRows(owner)) }, s)
 }
 
 // page returns cells of ranges of rows that a scan asks for.
@@ -119,9 +120,9 @@ func beyond(after, from []byte) []byte {
 // DecodeRow decodes a row. If live is set, it returns no cell for a key that is not there at that time. It
 // copies what it keeps, as the row is valid only during the call.
 func DecodeRow(row, value []byte, damaged error, stripped bool, live int64) (wire.KeyedCell, error) {
-	slot, db, key, err := storage.ParseRow(row)
+	slot, db, key, err := rowkey.ParseRow(row)
 	if err != nil {
-		_, slot, db, key, err = storage.ParseHintRow(row)
+		_, slot, db, key, err = rowkey.ParseHintRow(row)
 	}
 	if err != nil {
 		return wire.KeyedCell{}, fmt.Errorf("scanning cells: %w", err)
@@ -137,7 +138,7 @@ func DecodeRow(row, value []byte, damaged error, stripped bool, live int64) (wir
 		return wire.KeyedCell{}, nil
 	}
 	kc := wire.KeyedCell{Key: wire.Key{Slot: slot, DB: db, Key: bytes.Clone(key)}, Cell: cell}
-	if stripped && (storage.IsCellRow(row) || !kc.Cell.HasCounterFields()) { // only who keeps them knows what was added
+	if stripped && (rowkey.IsCellRow(row) || !kc.Cell.HasCounterFields()) { // only who keeps them knows what was added
 		kc.Cell = kc.Cell.Stripped()
 	}
 	return kc, nil
@@ -154,7 +155,7 @@ const (
 // AppendRows appends the answer to a KindRows request to dst: the rows of the range that
 // come after the row after, or its first rows if after is empty.
 func (sc *Scanner) AppendRows(ctx context.Context, dst []byte, first, last uint16, after []byte) ([]byte, error) {
-	from, to := storage.SlotRows(first, last)
+	from, to := rowkey.SlotRows(first, last)
 	from = beyond(after, from)
 	begin, rows, more := len(dst), 0, false
 	err := sc.store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
@@ -188,7 +189,7 @@ func (sc *Scanner) AppendRows(ctx context.Context, dst []byte, first, last uint1
 
 // wholeRow returns the encoding of the whole cell whose head is in row.
 func (sc *Scanner) wholeRow(row []byte) ([]byte, error) {
-	slot, db, key, err := storage.ParseRow(row)
+	slot, db, key, err := rowkey.ParseRow(row)
 	if err != nil {
 		return nil, err
 	}
@@ -198,7 +199,7 @@ func (sc *Scanner) wholeRow(row []byte) ([]byte, error) {
 
 // AppendFields appends the answer to a KindFields request to dst, of about maxBytes bytes.
 func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, rowSet uint32, after []byte, maxBytes int) ([]byte, error) {
-	row := storage.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
 	head, err := sc.collections.Cache.CurrentCell(row)
 	if err != nil {
 		return nil, err
@@ -209,9 +210,9 @@ func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, row
 	begin, n := len(dst), 0
 	dst = wire.AppendHead(dst, head, rowSet == 0)
 	more := false
-	from, to := storage.FieldRows(row, head.RowSet)
+	from, to := rowkey.FieldRows(row, head.RowSet)
 	if len(after) > 0 {
-		from = append(storage.AppendFieldRow(nil, row, head.RowSet, after), 0)
+		from = append(rowkey.AppendFieldRow(nil, row, head.RowSet, after), 0)
 	}
 	err = sc.store.Scan(ctx, from, to, 0, func(at, value []byte, damaged error) (bool, error) {
 		if damaged != nil {
@@ -244,7 +245,7 @@ const maxListedRows = 32 << 10
 // returns at most limit cells; 0 means MaxPage, which is also the most. Damaged rows are
 // left out. A page shows one moment; the next one may show a later moment.
 func (sc *Scanner) List(ctx context.Context, slot, leaves uint16, after []byte, limit int) (wire.Listing, error) {
-	from, to := storage.SlotRows(slot, slot)
+	from, to := rowkey.SlotRows(slot, slot)
 	from = beyond(after, from)
 	if limit <= 0 || limit > wire.MaxPage {
 		limit = wire.MaxPage
@@ -270,7 +271,7 @@ func (sc *Scanner) List(ctx context.Context, slot, leaves uint16, after []byte, 
 			sc.damage.Note(err)
 			return true, nil
 		}
-		_, db, key, err := storage.ParseRow(row)
+		_, db, key, err := rowkey.ParseRow(row)
 		k := wire.Key{Slot: slot, DB: db, Key: bytes.Clone(key)}
 		l.Items = append(l.Items, wire.Listed{Key: k, Digest: cell.Digest()})
 		size += len(row) + wire.MinListedBytes

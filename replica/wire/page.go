@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -156,7 +157,7 @@ func (p *Rows) Next() []byte {
 
 // Slot returns the slot of the last row; the page must have one.
 func (p *Rows) Slot() uint16 {
-	slot, _ := storage.RowSlot(p.List[len(p.List)-1].Row)
+	slot, _ := rowkey.RowSlot(p.List[len(p.List)-1].Row)
 	return slot
 }
 
@@ -186,7 +187,7 @@ func AppendEnd(dst []byte, more bool) []byte { return append(dst, 0, flagIf(more
 func DecodeRows(body []byte, first, last uint16) (*Rows, error) {
 	r := reader{Reader: codec.Read(body)}
 	p := &Rows{}
-	before, to := storage.SlotRows(first, last)
+	before, to := rowkey.SlotRows(first, last)
 	for row := r.Bytes(); len(row) > 0; row = r.Bytes() {
 		r.Check(bytes.Compare(row, before) > 0 && bytes.Compare(row, to) < 0)
 		p.List = append(p.List, SealedRow{row, r.Bytes()})

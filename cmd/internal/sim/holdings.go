@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -69,11 +70,11 @@ func readDisk(d *memdisk.Disk) (contents *Contents, err error) {
 	if contents.History, err = gossip.StoredHistory(s); err != nil {
 		return nil, err
 	}
-	first, last := storage.RowSlotStart(nil, 0), []byte{storage.AppendRow(nil, 0, 0, nil)[0] + 1}
+	first, last := rowkey.RowSlotStart(nil, 0), []byte{rowkey.AppendRow(nil, 0, 0, nil)[0] + 1}
 	if err := readCells(s, first, last, contents.own); err != nil {
 		return nil, err
 	}
-	first, last = storage.HintRows("")
+	first, last = rowkey.HintRows("")
 	if err := readCells(s, first, last, contents.hint); err != nil {
 		return nil, err
 	}
@@ -129,7 +130,7 @@ func readCells(s *storage.Store, from, to []byte, take func(row []byte, cell *ve
 // join returns the whole cell of a large collection, whose fields are in rows of their own.
 func join(s *storage.Store, row []byte, head *version.Cell) (*version.Cell, error) {
 	var fields []version.Field
-	from, to := storage.FieldRows(row, head.RowSet)
+	from, to := rowkey.FieldRows(row, head.RowSet)
 	err := s.Scan(context.Background(), from, to, 0, func(_, value []byte, err error) (bool, error) {
 		var cell *version.Cell
 		if err == nil {
@@ -160,13 +161,13 @@ func cellName(db uint8, key []byte) string {
 }
 
 func (c *Contents) own(row []byte, cell *version.Cell) error {
-	_, db, key, err := storage.ParseRow(row)
+	_, db, key, err := rowkey.ParseRow(row)
 	c.Cells[cellName(db, key)] = cell
 	return err
 }
 
 func (c *Contents) hint(row []byte, cell *version.Cell) error {
-	owner, _, db, key, err := storage.ParseHintRow(row)
+	owner, _, db, key, err := rowkey.ParseHintRow(row)
 	if c.Hints[owner] == nil {
 		c.Hints[owner] = make(Cells)
 	}

@@ -4,7 +4,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/collectioncmd"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -146,6 +146,6 @@ func parseMemoryUsage(c *command.Call) error {
 
 // memoryUsage answers the size of what an owner stores of a key.
 func memoryUsage(tx *command.Tx, c *command.Call) command.Reply {
-	row := storage.AppendRow(nil, c.Key.Slot, c.Key.DB, c.Key.Key)
+	row := rowkey.AppendRow(nil, c.Key.Slot, c.Key.DB, c.Key.Key)
 	return command.Int(int64(len(row) + tx.Cell().Size()))
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/storagetest"
 )
 
@@ -110,9 +111,9 @@ func (d *Disk) Restore() error {
 // run on the disk.
 func (d *Disk) Damage(key string, hintFor ...string) error {
 	slot := ring.Slot([]byte(key))
-	row := storage.AppendRow(nil, slot, 0, []byte(key))
+	row := rowkey.AppendRow(nil, slot, 0, []byte(key))
 	if len(hintFor) > 0 {
-		row = storage.AppendHintRow(nil, hintFor[0], slot, 0, []byte(key))
+		row = rowkey.AppendHintRow(nil, hintFor[0], slot, 0, []byte(key))
 	}
 	d.mu.Lock()
 	mem, bit := d.mu.mem, d.mu.rng.IntN(1<<16)

@@ -1,4 +1,4 @@
-package storage
+package rowkey
 
 import (
 	"bytes"
@@ -153,12 +153,12 @@ func FuzzParseRow(f *testing.F) {
 	f.Add(AppendRow(nil, 12182, 0, []byte("foo")))
 	f.Add(AppendRow(nil, 0, 0, []byte{0, 0xff, 0, 1}))
 	f.Add(AppendRow(nil, 0, 1, []byte{0, 0xff, 0, 1}))
-	f.Add([]byte{kindCell, 0, 0, 0, 0, 0, 'k', 0, 1})
-	f.Add([]byte{kindCell, 0, 0, 'k', 0})
-	f.Add([]byte{kindCell, 0, 0, 0, 2})
-	f.Add([]byte{kindMeta})
+	f.Add([]byte{KindCell, 0, 0, 0, 0, 0, 'k', 0, 1})
+	f.Add([]byte{KindCell, 0, 0, 'k', 0})
+	f.Add([]byte{KindCell, 0, 0, 0, 2})
+	f.Add([]byte{KindMeta})
 	f.Add(AppendHintRow(nil, "n1", 12182, 15, []byte("foo")))
-	f.Add([]byte{kindHint, 'n', 0, 1, 0})
+	f.Add([]byte{KindHint, 'n', 0, 1, 0})
 	f.Fuzz(func(t *testing.T, row []byte) {
 		if owner, slot, db, key, err := ParseHintRow(row); err == nil {
 			if again := AppendHintRow(nil, owner, slot, db, key); !bytes.Equal(again, row) {

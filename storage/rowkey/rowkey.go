@@ -1,4 +1,4 @@
-package storage
+package rowkey
 
 import (
 	"bytes"
@@ -14,7 +14,7 @@ import (
 // Rows are told apart by their first byte:
 //
 //	'c' slot(2, big endian) key"   → a cell, its high-water mark, checksum
-//	'e' …                          → a field of a large collection, see kindField
+//	'e' …                          → a field of a large collection, see KindField
 //	'f' slot(2, big endian)        → the slot's floor (8, big endian)
 //	'h' owner' slot(2) key"        → a hint, checksum
 //	'i'                            → the identity of the directory, one row
@@ -26,12 +26,12 @@ import (
 // is key' in database 0, and 0x00 0x00 db(1) key' in any other. So the cells of a slot sort by
 // database, 0 last, and then by key; hints sort by owner before that.
 const (
-	kindCell         = 'c'
-	kindFloor        = 'f'
-	kindHint         = 'h'
-	kindIdentity     = 'i'
-	kindMeta         = 'm'
-	kindCommitRecord = 't'
+	KindCell         = 'c'
+	KindFloor        = 'f'
+	KindHint         = 'h'
+	KindIdentity     = 'i'
+	KindMeta         = 'm'
+	KindCommitRecord = 't'
 )
 
 const (
@@ -40,7 +40,7 @@ const (
 	terminator = 0x01
 	otherDB    = 0x00 // no name begins with escape, otherDB
 
-	rowHeader = 3     // kind and slot
+	RowHeader = 3     // kind and slot
 	numSlots  = 16384 // as in Redis Cluster
 )
 
@@ -49,13 +49,13 @@ var ErrBadRow = errors.New("not a cell's row")
 
 // AppendRow appends the row of a key's cell to dst.
 func AppendRow(dst []byte, slot uint16, db uint8, key []byte) []byte {
-	dst = slices.Grow(dst, rowHeader+len(key)+2) // otherwise a nil dst grows three times
-	return appendKey(append(dst, kindCell, byte(slot>>8), byte(slot)), db, key)
+	dst = slices.Grow(dst, RowHeader+len(key)+2) // otherwise a nil dst grows three times
+	return appendKey(append(dst, KindCell, byte(slot>>8), byte(slot)), db, key)
 }
 
 // AppendHintRow appends the row of a key's hint for owner to dst.
 func AppendHintRow(dst []byte, owner string, slot uint16, db uint8, key []byte) []byte {
-	dst = appendName(append(dst, kindHint), []byte(owner))
+	dst = appendName(append(dst, KindHint), []byte(owner))
 	return appendKey(append(dst, byte(slot>>8), byte(slot)), db, key)
 }
 
@@ -81,7 +81,7 @@ func appendName(dst, name []byte) []byte {
 // RowSlotStart appends the lower bound of the cells of slot to dst; with slot+1
 // it is their upper bound.
 func RowSlotStart(dst []byte, slot uint16) []byte {
-	return append(dst, kindCell, byte(slot>>8), byte(slot))
+	return append(dst, KindCell, byte(slot>>8), byte(slot))
 }
 
 // RowDBStart appends the lower bound of the cells of a database in slot to dst. Database 0 is a
@@ -97,27 +97,27 @@ func RowDBStart(dst []byte, slot uint16, db uint8) []byte {
 // to).
 func HintRows(owner string) (from, to []byte) {
 	if owner == "" {
-		return []byte{kindHint}, []byte{kindHint + 1}
+		return []byte{KindHint}, []byte{KindHint + 1}
 	}
-	from = appendName([]byte{kindHint}, []byte(owner))
+	from = appendName([]byte{KindHint}, []byte(owner))
 	to = append([]byte(nil), from...)
 	to[len(to)-1]++
 	return from, to
 }
 
 // RecordRow returns the row of a transaction's commit record.
-func RecordRow(id []byte) []byte { return append([]byte{kindCommitRecord}, id...) }
+func RecordRow(id []byte) []byte { return append([]byte{KindCommitRecord}, id...) }
 
 // RecordRows returns the rows of all commit records: [from, to).
-func RecordRows() (from, to []byte) { return []byte{kindCommitRecord}, []byte{kindCommitRecord + 1} }
+func RecordRows() (from, to []byte) { return []byte{KindCommitRecord}, []byte{KindCommitRecord + 1} }
 
 // ParseRow splits a cell's row. The key aliases row unless it holds 0x00. It accepts exactly what
 // AppendRow writes, else it answers ErrBadRow.
 func ParseRow(row []byte) (slot uint16, db uint8, key []byte, err error) {
-	if len(row) < rowHeader || row[0] != kindCell {
+	if len(row) < RowHeader || row[0] != KindCell {
 		return 0, 0, nil, fmt.Errorf("%w: %d bytes", ErrBadRow, len(row))
 	}
-	db, key, err = parseKey(row[rowHeader:])
+	db, key, err = parseKey(row[RowHeader:])
 	return binary.BigEndian.Uint16(row[1:]), db, key, err
 }
 
@@ -145,7 +145,7 @@ func inMainDB(b []byte) bool { return len(b) < 2 || b[0] != escape || b[1] != ot
 // ParseHintRow splits a hint's row as ParseRow does a cell's: it accepts
 // exactly what AppendHintRow writes.
 func ParseHintRow(row []byte) (owner string, slot uint16, db uint8, key []byte, err error) {
-	if len(row) == 0 || row[0] != kindHint {
+	if len(row) == 0 || row[0] != KindHint {
 		return "", 0, 0, nil, fmt.Errorf("%w: %d bytes", ErrBadRow, len(row))
 	}
 	name, rest, err := cutName(row[1:])
@@ -187,7 +187,7 @@ func cutName(row []byte) (name, rest []byte, err error) {
 
 // RowSlot returns the slot of a cell's row; ok is false for any other row.
 func RowSlot(row []byte) (slot uint16, ok bool) {
-	if len(row) < rowHeader || row[0] != kindCell {
+	if len(row) < RowHeader || row[0] != KindCell {
 		return 0, false
 	}
 	return binary.BigEndian.Uint16(row[1:]), true
@@ -217,12 +217,12 @@ func DBRows(slot uint16, db uint8) (from, to []byte) {
 // All rows of a collection are neighbours. Package storage truncates rows with very long places
 // (long_keys.go).
 
-const kindField = 'e'
+const KindField = 'e'
 
 // AppendFieldRow appends the row of a field to dst; cell is the row of its collection. Without a
 // place, it is the lower bound of all of them.
 func AppendFieldRow(dst, cell []byte, rows uint32, place []byte) []byte {
-	dst = append(append(slices.Grow(dst, FieldRowPrefix(cell)+len(place)), kindField), cell[1:]...)
+	dst = append(append(slices.Grow(dst, FieldRowPrefix(cell)+len(place)), KindField), cell[1:]...)
 	return append(binary.BigEndian.AppendUint32(dst, rows), place...)
 }
 
@@ -241,18 +241,18 @@ func OrderRows(cell []byte, rows uint32) (from, to []byte) {
 }
 
 // IsFieldRow reports whether a row is a field row or an order row of a large collection.
-func IsFieldRow(row []byte) bool { return len(row) > 0 && row[0] == kindField }
+func IsFieldRow(row []byte) bool { return len(row) > 0 && row[0] == KindField }
 
 // IsOrderRow reports whether a row belongs to a sorted set's index by score.
 func IsOrderRow(row []byte) bool {
-	rest, ok := afterKey(row)
+	rest, ok := AfterKey(row)
 	return ok && len(rest) > 4 && rest[4] >= version.FirstOrder
 }
 
 // IsPlaced reports whether a row is found by position rather than by name: an order row, an
 // element of a list, or an entry of a stream.
 func IsPlaced(row []byte) bool {
-	rest, ok := afterKey(row)
+	rest, ok := AfterKey(row)
 	return ok && len(rest) > 4 && (rest[4] >= version.FirstOrder || version.IsElement(rest[4:]))
 }
 
@@ -271,26 +271,26 @@ func AllFieldRows(cell []byte) (from, to []byte) {
 // FieldSlotRows returns the rows of all fields in a slot: [from, to).
 func FieldSlotRows(slot uint16) (from, to []byte) {
 	from, to = RowSlotStart(nil, slot), RowSlotStart(nil, slot+1)
-	from[0], to[0] = kindField, kindField
+	from[0], to[0] = KindField, KindField
 	return from, to
 }
 
 // CellOfField returns the row of the collection that a field's row belongs to; ok is false for any
 // other row.
 func CellOfField(row []byte) (cell []byte, ok bool) {
-	rest, ok := afterKey(row)
+	rest, ok := AfterKey(row)
 	if !ok {
 		return nil, false
 	}
-	return append([]byte{kindCell}, row[1:len(row)-len(rest)]...), true
+	return append([]byte{KindCell}, row[1:len(row)-len(rest)]...), true
 }
 
-// afterKey returns what follows the key in a field's row: the generation number and the place.
-func afterKey(row []byte) (rest []byte, ok bool) {
-	if len(row) < rowHeader || row[0] != kindField {
+// AfterKey returns what follows the key in a field's row: the generation number and the place.
+func AfterKey(row []byte) (rest []byte, ok bool) {
+	if len(row) < RowHeader || row[0] != KindField {
 		return nil, false
 	}
-	key := row[rowHeader:]
+	key := row[RowHeader:]
 	if !inMainDB(key) {
 		key = key[min(len(key), 3):]
 	}
@@ -300,7 +300,7 @@ func afterKey(row []byte) (rest []byte, ok bool) {
 
 // SlotOfRow returns the slot of a row that holds a cell, or a field of one; ok is false for others.
 func SlotOfRow(row []byte) (slot uint16, ok bool) {
-	if len(row) < rowHeader || row[0] != kindCell && row[0] != kindField {
+	if len(row) < RowHeader || row[0] != KindCell && row[0] != KindField {
 		return 0, false
 	}
 	return binary.BigEndian.Uint16(row[1:]), true
@@ -322,19 +322,19 @@ const (
 )
 
 // IsCellRow reports whether row is the row of a cell.
-func IsCellRow(row []byte) bool { return len(row) > 0 && row[0] == kindCell }
+func IsCellRow(row []byte) bool { return len(row) > 0 && row[0] == KindCell }
 
 // RowDB returns the database of a cell's row.
 func RowDB(row []byte) uint8 {
-	if InMainDB(row) || len(row) < rowHeader+3 {
+	if InMainDB(row) || len(row) < RowHeader+3 {
 		return 0
 	}
-	return row[rowHeader+2]
+	return row[RowHeader+2]
 }
 
 // InMainDB reports whether a cell's row is that of a key in database 0.
 func InMainDB(row []byte) bool {
-	return IsCellRow(row) && len(row) > rowHeader && inMainDB(row[rowHeader:])
+	return IsCellRow(row) && len(row) > RowHeader && inMainDB(row[RowHeader:])
 }
 
 // AppendLeavesMark appends the row that says that leaves are kept to dst. It
@@ -354,7 +354,7 @@ func ParseLeavesRow(row []byte) (slot uint16, mark bool, err error) {
 	switch {
 	case len(row) == 1 && row[0] == kindLeaves:
 		return 0, true, nil
-	case len(row) == rowHeader && row[0] == kindLeaves && binary.BigEndian.Uint16(row[1:]) < numSlots:
+	case len(row) == RowHeader && row[0] == kindLeaves && binary.BigEndian.Uint16(row[1:]) < numSlots:
 		return binary.BigEndian.Uint16(row[1:]), false, nil
 	}
 	return 0, false, fmt.Errorf("%w: %x as one of leaves", ErrBadRow, row)
