@@ -38,7 +38,7 @@ type Options struct {
 	// Others returns the names of all other members.
 	Others func() []string
 	// SetHook has a function called with all that is stored here ([replica.Replica.OnChanges]); nil: with nothing.
-	SetHook func(func(*wire.ChangeBatch) (heard <-chan struct{}))
+	SetHook func(func(*wire.ChangeBatch) (announced <-chan struct{}))
 	// Deliver is told what is new on any node, this one included: of each change once, if nothing fails. It must not block, call
 	// the Follow, nor keep what it is given.
 	Deliver func(*wire.ChangeBatch)

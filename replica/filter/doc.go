@@ -1,9 +1,9 @@
-// Package filter recognises most rows that a store does not have, without asking the store.
+// Package filter keeps a Bloom filter per slot, which rules out most absent rows without a read from
+// the store. Every write of a new key looks up an absent row on every replica, and the store would
+// have to search each of its levels.
 //
-// Every write of a new key needs that on every replica, and the store would have to search each of its
-// levels. Each slot has a Bloom filter (Bloom, 1970), made in the background from all rows of the slot.
+// Filters live in memory only, and are built in the background from the rows of their slot.
 //
-// A row that any reader looks for by its name must be in its slot's filter if the store has it: a lane calls
-// [Filters.Add] before the store has the row, and [Filters.Invalidate] where its rows turn out to be others than those that
-// it has written.
+// A filter must never have a false negative. So a lane calls [Filters.Add] before the store gets a
+// row, and [Filters.Invalidate] when a repair has changed rows behind the filter's back.
 package filter

@@ -1,17 +1,20 @@
-// Package merkle is a replica's hash tree: by comparing it, two replicas find out where they differ
-// without reading a cell.
+// Package merkle is a replica's Merkle tree for anti-entropy: by comparing their trees, two replicas
+// find where they differ without reading a cell.
 //
-// Its leaves are sixteen hashes for each slot, over the replica's own cells, not its hints
-// (sums.go). [Tree.SlotHash] and [Tree.RangeHash] are hashes over them. Beside the leaves the tree
-// counts each slot's keys, so that nobody has to read them to count them (keys.go). Keys expire
-// without a write: now and then a look at the slot finds how many have (look.go).
+//	[Tree.RangeHash]  a range of slots
+//	[Tree.SlotHash]   one slot
+//	[Tree.Leaves]     sixteen per slot: each is the XOR of the hashes of its cells (summary.go)
 //
-// Each lane of the replica tells its [Writer] what a batch changes, and the Writer adds one row to
-// the batch: the journal. So the tree always matches what the store holds, after a crash too. A
-// [Maintainer] loads the tree, cuts the journals (journal.go), and looks for keys that have expired.
+// The tree covers the replica's own cells, not its hints. Only the leaves are stored, and each write
+// updates one of them; the inner nodes are computed on demand. The tree also counts each slot's keys,
+// so that DBSIZE need not read them (keys.go). Keys expire without a write, so a background recount
+// finds out how many have (recount.go).
 //
-// The tree must never show a change that the store has not taken. Its hashes must be the same on
-// all nodes that hold the same cells, whatever their release: a change of what leaves are made of
-// needs a new format, and a new version of the messages. It knows nothing of other nodes:
-// antientropy compares the trees.
+// Each lane reports a batch's changes to its [Writer], which adds one journal row to that batch. So
+// the tree always matches the store, even after a crash. A [Maintainer] loads the tree, checkpoints
+// it (journal.go), and runs the recounts.
+//
+// The tree must never show a change that the store has not accepted. Its hashes must be equal on all
+// nodes that hold the same cells, whatever their release: changing what a leaf covers needs a new
+// format and a new peer version. It knows nothing of other nodes: package antientropy compares trees.
 package merkle

@@ -20,10 +20,10 @@ import (
 // and removes their journal entries. The values in a journal are absolute: an entry may be
 // replayed over a row that is newer, as long as all later entries are replayed too.
 //
-//	leaves   hash 8 × LeavesPerSlot, cells 4, mortal 4, keys 4, expiring 4, ends 8,
+//	leaves   hash 8 × LeavesPerSlot, cells 4, collectable 4, keys 4, expiring 4, ends 8,
 //	         and where the slot has others: others 4
 //	journal  entries, one for each leaf: slot | flags 2, leaf | flag 1, hash 6,
-//	         where entryCounts is set: cells, mortal, and where entryOthers is set: others,
+//	         where entryCounts is set: cells, collectable, and where entryOthers is set: others,
 //	         and where entryKeys is set: keys, expiring, ends
 //	mark     leavesFormat 1
 //

@@ -1,13 +1,14 @@
-// Package rank remembers where in large ordered collections their elements are by number, so that to find the
-// millionth element of a list, nobody has to walk past all those before it.
+// Package rank is a sparse, in-memory rank index (an order-statistics index) for large lists and
+// sorted sets. With it, finding the millionth element takes no walk past all elements before it.
 //
-// It learns by looking on: whoever has to walk far notes on the way which place has which number. These marks divide the
-// collection into blocks, and each later change moves the number of one block. Nothing of this is stored; the first walk
-// after a start is a long one.
+// The index is built as a side effect of reads. A reader that has to walk far records a mark, a
+// position with its rank, every [MarkSpacing] elements. Marks divide the collection into blocks, and
+// each later write adjusts the count of one block. Nothing is stored: the first walk after a start
+// is a long one.
 //
-// Of sorted sets it also holds the places themselves, in the blocks that somebody looks at again and again (held.go). So a
-// leaderboard is read in memory, however often its scores change.
+// For sorted sets, the index also caches the positions of hot blocks (cached.go). So a leaderboard
+// is read from memory, however often its scores change.
 //
-// What it says is never out of date: whoever asks, and whoever tells it of a change, names the state of the collection
-// that he means, by its digest. The package does no I/O, and knows nothing of lists but places in their order.
+// The index must never give a stale answer: every query and every change names the state of the
+// collection by its digest. The package does no I/O, and sees positions only as ordered bytes.
 package rank

@@ -1,7 +1,9 @@
-// Package recent remembers the last writes to a replica's large collections.
+// Package recent is the delta log of a replica's large collections.
 //
-// Two replicas of a large collection that is being written nearly always differ by the few writes that are on their way. So a
-// replica that says what it has settled gets those that it lacks, instead of the whole collection.
+// Two replicas of a large collection that is being written nearly always differ by the few writes
+// that are in flight. A replica that says which dots it has observed therefore gets only the deltas
+// that it lacks, and not the whole collection.
 //
-// It must never answer with writes that have a gap: where it does not know all of them, it says so. It reads no disk.
+// The log must never return deltas with a gap: if it no longer has all of them, it says so. It lives
+// in memory only.
 package recent

@@ -1,11 +1,15 @@
-// Package wire is what replicas say to each other: the kinds of requests (kind.go), the types that they carry, and
-// how these become bytes and are read again.
+// Package wire defines the messages between replicas: the kinds of requests (kind.go), their types,
+// and their encoding. Each request and each answer has an Append function and a Decode function.
 //
-// For a request and its answer there are functions Append…, which write them, and Decode…, which read them. Those of
-// cells that are read are in read.go, those of writes and hints in apply.go, of pages of a slot range in page.go, of the
-// comparison of hash trees in compare.go, what nodes tell each other of changes in news.go.
+//	read.go      digest reads
+//	apply.go     replicated writes, hints and commit records
+//	page.go      scans and bulk transfers
+//	count.go     key counts
+//	compare.go   Merkle tree comparison
+//	collect.go   tombstone collection
+//	changes.go   the change feed
 //
-// No bytes may make a decoder panic, or take much more memory than they are long: what cannot be read is
-// [ErrMalformed]. What nodes of the last release send must be understood, and they must understand the answer. The
-// package never reads or writes the store, and sends nothing.
+// No input may make a decoder panic, or allocate much more than the input's length: what cannot be
+// decoded is [ErrMalformed]. Messages must stay compatible, in both directions, with every peer
+// version from [peer.Oldest] on. The package does no I/O.
 package wire

@@ -127,7 +127,7 @@ func DecodePage(body []byte) (p Page, err error) {
 //	request  first slot 2, last slot 2, row after
 //	answer   n × (row, value with its checksum), an empty row, more 1
 //
-// Collections of MinPagedBytes or more are left out: whoever compares the range afterwards takes them in
+// Collections of MinPagedBytes or more are left out: anti-entropy later transfers them
 // page by page (KindFields).
 //
 // Each value carries the checksum that it had in the store, or a new one that was made after
