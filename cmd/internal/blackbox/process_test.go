@@ -57,7 +57,7 @@ func TestHangUp(t *testing.T) {
 	s.hangUp("SIGHUP: the settings were reloaded")
 	want("loglevel", "debug")
 	want("maxclients", "200") // its line is as it was
-	if text := "take effect when the node is started again: --n\""; !strings.Contains(s.log(), text) {
+	if text := "take effect only after a restart: --n\""; !strings.Contains(s.log(), text) {
 		t.Errorf("the log does not say %q", text)
 	}
 

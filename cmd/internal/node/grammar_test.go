@@ -38,7 +38,8 @@ shutdown slaveof slowlog|get slowlog|len swapdb time wait waitaof`
 // waiting are the commands that may wait for ever.
 const waiting = "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin"
 
-// nearly are the commands whose replies tell how long a key has to live.
+// nearly are the commands whose replies contain a time to live, and so are compared
+// approximately.
 const nearly = "ttl pttl expiretime pexpiretime"
 
 // subscribing are the commands that a subscriber may still send in RESP2.
@@ -193,8 +194,8 @@ func isUnlike(r *spec.Info) bool {
 	return among(unlike, r.Name) || among(unlike, container)
 }
 
-// avoided reports whether the reply to a command is known to differ from Redis's. A mistake of
-// spoil may turn any command into such a one.
+// avoided reports whether the reply to a command is known to differ from Redis's. spoil may
+// turn any command into such a command.
 func (g *grammar) avoided(words []string) bool {
 	args := make([][]byte, len(words))
 	for i, w := range words {

@@ -19,8 +19,8 @@ var likeThemes = []string{"hash", "set", "list", "sorted-set", "geo", "stream"}
 // likeThemeSteps is how many steps such a script has.
 const likeThemeSteps = 100
 
-// themesHave are the commands that every theme has. In Redis, a key's encoding tells what it has been
-// before: so there are none that change a string, and sets are not asked for theirs.
+// themesHave are the commands that every theme has. In Redis, a key's encoding depends on its
+// history. So no command here changes a string, and the encoding of sets is not queried.
 const themesHave = `set get del unlink exists touch type expire pexpire expireat persist ttl pttl expiretime
 rename renamenx copy object|encoding`
 
@@ -55,8 +55,8 @@ func (g *grammar) isTheme(c *spec.Info) bool {
 	return slices.ContainsFunc(g.theme, func(t *spec.Info) bool { return t.Name == c.Name })
 }
 
-// groupsOf returns how many elements of a command's reply stay together where the order is open; 0:
-// it is not.
+// groupsOf returns, for a reply in unspecified order, how many consecutive elements belong
+// together; 0: the order is specified.
 func groupsOf(words []string) int {
 	pairs := slices.ContainsFunc(words, func(w string) bool { return strings.EqualFold(w, "withvalues") || strings.EqualFold(w, "withscores") })
 	switch name := strings.ToLower(words[0]); {
@@ -68,9 +68,9 @@ func groupsOf(words []string) int {
 	return 0
 }
 
-// isByChance reports whether what a command does is a matter of chance: it answers some elements of
-// many (in Redis, a scan does so if the hash was large at any time), or a key expires very soon. Ranges by
-// name mean nothing in Redis if the members have several scores.
+// isByChance reports whether a command's result is nondeterministic: it returns some elements
+// of many (in Redis, a scan does so if the hash was ever large), or a key expires very soon.
+// Lexicographic ranges are unspecified in Redis if the members have different scores.
 func isByChance(words []string) bool {
 	name := strings.ToLower(words[0])
 	if n, err := strconv.Atoi(words[min(2, len(words)-1)]); among("expire pexpire setex psetex", name) && err == nil && n > 0 && n < 100000 {

@@ -79,7 +79,7 @@ func placeOf(table *topology.SlotTable, name string) int {
 	return slices.IndexFunc(table.Nodes, func(n topology.SlotNode) bool { return n.Name == name })
 }
 
-// drawView draws a cluster in which some of the members are still coming.
+// drawView draws a cluster in which some members are still pending owners.
 func drawView(t *rapid.T) *gossip.View {
 	events := []ring.Event{{ID: 1, Time: 1, Kind: ring.Found, Config: &ring.Config{
 		Cluster: 7, N: rapid.IntRange(1, 4).Draw(t, "n"), Placement: ring.PlacementEqual,

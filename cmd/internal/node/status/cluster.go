@@ -18,8 +18,8 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// Status returns the cluster's settings, and the members as this node sees them, with what each
-// of them says of itself.
+// Cluster returns the reply of DCLUSTER STATUS: the cluster's settings, and for each member
+// this node's view and the member's own report.
 func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 	v := r.Mesh.View()
 	if v.Ring == nil {
@@ -41,7 +41,7 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 	return append(reply, "protocol", upgrade.CommonVersion(v), "versions-read", divergence(found), "apart", incompatibilities(found), "members", members), nil
 }
 
-// divergence returns as a text which share of the keys read had at most 1 version, 2, 3 …
+// divergence formats the share of keys read that had at most 1 version, 2, 3 …
 func divergence(found map[string]antientropy.Status) string {
 	var reads []uint64
 	all := uint64(0)
@@ -64,14 +64,14 @@ func divergence(found map[string]antientropy.Status) string {
 	return strings.Join(parts, ", ")
 }
 
-// share is what a member has of the slots.
+// share counts a member's slots.
 type share struct {
-	owned, pending int             // slots now, and slots to come
+	owned, pending int             // slots as owner, and as pending owner
 	with           map[string]bool // the other owners of these slots
 }
 
-// sharesOf returns the members' shares. Slots that a member owns already, but that are still
-// being handed over, count as coming.
+// sharesOf returns the members' shares. Slots whose handover to a member is not complete count
+// as pending.
 func sharesOf(r *ring.Ring) map[string]share {
 	all := map[string]share{}
 	for _, s := range r.Ranges() {
@@ -102,10 +102,9 @@ func sharesOf(r *ring.Ring) map[string]share {
 	return all
 }
 
-// describe returns what DCLUSTER STATUS shows of a member. found has what the members say of
-// themselves.
+// describe returns a member's entry in DCLUSTER STATUS. found holds the members' own reports.
 func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map[string]antientropy.Status) proto.Map {
-	seen := []any{} // how the others that have answered see it
+	seen := []any{} // how each member that answered sees this one
 	for _, other := range slices.Sorted(maps.Keys(found)) {
 		if by := found[other]; other != m.Name {
 			seen = append(seen, []string{other, peerState(&by, m.Name)})
@@ -128,8 +127,9 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 	})
 }
 
-// whyAbsent returns what the members know of why one of them has not answered: whether it is silent,
-// unlike a process that has ended, and the failure that it has reported.
+// whyAbsent returns what the other members know about a member that did not answer: whether it
+// is silent (frozen or partitioned, unlike a process that has ended), and any failure that it
+// reported.
 func whyAbsent(name string, found map[string]antientropy.Status) (silent bool, failure string) {
 	if _, answered := found[name]; answered {
 		return false, ""
@@ -141,8 +141,8 @@ func whyAbsent(name string, found map[string]antientropy.Status) (silent bool, f
 	return silent, failure
 }
 
-// memberValues returns what a member says of itself: names and values in turn, so that a new one is
-// one line. If the member did not answer, numbers are -1 and texts null.
+// memberValues returns a member's own report as alternating names and values. If the member did
+// not answer, numbers are -1 and texts null.
 func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 	cells, bytes, oldest := HintTotals(s)
 	values := proto.Map{
@@ -150,23 +150,23 @@ func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 		"hint-bytes", bytes,
 		"oldest-hint", oldest, // ms
 		"strays", s.Strays, // cells that it holds although other nodes own their slots
-		"stray-rate", int64(math.Ceil(s.ReturnedStrays.Rate)), // strays given back to their owners, a second
-		"unstepped", s.Unstepped, // pairs of a changed slot and another owner not known to agree yet
-		"lag", s.Lag.Milliseconds(), // for which the oldest of these pairs has been so
+		"stray-rate", int64(math.Ceil(s.ReturnedStrays.Rate)), // strays returned to their owners per second
+		"unstepped", s.Unstepped, // pairs of a changed slot and a co-owner that are not known to be in sync
+		"lag", s.Lag.Milliseconds(), // age of the oldest such pair
 		"last-full", lastFull(s, has.with),
 		"collected", int64(s.Tombstones.Collected),
 		"lost", int64(s.Damage.Lost), // damaged cells that no other owner holds
-		// The member's ring may be newer than this node's. Slots that count as coming only here
-		// are slots that the member has pulled.
+		// The member's ring may be newer than this node's. Slots that are pending only in this
+		// node's ring count as pulled.
 		"pulled", min(max(s.Pulled+has.pending-s.Pending, 0), has.pending),
 		"pull-rate", int64(s.Rebalance.Rate), // bytes a second
 		"pull-left", s.Rebalance.Left.Milliseconds(), // at that rate; 0: not known
-		"held-up", s.Tombstones.HeldUp, // why dead cells cannot be collected
-		"certificate", s.Certificate, // what to do if it expires soon
-		"clock", s.Clock, // by how much it is off, and what to do
+		"held-up", s.Tombstones.HeldUp, // why tombstones cannot be collected
+		"certificate", s.Certificate, // warning of expiry
+		"clock", s.Clock, // warning of clock skew
 		"condition", s.Condition, // "ok", or one word why it cannot serve
 		"reason", s.Reason, // the same as a text for people
-		"disk", s.Disk, // what to do if it hangs
+		"disk", s.Disk, // warning of a hung sync
 	}
 	for i := 1; !answered && i < len(values); i += 2 {
 		if _, text := values[i].(string); text {
@@ -182,15 +182,15 @@ func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 func hintsFor(s *antientropy.Status) (out []any) {
 	for _, h := range s.Hints {
 		if h.Cells > 0 {
-			rate := strconv.FormatFloat(s.Handoff.Owners[h.Owner].Rate, 'f', 1, 64) // cells handed over a second
+			rate := strconv.FormatFloat(s.Handoff.Owners[h.Owner].Rate, 'f', 1, 64) // cells handed off per second
 			out = append(out, proto.Map{"owner", h.Owner, "cells", h.Cells, "bytes", h.Bytes, "age", s.HintAge(h.Oldest).Milliseconds(), "rate", rate})
 		}
 	}
 	return out
 }
 
-// resyncsOf returns the nodes that a member can reach again, and how far it has compared its
-// slots with each of them.
+// resyncsOf returns the peers that a member has reconnected to, and the progress of its Merkle
+// tree exchange with each.
 func resyncsOf(s *antientropy.Status) (out []any) {
 	for _, name := range slices.Sorted(maps.Keys(s.Resyncs)) {
 		r := s.Resyncs[name]
@@ -206,8 +206,7 @@ func yesIf(is bool) string {
 	return ""
 }
 
-// HintTotals returns how much a member keeps for others, and the age of the oldest write among
-// that, in ms.
+// HintTotals returns a member's hints in cells and bytes, and the age of the oldest in ms.
 func HintTotals(s *antientropy.Status) (cells, bytes, oldest int64) {
 	for _, h := range s.Hints {
 		cells, bytes, oldest = cells+h.Cells, bytes+h.Bytes, max(oldest, s.HintAge(h.Oldest).Milliseconds())
@@ -215,8 +214,8 @@ func HintTotals(s *antientropy.Status) (cells, bytes, oldest int64) {
 	return cells, bytes, oldest
 }
 
-// lastFull returns since when a member was fully compared with every co-owner, in Unix ms; 0: not
-// yet.
+// lastFull returns the time, in Unix ms, since which a member has completed a full exchange
+// with every co-owner; 0: it has not yet.
 func lastFull(s *antientropy.Status, partners map[string]bool) (since int64) {
 	for name := range partners {
 		at, ok := s.LastFull[name]
@@ -230,7 +229,7 @@ func lastFull(s *antientropy.Status, partners map[string]bool) (since int64) {
 	return since
 }
 
-// Settled returns 1 if the cluster is at rest, or 0 and the reasons why not.
+// Settled returns 1 if the cluster has converged, or 0 and the reasons why not.
 func (r *Reporter) Settled(ctx context.Context) (any, error) {
 	v := r.Mesh.View()
 	if v.Ring == nil {
@@ -246,7 +245,7 @@ func (r *Reporter) Settled(ctx context.Context) (any, error) {
 	return reply, nil
 }
 
-// peerState returns how the node that has answered s sees a member.
+// peerState returns how the node with status s sees a member.
 func peerState(s *antientropy.Status, member string) string {
 	switch {
 	case s.Peers[member]:
@@ -257,9 +256,8 @@ func peerState(s *antientropy.Status, member string) string {
 	return "down"
 }
 
-// incompatibilities returns the members' messages about nodes that they have no version in common
-// with, and about other clusters. Equal messages are returned once, and only one message
-// about each cluster.
+// incompatibilities returns the members' messages about incompatible nodes and about other
+// clusters, without duplicates, and with only one message about each cluster.
 func incompatibilities(found map[string]antientropy.Status) []string {
 	var out []string
 	clusters := map[string]bool{}
@@ -278,7 +276,7 @@ func incompatibilities(found map[string]antientropy.Status) []string {
 	return slices.Compact(out)
 }
 
-// pendingChanges says who is leaving, and whether owners are changing.
+// pendingChanges lists the membership changes that are in progress.
 func pendingChanges(r *ring.Ring) []string {
 	var out []string
 	for _, m := range r.Members() {

@@ -34,7 +34,7 @@ type Reporter struct {
 	R, W        int // this node's quorums
 }
 
-// Local returns what this node knows about itself.
+// Local returns this node's own status.
 func (r *Reporter) Local() antientropy.Status {
 	b, v := r.Workers, r.Mesh.View()
 	s := antientropy.Status{
@@ -76,7 +76,7 @@ func (r *Reporter) Local() antientropy.Status {
 // diskHangs is how long a sync has to take before status reports it. A busy disk takes a second or two.
 const diskHangs = 5 * time.Second
 
-// diskWarning says what is wrong with a node's disk, on which a sync is pending for so long; "" if nothing is.
+// diskWarning returns a warning if a sync has been pending for too long, else "".
 func diskWarning(name string, pending time.Duration) string {
 	if pending < diskHangs {
 		return ""
@@ -84,8 +84,7 @@ func diskWarning(name string, pending time.Duration) string {
 	return fmt.Sprintf("the disk of %s has not answered for %v, so it stores no writes: see the kernel's log on its machine", name, pending.Round(time.Second))
 }
 
-// ReadsByVersions returns how many of the keys that were read had one version at most,
-// two, three …
+// ReadsByVersions returns how many of the keys read had at most one version, two, three …
 func ReadsByVersions(s coordinator.Stats) []uint64 {
 	reads := append([]uint64{s.Reads}, s.Diverged[:]...)
 	for _, n := range s.Diverged {
@@ -94,8 +93,8 @@ func ReadsByVersions(s coordinator.Stats) []uint64 {
 	return reads
 }
 
-// Gather asks all members about themselves at once. Those that do not answer
-// in time are left out.
+// Gather asks all members for their status at once. Members that do not answer in time are left
+// out.
 func (r *Reporter) Gather(ctx context.Context, current *ring.Ring) map[string]antientropy.Status {
 	found := map[string]antientropy.Status{}
 	if _, member := current.Member(r.Mesh.Self); member {
