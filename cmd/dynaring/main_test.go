@@ -40,9 +40,9 @@ func TestRunExplainsInOneParagraph(t *testing.T) {
 	}
 }
 
-// TestConfigurationDocument keeps docs/configuration.md complete.
+// TestConfigurationDocument keeps docs/reference/configuration.md complete.
 func TestConfigurationDocument(t *testing.T) {
-	text, err := os.ReadFile("../../docs/configuration.md")
+	text, err := os.ReadFile("../../docs/reference/configuration.md")
 	if err != nil {
 		t.Fatal(err)
 	}

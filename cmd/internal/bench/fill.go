@@ -42,7 +42,7 @@ func (c fillCase) String() string {
 // fillEmpty writes new keys into empty clusters at full speed, and reports how steady they are:
 // the rate at the start and at the end, error replies, degraded nodes, and memory.
 func fillEmpty(ctx context.Context, o options) error {
-	rows := [][]string{{"", "keys/s at first", "at the end", "ratio", "lowest", "errors", "passed over", "hints", "memory of a node"}}
+	rows := [][]string{{"", "keys/s at first", "at the end", "ratio", "lowest", "errors", "degraded", "hints", "memory of a node"}}
 	for _, durability := range []string{"interval", "always"} {
 		for _, c := range []fillCase{{durability, o.clients, 0}, {durability, 1000, 0}, {durability, o.clients, runtime.NumCPU()}} {
 			if !strings.Contains(c.String(), o.only) {

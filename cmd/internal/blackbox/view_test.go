@@ -52,7 +52,7 @@ func TestClusterClient(t *testing.T) {
 		clusterClientKeys(t, rdb)
 		clusterClientPipelines(t, rdb)
 		if n := c.forwarded(); n != 0 {
-			t.Fatalf("RESP%d: %d commands of a client that knows where its keys are were passed on", protocol, n)
+			t.Fatalf("RESP%d: %d commands of a client that knows where its keys are were forwarded", protocol, n)
 		}
 		clusterClientKeyspace(t, rdb)
 	}
@@ -60,7 +60,7 @@ func TestClusterClient(t *testing.T) {
 		c.n(1).do("SET", fmt.Sprint("plain:", i), i)
 	}
 	if c.forwarded() == 0 {
-		t.Error("nothing that a plain client does was passed on: the count says nothing")
+		t.Error("nothing that a plain client does was forwarded: the count says nothing")
 	}
 }
 
@@ -331,7 +331,7 @@ func TestRedisClusterTools(t *testing.T) {
 		t.Errorf("redis-benchmark --cluster:\n%s", out)
 	}
 	if n := c.forwarded(); n != 0 {
-		t.Errorf("%d commands were passed on", n)
+		t.Errorf("%d commands were forwarded", n)
 	}
 
 	c.n(5).kill()

@@ -349,7 +349,7 @@ func (c *Cluster) ready(host *memnet.Host) error {
 				up++
 			}
 			if m.Coming > 0 {
-				return fmt.Errorf("%s sees %s coming to own %d slots", name, m.Name, m.Coming)
+				return fmt.Errorf("%s sees %s as pending owner of %d slots", name, m.Name, m.Coming)
 			}
 		}
 		if up < running {

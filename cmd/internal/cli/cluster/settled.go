@@ -18,7 +18,7 @@ import (
 const settledEvery = 250 * time.Millisecond
 
 // errUnsettled is the command's error when the time is over. The reasons follow it.
-var errUnsettled = errors.New("the cluster is not at rest")
+var errUnsettled = errors.New("the cluster has not settled")
 
 // settledCommand waits until the replicas of every key have converged.
 func (a commands) settledCommand() *ffcli.Command {

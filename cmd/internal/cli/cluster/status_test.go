@@ -42,7 +42,7 @@ func TestStatusTables(t *testing.T) {
 			"NAME  HINTS  OLDEST-HINT  LAG  LAST-FULL  HELD-UP\n" +
 			"n1    4      1.5s         0s   never      n2 cannot be reached\n" +
 			"n2    -      -            -    -          -\n"},
-		"sights": {s.reachabilityRows(), "" +
+		"reachability": {s.reachabilityRows(), "" +
 			"MEMBER  BY N1  BY N3\n" +
 			"n1      -      up\n" +
 			"n2      down   up\n"},

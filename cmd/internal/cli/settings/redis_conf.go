@@ -265,7 +265,7 @@ func (c *redisConf) applyDataDir() {
 		cmp.Or(c.last["appendfilename"].value(), "appendonly.aof"),
 	} {
 		if file := filepath.Join(line.value(), name); exists(file) {
-			c.note("the keys in %s are not read: docs/moving-from-redis.md shows how to copy them", file)
+			c.note("the keys in %s are not read: docs/guide/moving-from-redis.md shows how to copy them", file)
 			return
 		}
 	}

@@ -31,10 +31,10 @@ const (
 // HTTPOff as Config.HTTPAddr means that no HTTP is served.
 const HTTPOff = "off"
 
-// Config is everything that `dynaring serve` can be told, one field a flag.
-// Start from [Default]; [Config.Complete] fills in what is derived.
+// Config holds the settings of `dynaring serve`, one field per flag. Start from [Default];
+// [Config.Complete] fills in the derived values.
 type Config struct {
-	Name string // unique in the cluster; "": the one that its data have, else the host's
+	Name string // unique in the cluster; "": the name stored in the data directory, else the host name
 
 	Addr        string   // RESP, plain view: host:port
 	Also        []string // further addresses of the plain view
@@ -45,16 +45,16 @@ type Config struct {
 	GossipAddr    string // memberlist, TCP and UDP; default: Addr's port + 1000
 	HTTPAddr      string // metrics and health, or "off"; default: Addr's port + 2000
 	UnixSocket    string // path of a socket for clients on this machine, plain view; "": none
-	AdvertiseHost string // host that others are told to connect to; default: Addr's host
+	AdvertiseHost string // host that other nodes and clients are told to connect to; default: Addr's host
 
 	UnixSocketPerm fs.FileMode // 0: as the umask says
 
-	Join    []string // gossip addresses of the cluster's nodes; none: it can only found a cluster
+	Join    []string // gossip addresses of the cluster's nodes; none: the node can only found a cluster
 	DataDir string   // default: ./dynaring-data/NAME; without Name: the only one there
 
-	N, R, W    int    // owners of a key; replicas that a read waits for; that a write does
-	Placement  string // how slots are shared out: one of ring.Placements
-	Partitions int    // equal arcs that the ring is cut into: a power of two
+	N, R, W    int    // replication factor, read quorum, write quorum
+	Placement  string // how slots are assigned: one of ring.Placements
+	Partitions int    // number of ring partitions: a power of two
 	Tokens     int    // tokens of a node of weight 1; for placements that use tokens
 	Weight     int    // share of the ring, relative to the other nodes
 	Zone       string // failure domain: owners are spread over zones
@@ -63,30 +63,29 @@ type Config struct {
 	ClockMax    int    // pairs kept in a vector clock
 	CacheBytes  int64  // memory for caches, in bytes
 	MinFreeDisk int64  // bytes to be left free: writes are refused below it
-	HintLimit   int64  // bytes kept for one other node that cannot be reached
-	WholeLimit  int64  // bytes that a transaction on several hash slots may write, to take effect as a whole
-	// BackgroundP99 is a bound for the time of local storage reads. When their 99th
+	HintLimit   int64  // bytes of hints kept for one unreachable node
+	WholeLimit  int64  // bytes that a cross-slot transaction may write and still be atomic
+	// BackgroundP99 is the target for the latency of local storage reads. When their 99th
 	// percentile exceeds it, background work slows down; 0: it never does.
 	BackgroundP99 time.Duration
-	// BackgroundRate is the most that background work moves, in bytes a second; 0: no
-	// bound.
+	// BackgroundRate limits background transfers, in bytes per second; 0: no limit.
 	BackgroundRate int64
 
 	RequirePass   string // password of clients; "" for none
 	ProtectedMode bool   // without a password, serve loopback clients only
 
-	ClusterSecret string // shared by the members; required if others than loopback can connect
-	SecretAlso    string // another one that is accepted, while the cluster changes its secret
+	ClusterSecret string // shared by the members; required unless the node listens only on loopback
+	SecretAlso    string // a second secret that is accepted during a rotation
 	TLSCert       string // PEM files for the peer protocol, all three or none
 	TLSKey        string
 	TLSCA         string
 
-	Timeout     time.Duration // the bound of one request
+	Timeout     time.Duration // of one request
 	MaxClients  int           // client connections
 	MaxValue    int64         // bytes of a value
 	MaxKey      int64         // bytes of a key
 	MaxSiblings int           // versions that a client write may leave in a cell
-	Databases   int           // that clients of the plain view can select
+	Databases   int           // how many databases clients of the plain view can select
 
 	LogLevel slog.Level
 	// RedisConfig holds parameters that the node sets when it starts, as CONFIG SET does.
@@ -94,13 +93,13 @@ type Config struct {
 
 	// Version is what INFO and STATUS report as dynaring_version.
 	Version string
-	// Explicit holds the names of the flags that the operator set, by whatever means. A
-	// joining node whose explicit n, placement, partitions or tokens differ from the
-	// cluster's is refused. If they are not explicit, it takes over the cluster's.
+	// Explicit holds the names of the flags that the operator set, by whatever means. A joining
+	// node whose explicit n, placement, partitions or tokens differ from the cluster's is
+	// refused. For flags that are not explicit, it adopts the cluster's values.
 	Explicit map[string]bool
 }
 
-// Bounds of settings: beyond them a value is a mistake.
+// Valid ranges of settings.
 const (
 	maxNameLen    = 64
 	maxAddrs      = 16
@@ -145,16 +144,16 @@ func Default() Config {
 	}
 }
 
-// Complete returns the config with everything that is derived filled in: the addresses that follow
-// from Addr, the advertised host and the data directory. A missing name is left to NewWith, as it
-// may be in that directory.
+// Complete returns the config with the derived values filled in: the addresses that follow from
+// Addr, the advertised host and the data directory. A missing name stays empty, because it may
+// be stored in that directory.
 func (c Config) Complete() (Config, error) {
 	host, port, err := splitAddr("addr", c.Addr)
 	if err != nil {
 		return c, err
 	}
 	if host == "localhost" && port > 0 && !slices.Contains(c.Also, localV6(port)) {
-		c.Also = append(slices.Clone(c.Also), localV6(port)) // clients take the name for either address
+		c.Also = append(slices.Clone(c.Also), localV6(port)) // clients resolve localhost to either address
 	}
 	if c.ClusterAddr == "" {
 		if c.ClusterAlso, err = c.clusterAddrsFor(); err != nil {
@@ -214,7 +213,7 @@ func (c Config) validateName() error {
 	return nil
 }
 
-// plainWord reports whether s can stand unquoted in clocks, logs and paths.
+// plainWord reports whether s can appear unquoted in vector clocks, logs and paths.
 func plainWord(s string) bool {
 	for _, r := range s {
 		switch {
@@ -226,12 +225,12 @@ func plainWord(s string) bool {
 	return s != "" && s != "." && s != ".."
 }
 
-// errorList are errors about settings.
+// errorList collects validation errors.
 type errorList []error
 
 func (m *errorList) add(format string, args ...any) { *m = append(*m, fmt.Errorf(format, args...)) }
 
-// upTo adds a mistake if a flag's number is not from 1 to most.
+// upTo adds an error if a flag's value is not between 1 and most.
 func (m *errorList) upTo(flag string, n, most int) {
 	if n < 1 || n > most {
 		m.add("--%s %d: use 1 to %d", flag, n, most)
@@ -299,8 +298,8 @@ func (c Config) validateLimits() error {
 	return errors.Join(m...)
 }
 
-// Secrets returns the cluster secrets that a node knows: the one that it shows to others, and
-// another one that it accepts.
+// Secrets returns the cluster secrets: first the one that the node presents, then a second one
+// that it accepts during a rotation.
 func (c Config) Secrets() (all [][]byte) {
 	for _, s := range []string{c.ClusterSecret, c.SecretAlso} {
 		if s != "" {
