@@ -20,7 +20,7 @@ func (m *testNode) damage(keys ...wire.Key) {
 	m.all.t.Helper()
 	m.halt()
 	for i, k := range keys {
-		if err := storagetest.Damage(m.fs, "data", rowkey.AppendRow(nil, k.Slot, k.DB, k.Key), 5*i); err != nil {
+		if err := storagetest.Damage(m.fs, "data", rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), 5*i); err != nil {
 			m.all.t.Fatal(err)
 		}
 	}

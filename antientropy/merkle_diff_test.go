@@ -59,7 +59,7 @@ func TestKeysAreOrderedAsRows(t *testing.T) {
 	key := rapid.Custom(func(t *rapid.T) wire.Key {
 		return wire.Key{Slot: rapid.Uint16Range(0, 2).Draw(t, "slot"), DB: rapid.SampledFrom([]uint8{0, 1, 2, 255}).Draw(t, "database"), Key: part.Draw(t, "key")}
 	})
-	row := func(k wire.Key) []byte { return rowkey.AppendRow(nil, k.Slot, k.DB, k.Key) }
+	row := func(k wire.Key) []byte { return rowkey.AppendCell(nil, k.Slot, k.DB, k.Key) }
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := key.Draw(t, "a"), key.Draw(t, "b")
 		if got, want := wire.CompareKeys(a, b), bytes.Compare(row(a), row(b)); got != want {

@@ -28,7 +28,7 @@ func (n *node) damage(name string) {
 	n.rig.t.Helper()
 	k := key(name)
 	b := n.store.NewBatch()
-	b.Set(rowkey.AppendRow(nil, k.Slot, 0, k.Key), []byte("damaged"))
+	b.Set(rowkey.AppendCell(nil, k.Slot, 0, k.Key), []byte("damaged"))
 	c, err := n.store.Apply(b, false)
 	if err == nil {
 		err = c.Wait()

@@ -62,7 +62,7 @@ func (n *node) scanAll(t *testing.T, limit int) map[string]bool {
 			t.Fatal(err)
 		}
 		for _, k := range page.Keys {
-			row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
+			row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
 			if bytes.Compare(row, last) <= 0 {
 				t.Fatalf("%q after %q", row, last)
 			}
@@ -129,7 +129,7 @@ func TestSeek(t *testing.T) {
 			names = append(names, name)
 		}
 		for i, name := range names {
-			want := rowkey.AppendRow(nil, key(name).Slot, 0, []byte(name))
+			want := rowkey.AppendCell(nil, key(name).Slot, 0, []byte(name))
 			looked := 0
 			got, err := r.nodes[r.names[i%5]].Seek(context.Background(), 0, key("k").Slot, func(row []byte) bool {
 				looked++

@@ -88,7 +88,7 @@ func (b *CommitRecordBatch) run(g *group, _ int) error {
 }
 
 func (b *CommitRecordBatch) write(to *storage.Batch) {
-	if row := rowkey.RecordRow(b.ID[:]); len(b.Cells) > 0 {
+	if row := rowkey.CommitRecord(b.ID[:]); len(b.Cells) > 0 {
 		to.Set(row, b.row)
 	} else {
 		to.Delete(row)
@@ -171,7 +171,7 @@ func (s *commitRecords) slotsOf(id wire.TxnID) []uint16 {
 // loadCommitRecords indexes the stored records before any lane runs. It deletes damaged
 // records: other nodes have copies.
 func (r *Replica) loadCommitRecords() error {
-	from, to := rowkey.RecordRows()
+	from, to := rowkey.CommitRecordRows()
 	damagedRows := r.store.NewBatch()
 	damagedRows.MarkFreesSpace()
 	err := r.store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
@@ -227,7 +227,7 @@ func (r *Replica) DeleteCommitRecords(old func(slot uint16) bool) (err error) {
 
 // CommitRecord returns a transaction's commit record. The result has no cells if there is none.
 func (r *Replica) CommitRecord(id wire.TxnID) (record wire.CommitRecord, err error) {
-	row := rowkey.RecordRow(id[:])
+	row := rowkey.CommitRecord(id[:])
 	value, err := r.store.Get(row)
 	if value == nil && err == nil {
 		return record, nil

@@ -90,7 +90,7 @@ func TestDamagedCommitRecord(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
 	b := g.store.NewBatch()
-	b.Set(rowkey.RecordRow(make([]byte, 16)), []byte("no cells"))
+	b.Set(rowkey.CommitRecord(make([]byte, 16)), []byte("no cells"))
 	if err := g.store.Write(b); err != nil {
 		t.Fatal(err)
 	}
@@ -113,7 +113,7 @@ func TestCommitRecordDamagedAfterStart(t *testing.T) {
 	if err := g.record(CommitRecordBatch{CommitRecord: stored}); err != nil {
 		t.Fatal(err)
 	}
-	row := rowkey.RecordRow(stored.ID[:])
+	row := rowkey.CommitRecord(stored.ID[:])
 	got, err := decodeCommitRecord(row, nil, storage.DamagedRow(row, 1, "a bit has flipped"))
 	if !errors.Is(err, storage.ErrDamaged) || got.ID != stored.ID {
 		t.Fatalf("the damaged record has ID %x, want %x (%v)", got.ID, stored.ID, err)

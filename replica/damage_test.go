@@ -32,7 +32,7 @@ func damaged(t rapid.TB, fs vfs.FS, g *rig, rows ...[]byte) *rig {
 	return startRig(t, storage.Options{FS: fs}, Options{})
 }
 
-func rowOf(k wire.Key) []byte { return rowkey.AppendRow(nil, k.Slot, k.DB, k.Key) }
+func rowOf(k wire.Key) []byte { return rowkey.AppendCell(nil, k.Slot, k.DB, k.Key) }
 
 // A damaged row is an error for those who read or write it, is reported once, and does not
 // affect other rows.
@@ -249,7 +249,7 @@ func TestDamagedHintIsGivenUp(t *testing.T) {
 				if err := g.hint("n2", false, wire.KeyedCell{Key: k, Cell: f.cell}, wire.KeyedCell{Key: keyOf(2), Cell: f.cell}); err != nil {
 					t.Fatal(err)
 				}
-				row := rowkey.AppendHintRow(nil, "n2", k.Slot, k.DB, k.Key)
+				row := rowkey.AppendHint(nil, "n2", k.Slot, k.DB, k.Key)
 				if found == "start" {
 					g = damaged(t, fs, g, row)
 				} else {
@@ -281,7 +281,7 @@ func TestDamagedHintIsGivenUp(t *testing.T) {
 				}
 				synctest.Wait()
 				s := g.HintStats()
-				want := int64(len(f.cell.Bytes()) + len(rowkey.AppendHintRow(nil, "n2", keyOf(2).Slot, 0, keyOf(2).Key)))
+				want := int64(len(f.cell.Bytes()) + len(rowkey.AppendHint(nil, "n2", keyOf(2).Slot, 0, keyOf(2).Key)))
 				if len(s) != 1 || s[0].Cells != 1 || s[0].Bytes != want || !s[0].Full || len(g.kept(t, "n2", 0)) != 1 {
 					t.Errorf("%+v", s)
 				}

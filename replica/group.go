@@ -340,7 +340,7 @@ func (g *group) evictMultiKeySlots() {
 }
 
 // isKey reports whether p is a changed key or hint, as opposed to a field.
-func (p *pending) isKey() bool { return p.dirty && (p.owner != nil || rowkey.IsCellRow(p.key.Row)) }
+func (p *pending) isKey() bool { return p.dirty && (p.owner != nil || rowkey.IsCell(p.key.Row)) }
 
 // countGarbage tells b how many bytes a dirty row makes obsolete, so that the store schedules
 // compactions.
@@ -348,7 +348,7 @@ func (p *pending) countGarbage(b *storage.Batch) {
 	row := p.key.Row
 	was := rowBytes(row, p.stored)
 	b.Replaces(row, was)
-	if rowkey.IsFieldRow(row) {
+	if rowkey.IsField(row) {
 		return // the head accounts for the size of all fields
 	}
 	b.Resizes(row, was, rowBytes(row, p.cell))

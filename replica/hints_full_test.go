@@ -85,7 +85,7 @@ func TestDamagedHint(t *testing.T) {
 	}
 	k := keyOf(1)
 	b := g.store.NewBatch()
-	b.Set(rowkey.AppendHintRow(nil, "n2", k.Slot, k.DB, k.Key), []byte("damaged"))
+	b.Set(rowkey.AppendHint(nil, "n2", k.Slot, k.DB, k.Key), []byte("damaged"))
 	if c, err := g.store.Apply(b, false); err != nil || c.Wait() != nil {
 		t.Fatal(err)
 	}

@@ -115,7 +115,7 @@ func (m hintModel) check(t *rapid.T, g *rig) {
 			c, key := m[owner][k], keyOf(k)
 			want = append(want, wire.KeyedCell{Key: key, Cell: c})
 			sum.Cells++
-			sum.Bytes += int64(len(rowkey.AppendHintRow(nil, owner, key.Slot, key.DB, key.Key)) + len(c.Bytes()))
+			sum.Bytes += int64(len(rowkey.AppendHint(nil, owner, key.Slot, key.DB, key.Key)) + len(c.Bytes()))
 		}
 		slices.SortFunc(want, func(x, y wire.KeyedCell) int { return cmp.Compare(x.Key.Slot, y.Key.Slot) })
 		if got := g.kept(t, owner, rapid.IntRange(1, 3).Draw(t, "page")); !bytes.Equal(wire.AppendApply(nil, got), wire.AppendApply(nil, want)) {

@@ -155,10 +155,10 @@ func updates(works []work) iter.Seq[*Update] {
 // keyOfRow returns the key of a cell's row, or of a hint's; ok is false for any other row.
 func keyOfRow(row []byte) (k wire.Key, ok bool) {
 	var err error
-	if rowkey.IsCellRow(row) {
-		k.Slot, k.DB, k.Key, err = rowkey.ParseRow(row)
+	if rowkey.IsCell(row) {
+		k.Slot, k.DB, k.Key, err = rowkey.ParseCell(row)
 	} else {
-		_, k.Slot, k.DB, k.Key, err = rowkey.ParseHintRow(row)
+		_, k.Slot, k.DB, k.Key, err = rowkey.ParseHint(row)
 	}
 	return k, err == nil
 }

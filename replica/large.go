@@ -259,12 +259,12 @@ func (g *group) splitOf(fieldRow []byte) *collection.Changes {
 // retireRowSet schedules the deletion of the field rows that p no longer needs once it holds next.
 func (g *group) retireRowSet(p *pending, next *version.Cell) {
 	g.headsChanged = g.headsChanged || p.cell.IsLarge()
-	if p.lost && !p.dirty && rowkey.IsCellRow(p.key.Row) { // the lost head's fields may still be there
+	if p.lost && !p.dirty && rowkey.IsCell(p.key.Row) { // the lost head's fields may still be there
 		from, to := rowkey.AllFieldRows(p.key.Row)
 		g.orphans = append(g.orphans, [2][]byte{from, to})
 	}
 	if p.owner == nil && p.cell.IsLarge() && !(next.IsLarge() && next.RowSet == p.cell.RowSet) {
-		from, to := rowkey.RowsBeside(p.key.Row, p.cell.RowSet)
+		from, to := rowkey.GenerationRows(p.key.Row, p.cell.RowSet)
 		g.retired = append(g.retired, [2][]byte{from, to})
 		g.r.rowSets.Retire(p.cell.RowSet)
 		g.r.indexes.ForgetStream(p.key.Row)

@@ -27,7 +27,7 @@ func deleteLegacyHeadlessRows(store *storage.Store) error {
 	}
 	m := codec.Read(b)
 	row := m.Bytes()
-	if len(m.Rest) != 4 || !rowkey.IsCellRow(row) {
+	if len(m.Rest) != 4 || !rowkey.IsCell(row) {
 		return fmt.Errorf("row %s: %w", metaHeadlessRows, wire.ErrMalformed)
 	}
 	rowSet := binary.LittleEndian.Uint32(m.Rest)
@@ -40,7 +40,7 @@ func deleteLegacyHeadlessRows(store *storage.Store) error {
 	}
 	left := store.NewBatch()
 	left.MarkFreesSpace()
-	left.DeleteRange(rowkey.RowsBeside(row, rowSet))
+	left.DeleteRange(rowkey.GenerationRows(row, rowSet))
 	left.SetMeta(metaHeadlessRows, nil)
 	if err = store.Write(left); errors.Is(err, storage.ErrDiskFull) {
 		return nil // the next start tries again

@@ -210,7 +210,7 @@ func TestMiddleOfLongList(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
 	from, before, ok := g.indexes.Ranks().SeekRank(collection.RowPrefix(row, head.RowSet), head.Digest(), n/2)
 	if !ok || from == nil || n/2-before > 4*rank.MarkSpacing {
 		t.Errorf("to element %d one would have to walk from element %d (%v)", n/2, before, ok)

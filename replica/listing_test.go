@@ -39,7 +39,7 @@ func TestList(t *testing.T) {
 		for i := range n {
 			k := inSlot(5, i)
 			k.DB = uint8(i % 3)
-			if leaves&(1<<merkle.LeafOf(rowkey.AppendRow(nil, 5, k.DB, k.Key))) != 0 {
+			if leaves&(1<<merkle.LeafOf(rowkey.AppendCell(nil, 5, k.DB, k.Key))) != 0 {
 				want = append(want, wire.Listed{Key: k, Digest: g.get(k).Digest()})
 			}
 		}
@@ -76,7 +76,7 @@ func TestListOutside(t *testing.T) {
 	if _, err := g.update(put(inSlot(4, 1), "v"), put(inSlot(5, 1), "v"), put(inSlot(6, 1), "v")); err != nil {
 		t.Fatal(err)
 	}
-	for after, want := range map[string]int{"": 1, "a": 1, "z": 0, string(rowkey.RowSlotStart(nil, 4)): 1, string(rowkey.RowSlotStart(nil, 6)): 0} {
+	for after, want := range map[string]int{"": 1, "a": 1, "z": 0, string(rowkey.AppendSlotStart(nil, 4)): 1, string(rowkey.AppendSlotStart(nil, 6)): 0} {
 		if l, err := g.List(t.Context(), 5, 1<<merkle.LeavesPerSlot-1, []byte(after), 0); err != nil || len(l.Items) != want || l.Next != nil {
 			t.Errorf("after %q: %v, %v", after, l, err)
 		}

@@ -152,6 +152,6 @@ func (r forPeers) hasSameString(q *wire.Ask) bool {
 		return false
 	}
 	var buf [128]byte
-	outline := r.cache.Outline(r.cache.Key(rowkey.AppendRow(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key)))
+	outline := r.cache.Outline(r.cache.Key(rowkey.AppendCell(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key)))
 	return outline != nil && outline.Digest() == q.Digest
 }

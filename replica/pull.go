@@ -71,7 +71,7 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 		return ctx.Err()
 	}
 	k.Key = bytes.Clone(k.Key)
-	t := &pull{r: r, key: k, row: r.cache.Key(rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)), done: make(chan error, 1)}
+	t := &pull{r: r, key: k, row: r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)), done: make(chan error, 1)}
 	r.puller.current.Store(t)
 	defer r.puller.current.Store(nil)
 	page, err := fetchPage(ctx, 0, nil)
@@ -132,7 +132,7 @@ func (t *pull) nextFields() ([]version.Field, version.Span) {
 func (t *pull) rowsOf(s version.Span) (from, to []byte) {
 	from, to = rowkey.FieldRows(t.row.Row, t.rowSet)
 	behind := func(f *version.Field) []byte {
-		return append(rowkey.AppendFieldRow(nil, t.row.Row, t.rowSet, f.AppendPosition(nil)), 0)
+		return append(rowkey.AppendField(nil, t.row.Row, t.rowSet, f.AppendPosition(nil)), 0)
 	}
 	if s.After != nil {
 		from = behind(s.After)

@@ -145,11 +145,11 @@ func checkRows(t *rapid.T, g *rig, k wire.Key) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
 	from, to := rowkey.AllFieldRows(row)
 	rows := 0
 	err = g.store.Scan(t.Context(), from, to, 0, func(at, _ []byte, _ error) (bool, error) {
-		if rows++; !head.IsLarge() || string(at[:len(from)]) != string(rowkey.AppendFieldRow(nil, row, head.RowSet, nil)) {
+		if rows++; !head.IsLarge() || string(at[:len(from)]) != string(rowkey.AppendField(nil, row, head.RowSet, nil)) {
 			return false, fmt.Errorf("row %x has no head", at)
 		}
 		return true, nil
@@ -163,9 +163,9 @@ func checkRows(t *rapid.T, g *rig, k wire.Key) {
 func TestForgetAbsorbed(t *testing.T) {
 	fs, k := vfs.NewMem(), keyOf(1)
 	g := startRig(t, storage.Options{FS: fs}, Options{})
-	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
 	b := g.store.NewBatch()
-	b.Set(rowkey.AppendFieldRow(nil, row, 7, []byte{byte(version.Hash), 1}), []byte("field"))
+	b.Set(rowkey.AppendField(nil, row, 7, []byte{byte(version.Hash), 1}), []byte("field"))
 	b.SetMeta(metaHeadlessRows, binary.LittleEndian.AppendUint32(codec.AppendBytes(nil, row), 7))
 	if err := g.store.Write(b); err != nil {
 		t.Fatal(err)

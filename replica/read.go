@@ -78,7 +78,7 @@ func (r *Replica) Digest(k wire.Key) (digest uint64, dots version.DotSet, known 
 // HasIncrements reports whether the cached cell holds increments. It never reads the store.
 func (r *Replica) HasIncrements(k wire.Key) bool {
 	var buf [128]byte
-	row, _ := r.cache.PeekContent(r.cache.Key(rowkey.AppendRow(buf[:0], k.Slot, k.DB, k.Key)))
+	row, _ := r.cache.PeekContent(r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key)))
 	return row.Cell != nil && len(row.Cell.Contributions) > 0
 }
 
@@ -103,7 +103,7 @@ func (r *Replica) MissingWrites(k wire.Key, observed version.DotSet) (delta, now
 	if r.hasHints(k.Slot) {
 		return nil, nil, false // the log does not cover hints
 	}
-	key := r.cache.Key(rowkey.AppendRow(nil, k.Slot, k.DB, k.Key))
+	key := r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))
 	return r.recent.Since(key.Row, key.Hash, observed)
 }
 
@@ -124,7 +124,7 @@ func (r *Replica) ReadContext(k wire.Key, c *version.Cell) version.Context {
 }
 
 func (r *Replica) fillGaps(k wire.Key, c *version.Cell, x version.Context) version.Context {
-	key := r.cache.Key(rowkey.AppendRow(nil, k.Slot, k.DB, k.Key))
+	key := r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))
 	own, ok := r.cache.PeekContent(key)
 	if !ok {
 		var err error
@@ -167,7 +167,7 @@ func (r *Replica) getExcerpt(k wire.Key, wanted version.ByteRange) (*version.Cel
 	if cell, ok := r.getCached(nil, k); ok {
 		return cell, nil
 	}
-	key := r.cache.Key(rowkey.AppendRow(nil, k.Slot, k.DB, k.Key))
+	key := r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))
 	if excerpt := r.cache.Excerpt(key, wanted); excerpt != nil {
 		return excerpt, nil
 	}
@@ -242,7 +242,7 @@ func (c rowCache) CurrentField(row []byte, rowSet uint32, f *version.Field) (*ve
 // fieldKey returns the cache key of a field's row. row is the collection's own row.
 func (r *Replica) fieldKey(row []byte, rowSet uint32, f *version.Field) cache.Key {
 	var buf [128]byte
-	k := r.cache.Key(rowkey.AppendFieldRow(nil, row, rowSet, f.AppendPosition(buf[:0])))
+	k := r.cache.Key(rowkey.AppendField(nil, row, rowSet, f.AppendPosition(buf[:0])))
 	k.Uncached = f.IsElement()
 	return k
 }

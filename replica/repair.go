@@ -52,7 +52,7 @@ func (r *Replica) repairSlot(ctx context.Context, m *SlotRepair) (repaired int, 
 	cells := make(map[string]*version.Cell, len(m.Cells))
 	for i := range m.Cells {
 		k := &m.Cells[i].Key
-		cells[string(rowkey.AppendRow(nil, k.Slot, k.DB, k.Key))] = m.Cells[i].Cell
+		cells[string(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))] = m.Cells[i].Cell
 	}
 	restored := 0
 	err = r.inLane(m.Slot, func(l *lane) error {
@@ -124,7 +124,7 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 	if l.group.tree.End(err); err != nil {
 		return ScrubResult{}, err
 	}
-	r.cache.EvictPrefix(rowkey.RowSlotStart(nil, slot))
+	r.cache.EvictPrefix(rowkey.AppendSlotStart(nil, slot))
 	r.filters.Invalidate(slot)
 	r.damage.CountRepaired(s.RowsRepaired)
 	l.counts.writes.Add(uint64(s.RowsRepaired)) // wakes anti-entropy's search for changed slots
@@ -168,7 +168,7 @@ func (r *Replica) maintainHints(ctx context.Context) {
 // dropDamagedHint marks the owner of a damaged hint for a full compare, and then drops
 // the hint.
 func (r *Replica) dropDamagedHint(row []byte) error {
-	name, slot, _, _, err := rowkey.ParseHintRow(row)
+	name, slot, _, _, err := rowkey.ParseHint(row)
 	if err != nil {
 		return err
 	}

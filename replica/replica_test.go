@@ -351,7 +351,7 @@ func TestApplyWritesOnlyNews(t *testing.T) {
 			t.Errorf("step %d: %d cells written, want %d", i, n, step.writes)
 		}
 	}
-	row, err := g.store.Get(rowkey.AppendRow(nil, k.Slot, k.DB, k.Key))
+	row, err := g.store.Get(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))
 	if err != nil || string(row) != string(f.cell.Bytes()) {
 		t.Errorf("the row is not the cell as it was received: %x %v", row, err)
 	}

@@ -60,7 +60,7 @@ func TestScan(t *testing.T) {
 		want := map[string]*version.Cell{}
 		for i := range ops {
 			if k := ops[i].Key; k.Slot >= s.First && k.Slot <= s.Last && s.DBs.Has(k.DB) && (s.Live == 0 || g.get(k).End() > s.Live) {
-				want[string(rowkey.AppendRow(nil, k.Slot, k.DB, k.Key))] = g.get(k)
+				want[string(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))] = g.get(k)
 			}
 		}
 		var before []byte
@@ -71,7 +71,7 @@ func TestScan(t *testing.T) {
 				t.Fatal(r.err, err, len(page.Cells))
 			}
 			for _, kc := range page.Cells {
-				row := rowkey.AppendRow(nil, kc.Key.Slot, kc.Key.DB, kc.Key.Key)
+				row := rowkey.AppendCell(nil, kc.Key.Slot, kc.Key.DB, kc.Key.Key)
 				cell := want[string(row)]
 				if cell == nil || bytes.Compare(before, row) >= 0 {
 					t.Fatalf("unexpected row %q after %q", row, before)

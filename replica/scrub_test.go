@@ -24,7 +24,7 @@ import (
 func (g *rig) write(k wire.Key, value []byte) {
 	g.t.Helper()
 	b := g.store.NewBatch()
-	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
 	if b.Set(row, value); value == nil {
 		b.Delete(row)
 	}

@@ -77,7 +77,7 @@ func (st stager) withStaged(cells []wire.KeyedCell, store func([]*staged)) {
 		if !needsStaging(kc.Cell) {
 			continue
 		}
-		row := rowkey.AppendRow(nil, kc.Key.Slot, kc.Key.DB, kc.Key.Key)
+		row := rowkey.AppendCell(nil, kc.Key.Slot, kc.Key.DB, kc.Key.Key)
 		now, err := r.getCurrent(r.cache.Key(row))
 		if err != nil || now != nil && !kc.Cell.Supersedes(now) {
 			continue
@@ -124,7 +124,7 @@ func (st stager) stageRows(s *staged) error {
 func (st stager) deleteRows(row []byte, rowSet uint32) {
 	b := st.r.store.NewBatch()
 	b.MarkFreesSpace()
-	b.DeleteRange(rowkey.RowsBeside(row, rowSet))
+	b.DeleteRange(rowkey.GenerationRows(row, rowSet))
 	b.DeleteMetaPrefix(markerName(rowSet))
 	_ = st.r.store.Write(b)
 }
@@ -133,7 +133,7 @@ func (st stager) deleteRows(row []byte, rowSet uint32) {
 func (st stager) deleteLeftovers() error {
 	return st.r.store.EachMeta(stagedPrefix, func(name string, row []byte) {
 		var rowSet uint32
-		if _, err := fmt.Sscanf(name, stagedPrefix+"%x", &rowSet); err == nil && rowkey.IsCellRow(row) {
+		if _, err := fmt.Sscanf(name, stagedPrefix+"%x", &rowSet); err == nil && rowkey.IsCell(row) {
 			st.r.rowSets.Retire(rowSet)
 			st.deleteRows(row, rowSet)
 		}

@@ -165,7 +165,7 @@ func TestTurnNotesItsDots(t *testing.T) {
 	turn := g.NewTxn()
 	made := g.transact(turn, put(keyOf(1), "a"), put(keyOf(1), "b"))
 	record := func() storage.HighWater {
-		_, m, err := g.store.GetCell(rowkey.AppendRow(nil, keyOf(1).Slot, 0, keyOf(1).Key))
+		_, m, err := g.store.GetCell(rowkey.AppendCell(nil, keyOf(1).Slot, 0, keyOf(1).Key))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -34,7 +34,7 @@ func (g *rig) checkOrders() {
 	var cell, name []byte
 	var head *version.Cell
 	err := g.store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
-		if rowkey.IsOrderRow(row) {
+		if rowkey.IsOrder(row) {
 			got[string(row)] = true
 			return true, nil
 		}
@@ -367,11 +367,11 @@ func TestOrderIsMended(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
 	some := version.Among{From: version.Bound{Score: 3}, To: version.Bound{Score: 9}}
 	from, to := some.Positions(version.Member{})
 	b := mine.store.NewBatch()
-	b.DeleteRange(rowkey.AppendFieldRow(nil, row, head.RowSet, from), rowkey.AppendFieldRow(nil, row, head.RowSet, to))
+	b.DeleteRange(rowkey.AppendField(nil, row, head.RowSet, from), rowkey.AppendField(nil, row, head.RowSet, to))
 	if err := mine.store.Write(b); err != nil {
 		t.Fatal(err)
 	}

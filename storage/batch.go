@@ -76,7 +76,7 @@ func (b *Batch) Delete(row []byte) {
 		b.deleteLong(row)
 	} else if b.fits(len(row)) {
 		_ = b.p.Delete(row, nil)
-		if rowkey.IsCellRow(row) {
+		if rowkey.IsCell(row) {
 			b.s.tombstones.now[binary.BigEndian.Uint16(row[1:])%Slots].Add(1)
 		}
 	}

@@ -21,7 +21,7 @@ func benchRow(dst []byte, i uint64) []byte {
 	var key [16]byte
 	copy(key[:], "key:")
 	binary.BigEndian.PutUint64(key[8:], i)
-	return rowkey.AppendRow(dst, uint16(i*0x9e3779b97f4a7c15>>50), 0, key[:])
+	return rowkey.AppendCell(dst, uint16(i*0x9e3779b97f4a7c15>>50), 0, key[:])
 }
 
 // filled returns a store of benchRows rows of 100 bytes, in tables if flushed.
@@ -139,7 +139,7 @@ func BenchmarkScan(b *testing.B) {
 	b.ReportAllocs()
 	for b.Loop() {
 		n := 0
-		err := s.Scan(context.Background(), rowkey.RowSlotStart(nil, 0), rowkey.RowSlotStart(nil, Slots), 1000, func(_, _ []byte, _ error) (bool, error) {
+		err := s.Scan(context.Background(), rowkey.AppendSlotStart(nil, 0), rowkey.AppendSlotStart(nil, Slots), 1000, func(_, _ []byte, _ error) (bool, error) {
 			n++
 			return true, nil
 		})
@@ -155,14 +155,14 @@ func BenchmarkRow(b *testing.B) {
 		b.ReportAllocs()
 		var buf []byte
 		for b.Loop() {
-			buf = rowkey.AppendRow(buf[:0], 77, 0, key)
+			buf = rowkey.AppendCell(buf[:0], 77, 0, key)
 		}
 	})
 	b.Run("parse", func(b *testing.B) {
 		b.ReportAllocs()
-		r := rowkey.AppendRow(nil, 77, 0, key)
+		r := rowkey.AppendCell(nil, 77, 0, key)
 		for b.Loop() {
-			if _, _, _, err := rowkey.ParseRow(r); err != nil {
+			if _, _, _, err := rowkey.ParseCell(r); err != nil {
 				b.Fatal(err)
 			}
 		}

@@ -152,7 +152,7 @@ func (s *Store) compactTombstones(ctx context.Context) error {
 		}
 		s.tombstones.now[slot].Add(-n)
 		s.tombstones.last[slot] = 0
-		if err := s.compactRange(ctx, rowkey.RowSlotStart(nil, slot), rowkey.RowSlotStart(nil, slot+1)); err != nil {
+		if err := s.compactRange(ctx, rowkey.AppendSlotStart(nil, slot), rowkey.AppendSlotStart(nil, slot+1)); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,7 @@ func TestPebbleTombstonesAreCompacted(t *testing.T) {
 	s := opened(t, o)
 	const slot = 7
 	steps := func() int {
-		it, err := s.db.NewIter(iterBounds(rowkey.RowSlotStart(nil, slot), rowkey.RowSlotStart(nil, slot+1)))
+		it, err := s.db.NewIter(iterBounds(rowkey.AppendSlotStart(nil, slot), rowkey.AppendSlotStart(nil, slot+1)))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -36,7 +36,7 @@ func TestPebbleTombstonesAreCompacted(t *testing.T) {
 	apply := func(change func(b *Batch, row []byte)) {
 		b := s.NewBatch()
 		for i := range minTombstones {
-			change(b, rowkey.AppendRow(nil, slot, 0, fmt.Append(nil, "k", i)))
+			change(b, rowkey.AppendCell(nil, slot, 0, fmt.Append(nil, "k", i)))
 		}
 		c, err := s.Apply(b, false)
 		if err != nil || c.Wait() != nil {
@@ -46,7 +46,7 @@ func TestPebbleTombstonesAreCompacted(t *testing.T) {
 	apply(func(b *Batch, row []byte) { b.Set(row, []byte("v")) })
 	apply(func(b *Batch, row []byte) { b.Delete(row) })
 	b := s.NewBatch()
-	b.Set(rowkey.AppendRow(nil, slot, 0, []byte("z")), []byte("v"))
+	b.Set(rowkey.AppendCell(nil, slot, 0, []byte("z")), []byte("v"))
 	if c, err := s.Apply(b, false); err != nil || c.Wait() != nil {
 		t.Fatal(err)
 	}

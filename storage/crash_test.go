@@ -65,8 +65,8 @@ func modelState(n int) (rows map[string]int, floors [modelRows]uint64) {
 func found(t testing.TB, s *Store) int {
 	t.Helper()
 	got := map[string]int{}
-	err := s.Scan(t.Context(), rowkey.RowSlotStart(nil, 0), rowkey.RowSlotStart(nil, Slots), 0, func(r, value []byte, _ error) (bool, error) {
-		_, _, key, err := rowkey.ParseRow(r)
+	err := s.Scan(t.Context(), rowkey.AppendSlotStart(nil, 0), rowkey.AppendSlotStart(nil, Slots), 0, func(r, value []byte, _ error) (bool, error) {
+		_, _, key, err := rowkey.ParseCell(r)
 		number, _, _ := strings.Cut(string(value), ".")
 		var n int
 		fmt.Sscan(number, &n)

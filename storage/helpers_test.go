@@ -42,7 +42,7 @@ func closeStore(t testing.TB, s *Store) {
 	}
 }
 
-func row(key string) []byte { return rowkey.AppendRow(nil, uint16(len(key)), 0, []byte(key)) }
+func row(key string) []byte { return rowkey.AppendCell(nil, uint16(len(key)), 0, []byte(key)) }
 
 // put applies one row and waits.
 func put(t testing.TB, s *Store, key, value string, sync bool) {

@@ -189,7 +189,7 @@ func (s *Store) loadFloors() error {
 	}
 	for ok := it.First(); ok; ok = it.Next() {
 		row, value := it.Key(), it.Value()
-		if len(row) != rowkey.RowHeader || len(value) != 8 {
+		if len(row) != rowkey.HeaderLen || len(value) != 8 {
 			return errors.Join(fmt.Errorf("%w: bad floor row %x", ErrForeign, row), it.Close())
 		}
 		s.raiseFloor(slotFloor{binary.BigEndian.Uint16(row[1:]), binary.BigEndian.Uint64(value)})

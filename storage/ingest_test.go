@@ -21,7 +21,7 @@ func tableOf(s *Store, name string, n int) (*Table, error) {
 		return nil, err
 	}
 	for i := range n {
-		r := rowkey.AppendRow(nil, 9, 0, fmt.Appendf(nil, "%s%03d", name, i))
+		r := rowkey.AppendCell(nil, 9, 0, fmt.Appendf(nil, "%s%03d", name, i))
 		if err := t.Set(r, AppendChecksummed(nil, r, []byte(name))); err != nil {
 			t.Drop()
 			return nil, err
@@ -41,8 +41,8 @@ const among = "mong"
 // countIngested returns how many rows of a name there are, and checks their values.
 func countIngested(t testing.TB, s *Store, name string) (n int) {
 	t.Helper()
-	err := s.Scan(t.Context(), rowkey.RowSlotStart(nil, 9), rowkey.RowSlotStart(nil, 10), 0, func(r, value []byte, damaged error) (bool, error) {
-		_, _, key, err := rowkey.ParseRow(r)
+	err := s.Scan(t.Context(), rowkey.AppendSlotStart(nil, 9), rowkey.AppendSlotStart(nil, 10), 0, func(r, value []byte, damaged error) (bool, error) {
+		_, _, key, err := rowkey.ParseCell(r)
 		if strings.HasPrefix(string(key), name) && !strings.HasSuffix(string(key), among) {
 			if n++; string(value) != name {
 				t.Errorf("%s holds %q", key, value)

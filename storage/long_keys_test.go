@@ -18,7 +18,7 @@ import (
 
 // longRowOf returns the row of a field whose place is n times the byte fill, and an ending.
 func longRowOf(fill string, n int, ending string) []byte {
-	return rowkey.AppendFieldRow(nil, row("k\x00"), 7, []byte(strings.Repeat(fill, n)+ending))
+	return rowkey.AppendField(nil, row("k\x00"), 7, []byte(strings.Repeat(fill, n)+ending))
 }
 
 // someRow draws rows around the length at which keys are truncated, many with the same stem.

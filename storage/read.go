@@ -257,7 +257,7 @@ func DecodeCell(row, value []byte, damaged error) (*version.Cell, error) {
 
 // DecodeRow is DecodeCell for the rows of cells. A row that names no key is damaged too.
 func DecodeRow(row, value []byte, damaged error) (slot uint16, cell *version.Cell, err error) {
-	slot, _, _, err = rowkey.ParseRow(row)
+	slot, _, _, err = rowkey.ParseCell(row)
 	if err == nil && slot >= Slots {
 		err = rowkey.ErrBadRow
 	}

@@ -72,7 +72,7 @@ func AppendChecksummed(dst, row, value []byte) []byte {
 // aliases stored. If the checksum is wrong, the error is a *DamagedRowError.
 func VerifyChecksum(row, stored []byte) ([]byte, error) {
 	value, m, err := decodeValue(row, stored)
-	if err == nil && (m != HighWater{} || !rowkey.IsCellRow(row)) {
+	if err == nil && (m != HighWater{} || !rowkey.IsCell(row)) {
 		err = DamagedRow(row, len(stored), "it is not in the transfer format")
 	}
 	return value, err
@@ -115,10 +115,10 @@ func DamagedRow(row []byte, bytes int, why string) *DamagedRowError {
 // Error names the key, and says what happens to it.
 func (e *DamagedRowError) Error() string {
 	const fate = "it is not served, and is repaired from the other owners; if it happens again look for a failing disk or memory"
-	if owner, slot, db, key, err := rowkey.ParseHintRow(e.Row); err == nil {
+	if owner, slot, db, key, err := rowkey.ParseHint(e.Row); err == nil {
 		return fmt.Sprintf("the hint of key %.128q in slot %d%s for %s is damaged: %s; %s will run a full anti-entropy comparison", key, slot, ofDB(db), owner, e.why, owner)
 	}
-	if slot, db, key, err := rowkey.ParseRow(e.Row); err == nil {
+	if slot, db, key, err := rowkey.ParseCell(e.Row); err == nil {
 		return fmt.Sprintf("the copy of key %.128q in slot %d%s is damaged: %s; %s", key, slot, ofDB(db), e.why, fate)
 	}
 	return fmt.Sprintf("row %.128q is damaged: %s", e.Row, e.why)

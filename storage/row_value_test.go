@@ -40,9 +40,9 @@ func drawMinted(t *rapid.T) (m HighWater) {
 func TestChecksumSeesEveryBit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		slot, db, key := drawKey(t, "cell")
-		r, m := rowkey.AppendRow(nil, slot, db, key), drawMinted(t)
+		r, m := rowkey.AppendCell(nil, slot, db, key), drawMinted(t)
 		if rapid.Bool().Draw(t, "hint") {
-			r, m = rowkey.AppendHintRow(nil, "n2", slot, db, key), HighWater{}
+			r, m = rowkey.AppendHint(nil, "n2", slot, db, key), HighWater{}
 		}
 		value := rapid.SliceOfN(rapid.Byte(), 0, 100).Draw(t, "value")
 		stored := storedValue(r, value, m)
@@ -64,7 +64,7 @@ func TestChecksumSeesEveryBit(t *testing.T) {
 		}
 		damaged(r, stored[:rapid.IntRange(0, len(stored)-1).Draw(t, "cut")], "cut off")
 		slot, db, key = drawKey(t, "other")
-		if other := rowkey.AppendRow(nil, slot, db, key); !bytes.Equal(other, r) {
+		if other := rowkey.AppendCell(nil, slot, db, key); !bytes.Equal(other, r) {
 			damaged(other, stored, "another's")
 		}
 	})
@@ -126,8 +126,8 @@ func TestDamagedRow(t *testing.T) {
 		wantText(t, err, `"`+k+`"`, "slot 1", "other owners")
 	}
 	var sound, bad []string
-	err = s.Scan(t.Context(), rowkey.RowSlotStart(nil, 0), rowkey.RowSlotStart(nil, Slots), 0, func(r, value []byte, damaged error) (bool, error) {
-		_, _, key, err := rowkey.ParseRow(r)
+	err = s.Scan(t.Context(), rowkey.AppendSlotStart(nil, 0), rowkey.AppendSlotStart(nil, Slots), 0, func(r, value []byte, damaged error) (bool, error) {
+		_, _, key, err := rowkey.ParseCell(r)
 		if damaged != nil {
 			bad = append(bad, string(key))
 		} else {

@@ -102,7 +102,7 @@ func TestScan(t *testing.T) {
 	for i := range 10 {
 		put(t, s, fmt.Sprintf("k%d", i), fmt.Sprint(i), false)
 	}
-	from, to := rowkey.RowSlotStart(nil, 2), rowkey.RowSlotStart(nil, 3)
+	from, to := rowkey.AppendSlotStart(nil, 2), rowkey.AppendSlotStart(nil, 3)
 	collect := func(limit, stopAt int) (values []string, err error) {
 		err = s.Scan(t.Context(), from, to, limit, func(_, v []byte, _ error) (bool, error) {
 			values = append(values, string(v))
@@ -390,10 +390,10 @@ func TestDeleteRange(t *testing.T) {
 	b := s.NewBatch()
 	for seq := range uint64(10) {
 		for lane := range uint16(3) {
-			b.Set(rowkey.AppendJournalRow(nil, lane, seq), []byte{1})
+			b.Set(rowkey.AppendJournal(nil, lane, seq), []byte{1})
 		}
 	}
-	b.DeleteRange(rowkey.AppendJournalRow(nil, 1, 0), rowkey.AppendJournalRow(nil, 1, 7))
+	b.DeleteRange(rowkey.AppendJournal(nil, 1, 0), rowkey.AppendJournal(nil, 1, 7))
 	c, err := s.Apply(b, false)
 	if err == nil {
 		err = c.Wait()
@@ -404,7 +404,7 @@ func TestDeleteRange(t *testing.T) {
 	from, to := rowkey.JournalRows()
 	found := map[uint16]int{}
 	err = s.Scan(t.Context(), from, to, 0, func(row, _ []byte, _ error) (bool, error) {
-		lane, seq, err := rowkey.ParseJournalRow(row)
+		lane, seq, err := rowkey.ParseJournal(row)
 		if found[lane]++; lane == 1 && seq < 7 {
 			t.Errorf("row %d was not removed", seq)
 		}
@@ -425,7 +425,7 @@ func TestSnapshot(t *testing.T) {
 	}
 	put(t, s, "after", "2", false)
 	rows := 0
-	err = n.Scan(t.Context(), rowkey.RowSlotStart(nil, 0), rowkey.RowSlotStart(nil, Slots), 0, func(row, value []byte, _ error) (bool, error) {
+	err = n.Scan(t.Context(), rowkey.AppendSlotStart(nil, 0), rowkey.AppendSlotStart(nil, Slots), 0, func(row, value []byte, _ error) (bool, error) {
 		if rows++; string(value) != "1" {
 			t.Errorf("it shows %q", value)
 		}
@@ -439,7 +439,7 @@ func TestSnapshot(t *testing.T) {
 	for !s.refs.isClosed() {
 		runtime.Gosched()
 	}
-	err = n.Scan(t.Context(), rowkey.RowSlotStart(nil, 0), rowkey.RowSlotStart(nil, Slots), 0, func([]byte, []byte, error) (bool, error) { return true, nil })
+	err = n.Scan(t.Context(), rowkey.AppendSlotStart(nil, 0), rowkey.AppendSlotStart(nil, Slots), 0, func([]byte, []byte, error) (bool, error) { return true, nil })
 	if !errors.Is(err, ErrClosed) {
 		t.Errorf("a scan while the store closes: %v", err)
 	}

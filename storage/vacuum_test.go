@@ -49,7 +49,7 @@ func (r *vacuumRig) open() {
 func (r *vacuumRig) write(nth, old, size int) {
 	random, value, b := rand.NewChaCha8([32]byte{}), make([]byte, size), r.s.NewBatch()
 	for i := 0; i < rigRows; i += nth {
-		row := rowkey.AppendRow(nil, uint16(i*Slots/rigRows), 0, fmt.Append(nil, i))
+		row := rowkey.AppendCell(nil, uint16(i*Slots/rigRows), 0, fmt.Append(nil, i))
 		random.Read(value)
 		b.Set(row, value)
 		b.Replaces(row, old)
@@ -146,8 +146,8 @@ func TestVacuumWaitsForSnapshots(t *testing.T) {
 func TestRegionsHoldTheirRows(t *testing.T) {
 	t.Parallel()
 	for slot := range uint16(Slots) {
-		cell := rowkey.AppendRow(nil, slot, 0, []byte("k"))
-		for _, row := range [][]byte{cell, rowkey.AppendFieldRow(nil, cell, 2, []byte("f")), rowkey.AppendHintRow(nil, "n1", slot, 0, []byte("k"))} {
+		cell := rowkey.AppendCell(nil, slot, 0, []byte("k"))
+		for _, row := range [][]byte{cell, rowkey.AppendField(nil, cell, 2, []byte("f")), rowkey.AppendHint(nil, "n1", slot, 0, []byte("k"))} {
 			if r := regionOf(row); bytes.Compare(row, regionStart(r)) < 0 || bytes.Compare(row, regionStart(r+1)) >= 0 {
 				t.Fatalf("%q is not in its region %d", row, r)
 			}

@@ -73,7 +73,7 @@ func (sc *Scanner) Seek(ctx context.Context, db uint8, slot uint16, is func(row 
 	}
 	w.found = func(key wire.Key, _ []*version.Cell) {
 		if row == nil {
-			if r := rowkey.AppendRow(nil, key.Slot, key.DB, key.Key); is(r) {
+			if r := rowkey.AppendCell(nil, key.Slot, key.DB, key.Key); is(r) {
 				row = r
 			}
 		}
@@ -177,7 +177,7 @@ func spanEnd(r *ring.Ring, first, hi uint16) uint16 {
 }
 
 func slotOf(row []byte, otherwise uint16) uint16 {
-	if slot, _, _, err := rowkey.ParseRow(row); err == nil {
+	if slot, _, _, err := rowkey.ParseCell(row); err == nil {
 		return slot
 	}
 	return otherwise
@@ -198,7 +198,7 @@ func eachRow(pages []wire.Page, found func(key wire.Key, copies []*version.Cell)
 		}
 		for j := range pages[i].Cells {
 			kc := &pages[i].Cells[j]
-			all = append(all, place{rowkey.AppendRow(nil, kc.Key.Slot, kc.Key.DB, kc.Key.Key), kc})
+			all = append(all, place{rowkey.AppendCell(nil, kc.Key.Slot, kc.Key.DB, kc.Key.Key), kc})
 		}
 	}
 	slices.SortFunc(all, func(a, b place) int { return bytes.Compare(a.row, b.row) })

@@ -78,13 +78,13 @@ func sampleCell(t rapid.TB, value string, dead bool) *version.Cell {
 // pageOf is what a replica that holds cells answers.
 func pageOf(cells []wire.KeyedCell, after []byte, limit int) (p wire.Page) {
 	for _, kc := range cells {
-		row := rowkey.AppendRow(nil, kc.Key.Slot, 0, kc.Key.Key)
+		row := rowkey.AppendCell(nil, kc.Key.Slot, 0, kc.Key.Key)
 		if bytes.Compare(row, after) <= 0 {
 			continue
 		}
 		if len(p.Cells) == limit {
 			last := p.Cells[limit-1].Key
-			p.Next = rowkey.AppendRow(nil, last.Slot, 0, last.Key)
+			p.Next = rowkey.AppendCell(nil, last.Slot, 0, last.Key)
 			break
 		}
 		p.Cells = append(p.Cells, kc)

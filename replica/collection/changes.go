@@ -94,7 +94,7 @@ func (c *Changes) eachSplitRow(fn func(row, value []byte, f *version.Field)) {
 // SplitField returns what [Split] has put into a field's row, or nil if there is no such field.
 func (c *Changes) SplitField(row []byte) *version.Cell {
 	var buf [128]byte
-	at, found := slices.BinarySearchFunc(c.split, row[rowkey.FieldRowPrefix(c.Row):], func(f version.Field, position []byte) int {
+	at, found := slices.BinarySearchFunc(c.split, row[rowkey.FieldPrefixLen(c.Row):], func(f version.Field, position []byte) int {
 		return bytes.Compare(f.AppendPosition(buf[:0]), position)
 	})
 	if !found {
@@ -146,7 +146,7 @@ func (c *Changes) WriteTable(table *storage.Table, named func(row []byte)) (firs
 // positionChanges returns the positions that an overlay adds and removes, among those whose first
 // byte is kind.
 func (c *Changes) positionChanges(o *overlay.Overlay, kind byte) (added, removed [][]byte) {
-	prefix := rowkey.FieldRowPrefix(c.Row)
+	prefix := rowkey.FieldPrefixLen(c.Row)
 	for change := range o.Changes() {
 		switch position := change.Row[prefix:]; {
 		case position[0] != kind || change.Present == change.Stored:

@@ -131,7 +131,7 @@ func visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, b
 // elementRows returns the range of rows that holds the visible elements of a list or stream.
 func elementRows(row []byte, head *version.Cell) (from, to []byte) {
 	from, to = head.VisiblePositions()
-	return rowkey.AppendFieldRow(nil, row, head.RowSet, from), rowkey.AppendFieldRow(nil, row, head.RowSet, to)
+	return rowkey.AppendField(nil, row, head.RowSet, from), rowkey.AppendField(nil, row, head.RowSet, to)
 }
 
 // FillEnds returns the head of a list or stream with n elements in each end cache that was empty.
@@ -164,7 +164,7 @@ func (l *Loader) elementRun(wanted []version.Field) (found []version.Field, n in
 		last--
 	}
 	wanted = wanted[:last+1]
-	unwanted, prefix := 0, rowkey.FieldRowPrefix(l.Row)
+	unwanted, prefix := 0, rowkey.FieldPrefixLen(l.Row)
 	found = make([]version.Field, 0, len(wanted))
 	_ = l.walk(l.rowAt(wanted[0].Name), append(l.rowAt(wanted[last].Name), 0), false, func(row, value []byte, damaged error) (bool, error) {
 		position := row[prefix:]

@@ -232,7 +232,7 @@ func (l *Loader) walk(from, to []byte, back bool, fn storage.Visit) error {
 
 // rowAt returns the row of a position.
 func (l *Loader) rowAt(position []byte) []byte {
-	return rowkey.AppendFieldRow(nil, l.Row, l.Head.RowSet, position)
+	return rowkey.AppendField(nil, l.Row, l.Head.RowSet, position)
 }
 
 // walksFar reports whether a query walks any distance when the rank index cannot help.

@@ -33,7 +33,7 @@ func OrderRow(row []byte, head, member *version.Cell) []byte {
 	if position == nil {
 		return nil
 	}
-	return rowkey.AppendFieldRow(nil, row, head.RowSet, position)
+	return rowkey.AppendField(nil, row, head.RowSet, position)
 }
 
 // orderMove adds or removes an order row.
@@ -73,7 +73,7 @@ func (c *Changes) ApplyMoves(prev, next *version.Cell, stored Rows) *version.Cel
 	for _, m := range moves {
 		c.orderOverlay().Put(overlay.Change{Row: m.row, Present: m.added, Stored: !m.added})
 	}
-	first, prefix := next.FirstPosition(), rowkey.FieldRowPrefix(c.Row)
+	first, prefix := next.FirstPosition(), rowkey.FieldPrefixLen(c.Row)
 	switch {
 	case (!sameRows || newGeneration) && len(moves) > 0:
 		first = allTo // all members are added now
@@ -106,13 +106,13 @@ const FirstPositionEvery = 64
 
 // findFirstPosition returns the position of the first member, given a lower bound.
 func (c *Changes) findFirstPosition(stored Rows, first []byte) []byte {
-	from, to := rowkey.AppendFieldRow(nil, c.Row, c.RowSet, first), rowkey.AppendFieldRow(nil, c.Row, c.RowSet, allTo)
+	from, to := rowkey.AppendField(nil, c.Row, c.RowSet, first), rowkey.AppendField(nil, c.Row, c.RowSet, allTo)
 	walk := overlay.Walker(stored.Walk)
 	if c.orderCleared || c.IsNew() {
 		walk = noRows
 	}
 	_ = c.orderOverlay().Over(walk)(from, to, false, func(row, _ []byte, _ error) (bool, error) {
-		first = bytes.Clone(row[rowkey.FieldRowPrefix(c.Row):])
+		first = bytes.Clone(row[rowkey.FieldPrefixLen(c.Row):])
 		return false, nil
 	}) // readers meet and report the same error
 	return first
@@ -130,7 +130,7 @@ func (c *Changes) withFirstPosition(head *version.Cell) *version.Cell {
 	if first == nil {
 		return head
 	}
-	return head.WithFirstPosition(first[rowkey.FieldRowPrefix(c.Row):])
+	return head.WithFirstPosition(first[rowkey.FieldPrefixLen(c.Row):])
 }
 
 // eachSplitOrderRow calls fn with the order row of each split member. row is valid only during the call.
@@ -209,7 +209,7 @@ func (o *orderCheck) visitRow(row, value []byte, damaged error) (err error) {
 	case o.head == nil:
 	case damaged != nil:
 		o.head = nil // the whole collection will be repaired
-	case rowkey.IsOrderRow(row):
+	case rowkey.IsOrder(row):
 		o.sum ^= maphash.Bytes(o.seed, row)
 	default:
 		f, err := DecodeField(row, value, nil)
@@ -234,7 +234,7 @@ func (o *orderCheck) beginCollection(fieldRow []byte) error {
 	if err != nil && !storage.IsDamagedRow(err) {
 		return err
 	}
-	o.row, o.prefix = row, bytes.Clone(fieldRow[:rowkey.FieldRowPrefix(row)])
+	o.row, o.prefix = row, bytes.Clone(fieldRow[:rowkey.FieldPrefixLen(row)])
 	if err == nil && head.IsSortedSet() && bytes.Equal(o.prefix, RowPrefix(row, head.RowSet)) {
 		o.head = head
 	}

@@ -44,7 +44,7 @@ func (r *Reader) loader(row []byte, head *version.Cell, rows Rows) Loader {
 	return Loader{Row: row, Head: head, Stored: head, Rows: rows, Indexes: r.Indexes, Now: r.Now()}
 }
 
-func rowOf(k wire.Key) []byte { return rowkey.AppendRow(nil, k.Slot, k.DB, k.Key) }
+func rowOf(k wire.Key) []byte { return rowkey.AppendCell(nil, k.Slot, k.DB, k.Key) }
 
 // inSnapshot runs load on a snapshot of a key. If the key is no large collection in the snapshot,
 // inSnapshot returns the key's cell instead.

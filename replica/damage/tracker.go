@@ -68,7 +68,7 @@ func (t *Tracker) Note(err error) {
 	if cell, ok := rowkey.CellOfField(row); ok {
 		e.field, row = true, cell
 	}
-	if e.slot, _, _, err = rowkey.ParseRow(row); err != nil {
+	if e.slot, _, _, err = rowkey.ParseCell(row); err != nil {
 		e.hint, due = true, t.hintsDue
 	}
 	t.mu.Lock()
@@ -93,7 +93,7 @@ func (t *Tracker) Note(err error) {
 // scan skips a damaged row only if no other owner could serve it: a hint, or a lost cell.
 func (t *Tracker) SkipInScan(row []byte, err error) (more bool, _ error) {
 	t.Note(err)
-	if storage.IsDamagedRow(err) && (!rowkey.IsCellRow(row) || t.IsLost(row)) {
+	if storage.IsDamagedRow(err) && (!rowkey.IsCell(row) || t.IsLost(row)) {
 		return true, nil
 	}
 	return false, err
@@ -117,7 +117,7 @@ func (t *Tracker) ForgetSlot(slot uint16, still map[string]bool) {
 
 // MarkLost records that no other owner holds a damaged cell.
 func (t *Tracker) MarkLost(k *wire.Key) {
-	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
 	t.mu.Lock()
 	e := t.rows[string(row)]
 	isNew := e != nil && !e.lost
@@ -175,7 +175,7 @@ func (t *Tracker) HintsDue() <-chan struct{} { return t.hintsDue }
 // Keys returns the damaged cells in row order: the lost ones, or else those that await repair.
 func (t *Tracker) Keys(lost bool) (keys []wire.Key) {
 	for _, row := range t.selectRows(func(e *entry) bool { return !e.hint && e.lost == lost }) {
-		slot, db, key, err := rowkey.ParseRow([]byte(row))
+		slot, db, key, err := rowkey.ParseCell([]byte(row))
 		if err == nil {
 			keys = append(keys, wire.Key{Slot: slot, DB: db, Key: key})
 		}

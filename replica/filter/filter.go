@@ -173,7 +173,7 @@ func (s *Filters) Run(ctx context.Context) {
 func (s *Filters) countFields(ctx context.Context, slot uint16) (n int, err error) {
 	from, to := rowkey.FieldSlotRows(slot)
 	err = s.Store.Scan(ctx, from, to, maxCapacity, func(row, _ []byte, _ error) (bool, error) {
-		if !rowkey.IsPlaced(row) {
+		if !rowkey.IsPositional(row) {
 			n++
 		}
 		return true, nil
@@ -228,7 +228,7 @@ func (s *Filters) Rebuild(ctx context.Context, slot uint16) error {
 	}
 	read := 0
 	add := func(row, value []byte, _ error) (bool, error) {
-		if !rowkey.IsPlaced(row) { // nobody asks the filter for one of these
+		if !rowkey.IsPositional(row) { // nobody asks the filter for one of these
 			next.add(s.Key(row).Hash)
 		}
 		read += len(row) + len(value)

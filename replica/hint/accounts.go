@@ -83,9 +83,9 @@ func (a *Accounts) Recent(slot uint16, uptime time.Duration) bool {
 // cell.
 func (o *Owner) AppendRow(dst []byte, k *wire.Key) []byte {
 	if o == nil {
-		return rowkey.AppendRow(dst, k.Slot, k.DB, k.Key)
+		return rowkey.AppendCell(dst, k.Slot, k.DB, k.Key)
 	}
-	return rowkey.AppendHintRow(dst, o.name, k.Slot, k.DB, k.Key)
+	return rowkey.AppendHint(dst, o.name, k.Slot, k.DB, k.Key)
 }
 
 // Has reports whether there may be hints of slot.

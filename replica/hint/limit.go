@@ -65,7 +65,7 @@ func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts
 }
 
 func (a *Accounts) loadHint(row, value []byte, damaged error, now int64) error {
-	owner, slot, _, key, err := rowkey.ParseHintRow(row)
+	owner, slot, _, key, err := rowkey.ParseHint(row)
 	if err != nil {
 		return err
 	}

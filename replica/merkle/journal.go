@@ -224,7 +224,7 @@ func (k *Maintainer) saveLeaves() (slots []uint16, err error) {
 		s.unsaved.Store(false) // first: later changes are for the next checkpoint
 		slots = append(slots, uint16(i))
 		summary := k.Summary(uint16(i))
-		row, value = rowkey.AppendLeavesRow(row[:0], uint16(i)), appendSummary(value[:0], &summary)
+		row, value = rowkey.AppendLeaves(row[:0], uint16(i)), appendSummary(value[:0], &summary)
 		b.Set(row, value)
 		if b.Size() >= checkpointBatch {
 			if err := k.o.Store.Write(b); err != nil {
@@ -243,10 +243,10 @@ func (k *Maintainer) truncateJournal(upTo []uint64) error {
 	b := k.o.Store.NewBatch()
 	b.MarkFreesSpace()
 	for i, seq := range upTo {
-		b.DeleteRange(rowkey.AppendJournalRow(nil, uint16(i), 0), rowkey.AppendJournalRow(nil, uint16(i), seq))
+		b.DeleteRange(rowkey.AppendJournal(nil, uint16(i), 0), rowkey.AppendJournal(nil, uint16(i), seq))
 	}
 	_, end := rowkey.JournalRows()
-	b.DeleteRange(rowkey.AppendJournalRow(nil, uint16(len(upTo)), 0), end)
+	b.DeleteRange(rowkey.AppendJournal(nil, uint16(len(upTo)), 0), end)
 	b.Set(rowkey.AppendLeavesMark(nil), []byte{leavesFormat})
 	return k.o.Store.Write(b)
 }

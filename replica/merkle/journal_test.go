@@ -39,7 +39,7 @@ func marked(t testing.TB, s *storage.Store) (marked bool, leaves, journal int) {
 	t.Helper()
 	from, to := rowkey.LeavesRows()
 	err := s.Scan(t.Context(), from, to, 0, func(row, _ []byte, _ error) (bool, error) {
-		_, mark, err := rowkey.ParseLeavesRow(row)
+		_, mark, err := rowkey.ParseLeaves(row)
 		if leaves++; mark {
 			marked = true
 		}
@@ -240,11 +240,11 @@ func TestDamagedLeavesAreBuilt(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string][]byte{
 		"mark":         rowkey.AppendLeavesMark(nil),
-		"slot":         rowkey.AppendLeavesRow(nil, 7),
-		"no such slot": rowkey.AppendLeavesRow(nil, storage.Slots),
-		"entry":        rowkey.AppendJournalRow(nil, 0, 1<<40),
-		"long entry":   append(rowkey.AppendJournalRow(nil, 0, 1), 0),
-		"uncounted":    rowkey.AppendLeavesRow(nil, placeOf(3).slot),
+		"slot":         rowkey.AppendLeaves(nil, 7),
+		"no such slot": rowkey.AppendLeaves(nil, storage.Slots),
+		"entry":        rowkey.AppendJournal(nil, 0, 1<<40),
+		"long entry":   append(rowkey.AppendJournal(nil, 0, 1), 0),
+		"uncounted":    rowkey.AppendLeaves(nil, placeOf(3).slot),
 	} {
 		t.Run(name, func(t *testing.T) {
 			fs := vfs.NewMem()

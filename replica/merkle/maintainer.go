@@ -97,7 +97,7 @@ func (k *Maintainer) readLeaves(ctx context.Context) (rows int, err error) {
 	from, to := rowkey.LeavesRows()
 	marked := false
 	err = k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, _ error) (bool, error) {
-		slot, mark, err := rowkey.ParseLeavesRow(row)
+		slot, mark, err := rowkey.ParseLeaves(row)
 		switch {
 		case err != nil:
 			return false, fmt.Errorf("%w: %w", errLeaves, err)
@@ -138,7 +138,7 @@ func (k *Maintainer) replay(ctx context.Context) (next uint64, err error) {
 	var bad error
 	from, to := rowkey.JournalRows()
 	err = k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, _ error) (bool, error) {
-		_, seq, err := rowkey.ParseJournalRow(row)
+		_, seq, err := rowkey.ParseJournal(row)
 		if err == nil {
 			next = max(next, seq+1)
 			k.journal.bytes.Add(int64(len(value)))

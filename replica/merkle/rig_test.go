@@ -85,7 +85,7 @@ type place struct {
 func placeOf(i int) place { return place{slot: uint16(i*37) % storage.Slots, key: i} }
 
 func (p place) row() []byte {
-	return rowkey.AppendRow(nil, p.slot, p.db, fmt.Appendf(nil, "k%d", p.key))
+	return rowkey.AppendCell(nil, p.slot, p.db, fmt.Appendf(nil, "k%d", p.key))
 }
 
 // write is one change of a cell: w is put there, or the cell is dropped if it is nil.
@@ -144,7 +144,7 @@ func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Summary {
 	all := map[uint16]Summary{}
 	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	err := store.Scan(context.Background(), from, to, 0, func(row, value []byte, _ error) (bool, error) {
-		slot, db, _, err := rowkey.ParseRow(row)
+		slot, db, _, err := rowkey.ParseCell(row)
 		if err != nil {
 			return false, err
 		}
@@ -238,7 +238,7 @@ func (g *rig) checkKeys() {
 	all := map[uint16]expiry{}
 	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	err := g.store.Scan(context.Background(), from, to, 0, func(row, value []byte, _ error) (bool, error) {
-		slot, db, _, _ := rowkey.ParseRow(row)
+		slot, db, _, _ := rowkey.ParseCell(row)
 		cell, err := version.DecodeCell(value)
 		if err != nil || db > 0 {
 			return true, nil

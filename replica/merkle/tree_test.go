@@ -108,7 +108,7 @@ func TestLeafHash(t *testing.T) {
 	cell, _, _, err := (*version.Cell)(nil).Put(
 		version.Mint{Actor: version.Actor{ID: 7}, Time: version.TimestampAt(1000), Now: 1000}, version.Write{Value: []byte("v")})
 	must(t, err)
-	item := ItemOf(rowkey.AppendRow(nil, 12182, 0, []byte("foo")), cell)
+	item := ItemOf(rowkey.AppendCell(nil, 12182, 0, []byte("foo")), cell)
 	w := g.Writer(0)
 	w.Add(12182, &item)
 	w.End(nil)

@@ -65,7 +65,7 @@ func (n *slotChange) flip(leaf int, items uint64) {
 
 // Update replaces the cell was by the cell now; nil means no cell.
 func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
-	if !rowkey.IsCellRow(row) || was.Digest() == now.Digest() {
+	if !rowkey.IsCell(row) || was.Digest() == now.Digest() {
 		return // the digest covers all that the sums are made of
 	}
 	n := w.changeOf(slot)
@@ -155,7 +155,7 @@ func (w *Writer) Row() (row, value []byte) {
 	for i := range w.list {
 		w.entry = appendChange(w.entry, &w.list[i], &w.tree.slots[w.list[i].slot])
 	}
-	w.row = rowkey.AppendJournalRow(w.row[:0], w.lane, w.next)
+	w.row = rowkey.AppendJournal(w.row[:0], w.lane, w.next)
 	return w.row, w.entry
 }
 

@@ -99,7 +99,7 @@ func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2
 			for at < int(last) && !sc.tree.HasOtherDBs(uint16(at+1)) && !empty(at+1) {
 				at++
 			}
-			if !yield(rowkey.RowDBStart(nil, slot, 0), rowkey.RowSlotStart(nil, uint16(at+1))) {
+			if !yield(rowkey.AppendDBStart(nil, slot, 0), rowkey.AppendSlotStart(nil, uint16(at+1))) {
 				return
 			}
 		}
@@ -110,7 +110,7 @@ func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2
 func (sc *Scanner) otherRanges(first, last uint16) iter.Seq2[[]byte, []byte] {
 	return func(yield func(from, to []byte) bool) {
 		for slot := int(first); slot <= int(last); slot++ {
-			if at := uint16(slot); sc.tree.HasOtherDBs(at) && !yield(rowkey.RowSlotStart(nil, at), rowkey.RowDBStart(nil, at, 0)) {
+			if at := uint16(slot); sc.tree.HasOtherDBs(at) && !yield(rowkey.AppendSlotStart(nil, at), rowkey.AppendDBStart(nil, at, 0)) {
 				return
 			}
 		}
@@ -125,7 +125,7 @@ func (sc *Scanner) countOthers(ctx context.Context, s wire.SlotRange, db uint8, 
 		ranges = sc.ranges(s.First, s.Last, wire.OnlyDB(db), 0)
 	}
 	err = sc.store.ScanRanges(ctx, ranges, func(row, value []byte, damaged error) (bool, error) {
-		n := wire.DBCount{DB: rowkey.RowDB(row)}
+		n := wire.DBCount{DB: rowkey.DBOfCell(row)}
 		cell, err := storage.DecodeCell(row, value, damaged)
 		if err != nil {
 			return sc.damage.SkipInScan(row, fmt.Errorf("counting cells: %w", err))

@@ -120,9 +120,9 @@ func beyond(after, from []byte) []byte {
 // DecodeRow decodes a row. If live is set, it returns no cell for a key that is not there at that time. It
 // copies what it keeps, as the row is valid only during the call.
 func DecodeRow(row, value []byte, damaged error, stripped bool, live int64) (wire.KeyedCell, error) {
-	slot, db, key, err := rowkey.ParseRow(row)
+	slot, db, key, err := rowkey.ParseCell(row)
 	if err != nil {
-		_, slot, db, key, err = rowkey.ParseHintRow(row)
+		_, slot, db, key, err = rowkey.ParseHint(row)
 	}
 	if err != nil {
 		return wire.KeyedCell{}, fmt.Errorf("scanning cells: %w", err)
@@ -138,7 +138,7 @@ func DecodeRow(row, value []byte, damaged error, stripped bool, live int64) (wir
 		return wire.KeyedCell{}, nil
 	}
 	kc := wire.KeyedCell{Key: wire.Key{Slot: slot, DB: db, Key: bytes.Clone(key)}, Cell: cell}
-	if stripped && (rowkey.IsCellRow(row) || !kc.Cell.HasCounterFields()) { // only who keeps them knows what was added
+	if stripped && (rowkey.IsCell(row) || !kc.Cell.HasCounterFields()) { // only who keeps them knows what was added
 		kc.Cell = kc.Cell.Stripped()
 	}
 	return kc, nil
@@ -189,7 +189,7 @@ func (sc *Scanner) AppendRows(ctx context.Context, dst []byte, first, last uint1
 
 // wholeRow returns the encoding of the whole cell whose head is in row.
 func (sc *Scanner) wholeRow(row []byte) ([]byte, error) {
-	slot, db, key, err := rowkey.ParseRow(row)
+	slot, db, key, err := rowkey.ParseCell(row)
 	if err != nil {
 		return nil, err
 	}
@@ -199,7 +199,7 @@ func (sc *Scanner) wholeRow(row []byte) ([]byte, error) {
 
 // AppendFields appends the answer to a KindFields request to dst, of about maxBytes bytes.
 func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, rowSet uint32, after []byte, maxBytes int) ([]byte, error) {
-	row := rowkey.AppendRow(nil, k.Slot, k.DB, k.Key)
+	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
 	head, err := sc.collections.Cache.CurrentCell(row)
 	if err != nil {
 		return nil, err
@@ -212,7 +212,7 @@ func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, row
 	more := false
 	from, to := rowkey.FieldRows(row, head.RowSet)
 	if len(after) > 0 {
-		from = append(rowkey.AppendFieldRow(nil, row, head.RowSet, after), 0)
+		from = append(rowkey.AppendField(nil, row, head.RowSet, after), 0)
 	}
 	err = sc.store.Scan(ctx, from, to, 0, func(at, value []byte, damaged error) (bool, error) {
 		if damaged != nil {
@@ -271,7 +271,7 @@ func (sc *Scanner) List(ctx context.Context, slot, leaves uint16, after []byte, 
 			sc.damage.Note(err)
 			return true, nil
 		}
-		_, db, key, err := rowkey.ParseRow(row)
+		_, db, key, err := rowkey.ParseCell(row)
 		k := wire.Key{Slot: slot, DB: db, Key: bytes.Clone(key)}
 		l.Items = append(l.Items, wire.Listed{Key: k, Digest: cell.Digest()})
 		size += len(row) + wire.MinListedBytes

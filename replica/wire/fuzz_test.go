@@ -29,7 +29,7 @@ func messages(t testing.TB) []message {
 	}
 	key := Key{Slot: 7, DB: 3, Key: []byte("k")}
 	cells := []KeyedCell{{Key: key, Cell: cell}}
-	row := rowkey.AppendRow(nil, 7, key.DB, key.Key)
+	row := rowkey.AppendCell(nil, 7, key.DB, key.Key)
 	one := CountRequest{Ranges: []SlotRange{{1, 2}}}
 	rows := append(codec.AppendBytes(codec.AppendBytes(nil, row), storage.AppendChecksummed(nil, row, cell.Bytes())), 0, 1)
 	return []message{
@@ -138,7 +138,7 @@ func FuzzDecode(f *testing.F) {
 		}
 		if p, err := DecodeRows(body, 7, 9); err == nil {
 			for i := range p.List {
-				if slot, ok := rowkey.RowSlot(p.List[i].Row); !ok || slot < 7 || slot > 9 || i > 0 && bytes.Compare(p.List[i-1].Row, p.List[i].Row) >= 0 {
+				if slot, ok := rowkey.SlotOfCell(p.List[i].Row); !ok || slot < 7 || slot > 9 || i > 0 && bytes.Compare(p.List[i-1].Row, p.List[i].Row) >= 0 {
 					t.Fatalf("rows: %v", p)
 				}
 			}

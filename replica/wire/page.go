@@ -157,7 +157,7 @@ func (p *Rows) Next() []byte {
 
 // Slot returns the slot of the last row; the page must have one.
 func (p *Rows) Slot() uint16 {
-	slot, _ := rowkey.RowSlot(p.List[len(p.List)-1].Row)
+	slot, _ := rowkey.SlotOfCell(p.List[len(p.List)-1].Row)
 	return slot
 }
 

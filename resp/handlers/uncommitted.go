@@ -70,7 +70,7 @@ func mergeUncommitted(c *dispatch.Caller, page *keyspace.KeyPage, at keyspace.Po
 
 // isAfter reports whether a scan that starts at a position reaches a key.
 func isAfter(k wire.Key, at keyspace.Position) bool {
-	return k.Slot > at.Slot || k.Slot == at.Slot && bytes.Compare(rowkey.AppendRow(nil, k.Slot, k.DB, k.Key), at.After) > 0
+	return k.Slot > at.Slot || k.Slot == at.Slot && bytes.Compare(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), at.After) > 0
 }
 
 // uncommittedKeys returns the keys that the transaction has written, among those that the

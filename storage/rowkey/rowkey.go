@@ -40,21 +40,21 @@ const (
 	terminator = 0x01
 	otherDB    = 0x00 // no name begins with escape, otherDB
 
-	RowHeader = 3     // kind and slot
+	HeaderLen = 3     // kind and slot
 	numSlots  = 16384 // as in Redis Cluster
 )
 
 // ErrBadRow: bytes that are not the row of a cell.
 var ErrBadRow = errors.New("not a cell's row")
 
-// AppendRow appends the row of a key's cell to dst.
-func AppendRow(dst []byte, slot uint16, db uint8, key []byte) []byte {
-	dst = slices.Grow(dst, RowHeader+len(key)+2) // otherwise a nil dst grows three times
+// AppendCell appends the row of a key's cell to dst.
+func AppendCell(dst []byte, slot uint16, db uint8, key []byte) []byte {
+	dst = slices.Grow(dst, HeaderLen+len(key)+2) // otherwise a nil dst grows three times
 	return appendKey(append(dst, KindCell, byte(slot>>8), byte(slot)), db, key)
 }
 
-// AppendHintRow appends the row of a key's hint for owner to dst.
-func AppendHintRow(dst []byte, owner string, slot uint16, db uint8, key []byte) []byte {
+// AppendHint appends the row of a key's hint for owner to dst.
+func AppendHint(dst []byte, owner string, slot uint16, db uint8, key []byte) []byte {
 	dst = appendName(append(dst, KindHint), []byte(owner))
 	return appendKey(append(dst, byte(slot>>8), byte(slot)), db, key)
 }
@@ -78,16 +78,16 @@ func appendName(dst, name []byte) []byte {
 	}
 }
 
-// RowSlotStart appends the lower bound of the cells of slot to dst; with slot+1
+// AppendSlotStart appends the lower bound of the cells of slot to dst; with slot+1
 // it is their upper bound.
-func RowSlotStart(dst []byte, slot uint16) []byte {
+func AppendSlotStart(dst []byte, slot uint16) []byte {
 	return append(dst, KindCell, byte(slot>>8), byte(slot))
 }
 
-// RowDBStart appends the lower bound of the cells of a database in slot to dst. Database 0 is a
+// AppendDBStart appends the lower bound of the cells of a database in slot to dst. Database 0 is a
 // slot's last; the others end where the next one starts.
-func RowDBStart(dst []byte, slot uint16, db uint8) []byte {
-	if dst = RowSlotStart(dst, slot); db == 0 {
+func AppendDBStart(dst []byte, slot uint16, db uint8) []byte {
+	if dst = AppendSlotStart(dst, slot); db == 0 {
 		return append(dst, escape, terminator)
 	}
 	return append(dst, escape, otherDB, db)
@@ -105,19 +105,21 @@ func HintRows(owner string) (from, to []byte) {
 	return from, to
 }
 
-// RecordRow returns the row of a transaction's commit record.
-func RecordRow(id []byte) []byte { return append([]byte{KindCommitRecord}, id...) }
+// CommitRecord returns the row of a transaction's commit record.
+func CommitRecord(id []byte) []byte { return append([]byte{KindCommitRecord}, id...) }
 
-// RecordRows returns the rows of all commit records: [from, to).
-func RecordRows() (from, to []byte) { return []byte{KindCommitRecord}, []byte{KindCommitRecord + 1} }
+// CommitRecordRows returns the rows of all commit records: [from, to).
+func CommitRecordRows() (from, to []byte) {
+	return []byte{KindCommitRecord}, []byte{KindCommitRecord + 1}
+}
 
-// ParseRow splits a cell's row. The key aliases row unless it holds 0x00. It accepts exactly what
-// AppendRow writes, else it answers ErrBadRow.
-func ParseRow(row []byte) (slot uint16, db uint8, key []byte, err error) {
-	if len(row) < RowHeader || row[0] != KindCell {
+// ParseCell splits a cell's row. The key aliases row unless it holds 0x00. It accepts exactly what
+// AppendCell writes, else it answers ErrBadRow.
+func ParseCell(row []byte) (slot uint16, db uint8, key []byte, err error) {
+	if len(row) < HeaderLen || row[0] != KindCell {
 		return 0, 0, nil, fmt.Errorf("%w: %d bytes", ErrBadRow, len(row))
 	}
-	db, key, err = parseKey(row[RowHeader:])
+	db, key, err = parseKey(row[HeaderLen:])
 	return binary.BigEndian.Uint16(row[1:]), db, key, err
 }
 
@@ -142,9 +144,9 @@ func parseKey(b []byte) (db uint8, key []byte, err error) {
 // inMainDB reports whether what appendKey wrote is of database 0.
 func inMainDB(b []byte) bool { return len(b) < 2 || b[0] != escape || b[1] != otherDB }
 
-// ParseHintRow splits a hint's row as ParseRow does a cell's: it accepts
-// exactly what AppendHintRow writes.
-func ParseHintRow(row []byte) (owner string, slot uint16, db uint8, key []byte, err error) {
+// ParseHint splits a hint's row as ParseCell does a cell's: it accepts
+// exactly what AppendHint writes.
+func ParseHint(row []byte) (owner string, slot uint16, db uint8, key []byte, err error) {
 	if len(row) == 0 || row[0] != KindHint {
 		return "", 0, 0, nil, fmt.Errorf("%w: %d bytes", ErrBadRow, len(row))
 	}
@@ -185,9 +187,9 @@ func cutName(row []byte) (name, rest []byte, err error) {
 	}
 }
 
-// RowSlot returns the slot of a cell's row; ok is false for any other row.
-func RowSlot(row []byte) (slot uint16, ok bool) {
-	if len(row) < RowHeader || row[0] != KindCell {
+// SlotOfCell returns the slot of a cell's row; ok is false for any other row.
+func SlotOfCell(row []byte) (slot uint16, ok bool) {
+	if len(row) < HeaderLen || row[0] != KindCell {
 		return 0, false
 	}
 	return binary.BigEndian.Uint16(row[1:]), true
@@ -195,15 +197,15 @@ func RowSlot(row []byte) (slot uint16, ok bool) {
 
 // SlotRows returns the rows of the cells of slots first to last: [from, to).
 func SlotRows(first, last uint16) (from, to []byte) {
-	return RowSlotStart(nil, first), RowSlotStart(nil, last+1)
+	return AppendSlotStart(nil, first), AppendSlotStart(nil, last+1)
 }
 
 // DBRows returns the rows of the cells of a database in a slot: [from, to).
 func DBRows(slot uint16, db uint8) (from, to []byte) {
 	if db == 0 { // the last one
-		return RowDBStart(nil, slot, 0), RowSlotStart(nil, slot+1)
+		return AppendDBStart(nil, slot, 0), AppendSlotStart(nil, slot+1)
 	}
-	return RowDBStart(nil, slot, db), RowDBStart(nil, slot, db+1)
+	return AppendDBStart(nil, slot, db), AppendDBStart(nil, slot, db+1)
 }
 
 // The fields of a large collection have rows of their own:
@@ -219,58 +221,58 @@ func DBRows(slot uint16, db uint8) (from, to []byte) {
 
 const KindField = 'e'
 
-// AppendFieldRow appends the row of a field to dst; cell is the row of its collection. Without a
+// AppendField appends the row of a field to dst; cell is the row of its collection. Without a
 // place, it is the lower bound of all of them.
-func AppendFieldRow(dst, cell []byte, rows uint32, place []byte) []byte {
-	dst = append(append(slices.Grow(dst, FieldRowPrefix(cell)+len(place)), KindField), cell[1:]...)
+func AppendField(dst, cell []byte, rows uint32, place []byte) []byte {
+	dst = append(append(slices.Grow(dst, FieldPrefixLen(cell)+len(place)), KindField), cell[1:]...)
 	return append(binary.BigEndian.AppendUint32(dst, rows), place...)
 }
 
-// FieldRowPrefix returns the length of the common prefix of a collection's field rows.
-func FieldRowPrefix(cell []byte) int { return len(cell) + 4 }
+// FieldPrefixLen returns the length of the common prefix of a collection's field rows.
+func FieldPrefixLen(cell []byte) int { return len(cell) + 4 }
 
 // FieldRows returns the rows of all fields of a collection: [from, to).
 func FieldRows(cell []byte, rows uint32) (from, to []byte) {
-	return AppendFieldRow(nil, cell, rows, nil), AppendFieldRow(nil, cell, rows, []byte{version.FirstOrder})
+	return AppendField(nil, cell, rows, nil), AppendField(nil, cell, rows, []byte{version.FirstOrder})
 }
 
 // OrderRows returns the rows of a sorted set's index by score: [from, to).
 func OrderRows(cell []byte, rows uint32) (from, to []byte) {
 	_, from = FieldRows(cell, rows)
-	return from, AppendFieldRow(nil, cell, rows+1, nil)
+	return from, AppendField(nil, cell, rows+1, nil)
 }
 
-// IsFieldRow reports whether a row is a field row or an order row of a large collection.
-func IsFieldRow(row []byte) bool { return len(row) > 0 && row[0] == KindField }
+// IsField reports whether a row is a field row or an order row of a large collection.
+func IsField(row []byte) bool { return len(row) > 0 && row[0] == KindField }
 
-// IsOrderRow reports whether a row belongs to a sorted set's index by score.
-func IsOrderRow(row []byte) bool {
+// IsOrder reports whether a row belongs to a sorted set's index by score.
+func IsOrder(row []byte) bool {
 	rest, ok := AfterKey(row)
 	return ok && len(rest) > 4 && rest[4] >= version.FirstOrder
 }
 
-// IsPlaced reports whether a row is found by position rather than by name: an order row, an
+// IsPositional reports whether a row is found by position rather than by name: an order row, an
 // element of a list, or an entry of a stream.
-func IsPlaced(row []byte) bool {
+func IsPositional(row []byte) bool {
 	rest, ok := AfterKey(row)
 	return ok && len(rest) > 4 && (rest[4] >= version.FirstOrder || version.IsElement(rest[4:]))
 }
 
-// RowsBeside returns the field rows and order rows of one generation of a collection: [from,
+// GenerationRows returns the field rows and order rows of one generation of a collection: [from,
 // to).
-func RowsBeside(cell []byte, rows uint32) (from, to []byte) {
-	return AppendFieldRow(nil, cell, rows, nil), AppendFieldRow(nil, cell, rows+1, nil)
+func GenerationRows(cell []byte, rows uint32) (from, to []byte) {
+	return AppendField(nil, cell, rows, nil), AppendField(nil, cell, rows+1, nil)
 }
 
 // AllFieldRows returns the field rows and order rows of all generations of a collection: [from,
 // to).
 func AllFieldRows(cell []byte) (from, to []byte) {
-	return AppendFieldRow(nil, cell, 0, nil), AppendFieldRow(nil, cell, math.MaxUint32, nil)
+	return AppendField(nil, cell, 0, nil), AppendField(nil, cell, math.MaxUint32, nil)
 }
 
 // FieldSlotRows returns the rows of all fields in a slot: [from, to).
 func FieldSlotRows(slot uint16) (from, to []byte) {
-	from, to = RowSlotStart(nil, slot), RowSlotStart(nil, slot+1)
+	from, to = AppendSlotStart(nil, slot), AppendSlotStart(nil, slot+1)
 	from[0], to[0] = KindField, KindField
 	return from, to
 }
@@ -287,10 +289,10 @@ func CellOfField(row []byte) (cell []byte, ok bool) {
 
 // AfterKey returns what follows the key in a field's row: the generation number and the place.
 func AfterKey(row []byte) (rest []byte, ok bool) {
-	if len(row) < RowHeader || row[0] != KindField {
+	if len(row) < HeaderLen || row[0] != KindField {
 		return nil, false
 	}
-	key := row[RowHeader:]
+	key := row[HeaderLen:]
 	if !inMainDB(key) {
 		key = key[min(len(key), 3):]
 	}
@@ -300,7 +302,7 @@ func AfterKey(row []byte) (rest []byte, ok bool) {
 
 // SlotOfRow returns the slot of a row that holds a cell, or a field of one; ok is false for others.
 func SlotOfRow(row []byte) (slot uint16, ok bool) {
-	if len(row) < RowHeader || row[0] != KindCell && row[0] != KindField {
+	if len(row) < HeaderLen || row[0] != KindCell && row[0] != KindField {
 		return 0, false
 	}
 	return binary.BigEndian.Uint16(row[1:]), true
@@ -321,48 +323,48 @@ const (
 	journalRow = 1 + 2 + 8
 )
 
-// IsCellRow reports whether row is the row of a cell.
-func IsCellRow(row []byte) bool { return len(row) > 0 && row[0] == KindCell }
+// IsCell reports whether row is the row of a cell.
+func IsCell(row []byte) bool { return len(row) > 0 && row[0] == KindCell }
 
-// RowDB returns the database of a cell's row.
-func RowDB(row []byte) uint8 {
-	if InMainDB(row) || len(row) < RowHeader+3 {
+// DBOfCell returns the database of a cell's row.
+func DBOfCell(row []byte) uint8 {
+	if InMainDB(row) || len(row) < HeaderLen+3 {
 		return 0
 	}
-	return row[RowHeader+2]
+	return row[HeaderLen+2]
 }
 
 // InMainDB reports whether a cell's row is that of a key in database 0.
 func InMainDB(row []byte) bool {
-	return IsCellRow(row) && len(row) > RowHeader && inMainDB(row[RowHeader:])
+	return IsCell(row) && len(row) > HeaderLen && inMainDB(row[HeaderLen:])
 }
 
 // AppendLeavesMark appends the row that says that leaves are kept to dst. It
 // sorts before all rows of leaves.
 func AppendLeavesMark(dst []byte) []byte { return append(dst, kindLeaves) }
 
-// AppendLeavesRow appends the row of slot's leaves to dst.
-func AppendLeavesRow(dst []byte, slot uint16) []byte {
+// AppendLeaves appends the row of slot's leaves to dst.
+func AppendLeaves(dst []byte, slot uint16) []byte {
 	return append(dst, kindLeaves, byte(slot>>8), byte(slot))
 }
 
 // LeavesRows returns the rows of the mark and of all leaves: [from, to).
 func LeavesRows() (from, to []byte) { return []byte{kindLeaves}, []byte{kindLeaves + 1} }
 
-// ParseLeavesRow reads a row between LeavesRows: the mark's, or a slot's.
-func ParseLeavesRow(row []byte) (slot uint16, mark bool, err error) {
+// ParseLeaves reads a row between LeavesRows: the mark's, or a slot's.
+func ParseLeaves(row []byte) (slot uint16, mark bool, err error) {
 	switch {
 	case len(row) == 1 && row[0] == kindLeaves:
 		return 0, true, nil
-	case len(row) == RowHeader && row[0] == kindLeaves && binary.BigEndian.Uint16(row[1:]) < numSlots:
+	case len(row) == HeaderLen && row[0] == kindLeaves && binary.BigEndian.Uint16(row[1:]) < numSlots:
 		return binary.BigEndian.Uint16(row[1:]), false, nil
 	}
 	return 0, false, fmt.Errorf("%w: %x as one of leaves", ErrBadRow, row)
 }
 
-// AppendJournalRow appends the row of the seq-th change of lane to dst. A
+// AppendJournal appends the row of the seq-th change of lane to dst. A
 // lane's rows sort by seq; those of seqs [0, n) lie before the row of n.
-func AppendJournalRow(dst []byte, lane uint16, seq uint64) []byte {
+func AppendJournal(dst []byte, lane uint16, seq uint64) []byte {
 	dst = append(dst, kindJournal, byte(lane>>8), byte(lane))
 	return binary.BigEndian.AppendUint64(dst, seq)
 }
@@ -370,8 +372,8 @@ func AppendJournalRow(dst []byte, lane uint16, seq uint64) []byte {
 // JournalRows returns the rows of all lanes' journals: [from, to).
 func JournalRows() (from, to []byte) { return []byte{kindJournal}, []byte{kindJournal + 1} }
 
-// ParseJournalRow reads a row between JournalRows.
-func ParseJournalRow(row []byte) (lane uint16, seq uint64, err error) {
+// ParseJournal reads a row between JournalRows.
+func ParseJournal(row []byte) (lane uint16, seq uint64, err error) {
 	if len(row) != journalRow || row[0] != kindJournal {
 		return 0, 0, fmt.Errorf("%w: %x as one of a journal", ErrBadRow, row)
 	}

@@ -28,7 +28,7 @@ func drawName(t *rapid.T, label string) cellName {
 	}
 }
 
-func (n cellName) row() []byte { return AppendRow(nil, n.slot, n.db, n.key) }
+func (n cellName) row() []byte { return AppendCell(nil, n.slot, n.db, n.key) }
 
 func (n cellName) compare(m cellName) int {
 	if n.slot != m.slot {
@@ -43,11 +43,11 @@ func (n cellName) compare(m cellName) int {
 // The rows of database 0 have no database prefix, so that old data directories open.
 func TestRowBytes(t *testing.T) {
 	for want, got := range map[string][]byte{
-		"c\x2f\x96foo\x00\x01":                       AppendRow(nil, 0x2f96, 0, []byte("foo")),
-		"c\x00\x01a\x00\xff\x01\x00\x01":             AppendRow(nil, 1, 0, []byte("a\x00\x01")),
-		"c\x00\x01\x00\x00\x07a\x00\xff\x00\x01":     AppendRow(nil, 1, 7, []byte("a\x00")),
-		"hn1\x00\x01\x00\x01foo\x00\x01":             AppendHintRow(nil, "n1", 1, 0, []byte("foo")),
-		"hn1\x00\x01\x00\x01\x00\x00\x07foo\x00\x01": AppendHintRow(nil, "n1", 1, 7, []byte("foo")),
+		"c\x2f\x96foo\x00\x01":                       AppendCell(nil, 0x2f96, 0, []byte("foo")),
+		"c\x00\x01a\x00\xff\x01\x00\x01":             AppendCell(nil, 1, 0, []byte("a\x00\x01")),
+		"c\x00\x01\x00\x00\x07a\x00\xff\x00\x01":     AppendCell(nil, 1, 7, []byte("a\x00")),
+		"hn1\x00\x01\x00\x01foo\x00\x01":             AppendHint(nil, "n1", 1, 0, []byte("foo")),
+		"hn1\x00\x01\x00\x01\x00\x00\x07foo\x00\x01": AppendHint(nil, "n1", 1, 7, []byte("foo")),
 	} {
 		if string(got) != want {
 			t.Errorf("%q, want %q", got, want)
@@ -65,12 +65,12 @@ func TestRowOrder(t *testing.T) {
 	})
 }
 
-// ParseRow undoes AppendRow, whatever stands before the row in its buffer.
+// ParseCell undoes AppendCell, whatever stands before the row in its buffer.
 func TestRowRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		n := drawName(t, "n")
-		row := AppendRow([]byte("before"), n.slot, n.db, n.key)[len("before"):]
-		slot, db, key, err := ParseRow(row)
+		row := AppendCell([]byte("before"), n.slot, n.db, n.key)[len("before"):]
+		slot, db, key, err := ParseCell(row)
 		if err != nil || slot != n.slot || db != n.db || !bytes.Equal(key, n.key) {
 			t.Fatalf("%v came back as %d %d %q, %v", n, slot, db, key, err)
 		}
@@ -83,14 +83,14 @@ func TestRowRanges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := drawName(t, "a"), drawName(t, "b")
 		row := a.row()
-		if bytes.Compare(row, RowSlotStart(nil, a.slot)) < 0 || bytes.Compare(row, RowSlotStart(nil, a.slot+1)) >= 0 {
+		if bytes.Compare(row, AppendSlotStart(nil, a.slot)) < 0 || bytes.Compare(row, AppendSlotStart(nil, a.slot+1)) >= 0 {
 			t.Fatalf("%v is outside its slot", a)
 		}
-		end := RowDBStart(nil, b.slot, b.db+1)
+		end := AppendDBStart(nil, b.slot, b.db+1)
 		if b.db == 0 {
-			end = RowSlotStart(nil, b.slot+1)
+			end = AppendSlotStart(nil, b.slot+1)
 		}
-		within := bytes.Compare(row, RowDBStart(nil, b.slot, b.db)) >= 0 && bytes.Compare(row, end) < 0
+		within := bytes.Compare(row, AppendDBStart(nil, b.slot, b.db)) >= 0 && bytes.Compare(row, end) < 0
 		if same := a.slot == b.slot && a.db == b.db; within != same {
 			t.Fatalf("the row of %v is among those of the database of %v: %v", a, b, within)
 		}
@@ -107,13 +107,13 @@ func TestHintRows(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := drawName(t, "a"), drawName(t, "b")
 		forA, forB := owners.Draw(t, "owner a"), owners.Draw(t, "owner b")
-		row := AppendHintRow([]byte("before"), forA, a.slot, a.db, a.key)[len("before"):]
-		other := AppendHintRow(nil, forB, b.slot, b.db, b.key)
+		row := AppendHint([]byte("before"), forA, a.slot, a.db, a.key)[len("before"):]
+		other := AppendHint(nil, forB, b.slot, b.db, b.key)
 		want := cmp.Or(strings.Compare(forA, forB), min(1, max(-1, a.compare(b))))
 		if got := bytes.Compare(row, other); got != want {
 			t.Fatalf("hints of %v for %q and %v for %q compare as %d, want %d", a, forA, b, forB, got, want)
 		}
-		owner, slot, db, key, err := ParseHintRow(row)
+		owner, slot, db, key, err := ParseHint(row)
 		if err != nil || owner != forA || slot != a.slot || db != a.db || !bytes.Equal(key, a.key) {
 			t.Fatalf("%v for %q came back as %d %d %q for %q, %v", a, forA, slot, db, key, owner, err)
 		}
@@ -129,9 +129,9 @@ func TestHintRows(t *testing.T) {
 
 // What is parsed is left alone by later appends to the parts.
 func TestParseRowDoesNotShareCapacity(t *testing.T) {
-	row := AppendRow(nil, 7, 3, []byte("key"))
+	row := AppendCell(nil, 7, 3, []byte("key"))
 	before := slices.Clone(row)
-	_, _, key, err := ParseRow(row)
+	_, _, key, err := ParseCell(row)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -142,37 +142,37 @@ func TestParseRowDoesNotShareCapacity(t *testing.T) {
 }
 
 func TestParseRowAllocatesNothing(t *testing.T) {
-	row := AppendRow(nil, 7, 3, []byte("key"))
-	if n := testing.AllocsPerRun(100, func() { _, _, _, _ = ParseRow(row) }); n != 0 {
+	row := AppendCell(nil, 7, 3, []byte("key"))
+	if n := testing.AllocsPerRun(100, func() { _, _, _, _ = ParseCell(row) }); n != 0 {
 		t.Fatalf("%v allocations", n)
 	}
 }
 
-// ParseRow and ParseHintRow accept exactly what is written.
+// ParseCell and ParseHint accept exactly what is written.
 func FuzzParseRow(f *testing.F) {
-	f.Add(AppendRow(nil, 12182, 0, []byte("foo")))
-	f.Add(AppendRow(nil, 0, 0, []byte{0, 0xff, 0, 1}))
-	f.Add(AppendRow(nil, 0, 1, []byte{0, 0xff, 0, 1}))
+	f.Add(AppendCell(nil, 12182, 0, []byte("foo")))
+	f.Add(AppendCell(nil, 0, 0, []byte{0, 0xff, 0, 1}))
+	f.Add(AppendCell(nil, 0, 1, []byte{0, 0xff, 0, 1}))
 	f.Add([]byte{KindCell, 0, 0, 0, 0, 0, 'k', 0, 1})
 	f.Add([]byte{KindCell, 0, 0, 'k', 0})
 	f.Add([]byte{KindCell, 0, 0, 0, 2})
 	f.Add([]byte{KindMeta})
-	f.Add(AppendHintRow(nil, "n1", 12182, 15, []byte("foo")))
+	f.Add(AppendHint(nil, "n1", 12182, 15, []byte("foo")))
 	f.Add([]byte{KindHint, 'n', 0, 1, 0})
 	f.Fuzz(func(t *testing.T, row []byte) {
-		if owner, slot, db, key, err := ParseHintRow(row); err == nil {
-			if again := AppendHintRow(nil, owner, slot, db, key); !bytes.Equal(again, row) {
+		if owner, slot, db, key, err := ParseHint(row); err == nil {
+			if again := AppendHint(nil, owner, slot, db, key); !bytes.Equal(again, row) {
 				t.Fatalf("%x was accepted, but is written as %x", row, again)
 			}
 		}
-		slot, db, key, err := ParseRow(row)
+		slot, db, key, err := ParseCell(row)
 		if err != nil {
 			if !errors.Is(err, ErrBadRow) {
 				t.Fatalf("untyped error %v", err)
 			}
 			return
 		}
-		if again := AppendRow(nil, slot, db, key); !bytes.Equal(again, row) {
+		if again := AppendCell(nil, slot, db, key); !bytes.Equal(again, row) {
 			t.Fatalf("%x was accepted, but is written as %x", row, again)
 		}
 	})
@@ -184,8 +184,8 @@ func TestLeavesRows(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		slots := rapid.Uint16Range(0, numSlots-1)
 		a, b := slots.Draw(t, "a"), slots.Draw(t, "b")
-		row, other := AppendLeavesRow(nil, a), AppendLeavesRow(nil, b)
-		if got, mark, err := ParseLeavesRow(row); got != a || mark || err != nil {
+		row, other := AppendLeaves(nil, a), AppendLeaves(nil, b)
+		if got, mark, err := ParseLeaves(row); got != a || mark || err != nil {
 			t.Fatalf("slot %d came back as %d, %v, %v", a, got, mark, err)
 		}
 		if got := bytes.Compare(row, other); got != min(1, max(-1, int(a)-int(b))) {
@@ -195,27 +195,27 @@ func TestLeavesRows(t *testing.T) {
 			t.Fatal("the mark is not first")
 		}
 		lane, seq := rapid.Uint16().Draw(t, "lane"), rapid.Uint64().Draw(t, "seq")
-		entry := AppendJournalRow(nil, lane, seq)
-		if l, s, err := ParseJournalRow(entry); l != lane || s != seq || err != nil {
+		entry := AppendJournal(nil, lane, seq)
+		if l, s, err := ParseJournal(entry); l != lane || s != seq || err != nil {
 			t.Fatalf("lane %d, %d came back as %d, %d, %v", lane, seq, l, s, err)
 		}
-		if later := rapid.Uint64().Draw(t, "later"); later > seq && bytes.Compare(entry, AppendJournalRow(nil, lane, later)) >= 0 {
+		if later := rapid.Uint64().Draw(t, "later"); later > seq && bytes.Compare(entry, AppendJournal(nil, lane, later)) >= 0 {
 			t.Fatalf("%d does not sort before %d", seq, later)
 		}
 		for _, r := range [][]byte{row, entry, drawName(t, "cell").row()} {
 			from, to := LeavesRows()
 			in := bytes.Compare(from, r) <= 0 && bytes.Compare(r, to) < 0
-			if _, _, err := ParseLeavesRow(r); in != (err == nil) {
+			if _, _, err := ParseLeaves(r); in != (err == nil) {
 				t.Fatalf("%x among the leaves: %v, %v", r, in, err)
 			}
 			from, to = JournalRows()
 			in = bytes.Compare(from, r) <= 0 && bytes.Compare(r, to) < 0
-			if _, _, err := ParseJournalRow(r); in != (err == nil) {
+			if _, _, err := ParseJournal(r); in != (err == nil) {
 				t.Fatalf("%x in a journal: %v, %v", r, in, err)
 			}
-			_, db, _, err := ParseRow(r)
-			if IsCellRow(r) != (err == nil) || InMainDB(r) != (err == nil && db == 0) || err == nil && RowDB(r) != db {
-				t.Fatalf("%x as a cell's: %v, in database 0: %v, %v", r, IsCellRow(r), InMainDB(r), err)
+			_, db, _, err := ParseCell(r)
+			if IsCell(r) != (err == nil) || InMainDB(r) != (err == nil && db == 0) || err == nil && DBOfCell(r) != db {
+				t.Fatalf("%x as a cell's: %v, in database 0: %v, %v", r, IsCell(r), InMainDB(r), err)
 			}
 		}
 	})
@@ -224,11 +224,11 @@ func TestLeavesRows(t *testing.T) {
 // The parsers accept exactly what is written.
 func FuzzParseLeavesRow(f *testing.F) {
 	f.Add(AppendLeavesMark(nil))
-	f.Add(AppendLeavesRow(nil, 12182))
-	f.Add(AppendJournalRow(nil, 1, 1<<40))
+	f.Add(AppendLeaves(nil, 12182))
+	f.Add(AppendJournal(nil, 1, 1<<40))
 	f.Fuzz(func(t *testing.T, row []byte) {
-		if slot, mark, err := ParseLeavesRow(row); err == nil {
-			again := AppendLeavesRow(nil, slot)
+		if slot, mark, err := ParseLeaves(row); err == nil {
+			again := AppendLeaves(nil, slot)
 			if mark {
 				again = AppendLeavesMark(nil)
 			}
@@ -236,7 +236,7 @@ func FuzzParseLeavesRow(f *testing.F) {
 				t.Fatalf("%x was accepted, but is written as %x", row, again)
 			}
 		}
-		if lane, seq, err := ParseJournalRow(row); err == nil && !bytes.Equal(row, AppendJournalRow(nil, lane, seq)) {
+		if lane, seq, err := ParseJournal(row); err == nil && !bytes.Equal(row, AppendJournal(nil, lane, seq)) {
 			t.Fatalf("%x was accepted", row)
 		}
 	})

@@ -70,7 +70,7 @@ func readDisk(d *memdisk.Disk) (contents *Contents, err error) {
 	if contents.History, err = gossip.StoredHistory(s); err != nil {
 		return nil, err
 	}
-	first, last := rowkey.RowSlotStart(nil, 0), []byte{rowkey.AppendRow(nil, 0, 0, nil)[0] + 1}
+	first, last := rowkey.AppendSlotStart(nil, 0), []byte{rowkey.AppendCell(nil, 0, 0, nil)[0] + 1}
 	if err := readCells(s, first, last, contents.own); err != nil {
 		return nil, err
 	}
@@ -161,13 +161,13 @@ func cellName(db uint8, key []byte) string {
 }
 
 func (c *Contents) own(row []byte, cell *version.Cell) error {
-	_, db, key, err := rowkey.ParseRow(row)
+	_, db, key, err := rowkey.ParseCell(row)
 	c.Cells[cellName(db, key)] = cell
 	return err
 }
 
 func (c *Contents) hint(row []byte, cell *version.Cell) error {
-	owner, _, db, key, err := rowkey.ParseHintRow(row)
+	owner, _, db, key, err := rowkey.ParseHint(row)
 	if c.Hints[owner] == nil {
 		c.Hints[owner] = make(Cells)
 	}

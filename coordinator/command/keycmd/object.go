@@ -146,6 +146,6 @@ func parseMemoryUsage(c *command.Call) error {
 
 // memoryUsage answers the size of what an owner stores of a key.
 func memoryUsage(tx *command.Tx, c *command.Call) command.Reply {
-	row := rowkey.AppendRow(nil, c.Key.Slot, c.Key.DB, c.Key.Key)
+	row := rowkey.AppendCell(nil, c.Key.Slot, c.Key.DB, c.Key.Key)
 	return command.Int(int64(len(row) + tx.Cell().Size()))
 }

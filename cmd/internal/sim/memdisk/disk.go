@@ -111,9 +111,9 @@ func (d *Disk) Restore() error {
 // run on the disk.
 func (d *Disk) Damage(key string, hintFor ...string) error {
 	slot := ring.Slot([]byte(key))
-	row := rowkey.AppendRow(nil, slot, 0, []byte(key))
+	row := rowkey.AppendCell(nil, slot, 0, []byte(key))
 	if len(hintFor) > 0 {
-		row = rowkey.AppendHintRow(nil, hintFor[0], slot, 0, []byte(key))
+		row = rowkey.AppendHint(nil, hintFor[0], slot, 0, []byte(key))
 	}
 	d.mu.Lock()
 	mem, bit := d.mu.mem, d.mu.rng.IntN(1<<16)
