@@ -417,3 +417,16 @@ func TestSetOfACounter(t *testing.T) {
 		}
 	})
 }
+
+// If one of a transaction's writes to a slot is refused before it runs, none of them is stored.
+func TestRefusedWriteFailsItsWholeSlot(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		r.setDown("n3", true)
+		first, second := put("{t}a", "v"), put("{t}b", "v")
+		first.InTxn, second.InTxn, second.W = true, true, 3
+		for _, w := range r.nodes["n1"].write(first, second) {
+			quorumError(t, w.Err, 3, 2)
+		}
+		r.nowhere("{t}a")
+	})
+}

@@ -476,13 +476,18 @@ func (d *writeDriver) degradeIfStuck(now time.Time, at stage, since time.Time, w
 	}
 }
 
-// failSlotsTogether fails all writes of a transaction on a slot if one of their keys could not
-// be read first.
+// failSlotsTogether fails all writes of a transaction on a slot if one of them was refused, or
+// its key could not be read first.
 func (d *writeDriver) failSlotsTogether(writes []Write) {
 	if d.inTxn = writes[0].InTxn; !d.inTxn {
 		return
 	}
 	failed := map[uint16]error{}
+	for i := range writes {
+		if w := &writes[i]; w.Err != nil {
+			failed[w.Update.Key.Slot] = w.Err
+		}
+	}
 	for _, pl := range d.places {
 		w := &writes[pl.write]
 		if err := d.readFirstError(w, pl); err != nil {
