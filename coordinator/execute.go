@@ -40,7 +40,7 @@ func (r *Runner) Execute(ctx context.Context, req quorum.Request, x *forward.Exe
 	var out []byte
 	for all := x.Commands; len(all) > 0; {
 		some := all[:min(len(all), MaxCalls)]
-		if some[0].Together { // a transaction is never divided
+		if some[0].InTxn { // a transaction is never divided
 			some = all
 		}
 		all = all[len(some):]
@@ -67,7 +67,7 @@ func (p *Pipeline) execute(ctx context.Context, some []forward.Command, out []by
 	}
 	defer p.Reset() // also after a panic: it closes the snapshots
 	planned := p.Calls
-	if some[0].Together {
+	if some[0].InTxn {
 		(*executor)(p).RunAsLeader(ctx, txn.BySlot(p.Calls))
 	} else {
 		p.run(ctx, here)
@@ -109,7 +109,7 @@ func (p *Pipeline) plan(cmd *forward.Command, now int64) error {
 	}
 	n, err := p.Add(c, command.Request{DB: cmd.DB, Args: cmd.Args}, now)
 	calls := p.Calls[len(p.Calls)-n:]
-	if err == nil && n != 1 && !(c.IsMultiKey() && cmd.Together) {
+	if err == nil && n != 1 && !(c.IsMultiKey() && cmd.InTxn) {
 		p.Calls = p.Calls[:len(p.Calls)-n]
 		return errNotOneKey
 	}

@@ -13,8 +13,8 @@ type Stats struct {
 	Uncertain uint64                        // operations that ended in *UncertainError
 	Hedges    uint64                        // further owners asked because one was late
 
-	Tried        uint64 // runs of transactions over several slots, scripts included
-	Transactions uint64 // of them, those that have taken effect
+	TxnAttempts uint64 // runs of transactions over several slots, scripts included
+	TxnCommits  uint64 // of them, those that have taken effect
 
 	Stragglers    uint64 // acks of writes that came after the answer
 	Missed        uint64 // batches of cells that neither an owner nor a fallback for it is known to have stored
@@ -45,8 +45,8 @@ func (c *Coordinator) Stats() Stats {
 		NoQuorum:       r.NoQuorum.Load() + q.NoQuorum.Load() + f.NoQuorum.Load(),
 		Uncertain:      q.Uncertain.Load() + f.Uncertain.Load(),
 		Hedges:         q.Hedges.Load() + f.Hedges.Load(),
-		Tried:          c.Attempts.Load(),
-		Transactions:   c.Commits.Load(),
+		TxnAttempts:    c.Attempts.Load(),
+		TxnCommits:     c.Commits.Load(),
 		Degraded:       c.DegradedPeers(),
 		TimesDegraded:  r.TimesDegraded.Load(),
 		Stragglers:     q.Stragglers.Load(),

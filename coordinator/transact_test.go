@@ -191,7 +191,7 @@ func TestSetDuringATransaction(t *testing.T) {
 				do(r.nodes[n], "SET k old")
 				tx := r.nodes["n1"].Begin(txn.Options{Session: txn.Session{Env: &command.Env{}}})
 				try := func(line string) string {
-					x := forward.Exec{Proto: command.RESP2, Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte(line)), Together: true, Key: key("k")}}}
+					x := forward.Exec{Proto: command.RESP2, Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte(line)), InTxn: true, Key: key("k")}}}
 					if err := tx.Prepare(context.Background(), &txn.Batch{Exec: x}); err != nil {
 						t.Fatal(err)
 					}
@@ -336,7 +336,7 @@ func TestOldStepComesAgain(t *testing.T) {
 		r.transactions()
 		n := r.nodes["n1"]
 		for _, number := range []uint64{1, 2, 2, 1} {
-			x := forward.Exec{Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte("incr k")), Together: true}}}
+			x := forward.Exec{Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte("incr k")), InTxn: true}}}
 			_, _ = n.Call("", &txn.Message{Kind: txn.MsgLock, Mark: number, Slots: []uint16{key("k").Slot}, Exec: x, Timeout: time.Second})
 		}
 		stored := make(chan txn.Response, 1)

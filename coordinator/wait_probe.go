@@ -42,11 +42,11 @@ type probeBatch struct {
 	answers []waitq.Fingerprint // nil: the probe has failed
 }
 
-// shared returns the fingerprints of all of a client's keys, from a batch; nil if the batch has failed.
-func (s *Probes) shared(ctx context.Context, p *Pipeline, w *Waiter) (own []waitq.Fingerprint) {
+// probeInBatch returns the fingerprints of all of a client's keys, from a batch; nil if the batch has failed.
+func (s *Probes) probeInBatch(ctx context.Context, p *Pipeline, w *Waiter) (own []waitq.Fingerprint) {
 	b, at, leads := s.join(p.R, w)
 	if leads {
-		s.send(ctx, p, b)
+		s.sendBatch(ctx, p, b)
 	}
 	if <-b.done; b.answers == nil {
 		return nil
@@ -80,7 +80,7 @@ func (s *Probes) join(r int, w *Waiter) (b *probeBatch, at []int, first bool) {
 	return b, at, first
 }
 
-func (s *Probes) send(ctx context.Context, p *Pipeline, b *probeBatch) {
+func (s *Probes) sendBatch(ctx context.Context, p *Pipeline, b *probeBatch) {
 	defer close(b.done)
 	time.Sleep(probeWindow)
 	s.mu.Lock()
@@ -100,7 +100,7 @@ func fingerprintsOf(answers []command.Reply, err error) (all []waitq.Fingerprint
 // probe returns the fingerprints of some of the client's keys, which are in order.
 func (w *Waiter) probe(ctx context.Context, p *Pipeline, keys []int) ([]waitq.Fingerprint, error) {
 	if w.Idle && len(keys) == w.wait.Keys() {
-		if found := w.lines.Probes().shared(ctx, p, w); found != nil {
+		if found := w.queues.Probes().probeInBatch(ctx, p, w); found != nil {
 			return found, nil
 		}
 	}
@@ -143,9 +143,9 @@ func (e *emptyKeys) record(q command.ProbeID, d command.Drained, empty bool) {
 	e.entries[q] = d
 }
 
-// questions returns the cache keys of the client's keys; nil if probes may not replace its
+// probeIDs returns the cache keys of the client's keys; nil if probes may not replace its
 // command.
-func (w *Waiter) questions(p *Pipeline) []command.ProbeID {
+func (w *Waiter) probeIDs(p *Pipeline) []command.ProbeID {
 	if t := w.wait.Timeout; t > 0 && t < minProbedWait || !p.Env.Upgraded(command.VersionProbes) {
 		return nil
 	}
@@ -165,8 +165,8 @@ func askEach(ctx context.Context, p *Pipeline, keys []int, words func(i int) com
 	return p.Ask(ctx, all...)
 }
 
-// existing returns those of some keys that exist.
-func (w *Waiter) existing(ctx context.Context, p *Pipeline, keys []int) (there []int, err error) {
+// existingKeys returns those of some keys that exist.
+func (w *Waiter) existingKeys(ctx context.Context, p *Pipeline, keys []int) (there []int, err error) {
 	if !p.Env.Upgraded(command.VersionProbes) {
 		answers, err := askEach(ctx, p, keys, w.askExists)
 		for at := range answers {
@@ -193,7 +193,7 @@ func (w *Waiter) askExists(i int) command.Request {
 // stillDrained reports whether probes show that none of the client's streams has anything. It sends none if the command
 // itself is the cheaper way to find out.
 func (w *Waiter) stillDrained(ctx context.Context, p *Pipeline, all []int, questions []command.ProbeID) (bool, error) {
-	known := w.lines.Probes().empty.lookup(questions)
+	known := w.queues.Probes().empty.lookup(questions)
 	if len(known) == 0 {
 		if len(questions) > 1 && w.cmd.Class != command.Reading { // XREADGROUP would lock all their slots
 			return w.probeStreams(ctx, p, all, questions)
@@ -221,7 +221,7 @@ func (w *Waiter) probeStreams(ctx context.Context, p *Pipeline, keys []int, ques
 	drained = err == nil
 	for at := range answers {
 		d, empty := answers[at].Drained()
-		if w.lines.Probes().empty.record(questions[keys[at]], d, empty); empty {
+		if w.queues.Probes().empty.record(questions[keys[at]], d, empty); empty {
 			w.setDrained(keys[at], d)
 		}
 		drained = drained && empty

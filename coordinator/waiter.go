@@ -33,48 +33,48 @@ type Waiter struct {
 	// That call then takes a few milliseconds longer, and shares its messages with other idle clients.
 	Idle bool
 
-	lines  Lines
+	queues Lines
 	cmd    *command.Command
 	client waitq.Client
 	wait   *command.Blocking
-	stays  bool // in a line, or in several
+	queued bool // in a line, or in several
 	served bool // it has taken an element
 
-	mu     sync.Mutex
-	called []int // in which places it may find something
+	mu    sync.Mutex
+	woken []int // in which places it may find something
 }
 
 // NewWaiter returns the waiter of a command. It calls wake when Try may find something, on a goroutine where wake
 // must not block.
 func NewWaiter(lines Lines, cmd *command.Command, wait *command.Blocking, wake func()) *Waiter {
-	w := &Waiter{lines: lines, cmd: cmd, wait: wait, called: make([]int, wait.Keys())}
+	w := &Waiter{queues: lines, cmd: cmd, wait: wait, woken: make([]int, wait.Keys())}
 	w.client.Ticket, w.client.Places = lines.Arrive(), wait.Places()
-	for i := range w.called {
-		w.called[i] = i
+	for i := range w.woken {
+		w.woken[i] = i
 	}
 	w.client.Wake = func(i int) {
 		w.mu.Lock()
-		w.called = append(w.called, i)
+		w.woken = append(w.woken, i)
 		w.mu.Unlock()
 		wake()
 	}
 	return w
 }
 
-// maxLeave is how long a client may wait until nothing is left to it any more.
-const maxLeave = 100 * time.Millisecond
+// maxLeaveWait is how long a client may wait until nothing is left to it any more.
+const maxLeaveWait = 100 * time.Millisecond
 
 // Leave ends the waiting. It returns when nothing is left to the client any more: else its next command would leave that,
 // too, and take what comes after it.
 func (w *Waiter) Leave(ctx context.Context) {
-	if !w.stays {
+	if !w.queued {
 		return
 	}
-	told := w.lines.Leave(&w.client, w.Idle)
+	told := w.queues.Leave(&w.client, w.Idle)
 	if w.served && len(w.client.Places) == 1 { // who keeps the line knows
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxLeave)
+	ctx, cancel := context.WithTimeout(ctx, maxLeaveWait)
 	defer cancel()
 	select {
 	case <-told:
@@ -82,12 +82,12 @@ func (w *Waiter) Leave(ctx context.Context) {
 	}
 }
 
-// take returns what is to be tried, in the order of the command's keys.
-func (w *Waiter) take() []int {
+// takeWoken returns what is to be tried, in the order of the command's keys.
+func (w *Waiter) takeWoken() []int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	called := w.called
-	w.called = nil
+	called := w.woken
+	w.woken = nil
 	slices.Sort(called)
 	return slices.Compact(called)
 }
@@ -96,13 +96,13 @@ func (w *Waiter) take() []int {
 // nothing, so that the client has to wait. No calls may be planned.
 func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok bool, err error) {
 	defer func() { w.Idle = false }()
-	called := w.take()
+	called := w.takeWoken()
 	switch reads := w.wait.ReadsStreams(); {
-	case reads && w.stays:
+	case reads && w.queued:
 		reply, err = w.readChanged(ctx, p, called)
 	case reads:
 		reply, err = w.readAll(ctx, p, called)
-	case !w.stays && len(called) == 1:
+	case !w.queued && len(called) == 1:
 		reply, err = w.popOnly(ctx, p, called)
 	default:
 		reply, err = w.popFirst(ctx, p, called, len(called) > 1)
@@ -111,14 +111,14 @@ func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok 
 		w.served = err == nil && !w.wait.ReadsStreams()
 		return reply, true, err
 	}
-	w.lines.Stay(&w.client, called, w.Idle)
-	w.stays = true
+	w.queues.Stay(&w.client, called, w.Idle)
+	w.queued = true
 	return reply, false, nil
 }
 
 // popOnly is the first try of a client with one key. It probes if the key had nothing the last time.
 func (w *Waiter) popOnly(ctx context.Context, p *Pipeline, key []int) (command.Reply, error) {
-	questions, cache := w.questions(p), &w.lines.Probes().empty
+	questions, cache := w.probeIDs(p), &w.queues.Probes().empty
 	reply, err := w.popFirst(ctx, p, key, len(cache.lookup(questions)) > 0)
 	for _, q := range questions {
 		cache.record(q, command.Drained{}, err == nil && reply.IsNothing())
@@ -129,14 +129,14 @@ func (w *Waiter) popOnly(ctx context.Context, p *Pipeline, key []int) (command.R
 // popFirst tries keys one after the other, until one has something. With probe, it tries only those that exist.
 func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bool) (reply command.Reply, err error) {
 	if probe {
-		keys, err = w.existing(ctx, p, keys)
+		keys, err = w.existingKeys(ctx, p, keys)
 	}
 	for _, i := range keys {
 		t := w.wait.Attempt(i, w.client.Ticket)
 		if w.cmd.Name == "blmove" || w.cmd.Name == "brpoplpush" { // what they get is kept in another list
 			reply, err = decoded(p.MultiKey(ctx, w.cmd, t.Request))
 		} else {
-			reply, err = decoded(w.lines.Pops().run(ctx, p, w.cmd, &t))
+			reply, err = decoded(w.queues.Pops().run(ctx, p, w.cmd, &t))
 		}
 		if err != nil || !reply.IsNothing() {
 			break
@@ -158,7 +158,7 @@ func decoded(reply command.Reply, err error) (command.Reply, error) {
 
 // readAll is the first try of a client that reads streams: on all of them together.
 func (w *Waiter) readAll(ctx context.Context, p *Pipeline, all []int) (reply command.Reply, err error) {
-	questions := w.questions(p)
+	questions := w.probeIDs(p)
 	if drained, err := w.stillDrained(ctx, p, all, questions); drained || err != nil {
 		return reply, err
 	}
@@ -182,7 +182,7 @@ func (w *Waiter) readChanged(ctx context.Context, p *Pipeline, called []int) (re
 	for _, i := range called {
 		reply, err = w.readStreams(ctx, p, atLeader, w.wait.Attempt(i, w.client.Ticket).Request)
 		if _, isFault := err.(command.Fault); isFault {
-			there, failed := w.existing(ctx, p, []int{i})
+			there, failed := w.existingKeys(ctx, p, []int{i})
 			if failed != nil {
 				return reply, failed
 			}

@@ -232,7 +232,7 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *forward.Exec) {
 		for i, a := range cmd.Args {
 			args[i] = bytes.Clone(a)
 		}
-		sent.Commands = append(sent.Commands, forward.Command{Slot: cmd.Slot, DB: cmd.DB, Class: cmd.Class, Args: args, Together: cmd.Together})
+		sent.Commands = append(sent.Commands, forward.Command{Slot: cmd.Slot, DB: cmd.DB, Class: cmd.Class, Args: args, InTxn: cmd.InTxn})
 	}
 	for _, other := range n.nodes {
 		if other.name == node {

@@ -37,8 +37,8 @@ type Command struct {
 	// StandIn: the origin can reach no present owner, so the receiver runs the command although
 	// it is no owner. Set by Forward.
 	StandIn bool
-	// Together: the command is part of a transaction, whose commands on one slot share a frame.
-	Together bool
+	// InTxn: the command is part of a transaction, whose commands on one slot share a frame.
+	InTxn bool
 	// Key is set by the origin, so that Forward can fill in OriginState. It is not sent.
 	Key         wire.Key
 	OriginState command.OriginState
@@ -123,7 +123,7 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 		if cmd.StandIn {
 			class |= flagStandIn
 		}
-		if cmd.Together {
+		if cmd.InTxn {
 			class |= flagInTxn
 		}
 		if cmd.OriginState.Known {
@@ -188,7 +188,7 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 		class := d.Byte()
 		cmd := Command{
 			Class:   command.Class(class &^ flagsExec),
-			StandIn: class&flagStandIn != 0, Together: class&flagInTxn != 0, MayChunk: class&flagChunks != 0,
+			StandIn: class&flagStandIn != 0, InTxn: class&flagInTxn != 0, MayChunk: class&flagChunks != 0,
 		}
 		slot := d.Uint()
 		if class&flagDigest != 0 {

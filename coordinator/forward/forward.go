@@ -62,7 +62,7 @@ func InOneFrame(commands []Command) int {
 func commandsInFrame(n int, command func(i int) *Command) (k int) {
 	for size := 0; k < n && k < MaxCommands; k++ {
 		cmd := command(k)
-		if full := size >= route.SoftFrameBytes || cmd.Together && k >= SoftCommands; full && k > 0 && !(cmd.Together && cmd.Slot == command(k-1).Slot) {
+		if full := size >= route.SoftFrameBytes || cmd.InTxn && k >= SoftCommands; full && k > 0 && !(cmd.InTxn && cmd.Slot == command(k-1).Slot) {
 			break
 		}
 		size += EncodedSize(cmd)

@@ -148,7 +148,7 @@ func (p *Participant) StoreWrites(ctx context.Context, cells []wire.KeyedCell, w
 	for i := range cells {
 		parts[i] = command.StoreCellRequest(&cells[i])
 	}
-	return p.RunInternal(ctx, parts, forward.Command{Class: command.Blind, Together: true}, w)
+	return p.RunInternal(ctx, parts, forward.Command{Class: command.Blind, InTxn: true}, w)
 }
 
 // RunInternal routes and runs internal commands, and reports whether all answered OK. like is

@@ -204,7 +204,7 @@ func (t *Txn) execOf(calls []*command.Call) forward.Exec {
 	x := forward.Exec{Proto: o.Proto, R: o.R, W: o.W, By: o.By, Commands: make([]forward.Command, 0, len(calls))}
 	for _, c := range calls {
 		if c.More == 0 {
-			x.Commands = append(x.Commands, forward.Command{Slot: c.Key.Slot, DB: c.DB, Class: command.RMW, Args: c.Args, Together: true, Key: c.Key})
+			x.Commands = append(x.Commands, forward.Command{Slot: c.Key.Slot, DB: c.DB, Class: command.RMW, Args: c.Args, InTxn: true, Key: c.Key})
 		}
 	}
 	return x
