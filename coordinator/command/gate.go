@@ -7,15 +7,12 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Peer protocol versions that introduced a feature for clients. During a rolling upgrade, the
-// feature is refused until all members speak that version.
-const (
-	VersionLists     peer.Version = 3 // lists, sorted sets, streams, scripts, tracking, transactions over several slots
-	VersionLongNames peer.Version = 4 // members and fields that are longer than a key
-)
+// VersionLongNames is the peer protocol version that introduced members and fields that are longer
+// than a key.
+const VersionLongNames peer.Version = 4
 
-// Gate is the version gate: it decides which features a mixed-version cluster may use. Its
-// methods must not block.
+// Gate is the version gate: during a rolling upgrade, a feature is refused until all members speak
+// the version that introduced it. Its methods must not block.
 type Gate interface {
 	// Upgraded reports whether all members speak a version.
 	Upgraded(v peer.Version) bool
