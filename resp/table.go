@@ -61,7 +61,7 @@ func sessionCommands() []dispatch.Command {
 				Flags:   "noscript loading stale fast no_auth allow_busy",
 				Summary: "Return the connection to its initial state", Cost: spec.Local,
 			},
-			Run: onBatch(reset),
+			Run: onBatch(reset), WhileSubscribed: true, NeverQueued: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -69,7 +69,7 @@ func sessionCommands() []dispatch.Command {
 				Syntax:  "channel...",
 				Summary: "Receive the messages of channels", Cost: spec.Local,
 			},
-			Run: onBatch(subscribe(output.Channel)),
+			Run: onBatch(subscribe(output.Channel)), WhileSubscribed: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -77,7 +77,7 @@ func sessionCommands() []dispatch.Command {
 				Syntax:  "[channel...]",
 				Summary: "Leave channels", Cost: spec.Local,
 			},
-			Run: onBatch(unsubscribe(output.Channel)),
+			Run: onBatch(unsubscribe(output.Channel)), WhileSubscribed: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -85,7 +85,7 @@ func sessionCommands() []dispatch.Command {
 				Syntax:  "(pattern:pattern)...",
 				Summary: "Receive the messages of channels that fit globs", Cost: spec.Local,
 			},
-			Run: onBatch(subscribe(output.Pattern)),
+			Run: onBatch(subscribe(output.Pattern)), WhileSubscribed: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -94,7 +94,7 @@ func sessionCommands() []dispatch.Command {
 				Syntax:  "[pattern:pattern...]",
 				Summary: "Leave globs", Cost: spec.Local,
 			},
-			Run: onBatch(unsubscribe(output.Pattern)),
+			Run: onBatch(unsubscribe(output.Pattern)), WhileSubscribed: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -104,7 +104,7 @@ func sessionCommands() []dispatch.Command {
 				Summary: "Receive the messages of shard channels", Cost: spec.Local,
 				Differs: "any node serves any channel: no MOVED, no CROSSSLOT",
 			},
-			Run: onBatch(subscribe(output.ShardChannel)),
+			Run: onBatch(subscribe(output.ShardChannel)), WhileSubscribed: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -115,7 +115,7 @@ func sessionCommands() []dispatch.Command {
 				Summary: "Leave shard channels", Cost: spec.Local,
 				Differs: "any node serves any channel: no MOVED, no CROSSSLOT",
 			},
-			Run: onBatch(unsubscribe(output.ShardChannel)),
+			Run: onBatch(unsubscribe(output.ShardChannel)), WhileSubscribed: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -136,7 +136,7 @@ func transactionCommands() []dispatch.Command {
 				Flags:   "noscript loading stale fast allow_busy",
 				Summary: "Begin queueing a transaction", Cost: spec.Local,
 			},
-			Run: onBatch(multi),
+			Run: onBatch(multi), NeverQueued: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -145,7 +145,7 @@ func transactionCommands() []dispatch.Command {
 				Summary: "Run the queued commands atomically", Cost: spec.Script,
 				Differs: "a keyspace command such as DBSIZE splits a cross-slot transaction",
 			},
-			Run: onBatch(execMulti),
+			Run: onBatch(execMulti), NeverQueued: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -153,7 +153,7 @@ func transactionCommands() []dispatch.Command {
 				Flags:   "noscript loading stale fast allow_busy",
 				Summary: "Drop the queued commands", Cost: spec.Local,
 			},
-			Run: onBatch(discard),
+			Run: onBatch(discard), NeverQueued: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -163,7 +163,7 @@ func transactionCommands() []dispatch.Command {
 				Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RO")},
 				Summary: "Make EXEC fail if one of these keys changes", Cost: spec.Constant,
 			},
-			Run: onBatch(watch),
+			Run: onBatch(watch), NeverQueued: true,
 		},
 		{
 			Spec: spec.Spec{

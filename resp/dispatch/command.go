@@ -3,7 +3,6 @@ package dispatch
 import (
 	"iter"
 	"slices"
-	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
@@ -11,8 +10,8 @@ import (
 	"github.com/dynaring/dynaring/resp/stats"
 )
 
-// Command is a row of the command table. The package that implements the command fills in the first
-// group of fields. [NewTable] derives the others from the Spec.
+// Command is a row of the command table. The package that implements the command fills in the
+// fields before Info. [NewTable] derives the others.
 //
 // A command on keys has OnKeys. A command that waits for other nodes has Start, so that several of a
 // pipeline can be under way at once. All others have Run, and so does a multi-key command, beside
@@ -28,13 +27,16 @@ type Command struct {
 	IsScript bool                                  // Run runs a script or a function
 	FindKeys func(args [][]byte) (first, last int) // nil: Spec.Keys locates the keys
 
+	WhileSubscribed bool // allowed in RESP2 while the client is subscribed
+	NeverQueued     bool // runs at once, even after MULTI
+
+	// Derived by NewTable.
 	Info                       *spec.Info
 	FirstKey, LastKey, KeyStep int        // as in COMMAND INFO; 0: no keys
 	KeyRanges                  []KeyRange // shard channels are not keys
 	Subcommands                []*Command
 	NoAuth                     bool // allowed before authentication
 	Writes                     bool // held back by CLIENT PAUSE WRITE, and refused in read-only scripts
-	WhileSubscribed            bool // allowed in RESP2 while the client is subscribed
 	Cacheable                  bool // a client may cache its reply
 	Queued                     bool // queued until EXEC if it comes after MULTI
 	Meter                      *stats.Meter
@@ -110,9 +112,8 @@ func (r *Command) complete() {
 	r.Meter = new(stats.Meter)
 	r.NoAuth = r.HasFlag("no_auth")
 	r.Cacheable = r.HasFlag("readonly") && !r.InCategory("@pubsub") && !r.InCategory("@scripting")
-	r.Writes = r.HasFlag("write") || containsWord(replicated, r.Name)
-	r.WhileSubscribed = containsWord(subscriberCommands, r.Name)
-	r.Queued = !containsWord(neverQueued, r.Name)
+	r.Writes = r.HasFlag("write") || r.MayReplicate
+	r.Queued = !r.NeverQueued
 	for n := range i.Keys {
 		k := &i.Keys[n]
 		if k.Fixed() {
@@ -121,30 +122,10 @@ func (r *Command) complete() {
 				r.FirstKey, r.KeyStep = k.Index, k.Step
 			}
 		}
-		if !containsWord(k.Access, "not_key") && (r.FindKeys == nil || r.KeyRanges == nil) {
+		if k.Access != "not_key" && (r.FindKeys == nil || r.KeyRanges == nil) {
 			r.KeyRanges = append(r.KeyRanges, KeyRange{k, r.FindKeys})
 		}
 	}
-}
-
-// Commands that Redis treats as writes, since it replicates them, although they do not have
-// the flag "write".
-const replicated = "publish spublish pfcount eval evalsha fcall"
-
-// Commands that a client may still send in RESP2 while it is subscribed.
-const subscriberCommands = "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe ping quit reset"
-
-// Commands that run at once, even after MULTI.
-const neverQueued = "multi exec discard watch quit reset"
-
-// containsWord reports whether w is one of the words of s.
-func containsWord(s, w string) bool {
-	for f := range strings.FieldsSeq(s) {
-		if f == w {
-			return true
-		}
-	}
-	return false
 }
 
 // Takes reports whether a command may have n arguments, its name included.

@@ -30,7 +30,7 @@ func connectionCommands() []dispatch.Command {
 				Syntax:  "[message]",
 				Summary: "Check that the node answers", Cost: spec.Local,
 			},
-			Run: ping,
+			Run: ping, WhileSubscribed: true,
 		},
 		{
 			Spec: spec.Spec{
@@ -46,7 +46,7 @@ func connectionCommands() []dispatch.Command {
 				Flags:   "noscript loading stale fast no_auth allow_busy",
 				Summary: "Hang up after the reply", Cost: spec.Local,
 			},
-			Run: quit,
+			Run: quit, WhileSubscribed: true, NeverQueued: true,
 		},
 		{
 			Spec: spec.Spec{

@@ -32,6 +32,7 @@ type Spec struct {
 	Differs  string // how the command differs from Redis's, if it does
 
 	HasSubcommands bool   // the command is a container, such as CLIENT
+	MayReplicate   bool   // Redis treats the command as a write, although it lacks the flag "write"
 	System         bool   // the command is meant for servers, not for applications
 	Deprecated     string // the version of Redis that deprecated the command
 	ReplacedBy     string // what to use in place of a deprecated command

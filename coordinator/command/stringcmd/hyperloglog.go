@@ -24,6 +24,7 @@ var hyperLogLogCommands = []command.Command{
 			Syntax:  "key...",
 			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RW access")},
 			Summary: "Estimate the number of distinct elements", Cost: spec.Constant,
+			MayReplicate: true,
 		},
 		MultiHandler: pfCount,
 	},
