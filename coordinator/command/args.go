@@ -45,8 +45,8 @@ func Is(arg []byte, w string) bool {
 }
 
 // OneOf returns the index of the keyword that an argument is, ignoring case; -1 if it is none.
-func OneOf(arg []byte, words ...string) int {
-	return slices.IndexFunc(words, func(w string) bool { return Is(arg, w) })
+func OneOf(arg []byte, keywords ...string) int {
+	return slices.IndexFunc(keywords, func(w string) bool { return Is(arg, w) })
 }
 
 // TimeUnit is the form of an expiry argument: relative or absolute, in seconds or milliseconds.
@@ -101,8 +101,8 @@ func UnixMillis(name string, n int64, unit TimeUnit, now int64) (int64, error) {
 }
 
 // Quote returns an argument for use in an error message: cut at the first zero byte, as in C.
-func Quote[T string | []byte](word T) string {
-	s, _, _ := strings.Cut(string(word), "\x00")
+func Quote[T string | []byte](arg T) string {
+	s, _, _ := strings.Cut(string(arg), "\x00")
 	return s
 }
 

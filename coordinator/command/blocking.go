@@ -113,8 +113,8 @@ const maxTimeout = 100 * 365 * 24 * time.Hour
 
 // parseTimeout parses seconds, and rounds up to milliseconds. As in Redis, a timeout that
 // overflows is reported as negative.
-func parseTimeout(word []byte) (time.Duration, error) {
-	f, err := ParseFloat(word)
+func parseTimeout(arg []byte) (time.Duration, error) {
+	f, err := ParseFloat(arg)
 	if err != nil {
 		return 0, errTimeout
 	}
@@ -250,14 +250,14 @@ func (r *Reply) ClientReply() Reply {
 // giveBackMembers returns the ZADD that restores popped members. With NX, a member that was
 // added again meanwhile keeps its new score.
 func giveBackMembers(key []byte, told []Reply) [][]byte {
-	words := [][]byte{[]byte("zadd"), key, []byte("NX")}
+	args := [][]byte{[]byte("zadd"), key, []byte("NX")}
 	if nested := told[0].List(); nested == nil {
-		return append(words, told[1].Bytes(), told[0].Bytes())
+		return append(args, told[1].Bytes(), told[0].Bytes())
 	}
 	for _, m := range told[0].List() {
-		words = append(words, m.List()[1].Bytes(), m.List()[0].Bytes())
+		args = append(args, m.List()[1].Bytes(), m.List()[0].Bytes())
 	}
-	return words
+	return args
 }
 
 // EndsOf returns the end (LEFT or RIGHT) from which LMOVE or RPOPLPUSH pops, and the end to

@@ -147,14 +147,14 @@ func changeArgs(key []byte, kind version.Kind, nx bool, event string, expiry int
 	return [][]byte{[]byte(Change), key, how, strconv.AppendInt(nil, expiry, 10)}
 }
 
-func elementsOf(e *version.Edit) (words [][]byte) {
+func elementsOf(e *version.Edit) (args [][]byte) {
 	if e.Push != nil {
 		return e.Push.Values
 	}
 	for _, c := range e.Changes {
-		words = append(words, c.Name, c.Value)
+		args = append(args, c.Name, c.Value)
 	}
-	return words
+	return args
 }
 
 func parseChange(c *Call) (err error) {

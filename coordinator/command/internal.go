@@ -144,8 +144,8 @@ func Restamped(cell *version.Cell, dot version.Dot) (c replica.Change, ok bool) 
 
 func parseContextArg(c *Call) error { return c.parseContextAt(2) }
 
-func (c *Call) parseContextAt(word int) error {
-	seen, err := version.ParseContext(string(c.Args[word]), ContextScope(c.Key))
+func (c *Call) parseContextAt(arg int) error {
+	seen, err := version.ParseContext(string(c.Args[arg]), ContextScope(c.Key))
 	c.Context = &seen
 	return err
 }

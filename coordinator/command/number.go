@@ -98,8 +98,8 @@ const smallestNormal = 0x1p-1022
 // ParseLooseDouble parses a double as Redis does for score ranges and SORT: the text ends at
 // the first zero byte, leading spaces are ignored, and the empty string is 0. rounded reports
 // an overflow or underflow.
-func ParseLooseDouble(word []byte) (f float64, rounded, ok bool) {
-	text := Quote(string(word))
+func ParseLooseDouble(arg []byte) (f float64, rounded, ok bool) {
+	text := Quote(string(arg))
 	if text == "" {
 		return 0, false, true
 	}
@@ -120,8 +120,8 @@ func AddFloats(a, b *big.Float) ([]byte, error) {
 }
 
 // ParseScore reads a score, or a weight.
-func ParseScore(word []byte) (float64, error) {
-	f, rounded, ok := parseDouble(string(word))
+func ParseScore(arg []byte) (float64, error) {
+	f, rounded, ok := parseDouble(string(arg))
 	if !ok || rounded && (f == 0 || math.IsInf(f, 0)) {
 		return 0, errNotFloat
 	}

@@ -178,19 +178,19 @@ func selectMembers(tx *Tx, c *Call) Reply {
 	}
 	var list []Reply
 	for _, l := range a.changes {
-		for _, word := range elementsOf(l.change.Edit) {
-			list = append(list, Bulk(word))
+		for _, arg := range elementsOf(l.change.Edit) {
+			list = append(list, Bulk(arg))
 		}
 	}
 	return Array(list...)
 }
 
 // storeSelected replaces the key by the sorted set in a reply to Select.
-func (tx *Tx) storeSelected(words []Reply) (Reply, error) {
+func (tx *Tx) storeSelected(args []Reply) (Reply, error) {
 	e, size := Replacement(version.SortedSet, 0), 0
-	for ; len(words) > 1; words = words[2:] {
-		e.Changes = append(e.Changes, version.FieldChange{Name: words[0].Bytes(), Value: words[1].Bytes()})
-		size += len(words[0].Bytes()) + ElementBytes
+	for ; len(args) > 1; args = args[2:] {
+		e.Changes = append(e.Changes, version.FieldChange{Name: args[0].Bytes(), Value: args[1].Bytes()})
+		size += len(args[0].Bytes()) + ElementBytes
 	}
 	reply, err := tx.StoreResult(e, len(e.Changes), size)
 	return reply, cmp.Or(err, tx.err)

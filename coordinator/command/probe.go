@@ -19,7 +19,7 @@ const (
 	ProbeStream = "dynaring.drained"     // key id [group]: answers as [Reply.Drained] reads it
 )
 
-var probeKeyWord = []byte(probeKey)
+var probeKeyArg = []byte(probeKey)
 
 // ProbeID identifies what a client waits for in one key. Probes with the same ID get the same
 // answer as long as the key does not change.
@@ -42,7 +42,7 @@ func (a *Blocking) ProbeID(i int) ProbeID {
 
 // ProbeKey returns the command that answers the [waitq.Fingerprint] of the i-th key. It reads only the key's head.
 func (a *Blocking) ProbeKey(i int) Request {
-	return Request{a.NonBlocking.DB, [][]byte{probeKeyWord, a.keys[i]}}
+	return Request{a.NonBlocking.DB, [][]byte{probeKeyArg, a.keys[i]}}
 }
 
 func fingerprint(tx *Tx, _ *Call) Reply { return Int(int64(waitq.FingerprintOf(tx.cell, tx.Now))) }

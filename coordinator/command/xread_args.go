@@ -33,30 +33,30 @@ func ParseXReadArgs(args [][]byte) (r XReadArgs, err error) {
 	ofGroup := Is(args[0], "XREADGROUP")
 	for i := 1; i < len(args); i++ {
 		more := len(args) - 1 - i
-		switch word := args[i]; {
-		case more > 0 && Is(word, "BLOCK"):
+		switch arg := args[i]; {
+		case more > 0 && Is(arg, "BLOCK"):
 			i++
 			r.timeoutAt = i
-		case more > 0 && Is(word, "COUNT"):
+		case more > 0 && Is(arg, "COUNT"):
 			i++
 			if r.Count, err = ParseInt(args[i]); err != nil {
 				return r, err
 			}
 			r.Count = max(r.Count, 0)
-		case more > 0 && Is(word, "STREAMS"):
+		case more > 0 && Is(arg, "STREAMS"):
 			if more%2 != 0 {
 				return r, errUnbalanced
 			}
 			r.keysAt = i + 1
 			r.Keys, r.IDs = args[i+1:i+1+more/2], args[i+1+more/2:]
 			i = len(args)
-		case more > 1 && Is(word, "GROUP"):
+		case more > 1 && Is(arg, "GROUP"):
 			if !ofGroup {
 				return r, errGroupOption
 			}
 			r.Group, r.Consumer = args[i+1], args[i+2]
 			i += 2
-		case Is(word, "NOACK"):
+		case Is(arg, "NOACK"):
 			if !ofGroup {
 				return r, errNoAckOption
 			}
@@ -75,9 +75,9 @@ func ParseXReadArgs(args [][]byte) (r XReadArgs, err error) {
 }
 
 func (r *XReadArgs) oneKeyArgs(args [][]byte, i int) [][]byte {
-	words := append(slices.Clone(args[:r.keysAt]), r.Keys[i], r.IDs[i])
-	words[0] = AppendLower(nil, args[0])
-	return words
+	one := append(slices.Clone(args[:r.keysAt]), r.Keys[i], r.IDs[i])
+	one[0] = AppendLower(nil, args[0])
+	return one
 }
 
 // SplitXRead splits an XREAD or XREADGROUP into one request for each key.
@@ -169,11 +169,11 @@ const maxWoken = 1000
 
 // readOne returns the command with which a woken client reads its i-th stream.
 func (a *Blocking) readOne(i int) [][]byte {
-	words := a.read.oneKeyArgs(a.NonBlocking.Args, i)
+	args := a.read.oneKeyArgs(a.NonBlocking.Args, i)
 	if a.read.Count == 0 {
-		words = slices.Insert(words, a.read.keysAt-1, []byte("COUNT"), strconv.AppendInt(nil, maxWoken, 10))
+		args = slices.Insert(args, a.read.keysAt-1, []byte("COUNT"), strconv.AppendInt(nil, maxWoken, 10))
 	}
-	return words
+	return args
 }
 
 // groupHash returns a non-zero hash of the group's name; 0 for XREAD.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -173,6 +174,9 @@ func writeGroup(page *bytes.Buffer, commands []*spec.Info) {
 	}
 }
 
+// scriptMarks matches the marks before a command in a script: see package fidelity.
+var scriptMarks = regexp.MustCompile(`^([~@%>]\w* )+`)
+
 // writeDifferences lists the reasons for which the scripts accept a reply that differs from Redis's,
 // each with its first example.
 func writeDifferences(page *bytes.Buffer, scripts []fidelity.Script) {
@@ -183,7 +187,7 @@ func writeDifferences(page *bytes.Buffer, scripts []fidelity.Script) {
 		var example string
 		for _, step := range scripts[i].Steps {
 			if step.Args != nil { // else the step only reads a reply
-				example = strings.TrimPrefix(step.Text, "~ ")
+				example = scriptMarks.ReplaceAllString(step.Text, "")
 			}
 			if step.Differs == "" || seen[step.Differs] {
 				continue

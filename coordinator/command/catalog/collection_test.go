@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// oneKey is the turns of commands on one key, and says what they answer.
+// oneKey runs commands on a single cell in memory. It implements [command.CellAccess].
 type oneKey struct {
 	*testing.T
 	*command.Env
@@ -46,7 +46,7 @@ func (k *oneKey) Change(c replica.Change) (err error) {
 	return err
 }
 
-// do carries a command out, and returns its reply or error.
+// do runs a command, and returns its reply or error.
 func (k *oneKey) do(words ...string) command.Reply {
 	k.Helper()
 	k.now++
@@ -70,9 +70,8 @@ func (k *oneKey) text(words ...string) string {
 	return string(r.Append(nil, command.RESP2))
 }
 
-// TestCollectionsAreBounded: several elements at once are no more than a value may
-// have, and a collection as a whole has a limit of its own. What does not make it longer is still
-// possible.
+// TestCollectionsAreBounded: the elements that one command adds are limited like a value, and a
+// whole collection has a limit of its own. Edits that do not grow a full collection still work.
 func TestCollectionsAreBounded(t *testing.T) {
 	const limit = 2000
 	k := newKey(t, 10, limit/2)
@@ -211,8 +210,8 @@ func TestScanOfALargeHash(t *testing.T) {
 	}
 }
 
-// TestIncrementsOfFields: increments of nodes that do not know of each other add up. A removal takes
-// only those with it that it had seen.
+// TestIncrementsOfFields: concurrent increments add up, and a removal drops only the increments
+// that it has seen.
 func TestIncrementsOfFields(t *testing.T) {
 	a, b := newKey(t, 100, 2000), newKey(t, 100, 2000)
 	b.node = 1

@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 )
 
-// Every element may be as large as a value, and what DUMP gives of a key with several of them, RESTORE takes.
+// Every element may be as large as a value, and RESTORE accepts the DUMP of a key with several such.
 func TestRestoreTakesWhatDumpGives(t *testing.T) {
 	t.Parallel()
 	const maxValue = 1000

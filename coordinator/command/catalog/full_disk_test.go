@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 )
 
-// Everything that frees space works on a full disk, and nothing that may take some.
+// A full disk allows exactly the writes that cannot need more space.
 func TestFullDiskAllows(t *testing.T) {
 	table, err := NewTable()
 	if err != nil {

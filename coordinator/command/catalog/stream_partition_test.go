@@ -13,7 +13,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// streamSide is a node that has a copy of a stream. What it writes reaches others late, in any order, or only with all of its copy.
+// streamSide is a node with a replica of a stream. Its deltas reach other nodes late, in any order,
+// or only as part of its full state.
 type streamSide struct {
 	*oneKey
 	made []*version.Cell // each of its writes
@@ -31,7 +32,7 @@ func (s *streamSide) Change(c replica.Change) (err error) {
 
 func (s *streamSide) take(c *version.Cell) { s.cell = version.Merge(s.cell, c).State() }
 
-// run is oneKey.do, but for the writes that it remembers.
+// run is oneKey.do, but also records the deltas.
 func (s *streamSide) run(t rapid.TB, words ...string) command.Reply {
 	args := make([][]byte, len(words))
 	for i, w := range words {
@@ -59,8 +60,9 @@ func idsIn(r command.Reply) (ids []string) {
 	return ids
 }
 
-// Whatever both sides of a partition add, read and acknowledge, and in whichever order they hear of it, no id is made twice, and a
-// group gets each entry. As long as every node has heard of everything before it does something, it gets each of them once, and in order.
+// Whatever both sides of a network partition add, read and acknowledge, and in whatever order the
+// deltas arrive, no ID is generated twice and a group gets every entry. If every node has all deltas
+// before it acts, the group gets each entry exactly once, and in order.
 func TestGroupsGetEverything(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

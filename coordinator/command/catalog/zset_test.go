@@ -9,7 +9,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// What two sides of a partition do to one member. Each begins with the score 1, and the first side's clock is behind.
+// Concurrent changes of one member, on two sides of a network partition. The member begins with the
+// score 1, and the first side's clock is behind.
 func TestScoresOfTwoSides(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ one, other, want string }{
@@ -57,7 +58,7 @@ func TestScoresOfTwoSides(t *testing.T) {
 	}
 }
 
-// A range tells its part what it needs, and nothing when it is empty.
+// The projection of a range loads only that range, and nothing if it is empty.
 func TestPartsOfSortedSets(t *testing.T) {
 	t.Parallel()
 	k := newKey(t, 10, 100)

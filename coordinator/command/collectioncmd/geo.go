@@ -57,8 +57,8 @@ var geoCommands = []command.Command{
 const errUnit = command.Fault("ERR unsupported unit provided. please use M, KM, FT, MI")
 
 // parseUnit returns the length of a unit in meters.
-func parseUnit(word []byte) (float64, error) {
-	i := command.OneOf(word, "M", "KM", "FT", "MI")
+func parseUnit(arg []byte) (float64, error) {
+	i := command.OneOf(arg, "M", "KM", "FT", "MI")
 	if i < 0 {
 		return 0, errUnit
 	}
@@ -66,9 +66,9 @@ func parseUnit(word []byte) (float64, error) {
 }
 
 // parsePosition reads a longitude and a latitude.
-func parsePosition(words [][]byte) (p geo.Position, err error) {
-	if p.Longitude, err = command.ParseScore(words[0]); err == nil {
-		p.Latitude, err = command.ParseScore(words[1])
+func parsePosition(args [][]byte) (p geo.Position, err error) {
+	if p.Longitude, err = command.ParseScore(args[0]); err == nil {
+		p.Latitude, err = command.ParseScore(args[1])
 	}
 	if err == nil && !p.IsOnMap() {
 		err = command.Fault(fmt.Sprintf("ERR invalid longitude,latitude pair %s,%s", degrees(p.Longitude), degrees(p.Latitude)))
@@ -86,13 +86,13 @@ func degrees(f float64) string {
 
 // parseGeoAdd rewrites the call's arguments to those of a ZADD.
 func parseGeoAdd(c *command.Call) error {
-	words, rest, options := [][]byte{[]byte("zadd"), c.Args[1]}, c.Args[2:], 0
+	args, rest, options := [][]byte{[]byte("zadd"), c.Args[1]}, c.Args[2:], 0
 	for ; len(rest) > 0; rest = rest[1:] {
 		option := command.OneOf(rest[0], "NX", "XX", "CH")
 		if option < 0 {
 			break
 		}
-		words, options = append(words, rest[0]), options|1<<option
+		args, options = append(args, rest[0]), options|1<<option
 	}
 	if len(rest)%3 != 0 || options&3 == 3 {
 		return command.ErrSyntax
@@ -102,9 +102,9 @@ func parseGeoAdd(c *command.Call) error {
 		if err != nil {
 			return err
 		}
-		words = append(words, version.FormatScore(p.Score()), rest[2])
+		args = append(args, version.FormatScore(p.Score()), rest[2])
 	}
-	c.Args = words
+	c.Args = args
 	return parseZAdd(c)
 }
 

@@ -148,27 +148,27 @@ const (
 // the same order as in Redis.
 func parseGeoSearch(c *command.Call, locate func(member []byte) (geo.Position, bool)) (s geoQuery, err error) {
 	s = geoQuery{call: c, locate: locate}
-	words := c.Args[2:]
+	args := c.Args[2:]
 	switch strings.TrimSuffix(c.Name, "_ro") {
 	case "geosearchstore":
-		s.storeAt, words = 1, words[1:]
+		s.storeAt, args = 1, args[1:]
 	case "georadius":
-		if err = s.setPosition(words); err == nil {
-			err = s.setCircle(words[2:])
+		if err = s.setPosition(args); err == nil {
+			err = s.setCircle(args[2:])
 		}
-		words = words[4:]
+		args = args[4:]
 	case "georadiusbymember":
-		if err = s.setMember(words[0]); err == nil && locate != nil { // without a key, Redis ignores the radius
-			err = s.setCircle(words[1:])
+		if err = s.setMember(args[0]); err == nil && locate != nil { // without a key, Redis ignores the radius
+			err = s.setCircle(args[1:])
 		}
-		words = words[3:]
+		args = args[3:]
 	}
-	for err == nil && len(words) > 0 {
+	for err == nil && len(args) > 0 {
 		taken := 1
-		if !s.parseFlag(words[0]) {
-			taken, err = s.parseOption(words[0], words[1:])
+		if !s.parseFlag(args[0]) {
+			taken, err = s.parseOption(args[0], args[1:])
 		}
-		words = words[taken:]
+		args = args[taken:]
 	}
 	if err == nil {
 		err = s.check()
@@ -188,14 +188,14 @@ func (s *geoQuery) setMember(member []byte) (err error) {
 	return nil
 }
 
-func (s *geoQuery) setPosition(words [][]byte) (err error) {
+func (s *geoQuery) setPosition(args [][]byte) (err error) {
 	s.from = fromPosition
-	s.center, err = parsePosition(words)
+	s.center, err = parsePosition(args)
 	return err
 }
 
-func (s *geoQuery) setCircle(words [][]byte) error {
-	radius, err := command.ParseScore(words[0])
+func (s *geoQuery) setCircle(args [][]byte) error {
+	radius, err := command.ParseScore(args[0])
 	switch {
 	case err != nil:
 		return errRadius
@@ -203,17 +203,17 @@ func (s *geoQuery) setCircle(words [][]byte) error {
 		return errMinusRadius
 	}
 	s.by = byRadius
-	s.unit, err = parseUnit(words[1])
+	s.unit, err = parseUnit(args[1])
 	s.area = func(center geo.Position) geo.Area { return geo.Circle(center, radius*s.unit) }
 	return err
 }
 
-func (s *geoQuery) setBox(words [][]byte) error {
-	width, err := command.ParseScore(words[0])
+func (s *geoQuery) setBox(args [][]byte) error {
+	width, err := command.ParseScore(args[0])
 	if err != nil {
 		return errWidth
 	}
-	height, err := command.ParseScore(words[1])
+	height, err := command.ParseScore(args[1])
 	switch {
 	case err != nil:
 		return errHeight
@@ -221,14 +221,14 @@ func (s *geoQuery) setBox(words [][]byte) error {
 		return errMinusBox
 	}
 	s.by = byBox
-	s.unit, err = parseUnit(words[2])
+	s.unit, err = parseUnit(args[2])
 	s.area = func(center geo.Position) geo.Area { return geo.Box(center, width*s.unit, height*s.unit) }
 	return err
 }
 
-// parseFlag parses a keyword that takes no value, and reports whether word is one.
-func (s *geoQuery) parseFlag(word []byte) bool {
-	switch command.OneOf(word, "WITHDIST", "WITHHASH", "WITHCOORD", "ANY", "ASC", "DESC") {
+// parseFlag parses a keyword that takes no value, and reports whether arg is one.
+func (s *geoQuery) parseFlag(arg []byte) bool {
+	switch command.OneOf(arg, "WITHDIST", "WITHHASH", "WITHCOORD", "ANY", "ASC", "DESC") {
 	case 0:
 		s.withDist = true
 	case 1:
@@ -248,28 +248,28 @@ func (s *geoQuery) parseFlag(word []byte) bool {
 }
 
 // parseOption parses an option, and returns how many arguments it takes, including the keyword.
-func (s *geoQuery) parseOption(word []byte, rest [][]byte) (taken int, err error) {
+func (s *geoQuery) parseOption(arg []byte, rest [][]byte) (taken int, err error) {
 	isFree := strings.HasPrefix(s.call.Name, "geosearch")
 	mayStore := s.call.Name == "georadius" || s.call.Name == "georadiusbymember"
 	switch n := len(rest); {
-	case command.Is(word, "COUNT") && n > 0:
+	case command.Is(arg, "COUNT") && n > 0:
 		if s.count, err = command.ParseInt(rest[0]); err == nil && s.count <= 0 {
 			err = errCountZero
 		}
 		return 2, err
-	case command.Is(word, "STOREDIST") && s.call.Name == "geosearchstore":
+	case command.Is(arg, "STOREDIST") && s.call.Name == "geosearchstore":
 		s.storeDist = true
 		return 1, nil
-	case mayStore && n > 0 && command.OneOf(word, "STORE", "STOREDIST") >= 0:
-		s.storeAt, s.storeDist = len(s.call.Args)-n, command.Is(word, "STOREDIST")
+	case mayStore && n > 0 && command.OneOf(arg, "STORE", "STOREDIST") >= 0:
+		s.storeAt, s.storeDist = len(s.call.Args)-n, command.Is(arg, "STOREDIST")
 		return 2, nil
-	case isFree && n > 0 && command.Is(word, "FROMMEMBER") && s.from != fromPosition:
+	case isFree && n > 0 && command.Is(arg, "FROMMEMBER") && s.from != fromPosition:
 		return 2, s.setMember(rest[0])
-	case isFree && n > 1 && command.Is(word, "FROMLONLAT") && s.from != fromMember:
+	case isFree && n > 1 && command.Is(arg, "FROMLONLAT") && s.from != fromMember:
 		return 3, s.setPosition(rest)
-	case isFree && n > 1 && command.Is(word, "BYRADIUS") && s.by != byBox:
+	case isFree && n > 1 && command.Is(arg, "BYRADIUS") && s.by != byBox:
 		return 3, s.setCircle(rest)
-	case isFree && n > 2 && command.Is(word, "BYBOX") && s.by != byRadius:
+	case isFree && n > 2 && command.Is(arg, "BYBOX") && s.by != byRadius:
 		return 4, s.setBox(rest)
 	}
 	return 1, command.ErrSyntax

@@ -433,26 +433,26 @@ func parseLPos(c *command.Call) error {
 	return err
 }
 
-func parsePosOptions(words [][]byte) (o posOptions, err error) {
+func parsePosOptions(args [][]byte) (o posOptions, err error) {
 	o = posOptions{rank: 1, count: -1}
-	for ; len(words) > 0; words = words[2:] {
-		if len(words) == 1 {
+	for ; len(args) > 0; args = args[2:] {
+		if len(args) == 1 {
 			return o, command.ErrSyntax
 		}
-		n, err := command.ParseInt(words[1])
+		n, err := command.ParseInt(args[1])
 		switch {
-		case command.Is(words[0], "RANK"):
+		case command.Is(args[0], "RANK"):
 			if err != nil {
 				return o, err
 			}
 			if o.rank = n; n == 0 {
 				return o, errRank
 			}
-		case command.Is(words[0], "COUNT"):
+		case command.Is(args[0], "COUNT"):
 			if o.count = n; err != nil || n < 0 {
 				return o, errNegativeCount
 			}
-		case command.Is(words[0], "MAXLEN"):
+		case command.Is(args[0], "MAXLEN"):
 			if o.maxLen = n; err != nil || n < 0 {
 				return o, errMaxLen
 			}

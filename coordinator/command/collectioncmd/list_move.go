@@ -46,7 +46,7 @@ var listMoveCommands = []command.Command{
 
 const errCount = command.Fault("ERR count should be greater than 0")
 
-func isSide(word []byte) bool { return command.OneOf(word, "LEFT", "RIGHT") >= 0 }
+func isSide(arg []byte) bool { return command.OneOf(arg, "LEFT", "RIGHT") >= 0 }
 
 func parseLMove(c *command.Call) error {
 	if !isSide(c.Args[3]) || !isSide(c.Args[4]) {

@@ -98,14 +98,14 @@ func inOrder(v version.View, fn func(name, value []byte)) {
 	}
 }
 
-func scanOptions(words [][]byte) (pattern []byte, count int, err error) {
+func scanOptions(args [][]byte) (pattern []byte, count int, err error) {
 	count = scanCount
-	for ; len(words) > 0; words = words[2:] {
+	for ; len(args) > 0; args = args[2:] {
 		switch {
-		case len(words) > 1 && command.Is(words[0], "MATCH"):
-			pattern = words[1]
-		case len(words) > 1 && command.Is(words[0], "COUNT"):
-			n, err := command.ParseInt(words[1])
+		case len(args) > 1 && command.Is(args[0], "MATCH"):
+			pattern = args[1]
+		case len(args) > 1 && command.Is(args[0], "COUNT"):
+			n, err := command.ParseInt(args[1])
 			if err != nil {
 				return nil, 0, err
 			}

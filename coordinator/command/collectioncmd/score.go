@@ -36,10 +36,10 @@ func scannedScore(value []byte, isSmall bool) []byte {
 }
 
 // scoreBound parses one end of a score range. A leading "(" makes it exclusive.
-func scoreBound(word []byte) (b version.Bound, err error) {
+func scoreBound(arg []byte) (b version.Bound, err error) {
 	var ok bool
-	word, b.Open = bytes.CutPrefix(word, []byte("("))
-	if b.Score, _, ok = command.ParseLooseDouble(word); !ok {
+	arg, b.Open = bytes.CutPrefix(arg, []byte("("))
+	if b.Score, _, ok = command.ParseLooseDouble(arg); !ok {
 		err = errScoreRange
 	}
 	return b, err
@@ -47,12 +47,12 @@ func scoreBound(word []byte) (b version.Bound, err error) {
 
 // nameBound parses one end of a lexicographic range: "[name" is inclusive, "(name" exclusive,
 // and "-" and "+" are unbounded.
-func nameBound(word []byte) (b version.Bound, err error) {
-	switch text := command.Quote(string(word)); {
+func nameBound(arg []byte) (b version.Bound, err error) {
+	switch text := command.Quote(string(arg)); {
 	case text == "-" || text == "+":
-		b.None, b.Name = true, word[:1]
+		b.None, b.Name = true, arg[:1]
 	case text != "" && (text[0] == '(' || text[0] == '['):
-		b.Open, b.Name = text[0] == '(', word[1:]
+		b.Open, b.Name = text[0] == '(', arg[1:]
 	default:
 		err = errNameRange
 	}

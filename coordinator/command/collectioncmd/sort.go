@@ -75,28 +75,28 @@ func parseSort(c *command.Call) error {
 func parseSortArgs(args [][]byte) (o sortArgs, err error) {
 	o.count = -1
 	for i := 2; i < len(args) && err == nil; i++ {
-		word, rest := args[i], args[i+1:]
+		arg, rest := args[i], args[i+1:]
 		switch {
-		case command.Is(word, "ASC"):
+		case command.Is(arg, "ASC"):
 			o.desc = false
-		case command.Is(word, "DESC"):
+		case command.Is(arg, "DESC"):
 			o.desc = true
-		case command.Is(word, "ALPHA"):
+		case command.Is(arg, "ALPHA"):
 			o.alpha = true
 		case len(rest) == 0:
 			err = command.ErrSyntax
-		case command.Is(word, "LIMIT") && len(rest) > 1:
+		case command.Is(arg, "LIMIT") && len(rest) > 1:
 			if o.from, err = command.ParseInt(rest[0]); err == nil {
 				o.count, err = command.ParseInt(rest[1])
 			}
 			i += 2
-		case command.Is(word, "STORE") && command.Is(args[0], "SORT"):
+		case command.Is(arg, "STORE") && command.Is(args[0], "SORT"):
 			i++
 			o.storeAt = i
-		case command.Is(word, "BY"):
+		case command.Is(arg, "BY"):
 			i++
 			o.addBy(rest[0])
-		case command.Is(word, "GET"):
+		case command.Is(arg, "GET"):
 			i++
 			o.get, o.denied = append(o.get, rest[0]), cmp.Or(o.denied, errSortGet)
 		default:

@@ -186,12 +186,12 @@ func parseZRange(c *command.Call) error {
 
 func parseZRangeArgs(c *command.Call) (r zRangeArgs, err error) {
 	r.rangeForm = rangeForms[c.Name]
-	words := c.Args[2:]
+	args := c.Args[2:]
 	if r.stores {
-		words = c.Args[3:]
+		args = c.Args[3:]
 	}
-	offset, limit, err := r.parseOptions(words[2:])
-	first, last := words[0], words[1]
+	offset, limit, err := r.parseOptions(args[2:])
+	first, last := args[0], args[1]
 	if r.back {
 		first, last = last, first
 	}
@@ -203,7 +203,7 @@ func parseZRangeArgs(c *command.Call) (r zRangeArgs, err error) {
 	case r.by == byName && r.withScores:
 		return r, errScoresByName
 	case r.by == byRank:
-		return r, r.setRanks(words[0], words[1])
+		return r, r.setRanks(args[0], args[1])
 	}
 	bound := scoreBound
 	if r.by == byName {
@@ -219,25 +219,25 @@ func parseZRangeArgs(c *command.Call) (r zRangeArgs, err error) {
 }
 
 // parseOptions reads what follows the bounds.
-func (r *zRangeArgs) parseOptions(words [][]byte) (offset, limit int64, err error) {
+func (r *zRangeArgs) parseOptions(args [][]byte) (offset, limit int64, err error) {
 	limit = -1
-	for ; len(words) > 0; words = words[1:] {
-		switch word := words[0]; {
-		case command.Is(word, "WITHSCORES") && !r.stores:
+	for ; len(args) > 0; args = args[1:] {
+		switch arg := args[0]; {
+		case command.Is(arg, "WITHSCORES") && !r.stores:
 			r.withScores = true
-		case command.Is(word, "LIMIT") && len(words) > 2:
-			if offset, err = command.ParseInt(words[1]); err == nil {
-				limit, err = command.ParseInt(words[2])
+		case command.Is(arg, "LIMIT") && len(args) > 2:
+			if offset, err = command.ParseInt(args[1]); err == nil {
+				limit, err = command.ParseInt(args[2])
 			}
 			if err != nil {
 				return offset, limit, err
 			}
-			words = words[2:]
-		case command.Is(word, "REV") && r.free && !r.back:
+			args = args[2:]
+		case command.Is(arg, "REV") && r.free && !r.back:
 			r.back = true
-		case command.Is(word, "BYSCORE") && r.free && r.by == byRank:
+		case command.Is(arg, "BYSCORE") && r.free && r.by == byRank:
 			r.by = byScore
-		case command.Is(word, "BYLEX") && r.free && r.by == byRank:
+		case command.Is(arg, "BYLEX") && r.free && r.by == byRank:
 			r.by = byName
 		default:
 			return offset, limit, command.ErrSyntax

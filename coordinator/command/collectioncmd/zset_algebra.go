@@ -126,14 +126,14 @@ var aggregates = []string{"SUM", "MIN", "MAX"}
 // parseZCombine checks only the number of keys, because Redis reports a key's wrong type before
 // errors in the options.
 func parseZCombine(c *command.Call) error {
-	words := combinedArgs(c)
-	keys, err := command.ParseInt(words[0])
+	args := combinedArgs(c)
+	keys, err := command.ParseInt(args[0])
 	switch {
 	case err != nil:
 		return err
 	case keys < 1:
 		return command.Fault(fmt.Sprintf("ERR at least 1 input key is needed for '%s' command", c.Name))
-	case keys > int64(len(words)-1):
+	case keys > int64(len(args)-1):
 		return command.ErrSyntax
 	}
 	return nil
@@ -149,30 +149,30 @@ func combinedArgs(c *command.Call) [][]byte {
 
 func parseCombineArgs(c *command.Call) (o combineArgs, err error) {
 	o.combination = combinations[c.Name]
-	words := combinedArgs(c)
-	n, _ := command.ParseInt(words[0]) // validated by Parse
+	args := combinedArgs(c)
+	n, _ := command.ParseInt(args[0]) // validated by Parse
 	o.weights = slices.Repeat([]float64{1}, int(n))
-	for words = words[1+n:]; len(words) > 0; words = words[1:] {
-		switch word := words[0]; {
-		case o.weighs && len(words) > int(n) && command.Is(word, "WEIGHTS"):
+	for args = args[1+n:]; len(args) > 0; args = args[1:] {
+		switch arg := args[0]; {
+		case o.weighs && len(args) > int(n) && command.Is(arg, "WEIGHTS"):
 			for i := range o.weights {
-				if o.weights[i], err = command.ParseScore(words[1+i]); err != nil {
+				if o.weights[i], err = command.ParseScore(args[1+i]); err != nil {
 					return o, errWeight
 				}
 			}
-			words = words[n:]
-		case o.weighs && len(words) > 1 && command.Is(word, "AGGREGATE"):
-			if o.aggregate = command.OneOf(words[1], aggregates...); o.aggregate < 0 {
+			args = args[n:]
+		case o.weighs && len(args) > 1 && command.Is(arg, "AGGREGATE"):
+			if o.aggregate = command.OneOf(args[1], aggregates...); o.aggregate < 0 {
 				return o, command.ErrSyntax
 			}
-			words = words[1:]
-		case !o.stores && !o.counts && command.Is(word, "WITHSCORES"):
+			args = args[1:]
+		case !o.stores && !o.counts && command.Is(arg, "WITHSCORES"):
 			o.withScores = true
-		case o.counts && len(words) > 1 && command.Is(word, "LIMIT"):
-			if o.limit, err = command.ParseInt(words[1]); err != nil || o.limit < 0 {
+		case o.counts && len(args) > 1 && command.Is(arg, "LIMIT"):
+			if o.limit, err = command.ParseInt(args[1]); err != nil || o.limit < 0 {
 				return o, errLimit
 			}
-			words = words[1:]
+			args = args[1:]
 		default:
 			return o, command.ErrSyntax
 		}

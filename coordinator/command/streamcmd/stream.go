@@ -85,18 +85,18 @@ func stateChange(s stream.State) version.FieldChange {
 }
 
 // ParseID parses an entry ID. Its sequence number defaults to 0.
-func ParseID(word []byte) (stream.ID, error) {
-	id, err := stream.Parse(word, 0)
+func ParseID(arg []byte) (stream.ID, error) {
+	id, err := stream.Parse(arg, 0)
 	if err != nil {
 		return id, errStreamID
 	}
 	return id, nil
 }
 
-func parseIDs(words [][]byte) (ids []stream.ID, err error) {
-	ids = make([]stream.ID, len(words))
-	for i := range words {
-		if ids[i], err = ParseID(words[i]); err != nil {
+func parseIDs(args [][]byte) (ids []stream.ID, err error) {
+	ids = make([]stream.ID, len(args))
+	for i := range args {
+		if ids[i], err = ParseID(args[i]); err != nil {
 			return nil, err
 		}
 	}
@@ -124,11 +124,11 @@ func (s streamView) runs() func() []stream.Run {
 // PairsReply answers the names and values in an encoded entry.
 func PairsReply(value []byte) command.Reply {
 	pairs := stream.DecodeEntry(value).Pairs()
-	words := make([]command.Reply, len(pairs))
+	args := make([]command.Reply, len(pairs))
 	for i := range pairs {
-		words[i] = command.Bulk(pairs[i])
+		args[i] = command.Bulk(pairs[i])
 	}
-	return command.Array(words...)
+	return command.Array(args...)
 }
 
 // EntryProjection loads one entry of a stream.

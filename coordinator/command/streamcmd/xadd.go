@@ -71,18 +71,18 @@ type xAddArgs struct {
 
 func parseXAddArgs(args [][]byte) (a xAddArgs, err error) {
 	at, err := a.parse(args, func(i int) (taken, done bool, err error) {
-		switch word := args[i]; {
-		case len(word) == 1 && word[0] == '*':
+		switch arg := args[i]; {
+		case len(arg) == 1 && arg[0] == '*':
 			return true, true, nil
-		case command.Is(word, "NOMKSTREAM"):
+		case command.Is(arg, "NOMKSTREAM"):
 			a.noCreate = true
 			return true, false, nil
 		default:
 			a.isGiven, a.seqGiven = true, true
-			if n := len(word); n > 2 && string(word[n-2:]) == "-*" {
-				a.seqGiven, word = false, word[:n-2]
+			if n := len(arg); n > 2 && string(arg[n-2:]) == "-*" {
+				a.seqGiven, arg = false, arg[:n-2]
 			}
-			a.id, err = ParseID(word)
+			a.id, err = ParseID(arg)
 			return true, true, err
 		}
 	})
@@ -156,8 +156,8 @@ func xAdd(tx *command.Tx, c *command.Call) command.Reply {
 	}
 	now.Last, now.Added = id, now.Added+1
 	e, grows := version.Edit{Kind: version.Stream}, command.ElementBytes
-	for _, word := range a.pairs {
-		grows += len(word)
+	for _, arg := range a.pairs {
+		grows += len(arg)
 	}
 	gone, all := a.victims(s, id, now.Added)
 	e.Changes = command.Removals(gone)
@@ -237,17 +237,17 @@ func parseXSetIDArgs(args [][]byte) (w xSetIDArgs, err error) {
 	if w.last, err = ParseID(args[2]); err != nil {
 		return w, err
 	}
-	for words := args[3:]; len(words) > 0; words = words[2:] {
+	for rest := args[3:]; len(rest) > 0; rest = rest[2:] {
 		switch {
-		case len(words) > 1 && command.Is(words[0], "ENTRIESADDED"):
-			if w.added, err = command.ParseInt(words[1]); err != nil {
+		case len(rest) > 1 && command.Is(rest[0], "ENTRIESADDED"):
+			if w.added, err = command.ParseInt(rest[1]); err != nil {
 				return w, err
 			}
 			if w.added < 0 {
 				return w, errAddedSmall
 			}
-		case len(words) > 1 && command.Is(words[0], "MAXDELETEDID"):
-			if w.deleted, err = ParseID(words[1]); err != nil {
+		case len(rest) > 1 && command.Is(rest[0], "MAXDELETEDID"):
+			if w.deleted, err = ParseID(rest[1]); err != nil {
 				return w, err
 			}
 			if w.last.Compare(w.deleted) < 0 {

@@ -145,15 +145,15 @@ func xGroupSet(tx *command.Tx, c *command.Call) command.Reply {
 	}
 	now, last := s.state()
 	id := now.Last
-	if word := c.Args[4]; string(word) != "$" {
+	if arg := c.Args[4]; string(arg) != "$" {
 		var err error
 		switch {
-		case !creates && string(word) == "-":
+		case !creates && string(arg) == "-":
 			id = stream.ID{}
-		case !creates && string(word) == "+":
+		case !creates && string(arg) == "+":
 			id = stream.Last
 		default:
-			id, err = ParseID(word)
+			id, err = ParseID(arg)
 		}
 		if err != nil {
 			return tx.Fail(err)

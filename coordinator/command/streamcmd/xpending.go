@@ -74,21 +74,21 @@ func parseXPendingArgs(args [][]byte) (o xPendingArgs, err error) {
 	if len(args) < 6 || len(args) > 9 {
 		return o, command.ErrSyntax
 	}
-	words := args[3:]
-	if command.Is(words[0], "IDLE") {
-		if o.idle, err = command.ParseInt(words[1]); err != nil {
+	rest := args[3:]
+	if command.Is(rest[0], "IDLE") {
+		if o.idle, err = command.ParseInt(rest[1]); err != nil {
 			return o, err
 		}
 		if len(args) < 8 {
 			return o, command.ErrSyntax
 		}
-		words = words[2:]
+		rest = rest[2:]
 	}
-	if o.count, err = command.ParseInt(words[2]); err != nil {
+	if o.count, err = command.ParseInt(rest[2]); err != nil {
 		return o, err
 	}
-	if o.interval, err = parseInterval(words[0], words[1]); len(words) > 3 {
-		o.consumer = words[3]
+	if o.interval, err = parseInterval(rest[0], rest[1]); len(rest) > 3 {
+		o.consumer = rest[3]
 	}
 	return o, err
 }
@@ -201,22 +201,22 @@ func parseXClaimArgs(args [][]byte, now int64) (w claimArgs, err error) {
 	}
 	for ; i < len(args) && err == nil; i++ {
 		more := i+1 < len(args)
-		switch word := args[i]; {
-		case command.Is(word, "FORCE"):
+		switch arg := args[i]; {
+		case command.Is(arg, "FORCE"):
 			w.force = true
-		case command.Is(word, "JUSTID"):
+		case command.Is(arg, "JUSTID"):
 			w.justID = true
-		case more && command.Is(word, "IDLE"):
+		case more && command.Is(arg, "IDLE"):
 			w.time = now - number("IDLE")
-		case more && command.Is(word, "TIME"):
+		case more && command.Is(arg, "TIME"):
 			w.time = number("TIME")
-		case more && command.Is(word, "RETRYCOUNT"):
+		case more && command.Is(arg, "RETRYCOUNT"):
 			w.retries = number("RETRYCOUNT")
-		case more && command.Is(word, "LASTID"):
+		case more && command.Is(arg, "LASTID"):
 			i++
 			w.last, err = ParseID(args[i])
 		default:
-			err = command.Fault(fmt.Sprintf("ERR Unrecognized XCLAIM option '%s'", cString(word)))
+			err = command.Fault(fmt.Sprintf("ERR Unrecognized XCLAIM option '%s'", cString(arg)))
 		}
 	}
 	if w.time < 0 || w.time > now {

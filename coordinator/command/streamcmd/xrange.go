@@ -43,24 +43,24 @@ const (
 type interval struct{ from, to stream.ID }
 
 // parseIDBound parses one end of an interval. missing is the default sequence number.
-func parseIDBound(word []byte, missing uint64) (id stream.ID, open bool, err error) {
-	if open = len(word) > 1 && word[0] == '('; open {
-		word = word[1:]
+func parseIDBound(arg []byte, missing uint64) (id stream.ID, open bool, err error) {
+	if open = len(arg) > 1 && arg[0] == '('; open {
+		arg = arg[1:]
 	}
 	switch {
-	case !open && string(word) == "-":
+	case !open && string(arg) == "-":
 		return stream.ID{}, false, nil
-	case !open && string(word) == "+":
+	case !open && string(arg) == "+":
 		return stream.Last, false, nil
 	}
-	if id, err = stream.Parse(word, missing); err != nil {
+	if id, err = stream.Parse(arg, missing); err != nil {
 		err = errStreamID
 	}
 	return id, open, err
 }
 
-func parseStartID(word []byte) (stream.ID, error) {
-	id, open, err := parseIDBound(word, 0)
+func parseStartID(arg []byte) (stream.ID, error) {
+	id, open, err := parseIDBound(arg, 0)
 	if err == nil && open {
 		next, ok := id.Next()
 		if !ok {
@@ -71,8 +71,8 @@ func parseStartID(word []byte) (stream.ID, error) {
 	return id, err
 }
 
-func parseEndID(word []byte) (stream.ID, error) {
-	id, open, err := parseIDBound(word, math.MaxUint64)
+func parseEndID(arg []byte) (stream.ID, error) {
+	id, open, err := parseIDBound(arg, math.MaxUint64)
 	if err == nil && open {
 		before, ok := id.Before()
 		if !ok {
@@ -106,11 +106,11 @@ func parseXRangeArgs(args [][]byte) (r xRangeArgs, err error) {
 		return r, err
 	}
 	r.count = -1
-	for words := args[4:]; len(words) > 0; words = words[2:] {
-		if len(words) < 2 || !command.Is(words[0], "COUNT") {
+	for rest := args[4:]; len(rest) > 0; rest = rest[2:] {
+		if len(rest) < 2 || !command.Is(rest[0], "COUNT") {
 			return r, command.ErrSyntax
 		}
-		if r.count, err = command.ParseInt(words[1]); err != nil {
+		if r.count, err = command.ParseInt(rest[1]); err != nil {
 			return r, err
 		}
 		r.count = max(r.count, 0)

@@ -59,13 +59,13 @@ type trimArgs struct {
 func (t *trimArgs) parse(args [][]byte, other func(i int) (taken, done bool, err error)) (at int, err error) {
 	limited := false
 	for at = 2; at < len(args); at++ {
-		word, more := args[at], len(args)-1-at
+		arg, more := args[at], len(args)-1-at
 		switch {
-		case more > 0 && command.OneOf(word, "MAXLEN", "MINID") >= 0:
+		case more > 0 && command.OneOf(arg, "MAXLEN", "MINID") >= 0:
 			if at, err = t.parseStrategy(args, at); err != nil {
 				return at, err
 			}
-		case more > 0 && command.Is(word, "LIMIT"):
+		case more > 0 && command.Is(arg, "LIMIT"):
 			at++
 			if t.limit, err = command.ParseInt(args[at]); err != nil {
 				return at, err
