@@ -32,7 +32,7 @@ type batch struct {
 	out  *output.Outbox // to which replies are sent early; nil: they are kept
 	sent int            // bytes of replies that are no longer in buf
 
-	sendsEarly bool // the present reply is certain to stay, so a part of it may be sent (chunked.go)
+	mayStream bool // the present reply is certain to stay, so a part of it may be sent (chunked.go)
 
 	hooked bool // see special.go
 
@@ -41,7 +41,7 @@ type batch struct {
 
 	failed int64 // replies that are errors
 
-	after [][][]byte // commands that scripts leave for when their transaction has taken effect
+	afterCommit [][][]byte // commands that scripts leave for when their transaction has taken effect
 
 	lapStart time.Time // time before this is already counted (timing.go)
 }
@@ -129,9 +129,9 @@ func (b *batch) add(req *proto.Request) {
 	}
 	switch {
 	case err != nil && row != nil && row.Name == "exec":
-		err = b.abort(err)
+		err = b.abortMulti(err)
 	case b.ss.multi != nil && (err != nil || row.Queued):
-		if err = b.queue(row, req.Args, err); err == nil {
+		if err = b.queueInMulti(row, req.Args, err); err == nil {
 			return
 		}
 	}
@@ -139,16 +139,16 @@ func (b *batch) add(req *proto.Request) {
 	case err != nil:
 		b.steps = append(b.steps, step{row: row, err: err, rejected: true})
 		return
-	case writesSlots(row, req.Args):
+	case isCrossSlotWrite(row, req.Args):
 		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.writeAcrossSlots(row, args) })
 	case row.OnKeys != nil && row.OnKeys.Merge != command.MergeNone && len(req.Args) > coordinator.MaxCalls:
-		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.large(row, args) })
+		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.runInPieces(row, args) })
 	case row.OnKeys != nil && streamcmd.TrimsAll(req.Args):
-		b.runNow(row, req.Args, onBatch((*batch).trim))
+		b.runNow(row, req.Args, onBatch((*batch).trimInPieces))
 	case row.OnKeys != nil && row.OnKeys.MayBlock(req.Args):
 		b.beginWait(row, req.Args)
 	case row.Start != nil:
-		b.start(row, req.Args)
+		b.startCommand(row, req.Args)
 	case row.Run == nil:
 		b.plan(row, req.Args)
 	case row.IsScript && !b.hooked:
@@ -161,10 +161,10 @@ func (b *batch) add(req *proto.Request) {
 	}
 }
 
-// start begins a command, whose reply is appended when all commands before it are done.
+// startCommand begins a command, whose reply is appended when all commands before it are done.
 // If the command pushes a message to its own client, that comes after the earlier replies
 // and before the command's own reply.
-func (b *batch) start(r *dispatch.Command, args [][]byte) {
+func (b *batch) startCommand(r *dispatch.Command, args [][]byte) {
 	if len(b.Keys.Calls) > 0 || b.ss.Subscribed {
 		b.flush()
 	}
@@ -180,10 +180,10 @@ func (b *batch) runNow(r *dispatch.Command, args [][]byte, run dispatch.Handler)
 	start := b.offset()
 	result := run(&b.Caller, args)
 	b.hooked = b.needsHooks() // the command may have paused clients, or turned tracking on or off
-	b.sendsEarly = true
-	b.value(result)
-	b.sendsEarly = false
-	b.steps = append(b.steps, step{row: r, args: args, failed: b.answered(start)})
+	b.mayStream = true
+	b.appendReply(result)
+	b.mayStream = false
+	b.steps = append(b.steps, step{row: r, args: args, failed: b.endReply(start)})
 	b.recordStats(b.lap())
 	b.Reset()
 }
@@ -191,12 +191,12 @@ func (b *batch) runNow(r *dispatch.Command, args [][]byte, run dispatch.Handler)
 // plan adds a command's calls, to be run by flush.
 func (b *batch) plan(r *dispatch.Command, args [][]byte) {
 	st := step{row: r, args: args, calls: len(b.Keys.Calls)}
-	words := command.Request{DB: b.ss.DB, Args: args}
+	req := command.Request{DB: b.ss.DB, Args: args}
 	if r.OnKeys.Blocks() { // it does not, in a transaction
-		words, st.err = b.atOnce(r.OnKeys, words)
+		req, st.err = b.nonBlocking(r.OnKeys, req)
 	}
 	if st.err == nil {
-		st.n, st.err = b.Keys.Add(r.OnKeys, words, b.Now)
+		st.n, st.err = b.Keys.Add(r.OnKeys, req, b.Now)
 	}
 	b.steps = append(b.steps, st)
 }
@@ -207,9 +207,9 @@ func (b *batch) flush() {
 		return
 	}
 	b.runBounded()
-	b.sendsEarly = true
+	b.mayStream = true
 	b.answerAll()
-	b.sendsEarly = false
+	b.mayStream = false
 }
 
 // answerAll answers the commands whose calls have run.
@@ -225,7 +225,7 @@ func (b *batch) answerAll() {
 		if replies += b.offset() - start; start < b.sent { // most of its work was done while it was sent
 			took += b.lap()
 		}
-		b.steps[i].failed = b.answered(start)
+		b.steps[i].failed = b.endReply(start)
 	}
 	b.ss.adaptBatchLimit(len(b.steps), replies)
 	b.recordStats(took)
@@ -244,32 +244,9 @@ func (b *batch) runBounded() {
 	b.Pipeline().RunBounded(b.Context)
 }
 
-// multiKey runs a multi-key command.
-func (b *batch) multiKey(c *command.Command, args [][]byte) any {
-	p, req := b.Pipeline(), command.Request{DB: b.ss.DB, Args: args}
-	run := p.MultiKey
-	if c.RunsExternally(args) && p.Txn() == nil {
-		run = p.MultiKeyIfSmall
-	}
-	r, err := run(b.Context, c, req)
-	if err == command.ErrLargeCopy {
-		if result, ok := b.runExternally(c, req); ok {
-			return result
-		}
-		r, err = p.MultiKey(b.Context, c, req)
-	}
-	if err != nil {
-		return err
-	}
-	if large := r.Chunked(b.Proto); large != nil {
-		return large
-	}
-	return &r
-}
-
-// answered ends a command's reply, which begins at the offset start, and reports whether it is
+// endReply ends a command's reply, which begins at the offset start, and reports whether it is
 // an error. Some commands have no reply.
-func (b *batch) answered(start int) (failed bool) {
+func (b *batch) endReply(start int) (failed bool) {
 	if start -= b.sent; start < 0 { // a part of the reply has been sent: it is no error
 		start = len(b.buf)
 	}
@@ -291,15 +268,15 @@ func (b *batch) answered(start int) (failed bool) {
 func (b *batch) answer(st *step) {
 	switch {
 	case st.err != nil:
-		b.fail(st.err)
+		b.appendError(st.err)
 	case st.kind == stepValue:
-		b.value(st.value)
+		b.appendReply(st.value)
 	case st.kind == stepStarted:
-		b.value(st.value.(func() any)())
+		b.appendReply(st.value.(func() any)())
 	case st.kind == stepDeferred:
-		b.value(b.call(st.row, st.args))
+		b.appendReply(b.call(st.row, st.args))
 	case st.row.OnKeys.Merge == command.MergeNone:
-		b.part(command.Outcome(b.Keys.Calls[st.calls : st.calls+st.n]))
+		b.answerCall(command.Outcome(b.Keys.Calls[st.calls : st.calls+st.n]))
 	default:
 		m := b.beginMerge(st.row, st.n)
 		m.add(b.Keys.Calls[st.calls : st.calls+st.n])
@@ -307,13 +284,13 @@ func (b *batch) answer(st *step) {
 	}
 }
 
-// part appends the reply to one call.
-func (b *batch) part(c *command.Call) {
-	switch b.resume(c); {
+// answerCall appends the reply to one call.
+func (b *batch) answerCall(c *command.Call) {
+	switch b.resumeDeferred(c); {
 	case c.Err != nil:
-		b.fail(c.Err)
+		b.appendError(c.Err)
 	case c.Chunked != nil:
-		b.chunked(c.Chunked)
+		b.appendChunked(c.Chunked)
 	default:
 		b.buf = c.Reply.Append(b.buf, b.Proto)
 	}

@@ -121,9 +121,9 @@ func (b *batch) endWait(w *blockedClient) {
 	}
 }
 
-// atOnce returns the non-blocking form of a blocking command, for a transaction.
-func (b *batch) atOnce(c *command.Command, words command.Request) (command.Request, error) {
-	wait, err := b.Keys.Env.ParseBlocking(c, words)
+// nonBlocking returns the non-blocking form of a blocking command, for a transaction.
+func (b *batch) nonBlocking(c *command.Command, req command.Request) (command.Request, error) {
+	wait, err := b.Keys.Env.ParseBlocking(c, req)
 	return wait.NonBlocking, err
 }
 

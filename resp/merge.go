@@ -13,23 +13,23 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// merging makes one reply of the replies to a command's keys. If some are errors, the
+// replyMerger makes one reply of the replies to a command's keys. If some are errors, the
 // first error is the whole reply.
 //
 // A list (MGET) is built in memory up to maxReadSize. Before it grows beyond that, the size of the
 // rest is looked up: the command is then refused, or the list is sent while it is made.
-type merging struct {
+type replyMerger struct {
 	partialReply
-	row      *dispatch.Command
-	later    [][]byte // keys that have no calls yet
-	sum      int64
-	failed   bool
-	measured bool // the whole reply is known to be within the limit
+	row         *dispatch.Command
+	remaining   [][]byte // keys that have no calls yet
+	sum         int64
+	failed      bool
+	sizeChecked bool // the whole reply is known to be within the limit
 }
 
 // beginMerge begins the reply to a command of n keys.
-func (b *batch) beginMerge(r *dispatch.Command, n int) merging {
-	m := merging{partialReply: b.beginPartial(), row: r}
+func (b *batch) beginMerge(r *dispatch.Command, n int) replyMerger {
+	m := replyMerger{partialReply: b.beginPartial(), row: r}
 	if r.OnKeys.Merge == command.MergeList {
 		b.buf = proto.AppendArray(b.buf, n)
 	}
@@ -37,7 +37,7 @@ func (b *batch) beginMerge(r *dispatch.Command, n int) merging {
 }
 
 // add adds the replies to some more of the keys.
-func (m *merging) add(calls []command.Call) {
+func (m *replyMerger) add(calls []command.Call) {
 	for i := range calls {
 		if m.failed {
 			calls[i].Err = nil // if it was deferred, it need not run any more
@@ -46,15 +46,15 @@ func (m *merging) add(calls []command.Call) {
 		if err := m.addFirst(calls[i:]); err != nil {
 			m.failed = true
 			m.withdraw(err)
-			m.b.fail(err)
+			m.b.appendError(err)
 		}
 	}
 }
 
 // addFirst adds the reply to the first of some calls.
-func (m *merging) addFirst(calls []command.Call) error {
+func (m *replyMerger) addFirst(calls []command.Call) error {
 	b, c := m.b, &calls[0]
-	b.resume(c)
+	b.resumeDeferred(c)
 	if err := c.Failed(); err != nil {
 		return err
 	}
@@ -62,23 +62,23 @@ func (m *merging) addFirst(calls []command.Call) error {
 	case command.MergeSum:
 		m.sum += integerOf(&c.Reply)
 	case command.MergeList:
-		if size := b.offset() - m.start; !m.measured && size+c.Reply.Size() > min(maxReadSize, b.s.MaxReply) {
-			if err := m.measure(calls, size); err != nil {
+		if size := b.offset() - m.start; !m.sizeChecked && size+c.Reply.Size() > min(maxReadSize, b.s.MaxReply) {
+			if err := m.checkSize(calls, size); err != nil {
 				return err
 			}
 		}
 		element := elementOf(&c.Reply)
 		b.buf = element.Append(b.buf, b.Proto)
-		if m.measured {
+		if m.sizeChecked {
 			return m.send()
 		}
 	}
 	return nil
 }
 
-// measure returns an error if the replies to the calls and to the later keys, behind size bytes,
+// checkSize returns an error if the replies to the calls and to the later keys, behind size bytes,
 // would pass the limit, or if one of them is an error. It keeps no value that it reads for that.
-func (m *merging) measure(calls []command.Call, size int) error {
+func (m *replyMerger) checkSize(calls []command.Call, size int) error {
 	b, left := m.b, m.b.s.MaxReply-size
 	var deferred [][]byte
 	for i := range calls {
@@ -91,8 +91,8 @@ func (m *merging) measure(calls []command.Call, size int) error {
 			left -= c.Reply.Size()
 		}
 	}
-	for _, keys := range [][][]byte{deferred, m.later} {
-		n, err := b.lengths(keys, left)
+	for _, keys := range [][][]byte{deferred, m.remaining} {
+		n, err := b.valueSizes(keys, left)
 		if err != nil {
 			return err
 		}
@@ -101,18 +101,18 @@ func (m *merging) measure(calls []command.Call, size int) error {
 	if left < 0 {
 		return b.errReplyTooLarge()
 	}
-	m.measured = true
+	m.sizeChecked = true
 	return nil
 }
 
-// lengths returns about how many bytes the values of keys have in a reply. It stops once they are
+// valueSizes returns about how many bytes the values of keys have in a reply. It stops once they are
 // more than most.
-func (b *batch) lengths(keys [][]byte, most int) (sum int, err error) {
+func (b *batch) valueSizes(keys [][]byte, most int) (sum int, err error) {
 	const framing = len("$12345\r\n\r\n")
-	world := *b.Keys.Env
-	world.Missed = nil // the command itself reports the keys that it misses
-	p := coordinator.Pipeline{Quorums: b.Keys.Quorums, Env: &world, Proto: b.Proto, R: b.ss.R}
-	strlen, name := world.Commands.Named("strlen"), []byte("strlen")
+	env := *b.Keys.Env
+	env.Missed = nil // the command itself reports the keys that it misses
+	p := coordinator.Pipeline{Quorums: b.Keys.Quorums, Env: &env, Proto: b.Proto, R: b.ss.R}
+	strlen, name := env.Commands.Named("strlen"), []byte("strlen")
 	for some := range slices.Chunk(keys, coordinator.MaxCalls) {
 		p.Reset()
 		for _, key := range some {
@@ -140,7 +140,7 @@ func (b *batch) lengths(keys [][]byte, most int) (sum int, err error) {
 }
 
 // end completes the reply.
-func (m *merging) end() {
+func (m *replyMerger) end() {
 	switch {
 	case m.failed:
 	case m.row.OnKeys.Merge == command.MergeSum:
@@ -151,9 +151,9 @@ func (m *merging) end() {
 	m.partialReply.end()
 }
 
-// large carries out a command of very many keys in pieces, so that the memory it needs
+// runInPieces carries out a command of very many keys in pieces, so that the memory it needs
 // does not grow with their number. The batch must have no other planned calls.
-func (b *batch) large(r *dispatch.Command, args [][]byte) any {
+func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 	keys := args[r.FirstKey:]
 	if len(keys)%r.KeyStep != 0 {
 		return command.ErrArity(r.Name)
@@ -163,7 +163,7 @@ func (b *batch) large(r *dispatch.Command, args [][]byte) any {
 			return err
 		}
 	}
-	b.sendsEarly = true
+	b.mayStream = true
 	m := b.beginMerge(r, len(keys)/r.KeyStep)
 	piece := make([][]byte, 0, r.FirstKey+coordinator.MaxCalls*r.KeyStep)
 	for len(keys) > 0 && !(m.failed && r.OnKeys.Merge == command.MergeList) { // writes do not stop
@@ -172,7 +172,7 @@ func (b *batch) large(r *dispatch.Command, args [][]byte) any {
 		b.plan(r, piece)
 		b.runBounded()
 		keys = keys[n:]
-		m.later = keys
+		m.remaining = keys
 		m.add(b.Keys.Calls)
 		b.Reset()
 	}
@@ -180,49 +180,19 @@ func (b *batch) large(r *dispatch.Command, args [][]byte) any {
 	return dispatch.NoReply{}
 }
 
-// trim carries out an XTRIM in pieces: however many entries go, no write is large.
-func (b *batch) trim(args [][]byte) any {
-	some, gone := append([][]byte{[]byte(command.TrimSome)}, args[1:]...), int64(0)
+// trimInPieces carries out an XTRIM in pieces: however many entries go, no write is large.
+func (b *batch) trimInPieces(args [][]byte) any {
+	some, trimmed := append([][]byte{[]byte(command.TrimSome)}, args[1:]...), int64(0)
 	for {
 		replies, err := b.Ask(some)
 		if err != nil {
 			return err
 		}
 		n := replies[0].Int()
-		if gone += n; n < streamcmd.MaxTrim {
-			return gone
+		if trimmed += n; n < streamcmd.MaxTrim {
+			return trimmed
 		}
 	}
-}
-
-// maxWholeKeys is how many keys of several slots one command writes as a whole. More are written in pieces.
-const maxWholeKeys = 1 << 16
-
-// writesSlots reports whether a command writes to keys of several slots, each by itself. All of that takes effect
-// as a whole.
-func writesSlots(r *dispatch.Command, args [][]byte) bool {
-	if r.OnKeys == nil || r.OnKeys.Merge == command.MergeNone || r.OnKeys.Class == command.Reading || len(args) <= r.FirstKey+r.KeyStep {
-		return false
-	}
-	return !r.OnKeys.InOneSlot(args) && len(args)/r.KeyStep <= maxWholeKeys
-}
-
-// writeAcrossSlots runs such a command as a transaction.
-func (b *batch) writeAcrossSlots(r *dispatch.Command, args [][]byte) any {
-	p := b.Pipeline()
-	defer p.Reset()
-	_, err := p.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: args}, b.Now)
-	if err == nil {
-		err = p.RunAtomic(b.Context)
-	}
-	if err != nil {
-		return err
-	}
-	reply, err := b.replyOf(r.OnKeys, p.Calls)
-	if err != nil {
-		return err
-	}
-	return &reply
 }
 
 // replyOf returns a command's reply as a value, from its calls in a transaction.

@@ -16,8 +16,8 @@ import (
 
 // Limits and errors of package migrate.
 const (
-	targetLine = 1024
-	maxHeld    = 8 << 20
+	targetLine     = 1024
+	maxLockedBytes = 8 << 20
 
 	errMigrateWithin  = "ERR the target is a node of this cluster, which has the keys already: nothing was done"
 	errMigrateChanges = "ERR others change a key again and again while it is under way: it is still here, and the target instance has an older value"
@@ -203,7 +203,7 @@ func TestMigrateLargeWhileOthersWrite(t *testing.T) {
 		}}
 		n = newFake(t, 1, Options{Dial: other.dial}).nodes[0]
 		ss := n.client()
-		n.do(ss, words(fmt.Sprintf("setrange a %d x", maxHeld)))
+		n.do(ss, words(fmt.Sprintf("setrange a %d x", maxLockedBytes)))
 		if got := n.do(ss, words("migrate h 1 a 0 60000"), words("exists a")); string(got) != want+"\r\n:0\r\n" {
 			t.Errorf("%s: %q", meanwhile, got)
 		}

@@ -17,17 +17,17 @@ import (
 // transaction.go runs them.
 
 const (
-	// maxTransaction is how many bytes of commands a client may queue, and leastTransaction where the node has little memory.
-	maxTransaction   = 512 << 20
-	leastTransaction = 64 << 20
+	// maxTransaction is how many bytes of commands a client may queue, and minTransaction where the node has little memory.
+	maxTransaction = 512 << 20
+	minTransaction = 64 << 20
 	// argumentCost is what an argument takes besides its bytes.
 	argumentCost = 24
 	// maxWatched is how many keys a client may watch.
 	maxWatched = 1 << 16
 )
 
-// transaction is what a client has queued since MULTI.
-type transaction struct {
+// multiQueue is what a client has queued since MULTI.
+type multiQueue struct {
 	commands []dispatch.Invocation
 	size     int  // bytes
 	broken   bool // a command was refused, so EXEC will carry out none
@@ -42,7 +42,7 @@ func multi(b *batch, _ [][]byte) any {
 	if b.ss.multi != nil {
 		return command.Fault("ERR MULTI calls can not be nested")
 	}
-	b.ss.multi = new(transaction)
+	b.ss.multi = new(multiQueue)
 	b.ss.Queued.Store(1)
 	return proto.OK
 }
@@ -53,12 +53,12 @@ func (ss *connState) endMulti() {
 	ss.Queued.Store(0)
 }
 
-// queue keeps a command until EXEC. If the command is refused, by the given error or by
+// queueInMulti keeps a command until EXEC. If the command is refused, by the given error or by
 // queue itself, EXEC will fail.
-func (b *batch) queue(r *dispatch.Command, args [][]byte, refused error) error {
+func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) error {
 	t := b.ss.multi
 	if refused == nil {
-		most := max(leastTransaction, min(maxTransaction, b.s.Settings().TotalOutputLimit/2))
+		most := max(minTransaction, min(maxTransaction, b.s.Settings().TotalOutputLimit/2))
 		refused = t.add(r, args, int(most))
 	}
 	if refused != nil {
@@ -71,7 +71,7 @@ func (b *batch) queue(r *dispatch.Command, args [][]byte, refused error) error {
 }
 
 // add adds a command to the transaction.
-func (t *transaction) add(r *dispatch.Command, args [][]byte, most int) error {
+func (t *multiQueue) add(r *dispatch.Command, args [][]byte, most int) error {
 	if r.HasFlag("no_multi") || r.WhileSubscribed && r.Name != "ping" || r.Name == "monitor" {
 		return errNoMulti
 	}
@@ -88,8 +88,8 @@ func (t *transaction) add(r *dispatch.Command, args [][]byte, most int) error {
 	return nil
 }
 
-// abort ends the transaction when EXEC itself is refused, and returns the error for the client.
-func (b *batch) abort(refused error) error {
+// abortMulti ends the transaction when EXEC itself is refused, and returns the error for the client.
+func (b *batch) abortMulti(refused error) error {
 	b.ss.endMulti()
 	return command.Fault("EXECABORT Transaction discarded because of: " + strings.TrimPrefix(refused.Error(), "ERR "))
 }

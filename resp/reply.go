@@ -8,18 +8,18 @@ import (
 	"github.com/dynaring/dynaring/resp/session"
 )
 
-// value appends a reply that is a Go value: see [dispatch.Handler].
-func (b *batch) value(v any) {
+// appendReply appends a reply that is a Go value: see [dispatch.Handler].
+func (b *batch) appendReply(v any) {
 	switch v := v.(type) {
 	case dispatch.NoReply:
 	case command.Chunked:
-		b.chunked(v)
+		b.appendChunked(v)
 	case error:
-		b.fail(v)
+		b.appendError(v)
 	case []any: // its elements may be errors
 		b.buf = proto.AppendArray(b.buf, len(v))
 		for _, element := range v {
-			b.value(element)
+			b.appendReply(element)
 		}
 	case dispatch.HangUp:
 		b.ss.Closed = true
@@ -38,12 +38,12 @@ func (b *batch) encode(v any) []byte {
 	replies := b.buf
 	defer func() { b.buf = replies }()
 	b.buf = nil
-	b.value(v)
+	b.appendReply(v)
 	return b.buf
 }
 
-// fail answers with an error, and logs it if clients may not see its text.
-func (b *batch) fail(err error) {
+// appendError answers with an error, and logs it if clients may not see its text.
+func (b *batch) appendError(err error) {
 	text, known := dispatch.ErrorText(err, b.s.Cluster.ActorName)
 	if !known {
 		b.s.Log.Error("a command failed", "err", err)
@@ -120,7 +120,7 @@ func (p *partialReply) send() error {
 	switch {
 	case b.ss.Closed:
 		return errClientGone
-	case !b.sendsEarly || b.out == nil || len(b.buf) < flushThreshold:
+	case !b.mayStream || b.out == nil || len(b.buf) < flushThreshold:
 	case b.ss.ReplyMode != session.ReplyOn:
 		b.buf = b.buf[:p.start-b.sent+1] // the first byte tells whether it was an error
 	default:
@@ -157,19 +157,19 @@ func (p *partialReply) withdraw(why error) {
 	b.ss.Kill()
 }
 
-// chunked appends a chunked reply, and closes it.
-func (b *batch) chunked(r command.Chunked) {
+// appendChunked appends a chunked reply, and closes it.
+func (b *batch) appendChunked(r command.Chunked) {
 	defer r.Close()
 	p := b.beginPartial()
 	if _, err := r.WriteTo(&p); err != nil {
 		p.withdraw(err)
-		b.fail(err)
+		b.appendError(err)
 	}
 	p.end()
 }
 
-// resume runs a call if it was deferred. All calls before it must be answered.
-func (b *batch) resume(c *command.Call) {
+// resumeDeferred runs a call if it was deferred. All calls before it must be answered.
+func (b *batch) resumeDeferred(c *command.Call) {
 	for c.Err == quorum.ErrDeferred {
 		if b.ss.Closed {
 			c.Err = errClientGone

@@ -32,7 +32,7 @@ type connState struct {
 	holdSocket bool // the session is closed, but the socket stays open: see dispatch.HangUpLast
 	window     int  // how many commands may run together; 0: initialBatchLimit
 
-	multi    *transaction // since MULTI; nil: none
+	multi    *multiQueue // since MULTI; nil: none
 	watched  []txn.Watched
 	blocked  *blockedClient // nil: the client is not blocked
 	timedOut time.Time      // when its last wait timed out, if that timeout was coalesced

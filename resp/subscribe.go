@@ -67,7 +67,7 @@ func confirmSubscription(b *batch, verb string, name []byte, kind output.Channel
 	if kind == output.ShardChannel {
 		count = n[output.ShardChannel]
 	}
-	b.value(proto.Push{commandPrefix[kind] + verb, channel, count})
+	b.appendReply(proto.Push{commandPrefix[kind] + verb, channel, count})
 }
 
 // monitor shows this client all later commands of this node's clients. As in Redis, a second

@@ -82,7 +82,7 @@ func (b *batch) commit(commands []dispatch.Invocation, watched []txn.Watched) (s
 	rollBack := func() {
 		b.Reset()
 		b.ss.SelectDB(db)
-		b.after = nil
+		b.afterCommit = nil
 	}
 	err = b.Pipeline().Transact(b.Context, o, func(t *txn.Txn) (err error) {
 		rollBack()
@@ -205,16 +205,46 @@ func (b *batch) Execute(commands []dispatch.Invocation, replies [][]byte) error 
 
 // AfterCommit implements [dispatch.Batch].
 func (b *batch) AfterCommit(commands [][][]byte) {
-	if b.after = append(b.after, commands...); b.Keys.Txn() == nil {
+	if b.afterCommit = append(b.afterCommit, commands...); b.Keys.Txn() == nil {
 		b.runAfterCommit()
 	}
 }
 
 // runAfterCommit runs the commands that scripts have deferred until the commit.
 func (b *batch) runAfterCommit() {
-	after := b.after
-	b.after = nil
+	after := b.afterCommit
+	b.afterCommit = nil
 	for _, args := range after {
 		b.call(b.s.Table.Find(args), args)
 	}
+}
+
+// maxAtomicKeys is how many keys of several slots one command writes as a whole. More are written in pieces.
+const maxAtomicKeys = 1 << 16
+
+// isCrossSlotWrite reports whether a command writes to keys of several slots, each by itself. All of that takes effect
+// as a whole.
+func isCrossSlotWrite(r *dispatch.Command, args [][]byte) bool {
+	if r.OnKeys == nil || r.OnKeys.Merge == command.MergeNone || r.OnKeys.Class == command.Reading || len(args) <= r.FirstKey+r.KeyStep {
+		return false
+	}
+	return !r.OnKeys.InOneSlot(args) && len(args)/r.KeyStep <= maxAtomicKeys
+}
+
+// writeAcrossSlots runs such a command as a transaction.
+func (b *batch) writeAcrossSlots(r *dispatch.Command, args [][]byte) any {
+	p := b.Pipeline()
+	defer p.Reset()
+	_, err := p.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: args}, b.Now)
+	if err == nil {
+		err = p.RunAtomic(b.Context)
+	}
+	if err != nil {
+		return err
+	}
+	reply, err := b.replyOf(r.OnKeys, p.Calls)
+	if err != nil {
+		return err
+	}
+	return &reply
 }

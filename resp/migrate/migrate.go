@@ -27,8 +27,8 @@ const (
 	maxTransfer = 20 * time.Second
 	// maxMigrated is how many keys may be under way together.
 	maxMigrated = 256
-	// maxHeld is how many bytes they may have: more may take longer to read than a turn lasts.
-	maxHeld = 8 << 20
+	// maxLockedBytes is how many bytes they may have: more may take longer to read than a turn lasts.
+	maxLockedBytes = 8 << 20
 	// migrateTimeout is what Redis takes for a timeout of 0 or less.
 	migrateTimeout = time.Second
 	// maxResent is how often keys are sent again that others have changed meanwhile.
@@ -52,10 +52,10 @@ type migration struct {
 	inScript bool
 	auth     [][]byte // the words of AUTH; none: it is not needed
 
-	to      *target
-	has     map[string]bool // keys under way that the other server has
-	refused error           // the first error that it has answered to a key
-	broken  error           // why it cannot be asked any more
+	target   *target
+	onTarget map[string]bool // keys under way that the other server has
+	refused  error           // the first error that it has answered to a key
+	broken   error           // why it cannot be asked any more
 }
 
 // migrateKeys returns where MIGRATE's keys are: there is one, unless KEYS is among the options.
@@ -76,7 +76,7 @@ func migrateKeys(args [][]byte) (first, last int) {
 }
 
 func parseMigrate(c *dispatch.Caller, args [][]byte) (*migration, error) {
-	m := &migration{c: c, keys: args[3:4], has: map[string]bool{}, inScript: c.Keys.Txn() != nil}
+	m := &migration{c: c, keys: args[3:4], onTarget: map[string]bool{}, inScript: c.Keys.Txn() != nil}
 	for i := 6; i < len(args); i++ {
 		left := len(args) - 1 - i
 		switch {
@@ -156,19 +156,19 @@ func migrate(c *dispatch.Caller, dial Dialer, args [][]byte) any {
 	if !slices.ContainsFunc(sizes, func(r command.Reply) bool { return !r.IsNull() }) {
 		return proto.Simple("NOKEY")
 	}
-	if m.to, err = connect(c.Context, c.Server, dial, args[1], args[2], m.timeout); err != nil {
+	if m.target, err = connect(c.Context, c.Server, dial, args[1], args[2], m.timeout); err != nil {
 		return err
 	}
-	defer m.to.close()
-	if err := m.greet(); err != nil {
+	defer m.target.close()
+	if err := m.handshake(); err != nil {
 		return err
 	}
 	for most, again := 1, 0; len(m.keys) > 0 && m.broken == nil; {
 		n, size := 1, sizes[0].Int()
-		for ; n < min(most, len(m.keys)) && size+sizes[n].Int() <= maxHeld; n++ {
+		for ; n < min(most, len(m.keys)) && size+sizes[n].Int() <= maxLockedBytes; n++ {
 			size += sizes[n].Int()
 		}
-		switch err := m.move(m.keys[:n], size <= maxHeld || m.inScript); {
+		switch err := m.moveKeys(m.keys[:n], size <= maxLockedBytes || m.inScript); {
 		case err == command.ErrChanged && again < maxResent:
 			again++
 			most = (n + 1) / 2
@@ -179,7 +179,7 @@ func migrate(c *dispatch.Caller, dial Dialer, args [][]byte) any {
 			return err
 		}
 		for _, k := range m.keys[:n] {
-			delete(m.has, string(k))
+			delete(m.onTarget, string(k))
 		}
 		m.keys, sizes, again, most = m.keys[n:], sizes[n:], 0, min(4*n, maxMigrated)
 	}
@@ -192,14 +192,14 @@ func migrate(c *dispatch.Caller, dial Dialer, args [][]byte) any {
 	return proto.OK
 }
 
-// greet authenticates, selects the database, and makes sure that the other server is none of this cluster: its keys are the same,
+// handshake authenticates, selects the database, and makes sure that the other server is none of this cluster: its keys are the same,
 // and to change them would have to wait until they have left.
-func (m *migration) greet() error {
+func (m *migration) handshake() error {
 	if len(m.auth) > 0 {
-		m.to.queueCommand(append([][]byte{[]byte("AUTH")}, m.auth...)...)
+		m.target.queueCommand(append([][]byte{[]byte("AUTH")}, m.auth...)...)
 	}
-	m.to.queueCommand([]byte("SELECT"), strconv.AppendInt(nil, m.db, 10))
-	refused, err := m.to.send(true)
+	m.target.queueCommand([]byte("SELECT"), strconv.AppendInt(nil, m.db, 10))
+	refused, err := m.target.send(true)
 	for _, r := range refused {
 		if err == nil {
 			err = r
@@ -208,20 +208,20 @@ func (m *migration) greet() error {
 	if err != nil {
 		return err
 	}
-	id, err := m.to.clusterID()
+	id, err := m.target.clusterID()
 	if t := m.c.Server.Cluster.Slots(); err == nil && t != nil && slices.ContainsFunc(t.Nodes, func(n topology.SlotNode) bool { return n.ID == id }) {
 		return errMigrateWithin
 	}
 	return err
 }
 
-// move moves some keys together; if they are held, others wait for them. An error says that no key has been deleted.
-func (m *migration) move(keys [][]byte, held bool) (err error) {
-	var ask [][][]byte
+// moveKeys moves some keys together; if they are held, others wait for them. An error says that no key has been deleted.
+func (m *migration) moveKeys(keys [][]byte, locked bool) (err error) {
+	var reads [][][]byte
 	var slots []uint16
 	for _, k := range keys {
 		for _, name := range []string{command.Watch, "dump", "pttl"} {
-			ask = append(ask, [][]byte{[]byte(name), k})
+			reads = append(reads, [][]byte{[]byte(name), k})
 		}
 		slots = append(slots, ring.Slot(k))
 	}
@@ -231,28 +231,28 @@ func (m *migration) move(keys [][]byte, held bool) (err error) {
 	transact := func(body func(*txn.Txn) error) error {
 		return m.c.Pipeline().Transact(m.c.Context, txn.Options{Slots: slots}, body)
 	}
-	if held {
+	if locked {
 		err = transact(func(*txn.Txn) error {
-			if values, err = m.c.Ask(ask...); err == nil && !m.copies {
-				_, err = m.c.Ask(m.send(keys, values)...)
+			if values, err = m.c.Ask(reads...); err == nil && !m.copies {
+				_, err = m.c.Ask(m.sendKeys(keys, values)...)
 			}
 			return err
 		})
-	} else if values, err = m.c.Ask(ask...); err == nil && !m.copies {
-		gone := m.send(keys, values)
+	} else if values, err = m.c.Ask(reads...); err == nil && !m.copies {
+		deletes := m.sendKeys(keys, values)
 		err = transact(func(*txn.Txn) error {
-			_, err := m.c.Ask(gone...)
+			_, err := m.c.Ask(deletes...)
 			return err
 		})
 	}
 	if err == nil && m.copies {
-		m.send(keys, values)
+		m.sendKeys(keys, values)
 	}
 	return err
 }
 
-// send sends keys to the other server. It returns commands that delete those which that server has from now on.
-func (m *migration) send(keys [][]byte, values []command.Reply) (gone [][][]byte) {
+// sendKeys sends keys to the other server. It returns commands that delete those which that server has from now on.
+func (m *migration) sendKeys(keys [][]byte, values []command.Reply) (deletes [][][]byte) {
 	if m.broken != nil {
 		return nil
 	}
@@ -260,31 +260,31 @@ func (m *migration) send(keys [][]byte, values []command.Reply) (gone [][][]byte
 	for i, k := range keys {
 		state, value, ttl := values[3*i].Bytes(), &values[3*i+1], values[3*i+2].Int()
 		if value.IsNull() || ttl == -2 { // it has expired
-			if m.has[string(k)] && m.refused == nil { // it is not deleted there: another MIGRATE may have moved it
+			if m.onTarget[string(k)] && m.refused == nil { // it is not deleted there: another MIGRATE may have moved it
 				m.refused = errMigrateGone
 			}
 			continue
 		}
-		words := [][]byte{[]byte("RESTORE"), k, strconv.AppendInt(nil, max(ttl, 0), 10), value.Bytes()}
-		if m.replaces || m.has[string(k)] { // the transaction may begin again
-			words = append(words, []byte("REPLACE"))
+		restore := [][]byte{[]byte("RESTORE"), k, strconv.AppendInt(nil, max(ttl, 0), 10), value.Bytes()}
+		if m.replaces || m.onTarget[string(k)] { // the transaction may begin again
+			restore = append(restore, []byte("REPLACE"))
 		}
-		m.to.queueCommand(words...)
+		m.target.queueCommand(restore...)
 		sent, states = append(sent, k), append(states, state)
 	}
-	refused, err := m.to.send(m.c.Keys.Txn() != nil)
+	refused, err := m.target.send(m.c.Keys.Txn() != nil)
 	m.broken = err
 	for i, r := range refused {
 		switch {
 		case r == nil:
-			m.has[string(sent[i])] = true
+			m.onTarget[string(sent[i])] = true
 			if !m.inScript { // a script cannot send it again, but a SET that it has not seen comes after it
-				gone = append(gone, [][]byte{[]byte(command.Unchanged), sent[i], states[i]})
+				deletes = append(deletes, [][]byte{[]byte(command.Unchanged), sent[i], states[i]})
 			}
-			gone = append(gone, [][]byte{[]byte("del"), sent[i]})
+			deletes = append(deletes, [][]byte{[]byte("del"), sent[i]})
 		case m.refused == nil:
 			m.refused = r
 		}
 	}
-	return gone
+	return deletes
 }

@@ -12,14 +12,14 @@ import (
 // This file finds the scripts that share a transaction (script_share.go): those that follow each other in a pipeline, and
 // those of this node's clients that would wait for the same slot anyway.
 
-// apartFor is how long a script runs by itself once it has turned out not to be plain.
-const apartFor = 5 * time.Second
+// excludeFor is how long a script runs by itself once it has turned out not to be plain.
+const excludeFor = 5 * time.Second
 
 // MaxBatch is how many jobs RunBatch takes.
 const MaxBatch = maxShared
 
 // MayShare reports whether a script or function may share a transaction with others.
-func (s *Runner) MayShare(name string) bool { return s.loners.mayShare(name) }
+func (s *Runner) MayShare(name string) bool { return s.excluded.mayShare(name) }
 
 // Name returns the SHA1 of the job's script, or the name of its function.
 func (j *Job) Name() string { return j.name }
@@ -29,8 +29,8 @@ func (j *Job) Name() string { return j.name }
 // share a transaction, it calls alone for each, which has to Run and answer the job, and returns none.
 func (s *Runner) RunBatch(c *dispatch.Caller, jobs []*Job, alone func(*Job)) []*Job {
 	c.PublishCommand() // CLIENT LIST shows who waits
-	own := &party{jobs: jobs}
-	run := func(all []*party) { // the first party is own
+	own := &clientJobs{jobs: jobs}
+	run := func(all []*clientJobs) { // the first party is own
 		var jobs []*Job
 		for _, p := range all {
 			jobs = append(jobs, p.jobs...)
@@ -40,15 +40,15 @@ func (s *Runner) RunBatch(c *dispatch.Caller, jobs []*Job, alone func(*Job)) []*
 			own.jobs = nil
 			return
 		}
-		done := s.share(c, jobs)
+		done := s.runShared(c, jobs)
 		for _, p := range all {
 			p.done = done
 		}
 	}
-	if key, ok := lineOf(c, jobs); ok {
-		s.lines.Do(key, own, len(jobs), run)
+	if key, ok := batchKeyOf(c, jobs); ok {
+		s.batcher.Do(key, own, len(jobs), run)
 	} else {
-		run([]*party{own})
+		run([]*clientJobs{own})
 	}
 	if own.done {
 		return own.jobs
@@ -59,50 +59,50 @@ func (s *Runner) RunBatch(c *dispatch.Caller, jobs []*Job, alone func(*Job)) []*
 	return nil
 }
 
-// lineOf returns the line in which jobs wait, if they all begin with the same slot.
-func lineOf(c *dispatch.Caller, jobs []*Job) (key lineKey, ok bool) {
+// batchKeyOf returns the line in which jobs wait, if they all begin with the same slot.
+func batchKeyOf(c *dispatch.Caller, jobs []*Job) (key batchKey, ok bool) {
 	if slices.ContainsFunc(jobs, func(j *Job) bool { return len(j.slots) == 0 || j.slots[0] != jobs[0].slots[0] }) {
 		return key, false
 	}
-	return lineKey{slot: jobs[0].slots[0], db: c.Session.DB, view: c.Session.View, r: c.Session.R, w: c.Session.W}, true
+	return batchKey{slot: jobs[0].slots[0], db: c.Session.DB, view: c.Session.View, r: c.Session.R, w: c.Session.W}, true
 }
 
-// lineKey is what clients have in common whose scripts may share a transaction.
-type lineKey struct {
+// batchKey is what clients have in common whose scripts may share a transaction.
+type batchKey struct {
 	slot uint16
 	db   uint8
 	view topology.View
 	r, w int
 }
 
-// party is the jobs of one client that are not answered yet.
-type party struct {
+// clientJobs is the jobs of one client that are not answered yet.
+type clientJobs struct {
 	jobs []*Job
 	done bool // they have their outcomes; else each has to run by itself
 }
 
-// loners are the scripts that run by themselves.
-type loners struct {
+// exclusions are the scripts that run by themselves.
+type exclusions struct {
 	mu    sync.Mutex
-	apart map[string]bool // by their names
+	names map[string]bool // by their names
 	until time.Time       // when these are forgotten
 }
 
-// keepApart has a script run by itself for a while.
-func (s *loners) keepApart(name string) {
+// exclude has a script run by itself for a while.
+func (s *exclusions) exclude(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.apart == nil {
-		s.apart, s.until = map[string]bool{}, time.Now().Add(apartFor)
+	if s.names == nil {
+		s.names, s.until = map[string]bool{}, time.Now().Add(excludeFor)
 	}
-	s.apart[name] = true
+	s.names[name] = true
 }
 
-func (s *loners) mayShare(name string) bool {
+func (s *exclusions) mayShare(name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.apart != nil && time.Now().After(s.until) {
-		s.apart = nil
+	if s.names != nil && time.Now().After(s.until) {
+		s.names = nil
 	}
-	return !s.apart[name]
+	return !s.names[name]
 }

@@ -26,8 +26,8 @@ const (
 	errScriptSize = command.Fault("ERR the script writes more than --whole-limit allows: nothing was done")
 )
 
-// noFurther answers the call of a script that does not go on.
-var noFurther = proto.AppendError(nil, "ERR ")
+// abortedReply answers the call of a script that does not go on.
+var abortedReply = proto.AppendError(nil, "ERR ")
 
 // program is a script or a function.
 type program struct {
@@ -48,25 +48,25 @@ type Job struct {
 	proto      int
 	seemsSlow  bool // in a transaction that it has shared
 
-	reply proto.Encoded
-	after [][][]byte // commands that it leaves for when it has taken effect
-	Err   error
+	reply       proto.Encoded
+	afterCommit [][][]byte // commands that it leaves for when it has taken effect
+	Err         error
 }
 
 // scriptRun is one run of a job: the lua.Caller of its commands.
 type scriptRun struct {
 	*Job
-	s       *Runner
-	c       *dispatch.Caller // nil while a library is loaded, which calls no commands
-	ctx     context.Context
-	end     context.CancelCauseFunc // of ctx
-	running *running
-	calling [1]dispatch.Invocation // the current call
-	answer  [1][]byte              // its reply
-	failed  error                  // why it cannot go on
-	took    time.Duration          // for itself: see quickFor
-	hasRead bool                   // it has called a command whose reply a client may cache
-	reached uint16                 // on the cluster view: the slot of the last key that it has declared or used, plus 1
+	s        *Runner
+	c        *dispatch.Caller // nil while a library is loaded, which calls no commands
+	ctx      context.Context
+	cancel   context.CancelCauseFunc // of ctx
+	running  *running
+	calling  [1]dispatch.Invocation // the current call
+	answer   [1][]byte              // its reply
+	failed   error                  // why it cannot go on
+	took     time.Duration          // for itself: see maxSharedTime
+	hasRead  bool                   // it has called a command whose reply a client may cache
+	lastSlot uint16                 // on the cluster view: the slot of the last key that it has declared or used, plus 1
 }
 
 // runCommand handles EVAL, FCALL and their variants.
@@ -92,7 +92,7 @@ func (s *Runner) Prepare(c *dispatch.Caller, r *dispatch.Command, args [][]byte)
 		return nil, err
 	}
 	readOnly := strings.HasSuffix(r.Name, "_ro")
-	if err := j.mayRun(c.Session.View, readOnly); err != nil {
+	if err := j.checkFlags(c.Session.View, readOnly); err != nil {
 		return nil, err
 	}
 	j.Command, j.Args, j.proto, j.readOnly = r, args, c.Proto, readOnly || j.Has("no-writes")
@@ -103,7 +103,7 @@ func (s *Runner) Prepare(c *dispatch.Caller, r *dispatch.Command, args [][]byte)
 }
 
 func (j *Job) run(ctx context.Context, e *lua.Engine, c lua.Caller) ([]byte, error) {
-	if j.after = nil; j.function != nil {
+	if j.afterCommit = nil; j.function != nil {
 		return e.Call(ctx, j.function, j.keys, j.rest, j.proto, c)
 	}
 	return e.Run(ctx, j.script, j.keys, j.rest, j.proto, c)
@@ -115,12 +115,12 @@ func (j *Job) Finish(c *dispatch.Caller) any {
 	if j.Err != nil {
 		return j.Err
 	}
-	c.Batch.AfterCommit(j.after)
+	c.Batch.AfterCommit(j.afterCommit)
 	return &j.reply
 }
 
-// mayRun returns why a program must not run, by what it says of itself. One without flags may do everything.
-func (p *program) mayRun(view topology.View, readOnly bool) error {
+// checkFlags returns why a program must not run, by what it says of itself. One without flags may do everything.
+func (p *program) checkFlags(view topology.View, readOnly bool) error {
 	switch {
 	case !p.Declared:
 		return nil
@@ -142,12 +142,12 @@ func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
 		c.Batch.Reset()
 		now.wrote.Store(false)
 		run := &scriptRun{Job: j, s: s, c: c, running: now}
-		run.ctx, run.end = context.WithCancelCause(ctx)
-		defer run.end(nil)
+		run.ctx, run.cancel = context.WithCancelCause(ctx)
+		defer run.cancel(nil)
 		began := time.Now()
 		j.reply, err = j.run(run.ctx, s.engine, run)
-		if run.took += time.Since(began); j.seemsSlow && run.took > quickFor {
-			run.wasSlow()
+		if run.took += time.Since(began); j.seemsSlow && run.took > maxSharedTime {
+			run.recordSlow()
 		}
 		c.Session.SelectDB(db)
 		c.Proto = j.proto
@@ -178,7 +178,7 @@ func BusyPolicy(c *dispatch.Caller, function bool) (busy txn.BusyPolicy) {
 func (r *scriptRun) Do(protocol int, args [][]byte) []byte {
 	c := r.c
 	c.Proto = protocol
-	row, reply := r.call(args)
+	row, reply := r.resolveCall(args)
 	if reply != nil {
 		return reply
 	}
@@ -198,23 +198,23 @@ func (r *scriptRun) Do(protocol int, args [][]byte) []byte {
 	r.took += callTime - time.Since(asked)
 	if err != nil {
 		r.failed = err
-		r.end(err)
-		return noFurther
+		r.cancel(err)
+		return abortedReply
 	}
 	return r.answer[0]
 }
 
-// call returns the command that a script calls, or else its reply, if nothing has to be tried for that.
-func (r *scriptRun) call(args [][]byte) (*dispatch.Command, []byte) {
-	row, err := r.find(args)
+// resolveCall returns the command that a script calls, or else its reply, if nothing has to be tried for that.
+func (r *scriptRun) resolveCall(args [][]byte) (*dispatch.Command, []byte) {
+	row, err := r.lookupCommand(args)
 	if err == nil {
-		err = r.mayReach(row, args)
+		err = r.checkKeys(row, args)
 	}
 	switch {
 	case err != nil:
 		return nil, proto.AppendError(nil, err.Error())
 	case row.Name == "publish" || row.Name == "spublish":
-		r.after = append(r.after, args)
+		r.afterCommit = append(r.afterCommit, args)
 		kind := output.Channel
 		if row.Name == "spublish" {
 			kind = output.ShardChannel
@@ -224,8 +224,8 @@ func (r *scriptRun) call(args [][]byte) (*dispatch.Command, []byte) {
 	return row, nil
 }
 
-// find returns the command that a script calls, or why it may not.
-func (r *scriptRun) find(args [][]byte) (*dispatch.Command, error) {
+// lookupCommand returns the command that a script calls, or why it may not.
+func (r *scriptRun) lookupCommand(args [][]byte) (*dispatch.Command, error) {
 	row, err := r.s.server.Table.Lookup(args)
 	switch {
 	case row == nil:
@@ -245,25 +245,25 @@ func (r *scriptRun) find(args [][]byte) (*dispatch.Command, error) {
 	return row, nil
 }
 
-// mayReach returns why a program must not use a command's keys. On the cluster view this node has to own them. All have to
+// checkKeys returns why a program must not use a command's keys. On the cluster view this node has to own them. All have to
 // be in one slot if the program has flags, but not allow-cross-slot-keys.
-func (r *scriptRun) mayReach(row *dispatch.Command, args [][]byte) error {
+func (r *scriptRun) checkKeys(row *dispatch.Command, args [][]byte) error {
 	if r.c.Session.View != topology.ClusterView {
 		return nil
 	}
 	oneSlot := r.Declared && !r.Has("allow-cross-slot-keys")
-	if r.reached == 0 && len(r.slots) > 0 { // this view lets only keys of one slot be declared
-		r.reached = r.slots[0] + 1
+	if r.lastSlot == 0 && len(r.slots) > 0 { // this view lets only keys of one slot be declared
+		r.lastSlot = r.slots[0] + 1
 	}
 	for at := range row.Keys(args) {
 		slot := ring.Slot(args[at])
 		switch {
 		case !r.s.server.Cluster.Owns(slot):
 			return command.Fault("ERR Script attempted to access a non local key in a cluster node")
-		case oneSlot && r.reached > 0 && r.reached != slot+1:
+		case oneSlot && r.lastSlot > 0 && r.lastSlot != slot+1:
 			return command.Fault("ERR Script attempted to access keys that do not hash to the same slot")
 		}
-		r.reached = slot + 1
+		r.lastSlot = slot + 1
 	}
 	return nil
 }

@@ -18,12 +18,12 @@ import (
 // EVAL is only in this node's cache, but a node that does not know a SHA1 asks the others. So
 // EVALSHA works on every node.
 type Runner struct {
-	engine  *lua.Engine
-	sharing *lua.Engine // for scripts that share a transaction: less memory each
-	lines   batcher.Batcher[lineKey, *party]
-	loners  loners
-	server  *dispatch.Server
-	loaded  functions
+	engine       *lua.Engine
+	sharedEngine *lua.Engine // for scripts that share a transaction: less memory each
+	batcher      batcher.Batcher[batchKey, *clientJobs]
+	excluded     exclusions
+	server       *dispatch.Server
+	loaded       functions
 
 	// Timeout is how long a script may run. Only tests change it.
 	Timeout time.Duration
@@ -36,9 +36,9 @@ type Runner struct {
 // New returns the runner of a server. A script may hold so many bytes of memory.
 func New(server *dispatch.Server, memory int) *Runner {
 	return &Runner{
-		engine: lua.New(memory), sharing: lua.New(memory / maxShared),
-		lines:  batcher.Batcher[lineKey, *party]{Most: maxShared, Patience: shareFor},
-		server: server, Timeout: maxScript, running: map[*running]bool{},
+		engine: lua.New(memory), sharedEngine: lua.New(memory / maxShared),
+		batcher: batcher.Batcher[batchKey, *clientJobs]{Most: maxShared, Patience: sharedTimeout},
+		server:  server, Timeout: maxScript, running: map[*running]bool{},
 	}
 }
 

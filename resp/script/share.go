@@ -23,35 +23,35 @@ import (
 const (
 	// maxShared is how many scripts share a transaction. Together they may hold as much memory as one by itself.
 	maxShared = 64
-	// shareFor is how long they wait for their slots together, and how long they may run then.
-	shareFor = 500 * time.Millisecond
-	// quickFor is how long one of them may take for itself, where each call counts as callTime. The later ones do not wait for
+	// sharedTimeout is how long they wait for their slots together, and how long they may run then.
+	sharedTimeout = 500 * time.Millisecond
+	// maxSharedTime is how long one of them may take for itself, where each call counts as callTime. The later ones do not wait for
 	// it, so what they see of the clock may be so much too early.
-	quickFor = 25 * time.Millisecond
-	callTime = 250 * time.Microsecond
+	maxSharedTime = 25 * time.Millisecond
+	callTime      = 250 * time.Microsecond
 	// surelySlow is too long to be blamed on the machine.
-	surelySlow = shareFor / 2
+	surelySlow = sharedTimeout / 2
 )
 
-var errNotPlain = errors.New("this script cannot share a transaction")
+var errCannotShare = errors.New("this script cannot share a transaction")
 
-// abreast says which scripts run side by side.
-type abreast int
+// concurrency says which scripts run side by side.
+type concurrency int
 
 const (
-	allAbreast  abreast = iota
-	otherKeys           // those that have declared no common key
-	noneAbreast         // so none can be in another's way
+	allConcurrent concurrency = iota
+	disjointKeys              // those that have declared no common key
+	serial                    // so none can be in another's way
 )
 
-// sharing is one run of the scripts that share a transaction.
-type sharing struct {
-	runner  *Runner
-	c       *dispatch.Caller
-	abreast abreast
-	runs    []sharedRun
-	replies [][]byte           // to the calls of one round
-	used    map[string]lastUse // by key
+// sharedTxn is one run of the scripts that share a transaction.
+type sharedTxn struct {
+	runner      *Runner
+	c           *dispatch.Caller
+	concurrency concurrency
+	runs        []sharedRun
+	replies     [][]byte           // to the calls of one round
+	used        map[string]lastUse // by key
 }
 
 // lastUse is the last scripts, in their order and from 1 on, that have read and written a key.
@@ -60,28 +60,28 @@ type lastUse struct{ read, written int }
 // sharedRun is a script that waits at each of its calls until that has been tried.
 type sharedRun struct {
 	scriptRun
-	next  func() (dispatch.Invocation, bool)
-	stop  func()
-	yield func(dispatch.Invocation) bool
-	got   []byte // the reply to its last call
-	over  bool
-	slot  uint16 // of its last key, plus 1
-	spans bool   // it has used several slots
+	next      func() (dispatch.Invocation, bool)
+	stop      func()
+	yield     func(dispatch.Invocation) bool
+	lastReply []byte // the reply to its last call
+	finished  bool
+	slot      uint16 // of its last key, plus 1
+	crossSlot bool   // it has used several slots
 }
 
-// share carries out jobs in one transaction, and gives each its outcome. If it returns false, it has done nothing.
-func (s *Runner) share(c *dispatch.Caller, jobs []*Job) bool {
-	whole, protocol := c.Context, c.Proto
-	ctx, cancel := context.WithTimeout(whole, shareFor)
+// runShared carries out jobs in one transaction, and gives each its outcome. If it returns false, it has done nothing.
+func (s *Runner) runShared(c *dispatch.Caller, jobs []*Job) bool {
+	outer, protocol := c.Context, c.Proto
+	ctx, cancel := context.WithTimeout(outer, sharedTimeout)
 	defer cancel()
 	c.Context, c.Proto = ctx, proto.RESP2
-	defer func() { c.Context, c.Proto = whole, protocol }()
+	defer func() { c.Context, c.Proto = outer, protocol }()
 	slots := make([]uint16, 0, 2*len(jobs))
 	for _, j := range jobs {
 		slots = append(slots, j.slots...)
 	}
-	shared := sharing{runner: s, c: c}
-	err := c.Pipeline().Transact(whole, txn.Options{Slots: slots, Merged: len(jobs) - 1}, func(t *txn.Txn) error { return shared.run(t, jobs) })
+	shared := sharedTxn{runner: s, c: c}
+	err := c.Pipeline().Transact(outer, txn.Options{Slots: slots, Merged: len(jobs) - 1}, func(t *txn.Txn) error { return shared.run(t, jobs) })
 	c.Batch.Reset()
 	for _, j := range jobs {
 		j.Err = err
@@ -90,20 +90,20 @@ func (s *Runner) share(c *dispatch.Caller, jobs []*Job) bool {
 }
 
 // run runs all scripts to their ends.
-func (s *sharing) run(t *txn.Txn, jobs []*Job) (err error) {
+func (s *sharedTxn) run(t *txn.Txn, jobs []*Job) (err error) {
 	if s.c.Context.Err() != nil {
-		return errNotPlain
+		return errCannotShare
 	}
 	ctx, end := context.WithCancelCause(context.Background())
-	slow := time.AfterFunc(shareFor, func() { end(errNotPlain) })
+	slow := time.AfterFunc(sharedTimeout, func() { end(errCannotShare) })
 	defer slow.Stop()
 	s.runs, s.used = make([]sharedRun, len(jobs)), make(map[string]lastUse, 2*len(jobs))
 	s.replies = make([][]byte, len(jobs))
 	for i, j := range jobs {
-		s.runs[i].scriptRun = scriptRun{Job: j, s: s.runner, c: s.c, ctx: ctx, end: end}
+		s.runs[i].scriptRun = scriptRun{Job: j, s: s.runner, c: s.c, ctx: ctx, cancel: end}
 	}
 	defer func() {
-		end(errNotPlain)
+		end(errCannotShare)
 		for i := range s.runs {
 			if r := &s.runs[i]; r.stop != nil {
 				r.stop()
@@ -116,18 +116,18 @@ func (s *sharing) run(t *txn.Txn, jobs []*Job) (err error) {
 		for i := range s.runs {
 			switch call, ok := s.nextCall(i); {
 			case ctx.Err() != nil:
-				return errNotPlain
+				return errCannotShare
 			case !ok:
 				continue
-			case !s.inOrder(i+1, call):
-				s.abreast++
+			case !s.checkOrder(i+1, call):
+				s.concurrency++
 				return txn.ErrRetry
 			default:
 				calls, callers = append(calls, call), append(callers, &s.runs[i])
 			}
 		}
 		if len(callers) == 0 {
-			if !slices.ContainsFunc(s.runs, func(r sharedRun) bool { return r.spans }) {
+			if !slices.ContainsFunc(s.runs, func(r sharedRun) bool { return r.crossSlot }) {
 				t.DeclareSlotsIndependent()
 			}
 			return nil
@@ -135,17 +135,17 @@ func (s *sharing) run(t *txn.Txn, jobs []*Job) (err error) {
 		if first { // it waits for the slots
 			slow.Stop()
 		}
-		if err = s.try(calls, callers); first {
-			slow.Reset(shareFor)
+		if err = s.executeRound(calls, callers); first {
+			slow.Reset(sharedTimeout)
 		}
 	}
 	return err
 }
 
 // nextCall lets the i-th script run until it calls a command. ok is false if it is over, or must not begin yet.
-func (s *sharing) nextCall(i int) (call dispatch.Invocation, ok bool) {
+func (s *sharedTxn) nextCall(i int) (call dispatch.Invocation, ok bool) {
 	r := &s.runs[i]
-	if r.over || r.ctx.Err() != nil || r.next == nil && s.waits(i) {
+	if r.finished || r.ctx.Err() != nil || r.next == nil && s.mustWait(i) {
 		return call, false
 	}
 	if r.next == nil {
@@ -153,40 +153,40 @@ func (s *sharing) nextCall(i int) (call dispatch.Invocation, ok bool) {
 	}
 	began := time.Now()
 	call, ok = r.next()
-	if r.over, r.took = !ok, r.took+time.Since(began)+callTime; r.took > quickFor {
-		r.wasSlow()
-		r.end(errNotPlain)
+	if r.finished, r.took = !ok, r.took+time.Since(began)+callTime; r.took > maxSharedTime {
+		r.recordSlow()
+		r.cancel(errCannotShare)
 	}
 	return call, ok
 }
 
-// wasSlow notes that a run has taken more than quickFor. On a busy machine any script is held up now and then, so that alone
+// recordSlow notes that a run has taken more than maxSharedTime. On a busy machine any script is held up now and then, so that alone
 // does not keep it apart from others: the same job has to be slow once more, when it runs by itself.
-func (r *scriptRun) wasSlow() {
+func (r *scriptRun) recordSlow() {
 	if r.seemsSlow || r.took > surelySlow {
-		r.s.loners.keepApart(r.name)
+		r.s.excluded.exclude(r.name)
 	}
 	r.seemsSlow = true
 }
 
-// waits reports whether the i-th script has to wait for the end of an earlier one.
-func (s *sharing) waits(i int) bool {
-	if s.abreast == allAbreast {
+// mustWait reports whether the i-th script has to wait for the end of an earlier one.
+func (s *sharedTxn) mustWait(i int) bool {
+	if s.concurrency == allConcurrent {
 		return false
 	}
 	for n := range i {
-		if earlier := &s.runs[n]; !earlier.over && (s.abreast == noneAbreast || earlier.meets(s.runs[i].Job)) {
+		if earlier := &s.runs[n]; !earlier.finished && (s.concurrency == serial || earlier.sharesKey(s.runs[i].Job)) {
 			return true
 		}
 	}
 	return false
 }
 
-// inOrder notes a call of the n-th script, and reports whether no later script has been in its way.
-func (s *sharing) inOrder(n int, call dispatch.Invocation) bool {
+// checkOrder notes a call of the n-th script, and reports whether no later script has been in its way.
+func (s *sharedTxn) checkOrder(n int, call dispatch.Invocation) bool {
 	for at := range call.Command.Keys(call.Args) {
 		r, slot := &s.runs[n-1], ring.Slot(call.Args[at])+1
-		r.slot, r.spans = slot, r.spans || r.slot > 0 && r.slot != slot
+		r.slot, r.crossSlot = slot, r.crossSlot || r.slot > 0 && r.slot != slot
 		last := s.used[string(call.Args[at])]
 		if last.written > n || call.Command.Writes && last.read > n {
 			return false
@@ -199,16 +199,16 @@ func (s *sharing) inOrder(n int, call dispatch.Invocation) bool {
 	return true
 }
 
-// try has calls tried, and gives their scripts the replies. An error may be due to the others, as when replies are too large.
-func (s *sharing) try(calls []dispatch.Invocation, callers []*sharedRun) error {
+// executeRound has calls tried, and gives their scripts the replies. An error may be due to the others, as when replies are too large.
+func (s *sharedTxn) executeRound(calls []dispatch.Invocation, callers []*sharedRun) error {
 	replies := s.replies[:len(calls)]
 	if err := s.c.Batch.Execute(calls, replies); err != nil {
 		return err
 	}
 	for i, r := range callers {
-		if r.got = replies[i]; len(r.got) == 0 || r.got[0] == '-' {
-			s.runner.loners.keepApart(r.name)
-			return errNotPlain
+		if r.lastReply = replies[i]; len(r.lastReply) == 0 || r.lastReply[0] == '-' {
+			s.runner.excluded.exclude(r.name)
+			return errCannotShare
 		}
 	}
 	return nil
@@ -218,37 +218,37 @@ func (s *sharing) try(calls []dispatch.Invocation, callers []*sharedRun) error {
 func (r *sharedRun) calls(yield func(dispatch.Invocation) bool) {
 	r.yield = yield
 	var err error
-	if r.reply, err = r.run(r.ctx, r.s.sharing, r); err != nil && r.yield != nil {
-		r.s.loners.keepApart(r.name)
+	if r.reply, err = r.run(r.ctx, r.s.sharedEngine, r); err != nil && r.yield != nil {
+		r.s.excluded.exclude(r.name)
 	}
 	if err != nil {
-		r.end(errNotPlain)
+		r.cancel(errCannotShare)
 	}
 }
 
 // Do is redis.call.
 func (r *sharedRun) Do(protocol int, args [][]byte) []byte {
-	row, reply := r.call(args)
+	row, reply := r.resolveCall(args)
 	switch {
 	case reply != nil:
 		return reply
-	case protocol != proto.RESP2 || !isPlain(row, args):
-		r.end(errNotPlain)
+	case protocol != proto.RESP2 || !isShareable(row, args):
+		r.cancel(errCannotShare)
 	case r.yield(dispatch.Invocation{Command: row, Args: args}):
-		return r.got
+		return r.lastReply
 	default: // it was ended because of another one
 		r.yield = nil
 	}
-	return noFurther
+	return abortedReply
 }
 
-// isPlain reports whether a command uses no keys but those that it names, and changes nothing else.
-func isPlain(r *dispatch.Command, args [][]byte) bool {
+// isShareable reports whether a command uses no keys but those that it names, and changes nothing else.
+func isShareable(r *dispatch.Command, args [][]byte) bool {
 	return r.OnKeys != nil && !r.OnKeys.ReadsUndeclaredKeys(args) || r.Name == "time"
 }
 
-// meets reports whether two jobs have declared a common key.
-func (j *Job) meets(other *Job) bool {
+// sharesKey reports whether two jobs have declared a common key.
+func (j *Job) sharesKey(other *Job) bool {
 	return slices.ContainsFunc(j.keys, func(key []byte) bool {
 		return slices.ContainsFunc(other.keys, func(k []byte) bool { return string(k) == string(key) })
 	})

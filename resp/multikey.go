@@ -6,6 +6,29 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 )
 
+// multiKey runs a multi-key command.
+func (b *batch) multiKey(c *command.Command, args [][]byte) any {
+	p, req := b.Pipeline(), command.Request{DB: b.ss.DB, Args: args}
+	run := p.MultiKey
+	if c.RunsExternally(args) && p.Txn() == nil {
+		run = p.MultiKeyIfSmall
+	}
+	r, err := run(b.Context, c, req)
+	if err == command.ErrLargeCopy {
+		if result, ok := b.runExternally(c, req); ok {
+			return result
+		}
+		r, err = p.MultiKey(b.Context, c, req)
+	}
+	if err != nil {
+		return err
+	}
+	if large := r.Chunked(b.Proto); large != nil {
+		return large
+	}
+	return &r
+}
+
 // external is the [command.External] of one command.
 type external struct {
 	b    *batch
@@ -14,7 +37,7 @@ type external struct {
 
 // runExternally carries out a command whose keys are too large to be copied into memory. ok is
 // false if it has to run as usual all the same.
-func (b *batch) runExternally(c *command.Command, words command.Request) (result any, ok bool) {
+func (b *batch) runExternally(c *command.Command, req command.Request) (result any, ok bool) {
 	x := &external{b: b}
 	defer func() {
 		for _, opened := range x.open {
@@ -23,7 +46,7 @@ func (b *batch) runExternally(c *command.Command, words command.Request) (result
 			}
 		}
 	}()
-	reply, err := b.Keys.Env.RunExternally(c, words, x)
+	reply, err := b.Keys.Env.RunExternally(c, req, x)
 	if err != nil {
 		return err, true
 	}
