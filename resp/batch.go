@@ -14,34 +14,30 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// Errors in the words of Redis 7.
-const (
-	errNoAuth = command.Fault("NOAUTH Authentication required.")
-)
+const errNoAuth = command.Fault("NOAUTH Authentication required.")
 
-// batch carries out a client's pipeline; a single command is a batch of one. It
-// plans commands on keys as calls, one for each key, until there are enough of
-// them or a command comes that is not on keys. Then it runs the calls together,
-// and answers the commands in order.
+// batch runs a client's pipeline; a single command is a batch of one. It plans commands on
+// single keys as calls, one for each key, until there are enough of them or a command of
+// another kind comes. Then it runs the calls together, and answers the commands in order.
 type batch struct {
 	dispatch.Caller // what handlers see of the batch
 
 	s    *Server
 	ss   *connState
 	buf  []byte         // the replies that are not sent yet
-	out  *output.Outbox // to which replies are sent early; nil: they are kept
+	out  *output.Outbox // where replies are sent before the batch ends; nil: they stay in buf
 	sent int            // bytes of replies that are no longer in buf
 
-	mayStream bool // the present reply is certain to stay, so a part of it may be sent (chunked.go)
+	mayStream bool // the current reply is final, so it may be sent while it is made (reply.go)
 
-	hooked bool // see special.go
+	hooked bool // see hooks.go
 
-	jobs  []*script.Job // scripts that come before all steps, and have not run yet (script_line.go)
+	jobs  []*script.Job // scripts that come before all steps, and have not run yet (scripts.go)
 	steps []step
 
 	failed int64 // replies that are errors
 
-	afterCommit [][][]byte // commands that scripts leave for when their transaction has taken effect
+	afterCommit [][][]byte // commands that scripts have deferred until their commit
 
 	lapStart time.Time // time before this is already counted (timing.go)
 }
@@ -51,7 +47,7 @@ type step struct {
 	row  *dispatch.Command
 	args [][]byte // the whole command
 	kind stepKind
-	db   uint8 // in a transaction: the database that was selected for it
+	db   uint8 // in a transaction: the database that was selected for the command
 
 	calls, n int   // of stepCalls: Keys.Calls[calls : calls+n]
 	value    any   // of stepValue: the reply; of stepStarted: the func() any that waits for it
@@ -76,8 +72,8 @@ func (st step) withValue(reply any) step {
 	return st
 }
 
-// run carries out commands and appends their replies. It stops after a command that
-// closes the session, or whose client has to wait, and returns how many it has begun.
+// run runs commands and appends their replies. It stops after a command that closes the session
+// or blocks the client, and returns how many commands it has begun.
 func (b *batch) run(reqs []proto.Request) (n int) {
 	defer b.Keys.CloseChunked() // after a panic
 	for ; n < len(reqs); n++ {
@@ -93,15 +89,52 @@ func (b *batch) run(reqs []proto.Request) (n int) {
 	return n
 }
 
-// add plans a command on keys, or carries out any other command at once.
+// add admits a command, and sends it down one of three paths.
 func (b *batch) add(req *proto.Request) {
+	row, args := b.admit(req), req.Args
+	if row == nil {
+		return
+	}
+	switch on := row.OnKeys; {
+	// Transactions, which coordinator/txn commits. EXEC is among the handlers below.
+	case row.IsScript && !b.hooked:
+		b.gatherScript(row, args)
+	case isCrossSlotWrite(row, args):
+		b.runNow(row, args, func(_ *dispatch.Caller, args [][]byte) any { return b.writeAcrossSlots(row, args) })
+	case on != nil && on.MayBlock(args):
+		b.beginWait(row, args)
+	case row.IsScript, on != nil && row.Run != nil: // or a multi-key command, such as RENAME
+		b.runNow(row, args, row.Run)
+
+	// Handlers: the keyspace (SCAN, DBSIZE, FLUSHALL), the connection, the server.
+	case row.Start != nil:
+		b.startCommand(row, args)
+	case on == nil:
+		b.runNow(row, args, row.Run)
+
+	// Single keys: one call for each key, to be run with the calls of neighbouring commands.
+	case on.Merge != command.MergeNone && len(args) > coordinator.MaxCalls:
+		b.runNow(row, args, func(_ *dispatch.Caller, args [][]byte) any { return b.runInPieces(row, args) })
+	case streamcmd.TrimsAll(args):
+		b.runNow(row, args, onBatch((*batch).trimInPieces))
+	default:
+		b.plan(row, args)
+	}
+	if b.hooked {
+		b.feedMonitors(row, b.ss.DB, args)
+	}
+}
+
+// admit looks a command up, and checks that the client may use it here and now. It returns nil if the
+// command is not to run: it was refused, or queued by MULTI. Its reply is then among the steps.
+func (b *batch) admit(req *proto.Request) *dispatch.Command {
 	if req.Refused != "" {
 		b.runJobs()
 		if b.ss.multi != nil {
 			b.ss.multi.broken = true
 		}
 		b.steps = append(b.steps, step{err: command.Fault(req.Refused)})
-		return
+		return nil
 	}
 	row, err := b.s.Table.Lookup(req.Args)
 	if err == nil && !b.ss.Authenticated && !row.NoAuth {
@@ -112,7 +145,7 @@ func (b *batch) add(req *proto.Request) {
 			err = redirect(b, row, req.Args)
 		} else if b.s.redirecting.Load() && needsCluster(row) {
 			b.runNow(row, req.Args, dispatch.Always(dispatch.HangUp{}))
-			return
+			return nil
 		}
 	}
 	if len(b.jobs) > 0 && (err != nil || !row.IsScript) {
@@ -132,38 +165,19 @@ func (b *batch) add(req *proto.Request) {
 		err = b.abortMulti(err)
 	case b.ss.multi != nil && (err != nil || row.Queued):
 		if err = b.queueInMulti(row, req.Args, err); err == nil {
-			return
+			return nil
 		}
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		b.steps = append(b.steps, step{row: row, err: err, rejected: true})
-		return
-	case isCrossSlotWrite(row, req.Args):
-		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.writeAcrossSlots(row, args) })
-	case row.OnKeys != nil && row.OnKeys.Merge != command.MergeNone && len(req.Args) > coordinator.MaxCalls:
-		b.runNow(row, req.Args, func(_ *dispatch.Caller, args [][]byte) any { return b.runInPieces(row, args) })
-	case row.OnKeys != nil && streamcmd.TrimsAll(req.Args):
-		b.runNow(row, req.Args, onBatch((*batch).trimInPieces))
-	case row.OnKeys != nil && row.OnKeys.MayBlock(req.Args):
-		b.beginWait(row, req.Args)
-	case row.Start != nil:
-		b.startCommand(row, req.Args)
-	case row.Run == nil:
-		b.plan(row, req.Args)
-	case row.IsScript && !b.hooked:
-		b.gatherScript(row, req.Args)
-	default:
-		b.runNow(row, req.Args, row.Run)
+		return nil
 	}
-	if b.hooked {
-		b.feedMonitors(row, b.ss.DB, req.Args)
-	}
+	return row
 }
 
-// startCommand begins a command, whose reply is appended when all commands before it are done.
-// If the command pushes a message to its own client, that comes after the earlier replies
-// and before the command's own reply.
+// startCommand begins a command that waits for other nodes, such as PUBLISH. Its reply is
+// appended when all commands before it are answered. If the command pushes a message to its own
+// client, the message comes after the earlier replies and before the command's own.
 func (b *batch) startCommand(r *dispatch.Command, args [][]byte) {
 	if len(b.Keys.Calls) > 0 || b.ss.Subscribed {
 		b.flush()
@@ -174,7 +188,7 @@ func (b *batch) startCommand(r *dispatch.Command, args [][]byte) {
 	b.steps = append(b.steps, step{row: r, args: args, kind: stepStarted, value: r.Start(&b.Caller, args)})
 }
 
-// runNow carries out a command by itself, after all earlier commands are answered.
+// runNow runs a command by itself and answers it, after all earlier commands.
 func (b *batch) runNow(r *dispatch.Command, args [][]byte, run dispatch.Handler) {
 	b.flush()
 	start := b.offset()
@@ -192,7 +206,7 @@ func (b *batch) runNow(r *dispatch.Command, args [][]byte, run dispatch.Handler)
 func (b *batch) plan(r *dispatch.Command, args [][]byte) {
 	st := step{row: r, args: args, calls: len(b.Keys.Calls)}
 	req := command.Request{DB: b.ss.DB, Args: args}
-	if r.OnKeys.Blocks() { // it does not, in a transaction
+	if r.OnKeys.Blocks() { // only in a transaction, where it must not block
 		req, st.err = b.nonBlocking(r.OnKeys, req)
 	}
 	if st.err == nil {
@@ -222,7 +236,7 @@ func (b *batch) answerAll() {
 	for i := range b.steps {
 		start := b.offset()
 		b.answer(&b.steps[i])
-		if replies += b.offset() - start; start < b.sent { // most of its work was done while it was sent
+		if replies += b.offset() - start; start < b.sent { // a streamed reply does most of its work while it is sent
 			took += b.lap()
 		}
 		b.steps[i].failed = b.endReply(start)
@@ -232,7 +246,7 @@ func (b *batch) answerAll() {
 	b.Reset()
 }
 
-// forget drops the steps that are answered, and their calls.
+// Reset drops all steps and their calls. It implements [dispatch.Batch].
 func (b *batch) Reset() {
 	clear(b.steps)
 	b.steps = b.steps[:0]
@@ -244,8 +258,8 @@ func (b *batch) runBounded() {
 	b.Pipeline().RunBounded(b.Context)
 }
 
-// endReply ends a command's reply, which begins at the offset start, and reports whether it is
-// an error. Some commands have no reply.
+// endReply is called after a command's reply, which begins at the offset start and may be
+// empty. It counts an error, applies CLIENT REPLY, and sends the buffer if that is full.
 func (b *batch) endReply(start int) (failed bool) {
 	if start -= b.sent; start < 0 { // a part of the reply has been sent: it is no error
 		start = len(b.buf)
@@ -296,7 +310,7 @@ func (b *batch) answerCall(c *command.Call) {
 	}
 }
 
-// call carries out a command that is not planned as calls, and returns its reply.
+// call runs a command's handler, and returns its reply.
 func (b *batch) call(r *dispatch.Command, args [][]byte) any {
 	if r.Start != nil {
 		return r.Start(&b.Caller, args)()

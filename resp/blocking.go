@@ -93,13 +93,13 @@ func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
 // fails. If the client was woken and has disconnected meanwhile, what the attempt has popped is
 // put back.
 func (b *batch) tryBlocked(w *blockedClient, woken bool) {
-	b.Pipeline()
-	reply, ok, err := w.Try(b.Context, &b.Keys)
+	p := b.Pipeline()
+	reply, ok, err := w.Try(b.Context, p)
 	switch {
 	case err != nil:
 		w.reply, w.done = err, true
 	case ok && woken && output.HungUp(b.ss.Socket):
-		if err := w.GiveBack(b.Context, &b.Keys, &reply); err != nil {
+		if err := w.GiveBack(b.Context, p, &reply); err != nil {
 			b.s.Log.Error("cannot put back what was popped for a blocked client that has disconnected", "err", err)
 		}
 		b.ss.Closed = true

@@ -5,9 +5,14 @@
 //
 //	listener.go     accepts clients: client limit, protected mode
 //	conn.go         reads a batch of whole commands from a client
-//	batch.go        looks each command up, runs those on keys together, and answers them in order
+//	batch.go        chooses each command's path (single keys, a transaction, or a handler), and
+//	                answers the commands in order
 //	redirect.go     MOVED and CROSSSLOT on the cluster view
 //	hooks.go        extra steps for subscribers, monitors, client-side caching and CLIENT PAUSE
+//	transaction.go  runs the commands of a MULTI or a script in a transaction; scripts.go gathers
+//	                scripts that may share one
+//	multikey.go     commands that treat several keys together, such as RENAME and SUNION
+//	merge.go        merges the replies for the keys of MGET, DEL and their like
 //	reply.go        encodes the replies, and streams large ones
 //	timing.go       records how long the commands took
 //

@@ -13,11 +13,11 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// replyMerger makes one reply of the replies to a command's keys. If some are errors, the
-// first error is the whole reply.
+// replyMerger merges the replies for a command's keys into one. If some are errors, the first
+// error is the whole reply.
 //
-// A list (MGET) is built in memory up to maxReadSize. Before it grows beyond that, the size of the
-// rest is looked up: the command is then refused, or the list is sent while it is made.
+// A list (MGET) is built in memory up to maxReadSize. Before it grows beyond that, the size of
+// the rest is looked up: the command is then refused, or the list is streamed.
 type replyMerger struct {
 	partialReply
 	row         *dispatch.Command
@@ -76,8 +76,9 @@ func (m *replyMerger) addFirst(calls []command.Call) error {
 	return nil
 }
 
-// checkSize returns an error if the replies to the calls and to the later keys, behind size bytes,
-// would pass the limit, or if one of them is an error. It keeps no value that it reads for that.
+// checkSize returns an error if the whole reply would exceed the limit, or if the reply for
+// some key is an error. size is the bytes so far; the calls and m.remaining are still to come.
+// It reads only the lengths of values.
 func (m *replyMerger) checkSize(calls []command.Call, size int) error {
 	b, left := m.b, m.b.s.MaxReply-size
 	var deferred [][]byte
@@ -105,8 +106,8 @@ func (m *replyMerger) checkSize(calls []command.Call, size int) error {
 	return nil
 }
 
-// valueSizes returns about how many bytes the values of keys have in a reply. It stops once they are
-// more than most.
+// valueSizes returns about how many bytes the values of keys have in a reply. It stops once the
+// sum exceeds most.
 func (b *batch) valueSizes(keys [][]byte, most int) (sum int, err error) {
 	const framing = len("$12345\r\n\r\n")
 	env := *b.Keys.Env
@@ -151,8 +152,8 @@ func (m *replyMerger) end() {
 	m.partialReply.end()
 }
 
-// runInPieces carries out a command of very many keys in pieces, so that the memory it needs
-// does not grow with their number. The batch must have no other planned calls.
+// runInPieces runs a command on very many keys in pieces, so that its memory does not grow with
+// their number. The batch must have no other planned calls.
 func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 	keys := args[r.FirstKey:]
 	if len(keys)%r.KeyStep != 0 {
@@ -166,7 +167,7 @@ func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 	b.mayStream = true
 	m := b.beginMerge(r, len(keys)/r.KeyStep)
 	piece := make([][]byte, 0, r.FirstKey+coordinator.MaxCalls*r.KeyStep)
-	for len(keys) > 0 && !(m.failed && r.OnKeys.Merge == command.MergeList) { // writes do not stop
+	for len(keys) > 0 && !(m.failed && r.OnKeys.Merge == command.MergeList) { // a write goes on after an error
 		n := min(coordinator.MaxCalls*r.KeyStep, len(keys))
 		piece = append(append(piece[:0], args[:r.FirstKey]...), keys[:n]...)
 		b.plan(r, piece)
@@ -180,7 +181,8 @@ func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 	return dispatch.NoReply{}
 }
 
-// trimInPieces carries out an XTRIM in pieces: however many entries go, no write is large.
+// trimInPieces runs an XTRIM in pieces, so that no write is large, however many entries are
+// removed.
 func (b *batch) trimInPieces(args [][]byte) any {
 	some, trimmed := append([][]byte{[]byte(command.TrimSome)}, args[1:]...), int64(0)
 	for {

@@ -13,11 +13,12 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// This file is the state of MULTI and WATCH on a connection: commands are queued until EXEC.
+// The state of MULTI and WATCH on a connection. Commands are queued until EXEC, and
 // transaction.go runs them.
 
 const (
-	// maxTransaction is how many bytes of commands a client may queue, and minTransaction where the node has little memory.
+	// maxTransaction is how many bytes of commands a client may queue. On a node with little
+	// memory the limit is lower, but at least minTransaction.
 	maxTransaction = 512 << 20
 	minTransaction = 64 << 20
 	// argumentCost is what an argument takes besides its bytes.
@@ -30,7 +31,7 @@ const (
 type multiQueue struct {
 	commands []dispatch.Invocation
 	size     int  // bytes
-	broken   bool // a command was refused, so EXEC will carry out none
+	broken   bool // a command was refused, so EXEC will fail
 }
 
 const (
@@ -47,14 +48,14 @@ func multi(b *batch, _ [][]byte) any {
 	return proto.OK
 }
 
-// endMulti forgets the transaction and the watched keys.
+// endMulti drops the queued commands and the watched keys.
 func (ss *connState) endMulti() {
 	ss.multi, ss.watched = nil, nil
 	ss.Queued.Store(0)
 }
 
-// queueInMulti keeps a command until EXEC. If the command is refused, by the given error or by
-// queue itself, EXEC will fail.
+// queueInMulti queues a command until EXEC. If the command is refused, by the given error or by
+// the queue, EXEC will fail.
 func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) error {
 	t := b.ss.multi
 	if refused == nil {
@@ -145,8 +146,8 @@ func execMulti(b *batch, _ [][]byte) any {
 			b.TrackReads(t.commands[i].Command, t.commands[i].Args)
 		}
 	}
-	// No part of the reply is sent early if it is muted, as that is done as a whole, or if messages or
-	// lines of MONITOR could come between the parts.
+	// The reply is not streamed if CLIENT REPLY drops it, which is done as a whole, or if
+	// pushes could come between its parts.
 	out, mute := b.out, b.ss.ReplyMode
 	if mute != session.ReplyOn || b.ss.Subscribed || b.ss.Monitor || b.ss.Tracking {
 		b.out, b.ss.ReplyMode = nil, session.ReplyOn

@@ -35,8 +35,8 @@ type external struct {
 	open []io.Closer
 }
 
-// runExternally carries out a command whose keys are too large to be copied into memory. ok is
-// false if it has to run as usual all the same.
+// runExternally runs a command whose keys are too large to be copied into memory, by an
+// external sort or merge. ok is false if the command has to run in memory all the same.
 func (b *batch) runExternally(c *command.Command, req command.Request) (result any, ok bool) {
 	x := &external{b: b}
 	defer func() {

@@ -219,11 +219,12 @@ func (b *batch) runAfterCommit() {
 	}
 }
 
-// maxAtomicKeys is how many keys of several slots one command writes as a whole. More are written in pieces.
+// maxAtomicKeys is how many keys a cross-slot write changes atomically. More are written in
+// pieces.
 const maxAtomicKeys = 1 << 16
 
-// isCrossSlotWrite reports whether a command writes to keys of several slots, each by itself. All of that takes effect
-// as a whole.
+// isCrossSlotWrite reports whether a command, such as MSET or DEL, writes keys of several slots
+// with one call for each key. A transaction makes it atomic.
 func isCrossSlotWrite(r *dispatch.Command, args [][]byte) bool {
 	if r.OnKeys == nil || r.OnKeys.Merge == command.MergeNone || r.OnKeys.Class == command.Reading || len(args) <= r.FirstKey+r.KeyStep {
 		return false
@@ -231,7 +232,7 @@ func isCrossSlotWrite(r *dispatch.Command, args [][]byte) bool {
 	return !r.OnKeys.InOneSlot(args) && len(args)/r.KeyStep <= maxAtomicKeys
 }
 
-// writeAcrossSlots runs such a command as a transaction.
+// writeAcrossSlots runs a cross-slot write as a transaction.
 func (b *batch) writeAcrossSlots(r *dispatch.Command, args [][]byte) any {
 	p := b.Pipeline()
 	defer p.Reset()

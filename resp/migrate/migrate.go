@@ -17,21 +17,22 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file is MIGRATE, which moves keys to another server (target.go). It is a transaction, so most others wait that want to
-// change a key which is under way. A key is deleted here only once the other server has said that it has it, and if
-// nobody has changed it meanwhile: a SET does not wait where another owner takes it. If the answer is lost, both servers have
-// the key. A large key is sent without a transaction: then nobody waits for it.
+// MIGRATE is a transaction: while keys are in transit, their slots are locked, and writers
+// wait. A plain SET does not wait if another owner takes it, so a key is deleted only if it is
+// unchanged; else it is sent again. A large key is sent without locks, and only its deletion is
+// a transaction.
 
 const (
-	// maxTransfer is how long keys may be under way together: others wait for them.
+	// maxTransfer is how long a group of keys may be in transit while their slots are locked.
 	maxTransfer = 20 * time.Second
-	// maxMigrated is how many keys may be under way together.
+	// maxMigrated is the most keys in a group.
 	maxMigrated = 256
-	// maxLockedBytes is how many bytes they may have: more may take longer to read than a turn lasts.
+	// maxLockedBytes is the most bytes in a group: reading more may outlast the lease of a slot
+	// lock.
 	maxLockedBytes = 8 << 20
 	// migrateTimeout is what Redis takes for a timeout of 0 or less.
 	migrateTimeout = time.Second
-	// maxResent is how often keys are sent again that others have changed meanwhile.
+	// maxResent is how often a group is sent again because its keys have changed meanwhile.
 	maxResent = 20
 
 	errMigrateKeys    = command.Fault("ERR When using MIGRATE KEYS option, the key argument must be set to the empty string")
@@ -45,17 +46,17 @@ const (
 type migration struct {
 	c        *dispatch.Caller
 	keys     [][]byte
-	db       int64 // of the other server
+	db       int64 // of the target
 	timeout  time.Duration
 	copies   bool // the keys stay here
 	replaces bool
 	inScript bool
-	auth     [][]byte // the words of AUTH; none: it is not needed
+	auth     [][]byte // the arguments of AUTH; none: it is not needed
 
 	target   *target
-	onTarget map[string]bool // keys under way that the other server has
-	refused  error           // the first error that it has answered to a key
-	broken   error           // why it cannot be asked any more
+	onTarget map[string]bool // keys of the current group that the target has
+	refused  error           // the target's first error reply for a key
+	broken   error           // why the connection to the target is unusable
 }
 
 // migrateKeys returns where MIGRATE's keys are: there is one, unless KEYS is among the options.
@@ -192,8 +193,8 @@ func migrate(c *dispatch.Caller, dial Dialer, args [][]byte) any {
 	return proto.OK
 }
 
-// handshake authenticates, selects the database, and makes sure that the other server is none of this cluster: its keys are the same,
-// and to change them would have to wait until they have left.
+// handshake authenticates, selects the database, and makes sure that the target is not a node
+// of this cluster: its RESTORE would wait for the locks that this MIGRATE holds.
 func (m *migration) handshake() error {
 	if len(m.auth) > 0 {
 		m.target.queueCommand(append([][]byte{[]byte("AUTH")}, m.auth...)...)
@@ -215,7 +216,8 @@ func (m *migration) handshake() error {
 	return err
 }
 
-// moveKeys moves some keys together; if they are held, others wait for them. An error says that no key has been deleted.
+// moveKeys moves a group of keys. With locked, their slots are locked during the transfer.
+// After an error no key has been deleted.
 func (m *migration) moveKeys(keys [][]byte, locked bool) (err error) {
 	var reads [][][]byte
 	var slots []uint16
@@ -251,7 +253,8 @@ func (m *migration) moveKeys(keys [][]byte, locked bool) (err error) {
 	return err
 }
 
-// sendKeys sends keys to the other server. It returns commands that delete those which that server has from now on.
+// sendKeys sends keys to the target. values has each key's state, dump and TTL. It returns the
+// commands that delete the keys which the target has accepted.
 func (m *migration) sendKeys(keys [][]byte, values []command.Reply) (deletes [][][]byte) {
 	if m.broken != nil {
 		return nil
@@ -260,13 +263,13 @@ func (m *migration) sendKeys(keys [][]byte, values []command.Reply) (deletes [][
 	for i, k := range keys {
 		state, value, ttl := values[3*i].Bytes(), &values[3*i+1], values[3*i+2].Int()
 		if value.IsNull() || ttl == -2 { // it has expired
-			if m.onTarget[string(k)] && m.refused == nil { // it is not deleted there: another MIGRATE may have moved it
+			if m.onTarget[string(k)] && m.refused == nil { // it stays on the target: another MIGRATE may have moved it there
 				m.refused = errMigrateGone
 			}
 			continue
 		}
 		restore := [][]byte{[]byte("RESTORE"), k, strconv.AppendInt(nil, max(ttl, 0), 10), value.Bytes()}
-		if m.replaces || m.onTarget[string(k)] { // the transaction may begin again
+		if m.replaces || m.onTarget[string(k)] { // the transaction may be retried
 			restore = append(restore, []byte("REPLACE"))
 		}
 		m.target.queueCommand(restore...)
@@ -278,7 +281,7 @@ func (m *migration) sendKeys(keys [][]byte, values []command.Reply) (deletes [][
 		switch {
 		case r == nil:
 			m.onTarget[string(sent[i])] = true
-			if !m.inScript { // a script cannot send it again, but a SET that it has not seen comes after it
+			if !m.inScript { // a script cannot resend: a SET that it has not seen is ordered after it
 				deletes = append(deletes, [][]byte{[]byte(command.Unchanged), sent[i], states[i]})
 			}
 			deletes = append(deletes, [][]byte{[]byte("del"), sent[i]})

@@ -9,10 +9,11 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
-// This file finds the scripts that share a transaction (script_share.go): those that follow each other in a pipeline, and
-// those of this node's clients that would wait for the same slot anyway.
+// Request batching for scripts: which scripts share a transaction (share.go). They are the
+// scripts that follow each other in a pipeline, and those of this node's clients that would
+// wait for the same slot lock anyway.
 
-// excludeFor is how long a script runs by itself once it has turned out not to be plain.
+// excludeFor is how long a script runs alone after it has failed to share a transaction.
 const excludeFor = 5 * time.Second
 
 // MaxBatch is how many jobs RunBatch takes.
@@ -30,7 +31,7 @@ func (j *Job) Name() string { return j.name }
 func (s *Runner) RunBatch(c *dispatch.Caller, jobs []*Job, alone func(*Job)) []*Job {
 	c.PublishCommand() // CLIENT LIST shows who waits
 	own := &clientJobs{jobs: jobs}
-	run := func(all []*clientJobs) { // the first party is own
+	run := func(all []*clientJobs) { // the first is own
 		var jobs []*Job
 		for _, p := range all {
 			jobs = append(jobs, p.jobs...)
@@ -59,7 +60,8 @@ func (s *Runner) RunBatch(c *dispatch.Caller, jobs []*Job, alone func(*Job)) []*
 	return nil
 }
 
-// batchKeyOf returns the line in which jobs wait, if they all begin with the same slot.
+// batchKeyOf returns the key under which jobs are batched with those of other clients. ok is
+// false unless the first keys of all jobs are in one slot.
 func batchKeyOf(c *dispatch.Caller, jobs []*Job) (key batchKey, ok bool) {
 	if slices.ContainsFunc(jobs, func(j *Job) bool { return len(j.slots) == 0 || j.slots[0] != jobs[0].slots[0] }) {
 		return key, false
@@ -67,7 +69,7 @@ func batchKeyOf(c *dispatch.Caller, jobs []*Job) (key batchKey, ok bool) {
 	return batchKey{slot: jobs[0].slots[0], db: c.Session.DB, view: c.Session.View, r: c.Session.R, w: c.Session.W}, true
 }
 
-// batchKey is what clients have in common whose scripts may share a transaction.
+// batchKey is what clients must have in common for their scripts to share a transaction.
 type batchKey struct {
 	slot uint16
 	db   uint8
@@ -78,17 +80,17 @@ type batchKey struct {
 // clientJobs is the jobs of one client that are not answered yet.
 type clientJobs struct {
 	jobs []*Job
-	done bool // they have their outcomes; else each has to run by itself
+	done bool // the jobs have their outcomes; else each has to run alone
 }
 
-// exclusions are the scripts that run by themselves.
+// exclusions are the scripts that may not share a transaction for now.
 type exclusions struct {
 	mu    sync.Mutex
-	names map[string]bool // by their names
-	until time.Time       // when these are forgotten
+	names map[string]bool // SHA1s and names of functions
+	until time.Time       // when all exclusions end
 }
 
-// exclude has a script run by itself for a while.
+// exclude makes a script run alone for up to excludeFor.
 func (s *exclusions) exclude(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

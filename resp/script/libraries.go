@@ -23,9 +23,7 @@ const (
 	librariesLockKey = "functions"
 )
 
-const (
-	errLibrariesLarge = command.Fault("ERR the function libraries would be larger than 16 MiB together: delete some first")
-)
+const errLibrariesLarge = command.Fault("ERR the function libraries would be larger than 16 MiB together: delete some first")
 
 // functions caches the libraries that were compiled from one state of the script store.
 type functions struct {
@@ -108,8 +106,9 @@ func (s *Runner) load(text string) (*lua.Library, error) {
 	return lib, nil
 }
 
-// changeFunctions changes the libraries, while nobody else does. with returns what is different then, or why nothing is. It may be
-// called several times.
+// changeFunctions changes the libraries under a slot lock, so that changes are serialized. with
+// returns the changed items, or the error that refuses the change. It may be called several
+// times.
 func (s *Runner) changeFunctions(c *dispatch.Caller, with func(*libraries) ([]scriptstore.Item, error)) error {
 	return c.Pipeline().Transact(c.Context, txn.Options{}, func(*txn.Txn) error {
 		if _, err := c.Ask([][]byte{[]byte("exists"), []byte(librariesLockKey)}); err != nil {

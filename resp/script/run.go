@@ -18,15 +18,13 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file runs a script. It is one transaction: the commands that it calls are tried out, and take effect together when
-// it ends. It may run several times, until nothing is in its way. So nothing that cannot be taken back, such as PUBLISH,
-// leaves the node before it has taken effect.
+// A script runs as one transaction. Its commands are prepared one by one, and commit together
+// when it ends. After a conflict the script runs again, so an effect that cannot be rolled
+// back, such as PUBLISH, is deferred until the commit.
 
-const (
-	errScriptSize = command.Fault("ERR the script writes more than --whole-limit allows: nothing was done")
-)
+const errScriptSize = command.Fault("ERR the script writes more than --whole-limit allows: nothing was done")
 
-// abortedReply answers the call of a script that does not go on.
+// abortedReply answers a call of a script that is being aborted. The script never sees it.
 var abortedReply = proto.AppendError(nil, "ERR ")
 
 // program is a script or a function.
@@ -34,26 +32,26 @@ type program struct {
 	name string // a script's SHA1, or the function's own
 	lua.Flags
 	script   *lua.Script
-	function *lua.Function // one of both
+	function *lua.Function // exactly one of script and function is set
 }
 
-// job is a client's command that runs a program, and its outcome.
+// Job is a client's command that runs a program, with its outcome.
 type Job struct {
 	program
 	Command    *dispatch.Command
 	Args       [][]byte
-	keys, rest [][]byte // among args
+	keys, rest [][]byte // parts of Args
 	slots      []uint16 // of keys
 	readOnly   bool
 	proto      int
-	seemsSlow  bool // in a transaction that it has shared
+	seemsSlow  bool // it was slow once, in a shared transaction
 
 	reply       proto.Encoded
-	afterCommit [][][]byte // commands that it leaves for when it has taken effect
+	afterCommit [][][]byte // commands that are deferred until the commit
 	Err         error
 }
 
-// scriptRun is one run of a job: the lua.Caller of its commands.
+// scriptRun is one attempt at a job: the lua.Caller of its commands.
 type scriptRun struct {
 	*Job
 	s        *Runner
@@ -63,8 +61,8 @@ type scriptRun struct {
 	running  *running
 	calling  [1]dispatch.Invocation // the current call
 	answer   [1][]byte              // its reply
-	failed   error                  // why it cannot go on
-	took     time.Duration          // for itself: see maxSharedTime
+	failed   error                  // why the attempt was aborted
+	took     time.Duration          // its own running time: see maxSharedTime
 	hasRead  bool                   // it has called a command whose reply a client may cache
 	lastSlot uint16                 // on the cluster view: the slot of the last key that it has declared or used, plus 1
 }
@@ -78,7 +76,8 @@ func (s *Runner) runCommand(c *dispatch.Caller, args [][]byte) any {
 	return s.Run(c, j)
 }
 
-// Prepare returns what a command is to run, or why it must not.
+// Prepare finds the script or function of a command, and returns it as a job, or the error that
+// refuses the command.
 func (s *Runner) Prepare(c *dispatch.Caller, r *dispatch.Command, args [][]byte) (j *Job, err error) {
 	switch strings.TrimSuffix(r.Name, "_ro") {
 	case "eval":
@@ -119,7 +118,8 @@ func (j *Job) Finish(c *dispatch.Caller) any {
 	return &j.reply
 }
 
-// checkFlags returns why a program must not run, by what it says of itself. One without flags may do everything.
+// checkFlags returns an error if a program's flags forbid this call. A script without flags may
+// do everything.
 func (p *program) checkFlags(view topology.View, readOnly bool) error {
 	switch {
 	case !p.Declared:
@@ -132,7 +132,8 @@ func (p *program) checkFlags(view topology.View, readOnly bool) error {
 	return nil
 }
 
-// Run carries out a job by itself.
+// Run runs a job in a transaction of its own, or in that of the caller's MULTI, and returns the
+// reply.
 func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
 	c.PublishCommand() // CLIENT LIST shows who runs a script that takes long
 	ctx, now, stop := s.register(c.Context, &j.program, j.Args)
@@ -204,7 +205,8 @@ func (r *scriptRun) Do(protocol int, args [][]byte) []byte {
 	return r.answer[0]
 }
 
-// resolveCall returns the command that a script calls, or else its reply, if nothing has to be tried for that.
+// resolveCall returns the command that a script calls. If the call does not run now, because it
+// is refused or deferred, resolveCall returns its reply instead.
 func (r *scriptRun) resolveCall(args [][]byte) (*dispatch.Command, []byte) {
 	row, err := r.lookupCommand(args)
 	if err == nil {
@@ -224,7 +226,7 @@ func (r *scriptRun) resolveCall(args [][]byte) (*dispatch.Command, []byte) {
 	return row, nil
 }
 
-// lookupCommand returns the command that a script calls, or why it may not.
+// lookupCommand returns the command that a script calls, or why scripts may not call it.
 func (r *scriptRun) lookupCommand(args [][]byte) (*dispatch.Command, error) {
 	row, err := r.s.server.Table.Lookup(args)
 	switch {
@@ -245,8 +247,9 @@ func (r *scriptRun) lookupCommand(args [][]byte) (*dispatch.Command, error) {
 	return row, nil
 }
 
-// checkKeys returns why a program must not use a command's keys. On the cluster view this node has to own them. All have to
-// be in one slot if the program has flags, but not allow-cross-slot-keys.
+// checkKeys returns an error if a program may not use a command's keys. On the cluster view
+// this node has to own them, and all have to be in one slot if the program has flags, but not
+// allow-cross-slot-keys.
 func (r *scriptRun) checkKeys(row *dispatch.Command, args [][]byte) error {
 	if r.c.Session.View != topology.ClusterView {
 		return nil

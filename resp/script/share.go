@@ -13,38 +13,43 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file has several scripts share one transaction, as most of a short script's time goes into messages between nodes.
-// They run side by side: the next calls of all of them are tried together. The outcome has to be that of one script after the
-// other. So if one comes to a key that a later one has used already, all begin again, with fewer of them side by side.
+// Several scripts can share one transaction, which pays because a short script spends most of
+// its time on messages between nodes. The scripts run as coroutines, in rounds: each round
+// executes the next call of every script in one batch.
 //
-// That is only for scripts that are quick, small and plain. If one is not, nothing was done, and each runs by itself
-// (script.go).
+// The outcome has to be that of running the scripts one after the other. That is checked as in
+// timestamp ordering: if a script reads a key that a later script has written, or writes one
+// that a later script has used, the transaction retries with less concurrency.
+//
+// Only scripts that are quick and small, and whose calls are all shareable and succeed, can
+// share. Otherwise the transaction aborts, and each script runs alone (run.go).
 
 const (
 	// maxShared is how many scripts share a transaction. Together they may hold as much memory as one by itself.
 	maxShared = 64
-	// sharedTimeout is how long they wait for their slots together, and how long they may run then.
+	// sharedTimeout is how long the scripts wait for their slot locks, and then how long they
+	// may run.
 	sharedTimeout = 500 * time.Millisecond
-	// maxSharedTime is how long one of them may take for itself, where each call counts as callTime. The later ones do not wait for
-	// it, so what they see of the clock may be so much too early.
+	// maxSharedTime is how long one of the scripts may run, where each call counts as callTime.
+	// Later scripts do not wait for it, so their clock may be that much too early.
 	maxSharedTime = 25 * time.Millisecond
 	callTime      = 250 * time.Microsecond
-	// surelySlow is too long to be blamed on the machine.
+	// surelySlow is a running time that a busy machine does not explain.
 	surelySlow = sharedTimeout / 2
 )
 
 var errCannotShare = errors.New("this script cannot share a transaction")
 
-// concurrency says which scripts run side by side.
+// concurrency says which scripts run at the same time. It is lowered after each conflict.
 type concurrency int
 
 const (
 	allConcurrent concurrency = iota
 	disjointKeys              // those that have declared no common key
-	serial                    // so none can be in another's way
+	serial                    // no conflict is possible
 )
 
-// sharedTxn is one run of the scripts that share a transaction.
+// sharedTxn is the state of scripts that share a transaction.
 type sharedTxn struct {
 	runner      *Runner
 	c           *dispatch.Caller
@@ -54,10 +59,11 @@ type sharedTxn struct {
 	used        map[string]lastUse // by key
 }
 
-// lastUse is the last scripts, in their order and from 1 on, that have read and written a key.
+// lastUse has the highest numbers of the scripts that have read and written a key. Scripts are
+// numbered in order, from 1.
 type lastUse struct{ read, written int }
 
-// sharedRun is a script that waits at each of its calls until that has been tried.
+// sharedRun is a script as a coroutine: it yields each call, and resumes with the reply.
 type sharedRun struct {
 	scriptRun
 	next      func() (dispatch.Invocation, bool)
@@ -69,7 +75,8 @@ type sharedRun struct {
 	crossSlot bool   // it has used several slots
 }
 
-// runShared carries out jobs in one transaction, and gives each its outcome. If it returns false, it has done nothing.
+// runShared runs jobs in one transaction, and gives each its outcome. If it returns false,
+// nothing has taken effect.
 func (s *Runner) runShared(c *dispatch.Caller, jobs []*Job) bool {
 	outer, protocol := c.Context, c.Proto
 	ctx, cancel := context.WithTimeout(outer, sharedTimeout)
@@ -132,7 +139,7 @@ func (s *sharedTxn) run(t *txn.Txn, jobs []*Job) (err error) {
 			}
 			return nil
 		}
-		if first { // it waits for the slots
+		if first { // the first round waits for the slot locks
 			slow.Stop()
 		}
 		if err = s.executeRound(calls, callers); first {
@@ -142,7 +149,8 @@ func (s *sharedTxn) run(t *txn.Txn, jobs []*Job) (err error) {
 	return err
 }
 
-// nextCall lets the i-th script run until it calls a command. ok is false if it is over, or must not begin yet.
+// nextCall resumes the i-th script until it calls a command. ok is false if the script has
+// finished, or must not begin yet.
 func (s *sharedTxn) nextCall(i int) (call dispatch.Invocation, ok bool) {
 	r := &s.runs[i]
 	if r.finished || r.ctx.Err() != nil || r.next == nil && s.mustWait(i) {
@@ -160,8 +168,9 @@ func (s *sharedTxn) nextCall(i int) (call dispatch.Invocation, ok bool) {
 	return call, ok
 }
 
-// recordSlow notes that a run has taken more than maxSharedTime. On a busy machine any script is held up now and then, so that alone
-// does not keep it apart from others: the same job has to be slow once more, when it runs by itself.
+// recordSlow records that a run has taken more than maxSharedTime. On a busy machine any script
+// is held up now and then, so once is not enough for an exclusion: the same job has to be slow
+// again when it runs alone.
 func (r *scriptRun) recordSlow() {
 	if r.seemsSlow || r.took > surelySlow {
 		r.s.excluded.exclude(r.name)
@@ -182,7 +191,8 @@ func (s *sharedTxn) mustWait(i int) bool {
 	return false
 }
 
-// checkOrder notes a call of the n-th script, and reports whether no later script has been in its way.
+// checkOrder records a call of the n-th script, and returns false if it conflicts with a call
+// that a later script has already made.
 func (s *sharedTxn) checkOrder(n int, call dispatch.Invocation) bool {
 	for at := range call.Command.Keys(call.Args) {
 		r, slot := &s.runs[n-1], ring.Slot(call.Args[at])+1
@@ -199,7 +209,9 @@ func (s *sharedTxn) checkOrder(n int, call dispatch.Invocation) bool {
 	return true
 }
 
-// executeRound has calls tried, and gives their scripts the replies. An error may be due to the others, as when replies are too large.
+// executeRound executes the calls of one round, and gives each script its reply. An error reply
+// ends the sharing, as the other scripts may have caused it, for example by replies that are
+// too large together.
 func (s *sharedTxn) executeRound(calls []dispatch.Invocation, callers []*sharedRun) error {
 	replies := s.replies[:len(calls)]
 	if err := s.c.Batch.Execute(calls, replies); err != nil {
@@ -236,7 +248,7 @@ func (r *sharedRun) Do(protocol int, args [][]byte) []byte {
 		r.cancel(errCannotShare)
 	case r.yield(dispatch.Invocation{Command: row, Args: args}):
 		return r.lastReply
-	default: // it was ended because of another one
+	default: // another script has aborted the transaction
 		r.yield = nil
 	}
 	return abortedReply
