@@ -8,6 +8,7 @@ import (
 	"go/ast"
 	"go/parser"
 	"go/token"
+	"go/types"
 	"io"
 	"os"
 	"os/exec"
@@ -23,30 +24,96 @@ const module = "github.com/dynaring/dynaring"
 // lines are the layers, the highest first. A package imports packages of lower
 // lines only: not of its own.
 var lines = [][]string{
-	{"cmd/dynaring", "cmd/internal/sim"},
-	{"cmd/internal/node", "cmd/internal/blackbox", "cmd/internal/bench", "cmd/internal/layers", "cmd/internal/replay", "cmd/internal/balance"},
+	// The program, its subcommands, and the test rigs.
+	{"cmd/dynaring"},
+	{"cmd/internal/cli/local"},
+	{"cmd/internal/cli/serve"},
+	{
+		"cmd/internal/blackbox", "cmd/internal/cli/cluster", "cmd/internal/cli/settings",
+		"cmd/internal/cli/simulate", "cmd/internal/sim",
+	},
+	{
+		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers",
+		"cmd/internal/netlab", "cmd/internal/replay", "cmd/internal/sim/memdisk",
+	},
+
+	// A node: its wiring, and the parts that only a whole node needs.
+	{"cmd/internal/node"},
+	{"cmd/internal/node/metrics"},
+	{"cmd/internal/node/status"},
+	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports"},
+	{"cmd/internal/node/config", "cmd/internal/node/httpapi"},
+	{
+		"cmd/internal/node/certs", "cmd/internal/node/clocksync", "cmd/internal/node/explain",
+		"cmd/internal/node/health", "cmd/internal/node/membership", "cmd/internal/node/scriptsync",
+		"cmd/internal/node/slottable", "cmd/internal/node/upgrade",
+	},
+	{"cmd/internal/node/certs/certstest", "cmd/internal/node/mesh"},
+
+	// The Redis protocol.
 	{"resp/admin"},
-	{"resp", "antientropy", "cmd/internal/netlab"},
+	{"resp"},
+	{"resp/handlers", "resp/migrate", "resp/script"},
+	{"resp/dispatch", "resp/lua"},
+	{"resp/lua/stdlib", "resp/session"},
+	{"resp/lua/compiler", "resp/pubsub", "resp/tracking"},
+	{"resp/lua/syntax", "resp/lua/vm", "resp/output"},
+	{"resp/broadcast", "resp/fidelity", "resp/lua/number", "resp/scriptstore", "resp/stats", "resp/topology"},
+
+	// Anti-entropy.
+	{"antientropy"},
+	{"antientropy/tombstone"},
+	{"antientropy/pace"},
+
+	// The three paths of a command, and the commands on keys.
 	{"coordinator"},
+	{"coordinator/txn"},
+	{"coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace"},
+	{"coordinator/blocking", "coordinator/command/keycmd", "coordinator/quorum"},
+	{
+		"coordinator/command/collectioncmd", "coordinator/command/streamcmd", "coordinator/command/stringcmd",
+		"coordinator/route",
+	},
 	{"coordinator/command"},
-	{"coordinator/alone", "coordinator/convoy", "coordinator/lend", "coordinator/line"},
+	{
+		"coordinator/batcher", "coordinator/command/geo", "coordinator/command/hyperloglog",
+		"coordinator/command/rdb", "coordinator/command/spec", "coordinator/command/stream",
+		"coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
+	},
+
+	// The local replica, and the transport between nodes.
 	{"replica"},
-	{"replica/filter", "replica/follow", "replica/hint"},
-	{"replica/wire"},
-	{"replica/cache", "replica/overlay", "replica/peer", "replica/rank", "replica/recent", "replica/secondary", "replica/tree", "ring/gossip"},
-	{"ring", "ring/seat", "ring/wall", "storage", "ring/gossip/memnet", "resp/lua", "resp/shelf", "coordinator/command/stream"},
-	{"resp/track", "resp/lua/stdlib"},
-	{"resp/lua/compiler"},
-	{"resp/lua/syntax", "resp/lua/vm"},
-	{"storage/version", "storage/storagetest", "resp/fidelity", "coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb"},
-	{"resp/lua/number", "storage/seal", "storage/codec", "storage/place", "replica/panics"},
+	{"replica/serve"},
+	{"replica/scan"},
+	{"replica/collection"},
+	{"replica/changefeed", "replica/damage", "replica/disktime", "replica/hint"},
+	{"replica/filter", "replica/wire"},
+	{
+		"replica/cache", "replica/merkle", "replica/overlay", "replica/panics", "replica/peer", "replica/rank",
+		"replica/recent", "replica/secondary",
+	},
+
+	// Membership and placement.
+	{"ring/gossip"},
+	{"ring", "ring/clustertime", "ring/fencing", "ring/gossip/memnet"},
+
+	// Storage, and the encoder of replies.
+	{"storage"},
+	{"resp/proto", "storage/rowkey"},
+	{"storage/storagetest", "storage/version"},
+	{"storage/cleanstop", "storage/codec", "storage/inventory", "storage/listpos"},
 }
 
 // outside are packages that see dynaring only as its users do.
-var outside = []string{"cmd/internal/blackbox", "cmd/internal/bench", "cmd/internal/layers", "cmd/internal/netlab", "cmd/internal/replay", "resp/fidelity"}
+var outside = []string{"cmd/internal/blackbox", "cmd/internal/layers", "cmd/internal/netlab", "cmd/internal/replay", "resp/fidelity"}
 
 // pure packages do no I/O and start no goroutine.
-var pure = []string{"resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "storage/codec", "storage/place", "storage/version", "ring", "ring/seat", "ring/wall", "coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb", "coordinator/command/stream", "coordinator/alone", "coordinator/lend", "coordinator/line", "resp/shelf"}
+var pure = []string{
+	"coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb", "coordinator/command/spec",
+	"coordinator/command/stream", "coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
+	"resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "resp/proto", "resp/scriptstore",
+	"ring", "ring/clustertime", "ring/fencing", "storage/codec", "storage/listpos", "storage/rowkey", "storage/version",
+}
 
 // impure are the standard packages whose import gives a pure package away.
 var impure = []string{"os", "net", "syscall", "log", "os/exec", "net/http", "io/ioutil", "context"}
@@ -113,7 +180,7 @@ func TestArrowsPointDown(t *testing.T) {
 	for _, p := range pkgs {
 		from := line(p.name())
 		if from < 0 {
-			t.Errorf("%s has no place among the layers: give it one here and in ARCHITECTURE.md", p.name())
+			t.Errorf("%s has no place among the layers: give it one", p.name())
 			continue
 		}
 		for _, path := range slices.Concat(p.Imports, p.TestImports, p.XTestImports) {
@@ -127,6 +194,16 @@ func TestArrowsPointDown(t *testing.T) {
 			if slices.Contains(outside, p.name()) && !slices.Contains(outside, name) {
 				t.Errorf("%s imports %s: it must see dynaring only from outside", p.name(), name)
 			}
+		}
+	}
+}
+
+// TestListsNameRealPackages keeps a renamed package from silently losing its checks.
+func TestListsNameRealPackages(t *testing.T) {
+	_, pkgs := list(t)
+	for _, name := range slices.Concat(slices.Concat(lines...), outside, pure) {
+		if !slices.ContainsFunc(pkgs, func(p pkg) bool { return p.name() == name }) {
+			t.Errorf("%s is listed here, but there is no such package", name)
 		}
 	}
 }
@@ -184,6 +261,52 @@ func TestEveryPackageSaysWhatItIsFor(t *testing.T) {
 			t.Errorf("%s/doc.go says too little: what is it for, and what must it never do?", p.name())
 		}
 	}
+}
+
+// A package or a type that outgrows these numbers holds more than one concept. storage/version is the
+// exception: it is one type, Cell, with a file for each data type.
+const (
+	maxPackageFiles = 25
+	maxTypeFiles    = 10
+)
+
+func TestPackagesAndTypesStaySmall(t *testing.T) {
+	_, pkgs := list(t)
+	for _, p := range pkgs {
+		if p.name() == "storage/version" {
+			continue
+		}
+		if len(p.GoFiles) > maxPackageFiles {
+			t.Errorf("%s has %d files, at most %d are allowed: move a concept into a package of its own", p.name(), len(p.GoFiles), maxPackageFiles)
+		}
+		files := map[string]int{} // with methods, by type
+		for _, file := range p.GoFiles {
+			for name := range receivers(t, filepath.Join(p.Dir, file)) {
+				files[name]++
+			}
+		}
+		for name, n := range files {
+			if n > maxTypeFiles {
+				t.Errorf("%s: %s has methods in %d files, at most %d are allowed: split the type", p.name(), name, n, maxTypeFiles)
+			}
+		}
+	}
+}
+
+// receivers returns the types that have methods in a file.
+func receivers(t *testing.T, path string) map[string]bool {
+	t.Helper()
+	tree, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	names := map[string]bool{}
+	for _, decl := range tree.Decls {
+		if f, ok := decl.(*ast.FuncDecl); ok && f.Recv != nil {
+			names[strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")] = true
+		}
+	}
+	return names
 }
 
 func TestNoUnfinishedWork(t *testing.T) {
