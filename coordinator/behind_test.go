@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // hset writes fields of a large hash, many in a command.
@@ -52,7 +53,7 @@ func (r *rig) inOrder(n *node, lines ...string) {
 		words.Args[0] = bytes.ToLower(words.Args[0])
 		all = append(all, words)
 	}
-	p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
+	p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}
 	if _, err := p.Ask(context.Background(), all...); err != nil {
 		r.t.Errorf("at %s, %q: %v", n.name, lines, err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -49,7 +50,7 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 	}
 	ctx, leave := context.WithCancel(context.Background())
 	c := &waiting{at: n, woken: make(chan struct{}, 1), leave: leave, gone: make(chan struct{})}
-	p := &Pipeline{Quorums: n.Coordinator, Env: world, Proto: command.RESP2}
+	p := &Pipeline{Quorums: n.Coordinator, Env: world, Proto: proto.RESP2}
 	w := NewWaiter(n, cmd, &wait, func() {
 		select {
 		case c.woken <- struct{}{}:
@@ -73,7 +74,7 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 			}
 			if ok {
 				told := w.Told(&reply)
-				c.got, c.after = strings.Join(strings.Fields(string(told.Append(nil, command.RESP2))), " "), time.Since(began)
+				c.got, c.after = strings.Join(strings.Fields(string(told.Append(nil, proto.RESP2))), " "), time.Since(began)
 				return
 			}
 			select {
@@ -216,7 +217,7 @@ func TestGiveBack(t *testing.T) {
 		do, n := r.client(), r.nodes["n1"]
 		do(n, "RPUSH jobs a b c")
 		table, _ := catalog.NewTable()
-		p := &Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
+		p := &Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}
 		do(n, "ZADD due 1 a inf b 2.5 c")
 		for _, line := range []string{
 			"BLPOP jobs 0", "BRPOP jobs 0", "BLMPOP 0 1 jobs LEFT COUNT 2", "BLMPOP 0 2 none jobs RIGHT COUNT 9",

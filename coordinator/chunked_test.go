@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // reader sends pipelines as a client's connection does. All of its keys are in the slot of {t}.
@@ -33,8 +34,8 @@ func (r *rig) reader() *reader {
 	return &reader{r, table, r.nodes[p.Owners[0]], out}
 }
 
-func (r *reader) plan(n *node, proto int, lines ...string) *Pipeline {
-	p := &Pipeline{Quorums: n.Coordinator, Env: r.world(n, r.table), Proto: proto}
+func (r *reader) plan(n *node, protocol int, lines ...string) *Pipeline {
+	p := &Pipeline{Quorums: n.Coordinator, Env: r.world(n, r.table), Proto: protocol}
 	for _, line := range lines {
 		args := bytes.Fields([]byte(line))
 		if _, err := p.Add(r.table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
@@ -45,17 +46,17 @@ func (r *reader) plan(n *node, proto int, lines ...string) *Pipeline {
 }
 
 // whole returns the reply to a command, built in memory.
-func (r *reader) whole(proto int, line string) []byte {
-	p := r.plan(r.owner, proto, line)
+func (r *reader) whole(protocol int, line string) []byte {
+	p := r.plan(r.owner, protocol, line)
 	if p.Run(context.Background()); p.Calls[0].Failed() != nil {
 		r.t.Fatalf("%.50s: %v", line, p.Calls[0].Failed())
 	}
-	return p.Calls[0].Reply.Append(nil, proto)
+	return p.Calls[0].Reply.Append(nil, protocol)
 }
 
 // open returns the chunked reply to a command.
-func (r *reader) open(n *node, proto int, line string) command.Chunked {
-	p := r.plan(n, proto, line)
+func (r *reader) open(n *node, protocol int, line string) command.Chunked {
+	p := r.plan(n, protocol, line)
 	if p.RunBounded(context.Background()); p.Calls[0].Chunked == nil {
 		r.t.Fatalf("%.50s at %s is not chunked: %v", line, n.name, p.Calls[0].Failed())
 	}
@@ -69,7 +70,7 @@ func (r *reader) fill(begin, each string, n int) {
 		for end := min(n, i+1000); i < end; i++ {
 			line = fmt.Appendf(append(line, ' '), each, i)
 		}
-		r.whole(command.RESP2, string(line))
+		r.whole(proto.RESP2, string(line))
 	}
 }
 
@@ -100,13 +101,13 @@ func TestChunkedRepliesEqualWholeOnes(t *testing.T) {
 		r.fill("RPUSH {t}wide", "%05000d", 200)
 		r.fill("HSET {t}few", "f%[1]d %0100000[1]d", 2)
 		for i := range 300 {
-			r.whole(command.RESP2, fmt.Sprintf("XADD {t}x %d-1 a %04000d b c", i+1, i))
+			r.whole(proto.RESP2, fmt.Sprintf("XADD {t}x %d-1 a %04000d b c", i+1, i))
 		}
 		for _, line := range []string{ // counters, and rows that nobody sees
 			"HINCRBY {t}h f1 5", "HINCRBY {t}h f2 5", "HDEL {t}h f2 f3", "ZINCRBY {t}z 7 m9", "LPOP {t}l 3", "XDEL {t}x 7-1",
 			"XGROUP CREATE {t}x g 0", "EXPIRE {t}s 1000",
 		} {
-			r.whole(command.RESP2, line)
+			r.whole(proto.RESP2, line)
 		}
 		var fields string
 		for i := range n {
@@ -120,11 +121,11 @@ func TestChunkedRepliesEqualWholeOnes(t *testing.T) {
 			"ZRANGEBYLEX {t}lex (m00010 [m04900", "ZREVRANGEBYLEX {t}lex + -",
 			"XRANGE {t}x - +", "XRANGE {t}x (3-1 + COUNT 280", "XREVRANGE {t}x 295 -",
 		} {
-			for proto := command.RESP2; proto <= command.RESP3; proto++ {
-				want := r.whole(proto, line)
+			for protocol := proto.RESP2; protocol <= proto.RESP3; protocol++ {
+				want := r.whole(protocol, line)
 				for _, n := range []*node{r.owner, r.outsider} {
 					var got []byte
-					reply := r.open(n, proto, line)
+					reply := r.open(n, protocol, line)
 					_, err := reply.WriteTo(writerFunc(func(p []byte) error {
 						if got = append(got, p...); len(p) > 2*command.ChunkSize {
 							t.Errorf("%.50s: a chunk of %d bytes", line, len(p))
@@ -132,14 +133,14 @@ func TestChunkedRepliesEqualWholeOnes(t *testing.T) {
 						return nil
 					}))
 					if reply.Close(); err != nil || !bytes.Equal(got, want) {
-						t.Errorf("%.50s at %s in RESP%d: %d bytes %.60q, want %d %.60q: %v", line, n.name, proto, len(got), got, len(want), want, err)
+						t.Errorf("%.50s at %s in RESP%d: %d bytes %.60q, want %d %.60q: %v", line, n.name, protocol, len(got), got, len(want), want, err)
 					}
 				}
 			}
 		}
 		for _, line := range []string{"LRANGE {t}l 2000 2099", "ZRANGEBYSCORE {t}z 10 20", "XRANGE {t}x 5 9", "HMGET {t}h f1 f5", "HGETALL {t}none"} {
-			p := r.plan(r.outsider, command.RESP2, line)
-			if p.RunBounded(context.Background()); !bytes.Equal(p.Calls[0].Reply.Bytes(), r.whole(command.RESP2, line)) {
+			p := r.plan(r.outsider, proto.RESP2, line)
+			if p.RunBounded(context.Background()); !bytes.Equal(p.Calls[0].Reply.Bytes(), r.whole(proto.RESP2, line)) {
 				t.Errorf("%s: a short reply is not sent at once", line)
 			}
 		}
@@ -164,10 +165,10 @@ func TestChunkedReplyIsOneStateAtTheReadersPace(t *testing.T) {
 			return n
 		}
 		for _, n := range []*node{r.owner, r.outsider} {
-			r.whole(command.RESP2, "DEL {t}l")
+			r.whole(proto.RESP2, "DEL {t}l")
 			r.fill("RPUSH {t}l", "%01000d", elements)
-			want := r.whole(command.RESP2, "LRANGE {t}l 0 -1")
-			reply := r.open(n, command.RESP2, "LRANGE {t}l 0 -1")
+			want := r.whole(proto.RESP2, "LRANGE {t}l 0 -1")
+			reply := r.open(n, proto.RESP2, "LRANGE {t}l 0 -1")
 			before := bytesRead()
 			var got []byte
 			_, err := reply.WriteTo(writerFunc(func(p []byte) error {
@@ -177,7 +178,7 @@ func TestChunkedReplyIsOneStateAtTheReadersPace(t *testing.T) {
 						t.Errorf("%d of %d bytes were read for a client that has taken one chunk", read, elements*size)
 					}
 					for _, line := range []string{"LSET {t}l -1 other", "LPOP {t}l 500", "DEL {t}l", "RPUSH {t}l new"} {
-						r.whole(command.RESP2, line)
+						r.whole(proto.RESP2, line)
 					}
 				}
 				return nil
@@ -197,15 +198,15 @@ func TestChunkedReplyFailures(t *testing.T) {
 		const line = "LRANGE {t}l 0 -1"
 		r := rig.reader()
 		r.fill("RPUSH {t}l", "%01000d", 1500)
-		want := r.whole(command.RESP2, line)
+		want := r.whole(proto.RESP2, line)
 
-		r.open(r.outsider, command.RESP2, line).Close()
+		r.open(r.outsider, proto.RESP2, line).Close()
 		if time.Sleep(time.Second); r.openReplies() > 0 {
 			t.Error("a reply that was closed is kept")
 		}
 		for name, f := range map[string]fate{"cut": {cut: true}, "lost": {loseRequest: true}, "unanswered": {loseReply: true}, "twice": {twice: true}} {
 			var got []byte
-			reply := r.open(r.outsider, command.RESP2, line)
+			reply := r.open(r.outsider, proto.RESP2, line)
 			_, err := reply.WriteTo(writerFunc(func(p []byte) error {
 				got = append(got, p...)
 				r.setFate(func(_, _ string, kind uint8) fate { return map[uint8]fate{wire.KindChunk: f}[kind] })
@@ -220,7 +221,7 @@ func TestChunkedReplyFailures(t *testing.T) {
 			}
 			r.setFate(nil)
 		}
-		reply := r.open(r.outsider, command.RESP2, line) // the owners stop while it is open
+		reply := r.open(r.outsider, proto.RESP2, line) // the owners stop while it is open
 		defer reply.Close()
 		for _, name := range r.list("{t}").Owners {
 			r.nodes[name].stop()
@@ -239,7 +240,7 @@ func TestChunkedReplyBeyondItsLimitIsRefusedAtOnce(t *testing.T) {
 		r.fill("HSET {t}h", "f%[1]d %[1]d", 100)
 		r.fill("HSET {t}h", "big%[1]d %0130000[1]d", 1)
 		for _, n := range []*node{r.owner, r.outsider} {
-			reply := r.open(n, command.RESP2, "HMGET {t}h"+strings.Repeat(" big0", 4200))
+			reply := r.open(n, proto.RESP2, "HMGET {t}h"+strings.Repeat(" big0", 4200))
 			if n, err := reply.WriteTo(io.Discard); n > 0 || err == nil || !strings.Contains(err.Error(), "limit of 536870912 bytes") {
 				t.Errorf("%d bytes, %v", n, err)
 			}
@@ -258,7 +259,7 @@ func TestLargeReadsAreDeferred(t *testing.T) {
 			r := rig.reader()
 			var lines []string
 			for i := range keys {
-				r.whole(command.RESP2, fmt.Sprintf("SET {t}%d %0500000d", i, i))
+				r.whole(proto.RESP2, fmt.Sprintf("SET {t}%d %0500000d", i, i))
 				lines = append(lines, fmt.Sprintf("GET {t}%d", i))
 			}
 			answer := func(p *Pipeline) (mostHeld int) {
@@ -279,11 +280,11 @@ func TestLargeReadsAreDeferred(t *testing.T) {
 				return mostHeld
 			}
 			for _, n := range []*node{r.owner, r.outsider} {
-				if held := answer(r.plan(n, command.RESP2, lines...)); held > quorum.ReadBudget+size {
+				if held := answer(r.plan(n, proto.RESP2, lines...)); held > quorum.ReadBudget+size {
 					t.Errorf("%s has held %d bytes at a time", n.name, held)
 				}
 			}
-			answer(r.plan(r.outsider, command.RESP2, append(lines, fmt.Sprint("DEL {t}", keys-1))...))
+			answer(r.plan(r.outsider, proto.RESP2, append(lines, fmt.Sprint("DEL {t}", keys-1))...))
 		})
 	}
 }

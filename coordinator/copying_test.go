@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // RENAME of a very long list is one transaction beyond the limit for other writes. All owners get the list, and no
@@ -45,7 +46,7 @@ func TestRenameOfLongList(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
+			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}
 			words := command.Request{Args: [][]byte{[]byte("rename"), []byte("{q}wait"), []byte(to)}}
 			if _, err := p.MultiKey(context.Background(), table.Named("rename"), words); err != nil {
 				t.Fatal("RENAME has failed:", err)

@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -161,7 +162,7 @@ func (c *meteredCluster) must(reply command.Reply, err error) command.Reply {
 
 // try runs a command by itself or, with inMulti, as a transaction. A blocking command does not wait.
 func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply command.Reply, err error) {
-	p := &Pipeline{Quorums: n.Coordinator, Env: c.worlds[n], Proto: command.RESP2}
+	p := &Pipeline{Quorums: n.Coordinator, Env: c.worlds[n], Proto: proto.RESP2}
 	cmd, words := c.table.Find(args), command.Request{Args: args}
 	if cmd == nil {
 		return reply, fmt.Errorf("%.40q is no command on keys", args)
@@ -205,7 +206,7 @@ func flat(r command.Reply) (words []string) {
 		}
 	case len(r.Bytes()) > 0:
 		words = []string{string(r.Bytes())}
-	case strings.HasPrefix(string(r.Append(nil, command.RESP2)), ":"):
+	case strings.HasPrefix(string(r.Append(nil, proto.RESP2)), ":"):
 		words = []string{fmt.Sprint(r.Int())}
 	}
 	return words

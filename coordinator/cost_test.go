@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // This file proves for the whole table of commands that cost follows the request. The cases are in testdata/cost.txt.
@@ -158,7 +159,7 @@ func newCostKeys(c *meteredCluster, size int) *costKeys {
 func (k *costKeys) fillStream() {
 	n := k.nodes["n1"]
 	for from := 1; from <= k.size; from += smallSize {
-		p := Pipeline{Quorums: n.Coordinator, Env: k.worlds[n], Proto: command.RESP2}
+		p := Pipeline{Quorums: n.Coordinator, Env: k.worlds[n], Proto: proto.RESP2}
 		start := k.expand("XADD $stream")
 		for id := from; id < from+smallSize; id++ {
 			args := slices.Concat(start, argsOf(fmt.Sprint(id, " field value")))

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // errNotOneKey answers a forwarded command that is no command on one key here.
@@ -33,9 +34,9 @@ func (r *Runner) Execute(ctx context.Context, req quorum.Request, x *forward.Exe
 		p = &Pipeline{Quorums: r.quorums, Env: r.env}
 	}
 	p.request = req
-	p.Proto, p.R, p.W, p.By = command.RESP2, x.R, x.W, x.By
-	if x.Proto == command.RESP3 {
-		p.Proto = command.RESP3
+	p.Proto, p.R, p.W, p.By = proto.RESP2, x.R, x.W, x.By
+	if x.Proto == proto.RESP3 {
+		p.Proto = proto.RESP3
 	}
 	var out []byte
 	for all := x.Commands; len(all) > 0; {
@@ -87,7 +88,7 @@ func (p *Pipeline) execute(ctx context.Context, some []forward.Command, out []by
 		}
 		switch {
 		case c.Err != nil:
-			out = command.AppendError(out, p.fault(c.Err))
+			out = proto.AppendError(out, p.fault(c.Err))
 		case c.Chunked != nil:
 			cmd.Chunked, c.Chunked = c.Chunked, nil
 		case c.Merge == command.MergeList: // the origin expects a list

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // The answers about single consumers, which come from an index, agree on all nodes with the whole list of pending entries, which
@@ -70,7 +71,7 @@ func TestPendingIndexAgreesWithList(t *testing.T) {
 
 // rollBack runs commands in a transaction that does not commit.
 func (c *meteredCluster) rollBack(n *node, commands ...string) {
-	p, rolledBack := &Pipeline{Quorums: n.Coordinator, Env: c.worlds[n], Proto: command.RESP2}, errors.New("rolled back")
+	p, rolledBack := &Pipeline{Quorums: n.Coordinator, Env: c.worlds[n], Proto: proto.RESP2}, errors.New("rolled back")
 	err := p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
 		for _, text := range commands {
 			if _, err := p.Ask(context.Background(), command.Request{Args: argsOf(text)}); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // renamePaused is RENAME between slots, with something done between its reads and its writes. It returns
@@ -20,7 +21,7 @@ func renamePaused(t *testing.T, r *rig, n *node, src, dst string, between func()
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
+	p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}
 	args := [][]byte{[]byte("RENAME"), []byte(src), []byte(dst)}
 	cmd := table.Find(args)
 	if cmd.InOneSlot(args) {

@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -30,7 +31,7 @@ func (r *rig) client() func(n *node, line string) string {
 		r.t.Fatal(err)
 	}
 	return func(n *node, line string) string {
-		p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
+		p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}
 		var args [][]byte
 		db, rest, ok := strings.Cut(line, ": ")
 		if !ok {
@@ -60,7 +61,7 @@ func (r *rig) client() func(n *node, line string) string {
 			text, _ := route.Fault(err, version.Actor.String)
 			return text
 		}
-		return strings.ReplaceAll(strings.TrimSpace(string(replies[0].Append(nil, command.RESP2))), "\r\n", " ")
+		return strings.ReplaceAll(strings.TrimSpace(string(replies[0].Append(nil, proto.RESP2))), "\r\n", " ")
 	}
 }
 

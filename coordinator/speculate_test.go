@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // caller is redis.call: it returns a command's reply as text, of an array that of the first element.
@@ -29,7 +30,7 @@ func (r *rig) script(n *node, body func(call caller)) (runs int) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
+	p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}
 	err = p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) (failed error) {
 		runs++
 		body(func(format string, args ...any) string {

@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -38,7 +39,7 @@ func (r *rig) pipelines(together bool) func(n *node, commands ...string) []comma
 		n.SetExecutor(NewRunner(n.Coordinator, worlds[n]).Execute)
 	}
 	return func(n *node, commands ...string) []command.Call {
-		p := Pipeline{Quorums: n.Coordinator, Env: worlds[n], Proto: command.RESP2}
+		p := Pipeline{Quorums: n.Coordinator, Env: worlds[n], Proto: proto.RESP2}
 		for _, c := range commands {
 			var args [][]byte
 			for _, w := range strings.Fields(c) {

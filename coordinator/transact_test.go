@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // number returns what a node reads of a counter.
@@ -129,7 +130,7 @@ func TestHotKey(t *testing.T) {
 		var wg sync.WaitGroup
 		for c := range clients {
 			n := r.nodes[r.names[c%3]]
-			p := Pipeline{Quorums: counted{n.Coordinator, &runs}, Env: r.world(n, table), Proto: command.RESP2}
+			p := Pipeline{Quorums: counted{n.Coordinator, &runs}, Env: r.world(n, table), Proto: proto.RESP2}
 			wg.Go(func() {
 				for range rounds {
 					for _, k := range []string{"hot", fmt.Sprint("own", c)} {
@@ -191,7 +192,7 @@ func TestSetDuringATransaction(t *testing.T) {
 				do(r.nodes[n], "SET k old")
 				tx := r.nodes["n1"].Begin(txn.Options{Session: txn.Session{Env: &command.Env{}}})
 				try := func(line string) string {
-					x := forward.Exec{Proto: command.RESP2, Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte(line)), InTxn: true, Key: key("k")}}}
+					x := forward.Exec{Proto: proto.RESP2, Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte(line)), InTxn: true, Key: key("k")}}}
 					if err := tx.Prepare(context.Background(), &txn.Batch{Exec: x}); err != nil {
 						t.Fatal(err)
 					}
@@ -361,7 +362,7 @@ func TestCaughtFailureIsNotDecided(t *testing.T) {
 			t.Fatal(err)
 		}
 		incr := func(after time.Duration, keys ...string) {
-			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: command.RESP2}
+			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}
 			err := p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
 				for _, k := range keys {
 					_, _ = p.Ask(context.Background(), command.Request{Args: argsOf("incr " + k)})

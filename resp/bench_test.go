@@ -53,7 +53,7 @@ func newNothing(b *testing.B) *Server {
 	if err != nil {
 		b.Fatal(err)
 	}
-	s, err := New(Options{Backend: &nothing{fake, cell}, Cluster: fake, Settings: with(func(*dispatch.Settings) {})})
+	s, err := New(Options{Backend: &nothing{fake, cell}, Cluster: fake, Feed: fakeFeed{fake.fakeCluster}, Settings: with(func(*dispatch.Settings) {})})
 	if err != nil {
 		b.Fatal(err)
 	}

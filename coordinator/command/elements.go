@@ -3,6 +3,7 @@ package command
 import (
 	"fmt"
 
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -141,7 +142,7 @@ func (tx *Tx) RemoveElements(kind version.Kind, names [][]byte) (removed int) {
 // Limits for replies that can repeat an element, and so be larger than the key.
 const (
 	PartBytes = 64 // the overhead of a reply's part, beyond its bytes
-	MaxParts  = MaxBulk / PartBytes
+	MaxParts  = proto.MaxBulk / PartBytes
 )
 
 // Removals returns the changes that remove the named fields.

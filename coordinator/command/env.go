@@ -8,11 +8,9 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
-
-// MaxBulk is the longest string that the protocol allows, in bytes, as in Redis 7.
-const MaxBulk = 512 << 20
 
 // Env is what commands need to know about the node that they run on. Its functions may be called
 // from any goroutine.
@@ -60,7 +58,7 @@ func (env *Env) CheckKey(k []byte) error {
 // long. Beyond Redis's own limit it is Redis's error, beyond this node's limit our own.
 func (env *Env) CheckLength(n int64) error {
 	switch limit := int64(env.MaxValue()); {
-	case n > MaxBulk:
+	case n > proto.MaxBulk:
 		return ErrTooLong
 	case n > limit:
 		return Fault(fmt.Sprintf("ERR value of %d bytes would be longer than the limit of %d bytes (--max-value)", n, limit))
@@ -68,11 +66,8 @@ func (env *Env) CheckLength(n int64) error {
 	return nil
 }
 
-// MaxPayload bounds what DUMP answers and RESTORE takes, in bytes: the longest string, with its header and checksum.
-const MaxPayload = MaxBulk + 16
-
 // CollectionLimit returns how many bytes a collection may have as a whole.
-func (env *Env) CollectionLimit() int { return cmp.Or(env.MaxCollection, MaxBulk) }
+func (env *Env) CollectionLimit() int { return cmp.Or(env.MaxCollection, proto.MaxBulk) }
 
 // ParseDB reads the number of a database that clients may use.
 func (env *Env) ParseDB(arg []byte) (uint8, error) {

@@ -9,12 +9,6 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// RESP2 and RESP3 are the protocols that a reply may be encoded in.
-const (
-	RESP2 = proto.RESP2
-	RESP3 = proto.RESP3
-)
-
 // Reply is what a command answers. The zero Reply is null. It may share memory with the
 // cells that the command has read, which never changes.
 type Reply struct {
@@ -127,7 +121,7 @@ func (r *Reply) Append(dst []byte, protocol int) []byte {
 // their own.
 func appendHeader(dst []byte, k kind, n, protocol int) (_ []byte, inPairs bool) {
 	switch {
-	case k == pairs && protocol >= RESP3, k == keyed && protocol < RESP3:
+	case k == pairs && protocol >= proto.RESP3, k == keyed && protocol < proto.RESP3:
 		return proto.AppendArray(dst, n/2), true
 	case k == mapping || k == keyed:
 		return proto.AppendMap(dst, n/2, protocol), false
@@ -254,9 +248,6 @@ func ErrArity(name string) Fault {
 func ErrExpireTime(name string) Fault {
 	return Fault("ERR invalid expire time in '" + name + "' command")
 }
-
-// AppendError is [proto.AppendError].
-func AppendError(dst []byte, text string) []byte { return proto.AppendError(dst, text) }
 
 // BulkOrNull answers a value, null if there is none.
 func BulkOrNull(v []byte, ok bool) Reply {

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -217,7 +218,7 @@ func (s *chunkServer) publish(x *Exec) (some bool) {
 		if cmd.Chunked = nil; route.NotStarted(err) {
 			cmd.Err = err
 		} else {
-			cmd.Reply = command.AppendError(nil, err.Error())
+			cmd.Reply = proto.AppendError(nil, err.Error())
 		}
 	}
 	return some

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -218,7 +219,7 @@ func (fw *Forwarder) RunLocal(ctx context.Context, req quorum.Request, x *Exec) 
 	if req.Lock != nil {
 		req.Lock.Fail(err)
 	}
-	reply := command.AppendError(nil, "UNCERTAIN "+err.Error()+": the command may have taken effect")
+	reply := proto.AppendError(nil, "UNCERTAIN "+err.Error()+": the command may have taken effect")
 	for i := range x.Commands {
 		x.Commands[i].Reply, x.Commands[i].Err = reply, nil
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -165,7 +166,7 @@ func (p *Participant) RunInternal(ctx context.Context, commands []command.Reques
 		groups[node] = append(groups[node], like)
 	}
 	for node, some := range groups {
-		x := forward.Exec{Proto: command.RESP2, W: w, Commands: some}
+		x := forward.Exec{Proto: proto.RESP2, W: w, Commands: some}
 		if node == "" {
 			p.forwarder.RunLocal(ctx, quorum.Request{Limits: forward.LocalLimits(time.Now(), p.router.Timeout())}, &x)
 		} else {

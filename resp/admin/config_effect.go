@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // Every parameter is of one of three classes, so that none is accepted in silence and then ignored:
@@ -80,7 +80,7 @@ func isPercentOfUnlimited(c *config, p *parameter) bool {
 
 func exceedsMaxBulk(c *config, p *parameter) bool {
 	size, _ := parseMemory(c.named(p.name))
-	return size > command.MaxBulk
+	return size > proto.MaxBulk
 }
 
 func limitsReplicas(c *config, p *parameter) bool {

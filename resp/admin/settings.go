@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // logLevels are the values of the parameter loglevel.
@@ -48,7 +49,7 @@ func newSettings(value func(name string) string) (*dispatch.Settings, error) {
 	}
 	s := &dispatch.Settings{
 		Password: value("requirepass"), Unprotected: value("protected-mode") == no,
-		MaxClients: number("maxclients"), MaxValue: int(min(number("proto-max-bulk-len"), command.MaxBulk)),
+		MaxClients: number("maxclients"), MaxValue: int(min(number("proto-max-bulk-len"), proto.MaxBulk)),
 		IdleTimeout:   time.Duration(number("timeout")) * time.Second,
 		BusyThreshold: atMost(number("busy-reply-threshold"), time.Millisecond),
 		SlowerThan:    atMost(number("slowlog-log-slower-than"), time.Microsecond), SlowLogLength: number("slowlog-max-len"),

@@ -18,7 +18,7 @@ func (s *sandbox) reply(th *vm.Thread, result vm.Value, ok bool, name string, pr
 		}
 		return proto.AppendError(nil, errorLine(text))
 	}
-	a := answer{Buffer: th.NewBuffer(), th: th, proto: protocol, scriptProto: s.proto}
+	a := answer{Buffer: th.NewBuffer(), th: th, protocol: protocol, scriptProto: s.proto}
 	a.value(result, 0)
 	return a.B
 }
@@ -27,7 +27,7 @@ func (s *sandbox) reply(th *vm.Thread, result vm.Value, ok bool, name string, pr
 type answer struct {
 	vm.Buffer
 	th          *vm.Thread
-	proto       int // of the client
+	protocol    int // of the client
 	scriptProto int // that redis.setresp has chosen
 }
 
@@ -61,18 +61,18 @@ func (a *answer) value(value vm.Value, depth int) {
 	} else if value.Kind() == vm.KindBoolean {
 		a.boolean(value.IsTrue())
 	} else {
-		a.B = proto.AppendNull(a.reserve(0), a.proto)
+		a.B = proto.AppendNull(a.reserve(0), a.protocol)
 	}
 }
 
 func (a *answer) boolean(b bool) {
 	switch {
 	case a.scriptProto == proto.RESP3:
-		a.B = proto.AppendBoolean(a.reserve(0), b, a.proto)
+		a.B = proto.AppendBoolean(a.reserve(0), b, a.protocol)
 	case b:
 		a.B = proto.AppendInt(a.reserve(0), 1)
 	default:
-		a.B = proto.AppendNull(a.reserve(0), a.proto)
+		a.B = proto.AppendNull(a.reserve(0), a.protocol)
 	}
 }
 
@@ -86,11 +86,11 @@ func (a *answer) table(t *vm.Table, depth int) {
 		return
 	}
 	if f, ok := t.Field("double").AsNumber(); ok {
-		a.B = proto.AppendDouble(a.reserve(0), number.Append(nil, f, number.ExactDigits), a.proto)
+		a.B = proto.AppendDouble(a.reserve(0), number.Append(nil, f, number.ExactDigits), a.protocol)
 		return
 	}
 	if s, ok := t.Field("big_number").AsString(); ok {
-		a.B = proto.AppendBigNumber(a.reserve(len(s)), oneLine(s), a.proto)
+		a.B = proto.AppendBigNumber(a.reserve(len(s)), oneLine(s), a.protocol)
 		return
 	}
 	if verbatim, ok := t.Field("verbatim_string").AsTable(); ok && a.verbatim(verbatim) {
@@ -123,7 +123,7 @@ func (a *answer) verbatim(t *vm.Table) bool {
 	if !ok {
 		return false
 	}
-	a.B = proto.AppendVerbatim(a.reserve(len(text)), (stdlib.CString(format) + "   ")[:3], text, a.proto)
+	a.B = proto.AppendVerbatim(a.reserve(len(text)), (stdlib.CString(format) + "   ")[:3], text, a.protocol)
 	return true
 }
 
@@ -134,9 +134,9 @@ func (a *answer) pairs(t *vm.Table, depth int, values bool) {
 		n++
 	}
 	if values {
-		a.B = proto.AppendMap(a.reserve(0), n, a.proto)
+		a.B = proto.AppendMap(a.reserve(0), n, a.protocol)
 	} else {
-		a.B = proto.AppendSet(a.reserve(0), n, a.proto)
+		a.B = proto.AppendSet(a.reserve(0), n, a.protocol)
 	}
 	for key, value := range a.th.Pairs(t) {
 		a.value(key, depth+1)

@@ -40,9 +40,9 @@ type Outbox struct {
 	writer  sync.WaitGroup                  // the goroutine that writes the queue, if there is one
 	mu      struct {
 		sync.Mutex
-		proto   int
-		subs    [ChannelKinds]map[string]struct{}
-		monitor bool
+		protocol int
+		subs     [ChannelKinds]map[string]struct{}
+		monitor  bool
 
 		queue   [][]byte  // other outboxes may share the pieces: never change their bytes
 		own     bool      // the last piece is not shared, and may get longer
@@ -69,7 +69,7 @@ type Options struct {
 // bytes that were waiting and the name of the limit. It has to close the connection and call Abandon.
 func New(opts *Options, evicted func(waiting int, limit string)) *Outbox {
 	o := &Outbox{opts: opts, evicted: evicted, wrote: make(chan struct{}, 1)}
-	o.mu.proto = proto.RESP2
+	o.mu.protocol = proto.RESP2
 	return o
 }
 

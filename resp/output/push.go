@@ -48,7 +48,7 @@ func (o *Outbox) push(p *Message) (over int, limit string) {
 	if o.mu.broken || o.mu.ending {
 		return 0, ""
 	}
-	piece := p.bytes(o.mu.proto)
+	piece := p.bytes(o.mu.protocol)
 	if o.mu.held {
 		o.mu.behind = append(o.mu.behind, piece)
 		o.addWaiting(len(piece))
@@ -82,7 +82,7 @@ func (o *Outbox) ReleasePushes() {
 func (o *Outbox) SetProtocol(protocol int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.mu.proto = protocol
+	o.mu.protocol = protocol
 }
 
 // Subscribe makes the outbox take the messages of a channel or pattern, and reports whether
@@ -188,5 +188,5 @@ func (o *Outbox) pushIf(p *Message, takes func() bool) {
 // Push queues a message that needs no subscription, if the client's protocol has pushes. With
 // orSubscribed, a RESP2 client gets the message too while it has any subscription.
 func (o *Outbox) Push(m *Message, orSubscribed bool) {
-	o.pushIf(m, func() bool { return o.mu.proto == proto.RESP3 || orSubscribed && o.subscribed() })
+	o.pushIf(m, func() bool { return o.mu.protocol == proto.RESP3 || orSubscribed && o.subscribed() })
 }

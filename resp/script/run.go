@@ -43,7 +43,7 @@ type Job struct {
 	keys, rest [][]byte // parts of Args
 	slots      []uint16 // of keys
 	readOnly   bool
-	proto      int
+	protocol   int
 	seemsSlow  bool // it was slow once, in a shared transaction
 
 	reply       proto.Encoded
@@ -94,7 +94,7 @@ func (s *Runner) Prepare(c *dispatch.Caller, r *dispatch.Command, args [][]byte)
 	if err := j.checkFlags(c.Session.View, readOnly); err != nil {
 		return nil, err
 	}
-	j.Command, j.Args, j.proto, j.readOnly = r, args, c.Proto, readOnly || j.Has("no-writes")
+	j.Command, j.Args, j.protocol, j.readOnly = r, args, c.Proto, readOnly || j.Has("no-writes")
 	for _, k := range j.keys {
 		j.slots = append(j.slots, ring.Slot(k))
 	}
@@ -103,9 +103,9 @@ func (s *Runner) Prepare(c *dispatch.Caller, r *dispatch.Command, args [][]byte)
 
 func (j *Job) run(ctx context.Context, e *lua.Engine, c lua.Caller) ([]byte, error) {
 	if j.afterCommit = nil; j.function != nil {
-		return e.Call(ctx, j.function, j.keys, j.rest, j.proto, c)
+		return e.Call(ctx, j.function, j.keys, j.rest, j.protocol, c)
 	}
-	return e.Run(ctx, j.script, j.keys, j.rest, j.proto, c)
+	return e.Run(ctx, j.script, j.keys, j.rest, j.protocol, c)
 }
 
 // Finish returns the reply of a job that has run, after it has handed the commands that the script
@@ -151,7 +151,7 @@ func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
 			run.recordSlow()
 		}
 		c.Session.SelectDB(db)
-		c.Proto = j.proto
+		c.Proto = j.protocol
 		return cmp.Or(run.failed, scriptFault(err))
 	})
 	c.Batch.Reset()

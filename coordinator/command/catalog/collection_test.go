@@ -67,7 +67,7 @@ func (k *oneKey) do(words ...string) command.Reply {
 func (k *oneKey) text(words ...string) string {
 	k.Helper()
 	r := k.do(words...)
-	return string(r.Append(nil, command.RESP2))
+	return string(r.Append(nil, proto.RESP2))
 }
 
 // TestCollectionsAreBounded: the elements that one command adds are limited like a value, and a

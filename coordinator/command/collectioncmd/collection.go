@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 func elementCount(tx *command.Tx, c *command.Call) command.Reply {
@@ -33,7 +34,7 @@ func nameReplies(tx *command.Tx, c *command.Call) []command.Reply {
 func boundedReply(tx *command.Tx, r command.Reply) command.Reply {
 	size := 0
 	for i := range r.List() {
-		if size += command.PartBytes + len(r.List()[i].Bytes()); size > command.MaxBulk {
+		if size += command.PartBytes + len(r.List()[i].Bytes()); size > proto.MaxBulk {
 			return tx.Fail(errLongReply)
 		}
 	}
@@ -58,4 +59,4 @@ func everySecondName(args [][]byte) (names [][]byte) {
 	return names
 }
 
-var errLongReply = command.Fault(fmt.Sprintf("ERR the reply would be longer than the limit of %d bytes: ask for fewer elements at a time", command.MaxBulk))
+var errLongReply = command.Fault(fmt.Sprintf("ERR the reply would be longer than the limit of %d bytes: ask for fewer elements at a time", proto.MaxBulk))

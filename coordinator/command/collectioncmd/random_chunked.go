@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -40,12 +41,12 @@ func drawnWithRepeats(c *command.Call, average int, draw sampler) (command.Seque
 		return command.Sequence{}, errLongReply
 	}
 	s := drawnSequence(c, -c.Amount, draw)
-	if s.Len*(command.PartBytes+average) <= command.MaxBulk/2 {
+	if s.Len*(command.PartBytes+average) <= proto.MaxBulk/2 {
 		return s, nil
 	}
 	size := 0
 	for part := range s.Parts {
-		if size += command.PartBytes + len(part.Bytes()); size > command.MaxBulk {
+		if size += command.PartBytes + len(part.Bytes()); size > proto.MaxBulk {
 			return command.Sequence{}, errLongReply
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"iter"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -84,7 +85,7 @@ func hMGetChunks(f command.Snapshot, c *command.Call) (command.Sequence, error) 
 				long[string(name)] = n
 			}
 		}
-		if size += command.PartBytes + n; size > command.MaxBulk {
+		if size += command.PartBytes + n; size > proto.MaxBulk {
 			return command.Sequence{}, errLongReply
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -233,7 +234,7 @@ func (s *externalSort) emitPending() error {
 }
 
 func (s *externalSort) emit(part command.Reply) error {
-	if s.outSize += command.PartBytes + len(part.Bytes()); s.outSize > command.MaxBulk {
+	if s.outSize += command.PartBytes + len(part.Bytes()); s.outSize > proto.MaxBulk {
 		return errLongReply
 	}
 	return s.out.Add(part)

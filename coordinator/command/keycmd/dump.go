@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -59,8 +60,8 @@ func dump(tx *command.Tx, c *command.Call) command.Reply {
 		return tx.Fail(errLargePayload(size, limit))
 	}
 	payload := rdb.Append(make([]byte, 0, size+32), v)
-	if len(payload) > command.MaxPayload {
-		return tx.Fail(errLargePayload(len(payload), command.MaxPayload))
+	if len(payload) > proto.MaxPayload {
+		return tx.Fail(errLargePayload(len(payload), proto.MaxPayload))
 	}
 	return command.Bulk(payload)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -63,7 +64,7 @@ func parseBitOffset(arg []byte, width int64) (int64, error) {
 		arg, unit = arg[1:], width
 	}
 	n, err := command.ParseInt(arg)
-	if err != nil || n < 0 || n > command.MaxBulk*8/unit || n*unit >= command.MaxBulk*8 {
+	if err != nil || n < 0 || n > proto.MaxBulk*8/unit || n*unit >= proto.MaxBulk*8 {
 		return 0, errBitOffset
 	}
 	return n * unit, nil

@@ -3,6 +3,7 @@ package stringcmd
 import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -22,7 +23,7 @@ var lcsCommands = []command.Command{
 // maxLCSCells bounds the work of LCS, which grows with the product of both lengths. The
 // limit is Redis's: it takes 4 bytes for each cell, and at most as many bytes as a value
 // may have.
-const maxLCSCells = command.MaxBulk / 4
+const maxLCSCells = proto.MaxBulk / 4
 
 const (
 	errLCSKinds  = command.Fault("ERR The specified keys must contain string values")

@@ -3,6 +3,7 @@ package stringcmd
 import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -89,7 +90,7 @@ func setRange(tx *command.Tx, c *command.Call) command.Reply {
 	if len(part) == 0 {
 		return command.Int(int64(len(old)))
 	}
-	if err := c.Env.CheckLength(min(offset, command.MaxBulk) + int64(len(part))); err != nil {
+	if err := c.Env.CheckLength(min(offset, proto.MaxBulk) + int64(len(part))); err != nil {
 		return tx.Fail(err)
 	}
 	v := grown(old, int(offset)+len(part))
