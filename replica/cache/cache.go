@@ -11,49 +11,47 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// DefaultBytes is the bound where the replica's Options name none.
+// DefaultBytes is the default size of the cache.
 const DefaultBytes = 256 << 20
 
-// The more shards, the less a hit waits for other hits. The more gates, the fewer rows stay
-// out of the cache because a row with the same gate is being written. A lane holds the gates
-// of a whole group: with too few gates, what is read for the next group is not cached.
+// More shards mean less lock contention. More gates mean fewer false conflicts, in which a row
+// is not cached because another row with the same gate is being written. A lane holds the gates
+// of a whole group, so with too few gates the prefetches for its next group would be lost.
 const (
 	shardsPerProc = 16
 	maxShards     = 256
 	gatesPerShard = 2048 // a power of two
-	// maxEntryShare: a cell larger than this share of its shard is not kept,
-	// so that one cell cannot push out everything else. Of a string, its outline is (excerpt.go).
+	// A cell larger than 1/maxEntryShare of its shard is not cached, so that one cell cannot
+	// evict everything else. For such a string, the outline is cached (excerpt.go).
 	maxEntryShare = 4
 )
 
-// Key is a cell's row in the store and the seeded hash that the cache and
-// the lanes find it by.
+// Key is a row of the store, with the seeded hash by which the cache and the lanes look it up.
 type Key struct {
 	Row      []byte
 	Hash     uint64
-	Uncached bool // nobody is likely to ask for the row again: it is not kept
+	Uncached bool // the row is unlikely to be read again, and is never cached
 }
 
-// Content is what a row holds: a cell, nil for none, and what is recorded there of
-// this node's own counters.
+// Content is what a row holds: a cell, nil for none, and the high-water mark of this node's
+// dots.
 type Content struct {
 	Cell      *version.Cell
 	HighWater storage.HighWater
 }
 
-// Cache holds hot cells by row, nil for cells known to be absent. Its law: a
-// reader never finds a cell that is older than one it could have read from the
-// store before, nor one that is not yet in the store's memtable.
+// Cache holds hot cells by row, and nil for rows that are known to be absent. A reader never
+// finds a cell that is older than one it could have read from the store before, nor one that is
+// not yet in the store's memtable.
 //
-// A gate (many to a shard, by hash) keeps that law. A lane opens a row's gate
-// before it reads the row to change it, and shuts it, with the new cell, once
-// the store has the change. A reader that missed takes the gate's ticket,
-// reads the store, and may put what it found into the cache only if the gate
-// has not been opened or shut since: what it found may be stale otherwise.
+// Gates keep a slow reader from filling the cache with a stale cell. A gate works like a
+// sequence lock, and is shared by the rows that hash to it. A lane opens a row's gate before it
+// reads the row for a write, and closes it, with the new cell, once the store has the write. A
+// reader that misses takes the gate's ticket, reads the store, and may fill the cache only if
+// the gate has not moved since.
 //
-// Eviction is SIEVE (Zhang et al., NSDI 2024): a queue in order of arrival and
-// a hand that takes the oldest cell not read since the hand last passed. A hit
-// sets one bit; nothing moves.
+// Eviction is SIEVE (Zhang et al., NSDI 2024): a FIFO queue, and a hand that evicts the oldest
+// entry that was not read since the hand last passed. A hit sets one bit; nothing moves.
 type Cache struct {
 	seed   maphash.Seed
 	shards []shard
@@ -75,8 +73,8 @@ type shard struct {
 	_ [64]byte // keeps neighbours' mutexes off this cache line
 }
 
-// gate is shared by all rows whose hash leads to it. ticket counts how often it was opened
-// or shut, open how many lanes' writes are under way behind it.
+// gate is shared by all rows that hash to it. ticket counts how often it was opened or closed,
+// and open counts the writes in progress.
 type gate struct {
 	ticket uint32
 	open   int32
@@ -86,17 +84,17 @@ type entry struct {
 	row  []byte
 	hash uint64
 	Content
-	inline       [shortRow]byte // where a short row is: to look for it elsewhere takes long
+	inline       [shortRow]byte // backs a short row, which saves a CPU cache miss
 	cost         int64
 	visited      bool
-	large        bool // the cell has fields in rows of their own
-	excerpt      bool // of a long string: only Excerpt finds it
+	large        bool // the cell is a head
+	excerpt      bool // an outline or page of a long string: only Outline and Excerpt find it
 	newer, older *entry
 }
 
 const shortRow = 48 // bytes
 
-// New returns a cache for so many bytes.
+// New returns a cache of at most limit bytes.
 func New(limit int64) *Cache {
 	n := min(maxShards, shardsPerProc*runtime.GOMAXPROCS(0))
 	n = 1 << bits.Len(uint(n-1))
@@ -120,8 +118,8 @@ func (s *shard) gate(hash uint64) *gate { return &s.gates[hash%gatesPerShard] }
 // Get looks up a cell for a reader. If ok is false, Fill needs the ticket.
 func (c *Cache) Get(k Key) (cell *version.Cell, ok bool, ticket uint32) { return c.lookUp(k, false) }
 
-// Current is Get for a reader who has seen another row of the same batches. It does not find a row that
-// is being written: only the store is sure to have that as new as the other one.
+// Current is Get for a reader that needs this row to be at least as new as another row that it
+// has read. It misses on a row that is being written: only the store is sure to be new enough.
 func (c *Cache) Current(k Key) (cell *version.Cell, ok bool, ticket uint32) {
 	return c.lookUp(k, true)
 }
@@ -138,8 +136,8 @@ func (c *Cache) lookUp(k Key, current bool) (cell *version.Cell, ok bool, ticket
 	return nil, false, s.gate(k.Hash).ticket
 }
 
-// Peek is Get for a writer about to queue: it counts no hit, and does not mark the
-// entry as visited. Of the cell it only says whether it is large.
+// Peek is Get for a prefetch: it counts no hit, and does not mark the entry as visited. large
+// says whether the cell is a head.
 func (c *Cache) Peek(k Key) (ok, large bool, ticket uint32) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
@@ -170,7 +168,7 @@ func (c *Cache) Fill(k Key, read Content, ticket uint32) {
 	}
 }
 
-// BeginWrite opens a row's gate for a lane and returns what is known of the row.
+// BeginWrite opens a row's gate for a lane, and returns the row's cached content.
 func (c *Cache) BeginWrite(k Key) (known Content, ok bool) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
@@ -184,8 +182,8 @@ func (c *Cache) BeginWrite(k Key) (known Content, ok bool) {
 	return Content{}, false
 }
 
-// EndWrite shuts a gate that Open has opened. If known is true, it caches now, which is what the
-// store now holds.
+// EndWrite closes a gate that BeginWrite has opened. If known is true, it caches now, which is
+// what the store now holds.
 func (c *Cache) EndWrite(k Key, now Content, known bool) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
@@ -198,7 +196,7 @@ func (c *Cache) EndWrite(k Key, now Content, known bool) {
 	}
 }
 
-// Evict forgets what is known of a row, whose gate is open.
+// Evict removes a row whose gate is open.
 func (c *Cache) Evict(k Key) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
@@ -208,8 +206,8 @@ func (c *Cache) Evict(k Key) {
 	}
 }
 
-// EvictPrefix drops all rows that begin with prefix. It is slow, and only used after the store
-// was found to differ from what it should hold.
+// EvictPrefix removes all rows that begin with prefix. It is slow, and only used after a
+// repair.
 func (c *Cache) EvictPrefix(prefix []byte) {
 	for i := range c.shards {
 		s := &c.shards[i]
@@ -345,10 +343,10 @@ func costOf(k Key, cell *version.Cell) int64 {
 	return int64(cost)
 }
 
-// Stats are a cache's numbers. Hits and Evictions count since New.
+// Stats are a cache's counters since New, and one gauge.
 type Stats struct {
 	Hits, Evictions uint64
-	Open            int // gates of rows that are being written, now
+	Open            int // rows that are being written now
 }
 
 // Stats adds up the numbers of all shards.

@@ -7,14 +7,15 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Of a string that is too long to be kept, the cache keeps the outline in the entry of its row, behind the same gate as any cell. It
-// also keeps pages of the value, each in an entry of its own. Pages need no gate: each has the digest of its cell, and counts only
-// while the outline has the same.
+// This file caches strings that are too long for one entry. The row's entry holds the string's
+// outline, behind the same gate as any cell. Each page of the value has an entry of its own.
+// Pages need no gate: each carries its cell's digest, and is valid only while the outline has
+// the same digest.
 
-// maxPagedShare: the pages that one miss brings in take at most this share of the cache.
+// The pages that one miss brings in take at most 1/maxPagedShare of the cache.
 const maxPagedShare = 4
 
-// Outline returns the outline of a long string; nil: the cache has none of the row.
+// Outline returns the cached outline of a long string, or nil.
 func (c *Cache) Outline(k Key) *version.Cell {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
@@ -26,12 +27,14 @@ func (c *Cache) Outline(k Key) *version.Cell {
 	return nil
 }
 
-// pageKey returns the key of a page. It is that of no other row, as a row says where its key ends.
+// pageKey returns the key of a page. It cannot collide with a row, because a row encodes where
+// its key ends.
 func (c *Cache) pageKey(k Key, page int) Key {
 	return c.Key(binary.BigEndian.AppendUint16(slices.Clip(k.Row), uint16(page)))
 }
 
-// Excerpt returns an excerpt of a long string that has the wanted bytes; nil: the cache lacks some of them.
+// Excerpt returns an excerpt of a long string with the wanted bytes, or nil if some are not
+// cached.
 func (c *Cache) Excerpt(k Key, wanted version.ByteRange) *version.Cell {
 	outline := c.Outline(k)
 	if outline == nil {
@@ -57,8 +60,9 @@ func (c *Cache) Excerpt(k Key, wanted version.ByteRange) *version.Cell {
 	return outline.WithPages(first, slices.Concat(pages...))
 }
 
-// FillPages keeps pages of a cell that was read from the store, if the cache has its outline. To read one page has cost as much as
-// to read all, so the others are kept too, from the wanted ones on.
+// FillPages caches pages of a cell that was read from the store, if its outline is cached.
+// Reading one page has cost as much as reading all, so it also caches the pages after the
+// wanted ones.
 func (c *Cache) FillPages(k Key, cell *version.Cell, wanted version.ByteRange) {
 	outline := c.Outline(k)
 	if outline == nil || outline.Digest() != cell.Digest() {

@@ -6,11 +6,13 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file finds the client whose writes an announcement is about. That client may not be told (NOLOOP), so the answer is
-// "not known" unless it is certain that the announcement covers nothing else.
+// This file finds the client whose writes an announcement covers. With NOLOOP that client is
+// not notified, so the answer is "unknown" unless the announcement certainly covers nothing
+// else.
 
-// history returns s and the states that an owner had before, back to the first that is visible or not remembered, which is left
-// out. Each comes with the owner's vote; if that has not arrived, it is nil and the history ends.
+// history yields s and the owner's earlier states, back to but excluding the first that is
+// visible or forgotten. Each comes with the owner's vote. If that vote has not arrived, it is
+// nil and the history ends.
 func (d *deduper) history(s *state, owner string) iter.Seq2[*state, *vote] {
 	return func(yield func(*state, *vote) bool) {
 		for range len(d.queue) { // ends a cycle, which only a faulty node can report
@@ -27,7 +29,7 @@ func (d *deduper) history(s *state, owner string) iter.Seq2[*state, *vote] {
 
 // path sums up one owner's history of a state.
 type path struct {
-	base     uint64 // the digest before it
+	base     uint64 // the digest before the history
 	by       uint64 // the client that has made all its changes; 0: there is no such client
 	weakRead bool
 }
@@ -46,7 +48,7 @@ func (d *deduper) pathOf(s *state, v *vote) path {
 	return p
 }
 
-// author returns the client that has made all changes which the announcement of s stands for; 0 if there is none.
+// author returns the client that made all changes which the announcement of s covers, or 0.
 func (d *deduper) author(s *state) uint64 {
 	var own path
 	for i := range s.votes {
@@ -57,8 +59,9 @@ func (d *deduper) author(s *state) uint64 {
 	if own.by == 0 {
 		return 0
 	}
-	// An owner that comes from another base has also caught up with older writes. They are news to the client unless the
-	// origin's base is known to be visible, and that owner has served no weak read.
+	// An owner that comes from another base has also caught up with older writes. The client
+	// must hear of these, unless the origin's base is known to be visible and that owner has
+	// served no weak read.
 	baseIsVisible := d.states[stateID{s.id.key, own.base}] != nil
 	for i := range s.votes {
 		if p := d.pathOf(s, &s.votes[i]); p.base != own.base && (!baseIsVisible || p.weakRead) {

@@ -10,7 +10,8 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file is pure: it turns the reports of a key's owners into one announcement for each change. doc.go has the rules.
+// This file deduplicates reports: it turns the reports of a key's owners into one announcement
+// per change. It does no I/O and reads no clock. doc.go has the rules.
 
 const (
 	// maxDelay is how long a change waits for the reports of a majority. It is well below replyTimeout.
@@ -25,20 +26,20 @@ type deduper struct {
 	up       func(owner string) bool // whether an owner can be expected to report
 	states   map[stateID]*state
 	queue    []*state // all states, the oldest first
-	resolved int      // no state in queue[:settled] is pending
+	resolved int      // no state in queue[:resolved] is pending
 
-	// What is to be done, in this order: see take.
+	// The output, to be delivered in this order: see drainOutput.
 	announced []wire.Change
 	answers   []func()
 }
 
-// stateID names one content of one key.
+// stateID identifies one state of one key.
 type stateID struct {
 	key    uint64 // a hash of name and database
 	digest uint64
 }
 
-// state is a content of a key that some owner has reported.
+// state is a state of a key that some owner has reported.
 type state struct {
 	id     stateID
 	key    wire.Key // while it is pending
@@ -52,9 +53,9 @@ type state struct {
 type phase uint8
 
 const (
-	pending phase = iota // clients have not been told
-	overdue              // they have, but a read may still return an older state
-	visible              // they have been told since a majority has had this state, or a later one
+	pending phase = iota // not announced yet
+	overdue              // announced, but a read may still return an older state
+	visible              // announced after a majority had this state, or a later one
 )
 
 // vote is one owner's report of a state.
@@ -65,13 +66,14 @@ type vote struct {
 	weakRead bool
 }
 
-// heldAnswer keeps back the answer to a report until some states are announced.
+// heldAnswer delays the answer to a report until the report's states are announced.
 type heldAnswer struct {
 	open   int
 	answer func()
 }
 
-// add takes in one node's report, and keeps nothing of changes. answer is due when the node's own writes are announced.
+// add processes one node's report, and does not retain changes. answer becomes due when the
+// writes that the reporting node has coordinated are announced.
 func (d *deduper) add(now time.Time, from string, changes []wire.Change, owners func(slot uint16) []string, answer func()) {
 	d.advance(now)
 	h := &heldAnswer{open: 1, answer: answer}
@@ -123,7 +125,7 @@ func (d *deduper) stateOf(now time.Time, from string, c *wire.Change, owners []s
 	return s
 }
 
-// addVote takes in a vote for s, and announces s if that is due.
+// addVote counts a vote for s, and announces s if that is due.
 func (d *deduper) addVote(s *state, key wire.Key, v vote) {
 	if s.phase == visible {
 		if v.weakRead && v.source != wire.Expiry {
@@ -165,7 +167,8 @@ func (d *deduper) isComplete(s *state) bool {
 	return !slices.ContainsFunc(s.owners, func(owner string) bool { return s.voteOf(owner) == nil && d.up(owner) })
 }
 
-// makeVisible notes that s is visible, and so is every state that an owner had before s. s may be nil.
+// makeVisible marks s as visible, and with it every state that an owner had before s. s may be
+// nil.
 func (d *deduper) makeVisible(s *state) {
 	if s == nil || s.phase == visible {
 		return
@@ -182,7 +185,7 @@ func (d *deduper) announce(key wire.Key, by uint64) {
 	d.announced = append(d.announced, wire.Change{Key: key, By: by})
 }
 
-// resolve ends the waiting for s.
+// resolve moves s to phase p, and releases the answers that wait for s.
 func (d *deduper) resolve(s *state, p phase) {
 	for _, h := range s.holds {
 		d.release(h)
@@ -196,7 +199,8 @@ func (d *deduper) release(h *heldAnswer) {
 	}
 }
 
-// advance announces the states that have waited for maxDelay, and forgets old ones. It returns how long nothing more is due.
+// advance announces the states that have waited for maxDelay, and forgets old ones. It returns
+// the time until the next state is due.
 func (d *deduper) advance(now time.Time) (wait time.Duration) {
 	wait = maxDelay
 	for ; d.resolved < len(d.queue); d.resolved++ {
@@ -231,7 +235,7 @@ func (d *deduper) reset() {
 
 func (d *deduper) isEmpty() bool { return len(d.queue) == 0 }
 
-// drainOutput returns the changes that clients have to be told of, and the answers that are due after that.
+// drainOutput returns the changes to announce, and the answers to send after that.
 func (d *deduper) drainOutput() (changes []wire.Change, answers []func()) {
 	changes, answers = d.announced, d.answers
 	d.announced, d.answers = nil, nil

@@ -9,14 +9,16 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// inbox takes in the reports of all nodes, announces what its deduper decides, and answers the reports.
+// inbox is the subscriber's side of reports: it feeds them to the deduper, delivers the
+// announcements, and answers the reports.
 type inbox struct {
 	deliver func(*wire.ChangeBatch)
 	owners  func(slot uint16) []string
 	strict  atomic.Bool   // all members are strict; else every report is announced
 	wake    chan struct{} // capacity 1; a token means that the deduper may have a deadline
 
-	// mu is held while hear runs: a duplicate must not be answered before its change is announced.
+	// mu is held while deliver runs: a duplicate must not be answered before its change is
+	// announced.
 	mu      sync.Mutex
 	dedupe  deduper
 	stopped bool
@@ -26,8 +28,8 @@ func newInbox(hear func(*wire.ChangeBatch), owners func(slot uint16) []string, u
 	return &inbox{deliver: hear, owners: owners, wake: make(chan struct{}, 1), dedupe: deduper{up: up}}
 }
 
-// receive takes in a node's report, and keeps nothing of n. It calls answer once, at the latest after maxDelay: when the writes
-// that the node has made itself are announced.
+// receive processes a node's report, and does not retain n. It calls answer once, when the
+// writes that the node has coordinated are announced, and at the latest after maxDelay.
 func (in *inbox) receive(from string, n *wire.ChangeBatch, answer func()) {
 	if n.All != 0 || len(n.Events) > 0 {
 		in.deliver(&wire.ChangeBatch{All: n.All, By: n.By, Events: n.Events})
@@ -53,7 +55,7 @@ func (in *inbox) receive(from string, n *wire.ChangeBatch, answer func()) {
 	in.announce()
 }
 
-// announce does what the deduper has decided. in.mu is held.
+// announce delivers the deduper's output. in.mu is held.
 func (in *inbox) announce() {
 	changes, answers := in.dedupe.drainOutput()
 	if len(changes) > 0 {
@@ -64,7 +66,7 @@ func (in *inbox) announce() {
 	}
 }
 
-// reset announces all pending changes, and forgets which replicas have what.
+// reset announces all pending changes, and forgets all votes.
 func (in *inbox) reset() {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -72,7 +74,7 @@ func (in *inbox) reset() {
 	in.announce()
 }
 
-// run keeps the deduper's deadlines until ctx ends. After that no report waits.
+// run serves the deduper's deadlines until ctx ends. After that, no report is delayed.
 func (in *inbox) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		var due <-chan time.Time
@@ -91,7 +93,8 @@ func (in *inbox) run(ctx context.Context) {
 	in.reset()
 }
 
-// advance announces what is overdue, and returns when to look again; ok is false if the deduper is empty.
+// advance announces the overdue states, and returns the time until the next deadline. ok is
+// false if the deduper is empty.
 func (in *inbox) advance() (wait time.Duration, ok bool) {
 	in.mu.Lock()
 	defer in.mu.Unlock()

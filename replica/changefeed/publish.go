@@ -10,17 +10,18 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// subscriber is a node that hears what is new here.
+// subscriber is a node that has subscribed to this node's changes.
 type subscriber struct {
-	name    string // "" is this one
-	epoch   uint64 // of its answers
+	name    string // "" is this node
+	epoch   uint64 // sent in each ack; a new epoch means that reports may have been lost
 	wants   wire.Subscription
-	renewed atomic.Int64 // when it last said that it follows, Unix ns
+	renewed atomic.Int64 // when the subscription was last renewed, Unix ns
 }
 
-// Report tells each follower what it wants to hear of. heard is closed when all have answered that were told of changes, or are
-// given up; nil: there is nobody to wait for. Whoever does not hear of an event misses it. It does not block, and keeps nothing of n.
-// It fills in WeakRead of the changes.
+// Report sends each subscriber the part of n that it has subscribed to. announced is closed
+// when all subscribers that were sent changes have acknowledged them or timed out; it is nil if
+// there is none. Keyspace events are fire-and-forget. Report does not block and does not retain
+// n. It fills in WeakRead of the changes.
 func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
 	f.reads.markWeakReads(n.Changes)
 	w := &pendingReport{}
@@ -41,7 +42,7 @@ func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
 		case relies:
 			w.expectAck()
 			f.send(to.name, &some, replyTimeout, func(r peer.Reply) {
-				if r.Err != nil { // the changes may be lost: the follower is told no further ones, and finds out
+				if r.Err != nil { // the changes may be lost: the subscriber learns that from the new epoch
 					f.dropChanges(to)
 				}
 				w.ack()
@@ -56,7 +57,7 @@ func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
 	return w.done
 }
 
-// send sends news to another node, in the form that the node knows.
+// send sends n to another node, in the newest format that the node reads.
 func (f *Feed) send(to string, n *wire.ChangeBatch, within time.Duration, done func(peer.Reply)) {
 	kind, encode := wire.KindChanges, wire.AppendChanges
 	if f.opts.Peers.Speaks(to, wire.VersionReport) {
@@ -65,7 +66,8 @@ func (f *Feed) send(to string, n *wire.ChangeBatch, within time.Duration, done f
 	f.opts.Peers.Call(to, peer.Foreground, kind, encode(nil, n), time.Now().Add(within), done)
 }
 
-// dropChanges has a follower get only events from now on, under another number.
+// dropChanges moves a subscriber to a new epoch, and sends it only events until it renews its
+// subscription.
 func (f *Feed) dropChanges(on *subscriber) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -78,17 +80,17 @@ func (f *Feed) dropChanges(on *subscriber) {
 	}
 }
 
-// pendingReport is a report that not all have answered.
+// pendingReport counts the acknowledgements that a report still waits for.
 type pendingReport struct {
 	open atomic.Int32
 	done chan struct{}
 }
 
-// expectAck notes that one more is told.
+// expectAck adds one subscriber to wait for.
 func (w *pendingReport) expectAck() {
 	if w.done == nil {
 		w.done = make(chan struct{})
-		w.open.Store(1) // until all are told
+		w.open.Store(1) // until Report has sent to all
 	}
 	w.open.Add(1)
 }
@@ -99,7 +101,7 @@ func (w *pendingReport) ack() {
 	}
 }
 
-// acceptSubscription notes that a node follows, or no longer does, and returns the answer.
+// acceptSubscription adds, renews, changes or ends a node's subscription, and returns the ack.
 func (f *Feed) acceptSubscription(name string, wants wire.Subscription) wire.SubscriptionAck {
 	if wants.Changes {
 		f.reads.enable()
@@ -129,13 +131,13 @@ func (f *Feed) acceptSubscription(name string, wants wire.Subscription) wire.Sub
 	return wire.SubscriptionAck{Number: next.epoch, Strict: !f.reads.sloppy()}
 }
 
-// expireSubscribers forgets the nodes that no longer say that they follow.
+// expireSubscribers removes the subscribers whose lease has run out.
 func (f *Feed) expireSubscribers() {
 	old := time.Now().Add(-lease).UnixNano()
 	f.removeSubscribers(func(sub *subscriber) bool { return sub.name != "" && sub.renewed.Load() < old })
 }
 
-// removeSubscribers ends what some nodes have asked for.
+// removeSubscribers removes the subscribers that which selects.
 func (f *Feed) removeSubscribers(which func(*subscriber) bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -144,7 +146,8 @@ func (f *Feed) removeSubscribers(which func(*subscriber) bool) {
 	}
 }
 
-// setSubscribers has others follow than before. f.mu is held.
+// setSubscribers replaces the subscribers, and sets or removes the replica's hook. f.mu is
+// held.
 func (f *Feed) setSubscribers(all []*subscriber) {
 	f.subscribers.Store(&all)
 	events := wire.Events(0)
@@ -159,10 +162,10 @@ func (f *Feed) setSubscribers(all []*subscriber) {
 	f.opts.SetHook(report)
 }
 
-// Events returns the classes of events that anybody wants to hear of.
+// Events returns the classes of keyspace events that any node has subscribed to.
 func (f *Feed) Events() wire.Events { return wire.Events(f.events.Load()) }
 
-// Serve answers another node, if req is for this package, and reports whether it is. It never blocks.
+// Serve handles req if it is for the change feed, and reports whether it is. It never blocks.
 func (f *Feed) Serve(req *peer.Request) bool {
 	return f.serve(req.From.Name, req.Kind, req.Body, req)
 }

@@ -8,38 +8,43 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// readMemory is how long a weak or sloppy read counts. It has to exceed stateMemory: after that time no follower drops a report
-// because of a change that was announced before the read.
+// readMemory is how long a weak or sloppy read is remembered. It must exceed stateMemory: after
+// that time no subscriber drops a report because of a change that was announced before the
+// read.
 const readMemory = 2 * stateMemory
 
-// Majority returns how many of a slot's owners have stored a change when followers announce it.
+// Majority returns how many of a slot's owners must have stored a change before it is
+// announced.
 func Majority(owners int) int { return owners/2 + 1 }
 
-// IsWeak reports whether a read that so many of a slot's owners answer can miss what a majority has stored.
+// IsWeak reports whether a read with that many answers can miss a write that a majority of the
+// owners has stored.
 func IsWeak(answers, owners int) bool { return answers+Majority(owners) <= owners }
 
-// WeakRead is called before this node's replica is read for a read that [IsWeak]. For a while, followers then announce all that the
-// replica stores in the slot, also if other owners have reported it before.
+// WeakRead is called before this node's replica serves a read that [IsWeak]. For a while,
+// subscribers then announce everything that the replica stores in the slot, even if other
+// owners have reported it before.
 func (f *Feed) WeakRead(slot uint16) {
 	if weak := f.reads.weakUntil.Load(); weak != nil {
 		weak[slot].Store(int64(f.reads.now() + readMemory))
 	}
 }
 
-// SloppyRead is called before a read is answered that [IsWeak] and was not noted by WeakRead: fallbacks have answered for owners.
-// The followers' clients forget everything within a beat, and for a while are told of every report.
+// SloppyRead is called before a read is answered that [IsWeak] and was not recorded by
+// WeakRead, because fallbacks have answered for owners. Within a heartbeat the subscribers
+// invalidate their clients' whole caches, and for a while they announce every report.
 func (f *Feed) SloppyRead() { f.reads.sloppyUntil.Store(int64(f.reads.now() + readMemory)) }
 
 // readLog remembers the reads of this node that may have returned a value older than an announced change. Times count from start.
 type readLog struct {
 	start       time.Time
 	sloppyUntil atomic.Int64
-	weakUntil   atomic.Pointer[[ring.Slots]atomic.Int64] // nil until a node follows changes
+	weakUntil   atomic.Pointer[[ring.Slots]atomic.Int64] // nil until a node subscribes to changes
 }
 
 func (l *readLog) now() time.Duration { return time.Since(l.start) }
 
-// enable has weak reads noted from now on.
+// enable starts recording weak reads.
 func (l *readLog) enable() {
 	if l.weakUntil.Load() == nil {
 		l.weakUntil.CompareAndSwap(nil, new([ring.Slots]atomic.Int64))
@@ -48,7 +53,8 @@ func (l *readLog) enable() {
 
 func (l *readLog) sloppy() bool { return int64(l.now()) < l.sloppyUntil.Load() }
 
-// markWeakReads fills in WeakRead of changes that are stored already. So a weak read either is noted by now, or sees the change.
+// markWeakReads fills in WeakRead. The changes are stored already, so a weak read is either
+// recorded by now, or sees the change.
 func (l *readLog) markWeakReads(changes []wire.Change) {
 	weak := l.weakUntil.Load()
 	if weak == nil {

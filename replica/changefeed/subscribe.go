@@ -12,13 +12,15 @@ import (
 )
 
 const (
-	// heartbeat is how often a node says that it follows.
+	// heartbeat is how often a node renews its subscriptions.
 	heartbeat = 250 * time.Millisecond
-	// replyTimeout bounds the wait for an answer, and so what a frozen node may cost those who write.
+	// replyTimeout bounds the wait for an answer, and so the delay that a frozen subscriber
+	// causes writers.
 	replyTimeout = 500 * time.Millisecond
-	// lease is how long a node counts as a follower that does not say so again.
+	// lease is how long a subscription lasts without renewal.
 	lease = 4 * (heartbeat + replyTimeout)
-	// idleHeartbeats is how long a node goes on hearing of changes that nobody caches any more: clients come and go.
+	// idleHeartbeats is how long a node stays subscribed to changes that no client needs:
+	// clients come and go.
 	idleHeartbeats = 40
 )
 
@@ -29,7 +31,7 @@ type Peers interface {
 	Up(name string) bool
 }
 
-// Options of a Follow. All are needed.
+// Options of a Feed. All are required.
 type Options struct {
 	Self  string // this node's name
 	Peers Peers
@@ -37,41 +39,44 @@ type Options struct {
 	Owners func(slot uint16) []string
 	// Others returns the names of all other members.
 	Others func() []string
-	// SetHook has a function called with all that is stored here ([replica.Replica.OnChanges]); nil: with nothing.
+	// SetHook sets the function that the replica calls with all that it stores
+	// ([replica.Replica.OnChanges]). nil removes it.
 	SetHook func(func(*wire.ChangeBatch) (announced <-chan struct{}))
-	// Deliver is told what is new on any node, this one included: of each change once, if nothing fails. It must not block, call
-	// the Follow, nor keep what it is given.
+	// Deliver is called with the changes and events of all nodes, this one included: once per
+	// change, if nothing fails. It must not block, call the Feed, or retain its argument.
 	Deliver func(*wire.ChangeBatch)
-	// Wants says what this node's clients need to hear of now.
+	// Wants returns the subscription that this node's clients need now.
 	Wants func() wire.Subscription
 }
 
-// Feed follows the other nodes, and tells those that follow this one. Its methods may be called from any goroutine.
+// Feed is one node's end of the change feed, as subscriber (subscribe.go) and as publisher
+// (publish.go). Its methods may be used concurrently.
 type Feed struct {
 	opts  Options
 	inbox *inbox
 	reads readLog
 
 	events       atomic.Uint32
-	subscribers  atomic.Pointer[[]*subscriber]     // replaced, never changed
-	subscription atomic.Pointer[wire.Subscription] // what all others that can be reached tell this node
-	subscribing  chan struct{}                     // holds a token while somebody asks them
+	subscribers  atomic.Pointer[[]*subscriber]     // copy-on-write
+	subscription atomic.Pointer[wire.Subscription] // what this node is subscribed to at all reachable members
+	subscribing  chan struct{}                     // a lock: holds a token while subscriptions are sent
 
 	mu     sync.Mutex
-	rounds uint64               // how often the others were asked
-	acks   map[string]memberAck // what each has answered last; "" is this node
+	rounds uint64               // how often subscriptions were sent
+	acks   map[string]memberAck // each member's last ack; "" is this node
 }
 
-// memberAck is an answer, and to which question.
+// memberAck is an ack, and the round that it answers.
 type memberAck struct {
 	wire.SubscriptionAck
 	round uint64
 }
 
-// noAck stands for the answer of a member that gives none. Such a member serves no reads for this node's clients.
+// noAck stands in for a member that does not answer. Such a member serves no reads for this
+// node's clients.
 var noAck = wire.SubscriptionAck{Strict: true}
 
-// New returns a Follow. It goes on following only while Run runs.
+// New returns a Feed. Its subscriptions are renewed only while Run runs.
 func New(o Options) *Feed {
 	f := &Feed{opts: o, acks: map[string]memberAck{}, subscribing: make(chan struct{}, 1)}
 	f.inbox = newInbox(o.Deliver, o.Owners, func(name string) bool { return name == o.Self || o.Peers.Up(name) })
@@ -81,8 +86,9 @@ func New(o Options) *Feed {
 	return f
 }
 
-// Subscribe returns when this node hears of all that is wanted, on all nodes that can be reached. It is called when Wants already
-// says so: before a client reads what it may cache, and before a subscriber is told that it has subscribed.
+// Subscribe returns when this node is subscribed to wanted at all reachable members.
+// Options.Wants must already include wanted. Call it before a client reads what it may cache,
+// and before a client's subscription to keyspace events is confirmed.
 func (f *Feed) Subscribe(wanted wire.Subscription) {
 	if f.isSubscribed(wanted) {
 		return
@@ -91,7 +97,7 @@ func (f *Feed) Subscribe(wanted wire.Subscription) {
 	defer func() { <-f.subscribing }()
 	if now := f.subscription.Load(); !f.isSubscribed(wanted) {
 		wants := f.opts.Wants()
-		wants.Changes = wants.Changes || now.Changes // only Run ends that
+		wants.Changes = wants.Changes || now.Changes // only Run unsubscribes from changes
 		f.sendSubscription(wants)
 	}
 }
@@ -101,7 +107,8 @@ func (f *Feed) isSubscribed(wanted wire.Subscription) bool {
 	return (now.Changes || !wanted.Changes) && now.Events&wanted.Events == wanted.Events
 }
 
-// Run follows the others as long as this node's clients want it.
+// Run renews this node's subscriptions for as long as its clients need them, and expires its
+// subscribers.
 func (f *Feed) Run(ctx context.Context) error {
 	defer f.opts.SetHook(nil)
 	var timeouts sync.WaitGroup
@@ -118,7 +125,7 @@ func (f *Feed) Run(ctx context.Context) error {
 			return nil
 		}
 		f.subscribing <- struct{}{}
-		wants := f.opts.Wants() // only now: else this might take back what Begin has just asked for
+		wants := f.opts.Wants() // under the lock, or it could undo a concurrent Subscribe
 		if wants.Changes {
 			idle = 0
 		}
@@ -130,7 +137,8 @@ func (f *Feed) Run(ctx context.Context) error {
 	}
 }
 
-// stopChanges has later calls of Begin ask anew, and reports whether nobody has relied on the changes until now.
+// stopChanges makes later calls of Subscribe subscribe to changes again. It backs out, and
+// returns false, if a client has come to rely on the changes meanwhile.
 func (f *Feed) stopChanges() bool {
 	now := f.subscription.Load()
 	f.subscription.Store(&wire.Subscription{Events: now.Events})
@@ -141,8 +149,8 @@ func (f *Feed) stopChanges() bool {
 	return false
 }
 
-// sendSubscription tells the others what this node wants to hear of. If that is new to them, it waits for their answers. The caller has
-// the turn.
+// sendSubscription sends wants to all members. If the subscription has changed, it waits for
+// their acks. The caller holds f.subscribing.
 func (f *Feed) sendSubscription(wants wire.Subscription) {
 	before, others := *f.subscription.Load(), f.opts.Others()
 	round := f.nextRound(others)
@@ -166,8 +174,9 @@ func (f *Feed) sendSubscription(wants wire.Subscription) {
 	}
 }
 
-// recordAck takes in what a node has said, unless it has answered a later question already. Clients that have relied on the reports
-// forget everything if the node may have left some out, or has served a sloppy read, whose report may have been dropped as a duplicate.
+// recordAck records a member's ack, unless one of a later round has arrived. Clients that rely
+// on the feed are fully invalidated if the member may have skipped reports, or has served a
+// sloppy read, whose report may have been dropped as a duplicate.
 func (f *Feed) recordAck(name string, ack memberAck, relied bool) {
 	f.mu.Lock()
 	was := f.acks[name]
@@ -190,7 +199,7 @@ func (f *Feed) recordAck(name string, ack memberAck, relied bool) {
 	}
 }
 
-// nextRound numbers the next question, and forgets the nodes that are no longer members.
+// nextRound numbers the next round, and forgets the nodes that are no longer members.
 func (f *Feed) nextRound(others []string) uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()

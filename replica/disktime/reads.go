@@ -15,11 +15,11 @@ const (
 	readBuckets = 4 * 28
 )
 
-// Reads is a histogram of the recent reads' times: four buckets to a
-// doubling, so a percentile is at most a quarter too high.
+// Reads is a sliding-window histogram of read latencies. It has four buckets per doubling, so a
+// percentile is at most a quarter too high. The zero value is ready to use.
 type Reads struct {
 	slices [readSlices]struct {
-		number atomic.Int64 // of the slice since New, from 1 on
+		number atomic.Int64 // counted from 1 at uptime 0
 		counts [readBuckets]atomic.Uint32
 	}
 }
@@ -30,7 +30,7 @@ func readBucket(d time.Duration) int {
 	return min(4*octave+int(n>>octave)-4, readBuckets-1)
 }
 
-// readBound returns the time that all reads of a bucket are shorter than.
+// readBound returns a bucket's exclusive upper bound.
 func readBound(bucket int) time.Duration {
 	return time.Duration(((4+uint64(bucket)%4+1)<<(bucket/4) - 4) * readUnit)
 }
@@ -48,8 +48,8 @@ func (t *Reads) Add(now, d time.Duration) {
 	s.counts[readBucket(d)].Add(1)
 }
 
-// P99 returns the time that 99 of 100 reads were not longer than, 0 if there
-// was none in the window that ends at the uptime now.
+// P99 returns the 99th percentile in the window that ends at the uptime now, or 0 if there was
+// no read.
 func (t *Reads) P99(now time.Duration) time.Duration {
 	var counts [readBuckets]uint64
 	var total uint64

@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// hangsAfter is how long a sync has to take, at least, before the disk counts as hanging.
+	// hangsAfter is the lowest latency at which a sync counts as hanging.
 	hangsAfter = 400 * time.Millisecond
-	// hangsAnyway is the same for a disk whose syncs have been slow for a while.
+	// hangsAnyway is the latency at which a sync counts as hanging even on a slow disk.
 	hangsAnyway = 600 * time.Millisecond
 	// hungFor is how long a disk that hung still counts as hanging afterwards: the requests
 	// that waited for it are only now being answered.
@@ -19,15 +19,16 @@ const (
 	syncPeriod = 5 * time.Second
 )
 
-// Syncs remembers how long the disk took to sync. On a disk with much to write every sync
-// takes long, and then one that takes twice as long does not mean that it hangs.
+// Syncs keeps an adaptive threshold for hanging syncs. On a busy disk every sync is slow, so
+// the threshold is twice the slowest recent one, within fixed bounds. The zero value is ready
+// to use.
 type Syncs struct {
 	mu          sync.Mutex
 	now, before time.Duration // the slowest of this period, and of the one before
 	since       time.Time     // when this period began
 
-	last time.Duration // the slowest of those that have just ended
-	end  time.Time     // when that was
+	last time.Duration // the slowest sync within the last hungFor
+	end  time.Time     // when it ended
 }
 
 // threshold returns how long a sync may take. s.mu is held.
@@ -35,7 +36,7 @@ func (s *Syncs) threshold() time.Duration {
 	return min(max(hangsAfter, 2*max(s.now, s.before)), hangsAnyway)
 }
 
-// Add takes in a sync that has ended.
+// Add records a completed sync.
 func (s *Syncs) Add(took time.Duration, end time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

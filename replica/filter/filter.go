@@ -15,12 +15,12 @@ import (
 
 // Sizes of a slot's filter.
 const (
-	minCapacity = 1024    // rows that the smallest is made for: 1 KB, 16 MB for all slots
-	maxCapacity = 1 << 20 // a slot with more rows has none: to make it would take long
-	rowsPerWord = 8       // when it is full; then 1 absent row in 25 is taken for present
-	maxQueued   = 1024    // slots that wait for a filter; others ask again
-	// rebuildBackoff: for so many times as long as it took to build a filter, no other one is built for the slot. Where rows come
-	// and go all the time, those that have gone are still passed for a while.
+	minCapacity = 1024    // rows of the smallest filter: 1 KB, 16 MB for all slots
+	maxCapacity = 1 << 20 // a slot with more rows gets no filter: building it would take too long
+	rowsPerWord = 8       // in a full filter, for a false positive rate of 1 in 25
+	maxQueued   = 1024    // slots that wait for a rebuild; others request it again
+	// After a build, the slot's next one waits rebuildBackoff times as long as the build took.
+	// In a slot with much churn, deleted rows therefore stay false positives for a while.
 	rebuildBackoff = 20
 )
 
@@ -28,14 +28,14 @@ const (
 type Options struct {
 	Store    *storage.Store
 	Key      func(row []byte) cache.Key
-	Cells    func(slot uint16) int                    // how many a slot has
+	Cells    func(slot uint16) int                    // returns a slot's number of cells
 	InLane   func(slot uint16, do func() error) error // runs do on the slot's lane, between its groups
-	Throttle func(ctx context.Context, bytes int)     // called when so much has been read that others may need the disk
+	Throttle func(ctx context.Context, bytes int)     // paces the reads of a build
 	Log      *slog.Logger
 }
 
-// Filters are those of all slots. One is made when an absent row is looked for in a slot without a filter, and
-// again when the slot has twice the rows that it was made from.
+// Filters are the Bloom filters of all slots. A slot's filter is built when a lookup misses in
+// the store, and rebuilt when the slot has twice the rows that the filter was built from.
 type Filters struct {
 	Options
 	fresh bool // the store was empty: a slot without a filter has no rows
@@ -43,13 +43,14 @@ type Filters struct {
 	due   chan uint16
 }
 
-// bloom is the filter of one slot. It keeps all bits of a row in one word. The zero filter knows nothing.
+// bloom is one slot's blocked Bloom filter: all four bits of a row are in one word. The zero
+// filter rules out nothing.
 type bloom struct {
-	complete  bool            // all rows of its slot are in it
-	words     []atomic.Uint64 // 2^n
-	headroom  int             // the lane's own: rows that may be added before a larger filter is due
-	next      *bloom          // the lane's own: the filter being built; added rows go into it too
-	notBefore time.Time       // until then no other one is built, as this one took long
+	complete  bool            // it covers all rows of its slot
+	words     []atomic.Uint64 // a power of two
+	headroom  int             // lane only: rows that may be added before a larger filter is due
+	next      *bloom          // lane only: the filter being built; added rows go into it too
+	notBefore time.Time       // the earliest time for a rebuild
 }
 
 func newBloom(rows int) *bloom {
@@ -75,7 +76,7 @@ func (f *bloom) mayContain(hash uint64) bool {
 	return word.Load()&mask == mask
 }
 
-// New returns filters that know which slots have no rows.
+// New returns the filters of a store. If the store is empty, they are complete from the start.
 func New(o Options) (*Filters, error) {
 	s := &Filters{Options: o, fresh: true, due: make(chan uint16, maxQueued)}
 	from, to := rowkey.SlotRows(0, storage.Slots-1)
@@ -85,7 +86,8 @@ func New(o Options) (*Filters, error) {
 	})
 }
 
-// Absent reports whether a row is known not to be there. Of elements of lists, whose keys are used once, it knows nothing.
+// Absent reports whether the store certainly lacks a row. It is always false for elements of
+// lists and streams, which are in no filter.
 func (s *Filters) Absent(k cache.Key) bool {
 	slot, ok := rowkey.SlotOfRow(k.Row)
 	if !ok || k.Uncached {
@@ -98,14 +100,15 @@ func (s *Filters) Absent(k cache.Key) bool {
 	return f.complete && !f.mayContain(k.Hash)
 }
 
-// NoteMiss notes that a row was looked for and not found: its slot may need a filter.
+// NoteMiss records that the store lacked a row, and requests a filter if the row's slot has
+// none.
 func (s *Filters) NoteMiss(row []byte) {
 	if slot, ok := rowkey.SlotOfRow(row); ok && s.slots[slot].Load() == nil {
 		s.requestRebuild(slot)
 	}
 }
 
-// requestRebuild requests a new filter for a slot, and reports whether it will be made.
+// requestRebuild queues a slot for a new filter, and reports whether the queue had space.
 func (s *Filters) requestRebuild(slot uint16) bool {
 	select {
 	case s.due <- slot:
@@ -136,8 +139,8 @@ func (s *Filters) Add(slot uint16, hash uint64) {
 	}
 }
 
-// Reserve makes room for rows that are about to be added to a slot, if it has no filter yet. The slot's lane is
-// stopped.
+// Reserve sizes the first filter of a slot for rows that are about to be ingested. The slot's
+// lane is paused.
 func (s *Filters) Reserve(slot uint16, rows int) {
 	if s.fresh && s.slots[slot].Load() == nil {
 		f := newBloom(rows)
@@ -146,16 +149,16 @@ func (s *Filters) Reserve(slot uint16, rows int) {
 	}
 }
 
-// Invalidate discards a slot's filter and requests a new one. The slot's lane calls it after its
-// rows were found to differ from those that the lane has written.
+// Invalidate discards a slot's filter and requests a new one. The slot's lane calls it after a
+// repair.
 func (s *Filters) Invalidate(slot uint16) {
 	s.slots[slot].Store(new(bloom))
 	if !s.requestRebuild(slot) && !s.fresh {
-		s.slots[slot].Store(nil) // whoever misses a row asks again
+		s.slots[slot].Store(nil) // the next miss requests it again
 	}
 }
 
-// Run makes the filters that are due until ctx ends.
+// Run builds the requested filters until ctx ends.
 func (s *Filters) Run(ctx context.Context) {
 	for {
 		select {
@@ -181,8 +184,8 @@ func (s *Filters) countFields(ctx context.Context, slot uint16) (n int, err erro
 	return n, err
 }
 
-// Rebuild makes a slot's filter anew, if that is due. It is filled from a snapshot; the lane adds all
-// rows that are written after that.
+// Rebuild builds a new filter for a slot, if one is due. It reads a snapshot, and the lane adds
+// the rows that are written after that.
 func (s *Filters) Rebuild(ctx context.Context, slot uint16) error {
 	var f, next *bloom
 	var snapshot *storage.Snapshot
@@ -192,7 +195,7 @@ func (s *Filters) Rebuild(ctx context.Context, slot uint16) error {
 		return f != nil && (f.headroom > 0 || f.next != nil)
 	}
 	began := time.Now()
-	// A large collection that is written at once asks many times.
+	// Writing a large collection at once requests many rebuilds.
 	done := false
 	err := s.InLane(slot, func() error {
 		done = isCurrent()
@@ -228,7 +231,7 @@ func (s *Filters) Rebuild(ctx context.Context, slot uint16) error {
 	}
 	read := 0
 	add := func(row, value []byte, _ error) (bool, error) {
-		if !rowkey.IsPositional(row) { // nobody asks the filter for one of these
+		if !rowkey.IsPositional(row) { // never looked up by name
 			next.add(s.Key(row).Hash)
 		}
 		read += len(row) + len(value)
@@ -252,7 +255,7 @@ func (s *Filters) Rebuild(ctx context.Context, slot uint16) error {
 			next.complete = true
 			at.Store(next)
 		case !f.complete && !s.fresh:
-			at.Store(nil) // whoever misses a row asks again
+			at.Store(nil) // the next miss requests it again
 		}
 		return nil
 	}))

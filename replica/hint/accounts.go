@@ -17,23 +17,22 @@ import (
 // make this node remember.
 const maxOwners = 256
 
-// quietPeriod is how long the hints of a slot must not have changed before it is certain what
-// is held of the slot. By then, every message that was on its way has arrived, or is
-// refused.
+// quietPeriod is how long a slot's hints must be unchanged before an inspection of the slot is
+// conclusive. By then, every message that was in flight has arrived or will be refused.
 const quietPeriod = wire.MaxMessageAge + wire.OpLifetime
 
-// Accounts are those of all owners.
+// Accounts are the hint accounts of all owners.
 type Accounts struct {
 	store   *storage.Store
 	limit   int64                       // bytes for one owner; 0: none
-	owners  atomic.Pointer[[]*Owner]    // those ever seen, sorted by name
-	touched [storage.Slots]atomic.Int64 // by slot: the uptime when a hint last came or went
+	owners  atomic.Pointer[[]*Owner]    // every owner seen so far, sorted by name
+	touched [storage.Slots]atomic.Int64 // by slot: the uptime when a hint was last stored or dropped
 	due     chan struct{}               // see Due
 
 	mu sync.Mutex // held while owners is replaced
 }
 
-// Owner is the account of one owner's hints. A slot's part is written by its lane alone.
+// Owner is the account of one owner's hints. Only a slot's lane writes that slot's entry.
 type Owner struct {
 	name            string
 	full            atomic.Bool
@@ -71,10 +70,11 @@ func (a *Accounts) Owner(name string) *Owner {
 	return o
 }
 
-// Touch notes that a hint of slot comes or goes.
+// Touch records that a hint of slot is being stored or dropped.
 func (a *Accounts) Touch(slot uint16, uptime time.Duration) { a.touched[slot].Store(int64(uptime)) }
 
-// Recent reports whether a hint of slot has come or gone so recently that a copy may still be on its way.
+// Recent reports whether a hint of slot was stored or dropped so recently that a copy may still
+// be in flight.
 func (a *Accounts) Recent(slot uint16, uptime time.Duration) bool {
 	return uptime-time.Duration(a.touched[slot].Load()) < quietPeriod // never touched: as if at the start
 }
@@ -94,14 +94,15 @@ func (o *Owner) Has(slot uint16) bool { return o.slots[slot].cells.Load() > 0 }
 // Reserve counts a hint of slot that is about to be written, before any reader can find it, until Release.
 func (o *Owner) Reserve(slot uint16) { o.slots[slot].cells.Add(1) }
 
-// Release takes back one of the cells that are counted for slot.
+// Release undoes Reserve.
 func (o *Owner) Release(slot uint16) {
 	if s := &o.slots[slot]; s.cells.Add(-1) == 0 {
 		s.oldest.Store(0)
 	}
 }
 
-// CountChange notes that the store has taken a hint's change. row is the length of its row, and nil is no hint.
+// CountChange records that the store has replaced the hint was by is; nil means no hint. row is
+// the length of the hint's row.
 func (o *Owner) CountChange(slot uint16, row int, was, is *version.Cell, now int64) {
 	switch {
 	case is != nil:
@@ -115,7 +116,7 @@ func (o *Owner) CountChange(slot uint16, row int, was, is *version.Cell, now int
 	o.add(slot, row, is, now)
 }
 
-// CountDamaged notes that a hint of so many bytes was deleted, as its row was damaged.
+// CountDamaged records that a damaged hint of the given size was deleted.
 func (o *Owner) CountDamaged(slot uint16, bytes int) {
 	o.dropped.Add(1)
 	o.remove(slot, bytes)
@@ -150,7 +151,7 @@ func oldestWrite(c *version.Cell, now int64) int64 {
 	return max(now, 1)
 }
 
-// Stats are the numbers of what is kept for one owner. Stored and Dropped count cells since the start.
+// Stats count the hints for one owner. Stored and Dropped count cells since the start.
 type Stats struct {
 	Owner           string
 	Cells, Bytes    int64

@@ -15,18 +15,19 @@ import (
 
 // This file enforces the bound on hints, and counts the stored hints at the start.
 
-// DefaultLimit is the bound of the hints for one owner where the replica's Options name none.
+// DefaultLimit is the default bound, in bytes, on the hints for one owner.
 const DefaultLimit = 256 << 20
 
-// ErrFull: hints for the owner have reached their bound. Nothing was stored, and the owner is marked for a
-// full compare ([Stats]).
+// ErrFull means that the owner's hints have reached their limit. Nothing was stored, and the
+// owner is marked for a full compare ([Stats]).
 var ErrFull = errors.New("this node keeps as many hints for that owner as it may")
 
 // metaFull is the store's row that names the owners marked full: n × bytes.
 const metaFull = "hints refused"
 
-// Open loads what a store knows of hints, before any lane writes. limit bounds those of one owner, in bytes; 0: none does.
-// Hints that cannot be read can never be delivered: they are deleted, and their owners marked full. lost is how many.
+// Open counts the hints in a store, before any lane writes. limit bounds one owner's hints in
+// bytes; 0 means no limit. Damaged hints can never be delivered: Open deletes them, marks their
+// owners as full, and returns their number as lost.
 func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts, lost int, err error) {
 	a = &Accounts{store: store, limit: limit, due: make(chan struct{}, 1)}
 	a.owners.Store(new([]*Owner))
@@ -82,8 +83,8 @@ func (a *Accounts) loadHint(row, value []byte, damaged error, now int64) error {
 	return nil
 }
 
-// Admit returns the account of an owner for whom a hint is to be stored, or ErrFull. A hint that must be stored may be
-// one beyond the bound.
+// Admit returns the account of an owner for which a hint is about to be stored, or ErrFull.
+// With must, the limit does not apply.
 func (a *Accounts) Admit(owner string, must bool) (*Owner, error) {
 	o := a.Owner(owner)
 	switch {
@@ -127,8 +128,8 @@ func (a *Accounts) setFull(o *Owner, full bool) {
 // Due has a token when Save has something to store.
 func (a *Accounts) Due() <-chan struct{} { return a.due }
 
-// Save stores which owners are marked full. One goroutine calls it, so that the latest state is what stays. It only
-// fails if the store has ended.
+// Save persists which owners are marked full. Only one goroutine calls it, so that the latest
+// state wins. It fails only if the store has failed or is closed.
 func (a *Accounts) Save() error { return a.store.PutMeta(metaFull, a.encodeFull()) }
 
 func (a *Accounts) encodeFull() []byte {

@@ -48,7 +48,7 @@ const (
 	checkpointRetry = 10 * time.Second
 )
 
-// errLeaves: rows of leaves that are not what this program writes.
+// errLeaves means that the stored leaves are missing or malformed.
 var errLeaves = errors.New("bad leaves")
 
 // journal tells when a checkpoint is due.
@@ -211,7 +211,7 @@ func (k *Maintainer) checkpoint() error {
 // unsaved.
 func (k *Maintainer) saveLeaves() (slots []uint16, err error) {
 	b := k.o.Store.NewBatch()
-	b.MarkFreesSpace() // the journal can be cut then
+	b.MarkFreesSpace() // it lets the journal be truncated
 	if !k.journal.marked.Load() {
 		b.DeleteRange(rowkey.LeavesRows())
 	}

@@ -6,12 +6,12 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// KeySummary count a slot's keys in database 0, including those that have expired. Like the leaves, they
-// depend only on the slot's cells. They may also be the difference that a change makes; then
-// they wrap around.
+// KeySummary counts a slot's keys in database 0, including expired ones. Like the leaves, it
+// depends only on the slot's cells. It may also hold the difference that a change makes; its
+// fields then wrap around.
 type KeySummary struct {
 	Keys     uint32
-	Expiring uint32 // of them: those that expire, or have
+	Expiring uint32 // keys that have an expiry, past or future
 	Ends     uint64 // the sum of their expiry times, in Unix ms
 }
 
@@ -23,7 +23,7 @@ func (s *KeySummary) sub(o KeySummary) {
 	s.Keys, s.Expiring, s.Ends = s.Keys-o.Keys, s.Expiring-o.Expiring, s.Ends-o.Ends
 }
 
-// summaryOfKey returns the sums of one key, by its end.
+// summaryOfKey returns the summary of one key that ends at end.
 func summaryOfKey(end int64) KeySummary {
 	switch end {
 	case 0:
@@ -34,24 +34,25 @@ func summaryOfKey(end int64) KeySummary {
 	return KeySummary{1, 1, uint64(end)}
 }
 
-// slotKeys counts a slot's keys. Its lane alone writes.
+// slotKeys counts a slot's keys. Only the slot's lane writes it.
 //
-// A key expires without a write, so nobody removes it from the sums. Now and then a look at
-// the slot's rows (look.go) finds how many keys have expired by then. From then on the lane
-// corrects that number when such a key is deleted or written again.
+// A key expires without a write, so it stays in the summary. A periodic recount (recount.go)
+// finds how many keys have expired by then. From then on the lane corrects that number when
+// such a key is deleted or rewritten.
 type slotKeys struct {
 	keys, expiring atomic.Uint32
 	ends           atomic.Uint64
 
-	countedAt   atomic.Int64  // Unix ms: when the keys were looked at
-	expired     atomic.Uint32 // those that had expired by then
+	countedAt   atomic.Int64  // Unix ms of the last recount
+	expired     atomic.Uint32 // keys that had expired by then
 	expiredEnds atomic.Uint64
 	next        atomic.Int64 // Unix ms: no other key expires before it
 	last        atomic.Int64 // Unix ms: by then all keys have expired
 }
 
-// NoKeys reports whether a slot certainly has no key at a time, so that a scan can pass it over. A lane
-// raises last before it stores a key, and the number of keys counts each for as long as it is there.
+// NoKeys reports whether a slot certainly has no live key at now, so that a scan can skip it.
+// That is safe because a lane raises last before it stores a key, and keys counts every stored
+// key.
 func (t *Tree) NoKeys(slot uint16, now int64) bool {
 	k := &t.keys[slot]
 	return k.keys.Load() == 0 || k.last.Load() <= now
@@ -67,8 +68,8 @@ func (k *slotKeys) set(s KeySummary) {
 	k.ends.Store(s.Ends)
 }
 
-// reset stores the sums of a slot of which no look is known. If it has keys that expire, a
-// look is due.
+// reset sets the summary and discards the last recount. If some keys have an expiry, a recount
+// is due.
 func (k *slotKeys) reset(s KeySummary) {
 	k.set(s)
 	next := int64(0)
@@ -78,13 +79,14 @@ func (k *slotKeys) reset(s KeySummary) {
 	k.setRecount(KeySummary{}, 0, next, version.Forever)
 }
 
-// init is anew without keys, for counts that are still 0: every start does it for all slots.
+// init is reset for a slot without keys whose counts are still 0. Every start runs it for all
+// slots.
 func (k *slotKeys) init() {
 	k.next.Store(version.Forever)
 	k.last.Store(version.Forever)
 }
 
-// publishKeys publishes the key sums that a lane's group has changed.
+// publishKeys publishes the key summary that a lane's group has changed.
 func (t *Tree) publishKeys(n *slotChange) {
 	k := &t.keys[n.slot]
 	if n.reset {
@@ -99,8 +101,8 @@ func (t *Tree) publishKeys(n *slotChange) {
 	}
 }
 
-// setRecount stores the result of a look: the keys that had expired at the time seen, and when
-// the next one and the last one expire.
+// setRecount stores the result of a recount: the keys that had expired at the time seen, and
+// when the next key and the last key expire.
 func (k *slotKeys) setRecount(expired KeySummary, seen, next, last int64) {
 	k.last.Store(last)
 	k.expired.Store(expired.Keys)
@@ -115,9 +117,9 @@ func (k *slotKeys) needsRecount(now int64) bool {
 	return k.expiring.Load() > 0 && (k.next.Load() <= now || now < k.countedAt.Load())
 }
 
-// Keys returns the number of a slot's keys, without those that are known to have expired by now,
-// and how long they live after from, a time that may be of another node's clock. If sure is false,
-// some may have expired that are still counted.
+// Keys returns the number of a slot's keys, without those known to have expired by now. Their
+// TTLs are measured against from, which may come from another node's clock. If sure is false,
+// the count may include expired keys.
 func (t *Tree) Keys(slot uint16, now, from int64) (n KeyCount, sure bool) {
 	k := &t.keys[slot]
 	s := k.summary()
@@ -132,7 +134,7 @@ func (t *Tree) Keys(slot uint16, now, from int64) (n KeyCount, sure bool) {
 	return n, !k.needsRecount(now)
 }
 
-// updateKey updates the sums for a key whose end changes.
+// updateKey updates the summary for a key whose end changes.
 func (w *Writer) updateKey(n *slotChange, before, after int64) {
 	k := &w.tree.keys[n.slot]
 	if l := w.tree.recount.Load(); l != nil && l.slot == n.slot {
@@ -157,16 +159,16 @@ func (w *Writer) updateKey(n *slotChange, before, after int64) {
 	}
 }
 
-// noteExpiry notes that a key expires at the time at.
+// noteExpiry lowers t.nextExpiry to at.
 func (t *Tree) noteExpiry(at int64) {
 	for old := t.nextExpiry.Load(); at < old && !t.nextExpiry.CompareAndSwap(old, at); old = t.nextExpiry.Load() {
 	}
 }
 
-// KeyCount is how many keys are alive.
+// KeyCount counts live keys.
 type KeyCount struct {
 	Live, Expiring uint64
-	TTL            uint64 // sum of the remaining lives of those that expire, in ms
+	TTL            uint64 // the sum of the expiring keys' remaining times to live, in ms
 }
 
 // Add adds the keys of other slots.

@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
-// Options of a Keeper.
+// Options of a Maintainer.
 type Options struct {
 	Store *storage.Store
 	Lanes int
@@ -24,7 +24,7 @@ type Options struct {
 	Log     *slog.Logger
 }
 
-// Maintainer keeps a tree in the store, and counts the keys that expire.
+// Maintainer does a tree's background work: checkpoints, and recounts of expired keys.
 type Maintainer struct {
 	*Tree
 	o       Options
@@ -32,8 +32,8 @@ type Maintainer struct {
 	journal journal
 }
 
-// Open fills a tree from the store: from the rows of leaves and the journals or, where none are
-// kept yet or they are damaged, from the cells.
+// Open loads the tree from the saved leaves and the journals. If these are missing or damaged,
+// it builds the tree from the cells.
 func Open(ctx context.Context, o Options) (*Maintainer, error) {
 	k := &Maintainer{Tree: &Tree{began: time.Now()}, o: o, journal: journal{due: make(chan struct{}, 1)}}
 	for lane := range o.Lanes {
@@ -42,7 +42,7 @@ func Open(ctx context.Context, o Options) (*Maintainer, error) {
 	return k, k.load(ctx)
 }
 
-// Writer returns a lane's end of the tree.
+// Writer returns a lane's writer.
 func (k *Maintainer) Writer(lane int) *Writer { return k.writers[lane] }
 
 // Run does the work until ctx ends.
@@ -176,8 +176,8 @@ func (t *Tree) replayEntry(seen *replayed, e leafEntry, seq uint64) {
 	}
 }
 
-// build fills empty leaves by reading the cells. Damaged rows are in no leaf until
-// they are mended.
+// build fills empty leaves by reading all cells. Damaged rows are in no leaf until they are
+// repaired.
 func (k *Maintainer) build(ctx context.Context) error {
 	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	var summary Summary

@@ -14,16 +14,17 @@ import (
 const (
 	// recountPause is between two rounds over the slots in which keys have expired.
 	recountPause = time.Second
-	// recountBackoff: after a look at a slot there is a pause of so many times as long as it took.
+	// After recounting a slot, the maintainer pauses recountBackoff times as long as that took.
 	recountBackoff = 20
 )
 
-// recount finds a slot's expired keys: those that its rows had at one moment, and the lane's
-// changes since then. So it is exact, however much is written meanwhile.
+// recount counts a slot's expired keys. One recount covers a snapshot of the rows, and another
+// the lane's changes since that snapshot. So their sum is exact, however much is written
+// meanwhile.
 type recount struct {
 	slot    uint16
 	at      int64      // Unix ms: keys that end by then have expired
-	expired KeySummary // those that have
+	expired KeySummary // the keys that have expired
 	next    int64      // no other key expires before it
 	last    int64      // by then all have expired
 }
@@ -47,18 +48,18 @@ func (l *recount) add(end int64) {
 	}
 }
 
-// errRecountAborted: a slot's keys changed while they were looked at, in a way that the
-// look has not seen, or another slot is looked at.
+// errRecountAborted means that a slot's keys changed in a way that the recount has not seen, or
+// that another recount is running.
 var errRecountAborted = errors.New("the recount was aborted")
 
-// abortRecount ends a look at a slot, in its lane.
+// abortRecount aborts a running recount of a slot. It runs on the slot's lane.
 func (t *Tree) abortRecount(slot uint16) {
 	if l := t.recount.Load(); l != nil && l.slot == slot {
 		t.recount.Store(nil)
 	}
 }
 
-// recountSlot counts the expired keys of a slot. Nobody waits for it.
+// recountSlot counts the expired keys of a slot, while its lane keeps writing.
 func (k *Maintainer) recountSlot(ctx context.Context, slot uint16) error {
 	since := &recount{slot: slot, at: k.o.Now(), next: version.Forever}
 	var snapshot *storage.Snapshot
@@ -81,7 +82,7 @@ func (k *Maintainer) recountSlot(ctx context.Context, slot uint16) error {
 			rows.add(cell.End())
 		} else {
 			k.o.Damaged(err)
-			rows.last = version.Forever // a scan is to meet the damage
+			rows.last = version.Forever // so that scans do not skip the slot, and meet the damage
 		}
 		return true, nil
 	})
@@ -99,7 +100,7 @@ func (k *Maintainer) recountSlot(ctx context.Context, slot uint16) error {
 	})
 }
 
-// runRecounts looks at the slots in which keys have expired until ctx ends.
+// runRecounts recounts the slots in which keys have expired, until ctx ends.
 func (k *Maintainer) runRecounts(ctx context.Context) {
 	for {
 		pause := recountPause
@@ -124,12 +125,12 @@ func (k *Maintainer) recountRound(ctx context.Context, now int64) error {
 	for slot := range uint16(storage.Slots) {
 		at := &k.keys[slot]
 		if at.expiring.Load() == 0 {
-			continue // without a look at the clock, which would take most of a round
+			continue // before reading the clock, which would take most of a round
 		}
 		if at.needsRecount(k.o.Now()) {
 			began := time.Now()
 			if err := k.recountSlot(ctx, slot); err != nil && !errors.Is(err, errRecountAborted) {
-				k.noteExpiry(0) // look again in the next round
+				k.noteExpiry(0) // retry in the next round
 				return fmt.Errorf("slot %d: %w", slot, err)
 			}
 			select {

@@ -15,15 +15,14 @@ import (
 // LeavesPerSlot is how many leaf hashes are kept for a slot.
 const LeavesPerSlot = 16
 
-// Summary are what the cells of a slot add up to. They depend only on the cells.
+// Summary is a slot's leaves and counts. It depends only on the slot's cells.
 //
-// The hash of a cell's row decides to which leaf of its slot the cell belongs. A leaf's hash is
-// the exclusive or of the items of its cells (itemOf), so one cheap operation both adds and
-// removes a cell, in any order.
+// The hash of a cell's row selects the cell's leaf. A leaf is the XOR of its cells' items
+// (itemOf), so one cheap operation both adds and removes a cell, in any order.
 type Summary struct {
 	Hash               [LeavesPerSlot]uint64
-	Cells, Collectable uint32 // Mortal: those that time alone can make dead
-	OtherDBs           uint32 // cells of other databases than 0
+	Cells, Collectable uint32 // Collectable: tombstones, and cells that expire
+	OtherDBs           uint32 // cells in databases other than 0
 	Keys               KeySummary
 }
 
@@ -36,8 +35,8 @@ func leafOf(rowHash uint64) int { return int(rowHash % LeavesPerSlot) }
 // LeafOf returns the leaf of its slot that a row belongs to.
 func LeafOf(row []byte) int { return leafOf(hashRow(row)) }
 
-// hashBits is how much of a hash is kept. Two leaves that differ are taken for equal once in
-// 2^48 times; each further bit would make every write larger.
+// hashBits is the width of a leaf. Two different leaves collide with probability 2^-48; each
+// further bit would make every write larger.
 const hashBits = 48
 
 // itemOf returns what a cell adds to its leaf's hash: 0 for an absent cell.
@@ -51,7 +50,8 @@ func itemOf(rowHash uint64, c *version.Cell) uint64 {
 	return xxhash.Sum64(b[:]) >> (64 - hashBits)
 }
 
-// isCollectable reports whether time alone can make the cell dead, or a part of it.
+// isCollectable reports whether the cell, or a part of it, is dead or will die without another
+// write.
 func isCollectable(c *version.Cell) bool {
 	if c == nil || len(c.Versions) == 0 {
 		return false
@@ -88,14 +88,14 @@ func (s *Summary) Add(row []byte, c *version.Cell) {
 	}
 }
 
-// ScanResult is what the rows of a slot say about it.
+// ScanResult is a slot's summary as computed from its rows.
 type ScanResult struct {
 	Summary
 	Damaged []*storage.DamagedRowError // rows that hold no cell; they are in no leaf
 }
 
-// ScanSlot computes a slot's sums from its rows. scan is that of the store, or of a snapshot. It
-// returns at most most damaged rows.
+// ScanSlot computes a slot's summary from its rows. scan reads the store or a snapshot. The
+// result lists at most limit damaged rows.
 func ScanSlot(ctx context.Context, scan storage.Scanner, slot uint16, limit int) (f ScanResult, err error) {
 	from, to := rowkey.SlotRows(slot, slot)
 	err = scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
@@ -116,8 +116,8 @@ func ScanSlot(ctx context.Context, scan storage.Scanner, slot uint16, limit int)
 	return f, err
 }
 
-// WrongLeaves counts the leaves of kept that do not match the rows. A leaf with a damaged row is
-// not counted: it may match again once the row is mended.
+// WrongLeaves counts the leaves of kept that do not match the rows. A leaf with a damaged row
+// is not counted: it may match again once the row is repaired.
 func (f *ScanResult) WrongLeaves(kept Summary) (n int) {
 	var excused [LeavesPerSlot]bool
 	for _, d := range f.Damaged {

@@ -10,12 +10,12 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// Tree is the hash tree over a replica's own cells, with what is counted beside it. Only a
-// slot's lane writes to it, through its Writer, once the store has taken the batch with the
-// cells; any goroutine may read.
+// Tree is the Merkle tree over a replica's own cells, with per-slot counts. Only a slot's lane
+// writes the slot, through its [Writer], after the store has accepted the cells. Any goroutine
+// may read.
 type Tree struct {
 	began   time.Time               // when Open was called
-	recount atomic.Pointer[recount] // the one under way. No pointers below: the collector skips the rest
+	recount atomic.Pointer[recount] // the running one. No pointers below, so the garbage collector skips the rest
 	slots   [storage.Slots]slotCounts
 	hash    [storage.Slots][LeavesPerSlot]atomic.Uint64 // not in slots: a write needs one of the 16
 
@@ -23,18 +23,18 @@ type Tree struct {
 
 	keys       [storage.Slots]slotKeys
 	nextExpiry atomic.Int64 // Unix ms: until then, no further key expires
-	lastRound  int64        // when the latest round of looks began; used by runRecounts alone
+	lastRound  int64        // when the latest round of recounts began; only runRecounts uses it
 }
 
 // BlockSlots is how many slots a search can skip at once. A block begins at a multiple of it.
 const BlockSlots = 64
 
-// block sums up neighbouring slots, so that background work need not look at each of them
-// several times a second.
+// block aggregates neighbouring slots, so that background work need not poll each slot several
+// times a second.
 type block struct {
 	changed     atomic.Int64 // the latest of their changed times
 	filled      atomic.Int32 // how many of them have cells
-	collectable atomic.Int32 // how many of them have mortal cells
+	collectable atomic.Int32 // how many of them have collectable cells
 	hashed      atomic.Bool  // false: all their leaves have always been 0
 }
 
@@ -44,10 +44,10 @@ type slotCounts struct {
 	others      atomic.Uint32
 	changed     atomic.Int64 // Uptime, 0: not since Open
 	unsaved     atomic.Bool  // changed since the slot's row was written
-	changeIndex int32        // the lane's own: 1 + the slot's index in Writer.list, 0: none
+	changeIndex int32        // lane only: 1 + the slot's index in Writer.list; 0: none
 }
 
-// Summary returns what is kept of a slot.
+// Summary returns a slot's leaves and counts.
 func (t *Tree) Summary(slot uint16) Summary {
 	s := &t.slots[slot]
 	return Summary{t.Leaves(slot), s.cells.Load(), s.collectable.Load(), s.others.Load(), t.keys[slot].summary()}
@@ -145,8 +145,8 @@ func (t *Tree) Changed(first, last uint16) time.Duration {
 	return time.Duration(latest)
 }
 
-// MayHold reports whether the blocks of the slots first to last have any cells, and any mortal
-// ones. If not, Slot says so of each of these slots, at a much higher cost.
+// MayHold reports whether the blocks that contain slots first to last have any cells, and any
+// collectable cells. It is a cheap pre-check for calling Slot on each of these slots.
 func (t *Tree) MayHold(first, last uint16) (cells, collectable bool) {
 	for at := int(first) / BlockSlots; at <= int(last%storage.Slots)/BlockSlots; at++ {
 		b := &t.blocks[at]
@@ -155,10 +155,10 @@ func (t *Tree) MayHold(first, last uint16) (cells, collectable bool) {
 	return cells, collectable
 }
 
-// SlotState says what this replica holds of a slot as its own.
+// SlotState describes this replica's own cells in a slot.
 type SlotState struct {
 	Cells       uint32
-	Collectable uint32        // of them, those that time alone can make dead: tombstones and what expires
+	Collectable uint32        // tombstones, and cells that expire
 	Changed     time.Duration // Uptime at the latest change of a leaf; 0: none since Open
 }
 
@@ -168,8 +168,8 @@ func (t *Tree) Slot(slot uint16) SlotState {
 	return SlotState{Cells: s.cells.Load(), Collectable: s.collectable.Load(), Changed: time.Duration(s.changed.Load())}
 }
 
-// Cells returns how many cells this replica holds as its own, and how many of
-// them time alone can make dead: tombstones and what expires.
+// Cells returns how many own cells this replica holds, and how many of them are tombstones or
+// expire.
 func (t *Tree) Cells() (cells, collectable int64) {
 	for i := range t.slots {
 		s := &t.slots[i]
@@ -179,8 +179,8 @@ func (t *Tree) Cells() (cells, collectable int64) {
 	return cells, collectable
 }
 
-// HasOtherDBs reports whether a slot has cells in other databases than 0.
+// HasOtherDBs reports whether a slot has cells in databases other than 0.
 func (t *Tree) HasOtherDBs(slot uint16) bool { return t.slots[slot].others.Load() > 0 }
 
-// Uptime is the time since Open, by a clock that only goes forward.
+// Uptime returns the monotonic time since Open.
 func (t *Tree) Uptime() time.Duration { return time.Since(t.began) }

@@ -9,9 +9,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Writer is a lane's end of the tree. The lane tells it how each batch changes its slots' cells,
-// puts the journal's next row into the batch, and then says what became of it: readers see
-// the changes once the store has them.
+// Writer applies one lane's changes to the tree. For each batch, the lane reports the changed
+// cells, adds the journal row with Write, and passes the batch's outcome to End. Readers see
+// the changes only after End.
 type Writer struct {
 	tree      *Tree
 	journal   *journal
@@ -24,15 +24,15 @@ type Writer struct {
 	entry []byte       // reused
 }
 
-// slotChange is a change to a slot. Until resolve makes it absolute, its hashes and key sums are
-// differences from the published ones.
+// slotChange is a batch's change to a slot. Until resolve makes it absolute, its hashes and key
+// summary are differences from the published ones.
 type slotChange struct {
 	slot uint16
 	mask uint16 // the leaves that changed; hashes of the others are not valid
 	Summary
 	counted bool       // the keys changed; otherwise Keys is not used
-	expired KeySummary // the change of the sums of expired keys
-	reset   bool       // what was known of expired keys is void
+	expired KeySummary // the change to the summary of expired keys
+	reset   bool       // the last recount is void
 }
 
 // changeOf returns the change of slot, and begins one if there is none. The pointer is valid until
@@ -54,7 +54,7 @@ func (w *Writer) changeOf(slot uint16) *slotChange {
 	return n
 }
 
-// flip adds items to a leaf, or takes them away.
+// flip XORs items into a leaf, which adds or removes them.
 func (n *slotChange) flip(leaf int, items uint64) {
 	if n.mask&(1<<leaf) == 0 {
 		n.mask |= 1 << leaf
@@ -66,7 +66,7 @@ func (n *slotChange) flip(leaf int, items uint64) {
 // Update replaces the cell was by the cell now; nil means no cell.
 func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
 	if !rowkey.IsCell(row) || was.Digest() == now.Digest() {
-		return // the digest covers all that the sums are made of
+		return // the digest covers everything that the summary depends on
 	}
 	n := w.changeOf(slot)
 	h := hashRow(row)
@@ -80,13 +80,13 @@ func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
 	}
 }
 
-// Item is what the tree needs to know of one cell.
+// Item is one cell's contribution to the tree, computed ahead of [Writer.Add].
 type Item struct {
 	hash        uint64 // of its row
 	item        uint64
 	end         int64 // when the key ends ([version.Cell.End]); 0: the row is no key, or dead
 	collectable bool
-	other       bool // it is in another database than 0
+	other       bool // the cell is in a database other than 0
 }
 
 // End returns when a key of database 0 ends, as [version.Cell.End].
@@ -114,7 +114,7 @@ func (w *Writer) Add(slot uint16, in *Item) {
 	}
 }
 
-// Replace makes sums those of slot. The batch must not have changed the slot before.
+// Replace overwrites a slot's summary. The batch must not have changed the slot before.
 func (w *Writer) Replace(slot uint16, summary Summary) {
 	n := w.changeOf(slot)
 	n.mask, n.Summary, n.counted, n.reset = 1<<LeavesPerSlot-1, summary, true, true
@@ -168,7 +168,7 @@ func (w *Writer) End(err error) {
 		for i := range w.list {
 			slot := w.list[i].slot
 			w.tree.slots[slot].changeIndex = 0
-			w.tree.abortRecount(slot) // end a look that has included them
+			w.tree.abortRecount(slot) // a running recount has included the changes
 		}
 	default:
 		w.publish()
@@ -185,7 +185,7 @@ func (w *Writer) publish() {
 		n := &w.list[i]
 		s := &w.tree.slots[n.slot]
 		if n.counted {
-			w.tree.publishKeys(n) // first: who sees the new hash must also count its keys
+			w.tree.publishKeys(n) // first: a reader that sees the new hash must also count its keys
 		}
 		if s.others.Load() != n.OtherDBs {
 			s.others.Store(n.OtherDBs) // first, for the same reason
@@ -198,7 +198,7 @@ func (w *Writer) publish() {
 		s.changed.Store(now)
 		raise(&w.tree.blocks[n.slot/BlockSlots].changed, now)
 		if !s.unsaved.Load() {
-			s.unsaved.Store(true) // last: else save could clear it too early
+			s.unsaved.Store(true) // last: else saveLeaves could clear it too early
 		}
 		s.changeIndex = 0
 	}

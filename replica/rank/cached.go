@@ -7,32 +7,34 @@ import (
 	"sort"
 )
 
-// Of collections that are looked at often, the index also holds the places themselves, for as many blocks as are wanted. Then
-// nobody has to look into the store to find a place by its number, or those beside it.
+// This file caches the positions of hot blocks, so that a lookup by rank, and a short range
+// from there, need no read from the store.
 
 const (
-	// MaxCachedBlock is how many places a block has at most for them to be held.
+	// MaxCachedBlock is the most positions that a block may have to be cached.
 	MaxCachedBlock = 4 * MarkSpacing
-	maxBlock       = 2 * MarkSpacing // places in a block that is held: beyond that it becomes two
-	// maxCachedBytes bounds what is held of all collections, in bytes.
+	maxBlock       = 2 * MarkSpacing // a cached block with more positions is split
+	// maxCachedBytes bounds the cached positions of all collections.
 	maxCachedBytes   = 64 << 20
-	positionOverhead = 48 // of each, beside the place
-	// maxIdle is how many changes to a block are noted for nobody, before its places are dropped.
+	positionOverhead = 48 // bytes per cached position, besides its own
+	// maxIdle is how many writes a cached block takes without a read before it is uncached.
 	maxIdle = 1 << 12
 )
 
-// IsLong reports whether a place is too long to be held or logged. A member may be as large as a value.
+// IsLong reports whether a position is too long to be cached or logged. A member may be as
+// large as a value.
 func IsLong(position []byte) bool { return len(position) > 64<<10 }
 
-// Gap is a block whose places are not held.
+// Gap is a block whose positions are not cached.
 type Gap struct {
-	From, To     []byte // nil: it begins with the first place, and ends with the last one
-	Before, N    int    // how many places lie before it, and in it
-	MissedBefore bool   // somebody has wanted it before: they are worth holding
+	From, To     []byte // nil: unbounded on that side
+	Before, N    int    // how many positions lie before the block, and in it
+	MissedBefore bool   // a read has missed the block before, so it is worth caching
 }
 
-// Next appends the places in [from, to) to dst until it is full; if to is nil there is no upper bound. If places are
-// missing that are not held, it returns the gap; ok is false if this state of the collection is not known.
+// Next appends the cached positions in [from, to) to dst until dst is full; a nil to means no
+// upper bound. If it comes to an uncached block, it returns that as gap. ok is false if the
+// index is not at the given state of the collection.
 func (x *Index) Next(name []byte, state uint64, from, to []byte, dst [][]byte) (_ [][]byte, gap *Gap, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -59,7 +61,7 @@ func (x *Index) Next(name []byte, state uint64, from, to []byte, dst [][]byte) (
 	return dst, nil, true
 }
 
-// Prev is Next from the last place to the first.
+// Prev is Next in descending order.
 func (x *Index) Prev(name []byte, state uint64, from, to []byte, dst [][]byte) (_ [][]byte, gap *Gap, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -99,7 +101,7 @@ func (x *Index) Prev(name []byte, state uint64, from, to []byte, dst [][]byte) (
 
 func (p *block) isMissing() bool { return p.cached == nil && p.n > 0 }
 
-// gap returns a block, as one that is not held.
+// gap describes block i, and counts a miss on it.
 func (b *blocks) gap(i int) *Gap {
 	g := &Gap{From: b.all[i].from, N: b.all[i].n, MissedBefore: b.all[i].idle > 0}
 	b.all[i].idle++
@@ -112,7 +114,8 @@ func (b *blocks) gap(i int) *Gap {
 	return g
 }
 
-// FillGap takes in all places of a gap, as they were in a state of the collection.
+// FillGap caches all positions of a gap, as read in the given state of the collection. It
+// replays the changes since that state.
 func (x *Index) FillGap(name []byte, state uint64, g *Gap, all [][]byte) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -124,7 +127,7 @@ func (x *Index) FillGap(name []byte, state uint64, g *Gap, all [][]byte) {
 	i := b.at(g.From)
 	if !ok || !b.all[i].isMissing() || !bytes.Equal(b.all[i].from, g.From) ||
 		i+1 < len(b.all) && !bytes.Equal(b.all[i+1].from, g.To) || i+1 == len(b.all) && g.To != nil {
-		return // it is another block by now
+		return // the block's bounds have changed since
 	}
 	inside := func(position []byte) bool {
 		return bytes.Compare(position, g.From) >= 0 && (g.To == nil || bytes.Compare(position, g.To) < 0)
@@ -142,7 +145,7 @@ func (x *Index) FillGap(name []byte, state uint64, g *Gap, all [][]byte) {
 		}
 	}
 	if len(all) != b.all[i].n {
-		x.forget(name) // somebody was told something wrong
+		x.forget(name) // the index is inconsistent
 		return
 	}
 	b.all[i].cached, b.all[i].idle = all, 0
@@ -153,7 +156,7 @@ func (x *Index) FillGap(name []byte, state uint64, g *Gap, all [][]byte) {
 	x.evict()
 }
 
-// add notes that a place has come to a block.
+// add adds a position to its block.
 func (x *Index) add(b *blocks, position []byte) {
 	i := b.at(position)
 	blk := &b.all[i]
@@ -169,7 +172,7 @@ func (x *Index) add(b *blocks, position []byte) {
 	x.split(b, i)
 }
 
-// remove notes that a place has gone from a block; ok is false if it was not there.
+// remove removes a position from its block. ok is false if the block cannot have had it.
 func (x *Index) remove(b *blocks, position []byte) (ok bool) {
 	i := b.at(position)
 	blk := &b.all[i]
@@ -190,7 +193,7 @@ func (x *Index) remove(b *blocks, position []byte) (ok bool) {
 	return blk.n >= 0
 }
 
-// countIdleWrite notes that a block has changed whose places are held, perhaps for nobody.
+// countIdleWrite counts a write to a cached block, and uncaches the block if nobody reads it.
 func (x *Index) countIdleWrite(blk *block) {
 	if blk.idle++; blk.idle > maxIdle {
 		x.uncache(blk)
@@ -204,7 +207,7 @@ func (x *Index) uncache(blk *block) {
 	blk.cached, blk.idle = nil, 0
 }
 
-// split makes several blocks of one that has become too long.
+// split divides a cached block that has grown too long.
 func (x *Index) split(b *blocks, i int) {
 	for ; len(b.all[i].cached) > maxBlock; i++ {
 		all := b.all[i].cached
@@ -214,7 +217,7 @@ func (x *Index) split(b *blocks, i int) {
 	}
 }
 
-// evict drops places that nobody has looked at lately, if too many are held.
+// evict uncaches blocks, idle ones first, once the cache exceeds its limit.
 func (x *Index) evict() {
 	limit := cmp.Or(x.cacheLimit, maxCachedBytes)
 	for pass := 0; x.cachedBytes > limit && pass < 2; pass++ {
@@ -223,7 +226,7 @@ func (x *Index) evict() {
 				if blk := &b.all[i]; blk.idle > 0 || pass > 0 {
 					x.uncache(blk)
 				} else {
-					blk.idle++ // until somebody looks again
+					blk.idle++ // a second chance: the next read resets it
 				}
 				if x.cachedBytes <= limit/2 {
 					return
@@ -233,7 +236,7 @@ func (x *Index) evict() {
 	}
 }
 
-// before returns how many of the places are less than one.
+// before returns how many positions of p are less than position.
 func (p positions) before(position []byte) int {
 	return sort.Search(len(p), func(i int) bool { return bytes.Compare(p[i], position) >= 0 })
 }

@@ -7,34 +7,35 @@ import (
 	"sync"
 )
 
-// MarkSpacing is how many elements should lie between two marks.
+// MarkSpacing is the intended number of elements between two marks.
 const MarkSpacing = 512
 
 // maxBlocks bounds the blocks of all collections: about 64 MiB.
 const maxBlocks = 1 << 20
 
-// Index is what is known of all collections. The zero Index knows nothing. It may be used concurrently.
+// Index is the rank index of all collections. The zero Index is empty. It may be used
+// concurrently.
 type Index struct {
 	mu          sync.Mutex
 	collections map[string]*blocks
 	blocks      int
-	cachedBytes int // bytes
-	cacheLimit  int // of them; 0: maxCachedBytes
+	cachedBytes int // of cached positions
+	cacheLimit  int // for cachedBytes; 0: maxCachedBytes
 }
 
-// blocks are those of one collection. All of its elements are in one of them.
+// blocks partition the elements of one collection.
 type blocks struct {
-	state uint64 // of which they are
+	state uint64 // the digest of the collection that they describe
 	n     int    // elements
 	all   []block
-	log   []Change // the last ones, for marks that were made meanwhile
+	log   []Change // recent changes, to bring the marks of a slow walk up to date
 }
 
 type block struct {
-	from   []byte // the place where it begins; nil: with the first element
+	from   []byte // the block's first position; nil: the collection's start
 	n      int
-	cached positions // all of its places; nil: they are not held
-	idle   int       // changes to these since somebody has looked at them; or how often they were missed
+	cached positions // all of its positions; nil: not cached
+	idle   int       // cached: writes since the last read; not cached: misses
 }
 
 // Change is what a write has done to a collection.
@@ -43,34 +44,35 @@ type Change struct {
 	Added, Removed [][]byte
 }
 
-// Mark says that an element has a number, from 0 on.
+// Mark gives the rank of the element at a position. Ranks start at 0.
 type Mark struct {
 	Position []byte
 	Rank     int
 }
 
-// So many changes are remembered for walks that are on their way: the more elements there are, the longer they take.
+// Bounds of a collection's change log. It grows with the collection, because walks take longer
+// there.
 const (
 	minLog = 64
 	maxLog = 1 << 14
 )
 
-// Empty reports whether nothing is known of any collection. Then nobody has to tell it of changes.
+// Empty reports whether the index tracks no collection, so that writers can skip it.
 func (x *Index) Empty() bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return len(x.collections) == 0
 }
 
-// Tracks reports whether something is known of a collection.
+// Tracks reports whether the index tracks a collection.
 func (x *Index) Tracks(name []byte) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.collections[string(name)] != nil
 }
 
-// IsBehind reports whether a collection is known, but not this state of it. Whoever has read that is ahead of those who
-// ask the index.
+// IsBehind reports whether the index tracks a collection but has not reached the given state. A
+// reader of that state is then ahead of the readers that use the index.
 func (x *Index) IsBehind(name []byte, state uint64) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -82,7 +84,7 @@ func (x *Index) IsBehind(name []byte, state uint64) bool {
 	return !ok
 }
 
-// Track notes that a collection with n elements is of interest from now on.
+// Track starts tracking a collection, which has n elements in the given state.
 func (x *Index) Track(name []byte, state uint64, n int) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -96,7 +98,7 @@ func (x *Index) Track(name []byte, state uint64, n int) {
 	x.blocks++
 }
 
-// Forget forgets a collection.
+// Forget stops tracking a collection.
 func (x *Index) Forget(name []byte) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -113,8 +115,9 @@ func (x *Index) forget(name []byte) {
 	}
 }
 
-// SeekRank returns a place near an element of a collection, and how many elements lie before that place; nil: it begins
-// there. If places are held there, it is the element's own. ok is false if this state of the collection is not known.
+// SeekRank returns a position at or before the element of a rank, and that position's own rank.
+// A nil position is the collection's start. In a cached block the result is exact. ok is false
+// if the index is not at the given state of the collection.
 func (x *Index) SeekRank(name []byte, state uint64, rank int) (from []byte, before int, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -135,7 +138,7 @@ func (x *Index) SeekRank(name []byte, state uint64, rank int) (from []byte, befo
 	return nil, 0, true
 }
 
-// SeekPosition is Seek for somebody who looks for a place: it returns one that is not behind it.
+// SeekPosition is SeekRank for a position: it returns one at or before it.
 func (x *Index) SeekPosition(name []byte, state uint64, position []byte) (from []byte, before int, ok bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -153,13 +156,13 @@ func (x *Index) SeekPosition(name []byte, state uint64, position []byte) (from [
 	return b.all[at].from, before, true
 }
 
-// Change notes what a write has changed.
+// Change applies a write to a tracked collection.
 func (x *Index) Change(name []byte, c Change) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	b := x.collections[string(name)]
 	switch {
-	case b == nil || b.state == c.Now: // it began with that
+	case b == nil || b.state == c.Now: // tracking began after the write
 		return
 	case b.state != c.Was:
 		x.forget(name)
@@ -171,24 +174,25 @@ func (x *Index) Change(name []byte, c Change) {
 	}
 	for _, position := range c.Removed {
 		if !x.remove(b, position) {
-			x.forget(name) // somebody was told something wrong
+			x.forget(name) // the index is inconsistent
 			return
 		}
 	}
 	b.n += len(c.Added) - len(c.Removed)
 	if slices.ContainsFunc(c.Added, IsLong) || slices.ContainsFunc(c.Removed, IsLong) {
-		b.log = nil // walks that are on their way lose their marks
+		b.log = nil // running walks lose their marks
 	} else if b.log = append(b.log, c); len(b.log) > min(minLog+b.n/32, maxLog) {
 		b.log = slices.Clone(b.log[len(b.log)/2:])
 	}
 }
 
-// at returns the block in which a place is.
+// at returns the index of the block that contains a position.
 func (b *blocks) at(position []byte) int {
 	return sort.Search(len(b.all)-1, func(i int) bool { return bytes.Compare(b.all[i+1].from, position) > 0 })
 }
 
-// AddMarks takes in marks that somebody has made who was walking through a state of a collection; they are in order.
+// AddMarks adds the sorted marks of a walk through the given state of a collection. It adjusts
+// their ranks for the changes since that state.
 func (x *Index) AddMarks(name []byte, state uint64, marks []Mark) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -214,7 +218,8 @@ func (x *Index) AddMarks(name []byte, state uint64, marks []Mark) {
 	x.blocks += len(b.all)
 }
 
-// since returns the first change after a state; ok is false if that is not known.
+// since returns the index in b.log of the first change after a state. ok is false if the log
+// does not reach that state.
 func (b *blocks) since(state uint64) (at int, ok bool) {
 	if state == b.state {
 		return len(b.log), true
@@ -227,7 +232,7 @@ func (b *blocks) since(state uint64) (at int, ok bool) {
 // positions are sorted.
 type positions [][]byte
 
-// divide has blocks begin where marks are, if that leaves none too small.
+// divide splits blocks at marks, unless that would leave a block too small.
 func (b *blocks) divide(marks []Mark) {
 	all, before := make([]block, 0, len(b.all)+len(marks)), 0
 	for i, blk := range b.all {

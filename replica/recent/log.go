@@ -11,29 +11,30 @@ import (
 )
 
 const (
-	// maxBytes bounds what is remembered of all collections: the oldest is forgotten first.
+	// maxBytes bounds the log. The oldest entries are dropped first.
 	maxBytes   = 16 << 20
 	chunkBytes = 64 << 10
-	// The writes that are told of one collection may take as much as this share of its own size, or the least.
+	// A delta may take 1/sizeDivisor of its collection's size, or Log.MinBytes if that is more.
 	// Beyond that, comparing the fields costs less.
 	sizeDivisor     = 4
 	defaultMinBytes = 64 << 10
 )
 
-// Log has the writes to all collections one after the other, as bytes, each with a link to the one before of the same
-// collection. So to add one touches little memory, and the garbage collector has nothing to look at. The zero Log is empty.
-// Its methods may be used concurrently.
+// Log is an append-only log of encoded deltas, in which each entry links to the previous entry
+// of its collection. Appending touches little memory, and the garbage collector has no pointers
+// to scan. The zero Log is empty. Its methods may be used concurrently.
 type Log struct {
-	MinBytes int // bytes of writes that are told of any collection; 0: 64 KiB
+	MinBytes int // the size up to which a delta is always returned; 0: 64 KiB
 
 	mu            sync.Mutex
 	newest        map[uint64]newest // by the hash of a collection's row
 	chunks        [][]byte          // of entries, which never change; the oldest first
-	droppedChunks uint32            // chunks that were forgotten
+	droppedChunks uint32            // how many chunks have been dropped
 	bytes         int
 }
 
-// link says where an entry is: the number of its chunk, from 1 on, and 32 bits for where it begins there; 0: there is none.
+// link locates an entry: its chunk's number, counted from 1, above 32 bits of offset. 0 is no
+// entry.
 type link uint64
 
 // newest is the last entry of a collection.
@@ -45,10 +46,10 @@ type newest struct {
 // entry is one state of a collection. It is encoded in the order of its fields.
 type entry struct {
 	hash   uint64
-	before link   // the state from which it came; 0: that is not known
-	row    []byte // hashes may be equal
+	before link   // the previous state; 0: unknown
+	row    []byte // because hashes may collide
 	head   []byte
-	write  []byte // that was merged since the state before; empty: nothing that settles anything
+	write  []byte // the delta from the previous state; empty: it adds no observed dots
 }
 
 // Change is a write that was merged into a large collection.
@@ -56,10 +57,10 @@ type Change struct {
 	Row      []byte // of the collection
 	Hash     uint64 // of Row
 	Was, Now *version.Cell
-	Write    *version.Cell // nil: it has taken in fields of another replica's, which settles nothing yet
+	Write    *version.Cell // nil: fields were pulled from a peer, which adds no observed dots yet
 }
 
-// Add remembers changes, in their order.
+// Add appends changes, in order.
 func (l *Log) Add(changes []Change) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -87,14 +88,14 @@ func (l *Log) Add(changes []Change) {
 	}
 }
 
-// Forget forgets the writes to a collection that has changed in another way.
+// Forget ends the history of a collection that has changed other than by merging a delta.
 func (l *Log) Forget(hash uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.newest, hash)
 }
 
-// maxDeltaBytes returns how many bytes of writes are told of a collection.
+// maxDeltaBytes returns the size of the largest delta that is returned for a collection.
 func (l *Log) maxDeltaBytes(head *version.Cell) int {
 	return min(max(cmp.Or(l.MinBytes, defaultMinBytes), head.Size()/sizeDivisor), maxBytes/2)
 }
@@ -118,7 +119,7 @@ func decodeEntry(r *codec.Reader) entry {
 	return entry{hash: r.Uint64(), before: link(r.Uint64()), row: r.Bytes(), head: r.Bytes(), write: r.Bytes()}
 }
 
-// entry returns an entry, unless it was forgotten.
+// entry returns an entry, unless it has been dropped.
 func (l *Log) entry(at link) (e entry, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -130,7 +131,7 @@ func (l *Log) entry(at link) (e entry, ok bool) {
 	return decodeEntry(&r), true
 }
 
-// dropChunk forgets the oldest entries, and the collections that have no others.
+// dropChunk drops the oldest chunk, and forgets the collections that have no later entry.
 func (l *Log) dropChunk() {
 	for r := codec.Read(l.chunks[0]); len(r.Rest) > 0; {
 		at := l.link(0, len(l.chunks[0])-len(r.Rest))
@@ -143,8 +144,9 @@ func (l *Log) dropChunk() {
 	l.chunks, l.droppedChunks = l.chunks[1:], l.droppedChunks+1
 }
 
-// Since returns what is to be merged into a collection that has settled seen, nil for nothing, so that it has all that the
-// head now has. ok is false if that is not known any more.
+// Since returns the delta that brings a replica, which has observed the given dots, up to the
+// head now. The delta is nil if the replica lacks nothing. ok is false if the log does not
+// reach back that far.
 func (l *Log) Since(row []byte, hash uint64, observed version.DotSet) (writes, now *version.Cell, ok bool) {
 	encoded, now := l.since(row, hash, observed)
 	if now == nil {

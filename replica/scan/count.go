@@ -11,16 +11,16 @@ import (
 )
 
 const (
-	// MaxCountedRows bounds the rows that one Count reads to leave out keys that have expired
-	// since the last look at their slots. Beyond this bound such keys are counted.
+	// MaxCountedRows bounds the rows that one Count reads to exclude keys that have expired
+	// since their slots' last recount. Beyond this bound such keys are counted.
 	MaxCountedRows = 4096
 	// countedSlot is what reading a slot costs besides its rows, as a number of rows.
 	countedSlot = 16
 )
 
-// Count returns how many keys of each range are alive on this replica, and how long they
-// live. The time it takes does not grow with the number of keys, so keys that have expired a
-// moment ago may be counted. Only for other databases than 0 it reads all keys.
+// Count returns the number of live keys in each range, and their TTLs. For database 0 it uses
+// the Merkle tree's counts, so its time does not grow with the number of keys, and keys that
+// have just expired may be counted. For other databases it reads all keys.
 func (sc *Scanner) Count(ctx context.Context, c wire.CountRequest) (out []wire.Counted, err error) {
 	out = make([]wire.Counted, len(c.Ranges))
 	now, left := sc.now(), MaxCountedRows
@@ -74,10 +74,10 @@ func (sc *Scanner) countRows(ctx context.Context, slot uint16, now int64) (n wir
 // Most keys are in database 0. A slot counts the cells of all the others together ([merkle.Summary]), so
 // that a scan or a count need not look for them in slots that have none.
 
-// ranges yields the rows of databases in slots first to last, in as few ranges as possible:
-// [from, to). The ranges of database 0 may include rows that were written to another database
-// meanwhile. If live is set, slots of database 0 are left out that have no key at that Unix time,
-// in ms.
+// ranges yields the rows [from, to) of some databases in slots first to last, in as few ranges
+// as possible. The ranges of database 0 may include rows that were written to another database
+// meanwhile. If live is set, it skips the slots of database 0 that have no key at that Unix
+// time in ms.
 func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2[[]byte, []byte] {
 	empty := func(slot int) bool { return live > 0 && sc.tree.NoKeys(uint16(slot), live) }
 	return func(yield func(from, to []byte) bool) {
@@ -117,8 +117,8 @@ func (sc *Scanner) otherRanges(first, last uint16) iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// countOthers counts the live keys of slots in a database, or, if that is 0, in all but 0. It
-// reads the rows: what the lanes count (tree/keys.go) is database 0.
+// countOthers counts the live keys of some slots in database db or, if db is 0, in all other
+// databases. It reads the rows, because the Merkle tree counts only the keys of database 0.
 func (sc *Scanner) countOthers(ctx context.Context, s wire.SlotRange, db uint8, now int64) (out []wire.DBCount, err error) {
 	ranges := sc.otherRanges(s.First, s.Last)
 	if db > 0 {

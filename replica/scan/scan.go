@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// maxPageBytes bounds what a page holds; the cell that exceeds it is its last.
+	// maxPageBytes bounds a page. The cell that crosses the bound is its last.
 	maxPageBytes = 4 << 20
-	// MaxSkipped bounds how many dead cells a page passes over, if it is of live ones only. That
-	// takes about a millisecond.
+	// MaxSkipped bounds the dead cells that a page of live cells skips. That many take about a
+	// millisecond.
 	MaxSkipped = 1024
 )
 
@@ -57,7 +57,7 @@ func (sc *Scanner) hintPage(ctx context.Context, owner string, s wire.ScanReques
 	return sc.page(ctx, func(yield func(from, to []byte) bool) { yield(rowkey.HintRows(owner)) }, s)
 }
 
-// page returns cells of ranges of rows that a scan asks for.
+// page returns the next page of cells in the given row ranges.
 func (sc *Scanner) page(ctx context.Context, ranges iter.Seq2[[]byte, []byte], s wire.ScanRequest) (wire.Page, error) {
 	limit := s.Limit
 	if limit <= 0 || limit > wire.MaxPage {
@@ -108,8 +108,7 @@ func (sc *Scanner) page(ctx context.Context, ranges iter.Seq2[[]byte, []byte], s
 	return p, nil
 }
 
-// beyond returns the first row of a page: the least one beyond the row after, but not below
-// from.
+// beyond returns the first row of a page: the successor of after, but at least from.
 func beyond(after, from []byte) []byte {
 	if next := append(bytes.Clone(after), 0); len(after) > 0 && bytes.Compare(next, from) > 0 {
 		return next
@@ -117,8 +116,9 @@ func beyond(after, from []byte) []byte {
 	return from
 }
 
-// DecodeRow decodes a row. If live is set, it returns no cell for a key that is not there at that time. It
-// copies what it keeps, as the row is valid only during the call.
+// DecodeRow decodes the row of a cell or hint, and copies what it keeps. With stripped, it
+// drops the values. If live is set, it returns no cell for a key that is dead at that Unix time
+// in ms.
 func DecodeRow(row, value []byte, damaged error, stripped bool, live int64) (wire.KeyedCell, error) {
 	slot, db, key, err := rowkey.ParseCell(row)
 	if err != nil {
@@ -138,15 +138,15 @@ func DecodeRow(row, value []byte, damaged error, stripped bool, live int64) (wir
 		return wire.KeyedCell{}, nil
 	}
 	kc := wire.KeyedCell{Key: wire.Key{Slot: slot, DB: db, Key: bytes.Clone(key)}, Cell: cell}
-	if stripped && (rowkey.IsCell(row) || !kc.Cell.HasCounterFields()) { // only who keeps them knows what was added
+	if stripped && (rowkey.IsCell(row) || !kc.Cell.HasCounterFields()) { // a hint's counter fields keep their contributions
 		kc.Cell = kc.Cell.Stripped()
 	}
 	return kc, nil
 }
 
 const (
-	// maxPageRows bounds a page of small rows: lanes are stopped while the leaves and
-	// filters are updated for the rows of a page.
+	// maxPageRows bounds a page of small rows, because the receiver pauses its lanes while it
+	// indexes a page.
 	maxPageRows = 16 << 10
 	// rowsAtOnce is after how many rows a goroutine lets those that serve clients run.
 	rowsAtOnce = 64
@@ -230,20 +230,20 @@ func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, row
 	if err != nil {
 		return nil, err
 	}
-	// If the collection was replaced meanwhile, its fields may have gone before they were read.
+	// If the collection was replaced meanwhile, its rows may have been deleted before they were
+	// read.
 	if now, err := sc.collections.Cache.CurrentCell(row); err != nil || !now.IsLarge() || now.RowSet != head.RowSet {
 		return append(dst[:begin], 0), err
 	}
 	return wire.AppendEnd(dst, more), nil
 }
 
-// maxListedRows bounds the rows that a page may pass over.
+// maxListedRows bounds the rows that one page of a listing visits.
 const maxListedRows = 32 << 10
 
-// List returns the cells of a slot that belong to the given leaves (bit i: leaf i) and whose
-// rows come after the row after: the Next of the Listing before, or empty to begin. It
-// returns at most limit cells; 0 means MaxPage, which is also the most. Damaged rows are
-// left out. A page shows one moment; the next one may show a later moment.
+// List returns the keys and digests of the cells in some Merkle leaves of a slot (bit i: leaf
+// i). after is the Next of the previous page, or empty. It returns at most limit cells; 0 means
+// [wire.MaxPage], which is also the maximum. Damaged rows are left out.
 func (sc *Scanner) List(ctx context.Context, slot, leaves uint16, after []byte, limit int) (wire.Listing, error) {
 	from, to := rowkey.SlotRows(slot, slot)
 	from = beyond(after, from)

@@ -16,12 +16,12 @@ const (
 	indexBytes = 4 << 10
 	// maxSnapshots is how many states of an index are kept, for readers that are some commits behind the lane.
 	maxSnapshots = 32
-	// An index is dropped when it has followed so many more writes than it has entries, and nobody has read it: by then it is
-	// cheaper to build it again.
+	// An index is dropped when it has taken maxUnread more writes than it has entries without
+	// being read: by then it is cheaper to rebuild it.
 	maxUnread = 1 << 16
 )
 
-// Cache has the indexes of all collections, by the rows of these. The zero Cache is empty. It may be used concurrently.
+// Cache holds the indexes of all streams. The zero Cache is empty. It may be used concurrently.
 type Cache struct {
 	inUse atomic.Bool // there are indexes
 
@@ -47,7 +47,7 @@ type Write struct {
 	Fields   []FieldWrite
 }
 
-// FieldWrite is the change of one field. A nil value says that the field is not shown.
+// FieldWrite is the change of one field. A nil value means that the field is not visible.
 type FieldWrite struct{ Name, Old, New []byte }
 
 // Tracks reports whether Advance has to be told of the writes to a collection.
@@ -60,8 +60,8 @@ func (c *Cache) Tracks(row []byte) bool {
 	return c.indexes[string(row)] != nil
 }
 
-// Get returns an index in one state of a collection; nil: the caller has to build it, and should Put it. The writes that happen
-// meanwhile are kept for that.
+// Get returns an index in one state of a collection. If it returns nil, the caller builds the
+// index and should Put it; the cache keeps the writes that happen meanwhile.
 func (c *Cache) Get(row []byte, x version.Index, state uint64) *Snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -102,7 +102,7 @@ func (c *Cache) Put(row []byte, s *Snapshot) {
 	c.evict()
 }
 
-// Advance has the indexes of a collection follow a write. The cache keeps the write's memory.
+// Advance applies a write to the indexes of a collection. The cache retains w.
 func (c *Cache) Advance(row []byte, w *Write) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -188,8 +188,9 @@ func (h *history) push(s *Snapshot) {
 	h.snapshots = append(h.snapshots, s)
 }
 
-// advance adds the snapshot after a write, and returns it; nil: there is none of the state before. Only committed states can have
-// readers besides the writer, so a state between two writes of one batch is replaced, and the committed one always stays.
+// advance adds and returns the snapshot after a write, or nil if the state before the write has
+// none. Only committed states can have readers other than the writer. So an intermediate state
+// of a batch is replaced, and the committed state always stays.
 func (h *history) advance(w *Write) *Snapshot {
 	i := h.find(w.From)
 	if i < 0 {

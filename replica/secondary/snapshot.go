@@ -32,7 +32,8 @@ const (
 	itemBytes = 56 // what an entry or a count takes beside its strings
 )
 
-// NewSnapshot returns an empty index, to which the caller adds all fields that the collection shows in a state.
+// NewSnapshot returns an empty index, to which the caller adds all fields that are visible in a
+// state.
 func NewSnapshot(x version.Index, state uint64) *Snapshot {
 	return &Snapshot{
 		index:   x,

@@ -10,13 +10,12 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// KindApply asks for cells to be merged. The answer comes when they are as durable as the
-// mode asks of a replica. It says how long the request waited for the disk to sync, so that
-// a slow disk is not mistaken for too much work. And it names the keys of which reads go on showing
-// another write, because that has a later time. It is empty if there is nothing to say.
+// KindApply asks a replica to merge cells. The answer comes when they are as durable as the
+// mode requires. It says how long the request waited for a sync, so that a slow disk is not
+// mistaken for overload, and lists the shadowed writes. It is empty if there is nothing to say.
 //
 //	request  flags 1 (none yet), n, n × (key, cell)
-//	answer   µs, and from version 3 on n, n × (key, time)
+//	answer   µs, n, n × (key, time)
 const (
 	minAppliedBytes = minKeyBytes + 1
 	appliedHeader   = 1 // bytes before n
@@ -33,14 +32,14 @@ func appendCells(dst []byte, cells []KeyedCell) []byte {
 	})
 }
 
-// Shadowed is a key of which a node shows another write than the one that it was sent.
+// Shadowed is a write that loses, on the answering node, to a concurrent write with a later
+// timestamp.
 type Shadowed struct {
 	Key  Key
-	Time version.Timestamp // of the other write
+	Time version.Timestamp // of the winning write
 }
 
-// AppendApplied appends the answer to a KindApply or KindHint request to dst. Nodes of the release before
-// read no further than took.
+// AppendApplied appends the answer to a KindApply or KindHint request to dst.
 func AppendApplied(dst []byte, took time.Duration, shadowed []Shadowed) []byte {
 	if took <= 0 && len(shadowed) == 0 {
 		return dst
@@ -54,7 +53,7 @@ func AppendApplied(dst []byte, took time.Duration, shadowed []Shadowed) []byte {
 	})
 }
 
-// DecodeShadowed returns the keys of which the sender of an answer shows another write.
+// DecodeShadowed returns the shadowed writes that an answer lists.
 func DecodeShadowed(answer []byte) ([]Shadowed, error) {
 	_, n := binary.Uvarint(answer)
 	if n <= 0 || n == len(answer) {
@@ -114,9 +113,8 @@ func SlotsOfCells(kind uint8, body []byte) []uint16 {
 	return slots
 }
 
-// maxSharedFrame: the cells of a message up to this size share one copy of it.
-// Those of a larger one get a copy each, so that no cell that stays in the
-// cache keeps much more than itself in memory.
+// The cells of a message of up to maxSharedFrame bytes share one copy of it. Those of a larger
+// message get a copy each, so that a cached cell never retains much more memory than its own.
 const maxSharedFrame = 4 << 10
 
 // cells reads n and n × (key, cell). Unless the message's memory is shared,
@@ -141,13 +139,13 @@ func (r *reader) cells(shared bool) []KeyedCell {
 	return cells
 }
 
-// KindCommitRecord asks for a transaction's record to be kept: all cells that it has written, in whatever slots.
-// The answer is like that of KindApply. Without cells, the record is to be forgotten.
+// KindCommitRecord asks a node to store a transaction's commit record: all of its writes, in
+// any slots. A record without cells is deleted instead. The answer is like that of KindApply.
 //
 //	request  id 16, flags 1 (1: it frees space), n, n × (key, cell)
 
-// StoreTime returns how long a node may take to store the cells of a transaction, on a machine with much else to do.
-// Others wait so much longer before they bring its record to its end.
+// StoreTime estimates how long a busy node may take to store a transaction's cells. Recovery of
+// the commit record waits that much longer.
 func StoreTime(cells []KeyedCell) (d time.Duration) {
 	const cellTime, fieldTime = 200 * time.Microsecond, 50 * time.Microsecond
 	for i := range cells {
@@ -156,13 +154,13 @@ func StoreTime(cells []KeyedCell) (d time.Duration) {
 	return d
 }
 
-// TxnID is the name of a transaction, made by chance.
+// TxnID is a transaction's random identifier.
 type TxnID [16]byte
 
-// CommitRecord is what a transaction has written.
+// CommitRecord is all writes of a committed transaction.
 type CommitRecord struct {
 	ID    TxnID
-	Frees bool // it frees space, so a full disk takes it
+	Frees bool // the transaction frees space, so a full disk accepts the record
 	Cells []KeyedCell
 }
 
@@ -186,10 +184,10 @@ func DecodeCommitRecord(body []byte) (r CommitRecord, err error) {
 	return r, err
 }
 
-// KindHint asks for cells to be kept for an owner that could not be reached. The answer is
+// KindHint asks a node to keep cells for hinted handoff to an unreachable owner. The answer is
 // like that of KindApply.
 //
-//	request  flags 1 (1: beyond the bound too), bytes owner, n, n × (key, cell)
+//	request  flags 1 (1: even beyond the hint limit), bytes owner, n, n × (key, cell)
 const (
 	flagMust     = 1
 	maxOwnerName = 255

@@ -8,38 +8,42 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// ChangeBatch is what a node tells those that follow it (package changefeed).
+// ChangeBatch is what a node reports to the subscribers of its change feed (package
+// changefeed).
 type ChangeBatch struct {
-	All     ClientSet // who has to take it that anything may have changed
-	By      uint64    // the client that has deleted everything, as in Change; 0: none has
+	All     ClientSet // the clients that must invalidate their whole cache
+	By      uint64    // the client that has flushed all keys, as in Change; 0: none
 	Changes []Change  // keys that were written here
-	Events  []Event   // what commands have done here
+	Events  []Event   // keyspace events of commands that ran here
 }
 
-// ClientSet says which clients something is for.
+// ClientSet selects clients by their mode of client-side caching.
 type ClientSet uint8
 
 const (
-	TrackingClients  ClientSet = 1 << iota // those that cache what they have read
-	BroadcastClients                       // those that hear of all keys with a prefix
+	TrackingClients  ClientSet = 1 << iota // default mode: invalidated for the keys that they have read
+	BroadcastClients                       // BCAST mode: invalidated for all keys with a prefix
 
 	AllClients = TrackingClients | BroadcastClients
 )
 
-// ByFlush is the By of keys that go because all do. Listeners are told so when all have gone.
+// ByFlush is the By of deletes that are part of a flush. Broadcast clients are told once, when
+// the flush ends.
 const ByFlush = math.MaxUint64
 
 // Change is one replica's report that a key has changed there.
 type Change struct {
 	Key Key
-	By  uint64 // the client that alone has written it, by a number that its node has chosen; 0: not known
+	By  uint64 // the only client that has written it, by a number that the client's node chose; 0: unknown
 	End int64  // Unix ms at which the key expires, as in [version.Cell.End]. It is not sent.
 
-	// From and To are the digests of the cell before and after, by which a follower matches the reports of several replicas.
-	// To is 0 if it is not known. For an Expiry, To is the time of the expiry.
+	// From and To are the cell's digests before and after, by which a subscriber matches the
+	// reports of several replicas. To is 0 if it is unknown. For an Expiry, To is the time of
+	// the expiry.
 	From, To uint64
 	Source   Source
-	// WeakRead: this replica has lately served a read of the slot that need not have seen a write on a majority.
+	// WeakRead means that this replica has recently served a read of the slot that may have
+	// missed a write on a majority.
 	WeakRead bool
 }
 
@@ -50,17 +54,17 @@ const (
 	Replicated Source = iota // a cell from another replica: replication, read repair, hinted handoff or anti-entropy
 	Origin                   // a write that this replica has made itself
 	Hint                     // a cell that is kept for another replica
-	Expiry                   // time
+	Expiry                   // the key has expired
 )
 
-// Event is what a command has done to a key, or time: the name and class are Redis's.
+// Event is a keyspace notification, with Redis's name and class.
 type Event struct {
 	Class Events
 	Name  string
 	Key   Key
 }
 
-// Events is a set of classes of events, or of where they are published.
+// Events is a bit set of event classes and channels, as in notify-keyspace-events.
 type Events uint32
 
 // VersionReport brings KindReport, and the flags in the answer to KindSubscribe.
@@ -132,12 +136,11 @@ func decodeChangeBatch(body []byte, minChange int, change func(*reader) Change) 
 	return n, r.end("change batch")
 }
 
-// KindSubscribe asks a node to tell the asking one of what is new. It is repeated as long as that is wanted.
+// Subscription is a KindSubscribe request, which subscribes the sender to a node's change feed.
+// It is repeated as a heartbeat.
 //
 //	request  flags 1 (1: of changes), events
-//	answer   number 8; and a byte 1 if the node is strict, which older nodes are never told
-//
-// Follow is the request.
+//	answer   number 8; and a byte 1 if the node is strict, which version 3 peers are never sent
 type Subscription struct {
 	Changes bool
 	Events  Events // of these classes
@@ -159,10 +162,12 @@ func DecodeSubscription(body []byte) (f Subscription, err error) {
 
 // SubscriptionAck is the answer to a KindSubscribe request.
 type SubscriptionAck struct {
-	// Number stays the same as long as the node has reported everything.
+	// Number is the subscription's epoch. It stays the same as long as no report has been
+	// skipped.
 	Number uint64
-	// Strict: the node's reports have digests, and each read that it has lately coordinated either has seen all that a
-	// majority had stored, or shows in a report as a WeakRead.
+	// Strict means that the node's reports have digests, and that each read which the node has
+	// recently coordinated either saw all that a majority had stored, or shows in a report as a
+	// WeakRead.
 	Strict bool
 }
 

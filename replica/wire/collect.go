@@ -25,9 +25,8 @@ type Inspected struct {
 	Digest uint64 // of its own cell, 0: none
 	Dead   bool   // for at least replica.ClockMargin, by this replica's clock; an absent cell is dead too
 	Hinted bool   // the replica also keeps a hint of it for some owner
-	// Recent: within the last MaxMessageAge + OpLifetime, hints of the cell's slot have come
-	// or gone, or cells of it that belong to other nodes were dropped, or this replica was
-	// started.
+	// Recent means that within the last MaxMessageAge + OpLifetime, hints of the cell's slot
+	// were stored or dropped, strays of the slot were dropped, or this replica was started.
 	Recent bool
 }
 
@@ -37,8 +36,7 @@ func AppendQueries(dst []byte, queries []Ask) []byte {
 	return appendList(dst, queries, func(dst []byte, a *Ask) []byte { return appendHash(appendKey(dst, &a.Key), &a.Digest) })
 }
 
-// DecodeQueries reads a KindInspect or KindCollect request. The asks do not alias
-// body.
+// DecodeQueries reads a KindInspect or KindCollect request. The queries do not alias body.
 func DecodeQueries(body []byte) ([]Ask, error) {
 	r := reader{Reader: codec.Read(bytes.Clone(body))}
 	queries := list(&r, minQueryBytes, func() Ask { return Ask{Key: r.key(), Digest: r.Uint64()} })
@@ -53,7 +51,7 @@ func AppendInspected(dst []byte, found []Inspected) []byte {
 	})
 }
 
-// DecodeInspected reads the answer to a KindInspect request of n asks.
+// DecodeInspected reads the answer to a KindInspect request of n queries.
 func DecodeInspected(body []byte, n int) ([]Inspected, error) {
 	r := reader{Reader: codec.Read(body)}
 	found := list(&r, minInspectedBytes, func() Inspected {

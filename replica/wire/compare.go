@@ -8,8 +8,8 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// KindHashes asks for hashes over ranges of slots or, deep, for the leaves of
-// single slots.
+// KindHashes asks for nodes of the Merkle tree: the hashes of slot ranges or, if deep, the
+// leaves of single slots.
 //
 //	request  flags 1 (1: leaves), n, n × (first slot 2, last slot 2)
 //	answer   n, n × hash 8: one for each range, LeavesPerSlot where leaves were asked for
@@ -77,7 +77,7 @@ func DecodeHashed(body []byte, n int) ([]uint64, error) {
 //	request  slot 2, leaves 2 (bit i: leaf i), limit, row after
 //	answer   n, n × (key, digest 8), row next
 
-// MinListedBytes is the least that a Listed takes in an answer.
+// MinListedBytes is the minimum size of a Listed in an answer.
 const MinListedBytes = minKeyBytes + 8
 
 // Listed is one cell of a Listing.

@@ -27,7 +27,7 @@ type CountRequest struct {
 	Ranges []SlotRange
 	Now    int64
 	Hashes bool
-	// Others: count the keys of other databases than 0, or of one of them: DB.
+	// Others selects database DB or, if DB is 0, all databases but 0.
 	Others bool
 	DB     uint8
 }
@@ -49,7 +49,7 @@ type DBCount struct {
 	KeyCount
 }
 
-// AddDB adds a count to the one of the same database in counts, which are in order.
+// AddDB adds n to its database's entry in counts, which is sorted by database.
 func AddDB(counts []DBCount, n DBCount) []DBCount {
 	at, ok := slices.BinarySearchFunc(counts, n.DB, func(c DBCount, db uint8) int { return int(c.DB) - int(db) })
 	if !ok {

@@ -24,13 +24,13 @@ func CompareKeys(k, l Key) int {
 	return cmp.Or(cmp.Compare(k.Slot, l.Slot), cmp.Compare(k.DB-1, l.DB-1), bytes.Compare(k.Key, l.Key))
 }
 
-// KeyedCell is a cell and its place.
+// KeyedCell is a cell with its key.
 type KeyedCell struct {
 	Key  Key
 	Cell *version.Cell
 }
 
-// DBs says which databases something is about: all, or one.
+// DBs selects all databases, or one.
 type DBs uint16
 
 // AllDBs is all databases.
@@ -111,8 +111,8 @@ func (r *reader) key() Key {
 	return k
 }
 
-// cell decodes a cell, which keeps the memory of b. A head is refused: it would say that the fields
-// are gone, which are stored beside it.
+// cell decodes a cell, which aliases b. It refuses a head: merging one would remove the fields
+// that it does not carry.
 func (r *reader) cell(b []byte) (c *version.Cell) {
 	if r.Check(len(b) > 0); !r.Bad {
 		c, r.err = version.DecodeCell(b)

@@ -7,40 +7,39 @@ import (
 	"github.com/dynaring/dynaring/replica/peer"
 )
 
-// Kinds of requests between nodes. The replica answers Apply, Read, Scan, Count, Rows and
-// those from Hint to Probe. The others belong to the packages above; they are numbered here
-// so that no two packages choose the same number.
+// Kinds of requests between nodes. Package serve handles the replica's kinds. The others belong
+// to higher packages; they are numbered here so that no two packages choose the same number.
 const (
 	KindApply        uint8 = 1 + iota // merge cells
 	KindRead                          // compare and fetch cells
 	KindScan                          // a page of a slot range
 	KindCount                         // live keys of a slot range, and how long they live
-	KindExec                          // a client's command, passed on to an owner
+	KindExec                          // a client's command, forwarded to an owner
 	KindHistory                       // membership
 	KindStatus                        // what a node knows of itself
 	KindHint                          // cells for an owner that could not be reached
-	KindHashes                        // hashes of slots, or of their leaves
+	KindHashes                        // Merkle hashes of slots, or their leaves
 	KindList                          // keys and digests of a slot's leaves
-	KindInspect                       // what is held of keys, after all queued work
-	KindCollect                       // drop dead cells that every owner holds
+	KindInspect                       // what a replica holds of keys, before tombstone collection
+	KindCollect                       // collect tombstones that every owner holds
 	KindProbe                         // whether the disk answers
 	KindCompare                       // compare everything with the other owners now
-	KindBroadcast                     // what a client published, or a question about who subscribed
+	KindBroadcast                     // a published message, or a query about subscribers
 	KindGreet                         // the answering node's history, unless it has the given digest
 	KindRows                          // a page of a slot range, as the rows are stored
 	KindFields                        // a page of the fields of a large collection
-	KindPull                          // take in a large collection of the asking node
-	KindProxy                         // a request for another node, which the asking node may not reach
-	KindFencing                       // which start of the asking node this is (package fencing)
-	KindWait                          // which of the asking node's clients wait for keys (package waitq)
-	KindWake                          // there may be something for clients that wait
-	KindCommitRecord                  // keep what a transaction has written, or forget it
-	KindTxn                           // carry out a transaction's commands in its turn
-	KindClock                         // what the answering node's own clock says, and those of others
+	KindPull                          // pull a large collection from the sender
+	KindProxy                         // a request to relay to a node that the sender cannot reach
+	KindFencing                       // which start of the sender this is (package fencing)
+	KindWait                          // the sender's blocked clients (package waitq)
+	KindWake                          // wake blocked clients
+	KindCommitRecord                  // store or delete a transaction's commit record
+	KindTxn                           // lock slots, and prepare, commit or abort a transaction
+	KindClock                         // the receiver's clock, and its readings of other clocks
 	KindScriptStore                   // scripts and functions that all nodes keep
-	KindSubscribe                     // tell the asking node from now on what is new (package changefeed)
-	KindChanges                       // what has changed on the asking node
-	KindFailure                       // why the asking node is about to stop, as text
+	KindSubscribe                     // subscribe to the change feed (package changefeed)
+	KindChanges                       // a report of the change feed
+	KindFailure                       // why the sender is about to stop, as text
 	KindReport                        // KindChanges with digests
 	KindChunk                         // the next chunk of a large reply to a forwarded read
 	KindWaitSeen                      // KindWait, with the states in which readers have seen their streams
@@ -54,7 +53,7 @@ const (
 	CodeMalformed  peer.Code = 1 + iota // the request cannot be read: nothing was done
 	CodeRefused                         // the disk is full: nothing was stored
 	CodeClosed                          // the node is shutting down: nothing was stored
-	CodeOverloaded                      // too much work waits: nothing was done
+	CodeOverloaded                      // a queue is full: nothing was done
 	CodeFailed                          // the store failed: some of it may have been done
 	CodeStale                           // the message is too old: nothing was done, it may be resent
 	CodeHintsFull                       // hints for the owner are at their bound: nothing was stored
@@ -64,16 +63,16 @@ const (
 	// CodeLoading is a code of the coordinator: it cannot run commands, or answer for slots,
 	// yet. Nothing was started.
 	CodeLoading = CodeOthers + 16
-	// CodeNotOwner: as far as the node knows, it is no present owner of a slot that it was
-	// asked about. So a cell that it does not hold may still exist.
+	// CodeNotOwner means that the node, by its view, is not a present owner of a requested
+	// slot. So a cell that it does not hold may still exist.
 	CodeNotOwner = CodeLoading + 1
-	// CodeNoAnswer: a request that was to be passed on to another node has got no answer there.
+	// CodeNoAnswer means that a proxied request got no answer from its target.
 	CodeNoAnswer = CodeNotOwner + 1
-	// CodeUnknownKind: the node does not know requests of this kind.
+	// CodeUnknownKind means that the node does not know requests of this kind.
 	CodeUnknownKind = CodeOthers
 )
 
-// ErrMalformed: bytes from a peer that are not what their kind says.
+// ErrMalformed means that a peer's message cannot be decoded.
 var ErrMalformed = errors.New("malformed message")
 
 // MaxMessageAge is how long ago, by the sender's clock, a peer may have sent cells for them
@@ -93,13 +92,14 @@ const (
 	// not as down. A sync may take long on a disk with much to write, and incoming tables
 	// delay writes.
 	BusyDisk = time.Second
-	// silentNode is how long a node that runs commands for this one may not be heard at all. It is well below
-	// the default timeout: a node that answers others for a moment, and is then lost, must not make a client wait for longer.
+	// silentNode is how long a node that runs forwarded commands may be completely silent. It
+	// is well below the default timeout: a node that answers other requests for a moment, and
+	// is then lost, must not make a client wait longer.
 	silentNode = 400 * time.Millisecond
 )
 
-// Patience returns how long a node waits for requests of a kind to other nodes, although
-// their deadline is over ([peer.Options]).
+// Patience returns how far the deadline of a request of some kind is extended while its target
+// is busy but alive ([peer.Options]).
 func Patience(kind uint8) peer.DeadlineExtension {
 	switch kind {
 	case KindApply, KindHint, KindRead, KindProxy:

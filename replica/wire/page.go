@@ -27,10 +27,10 @@ type ScanRequest struct {
 	Stripped    bool   // without the values, under the same digests
 	Of          ScanOf
 	DBs         DBs // of one database only
-	// Live: only cells that plain commands find at this Unix time, in ms; 0: all.
+	// Live selects only the cells that are alive at this Unix time in ms; 0: all cells.
 	Live int64
-	// Heads: the caller of Scan needs only the heads of collections of MinPagedBytes or more. No message has
-	// it.
+	// Heads returns only the heads of collections of MinPagedBytes or more. It is for local
+	// callers, and is not encoded.
 	Heads bool
 }
 
@@ -39,23 +39,22 @@ const (
 	flagLive  = 16
 )
 
-// ScanOf says what a scan is of, as a flag of the request.
+// ScanOf selects what a scan reads. It is a flag of the request.
 type ScanOf uint8
 
 const (
-	// ScanOwned is of the cells of slots that the replica owns.
+	// ScanOwned reads the cells of slots that the replica owns.
 	ScanOwned ScanOf = 0
-	// ScanHints is of what the replica keeps for others, in the order of owners,
-	// then rows.
+	// ScanHints reads the replica's hints, ordered by owner and then by row.
 	ScanHints ScanOf = 2
-	// ScanStrays is of the replica's own cells in slots that it does not own. A node that is
-	// no owner answers only this kind of scan and ScanHints.
+	// ScanStrays reads the replica's own cells in slots that it does not own. A node that is
+	// not an owner answers only this scan and ScanHints.
 	ScanStrays ScanOf = 4
 )
 
-// Page is a part of a slot range. Its bytes are bounded too, and how many dead cells it passes over,
-// so it may be shorter than the limit, or empty, without being the last page: only the last one has
-// an empty Next.
+// Page is a part of a slot range. Its bytes and the dead cells that it skips are bounded too,
+// so it may be short, or empty, without being the last page: only the last page has an empty
+// Next.
 type Page struct {
 	Cells []KeyedCell
 	Next  []byte
@@ -133,8 +132,8 @@ func DecodePage(body []byte) (p Page, err error) {
 // Each value carries the checksum that it had in the store, or a new one that was made after
 // the old one was checked. The receiving node checks it again.
 
-// MinPagedBytes is the least size of a collection that is taken in page by page. Smaller ones are sent as
-// one cell.
+// MinPagedBytes is the size from which a collection is transferred page by page. Smaller ones
+// are sent as one cell.
 const MinPagedBytes = 1 << 20
 
 // Rows is a page of rows in their order, as the other node has stored them.
@@ -143,7 +142,7 @@ type Rows struct {
 	List []SealedRow
 }
 
-// SealedRow is a row and what is stored with it. Both alias the answer.
+// SealedRow is a row and its value with the checksum. Both alias the answer.
 type SealedRow struct{ Row, Sealed []byte }
 
 // Next returns the last row, after which the next page begins, or nil if there is no next
@@ -202,21 +201,21 @@ func DecodeRows(body []byte, first, last uint16) (*Rows, error) {
 
 // KindFields asks for a page of the fields of a large collection, in their order.
 //
-//	request  key, rows, place after
-//	answer   rows, head: bytes, in the first page; n × cell; an empty cell; more 1
+//	request  key, row set, position after
+//	answer   row set, head: bytes, in the first page; n × cell; an empty cell; more 1
 //
-// The number of rows is 0 in the first request. If it is 0 in the answer, the key is no large
-// collection, or another one than that of the pages before.
+// The row set is 0 in the first request. If it is 0 in the answer, the key is no large
+// collection, or has been replaced since the earlier pages.
 
 // FieldsPage is a page of the fields of a large collection.
 type FieldsPage struct {
 	RowSet uint32        // names the collection in the next request; 0: it is gone
-	Head   *version.Cell // in the first page; it is older than all fields, or as old
+	Head   *version.Cell // in the first page; no field is older than it
 	Fields []version.Field
 	More   bool
 }
 
-// After returns what the next request names: the place of the last field.
+// After returns the cursor for the next request: the position of the last field.
 func (p *FieldsPage) After() []byte {
 	if len(p.Fields) == 0 {
 		return nil

@@ -9,12 +9,12 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// KindRead compares cells with the asker's digests and fetches those that
-// differ.
+// KindRead is a digest read: it compares cells with the requester's digests, and fetches those
+// that differ.
 //
 //	request  flags 1 (1: without values, 2: of a stand-in, 4: of collections), n, n × (key, digest 8,
-//	         and in a request of collections: 32 for Both, 48 for Runs; names n, n × bytes; bytes seen)
-//	answer   n, n × (status 1, and where it is Found: cell; where it is Writes: cell, bytes seen)
+//	         and with flag 4: 32 for Exchange, 48 for ForCommand; names n, n × bytes; bytes observed)
+//	answer   n, n × (status 1, and if it is Found: cell; if it is Delta: cell, bytes observed)
 const (
 	flagStripped    = 1
 	flagStandIn     = 2
@@ -24,27 +24,29 @@ const (
 	minQueryBytes   = minKeyBytes + 8
 )
 
-// Ask is one cell of a KindRead request.
+// Ask is the request for one cell.
 type Ask struct {
 	Key    Key
-	Digest uint64 // of the cell as the asker has it; 0: it has none
-	// Observed is what the asker has settled of a collection. An answer that has nothing else is Same.
+	Digest uint64 // of the requester's copy; 0: it has none
+	// Observed is the dots that the requester's copy of a collection has observed. A replica
+	// that has nothing beyond them answers Same.
 	Observed version.DotSet
-	// ForCommand: the asker is to run a command. It gets no cell of MinPagedBytes or more: if it lacks that much, another
-	// node is to run the command.
+	// ForCommand means that the requester is about to run a command. It gets no cell of
+	// MinPagedBytes or more: if it lacks that much, another node should run the command.
 	ForCommand bool
-	// Names: of a large collection, the answer only tells of these fields.
+	// Names restricts the answer for a large collection to these fields.
 	Names [][]byte
-	// Exchange: the asker also wants to know what the replica lacks, and gets no cell of MinPagedBytes or more.
+	// Exchange means that the requester also wants to know what the replica lacks. It gets no
+	// cell of MinPagedBytes or more.
 	Exchange bool
 }
 
-// IsUpToDate reports whether the asker has all that a replica has, which holds cell.
+// IsUpToDate reports whether the requester has everything that a replica's cell has.
 func (a *Ask) IsUpToDate(cell *version.Cell) bool {
 	return cell.Digest() == a.Digest || a.Observed != nil && !a.Exchange && cell != nil && !cell.HasUnobserved(a.Observed)
 }
 
-// IsBehind reports whether a replica that holds cell has all that the asker has, and more.
+// IsBehind reports whether a replica's cell has everything that the requester has, and more.
 func (a *Ask) IsBehind(cell *version.Cell) bool {
 	observed := cell.Settled()
 	return len(a.Observed.Without(observed)) == 0 && len(observed.Without(a.Observed)) > 0
@@ -54,32 +56,35 @@ func (a *Ask) IsBehind(cell *version.Cell) bool {
 type Status uint8
 
 const (
-	// Same: the replica's cell has the digest asked with.
+	// Same means that the replica has nothing that the requester lacks.
 	Same Status = iota
-	// Absent: the replica has no such cell.
+	// Absent means that the replica has no such cell.
 	Absent
-	// Found: the replica's cell has another digest; the answer contains the cell.
+	// Found means that the replica's cell differs. The answer contains the cell.
 	Found
-	// Deferred: the answer was full; ask for this cell again. The first of an
-	// answer is never Later.
+	// Deferred means that the answer was full, and the cell must be requested again. The first
+	// cell of an answer is never deferred.
 	Deferred
-	// Delta: the replica has another state of a large collection. The answer contains only the
-	// writes that the asker lacks, to be merged into what it has.
+	// Delta means that the replica has another state of a large collection. The answer contains
+	// only the writes that the requester lacks.
 	Delta
-	// Diverged: the asker of a command lacks more than the replica remembers, but has something that the replica lacks.
+	// Diverged answers ForCommand: the requester lacks more than the replica's log of recent
+	// writes holds, but also has writes that the replica lacks.
 	Diverged
 )
 
 // Answer is a replica's answer to one Ask.
 type Answer struct {
 	Status Status
-	Cell   *version.Cell // where Status is Found, or Writes; then nil means that the asker lacks nothing
-	// Observed is what the replica has settled, where Status is Writes; nil: it does not know the writes any
-	// more, and the collection is too large for an answer. KindFields has it.
+	Cell   *version.Cell // for Found and Delta; a nil delta means that the requester lacks nothing
+	// Observed is, for Delta, the dots that the replica has observed. It is nil if the
+	// replica's log does not reach back far enough, and the collection is too large for an
+	// answer: KindFields has to fetch it.
 	Observed version.DotSet
 }
 
-// IsAhead reports whether the asker lacks more than the replica remembers.
+// IsAhead reports whether the requester lacks more than the replica's log of recent writes
+// holds.
 func (a *Answer) IsAhead() bool { return a.Status == Delta && a.Cell == nil && a.Observed == nil }
 
 // AppendRead appends a KindRead request to dst. With stripped, cells come
@@ -115,12 +120,13 @@ func AsOwnerRead(body []byte) []byte {
 	return out
 }
 
-// ReadRequest walks a KindRead request in place, so that it is answered without a list of its asks.
+// ReadRequest decodes a KindRead request in place, so that answering it allocates no list of
+// queries.
 type ReadRequest struct {
 	reader
 	Stripped    bool
 	collections bool
-	n           int // asks not yet read
+	n           int // queries not yet read
 }
 
 // ParseRead begins to read a KindRead request.
@@ -133,8 +139,8 @@ func ParseRead(body []byte) ReadRequest {
 	return q
 }
 
-// Next returns the next ask, which aliases the request; ok is false at the end
-// and at the first malformed one: End tells which.
+// Next returns the next query, which aliases the request. ok is false at the end and at the
+// first malformed query: End tells which.
 func (q *ReadRequest) Next() (a Ask, ok bool) {
 	if q.n == 0 {
 		return Ask{}, false
@@ -154,10 +160,10 @@ func (q *ReadRequest) Next() (a Ask, ok bool) {
 // End returns ErrMalformed unless everything was read, and nothing more.
 func (q *ReadRequest) End() error { return q.end("cells to read") }
 
-// BeginAnswer appends to dst what comes before the answers, if no ask was read yet.
+// BeginAnswer appends the answer's header to dst. Call it before Next.
 func (q *ReadRequest) BeginAnswer(dst []byte) []byte { return binary.AppendUvarint(dst, uint64(q.n)) }
 
-// DecodeRead reads a KindRead request. The asks alias body.
+// DecodeRead reads a KindRead request. The queries alias body.
 func DecodeRead(body []byte) (queries []Ask, stripped bool, err error) {
 	q := ParseRead(body)
 	queries = make([]Ask, 0, q.n)
@@ -172,7 +178,7 @@ func AppendAnswers(dst []byte, answers []Answer) []byte {
 	return appendList(dst, answers, AppendAnswer)
 }
 
-// AppendAnswer appends the answer to one ask.
+// AppendAnswer appends the answer to one query.
 func AppendAnswer(dst []byte, a *Answer) []byte {
 	dst = append(dst, byte(a.Status))
 	if a.Status == Found || a.Status == Delta {
@@ -184,8 +190,8 @@ func AppendAnswer(dst []byte, a *Answer) []byte {
 	return dst
 }
 
-// DecodeAnswers appends the answers to a KindRead request of n asks to dst.
-// The cells do not alias body.
+// DecodeAnswers appends the answers to a KindRead request of n queries to dst. The cells do not
+// alias body.
 func DecodeAnswers(dst []Answer, body []byte, n int) ([]Answer, error) {
 	r := reader{Reader: codec.Read(body)}
 	r.Check(r.Uint() == uint64(n))
